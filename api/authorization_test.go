@@ -527,17 +527,17 @@ func TestClientAddress(t *testing.T) {
 // laggingService is a node that has not yet applied the end of a service's session: its local reads accept the key.
 type laggingService struct{ nodetest.Service }
 
-func (s laggingService) Identify(ctx context.Context, c session.Call) (session.Identified, error) {
+func (s laggingService) Identify(ctx context.Context, c session.Call) (session.IdentifyResult, error) {
 	if c.Consistency != session.Local {
-		return session.Identified{}, session.ErrUnauthenticated()
+		return session.IdentifyResult{}, session.ErrUnauthenticated()
 	}
 	return s.Service.Identify(ctx, c)
 }
 
 func (laggingService) PatchAttributes(
 	context.Context, session.Call, session.AttributePatch, *uint64,
-) (session.Checked, error) {
-	return session.Checked{}, session.ErrUnauthenticated() // the result from the log
+) (session.CheckResult, error) {
+	return session.CheckResult{}, session.ErrUnauthenticated() // the result from the log
 }
 
 // The log rejects a write because the service's session has just ended, which the serving node does not know yet.

@@ -86,16 +86,16 @@ func (s slowRestore) Restore(
 	_ session.Call,
 	file io.Reader,
 	_ session.RestoreOptions,
-) (session.Restored, error) {
+) (session.RestoreResult, error) {
 	n, err := io.Copy(io.Discard, file)
 	if err != nil {
-		return session.Restored{}, err
+		return session.RestoreResult{}, err
 	}
 	select {
 	case <-time.After(s.takes):
-		return session.Restored{Users: int(n)}, nil
+		return session.RestoreResult{Users: int(n)}, nil
 	case <-ctx.Done():
-		return session.Restored{}, ctx.Err()
+		return session.RestoreResult{}, ctx.Err()
 	}
 }
 

@@ -20,15 +20,15 @@ import (
 // stubService returns the same session immediately for every check, so that only the API is measured.
 type stubService struct {
 	nodetest.Service
-	checked session.Checked
-	issued  session.Issued
+	checked session.CheckResult
+	issued  session.IssuedSession
 }
 
-func (s *stubService) Check(context.Context, session.Call) (session.Checked, error) {
+func (s *stubService) Check(context.Context, session.Call) (session.CheckResult, error) {
 	return s.checked, nil
 }
 
-func (s *stubService) Login(context.Context, session.Call, session.Login) (session.Issued, error) {
+func (s *stubService) Login(context.Context, session.Call, session.Login) (session.IssuedSession, error) {
 	return s.issued, nil
 }
 

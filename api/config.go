@@ -44,7 +44,8 @@ type Config struct {
 	// They are reloaded when they change.
 	TLSCertFile, TLSKeyFile string
 
-	// MaxBodyBytes limits the body of an authenticated request; larger bodies get 413. Default 64 KiB: see BodyBytes.
+	// MaxBodyBytes limits the body of an authenticated request; larger bodies get 413. Default 64 KiB: see
+	// MaxBodyBytesFor.
 	MaxBodyBytes int64
 	// MaxKeylessBodyBytes limits a body that is read before authentication: a login, or a request in another protocol.
 	// Default 16 KiB.
@@ -94,14 +95,14 @@ type Config struct {
 	Gatherer   prometheus.Gatherer
 }
 
-// BodyBytes returns the MaxBodyBytes that suits the attribute limits: 16 KiB plus three times a session's attribute
-// limit, because JSON can escape a two-byte character as six bytes.
-func BodyBytes(l session.AttributeLimits) int64 { return 3*int64(l.TotalBytes) + 16<<10 }
+// MaxBodyBytesFor returns the MaxBodyBytes that suits the attribute limits: 16 KiB plus three times a session's
+// attribute limit, because JSON can escape a two-byte character as six bytes.
+func MaxBodyBytesFor(l session.AttributeLimits) int64 { return 3*int64(l.TotalBytes) + 16<<10 }
 
 // DefaultConfig returns the defaults documented on the fields.
 func DefaultConfig() Config {
 	return Config{
-		MaxBodyBytes: BodyBytes(session.DefaultAttributeLimits()), MaxKeylessBodyBytes: 16 << 10,
+		MaxBodyBytes: MaxBodyBytesFor(session.DefaultAttributeLimits()), MaxKeylessBodyBytes: 16 << 10,
 		MaxOperatorBodyBytes: 1 << 20, MaxHeldBytes: 64 << 20,
 		MaxHeaderBytes: 16 << 10, MaxConnections: 16384, MaxConnectionsPerNetwork: 4096, MaxStreams: 32,
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,
@@ -113,24 +114,24 @@ func DefaultConfig() Config {
 // Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	return errors.Join(
-		atLeast("max body bytes", c.MaxBodyBytes, 1024),
-		atLeast("max keyless body bytes", c.MaxKeylessBodyBytes, 1024),
-		atLeast("max operator body bytes", c.MaxOperatorBodyBytes, 1024),
-		atLeast("max held bytes", c.MaxHeldBytes, 1<<20),
-		atLeast("max streams", int64(c.MaxStreams), 1),
-		atLeast("max header bytes", int64(c.MaxHeaderBytes), 1024),
-		atLeast("max connections", int64(c.MaxConnections), 1),
-		atLeast("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
-		atLeast("read header timeout", int64(c.ReadHeaderTimeout), 1),
-		atLeast("read timeout", int64(c.ReadTimeout), 1),
-		atLeast("write timeout", int64(c.WriteTimeout), 1),
-		atLeast("idle timeout", int64(c.IdleTimeout), 1),
-		atLeast("drain delay", int64(c.DrainDelay), 0),
+		validateMin("max body bytes", c.MaxBodyBytes, 1024),
+		validateMin("max keyless body bytes", c.MaxKeylessBodyBytes, 1024),
+		validateMin("max operator body bytes", c.MaxOperatorBodyBytes, 1024),
+		validateMin("max held bytes", c.MaxHeldBytes, 1<<20),
+		validateMin("max streams", int64(c.MaxStreams), 1),
+		validateMin("max header bytes", int64(c.MaxHeaderBytes), 1024),
+		validateMin("max connections", int64(c.MaxConnections), 1),
+		validateMin("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
+		validateMin("read header timeout", int64(c.ReadHeaderTimeout), 1),
+		validateMin("read timeout", int64(c.ReadTimeout), 1),
+		validateMin("write timeout", int64(c.WriteTimeout), 1),
+		validateMin("idle timeout", int64(c.IdleTimeout), 1),
+		validateMin("drain delay", int64(c.DrainDelay), 0),
 		c.validateTLS(), c.validateCookie(), c.validateProxies(), c.validateMetrics(), validateProtocols(c.Protocols),
 	)
 }
 
-func atLeast(name string, value, minimum int64) error {
+func validateMin(name string, value, minimum int64) error {
 	if value < minimum {
 		return fmt.Errorf("api: %s is %d, must be at least %d", name, value, minimum)
 	}
@@ -187,8 +188,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// tls loads the certificate. It returns nil if none is configured.
-func (c Config) tls() (*tls.Config, error) {
+// loadTLS loads the certificate. It returns nil if none is configured.
+func (c Config) loadTLS() (*tls.Config, error) {
 	if c.TLSCertFile == "" {
 		return nil, nil
 	}

@@ -18,13 +18,13 @@ func trackConnState(conn net.Conn, state http.ConnState) {
 	if state != http.StateActive && state != http.StateIdle {
 		return
 	}
-	if limited := limitedConn(conn); limited != nil {
+	if limited := unwrapLimitedConn(conn); limited != nil {
 		limited.SetInUse(state == http.StateActive)
 	}
 }
 
-// limitedConn unwraps TLS and the PROXY protocol. It returns nil if the connection has no limiter.
-func limitedConn(conn net.Conn) *connlimit.Conn {
+// unwrapLimitedConn unwraps TLS and the PROXY protocol. It returns nil if the connection has no limiter.
+func unwrapLimitedConn(conn net.Conn) *connlimit.Conn {
 	for {
 		switch outer := conn.(type) {
 		case *connlimit.Conn:

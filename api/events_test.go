@@ -94,7 +94,7 @@ func (s *stream) want(name, user, cause string) sseEvent {
 	return e
 }
 
-func (h *fixture) login(t *testing.T, user string) session.Issued {
+func (h *fixture) login(t *testing.T, user string) session.IssuedSession {
 	t.Helper()
 	issued, err := h.service.Login(t.Context(), session.Call{Key: h.trusted},
 		session.Login{User: user, Trusted: true, UserAgent: "a browser"})

@@ -132,7 +132,7 @@ func validateResponse(t testing.TB, r *http.Request, response *http.Response, bo
 
 func document(t *testing.T) *openapi3.T {
 	t.Helper()
-	doc, err := openapi3.NewLoader().LoadFromData(api.Document())
+	doc, err := openapi3.NewLoader().LoadFromData(api.OpenAPIDocument())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func document(t *testing.T) *openapi3.T {
 }
 
 var documentRouterOnce = sync.OnceValues(func() (routers.Router, error) {
-	doc, err := openapi3.NewLoader().LoadFromData(api.Document())
+	doc, err := openapi3.NewLoader().LoadFromData(api.OpenAPIDocument())
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	for _, p := range s.config.Protocols {
 		for _, operation := range append([]string{protocol.OtherOperation}, p.Operations...) {
 			m.operations.WithLabelValues(p.Name, operation, resultOK)
-			for _, code := range alertedCodes() {
+			for _, code := range alertedErrorCodes() {
 				m.operations.WithLabelValues(p.Name, operation, string(code))
 			}
 		}
@@ -58,7 +58,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	ready := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "hydrastore_ready", Help: "1 while /readyz returns 200, otherwise 0.",
 	}, func() float64 {
-		if s.ready(false) != nil {
+		if s.checkReady(false) != nil {
 			return 0
 		}
 		return 1
@@ -80,9 +80,9 @@ func newMetrics(s *Server) (*metrics, error) {
 	return m, nil
 }
 
-// alertedCodes returns the error codes that alerts watch. Their series start at 0, because an alert on a counter's
+// alertedErrorCodes returns the error codes that alerts watch. Their series start at 0, because an alert on a counter's
 // increase would miss the first failure otherwise. Initializing all codes would create a thousand series.
-func alertedCodes() []session.Code {
+func alertedErrorCodes() []session.Code {
 	return []session.Code{
 		session.CodeUnauthenticated, session.CodeThrottled, session.CodeOverloaded, session.CodeNoQuorum,
 		session.CodeOutOfMemory,
@@ -91,7 +91,7 @@ func alertedCodes() []session.Code {
 	}
 }
 
-func connectionMetrics(connections *connlimit.Set) []prometheus.Collector {
+func connectionMetrics(connections *connlimit.Limiter) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_http_connections", Help: "Open connections of clients and proxies.",
@@ -107,41 +107,41 @@ func connectionMetrics(connections *connlimit.Set) []prometheus.Collector {
 	}
 }
 
-// series caches the metrics of one route and method: a lookup by labels costs more than an increment.
-type series struct {
+// routeMetrics caches the metrics of one route and method: a lookup by labels costs more than an increment.
+type routeMetrics struct {
 	duration prometheus.Observer
 	statuses *sync.Map // status (int) → prometheus.Counter
 }
 
-type seriesKey struct{ route, method string }
+type routeKey struct{ route, method string }
 
-// allSeries creates the series for one router's routes.
-func (m *metrics) allSeries(routes []*echo.Route) map[seriesKey]series {
-	all := make(map[seriesKey]series, len(routes))
+// newRouteMetrics creates the series for one router's routes.
+func (m *metrics) newRouteMetrics(routes []*echo.Route) map[routeKey]routeMetrics {
+	all := make(map[routeKey]routeMetrics, len(routes))
 	for _, r := range routes {
 		// HEAD is rare, so its series are created on demand.
 		if r.Method == echo.RouteNotFound || r.Method == http.MethodHead {
 			continue
 		}
-		known := series{duration: m.duration.WithLabelValues(r.Path, r.Method), statuses: new(sync.Map)}
-		for _, code := range alertedCodes() {
+		known := routeMetrics{duration: m.duration.WithLabelValues(r.Path, r.Method), statuses: new(sync.Map)}
+		for _, code := range alertedErrorCodes() {
 			status, _ := httpx.ProblemOf(&session.Error{Code: code})
 			known.statuses.Store(status, m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(status)))
 		}
-		all[seriesKey{r.Path, r.Method}] = known
+		all[routeKey{r.Path, r.Method}] = known
 	}
 	return all
 }
 
-func (h *router) count(route, method string, status int, took time.Duration) {
-	m, method := h.server.metrics, knownMethod(method)
-	known, found := h.series[seriesKey{route, method}]
+func (h *router) recordRequest(route, method string, status int, elapsed time.Duration) {
+	m, method := h.server.metrics, methodLabel(method)
+	known, found := h.series[routeKey{route, method}]
 	if !found { // 404 and 405
-		m.duration.WithLabelValues(route, method).Observe(took.Seconds())
+		m.duration.WithLabelValues(route, method).Observe(elapsed.Seconds())
 		m.requests.WithLabelValues(route, method, strconv.Itoa(status)).Inc()
 		return
 	}
-	known.duration.Observe(took.Seconds())
+	known.duration.Observe(elapsed.Seconds())
 	counter, found := known.statuses.Load(status)
 	if !found {
 		counter, _ = known.statuses.LoadOrStore(status, m.requests.WithLabelValues(route, method, strconv.Itoa(status)))
@@ -149,8 +149,8 @@ func (h *router) count(route, method string, status int, took time.Duration) {
 	counter.(prometheus.Counter).Inc()
 }
 
-// knownMethod maps unknown methods to "other", so that clients cannot create series.
-func knownMethod(method string) string {
+// methodLabel maps unknown methods to "other", so that clients cannot create series.
+func methodLabel(method string) string {
 	switch method {
 	case http.MethodGet,
 		http.MethodPost,

@@ -27,9 +27,9 @@ var (
 	valueNoSniff = []string{"nosniff"}
 )
 
-// observe is the only middleware and wraps every request, matched or not. It sets the common headers, converts errors
-// and panics to problem documents, records metrics and writes the access log.
-func (h *router) observe(next echo.HandlerFunc) echo.HandlerFunc {
+// observeRequests is the only middleware and wraps every request, matched or not. It sets the common headers, converts
+// errors and panics to problem documents, records metrics and writes the access log.
+func (h *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		started := time.Now()
 		h.server.metrics.inFlight.Inc()
@@ -46,20 +46,20 @@ func (h *router) observe(next echo.HandlerFunc) echo.HandlerFunc {
 
 		if r := c.Request(); r.ContentLength != 0 || r.Header[rest.HeaderSession] != nil {
 			// It may call the service several times.
-			c.SetRequest(r.WithContext(session.WithArrival(r.Context())))
+			c.SetRequest(r.WithContext(session.WithArrivalTracking(r.Context())))
 		}
 		var code session.Code
-		if err := h.guarded(c, next); err != nil {
+		if err := h.callWithRecover(c, next); err != nil {
 			code = h.writeError(c, id, err)
 		}
-		h.finished(c, id, code, time.Since(started))
+		h.finishRequest(c, id, code, time.Since(started))
 		return nil
 	}
 }
 
 // runGuarded runs the handler and converts a panic to an error. It re-raises http.ErrAbortHandler, which aborts the
 // connection.
-func (h *router) guarded(c echo.Context, next echo.HandlerFunc) (err error) {
+func (h *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err error) {
 	defer func() {
 		switch cause := recover(); cause {
 		case nil:
@@ -70,7 +70,7 @@ func (h *router) guarded(c echo.Context, next echo.HandlerFunc) (err error) {
 		}
 	}()
 	if c.Path() == forwardauth.Path {
-		forwardauth.SkipBody(c)
+		forwardauth.SkipRequestBody(c)
 		return next(c)
 	}
 	if r := c.Request(); r.ContentLength != 0 && r.Body != nil {
@@ -84,7 +84,7 @@ func (h *router) guarded(c echo.Context, next echo.HandlerFunc) (err error) {
 		}()
 	}
 	if h.mounted[c.Path()] == nil && !rest.TakesBody(c.Request().Method, c.Path()) {
-		if err := httpx.RejectBody(c.Request()); err != nil {
+		if err := httpx.RequireNoBody(c.Request()); err != nil {
 			return err
 		}
 	}
@@ -95,10 +95,10 @@ func (h *router) guarded(c echo.Context, next echo.HandlerFunc) (err error) {
 func (h *router) writeError(c echo.Context, id string, err error) session.Code {
 	forwarded := c.Path() == forwardauth.Path
 	if c.Request().Header[rest.HeaderSession] != nil && h.mounted[c.Path()] == nil && !forwarded {
-		err = h.rest.AttributeAuthError(c, err)
+		err = h.rest.ClassifyAuthError(c, err)
 	}
 	status, public := httpx.ProblemOf(err)
-	h.logDefect(c, public, err)
+	h.logInternalError(c, public, err)
 	if c.Response().Committed {
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
@@ -117,24 +117,24 @@ func (h *router) writeError(c echo.Context, id string, err error) session.Code {
 }
 
 // logInternalError logs the cause of an internal error. Clients see only the request ID.
-func (h *router) logDefect(c echo.Context, public *session.Error, err error) {
+func (h *router) logInternalError(c echo.Context, public *session.Error, err error) {
 	if public.Code == session.CodeInternal {
 		h.server.config.Logger.LogAttrs(c.Request().Context(), slog.LevelError, "internal error",
 			slog.String("request_id", c.Response().Header().Get(httpx.HeaderRequestID)),
-			slog.String("route", routeOf(c)), slog.String("cause", httpx.Redact(err.Error())))
+			slog.String("route", routeOf(c)), slog.String("cause", httpx.RedactKeys(err.Error())))
 	}
 }
 
 // recordRequest counts and logs one request. Path and query are not logged: they contain user names and may contain a
 // misplaced secret.
-func (h *router) finished(c echo.Context, id string, code session.Code, took time.Duration) {
+func (h *router) finishRequest(c echo.Context, id string, code session.Code, elapsed time.Duration) {
 	s, r, status := h.server, c.Request(), c.Response().Status
 	route := routeOf(c)
-	latency := took
+	latency := elapsed
 	if began, streamed := c.Get(rest.StreamKey).(time.Time); streamed {
 		latency -= time.Since(began) // the lifetime of a stream is not latency
 	}
-	h.count(route, r.Method, status, latency)
+	h.recordRequest(route, r.Method, status, latency)
 	var protocolAttrs []slog.Attr
 	m := h.mounted[route]
 	if m != nil {
@@ -144,12 +144,13 @@ func (h *router) finished(c echo.Context, id string, code session.Code, took tim
 		protocolAttrs = h.countOperation(c, m, code)
 	}
 
-	level := s.accessLevel(route, status, m != nil)
+	level := s.accessLogLevel(route, status, m != nil)
 	if !s.config.Logger.Enabled(context.Background(), level) {
 		return
 	}
 	line := requestlog.Line{
-		ID: id, Method: knownMethod(r.Method), Route: route, Status: status, Took: took, Address: h.addresses.Client(r),
+		ID: id, Method: methodLabel(r.Method), Route: route, Status: status, Took: elapsed, Address: h.addresses.ClientAddr(
+			r),
 		Term: s.config.Term, Code: string(code),
 	}
 	if s.requestLog != nil && level == slog.LevelInfo && m == nil && !h.operator {
@@ -164,8 +165,8 @@ func (h *router) finished(c echo.Context, id string, code session.Code, took tim
 	s.config.Logger.LogAttrs(r.Context(), level, requestlog.Message, attrs...)
 }
 
-// accessLevel returns the log level of a request. Health checks and scrapes are logged at Debug.
-func (s *Server) accessLevel(route string, status int, isProtocol bool) slog.Level {
+// accessLogLevel returns the log level of a request. Health checks and scrapes are logged at Debug.
+func (s *Server) accessLogLevel(route string, status int, isProtocol bool) slog.Level {
 	switch {
 	case status == http.StatusInternalServerError:
 		return slog.LevelError

@@ -42,8 +42,9 @@ func validateProtocols(protocols []protocol.Protocol) error {
 	return errors.Join(errs...)
 }
 
-// mount registers the protocols' routes for all methods, so that a wrong method gets an error in the protocol's format.
-func (h *router) mount(e *echo.Echo, protocols []protocol.Protocol) {
+// mountProtocols registers the protocols' routes for all methods, so that a wrong method gets an error in the
+// protocol's format.
+func (h *router) mountProtocols(e *echo.Echo, protocols []protocol.Protocol) {
 	h.mounted = map[string]*protocolRoute{}
 	for _, p := range protocols {
 		for _, r := range p.Routes {
@@ -66,42 +67,42 @@ func (h *router) mount(e *echo.Echo, protocols []protocol.Protocol) {
 }
 
 // serveProtocol passes one request to its protocol.
-func (h *router) serveProtocol(c echo.Context, m *protocolRoute) error {
+func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 	r := c.Request()
-	if !slices.Contains(m.Methods, r.Method) {
-		allowed := strings.Join(m.Methods, ", ")
+	if !slices.Contains(route.Methods, r.Method) {
+		allowed := strings.Join(route.Methods, ", ")
 		c.Response().Header().Set(echo.HeaderAllow, allowed)
 		return &httpx.StatusError{Status: http.StatusMethodNotAllowed, Coded: session.Invalid("", "takes %s only", allowed)}
 	}
 	if err := httpx.RequireUncompressed(r); err != nil {
 		return err
 	}
-	buffer := h.bodies.Buffer()
-	defer h.bodies.Recycle(buffer)
-	if err := httpx.ReadAll(r, buffer, h.server.config.MaxKeylessBodyBytes); err != nil {
+	buffer := h.bodies.GetBuffer()
+	defer h.bodies.PutBuffer(buffer)
+	if err := httpx.ReadBody(r, buffer, h.server.config.MaxKeylessBodyBytes); err != nil {
 		return err
 	}
-	response, err := m.Serve(r.Context(), &protocol.Request{
+	response, err := route.Serve(r.Context(), &protocol.Request{
 		Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
 		ID:     c.Response().Header().Get(httpx.HeaderRequestID),
-		Call:   session.Call{Address: h.addresses.Client(r), UserAgent: session.TruncateUserAgent(r.UserAgent())},
-		Cookie: h.server.cookies.Key(r), SameOrigin: httpx.SameOrigin(r),
+		Call:   session.Call{Address: h.addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent())},
+		Cookie: h.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r),
 	})
 	if err != nil {
 		return err
 	}
 	if response.Err != nil {
-		h.noteFailure(c, response.Err)
+		h.recordFailure(c, response.Err)
 	}
-	return h.writeProtocolResponse(c, m, response)
+	return h.writeProtocolResponse(c, route, response)
 }
 
 // failureKey is the Echo context key for the code of an error that the protocol rendered itself.
 const failureKey = "hydrastore.failure"
 
-func (h *router) noteFailure(c echo.Context, err error) {
+func (h *router) recordFailure(c echo.Context, err error) {
 	_, public := httpx.ProblemOf(err)
-	h.logDefect(c, public, err)
+	h.logInternalError(c, public, err)
 	httpx.SetRetryAfter(c, public)
 	c.Set(failureKey, public.Code)
 }
@@ -111,14 +112,15 @@ func (h *router) writeProtocolError(
 	c echo.Context, m *protocolRoute, status int, public *session.Error, err error,
 ) error {
 	redacted := *public
-	redacted.Field, redacted.Message, redacted.Err = httpx.Redact(redacted.Field), httpx.Redact(redacted.Message), nil
+	redacted.Field, redacted.Message, redacted.Err = httpx.RedactKeys(redacted.Field), httpx.RedactKeys(
+		redacted.Message), nil
 	httpx.SetRetryAfter(c, public)
 	return h.writeProtocolResponse(c, m, m.Fail(protocol.Failure{Err: err, Public: &redacted, Status: status}))
 }
 
-func (h *router) writeProtocolResponse(c echo.Context, m *protocolRoute, r protocol.Response) error {
+func (h *router) writeProtocolResponse(c echo.Context, route *protocolRoute, r protocol.Response) error {
 	operation := protocol.OtherOperation
-	if slices.Contains(m.operations, r.Operation) {
+	if slices.Contains(route.operations, r.Operation) {
 		operation = r.Operation
 	}
 	c.Set(operationKey, operation)
@@ -130,14 +132,14 @@ func (h *router) writeProtocolResponse(c echo.Context, m *protocolRoute, r proto
 		header[http.CanonicalHeaderKey(name)] = values
 	}
 	header.Set(echo.HeaderContentType, r.ContentType)
-	return h.bodies.Send(c, r.Status, r.Body)
+	return h.bodies.WriteResponse(c, r.Status, r.Body)
 }
 
 // resultOK is the metric label of a successful operation.
 const resultOK = "ok"
 
 // countOperation counts a protocol operation. HTTP status metrics are not enough: most protocols always return 200.
-func (h *router) countOperation(c echo.Context, m *protocolRoute, code session.Code) []slog.Attr {
+func (h *router) countOperation(c echo.Context, route *protocolRoute, code session.Code) []slog.Attr {
 	operation, _ := c.Get(operationKey).(string)
 	if operation == "" {
 		operation = protocol.OtherOperation
@@ -146,6 +148,6 @@ func (h *router) countOperation(c echo.Context, m *protocolRoute, code session.C
 	if code != "" {
 		result = string(code)
 	}
-	h.server.metrics.operations.WithLabelValues(m.name, operation, result).Inc()
-	return []slog.Attr{slog.String("protocol", m.name), slog.String("operation", operation)}
+	h.server.metrics.operations.WithLabelValues(route.name, operation, result).Inc()
+	return []slog.Attr{slog.String("protocol", route.name), slog.String("operation", operation)}
 }

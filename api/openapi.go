@@ -7,5 +7,5 @@ import _ "embed"
 //go:embed openapi.yaml
 var document []byte
 
-// Document returns a copy of the OpenAPI document that /openapi.yaml serves.
-func Document() []byte { return append([]byte(nil), document...) }
+// OpenAPIDocument returns a copy of the OpenAPI document that /openapi.yaml serves.
+func OpenAPIDocument() []byte { return append([]byte(nil), document...) }

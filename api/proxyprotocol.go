@@ -13,11 +13,11 @@ import (
 // proxyProtocolListener gives connections from trusted proxies the client address in their PROXY protocol v2 header.
 // The header is mandatory: otherwise a proxy that sends none would forward headers forged by its clients. Other
 // connections are left unchanged, so a PROXY header on them is invalid HTTP.
-func proxied(l net.Listener, a httpx.AddressResolver, headerTimeout time.Duration) net.Listener {
+func withProxyProtocol(l net.Listener, a httpx.AddressResolver, headerTimeout time.Duration) net.Listener {
 	return &proxyproto.Listener{
 		Listener: l, ReadHeaderTimeout: headerTimeout, ValidateHeader: validateProxyHeader,
 		ConnPolicy: func(c proxyproto.ConnPolicyOptions) (proxyproto.Policy, error) {
-			if a.IsTrusted(httpx.PeerAddr(c.Upstream.String())) {
+			if a.IsTrustedProxy(httpx.PeerAddr(c.Upstream.String())) {
 				return proxyproto.REQUIRE, nil
 			}
 			return proxyproto.SKIP, nil

@@ -15,22 +15,23 @@ import (
 
 const maxRequestIDBytes = 128
 
-// requestIDs generates IDs that are unique across nodes and restarts: eight random bytes per server, plus a counter.
-type requestIDs struct {
+// requestIDGenerator generates IDs that are unique across nodes and restarts: eight random bytes per server, plus a
+// counter.
+type requestIDGenerator struct {
 	prefix string
 	count  atomic.Uint64
 }
 
-func newRequestIDs() (*requestIDs, error) {
+func newRequestIDs() (*requestIDGenerator, error) {
 	var random [8]byte
 	if _, err := rand.Read(random[:]); err != nil {
 		return nil, fmt.Errorf("generate request ID prefix: %w", err)
 	}
-	return &requestIDs{prefix: hex.EncodeToString(random[:]) + "-"}, nil
+	return &requestIDGenerator{prefix: hex.EncodeToString(random[:]) + "-"}, nil
 }
 
 // forRequest returns the request's X-Request-Id if it is safe to log, and generates an ID otherwise.
-func (ids *requestIDs) forRequest(r *http.Request) string {
+func (ids *requestIDGenerator) forRequest(r *http.Request) string {
 	if given := r.Header[httpx.HeaderRequestID]; len(given) == 1 && isSafeRequestID(given[0]) {
 		return given[0]
 	}
@@ -42,5 +43,5 @@ func (ids *requestIDs) forRequest(r *http.Request) string {
 func isSafeRequestID(id string) bool {
 	return id != "" && len(id) <= maxRequestIDBytes && strings.Trim(id, httpx.TokenAlphabet+".") == "" &&
 		!strings.Contains(id, session.KeyPrefix) &&
-		!httpx.IsKey(id)
+		!httpx.IsSessionKey(id)
 }

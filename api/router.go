@@ -19,7 +19,7 @@ type router struct {
 	addresses httpx.AddressResolver
 	bodies    httpx.BodyBudget
 	rest      *rest.Handler
-	series    map[seriesKey]series      // metrics of this router's routes; immutable after newRouter
+	series    map[routeKey]routeMetrics // metrics of this router's routes; immutable after newRouter
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 }
 
@@ -33,23 +33,23 @@ func newRouter(s *Server, operator bool) *echo.Echo {
 		MaxBodyBytes: c.MaxBodyBytes, MaxKeylessBodyBytes: c.MaxKeylessBodyBytes,
 		ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
-		Stopping: s.stopping, Ready: s.ready, ForwardAuth: forward.Serve, Document: document,
+		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve, Document: document,
 		Metrics: promhttp.HandlerFor(c.Gatherer, promhttp.HandlerOpts{}),
 	}
 	e := echo.New()
 	e.HideBanner, e.HidePort = true, true
 	e.Logger.SetOutput(io.Discard) // all logging goes through slog
-	e.IPExtractor = s.addresses.Extract
+	e.IPExtractor = s.addresses.ExtractIP
 	e.SchemeExtractor = echo.ExtractSchemeDirect()
 	e.HTTPErrorHandler = func(error, echo.Context) {} // observe has already responded
-	e.Use(h.observe)
+	e.Use(h.observeRequests)
 	h.rest.Register(e)
 	if operator {
 		h.rest.MaxBodyBytes = c.MaxOperatorBodyBytes
 	} else {
-		h.mount(e, c.Protocols)
+		h.mountProtocols(e, c.Protocols)
 	}
-	h.series = s.metrics.allSeries(e.Routes())
+	h.series = s.metrics.newRouteMetrics(e.Routes())
 	return e
 }
 

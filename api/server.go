@@ -31,12 +31,12 @@ type Server struct {
 	tls          *tls.Config // may be nil
 	addresses    httpx.AddressResolver
 	cookies      httpx.CookieManager
-	requestIDs   *requestIDs
+	requestIDs   *requestIDGenerator
 	metrics      *metrics
 	requestLog   *requestlog.Writer // nil if the logger does not support the fast path
 	draining     atomic.Bool
-	stopping     context.Context // canceled when the listeners close
-	connections  *connlimit.Set  // of the public listeners
+	stopping     context.Context    // canceled when the listeners close
+	connections  *connlimit.Limiter // of the public listeners
 	proxyWarning untrustedProxyWarning
 
 	public, operator             http.Handler
@@ -47,7 +47,7 @@ type Server struct {
 func New(config Config, service rest.Service) (*Server, error) {
 	cookies := httpx.NewCookieManager(config.CookieName, cmp.Or(config.DevicePrefix, device.DefaultPrefix))
 	if cookies.Enabled() {
-		browsers := device.New(cookies.Devices, cookies.Cookie, service)
+		browsers := device.New(cookies.Devices, cookies.NewCookie, service)
 		config.Protocols = append(slices.Clone(config.Protocols), browsers)
 	}
 	if err := config.Validate(); err != nil {
@@ -58,16 +58,16 @@ func New(config Config, service rest.Service) (*Server, error) {
 		addresses: httpx.NewAddressResolver(config.TrustedProxies), cookies: cookies,
 	}
 	s.proxyWarning.started = time.Now()
-	s.requestLog = requestlog.Requests(s.config.Logger)
+	s.requestLog = requestlog.NewWriter(s.config.Logger)
 	var err error
-	if s.tls, err = config.tls(); err != nil {
+	if s.tls, err = config.loadTLS(); err != nil {
 		return nil, err
 	}
 	if s.requestIDs, err = newRequestIDs(); err != nil {
 		return nil, err
 	}
 	s.connections = connlimit.New(connlimit.Limits{
-		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrusted,
+		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.addresses.IsTrustedProxy,
 	})
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
@@ -75,8 +75,8 @@ func New(config Config, service rest.Service) (*Server, error) {
 	var stop context.CancelFunc
 	s.stopping, stop = context.WithCancel(context.Background())
 	s.public, s.operator = newRouter(s, false), newRouter(s, true)
-	s.publicServer = s.httpServer(s.public)
-	s.operatorServer = s.httpServer(s.operator)
+	s.publicServer = s.newHTTPServer(s.public)
+	s.operatorServer = s.newHTTPServer(s.operator)
 	s.publicServer.RegisterOnShutdown(stop)
 	s.operatorServer.RegisterOnShutdown(stop)
 	return s, nil
@@ -91,15 +91,15 @@ func (s *Server) Handler(operator bool) http.Handler {
 	return s.public
 }
 
-// ready returns the reason why load balancers should avoid this node, or nil.
-func (s *Server) ready(local bool) error {
+// checkReady returns the reason why load balancers should avoid this node, or nil.
+func (s *Server) checkReady(local bool) error {
 	if s.draining.Load() {
 		return session.Errorf(session.CodeUnavailable, "the node is draining and will stop soon")
 	}
 	return s.service.Ready(local)
 }
 
-func (s *Server) httpServer(handler http.Handler) *http.Server {
+func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	c := s.config
 	return &http.Server{
 		Handler: optionsAsReadyz(handler), DisableGeneralOptionsHandler: true,
@@ -122,25 +122,26 @@ const (
 
 // Serve serves the public API on l until Shutdown, then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener) error {
-	l = s.connections.Listener(socket.Listener{Listener: l})
+	l = s.connections.WrapListener(socket.Listener{Listener: l})
 	if s.config.ProxyProtocol {
-		l = proxied(l, s.addresses, s.config.ReadHeaderTimeout)
+		l = withProxyProtocol(l, s.addresses, s.config.ReadHeaderTimeout)
 	}
 	if s.tls != nil {
 		l = tls.NewListener(l, s.tls)
 	} else {
-		l = lazyconn.Listener(l)
+		l = lazyconn.WrapListener(l)
 	}
-	return serveError(s.publicServer.Serve(l))
+	return ignoreServerClosed(s.publicServer.Serve(l))
 }
 
 // ServeOperator serves the operator API on l until Shutdown, then returns nil. l must be a Unix socket with mode 0600
 // (see ListenOperator). It closes l.
 func (s *Server) ServeOperator(l net.Listener) error {
-	return serveError(s.operatorServer.Serve(connlimit.New(connlimit.Limits{Total: maxOperatorConnections}).Listener(l)))
+	return ignoreServerClosed(
+		s.operatorServer.Serve(connlimit.New(connlimit.Limits{Total: maxOperatorConnections}).WrapListener(l)))
 }
 
-func serveError(err error) error {
+func ignoreServerClosed(err error) error {
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}

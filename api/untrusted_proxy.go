@@ -25,7 +25,7 @@ func (s *Server) warnUntrustedProxy(r *http.Request) {
 		return
 	}
 	sender := httpx.PeerAddr(r.RemoteAddr)
-	if !sender.IsValid() || s.addresses.IsTrusted(sender) {
+	if !sender.IsValid() || s.addresses.IsTrustedProxy(sender) {
 		return
 	}
 	s.metrics.untrustedForwarded.Inc()

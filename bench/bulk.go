@@ -80,7 +80,7 @@ func (r *bulkRow) measureExpiry(ctx context.Context, p *target, one session.Key,
 		return err
 	}
 	l := checks[0].driverFor(p)
-	if err := l.Prepare(ctx, clients); err != nil {
+	if err := l.CreateSessions(ctx, clients); err != nil {
 		return err
 	}
 	var before, turns []stats

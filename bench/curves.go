@@ -164,10 +164,10 @@ func newCosts(title string) chart {
 // costs adds a point to each of the chart's curves.
 func (s *curveRunner) costs(ctx context.Context, p *target, c *chart, x, clients int, stores []load.Store) error {
 	for i, work := range []load.Workload{load.Create, load.Check} {
-		l := sessionLoad{peer: p.name, Load: &load.Load{
+		l := sessionLoad{peer: p.name, Generator: &load.Generator{
 			Workload: work, Stores: stores, Policy: session.DefaultPolicyName, Sessions: 1000,
 		}}
-		if err := l.Prepare(ctx, defaultClients); err != nil {
+		if err := l.CreateSessions(ctx, defaultClients); err != nil {
 			return err
 		}
 		var turns []stats
@@ -187,7 +187,7 @@ func (s *curveRunner) costs(ctx context.Context, p *target, c *chart, x, clients
 
 // attributeStore creates sessions with an attribute.
 type attributeStore struct {
-	load.Node
+	load.NodeStore
 	value json.RawMessage
 }
 
@@ -204,7 +204,7 @@ func withAttributes(stores []load.Store, size int) []load.Store {
 	var all []load.Store
 	for _, s := range stores {
 		value := json.RawMessage(`"` + strings.Repeat("a", size) + `"`)
-		all = append(all, attributeStore{Node: s.(load.Node), value: value})
+		all = append(all, attributeStore{NodeStore: s.(load.NodeStore), value: value})
 	}
 	return all
 }

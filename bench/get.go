@@ -36,8 +36,8 @@ type getConn struct {
 
 const sessionsToGet = 1000
 
-// Prepare creates the sessions.
-func (g *getLoad) Prepare(ctx context.Context, _ int) error {
+// CreateSessions creates the sessions.
+func (g *getLoad) CreateSessions(ctx context.Context, _ int) error {
 	g.reply = fmt.Appendf(nil, "$%d\r\n%s\r\n", len(sessionValue), sessionValue)
 	options, err := redis.ParseURL(g.urls[0])
 	if err != nil {

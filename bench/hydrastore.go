@@ -129,7 +129,7 @@ func (l *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 	if err != nil {
 		return err
 	}
-	var admin session.Issued
+	var admin session.IssuedSession
 	err = await(ctx, p.servers, func(ctx context.Context) error {
 		admin, err = anyNode.Login(ctx, session.Login{User: "admin", Password: password})
 		return err
@@ -196,7 +196,7 @@ func nodes(apis []string, key session.Key) ([]load.Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		stores = append(stores, load.Node{Client: c})
+		stores = append(stores, load.NodeStore{Client: c})
 	}
 	return stores, nil
 }

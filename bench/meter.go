@@ -18,8 +18,8 @@ type stats struct {
 
 // driver runs one workload against a target.
 type driver interface {
-	// Prepare creates the sessions with the given concurrency.
-	Prepare(ctx context.Context, concurrency int) error
+	// CreateSessions creates the sessions with the given concurrency.
+	CreateSessions(ctx context.Context, concurrency int) error
 	// run runs the clients for one turn, and returns their stats (without CPU time) and the operation count. All requests
 	// have completed when it returns. first is the index of the server that a single client uses.
 	run(ctx context.Context, clients, first int, turn time.Duration) (seen stats, count int, err error)
@@ -42,7 +42,7 @@ func measure(ctx context.Context, p *target, c driver, clients, first int, turn 
 
 // sessionLoad is a driver over load.Store.
 type sessionLoad struct {
-	*load.Load
+	*load.Generator
 	peer string
 }
 
@@ -50,16 +50,16 @@ type sessionLoad struct {
 func (l sessionLoad) run(ctx context.Context, clients, first int, turn time.Duration) (stats, int, error) {
 	l.First = first
 	result := l.Run(ctx, clients, turn)
-	seen := result.All()
+	seen := result.Total()
 	if ctx.Err() != nil {
 		return stats{}, 0, ctx.Err()
 	}
-	if seen.Failed() > 0 || seen.Count() == 0 {
-		return stats{}, 0, fmt.Errorf("%s failed %d times: %w", l.peer, seen.Failed(), seen.LastError)
+	if seen.Failures() > 0 || seen.Successes() == 0 {
+		return stats{}, 0, fmt.Errorf("%s failed %d times: %w", l.peer, seen.Failures(), seen.LastError)
 	}
 	return stats{
-		Rate: float64(seen.Count()) / result.Elapsed.Seconds(),
+		Rate: float64(seen.Successes()) / result.Elapsed.Seconds(),
 		P50:  seen.Quantile(0.50).Seconds() * 1e3,
 		P99:  seen.Quantile(0.99).Seconds() * 1e3,
-	}, int(seen.Count()), nil
+	}, int(seen.Successes()), nil
 }

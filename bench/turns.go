@@ -40,7 +40,7 @@ func (p plan) groups(ctx context.Context) ([]group, error) {
 				continue
 			}
 			loads[peer] = w.driverFor(peer)
-			if err := loads[peer].Prepare(ctx, callers); err != nil {
+			if err := loads[peer].CreateSessions(ctx, callers); err != nil {
 				return nil, fmt.Errorf("prepare %s for %s: %w", peer.name, w.name, err)
 			}
 		}

@@ -61,7 +61,7 @@ func (w workload) driverFor(p *target) driver {
 		return &getLoad{peer: p.name, urls: p.urls, pipeline: w.pipeline}
 	}
 	const sessions = 1000
-	return sessionLoad{peer: p.name, Load: &load.Load{
+	return sessionLoad{peer: p.name, Generator: &load.Generator{
 		Workload: w.load, Stores: p.stores, Policy: w.policy, Consistency: w.consistency, Sessions: sessions,
 	}}
 }

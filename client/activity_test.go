@@ -19,7 +19,7 @@ func TestAdmin_Overview(t *testing.T) {
 	ctx := t.Context()
 	root := newClient(t, client.Config{Addresses: []string{server.URL}, Key: admin})
 	service.AddUser(t, "ada", password)
-	found, err := root.ListSessions(ctx, session.Filter{UserPrefix: "AD"}, session.Page{})
+	found, err := root.ListSessions(ctx, session.Filter{UserPrefix: "AD"}, session.PageRequest{})
 	if err != nil || len(found.Items) != 1 || found.Items[0].User != "ada" {
 		t.Errorf("search: %+v, %v", found.Items, err)
 	}

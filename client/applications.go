@@ -12,23 +12,23 @@ import (
 
 // ListApplications returns all applications, sorted by name.
 func (c *Client) ListApplications(ctx context.Context, options ...Option) ([]session.Application, session.Meta, error) {
-	page, meta, err := fetch[apiv1.ApplicationPage](ctx, c, c.request(http.MethodGet, "/v1/applications", options))
+	page, meta, err := fetchModel[apiv1.ApplicationPage](ctx, c, c.newRequest(http.MethodGet, "/v1/applications", options))
 	return page.ToDomain(), meta, err
 }
 
 // CreateApplication creates an application with its account and a key for its keyspace. Only the name is required.
 func (c *Client) CreateApplication(
 	ctx context.Context, a session.Application, options ...Option,
-) (session.NewApplication, error) {
-	r := c.request(http.MethodPost, "/v1/applications", options)
-	return c.newApplication(ctx, r.json(apiv1.FromNewApplication(a)))
+) (session.ApplicationWithKey, error) {
+	r := c.newRequest(http.MethodPost, "/v1/applications", options)
+	return c.fetchNewApplication(ctx, r.withJSONBody(apiv1.FromNewApplication(a)))
 }
 
 // GetApplication returns one application.
 func (c *Client) GetApplication(
 	ctx context.Context, name string, options ...Option,
 ) (session.Application, session.Meta, error) {
-	model, meta, err := fetch[apiv1.Application](ctx, c, c.request(http.MethodGet, applicationPath(name), options))
+	model, meta, err := fetchModel[apiv1.Application](ctx, c, c.newRequest(http.MethodGet, applicationPath(name), options))
 	return model.ToDomain(), meta, err
 }
 
@@ -36,27 +36,27 @@ func (c *Client) GetApplication(
 func (c *Client) UpdateApplication(
 	ctx context.Context, a session.Application, options ...Option,
 ) (session.Application, session.Meta, error) {
-	r := c.request(http.MethodPatch, applicationPath(a.Name), options).json(apiv1.FromApplicationSettings(a))
-	model, meta, err := fetch[apiv1.Application](ctx, c, r)
+	r := c.newRequest(http.MethodPatch, applicationPath(a.Name), options).withJSONBody(apiv1.FromApplicationSettings(a))
+	model, meta, err := fetchModel[apiv1.Application](ctx, c, r)
 	return model.ToDomain(), meta, err
 }
 
 // IssueApplicationKey issues an additional key for an application. Earlier keys stay valid.
 func (c *Client) IssueApplicationKey(
 	ctx context.Context, name string, options ...Option,
-) (session.NewApplication, error) {
-	return c.newApplication(ctx, c.request(http.MethodPost, applicationPath(name)+"/keys", options))
+) (session.ApplicationWithKey, error) {
+	return c.fetchNewApplication(ctx, c.newRequest(http.MethodPost, applicationPath(name)+"/keys", options))
 }
 
 // DeleteApplication revokes an application's keys and sessions and deletes it.
-func (c *Client) DeleteApplication(ctx context.Context, name string, options ...Option) (session.Revoked, error) {
-	return result(ctx, c, c.request(http.MethodDelete, applicationPath(name), options), apiv1.Revoked.ToDomain)
+func (c *Client) DeleteApplication(ctx context.Context, name string, options ...Option) (session.RevokeResult, error) {
+	return fetchResult(ctx, c, c.newRequest(http.MethodDelete, applicationPath(name), options), apiv1.Revoked.ToDomain)
 }
 
-func (c *Client) newApplication(ctx context.Context, r *request) (session.NewApplication, error) {
-	issued, err := result(ctx, c, r, apiv1.IssuedApplication.ToDomain)
+func (c *Client) fetchNewApplication(ctx context.Context, r *request) (session.ApplicationWithKey, error) {
+	issued, err := fetchResult(ctx, c, r, apiv1.IssuedApplication.ToDomain)
 	if err == nil && issued.Key.IsZero() {
-		return session.NewApplication{}, errMalformedResponse(errors.New("no valid key"))
+		return session.ApplicationWithKey{}, errMalformedResponse(errors.New("no valid key"))
 	}
 	return issued, err
 }

@@ -21,8 +21,8 @@ type rawResponse struct {
 	body   []byte
 }
 
-// failure is the error of one attempt.
-type failure struct {
+// attemptError is the error of one attempt.
+type attemptError struct {
 	*session.Error
 	// notApplied means that the request definitely had no effect, so even a non-idempotent one can be retried.
 	notApplied bool
@@ -32,16 +32,18 @@ type failure struct {
 	fromNode bool
 }
 
-// attempt sends the request to one node once.
-func (c *Client) attempt(ctx context.Context, node string, r *request) (rawResponse, *failure) {
+// tryNode sends the request to one node once.
+func (c *Client) tryNode(ctx context.Context, node string, r *request) (rawResponse, *attemptError) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.AttemptTimeout)
 	defer cancel()
-	return c.send(ctx, node, r, nil)
+	return c.sendAndRead(ctx, node, r, nil)
 }
 
-// send is open followed by reading the whole response.
-func (c *Client) send(ctx context.Context, node string, r *request, body io.Reader) (rawResponse, *failure) {
-	response, failed := c.open(ctx, node, r, body)
+// sendAndRead is open followed by reading the whole response.
+func (c *Client) sendAndRead(
+	ctx context.Context, node string, r *request, body io.Reader,
+) (rawResponse, *attemptError) {
+	response, failed := c.openResponse(ctx, node, r, body)
 	if failed != nil {
 		return rawResponse{}, failed
 	}
@@ -49,13 +51,15 @@ func (c *Client) send(ctx context.Context, node string, r *request, body io.Read
 	return rawResponse{header: response.Header, body: text}, failed
 }
 
-// open sends a request with a body of any length and returns a successful response without reading it.
-func (c *Client) open(ctx context.Context, node string, r *request, body io.Reader) (*http.Response, *failure) {
-	ctx, connected := watchConnection(ctx)
-	h, err := r.build(ctx, node, c.config.UserAgent)
+// openResponse sends a request with a body of any length and returns a successful response without reading it.
+func (c *Client) openResponse(
+	ctx context.Context, node string, r *request, body io.Reader,
+) (*http.Response, *attemptError) {
+	ctx, connected := traceConnected(ctx)
+	h, err := r.toHTTPRequest(ctx, node, c.config.UserAgent)
 	if err != nil {
 		invalid := &session.Error{Code: session.CodeInvalid, Message: "the request cannot be built", Err: err}
-		return nil, &failure{Error: invalid}
+		return nil, &attemptError{Error: invalid}
 	}
 	if body != nil {
 		h.Body = io.NopCloser(body)
@@ -63,7 +67,7 @@ func (c *Client) open(ctx context.Context, node string, r *request, body io.Read
 	}
 	response, err := c.http.Do(h)
 	if err != nil {
-		return nil, transportFailure(c.nodeName(node), connected.Load() && r.method != http.MethodGet, err)
+		return nil, classifyTransportError(c.nodeName(node), connected.Load() && r.method != http.MethodGet, err)
 	}
 	if response.StatusCode/100 == 2 {
 		return response, nil
@@ -72,37 +76,37 @@ func (c *Client) open(ctx context.Context, node string, r *request, body io.Read
 	if failed != nil {
 		return nil, failed
 	}
-	return nil, responseFailure(r, responseError(response, text, c.nodeName(node)))
+	return nil, classifyResponseError(r, responseError(response, text, c.nodeName(node)))
 }
 
 // readBody reads and closes the body of a response.
-func (c *Client) readBody(node string, r *request, response *http.Response) ([]byte, *failure) {
+func (c *Client) readBody(node string, r *request, response *http.Response) ([]byte, *attemptError) {
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
 	if err == nil && len(body) > maxResponseBytes {
 		err = fmt.Errorf("the response exceeds %d bytes", maxResponseBytes)
 	}
 	if err != nil {
-		return nil, transportFailure(c.nodeName(node), r.method != http.MethodGet, err)
+		return nil, classifyTransportError(c.nodeName(node), r.method != http.MethodGet, err)
 	}
 	return body, nil
 }
 
-// watchConnection returns a flag that is set once the request has a connection. From then on the node may have received
+// traceConnected returns a flag that is set once the request has a connection. From then on the node may have received
 // it.
-func watchConnection(ctx context.Context) (context.Context, *atomic.Bool) {
+func traceConnected(ctx context.Context) (context.Context, *atomic.Bool) {
 	connected := new(atomic.Bool)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	}), connected
 }
 
-// responseFailure classifies an error response. A read, unlike a write, never has an unknown outcome.
-func responseFailure(r *request, e *session.Error) *failure {
+// classifyResponseError classifies an error response. A read, unlike a write, never has an unknown outcome.
+func classifyResponseError(r *request, e *session.Error) *attemptError {
 	if e.Code == session.CodeOutcomeUnknown && r.method == http.MethodGet {
 		e.Code = session.CodeUnavailable
 	}
-	return &failure{
+	return &attemptError{
 		Error:      e,
 		fromNode:   true,
 		notApplied: isSafeToRetry(e.Code),
@@ -110,9 +114,9 @@ func responseFailure(r *request, e *session.Error) *failure {
 	}
 }
 
-// transportFailure classifies a request without a response. If it was a write and had a connection, its outcome is
-// unknown.
-func transportFailure(node string, maybeApplied bool, err error) *failure {
+// classifyTransportError classifies a request without a response. If it was a write and had a connection, its outcome
+// is unknown.
+func classifyTransportError(node string, maybeApplied bool, err error) *attemptError {
 	// http.Client adds the URL and its query to the error; keep only the cause.
 	var wrapped interface{ Unwrap() error }
 	if errors.As(err, &wrapped) && wrapped.Unwrap() != nil {
@@ -120,12 +124,12 @@ func transportFailure(node string, maybeApplied bool, err error) *failure {
 	}
 	cause := fmt.Errorf("%s: %w", node, err)
 	if maybeApplied {
-		return &failure{unknown: true, Error: &session.Error{Code: session.CodeOutcomeUnknown,
+		return &attemptError{unknown: true, Error: &session.Error{Code: session.CodeOutcomeUnknown,
 			Message: "the connection was lost or timed out before the node responded; a change may have been applied",
 			Err:     cause}}
 	}
-	return &failure{
+	return &attemptError{
 		notApplied: true,
-		Error:      &session.Error{Code: session.CodeUnavailable, Message: transportMessage(err), Err: cause},
+		Error:      &session.Error{Code: session.CodeUnavailable, Message: describeTransportError(err), Err: cause},
 	}
 }

@@ -10,17 +10,17 @@ import (
 
 // attemptLog records the failed attempts of one call.
 type attemptLog struct {
-	last         *failure
-	lastFromNode *failure                 // the latest error that a node returned
+	last         *attemptError
+	lastFromNode *attemptError            // the latest error that a node returned
 	maybeApplied bool                     // an attempt may have applied the write
 	took         map[uint32]time.Duration // how long each node took to fail, by index
 }
 
-func (h *attemptLog) add(node uint32, failed *failure, took time.Duration) {
+func (h *attemptLog) add(node uint32, failed *attemptError, elapsed time.Duration) {
 	if h.took == nil {
 		h.took = make(map[uint32]time.Duration)
 	}
-	h.took[node] = took
+	h.took[node] = elapsed
 	h.maybeApplied = h.maybeApplied || failed.unknown
 	h.last = failed
 	if failed.fromNode {
@@ -36,7 +36,7 @@ func (h *attemptLog) hasTimeFor(ctx context.Context, node uint32) bool {
 }
 
 // finalError returns the error of the whole call, given the failure of its last attempt.
-func (h *attemptLog) finalError(ctx context.Context, r *request, failed *failure) error {
+func (h *attemptLog) finalError(ctx context.Context, r *request, failed *attemptError) error {
 	e := *failed.Error
 	noResponse := !failed.fromNode &&
 		h.lastFromNode != nil // a timeout is less informative than an earlier error from a node
@@ -57,7 +57,7 @@ func (h *attemptLog) finalError(ctx context.Context, r *request, failed *failure
 // leavesOutcomeUnknown reports whether an earlier attempt may have been applied despite this failure. That holds for
 // any rejected retry of a deletion or replacement: a caller that revokes all sessions, for example, is rejected
 // afterwards. A rejected login or touch leaves nothing usable behind.
-func (f *failure) leavesOutcomeUnknown(r *request) bool {
+func (f *attemptError) leavesOutcomeUnknown(r *request) bool {
 	return f.notApplied || r.method == http.MethodDelete || r.method == http.MethodPut
 }
 

@@ -15,8 +15,8 @@ import (
 // Backup tries each node until one starts to send a backup. There is no overall timeout as long as data arrives. The
 // caller must close the file. It is complete only if it ends with its checksum, which package fsm/backup verifies.
 func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, error) {
-	var failed *failure
-	r := c.request(http.MethodGet, "/v1/cluster/backup", options)
+	var failed *attemptError
+	r := c.newRequest(http.MethodGet, "/v1/cluster/backup", options)
 	for range c.nodes {
 		at := c.preferred.Load()
 		var s *idleTimeoutReader
@@ -26,7 +26,7 @@ func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, 
 		if !failed.notApplied {
 			break
 		}
-		c.failOver(at)
+		c.preferNextNode(at)
 	}
 	return nil, failed.Error
 }
@@ -34,10 +34,10 @@ func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, 
 // openStream sends r to one node. Reading the response fails when no bytes arrive for the timeout, or when ctx ends.
 func (c *Client) openStream(
 	ctx context.Context, node string, r *request, timeout time.Duration,
-) (*idleTimeoutReader, *failure) {
+) (*idleTimeoutReader, *attemptError) {
 	ctx, cancel := context.WithCancel(ctx)
 	idleTimer := time.AfterFunc(c.config.AttemptTimeout, cancel)
-	response, failed := c.open(ctx, node, r, nil) //nolint:bodyclose // stream closes it
+	response, failed := c.openResponse(ctx, node, r, nil) //nolint:bodyclose // stream closes it
 	if failed != nil {
 		idleTimer.Stop()
 		cancel()
@@ -74,17 +74,17 @@ func (s *idleTimeoutReader) Close() error {
 // serves again. It requires the operator socket: see Config.Socket.
 func (c *Client) Restore(
 	ctx context.Context, file io.Reader, o session.RestoreOptions, options ...Option,
-) (session.Restored, error) {
-	r := c.request(http.MethodPost, "/v1/cluster/restore", options)
-	r.query("sessions", string(o.Sessions))
-	r.flag("extend", o.Extend)
+) (session.RestoreResult, error) {
+	r := c.newRequest(http.MethodPost, "/v1/cluster/restore", options)
+	r.setQuery("sessions", string(o.Sessions))
+	r.setQueryFlag("extend", o.Extend)
 	if o.Migration != "" {
-		r.query("migration", string(o.Migration))
-		r.flag("replace", o.Replace)
+		r.setQuery("migration", string(o.Migration))
+		r.setQueryFlag("replace", o.Replace)
 	}
-	a, failed := c.send(ctx, c.nodes[c.preferred.Load()], r, file)
+	a, failed := c.sendAndRead(ctx, c.nodes[c.preferred.Load()], r, file)
 	if failed != nil {
-		return session.Restored{}, failed.Error
+		return session.RestoreResult{}, failed.Error
 	}
 	var model apiv1.Restored
 	meta, err := a.decode(&model)

@@ -35,20 +35,20 @@ type Cache struct {
 	// one.
 	firstReceived, firstLogTime time.Time
 	lag                         time.Duration
-	entries                     map[cachedKey]cacheEntry
-	keysBySession               map[session.ID][]cachedKey
+	entries                     map[cacheKey]cacheEntry
+	keysBySession               map[session.ID][]cacheKey
 	// Recently invalidated sessions (by ID) and users (by name).
 	invalidated map[any]time.Time
 }
 
-// cachedKey is a key hash and the address it came from, because a session can be bound to an address.
-type cachedKey struct {
+// cacheKey is a key hash and the address it came from, because a session can be bound to an address.
+type cacheKey struct {
 	hash    session.KeyHash
 	address netip.Addr
 }
 
 type cacheEntry struct {
-	session.Checked
+	session.CheckResult
 	expiresAt time.Time
 }
 
@@ -76,14 +76,14 @@ func (k *Cache) Run(ctx context.Context) error {
 }
 
 // Check checks a user's key, like Client.Check with For.
-func (k *Cache) Check(ctx context.Context, p session.Presented) (session.Checked, error) {
-	at, requestedAt := cachedKey{p.Key.Hash(), p.Address}, time.Now()
+func (k *Cache) Check(ctx context.Context, p session.PresentedKey) (session.CheckResult, error) {
+	at, requestedAt := cacheKey{p.Key.Hash(), p.Address}, time.Now()
 	k.mu.Lock()
 	known, ok := k.entries[at]
 	fresh := ok && requestedAt.Before(k.validUntil) && requestedAt.Before(known.expiresAt)
 	k.mu.Unlock()
 	if fresh {
-		return known.Checked, nil
+		return known.CheckResult, nil
 	}
 	checked, err := k.client.Check(ctx, For(p))
 	if err == nil {
@@ -93,7 +93,7 @@ func (k *Cache) Check(ctx context.Context, p session.Presented) (session.Checked
 }
 
 // store caches a result, unless the session was invalidated after the request started.
-func (k *Cache) store(at cachedKey, c session.Checked, requestedAt time.Time) {
+func (k *Cache) store(key cacheKey, c session.CheckResult, requestedAt time.Time) {
 	ttl := cacheRefresh
 	if !c.ExpiresAt.IsZero() {
 		ttl = min(ttl, c.ExpiresAt.Sub(c.At)/cacheTTLDivisor)
@@ -106,14 +106,14 @@ func (k *Cache) store(at cachedKey, c session.Checked, requestedAt time.Time) {
 	if len(k.entries) >= maxCacheEntries {
 		k.reset()
 	}
-	if _, again := k.entries[at]; !again {
-		k.keysBySession[c.ID] = append(k.keysBySession[c.ID], at)
+	if _, again := k.entries[key]; !again {
+		k.keysBySession[c.ID] = append(k.keysBySession[c.ID], key)
 	}
-	k.entries[at] = cacheEntry{c, requestedAt.Add(ttl)}
+	k.entries[key] = cacheEntry{c, requestedAt.Add(ttl)}
 }
 
 func (k *Cache) reset() {
-	k.entries, k.keysBySession = map[cachedKey]cacheEntry{}, map[session.ID][]cachedKey{}
+	k.entries, k.keysBySession = map[cacheKey]cacheEntry{}, map[session.ID][]cacheKey{}
 }
 
 // applyBatch processes a batch of events and extends the cache's validity.

@@ -14,7 +14,7 @@ func TestCache_ServesUntilRevoked(t *testing.T) {
 	t.Parallel()
 	service, server, admin := newServer(t)
 	proxy := service.AddUser(t, "proxy", password, session.RoleService)
-	ada := session.Presented{Key: service.AddUser(t, "ada", password)}
+	ada := session.PresentedKey{Key: service.AddUser(t, "ada", password)}
 	requested := make(chan struct{}, 1<<16)
 	service.SetHook(func(_ context.Context, method string, _ session.Call) error {
 		if method == "Check" {
@@ -42,7 +42,7 @@ func TestCache_ServesUntilRevoked(t *testing.T) {
 		}
 	}
 	if _, err := service.Service.RevokeUserSessions(t.Context(), session.Call{Key: admin}, "ada",
-		session.UserSessions{}); err != nil {
+		session.UserSessionFilter{}); err != nil {
 		t.Fatal(err)
 	}
 	for end := time.Now().Add(time.Minute); session.CodeOf(check()) != session.CodeUnauthenticated; {

@@ -36,7 +36,7 @@ func TestSealedAttributes(t *testing.T) {
 	if err != nil || string(issued.Sealed["token"]) != `"t"` || len(issued.Attributes) != 0 {
 		t.Fatalf("got %s and %s, %v", issued.Sealed, issued.Attributes, err)
 	}
-	subject := client.For(session.Presented{Key: issued.Key})
+	subject := client.For(session.PresentedKey{Key: issued.Key})
 	patched, err := shop.SealAttributes(
 		ctx,
 		session.AttributePatch{"token": json.RawMessage("null"), "n": json.RawMessage("1")},
@@ -101,7 +101,7 @@ func TestSessions(t *testing.T) {
 	}
 
 	subject := client.For(
-		session.Presented{Key: issued.Key, Address: netip.MustParseAddr("203.0.113.7"), UserAgent: "browser"},
+		session.PresentedKey{Key: issued.Key, Address: netip.MustParseAddr("203.0.113.7"), UserAgent: "browser"},
 	)
 	used := func() bool { return service.LastUse(issued.Key).Equal(service.Now()) }
 	advance(t, service, time.Minute) // past the touch window
@@ -178,12 +178,12 @@ func TestRotation(t *testing.T) {
 	) != session.CodeReauthenticate {
 		t.Errorf("got %v", err)
 	}
-	if _, err := next.Reauthenticate(ctx, session.Proof{Password: "wrong"}); session.CodeOf(
+	if _, err := next.Reauthenticate(ctx, session.ReauthCredentials{Password: "wrong"}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("got %v", err)
 	}
-	proved, err := next.Reauthenticate(ctx, session.Proof{Password: password})
+	proved, err := next.Reauthenticate(ctx, session.ReauthCredentials{Password: password})
 	if err != nil || !proved.AuthTime.Equal(nodetest.Start().Add(5*time.Second)) {
 		t.Fatalf("got %+v, %v", proved.Session, err)
 	}
@@ -191,7 +191,8 @@ func TestRotation(t *testing.T) {
 		t,
 		client.Config{Addresses: []string{server.URL}, Key: service.AddUser(t, "shop", password, session.RoleService)},
 	)
-	trusted, err := shop.Reauthenticate(ctx, session.Proof{Trusted: true}, client.For(session.Presented{Key: proved.Key}))
+	trusted, err := shop.Reauthenticate(ctx, session.ReauthCredentials{Trusted: true},
+		client.For(session.PresentedKey{Key: proved.Key}))
 	if err != nil || trusted.ID != issued.ID {
 		t.Errorf("got %+v, %v", trusted.Session, err)
 	}
@@ -207,14 +208,16 @@ type nodeLocalService struct {
 }
 
 func (s nodeLocalService) ListSessions(
-	ctx context.Context, c session.Call, f session.Filter, p session.Page,
+	ctx context.Context, c session.Call, filter session.Filter, p session.PageRequest,
 ) (session.SessionList, error) {
-	list, err := s.Service.ListSessions(ctx, c, f, p)
+	list, err := s.Service.ListSessions(ctx, c, filter, p)
 	list.Node = s.node
 	return list, err
 }
 
-func (s nodeLocalService) ListUsers(ctx context.Context, c session.Call, p session.Page) (session.UserList, error) {
+func (s nodeLocalService) ListUsers(
+	ctx context.Context, c session.Call, p session.PageRequest,
+) (session.UserList, error) {
 	list, err := s.Service.ListUsers(ctx, c, p)
 	list.Node = s.node
 	return list, err
@@ -227,8 +230,8 @@ func (s nodeLocalService) GetUser(ctx context.Context, c session.Call, name stri
 }
 
 func (s nodeLocalService) RevokeUserSessions(
-	ctx context.Context, c session.Call, user string, which session.UserSessions,
-) (session.Revoked, error) {
+	ctx context.Context, c session.Call, user string, which session.UserSessionFilter,
+) (session.RevokeResult, error) {
 	revoked, err := s.Service.RevokeUserSessions(ctx, c, user, which)
 	revoked.Node = s.node
 	return revoked, err
@@ -248,10 +251,10 @@ func TestLists_NodeLocalSessions(t *testing.T) {
 	nodes := func(address string) map[string]string {
 		t.Helper()
 		c := newClient(t, client.Config{Addresses: []string{address}, Key: admin})
-		list, err1 := c.ListSessions(ctx, session.Filter{}, session.Page{})
-		users, err2 := c.ListUsers(ctx, session.Page{})
+		list, err1 := c.ListSessions(ctx, session.Filter{}, session.PageRequest{})
+		users, err2 := c.ListUsers(ctx, session.PageRequest{})
 		user, err3 := c.GetUser(ctx, users.Items[0].Name)
-		revoked, err4 := c.RevokeUserSessions(ctx, "unknown", session.UserSessions{})
+		revoked, err4 := c.RevokeUserSessions(ctx, "unknown", session.UserSessionFilter{})
 		status, err5 := c.ClusterStatus(ctx)
 		if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 			t.Fatal(err)
@@ -284,7 +287,7 @@ func TestSessions_ListAndRevoke(t *testing.T) {
 	ctx := context.Background()
 	c := newClient(t, client.Config{Addresses: []string{strings.TrimPrefix(server.URL, "http://")}, Key: admin})
 	const many = session.MaxPageSize + 5 // more than a page
-	var last session.Issued
+	var last session.IssuedSession
 	for range many {
 		var err error
 		if last, err = c.Login(ctx, session.Login{User: "carl", Trusted: true,
@@ -311,7 +314,7 @@ func TestSessions_ListAndRevoke(t *testing.T) {
 		Policy:         "default",
 		IdleLongerThan: 1500 * time.Millisecond,
 	}
-	if list, err := c.ListSessions(ctx, filter, session.Page{Limit: 1}); err != nil || len(list.Items) != 0 {
+	if list, err := c.ListSessions(ctx, filter, session.PageRequest{Limit: 1}); err != nil || len(list.Items) != 0 {
 		t.Errorf("got %+v, %v", list, err)
 	}
 	if _, err := c.RevokeSession(ctx, last.ID); err != nil {
@@ -324,7 +327,7 @@ func TestSessions_ListAndRevoke(t *testing.T) {
 		got.Count != many-1 {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if got, err := c.RevokeUserSessions(ctx, "root", session.UserSessions{ExceptCurrent: true}); err != nil ||
+	if got, err := c.RevokeUserSessions(ctx, "root", session.UserSessionFilter{ExceptCurrent: true}); err != nil ||
 		got.Count != 0 {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -385,7 +388,7 @@ func TestAdmin_UsersAndPolicies(t *testing.T) {
 			t.Errorf("rename %q: %+v, %v", names, renamed, err)
 		}
 	}
-	for _, which := range []session.WrongPasswords{{User: "zoe"}, {ClientAddress: netip.MustParseAddr("192.0.2.7")}} {
+	for _, which := range []session.UnlockRequest{{User: "zoe"}, {ClientAddress: netip.MustParseAddr("192.0.2.7")}} {
 		if got, err := c.Unlock(ctx, which); err != nil || got.Count != 0 {
 			t.Errorf("unlock %+v: %+v, %v", which, got, err)
 		}
@@ -466,12 +469,12 @@ func TestAdmin_UsersAndPolicies(t *testing.T) {
 		!made.ExpiresAt.IsZero() {
 		t.Errorf("a permanent session: got %+v, %v", made.Session, err)
 	}
-	if list, err := c.ListSessions(ctx, session.Filter{Permanent: true}, session.Page{}); err != nil ||
+	if list, err := c.ListSessions(ctx, session.Filter{Permanent: true}, session.PageRequest{}); err != nil ||
 		len(list.Items) != 1 ||
 		!list.Items[0].Permanent {
 		t.Errorf("permanent sessions: got %+v, %v", list, err)
 	}
-	if ended, err := c.RevokeUserSessions(ctx, "ada", session.UserSessions{Permanent: true}); err != nil ||
+	if ended, err := c.RevokeUserSessions(ctx, "ada", session.UserSessionFilter{Permanent: true}); err != nil ||
 		ended.Count != 1 {
 		t.Errorf("got %+v, %v", ended, err)
 	}
@@ -564,12 +567,12 @@ func TestFor_DistinguishesCallerAndUserErrors(t *testing.T) {
 	service, server, _ := newServer(t)
 	httpClient := service.AddUser(t, "shop", password, session.RoleService)
 	shop := newClient(t, client.Config{Addresses: []string{server.URL}, Key: httpClient})
-	ada := client.For(session.Presented{Key: service.AddUser(t, "ada", password)})
+	ada := client.For(session.PresentedKey{Key: service.AddUser(t, "ada", password)})
 	bob := service.AddUser(t, "bob", password)
 	if _, err := shop.Logout(t.Context(), client.As(bob)); err != nil {
 		t.Fatal(err)
 	}
-	_, err := shop.Check(t.Context(), client.For(session.Presented{Key: bob}))
+	_, err := shop.Check(t.Context(), client.For(session.PresentedKey{Key: bob}))
 	if session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("of a user who has logged out: %v", err)
 	}

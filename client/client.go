@@ -26,7 +26,7 @@ func New(config Config) (*Client, error) {
 	}
 	config = config.withDefaults()
 	config.Addresses = append([]string(nil), config.Addresses...)
-	nodes, err := config.nodes()
+	nodes, err := config.nodeURLs()
 	if err != nil {
 		return nil, err
 	}

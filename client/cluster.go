@@ -11,14 +11,14 @@ import (
 
 // ClusterStatus returns the cluster status as the responding node sees it.
 func (c *Client) ClusterStatus(ctx context.Context, options ...Option) (session.ClusterStatus, error) {
-	model, _, err := fetch[apiv1.ClusterStatus](ctx, c, c.request(http.MethodGet, "/v1/cluster", options))
+	model, _, err := fetchModel[apiv1.ClusterStatus](ctx, c, c.newRequest(http.MethodGet, "/v1/cluster", options))
 	return model.ToDomain(), err
 }
 
 // AddMember adds the node that is waiting at peerAddress.
 func (c *Client) AddMember(ctx context.Context, peerAddress string, options ...Option) (session.Meta, error) {
-	r := c.request(http.MethodPost, "/v1/cluster/members", options)
-	return c.write(ctx, r.json(apiv1.NewMember{PeerAddress: peerAddress}))
+	r := c.newRequest(http.MethodPost, "/v1/cluster/members", options)
+	return c.doNoContent(ctx, r.withJSONBody(apiv1.NewMember{PeerAddress: peerAddress}))
 }
 
 // RemoveMember removes a node from the cluster.
@@ -28,22 +28,23 @@ func (c *Client) RemoveMember(ctx context.Context, nodeID string, options ...Opt
 
 // TransferLeadership transfers leadership to nodeID or, if it is "", to the most up-to-date voter.
 func (c *Client) TransferLeadership(ctx context.Context, nodeID string, options ...Option) (session.Meta, error) {
-	return c.write(ctx, c.request(http.MethodPost, "/v1/cluster/leader", options).json(apiv1.LeaderTransfer{ID: nodeID}))
+	return c.doNoContent(ctx,
+		c.newRequest(http.MethodPost, "/v1/cluster/leader", options).withJSONBody(apiv1.LeaderTransfer{ID: nodeID}))
 }
 
 // Reseal re-encrypts one page of sessions, after cursor, with the current encryption passphrase.
-func (c *Client) Reseal(ctx context.Context, cursor string, options ...Option) (session.Resealed, error) {
-	r := c.request(http.MethodPost, "/v1/cluster/reseal", options).retryable()
-	r.query("cursor", cursor)
-	return result(ctx, c, r, apiv1.Resealed.ToDomain)
+func (c *Client) Reseal(ctx context.Context, cursor string, options ...Option) (session.ResealResult, error) {
+	r := c.newRequest(http.MethodPost, "/v1/cluster/reseal", options).markRetryable()
+	r.setQuery("cursor", cursor)
+	return fetchResult(ctx, c, r, apiv1.Resealed.ToDomain)
 }
 
 // Ready returns nil if a node can serve a linearizable request or, if local is set, a local one.
 func (c *Client) Ready(ctx context.Context, local bool) error {
-	r := c.request(http.MethodGet, "/readyz", nil)
+	r := c.newRequest(http.MethodGet, "/readyz", nil)
 	if local {
-		r.query("for", "local")
+		r.setQuery("for", "local")
 	}
-	_, err := c.do(ctx, r)
+	_, err := c.doWithFailover(ctx, r)
 	return err
 }

@@ -76,15 +76,15 @@ func setDefault[T comparable](field *T, value T) {
 
 // Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
-	_, err := c.nodes()
+	_, err := c.nodeURLs()
 	if c.Timeout < 0 || c.AttemptTimeout < 0 || c.Rounds < 0 || c.Connections < 0 {
 		err = errors.Join(err, errors.New("client: timeouts, rounds and connections must not be negative"))
 	}
 	return err
 }
 
-// nodes returns the base URL of each node, without a trailing slash.
-func (c Config) nodes() ([]string, error) {
+// nodeURLs returns the base URL of each node, without a trailing slash.
+func (c Config) nodeURLs() ([]string, error) {
 	switch {
 	case c.Socket != "" && len(c.Addresses) > 0:
 		return nil, errors.New("client: give addresses or a socket, not both")

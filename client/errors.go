@@ -15,8 +15,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// transportMessage explains a transport error, with advice if the address or certificate is wrong.
-func transportMessage(err error) string {
+// describeTransportError explains a transport error, with advice if the address or certificate is wrong.
+func describeTransportError(err error) string {
 	var unknownCA x509.UnknownAuthorityError
 	var name x509.HostnameError
 	var invalid x509.CertificateInvalidError
@@ -33,9 +33,9 @@ func transportMessage(err error) string {
 	return "the node is unreachable or did not respond"
 }
 
-// codeOf maps an HTTP response to an error code. A problem document names its code. The status is the fallback for
+// errorCodeOf maps an HTTP response to an error code. A problem document names its code. The status is the fallback for
 // responses from load balancers and for unknown codes from a newer server.
-func codeOf(status int, problemCode apiv1.ProblemCode) session.Code {
+func errorCodeOf(status int, problemCode apiv1.ProblemCode) session.Code {
 	if problemCode.Valid() {
 		return session.Code(problemCode)
 	}
@@ -94,7 +94,7 @@ func responseError(r *http.Response, body []byte, node string) *session.Error {
 		cause = fmt.Errorf("request %s at %s", id, node)
 	}
 	return &session.Error{
-		Code: codeOf(r.StatusCode, problem.Code), Message: problem.Detail, Field: problem.Field,
+		Code: errorCodeOf(r.StatusCode, problem.Code), Message: problem.Detail, Field: problem.Field,
 		RetryAfter: retryAfter(r.Header, problem.RetryAfterS), Err: cause,
 	}
 }

@@ -41,12 +41,12 @@ type subscription struct {
 // Next implements session.EventStream.
 func (f *subscription) Next(ctx context.Context) (session.EventBatch, error) {
 	for {
-		var failed *failure
+		var failed *attemptError
 		if f.lines == nil {
-			failed = f.open(ctx)
+			failed = f.openStream(ctx)
 		}
 		if failed == nil {
-			batch, err := f.read(ctx)
+			batch, err := f.readBatch(ctx)
 			if err == nil {
 				f.failures = 0
 				return batch, nil
@@ -57,10 +57,10 @@ func (f *subscription) Next(ctx context.Context) (session.EventBatch, error) {
 		if err := ctx.Err(); err != nil {
 			return session.EventBatch{}, session.AsError("subscribe to events", err)
 		}
-		if isFinal(failed.Code) {
+		if isFinalError(failed.Code) {
 			return session.EventBatch{}, failed.Error
 		}
-		f.client.failOver(f.node)
+		f.client.preferNextNode(f.node)
 		if f.failures++; f.failures%len(f.client.nodes) == 0 && !backoff(ctx, f.failures/len(f.client.nodes),
 			failed.RetryAfter) {
 			return session.EventBatch{}, failed.Error
@@ -68,8 +68,8 @@ func (f *subscription) Next(ctx context.Context) (session.EventBatch, error) {
 	}
 }
 
-// isFinal reports whether every node would return the same error.
-func isFinal(code session.Code) bool {
+// isFinalError reports whether every node would return the same error.
+func isFinalError(code session.Code) bool {
 	switch code {
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid, session.CodeNotFound:
 		return true
@@ -85,12 +85,12 @@ func (f *subscription) Close() {
 	f.body, f.lines = nil, nil
 }
 
-// open opens a stream on the preferred node. The stream outlives ctx, which limits only one call of Next.
-func (f *subscription) open(ctx context.Context) *failure {
-	r := f.client.request(http.MethodGet, "/v1/events", f.options)
-	r.flag("state", f.position.State)
+// openStream opens a stream on the preferred node. The stream outlives ctx, which limits only one call of Next.
+func (f *subscription) openStream(ctx context.Context) *attemptError {
+	r := f.client.newRequest(http.MethodGet, "/v1/events", f.options)
+	r.setQueryFlag("state", f.position.State)
 	if f.position.After != "" {
-		r.header("Last-Event-Id", string(f.position.After))
+		r.setHeader("Last-Event-Id", string(f.position.After))
 	}
 	f.node = f.client.preferred.Load()
 	open, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -105,24 +105,24 @@ func (f *subscription) open(ctx context.Context) *failure {
 	return nil
 }
 
-// message is one server-sent message: the lines up to a blank line.
-type message struct{ name, id, data, comment string }
+// sseMessage is one server-sent message: the lines up to a blank line.
+type sseMessage struct{ name, id, data, comment string }
 
-// read returns the next event or heartbeat.
-func (f *subscription) read(ctx context.Context) (batch session.EventBatch, failed *failure) {
+// readBatch returns the next event or heartbeat.
+func (f *subscription) readBatch(ctx context.Context) (batch session.EventBatch, failed *attemptError) {
 	defer context.AfterFunc(ctx, f.body.cancel)()
 	for {
 		m, err := f.readMessage()
 		if err != nil {
-			return batch, transportFailure(f.client.nodeName(f.client.nodes[f.node]), false, err)
+			return batch, classifyTransportError(f.client.nodeName(f.client.nodes[f.node]), false, err)
 		}
 		switch {
 		case m.name == "end":
-			return batch, streamEndFailure(m.data)
+			return batch, parseStreamError(m.data)
 		case m.name != "":
 			batch.Events = make([]session.Event, 1)
 			if err := json.Unmarshal([]byte(m.data), &batch.Events[0]); err != nil {
-				return session.EventBatch{}, transportFailure(f.client.nodeName(f.client.nodes[f.node]), false, err)
+				return session.EventBatch{}, classifyTransportError(f.client.nodeName(f.client.nodes[f.node]), false, err)
 			}
 		case m.comment != "":
 			if batch.At, err = time.Parse(time.RFC3339, m.comment); err != nil {
@@ -139,7 +139,7 @@ func (f *subscription) read(ctx context.Context) (batch session.EventBatch, fail
 	}
 }
 
-func (f *subscription) readMessage() (m message, err error) {
+func (f *subscription) readMessage() (m sseMessage, err error) {
 	for f.lines.Scan() {
 		field, value, _ := strings.Cut(f.lines.Text(), ":")
 		value = strings.TrimPrefix(value, " ")
@@ -162,13 +162,13 @@ func (f *subscription) readMessage() (m message, err error) {
 	return m, err
 }
 
-// streamEndFailure parses the error with which a node ended a stream.
-func streamEndFailure(data string) *failure {
+// parseStreamError parses the error with which a node ended a stream.
+func parseStreamError(data string) *attemptError {
 	var p apiv1.Problem
 	if err := json.Unmarshal([]byte(data), &p); err != nil {
-		return &failure{Error: &session.Error{Code: session.CodeUnavailable, Message: "the node has ended the stream"}}
+		return &attemptError{Error: &session.Error{Code: session.CodeUnavailable, Message: "the node has ended the stream"}}
 	}
 	e := &session.Error{Code: session.Code(p.Code), Message: p.Detail, Field: p.Field}
 	e.RetryAfter = time.Duration(p.RetryAfterS)
-	return &failure{Error: e, fromNode: true}
+	return &attemptError{Error: e, fromNode: true}
 }

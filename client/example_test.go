@@ -69,7 +69,7 @@ func ExampleFor() {
 			return
 		}
 		remote, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address is not sent
-		user := session.Presented{Key: key, Address: remote.Addr(), UserAgent: r.UserAgent()}
+		user := session.PresentedKey{Key: key, Address: remote.Addr(), UserAgent: r.UserAgent()}
 
 		checked, err := service.Check(r.Context(), client.For(user))
 		switch {
@@ -85,8 +85,8 @@ func ExampleFor() {
 
 // A Cache serves repeated checks from memory while Run receives the cluster's events.
 func ExampleCache() {
-	var service *client.Client // from New, with the service's key
-	var user session.Presented // from the user's request
+	var service *client.Client    // from New, with the service's key
+	var user session.PresentedKey // from the user's request
 	ctx := context.Background()
 
 	cache := service.NewCache()

@@ -13,9 +13,9 @@ const (
 	maxBackoff     = time.Second
 )
 
-// do sends r to each node in turn, starting with the preferred one, until one gives a final response. It backs off
-// between rounds.
-func (c *Client) do(ctx context.Context, r *request) (rawResponse, error) {
+// doWithFailover sends r to each node in turn, starting with the preferred one, until one gives a final response. It
+// backs off between rounds.
+func (c *Client) doWithFailover(ctx context.Context, r *request) (rawResponse, error) {
 	if r.err != nil {
 		return rawResponse{}, r.err
 	}
@@ -30,12 +30,12 @@ func (c *Client) do(ctx context.Context, r *request) (rawResponse, error) {
 		for range c.nodes {
 			at := c.preferred.Load()
 			if !attempts.hasTimeFor(ctx, at) {
-				c.failOver(at)
+				c.preferNextNode(at)
 				continue
 			}
 			attempted = true
 			started := time.Now()
-			a, failed := c.attempt(ctx, c.nodes[at], r)
+			a, failed := c.tryNode(ctx, c.nodes[at], r)
 			switch {
 			case failed == nil:
 				return a, nil
@@ -45,7 +45,7 @@ func (c *Client) do(ctx context.Context, r *request) (rawResponse, error) {
 				return rawResponse{}, attempts.finalError(ctx, r, failed)
 			}
 			attempts.add(at, failed, time.Since(started))
-			c.failOver(at)
+			c.preferNextNode(at)
 		}
 		if !attempted {
 			break
@@ -54,8 +54,10 @@ func (c *Client) do(ctx context.Context, r *request) (rawResponse, error) {
 	return rawResponse{}, attempts.finalError(ctx, r, attempts.last)
 }
 
-// failOver prefers the node after at, unless another call has already moved on.
-func (c *Client) failOver(at uint32) { c.preferred.CompareAndSwap(at, (at+1)%uint32(len(c.nodes))) }
+// preferNextNode prefers the node after at, unless another call has already moved on.
+func (c *Client) preferNextNode(failedNode uint32) {
+	c.preferred.CompareAndSwap(failedNode, (failedNode+1)%uint32(len(c.nodes)))
+}
 
 // backoff waits before a new round, at least for minWait. It returns false if the context would end first.
 func backoff(ctx context.Context, round int, minWait time.Duration) bool {

@@ -26,7 +26,7 @@ func hangs(r *http.Request) (*http.Response, error) {
 }
 
 func get(c *client.Client) error {
-	_, err := c.ListUsers(context.Background(), session.Page{})
+	_, err := c.ListUsers(context.Background(), session.PageRequest{})
 	return err
 }
 
@@ -108,7 +108,7 @@ func TestRetry_Rules(t *testing.T) {
 		}, map[string][]step{"a": {unknown}, "b": {responds(401, session.CodeUnauthenticated)}}, "ab",
 			session.CodeUnauthenticated},
 		{"a service whose own key has ended", func(c *client.Client) error {
-			_, err := c.Check(context.Background(), client.For(session.Presented{}))
+			_, err := c.Check(context.Background(), client.For(session.PresentedKey{}))
 			return err
 		}, map[string][]step{
 			"a": {responds(401, session.CodeCallerUnauthenticated)},
@@ -334,7 +334,7 @@ func TestRetry_EndsWithContext(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		begin := time.Now()
-		_, err := hanging.client(t).ListUsers(ctx, session.Page{})
+		_, err := hanging.client(t).ListUsers(ctx, session.PageRequest{})
 		if took := time.Since(begin); took != 10*time.Second || !errors.Is(err, context.DeadlineExceeded) ||
 			session.CodeOf(err) != session.CodeUnavailable {
 			t.Errorf("after %v: got %v", took, err)

@@ -16,38 +16,38 @@ func As(key session.Key) Option { return func(r *request) { r.key = key } }
 
 // For presents a user's key on calls about the current session, with the service's key in Config.Key. If the service's
 // key is invalid, the call fails with session.CodeCallerUnauthenticated, which implies nothing about the user.
-func For(p session.Presented) Option {
+func For(p session.PresentedKey) Option {
 	return func(r *request) {
-		r.header("Hydrastore-Session", p.Key.Reveal())
+		r.setHeader("Hydrastore-Session", p.Key.Reveal())
 		if p.Address.IsValid() {
-			r.header("Hydrastore-Client-Ip", p.Address.String())
+			r.setHeader("Hydrastore-Client-Ip", p.Address.String())
 		}
 		if p.UserAgent != "" {
-			r.header("Hydrastore-User-Agent", p.UserAgent)
+			r.setHeader("Hydrastore-User-Agent", p.UserAgent)
 		}
 	}
 }
 
 // Local reads from the responding node's local state. Such a read does not touch the session.
-func Local() Option { return func(r *request) { r.query("consistency", "local") } }
+func Local() Option { return func(r *request) { r.setQuery("consistency", "local") } }
 
 // MinIndex reads from any node once it has applied the given index, the Meta.Index of an earlier call.
-func MinIndex(token session.IndexToken) Option {
-	return func(r *request) { r.query("min_index", string(token)) }
+func MinIndex(token session.LogPosition) Option {
+	return func(r *request) { r.setQuery("min_index", string(token)) }
 }
 
 // Peek makes Check leave the session untouched.
-func Peek() Option { return func(r *request) { r.query("touch", "false") } }
+func Peek() Option { return func(r *request) { r.setQuery("touch", "false") } }
 
 // MaxAuthAge makes Check fail with session.CodeReauthenticate if the user authenticated more than d ago.
 func MaxAuthAge(d time.Duration) Option {
-	return func(r *request) { r.query("max_auth_age", apiv1.Seconds(d).String()) }
+	return func(r *request) { r.setQuery("max_auth_age", apiv1.Seconds(d).String()) }
 }
 
 // IfMatch applies a write only if version is current; otherwise it fails with session.CodeVersionMismatch.
 func IfMatch(version uint64) Option {
 	return func(r *request) {
-		r.header("If-Match", `"`+strconv.FormatUint(version, 10)+`"`)
+		r.setHeader("If-Match", `"`+strconv.FormatUint(version, 10)+`"`)
 		r.idempotent = false // a retry after success would fail
 	}
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func setPage(r *request, p session.Page) {
+func setPageParams(r *request, p session.PageRequest) {
 	if p.Limit != 0 {
-		r.query("limit", strconv.Itoa(p.Limit))
+		r.setQuery("limit", strconv.Itoa(p.Limit))
 	}
-	r.query("cursor", p.Cursor)
+	r.setQuery("cursor", p.Cursor)
 }
 
-// pages iterates over a paginated list.
-func pages[T any](next func(session.Page) (items []T, cursor string, err error)) iter.Seq2[T, error] {
+// paginate iterates over a paginated list.
+func paginate[T any](next func(session.PageRequest) (items []T, cursor string, err error)) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		page := session.Page{Limit: session.MaxPageSize}
+		page := session.PageRequest{Limit: session.MaxPageSize}
 		for {
 			items, cursor, err := next(page)
 			if err != nil {

@@ -26,7 +26,7 @@ type request struct {
 	notFoundOK bool
 }
 
-func (c *Client) request(method, path string, options []Option) *request {
+func (c *Client) newRequest(method, path string, options []Option) *request {
 	r := &request{
 		method:     method,
 		path:       path,
@@ -39,15 +39,15 @@ func (c *Client) request(method, path string, options []Option) *request {
 	return r
 }
 
-func (r *request) header(canonicalName, value string) {
+func (r *request) setHeader(canonicalName, value string) {
 	if r.headers == nil {
 		r.headers = make(http.Header, 4)
 	}
 	r.headers[canonicalName] = []string{value}
 }
 
-// query sets a query parameter, unless value is empty.
-func (r *request) query(name, value string) {
+// setQuery sets a query parameter, unless value is empty.
+func (r *request) setQuery(name, value string) {
 	if value == "" {
 		return
 	}
@@ -57,15 +57,15 @@ func (r *request) query(name, value string) {
 	r.parameters.Set(name, value)
 }
 
-// flag sets a boolean query parameter if it is true.
-func (r *request) flag(name string, on bool) {
+// setQueryFlag sets a boolean query parameter if it is true.
+func (r *request) setQueryFlag(name string, on bool) {
 	if on {
-		r.query(name, "true")
+		r.setQuery(name, "true")
 	}
 }
 
-// json sets the body.
-func (r *request) json(value any) *request {
+// withJSONBody sets the body.
+func (r *request) withJSONBody(value any) *request {
 	var err error
 	if r.body, err = json.Marshal(value); err != nil {
 		r.err = session.Invalid("body", "cannot be written as JSON: %v", err)
@@ -73,22 +73,22 @@ func (r *request) json(value any) *request {
 	return r
 }
 
-// retryable marks the request as idempotent, unless it is conditional: see IfMatch.
-func (r *request) retryable() *request {
+// markRetryable marks the request as idempotent, unless it is conditional: see IfMatch.
+func (r *request) markRetryable() *request {
 	r.idempotent = r.headers["If-Match"] == nil
 	return r
 }
 
-// ifMatch makes the request conditional if version is not nil.
-func (r *request) ifMatch(version *uint64) *request {
+// withIfMatch makes the request conditional if version is not nil.
+func (r *request) withIfMatch(version *uint64) *request {
 	if version != nil {
 		IfMatch(*version)(r)
 	}
 	return r
 }
 
-// build creates a new http.Request for one node.
-func (r *request) build(ctx context.Context, base, userAgent string) (*http.Request, error) {
+// toHTTPRequest creates a new http.Request for one node.
+func (r *request) toHTTPRequest(ctx context.Context, base, userAgent string) (*http.Request, error) {
 	target := base + r.path
 	if len(r.parameters) > 0 {
 		target += "?" + r.parameters.Encode()

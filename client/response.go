@@ -12,7 +12,7 @@ import (
 
 // decode returns the Meta from the headers and, if to is not nil, decodes the body into it.
 func (a rawResponse) decode(to any) (session.Meta, error) {
-	meta := session.Meta{Index: session.IndexToken(a.header.Get("Hydrastore-Index")), Age: -1}
+	meta := session.Meta{Index: session.LogPosition(a.header.Get("Hydrastore-Index")), Age: -1}
 	if ms, err := strconv.ParseInt(a.header.Get("Hydrastore-Age-Ms"), 10, 64); err == nil {
 		meta.Age = time.Duration(ms) * time.Millisecond
 	}
@@ -33,18 +33,18 @@ func errMalformedResponse(err error) error {
 	}
 }
 
-// fetch sends r and decodes the response into a model.
-func fetch[M any](ctx context.Context, c *Client, r *request) (model M, meta session.Meta, err error) {
-	a, err := c.do(ctx, r)
+// fetchModel sends r and decodes the response into a model.
+func fetchModel[M any](ctx context.Context, c *Client, r *request) (model M, meta session.Meta, err error) {
+	a, err := c.doWithFailover(ctx, r)
 	if err == nil {
 		meta, err = a.decode(&model)
 	}
 	return model, meta, err
 }
 
-// result is fetch followed by the model's mapping. After an error it returns the zero T.
-func result[M, T any](ctx context.Context, c *Client, r *request, toDomain func(M, session.Meta) T) (T, error) {
-	model, meta, err := fetch[M](ctx, c, r)
+// fetchResult is fetch followed by the model's mapping. After an error it returns the zero T.
+func fetchResult[M, T any](ctx context.Context, c *Client, r *request, toDomain func(M, session.Meta) T) (T, error) {
+	model, meta, err := fetchModel[M](ctx, c, r)
 	if err != nil {
 		var zero T
 		return zero, err
@@ -52,9 +52,9 @@ func result[M, T any](ctx context.Context, c *Client, r *request, toDomain func(
 	return toDomain(model, meta), nil
 }
 
-// write sends a request whose response has no body.
-func (c *Client) write(ctx context.Context, r *request) (session.Meta, error) {
-	a, err := c.do(ctx, r)
+// doNoContent sends a request whose response has no body.
+func (c *Client) doNoContent(ctx context.Context, r *request) (session.Meta, error) {
+	a, err := c.doWithFailover(ctx, r)
 	if err != nil {
 		return session.Meta{}, err
 	}
@@ -63,7 +63,7 @@ func (c *Client) write(ctx context.Context, r *request) (session.Meta, error) {
 
 // deleteResource sends a DELETE for one resource.
 func (c *Client) deleteResource(ctx context.Context, path string, options []Option) (session.Meta, error) {
-	r := c.request(http.MethodDelete, path, options)
+	r := c.newRequest(http.MethodDelete, path, options)
 	r.notFoundOK = true
-	return c.write(ctx, r)
+	return c.doNoContent(ctx, r)
 }

@@ -13,74 +13,82 @@ import (
 
 // Login creates a session. Unless l has an IdempotencyKey, the client generates one so that the call can be retried. A
 // trusted login requires a key with the service or admin role.
-func (c *Client) Login(ctx context.Context, l session.Login, options ...Option) (session.Issued, error) {
-	r := c.request(http.MethodPost, "/v1/sessions", options).json(apiv1.FromLogin(l))
+func (c *Client) Login(ctx context.Context, l session.Login, options ...Option) (session.IssuedSession, error) {
+	r := c.newRequest(http.MethodPost, "/v1/sessions", options).withJSONBody(apiv1.FromLogin(l))
 	if l.IdempotencyKey == "" && !c.config.NoIdempotencyKeys {
 		l.IdempotencyKey = rand.Text()
 	}
 	if l.IdempotencyKey != "" {
-		r.retryable().header("Idempotency-Key", l.IdempotencyKey)
+		r.markRetryable().setHeader("Idempotency-Key", l.IdempotencyKey)
 	}
-	return c.issued(ctx, r)
+	return c.fetchIssuedSession(ctx, r)
 }
 
 // Rotate gives the current session a new key. A retry within the policy's grace period returns the same key. The client
 // keeps using the old key: switch to the new one with With.
-func (c *Client) Rotate(ctx context.Context, options ...Option) (session.Issued, error) {
-	return c.issued(ctx, c.request(http.MethodPost, "/v1/session/rotate", options).retryable())
+func (c *Client) Rotate(ctx context.Context, options ...Option) (session.IssuedSession, error) {
+	return c.fetchIssuedSession(ctx, c.newRequest(http.MethodPost, "/v1/session/rotate", options).markRetryable())
 }
 
 // Reauthenticate verifies the user's credentials again and gives the session a new key. The old key becomes invalid
 // immediately.
-func (c *Client) Reauthenticate(ctx context.Context, p session.Proof, options ...Option) (session.Issued, error) {
-	return c.issued(ctx, c.request(http.MethodPost, "/v1/session/reauthenticate", options).json(apiv1.FromProof(p)))
+func (c *Client) Reauthenticate(
+	ctx context.Context, p session.ReauthCredentials, options ...Option,
+) (session.IssuedSession, error) {
+	return c.fetchIssuedSession(ctx,
+		c.newRequest(http.MethodPost, "/v1/session/reauthenticate", options).withJSONBody(apiv1.FromProof(p)))
 }
 
 // Delegate creates a delegated session, which acts for the current session's user and ends with that session. If the
 // response is lost, an unusable session may remain: find it in lists by session.Session.Label.
-func (c *Client) Delegate(ctx context.Context, d session.Delegation, options ...Option) (session.Issued, error) {
-	return c.issued(ctx, c.request(http.MethodPost, "/v1/session/delegate", options).json(apiv1.FromDelegation(d)))
+func (c *Client) Delegate(
+	ctx context.Context, d session.DelegationRequest, options ...Option,
+) (session.IssuedSession, error) {
+	return c.fetchIssuedSession(ctx,
+		c.newRequest(http.MethodPost, "/v1/session/delegate", options).withJSONBody(apiv1.FromDelegation(d)))
 }
 
 // RevokeIdentity revokes the sessions of a user whom an identity provider has logged out: those with its SID or,
 // without one, all with its Subject. It requires the service or admin role.
-func (c *Client) RevokeIdentity(ctx context.Context, i session.Identity, options ...Option) (session.Revoked, error) {
-	r := c.request(http.MethodPost, "/v1/identity/logout", options).retryable()
-	return c.revoked(ctx, r.json(apiv1.FromIdentity(i)))
+func (c *Client) RevokeIdentity(
+	ctx context.Context, i session.Identity, options ...Option,
+) (session.RevokeResult, error) {
+	r := c.newRequest(http.MethodPost, "/v1/identity/logout", options).markRetryable()
+	return c.fetchRevokeResult(ctx, r.withJSONBody(apiv1.FromIdentity(i)))
 }
 
 // Check returns the current session if it is active. It touches the session unless Peek, Local or MinIndex is given.
-func (c *Client) Check(ctx context.Context, options ...Option) (session.Checked, error) {
-	return c.checked(ctx, c.request(http.MethodGet, "/v1/session", options))
+func (c *Client) Check(ctx context.Context, options ...Option) (session.CheckResult, error) {
+	return c.fetchCheckResult(ctx, c.newRequest(http.MethodGet, "/v1/session", options))
 }
 
 // Touch extends the current session.
-func (c *Client) Touch(ctx context.Context, options ...Option) (session.Checked, error) {
-	return c.checked(ctx, c.request(http.MethodPost, "/v1/session/touch", options).retryable())
+func (c *Client) Touch(ctx context.Context, options ...Option) (session.CheckResult, error) {
+	return c.fetchCheckResult(ctx, c.newRequest(http.MethodPost, "/v1/session/touch", options).markRetryable())
 }
 
 // PatchAttributes updates attributes of the current session; null removes one.
 func (c *Client) PatchAttributes(
 	ctx context.Context, p session.AttributePatch, options ...Option,
-) (session.Checked, error) {
-	return c.patch(ctx, c.request(http.MethodPatch, "/v1/session/attributes", options), p)
+) (session.CheckResult, error) {
+	return c.sendAttributePatch(ctx, c.newRequest(http.MethodPatch, "/v1/session/attributes", options), p)
 }
 
 // SealAttributes is PatchAttributes for values that the cluster stores encrypted.
 func (c *Client) SealAttributes(
 	ctx context.Context, p session.AttributePatch, options ...Option,
-) (session.Checked, error) {
-	return c.patch(ctx, c.request(http.MethodPatch, "/v1/session/sealed_attributes", options), p)
+) (session.CheckResult, error) {
+	return c.sendAttributePatch(ctx, c.newRequest(http.MethodPatch, "/v1/session/sealed_attributes", options), p)
 }
 
 // Logout revokes the current session. An invalid key is not an error.
 func (c *Client) Logout(ctx context.Context, options ...Option) (session.Meta, error) {
-	return c.write(ctx, c.request(http.MethodDelete, "/v1/session", options))
+	return c.doNoContent(ctx, c.newRequest(http.MethodDelete, "/v1/session", options))
 }
 
 // GetSession returns one session. The caller must be its user or an admin.
-func (c *Client) GetSession(ctx context.Context, id session.ID, options ...Option) (session.Checked, error) {
-	return c.checked(ctx, c.request(http.MethodGet, "/v1/sessions/"+id.String(), options))
+func (c *Client) GetSession(ctx context.Context, id session.ID, options ...Option) (session.CheckResult, error) {
+	return c.fetchCheckResult(ctx, c.newRequest(http.MethodGet, "/v1/sessions/"+id.String(), options))
 }
 
 // RevokeSession revokes one session. The caller must be its user or an admin.
@@ -90,86 +98,92 @@ func (c *Client) RevokeSession(ctx context.Context, id session.ID, options ...Op
 
 // ListSessions returns one page of active sessions.
 func (c *Client) ListSessions(
-	ctx context.Context, f session.Filter, p session.Page, options ...Option,
+	ctx context.Context, filter session.Filter, p session.PageRequest, options ...Option,
 ) (session.SessionList, error) {
-	r := c.request(http.MethodGet, "/v1/sessions", options)
-	setFilter(r, f)
-	setPage(r, p)
-	r.flag("newest", p.Newest)
-	return result(ctx, c, r, apiv1.SessionPage.ToDomain)
+	r := c.newRequest(http.MethodGet, "/v1/sessions", options)
+	setFilterParams(r, filter)
+	setPageParams(r, p)
+	r.setQueryFlag("newest", p.Newest)
+	return fetchResult(ctx, c, r, apiv1.SessionPage.ToDomain)
 }
 
 // Sessions iterates over all active sessions that match f, page by page. It stops after yielding an error.
-func (c *Client) Sessions(ctx context.Context, f session.Filter, options ...Option) iter.Seq2[session.Session, error] {
-	return pages(func(p session.Page) ([]session.Session, string, error) {
-		list, err := c.ListSessions(ctx, f, p, options...)
+func (c *Client) Sessions(
+	ctx context.Context, filter session.Filter, options ...Option,
+) iter.Seq2[session.Session, error] {
+	return paginate(func(p session.PageRequest) ([]session.Session, string, error) {
+		list, err := c.ListSessions(ctx, filter, p, options...)
 		return list.Items, list.NextCursor, err
 	})
 }
 
 // RevokeSessions revokes the sessions that match f. A zero f is rejected: see RevokeAllSessions.
-func (c *Client) RevokeSessions(ctx context.Context, f session.Filter, options ...Option) (session.Revoked, error) {
-	r := c.request(http.MethodDelete, "/v1/sessions", options)
-	setFilter(r, f)
-	return c.revoked(ctx, r)
+func (c *Client) RevokeSessions(
+	ctx context.Context, filter session.Filter, options ...Option,
+) (session.RevokeResult, error) {
+	r := c.newRequest(http.MethodDelete, "/v1/sessions", options)
+	setFilterParams(r, filter)
+	return c.fetchRevokeResult(ctx, r)
 }
 
 // RevokeAllSessions revokes every non-permanent session in the cluster, including the caller's.
-func (c *Client) RevokeAllSessions(ctx context.Context, options ...Option) (session.Revoked, error) {
-	r := c.request(http.MethodDelete, "/v1/sessions", options)
-	r.query("all", "true")
-	return c.revoked(ctx, r)
+func (c *Client) RevokeAllSessions(ctx context.Context, options ...Option) (session.RevokeResult, error) {
+	r := c.newRequest(http.MethodDelete, "/v1/sessions", options)
+	r.setQuery("all", "true")
+	return c.fetchRevokeResult(ctx, r)
 }
 
 // RevokeUserSessions revokes a user's sessions.
 func (c *Client) RevokeUserSessions(
-	ctx context.Context, user string, which session.UserSessions, options ...Option,
-) (session.Revoked, error) {
-	r := c.request(http.MethodDelete, userPath(user)+"/sessions", options)
-	r.flag("permanent", which.Permanent)
+	ctx context.Context, user string, which session.UserSessionFilter, options ...Option,
+) (session.RevokeResult, error) {
+	r := c.newRequest(http.MethodDelete, userPath(user)+"/sessions", options)
+	r.setQueryFlag("permanent", which.Permanent)
 	if which.ExceptCurrent {
-		r.query("except", "current")
+		r.setQuery("except", "current")
 	}
-	return c.revoked(ctx, r)
+	return c.fetchRevokeResult(ctx, r)
 }
 
-func (c *Client) issued(ctx context.Context, r *request) (session.Issued, error) {
-	issued, err := result(ctx, c, r, apiv1.IssuedSession.ToDomain)
+func (c *Client) fetchIssuedSession(ctx context.Context, r *request) (session.IssuedSession, error) {
+	issued, err := fetchResult(ctx, c, r, apiv1.IssuedSession.ToDomain)
 	if err == nil && (issued.Key.IsZero() || issued.ID.IsZero()) {
-		return session.Issued{}, errMalformedResponse(errors.New("no valid key and session id"))
+		return session.IssuedSession{}, errMalformedResponse(errors.New("no valid key and session id"))
 	}
 	return issued, err
 }
 
-func (c *Client) patch(ctx context.Context, r *request, p session.AttributePatch) (session.Checked, error) {
+func (c *Client) sendAttributePatch(
+	ctx context.Context, r *request, p session.AttributePatch,
+) (session.CheckResult, error) {
 	if p == nil {
 		p = session.AttributePatch{}
 	}
-	return c.checked(ctx, r.json(p))
+	return c.fetchCheckResult(ctx, r.withJSONBody(p))
 }
 
-func (c *Client) checked(ctx context.Context, r *request) (session.Checked, error) {
-	checked, err := result(ctx, c, r, apiv1.CheckedSession.ToDomain)
+func (c *Client) fetchCheckResult(ctx context.Context, r *request) (session.CheckResult, error) {
+	checked, err := fetchResult(ctx, c, r, apiv1.CheckedSession.ToDomain)
 	if err == nil && checked.ID.IsZero() { // a 200 from another server must not pass as a valid session
-		return session.Checked{}, errMalformedResponse(errors.New("no session id"))
+		return session.CheckResult{}, errMalformedResponse(errors.New("no session id"))
 	}
 	return checked, err
 }
 
-func (c *Client) revoked(ctx context.Context, r *request) (session.Revoked, error) {
-	return result(ctx, c, r, apiv1.Revoked.ToDomain)
+func (c *Client) fetchRevokeResult(ctx context.Context, r *request) (session.RevokeResult, error) {
+	return fetchResult(ctx, c, r, apiv1.Revoked.ToDomain)
 }
 
-func setFilter(r *request, f session.Filter) {
-	r.query("user", f.User)
-	r.query("user_prefix", f.UserPrefix)
-	r.query("policy", f.Policy)
-	r.query("application", f.Application)
-	r.flag("permanent", f.Permanent)
-	if f.ClientAddress.IsValid() {
-		r.query("client_ip", f.ClientAddress.String())
+func setFilterParams(r *request, filter session.Filter) {
+	r.setQuery("user", filter.User)
+	r.setQuery("user_prefix", filter.UserPrefix)
+	r.setQuery("policy", filter.Policy)
+	r.setQuery("application", filter.Application)
+	r.setQueryFlag("permanent", filter.Permanent)
+	if filter.ClientAddress.IsValid() {
+		r.setQuery("client_ip", filter.ClientAddress.String())
 	}
-	if f.IdleLongerThan > 0 {
-		r.query("idle_longer_than", apiv1.Seconds(f.IdleLongerThan).String())
+	if filter.IdleLongerThan > 0 {
+		r.setQuery("idle_longer_than", apiv1.Seconds(filter.IdleLongerThan).String())
 	}
 }

@@ -47,7 +47,7 @@ func TestTLS_ExplainsErrors(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			if _, err = c.ListUsers(context.Background(), session.Page{}); err == nil ||
+			if _, err = c.ListUsers(context.Background(), session.PageRequest{}); err == nil ||
 				!strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want %q in it", err, test.want)
 			}

@@ -12,21 +12,22 @@ import (
 
 // CreateUser creates a user.
 func (c *Client) CreateUser(ctx context.Context, u session.NewUser, options ...Option) (session.UserResult, error) {
-	r := c.request(http.MethodPost, "/v1/users", options).json(apiv1.FromNewUser(u))
-	return result(ctx, c, r, apiv1.User.ToDomain)
+	r := c.newRequest(http.MethodPost, "/v1/users", options).withJSONBody(apiv1.FromNewUser(u))
+	return fetchResult(ctx, c, r, apiv1.User.ToDomain)
 }
 
 // GetUser returns one user.
 func (c *Client) GetUser(ctx context.Context, name string, options ...Option) (session.UserResult, error) {
-	return result(ctx, c, c.request(http.MethodGet, userPath(name), options), apiv1.User.ToDomain)
+	return fetchResult(ctx, c, c.newRequest(http.MethodGet, userPath(name), options), apiv1.User.ToDomain)
 }
 
 // UpdateUser updates a user; nil fields are left unchanged. ch.IfMatch is equivalent to the option IfMatch.
 func (c *Client) UpdateUser(
 	ctx context.Context, name string, ch session.UserChange, options ...Option,
 ) (session.UserResult, error) {
-	r := c.request(http.MethodPatch, userPath(name), options).ifMatch(ch.IfMatch).json(apiv1.FromUserChange(ch))
-	return result(ctx, c, r, apiv1.User.ToDomain)
+	r := c.newRequest(http.MethodPatch, userPath(name), options).withIfMatch(ch.IfMatch).withJSONBody(
+		apiv1.FromUserChange(ch))
+	return fetchResult(ctx, c, r, apiv1.User.ToDomain)
 }
 
 // DeleteUser deletes a user and revokes their sessions.
@@ -35,25 +36,27 @@ func (c *Client) DeleteUser(ctx context.Context, name string, options ...Option)
 }
 
 // Unlock clears the failed-login throttle of a user or an address.
-func (c *Client) Unlock(ctx context.Context, w session.WrongPasswords, options ...Option) (session.Unlocked, error) {
-	r := c.request(http.MethodDelete, "/v1/throttle", options)
-	r.query("user", w.User)
-	if w.ClientAddress.IsValid() {
-		r.query("client_ip", w.ClientAddress.String())
+func (c *Client) Unlock(
+	ctx context.Context, target session.UnlockRequest, options ...Option,
+) (session.UnlockResult, error) {
+	r := c.newRequest(http.MethodDelete, "/v1/throttle", options)
+	r.setQuery("user", target.User)
+	if target.ClientAddress.IsValid() {
+		r.setQuery("client_ip", target.ClientAddress.String())
 	}
-	return result(ctx, c, r, apiv1.Unlocked.ToDomain)
+	return fetchResult(ctx, c, r, apiv1.Unlocked.ToDomain)
 }
 
 // ListUsers returns one page of users.
-func (c *Client) ListUsers(ctx context.Context, p session.Page, options ...Option) (session.UserList, error) {
-	r := c.request(http.MethodGet, "/v1/users", options)
-	setPage(r, p)
-	return result(ctx, c, r, apiv1.UserPage.ToDomain)
+func (c *Client) ListUsers(ctx context.Context, p session.PageRequest, options ...Option) (session.UserList, error) {
+	r := c.newRequest(http.MethodGet, "/v1/users", options)
+	setPageParams(r, p)
+	return fetchResult(ctx, c, r, apiv1.UserPage.ToDomain)
 }
 
 // Users iterates over all users, sorted by name. It stops after yielding an error.
 func (c *Client) Users(ctx context.Context, options ...Option) iter.Seq2[session.User, error] {
-	return pages(func(p session.Page) ([]session.User, string, error) {
+	return paginate(func(p session.PageRequest) ([]session.User, string, error) {
 		list, err := c.ListUsers(ctx, p, options...)
 		return list.Items, list.NextCursor, err
 	})

@@ -11,10 +11,10 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// peers holds what this node has learned about other nodes outside the log: the records they announced (claims) and
-// their last contact. All of it is a hint. A wrong address is harmless, because the handshake verifies the peer's node
-// id.
-type peers struct {
+// peerTracker holds what this node has learned about other nodes outside the log: the records they announced (claims)
+// and their last contact. All of it is a hint. A wrong address is harmless, because the handshake verifies the peer's
+// node id.
+type peerTracker struct {
 	opened time.Time
 
 	mu        sync.RWMutex
@@ -24,8 +24,8 @@ type peers struct {
 	verifying map[string]bool // nodes whose claim is being verified
 }
 
-func newPeers() *peers {
-	return &peers{
+func newPeerTracker() *peerTracker {
+	return &peerTracker{
 		opened:    time.Now(),
 		claims:    map[string]*clusterpb.Member{},
 		seen:      map[string]time.Time{},
@@ -34,8 +34,8 @@ func newPeers() *peers {
 	}
 }
 
-// beginVerify marks a claim of id as being verified, until endVerify. It returns false if one already is.
-func (p *peers) beginVerify(id string) bool {
+// beginClaimCheck marks a claim of id as being verified, until endClaimCheck. It returns false if one already is.
+func (p *peerTracker) beginClaimCheck(id string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.verifying[id] {
@@ -45,14 +45,14 @@ func (p *peers) beginVerify(id string) bool {
 	return true
 }
 
-func (p *peers) endVerify(id string) {
+func (p *peerTracker) endClaimCheck(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.verifying, id)
 }
 
-// recordClaim stores the record that a node announced. The higher incarnation wins.
-func (p *peers) recordClaim(m *clusterpb.Member) {
+// recordAnnouncement stores the record that a node announced. The higher incarnation wins.
+func (p *peerTracker) recordAnnouncement(m *clusterpb.Member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if old := p.claims[m.GetId()]; old == nil || old.GetIncarnation() <= m.GetIncarnation() {
@@ -60,22 +60,22 @@ func (p *peers) recordClaim(m *clusterpb.Member) {
 	}
 }
 
-// claimOf returns the last record that id announced, or nil.
-func (p *peers) claimOf(id string) *clusterpb.Member {
+// lastAnnouncement returns the last record that id announced, or nil.
+func (p *peerTracker) lastAnnouncement(id string) *clusterpb.Member {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.claims[id]
 }
 
 // markAlive records a contact with id.
-func (p *peers) markAlive(id string) {
+func (p *peerTracker) markAlive(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.seen[id] = time.Now()
 }
 
 // setGossipAlive records the nodes that gossip currently reports alive.
-func (p *peers) setGossipAlive(ids map[string]bool) {
+func (p *peerTracker) setGossipAlive(ids map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.gossip = ids
@@ -85,21 +85,21 @@ func (p *peers) setGossipAlive(ids map[string]bool) {
 }
 
 // isGossipAlive reports whether gossip considers id alive.
-func (p *peers) isGossipAlive(id string) bool {
+func (p *peerTracker) isGossipAlive(id string) bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.gossip[id]
 }
 
 // lastSeen returns the time of the last contact with id, or zero.
-func (p *peers) lastSeen(id string) time.Time {
+func (p *peerTracker) lastSeen(id string) time.Time {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.seen[id]
 }
 
 // sinceLastSeen returns the time since the last contact with id, or since this node started if there was none.
-func (p *peers) sinceLastSeen(id string) time.Duration {
+func (p *peerTracker) sinceLastSeen(id string) time.Duration {
 	seen := p.lastSeen(id)
 	if seen.IsZero() {
 		seen = p.opened
@@ -107,17 +107,17 @@ func (p *peers) sinceLastSeen(id string) time.Duration {
 	return time.Since(seen)
 }
 
-// retain drops all nodes except the given ones.
-func (p *peers) retain(ids map[string]bool) {
+// retainOnly drops all nodes except the given ones.
+func (p *peerTracker) retainOnly(ids map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.claims, func(id string, _ *clusterpb.Member) bool { return !ids[id] })
 	maps.DeleteFunc(p.seen, func(id string, _ time.Time) bool { return !ids[id] })
 }
 
-// latestRecord returns the newest known record of a node, from a claim or from the log, or nil.
-func (c *Cluster) latestRecord(id string) *clusterpb.Member {
-	record, claim := c.table.get(id), c.peers.claimOf(id)
+// latestMemberRecord returns the newest known record of a node, from a claim or from the log, or nil.
+func (c *Cluster) latestMemberRecord(id string) *clusterpb.Member {
+	record, claim := c.table.get(id), c.peers.lastAnnouncement(id)
 	if claim != nil && claim.GetIncarnation() >= record.GetIncarnation() {
 		return claim
 	}
@@ -126,11 +126,11 @@ func (c *Cluster) latestRecord(id string) *clusterpb.Member {
 
 // addressOf returns the best known peer address of a member: from its latest record, or else its address at admission.
 func (c *Cluster) addressOf(id string) (string, bool) {
-	if m := c.latestRecord(id); m.GetPeerAddress() != "" {
+	if m := c.latestMemberRecord(id); m.GetPeerAddress() != "" {
 		return m.GetPeerAddress(), true
 	}
-	if s, member := c.server(id); member {
-		return admittedAt(s), true
+	if s, member := c.raftServer(id); member {
+		return admissionAddress(s), true
 	}
 	return "", false
 }
@@ -141,7 +141,7 @@ func (c *Cluster) registeredAddress(s raft.Server) string {
 	if addr := c.table.get(string(s.ID)).GetPeerAddress(); addr != "" {
 		return addr
 	}
-	return admittedAt(s)
+	return admissionAddress(s)
 }
 
 // serverAddress returns the address stored in the Raft configuration: the node id plus the address at admission. It
@@ -149,11 +149,11 @@ func (c *Cluster) registeredAddress(s raft.Server) string {
 // followerReplication.peer without the lock). A member that changes address updates its record instead. The id
 // distinguishes two servers when one is admitted at the other's former address.
 func serverAddress(id, addr string) raft.ServerAddress {
-	return link.ExpectNode(id, raft.ServerAddress(addr))
+	return link.AddressWithNodeID(id, raft.ServerAddress(addr))
 }
 
-// admittedAt returns the address that a server had at admission.
-func admittedAt(s raft.Server) string { return link.Expected(s.Address).Addr }
+// admissionAddress returns the address that a server had at admission.
+func admissionAddress(s raft.Server) string { return link.ParsePeerAddress(s.Address).Addr }
 
 // ServerAddr implements raft.ServerAddressProvider. The result holds the address to dial and the node id to expect.
 func (c *Cluster) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
@@ -164,11 +164,11 @@ func (c *Cluster) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	if !ok {
 		return "", newError(CodeUnknownNode, "no address is known for node %s", id)
 	}
-	return link.ExpectNode(string(id), raft.ServerAddress(addr)), nil
+	return link.AddressWithNodeID(string(id), raft.ServerAddress(addr)), nil
 }
 
-// servers returns Raft's latest configuration; empty before bootstrap.
-func (c *Cluster) servers() []raft.Server {
+// raftServers returns Raft's latest configuration; empty before bootstrap.
+func (c *Cluster) raftServers() []raft.Server {
 	r := c.raft.Load()
 	if r == nil {
 		return nil
@@ -176,9 +176,9 @@ func (c *Cluster) servers() []raft.Server {
 	return r.GetConfiguration().Configuration().Servers
 }
 
-// server returns id's entry in Raft's latest configuration.
-func (c *Cluster) server(id string) (raft.Server, bool) {
-	servers := c.servers()
+// raftServer returns id's entry in Raft's latest configuration.
+func (c *Cluster) raftServer(id string) (raft.Server, bool) {
+	servers := c.raftServers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == id })
 	if i < 0 {
 		return raft.Server{}, false
@@ -186,9 +186,9 @@ func (c *Cluster) server(id string) (raft.Server, bool) {
 	return servers[i], true
 }
 
-// voters returns the ids of the voters.
-func (c *Cluster) voters() []string {
-	servers := c.servers()
+// voterIDs returns the ids of the voters.
+func (c *Cluster) voterIDs() []string {
+	servers := c.raftServers()
 	ids := make([]string, 0, len(servers))
 	for _, s := range servers {
 		if s.Suffrage == raft.Voter {

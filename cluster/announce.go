@@ -27,7 +27,7 @@ func (c *Cluster) announcement() *clusterpb.AnnounceRequest {
 	id := c.ident.get()
 	incarnation := id.Incarnation
 	if record := c.table.get(id.NodeID); record.GetRunId() == c.runID {
-		incarnation = record.GetIncarnation() // verifyClaim may have raised it
+		incarnation = record.GetIncarnation() // verifyAnnouncement may have raised it
 	}
 	return &clusterpb.AnnounceRequest{
 		ClusterName: c.cfg.ClusterName,
@@ -51,7 +51,7 @@ func (c *Cluster) announceLoop(ctx context.Context) {
 		_, changed := c.Leadership()
 		registered, removed, err := c.ensureRegistered(ctx)
 		if removed {
-			c.becomeRemoved()
+			c.markSelfRemoved()
 			return
 		}
 		switch {
@@ -78,7 +78,7 @@ func (c *Cluster) announceLoop(ctx context.Context) {
 // explains why neither is known.
 func (c *Cluster) ensureRegistered(ctx context.Context) (registered, removed bool, err error) {
 	// The tombstone alone is not enough: the others may need this node's vote to change the configuration.
-	if _, member := c.server(c.NodeID()); !member && c.table.isRemoved(c.NodeID()) {
+	if _, member := c.raftServer(c.NodeID()); !member && c.table.isRemoved(c.NodeID()) {
 		return false, true, nil
 	}
 	if c.isRegistered() {
@@ -90,14 +90,15 @@ func (c *Cluster) ensureRegistered(ctx context.Context) (registered, removed boo
 	case errors.Is(err, ErrRemoved):
 		return false, true, nil
 	case errors.Is(err, ErrDuplicateID):
-		c.fatal(err)
+		c.failFatally(err)
 	}
 	return err == nil, false, err
 }
 
 // isRegistered reports whether the cluster has this node's current record and the leader is in contact with it.
 func (c *Cluster) isRegistered() bool {
-	if _, member := c.server(c.NodeID()); !member || !proto.Equal(c.table.get(c.NodeID()), c.announcement().GetMember()) {
+	if _, member := c.raftServer(c.NodeID()); !member || !proto.Equal(c.table.get(c.NodeID()),
+		c.announcement().GetMember()) {
 		return false
 	}
 	r := c.raft.Load()
@@ -109,15 +110,15 @@ func (c *Cluster) announce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	q := c.announcement()
-	if _, ok := c.Leading(); ok {
-		m, err := c.verifyClaim(ctx, q.GetMember())
+	if _, ok := c.LeaderEpoch(); ok {
+		m, err := c.verifyAnnouncement(ctx, q.GetMember())
 		if err != nil {
 			return err
 		}
-		return c.admit(ctx, m)
+		return c.admitMember(ctx, m)
 	}
 	err := error(ErrNoLeader)
-	for _, to := range c.contacts() {
+	for _, to := range c.announceTargets() {
 		err = c.callProto(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
 		if err == nil || !isRetryable(err) {
 			return err
@@ -126,8 +127,8 @@ func (c *Cluster) announce(ctx context.Context) error {
 	return err
 }
 
-// contacts returns the peers to announce to: the leader, then the other members, then the join addresses.
-func (c *Cluster) contacts() []link.Peer {
+// announceTargets returns the peers to announce to: the leader, then the other members, then the join addresses.
+func (c *Cluster) announceTargets() []link.Peer {
 	var list []link.Peer
 	_, leader := c.raft.Load().LeaderWithID()
 	add := func(id string) {
@@ -138,7 +139,7 @@ func (c *Cluster) contacts() []link.Peer {
 	if leader != "" {
 		add(string(leader))
 	}
-	for _, s := range c.servers() {
+	for _, s := range c.raftServers() {
 		if s.ID != leader {
 			add(string(s.ID))
 		}
@@ -168,25 +169,25 @@ func (c *Cluster) serveAnnounce(
 		return nil, newError(CodeConflict, "this is cluster %s, the node belongs to cluster %s", clusterID, q.GetClusterId())
 	case !q.GetForwarded() && q.GetMember().GetId() != from.NodeID:
 		return nil, newError(CodeInvalid, "the announcement's node id differs from the authenticated one")
-	case !wellFormed(q.GetMember()):
+	case !isValidMember(q.GetMember()):
 		return nil, newError(CodeInvalid, "the announcement lacks an id or a peer address, or a field is too long")
 	}
-	m, err := c.verifyClaim(ctx, q.GetMember())
+	m, err := c.verifyAnnouncement(ctx, q.GetMember())
 	if err != nil {
 		return nil, err
 	}
 	c.peers.markAlive(m.GetId())
 	q = proto.CloneOf(q)
 	q.Member = m
-	if err := c.admitOrForward(ctx, q); err != nil {
+	if err := c.admitOrForwardMember(ctx, q); err != nil {
 		return nil, err
 	}
 	return &clusterpb.AnnounceResponse{ClusterId: clusterID}, nil
 }
 
-// wellFormed reports whether a record is complete and small enough for the log. Every snapshot and every member will
+// isValidMember reports whether a record is complete and small enough for the log. Every snapshot and every member will
 // hold it.
-func wellFormed(m *clusterpb.Member) bool {
+func isValidMember(m *clusterpb.Member) bool {
 	for _, addr := range []string{m.GetPeerAddress(), m.GetApiAddress(), m.GetGossipAddress()} {
 		if len(addr) > maxAddressBytes {
 			return false
@@ -197,25 +198,25 @@ func wellFormed(m *clusterpb.Member) bool {
 		len(m.GetName()) <= MaxNameBytes
 }
 
-func (c *Cluster) admitOrForward(ctx context.Context, q *clusterpb.AnnounceRequest) error {
-	if _, ok := c.Leading(); ok {
-		return c.admit(ctx, q.GetMember())
+func (c *Cluster) admitOrForwardMember(ctx context.Context, q *clusterpb.AnnounceRequest) error {
+	if _, ok := c.LeaderEpoch(); ok {
+		return c.admitMember(ctx, q.GetMember())
 	}
 	if q.GetForwarded() {
 		return ErrNotLeader
 	}
 	q.Forwarded = true
-	return c.atLeaderOnce(ctx,
-		func(ctx context.Context) error { return c.admit(ctx, q.GetMember()) },
+	return c.tryOnLeader(ctx,
+		func(ctx context.Context) error { return c.admitMember(ctx, q.GetMember()) },
 		func(ctx context.Context, to link.Peer) error {
 			return c.callProto(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
 		})
 }
 
-// becomeRemoved stops Raft, so that this node starts no elections, and persists the removal.
-func (c *Cluster) becomeRemoved() {
-	if err := c.ident.update(func(id *identity) { id.Removed = true }); err != nil {
-		c.fatal(err)
+// markSelfRemoved stops Raft, so that this node starts no elections, and persists the removal.
+func (c *Cluster) markSelfRemoved() {
+	if err := c.ident.update(func(id *nodeIdentity) { id.Removed = true }); err != nil {
+		c.failFatally(err)
 		return
 	}
 	const removed = "the cluster has removed this node: stop it, or empty its data directory and start it as a new node"
@@ -224,9 +225,9 @@ func (c *Cluster) becomeRemoved() {
 	c.removedOnce.Do(func() { close(c.removed) })
 }
 
-// Join invites the node at peerAddress, which must not belong to a cluster yet, and waits until it is a member. It can
-// be called on any node.
-func (c *Cluster) Join(ctx context.Context, peerAddress string) error {
+// AddMember invites the node at peerAddress, which must not belong to a cluster yet, and waits until it is a member. It
+// can be called on any node.
+func (c *Cluster) AddMember(ctx context.Context, peerAddress string) error {
 	if c.cfg.Standalone {
 		return newError(
 			CodeConflict,
@@ -254,7 +255,7 @@ func (c *Cluster) Join(ctx context.Context, peerAddress string) error {
 	tick := time.NewTicker(c.cfg.ElectionTimeout / 5)
 	defer tick.Stop()
 	for {
-		if _, member := c.server(a.GetNodeId()); member {
+		if _, member := c.raftServer(a.GetNodeId()); member {
 			return nil
 		}
 		select {

@@ -26,7 +26,7 @@ func (a *appliedIndex) advance(index uint64) {
 	defer a.mu.Unlock()
 	a.index.Store(index)
 	for len(a.waiters) > 0 && a.waiters[0].index <= index {
-		close(heap.Pop(&a.waiters).(*waiter).done)
+		close(heap.Pop(&a.waiters).(*indexWaiter).done)
 	}
 }
 
@@ -35,38 +35,38 @@ func (a *appliedIndex) wait(ctx context.Context, index uint64) error {
 	if a.index.Load() >= index {
 		return nil
 	}
-	w := a.enqueue(index)
+	w := a.addWaiter(index)
 	if w == nil {
-		return a.result(index)
+		return a.waitResult(index)
 	}
 	select {
 	case <-w.done:
-		return a.result(index)
+		return a.waitResult(index)
 	case <-ctx.Done():
 		a.removeWaiter(w)
 		return context.Cause(ctx)
 	}
 }
 
-func (a *appliedIndex) enqueue(index uint64) *waiter {
+func (a *appliedIndex) addWaiter(index uint64) *indexWaiter {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed || a.index.Load() >= index {
 		return nil
 	}
-	w := &waiter{index: index, done: make(chan struct{})}
+	w := &indexWaiter{index: index, done: make(chan struct{})}
 	heap.Push(&a.waiters, w)
 	return w
 }
 
-func (a *appliedIndex) result(index uint64) error {
+func (a *appliedIndex) waitResult(index uint64) error {
 	if a.index.Load() >= index {
 		return nil
 	}
 	return ErrClosed
 }
 
-func (a *appliedIndex) removeWaiter(w *waiter) {
+func (a *appliedIndex) removeWaiter(w *indexWaiter) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if w.heapIndex >= 0 {
@@ -80,18 +80,18 @@ func (a *appliedIndex) close() {
 	defer a.mu.Unlock()
 	a.closed = true
 	for len(a.waiters) > 0 {
-		close(heap.Pop(&a.waiters).(*waiter).done)
+		close(heap.Pop(&a.waiters).(*indexWaiter).done)
 	}
 }
 
-type waiter struct {
+type indexWaiter struct {
 	index     uint64
 	done      chan struct{}
 	heapIndex int // -1 when not in the heap
 }
 
 // waiterHeap is a min-heap ordered by index.
-type waiterHeap []*waiter
+type waiterHeap []*indexWaiter
 
 func (h waiterHeap) Len() int           { return len(h) }
 func (h waiterHeap) Less(i, j int) bool { return h[i].index < h[j].index }
@@ -102,7 +102,7 @@ func (h waiterHeap) Swap(i, j int) {
 
 // Push implements heap.Interface.
 func (h *waiterHeap) Push(x any) {
-	w := x.(*waiter)
+	w := x.(*indexWaiter)
 	w.heapIndex = len(*h)
 	*h = append(*h, w)
 }

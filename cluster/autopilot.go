@@ -21,20 +21,20 @@ const (
 	cleanupInterval = time.Second
 )
 
-// pilot runs raft-autopilot while this node is the leader. It monitors members, promotes caught-up non-voters and
-// removes dead members.
-type pilot struct {
+// autopilotRunner runs raft-autopilot while this node is the leader. It monitors members, promotes caught-up non-voters
+// and removes dead members.
+type autopilotRunner struct {
 	c        *Cluster
 	state    atomic.Pointer[autopilot.State] // nil unless this node is the leader
 	removals sync.WaitGroup                  // in progress
 }
 
-func newPilot(c *Cluster) *pilot { return &pilot{c: c} }
+func newAutopilotRunner(c *Cluster) *autopilotRunner { return &autopilotRunner{c: c} }
 
 // run blocks until ctx is done and all its goroutines have exited.
-func (p *pilot) run(ctx context.Context) {
+func (p *autopilotRunner) run(ctx context.Context) {
 	update, reconcile := p.intervals()
-	ap := autopilot.New(pilotRaft{p.c.raft.Load(), p.c, ctx}, &delegate{p, ctx},
+	ap := autopilot.New(autopilotRaft{p.c.raft.Load(), p.c, ctx}, &autopilotDelegate{p, ctx},
 		autopilot.WithLogger(newRaftLogger(p.c.ctx, p.c.log, "autopilot")),
 		autopilot.WithPromoter(&promoter{c: p.c}),
 		autopilot.WithUpdateInterval(update),
@@ -57,13 +57,13 @@ func (p *pilot) run(ctx context.Context) {
 
 // intervals returns how often autopilot polls members and how often it reconciles. It polls a few times per
 // stabilization period.
-func (p *pilot) intervals() (update, reconcile time.Duration) {
+func (p *autopilotRunner) intervals() (update, reconcile time.Duration) {
 	update = min(max(p.c.cfg.PromoteAfter/4, 200*time.Millisecond), autopilot.DefaultUpdateInterval)
 	return update, 2 * update
 }
 
-// pilotRaft adapts Raft for autopilot.
-type pilotRaft struct {
+// autopilotRaft adapts Raft for autopilot.
+type autopilotRaft struct {
 	*raft.Raft
 	c   *Cluster
 	ctx context.Context
@@ -71,17 +71,17 @@ type pilotRaft struct {
 
 // AddVoter promotes a member under the membership lock. Autopilot decides on slightly stale state, and a node that was
 // removed since must not be added back as a voter.
-func (p pilotRaft) AddVoter(
+func (p autopilotRaft) AddVoter(
 	id raft.ServerID,
 	addr raft.ServerAddress,
 	prevIndex uint64,
 	timeout time.Duration,
 ) raft.IndexFuture {
-	if err := p.c.lockChanges(p.ctx); err != nil {
+	if err := p.c.lockMembership(p.ctx); err != nil {
 		return errorFuture{err}
 	}
-	defer p.c.unlockChanges()
-	s, member := p.c.server(string(id))
+	defer p.c.unlockMembership()
+	s, member := p.c.raftServer(string(id))
 	if !member || s.Address != addr || p.c.table.isRemoved(string(id)) {
 		return errorFuture{newError(CodeConflict, "node %s was removed or changed its address in the meantime", id)}
 	}
@@ -105,8 +105,8 @@ type memberHealth struct {
 	lastIndex, lastTerm uint64
 }
 
-// health returns the health of a member. Only the leader knows it.
-func (p *pilot) health(id string) (memberHealth, bool) {
+// memberHealth returns the health of a member. Only the leader knows it.
+func (p *autopilotRunner) memberHealth(id string) (memberHealth, bool) {
 	state := p.state.Load()
 	if state == nil {
 		return memberHealth{}, false
@@ -125,19 +125,19 @@ func (c *Cluster) isCaughtUp(id raft.ServerID) bool {
 		return true
 	}
 	r := c.raft.Load()
-	index, at := c.transport.Acknowledged(id, r.CurrentTerm())
+	index, at := c.transport.LastAcked(id, r.CurrentTerm())
 	maxAge := 2 * (c.cfg.ElectionTimeout + c.cfg.CommitTimeout)
 	return index > 0 && index+maxPromotionLag >= r.LastIndex() && time.Since(at) < maxAge
 }
 
-// delegate implements autopilot.ApplicationIntegration.
-type delegate struct {
-	*pilot
+// autopilotDelegate implements autopilot.ApplicationIntegration.
+type autopilotDelegate struct {
+	*autopilotRunner
 	ctx context.Context
 }
 
 // AutopilotConfig returns the autopilot settings.
-func (d *delegate) AutopilotConfig() *autopilot.Config {
+func (d *autopilotDelegate) AutopilotConfig() *autopilot.Config {
 	return &autopilot.Config{
 		CleanupDeadServers:      d.c.cfg.DeadAfter > 0,
 		LastContactThreshold:    livenessWindow(d.c.cfg.ElectionTimeout),
@@ -148,21 +148,21 @@ func (d *delegate) AutopilotConfig() *autopilot.Config {
 }
 
 // NotifyState stores the latest state for Members.
-func (d *delegate) NotifyState(s *autopilot.State) { d.state.Store(s) }
+func (d *autopilotDelegate) NotifyState(s *autopilot.State) { d.state.Store(s) }
 
 // KnownServers returns exactly the Raft configuration, so that autopilot never removes a server as stale.
-func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
+func (d *autopilotDelegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 	known := map[raft.ServerID]*autopilot.Server{}
-	for _, s := range d.c.servers() {
+	for _, s := range d.c.raftServers() {
 		known[s.ID] = &autopilot.Server{
-			ID: s.ID, Name: string(s.ID), Address: s.Address, NodeStatus: d.status(string(s.ID)),
+			ID: s.ID, Name: string(s.ID), Address: s.Address, NodeStatus: d.nodeStatus(string(s.ID)),
 			RaftVersion: raft.ProtocolVersionMax, IsLeader: string(s.ID) == d.c.NodeID(), NodeType: autopilot.NodeVoter,
 		}
 	}
 	return known
 }
 
-func (d *delegate) status(id string) autopilot.NodeStatus {
+func (d *autopilotDelegate) nodeStatus(id string) autopilot.NodeStatus {
 	if d.c.isAlive(id) {
 		return autopilot.NodeAlive
 	}
@@ -170,7 +170,7 @@ func (d *delegate) status(id string) autopilot.NodeStatus {
 }
 
 // FetchServerStats queries every server for its last log index and term.
-func (d *delegate) FetchServerStats(
+func (d *autopilotDelegate) FetchServerStats(
 	ctx context.Context,
 	servers map[raft.ServerID]*autopilot.Server,
 ) map[raft.ServerID]*autopilot.ServerStats {
@@ -179,9 +179,9 @@ func (d *delegate) FetchServerStats(
 		wg  sync.WaitGroup
 		out = map[raft.ServerID]*autopilot.ServerStats{}
 	)
-	for _, s := range d.c.servers() { // including dead ones: a response marks them alive
+	for _, s := range d.c.raftServers() { // including dead ones: a response marks them alive
 		wg.Go(func() {
-			stats, err := d.fetch(ctx, string(s.ID))
+			stats, err := d.fetchStats(ctx, string(s.ID))
 			if err != nil {
 				return
 			}
@@ -194,10 +194,10 @@ func (d *delegate) FetchServerStats(
 	return out
 }
 
-func (d *delegate) fetch(ctx context.Context, id string) (*autopilot.ServerStats, error) {
+func (d *autopilotDelegate) fetchStats(ctx context.Context, id string) (*autopilot.ServerStats, error) {
 	a := new(clusterpb.Stats)
 	if id == d.c.NodeID() {
-		local, err := d.c.stats(ctx, link.Identity{}, nil)
+		local, err := d.c.serveRaftStats(ctx, link.Identity{}, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -216,28 +216,28 @@ func (d *delegate) fetch(ctx context.Context, id string) (*autopilot.ServerStats
 }
 
 // RemoveFailedServer removes a long-dead member. It works in the background, as autopilot requires.
-func (d *delegate) RemoveFailedServer(s *autopilot.Server) {
+func (d *autopilotDelegate) RemoveFailedServer(s *autopilot.Server) {
 	d.removals.Go(func() {
 		ctx, cancel := context.WithTimeout(d.ctx, changeTimeout)
 		defer cancel()
-		err := d.c.removeDead(ctx, string(s.ID))
+		err := d.c.removeDeadMember(ctx, string(s.ID))
 		if err != nil && !errors.Is(err, ErrNotLeader) && d.ctx.Err() == nil {
 			d.c.log.Warn("cannot remove a dead member yet; retrying", "member", s.ID, "error", err)
 		}
 	})
 }
 
-// removeDead removes an unresponsive member, unless too few voters would remain.
-func (c *Cluster) removeDead(ctx context.Context, id string) error {
-	if err := c.lockChanges(ctx); err != nil {
+// removeDeadMember removes an unresponsive member, unless too few voters would remain.
+func (c *Cluster) removeDeadMember(ctx context.Context, id string) error {
+	if err := c.lockMembership(ctx); err != nil {
 		return err
 	}
-	defer c.unlockChanges()
-	if _, member := c.server(id); !member || !c.isDead(ctx, id, c.cfg.DeadAfter) {
+	defer c.unlockMembership()
+	if _, member := c.raftServer(id); !member || !c.isDead(ctx, id, c.cfg.DeadAfter) {
 		return nil
 	}
 	// Use the rule for live members: automatic removal never goes below bootstrap_expect.
-	return c.removeLocked(ctx, id, false)
+	return c.removeMemberLocked(ctx, id, false)
 }
 
 // promoter tightens two autopilot rules. A node is promoted only after this leader has seen it stable for

@@ -29,7 +29,7 @@ func benchCluster(b *testing.B) (leader *cluster.Cluster, follower *cluster.Clus
 	}
 	for leader == nil {
 		for i, c := range nodes {
-			if _, ok := c.Leading(); ok {
+			if _, ok := c.LeaderEpoch(); ok {
 				leader, follower = c, nodes[(i+1)%3]
 			}
 		}

@@ -28,23 +28,23 @@ const (
 	knownPeerTTL     = 30 * time.Second       // since the last contact
 )
 
-// bootstrap drives a node until it belongs to a cluster. DESIGN.md describes the protocol. In short:
+// bootstrapper drives a node until it belongs to a cluster. DESIGN.md describes the protocol. In short:
 //
 //  1. The nodes probe each other's state.
 //  2. When bootstrap_expect nodes see the same candidates, the one with the lowest id proposes them as the cluster.
 //  3. Each node stores that proposal durably and never accepts another.
 //  4. The cluster exists once a node learns that all candidates have stored it.
-type bootstrap struct {
+type bootstrapper struct {
 	c *Cluster
 
-	unreachable *failureTracker // addresses of the join list
-	rejections  *failureTracker // clusters that rejected this node, by id
+	unreachable *addressFailures // addresses of the join list
+	rejections  *addressFailures // clusters that rejected this node, by id
 
 	reasons []string // this round's status messages; guarded by mu
 
 	mu         sync.Mutex // held while storing a proposal, so that only one is accepted
-	candidates []candidate
-	known      map[string]knownPeer
+	candidates []bootstrapCandidate
+	known      map[string]discoveredPeer
 	invited    []string // addresses to probe in addition to Config.Join
 
 	// joining is the id of the cluster that this node is trying to join, or nil. While it is set, the node accepts no
@@ -55,38 +55,38 @@ type bootstrap struct {
 	fastRounds int           // early rounds left, since misconfigured nodes change forever; used by run only
 }
 
-type knownPeer struct {
-	candidate
+type discoveredPeer struct {
+	bootstrapCandidate
 	lastSeen time.Time
 	progress string // its reported state; "" if known only through other nodes
 }
 
-func newBootstrap(c *Cluster) *bootstrap {
-	return &bootstrap{
+func newBootstrapper(c *Cluster) *bootstrapper {
+	return &bootstrapper{
 		c:           c,
-		unreachable: newFailureTracker(),
-		rejections:  newFailureTracker(),
-		known:       map[string]knownPeer{},
+		unreachable: newAddressFailures(),
+		rejections:  newAddressFailures(),
+		known:       map[string]discoveredPeer{},
 		wakeup:      make(chan struct{}, 1),
 		fastRounds:  maxFastRounds,
 	}
 }
 
 // run probes peers until this node belongs to a cluster, then returns nil.
-func (b *bootstrap) run(ctx context.Context) error {
+func (b *bootstrapper) run(ctx context.Context) error {
 	for {
-		done, err := b.round(ctx)
+		done, err := b.runRound(ctx)
 		if done || err != nil {
 			return err
 		}
-		if err := b.pause(ctx); err != nil {
+		if err := b.awaitNextRound(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// pause waits for the next round.
-func (b *bootstrap) pause(ctx context.Context) error {
+// awaitNextRound waits for the next round.
+func (b *bootstrapper) awaitNextRound(ctx context.Context) error {
 	rest := time.After(probeInterval + rand.N(probeInterval/2))
 	select {
 	case <-time.After(minProbeInterval):
@@ -109,22 +109,22 @@ func (b *bootstrap) pause(ctx context.Context) error {
 }
 
 // wake starts the next round early.
-func (b *bootstrap) wake() {
+func (b *bootstrapper) wake() {
 	select {
 	case b.wakeup <- struct{}{}:
 	default: // already signaled
 	}
 }
 
-// addReason adds a message to this round's status.
-func (b *bootstrap) addReason(format string, args ...any) {
+// addStatusReason adds a message to this round's status.
+func (b *bootstrapper) addStatusReason(format string, args ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reasons = append(b.reasons, fmt.Sprintf(format, args...))
 }
 
-// publishReasons publishes this round's messages as the node's status reason.
-func (b *bootstrap) publishReasons() {
+// publishStatusReasons publishes this round's messages as the node's status reason.
+func (b *bootstrapper) publishStatusReasons() {
 	b.mu.Lock()
 	reasons := b.reasons
 	b.reasons = nil
@@ -133,30 +133,30 @@ func (b *bootstrap) publishReasons() {
 	b.c.reason.set("%s", strings.Join(slices.Compact(reasons), "; "))
 }
 
-// round probes all targets once and takes the next step that the responses allow. An error is fatal: the identity could
-// not be stored, or the cluster's shared settings differ.
-func (b *bootstrap) round(ctx context.Context) (joined bool, err error) {
-	defer b.publishReasons()
+// runRound probes all targets once and takes the next step that the responses allow. An error is fatal: the identity
+// could not be stored, or the cluster's shared settings differ.
+func (b *bootstrapper) runRound(ctx context.Context) (joined bool, err error) {
+	defer b.publishStatusReasons()
 	responses := b.probeAll(ctx)
 	for _, a := range responses {
-		if p := fromProposal(a.GetProposal()); p.has(b.self().ID) {
-			if _, err := b.accept(p); err != nil {
+		if p := proposalFromProto(a.GetProposal()); p.hasNode(b.selfCandidate().ID) {
+			if _, err := b.acceptProposal(p); err != nil {
 				return false, err
 			}
 		}
 	}
 	if p := b.c.ident.get().Proposal; p != nil {
-		return b.complete(ctx, p, responses)
+		return b.finishIfAccepted(ctx, p, responses)
 	}
-	switch clusters := existingClusters(responses); len(clusters) {
+	switch clusters := groupPeersByCluster(responses); len(clusters) {
 	case 0:
-		return false, b.propose(responses)
+		return false, b.proposeCluster(responses)
 	case 1:
 		for id, members := range clusters {
 			return b.join(ctx, id, members)
 		}
 	default:
-		b.addReason(
+		b.addStatusReason(
 			"the join addresses belong to different clusters (%s): list nodes of one cluster only",
 			strings.Join(slices.Sorted(maps.Keys(clusters)), ", "),
 		)
@@ -164,14 +164,14 @@ func (b *bootstrap) round(ctx context.Context) (joined bool, err error) {
 	return false, nil
 }
 
-// complete finishes the bootstrap once all other candidates have accepted the same proposal. It sends the proposal to
-// those that have not.
-func (b *bootstrap) complete(
+// finishIfAccepted finishes the bootstrap once all other candidates have accepted the same proposal. It sends the
+// proposal to those that have not.
+func (b *bootstrapper) finishIfAccepted(
 	ctx context.Context, p *proposedCluster, responses map[string]*clusterpb.Probe,
 ) (bool, error) {
 	var missing []string
 	for _, peer := range p.Peers {
-		if peer.ID == b.self().ID {
+		if peer.ID == b.selfCandidate().ID {
 			continue
 		}
 		a, responded := responses[peer.ID]
@@ -179,7 +179,7 @@ func (b *bootstrap) complete(
 		case responded && agreed == p.ClusterID:
 			continue
 		case responded && agreed != "":
-			b.addReason(
+			b.addStatusReason(
 				"node %s accepted cluster %s and this node accepted %s, so neither can form: stop these nodes, empty their data "+
 					"directories and restart them",
 				peer.ID,
@@ -188,19 +188,19 @@ func (b *bootstrap) complete(
 			)
 			return false, nil
 		case responded:
-			b.offer(ctx, peer, p)
+			b.sendProposal(ctx, peer, p)
 		}
 		missing = append(missing, peer.PeerAddress)
 	}
 	if len(missing) > 0 {
-		b.addReason("waiting for %s to agree to cluster %s", strings.Join(missing, ", "), p.ClusterID)
+		b.addStatusReason("waiting for %s to agree to cluster %s", strings.Join(missing, ", "), p.ClusterID)
 		return false, nil
 	}
-	return true, b.c.ident.update(func(id *identity) { id.ClusterID = p.ClusterID })
+	return true, b.c.ident.update(func(id *nodeIdentity) { id.ClusterID = p.ClusterID })
 }
 
-// offer sends the proposal to a node that has none. The next round observes the result.
-func (b *bootstrap) offer(ctx context.Context, to candidate, p *proposedCluster) {
+// sendProposal sends the proposal to a node that has none. The next round observes the result.
+func (b *bootstrapper) sendProposal(ctx context.Context, to bootstrapCandidate, p *proposedCluster) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var a clusterpb.AcceptResponse
@@ -209,7 +209,7 @@ func (b *bootstrap) offer(ctx context.Context, to candidate, p *proposedCluster)
 		link.Peer{Addr: to.PeerAddress, NodeID: to.ID},
 		link.PurposeBootstrap,
 		methodAccept,
-		&clusterpb.AcceptRequest{Proposal: toProposal(p)},
+		&clusterpb.AcceptRequest{Proposal: proposalToProto(p)},
 		&a,
 	)
 	if err != nil {
@@ -217,8 +217,8 @@ func (b *bootstrap) offer(ctx context.Context, to candidate, p *proposedCluster)
 	}
 }
 
-// existingClusters groups the responding nodes by the cluster they belong to.
-func existingClusters(responses map[string]*clusterpb.Probe) map[string][]*clusterpb.Peer {
+// groupPeersByCluster groups the responding nodes by the cluster they belong to.
+func groupPeersByCluster(responses map[string]*clusterpb.Probe) map[string][]*clusterpb.Peer {
 	clusters := map[string][]*clusterpb.Peer{}
 	for _, a := range responses {
 		if id := a.GetClusterId(); id != "" {
@@ -230,29 +230,29 @@ func existingClusters(responses map[string]*clusterpb.Probe) map[string][]*clust
 
 // join tries to join an existing cluster through any of its nodes. Meanwhile this node accepts no proposal, because it
 // could end up in two clusters.
-func (b *bootstrap) join(ctx context.Context, clusterID string, members []*clusterpb.Peer) (bool, error) {
-	if !b.reserve(clusterID) {
+func (b *bootstrapper) join(ctx context.Context, clusterID string, members []*clusterpb.Peer) (bool, error) {
+	if !b.reserveJoin(clusterID) {
 		return false, nil // a proposal was accepted in the meantime
 	}
-	defer b.release()
+	defer b.releaseJoin()
 	for _, m := range members {
 		err := b.joinVia(ctx, clusterID, m)
 		if err == nil {
-			return true, b.c.ident.update(func(id *identity) { id.ClusterID = clusterID })
+			return true, b.c.ident.update(func(id *nodeIdentity) { id.ClusterID = clusterID })
 		}
 		if errors.Is(err, ErrSettingsMismatch) {
 			return false, err // settings cannot change without a restart
 		}
-		b.addReason("cannot join cluster %s at %s: %v", clusterID, m.GetPeerAddress(), err)
-		if cause, warn := b.rejections.failed(clusterID, err); warn {
+		b.addStatusReason("cannot join cluster %s at %s: %v", clusterID, m.GetPeerAddress(), err)
+		if cause, warn := b.rejections.recordFailure(clusterID, err); warn {
 			b.c.log.Warn("cannot join the cluster", "address", m.GetPeerAddress(), "cause", cause)
 		}
 	}
 	return false, nil
 }
 
-// reserve blocks proposals until release. It returns false if one is already accepted.
-func (b *bootstrap) reserve(clusterID string) bool {
+// reserveJoin blocks proposals until release. It returns false if one is already accepted.
+func (b *bootstrapper) reserveJoin(clusterID string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.c.ident.get().Proposal != nil {
@@ -262,13 +262,13 @@ func (b *bootstrap) reserve(clusterID string) bool {
 	return true
 }
 
-func (b *bootstrap) release() {
+func (b *bootstrapper) releaseJoin() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.joining.Store(nil)
 }
 
-func (b *bootstrap) joinVia(ctx context.Context, clusterID string, member *clusterpb.Peer) error {
+func (b *bootstrapper) joinVia(ctx context.Context, clusterID string, member *clusterpb.Peer) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	var a clusterpb.AnnounceResponse
@@ -286,8 +286,8 @@ func (b *bootstrap) joinVia(ctx context.Context, clusterID string, member *clust
 	return err
 }
 
-// propose proposes a cluster if all candidates agree and this node has the lowest id.
-func (b *bootstrap) propose(responses map[string]*clusterpb.Probe) error {
+// proposeCluster proposes a cluster if all candidates agree and this node has the lowest id.
+func (b *bootstrapper) proposeCluster(responses map[string]*clusterpb.Probe) error {
 	expect := b.c.cfg.BootstrapExpect
 	list := b.selectCandidates(responses)
 	b.mu.Lock()
@@ -298,30 +298,30 @@ func (b *bootstrap) propose(responses map[string]*clusterpb.Probe) error {
 	b.mu.Unlock()
 	switch {
 	case expect == 0:
-		b.addReason("waiting for a cluster to join at %s", strings.Join(b.c.cfg.Join, ", "))
+		b.addStatusReason("waiting for a cluster to join at %s", strings.Join(b.c.cfg.Join, ", "))
 		return nil
 	case len(list) < expect:
-		b.addReason("waiting for %d nodes to found a cluster, %d are here", expect, len(list))
+		b.addStatusReason("waiting for %d nodes to found a cluster, %d are here", expect, len(list))
 		return nil
-	case list[0].ID != b.self().ID:
-		b.addReason("waiting for node %s to propose a cluster", list[0].ID)
+	case list[0].ID != b.selfCandidate().ID:
+		b.addStatusReason("waiting for node %s to propose a cluster", list[0].ID)
 		return nil
 	}
 	for _, peer := range list[1:] {
-		if !slices.Equal(fromPeers(responses[peer.ID].GetCandidates()), list) {
-			b.addReason("waiting for node %s to see the same %d nodes", peer.ID, expect)
+		if !slices.Equal(candidatesFromProto(responses[peer.ID].GetCandidates()), list) {
+			b.addStatusReason("waiting for node %s to see the same %d nodes", peer.ID, expect)
 			return nil
 		}
 	}
-	_, err := b.accept(&proposedCluster{ClusterID: newID(), Peers: list})
+	_, err := b.acceptProposal(&proposedCluster{ClusterID: newID(), Peers: list})
 	return err
 }
 
 // selectCandidates returns the nodes with which this node would form a cluster: the lowest ids among itself and the
 // responders that have no proposal or cluster.
-func (b *bootstrap) selectCandidates(responses map[string]*clusterpb.Probe) []candidate {
+func (b *bootstrapper) selectCandidates(responses map[string]*clusterpb.Probe) []bootstrapCandidate {
 	expect := b.c.cfg.BootstrapExpect
-	list := []candidate{b.self()}
+	list := []bootstrapCandidate{b.selfCandidate()}
 	for id, a := range responses {
 		switch {
 		case a.GetProposal() != nil || a.GetClusterId() != "":
@@ -338,16 +338,16 @@ func (b *bootstrap) selectCandidates(responses map[string]*clusterpb.Probe) []ca
 				expect,
 			)
 		default:
-			list = append(list, fromPeer(a.GetPeer()))
+			list = append(list, candidateFromProto(a.GetPeer()))
 		}
 	}
-	slices.SortFunc(list, func(x, y candidate) int { return cmp.Compare(x.ID, y.ID) })
+	slices.SortFunc(list, func(x, y bootstrapCandidate) int { return cmp.Compare(x.ID, y.ID) })
 	return list[:min(len(list), max(expect, 1))]
 }
 
-// accept stores p unless a proposal is already stored, and returns the stored one. It returns nil if p is invalid or
-// this node is joining a cluster.
-func (b *bootstrap) accept(p *proposedCluster) (*proposedCluster, error) {
+// acceptProposal stores p unless a proposal is already stored, and returns the stored one. It returns nil if p is
+// invalid or this node is joining a cluster.
+func (b *bootstrapper) acceptProposal(p *proposedCluster) (*proposedCluster, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	id := b.c.ident.get()
@@ -357,12 +357,12 @@ func (b *bootstrap) accept(p *proposedCluster) (*proposedCluster, error) {
 	if b.joining.Load() != nil {
 		return nil, nil
 	}
-	if err := b.validate(p); err != nil {
+	if err := b.validateProposal(p); err != nil {
 		b.c.log.Warn("rejected a bootstrap proposal; waiting for the next one",
 			"error", err)
 		return nil, nil
 	}
-	if err := b.c.ident.update(func(id *identity) { id.Proposal = p }); err != nil {
+	if err := b.c.ident.update(func(id *nodeIdentity) { id.Proposal = p }); err != nil {
 		return nil, err
 	}
 	b.wake()
@@ -370,14 +370,14 @@ func (b *bootstrap) accept(p *proposedCluster) (*proposedCluster, error) {
 	return p, nil
 }
 
-// validate checks a proposal against this node's configuration.
-func (b *bootstrap) validate(p *proposedCluster) error {
+// validateProposal checks a proposal against this node's configuration.
+func (b *bootstrapper) validateProposal(p *proposedCluster) error {
 	switch {
 	case p.ClusterID == "" || len(p.ClusterID) > link.MaxIDBytes:
 		return fmt.Errorf("its cluster id has %d bytes, must have 1 to %d", len(p.ClusterID), link.MaxIDBytes)
 	case len(p.Peers) != b.c.cfg.BootstrapExpect:
 		return fmt.Errorf("it lists %d nodes, bootstrap_expect is %d here", len(p.Peers), b.c.cfg.BootstrapExpect)
-	case !slices.Contains(p.Peers, b.self()):
+	case !slices.Contains(p.Peers, b.selfCandidate()):
 		return errors.New("it does not list this node with its current name and address")
 	}
 	return nil

@@ -41,7 +41,7 @@ func openAlone(t *testing.T, n int) *Cluster {
 func awaitLeading(t *testing.T, c *Cluster) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if _, ok := c.Leading(); ok {
+		if _, ok := c.LeaderEpoch(); ok {
 			return
 		}
 	}
@@ -52,11 +52,11 @@ func awaitLeading(t *testing.T, c *Cluster) {
 func TestBootstrap_LimitsFastRounds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBootstrap(nil)
+		b := newBootstrapper(nil)
 		rounds := func(d time.Duration) (n int) {
 			for end := time.Now().Add(d); time.Now().Before(end); n++ {
 				b.wake()
-				if err := b.pause(t.Context()); err != nil {
+				if err := b.awaitNextRound(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -75,10 +75,10 @@ func TestBootstrap_LimitsFastRounds(t *testing.T) {
 func TestBootstrap_ExpiresDeadPeer(t *testing.T) {
 	t.Parallel()
 	b := openAlone(t, 3).bootstrap
-	dead := candidate{ID: "dead", Name: "dead", PeerAddress: "127.0.0.1:1"}
+	dead := bootstrapCandidate{ID: "dead", Name: "dead", PeerAddress: "127.0.0.1:1"}
 	other := &clusterpb.Probe{
-		Peer:       toPeer(candidate{ID: "other", Name: "other", PeerAddress: "127.0.0.1:2"}),
-		Discovered: toPeers([]candidate{dead}),
+		Peer:       candidateToProto(bootstrapCandidate{ID: "other", Name: "other", PeerAddress: "127.0.0.1:2"}),
+		Discovered: candidatesToProto([]bootstrapCandidate{dead}),
 	}
 	wantReported := func(want bool, when string) {
 		t.Helper()
@@ -95,7 +95,7 @@ func TestBootstrap_ExpiresDeadPeer(t *testing.T) {
 		t.Error("it is not probed")
 	}
 	wantReported(false, "learned from another node")
-	b.recordProbe(&clusterpb.Probe{Peer: toPeer(dead)})
+	b.recordProbe(&clusterpb.Probe{Peer: candidateToProto(dead)})
 	wantReported(true, "direct contact")
 	k := b.known[dead.ID]
 	k.lastSeen = k.lastSeen.Add(-knownPeerTTL - time.Second)
@@ -127,16 +127,16 @@ func TestBootstrap_RejectsProposalWhileJoining(t *testing.T) {
 
 	p := &proposedCluster{
 		ClusterID: "other",
-		Peers:     []candidate{{ID: "0", Name: "0", PeerAddress: "127.0.0.1:1"}, c.bootstrap.self()},
+		Peers:     []bootstrapCandidate{{ID: "0", Name: "0", PeerAddress: "127.0.0.1:1"}, c.bootstrap.selfCandidate()},
 	}
-	if stored, err := c.bootstrap.accept(p); stored != nil || err != nil || c.ident.get().Proposal != nil {
+	if stored, err := c.bootstrap.acceptProposal(p); stored != nil || err != nil || c.ident.get().Proposal != nil {
 		t.Errorf("accept while joining = %v, %v; want a rejection", stored, err)
 	}
 	cancel()
 	if <-entered {
 		t.Error("the node joined without being admitted")
 	}
-	if stored, err := c.bootstrap.accept(p); stored != p || err != nil {
+	if stored, err := c.bootstrap.acceptProposal(p); stored != p || err != nil {
 		t.Errorf("accept afterwards = %v, %v; want the proposal", stored, err)
 	}
 	if in, err := c.bootstrap.join(t.Context(), "existing", nil); in || err != nil {
@@ -148,11 +148,11 @@ func TestBootstrap_RejectsProposalWhileJoining(t *testing.T) {
 func TestSeed_ResumesAfterCrash(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
-	p := &proposedCluster{ClusterID: "made", Peers: []candidate{c.bootstrap.self()}}
-	if err := c.ident.update(func(id *identity) { id.ClusterID, id.Proposal = p.ClusterID, p }); err != nil {
+	p := &proposedCluster{ClusterID: "made", Peers: []bootstrapCandidate{c.bootstrap.selfCandidate()}}
+	if err := c.ident.update(func(id *nodeIdentity) { id.ClusterID, id.Proposal = p.ClusterID, p }); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.store.Stable().SetUint64([]byte("CurrentTerm"), 1); err != nil {
+	if err := c.store.StableStore().SetUint64([]byte("CurrentTerm"), 1); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Start(t.Context()); err != nil {
@@ -165,14 +165,14 @@ func TestSeed_ResumesAfterCrash(t *testing.T) {
 func TestSeed_IgnoresProposalOfOtherCluster(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
-	p := &proposedCluster{ClusterID: "never made", Peers: []candidate{c.bootstrap.self()}}
-	if err := c.ident.update(func(id *identity) { id.ClusterID, id.Proposal = "joined", p }); err != nil {
+	p := &proposedCluster{ClusterID: "never made", Peers: []bootstrapCandidate{c.bootstrap.selfCandidate()}}
+	if err := c.ident.update(func(id *nodeIdentity) { id.ClusterID, id.Proposal = "joined", p }); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if servers := c.servers(); len(servers) != 0 {
+	if servers := c.raftServers(); len(servers) != 0 {
 		t.Errorf("the configuration is %v, want none before the cluster sends one", servers)
 	}
 }
@@ -181,7 +181,7 @@ func TestSeed_IgnoresProposalOfOtherCluster(t *testing.T) {
 func TestStart_AbortsDuringShutdown(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
-	if err := c.ident.update(func(id *identity) { id.ClusterID = "ours" }); err != nil {
+	if err := c.ident.update(func(id *nodeIdentity) { id.ClusterID = "ours" }); err != nil {
 		t.Fatal(err)
 	}
 	c.cancel() // Shutdown has run and found neither

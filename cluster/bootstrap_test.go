@@ -245,7 +245,7 @@ func TestBootstrap_ClustersDoNotMerge(t *testing.T) {
 			t.Errorf("node %s of the second cluster is in %s with %d members", n.NodeID(), n.ClusterID(), len(n.Members()))
 		}
 	}
-	if err := one[0].Join(t.Context(), two[0].PeerAddress()); !errors.Is(err, cluster.ErrConflict) {
+	if err := one[0].AddMember(t.Context(), two[0].PeerAddress()); !errors.Is(err, cluster.ErrConflict) {
 		t.Errorf("invitation of another cluster's node: %v, want ErrConflict", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // serveProbe responds with this node's bootstrap state.
-func (b *bootstrap) serveProbe(_ context.Context, from link.Identity, q *clusterpb.Probe) (*clusterpb.Probe, error) {
+func (b *bootstrapper) serveProbe(_ context.Context, from link.Identity, q *clusterpb.Probe) (*clusterpb.Probe, error) {
 	if q.GetPeer().GetId() != from.NodeID {
 		return nil, newError(CodeInvalid, "the probe's node id differs from the authenticated one")
 	}
@@ -19,24 +19,24 @@ func (b *bootstrap) serveProbe(_ context.Context, from link.Identity, q *cluster
 	return b.probeState(), nil
 }
 
-// serveAccept stores a proposal.
-func (b *bootstrap) serveAccept(
+// serveProposal stores a proposal.
+func (b *bootstrapper) serveProposal(
 	_ context.Context, from link.Identity, q *clusterpb.AcceptRequest,
 ) (*clusterpb.AcceptResponse, error) {
-	p := fromProposal(q.GetProposal())
-	if !p.has(from.NodeID) {
+	p := proposalFromProto(q.GetProposal())
+	if !p.hasNode(from.NodeID) {
 		return nil, newError(CodeInvalid, "the proposal does not list the node that sent it")
 	}
-	stored, err := b.accept(p)
+	stored, err := b.acceptProposal(p)
 	if err != nil {
-		b.c.fatal(err)
+		b.c.failFatally(err)
 		return nil, err
 	}
-	return &clusterpb.AcceptResponse{Proposal: toProposal(stored)}, nil
+	return &clusterpb.AcceptResponse{Proposal: proposalToProto(stored)}, nil
 }
 
 // serveInvite adds the address of an inviting cluster to the probe targets.
-func (b *bootstrap) serveInvite(
+func (b *bootstrapper) serveInvite(
 	_ context.Context, _ link.Identity, q *clusterpb.InviteRequest,
 ) (*clusterpb.InviteResponse, error) {
 	if q.GetClusterName() != b.c.cfg.ClusterName {
@@ -61,41 +61,41 @@ func (b *bootstrap) serveInvite(
 	return &clusterpb.InviteResponse{NodeId: b.c.NodeID()}, nil
 }
 
-func toPeer(p candidate) *clusterpb.Peer {
+func candidateToProto(p bootstrapCandidate) *clusterpb.Peer {
 	return &clusterpb.Peer{Id: p.ID, Name: p.Name, PeerAddress: p.PeerAddress}
 }
 
-func fromPeer(p *clusterpb.Peer) candidate {
-	return candidate{ID: p.GetId(), Name: p.GetName(), PeerAddress: p.GetPeerAddress()}
+func candidateFromProto(p *clusterpb.Peer) bootstrapCandidate {
+	return bootstrapCandidate{ID: p.GetId(), Name: p.GetName(), PeerAddress: p.GetPeerAddress()}
 }
 
-func toPeers(list []candidate) []*clusterpb.Peer {
+func candidatesToProto(list []bootstrapCandidate) []*clusterpb.Peer {
 	out := make([]*clusterpb.Peer, 0, len(list))
 	for _, p := range list {
-		out = append(out, toPeer(p))
+		out = append(out, candidateToProto(p))
 	}
 	return out
 }
 
-func fromPeers(list []*clusterpb.Peer) []candidate {
-	out := make([]candidate, 0, len(list))
+func candidatesFromProto(list []*clusterpb.Peer) []bootstrapCandidate {
+	out := make([]bootstrapCandidate, 0, len(list))
 	for _, p := range list {
-		out = append(out, fromPeer(p))
+		out = append(out, candidateFromProto(p))
 	}
 	return out
 }
 
-func toProposal(p *proposedCluster) *clusterpb.Proposal {
+func proposalToProto(p *proposedCluster) *clusterpb.Proposal {
 	if p == nil {
 		return nil
 	}
-	return &clusterpb.Proposal{ClusterId: p.ClusterID, Peers: toPeers(p.Peers)}
+	return &clusterpb.Proposal{ClusterId: p.ClusterID, Peers: candidatesToProto(p.Peers)}
 }
 
-// fromProposal returns nil for no proposal.
-func fromProposal(p *clusterpb.Proposal) *proposedCluster {
+// proposalFromProto returns nil for no proposal.
+func proposalFromProto(p *clusterpb.Proposal) *proposedCluster {
 	if p == nil {
 		return nil
 	}
-	return &proposedCluster{ClusterID: p.GetClusterId(), Peers: fromPeers(p.GetPeers())}
+	return &proposedCluster{ClusterID: p.GetClusterId(), Peers: candidatesFromProto(p.GetPeers())}
 }

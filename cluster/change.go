@@ -21,58 +21,59 @@ func (c *Cluster) transferLeadership(ctx context.Context, id string) error {
 		return nil
 	}
 	if id == "" {
-		if id = c.successor(); id == "" {
+		if id = c.pickNextLeader(); id == "" {
 			return newError(CodeConflict, "no other voter is reachable to take over")
 		}
 	}
-	s, ok := c.server(id)
+	s, ok := c.raftServer(id)
 	if !ok {
 		return newError(CodeUnknownNode, "no member has the id %q", id)
 	}
 	if s.Suffrage != raft.Voter {
 		return newError(CodeInvalid, "node %s is not a voter and cannot become leader", id)
 	}
-	if c.transport.Unreachable(s.ID, c.Term()) {
+	if c.transport.IsUnreachable(s.ID, c.Term()) {
 		return newError(CodeConflict, "node %s is unreachable and cannot take over", id)
 	}
-	return c.transferResult(c.await(ctx, func() error { return r.LeadershipTransferToServer(s.ID, s.Address).Error() }))
+	return c.wrapTransferError(
+		c.awaitInBackground(ctx, func() error { return r.LeadershipTransferToServer(s.ID, s.Address).Error() }))
 }
 
-// successor returns the most up-to-date responsive voter other than this node, or "".
-func (c *Cluster) successor() (id string) {
+// pickNextLeader returns the most up-to-date responsive voter other than this node, or "".
+func (c *Cluster) pickNextLeader() (id string) {
 	bestIndex, term := uint64(0), c.Term()
-	for _, v := range c.voters() {
-		if v == c.NodeID() || c.transport.Unreachable(raft.ServerID(v), term) {
+	for _, v := range c.voterIDs() {
+		if v == c.NodeID() || c.transport.IsUnreachable(raft.ServerID(v), term) {
 			continue
 		}
-		if index, _ := c.transport.Acknowledged(raft.ServerID(v), term); id == "" || index > bestIndex {
+		if index, _ := c.transport.LastAcked(raft.ServerID(v), term); id == "" || index > bestIndex {
 			id, bestIndex = v, index
 		}
 	}
 	return id
 }
 
-func (c *Cluster) transferResult(err error) error {
+func (c *Cluster) wrapTransferError(err error) error {
 	if err == nil {
 		return nil
 	}
-	if _, leading := c.Leading(); !leading {
+	if _, leading := c.LeaderEpoch(); !leading {
 		return wrapError(CodeNotLeader, err, "this node is not the leader")
 	}
 	return wrapError(CodeConflict, err, "leadership transfer failed; this node is still the leader")
 }
 
-// serveChange handles a membership change forwarded by another node.
-func (c *Cluster) serveChange(
+// serveMembershipChange handles a membership change forwarded by another node.
+func (c *Cluster) serveMembershipChange(
 	ctx context.Context, _ link.Identity, q *clusterpb.ChangeRequest,
 ) (*clusterpb.ChangeRequest, error) {
-	if _, ok := c.Leading(); !ok {
+	if _, ok := c.LeaderEpoch(); !ok {
 		return nil, ErrNotLeader
 	}
-	return q, c.change(ctx, q)
+	return q, c.changeMembership(ctx, q)
 }
 
-func (c *Cluster) change(ctx context.Context, q *clusterpb.ChangeRequest) error {
+func (c *Cluster) changeMembership(ctx context.Context, q *clusterpb.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	switch q.GetKind() {
@@ -85,12 +86,12 @@ func (c *Cluster) change(ctx context.Context, q *clusterpb.ChangeRequest) error 
 	}
 }
 
-// changeAtLeader runs a change on the leader, forwarding it if necessary.
-func (c *Cluster) changeAtLeader(ctx context.Context, q *clusterpb.ChangeRequest) error {
+// routeMembershipChange runs a change on the leader, forwarding it if necessary.
+func (c *Cluster) routeMembershipChange(ctx context.Context, q *clusterpb.ChangeRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	return c.atLeader(ctx,
-		func(ctx context.Context) error { return c.change(ctx, q) },
+	return c.runOnLeader(ctx,
+		func(ctx context.Context) error { return c.changeMembership(ctx, q) },
 		func(ctx context.Context, to link.Peer) error {
 			return c.callProto(ctx, to, link.PurposeRPC, methodChange, q, new(clusterpb.ChangeRequest))
 		})
@@ -100,7 +101,7 @@ func (c *Cluster) changeAtLeader(ctx context.Context, q *clusterpb.ChangeRequest
 // if the remaining live voters would not be a majority, or if removing a live member would leave fewer voters than
 // bootstrap_expect. It is idempotent.
 func (c *Cluster) RemoveMember(ctx context.Context, id string) error {
-	return c.changeAtLeader(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_REMOVE, Id: id})
+	return c.routeMembershipChange(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_REMOVE, Id: id})
 }
 
 // TransferLeadership makes the given voter the leader, or the most up-to-date voter if id is "". It can be called on
@@ -109,17 +110,17 @@ func (c *Cluster) TransferLeadership(ctx context.Context, id string) error {
 	if l, _ := c.Leadership(); id != "" && l.NodeID == id {
 		return nil
 	}
-	return c.changeAtLeader(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_TRANSFER, Id: id})
+	return c.routeMembershipChange(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_TRANSFER, Id: id})
 }
 
-// configure makes one configuration change and waits until it is committed and applied locally.
-func (c *Cluster) configure(ctx context.Context, change func(*raft.Raft, time.Duration) raft.IndexFuture) error {
+// changeRaftConfig makes one configuration change and waits until it is committed and applied locally.
+func (c *Cluster) changeRaftConfig(ctx context.Context, change func(*raft.Raft, time.Duration) raft.IndexFuture) error {
 	r := c.raft.Load()
 	if r == nil {
 		return ErrNoCluster
 	}
 	var f raft.IndexFuture
-	err := c.await(ctx, func() error {
+	err := c.awaitInBackground(ctx, func() error {
 		f = change(r, c.cfg.EnqueueTimeout)
 		return f.Error()
 	})
@@ -132,8 +133,8 @@ func (c *Cluster) configure(ctx context.Context, change func(*raft.Raft, time.Du
 	return wrapError(CodeOutcomeUnknown, err, "configuration change")
 }
 
-// await runs wait, which may outlast ctx, on a goroutine that Shutdown waits for.
-func (c *Cluster) await(ctx context.Context, wait func() error) error {
+// awaitInBackground runs wait, which may outlast ctx, on a goroutine that Shutdown waits for.
+func (c *Cluster) awaitInBackground(ctx context.Context, wait func() error) error {
 	if !c.proposals.enter() {
 		return ErrClosed
 	}
@@ -150,7 +151,7 @@ func (c *Cluster) await(ctx context.Context, wait func() error) error {
 	}
 }
 
-func (c *Cluster) lockChanges(ctx context.Context) error {
+func (c *Cluster) lockMembership(ctx context.Context) error {
 	select {
 	case c.changes <- struct{}{}:
 		return nil
@@ -161,4 +162,4 @@ func (c *Cluster) lockChanges(ctx context.Context) error {
 	}
 }
 
-func (c *Cluster) unlockChanges() { <-c.changes }
+func (c *Cluster) unlockMembership() { <-c.changes }

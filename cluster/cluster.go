@@ -32,27 +32,27 @@ type Cluster struct {
 	ident *identityStore
 	link  *link.Link
 
-	machine     *machine
+	machine     *raftFSM
 	table       *memberTable
 	applied     *appliedIndex
 	readBarrier *readBarrier
 	leadership  *leadershipState
-	peers       *peers
+	peers       *peerTracker
 	reason      *statusReason
-	confirmer   *readindex.Confirmer
-	bootstrap   *bootstrap
-	pilot       *pilot
+	confirmer   *readindex.LeadershipConfirmer
+	bootstrap   *bootstrapper
+	pilot       *autopilotRunner
 
-	raft          atomic.Pointer[raft.Raft]   // nil before bootstrap
-	transport     *transport.Transport        // set with raft
-	notifications *transport.Notifications    // set with raft
-	gossip        atomic.Pointer[gossip.Pool] // nil before bootstrap
-	ready         chan struct{}               // closed when raft is set
-	diskFree      atomic.Pointer[uint64]      // free bytes at the last measurement; nil if unknown
+	raft          atomic.Pointer[raft.Raft]     // nil before bootstrap
+	transport     *transport.Transport          // set with raft
+	notifications *transport.LeadershipNotifier // set with raft
+	gossip        atomic.Pointer[gossip.Pool]   // nil before bootstrap
+	ready         chan struct{}                 // closed when raft is set
+	diskFree      atomic.Pointer[uint64]        // free bytes at the last measurement; nil if unknown
 
-	proposals     gate          // pending futures
+	proposals     operationGate // pending futures
 	changes       chan struct{} // membership lock
-	transferGuard transferGuard
+	transferGuard stuckTransferGuard
 
 	ctx         context.Context // canceled when the node closes
 	cancel      context.CancelFunc
@@ -81,7 +81,7 @@ func Open(cfg Config, sm StateMachine) (*Cluster, error) {
 		applied:     new(appliedIndex),
 		readBarrier: new(readBarrier),
 		leadership:  newLeadershipState(),
-		peers:       newPeers(),
+		peers:       newPeerTracker(),
 		reason:      &statusReason{log: cfg.Logger},
 		ready:       make(chan struct{}),
 		changes:     make(chan struct{}, 1),
@@ -101,11 +101,11 @@ func (c *Cluster) open(sm StateMachine) error {
 	if c.store, err = storage.Open(storage.Config{
 		Dir: c.cfg.Dir, LogStore: c.cfg.LogStore, WriteTimeout: c.cfg.WriteTimeout, SnapshotRetain: c.cfg.SnapshotRetain,
 		SnapshotBytes: c.cfg.SnapshotBytes, SnapshotCommands: c.cfg.SnapshotCommands, TrailingBytes: c.cfg.TrailingBytes,
-		Fatal: c.fatal, Logger: c.log, Faults: c.cfg.Faults.Disk, Keys: c.cfg.EncryptionKeys,
+		Fatal: c.failFatally, Logger: c.log, Faults: c.cfg.Faults.Disk, Keys: c.cfg.EncryptionKeys,
 	}); err != nil {
 		return err
 	}
-	hasState, err := raft.HasExistingState(c.store.Log(), c.store.Stable(), c.store.Snapshots())
+	hasState, err := raft.HasExistingState(c.store.LogStore(), c.store.StableStore(), c.store.SnapshotStore())
 	if err != nil {
 		return fmt.Errorf("read Raft state: %w", err)
 	}
@@ -123,20 +123,20 @@ func (c *Cluster) open(sm StateMachine) error {
 	if err != nil {
 		return err
 	}
-	c.machine = &machine{
+	c.machine = &raftFSM{
 		beforeApply: c.cfg.Faults.Apply,
 		sm:          sm, self: c.NodeID(), clusterID: c.ClusterID, table: c.table, applied: c.applied,
 		readBarrier: c.readBarrier,
-		established: c.onEstablished, configured: c.onConfigured, committed: c.onCommitted,
-		fatal: c.fatal,
+		established: c.onLeaderEstablished, configured: c.onConfigApplied, committed: c.onCommitted,
+		fatal: c.failFatally,
 	}
-	c.confirmer = &readindex.Confirmer{
+	c.confirmer = &readindex.LeadershipConfirmer{
 		Self: c.NodeID(), Timeout: c.cfg.ElectionTimeout,
-		Leading: c.Leading, Commit: c.readBarrierIndex, Voters: c.voters, QueryTerm: c.queryTerm,
+		Leading: c.LeaderEpoch, Commit: c.readBarrierIndex, Voters: c.voterIDs, QueryTerm: c.queryTerm,
 	}
-	c.bootstrap = newBootstrap(c)
-	c.pilot = newPilot(c)
-	c.register()
+	c.bootstrap = newBootstrapper(c)
+	c.pilot = newAutopilotRunner(c)
+	c.registerHandlers()
 	return nil
 }
 
@@ -165,13 +165,13 @@ func (c *Cluster) linkIdentity() link.Identity {
 // allowBeforeJoin admits peers that already count this node as a member before it knows so itself: the other candidates
 // of its accepted proposal, and the members of the cluster it is joining. Raft accepts these connections once it runs.
 // RPCs wait for that too; see afterBootstrap.
-func (c *Cluster) allowBeforeJoin(remote link.Identity, p link.Purpose) bool {
+func (c *Cluster) allowBeforeJoin(remote link.Identity, p link.ConnPurpose) bool {
 	joining := c.bootstrap.joining.Load() // read first: the cluster id is set before this is cleared
 	id := c.ident.get()
 	switch {
 	case id.ClusterID != "": // set since the handshake began
 		return remote.ClusterID == id.ClusterID
-	case id.Proposal.has(remote.NodeID) && remote.ClusterID == id.Proposal.ClusterID:
+	case id.Proposal.hasNode(remote.NodeID) && remote.ClusterID == id.Proposal.ClusterID:
 		return true
 	}
 	return p == link.PurposeRPC && joining != nil && remote.ClusterID == *joining
@@ -239,7 +239,7 @@ func (c *Cluster) joinCluster(ctx context.Context) {
 		err = c.startRaft()
 	}
 	if err != nil && ctx.Err() == nil {
-		c.fatal(err)
+		c.failFatally(err)
 	}
 }
 
@@ -248,8 +248,8 @@ func (c *Cluster) goBackground(f func(context.Context)) {
 	c.background.Go(func() { f(c.ctx) })
 }
 
-// fatal stops the state machine and calls Config.Fatal, once. It never waits for Raft.
-func (c *Cluster) fatal(err error) {
+// failFatally stops the state machine and calls Config.Fatal, once. It never waits for Raft.
+func (c *Cluster) failFatally(err error) {
 	c.fatalOnce.Do(func() {
 		if c.machine != nil { // nil if the disk failed during Open
 			c.machine.stop()
@@ -285,18 +285,18 @@ func (c *Cluster) Leadership() (Leadership, <-chan struct{}) {
 	return l, changed
 }
 
-// Leading reports whether this node considers itself the leader of an established epoch. Another leader may already
+// LeaderEpoch reports whether this node considers itself the leader of an established epoch. Another leader may already
 // exist; ReadIndex rules that out.
-func (c *Cluster) Leading() (epoch uint64, ok bool) {
+func (c *Cluster) LeaderEpoch() (epoch uint64, ok bool) {
 	l, _ := c.leadership.get()
-	if !l.Self || !c.leads(l.Epoch) {
+	if !l.Self || !c.isLeaderIn(l.Epoch) {
 		return 0, false
 	}
 	return l.Epoch, true
 }
 
-// leads reports whether this node is the Raft leader in the term epoch.
-func (c *Cluster) leads(epoch uint64) bool {
+// isLeaderIn reports whether this node is the Raft leader in the term epoch.
+func (c *Cluster) isLeaderIn(epoch uint64) bool {
 	r := c.raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == epoch
 }
@@ -317,9 +317,9 @@ func (c *Cluster) ReadIndex(ctx context.Context, votes ...Vote) (index, epoch ui
 	return index, epoch, err
 }
 
-// ReadIndexNow is a non-blocking ReadIndex. It returns false unless votes and this node form a majority.
-func (c *Cluster) ReadIndexNow(votes ...Vote) (index, epoch uint64, ok bool) {
-	return c.confirmer.ConfirmNow(votes)
+// TryReadIndex is a non-blocking ReadIndex. It returns false unless votes and this node form a majority.
+func (c *Cluster) TryReadIndex(votes ...Vote) (index, epoch uint64, ok bool) {
+	return c.confirmer.TryConfirm(votes)
 }
 
 // Term returns the current Raft term, or 0 before bootstrap. A term is durable before this node votes in it. Term never
@@ -352,14 +352,14 @@ func (c *Cluster) CommitIndex() uint64 {
 }
 
 // readBarrierIndex returns the last committed index that a read must wait for.
-func (c *Cluster) readBarrierIndex() uint64 { return c.readBarrier.last(c.CommitIndex()) }
+func (c *Cluster) readBarrierIndex() uint64 { return c.readBarrier.requiredIndex(c.CommitIndex()) }
 
-// AddCommands counts applied commands toward Config.SnapshotCommands. Only the state machine knows how many commands an
-// entry holds.
-func (c *Cluster) AddCommands(n int) { c.store.Trigger().AddCommands(n) }
+// CountAppliedCommands counts applied commands toward Config.SnapshotCommands. Only the state machine knows how many
+// commands an entry holds.
+func (c *Cluster) CountAppliedCommands(n int) { c.store.SnapshotTrigger().CountAppliedCommands(n) }
 
-// Storage returns disk statistics. Each call resets the maximum.
-func (c *Cluster) Storage() storage.Stats { return c.store.Stats() }
+// StorageStats returns disk statistics. Each call resets the maximum.
+func (c *Cluster) StorageStats() storage.Stats { return c.store.Stats() }
 
-// Link returns the counters of the peer port.
-func (c *Cluster) Link() link.Stats { return c.link.Stats() }
+// LinkStats returns the counters of the peer port.
+func (c *Cluster) LinkStats() link.Stats { return c.link.Stats() }

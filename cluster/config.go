@@ -110,8 +110,8 @@ type Config struct {
 	WriteTimeout time.Duration
 
 	// SnapshotBytes and SnapshotCommands trigger a snapshot when the log has grown by either amount since the last one.
-	// AddCommands counts the commands. Lower values speed up start and catch-up but write more. Defaults 64 MiB and
-	// 1,000,000.
+	// CountAppliedCommands counts the commands. Lower values speed up start and catch-up but write more. Defaults 64 MiB
+	// and 1,000,000.
 	SnapshotBytes    uint64
 	SnapshotCommands uint64
 
@@ -195,11 +195,11 @@ func (c Config) Validate() error {
 		}
 	}
 	c.validateAddresses(bad)
-	c.validateTimes(bad)
+	c.validateDurations(bad)
 	return errors.Join(errs...)
 }
 
-func (c Config) validateAddresses(bad func(string, ...any)) {
+func (c Config) validateAddresses(report func(string, ...any)) {
 	for _, a := range []struct {
 		what, addr string
 		optional   bool
@@ -214,17 +214,17 @@ func (c Config) validateAddresses(bad func(string, ...any)) {
 			continue
 		}
 		if _, _, err := net.SplitHostPort(a.addr); err != nil {
-			bad("%s %q: must be host:port", a.what, a.addr)
+			report("%s %q: must be host:port", a.what, a.addr)
 		}
 	}
 	for _, addr := range c.Join {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			bad("join address %q: must be host:port", addr)
+			report("join address %q: must be host:port", addr)
 		}
 	}
 }
 
-func (c Config) validateTimes(bad func(string, ...any)) {
+func (c Config) validateDurations(report func(string, ...any)) {
 	for _, d := range []struct {
 		what       string
 		value, min time.Duration
@@ -237,13 +237,13 @@ func (c Config) validateTimes(bad func(string, ...any)) {
 		{"dead_after", c.DeadAfter, 0},
 	} {
 		if d.value < d.min {
-			bad("%s: %v, at least %v", d.what, d.value, d.min)
+			report("%s: %v, at least %v", d.what, d.value, d.min)
 		}
 	}
 	if c.SnapshotBytes == 0 || c.SnapshotCommands == 0 {
-		bad("snapshot thresholds: must be positive")
+		report("snapshot thresholds: must be positive")
 	}
 	if c.SnapshotRetain < 1 {
-		bad("snapshots kept: %d, at least 1", c.SnapshotRetain)
+		report("snapshots kept: %d, at least 1", c.SnapshotRetain)
 	}
 }

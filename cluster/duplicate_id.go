@@ -16,22 +16,22 @@ import (
 // node had at its last start.
 func (c *Cluster) checkDuplicateID(ctx context.Context) error {
 	addr := c.PeerAddress()
-	if last := c.ident.get().PeerAddress; last != "" && last != addr && c.runIDAt(ctx, last, c.NodeID()) != "" {
+	if last := c.ident.get().PeerAddress; last != "" && last != addr && c.queryRunID(ctx, last, c.NodeID()) != "" {
 		return c.duplicateIDError(c.NodeID(), last)
 	}
 	if c.ident.get().PeerAddress == addr {
 		return nil
 	}
-	return c.ident.update(func(id *identity) { id.PeerAddress = addr })
+	return c.ident.update(func(id *nodeIdentity) { id.PeerAddress = addr })
 }
 
-// verifyClaim verifies and records the record that a process announced. It returns ErrDuplicateID if another live
-// process has the same node id, and may block for livenessTimeout. The returned claim has a higher incarnation than any
-// known one, because a copy may have started more often than the original.
-func (c *Cluster) verifyClaim(ctx context.Context, m *clusterpb.Member) (*clusterpb.Member, error) {
-	known := c.latestRecord(m.GetId())
+// verifyAnnouncement verifies and records the record that a process announced. It returns ErrDuplicateID if another
+// live process has the same node id, and may block for livenessTimeout. The returned claim has a higher incarnation
+// than any known one, because a copy may have started more often than the original.
+func (c *Cluster) verifyAnnouncement(ctx context.Context, m *clusterpb.Member) (*clusterpb.Member, error) {
+	known := c.latestMemberRecord(m.GetId())
 	if known != nil && known.GetRunId() != m.GetRunId() {
-		run := c.runIDAt(ctx, known.GetPeerAddress(), m.GetId())
+		run := c.queryRunID(ctx, known.GetPeerAddress(), m.GetId())
 		if run != "" && run != m.GetRunId() {
 			return nil, c.duplicateIDError(m.GetId(), known.GetPeerAddress())
 		}
@@ -40,20 +40,20 @@ func (c *Cluster) verifyClaim(ctx context.Context, m *clusterpb.Member) (*cluste
 			m.Incarnation = known.GetIncarnation() + 1
 		}
 	}
-	c.peers.recordClaim(m)
+	c.peers.recordAnnouncement(m)
 	return m, nil
 }
 
-// verifyClaimAsync verifies a possibly stale claim from gossip in the background.
-func (c *Cluster) verifyClaimAsync(m *clusterpb.Member) {
-	known := c.latestRecord(m.GetId())
+// verifyAnnouncementAsync verifies a possibly stale claim from gossip in the background.
+func (c *Cluster) verifyAnnouncementAsync(m *clusterpb.Member) {
+	known := c.latestMemberRecord(m.GetId())
 	old := known.GetRunId() == m.GetRunId() || known.GetIncarnation() >= m.GetIncarnation()
-	if old || m.GetId() == c.NodeID() || !c.peers.beginVerify(m.GetId()) {
+	if old || m.GetId() == c.NodeID() || !c.peers.beginClaimCheck(m.GetId()) {
 		return
 	}
 	c.goBackground(func(ctx context.Context) {
-		defer c.peers.endVerify(m.GetId())
-		if _, err := c.verifyClaim(ctx, m); err != nil {
+		defer c.peers.endClaimCheck(m.GetId())
+		if _, err := c.verifyAnnouncement(ctx, m); err != nil {
 			c.log.Warn("rejected a second process with the id of a member; if it runs on a copy of the data directory, start "+
 				"it with an empty one",
 				"member", m.GetId(), "address", m.GetPeerAddress(), "error", err)
@@ -61,8 +61,8 @@ func (c *Cluster) verifyClaimAsync(m *clusterpb.Member) {
 	})
 }
 
-// runIDAt returns the run id of the process that responds as node id at addr, or "" if there is none.
-func (c *Cluster) runIDAt(ctx context.Context, addr, id string) string {
+// queryRunID returns the run id of the process that responds as node id at addr, or "" if there is none.
+func (c *Cluster) queryRunID(ctx context.Context, addr, id string) string {
 	if id == c.NodeID() && addr == c.PeerAddress() {
 		return c.runID
 	}

@@ -32,14 +32,14 @@ func TestHandle_WaitsForClusterID(t *testing.T) {
 	t.Parallel()
 	for name, learn := range map[string]func(*testing.T, *Cluster, *link.Link, func()){
 		"at bootstrap": func(t *testing.T, c *Cluster, m *link.Link, call func()) {
-			p := &proposedCluster{ClusterID: "ours", Peers: []candidate{
-				{ID: "member", Name: "member", PeerAddress: m.Addr()}, c.bootstrap.self(),
+			p := &proposedCluster{ClusterID: "ours", Peers: []bootstrapCandidate{
+				{ID: "member", Name: "member", PeerAddress: m.Addr()}, c.bootstrap.selfCandidate(),
 			}}
-			if stored, err := c.bootstrap.accept(p); stored != p || err != nil {
+			if stored, err := c.bootstrap.acceptProposal(p); stored != p || err != nil {
 				t.Fatalf("accept = %v, %v", stored, err)
 			}
 			call()
-			if err := c.ident.update(func(id *identity) { id.ClusterID = p.ClusterID }); err != nil {
+			if err := c.ident.update(func(id *nodeIdentity) { id.ClusterID = p.ClusterID }); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -69,9 +69,9 @@ func TestHandle_WaitsForClusterID(t *testing.T) {
 				go func() {
 					defer close(responded)
 					to := link.Peer{Addr: c.PeerAddress(), NodeID: c.NodeID()}
-					response, failure = m.CallExpect(t.Context(), to, link.PurposeRPC, "echo", []byte("hello"))
+					response, failure = m.CallPeer(t.Context(), to, link.PurposeRPC, "echo", []byte("hello"))
 				}()
-				for c.Link().HandlersRunning == 0 { // until the call has arrived and is waiting
+				for c.LinkStats().HandlersRunning == 0 { // until the call has arrived and is waiting
 					select {
 					case <-responded:
 						t.Errorf("responded before the node knew its cluster: %q, %v", response, failure)

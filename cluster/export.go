@@ -14,9 +14,9 @@ type (
 	// Identity identifies the authenticated sender of an RPC. See Cluster.Handle.
 	Identity = link.Identity
 	// Vote is a voter's report of its Raft term. See Cluster.ReadIndex.
-	Vote = readindex.Vote
+	Vote = readindex.TermVote
 	// DiskOp is a write that Faults.Disk intercepts.
-	DiskOp = storage.Op
+	DiskOp = storage.WriteOp
 	// RaftMessage is a message that Faults.Raft intercepts.
 	RaftMessage = transport.Message
 )
@@ -31,7 +31,7 @@ const (
 var ErrUnreachable = link.ErrUnreachable
 
 // RPCError returns an error that a handler can return to pass a code and a message to the caller.
-func RPCError(code, message string) error { return link.Error(code, message) }
+func RPCError(code, message string) error { return link.NewCallError(code, message) }
 
 // FreeBytes returns the space that this process may still use on the disk of dir, and false if that is unknown.
 func FreeBytes(dir string) (uint64, bool) { return storage.FreeBytes(dir) }

@@ -31,5 +31,5 @@ func (c *Cluster) mayCampaignNow(justBootstrapped bool) bool {
 	if justBootstrapped && c.ident.get().Proposal.Peers[0].ID == c.NodeID() {
 		return true
 	}
-	return slices.Equal(c.voters(), []string{c.NodeID()})
+	return slices.Equal(c.voterIDs(), []string{c.NodeID()})
 }

@@ -21,11 +21,11 @@ const (
 // errHalted is the result of every entry after the state machine has failed.
 var errHalted = errors.New("the state machine has failed on this node")
 
-// machine adapts the StateMachine to Raft. It applies the cluster's internal entries, forwards the rest, tracks the
+// raftFSM adapts the StateMachine to Raft. It applies the cluster's internal entries, forwards the rest, tracks the
 // applied index (including configuration entries) and adds a header to snapshots.
 //
 // Raft calls its methods on one goroutine. Other goroutines access only halted.
-type machine struct {
+type raftFSM struct {
 	sm          StateMachine
 	self        string
 	clusterID   func() string
@@ -47,20 +47,20 @@ type machine struct {
 	batch  []Entry // reused buffer of entries for the StateMachine
 }
 
-var _ raft.BatchingFSM = (*machine)(nil)
+var _ raft.BatchingFSM = (*raftFSM)(nil)
 
 // Apply applies one entry. Raft calls ApplyBatch instead.
-func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
+func (m *raftFSM) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch applies committed entries. Each result is nil or an error.
 //
 // Entries up to the applied index are skipped: after installing a snapshot older than the current state, Raft resends
 // the entries that follow it.
-func (m *machine) ApplyBatch(logs []*raft.Log) []any {
+func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 	if m.beforeApply != nil {
 		m.beforeApply()
 	}
-	m.readBarrier.scan(logs)
+	m.readBarrier.recordCommitted(logs)
 	if m.committed != nil {
 		m.committed(logs[len(logs)-1].Index)
 	}
@@ -72,13 +72,13 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 		if l.Index <= m.index {
 			continue
 		}
-		if err := m.applyOne(l); err != nil {
+		if err := m.applyEntry(l); err != nil {
 			m.halt(fmt.Errorf("apply log entry %d: %w", l.Index, err))
 			break
 		}
 		m.index, m.term = l.Index, l.Term
 	}
-	if err := m.flush(); err != nil {
+	if err := m.flushBatch(); err != nil {
 		m.halt(fmt.Errorf("apply log entries up to %d: %w", m.index, err))
 	}
 	if m.halted.Load() {
@@ -91,8 +91,8 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
-// applyOne applies an internal entry, or adds an application entry to the batch.
-func (m *machine) applyOne(l *raft.Log) error {
+// applyEntry applies an internal entry, or adds an application entry to the batch.
+func (m *raftFSM) applyEntry(l *raft.Log) error {
 	if l.Type == raft.LogConfiguration {
 		m.configured(raft.DecodeConfiguration(l.Data))
 		return nil
@@ -105,17 +105,17 @@ func (m *machine) applyOne(l *raft.Log) error {
 		m.batch = append(m.batch, Entry{Index: l.Index, Term: l.Term, Data: l.Data[1:]})
 		return nil
 	case kindInternal:
-		if err := m.flush(); err != nil {
+		if err := m.flushBatch(); err != nil {
 			return err
 		}
-		return m.applyInternal(l)
+		return m.applyInternalEntry(l)
 	default:
 		return fmt.Errorf("unknown kind %d: a newer release wrote it", l.Data[0])
 	}
 }
 
-// flush passes the batched entries to the StateMachine.
-func (m *machine) flush() error {
+// flushBatch passes the batched entries to the StateMachine.
+func (m *raftFSM) flushBatch() error {
 	if len(m.batch) == 0 || m.halted.Load() {
 		return nil
 	}
@@ -125,14 +125,14 @@ func (m *machine) flush() error {
 	return err
 }
 
-func (m *machine) applyInternal(l *raft.Log) error {
+func (m *raftFSM) applyInternalEntry(l *raft.Log) error {
 	var in clusterpb.Internal
 	if err := proto.Unmarshal(l.Data[1:], &in); err != nil {
 		return fmt.Errorf("decode: %w", err)
 	}
 	switch e := in.GetEntry().(type) {
 	case *clusterpb.Internal_Established:
-		m.establish(Leadership{NodeID: e.Established.GetNodeId(), Epoch: l.Term})
+		m.recordLeader(Leadership{NodeID: e.Established.GetNodeId(), Epoch: l.Term})
 	case *clusterpb.Internal_MemberPut:
 		m.table.put(e.MemberPut.GetMember())
 	case *clusterpb.Internal_MemberRemove:
@@ -143,8 +143,8 @@ func (m *machine) applyInternal(l *raft.Log) error {
 	return nil
 }
 
-// establish records a leader. The StateMachine is notified before any goroutine that waits for leadership.
-func (m *machine) establish(l Leadership) {
+// recordLeader records a leader. The StateMachine is notified before any goroutine that waits for leadership.
+func (m *raftFSM) recordLeader(l Leadership) {
 	l.Self = l.NodeID == m.self
 	m.leader = l
 	m.sm.Established(l)
@@ -152,16 +152,16 @@ func (m *machine) establish(l Leadership) {
 }
 
 // stop prevents any further entry from being applied.
-func (m *machine) stop() { m.halted.Store(true) }
+func (m *raftFSM) stop() { m.halted.Store(true) }
 
 // halt stops this node after a state machine failure.
-func (m *machine) halt(err error) {
+func (m *raftFSM) halt(err error) {
 	m.stop()
 	m.fatal(err)
 }
 
 // Snapshot captures the cluster's and the application's state.
-func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+func (m *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
 	if m.halted.Load() {
 		return nil, errHalted
 	}
@@ -169,12 +169,12 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if err != nil {
 		return nil, fmt.Errorf("snapshot of the state machine: %w", err)
 	}
-	return &snapshot{header: m.header(), app: app}, nil
+	return &fsmSnapshot{header: m.snapshotHeader(), app: app}, nil
 }
 
 // Restore installs a snapshot unless it is older than the current state. Raft may install one whose entries are all
 // applied already, and readers must not see the state go backward.
-func (m *machine) Restore(source io.ReadCloser) error {
+func (m *raftFSM) Restore(source io.ReadCloser) error {
 	h, err := readHeader(source)
 	if err != nil {
 		return err
@@ -192,9 +192,9 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	m.table.restore(h.GetMembers(), h.GetRemovedIds())
 	m.index, m.term = h.GetAppliedIndex(), h.GetAppliedTerm()
 	if l := h.GetLeadership(); l.GetEpoch() > 0 {
-		m.establish(Leadership{NodeID: l.GetNodeId(), Epoch: l.GetEpoch()})
+		m.recordLeader(Leadership{NodeID: l.GetNodeId(), Epoch: l.GetEpoch()})
 	}
-	m.readBarrier.restored(m.index)
+	m.readBarrier.recordSnapshot(m.index)
 	m.applied.advance(max(m.index, m.applied.load()))
 	return nil
 }

@@ -19,11 +19,11 @@ const (
 	spacePollInterval = 100 * time.Millisecond
 )
 
-// FullDisk returns an error if this node should reject new data because it is the only voter and its disk is nearly
-// full. It never blocks.
-func (c *Cluster) FullDisk() error {
+// CheckDiskSpace returns an error if this node should reject new data because it is the only voter and its disk is
+// nearly full. It never blocks.
+func (c *Cluster) CheckDiskSpace() error {
 	free := c.diskFree.Load()
-	if free == nil || *free >= spaceReserve || len(c.voters()) > 1 {
+	if free == nil || *free >= spaceReserve || len(c.voterIDs()) > 1 {
 		return nil
 	}
 	return fmt.Errorf("the disk of the data directory %s is full: %d MiB are free, %d are reserved",
@@ -33,9 +33,9 @@ func (c *Cluster) FullDisk() error {
 // DiskFree returns the free bytes on the data directory's disk, or nil if unknown. It never blocks.
 func (c *Cluster) DiskFree() *uint64 { return c.diskFree.Load() }
 
-// watchSpace polls the free space and logs changes of state. It has its own goroutine, because the call can block on a
-// hung network disk.
-func (c *Cluster) watchSpace(ctx context.Context) {
+// watchDiskSpace polls the free space and logs changes of state. It has its own goroutine, because the call can block
+// on a hung network disk.
+func (c *Cluster) watchDiskSpace(ctx context.Context) {
 	tick := time.NewTicker(spacePollInterval)
 	defer tick.Stop()
 	full := false
@@ -43,7 +43,7 @@ func (c *Cluster) watchSpace(ctx context.Context) {
 		if free, known := c.freeBytes(); known {
 			c.diskFree.Store(&free)
 		}
-		err := c.FullDisk()
+		err := c.CheckDiskSpace()
 		switch {
 		case err != nil && !full:
 			c.log.Error("disk nearly full; rejecting logins and new data until space is freed; reads continue", "error", err)

@@ -51,7 +51,7 @@ func (c *Cluster) startGossip() error {
 	return nil
 }
 
-func (c *Cluster) gossipProfile() gossip.Profile {
+func (c *Cluster) gossipProfile() gossip.TimingProfile {
 	host, _, _ := net.SplitHostPort(c.cfg.GossipListen)
 	if ip := net.ParseIP(host); ip != nil && ip.IsLoopback() {
 		return gossip.Loopback
@@ -67,8 +67,8 @@ func (c *Cluster) gossipAddress() string {
 	return ""
 }
 
-// Gossip returns gossip statistics, which are zero before bootstrap.
-func (c *Cluster) Gossip() gossip.Stats {
+// GossipStats returns gossip statistics, which are zero before bootstrap.
+func (c *Cluster) GossipStats() gossip.Stats {
 	if pool := c.gossip.Load(); pool != nil {
 		return pool.Stats()
 	}
@@ -88,7 +88,7 @@ func (c *Cluster) watchGossip(ctx context.Context) {
 				continue
 			}
 			alive[m.Name] = true
-			c.verifyClaimAsync(&claim)
+			c.verifyAnnouncementAsync(&claim)
 		}
 		c.peers.setGossipAlive(alive)
 		select {

@@ -70,7 +70,7 @@ func (c Config) isSingleNode() bool {
 
 // openGossipKeys loads the keys from the data directory if none are configured, and generates one for a single node.
 // hasState is whether the directory holds Raft state. keysFrom is the key file's path, for error messages.
-func (c *Cluster) openGossipKeys(hasState bool) (keysFrom string, err error) {
+func (c *Cluster) openGossipKeys(hasState bool) (keySource string, err error) {
 	if len(c.cfg.GossipKeys) > 0 {
 		return "", nil
 	}
@@ -105,7 +105,7 @@ func (c *Cluster) openGossipKeys(hasState bool) (keysFrom string, err error) {
 // generateGossipKey writes a new key to path. It fails if this node has peers, whose key it must share.
 func (c *Cluster) generateGossipKey(path string, hasState bool) ([]byte, error) {
 	if hasState {
-		switch servers, err := c.lastServers(); {
+		switch servers, err := c.serversOnDisk(); {
 		case err != nil:
 			return nil, err
 		case len(servers) > 1:
@@ -121,9 +121,9 @@ func (c *Cluster) generateGossipKey(path string, hasState bool) ([]byte, error) 
 	return text, nil
 }
 
-// lastServers returns the servers of the latest configuration on disk. It is used before Raft runs.
-func (c *Cluster) lastServers() ([]raft.Server, error) {
-	snapshots, err := c.store.Snapshots().List()
+// serversOnDisk returns the servers of the latest configuration on disk. It is used before Raft runs.
+func (c *Cluster) serversOnDisk() ([]raft.Server, error) {
+	snapshots, err := c.store.SnapshotStore().List()
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
@@ -132,7 +132,7 @@ func (c *Cluster) lastServers() ([]raft.Server, error) {
 	if len(snapshots) > 0 {
 		last, after = snapshots[0].Configuration, snapshots[0].Index
 	}
-	log := c.store.Log()
+	log := c.store.LogStore()
 	first, err := log.FirstIndex()
 	if err != nil {
 		return nil, fmt.Errorf("read the log: %w", err)

@@ -26,9 +26,9 @@ func hungDiskTimeout(electionTimeout time.Duration) time.Duration {
 	return max(minHungDiskTimeout, 2*electionTimeout)
 }
 
-// HungDisk returns an error naming a write that has been pending for hungDiskTimeout (at least a second), or nil. It
-// never blocks.
-func (c *Cluster) HungDisk() error {
+// CheckHungDisk returns an error naming a write that has been pending for hungDiskTimeout (at least a second), or nil.
+// It never blocks.
+func (c *Cluster) CheckHungDisk() error {
 	w, waiting := c.store.OldestPendingWrite()
 	took := time.Since(w.Since)
 	if !waiting || took < hungDiskTimeout(c.cfg.ElectionTimeout) {
@@ -37,8 +37,8 @@ func (c *Cluster) HungDisk() error {
 	return fmt.Errorf("the disk is not responding: trying to %s for %v", w.Op, took.Round(time.Second/10))
 }
 
-// watchDisk logs a hung disk and yields leadership while it lasts.
-func (c *Cluster) watchDisk(ctx context.Context) {
+// watchHungDisk logs a hung disk and yields leadership while it lasts.
+func (c *Cluster) watchHungDisk(ctx context.Context) {
 	tick := time.NewTicker(diskPollInterval)
 	defer tick.Stop()
 	hung := false
@@ -48,7 +48,7 @@ func (c *Cluster) watchDisk(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		err := c.HungDisk()
+		err := c.CheckHungDisk()
 		switch {
 		case err != nil && !hung:
 			c.log.Error("the disk is hung; this node cannot write until it recovers",
@@ -68,8 +68,8 @@ func (c *Cluster) yieldLeadership(ctx context.Context) {
 	if r.State() != raft.Leader || c.seesLaterTerm(ctx) {
 		return
 	}
-	id := c.successor()
-	s, member := c.server(id)
+	id := c.pickNextLeader()
+	s, member := c.raftServer(id)
 	if !member {
 		return
 	}
@@ -90,7 +90,7 @@ func (c *Cluster) seesLaterTerm(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.ElectionTimeout)
 	defer cancel()
 	term := c.Term()
-	voters := slices.DeleteFunc(c.voters(), func(id string) bool { return id == c.NodeID() })
+	voters := slices.DeleteFunc(c.voterIDs(), func(id string) bool { return id == c.NodeID() })
 	later := make(chan bool, len(voters))
 	for _, id := range voters {
 		go func() {

@@ -31,7 +31,7 @@ func TestHungDisk_LeaderYields(t *testing.T) {
 	index := write(t, 3, rest...)
 	t.Logf("another node took a write after %v", time.Since(began))
 	testutil.Eventually(t, "the node names its disk", func() bool {
-		err := hung.HungDisk()
+		err := hung.CheckHungDisk()
 		return err != nil && strings.Contains(err.Error(), "disk is not responding: trying to append to the log")
 	})
 
@@ -39,6 +39,6 @@ func TestHungDisk_LeaderYields(t *testing.T) {
 	if err := hung.WaitApplied(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
-	testutil.Eventually(t, "the disk is forgiven", func() bool { return hung.HungDisk() == nil })
+	testutil.Eventually(t, "the disk is forgiven", func() bool { return hung.CheckHungDisk() == nil })
 	consistent(t, 3, nodes...)
 }

@@ -20,8 +20,8 @@ const identityFile = "identity.json"
 // identityVersion is the file's format version.
 const identityVersion = 1
 
-// identity is the node state stored outside the log.
-type identity struct {
+// nodeIdentity is the node state stored outside the log.
+type nodeIdentity struct {
 	Version     int    `json:"version"`
 	NodeID      string `json:"node_id"`
 	Incarnation uint64 `json:"incarnation"`
@@ -41,18 +41,18 @@ type identity struct {
 
 // proposedCluster lists the initial nodes of a cluster.
 type proposedCluster struct {
-	ClusterID string      `json:"cluster_id"`
-	Peers     []candidate `json:"peers"` // sorted by id
+	ClusterID string               `json:"cluster_id"`
+	Peers     []bootstrapCandidate `json:"peers"` // sorted by id
 }
 
-// candidate is one node of a proposal.
-type candidate struct {
+// bootstrapCandidate is one node of a proposal.
+type bootstrapCandidate struct {
 	ID          string `json:"id"`
 	Name        string `json:"name"`
 	PeerAddress string `json:"peer_address"`
 }
 
-func (p *proposedCluster) has(id string) bool {
+func (p *proposedCluster) hasNode(id string) bool {
 	if p == nil {
 		return false
 	}
@@ -68,7 +68,7 @@ func (p *proposedCluster) has(id string) bool {
 // wait for the disk.
 type identityStore struct {
 	dir     string
-	current atomic.Pointer[identity]
+	current atomic.Pointer[nodeIdentity]
 
 	mu sync.Mutex // serializes updates; held during the write
 }
@@ -77,7 +77,7 @@ type identityStore struct {
 // state, which must be consistent with the identity.
 func openIdentity(dir string, hasState bool) (*identityStore, error) {
 	s := &identityStore{dir: dir}
-	var id identity
+	var id nodeIdentity
 	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -90,7 +90,7 @@ func openIdentity(dir string, hasState bool) (*identityStore, error) {
 				identityFile,
 			)
 		}
-		id = identity{Version: identityVersion, NodeID: newID()}
+		id = nodeIdentity{Version: identityVersion, NodeID: newID()}
 	case err != nil:
 		return nil, fmt.Errorf("read identity: %w", err)
 	default:
@@ -99,12 +99,12 @@ func openIdentity(dir string, hasState bool) (*identityStore, error) {
 		}
 	}
 	s.current.Store(&id)
-	return s, s.update(func(id *identity) { id.Incarnation++ })
+	return s, s.update(func(id *nodeIdentity) { id.Incarnation++ })
 }
 
-func (s *identityStore) decode(raw []byte, hasState bool) (identity, error) {
+func (s *identityStore) decode(raw []byte, hasState bool) (nodeIdentity, error) {
 	path := filepath.Join(s.dir, identityFile)
-	var id identity
+	var id nodeIdentity
 	if err := json.Unmarshal(raw, &id); err != nil {
 		return id, wrapError(
 			CodeInvalid,
@@ -134,13 +134,13 @@ func (s *identityStore) decode(raw []byte, hasState bool) (identity, error) {
 }
 
 // get returns a copy of the identity. Its Proposal is shared and immutable.
-func (s *identityStore) get() identity { return *s.current.Load() }
+func (s *identityStore) get() nodeIdentity { return *s.current.Load() }
 
 // nodeID returns the node's id, which never changes.
 func (s *identityStore) nodeID() string { return s.current.Load().NodeID }
 
 // update changes the identity durably. After an error, memory is unchanged and the disk may hold either version.
-func (s *identityStore) update(change func(*identity)) error {
+func (s *identityStore) update(change func(*nodeIdentity)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := s.get()
@@ -152,7 +152,7 @@ func (s *identityStore) update(change func(*identity)) error {
 	return nil
 }
 
-func (s *identityStore) write(id identity) error {
+func (s *identityStore) write(id nodeIdentity) error {
 	raw, err := json.MarshalIndent(id, "", "  ")
 	if err != nil {
 		return err

@@ -66,9 +66,9 @@ func (*sink) Close() error    { return nil }
 func (s *sink) Cancel() error { s.canceled = true; return nil }
 
 // testMachine returns a machine for node "a" over sm, and the fatal errors it reports.
-func testMachine(sm StateMachine) (*machine, *[]error) {
+func testMachine(sm StateMachine) (*raftFSM, *[]error) {
 	var fatal []error
-	return &machine{
+	return &raftFSM{
 		sm: sm, self: "a", clusterID: func() string { return "c1" }, table: newMemberTable(), applied: new(appliedIndex),
 		readBarrier: new(readBarrier),
 		established: func(Leadership) {}, configured: func(raft.Configuration) {},
@@ -196,7 +196,7 @@ func TestSnapshot_IncludesMembersAndLeadership(t *testing.T) {
 	}
 }
 
-func takeSnapshot(t *testing.T, m *machine) []byte {
+func takeSnapshot(t *testing.T, m *raftFSM) []byte {
 	t.Helper()
 	snap, err := m.Snapshot()
 	if err != nil {
@@ -260,7 +260,7 @@ func (brokenApp) Release()                         {}
 func TestSnapshot_CancelsSinkOnFailure(t *testing.T) {
 	t.Parallel()
 	var out sink
-	if err := (&snapshot{header: new(clusterpb.SnapshotHeader), app: brokenApp{}}).Persist(&out); err == nil ||
+	if err := (&fsmSnapshot{header: new(clusterpb.SnapshotHeader), app: brokenApp{}}).Persist(&out); err == nil ||
 		!out.canceled {
 		t.Errorf("persist: %v, canceled %v", err, out.canceled)
 	}
@@ -307,7 +307,7 @@ func TestAppliedIndex_WakesWaiters(t *testing.T) {
 // One rejection is a transfer in progress. Persistent rejections are hashicorp/raft#696.
 func TestTransferGuard(t *testing.T) {
 	t.Parallel()
-	var g transferGuard
+	var g stuckTransferGuard
 	limit, at := time.Second, time.Now()
 	for _, step := range []struct {
 		after    time.Duration
@@ -364,7 +364,7 @@ func TestIdentity_PersistsAndRejectsCorruption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := first.update(func(id *identity) { id.ClusterID = "c1"; id.Seeded = true }); err != nil {
+	if err := first.update(func(id *nodeIdentity) { id.ClusterID = "c1"; id.Seeded = true }); err != nil {
 		t.Fatal(err)
 	}
 	second, err := openIdentity(dir, true)

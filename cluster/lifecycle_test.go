@@ -298,7 +298,7 @@ func TestShutdown_TransfersLeadership(t *testing.T) {
 	old := leaderOf(t, nodes...)
 	waitReady(t, nodes...)
 	rest := others(nodes, old)
-	epoch, _ := old.Leading()
+	epoch, _ := old.LeaderEpoch()
 	if err := old.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -321,7 +321,7 @@ func TestTransferLeadership_FromAnyNode(t *testing.T) {
 	leader := leaderOf(t, nodes...)
 	rest := others(nodes, leader)
 	eventuallySucceeds(t, "the chosen node leads", func() error {
-		if _, ok := rest[1].Leading(); ok {
+		if _, ok := rest[1].LeaderEpoch(); ok {
 			return nil
 		}
 		err := rest[0].TransferLeadership(t.Context(), rest[1].NodeID())
@@ -340,14 +340,14 @@ func TestRemoveMember_RejectedLeaderKeepsLeadership(t *testing.T) {
 	nodes := bootstrapped(t, nil)
 	for try := 1; ; try++ { // a chance election may occur, but not every time
 		leader := leaderOf(t, nodes...)
-		epoch, _ := leader.Leading()
+		epoch, _ := leader.LeaderEpoch()
 		eventuallyFails(
 			t,
 			"the leader removes itself below bootstrap_expect",
 			cluster.ErrQuorum,
 			func() error { return leader.RemoveMember(t.Context(), leader.NodeID()) },
 		)
-		got, ok := leader.Leading()
+		got, ok := leader.LeaderEpoch()
 		if ok && got == epoch {
 			return
 		}
@@ -419,7 +419,7 @@ func TestJoin_InvitedNode(t *testing.T) {
 	cfg.Name, cfg.BootstrapExpect = "guest", 0
 	cfg.Join = []string{freeAddress(t)} // nothing listens there
 	guest := open(t, nil, cfg).start()
-	if err := nodes[0].Join(t.Context(), guest.PeerAddress()); err != nil {
+	if err := nodes[0].AddMember(t.Context(), guest.PeerAddress()); err != nil {
 		t.Fatal(err)
 	}
 	testutil.Eventually(t, "the guest knows its cluster", func() bool { return guest.ClusterID() == nodes[0].ClusterID() })

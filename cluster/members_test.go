@@ -37,7 +37,7 @@ func TestMembers_ReportsRecords(t *testing.T) {
 func memberMismatches(leader *node, nodes []*node) (wrong []string) {
 	errorf := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
 	for _, n := range nodes {
-		if alive := n.Gossip().Alive; alive != 3 {
+		if alive := n.GossipStats().Alive; alive != 3 {
 			errorf("at %s: %d alive by gossip", n.cfg.Name, alive)
 		}
 		for _, m := range n.Members() {
@@ -73,7 +73,7 @@ func TestCall(t *testing.T) {
 	for _, n := range nodes {
 		n.Handle("echo", func(_ context.Context, from link.Identity, payload []byte) ([]byte, error) {
 			if len(payload) == 0 {
-				return nil, link.Error("empty", "say something")
+				return nil, link.NewCallError("empty", "say something")
 			}
 			return append([]byte(from.NodeID+" says "), payload...), nil
 		})
@@ -152,7 +152,7 @@ func TestRemoveMember_Leader(t *testing.T) {
 	)
 	write(t, 1, rest...)
 	consistent(t, 1, rest...)
-	if _, ok := leader.Leading(); ok {
+	if _, ok := leader.LeaderEpoch(); ok {
 		t.Error("the removed leader still leads")
 	}
 }
@@ -203,7 +203,7 @@ type badDisk struct {
 	bad bool
 }
 
-func (d *badDisk) BeforeWrite(op storage.Op) error {
+func (d *badDisk) BeforeWrite(op storage.WriteOp) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.bad && op == storage.OpAppend {
@@ -212,7 +212,7 @@ func (d *badDisk) BeforeWrite(op storage.Op) error {
 	return nil
 }
 
-func (d *badDisk) AfterWrite(storage.Op) error { return nil }
+func (d *badDisk) AfterWrite(storage.WriteOp) error { return nil }
 
 func (d *badDisk) fail() {
 	d.mu.Lock()

@@ -27,13 +27,13 @@ const (
 // with a tombstone, is a removal to finish (finishRemovals); a server without a record will announce itself again. An
 // address change updates only the record (see serverAddress).
 
-// admit handles an announcement: a new node becomes a non-voter, and an existing member's record is updated.
-func (c *Cluster) admit(ctx context.Context, m *clusterpb.Member) error {
-	if err := c.lockChanges(ctx); err != nil {
+// admitMember handles an announcement: a new node becomes a non-voter, and an existing member's record is updated.
+func (c *Cluster) admitMember(ctx context.Context, m *clusterpb.Member) error {
+	if err := c.lockMembership(ctx); err != nil {
 		return err
 	}
-	defer c.unlockChanges()
-	server, member := c.server(m.GetId())
+	defer c.unlockMembership()
+	server, member := c.raftServer(m.GetId())
 	if c.table.isRemoved(m.GetId()) {
 		if member { // it keeps voting until it leaves the configuration
 			return newError(CodeConflict, "the removal of node %s is not finished yet", m.GetId())
@@ -53,7 +53,7 @@ func (c *Cluster) admit(ctx context.Context, m *clusterpb.Member) error {
 		)
 	}
 	if !member || c.registeredAddress(server) != m.GetPeerAddress() {
-		if err := c.resolveConflicts(ctx, m); err != nil {
+		if err := c.resolveMemberConflicts(ctx, m); err != nil {
 			return err
 		}
 	}
@@ -77,23 +77,23 @@ func (c *Cluster) admit(ctx context.Context, m *clusterpb.Member) error {
 
 // addNonVoter adds a new node to the configuration as a non-voter.
 func (c *Cluster) addNonVoter(ctx context.Context, m *clusterpb.Member) error {
-	if len(c.servers()) >= maxMembers {
+	if len(c.raftServers()) >= maxMembers {
 		return newError(CodeConflict, "the cluster has %d members, which is the limit", maxMembers)
 	}
-	return c.configure(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
+	return c.changeRaftConfig(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
 		return r.AddNonvoter(raft.ServerID(m.GetId()), serverAddress(m.GetId(), m.GetPeerAddress()), 0, timeout)
 	})
 }
 
-// resolveConflicts removes a dead member that has m's address or name, and rejects m if that member is alive. m must
-// respond at the address, so that a mistyped address does not evict a member that is merely restarting.
-func (c *Cluster) resolveConflicts(ctx context.Context, m *clusterpb.Member) error {
-	for _, s := range c.servers() {
+// resolveMemberConflicts removes a dead member that has m's address or name, and rejects m if that member is alive. m
+// must respond at the address, so that a mistyped address does not evict a member that is merely restarting.
+func (c *Cluster) resolveMemberConflicts(ctx context.Context, m *clusterpb.Member) error {
+	for _, s := range c.raftServers() {
 		if id := string(s.ID); id != m.GetId() && c.registeredAddress(s) == m.GetPeerAddress() {
 			if !c.isDead(ctx, id, 0) {
 				return newError(CodeConflict, "the address %s is in use by node %s, which is alive", m.GetPeerAddress(), id)
 			}
-			if !c.respondsAt(ctx, m) {
+			if !c.isReachableAt(ctx, m) {
 				return newError(
 					CodeConflict,
 					"the address %s belongs to node %s, and node %s does not respond there: correct its advertised address",
@@ -102,13 +102,13 @@ func (c *Cluster) resolveConflicts(ctx context.Context, m *clusterpb.Member) err
 					m.GetId(),
 				)
 			}
-			if err := c.removeLocked(ctx, id, true); err != nil {
+			if err := c.removeMemberLocked(ctx, id, true); err != nil {
 				return err
 			}
 		}
 	}
 	holder := c.memberWithName(m)
-	if _, member := c.server(m.GetId()); holder == nil || member {
+	if _, member := c.raftServer(m.GetId()); holder == nil || member {
 		return nil // a member stays; admit rejects its record later
 	}
 	// A name clash does not show that the current holder is gone, so it must have been unreachable for a while.
@@ -120,7 +120,7 @@ func (c *Cluster) resolveConflicts(ctx context.Context, m *clusterpb.Member) err
 			holder.GetId(),
 		)
 	}
-	return c.removeLocked(ctx, holder.GetId(), true)
+	return c.removeMemberLocked(ctx, holder.GetId(), true)
 }
 
 // memberWithName returns the record of another member with m's name, or nil.
@@ -138,19 +138,19 @@ func (c *Cluster) isDead(ctx context.Context, id string, minDowntime time.Durati
 	if id == c.NodeID() || c.peers.sinceLastSeen(id) < minDowntime {
 		return false
 	}
-	return !c.responds(ctx, id)
+	return !c.isReachable(ctx, id)
 }
 
-// responds reports whether a member responds to a liveness probe.
-func (c *Cluster) responds(ctx context.Context, id string) bool {
+// isReachable reports whether a member responds to a liveness probe.
+func (c *Cluster) isReachable(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
 	defer cancel()
 	_, err := c.Call(ctx, id, methodConfirm, nil)
 	return err == nil
 }
 
-// respondsAt reports whether a node responds at its announced address.
-func (c *Cluster) respondsAt(ctx context.Context, m *clusterpb.Member) bool {
+// isReachableAt reports whether a node responds at its announced address.
+func (c *Cluster) isReachableAt(ctx context.Context, m *clusterpb.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
 	defer cancel()
 	to := link.Peer{Addr: m.GetPeerAddress(), NodeID: m.GetId()}
@@ -160,7 +160,7 @@ func (c *Cluster) respondsAt(ctx context.Context, m *clusterpb.Member) bool {
 // removeMember removes a member on the leader. A leader that removes itself transfers leadership first.
 func (c *Cluster) removeMember(ctx context.Context, id string) error {
 	if id == c.NodeID() {
-		if err := c.checkQuorum(ctx, id, false); err != nil {
+		if err := c.checkRemovalQuorum(ctx, id, false); err != nil {
 			return err
 		}
 		if err := c.transferLeadership(ctx, ""); err != nil {
@@ -168,22 +168,22 @@ func (c *Cluster) removeMember(ctx context.Context, id string) error {
 		}
 		return ErrNotLeader // the caller retries on the next leader
 	}
-	if err := c.lockChanges(ctx); err != nil {
+	if err := c.lockMembership(ctx); err != nil {
 		return err
 	}
-	defer c.unlockChanges()
-	if _, member := c.server(id); !member {
+	defer c.unlockMembership()
+	if _, member := c.raftServer(id); !member {
 		if c.table.isRemoved(id) {
 			return nil
 		}
 		return newError(CodeUnknownNode, "no member has the id %q", id)
 	}
-	return c.removeLocked(ctx, id, c.isDead(ctx, id, 0))
+	return c.removeMemberLocked(ctx, id, c.isDead(ctx, id, 0))
 }
 
-// removeLocked removes a member if checkQuorum allows it. The caller holds c.changes.
-func (c *Cluster) removeLocked(ctx context.Context, id string, dead bool) error {
-	if err := c.checkQuorum(ctx, id, dead); err != nil {
+// removeMemberLocked removes a member if checkRemovalQuorum allows it. The caller holds c.changes.
+func (c *Cluster) removeMemberLocked(ctx context.Context, id string, dead bool) error {
+	if err := c.checkRemovalQuorum(ctx, id, dead); err != nil {
 		return err
 	}
 	err := c.proposeInternal(
@@ -194,15 +194,15 @@ func (c *Cluster) removeLocked(ctx context.Context, id string, dead bool) error 
 		return err
 	}
 	c.log.Info("removing a member", "member", id, "dead", dead)
-	return c.configure(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
+	return c.changeRaftConfig(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
 		return r.RemoveServer(raft.ServerID(id), 0, timeout)
 	})
 }
 
-// checkQuorum rejects a removal if the responsive voters would not be a majority, or if removing a live member would
-// leave fewer voters than bootstrap_expect.
-func (c *Cluster) checkQuorum(ctx context.Context, id string, dead bool) error {
-	voters := c.voters()
+// checkRemovalQuorum rejects a removal if the responsive voters would not be a majority, or if removing a live member
+// would leave fewer voters than bootstrap_expect.
+func (c *Cluster) checkRemovalQuorum(ctx context.Context, id string, dead bool) error {
+	voters := c.voterIDs()
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
 	if len(rest) == len(voters) {
 		return nil // not a voter
@@ -231,7 +231,7 @@ func (c *Cluster) checkQuorum(ctx context.Context, id string, dead bool) error {
 func (c *Cluster) countAlive(ctx context.Context, ids []string) int {
 	alive := make(chan bool, len(ids))
 	for _, id := range ids {
-		go func() { alive <- id == c.NodeID() || c.responds(ctx, id) }()
+		go func() { alive <- id == c.NodeID() || c.isReachable(ctx, id) }()
 	}
 	n := 0
 	for range ids {
@@ -244,18 +244,18 @@ func (c *Cluster) countAlive(ctx context.Context, ids []string) int {
 
 // finishRemovals completes removals that an earlier leader started.
 func (c *Cluster) finishRemovals(ctx context.Context) {
-	if err := c.lockChanges(ctx); err != nil {
+	if err := c.lockMembership(ctx); err != nil {
 		return
 	}
-	defer c.unlockChanges()
-	if _, ok := c.Leading(); !ok {
+	defer c.unlockMembership()
+	if _, ok := c.LeaderEpoch(); !ok {
 		return
 	}
 	in := map[string]bool{}
-	for _, s := range c.servers() {
+	for _, s := range c.raftServers() {
 		in[string(s.ID)] = true
 		if string(s.ID) != c.NodeID() && c.table.isRemoved(string(s.ID)) {
-			if err := c.removeLocked(ctx, string(s.ID), c.isDead(ctx, string(s.ID), 0)); err != nil {
+			if err := c.removeMemberLocked(ctx, string(s.ID), c.isDead(ctx, string(s.ID), 0)); err != nil {
 				c.log.Warn("cannot finish the removal of a member; retrying", "member", s.ID, "error", err)
 			}
 		}
@@ -271,5 +271,5 @@ func (c *Cluster) finishRemovals(ctx context.Context) {
 			}
 		}
 	}
-	c.peers.retain(in)
+	c.peers.retainOnly(in)
 }

@@ -30,11 +30,11 @@ func TestAutopilot_DoesNotPromoteRemovedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitLeading(t, c)
-	r := pilotRaft{c.raft.Load(), c, t.Context()}
+	r := autopilotRaft{c.raft.Load(), c, t.Context()}
 	if err := r.AddVoter("gone", "127.0.0.1:1", 0, 0).Error(); err == nil {
 		t.Error("a node that is no member was given a vote")
 	}
-	if servers := c.servers(); len(servers) != 1 {
+	if servers := c.raftServers(); len(servers) != 1 {
 		t.Errorf("the configuration is %v, want this node alone", servers)
 	}
 }
@@ -46,7 +46,7 @@ func TestAnnounce_LimitsFieldLengths(t *testing.T) {
 	good := func() *clusterpb.Member {
 		return &clusterpb.Member{Id: "id", Name: "name", PeerAddress: long[1:], ApiAddress: long[1:], GossipAddress: long[1:]}
 	}
-	if !wellFormed(good()) {
+	if !isValidMember(good()) {
 		t.Error("a record at the limits is rejected")
 	}
 	for what, spoil := range map[string]func(*clusterpb.Member){
@@ -60,7 +60,7 @@ func TestAnnounce_LimitsFieldLengths(t *testing.T) {
 	} {
 		m := good()
 		spoil(m)
-		if wellFormed(m) {
+		if isValidMember(m) {
 			t.Errorf("%s: accepted", what)
 		}
 	}

@@ -181,7 +181,7 @@ func leaderOf(t *testing.T, nodes ...*node) *node {
 			if n.dead {
 				continue
 			}
-			if _, ok := n.Leading(); ok {
+			if _, ok := n.LeaderEpoch(); ok {
 				leader = n
 				return true
 			}

@@ -14,46 +14,46 @@ import (
 
 // probeAll probes every known address and returns the responses by node id. It omits this node and nodes of differently
 // named clusters.
-func (b *bootstrap) probeAll(ctx context.Context) map[string]*clusterpb.Probe {
+func (b *bootstrapper) probeAll(ctx context.Context) map[string]*clusterpb.Probe {
 	var (
 		mu        sync.Mutex
 		wg        sync.WaitGroup
 		responses = map[string]*clusterpb.Probe{}
 	)
-	for _, addr := range b.targets() {
+	for _, addr := range b.probeTargets() {
 		wg.Go(func() {
 			a, err := b.probe(ctx, addr)
 			if err != nil {
 				b.reportUnreachable(addr, err)
 				return
 			}
-			b.unreachable.succeeded(addr)
+			b.unreachable.recordSuccess(addr)
 			mu.Lock()
 			defer mu.Unlock()
 			responses[a.GetPeer().GetId()] = a
 		})
 	}
 	wg.Wait()
-	delete(responses, b.self().ID)
+	delete(responses, b.selfCandidate().ID)
 	return responses
 }
 
 // reportUnreachable reports a join address that keeps failing or belongs to another cluster.
-func (b *bootstrap) reportUnreachable(addr string, err error) {
+func (b *bootstrapper) reportUnreachable(addr string, err error) {
 	b.c.log.Debug("bootstrap probe failed", "address", addr, "error", err)
 	if !slices.Contains(b.c.cfg.Join, addr) {
 		return // learned from another node
 	}
-	cause, warn := b.unreachable.failed(addr, err)
+	cause, warn := b.unreachable.recordFailure(addr, err)
 	if cause != "" {
-		b.addReason("%s is unreachable: %s", addr, cause)
+		b.addStatusReason("%s is unreachable: %s", addr, cause)
 	}
 	if warn {
 		b.c.log.Warn("a node of the join list (cluster.join) is unreachable", "address", addr, "cause", cause)
 	}
 }
 
-func (b *bootstrap) probe(ctx context.Context, addr string) (*clusterpb.Probe, error) {
+func (b *bootstrapper) probe(ctx context.Context, addr string) (*clusterpb.Probe, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	a := new(clusterpb.Probe)
@@ -62,7 +62,7 @@ func (b *bootstrap) probe(ctx context.Context, addr string) (*clusterpb.Probe, e
 		return nil, err
 	}
 	if a.GetClusterName() != b.c.cfg.ClusterName {
-		b.addReason(
+		b.addStatusReason(
 			"the node at %s belongs to a cluster named %q, this one to %q: correct the join list or the name",
 			addr,
 			a.GetClusterName(),
@@ -76,47 +76,47 @@ func (b *bootstrap) probe(ctx context.Context, addr string) (*clusterpb.Probe, e
 }
 
 // probeState returns this node's bootstrap state.
-func (b *bootstrap) probeState() *clusterpb.Probe {
+func (b *bootstrapper) probeState() *clusterpb.Probe {
 	id := b.c.ident.get()
 	p := &clusterpb.Probe{
-		Peer:            toPeer(b.self()),
+		Peer:            candidateToProto(b.selfCandidate()),
 		ClusterName:     b.c.cfg.ClusterName,
 		BootstrapExpect: uint32(b.c.cfg.BootstrapExpect),
 		ClusterId:       id.ClusterID,
-		Proposal:        toProposal(id.Proposal),
+		Proposal:        proposalToProto(id.Proposal),
 		RunId:           b.c.runID,
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p.Candidates = toPeers(b.candidates)
+	p.Candidates = candidatesToProto(b.candidates)
 	for _, k := range b.known {
 		if k.progress != "" { // direct contacts only, or a dead node would never expire
-			p.Discovered = append(p.Discovered, toPeer(k.candidate))
+			p.Discovered = append(p.Discovered, candidateToProto(k.bootstrapCandidate))
 		}
 	}
 	return p
 }
 
 // recordProbe remembers the unjoined nodes that a message names, so that they are probed too.
-func (b *bootstrap) recordProbe(m *clusterpb.Probe) {
+func (b *bootstrapper) recordProbe(m *clusterpb.Probe) {
 	if m.GetClusterId() != "" {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	maps.DeleteFunc(b.known, func(_ string, k knownPeer) bool { return now.Sub(k.lastSeen) > knownPeerTTL })
+	maps.DeleteFunc(b.known, func(_ string, k discoveredPeer) bool { return now.Sub(k.lastSeen) > knownPeerTTL })
 	for i, peer := range append([]*clusterpb.Peer{m.GetPeer()}, m.GetDiscovered()...) {
 		known, old := b.known[peer.GetId()]
-		if !wellFormed(&clusterpb.Member{Id: peer.GetId(), Name: peer.GetName(), PeerAddress: peer.GetPeerAddress()}) ||
+		if !isValidMember(&clusterpb.Member{Id: peer.GetId(), Name: peer.GetName(), PeerAddress: peer.GetPeerAddress()}) ||
 			peer.GetId() == b.c.NodeID() ||
 			(!old && len(b.known) >= maxKnownPeers) ||
 			(old && i > 0) {
 			continue // only direct contact refreshes a known node
 		}
-		peerInfo := knownPeer{candidate: fromPeer(peer), lastSeen: now}
+		peerInfo := discoveredPeer{bootstrapCandidate: candidateFromProto(peer), lastSeen: now}
 		if i == 0 {
-			peerInfo.progress = progress(m)
+			peerInfo.progress = probeSummary(m)
 		}
 		if !old || peerInfo.progress != known.progress {
 			b.wake()
@@ -125,13 +125,13 @@ func (b *bootstrap) recordProbe(m *clusterpb.Probe) {
 	}
 }
 
-// progress summarizes a node's bootstrap state, for detecting changes.
-func progress(m *clusterpb.Probe) string {
-	return fmt.Sprint(fromPeers(m.GetCandidates()), m.GetProposal().GetClusterId())
+// probeSummary summarizes a node's bootstrap state, for detecting changes.
+func probeSummary(m *clusterpb.Probe) string {
+	return fmt.Sprint(candidatesFromProto(m.GetCandidates()), m.GetProposal().GetClusterId())
 }
 
-// targets returns the addresses to probe.
-func (b *bootstrap) targets() []string {
+// probeTargets returns the addresses to probe.
+func (b *bootstrapper) probeTargets() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	list := append(slices.Clone(b.c.cfg.Join), b.invited...)
@@ -145,10 +145,10 @@ func (b *bootstrap) targets() []string {
 	}
 	slices.Sort(list)
 	list = slices.Compact(list)
-	return slices.DeleteFunc(list, func(a string) bool { return a == b.self().PeerAddress })
+	return slices.DeleteFunc(list, func(a string) bool { return a == b.selfCandidate().PeerAddress })
 }
 
-// self returns this node as a candidate.
-func (b *bootstrap) self() candidate {
-	return candidate{ID: b.c.NodeID(), Name: b.c.name, PeerAddress: b.c.PeerAddress()}
+// selfCandidate returns this node as a candidate.
+func (b *bootstrapper) selfCandidate() bootstrapCandidate {
+	return bootstrapCandidate{ID: b.c.NodeID(), Name: b.c.name, PeerAddress: b.c.PeerAddress()}
 }

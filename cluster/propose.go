@@ -26,7 +26,7 @@ func (c *Cluster) proposeData(kind byte, data []byte) *Proposal {
 	if len(data) > MaxEntryBytes {
 		return failedProposal(wrapError(CodeNotLeader, ErrInvalid, "entry of %d bytes, at most %d", len(data), MaxEntryBytes))
 	}
-	if _, ok := c.Leading(); !ok {
+	if _, ok := c.LeaderEpoch(); !ok {
 		return failedProposal(ErrNotLeader)
 	}
 	entry := make([]byte, 1+len(data))
@@ -66,7 +66,7 @@ func (c *Cluster) propose(entry []byte) *Proposal {
 		defer c.proposals.leave()
 		p.err = proposalError(future)
 		p.index = future.Index()
-		c.watchTransfer(p.err)
+		c.detectStuckTransfer(p.err)
 		close(p.done)
 	}()
 	return p
@@ -88,13 +88,13 @@ func proposalError(future raft.ApplyFuture) error {
 	return wrapError(CodeOutcomeUnknown, err, "entry %d", future.Index())
 }
 
-// watchTransfer guards against a stuck leadership transfer (hashicorp/raft#696: the flag can survive into a later term,
-// in which the leader then rejects every entry). A transfer takes at most one election timeout and Shutdown attempts
-// two, so uninterrupted rejections for four timeouts indicate this bug. The node then stops, because only a restart
-// resets Raft.
-func (c *Cluster) watchTransfer(err error) {
+// detectStuckTransfer guards against a stuck leadership transfer (hashicorp/raft#696: the flag can survive into a later
+// term, in which the leader then rejects every entry). A transfer takes at most one election timeout and Shutdown
+// attempts two, so uninterrupted rejections for four timeouts indicate this bug. The node then stops, because only a
+// restart resets Raft.
+func (c *Cluster) detectStuckTransfer(err error) {
 	if c.transferGuard.observe(errors.Is(err, raft.ErrLeadershipTransferInProgress), time.Now(), 4*c.cfg.ElectionTimeout) {
-		c.fatal(
+		c.failFatally(
 			wrapError(
 				CodeClosed,
 				err,
@@ -104,15 +104,15 @@ func (c *Cluster) watchTransfer(err error) {
 	}
 }
 
-// transferGuard tracks how long entries have been rejected because of a transfer.
-type transferGuard struct {
+// stuckTransferGuard tracks how long entries have been rejected because of a transfer.
+type stuckTransferGuard struct {
 	mu          sync.Mutex
 	since, last time.Time // of the consecutive rejections
 }
 
 // observe records one outcome and reports whether rejections have lasted longer than limit. Rejections further apart
 // than limit belong to different transfers.
-func (g *transferGuard) observe(rejected bool, now time.Time, limit time.Duration) bool {
+func (g *stuckTransferGuard) observe(rejected bool, now time.Time, limit time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !rejected {
@@ -126,8 +126,8 @@ func (g *transferGuard) observe(rejected bool, now time.Time, limit time.Duratio
 	return now.Sub(g.since) > limit
 }
 
-// gate counts operations in progress and can be closed to new ones.
-type gate struct {
+// operationGate counts operations in progress and can be closed to new ones.
+type operationGate struct {
 	mu     sync.Mutex
 	closed bool
 	n      int
@@ -135,7 +135,7 @@ type gate struct {
 }
 
 // enter starts an operation, or returns false if the gate is closed.
-func (g *gate) enter() bool {
+func (g *operationGate) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -146,7 +146,7 @@ func (g *gate) enter() bool {
 }
 
 // leave finishes an operation.
-func (g *gate) leave() {
+func (g *operationGate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.n--
@@ -157,7 +157,7 @@ func (g *gate) leave() {
 
 // close rejects new operations and returns a channel that is closed when all have finished. It must be called at most
 // once.
-func (g *gate) close() <-chan struct{} {
+func (g *operationGate) close() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closed, g.empty = true, make(chan struct{})

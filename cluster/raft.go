@@ -27,11 +27,11 @@ const (
 
 // startRaft starts Raft and everything that depends on it.
 func (c *Cluster) startRaft() error {
-	tr, err := transport.OverStreams(transport.StreamConfig{
-		Streams:    c.link.RaftStreams(),
+	tr, err := transport.NewStreamTransport(transport.StreamConfig{
+		Streams:    c.link.RaftStreamLayer(),
 		Addresses:  c,
 		Timeout:    max(minRaftTimeout, 4*c.cfg.ElectionTimeout),
-		Replicates: c.replicates,
+		Replicates: c.replicatesTo,
 		Logger:     newRaftLogger(c.ctx, c.log, "raft-transport"),
 		Faults:     c.cfg.Faults.Raft,
 	})
@@ -39,13 +39,14 @@ func (c *Cluster) startRaft() error {
 		return fmt.Errorf("start the Raft transport: %w", err)
 	}
 	c.transport = tr
-	c.notifications = transport.NewNotifications()
+	c.notifications = transport.NewLeadershipNotifier()
 	rc := c.raftConfig()
-	justBootstrapped, err := c.seed(rc)
+	justBootstrapped, err := c.seedInitialConfig(rc)
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(rc, c.machine, tr.WithParallelAppend(c.store.Log()), c.store.Stable(), c.store.Snapshots(), tr)
+	r, err := raft.NewRaft(rc, c.machine, tr.WithParallelAppend(c.store.LogStore()), c.store.StableStore(),
+		c.store.SnapshotStore(), tr)
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
@@ -65,20 +66,20 @@ func (c *Cluster) startRaft() error {
 	}
 	close(c.ready)
 	c.goBackground(c.watchLeadership)
-	c.goBackground(c.watchDisk)
-	c.goBackground(c.watchSpace)
+	c.goBackground(c.watchHungDisk)
+	c.goBackground(c.watchDiskSpace)
 	c.goBackground(c.announceLoop)
 	c.goBackground(c.snapshotLoop)
 	c.goBackground(c.stopWhenRemoved)
 	return nil
 }
 
-// replicates implements transport.Replicates: this node is the leader in term, and id is a member.
-func (c *Cluster) replicates(id raft.ServerID, term uint64) bool {
-	if !c.leads(term) {
+// replicatesTo implements transport.Replicates: this node is the leader in term, and id is a member.
+func (c *Cluster) replicatesTo(id raft.ServerID, term uint64) bool {
+	if !c.isLeaderIn(term) {
 		return false
 	}
-	_, member := c.server(string(id))
+	_, member := c.raftServer(string(id))
 	return member
 }
 
@@ -92,19 +93,19 @@ func (c *Cluster) raftConfig() *raft.Config {
 	rc.CommitTimeout = c.cfg.CommitTimeout
 	rc.MaxAppendEntries = maxAppendEntries
 	rc.BatchApplyCh = true
-	rc.ShutdownOnRemove = false // handled by becomeRemoved
+	rc.ShutdownOnRemove = false // handled by markSelfRemoved
 	rc.NotifyCh = c.notifications.Channel()
 	rc.NoLegacyTelemetry = true
 	rc.Logger = newRaftLogger(c.ctx, c.log, "raft")
 	// snapshotLoop triggers snapshots by bytes and commands, so disable Raft's entry threshold.
 	rc.SnapshotThreshold = math.MaxInt64
-	rc.TrailingLogs = c.store.Trigger().TrailingLogs()
+	rc.TrailingLogs = c.store.SnapshotTrigger().TrailingLogs()
 	return rc
 }
 
-// seed writes the agreed initial configuration to an empty log and reports whether it did. A node that joined has no
-// proposal, or that of a failed bootstrap, and receives the log from the leader instead.
-func (c *Cluster) seed(rc *raft.Config) (seeded bool, err error) {
+// seedInitialConfig writes the agreed initial configuration to an empty log and reports whether it did. A node that
+// joined has no proposal, or that of a failed bootstrap, and receives the log from the leader instead.
+func (c *Cluster) seedInitialConfig(rc *raft.Config) (seeded bool, err error) {
 	id := c.ident.get()
 	if id.Seeded || id.Proposal == nil || id.Proposal.ClusterID != id.ClusterID {
 		return false, nil
@@ -113,9 +114,9 @@ func (c *Cluster) seed(rc *raft.Config) (seeded bool, err error) {
 	for _, p := range id.Proposal.Peers {
 		list.Servers = append(list.Servers, raft.Server{ID: raft.ServerID(p.ID), Address: serverAddress(p.ID, p.PeerAddress)})
 	}
-	err = raft.BootstrapCluster(rc, c.store.Log(), c.store.Stable(), c.store.Snapshots(), c.transport, list)
+	err = raft.BootstrapCluster(rc, c.store.LogStore(), c.store.StableStore(), c.store.SnapshotStore(), c.transport, list)
 	if errors.Is(err, raft.ErrCantBootstrap) {
-		err = c.completeSeed(list)
+		err = c.resumeInitialConfig(list)
 	}
 	if err != nil {
 		return false, fmt.Errorf("write the first configuration: %w", err)
@@ -123,32 +124,32 @@ func (c *Cluster) seed(rc *raft.Config) (seeded bool, err error) {
 	return true, c.markSeeded()
 }
 
-// completeSeed resumes a raft.BootstrapCluster that a crash interrupted. That function writes the term and then the
-// configuration, and treats either as proof of completion, so a single node would wait forever for its configuration.
-// Raft has never run on an unseeded node, so no vote is lost.
-func (c *Cluster) completeSeed(list raft.Configuration) error {
-	last, err := c.store.Log().LastIndex()
+// resumeInitialConfig resumes a raft.BootstrapCluster that a crash interrupted. That function writes the term and then
+// the configuration, and treats either as proof of completion, so a single node would wait forever for its
+// configuration. Raft has never run on an unseeded node, so no vote is lost.
+func (c *Cluster) resumeInitialConfig(list raft.Configuration) error {
+	last, err := c.store.LogStore().LastIndex()
 	if err != nil || last > 0 {
 		return err
 	}
-	if snapshots, err := c.store.Snapshots().List(); err != nil || len(snapshots) > 0 {
+	if snapshots, err := c.store.SnapshotStore().List(); err != nil || len(snapshots) > 0 {
 		return err
 	}
-	return c.store.Log().
+	return c.store.LogStore().
 		StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(list)})
 }
 
 func (c *Cluster) markSeeded() error {
-	return c.ident.update(func(id *identity) { id.Seeded = true })
+	return c.ident.update(func(id *nodeIdentity) { id.Seeded = true })
 }
 
-// onConfigured is called on the apply goroutine when a configuration is applied.
-func (c *Cluster) onConfigured(raft.Configuration) {
+// onConfigApplied is called on the apply goroutine when a configuration is applied.
+func (c *Cluster) onConfigApplied(raft.Configuration) {
 	if c.ident.get().Seeded {
 		return
 	}
 	if err := c.markSeeded(); err != nil {
-		c.fatal(err)
+		c.failFatally(err)
 	}
 }
 
@@ -160,8 +161,8 @@ func (c *Cluster) onCommitted(index uint64) {
 	}
 }
 
-// onEstablished is called on the apply goroutine when a leader's established entry is applied.
-func (c *Cluster) onEstablished(l Leadership) { c.leadership.set(l) }
+// onLeaderEstablished is called on the apply goroutine when a leader's established entry is applied.
+func (c *Cluster) onLeaderEstablished(l Leadership) { c.leadership.set(l) }
 
 // watchLeadership starts and stops the leader's tasks as leadership changes.
 func (c *Cluster) watchLeadership(ctx context.Context) {
@@ -185,13 +186,13 @@ func (c *Cluster) watchLeadership(ctx context.Context) {
 		stop = func() {}
 		c.leadership.notify()
 		if leading {
-			stop = c.lead(ctx)
+			stop = c.startLeaderTasks(ctx)
 		}
 	}
 }
 
-// lead starts the leader's tasks and returns a function that stops them and waits for them to exit.
-func (c *Cluster) lead(ctx context.Context) (stop func()) {
+// startLeaderTasks starts the leader's tasks and returns a function that stops them and waits for them to exit.
+func (c *Cluster) startLeaderTasks(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
@@ -216,7 +217,7 @@ func (c *Cluster) establishLeadership(ctx context.Context) bool {
 	for {
 		err := c.proposeInternal(ctx, entry)
 		if err == nil {
-			epoch, ok := c.Leading()
+			epoch, ok := c.LeaderEpoch()
 			c.log.Info("this node leads", "epoch", epoch, "still", ok)
 			return true
 		}
@@ -238,7 +239,7 @@ func (c *Cluster) snapshotLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if !c.store.Trigger().ShouldSnapshot() {
+		if !c.store.SnapshotTrigger().ShouldSnapshot() {
 			continue
 		}
 		if err := c.Snapshot(ctx); err != nil && ctx.Err() == nil {
@@ -254,11 +255,11 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 		return ErrNoCluster
 	}
 	reload := r.ReloadableConfig()
-	reload.TrailingLogs = c.store.Trigger().TrailingLogs()
+	reload.TrailingLogs = c.store.SnapshotTrigger().TrailingLogs()
 	if err := r.ReloadConfig(reload); err != nil {
 		return fmt.Errorf("set the trailing log: %w", err)
 	}
-	return c.await(ctx, func() error {
+	return c.awaitInBackground(ctx, func() error {
 		err := r.Snapshot().Error()
 		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return nil
@@ -267,16 +268,16 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 	})
 }
 
-// lastEntry returns the index and term of the last log entry.
-func lastEntry(r *raft.Raft) (index, term uint64) {
+// lastLogPosition returns the index and term of the last log entry.
+func lastLogPosition(r *raft.Raft) (index, term uint64) {
 	stats := r.Stats()
 	index, _ = strconv.ParseUint(stats["last_log_index"], 10, 64)
 	term, _ = strconv.ParseUint(stats["last_log_term"], 10, 64)
 	return index, term
 }
 
-// lastSnapshot returns the index of the newest snapshot.
-func lastSnapshot(r *raft.Raft) uint64 {
+// lastSnapshotIndex returns the index of the newest snapshot.
+func lastSnapshotIndex(r *raft.Raft) uint64 {
 	index, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
 	return index
 }

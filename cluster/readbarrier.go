@@ -15,8 +15,8 @@ type readBarrier struct {
 	scanned     atomic.Uint64 // the last entry
 }
 
-// scan records committed entries before they are applied.
-func (r *readBarrier) scan(logs []*raft.Log) {
+// recordCommitted records committed entries before they are applied.
+func (r *readBarrier) recordCommitted(logs []*raft.Log) {
 	for _, l := range logs {
 		if !isMaintenance(l) && l.Index > r.lastVisible.Load() {
 			r.lastVisible.Store(l.Index)
@@ -25,16 +25,17 @@ func (r *readBarrier) scan(logs []*raft.Log) {
 	r.markScanned(logs[len(logs)-1].Index)
 }
 
-// restored records a snapshot, which may contain any kind of entry.
-func (r *readBarrier) restored(index uint64) {
+// recordSnapshot records a snapshot, which may contain any kind of entry.
+func (r *readBarrier) recordSnapshot(index uint64) {
 	r.lastVisible.Store(max(index, r.lastVisible.Load()))
 	r.markScanned(index)
 }
 
 func (r *readBarrier) markScanned(index uint64) { r.scanned.Store(max(index, r.scanned.Load())) }
 
-// last returns the last index up to commit that a read must wait for. Entries not yet scanned count as visible.
-func (r *readBarrier) last(commit uint64) uint64 {
+// requiredIndex returns the last index up to commit that a read must wait for. Entries not yet scanned count as
+// visible.
+func (r *readBarrier) requiredIndex(commit uint64) uint64 {
 	if commit > r.scanned.Load() {
 		return commit
 	}

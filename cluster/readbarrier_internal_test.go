@@ -23,7 +23,7 @@ func TestReadBarrier_SkipsMaintenance(t *testing.T) {
 	m, _ := testMachine(s)
 	want := func(commit, index uint64) {
 		t.Helper()
-		if got := m.readBarrier.last(commit); got != index {
+		if got := m.readBarrier.requiredIndex(commit); got != index {
 			t.Errorf("committed up to %d: a read waits for %d, want %d", commit, got, index)
 		}
 	}
@@ -48,10 +48,10 @@ func TestReadBarrier_SkipsMaintenance(t *testing.T) {
 	) {
 		t.Errorf("calls = %q, want %q", s.calls, got)
 	}
-	m.readBarrier.restored(20)
+	m.readBarrier.recordSnapshot(20)
 	want(20, 20)
 	want(21, 21)
-	m.readBarrier.restored(10) // Raft repeats an old snapshot
+	m.readBarrier.recordSnapshot(10) // Raft repeats an old snapshot
 	want(20, 20)
 }
 
@@ -81,7 +81,7 @@ func TestReadBarrier_NeverSkipsVisibleEntry(t *testing.T) {
 	go func() {
 		defer close(done)
 		for _, l := range logs {
-			r.scan([]*raft.Log{l})
+			r.recordCommitted([]*raft.Log{l})
 		}
 	}()
 	for going := true; going; {
@@ -91,11 +91,11 @@ func TestReadBarrier_NeverSkipsVisibleEntry(t *testing.T) {
 		default:
 		}
 		commit := min(r.scanned.Load()+random.Uint64N(2), entries)
-		if got := r.last(commit); got < newest[commit] || got > commit {
+		if got := r.requiredIndex(commit); got < newest[commit] || got > commit {
 			t.Fatalf("committed up to %d: a read waits for %d, want %d or more", commit, got, newest[commit])
 		}
 	}
-	if got := r.last(entries); got != newest[entries] {
+	if got := r.requiredIndex(entries); got != newest[entries] {
 		t.Errorf("at the end a read waits for %d, want %d", got, newest[entries])
 	}
 }

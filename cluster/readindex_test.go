@@ -97,7 +97,7 @@ func TestReadIndex_DeposedLeader(t *testing.T) {
 	leaderOf(t, nodes...)
 	waitReady(t, nodes...)
 	testutil.Eventually(t, "the slow node leads and reads what was written", func() bool {
-		if _, ok := old.Leading(); !ok {
+		if _, ok := old.LeaderEpoch(); !ok {
 			_ = leaderOf(t, nodes...).TransferLeadership(t.Context(), old.NodeID())
 			return false
 		}

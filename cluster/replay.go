@@ -39,12 +39,12 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult,
 	if err != nil {
 		return out, err
 	}
-	store, err := openAnyLog(dir, keys)
+	store, err := openAnyLogStore(dir, keys)
 	if err != nil {
 		return out, err
 	}
-	r := &replay{store: store, table: newMemberTable()}
-	r.machine = &machine{
+	r := &replayer{store: store, table: newMemberTable()}
+	r.machine = &raftFSM{
 		sm: sm, self: id.NodeID, clusterID: func() string { return id.ClusterID }, table: r.table, applied: new(appliedIndex),
 		readBarrier: new(readBarrier), established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { r.failure = err },
@@ -59,8 +59,8 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult,
 	return out, err
 }
 
-// openAnyLog opens a data directory with either kind of log store.
-func openAnyLog(dir string, keys encryption.Keyring) (*storage.Storage, error) {
+// openAnyLogStore opens a data directory with either kind of log store.
+func openAnyLogStore(dir string, keys encryption.Keyring) (*storage.Storage, error) {
 	config := storage.Config{Dir: dir, Keys: keys, KeepKey: true, Fatal: func(error) {}} // nothing is written
 	store, err := storage.Open(config)
 	if errors.Is(err, storage.ErrLogKindMismatch) {
@@ -70,18 +70,18 @@ func openAnyLog(dir string, keys encryption.Keyring) (*storage.Storage, error) {
 	return store, err
 }
 
-type replay struct {
+type replayer struct {
 	store   *storage.Storage
 	table   *memberTable
-	machine *machine
+	machine *raftFSM
 	failure error // of the state machine
 }
 
-func (r *replay) run() error {
+func (r *replayer) run() error {
 	if err := r.restore(); err != nil {
 		return err
 	}
-	log := r.store.Log()
+	log := r.store.LogStore()
 	first, err := log.FirstIndex()
 	if err != nil {
 		return fmt.Errorf("read the log: %w", err)
@@ -110,14 +110,14 @@ func (r *replay) run() error {
 }
 
 // restore restores the latest readable snapshot.
-func (r *replay) restore() error {
-	list, err := r.store.Snapshots().List()
+func (r *replayer) restore() error {
+	list, err := r.store.SnapshotStore().List()
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
 	var failures []error
 	for _, s := range list {
-		_, source, err := r.store.Snapshots().Open(s.ID)
+		_, source, err := r.store.SnapshotStore().Open(s.ID)
 		if err == nil {
 			err = errors.Join(r.machine.Restore(source), source.Close())
 		}

@@ -22,19 +22,19 @@ const (
 	methodInvite   = "cluster.invite"   // probe the given address
 )
 
-// register registers the handlers of the internal methods with the link.
-func (c *Cluster) register() {
-	c.Handle(methodConfirm, c.serveConfirm)
+// registerHandlers registers the handlers of the internal methods with the link.
+func (c *Cluster) registerHandlers() {
+	c.Handle(methodConfirm, c.serveTermQuery)
 	c.HandleInline(methodConfirm, func(from link.Identity, _ []byte) ([]byte, bool) {
-		term, err := c.serveConfirm(c.ctx, from, nil)
+		term, err := c.serveTermQuery(c.ctx, from, nil)
 		return term, err == nil
 	})
-	c.Handle(methodStats, protoHandler(c.stats))
+	c.Handle(methodStats, protoHandler(c.serveRaftStats))
 	c.Handle(methodAnnounce, protoHandler(c.serveAnnounce))
-	c.Handle(methodChange, protoHandler(c.serveChange))
+	c.Handle(methodChange, protoHandler(c.serveMembershipChange))
 	c.link.Handle(methodAnnounce, link.PurposeBootstrap, protoHandler(c.serveAnnounce))
 	c.link.Handle(methodProbe, link.PurposeBootstrap, protoHandler(c.bootstrap.serveProbe))
-	c.link.Handle(methodAccept, link.PurposeBootstrap, protoHandler(c.bootstrap.serveAccept))
+	c.link.Handle(methodAccept, link.PurposeBootstrap, protoHandler(c.bootstrap.serveProposal))
 	c.link.Handle(methodInvite, link.PurposeBootstrap, protoHandler(c.bootstrap.serveInvite))
 }
 
@@ -48,12 +48,12 @@ func (c *Cluster) afterBootstrap(h link.Handler) link.Handler {
 		select {
 		case <-c.ready:
 		case <-c.ctx.Done():
-			return nil, toWire(ErrClosed)
+			return nil, toRPCError(ErrClosed)
 		case <-ctx.Done():
-			return nil, toWire(ErrNoCluster)
+			return nil, toRPCError(ErrNoCluster)
 		}
 		if from.ClusterID != c.ClusterID() {
-			return nil, toWire(newError(CodeConflict, "this node has joined a cluster other than %s", from.ClusterID))
+			return nil, toRPCError(newError(CodeConflict, "this node has joined a cluster other than %s", from.ClusterID))
 		}
 		return h(ctx, from, payload)
 	}
@@ -67,11 +67,11 @@ func protoHandler[Q any, PQ interface {
 	return func(ctx context.Context, from link.Identity, payload []byte) ([]byte, error) {
 		q := PQ(new(Q))
 		if err := proto.Unmarshal(payload, q); err != nil {
-			return nil, link.Error(string(CodeInvalid), "the request cannot be decoded")
+			return nil, link.NewCallError(string(CodeInvalid), "the request cannot be decoded")
 		}
 		a, err := h(ctx, from, q)
 		if err != nil {
-			return nil, toWire(err)
+			return nil, toRPCError(err)
 		}
 		return proto.Marshal(a)
 	}
@@ -80,15 +80,15 @@ func protoHandler[Q any, PQ interface {
 // callProto calls method on a peer and decodes the response into a. It returns an *Error for errors from the peer's
 // handler, and link errors otherwise.
 func (c *Cluster) callProto(
-	ctx context.Context, to link.Peer, p link.Purpose, method string, q, a proto.Message,
+	ctx context.Context, to link.Peer, p link.ConnPurpose, method string, q, a proto.Message,
 ) error {
 	payload, err := proto.Marshal(q)
 	if err != nil {
 		return err
 	}
-	response, err := c.link.CallExpect(ctx, to, p, method, payload)
+	response, err := c.link.CallPeer(ctx, to, p, method, payload)
 	if err != nil {
-		return fromWire(err)
+		return fromRPCError(err)
 	}
 	if to.NodeID != "" {
 		c.peers.markAlive(to.NodeID)
@@ -96,17 +96,17 @@ func (c *Cluster) callProto(
 	return proto.Unmarshal(response, a)
 }
 
-// toWire converts an error to its RPC form.
-func toWire(err error) error {
+// toRPCError converts an error to its RPC form.
+func toRPCError(err error) error {
 	var e *Error
 	if errors.As(err, &e) {
-		return link.Error(string(e.Code), err.Error())
+		return link.NewCallError(string(e.Code), err.Error())
 	}
 	return err
 }
 
-// fromWire converts a peer's RPC error back to an *Error.
-func fromWire(err error) error {
+// fromRPCError converts a peer's RPC error back to an *Error.
+func fromRPCError(err error) error {
 	var e *link.CallError
 	if errors.As(err, &e) {
 		return &Error{Code: Code(e.Code), Message: e.Message}
@@ -114,12 +114,12 @@ func fromWire(err error) error {
 	return err
 }
 
-// serveConfirm responds with this node's term. It is an atomic load, so a disk flush or a busy Raft loop does not delay
-// it.
-func (c *Cluster) serveConfirm(context.Context, link.Identity, []byte) ([]byte, error) {
+// serveTermQuery responds with this node's term. It is an atomic load, so a disk flush or a busy Raft loop does not
+// delay it.
+func (c *Cluster) serveTermQuery(context.Context, link.Identity, []byte) ([]byte, error) {
 	term := c.Term()
 	if term == 0 {
-		return nil, toWire(ErrNoCluster)
+		return nil, toRPCError(ErrNoCluster)
 	}
 	return binary.BigEndian.AppendUint64(nil, term), nil
 }
@@ -136,13 +136,13 @@ func (c *Cluster) queryTerm(ctx context.Context, id string) (uint64, error) {
 	return binary.BigEndian.Uint64(response), nil
 }
 
-// stats returns this node's term and log position.
-func (c *Cluster) stats(context.Context, link.Identity, *clusterpb.Stats) (*clusterpb.Stats, error) {
+// serveRaftStats returns this node's term and log position.
+func (c *Cluster) serveRaftStats(context.Context, link.Identity, *clusterpb.Stats) (*clusterpb.Stats, error) {
 	r := c.raft.Load()
 	if r == nil {
 		return nil, ErrNoCluster
 	}
-	index, term := lastEntry(r)
+	index, term := lastLogPosition(r)
 	return &clusterpb.Stats{Term: r.CurrentTerm(), LastIndex: index, LastTerm: term, AppliedIndex: c.applied.load()}, nil
 }
 
@@ -153,22 +153,22 @@ func (c *Cluster) Call(ctx context.Context, nodeID, method string, payload []byt
 	if !ok {
 		return nil, newError(CodeUnknownNode, "no member has the id %q", nodeID)
 	}
-	response, err := c.link.CallExpect(ctx, link.Peer{Addr: addr, NodeID: nodeID}, link.PurposeRPC, method, payload)
+	response, err := c.link.CallPeer(ctx, link.Peer{Addr: addr, NodeID: nodeID}, link.PurposeRPC, method, payload)
 	if err == nil {
 		c.peers.markAlive(nodeID)
 	}
 	return response, err
 }
 
-// atLeader runs a change on the leader, locally or by RPC. It retries across leader changes until the change succeeds,
-// fails permanently, or ctx is done.
-func (c *Cluster) atLeader(
+// runOnLeader runs a change on the leader, locally or by RPC. It retries across leader changes until the change
+// succeeds, fails permanently, or ctx is done.
+func (c *Cluster) runOnLeader(
 	ctx context.Context,
 	local func(context.Context) error,
 	remote func(context.Context, link.Peer) error,
 ) error {
 	for {
-		err := c.atLeaderOnce(ctx, local, remote)
+		err := c.tryOnLeader(ctx, local, remote)
 		if !isRetryable(err) {
 			return err
 		}
@@ -184,7 +184,7 @@ func (c *Cluster) atLeader(
 	}
 }
 
-func (c *Cluster) atLeaderOnce(
+func (c *Cluster) tryOnLeader(
 	ctx context.Context,
 	local func(context.Context) error,
 	remote func(context.Context, link.Peer) error,
@@ -193,7 +193,7 @@ func (c *Cluster) atLeaderOnce(
 	if r == nil {
 		return ErrNoCluster
 	}
-	if _, ok := c.Leading(); ok {
+	if _, ok := c.LeaderEpoch(); ok {
 		return local(ctx)
 	}
 	_, id := r.LeaderWithID()

@@ -24,18 +24,18 @@ const (
 func (c *Cluster) Shutdown(ctx context.Context) error {
 	c.closing.Do(func() {
 		defer close(c.closed)
-		c.resign(ctx)
+		c.resignLeadership(ctx)
 		c.closeErr = c.close(ctx)
 	})
 	<-c.closed
 	return c.closeErr
 }
 
-// resign transfers leadership if this node is the leader and another voter is alive. It retries once, because the first
-// attempt may pick a voter that is also shutting down.
-func (c *Cluster) resign(ctx context.Context) {
+// resignLeadership transfers leadership if this node is the leader and another voter is alive. It retries once, because
+// the first attempt may pick a voter that is also shutting down.
+func (c *Cluster) resignLeadership(ctx context.Context) {
 	r := c.raft.Load()
-	if r == nil || len(c.voters()) < 2 {
+	if r == nil || len(c.voterIDs()) < 2 {
 		return
 	}
 	for range 2 {

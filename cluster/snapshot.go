@@ -20,14 +20,14 @@ const (
 	maxHeaderBytes = 4 << 20
 )
 
-// snapshot is a captured state that is yet to be written.
-type snapshot struct {
+// fsmSnapshot is a captured state that is yet to be written.
+type fsmSnapshot struct {
 	header *clusterpb.SnapshotHeader
 	app    Snapshot
 }
 
-// header describes the current state. The same log yields the same bytes.
-func (m *machine) header() *clusterpb.SnapshotHeader {
+// snapshotHeader describes the current state. The same log yields the same bytes.
+func (m *raftFSM) snapshotHeader() *clusterpb.SnapshotHeader {
 	return &clusterpb.SnapshotHeader{
 		Version:      snapshotVersion,
 		ClusterId:    m.clusterID(),
@@ -40,7 +40,7 @@ func (m *machine) header() *clusterpb.SnapshotHeader {
 }
 
 // checkHeader rejects unsupported versions and snapshots of other clusters.
-func (m *machine) checkHeader(h *clusterpb.SnapshotHeader) error {
+func (m *raftFSM) checkHeader(h *clusterpb.SnapshotHeader) error {
 	if h.GetVersion() != snapshotVersion {
 		return fmt.Errorf("snapshot has version %d, this program reads version %d", h.GetVersion(), snapshotVersion)
 	}
@@ -51,14 +51,14 @@ func (m *machine) checkHeader(h *clusterpb.SnapshotHeader) error {
 }
 
 // Persist writes the snapshot. It runs concurrently with later applies.
-func (s *snapshot) Persist(sink raft.SnapshotSink) error {
+func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.write(sink); err != nil {
 		return errors.Join(fmt.Errorf("write snapshot: %w", err), sink.Cancel())
 	}
 	return sink.Close()
 }
 
-func (s *snapshot) write(w io.Writer) error {
+func (s *fsmSnapshot) write(w io.Writer) error {
 	if err := writeHeader(w, s.header); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (s *snapshot) write(w io.Writer) error {
 }
 
 // Release releases the application's snapshot.
-func (s *snapshot) Release() { s.app.Release() }
+func (s *fsmSnapshot) Release() { s.app.Release() }
 
 func writeHeader(w io.Writer, h *clusterpb.SnapshotHeader) error {
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(h)

@@ -5,7 +5,7 @@ import "github.com/hydrastore/hydrastore/cluster/internal/link"
 // openStandalone prepares a node without a peer port. It rejects the directory of a multi-node cluster's member, which
 // could never become leader alone.
 func (c *Cluster) openStandalone() error {
-	members, err := c.membersOnDisk()
+	members, err := c.countMembersOnDisk()
 	if err != nil {
 		return err
 	}
@@ -17,9 +17,10 @@ func (c *Cluster) openStandalone() error {
 	return err
 }
 
-// membersOnDisk returns the current or proposed size of the cluster according to the data directory, or 0 if unknown.
-func (c *Cluster) membersOnDisk() (int, error) {
-	servers, err := c.lastServers()
+// countMembersOnDisk returns the current or proposed size of the cluster according to the data directory, or 0 if
+// unknown.
+func (c *Cluster) countMembersOnDisk() (int, error) {
+	servers, err := c.serversOnDisk()
 	if err != nil {
 		return 0, err
 	}

@@ -39,7 +39,7 @@ func TestStandalone_OpensNoPort(t *testing.T) {
 		members[0].GossipAddress != "" {
 		t.Errorf("members: %+v", members)
 	}
-	if err := n.Join(t.Context(), freeAddress(t)); !errors.Is(err, cluster.ErrConflict) {
+	if err := n.AddMember(t.Context(), freeAddress(t)); !errors.Is(err, cluster.ErrConflict) {
 		t.Errorf("join: %v, want ErrConflict", err)
 	}
 	n.kill()

@@ -21,7 +21,7 @@ func newStallingDisk() *stallingDisk {
 	return &stallingDisk{stalled: make(chan struct{}), release: make(chan struct{})}
 }
 
-func (d *stallingDisk) BeforeWrite(storage.Op) error {
+func (d *stallingDisk) BeforeWrite(storage.WriteOp) error {
 	if d.armed.Load() {
 		d.once.Do(func() { close(d.stalled) })
 		<-d.release
@@ -29,7 +29,7 @@ func (d *stallingDisk) BeforeWrite(storage.Op) error {
 	return nil
 }
 
-func (d *stallingDisk) AfterWrite(storage.Op) error { return nil }
+func (d *stallingDisk) AfterWrite(storage.WriteOp) error { return nil }
 
 // A stopping node must not wait for a response from another stopping node: a Raft that is shutting down sends none, and
 // the RPC timeout is long here. The second node has received a request, and its disk blocks the response until the

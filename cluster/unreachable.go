@@ -18,8 +18,8 @@ const (
 	unreachableWarnInterval = time.Minute
 )
 
-// failureTracker records which addresses are failing, and why.
-type failureTracker struct {
+// addressFailures records which addresses are failing, and why.
+type addressFailures struct {
 	mu    sync.Mutex
 	addrs map[string]*failingAddress
 }
@@ -29,10 +29,13 @@ type failingAddress struct {
 	cause           string // the latest; causes that differ only in numbers, such as ports, count as one
 }
 
-func newFailureTracker() *failureTracker { return &failureTracker{addrs: map[string]*failingAddress{}} }
+func newAddressFailures() *addressFailures {
+	return &addressFailures{addrs: map[string]*failingAddress{}}
+}
 
-// failed records a failure. It returns the cause, or "" during the grace period, and whether to log a warning now.
-func (u *failureTracker) failed(addr string, err error) (cause string, warn bool) {
+// recordFailure records a failure. It returns the cause, or "" during the grace period, and whether to log a warning
+// now.
+func (u *addressFailures) recordFailure(addr string, err error) (cause string, warn bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	now, s := time.Now(), u.addrs[addr]
@@ -43,7 +46,7 @@ func (u *failureTracker) failed(addr string, err error) (cause string, warn bool
 	if now.Sub(s.since) < unreachableGrace {
 		return "", false
 	}
-	if cause := causeOf(err); withoutNumbers(cause) != withoutNumbers(s.cause) {
+	if cause := describeConnError(err); stripDigits(cause) != stripDigits(s.cause) {
 		s.cause = cause
 	}
 	if warn = s.warnedAt.IsZero() || now.Sub(s.warnedAt) >= unreachableWarnInterval; warn {
@@ -52,7 +55,7 @@ func (u *failureTracker) failed(addr string, err error) (cause string, warn bool
 	return s.cause, warn
 }
 
-func withoutNumbers(s string) string {
+func stripDigits(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsDigit(r) {
 			return -1
@@ -61,15 +64,15 @@ func withoutNumbers(s string) string {
 	}, s)
 }
 
-// succeeded clears the failures of an address.
-func (u *failureTracker) succeeded(addr string) {
+// recordSuccess clears the failures of an address.
+func (u *addressFailures) recordSuccess(addr string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.addrs, addr)
 }
 
-// causeOf returns a short description of a connection error.
-func causeOf(err error) string {
+// describeConnError returns a short description of a connection error.
+func describeConnError(err error) string {
 	var (
 		name *net.DNSError
 		dial *net.OpError

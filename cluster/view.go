@@ -13,15 +13,15 @@ func (c *Cluster) Members() []Member {
 		return nil
 	}
 	_, leader := r.LeaderWithID()
-	servers := c.servers()
+	servers := c.raftServers()
 	out := make([]Member, 0, len(servers))
 	for _, s := range servers {
-		out = append(out, c.member(r, s, s.ID == leader))
+		out = append(out, c.describeMember(r, s, s.ID == leader))
 	}
 	return out
 }
 
-func (c *Cluster) member(r *raft.Raft, s raft.Server, leader bool) Member {
+func (c *Cluster) describeMember(r *raft.Raft, s raft.Server, leader bool) Member {
 	id := string(s.ID)
 	m := Member{
 		ID: id, Name: id, PeerAddress: c.registeredAddress(s), Suffrage: NonVoter,
@@ -36,13 +36,13 @@ func (c *Cluster) member(r *raft.Raft, s raft.Server, leader bool) Member {
 	}
 	if m.Self {
 		m.Alive, m.Healthy, m.LastSeen = true, true, time.Now()
-		m.LastIndex, m.Term = lastEntry(r)
+		m.LastIndex, m.Term = lastLogPosition(r)
 		return m
 	}
 	m.LastSeen = c.peers.lastSeen(id)
 	m.Alive = c.isAlive(id)
 	m.Healthy = m.Alive
-	if h, ok := c.pilot.health(id); ok {
+	if h, ok := c.pilot.memberHealth(id); ok {
 		m.Healthy, m.LastIndex, m.Term = h.healthy, h.lastIndex, h.lastTerm
 	}
 	return m
@@ -75,8 +75,8 @@ func (c *Cluster) Status() Status {
 	_, leader := r.LeaderWithID()
 	s.LeaderID = string(leader)
 	s.Term, s.CommitIndex = r.CurrentTerm(), r.CommitIndex()
-	s.LastIndex, s.SnapshotIndex = r.LastIndex(), lastSnapshot(r)
-	if first, err := c.store.Log().FirstIndex(); err == nil {
+	s.LastIndex, s.SnapshotIndex = r.LastIndex(), lastSnapshotIndex(r)
+	if first, err := c.store.LogStore().FirstIndex(); err == nil {
 		s.FirstIndex = first
 	}
 	if at := r.LastContact(); s.State == StateLeader {
@@ -113,7 +113,7 @@ func (c *Cluster) state() State {
 	case raft.Shutdown:
 		return StateClosed
 	}
-	if _, in := c.server(id.NodeID); !in {
+	if _, in := c.raftServer(id.NodeID); !in {
 		return StateJoining
 	}
 	return StateFollower

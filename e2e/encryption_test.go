@@ -211,7 +211,7 @@ func (x *theft) forceSnapshot() {
 
 // rotateTo re-encrypts with the first key of the file, removes the other keys, and restarts.
 func (x *theft) rotateTo(file string) {
-	keys, err := encryption.ReadFile(file)
+	keys, err := encryption.ReadKeyFile(file)
 	x.check(err)
 	x.start(fields{"keys_file": file}).awaitReady()
 	testutil.Eventually(x.t, "re-encryption", func() error {

@@ -20,7 +20,7 @@ const waitTimeout = 60 * time.Second
 var buildDir string
 
 func TestMain(m *testing.M) {
-	redis.LogTo(slog.New(slog.DiscardHandler)) // for tests that start Redis servers
+	redis.SetClientLogger(slog.New(slog.DiscardHandler)) // for tests that start Redis servers
 	flag.Parse()
 	if !testutil.Integration {
 		testutil.SetParallel(8) // tests mostly wait for elections and timeouts

@@ -8,8 +8,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// activity holds the statistics of the last day. It counts the logins and session ends that are reported as events.
-type activity struct {
+// activityStats holds the statistics of the last day. It counts the logins and session ends that are reported as
+// events.
+type activityStats struct {
 	last  int64          // number of the last step: clock / activityStepMS
 	steps []activityStep // consecutive, at most session.ActivitySteps; never empty during Apply
 }
@@ -23,7 +24,7 @@ type activityStep struct {
 const activityStepMS = int64(session.ActivityStepLength / time.Millisecond)
 
 // advance moves to the step that contains clock. sessions is the session count up to now.
-func (a *activity) advance(clock int64, sessions int) {
+func (a *activityStats) advance(clock int64, sessions int) {
 	step := clock / activityStepMS
 	if len(a.steps) == 0 {
 		a.last, a.steps = step, make([]activityStep, 1)
@@ -46,16 +47,18 @@ func appendEmptySteps(steps []activityStep, n int64, sessions uint32) []activity
 }
 
 // reset discards the statistics, which belong to the replaced state.
-func (a *activity) reset() { a.steps = make([]activityStep, 1) }
+func (a *activityStats) reset() { a.steps = make([]activityStep, 1) }
 
-func (a *activity) clone() activity { return activity{last: a.last, steps: slices.Clone(a.steps)} }
+func (a *activityStats) clone() activityStats {
+	return activityStats{last: a.last, steps: slices.Clone(a.steps)}
+}
 
-func (a *activity) current() *activityStep { return &a.steps[len(a.steps)-1] }
+func (a *activityStats) currentStep() *activityStep { return &a.steps[len(a.steps)-1] }
 
-// countAttempt counts a password as wrong until uncountAttempt, which may come in the next step.
-func (a *activity) countAttempt() { a.current().rejected++ }
+// countFailedLogin counts a password as wrong until uncountAttempt, which may come in the next step.
+func (a *activityStats) countFailedLogin() { a.currentStep().rejected++ }
 
-func (a *activity) uncountAttempt() {
+func (a *activityStats) uncountFailedLogin() {
 	for i := len(a.steps) - 1; i >= max(0, len(a.steps)-2); i-- {
 		if a.steps[i].rejected > 0 {
 			a.steps[i].rejected--
@@ -68,14 +71,14 @@ func (a *activity) uncountAttempt() {
 // session.ActivityStepLength.
 func (m *Machine) Activity(nowMS int64) []session.ActivityStep {
 	var sessions uint32
-	a := withReadLock(m, func(s *state) activity {
+	a := withReadLock(m, func(s *state) activityStats {
 		sessions = uint32(s.sessions.n)
 		return s.activity.clone()
 	})
 	if len(a.steps) == 0 {
 		return nil
 	}
-	a.current().sessions = sessions
+	a.currentStep().sessions = sessions
 	if step := nowMS / activityStepMS; step > a.last {
 		a.steps = appendEmptySteps(a.steps, step-a.last, sessions)
 		a.last = step
@@ -87,7 +90,7 @@ func (m *Machine) Activity(nowMS int64) []session.ActivityStep {
 			Begin: time.UnixMilli(begin).UTC(), Logins: int(step.logins), Rejected: int(step.rejected),
 			Sessions: int(step.sessions), Ends: map[string]int{},
 		}
-		for _, cause := range Causes() {
+		for _, cause := range EndCauses() {
 			if n := step.ends[cause]; n > 0 {
 				out[i].Ends[cause.String()] = int(n)
 			}
@@ -104,6 +107,6 @@ func (s activityStep) encode() *fsmpb.ActivityStep {
 func (s *state) restoreActivity(m *fsmpb.ActivityStep) bool {
 	step := activityStep{logins: m.Logins, rejected: m.Rejected, sessions: m.Sessions}
 	copy(step.ends[:], m.Removals)
-	s.activity = activity{last: s.clock / activityStepMS, steps: append(s.activity.steps, step)}
+	s.activity = activityStats{last: s.clock / activityStepMS, steps: append(s.activity.steps, step)}
 	return len(m.Removals) == len(step.ends) && len(s.activity.steps) <= session.ActivitySteps
 }

@@ -13,7 +13,7 @@ import (
 // eventActivity is the activity derived from events, keyed by the start of each step.
 type eventActivity map[time.Time]session.ActivityStep
 
-func (d eventActivity) follow(applied *fsm.Applied) {
+func (d eventActivity) follow(applied *fsm.ApplyResult) {
 	begin := time.UnixMilli(applied.ClockMS).UTC().Truncate(session.ActivityStepLength)
 	step := d[begin]
 	for _, e := range applied.Events {

@@ -21,8 +21,8 @@ type application struct {
 	anonymousOwner           string // name of the owner of its anonymous sessions
 	sessions                 int    // stored sessions
 	spaces                   []uint32
-	settings                 *Settings
-	generation               uint64 // see sameClassification
+	settings                 *AppSettings
+	generation               uint64 // see sameKeyClassification
 	reclassifying            bool
 	userSessions, unreadable int
 	sessionBytes             int64
@@ -33,17 +33,17 @@ type application struct {
 	notifyFlags string               // keyspace.NotifySetting
 }
 
-// Settings is what a node needs to prepare the commands of an application. It is immutable.
-type Settings struct {
+// AppSettings is what a node needs to prepare the commands of an application. It is immutable.
+type AppSettings struct {
 	session.Application          // without Sessions and Usage
-	Salt                [32]byte // see HashName
+	Salt                [32]byte // see HashKeyName
 	Generation          uint64   // for fsmpb.Transaction and fsmpb.Classify
 	Reclassifying       bool     // stored keys may not match the settings yet
 }
 
-// space holds an application's sessions with one database and prefix. Its identifying fields are immutable, so
+// prefixGroup holds an application's sessions with one database and prefix. Its identifying fields are immutable, so
 // snapshots can read them concurrently with Apply.
-type space struct {
+type prefixGroup struct {
 	app      *application // snapshots read only its account slot
 	database uint8
 	prefix   string
@@ -51,17 +51,17 @@ type space struct {
 	expiring int                   // those with a TTL
 }
 
-type spaceKey struct {
+type prefixGroupKey struct {
 	user     uint32
 	database uint8
 	prefix   string
 }
 
-// spaceOf returns the space for a new session, creating it if needed. If the application already has too many prefixes,
-// the session gets none.
-func (s *state) spaceOf(a *application, database uint8, prefix string) uint32 {
+// ensurePrefixGroup returns the space for a new session, creating it if needed. If the application already has too many
+// prefixes, the session gets none.
+func (s *state) ensurePrefixGroup(a *application, database uint8, prefix string) uint32 {
 	ss := &s.sessions
-	if index, known := ss.spaceIndexes[spaceKey{a.user, database, prefix}]; known &&
+	if index, known := ss.spaceIndexes[prefixGroupKey{a.user, database, prefix}]; known &&
 		(prefix == "" || ss.spaces[index].sessions.Len() > 0) {
 		return index
 	}
@@ -74,17 +74,17 @@ func (s *state) spaceOf(a *application, database uint8, prefix string) uint32 {
 	if used >= session.MaxPrefixes {
 		prefix = ""
 	}
-	key := spaceKey{a.user, database, prefix}
+	key := prefixGroupKey{a.user, database, prefix}
 	if index, known := ss.spaceIndexes[key]; known {
 		return index
 	}
-	return ss.addSpace(&space{
+	return ss.addPrefixGroup(&prefixGroup{
 		app: a, database: database, prefix: strings.Clone(prefix), sessions: btree.NewOrderedG[uint64](accountsDegree),
 	})
 }
 
-// addSpace reuses the index of an empty space once the application has many, since clients choose prefixes.
-func (ss *sessions) addSpace(sp *space) (index uint32) {
+// addPrefixGroup reuses the index of an empty space once the application has many, since clients choose prefixes.
+func (ss *sessionTable) addPrefixGroup(sp *prefixGroup) (index uint32) {
 	a := sp.app
 	empty := slices.IndexFunc(a.spaces, func(i uint32) bool { return ss.spaces[i].sessions.Len() == 0 })
 	if empty >= 0 && len(a.spaces) > session.MaxPrefixes {
@@ -100,27 +100,31 @@ func (ss *sessions) addSpace(sp *space) (index uint32) {
 	return index
 }
 
-func (sp *space) key() spaceKey { return spaceKey{sp.app.user, sp.database, sp.prefix} }
-
-// addToSpace indexes and accounts the session of an application; removeFromSpace undoes that.
-func (s *state) addToSpace(r *sessionRec) {
-	s.updateSpace(r, 1, (*btree.BTreeG[uint64]).ReplaceOrInsert)
+func (sp *prefixGroup) key() prefixGroupKey {
+	return prefixGroupKey{sp.app.user, sp.database, sp.prefix}
 }
-func (s *state) removeFromSpace(r *sessionRec) { s.updateSpace(r, -1, (*btree.BTreeG[uint64]).Delete) }
 
-func (s *state) updateSpace(r *sessionRec, sign int, update func(*btree.BTreeG[uint64], uint64) (uint64, bool)) {
+// addToPrefixGroup indexes and accounts the session of an application; removeFromPrefixGroup undoes that.
+func (s *state) addToPrefixGroup(r *sessionRec) {
+	s.updatePrefixGroup(r, 1, (*btree.BTreeG[uint64]).ReplaceOrInsert)
+}
+func (s *state) removeFromPrefixGroup(r *sessionRec) {
+	s.updatePrefixGroup(r, -1, (*btree.BTreeG[uint64]).Delete)
+}
+
+func (s *state) updatePrefixGroup(r *sessionRec, sign int, update func(*btree.BTreeG[uint64], uint64) (uint64, bool)) {
 	if !r.inApplication() {
 		return
 	}
-	x := s.extrasOf(r)
+	x := s.optionalFieldsOf(r)
 	sp := s.sessions.spaces[x.space]
 	if update(sp.sessions, r.seq); !s.isAnonymous(r) {
 		sp.app.userSessions += sign
-	} else if !s.isUnreadable(r) {
+	} else if !s.hasUnreadableValue(r) {
 		update(sp.app.anonymous, r.seq)
 	}
-	sp.app.unreadable += sign * int(bit(s.isUnreadable(r)))
-	sp.expiring += sign * int(bit(x.idleMS != 0))
+	sp.app.unreadable += sign * int(boolToByte(s.hasUnreadableValue(r)))
+	sp.expiring += sign * int(boolToByte(x.idleMS != 0))
 	sp.app.sessions += sign
 	sp.app.sessionBytes += int64(sign) * sessionSize(s.arena.Get(x.value))
 }
@@ -130,7 +134,7 @@ func (s *state) applicationOf(r *sessionRec) *application {
 	if !r.inApplication() {
 		return nil
 	}
-	return s.sessions.spaces[s.extrasOf(r).space].app
+	return s.sessions.spaces[s.optionalFieldsOf(r).space].app
 }
 
 // isAnonymous reports whether r is an application session without a user.
@@ -150,14 +154,14 @@ func (s *state) findApplication(name string) *application {
 // storeApplication writes the application's settings to its account record.
 func (s *state) storeApplication(a *application) {
 	a.anonymousOwner = a.Name + session.RealmSeparator
-	a.settings = &Settings{
+	a.settings = &AppSettings{
 		Application: a.Application, Salt: a.salt, Generation: a.generation, Reclassifying: a.reclassifying,
 	}
 	if a.anonymous == nil {
 		a.anonymous = btree.NewOrderedG[uint64](accountsDegree)
 	}
-	u := s.mutUser(a.user)
-	s.arena.Drop(u.application, s.shared)
+	u := s.mutableUser(a.user)
+	s.arena.Free(u.application, s.shared)
 	u.application = s.arena.Put(a.encode())
 	s.users.applications[a.user] = a
 }
@@ -180,15 +184,15 @@ func newApplication(name string, m *fsmpb.ApplicationSettings, createdMS int64) 
 	}}
 }
 
-// public returns a copy of the application for callers outside the package.
-func (a *application) public() session.Application {
+// publicCopy returns a copy of the application for callers outside the package.
+func (a *application) publicCopy() session.Application {
 	out := a.Application
 	out.SessionPatterns, out.Sessions = slices.Clone(a.SessionPatterns), a.sessions
 	return out
 }
 
-// ApplicationOf returns the settings of the application that a key belongs to, or nil.
-func (m *Machine) ApplicationOf(key session.KeyHash) *Settings {
+// AppSettingsByKey returns the settings of the application that a key belongs to, or nil.
+func (m *Machine) AppSettingsByKey(key session.KeyHash) *AppSettings {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if a := m.applicationByKey(key); a != nil {
@@ -205,7 +209,7 @@ func (m *Machine) Application(name string) (a session.Application, ok bool) {
 	if app == nil {
 		return a, false
 	}
-	return m.state.describe(m.state.memoryUse(), app), true
+	return m.state.applicationWithUsage(m.state.memoryUse(), app), true
 }
 
 // Applications returns all applications in the order of their names.
@@ -214,7 +218,7 @@ func (m *Machine) Applications() []session.Application {
 		out := make([]session.Application, 0, len(s.users.applications))
 		use := s.memoryUse()
 		for _, a := range s.users.applications { // sorted below
-			out = append(out, s.describe(use, a))
+			out = append(out, s.applicationWithUsage(use, a))
 		}
 		slices.SortFunc(out, func(a, b session.Application) int { return strings.Compare(a.Name, b.Name) })
 		return out
@@ -233,17 +237,17 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 	slot := s.findUser(c.Name)
 	switch {
 	case c.Create && slot != 0:
-		return s.errName(c.Name)
+		return s.errNameInUse(c.Name)
 	case c.Create && len(s.users.applications) >= session.MaxApplications:
-		return errLimit("applications")
+		return errClusterLimit("applications")
 	case !c.Create && old == nil:
 		return session.ErrNoSuchApplication()
-	case c.Key != nil && old != nil && s.users.recs.At(slot).disabled():
+	case c.Key != nil && old != nil && s.users.recs.At(slot).isDisabled():
 		return session.ErrUserDisabled()
-	case c.Key != nil && s.keyOrIDTaken(c.Key):
-		return errChanged("key_hash")
+	case c.Key != nil && s.isKeyOrIDTaken(c.Key):
+		return errConcurrentChange("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
-		return errLimit("sessions")
+		return errClusterLimit("sessions")
 	case c.Create:
 		s.createApplication(c, next, r)
 	default:
@@ -266,30 +270,30 @@ func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *
 		return nil, session.ErrNoSuchPolicy()
 	}
 	if c.Key != nil {
-		_, key := keyHash(c.Key.KeyHash)
-		_, id := sessionID(c.Key.Id)
+		_, key := parseKeyHash(c.Key.KeyHash)
+		_, id := parseSessionID(c.Key.Id)
 		if !key || !id {
 			return nil, errMalformed()
 		}
-		if _, p := s.policies.find(keyPolicy(c.Key)); p == nil {
+		if _, p := s.policies.find(appKeyPolicyName(c.Key)); p == nil {
 			return nil, session.ErrNoSuchPolicy()
 		}
 	}
 	return a, nil
 }
 
-// keyPolicy returns the policy name of an application key.
-func keyPolicy(key *fsmpb.CreateSession) string {
+// appKeyPolicyName returns the policy name of an application key.
+func appKeyPolicyName(key *fsmpb.CreateSession) string {
 	if key.Policy == "" {
 		return session.DefaultPolicyName
 	}
 	return key.Policy
 }
 
-func (s *state) keyOrIDTaken(key *fsmpb.CreateSession) bool {
-	hash, _ := keyHash(key.KeyHash)
-	id, _ := sessionID(key.Id)
-	return s.keyTaken(hash) || s.findID(id) != 0
+func (s *state) isKeyOrIDTaken(key *fsmpb.CreateSession) bool {
+	hash, _ := parseKeyHash(key.KeyHash)
+	id, _ := parseSessionID(key.Id)
+	return s.isKeyTaken(hash) || s.findByID(id) != 0
 }
 
 func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fsmpb.Result) {
@@ -298,24 +302,24 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 	s.changeUser(a.user, userChange{roles: &roles}, nil)
 	version := s.users.recs.At(a.user).version
 	s.storeApplication(a)
-	setVersion(r, version)
-	s.reportUser(nil, s.account(a.user), version)
-	s.reportApplication(nil, a, version)
+	setResultVersion(r, version)
+	s.emitUserEvent(nil, s.accountForEvent(a.user), version)
+	s.emitApplicationEvent(nil, a, version)
 	s.createApplicationKey(a, c.Key)
 }
 
 func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application, r *fsmpb.Result) {
-	before := a.public()
+	before := a.publicCopy()
 	next.CreatedAt = a.CreatedAt
-	if !sameClassification(a.Application, next.Application) {
+	if !sameKeyClassification(a.Application, next.Application) {
 		a.generation, a.reclassifying = a.generation+1, a.memoryBytes() > 0
 	}
 	a.Application = next.Application
 	s.storeApplication(a)
 	version := s.nextVersion()
-	s.mutUser(a.user).version = version
-	setVersion(r, version)
-	s.reportApplication(&before, a, version)
+	s.mutableUser(a.user).version = version
+	setResultVersion(r, version)
+	s.emitApplicationEvent(&before, a, version)
 	if c.Key != nil {
 		s.createApplicationKey(a, c.Key)
 	}
@@ -324,15 +328,15 @@ func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application,
 // createApplicationKey creates the permanent session whose key grants access to the application's keyspace. Limits do
 // not apply to it.
 func (s *state) createApplicationKey(a *application, key *fsmpb.CreateSession) {
-	index, _ := s.policies.find(keyPolicy(key))
+	index, _ := s.policies.find(appKeyPolicyName(key))
 	rec := s.newSession(a.user, index)
 	rec.roles, rec.methods, rec.flags = roleService, methodService, sessionPermanent
-	rec.key, _ = keyHash(key.KeyHash)
-	rec.id, _ = sessionID(key.Id)
+	rec.key, _ = parseKeyHash(key.KeyHash)
+	rec.id, _ = parseSessionID(key.Id)
 	slot := s.storeSession(rec)
-	s.activity.current().logins++
+	s.activity.currentStep().logins++
 	if s.events != nil {
-		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "trusted" })
+		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method = "trusted" })
 	}
 }
 
@@ -347,7 +351,7 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *
 	case a.sessions > 0:
 		return session.ErrApplicationInUse()
 	}
-	account, was, version := s.account(a.user), a.public(), s.nextVersion()
+	account, was, version := s.accountForEvent(a.user), a.publicCopy(), s.nextVersion()
 	delete(s.users.applications, a.user)
 	for _, index := range a.spaces {
 		delete(s.sessions.spaceIndexes, s.sessions.spaces[index].key())
@@ -356,9 +360,9 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *
 		s.clearTable(a, db)
 	}
 	s.deleteAccount(a.user)
-	setVersion(r, version)
-	s.reportApplication(&was, nil, version)
-	s.reportUser(account, nil, version)
+	setResultVersion(r, version)
+	s.emitApplicationEvent(&was, nil, version)
+	s.emitUserEvent(account, nil, version)
 	return nil
 }
 
@@ -372,8 +376,8 @@ func (s *state) policyUsedByApplication(policy string) bool {
 	return false
 }
 
-// inKnownRealm reports whether the name is an application user's in the realm of some application.
-func (s *state) inKnownRealm(appUser string) bool {
+// hasApplicationRealm reports whether the name is an application user's in the realm of some application.
+func (s *state) hasApplicationRealm(appUser string) bool {
 	realm, id, _ := strings.Cut(appUser, session.RealmSeparator)
 	for _, a := range s.users.applications {
 		if id != "" && realm == cmp.Or(a.Realm, a.Name) && a.Realm != session.ClusterRealm {

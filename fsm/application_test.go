@@ -74,7 +74,7 @@ func operation(name string, args ...string) *fsmpb.Operation {
 func hashOf(n int) session.KeyHash { return keyOf(-10_000 - n) }
 
 // sessionKey is the encoded key of an application's nth session.
-func sessionKey(n int) string { return fsm.SessionKey(hashOf(n), "sess:") }
+func sessionKey(n int) string { return fsm.EncodeSessionKey(hashOf(n), "sess:") }
 
 // setText saves a session as most libraries do.
 func setText(n int, text, user string) *fsmpb.Operation {
@@ -84,11 +84,11 @@ func setText(n int, text, user string) *fsmpb.Operation {
 }
 
 // exec applies one transaction.
-func (a *shop) exec(ops ...*fsmpb.Operation) fsm.Outcome {
+func (a *shop) exec(ops ...*fsmpb.Operation) fsm.TxOutcome {
 	a.t.Helper()
 	a.ids++
 	c := &fsmpb.Transact{Caller: callerKey(a.key), Transactions: []*fsmpb.Transaction{transaction(a.ids, ops...)}}
-	return fsm.OutcomeOf(a.must(transact(c)).GetTransact().Outcomes[0])
+	return fsm.TxOutcomeFromProto(a.must(transact(c)).GetTransact().Outcomes[0])
 }
 
 // done is exec for an operation that must succeed.
@@ -99,8 +99,8 @@ func (a *shop) done(op *fsmpb.Operation) {
 	}
 }
 
-func (a *shop) dryRun(op *fsmpb.Operation) fsm.DryRun {
-	return a.m.DryRun(fsm.Access{Key: keyOf(a.key), NowMS: a.clock}, transaction(0, op))
+func (a *shop) dryRun(op *fsmpb.Operation) fsm.DryRunResult {
+	return a.m.DryRun(fsm.KeyspaceAccess{Key: keyOf(a.key), NowMS: a.clock}, transaction(0, op))
 }
 
 func (a *shop) wantText(n int, want string) {
@@ -110,7 +110,7 @@ func (a *shop) wantText(n int, want string) {
 	}
 }
 
-func formatOutcome(out fsm.Outcome) string {
+func formatOutcome(out fsm.TxOutcome) string {
 	if out.Err != nil {
 		return fmt.Sprint("-", out.Err)
 	}
@@ -160,7 +160,7 @@ func TestSessionKey_OfAnotherApplicationIsRejected(t *testing.T) {
 	a.done(setText(1, "ann", "shop/ann"))
 	a.must(putApplication(application("forum", 1)))
 	forum := shop{log: a.log, key: 1}
-	for _, key := range []string{sessionKey(1), fsm.SessionKey(keyOf(0), "")} {
+	for _, key := range []string{sessionKey(1), fsm.EncodeSessionKey(keyOf(0), "")} {
 		if out := forum.exec(operation("getdel", key)); out.Err == nil {
 			t.Errorf("got %s", formatOutcome(out))
 		}

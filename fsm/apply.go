@@ -19,7 +19,7 @@ const (
 
 // Apply applies one log entry. After an error the state is unchanged, and the node must stop because it cannot follow
 // the log. Apply does not retain data.
-func (m *Machine) Apply(index, term uint64, data []byte) (*Applied, error) {
+func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	s := m.state
 	if index <= s.index {
 		return nil, fmt.Errorf("apply entry %d: the state is already at %d", index, s.index)
@@ -29,14 +29,14 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*Applied, error) {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
 	if entry.Epoch != term {
-		m.locked(func() { s.index = index })
-		return &Applied{Index: index, ClockMS: s.clock, Ignored: true}, nil
+		m.withWriteLock(func() { s.index = index })
+		return &ApplyResult{Index: index, ClockMS: s.clock, Ignored: true}, nil
 	}
 	if s.assembled, err = s.staging.assemble(entry); err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
-	m.begin(index, entry.ClockMs)
-	out := &Applied{Index: index, ClockMS: s.clock, Ended: m.removeDue(int(entry.MaxRemovals))}
+	m.beginEntry(index, entry.ClockMs)
+	out := &ApplyResult{Index: index, ClockMS: s.clock, Ended: m.removeExpired(int(entry.MaxRemovals))}
 	out.Batches = m.applyBatches(term, entry.Batches, commands)
 	out.Events = s.events.take()
 	out.Ended = append(out.Ended, s.endedByCommands...)
@@ -44,17 +44,17 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*Applied, error) {
 	return out, nil
 }
 
-func (m *Machine) locked(f func()) {
+func (m *Machine) withWriteLock(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f()
 }
 
-// begin advances the index and the clock. After it the entry cannot fail.
-func (m *Machine) begin(index uint64, clock int64) {
+// beginEntry advances the index and the clock. After it the entry cannot fail.
+func (m *Machine) beginEntry(index uint64, clock int64) {
 	s := m.state
 	oldest, newest := s.snapshots.Bounds()
-	m.locked(func() {
+	m.withWriteLock(func() {
 		s.shared = newest
 		s.index = index
 		s.clock = max(s.clock, clock)
@@ -64,19 +64,19 @@ func (m *Machine) begin(index uint64, clock int64) {
 		s.staging.expire(s.clock)
 		s.expireTables()
 		s.endedByCommands, s.emptied, s.sealQueries, s.sealReplies = nil, false, nil, nil
-		if s.open() {
-			s.expireGraces()
+		if s.isServing() {
+			s.expireGracePeriods()
 		}
 	})
 }
 
-// removeDue removes expired sessions, then revoked sessions, then imported users without sessions. All share one
+// removeExpired removes expired sessions, then revoked sessions, then imported users without sessions. All share one
 // budget; 0 means the machine's default.
-func (m *Machine) removeDue(budget int) []Ended {
+func (m *Machine) removeExpired(budget int) []EndedSession {
 	s := m.state
-	var ended []Ended
-	if !s.open() {
-		s.quota = newQuotaWork(true, m.endsPerEntry)
+	var ended []EndedSession
+	if !s.isServing() {
+		s.quota = newEvictionBudget(true, m.endsPerEntry)
 		return nil
 	}
 	dead, more := true, true
@@ -84,13 +84,13 @@ func (m *Machine) removeDue(budget int) []Ended {
 		budget = m.endsPerEntry
 	}
 	for turn := removalsPerLock; budget > 0; turn += removalsPerLock {
-		m.locked(func() {
+		m.withWriteLock(func() {
 			for range min(budget, removalsPerLock) {
 				before := s.sessions.n
 				if ended, dead = s.expireNext(ended); !dead {
-					ended, dead = s.purge(ended)
+					ended, dead = s.purgeNextRevoked(ended)
 				}
-				if more = dead || s.expireItem() || s.dropOrphan(); !more {
+				if more = dead || s.expirePlainKey() || s.dropOrphanUser(); !more {
 					return
 				}
 				if budget -= max(1, before-s.sessions.n); budget <= 0 { // delegated sessions count too
@@ -105,20 +105,20 @@ func (m *Machine) removeDue(budget int) []Ended {
 			runtime.Gosched() // removal is never urgent, so let other goroutines run
 		}
 	}
-	s.quota = newQuotaWork(dead, m.endsPerEntry)
+	s.quota = newEvictionBudget(dead, m.endsPerEntry)
 	return ended
 }
 
-func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int) []AppliedBatch {
+func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int) []BatchResult {
 	results := make([]fsmpb.Result, commands)
 	pointers := make([]*fsmpb.Result, commands)
 	for i := range results {
 		pointers[i] = &results[i]
 	}
-	out := make([]AppliedBatch, len(batches))
+	out := make([]BatchResult, len(batches))
 	for i, b := range batches {
 		n := len(b.Commands)
-		out[i] = AppliedBatch{Origin: b.OriginNode, Incarnation: b.Incarnation, Number: b.Number, Results: pointers[:n:n]}
+		out[i] = BatchResult{Origin: b.OriginNode, Incarnation: b.Incarnation, Number: b.Number, Results: pointers[:n:n]}
 		m.state.origin = b.OriginNode
 		m.state.awaited = m.awaited(term, b.OriginNode, b.Incarnation)
 		m.applyCommands(b.Commands, pointers[:n])
@@ -129,11 +129,11 @@ func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int
 
 func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Result) {
 	for len(commands) > 0 {
-		n := commandsForLock(commands)
-		m.locked(func() {
+		n := commandCountForLock(commands)
+		m.withWriteLock(func() {
 			for i, c := range commands[:n] {
 				if err := m.state.apply(c, results[i]); err != nil {
-					results[i].Rejection = rejectionOf(err)
+					results[i].Rejection = errorToRejection(err)
 				}
 			}
 			m.phase.Store(uint32(m.state.migration.phase))
@@ -142,9 +142,9 @@ func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Resu
 	}
 }
 
-// commandsForLock returns how many of the commands (at least one) to apply under one lock. An import command uses up
-// the whole allowance.
-func commandsForLock(commands []*fsmpb.Command) int {
+// commandCountForLock returns how many of the commands (at least one) to apply under one lock. An import command uses
+// up the whole allowance.
+func commandCountForLock(commands []*fsmpb.Command) int {
 	work := 0
 	for n, c := range commands {
 		switch k := c.Kind.(type) {
@@ -169,9 +169,9 @@ func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	if chunk := c.GetChunk(); chunk != nil {
 		return s.applyChunk(chunk, r)
 	}
-	s.callerSession = authorized{}
+	s.callerSession = authorizedSession{}
 	s.events.clearActor()
-	if s.blockedByPhase(c) {
+	if s.isBlockedByPhase(c) {
 		return s.migrationStatus().UnavailableError()
 	}
 	err := s.dispatch(c, r)
@@ -185,7 +185,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession:
 		err := s.createSession(k.CreateSession, r)
-		s.reportLogin(k.CreateSession, r.Repeated, err)
+		s.emitLoginEvent(k.CreateSession, r.Repeated, err)
 		return err
 	case *fsmpb.Command_TouchSession:
 		return s.touchSession(k.TouchSession, r)
@@ -214,11 +214,11 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_DeletePolicy:
 		return s.deletePolicy(k.DeletePolicy, r)
 	case *fsmpb.Command_TakeAttempt:
-		return s.takeAttempt(k.TakeAttempt, r)
+		return s.chargeLoginAttempt(k.TakeAttempt, r)
 	case *fsmpb.Command_RefundAttempt:
 		return s.refundAttempt(k.RefundAttempt)
 	case *fsmpb.Command_ResetAttempts:
-		return s.unlock(k.ResetAttempts, r)
+		return s.resetLoginThrottle(k.ResetAttempts, r)
 	case *fsmpb.Command_PutSealKey:
 		return s.putSealKey(k.PutSealKey, r)
 	case *fsmpb.Command_HoldSealKeys:
@@ -236,9 +236,9 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_PutChallengeSecret:
 		return s.putChallengeSecret(k.PutChallengeSecret, r)
 	case *fsmpb.Command_UseChallenge:
-		return s.useChallenge(k.UseChallenge)
+		return s.consumeChallenge(k.UseChallenge)
 	case *fsmpb.Command_SetFormatLevel:
-		s.raiseLevel(k.SetFormatLevel.Level)
+		s.raiseFormatLevel(k.SetFormatLevel.Level)
 	case *fsmpb.Command_BeginImport:
 		return s.beginImport(k.BeginImport, r)
 	case *fsmpb.Command_ImportRevisions:
@@ -252,13 +252,13 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_CloseCluster:
 		return s.closeCluster(r)
 	case *fsmpb.Command_LeaveCluster:
-		return s.leaveCluster(k.LeaveCluster)
+		return s.commitMigration(k.LeaveCluster)
 	case *fsmpb.Command_OpenCluster:
 		return s.openCluster(k.OpenCluster)
 	case *fsmpb.Command_ReportBackup:
 		return s.reportBackup(k.ReportBackup)
 	case *fsmpb.Command_LoginFailed:
-		return s.loginFailed(k.LoginFailed)
+		return s.reportFailedLogin(k.LoginFailed)
 	case *fsmpb.Command_PutApplication:
 		return s.putApplication(k.PutApplication, r)
 	case *fsmpb.Command_DeleteApplication:
@@ -266,7 +266,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_Transact:
 		return s.transact(k.Transact, r)
 	case *fsmpb.Command_Classify:
-		s.classify(k.Classify, r)
+		s.applyClassification(k.Classify, r)
 	case *fsmpb.Command_ImportKeys:
 		return s.importKeys(k.ImportKeys)
 	case *fsmpb.Command_DelegateSession:
@@ -285,7 +285,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	return nil
 }
 
-func (s *state) raiseLevel(level uint32) {
+func (s *state) raiseFormatLevel(level uint32) {
 	if level <= s.level {
 		return
 	}

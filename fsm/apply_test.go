@@ -154,7 +154,7 @@ func TestReplay_IsDeterministicFromAnySnapshot(t *testing.T) {
 }
 
 // noteVersions passes the last assigned version to the history.
-func noteVersions(h *history, applied *fsm.Applied) {
+func noteVersions(h *history, applied *fsm.ApplyResult) {
 	for _, b := range applied.Batches {
 		for _, r := range b.Results {
 			if a := r.GetAttempt(); a != nil {
@@ -226,8 +226,8 @@ func TestAwaited_AffectsOnlyPayload(t *testing.T) {
 func TestRemoved_ReportsEveryRemoval(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(10) {
-		recorded, causes := map[session.ID]bool{}, map[fsm.Cause]int{}
-		l, h := newLog(t, fsm.Options{EndsPerEntry: 2, Self: firstNode, Removed: func(id session.ID, cause fsm.Cause) {
+		recorded, causes := map[session.ID]bool{}, map[fsm.EndCause]int{}
+		l, h := newLog(t, fsm.Options{EndsPerEntry: 2, Self: firstNode, Removed: func(id session.ID, cause fsm.EndCause) {
 			causes[cause]++
 			if !recorded[id] {
 				t.Errorf("seed %d: a session that is not there has gone", seed)

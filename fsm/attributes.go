@@ -59,8 +59,8 @@ func attributeQuota(bytes uint32) int {
 	return int(min(bytes, session.MaxAttributesBytes))
 }
 
-// checkChanges sorts changes by name and validates each one.
-func (s *state) checkChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
+// checkAttributeChanges sorts changes by name and validates each one.
+func (s *state) checkAttributeChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
 	if len(changes) > session.MaxAttributes {
 		return nil, session.ErrTooManyAttributes()
 	}
@@ -74,10 +74,10 @@ func (s *state) checkChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.Attribu
 		case c.Name == "" || i > 0 && c.Name == changes[i-1].Name || c.Delete && len(c.Value) > 0:
 			return nil, errMalformed()
 		case len(c.Name) > session.MaxAttributeNameBytes || len(c.Value) > session.MaxAttributeBytes:
-			return nil, errLimit("")
+			return nil, errClusterLimit("")
 		}
 	}
-	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !s.mayStore(c.Value) }) {
+	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !s.isStorableValue(c.Value) }) {
 		return nil, errSealKeyGone("sealed_attributes")
 	}
 	return changes, nil
@@ -133,23 +133,23 @@ func (s *state) initialAttributes(before []byte, attributes []*fsmpb.Attribute, 
 	for i, a := range attributes {
 		changes[i] = &fsmpb.AttributeChange{Name: a.Name, Value: a.Value}
 	}
-	changes, err := s.checkChanges(changes)
+	changes, err := s.checkAttributeChanges(changes)
 	if err != nil {
 		return nil, err
 	}
 	return mergeAttributes(before, changes, limit)
 }
 
-// attributesOf decodes a copy of a blob.
-func attributesOf(blob []byte) (out []Attribute) {
+// decodeAttributes decodes a copy of a blob.
+func decodeAttributes(blob []byte) (out []Attribute) {
 	for name, value := range eachAttribute(bytes.Clone(blob)) {
 		out = append(out, Attribute{Name: string(name), Value: value})
 	}
 	return out
 }
 
-// storedAttributes converts a blob for a stored record. The values alias the blob.
-func storedAttributes(blob []byte) (out []*fsmpb.Attribute) {
+// attributeBlobToProto converts a blob for a stored record. The values alias the blob.
+func attributeBlobToProto(blob []byte) (out []*fsmpb.Attribute) {
 	for name, value := range eachAttribute(blob) {
 		out = append(out, &fsmpb.Attribute{Name: string(name), Value: value})
 	}
@@ -177,32 +177,32 @@ func (r Record) MayWriteAttributes(roles []session.Role) bool {
 	)
 }
 
-// CarriesAttributes reports whether a login inherits the attributes of the session that it replaces. User-writable
-// attributes must not enter a session whose attributes only services may write.
-func CarriesAttributes(from, to session.AttributesWriter) bool {
+// LoginInheritsAttributes reports whether a login inherits the attributes of the session that it replaces.
+// User-writable attributes must not enter a session whose attributes only services may write.
+func LoginInheritsAttributes(from, to session.AttributesWriter) bool {
 	return from == session.WriteByService || to == session.WriteByBearer
 }
 
 // forbidsAttributes reports whether a login sets attributes that its policy allows only services to write.
-func (s *state) forbidsAttributes(c *fsmpb.CreateSession, l *login) bool {
+func (s *state) forbidsAttributes(c *fsmpb.CreateSession, l *loginRequest) bool {
 	supplied := c.WritesLocal || slices.ContainsFunc(c.Attributes,
-		func(a *fsmpb.Attribute) bool { return !isReserved(a.Name) })
+		func(a *fsmpb.Attribute) bool { return !isReservedAttribute(a.Name) })
 	return supplied && !mayWriteAttributes(l.writer, s.policies.byIndex[l.policy].AttributesWrite)
 }
 
-// CarriedDigest hashes the attributes that the node, rather than Apply, carries over to a replacing login: sealed
-// values, which are bound to their session, and the credentials attribute, which the new session may seal. all must be
-// sorted by name. While the digest is unchanged, other attributes may be patched during the login, and Apply carries
-// over their latest values.
-func CarriedDigest(all []Attribute) [sha256.Size]byte {
+// InheritedAttributesDigest hashes the attributes that the node, rather than Apply, carries over to a replacing login:
+// sealed values, which are bound to their session, and the credentials attribute, which the new session may seal. all
+// must be sorted by name. While the digest is unchanged, other attributes may be patched during the login, and Apply
+// carries over their latest values.
+func InheritedAttributesDigest(all []Attribute) [sha256.Size]byte {
 	var blob []byte
 	for _, a := range all {
 		blob = appendAttribute(blob, a.Name, a.Value)
 	}
-	return carriedDigest(blob)
+	return inheritedBlobDigest(blob)
 }
 
-func carriedDigest(blob []byte) [sha256.Size]byte {
+func inheritedBlobDigest(blob []byte) [sha256.Size]byte {
 	return sha256.Sum256(filterAttributes(blob, func(name string, value []byte) bool {
 		return !isUnsealed(value) || name == session.CredentialsAttribute
 	}))

@@ -118,7 +118,7 @@ func BenchmarkSearch1M(b *testing.B) {
 			for range b.N {
 				after, found, done := uint64(0), 0, false
 				started := threadTime()
-				list := m.Search(prefix, true)
+				list := m.UserPrefixLister(prefix, true)
 				search = max(search, threadTime()-started)
 				for !done && found < session.DefaultPageSize {
 					var part []fsm.Record

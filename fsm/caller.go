@@ -12,8 +12,8 @@ type caller struct {
 	roles  uint8
 }
 
-// authorized is the caller's session in the current command; seq 0 = none.
-type authorized struct {
+// authorizedSession is the caller's session in the current command; seq 0 = none.
+type authorizedSession struct {
 	slot uint32
 	seq  uint64
 }
@@ -21,8 +21,8 @@ type authorized struct {
 // touchCaller records a successful command as a use of the caller's session, if that is still active.
 func (s *state) touchCaller() {
 	if s.callerSession.seq != 0 && s.sessions.recs.At(s.callerSession.slot).seq == s.callerSession.seq &&
-		s.alive(s.callerSession.slot) {
-		s.useIfStale(s.callerSession.slot)
+		s.isActive(s.callerSession.slot) {
+		s.touchIfStale(s.callerSession.slot)
 	}
 }
 
@@ -36,7 +36,7 @@ func (s *state) authorize(a *fsmpb.Caller, owner uint32) (caller, *session.Error
 	if a == nil {
 		return caller{}, session.ErrUnauthenticated()
 	}
-	anyOf, known := roleSets.bits(a.AnyOf)
+	anyOf, known := roleSets.toBitmask(a.AnyOf)
 	if !known || !validAddress(a.Address) || credentialCount(a) != 1 {
 		return caller{}, errMalformed()
 	}
@@ -45,9 +45,9 @@ func (s *state) authorize(a *fsmpb.Caller, owner uint32) (caller, *session.Error
 		return caller{system: true}, nil
 	}
 	if a.Verified != nil {
-		return s.authorizeVerified(a, anyOf, owner)
+		return s.authorizePasswordCaller(a, anyOf, owner)
 	}
-	key, ok := keyHash(a.KeyHash)
+	key, ok := parseKeyHash(a.KeyHash)
 	if !ok {
 		return caller{}, errMalformed()
 	}
@@ -56,17 +56,17 @@ func (s *state) authorize(a *fsmpb.Caller, owner uint32) (caller, *session.Error
 		return caller{}, session.ErrUnauthenticated()
 	}
 	rec := s.sessions.recs.At(slot)
-	c := caller{user: rec.user, roles: s.rolesOf(rec)}
-	if c.mayAct(a, anyOf, owner) {
-		s.callerSession = authorized{slot: slot, seq: rec.seq}
+	c := caller{user: rec.user, roles: s.effectiveRoles(rec)}
+	if c.isAuthorized(a, anyOf, owner) {
+		s.callerSession = authorizedSession{slot: slot, seq: rec.seq}
 		s.setSessionActor(slot, a.Address)
 		return c, nil
 	}
-	return caller{}, errRole()
+	return caller{}, errMissingRole()
 }
 
-// mayAct reports whether the caller has one of the required roles, or needs none.
-func (c caller) mayAct(a *fsmpb.Caller, anyOf uint8, owner uint32) bool {
+// isAuthorized reports whether the caller has one of the required roles, or needs none.
+func (c caller) isAuthorized(a *fsmpb.Caller, anyOf uint8, owner uint32) bool {
 	return c.roles&anyOf != 0 || a.OrOwner && owner == c.user && owner != 0 || anyOf == 0 && !a.OrOwner
 }
 
@@ -80,31 +80,31 @@ func credentialCount(a *fsmpb.Caller) (n int) {
 	return n
 }
 
-// authorizeVerified authorizes a caller whose password was verified. A user without a record has no sessions to act on,
-// and is rejected.
-func (s *state) authorizeVerified(a *fsmpb.Caller, anyOf uint8, owner uint32) (caller, *session.Error) {
+// authorizePasswordCaller authorizes a caller whose password was verified. A user without a record has no sessions to
+// act on, and is rejected.
+func (s *state) authorizePasswordCaller(a *fsmpb.Caller, anyOf uint8, owner uint32) (caller, *session.Error) {
 	v := a.Verified
 	if !validUserName(v.User) {
 		return caller{}, errMalformed()
 	}
 	slot := s.findUser(v.User)
-	c, err := s.admitVerified(slot, v.UserVersion, v.External)
+	c, err := s.authorizePasswordLogin(slot, v.UserVersion, v.External)
 	switch {
 	case err != nil || slot == 0:
 		return caller{}, session.ErrUnauthenticated()
-	case !c.mayAct(a, anyOf, owner):
-		return caller{}, errRole()
+	case !c.isAuthorized(a, anyOf, owner):
+		return caller{}, errMissingRole()
 	}
 	s.setUserActor(v.User, a.Address)
 	return c, nil
 }
 
-// keyHash converts bytes to a key hash. It returns false if the length is wrong.
-func keyHash(b []byte) (h session.KeyHash, ok bool) {
+// parseKeyHash converts bytes to a key hash. It returns false if the length is wrong.
+func parseKeyHash(b []byte) (h session.KeyHash, ok bool) {
 	return h, len(b) == copy(h[:], b) && len(b) == len(h)
 }
 
-func sessionID(b []byte) (id session.ID, ok bool) {
+func parseSessionID(b []byte) (id session.ID, ok bool) {
 	return id, len(b) == copy(id[:], b) && len(b) == len(id)
 }
 
@@ -115,7 +115,7 @@ func validUserName(name string) bool { return name != "" && len(name) <= session
 func (s *state) requireAdmin(a *fsmpb.Caller) *session.Error {
 	by, err := s.authorize(a, 0)
 	if err == nil && !by.isAdmin() {
-		return errRole()
+		return errMissingRole()
 	}
 	return err
 }
@@ -139,12 +139,12 @@ func impliedRoles(roles uint8) uint8 {
 	return roleUser
 }
 
-// rolesOf returns a session's effective roles: those it was given that its user still has. A lost role takes effect
-// immediately, a gained one at the next rotation. Users without an account have only the session's roles.
+// effectiveRoles returns a session's effective roles: those it was given that its user still has. A lost role takes
+// effect immediately, a gained one at the next rotation. Users without an account have only the session's roles.
 //
 // An application key grants keyspace access and no other privilege: it is stored in web server configurations and must
 // not be able to log users in.
-func (s *state) rolesOf(r *sessionRec) uint8 {
+func (s *state) effectiveRoles(r *sessionRec) uint8 {
 	if s.users.applications[r.user] != nil {
 		return roleUser
 	}
@@ -153,11 +153,11 @@ func (s *state) rolesOf(r *sessionRec) uint8 {
 
 // retainedRoles returns the roles that a session was given and its user still has.
 func (s *state) retainedRoles(r *sessionRec) uint8 {
-	if r.delegated() {
+	if r.isDelegated() {
 		return commonRoles(r.roles, s.retainedRoles(s.sessions.recs.At(s.parentOf(r))))
 	}
 	u := s.users.recs.At(r.user)
-	if !u.stored() {
+	if !u.hasAccount() {
 		return r.roles
 	}
 	return commonRoles(r.roles, u.roles)
@@ -178,27 +178,27 @@ func (s *state) applicationOfKey(r *sessionRec) *application {
 // logins gains none, so a service cannot obtain an admin session by logging a user in before a promotion.
 func (s *state) rolesAfterRotation(r *sessionRec) uint8 {
 	u := s.users.recs.At(r.user)
-	if !u.stored() || r.methods == methodService || r.delegated() {
+	if !u.hasAccount() || r.methods == methodService || r.isDelegated() {
 		return r.roles
 	}
 	return u.roles
 }
 
-// gainsRights reports whether a rotation would give the session additional rights.
-func (s *state) gainsRights(r *sessionRec) bool {
+// rotationGainsRights reports whether a rotation would give the session additional rights.
+func (s *state) rotationGainsRights(r *sessionRec) bool {
 	return impliedRoles(s.rolesAfterRotation(r))&^impliedRoles(r.roles) != 0
 }
 
-// externalRoles converts the roles from an external authenticator. It returns false if one is unknown.
-func externalRoles(l *fsmpb.RoleList) (uint8, bool) {
-	roles, known := roleSets.bits(l.GetRoles())
+// parseExternalRoles converts the roles from an external authenticator. It returns false if one is unknown.
+func parseExternalRoles(l *fsmpb.RoleList) (uint8, bool) {
+	roles, known := roleSets.toBitmask(l.GetRoles())
 	if roles == 0 {
 		roles = roleUser
 	}
 	return roles, known
 }
 
-func methodVerified(external bool) uint8 {
+func passwordAuthMethod(external bool) uint8 {
 	if external {
 		return methodDirectory
 	}

@@ -32,11 +32,11 @@ func TestRoles_GainNeedsRotation(t *testing.T) {
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
 	l.must(putUser(account("root", "hash", admin)))
 	v := l.must(putUser(account("ann", "hash", plain))).GetVersion()
-	l.must(login(1, "ann", v))
+	l.must(loginRequest(1, "ann", v))
 	l.setRoles("ann", plain, admin)
 	l.wantRoles(1, true, session.RoleUser)
 	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: callerKey(1, admin)}), codeForbidden)
-	r := l.must(rotate(rotation(1, 2)))
+	r := l.must(rotate(rotationRequest(1, 2)))
 	if !slices.Equal(r.GetSession().Roles, []fsmpb.Role{admin, plain}) || r.GetSession().Rotate {
 		t.Fatalf("the rotation returned %v", r)
 	}
@@ -48,7 +48,7 @@ func TestRoles_GainNeedsRotation(t *testing.T) {
 	l.setRoles("ann", plain)
 	l.wantRoles(2, true, session.RoleUser)
 	l.wantCode(revokeUser(&fsmpb.RevokeUserSessions{User: "bob", Caller: callerKey(2, admin)}), codeForbidden)
-	l.must(rotate(rotation(2, 3))) // a loss is no reason to end the old key at once
+	l.must(rotate(rotationRequest(2, 3))) // a loss is no reason to end the old key at once
 	l.wantRoles(3, false, session.RoleUser)
 	l.wantRoles(2, true, session.RoleUser)
 	l.setRoles("ann", admin)
@@ -61,10 +61,10 @@ func TestRoles_GainEndsGracePeriods(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
 	v := l.must(putUser(account("ann", "hash", plain))).GetVersion()
-	l.must(login(1, "ann", v))
-	l.must(rotate(rotation(1, 2)))
+	l.must(loginRequest(1, "ann", v))
+	l.must(rotate(rotationRequest(1, 2)))
 	l.setRoles("ann", service)
-	l.must(rotate(rotation(2, 3)))
+	l.must(rotate(rotationRequest(2, 3)))
 	l.wantRoles(3, false, session.RoleService)
 	for _, key := range []int{1, 2} {
 		if _, ok := l.m.SessionByKey(keyOf(key)); ok {
@@ -93,7 +93,7 @@ func TestRoles_EffectiveAreIntersection(t *testing.T) {
 		l := newLog(t, fsm.Options{})
 		l.must(putUser(account("root", "hash", admin)))
 		v := l.must(putUser(account("ann", "hash", c.before...))).GetVersion()
-		l.must(login(1, "ann", v))
+		l.must(loginRequest(1, "ann", v))
 		l.setRoles("ann", c.after...)
 		l.wantRoles(1, true, c.want...)
 	}
@@ -108,12 +108,12 @@ func TestRoles_TrustedLoginGainsNothing(t *testing.T) {
 		Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{admin}}, Caller: system()})).
 		GetVersion()
 	l.wantRoles(1, false, session.RoleUser)
-	l.must(rotate(rotation(1, 2)))
+	l.must(rotate(rotationRequest(1, 2)))
 	l.wantRoles(2, false, session.RoleUser)
-	trusted := rotation(2, 3)
+	trusted := rotationRequest(2, 3)
 	trusted.Caller, trusted.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
 	l.wantCode(rotate(trusted), codeForbidden) // an admin cannot reauthenticate without a password
-	proved := rotation(2, 3)
+	proved := rotationRequest(2, 3)
 	proved.Reauthentication = &fsmpb.Reauthentication{UserVersion: v}
 	l.must(rotate(proved))
 	l.wantRoles(3, false, session.RoleAdmin)
@@ -124,14 +124,14 @@ func TestReauthenticate_RotatesAndSetsAuthTime(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("default", 3600_000, 0, 0)))
 	v := l.must(putUser(account("ann", "hash", plain))).GetVersion()
-	made := l.must(login(1, "ann", v)).GetSession()
+	made := l.must(loginRequest(1, "ann", v)).GetSession()
 	if made.AuthMs != start || !slices.Equal(made.Methods, []fsmpb.Method{fsmpb.Method_METHOD_PASSWORD}) {
 		t.Fatalf("created %v", made)
 	}
 	l.clock += 5000
-	l.must(rotate(rotation(1, 2)))
+	l.must(rotate(rotationRequest(1, 2)))
 	retry := func(key, successor int, version uint64) *fsmpb.RotateSession {
-		c := rotation(key, successor)
+		c := rotationRequest(key, successor)
 		c.Reauthentication = &fsmpb.Reauthentication{UserVersion: version}
 		return c
 	}
@@ -144,7 +144,7 @@ func TestReauthenticate_RotatesAndSetsAuthTime(t *testing.T) {
 	if r.AuthMs != start+5000 || r.CreatedMs != start {
 		t.Fatalf("reauthenticated: %v", r)
 	}
-	trusted := rotation(3, 4)
+	trusted := rotationRequest(3, 4)
 	trusted.Caller, trusted.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
 	l.clock += 100
 	r = l.must(rotate(trusted)).GetSession()
@@ -222,7 +222,7 @@ func TestLogin_PermanentReplacesNothing(t *testing.T) {
 		l.must(create(browser))
 		permanent := func(n int) *fsmpb.CreateSession {
 			c := trustedLogin(n, user)
-			c.Policy, c.Permanent, c.Replaces, c.CarriedDigest = "keys", true, bytesOf(keyOf(1)), carriedDigest()
+			c.Policy, c.Permanent, c.Replaces, c.CarriedDigest = "keys", true, bytesOf(keyOf(1)), inheritedBlobDigest()
 			return c
 		}
 		if made := l.must(create(permanent(2))).GetSession(); len(made.GetAttributes()) != 0 {
@@ -231,7 +231,7 @@ func TestLogin_PermanentReplacesNothing(t *testing.T) {
 		if r, lives := l.m.SessionByKey(keyOf(1)); !lives || len(r.Attributes) != 1 {
 			t.Errorf("%s: the browser's session: lives %v with %v", user, lives, r.Attributes)
 		}
-		l.must(rotate(rotation(1, 3)))
+		l.must(rotate(rotationRequest(1, 3)))
 		l.clock++
 		l.must(create(permanent(4)))
 		l.wantLive(3, false)
@@ -269,8 +269,8 @@ func TestLogin_FailureKeepsSession(t *testing.T) {
 		func(c *fsmpb.CreateSession) { c.Caller = callerKey(1) },
 		func(c *fsmpb.CreateSession) { c.KeyHash = bytesOf(keyOf(1)) },
 		func(c *fsmpb.CreateSession) { c.Replaces = c.Replaces[1:] },
-		func(c *fsmpb.CreateSession) { c.CarriedDigest = carriedDigest(credentials) },
-		func(c *fsmpb.CreateSession) { c.CarriedDigest = carriedDigest()[1:] },
+		func(c *fsmpb.CreateSession) { c.CarriedDigest = inheritedBlobDigest(credentials) },
+		func(c *fsmpb.CreateSession) { c.CarriedDigest = inheritedBlobDigest()[1:] },
 	} {
 		c := trustedLogin(2, "ann")
 		c.Replaces = bytesOf(keyOf(1))
@@ -296,7 +296,7 @@ func TestLogin_StaleAttributesAreOutdated(t *testing.T) {
 	change("cart", "1")
 	change(session.CredentialsAttribute, "1")
 	c := trustedLogin(2, "ann")
-	c.Replaces, c.CarriedDigest = bytesOf(keyOf(1)), carriedDigest()
+	c.Replaces, c.CarriedDigest = bytesOf(keyOf(1)), inheritedBlobDigest()
 	r := l.do(create(c))
 	if !errors.Is(fsm.ResultError(r), fsm.OutdatedCarried) {
 		t.Fatalf("got %v", r)
@@ -305,7 +305,7 @@ func TestLogin_StaleAttributesAreOutdated(t *testing.T) {
 	other := trustedLogin(3, "bob") // inherits nothing from another user
 	other.CarriedDigest = c.CarriedDigest
 	l.must(create(other))
-	c.CarriedDigest = carriedDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")})
+	c.CarriedDigest = inheritedBlobDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")})
 	change("cart", "2")
 	after := l.must(create(c)).GetSession().GetAttributes()
 	if len(after) != 2 || string(after[0].Value) != "2" || string(after[1].Value) != "1" {

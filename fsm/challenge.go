@@ -31,10 +31,10 @@ func (c challengeSecret) expiryMS() int64 { return c.hourMS + challengeHourMS + 
 func (s *state) parseChallengeSecret(c *fsmpb.PutChallengeSecret) (challengeSecret, *session.Error) {
 	secret := challengeSecret{hourMS: c.HourMs, sealed: bytes.Clone(c.Secret)}
 	switch {
-	case !validHour(c.HourMs) || len(c.Secret) == 0 || len(c.Secret) > MaxChallengeSecretBytes:
+	case !isValidHourStart(c.HourMs) || len(c.Secret) == 0 || len(c.Secret) > MaxChallengeSecretBytes:
 		return secret, errMalformed()
 	case c.HourMs > s.clock || secret.expiryMS() <= s.clock:
-		return secret, errChanged("hour")
+		return secret, errConcurrentChange("hour")
 	}
 	return secret, nil
 }
@@ -45,11 +45,11 @@ func (s *state) putChallengeSecret(c *fsmpb.PutChallengeSecret, r *fsmpb.Result)
 		return err
 	}
 	if before, known := s.challengeSecret(c.HourMs); known && !sealKeysDiffer(before, secret.sealed) {
-		setCount(r, 0)
+		setResultCount(r, 0)
 		return nil
 	}
 	s.addChallengeSecret(secret)
-	setCount(r, 1)
+	setResultCount(r, 1)
 	return nil
 }
 
@@ -69,7 +69,7 @@ func (s *state) addChallengeSecret(secret challengeSecret) {
 	slices.SortFunc(s.challengeSecrets, func(a, b challengeSecret) int { return cmp.Compare(a.hourMS, b.hourMS) })
 }
 
-func validHour(ms int64) bool { return validTime(ms) && ms%challengeHourMS == 0 }
+func isValidHourStart(ms int64) bool { return validTime(ms) && ms%challengeHourMS == 0 }
 
 func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
 	for _, c := range s.challengeSecrets {
@@ -80,8 +80,8 @@ func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
 	return nil, false
 }
 
-func (s *state) useChallenge(c *fsmpb.UseChallenge) *session.Error {
-	if len(c.Hash) != 16 || !validHour(c.HourMs) || c.ExpiryMs <= c.HourMs ||
+func (s *state) consumeChallenge(c *fsmpb.UseChallenge) *session.Error {
+	if len(c.Hash) != 16 || !isValidHourStart(c.HourMs) || c.ExpiryMs <= c.HourMs ||
 		c.ExpiryMs > c.HourMs+challengeHourMS+challengeLifetimeMS {
 		return errMalformed()
 	}
@@ -93,7 +93,7 @@ func (s *state) useChallenge(c *fsmpb.UseChallenge) *session.Error {
 	case !known || s.usedChallenges.Has(key):
 		return session.ErrWrongCredentials()
 	case s.usedChallenges.Len() >= session.MaxUsedChallenges:
-		return errLimit("challenges")
+		return errClusterLimit("challenges")
 	default:
 		s.usedChallenges.Put(ttlmap.Entry[struct{}]{Key: key, ExpiryMS: c.ExpiryMs}, session.MaxUsedChallenges)
 	}
@@ -116,29 +116,29 @@ const MaxVerifierBytes = 16 + session.SealOverheadBytes
 // verifierField is the Error.Field of rejections that concern a verifier.
 const verifierField = "md5_login"
 
-// wellFormedVerifier reports whether sealed is empty or has the form of a verifier.
-func wellFormedVerifier(sealed []byte) bool {
+// isWellFormedVerifier reports whether sealed is empty or has the form of a verifier.
+func isWellFormedVerifier(sealed []byte) bool {
 	_, _, ok := CutSealed(sealed)
 	return len(sealed) == 0 || ok && len(sealed) == MaxVerifierBytes
 }
 
-// validVerifier reports whether a verifier is well formed and its seal key is known.
-func (s *state) validVerifier(sealed []byte) bool {
-	return wellFormedVerifier(sealed) && s.mayStore(sealed)
+// isValidMD5Verifier reports whether a verifier is well formed and its seal key is known.
+func (s *state) isValidMD5Verifier(sealed []byte) bool {
+	return isWellFormedVerifier(sealed) && s.isStorableValue(sealed)
 }
 
 // mayKeepVerifier reports whether a change's verifier is valid, or will not be stored anyway.
 func (s *state) mayKeepVerifier(slot uint32, c *userChange) bool {
-	on := slot != 0 && s.users.recs.At(slot).md5()
+	on := slot != 0 && s.users.recs.At(slot).allowsMD5Login()
 	if c.md5 != nil {
 		on = *c.md5
 	}
-	return !on || s.validVerifier(c.verifier)
+	return !on || s.isValidMD5Verifier(c.verifier)
 }
 
-// changeMD5 applies a change's MD5 login setting and verifier. The caller has already removed the verifier of a
-// replaced password.
-func (s *state) changeMD5(u *userRec, c userChange) {
+// applyMD5LoginChange applies a change's MD5 login setting and verifier. The caller has already removed the verifier of
+// a replaced password.
+func (s *state) applyMD5LoginChange(u *userRec, c userChange) {
 	if c.md5 != nil {
 		u.flags &^= userMD5
 		if *c.md5 {
@@ -146,41 +146,41 @@ func (s *state) changeMD5(u *userRec, c userChange) {
 		}
 	}
 	switch {
-	case !u.md5():
-		s.setVerifier(u, nil)
+	case !u.allowsMD5Login():
+		s.setMD5Verifier(u, nil)
 	case len(c.verifier) > 0:
-		s.setVerifier(u, c.verifier)
+		s.setMD5Verifier(u, c.verifier)
 	}
 }
 
-// setVerifier replaces the user's verifier; nil removes it.
-func (s *state) setVerifier(u *userRec, sealed []byte) {
+// setMD5Verifier replaces the user's verifier; nil removes it.
+func (s *state) setMD5Verifier(u *userRec, sealed []byte) {
 	if u.verifier == 0 && len(sealed) == 0 {
 		return
 	}
 	s.countSealedValue(s.arena.Get(u.verifier), -1)
-	s.arena.Drop(u.verifier, s.shared)
+	s.arena.Free(u.verifier, s.shared)
 	u.verifier = s.arena.Put(sealed)
 	s.countSealedValue(sealed, 1)
 }
 
-// replaceVerifier stores a resealed verifier if the old one is unchanged.
-func (s *state) replaceVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
+// replaceMD5Verifier stores a resealed verifier if the old one is unchanged.
+func (s *state) replaceMD5Verifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
 	if !validUserName(c.User) || len(c.Id) != 0 || len(c.Changes) != 1 || c.Changes[0].Name != "" ||
 		len(c.Changes[0].New) == 0 ||
-		!s.validVerifier(c.Changes[0].New) {
+		!s.isValidMD5Verifier(c.Changes[0].New) {
 		return errMalformed()
 	}
 	slot := s.findUser(c.User)
-	if slot == 0 || !s.users.recs.At(slot).stored() {
+	if slot == 0 || !s.users.recs.At(slot).hasAccount() {
 		return session.ErrNoSuchUser()
 	}
 	old := s.arena.Get(s.users.recs.At(slot).verifier)
 	if len(old) == 0 || !bytes.Equal(old, c.Changes[0].Old) {
-		setCount(r, 0)
+		setResultCount(r, 0)
 		return nil
 	}
-	s.setVerifier(s.mutUser(slot), c.Changes[0].New)
-	setCount(r, 1)
+	s.setMD5Verifier(s.mutableUser(slot), c.Changes[0].New)
+	setResultCount(r, 1)
 	return nil
 }

@@ -14,34 +14,34 @@ import (
 // Each entity has one stored record in fsmpb, one encoder, one decoder that validates it, and one insert function.
 // Snapshots and imports share all four. They differ in their bounds, and in how they number and deduplicate records.
 
-// bounds are the maximum values in a stored record. Those of imports are lower than those of snapshots, so that a state
-// can be restored however it develops after an import.
-type bounds struct {
+// decodeLimits are the maximum values in a stored record. Those of imports are lower than those of snapshots, so that a
+// state can be restored however it develops after an import.
+type decodeLimits struct {
 	counter   uint64 // of versions, serials and session numbers
 	createdMS int64  // of the creation time of a session
 }
 
 // snapshotBounds keep counters and sums of times from overflowing.
-var snapshotBounds = bounds{counter: 1 << 62, createdMS: 2 * MaxClockMS}
+var snapshotBounds = decodeLimits{counter: 1 << 62, createdMS: 2 * MaxClockMS}
 
-// importBounds allow creation times slightly ahead of the clock: see policy.creationTime.
-func (s *state) importBounds() bounds {
-	return bounds{counter: 1 << 60, createdMS: s.clock + time.Minute.Milliseconds()}
+// importDecodeLimits allow creation times slightly ahead of the clock: see policy.creationTime.
+func (s *state) importDecodeLimits() decodeLimits {
+	return decodeLimits{counter: 1 << 60, createdMS: s.clock + time.Minute.Milliseconds()}
 }
 
-// encoder converts users and sessions to their stored records. The records alias the memory of the state, or of the
-// snapshot, that the encoder reads.
-type encoder struct {
+// recordEncoder converts users and sessions to their stored records. The records alias the memory of the state, or of
+// the snapshot, that the encoder reads.
+type recordEncoder struct {
 	blob     func(mem.Ref) []byte
 	user     func(slot uint32) *userRec
 	policies [session.MaxPolicies]string // names by index
-	spaces   []*space
+	spaces   []*prefixGroup
 	owners   []*ownerNode
 }
 
-// encoder returns an encoder that is valid until the state changes.
-func (s *state) encoder() *encoder {
-	e := &encoder{blob: s.arena.Get, user: s.users.recs.At, spaces: s.sessions.spaces, owners: s.sessions.nodes.all}
+// newRecordEncoder returns an encoder that is valid until the state changes.
+func (s *state) newRecordEncoder() *recordEncoder {
+	e := &recordEncoder{blob: s.arena.Get, user: s.users.recs.At, spaces: s.sessions.spaces, owners: s.sessions.nodes.all}
 	for i, p := range s.policies.all() {
 		if p != nil {
 			e.policies[i] = p.Name
@@ -50,10 +50,11 @@ func (s *state) encoder() *encoder {
 	return e
 }
 
-func (e *encoder) userName(slot uint32) string { return string(e.blob(e.user(slot).name)) }
+func (e *recordEncoder) userName(slot uint32) string { return string(e.blob(e.user(slot).name)) }
 
-// encodeCluster returns what all sessions share: policies in the order of their names, seal keys, limits and counters.
-func (s *state) encodeCluster() *fsmpb.BeginImport {
+// encodeClusterConfig returns what all sessions share: policies in the order of their names, seal keys, limits and
+// counters.
+func (s *state) encodeClusterConfig() *fsmpb.BeginImport {
 	c := &fsmpb.BeginImport{
 		SealKeys: encodeSealKeys(s.seals.keys), LastSealKey: s.seals.last, Floor: s.users.floor, Version: s.version,
 		Limits: &fsmpb.StoredLimits{
@@ -61,20 +62,22 @@ func (s *state) encodeCluster() *fsmpb.BeginImport {
 		},
 	}
 	for _, p := range s.policies.sorted() {
-		c.Policies = append(c.Policies, &fsmpb.StoredPolicy{Policy: PutWholePolicy(p.Policy), Version: p.Version})
+		c.Policies = append(c.Policies, &fsmpb.StoredPolicy{Policy: ReplacePolicyCommand(p.Policy), Version: p.Version})
 	}
 	return c
 }
 
-type decodedCluster struct {
+type decodedClusterConfig struct {
 	policies []*policy
 	seals    []SealKey // with their ids in this cluster
 	limits   session.ClusterLimits
 }
 
-func (s *state) decodeCluster(c *fsmpb.BeginImport, b bounds) (in decodedCluster, err *session.Error) {
+func (s *state) decodeClusterConfig(
+	c *fsmpb.BeginImport, b decodeLimits,
+) (in decodedClusterConfig, err *session.Error) {
 	if c == nil || max(c.Version, c.Floor) > b.counter {
-		return in, errRecord("version")
+		return in, errInvalidRecord("version")
 	}
 	if in.policies, err = s.decodePolicies(c); err != nil {
 		return in, err
@@ -87,7 +90,7 @@ func (s *state) decodeCluster(c *fsmpb.BeginImport, b bounds) (in decodedCluster
 		Version: c.Limits.GetVersion(),
 	}
 	if in.limits.Validate() != nil || in.limits.Version > c.Version {
-		return in, errRecord("limits")
+		return in, errInvalidRecord("limits")
 	}
 	return in, nil
 }
@@ -95,18 +98,18 @@ func (s *state) decodeCluster(c *fsmpb.BeginImport, b bounds) (in decodedCluster
 // decodeSealKeys returns the seal keys after an import: the imported ones, and as many of the existing ones as fit.
 func (s *state) decodeSealKeys(c *fsmpb.BeginImport) (keys []SealKey, err *session.Error) {
 	if len(c.SealKeys) > session.MaxSealKeys || uint64(s.seals.last)+uint64(c.LastSealKey) > math.MaxUint32 {
-		return nil, errLimit("seal_keys")
+		return nil, errClusterLimit("seal_keys")
 	}
-	keys = s.sealsOfNodes()
+	keys = s.nodeSealKeys()
 	keys = keys[max(0, len(keys)+len(c.SealKeys)-session.MaxSealKeys):]
 	last := uint32(0)
 	for _, m := range c.SealKeys {
 		if m.Id <= last || m.Id > c.LastSealKey {
-			return nil, errRecord("seal_keys")
+			return nil, errInvalidRecord("seal_keys")
 		}
 		k, ok := decodeSealKey(m)
 		if !ok {
-			return nil, errRecord("seal_keys")
+			return nil, errInvalidRecord("seal_keys")
 		}
 		last, k.ID = m.Id, s.seals.last+m.Id
 		keys = append(keys, k)
@@ -114,8 +117,8 @@ func (s *state) decodeSealKeys(c *fsmpb.BeginImport) (keys []SealKey, err *sessi
 	return keys, nil
 }
 
-// insertCluster fills a state that has no policies, users or sessions.
-func (s *state) insertCluster(c *fsmpb.BeginImport, in decodedCluster) {
+// installClusterConfig fills a state that has no policies, users or sessions.
+func (s *state) installClusterConfig(c *fsmpb.BeginImport, in decodedClusterConfig) {
 	for _, p := range in.policies {
 		s.policies.add(p)
 	}
@@ -130,7 +133,7 @@ func appendUints(out []byte, values ...uint64) []byte {
 	return out
 }
 
-func bit(set bool) byte {
+func boolToByte(set bool) byte {
 	if set {
 		return 1
 	}
@@ -144,27 +147,28 @@ func readUint(b []byte, i int) uint64 {
 	return binary.LittleEndian.Uint64(padded[:])
 }
 
-// enum maps the values of a domain type to a protobuf enum whose numbers start at 1. The first value is the default.
-type enum[D comparable, P ~int32] []D
+// enumCodec maps the values of a domain type to a protobuf enum whose numbers start at 1. The first value is the
+// default.
+type enumCodec[D comparable, P ~int32] []D
 
 var (
-	attributesWriters = enum[session.AttributesWriter, fsmpb.AttributesWriter]{
+	attributesWriters = enumCodec[session.AttributesWriter, fsmpb.AttributesWriter]{
 		session.WriteByService, session.WriteByBearer,
 	}
-	addressBindings = enum[session.AddressBinding, fsmpb.AddressBinding]{
+	addressBindings = enumCodec[session.AddressBinding, fsmpb.AddressBinding]{
 		session.BindOff, session.BindLog, session.BindStrict,
 	}
-	deviceBindings = enum[session.DeviceBinding, fsmpb.DeviceBinding]{
+	deviceBindings = enumCodec[session.DeviceBinding, fsmpb.DeviceBinding]{
 		session.DeviceOff, session.DeviceOffer, session.DeviceRequire,
 	}
-	keyFormats = enum[session.KeyFormat, fsmpb.KeyFormat]{
+	keyFormats = enumCodec[session.KeyFormat, fsmpb.KeyFormat]{
 		session.KeyNative, session.KeyHex32, session.KeyHex64, session.KeyAlnum25, session.KeyWS,
 	}
-	onLimits = enum[session.OnLimit, fsmpb.OnLimit]{session.OnLimitReject, session.OnLimitOldest, session.OnLimitIdle}
+	onLimits = enumCodec[session.OnLimit, fsmpb.OnLimit]{session.OnLimitReject, session.OnLimitOldest, session.OnLimitIdle}
 )
 
 // encode returns the number of a value; that of the default for an unknown one, and 0 (unspecified) for nil.
-func (e enum[D, P]) encode(value *D) P {
+func (e enumCodec[D, P]) encode(value *D) P {
 	if value == nil {
 		return 0
 	}
@@ -172,15 +176,15 @@ func (e enum[D, P]) encode(value *D) P {
 }
 
 // decode returns the default for 0, and the zero value for an unknown number.
-func (e enum[D, P]) decode(number P) (value D) {
+func (e enumCodec[D, P]) decode(number P) (value D) {
 	if number < 0 || int(number) > len(e) {
 		return value
 	}
 	return e[max(0, number-1)]
 }
 
-// merge stores the value of a number. 0 keeps a value that is already set. It returns false for an unknown number.
-func (e enum[D, P]) merge(to *D, number P) bool {
+// decodeInto stores the value of a number. 0 keeps a value that is already set. It returns false for an unknown number.
+func (e enumCodec[D, P]) decodeInto(to *D, number P) bool {
 	var zero D
 	if number != 0 || *to == zero {
 		*to = e.decode(number)
@@ -191,26 +195,26 @@ func (e enum[D, P]) merge(to *D, number P) bool {
 // KeyFormatToProto converts a key format for a command. An unknown format becomes the native one.
 func KeyFormatToProto(f session.KeyFormat) fsmpb.KeyFormat { return keyFormats.encode(&f) }
 
-// flagSet maps a bitmask to lists of domain values and of protobuf enums, both sorted by name. It caches the lists, so
-// that reads do not allocate. Callers must not modify them.
-type flagSet[D, P comparable] struct {
+// bitmaskCodec maps a bitmask to lists of domain values and of protobuf enums, both sorted by name. It caches the
+// lists, so that reads do not allocate. Callers must not modify them.
+type bitmaskCodec[D, P comparable] struct {
 	domain [16][]D
 	proto  [16][]P
 }
 
-type flagValue[D, P any] struct {
+type bitmaskValue[D, P any] struct {
 	bit    uint8
 	domain D
 	proto  P
 }
 
 var (
-	roleSets = newFlagSet([]flagValue[session.Role, fsmpb.Role]{
+	roleSets = newBitmaskCodec([]bitmaskValue[session.Role, fsmpb.Role]{
 		{roleAdmin, session.RoleAdmin, fsmpb.Role_ROLE_ADMIN},
 		{roleService, session.RoleService, fsmpb.Role_ROLE_SERVICE},
 		{roleUser, session.RoleUser, fsmpb.Role_ROLE_USER},
 	})
-	methodSets = newFlagSet([]flagValue[session.Method, fsmpb.Method]{
+	methodSets = newBitmaskCodec([]bitmaskValue[session.Method, fsmpb.Method]{
 		{methodDelegation, session.MethodDelegation, fsmpb.Method_METHOD_DELEGATION},
 		{methodDirectory, session.MethodDirectory, fsmpb.Method_METHOD_DIRECTORY},
 		{methodPassword, session.MethodPassword, fsmpb.Method_METHOD_PASSWORD},
@@ -218,8 +222,8 @@ var (
 	})
 )
 
-func newFlagSet[D, P comparable](values []flagValue[D, P]) *flagSet[D, P] {
-	f := &flagSet[D, P]{}
+func newBitmaskCodec[D, P comparable](values []bitmaskValue[D, P]) *bitmaskCodec[D, P] {
+	f := &bitmaskCodec[D, P]{}
 	for bits := range uint8(len(f.domain)) {
 		for _, v := range values {
 			if bits&v.bit != 0 {
@@ -231,8 +235,8 @@ func newFlagSet[D, P comparable](values []flagValue[D, P]) *flagSet[D, P] {
 	return f
 }
 
-// bitmask returns the bits of the known values, and whether all values are known.
-func bitmask[T comparable](lists *[16][]T, values []T) (bits uint8, known bool) {
+// bitmaskOf returns the bits of the known values, and whether all values are known.
+func bitmaskOf[T comparable](lists *[16][]T, values []T) (bits uint8, known bool) {
 	count := 0
 	for bit := uint8(1); int(bit) < len(lists); bit <<= 1 {
 		for _, v := range values {
@@ -244,15 +248,17 @@ func bitmask[T comparable](lists *[16][]T, values []T) (bits uint8, known bool) 
 	return bits, count == len(values)
 }
 
-func (f *flagSet[D, P]) bits(values []P) (bits uint8, known bool) { return bitmask(&f.proto, values) }
+func (f *bitmaskCodec[D, P]) toBitmask(values []P) (bits uint8, known bool) {
+	return bitmaskOf(&f.proto, values)
+}
 
-func (f *flagSet[D, P]) encode(values []D) []P {
-	bits, _ := bitmask(&f.domain, values)
+func (f *bitmaskCodec[D, P]) encode(values []D) []P {
+	bits, _ := bitmaskOf(&f.domain, values)
 	return f.proto[bits]
 }
 
-func (f *flagSet[D, P]) decode(values []P) []D {
-	bits, _ := f.bits(values)
+func (f *bitmaskCodec[D, P]) decode(values []P) []D {
+	bits, _ := f.toBitmask(values)
 	return f.domain[bits]
 }
 

@@ -51,12 +51,12 @@ func decodeEntry(data []byte, level uint32) (*fsmpb.Entry, int, error) {
 			entry.MaxRemovals,
 			MaxEndsOfEntry,
 		)
-	case hasUnknown(entry):
+	case hasUnknownFields(entry):
 		return nil, 0, errUnknownField("entry")
 	}
 	commands := 0
 	for _, b := range entry.Batches {
-		if hasUnknown(b) {
+		if hasUnknownFields(b) {
 			return nil, 0, errUnknownField("batch")
 		}
 		if !utf8.ValidString(b.OriginNode) {
@@ -82,7 +82,7 @@ func errUnknownField(where string) error {
 	return fmt.Errorf("%s holds a field that this release does not know: install a newer release on this node", where)
 }
 
-func hasUnknown(m proto.Message) bool { return len(m.ProtoReflect().GetUnknown()) > 0 }
+func hasUnknownFields(m proto.Message) bool { return len(m.ProtoReflect().GetUnknown()) > 0 }
 
 // checkCommand rejects a command that a newer release may understand and this one does not.
 func checkCommand(c *fsmpb.Command) error {
@@ -120,7 +120,7 @@ func checkMessage(m protoreflect.Message) (err error) {
 		}
 		return err == nil
 	})
-	if op, ok := m.Interface().(*fsmpb.Operation); ok && err == nil && !knownOperation(op.Name) {
+	if op, ok := m.Interface().(*fsmpb.Operation); ok && err == nil && !isKnownOperation(op.Name) {
 		return errUnknownField("command")
 	}
 	return err
@@ -136,7 +136,7 @@ func checkValue(f protoreflect.FieldDescriptor, v protoreflect.Value) error {
 	return nil
 }
 
-func knownOperation(name string) bool {
+func isKnownOperation(name string) bool {
 	return keyspace.Lookup(name) != nil ||
 		slices.Contains([]string{"", OpWatch, OpTouch, OpDeleteSessions, opReclassify}, name)
 }
@@ -147,31 +147,33 @@ func passesFastCheck(c *fsmpb.Command) bool {
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession:
 		m := k.CreateSession
-		return clean(c) && clean(m, m.User, m.Policy, m.UserAgent, m.Label) && cleanCaller(m.Caller) &&
-			(m.Idempotency == nil || clean(m.Idempotency)) && (m.Attempt == nil || clean(m.Attempt)) &&
+		return isWellFormed(c) && isWellFormed(m, m.User, m.Policy, m.UserAgent, m.Label) && isWellFormedCaller(m.Caller) &&
+			(m.Idempotency == nil || isWellFormed(m.Idempotency)) && (m.Attempt == nil || isWellFormed(m.Attempt)) &&
 			m.External == nil && len(m.Carried) == 0 &&
-			every(m.Attributes, func(a *fsmpb.Attribute) bool { return clean(a, a.Name) })
+			allValid(m.Attributes, func(a *fsmpb.Attribute) bool { return isWellFormed(a, a.Name) })
 	case *fsmpb.Command_TouchSession:
-		return clean(c) && clean(k.TouchSession) && cleanCaller(k.TouchSession.Caller)
+		return isWellFormed(c) && isWellFormed(k.TouchSession) && isWellFormedCaller(k.TouchSession.Caller)
 	case *fsmpb.Command_Transact:
 		m := k.Transact
-		return clean(c) && clean(m, m.Application) && cleanCaller(m.Caller) && len(m.Incidents) == 0 &&
-			every(m.Transactions, cleanTransaction)
+		return isWellFormed(c) && isWellFormed(m, m.Application) && isWellFormedCaller(m.Caller) && len(m.Incidents) == 0 &&
+			allValid(m.Transactions, isWellFormedTransaction)
 	}
 	return false
 }
 
-// clean reports whether a message has no unknown fields of its own, and the given strings are UTF-8.
-func clean(m proto.Message, fields ...string) bool {
-	return !hasUnknown(m) && every(fields, utf8.ValidString)
+// isWellFormed reports whether a message has no unknown fields of its own, and the given strings are UTF-8.
+func isWellFormed(m proto.Message, fields ...string) bool {
+	return !hasUnknownFields(m) && allValid(fields, utf8.ValidString)
 }
 
-func cleanCaller(c *fsmpb.Caller) bool { return c == nil || c.Verified == nil && clean(c) }
+func isWellFormedCaller(c *fsmpb.Caller) bool {
+	return c == nil || c.Verified == nil && isWellFormed(c)
+}
 
-func cleanTransaction(tx *fsmpb.Transaction) bool {
-	return clean(tx) && every(tx.Watches, func(w *fsmpb.Watch) bool { return clean(w) }) &&
-		every(tx.Operations, func(op *fsmpb.Operation) bool {
-			return clean(op, op.Name) && knownOperation(op.Name) &&
-				every(op.Hints, func(h *fsmpb.OwnerHint) bool { return clean(h, h.Owner) })
+func isWellFormedTransaction(tx *fsmpb.Transaction) bool {
+	return isWellFormed(tx) && allValid(tx.Watches, func(w *fsmpb.Watch) bool { return isWellFormed(w) }) &&
+		allValid(tx.Operations, func(op *fsmpb.Operation) bool {
+			return isWellFormed(op, op.Name) && isKnownOperation(op.Name) &&
+				allValid(op.Hints, func(h *fsmpb.OwnerHint) bool { return isWellFormed(h, h.Owner) })
 		})
 }

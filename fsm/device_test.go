@@ -102,10 +102,10 @@ func TestDevice_RefreshesExpiringKeys(t *testing.T) {
 func TestDevice_AloneMayRotate(t *testing.T) {
 	t.Parallel()
 	l := boundSession(t)
-	if r := l.do(rotate(rotation(2, 3))); codeOf(r) != session.CodeForbidden || fieldOf(r) != "device" {
+	if r := l.do(rotate(rotationRequest(2, 3))); codeOf(r) != session.CodeForbidden || fieldOf(r) != "device" {
 		t.Errorf("a rotation without proof: got %v %q", codeOf(r), fieldOf(r))
 	}
-	if r := l.do(rotate(rotation(1, 3))); codeOf(r) != session.CodeForbidden {
+	if r := l.do(rotate(rotationRequest(1, 3))); codeOf(r) != session.CodeForbidden {
 		t.Errorf("a rotation with the earlier key: got %v", codeOf(r))
 	}
 	if r := l.do(byDevice(1, 1, 3)); codeOf(r) != session.CodeConflict || fieldOf(r) != "key_hash" {
@@ -114,7 +114,7 @@ func TestDevice_AloneMayRotate(t *testing.T) {
 	l.wantCode(bind(bindDevice(2, 3)), session.CodeConflict) // a thief could bind another device
 	l.wantOpen("after all that", true, 2)
 
-	again := rotation(2, 3)
+	again := rotationRequest(2, 3)
 	again.Caller, again.Reauthentication = system(), &fsmpb.Reauthentication{Trusted: true}
 	l.must(rotate(again))
 	l.wantOpen("after a reauthentication", false, 1, 2)
@@ -181,7 +181,7 @@ func TestDevice_ReportsStolenKeyOnce(t *testing.T) {
 	if n := rejections(); n != 1 {
 		t.Errorf("three superseded keys in four commands: %d reports, want 1", n)
 	}
-	if !l.m.SupersededKeyReported(idOf(1)) {
+	if !l.m.IsKeyReuseReported(idOf(1)) {
 		t.Error("SupersededKeyReported = false, want true")
 	}
 	l.wantOpen("after the theft", true, 4)
@@ -202,7 +202,7 @@ func TestDevice_RequiredBindingExpires(t *testing.T) {
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_REQUIRE))
 	l.must(create(inPolicy(1, "ada")))
 	l.must(create(inPolicy(2, "bob")))
-	l.wantCode(rotate(rotation(2, 3)), session.CodeForbidden) // otherwise rotations could extend it forever
+	l.wantCode(rotate(rotationRequest(2, 3)), session.CodeForbidden) // otherwise rotations could extend it forever
 	l.must(bind(bindDevice(1, 11)))
 	window := session.DeviceRegistrationTime.Milliseconds()
 	if at, ok := l.m.NextDeadlineMS(); !ok || at != start+window {
@@ -246,14 +246,14 @@ func TestDevice_SurvivesSnapshotAndMigration(t *testing.T) {
 	l := boundSession(t)
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_REQUIRE))
 	l.must(create(inPolicy(20, "bob")))
-	before, _ := l.m.Device(idOf(1))
+	before, _ := l.m.DeviceSession(idOf(1))
 	again := newLog(t, fsm.Options{})
 	again.m, again.index = restored(t, snapshotOf(t, l.m), fsm.Options{}), l.index
 	moved := newLog(t, fsm.Options{})
-	moved.must(importFrom(moved, l.m, backup.Options{Restart: true, Origin: "first"}).Finish())
+	moved.must(importFrom(moved, l.m, backup.Options{Restart: true, Origin: "first"}).FinishCommand())
 	moved.clock = l.clock
 	for name, l := range map[string]*log{"snapshot": again, "move": moved} {
-		after, found := l.m.Device(idOf(1))
+		after, found := l.m.DeviceSession(idOf(1))
 		if !found || !bytes.Equal(after.PublicKey, before.PublicKey) || !bytes.Equal(after.Secret, before.Secret) ||
 			after.KeyExpiryMS != before.KeyExpiryMS || len(after.Secret) != session.DeviceSecretBytes {
 			t.Errorf("%s: got %+v, want %+v", name, after, before)

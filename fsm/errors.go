@@ -27,13 +27,13 @@ func ResultError(r *fsmpb.Result) error {
 		RetryAfter: time.Duration(f.RetryAfterMs) * time.Millisecond,
 	}
 	if f.Outdated != fsmpb.Outdated_OUTDATED_UNSPECIFIED {
-		e.Err = Outdated(f.Outdated)
+		e.Err = StaleStateError(f.Outdated)
 	}
 	return e
 }
 
-func rejectionOf(e *session.Error) *fsmpb.Rejection {
-	var o Outdated
+func errorToRejection(e *session.Error) *fsmpb.Rejection {
+	var o StaleStateError
 	_ = errors.As(e.Err, &o) // o stays zero for other causes
 	return &fsmpb.Rejection{
 		Code:  string(e.Code),
@@ -41,23 +41,23 @@ func rejectionOf(e *session.Error) *fsmpb.Rejection {
 	}
 }
 
-// Outdated is the cause of a rejection due to the proposing node's stale state. The node retries after it has applied
-// the rejecting entry, so the client sees no error.
-type Outdated fsmpb.Outdated
+// StaleStateError is the cause of a rejection due to the proposing node's stale state. The node retries after it has
+// applied the rejecting entry, so the client sees no error.
+type StaleStateError fsmpb.Outdated
 
 const (
 	// OutdatedPolicy: the key format or attribute location of the login's policy changed.
-	OutdatedPolicy = Outdated(fsmpb.Outdated_OUTDATED_POLICY)
+	OutdatedPolicy = StaleStateError(fsmpb.Outdated_OUTDATED_POLICY)
 	// OutdatedCarried: the attributes that a login inherits from the replaced session changed.
-	OutdatedCarried = Outdated(fsmpb.Outdated_OUTDATED_CARRIED)
+	OutdatedCarried = StaleStateError(fsmpb.Outdated_OUTDATED_CARRIED)
 	// OutdatedLocation: the session's attributes are now node-local.
-	OutdatedLocation = Outdated(fsmpb.Outdated_OUTDATED_ATTRIBUTES_LOCAL)
+	OutdatedLocation = StaleStateError(fsmpb.Outdated_OUTDATED_ATTRIBUTES_LOCAL)
 	// OutdatedStaging: the staging area is full, or no longer holds the earlier chunks of a large command.
-	OutdatedStaging = Outdated(fsmpb.Outdated_OUTDATED_STAGING)
+	OutdatedStaging = StaleStateError(fsmpb.Outdated_OUTDATED_STAGING)
 )
 
 // Error describes what was stale.
-func (o Outdated) Error() string {
+func (o StaleStateError) Error() string {
 	switch o {
 	case OutdatedPolicy:
 		return "the policy's key_format or attributes were changed concurrently"
@@ -69,7 +69,7 @@ func (o Outdated) Error() string {
 	return "the node's state was stale"
 }
 
-func errOutdated(o Outdated) *session.Error {
+func errStaleState(o StaleStateError) *session.Error {
 	return &session.Error{Code: session.CodeConflict, Message: o.Error() + "; try again", Err: o}
 }
 
@@ -90,15 +90,15 @@ func errInvalid(field string) *session.Error {
 	return session.Invalid(field, "the state machine rejected this as malformed")
 }
 
-func errRole() *session.Error {
+func errMissingRole() *session.Error {
 	return session.Errorf(session.CodeForbidden, "permission denied: the caller's session lacks the required role")
 }
 
-func errLimit(field string) *session.Error {
+func errClusterLimit(field string) *session.Error {
 	return session.TooLarge(field, "a limit of the cluster is reached: docs/configuration.md lists them")
 }
 
-func errChanged(field string) *session.Error {
+func errConcurrentChange(field string) *session.Error {
 	return withField(
 		field,
 		session.Errorf(
@@ -108,8 +108,8 @@ func errChanged(field string) *session.Error {
 	)
 }
 
-// errRemoving rejects a login at a limit that is filled by dead sessions awaiting removal.
-func errRemoving(limit string) *session.Error {
+// errRemovalPending rejects a login at a limit that is filled by dead sessions awaiting removal.
+func errRemovalPending(limit string) *session.Error {
 	return &session.Error{
 		Code: session.CodeOverloaded, Field: limit, RetryAfter: removalRetryAfter,
 		Message: "ended sessions count towards this limit until their removal completes; nothing was done",
@@ -125,11 +125,11 @@ func errSealKeyGone(field string) *session.Error {
 	}
 }
 
-func errExists(what string) *session.Error {
-	return &session.Error{Code: session.CodeExists, Field: what, Message: "this name is already in use"}
+func errExists(resource string) *session.Error {
+	return &session.Error{Code: session.CodeExists, Field: resource, Message: "this name is already in use"}
 }
 
-func errPermanentIdle() *session.Error {
+func errIdleOnPermanent() *session.Error {
 	return &session.Error{
 		Code:    session.CodeConflict,
 		Field:   "idle_timeout_s",
@@ -144,8 +144,8 @@ func errPolicyInUse() *session.Error {
 	}
 }
 
-// errLifetimes rejects a lifetime change that would exceed maxLifetimeSteps.
-func errLifetimes() *session.Error {
+// errTooManyLifetimeSteps rejects a lifetime change that would exceed maxLifetimeSteps.
+func errTooManyLifetimeSteps() *session.Error {
 	return &session.Error{
 		Code: session.CodeConflict, Field: "absolute_lifetime_s",
 		Message: fmt.Sprintf(
@@ -156,13 +156,13 @@ func errLifetimes() *session.Error {
 }
 
 // errThrottled rejects a password attempt because a "user" or "address" counter is exhausted.
-func errThrottled(of string, perUser, perAddress *fsmpb.AttemptLimit, waitMS int64) *session.Error {
+func errThrottled(counterKind string, perUser, perAddress *fsmpb.AttemptLimit, waitMS int64) *session.Error {
 	limit := perAddress
-	if of == "user" {
+	if counterKind == "user" {
 		limit = perUser
 	}
 	return session.ErrThrottled(
-		of, int(limit.GetAttempts()), time.Duration(limit.GetWindowMs())*time.Millisecond,
+		counterKind, int(limit.GetAttempts()), time.Duration(limit.GetWindowMs())*time.Millisecond,
 		time.Duration(waitMS)*time.Millisecond,
 	)
 }
@@ -173,8 +173,8 @@ func errMigration(field, text string) *session.Error {
 	return &session.Error{Code: session.CodeConflict, Field: field, Message: text}
 }
 
-// errPhase rejects a step that the current phase does not allow.
-func errPhase(p Phase) *session.Error {
+// errWrongPhase rejects a step that the current phase does not allow.
+func errWrongPhase(p Phase) *session.Error {
 	switch p {
 	case PhaseClosed:
 		return errMigration(p.String(),
@@ -190,11 +190,11 @@ func errPhase(p Phase) *session.Error {
 	return errMigration(p.String(), "no migration or restore into the cluster is in progress")
 }
 
-func errOverlap() *session.Error {
+func errMigrationSuperseded() *session.Error {
 	return errMigration("history", "another migration or restore has begun since")
 }
 
-func errOrigin() *session.Error {
+func errOriginMismatch() *session.Error {
 	return errMigration("origin", "another migration or restore into the cluster is in progress: repeat that one, or abort it with `hydrastore cluster open --force`")
 }
 
@@ -210,7 +210,7 @@ func errNotEmpty(what string) *session.Error {
 		"or --drop-target, which deletes what it holds")
 }
 
-func errReclosed() *session.Error {
+func errStaleCloseID() *session.Error {
 	return errMigration("closing", "the cluster has since been reopened, or closed by another migration")
 }
 
@@ -222,7 +222,7 @@ func errRecordDiffers(field string) *session.Error {
 	)
 }
 
-func errRecord(field string) *session.Error {
+func errInvalidRecord(field string) *session.Error {
 	if strings.HasSuffix(field, "_ms") {
 		return session.Invalid(
 			field,

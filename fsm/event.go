@@ -69,7 +69,7 @@ type Event struct {
 	Method    string
 	Label     string     // the user's name for the session
 	Parent    session.ID // of a delegated session
-	Cause     Cause      // why the session or sessions ended
+	Cause     EndCause   // why the session or sessions ended
 	Reason    string     // why a login was rejected
 	Field     string     // the field that Reason refers to
 	Permanent bool       // the session, or the sessions revoked together, are permanent
@@ -98,43 +98,44 @@ type Actor struct {
 	Address netip.Addr // where the command came from; invalid = unknown
 }
 
-// recorder collects the events of one entry. It is nil if events are disabled, which callers check before building one.
-type recorder struct {
+// eventRecorder collects the events of one entry. It is nil if events are disabled, which callers check before building
+// one.
+type eventRecorder struct {
 	events []Event
 	actor  Actor // of the current command
 }
 
 // add records e with the current command's actor.
-func (r *recorder) add(e Event) {
+func (r *eventRecorder) add(e Event) {
 	e.Actor = r.actor
 	r.events = append(r.events, e)
 }
 
 // take returns the entry's events and resets r.
-func (r *recorder) take() []Event {
+func (r *eventRecorder) take() []Event {
 	if r == nil {
 		return nil
 	}
 	events := r.events
-	*r = recorder{}
+	*r = eventRecorder{}
 	return events
 }
 
 // clearActor leaves the actor empty until a command's caller is authorized.
-func (r *recorder) clearActor() {
+func (r *eventRecorder) clearActor() {
 	if r != nil {
 		r.actor = Actor{}
 	}
 }
 
 // setUnauthenticatedActor attributes the effects of an invalid key to its address, unless a service presented the key.
-func (r *recorder) setUnauthenticatedActor(address []byte) {
+func (r *eventRecorder) setUnauthenticatedActor(address []byte) {
 	if r != nil && r.actor == (Actor{}) {
-		r.actor = Actor{Address: addressOf(address)}
+		r.actor = Actor{Address: parseAddress(address)}
 	}
 }
 
-func (r *recorder) setSystemActor() {
+func (r *eventRecorder) setSystemActor() {
 	if r != nil {
 		r.actor = Actor{System: true}
 	}
@@ -146,20 +147,20 @@ func (s *state) setSessionActor(slot uint32, address []byte) {
 		return
 	}
 	r := s.sessions.recs.At(slot)
-	s.events.actor = Actor{User: string(s.userName(r.user)), Session: r.id, Address: addressOf(address)}
+	s.events.actor = Actor{User: string(s.userName(r.user)), Session: r.id, Address: parseAddress(address)}
 }
 
 // setUserActor attributes the following events to a user without a session, at address.
 func (s *state) setUserActor(user string, address []byte) {
 	if s.events != nil {
-		s.events.actor = Actor{User: user, Address: addressOf(address)}
+		s.events.actor = Actor{User: user, Address: parseAddress(address)}
 	}
 }
 
 // setLoginActor attributes the following events to the session that a password login is about to create.
 func (s *state) setLoginActor(c *fsmpb.CreateSession, id session.ID) {
 	if s.events != nil && !c.Trusted {
-		s.events.actor = Actor{User: c.User, Session: id, Address: addressOf(c.Address)}
+		s.events.actor = Actor{User: c.User, Session: id, Address: parseAddress(c.Address)}
 	}
 }
 
@@ -175,20 +176,20 @@ func (s *state) withoutActor(f func()) {
 	s.events.actor = actor
 }
 
-func addressOf(b []byte) netip.Addr {
+func parseAddress(b []byte) netip.Addr {
 	if len(b) != 16 || [16]byte(b) == ([16]byte{}) {
 		return netip.Addr{}
 	}
 	return netip.AddrFrom16([16]byte(b)).Unmap()
 }
 
-// reportSession emits an event about a stored session. finish sets the fields specific to the kind.
-func (s *state) reportSession(kind EventKind, slot uint32, finish func(*Event)) {
+// emitSessionEvent emits an event about a stored session. finish sets the fields specific to the kind.
+func (s *state) emitSessionEvent(kind EventKind, slot uint32, finish func(*Event)) {
 	r := s.sessions.recs.At(slot)
 	e := Event{
 		Kind: kind, User: string(s.userName(r.user)), Session: r.id, Number: r.number,
 		Policy:  s.policies.byIndex[r.policy].Name,
-		Address: addressOf(r.address[:]), Permanent: r.permanent(),
+		Address: parseAddress(r.address[:]), Permanent: r.isPermanent(),
 	}
 	related := s.relationsOf(r)
 	e.Label, e.Parent = related.label, related.parent
@@ -199,8 +200,8 @@ func (s *state) reportSession(kind EventKind, slot uint32, finish func(*Event)) 
 	s.events.add(e)
 }
 
-// reportRotation emits the event for a rotation or reauthentication.
-func (s *state) reportRotation(slot uint32, rot *rotation) {
+// emitRotationEvent emits the event for a rotation or reauthentication.
+func (s *state) emitRotationEvent(slot uint32, rot *rotationRequest) {
 	if s.events == nil {
 		return
 	}
@@ -213,15 +214,15 @@ func (s *state) reportRotation(slot uint32, rot *rotation) {
 	case rot.methods&methodService != 0:
 		kind, method = EventReauthenticated, "trusted"
 	}
-	s.reportSession(kind, slot, func(e *Event) { e.Method = method })
+	s.emitSessionEvent(kind, slot, func(e *Event) { e.Method = method })
 }
 
-// reportLogin emits the event for the outcome of a CreateSession.
-func (s *state) reportLogin(c *fsmpb.CreateSession, repeated bool, err *session.Error) {
+// emitLoginEvent emits the event for the outcome of a CreateSession.
+func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *session.Error) {
 	if s.events == nil {
 		return
 	}
-	e := Event{Kind: EventLogin, Address: addressOf(c.Address), Method: "password"}
+	e := Event{Kind: EventLogin, Address: parseAddress(c.Address), Method: "password"}
 	if validUserName(c.User) && len(c.Policy) <= session.MaxPolicyNameBytes {
 		e.User, e.Policy = c.User, c.Policy
 	}
@@ -231,12 +232,12 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, repeated bool, err *session.
 	case c.External != nil:
 		e.Method = "directory"
 	}
-	if err != nil && errors.As(err.Err, new(Outdated)) { // the node retries
+	if err != nil && errors.As(err.Err, new(StaleStateError)) { // the node retries
 		return
 	}
 	if err != nil {
 		e.Kind, e.Reason, e.Field = EventLoginFailed, string(err.Code), err.Field
-		if slot := s.findUser(c.User); c.Trusted && e.Field == "user" && slot != 0 && s.users.recs.At(slot).disabled() {
+		if slot := s.findUser(c.User); c.Trusted && e.Field == "user" && slot != 0 && s.users.recs.At(slot).isDisabled() {
 			e.Reason, e.Field = loginFailures[fsmpb.LoginFailed_REASON_DISABLED], ""
 		}
 		s.events.add(e)
@@ -247,7 +248,7 @@ func (s *state) reportLogin(c *fsmpb.CreateSession, repeated bool, err *session.
 		e.Kind = EventLoginRepeated
 	}
 	made := s.sessions.recs.At(s.resultSlot)
-	e.Session, e.Number, e.Permanent = made.id, made.number, made.permanent()
+	e.Session, e.Number, e.Permanent = made.id, made.number, made.isPermanent()
 	e.Policy, e.UserAgent = s.policies.byIndex[made.policy].Name, string(s.arena.Get(made.agent))
 	if !c.Trusted {
 		s.events.actor = Actor{User: e.User, Session: e.Session, Address: e.Address}
@@ -265,8 +266,8 @@ func (s *state) reportBackup(c *fsmpb.ReportBackup) *session.Error {
 	return nil
 }
 
-// loginFailed reports a login that failed before a CreateSession was proposed.
-func (s *state) loginFailed(c *fsmpb.LoginFailed) *session.Error {
+// reportFailedLogin reports a login that failed before a CreateSession was proposed.
+func (s *state) reportFailedLogin(c *fsmpb.LoginFailed) *session.Error {
 	reason, known := loginFailures[c.Reason]
 	if !known || !validAddress(c.Address) || c.User != "" && !validUserName(c.User) ||
 		(c.Count != 0) != (c.Reason == fsmpb.LoginFailed_REASON_UNREPORTED) {
@@ -277,7 +278,7 @@ func (s *state) loginFailed(c *fsmpb.LoginFailed) *session.Error {
 			Event{
 				Kind:    EventLoginFailed,
 				User:    c.User,
-				Address: addressOf(c.Address),
+				Address: parseAddress(c.Address),
 				Reason:  reason,
 				Count:   c.Count,
 				Method:  "password",
@@ -299,17 +300,17 @@ var loginFailures = map[fsmpb.LoginFailed_Reason]string{
 	fsmpb.LoginFailed_REASON_NO_VERIFIER:  "no_md5_login",
 }
 
-// account copies an account for an event. It returns nil if there is no account or events are disabled.
-func (s *state) account(slot uint32) *UserRecord {
-	if s.events == nil || slot == 0 || !s.users.recs.At(slot).stored() {
+// accountForEvent copies an account for an event. It returns nil if there is no account or events are disabled.
+func (s *state) accountForEvent(slot uint32) *UserRecord {
+	if s.events == nil || slot == 0 || !s.users.recs.At(slot).hasAccount() {
 		return nil
 	}
 	u := s.userRecord(slot)
 	return &u
 }
 
-// reportUser emits the event for a created, changed or deleted account.
-func (s *state) reportUser(before, after *UserRecord, version uint64) {
+// emitUserEvent emits the event for a created, changed or deleted account.
+func (s *state) emitUserEvent(before, after *UserRecord, version uint64) {
 	if s.events == nil {
 		return
 	}
@@ -326,8 +327,8 @@ func (s *state) reportUser(before, after *UserRecord, version uint64) {
 	s.events.add(e)
 }
 
-// reportPolicy emits the event for a created, changed or deleted policy.
-func (s *state) reportPolicy(before, after *session.Policy, version uint64) {
+// emitPolicyEvent emits the event for a created, changed or deleted policy.
+func (s *state) emitPolicyEvent(before, after *session.Policy, version uint64) {
 	if s.events == nil {
 		return
 	}
@@ -343,14 +344,14 @@ func (s *state) reportPolicy(before, after *session.Policy, version uint64) {
 	s.events.add(e)
 }
 
-// reportApplication emits the event for a created, changed or deleted application. a is nil for a deletion.
-func (s *state) reportApplication(before *session.Application, a *application, version uint64) {
+// emitApplicationEvent emits the event for a created, changed or deleted application. a is nil for a deletion.
+func (s *state) emitApplicationEvent(before *session.Application, a *application, version uint64) {
 	if s.events == nil {
 		return
 	}
 	e := Event{Kind: EventApplicationChanged, Version: version, ApplicationBefore: before}
 	if a != nil {
-		after := a.public()
+		after := a.publicCopy()
 		e.User, e.ApplicationAfter = after.Name, &after
 	}
 	switch {
@@ -362,15 +363,15 @@ func (s *state) reportApplication(before *session.Application, a *application, v
 	s.events.add(e)
 }
 
-// Cause is the reason why a session ended. Each is listed in causeNames and docs/audit.md.
-type Cause uint8
+// EndCause is the reason why a session ended. Each is listed in causeNames and docs/audit.md.
+type EndCause uint8
 
 const (
-	CauseIdle     Cause = iota + 1 // unused for longer than its idle timeout and window
-	CauseAbsolute                  // at the end of its absolute lifetime
-	CauseUser                      // its user was disabled, deleted, given a new password, or had its sessions revoked
-	CauseLogout                    // a client presented its key to log out
-	CauseRevoked                   // revoked by id, by its user or an admin
+	CauseIdle     EndCause = iota + 1 // unused for longer than its idle timeout and window
+	CauseAbsolute                     // at the end of its absolute lifetime
+	CauseUser                         // its user was disabled, deleted, given a new password, or had its sessions revoked
+	CauseLogout                       // a client presented its key to log out
+	CauseRevoked                      // revoked by id, by its user or an admin
 	// CauseInactive: only tickles for longer than the inactivity timeout, prompt period and window.
 	CauseInactive
 	CauseReused   // a rotated key was used after its grace period
@@ -389,17 +390,17 @@ var causeNames = [...]string{
 	CauseUnbound: "unbound",
 }
 
-// Causes returns all causes.
-func Causes() []Cause {
-	all := make([]Cause, 0, len(causeNames)-1)
+// EndCauses returns all causes.
+func EndCauses() []EndCause {
+	all := make([]EndCause, 0, len(causeNames)-1)
 	for c := range causeNames[1:] {
-		all = append(all, Cause(c+1))
+		all = append(all, EndCause(c+1))
 	}
 	return all
 }
 
 // String returns the name used in metrics and events.
-func (c Cause) String() string {
+func (c EndCause) String() string {
 	if c == 0 || int(c) >= len(causeNames) {
 		return "unknown"
 	}

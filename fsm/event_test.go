@@ -140,9 +140,9 @@ func TestEvents_ReportEachSessionOnce(t *testing.T) {
 }
 
 // follow tracks the sessions according to events.
-func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.Applied) {
+func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.ApplyResult) {
 	t.Helper()
-	var byItself []fsm.Cause
+	var byItself []fsm.EndCause
 	reported := map[session.ID]bool{}
 	for _, e := range applied.Events {
 		switch e.Kind {
@@ -164,7 +164,7 @@ func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.Applied) {
 			}
 		}
 	}
-	var ended []fsm.Cause
+	var ended []fsm.EndCause
 	for _, e := range applied.Ended {
 		if reported[e.ID] || !strings.HasSuffix(e.User, "/") { // anonymous application sessions have no events
 			ended = append(ended, e.Cause)
@@ -177,9 +177,9 @@ func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.Applied) {
 
 // delegatedLast moves the ends of delegated sessions to the back. Events list them next to their parents, but
 // Applied.Ended does not.
-func delegatedLast(causes []fsm.Cause) []fsm.Cause {
-	others := slices.DeleteFunc(slices.Clone(causes), func(c fsm.Cause) bool { return c == fsm.CauseParent })
-	return append(others, slices.Repeat([]fsm.Cause{fsm.CauseParent}, len(causes)-len(others))...)
+func delegatedLast(causes []fsm.EndCause) []fsm.EndCause {
+	others := slices.DeleteFunc(slices.Clone(causes), func(c fsm.EndCause) bool { return c == fsm.CauseParent })
+	return append(others, slices.Repeat([]fsm.EndCause{fsm.CauseParent}, len(causes)-len(others))...)
 }
 
 func compareRecorded(t *testing.T, got map[session.ID]bool, m *model) {
@@ -307,7 +307,7 @@ func TestEvents_Script(t *testing.T) {
 		change(c)
 		return putUser(c)
 	}
-	proved := rotation(20, 22)
+	proved := rotationRequest(20, 22)
 	proved.Reauthentication, proved.Caller = &fsmpb.Reauthentication{Trusted: true}, system()
 	over := trustedLogin(30, "eve")
 	over.Replaces = bytesOf(keyOf(9))
@@ -365,8 +365,8 @@ func TestEvents_Script(t *testing.T) {
 			"login_failed method=password reason=unreported count=7"},
 		{loginFailed(&fsmpb.LoginFailed{Reason: 99}), ""},
 		{create(trustedLogin(7, "eve")), "login session=7 user=eve number=3 policy=default method=trusted system=true"},
-		{rotate(rotation(7, 20)), "key_rotated session=7 by=7 user=eve number=3 policy=default actor=eve"},
-		{rotate(rotation(7, 21)), ""},
+		{rotate(rotationRequest(7, 20)), "key_rotated session=7 by=7 user=eve number=3 policy=default actor=eve"},
+		{rotate(rotationRequest(7, 21)), ""},
 		{rotate(proved), "reauthenticated session=7 user=eve number=3 policy=default method=trusted system=true"},
 		{&fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{KeyHash: bytesOf(keyOf(7)),
 			Address: goldenAddress(66)}}},

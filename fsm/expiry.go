@@ -23,14 +23,14 @@ const (
 		sessionNeedsDevice
 )
 
-func (r *sessionRec) permanent() bool       { return r.flags&sessionPermanent != 0 }
-func (r *sessionRec) hasIdleOverride() bool { return r.flags&sessionIdleOverride != 0 }
-func (r *sessionRec) tickled() bool         { return r.flags&sessionTickled != 0 }
+func (r *sessionRec) isPermanent() bool      { return r.flags&sessionPermanent != 0 }
+func (r *sessionRec) hasIdleOverride() bool  { return r.flags&sessionIdleOverride != 0 }
+func (r *sessionRec) lastUseWasTickle() bool { return r.flags&sessionTickled != 0 }
 
 func (r *sessionRec) inApplication() bool { return r.flags&sessionInApplication != 0 }
 
-// extras are rarely used session fields, stored in the arena.
-type extras struct {
+// optionalFields are rarely used session fields, stored in the arena.
+type optionalFields struct {
 	idleMS, windowMS int64   // with sessionIdleOverride; idleMS 0 = no idle timeout
 	activityMS       int64   // with sessionTickled: the last recorded use other than a tickle
 	node             uint32  // with sessionNodeLocal: the owner's index in nodes
@@ -40,14 +40,16 @@ type extras struct {
 	value mem.Ref
 	space uint32
 
-	device deviceExtras // with sessionNeedsDevice
+	device deviceFields // with sessionNeedsDevice
 }
 
 const extrasBytes = 5 * 8 // device extras follow in sessions that have some
 
-func (s *state) extrasOf(r *sessionRec) extras { return parseExtras(s.arena.Get(r.extras)) }
+func (s *state) optionalFieldsOf(r *sessionRec) optionalFields {
+	return parseOptionalFields(s.arena.Get(r.extras))
+}
 
-func parseExtras(b []byte) (x extras) {
+func parseOptionalFields(b []byte) (x optionalFields) {
 	if len(b) < extrasBytes {
 		return x
 	}
@@ -57,14 +59,14 @@ func parseExtras(b []byte) (x extras) {
 	x.node, x.related = binary.LittleEndian.Uint32(b[24:]), mem.Ref(binary.LittleEndian.Uint32(b[28:]))
 	x.value, x.space = mem.Ref(binary.LittleEndian.Uint32(b[32:])), binary.LittleEndian.Uint32(b[36:])
 	if b = b[extrasBytes:]; len(b) > 0 {
-		x.device = parseDeviceExtras(b)
+		x.device = parseDeviceFields(b)
 	}
 	return x
 }
 
-// setExtras stores x if the record's flags call for extras.
-func (s *state) setExtras(r *sessionRec, x extras) {
-	s.arena.Drop(r.extras, s.shared)
+// setOptionalFields stores x if the record's flags call for extras.
+func (s *state) setOptionalFields(r *sessionRec, x optionalFields) {
+	s.arena.Free(r.extras, s.shared)
 	r.extras = 0
 	if r.flags&flagsWithExtras != 0 {
 		var buf [extrasBytes + deviceExtrasBytes]byte
@@ -73,14 +75,14 @@ func (s *state) setExtras(r *sessionRec, x extras) {
 			uint64(x.related)<<32|uint64(x.node), uint64(x.space)<<32|uint64(x.value),
 		)
 		if r.needsDevice() {
-			b = x.device.append(b)
+			b = x.device.appendTo(b)
 		}
 		r.extras = s.arena.Put(b)
 	}
 }
 
-// idleOverride converts a per-session idle timeout. It returns false if it is out of range.
-func idleOverride(ms int64) (time.Duration, bool) {
+// parseIdleOverride converts a per-session idle timeout. It returns false if it is out of range.
+func parseIdleOverride(ms int64) (time.Duration, bool) {
 	if ms < 0 || ms > session.MaxTimeout.Milliseconds() {
 		return 0, false
 	}
@@ -89,21 +91,21 @@ func idleOverride(ms int64) (time.Duration, bool) {
 }
 
 // idleExpiry returns when a per-session idle timeout expires. Policy changes do not affect it.
-func (x extras) idleExpiry(lastUse int64) int64 {
+func (x optionalFields) idleExpiry(lastUse int64) int64 {
 	if x.idleMS == 0 {
 		return forever
 	}
 	return lastUse + x.idleMS + x.windowMS
 }
 
-// expiries are the times at which each of a session's timers expires.
-type expiries struct{ idle, inactive, absolute int64 }
+// sessionExpiries are the times at which each of a session's timers expires.
+type sessionExpiries struct{ idle, inactive, absolute int64 }
 
-func (e expiries) first() int64 { return min(e.idle, e.inactive, e.absolute) }
+func (e sessionExpiries) earliest() int64 { return min(e.idle, e.inactive, e.absolute) }
 
 // cause returns the cause for the timer that expires first.
-func (e expiries) cause() Cause {
-	switch e.first() {
+func (e sessionExpiries) cause() EndCause {
+	switch e.earliest() {
 	case e.absolute:
 		return CauseAbsolute
 	case e.idle:
@@ -112,89 +114,89 @@ func (e expiries) cause() Cause {
 	return CauseInactive
 }
 
-func (s *state) expiriesOf(r *sessionRec) expiries {
-	return s.expiriesUnder(s.policies.byIndex[r.policy], r)
+func (s *state) expiriesOf(r *sessionRec) sessionExpiries {
+	return s.expiriesUnderPolicy(s.policies.byIndex[r.policy], r)
 }
 
-// expiriesUnder is expiriesOf as if the session's policy were p.
-func (s *state) expiriesUnder(p *policy, r *sessionRec) expiries {
+// expiriesUnderPolicy is expiriesOf as if the session's policy were p.
+func (s *state) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExpiries {
 	if r.flags == 0 {
-		return expiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastUseMS), p.absoluteExpiry(r.createdMS)}
+		return sessionExpiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastUseMS), p.absoluteExpiry(r.createdMS)}
 	}
-	if r.permanent() {
-		return expiries{forever, forever, forever}
+	if r.isPermanent() {
+		return sessionExpiries{forever, forever, forever}
 	}
-	x := s.extrasOf(r)
-	if r.delegated() { // it otherwise ends with its parent
-		return expiries{x.idleExpiry(r.lastUseMS), forever, forever}
+	x := s.optionalFieldsOf(r)
+	if r.isDelegated() { // it otherwise ends with its parent
+		return sessionExpiries{x.idleExpiry(r.lastUseMS), forever, forever}
 	}
-	e := expiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastActivity(x)), p.absoluteExpiry(r.createdMS)}
+	e := sessionExpiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastActivity(x)), p.absoluteExpiry(r.createdMS)}
 	if r.hasIdleOverride() {
 		e.idle = x.idleExpiry(r.lastUseMS)
 	}
 	return e
 }
 
-func (s *state) deadline(r *sessionRec) int64 { return s.expiriesOf(r).first() }
+func (s *state) deadline(r *sessionRec) int64 { return s.expiriesOf(r).earliest() }
 
-func (r *sessionRec) lastActivity(x extras) int64 {
-	if r.tickled() {
+func (r *sessionRec) lastActivity(x optionalFields) int64 {
+	if r.lastUseWasTickle() {
 		return x.activityMS
 	}
 	return r.lastUseMS
 }
 
-// idleMS returns the session's effective idle timeout, or 0 for none.
-func (s *state) idleMS(r *sessionRec) int64 {
+// idleTimeoutMS returns the session's effective idle timeout, or 0 for none.
+func (s *state) idleTimeoutMS(r *sessionRec) int64 {
 	switch {
-	case r.permanent():
+	case r.isPermanent():
 		return 0
 	case r.hasIdleOverride():
-		return s.extrasOf(r).idleMS
+		return s.optionalFieldsOf(r).idleMS
 	}
 	return s.policies.byIndex[r.policy].IdleTimeout.Milliseconds()
 }
 
-func (s *state) inactivityMS(r *sessionRec) int64 {
-	if r.permanent() || r.delegated() {
+func (s *state) inactivityTimeoutMS(r *sessionRec) int64 {
+	if r.isPermanent() || r.isDelegated() {
 		return 0
 	}
 	return s.policies.byIndex[r.policy].InactivityTimeout.Milliseconds()
 }
 
-// windowMS returns the session's touch window, within which all its timers allow for unrecorded uses.
-func (s *state) windowMS(r *sessionRec) int64 {
-	window := s.policies.byIndex[r.policy].windowMS()
-	if x := s.extrasOf(r); r.hasIdleOverride() && x.idleMS != 0 {
+// touchWindowMS returns the session's touch window, within which all its timers allow for unrecorded uses.
+func (s *state) touchWindowMS(r *sessionRec) int64 {
+	window := s.policies.byIndex[r.policy].touchWindowMS()
+	if x := s.optionalFieldsOf(r); r.hasIdleOverride() && x.idleMS != 0 {
 		window = min(window, x.windowMS)
 	}
 	return window
 }
 
-// arm adds a session to the heaps for its timers. Permanent sessions are in no heap. Delegated sessions are not in the
-// heaps used for eviction.
-func (s *state) arm(slot uint32) {
+// scheduleExpiry adds a session to the heaps for its timers. Permanent sessions are in no heap. Delegated sessions are
+// not in the heaps used for eviction.
+func (s *state) scheduleExpiry(slot uint32) {
 	r := s.sessions.recs.At(slot)
 	p := s.policies.byIndex[r.policy]
-	if r.delegated() {
-		if x := s.extrasOf(r); x.idleMS != 0 {
+	if r.isDelegated() {
+		if x := s.optionalFieldsOf(r); x.idleMS != 0 {
 			p.overridden.push(slot, x.idleExpiry(r.lastUseMS))
 		}
 		return
 	}
-	if r.permanent() {
+	if r.isPermanent() {
 		p.permanent++
 		return
 	}
 	p.absolute.push(slot, r.createdMS)
-	x := s.extrasOf(r)
+	x := s.optionalFieldsOf(r)
 	switch {
 	case !r.hasIdleOverride():
 		p.idle.push(slot, r.lastUseMS)
 	case x.idleMS != 0:
 		p.overridden.push(slot, x.idleExpiry(r.lastUseMS))
 	}
-	if r.hasIdleOverride() || r.tickled() {
+	if r.hasIdleOverride() || r.lastUseWasTickle() {
 		p.inactive.push(slot, r.lastActivity(x))
 	}
 	if r.hasIdleOverride() {
@@ -202,16 +204,16 @@ func (s *state) arm(slot uint32) {
 	}
 }
 
-func (s *state) disarm(slot uint32) {
+func (s *state) unscheduleExpiry(slot uint32) {
 	r := s.sessions.recs.At(slot)
 	p := s.policies.byIndex[r.policy]
-	if r.delegated() {
-		if s.extrasOf(r).idleMS != 0 {
+	if r.isDelegated() {
+		if s.optionalFieldsOf(r).idleMS != 0 {
 			p.overridden.remove(slot)
 		}
 		return
 	}
-	if r.permanent() {
+	if r.isPermanent() {
 		p.permanent--
 		return
 	}
@@ -219,10 +221,10 @@ func (s *state) disarm(slot uint32) {
 	switch {
 	case !r.hasIdleOverride():
 		p.idle.remove(slot)
-	case s.extrasOf(r).idleMS != 0:
+	case s.optionalFieldsOf(r).idleMS != 0:
 		p.overridden.remove(slot)
 	}
-	if r.hasIdleOverride() || r.tickled() {
+	if r.hasIdleOverride() || r.lastUseWasTickle() {
 		p.inactive.remove(slot)
 	}
 	if r.hasIdleOverride() {
@@ -230,31 +232,32 @@ func (s *state) disarm(slot uint32) {
 	}
 }
 
-// use records an activity or a tickle at the current clock. The session must be active: a use never revives one.
-func (s *state) use(slot uint32, tickle bool) { s.useAt(slot, tickle, s.clock) }
+// recordTouch records an activity or a tickle at the current clock. The session must be active: a use never revives
+// one.
+func (s *state) recordTouch(slot uint32, isTickle bool) { s.recordTouchAt(slot, isTickle, s.clock) }
 
-// useAt is use at a given time, no later than the clock. A later use may already be recorded.
+// recordTouchAt is use at a given time, no later than the clock. A later use may already be recorded.
 //
 // Under a policy without an inactivity timeout, a tickle is recorded as an activity. Every session thus has a last
 // activity if the policy gains such a timeout.
-func (s *state) useAt(slot uint32, tickle bool, at int64) {
-	r := s.mutSession(slot)
+func (s *state) recordTouchAt(slot uint32, isTickle bool, at int64) {
+	r := s.mutableSession(slot)
 	p := s.policies.byIndex[r.policy]
-	if r.permanent() {
+	if r.isPermanent() {
 		s.setLastUse(slot, max(r.lastUseMS, at))
 		return
 	}
-	if tickle && p.NoTickle {
+	if isTickle && p.NoTickle {
 		return
 	}
-	if r.delegated() {
-		s.useDelegatedAt(slot, max(r.lastUseMS, at))
+	if r.isDelegated() {
+		s.recordDelegatedTouch(slot, max(r.lastUseMS, at))
 		return
 	}
-	if tickle = tickle && p.InactivityTimeout > 0; !tickle {
-		s.noteActivity(slot, r, p, at)
+	if isTickle = isTickle && p.InactivityTimeout > 0; !isTickle {
+		s.recordActivity(slot, r, p, at)
 	} else if at > r.lastUseMS {
-		s.noteTickle(slot, r, p)
+		s.preserveLastActivity(slot, r, p)
 	}
 	if at <= r.lastUseMS {
 		return
@@ -265,37 +268,37 @@ func (s *state) useAt(slot uint32, tickle bool, at int64) {
 		return
 	}
 	p.recent.increaseKey(slot, at)
-	if x := s.extrasOf(r); x.idleMS != 0 {
+	if x := s.optionalFieldsOf(r); x.idleMS != 0 {
 		p.overridden.increaseKey(slot, x.idleExpiry(at))
 	}
 }
 
-// useDelegatedAt is useAt for a delegated session, which has at most one timer.
-func (s *state) useDelegatedAt(slot uint32, at int64) {
+// recordDelegatedTouch is recordTouchAt for a delegated session, which has at most one timer.
+func (s *state) recordDelegatedTouch(slot uint32, at int64) {
 	s.setLastUse(slot, at)
 	r := s.sessions.recs.At(slot)
-	if x := s.extrasOf(r); x.idleMS != 0 {
+	if x := s.optionalFieldsOf(r); x.idleMS != 0 {
 		s.policies.byIndex[r.policy].overridden.increaseKey(slot, x.idleExpiry(at))
 	}
 }
 
-// noteActivity records at as the session's last activity, unless a later one is recorded. If at is not before the last
-// use, useAt stores it as the last use, which then serves as both.
-func (s *state) noteActivity(slot uint32, r *sessionRec, p *policy, at int64) {
-	x := s.extrasOf(r)
+// recordActivity records at as the session's last activity, unless a later one is recorded. If at is not before the
+// last use, recordTouchAt stores it as the last use, which then serves as both.
+func (s *state) recordActivity(slot uint32, r *sessionRec, p *policy, at int64) {
+	x := s.optionalFieldsOf(r)
 	if at <= r.lastActivity(x) {
 		return
 	}
 	if at < r.lastUseMS { // a tickle came after it
 		x.activityMS = at
-		s.setExtras(r, x)
+		s.setOptionalFields(r, x)
 		p.inactive.increaseKey(slot, at)
 		return
 	}
 	if r.hasIdleOverride() {
 		p.inactive.increaseKey(slot, at)
 	}
-	if !r.tickled() {
+	if !r.lastUseWasTickle() {
 		return
 	}
 	if !r.hasIdleOverride() {
@@ -303,34 +306,34 @@ func (s *state) noteActivity(slot uint32, r *sessionRec, p *policy, at int64) {
 	}
 	x.activityMS = 0
 	r.flags &^= sessionTickled
-	s.setExtras(r, x)
+	s.setOptionalFields(r, x)
 }
 
-// noteTickle saves the last activity separately before a tickle advances the last use.
-func (s *state) noteTickle(slot uint32, r *sessionRec, p *policy) {
-	if r.tickled() {
+// preserveLastActivity saves the last activity separately before a tickle advances the last use.
+func (s *state) preserveLastActivity(slot uint32, r *sessionRec, p *policy) {
+	if r.lastUseWasTickle() {
 		return
 	}
 	if !r.hasIdleOverride() {
 		p.inactive.push(slot, r.lastUseMS)
 	}
-	x := s.extrasOf(r)
+	x := s.optionalFieldsOf(r)
 	x.activityMS = r.lastUseMS
 	r.flags |= sessionTickled
-	s.setExtras(r, x)
+	s.setOptionalFields(r, x)
 }
 
-// useIfStale records an activity if more than half the touch window has passed since the last one. Deadlines allow for
-// unrecorded uses within the whole window.
-func (s *state) useIfStale(slot uint32) {
+// touchIfStale records an activity if more than half the touch window has passed since the last one. Deadlines allow
+// for unrecorded uses within the whole window.
+func (s *state) touchIfStale(slot uint32) {
 	r := s.sessions.recs.At(slot)
-	if s.clock-r.lastActivity(s.extrasOf(r)) > s.windowMS(r)/2 {
-		s.use(slot, false)
+	if s.clock-r.lastActivity(s.optionalFieldsOf(r)) > s.touchWindowMS(r)/2 {
+		s.recordTouch(slot, false)
 	}
 }
 
-// binding returns the effective address binding of a session.
-func (s *state) binding(r *sessionRec) session.AddressBinding {
+// addressBinding returns the effective address binding of a session.
+func (s *state) addressBinding(r *sessionRec) session.AddressBinding {
 	if r.flags&sessionAddressBound != 0 {
 		return session.BindStrict
 	}
@@ -341,12 +344,12 @@ func (s *state) binding(r *sessionRec) session.AddressBinding {
 // address of the same client network is accepted.
 func (s *state) allowsAddress(slot uint32, address []byte) bool {
 	r := s.sessions.recs.At(slot)
-	return s.binding(r) != session.BindStrict || r.address == ([16]byte{}) ||
-		len(address) == len(r.address) && sameClient(r.address, [16]byte(address))
+	return s.addressBinding(r) != session.BindStrict || r.address == ([16]byte{}) ||
+		len(address) == len(r.address) && sameClientNetwork(r.address, [16]byte(address))
 }
 
-// orZero converts forever to 0, which means "never" outside this package.
-func orZero(timestamp int64) int64 {
+// foreverToZero converts forever to 0, which means "never" outside this package.
+func foreverToZero(timestamp int64) int64 {
 	if timestamp == forever {
 		return 0
 	}
@@ -354,41 +357,43 @@ func orZero(timestamp int64) int64 {
 }
 
 // publicExpiries returns the expiries reported to clients. Those of a delegated session are capped by its parent's.
-func (s *state) publicExpiries(r *sessionRec) expiries {
+func (s *state) publicExpiries(r *sessionRec) sessionExpiries {
 	e := s.expiriesOf(r)
-	if r.delegated() {
+	if r.isDelegated() {
 		e.absolute = s.deadline(s.sessions.recs.At(s.parentOf(r)))
 	}
 	return e
 }
 
 // expireNext removes the session with the earliest deadline, if that has passed.
-func (s *state) expireNext(ended []Ended) ([]Ended, bool) {
-	d, ok := s.policies.first()
+func (s *state) expireNext(ended []EndedSession) ([]EndedSession, bool) {
+	d, ok := s.policies.nextToExpire()
 	if !ok || d.deadline > s.clock {
 		return ended, false
 	}
 	cause := s.expiriesOf(s.sessions.recs.At(d.slot)).cause()
-	ended = append(ended, s.endedEvent(d.slot, d.deadline, cause))
+	ended = append(ended, s.newEndedSession(d.slot, d.deadline, cause))
 	s.removeSession(d.slot, cause)
 	return ended, true
 }
 
-func (s *state) endedEvent(slot uint32, deadline int64, cause Cause) Ended {
+func (s *state) newEndedSession(slot uint32, deadline int64, cause EndCause) EndedSession {
 	r := s.sessions.recs.At(slot)
-	return Ended{ID: r.id, Number: r.number, User: string(s.userName(r.user)), Cause: cause, DeadlineMS: orZero(deadline)}
+	return EndedSession{
+		ID: r.id, Number: r.number, User: string(s.userName(r.user)), Cause: cause, DeadlineMS: foreverToZero(deadline),
+	}
 }
 
 // nextDeadline returns the earliest time at which something expires. This includes grace periods and challenge secrets,
 // so that their secrets are erased without waiting for the next write. Sessions do not expire while the cluster is not
 // open.
 func (s *state) nextDeadline() (at int64, ok bool) {
-	if s.open() {
+	if s.isServing() {
 		if s.users.purgeHead != 0 || s.users.orphans.Len() > 0 {
 			return s.clock, true
 		}
-		var d due
-		d, ok = s.policies.first()
+		var d sessionDeadline
+		d, ok = s.policies.nextToExpire()
 		at = d.deadline
 		if table, some := s.users.expiries.Min(); some && (!ok || table.at < at) {
 			at, ok = table.at, true

@@ -28,7 +28,7 @@ func merge(name string, more func(*fsmpb.PutPolicy)) *fsmpb.Command {
 }
 
 // endsAt steps the clock by milliseconds around at: the session must be active before it and expire at it.
-func (l *log) endsAt(n int, at int64, cause fsm.Cause) {
+func (l *log) endsAt(n int, at int64, cause fsm.EndCause) {
 	l.t.Helper()
 	l.clock = at - 1
 	l.apply()
@@ -166,7 +166,7 @@ func TestBindAddress_Strict(t *testing.T) {
 		return create(c)
 	}
 	l.must(from(1, "ann", goldenAddress(1)))
-	root := login(2, "root", 12)
+	root := loginRequest(2, "root", 12)
 	root.GetCreateSession().Address = goldenAddress(2)
 	l.must(root)
 	at := func(address []byte) *fsmpb.Command {
@@ -348,12 +348,12 @@ func TestSession_IdleTimeoutOverride(t *testing.T) {
 		command *fsmpb.Command
 		want    session.Code
 	}{
-		"longer, by a user":  {own(login(20, "ann", ann), 10_001), codeForbidden},
-		"none, by a user":    {own(login(20, "ann", ann), 0), codeForbidden},
-		"below the least":    {own(login(20, "ann", ann), 999), codeInvalid},
-		"below nothing":      {own(login(20, "ann", ann), -1), codeInvalid},
-		"beyond the most":    {own(login(20, "root", root), session.MaxTimeout.Milliseconds()+1), codeInvalid},
-		"beyond all numbers": {own(login(20, "root", root), 1<<62), codeInvalid},
+		"longer, by a user":  {own(loginRequest(20, "ann", ann), 10_001), codeForbidden},
+		"none, by a user":    {own(loginRequest(20, "ann", ann), 0), codeForbidden},
+		"below the least":    {own(loginRequest(20, "ann", ann), 999), codeInvalid},
+		"below nothing":      {own(loginRequest(20, "ann", ann), -1), codeInvalid},
+		"beyond the most":    {own(loginRequest(20, "root", root), session.MaxTimeout.Milliseconds()+1), codeInvalid},
+		"beyond all numbers": {own(loginRequest(20, "root", root), 1<<62), codeInvalid},
 		"permanent, with timer": {own(create(func() *fsmpb.CreateSession {
 			c := trustedLogin(20,
 				"ann")
@@ -365,8 +365,8 @@ func TestSession_IdleTimeoutOverride(t *testing.T) {
 			t.Errorf("%s: got %v %q, want %v", name, codeOf(r), fieldOf(r), c.want)
 		}
 	}
-	l.must(own(login(1, "ann", ann), 3000))
-	l.must(own(login(2, "root", root), 40_000))
+	l.must(own(loginRequest(1, "ann", ann), 3000))
+	l.must(own(loginRequest(2, "root", root), 40_000))
 	l.must(own(create(trustedLogin(3, "ann")), 0))
 	l.must(create(trustedLogin(4, "ann")))
 	l.must(putPolicy(timers("default", 20_000, 0, 0))) // affects only the other sessions

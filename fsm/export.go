@@ -12,11 +12,12 @@ import (
 // The Export methods return the records that the import commands take. The caller owns them. They read without the
 // lock, so no Apply or Restore may run until the iteration ends.
 
-// ExportCluster returns the policies, seal keys, limits and counters, as a command without origin and history.
-func (m *Machine) ExportCluster() *fsmpb.BeginImport { return m.state.encodeCluster() }
+// ExportClusterConfig returns the policies, seal keys, limits and counters, as a command without origin and history.
+func (m *Machine) ExportClusterConfig() *fsmpb.BeginImport { return m.state.encodeClusterConfig() }
 
-// ExportRevisions returns the earlier absolute lifetimes of the policies that have any, in the order of their names.
-func (m *Machine) ExportRevisions() (all []*fsmpb.StoredRevisions) {
+// ExportPolicyRevisions returns the earlier absolute lifetimes of the policies that have any, in the order of their
+// names.
+func (m *Machine) ExportPolicyRevisions() (all []*fsmpb.StoredRevisions) {
 	for _, p := range m.state.policies.sorted() {
 		if len(p.steps) > 0 {
 			all = append(all, p.encodeRevisions())
@@ -28,7 +29,7 @@ func (m *Machine) ExportRevisions() (all []*fsmpb.StoredRevisions) {
 // ExportUsers iterates over all users, with or without an account, in an unspecified order.
 func (m *Machine) ExportUsers() iter.Seq[*fsmpb.StoredUser] {
 	return func(yield func(*fsmpb.StoredUser) bool) {
-		e, scratch := m.state.encoder(), &fsmpb.StoredUser{}
+		e, scratch := m.state.newRecordEncoder(), &fsmpb.StoredUser{}
 		for slot := uint32(1); slot < m.state.users.recs.Len; slot++ {
 			if u := e.user(slot); u.serial != 0 && !yield(proto.CloneOf(e.encodeUser(u, scratch))) {
 				return
@@ -48,21 +49,23 @@ type ExportedSession struct {
 // were active when it was closed, and an importing one exports all.
 func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 	return func(yield func(ExportedSession) bool) {
-		s, e, scratch := m.state, m.state.encoder(), &fsmpb.StoredSession{}
+		s, e, scratch := m.state, m.state.newRecordEncoder(), &fsmpb.StoredSession{}
 		for slot, r := range s.sessionsInOrder() {
-			if !s.exportable(slot) {
+			if !s.isExportable(slot) {
 				continue
 			}
 			ends := s.publicExpiries(r)
-			if !yield(ExportedSession{proto.CloneOf(e.encodeSession(r, scratch)), orZero(ends.first()), orZero(ends.absolute)}) {
+			if !yield(ExportedSession{
+				proto.CloneOf(e.encodeSession(r, scratch)), foreverToZero(ends.earliest()), foreverToZero(ends.absolute),
+			}) {
 				return
 			}
 		}
 	}
 }
 
-// exportable reports whether ExportSessions includes a session.
-func (s *state) exportable(slot uint32) bool {
+// isExportable reports whether ExportSessions includes a session.
+func (s *state) isExportable(slot uint32) bool {
 	at := s.clock
 	switch s.migration.phase {
 	case PhaseRestoring:
@@ -72,7 +75,8 @@ func (s *state) exportable(slot uint32) bool {
 	}
 	r := s.sessions.recs.At(slot)
 	u := s.users.recs.At(r.user)
-	return !u.disabled() && !s.revoked(u, r) && at < s.deadline(r) && (!r.delegated() || s.exportable(s.parentOf(r)))
+	return !u.isDisabled() && !s.isBulkRevoked(u, r) && at < s.deadline(r) &&
+		(!r.isDelegated() || s.isExportable(s.parentOf(r)))
 }
 
 // ExportTombstones returns the tombstones and bans, including the bans of revoked sessions that await removal.

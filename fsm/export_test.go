@@ -30,7 +30,7 @@ type exported struct {
 func exportOf(m *fsm.Machine) exported {
 	byName := func(a, b *fsmpb.StoredUser) int { return cmp.Compare(a.Name, b.Name) }
 	return exported{
-		cluster: m.ExportCluster(), revisions: m.ExportRevisions(),
+		cluster: m.ExportClusterConfig(), revisions: m.ExportPolicyRevisions(),
 		users: slices.SortedFunc(m.ExportUsers(), byName), sessions: slices.Collect(m.ExportSessions()),
 	}
 }
@@ -145,10 +145,10 @@ func (u *modelUser) asMoved(created int64) *fsmpb.StoredUser {
 }
 
 // importFrom imports a machine's state into a cluster, up to but excluding the finish.
-func importFrom(l *log, from *fsm.Machine, o backup.Options) *backup.Content {
+func importFrom(l *log, from *fsm.Machine, o backup.Options) *backup.Importer {
 	l.t.Helper()
-	c := backup.NewContent(from, o)
-	l.must(c.Begin(l.m.History()))
+	c := backup.NewImporter(from, o)
+	l.must(c.BeginCommand(l.m.HistoryNumber()))
 	if err := c.Import(l.m.MigrationStatus(), 2000, func(c *fsmpb.Command) error {
 		l.must(c)
 		l.clock += 100 // which changes nothing
@@ -283,7 +283,7 @@ func TestBackup_RestoresRandomHistory(t *testing.T) {
 				o.Origin = "backup"
 				c := importFrom(second, file, o)
 				wantRestored(t, second.m, first.m, c, o)
-				second.must(c.Finish())
+				second.must(c.FinishCommand())
 				if second.m.Phase() != fsm.PhaseOpen {
 					t.Errorf("%+v: the cluster does not serve", o)
 				}
@@ -349,7 +349,7 @@ func throughFile(t *testing.T, m *fsm.Machine) *fsm.Machine {
 }
 
 // wantRestored compares a restored cluster with the source of the backup.
-func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Content, o backup.Options) {
+func wantRestored(t *testing.T, got, from *fsm.Machine, c *backup.Importer, o backup.Options) {
 	t.Helper()
 	into, want, have := got.MigrationStatus(), exportOf(from), exportOf(got)
 	later := int64(0)

@@ -107,7 +107,7 @@ func goldenSteps() []goldenStep {
 	), &fsmpb.Reauthentication{
 		Trusted: true,
 	}
-	withPassword := rotation(1, 42)
+	withPassword := rotationRequest(1, 42)
 	withPassword.Validated = true
 	external := rotationAt(50, 51)
 	external.Address, external.Reauthentication = goldenAddress(5), &fsmpb.Reauthentication{
@@ -117,7 +117,7 @@ func goldenSteps() []goldenStep {
 	over := trustedLogin(30, "zoë")
 	over.Replaces, over.Address = bytesOf(keyOf(43)), goldenAddress(2)
 	tookAlong := trustedLogin(62, "zoë")
-	tookAlong.Replaces, tookAlong.CarriedDigest = bytesOf(keyOf(60)), carriedDigest()
+	tookAlong.Replaces, tookAlong.CarriedDigest = bytesOf(keyOf(60)), inheritedBlobDigest()
 	withMD5 := account("old", "$argon2id$old")
 	withMD5.Md5Login, withMD5.Md5Verifier, withMD5.Caller = ptr(true),
 		sealedMD5(
@@ -154,7 +154,7 @@ func goldenSteps() []goldenStep {
 		UserVersion: 11,
 		Address:     goldenAddress(1),
 	}
-	carrying.Caller, carrying.Replaces, carrying.CarriedDigest = system(), bytesOf(keyOf(5)), carriedDigest()
+	carrying.Caller, carrying.Replaces, carrying.CarriedDigest = system(), bytesOf(keyOf(5)), inheritedBlobDigest()
 	carrying.ReplacesValidated = true
 	carrying.Attributes = []*fsmpb.Attribute{{Name: "cart", Value: []byte("[3]")}}
 	carrying.Carried = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(2, 'c')}}
@@ -333,7 +333,7 @@ func goldenSteps() []goldenStep {
 		{"put_application_other", putApplication(application("forum", 72))},
 		{"delete_application", deleteApplication(&fsmpb.DeleteApplication{Name: "forum", Caller: system()})},
 		{"query_seal_keys", sealQuery().Command()},
-		{"reply_seal_keys", fsm.SealReply{QueryID: sealQuery().ID, Node: "node-a", Opens: true}.Command()},
+		{"reply_seal_keys", fsm.SealKeyReply{QueryID: sealQuery().ID, Node: "node-a", Opens: true}.Command()},
 		{"create_session_identity", create(known)},
 		{"delegate_session", delegate(script)},
 		{"create_session_identity_other", create(other)},
@@ -359,21 +359,22 @@ func goldenSteps() []goldenStep {
 func goldenTransactions() []*fsmpb.Transaction {
 	stale := setText(1, "late", "members/42")
 	stale.Hints[0].FreshIds, stale.Hints[0].LoadedSeq = true, 99
-	both := operation("mset", fsm.PlainKey("n"), "1", sessionKey(5), "x")
+	both := operation("mset", fsm.EncodePlainKey("n"), "1", sessionKey(5), "x")
 	both.Db, both.InScript, both.Hints = 3, true, []*fsmpb.OwnerHint{{Arg: 2}}
 	return []*fsmpb.Transaction{
 		transaction(75, setText(1, "cart", "members/42"), operation("hset", sessionKey(2), "user", "7"), both),
-		transaction(76, operation("rename", sessionKey(1), sessionKey(4)), operation(fsm.OpWatch, fsm.PlainKey("w"))),
-		transaction(77, operation("sadd", fsm.PlainKey("s"), "a", "b", "c"), operation("spop", fsm.PlainKey("s"))),
+		transaction(76, operation("rename", sessionKey(1), sessionKey(4)), operation(fsm.OpWatch, fsm.EncodePlainKey("w"))),
+		transaction(77, operation("sadd", fsm.EncodePlainKey("s"), "a", "b", "c"),
+			operation("spop", fsm.EncodePlainKey("s"))),
 		{Operations: []*fsmpb.Operation{stale, operation("hgetall", sessionKey(2))}, Imported: true},
-		{Watches: []*fsmpb.Watch{{Db: 3, Key: []byte(fsm.PlainKey("n")), Token: 1, Existed: true}}},
+		{Watches: []*fsmpb.Watch{{Db: 3, Key: []byte(fsm.EncodePlainKey("n")), Token: 1, Existed: true}}},
 		{Operations: []*fsmpb.Operation{both}, Digest: []byte("other"), NowMs: start},
 	}
 }
 
 // rotationAt rotates a key from the address that the golden history's session is bound to.
 func rotationAt(n, successor int) *fsmpb.RotateSession {
-	c := rotation(n, successor)
+	c := rotationRequest(n, successor)
 	c.Address = goldenAddress(2)
 	return c
 }

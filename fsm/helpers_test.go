@@ -55,7 +55,7 @@ func encodeEnding(t testing.TB, clock int64, ends uint32, origin string, command
 }
 
 // apply applies one entry and returns its outcome.
-func (l *log) apply(commands ...*fsmpb.Command) *fsm.Applied {
+func (l *log) apply(commands ...*fsmpb.Command) *fsm.ApplyResult {
 	l.t.Helper()
 	l.index++
 	data := encodeEnding(l.t, l.clock, l.ends, l.origin, commands...)
@@ -195,8 +195,8 @@ func holdSealKeys(node string, ids ...uint32) *fsmpb.Command {
 }
 
 // sealQuery queries one key that no cluster has.
-func sealQuery() fsm.SealQuery {
-	return fsm.SealQuery{ID: 7, Keys: []fsm.SealKey{{MemoryKiB: 64, Iterations: 3, Parallelism: 4}}}
+func sealQuery() fsm.SealKeyQuery {
+	return fsm.SealKeyQuery{ID: 7, Keys: []fsm.SealKey{{MemoryKiB: 64, Iterations: 3, Parallelism: 4}}}
 }
 
 func replaceSealed(c *fsmpb.ReplaceSealed) *fsmpb.Command {
@@ -266,8 +266,8 @@ func rotate(c *fsmpb.RotateSession) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_RotateSession{RotateSession: c}}
 }
 
-// rotation makes the command that rotates key n to another one.
-func rotation(n, successor int) *fsmpb.RotateSession {
+// rotationRequest makes the command that rotates key n to another one.
+func rotationRequest(n, successor int) *fsmpb.RotateSession {
 	return &fsmpb.RotateSession{
 		KeyHash:         bytesOf(keyOf(n)),
 		SuccessorHash:   bytesOf(keyOf(successor)),

@@ -375,9 +375,9 @@ func (h *history) carriedDigest() []byte {
 		return []byte{1, 2, 3}
 	}
 	if h.chance(30) {
-		return carriedDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: h.plainValue()})
+		return inheritedBlobDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: h.plainValue()})
 	}
-	return carriedDigest()
+	return inheritedBlobDigest()
 }
 
 func (h *history) rotation() *fsmpb.RotateSession {
@@ -392,7 +392,7 @@ func (h *history) rotation() *fsmpb.RotateSession {
 		key = h.known()
 	}
 	h.next = successor
-	c := rotation(key, successor)
+	c := rotationRequest(key, successor)
 	c.Validated = h.chance(50)
 	if h.chance(85) {
 		return c
@@ -465,7 +465,7 @@ func (h *history) seal() *fsmpb.Command {
 		}
 		return holdSealKeys(fmt.Sprint("node-", h.IntN(70)), ids...)
 	case 3:
-		return pick(h, []*fsmpb.Command{sealQuery().Command(), fsm.SealReply{Node: "node-1"}.Command()})
+		return pick(h, []*fsmpb.Command{sealQuery().Command(), fsm.SealKeyReply{Node: "node-1"}.Command()})
 	}
 	if h.chance(20) {
 		return replaceSealed(
@@ -796,7 +796,9 @@ func (h *history) putApplication(name string) *fsmpb.Command {
 }
 
 func (h *history) operation(which int) (op *fsmpb.Operation) {
-	key := func() string { return fsm.SessionKey(session.KeyHash(h.name(which)), pick(h, []string{"", "sess:"})) }
+	key := func() string {
+		return fsm.EncodeSessionKey(session.KeyHash(h.name(which)), pick(h, []string{"", "sess:"}))
+	}
 	ttl, value := pick(h, []string{"300", "5000", "60000", "2000000"}), fmt.Sprint(h.IntN(3))
 	op = pick(h, []*fsmpb.Operation{
 		operation("get", key()), operation("get", key()), operation("del", key()), operation("pexpire", key(), ttl),

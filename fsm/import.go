@@ -11,12 +11,12 @@ import (
 
 func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) *session.Error {
 	if c.Origin == "" || len(c.Origin) > MaxOriginBytes {
-		return errRecord("origin")
+		return errInvalidRecord("origin")
 	}
-	if err := s.mayBeFilled(c); err != nil {
+	if err := s.checkImportAllowed(c); err != nil {
 		return err
 	}
-	in, err := s.decodeCluster(c, s.importBounds())
+	in, err := s.decodeClusterConfig(c, s.importDecodeLimits())
 	if err != nil {
 		return err
 	}
@@ -28,9 +28,9 @@ func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) *session.Erro
 // CheckImport returns the error with which a BeginImport would be rejected. It changes nothing.
 func (m *Machine) CheckImport(c *fsmpb.BeginImport) error {
 	return withReadLock(m, func(s *state) error {
-		err := s.mayBeFilled(c)
+		err := s.checkImportAllowed(c)
 		if err == nil {
-			_, err = s.decodeCluster(c, s.importBounds())
+			_, err = s.decodeClusterConfig(c, s.importDecodeLimits())
 		}
 		if err != nil {
 			return err
@@ -39,23 +39,23 @@ func (m *Machine) CheckImport(c *fsmpb.BeginImport) error {
 	})
 }
 
-// mayBeFilled checks whether an import may begin. A repeated import discards the data of an earlier one from the same
-// origin. With Restart it discards any data, unless the cluster is closed.
-func (s *state) mayBeFilled(c *fsmpb.BeginImport) *session.Error {
+// checkImportAllowed checks whether an import may begin. A repeated import discards the data of an earlier one from the
+// same origin. With Restart it discards any data, unless the cluster is closed.
+func (s *state) checkImportAllowed(c *fsmpb.BeginImport) *session.Error {
 	switch {
 	case s.migration.phase == PhaseClosed: // this cluster may be the source itself
-		return errPhase(PhaseClosed)
+		return errWrongPhase(PhaseClosed)
 	case c.History != s.history: // a stale command: another import has begun or completed since
-		return errOverlap()
+		return errMigrationSuperseded()
 	case s.migration.phase != PhaseRestoring && s.migration.origin == c.Origin:
 		// it has served since, and that must not be undone
 		return errAlreadyRestored()
 	case c.Restart:
 	case s.migration.phase == PhaseRestoring && s.migration.origin != c.Origin:
-		return errOrigin()
+		return errOriginMismatch()
 	case s.migration.phase == PhaseRestoring:
 	case s.migration.phase == PhaseMigrated:
-		return errPhase(PhaseMigrated)
+		return errWrongPhase(PhaseMigrated)
 	case s.users.accounts.Len() > 0:
 		return errNotEmpty("users")
 	case s.sessions.n > 0:
@@ -66,10 +66,10 @@ func (s *state) mayBeFilled(c *fsmpb.BeginImport) *session.Error {
 	return nil
 }
 
-// sealsOfNodes returns the seal keys except those of an aborted import. None of them is in use.
-func (s *state) sealsOfNodes() (keys []SealKey) {
+// nodeSealKeys returns the seal keys except those of an aborted import. None of them is in use.
+func (s *state) nodeSealKeys() (keys []SealKey) {
 	for _, k := range s.seals.keys {
-		if !s.neededByRestore(k) {
+		if !s.isNeededByRestore(k) {
 			k.Uses = 0
 			keys = append(keys, k)
 		}
@@ -78,7 +78,7 @@ func (s *state) sealsOfNodes() (keys []SealKey) {
 }
 
 // startImport clears the state and installs the validated configuration.
-func (s *state) startImport(c *fsmpb.BeginImport, in decodedCluster) {
+func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
 	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
 	s.history++
 	s.migration = migrationState{
@@ -86,10 +86,10 @@ func (s *state) startImport(c *fsmpb.BeginImport, in decodedCluster) {
 		sealOffset: s.seals.last,
 		sealLast:   s.seals.last + c.LastSealKey,
 	}
-	s.reportMigration(EventImportBegun)
+	s.emitMigrationEvent(EventImportBegun)
 	s.clearData()
-	s.insertCluster(c, in)
-	s.reportImported(policiesBefore, limitsBefore)
+	s.installClusterConfig(c, in)
+	s.emitImportEvents(policiesBefore, limitsBefore)
 }
 
 // clearData discards all users, sessions and policies at once. Counters continue, so no sequence number or version is
@@ -102,27 +102,27 @@ func (s *state) clearData() {
 		s.putTombstone(ban)
 	}
 	s.initSessions()
-	s.users = users{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
+	s.users = userTable{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
 	s.initUsers()
-	s.policies = policies{}
+	s.policies = policyTable{}
 	s.arena = mem.Arena{}
 	s.activity.reset()
 }
 
-// reportImported emits events for the policies and limits that an import changed.
-func (s *state) reportImported(policies []session.Policy, limits session.ClusterLimits) {
+// emitImportEvents emits events for the policies and limits that an import changed.
+func (s *state) emitImportEvents(policies []session.Policy, limits session.ClusterLimits) {
 	if s.events == nil {
 		return
 	}
 	now := s.storedPolicies()
 	for _, before := range policies {
-		if named(now, before.Name) == nil {
-			s.reportPolicy(&before, nil, 0)
+		if findPolicyByName(now, before.Name) == nil {
+			s.emitPolicyEvent(&before, nil, 0)
 		}
 	}
 	for _, after := range now {
-		if before := named(policies, after.Name); before == nil || *before != after {
-			s.reportPolicy(before, &after, after.Version)
+		if before := findPolicyByName(policies, after.Name); before == nil || *before != after {
+			s.emitPolicyEvent(before, &after, after.Version)
 		}
 	}
 	if before, after := limits, s.limits; before != after {
@@ -130,7 +130,7 @@ func (s *state) reportImported(policies []session.Policy, limits session.Cluster
 	}
 }
 
-func named(policies []session.Policy, name string) *session.Policy {
+func findPolicyByName(policies []session.Policy, name string) *session.Policy {
 	if i := slices.IndexFunc(policies, func(p session.Policy) bool { return p.Name == name }); i >= 0 {
 		return &policies[i]
 	}
@@ -148,9 +148,9 @@ func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *sess
 	histories := make(map[*policy][]lifetimeStep, len(c.Policies))
 	fresh := make([]*policy, 0, len(c.Policies)) // a map has no order
 	for _, m := range c.Policies {
-		p, steps, err := s.decodeRevisions(m, s.importBounds())
+		p, steps, err := s.decodeRevisions(m, s.importDecodeLimits())
 		if _, twice := histories[p]; err == nil && twice {
-			err = errRecord("revisions")
+			err = errInvalidRecord("revisions")
 		}
 		if err != nil {
 			return err
@@ -169,7 +169,7 @@ func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *sess
 	for _, p := range fresh {
 		p.steps = histories[p]
 	}
-	setCount(r, uint64(len(fresh)))
+	setResultCount(r, uint64(len(fresh)))
 	return nil
 }
 
@@ -178,7 +178,7 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	users, err := s.newUsers(c.Users)
+	users, err := s.decodeNewUsers(c.Users)
 	if err != nil {
 		return err
 	}
@@ -187,30 +187,30 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 		s.users.serial++
 		slot := s.insertUser(&users[i], s.users.serial)
 		if !s.hasAccount(slot) {
-			s.addOrphan(slot)
-		} else if u := s.account(slot); u != nil {
+			s.addOrphanUser(slot)
+		} else if u := s.accountForEvent(slot); u != nil {
 			s.events.add(Event{
 				Kind: EventUserImported, User: u.Name, UserAfter: &u.User, Version: u.Version, PasswordChanged: u.HasPassword,
 			})
 		}
 	}
-	setCount(r, uint64(len(users)))
+	setResultCount(r, uint64(len(users)))
 	return nil
 }
 
-// newUsers validates the records of a command and returns those that the state does not have.
-func (s *state) newUsers(records []*fsmpb.StoredUser) (users []decodedUser, err *session.Error) {
+// decodeNewUsers validates the records of a command and returns those that the state does not have.
+func (s *state) decodeNewUsers(records []*fsmpb.StoredUser) (users []decodedUser, err *session.Error) {
 	if len(records) > MaxImport {
-		return nil, errLimit("users")
+		return nil, errClusterLimit("users")
 	}
-	e, names, applications := s.encoder(), map[string]bool{}, 0
+	e, names, applications := s.newRecordEncoder(), map[string]bool{}, 0
 	for _, m := range records {
-		u, err := s.decodeUser(m, s.importBounds())
+		u, err := s.decodeUser(m, s.importDecodeLimits())
 		if err != nil {
 			return nil, err
 		}
 		if names[u.name] {
-			return nil, errRecord("user")
+			return nil, errInvalidRecord("user")
 		}
 		names[u.name] = true
 		if slot := s.findUser(u.name); slot != 0 {
@@ -220,7 +220,7 @@ func (s *state) newUsers(records []*fsmpb.StoredUser) (users []decodedUser, err 
 			}
 			continue
 		}
-		users, applications = append(users, u), applications+int(bit(u.application != nil))
+		users, applications = append(users, u), applications+int(boolToByte(u.application != nil))
 	}
 	return users, s.checkUserCapacity(len(users), applications)
 }
@@ -230,35 +230,35 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *sessio
 	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	sessions, err := s.newSessions(c.Sessions)
+	sessions, err := s.decodeNewSessions(c.Sessions)
 	if err != nil {
 		return err
 	}
 	s.events.setSystemActor()
 	for _, n := range sessions {
 		if slot := s.insertSession(n, s.sessions.lastSeq+1); s.events != nil && !s.isAnonymous(s.sessions.recs.At(slot)) {
-			s.reportSession(EventSessionImported, slot, func(e *Event) { e.UserAgent = n.agent })
+			s.emitSessionEvent(EventSessionImported, slot, func(e *Event) { e.UserAgent = n.agent })
 		}
 	}
-	setCount(r, uint64(len(sessions)))
+	setResultCount(r, uint64(len(sessions)))
 	return nil
 }
 
-// newSessions validates the records of a command and returns those that the state does not have.
-func (s *state) newSessions(records []*fsmpb.StoredSession) ([]*decodedSession, *session.Error) {
+// decodeNewSessions validates the records of a command and returns those that the state does not have.
+func (s *state) decodeNewSessions(records []*fsmpb.StoredSession) ([]*decodedSession, *session.Error) {
 	if len(records) > MaxImport {
-		return nil, errLimit("sessions")
+		return nil, errClusterLimit("sessions")
 	}
-	e, batch := s.encoder(), newSessionBatch()
+	e, batch := s.newRecordEncoder(), newSessionImportBatch()
 	for _, m := range records {
-		n, err := s.decodeSession(m, s.importBounds())
-		if n.rec.user != 0 && e.user(n.rec.user).disabled() { // only snapshots hold revoked sessions
-			err = errRecord("user")
+		n, err := s.decodeSession(m, s.importDecodeLimits())
+		if n.rec.user != 0 && e.user(n.rec.user).isDisabled() { // only snapshots hold revoked sessions
+			err = errInvalidRecord("user")
 		}
 		if err != nil {
 			return nil, err
 		}
-		if slot := s.findID(n.rec.id); slot != 0 {
+		if slot := s.findByID(n.rec.id); slot != 0 {
 			stored, _ := s.decodeSession(e.encodeSession(s.sessions.recs.At(slot), &fsmpb.StoredSession{}), snapshotBounds)
 			if !reflect.DeepEqual(stored, n) {
 				return nil, errRecordDiffers("id")
@@ -279,17 +279,17 @@ func (s *state) importKeys(c *fsmpb.ImportKeys) *session.Error {
 	}
 	keys := make([]importedKey, 1, 1+len(c.Keys))
 	for i, record := range c.Keys {
-		k, ok := s.parseKey(record, keys[i])
+		k, ok := s.parseImportedKey(record, keys[i])
 		if !ok {
-			return errRecord("keys")
+			return errInvalidRecord("keys")
 		}
 		keys = append(keys, k)
 	}
 	if slices.ContainsFunc(c.Tombstones, func(m *fsmpb.Tombstone) bool { _, ok := decodeTombstone(m); return !ok }) {
-		return errRecord("tombstones")
+		return errInvalidRecord("tombstones")
 	}
 	for _, m := range c.Tombstones {
-		if t, _ := decodeTombstone(m); s.tableOf(t).Get(t.Key, s.clock) == nil {
+		if t, _ := decodeTombstone(m); s.tombstoneTableFor(t).Get(t.Key, s.clock) == nil {
 			t.Value.number = 0 // sessions get new sequence numbers
 			s.putTombstone(t)
 		}

@@ -27,8 +27,8 @@ const MaxPipelineWork = 1 << 20
 
 const errMalformedOperation keyspace.Error = "ERR malformed operation"
 
-// Outcome is the result of a transaction. Its replies have encoded keys.
-type Outcome struct {
+// TxOutcome is the result of a transaction. Its replies have encoded keys.
+type TxOutcome struct {
 	session.TransactionResult
 	// Conflict: a script saw replies that differ from the current state, or the keys are reserved. Nothing was done.
 	Conflict      bool
@@ -53,7 +53,7 @@ func (s *state) authorizeApplication(c *fsmpb.Transact) (*application, *session.
 			return app, nil
 		}
 	}
-	return nil, errRole()
+	return nil, errMissingRole()
 }
 
 func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
@@ -74,8 +74,8 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 		out := o.run(tx)
 		valid := out.Err == nil && !out.Aborted
 		if out.Conflict || valid && a.tables[reservationDatabase].Len > 0 && o.writesData() &&
-			s.mustWait(a, o.claim(), c.Ticket) {
-			results.Ticket = s.reserve(a, o.claim(), c.Ticket)
+			s.hasEarlierReservation(a, o.claimKeys(), c.Ticket) {
+			results.Ticket = s.reserveKeys(a, o.claimKeys(), c.Ticket)
 			return nil
 		}
 		if valid {
@@ -84,7 +84,7 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 			}
 		}
 		if s.awaited {
-			results.Outcomes = append(results.Outcomes, out.proto())
+			results.Outcomes = append(results.Outcomes, out.toProto())
 		}
 		if work += o.work; work > MaxPipelineWork {
 			return nil
@@ -93,20 +93,20 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 	return nil
 }
 
-func (o *overlay) writesData() bool {
-	return slices.ContainsFunc(o.cells, func(c *cell) bool { return c.dirty && c.db < keyspace.Databases })
+func (o *txOverlay) writesData() bool {
+	return slices.ContainsFunc(o.cells, func(c *txKey) bool { return c.dirty && c.db < keyspace.Databases })
 }
 
 // run executes a transaction on the overlay.
-func (o *overlay) run(tx *fsmpb.Transaction) (out Outcome) {
-	o.execution = execution{tx: tx}
+func (o *txOverlay) run(tx *fsmpb.Transaction) (out TxOutcome) {
+	o.txExecution = txExecution{tx: tx}
 	if tx.Generation != 0 && tx.Generation != o.app.generation {
 		o.fail(ErrOldGeneration)
 	}
 	if tx.NowMs > 0 {
 		o.now = min(tx.NowMs, MaxClockMS)
 	}
-	if out.Aborted = slices.ContainsFunc(tx.Watches, o.modified); out.Aborted && o.err == nil {
+	if out.Aborted = slices.ContainsFunc(tx.Watches, o.isWatchInvalidated); out.Aborted && o.err == nil {
 		return out
 	}
 	out.Replies = make([]keyspace.Reply, len(tx.Operations))
@@ -114,15 +114,15 @@ func (o *overlay) run(tx *fsmpb.Transaction) (out Outcome) {
 		out.Replies[i] = o.execute(op)
 	}
 	if o.err != nil {
-		return Outcome{TransactionResult: session.TransactionResult{Err: o.err}}
+		return TxOutcome{TransactionResult: session.TransactionResult{Err: o.err}}
 	}
 	if len(tx.Digest) > 0 {
-		out.Conflict, out.Replies = !bytes.Equal(digest(out.Replies), tx.Digest), nil
+		out.Conflict, out.Replies = !bytes.Equal(digestReplies(out.Replies), tx.Digest), nil
 	}
 	out.HiddenPattern = o.hiddenPattern
 	for _, c := range o.cells {
 		if c.read && c.isSession && len(out.Loaded) < maxLoaded {
-			loaded := &fsmpb.LoadedSession{Db: uint32(c.db), Fingerprint: Fingerprint(c.hash)}
+			loaded := &fsmpb.LoadedSession{Db: uint32(c.db), Fingerprint: KeyFingerprint(c.hash)}
 			if out.Loaded = append(out.Loaded, loaded); c.session != nil {
 				loaded.Seq = c.session.seq
 			}
@@ -131,11 +131,11 @@ func (o *overlay) run(tx *fsmpb.Transaction) (out Outcome) {
 	return out
 }
 
-// Fingerprint abbreviates the hash of a session key for fsmpb.LoadedSession.
-func Fingerprint(hash session.KeyHash) uint64 { return readUint(hash[:], 0) }
+// KeyFingerprint abbreviates the hash of a session key for fsmpb.LoadedSession.
+func KeyFingerprint(hash session.KeyHash) uint64 { return readUint(hash[:], 0) }
 
 // execute runs one operation. The reply is meaningless if o.err is set afterwards.
-func (o *overlay) execute(op *fsmpb.Operation) keyspace.Reply {
+func (o *txOverlay) execute(op *fsmpb.Operation) keyspace.Reply {
 	args := make([]string, len(op.Args))
 	for i, arg := range op.Args {
 		if args[i] = string(arg); len(arg) > session.MaxApplicationValueBytes {
@@ -149,15 +149,15 @@ func (o *overlay) execute(op *fsmpb.Operation) keyspace.Reply {
 		return keyspace.Reply{}
 	}
 	o.op, o.command, o.args, o.hints, o.source = op, keyspace.Lookup(op.Name), args, op.Hints, nil
-	reply, err := database{o, int(op.Db)}.dispatch(args)
+	reply, err := txDatabase{o, int(op.Db)}.dispatch(args)
 	if err != nil {
-		reply = keyspace.Fail(err)
+		reply = keyspace.ErrorReply(err)
 	}
 	_ = o.Charge(reply.Size()) // the error rejects the transaction
 	return reply
 }
 
-func (d database) dispatch(args []string) (keyspace.Reply, error) {
+func (d txDatabase) dispatch(args []string) (keyspace.Reply, error) {
 	switch name := d.op.Name; {
 	case d.command != nil:
 		if err := d.command.CheckArity(args); err != nil {
@@ -169,7 +169,7 @@ func (d database) dispatch(args []string) (keyspace.Reply, error) {
 	case name == opReclassify && len(args) == 2 && len(d.hints) == 1:
 		return d.reclassify(args[0], args[1], d.hints[0]), nil
 	case name == OpDeleteSessions:
-		return keyspace.Int(int(bit(d.deleteSessions()))), nil
+		return keyspace.Int(int(boolToByte(d.deleteSessions()))), nil
 	case name == OpTouch && len(args) == 3:
 		at, err := keyspace.ParseInt(args[2])
 		if c := d.lookup(args[0]); c.session != nil && strconv.FormatUint(c.session.seq, 10) == args[1] {
@@ -180,7 +180,7 @@ func (d database) dispatch(args []string) (keyspace.Reply, error) {
 	return keyspace.Reply{}, errMalformedOperation
 }
 
-func digest(replies []keyspace.Reply) []byte {
+func digestReplies(replies []keyspace.Reply) []byte {
 	h := sha256.New()
 	hashReplies(h, nil, replies...)
 	return h.Sum(nil)
@@ -197,7 +197,7 @@ func hashReplies(h hash.Hash, buffer []byte, replies ...keyspace.Reply) []byte {
 	return buffer
 }
 
-func (o Outcome) proto() *fsmpb.Outcome {
+func (o TxOutcome) toProto() *fsmpb.Outcome {
 	out := &fsmpb.Outcome{
 		Replies: repliesToProto(o.Replies), Aborted: o.Aborted, HiddenPattern: o.HiddenPattern, Loaded: o.Loaded,
 	}
@@ -207,10 +207,10 @@ func (o Outcome) proto() *fsmpb.Outcome {
 	return out
 }
 
-// OutcomeOf converts an outcome from the log.
-func OutcomeOf(o *fsmpb.Outcome) Outcome {
-	out := Outcome{HiddenPattern: o.HiddenPattern, Loaded: o.Loaded}
-	if out.Replies, out.Aborted = repliesOf(o.Replies), o.Aborted; o.Error != "" {
+// TxOutcomeFromProto converts an outcome from the log.
+func TxOutcomeFromProto(o *fsmpb.Outcome) TxOutcome {
+	out := TxOutcome{HiddenPattern: o.HiddenPattern, Loaded: o.Loaded}
+	if out.Replies, out.Aborted = repliesFromProto(o.Replies), o.Aborted; o.Error != "" {
 		out.Err = keyspace.Error(o.Error)
 	}
 	return out
@@ -223,10 +223,10 @@ func repliesToProto(replies []keyspace.Reply) (out []*fsmpb.Reply) {
 	return out
 }
 
-func repliesOf(replies []*fsmpb.Reply) (out []keyspace.Reply) {
+func repliesFromProto(replies []*fsmpb.Reply) (out []keyspace.Reply) {
 	for _, r := range replies {
 		out = append(out, keyspace.Reply{
-			Kind: keyspace.Kind(r.Kind), Int: r.Int, Str: string(r.Str), Elems: repliesOf(r.Elems),
+			Kind: keyspace.Kind(r.Kind), Int: r.Int, Str: string(r.Str), Elems: repliesFromProto(r.Elems),
 		})
 	}
 	return out
@@ -237,31 +237,32 @@ func repliesOf(replies []*fsmpb.Reply) (out []keyspace.Reply) {
 // Expiry, eviction, revocation and FLUSHDB show in whether the key exists.
 
 // watch implements OpWatch.
-func (d database) watch(key string) keyspace.Reply {
+func (d txDatabase) watch(key string) keyspace.Reply {
 	c := d.lookup(key)
-	marker := d.cell(keyRef{address: address{watchDatabase, c.hash}})
+	marker := d.loadKey(decodedKey{keyAddress: keyAddress{watchDatabase, c.hash}})
 	token, ok := marker.Value.(keyspace.String)
 	if !ok {
 		token = keyspace.String(appendUints(nil, d.random().Uint64()))
 	}
 	marker.Entry = keyspace.Entry{Value: token, ExpireAt: d.now + session.WatchTimeout.Milliseconds()}
 	marker.dirty = true
-	return keyspace.Array(keyspace.Int(int64(tokenNumber(string(token)))), keyspace.Int(int(bit(c.Value != nil))))
+	return keyspace.Array(keyspace.Int(int64(parseWatchToken(string(token)))),
+		keyspace.Int(int(boolToByte(c.Value != nil))))
 }
 
-func tokenNumber(token string) uint64 { return readUint([]byte(token), 0) }
+func parseWatchToken(token string) uint64 { return readUint([]byte(token), 0) }
 
-func (o *overlay) isWatched(c *cell) bool {
+func (o *txOverlay) isWatched(c *txKey) bool {
 	return c.db < keyspace.Databases && o.app.tables[watchDatabase].Get(c.hash) != nil
 }
 
-func (o *overlay) modified(w *fsmpb.Watch) bool {
+func (o *txOverlay) isWatchInvalidated(w *fsmpb.Watch) bool {
 	if w.Db >= keyspace.Databases {
 		return true
 	}
-	c := database{o, int(w.Db)}.lookup(string(w.Key))
+	c := txDatabase{o, int(w.Db)}.lookup(string(w.Key))
 	marker := o.app.tables[watchDatabase].Get(c.hash)
-	return marker == nil || tokenNumber(stringOf(marker)) != w.Token || c.stored() != w.Existed
+	return marker == nil || parseWatchToken(itemString(marker)) != w.Token || c.isStored() != w.Existed
 }
 
 // Scripts run optimistically, so on a hot key the node that applies entries first would always win. A script that
@@ -273,18 +274,18 @@ const (
 	maxReservedKeys = 64 // more count as all keys
 )
 
-// claim is the set of keys of a transaction. It is stored as one byte of flags and four bytes of each key's hash.
-type claim []byte
+// keyClaim is the set of keys of a transaction. It is stored as one byte of flags and four bytes of each key's hash.
+type keyClaim []byte
 
 const (
 	claimByScript = 1 << iota // other commands do not wait for each other
 	claimAllKeys
 )
 
-func (o *overlay) claim() claim {
-	c := claim{claimByScript * bit(len(o.tx.Digest) > 0)}
+func (o *txOverlay) claimKeys() keyClaim {
+	c := keyClaim{claimByScript * boolToByte(len(o.tx.Digest) > 0)}
 	if o.scanned || len(o.cells) > maxReservedKeys {
-		return claim{c[0] | claimAllKeys}
+		return keyClaim{c[0] | claimAllKeys}
 	}
 	for _, cell := range o.cells {
 		if cell.db < keyspace.Databases {
@@ -294,7 +295,7 @@ func (o *overlay) claim() claim {
 	return c
 }
 
-func (c claim) conflicts(other claim) bool {
+func (c keyClaim) conflicts(other keyClaim) bool {
 	if len(c) == 0 || len(other) == 0 || (c[0]|other[0])&claimByScript == 0 {
 		return false
 	}
@@ -314,21 +315,21 @@ func ticketHash(ticket uint64) (hash [32]byte) {
 	return hash
 }
 
-// mustWait reports whether a claim conflicts with a reservation before a ticket's. Ticket 0 is last.
-func (s *state) mustWait(a *application, c claim, ticket uint64) bool {
+// hasEarlierReservation reports whether a claim conflicts with a reservation before a ticket's. Ticket 0 is last.
+func (s *state) hasEarlierReservation(a *application, c keyClaim, ticket uint64) bool {
 	for it := range a.tables[reservationDatabase].All() {
 		if ticket != 0 && binary.BigEndian.Uint64(it.Hash[:]) >= ticket {
 			break
 		}
-		if !it.Expired(s.clock) && c.conflicts(claim(stringOf(it))) {
+		if !it.Expired(s.clock) && c.conflicts(keyClaim(itemString(it))) {
 			return true
 		}
 	}
 	return false
 }
 
-// reserve stores or renews a reservation and returns its ticket; 0 if there are too many.
-func (s *state) reserve(a *application, c claim, ticket uint64) uint64 {
+// reserveKeys stores or renews a reservation and returns its ticket; 0 if there are too many.
+func (s *state) reserveKeys(a *application, c keyClaim, ticket uint64) uint64 {
 	if a.tables[reservationDatabase].Len >= maxReservations {
 		return 0
 	}
@@ -340,11 +341,12 @@ func (s *state) reserve(a *application, c claim, ticket uint64) uint64 {
 	return ticket
 }
 
-// MustWait reports whether the holder of a ticket is still behind another reservation. The result changes only when an
-// entry is applied.
-func (m *Machine) MustWait(application string, ticket uint64) bool {
+// IsTicketBlocked reports whether the holder of a ticket is still behind another reservation. The result changes only
+// when an entry is applied.
+func (m *Machine) IsTicketBlocked(application string, ticket uint64) bool {
 	return withReadLock(m, func(s *state) bool {
 		a := s.findApplication(application)
-		return a != nil && s.mustWait(a, claim(stringOf(a.tables[reservationDatabase].Get(ticketHash(ticket)))), ticket)
+		return a != nil && s.hasEarlierReservation(a,
+			keyClaim(itemString(a.tables[reservationDatabase].Get(ticketHash(ticket)))), ticket)
 	})
 }

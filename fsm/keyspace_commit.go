@@ -11,14 +11,14 @@ import (
 )
 
 // commit applies the overlay to the state. After an error no key of the transaction has changed.
-func (o *overlay) commit() error {
+func (o *txOverlay) commit() error {
 	for _, c := range o.cells {
 		if c.dirty && c.isSession && c.Value != nil {
 			if err := o.validateSession(c); err != nil {
 				return err
 			}
 		}
-		if c.keepsIdentity() {
+		if c.continuesSession() {
 			c.continues.kept = true
 		}
 	}
@@ -31,13 +31,13 @@ func (o *overlay) commit() error {
 		}
 	}
 	for _, c := range o.cells {
-		o.removeOld(c)
+		o.removeStaleEntry(c)
 	}
 	for _, c := range o.cells {
-		o.store(c)
+		o.commitKey(c)
 	}
 	for _, c := range o.cells { // last, because a session limit may evict any other session
-		if c.dirty && c.isSession && c.Value != nil && !c.keepsIdentity() {
+		if c.dirty && c.isSession && c.Value != nil && !c.continuesSession() {
 			o.createSession(c)
 		}
 	}
@@ -45,13 +45,13 @@ func (o *overlay) commit() error {
 	return nil
 }
 
-// removeOld removes what has expired under a cell's key, and the session that the transaction has ended.
-func (o *overlay) removeOld(c *cell) {
+// removeStaleEntry removes what has expired under a cell's key, and the session that the transaction has ended.
+func (o *txOverlay) removeStaleEntry(c *txKey) {
 	s := o.s
-	if !c.stored() {
+	if !c.isStored() {
 		if it := o.app.tables[c.db].Get(c.hash); it != nil {
 			s.removeItem(o.app, c.db, it, keyspace.ClassExpired)
-		} else if slot := s.findKey(c.hash); slot != 0 && c.db < keyspace.Databases {
+		} else if slot := s.findByKeyHash(c.hash); slot != 0 && c.db < keyspace.Databases {
 			s.removeDead(slot)
 		}
 	}
@@ -67,8 +67,8 @@ func (o *overlay) removeOld(c *cell) {
 	}
 }
 
-// store writes a cell, unless it is a new session.
-func (o *overlay) store(c *cell) {
+// commitKey writes a cell, unless it is a new session.
+func (o *txOverlay) commitKey(c *txKey) {
 	s := o.s
 	if c.endsRequest {
 		s.updateTombstone(c.hash, (*tombstone).countSave)
@@ -77,17 +77,17 @@ func (o *overlay) store(c *cell) {
 		s.countIncident(o.app, session.IncidentStaleWrite, c.name, 1)
 	}
 	switch {
-	case !c.dirty && c.renewedByRead():
-		s.useAt(c.session.slot, false, s.clock)
+	case !c.dirty && c.isRenewedByRead():
+		s.recordTouchAt(c.session.slot, false, s.clock)
 	case !c.dirty && c.usedAt != 0:
-		s.useAt(c.session.slot, false, min(c.usedAt, s.clock))
+		s.recordTouchAt(c.session.slot, false, min(c.usedAt, s.clock))
 	case !c.dirty:
 	case !c.isSession:
 		s.putItem(o.app, c.db, &kvstore.Item{Hash: c.hash, Name: strings.Clone(c.name), Entry: c.Entry})
 	case c.item != nil:
 		s.putItem(o.app, c.db, &kvstore.Item{Hash: c.hash})
 	}
-	if c.dirty && c.keepsIdentity() {
+	if c.dirty && c.continuesSession() {
 		o.updateSession(c)
 	}
 	if c.dirty && o.isWatched(c) {
@@ -95,33 +95,33 @@ func (o *overlay) store(c *cell) {
 	}
 }
 
-// renewedByRead reports whether a session without a TTL was read. Its library may never write it again.
-func (c *cell) renewedByRead() bool { return c.read && c.session != nil && c.session.ttl == 0 }
+// isRenewedByRead reports whether a session without a TTL was read. Its library may never write it again.
+func (c *txKey) isRenewedByRead() bool { return c.read && c.session != nil && c.session.ttl == 0 }
 
-// keyEvent is a published message or, if class is set, a keyspace notification.
-type keyEvent struct {
+// keyspaceEvent is a published message or, if class is set, a keyspace notification.
+type keyspaceEvent struct {
 	channel, message string
 
-	class     keyspace.Class
+	class     keyspace.NotifyClass
 	name, key string
 	db        int
 }
 
-// Listener receives the events of an application on the applying goroutine, with the state locked.
-type Listener struct {
+// KeyspaceListener receives the events of an application on the applying goroutine, with the state locked.
+type KeyspaceListener struct {
 	Receive func(session.KeyspaceEvent)
 	KeyName func(key string) string // converts an encoded key for the client
 }
 
-// listeners maps the name of an application to its listeners at this node. It is no part of the replicated state.
-type listeners map[string][]*Listener
+// listenersByApp maps the name of an application to its listeners at this node. It is no part of the replicated state.
+type listenersByApp map[string][]*KeyspaceListener
 
 // Listen registers a listener until stop is called.
-func (m *Machine) Listen(application string, l Listener) (stop func()) {
-	m.locked(func() { m.listeners[application] = append(m.listeners[application], &l) })
+func (m *Machine) Listen(application string, l KeyspaceListener) (stop func()) {
+	m.withWriteLock(func() { m.listeners[application] = append(m.listeners[application], &l) })
 	return func() {
-		m.locked(func() {
-			rest := slices.DeleteFunc(m.listeners[application], func(other *Listener) bool { return other == &l })
+		m.withWriteLock(func() {
+			rest := slices.DeleteFunc(m.listeners[application], func(other *KeyspaceListener) bool { return other == &l })
 			if m.listeners[application] = rest; len(rest) == 0 {
 				delete(m.listeners, application)
 			}
@@ -129,7 +129,7 @@ func (m *Machine) Listen(application string, l Listener) (stop func()) {
 	}
 }
 
-func (all listeners) reportGap() {
+func (all listenersByApp) reportGap() {
 	for _, some := range all {
 		for _, l := range some {
 			l.Receive(session.KeyspaceEvent{Kind: session.KeyspaceGap})
@@ -137,14 +137,14 @@ func (all listeners) reportGap() {
 	}
 }
 
-// notifies interprets notify-keyspace-events. As in Redis, A does not include new keys.
-func (a *application) notifies(class keyspace.Class) bool {
+// isNotifyEnabled interprets notify-keyspace-events. As in Redis, A does not include new keys.
+func (a *application) isNotifyEnabled(class keyspace.NotifyClass) bool {
 	flags := a.notifyFlags
 	return strings.ContainsAny(flags, "KE") &&
 		(strings.ContainsRune(flags, rune(class)) || class != keyspace.ClassNew && strings.Contains(flags, "A"))
 }
 
-func (s *state) emit(a *application, e keyEvent) {
+func (s *state) emitKeyspaceEvent(a *application, e keyspaceEvent) {
 	for _, l := range s.listeners[a.Name] {
 		if e.class == 0 {
 			l.Receive(session.KeyspaceEvent{Channel: e.channel, Message: e.message})
@@ -160,9 +160,9 @@ func (s *state) emit(a *application, e keyEvent) {
 	}
 }
 
-func (o *overlay) emitEvents() {
+func (o *txOverlay) emitEvents() {
 	for _, e := range o.events {
-		o.s.emit(o.app, e)
+		o.s.emitKeyspaceEvent(o.app, e)
 	}
 	for _, l := range o.s.listeners[o.app.Name] {
 		for _, c := range o.cells {
@@ -179,8 +179,8 @@ func (o *overlay) emitEvents() {
 }
 
 // notifyRemoval reports a key that no Redis command has removed.
-func (s *state) notifyRemoval(a *application, k keyRef, reason keyspace.Class) {
-	if k.db >= keyspace.Databases || !a.notifies(reason) {
+func (s *state) notifyRemoval(a *application, k decodedKey, reason keyspace.NotifyClass) {
+	if k.db >= keyspace.Databases || !a.isNotifyEnabled(reason) {
 		return
 	}
 	name := "del"
@@ -190,17 +190,17 @@ func (s *state) notifyRemoval(a *application, k keyRef, reason keyspace.Class) {
 	case keyspace.ClassEvicted:
 		name = "evicted"
 	}
-	s.emit(a, keyEvent{class: reason, name: name, db: k.db, key: k.encode()})
+	s.emitKeyspaceEvent(a, keyspaceEvent{class: reason, name: name, db: k.db, key: k.encode()})
 }
 
-func (s *state) notifySessionRemoval(r *sessionRec, cause Cause) {
+func (s *state) notifySessionRemoval(r *sessionRec, cause EndCause) {
 	switch a := s.applicationOf(r); {
 	case a == nil || cause == CauseLogout || cause == CauseReplaced: // the command has its own notification
 	case cause == CauseIdle || cause == CauseAbsolute || cause == CauseInactive:
-		s.notifyRemoval(a, s.keyOf(r), keyspace.ClassExpired)
+		s.notifyRemoval(a, s.redisKeyOf(r), keyspace.ClassExpired)
 	case cause == CauseEvicted:
-		s.notifyRemoval(a, s.keyOf(r), keyspace.ClassEvicted)
+		s.notifyRemoval(a, s.redisKeyOf(r), keyspace.ClassEvicted)
 	default:
-		s.notifyRemoval(a, s.keyOf(r), keyspace.ClassGeneric)
+		s.notifyRemoval(a, s.redisKeyOf(r), keyspace.ClassGeneric)
 	}
 }

@@ -36,15 +36,16 @@ const (
 	classSession = 's' // followed by the hash of the name, and the name's prefix
 )
 
-// PlainKey encodes a plain key for an Operation.
-func PlainKey(name string) string { return string(classPlain) + name }
+// EncodePlainKey encodes a plain key for an Operation.
+func EncodePlainKey(name string) string { return string(classPlain) + name }
 
-// SessionKey encodes a session key for an Operation. hash comes from HashName; prefix is the part that is no secret.
-func SessionKey(hash session.KeyHash, prefix string) string {
+// EncodeSessionKey encodes a session key for an Operation. hash comes from HashKeyName; prefix is the part that is no
+// secret.
+func EncodeSessionKey(hash session.KeyHash, prefix string) string {
 	return string(classSession) + string(hash[:]) + prefix
 }
 
-// ParseKey is the inverse of PlainKey and SessionKey. For a session key, name is the prefix.
+// ParseKey is the inverse of EncodePlainKey and SessionKey. For a session key, name is the prefix.
 func ParseKey(key string) (name string, hash session.KeyHash, isSession bool) {
 	if len(key) > len(hash) && key[0] == classSession {
 		copy(hash[:], key[1:])
@@ -53,59 +54,60 @@ func ParseKey(key string) (name string, hash session.KeyHash, isSession bool) {
 	return key[min(1, len(key)):], hash, false
 }
 
-// HashName hashes the name of a key with its application's salt. Keys of both classes are stored under this hash, so a
-// key stays readable when its class changes.
-func HashName(salt *[32]byte, name string) session.KeyHash {
+// HashKeyName hashes the name of a key with its application's salt. Keys of both classes are stored under this hash, so
+// a key stays readable when its class changes.
+func HashKeyName(salt *[32]byte, name string) session.KeyHash {
 	return sha256.Sum256(append(append(make([]byte, 0, 160), salt[:]...), name...))
 }
 
-// inDatabase converts between the hash of a name and the hash under which a database stores it, in both directions.
-func inDatabase(hash session.KeyHash, db int) session.KeyHash {
+// hashForDatabase converts between the hash of a name and the hash under which a database stores it, in both
+// directions.
+func hashForDatabase(hash session.KeyHash, db int) session.KeyHash {
 	hash[len(hash)-1] ^= byte(db)
 	return hash
 }
 
-// address identifies a key within an application.
-type address struct {
+// keyAddress identifies a key within an application.
+type keyAddress struct {
 	db   int
-	hash session.KeyHash // after inDatabase
+	hash session.KeyHash // after hashForDatabase
 }
 
-// keyRef is a decoded key.
-type keyRef struct {
-	address
+// decodedKey is a decoded key.
+type decodedKey struct {
+	keyAddress
 	name      string // of a plain key; the prefix of a session key
 	isSession bool
 }
 
-func (a *application) decodeKey(db int, key string) keyRef {
-	k := keyRef{address: address{db: db}, name: key}
+func (a *application) decodeKey(db int, key string) decodedKey {
+	k := decodedKey{keyAddress: keyAddress{db: db}, name: key}
 	if db < keyspace.Databases {
 		k.name, k.hash, k.isSession = ParseKey(key)
 	}
 	if !k.isSession {
-		k.hash = HashName(&a.salt, k.name)
+		k.hash = HashKeyName(&a.salt, k.name)
 	} else if len(k.name) > session.MaxPrefixBytes || !utf8.ValidString(k.name) {
 		k.name = ""
 	}
-	k.hash = inDatabase(k.hash, db)
+	k.hash = hashForDatabase(k.hash, db)
 	return k
 }
 
-func (k keyRef) encode() string {
+func (k decodedKey) encode() string {
 	switch {
 	case k.db >= keyspace.Databases:
 		return k.name
 	case k.isSession:
-		return SessionKey(inDatabase(k.hash, k.db), k.name)
+		return EncodeSessionKey(hashForDatabase(k.hash, k.db), k.name)
 	}
-	return PlainKey(k.name)
+	return EncodePlainKey(k.name)
 }
 
-// keyOf returns the key of an application's session.
-func (s *state) keyOf(r *sessionRec) keyRef {
-	in := s.sessions.spaces[s.extrasOf(r).space]
-	return keyRef{address: address{int(in.database), r.key}, name: in.prefix, isSession: true}
+// redisKeyOf returns the key of an application's session.
+func (s *state) redisKeyOf(r *sessionRec) decodedKey {
+	in := s.sessions.spaces[s.optionalFieldsOf(r).space]
+	return decodedKey{keyAddress: keyAddress{int(in.database), r.key}, name: in.prefix, isSession: true}
 }
 
 // tableExpiry is the earliest time at which a table has an expired key.
@@ -122,15 +124,15 @@ func (e tableExpiry) less(other tableExpiry) bool {
 // putItem is kvstore.Table.Put with the bookkeeping of the state.
 func (s *state) putItem(a *application, db int, it *kvstore.Item) {
 	a.tables[db].Put(it)
-	s.tableChanged(a, db)
+	s.updateTableExpiry(a, db)
 }
 
 func (s *state) clearTable(a *application, db int) {
 	a.tables[db] = kvstore.Table{}
-	s.tableChanged(a, db)
+	s.updateTableExpiry(a, db)
 }
 
-func (s *state) tableChanged(a *application, db int) {
+func (s *state) updateTableExpiry(a *application, db int) {
 	var next int64
 	if it := a.tables[db].NextToExpire(nil); it != nil {
 		next = min(it.ExpireAt, MaxClockMS) + 1
@@ -142,12 +144,12 @@ func (s *state) tableChanged(a *application, db int) {
 		}
 	}
 	if db == keyspace.SystemDatabase {
-		a.notifyFlags = stringOf(a.tables[db].Get(a.decodeKey(db, keyspace.NotifySetting).hash))
+		a.notifyFlags = itemString(a.tables[db].Get(a.decodeKey(db, keyspace.NotifySetting).hash))
 	}
 }
 
-// stringOf returns the value of an item; "" if it is nil or has another type.
-func stringOf(it *kvstore.Item) string {
+// itemString returns the value of an item; "" if it is nil or has another type.
+func itemString(it *kvstore.Item) string {
 	if it == nil {
 		return ""
 	}
@@ -156,13 +158,13 @@ func stringOf(it *kvstore.Item) string {
 }
 
 // removeItem removes a key that has expired or is evicted.
-func (s *state) removeItem(a *application, db int, it *kvstore.Item, reason keyspace.Class) {
+func (s *state) removeItem(a *application, db int, it *kvstore.Item, reason keyspace.NotifyClass) {
 	s.putItem(a, db, &kvstore.Item{Hash: it.Hash})
-	s.notifyRemoval(a, keyRef{address: address{db: db}, name: it.Name}, reason)
+	s.notifyRemoval(a, decodedKey{keyAddress: keyAddress{db: db}, name: it.Name}, reason)
 }
 
-// expireItem removes the plain key that expired first, and reports whether there was one.
-func (s *state) expireItem() bool {
+// expirePlainKey removes the plain key that expired first, and reports whether there was one.
+func (s *state) expirePlainKey() bool {
 	e, ok := s.users.expiries.Min()
 	if !ok || e.at > s.clock {
 		return false
@@ -198,7 +200,7 @@ func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
 	return func(yield func(*fsmpb.StoredKey) bool) {
 		for _, t := range s.tables {
 			for it := range t.items {
-				if !t.records(it, yield) {
+				if !t.yieldRecords(it, yield) {
 					return
 				}
 			}
@@ -206,7 +208,7 @@ func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
 	}
 }
 
-func (t frozenTable) records(it *kvstore.Item, yield func(*fsmpb.StoredKey) bool) bool {
+func (t frozenTable) yieldRecords(it *kvstore.Item, yield func(*fsmpb.StoredKey) bool) bool {
 	var r *fsmpb.StoredKey
 	var offset, bytes int
 	for element := range it.Value.Elements() {
@@ -215,7 +217,7 @@ func (t frozenTable) records(it *kvstore.Item, yield func(*fsmpb.StoredKey) bool
 				Application: t.application, Db: uint32(t.db), Name: []byte(it.Name), ExpireAt: it.ExpireAt,
 				Type: uint32(it.Value.Type()), Offset: uint64(offset),
 			}, 0
-			if isNameless(t.db) {
+			if isHashOnlyDatabase(t.db) {
 				r.Name = slices.Clone(it.Hash[:])
 			}
 		}
@@ -230,8 +232,8 @@ func (t frozenTable) records(it *kvstore.Item, yield func(*fsmpb.StoredKey) bool
 	return r == nil || yield(r)
 }
 
-// isNameless reports whether the keys of a database have only a hash.
-func isNameless(db int) bool { return db == watchDatabase || db == reservationDatabase }
+// isHashOnlyDatabase reports whether the keys of a database have only a hash.
+func isHashOnlyDatabase(db int) bool { return db == watchDatabase || db == reservationDatabase }
 
 // importedKey is a key with the elements of all its records so far.
 type importedKey struct {
@@ -241,17 +243,17 @@ type importedKey struct {
 	duplicate bool // the last record was imported before
 }
 
-// parseKey validates a record, which may continue the stored key or the previous one of its command.
-func (s *state) parseKey(r *fsmpb.StoredKey, previous importedKey) (k importedKey, ok bool) {
+// parseImportedKey validates a record, which may continue the stored key or the previous one of its command.
+func (s *state) parseImportedKey(r *fsmpb.StoredKey, previous importedKey) (k importedKey, ok bool) {
 	k = importedKey{app: s.findApplication(r.Application), db: int(r.Db), item: &kvstore.Item{}}
 	if k.app == nil || r.Db >= databaseCount || len(r.Name) > MaxKeyBytes || r.ExpireAt < 0 ||
 		r.Type > uint32(keyspace.TypeSortedSet) {
 		return k, false
 	}
-	if k.item.Hash, ok = keyHash(r.Name); !isNameless(k.db) {
+	if k.item.Hash, ok = parseKeyHash(r.Name); !isHashOnlyDatabase(k.db) {
 		k.item.Name = string(r.Name)
-		k.item.Hash = inDatabase(HashName(&k.app.salt, k.item.Name), k.db)
-		ok = s.findKey(k.item.Hash) == 0
+		k.item.Hash = hashForDatabase(HashKeyName(&k.app.salt, k.item.Name), k.db)
+		ok = s.findByKeyHash(k.item.Hash) == 0
 	}
 	old := k.app.tables[k.db].Get(k.item.Hash)
 	if previous.app == k.app && previous.db == k.db && previous.item.Hash == k.item.Hash {
@@ -268,7 +270,7 @@ func (s *state) parseKey(r *fsmpb.StoredKey, previous importedKey) (k importedKe
 	for i, element := range r.Elements {
 		elements[i], ok = string(element), ok && len(element) <= session.MaxApplicationValueBytes
 	}
-	value, err := keyspace.Extend(k.item.Value, keyspace.Type(r.Type), elements)
+	value, err := keyspace.AppendElements(k.item.Value, keyspace.Type(r.Type), elements)
 	k.item.Entry = keyspace.Entry{Value: value, ExpireAt: r.ExpireAt}
 	return k, ok && err == nil
 }
@@ -278,7 +280,7 @@ func elementCount(v keyspace.Value) uint64 {
 	c, ok := v.(interface{ Len() int })
 	switch {
 	case !ok:
-		return uint64(bit(v != nil))
+		return uint64(boolToByte(v != nil))
 	case v.Type() == keyspace.TypeHash || v.Type() == keyspace.TypeSortedSet:
 		return 2 * uint64(c.Len())
 	}
@@ -292,25 +294,25 @@ func (s *state) countIncident(a *application, kind session.IncidentKind, detail 
 		return
 	}
 	table := &a.tables[incidentDatabase]
-	k := a.decodeKey(incidentDatabase, string(kind)+" "+session.IncidentDetail(detail))
+	k := a.decodeKey(incidentDatabase, string(kind)+" "+session.SanitizeIncidentDetail(detail))
 	if table.Len >= session.MaxIncidents-len(kinds) && table.Get(k.hash) == nil {
 		k = a.decodeKey(incidentDatabase, string(kind)+" "+session.OtherIncidents)
 	}
-	old := []byte(stringOf(table.Get(k.hash)))
+	old := []byte(itemString(table.Get(k.hash)))
 	value := keyspace.String(appendUints(nil, readUint(old, 0)+uint64(n), uint64(s.clock)))
 	s.putItem(a, incidentDatabase, &kvstore.Item{Hash: k.hash, Name: k.name, Entry: keyspace.Entry{Value: value}})
 }
 
-func (a *application) incidents() (all []session.Incident) {
+func (a *application) incidentCounts() (all []session.IncidentCount) {
 	for it := range a.tables[incidentDatabase].All() {
 		kind, detail, _ := strings.Cut(it.Name, " ")
-		value := []byte(stringOf(it))
-		all = append(all, session.Incident{
+		value := []byte(itemString(it))
+		all = append(all, session.IncidentCount{
 			Kind: session.IncidentKind(kind), Detail: detail, Count: int64(readUint(value, 0)),
 			LastAt: time.UnixMilli(int64(readUint(value, 1))).UTC(),
 		})
 	}
-	slices.SortFunc(all, func(a, b session.Incident) int {
+	slices.SortFunc(all, func(a, b session.IncidentCount) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Detail, b.Detail))
 	})
 	return all

@@ -11,32 +11,32 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Access specifies the application and the time for commands that a node runs on its copy of the state.
-type Access struct {
+// KeyspaceAccess specifies the application and the time for commands that a node runs on its copy of the state.
+type KeyspaceAccess struct {
 	Key           session.KeyHash // of the application
 	NowMS         int64           // the log's time
 	MaxValueBytes uint32          // as in fsmpb.Transact
 }
 
-// DryRun is the result of a transaction that was run without changing the state.
-type DryRun struct {
-	Outcome
+// DryRunResult is the result of a transaction that was run without changing the state.
+type DryRunResult struct {
+	TxOutcome
 	// NeedsLog: the transaction changes more than Touches, so the outcome is void.
 	NeedsLog bool
-	Touches  []Touch
+	Touches  []SessionTouch
 	Work     int // bytes; see MaxPipelineWork
 }
 
-// Touch is a use of a session that changes nothing but its deadline.
-type Touch struct {
+// SessionTouch is a use of a session that changes nothing but its deadline.
+type SessionTouch struct {
 	Timers Record // ID, LastUseMS, LastActivityMS, IdleMS, InactivityMS and WindowMS
 	AtMS   int64
-	key    keyRef
+	key    decodedKey
 	seq    uint64
 }
 
 // Operation returns the operation that records the touch.
-func (t Touch) Operation() *fsmpb.Operation {
+func (t SessionTouch) Operation() *fsmpb.Operation {
 	args := [][]byte{[]byte(t.key.encode()), strconv.AppendUint(nil, t.seq, 10), strconv.AppendInt(nil, t.AtMS, 10)}
 	return &fsmpb.Operation{Db: uint32(t.key.db), Name: OpTouch, Args: args}
 }
@@ -50,7 +50,7 @@ func (m *Machine) applicationByKey(key session.KeyHash) *application {
 }
 
 // DryRun runs a transaction on the current state and discards its writes.
-func (m *Machine) DryRun(access Access, tx *fsmpb.Transaction) (out DryRun) {
+func (m *Machine) DryRun(access KeyspaceAccess, tx *fsmpb.Transaction) (out DryRunResult) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	a := m.applicationByKey(access.Key)
@@ -59,7 +59,7 @@ func (m *Machine) DryRun(access Access, tx *fsmpb.Transaction) (out DryRun) {
 		return out
 	}
 	o := m.state.newOverlay(a, max(access.NowMS, m.state.clock), access.MaxValueBytes)
-	out.Outcome = o.run(tx)
+	out.TxOutcome = o.run(tx)
 	if out.Work = o.work; out.Err != nil {
 		return out
 	}
@@ -68,10 +68,10 @@ func (m *Machine) DryRun(access Access, tx *fsmpb.Transaction) (out DryRun) {
 		switch {
 		case c.suppressed || c.observesTombstone() || c.endsRequest && c.tombstone != nil || c.dirty && !o.onlyTouches(c):
 			out.NeedsLog = true
-		case c.renewedByRead() || c.dirty && c.ExpireAt == 0:
-			out.Touches = append(out.Touches, o.touch(c, o.now))
+		case c.isRenewedByRead() || c.dirty && c.ExpireAt == 0:
+			out.Touches = append(out.Touches, o.newSessionTouch(c, o.now))
 		case c.dirty && c.renewed:
-			out.Touches = append(out.Touches, o.touch(c, c.ExpireAt-c.session.ttl))
+			out.Touches = append(out.Touches, o.newSessionTouch(c, c.ExpireAt-c.session.ttl))
 		}
 	}
 	return out
@@ -79,9 +79,9 @@ func (m *Machine) DryRun(access Access, tx *fsmpb.Transaction) (out DryRun) {
 
 // onlyTouches reports whether a write leaves the value, owner and TTL of a session as they are. TTLs of a minute or
 // more are equal if they differ by less than a second, because libraries derive them from their own clocks.
-func (o *overlay) onlyTouches(c *cell) bool {
+func (o *txOverlay) onlyTouches(c *txKey) bool {
 	old := c.session
-	if !c.keepsIdentity() || c.continues != old || (c.ExpireAt == 0) != (old.ttl == 0) || o.isWatched(c) {
+	if !c.continuesSession() || c.continues != old || (c.ExpireAt == 0) != (old.ttl == 0) || o.isWatched(c) {
 		return false
 	}
 	if d := c.ExpireAt - o.now - old.ttl; c.renewed && old.ttl != 0 && d != 0 && (old.ttl < 60_000 || max(d, -d) >= 1000) {
@@ -93,39 +93,39 @@ func (o *overlay) onlyTouches(c *cell) bool {
 	return c.Value.Size() == old.value.Size() && slices.Equal(encodeValue(c.Value), encodeValue(old.value))
 }
 
-func (o *overlay) touch(c *cell, at int64) Touch {
+func (o *txOverlay) newSessionTouch(c *txKey, at int64) SessionTouch {
 	s, r := o.s, o.s.sessions.recs.At(c.session.slot)
-	return Touch{AtMS: at, key: c.keyRef, seq: r.seq, Timers: Record{
+	return SessionTouch{AtMS: at, key: c.decodedKey, seq: r.seq, Timers: Record{
 		ID: r.id, LastUseMS: r.lastUseMS, LastActivityMS: r.lastUseMS,
-		IdleMS: s.idleMS(r), InactivityMS: s.inactivityMS(r), WindowMS: s.windowMS(r),
+		IdleMS: s.idleTimeoutMS(r), InactivityMS: s.inactivityTimeoutMS(r), WindowMS: s.touchWindowMS(r),
 	}}
 }
 
-// Draft records the commands of scripts while they run outside the state machine. It locks the state for one command
+// TxDraft records the commands of scripts while they run outside the state machine. It locks the state for one command
 // at a time, so the replies count only once DryRun or the log has reproduced them. A transaction sees the writes of
 // the draft's earlier ones. A Draft belongs to one goroutine.
-type Draft struct {
+type TxDraft struct {
 	m       *Machine
 	key     session.KeyHash
-	o       *overlay
+	o       *txOverlay
 	replies hash.Hash
 }
 
 // NewDraft starts a draft. Its time stands still, as it does for a script in Redis.
-func (m *Machine) NewDraft(access Access) *Draft {
-	return withReadLock(m, func(s *state) *Draft {
+func (m *Machine) NewDraft(access KeyspaceAccess) *TxDraft {
+	return withReadLock(m, func(s *state) *TxDraft {
 		o := s.newOverlay(m.applicationByKey(access.Key), max(access.NowMS, s.clock), access.MaxValueBytes)
-		return &Draft{m: m, key: access.Key, o: o}
+		return &TxDraft{m: m, key: access.Key, o: o}
 	})
 }
 
 // Begin starts recording into a transaction that has no operations yet.
-func (d *Draft) Begin(tx *fsmpb.Transaction) {
-	tx.NowMs, d.o.execution, d.replies = d.o.now, execution{tx: tx}, sha256.New()
+func (d *TxDraft) Begin(tx *fsmpb.Transaction) {
+	tx.NowMs, d.o.txExecution, d.replies = d.o.now, txExecution{tx: tx}, sha256.New()
 }
 
 // Run executes an operation and appends it to the transaction. After an error the draft must be discarded.
-func (d *Draft) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
+func (d *TxDraft) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
 	reply, err := d.Peek(op)
 	d.o.tx.Operations = append(d.o.tx.Operations, op)
 	hashReplies(d.replies, nil, reply)
@@ -133,7 +133,7 @@ func (d *Draft) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
 }
 
 // Peek is Run for a read whose reply needs no validation.
-func (d *Draft) Peek(op *fsmpb.Operation) (keyspace.Reply, error) {
+func (d *TxDraft) Peek(op *fsmpb.Operation) (keyspace.Reply, error) {
 	d.m.mu.RLock()
 	defer d.m.mu.RUnlock()
 	switch a := d.m.applicationByKey(d.key); {
@@ -147,7 +147,7 @@ func (d *Draft) Peek(op *fsmpb.Operation) (keyspace.Reply, error) {
 }
 
 // End seals the transaction with the digest of its replies, and returns its work in bytes.
-func (d *Draft) End() (work int) {
+func (d *TxDraft) End() (work int) {
 	d.o.tx.Digest = d.replies.Sum(nil)
 	return d.o.work
 }

@@ -19,10 +19,10 @@ const maxValueBlob = 1 + session.MaxApplicationValueBytes
 // unreadableBit in the first byte of a blob marks a value that the profile could not parse.
 const unreadableBit = 0x80
 
-func typeOf(blob []byte) keyspace.Type { return keyspace.Type(blob[0] &^ unreadableBit) }
+func blobValueType(blob []byte) keyspace.Type { return keyspace.Type(blob[0] &^ unreadableBit) }
 
-func (s *state) isUnreadable(r *sessionRec) bool {
-	return s.arena.Get(s.extrasOf(r).value)[0]&unreadableBit != 0
+func (s *state) hasUnreadableValue(r *sessionRec) bool {
+	return s.arena.Get(s.optionalFieldsOf(r).value)[0]&unreadableBit != 0
 }
 
 func encodeValue(v keyspace.Value) []byte {
@@ -41,7 +41,7 @@ func decodeValue(blob []byte) keyspace.Value {
 	if len(blob) == 0 || len(blob) > maxValueBlob {
 		return nil
 	}
-	t, data := typeOf(blob), string(blob[1:])
+	t, data := blobValueType(blob), string(blob[1:])
 	if t == keyspace.TypeString {
 		return keyspace.String(data)
 	}
@@ -53,14 +53,14 @@ func decodeValue(blob []byte) keyspace.Value {
 		}
 		elements, data = append(elements, data[n:n+int(length)]), data[n+int(length):]
 	}
-	v, _ := keyspace.Extend(nil, t, elements)
+	v, _ := keyspace.AppendElements(nil, t, elements)
 	return v
 }
 
 // validValue reports whether decodeValue accepts a blob.
 func validValue(blob []byte) bool {
 	return len(blob) > 0 && len(blob) <= maxValueBlob &&
-		(typeOf(blob) == keyspace.TypeString || decodeValue(blob) != nil)
+		(blobValueType(blob) == keyspace.TypeString || decodeValue(blob) != nil)
 }
 
 // sessionOverhead is the accounted size of a session without its value: records, index entries and its user's record.
@@ -85,31 +85,31 @@ type sessionTTL struct {
 }
 
 // loadSession fills a cell from the session and the tombstone under its hash.
-func (o *overlay) loadSession(c *cell) {
+func (o *txOverlay) loadSession(c *txKey) {
 	s := o.s
-	c.tombstone = s.tombstone(c.hash)
-	slot := s.findKey(c.hash)
+	c.tombstone = s.findTombstone(c.hash)
+	slot := s.findByKeyHash(c.hash)
 	if slot == 0 {
-		if s.keyTaken(c.hash) {
+		if s.isKeyTaken(c.hash) {
 			o.fail(errMalformedOperation)
 		}
 		return
 	}
 	r := s.sessions.recs.At(slot)
 	switch {
-	case s.applicationOf(r) != o.app || s.keyOf(r).db != c.db:
+	case s.applicationOf(r) != o.app || s.redisKeyOf(r).db != c.db:
 		o.fail(errMalformedOperation)
 		return
-	case !s.alive(slot):
-		if s.leavesTombstone(r, s.causeOfDeath(r)) { // as its removal will
+	case !s.isActive(slot):
+		if s.leavesTombstone(r, s.endCauseOf(r)) { // as its removal will
 			c.tombstone = new(s.newTombstone(r).Value)
 		}
-		if s.leavesBan(r, s.causeOfDeath(r)) {
+		if s.leavesBan(r, s.endCauseOf(r)) {
 			c.revokedOwner = string(s.userName(r.user))
 		}
 		return
 	}
-	x := s.extrasOf(r)
+	x := s.optionalFieldsOf(r)
 	blob := s.arena.Get(x.value)
 	if c.Value = keyspace.String(""); !o.flushed[c.db] && !o.onlyDeletes() {
 		c.Value = decodeValue(blob)
@@ -125,22 +125,22 @@ func (o *overlay) loadSession(c *cell) {
 		slot: slot, seq: r.seq, owner: c.owner, value: c.Value, size: sessionSize(blob),
 		sessionTTL: sessionTTL{r.lastUseMS, x.idleMS, x.windowMS},
 	}
-	c.keyRef, c.continues, c.unreadable = s.keyOf(r), c.session, s.isUnreadable(r)
+	c.decodedKey, c.continues, c.unreadable = s.redisKeyOf(r), c.session, s.hasUnreadableValue(r)
 }
 
 // onlyDeletes reports whether the transaction needs no values. Libraries clear their store with one DEL of all keys.
-func (o *overlay) onlyDeletes() bool {
+func (o *txOverlay) onlyDeletes() bool {
 	ops := o.tx.Operations
 	return len(ops) == 1 && !ops[0].InScript && (ops[0].Name == "del" || ops[0].Name == "unlink")
 }
 
-// keepsIdentity reports whether a cell's content is an existing session. Another owner makes it a new one.
-func (c *cell) keepsIdentity() bool {
+// continuesSession reports whether a cell's content is an existing session. Another owner makes it a new one.
+func (c *txKey) continuesSession() bool {
 	return c.Value != nil && c.isSession && c.continues != nil && c.continues.owner == c.owner
 }
 
-// ttlOf returns the timer that a written session key gets under a policy.
-func (o *overlay) ttlOf(c *cell, p *policy) sessionTTL {
+// sessionKeyTTL returns the timer that a written session key gets under a policy.
+func (o *txOverlay) sessionKeyTTL(c *txKey, p *policy) sessionTTL {
 	switch {
 	case c.ExpireAt == 0:
 		return sessionTTL{usedAt: o.s.clock}
@@ -148,70 +148,70 @@ func (o *overlay) ttlOf(c *cell, p *policy) sessionTTL {
 		return c.continues.sessionTTL
 	}
 	ttl := min(max(c.ExpireAt-o.now, 1), session.MaxTimeout.Milliseconds())
-	return sessionTTL{o.s.clock, ttl, p.sessionWindowMS(ttl)}
+	return sessionTTL{o.s.clock, ttl, p.sessionTouchWindowMS(ttl)}
 }
 
-// setContent stores a cell's value, prefix and TTL in a record.
-func (o *overlay) setContent(r *sessionRec, c *cell, t sessionTTL) {
+// setSessionContent stores a cell's value, prefix and TTL in a record.
+func (o *txOverlay) setSessionContent(r *sessionRec, c *txKey, t sessionTTL) {
 	s := o.s
-	s.arena.Drop(s.extrasOf(r).value, s.shared)
+	s.arena.Free(s.optionalFieldsOf(r).value, s.shared)
 	if r.flags &^= sessionIdleOverride; t.ttl != 0 {
 		r.flags |= sessionIdleOverride
 	}
-	s.setExtras(r, extras{
-		value: s.arena.Put(c.blob), space: s.spaceOf(o.app, uint8(c.db), c.name), idleMS: t.ttl, windowMS: t.window,
+	s.setOptionalFields(r, optionalFields{
+		value: s.arena.Put(c.blob), space: s.ensurePrefixGroup(o.app, uint8(c.db), c.name), idleMS: t.ttl, windowMS: t.window,
 	})
 }
 
-func (o *overlay) updateSession(c *cell) {
+func (o *txOverlay) updateSession(c *txKey) {
 	s, slot := o.s, c.continues.slot
-	t := o.ttlOf(c, s.policies.byIndex[s.sessions.recs.At(slot).policy])
-	s.useAt(slot, false, t.usedAt)
-	s.disarm(slot)
-	r := s.mutSession(slot)
-	s.removeFromSpace(r)
+	t := o.sessionKeyTTL(c, s.policies.byIndex[s.sessions.recs.At(slot).policy])
+	s.recordTouchAt(slot, false, t.usedAt)
+	s.unscheduleExpiry(slot)
+	r := s.mutableSession(slot)
+	s.removeFromPrefixGroup(r)
 	renamed := c.continues != c.session
 	if renamed {
-		s.recordEnd(r, CauseReplaced)
+		s.storeTombstoneAndBan(r, CauseReplaced)
 		s.rekey(slot, c.hash)
 	}
-	o.setContent(r, c, t)
-	s.addToSpace(r)
-	s.arm(slot)
+	o.setSessionContent(r, c, t)
+	s.addToPrefixGroup(r)
+	s.scheduleExpiry(slot)
 	if renamed && s.events != nil && c.owner != "" {
-		s.reportSession(EventKeyRotated, slot, func(*Event) {})
+		s.emitSessionEvent(EventKeyRotated, slot, func(*Event) {})
 	}
 }
 
-func (o *overlay) createSession(c *cell) {
+func (o *txOverlay) createSession(c *txKey) {
 	s, owner := o.s, cmp.Or(c.owner, o.app.anonymousOwner)
 	index, p := s.policies.find(o.app.Policy)
 	user := s.findUser(owner)
-	s.enforceQuotasFor(o.app, user, index, c.owner != "")
+	s.enforceAppQuotas(o.app, user, index, c.owner != "")
 	if user == 0 {
 		user = s.addUser(owner)
 	}
-	r, t := s.newSession(user, index), o.ttlOf(c, p)
+	r, t := s.newSession(user, index), o.sessionKeyTTL(c, p)
 	r.key, r.lastUseMS, r.attributesVersion = c.hash, t.usedAt, 0
 	r.roles, r.methods, r.flags = roleUser, methodService, sessionInApplication
-	for r.id == (session.ID{}) || s.findID(r.id) != 0 {
+	for r.id == (session.ID{}) || s.findByID(r.id) != 0 {
 		copy(r.id[:], appendUints(nil, o.random().Uint64(), o.random().Uint64()))
 	}
-	o.setContent(&r, c, t)
+	o.setSessionContent(&r, c, t)
 	slot := s.storeSession(r)
 	if c.owner == "" {
 		return
 	}
-	s.activity.current().logins++
+	s.activity.currentStep().logins++
 	if s.events != nil {
-		s.reportSession(EventLogin, slot, func(e *Event) { e.Method = "application" })
+		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method = "application" })
 	}
-	s.updateTombstone(c.hash, func(t *tombstone) { t.noteLogin(c.owner) })
-	o.reportReturn(slot, c.owner)
+	s.updateTombstone(c.hash, func(t *tombstone) { t.recordLogin(c.owner) })
+	o.reportLoginAfterRevoke(slot, c.owner)
 }
 
 // validateSession encodes the value of a session key, and checks that it may be stored.
-func (o *overlay) validateSession(c *cell) error {
+func (o *txOverlay) validateSession(c *txKey) error {
 	if err := o.Charge(c.Value.Size()); err != nil {
 		return err
 	}
@@ -219,21 +219,21 @@ func (o *overlay) validateSession(c *cell) error {
 	if c.blob = encodeValue(c.Value); len(c.blob)-1 > o.maxValueBytes || c.Value.Size() > 2*maxValueBlob {
 		return ErrValueTooLarge(o.maxValueBytes)
 	}
-	switch c.blob[0] |= unreadableBit * bit(c.unreadable); {
-	case c.keepsIdentity() && c.continues == c.session:
+	switch c.blob[0] |= unreadableBit * boolToByte(c.unreadable); {
+	case c.continuesSession() && c.continues == c.session:
 		return nil
 	case o.s.sessions.n+len(o.cells) > maxSessions:
 		return ErrOutOfMemory
-	case !c.keepsIdentity() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.anonymousOwner ||
+	case !c.continuesSession() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.anonymousOwner ||
 		!session.IsAppUser(c.owner) && o.app.Realm != session.ClusterRealm):
 		return errMalformedOperation
 	}
-	return o.admit(c, c.owner)
+	return o.checkSessionAllowed(c, c.owner)
 }
 
-// admit checks that a user may have a session under a key.
-func (o *overlay) admit(c *cell, user string) error {
-	if slot := o.s.findUser(cmp.Or(user, o.app.anonymousOwner)); slot != 0 && o.s.users.recs.At(slot).disabled() {
+// checkSessionAllowed checks that a user may have a session under a key.
+func (o *txOverlay) checkSessionAllowed(c *txKey, user string) error {
+	if slot := o.s.findUser(cmp.Or(user, o.app.anonymousOwner)); slot != 0 && o.s.users.recs.At(slot).isDisabled() {
 		return keyspace.Error("NOPERM the user of this session is disabled")
 	}
 	if o.isBanned(c, user) {
@@ -249,12 +249,12 @@ func (o *overlay) admit(c *cell, user string) error {
 // ErrOldGeneration tells the node to prepare a transaction again.
 const ErrOldGeneration keyspace.Error = "TRYAGAIN the profile of the application has changed"
 
-func sameClassification(a, b session.Application) bool {
+func sameKeyClassification(a, b session.Application) bool {
 	return a.Framework == b.Framework && a.Profile == b.Profile && a.UserField == b.UserField && a.Realm == b.Realm &&
 		slices.Equal(a.SessionPatterns, b.SessionPatterns)
 }
 
-func (s *state) classify(c *fsmpb.Classify, r *fsmpb.Result) {
+func (s *state) applyClassification(c *fsmpb.Classify, r *fsmpb.Result) {
 	a := s.findApplication(c.Application)
 	switch {
 	case a == nil || a.generation != c.Generation:
@@ -269,9 +269,9 @@ func (s *state) classify(c *fsmpb.Classify, r *fsmpb.Result) {
 	}
 }
 
-// Settings returns the settings of an application by its folded name, or nil.
-func (m *Machine) Settings(application string) *Settings {
-	return withReadLock(m, func(s *state) *Settings {
+// AppSettings returns the settings of an application by its folded name, or nil.
+func (m *Machine) AppSettings(application string) *AppSettings {
+	return withReadLock(m, func(s *state) *AppSettings {
 		if a := s.findApplication(application); a != nil {
 			return a.settings
 		}
@@ -288,30 +288,30 @@ type KeyInfo struct {
 	Unreadable bool
 }
 
-// inspect calls f with a read-only view of a database, if the application exists.
-func (m *Machine) inspect(application string, db int, f func(database)) {
+// withDatabaseView calls f with a read-only view of a database, if the application exists.
+func (m *Machine) withDatabaseView(application string, db int, f func(txDatabase)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if a := m.state.findApplication(application); a != nil {
 		o := m.state.newOverlay(a, m.state.clock, 0)
 		o.tx = &fsmpb.Transaction{}
-		f(database{o, db})
+		f(txDatabase{o, db})
 	}
 }
 
 // WalkKeys calls visit for the keys of an application until it returns false, with the guarantees of SCAN. The state
 // is not locked during the calls.
 func (m *Machine) WalkKeys(application string, visit func(KeyInfo) bool) {
-	for db, cursor := 0, uint64(0); db < keyspace.Databases; db += int(bit(cursor == 0)) {
+	for db, cursor := 0, uint64(0); db < keyspace.Databases; db += int(boolToByte(cursor == 0)) {
 		var keys []string
 		from := cursor
 		cursor = 0
-		m.inspect(application, db, func(d database) {
+		m.withDatabaseView(application, db, func(d txDatabase) {
 			keys, cursor, _ = d.Scan(from, 64, "*", keyspace.TypeNone) // too few keys to exceed the work limit
 		})
 		for _, key := range keys {
 			info := KeyInfo{DB: db, Key: key}
-			m.inspect(application, db, func(d database) {
+			m.withDatabaseView(application, db, func(d txDatabase) {
 				c := d.lookup(key)
 				info.Value, info.Owner, info.Unreadable = c.Value, c.owner, c.unreadable
 			})
@@ -334,25 +334,26 @@ func valueDigest(v keyspace.Value) string {
 	return string(sum[:])
 }
 
-func (d database) reclassify(key, digest string, hint *fsmpb.OwnerHint) keyspace.Reply {
+func (d txDatabase) reclassify(key, digest string, hint *fsmpb.OwnerHint) keyspace.Reply {
 	k := d.app.decodeKey(d.db, key)
-	c := d.cell(k)
+	c := d.loadKey(k)
 	switch {
 	case c.Value == nil || !k.isSession || d.Charge(c.Value.Size()) != nil:
 	case valueDigest(c.Value) != digest:
 		return keyspace.Int(0)
-	case d.admit(c, hint.Owner) != nil: // the user was revoked or disabled while the session was not recognised
+	case d.checkSessionAllowed(c, hint.Owner) != nil:
+		// the user was revoked or disabled while the session was not recognised
 		c.clear()
 	default:
-		c.applyHint(k, hint)
+		c.applyOwnerHint(k, hint)
 		c.dirty = true
 	}
 	return keyspace.Int(1)
 }
 
-// applyHint makes a cell a session key. An unreadable value keeps the owner.
-func (c *cell) applyHint(k keyRef, hint *fsmpb.OwnerHint) {
-	if c.keyRef, c.unreadable = k, hint.Unreadable; !hint.Unreadable {
+// applyOwnerHint makes a cell a session key. An unreadable value keeps the owner.
+func (c *txKey) applyOwnerHint(k decodedKey, hint *fsmpb.OwnerHint) {
+	if c.decodedKey, c.unreadable = k, hint.Unreadable; !hint.Unreadable {
 		c.owner, c.endsRequest = hint.Owner, hint.Owner == "" && hint.SavesOncePerRead
 	}
 }

@@ -27,8 +27,8 @@ func randomOperation(g keyspacetest.Generator, commands []*keyspace.Command) *fs
 	args := g.Command(command.Name)[1:]
 	op := operation(command.Name, args...)
 	for _, i := range command.KeyIndexes(args) {
-		if op.Args[i] = []byte(fsm.PlainKey(args[i])); g.IntN(2) == 0 {
-			op.Args[i] = []byte(fsm.SessionKey(fsm.HashName(&[32]byte{}, args[i]), fmt.Sprint(g.IntN(200))))
+		if op.Args[i] = []byte(fsm.EncodePlainKey(args[i])); g.IntN(2) == 0 {
+			op.Args[i] = []byte(fsm.EncodeSessionKey(fsm.HashKeyName(&[32]byte{}, args[i]), fmt.Sprint(g.IntN(200))))
 			op.Hints = append(op.Hints, &fsmpb.OwnerHint{Arg: uint32(i), Owner: []string{"", "shop/1", "shop/2"}[g.IntN(3)]})
 		}
 	}
@@ -76,12 +76,12 @@ func TestSnapshot_KeepsKeysThatChangeLater(t *testing.T) {
 	large := strings.Repeat("x", 500_000)
 	for i := range 8 {
 		a.done(operation("append", sessionKey(1), large))
-		a.done(operation("hset", fsm.PlainKey("h"), fmt.Sprint(i), large))
+		a.done(operation("hset", fsm.EncodePlainKey("h"), fmt.Sprint(i), large))
 	}
 	want, snapshot := snapshotOf(t, a.m), a.m.Snapshot()
 	defer snapshot.Release()
 	a.done(setText(1, strings.ToUpper(large), ""))
-	a.done(operation("hdel", fsm.PlainKey("h"), "3"))
+	a.done(operation("hdel", fsm.EncodePlainKey("h"), "3"))
 	var got bytes.Buffer
 	if _, err := snapshot.WriteTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
 		t.Fatalf("later writes changed the snapshot (%v)", err)
@@ -93,8 +93,8 @@ func TestSnapshot_KeepsKeysThatChangeLater(t *testing.T) {
 
 func TestPlainKey_ExpiryAheadOfTheClockNeedsTheLog(t *testing.T) {
 	t.Parallel()
-	a, get := newShop(t, fsm.Options{}), operation("get", fsm.PlainKey("lock"))
-	a.done(operation("psetex", fsm.PlainKey("lock"), "5000", "mine"))
+	a, get := newShop(t, fsm.Options{}), operation("get", fsm.EncodePlainKey("lock"))
+	a.done(operation("psetex", fsm.EncodePlainKey("lock"), "5000", "mine"))
 	if at, _ := a.m.NextDeadlineMS(); at != a.clock+5001 {
 		t.Errorf("the next deadline is in %d ms, want 5001", at-a.clock)
 	}
@@ -108,9 +108,9 @@ func TestPlainKey_ExpiryAheadOfTheClockNeedsTheLog(t *testing.T) {
 
 func TestScript_ConflictReservesItsKeys(t *testing.T) {
 	t.Parallel()
-	a, incr := newShop(t, fsm.Options{}), operation("incr", fsm.PlainKey("n"))
+	a, incr := newShop(t, fsm.Options{}), operation("incr", fsm.EncodePlainKey("n"))
 	draft := func() *fsmpb.Transaction {
-		d, tx := a.m.NewDraft(fsm.Access{Key: keyOf(0)}), transaction(0)
+		d, tx := a.m.NewDraft(fsm.KeyspaceAccess{Key: keyOf(0)}), transaction(0)
 		d.Begin(tx)
 		if _, err := d.Run(incr); err != nil {
 			t.Fatal(err)
@@ -131,8 +131,8 @@ func TestScript_ConflictReservesItsKeys(t *testing.T) {
 	a.done(incr)
 	first := submit("a stale script", stale, 0, false)
 	second := submit("a command behind it", transaction(0, incr), 0, false)
-	a.done(operation("incr", fsm.PlainKey("other")))
-	if a.m.MustWait("shop", first) || !a.m.MustWait("shop", second) {
+	a.done(operation("incr", fsm.EncodePlainKey("other")))
+	if a.m.IsTicketBlocked("shop", first) || !a.m.IsTicketBlocked("shop", second) {
 		t.Fatal("the tickets are not served in order")
 	}
 	submit("the retry", draft(), first, true)
@@ -164,7 +164,7 @@ func TestReportMemory_KeepsTheSmallestNode(t *testing.T) {
 		l.origin = step.node
 		l.must(reportMemory(step.mib<<20, step.departed))
 		l.reinstall()
-		if got := l.m.SmallestNode().Budget(); got != step.budgetMiB<<20 {
+		if got := l.m.MinMemoryNode().Budget(); got != step.budgetMiB<<20 {
 			t.Errorf("%+v: got a budget of %d bytes", step, got)
 		}
 	}

@@ -29,28 +29,28 @@ func ErrValueTooLarge(maxBytes int) keyspace.Error {
 		keyspace.CodeTooLarge, maxBytes))
 }
 
-// overlay buffers the writes of a transaction. It only reads the state, so the same code serves reads, drafts of
+// txOverlay buffers the writes of a transaction. It only reads the state, so the same code serves reads, drafts of
 // scripts and Apply, which then calls commit.
-type overlay struct {
+type txOverlay struct {
 	s             *state
 	app           *application
 	now           int64
 	maxValueBytes int
 
-	cells   []*cell           // in the order of their first access
-	index   map[address]*cell // nil while cells is short
+	cells   []*txKey              // in the order of their first access
+	index   map[keyAddress]*txKey // nil while cells is short
 	flushed [databaseCount]bool
-	events  []keyEvent
+	events  []keyspaceEvent
 
 	scanned       bool // a command depends on the set of all keys
 	hiddenPattern bool
 	needsLog      bool // for a reason that cells and events do not show
 
-	execution
+	txExecution
 }
 
-// execution is the part of an overlay that a Draft resets for each transaction.
-type execution struct {
+// txExecution is the part of an overlay that a Draft resets for each transaction.
+type txExecution struct {
 	tx      *fsmpb.Transaction
 	work    int
 	err     error // rejects the whole transaction
@@ -60,12 +60,12 @@ type execution struct {
 	command *keyspace.Command
 	args    []string
 	hints   []*fsmpb.OwnerHint // that it has not used yet
-	source  *cell              // the first existing key that it has read
+	source  *txKey             // the first existing key that it has read
 }
 
-// cell is a key as the transaction sees it.
-type cell struct {
-	keyRef
+// txKey is a key as the transaction sees it.
+type txKey struct {
+	decodedKey
 	keyspace.Entry
 	dirty bool
 
@@ -87,19 +87,20 @@ type cell struct {
 	blob         []byte // the encoded value, during commit
 }
 
-// unparsed reports whether a session key that gets this content has an unknown user. Plain values are never parsed.
-func (c *cell) unparsed() bool { return c.unreadable || !c.isSession }
+// hasUnknownOwner reports whether a session key that gets this content has an unknown user. Plain values are never
+// parsed.
+func (c *txKey) hasUnknownOwner() bool { return c.unreadable || !c.isSession }
 
-func (c *cell) stored() bool { return c.item != nil || c.session != nil }
+func (c *txKey) isStored() bool { return c.item != nil || c.session != nil }
 
-func (s *state) newOverlay(a *application, now int64, maxValueBytes uint32) *overlay {
+func (s *state) newOverlay(a *application, now int64, maxValueBytes uint32) *txOverlay {
 	if maxValueBytes == 0 || maxValueBytes > session.MaxApplicationValueBytes {
 		maxValueBytes = session.MaxApplicationValueBytes
 	}
-	return &overlay{s: s, app: a, now: now, maxValueBytes: int(maxValueBytes)}
+	return &txOverlay{s: s, app: a, now: now, maxValueBytes: int(maxValueBytes)}
 }
 
-func (o *overlay) fail(err error) {
+func (o *txOverlay) fail(err error) {
 	if o.err == nil {
 		o.err = err
 	}
@@ -108,29 +109,29 @@ func (o *overlay) fail(err error) {
 // maxLinearCells is the number of cells up to which a linear search is cheaper than a map.
 const maxLinearCells = 8
 
-func (o *overlay) cached(at address) *cell {
+func (o *txOverlay) cachedKey(at keyAddress) *txKey {
 	if o.index != nil {
 		return o.index[at]
 	}
 	for _, c := range o.cells {
-		if c.address == at {
+		if c.keyAddress == at {
 			return c
 		}
 	}
 	return nil
 }
 
-// cell returns a key's cell, and loads it at the first access. An existing key keeps the class under which it is
+// loadKey returns a key's cell, and loads it at the first access. An existing key keeps the class under which it is
 // stored.
-func (o *overlay) cell(k keyRef) *cell {
-	if c := o.cached(k.address); c != nil {
+func (o *txOverlay) loadKey(k decodedKey) *txKey {
+	if c := o.cachedKey(k.keyAddress); c != nil {
 		return c
 	}
-	c := &cell{keyRef: k}
+	c := &txKey{decodedKey: k}
 	if o.Charge(cellCost) != nil {
 		return c
 	}
-	if it := o.app.tables[k.db].Get(k.hash); it != nil && !o.expired(it) {
+	if it := o.app.tables[k.db].Get(k.hash); it != nil && !o.isExpired(it) {
 		c.item, c.Entry, c.name, c.isSession = it, it.Entry, it.Name, false
 	} else if k.db < keyspace.Databases {
 		o.loadSession(c)
@@ -140,18 +141,18 @@ func (o *overlay) cell(k keyRef) *cell {
 	}
 	if o.cells = append(o.cells, c); len(o.cells) > maxLinearCells {
 		if o.index == nil {
-			o.index = map[address]*cell{}
+			o.index = map[keyAddress]*txKey{}
 		}
 		for _, c := range o.cells[len(o.index):] {
-			o.index[c.address] = c
+			o.index[c.keyAddress] = c
 		}
 	}
 	return c
 }
 
-// expired reports whether a plain key has expired. If the replicated clock does not show that yet, a write in flight
+// isExpired reports whether a plain key has expired. If the replicated clock does not show that yet, a write in flight
 // could still extend the key, so only the log can decide.
-func (o *overlay) expired(it *kvstore.Item) bool {
+func (o *txOverlay) isExpired(it *kvstore.Item) bool {
 	if it.Expired(o.s.clock) {
 		return true
 	}
@@ -159,15 +160,15 @@ func (o *overlay) expired(it *kvstore.Item) bool {
 	return it.Expired(o.now)
 }
 
-func (c *cell) clear() {
+func (c *txKey) clear() {
 	c.dirty = c.dirty || c.Value != nil
 	c.Entry, c.owner, c.unreadable = keyspace.Entry{}, "", false
 }
 
 // Now implements keyspace.Tx.
-func (o *overlay) Now() int64 { return o.now }
+func (o *txOverlay) Now() int64 { return o.now }
 
-func (o *overlay) random() *rand.ChaCha8 {
+func (o *txOverlay) random() *rand.ChaCha8 {
 	if o.entropy == nil {
 		o.entropy = rand.NewChaCha8(sha256.Sum256(o.tx.Seed))
 	}
@@ -175,10 +176,10 @@ func (o *overlay) random() *rand.ChaCha8 {
 }
 
 // Random implements keyspace.Tx.
-func (o *overlay) Random(n int) int { return int(o.random().Uint64() % uint64(n)) }
+func (o *txOverlay) Random(n int) int { return int(o.random().Uint64() % uint64(n)) }
 
 // Charge implements keyspace.Tx.
-func (o *overlay) Charge(bytes int) error {
+func (o *txOverlay) Charge(bytes int) error {
 	if o.work += bytes; o.work > maxWorkBytes {
 		o.fail(errTooMuchWork)
 	}
@@ -186,26 +187,26 @@ func (o *overlay) Charge(bytes int) error {
 }
 
 // Select implements keyspace.Tx.
-func (o *overlay) Select(db int) keyspace.Tx { return database{o, db} }
+func (o *txOverlay) Select(db int) keyspace.Tx { return txDatabase{o, db} }
 
 // Publish implements keyspace.Tx.
-func (o *overlay) Publish(channel, message string) {
-	o.events = append(o.events, keyEvent{channel: channel, message: message})
+func (o *txOverlay) Publish(channel, message string) {
+	o.events = append(o.events, keyspaceEvent{channel: channel, message: message})
 }
 
-// database implements keyspace.Tx.
-type database struct {
-	*overlay
+// txDatabase implements keyspace.Tx.
+type txDatabase struct {
+	*txOverlay
 	db int
 }
 
-func (d database) lookup(key string) *cell { return d.cell(d.app.decodeKey(d.db, key)) }
+func (d txDatabase) lookup(key string) *txKey { return d.loadKey(d.app.decodeKey(d.db, key)) }
 
 // DB implements keyspace.Tx.
-func (d database) DB() int { return d.db }
+func (d txDatabase) DB() int { return d.db }
 
 // Get implements keyspace.Tx.
-func (d database) Get(key string) keyspace.Entry {
+func (d txDatabase) Get(key string) keyspace.Entry {
 	c := d.lookup(key)
 	c.read = c.read || !c.dirty && (d.command.Flags&keyspace.Write == 0 || d.command.Name == "getex")
 	if d.source == nil && c.Value != nil {
@@ -215,9 +216,9 @@ func (d database) Get(key string) keyspace.Entry {
 }
 
 // Put implements keyspace.Tx.
-func (d database) Put(key string, e keyspace.Entry) {
+func (d txDatabase) Put(key string, e keyspace.Entry) {
 	k := d.app.decodeKey(d.db, key)
-	c := d.cell(k)
+	c := d.loadKey(k)
 	if e.Value == nil {
 		c.clear()
 		return
@@ -225,20 +226,20 @@ func (d database) Put(key string, e keyspace.Entry) {
 	if s, ok := e.Value.(keyspace.String); ok && len(s) > d.maxValueBytes {
 		d.fail(ErrValueTooLarge(d.maxValueBytes))
 	}
-	switch hint := d.hintFor(key); {
-	case hint != nil && k.isSession && d.suppresses(c, hint):
+	switch hint := d.nextOwnerHint(key); {
+	case hint != nil && k.isSession && d.isStaleWrite(c, hint):
 		c.suppressed = true
 		return
 	case hint != nil && k.isSession && !hint.Partial:
-		c.applyHint(k, hint)
+		c.applyOwnerHint(k, hint)
 	case d.source != nil && d.source != c: // as in COPY and MOVE
-		c.owner, c.unreadable = d.source.owner, d.source.unparsed()
+		c.owner, c.unreadable = d.source.owner, d.source.hasUnknownOwner()
 	}
 	c.renewed = c.renewed || c.Value == nil || e.ExpireAt != c.ExpireAt
 	d.write(c, key, e)
 }
 
-func (d database) write(c *cell, key string, e keyspace.Entry) {
+func (d txDatabase) write(c *txKey, key string, e keyspace.Entry) {
 	if len(c.name) > MaxKeyBytes {
 		d.fail(keyspace.Error(keyspace.CodeTooLarge + " the name of the key exceeds 65,535 bytes"))
 	}
@@ -249,7 +250,7 @@ func (d database) write(c *cell, key string, e keyspace.Entry) {
 }
 
 // Rename implements keyspace.Tx.
-func (d database) Rename(from, to string) {
+func (d txDatabase) Rename(from, to string) {
 	source, target := d.lookup(from), d.lookup(to)
 	if source == target {
 		return
@@ -257,15 +258,15 @@ func (d database) Rename(from, to string) {
 	target.clear()
 	d.write(target, to, source.Entry)
 	target.owner, target.renewed, target.continues = source.owner, source.renewed, source.continues
-	target.unreadable = source.unparsed()
+	target.unreadable = source.hasUnknownOwner()
 	source.clear()
 	source.continues = nil
 }
 
 // Notify implements keyspace.Tx.
-func (d database) Notify(class keyspace.Class, event, key string) {
-	if d.db < keyspace.Databases && d.app.notifies(class) && !d.lookup(key).suppressed {
-		d.events = append(d.events, keyEvent{class: class, name: event, db: d.db, key: key})
+func (d txDatabase) Notify(class keyspace.NotifyClass, event, key string) {
+	if d.db < keyspace.Databases && d.app.isNotifyEnabled(class) && !d.lookup(key).suppressed {
+		d.events = append(d.events, keyspaceEvent{class: class, name: event, db: d.db, key: key})
 	}
 }
 
@@ -280,9 +281,9 @@ const maxFlushedSessions = 1024
 const ErrFlushTooLarge keyspace.Error = keyspace.CodeTooLarge +
 	" a database with more than 1,024 sessions cannot be flushed within MULTI or a script"
 
-// scan collects one page.
-type scan struct {
-	database
+// keyScan collects one page.
+type keyScan struct {
+	txDatabase
 	pattern string
 	only    keyspace.Type
 	left    int // keys to examine
@@ -290,54 +291,54 @@ type scan struct {
 }
 
 // Scan implements keyspace.Tx.
-func (d database) Scan(cursor uint64, count int, pattern string, t keyspace.Type) ([]string, uint64, error) {
+func (d txDatabase) Scan(cursor uint64, count int, pattern string, t keyspace.Type) ([]string, uint64, error) {
 	d.scanned = d.scanned || d.db < keyspace.Databases
-	sc := scan{database: d, pattern: pattern, only: t, left: min(count, maxWorkBytes/keyspace.ElementCost)}
+	sc := keyScan{txDatabase: d, pattern: pattern, only: t, left: min(count, maxWorkBytes/keyspace.ElementCost)}
 	if cursor < firstSessionCursor {
-		cursor = sc.plainKeys(cursor)
+		cursor = sc.scanPlainKeys(cursor)
 	}
 	if cursor >= firstSessionCursor {
-		cursor = sc.sessions(cursor - firstSessionCursor)
+		cursor = sc.scanSessions(cursor - firstSessionCursor)
 	}
 	for _, c := range d.cells {
-		if cursor == 0 && c.db == d.db && !c.stored() {
-			sc.visit(c.keyRef, keyspace.TypeNone)
+		if cursor == 0 && c.db == d.db && !c.isStored() {
+			sc.visit(c.decodedKey, keyspace.TypeNone)
 		}
 	}
 	return sc.keys, cursor, d.Charge(len(d.cells))
 }
 
-func (sc *scan) plainKeys(cursor uint64) (next uint64) {
+func (sc *keyScan) scanPlainKeys(cursor uint64) (next uint64) {
 	var start [32]byte
 	binary.BigEndian.PutUint32(start[:], uint32(cursor))
-	for it := range sc.app.tables[sc.db].From(start) {
+	for it := range sc.app.tables[sc.db].AllFrom(start) {
 		position := uint64(binary.BigEndian.Uint32(it.Hash[:]))
 		if (sc.left <= 0 || sc.err != nil) && position != cursor {
 			return position
 		}
-		if cursor, sc.left = position, sc.left-1; !sc.expired(it) {
-			sc.visit(keyRef{address: address{sc.db, it.Hash}, name: it.Name}, it.Value.Type())
+		if cursor, sc.left = position, sc.left-1; !sc.isExpired(it) {
+			sc.visit(decodedKey{keyAddress: keyAddress{sc.db, it.Hash}, name: it.Name}, it.Value.Type())
 		}
 	}
 	return firstSessionCursor
 }
 
-func (sc *scan) sessions(fromSeq uint64) (next uint64) {
+func (sc *keyScan) scanSessions(fromSeq uint64) (next uint64) {
 	count := max(sc.left, 0)
-	for i, seq := range sc.sessionSeqs(fromSeq, count+1, sc.matchesSessions) {
+	for i, seq := range sc.sessionSeqsFrom(fromSeq, count+1, sc.matchesSessions) {
 		if i == count {
 			return firstSessionCursor + seq
 		}
-		if slot := sc.s.sessions.order.Find(seq); sc.s.alive(slot) {
+		if slot := sc.s.sessions.order.Find(seq); sc.s.isActive(slot) {
 			r := sc.s.sessions.recs.At(slot)
-			sc.visit(sc.s.keyOf(r), typeOf(sc.s.arena.Get(sc.s.extrasOf(r).value)))
+			sc.visit(sc.s.redisKeyOf(r), blobValueType(sc.s.arena.Get(sc.s.optionalFieldsOf(r).value)))
 		}
 	}
 	return 0
 }
 
-// sessionSeqs returns the n lowest sequence numbers, from a given one on, of sessions whose prefix is accepted.
-func (d database) sessionSeqs(from uint64, n int, accept func(prefix string) bool) (seqs []uint64) {
+// sessionSeqsFrom returns the n lowest sequence numbers, from a given one on, of sessions whose prefix is accepted.
+func (d txDatabase) sessionSeqsFrom(from uint64, n int, accept func(prefix string) bool) (seqs []uint64) {
 	for _, i := range d.app.spaces {
 		if sp := d.s.sessions.spaces[i]; int(sp.database) == d.db && sp.sessions.Len() > 0 && accept(sp.prefix) {
 			end := len(seqs) + n
@@ -353,9 +354,9 @@ func (d database) sessionSeqs(from uint64, n int, accept func(prefix string) boo
 }
 
 // visit adds a key to the page if it matches. stored is its type in the state.
-func (sc *scan) visit(k keyRef, stored keyspace.Type) {
-	if c := sc.cached(k.address); c != nil && c.Value != nil {
-		k, stored = c.keyRef, c.Value.Type()
+func (sc *keyScan) visit(k decodedKey, stored keyspace.Type) {
+	if c := sc.cachedKey(k.keyAddress); c != nil && c.Value != nil {
+		k, stored = c.decodedKey, c.Value.Type()
 	} else if c != nil || sc.flushed[sc.db] {
 		stored = keyspace.TypeNone
 	}
@@ -372,7 +373,7 @@ func (sc *scan) visit(k keyRef, stored keyspace.Type) {
 
 // matchesSessions reports whether the pattern matches every name with a prefix. It notes a pattern whose result would
 // depend on the hashed rest.
-func (sc *scan) matchesSessions(prefix string) bool {
+func (sc *keyScan) matchesSessions(prefix string) bool {
 	if sc.Charge(keyspace.MatchCost(sc.pattern, prefix)) != nil {
 		return false
 	}
@@ -387,7 +388,7 @@ func (sc *scan) matchesSessions(prefix string) bool {
 }
 
 // Len implements keyspace.Tx. As in Redis, it includes expired keys that await removal.
-func (d database) Len() (n int) {
+func (d txDatabase) Len() (n int) {
 	d.scanned = d.scanned || d.db < keyspace.Databases
 	if !d.flushed[d.db] {
 		n = d.s.databaseUsage(d.app, d.db).Keys
@@ -395,14 +396,14 @@ func (d database) Len() (n int) {
 	_ = d.Charge(len(d.cells)) // the error rejects the transaction
 	for _, c := range d.cells {
 		if c.db == d.db {
-			n += int(bit(c.Value != nil)) - int(bit(c.stored() && !d.flushed[d.db]))
+			n += int(boolToByte(c.Value != nil)) - int(boolToByte(c.isStored() && !d.flushed[d.db]))
 		}
 	}
 	return n
 }
 
 // Flush implements keyspace.Tx.
-func (d database) Flush() {
+func (d txDatabase) Flush() {
 	if d.deleteSessions() {
 		d.fail(ErrFlushTooLarge)
 	}
@@ -416,13 +417,13 @@ func (d database) Flush() {
 }
 
 // deleteSessions deletes up to maxFlushedSessions without decoding their values, and reports whether more are left.
-func (d database) deleteSessions() (more bool) {
+func (d txDatabase) deleteSessions() (more bool) {
 	defer func(flushed bool) { d.flushed[d.db] = flushed }(d.flushed[d.db])
 	d.flushed[d.db] = true
-	seqs := d.sessionSeqs(0, maxFlushedSessions+1, func(string) bool { return true })
+	seqs := d.sessionSeqsFrom(0, maxFlushedSessions+1, func(string) bool { return true })
 	_ = d.Charge(len(seqs) * keyspace.ElementCost) // the error rejects the transaction
 	for _, seq := range seqs[:min(len(seqs), maxFlushedSessions)] {
-		c := d.cell(d.s.keyOf(d.s.sessions.recs.At(d.s.sessions.order.Find(seq))))
+		c := d.loadKey(d.s.redisKeyOf(d.s.sessions.recs.At(d.s.sessions.order.Find(seq))))
 		c.clear()
 		c.dirty = true
 	}

@@ -55,22 +55,22 @@ func (s *state) holdLease(c *fsmpb.HoldLease, r *fsmpb.Result) *session.Error {
 	at, known := s.findLease(c.Name)
 	switch {
 	case !known && len(s.leases) == maxLeases:
-		return errLimit("leases")
+		return errClusterLimit("leases")
 	case !known:
 		s.leases = slices.Insert(s.leases, at, wanted)
 	case s.leases[at].node != s.origin && s.leases[at].expiryMS > s.clock:
-		setCount(r, 0)
+		setResultCount(r, 0)
 		return nil
 	case c.Note == nil:
 		wanted.note = s.leases[at].note
 	}
 	s.leases[at] = wanted
-	setCount(r, 1)
+	setResultCount(r, 1)
 	return nil
 }
 
 func (l *lease) valid() bool {
-	return l.name != "" && len(l.name) <= maxLeaseNameBytes && utf8.ValidString(l.name) && validNode(l.node) &&
+	return l.name != "" && len(l.name) <= maxLeaseNameBytes && utf8.ValidString(l.name) && isValidNodeID(l.node) &&
 		len(l.note) <= maxLeaseNoteBytes
 }
 

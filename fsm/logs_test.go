@@ -67,7 +67,7 @@ func sameThroughAll(t *testing.T, seed uint64) bool {
 			}
 		}
 		limit = max(limit, logs[0].machine.Stats().Sessions)
-		noteVersions(h, &fsm.Applied{Batches: []fsm.AppliedBatch{{Results: []*fsmpb.Result{want}}}})
+		noteVersions(h, &fsm.ApplyResult{Batches: []fsm.BatchResult{{Results: []*fsmpb.Result{want}}}})
 	}
 	if limit == 0 {
 		t.Errorf("seed %d: the history has made no session", seed)
@@ -89,7 +89,7 @@ type replica struct {
 	machine *fsm.Machine
 	log     interface {
 		Submit(context.Context, *fsmpb.Command) (*fsmpb.Result, uint64, error)
-		Awaits(term uint64, origin string, incarnation uint64) bool
+		NeedsResults(term uint64, origin string, incarnation uint64) bool
 		Start(context.Context) error
 		Close(context.Context) error
 	}
@@ -165,7 +165,7 @@ func newReplica(name string) *replica {
 	f := &replica{name: name}
 	f.machine = fsm.New(
 		fsm.Options{HashSeed: rand.Uint64(), Awaited: func(term uint64, origin string, incarnation uint64) bool {
-			return f.log.Awaits(term, origin, incarnation)
+			return f.log.NeedsResults(term, origin, incarnation)
 		}},
 	)
 	return f
@@ -178,7 +178,7 @@ func overStore(t *testing.T, name string, store storelog.Store, clock *manualClo
 	c.Poll = time.Hour // so it writes only what the test sends
 	c.Fatal = func(err error) { t.Errorf("%s: %v", name, err) }
 	f.log = storelog.New(c, f.machine, storelog.Hooks{
-		Applied: func(*fsm.Applied) {}, Restored: func() {}, Snapshot: func(uint64) {}, Seed: func(context.Context) {},
+		Applied: func(*fsm.ApplyResult) {}, Restored: func() {}, Snapshot: func(uint64) {}, Seed: func(context.Context) {},
 	})
 	return f
 }
@@ -198,7 +198,10 @@ func overRaft(t *testing.T, clock *manualClock) *replica {
 	})
 	f.log = log
 	err := log.Open(f.machine, raftlog.Hooks{
-		Applied: func(*fsm.Applied) {}, Restored: func() {}, Established: func(bool) {}, Leading: func(context.Context) {},
+		Applied: func(
+			*fsm.ApplyResult,
+		) {
+		}, Restored: func() {}, Established: func(bool) {}, Leading: func(context.Context) {},
 		Snapshot: func(uint64) {},
 	})
 	if err != nil {

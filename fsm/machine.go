@@ -25,7 +25,7 @@ type Options struct {
 	// Removed, if not nil, is called with the id and cause of every removed session. It runs on the applying goroutine
 	// with the state locked, so it must not call the Machine. It is not called for sessions discarded by Restore or by the
 	// start of an import (Applied.Emptied).
-	Removed func(session.ID, Cause)
+	Removed func(session.ID, EndCause)
 	// Self returns this node's id. Reads hide the node-local sessions of other nodes. Readers call it with the state
 	// locked. nil = the Machine is not part of a node.
 	Self func() string
@@ -51,9 +51,9 @@ type Machine struct {
 	endsPerEntry int
 	awaited      func(term uint64, origin string, incarnation uint64) bool
 	self         func() string
-	listeners    listeners     // guarded by mu
-	events       *recorder     // nil = events are disabled
-	phase        atomic.Uint32 // copy of state.migration.phase for lock-free reads
+	listeners    listenersByApp // guarded by mu
+	events       *eventRecorder // nil = events are disabled
+	phase        atomic.Uint32  // copy of state.migration.phase for lock-free reads
 }
 
 // New returns a machine in its initial state, which holds only the policy "default" from session.DefaultPolicy.
@@ -71,10 +71,10 @@ func New(o Options) *Machine {
 		m.self = func() string { return "" }
 	}
 	if o.Events {
-		m.events = &recorder{}
+		m.events = &eventRecorder{}
 		m.state.events = m.events
 	}
-	m.listeners = listeners{}
+	m.listeners = listenersByApp{}
 	m.state.removed, m.state.listeners = o.Removed, m.listeners
 	return m
 }
@@ -87,10 +87,10 @@ type state struct {
 	history uint64
 	version uint64 // the highest version assigned to a user or policy
 
-	sessions sessions
-	users    users
-	policies policies
-	seals    seals
+	sessions sessionTable
+	users    userTable
+	policies policyTable
+	seals    sealKeyState
 	arena    mem.Arena
 
 	idem             *ttlmap.Map[idempotentLogin] // by scope
@@ -102,32 +102,32 @@ type state struct {
 	tombstones, bans *ttlmap.Map[tombstone]
 	logouts          *ttlmap.Map[struct{}] // used logout tokens
 
-	snapshots     mem.Snapshots
+	snapshots     mem.SnapshotTracker
 	shared        uint64 // the newest snapshot that was running when the current entry began
 	hasher        mem.Hasher
-	callerSession authorized
-	events        *recorder // nil = events are disabled
-	removed       func(session.ID, Cause)
-	listeners     listeners
+	callerSession authorizedSession
+	events        *eventRecorder // nil = events are disabled
+	removed       func(session.ID, EndCause)
+	listeners     listenersByApp
 	origin        string // the node whose batch is being applied
 	awaited       bool   // a caller waits for that batch's results
 	resultSlot    uint32 // the session in the current command's result; 0 = none
 
 	smallest  NodeMemory
-	staging   staging
+	staging   chunkStaging
 	assembled map[*fsmpb.Chunk]*fsmpb.Command // the large commands that the current entry completes
 
 	leases    []lease // sorted by name
-	activity  activity
+	activity  activityStats
 	migration migrationState
 	limits    session.ClusterLimits
-	quota     quotaWork
+	quota     evictionBudget
 	pinned    uint32 // the user logging in, kept even if its last session is removed
 
-	endedByCommands []Ended // in the current entry
-	emptied         bool    // by the current entry
-	sealQueries     []SealQuery
-	sealReplies     []SealReply
+	endedByCommands []EndedSession // in the current entry
+	emptied         bool           // by the current entry
+	sealQueries     []SealKeyQuery
+	sealReplies     []SealKeyReply
 }
 
 // newState returns the initial state, which holds only the policy "default".
@@ -171,38 +171,38 @@ func (s *state) nextVersion() uint64 {
 	return s.version
 }
 
-// Applied is the outcome of one entry. The caller owns it.
-type Applied struct {
+// ApplyResult is the outcome of one entry. The caller owns it.
+type ApplyResult struct {
 	Index   uint64
 	ClockMS int64 // the replicated clock after the entry
 	// Ignored reports that the entry's epoch differs from its log term. It changed nothing, not even the clock.
 	Ignored bool
-	Batches []AppliedBatch
+	Batches []BatchResult
 	// Ended lists the expired sessions first, then those removed as side effects of commands, each in removal order.
-	Ended []Ended
+	Ended []EndedSession
 	// Emptied reports that an import began and discarded all users and sessions. They are not listed in Ended.
 	Emptied bool
 	// Messages between nodes about seal keys. They are not part of the state, so a node that restores a snapshot misses
 	// them.
-	SealQueries []SealQuery
-	SealReplies []SealReply
+	SealQueries []SealKeyQuery
+	SealReplies []SealKeyReply
 	Events      []Event // in order; nil unless Options.Events is set
 }
 
-// AppliedBatch holds the results of one batch's commands, in order. They have no session payloads unless
+// BatchResult holds the results of one batch's commands, in order. They have no session payloads unless
 // Options.Awaited returns true.
-type AppliedBatch struct {
+type BatchResult struct {
 	Origin      string
 	Incarnation uint64
 	Number      uint64
 	Results     []*fsmpb.Result
 }
 
-// Ended is a session that an entry removed without a command that targets it by id or user.
-type Ended struct {
+// EndedSession is a session that an entry removed without a command that targets it by id or user.
+type EndedSession struct {
 	ID         session.ID
 	Number     uint64
 	User       string
-	Cause      Cause
+	Cause      EndCause
 	DeadlineMS int64 // 0 = never
 }

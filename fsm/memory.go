@@ -32,27 +32,29 @@ func (n NodeMemory) Budget() int64 {
 	return max((n.Bytes-reservedBytes)/stateCopies, n.Bytes/minBudgetPart)
 }
 
-// Replaces reports whether n becomes the cluster's smallest node in place of smallest. departed is a node that has left
-// the cluster, or "".
-func (n NodeMemory) Replaces(smallest NodeMemory, departed string) bool {
+// ReplacesSmallest reports whether n becomes the cluster's smallest node in place of smallest. departed is a node that
+// has left the cluster, or "".
+func (n NodeMemory) ReplacesSmallest(smallest NodeMemory, departed string) bool {
 	return n != smallest &&
 		(smallest.Node == "" || smallest.Node == n.Node || smallest.Node == departed || n.Bytes < smallest.Bytes)
 }
 
-func (n NodeMemory) valid() bool { return validNode(n.Node) && n.Bytes > 0 && n.Bytes <= maxNodeMemory }
+func (n NodeMemory) valid() bool {
+	return isValidNodeID(n.Node) && n.Bytes > 0 && n.Bytes <= maxNodeMemory
+}
 
 func (s *state) reportMemory(c *fsmpb.ReportMemory) *session.Error {
 	switch reported := (NodeMemory{Node: s.origin, Bytes: c.Bytes}); {
 	case !reported.valid():
 		return errMalformed()
-	case reported.Replaces(s.smallest, c.Departed):
+	case reported.ReplacesSmallest(s.smallest, c.Departed):
 		s.smallest = reported
 	}
 	return nil
 }
 
-// SmallestNode returns the node that determines the cluster's budget.
-func (m *Machine) SmallestNode() NodeMemory {
+// MinMemoryNode returns the node that determines the cluster's budget.
+func (m *Machine) MinMemoryNode() NodeMemory {
 	return withReadLock(m, func(s *state) NodeMemory { return s.smallest })
 }
 
@@ -71,9 +73,9 @@ type memoryUse struct {
 func (s *state) memoryUse() memoryUse {
 	users := s.users.accounts.Len() + s.users.shells
 	u := memoryUse{total: s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes}
-	pool := s.applicationPool()
+	pool := s.applicationBudget()
 	for _, a := range s.users.applications {
-		plain := a.plainBytes()
+		plain := a.plainKeyBytes()
 		u.total += plain
 		u.applications += plain + a.sessionBytes
 		u.requested += min(a.MaxMemoryBytes, pool)
@@ -84,24 +86,24 @@ func (s *state) memoryUse() memoryUse {
 	return u
 }
 
-// applicationPool is the part of the budget that applications divide among themselves.
-func (s *state) applicationPool() int64 { return s.smallest.Budget() / 4 * 3 }
+// applicationBudget is the part of the budget that applications divide among themselves.
+func (s *state) applicationBudget() int64 { return s.smallest.Budget() / 4 * 3 }
 
-// quotaOf returns the bytes that an application may hold; 0 = no limit, because the cluster has no budget yet.
-func (s *state) quotaOf(a *application) int64 { return s.quotaAt(s.memoryUse(), a) }
+// memoryQuota returns the bytes that an application may hold; 0 = no limit, because the cluster has no budget yet.
+func (s *state) memoryQuota(a *application) int64 { return s.memoryQuotaForUsage(s.memoryUse(), a) }
 
-// quotaAt caps the application's share at the part of the budget that other data leaves free.
-func (s *state) quotaAt(u memoryUse, a *application) int64 {
+// memoryQuotaForUsage caps the application's share at the part of the budget that other data leaves free.
+func (s *state) memoryQuotaForUsage(u memoryUse, a *application) int64 {
 	budget := s.smallest.Budget()
 	if budget == 0 {
 		return a.MaxMemoryBytes
 	}
-	return max(1, min(u.share(a, s.applicationPool()), budget-u.total+a.memoryBytes()))
+	return max(1, min(u.applicationShare(a, s.applicationBudget()), budget-u.total+a.memoryBytes()))
 }
 
-// share divides the pool. Explicit quotas that do not fit shrink in proportion, and leave an eighth to the applications
-// that have none.
-func (u memoryUse) share(a *application, pool int64) int64 {
+// applicationShare divides the pool. Explicit quotas that do not fit shrink in proportion, and leave an eighth to the
+// applications that have none.
+func (u memoryUse) applicationShare(a *application, pool int64) int64 {
 	granted := min(u.requested, pool)
 	if u.sharing > 0 {
 		granted = min(granted, pool-pool/8)
@@ -114,15 +116,15 @@ func (u memoryUse) share(a *application, pool int64) int64 {
 	return int64(share)
 }
 
-// checkGrowth rejects growth of data outside of applications beyond the budget. The part outside of the pool is always
-// available, even while applications exceed quotas that have shrunk.
-func (s *state) checkGrowth(bytes int) *session.Error {
+// checkMemoryGrowth rejects growth of data outside of applications beyond the budget. The part outside of the pool is
+// always available, even while applications exceed quotas that have shrunk.
+func (s *state) checkMemoryGrowth(bytes int) *session.Error {
 	budget := s.smallest.Budget()
 	if bytes <= 0 || budget == 0 {
 		return nil
 	}
 	u := s.memoryUse()
-	if u.total-u.applications+int64(bytes) <= budget-min(u.applications, s.applicationPool()) {
+	if u.total-u.applications+int64(bytes) <= budget-min(u.applications, s.applicationBudget()) {
 		return nil
 	}
 	return session.ErrOutOfMemory()
@@ -134,7 +136,7 @@ func (s *state) mergeWithinBudget(old []byte, changes []*fsmpb.AttributeChange, 
 	if err != nil {
 		return nil, err
 	}
-	return blob, s.checkGrowth(len(blob) - len(old))
+	return blob, s.checkMemoryGrowth(len(blob) - len(old))
 }
 
 // ErrOutOfMemory rejects a transaction that would exceed its application's quota, in the words of Redis.
@@ -144,18 +146,18 @@ const ErrOutOfMemory keyspace.Error = "OOM command not allowed when used memory 
 const maxExtraEviction = 256 << 10
 
 // memoryBytes returns the accounted bytes of an application. They depend on its content alone.
-func (a *application) memoryBytes() int64 { return a.sessionBytes + a.plainBytes() }
+func (a *application) memoryBytes() int64 { return a.sessionBytes + a.plainKeyBytes() }
 
-// plainBytes is the part of memoryBytes that is outside the arena.
-func (a *application) plainBytes() (bytes int64) {
+// plainKeyBytes is the part of memoryBytes that is outside the arena.
+func (a *application) plainKeyBytes() (bytes int64) {
 	for db := range reservationDatabase { // the others have small, fixed bounds
 		bytes += a.tables[db].Bytes
 	}
 	return bytes
 }
 
-// growth returns by how many bytes the transaction grows the databases of clients, and all databases.
-func (o *overlay) growth() (data, total int64) {
+// memoryGrowth returns by how many bytes the transaction grows the databases of clients, and all databases.
+func (o *txOverlay) memoryGrowth() (data, total int64) {
 	var bytes [databaseCount]int64
 	for _, c := range o.cells {
 		switch {
@@ -184,12 +186,12 @@ func (o *overlay) growth() (data, total int64) {
 }
 
 // reserveMemory evicts until the transaction fits into the quota, or at least does not add to the excess.
-func (o *overlay) reserveMemory() error {
-	data, growth := o.growth()
+func (o *txOverlay) reserveMemory() error {
+	data, growth := o.memoryGrowth()
 	if growth <= 0 {
 		return nil
 	}
-	quota, before := o.s.quotaOf(o.app), o.app.memoryBytes()
+	quota, before := o.s.memoryQuota(o.app), o.app.memoryBytes()
 	if data <= 0 { // releasing a lock can take a WATCH or a new script
 		quota += quota / 16
 	}
@@ -210,7 +212,7 @@ func (o *overlay) reserveMemory() error {
 	return nil
 }
 
-func (o *overlay) evictUntil(target int64, class string, evictOne func() bool) {
+func (o *txOverlay) evictUntil(target int64, class string, evictOne func() bool) {
 	var n int64
 	for o.app.memoryBytes() > target && evictOne() {
 		n++
@@ -218,19 +220,19 @@ func (o *overlay) evictUntil(target int64, class string, evictOne func() bool) {
 	o.s.countIncident(o.app, session.IncidentEvicted, class, n)
 }
 
-// inUse reports whether the transaction has accessed a key, which therefore must not be evicted.
-func (o *overlay) inUse(at address) bool {
-	if o.cached(at) == nil {
+// isKeyAccessed reports whether the transaction has accessed a key, which therefore must not be evicted.
+func (o *txOverlay) isKeyAccessed(at keyAddress) bool {
+	if o.cachedKey(at) == nil {
 		return false
 	}
 	o.work += keyspace.ElementCost
 	return true
 }
 
-func (o *overlay) evictAnonymous() bool {
+func (o *txOverlay) evictAnonymous() bool {
 	s, victim := o.s, uint32(0)
 	o.app.anonymous.Ascend(func(seq uint64) bool {
-		if slot := s.sessions.order.Find(seq); !o.inUse(s.keyOf(s.sessions.recs.At(slot)).address) {
+		if slot := s.sessions.order.Find(seq); !o.isKeyAccessed(s.redisKeyOf(s.sessions.recs.At(slot)).keyAddress) {
 			victim = slot
 		}
 		return victim == 0
@@ -242,11 +244,11 @@ func (o *overlay) evictAnonymous() bool {
 	return true
 }
 
-func (o *overlay) evictVolatile() bool {
+func (o *txOverlay) evictVolatile() bool {
 	var victim *kvstore.Item
 	var from int
 	for db := range keyspace.Databases {
-		it := o.app.tables[db].NextToExpire(func(it *kvstore.Item) bool { return o.inUse(address{db, it.Hash}) })
+		it := o.app.tables[db].NextToExpire(func(it *kvstore.Item) bool { return o.isKeyAccessed(keyAddress{db, it.Hash}) })
 		if it != nil && !o.flushed[db] && (victim == nil || it.ExpireAt < victim.ExpireAt) {
 			victim, from = it, db
 		}
@@ -269,11 +271,11 @@ func (s *state) databaseUsage(a *application, db int) session.DatabaseUsage {
 	return u
 }
 
-// describe returns an application with its usage.
-func (s *state) describe(u memoryUse, a *application) session.Application {
-	out := a.public()
+// applicationWithUsage returns an application with its usage.
+func (s *state) applicationWithUsage(u memoryUse, a *application) session.Application {
+	out := a.publicCopy()
 	out.Usage = session.ApplicationUsage{
-		MemoryBytes: a.memoryBytes(), QuotaBytes: s.quotaAt(u, a), Incidents: a.incidents(),
+		MemoryBytes: a.memoryBytes(), QuotaBytes: s.memoryQuotaForUsage(u, a), Incidents: a.incidentCounts(),
 	}
 	out.Usage.UserSessions, out.Usage.UnreadableSessions = a.userSessions, a.unreadable
 	for db := range keyspace.Databases {

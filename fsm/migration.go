@@ -85,12 +85,12 @@ func IsRestore(m MigrationStatus) bool { return strings.HasPrefix(m.Origin, Rest
 // Phase returns MigrationStatus().Phase without locking.
 func (m *Machine) Phase() Phase { return Phase(m.phase.Load()) }
 
-// open reports whether the cluster is serving. Otherwise only migration commands change it, and nothing expires.
-func (s *state) open() bool { return s.migration.phase == PhaseOpen }
+// isServing reports whether the cluster is serving. Otherwise only migration commands change it, and nothing expires.
+func (s *state) isServing() bool { return s.migration.phase == PhaseOpen }
 
-// blockedByPhase reports whether a command must be rejected because the cluster is not open.
-func (s *state) blockedByPhase(c *fsmpb.Command) bool {
-	if s.open() {
+// isBlockedByPhase reports whether a command must be rejected because the cluster is not open.
+func (s *state) isBlockedByPhase(c *fsmpb.Command) bool {
+	if s.isServing() {
 		return false
 	}
 	switch k := c.Kind.(type) {
@@ -113,11 +113,11 @@ func (s *state) blockedByPhase(c *fsmpb.Command) bool {
 func (s *state) checkImport(id uint64, origin string) *session.Error {
 	switch {
 	case s.migration.phase != PhaseRestoring:
-		return errPhase(s.migration.phase)
+		return errWrongPhase(s.migration.phase)
 	case s.migration.origin != origin:
-		return errOrigin()
+		return errOriginMismatch()
 	case s.history != id:
-		return errOverlap()
+		return errMigrationSuperseded()
 	}
 	return nil
 }
@@ -128,11 +128,11 @@ func (s *state) checkImport(id uint64, origin string) *session.Error {
 func (s *state) closeCluster(r *fsmpb.Result) *session.Error {
 	switch {
 	case s.migration.phase == PhaseRestoring:
-		return errPhase(PhaseRestoring)
+		return errWrongPhase(PhaseRestoring)
 	case s.migration.phase == PhaseMigrated:
-	case s.open():
+	case s.isServing():
 		s.migration.phase, s.migration.atMS = PhaseClosed, s.clock
-		s.reportMigration(EventClusterClosed)
+		s.emitMigrationEvent(EventClusterClosed)
 		fallthrough
 	default:
 		s.migration.closeNumber++
@@ -141,50 +141,51 @@ func (s *state) closeCluster(r *fsmpb.Result) *session.Error {
 	return nil
 }
 
-// leaveCluster commits a migration. Before it only this cluster may serve the sessions, and after it only the target.
-func (s *state) leaveCluster(c *fsmpb.LeaveCluster) *session.Error {
+// commitMigration commits a migration. Before it only this cluster may serve the sessions, and after it only the
+// target.
+func (s *state) commitMigration(c *fsmpb.LeaveCluster) *session.Error {
 	switch {
 	case c.Target == "" || len(c.Target) > MaxOriginBytes:
-		return errRecord("target")
+		return errInvalidRecord("target")
 	case s.migration.phase == PhaseMigrated && s.migration.target != c.Target:
-		return errPhase(PhaseMigrated)
+		return errWrongPhase(PhaseMigrated)
 	case s.migration.phase == PhaseMigrated:
 	case s.migration.phase != PhaseClosed || s.migration.closeNumber != c.CloseId:
-		return errReclosed()
+		return errStaleCloseID()
 	default:
 		s.migration.phase, s.migration.target = PhaseMigrated, c.Target
-		s.reportMigration(EventClusterMigrated)
+		s.emitMigrationEvent(EventClusterMigrated)
 	}
 	return nil
 }
 
 func (s *state) openCluster(c *fsmpb.OpenCluster) *session.Error {
 	switch {
-	case s.open():
+	case s.isServing():
 		return nil
 	case !c.Force && s.migration.phase != PhaseClosed:
-		return errPhase(s.migration.phase)
+		return errWrongPhase(s.migration.phase)
 	case s.migration.phase == PhaseRestoring:
 		s.abortRestore()
 	case c.CloseId != 0 && c.CloseId != s.migration.closeNumber:
-		return errReclosed()
+		return errStaleCloseID()
 	}
 	s.resumeServing()
-	s.reportMigration(EventClusterOpened)
+	s.emitMigrationEvent(EventClusterOpened)
 	return nil
 }
 
 // abortRestore resets the cluster to its initial state, except for monotonic counters.
 func (s *state) abortRestore() {
 	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
-	s.reportMigration(EventImportDropped)
+	s.emitMigrationEvent(EventImportDropped)
 	s.history++
-	s.seals.keys = s.sealsOfNodes()
+	s.seals.keys = s.nodeSealKeys()
 	s.migration = migrationState{phase: PhaseRestoring, closeNumber: s.migration.closeNumber}
 	s.clearData()
 	s.policies.add(newPolicy(session.DefaultPolicy(), &s.sessions))
 	s.limits = session.ClusterLimits{OnLimit: session.OnLimitReject}
-	s.reportImported(policiesBefore, limitsBefore)
+	s.emitImportEvents(policiesBefore, limitsBefore)
 }
 
 // resumeServing opens the cluster. Sessions that expired meanwhile are removed as a backlog.
@@ -195,7 +196,7 @@ func (s *state) resumeServing() {
 
 // finishImport completes a restore. Imported users without sessions are then removed gradually, like expired sessions.
 func (s *state) finishImport(c *fsmpb.FinishImport) *session.Error {
-	if s.open() && c.Origin != "" && s.migration.origin == c.Origin {
+	if s.isServing() && c.Origin != "" && s.migration.origin == c.Origin {
 		return errAlreadyRestored()
 	}
 	switch err := s.checkImport(c.ImportId, c.Origin); {
@@ -208,14 +209,14 @@ func (s *state) finishImport(c *fsmpb.FinishImport) *session.Error {
 	default:
 		s.history++
 		s.resumeServing()
-		s.reportMigration(EventImportFinished)
+		s.emitMigrationEvent(EventImportFinished)
 		s.removeBanned()
 	}
 	return nil
 }
 
-// reportMigration emits an event for a migration step, with the current user and session counts.
-func (s *state) reportMigration(kind EventKind) {
+// emitMigrationEvent emits an event for a migration step, with the current user and session counts.
+func (s *state) emitMigrationEvent(kind EventKind) {
 	if s.events == nil {
 		return
 	}
@@ -245,7 +246,7 @@ func (s *state) restoreMigration(m *fsmpb.MigrationState) bool {
 		max(len(m.Origin), len(m.Target)) > MaxOriginBytes || (s.migration.phase == PhaseMigrated) != (m.Target != ""),
 		m.SealOffset > m.SealLast || m.SealLast > s.seals.last || m.Origin == "" && m.SealLast > 0:
 		return false
-	case s.open():
+	case s.isServing():
 		return m.SinceMs == 0
 	case s.migration.phase == PhaseRestoring:
 		return m.Origin != ""

@@ -69,7 +69,7 @@ func TestMigration_ClosedClusterIsFrozen(t *testing.T) {
 	closed := newLog(t, fsm.Options{})
 	closed.must(putUser(account("ann", "$hash", admin)))
 	closed.must(create(trustedLogin(1, "bob")))
-	closed.must(rotate(rotation(1, 2)))
+	closed.must(rotate(rotationRequest(1, 2)))
 	closed.clock += rotateGrace * 40 // past the default grace period, so key 1 is superseded
 	closed.must(closeCluster())
 	full := restoringLog(t, fsm.Options{})

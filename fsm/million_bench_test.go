@@ -39,7 +39,7 @@ func filled(b *testing.B, sessionsPerUser int) *fsm.Machine {
 	return m
 }
 
-func applyBench(b *testing.B, m *fsm.Machine, clock int64, commands ...*fsmpb.Command) *fsm.Applied {
+func applyBench(b *testing.B, m *fsm.Machine, clock int64, commands ...*fsmpb.Command) *fsm.ApplyResult {
 	applied, err := m.Apply(m.Index()+1, term, encode(b, clock, commands...))
 	if err != nil {
 		b.Fatal(err)

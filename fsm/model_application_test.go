@@ -41,7 +41,7 @@ func (s *modelSession) isAnonymous() bool {
 }
 
 // recordEnd records the end of an application session, which is final unless it was idle.
-func (m *model) recordEnd(s *modelSession, cause fsm.Cause) {
+func (m *model) recordEnd(s *modelSession, cause fsm.EndCause) {
 	if s.value == nil || s.isAnonymous() {
 		return
 	}
@@ -267,7 +267,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 		return reply, ""
 	case s == nil:
 		if m.removeDead(k); op.Name == "rename" {
-			return keyspace.Fail(keyspace.Error("ERR no such key")), ""
+			return keyspace.ErrorReply(keyspace.Error("ERR no such key")), ""
 		}
 		return keyspace.Int(0), ""
 	case op.Name == "rename":

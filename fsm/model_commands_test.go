@@ -471,18 +471,18 @@ func (m *model) record(name string, s *modelSession) {
 	m.sessions = append(m.sessions, s)
 }
 
-func (m *model) use(s *modelSession, tickle bool, r *fsmpb.Result) {
-	s.use(m.clock, tickle)
+func (m *model) use(s *modelSession, isTickle bool, r *fsmpb.Result) {
+	s.use(m.clock, isTickle)
 	m.respond(s, r)
 }
 
 // use moves the timers. Where there is no inactivity timeout a tickle is as good as an activity.
-func (s *modelSession) use(clock int64, tickle bool) {
-	if tickle && s.policy.noTickle && !s.permanent {
+func (s *modelSession) use(clock int64, isTickle bool) {
+	if isTickle && s.policy.noTickle && !s.permanent {
 		return
 	}
 	s.lastUse = max(s.lastUse, clock)
-	if !tickle || s.inactivity() == 0 {
+	if !isTickle || s.inactivity() == 0 {
 		s.activity = max(s.activity, clock)
 	}
 }
@@ -643,7 +643,7 @@ func (m *model) revokeUser(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
 
 func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	roles := c.Roles.GetRoles()
-	if !wellFormedVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" {
+	if !isWellFormedVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" {
 		set(r, session.CodeInvalid, "")
 		return
 	}
@@ -729,7 +729,7 @@ func (m *model) lastAdmin(u *modelUser) bool {
 func (m *model) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 	u := m.users[c.User]
 	switch {
-	case c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !wellFormedVerifier(c.Md5Verifier):
+	case c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !isWellFormedVerifier(c.Md5Verifier):
 		set(r, session.CodeInvalid, "")
 	case u == nil || !u.stored || u.password == "" || u.version != c.ExpectedVersion:
 		set(r, session.CodeConflict, "user")

@@ -159,10 +159,10 @@ func compareWithModel(t *testing.T, prepare func(*history)) {
 
 func compareApplied(
 	t *testing.T,
-	got *fsm.Applied,
+	got *fsm.ApplyResult,
 	commands []*fsmpb.Command,
 	results []*fsmpb.Result,
-	ended []fsm.Ended,
+	ended []fsm.EndedSession,
 ) {
 	t.Helper()
 	if !slices.Equal(got.Ended, ended) {
@@ -207,8 +207,8 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	}
 	moving := want.migration
 	moving.Accounts, moving.Sessions = want.accounts(), len(want.sessions)
-	if got.MigrationStatus() != moving || got.History() != want.history {
-		t.Fatalf("moving %+v of history %d, want %+v of %d", got.MigrationStatus(), got.History(), moving, want.history)
+	if got.MigrationStatus() != moving || got.HistoryNumber() != want.history {
+		t.Fatalf("moving %+v of history %d, want %+v of %d", got.MigrationStatus(), got.HistoryNumber(), moving, want.history)
 	}
 	retired := 0
 	for _, s := range want.sessions {
@@ -275,7 +275,7 @@ func compareNetworks(t *testing.T, got *fsm.Machine, want *model) {
 		address := netip.MustParseAddr(text)
 		raw := address.As16()
 		k, _ := countersOf(raw[:], 0)
-		if known := got.KnownNetwork(address); known != (want.networks[k.address] > want.clock) {
+		if known := got.HasRecentLoginFrom(address); known != (want.networks[k.address] > want.clock) {
 			t.Fatalf("the network of %s is known: %v; want the contrary", text, known)
 		}
 	}
@@ -300,7 +300,7 @@ func compareSession(t *testing.T, m *model, s *modelSession, r fsm.Record, ok bo
 	if r.Anonymous != s.isAnonymous() || (r.Application != "") != (s.value != nil) {
 		t.Fatalf("read %+v, want %+v", r, s)
 	}
-	if decoded := asResult(fsm.RecordOf(&want)); !proto.Equal(decoded, want.GetSession()) {
+	if decoded := asResult(fsm.RecordFromResult(&want)); !proto.Equal(decoded, want.GetSession()) {
 		t.Fatalf("RecordOf gives\n%v, want\n%v", decoded, want.GetSession())
 	}
 	if !proto.Equal(asResult(r), want.GetSession()) {
@@ -395,15 +395,16 @@ func compareValues(t *testing.T, h *history, got *fsm.Machine, want *model) {
 		if ok != (u.app != nil) || ok && a.Realm != u.app.put.Settings.Realm {
 			t.Fatalf("application %q: %+v %v", name, a, ok)
 		}
-		access := fsm.Access{Key: keyOf(h.keys[name])}
-		if opened := got.ApplicationOf(access.Key); ok && opened != nil && opened.Name == name {
-			compareKeys(t, h, want, u, func(op *fsmpb.Operation) fsm.DryRun { return got.DryRun(access, transaction(0, op)) })
+		access := fsm.KeyspaceAccess{Key: keyOf(h.keys[name])}
+		if opened := got.AppSettingsByKey(access.Key); ok && opened != nil && opened.Name == name {
+			compareKeys(t, h, want, u,
+				func(op *fsmpb.Operation) fsm.DryRunResult { return got.DryRun(access, transaction(0, op)) })
 		}
 	}
 }
 
 // compareKeys compares GET, DBSIZE and SCAN in database 0.
-func compareKeys(t *testing.T, h *history, want *model, of *modelUser, run func(*fsmpb.Operation) fsm.DryRun) {
+func compareKeys(t *testing.T, h *history, want *model, of *modelUser, run func(*fsmpb.Operation) fsm.DryRunResult) {
 	t.Helper()
 	for n := range historyNames {
 		k, got, text := want.lookup(of, 0, []byte(sessionKey(n))), run(operation("get", sessionKey(n))), ""
@@ -423,7 +424,7 @@ func compareKeys(t *testing.T, h *history, want *model, of *modelUser, run func(
 	var keys, listed []string
 	for _, s := range all {
 		if want.alive(s) && (prefix == "" || s.value.prefix == prefix) {
-			keys = append(keys, fsm.SessionKey(s.key, s.value.prefix))
+			keys = append(keys, fsm.EncodeSessionKey(s.key, s.value.prefix))
 		}
 	}
 	for cursor, more := "0", true; more; more = cursor != "0" {

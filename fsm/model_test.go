@@ -44,11 +44,11 @@ type model struct {
 	spare  int // removals shared by the current entry's logins
 	pinned *modelUser
 
-	byCommands []fsm.Ended // removed as side effects of the current entry's commands
+	byCommands []fsm.EndedSession // removed as side effects of the current entry's commands
 
 	sealKeys    []uint32
 	lastSealKey uint32
-	holders     []fsm.SealHolder
+	holders     []fsm.SealKeyHolder
 	secrets     []modelSecret
 	used        []modelUsed
 
@@ -355,7 +355,7 @@ func (m *model) presentAnywhere(key []byte, validated bool) *modelSession {
 	return m.liveByKey(key)
 }
 
-func (m *model) endNow(s *modelSession, cause fsm.Cause) {
+func (m *model) endNow(s *modelSession, cause fsm.EndCause) {
 	m.byCommands = append(m.byCommands, s.endedBy(cause))
 	m.removeFor(s, cause)
 }
@@ -372,7 +372,7 @@ func (m *model) of(match func(*modelSession) bool) (out []*modelSession) {
 
 func (m *model) remove(s *modelSession) { m.removeFor(s, fsm.CauseRevoked) }
 
-func (m *model) removeFor(s *modelSession, cause fsm.Cause) {
+func (m *model) removeFor(s *modelSession, cause fsm.EndCause) {
 	m.removeDelegated(s)
 	m.recordEnd(s, cause)
 	m.sessions = slices.DeleteFunc(m.sessions, func(o *modelSession) bool { return o == s })
@@ -394,7 +394,7 @@ func (m *model) apply(
 	index uint64,
 	clock int64,
 	commands []*fsmpb.Command,
-) (results []*fsmpb.Result, ended []fsm.Ended) {
+) (results []*fsmpb.Result, ended []fsm.EndedSession) {
 	m.index, m.clock, m.spare, m.byCommands = index, max(m.clock, clock), 4*m.ends, nil
 	m.repeats = slices.DeleteFunc(m.repeats, func(r *modelRepeat) bool { return m.clock >= r.made+600_000 })
 	m.pruneCounters()
@@ -426,7 +426,7 @@ func (m *model) apply(
 }
 
 // endOne performs one removal step, which may remove no session.
-func (m *model) endOne() (*fsm.Ended, bool) {
+func (m *model) endOne() (*fsm.EndedSession, bool) {
 	due := m.of(func(s *modelSession) bool { return s.deadline() <= m.clock })
 	if len(due) > 0 {
 		s := slices.MinFunc(due, func(a, b *modelSession) int {
@@ -454,7 +454,7 @@ func (m *model) endOne() (*fsm.Ended, bool) {
 }
 
 // deathOf is why a dead session is dead.
-func (m *model) deathOf(s *modelSession) fsm.Cause {
+func (m *model) deathOf(s *modelSession) fsm.EndCause {
 	if s.deadline() > m.clock {
 		return fsm.CauseUser
 	}
@@ -467,14 +467,16 @@ func (m *model) deathOf(s *modelSession) fsm.Cause {
 	return fsm.CauseInactive
 }
 
-func (m *model) end(s *modelSession, cause fsm.Cause) *fsm.Ended {
+func (m *model) end(s *modelSession, cause fsm.EndCause) *fsm.EndedSession {
 	e := s.endedBy(cause)
 	m.removeFor(s, cause)
 	return &e
 }
 
-func (s *modelSession) endedBy(cause fsm.Cause) fsm.Ended {
-	return fsm.Ended{ID: s.id, Number: s.number, User: s.user.name, Cause: cause, DeadlineMS: zeroIfNever(s.deadline())}
+func (s *modelSession) endedBy(cause fsm.EndCause) fsm.EndedSession {
+	return fsm.EndedSession{
+		ID: s.id, Number: s.number, User: s.user.name, Cause: cause, DeadlineMS: zeroIfNever(s.deadline()),
+	}
 }
 
 func zeroIfNever(timestamp int64) int64 {

@@ -25,9 +25,9 @@ type policy struct {
 	live          int // stored sessions, neither permanent nor revoked
 	livePermanent int // stored permanent sessions, not revoked
 
-	uses       timer // idle timeout + touch window
-	activities timer // inactivity timeout + prompt period + touch window
-	lifetime   int64 // absolute; forever = none
+	uses       slidingTimer // idle timeout + touch window
+	activities slidingTimer // inactivity timeout + prompt period + touch window
+	lifetime   int64        // absolute; forever = none
 
 	// steps are the shorter lifetimes of sessions created earlier, oldest first, with ascending lifetimes. A policy change
 	// can bring a session's absolute expiry forward, but never postpone it.
@@ -48,9 +48,9 @@ type lifetimeStep struct {
 	lifetime  int64
 }
 
-func newPolicy(p session.Policy, s *sessions) *policy {
+func newPolicy(p session.Policy, s *sessionTable) *policy {
 	n := &policy{
-		uses: timer{lapsed: noLapse}, activities: timer{lapsed: noLapse},
+		uses: slidingTimer{lapsed: noLapse}, activities: slidingTimer{lapsed: noLapse},
 		idle: deadlineHeap{
 			sessions: s,
 		}, absolute: deadlineHeap{sessions: s, posIndex: 1}, inactive: deadlineHeap{sessions: s, posIndex: 2},
@@ -62,11 +62,12 @@ func newPolicy(p session.Policy, s *sessions) *policy {
 
 func (p *policy) setTimers(n session.Policy) {
 	p.Policy = n
-	p.uses.span, p.activities.span, p.lifetime = spans(n)
+	p.uses.span, p.activities.span, p.lifetime = timerDurations(n)
 }
 
-// spans returns how long a session may live after its last use, last activity and creation; forever = the timer is off.
-func spans(p session.Policy) (use, activity, lifetime int64) {
+// timerDurations returns how long a session may live after its last use, last activity and creation; forever = the
+// timer is off.
+func timerDurations(p session.Policy) (use, activity, lifetime int64) {
 	use, activity, lifetime = forever, forever, forever
 	if p.IdleTimeout > 0 {
 		use = (p.IdleTimeout + p.EffectiveTouchWindow()).Milliseconds()
@@ -95,19 +96,19 @@ func (p *policy) absoluteExpiry(created int64) int64 {
 	return created + lifetime
 }
 
-// change applies new timers to all sessions, including active ones, without visiting them. It returns false and changes
-// nothing if too many earlier lifetimes are still in effect.
-func (p *policy) change(n session.Policy, clock int64) bool {
-	use, activity, lifetime := spans(n)
+// updateTimers applies new timers to all sessions, including active ones, without visiting them. It returns false and
+// changes nothing if too many earlier lifetimes are still in effect.
+func (p *policy) updateTimers(n session.Policy, clock int64) bool {
+	use, activity, lifetime := timerDurations(n)
 	if !p.changeLifetime(lifetime) {
 		return false
 	}
-	_, oldest, any := p.idle.min()
-	p.uses.change(use, clock, oldest, any)
-	if _, inactive, some := p.inactive.min(); some && (!any || inactive < oldest) {
-		oldest, any = inactive, true
+	_, oldest, hasSessions := p.idle.min()
+	p.uses.setDuration(use, clock, oldest, hasSessions)
+	if _, inactive, some := p.inactive.min(); some && (!hasSessions || inactive < oldest) {
+		oldest, hasSessions = inactive, true
 	}
-	p.activities.change(activity, clock, oldest, any)
+	p.activities.setDuration(activity, clock, oldest, hasSessions)
 	p.setTimers(n)
 	return true
 }
@@ -143,25 +144,25 @@ func (p *policy) creationTime(clock int64) int64 {
 	return clock
 }
 
-// sessionWindowMS returns the touch window for a per-session timeout.
-func (p *policy) sessionWindowMS(ttl int64) int64 {
+// sessionTouchWindowMS returns the touch window for a per-session timeout.
+func (p *policy) sessionTouchWindowMS(ttl int64) int64 {
 	return p.SessionTouchWindow(time.Duration(ttl) * time.Millisecond).Milliseconds()
 }
 
-func (p *policy) windowMS() int64 { return p.EffectiveTouchWindow().Milliseconds() }
+func (p *policy) touchWindowMS() int64 { return p.EffectiveTouchWindow().Milliseconds() }
 
-// policies holds at most session.MaxPolicies policies. Sessions and users refer to a policy by its index, which is
+// policyTable holds at most session.MaxPolicies policies. Sessions and users refer to a policy by its index, which is
 // stable.
-type policies struct {
+type policyTable struct {
 	byIndex [session.MaxPolicies]*policy
 	n       int
 	top     int // upper bound of the indexes in use
 }
 
 // all returns the policies by index, nil where there is none.
-func (ps *policies) all() []*policy { return ps.byIndex[:ps.top] }
+func (ps *policyTable) all() []*policy { return ps.byIndex[:ps.top] }
 
-func (ps *policies) find(name string) (uint8, *policy) {
+func (ps *policyTable) find(name string) (uint8, *policy) {
 	for i, p := range ps.byIndex[:ps.top] {
 		if p != nil && p.Name == name {
 			return uint8(i), p
@@ -171,32 +172,32 @@ func (ps *policies) find(name string) (uint8, *policy) {
 }
 
 // add stores p at the lowest free index, which must exist.
-func (ps *policies) add(p *policy) {
+func (ps *policyTable) add(p *policy) {
 	i := slices.Index(ps.byIndex[:], nil)
 	ps.byIndex[i] = p
 	ps.n++
 	ps.top = max(ps.top, i+1)
 }
 
-func (ps *policies) remove(i uint8) {
+func (ps *policyTable) remove(i uint8) {
 	ps.byIndex[i] = nil
 	ps.n--
 }
 
 // sorted returns all policies in the order of their names.
-func (ps *policies) sorted() []*policy {
+func (ps *policyTable) sorted() []*policy {
 	all := slices.DeleteFunc(slices.Clone(ps.all()), func(p *policy) bool { return p == nil })
 	slices.SortFunc(all, func(a, b *policy) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 
-// due is a session and its deadline.
-type due struct {
+// sessionDeadline is a session and its deadline.
+type sessionDeadline struct {
 	slot     uint32
 	deadline int64
 }
 
-// first returns the session that expires first, in the total order (deadline, session id) over all policies.
+// nextToExpire returns the session that expires first, in the total order (deadline, session id) over all policies.
 //
 // The order is exact. The deadline of a session s is the minimum of its idle expiry I(s), inactivity expiry J(s) and
 // absolute expiry A(s). In each heap, a finite expiry is a strictly increasing function of the key: timer.expiry adds
@@ -206,10 +207,10 @@ type due struct {
 // inactive heap yields J(s) itself. The minimum over the heads is therefore the minimum of all pairs (I, id), (J, id)
 // and (A, id), which is the minimum (deadline, id). The result does not depend on the order in which the heaps were
 // built.
-func (ps *policies) first() (d due, ok bool) { return firstOf(ps.all()) }
+func (ps *policyTable) nextToExpire() (d sessionDeadline, ok bool) { return earliestDeadline(ps.all()) }
 
-// firstOf is first for a subset of the policies.
-func firstOf(some []*policy) (d due, ok bool) {
+// earliestDeadline is first for a subset of the policies.
+func earliestDeadline(candidates []*policy) (d sessionDeadline, ok bool) {
 	d.deadline = forever
 	var id []byte
 	consider := func(p *policy, slot uint32, deadline int64) {
@@ -218,10 +219,10 @@ func firstOf(some []*policy) (d due, ok bool) {
 		}
 		cid := p.absolute.sessions.recs.At(slot).id[:]
 		if !ok || deadline < d.deadline || bytes.Compare(cid, id) < 0 {
-			d, id, ok = due{slot, deadline}, cid, true
+			d, id, ok = sessionDeadline{slot, deadline}, cid, true
 		}
 	}
-	for _, p := range some {
+	for _, p := range candidates {
 		if p == nil {
 			continue
 		}
@@ -241,9 +242,9 @@ func firstOf(some []*policy) (d due, ok bool) {
 	return d, ok
 }
 
-// timer is a sliding timer of a policy. It computes a session's expiry from its last recorded use, and keeps expired
-// sessions from being revived by a policy change.
-type timer struct {
+// slidingTimer is a sliding timer of a policy. It computes a session's expiry from its last recorded use, and keeps
+// expired sessions from being revived by a policy change.
+type slidingTimer struct {
 	span int64 // forever = none
 
 	// Sessions last recorded at or before lapsed had expired when a change lengthened the span. They stay dead by keeping
@@ -256,7 +257,7 @@ type timer struct {
 const noLapse = int64(-1)
 
 // expiry returns the deadline for a recorded time. It is monotonic in recorded, and strictly increasing where finite.
-func (t *timer) expiry(recorded int64) int64 {
+func (t *slidingTimer) expiry(recorded int64) int64 {
 	switch {
 	case recorded <= t.lapsed:
 		return recorded + min(t.lapsedSpan, t.span)
@@ -266,13 +267,13 @@ func (t *timer) expiry(recorded int64) int64 {
 	return recorded + t.span
 }
 
-// change sets a new span, keeping dead the sessions that expired under the old one. oldest is the earliest recorded
-// time of any session that uses the timer; any is false if there is none.
-func (t *timer) change(span, clock, oldest int64, any bool) {
-	if !any || oldest > t.lapsed {
+// setDuration sets a new span, keeping dead the sessions that expired under the old one. oldest is the earliest
+// recorded time of any session that uses the timer; any is false if there is none.
+func (t *slidingTimer) setDuration(span, clock, oldest int64, hasSessions bool) {
+	if !hasSessions || oldest > t.lapsed {
 		t.lapsed, t.lapsedSpan = noLapse, 0
 	}
-	if span > t.span && any && oldest <= clock-t.span {
+	if span > t.span && hasSessions && oldest <= clock-t.span {
 		if t.lapsed == noLapse {
 			t.lapsedSpan = t.span
 		}
@@ -297,8 +298,8 @@ type heapItem struct {
 // deadlineHeap is an indexed priority queue of sessions. Each session's position is stored in its links, so it can be
 // updated or removed and no stale items accumulate. Storage is paged, so growth never copies.
 type deadlineHeap struct {
-	sessions *sessions
-	posIndex int // this heap's index in sessionLinks.heapPos
+	sessions *sessionTable
+	posIndex int // this heap's index in sessionIndexPositions.heapPos
 	pages    []*[heapPage]heapItem
 	n        uint32
 }
@@ -331,7 +332,7 @@ func (h *deadlineHeap) push(slot uint32, key int64) {
 	}
 	id := &h.sessions.recs.At(slot).id
 	h.n++
-	h.up(h.n-1, heapItem{key: key, slot: slot, prefix: binary.BigEndian.Uint32(id[:])})
+	h.siftUp(h.n-1, heapItem{key: key, slot: slot, prefix: binary.BigEndian.Uint32(id[:])})
 }
 
 // increaseKey updates a session's key, which must not decrease.
@@ -339,7 +340,7 @@ func (h *deadlineHeap) increaseKey(slot uint32, key int64) {
 	i := h.sessions.links.At(slot).heapPos[h.posIndex]
 	item := *h.at(i)
 	item.key = key
-	h.down(i, item)
+	h.siftDown(i, item)
 }
 
 func (h *deadlineHeap) remove(slot uint32) {
@@ -348,9 +349,9 @@ func (h *deadlineHeap) remove(slot uint32) {
 	last := *h.at(h.n)
 	if i != h.n {
 		if i > 0 && h.less(&last, h.at((i-1)/heapArity)) {
-			h.up(i, last)
+			h.siftUp(i, last)
 		} else {
-			h.down(i, last)
+			h.siftDown(i, last)
 		}
 	}
 	// Keep one spare page, so that a heap that oscillates around a page boundary does not allocate each time.
@@ -360,7 +361,7 @@ func (h *deadlineHeap) remove(slot uint32) {
 	}
 }
 
-func (h *deadlineHeap) up(i uint32, item heapItem) {
+func (h *deadlineHeap) siftUp(i uint32, item heapItem) {
 	for i > 0 {
 		parent := (i - 1) / heapArity
 		if !h.less(&item, h.at(parent)) {
@@ -372,7 +373,7 @@ func (h *deadlineHeap) up(i uint32, item heapItem) {
 	h.put(i, item)
 }
 
-func (h *deadlineHeap) down(i uint32, item heapItem) {
+func (h *deadlineHeap) siftDown(i uint32, item heapItem) {
 	for {
 		first := i*heapArity + 1
 		if first >= h.n {

@@ -20,7 +20,7 @@ func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
 	case c.Mode == fsmpb.PutPolicy_MODE_MERGE && old == nil:
 		return session.ErrNoSuchPolicy()
 	case c.ExpectedVersion != nil && (old == nil || *c.ExpectedVersion != old.Version):
-		return session.ErrVersion("policy")
+		return session.ErrVersionMismatch("policy")
 	}
 	var base session.Policy
 	if c.Mode == fsmpb.PutPolicy_MODE_MERGE {
@@ -42,19 +42,19 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *ses
 			before = &was
 		}
 		p.Version = max(s.index, s.version+1)
-		if !old.change(p, s.clock) {
-			return errLifetimes()
+		if !old.updateTimers(p, s.clock) {
+			return errTooManyLifetimeSteps()
 		}
 		s.quota.backlog = true // the change may have expired sessions
 		s.nextVersion()
 	case s.policies.n == session.MaxPolicies:
-		return errLimit("policies")
+		return errClusterLimit("policies")
 	default:
 		p.Version = s.nextVersion()
 		s.policies.add(newPolicy(p, &s.sessions))
 	}
-	setVersion(r, p.Version)
-	s.reportPolicy(before, &p, p.Version)
+	setResultVersion(r, p.Version)
+	s.emitPolicyEvent(before, &p, p.Version)
 	return nil
 }
 
@@ -79,15 +79,15 @@ func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Er
 	case p == nil:
 		return session.ErrNoSuchPolicy()
 	case c.ExpectedVersion != nil && *c.ExpectedVersion != p.Version:
-		return session.ErrVersion("policy")
+		return session.ErrVersionMismatch("policy")
 	case c.Name == session.DefaultPolicyName || p.users > 0 || p.absolute.n > 0 || p.permanent > 0,
 		s.policyUsedByApplication(c.Name):
 		return errPolicyInUse()
 	default:
 		s.policies.remove(index)
 		version := s.nextVersion()
-		setVersion(r, version)
-		s.reportPolicy(&p.Policy, nil, version)
+		setResultVersion(r, version)
+		s.emitPolicyEvent(&p.Policy, nil, version)
 	}
 	return nil
 }
@@ -97,11 +97,11 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 		return err
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.limits.Version {
-		return session.ErrVersion("limits")
+		return session.ErrVersionMismatch("limits")
 	}
 	next := s.limits
 	mergeCount(&next.MaxSessions, c.MaxSessions)
-	onLimits.merge(&next.OnLimit, c.OnLimit) // Validate rejects an unknown one
+	onLimits.decodeInto(&next.OnLimit, c.OnLimit) // Validate rejects an unknown one
 	if field := invalidField(next.Validate()); field != "" {
 		return errInvalid(field)
 	}
@@ -111,7 +111,7 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 		s.events.add(Event{Kind: EventLimitsChanged, Version: next.Version, LimitsBefore: &before, LimitsAfter: &after})
 	}
 	s.limits = next
-	setVersion(r, next.Version)
+	setResultVersion(r, next.Version)
 	return nil
 }
 
@@ -138,8 +138,8 @@ func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, proceed func() bo
 				return session.ErrNoSuchPolicy()
 			}
 			next := *now // change does not write to shared memory
-			if !next.change(p, max(s.clock, nowMS)) {
-				return errLifetimes()
+			if !next.updateTimers(p, max(s.clock, nowMS)) {
+				return errTooManyLifetimeSteps()
 			}
 			v := policyPreview{s: s, index: index, current: now, next: &next, clock: max(s.clock, nowMS), effect: &e}
 			after, done = v.scan(after, last)
@@ -171,17 +171,17 @@ func (v *policyPreview) scan(after, last uint64) (next uint64, done bool) {
 			return after, true
 		}
 		if v.s.sessions.recs.At(slot).policy == v.index {
-			v.count(slot)
+			v.countSession(slot)
 		}
 		after, c = seq, order.Next(c)
 	}
 	return after, false
 }
 
-func (v *policyPreview) count(slot uint32) {
+func (v *policyPreview) countSession(slot uint32) {
 	r := v.s.sessions.recs.At(slot)
 	end := v.expiry(v.current, r)
-	if end <= v.clock || !v.s.alive(slot) {
+	if end <= v.clock || !v.s.isActive(slot) {
 		return
 	}
 	v.effect.Sessions++
@@ -196,9 +196,9 @@ func (v *policyPreview) count(slot uint32) {
 // expiry returns when a session would expire under p. A delegated session never outlives its parent, which has the same
 // policy.
 func (v *policyPreview) expiry(p *policy, r *sessionRec) int64 {
-	end := v.s.expiriesUnder(p, r).first()
-	if r.delegated() {
-		end = min(end, v.s.expiriesUnder(p, v.s.sessions.recs.At(v.s.parentOf(r))).first())
+	end := v.s.expiriesUnderPolicy(p, r).earliest()
+	if r.isDelegated() {
+		end = min(end, v.s.expiriesUnderPolicy(p, v.s.sessions.recs.At(v.s.parentOf(r))).earliest())
 	}
 	return end
 }

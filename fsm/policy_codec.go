@@ -9,8 +9,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// MergePolicy returns the command that changes the fields that ch names, without a caller or an expected version.
-func MergePolicy(name string, ch session.PolicyChange) *fsmpb.PutPolicy {
+// PatchPolicyCommand returns the command that changes the fields that ch names, without a caller or an expected
+// version.
+func PatchPolicyCommand(name string, ch session.PolicyChange) *fsmpb.PutPolicy {
 	put := &fsmpb.PutPolicy{
 		Name: name, Mode: fsmpb.PutPolicy_MODE_MERGE,
 		IdleMs: encodeDuration(ch.IdleTimeout), AbsoluteMs: encodeDuration(ch.AbsoluteLifetime),
@@ -31,9 +32,9 @@ func MergePolicy(name string, ch session.PolicyChange) *fsmpb.PutPolicy {
 	return put
 }
 
-// PutWholePolicy returns the command that creates or replaces a policy, without a caller or an expected version.
-func PutWholePolicy(p session.Policy) *fsmpb.PutPolicy {
-	put := MergePolicy(p.Name, session.PolicyChange{
+// ReplacePolicyCommand returns the command that creates or replaces a policy, without a caller or an expected version.
+func ReplacePolicyCommand(p session.Policy) *fsmpb.PutPolicy {
+	put := PatchPolicyCommand(p.Name, session.PolicyChange{
 		IdleTimeout: &p.IdleTimeout, AbsoluteLifetime: &p.AbsoluteLifetime, TouchWindow: &p.TouchWindow,
 		InactivityTimeout: &p.InactivityTimeout, RotateGrace: &p.RotateGrace, KeyFormat: &p.KeyFormat,
 		Attributes: &p.Attributes, AttributesWrite: &p.AttributesWrite, BindAddress: &p.BindAddress,
@@ -49,8 +50,8 @@ func PutWholePolicy(p session.Policy) *fsmpb.PutPolicy {
 	return put
 }
 
-// MergeLimits returns the command that changes the cluster's limits. nil leaves a field unchanged.
-func MergeLimits(maxSessions *int, onLimit *session.OnLimit) *fsmpb.PutLimits {
+// PatchLimitsCommand returns the command that changes the cluster's limits. nil leaves a field unchanged.
+func PatchLimitsCommand(maxSessions *int, onLimit *session.OnLimit) *fsmpb.PutLimits {
 	return &fsmpb.PutLimits{MaxSessions: encodeCount(maxSessions), OnLimit: onLimits.encode(onLimit)}
 }
 
@@ -105,15 +106,15 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 		}
 	}
 	switch {
-	case !attributesWriters.merge(&p.AttributesWrite, c.AttributesWrite):
+	case !attributesWriters.decodeInto(&p.AttributesWrite, c.AttributesWrite):
 		return p, "attributes_write"
-	case !addressBindings.merge(&p.BindAddress, c.BindAddress):
+	case !addressBindings.decodeInto(&p.BindAddress, c.BindAddress):
 		return p, "bind_address"
-	case !deviceBindings.merge(&p.DeviceBound, c.DeviceBound):
+	case !deviceBindings.decodeInto(&p.DeviceBound, c.DeviceBound):
 		return p, "device_bound"
 	}
-	keyFormats.merge(&p.KeyFormat, c.KeyFormat) // Validate rejects unknown values of these two
-	onLimits.merge(&p.OnLimit, c.OnLimit)
+	keyFormats.decodeInto(&p.KeyFormat, c.KeyFormat) // Validate rejects unknown values of these two
+	onLimits.decodeInto(&p.OnLimit, c.OnLimit)
 	if c.AttributesLocal != nil || p.Attributes == "" {
 		p.Attributes = attributesLocation(c.GetAttributesLocal())
 	}
@@ -143,23 +144,23 @@ func mergeCount(to *int, from *uint32) {
 // decodePolicies validates the policies of an import or a snapshot.
 func (s *state) decodePolicies(c *fsmpb.BeginImport) (policies []*policy, err *session.Error) {
 	if len(c.Policies) > session.MaxPolicies {
-		return nil, errLimit("policies")
+		return nil, errClusterLimit("policies")
 	}
 	names := map[string]bool{}
 	for _, m := range c.Policies {
 		put := m.GetPolicy()
 		if put.GetMode() != fsmpb.PutPolicy_MODE_PUT || put.Caller != nil || put.ExpectedVersion != nil ||
 			m.Version > c.Version || names[put.Name] {
-			return nil, errRecord("policies")
+			return nil, errInvalidRecord("policies")
 		}
 		p, field := parsePolicy(put, session.Policy{Version: m.Version})
 		if field != "" {
-			return nil, errRecord(field)
+			return nil, errInvalidRecord(field)
 		}
 		policies, names[p.Name] = append(policies, newPolicy(p, &s.sessions)), true
 	}
 	if !names[session.DefaultPolicyName] {
-		return nil, errRecord("policies")
+		return nil, errInvalidRecord("policies")
 	}
 	return policies, nil
 }
@@ -176,34 +177,34 @@ func (p *policy) encodeRevisions() *fsmpb.StoredRevisions {
 const maxStoredLifetimes = 4 * maxLifetimeSteps
 
 // decodeRevisions validates a policy's earlier lifetimes and returns their steps.
-func (s *state) decodeRevisions(m *fsmpb.StoredRevisions, b bounds) (*policy, []lifetimeStep, *session.Error) {
+func (s *state) decodeRevisions(m *fsmpb.StoredRevisions, b decodeLimits) (*policy, []lifetimeStep, *session.Error) {
 	_, p := s.policies.find(m.GetPolicy())
 	if p == nil {
-		return nil, nil, errRecord("revisions")
+		return nil, nil, errInvalidRecord("revisions")
 	}
 	if len(m.Lifetimes) > maxStoredLifetimes {
-		return nil, nil, errLimit("revisions")
+		return nil, nil, errClusterLimit("revisions")
 	}
 	var history []lifetimeStep
 	for _, l := range m.Lifetimes {
 		switch {
 		case l.UntilMs < 0 || l.LifetimeMs < 0 || l.LifetimeMs > session.MaxTimeout.Milliseconds():
-			return nil, nil, errRecord("revisions")
+			return nil, nil, errInvalidRecord("revisions")
 		case l.UntilMs > b.createdMS:
-			return nil, nil, errRecord("until_ms")
+			return nil, nil, errInvalidRecord("until_ms")
 		case l.LifetimeMs > 0:
 			history = append(history, lifetimeStep{throughMS: l.UntilMs, lifetime: l.LifetimeMs})
 		}
 	}
-	steps := stepsOf(history, p.lifetime)
+	steps := effectiveLifetimeSteps(history, p.lifetime)
 	if len(steps) > maxLifetimeSteps {
-		return nil, nil, errLimit("revisions")
+		return nil, nil, errClusterLimit("revisions")
 	}
 	return p, steps, nil
 }
 
-// stepsOf returns the steps that give each session the shortest lifetime that applies to it.
-func stepsOf(history []lifetimeStep, lifetime int64) (steps []lifetimeStep) {
+// effectiveLifetimeSteps returns the steps that give each session the shortest lifetime that applies to it.
+func effectiveLifetimeSteps(history []lifetimeStep, lifetime int64) (steps []lifetimeStep) {
 	slices.SortFunc(history, func(a, b lifetimeStep) int {
 		return cmp.Or(cmp.Compare(b.throughMS, a.throughMS), cmp.Compare(a.lifetime, b.lifetime))
 	})
@@ -216,15 +217,16 @@ func stepsOf(history []lifetimeStep, lifetime int64) (steps []lifetimeStep) {
 	return steps
 }
 
-func (t *timer) encodeLapse() *fsmpb.Lapse {
+func (t *slidingTimer) encodeExpiredCutoff() *fsmpb.Lapse {
 	if t.lapsed == noLapse {
 		return nil
 	}
 	return &fsmpb.Lapse{UntilMs: t.lapsed, SpanMs: t.lapsedSpan}
 }
 
-// restoreLapse reports whether m is valid. The sessions that it covers must have expired, or it would end active ones.
-func (t *timer) restoreLapse(m *fsmpb.Lapse, clock int64) bool {
+// restoreExpiredCutoff reports whether m is valid. The sessions that it covers must have expired, or it would end
+// active ones.
+func (t *slidingTimer) restoreExpiredCutoff(m *fsmpb.Lapse, clock int64) bool {
 	if m == nil {
 		return true
 	}

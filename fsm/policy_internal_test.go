@@ -14,7 +14,7 @@ import (
 func TestHeap_MatchesSortedList(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(9, 9))
-	var s sessions
+	var s sessionTable
 	h := deadlineHeap{sessions: &s, posIndex: 1}
 	keys := map[uint32]int64{}
 	for range 3000 {

@@ -217,7 +217,7 @@ func TestLogin_ChoosesPolicy(t *testing.T) {
 	v := l.must(putUser(ann)).GetVersion()
 	w := l.must(putUser(account("bob", "hash"))).GetVersion()
 	as := func(n int, user string, version uint64, policy string) *fsmpb.Command {
-		c := login(n, user, version)
+		c := loginRequest(n, user, version)
 		c.GetCreateSession().Policy = policy
 		return c
 	}
@@ -305,7 +305,7 @@ func deadlines(m *fsm.Machine, policy string) map[session.ID]int64 {
 	for _, permanent := range []bool{false, true} {
 		for after, done := uint64(0), false; !done; {
 			var part []fsm.Record
-			part, after, done = m.ListOfAllNodes(
+			part, after, done = m.ListClusterSessions(
 				session.Filter{Policy: policy, Permanent: permanent}, after, 0, session.MaxPageSize, fsm.MaxScan)
 			for _, r := range part {
 				out[r.ID] = r.DeadlineMS

@@ -421,7 +421,7 @@ func TestLimitUsed(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	want := func(share float64) {
 		t.Helper()
-		if got := l.m.LimitUsed(); got != share {
+		if got := l.m.SessionLimitUsage(); got != share {
 			t.Errorf("the fullest limit is used by %v, want %v", got, share)
 		}
 	}

@@ -21,8 +21,8 @@ func (m *Machine) FormatLevel() uint32 {
 	return withReadLock(m, func(s *state) uint32 { return s.level })
 }
 
-// History returns the history number, which starts at 1 and increases with each restore.
-func (m *Machine) History() uint64 {
+// HistoryNumber returns the history number, which starts at 1 and increases with each restore.
+func (m *Machine) HistoryNumber() uint64 {
 	return withReadLock(m, func(s *state) uint64 { return s.history })
 }
 
@@ -48,7 +48,7 @@ func (m *Machine) SessionByKey(h session.KeyHash) (Record, bool) {
 	if slot == 0 {
 		return Record{}, false
 	}
-	r := m.state.record(slot)
+	r := m.state.sessionRecord(slot)
 	if state == keyInGrace {
 		r.Rotate, r.KeyExpiryMS = !m.state.sessions.recs.At(slot).needsDevice(), 0
 	}
@@ -60,16 +60,16 @@ func (m *Machine) SessionByKey(h session.KeyHash) (Record, bool) {
 func (m *Machine) KeyExpiry(h session.KeyHash) (ms int64, rotated bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot := m.state.findRetired(h)
+	slot := m.state.findByRetiredKey(h)
 	if slot == 0 {
-		slot = m.state.findKey(h)
-		if slot == 0 || !m.state.servedBy(m.self(), slot) {
+		slot = m.state.findByKeyHash(h)
+		if slot == 0 || !m.state.isServedBy(m.self(), slot) {
 			return 0, false
 		}
 		ms = m.state.keyExpiry(slot)
 		return ms, ms != 0
 	}
-	if !m.state.servedBy(m.self(), slot) {
+	if !m.state.isServedBy(m.self(), slot) {
 		return 0, false
 	}
 	p := m.state.keyHistoryOf(slot)
@@ -86,24 +86,24 @@ func (m *Machine) SessionBySupersededKey(h session.KeyHash) (Record, bool) {
 	if state != keySuperseded && (state == keyUnknown || m.state.keyExpiry(slot) == 0) {
 		return Record{}, false
 	}
-	return m.state.record(slot), true
+	return m.state.sessionRecord(slot), true
 }
 
 // SessionByID finds an active session.
 func (m *Machine) SessionByID(id session.ID) (Record, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot := m.state.findServed(m.self(), id)
+	slot := m.state.findServedSession(m.self(), id)
 	if slot == 0 {
 		return Record{}, false
 	}
-	return m.state.record(slot), true
+	return m.state.sessionRecord(slot), true
 }
 
 // userRecord returns a user, without counting other nodes' local sessions.
 func (m *Machine) userRecord(slot uint32) UserRecord {
 	u := m.state.userRecord(slot)
-	u.Sessions -= m.state.ownedByOthers(m.self(), slot)
+	u.Sessions -= m.state.countOnOtherNodes(m.self(), slot)
 	return u
 }
 
@@ -191,7 +191,7 @@ type Stats struct {
 func (m *Machine) Stats() Stats {
 	return withReadLock(m, func(s *state) Stats {
 		return Stats{
-			Sessions: s.sessions.n - s.ownedByOthers(m.self(), 0), Users: s.users.accounts.Len(), ShellUsers: s.users.shells,
+			Sessions: s.sessions.n - s.countOnOtherNodes(m.self(), 0), Users: s.users.accounts.Len(), ShellUsers: s.users.shells,
 			Addresses: s.sessions.byAddress.Len, Policies: s.policies.n, BlobBytes: s.arena.Bytes,
 			IdempotencyRecords: s.idem.Len(), AttemptCounters: s.attempts.Len(), KnownNetworks: s.knownNetworks.Len(),
 			UsedChallenges: s.usedChallenges.Len(), PendingPurges: s.users.purges,
@@ -200,11 +200,11 @@ func (m *Machine) Stats() Stats {
 	})
 }
 
-// LimitUsed returns the highest utilization, as a fraction, of any policy's or the cluster's max_sessions limit that
-// rejects logins when full. It returns 0 if there is no such limit.
-func (m *Machine) LimitUsed() float64 { return withReadLock(m, (*state).limitUsed) }
+// SessionLimitUsage returns the highest utilization, as a fraction, of any policy's or the cluster's max_sessions limit
+// that rejects logins when full. It returns 0 if there is no such limit.
+func (m *Machine) SessionLimitUsage() float64 { return withReadLock(m, (*state).sessionLimitUsage) }
 
-func (s *state) limitUsed() (greatest float64) {
+func (s *state) sessionLimitUsage() (greatest float64) {
 	use := func(limit int, o session.OnLimit, scope quotaScope) {
 		if limit > 0 && !o.Evicts() {
 			greatest = max(greatest, float64(scope.count())/float64(limit))
@@ -212,9 +212,9 @@ func (s *state) limitUsed() (greatest float64) {
 	}
 	for i, p := range s.policies.all() {
 		if p != nil {
-			use(p.MaxSessions, p.OnLimit, policySessions{s: s, policy: uint8(i), countPermanent: p.PermanentCounted})
+			use(p.MaxSessions, p.OnLimit, policyQuotaScope{s: s, policy: uint8(i), countPermanent: p.PermanentCounted})
 		}
 	}
-	use(s.limits.MaxSessions, s.limits.OnLimit, allSessions{s: s})
+	use(s.limits.MaxSessions, s.limits.OnLimit, clusterQuotaScope{s: s})
 	return greatest
 }

@@ -55,11 +55,11 @@ type Attribute struct {
 	Value []byte
 }
 
-// record returns a copy of a session.
-func (s *state) record(slot uint32) Record { return s.recordOf(slot, "") }
+// sessionRecord returns a copy of a session.
+func (s *state) sessionRecord(slot uint32) Record { return s.sessionRecordWithUser(slot, "") }
 
-// recordOf is record for a caller that may already have the user's name, which saves an allocation.
-func (s *state) recordOf(slot uint32, user string) Record {
+// sessionRecordWithUser is record for a caller that may already have the user's name, which saves an allocation.
+func (s *state) sessionRecordWithUser(slot uint32, user string) Record {
 	r := s.sessions.recs.At(slot)
 	p, e, related := s.policies.byIndex[r.policy], s.publicExpiries(r), s.relationsOf(r)
 	if user == "" {
@@ -67,15 +67,17 @@ func (s *state) recordOf(slot uint32, user string) Record {
 	}
 	out := Record{
 		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
-		Roles: roleSets.domain[s.rolesOf(r)], Methods: methodSets.domain[r.methods], AuthMS: s.authMS(r),
+		Roles: roleSets.domain[s.effectiveRoles(r)], Methods: methodSets.domain[r.methods], AuthMS: s.lastAuthMS(r),
 		Rotate:    r.roles != s.rolesAfterRotation(r) && !r.needsDevice(), // a device rotates its session by itself
-		CreatedMS: r.createdMS, LastUseMS: r.lastUseMS, LastActivityMS: r.lastActivity(s.extrasOf(r)),
-		AbsoluteExpiryMS: orZero(e.absolute), DeadlineMS: orZero(e.first()),
-		IdleMS: s.idleMS(r), WindowMS: s.windowMS(r), InactivityMS: s.inactivityMS(r), NoTickle: p.NoTickle,
-		Permanent: r.permanent(), BindAddress: s.binding(r), DeviceBound: s.deviceBound(slot), KeyExpiryMS: s.keyExpiry(slot),
+		CreatedMS: r.createdMS, LastUseMS: r.lastUseMS, LastActivityMS: r.lastActivity(s.optionalFieldsOf(r)),
+		AbsoluteExpiryMS: foreverToZero(e.absolute), DeadlineMS: foreverToZero(e.earliest()),
+		IdleMS: s.idleTimeoutMS(r), WindowMS: s.touchWindowMS(r), InactivityMS: s.inactivityTimeoutMS(r),
+		NoTickle:  p.NoTickle,
+		Permanent: r.isPermanent(), BindAddress: s.addressBinding(r), DeviceBound: s.isDeviceBound(slot),
+		KeyExpiryMS:     s.keyExpiry(slot),
 		AttributesWrite: p.AttributesWrite, AttributesLocal: p.Attributes == session.AttributesLocal,
-		Attributes: attributesOf(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
-		Address: addressOf(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
+		Attributes: decodeAttributes(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
+		Address: parseAddress(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
 		Label: related.label, Parent: related.parent, ApplicationKey: s.users.applications[r.user] != nil,
 	}
 	if a := s.applicationOf(r); a != nil {
@@ -95,12 +97,12 @@ type sessionPayload struct {
 	address [16]byte
 }
 
-// sessionResult returns a session as a command's result. user is as in recordOf.
-func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
+// setSessionResult returns a session as a command's result. user is as in sessionRecordWithUser.
+func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
 	if s.resultSlot = slot; !s.awaited {
 		return
 	}
-	r := s.recordOf(slot, user)
+	r := s.sessionRecordWithUser(slot, user)
 	p := &sessionPayload{id: r.ID, address: r.Address.As16(), state: fsmpb.SessionState{
 		Seq: r.Seq, Number: r.Number, User: r.User, Policy: r.Policy,
 		Roles: roleSets.encode(r.Roles), Methods: methodSets.encode(r.Methods), AuthMs: r.AuthMS, Rotate: r.Rotate,
@@ -111,7 +113,7 @@ func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
 		DeviceBound: r.DeviceBound, KeyExpiryMs: r.KeyExpiryMS,
 		AttributesWrite: attributesWriters.encode(&r.AttributesWrite), AttributesLocal: r.AttributesLocal,
 		Attributes: encodeAttributes(r.Attributes), AttributesVersion: r.AttributesVersion,
-		UserAgent: r.UserAgent, Label: r.Label, Parent: bytesOrNone(r.Parent),
+		UserAgent: r.UserAgent, Label: r.Label, Parent: identityHashBytes(r.Parent),
 	}}
 	if p.state.Id = p.id[:]; r.Address.IsValid() {
 		p.state.Address = p.address[:]
@@ -120,9 +122,9 @@ func (s *state) sessionResult(slot uint32, user string, out *fsmpb.Result) {
 	out.Payload = &p.payload
 }
 
-// RecordOf returns the session in a result, which must have one. Results do not carry ApplicationKey, and are never
-// about the session keys of applications.
-func RecordOf(result *fsmpb.Result) Record {
+// RecordFromResult returns the session in a result, which must have one. Results do not carry ApplicationKey, and are
+// never about the session keys of applications.
+func RecordFromResult(result *fsmpb.Result) Record {
 	m := result.GetSession()
 	r := Record{
 		Seq: m.Seq, Number: m.Number, User: m.User, Policy: m.Policy,
@@ -133,7 +135,7 @@ func RecordOf(result *fsmpb.Result) Record {
 		Permanent: m.Permanent, BindAddress: addressBindings.decode(m.BindAddress),
 		DeviceBound: m.DeviceBound, KeyExpiryMS: m.KeyExpiryMs,
 		AttributesWrite: attributesWriters.decode(m.AttributesWrite), AttributesLocal: m.AttributesLocal,
-		AttributesVersion: m.AttributesVersion, Address: addressOf(m.Address), UserAgent: m.UserAgent, Label: m.Label,
+		AttributesVersion: m.AttributesVersion, Address: parseAddress(m.Address), UserAgent: m.UserAgent, Label: m.Label,
 	}
 	copy(r.ID[:], m.Id)
 	copy(r.Parent[:], m.Parent)

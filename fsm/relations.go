@@ -12,8 +12,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// relations are a session's optional parent, identity and label. They are one immutable blob, referenced by extras.
-type relations struct {
+// sessionRelations are a session's optional parent, identity and label. They are one immutable blob, referenced by
+// extras.
+type sessionRelations struct {
 	parent session.ID // of a delegated session; zero = none
 	// subject and sid identify the user and the session at an identity provider; zero = none.
 	subject, sid session.IdentityHash
@@ -22,20 +23,20 @@ type relations struct {
 
 const relationsHead = session.IDBytes + 2*len(session.IdentityHash{})
 
-// hasRelations is a login or a stored session.
-type hasRelations interface {
+// relationsMessage is a login or a stored session.
+type relationsMessage interface {
 	GetLabel() string
 	GetSubjectHash() []byte
 	GetSidHash() []byte
 }
 
 // parseRelations validates all relations but the parent. field names the invalid one.
-func parseRelations(m hasRelations) (x relations, field string) {
+func parseRelations(m relationsMessage) (x sessionRelations, field string) {
 	var ok bool
-	if x.subject, ok = identityHash(m.GetSubjectHash()); !ok {
+	if x.subject, ok = parseIdentityHash(m.GetSubjectHash()); !ok {
 		return x, "subject_hash"
 	}
-	if x.sid, ok = identityHash(m.GetSidHash()); !ok || len(m.GetSidHash()) > 0 && len(m.GetSubjectHash()) == 0 {
+	if x.sid, ok = parseIdentityHash(m.GetSidHash()); !ok || len(m.GetSidHash()) > 0 && len(m.GetSubjectHash()) == 0 {
 		return x, "sid_hash"
 	}
 	if x.label = m.GetLabel(); session.ValidateLabel(x.label) != nil {
@@ -45,8 +46,8 @@ func parseRelations(m hasRelations) (x relations, field string) {
 }
 
 // encode returns nil for a session that has none.
-func (x *relations) encode() []byte {
-	if *x == (relations{}) {
+func (x *sessionRelations) encode() []byte {
+	if *x == (sessionRelations{}) {
 		return nil
 	}
 	out := make([]byte, 0, relationsHead+len(x.label))
@@ -54,30 +55,32 @@ func (x *relations) encode() []byte {
 	return append(out, x.label...)
 }
 
-func decodeRelations(b []byte) (x relations) {
+func decodeRelations(b []byte) (x sessionRelations) {
 	b = b[copy(x.parent[:], b):]
 	b = b[copy(x.subject[:], b):]
 	x.label = string(b[copy(x.sid[:], b):])
 	return x
 }
 
-func (s *state) relationsOf(r *sessionRec) relations {
+func (s *state) relationsOf(r *sessionRec) sessionRelations {
 	if r.flags&sessionRelated == 0 {
-		return relations{}
+		return sessionRelations{}
 	}
-	return decodeRelations(s.arena.Get(s.extrasOf(r).related))
+	return decodeRelations(s.arena.Get(s.optionalFieldsOf(r).related))
 }
 
-// delegated reports whether the session was created by another session of its user, its parent.
-func (r *sessionRec) delegated() bool { return r.methods == methodDelegation }
+// isDelegated reports whether the session was created by another session of its user, its parent.
+func (r *sessionRec) isDelegated() bool { return r.methods == methodDelegation }
 
 // parentOf returns the parent of a delegated session. The parent is always removed after its delegated sessions.
 func (s *state) parentOf(r *sessionRec) uint32 {
-	return s.findID(session.ID(s.arena.Get(s.extrasOf(r).related)[:session.IDBytes]))
+	return s.findByID(session.ID(s.arena.Get(s.optionalFieldsOf(r).related)[:session.IDBytes]))
 }
 
-// parentAlive returns false for a delegated session whose parent is dead, whatever its own timers say.
-func (s *state) parentAlive(r *sessionRec) bool { return !r.delegated() || s.alive(s.parentOf(r)) }
+// isParentAlive returns false for a delegated session whose parent is dead, whatever its own timers say.
+func (s *state) isParentAlive(r *sessionRec) bool {
+	return !r.isDelegated() || s.isActive(s.parentOf(r))
+}
 
 // identityEntry indexes a session by provider identity. A session has one entry for its subject and one for its SID.
 type identityEntry struct {
@@ -85,7 +88,7 @@ type identityEntry struct {
 	seq  uint64
 }
 
-func newIdentities() *btree.BTreeG[identityEntry] {
+func newIdentityIndex() *btree.BTreeG[identityEntry] {
 	return btree.NewG(accountsDegree, func(a, b identityEntry) bool {
 		if a.hash == b.hash {
 			return a.seq < b.seq
@@ -102,7 +105,7 @@ func newIdentities() *btree.BTreeG[identityEntry] {
 func (s *state) indexRelations(slot uint32) {
 	rec := s.sessions.recs.At(slot)
 	x := s.relationsOf(rec)
-	if rec.delegated() {
+	if rec.isDelegated() {
 		parent := s.parentOf(rec)
 		if s.sessions.delegated == nil {
 			s.sessions.delegated = map[uint32][]uint32{}
@@ -134,7 +137,7 @@ func (s *state) unindexRelations(slot uint32) {
 	if rec.flags&sessionRelated == 0 {
 		return
 	}
-	if rec.delegated() {
+	if rec.isDelegated() {
 		parent := s.parentOf(rec)
 		if all := s.sessions.delegated[parent]; all != nil { // nil while the parent itself is being removed
 			all = slices.DeleteFunc(all, func(child uint32) bool { return child == slot })
@@ -162,13 +165,13 @@ func (s *state) findByIdentity(hash session.IdentityHash) (slot uint32) {
 	return slot
 }
 
-// identityHash converts bytes to a hash; empty input is the zero hash. It returns false if the length is wrong.
-func identityHash(b []byte) (h session.IdentityHash, ok bool) {
+// parseIdentityHash converts bytes to a hash; empty input is the zero hash. It returns false if the length is wrong.
+func parseIdentityHash(b []byte) (h session.IdentityHash, ok bool) {
 	return h, len(b) == 0 || len(b) == copy(h[:], b) && len(b) == len(h)
 }
 
-// bytesOrNone is the inverse of identityHash.
-func bytesOrNone(h [16]byte) []byte {
+// identityHashBytes is the inverse of parseIdentityHash.
+func identityHashBytes(h [16]byte) []byte {
 	if h == ([16]byte{}) {
 		return nil
 	}
@@ -177,8 +180,8 @@ func bytesOrNone(h [16]byte) []byte {
 
 // delegateSession creates a delegated session.
 func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *session.Error {
-	key, isKey := keyHash(c.NewKeyHash)
-	id, isID := sessionID(c.Id)
+	key, isKey := parseKeyHash(c.NewKeyHash)
+	id, isID := parseSessionID(c.Id)
 	if !isKey || !isID {
 		return errMalformed()
 	}
@@ -186,47 +189,48 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 		return errInvalid("label")
 	}
 	if len(c.UserAgent) > session.MaxUserAgentBytes {
-		return errLimit("user_agent")
+		return errClusterLimit("user_agent")
 	}
-	presented, err := s.resolvePresented(c, c.Caller)
+	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(s.mayDelegate(c, presented.slot), s.checkGrowth(sessionRecordBytes+len(c.UserAgent))); err != nil {
+	if err := cmp.Or(s.checkDelegation(c, presented.slot),
+		s.checkMemoryGrowth(sessionRecordBytes+len(c.UserAgent))); err != nil {
 		return err
 	}
-	if s.keyTaken(key) || s.findID(id) != 0 {
-		return errChanged("key_hash")
+	if s.isKeyTaken(key) || s.findByID(id) != 0 {
+		return errConcurrentChange("key_hash")
 	}
 	if c.Caller == nil {
 		s.setSessionActor(presented.slot, c.Address)
 	}
 	slot := s.createDelegated(c, presented.slot, key, id)
-	s.use(presented.slot, false)
-	s.sessionResult(slot, "", r)
+	s.recordTouch(presented.slot, false)
+	s.setSessionResult(slot, "", r)
 	return nil
 }
 
-// mayDelegate checks whether parent may have another delegated session.
-func (s *state) mayDelegate(c *fsmpb.DelegateSession, parent uint32) *session.Error {
+// checkDelegation checks whether parent may have another delegated session.
+func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *session.Error {
 	rec := s.sessions.recs.At(parent)
 	switch {
-	case rec.delegated():
+	case rec.isDelegated():
 		return session.ErrNestedDelegation()
 	case s.users.applications[rec.user] != nil:
-		return errRole() // an application key grants only keyspace access
+		return errMissingRole() // an application key grants only keyspace access
 	case rec.needsDevice():
-		return session.ErrDeviceProof() // a stolen cookie would yield a key that needs no device
+		return session.ErrDeviceProofRequired() // a stolen cookie would yield a key that needs no device
 	case len(s.sessions.delegated[parent]) >= session.MaxDelegatedSessions:
 		return session.ErrTooManyDelegated()
 	case s.sessions.n >= maxSessions:
-		return errLimit("sessions")
+		return errClusterLimit("sessions")
 	case c.IdleMs == nil:
 		return nil
-	case rec.permanent():
-		return errPermanentIdle()
+	case rec.isPermanent():
+		return errIdleOnPermanent()
 	}
-	if _, isValid := idleOverride(*c.IdleMs); !isValid {
+	if _, isValid := parseIdleOverride(*c.IdleMs); !isValid {
 		return errInvalid("idle_timeout_s")
 	}
 	return nil
@@ -237,23 +241,23 @@ func (s *state) createDelegated(c *fsmpb.DelegateSession, parent uint32, key ses
 	parentRec := *s.sessions.recs.At(parent)
 	rec := s.newSession(parentRec.user, parentRec.policy)
 	rec.key, rec.id, rec.agent = key, id, s.arena.Put([]byte(c.UserAgent))
-	rec.roles, rec.methods = s.rolesOf(&parentRec), methodDelegation
+	rec.roles, rec.methods = s.effectiveRoles(&parentRec), methodDelegation
 	rec.flags = sessionRelated | parentRec.flags&(sessionPermanent|sessionAddressBound|sessionNodeLocal)
 	copy(rec.address[:], c.Address)
-	x := extras{node: s.extrasOf(&parentRec).node}
-	if !parentRec.permanent() {
+	x := optionalFields{node: s.optionalFieldsOf(&parentRec).node}
+	if !parentRec.isPermanent() {
 		rec.flags |= sessionIdleOverride // 0 = none
-		if idle, _ := idleOverride(c.GetIdleMs()); idle != 0 {
-			x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.byIndex[parentRec.policy].sessionWindowMS(c.GetIdleMs())
+		if idle, _ := parseIdleOverride(c.GetIdleMs()); idle != 0 {
+			x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.byIndex[parentRec.policy].sessionTouchWindowMS(c.GetIdleMs())
 		}
 	}
-	related := relations{parent: parentRec.id, label: c.Label}
+	related := sessionRelations{parent: parentRec.id, label: c.Label}
 	x.related = s.arena.Put(related.encode())
-	s.setExtras(&rec, x)
+	s.setOptionalFields(&rec, x)
 	slot := s.storeSession(rec)
-	s.activity.current().logins++
+	s.activity.currentStep().logins++
 	if s.events != nil {
-		s.reportSession(EventLogin, slot, func(e *Event) { e.Method, e.UserAgent = "delegation", c.UserAgent })
+		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method, e.UserAgent = "delegation", c.UserAgent })
 	}
 	return slot
 }
@@ -264,16 +268,16 @@ const MaxIdentityRevocations = 512
 // logoutIdentity revokes the sessions of a user who logged out at an identity provider. Only the command that revokes
 // the last session consumes the logout token, so the provider can resend it if the node fails earlier.
 func (s *state) logoutIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.Error {
-	subject, isSubject := identityHash(c.SubjectHash)
-	sid, isSID := identityHash(c.SidHash)
-	token, isToken := identityHash(c.TokenHash)
+	subject, isSubject := parseIdentityHash(c.SubjectHash)
+	sid, isSID := parseIdentityHash(c.SidHash)
+	token, isToken := parseIdentityHash(c.TokenHash)
 	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > session.MaxIdentityRealms ||
 		(token == session.IdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
 		return errMalformed()
 	}
 	by, err := s.authorize(c.Caller, 0)
 	if err == nil && !by.mayActForOthers() {
-		err = errRole()
+		err = errMissingRole()
 	}
 	if err == nil && c.TokenExpiryMs != 0 {
 		err = s.checkLogoutToken(token, c.TokenExpiryMs)
@@ -292,7 +296,7 @@ func (s *state) logoutIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 	if c.TokenExpiryMs != 0 && !more {
 		s.logouts.Put(ttlmap.Entry[struct{}]{Key: paddedKey(token), ExpiryMS: c.TokenExpiryMs}, session.MaxLogoutTokens)
 	}
-	setCount(r, count)
+	setResultCount(r, count)
 	r.More = more
 	return nil
 }
@@ -314,9 +318,9 @@ func (s *state) checkLogoutToken(token session.IdentityHash, endMS int64) *sessi
 	case endMS <= s.clock || endMS > s.clock+session.MaxLogoutTokenLifetime.Milliseconds():
 		return errInvalid("token")
 	case s.logouts.Get(paddedKey(token), s.clock) != nil:
-		return session.ErrLogoutRepeated()
+		return session.ErrLogoutTokenReused()
 	case s.logouts.Len() >= session.MaxLogoutTokens:
-		return errLimit("tokens")
+		return errClusterLimit("tokens")
 	}
 	return nil
 }
@@ -332,7 +336,7 @@ func (s *state) revokeByIdentity(hash session.IdentityHash) (count uint64, more 
 		if slot == 0 {
 			return count, false
 		}
-		if !s.alive(slot) {
+		if !s.isActive(slot) {
 			s.removeDead(slot)
 			continue
 		}

@@ -160,7 +160,7 @@ func TestDelegated_InheritsParentRights(t *testing.T) {
 	again := delegation(2, 3)
 	again.Address = goldenAddress(1)
 	l.wantCode(delegate(again), session.CodeForbidden)
-	proof := rotation(2, 3)
+	proof := rotationRequest(2, 3)
 	proof.Address, proof.Reauthentication = goldenAddress(1), &fsmpb.Reauthentication{UserVersion: version}
 	l.wantCode(rotate(proof), session.CodeForbidden)
 	l.must(putUser(account("root", "$hash", admin)))

@@ -17,12 +17,12 @@ import (
 // Restore replaces the state with a snapshot, which it reads exactly to its end. It builds the new state first, with
 // bounded extra memory, so the old state is kept on error.
 func (m *Machine) Restore(r io.Reader) error {
-	b := &builder{state: emptyState(m.seed)}
-	if err := b.read(r); err != nil {
+	b := &stateBuilder{state: emptyState(m.seed)}
+	if err := b.readSnapshot(r); err != nil {
 		return fmt.Errorf("restore state: %w", err)
 	}
 	b.events, b.removed, b.listeners = m.events, m.state.removed, m.listeners
-	m.locked(func() {
+	m.withWriteLock(func() {
 		m.state = b.state
 		m.phase.Store(uint32(b.migration.phase))
 		m.restores++
@@ -31,9 +31,9 @@ func (m *Machine) Restore(r io.Reader) error {
 	return nil
 }
 
-// builder builds a state from a snapshot. Checksums detect corruption, but it validates every record all the same, and
-// rejects a state that no log can produce.
-type builder struct {
+// stateBuilder builds a state from a snapshot. Checksums detect corruption, but it validates every record all the same,
+// and rejects a state that no log can produce.
+type stateBuilder struct {
 	*state
 	lastSeq        uint64   // from the header; sessions.lastSeq is that of the last restored session until the end
 	lastUserSerial uint64   // of the last restored user
@@ -41,7 +41,7 @@ type builder struct {
 	records        recordDecoder
 }
 
-func (b *builder) read(r io.Reader) error {
+func (b *stateBuilder) readSnapshot(r io.Reader) error {
 	count := 0
 	err := block.Read(r, func(kind block.Kind, record []byte) error {
 		if count++; (kind == block.Header) != (count == 1) || !b.restoreRecord(kind, record) {
@@ -56,32 +56,32 @@ func (b *builder) read(r io.Reader) error {
 }
 
 // restoreRecord reports whether a record is valid, as do the methods that it calls. After false the state is unusable.
-func (b *builder) restoreRecord(kind block.Kind, record []byte) bool {
+func (b *stateBuilder) restoreRecord(kind block.Kind, record []byte) bool {
 	switch kind {
 	case block.Header:
 		return unmarshalInto(record, b.restoreHeader)
 	case block.Chunks:
 		return unmarshalInto(record, b.restoreChunk)
 	case block.Users:
-		m, ok := b.records.user(record)
+		m, ok := b.records.decodeUser(record)
 		return ok && b.restoreUser(m)
 	case block.Sessions:
-		m, ok := b.records.session(record)
+		m, ok := b.records.decodeSession(record)
 		return ok && b.restoreSession(m)
 	case block.Keys:
 		return unmarshalInto(record, b.restoreKey)
 	case block.Tombstones:
 		return unmarshalInto(record, b.restoreTombstone)
 	}
-	return unmarshalInto(record, func(m *fsmpb.ExpiringRecord) bool { return b.restoreExpiring(kind, m) })
+	return unmarshalInto(record, func(m *fsmpb.ExpiringRecord) bool { return b.restoreExpiringRecord(kind, m) })
 }
 
-func every[T any](all []T, valid func(T) bool) bool {
+func allValid[T any](all []T, valid func(T) bool) bool {
 	return !slices.ContainsFunc(all, func(v T) bool { return !valid(v) })
 }
 
-func (b *builder) restoreHeader(h *fsmpb.SnapshotHeader) bool {
-	cluster, err := b.decodeCluster(h.Cluster, snapshotBounds)
+func (b *stateBuilder) restoreHeader(h *fsmpb.SnapshotHeader) bool {
+	cluster, err := b.decodeClusterConfig(h.Cluster, snapshotBounds)
 	switch {
 	case err != nil || !validTime(h.ClockMs) || h.FormatLevel == 0 || h.FormatLevel > SupportedFormatLevel,
 		h.History == 0 || len(h.PolicyStates) != len(cluster.policies) || len(h.SealHolders) > session.MaxSealHolders,
@@ -91,42 +91,42 @@ func (b *builder) restoreHeader(h *fsmpb.SnapshotHeader) bool {
 	b.index, b.clock, b.level, b.history = h.Index, h.ClockMs, h.FormatLevel, h.History
 	b.lastSeq, b.users.serial, b.users.purgeTurn, b.attemptSerial = h.LastSeq, h.UserSerial, h.PurgeTurn, h.AttemptSerial
 	b.smallest = NodeMemory{Node: h.SmallestNode, Bytes: h.SmallestNodeBytes}
-	b.insertCluster(h.Cluster, cluster)
+	b.installClusterConfig(h.Cluster, cluster)
 	return (b.smallest == NodeMemory{} || b.smallest.valid()) && b.restoreMigration(h.Migration) &&
-		every(h.PolicyStates, b.restorePolicyState) && every(h.Leases, b.restoreLease) &&
-		every(h.Activity, b.restoreActivity) &&
-		every(h.SealHolders, b.putSealHolder) && len(b.seals.holders) == len(h.SealHolders) &&
-		every(h.ChallengeSecrets, b.restoreChallengeSecret)
+		allValid(h.PolicyStates, b.restorePolicyState) && allValid(h.Leases, b.restoreLease) &&
+		allValid(h.Activity, b.restoreActivity) &&
+		allValid(h.SealHolders, b.putSealHolder) && len(b.seals.holders) == len(h.SealHolders) &&
+		allValid(h.ChallengeSecrets, b.restoreChallengeSecret)
 }
 
-func (b *builder) restorePolicyState(m *fsmpb.PolicyState) bool {
+func (b *stateBuilder) restorePolicyState(m *fsmpb.PolicyState) bool {
 	p, steps, err := b.decodeRevisions(m.Revisions, snapshotBounds)
 	if err != nil || m.LatestCreationMs < 0 || m.LatestCreationMs > snapshotBounds.createdMS {
 		return false
 	}
 	p.steps, p.latestCreationMS = steps, m.LatestCreationMs
-	return p.uses.restoreLapse(m.Idle, b.clock) && p.activities.restoreLapse(m.Inactivity, b.clock)
+	return p.uses.restoreExpiredCutoff(m.Idle, b.clock) && p.activities.restoreExpiredCutoff(m.Inactivity, b.clock)
 }
 
-func (b *builder) restoreChallengeSecret(m *fsmpb.PutChallengeSecret) bool {
+func (b *stateBuilder) restoreChallengeSecret(m *fsmpb.PutChallengeSecret) bool {
 	_, duplicate := b.challengeSecret(m.HourMs)
 	secret, err := b.parseChallengeSecret(m)
 	b.addChallengeSecret(secret)
 	return err == nil && !duplicate
 }
 
-func (b *builder) restoreUser(m *fsmpb.SnapshotUser) bool {
+func (b *stateBuilder) restoreUser(m *fsmpb.SnapshotUser) bool {
 	u, err := b.decodeUser(m.User, snapshotBounds)
 	switch {
-	case err != nil || b.findUser(u.name) != 0 || b.checkUserCapacity(1, int(bit(u.application != nil))) != nil,
+	case err != nil || b.findUser(u.name) != 0 || b.checkUserCapacity(1, int(boolToByte(u.application != nil))) != nil,
 		m.Serial <= b.lastUserSerial || m.Serial > b.users.serial || !validTime(m.CreatedMs),
 		max(m.NotBefore, m.PermanentNotBefore) > b.lastSeq+1 || max(m.Exempt, m.PermanentExempt) > b.lastSeq,
 		m.PurgeTurn > b.users.purgeTurn:
 		return false
 	}
 	b.lastUserSerial, u.rec.createdMS = m.Serial, m.CreatedMs
-	b.setRevocations(&u.rec, revocations{
-		revocation{m.NotBefore, m.Exempt}, revocation{m.PermanentNotBefore, m.PermanentExempt}, m.PurgeTurn,
+	b.setRevocations(&u.rec, userRevocations{
+		bulkRevocation{m.NotBefore, m.Exempt}, bulkRevocation{m.PermanentNotBefore, m.PermanentExempt}, m.PurgeTurn,
 	})
 	if slot := b.insertUser(&u, m.Serial); m.PurgeTurn != 0 {
 		b.purges = append(b.purges, slot)
@@ -134,47 +134,47 @@ func (b *builder) restoreUser(m *fsmpb.SnapshotUser) bool {
 	return true
 }
 
-func (b *builder) restoreSession(m *fsmpb.SnapshotSession) bool {
+func (b *stateBuilder) restoreSession(m *fsmpb.SnapshotSession) bool {
 	if m.Seq <= b.sessions.lastSeq || m.Seq > b.lastSeq {
 		return false
 	}
 	n, err := b.decodeSession(m.Session, snapshotBounds)
-	if err != nil || b.findID(n.rec.id) != 0 || new(sessionBatch).check(b.state, &n) != nil ||
+	if err != nil || b.findByID(n.rec.id) != 0 || new(sessionImportBatch).check(b.state, &n) != nil ||
 		n.rec.createdMS > b.policies.byIndex[n.rec.policy].latestCreationMS {
 		return false
 	}
 	r := b.sessions.recs.At(b.insertSession(&n, m.Seq))
 	u := b.users.recs.At(r.user)
-	if b.revoked(u, r) {
-		return b.purgePending(u)
+	if b.isBulkRevoked(u, r) {
+		return b.isPurgePending(u)
 	}
-	return !u.disabled()
+	return !u.isDisabled()
 }
 
-func (b *builder) restoreKey(m *fsmpb.StoredKey) bool {
-	k, ok := b.parseKey(m, importedKey{})
+func (b *stateBuilder) restoreKey(m *fsmpb.StoredKey) bool {
+	k, ok := b.parseImportedKey(m, importedKey{})
 	if ok = ok && !k.duplicate; ok {
 		b.putItem(k.app, k.db, k.item)
 	}
 	return ok
 }
 
-func (b *builder) restoreTombstone(m *fsmpb.Tombstone) bool {
+func (b *stateBuilder) restoreTombstone(m *fsmpb.Tombstone) bool {
 	t, ok := decodeTombstone(m)
-	return ok && m.Seq <= b.lastSeq && restoreEntry(b.tableOf(t), t, session.MaxTombstones)
+	return ok && m.Seq <= b.lastSeq && restoreEntry(b.tombstoneTableFor(t), t, session.MaxTombstones)
 }
 
-func (b *builder) restoreExpiring(kind block.Kind, m *fsmpb.ExpiringRecord) bool {
-	key, ok := keyHash(m.Key)
+func (b *stateBuilder) restoreExpiringRecord(kind block.Kind, m *fsmpb.ExpiringRecord) bool {
+	key, ok := parseKeyHash(m.Key)
 	if !ok || m.ExpiryMs < 0 {
 		return false
 	}
 	within := func(ttl time.Duration) bool { return m.ExpiryMs <= b.clock+ttl.Milliseconds() }
-	counter, keyOnly := decodeAttemptKey(key), ttlmap.Entry[struct{}]{Key: key, ExpiryMS: m.ExpiryMs}
+	counter, keyOnly := decodeThrottleKey(key), ttlmap.Entry[struct{}]{Key: key, ExpiryMS: m.ExpiryMs}
 	validCounter := counter.valid() && counter.encode() == key
 	switch kind {
 	case block.Idempotency:
-		body, ok := keyHash(m.Digest)
+		body, ok := parseKeyHash(m.Digest)
 		e := ttlmap.Entry[idempotentLogin]{Key: key, ExpiryMS: m.ExpiryMs, Value: idempotentLogin{body, m.Number}}
 		return ok && m.Number <= b.lastSeq && within(session.IdempotencyLifetime) &&
 			restoreEntry(b.idem, e, session.MaxIdempotencyRecords)
@@ -203,7 +203,7 @@ func restoreEntry[V any](table *ttlmap.Map[V], e ttlmap.Entry[V], maxLen int) bo
 
 // finish validates what only the whole state shows. It queues the users whose sessions await removal, and those that an
 // import has left without a session.
-func (b *builder) finish() error {
+func (b *stateBuilder) finish() error {
 	if b.level == 0 {
 		return errors.New("snapshot is corrupt: it has no header")
 	}
@@ -216,13 +216,13 @@ func (b *builder) finish() error {
 		b.queuePurge(slot)
 	}
 	for slot := uint32(1); slot < b.users.recs.Len; slot++ {
-		if u := b.users.recs.At(slot); u.stored() || b.purgePending(u) || b.users.links.At(slot).any() {
+		if u := b.users.recs.At(slot); u.hasAccount() || b.isPurgePending(u) || b.users.links.At(slot).hasSessions() {
 			continue
 		}
 		if b.migration.origin == "" {
 			return errors.New("snapshot is corrupt: a user has neither an account nor a session")
 		}
-		b.addOrphan(slot)
+		b.addOrphanUser(slot)
 	}
 	b.sessions.lastSeq = b.lastSeq
 	return nil

@@ -42,7 +42,7 @@ type recordDecoder struct {
 	storedSession   fsmpb.StoredSession
 }
 
-func (d *recordDecoder) user(record []byte) (*fsmpb.SnapshotUser, bool) {
+func (d *recordDecoder) decodeUser(record []byte) (*fsmpb.SnapshotUser, bool) {
 	m, u := &d.snapshotUser, &d.storedUser
 	*m, *u = fsmpb.SnapshotUser{User: u}, fsmpb.StoredUser{}
 	if !withinFieldLimit(record, m) || m.UnmarshalVT(record) != nil {
@@ -50,17 +50,17 @@ func (d *recordDecoder) user(record []byte) (*fsmpb.SnapshotUser, bool) {
 	}
 	app := u.Account.GetApplication()
 	return m, utf8.ValidString(u.Name) && utf8.ValidString(u.Account.GetPasswordHash()) &&
-		every(u.Preferences, hasUTF8Name) && (app == nil || checkMessage(app.ProtoReflect()) == nil)
+		allValid(u.Preferences, hasUTF8Name) && (app == nil || checkMessage(app.ProtoReflect()) == nil)
 }
 
-func (d *recordDecoder) session(record []byte) (*fsmpb.SnapshotSession, bool) {
+func (d *recordDecoder) decodeSession(record []byte) (*fsmpb.SnapshotSession, bool) {
 	m, s := &d.snapshotSession, &d.storedSession
 	*m = fsmpb.SnapshotSession{Session: s}
 	*s = fsmpb.StoredSession{KeyHash: s.KeyHash[:0], Id: s.Id[:0], Address: s.Address[:0], Attributes: s.Attributes[:0]}
 	if !withinFieldLimit(record, m) || m.UnmarshalVT(record) != nil {
 		return nil, false
 	}
-	return m, utf8.ValidString(s.UserAgent) && utf8.ValidString(s.Value.GetPrefix()) && every(s.Attributes, hasUTF8Name)
+	return m, utf8.ValidString(s.UserAgent) && utf8.ValidString(s.Value.GetPrefix()) && allValid(s.Attributes, hasUTF8Name)
 }
 
 func hasUTF8Name(a *fsmpb.Attribute) bool { return utf8.ValidString(a.Name) }
@@ -72,12 +72,12 @@ func withinFieldLimit(record []byte, m proto.Message) bool {
 	if _, isHeader := m.(*fsmpb.SnapshotHeader); isHeader {
 		limit = maxHeaderFields
 	}
-	return len(record) <= limit || fieldsLeft(record, m.ProtoReflect().Descriptor(), limit) >= 0
+	return len(record) <= limit || remainingFieldBudget(record, m.ProtoReflect().Descriptor(), limit) >= 0
 }
 
-// fieldsLeft subtracts the fields of an encoded message from budget. Each byte of a packed list counts as a field. The
-// result is negative if the budget is exceeded or the message is malformed.
-func fieldsLeft(data []byte, message protoreflect.MessageDescriptor, budget int) int {
+// remainingFieldBudget subtracts the fields of an encoded message from budget. Each byte of a packed list counts as a
+// field. The result is negative if the budget is exceeded or the message is malformed.
+func remainingFieldBudget(data []byte, message protoreflect.MessageDescriptor, budget int) int {
 	for ; len(data) > 0 && budget >= 0; budget-- {
 		number, wireType, size := protowire.ConsumeField(data)
 		if size < 0 {
@@ -88,7 +88,7 @@ func fieldsLeft(data []byte, message protoreflect.MessageDescriptor, budget int)
 			payload, _ := protowire.ConsumeBytes(data[tagSize:])
 			switch {
 			case f.Message() != nil:
-				budget = fieldsLeft(payload, f.Message(), budget)
+				budget = remainingFieldBudget(payload, f.Message(), budget)
 			case f.IsPacked():
 				budget -= len(payload)
 			}

@@ -42,38 +42,38 @@ type SealKey struct {
 	Uses        int // values that are sealed with it
 }
 
-// SealHolder is a node and the keys that it can derive.
-type SealHolder struct {
+// SealKeyHolder is a node and the keys that it can derive.
+type SealKeyHolder struct {
 	Node string
 	IDs  []uint32
 }
 
-// seals is the state of the seal keys. It is small, so it is copied on every change and read.
-type seals struct {
+// sealKeyState is the state of the seal keys. It is small, so it is copied on every change and read.
+type sealKeyState struct {
 	keys    []SealKey // sorted by id
 	last    uint32    // the highest id ever assigned
-	holders []SealHolder
+	holders []SealKeyHolder
 }
 
-func (s *seals) find(id uint32) int {
+func (s *sealKeyState) find(id uint32) int {
 	return slices.IndexFunc(s.keys, func(k SealKey) bool { return k.ID == id })
 }
 
-// countSealed adds n (1 or -1) to the use count of the key of each sealed value in a blob.
-func (s *state) countSealed(blob []byte, n int) {
+// countSealKeyUses adds n (1 or -1) to the use count of the key of each sealed value in a blob.
+func (s *state) countSealKeyUses(blob []byte, delta int) {
 	for _, value := range eachAttribute(blob) {
-		s.countSealedValue(value, n)
+		s.countSealedValue(value, delta)
 	}
 }
 
-func (s *state) countSealedValue(value []byte, n int) {
+func (s *state) countSealedValue(value []byte, delta int) {
 	if id, _, ok := CutSealed(value); ok {
-		s.seals.keys[s.seals.find(id)].Uses += n
+		s.seals.keys[s.seals.find(id)].Uses += delta
 	}
 }
 
-// mayStore reports whether a value is unsealed, or well formed and sealed with a known key.
-func (s *state) mayStore(value []byte) bool {
+// isStorableValue reports whether a value is unsealed, or well formed and sealed with a known key.
+func (s *state) isStorableValue(value []byte) bool {
 	if isUnsealed(value) {
 		return true
 	}
@@ -82,18 +82,18 @@ func (s *state) mayStore(value []byte) bool {
 }
 
 func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) *session.Error {
-	k, ok := sealKeyOf(c)
+	k, ok := sealKeyFromProto(c)
 	if !ok {
 		return errMalformed()
 	}
 	if c.After != s.seals.last {
-		return errChanged("after")
+		return errConcurrentChange("after")
 	}
 	keys := slices.Clone(s.seals.keys)
 	if len(keys) >= session.MaxSealKeys {
-		unused := slices.IndexFunc(keys, func(k SealKey) bool { return k.Uses == 0 && !s.neededByRestore(k) })
+		unused := slices.IndexFunc(keys, func(k SealKey) bool { return k.Uses == 0 && !s.isNeededByRestore(k) })
 		if unused < 0 {
-			return errLimit("seal_keys")
+			return errClusterLimit("seal_keys")
 		}
 		keys = slices.Delete(keys, unused, unused+1)
 	}
@@ -101,17 +101,17 @@ func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) *session.Error 
 	k.ID = s.seals.last
 	keys = append(keys, k)
 	s.seals.keys = keys
-	setVersion(r, uint64(k.ID))
+	setResultVersion(r, uint64(k.ID))
 	return nil
 }
 
-// neededByRestore reports whether the restore in progress may still import values sealed with k.
-func (s *state) neededByRestore(k SealKey) bool {
+// isNeededByRestore reports whether the restore in progress may still import values sealed with k.
+func (s *state) isNeededByRestore(k SealKey) bool {
 	return s.migration.phase == PhaseRestoring && k.ID > s.migration.sealOffset && k.ID <= s.migration.sealLast
 }
 
-// sealKeyOf converts a key without assigning an id. It returns false if the parameters are invalid.
-func sealKeyOf(c *fsmpb.PutSealKey) (k SealKey, ok bool) {
+// sealKeyFromProto converts a key without assigning an id. It returns false if the parameters are invalid.
+func sealKeyFromProto(c *fsmpb.PutSealKey) (k SealKey, ok bool) {
 	if len(c.Salt) != SealSaltBytes || len(c.Check) != SealCheckBytes || c.MemoryKib == 0 || c.Iterations == 0 ||
 		c.Parallelism == 0 ||
 		c.Parallelism > math.MaxUint8 {
@@ -126,18 +126,19 @@ func sealKeyOf(c *fsmpb.PutSealKey) (k SealKey, ok bool) {
 // putSealHolder records which keys a node holds, and reports whether c is valid. If there are too many nodes, it evicts
 // the one with the oldest report, which has left the cluster.
 func (s *state) putSealHolder(c *fsmpb.HoldSealKeys) bool {
-	if !validNode(c.Node) || len(c.Ids) > session.MaxSealKeys || !ascending(c.Ids) {
+	if !isValidNodeID(c.Node) || len(c.Ids) > session.MaxSealKeys || !isAscending(c.Ids) {
 		return false
 	}
-	s.seals.holders = slices.DeleteFunc(slices.Clone(s.seals.holders), func(h SealHolder) bool { return h.Node == c.Node })
+	s.seals.holders = slices.DeleteFunc(slices.Clone(s.seals.holders),
+		func(h SealKeyHolder) bool { return h.Node == c.Node })
 	if len(s.seals.holders) >= session.MaxSealHolders {
 		s.seals.holders = s.seals.holders[1:]
 	}
-	s.seals.holders = append(s.seals.holders, SealHolder{Node: c.Node, IDs: slices.Clone(c.Ids)})
+	s.seals.holders = append(s.seals.holders, SealKeyHolder{Node: c.Node, IDs: slices.Clone(c.Ids)})
 	return true
 }
 
-func ascending(ids []uint32) bool {
+func isAscending(ids []uint32) bool {
 	for i, id := range ids {
 		if id == 0 || i > 0 && id <= ids[i-1] {
 			return false
@@ -148,17 +149,17 @@ func ascending(ids []uint32) bool {
 
 func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
 	if c.User != "" {
-		return s.replaceVerifier(c, r)
+		return s.replaceMD5Verifier(c, r)
 	}
-	id, ok := sessionID(c.Id)
+	id, ok := parseSessionID(c.Id)
 	if !ok || len(c.Changes) > session.MaxAttributes {
 		return errMalformed()
 	}
-	slot := s.findID(id)
-	if slot == 0 || !s.alive(slot) {
+	slot := s.findByID(id)
+	if slot == 0 || !s.isActive(slot) {
 		return session.ErrNoSuchSession()
 	}
-	changes, err := s.revalidate(s.arena.Get(s.sessions.recs.At(slot).attributes), c.Changes)
+	changes, err := s.filterSealedChanges(s.arena.Get(s.sessions.recs.At(slot).attributes), c.Changes)
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -173,18 +174,20 @@ func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.
 	return nil
 }
 
-// revalidate validates changes to sealed values, and keeps those whose old value is still in the blob.
-func (s *state) revalidate(blob []byte, changes []*fsmpb.SealedChange) ([]*fsmpb.AttributeChange, *session.Error) {
+// filterSealedChanges validates changes to sealed values, and keeps those whose old value is still in the blob.
+func (s *state) filterSealedChanges(
+	blob []byte, changes []*fsmpb.SealedChange,
+) ([]*fsmpb.AttributeChange, *session.Error) {
 	all := make([]*fsmpb.AttributeChange, len(changes))
 	old := make(map[string]string, len(changes))
 	for i, c := range changes {
-		if _, _, sealed := CutSealed(c.New); !sealed || !s.mayStore(c.New) {
+		if _, _, sealed := CutSealed(c.New); !sealed || !s.isStorableValue(c.New) {
 			return nil, errMalformed()
 		}
 		all[i] = &fsmpb.AttributeChange{Name: c.Name, Value: c.New}
 		old[c.Name] = string(c.Old)
 	}
-	all, err := s.checkChanges(all)
+	all, err := s.checkAttributeChanges(all)
 	if err != nil {
 		return nil, err
 	}
@@ -207,41 +210,41 @@ func (m *Machine) SealKeys() (keys []SealKey, last uint32) {
 }
 
 // SealHolders returns the keys that each node has reported. The result is shared and must not be modified.
-func (m *Machine) SealHolders() []SealHolder {
-	return withReadLock(m, func(s *state) []SealHolder { return s.seals.holders })
+func (m *Machine) SealHolders() []SealKeyHolder {
+	return withReadLock(m, func(s *state) []SealKeyHolder { return s.seals.holders })
 }
 
-// SealQuery asks every node whether its passphrases can derive some keys, which need not be known to the cluster.
+// SealKeyQuery asks every node whether its passphrases can derive some keys, which need not be known to the cluster.
 // Queries and replies pass through the log without changing the state.
-type SealQuery struct {
+type SealKeyQuery struct {
 	ID   uint64
 	AtMS int64 // replicated time, so a node that replays the log can ignore old queries
 	Keys []SealKey
 }
 
-// SealReply is one node's reply to a SealQuery.
-type SealReply struct {
+// SealKeyReply is one node's reply to a SealKeyQuery.
+type SealKeyReply struct {
 	QueryID uint64
 	Node    string
 	Opens   bool // the node can derive all the keys
 }
 
 // Command returns the command that sends the query.
-func (q SealQuery) Command() *fsmpb.Command {
+func (q SealKeyQuery) Command() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_QuerySealKeys{
 		QuerySealKeys: &fsmpb.QuerySealKeys{QueryId: q.ID, Keys: encodeSealKeys(q.Keys)},
 	}}
 }
 
 // Command returns the command that sends the reply.
-func (a SealReply) Command() *fsmpb.Command {
+func (a SealKeyReply) Command() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_ReplySealKeys{
 		ReplySealKeys: &fsmpb.ReplySealKeys{QueryId: a.QueryID, Node: a.Node, CanDecrypt: a.Opens},
 	}}
 }
 
 func (s *state) querySealKeys(c *fsmpb.QuerySealKeys) *session.Error {
-	q := SealQuery{ID: c.QueryId, AtMS: s.clock}
+	q := SealKeyQuery{ID: c.QueryId, AtMS: s.clock}
 	if len(c.Keys) > session.MaxSealKeys {
 		return errMalformed()
 	}
@@ -257,7 +260,7 @@ func (s *state) querySealKeys(c *fsmpb.QuerySealKeys) *session.Error {
 }
 
 func (s *state) replySealKeys(c *fsmpb.ReplySealKeys) {
-	s.sealReplies = append(s.sealReplies, SealReply{QueryID: c.QueryId, Node: c.Node, Opens: c.CanDecrypt})
+	s.sealReplies = append(s.sealReplies, SealKeyReply{QueryID: c.QueryId, Node: c.Node, Opens: c.CanDecrypt})
 }
 
 func encodeSealKeys(keys []SealKey) (out []*fsmpb.StoredSealKey) {
@@ -272,7 +275,7 @@ func encodeSealKeys(keys []SealKey) (out []*fsmpb.StoredSealKey) {
 
 // decodeSealKey validates a key. It ignores the id.
 func decodeSealKey(m *fsmpb.StoredSealKey) (SealKey, bool) {
-	return sealKeyOf(&fsmpb.PutSealKey{
+	return sealKeyFromProto(&fsmpb.PutSealKey{
 		Salt: m.Salt, MemoryKib: m.MemoryKib, Iterations: m.Iterations, Parallelism: m.Parallelism, Check: m.Check,
 	})
 }

@@ -155,12 +155,12 @@ func TestSealQuery_ReachesAllNodes(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(closeCluster())
-	q, a := sealQuery(), fsm.SealReply{QueryID: 7, Node: "node-a", Opens: true}
+	q, a := sealQuery(), fsm.SealKeyReply{QueryID: 7, Node: "node-a", Opens: true}
 	applied := l.apply(q.Command(), a.Command())
 	if q.AtMS = l.clock; len(applied.SealQueries) != 1 || !reflect.DeepEqual(applied.SealQueries[0], q) {
 		t.Errorf("queries: got %+v, want %+v", applied.SealQueries, q)
 	}
-	if !slices.Equal(applied.SealReplies, []fsm.SealReply{a}) {
+	if !slices.Equal(applied.SealReplies, []fsm.SealKeyReply{a}) {
 		t.Errorf("replies: got %+v, want %+v", applied.SealReplies, a)
 	}
 	if next := l.apply(); next.SealQueries != nil || next.SealReplies != nil {

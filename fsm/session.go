@@ -37,25 +37,25 @@ type sessionRec struct {
 	methods    uint8 // how its user authenticated
 }
 
-// sessionLinks are derived from the records, so they are not part of a snapshot.
-type sessionLinks struct {
+// sessionIndexPositions are derived from the records, so they are not part of a snapshot.
+type sessionIndexPositions struct {
 	heapPos  [4]uint32          // in idle or overridden, absolute, inactive, recent
-	siblings [ownerKinds]uint32 // indexes of its siblingLinks by owner kind; 0 = no siblings
+	siblings [ownerKinds]uint32 // indexes of its ownerIndexNode by owner kind; 0 = no siblings
 }
 
-// sessions holds the stored sessions and all their indexes.
-type sessions struct {
+// sessionTable holds the stored sessions and all their indexes.
+type sessionTable struct {
 	recs             mem.Pool[sessionRec]
-	links            mem.Array[sessionLinks]
-	siblings         mem.Pool[siblingLinks]
+	links            mem.Array[sessionIndexPositions]
+	siblings         mem.Pool[ownerIndexNode]
 	byKey            mem.Table
 	byRetired        mem.Table // one entry per retired key
 	byID             mem.Table
 	byAddress        mem.Table // the root of each client's tree, by the network
 	order            mem.SeqLog
-	nodes            nodes // that own sessions
-	spaces           []*space
-	spaceIndexes     map[spaceKey]uint32
+	nodes            ownerNodeTable // that own sessions
+	spaces           []*prefixGroup
+	spaceIndexes     map[prefixGroupKey]uint32
 	delegated        map[uint32][]uint32 // delegated sessions by parent slot, in creation order
 	identities       *btree.BTreeG[identityEntry]
 	graces           *btree.BTreeG[graceExpiry]
@@ -68,8 +68,9 @@ type sessions struct {
 
 // initSessions discards all sessions, tombstones and used logout tokens. Sequence numbers continue.
 func (s *state) initSessions() {
-	s.sessions = sessions{
-		lastSeq: s.sessions.lastSeq, graces: newGraces(), identities: newIdentities(), spaceIndexes: map[spaceKey]uint32{},
+	s.sessions = sessionTable{
+		lastSeq: s.sessions.lastSeq, graces: newGraceQueue(), identities: newIdentityIndex(),
+		spaceIndexes: map[prefixGroupKey]uint32{},
 	}
 	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
 	s.logouts = ttlmap.New[struct{}](ttlmap.ByExpiry, s.hasher, &s.shared)
@@ -77,7 +78,7 @@ func (s *state) initSessions() {
 
 // newSession returns a record that is created and used now. It takes the user's next session number.
 func (s *state) newSession(user uint32, policy uint8) sessionRec {
-	u := s.mutUser(user)
+	u := s.mutableUser(user)
 	u.lastNumber++
 	return sessionRec{
 		seq: s.sessions.lastSeq + 1, number: u.lastNumber, user: user, policy: policy, attributesVersion: s.index,
@@ -85,139 +86,141 @@ func (s *state) newSession(user uint32, policy uint8) sessionRec {
 	}
 }
 
-// tree returns the accessor for the trees of one kind of owner.
-func (ss *sessions) tree(kind int) ownerTree { return ownerTree{sessions: ss, kind: kind} }
+// treeForKind returns the accessor for the trees of one kind of owner.
+func (ss *sessionTable) treeForKind(kind int) ownerTree { return ownerTree{sessions: ss, kind: kind} }
 
-func (s *state) findKey(h session.KeyHash) uint32 {
+func (s *state) findByKeyHash(h session.KeyHash) uint32 {
 	return s.sessions.byKey.Find(
-		s.hasher.Random(h[:]),
+		s.hasher.HashRandom(h[:]),
 		func(slot uint32) bool { return s.sessions.recs.At(slot).key.Equal(h) },
 	)
 }
 
-func (s *state) findID(id session.ID) uint32 {
+func (s *state) findByID(id session.ID) uint32 {
 	return s.sessions.byID.Find(
-		s.hasher.Random(id[:]),
+		s.hasher.HashRandom(id[:]),
 		func(slot uint32) bool { return s.sessions.recs.At(slot).id == id },
 	)
 }
 
-// addressRoot returns the root of the tree of an address's client network, or 0 if it has no session.
-func (s *state) addressRoot(address [16]byte) uint32 {
-	return s.sessions.byAddress.Find(s.hashClient(address), func(slot uint32) bool {
-		return sameClient(s.sessions.recs.At(slot).address, address)
+// addressTreeRoot returns the root of the tree of an address's client network, or 0 if it has no session.
+func (s *state) addressTreeRoot(address [16]byte) uint32 {
+	return s.sessions.byAddress.Find(s.hashClientNetwork(address), func(slot uint32) bool {
+		return sameClientNetwork(s.sessions.recs.At(slot).address, address)
 	})
 }
 
-// findAddress returns the oldest session of an address's client network, or 0.
-func (s *state) findAddress(address [16]byte) uint32 {
-	return s.sessions.tree(ofAddress).oldest(s.addressRoot(address))
+// findOldestByAddress returns the oldest session of an address's client network, or 0.
+func (s *state) findOldestByAddress(address [16]byte) uint32 {
+	return s.sessions.treeForKind(ofAddress).oldest(s.addressTreeRoot(address))
 }
 
-func (s *state) mutSession(slot uint32) *sessionRec { return s.sessions.recs.Mut(slot, s.shared) }
+func (s *state) mutableSession(slot uint32) *sessionRec {
+	return s.sessions.recs.Mutable(slot, s.shared)
+}
 
-// alive reports whether a stored session is active at the replicated clock. Validity never depends on removal, which
+// isActive reports whether a stored session is active at the replicated clock. Validity never depends on removal, which
 // follows later.
-func (s *state) alive(slot uint32) bool {
+func (s *state) isActive(slot uint32) bool {
 	r := s.sessions.recs.At(slot)
 	u := s.users.recs.At(r.user)
-	return !u.disabled() && !s.revoked(u, r) && s.clock < s.deadline(r) && s.parentAlive(r)
+	return !u.isDisabled() && !s.isBulkRevoked(u, r) && s.clock < s.deadline(r) && s.isParentAlive(r)
 }
 
 // storeSession inserts and indexes a record with a higher sequence number than all others.
 func (s *state) storeSession(rec sessionRec) uint32 {
 	ss := &s.sessions
-	slot := ss.recs.Take(s.shared)
+	slot := ss.recs.Alloc(s.shared)
 	ss.links.Ensure(slot)
-	*s.mutSession(slot) = rec
-	ss.byKey.Insert(s.hasher.Random(rec.key[:]), slot)
-	ss.byID.Insert(s.hasher.Random(rec.id[:]), slot)
+	*s.mutableSession(slot) = rec
+	ss.byKey.Insert(s.hasher.HashRandom(rec.key[:]), slot)
+	ss.byID.Insert(s.hasher.HashRandom(rec.id[:]), slot)
 	ss.order.Append(rec.seq, slot)
-	s.linkUser(slot, &rec)
-	s.linkAddress(slot, rec.address)
-	s.arm(slot)
+	s.addToUserIndex(slot, &rec)
+	s.addToAddressIndex(slot, rec.address)
+	s.scheduleExpiry(slot)
 	s.indexKeyHistory(slot)
-	s.addToSpace(&rec)
+	s.addToPrefixGroup(&rec)
 	s.indexRelations(slot)
-	s.queueRegistration(slot)
+	s.scheduleBindDeadline(slot)
 	ss.lastSeq = rec.seq
 	ss.n++
-	s.countSession(&rec, 1)
+	s.adjustSessionCounts(&rec, 1)
 	return slot
 }
 
 // removeSession removes a session from all indexes, and its user if that is a shell without other sessions. Every
 // removal goes through here and is reported with its cause.
-func (s *state) removeSession(slot uint32, cause Cause) {
+func (s *state) removeSession(slot uint32, cause EndCause) {
 	ss := &s.sessions
 	rec := *ss.recs.At(slot)
 	if !s.isAnonymous(&rec) {
-		s.activity.current().ends[cause]++
+		s.activity.currentStep().ends[cause]++
 		if s.events != nil {
-			s.reportSession(EventSessionEnded, slot, func(e *Event) { e.Cause = cause })
+			s.emitSessionEvent(EventSessionEnded, slot, func(e *Event) { e.Cause = cause })
 		}
 	}
 	if s.removed != nil {
 		s.removed(rec.id, cause)
 	}
-	s.recordEnd(&rec, cause)
+	s.storeTombstoneAndBan(&rec, cause)
 	s.notifySessionRemoval(&rec, cause)
 	s.unindexRelations(slot)
-	s.removeFromSpace(&rec)
+	s.removeFromPrefixGroup(&rec)
 	s.dropDevice(slot)
-	s.countSession(&rec, -1)
-	s.disarm(slot)
-	s.unlinkAddress(slot, rec.address)
-	s.unlinkUser(slot, &rec)
+	s.adjustSessionCounts(&rec, -1)
+	s.unscheduleExpiry(slot)
+	s.removeFromAddressIndex(slot, rec.address)
+	s.removeFromUserIndex(slot, &rec)
 	ss.order.Remove(rec.seq)
-	ss.byID.Remove(s.hasher.Random(rec.id[:]), slot)
-	ss.byKey.Remove(s.hasher.Random(rec.key[:]), slot)
+	ss.byID.Remove(s.hasher.HashRandom(rec.id[:]), slot)
+	ss.byKey.Remove(s.hasher.HashRandom(rec.key[:]), slot)
 	s.dropKeyHistory(slot)
-	s.countSealed(s.arena.Get(rec.attributes), -1)
-	s.arena.Drop(rec.attributes, s.shared)
-	s.arena.Drop(rec.agent, s.shared)
+	s.countSealKeyUses(s.arena.Get(rec.attributes), -1)
+	s.arena.Free(rec.attributes, s.shared)
+	s.arena.Free(rec.agent, s.shared)
 	if rec.inApplication() {
-		s.arena.Drop(s.extrasOf(&rec).value, s.shared)
+		s.arena.Free(s.optionalFieldsOf(&rec).value, s.shared)
 	}
 	if rec.flags&sessionRelated != 0 {
-		s.arena.Drop(s.extrasOf(&rec).related, s.shared)
+		s.arena.Free(s.optionalFieldsOf(&rec).related, s.shared)
 	}
-	s.arena.Drop(rec.extras, s.shared)
-	ss.freeSiblings(slot)
-	*s.mutSession(slot), *ss.links.At(slot) = sessionRec{}, sessionLinks{}
+	s.arena.Free(rec.extras, s.shared)
+	ss.freeIndexNodes(slot)
+	*s.mutableSession(slot), *ss.links.At(slot) = sessionRec{}, sessionIndexPositions{}
 	if ss.recs.Release(slot) {
 		ss.links.Discard(slot)
 	}
 	ss.n--
-	s.dropIfUnused(rec.user)
+	s.dropUserIfUnused(rec.user)
 }
 
-// countSession adds n (1 or -1) to the counters that limits use.
-func (s *state) countSession(rec *sessionRec, n int) {
-	revoked := s.revoked(s.users.recs.At(rec.user), rec)
-	s.countAtNode(rec, n, !revoked)
+// adjustSessionCounts adds n (1 or -1) to the counters that limits use.
+func (s *state) adjustSessionCounts(rec *sessionRec, delta int) {
+	revoked := s.isBulkRevoked(s.users.recs.At(rec.user), rec)
+	s.adjustNodeCounts(rec, delta, !revoked)
 	switch {
-	case rec.delegated(): // limits do not count it
+	case rec.isDelegated(): // limits do not count it
 	case revoked:
-		if rec.permanent() {
-			s.sessions.permanentRevoked += n
+		if rec.isPermanent() {
+			s.sessions.permanentRevoked += delta
 		} else {
-			s.sessions.revoked += n
+			s.sessions.revoked += delta
 		}
-	case rec.permanent():
-		s.policies.byIndex[rec.policy].livePermanent += n
+	case rec.isPermanent():
+		s.policies.byIndex[rec.policy].livePermanent += delta
 	default:
-		s.policies.byIndex[rec.policy].live += n
-		s.sessions.live += n
+		s.policies.byIndex[rec.policy].live += delta
+		s.sessions.live += delta
 	}
 }
 
 // rekey replaces a session's key. The old key becomes unknown.
 func (s *state) rekey(slot uint32, key session.KeyHash) {
-	rec := s.mutSession(slot)
-	s.sessions.byKey.Remove(s.hasher.Random(rec.key[:]), slot)
+	rec := s.mutableSession(slot)
+	s.sessions.byKey.Remove(s.hasher.HashRandom(rec.key[:]), slot)
 	rec.key = key
-	s.sessions.byKey.Insert(s.hasher.Random(key[:]), slot)
+	s.sessions.byKey.Insert(s.hasher.HashRandom(key[:]), slot)
 }
 
 // sessionsInOrder iterates over all stored sessions in the order of their creation. The caller may remove them.
@@ -240,8 +243,8 @@ func (s *state) sessionsInOrder() iter.Seq2[uint32, *sessionRec] {
 // maxNodeBytes bounds the id of a node.
 const maxNodeBytes = 128
 
-// nodes lists the nodes that own sessions. Records refer to them by index, which differs between servers.
-type nodes struct {
+// ownerNodeTable lists the nodes that own sessions. Records refer to them by index, which differs between servers.
+type ownerNodeTable struct {
 	all     []*ownerNode
 	indexes map[string]uint32 // by id
 }
@@ -258,11 +261,13 @@ type userListKey struct {
 	permanent bool
 }
 
-// validNode reports whether id is a valid node id.
-func validNode(id string) bool { return id != "" && len(id) <= maxNodeBytes && utf8.ValidString(id) }
+// isValidNodeID reports whether id is a valid node id.
+func isValidNodeID(id string) bool {
+	return id != "" && len(id) <= maxNodeBytes && utf8.ValidString(id)
+}
 
-// nodeNumber returns the index of a node, adding it if needed.
-func (s *state) nodeNumber(id string) uint32 {
+// ensureNodeIndex returns the index of a node, adding it if needed.
+func (s *state) ensureNodeIndex(id string) uint32 {
 	n := &s.sessions.nodes
 	if index, known := n.indexes[id]; known {
 		return index
@@ -275,24 +280,24 @@ func (s *state) nodeNumber(id string) uint32 {
 	return index
 }
 
-// ownerOf returns the id of the node that owns a session; "" = every node serves it.
-func (s *state) ownerOf(r *sessionRec) string {
+// ownerNodeID returns the id of the node that owns a session; "" = every node serves it.
+func (s *state) ownerNodeID(r *sessionRec) string {
 	if r.flags&sessionNodeLocal == 0 {
 		return ""
 	}
-	return s.sessions.nodes.all[s.extrasOf(r).node].id
+	return s.sessions.nodes.all[s.optionalFieldsOf(r).node].id
 }
 
-// servedBy reports whether a node serves a session.
-func (s *state) servedBy(node string, slot uint32) bool {
+// isServedBy reports whether a node serves a session.
+func (s *state) isServedBy(node string, slot uint32) bool {
 	r := s.sessions.recs.At(slot)
-	return r.flags&sessionNodeLocal == 0 || s.ownerOf(r) == node
+	return r.flags&sessionNodeLocal == 0 || s.ownerNodeID(r) == node
 }
 
-// findServed returns the active session with an id if node serves it, or 0.
-func (s *state) findServed(node string, id session.ID) uint32 {
-	slot := s.findID(id)
-	if slot == 0 || !s.alive(slot) || !s.servedBy(node, slot) {
+// findServedSession returns the active session with an id if node serves it, or 0.
+func (s *state) findServedSession(node string, id session.ID) uint32 {
+	slot := s.findByID(id)
+	if slot == 0 || !s.isActive(slot) || !s.isServedBy(node, slot) {
 		return 0
 	}
 	return slot
@@ -300,36 +305,36 @@ func (s *state) findServed(node string, id session.ID) uint32 {
 
 // setOwnerNode makes an active session local to the command's node, or shared if owned is 0.
 func (s *state) setOwnerNode(slot uint32, owned uint8) {
-	rec := s.mutSession(slot)
-	s.countAtNode(rec, -1, true)
-	x := s.extrasOf(rec)
+	rec := s.mutableSession(slot)
+	s.adjustNodeCounts(rec, -1, true)
+	x := s.optionalFieldsOf(rec)
 	rec.flags, x.node = rec.flags&^sessionNodeLocal|owned, 0
 	if owned != 0 {
-		x.node = s.nodeNumber(s.origin)
+		x.node = s.ensureNodeIndex(s.origin)
 	}
-	s.setExtras(rec, x)
-	s.countAtNode(rec, 1, true)
+	s.setOptionalFields(rec, x)
+	s.adjustNodeCounts(rec, 1, true)
 }
 
-// countAtNode adds n (1 or -1) to the counts of the node that owns a session.
-func (s *state) countAtNode(rec *sessionRec, n int, active bool) {
+// adjustNodeCounts adds n (1 or -1) to the counts of the node that owns a session.
+func (s *state) adjustNodeCounts(rec *sessionRec, delta int, active bool) {
 	if rec.flags&sessionNodeLocal == 0 {
 		return
 	}
-	owner := s.sessions.nodes.all[s.extrasOf(rec).node]
-	owner.recorded += n
+	owner := s.sessions.nodes.all[s.optionalFieldsOf(rec).node]
+	owner.recorded += delta
 	if !active {
 		return
 	}
-	key := userListKey{rec.user, rec.permanent()}
-	if owner.active[key] += n; owner.active[key] == 0 {
+	key := userListKey{rec.user, rec.isPermanent()}
+	if owner.active[key] += delta; owner.active[key] == 0 {
 		delete(owner.active, key)
 	}
 }
 
-// revokeAtNodes removes a user's permanent or non-permanent sessions from the per-node counts, except survivor (0 =
+// uncountFromNodes removes a user's permanent or non-permanent sessions from the per-node counts, except survivor (0 =
 // none).
-func (s *state) revokeAtNodes(user uint32, permanent bool, survivor uint32) {
+func (s *state) uncountFromNodes(user uint32, permanent bool, survivor uint32) {
 	key := userListKey{user, permanent}
 	for _, n := range s.sessions.nodes.all {
 		delete(n.active, key)
@@ -338,12 +343,13 @@ func (s *state) revokeAtNodes(user uint32, permanent bool, survivor uint32) {
 		return
 	}
 	if r := s.sessions.recs.At(survivor); r.flags&sessionNodeLocal != 0 {
-		s.sessions.nodes.all[s.extrasOf(r).node].active[key] = 1
+		s.sessions.nodes.all[s.optionalFieldsOf(r).node].active[key] = 1
 	}
 }
 
-// ownedByOthers counts a user's active sessions that other nodes own. For user 0 it counts all their stored sessions.
-func (s *state) ownedByOthers(node string, user uint32) (count int) {
+// countOnOtherNodes counts a user's active sessions that other nodes own. For user 0 it counts all their stored
+// sessions.
+func (s *state) countOnOtherNodes(node string, user uint32) (count int) {
 	for _, n := range s.sessions.nodes.all {
 		switch {
 		case n.id == node:

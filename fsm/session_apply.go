@@ -10,7 +10,7 @@ import (
 )
 
 func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Error {
-	presented, err := s.resolvePresented(c, c.Caller)
+	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
 		return err
 	}
@@ -18,8 +18,8 @@ func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Er
 	if c.UsedMs > 0 {
 		at = min(at, c.UsedMs)
 	}
-	s.useAt(presented.slot, c.Tickle, at)
-	s.respond(presented, r)
+	s.recordTouchAt(presented.slot, c.Tickle, at)
+	s.setPresentedResult(presented, r)
 	return nil
 }
 
@@ -38,10 +38,10 @@ type keyCommand interface {
 	GetValidated() bool
 }
 
-// resolvePresented finds the active session whose key a command presents, itself or through a service.
-func (s *state) resolvePresented(c keyCommand, a *fsmpb.Caller) (p presentedKey, err *session.Error) {
+// resolvePresentedKey finds the active session whose key a command presents, itself or through a service.
+func (s *state) resolvePresentedKey(c keyCommand, a *fsmpb.Caller) (p presentedKey, err *session.Error) {
 	var ok bool
-	if p.key, ok = keyHash(c.GetKeyHash()); !ok || !validAddress(c.GetAddress()) {
+	if p.key, ok = parseKeyHash(c.GetKeyHash()); !ok || !validAddress(c.GetAddress()) {
 		return p, errMalformed()
 	}
 	if a != nil {
@@ -54,14 +54,14 @@ func (s *state) resolvePresented(c keyCommand, a *fsmpb.Caller) (p presentedKey,
 	}
 	if a == nil {
 		rec := s.sessions.recs.At(p.slot)
-		p.by = caller{user: rec.user, roles: s.rolesOf(rec)}
+		p.by = caller{user: rec.user, roles: s.effectiveRoles(rec)}
 	}
 	return p, nil
 }
 
-// respond sets the session as the result. It sets Rotate if the presented key is in its grace period.
-func (s *state) respond(presented presentedKey, r *fsmpb.Result) {
-	s.sessionResult(presented.slot, "", r)
+// setPresentedResult sets the session as the result. It sets Rotate if the presented key is in its grace period.
+func (s *state) setPresentedResult(presented presentedKey, r *fsmpb.Result) {
+	s.setSessionResult(presented.slot, "", r)
 	if result := r.GetSession(); result != nil && presented.state == keyInGrace &&
 		!s.sessions.recs.At(presented.slot).needsDevice() {
 		result.Rotate = true
@@ -69,11 +69,11 @@ func (s *state) respond(presented presentedKey, r *fsmpb.Result) {
 }
 
 func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *session.Error {
-	changes, err := s.checkChanges(c.Changes)
+	changes, err := s.checkAttributeChanges(c.Changes)
 	if err != nil {
 		return withField("attributes", err)
 	}
-	presented, err := s.resolvePresented(c, c.Caller)
+	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
 		return err
 	}
@@ -83,10 +83,10 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 		return session.ErrAttributesForbidden()
 	}
 	if s.policies.byIndex[rec.policy].Attributes == session.AttributesLocal {
-		return errOutdated(OutdatedLocation)
+		return errStaleState(OutdatedLocation)
 	}
 	if c.IfVersion != nil && *c.IfVersion != rec.attributesVersion {
-		return session.ErrVersion("attributes")
+		return session.ErrVersionMismatch("attributes")
 	}
 	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
@@ -96,50 +96,50 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 	if string(blob) != string(old) {
 		s.setAttributes(slot, blob)
 	}
-	s.use(slot, false)
-	s.respond(presented, r)
+	s.recordTouch(slot, false)
+	s.setPresentedResult(presented, r)
 	return nil
 }
 
 // setAttributes stores attributes under a new version, which is unique even for two patches in one entry.
 func (s *state) setAttributes(slot uint32, blob []byte) {
 	s.storeAttributes(slot, blob)
-	rec := s.mutSession(slot)
+	rec := s.mutableSession(slot)
 	rec.attributesVersion = max(s.index, rec.attributesVersion+1)
 }
 
 // storeAttributes replaces a session's attribute blob.
 func (s *state) storeAttributes(slot uint32, blob []byte) {
-	rec := s.mutSession(slot)
-	s.countSealed(s.arena.Get(rec.attributes), -1)
-	s.countSealed(blob, 1)
-	s.arena.Drop(rec.attributes, s.shared)
+	rec := s.mutableSession(slot)
+	s.countSealKeyUses(s.arena.Get(rec.attributes), -1)
+	s.countSealKeyUses(blob, 1)
+	s.arena.Free(rec.attributes, s.shared)
 	rec.attributes = s.arena.Put(blob)
 }
 
 func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Error {
-	changes, err := s.checkReserved(c.Changes)
+	changes, err := s.checkReservedChanges(c.Changes)
 	if err != nil {
 		return withField("attributes", err)
 	}
 	var idle time.Duration
 	if c.IdleMs != nil {
 		var isValid bool
-		if idle, isValid = idleOverride(*c.IdleMs); !isValid {
+		if idle, isValid = parseIdleOverride(*c.IdleMs); !isValid {
 			return errInvalid("idle_timeout_s")
 		}
 	}
-	presented, err := s.resolvePresented(c, c.Caller)
+	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
 		return err
 	}
 	rec := s.sessions.recs.At(presented.slot)
 	switch {
 	case c.IdleMs == nil:
-	case rec.permanent():
-		return errPermanentIdle()
-	case !presented.by.mayHaveIdle(idle, &s.policies.byIndex[rec.policy].Policy):
-		return session.ErrIdleForbidden()
+	case rec.isPermanent():
+		return errIdleOnPermanent()
+	case !presented.by.maySetIdleTimeout(idle, &s.policies.byIndex[rec.policy].Policy):
+		return session.ErrIdleTimeoutForbidden()
 	}
 	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
@@ -149,31 +149,31 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	if string(blob) != string(old) {
 		s.storeAttributes(presented.slot, blob)
 	}
-	s.use(presented.slot, false)
+	s.recordTouch(presented.slot, false)
 	if c.IdleMs != nil {
 		s.setSessionIdle(presented.slot, idle)
 	}
-	s.respond(presented, r)
+	s.setPresentedResult(presented, r)
 	return nil
 }
 
-// checkReserved is checkChanges for reserved attributes, which only protocol handlers may write.
-func (s *state) checkReserved(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
+// checkReservedChanges is checkChanges for reserved attributes, which only protocol handlers may write.
+func (s *state) checkReservedChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
 	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool {
 		return !strings.HasPrefix(c.Name, session.ReservedAttributePrefix)
 	}) {
 		return nil, errMalformed()
 	}
-	return s.checkUnsealed(changes)
+	return s.checkUnsealedChanges(changes)
 }
 
 // setSessionIdle sets a per-session idle timeout. The session was just used, so this cannot make it expire.
 func (s *state) setSessionIdle(slot uint32, idle time.Duration) {
-	s.disarm(slot)
-	rec := s.mutSession(slot)
-	x := s.extrasOf(rec)
+	s.unscheduleExpiry(slot)
+	rec := s.mutableSession(slot)
+	x := s.optionalFieldsOf(rec)
 	x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.byIndex[rec.policy].SessionTouchWindow(idle).Milliseconds()
 	rec.flags |= sessionIdleOverride
-	s.setExtras(rec, x)
-	s.arm(slot)
+	s.setOptionalFields(rec, x)
+	s.scheduleExpiry(slot)
 }

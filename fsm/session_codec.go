@@ -10,18 +10,19 @@ import (
 )
 
 // encodeSession overwrites m, so that a snapshot can use one message for all sessions.
-func (e *encoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.StoredSession {
-	x := parseExtras(e.blob(r.extras))
+func (e *recordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.StoredSession {
+	x := parseOptionalFields(e.blob(r.extras))
 	related, history := decodeRelations(e.blob(x.related)), decodeKeyHistory(e.blob(r.keyHistory))
 	*m = fsmpb.StoredSession{
 		KeyHash: r.key[:], Id: r.id[:], User: e.userName(r.user), Policy: e.policies[r.policy], Number: r.number,
 		CreatedMs: r.createdMS, LastUseMs: r.lastUseMS, LastActivityMs: r.lastActivity(x),
-		AuthMs: cmp.Or(history.authMS, r.createdMS), Permanent: r.permanent(), BindAddress: r.flags&sessionAddressBound != 0,
+		AuthMs: cmp.Or(history.authMS,
+			r.createdMS), Permanent: r.isPermanent(), BindAddress: r.flags&sessionAddressBound != 0,
 		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.methods],
-		Address: bytesOrNone(r.address), UserAgent: string(e.blob(r.agent)),
-		Attributes: storedAttributes(e.blob(r.attributes)), AttributesVersion: r.attributesVersion,
-		Label: related.label, Parent: bytesOrNone(related.parent),
-		SubjectHash: bytesOrNone(related.subject), SidHash: bytesOrNone(related.sid),
+		Address: identityHashBytes(r.address), UserAgent: string(e.blob(r.agent)),
+		Attributes: attributeBlobToProto(e.blob(r.attributes)), AttributesVersion: r.attributesVersion,
+		Label: related.label, Parent: identityHashBytes(related.parent),
+		SubjectHash: identityHashBytes(related.subject), SidHash: identityHashBytes(related.sid),
 	}
 	if r.hasIdleOverride() {
 		m.IdleMs, m.WindowMs = new(x.idleMS), x.windowMS
@@ -54,42 +55,42 @@ func (e *encoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.St
 
 // decodedSession is a valid stored session that is not inserted yet.
 type decodedSession struct {
-	rec         sessionRec // without the sequence number and references
-	extras      extras     // without references
-	related     relations
+	rec         sessionRec     // without the sequence number and references
+	extras      optionalFields // without references
+	related     sessionRelations
 	history     keyHistory
 	agent, node string
 	attributes  []byte
 	deviceKeys  []byte
-	space       spaceKey // of an application's session
+	space       prefixGroupKey // of an application's session
 	value       []byte
 }
 
-// decodeSession validates a session by itself. sessionBatch.check validates it against other sessions.
-func (s *state) decodeSession(m *fsmpb.StoredSession, b bounds) (n decodedSession, err *session.Error) {
+// decodeSession validates a session by itself. sessionImportBatch.check validates it against other sessions.
+func (s *state) decodeSession(m *fsmpb.StoredSession, b decodeLimits) (n decodedSession, err *session.Error) {
 	if field := cmp.Or(n.decodeIdentity(s, m, b), n.decodeTimers(m, s.clock, b), n.decodeKeys(m, s.clock)); field != "" {
-		return n, errRecord(field)
+		return n, errInvalidRecord(field)
 	}
 	if n.attributes, err = s.initialAttributes(nil, m.Attributes, session.MaxAttributesBytes); err != nil {
 		return n, withField("attributes", err)
 	}
 	if n.agent = m.UserAgent; len(n.agent) > session.MaxUserAgentBytes {
-		return n, errLimit("user_agent")
+		return n, errClusterLimit("user_agent")
 	}
-	if field := cmp.Or(n.decodeLinks(m), n.decodeValue(s, m), n.decodeDevice(m.Device, s.clock)); field != "" {
-		return n, errRecord(field)
+	if field := cmp.Or(n.decodeNodeAndRelations(m), n.decodeValue(s, m), n.decodeDevice(m.Device, s.clock)); field != "" {
+		return n, errInvalidRecord(field)
 	}
 	return n, nil
 }
 
 // decodeIdentity returns the name of an invalid field, or "". So do the methods that follow.
-func (n *decodedSession) decodeIdentity(s *state, m *fsmpb.StoredSession, b bounds) (field string) {
+func (n *decodedSession) decodeIdentity(s *state, m *fsmpb.StoredSession, b decodeLimits) (field string) {
 	rec := &n.rec
 	var ok bool
-	if rec.key, ok = keyHash(m.KeyHash); !ok {
+	if rec.key, ok = parseKeyHash(m.KeyHash); !ok {
 		return "key_hash"
 	}
-	if rec.id, ok = sessionID(m.Id); !ok {
+	if rec.id, ok = parseSessionID(m.Id); !ok {
 		return "id"
 	}
 	if rec.user = s.findUser(m.User); rec.user == 0 {
@@ -102,10 +103,10 @@ func (n *decodedSession) decodeIdentity(s *state, m *fsmpb.StoredSession, b boun
 	if rec.policy, p = s.policies.find(m.Policy); p == nil {
 		return "policy"
 	}
-	if rec.roles, ok = roleSets.bits(m.Roles); !ok || rec.roles == 0 {
+	if rec.roles, ok = roleSets.toBitmask(m.Roles); !ok || rec.roles == 0 {
 		return "roles"
 	}
-	if rec.methods, ok = methodSets.bits(m.Methods); !ok || rec.methods == 0 || rec.methods > methodDelegation {
+	if rec.methods, ok = methodSets.toBitmask(m.Methods); !ok || rec.methods == 0 || rec.methods > methodDelegation {
 		return "methods"
 	}
 	if copy(rec.address[:], m.Address); !validAddress(m.Address) {
@@ -117,9 +118,9 @@ func (n *decodedSession) decodeIdentity(s *state, m *fsmpb.StoredSession, b boun
 	return ""
 }
 
-func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b bounds) (field string) {
+func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b decodeLimits) (field string) {
 	rec, idle := &n.rec, m.GetIdleMs()
-	_, validIdle := idleOverride(idle)
+	_, validIdle := parseIdleOverride(idle)
 	validIdle = validIdle || m.Value != nil && idle <= session.MaxTimeout.Milliseconds() // TTLs have no minimum
 	switch {
 	case m.CreatedMs < 0 || m.CreatedMs > b.createdMS:
@@ -134,8 +135,8 @@ func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b bou
 		return "idle_ms"
 	}
 	rec.createdMS, rec.lastUseMS, n.extras.idleMS, n.extras.windowMS = m.CreatedMs, m.LastUseMs, idle, m.WindowMs
-	rec.flags |= sessionPermanent*bit(m.Permanent) | sessionAddressBound*bit(m.BindAddress) |
-		sessionIdleOverride*bit(m.IdleMs != nil)
+	rec.flags |= sessionPermanent*boolToByte(m.Permanent) | sessionAddressBound*boolToByte(m.BindAddress) |
+		sessionIdleOverride*boolToByte(m.IdleMs != nil)
 	if m.LastActivityMs < m.LastUseMs {
 		rec.flags |= sessionTickled
 		n.extras.activityMS = m.LastActivityMs
@@ -154,9 +155,9 @@ func (n *decodedSession) decodeKeys(m *fsmpb.StoredSession, clock int64) (field 
 	}
 	var k retiredKey
 	for _, key := range m.Retired {
-		hash, ok := keyHash(key.Hash)
+		hash, ok := parseKeyHash(key.Hash)
 		switch {
-		case !ok || key.GraceMs < k.graceMS || len(key.Sealed) != len(k.sealed)*int(bit(key.GraceMs != 0)):
+		case !ok || key.GraceMs < k.graceMS || len(key.Sealed) != len(k.sealed)*int(boolToByte(key.GraceMs != 0)):
 			return "retired"
 		case key.GraceMs > clock+session.MaxRotateGrace.Milliseconds():
 			return "grace_ms"
@@ -168,17 +169,17 @@ func (n *decodedSession) decodeKeys(m *fsmpb.StoredSession, clock int64) (field 
 	return ""
 }
 
-// decodeLinks decodes the owning node and the relations.
-func (n *decodedSession) decodeLinks(m *fsmpb.StoredSession) (field string) {
-	if n.node = m.Node; n.node != "" && !validNode(n.node) {
+// decodeNodeAndRelations decodes the owning node and the relations.
+func (n *decodedSession) decodeNodeAndRelations(m *fsmpb.StoredSession) (field string) {
+	if n.node = m.Node; n.node != "" && !isValidNodeID(n.node) {
 		return "node"
 	}
 	n.related, field = parseRelations(m)
 	var ok bool
-	if n.related.parent, ok = sessionID(m.Parent); !ok && len(m.Parent) > 0 {
+	if n.related.parent, ok = parseSessionID(m.Parent); !ok && len(m.Parent) > 0 {
 		return "parent"
 	}
-	n.rec.flags |= sessionNodeLocal*bit(n.node != "") | sessionRelated*bit(n.related != relations{})
+	n.rec.flags |= sessionNodeLocal*boolToByte(n.node != "") | sessionRelated*boolToByte(n.related != sessionRelations{})
 	return field
 }
 
@@ -199,7 +200,7 @@ func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) (field st
 	case a.tables[v.Database].Get(n.rec.key) != nil:
 		return "key_hash"
 	}
-	n.space, n.value = spaceKey{a.user, uint8(v.Database), v.Prefix}, v.Value
+	n.space, n.value = prefixGroupKey{a.user, uint8(v.Database), v.Prefix}, v.Value
 	n.rec.flags |= sessionInApplication
 	return ""
 }
@@ -214,18 +215,18 @@ func (n *decodedSession) decodeDevice(d *fsmpb.StoredDevice, clock int64) (field
 		valid = len(d.Secret) == 0 && d.KeyMs == 0 && !d.Reported &&
 			d.KeyExpiryMs <= clock+session.DeviceRegistrationTime.Milliseconds()
 	}
-	if !valid || d.KeyExpiryMs <= 0 || n.rec.permanent() || n.rec.inApplication() {
+	if !valid || d.KeyExpiryMs <= 0 || n.rec.isPermanent() || n.rec.inApplication() {
 		return "device"
 	}
 	n.deviceKeys = slices.Concat(d.Secret, d.PublicKey)
-	n.extras.device = deviceExtras{keyExpiryMS: d.KeyExpiryMs, keyLifetimeMS: d.KeyMs, reported: d.Reported}
+	n.extras.device = deviceFields{keyExpiryMS: d.KeyExpiryMs, keyLifetimeMS: d.KeyMs, reported: d.Reported}
 	n.rec.flags |= sessionNeedsDevice
 	return ""
 }
 
-// sessionBatch holds the sessions that an import has validated and will insert together. A restore inserts each session
-// at once, so its batch stays empty.
-type sessionBatch struct {
+// sessionImportBatch holds the sessions that an import has validated and will insert together. A restore inserts each
+// session at once, so its batch stays empty.
+type sessionImportBatch struct {
 	sessions  []*decodedSession
 	byID      map[session.ID]*sessionRec
 	keys      map[session.KeyHash]bool // including retired ones
@@ -233,14 +234,14 @@ type sessionBatch struct {
 	delegated map[session.ID]int       // the number of delegated sessions of each parent
 }
 
-func newSessionBatch() *sessionBatch {
-	return &sessionBatch{
+func newSessionImportBatch() *sessionImportBatch {
+	return &sessionImportBatch{
 		byID: map[session.ID]*sessionRec{}, keys: map[session.KeyHash]bool{}, numbers: map[uint32]uint64{},
 		delegated: map[session.ID]int{},
 	}
 }
 
-func (b *sessionBatch) add(n *decodedSession) {
+func (b *sessionImportBatch) add(n *decodedSession) {
 	b.sessions = append(b.sessions, n)
 	b.byID[n.rec.id], b.keys[n.rec.key], b.numbers[n.rec.user] = &n.rec, true, n.rec.number
 	b.delegated[n.related.parent]++
@@ -250,16 +251,16 @@ func (b *sessionBatch) add(n *decodedSession) {
 }
 
 // check validates a session against those in the state and in the batch. The state must not have its id.
-func (b *sessionBatch) check(s *state, n *decodedSession) *session.Error {
+func (b *sessionImportBatch) check(s *state, n *decodedSession) *session.Error {
 	switch {
 	case b.byID[n.rec.id] != nil:
-		return errRecord("id")
-	case n.rec.number <= max(b.numbers[n.rec.user], s.lastNumberOf(n.rec.user)):
-		return errRecord("number")
+		return errInvalidRecord("id")
+	case n.rec.number <= max(b.numbers[n.rec.user], s.maxSessionNumber(n.rec.user)):
+		return errInvalidRecord("number")
 	case !b.validParent(s, n):
-		return errRecord("parent")
+		return errInvalidRecord("parent")
 	case s.sessions.n+len(b.sessions) >= maxSessions:
-		return errLimit("sessions")
+		return errClusterLimit("sessions")
 	}
 	for i := range len(n.history.retired) + 1 {
 		key := n.rec.key
@@ -267,35 +268,35 @@ func (b *sessionBatch) check(s *state, n *decodedSession) *session.Error {
 			key = n.history.retired[i].hash
 		}
 		if first := n.history.find(key); b.keys[key] || first >= 0 && first < i {
-			return errRecord("key_hash")
+			return errInvalidRecord("key_hash")
 		}
-		if s.keyTaken(key) {
+		if s.isKeyTaken(key) {
 			return errRecordDiffers("key_hash")
 		}
 	}
 	return nil
 }
 
-func (b *sessionBatch) validParent(s *state, n *decodedSession) bool {
+func (b *sessionImportBatch) validParent(s *state, n *decodedSession) bool {
 	r, id := &n.rec, n.related.parent
 	if id.IsZero() {
-		return !r.delegated()
+		return !r.isDelegated()
 	}
 	parent, siblings := b.byID[id], b.delegated[id]
-	if slot := s.findID(id); slot != 0 {
+	if slot := s.findByID(id); slot != 0 {
 		parent, siblings = s.sessions.recs.At(slot), siblings+len(s.sessions.delegated[slot])
 	}
-	return parent != nil && !parent.delegated() && !parent.inApplication() && siblings < session.MaxDelegatedSessions &&
-		parent.user == r.user && parent.policy == r.policy && parent.permanent() == r.permanent() &&
-		r.delegated() && r.hasIdleOverride() != r.permanent() && !r.tickled() &&
+	return parent != nil && !parent.isDelegated() && !parent.inApplication() && siblings < session.MaxDelegatedSessions &&
+		parent.user == r.user && parent.policy == r.policy && parent.isPermanent() == r.isPermanent() &&
+		r.isDelegated() && r.hasIdleOverride() != r.isPermanent() && !r.lastUseWasTickle() &&
 		n.related.label != "" && n.related.subject == session.IdentityHash{}
 }
 
-// lastNumberOf returns the highest number of a user's stored sessions.
-func (s *state) lastNumberOf(user uint32) (highest uint64) {
+// maxSessionNumber returns the highest number of a user's stored sessions.
+func (s *state) maxSessionNumber(user uint32) (highest uint64) {
 	for _, head := range s.users.links.At(user).heads {
 		if head != 0 {
-			newest := s.sessions.prev(head, ofUser)
+			newest := s.sessions.prevInRing(head, ofUser)
 			highest = max(highest, s.sessions.recs.At(newest).number)
 		}
 	}
@@ -309,14 +310,14 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	rec.keyHistory = s.arena.Put(n.history.encode())
 	x.related, x.value, x.device.keys = s.arena.Put(n.related.encode()), s.arena.Put(n.value), s.arena.Put(n.deviceKeys)
 	if rec.inApplication() {
-		x.space = s.spaceOf(s.users.applications[n.space.user], n.space.database, n.space.prefix)
+		x.space = s.ensurePrefixGroup(s.users.applications[n.space.user], n.space.database, n.space.prefix)
 	}
 	if n.node != "" {
-		x.node = s.nodeNumber(n.node)
+		x.node = s.ensureNodeIndex(n.node)
 	}
-	s.setExtras(&rec, x)
+	s.setOptionalFields(&rec, x)
 	p := s.policies.byIndex[rec.policy]
 	p.latestCreationMS = max(p.latestCreationMS, rec.createdMS)
-	s.countSealed(n.attributes, 1)
+	s.countSealKeyUses(n.attributes, 1)
 	return s.storeSession(rec)
 }

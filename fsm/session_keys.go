@@ -21,25 +21,27 @@ const (
 	keySuperseded
 )
 
-// findRetired returns the session that a retired key belongs to, or 0.
-func (s *state) findRetired(h session.KeyHash) uint32 {
+// findByRetiredKey returns the session that a retired key belongs to, or 0.
+func (s *state) findByRetiredKey(h session.KeyHash) uint32 {
 	if s.sessions.byRetired.Len == 0 {
 		return 0
 	}
-	return s.sessions.byRetired.Find(s.hasher.Random(h[:]), func(slot uint32) bool {
+	return s.sessions.byRetired.Find(s.hasher.HashRandom(h[:]), func(slot uint32) bool {
 		p := s.keyHistoryOf(slot)
 		return p.find(h) >= 0
 	})
 }
 
-// keyTaken reports whether h is a current or retired key of any session.
-func (s *state) keyTaken(h session.KeyHash) bool { return s.findKey(h) != 0 || s.findRetired(h) != 0 }
+// isKeyTaken reports whether h is a current or retired key of any session.
+func (s *state) isKeyTaken(h session.KeyHash) bool {
+	return s.findByKeyHash(h) != 0 || s.findByRetiredKey(h) != 0
+}
 
 // classifyKey returns the session and the current state of a key presented at node.
 func (s *state) classifyKey(h session.KeyHash, node string) (uint32, keyState) {
-	slot, state := s.findKey(h), keyCurrent
+	slot, state := s.findByKeyHash(h), keyCurrent
 	if slot == 0 {
-		if slot = s.findRetired(h); slot == 0 {
+		if slot = s.findByRetiredKey(h); slot == 0 {
 			return 0, keyUnknown
 		}
 		state = keySuperseded
@@ -49,7 +51,7 @@ func (s *state) classifyKey(h session.KeyHash, node string) (uint32, keyState) {
 	} else if end := s.keyExpiry(slot); end != 0 && s.clock >= end {
 		state = keySuperseded
 	}
-	if s.sessions.recs.At(slot).inApplication() || !s.alive(slot) || !s.servedBy(node, slot) {
+	if s.sessions.recs.At(slot).inApplication() || !s.isActive(slot) || !s.isServedBy(node, slot) {
 		return 0, keyUnknown
 	}
 	return slot, state
@@ -93,9 +95,9 @@ func (s *state) resolveKeyAnyAddress(h session.KeyHash, address []byte, validate
 }
 
 // removeAndReport removes a session as a side effect of a command, and adds it to Applied.Ended.
-func (s *state) removeAndReport(slot uint32, cause Cause) {
+func (s *state) removeAndReport(slot uint32, cause EndCause) {
 	deadline := s.deadline(s.sessions.recs.At(slot))
-	s.endedByCommands = append(s.endedByCommands, s.endedEvent(slot, deadline, cause))
+	s.endedByCommands = append(s.endedByCommands, s.newEndedSession(slot, deadline, cause))
 	s.removeSession(slot, cause)
 }
 
@@ -147,8 +149,8 @@ func decodeKeyHistory(blob []byte) (p keyHistory) {
 	return p
 }
 
-// firstGrace returns when the earliest grace period ends, or 0 if there is none.
-func (p *keyHistory) firstGrace() int64 {
+// earliestGraceEnd returns when the earliest grace period ends, or 0 if there is none.
+func (p *keyHistory) earliestGraceEnd() int64 {
 	for i := range p.retired {
 		if g := p.retired[i].graceMS; g != 0 {
 			return g
@@ -157,8 +159,8 @@ func (p *keyHistory) firstGrace() int64 {
 	return 0
 }
 
-// capGraces limits all grace periods to end, and erases the sealed successors of expired ones.
-func (p *keyHistory) capGraces(end, clock int64) {
+// capGracePeriods limits all grace periods to end, and erases the sealed successors of expired ones.
+func (p *keyHistory) capGracePeriods(end, clock int64) {
 	for i := range p.retired {
 		k := &p.retired[i]
 		if k.graceMS = min(k.graceMS, end); k.graceMS <= clock {
@@ -176,7 +178,7 @@ func (s *state) dropKeysInGrace(slot uint32) {
 		return
 	}
 	for _, k := range p.retired[first:] { // grace deadlines never decrease, so all later keys are valid too
-		s.sessions.byRetired.Remove(s.hasher.Random(k.hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.HashRandom(k.hash[:]), slot)
 	}
 	p.retired = p.retired[:first]
 	s.setKeyHistory(slot, &p)
@@ -198,14 +200,14 @@ func (s *state) keyHistoryOf(slot uint32) keyHistory {
 
 // setKeyHistory stores a session's key history. The caller updates the byRetired index.
 func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
-	s.unqueueGrace(slot)
-	rec := s.mutSession(slot)
+	s.cancelGraceExpiry(slot)
+	rec := s.mutableSession(slot)
 	if p.authMS == rec.createdMS { // as decodeSession has it, so that restored replicas account the same bytes
 		p.authMS = 0
 	}
-	s.arena.Drop(rec.keyHistory, s.shared)
+	s.arena.Free(rec.keyHistory, s.shared)
 	rec.keyHistory = s.arena.Put(p.encode())
-	s.queueGrace(slot, p)
+	s.scheduleGraceExpiry(slot, p)
 }
 
 // graceExpiry is the end of a session's earliest grace period, or its deadline for binding a device.
@@ -215,26 +217,26 @@ type graceExpiry struct {
 	slot uint32
 }
 
-func newGraces() *btree.BTreeG[graceExpiry] {
+func newGraceQueue() *btree.BTreeG[graceExpiry] {
 	return btree.NewG(gracesDegree, func(a, b graceExpiry) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq })
 }
 
-func (s *state) queueGrace(slot uint32, p *keyHistory) {
-	if ms := p.firstGrace(); ms != 0 {
+func (s *state) scheduleGraceExpiry(slot uint32, p *keyHistory) {
+	if ms := p.earliestGraceEnd(); ms != 0 {
 		s.sessions.graces.ReplaceOrInsert(graceExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
 	}
 }
 
-func (s *state) unqueueGrace(slot uint32) {
+func (s *state) cancelGraceExpiry(slot uint32) {
 	p := s.keyHistoryOf(slot)
-	if ms := p.firstGrace(); ms != 0 {
+	if ms := p.earliestGraceEnd(); ms != 0 {
 		s.sessions.graces.Delete(graceExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq})
 	}
 }
 
-// expireGraces erases the successors of keys whose grace period is over, and removes sessions that were not bound to a
-// device in time.
-func (s *state) expireGraces() {
+// expireGracePeriods erases the successors of keys whose grace period is over, and removes sessions that were not bound
+// to a device in time.
+func (s *state) expireGracePeriods() {
 	for range gracesPerEntry {
 		first, ok := s.sessions.graces.Min()
 		if !ok || first.ms > s.clock {
@@ -245,7 +247,7 @@ func (s *state) expireGraces() {
 			continue
 		}
 		p := s.keyHistoryOf(first.slot)
-		p.capGraces(forever, s.clock)
+		p.capGracePeriods(forever, s.clock)
 		s.setKeyHistory(first.slot, &p)
 	}
 }
@@ -257,9 +259,9 @@ func (s *state) indexKeyHistory(slot uint32) {
 	}
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.Insert(s.hasher.Random(p.retired[i].hash[:]), slot)
+		s.sessions.byRetired.Insert(s.hasher.HashRandom(p.retired[i].hash[:]), slot)
 	}
-	s.queueGrace(slot, &p)
+	s.scheduleGraceExpiry(slot, &p)
 }
 
 // dropKeyHistory frees a session's key history.
@@ -269,21 +271,21 @@ func (s *state) dropKeyHistory(slot uint32) {
 	}
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.Remove(s.hasher.Random(p.retired[i].hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.HashRandom(p.retired[i].hash[:]), slot)
 	}
 	s.setKeyHistory(slot, &keyHistory{})
 }
 
-// authMS returns when the user of a session last authenticated. A delegated session has its parent's time.
-func (s *state) authMS(r *sessionRec) int64 {
-	if r.delegated() {
+// lastAuthMS returns when the user of a session last authenticated. A delegated session has its parent's time.
+func (s *state) lastAuthMS(r *sessionRec) int64 {
+	if r.isDelegated() {
 		r = s.sessions.recs.At(s.parentOf(r))
 	}
 	return cmp.Or(int64(readUint(s.arena.Get(r.keyHistory), 0)), r.createdMS)
 }
 
-// rotation is a validated RotateSession.
-type rotation struct {
+// rotationRequest is a validated RotateSession.
+type rotationRequest struct {
 	successor     session.KeyHash
 	sealed        [session.SealedKeyBytes]byte
 	device        bool  // requested by the session's device
@@ -292,37 +294,37 @@ type rotation struct {
 }
 
 func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.Error {
-	var rot rotation
+	var rot rotationRequest
 	if !rot.parse(c) {
 		return errMalformed()
 	}
-	presented, err := s.resolvePresented(c, c.Caller)
+	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
 		return err
 	}
 	slot := presented.slot
-	if err := s.mayRotate(c, &rot, presented); err != nil {
+	if err := s.checkRotation(c, &rot, presented); err != nil {
 		return err
 	}
 	if c.Caller == nil {
 		s.setSessionActor(slot, c.Address)
 	}
 	if presented.state == keyCurrent {
-		s.rotate(slot, &rot)
-		s.reportRotation(slot, &rot)
+		s.rotateKey(slot, &rot)
+		s.emitRotationEvent(slot, &rot)
 	}
-	s.use(slot, false)
-	s.sessionResult(slot, "", r)
+	s.recordTouch(slot, false)
+	s.setSessionResult(slot, "", r)
 	if presented.state == keyInGrace {
-		r.Successors = s.successors(slot, presented.key)
+		r.Successors = s.successorKeys(slot, presented.key)
 	}
 	return nil
 }
 
 // parse performs the validation that does not depend on the state.
-func (rot *rotation) parse(c *fsmpb.RotateSession) bool {
+func (rot *rotationRequest) parse(c *fsmpb.RotateSession) bool {
 	var ok bool
-	rot.successor, ok = keyHash(c.SuccessorHash)
+	rot.successor, ok = parseKeyHash(c.SuccessorHash)
 	if !ok || len(c.SealedSuccessor) != copy(rot.sealed[:], c.SealedSuccessor) ||
 		len(c.SealedSuccessor) != len(rot.sealed) {
 		return false
@@ -332,9 +334,9 @@ func (rot *rotation) parse(c *fsmpb.RotateSession) bool {
 	case !a.External && a.Roles != nil:
 		return false
 	case !a.Trusted:
-		rot.methods = methodVerified(a.External)
+		rot.methods = passwordAuthMethod(a.External)
 		if a.External {
-			rot.externalRoles, ok = externalRoles(a.Roles)
+			rot.externalRoles, ok = parseExternalRoles(a.Roles)
 			return ok
 		}
 	case c.Caller == nil || a.UserVersion != 0 || a.External:
@@ -345,10 +347,10 @@ func (rot *rotation) parse(c *fsmpb.RotateSession) bool {
 	return true
 }
 
-// mayRotate performs the remaining checks for rotating an active session.
-func (s *state) mayRotate(c *fsmpb.RotateSession, rot *rotation, presented presentedKey) *session.Error {
+// checkRotation performs the remaining checks for rotating an active session.
+func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, presented presentedKey) *session.Error {
 	if rot.methods == 0 && s.sessions.recs.At(presented.slot).needsDevice() {
-		return session.ErrDeviceProof()
+		return session.ErrDeviceProofRequired()
 	}
 	if presented.state == keyInGrace {
 		if rot.methods != 0 {
@@ -356,45 +358,45 @@ func (s *state) mayRotate(c *fsmpb.RotateSession, rot *rotation, presented prese
 		}
 		return nil
 	}
-	if err := s.mayReauthenticate(c.Reauthentication, presented); err != nil {
+	if err := s.checkReauthentication(c.Reauthentication, presented); err != nil {
 		return err
 	}
-	if s.keyTaken(rot.successor) {
-		return errChanged("successor_hash")
+	if s.isKeyTaken(rot.successor) {
+		return errConcurrentChange("successor_hash")
 	}
 	p := s.keyHistoryOf(presented.slot)
 	full := len(p.retired) == session.MaxRetiredKeys && s.clock < p.retired[0].graceMS
-	if full && s.graceAfter(presented.slot, rot) > 0 {
+	if full && s.rotationGraceMS(presented.slot, rot) > 0 {
 		return session.ErrRotatedTooOften() // the oldest key would be dropped within its grace period
 	}
 	return nil
 }
 
-// mayReauthenticate authorizes a reauthentication by the same rules as a login.
-func (s *state) mayReauthenticate(a *fsmpb.Reauthentication, presented presentedKey) *session.Error {
+// checkReauthentication authorizes a reauthentication by the same rules as a login.
+func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented presentedKey) *session.Error {
 	if a == nil {
 		return nil
 	}
 	user := s.sessions.recs.At(presented.slot).user
 	switch {
-	case s.sessions.recs.At(presented.slot).delegated():
+	case s.sessions.recs.At(presented.slot).isDelegated():
 		return session.ErrDelegatedReauthentication()
 	case !a.Trusted:
-		_, err := s.admitVerified(user, a.UserVersion, a.External)
+		_, err := s.authorizePasswordLogin(user, a.UserVersion, a.External)
 		return err
 	case !presented.by.mayActForOthers():
-		return errRole()
+		return errMissingRole()
 	case s.users.recs.At(user).roles&(roleService|roleAdmin) != 0:
 		return session.ErrTrustedLoginPrivileged()
 	}
 	return nil
 }
 
-// graceAfter returns how many milliseconds the current key stays valid after a rotation. It is 0 if the rotation raises
-// the session's privileges, which an earlier thief of the key must not gain.
-func (s *state) graceAfter(slot uint32, rot *rotation) int64 {
+// rotationGraceMS returns how many milliseconds the current key stays valid after a rotation. It is 0 if the rotation
+// raises the session's privileges, which an earlier thief of the key must not gain.
+func (s *state) rotationGraceMS(slot uint32, rot *rotationRequest) int64 {
 	rec := s.sessions.recs.At(slot)
-	if rot.methods != 0 || s.gainsRights(rec) {
+	if rot.methods != 0 || s.rotationGainsRights(rec) {
 		return 0
 	}
 	if rot.device { // the browser may miss the new key and keep its cookie
@@ -403,17 +405,17 @@ func (s *state) graceAfter(slot uint32, rot *rotation) int64 {
 	return s.policies.byIndex[rec.policy].RotateGrace.Milliseconds()
 }
 
-// rotate replaces a session's key. The rotation has been validated.
-func (s *state) rotate(slot uint32, rot *rotation) {
-	grace := s.graceAfter(slot, rot)
+// rotateKey replaces a session's key. The rotation has been validated.
+func (s *state) rotateKey(slot uint32, rot *rotationRequest) {
+	grace := s.rotationGraceMS(slot, rot)
 	p := s.keyHistoryOf(slot)
-	p.capGraces(s.clock+grace, s.clock) // a key reveals its successor, so it must not outlive it
+	p.capGracePeriods(s.clock+grace, s.clock) // a key reveals its successor, so it must not outlive it
 	old := retiredKey{hash: s.sessions.recs.At(slot).key}
 	if grace > 0 {
 		old.graceMS, old.sealed = s.clock+grace, rot.sealed
 	}
 	if len(p.retired) == session.MaxRetiredKeys {
-		s.sessions.byRetired.Remove(s.hasher.Random(p.retired[0].hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.HashRandom(p.retired[0].hash[:]), slot)
 		p.retired = p.retired[1:]
 	}
 	p.retired = append(p.retired, old)
@@ -422,8 +424,8 @@ func (s *state) rotate(slot uint32, rot *rotation) {
 	}
 	s.rekey(slot, rot.successor)
 	s.setKeyHistory(slot, &p)
-	s.sessions.byRetired.Insert(s.hasher.Random(old.hash[:]), slot)
-	rec := s.mutSession(slot)
+	s.sessions.byRetired.Insert(s.hasher.HashRandom(old.hash[:]), slot)
+	rec := s.mutableSession(slot)
 	rec.methods |= rot.methods
 	if rec.roles = s.rolesAfterRotation(rec); rot.externalRoles != 0 && !s.hasAccount(rec.user) {
 		rec.roles = rot.externalRoles
@@ -431,8 +433,8 @@ func (s *state) rotate(slot uint32, rot *rotation) {
 	s.renewKeyExpiry(slot)
 }
 
-// successors returns the keys that followed a key in its grace period, up to the current one.
-func (s *state) successors(slot uint32, key session.KeyHash) (out []*fsmpb.Successor) {
+// successorKeys returns the keys that followed a key in its grace period, up to the current one.
+func (s *state) successorKeys(slot uint32, key session.KeyHash) (out []*fsmpb.Successor) {
 	p := s.keyHistoryOf(slot)
 	for i := p.find(key); i < len(p.retired); i++ {
 		next := s.sessions.recs.At(slot).key

@@ -39,11 +39,11 @@ func TestRotate_KeyHasOneSuccessor(t *testing.T) {
 	l := rotating(t)
 	var commands []*fsmpb.Command
 	for i := range 20 {
-		commands = append(commands, rotate(rotation(1, 100+i)))
+		commands = append(commands, rotate(rotationRequest(1, 100+i)))
 	}
 	results := l.apply(commands...).Batches[0].Results
 	l.clock += rotateGrace - 1
-	results = append(results, l.must(rotate(rotation(1, 200))))
+	results = append(results, l.must(rotate(rotationRequest(1, 200))))
 	for i, r := range results {
 		if codeOf(r) != codeOK || i == 0 && len(r.Successors) != 0 {
 			t.Fatalf("rotation %d: %v", i, r)
@@ -68,9 +68,9 @@ func TestRotate_KeyHasOneSuccessor(t *testing.T) {
 func TestRotate_ReturnsSuccessorChain(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
-	l.must(rotate(rotation(1, 2)))
-	l.must(rotate(rotation(2, 3)))
-	got := l.must(rotate(rotation(1, 50))).Successors
+	l.must(rotate(rotationRequest(1, 2)))
+	l.must(rotate(rotationRequest(2, 3)))
+	got := l.must(rotate(rotationRequest(1, 50))).Successors
 	if len(got) != 2 || !bytes.Equal(got[0].Hash, bytesOf(keyOf(2))) || !bytes.Equal(got[0].Sealed, sealed(1, 2)) ||
 		!bytes.Equal(got[1].Hash, bytesOf(keyOf(3))) || !bytes.Equal(got[1].Sealed, sealed(2, 3)) {
 		t.Fatalf("got %v", got)
@@ -83,7 +83,7 @@ func TestSupersededKey_RevokesSession(t *testing.T) {
 	uses := map[string]func(key int) *fsmpb.Command{
 		"touch":  touch,
 		"logout": revokeKey,
-		"rotate": func(key int) *fsmpb.Command { return rotate(rotation(key, 50)) },
+		"rotate": func(key int) *fsmpb.Command { return rotate(rotationRequest(key, 50)) },
 		"patch": func(key int) *fsmpb.Command {
 			return patch(&fsmpb.PatchAttributes{KeyHash: bytesOf(keyOf(key)), Caller: system()})
 		},
@@ -105,7 +105,7 @@ func TestSupersededKey_RevokesSession(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := rotating(t)
-			l.must(rotate(rotation(1, 2)))
+			l.must(rotate(rotationRequest(1, 2)))
 			l.clock += rotateGrace - 1
 			l.apply()
 			l.wantOpens(1, true)
@@ -124,11 +124,11 @@ func TestSupersededKey_RevokesSession(t *testing.T) {
 			if got := applied.Batches[0].Results[0]; !proto.Equal(got, unknown) {
 				t.Fatalf("got %v, but %v for an unknown key", got, unknown)
 			}
-			want := fsm.Ended{ID: idOf(1), Number: 1, User: "ann", Cause: fsm.CauseReused}
+			want := fsm.EndedSession{ID: idOf(1), Number: 1, User: "ann", Cause: fsm.CauseReused}
 			if len(applied.Ended) == 1 {
 				want.DeadlineMS = applied.Ended[0].DeadlineMS
 			}
-			if !slices.Equal(applied.Ended, []fsm.Ended{want}) {
+			if !slices.Equal(applied.Ended, []fsm.EndedSession{want}) {
 				t.Fatalf("ended %+v, want %+v", applied.Ended, want)
 			}
 			l.wantOpens(2, false)
@@ -150,8 +150,8 @@ func TestSupersededKey_ValidOnArrivalIsNotReuse(t *testing.T) {
 	l.must(
 		create(&fsmpb.CreateSession{KeyHash: bytesOf(keyOf(5)), Id: bytesOf(idOf(5)), User: "svc", UserVersion: l.index}),
 	)
-	l.must(rotate(rotation(1, 2)))
-	l.must(rotate(rotation(5, 6)))
+	l.must(rotate(rotationRequest(1, 2)))
+	l.must(rotate(rotationRequest(5, 6)))
 	l.clock += rotateGrace
 	l.apply()
 	inTime := func(a *fsmpb.Caller) *fsmpb.Caller {
@@ -175,7 +175,7 @@ func TestSupersededKey_ValidOnArrivalIsNotReuse(t *testing.T) {
 			},
 		)
 	}
-	rotated, proved := rotation(1, 50), rotation(1, 51)
+	rotated, proved := rotationRequest(1, 50), rotationRequest(1, 51)
 	proved.Reauthentication = &fsmpb.Reauthentication{UserVersion: 2}
 	rotated.Validated, proved.Validated = true, true
 	for name, use := range map[string]*fsmpb.Command{
@@ -238,7 +238,7 @@ func TestSupersededKey_DetectedInRejectedLogin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := rotating(t)
-			l.must(rotate(rotation(1, 2)))
+			l.must(rotate(rotationRequest(1, 2)))
 			l.clock += rotateGrace
 			l.apply()
 			l.wantOpens(2, true)
@@ -256,7 +256,7 @@ func TestRotate_BoundsRetiredKeys(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	for i := 1; i <= session.MaxRetiredKeys+1; i++ {
-		l.must(rotate(rotation(i, i+1)))
+		l.must(rotate(rotationRequest(i, i+1)))
 		l.clock += rotateGrace
 	}
 	l.apply()
@@ -272,26 +272,26 @@ func TestRotate_KeepsKeysInGrace(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	for i := 1; i <= session.MaxRetiredKeys; i++ {
-		l.must(rotate(rotation(i, i+1)))
+		l.must(rotate(rotationRequest(i, i+1)))
 		l.clock++
 	}
 	last := session.MaxRetiredKeys + 1
-	if r := l.do(rotate(rotation(last, 50))); !errors.Is(fsm.ResultError(r), session.ErrRotatedTooOften()) {
+	if r := l.do(rotate(rotationRequest(last, 50))); !errors.Is(fsm.ResultError(r), session.ErrRotatedTooOften()) {
 		t.Fatalf("got %v", r)
 	}
 	l.wantOpens(1, true)
-	if got := l.must(rotate(rotation(1, 51))).Successors; len(got) != session.MaxRetiredKeys {
+	if got := l.must(rotate(rotationRequest(1, 51))).Successors; len(got) != session.MaxRetiredKeys {
 		t.Fatalf("%d successors", len(got))
 	}
 	l.clock = start + rotateGrace
-	l.must(rotate(rotation(last, 50)))
+	l.must(rotate(rotationRequest(last, 50)))
 }
 
 // The sealed successor is erased when the grace period ends, even if the session is not used.
 func TestRotate_ErasesSuccessorAfterGrace(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
-	l.must(rotate(rotation(1, 2)))
+	l.must(rotate(rotationRequest(1, 2)))
 	if !bytes.Contains(snapshotOf(t, l.m), sealed(1, 2)) {
 		t.Fatal("the successor is not there: this test cannot find it")
 	}
@@ -317,7 +317,7 @@ func TestRotate_CleansUpGracesInSteps(t *testing.T) {
 		l.must(create(trustedLogin(1000+i, "ann")))
 	}
 	for i := range sessions {
-		l.must(rotate(rotation(1000+i, 5000+i)))
+		l.must(rotate(rotationRequest(1000+i, 5000+i)))
 	}
 	l.clock += rotateGrace
 	for _, left := range []int{sessions - 512, sessions - 1024, 0} {
@@ -337,11 +337,11 @@ func TestRotate_CleansUpGracesInSteps(t *testing.T) {
 func TestRotate_KeyDoesNotOutliveSuccessor(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
-	l.must(rotate(rotation(1, 2)))
+	l.must(rotate(rotationRequest(1, 2)))
 	shorter := timers("default", 3600_000, 0, 0)
 	shorter.RotateGraceMs = ptr(int64(300))
 	l.must(putPolicy(shorter))
-	l.must(rotate(rotation(2, 3)))
+	l.must(rotate(rotationRequest(2, 3)))
 	l.clock += 299
 	l.apply()
 	l.wantOpens(1, true)
@@ -353,7 +353,7 @@ func TestRotate_KeyDoesNotOutliveSuccessor(t *testing.T) {
 	none := timers("default", 3600_000, 0, 0)
 	none.RotateGraceMs = ptr(int64(0))
 	l.must(putPolicy(none))
-	l.must(rotate(rotation(3, 4)))
+	l.must(rotate(rotationRequest(3, 4)))
 	l.wantOpens(3, false)
 	l.wantOpens(4, true)
 }
@@ -368,7 +368,7 @@ func TestLoginRetry_EndsGracePeriods(t *testing.T) {
 		return create(c)
 	}
 	l.must(request(10))
-	l.must(rotate(rotation(10, 11)))
+	l.must(rotate(rotationRequest(10, 11)))
 	if r := l.must(request(12)); !r.Repeated {
 		t.Fatalf("got %v", r)
 	}
@@ -390,18 +390,18 @@ func TestLoginRetry_EarlierKeysDoNotRevoke(t *testing.T) {
 		return create(c)
 	}
 	l.must(request(10))
-	l.must(rotate(rotation(10, 11)))
+	l.must(rotate(rotationRequest(10, 11)))
 	l.clock += rotateGrace
-	l.must(rotate(rotation(11, 12)))
-	l.must(rotate(rotation(12, 13)))
+	l.must(rotate(rotationRequest(11, 12)))
+	l.must(rotate(rotationRequest(12, 13)))
 	l.must(request(14))
 	for _, key := range []int{11, 12, 13} {
-		l.wantCode(rotate(rotation(key, 20)), codeUnauthenticated)
+		l.wantCode(rotate(rotationRequest(key, 20)), codeUnauthenticated)
 		if _, ok := l.m.SessionByKey(keyOf(14)); !ok {
 			t.Fatalf("key %d ended the session", key)
 		}
 	}
-	l.wantCode(rotate(rotation(10, 20)), codeUnauthenticated)
+	l.wantCode(rotate(rotationRequest(10, 20)), codeUnauthenticated)
 	if _, ok := l.m.SessionByKey(keyOf(14)); ok {
 		t.Error("a key that was superseded before the repetition did not end the session")
 	}
@@ -411,7 +411,7 @@ func TestRotate_RejectsMalformed(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	l.must(create(trustedLogin(2, "bob")))
-	l.must(rotate(rotation(2, 3)))
+	l.must(rotate(rotationRequest(2, 3)))
 	for name, c := range map[string]struct {
 		change func(c *fsmpb.RotateSession)
 		want   session.Code
@@ -436,7 +436,7 @@ func TestRotate_RejectsMalformed(t *testing.T) {
 		}, codeForbidden},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := rotation(1, 40)
+			m := rotationRequest(1, 40)
 			c.change(m)
 			before := l.m.Stats()
 			l.wantCode(rotate(m), c.want)
@@ -453,7 +453,7 @@ func TestRestore_RejectsInvalidKeyHistory(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
 	for i := 1; i <= 3; i++ {
-		l.must(rotate(rotation(i, i+1)))
+		l.must(rotate(rotationRequest(i, i+1)))
 	}
 	data := snapshotOf(t, l.m)
 	with := func(change func(retired []*fsmpb.RetiredKey)) []byte {
@@ -481,8 +481,8 @@ func TestRotate_FreesHistoryWithSession(t *testing.T) {
 	for round := range 3 {
 		for i := range 50 {
 			l.must(create(trustedLogin(i+1000*round, fmt.Sprintf("user-%d", i))))
-			l.must(rotate(rotation(i+1000*round, 100+i+1000*round)))
-			l.must(rotate(rotation(100+i+1000*round, 200+i+1000*round)))
+			l.must(rotate(rotationRequest(i+1000*round, 100+i+1000*round)))
+			l.must(rotate(rotationRequest(100+i+1000*round, 200+i+1000*round)))
 		}
 		for i := range 50 {
 			l.must(revokeKey(200 + i + 1000*round))

@@ -19,8 +19,8 @@ func (m *Machine) ListSessions(
 	afterSeq, maxSeq uint64,
 	limit, scanBudget int,
 ) (items []Record, nextSeq uint64, done bool) {
-	return m.list(f, listing{
-		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.servedHere(),
+	return m.runListing(f, sessionListing{
+		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.localSessionFilter(),
 	})
 }
 
@@ -28,28 +28,28 @@ func (m *Machine) ListSessions(
 func (m *Machine) NewestSessions(
 	f session.Filter, beforeSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []Record, nextSeq uint64, done bool) {
-	return m.list(f, listing{
-		newest: true, nextSeq: beforeSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.servedHere(),
+	return m.runListing(f, sessionListing{
+		newest: true, nextSeq: beforeSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.localSessionFilter(),
 	})
 }
 
-// servedHere returns a predicate for the sessions that this node serves.
-func (m *Machine) servedHere() func(slot uint32) bool {
+// localSessionFilter returns a predicate for the sessions that this node serves.
+func (m *Machine) localSessionFilter() func(slot uint32) bool {
 	self := m.self()
-	return func(slot uint32) bool { return m.state.servedBy(self, slot) }
+	return func(slot uint32) bool { return m.state.isServedBy(self, slot) }
 }
 
-// ListOfAllNodes is ListSessions for internal use. It includes the node-local sessions of other nodes.
-func (m *Machine) ListOfAllNodes(
+// ListClusterSessions is ListSessions for internal use. It includes the node-local sessions of other nodes.
+func (m *Machine) ListClusterSessions(
 	f session.Filter, afterSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []Record, nextSeq uint64, done bool) {
-	return m.list(f, listing{
+	return m.runListing(f, sessionListing{
 		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: func(uint32) bool { return true },
 	})
 }
 
-// list runs a listing on the current state.
-func (m *Machine) list(f session.Filter, l listing) (items []Record, nextSeq uint64, done bool) {
+// runListing runs a listing on the current state.
+func (m *Machine) runListing(f session.Filter, l sessionListing) (items []Record, nextSeq uint64, done bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	l.s = m.state
@@ -67,15 +67,15 @@ func (m *Machine) list(f session.Filter, l listing) (items []Record, nextSeq uin
 		l.budget = searchScanLimit // most steps are only a cheap test against the user set
 	}
 	l.limit = max(1, min(l.limit, session.MaxPageSize))
-	if l.done = !l.resolve(f); !l.done && (l.head != 0 || l.users == nil || !l.walkUsers(f.Permanent)) {
+	if l.done = !l.resolveFilter(f); !l.done && (l.head != 0 || l.users == nil || !l.walkUsers(f.Permanent)) {
 		l.run()
 	}
 	return l.items, l.nextSeq, l.done
 }
 
-// listing is the state of one ListSessions call. It walks the ring of the filter's user or address if there is one,
-// otherwise all sessions.
-type listing struct {
+// sessionListing is the state of one ListSessions call. It walks the ring of the filter's user or address if there is
+// one, otherwise all sessions.
+type sessionListing struct {
 	s       *state
 	visible func(slot uint32) bool
 	newest  bool // reverse order
@@ -94,18 +94,18 @@ type listing struct {
 	done    bool
 }
 
-// ahead reports whether seq lies beyond the cursor.
-func (l *listing) ahead(seq uint64) bool {
+// isPastCursor reports whether seq lies beyond the cursor.
+func (l *sessionListing) isPastCursor(seq uint64) bool {
 	if l.newest {
 		return seq < l.nextSeq
 	}
 	return seq > l.nextSeq
 }
 
-// resolve turns names into slots; false = nothing can match.
-func (l *listing) resolve(f session.Filter) bool {
+// resolveFilter turns names into slots; false = nothing can match.
+func (l *sessionListing) resolveFilter(f session.Filter) bool {
 	s := l.s
-	l.matches = append(l.matches, func(r *sessionRec) bool { return r.permanent() == f.Permanent })
+	l.matches = append(l.matches, func(r *sessionRec) bool { return r.isPermanent() == f.Permanent })
 	if f.Policy != "" {
 		index, p := s.policies.find(f.Policy)
 		if p == nil {
@@ -133,8 +133,8 @@ func (l *listing) resolve(f session.Filter) bool {
 	}
 	if f.ClientAddress.IsValid() {
 		address := f.ClientAddress.As16()
-		l.head, l.kind = s.findAddress(address), ofAddress
-		l.member = func(r *sessionRec) bool { return sameClient(r.address, address) }
+		l.head, l.kind = s.findOldestByAddress(address), ofAddress
+		l.member = func(r *sessionRec) bool { return sameClientNetwork(r.address, address) }
 		if l.head == 0 {
 			return false
 		}
@@ -142,17 +142,17 @@ func (l *listing) resolve(f session.Filter) bool {
 	}
 	if f.User != "" {
 		user := s.findUser(f.User)
-		if user == 0 || *s.users.links.At(user).head(f.Permanent) == 0 {
+		if user == 0 || *s.users.links.At(user).ringHead(f.Permanent) == 0 {
 			return false
 		}
-		l.head, l.kind = *s.users.links.At(user).head(f.Permanent), ofUser
-		l.member = func(r *sessionRec) bool { return r.user == user && r.permanent() == f.Permanent }
+		l.head, l.kind = *s.users.links.At(user).ringHead(f.Permanent), ofUser
+		l.member = func(r *sessionRec) bool { return r.user == user && r.isPermanent() == f.Permanent }
 		l.matches = append(l.matches, l.member)
 	}
 	return true
 }
 
-func (l *listing) run() {
+func (l *sessionListing) run() {
 	if l.head == 0 {
 		l.walkAll(func(uint32) bool { return false })
 		return
@@ -173,17 +173,17 @@ func (l *listing) run() {
 
 // startInRing finds the ring's first session after the cursor, starting from the cursor's session or else from the
 // head, with half the budget. It returns 0 if it finds none, and sets done if none exists.
-func (l *listing) startInRing() uint32 {
+func (l *sessionListing) startInRing() uint32 {
 	ss := &l.s.sessions
 	slot := l.head
 	if l.newest {
-		slot = ss.prev(l.head, l.kind)
+		slot = ss.prevInRing(l.head, l.kind)
 	}
 	if at := ss.order.Find(l.nextSeq); at != 0 && l.member(ss.recs.At(at)) {
 		slot = l.nextInRing(at)
 	}
 	for n := l.budget / 2; n > 0 && slot != 0; n-- {
-		if l.ahead(ss.recs.At(slot).seq) {
+		if l.isPastCursor(ss.recs.At(slot).seq) {
 			return slot
 		}
 		l.budget--
@@ -194,20 +194,20 @@ func (l *listing) startInRing() uint32 {
 }
 
 // nextInRing returns the next session in the ring, or 0 after the last.
-func (l *listing) nextInRing(slot uint32) uint32 {
+func (l *sessionListing) nextInRing(slot uint32) uint32 {
 	if l.newest {
 		if slot == l.head {
 			return 0
 		}
-		return l.s.sessions.prev(slot, l.kind)
+		return l.s.sessions.prevInRing(slot, l.kind)
 	}
-	if next := l.s.sessions.next(slot, l.kind); next != l.head {
+	if next := l.s.sessions.nextInRing(slot, l.kind); next != l.head {
 		return next
 	}
 	return 0
 }
 
-func (l *listing) walkRing(slot uint32) {
+func (l *sessionListing) walkRing(slot uint32) {
 	for slot != 0 {
 		if !l.visit(slot) {
 			return
@@ -218,7 +218,7 @@ func (l *listing) walkRing(slot uint32) {
 }
 
 // walkAll visits all sessions after the cursor, until instead returns true.
-func (l *listing) walkAll(instead func(slot uint32) bool) {
+func (l *sessionListing) walkAll(stopAt func(slot uint32) bool) {
 	order := &l.s.sessions.order
 	c, step := order.Seek(l.nextSeq+1), order.Next
 	if l.newest {
@@ -230,14 +230,14 @@ func (l *listing) walkAll(instead func(slot uint32) bool) {
 			l.done = true
 			return
 		}
-		if instead(slot) || !l.visit(slot) {
+		if stopAt(slot) || !l.visit(slot) {
 			return
 		}
 	}
 }
 
 // visit examines one session. It returns false to end the call.
-func (l *listing) visit(slot uint32) bool {
+func (l *sessionListing) visit(slot uint32) bool {
 	r := l.s.sessions.recs.At(slot)
 	if l.done = r.seq > l.maxSeq; l.done || l.budget <= 0 || len(l.items) == l.limit {
 		return false
@@ -249,10 +249,10 @@ func (l *listing) visit(slot uint32) bool {
 			return true
 		}
 	}
-	if !l.s.alive(slot) || !l.visible(slot) {
+	if !l.s.isActive(slot) || !l.visible(slot) {
 		return true
 	}
-	l.items = append(l.items, l.s.record(slot))
+	l.items = append(l.items, l.s.sessionRecord(slot))
 	return true
 }
 
@@ -284,9 +284,9 @@ func (u *userSet) has(slot uint32) bool {
 	return int(slot/64) < len(u.bits) && u.bits[slot/64]>>(slot%64)&1 != 0
 }
 
-// Search returns a ListSessions (or NewestSessions) function for filters with the given UserPrefix. It scans the user
-// names only once. Users added later have no sessions within the maxSeq of a list that has begun.
-func (m *Machine) Search(prefix string, newest bool) func(
+// UserPrefixLister returns a ListSessions (or NewestSessions) function for filters with the given UserPrefix. It scans
+// the user names only once. Users added later have no sessions within the maxSeq of a list that has begun.
+func (m *Machine) UserPrefixLister(prefix string, newest bool) func(
 	f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []Record, nextSeq uint64, done bool) {
 	found := &userSet{}
@@ -311,15 +311,15 @@ func (m *Machine) Search(prefix string, newest bool) func(
 		found = nil
 	}
 	return func(f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int) ([]Record, uint64, bool) {
-		return m.list(f, listing{
+		return m.runListing(f, sessionListing{
 			newest: newest, nextSeq: fromSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, users: found,
-			visible: m.servedHere(),
+			visible: m.localSessionFilter(),
 		})
 	}
 }
 
 // walkUsers visits the sessions of the matching users in list order. It returns false if there are too many.
-func (l *listing) walkUsers(permanent bool) bool {
+func (l *sessionListing) walkUsers(permanent bool) bool {
 	links, sessions := &l.s.users.links, &l.s.sessions
 	var found []uint32
 	var seen int
@@ -327,15 +327,15 @@ func (l *listing) walkUsers(permanent bool) bool {
 		if seen++; user >= links.Len { // an import has cleared the state
 			return false
 		}
-		head := *links.At(user).head(permanent)
+		head := *links.At(user).ringHead(permanent)
 		for slot := head; slot != 0; {
 			if seen++; seen > maxSortedSessions {
 				return false
 			}
-			if l.ahead(sessions.recs.At(slot).seq) {
+			if l.isPastCursor(sessions.recs.At(slot).seq) {
 				found = append(found, slot)
 			}
-			if slot = sessions.next(slot, ofUser); slot == head {
+			if slot = sessions.nextInRing(slot, ofUser); slot == head {
 				break
 			}
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// login is a validated CreateSession.
-type login struct {
+// loginRequest is a validated CreateSession.
+type loginRequest struct {
 	key           session.KeyHash
 	id            session.ID
 	user          uint32 // slot; 0 = a shell must be created
@@ -24,8 +24,8 @@ type login struct {
 	idem          *idempotencyKey
 	writer        bool   // may set attributes regardless of the policy
 	blob          []byte // attributes
-	extras        extras
-	related       relations
+	extras        optionalFields
+	related       sessionRelations
 	replaces      *session.KeyHash // key of the session that the login replaces
 
 	old     uint32   // slot of that session; 0 = none
@@ -33,9 +33,11 @@ type login struct {
 	address [16]byte // zero = unknown
 }
 
-// byAdmin reports whether no limit may reject the login: an admin must be able to free memory and sessions. API keys
+// isByAdmin reports whether no limit may reject the login: an admin must be able to free memory and sessions. API keys
 // are not exempt.
-func (l *login) byAdmin() bool { return l.roles&roleAdmin != 0 && l.flags&sessionPermanent == 0 }
+func (l *loginRequest) isByAdmin() bool {
+	return l.roles&roleAdmin != 0 && l.flags&sessionPermanent == 0
+}
 
 type idempotencyKey struct{ scope, body [32]byte }
 
@@ -46,20 +48,20 @@ type idempotentLogin struct {
 }
 
 func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
-	var l login
-	if !l.parse(c) || c.Attempt != nil && !s.validAttempt(c.Attempt) || c.NodeOnly && !validNode(s.origin) {
+	var l loginRequest
+	if !l.parse(c) || c.Attempt != nil && !s.validAttempt(c.Attempt) || c.NodeOnly && !isValidNodeID(s.origin) {
 		return errMalformed()
 	}
-	s.findReplaced(c, &l) // early, because a superseded key revokes its session even if the login fails
+	s.findSessionToReplace(c, &l) // early, because a superseded key revokes its session even if the login fails
 	if len(c.UserAgent) > session.MaxUserAgentBytes {
-		return errLimit("user_agent")
+		return errClusterLimit("user_agent")
 	}
 	blob, err := s.initialAttributes(nil, c.Attributes, attributeQuota(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}
 	l.blob = blob
-	by, err := s.admit(c, &l)
+	by, err := s.authorizeLogin(c, &l)
 	if err == nil {
 		err = s.choosePolicy(c, by, &l)
 	}
@@ -67,13 +69,13 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		err = s.chooseTimers(c, by, &l)
 	}
 	if err == nil && !l.writer && len(c.SubjectHash) > 0 {
-		err = session.ErrIdentityByUser()
+		err = session.ErrIdentityForbidden()
 	}
 	if err == nil {
 		err = s.checkLoginParams(c, &l)
 	}
-	if err == nil && (s.keyTaken(l.key) || s.findID(l.id) != 0) {
-		err = errChanged("key_hash")
+	if err == nil && (s.isKeyTaken(l.key) || s.findByID(l.id) != 0) {
+		err = errConcurrentChange("key_hash")
 	}
 	if err != nil {
 		return err
@@ -88,34 +90,34 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		}
 	}
 	if s.sessions.n >= maxSessions {
-		return errLimit("sessions")
+		return errClusterLimit("sessions")
 	}
 	if s.forbidsAttributes(c, &l) {
 		return session.ErrAttributesForbidden()
 	}
-	if s.findReplaced(c, &l); l.old != 0 {
-		if l.blob, err = s.carryOver(c, &l, l.old); err != nil {
+	if s.findSessionToReplace(c, &l); l.old != 0 {
+		if l.blob, err = s.inheritAttributes(c, &l, l.old); err != nil {
 			return err
 		}
 	}
-	if err := s.checkGrowth(sessionRecordBytes + len(l.blob) + len(c.UserAgent)); err != nil && !l.byAdmin() {
+	if err := s.checkMemoryGrowth(sessionRecordBytes + len(l.blob) + len(c.UserAgent)); err != nil && !l.isByAdmin() {
 		return err
 	}
-	s.findRevoked(c, &l)
+	s.findSessionToRevoke(c, &l)
 	if err := s.enforceQuotas(c, &l); err != nil {
 		return err
 	}
 	s.recordPasswordSuccess(c)
-	slot := s.logIn(c, &l)
-	s.sessionResult(slot, c.User, r)
+	slot := s.createLoginSession(c, &l)
+	s.setSessionResult(slot, c.User, r)
 	return nil
 }
 
 // parse performs the validation that does not depend on the state.
-func (l *login) parse(c *fsmpb.CreateSession) bool {
+func (l *loginRequest) parse(c *fsmpb.CreateSession) bool {
 	var key, id bool
-	l.key, key = keyHash(c.KeyHash)
-	l.id, id = sessionID(c.Id)
+	l.key, key = parseKeyHash(c.KeyHash)
+	l.id, id = parseSessionID(c.Id)
 	if !key || !id || !validUserName(c.User) || !validAddress(c.Address) || len(c.Policy) > session.MaxPolicyNameBytes ||
 		keyFormats.decode(c.KeyFormat) == "" {
 		return false
@@ -127,23 +129,23 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 		return false
 	}
 	var known bool
-	if l.externalRoles, known = externalRoles(c.External.GetRoles()); !known {
+	if l.externalRoles, known = parseExternalRoles(c.External.GetRoles()); !known {
 		return false
 	}
 	if len(c.Replaces) > 0 {
-		replaces, ok := keyHash(c.Replaces)
+		replaces, ok := parseKeyHash(c.Replaces)
 		if l.replaces = &replaces; !ok {
 			return false
 		}
 	}
-	if n := len(c.CarriedDigest); n != 0 && n != sha256.Size || !validExcept(c.RevokeId) {
+	if n := len(c.CarriedDigest); n != 0 && n != sha256.Size || !isValidExceptID(c.RevokeId) {
 		return false
 	}
 	var invalid string
 	if l.related, invalid = parseRelations(c); invalid != "" {
 		return false
 	}
-	l.flags |= sessionRelated * bit(l.related != relations{})
+	l.flags |= sessionRelated * boolToByte(l.related != sessionRelations{})
 	copy(l.address[:], c.Address)
 	if c.NodeOnly {
 		l.flags |= sessionNodeLocal
@@ -158,13 +160,13 @@ func (l *login) parse(c *fsmpb.CreateSession) bool {
 		len(c.Idempotency.BodyHash) == 32
 }
 
-// admit checks that the user may log in, by a trusted login or a verified password.
-func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error) {
+// authorizeLogin checks that the user may log in, by a trusted login or a verified password.
+func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller, *session.Error) {
 	var by caller
 	if c.Caller != nil {
 		var err *session.Error
 		if by, err = s.authorize(c.Caller, 0); err == nil && !by.mayActForOthers() {
-			err = errRole()
+			err = errMissingRole()
 		}
 		if err != nil {
 			return by, err
@@ -173,11 +175,11 @@ func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error)
 	}
 	l.user = s.findUser(c.User)
 	if !c.Trusted {
-		by, err := s.admitVerified(l.user, c.UserVersion, c.External != nil)
+		by, err := s.authorizePasswordLogin(l.user, c.UserVersion, c.External != nil)
 		if err == nil && !s.hasAccount(l.user) {
 			by.roles = l.externalRoles
 		}
-		l.roles, l.method, l.writer = by.roles, methodVerified(c.External != nil), l.writer || by.mayActForOthers()
+		l.roles, l.method, l.writer = by.roles, passwordAuthMethod(c.External != nil), l.writer || by.mayActForOthers()
 		return by, err
 	}
 	l.roles, l.method = roleUser, methodService
@@ -185,7 +187,7 @@ func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error)
 		return by, nil
 	}
 	switch u := s.users.recs.At(l.user); {
-	case u.disabled():
+	case u.isDisabled():
 		return by, session.ErrUserDisabled()
 	case u.roles&(roleService|roleAdmin) != 0:
 		return by, session.ErrTrustedLoginPrivileged()
@@ -193,14 +195,14 @@ func (s *state) admit(c *fsmpb.CreateSession, l *login) (caller, *session.Error)
 	return by, nil
 }
 
-// admitVerified admits a user whose password was verified. The account must be unchanged, or still absent, since the
-// verification. An account with a local password cannot be verified externally.
-func (s *state) admitVerified(slot uint32, verified uint64, external bool) (caller, *session.Error) {
+// authorizePasswordLogin admits a user whose password was verified. The account must be unchanged, or still absent,
+// since the verification. An account with a local password cannot be verified externally.
+func (s *state) authorizePasswordLogin(slot uint32, verified uint64, external bool) (caller, *session.Error) {
 	by := caller{user: slot, roles: roleUser}
 	version := uint64(0)
 	if s.hasAccount(slot) {
 		u := s.users.recs.At(slot)
-		if u.disabled() || external && u.password != 0 {
+		if u.isDisabled() || external && u.password != 0 {
 			return caller{}, session.ErrUserChanged()
 		}
 		by.roles, version = u.roles, u.version
@@ -212,7 +214,7 @@ func (s *state) admitVerified(slot uint32, verified uint64, external bool) (call
 }
 
 // choosePolicy selects the session's policy. Users choose among their own policies, services and admins among all.
-func (s *state) choosePolicy(c *fsmpb.CreateSession, by caller, l *login) *session.Error {
+func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginRequest) *session.Error {
 	var userPolicies []byte
 	if l.user != 0 {
 		userPolicies = s.arena.Get(s.users.recs.At(l.user).policies)
@@ -230,7 +232,8 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, by caller, l *login) *sessi
 		return session.ErrLoginPolicyUnknown()
 	}
 	l.policy = index
-	allowed := by.mayActForOthers() || c.External.GetGrantsPolicy() || len(userPolicies) == 0 && session.IsOpenPolicy(name)
+	allowed := requester.mayActForOthers() || c.External.GetGrantsPolicy() ||
+		len(userPolicies) == 0 && session.IsPolicyOpenToAll(name)
 	for _, i := range userPolicies {
 		allowed = allowed || i == index
 	}
@@ -241,7 +244,7 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, by caller, l *login) *sessi
 }
 
 // chooseTimers validates the requested permanence, idle timeout and address binding.
-func (s *state) chooseTimers(c *fsmpb.CreateSession, by caller, l *login) *session.Error {
+func (s *state) chooseTimers(c *fsmpb.CreateSession, requester caller, l *loginRequest) *session.Error {
 	p := s.policies.byIndex[l.policy]
 	switch {
 	case p.BindAddress == session.BindStrict && len(c.Address) == 0, c.BindAddress && l.address == ([16]byte{}):
@@ -259,26 +262,26 @@ func (s *state) chooseTimers(c *fsmpb.CreateSession, by caller, l *login) *sessi
 	if c.IdleMs == nil {
 		return nil
 	}
-	idle, ok := idleOverride(*c.IdleMs)
+	idle, ok := parseIdleOverride(*c.IdleMs)
 	if !ok {
 		return errInvalid("idle_timeout_s")
 	}
-	if !by.mayHaveIdle(idle, &p.Policy) {
-		return session.ErrIdleForbidden()
+	if !requester.maySetIdleTimeout(idle, &p.Policy) {
+		return session.ErrIdleTimeoutForbidden()
 	}
 	l.flags |= sessionIdleOverride
-	l.extras = extras{idleMS: *c.IdleMs, windowMS: p.SessionTouchWindow(idle).Milliseconds()}
+	l.extras = optionalFields{idleMS: *c.IdleMs, windowMS: p.SessionTouchWindow(idle).Milliseconds()}
 	return nil
 }
 
-// mayHaveIdle reports whether the caller may set this per-session idle timeout.
-func (c caller) mayHaveIdle(idle time.Duration, p *session.Policy) bool {
+// maySetIdleTimeout reports whether the caller may set this per-session idle timeout.
+func (c caller) maySetIdleTimeout(idle time.Duration, p *session.Policy) bool {
 	return p.LongerIdleAllowed || p.IdleTimeout == 0 || idle != 0 && idle <= p.IdleTimeout || c.mayActForOthers()
 }
 
 // replayLogin answers a repeated request with the session that the first one created, under the new key, and sets
 // r.Repeated. It does nothing if the request is new or its session has ended.
-func (s *state) replayLogin(l *login, address []byte, r *fsmpb.Result) *session.Error {
+func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *session.Error {
 	first := s.idem.Get(l.idem.scope, s.clock)
 	if first == nil {
 		return nil
@@ -286,31 +289,31 @@ func (s *state) replayLogin(l *login, address []byte, r *fsmpb.Result) *session.
 	rec := first.Value
 	slot := s.sessions.order.Find(rec.seq)
 	if rec.body != l.idem.body || slot != 0 && s.sessions.recs.At(slot).user != l.user {
-		return session.ErrRequestMismatch()
+		return session.ErrIdempotencyKeyReused()
 	}
-	if slot == 0 || !s.alive(slot) {
+	if slot == 0 || !s.isActive(slot) {
 		return nil
 	}
 	if !s.allowsAddress(slot, address) {
 		// Otherwise the new key would be invalid at the caller's address, the first key would be lost, and the session would
 		// record a use from a wrong address.
-		return session.ErrRequestAddressMismatch()
+		return session.ErrRetryAddressMismatch()
 	}
 	s.rekey(slot, l.key)
 	s.setOwnerNode(slot, l.flags&sessionNodeLocal) // the new key must be valid at the node that issues it
 	s.dropKeysInGrace(slot)                        // they led to the key that was just replaced
 	s.renewKeyExpiry(slot)
 	if l.method == methodDirectory && !s.hasAccount(l.user) {
-		s.mutSession(slot).roles = l.roles // the user's groups may have changed
+		s.mutableSession(slot).roles = l.roles // the user's groups may have changed
 	}
-	s.use(slot, false)
-	s.sessionResult(slot, "", r)
+	s.recordTouch(slot, false)
+	s.setSessionResult(slot, "", r)
 	r.Repeated = true
 	return nil
 }
 
-// logIn creates the session. The login has been validated.
-func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
+// createLoginSession creates the session. The login has been validated.
+func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint32 {
 	if l.user == 0 {
 		l.user = s.addUser(c.User)
 	}
@@ -319,25 +322,25 @@ func (s *state) logIn(c *fsmpb.CreateSession, l *login) uint32 {
 	rec.roles, rec.methods, rec.flags = l.roles, l.method, l.flags
 	rec.attributes, rec.agent = s.arena.Put(l.blob), s.arena.Put([]byte(c.UserAgent))
 	if l.flags&sessionNodeLocal != 0 {
-		l.extras.node = s.nodeNumber(s.origin)
+		l.extras.node = s.ensureNodeIndex(s.origin)
 	}
 	l.extras.related = s.arena.Put(l.related.encode())
-	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.permanent() {
+	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.isPermanent() {
 		rec.flags |= sessionNeedsDevice
 		l.extras.device.keyExpiryMS = s.clock + session.DeviceRegistrationTime.Milliseconds()
 	}
-	s.setExtras(&rec, l.extras)
+	s.setOptionalFields(&rec, l.extras)
 	slot := s.storeSession(rec)
-	s.activity.current().logins++
-	s.countSealed(l.blob, 1)
+	s.activity.currentStep().logins++
+	s.countSealKeyUses(l.blob, 1)
 	if l.idem != nil {
-		s.rememberLogin(l.idem, rec.seq)
+		s.storeIdempotencyRecord(l.idem, rec.seq)
 	}
 	return slot
 }
 
-// rememberLogin stores the idempotency record for retries. A reused record keeps its age.
-func (s *state) rememberLogin(key *idempotencyKey, seq uint64) {
+// storeIdempotencyRecord stores the idempotency record for retries. A reused record keeps its age.
+func (s *state) storeIdempotencyRecord(key *idempotencyKey, seq uint64) {
 	if s.idem.Get(key.scope, s.clock) != nil {
 		s.idem.Update(key.scope).Value.seq = seq
 		return
@@ -347,41 +350,43 @@ func (s *state) rememberLogin(key *idempotencyKey, seq uint64) {
 	}, session.MaxIdempotencyRecords)
 }
 
-// findReplaced finds the session that the login replaces. Permanent sessions are API keys that coexist with the user's
-// other sessions, so they neither replace nor are replaced.
-func (s *state) findReplaced(c *fsmpb.CreateSession, l *login) {
+// findSessionToReplace finds the session that the login replaces. Permanent sessions are API keys that coexist with the
+// user's other sessions, so they neither replace nor are replaced.
+func (s *state) findSessionToReplace(c *fsmpb.CreateSession, l *loginRequest) {
 	if l.replaces == nil {
 		return
 	}
 	l.old, _ = s.resolveKey(*l.replaces, c.Address, c.ReplacesValidated)
-	if c.Permanent || l.old != 0 && s.sessions.recs.At(l.old).permanent() {
+	if c.Permanent || l.old != 0 && s.sessions.recs.At(l.old).isPermanent() {
 		l.old = 0
 	}
 }
 
-// findRevoked finds the session that the user chose to revoke with this login.
-func (s *state) findRevoked(c *fsmpb.CreateSession, l *login) {
-	id, ok := sessionID(c.RevokeId)
+// findSessionToRevoke finds the session that the user chose to revoke with this login.
+func (s *state) findSessionToRevoke(c *fsmpb.CreateSession, l *loginRequest) {
+	id, ok := parseSessionID(c.RevokeId)
 	if !ok {
 		return
 	}
-	slot := s.findServed(s.origin, id)
+	slot := s.findServedSession(s.origin, id)
 	if slot == 0 || slot == l.old || s.sessions.recs.At(slot).user != l.user {
 		return
 	}
-	if rec := s.sessions.recs.At(slot); l.old != 0 && rec.delegated() && s.parentOf(rec) == l.old {
+	if rec := s.sessions.recs.At(slot); l.old != 0 && rec.isDelegated() && s.parentOf(rec) == l.old {
 		return // it ends with its parent
 	}
 	l.revokes = slot
 }
 
-// removes reports whether the login removes the session regardless of limits.
-func (l *login) removes(slot uint32) bool { return slot != 0 && (slot == l.old || slot == l.revokes) }
+// removesSession reports whether the login removes the session regardless of limits.
+func (l *loginRequest) removesSession(slot uint32) bool {
+	return slot != 0 && (slot == l.old || slot == l.revokes)
+}
 
-// carryOver returns the new session's attributes: those of the replaced session, if it is anonymous or the same user's,
-// overlaid with the login's. Sealed values are bound to their session, so the node reseals them and sends them with the
-// login.
-func (s *state) carryOver(c *fsmpb.CreateSession, l *login, old uint32) ([]byte, *session.Error) {
+// inheritAttributes returns the new session's attributes: those of the replaced session, if it is anonymous or the same
+// user's, overlaid with the login's. Sealed values are bound to their session, so the node reseals them and sends them
+// with the login.
+func (s *state) inheritAttributes(c *fsmpb.CreateSession, l *loginRequest, old uint32) ([]byte, *session.Error) {
 	rec := s.sessions.recs.At(old)
 	if !session.InheritsAttributes(c.User, string(s.userName(rec.user))) {
 		return l.blob, nil
@@ -389,11 +394,11 @@ func (s *state) carryOver(c *fsmpb.CreateSession, l *login, old uint32) ([]byte,
 	all, first := s.arena.Get(rec.attributes), c.Attributes
 	keep := func(_ string, value []byte) bool { return isUnsealed(value) }
 	from, to := s.policies.byIndex[rec.policy], s.policies.byIndex[l.policy]
-	switch carries := CarriesAttributes(from.AttributesWrite, to.AttributesWrite); {
-	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != carriedDigest(all):
-		return nil, errOutdated(OutdatedCarried) // otherwise an acknowledged patch would be lost
+	switch carries := LoginInheritsAttributes(from.AttributesWrite, to.AttributesWrite); {
+	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != inheritedBlobDigest(all):
+		return nil, errStaleState(OutdatedCarried) // otherwise an acknowledged patch would be lost
 	case !carries || from.Attributes == session.AttributesLocal || to.Attributes == session.AttributesLocal:
-		keep = func(name string, value []byte) bool { return isUnsealed(value) && isReserved(name) }
+		keep = func(name string, value []byte) bool { return isUnsealed(value) && isReservedAttribute(name) }
 	default:
 		first = slices.Concat(c.Carried, c.Attributes)
 	}
@@ -436,21 +441,23 @@ func loginParamsOf(p session.Policy) LoginParams {
 
 // checkLoginParams rejects a login that was prepared with stale LoginParams. The node retries it, so the client sees no
 // error.
-func (s *state) checkLoginParams(c *fsmpb.CreateSession, l *login) *session.Error {
+func (s *state) checkLoginParams(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
 	p := s.policies.byIndex[l.policy]
 	local := p.Attributes == session.AttributesLocal
 	switch {
 	case keyFormats.decode(c.KeyFormat) != p.KeyFormat:
-		return errOutdated(OutdatedPolicy)
+		return errStaleState(OutdatedPolicy)
 	case c.AttributesLocal != local:
-		return errOutdated(OutdatedPolicy)
-	case local && slices.ContainsFunc(c.Attributes, func(a *fsmpb.Attribute) bool { return !isReserved(a.Name) }):
+		return errStaleState(OutdatedPolicy)
+	case local && slices.ContainsFunc(c.Attributes, func(a *fsmpb.Attribute) bool { return !isReservedAttribute(a.Name) }):
 		return errInvalid("attributes")
 	}
 	return nil
 }
 
-func isReserved(name string) bool { return strings.HasPrefix(name, session.ReservedAttributePrefix) }
+func isReservedAttribute(name string) bool {
+	return strings.HasPrefix(name, session.ReservedAttributePrefix)
+}
 
 func attributesLocation(local bool) session.AttributesLocation {
 	if local {

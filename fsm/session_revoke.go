@@ -10,17 +10,17 @@ import (
 // MaxRevokeIDs bounds the ids of one RevokeSessions.
 const MaxRevokeIDs = 512
 
-func setCount(r *fsmpb.Result, n uint64) { r.Payload = &fsmpb.Result_Count{Count: n} }
+func setResultCount(r *fsmpb.Result, n uint64) { r.Payload = &fsmpb.Result_Count{Count: n} }
 
 func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
 	if len(c.Id) == 0 {
 		return s.revokeByKey(c, r)
 	}
-	id, ok := sessionID(c.Id)
+	id, ok := parseSessionID(c.Id)
 	if !ok || len(c.KeyHash) != 0 {
 		return errMalformed()
 	}
-	slot, owner := s.findServed(s.origin, id), uint32(0)
+	slot, owner := s.findServedSession(s.origin, id), uint32(0)
 	if slot != 0 {
 		owner = s.sessions.recs.At(slot).user
 	}
@@ -33,14 +33,14 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 		return err
 	default:
 		s.removeSession(slot, CauseRevoked)
-		setCount(r, 1)
+		setResultCount(r, 1)
 	}
 	return nil
 }
 
 // revokeByKey logs out a key. An invalid key is not an error, because the session is gone either way.
 func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
-	key, ok := keyHash(c.KeyHash)
+	key, ok := parseKeyHash(c.KeyHash)
 	if !ok || !validAddress(c.Address) {
 		return errMalformed()
 	}
@@ -51,23 +51,23 @@ func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Er
 	}
 	slot, _ := s.resolveKeyAnyAddress(key, c.Address, false) // a superseded key may revoke it too
 	if slot == 0 {
-		setCount(r, 0)
+		setResultCount(r, 0)
 		return nil
 	}
 	if c.Caller == nil {
 		s.setSessionActor(slot, c.Address)
 	}
 	s.removeSession(slot, CauseLogout)
-	setCount(r, 1)
+	setResultCount(r, 1)
 	return nil
 }
 
 func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *session.Error {
 	if len(c.Ids) > MaxRevokeIDs {
-		return errLimit("ids")
+		return errClusterLimit("ids")
 	}
 	for _, b := range c.Ids {
-		if _, ok := sessionID(b); !ok {
+		if _, ok := parseSessionID(b); !ok {
 			return errInvalid("ids")
 		}
 	}
@@ -81,8 +81,8 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 	}
 	count := uint64(0)
 	for _, b := range c.Ids {
-		id, _ := sessionID(b)
-		slot := s.findServed(s.origin, id)
+		id, _ := parseSessionID(b)
+		slot := s.findServedSession(s.origin, id)
 		if slot == 0 || ownOnly && s.sessions.recs.At(slot).user != by.user {
 			continue
 		}
@@ -90,7 +90,7 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 		s.removeSession(slot, CauseRevoked)
 		count += uint64(before - s.sessions.n) // includes its delegated sessions
 	}
-	setCount(r, count)
+	setResultCount(r, count)
 	return nil
 }
 
@@ -100,7 +100,7 @@ func (s *state) authorizeOwner(a *fsmpb.Caller) (caller, *session.Error) {
 }
 
 func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) *session.Error {
-	if !validUserName(c.User) || !validExcept(c.ExceptId) {
+	if !validUserName(c.User) || !isValidExceptID(c.ExceptId) {
 		return errMalformed()
 	}
 	user := s.findUser(c.User)
@@ -108,115 +108,115 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		return err
 	}
 	if user == 0 {
-		setCount(r, 0)
+		setResultCount(r, 0)
 		return nil
 	}
-	exempt := s.exempt(user, c.ExceptId)
+	exempt := s.exemptSessionSeq(user, c.ExceptId)
 	revokedCount := s.markRevoked(user, c.Permanent, exempt)
-	setCount(r, revokedCount)
+	setResultCount(r, revokedCount)
 	if s.events != nil {
 		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: revokedCount, Permanent: c.Permanent}
 		if exempt != 0 {
-			e.Session, _ = sessionID(c.ExceptId)
+			e.Session, _ = parseSessionID(c.ExceptId)
 		}
 		s.events.add(e)
 	}
 	return nil
 }
 
-func validExcept(b []byte) bool {
-	_, ok := sessionID(b)
-	return ok || len(b) == 0
+func isValidExceptID(exceptID []byte) bool {
+	_, ok := parseSessionID(exceptID)
+	return ok || len(exceptID) == 0
 }
 
-// exempt returns the sequence number of the user's active session with id b, or 0.
-func (s *state) exempt(user uint32, b []byte) uint64 {
-	id, ok := sessionID(b)
+// exemptSessionSeq returns the sequence number of the user's active session with id b, or 0.
+func (s *state) exemptSessionSeq(user uint32, exceptID []byte) uint64 {
+	id, ok := parseSessionID(exceptID)
 	if !ok {
 		return 0
 	}
-	slot := s.findServed(s.origin, id)
+	slot := s.findServedSession(s.origin, id)
 	if slot == 0 || s.sessions.recs.At(slot).user != user {
 		return 0
 	}
 	return s.sessions.recs.At(slot).seq
 }
 
-// revocation covers a user's sessions with a sequence number below notBefore, except exempt (0 = none).
-type revocation struct{ notBefore, exempt uint64 }
+// bulkRevocation covers a user's sessions with a sequence number below notBefore, except exempt (0 = none).
+type bulkRevocation struct{ notBefore, exempt uint64 }
 
-func (c revocation) covers(seq uint64) bool { return seq < c.notBefore && seq != c.exempt }
+func (c bulkRevocation) covers(seq uint64) bool { return seq < c.notBefore && seq != c.exempt }
 
-// revocations holds a user's bulk revocations and position in the purge queue. Few users have any, so it is a separate
-// blob.
-type revocations struct {
-	sessions, permanent revocation
+// userRevocations holds a user's bulk revocations and position in the purge queue. Few users have any, so it is a
+// separate blob.
+type userRevocations struct {
+	sessions, permanent bulkRevocation
 	purgeTurn           uint64 // 0 = no session awaits removal
 }
 
 const revocationsBytes = 5 * 8
 
-func parseRevocations(b []byte) (c revocations) {
+func parseRevocations(b []byte) (c userRevocations) {
 	if len(b) != revocationsBytes {
 		return c
 	}
 	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
-	return revocations{revocation{at(0), at(1)}, revocation{at(2), at(3)}, at(4)}
+	return userRevocations{bulkRevocation{at(0), at(1)}, bulkRevocation{at(2), at(3)}, at(4)}
 }
 
-func (c revocations) of(permanent bool) revocation {
+func (c userRevocations) forList(permanent bool) bulkRevocation {
 	if permanent {
 		return c.permanent
 	}
 	return c.sessions
 }
 
-func (s *state) revocationsOf(u *userRec) revocations {
+func (s *state) revocationsOf(u *userRec) userRevocations {
 	if u.revoked == 0 {
-		return revocations{}
+		return userRevocations{}
 	}
 	return parseRevocations(s.arena.Get(u.revoked))
 }
 
-func (s *state) setRevocations(u *userRec, c revocations) {
-	s.arena.Drop(u.revoked, s.shared)
+func (s *state) setRevocations(u *userRec, c userRevocations) {
+	s.arena.Free(u.revoked, s.shared)
 	u.revoked = 0
-	if c != (revocations{}) {
+	if c != (userRevocations{}) {
 		u.revoked = s.arena.Put(
 			appendUints(nil, c.sessions.notBefore, c.sessions.exempt, c.permanent.notBefore, c.permanent.exempt, c.purgeTurn),
 		)
 	}
 }
 
-// purgePending reports whether a user's revoked sessions await removal.
-func (s *state) purgePending(u *userRec) bool { return s.revocationsOf(u).purgeTurn != 0 }
+// isPurgePending reports whether a user's revoked sessions await removal.
+func (s *state) isPurgePending(u *userRec) bool { return s.revocationsOf(u).purgeTurn != 0 }
 
-// revoked reports whether a bulk revocation of its user covers a session.
-func (s *state) revoked(u *userRec, r *sessionRec) bool {
-	return u.revoked != 0 && s.revocationsOf(u).of(r.permanent()).covers(r.seq)
+// isBulkRevoked reports whether a bulk revocation of its user covers a session.
+func (s *state) isBulkRevoked(u *userRec, r *sessionRec) bool {
+	return u.revoked != 0 && s.revocationsOf(u).forList(r.isPermanent()).covers(r.seq)
 }
 
 // markRevoked revokes all of a user's permanent or non-permanent sessions at once and queues their removal. It spares
 // the session with sequence number exempt (0 = none), if that is of the same kind. It returns the number revoked.
 func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
-	if at := s.sessions.order.Find(exempt); at == 0 || s.sessions.recs.At(at).permanent() != permanent {
+	if at := s.sessions.order.Find(exempt); at == 0 || s.sessions.recs.At(at).isPermanent() != permanent {
 		exempt = 0
 	}
 	survivors := uint32(0)
 	if exempt != 0 {
 		survivors = 1
 	}
-	revokedCount := s.sessions.tree(ofUser).size(*s.users.links.At(slot).root(permanent)) - survivors
+	revokedCount := s.sessions.treeForKind(ofUser).size(*s.users.links.At(slot).treeRoot(permanent)) - survivors
 	if revokedCount == 0 {
 		return 0
 	}
 	s.uncountRevoked(slot, permanent, exempt)
-	rec := s.mutUser(slot)
+	rec := s.mutableUser(slot)
 	c := s.revocationsOf(rec)
 	if permanent {
-		c.permanent = revocation{s.sessions.lastSeq + 1, exempt}
+		c.permanent = bulkRevocation{s.sessions.lastSeq + 1, exempt}
 	} else {
-		c.sessions = revocation{s.sessions.lastSeq + 1, exempt}
+		c.sessions = bulkRevocation{s.sessions.lastSeq + 1, exempt}
 	}
 	if c.purgeTurn == 0 {
 		s.users.purgeTurn++
@@ -230,7 +230,7 @@ func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
 // uncountRevoked removes a user's permanent or non-permanent sessions, except exempt, from the limit counters. It takes
 // one step per policy.
 func (s *state) uncountRevoked(slot uint32, permanent bool, exempt uint64) {
-	tree, root := s.sessions.tree(ofUser), s.users.links.At(slot).root(permanent)
+	tree, root := s.sessions.treeForKind(ofUser), s.users.links.At(slot).treeRoot(permanent)
 	take := func(p *policy, n int) {
 		if permanent {
 			p.livePermanent -= n
@@ -243,12 +243,12 @@ func (s *state) uncountRevoked(slot uint32, permanent bool, exempt uint64) {
 	}
 	for i, p := range s.policies.all() {
 		if p != nil {
-			take(p, int(tree.rangeOf(*root, indexKeyOf(uint8(i), permanent)).count))
+			take(p, int(tree.rangeSummary(*root, newTreeRangeKey(uint8(i), permanent)).count))
 		}
 	}
 	*root = 0
 	survivor := s.sessions.order.Find(exempt)
-	s.revokeAtNodes(slot, permanent, survivor)
+	s.uncountFromNodes(slot, permanent, survivor)
 	if survivor != 0 {
 		*root = tree.insert(0, survivor)
 		take(s.policies.byIndex[s.sessions.recs.At(survivor).policy], -1)
@@ -274,17 +274,17 @@ func (s *state) queuePurge(slot uint32) {
 	u.purges++
 }
 
-// purge removes the next revoked session of the first queued user, or dequeues the user if none is left. Either costs
-// one unit of the budget. It returns false if the queue is empty.
-func (s *state) purge(ended []Ended) ([]Ended, bool) {
+// purgeNextRevoked removes the next revoked session of the first queued user, or dequeues the user if none is left.
+// Either costs one unit of the budget. It returns false if the queue is empty.
+func (s *state) purgeNextRevoked(ended []EndedSession) ([]EndedSession, bool) {
 	slot := s.users.purgeHead
 	if slot == 0 {
 		return ended, false
 	}
 	links := s.users.links.At(slot)
 	for _, permanent := range [...]bool{false, true} {
-		if victim := s.victim(slot, permanent); victim != 0 {
-			ended = append(ended, s.endedEvent(victim, s.deadline(s.sessions.recs.At(victim)), CauseUser))
+		if victim := s.firstRevokedSession(slot, permanent); victim != 0 {
+			ended = append(ended, s.newEndedSession(victim, s.deadline(s.sessions.recs.At(victim)), CauseUser))
 			s.removeSession(victim, CauseUser)
 			return ended, true
 		}
@@ -295,21 +295,21 @@ func (s *state) purge(ended []Ended) ([]Ended, bool) {
 	}
 	links.nextPurge = 0
 	s.users.purges--
-	u := s.mutUser(slot)
+	u := s.mutableUser(slot)
 	c := s.revocationsOf(u)
 	c.purgeTurn = 0
 	s.setRevocations(u, c)
-	s.dropIfUnused(slot)
+	s.dropUserIfUnused(slot)
 	return ended, true
 }
 
-// victim finds the first revoked session in one of the user's rings, 0 when there is none.
-func (s *state) victim(user uint32, permanent bool) uint32 {
-	slot := *s.users.links.At(user).head(permanent)
-	revoked := s.revocationsOf(s.users.recs.At(user)).of(permanent)
+// firstRevokedSession finds the first revoked session in one of the user's rings, 0 when there is none.
+func (s *state) firstRevokedSession(user uint32, permanent bool) uint32 {
+	slot := *s.users.links.At(user).ringHead(permanent)
+	revoked := s.revocationsOf(s.users.recs.At(user)).forList(permanent)
 	if slot != 0 && !revoked.covers(s.sessions.recs.At(slot).seq) {
 		// At most one session, the exempt one, precedes the revoked sessions.
-		slot = s.sessions.next(slot, ofUser)
+		slot = s.sessions.nextInRing(slot, ofUser)
 	}
 	if slot == 0 || !revoked.covers(s.sessions.recs.At(slot).seq) {
 		return 0

@@ -27,7 +27,7 @@ func TestNodeLocal_InvisibleToOtherNodes(t *testing.T) {
 	byID := revoke(&fsmpb.RevokeSession{Id: bytesOf(idOf(1)), Caller: system()})
 	l.origin = "node-b"
 	l.wantCode(touch(1), session.CodeUnauthenticated)
-	l.wantCode(rotate(rotation(1, 3)), session.CodeUnauthenticated)
+	l.wantCode(rotate(rotationRequest(1, 3)), session.CodeUnauthenticated)
 	put := &fsmpb.PutUser{Name: "x", Mode: fsmpb.PutUser_MODE_CREATE, Caller: callerKey(1)}
 	l.wantCode(putUser(put), session.CodeUnauthenticated)
 	l.wantCode(byID, session.CodeNotFound)
@@ -52,7 +52,7 @@ func TestNodeLocal_SupersededKeyUnknownElsewhere(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{Self: func() string { return "node-b" }})
 	l.must(create(ownedBy(1, "ann")))
-	l.must(rotate(rotation(1, 2)))
+	l.must(rotate(rotationRequest(1, 2)))
 	l.clock += 30_000
 	l.apply()
 	l.origin = "node-b"
@@ -135,7 +135,7 @@ func TestSearch_MatchesFullList(t *testing.T) {
 						}
 					}
 				}
-				got, calls := collect(l.m.Search(prefix, newest), f, limit, replace)
+				got, calls := collect(l.m.UserPrefixLister(prefix, newest), f, limit, replace)
 				if fmt.Sprint(got) != fmt.Sprint(want) || calls > 3000 {
 					t.Fatalf("%q, newest first %v, %d a page: %d sessions in %d calls, want %d",
 						prefix, newest, limit, len(got), calls, len(want))

@@ -9,11 +9,11 @@ import (
 
 // clientNetwork is session.Network in the log's form. The result can be zero for a known address.
 func clientNetwork(address [16]byte) [16]byte {
-	return session.Network(netip.AddrFrom16(address)).As16()
+	return session.ClientNetwork(netip.AddrFrom16(address)).As16()
 }
 
-// sameClient reports whether two addresses are in the same client network. An unknown address matches none.
-func sameClient(a, b [16]byte) bool {
+// sameClientNetwork reports whether two addresses are in the same client network. An unknown address matches none.
+func sameClientNetwork(a, b [16]byte) bool {
 	return a != ([16]byte{}) && b != ([16]byte{}) && clientNetwork(a) == clientNetwork(b)
 }
 
@@ -21,76 +21,76 @@ func sameClient(a, b [16]byte) bool {
 // for listing, and in a tree, for limits. A user has separate ones for permanent and other sessions. A user's trees
 // exclude revoked sessions, which markRevoked removes all at once.
 
-func (s *state) linkUser(slot uint32, rec *sessionRec) {
+func (s *state) addToUserIndex(slot uint32, rec *sessionRec) {
 	u := s.users.links.At(rec.user)
 	s.removeFromOrphans(rec.user)
-	if !s.revoked(s.users.recs.At(rec.user), rec) {
-		root := u.root(rec.permanent())
-		*root = s.sessions.tree(ofUser).append(*root, slot)
+	if !s.isBulkRevoked(s.users.recs.At(rec.user), rec) {
+		root := u.treeRoot(rec.isPermanent())
+		*root = s.sessions.treeForKind(ofUser).append(*root, slot)
 	}
-	if first := u.head(rec.permanent()); *first == 0 {
+	if first := u.ringHead(rec.isPermanent()); *first == 0 {
 		*first = slot
 	} else {
 		s.sessions.joinRing(*first, slot, ofUser)
 	}
 }
 
-func (s *state) unlinkUser(slot uint32, rec *sessionRec) {
+func (s *state) removeFromUserIndex(slot uint32, rec *sessionRec) {
 	u := s.users.links.At(rec.user)
-	if !s.revoked(s.users.recs.At(rec.user), rec) {
-		root := u.root(rec.permanent())
-		*root = s.sessions.tree(ofUser).remove(*root, slot)
+	if !s.isBulkRevoked(s.users.recs.At(rec.user), rec) {
+		root := u.treeRoot(rec.isPermanent())
+		*root = s.sessions.treeForKind(ofUser).remove(*root, slot)
 	}
 	next := s.sessions.leaveRing(slot, ofUser)
-	if first := u.head(rec.permanent()); *first == slot {
+	if first := u.ringHead(rec.isPermanent()); *first == slot {
 		*first = next
 	}
 }
 
-func (s *state) linkAddress(slot uint32, address [16]byte) {
+func (s *state) addToAddressIndex(slot uint32, address [16]byte) {
 	if address == ([16]byte{}) {
 		return
 	}
-	tree, root := s.sessions.tree(ofAddress), s.addressRoot(address)
+	tree, root := s.sessions.treeForKind(ofAddress), s.addressTreeRoot(address)
 	if root == 0 {
-		s.sessions.byAddress.Insert(s.hashClient(address), tree.insert(0, slot))
+		s.sessions.byAddress.Insert(s.hashClientNetwork(address), tree.insert(0, slot))
 		return
 	}
 	s.sessions.joinRing(tree.oldest(root), slot, ofAddress)
-	s.moveRoot(address, root, tree.append(root, slot))
+	s.setAddressTreeRoot(address, root, tree.append(root, slot))
 }
 
-func (s *state) unlinkAddress(slot uint32, address [16]byte) {
+func (s *state) removeFromAddressIndex(slot uint32, address [16]byte) {
 	if address == ([16]byte{}) {
 		return
 	}
 	if s.sessions.leaveRing(slot, ofAddress) == 0 {
-		s.sessions.byAddress.Remove(s.hashClient(address), slot)
+		s.sessions.byAddress.Remove(s.hashClientNetwork(address), slot)
 		return
 	}
-	root := s.addressRoot(address)
-	s.moveRoot(address, root, s.sessions.tree(ofAddress).remove(root, slot))
+	root := s.addressTreeRoot(address)
+	s.setAddressTreeRoot(address, root, s.sessions.treeForKind(ofAddress).remove(root, slot))
 }
 
-func (s *state) hashClient(address [16]byte) uint64 {
+func (s *state) hashClientNetwork(address [16]byte) uint64 {
 	network := clientNetwork(address)
-	return s.hasher.Bytes(network[:])
+	return s.hasher.HashUntrusted(network[:])
 }
 
-// moveRoot records the new root of a client's tree.
-func (s *state) moveRoot(address [16]byte, from, to uint32) {
+// setAddressTreeRoot records the new root of a client's tree.
+func (s *state) setAddressTreeRoot(address [16]byte, from, to uint32) {
 	if from != to {
-		s.sessions.byAddress.Replace(s.hashClient(address), from, to)
+		s.sessions.byAddress.Replace(s.hashClientNetwork(address), from, to)
 	}
 }
 
 // setLastUse sets the last use of an active session and repositions it in its owners' trees.
 func (s *state) setLastUse(slot uint32, timestamp int64) {
-	rec := s.mutSession(slot)
-	users, addresses := s.sessions.tree(ofUser), s.sessions.tree(ofAddress)
-	userRoot, root := s.users.links.At(rec.user).root(rec.permanent()), uint32(0)
+	rec := s.mutableSession(slot)
+	users, addresses := s.sessions.treeForKind(ofUser), s.sessions.treeForKind(ofAddress)
+	userRoot, root := s.users.links.At(rec.user).treeRoot(rec.isPermanent()), uint32(0)
 	if rec.address != ([16]byte{}) {
-		root = s.addressRoot(rec.address)
+		root = s.addressTreeRoot(rec.address)
 	}
 	// Most owners have one session, which needs no repositioning.
 	shared, rest := addresses.size(root) > 1, root
@@ -106,36 +106,36 @@ func (s *state) setLastUse(slot uint32, timestamp int64) {
 		*userRoot = users.insert(*userRoot, slot)
 	}
 	if shared {
-		s.moveRoot(rec.address, root, addresses.insert(rest, slot))
+		s.setAddressTreeRoot(rec.address, root, addresses.insert(rest, slot))
 	}
 }
 
-// siblingLinks link a session into the ring and the tree of one owner. An owner's only session has none: that is the
+// ownerIndexNode link a session into the ring and the tree of one owner. An owner's only session has none: that is the
 // common case, and they would be a third of its memory.
-type siblingLinks struct {
+type ownerIndexNode struct {
 	prev, next uint32 // in the ring, in the order of creation
-	ownerLink
+	ownerTreeNode
 }
 
-// siblingsOf returns a session's links for one kind of owner, allocating them if needed.
-func (ss *sessions) siblingsOf(slot uint32, kind int) *siblingLinks {
+// ensureIndexNode returns a session's links for one kind of owner, allocating them if needed.
+func (ss *sessionTable) ensureIndexNode(slot uint32, kind int) *ownerIndexNode {
 	at := &ss.links.At(slot).siblings[kind]
 	if *at == 0 {
-		*at = ss.siblings.Take(0)
-		*ss.siblings.At(*at) = siblingLinks{prev: slot, next: slot, ownerLink: ownerLink{size: 1, oldest: slot}}
+		*at = ss.siblings.Alloc(0)
+		*ss.siblings.At(*at) = ownerIndexNode{prev: slot, next: slot, ownerTreeNode: ownerTreeNode{size: 1, oldest: slot}}
 	}
 	return ss.siblings.At(*at)
 }
 
-// next returns the following session in the owner's ring, or slot itself if it has no siblings.
-func (ss *sessions) next(slot uint32, kind int) uint32 {
+// nextInRing returns the following session in the owner's ring, or slot itself if it has no siblings.
+func (ss *sessionTable) nextInRing(slot uint32, kind int) uint32 {
 	if at := ss.links.At(slot).siblings[kind]; at != 0 {
 		return ss.siblings.At(at).next
 	}
 	return slot
 }
 
-func (ss *sessions) prev(slot uint32, kind int) uint32 {
+func (ss *sessionTable) prevInRing(slot uint32, kind int) uint32 {
 	if at := ss.links.At(slot).siblings[kind]; at != 0 {
 		return ss.siblings.At(at).prev
 	}
@@ -143,29 +143,29 @@ func (ss *sessions) prev(slot uint32, kind int) uint32 {
 }
 
 // joinRing appends a session to the ring that starts at first.
-func (ss *sessions) joinRing(first, slot uint32, kind int) {
-	head, link := ss.siblingsOf(first, kind), ss.siblingsOf(slot, kind)
+func (ss *sessionTable) joinRing(first, slot uint32, kind int) {
+	head, link := ss.ensureIndexNode(first, kind), ss.ensureIndexNode(slot, kind)
 	link.prev, link.next = head.prev, first
-	ss.siblingsOf(head.prev, kind).next = slot
+	ss.ensureIndexNode(head.prev, kind).next = slot
 	head.prev = slot
 }
 
 // leaveRing removes a session from a ring and returns its successor, or 0 if it had no siblings.
-func (ss *sessions) leaveRing(slot uint32, kind int) (next uint32) {
-	if next = ss.next(slot, kind); next == slot {
+func (ss *sessionTable) leaveRing(slot uint32, kind int) (next uint32) {
+	if next = ss.nextInRing(slot, kind); next == slot {
 		return 0
 	}
-	link := ss.siblingsOf(slot, kind)
-	ss.siblingsOf(link.prev, kind).next = link.next
-	ss.siblingsOf(link.next, kind).prev = link.prev
+	link := ss.ensureIndexNode(slot, kind)
+	ss.ensureIndexNode(link.prev, kind).next = link.next
+	ss.ensureIndexNode(link.next, kind).prev = link.prev
 	return next
 }
 
-// freeSiblings frees the links of a session that is being removed.
-func (ss *sessions) freeSiblings(slot uint32) {
+// freeIndexNodes frees the links of a session that is being removed.
+func (ss *sessionTable) freeIndexNodes(slot uint32) {
 	for _, at := range ss.links.At(slot).siblings {
 		if at != 0 {
-			*ss.siblings.At(at) = siblingLinks{}
+			*ss.siblings.At(at) = ownerIndexNode{}
 			ss.siblings.Release(at)
 		}
 	}
@@ -178,8 +178,8 @@ const (
 	ownerKinds
 )
 
-// ownerLink is a session's node in the tree of one owner.
-type ownerLink struct {
+// ownerTreeNode is a session's node in the tree of one owner.
+type ownerTreeNode struct {
 	left, right uint32
 	size        uint32 // of the subtree
 	oldest      uint32 // the session with the lowest sequence number in the subtree
@@ -190,28 +190,28 @@ type ownerLink struct {
 // a treap with priorities taken from the random session ids, so its shape depends only on its content. A tree is
 // identified by its root's slot; 0 = empty.
 type ownerTree struct {
-	sessions *sessions
+	sessions *sessionTable
 	kind     int
 }
 
-// link returns a session's tree node for writing.
-func (t ownerTree) link(slot uint32) *ownerLink {
-	return &t.sessions.siblingsOf(slot, t.kind).ownerLink
+// mutableNode returns a session's tree node for writing.
+func (t ownerTree) mutableNode(slot uint32) *ownerTreeNode {
+	return &t.sessions.ensureIndexNode(slot, t.kind).ownerTreeNode
 }
 
-// peek returns a copy of a session's tree node, without allocating one for a session that has no siblings.
-func (t ownerTree) peek(slot uint32) ownerLink {
+// nodeCopy returns a copy of a session's tree node, without allocating one for a session that has no siblings.
+func (t ownerTree) nodeCopy(slot uint32) ownerTreeNode {
 	if at := t.sessions.links.At(slot).siblings[t.kind]; at != 0 {
-		return t.sessions.siblings.At(at).ownerLink
+		return t.sessions.siblings.At(at).ownerTreeNode
 	}
-	return ownerLink{size: 1, oldest: slot}
+	return ownerTreeNode{size: 1, oldest: slot}
 }
 
 func (t ownerTree) size(root uint32) uint32 {
 	if root == 0 {
 		return 0
 	}
-	return t.peek(root).size
+	return t.nodeCopy(root).size
 }
 
 func (t ownerTree) less(a, b uint32) bool {
@@ -219,16 +219,16 @@ func (t ownerTree) less(a, b uint32) bool {
 	switch {
 	case x.policy != y.policy:
 		return x.policy < y.policy
-	case x.class() != y.class():
-		return x.class() < y.class()
+	case x.treeClass() != y.treeClass():
+		return x.treeClass() < y.treeClass()
 	case x.lastUseMS != y.lastUseMS:
 		return x.lastUseMS < y.lastUseMS
 	}
 	return x.seq < y.seq
 }
 
-// above reports whether a has a higher treap priority than b.
-func (t ownerTree) above(a, b uint32) bool {
+// hasHigherPriority reports whether a has a higher treap priority than b.
+func (t ownerTree) hasHigherPriority(a, b uint32) bool {
 	x, y := t.sessions.recs.At(a), t.sessions.recs.At(b)
 	p, q := binary.LittleEndian.Uint32(x.id[8:]), binary.LittleEndian.Uint32(y.id[8:])
 	if p != q {
@@ -249,12 +249,12 @@ func (t ownerTree) oldest(root uint32) uint32 {
 	if root == 0 {
 		return 0
 	}
-	return t.peek(root).oldest
+	return t.nodeCopy(root).oldest
 }
 
-// summarize recomputes the subtree aggregates of node n.
-func (t ownerTree) summarize(n uint32) uint32 {
-	k := t.link(n)
+// updateAggregates recomputes the subtree aggregates of node n.
+func (t ownerTree) updateAggregates(n uint32) uint32 {
+	k := t.mutableNode(n)
 	k.size = 1 + t.size(k.left) + t.size(k.right)
 	k.oldest = t.older(n, t.older(t.oldest(k.left), t.oldest(k.right)))
 	return n
@@ -265,26 +265,26 @@ func (t ownerTree) insert(root, slot uint32) uint32 {
 	if root == 0 && t.sessions.links.At(slot).siblings[t.kind] == 0 {
 		return slot // no siblings
 	}
-	if root == 0 || t.above(slot, root) {
-		k := t.link(slot)
+	if root == 0 || t.hasHigherPriority(slot, root) {
+		k := t.mutableNode(slot)
 		k.left, k.right = t.split(root, slot)
-		return t.summarize(slot)
+		return t.updateAggregates(slot)
 	}
-	if k := t.link(root); t.less(slot, root) {
+	if k := t.mutableNode(root); t.less(slot, root) {
 		k.left = t.insert(k.left, slot)
 	} else {
 		k.right = t.insert(k.right, slot)
 	}
-	return t.summarize(root)
+	return t.updateAggregates(root)
 }
 
 // append inserts the newest session. Every login calls it, so it reads only the nodes on its path: each subtree grows
 // by one and keeps its oldest session.
 func (t ownerTree) append(root, slot uint32) uint32 {
-	if root == 0 || t.above(slot, root) {
+	if root == 0 || t.hasHigherPriority(slot, root) {
 		return t.insert(root, slot)
 	}
-	k := t.link(root)
+	k := t.mutableNode(root)
 	if t.less(slot, root) {
 		k.left = t.append(k.left, slot)
 	} else {
@@ -299,27 +299,27 @@ func (t ownerTree) split(root, at uint32) (before, after uint32) {
 	if root == 0 {
 		return 0, 0
 	}
-	k := t.link(root)
+	k := t.mutableNode(root)
 	if t.less(root, at) {
 		k.right, after = t.split(k.right, at)
-		return t.summarize(root), after
+		return t.updateAggregates(root), after
 	}
 	before, k.left = t.split(k.left, at)
-	return before, t.summarize(root)
+	return before, t.updateAggregates(root)
 }
 
 // remove deletes a session that is in the tree and returns the new root.
 func (t ownerTree) remove(root, slot uint32) uint32 {
 	if root == slot {
-		k := t.peek(root)
+		k := t.nodeCopy(root)
 		return t.merge(k.left, k.right)
 	}
-	if k := t.link(root); t.less(slot, root) {
+	if k := t.mutableNode(root); t.less(slot, root) {
 		k.left = t.remove(k.left, slot)
 	} else {
 		k.right = t.remove(k.right, slot)
 	}
-	return t.summarize(root)
+	return t.updateAggregates(root)
 }
 
 // merge joins two trees, all of a before all of b.
@@ -329,79 +329,79 @@ func (t ownerTree) merge(a, b uint32) uint32 {
 		return b
 	case b == 0:
 		return a
-	case t.above(a, b):
-		k := t.link(a)
+	case t.hasHigherPriority(a, b):
+		k := t.mutableNode(a)
 		k.right = t.merge(k.right, b)
-		return t.summarize(a)
+		return t.updateAggregates(a)
 	}
-	k := t.link(b)
+	k := t.mutableNode(b)
 	k.left = t.merge(a, k.left)
-	return t.summarize(b)
+	return t.updateAggregates(b)
 }
 
-// ownerRange summarizes an owner's sessions of one policy and class.
-type ownerRange struct {
+// rangeSummary summarizes an owner's sessions of one policy and class.
+type rangeSummary struct {
 	count uint32
 	idle  uint32 // least recently used; 0 = the range is empty
 	first uint32 // oldest
 }
 
-// indexKey identifies a range of a tree: one policy and class. Within a policy, normal sessions come first, then
+// treeRangeKey identifies a range of a tree: one policy and class. Within a policy, normal sessions come first, then
 // permanent ones, then delegated ones, which no limit counts.
-type indexKey uint
+type treeRangeKey uint
 
-// The session classes in a tree. Classes 0 and 1 are the values of listNumber.
+// The session classes in a tree. Classes 0 and 1 are the values of sessionListIndex.
 const (
 	classDelegated = 2
 	classes        = 3
 )
 
-func (r *sessionRec) class() int {
-	if r.delegated() {
+func (r *sessionRec) treeClass() int {
+	if r.isDelegated() {
 		return classDelegated
 	}
-	return listNumber(r.permanent())
+	return sessionListIndex(r.isPermanent())
 }
 
-func indexKeyOf(policy uint8, permanent bool) indexKey {
-	return indexKey(classes*uint(policy) + uint(listNumber(permanent)))
+func newTreeRangeKey(policy uint8, permanent bool) treeRangeKey {
+	return treeRangeKey(classes*uint(policy) + uint(sessionListIndex(permanent)))
 }
 
-func (t ownerTree) indexKey(n uint32) indexKey {
+func (t ownerTree) rangeKey(n uint32) treeRangeKey {
 	r := t.sessions.recs.At(n)
-	return indexKey(classes*uint(r.policy) + uint(r.class()))
+	return treeRangeKey(classes*uint(r.policy) + uint(r.treeClass()))
 }
 
-// rangeOf returns the summary of the range with an indexKey.
-func (t ownerTree) rangeOf(root uint32, of indexKey) (r ownerRange) {
-	at := t.indexKey
-	for root != 0 && at(root) != of {
-		if at(root) < of {
-			root = t.peek(root).right
+// rangeSummary returns the summary of the range with an indexKey.
+func (t ownerTree) rangeSummary(root uint32, key treeRangeKey) (r rangeSummary) {
+	at := t.rangeKey
+	for root != 0 && at(root) != key {
+		if at(root) < key {
+			root = t.nodeCopy(root).right
 		} else {
-			root = t.peek(root).left
+			root = t.nodeCopy(root).left
 		}
 	}
 	if root == 0 {
 		return r
 	}
-	r = ownerRange{count: 1, idle: root, first: root}
+	r = rangeSummary{count: 1, idle: root, first: root}
 	take := func(n, subtree uint32) {
 		r.count += 1 + t.size(subtree)
 		r.first = t.older(r.first, t.older(n, t.oldest(subtree)))
 	}
-	for n := t.peek(root).left; n != 0; {
-		k := t.peek(n)
-		if at(n) != of {
+	for n := t.nodeCopy(root).left; n != 0; {
+		k := t.nodeCopy(n)
+		if at(n) != key {
 			n = k.right
 			continue
 		}
 		take(n, k.right)
 		r.idle, n = n, k.left
 	}
-	for n := t.peek(root).right; n != 0; {
-		k := t.peek(n)
-		if at(n) != of {
+	for n := t.nodeCopy(root).right; n != 0; {
+		k := t.nodeCopy(n)
+		if at(n) != key {
 			n = k.left
 			continue
 		}
@@ -411,17 +411,17 @@ func (t ownerTree) rangeOf(root uint32, of indexKey) (r ownerRange) {
 	return r
 }
 
-// each visits the sessions of a range in order. It stops and returns false when visit does.
-func (t ownerTree) each(root uint32, of indexKey, visit func(slot uint32) bool) bool {
+// walkRange visits the sessions of a range in order. It stops and returns false when visit does.
+func (t ownerTree) walkRange(root uint32, key treeRangeKey, visit func(slot uint32) bool) bool {
 	if root == 0 {
 		return true
 	}
-	k, at := t.peek(root), t.indexKey(root)
-	if at >= of && !t.each(k.left, of, visit) {
+	k, at := t.nodeCopy(root), t.rangeKey(root)
+	if at >= key && !t.walkRange(k.left, key, visit) {
 		return false
 	}
-	if at == of && !visit(root) {
+	if at == key && !visit(root) {
 		return false
 	}
-	return at > of || t.each(k.right, of, visit)
+	return at > key || t.walkRange(k.right, key, visit)
 }

@@ -29,7 +29,7 @@ func newTreeFixture(t *testing.T, seed uint64, priorities uint32) *treeFixture {
 	g := &treeFixture{
 		t:      t,
 		random: rand.New(rand.NewPCG(seed, 77)),
-		tree:   ownerTree{sessions: &sessions{}, kind: int(seed % ownerKinds)},
+		tree:   ownerTree{sessions: &sessionTable{}, kind: int(seed % ownerKinds)},
 	}
 	for range 60 {
 		slot := g.tree.sessions.recs.Grow(0)
@@ -79,9 +79,9 @@ func (g *treeFixture) step() {
 }
 
 // under returns the expected range and order of a policy's permanent or other sessions.
-func (g *treeFixture) under(of indexKey) (want ownerRange, order []uint32) {
+func (g *treeFixture) under(of treeRangeKey) (want rangeSummary, order []uint32) {
 	for _, slot := range g.in {
-		if g.tree.indexKey(slot) == of {
+		if g.tree.rangeKey(slot) == of {
 			order = append(order, slot)
 		}
 	}
@@ -90,7 +90,7 @@ func (g *treeFixture) under(of indexKey) (want ownerRange, order []uint32) {
 		return cmp.Or(cmp.Compare(x.lastUseMS, y.lastUseMS), cmp.Compare(x.seq, y.seq))
 	})
 	if len(order) > 0 {
-		want = ownerRange{count: uint32(len(order)), idle: order[0], first: g.oldest(order)}
+		want = rangeSummary{count: uint32(len(order)), idle: order[0], first: g.oldest(order)}
 	}
 	return want, order
 }
@@ -107,9 +107,9 @@ func (g *treeFixture) walk(root uint32) []uint32 {
 	if root == 0 {
 		return nil
 	}
-	k := *g.tree.link(root)
+	k := *g.tree.mutableNode(root)
 	for _, child := range []uint32{k.left, k.right} {
-		if child != 0 && g.tree.above(child, root) {
+		if child != 0 && g.tree.hasHigherPriority(child, root) {
 			g.t.Fatalf("session %d stands below %d", child, root)
 		}
 	}
@@ -137,14 +137,14 @@ func (g *treeFixture) check(step string) {
 			g.oldest(g.in),
 		)
 	}
-	for of := range indexKeyOf(4, false) {
+	for of := range newTreeRangeKey(4, false) {
 		want, order := g.under(of)
-		if got := g.tree.rangeOf(g.root, of); got != want {
+		if got := g.tree.rangeSummary(g.root, of); got != want {
 			g.t.Fatalf("%s: of indexKey %d got %+v, want %+v", step, of, got, want)
 		}
 		var seen []uint32
 		limit := g.random.IntN(len(order) + 1)
-		whole := g.tree.each(g.root, of, func(slot uint32) bool {
+		whole := g.tree.walkRange(g.root, of, func(slot uint32) bool {
 			seen = append(seen, slot)
 			return len(seen) <= limit
 		})
@@ -194,7 +194,7 @@ func crowd(t *testing.T, sessions int) *Machine {
 	return m
 }
 
-func do(t *testing.T, m *Machine, commands ...*fsmpb.Command) *Applied {
+func do(t *testing.T, m *Machine, commands ...*fsmpb.Command) *ApplyResult {
 	t.Helper()
 	data, err := (&fsmpb.Entry{FormatLevel: 1, Epoch: 1, ClockMs: 1_700_000_000_000,
 		Batches: []*fsmpb.Batch{{Commands: commands}}}).MarshalVT()
@@ -219,26 +219,26 @@ func trap(m *Machine, user string, first int) {
 	s := m.state
 	links := s.users.links.At(s.findUser(user))
 	edge := map[uint32]bool{}
-	for n := *links.root(false); n != 0; n = s.sessions.tree(ofUser).link(n).left {
+	for n := *links.treeRoot(false); n != 0; n = s.sessions.treeForKind(ofUser).mutableNode(n).left {
 		edge[n] = true
 	}
-	for n := *links.root(false); n != 0; n = s.sessions.tree(ofUser).link(n).right {
+	for n := *links.treeRoot(false); n != 0; n = s.sessions.treeForKind(ofUser).mutableNode(n).right {
 		edge[n] = true
 	}
 	for n := uint32(1); n < s.sessions.recs.Len; n++ {
-		if k := s.sessions.tree(ofUser).link(n); !edge[n] {
+		if k := s.sessions.treeForKind(ofUser).mutableNode(n); !edge[n] {
 			k.left, k.right = invalidSlot, invalidSlot
 		}
 	}
-	at := *links.head(false)
+	at := *links.ringHead(false)
 	for range first {
-		at = s.sessions.next(at, ofUser)
+		at = s.sessions.nextInRing(at, ofUser)
 	}
-	s.sessions.siblingsOf(at, ofUser).next = invalidSlot
+	s.sessions.ensureIndexNode(at, ofUser).next = invalidSlot
 }
 
 // touched counts the chunks of session records that were written since a snapshot began.
-func touched(m *Machine) int { return m.state.sessions.recs.Copied(m.state.shared) }
+func touched(m *Machine) int { return m.state.sessions.recs.CopiedChunks(m.state.shared) }
 
 // The revoking entry reads few sessions and writes none. Each later entry reads only those it removes.
 func TestRevokeUser_DoesBoundedWork(t *testing.T) {

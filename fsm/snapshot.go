@@ -18,9 +18,9 @@ import (
 type Snapshot struct {
 	header   *fsmpb.SnapshotHeader
 	chunks   []*fsmpb.StagedChunk
-	encoder  *encoder
-	users    mem.Frozen[userRec]
-	sessions mem.Frozen[sessionRec]
+	encoder  *recordEncoder
+	users    mem.FrozenArray[userRec]
+	sessions mem.FrozenArray[sessionRec]
 	tables   []frozenTable
 
 	tombstones, bans                       iter.Seq[*tombstoneEntry]
@@ -31,7 +31,7 @@ type Snapshot struct {
 	accounts, recorded int // users with an account, and sessions
 
 	generation uint64
-	tracker    *mem.Snapshots
+	tracker    *mem.SnapshotTracker
 	released   atomic.Bool
 }
 
@@ -40,7 +40,7 @@ type Snapshot struct {
 func (m *Machine) Snapshot() *Snapshot {
 	s := m.state
 	snap := &Snapshot{
-		header: s.encodeHeader(), chunks: s.staging.encode(), encoder: s.encoder(),
+		header: s.encodeHeader(), chunks: s.staging.encode(), encoder: s.newRecordEncoder(),
 		users: s.users.recs.Freeze(), sessions: s.sessions.recs.Freeze(), tables: s.freezeTables(),
 		tombstones: s.tombstones.Freeze(), bans: s.bans.Freeze(), idem: s.idem.Freeze(), attempts: s.attempts.Freeze(),
 		knownNetworks: s.knownNetworks.Freeze(), usedChallenges: s.usedChallenges.Freeze(), logouts: s.logouts.Freeze(),
@@ -57,12 +57,12 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	h := &fsmpb.SnapshotHeader{
 		Index: s.index, ClockMs: s.clock, FormatLevel: s.level, History: s.history, LastSeq: s.sessions.lastSeq,
 		UserSerial: s.users.serial, PurgeTurn: s.users.purgeTurn, AttemptSerial: s.attemptSerial,
-		Cluster: s.encodeCluster(), Migration: s.migration.encode(),
+		Cluster: s.encodeClusterConfig(), Migration: s.migration.encode(),
 		SmallestNode: s.smallest.Node, SmallestNodeBytes: s.smallest.Bytes,
 	}
 	for _, p := range s.policies.sorted() {
 		h.PolicyStates = append(h.PolicyStates, &fsmpb.PolicyState{
-			Revisions: p.encodeRevisions(), Idle: p.uses.encodeLapse(), Inactivity: p.activities.encodeLapse(),
+			Revisions: p.encodeRevisions(), Idle: p.uses.encodeExpiredCutoff(), Inactivity: p.activities.encodeExpiredCutoff(),
 			LatestCreationMs: p.latestCreationMS,
 		})
 	}
@@ -94,11 +94,11 @@ func (s *Snapshot) Index() uint64 { return s.header.Index }
 // ClockMS is the replicated clock at that entry.
 func (s *Snapshot) ClockMS() int64 { return s.header.ClockMs }
 
-// Accounts is how many users with an account the snapshot holds.
-func (s *Snapshot) Accounts() int { return s.accounts }
+// AccountCount is how many users with an account the snapshot holds.
+func (s *Snapshot) AccountCount() int { return s.accounts }
 
-// Sessions returns how many sessions the snapshot holds, including expired ones.
-func (s *Snapshot) Sessions() int { return s.recorded }
+// SessionCount returns how many sessions the snapshot holds, including expired ones.
+func (s *Snapshot) SessionCount() int { return s.recorded }
 
 // WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory a
 // session for their order.
@@ -172,7 +172,7 @@ func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint
 	for ; n > 0 && last+1 < s.sessions.Len; n-- {
 		last++
 		if r := s.sessions.At(last); r.seq != 0 {
-			if e, active := s.describe(r); active {
+			if e, active := s.sessionEvent(r); active {
 				found = append(found, e)
 			}
 		}
@@ -180,19 +180,20 @@ func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint
 	return found, last, last+1 >= s.sessions.Len
 }
 
-// describe returns the event fields of a session. It returns false for a revoked session, and for an anonymous
+// sessionEvent returns the event fields of a session. It returns false for a revoked session, and for an anonymous
 // application session, which has no events.
-func (s *Snapshot) describe(r *sessionRec) (e Event, active bool) {
+func (s *Snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
 	u := s.users.At(r.user)
-	if u.disabled() || u.revoked != 0 && parseRevocations(s.encoder.blob(u.revoked)).of(r.permanent()).covers(r.seq) {
+	if u.isDisabled() ||
+		u.revoked != 0 && parseRevocations(s.encoder.blob(u.revoked)).forList(r.isPermanent()).covers(r.seq) {
 		return e, false
 	}
 	e = Event{
-		User: string(s.encoder.blob(u.name)), Session: r.id, Number: r.number, Address: addressOf(r.address[:]),
-		UserAgent: string(s.encoder.blob(r.agent)), Permanent: r.permanent(), Policy: s.encoder.policies[r.policy],
+		User: string(s.encoder.blob(u.name)), Session: r.id, Number: r.number, Address: parseAddress(r.address[:]),
+		UserAgent: string(s.encoder.blob(r.agent)), Permanent: r.isPermanent(), Policy: s.encoder.policies[r.policy],
 	}
 	if r.inApplication() {
-		e.Application = s.encoder.userName(s.encoder.spaces[parseExtras(s.encoder.blob(r.extras)).space].app.user)
+		e.Application = s.encoder.userName(s.encoder.spaces[parseOptionalFields(s.encoder.blob(r.extras)).space].app.user)
 	}
 	return e, e.Application == "" || e.User != e.Application+session.RealmSeparator
 }

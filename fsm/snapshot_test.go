@@ -80,7 +80,7 @@ func readSomething(m *fsm.Machine, h *history) {
 	m.NextDeadlineMS()
 	m.Stats()
 	m.HasAdmin()
-	m.AttemptWait(
+	m.LoginThrottleDelay(
 		netip.AddrFrom4([4]byte{10, 0, 0, 1}),
 		1,
 		fsm.AttemptLimit{Attempts: 3, Window: time.Second},
@@ -134,7 +134,7 @@ func oneOfEach(l *log) {
 			3600_000, 0, 0))),
 		sealCommand(putSealKey(lastSeal)), holdSealKeys("sample", lastSeal+1), create(permanent), create(repeated),
 		create(sealing),
-		rotate(rotation(first+2, first+3)), takeAttempt(&fsmpb.TakeAttempt{UserHash: 1,
+		rotate(rotationRequest(first+2, first+3)), takeAttempt(&fsmpb.TakeAttempt{UserHash: 1,
 			PerUser: &fsmpb.AttemptLimit{Attempts: 3, WindowMs: 60_000}}),
 		create(named(4, "sampled")), create(named(5, "sampled")), create(named(6, "sampled")),
 		create(known), delegate(delegation(first+20, first+21)), endIdentity(&fsmpb.RevokeIdentity{
@@ -148,7 +148,8 @@ func oneOfEach(l *log) {
 			Caller: callerKey(first + 10), Transactions: []*fsmpb.Transaction{
 				transaction(first+11, setText(first, "ends", "shop/ann")), transaction(0, operation("del", sessionKey(first))),
 				transaction(first+12, setText(first+1, "stays", "shop/ann"), operation("hset", sessionKey(first+2), "a", "b"),
-					operation("psetex", fsm.PlainKey("lock"), "5000", "mine"), operation("zadd", fsm.PlainKey("z"), "1.5", "a")),
+					operation("psetex", fsm.EncodePlainKey("lock"), "5000", "mine"), operation("zadd", fsm.EncodePlainKey("z"), "1.5",
+						"a")),
 			}}),
 	} {
 		l.must(c)

@@ -24,8 +24,9 @@ const (
 	maxChunkOwnerBytes = len(session.KeyHash{})
 )
 
-// staging holds the chunks of large commands until their last chunk arrives. It has at most one command of each node.
-type staging []stagedCommand
+// chunkStaging holds the chunks of large commands until their last chunk arrives. It has at most one command of each
+// node.
+type chunkStaging []stagedCommand
 
 type stagedCommand struct {
 	node, owner     string
@@ -41,10 +42,10 @@ func validChunk(c *fsmpb.Chunk) bool {
 		n < int(c.Total) && c.Offset <= c.Total-uint32(n)
 }
 
-func lastChunk(c *fsmpb.Chunk) bool { return int(c.Offset)+len(c.Data) == int(c.Total) }
+func isLastChunk(c *fsmpb.Chunk) bool { return int(c.Offset)+len(c.Data) == int(c.Total) }
 
-// continuedBy returns the command whose next chunk is c, or nil.
-func (g *staging) continuedBy(node string, c *fsmpb.Chunk) *stagedCommand {
+// findStagedCommand returns the command whose next chunk is c, or nil.
+func (g *chunkStaging) findStagedCommand(node string, c *fsmpb.Chunk) *stagedCommand {
 	for i, s := range *g {
 		if s.node == node && s.id == c.Id && s.total == int(c.Total) && s.received == int(c.Offset) {
 			return &(*g)[i]
@@ -55,22 +56,22 @@ func (g *staging) continuedBy(node string, c *fsmpb.Chunk) *stagedCommand {
 
 // add stages a valid chunk that is not the last, and reports whether it could. The first chunk reserves the space of
 // the whole command, so that commands cannot block each other halfway.
-func (g *staging) add(node string, c *fsmpb.Chunk, expiryMS int64) bool {
+func (g *chunkStaging) add(node string, c *fsmpb.Chunk, expiryMS int64) bool {
 	if c.Offset == 0 {
-		if !g.fits(node, c) {
+		if !g.hasCapacityFor(node, c) {
 			return false
 		}
 		g.drop(node)
 		*g = append(*g, stagedCommand{node: node, owner: string(c.Owner), id: c.Id, total: int(c.Total)})
 	}
-	s := g.continuedBy(node, c)
+	s := g.findStagedCommand(node, c)
 	if s != nil {
 		s.parts, s.received, s.expiryMS = append(s.parts, c.Data), s.received+len(c.Data), expiryMS
 	}
 	return s != nil
 }
 
-func (g *staging) fits(node string, c *fsmpb.Chunk) bool {
+func (g *chunkStaging) hasCapacityFor(node string, c *fsmpb.Chunk) bool {
 	all, owned := int(c.Total), int(c.Total)
 	for _, s := range *g {
 		if s.node == node {
@@ -84,17 +85,17 @@ func (g *staging) fits(node string, c *fsmpb.Chunk) bool {
 	return all <= maxStagedBytes && owned <= maxStagedOwnerBytes
 }
 
-func (g *staging) drop(node string) {
+func (g *chunkStaging) drop(node string) {
 	*g = slices.DeleteFunc(*g, func(s stagedCommand) bool { return s.node == node })
 }
 
-func (g *staging) expire(clockMS int64) {
+func (g *chunkStaging) expire(clockMS int64) {
 	*g = slices.DeleteFunc(*g, func(s stagedCommand) bool { return s.expiryMS <= clockMS })
 }
 
 // assemble decodes the commands that an entry completes, by their last chunks. It changes nothing. As with decodeEntry,
 // the node must stop after an error.
-func (g *staging) assemble(entry *fsmpb.Entry) (map[*fsmpb.Chunk]*fsmpb.Command, error) {
+func (g *chunkStaging) assemble(entry *fsmpb.Entry) (map[*fsmpb.Chunk]*fsmpb.Command, error) {
 	if len(*g) == 0 {
 		return nil, nil
 	}
@@ -102,10 +103,10 @@ func (g *staging) assemble(entry *fsmpb.Entry) (map[*fsmpb.Chunk]*fsmpb.Command,
 	for _, b := range entry.Batches {
 		for _, command := range b.Commands {
 			c := command.GetChunk()
-			if c == nil || !validChunk(c) || !lastChunk(c) {
+			if c == nil || !validChunk(c) || !isLastChunk(c) {
 				continue
 			}
-			if s := g.continuedBy(b.OriginNode, c); s != nil {
+			if s := g.findStagedCommand(b.OriginNode, c); s != nil {
 				var err error
 				if assembled[c], err = decodeChunks(append(slices.Clip(s.parts), c.Data)); err != nil {
 					return nil, err
@@ -131,12 +132,12 @@ func (s *state) applyChunk(c *fsmpb.Chunk, r *fsmpb.Result) *session.Error {
 	whole := s.assembled[c]
 	delete(s.assembled, c)
 	switch {
-	case !validChunk(c) || !validNode(s.origin):
+	case !validChunk(c) || !isValidNodeID(s.origin):
 		return errMalformed()
-	case whole != nil && s.staging.continuedBy(s.origin, c) != nil:
+	case whole != nil && s.staging.findStagedCommand(s.origin, c) != nil:
 		s.staging.drop(s.origin)
 		return s.apply(whole, r)
-	case lastChunk(c) || !s.staging.add(s.origin, c, s.clock+stagingTimeoutMS):
+	case isLastChunk(c) || !s.staging.add(s.origin, c, s.clock+stagingTimeoutMS):
 		return ErrStagingBusy()
 	}
 	return nil
@@ -151,7 +152,7 @@ func ErrStagingBusy() *session.Error {
 }
 
 // encode returns one record for each staged chunk. The records share the chunks' data.
-func (g *staging) encode() (all []*fsmpb.StagedChunk) {
+func (g *chunkStaging) encode() (all []*fsmpb.StagedChunk) {
 	for _, s := range *g {
 		offset := 0
 		for _, part := range s.parts {
@@ -165,6 +166,6 @@ func (g *staging) encode() (all []*fsmpb.StagedChunk) {
 }
 
 func (s *state) restoreChunk(m *fsmpb.StagedChunk) bool {
-	return m.Chunk != nil && validChunk(m.Chunk) && !lastChunk(m.Chunk) && validNode(m.Node) &&
+	return m.Chunk != nil && validChunk(m.Chunk) && !isLastChunk(m.Chunk) && isValidNodeID(m.Node) &&
 		m.ExpiryMs <= s.clock+stagingTimeoutMS && s.staging.add(m.Node, m.Chunk, m.ExpiryMs)
 }

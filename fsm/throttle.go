@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// attemptKey identifies a throttle counter.
-type attemptKey struct {
+// throttleKey identifies a throttle counter.
+type throttleKey struct {
 	network [16]byte // session.Network, or session.Subnet with attemptBySubnet; zero = unknown
 	// user is attemptByUser plus 16 bits of the user's hash, or 0 for all users. It also holds attemptBySubnet.
 	user uint32
@@ -23,19 +23,19 @@ const (
 	attemptBySubnet = 1 << 17
 )
 
-func (k attemptKey) encode() (key ttlmap.Key) {
+func (k throttleKey) encode() (key ttlmap.Key) {
 	binary.LittleEndian.PutUint32(key[copy(key[:], k.network[:]):], k.user)
 	return key
 }
 
-func decodeAttemptKey(key ttlmap.Key) attemptKey {
-	return attemptKey{network: [16]byte(key[:]), user: binary.LittleEndian.Uint32(key[16:])}
+func decodeThrottleKey(key ttlmap.Key) throttleKey {
+	return throttleKey{network: [16]byte(key[:]), user: binary.LittleEndian.Uint32(key[16:])}
 }
 
-// attemptWait returns the milliseconds until a counter has capacity for one more attempt.
-func (s *state) attemptWait(k attemptKey, l attemptLimit, clock int64) int64 {
-	if counter := s.attempts.Get(k.encode(), clock); counter != nil && l.shareMS != 0 {
-		return max(0, counter.ExpiryMS-clock+l.shareMS-l.windowMS)
+// counterDelayMS returns the milliseconds until a counter has capacity for one more attempt.
+func (s *state) counterDelayMS(k throttleKey, limit leakyBucketLimit, clock int64) int64 {
+	if counter := s.attempts.Get(k.encode(), clock); counter != nil && limit.shareMS != 0 {
+		return max(0, counter.ExpiryMS-clock+limit.shareMS-limit.windowMS)
 	}
 	return 0
 }
@@ -44,7 +44,7 @@ func (s *state) attemptWait(k attemptKey, l attemptLimit, clock int64) int64 {
 //
 // A counter is a leaky bucket whose capacity is the window. Each attempt adds its share, and the bucket drains in real
 // time, so the entry's expiry is its whole level. The entry's value is the run.
-func (s *state) countAttempt(k attemptKey, l attemptLimit) (run uint64) {
+func (s *state) countAttempt(k throttleKey, l leakyBucketLimit) (run uint64) {
 	s.attemptSerial++
 	counter := ttlmap.Entry[uint64]{Key: k.encode(), Value: s.attemptSerial, ExpiryMS: s.clock}
 	if old := s.attempts.Get(counter.Key, s.clock); old != nil {
@@ -56,7 +56,7 @@ func (s *state) countAttempt(k attemptKey, l attemptLimit) (run uint64) {
 }
 
 // uncountAttempt takes a share back, unless the counter has drained and started another run since.
-func (s *state) uncountAttempt(k attemptKey, run uint64, shareMS int64) {
+func (s *state) uncountAttempt(k throttleKey, run uint64, shareMS int64) {
 	if counter := s.attempts.Update(k.encode()); counter != nil && counter.Value == run {
 		counter.ExpiryMS = max(0, counter.ExpiryMS-shareMS)
 	}
@@ -64,10 +64,10 @@ func (s *state) uncountAttempt(k attemptKey, run uint64, shareMS int64) {
 
 // resetAttempts removes the counters that match, and returns how many of them were not empty. It scans at most
 // session.MaxAttemptCounters, which takes a millisecond.
-func (s *state) resetAttempts(match func(attemptKey) bool) (removed uint64) {
+func (s *state) resetAttempts(match func(throttleKey) bool) (removed uint64) {
 	s.attempts.DeleteFunc(func(counter *ttlmap.Entry[uint64]) bool {
-		matches := match(decodeAttemptKey(counter.Key))
-		removed += uint64(bit(matches && counter.ExpiryMS > s.clock))
+		matches := match(decodeThrottleKey(counter.Key))
+		removed += uint64(boolToByte(matches && counter.ExpiryMS > s.clock))
 		return matches
 	})
 	return removed
@@ -80,67 +80,67 @@ type AttemptLimit struct {
 	Window   time.Duration
 }
 
-// attemptLimit is an AttemptLimit in leaky-bucket form. The zero value means no limit.
-type attemptLimit struct{ shareMS, windowMS int64 }
+// leakyBucketLimit is an AttemptLimit in leaky-bucket form. The zero value means no limit.
+type leakyBucketLimit struct{ shareMS, windowMS int64 }
 
-// newAttemptLimit validates and converts a limit; nil means no limit.
-func newAttemptLimit(l *fsmpb.AttemptLimit) (attemptLimit, bool) {
+// newLeakyBucketLimit validates and converts a limit; nil means no limit.
+func newLeakyBucketLimit(l *fsmpb.AttemptLimit) (leakyBucketLimit, bool) {
 	if l == nil {
-		return attemptLimit{}, true
+		return leakyBucketLimit{}, true
 	}
 	ok := l.Attempts >= 1 && l.Attempts <= session.MaxAttempts && l.WindowMs >= int64(l.Attempts) &&
 		l.WindowMs <= session.MaxAttemptWindow.Milliseconds()
 	if !ok {
-		return attemptLimit{}, false
+		return leakyBucketLimit{}, false
 	}
-	return attemptLimit{shareMS: l.WindowMs / int64(l.Attempts), windowMS: l.WindowMs}, true
+	return leakyBucketLimit{shareMS: l.WindowMs / int64(l.Attempts), windowMS: l.WindowMs}, true
 }
 
 // subnetLimit returns the limit for a whole subnet, which applies in addition to the per-address limit.
-func (l attemptLimit) subnetLimit() attemptLimit {
-	return attemptLimit{shareMS: subnetShare(l.shareMS), windowMS: l.windowMS}
+func (l leakyBucketLimit) subnetLimit() leakyBucketLimit {
+	return leakyBucketLimit{shareMS: subnetAttemptCost(l.shareMS), windowMS: l.windowMS}
 }
 
-// subnetShare returns what an attempt adds to its subnet's counter, or 0 if it is not counted.
-func subnetShare(shareMS int64) int64 {
+// subnetAttemptCost returns what an attempt adds to its subnet's counter, or 0 if it is not counted.
+func subnetAttemptCost(shareMS int64) int64 {
 	if shareMS == 0 {
 		return 0
 	}
 	return max(1, shareMS/session.SubnetAttemptsFactor)
 }
 
-// attemptKeys are the counters that an attempt is charged to. An unknown address has no address or subnet counter.
-type attemptKeys struct {
-	user, address, subnetUser, subnet attemptKey
+// throttleKeys are the counters that an attempt is charged to. An unknown address has no address or subnet counter.
+type throttleKeys struct {
+	user, address, subnetUser, subnet throttleKey
 	unknown                           bool // the address is unknown
 	// bySubnet reports whether the subnet's counters apply too. They do not for a user who has logged in from this network
 	// before, so a neighbour, even one with an account, cannot exhaust that user's attempts.
 	bySubnet bool
 }
 
-func newAttemptKeys(address []byte, userHash uint32) (k attemptKeys, ok bool) {
+func newThrottleKeys(address []byte, userHash uint32) (k throttleKeys, ok bool) {
 	if !validAddress(address) || userHash >= attemptByUser {
 		return k, false
 	}
 	network, subnet := attemptNetwork(address), attemptSubnet(address)
-	return attemptKeys{
-		user: attemptKey{network, attemptByUser | userHash}, address: attemptKey{network: network},
-		subnetUser: attemptKey{
+	return throttleKeys{
+		user: throttleKey{network, attemptByUser | userHash}, address: throttleKey{network: network},
+		subnetUser: throttleKey{
 			subnet, attemptBySubnet | attemptByUser | userHash,
-		}, subnet: attemptKey{subnet, attemptBySubnet},
+		}, subnet: throttleKey{subnet, attemptBySubnet},
 		unknown: len(address) == 0, bySubnet: len(address) != 0,
 	}, true
 }
 
-// attemptKeys returns the counters that currently apply to an attempt.
-func (s *state) attemptKeys(address []byte, userHash uint32) (k attemptKeys, ok bool) {
-	k, ok = newAttemptKeys(address, userHash)
-	k.bySubnet = k.bySubnet && !s.knownNetwork(k.user)
+// throttleKeysFor returns the counters that currently apply to an attempt.
+func (s *state) throttleKeysFor(address []byte, userHash uint32) (k throttleKeys, ok bool) {
+	k, ok = newThrottleKeys(address, userHash)
+	k.bySubnet = k.bySubnet && !s.hasRecentLogin(k.user)
 	return k, ok
 }
 
-// valid reports whether k is a key that newAttemptKeys can produce.
-func (k attemptKey) valid() bool {
+// valid reports whether k is a key that newThrottleKeys can produce.
+func (k throttleKey) valid() bool {
 	if k.user&attemptByUser == 0 && k.user&(attemptByUser-1) != 0 || k.user >= attemptBySubnet<<1 {
 		return false
 	}
@@ -166,17 +166,17 @@ func attemptSubnet(address []byte) (n [16]byte) {
 	return n
 }
 
-func (s *state) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *session.Error {
-	keys, ok := s.attemptKeys(c.Address, c.UserHash)
-	perUser, okUser := newAttemptLimit(c.PerUser)
-	perAddress, okAddress := newAttemptLimit(c.PerAddress)
+func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *session.Error {
+	keys, ok := s.throttleKeysFor(c.Address, c.UserHash)
+	perUser, okUser := newLeakyBucketLimit(c.PerUser)
+	perAddress, okAddress := newLeakyBucketLimit(c.PerAddress)
 	if !ok || !okUser || !okAddress {
 		return errMalformed()
 	}
 	if keys.unknown {
-		perAddress = attemptLimit{}
+		perAddress = leakyBucketLimit{}
 	}
-	if wait, field := s.attemptsWait(keys, perUser, perAddress, s.clock); wait > 0 {
+	if wait, field := s.throttleDelayMS(keys, perUser, perAddress, s.clock); wait > 0 {
 		return errThrottled(field, c.PerUser, c.PerAddress, wait)
 	}
 	taken := &fsmpb.Attempt{
@@ -197,22 +197,24 @@ func (s *state) takeAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *session.Erro
 	if perAddress.shareMS != 0 && keys.bySubnet {
 		taken.SubnetRun = s.countAttempt(keys.subnet, perAddress.subnetLimit())
 	}
-	s.activity.countAttempt()
+	s.activity.countFailedLogin()
 	r.Payload = &fsmpb.Result_Attempt{Attempt: taken}
 	return nil
 }
 
-// attemptsWait returns the time until all counters allow an attempt, and whether the slowest is a "user" or an
+// throttleDelayMS returns the time until all counters allow an attempt, and whether the slowest is a "user" or an
 // "address" counter.
-func (s *state) attemptsWait(k attemptKeys, perUser, perAddress attemptLimit, clock int64) (ms int64, field string) {
-	ms = s.attemptWait(k.user, perUser, clock)
+func (s *state) throttleDelayMS(
+	k throttleKeys, perUser, perAddress leakyBucketLimit, clock int64,
+) (ms int64, field string) {
+	ms = s.counterDelayMS(k.user, perUser, clock)
 	if k.unknown {
 		return ms, "user"
 	}
-	byAddress := s.attemptWait(k.address, perAddress, clock)
+	byAddress := s.counterDelayMS(k.address, perAddress, clock)
 	if k.bySubnet {
-		ms = max(ms, s.attemptWait(k.subnetUser, perUser.subnetLimit(), clock))
-		byAddress = max(byAddress, s.attemptWait(k.subnet, perAddress.subnetLimit(), clock))
+		ms = max(ms, s.counterDelayMS(k.subnetUser, perUser.subnetLimit(), clock))
+		byAddress = max(byAddress, s.counterDelayMS(k.subnet, perAddress.subnetLimit(), clock))
 	}
 	if byAddress > ms {
 		return byAddress, "address"
@@ -224,16 +226,16 @@ func (s *state) refundAttempt(c *fsmpb.RefundAttempt) *session.Error {
 	if c.Attempt == nil || !s.validAttempt(c.Attempt) {
 		return errMalformed()
 	}
-	s.refund(c.Attempt)
+	s.refundCounters(c.Attempt)
 	if c.Correct {
-		s.rememberNetwork(c.Attempt.Address)
-		s.rememberUserOf(c.Attempt)
+		s.recordLoginNetwork(c.Attempt.Address)
+		s.recordUserNetwork(c.Attempt)
 	}
 	return nil
 }
 
-// unlock applies a ResetAttempts.
-func (s *state) unlock(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.Error {
+// resetLoginThrottle applies a ResetAttempts.
+func (s *state) resetLoginThrottle(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.Error {
 	byUser := c.User != ""
 	if byUser == (len(c.Address) != 0) || byUser && !validUserName(c.User) || !validAddress(c.Address) ||
 		c.UserHash >= attemptByUser || !byUser && c.UserHash != 0 {
@@ -242,27 +244,27 @@ func (s *state) unlock(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.Error {
 	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
 	}
-	match := byUserHash(c.UserHash)
+	match := matchUserCounters(c.UserHash)
 	if !byUser {
-		match = fromAddress(c.Address)
+		match = matchAddressCounters(c.Address)
 	}
 	count := s.resetAttempts(match)
-	setCount(r, count)
+	setResultCount(r, count)
 	if s.events != nil {
-		s.events.add(Event{Kind: EventUnlocked, User: c.User, Address: addressOf(c.Address), Count: count})
+		s.events.add(Event{Kind: EventUnlocked, User: c.User, Address: parseAddress(c.Address), Count: count})
 	}
 	return nil
 }
 
-// byUserHash matches a user's counters at all addresses.
-func byUserHash(hash uint32) func(attemptKey) bool {
-	return func(k attemptKey) bool { return k.user&^attemptBySubnet == attemptByUser|hash }
+// matchUserCounters matches a user's counters at all addresses.
+func matchUserCounters(hash uint32) func(throttleKey) bool {
+	return func(k throttleKey) bool { return k.user&^attemptBySubnet == attemptByUser|hash }
 }
 
-// fromAddress matches the counters of an address's network and subnet, for all users.
-func fromAddress(address []byte) func(attemptKey) bool {
+// matchAddressCounters matches the counters of an address's network and subnet, for all users.
+func matchAddressCounters(address []byte) func(throttleKey) bool {
 	network, subnet := attemptNetwork(address), attemptSubnet(address)
-	return func(k attemptKey) bool {
+	return func(k throttleKey) bool {
 		if k.user&attemptBySubnet != 0 {
 			return k.network == subnet
 		}
@@ -272,7 +274,7 @@ func fromAddress(address []byte) func(attemptKey) bool {
 
 // validAttempt reports whether a could have been returned by takeAttempt.
 func (s *state) validAttempt(a *fsmpb.Attempt) bool {
-	_, ok := newAttemptKeys(a.Address, a.UserHash)
+	_, ok := newThrottleKeys(a.Address, a.UserHash)
 	known := len(a.Address) != 0
 	share := func(run, subnetRun uint64, ms int64) bool {
 		return run <= s.attemptSerial && subnetRun <= s.attemptSerial && ms >= 0 &&
@@ -283,22 +285,22 @@ func (s *state) validAttempt(a *fsmpb.Attempt) bool {
 	return ok && share(a.UserRun, a.SubnetUserRun, a.UserShareMs) && share(a.AddressRun, a.SubnetRun, a.AddressShareMs)
 }
 
-// refund removes a valid attempt from its counters.
-func (s *state) refund(a *fsmpb.Attempt) {
+// refundCounters removes a valid attempt from its counters.
+func (s *state) refundCounters(a *fsmpb.Attempt) {
 	if a == nil {
 		return
 	}
-	s.activity.uncountAttempt()
-	keys, _ := newAttemptKeys(a.Address, a.UserHash)
+	s.activity.uncountFailedLogin()
+	keys, _ := newThrottleKeys(a.Address, a.UserHash)
 	s.uncountAttempt(keys.user, a.UserRun, a.UserShareMs)
 	s.uncountAttempt(keys.address, a.AddressRun, a.AddressShareMs)
-	s.uncountAttempt(keys.subnetUser, a.SubnetUserRun, subnetShare(a.UserShareMs))
-	s.uncountAttempt(keys.subnet, a.SubnetRun, subnetShare(a.AddressShareMs))
+	s.uncountAttempt(keys.subnetUser, a.SubnetUserRun, subnetAttemptCost(a.UserShareMs))
+	s.uncountAttempt(keys.subnet, a.SubnetRun, subnetAttemptCost(a.AddressShareMs))
 }
 
-// AttemptWait returns how long an attempt must wait at the given replicated time, according to this node; 0 = it is
-// allowed. An invalid address means unknown. It does not count the attempt.
-func (m *Machine) AttemptWait(
+// LoginThrottleDelay returns how long an attempt must wait at the given replicated time, according to this node; 0 = it
+// is allowed. An invalid address means unknown. It does not count the attempt.
+func (m *Machine) LoginThrottleDelay(
 	address netip.Addr,
 	userHash uint16,
 	perUser, perAddress AttemptLimit,
@@ -313,10 +315,10 @@ func (m *Machine) AttemptWait(
 	} else {
 		perAddress = AttemptLimit{}
 	}
-	keys, _ := m.state.attemptKeys(raw, uint32(userHash))
-	user, _ := newAttemptLimit(perUser.Proto())
-	byAddress, _ := newAttemptLimit(perAddress.Proto())
-	ms, field := m.state.attemptsWait(keys, user, byAddress, max(clockMS, m.state.clock))
+	keys, _ := m.state.throttleKeysFor(raw, uint32(userHash))
+	user, _ := newLeakyBucketLimit(perUser.Proto())
+	byAddress, _ := newLeakyBucketLimit(perAddress.Proto())
+	ms, field := m.state.throttleDelayMS(keys, user, byAddress, max(clockMS, m.state.clock))
 	return time.Duration(ms) * time.Millisecond, field
 }
 
@@ -328,24 +330,24 @@ func (l AttemptLimit) Proto() *fsmpb.AttemptLimit {
 	return &fsmpb.AttemptLimit{Attempts: uint32(l.Attempts), WindowMs: l.Window.Milliseconds()}
 }
 
-// rememberNetwork records a successful password login from an address, if the address is known.
-func (s *state) rememberNetwork(address []byte) {
+// recordLoginNetwork records a successful password login from an address, if the address is known.
+func (s *state) recordLoginNetwork(address []byte) {
 	if len(address) != 0 {
-		s.rememberKnown(attemptKey{network: attemptNetwork(address)})
+		s.recordRecentLogin(throttleKey{network: attemptNetwork(address)})
 	}
 }
 
-// rememberUserOf records the user (as a 16-bit hash) and network of a successful attempt. Only the login throttle uses
-// this: see attemptKeys.bySubnet.
-func (s *state) rememberUserOf(a *fsmpb.Attempt) {
-	if keys, ok := newAttemptKeys(a.Address, a.UserHash); ok && !keys.unknown {
-		s.rememberKnown(keys.user)
+// recordUserNetwork records the user (as a 16-bit hash) and network of a successful attempt. Only the login throttle
+// uses this: see attemptKeys.bySubnet.
+func (s *state) recordUserNetwork(a *fsmpb.Attempt) {
+	if keys, ok := newThrottleKeys(a.Address, a.UserHash); ok && !keys.unknown {
+		s.recordRecentLogin(keys.user)
 	}
 }
 
-// rememberKnown stores k for session.KnownNetworkLifetime. If the table is full, it evicts the least recently used
+// recordRecentLogin stores k for session.KnownNetworkLifetime. If the table is full, it evicts the least recently used
 // entry.
-func (s *state) rememberKnown(k attemptKey) {
+func (s *state) recordRecentLogin(k throttleKey) {
 	expiry := s.clock + session.KnownNetworkLifetime.Milliseconds()
 	s.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiry}, session.MaxKnownNetworks)
 }
@@ -353,30 +355,30 @@ func (s *state) rememberKnown(k attemptKey) {
 // recordPasswordSuccess refunds a login's attempt and remembers its network. A trusted login checks no password, so its
 // network is not remembered.
 func (s *state) recordPasswordSuccess(c *fsmpb.CreateSession) {
-	s.refund(c.Attempt)
+	s.refundCounters(c.Attempt)
 	switch {
 	case c.Trusted:
 	case c.Attempt != nil:
-		s.rememberNetwork(c.Attempt.Address) // the service's address, if it specifies no client
-		s.rememberUserOf(c.Attempt)
+		s.recordLoginNetwork(c.Attempt.Address) // the service's address, if it specifies no client
+		s.recordUserNetwork(c.Attempt)
 	default:
-		s.rememberNetwork(c.Address) // throttling is off
+		s.recordLoginNetwork(c.Address) // throttling is off
 	}
 }
 
-// KnownNetwork reports whether any user logged in with a password from the network of address (session.Network) within
-// session.KnownNetworkLifetime. It ignores which user, so it cannot be used to enumerate users. It returns false for an
-// invalid address.
-func (m *Machine) KnownNetwork(address netip.Addr) bool {
+// HasRecentLoginFrom reports whether any user logged in with a password from the network of address (session.Network)
+// within session.KnownNetworkLifetime. It ignores which user, so it cannot be used to enumerate users. It returns false
+// for an invalid address.
+func (m *Machine) HasRecentLoginFrom(address netip.Addr) bool {
 	if !address.IsValid() {
 		return false
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	raw := address.As16()
-	return m.state.knownNetwork(attemptKey{network: attemptNetwork(raw[:])})
+	return m.state.hasRecentLogin(throttleKey{network: attemptNetwork(raw[:])})
 }
 
-func (s *state) knownNetwork(k attemptKey) bool {
+func (s *state) hasRecentLogin(k throttleKey) bool {
 	return s.knownNetworks.Get(k.encode(), s.clock) != nil
 }

@@ -128,7 +128,7 @@ func TestThrottle_SubnetLimit(t *testing.T) {
 			rejected(try(addresses(40), 8), "", 1000/3)
 			l.must(try("198.51.100.1", 7)) // another subnet
 			l.must(try("2001:db8:1::1", 7))
-			if wait, field := l.m.AttemptWait(netip.MustParseAddr(addresses(41)), 9, fsm.AttemptLimit{Attempts: 3,
+			if wait, field := l.m.LoginThrottleDelay(netip.MustParseAddr(addresses(41)), 9, fsm.AttemptLimit{Attempts: 3,
 				Window: 6 * time.Second},
 				fsm.AttemptLimit{Attempts: 10, Window: 10 * time.Second}, 0); wait < time.Millisecond || wait > time.Second/3 ||
 				field != "address" {
@@ -246,7 +246,7 @@ func TestAttemptWait_PredictsThrottle(t *testing.T) {
 	}
 	foresee := func(clock, want int64) {
 		t.Helper()
-		if wait, _ := l.m.AttemptWait(address, 7, perUser, perAddress, clock); wait.Milliseconds() != want {
+		if wait, _ := l.m.LoginThrottleDelay(address, 7, perUser, perAddress, clock); wait.Milliseconds() != want {
 			t.Fatalf("foresees %v, want %d ms", wait, want)
 		}
 	}
@@ -257,7 +257,7 @@ func TestAttemptWait_PredictsThrottle(t *testing.T) {
 	foresee(0, 2000)
 	foresee(start+500, 1500)
 	foresee(start+2000, 0)
-	if wait, _ := l.m.AttemptWait(address, 7, fsm.AttemptLimit{}, fsm.AttemptLimit{}, 0); wait != 0 {
+	if wait, _ := l.m.LoginThrottleDelay(address, 7, fsm.AttemptLimit{}, fsm.AttemptLimit{}, 0); wait != 0 {
 		t.Fatalf("without limits: %v", wait)
 	}
 }
@@ -361,7 +361,7 @@ func TestThrottle_Unlock(t *testing.T) {
 
 func (l *log) wantKnown(address string, want bool) {
 	l.t.Helper()
-	if got := l.m.KnownNetwork(netip.MustParseAddr(address)); got != want {
+	if got := l.m.HasRecentLoginFrom(netip.MustParseAddr(address)); got != want {
 		l.t.Errorf("the network of %s is known: %v, want %v", address, got, want)
 	}
 }

@@ -99,8 +99,8 @@ func keyFormat(p session.Policy) fsmpb.KeyFormat {
 	}[p.KeyFormat]
 }
 
-// every repeats one thing, at each multiple of interval up to until.
-func every(interval, until time.Duration, do string, more ...moment) (all []moment) {
+// allValid repeats one thing, at each multiple of interval up to until.
+func allValid(interval, until time.Duration, do string, more ...moment) (all []moment) {
 	for at := interval; at <= until; at += interval {
 		all = append(all, moment{at: at, do: do})
 	}
@@ -121,19 +121,21 @@ func TestPresets_Timelines(t *testing.T) {
 			{at: 29 * minute, do: "use", expires: 59 * minute}, {at: 58 * minute, do: "use"}, {at: 87 * minute, do: "use",
 				expires: 117 * minute},
 			{at: 117 * minute, do: "look"}, {at: 117*minute + second, do: "look", dead: true}}},
-		{"netx: only tickles", "netx", nil, nil, every(10*minute, 60*minute, "tickle",
+		{"netx: only tickles", "netx", nil, nil, allValid(10*minute, 60*minute, "tickle",
 			moment{at: 61 * minute, do: "look"}, moment{at: 61*minute + second, do: "look", dead: true})},
-		{"netx: a call in the last minute", "netx", nil, nil, every(10*minute, 60*minute, "tickle",
+		{"netx: a call in the last minute", "netx", nil, nil, allValid(10*minute, 60*minute, "tickle",
 			moment{at: 60*minute + 59*second, do: "use"}, moment{at: 61*minute + second, do: "look"}, moment{at: 90 * minute,
 				do: "tickle"},
 			moment{at: 115 * minute, do: "tickle"}, moment{at: 121*minute + 59*second, do: "look"}, moment{at: 122 * minute,
 				do: "look", dead: true})},
-		{"netx: no inactivity timeout", "netx", func(p *session.Policy) { p.InactivityTimeout = 0 }, nil, every(10*minute,
+		{"netx: no inactivity timeout", "netx", func(p *session.Policy) { p.InactivityTimeout = 0 }, nil, allValid(10*minute,
 			48*time.Hour, "tickle")},
-		{"netx: no tickle", "netx", func(p *session.Policy) { p.NoTickle = true }, nil, every(10*minute, 30*minute, "tickle",
-			moment{at: 30*minute + second, do: "look", dead: true})},
-		{"netx: no tickle, calls", "netx", func(p *session.Policy) { p.NoTickle = true }, nil, every(29*minute, 29*20*minute,
-			"use")},
+		{"netx: no tickle", "netx", func(p *session.Policy) { p.NoTickle = true }, nil,
+			allValid(10*minute, 30*minute, "tickle",
+				moment{at: 30*minute + second, do: "look", dead: true})},
+		{"netx: no tickle, calls", "netx", func(p *session.Policy) { p.NoTickle = true }, nil,
+			allValid(29*minute, 29*20*minute,
+				"use")},
 
 		{"flowtraq: each use resets the timer", "flowtraq", nil, nil, []moment{
 			{at: 119 * second, do: "use"}, {at: 238 * second, do: "use"}, {at: 359 * second, do: "use", dead: true}}},
@@ -148,11 +150,15 @@ func TestPresets_Timelines(t *testing.T) {
 
 		{"faircom: an hour", "faircom", nil, nil, []moment{{at: 3599 * second, do: "use"}, {at: 7198 * second, do: "use"},
 			{at: 10798 * second, do: "use", dead: true}}},
-		{"faircom: two seconds, three waited", "faircom", nil, idleOverride(2000), []moment{{at: 3 * second, do: "use",
+		{"faircom: two seconds, three waited", "faircom", nil, parseIdleOverride(2000), []moment{{at: 3 * second, do: "use",
 			dead: true}}},
-		{"faircom: two seconds, pinged", "faircom", nil, idleOverride(2000), every(second, 60*second, "tickle",
+		{"faircom: two seconds, pinged", "faircom", nil, parseIdleOverride(2000), allValid(second, 60*second, "tickle",
 			moment{at: 62 * second, do: "look", dead: true})},
-		{"faircom: zero never ends", "faircom", nil, idleOverride(0), []moment{{at: 10 * 365 * 24 * time.Hour, do: "use"}}},
+		{
+			"faircom: zero never ends", "faircom", nil, parseIdleOverride(0), []moment{
+				{at: 10 * 365 * 24 * time.Hour, do: "use"},
+			},
+		},
 		{"faircom: permanent", "faircom", func(p *session.Policy) { p.PermanentAllowed = true },
 			func(c *fsmpb.CreateSession) { c.Permanent = true },
 			[]moment{{at: 365 * 24 * time.Hour, do: "use"}, {at: 20 * 365 * 24 * time.Hour, do: "look"}}},
@@ -173,7 +179,7 @@ func TestPresets_Timelines(t *testing.T) {
 	}
 }
 
-func idleOverride(ms int64) func(*fsmpb.CreateSession) {
+func parseIdleOverride(ms int64) func(*fsmpb.CreateSession) {
 	return func(c *fsmpb.CreateSession) { c.IdleMs = &ms }
 }
 

@@ -40,14 +40,15 @@ func digestUser(user []byte) userDigest {
 const returnWindow = 5 * time.Minute
 
 // leavesTombstone reports whether the removal of a session is final. After an idle timeout the key may be used again.
-func (s *state) leavesTombstone(r *sessionRec, cause Cause) bool {
-	return r.inApplication() && (!s.isAnonymous(r) || s.isUnreadable(r)) && cause != CauseIdle && cause != CauseInactive
+func (s *state) leavesTombstone(r *sessionRec, cause EndCause) bool {
+	return r.inApplication() && (!s.isAnonymous(r) || s.hasUnreadableValue(r)) && cause != CauseIdle &&
+		cause != CauseInactive
 }
 
 // leavesBan reports whether a session was revoked, even if it has expired while it awaited removal.
-func (s *state) leavesBan(r *sessionRec, cause Cause) bool {
+func (s *state) leavesBan(r *sessionRec, cause EndCause) bool {
 	return r.inApplication() && !s.isAnonymous(r) &&
-		(cause == CauseUser || cause == CauseRevoked || cause == CauseProvider || s.revoked(s.users.recs.At(r.user), r))
+		(cause == CauseUser || cause == CauseRevoked || cause == CauseProvider || s.isBulkRevoked(s.users.recs.At(r.user), r))
 }
 
 func (s *state) newTombstone(r *sessionRec) tombstoneEntry {
@@ -57,35 +58,35 @@ func (s *state) newTombstone(r *sessionRec) tombstoneEntry {
 	}
 }
 
-// banName combines a key and a user. The zero key denotes the user's last revocation.
-func banName(key session.KeyHash, user userDigest) session.KeyHash {
+// banKey combines a key and a user. The zero key denotes the user's last revocation.
+func banKey(key session.KeyHash, user userDigest) session.KeyHash {
 	subtle.XORBytes(key[:], key[:], user[:])
 	return key
 }
 
 func (s *state) newBan(r *sessionRec) tombstoneEntry {
 	ttl := min(s.deadline(r)-r.lastUseMS, session.MaxTimeout.Milliseconds())
-	return s.banFor(r.key, r.user, max(ttl, session.TombstoneLifetime.Milliseconds()))
+	return s.newUserBan(r.key, r.user, max(ttl, session.TombstoneLifetime.Milliseconds()))
 }
 
-func (s *state) banFor(key session.KeyHash, user uint32, ttlMS int64) tombstoneEntry {
-	name := banName(key, digestUser(s.userName(user)))
+func (s *state) newUserBan(key session.KeyHash, user uint32, ttlMS int64) tombstoneEntry {
+	name := banKey(key, digestUser(s.userName(user)))
 	return tombstoneEntry{Key: name, Value: tombstone{isBan: true}, ExpiryMS: s.clock + ttlMS}
 }
 
-// recordEnd stores the tombstone and the ban that a removal calls for.
-func (s *state) recordEnd(r *sessionRec, cause Cause) {
+// storeTombstoneAndBan stores the tombstone and the ban that a removal calls for.
+func (s *state) storeTombstoneAndBan(r *sessionRec, cause EndCause) {
 	if s.leavesTombstone(r, cause) {
 		s.putTombstone(s.newTombstone(r))
 	}
 	if s.leavesBan(r, cause) {
 		s.putTombstone(s.newBan(r))
-		s.putTombstone(s.banFor(session.KeyHash{}, r.user, returnWindow.Milliseconds()))
+		s.putTombstone(s.newUserBan(session.KeyHash{}, r.user, returnWindow.Milliseconds()))
 	}
 }
 
-// tableOf keeps bans apart, so that long bans and short tombstones do not displace each other.
-func (s *state) tableOf(t tombstoneEntry) *ttlmap.Map[tombstone] {
+// tombstoneTableFor keeps bans apart, so that long bans and short tombstones do not displace each other.
+func (s *state) tombstoneTableFor(t tombstoneEntry) *ttlmap.Map[tombstone] {
 	if t.Value.isBan {
 		return s.bans
 	}
@@ -94,16 +95,16 @@ func (s *state) tableOf(t tombstoneEntry) *ttlmap.Map[tombstone] {
 
 // maxTombstones bounds each table, with about 128 bytes a record, to an eighth of the applications' memory.
 func (s *state) maxTombstones() int {
-	if pool := s.applicationPool(); pool != 0 {
+	if pool := s.applicationBudget(); pool != 0 {
 		return int(min(pool/8/128, session.MaxTombstones))
 	}
 	return session.MaxTombstones
 }
 
-func (s *state) putTombstone(t tombstoneEntry) { s.tableOf(t).Put(t, s.maxTombstones()) }
+func (s *state) putTombstone(t tombstoneEntry) { s.tombstoneTableFor(t).Put(t, s.maxTombstones()) }
 
-// tombstone returns a copy of a key's tombstone, or nil.
-func (s *state) tombstone(key session.KeyHash) *tombstone {
+// findTombstone returns a copy of a key's tombstone, or nil.
+func (s *state) findTombstone(key session.KeyHash) *tombstone {
 	if t := s.tombstones.Get(key, s.clock); t != nil {
 		return new(t.Value)
 	}
@@ -117,15 +118,15 @@ func (s *state) updateTombstone(key session.KeyHash, update func(*tombstone)) {
 }
 
 func (s *state) hasBan(key session.KeyHash, user string) bool {
-	return user != "" && s.bans.Len() > 0 && s.bans.Get(banName(key, digestUser([]byte(user))), s.clock) != nil
+	return user != "" && s.bans.Len() > 0 && s.bans.Get(banKey(key, digestUser([]byte(user))), s.clock) != nil
 }
 
-func (o *overlay) isBanned(c *cell, user string) bool {
+func (o *txOverlay) isBanned(c *txKey, user string) bool {
 	return user != "" && c.revokedOwner == user || o.s.hasBan(c.hash, user)
 }
 
-// hintFor returns the running operation's next hint for a key, or nil. MSET can name a key twice.
-func (o *overlay) hintFor(key string) *fsmpb.OwnerHint {
+// nextOwnerHint returns the running operation's next hint for a key, or nil. MSET can name a key twice.
+func (o *txOverlay) nextOwnerHint(key string) *fsmpb.OwnerHint {
 	i := slices.IndexFunc(o.hints, func(h *fsmpb.OwnerHint) bool {
 		return int(h.Arg) < len(o.args) && o.args[h.Arg] == key
 	})
@@ -138,8 +139,8 @@ func (o *overlay) hintFor(key string) *fsmpb.OwnerHint {
 	return hint
 }
 
-// suppresses reports whether the running operation is a stale write.
-func (o *overlay) suppresses(c *cell, hint *fsmpb.OwnerHint) bool {
+// isStaleWrite reports whether the running operation is a stale write.
+func (o *txOverlay) isStaleWrite(c *txKey, hint *fsmpb.OwnerHint) bool {
 	t, freshIDs := c.tombstone, hint.FreshIds || o.tx.Imported
 	switch {
 	case !o.tx.Imported &&
@@ -149,7 +150,7 @@ func (o *overlay) suppresses(c *cell, hint *fsmpb.OwnerHint) bool {
 		return true
 	case t == nil:
 		return false
-	case hint.Unreadable && c.owner == "" && o.s.bans.Get(banName(c.hash, t.user), o.s.clock) != nil:
+	case hint.Unreadable && c.owner == "" && o.s.bans.Get(banKey(c.hash, t.user), o.s.clock) != nil:
 		return true
 	case hint.Unreadable || hint.Partial: // it may be anonymous, unless the library would have taken another id for that
 		return c.session == nil && freshIDs
@@ -164,7 +165,7 @@ func (o *overlay) suppresses(c *cell, hint *fsmpb.OwnerHint) bool {
 }
 
 // observesTombstone reports whether a read changes the tombstone. Usually only the first one does.
-func (c *cell) observesTombstone() bool {
+func (c *txKey) observesTombstone() bool {
 	return c.read && c.tombstone != nil && (c.tombstone.reads == 0 || c.tombstone.pairsReads)
 }
 
@@ -174,20 +175,20 @@ func (t *tombstone) countRead() { t.reads = min(t.reads, math.MaxUint8-1) + 1 }
 // since the logout are paired with such saves, a write of the user can only be stale.
 func (t *tombstone) countSave() { t.pairsReads, t.reads = true, max(t.reads, 1)-1 }
 
-// noteLogin records a new session of a user. If the tombstone is another user's, a stale write would hand that user's
+// recordLogin records a new session of a user. If the tombstone is another user's, a stale write would hand that user's
 // session to the new one, so the tombstone is in force again.
-func (t *tombstone) noteLogin(user string) {
+func (t *tombstone) recordLogin(user string) {
 	t.superseded, t.pairsReads = t.user != digestUser([]byte(user)), false
 }
 
-// reportReturn raises an event for the first session of a user who was just revoked.
-func (o *overlay) reportReturn(slot uint32, user string) {
+// reportLoginAfterRevoke raises an event for the first session of a user who was just revoked.
+func (o *txOverlay) reportLoginAfterRevoke(slot uint32, user string) {
 	s := o.s
 	if s.hasBan(session.KeyHash{}, user) {
-		s.bans.Delete(banName(session.KeyHash{}, digestUser([]byte(user))))
+		s.bans.Delete(banKey(session.KeyHash{}, digestUser([]byte(user))))
 		s.countIncident(o.app, session.IncidentLoginAfterRevoke, "", 1)
 		if s.events != nil {
-			s.reportSession(EventLoginAfterRevoke, slot, func(*Event) {})
+			s.emitSessionEvent(EventLoginAfterRevoke, slot, func(*Event) {})
 		}
 	}
 }
@@ -198,7 +199,7 @@ func (s *state) pendingBans() (bans []tombstoneEntry) {
 		return nil
 	}
 	for slot, r := range s.sessionsInOrder() {
-		if r.inApplication() && !s.alive(slot) && s.leavesBan(r, s.causeOfDeath(r)) {
+		if r.inApplication() && !s.isActive(slot) && s.leavesBan(r, s.endCauseOf(r)) {
 			bans = append(bans, s.newBan(r))
 		}
 	}

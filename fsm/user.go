@@ -39,36 +39,40 @@ type userRec struct {
 	flags       uint8
 }
 
-func (u *userRec) stored() bool   { return u.flags&userStored != 0 }
-func (u *userRec) disabled() bool { return u.flags&userDisabled != 0 }
-func (u *userRec) md5() bool      { return u.flags&userMD5 != 0 }
+func (u *userRec) hasAccount() bool     { return u.flags&userStored != 0 }
+func (u *userRec) isDisabled() bool     { return u.flags&userDisabled != 0 }
+func (u *userRec) allowsMD5Login() bool { return u.flags&userMD5 != 0 }
 
-// userLinks are derived from the session and user records, so they are not part of a snapshot.
-type userLinks struct {
-	// heads are the oldest sessions of the user's rings, indexed by listNumber.
+// userSessionIndex are derived from the session and user records, so they are not part of a snapshot.
+type userSessionIndex struct {
+	// heads are the oldest sessions of the user's rings, indexed by sessionListIndex.
 	heads     [2]uint32
-	roots     [2]uint32 // of the trees of unrevoked sessions, indexed by listNumber
+	roots     [2]uint32 // of the trees of unrevoked sessions, indexed by sessionListIndex
 	nextPurge uint32
 }
 
-func (l *userLinks) head(permanent bool) *uint32 { return &l.heads[listNumber(permanent)] }
-func (l *userLinks) root(permanent bool) *uint32 { return &l.roots[listNumber(permanent)] }
+func (l *userSessionIndex) ringHead(permanent bool) *uint32 {
+	return &l.heads[sessionListIndex(permanent)]
+}
+func (l *userSessionIndex) treeRoot(permanent bool) *uint32 {
+	return &l.roots[sessionListIndex(permanent)]
+}
 
-// any reports whether the user has a stored session.
-func (l *userLinks) any() bool { return l.heads != [2]uint32{} }
+// hasSessions reports whether the user has a stored session.
+func (l *userSessionIndex) hasSessions() bool { return l.heads != [2]uint32{} }
 
-// listNumber returns the index of a user's session list: 1 for permanent sessions, otherwise 0.
-func listNumber(permanent bool) int {
+// sessionListIndex returns the index of a user's session list: 1 for permanent sessions, otherwise 0.
+func sessionListIndex(permanent bool) int {
 	if permanent {
 		return 1
 	}
 	return 0
 }
 
-// users holds the user records.
-type users struct {
+// userTable holds the user records.
+type userTable struct {
 	recs     mem.Pool[userRec]
-	links    mem.Array[userLinks]
+	links    mem.Array[userSessionIndex]
 	byName   mem.Table
 	accounts *btree.BTreeG[accountKey] // sorted by name
 	admins   int
@@ -105,7 +109,7 @@ func (s *state) initUsers() {
 		}
 		return s.userName(k.slot)
 	}
-	s.users.orphans = newOrphanUsers()
+	s.users.orphans = newOrphanIndex()
 	s.users.applications = map[uint32]*application{}
 	s.users.accounts = btree.NewG(
 		accountsDegree,
@@ -118,15 +122,15 @@ func (s *state) userName(slot uint32) []byte { return s.arena.Get(s.users.recs.A
 // findUser returns a user's slot, 0 when there is no record.
 func (s *state) findUser(name string) uint32 {
 	return s.users.byName.Find(
-		s.hasher.Bytes([]byte(name)),
+		s.hasher.HashUntrusted([]byte(name)),
 		func(slot uint32) bool { return string(s.userName(slot)) == name },
 	)
 }
 
 // hasAccount reports whether slot is an account, as opposed to a shell or 0.
-func (s *state) hasAccount(slot uint32) bool { return slot != 0 && s.users.recs.At(slot).stored() }
+func (s *state) hasAccount(slot uint32) bool { return slot != 0 && s.users.recs.At(slot).hasAccount() }
 
-func (s *state) mutUser(slot uint32) *userRec { return s.users.recs.Mut(slot, s.shared) }
+func (s *state) mutableUser(slot uint32) *userRec { return s.users.recs.Mutable(slot, s.shared) }
 
 // addUser creates a shell record with role user.
 func (s *state) addUser(name string) uint32 {
@@ -138,58 +142,58 @@ func (s *state) addUser(name string) uint32 {
 // storeUser inserts and indexes a record.
 func (s *state) storeUser(rec userRec, name []byte) uint32 {
 	u := &s.users
-	slot := u.recs.Take(s.shared)
+	slot := u.recs.Alloc(s.shared)
 	u.links.Ensure(slot)
 	rec.name = s.arena.Put(name)
-	*s.mutUser(slot) = rec
-	u.byName.Insert(s.hasher.Bytes(name), slot)
-	s.countUser(slot, 1)
+	*s.mutableUser(slot) = rec
+	u.byName.Insert(s.hasher.HashUntrusted(name), slot)
+	s.adjustUserCounts(slot, 1)
 	return slot
 }
 
-// countUser adds a record to (n = 1) or removes it from (n = -1) the counters and the account list.
-func (s *state) countUser(slot uint32, n int) {
+// adjustUserCounts adds a record to (n = 1) or removes it from (n = -1) the counters and the account list.
+func (s *state) adjustUserCounts(slot uint32, delta int) {
 	rec := s.users.recs.At(slot)
-	if !rec.stored() {
-		s.users.shells += n
+	if !rec.hasAccount() {
+		s.users.shells += delta
 		return
 	}
 	if rec.roles&roleAdmin != 0 {
-		s.users.admins += n
-		if !rec.disabled() {
-			s.users.enabled += n
+		s.users.admins += delta
+		if !rec.isDisabled() {
+			s.users.enabled += delta
 		}
 	}
-	if n > 0 {
+	if delta > 0 {
 		s.users.accounts.ReplaceOrInsert(accountKey{slot: slot})
 	} else {
 		s.users.accounts.Delete(accountKey{slot: slot})
 	}
 	for _, index := range s.arena.Get(rec.policies) {
-		s.policies.byIndex[index].users += n
+		s.policies.byIndex[index].users += delta
 	}
 }
 
 // isLastAdmin reports whether the user is the only enabled admin.
 func (s *state) isLastAdmin(slot uint32) bool {
 	u := s.users.recs.At(slot)
-	return u.stored() && !u.disabled() && u.roles&roleAdmin != 0 && s.users.enabled == 1
+	return u.hasAccount() && !u.isDisabled() && u.roles&roleAdmin != 0 && s.users.enabled == 1
 }
 
-// dropIfUnused removes a shell without sessions. Its session numbers are never reused.
-func (s *state) dropIfUnused(slot uint32) {
+// dropUserIfUnused removes a shell without sessions. Its session numbers are never reused.
+func (s *state) dropUserIfUnused(slot uint32) {
 	rec, u := s.users.recs.At(slot), &s.users
-	if rec.stored() || s.purgePending(rec) || slot == s.pinned || u.links.At(slot).any() {
+	if rec.hasAccount() || s.isPurgePending(rec) || slot == s.pinned || u.links.At(slot).hasSessions() {
 		return
 	}
 	s.removeFromOrphans(slot)
-	s.countUser(slot, -1)
+	s.adjustUserCounts(slot, -1)
 	u.floor = max(u.floor, rec.lastNumber)
-	u.byName.Remove(s.hasher.Bytes(s.userName(slot)), slot)
-	s.arena.Drop(rec.name, s.shared)
-	s.arena.Drop(rec.revoked, s.shared)
-	s.arena.Drop(rec.preferences, s.shared)
-	*s.mutUser(slot), *u.links.At(slot) = userRec{}, userLinks{}
+	u.byName.Remove(s.hasher.HashUntrusted(s.userName(slot)), slot)
+	s.arena.Free(rec.name, s.shared)
+	s.arena.Free(rec.revoked, s.shared)
+	s.arena.Free(rec.preferences, s.shared)
+	*s.mutableUser(slot), *u.links.At(slot) = userRec{}, userSessionIndex{}
 	if u.recs.Release(slot) {
 		u.links.Discard(slot)
 	}
@@ -197,16 +201,17 @@ func (s *state) dropIfUnused(slot uint32) {
 
 // userRecord returns a copy of a user.
 func (s *state) userRecord(slot uint32) UserRecord {
-	u, roots, tree := s.users.recs.At(slot), s.users.links.At(slot).roots, s.sessions.tree(ofUser)
+	u, roots, tree := s.users.recs.At(slot), s.users.links.At(slot).roots, s.sessions.treeForKind(ofUser)
 	out := UserRecord{
 		User: session.User{
 			Name:  string(s.arena.Get(u.name)),
-			Roles: roleSets.domain[u.roles], Disabled: u.disabled(), HasPassword: u.password != 0, MD5Login: u.md5(),
+			Roles: roleSets.domain[u.roles], Disabled: u.isDisabled(), HasPassword: u.password != 0,
+			MD5Login:  u.allowsMD5Login(),
 			Sessions:  int(tree.size(roots[0]) + tree.size(roots[1])),
 			CreatedAt: time.UnixMilli(u.createdMS).UTC(), Version: u.version,
 		},
 		PasswordHash: string(s.arena.Get(u.password)), Verifier: bytes.Clone(s.arena.Get(u.verifier)),
-		Shell: !u.stored(),
+		Shell: !u.hasAccount(),
 	}
 	for _, index := range s.arena.Get(u.policies) {
 		out.Policies = append(out.Policies, s.policies.byIndex[index].Name)
@@ -234,11 +239,11 @@ type orphanUser struct {
 	slot   uint32
 }
 
-func newOrphanUsers() *btree.BTreeG[orphanUser] {
+func newOrphanIndex() *btree.BTreeG[orphanUser] {
 	return btree.NewG(accountsDegree, func(a, b orphanUser) bool { return a.serial < b.serial })
 }
 
-func (s *state) addOrphan(slot uint32) {
+func (s *state) addOrphanUser(slot uint32) {
 	s.users.orphans.ReplaceOrInsert(orphanUser{serial: s.users.recs.At(slot).serial, slot: slot})
 }
 
@@ -249,11 +254,11 @@ func (s *state) removeFromOrphans(slot uint32) {
 	}
 }
 
-// dropOrphan removes the first orphan; false when there is none.
-func (s *state) dropOrphan() bool {
+// dropOrphanUser removes the first orphan; false when there is none.
+func (s *state) dropOrphanUser() bool {
 	first, ok := s.users.orphans.Min()
 	if ok {
-		s.dropIfUnused(first.slot)
+		s.dropUserIfUnused(first.slot)
 	}
 	return ok
 }

@@ -11,7 +11,7 @@ import (
 // MaxPasswordHashBytes bounds an encoded password hash.
 const MaxPasswordHashBytes = 512
 
-func setVersion(r *fsmpb.Result, v uint64) { r.Payload = &fsmpb.Result_Version{Version: v} }
+func setResultVersion(r *fsmpb.Result, v uint64) { r.Payload = &fsmpb.Result_Version{Version: v} }
 
 // userChange is a validated PutUser; nil fields are unchanged.
 type userChange struct {
@@ -33,28 +33,28 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	}
 	slot := s.findUser(c.Name)
 	by, err := s.authorize(c.Caller, slot)
-	if err == nil && !by.mayChange(slot, c) {
-		err = errRole()
+	if err == nil && !by.mayChangeUser(slot, c) {
+		err = errMissingRole()
 	}
 	if err != nil {
 		return err
 	}
-	stored := slot != 0 && s.users.recs.At(slot).stored()
+	stored := slot != 0 && s.users.recs.At(slot).hasAccount()
 	switch {
 	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored &&
-		!(by.isAdmin() && (s.hasActiveSession(slot) || s.inKnownRealm(c.Name))):
+		!(by.isAdmin() && (s.hasActiveSession(slot) || s.hasApplicationRealm(c.Name))):
 		return session.ErrNoSuchUser()
 	case c.Mode == fsmpb.PutUser_MODE_CREATE && stored,
 		c.Mode == fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN && (stored || s.users.admins > 0):
 		return errExists("user")
 	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
-		return session.ErrVersion("user")
+		return session.ErrVersionMismatch("user")
 	case session.IsAppUser(c.Name) && !onlyTogglesDisabled(c) || session.IsAppUser(change.name):
 		return errAppUserName()
 	case change.name != "" && s.users.applications[slot] != nil:
-		return session.ErrApplicationAccount()
+		return session.ErrAppAccountProtected()
 	case change.name != "" && s.findUser(change.name) != 0:
-		return s.errName(change.name)
+		return s.errNameInUse(change.name)
 	case !s.mayKeepVerifier(slot, &change):
 		return errSealKeyGone(verifierField)
 	case stored && s.isLastAdmin(slot) && change.removesAdmin():
@@ -63,21 +63,21 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	if slot == 0 {
 		slot = s.addUser(c.Name)
 	}
-	before := s.account(slot)
+	before := s.accountForEvent(slot)
 	s.changeUser(slot, change, c.ExceptId)
 	if c.ResetAttempts != nil {
-		s.resetAttempts(byUserHash(*c.ResetAttempts))
+		s.resetAttempts(matchUserCounters(*c.ResetAttempts))
 	}
 	version := s.users.recs.At(slot).version
-	setVersion(r, version)
-	s.reportUser(before, s.account(slot), version)
+	setResultVersion(r, version)
+	s.emitUserEvent(before, s.accountForEvent(slot), version)
 	return nil
 }
 
-// errName returns the error for a name that is taken: by an account, by a user who has a session, or by a deleted user
-// whose sessions are still being removed.
-func (s *state) errName(name string) *session.Error {
-	if slot := s.findUser(name); s.users.recs.At(slot).stored() || s.hasActiveSession(slot) {
+// errNameInUse returns the error for a name that is taken: by an account, by a user who has a session, or by a deleted
+// user whose sessions are still being removed.
+func (s *state) errNameInUse(name string) *session.Error {
+	if slot := s.findUser(name); s.users.recs.At(slot).hasAccount() || s.hasActiveSession(slot) {
 		return session.ErrNameTaken()
 	}
 	return session.ErrNamePendingRemoval()
@@ -90,10 +90,10 @@ func (s *state) hasActiveSession(slot uint32) bool {
 	}
 	for _, head := range s.users.links.At(slot).heads {
 		for at := head; at != 0; {
-			if s.alive(at) {
+			if s.isActive(at) {
 				return true
 			}
-			if at = s.sessions.next(at, ofUser); at == head {
+			if at = s.sessions.nextInRing(at, ofUser); at == head {
 				break
 			}
 		}
@@ -107,9 +107,9 @@ func (u *userChange) removesAdmin() bool {
 
 func (c caller) isAdmin() bool { return c.system || c.roles&roleAdmin != 0 }
 
-// mayChange reports whether the caller may apply put to the user in slot. Admins may change anything, users only their
-// own password.
-func (c caller) mayChange(slot uint32, put *fsmpb.PutUser) bool {
+// mayChangeUser reports whether the caller may apply put to the user in slot. Admins may change anything, users only
+// their own password.
+func (c caller) mayChangeUser(slot uint32, put *fsmpb.PutUser) bool {
 	if c.isAdmin() {
 		return true
 	}
@@ -120,45 +120,45 @@ func (c caller) mayChange(slot uint32, put *fsmpb.PutUser) bool {
 // upgradePassword replaces a password hash with a new hash of the same password.
 func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *session.Error {
 	switch {
-	case !validUserName(c.User) || c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !wellFormedVerifier(c.Md5Verifier):
+	case !validUserName(c.User) || c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !isWellFormedVerifier(c.Md5Verifier):
 		return errMalformed()
 	case len(c.PasswordHash) > MaxPasswordHashBytes:
-		return errLimit("password_hash")
+		return errClusterLimit("password_hash")
 	}
 	slot := s.findUser(c.User)
-	if slot == 0 || !s.users.recs.At(slot).stored() || s.users.recs.At(slot).version != c.ExpectedVersion ||
+	if slot == 0 || !s.users.recs.At(slot).hasAccount() || s.users.recs.At(slot).version != c.ExpectedVersion ||
 		s.users.recs.At(slot).password == 0 {
 		return session.ErrUserChanged()
 	}
-	if !s.validVerifier(c.Md5Verifier) {
+	if !s.isValidMD5Verifier(c.Md5Verifier) {
 		return errSealKeyGone(verifierField)
 	}
-	u := s.mutUser(slot)
+	u := s.mutableUser(slot)
 	if c.PasswordHash != "" {
-		s.arena.Drop(u.password, s.shared)
+		s.arena.Free(u.password, s.shared)
 		u.password = s.arena.Put([]byte(c.PasswordHash))
 	}
-	if len(c.Md5Verifier) > 0 && u.md5() {
-		s.setVerifier(u, c.Md5Verifier)
+	if len(c.Md5Verifier) > 0 && u.allowsMD5Login() {
+		s.setMD5Verifier(u, c.Md5Verifier)
 	}
-	setVersion(r, u.version)
+	setResultVersion(r, u.version)
 	return nil
 }
 
 // parseUser validates a PutUser. Only the policy list depends on the state.
 func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
-	roles, known := roleSets.bits(c.Roles.GetRoles())
+	roles, known := roleSets.toBitmask(c.Roles.GetRoles())
 	switch {
-	case !validUserName(c.Name) || !validExcept(c.ExceptId) || !known || c.GetResetAttempts() >= attemptByUser,
-		!wellFormedVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",
+	case !validUserName(c.Name) || !isValidExceptID(c.ExceptId) || !known || c.GetResetAttempts() >= attemptByUser,
+		!isWellFormedVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",
 		c.NewName != "" && (!validUserName(c.NewName) || c.NewName == c.Name || c.Mode != fsmpb.PutUser_MODE_UPDATE):
 		return u, errMalformed()
 	case c.Mode < fsmpb.PutUser_MODE_CREATE || c.Mode > fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN:
 		return u, errInvalid("mode")
 	case len(c.GetPasswordHash()) > MaxPasswordHashBytes:
-		return u, errLimit("password_hash")
+		return u, errClusterLimit("password_hash")
 	case len(c.Policies.GetNames()) > session.MaxPoliciesPerUser:
-		return u, errLimit("policies")
+		return u, errClusterLimit("policies")
 	}
 	u.password, u.disabled, u.revokePermanent = c.PasswordHash, c.Disabled, c.RevokePermanent
 	u.md5, u.verifier, u.name = c.Md5Login, c.Md5Verifier, c.NewName
@@ -197,9 +197,9 @@ func (s *state) policyIndexes(names []string) ([]byte, *session.Error) {
 // changeUser updates an account, or turns a shell into one. Disabling the user or changing the password revokes its
 // sessions. Permanent sessions survive a password change unless the command says otherwise.
 func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
-	s.countUser(slot, -1)
-	u := s.mutUser(slot)
-	if !u.stored() {
+	s.adjustUserCounts(slot, -1)
+	u := s.mutableUser(slot)
+	if !u.hasAccount() {
 		u.createdMS = s.clock
 		s.removeFromOrphans(slot)
 	}
@@ -209,24 +209,24 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	}
 	if c.password != nil && *c.password != string(s.arena.Get(u.password)) {
 		revokeOthers = true
-		s.arena.Drop(u.password, s.shared)
+		s.arena.Free(u.password, s.shared)
 		u.password = s.arena.Put([]byte(*c.password))
-		s.setVerifier(u, nil)
+		s.setMD5Verifier(u, nil)
 	}
 	if c.name != "" {
-		s.rename(slot, u, c.name)
-		s.setVerifier(u, nil) // it is bound to the old name
+		s.renameUser(slot, u, c.name)
+		s.setMD5Verifier(u, nil) // it is bound to the old name
 	}
-	s.changeMD5(u, c)
+	s.applyMD5LoginChange(u, c)
 	if c.policies != nil {
-		s.arena.Drop(u.policies, s.shared)
+		s.arena.Free(u.policies, s.shared)
 		u.policies = s.arena.Put(*c.policies)
 	}
 	u.flags |= userStored
 	if c.disabled != nil && *c.disabled {
 		revokeAll = true
 	}
-	exempt := s.exemptUnless(revokeAll, slot, exceptID)
+	exempt := s.exemptSeqUnlessAll(revokeAll, slot, exceptID)
 	if c.disabled != nil {
 		u.flags &^= userDisabled
 		if *c.disabled {
@@ -234,7 +234,7 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 		}
 	}
 	u.version = s.nextVersion()
-	s.countUser(slot, 1)
+	s.adjustUserCounts(slot, 1)
 	if revokeAll || revokeOthers {
 		s.markRevoked(slot, false, exempt)
 	}
@@ -243,19 +243,19 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	}
 }
 
-// rename gives a user an unused name. The caller must have removed the user with countUser.
-func (s *state) rename(slot uint32, u *userRec, name string) {
-	s.users.byName.Remove(s.hasher.Bytes(s.arena.Get(u.name)), slot)
-	s.arena.Drop(u.name, s.shared)
+// renameUser gives a user an unused name. The caller must have removed the user with adjustUserCounts.
+func (s *state) renameUser(slot uint32, u *userRec, name string) {
+	s.users.byName.Remove(s.hasher.HashUntrusted(s.arena.Get(u.name)), slot)
+	s.arena.Free(u.name, s.shared)
 	u.name = s.arena.Put([]byte(name))
-	s.users.byName.Insert(s.hasher.Bytes([]byte(name)), slot)
+	s.users.byName.Insert(s.hasher.HashUntrusted([]byte(name)), slot)
 }
 
-func (s *state) exemptUnless(all bool, slot uint32, exceptID []byte) uint64 {
+func (s *state) exemptSeqUnlessAll(all bool, slot uint32, exceptID []byte) uint64 {
 	if all {
 		return 0
 	}
-	return s.exempt(slot, exceptID)
+	return s.exemptSessionSeq(slot, exceptID)
 }
 
 func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error {
@@ -266,50 +266,50 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 		return err
 	}
 	slot := s.findUser(c.Name)
-	if slot == 0 || !s.users.recs.At(slot).stored() {
+	if slot == 0 || !s.users.recs.At(slot).hasAccount() {
 		return session.ErrNoSuchUser()
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.users.recs.At(slot).version {
-		return session.ErrVersion("user")
+		return session.ErrVersionMismatch("user")
 	}
 	if s.isLastAdmin(slot) {
 		return session.ErrLastAdmin()
 	}
 	if s.users.applications[slot] != nil {
-		return session.ErrApplicationAccount()
+		return session.ErrAppAccountProtected()
 	}
-	before := s.account(slot)
+	before := s.accountForEvent(slot)
 	version := s.nextVersion()
 	s.deleteAccount(slot)
-	setVersion(r, version)
-	s.reportUser(before, nil, version)
+	setResultVersion(r, version)
+	s.emitUserEvent(before, nil, version)
 	return nil
 }
 
 // deleteAccount turns an account into a shell and revokes its sessions. The shell is removed with the last of them.
 func (s *state) deleteAccount(slot uint32) {
-	s.countUser(slot, -1)
-	u := s.mutUser(slot)
-	s.arena.Drop(u.password, s.shared)
-	s.arena.Drop(u.policies, s.shared)
-	s.setVerifier(u, nil)
-	s.arena.Drop(u.preferences, s.shared)
-	s.arena.Drop(u.application, s.shared)
+	s.adjustUserCounts(slot, -1)
+	u := s.mutableUser(slot)
+	s.arena.Free(u.password, s.shared)
+	s.arena.Free(u.policies, s.shared)
+	s.setMD5Verifier(u, nil)
+	s.arena.Free(u.preferences, s.shared)
+	s.arena.Free(u.application, s.shared)
 	u.password, u.policies, u.preferences, u.application, u.roles, u.flags, u.version = 0, 0, 0, 0, roleUser, 0, 0
-	s.countUser(slot, 1)
+	s.adjustUserCounts(slot, 1)
 	s.markAllRevoked(slot)
-	s.dropIfUnused(slot)
+	s.dropUserIfUnused(slot)
 }
 
 // A user's preferences have the format and limits of attributes. Changing them does not change the user's version, so a
 // concurrent login does not fail.
 
 func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *session.Error {
-	changes, err := s.checkUnsealed(c.Changes)
+	changes, err := s.checkUnsealedChanges(c.Changes)
 	if err != nil {
 		return withField("preferences", err)
 	}
-	presented, err := s.resolvePresented(c, nil)
+	presented, err := s.resolvePresentedKey(c, nil)
 	if err != nil {
 		return err
 	}
@@ -320,21 +320,21 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 		return withField("preferences", err)
 	}
 	if !bytes.Equal(blob, old) {
-		u := s.mutUser(user)
-		s.arena.Drop(u.preferences, s.shared)
+		u := s.mutableUser(user)
+		s.arena.Free(u.preferences, s.shared)
 		u.preferences = s.arena.Put(blob)
 	}
-	s.use(presented.slot, true)
-	s.respond(presented, r)
+	s.recordTouch(presented.slot, true)
+	s.setPresentedResult(presented, r)
 	return nil
 }
 
-// checkUnsealed is checkChanges that also rejects sealed values.
-func (s *state) checkUnsealed(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
+// checkUnsealedChanges is checkChanges that also rejects sealed values.
+func (s *state) checkUnsealedChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
 	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !isUnsealed(c.Value) }) {
 		return nil, errMalformed()
 	}
-	return s.checkChanges(changes)
+	return s.checkAttributeChanges(changes)
 }
 
 // isUnsealed reports whether a value is stored in plaintext.
@@ -347,6 +347,6 @@ func (m *Machine) Preferences(user string) []Attribute {
 		if slot == 0 {
 			return nil
 		}
-		return attributesOf(s.arena.Get(s.users.recs.At(slot).preferences))
+		return decodeAttributes(s.arena.Get(s.users.recs.At(slot).preferences))
 	})
 }

@@ -8,17 +8,17 @@ import (
 )
 
 // encodeUser overwrites m, so that a snapshot can use one message for all users.
-func (e *encoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.StoredUser {
+func (e *recordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.StoredUser {
 	*m = fsmpb.StoredUser{
 		Name: string(e.blob(u.name)), LastNumber: u.lastNumber,
-		Preferences: storedAttributes(e.blob(u.preferences)),
+		Preferences: attributeBlobToProto(e.blob(u.preferences)),
 	}
-	if !u.stored() {
+	if !u.hasAccount() {
 		return m
 	}
 	m.Account = &fsmpb.StoredAccount{
-		PasswordHash: string(e.blob(u.password)), Md5Verifier: e.blob(u.verifier), Md5Login: u.md5(),
-		Roles: roleSets.proto[u.roles], Disabled: u.disabled(), CreatedMs: u.createdMS, Version: u.version,
+		PasswordHash: string(e.blob(u.password)), Md5Verifier: e.blob(u.verifier), Md5Login: u.allowsMD5Login(),
+		Roles: roleSets.proto[u.roles], Disabled: u.isDisabled(), CreatedMs: u.createdMS, Version: u.version,
 	}
 	for _, index := range e.blob(u.policies) {
 		m.Account.Policies = append(m.Account.Policies, e.policies[index])
@@ -47,14 +47,14 @@ type decodedUser struct {
 	application              *application // may be nil
 }
 
-func (s *state) decodeUser(m *fsmpb.StoredUser, b bounds) (u decodedUser, err *session.Error) {
+func (s *state) decodeUser(m *fsmpb.StoredUser, b decodeLimits) (u decodedUser, err *session.Error) {
 	switch {
 	case !validUserName(m.Name):
-		return u, errRecord("user")
+		return u, errInvalidRecord("user")
 	case m.LastNumber > b.counter:
-		return u, errRecord("last_number")
+		return u, errInvalidRecord("last_number")
 	case slices.ContainsFunc(m.Preferences, func(a *fsmpb.Attribute) bool { return !isUnsealed(a.Value) }):
-		return u, errRecord("preferences")
+		return u, errInvalidRecord("preferences")
 	}
 	u = decodedUser{name: m.Name, rec: userRec{lastNumber: m.LastNumber, createdMS: s.clock, roles: roleUser}}
 	if u.preferences, err = s.initialAttributes(nil, m.Preferences, session.MaxAttributesBytes); err != nil {
@@ -67,26 +67,26 @@ func (s *state) decodeUser(m *fsmpb.StoredUser, b bounds) (u decodedUser, err *s
 }
 
 func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) (err *session.Error) {
-	roles, known := roleSets.bits(m.Roles)
+	roles, known := roleSets.toBitmask(m.Roles)
 	switch {
 	case !known || roles == 0:
-		return errRecord("roles")
+		return errInvalidRecord("roles")
 	case m.Version == 0 || m.Version > s.version:
-		return errRecord("version")
+		return errInvalidRecord("version")
 	case !validTime(m.CreatedMs):
-		return errRecord("created_ms")
+		return errInvalidRecord("created_ms")
 	case len(m.PasswordHash) > MaxPasswordHashBytes:
-		return errLimit("password_hash")
+		return errClusterLimit("password_hash")
 	case len(m.Policies) > session.MaxPoliciesPerUser:
-		return errLimit("policies")
-	case len(m.Md5Verifier) > 0 && (!m.Md5Login || m.PasswordHash == ""), !s.validVerifier(m.Md5Verifier):
-		return errRecord(verifierField)
+		return errClusterLimit("policies")
+	case len(m.Md5Verifier) > 0 && (!m.Md5Login || m.PasswordHash == ""), !s.isValidMD5Verifier(m.Md5Verifier):
+		return errInvalidRecord(verifierField)
 	}
 	if u.policies, err = s.policyIndexes(m.Policies); err != nil {
-		return errRecord("policies")
+		return errInvalidRecord("policies")
 	}
 	u.rec.roles, u.rec.createdMS, u.rec.version = roles, m.CreatedMs, m.Version
-	u.rec.flags = userStored | userDisabled*bit(m.Disabled) | userMD5*bit(m.Md5Login)
+	u.rec.flags = userStored | userDisabled*boolToByte(m.Disabled) | userMD5*boolToByte(m.Md5Login)
 	u.password, u.verifier = m.PasswordHash, string(m.Md5Verifier)
 	if m.Application != nil {
 		u.application, err = s.decodeApplication(u.name, m.Application)
@@ -98,7 +98,7 @@ func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*app
 	a := newApplication(name, m.Settings, m.CreatedMs)
 	if _, p := s.policies.find(a.Policy); p == nil || len(m.Salt) != len(a.salt) || !validTime(m.CreatedMs) ||
 		session.ValidateApplication(a.Application) != nil {
-		return nil, errRecord("application")
+		return nil, errInvalidRecord("application")
 	}
 	a.salt, a.generation, a.reclassifying = [32]byte(m.Salt), max(m.Generation, 1), m.Reclassifying
 	return a, nil
@@ -108,9 +108,9 @@ func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*app
 func (s *state) checkUserCapacity(users, applications int) *session.Error {
 	switch {
 	case s.users.accounts.Len()+s.users.shells+users > maxSessions:
-		return errLimit("users")
+		return errClusterLimit("users")
 	case len(s.users.applications)+applications > session.MaxApplications:
-		return errRecord("application")
+		return errInvalidRecord("application")
 	}
 	return nil
 }

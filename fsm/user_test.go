@@ -12,8 +12,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// login makes the command that logs a user in by password.
-func login(n int, user string, version uint64) *fsmpb.Command {
+// loginRequest makes the command that logs a user in by password.
+func loginRequest(n int, user string, version uint64) *fsmpb.Command {
 	return create(&fsmpb.CreateSession{KeyHash: bytesOf(keyOf(n)), Id: bytesOf(idOf(n)), User: user, UserVersion: version})
 }
 
@@ -26,14 +26,14 @@ func TestLogin_RequiresVerifiedVersion(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "old"))).GetVersion()
-	l.must(login(1, "ann", v))
-	l.wantCode(login(2, "ann", v-1), codeConflict)
-	l.wantCode(login(2, "unknown", 0), codeConflict)
+	l.must(loginRequest(1, "ann", v))
+	l.wantCode(loginRequest(2, "ann", v-1), codeConflict)
+	l.wantCode(loginRequest(2, "unknown", 0), codeConflict)
 	l.must(create(trustedLogin(3, "shell")))
-	l.wantCode(login(2, "shell", 0), codeConflict)
+	l.wantCode(loginRequest(2, "shell", 0), codeConflict)
 	w := l.must(update(&fsmpb.PutUser{Name: "ann", Disabled: ptr(true)})).GetVersion()
-	l.wantCode(login(2, "ann", v), codeConflict)
-	l.wantCode(login(2, "ann", w), codeConflict)
+	l.wantCode(loginRequest(2, "ann", v), codeConflict)
+	l.wantCode(loginRequest(2, "ann", w), codeConflict)
 	l.wantCode(create(trustedLogin(2, "ann")), codeForbidden)
 }
 
@@ -42,7 +42,7 @@ func TestPutUser_NewPasswordRevokesOthers(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "old"))).GetVersion()
 	for i := range 4 {
-		l.must(login(i, "ann", v))
+		l.must(loginRequest(i, "ann", v))
 	}
 	v = l.must(update(&fsmpb.PutUser{Name: "ann", PasswordHash: ptr("new"), ExceptId: bytesOf(idOf(2))})).GetVersion()
 	for i := range 4 {
@@ -52,7 +52,7 @@ func TestPutUser_NewPasswordRevokesOthers(t *testing.T) {
 	if u.Sessions != 1 || u.PasswordHash != "new" || !u.HasPassword || u.Version != v {
 		t.Fatalf("got %+v", u)
 	}
-	l.must(login(5, "ann", v))
+	l.must(loginRequest(5, "ann", v))
 	if r := l.must(revokeUser(&fsmpb.RevokeUserSessions{User: "ann", Caller: callerKey(2),
 		ExceptId: bytesOf(idOf(5))})); r.GetCount() != 1 {
 		t.Fatalf("%d ended, want 1", r.GetCount())
@@ -73,7 +73,7 @@ func TestAuthorize_AtApplyTime(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("svc", "hash", service))).GetVersion()
-	l.must(login(1, "svc", v))
+	l.must(loginRequest(1, "svc", v))
 	l.must(create(trustedLogin(2, "ann")))
 	by := func(n int, a *fsmpb.Caller) *fsmpb.Command {
 		c := trustedLogin(n, "bob")
@@ -115,7 +115,7 @@ func TestPutUser_BootstrapsAdminOnce(t *testing.T) {
 	}
 	l.must(putUser(first))
 	u, ok := l.m.User("admin")
-	if !ok || !u.Has(session.RoleAdmin) || !l.m.HasAdmin() {
+	if !ok || !u.HasRole(session.RoleAdmin) || !l.m.HasAdmin() {
 		t.Fatalf("got %+v", u)
 	}
 	other := account("other", "hash")
@@ -239,10 +239,10 @@ func TestExternalLogin_Roles(t *testing.T) {
 	l.must(create(trustedLogin(4, "xan")))
 	want(4, session.RoleUser)
 	// A reauthentication or a retried login refreshes the roles from the groups. A plain rotation keeps them.
-	retry := rotation(1, 5)
+	retry := rotationRequest(1, 5)
 	l.must(rotate(retry))
 	want(5, session.RoleAdmin)
-	retry = rotation(5, 6)
+	retry = rotationRequest(5, 6)
 	retry.Reauthentication = &fsmpb.Reauthentication{External: true, Roles: roles(service)}
 	l.must(rotate(retry))
 	want(6, session.RoleService)
@@ -250,7 +250,7 @@ func TestExternalLogin_Roles(t *testing.T) {
 		t.Fatal("the create was not repeated")
 	}
 	want(7, session.RoleUser)
-	retry = rotation(7, 8)
+	retry = rotationRequest(7, 8)
 	retry.Reauthentication = &fsmpb.Reauthentication{UserVersion: v, Roles: roles(admin)}
 	l.wantCode(rotate(retry), codeInvalid)
 }
@@ -261,8 +261,8 @@ func TestPutUser_OwnPassword(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "hash"))).GetVersion()
 	l.must(putUser(account("bob", "hash")))
-	l.must(login(1, "ann", v))
-	l.must(login(2, "ann", v))
+	l.must(loginRequest(1, "ann", v))
+	l.must(loginRequest(2, "ann", v))
 	own := &fsmpb.Caller{KeyHash: bytesOf(keyOf(1)), AnyOf: []fsmpb.Role{admin}, OrOwner: true}
 	by := func(c *fsmpb.PutUser) *fsmpb.Command {
 		c.Mode, c.Caller = cmp.Or(c.Mode, fsmpb.PutUser_MODE_UPDATE), own
@@ -297,12 +297,12 @@ func TestUpgradePassword_RevokesNothing(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "cheap"))).GetVersion()
-	l.must(login(1, "ann", v))
+	l.must(loginRequest(1, "ann", v))
 	upgrade := func(user string, version uint64, hash string) *fsmpb.Command {
 		return upgradePassword(&fsmpb.UpgradePassword{User: user, ExpectedVersion: version, PasswordHash: hash})
 	}
 	l.must(upgrade("ann", v, "dear"))
-	l.must(login(2, "ann", v)) // verified before it
+	l.must(loginRequest(2, "ann", v)) // verified before it
 	l.wantLive(1, true)
 	if u, _ := l.m.User("ann"); u.PasswordHash != "dear" || u.Version != v {
 		t.Fatalf("got %q at %d", u.PasswordHash, u.Version)
@@ -393,7 +393,7 @@ func TestPutUser_RenameKeepsSessions(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	v := l.must(putUser(account("ann", "hash"))).GetVersion()
 	l.must(putUser(account("bob", "hash")))
-	l.must(login(1, "ann", v))
+	l.must(loginRequest(1, "ann", v))
 	l.must(create(trustedLogin(2, "guest")))
 	to := func(name string) *fsmpb.Command { return update(&fsmpb.PutUser{Name: "ann", NewName: name}) }
 	for _, taken := range []string{"bob", "guest"} {
@@ -412,8 +412,8 @@ func TestPutUser_RenameKeepsSessions(t *testing.T) {
 	if _, found := l.m.User("ann"); found {
 		t.Error("the earlier name is still there")
 	}
-	l.wantCode(login(3, "ann", v), codeConflict)
-	l.must(login(3, "zoe", v))
+	l.wantCode(loginRequest(3, "ann", v), codeConflict)
+	l.must(loginRequest(3, "zoe", v))
 	var names []string
 	for _, u := range l.m.ListUsers("", 10) {
 		names = append(names, u.Name)

@@ -11,87 +11,87 @@ import (
 func algebraCommands() []Command {
 	counted, stored := KeySpec{NumKeys: 1}, KeySpec{First: 1, Last: 1, Step: 1, NumKeys: 2}
 	return []Command{
-		{Name: "sdiff", Arity: -2, Keys: allKeys, Run: with(combineSets, difference)},
-		{Name: "sdiffstore", Arity: -3, Flags: Write, Keys: allKeys, Run: with(storeSets, difference)},
-		{Name: "sinter", Arity: -2, Keys: allKeys, Run: with(combineSets, intersection)},
+		{Name: "sdiff", Arity: -2, Keys: allKeys, Run: bindVariant(combineSets, difference)},
+		{Name: "sdiffstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindVariant(storeSets, difference)},
+		{Name: "sinter", Arity: -2, Keys: allKeys, Run: bindVariant(combineSets, intersection)},
 		{Name: "sintercard", Arity: -3, Keys: counted, Run: sintercard},
-		{Name: "sinterstore", Arity: -3, Flags: Write, Keys: allKeys, Run: with(storeSets, intersection)},
-		{Name: "sunion", Arity: -2, Keys: allKeys, Run: with(combineSets, union)},
-		{Name: "sunionstore", Arity: -3, Flags: Write, Keys: allKeys, Run: with(storeSets, union)},
-		{Name: "zdiff", Arity: -3, Keys: counted, Run: with(combineSortedSets, difference)},
-		{Name: "zdiffstore", Arity: -4, Flags: Write, Keys: stored, Run: with(storeSortedSets, difference)},
-		{Name: "zinter", Arity: -3, Keys: counted, Run: with(combineSortedSets, intersection)},
+		{Name: "sinterstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindVariant(storeSets, intersection)},
+		{Name: "sunion", Arity: -2, Keys: allKeys, Run: bindVariant(combineSets, union)},
+		{Name: "sunionstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindVariant(storeSets, union)},
+		{Name: "zdiff", Arity: -3, Keys: counted, Run: bindVariant(combineSortedSets, difference)},
+		{Name: "zdiffstore", Arity: -4, Flags: Write, Keys: stored, Run: bindVariant(storeSortedSets, difference)},
+		{Name: "zinter", Arity: -3, Keys: counted, Run: bindVariant(combineSortedSets, intersection)},
 		{Name: "zintercard", Arity: -3, Keys: counted, Run: zintercard},
-		{Name: "zinterstore", Arity: -4, Flags: Write, Keys: stored, Run: with(storeSortedSets, intersection)},
-		{Name: "zunion", Arity: -3, Keys: counted, Run: with(combineSortedSets, union)},
-		{Name: "zunionstore", Arity: -4, Flags: Write, Keys: stored, Run: with(storeSortedSets, union)},
+		{Name: "zinterstore", Arity: -4, Flags: Write, Keys: stored, Run: bindVariant(storeSortedSets, intersection)},
+		{Name: "zunion", Arity: -3, Keys: counted, Run: bindVariant(combineSortedSets, union)},
+		{Name: "zunionstore", Arity: -4, Flags: Write, Keys: stored, Run: bindVariant(storeSortedSets, union)},
 	}
 }
 
-// operator is spelled as in the names of commands and events.
-type operator string
+// setOperator is spelled as in the names of commands and events.
+type setOperator string
 
 const (
-	union        operator = "union"
-	intersection operator = "inter"
-	difference   operator = "diff"
+	union        setOperator = "union"
+	intersection setOperator = "inter"
+	difference   setOperator = "diff"
 )
 
 // scoredSet is a sorted set, or a set whose members all have the score 1.
 type scoredSet interface {
 	collection
 	score(name string) (float64, bool)
-	scoredMembers() iter.Seq[scored]
+	scoredMembers() iter.Seq[scoredMember]
 }
 
-func (z sortedSet) score(name string) (float64, bool) { return z.scores.get(name) }
-func (z sortedSet) scoredMembers() iter.Seq[scored]   { return z.ranks.from(0) }
+func (z sortedSet) score(name string) (float64, bool)     { return z.scores.get(name) }
+func (z sortedSet) scoredMembers() iter.Seq[scoredMember] { return z.ranks.allFrom(0) }
 
 func (s set) score(name string) (float64, bool) { return 1, s.has(name) }
-func (s set) scoredMembers() iter.Seq[scored] {
-	return func(yield func(scored) bool) {
-		s.Elements()(func(name string) bool { return yield(scored{name, 1}) })
+func (s set) scoredMembers() iter.Seq[scoredMember] {
+	return func(yield func(scoredMember) bool) {
+		s.Elements()(func(name string) bool { return yield(scoredMember{name, 1}) })
 	}
 }
 
 // charge accounts for a lookup or insertion of the member.
-func (m scored) charge(tx Tx) error { return tx.Charge(ElementCost + len(m.name)) }
+func (m scoredMember) charge(tx Tx) error { return tx.Charge(ElementCost + len(m.name)) }
 
-type operand struct {
+type setOperand struct {
 	scoredSet
 	weight float64
 }
 
-func loadOperands[V scoredSet](tx Tx, keys []string) ([]operand, error) {
-	operands := make([]operand, len(keys))
+func loadOperands[V scoredSet](tx Tx, keys []string) ([]setOperand, error) {
+	operands := make([]setOperand, len(keys))
 	for i, key := range keys {
-		s, err := load[V](tx, key)
+		s, err := loadKey[V](tx, key)
 		if err != nil {
 			return nil, err
 		}
-		if operands[i] = (operand{set{}, 1}); s.exists {
+		if operands[i] = (setOperand{set{}, 1}); s.exists {
 			operands[i].scoredSet = s.value
 		}
 	}
 	return operands, nil
 }
 
-// combination is a parsed command of this file.
-type combination struct {
-	op         operator
+// setOperation is a parsed command of this file.
+type setOperation struct {
+	op         setOperator
 	suffix     string // of the command's name: "", "store" or "card"
-	operands   []operand
+	operands   []setOperand
 	aggregate  string // sum (also ""), min, max or count
 	limit      int64  // max members of the result; 0 = all
 	withScores bool
 }
 
-func (c *combination) name() string { return string(c.op) + c.suffix }
+func (c *setOperation) commandName() string { return string(c.op) + c.suffix }
 
-func (c *combination) parseOptions(args []string) (err error) {
+func (c *setOperation) parseOptions(args []string) (err error) {
 	weighted := c.op != difference && c.suffix != "card"
 	for i := 0; i < len(args) && err == nil; i++ {
-		switch option, remaining := keyword(args[i]), len(args)-i-1; {
+		switch option, remaining := normalizeKeyword(args[i]), len(args)-i-1; {
 		case option == "weights" && weighted && remaining >= len(c.operands):
 			for j := range c.operands {
 				i++
@@ -101,14 +101,14 @@ func (c *combination) parseOptions(args []string) (err error) {
 			}
 		case option == "aggregate" && weighted && remaining > 0:
 			i++
-			if c.aggregate = keyword(args[i]); !slices.Contains([]string{"sum", "min", "max", "count"}, c.aggregate) {
+			if c.aggregate = normalizeKeyword(args[i]); !slices.Contains([]string{"sum", "min", "max", "count"}, c.aggregate) {
 				return ErrSyntax
 			}
 		case option == "withscores" && c.suffix == "":
 			c.withScores = true
 		case option == "limit" && c.suffix == "card" && remaining > 0:
 			i++
-			c.limit, err = parseAtLeast(args[i], 0, "ERR LIMIT can't be negative")
+			c.limit, err = parseIntAtLeast(args[i], 0, "ERR LIMIT can't be negative")
 		default:
 			return ErrSyntax
 		}
@@ -116,14 +116,14 @@ func (c *combination) parseOptions(args []string) (err error) {
 	return err
 }
 
-func (c *combination) weigh(o operand, score float64) float64 {
+func (c *setOperation) weightedScore(o setOperand, score float64) float64 {
 	if c.aggregate == "count" {
 		return o.weight
 	}
 	return float64(o.weight * score) // the conversion prevents a fused multiply-add, which rounds differently
 }
 
-func (c *combination) merge(total, score float64) float64 {
+func (c *setOperation) aggregateScores(total, score float64) float64 {
 	switch {
 	case c.aggregate != "min" && c.aggregate != "max":
 		return zeroIfNaN(total + score)
@@ -141,16 +141,16 @@ func zeroIfNaN(f float64) float64 {
 }
 
 // sortOperands puts the smallest first. Redis adds scores in this order, which decides how sums are rounded.
-func (c *combination) sortOperands() {
-	slices.SortStableFunc(c.operands, func(a, b operand) int { return cmp.Compare(a.Len(), b.Len()) })
+func (c *setOperation) sortOperands() {
+	slices.SortStableFunc(c.operands, func(a, b setOperand) int { return cmp.Compare(a.Len(), b.Len()) })
 }
 
-func (c *combination) evaluate(tx Tx) (result []scored, err error) {
+func (c *setOperation) evaluate(tx Tx) (result []scoredMember, err error) {
 	if c.op == union {
-		return c.unite(tx)
+		return c.computeUnion(tx)
 	}
 	for m := range c.operands[0].scoredMembers() {
-		keep, err := c.filter(tx, &m)
+		keep, err := c.keepMember(tx, &m)
 		if err != nil {
 			return nil, err
 		}
@@ -164,9 +164,10 @@ func (c *combination) evaluate(tx Tx) (result []scored, err error) {
 	return result, nil
 }
 
-// filter reports whether a member of the first operand belongs to the intersection or difference, and sets its score.
-func (c *combination) filter(tx Tx, m *scored) (bool, error) {
-	m.score = zeroIfNaN(c.weigh(c.operands[0], m.score))
+// keepMember reports whether a member of the first operand belongs to the intersection or difference, and sets its
+// score.
+func (c *setOperation) keepMember(tx Tx, m *scoredMember) (bool, error) {
+	m.score = zeroIfNaN(c.weightedScore(c.operands[0], m.score))
 	for _, o := range c.operands[1:] {
 		if err := m.charge(tx); err != nil {
 			return false, err
@@ -176,22 +177,22 @@ func (c *combination) filter(tx Tx, m *scored) (bool, error) {
 			return false, nil
 		}
 		if found {
-			m.score = c.merge(m.score, c.weigh(o, score))
+			m.score = c.aggregateScores(m.score, c.weightedScore(o, score))
 		}
 	}
 	return true, m.charge(tx)
 }
 
-func (c *combination) unite(tx Tx) (result []scored, err error) {
+func (c *setOperation) computeUnion(tx Tx) (result []scoredMember, err error) {
 	indexes := map[string]int{}
 	for _, o := range c.operands {
 		for m := range o.scoredMembers() {
 			if err := m.charge(tx); err != nil {
 				return nil, err
 			}
-			m.score = zeroIfNaN(c.weigh(o, m.score))
+			m.score = zeroIfNaN(c.weightedScore(o, m.score))
 			if i, found := indexes[m.name]; found {
-				result[i].score = c.merge(result[i].score, m.score)
+				result[i].score = c.aggregateScores(result[i].score, m.score)
 			} else {
 				indexes[m.name] = len(result)
 				result = append(result, m)
@@ -201,7 +202,7 @@ func (c *combination) unite(tx Tx) (result []scored, err error) {
 	return result, nil
 }
 
-func (c *combination) ofSets(tx Tx, keys []string) (_ []scored, err error) {
+func (c *setOperation) evaluateSets(tx Tx, keys []string) (_ []scoredMember, err error) {
 	if c.operands, err = loadOperands[set](tx, keys); err != nil {
 		return nil, err
 	}
@@ -211,21 +212,21 @@ func (c *combination) ofSets(tx Tx, keys []string) (_ []scored, err error) {
 	return c.evaluate(tx)
 }
 
-func (op operator) newSet(tx Tx, keys []string) (result set, err error) {
-	members, err := (&combination{op: op}).ofSets(tx, keys)
+func (op setOperator) computeSet(tx Tx, keys []string) (result set, err error) {
+	members, err := (&setOperation{op: op}).evaluateSets(tx, keys)
 	for _, m := range members {
 		result = result.add(m.name)
 	}
 	return result, err
 }
 
-func combineSets(op operator, tx Tx, args []string) (Reply, error) {
-	result, err := op.newSet(tx, args)
-	return arrayOf(slices.Collect(result.Elements()), Bulk).as(KindSet), err
+func combineSets(op setOperator, tx Tx, args []string) (Reply, error) {
+	result, err := op.computeSet(tx, args)
+	return arrayOf(slices.Collect(result.Elements()), Bulk).withKind(KindSet), err
 }
 
-func storeSets(op operator, tx Tx, args []string) (Reply, error) {
-	result, err := op.newSet(tx, args[1:])
+func storeSets(op setOperator, tx Tx, args []string) (Reply, error) {
+	result, err := op.computeSet(tx, args[1:])
 	if err != nil {
 		return Reply{}, err
 	}
@@ -233,29 +234,29 @@ func storeSets(op operator, tx Tx, args []string) (Reply, error) {
 }
 
 func sintercard(tx Tx, args []string) (Reply, error) {
-	n, err := parseAtLeast(args[0], 1, errNumKeys)
+	n, err := parseIntAtLeast(args[0], 1, errNumKeys)
 	if err != nil {
 		return Reply{}, err
 	}
 	if n >= int64(len(args)) {
 		return Reply{}, Error("ERR Number of keys can't be greater than number of args")
 	}
-	c := combination{op: intersection, suffix: "card"}
+	c := setOperation{op: intersection, suffix: "card"}
 	if err := c.parseOptions(args[1+n:]); err != nil {
 		return Reply{}, err
 	}
-	members, err := c.ofSets(tx, args[1:1+n])
+	members, err := c.evaluateSets(tx, args[1:1+n])
 	return Int(len(members)), err
 }
 
-// ofSortedSets evaluates "numkeys key... [option...]".
-func (c *combination) ofSortedSets(tx Tx, args []string) ([]scored, error) {
+// evaluateSortedSets evaluates "numkeys key... [option...]".
+func (c *setOperation) evaluateSortedSets(tx Tx, args []string) ([]scoredMember, error) {
 	n, err := ParseInt(args[0])
 	switch {
 	case err != nil:
 		return nil, err
 	case n < 1:
-		return nil, Error("ERR at least 1 input key is needed for 'z" + c.name() + "' command")
+		return nil, Error("ERR at least 1 input key is needed for 'z" + c.commandName() + "' command")
 	case n >= int64(len(args)):
 		return nil, ErrSyntax
 	}
@@ -271,23 +272,23 @@ func (c *combination) ofSortedSets(tx Tx, args []string) ([]scored, error) {
 	return c.evaluate(tx)
 }
 
-func combineSortedSets(op operator, tx Tx, args []string) (Reply, error) {
-	c := combination{op: op}
-	members, err := c.ofSortedSets(tx, args)
-	slices.SortFunc(members, scored.compare)
+func combineSortedSets(op setOperator, tx Tx, args []string) (Reply, error) {
+	c := setOperation{op: op}
+	members, err := c.evaluateSortedSets(tx, args)
+	slices.SortFunc(members, scoredMember.compare)
 	return membersReply(members, c.withScores), err
 }
 
-func storeSortedSets(op operator, tx Tx, args []string) (Reply, error) {
-	c := combination{op: op, suffix: "store"}
-	members, err := c.ofSortedSets(tx, args[1:])
+func storeSortedSets(op setOperator, tx Tx, args []string) (Reply, error) {
+	c := setOperation{op: op, suffix: "store"}
+	members, err := c.evaluateSortedSets(tx, args[1:])
 	if err != nil {
 		return Reply{}, err
 	}
-	return storeSortedSet(tx, args[0], members, "z"+c.name())
+	return storeSortedSet(tx, args[0], members, "z"+c.commandName())
 }
 
 func zintercard(tx Tx, args []string) (Reply, error) {
-	members, err := (&combination{op: intersection, suffix: "card"}).ofSortedSets(tx, args)
+	members, err := (&setOperation{op: intersection, suffix: "card"}).evaluateSortedSets(tx, args)
 	return Int(len(members)), err
 }

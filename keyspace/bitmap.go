@@ -31,8 +31,8 @@ func getbit(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[String](tx, args[0])
-	return boolInt(s.value.byteAt(index)&mask != 0), err
+	s, err := loadKey[String](tx, args[0])
+	return boolAsIntReply(s.value.byteAt(index)&mask != 0), err
 }
 
 func setbit(tx Tx, args []string) (Reply, error) {
@@ -43,7 +43,7 @@ func setbit(tx Tx, args []string) (Reply, error) {
 	if args[2] != "0" && args[2] != "1" {
 		return Reply{}, Error("ERR bit is not an integer or out of range")
 	}
-	s, err := load[String](tx, args[0])
+	s, err := loadKey[String](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
@@ -53,9 +53,9 @@ func setbit(tx Tx, args []string) (Reply, error) {
 		updated |= mask
 	}
 	if updated != old || index >= len(s.value) {
-		_, err = overwrite(s, string([]byte{updated}), int64(index), "setbit")
+		_, err = overwriteAt(s, string([]byte{updated}), int64(index), "setbit")
 	}
-	return boolInt(old&mask != 0), err
+	return boolAsIntReply(old&mask != 0), err
 }
 
 // parseBitRange parses "[start end [BYTE|BIT]]" and returns the unit in bits.
@@ -68,9 +68,9 @@ func parseBitRange(args []string) (r indexRange, unit int, err error) {
 	}
 	r, err = parseIndexRange(args[0], args[1])
 	switch {
-	case err != nil || len(args) == 2 || keyword(args[2]) == "byte":
+	case err != nil || len(args) == 2 || normalizeKeyword(args[2]) == "byte":
 		return r, 8, err
-	case keyword(args[2]) == "bit":
+	case normalizeKeyword(args[2]) == "bit":
 		return r, 1, nil
 	}
 	return r, 0, ErrSyntax
@@ -81,7 +81,7 @@ func bitcount(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[String](tx, args[0])
+	s, err := loadKey[String](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}

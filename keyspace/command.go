@@ -71,8 +71,10 @@ func Lookup(name string) *Command {
 	return commandTable[string(appendKeyword(buffer[:0], name))]
 }
 
-// keyword returns an argument in the form in which it is compared with the names of options.
-func keyword(arg string) string { return string(appendKeyword(make([]byte, 0, maxKeyword), arg)) }
+// normalizeKeyword returns an argument in the form in which it is compared with the names of options.
+func normalizeKeyword(arg string) string {
+	return string(appendKeyword(make([]byte, 0, maxKeyword), arg))
+}
 
 // appendKeyword lowers ASCII letters only. Unicode's case folding would accept spellings that Redis rejects.
 func appendKeyword(buffer []byte, s string) []byte {
@@ -127,11 +129,11 @@ func (c *Command) KeyRange() (first, last, step int) { return c.Keys.First, c.Ke
 
 type runFunc = func(tx Tx, args []string) (Reply, error)
 
-// onKey adapts a command that starts by loading its key; run gets the arguments after the key. Commands for which Redis
-// reports invalid arguments before WRONGTYPE call load themselves.
-func onKey[V Value](run func(s slot[V], args []string) (Reply, error)) runFunc {
+// withTypedKey adapts a command that starts by loading its key; run gets the arguments after the key. Commands for
+// which Redis reports invalid arguments before WRONGTYPE call load themselves.
+func withTypedKey[V Value](run func(s typedKey[V], args []string) (Reply, error)) runFunc {
 	return func(tx Tx, args []string) (Reply, error) {
-		s, err := load[V](tx, args[0])
+		s, err := loadKey[V](tx, args[0])
 		if err != nil {
 			return Reply{}, err
 		}
@@ -139,18 +141,18 @@ func onKey[V Value](run func(s slot[V], args []string) (Reply, error)) runFunc {
 	}
 }
 
-// with binds the first parameter of a function that implements several commands.
-func with[T any](run func(T, Tx, []string) (Reply, error), variant T) runFunc {
+// bindVariant binds the first parameter of a function that implements several commands.
+func bindVariant[T any](run func(T, Tx, []string) (Reply, error), variant T) runFunc {
 	return func(tx Tx, args []string) (Reply, error) { return run(variant, tx, args) }
 }
 
-func always([]string) bool { return true }
+func alwaysTrue([]string) bool { return true }
 
 func arityError(name string) error {
 	return Error("ERR wrong number of arguments for '" + name + "' command")
 }
 
-func unsupportedOption(name string) error {
+func unsupportedOptionError(name string) error {
 	return Error(CodeUnsupported + " option '" + strings.ToUpper(name) + "' is not supported")
 }
 

@@ -7,16 +7,16 @@ import (
 
 func counterCommands() []Command {
 	return []Command{
-		{Name: "decr", Arity: 2, Flags: Write, Keys: oneKey, Run: with(increment, -1)},
-		{Name: "decrby", Arity: 3, Flags: Write, Keys: oneKey, Run: with(incrby, -1)},
-		{Name: "incr", Arity: 2, Flags: Write, Keys: oneKey, Run: with(increment, 1)},
-		{Name: "incrby", Arity: 3, Flags: Write, Keys: oneKey, Run: with(incrby, 1)},
-		{Name: "incrbyfloat", Arity: 3, Flags: Write, Keys: oneKey, Run: onKey(incrbyfloat)},
+		{Name: "decr", Arity: 2, Flags: Write, Keys: oneKey, Run: bindVariant(increment, -1)},
+		{Name: "decrby", Arity: 3, Flags: Write, Keys: oneKey, Run: bindVariant(incrby, -1)},
+		{Name: "incr", Arity: 2, Flags: Write, Keys: oneKey, Run: bindVariant(increment, 1)},
+		{Name: "incrby", Arity: 3, Flags: Write, Keys: oneKey, Run: bindVariant(incrby, 1)},
+		{Name: "incrbyfloat", Arity: 3, Flags: Write, Keys: oneKey, Run: withTypedKey(incrbyfloat)},
 	}
 }
 
-// orZero returns the value of a counter, which starts at zero.
-func orZero[S ~string](value S, exists bool) string {
+// counterOrZero returns the value of a counter, which starts at zero.
+func counterOrZero[S ~string](value S, exists bool) string {
 	if !exists {
 		return "0"
 	}
@@ -35,23 +35,23 @@ func incrby(sign int64, tx Tx, args []string) (Reply, error) {
 }
 
 func increment(delta int64, tx Tx, args []string) (Reply, error) {
-	s, err := load[String](tx, args[0])
+	s, err := loadKey[String](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
-	n, err := ParseInt(orZero(s.value, s.exists))
+	n, err := ParseInt(counterOrZero(s.value, s.exists))
 	if err != nil {
 		return Reply{}, err
 	}
 	if n, err = addInts(n, delta); err != nil {
 		return Reply{}, err
 	}
-	s.save(String(strconv.FormatInt(n, 10)), "incrby")
+	s.storeValue(String(strconv.FormatInt(n, 10)), "incrby")
 	return Int(n), nil
 }
 
-func incrbyfloat(s slot[String], args []string) (Reply, error) {
-	current, err := parseLongDouble(orZero(s.value, s.exists))
+func incrbyfloat(s typedKey[String], args []string) (Reply, error) {
+	current, err := parseLongDouble(counterOrZero(s.value, s.exists))
 	if err != nil {
 		return Reply{}, err
 	}
@@ -63,6 +63,6 @@ func incrbyfloat(s slot[String], args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s.save(newString(sum), "incrbyfloat")
+	s.storeValue(newString(sum), "incrbyfloat")
 	return Bulk(sum), nil
 }

@@ -43,7 +43,7 @@ func (e dictEntry[V]) compare(other dictEntry[V]) int {
 
 func (d dict[V]) len() int { return d.entries.len() }
 
-func (d dict[V]) all() iter.Seq[dictEntry[V]] { return d.entries.from(0) }
+func (d dict[V]) all() iter.Seq[dictEntry[V]] { return d.entries.allFrom(0) }
 
 // find returns the index of a name, or the index at which to insert it.
 func (d dict[V]) find(name string) (index int, found bool) {
@@ -52,7 +52,7 @@ func (d dict[V]) find(name string) (index int, found bool) {
 		index = d.entries.search(func(e dictEntry[V]) bool { return e.compare(want) >= 0 })
 		return index, index < d.len() && d.entries.at(index).name == name
 	}
-	for e := range d.entries.from(0) {
+	for e := range d.entries.allFrom(0) {
 		if e.hash == want.hash && e.name == name {
 			return index, true
 		}
@@ -72,7 +72,7 @@ func (d dict[V]) get(name string) (value V, found bool) {
 // insert adds a new name at the index from find. In a small dict any index is valid.
 func (d dict[V]) insert(i int, name string, value V) dict[V] {
 	d.entries = d.entries.insert(i, dictEntry[V]{value: value, hash: hashName(name), name: name})
-	d.nameBytes += heapSize(name)
+	d.nameBytes += allocSize(name)
 	if d.len() == maxSmall+1 {
 		d.entries = d.sortedByHash()
 	}
@@ -91,8 +91,10 @@ func (d dict[V]) replace(i int, value V) dict[V] {
 }
 
 func (d dict[V]) remove(i int) dict[V] {
-	return dict[V]{entries: d.entries.remove(i), nameBytes: d.nameBytes - heapSize(d.entries.at(i).name)}
+	return dict[V]{entries: d.entries.remove(i), nameBytes: d.nameBytes - allocSize(d.entries.at(i).name)}
 }
 
-// read charges for all entries and returns them.
-func (d dict[V]) read(tx Tx) ([]dictEntry[V], error) { return d.entries.read(tx, span{0, d.len()}) }
+// readAll charges for all entries and returns them.
+func (d dict[V]) readAll(tx Tx) ([]dictEntry[V], error) {
+	return d.entries.readSpan(tx, indexSpan{0, d.len()})
+}

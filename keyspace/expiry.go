@@ -11,26 +11,26 @@ func expiryCommands() []Command {
 		expireCommand("expireat", atSeconds),
 		expireCommand("pexpire", inMillis),
 		expireCommand("pexpireat", atMillis),
-		{Name: "expiretime", Arity: 2, Keys: oneKey, Run: with(ttl, atSeconds)},
+		{Name: "expiretime", Arity: 2, Keys: oneKey, Run: bindVariant(ttl, atSeconds)},
 		{Name: "persist", Arity: 2, Flags: Write, Keys: oneKey, Run: persist},
-		{Name: "pexpiretime", Arity: 2, Keys: oneKey, Run: with(ttl, atMillis)},
-		{Name: "pttl", Arity: 2, Keys: oneKey, Run: with(ttl, inMillis)},
-		{Name: "ttl", Arity: 2, Keys: oneKey, Run: with(ttl, inSeconds)},
+		{Name: "pexpiretime", Arity: 2, Keys: oneKey, Run: bindVariant(ttl, atMillis)},
+		{Name: "pttl", Arity: 2, Keys: oneKey, Run: bindVariant(ttl, inMillis)},
+		{Name: "ttl", Arity: 2, Keys: oneKey, Run: bindVariant(ttl, inSeconds)},
 	}
 }
 
-// timeFormat is a way to specify an expiry, named by its option of SET.
-type timeFormat string
+// expiryFormat is a way to specify an expiry, named by its option of SET.
+type expiryFormat string
 
 const (
-	inSeconds timeFormat = "ex"
-	inMillis  timeFormat = "px"
-	atSeconds timeFormat = "exat"
-	atMillis  timeFormat = "pxat"
+	inSeconds expiryFormat = "ex"
+	inMillis  expiryFormat = "px"
+	atSeconds expiryFormat = "exat"
+	atMillis  expiryFormat = "pxat"
 )
 
-// scale returns the format's origin and unit in milliseconds.
-func (f timeFormat) scale(tx Tx) (origin, unit int64) {
+// originAndUnit returns the format's origin and unit in milliseconds.
+func (f expiryFormat) originAndUnit(tx Tx) (origin, unit int64) {
 	if f == inSeconds || f == inMillis {
 		origin = tx.Now()
 	}
@@ -41,19 +41,19 @@ func (f timeFormat) scale(tx Tx) (origin, unit int64) {
 }
 
 // parse converts an argument to Unix milliseconds. The command's name is for the error message.
-func (f timeFormat) parse(tx Tx, arg string, minimum int64, command string) (int64, error) {
+func (f expiryFormat) parse(tx Tx, arg string, minimum int64, command string) (int64, error) {
 	n, err := ParseInt(arg)
 	if err != nil {
 		return 0, err
 	}
-	origin, unit := f.scale(tx)
+	origin, unit := f.originAndUnit(tx)
 	if n < max(minimum, math.MinInt64/unit) || n > (math.MaxInt64-origin)/unit {
 		return 0, Error("ERR invalid expire time in '" + command + "' command")
 	}
 	return origin + n*unit, nil
 }
 
-func expireCommand(name string, format timeFormat) Command {
+func expireCommand(name string, format expiryFormat) Command {
 	return Command{Name: name, Arity: -3, Flags: Write, Keys: oneKey, Run: func(tx Tx, args []string) (Reply, error) {
 		condition, err := parseExpireCondition(args[2:])
 		if err != nil {
@@ -84,8 +84,8 @@ func setExpiry(tx Tx, key string, v Value, at int64) {
 // updateCondition holds the options that EXPIRE and ZADD share.
 type updateCondition struct{ nx, xx, gt, lt bool }
 
-// add reports whether the option is a condition.
-func (c *updateCondition) add(option string) bool {
+// parseOption reports whether the option is a condition.
+func (c *updateCondition) parseOption(option string) bool {
 	switch option {
 	case "nx":
 		c.nx = true
@@ -103,8 +103,8 @@ func (c *updateCondition) add(option string) bool {
 
 func parseExpireCondition(args []string) (c updateCondition, err error) {
 	for _, arg := range args {
-		if !c.add(keyword(arg)) {
-			return c, Error("ERR Unsupported option " + printable(arg))
+		if !c.parseOption(normalizeKeyword(arg)) {
+			return c, Error("ERR Unsupported option " + sanitizeArg(arg))
 		}
 	}
 	switch {
@@ -116,8 +116,8 @@ func parseExpireCondition(args []string) (c updateCondition, err error) {
 	return c, nil
 }
 
-// printable makes an argument fit for an error reply, which is one short line.
-func printable(arg string) string {
+// sanitizeArg makes an argument fit for an error reply, which is one short line.
+func sanitizeArg(arg string) string {
 	arg, _, _ = strings.Cut(arg[:min(len(arg), 128)], "\x00")
 	return strings.NewReplacer("\r", " ", "\n", " ").Replace(arg)
 }
@@ -129,7 +129,9 @@ func (c updateCondition) allowsExpiry(current, next int64) bool {
 	return !c.nx && (!c.gt || next > current) && (!c.lt || next < current)
 }
 
-func persist(tx Tx, args []string) (Reply, error) { return boolInt(removeExpiry(tx, args[0])), nil }
+func persist(tx Tx, args []string) (Reply, error) {
+	return boolAsIntReply(removeExpiry(tx, args[0])), nil
+}
 
 func removeExpiry(tx Tx, key string) bool {
 	e := tx.Get(key)
@@ -141,7 +143,7 @@ func removeExpiry(tx Tx, key string) bool {
 	return true
 }
 
-func ttl(format timeFormat, tx Tx, args []string) (Reply, error) {
+func ttl(format expiryFormat, tx Tx, args []string) (Reply, error) {
 	e := tx.Get(args[0])
 	switch {
 	case e.Value == nil:
@@ -149,7 +151,7 @@ func ttl(format timeFormat, tx Tx, args []string) (Reply, error) {
 	case e.ExpireAt == 0:
 		return Int(-1), nil
 	}
-	origin, unit := format.scale(tx)
+	origin, unit := format.originAndUnit(tx)
 	millis := max(e.ExpireAt-origin, 0)
 	return Int(millis/unit + millis%unit*2/unit), nil // rounds without overflow
 }

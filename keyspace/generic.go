@@ -79,7 +79,7 @@ func renamenx(tx Tx, args []string) (Reply, error) {
 }
 
 func selectDatabase(tx Tx, arg string) (Tx, error) {
-	db, err := parseBetween(arg, math.MinInt32, math.MaxInt32)
+	db, err := parseIntBetween(arg, math.MinInt32, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func selectDatabase(tx Tx, arg string) (Tx, error) {
 func copyKey(tx Tx, args []string) (_ Reply, err error) {
 	from, to, target, replace := args[0], args[1], tx, false
 	for i := 2; i < len(args); i++ {
-		switch option := keyword(args[i]); {
+		switch option := normalizeKeyword(args[i]); {
 		case option == "replace":
 			replace = true
 		case option == "db" && i+1 < len(args):

@@ -9,22 +9,22 @@ import (
 
 func hashCommands() []Command {
 	return []Command{
-		{Name: "hdel", Arity: -3, Flags: Write, Keys: oneKey, Run: onKey(removeMembers[Hash]("hdel"))},
-		{Name: "hexists", Arity: 3, Keys: oneKey, Run: onKey(hexists)},
-		{Name: "hget", Arity: 3, Keys: oneKey, Run: onKey(hget)},
-		{Name: "hgetall", Arity: 2, Keys: oneKey, Run: onKey(hgetall)},
+		{Name: "hdel", Arity: -3, Flags: Write, Keys: oneKey, Run: withTypedKey(removeMembers[Hash]("hdel"))},
+		{Name: "hexists", Arity: 3, Keys: oneKey, Run: withTypedKey(hexists)},
+		{Name: "hget", Arity: 3, Keys: oneKey, Run: withTypedKey(hget)},
+		{Name: "hgetall", Arity: 2, Keys: oneKey, Run: withTypedKey(hgetall)},
 		{Name: "hincrby", Arity: 4, Flags: Write, Keys: oneKey, Run: hincrby},
 		{Name: "hincrbyfloat", Arity: 4, Flags: Write, Keys: oneKey, Run: hincrbyfloat},
-		{Name: "hkeys", Arity: 2, Keys: oneKey, Run: onKey(hkeys)},
-		{Name: "hlen", Arity: 2, Keys: oneKey, Run: onKey(length[Hash])},
-		{Name: "hmget", Arity: -3, Keys: oneKey, Run: onKey(hmget)},
-		{Name: "hmset", Arity: -4, Flags: Write, Keys: oneKey, Run: hmset, Unconditional: always},
-		{Name: "hrandfield", Arity: -2, Flags: Random, Keys: oneKey, Run: with(randomMembers[Hash], "withvalues")},
+		{Name: "hkeys", Arity: 2, Keys: oneKey, Run: withTypedKey(hkeys)},
+		{Name: "hlen", Arity: 2, Keys: oneKey, Run: withTypedKey(collectionLength[Hash])},
+		{Name: "hmget", Arity: -3, Keys: oneKey, Run: withTypedKey(hmget)},
+		{Name: "hmset", Arity: -4, Flags: Write, Keys: oneKey, Run: hmset, Unconditional: alwaysTrue},
+		{Name: "hrandfield", Arity: -2, Flags: Random, Keys: oneKey, Run: bindVariant(randomMembers[Hash], "withvalues")},
 		{Name: "hscan", Arity: -3, Keys: oneKey, Run: scanCollection[Hash]},
-		{Name: "hset", Arity: -4, Flags: Write, Keys: oneKey, Run: with(hset, "hset"), Unconditional: always},
-		{Name: "hsetnx", Arity: 4, Flags: Write, Keys: oneKey, Run: onKey(hsetnx)},
-		{Name: "hstrlen", Arity: 3, Keys: oneKey, Run: onKey(hstrlen)},
-		{Name: "hvals", Arity: 2, Keys: oneKey, Run: onKey(hvals)},
+		{Name: "hset", Arity: -4, Flags: Write, Keys: oneKey, Run: bindVariant(hset, "hset"), Unconditional: alwaysTrue},
+		{Name: "hsetnx", Arity: 4, Flags: Write, Keys: oneKey, Run: withTypedKey(hsetnx)},
+		{Name: "hstrlen", Arity: 3, Keys: oneKey, Run: withTypedKey(hstrlen)},
+		{Name: "hvals", Arity: 2, Keys: oneKey, Run: withTypedKey(hvals)},
 	}
 }
 
@@ -43,7 +43,7 @@ func (h Hash) Size() int {
 }
 
 // Elements implements [Value].
-func (h Hash) Elements() iter.Seq[string] { return flatten(h.All()) }
+func (h Hash) Elements() iter.Seq[string] { return flattenPairs(h.All()) }
 
 // Len returns the number of fields.
 func (h Hash) Len() int { return h.fields.len() }
@@ -58,14 +58,14 @@ func (h Hash) All() iter.Seq2[string, string] {
 	}
 }
 
-func flatten(pairs iter.Seq2[string, string]) iter.Seq[string] {
+func flattenPairs(pairs iter.Seq2[string, string]) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		pairs(func(name, value string) bool { return yield(name) && yield(value) })
 	}
 }
 
-func (h Hash) page(o scanOptions) (iter.Seq2[string, string], uint64) {
-	return h.fields.page(o, func(value string) string { return value })
+func (h Hash) scanPage(o scanOptions) (iter.Seq2[string, string], uint64) {
+	return h.fields.scanPage(o, func(value string) string { return value })
 }
 
 func (h Hash) nameAt(i int) Reply  { return entryName(h.fields.entries.at(i)) }
@@ -78,9 +78,9 @@ func entryValue(e dictEntry[string]) Reply  { return Bulk(e.value) }
 func (h Hash) put(pairs ...string) Hash {
 	for pair := range slices.Chunk(pairs, 2) {
 		field, value := pair[0], strings.Clone(pair[1])
-		h.valueBytes += heapSize(value)
+		h.valueBytes += allocSize(value)
 		if i, found := h.fields.find(field); found {
-			h.valueBytes -= heapSize(h.fields.entries.at(i).value)
+			h.valueBytes -= allocSize(h.fields.entries.at(i).value)
 			h.fields = h.fields.replace(i, value)
 		} else {
 			h.fields = h.fields.insert(i, strings.Clone(field), value)
@@ -91,7 +91,7 @@ func (h Hash) put(pairs ...string) Hash {
 
 func (h Hash) remove(field string) Hash {
 	if i, found := h.fields.find(field); found {
-		h.valueBytes -= heapSize(h.fields.entries.at(i).value)
+		h.valueBytes -= allocSize(h.fields.entries.at(i).value)
 		h.fields = h.fields.remove(i)
 	}
 	return h
@@ -105,34 +105,36 @@ func (h Hash) extend(pairs []string) (Value, error) {
 	return extended, nil
 }
 
-func hget(s slot[Hash], args []string) (Reply, error) { return bulkOrNull(s.value.Get(args[0])), nil }
+func hget(s typedKey[Hash], args []string) (Reply, error) {
+	return bulkOrNull(s.value.Get(args[0])), nil
+}
 
-func hmget(s slot[Hash], args []string) (Reply, error) {
+func hmget(s typedKey[Hash], args []string) (Reply, error) {
 	return arrayOf(args, func(field string) Reply { return bulkOrNull(s.value.Get(field)) }), nil
 }
 
-func hexists(s slot[Hash], args []string) (Reply, error) {
+func hexists(s typedKey[Hash], args []string) (Reply, error) {
 	_, found := s.value.Get(args[0])
-	return boolInt(found), nil
+	return boolAsIntReply(found), nil
 }
 
-func hstrlen(s slot[Hash], args []string) (Reply, error) {
+func hstrlen(s typedKey[Hash], args []string) (Reply, error) {
 	value, _ := s.value.Get(args[0])
 	return Int(len(value)), nil
 }
 
-func hgetall(s slot[Hash], _ []string) (Reply, error) {
-	entries, err := s.value.fields.read(s.tx)
-	return pairsOf(entries, entryName, entryValue).as(KindMap), err
+func hgetall(s typedKey[Hash], _ []string) (Reply, error) {
+	entries, err := s.value.fields.readAll(s.tx)
+	return pairsOf(entries, entryName, entryValue).withKind(KindMap), err
 }
 
-func hkeys(s slot[Hash], _ []string) (Reply, error) {
-	entries, err := s.value.fields.read(s.tx)
+func hkeys(s typedKey[Hash], _ []string) (Reply, error) {
+	entries, err := s.value.fields.readAll(s.tx)
 	return arrayOf(entries, entryName), err
 }
 
-func hvals(s slot[Hash], _ []string) (Reply, error) {
-	entries, err := s.value.fields.read(s.tx)
+func hvals(s typedKey[Hash], _ []string) (Reply, error) {
+	entries, err := s.value.fields.readAll(s.tx)
 	return arrayOf(entries, entryValue), err
 }
 
@@ -140,12 +142,12 @@ func hset(name string, tx Tx, args []string) (Reply, error) {
 	if len(args)%2 != 1 {
 		return Reply{}, arityError(name)
 	}
-	s, err := load[Hash](tx, args[0])
+	s, err := loadKey[Hash](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
 	h := s.value.put(args[1:]...)
-	s.save(h, "hset")
+	s.storeValue(h, "hset")
 	return Int(h.Len() - s.value.Len()), nil
 }
 
@@ -154,12 +156,12 @@ func hmset(tx Tx, args []string) (Reply, error) {
 	return OK(), err
 }
 
-func hsetnx(s slot[Hash], args []string) (Reply, error) {
+func hsetnx(s typedKey[Hash], args []string) (Reply, error) {
 	_, found := s.value.Get(args[0])
 	if !found {
-		s.save(s.value.put(args...), "hset")
+		s.storeValue(s.value.put(args...), "hset")
 	}
-	return boolInt(!found), nil
+	return boolAsIntReply(!found), nil
 }
 
 func hincrby(tx Tx, args []string) (Reply, error) {
@@ -167,18 +169,18 @@ func hincrby(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[Hash](tx, args[0])
+	s, err := loadKey[Hash](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
-	n, err := ParseInt(orZero(s.value.Get(args[1])))
+	n, err := ParseInt(counterOrZero(s.value.Get(args[1])))
 	if err != nil {
 		return Reply{}, Error("ERR hash value is not an integer")
 	}
 	if n, err = addInts(n, delta); err != nil {
 		return Reply{}, err
 	}
-	s.save(s.value.put(args[1], strconv.FormatInt(n, 10)), "hincrby")
+	s.storeValue(s.value.put(args[1], strconv.FormatInt(n, 10)), "hincrby")
 	return Int(n), nil
 }
 
@@ -190,11 +192,11 @@ func hincrbyfloat(tx Tx, args []string) (Reply, error) {
 	if delta.IsInf() {
 		return Reply{}, Error("ERR value is NaN or Infinity")
 	}
-	s, err := load[Hash](tx, args[0])
+	s, err := loadKey[Hash](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
-	current, err := parseLongDouble(orZero(s.value.Get(args[1])))
+	current, err := parseLongDouble(counterOrZero(s.value.Get(args[1])))
 	if err != nil {
 		return Reply{}, Error("ERR hash value is not a float")
 	}
@@ -202,6 +204,6 @@ func hincrbyfloat(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s.save(s.value.put(args[1], sum), "hincrbyfloat")
+	s.storeValue(s.value.put(args[1], sum), "hincrbyfloat")
 	return Bulk(sum), nil
 }

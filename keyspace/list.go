@@ -8,18 +8,18 @@ import (
 
 func listCommands() []Command {
 	return []Command{
-		{Name: "lindex", Arity: 3, Keys: oneKey, Run: onKey(lindex)},
+		{Name: "lindex", Arity: 3, Keys: oneKey, Run: withTypedKey(lindex)},
 		{Name: "linsert", Arity: 5, Flags: Write, Keys: oneKey, Run: linsert},
-		{Name: "llen", Arity: 2, Keys: oneKey, Run: onKey(length[list])},
+		{Name: "llen", Arity: 2, Keys: oneKey, Run: withTypedKey(collectionLength[list])},
 		{Name: "lpos", Arity: -3, Keys: oneKey, Run: lpos},
-		{Name: "lpush", Arity: -3, Flags: Write, Keys: oneKey, Run: with(push, head)},
-		{Name: "lpushx", Arity: -3, Flags: Write, Keys: oneKey, Run: with(pushx, head)},
+		{Name: "lpush", Arity: -3, Flags: Write, Keys: oneKey, Run: bindVariant(listPush, head)},
+		{Name: "lpushx", Arity: -3, Flags: Write, Keys: oneKey, Run: bindVariant(listPushIfExists, head)},
 		{Name: "lrange", Arity: 4, Keys: oneKey, Run: lrange},
 		{Name: "lrem", Arity: 4, Flags: Write, Keys: oneKey, Run: lrem},
-		{Name: "lset", Arity: 4, Flags: Write, Keys: oneKey, Run: onKey(lset)},
+		{Name: "lset", Arity: 4, Flags: Write, Keys: oneKey, Run: withTypedKey(lset)},
 		{Name: "ltrim", Arity: 4, Flags: Write, Keys: oneKey, Run: ltrim},
-		{Name: "rpush", Arity: -3, Flags: Write, Keys: oneKey, Run: with(push, tail)},
-		{Name: "rpushx", Arity: -3, Flags: Write, Keys: oneKey, Run: with(pushx, tail)},
+		{Name: "rpush", Arity: -3, Flags: Write, Keys: oneKey, Run: bindVariant(listPush, tail)},
+		{Name: "rpushx", Arity: -3, Flags: Write, Keys: oneKey, Run: bindVariant(listPushIfExists, tail)},
 	}
 }
 
@@ -31,18 +31,18 @@ type list struct {
 func (list) Type() Type                   { return TypeList }
 func (l list) Len() int                   { return l.items.len() }
 func (l list) Size() int                  { return treeOverhead + l.Len()*listElementOverhead + l.bytes }
-func (l list) Elements() iter.Seq[string] { return l.items.from(0) }
+func (l list) Elements() iter.Seq[string] { return l.items.allFrom(0) }
 
 // insert takes ownership of the elements.
 func (l list) insert(i int, elements ...string) list {
 	for _, element := range elements {
-		l.bytes += heapSize(element)
+		l.bytes += allocSize(element)
 	}
 	l.items = l.items.insert(i, elements...)
 	return l
 }
 
-func (l list) push(end side, elements ...string) list {
+func (l list) push(end headOrTail, elements ...string) list {
 	copies := make([]string, len(elements))
 	for i, element := range elements {
 		copies[i] = strings.Clone(element)
@@ -55,10 +55,10 @@ func (l list) push(end side, elements ...string) list {
 }
 
 func (l list) remove(i int) list {
-	return list{items: l.items.remove(i), bytes: l.bytes - heapSize(l.items.at(i))}
+	return list{items: l.items.remove(i), bytes: l.bytes - allocSize(l.items.at(i))}
 }
 
-func (l list) removeSpan(s span) list {
+func (l list) removeSpan(s indexSpan) list {
 	for range s.len() {
 		l = l.remove(s.start)
 	}
@@ -66,22 +66,22 @@ func (l list) removeSpan(s span) list {
 }
 
 // trim keeps a span. It visits the kept or the removed elements, whichever are fewer.
-func (l list) trim(tx Tx, keep span) (list, error) {
+func (l list) trim(tx Tx, keep indexSpan) (list, error) {
 	removed := l.Len() - keep.len()
 	if keep.len() < removed {
-		kept, err := l.items.read(tx, keep)
+		kept, err := l.items.readSpan(tx, keep)
 		return list{}.insert(0, kept...), err
 	}
 	if err := chargeElements(tx, int64(removed)); err != nil {
 		return l, err
 	}
-	return l.removeSpan(span{keep.end, l.Len()}).removeSpan(span{0, keep.start}), nil
+	return l.removeSpan(indexSpan{keep.end, l.Len()}).removeSpan(indexSpan{0, keep.start}), nil
 }
 
 // listSearch describes a search for the occurrences of an element.
 type listSearch struct {
 	element string
-	from    side
+	from    headOrTail
 	skip    int64 // matches to ignore
 	count   int64 // max matches to return; 0 = all
 	maxLen  int64 // max elements to compare; 0 = all
@@ -91,10 +91,10 @@ type listSearch struct {
 func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 	n := l.Len()
 	if q.maxLen > 0 {
-		n = atMost(q.maxLen, n)
+		n = clampCount(q.maxLen, n)
 	}
 	for step := 0; step < n && (q.count == 0 || int64(len(indexes)) < q.count); step++ {
-		i := span{step, step + 1}.from(q.from, l.Len()).start
+		i := indexSpan{step, step + 1}.relativeToHead(q.from, l.Len()).start
 		element := l.items.at(i)
 		// Comparing a byte is far cheaper than allocating one.
 		if err := tx.Charge(ElementCost + min(len(element), len(q.element))/16); err != nil {
@@ -110,21 +110,21 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 	return indexes, nil
 }
 
-func push(end side, tx Tx, args []string) (Reply, error) {
-	s, err := load[list](tx, args[0])
+func listPush(end headOrTail, tx Tx, args []string) (Reply, error) {
+	s, err := loadKey[list](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
 	l := s.value.push(end, args[1:]...)
-	s.save(l, end.pick("lpush", "rpush"))
+	s.storeValue(l, end.pick("lpush", "rpush"))
 	return Int(l.Len()), nil
 }
 
-func pushx(end side, tx Tx, args []string) (Reply, error) {
+func listPushIfExists(end headOrTail, tx Tx, args []string) (Reply, error) {
 	if !hasKey(tx, args[0]) {
 		return Int(0), nil
 	}
-	return push(end, tx, args)
+	return listPush(end, tx, args)
 }
 
 func (l list) parseIndex(arg string) (index int, inRange bool, err error) {
@@ -133,7 +133,7 @@ func (l list) parseIndex(arg string) (index int, inRange bool, err error) {
 	return int(i), 0 <= i && i < int64(l.Len()), err
 }
 
-func lindex(s slot[list], args []string) (Reply, error) {
+func lindex(s typedKey[list], args []string) (Reply, error) {
 	if !s.exists {
 		return Reply{}, nil
 	}
@@ -144,7 +144,7 @@ func lindex(s slot[list], args []string) (Reply, error) {
 	return Bulk(s.value.items.at(i)), nil
 }
 
-func lset(s slot[list], args []string) (Reply, error) {
+func lset(s typedKey[list], args []string) (Reply, error) {
 	i, inRange, err := s.value.parseIndex(args[0])
 	switch {
 	case !s.exists:
@@ -154,16 +154,16 @@ func lset(s slot[list], args []string) (Reply, error) {
 	case !inRange:
 		return Reply{}, Error("ERR index out of range")
 	}
-	s.save(s.value.remove(i).insert(i, strings.Clone(args[1])), "lset")
+	s.storeValue(s.value.remove(i).insert(i, strings.Clone(args[1])), "lset")
 	return OK(), nil
 }
 
 func linsert(tx Tx, args []string) (Reply, error) {
-	offset := slices.Index([]string{"before", "after"}, keyword(args[1]))
+	offset := slices.Index([]string{"before", "after"}, normalizeKeyword(args[1]))
 	if offset < 0 {
 		return Reply{}, ErrSyntax
 	}
-	s, err := load[list](tx, args[0])
+	s, err := loadKey[list](tx, args[0])
 	if err != nil || !s.exists {
 		return Int(0), err
 	}
@@ -171,17 +171,17 @@ func linsert(tx Tx, args []string) (Reply, error) {
 	if err != nil || len(pivot) == 0 {
 		return Int(-1), err
 	}
-	s.save(s.value.insert(pivot[0]+offset, strings.Clone(args[3])), "linsert")
+	s.storeValue(s.value.insert(pivot[0]+offset, strings.Clone(args[3])), "linsert")
 	return Int(s.value.Len() + 1), nil
 }
 
 // loadListSpan evaluates "key start stop".
-func loadListSpan(tx Tx, args []string) (slot[list], span, error) {
+func loadListSpan(tx Tx, args []string) (typedKey[list], indexSpan, error) {
 	r, err := parseIndexRange(args[1], args[2])
 	if err != nil {
-		return slot[list]{}, span{}, err
+		return typedKey[list]{}, indexSpan{}, err
 	}
-	s, err := load[list](tx, args[0])
+	s, err := loadKey[list](tx, args[0])
 	return s, r.resolve(s.value.Len()), err
 }
 
@@ -190,7 +190,7 @@ func lrange(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	elements, err := s.value.items.read(tx, part)
+	elements, err := s.value.items.readSpan(tx, part)
 	return arrayOf(elements, Bulk), err
 }
 
@@ -203,16 +203,16 @@ func ltrim(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s.save(l, "ltrim")
+	s.storeValue(l, "ltrim")
 	return OK(), nil
 }
 
 func lrem(tx Tx, args []string) (Reply, error) {
-	count, err := parseNegatable(args[1])
+	count, err := parseNegatableInt(args[1])
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[list](tx, args[0])
+	s, err := loadKey[list](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
@@ -225,7 +225,7 @@ func lrem(tx Tx, args []string) (Reply, error) {
 	for _, i := range slices.Backward(indexes) {
 		l = l.remove(i)
 	}
-	s.save(l, "lrem")
+	s.storeValue(l, "lrem")
 	return Int(len(indexes)), nil
 }
 
@@ -235,19 +235,19 @@ func parseLpos(args []string) (q listSearch, hasCount bool, err error) {
 		if len(args) == 1 {
 			return q, false, ErrSyntax
 		}
-		switch keyword(args[0]) {
+		switch normalizeKeyword(args[0]) {
 		case "rank":
 			var rank int64
-			if rank, err = parseNegatable(args[1]); err == nil && rank == 0 {
+			if rank, err = parseNegatableInt(args[1]); err == nil && rank == 0 {
 				err = Error("ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... " +
 					"or use negative to start from the end of the list")
 			}
 			q.from, q.skip = rank < 0, max(rank, -rank)-1
 		case "count":
 			hasCount = true
-			q.count, err = parseAtLeast(args[1], 0, "ERR COUNT can't be negative")
+			q.count, err = parseIntAtLeast(args[1], 0, "ERR COUNT can't be negative")
 		case "maxlen":
-			q.maxLen, err = parseAtLeast(args[1], 0, "ERR MAXLEN can't be negative")
+			q.maxLen, err = parseIntAtLeast(args[1], 0, "ERR MAXLEN can't be negative")
 		default:
 			err = ErrSyntax
 		}
@@ -260,7 +260,7 @@ func lpos(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[list](tx, args[0])
+	s, err := loadKey[list](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}

@@ -28,8 +28,8 @@ func ParseInt(s string) (int64, error) {
 	return n, nil
 }
 
-// parseAtLeast returns the same error for a malformed number and for one that is too small.
-func parseAtLeast(s string, minimum int64, invalid Error) (int64, error) {
+// parseIntAtLeast returns the same error for a malformed number and for one that is too small.
+func parseIntAtLeast(s string, minimum int64, invalid Error) (int64, error) {
 	n, err := ParseInt(s)
 	if err != nil || n < minimum {
 		return 0, invalid
@@ -37,7 +37,7 @@ func parseAtLeast(s string, minimum int64, invalid Error) (int64, error) {
 	return n, nil
 }
 
-func parseBetween(s string, minimum, maximum int64) (int64, error) {
+func parseIntBetween(s string, minimum, maximum int64) (int64, error) {
 	n, err := ParseInt(s)
 	if err == nil && (n < minimum || n > maximum) {
 		return 0, Error(fmt.Sprintf("ERR value is out of range, value must between %d and %d", minimum, maximum))
@@ -45,8 +45,10 @@ func parseBetween(s string, minimum, maximum int64) (int64, error) {
 	return n, err
 }
 
-// parseNegatable parses an integer whose sign selects a mode, so that its absolute value must not overflow.
-func parseNegatable(s string) (int64, error) { return parseBetween(s, -math.MaxInt64, math.MaxInt64) }
+// parseNegatableInt parses an integer whose sign selects a mode, so that its absolute value must not overflow.
+func parseNegatableInt(s string) (int64, error) {
+	return parseIntBetween(s, -math.MaxInt64, math.MaxInt64)
+}
 
 func addInts(a, b int64) (int64, error) {
 	if b > 0 && a > math.MaxInt64-b || b < 0 && a < math.MinInt64-b {

@@ -12,29 +12,43 @@ import (
 func popCommands() []Command {
 	allButLast := KeySpec{First: 1, Last: -2, Step: 1}
 	return []Command{
-		{Name: "blmove", Arity: 6, Flags: Write, Keys: twoKeys, Run: lmove, Timeout: lastTimeout},
-		{Name: "blmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: blmpop, Timeout: firstTimeout},
-		{Name: "blpop", Arity: -3, Flags: Write, Keys: allButLast, Run: with(bpop, head), Timeout: lastTimeout},
-		{Name: "brpop", Arity: -3, Flags: Write, Keys: allButLast, Run: with(bpop, tail), Timeout: lastTimeout},
-		{Name: "brpoplpush", Arity: 4, Flags: Write, Keys: twoKeys, Run: rpoplpush, Timeout: lastTimeout},
-		{Name: "bzmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: bzmpop, Timeout: firstTimeout},
-		{Name: "bzpopmax", Arity: -3, Flags: Write, Keys: allButLast, Run: with(bzpop, tail), Timeout: lastTimeout},
-		{Name: "bzpopmin", Arity: -3, Flags: Write, Keys: allButLast, Run: with(bzpop, head), Timeout: lastTimeout},
+		{Name: "blmove", Arity: 6, Flags: Write, Keys: twoKeys, Run: lmove, Timeout: parseTrailingTimeout},
+		{Name: "blmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: blmpop, Timeout: parseLeadingTimeout},
+		{
+			Name: "blpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindVariant(blockingListPop,
+				head), Timeout: parseTrailingTimeout,
+		},
+		{
+			Name: "brpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindVariant(blockingListPop,
+				tail), Timeout: parseTrailingTimeout,
+		},
+		{Name: "brpoplpush", Arity: 4, Flags: Write, Keys: twoKeys, Run: rpoplpush, Timeout: parseTrailingTimeout},
+		{Name: "bzmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: bzmpop, Timeout: parseLeadingTimeout},
+		{
+			Name: "bzpopmax", Arity: -3, Flags: Write, Keys: allButLast, Run: bindVariant(bzpop,
+				tail), Timeout: parseTrailingTimeout,
+		},
+		{
+			Name: "bzpopmin", Arity: -3, Flags: Write, Keys: allButLast, Run: bindVariant(bzpop,
+				head), Timeout: parseTrailingTimeout,
+		},
 		{Name: "lmove", Arity: 5, Flags: Write, Keys: twoKeys, Run: lmove},
-		{Name: "lmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: with(lmpop, "0")},
-		{Name: "lpop", Arity: -2, Flags: Write, Keys: oneKey, Run: with(pop, head)},
-		{Name: "rpop", Arity: -2, Flags: Write, Keys: oneKey, Run: with(pop, tail)},
+		{Name: "lmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: bindVariant(lmpop, "0")},
+		{Name: "lpop", Arity: -2, Flags: Write, Keys: oneKey, Run: bindVariant(listPop, head)},
+		{Name: "rpop", Arity: -2, Flags: Write, Keys: oneKey, Run: bindVariant(listPop, tail)},
 		{Name: "rpoplpush", Arity: 3, Flags: Write, Keys: twoKeys, Run: rpoplpush},
-		{Name: "zmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: with(zmpop, "0")},
-		{Name: "zpopmax", Arity: -2, Flags: Write, Keys: oneKey, Run: with(zpop, tail)},
-		{Name: "zpopmin", Arity: -2, Flags: Write, Keys: oneKey, Run: with(zpop, head)},
+		{Name: "zmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: bindVariant(zmpop, "0")},
+		{Name: "zpopmax", Arity: -2, Flags: Write, Keys: oneKey, Run: bindVariant(zpop, tail)},
+		{Name: "zpopmin", Arity: -2, Flags: Write, Keys: oneKey, Run: bindVariant(zpop, head)},
 	}
 }
 
 const errNumKeys Error = "ERR numkeys should be greater than 0"
 
-func firstTimeout(args []string) (time.Duration, error) { return parseTimeout(args[0]) }
-func lastTimeout(args []string) (time.Duration, error)  { return parseTimeout(args[len(args)-1]) }
+func parseLeadingTimeout(args []string) (time.Duration, error) { return parseTimeout(args[0]) }
+func parseTrailingTimeout(args []string) (time.Duration, error) {
+	return parseTimeout(args[len(args)-1])
+}
 
 // parseTimeout rounds seconds up to milliseconds, and limits them to a century so that deadlines do not overflow.
 func parseTimeout(arg string) (time.Duration, error) {
@@ -59,17 +73,17 @@ func parsePopCount(args []string) (int64, error) {
 	case 0:
 		return 1, nil
 	case 1:
-		return parseAtLeast(args[0], 0, errNegative)
+		return parseIntAtLeast(args[0], 0, errNegative)
 	}
 	return 0, ErrSyntax
 }
 
-func parseSide(t Type, arg string) (side, error) {
+func parseSide(t Type, arg string) (headOrTail, error) {
 	names := []string{"left", "right"}
 	if t == TypeSortedSet {
 		names = []string{"min", "max"}
 	}
-	i := slices.Index(names, keyword(arg))
+	i := slices.Index(names, normalizeKeyword(arg))
 	if i < 0 {
 		return head, ErrSyntax
 	}
@@ -79,13 +93,13 @@ func parseSide(t Type, arg string) (side, error) {
 // popRequest pops from the first of several keys that exists.
 type popRequest struct {
 	keys  []string
-	end   side
+	end   headOrTail
 	count int64
 }
 
 // parseMultiPop parses "numkeys key... side [COUNT count]", and validates the timeout.
 func parseMultiPop(t Type, timeout string, args []string) (r popRequest, err error) {
-	n, err := parseAtLeast(args[0], 1, errNumKeys)
+	n, err := parseIntAtLeast(args[0], 1, errNumKeys)
 	if err != nil {
 		return r, err
 	}
@@ -97,8 +111,8 @@ func parseMultiPop(t Type, timeout string, args []string) (r popRequest, err err
 		return r, err
 	}
 	options := args[2+n:]
-	if len(options) >= 2 && keyword(options[0]) == "count" {
-		if r.count, err = parseAtLeast(options[1], 1, "ERR count should be greater than 0"); err != nil {
+	if len(options) >= 2 && normalizeKeyword(options[0]) == "count" {
+		if r.count, err = parseIntAtLeast(options[1], 1, "ERR count should be greater than 0"); err != nil {
 			return r, err
 		}
 		options = options[2:]
@@ -110,41 +124,43 @@ func parseMultiPop(t Type, timeout string, args []string) (r popRequest, err err
 	return r, err
 }
 
-// span returns the indexes to pop from n elements.
-func (r popRequest) span(n int) span { return span{0, atMost(r.count, n)}.from(r.end, n) }
+// indexSpan returns the indexes to pop from n elements.
+func (r popRequest) indexSpan(n int) indexSpan {
+	return indexSpan{0, clampCount(r.count, n)}.relativeToHead(r.end, n)
+}
 
-// fromList returns the key as it was before, and the popped elements.
-func (r popRequest) fromList(tx Tx) (slot[list], []string, error) {
-	s, err := loadFirst[list](tx, r.keys)
+// popFromList returns the key as it was before, and the popped elements.
+func (r popRequest) popFromList(tx Tx) (typedKey[list], []string, error) {
+	s, err := loadFirstExisting[list](tx, r.keys)
 	if err != nil {
 		return s, nil, err
 	}
-	part := r.span(s.value.Len())
-	elements, err := s.value.items.read(tx, part)
+	part := r.indexSpan(s.value.Len())
+	elements, err := s.value.items.readSpan(tx, part)
 	if len(elements) > 0 {
-		s.save(s.value.removeSpan(part), r.end.pick("lpop", "rpop"))
+		s.storeValue(s.value.removeSpan(part), r.end.pick("lpop", "rpop"))
 	}
-	return s, orderFrom(r.end, elements), err
+	return s, reverseIfTail(r.end, elements), err
 }
 
-func (r popRequest) fromSortedSet(tx Tx) (slot[sortedSet], []scored, error) {
-	s, err := loadFirst[sortedSet](tx, r.keys)
+func (r popRequest) popFromSortedSet(tx Tx) (typedKey[sortedSet], []scoredMember, error) {
+	s, err := loadFirstExisting[sortedSet](tx, r.keys)
 	if err != nil {
 		return s, nil, err
 	}
-	members, err := removeRanks(tx, s, r.span(s.value.Len()), r.end.pick("zpopmin", "zpopmax"))
-	return s, orderFrom(r.end, members), err
+	members, err := removeRanks(tx, s, r.indexSpan(s.value.Len()), r.end.pick("zpopmin", "zpopmax"))
+	return s, reverseIfTail(r.end, members), err
 }
 
-// orderFrom reverses ascending items in place if they are wanted from the tail.
-func orderFrom[T any](end side, items []T) []T {
+// reverseIfTail reverses ascending items in place if they are wanted from the tail.
+func reverseIfTail[T any](end headOrTail, items []T) []T {
 	if end == tail {
 		slices.Reverse(items)
 	}
 	return items
 }
 
-func pop(end side, tx Tx, args []string) (Reply, error) {
+func listPop(end headOrTail, tx Tx, args []string) (Reply, error) {
 	if len(args) > 2 {
 		return Reply{}, arityError(end.pick("lpop", "rpop"))
 	}
@@ -152,7 +168,7 @@ func pop(end side, tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, elements, err := popRequest{args[:1], end, count}.fromList(tx)
+	s, elements, err := popRequest{args[:1], end, count}.popFromList(tx)
 	switch {
 	case err != nil || !s.exists && len(args) == 1:
 		return Reply{}, err
@@ -164,11 +180,11 @@ func pop(end side, tx Tx, args []string) (Reply, error) {
 	return arrayOf(elements, Bulk), nil
 }
 
-func bpop(end side, tx Tx, args []string) (Reply, error) {
-	if _, err := lastTimeout(args); err != nil {
+func blockingListPop(end headOrTail, tx Tx, args []string) (Reply, error) {
+	if _, err := parseTrailingTimeout(args); err != nil {
 		return Reply{}, err
 	}
-	s, elements, err := popRequest{args[:len(args)-1], end, 1}.fromList(tx)
+	s, elements, err := popRequest{args[:len(args)-1], end, 1}.popFromList(tx)
 	if len(elements) == 0 {
 		return nullArray(), err
 	}
@@ -182,7 +198,7 @@ func lmpop(timeout string, tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, elements, err := r.fromList(tx)
+	s, elements, err := r.popFromList(tx)
 	if len(elements) == 0 {
 		return nullArray(), err
 	}
@@ -199,50 +215,50 @@ func lmove(tx Tx, args []string) (Reply, error) {
 	to, toErr := parseSide(TypeList, args[3])
 	err := cmp.Or(fromErr, toErr)
 	if err == nil && len(args) > 4 {
-		_, err = lastTimeout(args)
+		_, err = parseTrailingTimeout(args)
 	}
 	if err != nil {
 		return Reply{}, err
 	}
-	source, err := load[list](tx, args[0])
+	source, err := loadKey[list](tx, args[0])
 	if err != nil || !source.exists {
 		return Reply{}, err
 	}
-	target, err := load[list](tx, args[1])
+	target, err := loadKey[list](tx, args[1])
 	if err != nil {
 		return Reply{}, err
 	}
-	i := span{0, 1}.from(from, source.value.Len()).start
+	i := indexSpan{0, 1}.relativeToHead(from, source.value.Len()).start
 	element, rest := source.value.items.at(i), source.value.remove(i)
 	if source.key == target.key {
 		target.value = rest
 	}
-	pushed := target.value.insert(span{}.from(to, target.value.Len()).start, element)
+	pushed := target.value.insert(indexSpan{}.relativeToHead(to, target.value.Len()).start, element)
 	if source.key == target.key {
 		rest = pushed
 	}
-	target.save(pushed, to.pick("lpush", "rpush"))
-	source.save(rest, from.pick("lpop", "rpop"))
+	target.storeValue(pushed, to.pick("lpush", "rpush"))
+	source.storeValue(rest, from.pick("lpop", "rpop"))
 	return Bulk(element), nil
 }
 
-func zpop(end side, tx Tx, args []string) (Reply, error) {
+func zpop(end headOrTail, tx Tx, args []string) (Reply, error) {
 	count, err := parsePopCount(args[1:])
 	if err != nil {
 		return Reply{}, err
 	}
-	_, members, err := popRequest{args[:1], end, count}.fromSortedSet(tx)
+	_, members, err := popRequest{args[:1], end, count}.popFromSortedSet(tx)
 	if len(args) == 1 {
-		return membersReply(members, true).as(KindArray), err
+		return membersReply(members, true).withKind(KindArray), err
 	}
 	return membersReply(members, true), err
 }
 
-func bzpop(end side, tx Tx, args []string) (Reply, error) {
-	if _, err := lastTimeout(args); err != nil {
+func bzpop(end headOrTail, tx Tx, args []string) (Reply, error) {
+	if _, err := parseTrailingTimeout(args); err != nil {
 		return Reply{}, err
 	}
-	s, members, err := popRequest{args[:len(args)-1], end, 1}.fromSortedSet(tx)
+	s, members, err := popRequest{args[:len(args)-1], end, 1}.popFromSortedSet(tx)
 	if len(members) == 0 {
 		return nullArray(), err
 	}
@@ -256,9 +272,10 @@ func zmpop(timeout string, tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, members, err := r.fromSortedSet(tx)
+	s, members, err := r.popFromSortedSet(tx)
 	if len(members) == 0 {
 		return nullArray(), err
 	}
-	return Array(Key(s.key), arrayOf(members, func(m scored) Reply { return Array(m.nameReply(), m.scoreReply()) })), nil
+	return Array(Key(s.key),
+		arrayOf(members, func(m scoredMember) Reply { return Array(m.nameReply(), m.scoreReply()) })), nil
 }

@@ -21,10 +21,10 @@ func pubsubCommands() []Command {
 	}
 }
 
-// subscriptions has one hash for each server.
-type subscriptions []Hash
+// subscriberCounts has one hash for each server.
+type subscriberCounts []Hash
 
-func loadSubscriptions(tx Tx, prefix string) (all subscriptions) {
+func loadSubscriptions(tx Tx, prefix string) (all subscriberCounts) {
 	system := tx.Select(SystemDatabase)
 	servers := slices.Collect(orEmpty[sortedSet](system.Get(PubSubServers).Value).Elements())
 	for server := range slices.Chunk(servers, 2) {
@@ -33,7 +33,7 @@ func loadSubscriptions(tx Tx, prefix string) (all subscriptions) {
 	return all
 }
 
-func (s subscriptions) count(name string) (sum int64) {
+func (s subscriberCounts) count(name string) (sum int64) {
 	for _, counts := range s {
 		if count, ok := counts.Get(name); ok {
 			n, _ := ParseInt(count)
@@ -44,7 +44,7 @@ func (s subscriptions) count(name string) (sum int64) {
 }
 
 // names returns the distinct names in ascending order. It charges for matching each with the operand.
-func (s subscriptions) names(tx Tx, operand string) ([]string, error) {
+func (s subscriberCounts) names(tx Tx, operand string) ([]string, error) {
 	names := map[string]bool{}
 	for _, counts := range s {
 		for name := range counts.All() {
@@ -79,7 +79,7 @@ func MatchChannel(pattern, channel string) bool {
 }
 
 func pubsub(tx Tx, args []string) (Reply, error) {
-	switch name, rest := keyword(args[0]), args[1:]; name {
+	switch name, rest := normalizeKeyword(args[0]), args[1:]; name {
 	case "channels":
 		if len(rest) > 1 {
 			return Reply{}, Error("ERR unknown subcommand or wrong number of arguments for '" + args[0] + "'. Try PUBSUB HELP.")
@@ -89,28 +89,28 @@ func pubsub(tx Tx, args []string) (Reply, error) {
 		return arrayOf(names, Bulk), err
 	case "numsub":
 		channels := loadSubscriptions(tx, PubSubChannels)
-		return pairsOf(rest, Bulk, func(name string) Reply { return Int(channels.count(name)) }).as(KindArray), nil
+		return pairsOf(rest, Bulk, func(name string) Reply { return Int(channels.count(name)) }).withKind(KindArray), nil
 	case "numpat":
 		names, err := loadSubscriptions(tx, PubSubPatterns).names(tx, "")
 		return Int(len(names)), err
 	default:
-		return Reply{}, unsupportedOption(name)
+		return Reply{}, unsupportedOptionError(name)
 	}
 }
 
 // checkPubSubArity returns the errors that Redis reports before it queues the command in a transaction.
 func checkPubSubArity(args []string) error {
-	switch name := keyword(args[0]); {
+	switch name := normalizeKeyword(args[0]); {
 	case name == "numpat" && len(args) > 1:
 		return arityError("pubsub|numpat")
 	case slices.Contains([]string{"channels", "numsub", "numpat", "shardchannels", "shardnumsub", "help"}, name):
 		return nil
 	}
-	return UnknownSubcommand("pubsub", args[0])
+	return UnknownSubcommandError("pubsub", args[0])
 }
 
-// UnknownSubcommand returns the [Error] of Redis for a subcommand that does not exist.
-func UnknownSubcommand(command, subcommand string) error {
+// UnknownSubcommandError returns the [Error] of Redis for a subcommand that does not exist.
+func UnknownSubcommandError(command, subcommand string) error {
 	subcommand = strings.NewReplacer("\r", " ", "\n", " ").Replace(subcommand[:min(len(subcommand), 128)])
 	return Error("ERR unknown subcommand '" + subcommand + "'. Try " + strings.ToUpper(command) + " HELP.")
 }

@@ -9,18 +9,18 @@ import (
 // rangeCommands select members of a sorted set by rank, score or name.
 func rangeCommands() []Command {
 	return []Command{
-		{Name: "zcount", Arity: 4, Keys: oneKey, Run: with(zcount, byScore)},
-		{Name: "zlexcount", Arity: 4, Keys: oneKey, Run: with(zcount, byLex)},
-		{Name: "zrange", Arity: -4, Keys: oneKey, Run: with(zrange, rangeQuery{})},
-		{Name: "zrangebylex", Arity: -4, Keys: oneKey, Run: with(zrange, rangeQuery{by: byLex})},
-		{Name: "zrangebyscore", Arity: -4, Keys: oneKey, Run: with(zrange, rangeQuery{by: byScore})},
+		{Name: "zcount", Arity: 4, Keys: oneKey, Run: bindVariant(zcount, byScore)},
+		{Name: "zlexcount", Arity: 4, Keys: oneKey, Run: bindVariant(zcount, byLex)},
+		{Name: "zrange", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{})},
+		{Name: "zrangebylex", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byLex})},
+		{Name: "zrangebyscore", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byScore})},
 		{Name: "zrangestore", Arity: -5, Flags: Write, Keys: twoKeys, Run: zrangestore},
-		{Name: "zremrangebylex", Arity: 4, Flags: Write, Keys: oneKey, Run: with(zremrange, byLex)},
-		{Name: "zremrangebyrank", Arity: 4, Flags: Write, Keys: oneKey, Run: with(zremrange, byRank)},
-		{Name: "zremrangebyscore", Arity: 4, Flags: Write, Keys: oneKey, Run: with(zremrange, byScore)},
-		{Name: "zrevrange", Arity: -4, Keys: oneKey, Run: with(zrange, rangeQuery{by: byRank, from: tail})},
-		{Name: "zrevrangebylex", Arity: -4, Keys: oneKey, Run: with(zrange, rangeQuery{by: byLex, from: tail})},
-		{Name: "zrevrangebyscore", Arity: -4, Keys: oneKey, Run: with(zrange, rangeQuery{by: byScore, from: tail})},
+		{Name: "zremrangebylex", Arity: 4, Flags: Write, Keys: oneKey, Run: bindVariant(zremrange, byLex)},
+		{Name: "zremrangebyrank", Arity: 4, Flags: Write, Keys: oneKey, Run: bindVariant(zremrange, byRank)},
+		{Name: "zremrangebyscore", Arity: 4, Flags: Write, Keys: oneKey, Run: bindVariant(zremrange, byScore)},
+		{Name: "zrevrange", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byRank, from: tail})},
+		{Name: "zrevrangebylex", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byLex, from: tail})},
+		{Name: "zrevrangebyscore", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byScore, from: tail})},
 	}
 }
 
@@ -32,33 +32,33 @@ const (
 	byLex   rangeKind = "bylex"
 )
 
-// bound reports whether a member lies after one end of a range.
-type bound func(scored) bool
+// rangeBound reports whether a member lies after one end of a range.
+type rangeBound func(scoredMember) bool
 
-func parseScoreBound(arg string, end side) (bound, error) {
+func parseScoreBound(arg string, end headOrTail) (rangeBound, error) {
 	arg, exclusive := strings.CutPrefix(arg, "(")
 	f, ok := scanFloat(strings.TrimLeft(cmp.Or(arg, "0"), " \t\n\v\f\r")) // strtod, without the checks for scores
 	if !ok {
 		return nil, Error("ERR min or max is not a float")
 	}
 	equalIsAfter := exclusive == (end == tail)
-	return func(m scored) bool { return m.score > f.value || equalIsAfter && m.score == f.value }, nil
+	return func(m scoredMember) bool { return m.score > f.value || equalIsAfter && m.score == f.value }, nil
 }
 
-func parseLexBound(arg string, end side) (bound, error) {
+func parseLexBound(arg string, end headOrTail) (rangeBound, error) {
 	if arg == "-" || arg == "+" {
-		return func(scored) bool { return arg == "-" }, nil
+		return func(scoredMember) bool { return arg == "-" }, nil
 	}
 	if arg == "" || arg[0] != '(' && arg[0] != '[' {
 		return nil, Error("ERR min or max not valid string range item")
 	}
 	equalIsAfter := (arg[0] == '(') == (end == tail)
-	return func(m scored) bool { return m.name > arg[1:] || equalIsAfter && m.name == arg[1:] }, nil
+	return func(m scoredMember) bool { return m.name > arg[1:] || equalIsAfter && m.name == arg[1:] }, nil
 }
 
-// load evaluates "key min max" to a span of ranks.
-func (by rangeKind) load(tx Tx, args []string) (slot[sortedSet], span, error) {
-	s, typeErr := load[sortedSet](tx, args[0])
+// loadRankSpan evaluates "key min max" to a span of ranks.
+func (by rangeKind) loadRankSpan(tx Tx, args []string) (typedKey[sortedSet], indexSpan, error) {
+	s, typeErr := loadKey[sortedSet](tx, args[0])
 	parse := parseScoreBound
 	switch by {
 	case byRank:
@@ -70,24 +70,24 @@ func (by rangeKind) load(tx Tx, args []string) (slot[sortedSet], span, error) {
 	lower, lowerErr := parse(args[1], head)
 	upper, upperErr := parse(args[2], tail)
 	if err := cmp.Or(lowerErr, upperErr, typeErr); err != nil {
-		return s, span{}, err
+		return s, indexSpan{}, err
 	}
 	// Names are not sorted if the scores differ. Redis leaves the result unspecified, but replicas must agree on it, and
 	// that of tree.search would depend on the shape of the tree.
-	search := func(after bound) int {
+	search := func(after rangeBound) int {
 		return sort.Search(s.value.Len(), func(i int) bool { return after(s.value.ranks.at(i)) })
 	}
 	start := search(lower)
-	return s, span{start, max(start, search(upper))}, nil
+	return s, indexSpan{start, max(start, search(upper))}, nil
 }
 
 func zcount(by rangeKind, tx Tx, args []string) (Reply, error) {
-	_, ranks, err := by.load(tx, args)
+	_, ranks, err := by.loadRankSpan(tx, args)
 	return Int(ranks.len()), err
 }
 
 func zremrange(by rangeKind, tx Tx, args []string) (Reply, error) {
-	s, ranks, err := by.load(tx, args)
+	s, ranks, err := by.loadRankSpan(tx, args)
 	if err != nil {
 		return Reply{}, err
 	}
@@ -95,23 +95,23 @@ func zremrange(by rangeKind, tx Tx, args []string) (Reply, error) {
 	return Int(len(removed)), err
 }
 
-func removeRanks(tx Tx, s slot[sortedSet], ranks span, event string) ([]scored, error) {
+func removeRanks(tx Tx, s typedKey[sortedSet], ranks indexSpan, event string) ([]scoredMember, error) {
 	z := s.value
-	members, err := z.ranks.read(tx, ranks)
+	members, err := z.ranks.readSpan(tx, ranks)
 	if len(members) == 0 {
 		return nil, err
 	}
 	for _, m := range members {
 		z = z.remove(m.name)
 	}
-	s.save(z, event)
+	s.storeValue(z, event)
 	return members, nil
 }
 
 // rangeQuery holds the options of ZRANGE. Its older variants preset by and from, and have no options for them.
 type rangeQuery struct {
 	by                rangeKind
-	from              side
+	from              headOrTail
 	store, withScores bool
 	offset, count     int64 // a negative count means all
 }
@@ -120,7 +120,7 @@ func (q *rangeQuery) parse(args []string) error {
 	preset := q.by != ""
 	q.count = -1
 	for i := 0; i < len(args); i++ {
-		switch option := keyword(args[i]); {
+		switch option := normalizeKeyword(args[i]); {
 		case option == "withscores" && !q.store:
 			q.withScores = true
 		case option == "limit" && i+2 < len(args):
@@ -147,36 +147,36 @@ func (q *rangeQuery) parse(args []string) error {
 	return nil
 }
 
-// limit applies the direction and LIMIT to the span that load found among n members.
-func (q *rangeQuery) limit(ranks span, n int) span {
+// applyLimit applies the direction and LIMIT to the span that load found among n members.
+func (q *rangeQuery) applyLimit(ranks indexSpan, n int) indexSpan {
 	if q.by == byRank {
-		return ranks.from(q.from, n)
+		return ranks.relativeToHead(q.from, n)
 	}
 	if q.offset < 0 {
-		return span{}
+		return indexSpan{}
 	}
-	ranks = ranks.from(q.from, n)
-	ranks.start += atMost(q.offset, ranks.len())
+	ranks = ranks.relativeToHead(q.from, n)
+	ranks.start += clampCount(q.offset, ranks.len())
 	if q.count >= 0 {
-		ranks.end = ranks.start + atMost(q.count, ranks.len())
+		ranks.end = ranks.start + clampCount(q.count, ranks.len())
 	}
-	return ranks.from(q.from, n)
+	return ranks.relativeToHead(q.from, n)
 }
 
 // run evaluates "key start stop [option...]".
-func (q *rangeQuery) run(tx Tx, args []string) ([]scored, error) {
+func (q *rangeQuery) run(tx Tx, args []string) ([]scoredMember, error) {
 	if err := q.parse(args[3:]); err != nil {
 		return nil, err
 	}
 	if q.from == tail && q.by != byRank {
 		args = []string{args[0], args[2], args[1]}
 	}
-	s, ranks, err := q.by.load(tx, args)
+	s, ranks, err := q.by.loadRankSpan(tx, args)
 	if err != nil {
 		return nil, err
 	}
-	members, err := s.value.ranks.read(tx, q.limit(ranks, s.value.Len()))
-	return orderFrom(q.from, members), err
+	members, err := s.value.ranks.readSpan(tx, q.applyLimit(ranks, s.value.Len()))
+	return reverseIfTail(q.from, members), err
 }
 
 func zrange(q rangeQuery, tx Tx, args []string) (Reply, error) {
@@ -193,7 +193,7 @@ func zrangestore(tx Tx, args []string) (Reply, error) {
 	return storeSortedSet(tx, args[0], members, "zrangestore")
 }
 
-func storeSortedSet(tx Tx, key string, members []scored, event string) (Reply, error) {
+func storeSortedSet(tx Tx, key string, members []scoredMember, event string) (Reply, error) {
 	var z sortedSet
 	for _, m := range members {
 		if err := m.charge(tx); err != nil {

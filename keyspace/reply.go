@@ -58,8 +58,8 @@ func OK() Reply { return Status("OK") }
 // Status returns a simple string.
 func Status(s string) Reply { return Reply{Kind: KindStatus, Str: s} }
 
-// Fail returns the error reply for an [Error].
-func Fail(err error) Reply { return Reply{Kind: KindError, Str: err.Error()} }
+// ErrorReply returns the error reply for an [Error].
+func ErrorReply(err error) Reply { return Reply{Kind: KindError, Str: err.Error()} }
 
 // Int returns an integer.
 func Int[N int | int64](n N) Reply { return Reply{Kind: KindInt, Int: int64(n)} }
@@ -88,15 +88,15 @@ func (r Reply) Size() int {
 	return size
 }
 
-// boolInt returns 1 or 0, which data commands use even in RESP3.
-func boolInt(b bool) Reply {
+// boolAsIntReply returns 1 or 0, which data commands use even in RESP3.
+func boolAsIntReply(b bool) Reply {
 	if b {
 		return Int(1)
 	}
 	return Int(0)
 }
 
-func double(f float64) Reply { return Reply{Kind: KindDouble, Str: FormatFloat(f)} }
+func doubleReply(f float64) Reply { return Reply{Kind: KindDouble, Str: FormatFloat(f)} }
 
 func nullArray() Reply { return Reply{Kind: KindNullArray} }
 
@@ -125,7 +125,7 @@ func pairsOf[T any](items []T, first, second func(T) Reply) Reply {
 	return Reply{Kind: KindPairs, Elems: elems}
 }
 
-func (r Reply) as(kind Kind) Reply {
+func (r Reply) withKind(kind Kind) Reply {
 	r.Kind = kind
 	return r
 }

@@ -15,11 +15,11 @@ func randomMembers[V samplable](option string, tx Tx, args []string) (Reply, err
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[V](tx, args[0])
+	s, err := loadKey[V](tx, args[0])
 	if err != nil || len(args) == 1 && !s.exists {
 		return Reply{}, err
 	}
-	indexes, err := sample(tx, s.value.Len(), count)
+	indexes, err := sampleIndexes(tx, s.value.Len(), count)
 	switch {
 	case err != nil:
 		return Reply{}, err
@@ -35,13 +35,13 @@ func parseSampleCount(option string, args []string) (int64, error) {
 	if len(args) == 0 {
 		return 1, nil
 	}
-	count, err := parseNegatable(args[0])
+	count, err := parseNegatableInt(args[0])
 	switch {
 	case len(args) > 1 && option == "":
 		return 0, ErrSyntax
 	case err != nil || len(args) == 1:
 		return count, err
-	case len(args) > 2 || keyword(args[1]) != option:
+	case len(args) > 2 || normalizeKeyword(args[1]) != option:
 		return 0, ErrSyntax
 	case max(count, -count) > math.MaxInt64/2:
 		return 0, Error("ERR value is out of range")
@@ -49,8 +49,8 @@ func parseSampleCount(option string, args []string) (int64, error) {
 	return count, nil
 }
 
-// sample returns random indexes below n: up to count distinct ones, or exactly -count independent ones.
-func sample(tx Tx, n int, count int64) ([]int, error) {
+// sampleIndexes returns random indexes below n: up to count distinct ones, or exactly -count independent ones.
+func sampleIndexes(tx Tx, n int, count int64) ([]int, error) {
 	if n == 0 {
 		return nil, nil
 	}

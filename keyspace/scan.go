@@ -26,7 +26,7 @@ func parseCursor(arg string) (uint64, error) {
 func parseScan(scanned Type, cursor uint64, args []string) (scanOptions, error) {
 	o := scanOptions{cursor: cursor, count: 10, pattern: "*"}
 	for i := 0; i < len(args); i++ {
-		switch option, more := keyword(args[i]), i+1 < len(args); {
+		switch option, more := normalizeKeyword(args[i]), i+1 < len(args); {
 		case option == "count" && more:
 			i++
 			count, err := ParseInt(args[i])
@@ -36,7 +36,7 @@ func parseScan(scanned Type, cursor uint64, args []string) (scanOptions, error) 
 			if count < 1 {
 				return o, ErrSyntax
 			}
-			o.count = atMost(count, 1<<24)
+			o.count = clampCount(count, 1<<24)
 		case option == "match" && more:
 			i++
 			o.pattern = args[i]
@@ -57,7 +57,7 @@ func parseScan(scanned Type, cursor uint64, args []string) (scanOptions, error) 
 // parseType maps an unknown name to a Type that no value has.
 func parseType(name string) Type {
 	t := TypeString
-	for t <= TypeSortedSet && t.String() != keyword(name) {
+	for t <= TypeSortedSet && t.String() != normalizeKeyword(name) {
 		t++
 	}
 	return t
@@ -82,7 +82,7 @@ func scan(tx Tx, args []string) (Reply, error) {
 type scannable interface {
 	collection
 	All() iter.Seq2[string, string]
-	page(o scanOptions) (entries iter.Seq2[string, string], next uint64)
+	scanPage(o scanOptions) (entries iter.Seq2[string, string], next uint64)
 }
 
 // maxSinglePage is the Size up to which a small collection is returned whole and in order, like a listpack in Redis.
@@ -93,7 +93,7 @@ func scanCollection[V scannable](tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[V](tx, args[0])
+	s, err := loadKey[V](tx, args[0])
 	if err != nil || !s.exists {
 		return scanReply(0, Array()), err
 	}
@@ -107,7 +107,7 @@ func scanCollection[V scannable](tx Tx, args []string) (Reply, error) {
 func scanPage(tx Tx, c scannable, o scanOptions) (Reply, error) {
 	entries, next := c.All(), uint64(0)
 	if c.Len() > maxSmall || c.Size() > maxSinglePage {
-		entries, next = c.page(o)
+		entries, next = c.scanPage(o)
 	}
 	var page []Reply
 	for name, value := range entries {
@@ -124,9 +124,9 @@ func scanPage(tx Tx, c scannable, o scanOptions) (Reply, error) {
 	return scanReply(next, Array(page...)), nil
 }
 
-// page returns about o.count entries whose hashes are not below the cursor. Entries with equal hashes share a page, so
-// an iteration returns every entry that exists throughout it.
-func (d dict[V]) page(o scanOptions, format func(V) string) (entries iter.Seq2[string, string], next uint64) {
+// scanPage returns about o.count entries whose hashes are not below the cursor. Entries with equal hashes share a page,
+// so an iteration returns every entry that exists throughout it.
+func (d dict[V]) scanPage(o scanOptions, format func(V) string) (entries iter.Seq2[string, string], next uint64) {
 	sorted := d.entries
 	if d.len() <= maxSmall {
 		sorted = d.sortedByHash()

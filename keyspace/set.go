@@ -8,15 +8,15 @@ import (
 
 func setCommands() []Command {
 	return []Command{
-		{Name: "sadd", Arity: -3, Flags: Write, Keys: oneKey, Run: onKey(sadd)},
-		{Name: "scard", Arity: 2, Keys: oneKey, Run: onKey(length[set])},
-		{Name: "sismember", Arity: 3, Keys: oneKey, Run: onKey(sismember)},
-		{Name: "smembers", Arity: 2, Keys: oneKey, Run: onKey(smembers)},
-		{Name: "smismember", Arity: -3, Keys: oneKey, Run: onKey(smismember)},
-		{Name: "smove", Arity: 4, Flags: Write, Keys: twoKeys, Run: onKey(smove)},
+		{Name: "sadd", Arity: -3, Flags: Write, Keys: oneKey, Run: withTypedKey(sadd)},
+		{Name: "scard", Arity: 2, Keys: oneKey, Run: withTypedKey(collectionLength[set])},
+		{Name: "sismember", Arity: 3, Keys: oneKey, Run: withTypedKey(sismember)},
+		{Name: "smembers", Arity: 2, Keys: oneKey, Run: withTypedKey(smembers)},
+		{Name: "smismember", Arity: -3, Keys: oneKey, Run: withTypedKey(smismember)},
+		{Name: "smove", Arity: 4, Flags: Write, Keys: twoKeys, Run: withTypedKey(smove)},
 		{Name: "spop", Arity: -2, Flags: Write | Random, Keys: oneKey, Run: spop},
-		{Name: "srandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: with(randomMembers[set], "")},
-		{Name: "srem", Arity: -3, Flags: Write, Keys: oneKey, Run: onKey(removeMembers[set]("srem"))},
+		{Name: "srandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: bindVariant(randomMembers[set], "")},
+		{Name: "srem", Arity: -3, Flags: Write, Keys: oneKey, Run: withTypedKey(removeMembers[set]("srem"))},
 		{Name: "sscan", Arity: -3, Keys: oneKey, Run: scanCollection[set]},
 	}
 }
@@ -40,8 +40,8 @@ func (s set) All() iter.Seq2[string, string] {
 	}
 }
 
-func (s set) page(o scanOptions) (iter.Seq2[string, string], uint64) {
-	return s.members.page(o, func(struct{}) string { return "" })
+func (s set) scanPage(o scanOptions) (iter.Seq2[string, string], uint64) {
+	return s.members.scanPage(o, func(struct{}) string { return "" })
 }
 
 func (s set) nameAt(i int) Reply { return entryName(s.members.entries.at(i)) }
@@ -101,37 +101,39 @@ func (s set) extend(members []string) (Value, error) {
 	return s, nil
 }
 
-func sadd(s slot[set], members []string) (Reply, error) {
+func sadd(s typedKey[set], members []string) (Reply, error) {
 	v := s.value
 	for _, member := range members {
 		v = v.add(member)
 	}
 	if v.Len() > s.value.Len() {
-		s.save(v, "sadd")
+		s.storeValue(v, "sadd")
 	}
 	return Int(v.Len() - s.value.Len()), nil
 }
 
-func sismember(s slot[set], args []string) (Reply, error) { return boolInt(s.value.has(args[0])), nil }
-
-func smismember(s slot[set], members []string) (Reply, error) {
-	return arrayOf(members, func(member string) Reply { return boolInt(s.value.has(member)) }), nil
+func sismember(s typedKey[set], args []string) (Reply, error) {
+	return boolAsIntReply(s.value.has(args[0])), nil
 }
 
-func smembers(s slot[set], _ []string) (Reply, error) {
-	entries, err := s.value.members.read(s.tx)
-	return arrayOf(entries, entryName).as(KindSet), err
+func smismember(s typedKey[set], members []string) (Reply, error) {
+	return arrayOf(members, func(member string) Reply { return boolAsIntReply(s.value.has(member)) }), nil
 }
 
-func smove(source slot[set], args []string) (Reply, error) {
+func smembers(s typedKey[set], _ []string) (Reply, error) {
+	entries, err := s.value.members.readAll(s.tx)
+	return arrayOf(entries, entryName).withKind(KindSet), err
+}
+
+func smove(source typedKey[set], args []string) (Reply, error) {
 	if !source.exists {
 		return Int(0), nil
 	}
-	target, err := load[set](source.tx, args[0])
+	target, err := loadKey[set](source.tx, args[0])
 	if found := source.value.has(args[1]); err != nil || !found || source.key == target.key {
-		return boolInt(found), err
+		return boolAsIntReply(found), err
 	}
-	source.save(source.value.remove(args[1]), "srem")
+	source.storeValue(source.value.remove(args[1]), "srem")
 	_, err = sadd(target, args[1:])
 	return Int(1), err
 }
@@ -141,11 +143,11 @@ func spop(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[set](tx, args[0])
+	s, err := loadKey[set](tx, args[0])
 	if err != nil || len(args) == 1 && !s.exists {
 		return Reply{}, err
 	}
-	indexes, err := sample(tx, s.value.Len(), count)
+	indexes, err := sampleIndexes(tx, s.value.Len(), count)
 	if err != nil {
 		return Reply{}, err
 	}
@@ -156,5 +158,5 @@ func spop(tx Tx, args []string) (Reply, error) {
 	if _, err = removeMembers[set]("spop")(s, members); len(args) == 1 {
 		return Bulk(members[0]), err
 	}
-	return arrayOf(members, Bulk).as(KindSet), err
+	return arrayOf(members, Bulk).withKind(KindSet), err
 }

@@ -10,50 +10,53 @@ import (
 
 func sortedSetCommands() []Command {
 	return []Command{
-		{Name: "zadd", Arity: -4, Flags: Write, Keys: oneKey, Run: with(zadd, zaddOptions{})},
-		{Name: "zcard", Arity: 2, Keys: oneKey, Run: onKey(length[sortedSet])},
-		{Name: "zincrby", Arity: 4, Flags: Write, Keys: oneKey, Run: with(zadd, zaddOptions{incr: true})},
-		{Name: "zmscore", Arity: -3, Keys: oneKey, Run: onKey(zmscore)},
-		{Name: "zrandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: with(randomMembers[sortedSet], "withscores")},
-		{Name: "zrank", Arity: -3, Keys: oneKey, Run: with(zrank, head)},
-		{Name: "zrem", Arity: -3, Flags: Write, Keys: oneKey, Run: onKey(removeMembers[sortedSet]("zrem"))},
-		{Name: "zrevrank", Arity: -3, Keys: oneKey, Run: with(zrank, tail)},
+		{Name: "zadd", Arity: -4, Flags: Write, Keys: oneKey, Run: bindVariant(zadd, zaddOptions{})},
+		{Name: "zcard", Arity: 2, Keys: oneKey, Run: withTypedKey(collectionLength[sortedSet])},
+		{Name: "zincrby", Arity: 4, Flags: Write, Keys: oneKey, Run: bindVariant(zadd, zaddOptions{incr: true})},
+		{Name: "zmscore", Arity: -3, Keys: oneKey, Run: withTypedKey(zmscore)},
+		{
+			Name: "zrandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: bindVariant(randomMembers[sortedSet],
+				"withscores"),
+		},
+		{Name: "zrank", Arity: -3, Keys: oneKey, Run: bindVariant(zrank, head)},
+		{Name: "zrem", Arity: -3, Flags: Write, Keys: oneKey, Run: withTypedKey(removeMembers[sortedSet]("zrem"))},
+		{Name: "zrevrank", Arity: -3, Keys: oneKey, Run: bindVariant(zrank, tail)},
 		{Name: "zscan", Arity: -3, Keys: oneKey, Run: scanCollection[sortedSet]},
-		{Name: "zscore", Arity: 3, Keys: oneKey, Run: onKey(zscore)},
+		{Name: "zscore", Arity: 3, Keys: oneKey, Run: withTypedKey(zscore)},
 	}
 }
 
-// scored is a member of a sorted set. The score is never NaN.
-type scored struct {
+// scoredMember is a member of a sorted set. The score is never NaN.
+type scoredMember struct {
 	name  string
 	score float64
 }
 
-func (m scored) compare(other scored) int {
+func (m scoredMember) compare(other scoredMember) int {
 	if m.score != other.score {
 		return cmp.Compare(m.score, other.score)
 	}
 	return strings.Compare(m.name, other.name)
 }
 
-func (m scored) nameReply() Reply  { return Bulk(m.name) }
-func (m scored) scoreReply() Reply { return double(m.score) }
+func (m scoredMember) nameReply() Reply  { return Bulk(m.name) }
+func (m scoredMember) scoreReply() Reply { return doubleReply(m.score) }
 
-func membersReply(members []scored, withScores bool) Reply {
+func membersReply(members []scoredMember, withScores bool) Reply {
 	if withScores {
-		return pairsOf(members, scored.nameReply, scored.scoreReply)
+		return pairsOf(members, scoredMember.nameReply, scoredMember.scoreReply)
 	}
-	return arrayOf(members, scored.nameReply)
+	return arrayOf(members, scoredMember.nameReply)
 }
 
 type sortedSet struct {
 	scores dict[float64] // snapshots do not keep its insertion order, so no command may expose that
-	ranks  *tree[scored]
+	ranks  *tree[scoredMember]
 }
 
 func (sortedSet) Type() Type                   { return TypeSortedSet }
 func (z sortedSet) Len() int                   { return z.ranks.len() }
-func (z sortedSet) Elements() iter.Seq[string] { return flatten(z.All()) }
+func (z sortedSet) Elements() iter.Seq[string] { return flattenPairs(z.All()) }
 func (z sortedSet) nameAt(i int) Reply         { return z.ranks.at(i).nameReply() }
 func (z sortedSet) valueAt(i int) Reply        { return z.ranks.at(i).scoreReply() }
 
@@ -63,27 +66,27 @@ func (z sortedSet) Size() int {
 
 func (z sortedSet) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
-		z.ranks.walk(0, func(m scored) bool { return yield(m.name, FormatFloat(m.score)) })
+		z.ranks.walk(0, func(m scoredMember) bool { return yield(m.name, FormatFloat(m.score)) })
 	}
 }
 
-func (z sortedSet) page(o scanOptions) (iter.Seq2[string, string], uint64) {
-	return z.scores.page(o, FormatFloat)
+func (z sortedSet) scanPage(o scanOptions) (iter.Seq2[string, string], uint64) {
+	return z.scores.scanPage(o, FormatFloat)
 }
 
-func (z sortedSet) rank(m scored) int {
-	return z.ranks.search(func(other scored) bool { return other.compare(m) >= 0 })
+func (z sortedSet) rank(m scoredMember) int {
+	return z.ranks.search(func(other scoredMember) bool { return other.compare(m) >= 0 })
 }
 
 // put takes ownership of the name.
-func (z sortedSet) put(m scored) sortedSet {
+func (z sortedSet) put(m scoredMember) sortedSet {
 	if m.score == 0 {
 		m.score = 0 // drops the sign, as a listpack in Redis does
 	}
 	if i, found := z.scores.find(m.name); found {
 		old := z.scores.entries.at(i)
 		m.name = old.name // both indexes share one string
-		z.scores, z.ranks = z.scores.replace(i, m.score), z.ranks.remove(z.rank(scored{old.name, old.value}))
+		z.scores, z.ranks = z.scores.replace(i, m.score), z.ranks.remove(z.rank(scoredMember{old.name, old.value}))
 	} else {
 		z.scores = z.scores.insert(i, m.name, m.score)
 	}
@@ -93,7 +96,7 @@ func (z sortedSet) put(m scored) sortedSet {
 
 func (z sortedSet) remove(name string) sortedSet {
 	if i, found := z.scores.find(name); found {
-		z.ranks = z.ranks.remove(z.rank(scored{name, z.scores.entries.at(i).value}))
+		z.ranks = z.ranks.remove(z.rank(scoredMember{name, z.scores.entries.at(i).value}))
 		z.scores = z.scores.remove(i)
 	}
 	return z
@@ -106,7 +109,7 @@ func (z sortedSet) extend(pairs []string) (Value, error) {
 		if err != nil {
 			return nil, err
 		}
-		z = z.put(scored{strings.Clone(pair[0]), score})
+		z = z.put(scoredMember{strings.Clone(pair[0]), score})
 	}
 	if z.Len() != want {
 		return nil, errDuplicate
@@ -120,13 +123,13 @@ type zaddOptions struct {
 }
 
 // parse adds the leading options to o and returns the members that follow them.
-func (o *zaddOptions) parse(args []string) ([]scored, error) {
+func (o *zaddOptions) parse(args []string) ([]scoredMember, error) {
 	for ; len(args) > 0; args = args[1:] {
-		if option := keyword(args[0]); option == "ch" {
+		if option := normalizeKeyword(args[0]); option == "ch" {
 			o.ch = true
 		} else if option == "incr" {
 			o.incr = true
-		} else if !o.add(option) {
+		} else if !o.parseOption(option) {
 			break
 		}
 	}
@@ -140,13 +143,13 @@ func (o *zaddOptions) parse(args []string) ([]scored, error) {
 	case o.incr && len(args) > 2:
 		return nil, Error("ERR INCR option supports a single increment-element pair")
 	}
-	members := make([]scored, 0, len(args)/2)
+	members := make([]scoredMember, 0, len(args)/2)
 	for pair := range slices.Chunk(args, 2) {
 		score, err := parseFloat(pair[0])
 		if err != nil {
 			return nil, err
 		}
-		members = append(members, scored{strings.Clone(pair[1]), score})
+		members = append(members, scoredMember{strings.Clone(pair[1]), score})
 	}
 	return members, nil
 }
@@ -159,35 +162,35 @@ func (c updateCondition) allowsScore(current float64, exists bool, next float64)
 	return !(c.nx || c.gt && next <= current || c.lt && next >= current)
 }
 
-func zadd(o zaddOptions, tx Tx, args []string) (Reply, error) {
-	members, err := o.parse(args[1:])
+func zadd(opts zaddOptions, tx Tx, args []string) (Reply, error) {
+	members, err := opts.parse(args[1:])
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[sortedSet](tx, args[0])
+	s, err := loadKey[sortedSet](tx, args[0])
 	if err != nil {
 		return Reply{}, err
 	}
-	if o.incr {
-		return incrementScore(s, members[0], o.updateCondition)
+	if opts.incr {
+		return incrementScore(s, members[0], opts.updateCondition)
 	}
 	z, changed := s.value, 0
 	for _, m := range members {
-		if old, found := z.scores.get(m.name); o.allowsScore(old, found, m.score) && (!found || old != m.score) {
+		if old, found := z.scores.get(m.name); opts.allowsScore(old, found, m.score) && (!found || old != m.score) {
 			z = z.put(m)
 			changed++
 		}
 	}
 	if changed > 0 {
-		s.save(z, "zadd")
+		s.storeValue(z, "zadd")
 	}
-	if o.ch {
+	if opts.ch {
 		return Int(changed), nil
 	}
 	return Int(z.Len() - s.value.Len()), nil
 }
 
-func incrementScore(s slot[sortedSet], m scored, c updateCondition) (Reply, error) {
+func incrementScore(s typedKey[sortedSet], m scoredMember, c updateCondition) (Reply, error) {
 	old, found := s.value.scores.get(m.name)
 	if found {
 		m.score += old
@@ -198,35 +201,35 @@ func incrementScore(s slot[sortedSet], m scored, c updateCondition) (Reply, erro
 	case math.IsNaN(m.score):
 		return Reply{}, Error("ERR resulting score is not a number (NaN)")
 	case !found || old != m.score:
-		s.save(s.value.put(m), "zincr")
+		s.storeValue(s.value.put(m), "zincr")
 	}
 	return m.scoreReply(), nil
 }
 
 func (z sortedSet) scoreOrNull(name string) Reply {
 	if score, found := z.scores.get(name); found {
-		return double(score)
+		return doubleReply(score)
 	}
 	return Reply{}
 }
 
-func zscore(s slot[sortedSet], args []string) (Reply, error) {
+func zscore(s typedKey[sortedSet], args []string) (Reply, error) {
 	return s.value.scoreOrNull(args[0]), nil
 }
 
-func zmscore(s slot[sortedSet], args []string) (Reply, error) {
+func zmscore(s typedKey[sortedSet], args []string) (Reply, error) {
 	return arrayOf(args, s.value.scoreOrNull), nil
 }
 
-func zrank(from side, tx Tx, args []string) (Reply, error) {
+func zrank(from headOrTail, tx Tx, args []string) (Reply, error) {
 	withScore := len(args) == 3
 	if len(args) > 3 {
 		return Reply{}, arityError(from.pick("zrank", "zrevrank"))
 	}
-	if withScore && keyword(args[2]) != "withscore" {
+	if withScore && normalizeKeyword(args[2]) != "withscore" {
 		return Reply{}, ErrSyntax
 	}
-	s, err := load[sortedSet](tx, args[0])
+	s, err := loadKey[sortedSet](tx, args[0])
 	score, found := s.value.scores.get(args[1])
 	switch {
 	case !found && withScore:
@@ -234,12 +237,12 @@ func zrank(from side, tx Tx, args []string) (Reply, error) {
 	case !found:
 		return Reply{}, err
 	}
-	rank := s.value.rank(scored{args[1], score})
+	rank := s.value.rank(scoredMember{args[1], score})
 	if from == tail {
 		rank = s.value.Len() - 1 - rank
 	}
 	if withScore {
-		return Array(Int(rank), double(score)), nil
+		return Array(Int(rank), doubleReply(score)), nil
 	}
 	return Int(rank), nil
 }

@@ -1,29 +1,29 @@
 package keyspace
 
-// span is the range of indexes [start, end), with start <= end.
-type span struct{ start, end int }
+// indexSpan is the range of indexes [start, end), with start <= end.
+type indexSpan struct{ start, end int }
 
-func (s span) len() int { return s.end - s.start }
+func (s indexSpan) len() int { return s.end - s.start }
 
-// side is an end of a list or sorted set.
-type side bool
+// headOrTail is an end of a list or sorted set.
+type headOrTail bool
 
 const (
-	head side = false // left; the lowest score
-	tail side = true  // right; the highest score
+	head headOrTail = false // left; the lowest score
+	tail headOrTail = true  // right; the highest score
 )
 
-func (s side) pick(ifHead, ifTail string) string {
+func (s headOrTail) pick(ifHead, ifTail string) string {
 	if s == tail {
 		return ifTail
 	}
 	return ifHead
 }
 
-// from converts a span that is counted from a side of n elements to one that is counted from the head.
-func (s span) from(end side, n int) span {
+// relativeToHead converts a span that is counted from a side of n elements to one that is counted from the head.
+func (s indexSpan) relativeToHead(end headOrTail, n int) indexSpan {
 	if end == tail {
-		return span{n - s.end, n - s.start}
+		return indexSpan{n - s.end, n - s.start}
 	}
 	return s
 }
@@ -39,18 +39,18 @@ func parseIndexRange(first, last string) (r indexRange, err error) {
 }
 
 // resolve returns the part of the range that lies within n elements.
-func (r indexRange) resolve(n int) span {
+func (r indexRange) resolve(n int) indexSpan {
 	first, last := max(absoluteIndex(r.first, n), 0), min(absoluteIndex(r.last, n), int64(n)-1)
 	if first > last {
-		return span{}
+		return indexSpan{}
 	}
-	return span{int(first), int(last) + 1}
+	return indexSpan{int(first), int(last) + 1}
 }
 
 // resolveInString is resolve for GETRANGE and BITCOUNT, for which a last index before the start means index 0.
-func (r indexRange) resolveInString(n int) span {
+func (r indexRange) resolveInString(n int) indexSpan {
 	if r.first < 0 && r.first > r.last {
-		return span{}
+		return indexSpan{}
 	}
 	r.last = max(absoluteIndex(r.last, n), 0)
 	return r.resolve(n)
@@ -63,5 +63,5 @@ func absoluteIndex(i int64, n int) int64 {
 	return i
 }
 
-// atMost limits a client's non-negative count to n.
-func atMost(count int64, n int) int { return int(min(count, int64(n))) }
+// clampCount limits a client's non-negative count to n.
+func clampCount(count int64, n int) int { return int(min(count, int64(n))) }

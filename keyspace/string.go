@@ -8,36 +8,36 @@ const maxStringBytes = 512 << 20
 func stringCommands() []Command {
 	keyValuePairs := KeySpec{First: 1, Last: -1, Step: 2}
 	return []Command{
-		{Name: "append", Arity: 3, Flags: Write, Keys: oneKey, Run: onKey(appendString)},
+		{Name: "append", Arity: 3, Flags: Write, Keys: oneKey, Run: withTypedKey(appendString)},
 		{Name: "delex", Arity: -2, Flags: Write, Keys: oneKey, Run: delex},
-		{Name: "delifeq", Arity: 3, Flags: Write, Keys: oneKey, Run: onKey(delifeq)},
-		{Name: "get", Arity: 2, Keys: oneKey, Run: onKey(get)},
-		{Name: "getdel", Arity: 2, Flags: Write, Keys: oneKey, Run: onKey(getdel)},
+		{Name: "delifeq", Arity: 3, Flags: Write, Keys: oneKey, Run: withTypedKey(delifeq)},
+		{Name: "get", Arity: 2, Keys: oneKey, Run: withTypedKey(get)},
+		{Name: "getdel", Arity: 2, Flags: Write, Keys: oneKey, Run: withTypedKey(getdel)},
 		{Name: "getex", Arity: -2, Flags: Write, Keys: oneKey, Run: getex},
 		{Name: "getrange", Arity: 4, Keys: oneKey, Run: getrange},
-		{Name: "getset", Arity: 3, Flags: Write, Keys: oneKey, Run: onKey(getset)},
+		{Name: "getset", Arity: 3, Flags: Write, Keys: oneKey, Run: withTypedKey(getset)},
 		{Name: "mget", Arity: -2, Keys: allKeys, Run: mget},
-		{Name: "mset", Arity: -3, Flags: Write, Keys: keyValuePairs, Run: mset, Unconditional: always},
+		{Name: "mset", Arity: -3, Flags: Write, Keys: keyValuePairs, Run: mset, Unconditional: alwaysTrue},
 		{Name: "msetnx", Arity: -3, Flags: Write, Keys: keyValuePairs, Run: msetnx},
-		{Name: "psetex", Arity: 4, Flags: Write, Keys: oneKey, Run: setex("psetex", inMillis), Unconditional: always},
-		{Name: "set", Arity: -3, Flags: Write, Keys: oneKey, Run: setString, Unconditional: isPlainSet},
-		{Name: "setex", Arity: 4, Flags: Write, Keys: oneKey, Run: setex("setex", inSeconds), Unconditional: always},
+		{Name: "psetex", Arity: 4, Flags: Write, Keys: oneKey, Run: setex("psetex", inMillis), Unconditional: alwaysTrue},
+		{Name: "set", Arity: -3, Flags: Write, Keys: oneKey, Run: setString, Unconditional: isUnconditionalSet},
+		{Name: "setex", Arity: 4, Flags: Write, Keys: oneKey, Run: setex("setex", inSeconds), Unconditional: alwaysTrue},
 		{Name: "setnx", Arity: 3, Flags: Write, Keys: oneKey, Run: msetnx},
 		{Name: "setrange", Arity: 4, Flags: Write, Keys: oneKey, Run: setrange},
-		{Name: "strlen", Arity: 2, Keys: oneKey, Run: onKey(strlen)},
+		{Name: "strlen", Arity: 2, Keys: oneKey, Run: withTypedKey(strlen)},
 		{Name: "substr", Arity: 4, Keys: oneKey, Run: getrange},
 	}
 }
 
-func get(s slot[String], _ []string) (Reply, error) { return bulkOrNull(s.value, s.exists), nil }
+func get(s typedKey[String], _ []string) (Reply, error) { return bulkOrNull(s.value, s.exists), nil }
 
-func strlen(s slot[String], _ []string) (Reply, error) { return Int(len(s.value)), nil }
+func strlen(s typedKey[String], _ []string) (Reply, error) { return Int(len(s.value)), nil }
 
-func getdel(s slot[String], _ []string) (Reply, error) {
+func getdel(s typedKey[String], _ []string) (Reply, error) {
 	return bulkOrNull(s.value, deleteKey(s.tx, s.key)), nil
 }
 
-func getset(s slot[String], args []string) (Reply, error) {
+func getset(s typedKey[String], args []string) (Reply, error) {
 	putString(s.tx, s.key, args[0], 0)
 	return bulkOrNull(s.value, s.exists), nil
 }
@@ -66,7 +66,7 @@ func putString(tx Tx, key, value string, expireAt int64) {
 type stringOptions struct {
 	existence          string // nx or xx; Redis 8.8 accepts it after a condition, but not before one
 	condition, operand string // ifeq or ifne
-	expiry, time       string // a timeFormat, keepttl or persist
+	expiry, time       string // a expiryFormat, keepttl or persist
 	get                bool
 }
 
@@ -74,20 +74,20 @@ func parseStringOptions(command string, args []string) (o stringOptions, err err
 	isSet := command == "set"
 	for i := 0; i < len(args); i++ {
 		var valid bool
-		switch option, more := keyword(args[i]), i+1 < len(args); option {
+		switch option, more := normalizeKeyword(args[i]), i+1 < len(args); option {
 		case "get":
 			o.get, valid = true, isSet
 		case "nx", "xx":
-			valid = isSet && choose(&o.existence, option)
+			valid = isSet && setExclusiveOption(&o.existence, option)
 		case "ifeq", "ifne", "ifdeq", "ifdne":
-			if valid = isSet && more && o.existence == "" && choose(&o.condition, option); valid {
+			if valid = isSet && more && o.existence == "" && setExclusiveOption(&o.condition, option); valid {
 				i++
 				o.operand = args[i]
 			}
 		case "keepttl", "persist":
-			valid = isSet == (option == "keepttl") && choose(&o.expiry, option)
+			valid = isSet == (option == "keepttl") && setExclusiveOption(&o.expiry, option)
 		case "ex", "px", "exat", "pxat":
-			if valid = more && choose(&o.expiry, option); valid {
+			if valid = more && setExclusiveOption(&o.expiry, option); valid {
 				i++
 				o.time = args[i]
 			}
@@ -99,8 +99,8 @@ func parseStringOptions(command string, args []string) (o stringOptions, err err
 	return o, nil
 }
 
-// choose sets one of several exclusive options. It reports false if another one was set.
-func choose(choice *string, option string) bool {
+// setExclusiveOption sets one of several exclusive options. It reports false if another one was set.
+func setExclusiveOption(choice *string, option string) bool {
 	ok := *choice == "" || *choice == option
 	*choice = option
 	return ok
@@ -111,11 +111,11 @@ func (o stringOptions) expireAt(tx Tx, command string) (int64, error) {
 	if o.expiry == "" || o.expiry == "keepttl" || o.expiry == "persist" {
 		return 0, nil
 	}
-	return timeFormat(o.expiry).parse(tx, o.time, 1, command)
+	return expiryFormat(o.expiry).parse(tx, o.time, 1, command)
 }
 
-// allows evaluates the condition.
-func (o stringOptions) allows(tx Tx, key string) (bool, error) {
+// conditionHolds evaluates the condition.
+func (o stringOptions) conditionHolds(tx Tx, key string) (bool, error) {
 	if o.existence != "" && hasKey(tx, key) != (o.existence == "xx") {
 		return false, nil
 	}
@@ -123,13 +123,13 @@ func (o stringOptions) allows(tx Tx, key string) (bool, error) {
 	case "":
 		return true, nil
 	case "ifeq", "ifne":
-		s, err := load[String](tx, key)
+		s, err := loadKey[String](tx, key)
 		return (s.exists && string(s.value) == o.operand) == (o.condition == "ifeq"), err
 	}
-	return false, unsupportedOption(o.condition)
+	return false, unsupportedOptionError(o.condition)
 }
 
-func isPlainSet(args []string) bool {
+func isUnconditionalSet(args []string) bool {
 	o, err := parseStringOptions("set", args[2:])
 	return err == nil && o.existence == "" && o.condition == "" && !o.get
 }
@@ -146,15 +146,15 @@ func setString(tx Tx, args []string) (Reply, error) {
 	}
 	var old Reply
 	if o.get {
-		if old, err = onKey(get)(tx, args); err != nil {
+		if old, err = withTypedKey(get)(tx, args); err != nil {
 			return Reply{}, err
 		}
 	}
-	if allowed, err := o.allows(tx, key); err != nil || !allowed {
+	if allowed, err := o.conditionHolds(tx, key); err != nil || !allowed {
 		return old, err
 	}
 	if o.expiry == "keepttl" {
-		slot[String]{tx: tx, key: key, expireAt: tx.Get(key).ExpireAt}.save(newString(value), "set")
+		typedKey[String]{tx: tx, key: key, expireAt: tx.Get(key).ExpireAt}.storeValue(newString(value), "set")
 	} else {
 		putString(tx, key, value, expireAt)
 	}
@@ -164,7 +164,7 @@ func setString(tx Tx, args []string) (Reply, error) {
 	return OK(), nil
 }
 
-func setex(name string, format timeFormat) runFunc {
+func setex(name string, format expiryFormat) runFunc {
 	return func(tx Tx, args []string) (Reply, error) {
 		expireAt, err := format.parse(tx, args[1], 1, name)
 		if err != nil {
@@ -180,7 +180,7 @@ func getex(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[String](tx, args[0])
+	s, err := loadKey[String](tx, args[0])
 	if err != nil || !s.exists {
 		return Reply{}, err
 	}
@@ -225,8 +225,8 @@ func delex(tx Tx, args []string) (Reply, error) {
 	if len(args) != 3 {
 		return Reply{}, arityError("delex")
 	}
-	o := stringOptions{condition: keyword(args[1]), operand: args[2]}
-	switch s, err := load[String](tx, args[0]); {
+	o := stringOptions{condition: normalizeKeyword(args[1]), operand: args[2]}
+	switch s, err := loadKey[String](tx, args[0]); {
 	case err != nil:
 		return Reply{}, Error("ERR Key should be of string type if conditions are specified")
 	case !s.exists:
@@ -234,13 +234,13 @@ func delex(tx Tx, args []string) (Reply, error) {
 	case !slices.Contains([]string{"ifeq", "ifne", "ifdeq", "ifdne"}, o.condition):
 		return Reply{}, Error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
 	}
-	allowed, err := o.allows(tx, args[0])
-	return boolInt(allowed && deleteKey(tx, args[0])), err
+	allowed, err := o.conditionHolds(tx, args[0])
+	return boolAsIntReply(allowed && deleteKey(tx, args[0])), err
 }
 
 // delifeq is Valkey's form of DELEX IFEQ.
-func delifeq(s slot[String], args []string) (Reply, error) {
-	return boolInt(string(s.value) == args[0] && deleteKey(s.tx, s.key)), nil
+func delifeq(s typedKey[String], args []string) (Reply, error) {
+	return boolAsIntReply(string(s.value) == args[0] && deleteKey(s.tx, s.key)), nil
 }
 
 func getrange(tx Tx, args []string) (Reply, error) {
@@ -248,13 +248,13 @@ func getrange(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	s, err := load[String](tx, args[0])
+	s, err := loadKey[String](tx, args[0])
 	part := r.resolveInString(len(s.value))
 	return Bulk(string(s.value[part.start:part.end])), err
 }
 
-func appendString(s slot[String], args []string) (Reply, error) {
-	return overwrite(s, args[0], int64(len(s.value)), "append")
+func appendString(s typedKey[String], args []string) (Reply, error) {
+	return overwriteAt(s, args[0], int64(len(s.value)), "append")
 }
 
 func setrange(tx Tx, args []string) (Reply, error) {
@@ -265,15 +265,15 @@ func setrange(tx Tx, args []string) (Reply, error) {
 	if offset < 0 {
 		return Reply{}, Error("ERR offset is out of range")
 	}
-	s, err := load[String](tx, args[0])
+	s, err := loadKey[String](tx, args[0])
 	if err != nil || args[2] == "" {
 		return Int(len(s.value)), err
 	}
-	return overwrite(s, args[2], offset, "setrange")
+	return overwriteAt(s, args[2], offset, "setrange")
 }
 
-// overwrite stores data at an offset, pads the string with zeros as needed, and replies with the new length.
-func overwrite(s slot[String], data string, offset int64, event string) (Reply, error) {
+// overwriteAt stores data at an offset, pads the string with zeros as needed, and replies with the new length.
+func overwriteAt(s typedKey[String], data string, offset int64, event string) (Reply, error) {
 	if offset > int64(maxStringBytes-len(data)) {
 		return Reply{}, Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 	}
@@ -284,6 +284,6 @@ func overwrite(s slot[String], data string, offset int64, event string) (Reply, 
 	buffer := make([]byte, size)
 	copy(buffer, s.value)
 	copy(buffer[offset:], data)
-	s.save(String(buffer), event)
+	s.storeValue(String(buffer), event)
 	return Int(size), nil
 }

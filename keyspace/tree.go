@@ -31,7 +31,7 @@ func newNode[T any](items []T, children []*tree[T]) *tree[T] {
 }
 
 // newTree returns a tree of the items.
-func newTree[T any](items []T) *tree[T] { return newNode(slices.Clone(items), nil).asRoot() }
+func newTree[T any](items []T) *tree[T] { return newNode(slices.Clone(items), nil).normalizeRoot() }
 
 func (t *tree[T]) len() int {
 	if t == nil {
@@ -40,10 +40,10 @@ func (t *tree[T]) len() int {
 	return t.count
 }
 
-func (t *tree[T]) width() int { return len(t.items) + len(t.children) }
+func (t *tree[T]) fanout() int { return len(t.items) + len(t.children) }
 
-// locate returns the child that holds index i, and the index within that child.
-func (t *tree[T]) locate(i int) (child, offset int) {
+// locateChild returns the child that holds index i, and the index within that child.
+func (t *tree[T]) locateChild(i int) (child, offset int) {
 	for child < len(t.children)-1 && i >= t.children[child].count {
 		i -= t.children[child].count
 		child++
@@ -53,7 +53,7 @@ func (t *tree[T]) locate(i int) (child, offset int) {
 
 func (t *tree[T]) at(i int) T {
 	for len(t.children) > 0 {
-		child, offset := t.locate(i)
+		child, offset := t.locateChild(i)
 		t, i = t.children[child], offset
 	}
 	return t.items[i]
@@ -76,8 +76,8 @@ func (t *tree[T]) search(f func(T) bool) int {
 	return index
 }
 
-// from iterates over the items from index i on.
-func (t *tree[T]) from(i int) iter.Seq[T] {
+// allFrom iterates over the items from index i on.
+func (t *tree[T]) allFrom(i int) iter.Seq[T] {
 	return func(yield func(T) bool) { t.walk(i, yield) }
 }
 
@@ -99,13 +99,13 @@ func (t *tree[T]) walk(skip int, yield func(T) bool) bool {
 	return true
 }
 
-// read charges for the items of a span and returns them in a new slice.
-func (t *tree[T]) read(tx Tx, s span) ([]T, error) {
+// readSpan charges for the items of a span and returns them in a new slice.
+func (t *tree[T]) readSpan(tx Tx, s indexSpan) ([]T, error) {
 	if err := chargeElements(tx, int64(s.len())); err != nil {
 		return nil, err
 	}
 	items := make([]T, 0, s.len())
-	for item := range t.from(s.start) {
+	for item := range t.allFrom(s.start) {
 		if len(items) == s.len() {
 			break
 		}
@@ -118,23 +118,23 @@ func (t *tree[T]) insert(i int, items ...T) *tree[T] {
 	if t == nil {
 		return newTree(items)
 	}
-	return t.splice(i, 0, items).asRoot()
+	return t.splice(i, 0, items).normalizeRoot()
 }
 
-func (t *tree[T]) replace(i int, item T) *tree[T] { return t.splice(i, 1, []T{item}).asRoot() }
+func (t *tree[T]) replace(i int, item T) *tree[T] { return t.splice(i, 1, []T{item}).normalizeRoot() }
 
-func (t *tree[T]) remove(i int) *tree[T] { return t.splice(i, 1, nil).asRoot() }
+func (t *tree[T]) remove(i int) *tree[T] { return t.splice(i, 1, nil).normalizeRoot() }
 
 // splice replaces zero or one items at index i. The caller repairs the width of the returned node.
 func (t *tree[T]) splice(i, removed int, items []T) *tree[T] {
 	if len(t.children) == 0 {
 		return newNode(slices.Concat(t.items[:i], items, t.items[i+removed:]), nil)
 	}
-	child, offset := t.locate(i)
+	child, offset := t.locateChild(i)
 	before, after := t.children[:child], t.children[child+1:]
 	node := t.children[child].splice(offset, removed, items)
 	switch {
-	case node.width() >= minWidth:
+	case node.fanout() >= minWidth:
 	case len(after) > 0:
 		node, after = node.merge(after[0]), after[1:]
 	default:
@@ -149,7 +149,7 @@ func (t *tree[T]) merge(next *tree[T]) *tree[T] {
 
 // split halves a node until no part is too wide.
 func (t *tree[T]) split() []*tree[T] {
-	if t.width() <= maxWidth {
+	if t.fanout() <= maxWidth {
 		return []*tree[T]{t}
 	}
 	i, c := len(t.items)/2, len(t.children)/2
@@ -158,9 +158,9 @@ func (t *tree[T]) split() []*tree[T] {
 	return append(left.split(), right.split()...)
 }
 
-// asRoot adds or removes levels until the node is a valid root.
-func (t *tree[T]) asRoot() *tree[T] {
-	for t.width() > maxWidth {
+// normalizeRoot adds or removes levels until the node is a valid root.
+func (t *tree[T]) normalizeRoot() *tree[T] {
+	for t.fanout() > maxWidth {
 		t = newNode(nil, t.split())
 	}
 	if len(t.children) == 1 {

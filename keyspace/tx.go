@@ -50,25 +50,25 @@ type Tx interface {
 
 	// Notify records a keyspace notification, such as (ClassList, "lpush", key). Publish records a pub/sub message. Both
 	// are delivered when the transaction commits.
-	Notify(class Class, event, key string)
+	Notify(class NotifyClass, event, key string)
 	Publish(channel, message string)
 }
 
 // ElementCost is the charge for one element that a command visits or returns: the size of a [Reply], rounded up.
 const ElementCost = 64
 
-// Class is a class of keyspace notifications: its letter in the Redis setting notify-keyspace-events.
-type Class byte
+// NotifyClass is a class of keyspace notifications: its letter in the Redis setting notify-keyspace-events.
+type NotifyClass byte
 
 // The classes of keyspace notifications. The Tx itself reports ClassExpired, ClassEvicted and ClassNew.
 const (
-	ClassGeneric   Class = 'g'
-	ClassString    Class = '$'
-	ClassList      Class = 'l'
-	ClassSet       Class = 's'
-	ClassHash      Class = 'h'
-	ClassSortedSet Class = 'z'
-	ClassExpired   Class = 'x'
-	ClassEvicted   Class = 'e'
-	ClassNew       Class = 'n'
+	ClassGeneric   NotifyClass = 'g'
+	ClassString    NotifyClass = '$'
+	ClassList      NotifyClass = 'l'
+	ClassSet       NotifyClass = 's'
+	ClassHash      NotifyClass = 'h'
+	ClassSortedSet NotifyClass = 'z'
+	ClassExpired   NotifyClass = 'x'
+	ClassEvicted   NotifyClass = 'e'
+	ClassNew       NotifyClass = 'n'
 )

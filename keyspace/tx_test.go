@@ -39,11 +39,11 @@ func (s *mapStore) run(command ...string) keyspace.Reply {
 	s.effects = effects{}
 	c := keyspace.Lookup(command[0])
 	if err := c.CheckArity(command[1:]); err != nil {
-		return keyspace.Fail(err)
+		return keyspace.ErrorReply(err)
 	}
 	reply, err := c.Run(mapTx{s, 0}, command[1:])
 	if err != nil {
-		return keyspace.Fail(err)
+		return keyspace.ErrorReply(err)
 	}
 	return reply
 }
@@ -122,6 +122,6 @@ func (tx mapTx) Scan(cursor uint64, count int, pattern string, t keyspace.Type) 
 	return keys, 0, nil
 }
 
-func (tx mapTx) Notify(_ keyspace.Class, event, key string) {
+func (tx mapTx) Notify(_ keyspace.NotifyClass, event, key string) {
 	tx.events = append(tx.events, event+":"+key)
 }

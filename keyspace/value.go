@@ -44,18 +44,19 @@ var (
 	errDuplicate    = errors.New("duplicate element")
 )
 
-// Extend is the inverse of [Value.Elements]: no command can distinguish its result from the original. The caller starts
-// with a nil Value and passes consecutive chunks, all but the last of even length. The elements are copied. They may be
-// untrusted: Extend rejects an unknown type, an empty value, incomplete pairs, duplicates and invalid scores.
-func Extend(v Value, t Type, elements []string) (Value, error) {
-	v, err := extend(v, t, elements)
+// AppendElements is the inverse of [Value.Elements]: no command can distinguish its result from the original. The
+// caller starts with a nil Value and passes consecutive chunks, all but the last of even length. The elements are
+// copied. They may be untrusted: Extend rejects an unknown type, an empty value, incomplete pairs, duplicates and
+// invalid scores.
+func AppendElements(v Value, t Type, elements []string) (Value, error) {
+	v, err := appendElements(v, t, elements)
 	if err != nil {
 		return nil, fmt.Errorf("decode %s value: %w", t, err)
 	}
 	return v, nil
 }
 
-func extend(v Value, t Type, elements []string) (Value, error) {
+func appendElements(v Value, t Type, elements []string) (Value, error) {
 	switch {
 	case v != nil && v.Type() != t:
 		return nil, fmt.Errorf("continues a %s", v.Type())
@@ -97,7 +98,7 @@ func newString(s string) String { return String(strings.Clone(s)) }
 func (String) Type() Type { return TypeString }
 
 // Size implements [Value].
-func (s String) Size() int { return stringOverhead + heapSize(string(s)) }
+func (s String) Size() int { return stringOverhead + allocSize(string(s)) }
 
 // Elements implements [Value].
 func (s String) Elements() iter.Seq[string] {
@@ -115,7 +116,7 @@ const (
 	scoredMemberOverhead = 66
 )
 
-// heapSize approximates the size classes of Go's allocator: multiples of 16 bytes, then steps of up to an eighth.
-func heapSize(s string) int {
+// allocSize approximates the size classes of Go's allocator: multiples of 16 bytes, then steps of up to an eighth.
+func allocSize(s string) int {
 	return (len(s) + len(s)/32*2 + 15) &^ 15
 }

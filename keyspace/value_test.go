@@ -17,7 +17,7 @@ import (
 func restore(t *testing.T, v keyspace.Value) (restored keyspace.Value) {
 	for chunk := range slices.Chunk(slices.Collect(v.Elements()), 50) {
 		var err error
-		if restored, err = keyspace.Extend(restored, v.Type(), chunk); err != nil {
+		if restored, err = keyspace.AppendElements(restored, v.Type(), chunk); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -55,7 +55,7 @@ func TestExtend_RejectsInvalidInput(t *testing.T) {
 		{nil, keyspace.TypeHash, "a"}, {nil, keyspace.TypeHash, "a 1 a 2"}, {nil, keyspace.TypeSet, "a a"},
 		{nil, keyspace.TypeSortedSet, "a"}, {nil, keyspace.TypeSortedSet, "a nan"}, {nil, keyspace.TypeSortedSet, "a 1 a 2"},
 	} {
-		if v, err := keyspace.Extend(c.start, c.t, strings.Fields(c.elements)); v != nil || err == nil {
+		if v, err := keyspace.AppendElements(c.start, c.t, strings.Fields(c.elements)); v != nil || err == nil {
 			t.Errorf("%v: got %v, %v", c, v, err)
 		}
 	}

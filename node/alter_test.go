@@ -30,7 +30,7 @@ func TestAlter(t *testing.T) {
 	}
 	key := with(issued.Key)
 	hour := time.Hour
-	_, err = c.nodes[1].Alter(ctx, key, session.Alteration{IdleTimeout: &hour})
+	_, err = c.nodes[1].Alter(ctx, key, session.SessionChange{IdleTimeout: &hour})
 	if session.CodeOf(err) != session.CodeForbidden {
 		t.Errorf("longer than the policy's: %v, want forbidden", err)
 	}
@@ -38,7 +38,7 @@ func TestAlter(t *testing.T) {
 	_, err = c.nodes[1].Alter(
 		ctx,
 		key,
-		session.Alteration{
+		session.SessionChange{
 			IdleTimeout: &hour,
 			Reserved:    session.AttributePatch{"x.b": json.RawMessage(`"2"`), "x.a": json.RawMessage(`null`)},
 		},
@@ -54,14 +54,15 @@ func TestAlter(t *testing.T) {
 			t.Errorf("node %d: got %+v, %v", i+1, got, err)
 		}
 	}
-	list, err := c.nodes[2].ListSessions(ctx, session.Call{Operator: true}, session.Filter{User: "ann"}, session.Page{})
+	list, err := c.nodes[2].ListSessions(ctx, session.Call{Operator: true}, session.Filter{User: "ann"},
+		session.PageRequest{})
 	if err != nil || len(list.Items) != 1 || string(list.Items[0].Reserved["x.b"]) != `"2"` {
 		t.Errorf("listed: %+v, %v", list.Items, err)
 	}
 	for _, name := range []string{"hydrastore.x.b", "hydrastore."} {
 		_, err := c.nodes[0].PatchAttributes(
 			ctx,
-			session.Call{Operator: true, Subject: &session.Presented{Key: issued.Key}},
+			session.Call{Operator: true, Subject: &session.PresentedKey{Key: issued.Key}},
 			session.AttributePatch{name: json.RawMessage(`1`)},
 			nil,
 		)
@@ -70,12 +71,12 @@ func TestAlter(t *testing.T) {
 		}
 	}
 	second := 500 * time.Millisecond
-	if _, err := c.nodes[0].Alter(ctx, key, session.Alteration{IdleTimeout: &second}); session.CodeOf(
+	if _, err := c.nodes[0].Alter(ctx, key, session.SessionChange{IdleTimeout: &second}); session.CodeOf(
 		err,
 	) != session.CodeInvalid {
 		t.Errorf("half a second: %v, want invalid", err)
 	}
-	if _, err := c.nodes[0].Alter(ctx, session.Call{}, session.Alteration{}); session.CodeOf(
+	if _, err := c.nodes[0].Alter(ctx, session.Call{}, session.SessionChange{}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("without a key: %v", err)
@@ -110,7 +111,7 @@ func TestPreferences(t *testing.T) {
 	) != session.CodeUnauthenticated {
 		t.Errorf("with an unknown key: %v", err)
 	}
-	if _, err := c.nodes[0].PatchPreferences(ctx, session.Call{Operator: true, Subject: &session.Presented{Key: bob.Key}}, session.AttributePatch{"a": json.RawMessage(`1`)}); session.CodeOf(
+	if _, err := c.nodes[0].PatchPreferences(ctx, session.Call{Operator: true, Subject: &session.PresentedKey{Key: bob.Key}}, session.AttributePatch{"a": json.RawMessage(`1`)}); session.CodeOf(
 		err,
 	) != session.CodeInvalid {
 		t.Errorf("for another one: %v", err)

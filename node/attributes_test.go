@@ -40,7 +40,7 @@ func TestAttributes_RaisedLimitsAllowLongTokens(t *testing.T) {
 		t.Errorf("one more: %v, want the limit of 131072 bytes", err)
 	}
 
-	sealed := session.Attributes{"a": text(limits.SealedBytes()), "b": text(limits.SealedBytes() - 2)}
+	sealed := session.Attributes{"a": text(limits.MaxSealedBytes()), "b": text(limits.MaxSealedBytes() - 2)}
 	issued, err = n.Login(t.Context(), app, session.Login{User: "bob", Trusted: true, Sealed: sealed})
 	if err != nil {
 		t.Fatal(err)

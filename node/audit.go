@@ -42,14 +42,14 @@ func (n *Node) ReopenAudit(ctx context.Context) error {
 	return n.audit.Reopen(ctx)
 }
 
-// history queries the audit log. Existing lines stay readable even if writes are failing.
-func (n *Node) history(ctx context.Context, q session.HistoryQuery) (session.History, error) {
+// queryHistory queries the audit log. Existing lines stay readable even if writes are failing.
+func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (session.History, error) {
 	waiting, cancel := context.WithTimeout(ctx, auditWaitTimeout)
 	defer cancel()
 	if err := n.audit.WaitWritten(waiting); err != nil && ctx.Err() != nil {
 		return session.History{}, ctx.Err()
 	}
-	return audit.History(ctx, n.config.Audit.File, q)
+	return audit.ReadHistory(ctx, n.config.Audit.File, q)
 }
 
 // auditWaitTimeout is how long a history query waits for queued lines to be written.
@@ -63,7 +63,7 @@ func (n *Node) closeAudit(ctx context.Context) error {
 	return n.audit.Close(ctx)
 }
 
-func (n *Node) collectAudit(out metric.Scrape) {
+func (n *Node) collectAuditMetrics(out metric.SampleWriter) {
 	m := n.audit.Metrics()
 	out.Counter("audit_lines_total", "Audit lines written.", float64(m.Written))
 	out.Counter("audit_lost_lines_total", "Audit lines dropped because the queue was full; each loss has a gap line.",

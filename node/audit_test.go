@@ -142,7 +142,7 @@ func runAuditScenario(t *testing.T, c *testCluster) map[string]bool {
 		}
 	}
 	admin, service := c.admin(0), c.service(1)
-	trust := func() session.Issued {
+	trust := func() session.IssuedSession {
 		issued, err := c.nodes[2].Login(
 			ctx,
 			service,
@@ -157,7 +157,7 @@ func runAuditScenario(t *testing.T, c *testCluster) map[string]bool {
 	_, err = c.nodes[1].RevokeSession(ctx, admin, trust().Session.ID)
 	must(err)
 	trust()
-	_, err = c.nodes[2].RevokeUserSessions(ctx, admin, "ada", session.UserSessions{})
+	_, err = c.nodes[2].RevokeUserSessions(ctx, admin, "ada", session.UserSessionFilter{})
 	must(err)
 	for _, name := range []string{"ada", "bob"} {
 		_, err = c.nodes[0].CreateUser(ctx, admin, session.NewUser{Name: name, Password: "right-password"})
@@ -254,7 +254,7 @@ func TestAudit_SnapshotLeavesOneGap(t *testing.T) {
 	away := (c.leader() + 1) % 3
 	c.stop(away)
 	up := (away + 1) % 3
-	var last session.Issued
+	var last session.IssuedSession
 	makeSome := func() {
 		t.Helper()
 		for range 60 {

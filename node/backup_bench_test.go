@@ -72,7 +72,7 @@ func BenchmarkBackup(b *testing.B) {
 			}
 			defer saved.Release()
 			counted := &counter{}
-			if err := saved.Save(counted); err != nil {
+			if err := saved.WriteBackup(counted); err != nil {
 				b.Error(err)
 			}
 			size = counted.n

@@ -41,7 +41,7 @@ func TestBackup_IncludesAcknowledgedWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		var file bytes.Buffer
-		err = saved.Save(&file)
+		err = saved.WriteBackup(&file)
 		saved.Release()
 		if err != nil {
 			t.Fatal(err)

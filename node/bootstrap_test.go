@@ -13,7 +13,7 @@ import (
 func TestReady_ImpliesSeeded(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, func(_ int, config *node.Config) {
-		config.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 64 << 10, Iterations: 6, Parallelism: 1}}
+		config.Hashing = auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 64 << 10, Iterations: 6, Parallelism: 1}}
 		web := session.DefaultPolicy()
 		web.Name, web.IdleTimeout = "web", time.Hour
 		config.Policies = append(config.Policies, web)

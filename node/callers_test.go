@@ -53,7 +53,7 @@ func TestRevokeSessions_RevokesCallerLast(t *testing.T) {
 	if err != nil || revoked.Count != sessions+1 {
 		t.Errorf("revoked %d, %v; want %d", revoked.Count, err, sessions+1)
 	}
-	list, err := c.nodes[0].ListSessions(t.Context(), operator, session.Filter{}, session.Page{})
+	list, err := c.nodes[0].ListSessions(t.Context(), operator, session.Filter{}, session.PageRequest{})
 	if err != nil || len(list.Items) != 0 {
 		t.Errorf("%d sessions live on, %v", len(list.Items), err)
 	}
@@ -80,7 +80,7 @@ func TestListUsers_Pagination(t *testing.T) {
 	work.Wait()
 	for _, limit := range []int{1000, 999, 100} {
 		seen := 0
-		for page := (session.Page{Limit: limit}); ; {
+		for page := (session.PageRequest{Limit: limit}); ; {
 			list, err := c.nodes[0].ListUsers(t.Context(), operator, page)
 			if err != nil {
 				t.Fatal(err)
@@ -232,7 +232,7 @@ func TestCheck_RejectsExpiredSessionAfterOutage(t *testing.T) {
 	c.heal()
 	var readers sync.WaitGroup
 	for i, n := range c.nodes {
-		for _, index := range []session.IndexToken{"", issued.Index} {
+		for _, index := range []session.LogPosition{"", issued.Index} {
 			readers.Go(func() {
 				call := with(issued.Key)
 				call.MinIndex = index

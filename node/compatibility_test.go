@@ -134,7 +134,7 @@ func writeDataDir(t *testing.T) {
 		t.Fatal(err)
 	}
 	var file bytes.Buffer
-	err = saved.Save(&file)
+	err = saved.WriteBackup(&file)
 	if saved.Release(); err != nil {
 		t.Fatal(err)
 	}

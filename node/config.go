@@ -22,10 +22,10 @@ import (
 )
 
 // Throttle limits password attempts. Failures are counted in the replicated state.
-type Throttle = auth.Throttle
+type Throttle = auth.LoginThrottle
 
 // Sealing configures the encryption of sealed attributes.
-type Sealing = auth.Sealing
+type Sealing = auth.SealingConfig
 
 // PeerTLS names the PEM files with which nodes authenticate each other.
 type PeerTLS = cluster.TLSFiles
@@ -103,7 +103,7 @@ type Config struct {
 	Sealing Sealing
 
 	// Hashing sets the cost of new password hashes and how many are computed concurrently.
-	Hashing auth.Config
+	Hashing auth.HasherConfig
 
 	// Authenticators check, in this order, the passwords of users who have none in the cluster. Shutdown closes them.
 	// Default: none.
@@ -144,7 +144,7 @@ func DefaultConfig() Config {
 		Cluster: cluster.DefaultConfig(), Version: "dev", RequestTimeout: 5 * time.Second, MaxStale: 5 * time.Second,
 		DeviceCookie: session.DefaultDeviceCookie,
 		Limits:       DefaultLimits(), Attributes: session.DefaultAttributeLimits(),
-		ApplicationValueBytes: session.DefaultApplicationValueBytes, Throttle: auth.DefaultThrottle(),
+		ApplicationValueBytes: session.DefaultApplicationValueBytes, Throttle: auth.DefaultLoginThrottle(),
 		Policies: []session.Policy{session.DefaultPolicy()},
 	}
 }
@@ -159,8 +159,8 @@ func DefaultLimits() Limits {
 	}
 }
 
-// service derives the service's configuration.
-func (c Config) service(node string, hasher *auth.Hasher, logger *slog.Logger) service.Config {
+// serviceConfig derives the service's configuration.
+func (c Config) serviceConfig(node string, hasher *auth.Hasher, logger *slog.Logger) service.Config {
 	owner := ""
 	if c.SessionsAtNode {
 		owner = node
@@ -179,8 +179,8 @@ func (c Config) service(node string, hasher *auth.Hasher, logger *slog.Logger) s
 	}
 }
 
-// raftlog derives the Raft log's configuration.
-func (c Config) raftlog() raftlog.Config {
+// raftLogConfig derives the Raft log's configuration.
+func (c Config) raftLogConfig() raftlog.Config {
 	l := c.Limits
 	return raftlog.Config{
 		Cluster: c.Cluster, Version: c.Version, RequestTimeout: c.RequestTimeout, Clock: c.Clock, Logger: c.Logger,
@@ -209,7 +209,7 @@ func (c Config) withDefaults() Config {
 	if c.Store != nil {
 		c.Limits.BatchBytes = min(c.Limits.BatchBytes, storelog.MaxBatchBytes)
 	}
-	if c.Sealing.Params == (auth.Params{}) {
+	if c.Sealing.Params == (auth.Argon2Params{}) {
 		c.Sealing.Params = auth.DefaultSealParams()
 	}
 	if !hasPolicy(c.Policies, session.DefaultPolicyName) {

@@ -53,7 +53,8 @@ func TestCredentials_PatchRacesWithReauthentication(t *testing.T) {
 			})
 		}
 		work.Go(func() {
-			proved, err := c.nodes[round%3].Reauthenticate(ctx, with(issued.Key), session.Proof{Password: "a long password"})
+			proved, err := c.nodes[round%3].Reauthenticate(ctx, with(issued.Key),
+				session.ReauthCredentials{Password: "a long password"})
 			if err != nil {
 				t.Errorf("prove: %v", err)
 				return

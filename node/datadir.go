@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
 
-// collectDataDir reports the size of the data directory and the free space on its disk, where they are known.
-func (n *Node) collectDataDir(out metric.Scrape) {
+// collectDataDirMetrics reports the size of the data directory and the free space on its disk, where they are known.
+func (n *Node) collectDataDirMetrics(out metric.SampleWriter) {
 	dir := n.config.Cluster.Dir
 	if size, err := dirBytes(dir); err == nil {
 		out.Gauge("data_dir_bytes", "Size of the files in the data directory.", float64(size))

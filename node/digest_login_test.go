@@ -24,9 +24,9 @@ const oldPassword = "old-password"
 
 // withDigestLogins gives all nodes a passphrase and relaxes the throttle.
 func withDigestLogins(_ int, c *node.Config) {
-	c.Sealing = auth.Sealing{
+	c.Sealing = auth.SealingConfig{
 		Password: "a safe password",
-		Params:   auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1},
+		Params:   auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1},
 	}
 	c.Throttle.PerUser, c.Throttle.PerAddress = 0, 0
 }
@@ -37,8 +37,8 @@ func hexMD5(text string) string {
 }
 
 // digestFor computes a client's response to a challenge.
-func digestFor(challenge, password string) *session.Digest {
-	return &session.Digest{Challenge: challenge, Response: hexMD5(challenge + hexMD5(password))}
+func digestFor(challenge, password string) *session.PasswordDigest {
+	return &session.PasswordDigest{Challenge: challenge, Response: hexMD5(challenge + hexMD5(password))}
 }
 
 // addMD5User creates a user who may log in by MD5.
@@ -64,7 +64,7 @@ func (c *testCluster) challenge(i int) string {
 	return got.Text
 }
 
-func (c *testCluster) byDigest(i int, user string, d *session.Digest) error {
+func (c *testCluster) byDigest(i int, user string, d *session.PasswordDigest) error {
 	_, err := c.nodes[i].Login(c.t.Context(), from("192.0.2.7"), session.Login{User: user, Digest: d})
 	return err
 }
@@ -131,7 +131,7 @@ func TestChallenge_ExpiresAfterOneMinute(t *testing.T) {
 		t.Errorf("after 59.5 s: %v", err)
 	}
 	c.clocks[0].advance(500 * time.Millisecond)
-	for _, d := range []*session.Digest{digestFor(old.Text, oldPassword), digestFor(old.Text, "wrong-password"),
+	for _, d := range []*session.PasswordDigest{digestFor(old.Text, oldPassword), digestFor(old.Text, "wrong-password"),
 		digestFor(young.Text, oldPassword)} {
 		testutil.Eventually(t, "the challenge to be too old", func() error {
 			err := c.byDigest(0, "ada", d)
@@ -229,7 +229,7 @@ func TestMD5Login(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, withDigestLogins)
 	byMD5 := func(password string) error {
-		return c.byDigest(0, "ada", &session.Digest{MD5: strings.ToUpper(hexMD5(password))})
+		return c.byDigest(0, "ada", &session.PasswordDigest{MD5: strings.ToUpper(hexMD5(password))})
 	}
 	update := func(ch session.UserChange) {
 		t.Helper()
@@ -254,7 +254,7 @@ func TestMD5Login(t *testing.T) {
 		t.Errorf("the new password: %v", err)
 	}
 	update(session.UserChange{Name: ptr("Ada.Lovelace")})
-	if err := c.byDigest(0, "ada.lovelace", &session.Digest{MD5: hexMD5(other)}); err != nil {
+	if err := c.byDigest(0, "ada.lovelace", &session.PasswordDigest{MD5: hexMD5(other)}); err != nil {
 		t.Errorf("under another name: %v", err)
 	}
 	if _, err := c.nodes[0].UpdateUser(t.Context(), operator, "ada.lovelace",
@@ -300,7 +300,7 @@ func TestDigestLogin_Throttled(t *testing.T) {
 	c.addMD5User("ada", oldPassword)
 	c.freeze()
 	text := c.challenge(0)
-	wantWrong(t, "a wrong MD5", c.byDigest(0, "ada", &session.Digest{MD5: hexMD5("wrong")}))
+	wantWrong(t, "a wrong MD5", c.byDigest(0, "ada", &session.PasswordDigest{MD5: hexMD5("wrong")}))
 	wantWrong(t, "a wrong response", c.byDigest(1, "ada", digestFor(c.challenge(1), "wrong")))
 	for i := range 3 {
 		if err := c.byDigest(i, "ada", digestFor(text, oldPassword)); session.CodeOf(err) != session.CodeThrottled {
@@ -336,8 +336,9 @@ func TestCredentials_RevokeSessions(t *testing.T) {
 	if err != nil || who.User != "ada" || fmt.Sprint(who.Roles) != "[user]" {
 		t.Fatalf("got %+v, %v", who, err)
 	}
-	if r, err := c.nodes[1].RevokeUserSessions(t.Context(), call(), "ada", session.UserSessions{Numbers: []uint64{2, 2,
-		99}}); err != nil ||
+	if r, err := c.nodes[1].RevokeUserSessions(t.Context(), call(), "ada",
+		session.UserSessionFilter{Numbers: []uint64{2, 2,
+			99}}); err != nil ||
 		r.Count != 1 {
 		t.Fatalf("got %+v, %v", r, err)
 	}
@@ -347,14 +348,14 @@ func TestCredentials_RevokeSessions(t *testing.T) {
 			t.Errorf("session %d: %v", i+1, err)
 		}
 	}
-	for _, which := range []session.UserSessions{{}, {Numbers: []uint64{1}}} {
+	for _, which := range []session.UserSessionFilter{{}, {Numbers: []uint64{1}}} {
 		if _, err := c.nodes[1].RevokeUserSessions(t.Context(), call(), "bob", which); session.CodeOf(
 			err,
 		) != session.CodeForbidden {
 			t.Errorf("another user's: %v", err)
 		}
 	}
-	if r, err := c.nodes[1].RevokeUserSessions(t.Context(), call(), "ada", session.UserSessions{}); err != nil ||
+	if r, err := c.nodes[1].RevokeUserSessions(t.Context(), call(), "ada", session.UserSessionFilter{}); err != nil ||
 		r.Count != 2 {
 		t.Errorf("all: %+v, %v", r, err)
 	}
@@ -362,7 +363,7 @@ func TestCredentials_RevokeSessions(t *testing.T) {
 		t.Errorf("bob's session: %v", err)
 	}
 	wrong := session.Call{Credentials: &session.Credentials{User: "ada", Password: "wrong-password"}}
-	if _, err := c.nodes[1].RevokeUserSessions(t.Context(), wrong, "ada", session.UserSessions{}); session.CodeOf(
+	if _, err := c.nodes[1].RevokeUserSessions(t.Context(), wrong, "ada", session.UserSessionFilter{}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("a wrong password: %v", err)
@@ -374,7 +375,7 @@ func TestCredentials_RevokeSessions(t *testing.T) {
 	if session.CodeOf(err) != session.CodeInvalid {
 		t.Errorf("a session of credentials: %v", err)
 	}
-	many := session.UserSessions{Numbers: make([]uint64, session.MaxSessionNumbers+1)}
+	many := session.UserSessionFilter{Numbers: make([]uint64, session.MaxSessionNumbers+1)}
 	if _, err := c.nodes[1].RevokeUserSessions(t.Context(), call(), "ada", many); session.CodeOf(
 		err,
 	) != session.CodeTooLarge {
@@ -462,7 +463,7 @@ func TestReseal_CoversVerifiers(t *testing.T) {
 	if got, err := c.nodes[0].Peek(t.Context(), with(kept.Key)); err != nil || string(got.Sealed["token"]) != "7" {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if err := c.byDigest(0, "ada", &session.Digest{MD5: hexMD5(oldPassword)}); err != nil {
+	if err := c.byDigest(0, "ada", &session.PasswordDigest{MD5: hexMD5(oldPassword)}); err != nil {
 		t.Error(err)
 	}
 	if _, err := c.nodes[0].Reseal(t.Context(), operator, "u.***"); session.CodeOf(err) != session.CodeInvalid {
@@ -473,16 +474,16 @@ func TestReseal_CoversVerifiers(t *testing.T) {
 // Challenges are still issued when the hour's secret is sealed with a passphrase that no node has any more.
 func TestChallenge_SurvivesPassphraseChange(t *testing.T) {
 	t.Parallel()
-	var safe atomic.Pointer[auth.Sealing]
-	cheap := auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
-	safe.Store(&auth.Sealing{Password: "a safe password", Params: cheap})
+	var safe atomic.Pointer[auth.SealingConfig]
+	cheap := auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
+	safe.Store(&auth.SealingConfig{Password: "a safe password", Params: cheap})
 	c := startCluster(t, 1, func(i int, conf *node.Config) {
 		withDigestLogins(i, conf)
 		conf.Sealing = *safe.Load()
 	})
 	c.addMD5User("ada", oldPassword)
 	before := c.challenge(0)
-	for _, next := range []auth.Sealing{
+	for _, next := range []auth.SealingConfig{
 		{Password: "another safe password", Previous: []string{"a safe password"}, Params: cheap},
 		{Password: "another safe password", Params: cheap},
 	} {

@@ -52,7 +52,7 @@ func TestLogin_ExactlyOnceAcrossLeaderChanges(t *testing.T) {
 	admin := c.admin(0)
 	for client, want := range created {
 		got := 0
-		for page := (session.Page{Limit: 1000}); ; {
+		for page := (session.PageRequest{Limit: 1000}); ; {
 			list, err := c.nodes[client%3].ListSessions(
 				t.Context(),
 				admin,

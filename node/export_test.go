@@ -10,7 +10,7 @@ import (
 
 // WritesWaiting returns the number of batches in flight.
 func (n *Node) WritesWaiting() int {
-	batches, _ := n.raft.Waiting()
+	batches, _ := n.raft.Backlog()
 	return batches
 }
 

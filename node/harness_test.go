@@ -26,7 +26,7 @@ const (
 )
 
 // cheapHashing keeps password checks fast.
-var cheapHashing = auth.Config{Params: auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}
+var cheapHashing = auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}
 
 // testCluster is a cluster of nodes in one process, on real sockets and real disks.
 type testCluster struct {
@@ -168,7 +168,7 @@ func (c *testCluster) admin(i int) session.Call {
 // login returns a call with the key of a new session.
 func (c *testCluster) login(i int, user, password string) session.Call {
 	c.t.Helper()
-	var issued session.Issued
+	var issued session.IssuedSession
 	testutil.Eventually(c.t, "login of "+user, func() (err error) {
 		issued, err = c.nodes[i].Login(c.t.Context(), from("192.0.2.1"), session.Login{User: user, Password: password})
 		return err

@@ -8,19 +8,19 @@ import (
 	"github.com/hydrastore/hydrastore/node/raftlog"
 )
 
-// hooks forwards the log's notifications to the service and the audit log.
-func (n *Node) hooks() raftlog.Hooks {
+// raftLogHooks forwards the log's notifications to the service and the audit log.
+func (n *Node) raftLogHooks() raftlog.Hooks {
 	return raftlog.Hooks{
-		Applied: func(a *fsm.Applied) {
+		Applied: func(a *fsm.ApplyResult) {
 			n.service.OnApply(a)
 			if n.audit != nil {
-				n.audit.Entry(a.Index, a.ClockMS, a.Events)
+				n.audit.RecordEntry(a.Index, a.ClockMS, a.Events)
 			}
 		},
 		Restored: func() {
 			n.service.OnRestore()
 			if n.audit != nil {
-				n.audit.Restored(n.fsm.Index(), n.fsm.ClockMS())
+				n.audit.RecordRestore(n.fsm.Index(), n.fsm.ClockMS())
 			}
 		},
 		Established: func(self bool) {
@@ -28,7 +28,7 @@ func (n *Node) hooks() raftlog.Hooks {
 				n.audit.SetLeader(self)
 			}
 		},
-		Leading:  func(ctx context.Context) { n.service.Seed(ctx) },
+		Leading:  func(ctx context.Context) { n.service.SeedDefaults(ctx) },
 		Snapshot: n.flushAudit,
 	}
 }

@@ -29,7 +29,7 @@ func TestKeyFormats_WorkOnEveryNode(t *testing.T) {
 	ctx, app := t.Context(), c.service(0)
 	for n, format := range session.KeyFormats() {
 		at := func(step int) *node.Node { return c.nodes[(n+step)%3] }
-		issued := func(what string, s session.Issued, err error) session.Key {
+		issued := func(what string, s session.IssuedSession, err error) session.Key {
 			t.Helper()
 			text := s.Key.Reveal()
 			back, parses := session.ParseKey(text)
@@ -76,7 +76,7 @@ func TestKeyFormats_WorkOnEveryNode(t *testing.T) {
 		if issued("rotation of the first key", chain, err) != last {
 			t.Errorf("%s: the first key leads to another than the last", format)
 		}
-		proved, err := at(0).Reauthenticate(ctx, subject(app, last), session.Proof{Trusted: true})
+		proved, err := at(0).Reauthenticate(ctx, subject(app, last), session.ReauthCredentials{Trusted: true})
 		last = issued("re-authentication", proved, err)
 		c.wantDead(string(format)+": the key before it", further.Key)
 		if format == session.KeyWS {
@@ -90,7 +90,7 @@ func TestKeyFormats_WorkOnEveryNode(t *testing.T) {
 }
 
 func subject(service session.Call, k session.Key) session.Call {
-	service.Subject = &session.Presented{Key: k, Address: service.Address}
+	service.Subject = &session.PresentedKey{Key: k, Address: service.Address}
 	return service
 }
 
@@ -102,7 +102,7 @@ func TestKeyFormats_RejectsWrongSessionNumber(t *testing.T) {
 	ctx, app := t.Context(), c.service(0)
 	c.trustedLogin(app, 0, "ws") // so that ada has a session 1
 	right := c.trustedLogin(app, 1, "ws")
-	wrong := right.Key.WithNumber(1)
+	wrong := right.Key.WithSessionNumber(1)
 	unknown, err := session.NewKey(randomness{})
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +112,7 @@ func TestKeyFormats_RejectsWrongSessionNumber(t *testing.T) {
 		"touch":  func(n *node.Node, k session.Key) error { _, err := n.Touch(ctx, with(k)); return err },
 		"rotate": func(n *node.Node, k session.Key) error { _, err := n.Rotate(ctx, with(k)); return err },
 		"list": func(n *node.Node, k session.Key) error {
-			_, err := n.ListSessions(ctx, with(k), session.Filter{User: "ada"}, session.Page{})
+			_, err := n.ListSessions(ctx, with(k), session.Filter{User: "ada"}, session.PageRequest{})
 			return err
 		},
 		"revoke by id": func(n *node.Node, k session.Key) error {
@@ -136,7 +136,7 @@ func TestKeyFormats_RejectsWrongSessionNumber(t *testing.T) {
 			return err
 		},
 		"reauthenticate": func(n *node.Node, k session.Key) error {
-			_, err := n.Reauthenticate(ctx, subject(app, k), session.Proof{Trusted: true})
+			_, err := n.Reauthenticate(ctx, subject(app, k), session.ReauthCredentials{Trusted: true})
 			return err
 		},
 		"log in over it": func(n *node.Node, k session.Key) error {

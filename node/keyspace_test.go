@@ -261,7 +261,7 @@ func TestKeyspace_LaggingNodeDecidesNothing(t *testing.T) {
 	c.heal()
 	requests.Wait()
 	bob, err := c.nodes[leader].ListSessions(t.Context(), session.Call{Operator: true}, session.Filter{User: "a/bob"},
-		session.Page{})
+		session.PageRequest{})
 	if ann, ttl := do(current, "exists KEY1"), do(current, "ttl KEY2"); ann != 0 || ttl <= 300 || len(bob.Items) != 1 {
 		t.Errorf("ann has %d sessions, bob %d (%v), and the TTL is %d; want 0, 1 and 3600", ann, len(bob.Items), err, ttl)
 	}

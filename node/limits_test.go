@@ -106,7 +106,7 @@ func TestLimits_ExactDuringLeaderLoss(t *testing.T) {
 			t.Context(),
 			admin,
 			session.Filter{Policy: crowd.policy},
-			session.Page{Limit: 1000},
+			session.PageRequest{Limit: 1000},
 		)
 		if err != nil {
 			t.Fatal(err)

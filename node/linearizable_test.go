@@ -170,7 +170,7 @@ func (c *testCluster) perform(
 	ctx context.Context, n *node.Node, in operation, call session.Call,
 ) (observation, string) {
 	var err error
-	var got session.Checked
+	var got session.CheckResult
 	switch in.kind {
 	case "check":
 		got, err = n.Check(ctx, call)

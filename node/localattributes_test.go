@@ -49,7 +49,7 @@ func TestLocalAttributes_StayOnTheirNode(t *testing.T) {
 	if err != nil || len(made.Attributes) != 1 {
 		t.Fatalf("login: %s, %v", made.Attributes, err)
 	}
-	patch := func(i int, call session.Call, p session.AttributePatch) (session.Checked, error) {
+	patch := func(i int, call session.Call, p session.AttributePatch) (session.CheckResult, error) {
 		return c.nodes[i].PatchAttributes(ctx, call, p, nil)
 	}
 	if got, err := patch(1, subject(app, made.Key), session.AttributePatch{"cart": []byte("[1, 2]"),
@@ -202,7 +202,7 @@ func TestLocalAttributes_NotCarriedAcrossAddresses(t *testing.T) {
 		"desk",
 		session.PolicyChange{Attributes: ptr(session.AttributesLocal), BindAddress: ptr(session.BindStrict)},
 	)
-	login := func(call session.Call, address string, first session.Attributes) session.Issued {
+	login := func(call session.Call, address string, first session.Attributes) session.IssuedSession {
 		t.Helper()
 		issued, err := c.nodes[0].Login(t.Context(), call, session.Login{
 			User: "bob", Trusted: true, Policy: "desk", ClientAddress: netip.MustParseAddr(address), Attributes: first})
@@ -213,7 +213,7 @@ func TestLocalAttributes_NotCarriedAcrossAddresses(t *testing.T) {
 	}
 	first := login(app, "192.0.2.7", values("cart", "1"))
 	over := app
-	over.Subject = &session.Presented{Key: first.Key, Address: netip.MustParseAddr("192.0.2.8")}
+	over.Subject = &session.PresentedKey{Key: first.Key, Address: netip.MustParseAddr("192.0.2.8")}
 	for want, address := range []string{"192.0.2.8", "192.0.2.7"} {
 		if issued := login(over, address, nil); len(issued.Attributes) != want {
 			t.Errorf("at %s: %s, want %d of them", address, issued.Attributes, want)
@@ -236,14 +236,17 @@ func TestLocalAttributes_DroppedWithSession(t *testing.T) {
 			return nil
 		})
 	}
-	for name, end := range map[string]func(s session.Issued) error{
-		"logout":     func(s session.Issued) error { _, err := c.nodes[0].Logout(ctx, with(s.Key)); return err },
-		"revocation": func(s session.Issued) error { _, err := c.nodes[2].RevokeSession(ctx, admin, s.ID); return err },
-		"revocation of all": func(s session.Issued) error {
-			_, err := c.nodes[2].RevokeUserSessions(ctx, admin, "ada", session.UserSessions{})
+	for name, end := range map[string]func(s session.IssuedSession) error{
+		"logout": func(s session.IssuedSession) error { _, err := c.nodes[0].Logout(ctx, with(s.Key)); return err },
+		"revocation": func(s session.IssuedSession) error {
+			_, err := c.nodes[2].RevokeSession(ctx, admin, s.ID)
 			return err
 		},
-		"expiry": func(session.Issued) error { c.advance(2 * time.Hour); return nil },
+		"revocation of all": func(s session.IssuedSession) error {
+			_, err := c.nodes[2].RevokeUserSessions(ctx, admin, "ada", session.UserSessionFilter{})
+			return err
+		},
+		"expiry": func(session.IssuedSession) error { c.advance(2 * time.Hour); return nil },
 	} {
 		if name == "expiry" {
 			admin = c.admin(0)

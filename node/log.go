@@ -30,9 +30,9 @@ type replicatedLog interface {
 	NodeID() string
 	PeerAddress() string
 	Term() uint64
-	Ready() error          // non-nil if requests should go to other nodes
-	Disagreeing() []string // names of live servers with different shared settings
-	Awaits(term uint64, origin string, incarnation uint64) bool
+	Ready() error                 // non-nil if requests should go to other nodes
+	SettingsMismatches() []string // names of live servers with different shared settings
+	NeedsResults(term uint64, origin string, incarnation uint64) bool
 	Collectors() []prometheus.Collector
 	Start(context.Context) error
 	Close(context.Context) error
@@ -44,23 +44,23 @@ func (n *Node) openLog() error {
 		if err := os.MkdirAll(n.config.Cluster.Dir, 0o700); err != nil {
 			return fmt.Errorf("create the data directory: %w", err)
 		}
-		id, err := serverID(n.config.Cluster.Dir)
+		id, err := loadServerID(n.config.Cluster.Dir)
 		if err != nil {
 			return fmt.Errorf("read or write this server's id: %w", err)
 		}
-		c := n.config.storelog()
+		c := n.config.storeLogConfig()
 		c.ID = id
-		n.log = storeBackedLog{storelog.New(c, n.fsm, n.storeHooks()), n.config.Store}
+		n.log = storeBackedLog{storelog.New(c, n.fsm, n.storeLogHooks()), n.config.Store}
 		return nil
 	}
-	n.raft = raftlog.New(n.config.raftlog())
+	n.raft = raftlog.New(n.config.raftLogConfig())
 	n.log = n.raft
-	return n.raft.Open(n.fsm, n.hooks())
+	return n.raft.Open(n.fsm, n.raftLogHooks())
 }
 
-// serverID reads a store-backed server's id from its data directory, or generates one. The id must survive restarts
+// loadServerID reads a store-backed server's id from its data directory, or generates one. The id must survive restarts
 // because sessions can be node-local.
-func serverID(dir string) (string, error) {
+func loadServerID(dir string) (string, error) {
 	path := filepath.Join(dir, "server.id")
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -94,12 +94,12 @@ func (s storeBackedLog) Close(ctx context.Context) error {
 	return err
 }
 
-// storelog derives the configuration of a store-backed log.
-func (c Config) storelog() storelog.Config {
+// storeLogConfig derives the configuration of a store-backed log.
+func (c Config) storeLogConfig() storelog.Config {
 	s := storelog.DefaultConfig()
 	s.Store, s.Name, s.APIAddress, s.Version = c.Store, c.Cluster.Name, c.Cluster.APIAddress, c.Version
 	s.SharedSettings, s.Keys = c.sharedSettings(), c.Cluster.EncryptionKeys
-	s.Limits, s.WaitingReads, s.RequestTimeout = c.raftlog().Limits.Limits, c.Limits.WaitingReads, c.RequestTimeout
+	s.Limits, s.WaitingReads, s.RequestTimeout = c.raftLogConfig().Limits.Limits, c.Limits.WaitingReads, c.RequestTimeout
 	s.Monotonic, s.Logger, s.Fatal = c.Clock.Monotonic, c.Logger, c.Fatal
 	s.Sweep = cmp.Or(c.StoreSweep, s.Sweep)
 	if c.StoreClocks {
@@ -108,8 +108,8 @@ func (c Config) storelog() storelog.Config {
 	return s
 }
 
-// storeHooks returns the hooks of a store-backed log. There is no leader, so every server runs Seed.
-func (n *Node) storeHooks() storelog.Hooks {
-	h := n.hooks()
+// storeLogHooks returns the hooks of a store-backed log. There is no leader, so every server runs Seed.
+func (n *Node) storeLogHooks() storelog.Hooks {
+	h := n.raftLogHooks()
 	return storelog.Hooks{Applied: h.Applied, Restored: h.Restored, Seed: h.Leading, Snapshot: h.Snapshot}
 }

@@ -61,7 +61,7 @@ func migratedPolicy(name string) *fsmpb.StoredPolicy {
 }
 
 // sealedBackup returns a backup with one key per passphrase and a session sealed with the first.
-func sealedBackup(t *testing.T, costs auth.Params, passwords ...string) (file []byte, key session.Key) {
+func sealedBackup(t *testing.T, costs auth.Argon2Params, passwords ...string) (file []byte, key session.Key) {
 	t.Helper()
 	key = unknownKey(t)
 	now := time.Now().Add(-time.Hour).UnixMilli()
@@ -131,9 +131,9 @@ func (c *testCluster) wantToken(key session.Key) {
 }
 
 // costsOf returns parameters with which deriving a key takes at least about took on this machine.
-func costsOf(t *testing.T, took time.Duration) auth.Params {
+func costsOf(t *testing.T, took time.Duration) auth.Argon2Params {
 	t.Helper()
-	p := auth.Params{MemoryKiB: 8 << 10, Iterations: 1, Parallelism: 1}
+	p := auth.Argon2Params{MemoryKiB: 8 << 10, Iterations: 1, Parallelism: 1}
 	fastest := took
 	for range 5 {
 		started := time.Now()
@@ -216,7 +216,7 @@ func TestRestore_MaxPolicyHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := 0
-	for _, p := range m.ExportRevisions() {
+	for _, p := range m.ExportPolicyRevisions() {
 		got += len(p.Lifetimes)
 	}
 	if got != limit*session.MaxPolicies {

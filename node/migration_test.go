@@ -35,7 +35,7 @@ func (c *testCluster) backup(i int) []byte {
 	}
 	defer saved.Release()
 	var file bytes.Buffer
-	if err := saved.Save(&file); err != nil {
+	if err := saved.WriteBackup(&file); err != nil {
 		c.t.Fatal(err)
 	}
 	return file.Bytes()

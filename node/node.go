@@ -32,7 +32,7 @@ type Node struct {
 	fsm     *fsm.Machine
 	log     replicatedLog
 	raft    *raftlog.Log // same as log with Raft; otherwise nil
-	sealing *sealing.Ring
+	sealing *sealing.Keyring
 	service *service.Service
 	audit   *audit.Log      // nil = disabled
 	webhook *webhook.Sender // nil = disabled
@@ -63,10 +63,10 @@ func New(c Config) (*Node, error) {
 	n.fsm = fsm.New(fsm.Options{
 		HashSeed: binary.NativeEndian.Uint64(seed[:]), Events: true,
 		Awaited: func(term uint64, origin string, incarnation uint64) bool {
-			return n.log.Awaits(term, origin, incarnation)
+			return n.log.NeedsResults(term, origin, incarnation)
 		},
 		Self:    func() string { return n.log.NodeID() },
-		Removed: func(id session.ID, why fsm.Cause) { n.service.OnRemove(id, why) },
+		Removed: func(id session.ID, why fsm.EndCause) { n.service.OnRemove(id, why) },
 	})
 	if err := n.openLog(); err != nil {
 		return nil, err
@@ -75,9 +75,9 @@ func New(c Config) (*Node, error) {
 	n.sealing = sealing.New(sealing.Config{
 		Sealing: c.Sealing, Random: c.Random, Timeout: c.RequestTimeout, Logger: n.logger, Fatal: c.Fatal,
 	}, n.fsm, n.log, n.log)
-	serviceConfig := c.service(n.NodeID(), hasher, n.logger)
-	if c.Audit.ToFile() {
-		serviceConfig.History = n.history
+	serviceConfig := c.serviceConfig(n.NodeID(), hasher, n.logger)
+	if c.Audit.WritesToFile() {
+		serviceConfig.History = n.queryHistory
 	}
 	n.service = service.New(serviceConfig, n.fsm, n.log, n.log, n.sealing)
 	n.Service = n.service
@@ -96,12 +96,12 @@ func (n *Node) registerMetrics() error {
 		return nil
 	}
 	all := append(n.log.Collectors(), n.service.Collectors()...)
-	all = append(all, metric.Func(n.collectDataDir))
+	all = append(all, metric.CollectorFunc(n.collectDataDirMetrics))
 	if n.audit != nil {
-		all = append(all, metric.Func(n.collectAudit))
+		all = append(all, metric.CollectorFunc(n.collectAuditMetrics))
 	}
 	if n.webhook != nil {
-		all = append(all, metric.Func(n.collectWebhook))
+		all = append(all, metric.CollectorFunc(n.collectWebhookMetrics))
 	}
 	var errs []error
 	for _, c := range all {
@@ -166,7 +166,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		n.stopWebhook()
 		n.sending.Wait()
 	}
-	n.service.Flush(ctx)
+	n.service.FlushLoginFailures(ctx)
 	err := n.log.Close(ctx)
 	if n.cancel != nil {
 		n.cancel()

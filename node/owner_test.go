@@ -21,7 +21,7 @@ func withNodeLocalSessions(_ int, c *node.Config) {
 	c.Policies = append(c.Policies, session.Presets()...)
 }
 
-func (c *testCluster) loginAt(i int, l session.Login) session.Issued {
+func (c *testCluster) loginAt(i int, l session.Login) session.IssuedSession {
 	c.t.Helper()
 	l.Trusted, l.ClientAddress = true, from("192.0.2.1").Address
 	issued, err := c.nodes[i].Login(c.t.Context(), operator, l)
@@ -58,7 +58,7 @@ func TestNodeLocalSessions(t *testing.T) {
 	c.wantValidAt("a login", here.Key, 0)
 	for i, want := range []int{1, 1, 0} {
 		n := c.nodes[i]
-		list, err := n.ListSessions(t.Context(), operator, session.Filter{User: "ann"}, session.Page{})
+		list, err := n.ListSessions(t.Context(), operator, session.Filter{User: "ann"}, session.PageRequest{})
 		if err != nil || len(list.Items) != want || list.Node != n.NodeID() {
 			t.Errorf("node %d lists %d sessions of %q, %v; want %d", i+1, len(list.Items), list.Node, err, want)
 		}
@@ -80,7 +80,7 @@ func TestNodeLocalSessions(t *testing.T) {
 	}
 	c.wantValidAt("ended with all of its node", there.Key)
 	c.wantValidAt("of another node", here.Key, 0)
-	revoked, err = c.nodes[2].RevokeUserSessions(t.Context(), operator, "ann", session.UserSessions{})
+	revoked, err = c.nodes[2].RevokeUserSessions(t.Context(), operator, "ann", session.UserSessionFilter{})
 	if err != nil || revoked.Count != 1 || revoked.Node != "" {
 		t.Errorf("logged the user out everywhere: %+v, %v; want 1 session", revoked, err)
 	}
@@ -135,7 +135,7 @@ func TestNodeLocalSessions_LimitsAreClusterWide(t *testing.T) {
 	work.Wait()
 	made := 0
 	for _, n := range c.nodes {
-		list, err := n.ListSessions(t.Context(), operator, session.Filter{Policy: "few"}, session.Page{})
+		list, err := n.ListSessions(t.Context(), operator, session.Filter{Policy: "few"}, session.PageRequest{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -178,11 +178,11 @@ func TestNodeLocalSessions_CursorIsBoundToNode(t *testing.T) {
 	for i := range 3 {
 		c.loginAt(0, session.Login{User: fmt.Sprint("user-", i)})
 	}
-	page, err := c.nodes[0].ListSessions(t.Context(), operator, session.Filter{}, session.Page{Limit: 2})
+	page, err := c.nodes[0].ListSessions(t.Context(), operator, session.Filter{}, session.PageRequest{Limit: 2})
 	if err != nil || len(page.Items) != 2 || page.NextCursor == "" {
 		t.Fatalf("first page %+v, %v", page, err)
 	}
-	next := session.Page{Cursor: page.NextCursor}
+	next := session.PageRequest{Cursor: page.NextCursor}
 	_, err = c.nodes[1].ListSessions(t.Context(), operator, session.Filter{}, next)
 	if session.CodeOf(err) != session.CodeInvalid {
 		t.Errorf("gone on at another node: %v", err)
@@ -227,7 +227,7 @@ func TestNodeLocalSessions_OwnerAfterRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	var file bytes.Buffer
-	err = saved.Save(&file)
+	err = saved.WriteBackup(&file)
 	saved.Release()
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/raftlog"
 )
 
-// Recovered is the cluster state found in the data directory of a stopped node.
-type Recovered struct {
+// RecoveredState is the cluster state found in the data directory of a stopped node.
+type RecoveredState struct {
 	Dir      string
 	Time     time.Time // of the last entry, by the cluster's clock
 	Index    uint64    // of the last entry
@@ -26,7 +26,7 @@ type Recovered struct {
 }
 
 // Recover reads the data directory of a stopped node. The node can still be started from it afterwards.
-func Recover(dir string, keys encryption.Keyring) (*Recovered, error) {
+func Recover(dir string, keys encryption.Keyring) (*RecoveredState, error) {
 	m := fsm.New(fsm.Options{})
 	found, err := raftlog.Replay(dir, keys, m)
 	if err != nil {
@@ -39,13 +39,15 @@ func Recover(dir string, keys encryption.Keyring) (*Recovered, error) {
 		)
 	}
 	s := m.Snapshot()
-	return &Recovered{
+	return &RecoveredState{
 		Dir: dir, Time: time.UnixMilli(s.ClockMS()).
 			UTC(),
-		Index: found.Index, Users: s.Accounts(), Sessions: s.Sessions(), Others: found.Others,
+		Index: found.Index, Users: s.AccountCount(), Sessions: s.SessionCount(), Others: found.Others,
 		cluster: found.ClusterID, state: s, keys: keys,
 	}, nil
 }
 
-// Save writes the state as a backup, encrypted with the current key.
-func (r *Recovered) Save(w io.Writer) error { return backup.Write(w, r.cluster, r.state, r.keys) }
+// WriteBackup writes the state as a backup, encrypted with the current key.
+func (r *RecoveredState) WriteBackup(w io.Writer) error {
+	return backup.Write(w, r.cluster, r.state, r.keys)
+}

@@ -66,7 +66,7 @@ func startLostLeader(t *testing.T) *lostLeader {
 	}
 	defer saved.Release()
 	var file bytes.Buffer
-	if err := saved.Save(&file); err != nil {
+	if err := saved.WriteBackup(&file); err != nil {
 		t.Fatal(err)
 	}
 	c.file = file.Bytes()
@@ -74,7 +74,7 @@ func startLostLeader(t *testing.T) *lostLeader {
 	return c
 }
 
-func (c *lostLeader) restore(ctx context.Context, i int) (session.Restored, error) {
+func (c *lostLeader) restore(ctx context.Context, i int) (session.RestoreResult, error) {
 	return c.nodes[i].Restore(
 		ctx,
 		session.Call{Operator: true},
@@ -84,7 +84,7 @@ func (c *lostLeader) restore(ctx context.Context, i int) (session.Restored, erro
 }
 
 // wantAllRestored checks for all sessions of the backup, also on the old leader.
-func (c *lostLeader) wantAllRestored(r session.Restored) {
+func (c *lostLeader) wantAllRestored(r session.RestoreResult) {
 	c.t.Helper()
 	if r.Sessions != len(c.keys) {
 		c.t.Errorf("restored %d sessions, want %d", r.Sessions, len(c.keys))

@@ -34,7 +34,7 @@ func TestRotate_InFlightRequestsAreNotReuse(t *testing.T) {
 		t.Fatal(err)
 	}
 	away := c.nodes[(lead+1)%3]
-	var later session.IndexToken // an index that the node has not reached
+	var later session.LogPosition // an index that the node has not reached
 	requests := map[string]func(ctx context.Context, own, presented session.Call) error{
 		"check": func(ctx context.Context, own, _ session.Call) error { return failed(away.Check(ctx, own)) },
 		"look":  func(ctx context.Context, own, _ session.Call) error { return failed(away.Peek(ctx, own)) },
@@ -51,7 +51,7 @@ func TestRotate_InFlightRequestsAreNotReuse(t *testing.T) {
 			return failed(away.PatchAttributes(ctx, p, session.AttributePatch{"a": []byte("1")}, nil))
 		},
 		"list of own sessions": func(ctx context.Context, own, _ session.Call) error {
-			return failed(away.ListSessions(ctx, own, session.Filter{User: "ada"}, session.Page{}))
+			return failed(away.ListSessions(ctx, own, session.Filter{User: "ada"}, session.PageRequest{}))
 		},
 		"login for an API key": func(ctx context.Context, own, _ session.Call) error {
 			return failed(away.Login(ctx, own, session.Login{User: "ada", Password: "ada-password", Permanent: true}))
@@ -70,7 +70,7 @@ func TestRotate_InFlightRequestsAreNotReuse(t *testing.T) {
 	var all []*pendingRequest
 	for name, request := range requests {
 		served := app
-		served.Subject = &session.Presented{Key: keys[name]}
+		served.Subject = &session.PresentedKey{Key: keys[name]}
 		h := sendAsync(t.Context(), name, func(ctx context.Context) error { return request(ctx, with(keys[name]), served) })
 		h.awaitIn(t, "raftlog.(*readGate).wait", "core.(*Core).readMinIndex", "batching.(*Outbox).Submit")
 		all = append(all, h)
@@ -186,9 +186,9 @@ func TestKeyReuse_SlowBodyIsNotReuse(t *testing.T) {
 		call := with(old)
 		if test.presented {
 			call = app
-			call.Subject = &session.Presented{Key: old}
+			call.Subject = &session.PresentedKey{Key: old}
 		}
-		request := session.WithArrival(t.Context())
+		request := session.WithArrivalTracking(t.Context())
 		if _, err := n.Identify(request, call); err != nil {
 			t.Fatal(err)
 		}

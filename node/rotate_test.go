@@ -97,7 +97,7 @@ func TestKeyReuse_RevokesSession(t *testing.T) {
 	}
 	subject := func(k session.Key) session.Call {
 		call := app
-		call.Subject = &session.Presented{Key: k}
+		call.Subject = &session.PresentedKey{Key: k}
 		return call
 	}
 	uses := map[string]func(ctx context.Context, n *node.Node, k session.Key) error{
@@ -125,7 +125,7 @@ func TestKeyReuse_RevokesSession(t *testing.T) {
 			return err
 		},
 		"list": func(ctx context.Context, n *node.Node, k session.Key) error {
-			_, err := n.ListSessions(ctx, with(k), session.Filter{User: "ada"}, session.Page{})
+			_, err := n.ListSessions(ctx, with(k), session.Filter{User: "ada"}, session.PageRequest{})
 			return err
 		},
 		"seal by a service": func(ctx context.Context, n *node.Node, k session.Key) error {
@@ -137,7 +137,7 @@ func TestKeyReuse_RevokesSession(t *testing.T) {
 			return err
 		},
 		"re-authenticate": func(ctx context.Context, n *node.Node, k session.Key) error {
-			_, err := n.Reauthenticate(ctx, with(k), session.Proof{Password: "whatever"})
+			_, err := n.Reauthenticate(ctx, with(k), session.ReauthCredentials{Password: "whatever"})
 			return err
 		},
 		"by a service": func(ctx context.Context, n *node.Node, k session.Key) error {
@@ -270,7 +270,7 @@ func TestRoles_LostAtOnceGainedByRotation(t *testing.T) {
 	may := func(call session.Call, want session.Code) {
 		t.Helper()
 		for i, n := range c.nodes {
-			if _, err := n.ListUsers(ctx, call, session.Page{}); session.CodeOf(err) != want {
+			if _, err := n.ListUsers(ctx, call, session.PageRequest{}); session.CodeOf(err) != want {
 				t.Errorf("node %d lets the session list users: %v, want %q", i+1, err, want)
 			}
 		}
@@ -308,17 +308,17 @@ func TestReauthentication(t *testing.T) {
 	if err := recent(admin); session.CodeOf(err) != session.CodeReauthenticate {
 		t.Errorf("after two minutes: %v, want reauthenticate", err)
 	}
-	if _, err := c.nodes[0].Reauthenticate(ctx, admin, session.Proof{Password: "wrong"}); session.CodeOf(
+	if _, err := c.nodes[0].Reauthenticate(ctx, admin, session.ReauthCredentials{Password: "wrong"}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("with a wrong password: %v", err)
 	}
-	if _, err := c.nodes[0].Reauthenticate(ctx, admin, session.Proof{Trusted: true}); session.CodeOf(
+	if _, err := c.nodes[0].Reauthenticate(ctx, admin, session.ReauthCredentials{Trusted: true}); session.CodeOf(
 		err,
 	) != session.CodeInvalid {
 		t.Errorf("a trusted reauthentication by the bearer: %v", err)
 	}
-	issued, err := c.nodes[1].Reauthenticate(ctx, admin, session.Proof{Password: adminPassword})
+	issued, err := c.nodes[1].Reauthenticate(ctx, admin, session.ReauthCredentials{Password: adminPassword})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -333,11 +333,11 @@ func TestReauthentication(t *testing.T) {
 		Roles: []session.Role{session.RoleService}}); err != nil {
 		t.Fatal(err)
 	}
-	service, ada := c.login(0, "app", "service-password"), session.Presented{}
+	service, ada := c.login(0, "app", "service-password"), session.PresentedKey{}
 	ada.Key = c.trustedLogin(service, 1, "").Key
 	for user, want := range map[session.Key]session.Code{ada.Key: "", app.Key: session.CodeForbidden} {
-		service.Subject = &session.Presented{Key: user}
-		got, err := c.nodes[2].Reauthenticate(ctx, service, session.Proof{Trusted: true})
+		service.Subject = &session.PresentedKey{Key: user}
+		got, err := c.nodes[2].Reauthenticate(ctx, service, session.ReauthCredentials{Trusted: true})
 		if session.CodeOf(err) != want || want == "" && fmt.Sprint(got.Methods) != "[service]" {
 			t.Errorf("trusted: %+v, %v, want %q", got.Session, err, want)
 		}
@@ -353,7 +353,7 @@ func TestLogin_ReplacesPreviousSession(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	logIn := func(i int, call session.Call, l session.Login) session.Issued {
+	logIn := func(i int, call session.Call, l session.Login) session.IssuedSession {
 		t.Helper()
 		issued, err := c.nodes[i].Login(ctx, call, l)
 		if err != nil {
@@ -377,7 +377,7 @@ func TestLogin_ReplacesPreviousSession(t *testing.T) {
 	}
 	c.wantDead("the second key", second.Key)
 	call := app
-	call.Subject = &session.Presented{Key: third.Key}
+	call.Subject = &session.PresentedKey{Key: third.Key}
 	fourth := logIn(0, call, session.Login{User: "bob", Trusted: true})
 	c.wantDead("the third key", third.Key)
 	// A service's own key only authenticates the service.
@@ -388,7 +388,7 @@ func TestLogin_ReplacesPreviousSession(t *testing.T) {
 		}
 	}
 	call = with(fourth.Key)
-	call.Subject = &session.Presented{Key: app.Key}
+	call.Subject = &session.PresentedKey{Key: app.Key}
 	if _, err := c.nodes[0].Login(ctx, call, session.Login{User: "ann", Password: "a-password"}); session.CodeOf(
 		err,
 	) != session.CodeInvalid {
@@ -472,7 +472,7 @@ func TestReauthenticate_InFlightRequestsAreNotReuse(t *testing.T) {
 	}
 	c.isolate(away)
 	served := app
-	served.Subject = &session.Presented{Key: user.Key}
+	served.Subject = &session.PresentedKey{Key: user.Key}
 	idle := time.Hour
 	requests := map[string]func() error{
 		"patch": func() error {
@@ -484,7 +484,7 @@ func TestReauthenticate_InFlightRequestsAreNotReuse(t *testing.T) {
 			return err
 		},
 		"own idle timeout": func() error {
-			_, err := c.nodes[away].Alter(t.Context(), app, session.Alteration{IdleTimeout: &idle})
+			_, err := c.nodes[away].Alter(t.Context(), app, session.SessionChange{IdleTimeout: &idle})
 			return err
 		},
 		"login of a user": func() error {
@@ -506,7 +506,7 @@ func TestReauthenticate_InFlightRequestsAreNotReuse(t *testing.T) {
 		}
 		return nil
 	})
-	proved, err := c.nodes[lead].Reauthenticate(t.Context(), app, session.Proof{Password: "service-password"})
+	proved, err := c.nodes[lead].Reauthenticate(t.Context(), app, session.ReauthCredentials{Password: "service-password"})
 	if err != nil {
 		t.Fatal(err)
 	}

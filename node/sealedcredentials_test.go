@@ -19,7 +19,7 @@ func TestCredentials_RejectedInLocalAttributes(t *testing.T) {
 		Policies: []string{session.PresetTokenizer, "desk"}}); err != nil {
 		t.Fatal(err)
 	}
-	login := func(by session.Call, policy string, a session.Attributes) (session.Issued, error) {
+	login := func(by session.Call, policy string, a session.Attributes) (session.IssuedSession, error) {
 		return n.Login(ctx, by, session.Login{User: "ada", Password: "a long password", Policy: policy, Attributes: a})
 	}
 	app, secret := c.service(0), values("credentials", `"scott/tiger"`)

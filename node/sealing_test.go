@@ -30,7 +30,7 @@ func sealingWith(passwords ...string) node.Sealing {
 	return node.Sealing{
 		Password: passwords[0],
 		Previous: passwords[1:],
-		Params:   auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1},
+		Params:   auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1},
 	}
 }
 
@@ -71,7 +71,7 @@ func (c *testCluster) sealedSession(i int, sealed session.Attributes) (app, user
 }
 
 func presenting(by, user session.Call) session.Call {
-	by.Subject = &session.Presented{Key: user.Key, Address: user.Address}
+	by.Subject = &session.PresentedKey{Key: user.Key, Address: user.Address}
 	return by
 }
 
@@ -82,7 +82,7 @@ func TestSealedAttributes_OnlyForBearerAndServices(t *testing.T) {
 	app, user := c.sealedSession(0, secret)
 	admin := c.admin(0)
 	for i, n := range c.nodes {
-		for _, check := range []func(context.Context, session.Call) (session.Checked, error){n.Check, n.Peek} {
+		for _, check := range []func(context.Context, session.Call) (session.CheckResult, error){n.Check, n.Peek} {
 			own, err := check(t.Context(), user)
 			if err != nil {
 				t.Fatal(err)
@@ -148,8 +148,8 @@ func TestSealedAttributes_Patch(t *testing.T) {
 		"a dead key":                     {with(unknownKey(t)), values("token", "1"), session.CodeUnauthenticated},
 		"no key":                         {from("192.0.2.1"), values("token", "1"), session.CodeUnauthenticated},
 		"a reserved name":                {call, values("hydrastore.x", "1"), session.CodeInvalid},
-		"too much":                       {call, values("token", `"`+strings.Repeat("x", session.DefaultAttributeLimits().SealedBytes()-1)+`"`), session.CodeTooLarge},
-		"as much as is allowed":          {call, values("token", `"`+strings.Repeat("x", session.DefaultAttributeLimits().SealedBytes()-2)+`"`), ""},
+		"too much":                       {call, values("token", `"`+strings.Repeat("x", session.DefaultAttributeLimits().MaxSealedBytes()-1)+`"`), session.CodeTooLarge},
+		"as much as is allowed":          {call, values("token", `"`+strings.Repeat("x", session.DefaultAttributeLimits().MaxSealedBytes()-2)+`"`), ""},
 	} {
 		seen, err := c.nodes[0].SealAttributes(t.Context(), request.call, session.AttributePatch(request.set), nil)
 		if session.CodeOf(err) != request.want {
@@ -441,7 +441,7 @@ func TestSealedAttributes_NotCarriedAcrossAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	app := c.service(0)
-	login := func(call session.Call, address string) session.Issued {
+	login := func(call session.Call, address string) session.IssuedSession {
 		t.Helper()
 		issued, err := c.nodes[0].Login(t.Context(), call, session.Login{
 			User: "bob", Trusted: true, ClientAddress: netip.MustParseAddr(address), Attributes: values("cart", "1"),
@@ -453,7 +453,7 @@ func TestSealedAttributes_NotCarriedAcrossAddresses(t *testing.T) {
 	}
 	first := login(app, "192.0.2.7")
 	over := app
-	over.Subject = &session.Presented{Key: first.Key, Address: netip.MustParseAddr("192.0.2.8")}
+	over.Subject = &session.PresentedKey{Key: first.Key, Address: netip.MustParseAddr("192.0.2.8")}
 	for want, address := range []string{"192.0.2.8", "192.0.2.7"} {
 		issued, err := c.nodes[0].Login(
 			t.Context(),

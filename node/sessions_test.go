@@ -85,7 +85,7 @@ func TestService_ActsForUsers(t *testing.T) {
 		t.Fatal(err)
 	}
 	call := app
-	call.Subject = &session.Presented{Key: issued.Key}
+	call.Subject = &session.PresentedKey{Key: issued.Key}
 	got, err := c.nodes[2].Check(ctx, call)
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +107,7 @@ func TestService_ActsForUsers(t *testing.T) {
 		t.Errorf("patch by the bearer: %v, want forbidden", err)
 	}
 	ada := with(issued.Key)
-	ada.Subject = &session.Presented{Key: app.Key}
+	ada.Subject = &session.PresentedKey{Key: app.Key}
 	if _, err := c.nodes[0].Check(ctx, ada); session.CodeOf(err) != session.CodeInvalid {
 		t.Errorf("a user presents another key: %v, want invalid_request", err)
 	}
@@ -123,7 +123,7 @@ func TestSessions_ListAndRevokeByFilter(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	ctx := t.Context()
 	admin, app := c.admin(0), c.service(0)
-	var ada []session.Issued
+	var ada []session.IssuedSession
 	for i := range 7 {
 		for _, user := range []string{"ada", "bob"} {
 			issued, err := c.nodes[i%3].Login(ctx, app, session.Login{User: user, Trusted: true})
@@ -136,7 +136,7 @@ func TestSessions_ListAndRevokeByFilter(t *testing.T) {
 		}
 	}
 	var seen []uint64
-	page := session.Page{Limit: 3}
+	page := session.PageRequest{Limit: 3}
 	for {
 		list, err := c.nodes[1].ListSessions(ctx, admin, session.Filter{User: "ADA"}, page)
 		if err != nil {
@@ -152,12 +152,13 @@ func TestSessions_ListAndRevokeByFilter(t *testing.T) {
 	if fmt.Sprint(seen) != "[1 2 3 4 5 6 7]" {
 		t.Errorf("numbers of ada's sessions: %v", seen)
 	}
-	if _, err := c.nodes[0].ListSessions(ctx, with(ada[0].Key), session.Filter{}, session.Page{}); session.CodeOf(
+	if _, err := c.nodes[0].ListSessions(ctx, with(ada[0].Key), session.Filter{}, session.PageRequest{}); session.CodeOf(
 		err,
 	) != session.CodeForbidden {
 		t.Errorf("a user lists all: %v, want forbidden", err)
 	}
-	kept, err := c.nodes[2].RevokeUserSessions(ctx, with(ada[3].Key), "ada", session.UserSessions{ExceptCurrent: true})
+	kept, err := c.nodes[2].RevokeUserSessions(ctx, with(ada[3].Key), "ada",
+		session.UserSessionFilter{ExceptCurrent: true})
 	if err != nil || kept.Count != 6 {
 		t.Fatalf("revoke all but the current one: %d, %v; want 6", kept.Count, err)
 	}
@@ -314,7 +315,7 @@ func TestLeaderLoss_NoErrorsOrDuplicates(t *testing.T) {
 			ctx,
 			c.login(survivors[0], "admin", adminPassword),
 			session.Filter{User: fmt.Sprintf("user%d", client)},
-			session.Page{Limit: 1000},
+			session.PageRequest{Limit: 1000},
 		)
 		if err != nil || len(list.Items) != each {
 			t.Errorf(

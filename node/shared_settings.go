@@ -29,7 +29,7 @@ func (n *Node) watchSharedSettings(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		others := n.log.Disagreeing()
+		others := n.log.SettingsMismatches()
 		if slices.Equal(others, before) && !slices.Equal(others, warned) {
 			// seen twice, since an announcement may be in flight
 			if warned = others; len(others) > 0 {

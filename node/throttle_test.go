@@ -108,20 +108,20 @@ func TestThrottle_ResetByPasswordChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.wantTry(2, "ada", "ada-password-2", "192.0.2.7", "")
-	for _, which := range []session.WrongPasswords{{User: "ADA"}, {ClientAddress: netip.MustParseAddr("192.0.2.7")}} {
+	for _, which := range []session.UnlockRequest{{User: "ADA"}, {ClientAddress: netip.MustParseAddr("192.0.2.7")}} {
 		lockOut()
 		if got, err := c.nodes[2].Unlock(t.Context(), operator, which); err != nil || got.Count == 0 {
 			t.Errorf("unlock %+v: %+v, %v", which, got, err)
 		}
 		c.wantTry(0, "ada", "ada-password-2", "192.0.2.7", "")
 	}
-	for _, which := range []session.WrongPasswords{{}, {User: "ada", ClientAddress: netip.MustParseAddr("192.0.2.7")}} {
+	for _, which := range []session.UnlockRequest{{}, {User: "ada", ClientAddress: netip.MustParseAddr("192.0.2.7")}} {
 		if _, err := c.nodes[0].Unlock(t.Context(), operator, which); session.CodeOf(err) != session.CodeInvalid {
 			t.Errorf("unlock %+v: %v, want invalid_request", which, err)
 		}
 	}
 	user := c.login(0, "ada", "ada-password-2")
-	if _, err := c.nodes[0].Unlock(t.Context(), user, session.WrongPasswords{User: "ada"}); session.CodeOf(
+	if _, err := c.nodes[0].Unlock(t.Context(), user, session.UnlockRequest{User: "ada"}); session.CodeOf(
 		err,
 	) != session.CodeForbidden {
 		t.Errorf("a user unlocks: %v, want forbidden", err)
@@ -216,7 +216,7 @@ func TestThrottle_QueuedLoginsWaitForOutcome(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, func(i int, config *node.Config) {
 		perUser(1)(i, config)
-		config.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 16 << 10, Iterations: 4, Parallelism: 1}}
+		config.Hashing = auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 16 << 10, Iterations: 4, Parallelism: 1}}
 	})
 	c.addUser("ada", "ada-password")
 	var work sync.WaitGroup
@@ -332,7 +332,9 @@ const roundTrip = 10 * time.Millisecond
 func TestThrottle_FloodDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, func(_ int, c *node.Config) {
-		c.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 2 << 10, Iterations: 2, Parallelism: 1}, Concurrent: 2}
+		c.Hashing = auth.HasherConfig{
+			Params: auth.Argon2Params{MemoryKiB: 2 << 10, Iterations: 2, Parallelism: 1}, Concurrent: 2,
+		}
 		c.Throttle = node.Throttle{Window: time.Hour, PerUser: 5, PerAddress: 20, PerNode: 64}
 	})
 	c.addUser("ada", "ada-password")
@@ -387,7 +389,9 @@ func TestThrottle_FloodDoesNotBlockOthers(t *testing.T) {
 func TestThrottle_ReservesSlotsForKnownNetworks(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, func(_ int, c *node.Config) {
-		c.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 1 << 10, Iterations: 2, Parallelism: 1}, Concurrent: 2}
+		c.Hashing = auth.HasherConfig{
+			Params: auth.Argon2Params{MemoryKiB: 1 << 10, Iterations: 2, Parallelism: 1}, Concurrent: 2,
+		}
 		c.Throttle = node.Throttle{Window: time.Hour, PerUser: 1000, PerAddress: 1000, PerNode: 8}
 	})
 	c.addUser("ada", "ada-password")
@@ -481,7 +485,7 @@ func TestLogin_RacesWithDisable(t *testing.T) {
 // wantNoSession checks that no node has an active session of a user.
 func (c *testCluster) wantNoSession(user string, key session.Key) {
 	for i, n := range c.nodes {
-		list, err := n.ListSessions(c.t.Context(), operator, session.Filter{User: user}, session.Page{})
+		list, err := n.ListSessions(c.t.Context(), operator, session.Filter{User: user}, session.PageRequest{})
 		if err != nil || len(list.Items) != 0 {
 			c.t.Errorf("node %d: %s has %d sessions, %v", i+1, user, len(list.Items), err)
 		}

@@ -21,7 +21,7 @@ func withPolicy(name string, idle time.Duration) func(int, *node.Config) {
 }
 
 // trustedLogin logs ada in under a policy at node i.
-func (c *testCluster) trustedLogin(app session.Call, i int, policy string) session.Issued {
+func (c *testCluster) trustedLogin(app session.Call, i int, policy string) session.IssuedSession {
 	c.t.Helper()
 	issued, err := c.nodes[i].Login(c.t.Context(), app, session.Login{User: "ada", Trusted: true, Policy: policy})
 	if err != nil {

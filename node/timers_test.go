@@ -49,7 +49,7 @@ func TestInactivity_Prompt(t *testing.T) {
 	}
 	for round := range 6 {
 		c.advance(10 * time.Minute)
-		for _, s := range []session.Issued{requested, silent} {
+		for _, s := range []session.IssuedSession{requested, silent} {
 			got, err := c.nodes[round%3].Touch(t.Context(), with(s.Key))
 			if err != nil {
 				t.Fatalf("tickle after %d minutes: %v", 10*(round+1), err)
@@ -114,7 +114,7 @@ func TestAddressBinding(t *testing.T) {
 	c.policy(0, "noted", session.PolicyChange{BindAddress: &off})
 	c.policy(0, "bound", session.PolicyChange{BindAddress: ptr(session.BindStrict), TouchWindow: &zero})
 	home, away := netip.MustParseAddr("198.51.100.4"), netip.MustParseAddr("203.0.113.9")
-	login := func(policy string, from netip.Addr) (session.Issued, error) {
+	login := func(policy string, from netip.Addr) (session.IssuedSession, error) {
 		return n.Login(ctx, app, session.Login{User: "ada", Trusted: true, Policy: policy, ClientAddress: from})
 	}
 	for _, none := range []netip.Addr{{}, netip.IPv6Unspecified(), netip.IPv4Unspecified()} {
@@ -146,12 +146,12 @@ func TestAddressBinding(t *testing.T) {
 			},
 			"list": func(call session.Call) error {
 				call.Subject = nil
-				_, err := n.ListSessions(ctx, call, session.Filter{User: "ada"}, session.Page{})
+				_, err := n.ListSessions(ctx, call, session.Filter{User: "ada"}, session.PageRequest{})
 				return err
 			},
 			"revoke": func(call session.Call) error {
 				call.Subject = nil
-				_, err := n.RevokeUserSessions(ctx, call, "ada", session.UserSessions{Permanent: true})
+				_, err := n.RevokeUserSessions(ctx, call, "ada", session.UserSessionFilter{Permanent: true})
 				return err
 			},
 		} {
@@ -161,7 +161,7 @@ func TestAddressBinding(t *testing.T) {
 						return session.Call{Key: key, Address: address}
 					}
 					c := app
-					c.Subject = &session.Presented{Key: key, Address: address}
+					c.Subject = &session.PresentedKey{Key: key, Address: address}
 					return c
 				}
 				if byService && (what == "list" || what == "revoke") || !byService && what == "patch" {
@@ -278,7 +278,7 @@ func TestPermanentSessions(t *testing.T) {
 			ctx,
 			operator,
 			session.Filter{User: "robot", Permanent: permanent},
-			session.Page{},
+			session.PageRequest{},
 		)
 		if err != nil || len(list.Items) != want {
 			t.Errorf("listed with permanent=%v: %d, %v; want %d", permanent, len(list.Items), err, want)

@@ -47,7 +47,7 @@ func startWithDirectory(t *testing.T, n int, o *fakeDirectory) *testCluster {
 	return startCluster(t, n, func(_ int, c *node.Config) { c.Authenticators = []auth.Authenticator{o} })
 }
 
-func directoryLogin(c *testCluster, i int, user string) (session.Issued, error) {
+func directoryLogin(c *testCluster, i int, user string) (session.IssuedSession, error) {
 	return c.nodes[i].Login(c.t.Context(), from("192.0.2.1"), session.Login{User: user, Password: "office " + user})
 }
 
@@ -134,7 +134,7 @@ func TestDirectory_LocalAccountsTakePrecedence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.nodes[0].ListUsers(t.Context(), with(boss.Key), session.Page{}); err != nil {
+	if _, err := c.nodes[0].ListUsers(t.Context(), with(boss.Key), session.PageRequest{}); err != nil {
 		t.Errorf("an account without a password has its roles: %v", err)
 	}
 	disabled := true
@@ -230,25 +230,28 @@ func TestDirectory_GroupsGrantRoles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.ListUsers(t.Context(), with(ann.Key), session.Page{}); session.CodeOf(err) != session.CodeForbidden {
+	if _, err := n.ListUsers(t.Context(), with(ann.Key),
+		session.PageRequest{}); session.CodeOf(err) != session.CodeForbidden {
 		t.Errorf("an account has its own roles alone: %v", err)
 	}
 	o.roles = nil
-	if _, err := n.ListUsers(t.Context(), call, session.Page{}); err != nil {
+	if _, err := n.ListUsers(t.Context(), call, session.PageRequest{}); err != nil {
 		t.Errorf("an active session keeps its roles: %v", err)
 	}
-	proved, err := n.Reauthenticate(t.Context(), call, session.Proof{Password: "office zoe"})
+	proved, err := n.Reauthenticate(t.Context(), call, session.ReauthCredentials{Password: "office zoe"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.ListUsers(t.Context(), with(proved.Key), session.Page{}); session.CodeOf(err) != session.CodeForbidden {
+	if _, err := n.ListUsers(t.Context(), with(proved.Key),
+		session.PageRequest{}); session.CodeOf(err) != session.CodeForbidden {
 		t.Errorf("after a new proof, out of the group: %v", err)
 	}
 	later, err := directoryLogin(c, 2, "zoe")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.ListUsers(t.Context(), with(later.Key), session.Page{}); session.CodeOf(err) != session.CodeForbidden {
+	if _, err := n.ListUsers(t.Context(), with(later.Key),
+		session.PageRequest{}); session.CodeOf(err) != session.CodeForbidden {
 		t.Errorf("logged in out of the group: %v", err)
 	}
 }
@@ -256,8 +259,8 @@ func TestDirectory_GroupsGrantRoles(t *testing.T) {
 // After the costs are raised, a login rehashes the password without revoking the user's sessions.
 func TestLogin_RehashesOutdatedPassword(t *testing.T) {
 	t.Parallel()
-	params := auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
-	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Hashing = auth.Config{Params: params} })
+	params := auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Hashing = auth.HasherConfig{Params: params} })
 	first := c.admin(0)
 	cheap := c.nodes[0].PasswordHash("admin")
 	c.admin(0)
@@ -383,13 +386,14 @@ func TestUsers_LastAdminRemains(t *testing.T) {
 		}
 	}
 	all.Wait()
-	users, err := c.nodes[1].ListUsers(t.Context(), session.Call{Operator: true, Address: netip.Addr{}}, session.Page{})
+	users, err := c.nodes[1].ListUsers(t.Context(), session.Call{Operator: true, Address: netip.Addr{}},
+		session.PageRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	left := 0
 	for _, u := range users.Items {
-		if u.Has(session.RoleAdmin) && !u.Disabled {
+		if u.HasRole(session.RoleAdmin) && !u.Disabled {
 			left++
 		}
 	}

@@ -23,7 +23,7 @@ func (n *Node) openWebhook() {
 	}
 }
 
-func (n *Node) collectWebhook(out metric.Scrape) {
+func (n *Node) collectWebhookMetrics(out metric.SampleWriter) {
 	m := n.webhook.Metrics()
 	const requests = "Events sent to the webhook's receiver by this node: delivered, failed (and sent again)."
 	out.Counter("webhook_requests_total", requests, float64(m.Delivered), "outcome", "delivered")

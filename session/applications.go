@@ -105,19 +105,19 @@ type Applications interface {
 	OpenKeyspace(ctx context.Context, c Call, name string) (Keyspace, error)
 
 	// CreateApplication creates the service account and its first key. It and the methods below require role admin.
-	CreateApplication(ctx context.Context, c Call, a Application) (NewApplication, error)
+	CreateApplication(ctx context.Context, c Call, a Application) (ApplicationWithKey, error)
 	ListApplications(ctx context.Context, c Call) ([]Application, Meta, error)
 	GetApplication(ctx context.Context, c Call, name string) (Application, Meta, error)
 	// UpdateApplication replaces all but the name, and reclassifies the stored keys: in the background if they are many.
 	UpdateApplication(ctx context.Context, c Call, a Application) (Application, Meta, error)
 	// IssueApplicationKey issues an additional key. Earlier keys stay valid until they are revoked.
-	IssueApplicationKey(ctx context.Context, c Call, name string) (NewApplication, error)
+	IssueApplicationKey(ctx context.Context, c Call, name string) (ApplicationWithKey, error)
 	// DeleteApplication revokes all sessions of an application and deletes it.
-	DeleteApplication(ctx context.Context, c Call, name string) (Revoked, error)
+	DeleteApplication(ctx context.Context, c Call, name string) (RevokeResult, error)
 }
 
-// NewApplication is an application with a key, which is revealed here only.
-type NewApplication struct {
+// ApplicationWithKey is an application with a key, which is revealed here only.
+type ApplicationWithKey struct {
 	Application
 	Key Key
 	// Address is the URL for the application's session library, including the key: redis://shop:KEY@HOST:8703. It is empty

@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// arrival is a request context that records which of the request's keys were already superseded when it arrived. A
-// request can call a Service several times and its body can arrive late, so a rotation in the meantime must not be
+// arrivalContext is a request context that records which of the request's keys were already superseded when it arrived.
+// A request can call a Service several times and its body can arrive late, so a rotation in the meantime must not be
 // mistaken for theft.
-type arrival struct {
+type arrivalContext struct {
 	context.Context
 	mu    sync.Mutex
 	keys  []keyAtArrival
@@ -20,32 +20,32 @@ type keyAtArrival struct {
 	superseded bool
 }
 
-type arrivalKey struct{}
+type arrivalContextKey struct{}
 
 // Value implements context.Context.
-func (a *arrival) Value(key any) any {
-	if key == (arrivalKey{}) {
+func (a *arrivalContext) Value(key any) any {
+	if key == (arrivalContextKey{}) {
 		return a
 	}
 	return a.Context.Value(key)
 }
 
-// WithArrival returns the context for one request, which may call a Service several times.
-func WithArrival(ctx context.Context) context.Context {
-	if _, found := ctx.Value(arrivalKey{}).(*arrival); found {
+// WithArrivalTracking returns the context for one request, which may call a Service several times.
+func WithArrivalTracking(ctx context.Context) context.Context {
+	if _, found := ctx.Value(arrivalContextKey{}).(*arrivalContext); found {
 		return ctx
 	}
-	a := &arrival{Context: ctx}
+	a := &arrivalContext{Context: ctx}
 	a.keys = a.first[:0]
 	return a
 }
 
 // SupersededAtArrival reports whether k was superseded when the request of ctx arrived. The first result of now is
 // cached for the whole request.
-func SupersededAtArrival(ctx context.Context, k KeyHash, now func(KeyHash) bool) bool {
-	a, found := ctx.Value(arrivalKey{}).(*arrival)
+func SupersededAtArrival(ctx context.Context, k KeyHash, isSuperseded func(KeyHash) bool) bool {
+	a, found := ctx.Value(arrivalContextKey{}).(*arrivalContext)
 	if !found {
-		return now(k)
+		return isSuperseded(k)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,7 +54,7 @@ func SupersededAtArrival(ctx context.Context, k KeyHash, now func(KeyHash) bool)
 			return known.superseded
 		}
 	}
-	superseded := now(k)
+	superseded := isSuperseded(k)
 	a.keys = append(a.keys, keyAtArrival{k, superseded})
 	return superseded
 }

@@ -31,14 +31,14 @@ func (l AttributeLimits) Validate() error {
 	return nil
 }
 
-// SealedBytes returns the maximum length of a value that can be sealed.
-func (l AttributeLimits) SealedBytes() int { return l.Bytes - SealOverheadBytes }
+// MaxSealedBytes returns the maximum length of a value that can be sealed.
+func (l AttributeLimits) MaxSealedBytes() int { return l.Bytes - SealOverheadBytes }
 
 // CheckSealed validates the lengths of values that are to be sealed.
 func (l AttributeLimits) CheckSealed(values Attributes) error {
 	for _, value := range values {
-		if len(value) > l.SealedBytes() {
-			return ErrSealedTooLarge(len(value), l.SealedBytes())
+		if len(value) > l.MaxSealedBytes() {
+			return ErrSealedTooLarge(len(value), l.MaxSealedBytes())
 		}
 	}
 	return nil
@@ -113,19 +113,19 @@ func canonicalValue(name string, value json.RawMessage, maxSize int) (json.RawMe
 		return nil, err
 	}
 	if !utf8.Valid(value) || !json.Valid(value) {
-		return nil, Invalid("attributes."+truncate(name), "the value is not one JSON value in UTF-8")
+		return nil, Invalid("attributes."+truncateForError(name), "the value is not one JSON value in UTF-8")
 	}
 	decoder := json.NewDecoder(bytes.NewReader(value))
 	decoder.UseNumber() // preserves 64-bit integers
 	var decoded any
 	if err := decoder.Decode(&decoded); err != nil {
-		return nil, Invalid("attributes."+truncate(name), "the value is not one JSON value in UTF-8")
+		return nil, Invalid("attributes."+truncateForError(name), "the value is not one JSON value in UTF-8")
 	}
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(decoded); err != nil {
-		return nil, Invalid("attributes."+truncate(name), "the value cannot be written as JSON")
+		return nil, Invalid("attributes."+truncateForError(name), "the value cannot be written as JSON")
 	}
 	canonical := bytes.TrimSuffix(out.Bytes(), []byte("\n"))
 	if len(canonical) > maxSize {
@@ -136,7 +136,7 @@ func canonicalValue(name string, value json.RawMessage, maxSize int) (json.RawMe
 
 func errAttributeTooLarge(name string, bytes, maxSize int) *Error {
 	return TooLarge(
-		"attributes."+truncate(name), "a value has at most %d bytes, this has %d; limits.attribute_kib raises that",
+		"attributes."+truncateForError(name), "a value has at most %d bytes, this has %d; limits.attribute_kib raises that",
 		maxSize, bytes,
 	)
 }
@@ -153,7 +153,7 @@ func checkDepth(name string, value []byte) error {
 		case inString:
 		case c == '{' || c == '[':
 			if depth++; depth > MaxAttributeDepth {
-				return TooLarge("attributes."+truncate(name), "a value nests at most %d levels deep", MaxAttributeDepth)
+				return TooLarge("attributes."+truncateForError(name), "a value nests at most %d levels deep", MaxAttributeDepth)
 			}
 		case c == '}' || c == ']':
 			depth--

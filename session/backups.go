@@ -8,8 +8,8 @@ import (
 
 // Backup is a point-in-time copy of a cluster's state. It retains memory until Release.
 type Backup interface {
-	// Save writes the backup. Call it at most once. The cluster keeps serving meanwhile.
-	Save(w io.Writer) error
+	// WriteBackup writes the backup. Call it at most once. The cluster keeps serving meanwhile.
+	WriteBackup(w io.Writer) error
 	Release()
 }
 
@@ -46,8 +46,8 @@ const (
 	MigrationRestore MigrationMode = "import"
 )
 
-// Restored is the result of a restore.
-type Restored struct {
+// RestoreResult is the result of a restore.
+type RestoreResult struct {
 	Time     time.Time // of the backup
 	Users    int       // with an account
 	Sessions int
@@ -87,5 +87,5 @@ type Backups interface {
 	// Restore replaces the cluster's state with a backup. It reads and validates the whole file before it changes
 	// anything. It is for operators (Call.Operator). Some errors state that the cluster will not serve until a restore
 	// succeeds.
-	Restore(ctx context.Context, c Call, file io.Reader, o RestoreOptions) (Restored, error)
+	Restore(ctx context.Context, c Call, file io.Reader, o RestoreOptions) (RestoreResult, error)
 }

@@ -4,25 +4,25 @@ import "slices"
 
 // ApplyTo returns p with the change applied.
 func (ch PolicyChange) ApplyTo(p Policy) Policy {
-	set(&p.IdleTimeout, ch.IdleTimeout)
-	set(&p.AbsoluteLifetime, ch.AbsoluteLifetime)
-	set(&p.TouchWindow, ch.TouchWindow)
-	set(&p.Attributes, ch.Attributes)
-	set(&p.AttributesWrite, ch.AttributesWrite)
-	set(&p.InactivityTimeout, ch.InactivityTimeout)
-	set(&p.NoTickle, ch.NoTickle)
-	set(&p.BindAddress, ch.BindAddress)
-	set(&p.PermanentAllowed, ch.PermanentAllowed)
-	set(&p.LongerIdleAllowed, ch.LongerIdleAllowed)
-	set(&p.RotateGrace, ch.RotateGrace)
-	set(&p.KeyFormat, ch.KeyFormat)
-	set(&p.DeviceBound, ch.DeviceBound)
+	setIfPresent(&p.IdleTimeout, ch.IdleTimeout)
+	setIfPresent(&p.AbsoluteLifetime, ch.AbsoluteLifetime)
+	setIfPresent(&p.TouchWindow, ch.TouchWindow)
+	setIfPresent(&p.Attributes, ch.Attributes)
+	setIfPresent(&p.AttributesWrite, ch.AttributesWrite)
+	setIfPresent(&p.InactivityTimeout, ch.InactivityTimeout)
+	setIfPresent(&p.NoTickle, ch.NoTickle)
+	setIfPresent(&p.BindAddress, ch.BindAddress)
+	setIfPresent(&p.PermanentAllowed, ch.PermanentAllowed)
+	setIfPresent(&p.LongerIdleAllowed, ch.LongerIdleAllowed)
+	setIfPresent(&p.RotateGrace, ch.RotateGrace)
+	setIfPresent(&p.KeyFormat, ch.KeyFormat)
+	setIfPresent(&p.DeviceBound, ch.DeviceBound)
 	p.PolicyLimits = ch.LimitsChange.ApplyTo(p.PolicyLimits)
 	return p
 }
 
 // NormalizePolicyNames validates the policies that a user may log in under. An empty list means the open policies: see
-// IsOpenPolicy.
+// IsPolicyOpenToAll.
 func NormalizePolicyNames(names []string) ([]string, error) {
 	if len(names) > MaxPoliciesPerUser {
 		return nil, TooLarge("policies", "a user has at most %d policies", MaxPoliciesPerUser)
@@ -39,7 +39,7 @@ func NormalizePolicyNames(names []string) ([]string, error) {
 }
 
 // Size returns the maximum number of items on the page, or CodeInvalid if Limit is out of range.
-func (p Page) Size() (int, error) {
+func (p PageRequest) Size() (int, error) {
 	switch {
 	case p.Limit == 0:
 		return DefaultPageSize, nil

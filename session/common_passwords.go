@@ -13,8 +13,8 @@ var commonPasswords string
 
 const commonPasswordCount = 3000
 
-// isCommon reports whether a password is in the list, ignoring case.
-func isCommon(password string) bool {
+// isCommonPassword reports whether a password is in the list, ignoring case.
+func isCommonPassword(password string) bool {
 	line := strings.ToLower(password) + "\n"
 	return strings.Count(line, "\n") == 1 &&
 		(strings.HasPrefix(commonPasswords, line) || strings.Contains(commonPasswords, "\n"+line))

@@ -5,9 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// Digest proves knowledge of a password without sending it, by its MD5 or by challenge-response. It is accepted only
-// for users for whom an admin enabled it (User.MD5Login), because MD5 does not protect a password.
-type Digest struct {
+// PasswordDigest proves knowledge of a password without sending it, by its MD5 or by challenge-response. It is accepted
+// only for users for whom an admin enabled it (User.MD5Login), because MD5 does not protect a password.
+type PasswordDigest struct {
 	MD5 string // 32 hex digits, either case; excludes Challenge and Response
 	// Challenge is a result of IssueChallenge. Response is the MD5 of the challenge followed by the password's MD5, both
 	// as 32 lower-case hex digits.
@@ -17,8 +17,8 @@ type Digest struct {
 // Credentials authenticate a single call instead of a key.
 type Credentials struct {
 	User     string
-	Password string  // ignored with a Digest
-	Digest   *Digest // may be nil
+	Password string          // ignored with a Digest
+	Digest   *PasswordDigest // may be nil
 }
 
 // Challenge is the result of IssueChallenge. Any client may use it, once.
@@ -29,8 +29,8 @@ type Challenge struct {
 	Meta
 }
 
-// Identified is the result of Identify.
-type Identified struct {
+// IdentifyResult is the result of Identify.
+type IdentifyResult struct {
 	User  string
 	Roles []Role
 	Meta
@@ -46,7 +46,7 @@ func (c Credentials) Normalize() (Credentials, error) {
 }
 
 // validateSecrets bounds the size of a password and a digest.
-func validateSecrets(password string, d *Digest) error {
+func validateSecrets(password string, d *PasswordDigest) error {
 	if len(password) > MaxPasswordBytes {
 		return TooLarge("password", "a password has at most %d bytes", MaxPasswordBytes)
 	}

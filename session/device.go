@@ -60,7 +60,7 @@ type DeviceProof struct {
 
 // DeviceResponse holds either the next key or a challenge.
 type DeviceResponse struct {
-	Issued
+	IssuedSession
 	Challenge string // the device signs it and retries; "" = the key was issued
 }
 
@@ -80,9 +80,9 @@ func (k Key) SealRegistration(id ID, at time.Time) (string, error) {
 	return challengeEncoding.EncodeToString(aead.Seal(append(id[:], nonce...), nonce, plain, id[:])), nil
 }
 
-// RegistrationSession returns the session that a SealRegistration challenge is for, or false if it is malformed. The
+// RegistrationSessionID returns the session that a SealRegistration challenge is for, or false if it is malformed. The
 // result is not authenticated until OpenRegistration succeeds.
-func RegistrationSession(challenge string) (id ID, ok bool) {
+func RegistrationSessionID(challenge string) (id ID, ok bool) {
 	raw, err := challengeEncoding.DecodeString(challenge)
 	return id, err == nil && copy(id[:], raw) == len(id) && len(raw) > len(id)
 }
@@ -157,8 +157,8 @@ func isExpiredChallenge(b []byte, now time.Time) bool {
 	return now.Sub(at).Abs() >= DeviceChallengeLifetime
 }
 
-// ErrDeviceProof rejects rotating a bound session's key without its device's proof.
-func ErrDeviceProof() *Error {
+// ErrDeviceProofRequired rejects rotating a bound session's key without its device's proof.
+func ErrDeviceProofRequired() *Error {
 	return &Error{Code: CodeForbidden, Field: "device",
 		Message: "the session is bound to a device; only that device can request another key"}
 }
@@ -169,8 +169,8 @@ func ErrDeviceNotBindable() *Error {
 		Message: "the session is bound to a device already, is permanent, or its policy has device_bound: off"}
 }
 
-// ErrDeviceChallenge reports that the device must sign the challenge in the response.
-func ErrDeviceChallenge() *Error {
+// ErrDeviceChallengeRequired reports that the device must sign the challenge in the response.
+func ErrDeviceChallengeRequired() *Error {
 	return &Error{Code: CodeForbidden, Field: "proof",
 		Message: "the device must sign the challenge in Secure-Session-Challenge; forward this response to the browser"}
 }

@@ -122,8 +122,8 @@ func ErrUnauthenticated() *Error {
 	return &Error{Code: CodeUnauthenticated, Message: "the session key is not valid, or its session has ended"}
 }
 
-// ErrCaller is ErrUnauthenticated for the caller's own key in a request about another user.
-func ErrCaller() *Error {
+// ErrCallerUnauthenticated is ErrUnauthenticated for the caller's own key in a request about another user.
+func ErrCallerUnauthenticated() *Error {
 	return &Error{Code: CodeCallerUnauthenticated, Field: "Authorization",
 		Message: "the caller's own session key is not valid, or its session has ended; the user's was not checked"}
 }

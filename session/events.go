@@ -45,8 +45,8 @@ const (
 	ResetHistory   = "history"   // the cluster was restored, or was the target of a migration
 )
 
-// EventID is the position of an event in the log: "<history>:<index>:<position>". An IndexToken is a valid EventID that
-// denotes the end of its entry. IDs increase within a history and are the same on every server.
+// EventID is the position of an event in the log: "<history>:<index>:<position>". An LogPosition is a valid EventID
+// that denotes the end of its entry. IDs increase within a history and are the same on every server.
 type EventID string
 
 // Event is a change to a session or user, or a control event of the stream. It never contains a key. The API and

@@ -39,7 +39,7 @@ type Key struct {
 func newKey(text string) Key {
 	k := Key{text: text}
 	var buf [128]byte // fits all common keys
-	k.hash = sha256.Sum256(append(buf[:0], k.identity()...))
+	k.hash = sha256.Sum256(append(buf[:0], k.textWithoutNumber()...))
 	return k
 }
 
@@ -51,7 +51,7 @@ type KeyHash [sha256.Size]byte
 func NewKey(random io.Reader) (Key, error) { return NewKeyFor("", KeyNative, random) }
 
 // NewKeyFor generates a key in the given format for a folded user name. If the format includes the session number,
-// complete the key with WithNumber.
+// complete the key with WithSessionNumber.
 func NewKeyFor(user string, format KeyFormat, random io.Reader) (Key, error) {
 	var secret keySecret
 	if _, err := io.ReadFull(random, secret[:]); err != nil {
@@ -68,7 +68,7 @@ func (k Key) NewSuccessor(random io.Reader) (Key, error) {
 // ParseKey parses a key of any format. It rejects malformed input by shape, and native keys also by checksum, before
 // any lookup. The error is the same as for an unknown key, so an attacker learns nothing.
 func ParseKey(text string) (Key, error) {
-	if formatOf(text) == "" {
+	if detectKeyFormat(text) == "" {
 		return Key{}, ErrUnauthenticated()
 	}
 	return newKey(text), nil
@@ -86,12 +86,13 @@ func (k Key) Hash() KeyHash {
 	return k.hash
 }
 
-// identity returns the key's text without the session number, which is public and assigned later. It is unique.
-func (k Key) identity() string {
+// textWithoutNumber returns the key's text without the session number, which is public and assigned later. It is
+// unique.
+func (k Key) textWithoutNumber() string {
 	if !k.HasSessionNumber() {
 		return k.text
 	}
-	p := splitWS(k.text)
+	p := splitWSKey(k.text)
 	return wsPrefix + p.user + ":" + p.auth
 }
 

@@ -68,20 +68,20 @@ func (f KeyFormat) encode(user string, secret keySecret) (Key, error) {
 	case KeyAlnum25:
 		return newKey(encodeBase62(secret, alnum25Chars)), nil
 	case KeyWS:
-		return newKey(wsParts{url.QueryEscape(user), noNumber, encodeBase62(secret, wsAuthChars)}.text()), nil
+		return newKey(wsKeyParts{url.QueryEscape(user), noNumber, encodeBase62(secret, wsAuthChars)}.text()), nil
 	}
 	return Key{}, f.validate()
 }
 
-// formatOf detects the format from a key's shape. It returns "" if none matches.
-func formatOf(text string) KeyFormat {
+// detectKeyFormat detects the format from a key's shape. It returns "" if none matches.
+func detectKeyFormat(text string) KeyFormat {
 	switch {
 	case strings.HasPrefix(text, KeyPrefix):
-		if wellFormedNative(text) {
+		if isWellFormedNative(text) {
 			return KeyNative
 		}
 	case strings.HasPrefix(text, wsPrefix):
-		if _, wellFormed := parseWS(text); wellFormed {
+		if _, wellFormed := parseWSKey(text); wellFormed {
 			return KeyWS
 		}
 	case len(text) == 2*hex32Bytes && isHex(text):
@@ -99,7 +99,7 @@ func (k Key) Format() KeyFormat {
 	if k.HasSessionNumber() { // even before it has its number
 		return KeyWS
 	}
-	return formatOf(k.text)
+	return detectKeyFormat(k.text)
 }
 
 // user returns the user name in a KeyWS key, or "" for other formats.
@@ -107,28 +107,28 @@ func (k Key) user() string {
 	if !k.HasSessionNumber() {
 		return ""
 	}
-	name, _ := url.QueryUnescape(splitWS(k.text).user)
+	name, _ := url.QueryUnescape(splitWSKey(k.text).user)
 	return name
 }
 
-// WithNumber sets the session number of a KeyWS key. Other keys are returned unchanged.
-func (k Key) WithNumber(number uint64) Key {
+// WithSessionNumber sets the session number of a KeyWS key. Other keys are returned unchanged.
+func (k Key) WithSessionNumber(number uint64) Key {
 	if !k.HasSessionNumber() {
 		return k
 	}
-	parts := splitWS(k.text)
+	parts := splitWSKey(k.text)
 	parts.number = strconv.FormatUint(number, 10)
 	return newKey(parts.text())
 }
 
-// MatchesNumber reports whether the key is valid for the session with that number, which is always true for formats
-// without one. The number is not part of the hash, because it is known only after the login is applied, so every lookup
-// must call this.
-func (k Key) MatchesNumber(number uint64) bool {
-	return !k.HasSessionNumber() || number > 0 && splitWS(k.text).number == strconv.FormatUint(number, 10)
+// MatchesSessionNumber reports whether the key is valid for the session with that number, which is always true for
+// formats without one. The number is not part of the hash, because it is known only after the login is applied, so
+// every lookup must call this.
+func (k Key) MatchesSessionNumber(number uint64) bool {
+	return !k.HasSessionNumber() || number > 0 && splitWSKey(k.text).number == strconv.FormatUint(number, 10)
 }
 
-// HasSessionNumber reports whether the key's format includes a session number, which MatchesNumber must check.
+// HasSessionNumber reports whether the key's format includes a session number, which MatchesSessionNumber must check.
 func (k Key) HasSessionNumber() bool { return strings.HasPrefix(k.text, wsPrefix) }
 
 // secret is the inverse of KeyFormat.encode.
@@ -148,7 +148,7 @@ func (k Key) secret() (s keySecret, err error) {
 	case KeyAlnum25:
 		decodeBase62(k.text).FillBytes(s[:])
 	case KeyWS:
-		decodeBase62(splitWS(k.text).auth).FillBytes(s[:])
+		decodeBase62(splitWSKey(k.text).auth).FillBytes(s[:])
 	default:
 		return s, malformed
 	}
@@ -162,7 +162,7 @@ func encodeNative(secret keySecret) string {
 	return KeyPrefix + keyEncoding.EncodeToString(raw[:])
 }
 
-func wellFormedNative(text string) bool {
+func isWellFormedNative(text string) bool {
 	if len(text) != keyTextBytes {
 		return false
 	}
@@ -175,25 +175,25 @@ func wellFormedNative(text string) bool {
 	return binary.BigEndian.Uint32(raw[KeySecretBytes:]) == keyChecksum(raw[:KeySecretBytes])
 }
 
-// wsParts are the colon-separated fields of a KeyWS key.
-type wsParts struct{ user, number, auth string }
+// wsKeyParts are the colon-separated fields of a KeyWS key.
+type wsKeyParts struct{ user, number, auth string }
 
-func (p wsParts) text() string { return wsPrefix + p.user + ":" + p.number + ":" + p.auth }
+func (p wsKeyParts) text() string { return wsPrefix + p.user + ":" + p.number + ":" + p.auth }
 
-// splitWS splits a KeyWS key that is known to be well formed, except possibly for its number.
-func splitWS(text string) (p wsParts) {
+// splitWSKey splits a KeyWS key that is known to be well formed, except possibly for its number.
+func splitWSKey(text string) (p wsKeyParts) {
 	rest := text[len(wsPrefix):]
 	p.user, rest, _ = strings.Cut(rest, ":")
 	p.number, p.auth, _ = strings.Cut(rest, ":")
 	return p
 }
 
-// parseWS accepts only the canonical encoding of a KeyWS key.
-func parseWS(text string) (wsParts, bool) {
+// parseWSKey accepts only the canonical encoding of a KeyWS key.
+func parseWSKey(text string) (wsKeyParts, bool) {
 	if len(text) > MaxKeyBytes {
-		return wsParts{}, false
+		return wsKeyParts{}, false
 	}
-	p := splitWS(text)
+	p := splitWSKey(text)
 	name, err := url.QueryUnescape(p.user)
 	if err != nil || url.QueryEscape(name) != p.user || len(p.auth) != wsAuthChars || !isBase62(p.auth) {
 		return p, false

@@ -27,7 +27,7 @@ func keyIn(t testing.TB, format session.KeyFormat) session.Key {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return k.WithNumber(7)
+	return k.WithSessionNumber(7)
 }
 
 func TestKeyFormat_Shapes(t *testing.T) {
@@ -77,13 +77,13 @@ func TestKeyFormat_EncodingIsStable(t *testing.T) {
 		{session.KeyWS, make([]byte, 32), "ws:ann:7:0000000000000000000000"},
 	} {
 		k, err := session.NewKeyFor("ann", c.format, bytes.NewReader(c.secret))
-		if got := k.WithNumber(7).Reveal(); err != nil || got != c.want {
+		if got := k.WithSessionNumber(7).Reveal(); err != nil || got != c.want {
 			t.Errorf("%s: %q, %v, want %q", c.format, got, err, c.want)
 		}
 	}
 }
 
-// No two strings are the same key, apart from the session number, which MatchesNumber checks.
+// No two strings are the same key, apart from the session number, which MatchesSessionNumber checks.
 func TestKeyFormat_ChangedCharacterChangesKey(t *testing.T) {
 	t.Parallel()
 	for _, format := range session.KeyFormats() {
@@ -97,7 +97,7 @@ func TestKeyFormat_ChangedCharacterChangesKey(t *testing.T) {
 				case changed == text:
 				case err != nil && session.CodeOf(err) != session.CodeUnauthenticated:
 					t.Fatalf("%s: %v", format, err)
-				case err == nil && other.Hash() == k.Hash() && other.MatchesNumber(7):
+				case err == nil && other.Hash() == k.Hash() && other.MatchesSessionNumber(7):
 					t.Fatalf("%q and %q are one key", text, changed)
 				}
 			}
@@ -157,7 +157,7 @@ func TestKey_MaxLength(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := k.WithNumber(1<<64 - 1).Reveal()
+	text := k.WithSessionNumber(1<<64 - 1).Reveal()
 	if _, err := session.ParseKey(text); err != nil || len(text) != session.MaxKeyBytes {
 		t.Errorf("%d bytes, %v; want %d", len(text), err, session.MaxKeyBytes)
 	}
@@ -170,22 +170,23 @@ func TestKey_SessionNumber(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := session.ParseKey(k.Reveal()); err == nil || !k.HasSessionNumber() || k.MatchesNumber(0) ||
-		k.MatchesNumber(7) ||
+	if _, err := session.ParseKey(k.Reveal()); err == nil || !k.HasSessionNumber() || k.MatchesSessionNumber(0) ||
+		k.MatchesSessionNumber(7) ||
 		k.Format() != session.KeyWS {
 		t.Error("a key without number is a key")
 	}
-	seventh, eighth := k.WithNumber(7), k.WithNumber(8)
-	if seventh.Hash() != k.Hash() || seventh.Hash() != eighth.Hash() || !seventh.MatchesNumber(7) ||
-		seventh.MatchesNumber(8) ||
-		eighth.MatchesNumber(7) {
+	seventh, eighth := k.WithSessionNumber(7), k.WithSessionNumber(8)
+	if seventh.Hash() != k.Hash() || seventh.Hash() != eighth.Hash() || !seventh.MatchesSessionNumber(7) ||
+		seventh.MatchesSessionNumber(8) ||
+		eighth.MatchesSessionNumber(7) {
 		t.Error("MatchesNumber returned the wrong result")
 	}
 	bob, err := session.ParseKey(strings.Replace(seventh.Reveal(), "ann", "bob", 1))
 	if err != nil || bob.Hash() == seventh.Hash() {
 		t.Error("another user's key has the same hash")
 	}
-	if native := newKey(t); native.HasSessionNumber() || !native.MatchesNumber(3) || native.WithNumber(3) != native {
+	if native := newKey(t); native.HasSessionNumber() || !native.MatchesSessionNumber(3) ||
+		native.WithSessionNumber(3) != native {
 		t.Error("a native key has a number")
 	}
 }
@@ -203,7 +204,7 @@ func TestSuccessor_KeepsFormat(t *testing.T) {
 		if err != nil || len(sealed) != session.SealedKeyBytes {
 			t.Fatalf("%s: sealed %d bytes, %v", format, len(sealed), err)
 		}
-		for _, opener := range []session.Key{old, old.WithNumber(8)} {
+		for _, opener := range []session.Key{old, old.WithSessionNumber(8)} {
 			if got, err := opener.OpenSuccessor(sealed, next.Hash()); err != nil || got != next {
 				t.Errorf("%s: opened %v, %v", format, got, err)
 			}
@@ -216,8 +217,8 @@ func TestSuccessor_KeepsFormat(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := next.WithNumber(7).OpenSuccessor(again, third.Hash()); err != nil ||
-			got.WithNumber(7) != third.WithNumber(7) {
+		if got, err := next.WithSessionNumber(7).OpenSuccessor(again, third.Hash()); err != nil ||
+			got.WithSessionNumber(7) != third.WithSessionNumber(7) {
 			t.Errorf("%s: the third key is %v, %v", format, got, err)
 		}
 		for _, other := range session.KeyFormats() {

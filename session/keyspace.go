@@ -23,7 +23,7 @@ type Keyspace interface {
 	// It retains no argument.
 	Exec(ctx context.Context, pipeline []Transaction) []TransactionResult
 	// Watch starts watching keys. It writes to the log. Errors are those of TransactionResult.Err.
-	Watch(ctx context.Context, db int, keys []string) ([]Watch, error)
+	Watch(ctx context.Context, db int, keys []string) ([]WatchedKey, error)
 
 	// Listen calls f for each event of the application that this node applies, in log order, until stop returns. f runs
 	// with the state machine locked: it must not block or call the service.
@@ -44,13 +44,13 @@ type Command struct {
 // Transaction is a single command, or the commands between MULTI and EXEC.
 type Transaction struct {
 	Commands []Command
-	Watches  []Watch
+	Watches  []WatchedKey
 	// Imported marks data that is older than every tombstone. A write of a logged-out user's session fails to store it.
 	Imported bool
 }
 
-// Watch is the state of a key at the time of WATCH. After WatchTimeout it may count as modified.
-type Watch struct {
+// WatchedKey is the state of a key at the time of WATCH. After WatchTimeout it may count as modified.
+type WatchedKey struct {
 	DB      int
 	Key     string // opaque
 	Version uint64
@@ -106,15 +106,15 @@ type ApplicationUsage struct {
 	MemoryBytes        int64 // accounted bytes of sessions, plain keys, scripts and subscriptions
 	QuotaBytes         int64 // the limit in force; 0 = the cluster has no budget yet
 	Databases          [keyspace.Databases]DatabaseUsage
-	Incidents          []Incident // at most MaxIncidents, sorted by kind and detail
+	Incidents          []IncidentCount // at most MaxIncidents, sorted by kind and detail
 }
 
 // DatabaseUsage counts the keys of both classes in a database.
 type DatabaseUsage struct{ Keys, Expiring int }
 
-// Incident counts the occurrences of one failure of an application in the whole cluster. Client libraries often hide
-// such failures. Nodes replicate their counts within about a second.
-type Incident struct {
+// IncidentCount counts the occurrences of one failure of an application in the whole cluster. Client libraries often
+// hide such failures. Nodes replicate their counts within about a second.
+type IncidentCount struct {
 	Kind   IncidentKind
 	Detail string // a command's name, a session prefix or a key class; never a key or value
 	Count  int64
@@ -152,8 +152,8 @@ const (
 	OtherIncidents         = "other"
 )
 
-// IncidentDetail truncates a detail and replaces all but printable ASCII, since it reaches terminals.
-func IncidentDetail(detail string) string {
+// SanitizeIncidentDetail truncates a detail and replaces all but printable ASCII, since it reaches terminals.
+func SanitizeIncidentDetail(detail string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {
 			return '?'

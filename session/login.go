@@ -112,49 +112,49 @@ func (l Login) RequestHash(subject string) (h RequestHash, ok bool) {
 		return h, false
 	}
 	scope, body := sha256.New(), sha256.New()
-	WriteParts(scope, "POST /v1/sessions", subject, l.IdempotencyKey)
-	WriteParts(body, l.User, l.Policy, l.ClientAddress.String(), l.UserAgent)
+	WriteLengthPrefixed(scope, "POST /v1/sessions", subject, l.IdempotencyKey)
+	WriteLengthPrefixed(body, l.User, l.Policy, l.ClientAddress.String(), l.UserAgent)
 	if l.Permanent {
-		WriteParts(body, "permanent")
+		WriteLengthPrefixed(body, "permanent")
 	}
 	if l.Anonymous {
-		WriteParts(body, "anonymous")
+		WriteLengthPrefixed(body, "anonymous")
 	}
 	if l.BindAddress {
-		WriteParts(body, "bind")
+		WriteLengthPrefixed(body, "bind")
 	}
 	if l.IdleTimeout != nil {
-		WriteParts(body, "idle", l.IdleTimeout.String())
+		WriteLengthPrefixed(body, "idle", l.IdleTimeout.String())
 	}
 	if l.Label != "" {
-		WriteParts(body, "label", l.Label)
+		WriteLengthPrefixed(body, "label", l.Label)
 	}
 	if i := l.Identity; i != nil {
-		WriteParts(body, "identity", i.Issuer, i.Subject, i.SID)
+		WriteLengthPrefixed(body, "identity", i.Issuer, i.Subject, i.SID)
 	}
 	if !l.Revokes.IsZero() {
-		WriteParts(body, "ends", l.Revokes.String())
+		WriteLengthPrefixed(body, "ends", l.Revokes.String())
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Attributes)) {
 		if name == CredentialsAttribute && !l.Trusted {
-			WriteParts(body, "credentials", name)
+			WriteLengthPrefixed(body, "credentials", name)
 			continue
 		}
-		WriteParts(body, name, string(l.Attributes[name]))
+		WriteLengthPrefixed(body, name, string(l.Attributes[name]))
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Reserved)) {
-		WriteParts(body, "reserved", name, string(l.Reserved[name]))
+		WriteLengthPrefixed(body, "reserved", name, string(l.Reserved[name]))
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Sealed)) {
-		WriteParts(body, "sealed", name)
+		WriteLengthPrefixed(body, "sealed", name)
 	}
 	scope.Sum(h.Scope[:0])
 	body.Sum(h.Body[:0])
 	return h, true
 }
 
-// WriteParts writes each part with a length prefix, so that different lists never produce the same bytes.
-func WriteParts(w hash.Hash, parts ...string) {
+// WriteLengthPrefixed writes each part with a length prefix, so that different lists never produce the same bytes.
+func WriteLengthPrefixed(w hash.Hash, parts ...string) {
 	for _, p := range parts {
 		var length [4]byte
 		binary.BigEndian.PutUint32(length[:], uint32(len(p)))

@@ -59,9 +59,9 @@ const (
 // SealsField is the Error.Field while nodes are still deriving seal keys. The caller should retry.
 const SealsField = "seals"
 
-// Moves closes and reopens clusters for a migration. The sessions are transferred as a backup: see Backups. It is for
-// operators on the node's Unix socket (Call.Operator).
-type Moves interface {
+// Migrations closes and reopens clusters for a migration. The sessions are transferred as a backup: see Backups. It is
+// for operators on the node's Unix socket (Call.Operator).
+type Migrations interface {
 	MigrationStatus(ctx context.Context, c Call) (MigrationStatus, error)
 	// Migrate performs a step. It returns CodeConflict if the current phase does not allow it.
 	Migrate(ctx context.Context, c Call, s MigrationStep) (MigrationStatus, error)

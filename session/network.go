@@ -12,22 +12,22 @@ const (
 	subnetPrefixBits4 = 24
 )
 
-// Network returns the part of an address that identifies one caller: the whole IPv4 address, or the IPv6 /64. An
+// ClientNetwork returns the part of an address that identifies one caller: the whole IPv4 address, or the IPv6 /64. An
 // invalid address stays invalid.
-func Network(a netip.Addr) netip.Addr { return maskAddr(a, callerPrefixBits, 32) }
+func ClientNetwork(a netip.Addr) netip.Addr { return maskAddr(a, callerPrefixBits, 32) }
 
 // Subnet returns the prefix that one customer may control entirely: the IPv4 /24 or the IPv6 /48. An invalid address
 // stays invalid.
 func Subnet(a netip.Addr) netip.Addr { return maskAddr(a, subnetPrefixBits6, subnetPrefixBits4) }
 
-func maskAddr(a netip.Addr, of6, of4 int) netip.Addr {
+func maskAddr(a netip.Addr, bits6, bits4 int) netip.Addr {
 	a = a.Unmap().WithZone("")
 	if !a.IsValid() {
 		return a
 	}
-	bits := of6
+	bits := bits6
 	if a.Is4() {
-		bits = of4
+		bits = bits4
 	}
 	p, _ := a.Prefix(bits) // bits never exceeds the address length
 	return p.Addr()

@@ -15,11 +15,11 @@ func TestNetwork(t *testing.T) {
 		"fe80::1%eth0": "fe80::",
 		"::1":          "::", "0.0.0.0": "0.0.0.0",
 	} {
-		if got := session.Network(netip.MustParseAddr(address)); got != netip.MustParseAddr(want) {
+		if got := session.ClientNetwork(netip.MustParseAddr(address)); got != netip.MustParseAddr(want) {
 			t.Errorf("the network of %s: got %s, want %s", address, got, want)
 		}
 	}
-	if got := session.Network(netip.Addr{}); got.IsValid() {
+	if got := session.ClientNetwork(netip.Addr{}); got.IsValid() {
 		t.Errorf("the network of no address: got %s", got)
 	}
 }

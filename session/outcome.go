@@ -33,8 +33,8 @@ func ErrStopping() *Error {
 }
 
 // ErrStarting is returned by a node that is not ready yet, with the reason.
-func ErrStarting(why string) *Error {
-	return &Error{Code: CodeUnavailable, Message: "this node is starting: " + why, RetryAfter: ElectionRetryAfter}
+func ErrStarting(reason string) *Error {
+	return &Error{Code: CodeUnavailable, Message: "this node is starting: " + reason, RetryAfter: ElectionRetryAfter}
 }
 
 // ErrInternal reports a bug. op names the failed operation; it and the cause appear only in the log.

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Overview provides reports for admins.
-type Overview interface {
+// AdminReports provides reports for admins.
+type AdminReports interface {
 	// Activity returns statistics for the last day.
 	Activity(ctx context.Context, c Call) (Activity, error)
 	// History returns the events of a user or session, newest first, from this node's audit log.

@@ -45,7 +45,7 @@ func ValidatePassword(password string) error {
 	case !ok:
 		return Invalid("password", "a password must not contain control characters or invisible ones, which some emoji "+
 			"have: keyboards encode them differently")
-	case isCommon(prepared):
+	case isCommonPassword(prepared):
 		return Invalid("password", "this is one of the %d most common passwords, which are guessed first: choose another one",
 			commonPasswordCount)
 	}

@@ -90,10 +90,10 @@ func (p Policy) EffectiveTouchWindow() time.Duration {
 	if p.TouchWindow != TouchWindowAuto {
 		return p.TouchWindow
 	}
-	return autoWindow(p.shortestTimer())
+	return defaultTouchWindow(p.shortestTimer())
 }
 
-func autoWindow(timer time.Duration) time.Duration {
+func defaultTouchWindow(timer time.Duration) time.Duration {
 	return min(timer/TouchWindowFraction, MaxTouchWindow).Truncate(time.Millisecond)
 }
 
@@ -108,7 +108,7 @@ func (p Policy) shortestTimer() time.Duration {
 // SessionTouchWindow returns the touch window of a session with a per-session idle timeout.
 func (p Policy) SessionTouchWindow(idle time.Duration) time.Duration {
 	if p.TouchWindow == TouchWindowAuto {
-		return autoWindow(idle)
+		return defaultTouchWindow(idle)
 	}
 	return min(p.TouchWindow, idle)
 }
@@ -193,7 +193,7 @@ func ValidatePolicyName(name string) error {
 			"a policy's name has lower-case letters, digits, '.', '_' and '-', and begins and ends with a letter or digit",
 		)
 	}
-	if formatOf(name) != "" { // names are logged, and a client may send a key by mistake
+	if detectKeyFormat(name) != "" { // names are logged, and a client may send a key by mistake
 		return Invalid("policy", "a policy's name must not have the form of a session key")
 	}
 	return nil

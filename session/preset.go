@@ -99,9 +99,9 @@ func Preset(name string) (Policy, bool) {
 	return Policy{}, false
 }
 
-// IsOpenPolicy reports whether users without a policy list may log in under the policy. This holds for the default and
-// the protocol policies, so enabling a protocol is enough for its users.
-func IsOpenPolicy(name string) bool {
+// IsPolicyOpenToAll reports whether users without a policy list may log in under the policy. This holds for the default
+// and the protocol policies, so enabling a protocol is enough for its users.
+func IsPolicyOpenToAll(name string) bool {
 	switch name {
 	case DefaultPolicyName,
 		PresetNetX,

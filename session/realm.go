@@ -12,9 +12,9 @@ import (
 // RealmSeparator separates the realm from the id in an application user's name. Account names never contain it.
 const RealmSeparator = "/"
 
-// FoldOwner returns the canonical name of a session owner: an account name, as FoldUserName does, or an application
+// FoldOwnerName returns the canonical name of a session owner: an account name, as FoldUserName does, or an application
 // user such as "shop/42". The id after the slash is not folded. "shop/" denotes the application's anonymous sessions.
-func FoldOwner(name string) (string, error) {
+func FoldOwnerName(name string) (string, error) {
 	realm, id, found := strings.Cut(name, RealmSeparator)
 	if !found {
 		return FoldUserName(name)
@@ -29,7 +29,7 @@ func FoldOwner(name string) (string, error) {
 // FoldUserPrefix returns the canonical form of a name prefix. As a prefix, "shop/" matches all users of the
 // application.
 func FoldUserPrefix(prefix string) (string, error) {
-	folded, err := FoldOwner(prefix)
+	folded, err := FoldOwnerName(prefix)
 	var e *Error
 	if errors.As(err, &e) {
 		about := *e

@@ -13,8 +13,8 @@ func ErrNeedsRole(needed Role) *Error {
 	return Errorf(CodeForbidden, "permission denied: requires role %s", needed)
 }
 
-// ErrSubject reports that the presented key, as opposed to the caller's own, is invalid.
-func ErrSubject() *Error {
+// ErrPresentedKeyInvalid reports that the presented key, as opposed to the caller's own, is invalid.
+func ErrPresentedKeyInvalid() *Error {
 	e := ErrUnauthenticated()
 	e.Field = "Hydrastore-Session"
 	return e
@@ -37,26 +37,26 @@ func ErrUserDisabled() *Error {
 // ErrThrottled rejects a login without checking its password, after attempts failures within window. of is "user" for
 // the counter of a user at an address, or "address" for that of the address. A subnet is allowed SubnetAttemptsFactor
 // times as many.
-func ErrThrottled(of string, attempts int, window, wait time.Duration) *Error {
+func ErrThrottled(counterKind string, attempts int, window, wait time.Duration) *Error {
 	tries, field := "logins from this address", ""
-	if of == "user" {
-		tries, field = "logins of this user from this address", of
+	if counterKind == "user" {
+		tries, field = "logins of this user from this address", counterKind
 	}
 	return &Error{Code: CodeThrottled, Field: field, RetryAfter: wait, Message: fmt.Sprintf(
 		"%d %s, or %d from its network, have failed within %v; this one was not checked. Try again later",
 		attempts, tries, SubnetAttemptsFactor*attempts, window)}
 }
 
-// ErrMayNotPresent rejects a regular user that presents a second key.
-func ErrMayNotPresent() *Error {
+// ErrPresentKeyForbidden rejects a regular user that presents a second key.
+func ErrPresentKeyForbidden() *Error {
 	return Invalid(
 		"Hydrastore-Session",
 		"only services and admins may present another key: send a service's key in Authorization",
 	)
 }
 
-// ErrMayNotNameClient rejects a regular user that specifies the client's address or user agent.
-func ErrMayNotNameClient() *Error {
+// ErrClientInfoForbidden rejects a regular user that specifies the client's address or user agent.
+func ErrClientInfoForbidden() *Error {
 	return Invalid(
 		"client_ip",
 		"only services and admins may set client_ip and user_agent: send a service's key in Authorization, or omit them",
@@ -118,8 +118,8 @@ func ErrLastAdmin() *Error {
 	return &Error{Code: CodeConflict, Field: "user", Message: "this is the last enabled admin; create another one first"}
 }
 
-// ErrVersion reports a failed If-Match precondition.
-func ErrVersion(field string) *Error {
+// ErrVersionMismatch reports a failed If-Match precondition.
+func ErrVersionMismatch(field string) *Error {
 	return &Error{
 		Code:    CodeVersionMismatch,
 		Field:   field,
@@ -156,8 +156,8 @@ func ErrPermanentForbidden() *Error {
 	}
 }
 
-// ErrIdleForbidden rejects an idle timeout longer than the policy's.
-func ErrIdleForbidden() *Error {
+// ErrIdleTimeoutForbidden rejects an idle timeout longer than the policy's.
+func ErrIdleTimeoutForbidden() *Error {
 	return &Error{
 		Code:  CodeForbidden,
 		Field: "idle_timeout_s",
@@ -171,8 +171,8 @@ func ErrAddressRequired() *Error {
 	return Invalid("client_ip", "is required: the policy binds sessions to the address of their client")
 }
 
-// ErrRequestMismatch rejects an Idempotency-Key that was used for a different request.
-func ErrRequestMismatch() *Error {
+// ErrIdempotencyKeyReused rejects an Idempotency-Key that was used for a different request.
+func ErrIdempotencyKeyReused() *Error {
 	return &Error{
 		Code:    CodeIdempotencyMismatch,
 		Field:   "Idempotency-Key",
@@ -180,8 +180,8 @@ func ErrRequestMismatch() *Error {
 	}
 }
 
-// ErrRequestAddressMismatch rejects a retried login whose session is bound to another address.
-func ErrRequestAddressMismatch() *Error {
+// ErrRetryAddressMismatch rejects a retried login whose session is bound to another address.
+func ErrRetryAddressMismatch() *Error {
 	return &Error{
 		Code:    CodeIdempotencyMismatch,
 		Field:   "Idempotency-Key",
@@ -228,8 +228,8 @@ func ErrRotatedTooOften() *Error {
 		)}
 }
 
-// ErrReauthenticate reports that the user's last authentication is too old.
-func ErrReauthenticate() *Error {
+// ErrReauthenticationRequired reports that the user's last authentication is too old.
+func ErrReauthenticationRequired() *Error {
 	return &Error{Code: CodeReauthenticate, Field: "max_auth_age",
 		Message: "the user must authenticate again: POST /v1/session/reauthenticate"}
 }
@@ -266,25 +266,25 @@ func ErrSealedTooLarge(bytes, maxSize int) *Error {
 }
 
 // ErrPartlyRevoked reports that a bulk revocation failed with err after revoking some sessions.
-func ErrPartlyRevoked(err error, ended int) error {
-	return ErrPartlyDone(err, ended, "some of the sessions were ended")
+func ErrPartlyRevoked(err error, revoked int) error {
+	return ErrPartlyDone(err, revoked, "some of the sessions were ended")
 }
 
 // ErrPartlyDone wraps the error of a request that consists of several writes. If done writes succeeded, it returns
 // CodeOutcomeUnknown with what as their description. If done is 0, it returns err.
-func ErrPartlyDone(err error, done int, what string) error {
+func ErrPartlyDone(err error, done int, action string) error {
 	var e *Error
 	if !errors.As(err, &e) || done == 0 {
 		return err
 	}
 	partial := *e
 	partial.Code = CodeOutcomeUnknown
-	partial.Message = what + ", then: " + e.Message + "; retry for the rest"
+	partial.Message = action + ", then: " + e.Message + "; retry for the rest"
 	return &partial
 }
 
-// ErrListOfOthers rejects listing other users' sessions.
-func ErrListOfOthers() *Error {
+// ErrListOthersForbidden rejects listing other users' sessions.
+func ErrListOthersForbidden() *Error {
 	return &Error{
 		Code:    CodeForbidden,
 		Field:   "user",
@@ -292,13 +292,15 @@ func ErrListOfOthers() *Error {
 	}
 }
 
-// ErrNotCurrent rejects exempting the current session if it belongs to another user.
-func ErrNotCurrent() *Error {
+// ErrExceptCurrentInvalid rejects exempting the current session if it belongs to another user.
+func ErrExceptCurrentInvalid() *Error {
 	return Invalid("except", "the current session is not one of this user's")
 }
 
-// ErrCursor rejects a malformed cursor.
-func ErrCursor() *Error { return Invalid("cursor", "must be the next_cursor of an earlier page") }
+// ErrInvalidCursor rejects a malformed cursor.
+func ErrInvalidCursor() *Error {
+	return Invalid("cursor", "must be the next_cursor of an earlier page")
+}
 
 // ErrNoSuchApplication reports that no application has the name.
 func ErrNoSuchApplication() *Error {
@@ -310,8 +312,8 @@ func ErrApplicationInUse() *Error {
 	return &Error{Code: CodeConflict, Field: "sessions", Message: "the application has sessions; revoke them first"}
 }
 
-// ErrApplicationAccount rejects deleting or renaming an application's service account directly.
-func ErrApplicationAccount() *Error {
+// ErrAppAccountProtected rejects deleting or renaming an application's service account directly.
+func ErrAppAccountProtected() *Error {
 	return &Error{
 		Code:  CodeConflict,
 		Field: "user",
@@ -336,13 +338,13 @@ func ErrTooManyDelegated() *Error {
 		"a session has at most %d delegated sessions; revoke one of them first", MaxDelegatedSessions)}
 }
 
-// ErrIdentityByUser rejects a regular user that specifies an Identity.
-func ErrIdentityByUser() *Error {
+// ErrIdentityForbidden rejects a regular user that specifies an Identity.
+func ErrIdentityForbidden() *Error {
 	return &Error{Code: CodeForbidden, Field: "identity",
 		Message: "only services and admins may specify a user's identity at an identity provider"}
 }
 
-// ErrLogoutRepeated reports that a logout token was already used.
-func ErrLogoutRepeated() *Error {
+// ErrLogoutTokenReused reports that a logout token was already used.
+func ErrLogoutTokenReused() *Error {
 	return &Error{Code: CodeExists, Field: "token", Message: "this logout token has been used"}
 }

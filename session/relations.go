@@ -37,15 +37,15 @@ func isNonPrinting(r rune) bool {
 	return unicode.IsControl(r) || unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
-// Delegation requests a delegated session, for a program that acts on behalf of the called session's user.
-type Delegation struct {
+// DelegationRequest requests a delegated session, for a program that acts on behalf of the called session's user.
+type DelegationRequest struct {
 	Label       string         // the user's name for the program; required
 	IdleTimeout *time.Duration // nil or 0 = the session ends only with its parent
 	UserAgent   string         // of the program; "" = the call's
 }
 
 // Normalize validates d and returns it in canonical form.
-func (d Delegation) Normalize() (Delegation, error) {
+func (d DelegationRequest) Normalize() (DelegationRequest, error) {
 	if d.Label == "" {
 		return d, Invalid("label", "is required: it identifies the program in the user's session list")
 	}
@@ -111,7 +111,7 @@ func (i Identity) hash(claim, value string) (out IdentityHash) {
 		return out
 	}
 	h := sha256.New()
-	WriteParts(h, "identity", claim, i.Issuer, value)
+	WriteLengthPrefixed(h, "identity", claim, i.Issuer, value)
 	copy(out[:], h.Sum(nil))
 	return out
 }

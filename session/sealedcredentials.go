@@ -14,25 +14,25 @@ func SealsCredentials(policy string, methods []Method) bool {
 
 // CheckCredentials validates the size of a CredentialsAttribute that is to be sealed.
 func CheckCredentials(value []byte, l AttributeLimits) error {
-	if len(value) > l.SealedBytes() {
+	if len(value) > l.MaxSealedBytes() {
 		return TooLarge(
 			"attributes",
 			"%q is kept sealed under the policy %q, and a sealed value has at most %d bytes, this has %d",
-			CredentialsAttribute, PresetTokenizer, l.SealedBytes(), len(value),
+			CredentialsAttribute, PresetTokenizer, l.MaxSealedBytes(), len(value),
 		)
 	}
 	return nil
 }
 
-// ErrCredentialsUnsealed rejects a CredentialsAttribute when the cluster has no seal key.
-func ErrCredentialsUnsealed() *Error {
+// ErrCredentialsNeedSealKey rejects a CredentialsAttribute when the cluster has no seal key.
+func ErrCredentialsNeedSealKey() *Error {
 	return &Error{Code: CodeConflict, Field: "attributes",
 		Message: `"credentials" is kept sealed under the policy "tokenizer", and there is no seal key: ` +
 			`set the same encryption.passphrase on all nodes, or store it unencrypted with encryption.seal_credentials: false`}
 }
 
-// ErrCredentialsLocal rejects a CredentialsAttribute under a policy with node-local attributes.
-func ErrCredentialsLocal() *Error {
+// ErrCredentialsNodeLocal rejects a CredentialsAttribute under a policy with node-local attributes.
+func ErrCredentialsNodeLocal() *Error {
 	return Invalid(
 		"attributes",
 		`"credentials" is kept sealed under the policy "tokenizer", and attributes: local cannot seal values: `+

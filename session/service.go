@@ -16,8 +16,8 @@ const (
 	Local Consistency = "local"
 )
 
-// IndexToken identifies a log position: "<history>:<index>". "" means none. Restoring a backup starts a new history.
-type IndexToken string
+// LogPosition identifies a log position: "<history>:<index>". "" means none. Restoring a backup starts a new history.
+type LogPosition string
 
 // Call holds the caller's credentials and address, and the required consistency. Every service method takes a Call and
 // authenticates it, so no protocol can skip authentication.
@@ -29,17 +29,17 @@ type Call struct {
 	// session.
 	Credentials *Credentials
 	// Subject is the session that a service or admin acts on; nil = the caller's own.
-	Subject *Presented
+	Subject *PresentedKey
 	// Operator marks a call over the node's own Unix socket: it acts as an admin without a key.
 	Operator    bool
 	Consistency Consistency
-	MinIndex    IndexToken // makes a read local, after waiting until this index is applied
+	MinIndex    LogPosition // makes a read local, after waiting until this index is applied
 	// MaxAuthAge makes a Check fail with CodeReauthenticate if the user's last authentication is older; 0 = no limit.
 	MaxAuthAge time.Duration
 }
 
-// Presented is a user's key as a service presents it.
-type Presented struct {
+// PresentedKey is a user's key as a service presents it.
+type PresentedKey struct {
 	Key       Key
 	Address   netip.Addr // invalid = not provided
 	UserAgent string
@@ -47,7 +47,7 @@ type Presented struct {
 
 // Meta is part of every response.
 type Meta struct {
-	Index IndexToken    // of the write, or a lower bound of what the read saw
+	Index LogPosition   // of the write, or a lower bound of what the read saw
 	Age   time.Duration // of local reads: the time since this node's data was known to be current; -1 otherwise
 	// Node is set if the response, including lists and counts, covers only that node's sessions; "" = the whole cluster.
 	Node string
@@ -59,8 +59,8 @@ type Meta struct {
 // replaced.
 type Login struct {
 	User     string
-	Password string  // ignored if Trusted or Digest is set
-	Digest   *Digest // instead of the password; nil = none
+	Password string          // ignored if Trusted or Digest is set
+	Digest   *PasswordDigest // instead of the password; nil = none
 	// Trusted skips the password check: the caller has role service or admin and has authenticated the user itself.
 	Trusted bool
 	// Anonymous creates a session without a User. The caller must have an account. Any login that replaces the session
@@ -89,14 +89,14 @@ type Login struct {
 	Identity *Identity
 }
 
-// Alteration changes per-session settings. Only protocol handlers use it; users cannot request it directly.
-type Alteration struct {
+// SessionChange changes per-session settings. Only protocol handlers use it; users cannot request it directly.
+type SessionChange struct {
 	IdleTimeout *time.Duration // 0 = none; nil = unchanged
 	Reserved    AttributePatch // nil = unchanged
 }
 
-// Issued is the result of Login, Rotate, Reauthenticate and device requests, the only calls that reveal a key.
-type Issued struct {
+// IssuedSession is the result of Login, Rotate, Reauthenticate and device requests, the only calls that reveal a key.
+type IssuedSession struct {
 	Key Key
 	Session
 	// Registration is the challenge with which a browser binds the session to its device; "" = the policy has
@@ -109,8 +109,8 @@ type Issued struct {
 	Meta
 }
 
-// Checked is the result of checking a valid key.
-type Checked struct {
+// CheckResult is the result of checking a valid key.
+type CheckResult struct {
 	Session
 	Roles []Role // effective roles: those given to the session that its user still has
 	// Rotate reports that a rotation would yield different roles, or a newer key than the one presented.
@@ -121,8 +121,8 @@ type Checked struct {
 	Meta
 }
 
-// Proof holds the credentials for a reauthentication.
-type Proof struct {
+// ReauthCredentials holds the credentials for a reauthentication.
+type ReauthCredentials struct {
 	Password string // ignored if Trusted
 	Trusted  bool   // the service that presents the key has authenticated the user
 }
@@ -141,8 +141,8 @@ type Filter struct {
 // IsZero reports whether no field of the filter is set.
 func (f Filter) IsZero() bool { return f == Filter{} }
 
-// UserSessions selects sessions of one user. The zero value selects all that are not permanent.
-type UserSessions struct {
+// UserSessionFilter selects sessions of one user. The zero value selects all that are not permanent.
+type UserSessionFilter struct {
 	Permanent     bool // the permanent ones instead
 	ExceptCurrent bool // not the caller's own
 	// Numbers selects at most MaxSessionNumbers sessions, permanent or not; nil = all. Numbers without an active session
@@ -151,7 +151,7 @@ type UserSessions struct {
 }
 
 // NumberSet validates the selection and returns Numbers as a set.
-func (w UserSessions) NumberSet() (map[uint64]bool, error) {
+func (w UserSessionFilter) NumberSet() (map[uint64]bool, error) {
 	switch {
 	case w.Permanent || w.ExceptCurrent:
 		return nil, Invalid("numbers", "cannot be combined with other selections")
@@ -171,8 +171,8 @@ type Preferences struct {
 	Meta
 }
 
-// Page requests one page of a list. Cursor "" = from the start; Limit 0 = DefaultPageSize.
-type Page struct {
+// PageRequest requests one page of a list. Cursor "" = from the start; Limit 0 = DefaultPageSize.
+type PageRequest struct {
 	Limit  int
 	Cursor string
 	Newest bool // sessions only: newest first instead of oldest; must be the same for all pages
@@ -185,8 +185,8 @@ type SessionList struct {
 	Meta
 }
 
-// Revoked is the result of a bulk revocation.
-type Revoked struct {
+// RevokeResult is the result of a bulk revocation.
+type RevokeResult struct {
 	Count int // active sessions that were revoked
 	Meta
 }
@@ -220,15 +220,15 @@ type UserChange struct {
 	RevokePermanent bool
 }
 
-// WrongPasswords selects the failed-login counters to reset: a user's at all addresses, or those of an address and its
+// UnlockRequest selects the failed-login counters to reset: a user's at all addresses, or those of an address and its
 // networks for all users. One of the two fields is required.
-type WrongPasswords struct {
+type UnlockRequest struct {
 	User          string // need not have an account, such as a directory user
 	ClientAddress netip.Addr
 }
 
-// Unlocked is the result of Unlock.
-type Unlocked struct {
+// UnlockResult is the result of Unlock.
+type UnlockResult struct {
 	Count int // address and network counters that were reset
 	Meta
 }
@@ -286,46 +286,46 @@ type Sessions interface {
 	// Login creates a session. Errors: CodeUnauthenticated for any wrong credentials, CodeForbidden, CodeInvalid,
 	// CodeTooLarge, CodeConflict (the user changed concurrently; retry), CodeIdempotencyMismatch, CodeThrottled (too many
 	// wrong passwords), CodeSessionLimit.
-	Login(ctx context.Context, c Call, l Login) (Issued, error)
+	Login(ctx context.Context, c Call, l Login) (IssuedSession, error)
 	// Check returns the target session (the caller's, or Subject). It counts as a use unless the read is local.
-	Check(context.Context, Call) (Checked, error)
+	Check(context.Context, Call) (CheckResult, error)
 	// Peek is like Check, but does not count as a use.
-	Peek(context.Context, Call) (Checked, error)
+	Peek(context.Context, Call) (CheckResult, error)
 	// Touch keeps the target session alive without counting as activity: a tickle.
-	Touch(ctx context.Context, c Call) (Checked, error)
+	Touch(ctx context.Context, c Call) (CheckResult, error)
 	// Rotate issues a new key for the target session. The old key stays valid for the policy's RotateGrace and yields the
 	// same successor for every caller. If the rotation grants the session a role, the old key expires at once. Using it
 	// after it has expired revokes the session. Errors: CodeConflict (too many rotations within the grace period),
 	// CodeForbidden (the session is bound to a device, or must be soon).
-	Rotate(ctx context.Context, c Call) (Issued, error)
+	Rotate(ctx context.Context, c Call) (IssuedSession, error)
 	// Reauthenticate is a Rotate that sets AuthTime and has no grace period. CodeConflict: the key already has a
 	// successor, or the user changed concurrently.
-	Reauthenticate(ctx context.Context, c Call, p Proof) (Issued, error)
+	Reauthenticate(ctx context.Context, c Call, p ReauthCredentials) (IssuedSession, error)
 	// Delegate creates a delegated session for a program that acts for the target session's user. It ends with the target
 	// session, its parent, has no role that the parent lacks, and cannot delegate. It has separate attributes, and limits
 	// do not count it. Errors: CodeForbidden, CodeSessionLimit (the parent has MaxDelegatedSessions).
-	Delegate(ctx context.Context, c Call, d Delegation) (Issued, error)
+	Delegate(ctx context.Context, c Call, d DelegationRequest) (IssuedSession, error)
 	// RevokeIdentity revokes the sessions of a user whom an identity provider has logged out. It is for services and
 	// admins. CodeExists: the token was already used, and nothing is revoked.
-	RevokeIdentity(ctx context.Context, c Call, e IdentityLogout) (Revoked, error)
+	RevokeIdentity(ctx context.Context, c Call, e IdentityLogout) (RevokeResult, error)
 	// PatchAttributes changes attributes and counts as a use. ifMatch nil = unconditionally.
-	PatchAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (Checked, error)
+	PatchAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (CheckResult, error)
 	// SealAttributes is PatchAttributes for values that are stored encrypted. Only the session's bearer and services can
 	// read them. The last patch that names an attribute decides whether it is sealed. CodeConflict: the cluster has no
 	// seal key.
-	SealAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (Checked, error)
+	SealAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (CheckResult, error)
 	// Logout revokes the target session. It is idempotent: an invalid key is not an error.
 	Logout(ctx context.Context, c Call) (Meta, error)
 	// ListSessions lists active sessions. A caller without role admin must filter by their own user.
-	ListSessions(ctx context.Context, c Call, f Filter, p Page) (SessionList, error)
+	ListSessions(ctx context.Context, c Call, f Filter, p PageRequest) (SessionList, error)
 	// RevokeSessions revokes exactly the sessions that ListSessions would have returned at one point in time, and returns
 	// when all are revoked.
-	RevokeSessions(ctx context.Context, c Call, f Filter) (Revoked, error)
+	RevokeSessions(ctx context.Context, c Call, f Filter) (RevokeResult, error)
 	// GetSession and RevokeSession are for the session's user and admins; for others the session does not exist.
-	GetSession(ctx context.Context, c Call, id ID) (Checked, error)
+	GetSession(ctx context.Context, c Call, id ID) (CheckResult, error)
 	RevokeSession(ctx context.Context, c Call, id ID) (Meta, error)
 	// RevokeUserSessions revokes a user's sessions in one log entry: all of them, the permanent ones, or the listed ones.
-	RevokeUserSessions(ctx context.Context, c Call, user string, which UserSessions) (Revoked, error)
+	RevokeUserSessions(ctx context.Context, c Call, user string, which UserSessionFilter) (RevokeResult, error)
 }
 
 // Devices binds sessions to their users' devices: Device Bound Session Credentials (docs/device-bound.md). The caller
@@ -333,19 +333,19 @@ type Sessions interface {
 type Devices interface {
 	// BindDevice binds the session that the proof's challenge names, which was Issued.Registration, and issues its next
 	// key. Errors: CodeUnauthenticated, CodeConflict (ErrDeviceNotBindable).
-	BindDevice(ctx context.Context, c Call, p DeviceProof) (Issued, error)
+	BindDevice(ctx context.Context, c Call, p DeviceProof) (IssuedSession, error)
 	// RefreshDevice issues the next key of a bound session, or a challenge if the proof signs no valid one. The current
 	// key stays valid until it expires. CodeUnauthenticated: the session has ended or is not bound, or the proof is from
 	// another device.
 	RefreshDevice(ctx context.Context, c Call, p DeviceProof) (DeviceResponse, error)
 }
 
-// Proofs authenticates callers by other means than a key or a password.
-type Proofs interface {
+// ChallengeAuth authenticates callers by other means than a key or a password.
+type ChallengeAuth interface {
 	// IssueChallenge returns a challenge for a Digest. It needs no authentication. CodeConflict: see ErrNoMD5Login.
 	IssueChallenge(ctx context.Context, c Call) (Challenge, error)
 	// Identify authenticates the caller by the call's Credentials or key. It creates no session.
-	Identify(ctx context.Context, c Call) (Identified, error)
+	Identify(ctx context.Context, c Call) (IdentifyResult, error)
 }
 
 // Users is for admins. UpdateUser is also for users who change their own password; CodeForbidden when the current one
@@ -353,11 +353,11 @@ type Proofs interface {
 type Users interface {
 	CreateUser(ctx context.Context, c Call, u NewUser) (UserResult, error)
 	GetUser(ctx context.Context, c Call, name string) (UserResult, error)
-	ListUsers(ctx context.Context, c Call, p Page) (UserList, error)
+	ListUsers(ctx context.Context, c Call, p PageRequest) (UserList, error)
 	UpdateUser(ctx context.Context, c Call, name string, ch UserChange) (UserResult, error)
 	DeleteUser(ctx context.Context, c Call, name string) (Meta, error)
 	// Unlock resets the counters of wrong passwords, so that throttled logins are accepted again at once.
-	Unlock(ctx context.Context, c Call, w WrongPasswords) (Unlocked, error)
+	Unlock(ctx context.Context, c Call, w UnlockRequest) (UnlockResult, error)
 }
 
 // Policies is for admins.
@@ -381,7 +381,7 @@ type Cluster interface {
 	RemoveMember(ctx context.Context, c Call, nodeID string) (Meta, error)
 	// Reseal re-encrypts, under the current passphrase, the values that earlier passphrases sealed. It processes one page
 	// of the sessions after cursor.
-	Reseal(ctx context.Context, c Call, cursor string) (Resealed, error)
+	Reseal(ctx context.Context, c Call, cursor string) (ResealResult, error)
 	// TransferLeadership makes nodeID the leader; "" = the most up-to-date voter.
 	TransferLeadership(ctx context.Context, c Call, nodeID string) (Meta, error)
 }
@@ -390,8 +390,8 @@ type Cluster interface {
 // finds nothing, once all servers have the current passphrase.
 const LeftUnknown = -1
 
-// Resealed is the result of Reseal. NextCursor is empty on the last page.
-type Resealed struct {
+// ResealResult is the result of Reseal. NextCursor is empty on the last page.
+type ResealResult struct {
 	Count      int // values resealed
 	Left       int // values still sealed under earlier passphrases, cluster-wide, or LeftUnknown
 	NextCursor string

@@ -66,16 +66,16 @@ type LimitsChange struct {
 
 // ApplyTo returns l with the change applied.
 func (ch LimitsChange) ApplyTo(l PolicyLimits) PolicyLimits {
-	set(&l.MaxSessionsPerUser, ch.MaxSessionsPerUser)
-	set(&l.MaxSessionsPerAddress, ch.MaxSessionsPerAddress)
-	set(&l.MaxSessions, ch.MaxSessions)
-	set(&l.OnLimit, ch.OnLimit)
-	set(&l.SingleSession, ch.SingleSession)
-	set(&l.PermanentCounted, ch.PermanentCounted)
+	setIfPresent(&l.MaxSessionsPerUser, ch.MaxSessionsPerUser)
+	setIfPresent(&l.MaxSessionsPerAddress, ch.MaxSessionsPerAddress)
+	setIfPresent(&l.MaxSessions, ch.MaxSessions)
+	setIfPresent(&l.OnLimit, ch.OnLimit)
+	setIfPresent(&l.SingleSession, ch.SingleSession)
+	setIfPresent(&l.PermanentCounted, ch.PermanentCounted)
 	return l
 }
 
-func set[T any](field *T, value *T) {
+func setIfPresent[T any](field *T, value *T) {
 	if value != nil {
 		*field = *value
 	}
@@ -102,8 +102,8 @@ type ClusterLimitsChange struct {
 
 // ApplyTo returns l with the change applied.
 func (ch ClusterLimitsChange) ApplyTo(l ClusterLimits) ClusterLimits {
-	set(&l.MaxSessions, ch.MaxSessions)
-	set(&l.OnLimit, ch.OnLimit)
+	setIfPresent(&l.MaxSessions, ch.MaxSessions)
+	setIfPresent(&l.OnLimit, ch.OnLimit)
 	return l
 }
 

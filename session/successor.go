@@ -52,7 +52,7 @@ func (k Key) OpenSuccessor(sealed []byte, hash KeyHash) (Key, error) {
 }
 
 func (k Key) successorCipher(successor KeyHash) (cipher.AEAD, error) {
-	derived, err := hkdf.Key(sha256.New, []byte(k.identity()), successor[:], successorLabel, sha256.Size)
+	derived, err := hkdf.Key(sha256.New, []byte(k.textWithoutNumber()), successor[:], successorLabel, sha256.Size)
 	if err != nil {
 		return nil, err
 	}

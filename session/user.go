@@ -41,8 +41,8 @@ type User struct {
 	Version     uint64    // log index of the last change
 }
 
-// Has reports whether the user has role r.
-func (u User) Has(r Role) bool { return slices.Contains(u.Roles, r) }
+// HasRole reports whether the user has role r.
+func (u User) HasRole(r Role) bool { return slices.Contains(u.Roles, r) }
 
 // NormalizeRoles validates, sorts and dedupes roles; none means RoleUser.
 func NormalizeRoles(roles []Role) ([]Role, error) {
@@ -51,7 +51,7 @@ func NormalizeRoles(roles []Role) ([]Role, error) {
 	}
 	for _, r := range roles {
 		if !slices.Contains(Roles(), r) {
-			return nil, Invalid("roles", "%q is not a role: use user, service or admin", truncate(string(r)))
+			return nil, Invalid("roles", "%q is not a role: use user, service or admin", truncateForError(string(r)))
 		}
 	}
 	sorted := slices.Clone(roles)
@@ -75,8 +75,8 @@ func ValidatePassphrase(password string) error {
 	return nil
 }
 
-// truncate shortens untrusted input for an error message.
-func truncate(s string) string {
+// truncateForError shortens untrusted input for an error message.
+func truncateForError(s string) string {
 	const maxSize = 40
 	if len(s) <= maxSize {
 		return s

@@ -10,7 +10,7 @@ import (
 )
 
 // FoldUserName trims, validates and folds a login name. Names that fold to the same string are one user: folding
-// applies NFKC and ignores case. A slash is not allowed, because it marks application users; see FoldOwner.
+// applies NFKC and ignores case. A slash is not allowed, because it marks application users; see FoldOwnerName.
 //
 // Folding happens before the log, with pinned tables (fold_table.go), so that nodes built with different Go versions
 // agree. Unicode never changes the composition of assigned characters, so unassigned ones are rejected.

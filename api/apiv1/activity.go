@@ -34,7 +34,7 @@ func FromHistory(h session.History) History {
 			Reason: e.Reason, Actor: e.Actor, ActorIP: e.ActorAddress,
 		}
 	})
-	return History{Items: items, NextCursor: nullable(h.Next), ReadBackTo: Timestamp(h.ReadBackTo), Audited: !h.Off}
+	return History{Items: items, NextCursor: nilIfZero(h.Next), ReadBackTo: Timestamp(h.ReadBackTo), Audited: !h.Off}
 }
 
 // ToDomain is the inverse of FromHistory.

@@ -12,13 +12,13 @@ func FromApplication(a session.Application) Application {
 	u := a.Usage
 	return Application{
 		Name: a.Name, Policy: a.Policy, UserField: a.UserField, Realm: a.Realm, Framework: a.Framework, Profile: a.Profile,
-		SessionPatterns: nonNil(a.SessionPatterns), MaxMemoryBytes: a.MaxMemoryBytes, Scripts: !a.ScriptsDisabled,
-		Eviction: cmp.Or(a.Eviction, session.EvictAnonymous), Warnings: nonNil(a.Warnings), Sessions: a.Sessions,
+		SessionPatterns: nonNilSlice(a.SessionPatterns), MaxMemoryBytes: a.MaxMemoryBytes, Scripts: !a.ScriptsDisabled,
+		Eviction: cmp.Or(a.Eviction, session.EvictAnonymous), Warnings: nonNilSlice(a.Warnings), Sessions: a.Sessions,
 		CreatedAt: Timestamp(a.CreatedAt),
 		Usage: ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions,
-			Incidents: mapSlice(u.Incidents, func(i session.Incident) Incident {
+			Incidents: mapSlice(u.Incidents, func(i session.IncidentCount) Incident {
 				return Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: Timestamp(i.LastAt)}
 			}),
 		},
@@ -35,8 +35,8 @@ func (m Application) ToDomain() session.Application {
 		Usage: session.ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions,
-			Incidents: mapSlice(u.Incidents, func(i Incident) session.Incident {
-				return session.Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
+			Incidents: mapSlice(u.Incidents, func(i Incident) session.IncidentCount {
+				return session.IncidentCount{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
 			}),
 		},
 	}
@@ -53,14 +53,14 @@ func (m ApplicationPage) ToDomain() []session.Application {
 }
 
 // FromIssuedApplication returns the model of an application with its key. The model holds the secret in clear.
-func FromIssuedApplication(a session.NewApplication) IssuedApplication {
+func FromIssuedApplication(a session.ApplicationWithKey) IssuedApplication {
 	return IssuedApplication{Application: FromApplication(a.Application), Key: a.Key.Reveal(), Address: a.Address}
 }
 
 // ToDomain is the inverse of FromIssuedApplication. A malformed key becomes the zero Key.
-func (m IssuedApplication) ToDomain(meta session.Meta) session.NewApplication {
+func (m IssuedApplication) ToDomain(meta session.Meta) session.ApplicationWithKey {
 	key, _ := session.ParseKey(m.Key)
-	return session.NewApplication{Application: m.Application.ToDomain(), Key: key, Address: m.Address, Meta: meta}
+	return session.ApplicationWithKey{Application: m.Application.ToDomain(), Key: key, Address: m.Address, Meta: meta}
 }
 
 // FromApplicationSettings returns a merge patch that sets every setting of an application.

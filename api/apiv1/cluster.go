@@ -9,7 +9,7 @@ import (
 // FromClusterStatus returns the model of a node's view of the cluster.
 func FromClusterStatus(s session.ClusterStatus) ClusterStatus {
 	return ClusterStatus{
-		ClusterID: s.ClusterID, NodeID: s.NodeID, LeaderID: nullable(s.LeaderID), Term: s.Term, CommitIndex: s.CommitIndex,
+		ClusterID: s.ClusterID, NodeID: s.NodeID, LeaderID: nilIfZero(s.LeaderID), Term: s.Term, CommitIndex: s.CommitIndex,
 		AppliedIndex: s.Applied, FormatLevel: s.FormatLevel, Time: Timestamp(s.Time), Sessions: s.Sessions,
 		SessionsNode: s.SessionsOf, Healthy: s.Healthy, FailuresTolerated: s.Failures, Phase: s.Phase,
 		PhaseSince: Timestamp(s.PhaseSince), MemoryBytes: s.MemoryBytes, MemoryBudgetBytes: s.MemoryBudgetBytes,
@@ -52,18 +52,18 @@ func (m Member) toDomain() session.Member {
 	}
 }
 
-// FromResealed returns the model of one page of a reseal.
-func FromResealed(r session.Resealed) Resealed {
-	m := Resealed{Resealed: r.Count, NextCursor: nullable(r.NextCursor)}
+// FromResealResult returns the model of one page of a reseal.
+func FromResealResult(r session.ResealResult) Resealed {
+	m := Resealed{Resealed: r.Count, NextCursor: nilIfZero(r.NextCursor)}
 	if r.Left != session.LeftUnknown {
 		m.Left = &r.Left
 	}
 	return m
 }
 
-// ToDomain is the inverse of FromResealed.
-func (m Resealed) ToDomain(meta session.Meta) session.Resealed {
-	return session.Resealed{
+// ToDomain is the inverse of FromResealResult.
+func (m Resealed) ToDomain(meta session.Meta) session.ResealResult {
+	return session.ResealResult{
 		Count: m.Resealed, Left: valueOr(m.Left, session.LeftUnknown), NextCursor: valueOr(m.NextCursor, ""), Meta: meta,
 	}
 }

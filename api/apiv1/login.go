@@ -9,7 +9,7 @@ import (
 // FromLogin returns the request body of a login. The idempotency key travels in a header.
 func FromLogin(l session.Login) LoginRequest {
 	m := LoginRequest{
-		User: l.User, Password: FromProof(session.Proof{Password: l.Password, Trusted: l.Trusted}).Password,
+		User: l.User, Password: FromProof(session.ReauthCredentials{Password: l.Password, Trusted: l.Trusted}).Password,
 		Anonymous: l.Anonymous, Policy: l.Policy, Permanent: l.Permanent, IdleTimeoutS: (*Seconds)(l.IdleTimeout),
 		RevokeSessionID: l.Revokes, Attributes: l.Attributes, SealedAttributes: l.Sealed,
 		ClientIP: l.ClientAddress, UserAgent: l.UserAgent, Label: l.Label,
@@ -35,7 +35,7 @@ func (m LoginRequest) ToDomain() session.Login {
 }
 
 // FromProof returns the request body of a reauthentication.
-func FromProof(p session.Proof) Credentials {
+func FromProof(p session.ReauthCredentials) Credentials {
 	if p.Trusted {
 		return Credentials{}
 	}
@@ -43,18 +43,18 @@ func FromProof(p session.Proof) Credentials {
 }
 
 // ToDomain is the inverse of FromProof.
-func (m Credentials) ToDomain() session.Proof {
-	return session.Proof{Password: valueOr(m.Password, ""), Trusted: m.Password == nil}
+func (m Credentials) ToDomain() session.ReauthCredentials {
+	return session.ReauthCredentials{Password: valueOr(m.Password, ""), Trusted: m.Password == nil}
 }
 
 // FromDelegation returns the request body that creates a delegated session.
-func FromDelegation(d session.Delegation) Delegation {
+func FromDelegation(d session.DelegationRequest) Delegation {
 	return Delegation{Label: d.Label, IdleTimeoutS: (*Seconds)(d.IdleTimeout), UserAgent: d.UserAgent}
 }
 
 // ToDomain is the inverse of FromDelegation.
-func (m Delegation) ToDomain() session.Delegation {
-	return session.Delegation{Label: m.Label, IdleTimeout: (*time.Duration)(m.IdleTimeoutS), UserAgent: m.UserAgent}
+func (m Delegation) ToDomain() session.DelegationRequest {
+	return session.DelegationRequest{Label: m.Label, IdleTimeout: (*time.Duration)(m.IdleTimeoutS), UserAgent: m.UserAgent}
 }
 
 // FromIdentity returns the request body that revokes the sessions of an identity.

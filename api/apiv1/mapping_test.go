@@ -79,9 +79,9 @@ func withoutMeta[M, D any](to func(M, session.Meta) D) func(M) D {
 // TestMappings_KeepEveryField fails when a mapping lacks a field of openapi.yaml.
 func TestMappings_KeepEveryField(t *testing.T) {
 	t.Parallel()
-	roundTrip(t, withoutMeta(apiv1.CheckedSession.ToDomain), apiv1.FromChecked,
+	roundTrip(t, withoutMeta(apiv1.CheckedSession.ToDomain), apiv1.FromCheckResult,
 		func(m *apiv1.CheckedSession) { m.IdleTimeoutS = apiv1.RoundSeconds(-1) })
-	roundTrip(t, withoutMeta(apiv1.IssuedSession.ToDomain), apiv1.FromIssued,
+	roundTrip(t, withoutMeta(apiv1.IssuedSession.ToDomain), apiv1.FromIssuedSession,
 		func(m *apiv1.IssuedSession) { m.Permanent = false })
 	roundTrip(t, withoutMeta(apiv1.SessionPage.ToDomain), apiv1.FromSessionList,
 		func(m *apiv1.SessionPage) { m.Items[0].Permanent = false })
@@ -89,12 +89,12 @@ func TestMappings_KeepEveryField(t *testing.T) {
 		func(m *apiv1.UserPage) { m.Items[0].SessionsNode = "" })
 	roundTrip(t, withoutMeta(apiv1.PolicyPreview.ToDomain), apiv1.FromPolicyPreview,
 		func(m *apiv1.PolicyPreview) { m.Policy.EffectiveTouchWindowS = m.Policy.TouchWindowS })
-	roundTrip(t, withoutMeta(apiv1.Revoked.ToDomain), apiv1.FromRevoked)
+	roundTrip(t, withoutMeta(apiv1.Revoked.ToDomain), apiv1.FromRevokeResult)
 	roundTrip(t, withoutMeta(apiv1.User.ToDomain), apiv1.FromUserResult)
 	roundTrip(t, withoutMeta(apiv1.IssuedApplication.ToDomain), apiv1.FromIssuedApplication)
-	roundTrip(t, withoutMeta(apiv1.Resealed.ToDomain), apiv1.FromResealed)
+	roundTrip(t, withoutMeta(apiv1.Resealed.ToDomain), apiv1.FromResealResult)
 	roundTrip(t, withoutMeta(apiv1.Migration.ToDomain), apiv1.FromMigration)
-	roundTrip(t, withoutMeta(apiv1.Restored.ToDomain), apiv1.FromRestored)
+	roundTrip(t, withoutMeta(apiv1.Restored.ToDomain), apiv1.FromRestoreResult)
 	roundTrip(t, withoutMeta(apiv1.Activity.ToDomain), apiv1.FromActivity)
 	roundTrip(t, apiv1.LoginRequest.ToDomain, apiv1.FromLogin)
 	roundTrip(t, apiv1.Credentials.ToDomain, apiv1.FromProof)

@@ -9,7 +9,7 @@ import (
 // FromMigration returns the model of a migration's state.
 func FromMigration(s session.MigrationStatus) Migration {
 	return Migration{
-		Phase: s.Phase, Origin: nullable(s.Origin), Target: nullable(s.Target), Number: nullable(s.Number),
+		Phase: s.Phase, Origin: nilIfZero(s.Origin), Target: nilIfZero(s.Target), Number: nilIfZero(s.Number),
 		At: Timestamp(s.At), Users: s.Users, Sessions: s.Sessions,
 	}
 }
@@ -38,8 +38,8 @@ func (m MigrationStep) ToDomain() session.MigrationStep {
 	}
 }
 
-// FromRestored returns the model of a restore's result.
-func FromRestored(r session.Restored) Restored {
+// FromRestoreResult returns the model of a restore's result.
+func FromRestoreResult(r session.RestoreResult) Restored {
 	return Restored{
 		Time: Timestamp(r.Time), Users: r.Users, Sessions: r.Sessions, TimedOut: r.TimedOut, Origin: r.Origin,
 		Number: r.RestoreNumber, RegainedTotal: r.RegainedTotal,
@@ -49,9 +49,9 @@ func FromRestored(r session.Restored) Restored {
 	}
 }
 
-// ToDomain is the inverse of FromRestored.
-func (m Restored) ToDomain(meta session.Meta) session.Restored {
-	return session.Restored{
+// ToDomain is the inverse of FromRestoreResult.
+func (m Restored) ToDomain(meta session.Meta) session.RestoreResult {
+	return session.RestoreResult{
 		Time: time.Time(m.Time), Users: m.Users, Sessions: m.Sessions, TimedOut: m.TimedOut, Origin: m.Origin,
 		RestoreNumber: m.Number, RegainedTotal: m.RegainedTotal, Meta: meta,
 		Regained: mapSlice(m.Regained, func(a RegainedAccess) session.RegainedAccess {

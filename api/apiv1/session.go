@@ -9,7 +9,7 @@ import (
 // FromSession returns the model of a session. The server uses a faster encoder, which a test compares with this model.
 func FromSession(s session.Session) Session {
 	return Session{
-		ID: s.ID, Number: s.Number, User: s.User, Policy: s.Policy, Methods: nonNil(s.Methods),
+		ID: s.ID, Number: s.Number, User: s.User, Policy: s.Policy, Methods: nonNilSlice(s.Methods),
 		CreatedAt: Timestamp(s.CreatedAt), LastUsedAt: Timestamp(s.LastUsedAt), ExpiresAt: Timestamp(s.ExpiresAt),
 		AuthTime: Timestamp(s.AuthTime), IdleTimeoutS: IdleTimeoutOf(&s), Permanent: s.Permanent, Prompt: s.Prompt,
 		ClientIP: s.ClientAddress, UserAgent: s.UserAgent, AttributesVersion: s.AttributesVersion,
@@ -35,34 +35,34 @@ func (m Session) toDomain() session.Session {
 	}
 }
 
-// FromChecked returns the model of a session with its roles and attributes.
-func FromChecked(c session.Checked) CheckedSession {
+// FromCheckResult returns the model of a session with its roles and attributes.
+func FromCheckResult(c session.CheckResult) CheckedSession {
 	return CheckedSession{
-		Session: FromSession(c.Session), Roles: nonNil(c.Roles), Rotate: c.Rotate,
+		Session: FromSession(c.Session), Roles: nonNilSlice(c.Roles), Rotate: c.Rotate,
 		Attributes: nonNilMap(c.Attributes), SealedAttributes: c.Sealed,
 	}
 }
 
-// ToDomain is the inverse of FromChecked.
-func (m CheckedSession) ToDomain(meta session.Meta) session.Checked {
-	return session.Checked{
+// ToDomain is the inverse of FromCheckResult.
+func (m CheckedSession) ToDomain(meta session.Meta) session.CheckResult {
+	return session.CheckResult{
 		Session: m.toDomain(), Roles: m.Roles, Rotate: m.Rotate, Attributes: m.Attributes, Sealed: m.SealedAttributes,
 		Meta: meta,
 	}
 }
 
-// FromIssued returns the model of a session with its key. The model holds the secret in clear.
-func FromIssued(i session.Issued) IssuedSession {
+// FromIssuedSession returns the model of a session with its key. The model holds the secret in clear.
+func FromIssuedSession(i session.IssuedSession) IssuedSession {
 	return IssuedSession{
 		Session: FromSession(i.Session), Key: i.Key.Reveal(), DeviceRegistration: i.Registration,
 		CookieMaxAgeS: CeilSeconds(i.CookieLifetime), Attributes: nonNilMap(i.Attributes), SealedAttributes: i.Sealed,
 	}
 }
 
-// ToDomain is the inverse of FromIssued. A malformed key becomes the zero Key.
-func (m IssuedSession) ToDomain(meta session.Meta) session.Issued {
+// ToDomain is the inverse of FromIssuedSession. A malformed key becomes the zero Key.
+func (m IssuedSession) ToDomain(meta session.Meta) session.IssuedSession {
 	key, _ := session.ParseKey(m.Key)
-	return session.Issued{
+	return session.IssuedSession{
 		Session: m.toDomain(), Key: key, Registration: m.DeviceRegistration, Meta: meta,
 		CookieLifetime: time.Duration(m.CookieMaxAgeS) * time.Second, Attributes: m.Attributes, Sealed: m.SealedAttributes,
 	}
@@ -70,7 +70,7 @@ func (m IssuedSession) ToDomain(meta session.Meta) session.Issued {
 
 // FromSessionList returns the model of a page of sessions.
 func FromSessionList(l session.SessionList) SessionPage {
-	return SessionPage{Items: mapSlice(l.Items, FromSession), NextCursor: nullable(l.NextCursor), SessionsNode: l.Node}
+	return SessionPage{Items: mapSlice(l.Items, FromSession), NextCursor: nilIfZero(l.NextCursor), SessionsNode: l.Node}
 }
 
 // ToDomain is the inverse of FromSessionList.
@@ -81,11 +81,13 @@ func (m SessionPage) ToDomain(meta session.Meta) session.SessionList {
 	}
 }
 
-// FromRevoked returns the model of a revocation's result.
-func FromRevoked(r session.Revoked) Revoked { return Revoked{Revoked: r.Count, SessionsNode: r.Node} }
+// FromRevokeResult returns the model of a revocation's result.
+func FromRevokeResult(r session.RevokeResult) Revoked {
+	return Revoked{Revoked: r.Count, SessionsNode: r.Node}
+}
 
-// ToDomain is the inverse of FromRevoked.
-func (m Revoked) ToDomain(meta session.Meta) session.Revoked {
+// ToDomain is the inverse of FromRevokeResult.
+func (m Revoked) ToDomain(meta session.Meta) session.RevokeResult {
 	meta.Node = m.SessionsNode
-	return session.Revoked{Count: m.Revoked, Meta: meta}
+	return session.RevokeResult{Count: m.Revoked, Meta: meta}
 }

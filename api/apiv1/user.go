@@ -21,7 +21,8 @@ func (m User) ToDomain(meta session.Meta) session.UserResult {
 
 func fromUser(u session.User) User {
 	return User{
-		User: u.Name, Roles: nonNil(u.Roles), Policies: nonNil(u.Policies), Disabled: u.Disabled, MD5Login: u.MD5Login,
+		User: u.Name, Roles: nonNilSlice(u.Roles), Policies: nonNilSlice(u.Policies), Disabled: u.Disabled,
+		MD5Login:    u.MD5Login,
 		HasPassword: u.HasPassword, Sessions: u.Sessions, CreatedAt: Timestamp(u.CreatedAt), Version: u.Version,
 	}
 }
@@ -35,7 +36,7 @@ func (m User) toDomain() session.User {
 
 // FromUserList returns the model of a page of users.
 func FromUserList(l session.UserList) UserPage {
-	return UserPage{Items: mapSlice(l.Items, fromUser), NextCursor: nullable(l.NextCursor), SessionsNode: l.Node}
+	return UserPage{Items: mapSlice(l.Items, fromUser), NextCursor: nilIfZero(l.NextCursor), SessionsNode: l.Node}
 }
 
 // ToDomain is the inverse of FromUserList.
@@ -62,10 +63,10 @@ func (m NewUser) ToDomain() session.NewUser {
 func FromUserChange(c session.UserChange) UserChange {
 	m := UserChange{
 		User: c.Name, Password: c.Password, CurrentPassword: c.CurrentPassword, Policies: c.Policies,
-		Disabled: c.Disabled, MD5Login: c.MD5Login, RevokePermanent: nullable(c.RevokePermanent),
+		Disabled: c.Disabled, MD5Login: c.MD5Login, RevokePermanent: nilIfZero(c.RevokePermanent),
 	}
 	if c.Roles != nil {
-		m.Roles = new(nonNil(*c.Roles))
+		m.Roles = new(nonNilSlice(*c.Roles))
 	}
 	return m
 }
@@ -79,6 +80,6 @@ func (m UserChange) ToDomain() session.UserChange {
 }
 
 // ToDomain returns the result of a throttle reset.
-func (m Unlocked) ToDomain(meta session.Meta) session.Unlocked {
-	return session.Unlocked{Count: m.Counters, Meta: meta}
+func (m Unlocked) ToDomain(meta session.Meta) session.UnlockResult {
+	return session.UnlockResult{Count: m.Counters, Meta: meta}
 }

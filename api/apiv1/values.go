@@ -67,8 +67,8 @@ func (s *Seconds) UnmarshalJSON(data []byte) error {
 // CeilSeconds rounds up to whole seconds, as Retry-After, Age and Max-Age need them.
 func CeilSeconds(d time.Duration) int { return int(math.Ceil(d.Seconds())) }
 
-// nullable maps the zero value to null.
-func nullable[T comparable](value T) *T {
+// nilIfZero maps the zero value to null.
+func nilIfZero[T comparable](value T) *T {
 	var zero T
 	if value == zero {
 		return nil
@@ -84,8 +84,8 @@ func valueOr[T any](p *T, fallback T) T {
 	return *p
 }
 
-// nonNil makes a nil slice encode as [] instead of null.
-func nonNil[T any](items []T) []T {
+// nonNilSlice makes a nil slice encode as [] instead of null.
+func nonNilSlice[T any](items []T) []T {
 	if items == nil {
 		return []T{}
 	}

@@ -32,7 +32,7 @@ const (
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	RevokeIdentity(context.Context, session.Call, session.IdentityLogout) (session.Revoked, error)
+	RevokeIdentity(context.Context, session.Call, session.IdentityLogout) (session.RevokeResult, error)
 }
 
 // handler serves one node.
@@ -50,25 +50,25 @@ func New(c Config, service Service) protocol.Protocol {
 	}
 	return protocol.Protocol{
 		Name: Name, Operations: []string{operationLogout},
-		Routes: []protocol.Route{{Path: Path, Methods: []string{http.MethodPost}, Serve: h.serve, Fail: fail}},
+		Routes: []protocol.Route{{Path: Path, Methods: []string{http.MethodPost}, Serve: h.serve, Fail: errorResponse}},
 	}
 }
 
 func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
-	text, err := formToken(r)
+	text, err := parseLogoutForm(r)
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	issuer, err := issuerOf(text)
+	issuer, err := unverifiedIssuer(text)
 	if err != nil {
 		return protocol.Response{}, err
 	}
 	at := slices.IndexFunc(h.providers, func(p *provider) bool { return p.issuer == issuer })
 	if at < 0 {
-		return protocol.Response{}, invalidToken("the token's issuer is not among oidc.issuers")
+		return protocol.Response{}, errInvalidToken("the token's issuer is not among oidc.issuers")
 	}
 	p := h.providers[at]
-	end, err := p.verify(ctx, text)
+	end, err := p.verifyLogoutToken(ctx, text)
 	if err != nil {
 		if session.CodeOf(err) == session.CodeUnavailable {
 			h.logger.Warn("cannot verify a back-channel logout: the identity provider's keys are unavailable",
@@ -84,25 +84,25 @@ func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Resp
 	return jsonResponse(http.StatusOK, struct{}{}), nil
 }
 
-// formToken extracts the logout token from a request's form.
-func formToken(r *protocol.Request) (string, error) {
+// parseLogoutForm extracts the logout token from a request's form.
+func parseLogoutForm(r *protocol.Request) (string, error) {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil ||
 		kind != "application/x-www-form-urlencoded" {
-		return "", invalidToken("send a form (application/x-www-form-urlencoded) with the field logout_token")
+		return "", errInvalidToken("send a form (application/x-www-form-urlencoded) with the field logout_token")
 	}
 	form, err := url.ParseQuery(string(r.Body))
 	if err != nil || len(form["logout_token"]) != 1 {
-		return "", invalidToken("the form needs the field logout_token, once")
+		return "", errInvalidToken("the form needs the field logout_token, once")
 	}
 	return form.Get("logout_token"), nil
 }
 
-// invalidToken returns a validation error. The message must not contain any part of the token.
-func invalidToken(text string) error { return session.Invalid("logout_token", "%s", text) }
+// errInvalidToken returns a validation error. The message must not contain any part of the token.
+func errInvalidToken(message string) error { return session.Invalid("logout_token", "%s", message) }
 
-// fail responds as section 2.8 of the specification requires: 400 for every failure, unless HTTP prescribes another
-// status.
-func fail(f protocol.Failure) protocol.Response {
+// errorResponse responds as section 2.8 of the specification requires: 400 for every failure, unless HTTP prescribes
+// another status.
+func errorResponse(f protocol.Failure) protocol.Response {
 	status := http.StatusBadRequest
 	switch f.Status {
 	case http.StatusMethodNotAllowed, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType:

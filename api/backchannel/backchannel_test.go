@@ -100,12 +100,14 @@ type service struct {
 	ended []session.IdentityLogout
 }
 
-func (s *service) RevokeIdentity(_ context.Context, c session.Call, e session.IdentityLogout) (session.Revoked, error) {
+func (s *service) RevokeIdentity(
+	_ context.Context, c session.Call, e session.IdentityLogout,
+) (session.RevokeResult, error) {
 	if !c.Operator {
-		return session.Revoked{}, errors.New("the call has no caller")
+		return session.RevokeResult{}, errors.New("the call has no caller")
 	}
 	s.ended = append(s.ended, e)
-	return session.Revoked{}, nil
+	return session.RevokeResult{}, nil
 }
 
 // postToken passes a token to the protocol as the API server would.

@@ -61,10 +61,10 @@ func (i Issuer) Validate() error {
 }
 
 // isSecureURL reports whether the URL uses HTTPS or a loopback host.
-func isSecureURL(at *url.URL) bool {
-	if at.Scheme == "https" {
+func isSecureURL(u *url.URL) bool {
+	if u.Scheme == "https" {
 		return true
 	}
-	address, err := netip.ParseAddr(at.Hostname())
-	return at.Scheme == "http" && (at.Hostname() == "localhost" || err == nil && address.Unmap().IsLoopback())
+	address, err := netip.ParseAddr(u.Hostname())
+	return u.Scheme == "http" && (u.Hostname() == "localhost" || err == nil && address.Unmap().IsLoopback())
 }

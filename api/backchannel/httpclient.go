@@ -17,9 +17,9 @@ const (
 	responseTTL = 5 * time.Second
 )
 
-// fetcher is the HTTP transport for a provider. It requires TLS or loopback, caches responses, and limits their time
-// and size.
-type fetcher struct {
+// cachingTransport is the HTTP transport for a provider. It requires TLS or loopback, caches responses, and limits
+// their time and size.
+type cachingTransport struct {
 	transport http.RoundTripper
 	timeout   time.Duration
 	now       func() time.Time
@@ -37,42 +37,44 @@ type cachedResponse struct {
 	err    error
 }
 
-func newFetcher(c Config) *fetcher {
+func newCachingTransport(c Config) *cachingTransport {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = c.TLS
-	w := &fetcher{transport: transport, timeout: c.Timeout, now: c.Now, cache: map[string]cachedResponse{}}
+	w := &cachingTransport{transport: transport, timeout: c.Timeout, now: c.Now, cache: map[string]cachedResponse{}}
 	if w.timeout == 0 {
 		w.timeout = DefaultTimeout
 	}
 	return w
 }
 
-func (w *fetcher) client() *http.Client { return &http.Client{Transport: w, Timeout: w.timeout} }
+func (t *cachingTransport) httpClient() *http.Client {
+	return &http.Client{Transport: t, Timeout: t.timeout}
+}
 
 // lastError returns the error of the last fetch, or nil.
-func (w *fetcher) lastError() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.lastErr
+func (t *cachingTransport) lastError() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lastErr
 }
 
 // RoundTrip implements http.RoundTripper.
-func (w *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *cachingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !isSecureURL(r.URL) {
 		return nil, fmt.Errorf("%s was not fetched, because it is not protected by TLS", r.URL.Redacted())
 	}
 	at := r.URL.String()
-	w.mu.Lock()
-	a, known := w.cache[at]
-	w.mu.Unlock()
-	if !known || w.now().Sub(a.at) >= responseTTL {
-		a = w.fetch(r)
-		w.mu.Lock()
-		if len(w.cache) > 8 { // the URLs have changed often
-			clear(w.cache)
+	t.mu.Lock()
+	a, known := t.cache[at]
+	t.mu.Unlock()
+	if !known || t.now().Sub(a.at) >= responseTTL {
+		a = t.fetch(r)
+		t.mu.Lock()
+		if len(t.cache) > 8 { // the URLs have changed often
+			clear(t.cache)
 		}
-		w.cache[at], w.lastErr = a, a.err
-		w.mu.Unlock()
+		t.cache[at], t.lastErr = a, a.err
+		t.mu.Unlock()
 	}
 	if a.err != nil {
 		return nil, a.err
@@ -83,9 +85,9 @@ func (w *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-func (w *fetcher) fetch(r *http.Request) cachedResponse {
-	a := cachedResponse{at: w.now()}
-	response, err := w.transport.RoundTrip(r)
+func (t *cachingTransport) fetch(r *http.Request) cachedResponse {
+	a := cachedResponse{at: t.now()}
+	response, err := t.transport.RoundTrip(r)
 	if err != nil {
 		a.err = err
 		return a

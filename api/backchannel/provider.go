@@ -18,7 +18,7 @@ const discoveryTTL = time.Hour
 type provider struct {
 	issuer  string
 	clients []Issuer
-	fetcher *fetcher
+	fetcher *cachingTransport
 	now     func() time.Time
 
 	mu           sync.Mutex // held during discovery, which the fetcher's timeout bounds
@@ -34,7 +34,7 @@ func newProviders(c Config) (all []*provider) {
 	for _, i := range c.Issuers {
 		p := known[i.URL]
 		if p == nil {
-			p = &provider{issuer: i.URL, fetcher: newFetcher(c), now: c.Now}
+			p = &provider{issuer: i.URL, fetcher: newCachingTransport(c), now: c.Now}
 			known[i.URL], all = p, append(all, p)
 		}
 		p.clients = append(p.clients, i)
@@ -50,12 +50,12 @@ func (p *provider) currentVerifier(ctx context.Context) (*oidc.IDTokenVerifier, 
 	if p.verifier != nil && p.now().Sub(p.discoveredAt) < discoveryTTL {
 		return p.verifier, nil
 	}
-	description, err := oidc.NewProvider(oidc.ClientContext(ctx, p.fetcher.client()), p.issuer)
+	description, err := oidc.NewProvider(oidc.ClientContext(ctx, p.fetcher.httpClient()), p.issuer)
 	if err != nil {
 		if p.verifier != nil {
 			return p.verifier, nil
 		}
-		return nil, p.unreachable(err)
+		return nil, p.unreachableError(err)
 	}
 	// verify checks the audience, because a provider may have several clients.
 	p.verifier = description.Verifier(&oidc.Config{SkipClientIDCheck: true, Now: p.now})
@@ -63,7 +63,7 @@ func (p *provider) currentVerifier(ctx context.Context) (*oidc.IDTokenVerifier, 
 	return p.verifier, nil
 }
 
-func (p *provider) unreachable(err error) error {
+func (p *provider) unreachableError(err error) error {
 	return &session.Error{
 		Code:    session.CodeUnavailable,
 		Message: "the identity provider's keys cannot be read, so the token cannot be verified; send it again later",

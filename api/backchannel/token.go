@@ -24,38 +24,38 @@ const (
 	logoutEvent = "http://schemas.openid.net/event/backchannel-logout"
 )
 
-// decodePart decodes part n of a JWT without verifying the signature.
-func decodePart(text string, n int, to any) error {
-	parts := strings.Split(text, ".")
+// decodeJWTPart decodes part n of a JWT without verifying the signature.
+func decodeJWTPart(token string, n int, to any) error {
+	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
-		return invalidToken("logout_token is not a signed token (JWT)")
+		return errInvalidToken("logout_token is not a signed token (JWT)")
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(parts[n])
 	if err != nil || json.Unmarshal(raw, to) != nil {
-		return invalidToken("logout_token is not a signed token (JWT)")
+		return errInvalidToken("logout_token is not a signed token (JWT)")
 	}
 	return nil
 }
 
-// issuerOf returns the unverified issuer, which selects the keys that verify the token.
-func issuerOf(text string) (string, error) {
+// unverifiedIssuer returns the unverified issuer, which selects the keys that verify the token.
+func unverifiedIssuer(token string) (string, error) {
 	var claims struct {
 		Issuer string `json:"iss"`
 	}
-	return claims.Issuer, decodePart(text, 1, &claims)
+	return claims.Issuer, decodeJWTPart(token, 1, &claims)
 }
 
-// verify validates a token according to section 2.6 of the specification. go-oidc checks the signature, algorithm, iss,
-// exp, jti, events, nonce, sub and sid. This function adds typ, the event's value, iat and aud.
-func (p *provider) verify(ctx context.Context, text string) (*session.IdentityLogout, error) {
+// verifyLogoutToken validates a token according to section 2.6 of the specification. go-oidc checks the signature,
+// algorithm, iss, exp, jti, events, nonce, sub and sid. This function adds typ, the event's value, iat and aud.
+func (p *provider) verifyLogoutToken(ctx context.Context, text string) (*session.IdentityLogout, error) {
 	var header struct {
 		Type string `json:"typ"`
 	}
-	if err := decodePart(text, 0, &header); err != nil {
+	if err := decodeJWTPart(text, 0, &header); err != nil {
 		return nil, err
 	}
 	if !slices.Contains([]string{"", "jwt", "logout+jwt", "application/logout+jwt"}, strings.ToLower(header.Type)) {
-		return nil, invalidToken("the token is of another kind (typ)")
+		return nil, errInvalidToken("the token is of another kind (typ)")
 	}
 	verifier, err := p.currentVerifier(ctx)
 	if err != nil {
@@ -69,20 +69,20 @@ func (p *provider) verify(ctx context.Context, text string) (*session.IdentityLo
 		Events map[string]map[string]any `json:"events"`
 	}
 	if err := token.Claims(&claims); err != nil || claims.Events[logoutEvent] == nil {
-		return nil, invalidToken("the token has no logout event (events)")
+		return nil, errInvalidToken("the token has no logout event (events)")
 	}
 	now := p.now()
 	switch {
 	case token.IssuedAt.IsZero() || token.IssuedAt.After(now.Add(maxClockSkew)):
-		return nil, invalidToken("the token was not issued yet (iat): compare the clocks")
+		return nil, errInvalidToken("the token was not issued yet (iat): compare the clocks")
 	case now.Sub(token.IssuedAt) >= maxTokenAge:
-		return nil, invalidToken("the token is too old (iat)")
+		return nil, errInvalidToken("the token is too old (iat)")
 	}
 	end := &session.IdentityLogout{
 		Identity: session.Identity{Issuer: token.Issuer, Subject: token.Subject, SID: token.SessionID},
 		// Hashed like a subject, but in a separate namespace.
 		Token:       session.Identity{Issuer: token.Issuer + " jti", Subject: token.TokenID}.SubjectHash(),
-		TokenExpiry: earlier(token.Expiry, token.IssuedAt.Add(maxTokenAge)),
+		TokenExpiry: minTime(token.Expiry, token.IssuedAt.Add(maxTokenAge)),
 	}
 	known := false
 	for _, client := range p.clients {
@@ -94,12 +94,12 @@ func (p *provider) verify(ctx context.Context, text string) (*session.IdentityLo
 		}
 	}
 	if !known {
-		return nil, invalidToken("the token is for another client (aud)")
+		return nil, errInvalidToken("the token is for another client (aud)")
 	}
 	return end, nil
 }
 
-func earlier(a, b time.Time) time.Time {
+func minTime(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return a
 	}
@@ -110,11 +110,11 @@ func earlier(a, b time.Time) time.Time {
 func (p *provider) verificationError(err error) error {
 	var expired *oidc.TokenExpiredError
 	if errors.As(err, &expired) {
-		return invalidToken("the token has expired (exp)")
+		return errInvalidToken("the token has expired (exp)")
 	}
 	if failed := p.fetcher.lastError(); failed != nil {
-		return p.unreachable(failed)
+		return p.unreachableError(failed)
 	}
-	return invalidToken("the token is not valid: its signature, or one of iss, jti, exp, events, nonce, sub and sid, " +
+	return errInvalidToken("the token is not valid: its signature, or one of iss, jti, exp, events, nonce, sub and sid, " +
 		"does not conform to OpenID Connect Back-Channel Logout 1.0")
 }

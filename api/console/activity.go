@@ -14,19 +14,19 @@ type activityView struct {
 	Logins   int
 	Rejected int
 	Ended    int
-	Reasons  []reason // why sessions ended, most frequent first
+	Reasons  []endReasonCount // why sessions ended, most frequent first
 	Charts   struct{ Sessions, Logins, Ends chart }
 }
 
-// reason is one cause of session ends, with its count.
-type reason struct {
+// endReasonCount is one cause of session ends, with its count.
+type endReasonCount struct {
 	Kind  int // chart color, from 1
 	Text  string
 	Count int
 }
 
-// reasons maps each Event.Cause to its display text. Causes of the same kind share a color.
-func reasons() []struct {
+// endReasonLabels maps each Event.Cause to its display text. Causes of the same kind share a color.
+func endReasonLabels() []struct {
 	cause string
 	kind  int
 	text  string
@@ -60,46 +60,46 @@ const (
 	numKinds = kindAlarm
 )
 
-func (c *console) showActivity(ctx context.Context, v *adminRequest) (any, error) {
-	activity, err := c.service.Activity(ctx, v.Call)
+func (c *console) showActivity(ctx context.Context, req *adminRequest) (any, error) {
+	activity, err := c.service.Activity(ctx, req.Call)
 	if err != nil {
 		return nil, err
 	}
-	view := activityView{Sessions: sessionsNow(activity)}
+	view := activityView{Sessions: latestSessionCount(activity)}
 	steps := padToDay(activity.Steps)
 	for _, s := range steps {
 		view.Logins += s.Logins
 		view.Rejected += s.Rejected
 	}
-	for _, r := range reasons() {
+	for _, r := range endReasonLabels() {
 		count := 0
 		for _, s := range steps {
 			count += s.Ends[r.cause]
 		}
 		if view.Ended += count; count > 0 {
-			view.Reasons = append(view.Reasons, reason{r.kind, r.text, count})
+			view.Reasons = append(view.Reasons, endReasonCount{r.kind, r.text, count})
 		}
 	}
-	slices.SortStableFunc(view.Reasons, func(a, b reason) int { return b.Count - a.Count })
+	slices.SortStableFunc(view.Reasons, func(a, b endReasonCount) int { return b.Count - a.Count })
 	view.Charts.Sessions = sessionsChart(steps)
 	view.Charts.Logins = barChart(steps, []string{"logins", "wrong passwords"}, func(s session.ActivityStep) []int {
 		return []int{s.Logins, s.Rejected}
 	})
 	kinds := []string{"logged out", "timed out", "revoked or evicted", "with a stolen key"}
-	view.Charts.Ends = barChart(steps, kinds, endsByKind)
+	view.Charts.Ends = barChart(steps, kinds, sessionEndsByKind)
 	return view, nil
 }
 
-func sessionsNow(a session.Activity) int {
+func latestSessionCount(a session.Activity) int {
 	if len(a.Steps) == 0 {
 		return 0
 	}
 	return a.Steps[len(a.Steps)-1].Sessions
 }
 
-func endsByKind(s session.ActivityStep) []int {
+func sessionEndsByKind(s session.ActivityStep) []int {
 	counts := make([]int, numKinds)
-	for _, r := range reasons() {
+	for _, r := range endReasonLabels() {
 		counts[r.kind-1] += s.Ends[r.cause]
 	}
 	return counts

@@ -9,10 +9,10 @@ import (
 // applicationsView is the template data for the list of applications.
 type applicationsView struct {
 	Rows      []applicationRow
-	Incidents []incidentRow
+	Incidents []appIncidentRow
 }
 
-type incidentRow struct {
+type appIncidentRow struct {
 	Application, Kind, Detail string
 	Count                     uint64
 	Last                      displayTime
@@ -23,15 +23,15 @@ type applicationRow struct {
 	Created displayTime
 }
 
-func (c *console) showApplications(ctx context.Context, v *adminRequest) (any, error) {
-	all, _, err := c.service.ListApplications(ctx, v.Call)
+func (c *console) showApplications(ctx context.Context, req *adminRequest) (any, error) {
+	all, _, err := c.service.ListApplications(ctx, req.Call)
 	view := applicationsView{}
 	for _, a := range all {
-		view.Rows = append(view.Rows, applicationRow{a, displayTime{a.CreatedAt, v.admin.At}})
+		view.Rows = append(view.Rows, applicationRow{a, displayTime{a.CreatedAt, req.admin.At}})
 		for _, in := range a.Usage.Incidents {
-			view.Incidents = append(view.Incidents, incidentRow{
+			view.Incidents = append(view.Incidents, appIncidentRow{
 				Application: a.Name, Kind: string(in.Kind), Detail: in.Detail, Count: uint64(in.Count),
-				Last: displayTime{in.LastAt, v.admin.At},
+				Last: displayTime{in.LastAt, req.admin.At},
 			})
 		}
 	}

@@ -14,7 +14,7 @@ type chart struct {
 	Width int
 	Top   int // value at the top edge
 	Area  string
-	Bars  []bar
+	Bars  []barSegment
 	Steps []tooltip
 	Hours []displayTime // evenly spaced x-axis labels
 }
@@ -22,8 +22,8 @@ type chart struct {
 // Height returns the height of every chart, in SVG units.
 func (chart) Height() int { return chartHeight }
 
-// bar is one segment of a stacked column.
-type bar struct {
+// barSegment is one segment of a stacked column.
+type barSegment struct {
 	X, Kind   int // Kind selects the color, from 1
 	Y, Height float64
 }
@@ -49,7 +49,7 @@ func sessionsChart(steps []session.ActivityStep) chart {
 	var path strings.Builder
 	fmt.Fprintf(&path, "M0 %d", chartHeight)
 	for i, s := range steps {
-		y := c.scale(s.Sessions)
+		y := c.scaleToHeight(s.Sessions)
 		fmt.Fprintf(&path, "L%d %.1fL%d %.1f", i, chartHeight-y, i+1, chartHeight-y)
 		c.Steps = append(c.Steps, tooltip{i, formatClock(s.Begin) + ", sessions: " + formatNumber(s.Sessions)})
 	}
@@ -75,9 +75,9 @@ func barChart(steps []session.ActivityStep, names []string, counts func(session.
 			if n == 0 {
 				continue
 			}
-			height := c.scale(n)
+			height := c.scaleToHeight(n)
 			y -= height
-			c.Bars = append(c.Bars, bar{X: i, Kind: kind + 1, Y: y, Height: height})
+			c.Bars = append(c.Bars, barSegment{X: i, Kind: kind + 1, Y: y, Height: height})
 			labels = append(labels, names[kind]+": "+formatNumber(n))
 		}
 		if len(labels) > 0 {
@@ -88,17 +88,17 @@ func barChart(steps []session.ActivityStep, names []string, counts func(session.
 }
 
 func newChart(steps []session.ActivityStep, peak int) chart {
-	c := chart{Width: max(1, len(steps)), Top: roundUp(peak)}
+	c := chart{Width: max(1, len(steps)), Top: roundUpAxisMax(peak)}
 	for i := 0; i < len(steps); i += max(1, len(steps)/chartHours) {
 		c.Hours = append(c.Hours, displayTime{Time: steps[i].Begin})
 	}
 	return c
 }
 
-func (c chart) scale(n int) float64 { return chartHeight * float64(n) / float64(c.Top) }
+func (c chart) scaleToHeight(n int) float64 { return chartHeight * float64(n) / float64(c.Top) }
 
-// roundUp rounds n up to 1, 2 or 5 times a power of ten.
-func roundUp(n int) int {
+// roundUpAxisMax rounds n up to 1, 2 or 5 times a power of ten.
+func roundUpAxisMax(n int) int {
 	for unit := 1; unit < math.MaxInt/10; unit *= 10 {
 		for _, nice := range []int{1, 2, 5} {
 			if n <= nice*unit {

@@ -16,7 +16,7 @@ import (
 type clusterView struct {
 	session.ClusterStatus
 	Servers []server // leader first
-	Picture picture
+	Picture topologyDiagram
 	Clock   displayTime
 	Away    []string // names of unreachable servers
 }
@@ -58,41 +58,41 @@ func (v clusterView) Voters() (n int) {
 }
 
 // Shared reports whether the servers share a store, in which case there is no leader.
-func (v clusterView) Shared() bool { return sharesStore(v.ClusterStatus) }
+func (v clusterView) Shared() bool { return usesSharedStore(v.ClusterStatus) }
 
-func sharesStore(status session.ClusterStatus) bool {
+func usesSharedStore(status session.ClusterStatus) bool {
 	return slices.ContainsFunc(status.Members, func(m session.Member) bool { return m.Role == session.Peer })
 }
 
-// verdict is the page's headline: whether users can log in, and how many failures the cluster tolerates.
-type verdict struct{ Level, Text, More string }
+// healthSummary is the page's headline: whether users can log in, and how many failures the cluster tolerates.
+type healthSummary struct{ Level, Text, More string }
 
 // Verdict summarizes the cluster's health.
-func (v clusterView) Verdict() verdict {
+func (v clusterView) Verdict() healthSummary {
 	if why := v.closedReason(); why != "" {
-		return verdict{levelBad, "The cluster is closed, and users cannot log in.", why}
+		return healthSummary{levelBad, "The cluster is closed, and users cannot log in.", why}
 	}
 	switch {
 	case v.Shared() && !v.Healthy:
-		return verdict{levelBad, "This server cannot reach the shared store.",
+		return healthSummary{levelBad, "This server cannot reach the shared store.",
 			"Users cannot log in here until it can. See the server log for the cause."}
 	case v.Shared():
-		return verdict{"", "The servers share a store.", "While the store is available, one server is enough."}
+		return healthSummary{"", "The servers share a store.", "While the store is available, one server is enough."}
 	case v.LeaderID == "":
-		return verdict{
+		return healthSummary{
 			levelBad, "The cluster has no leader.", "Users cannot log in until a majority of the servers is reachable.",
 		}
 	case v.Failures == 1:
-		return verdict{v.level(), "The cluster keeps working if 1 more server fails.", ""}
+		return healthSummary{v.severity(), "The cluster keeps working if 1 more server fails.", ""}
 	case v.Failures > 1:
-		return verdict{v.level(), fmt.Sprintf("The cluster keeps working if %d more servers fail.", v.Failures), ""}
+		return healthSummary{v.severity(), fmt.Sprintf("The cluster keeps working if %d more servers fail.", v.Failures), ""}
 	case v.Voters() == 1:
-		return verdict{v.level(), "This is the only server.", "Users cannot log in while it is down."}
+		return healthSummary{v.severity(), "This is the only server.", "Users cannot log in while it is down."}
 	}
-	return verdict{levelWarn, "If one more server fails, users cannot log in.", ""}
+	return healthSummary{levelWarn, "If one more server fails, users cannot log in.", ""}
 }
 
-func (v clusterView) level() string {
+func (v clusterView) severity() string {
 	if !v.Healthy {
 		return levelWarn
 	}
@@ -113,9 +113,9 @@ func (v clusterView) closedReason() string {
 	return ""
 }
 
-// conditionOf returns a server's health as display text, and its severity.
-func conditionOf(m session.Member, status session.ClusterStatus) (text, level string) {
-	here, shared := m.ID == status.NodeID, sharesStore(status)
+// memberHealth returns a server's health as display text, and its severity.
+func memberHealth(m session.Member, status session.ClusterStatus) (text, level string) {
+	here, shared := m.ID == status.NodeID, usesSharedStore(status)
 	switch {
 	case m.State != session.Alive:
 		return "unreachable", levelBad
@@ -133,8 +133,8 @@ func conditionOf(m session.Member, status session.ClusterStatus) (text, level st
 
 const roleLeader = "leader"
 
-func (c *console) showCluster(ctx context.Context, v *adminRequest) (any, error) {
-	status, err := c.service.ClusterStatus(ctx, v.Call)
+func (c *console) showCluster(ctx context.Context, req *adminRequest) (any, error) {
+	status, err := c.service.ClusterStatus(ctx, req.Call)
 	if err != nil {
 		return nil, err
 	}
@@ -142,9 +142,9 @@ func (c *console) showCluster(ctx context.Context, v *adminRequest) (any, error)
 	for _, m := range status.Members {
 		s := server{Member: m, Here: m.ID == status.NodeID}
 		s.Name = cmp.Or(m.Name, m.ID)
-		s.Condition, s.Level = conditionOf(m, status)
+		s.Condition, s.Level = memberHealth(m, status)
 		if m.LastContact >= 0 && !s.Leads() {
-			s.Contact = contactText(m.LastContact)
+			s.Contact = formatLastContact(m.LastContact)
 		}
 		if m.DiskFree != nil {
 			s.Disk, s.Full = humanize.IBytes(*m.DiskFree), *m.DiskFree < lowDiskBytes
@@ -160,12 +160,12 @@ func (c *console) showCluster(ctx context.Context, v *adminRequest) (any, error)
 		}
 		return cmp.Compare(a.Name, b.Name)
 	})
-	view.Picture = layoutPicture(view.Servers, view.Shared())
+	view.Picture = layoutDiagram(view.Servers, view.Shared())
 	return view, nil
 }
 
-// contactText formats short durations precisely, because a healthy follower responds ten times per second.
-func contactText(d time.Duration) string {
+// formatLastContact formats short durations precisely, because a healthy follower responds ten times per second.
+func formatLastContact(d time.Duration) string {
 	if d < time.Second {
 		return fmt.Sprintf("%d ms", d.Milliseconds())
 	}

@@ -27,14 +27,14 @@ const (
 
 // Service is the part of the session service that the console uses.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
 	Logout(context.Context, session.Call) (session.Meta, error)
-	Peek(context.Context, session.Call) (session.Checked, error)
-	Identify(context.Context, session.Call) (session.Identified, error)
-	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
-	GetSession(context.Context, session.Call, session.ID) (session.Checked, error)
+	Peek(context.Context, session.Call) (session.CheckResult, error)
+	Identify(context.Context, session.Call) (session.IdentifyResult, error)
+	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
+	GetSession(context.Context, session.Call, session.ID) (session.CheckResult, error)
 	RevokeSession(context.Context, session.Call, session.ID) (session.Meta, error)
-	RevokeUserSessions(context.Context, session.Call, string, session.UserSessions) (session.Revoked, error)
+	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
 	GetUser(context.Context, session.Call, string) (session.UserResult, error)
 	History(context.Context, session.Call, session.HistoryQuery) (session.History, error)
 	ListPolicies(context.Context, session.Call) (session.PolicyList, error)
@@ -59,12 +59,12 @@ type adminRequest struct {
 	form    url.Values // from the body, or else from the query
 	partial bool       // only the dynamic part is requested
 	pageURL string     // for forms that return to this page; "" on a POST
-	admin   session.Checked
+	admin   session.CheckResult
 	err     error // why part of the page is missing, for the server log
 }
 
-// page is a console page. Its name is also its template name and its operation in metrics.
-type page struct {
+// pageSpec is a console page. Its name is also its template name and its operation in metrics.
+type pageSpec struct {
 	name, path string
 	// show returns the template data.
 	show func(ctx context.Context, v *adminRequest) (any, error)
@@ -77,10 +77,10 @@ type page struct {
 // New returns the console as a protocol backed by service.
 func New(service Service) (protocol.Protocol, error) {
 	c := &console{service: service}
-	pages := []page{
+	pages := []pageSpec{
 		{name: "sessions", path: Path, show: c.showSessions},
 		{name: "user", path: Path + "/user", show: c.showUser},
-		{name: "end", path: Path + "/end", show: c.confirmRevoke, submit: c.revoke},
+		{name: "end", path: Path + "/end", show: c.confirmRevoke, submit: c.revokeSessions},
 		{name: "applications", path: Path + "/applications", show: c.showApplications},
 		{name: "policies", path: Path + "/policies", show: c.showPolicies},
 		{name: "policy", path: Path + "/policy", show: c.showPolicy, submit: c.savePolicy},
@@ -92,14 +92,14 @@ func New(service Service) (protocol.Protocol, error) {
 	for _, one := range pages {
 		names = append(names, one.name)
 		p.Operations = append(p.Operations, one.name)
-		p.Routes = append(p.Routes, c.route(one.path, c.serve(one), one.submit != nil))
+		p.Routes = append(p.Routes, c.newRoute(one.path, c.pageHandler(one), one.submit != nil))
 	}
 	p.Routes = append(p.Routes,
-		c.route(Path+"/", func(context.Context, *protocol.Request) (protocol.Response, error) {
+		c.newRoute(Path+"/", func(context.Context, *protocol.Request) (protocol.Response, error) {
 			return redirect("", Path), nil
 		}, false),
-		c.route(loginPath, c.login, true),
-		c.route(Path+"/logout", c.logOut, true),
+		c.newRoute(loginPath, c.handleLogin, true),
+		c.newRoute(Path+"/logout", c.logOut, true),
 	)
 	var err error
 	c.templates, err = parseTemplates(names)
@@ -108,22 +108,22 @@ func New(service Service) (protocol.Protocol, error) {
 
 type handlerFunc func(context.Context, *protocol.Request) (protocol.Response, error)
 
-func (c *console) route(path string, s handlerFunc, form bool) protocol.Route {
-	r := protocol.Route{Path: path, Methods: []string{http.MethodGet}, Serve: s, Fail: c.fail}
-	if form {
+func (c *console) newRoute(path string, handler handlerFunc, acceptsForm bool) protocol.Route {
+	r := protocol.Route{Path: path, Methods: []string{http.MethodGet}, Serve: handler, Fail: c.errorResponse}
+	if acceptsForm {
 		r.Methods = append(r.Methods, http.MethodPost)
 	}
 	return r
 }
 
-// serve returns the handler that renders a page or submits its form. Unauthenticated requests are sent to the login
-// page.
-func (c *console) serve(p page) handlerFunc {
+// pageHandler returns the handler that renders a page or submits its form. Unauthenticated requests are sent to the
+// login page.
+func (c *console) pageHandler(p pageSpec) handlerFunc {
 	return func(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 		v, err := parseRequest(r)
 		if r.Method != http.MethodPost {
 			v.pageURL = p.path
-			if query := queryWith(v.form, "", ""); query != "" {
+			if query := queryWithParam(v.form, "", ""); query != "" {
 				v.pageURL += "?" + query
 			}
 		}
@@ -132,13 +132,13 @@ func (c *console) serve(p page) handlerFunc {
 		}
 		var resp protocol.Response
 		if err == nil {
-			resp, err = c.respond(ctx, p, r.Method, v)
+			resp, err = c.servePage(ctx, p, r.Method, v)
 		}
 		switch {
 		case err == nil:
 			return resp, nil
 		case session.CodeOf(err) != session.CodeUnauthenticated:
-			return protocol.Response{}, &failure{request: v, err: err}
+			return protocol.Response{}, &requestError{request: v, err: err}
 		case v.partial:
 			return protocol.Response{}, err // the script reloads the page, which leads to the login
 		}
@@ -147,9 +147,9 @@ func (c *console) serve(p page) handlerFunc {
 }
 
 // returnURL returns the page to show after login. For a form, that is the form's return path.
-func (p page) returnURL(r *protocol.Request, v *adminRequest) string {
+func (p pageSpec) returnURL(r *protocol.Request, req *adminRequest) string {
 	if r.Method == http.MethodPost {
-		return returnPath(v.form)
+		return formReturnPath(req.form)
 	}
 	if r.Query != "" {
 		return p.path + "?" + r.Query
@@ -157,24 +157,26 @@ func (p page) returnURL(r *protocol.Request, v *adminRequest) string {
 	return p.path
 }
 
-func (c *console) respond(ctx context.Context, p page, method string, v *adminRequest) (protocol.Response, error) {
+func (c *console) servePage(
+	ctx context.Context, p pageSpec, method string, req *adminRequest,
+) (protocol.Response, error) {
 	if method == http.MethodPost {
-		to, err := p.submit(ctx, v)
+		to, err := p.submit(ctx, req)
 		return redirect(p.name, to), err
 	}
-	data, err := p.show(ctx, v)
+	data, err := p.show(ctx, req)
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	resp := c.templates.render(http.StatusOK, v.frame(p.name, data), v.partial)
-	resp.Err = cmp.Or(resp.Err, v.err)
+	resp := c.templates.render(http.StatusOK, req.templateData(p.name, data), req.partial)
+	resp.Err = cmp.Or(resp.Err, req.err)
 	return resp, nil
 }
 
 // parseRequest parses a console request. It rejects cross-origin forms.
 func parseRequest(r *protocol.Request) (*adminRequest, error) {
 	v := &adminRequest{Call: r.Call, partial: r.Header.Get(headerPart) != ""}
-	v.Key = cookieKey(r.Header)
+	v.Key = keyFromCookie(r.Header)
 	if r.Header.Get(headerPart) == partRefresh {
 		v.Consistency = session.Local
 	}
@@ -193,22 +195,22 @@ func parseRequest(r *protocol.Request) (*adminRequest, error) {
 }
 
 // authenticate identifies the caller and requires the admin role, although other APIs let users list their sessions.
-func (c *console) authenticate(ctx context.Context, v *adminRequest, open bool) error {
-	if v.Key.IsZero() {
+func (c *console) authenticate(ctx context.Context, req *adminRequest, open bool) error {
+	if req.Key.IsZero() {
 		return session.ErrUnauthenticated()
 	}
-	caller := v.Call
+	caller := req.Call
 	if open {
 		caller.Consistency = session.Local
 	}
 	var err error
-	v.admin, err = c.service.Peek(ctx, caller)
+	req.admin, err = c.service.Peek(ctx, caller)
 	switch {
 	case open && err != nil && session.CodeOf(err) != session.CodeUnauthenticated:
 		return nil
 	case err != nil:
 		return err
-	case !slices.Contains(v.admin.Roles, session.RoleAdmin):
+	case !slices.Contains(req.admin.Roles, session.RoleAdmin):
 		return session.ErrNeedsRole(session.RoleAdmin)
 	}
 	return nil
@@ -226,9 +228,9 @@ func redirect(operation, to string) protocol.Response {
 	}
 }
 
-// returnPath returns the console page that a form returns to. The default is the start page.
-func returnPath(form url.Values) string {
-	to := protocol.ReturnPath(form.Get("return_to"))
+// formReturnPath returns the console page that a form returns to. The default is the start page.
+func formReturnPath(form url.Values) string {
+	to := protocol.SafeReturnPath(form.Get("return_to"))
 	at, err := url.Parse(to)
 	if err != nil || at.Path != Path && !strings.HasPrefix(at.Path, Path+"/") || at.Path != path.Clean(at.Path) {
 		return Path

@@ -81,7 +81,7 @@ func TestConsole_RejectsRevokedSession(t *testing.T) {
 	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
 	b.part("", "refresh").want(t, http.StatusOK)
-	if _, err := h.service.RevokeUserSessions(t.Context(), operator, "root", session.UserSessions{}); err != nil {
+	if _, err := h.service.RevokeUserSessions(t.Context(), operator, "root", session.UserSessionFilter{}); err != nil {
 		t.Fatal(err)
 	}
 	b.part("", "refresh").want(t, http.StatusUnauthorized)
@@ -170,7 +170,7 @@ func TestPages_Accessible(t *testing.T) {
 }
 
 // wantSafe checks that a page's Content-Security-Policy allows only its style and script.
-func wantSafe(t *testing.T, name string, p page) {
+func wantSafe(t *testing.T, name string, p pageSpec) {
 	t.Helper()
 	policy := strings.Split(p.Header.Get("Content-Security-Policy"), "; ")
 	for _, part := range []string{
@@ -193,14 +193,14 @@ func wantSafe(t *testing.T, name string, p page) {
 	}
 }
 
-func cspHash(p page, begin, end string) string {
+func cspHash(p pageSpec, begin, end string) string {
 	_, rest, _ := strings.Cut(p.text, begin)
 	text, _, _ := strings.Cut(rest, end)
 	sum := sha256.Sum256([]byte(text))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-func wantAccessible(t *testing.T, name string, p page) {
+func wantAccessible(t *testing.T, name string, p pageSpec) {
 	t.Helper()
 	count := func(tag string) int {
 		return len(p.elements(t, func(n *html.Node) bool { return n.Data == tag && n.Namespace == "" && errorText(n) != "" }))

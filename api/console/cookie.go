@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// cookieKey returns the key in the console cookie, or the zero key if it is absent or malformed.
-func cookieKey(header http.Header) session.Key {
+// keyFromCookie returns the key in the console cookie, or the zero key if it is absent or malformed.
+func keyFromCookie(header http.Header) session.Key {
 	found := (&http.Request{Header: header}).CookiesNamed(protocol.ConsoleCookie)
 	if len(found) != 1 {
 		return session.Key{}

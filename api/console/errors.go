@@ -12,49 +12,49 @@ import (
 // pageProblem is the error page.
 const pageProblem = "problem"
 
-// failure is an error together with the request that caused it.
-type failure struct {
+// requestError is an error together with the request that caused it.
+type requestError struct {
 	request *adminRequest
 	login   *loginView // the login form to render again; nil for other pages
 	err     error
 }
 
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
+func (f *requestError) Error() string { return f.err.Error() }
+func (f *requestError) Unwrap() error { return f.err }
 
-// problemView is the template data for the error page.
-type problemView struct {
+// errorView is the template data for the error page.
+type errorView struct {
 	Title, Text string
 	Back        string // the page to continue with
 	Again       bool   // Back is the page that failed
 	Cluster     bool   // link to the cluster page
 }
 
-func problemOf(f protocol.Failure, v *adminRequest) problemView {
-	view := problemView{
-		Title: "Request failed", Text: errorText(f.Public), Back: returnPath(v.form),
+func newErrorView(f protocol.Failure, req *adminRequest) errorView {
+	view := errorView{
+		Title: "Request failed", Text: errorText(f.Public), Back: formReturnPath(req.form),
 		Cluster: f.Status == http.StatusServiceUnavailable,
 	}
 	switch {
-	case v.pageURL == "":
+	case req.pageURL == "":
 	case view.Cluster:
-		view.Title, view.Back, view.Again = "The cluster is unavailable", v.pageURL, true
+		view.Title, view.Back, view.Again = "The cluster is unavailable", req.pageURL, true
 	default:
 		view.Title = "This page cannot be shown"
 	}
 	return view
 }
 
-// fail renders an error.
-func (c *console) fail(f protocol.Failure) protocol.Response {
-	failed := &failure{request: &adminRequest{}}
+// errorResponse renders an error.
+func (c *console) errorResponse(f protocol.Failure) protocol.Response {
+	failed := &requestError{request: &adminRequest{}}
 	errors.As(f.Err, &failed)
 	var resp protocol.Response
 	if failed.login != nil {
-		failed.login.Problem = loginProblem(f.Public)
-		resp = c.templates.render(f.Status, failed.request.frame(pageLogin, *failed.login), false)
+		failed.login.Problem = loginErrorText(f.Public)
+		resp = c.templates.render(f.Status, failed.request.templateData(pageLogin, *failed.login), false)
 	} else {
-		view := failed.request.frame(pageProblem, problemOf(f, failed.request))
+		view := failed.request.templateData(pageProblem, newErrorView(f, failed.request))
 		resp = c.templates.render(f.Status, view, failed.request.partial)
 	}
 	if f.Status == http.StatusUnauthorized {
@@ -63,8 +63,8 @@ func (c *console) fail(f protocol.Failure) protocol.Response {
 	return resp
 }
 
-// loginProblem is errorText for the login page, whose reader cannot open the cluster page yet.
-func loginProblem(e *session.Error) string {
+// loginErrorText is errorText for the login page, whose reader cannot open the cluster page yet.
+func loginErrorText(e *session.Error) string {
 	switch e.Code {
 	case session.CodeNoQuorum:
 		return "Login is unavailable, because a majority of the servers is unreachable. To see which ones, run this on a server: `hydrastore cluster members --socket PATH`"
@@ -92,5 +92,5 @@ func errorText(e *session.Error) string {
 			return "The console requires the admin role, which this user does not have."
 		}
 	}
-	return sentence(e.Message)
+	return toSentence(e.Message)
 }

@@ -22,7 +22,7 @@ func TestLogin_WithExpiredCookie(t *testing.T) {
 	h := newFixture(t, nodetest.Options{})
 	end := func() {
 		t.Helper()
-		if _, err := h.service.RevokeUserSessions(t.Context(), operator, "root", session.UserSessions{}); err != nil {
+		if _, err := h.service.RevokeUserSessions(t.Context(), operator, "root", session.UserSessionFilter{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -82,7 +82,7 @@ func TestUserPage_SpecialCharacters(t *testing.T) {
 	b.get("").want(t, http.StatusOK)
 }
 
-func wantHeading(t *testing.T, p page, name string) {
+func wantHeading(t *testing.T, p pageSpec, name string) {
 	t.Helper()
 	for _, n := range p.elements(t, func(n *html.Node) bool { return n.Data == "h1" }) {
 		if got := errorText(n); got != name {
@@ -204,7 +204,7 @@ func TestConsole_RoleRemoved(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, view := range views() {
-				for _, p := range []page{b.get(view), b.part(view, "refresh"), b.part(view, "search")} {
+				for _, p := range []pageSpec{b.get(view), b.part(view, "refresh"), b.part(view, "search")} {
 					if p.StatusCode < 300 || strings.Contains(p.text, "ada") {
 						t.Errorf("%s: got %d %s", view, p.StatusCode, p.content())
 					}

@@ -67,7 +67,7 @@ func (h *fixture) addUser(name string, roles ...session.Role) {
 }
 
 // logIn creates a session outside the console.
-func (h *fixture) logIn(l session.Login) session.Issued {
+func (h *fixture) logIn(l session.Login) session.IssuedSession {
 	h.t.Helper()
 	l.Trusted = true
 	if !l.ClientAddress.IsValid() {
@@ -97,19 +97,19 @@ func (h *fixture) admin() *browser {
 	return b
 }
 
-// page is a response and its body.
-type page struct {
+// pageSpec is a response and its body.
+type pageSpec struct {
 	*http.Response
 	text string
 }
 
-func (b *browser) get(address string) page {
+func (b *browser) get(address string) pageSpec {
 	b.t.Helper()
 	return b.do(httptest.NewRequest(http.MethodGet, console.Path+address, nil))
 }
 
 // part requests the dynamic part of a page, like the script.
-func (b *browser) part(address, why string) page {
+func (b *browser) part(address, why string) pageSpec {
 	b.t.Helper()
 	r := httptest.NewRequest(http.MethodGet, console.Path+address, nil)
 	r.Header.Set("Console-Part", why)
@@ -117,14 +117,14 @@ func (b *browser) part(address, why string) page {
 }
 
 // post submits a same-origin form.
-func (b *browser) post(address string, form url.Values) page {
+func (b *browser) post(address string, form url.Values) pageSpec {
 	b.t.Helper()
 	r := httptest.NewRequest(http.MethodPost, address, strings.NewReader(form.Encode()))
 	r.Header.Set("Sec-Fetch-Site", "same-origin")
 	return b.do(r)
 }
 
-func (b *browser) do(r *http.Request) page {
+func (b *browser) do(r *http.Request) pageSpec {
 	b.t.Helper()
 	if r.Method == http.MethodPost {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -134,7 +134,7 @@ func (b *browser) do(r *http.Request) page {
 	}
 	w := httptest.NewRecorder()
 	b.handler.ServeHTTP(w, r)
-	p := page{w.Result(), w.Body.String()}
+	p := pageSpec{w.Result(), w.Body.String()}
 	for _, c := range p.Cookies() {
 		if b.cookie = c.Value; c.MaxAge < 0 {
 			b.cookie = ""
@@ -151,7 +151,7 @@ func (b *browser) do(r *http.Request) page {
 }
 
 // content returns the page without its style and script.
-func (p page) content() string {
+func (p pageSpec) content() string {
 	view, _, _ := strings.Cut(p.text, "<script>")
 	if _, body, found := strings.Cut(view, "</style>"); found {
 		return body
@@ -159,7 +159,7 @@ func (p page) content() string {
 	return view
 }
 
-func (p page) want(t testing.TB, status int, parts ...string) {
+func (p pageSpec) want(t testing.TB, status int, parts ...string) {
 	t.Helper()
 	if p.StatusCode != status {
 		t.Errorf("got the status %d, want %d", p.StatusCode, status)
@@ -172,7 +172,7 @@ func (p page) want(t testing.TB, status int, parts ...string) {
 }
 
 // wantRedirect checks that the response redirects to the given URL.
-func (p page) wantRedirect(t testing.TB, to string) {
+func (p pageSpec) wantRedirect(t testing.TB, to string) {
 	t.Helper()
 	if got := p.Header.Get("Location"); p.StatusCode != http.StatusSeeOther || got != to {
 		t.Errorf("got %d to %q, want 303 to %q", p.StatusCode, got, to)
@@ -180,7 +180,7 @@ func (p page) wantRedirect(t testing.TB, to string) {
 }
 
 // elements returns the page's elements that match want.
-func (p page) elements(t testing.TB, want func(*html.Node) bool) (found []*html.Node) {
+func (p pageSpec) elements(t testing.TB, want func(*html.Node) bool) (found []*html.Node) {
 	t.Helper()
 	root, err := html.Parse(strings.NewReader(p.text))
 	if err != nil {
@@ -214,7 +214,7 @@ func errorText(n *html.Node) string {
 }
 
 // userNames returns the listed user names in order.
-func (p page) userNames(t testing.TB) (names []string) {
+func (p pageSpec) userNames(t testing.TB) (names []string) {
 	t.Helper()
 	for _, n := range p.elements(t, func(n *html.Node) bool { return n.Data == "td" && attribute(n, "class") == "who" }) {
 		names = append(names, errorText(n))

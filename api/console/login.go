@@ -27,19 +27,19 @@ type loginView struct {
 	Attempt  string // idempotency key of a login with an unknown outcome; "" = none
 }
 
-// login handles the login page and its form.
-func (c *console) login(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
+// handleLogin handles the login page and its form.
+func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 	v, err := parseRequest(r)
 	if err != nil {
-		return protocol.Response{}, &failure{request: v, err: err}
+		return protocol.Response{}, &requestError{request: v, err: err}
 	}
-	to := returnPath(v.form)
+	to := formReturnPath(v.form)
 	view := loginView{User: v.form.Get("user"), ReturnTo: to}
 	if r.Method != http.MethodPost {
 		if err := c.service.Ready(false); err != nil { // fail before the user types a password
-			return protocol.Response{}, &failure{request: v, login: &view, err: err}
+			return protocol.Response{}, &requestError{request: v, login: &view, err: err}
 		}
-		return c.templates.render(http.StatusOK, v.frame(pageLogin, view), false), nil
+		return c.templates.render(http.StatusOK, v.templateData(pageLogin, view), false), nil
 	}
 	attempt := cmp.Or(v.form.Get("attempt"), rand.Text())
 	issued, err := c.logInAdmin(ctx, v, session.Credentials{User: view.User, Password: v.form.Get("password")}, attempt)
@@ -47,7 +47,7 @@ func (c *console) login(ctx context.Context, r *protocol.Request) (protocol.Resp
 		if session.CodeOf(err) == session.CodeOutcomeUnknown {
 			view.Attempt = attempt
 		}
-		return protocol.Response{}, &failure{request: v, login: &view, err: err}
+		return protocol.Response{}, &requestError{request: v, login: &view, err: err}
 	}
 	resp := redirect(pageLogin, to)
 	setCookie(resp.Header, issued.Key.Reveal())
@@ -57,40 +57,40 @@ func (c *console) login(ctx context.Context, r *protocol.Request) (protocol.Resp
 // logInAdmin logs an admin in. Other users get no session, so a limit evicts none of theirs either. Repeating an
 // attempt does not create a second session.
 func (c *console) logInAdmin(
-	ctx context.Context, v *adminRequest, given session.Credentials, attempt string,
-) (session.Issued, error) {
-	caller := v.Call
+	ctx context.Context, req *adminRequest, given session.Credentials, attempt string,
+) (session.IssuedSession, error) {
+	caller := req.Call
 	caller.Key, caller.Credentials = session.Key{}, &given
 	known, err := c.service.Identify(ctx, caller)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	if !slices.Contains(known.Roles, session.RoleAdmin) {
-		return session.Issued{}, session.ErrNeedsRole(session.RoleAdmin)
+		return session.IssuedSession{}, session.ErrNeedsRole(session.RoleAdmin)
 	}
-	issued, err := c.service.Login(ctx, v.Call, session.Login{
+	issued, err := c.service.Login(ctx, req.Call, session.Login{
 		User: given.User, Password: given.Password, Label: sessionLabel, IdempotencyKey: attempt,
 	})
 	if err != nil {
 		return issued, err
 	}
-	v.Key = issued.Key
-	return issued, c.checkPolicy(ctx, v, issued.Policy)
+	req.Key = issued.Key
+	return issued, c.rejectDeviceBoundLogin(ctx, req, issued.Policy)
 }
 
-// checkPolicy revokes the new session if its policy requires device binding. The console does not support it, so the
-// session would expire within a minute.
+// rejectDeviceBoundLogin revokes the new session if its policy requires device binding. The console does not support
+// it, so the session would expire within a minute.
 //
 // Other errors are ignored so that the browser still gets the key; otherwise the session would be orphaned. If the
 // quorum was lost after the login, the next page reports that.
-func (c *console) checkPolicy(ctx context.Context, v *adminRequest, name string) error {
-	local := v.Call
+func (c *console) rejectDeviceBoundLogin(ctx context.Context, req *adminRequest, name string) error {
+	local := req.Call
 	local.Consistency = session.Local
 	policy, err := c.service.GetPolicy(ctx, local, name)
 	if err != nil || policy.DeviceBound != session.DeviceRequire {
 		return nil //nolint:nilerr // see above
 	}
-	_, _ = c.service.Logout(ctx, v.Call) // if this fails, the policy expires the session
+	_, _ = c.service.Logout(ctx, req.Call) // if this fails, the policy expires the session
 	return session.Errorf(session.CodeForbidden, "the policy %s requires sessions that are bound to a device, which the "+
 		"console does not support. Give this admin another policy", name)
 }
@@ -105,7 +105,7 @@ func (c *console) logOut(ctx context.Context, r *protocol.Request) (protocol.Res
 		_, err = c.service.Logout(ctx, v.Call)
 	}
 	if err != nil {
-		return protocol.Response{}, &failure{request: v, err: err}
+		return protocol.Response{}, &requestError{request: v, err: err}
 	}
 	resp := redirect(pageLogout, loginPath)
 	setCookie(resp.Header, "")

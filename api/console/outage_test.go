@@ -35,7 +35,7 @@ func TestLogin_QuorumLostAfterwards(t *testing.T) {
 // lostAfterLogin is a service that loses its quorum after the first login.
 type lostAfterLogin struct{ *nodetest.Server }
 
-func (s *lostAfterLogin) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
+func (s *lostAfterLogin) Login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
 	issued, err := s.Server.Login(ctx, c, l)
 	s.SetHook(func(_ context.Context, method string, c session.Call) error {
 		if c.Consistency == session.Local || method == "ClusterStatus" { // neither needs a quorum
@@ -75,11 +75,11 @@ type timeoutOnce struct {
 	was bool
 }
 
-func (s *timeoutOnce) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
+func (s *timeoutOnce) Login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
 	issued, err := s.Server.Login(ctx, c, l)
 	if !s.was && err == nil {
 		s.was = true
-		return session.Issued{}, session.ErrOutcomeUnknown()
+		return session.IssuedSession{}, session.ErrOutcomeUnknown()
 	}
 	return issued, err
 }
@@ -108,7 +108,7 @@ func TestConsole_DuringRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer backup.Release()
-	if err := backup.Save(file); err != nil {
+	if err := backup.WriteBackup(file); err != nil {
 		t.Fatal(err)
 	}
 	options := session.RestoreOptions{Sessions: session.KeepSessions, Migration: session.MigrationRestore, Replace: true}

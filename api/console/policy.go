@@ -17,8 +17,8 @@ import (
 // policyView is the template data for a policy and the preview of a change.
 type policyView struct {
 	session.Policy
-	Fields  []field
-	OnLimit []choice
+	Fields  []formField
+	OnLimit []onLimitOption
 	Single  bool
 	Saved   bool
 	Change  url.Values             // the changed fields, to submit on Save; empty = no change
@@ -27,31 +27,31 @@ type policyView struct {
 	Seen    string                 // the version that the form is based on
 }
 
-// field is a text input of the policy form.
-type field struct{ Name, Label, Value, Hint string }
+// formField is a text input of the policy form.
+type formField struct{ Name, Label, Value, Hint string }
 
-type choice struct {
+type onLimitOption struct {
 	Value  session.OnLimit
 	Chosen bool
 }
 
-func (c *console) showPolicy(ctx context.Context, v *adminRequest) (any, error) {
-	current, err := c.service.GetPolicy(ctx, v.Call, v.form.Get("name"))
+func (c *console) showPolicy(ctx context.Context, req *adminRequest) (any, error) {
+	current, err := c.service.GetPolicy(ctx, req.Call, req.form.Get("name"))
 	if err != nil {
 		return nil, err
 	}
-	view := policyView{Policy: current.Policy, Saved: v.form.Has("saved"), Change: url.Values{}}
+	view := policyView{Policy: current.Policy, Saved: req.form.Has("saved"), Change: url.Values{}}
 	version := strconv.FormatUint(current.Version, 10)
-	view.Seen = cmp.Or(v.form.Get("version"), version)
-	wanted := formOf(current.Policy)
+	view.Seen = cmp.Or(req.form.Get("version"), version)
+	wanted := policyToForm(current.Policy)
 	for name := range wanted {
-		given := v.form.Has(name) || name == fieldSingle // browsers omit unchecked checkboxes
-		if v.form.Has("preview") && given && v.form.Get(name) != wanted.Get(name) {
-			wanted.Set(name, strings.TrimSpace(v.form.Get(name)))
+		given := req.form.Has(name) || name == fieldSingle // browsers omit unchecked checkboxes
+		if req.form.Has("preview") && given && req.form.Get(name) != wanted.Get(name) {
+			wanted.Set(name, strings.TrimSpace(req.form.Get(name)))
 			view.Change.Set(name, wanted.Get(name))
 		}
 	}
-	view.fill(wanted)
+	view.fillFromForm(wanted)
 	if view.Seen != version { // the form's other fields would undo a concurrent change
 		view.Problem = "The policy has changed since you opened this page. Select Reset to load the current values."
 		return view, nil
@@ -59,14 +59,14 @@ func (c *console) showPolicy(ctx context.Context, v *adminRequest) (any, error) 
 	if len(view.Change) == 0 {
 		return view, nil
 	}
-	change, err := changeOf(view.Change)
+	change, err := parsePolicyForm(view.Change)
 	if err == nil {
 		var preview session.PolicyPreview
-		preview, err = c.service.PreviewPolicy(ctx, v.Call, current.Name, change)
+		preview, err = c.service.PreviewPolicy(ctx, req.Call, current.Name, change)
 		view.Preview = &preview
 	}
 	if code := session.CodeOf(err); code == session.CodeInvalid || code == session.CodeTooLarge {
-		view.Preview, view.Problem, err = nil, fieldProblem(err), nil
+		view.Preview, view.Problem, err = nil, fieldErrorText(err), nil
 	}
 	view.Change.Set("name", current.Name)
 	view.Change.Set("version", version)
@@ -85,8 +85,8 @@ const (
 	fieldSingle     = "single_session"
 )
 
-// formOf converts a policy to form values.
-func formOf(p session.Policy) url.Values {
+// policyToForm converts a policy to form values.
+func policyToForm(p session.Policy) url.Values {
 	limit := func(n int) string {
 		if n == 0 {
 			return noLimit
@@ -105,9 +105,9 @@ func formOf(p session.Policy) url.Values {
 	return form
 }
 
-// fill sets the view's fields from the form values.
-func (p *policyView) fill(form url.Values) {
-	for _, f := range []field{
+// fillFromForm sets the view's fields from the form values.
+func (p *policyView) fillFromForm(form url.Values) {
+	for _, f := range []formField{
 		{Name: fieldIdle, Label: "Idle timeout", Hint: "A session expires after this time without use."},
 		{
 			Name: fieldAbsolute, Label: "Absolute lifetime", Hint: "A session expires this long after login, regardless of use.",
@@ -122,29 +122,29 @@ func (p *policyView) fill(form url.Values) {
 		p.Fields = append(p.Fields, f)
 	}
 	for _, value := range []session.OnLimit{session.OnLimitReject, session.OnLimitOldest, session.OnLimitIdle} {
-		p.OnLimit = append(p.OnLimit, choice{value, form.Get(fieldOnLimit) == string(value)})
+		p.OnLimit = append(p.OnLimit, onLimitOption{value, form.Get(fieldOnLimit) == string(value)})
 	}
 	p.Single = form.Get(fieldSingle) != ""
 }
 
 // savePolicy handles POST policy.
-func (c *console) savePolicy(ctx context.Context, v *adminRequest) (to string, err error) {
-	change, err := changeOf(v.form)
+func (c *console) savePolicy(ctx context.Context, req *adminRequest) (to string, err error) {
+	change, err := parsePolicyForm(req.form)
 	if err != nil {
 		return "", err
 	}
-	version, err := strconv.ParseUint(v.form.Get("version"), 10, 64)
+	version, err := strconv.ParseUint(req.form.Get("version"), 10, 64)
 	if err != nil {
 		return "", session.Invalid("version", "must be the policy version that the change is based on")
 	}
 	change.IfMatch = &version
-	name := v.form.Get("name")
-	_, err = c.service.PatchPolicy(ctx, v.Call, name, change)
+	name := req.form.Get("name")
+	_, err = c.service.PatchPolicy(ctx, req.Call, name, change)
 	return Path + "/policy?" + url.Values{"name": {name}, "saved": {""}}.Encode(), err
 }
 
-// changeOf parses the fields present in a form.
-func changeOf(form url.Values) (ch session.PolicyChange, err error) {
+// parsePolicyForm parses the fields present in a form.
+func parsePolicyForm(form url.Values) (ch session.PolicyChange, err error) {
 	for name, to := range map[string]**time.Duration{
 		fieldIdle: &ch.IdleTimeout, fieldAbsolute: &ch.AbsoluteLifetime, fieldInactivity: &ch.InactivityTimeout,
 	} {
@@ -215,15 +215,15 @@ func parseLimit(name, text string) (int, error) {
 	return n, nil
 }
 
-// fieldProblem describes which form field is invalid, and why.
-func fieldProblem(err error) string {
+// fieldErrorText describes which form field is invalid, and why.
+func fieldErrorText(err error) string {
 	var coded *session.Error
 	if !errors.As(err, &coded) {
-		return sentence(err.Error())
+		return toSentence(err.Error())
 	}
 	name := strings.TrimSuffix(coded.Field, "_s")
 	if name == "" {
-		return sentence(coded.Message)
+		return toSentence(coded.Message)
 	}
-	return sentence(fmt.Sprintf("%s: %s", strings.ReplaceAll(name, "_", " "), coded.Message))
+	return toSentence(fmt.Sprintf("%s: %s", strings.ReplaceAll(name, "_", " "), coded.Message))
 }

@@ -12,13 +12,13 @@ import (
 
 // revokeView is the template data for the revocation confirmation.
 type revokeView struct {
-	Session  *row   // the session to revoke; nil = all of User's
-	User     string // "" = anonymous
-	Sessions int    // number of User's sessions
-	More     bool   // the count is truncated
-	Keys     int    // User's permanent sessions, revoked only on request
-	Node     string // the only server whose sessions are counted; "" = all
-	Self     bool   // User is the calling admin, whose console session is kept
+	Session  *sessionRow // the session to revoke; nil = all of User's
+	User     string      // "" = anonymous
+	Sessions int         // number of User's sessions
+	More     bool        // the count is truncated
+	Keys     int         // User's permanent sessions, revoked only on request
+	Node     string      // the only server whose sessions are counted; "" = all
+	Self     bool        // User is the calling admin, whose console session is kept
 	ReturnTo string
 }
 
@@ -45,62 +45,62 @@ func shellQuote(name string) string {
 }
 
 // confirmRevoke handles GET end.
-func (c *console) confirmRevoke(ctx context.Context, v *adminRequest) (any, error) {
-	view := revokeView{ReturnTo: returnPath(v.form)}
-	if text := v.form.Get("session"); text != "" {
+func (c *console) confirmRevoke(ctx context.Context, req *adminRequest) (any, error) {
+	view := revokeView{ReturnTo: formReturnPath(req.form)}
+	if text := req.form.Get("session"); text != "" {
 		id, err := session.ParseID(text)
 		if err != nil {
 			return nil, err
 		}
-		found, err := c.service.GetSession(ctx, v.Call, id)
+		found, err := c.service.GetSession(ctx, req.Call, id)
 		if err != nil {
 			return nil, err
 		}
-		one := rowOf(found.Session, v, v.admin.At)
+		one := newSessionRow(found.Session, req, req.admin.At)
 		view.Session, view.User = &one, one.User
 		return view, nil
 	}
-	name, err := session.FoldOwner(v.form.Get("user"))
+	name, err := session.FoldOwnerName(req.form.Get("user"))
 	if err != nil {
 		return nil, err
 	}
-	all, err := c.sessionsOf(ctx, v, name)
-	view.User, view.Self, view.More, view.Node = name, name == v.admin.User, all.More, all.Node
+	all, err := c.loadUserSessions(ctx, req, name)
+	view.User, view.Self, view.More, view.Node = name, name == req.admin.User, all.More, all.Node
 	if view.Sessions, view.Keys = len(all.Sessions), len(all.Keys); view.Self {
 		view.Sessions--
 	}
 	return view, err
 }
 
-// revoke handles POST end. It revokes one session, or all of a user's.
-func (c *console) revoke(ctx context.Context, v *adminRequest) (to string, err error) {
+// revokeSessions handles POST end. It revokes one session, or all of a user's.
+func (c *console) revokeSessions(ctx context.Context, req *adminRequest) (to string, err error) {
 	count := 0
-	if text := v.form.Get("session"); text != "" {
+	if text := req.form.Get("session"); text != "" {
 		var id session.ID
 		if id, err = session.ParseID(text); err == nil {
-			_, err = c.service.RevokeSession(ctx, v.Call, id)
+			_, err = c.service.RevokeSession(ctx, req.Call, id)
 			count = 1
 		}
 		if session.CodeOf(err) == session.CodeNotFound {
 			err = nil // it has already expired
 		}
 	} else {
-		count, err = c.revokeUser(ctx, v)
+		count, err = c.revokeUserSessions(ctx, req)
 	}
-	return withRevokedCount(returnPath(v.form), count), err
+	return withRevokedCount(formReturnPath(req.form), count), err
 }
 
-func (c *console) revokeUser(ctx context.Context, v *adminRequest) (count int, err error) {
-	name, err := session.FoldOwner(v.form.Get("user"))
+func (c *console) revokeUserSessions(ctx context.Context, req *adminRequest) (count int, err error) {
+	name, err := session.FoldOwnerName(req.form.Get("user"))
 	if err != nil {
 		return 0, err
 	}
-	self := name == v.admin.User
-	revoked, err := c.service.RevokeUserSessions(ctx, v.Call, name, session.UserSessions{ExceptCurrent: self})
-	if count = revoked.Count; err != nil || !v.form.Has("permanent") {
+	self := name == req.admin.User
+	revoked, err := c.service.RevokeUserSessions(ctx, req.Call, name, session.UserSessionFilter{ExceptCurrent: self})
+	if count = revoked.Count; err != nil || !req.form.Has("permanent") {
 		return count, err
 	}
-	revoked, err = c.service.RevokeUserSessions(ctx, v.Call, name, session.UserSessions{Permanent: true})
+	revoked, err = c.service.RevokeUserSessions(ctx, req.Call, name, session.UserSessionFilter{Permanent: true})
 	return count + revoked.Count, err
 }
 
@@ -111,5 +111,5 @@ func withRevokedCount(to string, count int) string {
 	if err != nil {
 		return path
 	}
-	return path + "?" + queryWith(form, "ended", strconv.Itoa(count))
+	return path + "?" + queryWithParam(form, "ended", strconv.Itoa(count))
 }

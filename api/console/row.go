@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// row is a session in a list.
-type row struct {
+// sessionRow is a session in a list.
+type sessionRow struct {
 	ID   string
 	User string // "" = anonymous
 	// Client describes the user agent, such as "Firefox on Linux"; "" = unknown. Label is the user's name for the session.
@@ -26,44 +26,44 @@ type row struct {
 }
 
 // UserAgent returns the full User-Agent string.
-func (r row) UserAgent() string { return r.userAgent }
+func (r sessionRow) UserAgent() string { return r.userAgent }
 
-func rowOf(s session.Session, v *adminRequest, now time.Time) row {
-	r := row{
+func newSessionRow(s session.Session, req *adminRequest, now time.Time) sessionRow {
+	r := sessionRow{
 		ID: s.ID.String(), User: s.User, Label: s.Label, Application: s.Application, Policy: s.Policy,
 		Created: displayTime{s.CreatedAt, now}, Used: displayTime{s.LastUsedAt, now}, Permanent: s.Permanent,
-		Program: !s.Parent.IsZero(), Current: s.ID == v.admin.ID, userAgent: s.UserAgent, Back: v.pageURL,
+		Program: !s.Parent.IsZero(), Current: s.ID == req.admin.ID, userAgent: s.UserAgent, Back: req.pageURL,
 	}
 	if s.Anonymous {
 		r.User = ""
 	}
-	r.Client = clientOf(s.UserAgent)
+	r.Client = describeUserAgent(s.UserAgent)
 	if s.ClientAddress.IsValid() {
 		r.Address = s.ClientAddress.String()
 	}
 	return r
 }
 
-func clientOf(userAgent string) string {
-	browser, system, program := agent.Describe(userAgent)
+func describeUserAgent(userAgent string) string {
+	browser, system, program := agent.ParseUserAgent(userAgent)
 	if browser != "" && system != "" {
 		return browser + " on " + system
 	}
 	return cmp.Or(browser, program)
 }
 
-// rowsOf converts sessions to rows.
-func rowsOf(all []session.Session, v *adminRequest, now time.Time) []row {
-	rows := make([]row, len(all))
+// newSessionRows converts sessions to rows.
+func newSessionRows(all []session.Session, req *adminRequest, now time.Time) []sessionRow {
+	rows := make([]sessionRow, len(all))
 	for i, s := range all {
-		rows[i] = rowOf(s, v, now)
+		rows[i] = newSessionRow(s, req, now)
 	}
 	return rows
 }
 
-func byLastUse(a, b row) int { return b.Used.Compare(a.Used.Time) }
+func compareLastUse(a, b sessionRow) int { return b.Used.Compare(a.Used.Time) }
 
-func sortByLastUse(rows []row) []row {
-	slices.SortStableFunc(rows, byLastUse)
+func sortByLastUse(rows []sessionRow) []sessionRow {
+	slices.SortStableFunc(rows, compareLastUse)
 	return rows
 }

@@ -19,7 +19,7 @@ type sessionsView struct {
 	Permanent                   bool
 
 	Applications, Policies []string // filter options
-	Rows                   []row
+	Rows                   []sessionRow
 	Next                   string // URL of the next page; "" on the last page
 	Later                  bool   // this is not the first page
 	Filtered               bool
@@ -28,34 +28,35 @@ type sessionsView struct {
 	Ended                  int    // sessions that a form has just revoked
 }
 
-func (c *console) showSessions(ctx context.Context, v *adminRequest) (any, error) {
+func (c *console) showSessions(ctx context.Context, req *adminRequest) (any, error) {
 	view := sessionsView{
-		Search: strings.TrimSpace(v.form.Get("q")), Application: v.form.Get("application"), Policy: v.form.Get("policy"),
-		Permanent: v.form.Has("permanent"), Later: v.form.Has("cursor"),
+		Search: strings.TrimSpace(req.form.Get("q")), Application: req.form.Get("application"), Policy: req.form.Get(
+			"policy"),
+		Permanent: req.form.Has("permanent"), Later: req.form.Has("cursor"),
 	}
-	view.Ended, _ = strconv.Atoi(v.form.Get("ended"))
+	view.Ended, _ = strconv.Atoi(req.form.Get("ended"))
 	filter := session.Filter{Application: view.Application, Policy: view.Policy, Permanent: view.Permanent}
 	view.Filtered = view.Search != "" || filter != session.Filter{}
-	list, err := c.find(ctx, v, view.Search, filter)
+	list, err := c.searchSessions(ctx, req, view.Search, filter)
 	if err != nil {
 		return nil, err
 	}
-	view.Rows, view.Node = rowsOf(list.Items, v, v.admin.At), c.serverName(ctx, v, list.Node)
+	view.Rows, view.Node = newSessionRows(list.Items, req, req.admin.At), c.serverName(ctx, req, list.Node)
 	if list.NextCursor != "" {
-		view.Next = Path + "?" + queryWith(v.form, "cursor", list.NextCursor)
+		view.Next = Path + "?" + queryWithParam(req.form, "cursor", list.NextCursor)
 	}
-	if !v.partial { // partial requests do not render the form
-		err = c.loadFilterOptions(ctx, v, &view)
+	if !req.partial { // partial requests do not render the form
+		err = c.loadFilterOptions(ctx, req, &view)
 	}
 	return view, err
 }
 
-// find searches by session ID, client address or user name prefix.
-func (c *console) find(
-	ctx context.Context, v *adminRequest, text string, filter session.Filter,
+// searchSessions searches by session ID, client address or user name prefix.
+func (c *console) searchSessions(
+	ctx context.Context, req *adminRequest, text string, filter session.Filter,
 ) (list session.SessionList, err error) {
 	if id, err := session.ParseID(text); err == nil {
-		found, err := c.service.GetSession(ctx, v.Call, id)
+		found, err := c.service.GetSession(ctx, req.Call, id)
 		if session.CodeOf(err) == session.CodeNotFound {
 			return list, nil
 		}
@@ -66,21 +67,21 @@ func (c *console) find(
 	} else {
 		filter.UserPrefix = text
 	}
-	list, err = c.service.ListSessions(ctx, v.Call, filter, session.Page{
-		Limit: pageSize, Cursor: v.form.Get("cursor"), Newest: true,
+	list, err = c.service.ListSessions(ctx, req.Call, filter, session.PageRequest{
+		Limit: pageSize, Cursor: req.form.Get("cursor"), Newest: true,
 	})
-	if code := session.CodeOf(err); code == session.CodeInvalid && !v.form.Has("cursor") {
+	if code := session.CodeOf(err); code == session.CodeInvalid && !req.form.Has("cursor") {
 		return list, nil // not a valid name, so there is no match
 	}
 	return list, err
 }
 
 // serverName returns the display name of the node with the given ID, or "" if the ID is "".
-func (c *console) serverName(ctx context.Context, v *adminRequest, id string) string {
+func (c *console) serverName(ctx context.Context, req *adminRequest, id string) string {
 	if id == "" {
 		return ""
 	}
-	status, err := c.service.ClusterStatus(ctx, v.Call)
+	status, err := c.service.ClusterStatus(ctx, req.Call)
 	if err != nil {
 		return id
 	}
@@ -93,22 +94,22 @@ func (c *console) serverName(ctx context.Context, v *adminRequest, id string) st
 }
 
 // loadFilterOptions loads the applications and policies to filter by, and the total session count.
-func (c *console) loadFilterOptions(ctx context.Context, v *adminRequest, view *sessionsView) error {
-	applications, _, err := c.service.ListApplications(ctx, v.Call)
+func (c *console) loadFilterOptions(ctx context.Context, req *adminRequest, view *sessionsView) error {
+	applications, _, err := c.service.ListApplications(ctx, req.Call)
 	if err != nil {
 		return err
 	}
 	for _, a := range applications {
 		view.Applications = append(view.Applications, a.Name)
 	}
-	policies, err := c.service.ListPolicies(ctx, v.Call)
+	policies, err := c.service.ListPolicies(ctx, req.Call)
 	if err != nil {
 		return err
 	}
 	for _, p := range policies.Items {
 		view.Policies = append(view.Policies, p.Name)
 	}
-	activity, err := c.service.Activity(ctx, v.Call)
-	view.Total = sessionsNow(activity)
+	activity, err := c.service.Activity(ctx, req.Call)
+	view.Total = latestSessionCount(activity)
 	return err
 }

@@ -66,9 +66,9 @@ func cspHash(text []byte) string {
 }
 
 // render returns a response with a full page or only its dynamic part.
-func (t *templates) render(status int, f frame, part bool) protocol.Response {
+func (t *templates) render(status int, f templateData, partial bool) protocol.Response {
 	name := "frame"
-	if part {
+	if partial {
 		name = "live"
 	}
 	var view bytes.Buffer

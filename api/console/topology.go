@@ -1,14 +1,14 @@
 package console
 
-// picture is the cluster diagram: the leader or shared store on top, connected by lines to the servers below.
-type picture struct {
+// topologyDiagram is the cluster diagram: the leader or shared store on top, connected by lines to the servers below.
+type topologyDiagram struct {
 	Width, Height, Middle int
 	Hub                   *server // the leader; nil without a leader or with a shared store
-	Spokes                []spoke
+	Spokes                []diagramNode
 }
 
-// spoke is a non-leader server and its position.
-type spoke struct {
+// diagramNode is a non-leader server and its position.
+type diagramNode struct {
 	server
 	X int
 }
@@ -20,13 +20,13 @@ const (
 	spokeWidth    = 100 // fits a name
 )
 
-func layoutPicture(servers []server, shared bool) picture {
-	p := picture{Height: pictureHeight}
+func layoutDiagram(servers []server, shared bool) topologyDiagram {
+	p := topologyDiagram{Height: pictureHeight}
 	for i := range servers {
 		if servers[i].Leads() && !shared && p.Hub == nil {
 			p.Hub = &servers[i]
 		} else {
-			p.Spokes = append(p.Spokes, spoke{server: servers[i]})
+			p.Spokes = append(p.Spokes, diagramNode{server: servers[i]})
 		}
 	}
 	p.Width = max(pictureWidth, spokeWidth*len(p.Spokes))

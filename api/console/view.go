@@ -10,16 +10,16 @@ import (
 	"unicode/utf8"
 )
 
-// frame is the data passed to every template.
-type frame struct {
+// templateData is the data passed to every template.
+type templateData struct {
 	Page  string
 	Admin string // the logged-in admin; "" = none or unknown
 	Here  string // URL of the page, for forms that return to it
 	Data  any
 }
 
-func (v *adminRequest) frame(page string, data any) frame {
-	return frame{Page: page, Admin: v.admin.User, Here: v.pageURL, Data: data}
+func (v *adminRequest) templateData(page string, data any) templateData {
+	return templateData{Page: page, Admin: v.admin.User, Here: v.pageURL, Data: data}
 }
 
 // displayTime formats a time for display, mainly relative to now. The script converts it to the browser's time zone.
@@ -100,8 +100,8 @@ func formatNumber[T int | uint64](n T) string {
 	return text
 }
 
-// sentence capitalizes an error message and adds a period.
-func sentence(text string) string {
+// toSentence capitalizes an error message and adds a period.
+func toSentence(text string) string {
 	first, size := utf8.DecodeRuneInString(text)
 	text = string(unicode.ToUpper(first)) + text[size:]
 	if !strings.HasSuffix(text, ".") {
@@ -123,8 +123,8 @@ func splitMessage(text string) (all []messagePart) {
 	return all
 }
 
-// queryWith encodes the form values with one of them replaced; "" removes it.
-func queryWith(form url.Values, name, value string) string {
+// queryWithParam encodes the form values with one of them replaced; "" removes it.
+func queryWithParam(form url.Values, name, value string) string {
 	changed := url.Values{}
 	for n, values := range form {
 		if n != name && n != "ended" {

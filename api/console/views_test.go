@@ -46,7 +46,7 @@ func TestSearch(t *testing.T) {
 		"?permanent=on":               nil,
 		"?q=" + session.ID{}.String(): nil,
 	} {
-		for name, p := range map[string]page{"page": b.get(query), "part": b.part(query, "search")} {
+		for name, p := range map[string]pageSpec{"page": b.get(query), "part": b.part(query, "search")} {
 			got := p.userNames(t)
 			if slices.Sort(got); !slices.Equal(got, want) || p.StatusCode != http.StatusOK {
 				t.Errorf("%s %q: got %d with %q, want %q", name, query, p.StatusCode, got, want)

@@ -36,47 +36,47 @@ const (
 // DefaultPrefix is the default prefix of Paths. Proxies of protected sites forward everything below it.
 const DefaultPrefix = protocol.BrowsersPrefix
 
-// Paths are the endpoints at which browsers bind a session and refresh its cookie.
-type Paths struct{ Register, Refresh string }
+// EndpointPaths are the endpoints at which browsers bind a session and refresh its cookie.
+type EndpointPaths struct{ Register, Refresh string }
 
-// PathsBelow returns the paths below prefix, which must end in a slash.
-func PathsBelow(prefix string) Paths {
-	return Paths{Register: prefix + "device/register", Refresh: prefix + "device/refresh"}
+// PathsWithPrefix returns the paths below prefix, which must end in a slash.
+func PathsWithPrefix(prefix string) EndpointPaths {
+	return EndpointPaths{Register: prefix + "device/register", Refresh: prefix + "device/refresh"}
 }
 
-// Registration returns the value of HeaderRegistration for a challenge. Browsers pick the first algorithm that they
-// support.
-func (p Paths) Registration(challenge string) string {
+// RegistrationHeader returns the value of HeaderRegistration for a challenge. Browsers pick the first algorithm that
+// they support.
+func (p EndpointPaths) RegistrationHeader(challenge string) string {
 	return `(ES256 RS256);path="` + p.Register + `";challenge="` + challenge + `"`
 }
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	BindDevice(context.Context, session.Call, session.DeviceProof) (session.Issued, error)
+	BindDevice(context.Context, session.Call, session.DeviceProof) (session.IssuedSession, error)
 	RefreshDevice(context.Context, session.Call, session.DeviceProof) (session.DeviceResponse, error)
 }
 
 // handler serves one node. It is stateless.
 type handler struct {
-	paths   Paths
+	paths   EndpointPaths
 	service Service
 	cookie  func(value string, maxAge int) *http.Cookie
 }
 
 // New returns the protocol backed by service. cookie builds the session cookie.
-func New(p Paths, cookie func(value string, maxAge int) *http.Cookie, service Service) protocol.Protocol {
+func New(p EndpointPaths, cookie func(value string, maxAge int) *http.Cookie, service Service) protocol.Protocol {
 	h := &handler{paths: p, service: service, cookie: cookie}
 	post := []string{http.MethodPost}
 	return protocol.Protocol{
 		Name: Name, Operations: []string{operationRegister, operationRefresh},
 		Routes: []protocol.Route{
-			{Path: p.Register, Methods: post, Serve: h.register, Fail: fail},
-			{Path: p.Refresh, Methods: post, Serve: h.refresh, Fail: fail},
+			{Path: p.Register, Methods: post, Serve: h.registerDevice, Fail: errorResponse},
+			{Path: p.Refresh, Methods: post, Serve: h.refreshCookie, Fail: errorResponse},
 		},
 	}
 }
 
-func (h *handler) register(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
+func (h *handler) registerDevice(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 	issued, err := h.service.BindDevice(ctx, r.Call, session.DeviceProof{Token: r.Header.Get(headerProof)})
 	if err != nil {
 		return protocol.Response{}, err
@@ -84,9 +84,9 @@ func (h *handler) register(ctx context.Context, r *protocol.Request) (protocol.R
 	return h.cookieResponse(&issued, bindingName(r.Header.Get("Origin")), operationRegister)
 }
 
-// refresh takes the session ID from the refresh URL: the cookie may have expired, and all sessions of an origin share
-// one binding name.
-func (h *handler) refresh(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
+// refreshCookie takes the session ID from the refresh URL: the cookie may have expired, and all sessions of an origin
+// share one binding name.
+func (h *handler) refreshCookie(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 	query, err := url.ParseQuery(r.Query)
 	if err != nil {
 		return protocol.Response{}, session.ErrUnauthenticated()
@@ -106,7 +106,7 @@ func (h *handler) refresh(ctx context.Context, r *protocol.Request) (protocol.Re
 			Header: http.Header{HeaderChallenge: {`"` + result.Challenge + `";id="` + name + `"`}},
 		}, nil
 	}
-	return h.cookieResponse(&result.Issued, name, operationRefresh)
+	return h.cookieResponse(&result.IssuedSession, name, operationRefresh)
 }
 
 // bindingName returns the browser's name for the binding. There is one per origin, so that a new login replaces the
@@ -117,30 +117,30 @@ func bindingName(origin string) string {
 	return "hydrastore-" + hex.EncodeToString(sum[:8])
 }
 
-// instructions tell the browser which cookie to refresh, and how.
-type instructions struct {
-	Name        string       `json:"session_identifier"`
-	RefreshURL  string       `json:"refresh_url"`
-	Scope       scope        `json:"scope"`
-	Credentials []credential `json:"credentials"`
+// bindingInstructions tell the browser which cookie to refresh, and how.
+type bindingInstructions struct {
+	Name        string             `json:"session_identifier"`
+	RefreshURL  string             `json:"refresh_url"`
+	Scope       bindingScope       `json:"scope"`
+	Credentials []cookieCredential `json:"credentials"`
 }
 
-type scope struct {
+type bindingScope struct {
 	IncludeSite bool `json:"include_site"`
 }
 
-type credential struct {
+type cookieCredential struct {
 	Type       string `json:"type"`
 	Name       string `json:"name"`
 	Attributes string `json:"attributes"`
 }
 
 // cookieResponse returns the new cookie and the binding instructions.
-func (h *handler) cookieResponse(issued *session.Issued, name, operation string) (protocol.Response, error) {
+func (h *handler) cookieResponse(issued *session.IssuedSession, name, operation string) (protocol.Response, error) {
 	cookie := h.cookie(issued.Key.Reveal(), int(issued.CookieLifetime.Seconds()))
-	body, err := json.Marshal(instructions{
+	body, err := json.Marshal(bindingInstructions{
 		Name: name, RefreshURL: h.paths.Refresh + "?session=" + issued.ID.String(),
-		Credentials: []credential{{Type: "cookie", Name: cookie.Name, Attributes: cookieAttributes(*cookie)}},
+		Credentials: []cookieCredential{{Type: "cookie", Name: cookie.Name, Attributes: cookieAttributes(*cookie)}},
 	})
 	if err != nil {
 		return protocol.Response{}, session.ErrInternal("encode device instructions", err)
@@ -159,8 +159,8 @@ func cookieAttributes(cookie http.Cookie) string {
 	return attributes
 }
 
-// fail renders an error. It returns 401 only if the binding has really ended.
-func fail(f protocol.Failure) protocol.Response {
+// errorResponse renders an error. It returns 401 only if the binding has really ended.
+func errorResponse(f protocol.Failure) protocol.Response {
 	status := http.StatusServiceUnavailable
 	switch f.Public.Code {
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeConflict, session.CodeNotFound:

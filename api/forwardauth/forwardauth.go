@@ -35,7 +35,7 @@ const (
 
 // Service is the part of the session service that forward auth uses.
 type Service interface {
-	Check(context.Context, session.Call) (session.Checked, error)
+	Check(context.Context, session.Call) (session.CheckResult, error)
 }
 
 // Handler serves the route. Its fields must not change after the first request.
@@ -49,10 +49,10 @@ type Handler struct {
 // Serve authorizes one request. The caller writes a returned error with WriteError.
 func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	p.Login = cmp.Or(p.Login, h.LoginPage)
-	if err := validate(c.Request(), p); err != nil {
+	if err := validateRequest(c.Request(), p); err != nil {
 		return err
 	}
-	call := h.forwardedCall(c.Request())
+	call := h.callFromHeaders(c.Request())
 	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
 	checked, err := h.Service.Check(c.Request().Context(), call)
 	if err == nil && checked.Anonymous {
@@ -73,7 +73,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	header.Set(headerRemoteUser, url.PathEscape(checked.User))
 	header.Set(headerRemoteGroups, joinRoles(checked.Roles))
 	if c.Request().Header.Get(headerFilterCookies) != "" {
-		header.Set("Cookie", h.Cookies.SiteCookies(c.Request())) // even if empty: it must replace the original
+		header.Set("Cookie", h.Cookies.OtherCookies(c.Request())) // even if empty: it must replace the original
 	}
 	if p.Status == apiv1.N200 {
 		return c.NoContent(http.StatusOK)
@@ -81,7 +81,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	return c.NoContent(http.StatusNoContent)
 }
 
-func validate(r *http.Request, p apiv1.ForwardAuthParams) error {
+func validateRequest(r *http.Request, p apiv1.ForwardAuthParams) error {
 	if p.Policy != "" {
 		if err := session.ValidatePolicyName(p.Policy); err != nil {
 			return err
@@ -93,30 +93,31 @@ func validate(r *http.Request, p apiv1.ForwardAuthParams) error {
 			"pages are off: they need api.cookie.name and api.pages.prefix")
 	case p.Login != "" && (!protocol.IsLocalPath(p.Login) || strings.ContainsAny(p.Login, "?#")):
 		return session.Invalid("login", "must be a path of the protected site, such as /login")
-	case p.Redirect && isPage(r.Header.Get("X-Forwarded-Uri"), p.Login):
+	case p.Redirect && uriMatchesPage(r.Header.Get("X-Forwarded-Uri"), p.Login):
 		return session.Invalid("login",
 			"the login page itself is protected: the proxy must allow unauthenticated access to %s", p.Login)
 	}
 	return nil
 }
 
-// isPage reports whether a URI, ignoring its query, refers to the page.
-func isPage(address, page string) bool {
-	path, _, _ := strings.Cut(address, "?")
+// uriMatchesPage reports whether a URI, ignoring its query, refers to the page.
+func uriMatchesPage(uri, page string) bool {
+	path, _, _ := strings.Cut(uri, "?")
 	return path == page
 }
 
-// forwardedCall extracts the session key from the headers of a proxied request. Authorization may hold credentials for
-// the protected site, so only a session key counts. Cookies need no origin check, because the request changes nothing.
-func (h *Handler) forwardedCall(r *http.Request) session.Call {
-	call := session.Call{Address: h.Addresses.Client(r), UserAgent: session.TruncateUserAgent(r.UserAgent())}
-	if text, presented, err := httpx.Bearer(r.Header); presented && err == nil {
+// callFromHeaders extracts the session key from the headers of a proxied request. Authorization may hold credentials
+// for the protected site, so only a session key counts. Cookies need no origin check, because the request changes
+// nothing.
+func (h *Handler) callFromHeaders(r *http.Request) session.Call {
+	call := session.Call{Address: h.Addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent())}
+	if text, presented, err := httpx.BearerToken(r.Header); presented && err == nil {
 		if key, err := session.ParseKey(text); err == nil {
 			call.Key = key
 			return call
 		}
 	}
-	call.Key = h.Cookies.Key(r)
+	call.Key = h.Cookies.SessionKey(r)
 	return call
 }
 
@@ -132,7 +133,7 @@ func (h *Handler) loginLocation(r *http.Request, p apiv1.ForwardAuthParams, code
 	if code == session.CodeReauthenticate {
 		query.Set("max_auth_age", p.MaxAuthAge.String())
 	}
-	if back := protocol.ReturnPath(r.Header.Get("X-Forwarded-Uri")); back != "" && isSafeMethod(r) {
+	if back := protocol.SafeReturnPath(r.Header.Get("X-Forwarded-Uri")); back != "" && isSafeMethod(r) {
 		query.Set("return_to", back)
 	}
 	location := h.forwardedOrigin(r) + (&url.URL{Path: p.Login}).EscapedPath()
@@ -155,7 +156,7 @@ func isSafeMethod(r *http.Request) bool {
 // it resolves the path against our address. It returns "" if unknown; the redirect is then relative.
 func (h *Handler) forwardedOrigin(r *http.Request) string {
 	host, scheme := r.Header.Get("X-Forwarded-Host"), r.Header.Get("X-Forwarded-Proto")
-	if !h.Addresses.IsTrusted(httpx.PeerAddr(r.RemoteAddr)) || scheme != "http" && scheme != "https" {
+	if !h.Addresses.IsTrustedProxy(httpx.PeerAddr(r.RemoteAddr)) || scheme != "http" && scheme != "https" {
 		return ""
 	}
 	origin, err := url.Parse(scheme + "://" + host)
@@ -174,9 +175,9 @@ func joinRoles(roles []session.Role) string {
 	return strings.Join(names, ",")
 }
 
-// SkipBody lets the server respond without reading the body. Proxies announce the body of the original request, but
-// never send it.
-func SkipBody(c echo.Context) {
+// SkipRequestBody lets the server respond without reading the body. Proxies announce the body of the original request,
+// but never send it.
+func SkipRequestBody(c echo.Context) {
 	if r := c.Request(); r.ContentLength != 0 && r.ProtoMajor == 1 {
 		c.Response().Header().Set(echo.HeaderConnection, "close")
 	}
@@ -190,7 +191,7 @@ func WriteError(c echo.Context, status int, public *session.Error) error {
 	case http.StatusUnauthorized:
 		header.Set(echo.HeaderWWWAuthenticate, httpx.AuthChallenge(public.Code))
 	case http.StatusBadRequest:
-		header.Set(headerProblem, url.PathEscape(httpx.Redact(public.Field))+": "+httpx.Redact(public.Message))
+		header.Set(headerProblem, url.PathEscape(httpx.RedactKeys(public.Field))+": "+httpx.RedactKeys(public.Message))
 	case http.StatusForbidden, http.StatusInternalServerError:
 	default:
 		status = http.StatusServiceUnavailable

@@ -18,13 +18,15 @@ const maxListed = 200
 
 // requireLogin wraps a page that needs a session. Other requests are redirected to the login page and back.
 func (p *pages) requireLogin(
-	show func(ctx context.Context, c session.Call, current session.Checked, form url.Values) (protocol.Response, error),
+	show func(
+		ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
+	) (protocol.Response, error),
 ) formHandler {
 	return func(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
 		current, found, err := p.currentSession(ctx, r)
 		var resp protocol.Response
 		if found {
-			resp, err = show(ctx, cookieCall(r), current, form)
+			resp, err = show(ctx, callFromCookie(r), current, form)
 		}
 		if session.CodeOf(err) == session.CodeUnauthenticated || err == nil && !found {
 			to := p.paths.Login + "?" + url.Values{"return_to": {p.paths.Devices}}.Encode()
@@ -36,9 +38,9 @@ func (p *pages) requireLogin(
 
 // showDevices handles GET devices.
 func (p *pages) showDevices(
-	ctx context.Context, c session.Call, current session.Checked, query url.Values,
+	ctx context.Context, c session.Call, current session.CheckResult, query url.Values,
 ) (protocol.Response, error) {
-	v := p.view(pageDevices)
+	v := p.newView(pageDevices)
 	v.User, v.Ended = current.User, query.Has("ended")
 	if err := p.loadSessions(ctx, c, current, &v); err != nil {
 		return protocol.Response{}, err
@@ -47,16 +49,16 @@ func (p *pages) showDevices(
 }
 
 // loadSessions adds the sessions of the caller's user to the view.
-func (p *pages) loadSessions(ctx context.Context, c session.Call, current session.Checked, v *view) error {
+func (p *pages) loadSessions(ctx context.Context, c session.Call, current session.CheckResult, v *pageView) error {
 	for _, permanent := range []bool{false, true} {
 		list, err := p.service.ListSessions(
-			ctx, c, session.Filter{User: current.User, Permanent: permanent}, session.Page{Limit: maxListed},
+			ctx, c, session.Filter{User: current.User, Permanent: permanent}, session.PageRequest{Limit: maxListed},
 		)
 		if err != nil {
 			return err
 		}
 		for _, s := range list.Items {
-			d := deviceOf(s, current.At)
+			d := newDeviceRow(s, current.At)
 			if d.Current = s.ID == current.ID; d.Program {
 				v.Programs = append(v.Programs, d)
 			} else {
@@ -71,8 +73,8 @@ func (p *pages) loadSessions(ctx context.Context, c session.Call, current sessio
 }
 
 // sortDevices puts the current session first, then the most recently used.
-func sortDevices(all []device) {
-	slices.SortStableFunc(all, func(a, b device) int {
+func sortDevices(all []deviceRow) {
+	slices.SortStableFunc(all, func(a, b deviceRow) int {
 		if a.Current != b.Current {
 			return map[bool]int{true: -1, false: 1}[a.Current]
 		}
@@ -82,11 +84,11 @@ func sortDevices(all []device) {
 
 // revokeDevices handles POST devices. It revokes one of the user's sessions, or all but the current one.
 func (p *pages) revokeDevices(
-	ctx context.Context, c session.Call, current session.Checked, form url.Values,
+	ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error) {
 	var err error
 	if form.Has("others") {
-		_, err = p.service.RevokeUserSessions(ctx, c, current.User, session.UserSessions{ExceptCurrent: true})
+		_, err = p.service.RevokeUserSessions(ctx, c, current.User, session.UserSessionFilter{ExceptCurrent: true})
 	} else {
 		var id session.ID
 		if id, err = session.ParseID(form.Get("end")); err == nil {
@@ -99,26 +101,26 @@ func (p *pages) revokeDevices(
 	return redirect(pageDevices, p.paths.Devices+"?ended"), nil
 }
 
-// device is a session as displayed to its user.
-type device struct {
+// deviceRow is a session as displayed to its user.
+type deviceRow struct {
 	ID      string
 	Current bool   // the session viewing the page
 	Program bool   // a permanent or delegated session
 	Label   string // the user's name for it; "" = none
 	// Browser and System are names such as Firefox and Linux; "" = unknown. Agent names a non-browser client.
 	Browser, System, Agent string
-	Application            string // the application that owns it; "" = none
-	Address                string // "" = unknown
-	Used                   span   // time since last use
+	Application            string          // the application that owns it; "" = none
+	Address                string          // "" = unknown
+	Used                   roundedDuration // time since last use
 	usedAt                 time.Time
 }
 
-func deviceOf(s session.Session, now time.Time) device {
-	d := device{
+func newDeviceRow(s session.Session, now time.Time) deviceRow {
+	d := deviceRow{
 		ID: s.ID.String(), Program: s.Permanent || !s.Parent.IsZero(), Label: s.Label, Application: s.Application,
-		Used: spanOf(now.Sub(s.LastUsedAt)), usedAt: s.LastUsedAt,
+		Used: roundDuration(now.Sub(s.LastUsedAt)), usedAt: s.LastUsedAt,
 	}
-	d.Browser, d.System, d.Agent = agent.Describe(s.UserAgent)
+	d.Browser, d.System, d.Agent = agent.ParseUserAgent(s.UserAgent)
 	if s.ClientAddress.IsValid() {
 		d.Address = s.ClientAddress.String()
 	}

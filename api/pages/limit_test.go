@@ -26,7 +26,8 @@ func TestLogin_ChooseSessionAtLimit(t *testing.T) {
 	desk.logIn("ada")
 	bob.logIn("bob")
 	if _, err := h.service.Delegate(t.Context(), session.Call{Key: phone.key()},
-		session.Delegation{Label: "backup script"}); err != nil { // not counted by limits, so revoking it does not help
+		session.DelegationRequest{Label: "backup script"}); err != nil {
+		// not counted by limits, so revoking it does not help
 		t.Fatal(err)
 	}
 

@@ -17,14 +17,14 @@ func (p *pages) showLogin(ctx context.Context, r *protocol.Request, query url.Va
 	v, err := p.loginView(ctx, r, query)
 	if err != nil {
 		v.Page = pageMessage
-		return protocol.Response{}, &failure{view: v, err: err}
+		return protocol.Response{}, &pageError{view: v, err: err}
 	}
 	return p.templates.render(http.StatusOK, v), nil
 }
 
-func (p *pages) loginView(ctx context.Context, r *protocol.Request, form url.Values) (view, error) {
-	v := p.view(pageLogin)
-	v.ReturnTo, v.Again = returnTo(form), form.Has("max_auth_age")
+func (p *pages) loginView(ctx context.Context, r *protocol.Request, form url.Values) (pageView, error) {
+	v := p.newView(pageLogin)
+	v.ReturnTo, v.Again = safeReturnPath(form), form.Has("max_auth_age")
 	if err := p.service.Ready(false); err != nil {
 		return v, err // fail before the user types a password
 	}
@@ -49,58 +49,58 @@ func (p *pages) logIn(ctx context.Context, r *protocol.Request, form url.Values)
 	if id, err := session.ParseID(form.Get("end")); err == nil {
 		login.Revokes = id
 	}
-	issued, err := p.service.Login(ctx, cookieCall(r), login)
+	issued, err := p.service.Login(ctx, callFromCookie(r), login)
 	if err != nil {
-		v := p.view(pageLogin)
-		v.ReturnTo, v.User = returnTo(form), given.User
+		v := p.newView(pageLogin)
+		v.ReturnTo, v.User = safeReturnPath(form), given.User
 		if session.CodeOf(err) == session.CodeSessionLimit {
 			v.Devices = p.revocableSessions(ctx, r, given)
 		}
-		return protocol.Response{}, &failure{view: v, err: err}
+		return protocol.Response{}, &pageError{view: v, err: err}
 	}
-	p.revokeReplaced(ctx, r)
+	p.revokeReplacedSession(ctx, r)
 	return p.completeLogin(&issued, form), nil
 }
 
 // revocableSessions lists the sessions that the user can revoke to get below a session limit. It authenticates with the
 // password that was just verified. The page cannot store it, so the user enters it again with the choice.
-func (p *pages) revocableSessions(ctx context.Context, r *protocol.Request, given session.Credentials) []device {
+func (p *pages) revocableSessions(ctx context.Context, r *protocol.Request, given session.Credentials) []deviceRow {
 	c := r.Call
 	c.Credentials = &given
-	list, err := p.service.ListSessions(ctx, c, session.Filter{User: given.User}, session.Page{Limit: maxListed})
+	list, err := p.service.ListSessions(ctx, c, session.Filter{User: given.User}, session.PageRequest{Limit: maxListed})
 	if err != nil {
 		return nil // the page has a fallback message
 	}
-	var devices []device
+	var devices []deviceRow
 	for _, s := range list.Items {
 		if s.Parent.IsZero() { // delegated sessions do not count towards limits
-			devices = append(devices, deviceOf(s, time.Now()))
+			devices = append(devices, newDeviceRow(s, time.Now()))
 		}
 	}
 	sortDevices(devices)
 	return devices
 }
 
-// revokeReplaced revokes the session whose cookie the login has just replaced. The login usually does that itself, but
-// not for an admin, whose key may also identify the caller. If this fails, the session expires normally.
-func (p *pages) revokeReplaced(ctx context.Context, r *protocol.Request) {
-	before := cookieCall(r)
+// revokeReplacedSession revokes the session whose cookie the login has just replaced. The login usually does that
+// itself, but not for an admin, whose key may also identify the caller. If this fails, the session expires normally.
+func (p *pages) revokeReplacedSession(ctx context.Context, r *protocol.Request) {
+	before := callFromCookie(r)
 	before.Consistency = session.Local
 	if before.Key.IsZero() {
 		return
 	}
 	if _, err := p.service.Peek(ctx, before); err == nil {
-		_, _ = p.service.Logout(ctx, cookieCall(r))
+		_, _ = p.service.Logout(ctx, callFromCookie(r))
 	}
 }
 
 // reauthenticate verifies the password of the current session's user again. The session is kept.
 func (p *pages) reauthenticate(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
-	proof := session.Proof{Password: form.Get("password")}
-	c := cookieCall(r)
+	proof := session.ReauthCredentials{Password: form.Get("password")}
+	c := callFromCookie(r)
 	issued, err := p.service.Reauthenticate(ctx, c, proof)
 	if errors.Is(err, session.ErrKeyRotated()) { // the site rotated the key, and the new cookie is in flight
-		var next session.Issued
+		var next session.IssuedSession
 		if next, err = p.service.Rotate(ctx, c); err == nil {
 			c.Key = next.Key
 			issued, err = p.service.Reauthenticate(ctx, c, proof)
@@ -116,12 +116,12 @@ func (p *pages) reauthenticate(ctx context.Context, r *protocol.Request, form ur
 	case !v.Again: // the session ended meanwhile; the password was not wrong
 		return p.templates.render(http.StatusOK, v), nil
 	}
-	return protocol.Response{}, &failure{view: v, err: err}
+	return protocol.Response{}, &pageError{view: v, err: err}
 }
 
 // completeLogin sets the cookie and redirects to the requested page.
-func (p *pages) completeLogin(issued *session.Issued, form url.Values) protocol.Response {
-	to := returnTo(form)
+func (p *pages) completeLogin(issued *session.IssuedSession, form url.Values) protocol.Response {
+	to := safeReturnPath(form)
 	if to == "" {
 		to = "/"
 	}

@@ -15,7 +15,7 @@ func (p *pages) showLogout(ctx context.Context, r *protocol.Request, _ url.Value
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	v := p.view(pageLogout)
+	v := p.newView(pageLogout)
 	v.LoggedIn, v.User = found, checked.User
 	return p.templates.render(http.StatusOK, v), nil
 }
@@ -23,11 +23,11 @@ func (p *pages) showLogout(ctx context.Context, r *protocol.Request, _ url.Value
 // logOut handles POST logout.
 func (p *pages) logOut(ctx context.Context, r *protocol.Request, _ url.Values) (protocol.Response, error) {
 	if !r.Cookie.IsZero() {
-		if _, err := p.service.Logout(ctx, cookieCall(r)); err != nil {
+		if _, err := p.service.Logout(ctx, callFromCookie(r)); err != nil {
 			return protocol.Response{}, err
 		}
 	}
-	resp := p.templates.render(http.StatusOK, p.view(pageLogout))
-	resp.Cookie = &session.Issued{}
+	resp := p.templates.render(http.StatusOK, p.newView(pageLogout))
+	resp.Cookie = &session.IssuedSession{}
 	return resp, nil
 }

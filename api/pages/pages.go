@@ -27,37 +27,37 @@ type Config struct {
 
 // Service is the part of the session service that the pages use.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
 	Logout(context.Context, session.Call) (session.Meta, error)
-	Peek(context.Context, session.Call) (session.Checked, error)
-	Reauthenticate(context.Context, session.Call, session.Proof) (session.Issued, error)
-	Rotate(context.Context, session.Call) (session.Issued, error)
-	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
+	Peek(context.Context, session.Call) (session.CheckResult, error)
+	Reauthenticate(context.Context, session.Call, session.ReauthCredentials) (session.IssuedSession, error)
+	Rotate(context.Context, session.Call) (session.IssuedSession, error)
+	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
 	RevokeSession(context.Context, session.Call, session.ID) (session.Meta, error)
-	RevokeUserSessions(context.Context, session.Call, string, session.UserSessions) (session.Revoked, error)
+	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
 	Ready(local bool) error
 }
 
 // pages serves one node. It is immutable after New.
 type pages struct {
 	service   Service
-	paths     paths
+	paths     pagePaths
 	templates *templates
 }
 
-// paths holds the URL paths of the pages.
-type paths struct{ Login, Logout, Devices string }
+// pagePaths holds the URL paths of the pages.
+type pagePaths struct{ Login, Logout, Devices string }
 
-func pathsBelow(prefix string) paths {
+func pathsWithPrefix(prefix string) pagePaths {
 	prefix = strings.TrimSuffix(prefix, "/")
-	return paths{Login: prefix + "/login", Logout: prefix + "/logout", Devices: prefix + "/devices"}
+	return pagePaths{Login: prefix + "/login", Logout: prefix + "/logout", Devices: prefix + "/devices"}
 }
 
 // LoginPath returns the path of the login page.
-func LoginPath(prefix string) string { return pathsBelow(prefix).Login }
+func LoginPath(prefix string) string { return pathsWithPrefix(prefix).Login }
 
 // DevicesPath returns the path of the page that lists a user's sessions.
-func DevicesPath(prefix string) string { return pathsBelow(prefix).Devices }
+func DevicesPath(prefix string) string { return pathsWithPrefix(prefix).Devices }
 
 // ValidatePrefix returns an error if prefix is not a valid path prefix for the pages.
 func ValidatePrefix(prefix string) error {
@@ -70,10 +70,12 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 	if err != nil {
 		return protocol.Protocol{}, err
 	}
-	p := &pages{service: service, paths: pathsBelow(c.Prefix), templates: t}
+	p := &pages{service: service, paths: pathsWithPrefix(c.Prefix), templates: t}
 	route := func(path string, get, post formHandler) protocol.Route {
 		return protocol.Route{
-			Path: path, Methods: []string{http.MethodGet, http.MethodPost}, Serve: byMethod(get, post), Fail: p.fail,
+			Path: path, Methods: []string{
+				http.MethodGet, http.MethodPost,
+			}, Serve: dispatchByMethod(get, post), Fail: p.errorResponse,
 		}
 	}
 	return protocol.Protocol{
@@ -89,8 +91,8 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 // formHandler handles one request, given its form values (POST) or query values (GET).
 type formHandler func(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error)
 
-// byMethod parses the query or form and dispatches to get or post. It rejects cross-origin POSTs.
-func byMethod(get, post formHandler) func(context.Context, *protocol.Request) (protocol.Response, error) {
+// dispatchByMethod parses the query or form and dispatches to get or post. It rejects cross-origin POSTs.
+func dispatchByMethod(get, post formHandler) func(context.Context, *protocol.Request) (protocol.Response, error) {
 	return func(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 		if r.Method != http.MethodPost {
 			query, err := url.ParseQuery(r.Query)
@@ -118,21 +120,21 @@ func errCrossOrigin() *session.Error {
 		Message: "the form must be sent by a page of this host, over HTTPS: neither Sec-Fetch-Site nor Origin confirms that"}
 }
 
-// cookieCall returns the request's call with the key from its cookie.
-func cookieCall(r *protocol.Request) session.Call {
+// callFromCookie returns the request's call with the key from its cookie.
+func callFromCookie(r *protocol.Request) session.Call {
 	c := r.Call
 	c.Key = r.Cookie
 	return c
 }
 
 // currentSession looks up the session of the request's cookie. It returns false if no user is logged in.
-func (p *pages) currentSession(ctx context.Context, r *protocol.Request) (session.Checked, bool, error) {
+func (p *pages) currentSession(ctx context.Context, r *protocol.Request) (session.CheckResult, bool, error) {
 	if r.Cookie.IsZero() {
-		return session.Checked{}, false, nil
+		return session.CheckResult{}, false, nil
 	}
-	checked, err := p.service.Peek(ctx, cookieCall(r))
+	checked, err := p.service.Peek(ctx, callFromCookie(r))
 	if session.CodeOf(err) == session.CodeUnauthenticated || err == nil && checked.Anonymous {
-		return session.Checked{}, false, nil
+		return session.CheckResult{}, false, nil
 	}
 	return checked, err == nil, err
 }
@@ -144,5 +146,5 @@ func redirect(operation, to string) protocol.Response {
 	}
 }
 
-// returnTo returns the page to show after login, or "" if none is given or it could be on another host.
-func returnTo(form url.Values) string { return protocol.ReturnPath(form.Get("return_to")) }
+// safeReturnPath returns the page to show after login, or "" if none is given or it could be on another host.
+func safeReturnPath(form url.Values) string { return protocol.SafeReturnPath(form.Get("return_to")) }

@@ -34,8 +34,8 @@ type templates struct {
 	csp string // Content-Security-Policy: only this style, no scripts or other hosts
 }
 
-// CheckDir validates a directory of template overrides.
-func CheckDir(dir string) error {
+// ValidateTemplateDir validates a directory of template overrides.
+func ValidateTemplateDir(dir string) error {
 	_, err := loadTemplates(dir)
 	return err
 }
@@ -51,7 +51,7 @@ func loadTemplates(dir string) (*templates, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkNames(dir, names); err != nil {
+	if err := checkTemplateNames(dir, names); err != nil {
 		return nil, err
 	}
 	style, err := readTemplate(files, dir, styleFile)
@@ -66,19 +66,19 @@ func loadTemplates(dir string) (*templates, error) {
 			_, err = t.set.New(name).Parse(text)
 		}
 		if err != nil {
-			return nil, inFile(dir, err)
+			return nil, withTemplateDir(dir, err)
 		}
 	}
 	for _, v := range sampleViews() {
 		if err := t.set.ExecuteTemplate(io.Discard, v.Page+".html", v); err != nil {
-			return nil, inFile(dir, err)
+			return nil, withTemplateDir(dir, err)
 		}
 	}
 	return t, nil
 }
 
-// checkNames rejects a file with an unknown name, because a misspelled page would be silently ignored.
-func checkNames(dir string, known []string) error {
+// checkTemplateNames rejects a file with an unknown name, because a misspelled page would be silently ignored.
+func checkTemplateNames(dir string, known []string) error {
 	if dir == "" {
 		return nil
 	}
@@ -112,8 +112,8 @@ func readTemplate(files fs.FS, dir, name string) (string, error) {
 	return string(text), err
 }
 
-// inFile prefixes the operator's directory to the file, line and column that html/template reports.
-func inFile(dir string, err error) error {
+// withTemplateDir prefixes the operator's directory to the file, line and column that html/template reports.
+func withTemplateDir(dir string, err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		return err
@@ -134,7 +134,7 @@ func contentSecurityPolicy(style string) string {
 }
 
 // render returns a response with the rendered page.
-func (t *templates) render(status int, v view) protocol.Response {
+func (t *templates) render(status int, v pageView) protocol.Response {
 	var page bytes.Buffer
 	err := t.set.ExecuteTemplate(&page, v.Page+".html", v)
 	if err != nil { // although the template worked for all samples

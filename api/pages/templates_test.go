@@ -47,12 +47,12 @@ func TestTemplates_ErrorsNameFileAndLine(t *testing.T) {
 		{"notes.txt", "", "has no page; use "},
 	} {
 		dir := dirWith(t, map[string]string{test.name: test.text})
-		err := pages.CheckDir(dir)
+		err := pages.ValidateTemplateDir(dir)
 		if err == nil || !strings.Contains(err.Error(), test.want) || !strings.HasPrefix(err.Error(), dir) {
 			t.Errorf("%s %q: got %v, want %q in it", test.name, test.text, err, test.want)
 		}
 	}
-	if err := pages.CheckDir(filepath.Join(t.TempDir(), "none")); err == nil {
+	if err := pages.ValidateTemplateDir(filepath.Join(t.TempDir(), "none")); err == nil {
 		t.Error("a missing directory was accepted")
 	}
 }

@@ -17,28 +17,28 @@ const (
 	pageMessage = "message" // the error page
 )
 
-// view is the data passed to the templates.
-type view struct {
+// pageView is the data passed to the templates.
+type pageView struct {
 	Page    string
-	Paths   paths
-	Problem *problem // why the request failed; nil = no error
+	Paths   pagePaths
+	Problem *errorView // why the request failed; nil = no error
 
 	User     string // the logged-in user, or the name entered
 	LoggedIn bool
 	Again    bool   // the user must reauthenticate
 	ReturnTo string // redirect target after login; "" = the site's home page
 
-	Devices, Programs []device
+	Devices, Programs []deviceRow
 	More              bool // the lists are truncated
 	Ended             bool // a session was just revoked
 }
 
-func (p *pages) view(page string) view { return view{Page: page, Paths: p.paths} }
+func (p *pages) newView(page string) pageView { return pageView{Page: page, Paths: p.paths} }
 
-// problem is an error as the templates see it.
-type problem struct {
-	Code string // a session.Code, or one of the kinds below
-	Wait span   // time until a retry can succeed
+// errorView is an error as the templates see it.
+type errorView struct {
+	Code string          // a session.Code, or one of the kinds below
+	Wait roundedDuration // time until a retry can succeed
 }
 
 // Problem kinds group error codes that users need not distinguish.
@@ -50,10 +50,10 @@ const (
 	problemRejected    = "rejected"    // the user cannot fix it
 )
 
-func problemOf(public *session.Error) *problem {
-	p := &problem{Wait: spanOf(public.RetryAfter)}
+func newErrorView(public *session.Error) *errorView {
+	p := &errorView{Wait: roundDuration(public.RetryAfter)}
 	if public.RetryAfter > time.Minute { // round up
-		p.Wait = spanOf(public.RetryAfter + time.Minute - 1)
+		p.Wait = roundDuration(public.RetryAfter + time.Minute - 1)
 	}
 	switch public.Code {
 	case session.CodeUnauthenticated:
@@ -77,26 +77,26 @@ func problemOf(public *session.Error) *problem {
 	return p
 }
 
-// failure is an error together with the page to render again.
-type failure struct {
-	view view
+// pageError is an error together with the page to render again.
+type pageError struct {
+	view pageView
 	err  error
 }
 
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
+func (f *pageError) Error() string { return f.err.Error() }
+func (f *pageError) Unwrap() error { return f.err }
 
 // defaultRetryAfter is the Retry-After value, in seconds, for a 503 that specifies none.
 const defaultRetryAfter = "2"
 
-// fail renders an error, on the originating page if it is known.
-func (p *pages) fail(f protocol.Failure) protocol.Response {
-	v := p.view(pageMessage)
-	var failed *failure
+// errorResponse renders an error, on the originating page if it is known.
+func (p *pages) errorResponse(f protocol.Failure) protocol.Response {
+	v := p.newView(pageMessage)
+	var failed *pageError
 	if errors.As(f.Err, &failed) {
 		v = failed.view
 	}
-	v.Problem = problemOf(f.Public)
+	v.Problem = newErrorView(f.Public)
 	r := p.templates.render(f.Status, v)
 	switch {
 	case f.Status == http.StatusUnauthorized:
@@ -107,20 +107,20 @@ func (p *pages) fail(f protocol.Failure) protocol.Response {
 	return r
 }
 
-// span is a duration expressed in its largest unit only. The zero value means none.
-type span struct{ Days, Hours, Minutes, Seconds int }
+// roundedDuration is a duration expressed in its largest unit only. The zero value means none.
+type roundedDuration struct{ Days, Hours, Minutes, Seconds int }
 
-func spanOf(d time.Duration) span {
+func roundDuration(d time.Duration) roundedDuration {
 	const day = 24 * time.Hour
 	switch {
 	case d >= day:
-		return span{Days: int(d / day)}
+		return roundedDuration{Days: int(d / day)}
 	case d >= time.Hour:
-		return span{Hours: int(d / time.Hour)}
+		return roundedDuration{Hours: int(d / time.Hour)}
 	case d >= time.Minute:
-		return span{Minutes: int(d / time.Minute)}
+		return roundedDuration{Minutes: int(d / time.Minute)}
 	case d > 0:
-		return span{Seconds: int((d + time.Second - 1) / time.Second)}
+		return roundedDuration{Seconds: int((d + time.Second - 1) / time.Second)}
 	}
-	return span{}
+	return roundedDuration{}
 }

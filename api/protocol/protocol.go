@@ -83,7 +83,7 @@ type Response struct {
 	Body        []byte
 	// Cookie holds the key to set in the session cookie. A zero key deletes the cookie; nil leaves it unchanged. The
 	// cookie is set only for same-origin requests.
-	Cookie *session.Issued
+	Cookie *session.IssuedSession
 	// Operation is the requested operation, if known, for metrics and logs.
 	Operation string
 	// Err is a failure that the protocol reported in this response itself, or nil. The server counts and logs it.
@@ -103,7 +103,7 @@ func (p Protocol) Validate() error {
 		errs = append(errs, fmt.Errorf("protocol %s has no route", p.Name))
 	}
 	for _, r := range p.Routes {
-		if err := ValidatePath(r.Path); err != nil && !p.isConsoleAt(r.Path) {
+		if err := ValidatePath(r.Path); err != nil && !p.isConsolePath(r.Path) {
 			errs = append(errs, fmt.Errorf("protocol %s: %w", p.Name, err))
 		}
 		if len(r.Methods) == 0 || r.Serve == nil || r.Fail == nil {
@@ -113,7 +113,7 @@ func (p Protocol) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (p Protocol) isConsoleAt(path string) bool {
+func (p Protocol) isConsolePath(path string) bool {
 	return p.Name == ConsoleName && (path == ConsolePath || strings.HasPrefix(path, ConsolePath+"/"))
 }
 

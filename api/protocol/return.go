@@ -5,8 +5,8 @@ import "strings"
 // maxReturnBytes limits the redirect target after a login; a longer one is dropped.
 const maxReturnBytes = 2048
 
-// ReturnPath returns address if it is a safe redirect target after a login, and "" otherwise.
-func ReturnPath(address string) string {
+// SafeReturnPath returns address if it is a safe redirect target after a login, and "" otherwise.
+func SafeReturnPath(address string) string {
 	if !IsLocalPath(address) || len(address) > maxReturnBytes {
 		return ""
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// application is the state that the connections of one application share at this node.
-type application struct {
+// appState is the state that the connections of one application share at this node.
+type appState struct {
 	name      string
 	createdAt time.Time
 	held      int64 // guarded by budget.mu
@@ -22,28 +22,28 @@ type application struct {
 
 	mu    sync.Mutex
 	conns map[*conn]struct{}
-	hub   *hub // from the first subscription or blocking command until the last connection leaves
+	hub   *eventHub // from the first subscription or blocking command until the last connection leaves
 }
 
-func (s *Server) application(a session.Application) *application {
+func (s *Server) appStateFor(a session.Application) *appState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	app := s.applications[a.Name]
 	if app == nil || !app.createdAt.Equal(a.CreatedAt) {
-		app = &application{name: a.Name, createdAt: a.CreatedAt, conns: map[*conn]struct{}{}}
+		app = &appState{name: a.Name, createdAt: a.CreatedAt, conns: map[*conn]struct{}{}}
 		s.applications[a.Name] = app
 	}
 	return app
 }
 
-func (a *application) join(c *conn) {
+func (a *appState) addConn(c *conn) {
 	a.logins.Add(1)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.conns[c] = struct{}{}
 }
 
-func (a *application) leave(c *conn) {
+func (a *appState) removeConn(c *conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if delete(a.conns, c); len(a.conns) == 0 && a.hub != nil {
@@ -53,23 +53,23 @@ func (a *application) leave(c *conn) {
 }
 
 // connections returns the connections, oldest first.
-func (a *application) connections() []*conn {
+func (a *appState) connections() []*conn {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(a.conns), func(x, y *conn) int { return cmp.Compare(x.id, y.id) })
 }
 
-func (a *application) connectionCount() int {
+func (a *appState) connectionCount() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.conns)
 }
 
-func (c *conn) hub() *hub {
+func (c *conn) ensureHub() *eventHub {
 	c.app.mu.Lock()
 	defer c.app.mu.Unlock()
 	if c.app.hub == nil {
-		c.app.hub = startHub(c.server, c.app, c.keyspace)
+		c.app.hub = startEventHub(c.server, c.app, c.keyspace)
 	}
 	return c.app.hub
 }

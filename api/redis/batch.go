@@ -21,17 +21,17 @@ const (
 // maxReplyDelay is how long replies wait for the rest of their batch, far below the read timeouts of clients.
 const maxReplyDelay = 100 * time.Millisecond
 
-// batch is the part of a pipeline that awaits execution.
-type batch struct {
-	jobs         []job
+// pipelineBatch is the part of a pipeline that awaits execution.
+type pipelineBatch struct {
+	jobs         []replyJob
 	transactions []session.Transaction // one for each remote job
 	held         int
 }
 
-func (b *batch) full() bool { return len(b.jobs) >= maxBatchJobs || b.held >= maxBatchBytes }
+func (b *pipelineBatch) isFull() bool { return len(b.jobs) >= maxBatchJobs || b.held >= maxBatchBytes }
 
-// job produces one reply.
-type job struct {
+// replyJob produces one reply.
+type replyJob struct {
 	request
 	kind   jobKind
 	remote bool
@@ -48,7 +48,7 @@ const (
 	jobExec
 )
 
-func (c *conn) addJob(j job, t session.Transaction) {
+func (c *conn) addJob(j replyJob, t session.Transaction) {
 	if j.remote = len(t.Commands)+len(t.Watches) > 0; j.remote {
 		t.Imported = c.client.name == ImportName
 		c.batch.transactions = append(c.batch.transactions, t)
@@ -57,15 +57,15 @@ func (c *conn) addJob(j job, t session.Transaction) {
 	c.batch.held += j.held
 }
 
-// respond sends a reply or an error after the replies to all earlier commands.
-func (c *conn) respond(r request, reply keyspace.Reply, err error) {
-	c.addJob(job{request: r, reply: reply, err: err}, session.Transaction{})
+// respondInOrder sends a reply or an error after the replies to all earlier commands.
+func (c *conn) respondInOrder(r request, reply keyspace.Reply, err error) {
+	c.addJob(replyJob{request: r, reply: reply, err: err}, session.Transaction{})
 }
 
-// submit adds a command outside MULTI.
-func (c *conn) submit(r request) {
+// enqueueCommand adds a command outside MULTI.
+func (c *conn) enqueueCommand(r request) {
 	commands := r.appendCommands(nil, c.client.db)
-	c.addJob(job{request: r, kind: jobCommand}, session.Transaction{Commands: commands})
+	c.addJob(replyJob{request: r, kind: jobCommand}, session.Transaction{Commands: commands})
 	if r.command.run != nil { // it may change how the next command is parsed and executed
 		c.executeBatch()
 	}
@@ -88,25 +88,25 @@ func (c *conn) executeBatch() {
 		return
 	}
 	start, b := time.Now(), c.batch
-	for jobs, transactions := b.jobs, b.transactions; len(jobs) > 0 && c.active(); {
-		results := c.execPrefix(transactions)
+	for jobs, transactions := b.jobs, b.transactions; len(jobs) > 0 && c.isActive(); {
+		results := c.execLeadingTransactions(transactions)
 		transactions = transactions[len(results):]
 		size := 0
 		for _, result := range results {
 			size += keyspace.Array(result.Replies...).Size()
 		}
-		c.holdOutput(size, func() { jobs = c.finishJobs(jobs, results) })
+		c.withOutputReserved(size, func() { jobs = c.finishJobs(jobs, results) })
 		if len(jobs) > 0 && time.Since(start) > maxReplyDelay {
 			c.out.Flush()
 		}
 	}
 	c.account.release(b.held)
-	c.batch = batch{jobs: recycle(b.jobs), transactions: recycle(b.transactions)}
+	c.batch = pipelineBatch{jobs: resetSlice(b.jobs), transactions: resetSlice(b.transactions)}
 	c.server.metrics.duration.Observe(time.Since(start).Seconds())
 }
 
-// recycle empties a slice, and keeps its memory only if an idle connection can afford that.
-func recycle[T any](s []T) []T {
+// resetSlice empties a slice, and keeps its memory only if an idle connection can afford that.
+func resetSlice[T any](s []T) []T {
 	if cap(s) > 20 {
 		return nil
 	}
@@ -114,8 +114,8 @@ func recycle[T any](s []T) []T {
 	return s[:0]
 }
 
-// execPrefix returns the results of a prefix of the transactions.
-func (c *conn) execPrefix(transactions []session.Transaction) []session.TransactionResult {
+// execLeadingTransactions returns the results of a prefix of the transactions.
+func (c *conn) execLeadingTransactions(transactions []session.Transaction) []session.TransactionResult {
 	if len(transactions) == 0 || c.keyspace == nil {
 		return slices.Repeat([]session.TransactionResult{{Err: errNoAuth}}, len(transactions))
 	}
@@ -127,9 +127,9 @@ func (c *conn) execPrefix(transactions []session.Transaction) []session.Transact
 	return results
 }
 
-// holdOutput charges for replies while send writes them. Their commands cannot be rejected any more, so a client that
-// exceeds the budget gets a tenth of the write timeout to read them all.
-func (c *conn) holdOutput(size int, send func()) {
+// withOutputReserved charges for replies while send writes them. Their commands cannot be rejected any more, so a
+// client that exceeds the budget gets a tenth of the write timeout to read them all.
+func (c *conn) withOutputReserved(size int, send func()) {
 	if c.account.reserve(size, buffering) {
 		defer c.account.release(size)
 	} else if t := &c.transport; t.writeBy.IsZero() {
@@ -140,8 +140,8 @@ func (c *conn) holdOutput(size int, send func()) {
 }
 
 // finishJobs sends replies until it runs out of results, and returns the remaining jobs.
-func (c *conn) finishJobs(jobs []job, results []session.TransactionResult) []job {
-	for ; len(jobs) > 0 && c.active(); jobs = jobs[1:] {
+func (c *conn) finishJobs(jobs []replyJob, results []session.TransactionResult) []replyJob {
+	for ; len(jobs) > 0 && c.isActive(); jobs = jobs[1:] {
 		j := &jobs[0]
 		result := session.TransactionResult{Err: j.err}
 		if j.remote {
@@ -152,16 +152,16 @@ func (c *conn) finishJobs(jobs []job, results []session.TransactionResult) []job
 		}
 		switch {
 		case result.Err != nil || j.kind == jobReply:
-			c.send(j.command, j.reply, result.Err)
+			c.sendReply(j.command, j.reply, result.Err)
 		case result.Aborted:
-			c.send(j.command, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
+			c.sendReply(j.command, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
 		case j.kind == jobCommand:
-			c.finish(j.request, result.Replies)
+			c.finishRequest(j.request, result.Replies)
 		default:
-			c.count(j.command, "ok")
-			c.out.ArrayHeader(len(j.queued))
+			c.countCommand(j.command, "ok")
+			c.out.WriteArrayHeader(len(j.queued))
 			for _, r := range j.queued {
-				c.finish(r, result.Replies[:r.count])
+				c.finishRequest(r, result.Replies[:r.count])
 				result.Replies = result.Replies[r.count:]
 			}
 		}
@@ -169,44 +169,44 @@ func (c *conn) finishJobs(jobs []job, results []session.TransactionResult) []job
 	return jobs
 }
 
-func (c *conn) finish(r request, replies []keyspace.Reply) {
+func (c *conn) finishRequest(r request, replies []keyspace.Reply) {
 	switch err := firstError(replies); {
 	case r.command.run == nil:
-		c.send(r.command, replies[0], nil)
+		c.sendReply(r.command, replies[0], nil)
 	case err != nil:
-		c.send(r.command, keyspace.Reply{}, err)
+		c.sendReply(r.command, keyspace.Reply{}, err)
 	case c.keyspace == nil && r.command.flags&beforeAuth == 0: // revoked earlier in the batch
-		c.send(r.command, keyspace.Reply{}, errNoAuth)
+		c.sendReply(r.command, keyspace.Reply{}, errNoAuth)
 	default:
 		r.prepared = replies
 		reply, err := r.command.run(c, r)
-		c.holdOutput(reply.Size(), func() { c.send(r.command, reply, err) })
+		c.withOutputReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
 	}
 }
 
-// send writes the reply, or the error if there is one.
-func (c *conn) send(cmd *command, reply keyspace.Reply, err error) {
+// sendReply writes the reply, or the error if there is one.
+func (c *conn) sendReply(cmd *commandSpec, reply keyspace.Reply, err error) {
 	if err != nil {
 		c.sendError(err)
 	} else {
-		c.out.Reply(reply)
+		c.out.WriteReply(reply)
 	}
 	if err != nil || reply.Kind == keyspace.KindError {
-		c.count(cmd, "error")
+		c.countCommand(cmd, "error")
 	} else {
-		c.count(cmd, "ok")
+		c.countCommand(cmd, "ok")
 	}
 }
 
-func (c *conn) count(cmd *command, result string) {
+func (c *conn) countCommand(cmd *commandSpec, result string) {
 	if cmd != nil && c.app != nil {
 		c.server.metrics.commands.WithLabelValues(cmd.name, result).Inc()
 		c.app.commands.Add(1)
 	}
 }
 
-// transact executes one transaction, and turns an error reply into an error.
-func transact(ctx context.Context, k session.Keyspace, commands ...session.Command) ([]keyspace.Reply, error) {
+// runTransaction executes one transaction, and turns an error reply into an error.
+func runTransaction(ctx context.Context, k session.Keyspace, commands ...session.Command) ([]keyspace.Reply, error) {
 	result := k.Exec(ctx, []session.Transaction{{Commands: commands}})[0]
 	if result.Err != nil {
 		return nil, result.Err

@@ -26,30 +26,30 @@ func (c *conn) blockingPop(r request) {
 	timeout, err := r.command.data.Timeout(r.args)
 	keys := r.keys()
 	if err != nil || len(keys) == 0 {
-		c.submit(r) // the command reports its own syntax errors
+		c.enqueueCommand(r) // the command reports its own syntax errors
 		return
 	}
 	if r.command.data.Keys.Last == 2 { // the second key is a destination
 		keys = keys[:1]
 	}
 	if !c.account.reserve(len(keys)*waitOverhead, essential) {
-		c.reject(r, resp.ErrBuffersFull)
+		c.rejectCommand(r, resp.ErrBuffersFull)
 		return
 	}
 	defer c.account.release(r.held + len(keys)*waitOverhead)
 	w := c.newWaiter(r.command.name, keys, timeout)
 	var reply keyspace.Reply
 	for err = errRequeue; errors.Is(err, errRequeue); {
-		if c.flush(); !c.active() {
+		if c.flush(); !c.isActive() {
 			return
 		}
 		reply, err = c.awaitPop(session.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w)
 	}
-	c.holdOutput(reply.Size(), func() { c.send(r.command, reply, err) })
+	c.withOutputReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
 }
 
-func (c *conn) newWaiter(command string, keys []string, timeout time.Duration) *waiter {
-	w, valueType := &waiter{transport: &c.transport}, keyspace.TypeList
+func (c *conn) newWaiter(command string, keys []string, timeout time.Duration) *popWaiter {
+	w, valueType := &popWaiter{transport: &c.transport}, keyspace.TypeList
 	if strings.HasPrefix(command, "bz") {
 		valueType = keyspace.TypeSortedSet
 	}
@@ -64,31 +64,31 @@ func (c *conn) newWaiter(command string, keys []string, timeout time.Duration) *
 }
 
 // awaitPop tries the pop at the start, after each signal and at the deadline.
-func (c *conn) awaitPop(pop session.Command, w *waiter) (keyspace.Reply, error) {
-	queues := &c.hub().waiters
-	queues.enter(w)
-	defer queues.leave(w)
+func (c *conn) awaitPop(pop session.Command, w *popWaiter) (keyspace.Reply, error) {
+	queues := &c.ensureHub().waiters
+	queues.addWaiter(w)
+	defer queues.removeWaiter(w)
 	defer c.setBlocked(false)
-	if queues.behindParked(w) { // a follower may not have applied the push that is due to the earlier client
-		if err := c.hub().registry.catchUp(c.requestContext(), c.keyspace); err != nil {
+	if queues.isBehindParkedWaiter(w) { // a follower may not have applied the push that is due to the earlier client
+		if err := c.ensureHub().registry.readBarrier(c.requestContext(), c.keyspace); err != nil {
 			return keyspace.Reply{}, err
 		}
 	}
-	queues.yield(c.requestContext(), w)
+	queues.awaitTurn(c.requestContext(), w)
 	for {
 		w.signaled.Store(false)
-		last := expired(w.deadline)
-		replies, err := transact(c.requestContext(), c.keyspace, pop)
+		last := deadlinePassed(w.deadline)
+		replies, err := runTransaction(c.requestContext(), c.keyspace, pop)
 		if err == nil && !replies[0].IsNull() {
 			return replies[0], nil
 		}
 		if c.client.blocked && errors.Is(err, keyspace.ErrWrongType) {
-			err = c.confirmWrongType(w)
+			err = c.recheckWrongType(w)
 		}
 		if err != nil || last {
 			return keyspace.Reply{Kind: keyspace.KindNullArray}, err
 		}
-		queues.park(w)
+		queues.parkWaiter(w)
 		c.setBlocked(true)
 		if err := c.awaitSignal(w); err != nil {
 			return keyspace.Reply{}, err
@@ -96,15 +96,15 @@ func (c *conn) awaitPop(pop session.Command, w *waiter) (keyspace.Reply, error) 
 	}
 }
 
-// confirmWrongType decides whether a blocked client receives a WRONGTYPE error or keeps waiting (nil). As in Redis,
+// recheckWrongType decides whether a blocked client receives a WRONGTYPE error or keeps waiting (nil). As in Redis,
 // only a key of the awaited type unblocks the client; the error then concerns another key, such as BLMOVE's
 // destination.
-func (c *conn) confirmWrongType(w *waiter) error {
+func (c *conn) recheckWrongType(w *popWaiter) error {
 	var commands []session.Command
 	for _, key := range w.keys {
 		commands = append(commands, session.Command{DB: key.db, Name: "type", Args: []string{key.name}})
 	}
-	types, err := transact(c.requestContext(), c.keyspace, commands...)
+	types, err := runTransaction(c.requestContext(), c.keyspace, commands...)
 	awaited := func(r keyspace.Reply) bool { return r.Str == w.keys[0].valueType.String() }
 	if slices.ContainsFunc(types, awaited) && !w.signaled.Load() {
 		return keyspace.ErrWrongType
@@ -113,10 +113,10 @@ func (c *conn) confirmWrongType(w *waiter) error {
 }
 
 // awaitSignal reads ahead until the pop is due again. A disconnect shows only after all earlier input has been read.
-func (c *conn) awaitSignal(w *waiter) error {
+func (c *conn) awaitSignal(w *popWaiter) error {
 	t, scratch := &c.transport, make([]byte, smallChunk)
-	for !c.interrupted() {
-		deadline, due := w.deadline, w.signaled.Load() || expired(w.deadline)
+	for !c.isInterrupted() {
+		deadline, due := w.deadline, w.signaled.Load() || deadlinePassed(w.deadline)
 		if due {
 			t.woken.Store(false)
 			deadline = time.Now().Add(probeTimeout)
@@ -127,7 +127,7 @@ func (c *conn) awaitSignal(w *waiter) error {
 		if !t.readAhead(scratch, deadline) {
 			return resp.ErrBuffersFull
 		}
-		if due && len(t.ahead) == chunks && !c.interrupted() {
+		if due && len(t.ahead) == chunks && !c.isInterrupted() {
 			return nil
 		}
 	}
@@ -138,7 +138,7 @@ func (c *conn) setBlocked(blocked bool) {
 	if blocked == c.client.blocked {
 		return
 	}
-	c.updateClient(func(i *clientInfo) { i.blocked = blocked })
+	c.updateClientInfo(func(i *clientInfo) { i.blocked = blocked })
 	if blocked {
 		c.app.blocked.Add(1)
 	} else {

@@ -70,9 +70,10 @@ func TestBlockingPop_ServesInOrderOnALaggingNode(t *testing.T) {
 func TestBlockingPop_TimesOutWithoutWriting(t *testing.T) {
 	t.Parallel()
 	h := start(t)
-	w, applied, begin := h.open(), h.node.Log.Applied(), time.Now()
+	w, applied, begin := h.open(), h.node.Log.AppliedIndex(), time.Now()
 	w.play("null array", "BLPOP q 0.05")
-	if elapsed, entries := time.Since(begin), h.node.Log.Applied()-applied; elapsed < 50*time.Millisecond || entries > 0 {
+	if elapsed, entries := time.Since(begin), h.node.Log.AppliedIndex()-applied; elapsed < 50*time.Millisecond ||
+		entries > 0 {
 		t.Errorf("returned after %v and %d log entries", elapsed, entries)
 	}
 	w.play("[null array]", "MULTI", "BLPOP q 0", "EXEC")

@@ -31,8 +31,8 @@ const (
 	closedNoQuorum = "no_quorum"
 )
 
-// message is charged once, however many subscribers have yet to read it.
-type message struct {
+// pubsubMessage is charged once, however many subscribers have yet to read it.
+type pubsubMessage struct {
 	channel, payload string
 	references       atomic.Int32
 }
@@ -40,23 +40,23 @@ type message struct {
 // messageOverhead covers a message or a delivery.
 const messageOverhead = 64
 
-func (m *message) size() int { return messageOverhead + len(m.channel) + len(m.payload) }
+func (m *pubsubMessage) size() int { return messageOverhead + len(m.channel) + len(m.payload) }
 
-type delivery struct {
-	*message
+type messageDelivery struct {
+	*pubsubMessage
 	kind  topicKind
 	topic string
 }
 
-// broker routes messages to the mailboxes of subscribers. The lock order is mu, then inboxMu or subscriber.mu.
-type broker struct {
-	account account
+// pubsubBroker routes messages to the mailboxes of subscribers. The lock order is mu, then inboxMu or subscriber.mu.
+type pubsubBroker struct {
+	account memoryAccount
 	closed  *prometheus.CounterVec
 	arrived chan struct{}
 	inUse   atomic.Bool // there are subscribers
 
 	inboxMu sync.Mutex // the state machine waits for it, so patterns are not matched under it
-	inbox   []*message
+	inbox   []*pubsubMessage
 	lost    string // the reason why the inbox is incomplete
 
 	mu          sync.Mutex
@@ -64,31 +64,34 @@ type broker struct {
 	topics      [topicKinds]map[string]map[*subscriber]bool
 }
 
-func newBroker(s *Server, app *application) *broker {
-	return &broker{
-		account: account{budget: &s.budget, app: app}, closed: s.metrics.closedSubscribers, arrived: make(chan struct{}, 1),
+func newPubsubBroker(s *Server, app *appState) *pubsubBroker {
+	return &pubsubBroker{
+		account: memoryAccount{
+			budget: &s.budget, app: app,
+		}, closed: s.metrics.closedSubscribers, arrived: make(chan struct{}, 1),
 		subscribers: map[*subscriber]bool{}, topics: [topicKinds]map[string]map[*subscriber]bool{{}, {}},
 	}
 }
 
 // publish does not block.
-func (b *broker) publish(channel, payload string) {
+func (b *pubsubBroker) publish(channel, payload string) {
 	if !b.inUse.Load() {
 		return
 	}
-	m := &message{channel: strings.Clone(channel), payload: strings.Clone(payload)} // they may be parts of a log entry
+	// they may be parts of a log entry
+	m := &pubsubMessage{channel: strings.Clone(channel), payload: strings.Clone(payload)}
 	if !b.account.reserve(m.size(), essential) {
-		b.lose(closedOverflow)
+		b.disconnectAll(closedOverflow)
 		return
 	}
 	m.references.Store(1)
 	b.updateInbox(func() { b.inbox = append(b.inbox, m) })
 }
 
-// lose disconnects all subscribers. It does not block.
-func (b *broker) lose(reason string) { b.updateInbox(func() { b.lost = reason }) }
+// disconnectAll disconnects all subscribers. It does not block.
+func (b *pubsubBroker) disconnectAll(reason string) { b.updateInbox(func() { b.lost = reason }) }
 
-func (b *broker) updateInbox(update func()) {
+func (b *pubsubBroker) updateInbox(update func()) {
 	b.inboxMu.Lock()
 	defer b.inboxMu.Unlock()
 	update()
@@ -98,25 +101,25 @@ func (b *broker) updateInbox(update func()) {
 	}
 }
 
-func (b *broker) release(m *message) {
+func (b *pubsubBroker) releaseMessage(m *pubsubMessage) {
 	if m.references.Add(-1) == 0 {
 		b.account.release(m.size())
 	}
 }
 
-func (b *broker) run(ctx context.Context) {
+func (b *pubsubBroker) run(ctx context.Context) {
 	for {
 		select {
 		case <-b.arrived:
-			b.route()
+			b.routePending()
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// route returns when all messages that this node has applied are in the mailboxes.
-func (b *broker) route() {
+// routePending returns when all messages that this node has applied are in the mailboxes.
+func (b *pubsubBroker) routePending() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.inboxMu.Lock()
@@ -129,22 +132,22 @@ func (b *broker) route() {
 		}
 	}
 	for _, m := range inbox {
-		b.fanOut(delivery{m, channelTopic, m.channel})
+		b.fanOut(messageDelivery{m, channelTopic, m.channel})
 		for pattern := range b.topics[patternTopic] {
 			if keyspace.MatchChannel(pattern, m.channel) {
-				b.fanOut(delivery{m, patternTopic, pattern})
+				b.fanOut(messageDelivery{m, patternTopic, pattern})
 			}
 		}
-		b.release(m)
+		b.releaseMessage(m)
 	}
-	if len(inbox) > 0 && len(b.subscribers) > 0 && int64(b.account.used()) > b.account.budget.share()/2 {
+	if len(inbox) > 0 && len(b.subscribers) > 0 && int64(b.account.usedBytes()) > b.account.budget.perAppLimit()/2 {
 		b.disconnectSlowest()
 	}
 }
 
-func (b *broker) fanOut(d delivery) {
+func (b *pubsubBroker) fanOut(d messageDelivery) {
 	for s := range b.topics[d.kind][d.topic] {
-		if !s.push(d) {
+		if !s.enqueue(d) {
 			s.disconnect(closedOverflow)
 		}
 	}
@@ -152,7 +155,7 @@ func (b *broker) fanOut(d delivery) {
 
 // disconnectSlowest frees memory before a lack of it affects all subscribers. Subscribers that are about equally far
 // behind probably hold the same messages, so they are disconnected together.
-func (b *broker) disconnectSlowest() {
+func (b *pubsubBroker) disconnectSlowest() {
 	longest := slices.MaxFunc(slices.Collect(maps.Keys(b.subscribers)), func(x, y *subscriber) int {
 		return cmp.Compare(x.backlog.Load(), y.backlog.Load())
 	}).backlog.Load()
@@ -163,15 +166,15 @@ func (b *broker) disconnectSlowest() {
 	}
 }
 
-func (b *broker) all() []*subscriber {
+func (b *pubsubBroker) allSubscribers() []*subscriber {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Collect(maps.Keys(b.subscribers))
 }
 
-// add starts subscriptions after the messages that this node has applied so far.
-func (b *broker) add(s *subscriber, kind topicKind, names []string) {
-	b.route()
+// addSubscriptions starts subscriptions after the messages that this node has applied so far.
+func (b *pubsubBroker) addSubscriptions(s *subscriber, kind topicKind, names []string) {
+	b.routePending()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range names {
@@ -183,9 +186,9 @@ func (b *broker) add(s *subscriber, kind topicKind, names []string) {
 	}
 }
 
-// remove ends subscriptions after the messages that this node has applied so far.
-func (b *broker) remove(s *subscriber, kind topicKind, names []string) {
-	b.route()
+// removeSubscriptions ends subscriptions after the messages that this node has applied so far.
+func (b *pubsubBroker) removeSubscriptions(s *subscriber, kind topicKind, names []string) {
+	b.routePending()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range names {
@@ -194,7 +197,7 @@ func (b *broker) remove(s *subscriber, kind topicKind, names []string) {
 			delete(b.topics[kind], name)
 		}
 	}
-	if s.count() == 0 {
+	if s.subscriptionCount() == 0 {
 		delete(b.subscribers, s)
 		b.inUse.Store(len(b.subscribers) > 0)
 	}

@@ -8,15 +8,15 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-func clientCommands() []command {
-	return []command{
+func clientCommands() []commandSpec {
+	return []commandSpec{
 		{name: "client", arity: -2},
 		{name: "client|getname", arity: 2, run: (*conn).clientGetName},
 		{name: "client|id", arity: 2, run: (*conn).clientID},
 		{name: "client|info", arity: 2, run: (*conn).clientInfo},
 		{name: "client|list", arity: -2, run: (*conn).clientList},
-		{name: "client|no-evict", arity: 3, run: (*conn).clientSwitch},
-		{name: "client|no-touch", arity: 3, run: (*conn).clientSwitch},
+		{name: "client|no-evict", arity: 3, run: (*conn).clientNoopToggle},
+		{name: "client|no-touch", arity: 3, run: (*conn).clientNoopToggle},
 		{name: "client|setinfo", arity: 4, run: (*conn).clientSetInfo},
 		{name: "client|setname", arity: 3, run: (*conn).clientSetName},
 	}
@@ -30,7 +30,7 @@ type clientInfo struct {
 	blocked                       bool
 }
 
-func (c *conn) updateClient(update func(*clientInfo)) {
+func (c *conn) updateClientInfo(update func(*clientInfo)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	update(&c.client)
@@ -52,7 +52,7 @@ func validateLabel(subject, label string) error {
 func (c *conn) setLabel(field *string, subject, label string) (keyspace.Reply, error) {
 	err := validateLabel(subject, label)
 	if err == nil {
-		c.updateClient(func(*clientInfo) { *field = label })
+		c.updateClientInfo(func(*clientInfo) { *field = label })
 	}
 	return keyspace.OK(), err
 }
@@ -62,7 +62,7 @@ func (c *conn) clientSetName(r request) (keyspace.Reply, error) {
 }
 
 func (c *conn) clientSetInfo(r request) (keyspace.Reply, error) {
-	switch keyword(r.args[0]) {
+	switch lowerASCII(r.args[0]) {
 	case "lib-name":
 		return c.setLabel(&c.client.library, r.args[0], r.args[1])
 	case "lib-ver":
@@ -80,16 +80,16 @@ func (c *conn) clientGetName(request) (keyspace.Reply, error) {
 
 func (c *conn) clientID(request) (keyspace.Reply, error) { return keyspace.Int(c.id), nil }
 
-// clientSwitch accepts exemptions from mechanisms that do not exist here: maxmemory-clients and LRU statistics.
-func (c *conn) clientSwitch(r request) (keyspace.Reply, error) {
-	if value := keyword(r.args[0]); value != "on" && value != "off" {
+// clientNoopToggle accepts exemptions from mechanisms that do not exist here: maxmemory-clients and LRU statistics.
+func (c *conn) clientNoopToggle(r request) (keyspace.Reply, error) {
+	if value := lowerASCII(r.args[0]); value != "on" && value != "off" {
 		return keyspace.Reply{}, keyspace.ErrSyntax
 	}
 	return keyspace.OK(), nil
 }
 
 func (c *conn) clientInfo(request) (keyspace.Reply, error) {
-	return verbatim(c.describe(c.app.name)), nil
+	return verbatimReply(c.clientListLine(c.app.name)), nil
 }
 
 // clientList lists the connections of the same application to this node.
@@ -99,13 +99,13 @@ func (c *conn) clientList(r request) (keyspace.Reply, error) {
 	}
 	var list strings.Builder
 	for _, other := range c.app.connections() {
-		list.WriteString(other.describe(c.app.name))
+		list.WriteString(other.clientListLine(c.app.name))
 	}
-	return verbatim(list.String()), nil
+	return verbatimReply(list.String()), nil
 }
 
-// describe may be called by any goroutine.
-func (c *conn) describe(user string) string {
+// clientListLine may be called by any goroutine.
+func (c *conn) clientListLine(user string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i, state := c.client, "N"

@@ -10,11 +10,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// command is a row of the command table. Without run and handle, the service executes it.
-type command struct {
+// commandSpec is a row of the command table. Without run and handle, the service executes it.
+type commandSpec struct {
 	name  string // lower case; "client|id" for a subcommand
 	arity int    // see keyspace.Command
-	flags flags
+	flags commandFlags
 	data  *keyspace.Command // name, arity and keys
 
 	// run returns the reply of a connection command. Inside MULTI, it is called after the transaction has committed.
@@ -24,49 +24,49 @@ type command struct {
 	// handle replaces run for a command that sends its own replies. It releases request.held.
 	handle func(*conn, request)
 
-	subcommands map[string]*command
+	subcommands map[string]*commandSpec
 }
 
-type flags uint8
+type commandFlags uint8
 
 const (
-	beforeAuth      flags = 1 << iota
-	whileSubscribed       // allowed for a RESP2 subscriber
-	notQueued             // runs at once inside MULTI
+	beforeAuth      commandFlags = 1 << iota
+	whileSubscribed              // allowed for a RESP2 subscriber
+	notQueued                    // runs at once inside MULTI
 	notInMulti
 	batched // does not depend on the outcome of earlier commands
 )
 
 // request is a call of a command.
 type request struct {
-	command  *command // nil if unknown
-	args     []string // without the names of command and subcommand
-	held     int      // bytes reserved in the connection's account
+	command  *commandSpec // nil if unknown
+	args     []string     // without the names of command and subcommand
+	held     int          // bytes reserved in the connection's account
 	prepared []keyspace.Reply
 	count    int // of its commands in the transaction
 }
 
 // commandTable has the commands by name.
-type commandTable map[string]*command
+type commandTable map[string]*commandSpec
 
 func newCommandTable() commandTable {
 	table := commandTable{}
 	for _, c := range keyspace.Commands() {
-		table[c.Name] = &command{name: c.Name, arity: c.Arity, data: c}
+		table[c.Name] = &commandSpec{name: c.Name, arity: c.Arity, data: c}
 	}
 	for _, name := range []string{"eval", "eval_ro", "evalsha", "evalsha_ro"} {
 		data := &keyspace.Command{Name: name, Arity: -3, Keys: keyspace.KeySpec{NumKeys: 2}}
-		table[name] = &command{name: name, arity: data.Arity, data: data}
+		table[name] = &commandSpec{name: name, arity: data.Arity, data: data}
 	}
 	for _, c := range slices.Concat(
-		[]command{{name: "script", arity: -2}}, handshakeCommands(), clientCommands(), transactionCommands(),
+		[]commandSpec{{name: "script", arity: -2}}, handshakeCommands(), clientCommands(), transactionCommands(),
 		subscriptionCommands(), settingCommands(), infoCommands(), introspectionCommands(),
 	) {
 		c.data = &keyspace.Command{Name: c.name, Arity: c.arity}
 		if parent, name, ok := strings.Cut(c.name, "|"); ok {
 			table[parent].subcommands[name] = &c
 		} else {
-			c.subcommands = map[string]*command{}
+			c.subcommands = map[string]*commandSpec{}
 			table[c.name] = &c
 		}
 	}
@@ -75,8 +75,8 @@ func newCommandTable() commandTable {
 
 func truncate(s string, n int) string { return s[:min(len(s), n)] }
 
-// keyword lowers the ASCII letters of a name.
-func keyword(name string) string {
+// lowerASCII lowers the ASCII letters of a name.
+func lowerASCII(name string) string {
 	lower := []byte(truncate(name, resp.MaxCommandName))
 	for i, b := range lower {
 		if 'A' <= b && b <= 'Z' {
@@ -88,14 +88,14 @@ func keyword(name string) string {
 
 // resolve finds the command and validates the number of arguments.
 func (t commandTable) resolve(words []string) (request, error) {
-	r := request{command: t[keyword(words[0])], args: words[1:]}
+	r := request{command: t[lowerASCII(words[0])], args: words[1:]}
 	if r.command == nil {
-		return r, unknownCommand(words)
+		return r, errUnknownCommand(words)
 	}
 	if len(r.command.subcommands) > 0 && len(r.args) > 0 {
-		subcommand := r.command.subcommands[keyword(r.args[0])]
+		subcommand := r.command.subcommands[lowerASCII(r.args[0])]
 		if subcommand == nil {
-			return r, unknownSubcommand(r.command.name, r.args[0])
+			return r, errUnknownSubcommand(r.command.name, r.args[0])
 		}
 		r.command, r.args = subcommand, r.args[1:]
 	}
@@ -111,41 +111,41 @@ func (c *conn) dispatch(f resp.Frame) {
 	}
 	r.held = f.Held
 	if c.subscribing.requests > 0 &&
-		(err != nil || f.Rejected != nil || !c.subscribing.continuesWith(r) || !c.keyspace.Authorized()) {
-		c.finishSubscribing()
+		(err != nil || f.Rejected != nil || !c.subscribing.canAppend(r) || !c.keyspace.Authorized()) {
+		c.flushSubscriptionBatch()
 	}
 	local := err == nil && (r.command.run != nil || r.command.handle != nil || r.command.data.Timeout != nil)
 	queued := err == nil && c.multi != nil && r.command.flags&notQueued == 0
-	if local && !queued && r.command.flags&batched == 0 || c.batch.full() || c.subscriber != nil {
+	if local && !queued && r.command.flags&batched == 0 || c.batch.isFull() || c.subscriber != nil {
 		c.executeBatch()
 		c.deliverMessages()
 		if c.keyspace != nil && !c.keyspace.Authorized() {
-			c.revoke()
+			c.forceLogout()
 		}
 	}
-	switch err = c.validate(r, f.Rejected, err); {
-	case !c.active():
+	switch err = c.validateRequest(r, f.Rejected, err); {
+	case !c.isActive():
 	case err != nil:
-		c.reject(r, err)
+		c.rejectCommand(r, err)
 	case queued:
-		c.queue(r)
+		c.queueInMulti(r)
 	case r.command.handle != nil:
 		r.command.handle(c, r)
 	case r.command.data.Timeout != nil:
 		c.blockingPop(r)
 	default:
-		c.submit(r)
+		c.enqueueCommand(r)
 	}
 }
 
-// validate returns the error that rejects a request in the current state of the connection.
-func (c *conn) validate(r request, sizeErr, syntaxErr error) error {
+// validateRequest returns the error that rejects a request in the current state of the connection.
+func (c *conn) validateRequest(r request, sizeErr, syntaxErr error) error {
 	switch {
 	case c.keyspace == nil && (r.command == nil || r.command.flags&beforeAuth == 0):
 		return errNoAuth
 	case sizeErr != nil:
 		if c.keyspace != nil && r.command != nil && !errors.Is(sizeErr, resp.ErrBuffersFull) {
-			c.keyspace.Report(session.IncidentTooLarge, displayName(r.command.name))
+			c.keyspace.Report(session.IncidentTooLarge, commandDisplayName(r.command.name))
 		}
 		return sizeErr
 	case syntaxErr != nil:
@@ -154,7 +154,7 @@ func (c *conn) validate(r request, sizeErr, syntaxErr error) error {
 		}
 		return syntaxErr
 	case c.multi != nil && r.command.flags&notInMulti != 0:
-		return unsupportedError(displayName(r.command.name) + " inside MULTI")
+		return unsupportedError(commandDisplayName(r.command.name) + " inside MULTI")
 	case c.subscriber != nil && !c.out.RESP3 && r.command.flags&whileSubscribed == 0:
 		return keyspace.Error("ERR Can't execute '" + r.command.name +
 			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
@@ -162,18 +162,20 @@ func (c *conn) validate(r request, sizeErr, syntaxErr error) error {
 	return nil
 }
 
-func displayName(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "|", " ")) }
+func commandDisplayName(name string) string {
+	return strings.ToUpper(strings.ReplaceAll(name, "|", " "))
+}
 
-// constant implements a command whose reply never changes.
-func constant(reply keyspace.Reply) func(*conn, request) (keyspace.Reply, error) {
+// constantReply implements a command whose reply never changes.
+func constantReply(reply keyspace.Reply) func(*conn, request) (keyspace.Reply, error) {
 	return func(*conn, request) (keyspace.Reply, error) { return reply, nil }
 }
 
-func verbatim(text string) keyspace.Reply {
+func verbatimReply(text string) keyspace.Reply {
 	return keyspace.Reply{Kind: keyspace.KindVerbatim, Str: "txt:" + text}
 }
 
-func bulks(words ...string) []keyspace.Reply {
+func bulkReplies(words ...string) []keyspace.Reply {
 	elems := make([]keyspace.Reply, len(words))
 	for i, word := range words {
 		elems[i] = keyspace.Bulk(word)

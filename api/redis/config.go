@@ -64,16 +64,16 @@ func DefaultConfig() Config {
 // Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	err := errors.Join(
-		atLeast("max connections", int64(c.MaxConnections), 1),
-		atLeast("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
-		atLeast("max command bytes", int64(c.MaxCommandBytes), resp.BufferSize),
-		atLeast("max held bytes", c.MaxHeldBytes, 2*int64(c.MaxCommandBytes)),
-		atLeast("login timeout", int64(c.LoginTimeout), 1),
-		atLeast("read timeout", int64(c.ReadTimeout), 1),
-		atLeast("write timeout", int64(c.WriteTimeout), 1),
-		atLeast("request timeout", int64(c.RequestTimeout), 1),
-		atLeast("idle timeout", int64(c.IdleTimeout), 0),
-		atLeast("drain delay", int64(c.DrainDelay), 0),
+		validateMin("max connections", int64(c.MaxConnections), 1),
+		validateMin("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
+		validateMin("max command bytes", int64(c.MaxCommandBytes), resp.BufferSize),
+		validateMin("max held bytes", c.MaxHeldBytes, 2*int64(c.MaxCommandBytes)),
+		validateMin("login timeout", int64(c.LoginTimeout), 1),
+		validateMin("read timeout", int64(c.ReadTimeout), 1),
+		validateMin("write timeout", int64(c.WriteTimeout), 1),
+		validateMin("request timeout", int64(c.RequestTimeout), 1),
+		validateMin("idle timeout", int64(c.IdleTimeout), 0),
+		validateMin("drain delay", int64(c.DrainDelay), 0),
 	)
 	if (c.TLSCertFile == "") != (c.TLSKeyFile == "") {
 		err = errors.Join(err, errors.New("redis protocol: TLS needs both a certificate file and a key file"))
@@ -81,7 +81,7 @@ func (c Config) Validate() error {
 	return err
 }
 
-func atLeast(name string, value, minimum int64) error {
+func validateMin(name string, value, minimum int64) error {
 	if value < minimum {
 		return fmt.Errorf("redis protocol: %s is %d, must be at least %d", name, value, minimum)
 	}
@@ -99,8 +99,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// tls loads the certificate. It returns nil if none is configured.
-func (c Config) tls() (*tls.Config, error) {
+// loadTLS loads the certificate. It returns nil if none is configured.
+func (c Config) loadTLS() (*tls.Config, error) {
 	if c.TLSCertFile == "" {
 		return nil, nil
 	}

@@ -25,7 +25,7 @@ type conn struct {
 	id        int64
 	address   netip.Addr
 	createdAt time.Time
-	account   account
+	account   memoryAccount
 	transport transport
 	in        resp.Reader
 	out       resp.Writer
@@ -36,14 +36,14 @@ type conn struct {
 	closing            bool // no further command is executed
 
 	keyspace     session.Keyspace // nil before AUTH
-	app          *application     // nil before AUTH
+	app          *appState        // nil before AUTH
 	credentials  credentials
 	failedLogins int
 
-	batch       batch
-	multi       *multi // nil outside MULTI
-	watches     watches
-	subscribing subscriptionRun
+	batch       pipelineBatch
+	multi       *multiState // nil outside MULTI
+	watches     watchedKeys
+	subscribing subscriptionBatch
 	subscriber  *subscriber // nil without subscriptions
 
 	mu     sync.Mutex // held to write client, and by other goroutines to read it
@@ -53,7 +53,7 @@ type conn struct {
 func newConn(s *Server, raw *connlimit.Conn) *conn {
 	now := time.Now()
 	c := &conn{
-		server: s, id: s.lastID.Add(1), createdAt: now, account: account{budget: &s.budget},
+		server: s, id: s.lastID.Add(1), createdAt: now, account: memoryAccount{budget: &s.budget},
 		ctx: s.ctx, cancel: func() {}, loginBy: now.Add(s.config.LoginTimeout), client: clientInfo{protocol: 2},
 	}
 	if tcp, ok := raw.RemoteAddr().(*net.TCPAddr); ok {
@@ -64,7 +64,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 		c.transport.socket = tls.Server(raw, s.tls)
 	}
 	c.in = resp.Reader{
-		In: bufio.NewReaderSize(c, resp.BufferSize), Reserve: c.reserve, MaxBytes: s.config.MaxCommandBytes,
+		In: bufio.NewReaderSize(c, resp.BufferSize), Reserve: c.reserveCommandBytes, MaxBytes: s.config.MaxCommandBytes,
 	}
 	c.out = resp.Writer{To: &c.transport}
 	return c
@@ -72,12 +72,12 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 
 func (c *conn) serve() {
 	defer c.close()
-	for c.active() {
+	for c.isActive() {
 		f, err := c.in.Next()
 		if err != nil {
 			if _, malformed := errors.AsType[resp.ProtocolError](err); malformed {
-				c.finishSubscribing()
-				c.reject(request{}, err)
+				c.flushSubscriptionBatch()
+				c.rejectCommand(request{}, err)
 			}
 			break
 		}
@@ -87,7 +87,7 @@ func (c *conn) serve() {
 	c.flush()
 	if c.keyspace != nil {
 		c.logout()
-		c.transport.linger()
+		c.transport.lingerBeforeClose()
 	}
 }
 
@@ -98,20 +98,20 @@ func (c *conn) close() {
 	}
 	c.logout()
 	c.cancel()
-	c.account.release(c.account.used())
+	c.account.release(c.account.usedBytes())
 	c.transport.socket.Close()
 }
 
-func (c *conn) active() bool { return !c.closing && c.transport.writeErr == nil }
+func (c *conn) isActive() bool { return !c.closing && c.transport.writeErr == nil }
 
-// interrupted reports whether the connection must close instead of waiting.
-func (c *conn) interrupted() bool {
-	return !c.active() || c.transport.readErr != nil || c.server.draining.Load()
+// isInterrupted reports whether the connection must close instead of waiting.
+func (c *conn) isInterrupted() bool {
+	return !c.isActive() || c.transport.readErr != nil || c.server.draining.Load()
 }
 
 // flush executes the batch, and sends all replies and messages.
 func (c *conn) flush() {
-	c.finishSubscribing()
+	c.flushSubscriptionBatch()
 	c.executeBatch()
 	c.deliverMessages()
 	c.out.Flush()
@@ -119,22 +119,24 @@ func (c *conn) flush() {
 
 // Read is the reader's source. It replies to all complete commands before it waits for input.
 func (c *conn) Read(p []byte) (int, error) {
-	if n := c.transport.take(p); n > 0 {
+	if n := c.transport.takeBuffered(p); n > 0 {
 		return n, nil
 	}
 	c.flush()
-	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.interrupted(); c.flush() {
+	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.isInterrupted(); c.flush() {
 		if n := c.transport.read(p, deadline); n > 0 {
 			return n, nil
 		}
-		if expired(deadline) {
+		if deadlinePassed(deadline) {
 			return 0, os.ErrDeadlineExceeded
 		}
 	}
 	return 0, net.ErrClosed
 }
 
-func expired(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
+func deadlinePassed(deadline time.Time) bool {
+	return !deadline.IsZero() && !time.Now().Before(deadline)
+}
 
 func (c *conn) readDeadline() time.Time {
 	switch config := &c.server.config; {
@@ -151,8 +153,8 @@ func (c *conn) readDeadline() time.Time {
 	return time.Time{}
 }
 
-// reserve charges a part of a command. If necessary it frees memory by executing the batch.
-func (c *conn) reserve(bytes int) bool {
+// reserveCommandBytes charges a part of a command. If necessary it frees memory by executing the batch.
+func (c *conn) reserveCommandBytes(bytes int) bool {
 	if c.account.reserve(bytes, essential) {
 		return true
 	}

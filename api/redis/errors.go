@@ -33,7 +33,7 @@ func (c *conn) sendError(err error) {
 	case errors.Is(err, resp.ErrBuffersFull):
 		c.keyspace.Report(session.IncidentOutOfMemory, "connection buffers")
 	}
-	c.out.Reply(keyspace.Fail(err))
+	c.out.WriteReply(keyspace.ErrorReply(err))
 }
 
 // sendServiceError chooses the code by how client libraries react. Measured with a server that fails a GET twice:
@@ -60,7 +60,7 @@ func (c *conn) sendServiceError(err error) {
 		c.closing = true
 		return
 	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated:
-		c.revoke()
+		c.forceLogout()
 		prefix, message = "", string(errNoAuth)
 	case session.CodeNoQuorum, session.CodeOverloaded, session.CodeTooStale, session.CodeIndexTimeout:
 		prefix = "LOADING Hydrastore is temporarily unavailable: "
@@ -72,5 +72,5 @@ func (c *conn) sendServiceError(err error) {
 		c.server.config.Logger.LogAttrs(c.ctx, slog.LevelError, "internal error in the Redis protocol",
 			slog.Any("cause", err))
 	}
-	c.out.Reply(keyspace.Fail(keyspace.Error(prefix + message)))
+	c.out.WriteReply(keyspace.ErrorReply(keyspace.Error(prefix + message)))
 }

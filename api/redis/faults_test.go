@@ -79,7 +79,7 @@ func (k faultyKeyspace) Exec(ctx context.Context, pipeline []session.Transaction
 	return k.Keyspace.Exec(ctx, pipeline)
 }
 
-func (k faultyKeyspace) Watch(ctx context.Context, db int, keys []string) ([]session.Watch, error) {
+func (k faultyKeyspace) Watch(ctx context.Context, db int, keys []string) ([]session.WatchedKey, error) {
 	if err := k.check(ctx); err != nil {
 		return nil, err
 	}

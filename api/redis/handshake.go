@@ -9,16 +9,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func handshakeCommands() []command {
+func handshakeCommands() []commandSpec {
 	const always = beforeAuth | whileSubscribed | notQueued
-	return []command{
-		{name: "auth", arity: -2, flags: beforeAuth | notInMulti, run: (*conn).auth},
-		{name: "hello", arity: -1, flags: beforeAuth | notInMulti, run: (*conn).hello},
-		{name: "quit", arity: -1, flags: always, run: (*conn).quit},
-		{name: "reset", arity: 1, flags: always, run: (*conn).reset},
+	return []commandSpec{
+		{name: "auth", arity: -2, flags: beforeAuth | notInMulti, run: (*conn).handleAuth},
+		{name: "hello", arity: -1, flags: beforeAuth | notInMulti, run: (*conn).handleHello},
+		{name: "quit", arity: -1, flags: always, run: (*conn).handleQuit},
+		{name: "reset", arity: 1, flags: always, run: (*conn).handleReset},
 		{name: "select", arity: 2, run: (*conn).selectDatabase},
-		{name: "ping", arity: -1, flags: whileSubscribed, run: (*conn).ping},
-		{name: "echo", arity: 2, run: (*conn).ping},
+		{name: "ping", arity: -1, flags: whileSubscribed, run: (*conn).handlePing},
+		{name: "echo", arity: 2, run: (*conn).handlePing},
 	}
 }
 
@@ -37,8 +37,8 @@ type credentials struct {
 	key  session.Key
 }
 
-// hello implements HELLO [2|3 [AUTH user key] [SETNAME name]].
-func (c *conn) hello(r request) (_ keyspace.Reply, err error) {
+// handleHello implements HELLO [2|3 [AUTH user key] [SETNAME name]].
+func (c *conn) handleHello(r request) (_ keyspace.Reply, err error) {
 	protocol, name, args := c.client.protocol, c.client.name, r.args
 	if len(args) > 0 {
 		if protocol, err = keyspace.ParseInt(args[0]); err != nil {
@@ -50,7 +50,7 @@ func (c *conn) hello(r request) (_ keyspace.Reply, err error) {
 	}
 	var login []string
 	for len(args) > 0 && err == nil {
-		switch option := keyword(args[0]); {
+		switch option := lowerASCII(args[0]); {
 		case option == "auth" && len(args) >= 3:
 			login, args = args[1:3], args[3:]
 		case option == "setname" && len(args) >= 2:
@@ -68,7 +68,7 @@ func (c *conn) hello(r request) (_ keyspace.Reply, err error) {
 	if err != nil {
 		return keyspace.Reply{}, err
 	}
-	c.updateClient(func(i *clientInfo) { i.protocol, i.name = protocol, name })
+	c.updateClientInfo(func(i *clientInfo) { i.protocol, i.name = protocol, name })
 	bulk := keyspace.Bulk
 	return keyspace.Map(
 		bulk("server"), bulk("redis"), bulk("version"), bulk(redisVersion), bulk("proto"), keyspace.Int(protocol),
@@ -77,7 +77,7 @@ func (c *conn) hello(r request) (_ keyspace.Reply, err error) {
 	), nil
 }
 
-func (c *conn) auth(r request) (keyspace.Reply, error) {
+func (c *conn) handleAuth(r request) (keyspace.Reply, error) {
 	switch len(r.args) {
 	case 1:
 		return keyspace.OK(), c.login("", r.args[0])
@@ -102,12 +102,12 @@ func (c *conn) login(user, password string) error {
 	switch session.CodeOf(err) {
 	case "":
 		watching := c.watches.held > 0 || c.watches.failed
-		c.revoke()
+		c.forceLogout()
 		c.watches.failed = watching
 		c.keyspace, c.credentials, c.failedLogins = opened, credentials{user, key}, 0
-		c.app = c.server.application(opened.Application())
-		c.app.join(c)
-		c.account.assign(c.app)
+		c.app = c.server.appStateFor(opened.Application())
+		c.app.addConn(c)
+		c.account.assignToApp(c.app)
 		c.in.Authenticated = true
 		c.transport.raw.SetInUse(true)
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid:
@@ -123,8 +123,8 @@ func (c *conn) login(user, password string) error {
 	return err
 }
 
-// revoke is a logout that the client does not expect. A subscriber would not notice it, so its connection closes.
-func (c *conn) revoke() {
+// forceLogout is a logout that the client does not expect. A subscriber would not notice it, so its connection closes.
+func (c *conn) forceLogout() {
 	c.closing = c.closing || c.subscriber != nil
 	c.logout()
 }
@@ -136,20 +136,20 @@ func (c *conn) logout() {
 	}
 	c.endTransaction()
 	c.dropSubscriptions()
-	c.app.leave(c)
+	c.app.removeConn(c)
 	c.keyspace, c.app, c.in.Authenticated = nil, nil, false
 	c.loginBy = time.Now().Add(c.server.config.LoginTimeout)
 	c.transport.raw.SetInUse(false)
 }
 
-func (c *conn) quit(request) (keyspace.Reply, error) {
+func (c *conn) handleQuit(request) (keyspace.Reply, error) {
 	c.closing = true
 	return keyspace.OK(), nil
 }
 
-func (c *conn) reset(request) (keyspace.Reply, error) {
+func (c *conn) handleReset(request) (keyspace.Reply, error) {
 	c.logout()
-	c.updateClient(func(i *clientInfo) { i.protocol, i.db, i.name = 2, 0, "" })
+	c.updateClientInfo(func(i *clientInfo) { i.protocol, i.db, i.name = 2, 0, "" })
 	return keyspace.Status("RESET"), nil
 }
 
@@ -164,16 +164,16 @@ func parseDatabase(arg string) (int, error) {
 func (c *conn) selectDatabase(r request) (keyspace.Reply, error) {
 	db, err := parseDatabase(r.args[0])
 	if err == nil {
-		c.updateClient(func(i *clientInfo) { i.db = db })
+		c.updateClientInfo(func(i *clientInfo) { i.db = db })
 	}
 	return keyspace.OK(), err
 }
 
-// ping implements PING and ECHO, which need no transaction and therefore no quorum.
-func (c *conn) ping(r request) (keyspace.Reply, error) {
+// handlePing implements PING and ECHO, which need no transaction and therefore no quorum.
+func (c *conn) handlePing(r request) (keyspace.Reply, error) {
 	reply, err := keyspace.Lookup("ping").Run(nil, r.args)
 	if c.subscriber != nil && !c.out.RESP3 {
-		reply = keyspace.Array(bulks("pong", append(r.args, "")[0])...)
+		reply = keyspace.Array(bulkReplies("pong", append(r.args, "")[0])...)
 	}
 	return reply, err
 }

@@ -97,7 +97,7 @@ func (h *fixture) advance(d time.Duration) {
 	}
 }
 
-func (h *fixture) incidents() []session.Incident {
+func (h *fixture) incidents() []session.IncidentCount {
 	a, _, err := h.node.GetApplication(h.t.Context(), operator, "shop")
 	if err != nil {
 		h.t.Fatal(err)
@@ -108,7 +108,7 @@ func (h *fixture) incidents() []session.Incident {
 func (h *fixture) awaitIncident(kind session.IncidentKind, detail string) {
 	h.t.Helper()
 	testutil.Eventually(h.t, "the incident "+detail, func() bool {
-		return slices.ContainsFunc(h.incidents(), func(i session.Incident) bool {
+		return slices.ContainsFunc(h.incidents(), func(i session.IncidentCount) bool {
 			return i.Kind == kind && i.Detail == detail
 		})
 	})

@@ -7,10 +7,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// hub passes the events of one application to its subscribers and blocked clients at this node.
-type hub struct {
-	broker   *broker
-	registry *registry
+// eventHub passes the events of one application to its subscribers and blocked clients at this node.
+type eventHub struct {
+	broker   *pubsubBroker
+	registry *subscriptionRegistry
 	waiters  waitQueues
 	stop     context.CancelFunc
 }
@@ -18,24 +18,26 @@ type hub struct {
 // checkInterval is how often idle subscribers are checked for a revoked key.
 const checkInterval = time.Second
 
-func startHub(s *Server, app *application, k session.Keyspace) *hub {
+func startEventHub(s *Server, app *appState, k session.Keyspace) *eventHub {
 	ctx, cancel := context.WithCancel(context.Background())
-	h := &hub{
-		broker: newBroker(s, app), registry: newRegistry(), waiters: waitQueues{queues: map[waitKey][]*waiter{}},
+	h := &eventHub{
+		broker: newPubsubBroker(s, app), registry: newSubscriptionRegistry(), waiters: waitQueues{
+			queues: map[waitKey][]*popWaiter{},
+		},
 		stop: cancel,
 	}
-	stopListening := k.Listen(h.receive)
+	stopListening := k.Listen(h.handleEvent)
 	s.running.Go(func() {
 		h.broker.run(ctx)
 		stopListening()
-		h.broker.route() // releases the memory of the last messages
+		h.broker.routePending() // releases the memory of the last messages
 	})
-	s.running.Go(func() { h.maintain(ctx, s.config.RequestTimeout) })
+	s.running.Go(func() { h.runMaintenance(ctx, s.config.RequestTimeout) })
 	return h
 }
 
-// receive runs with the state machine locked.
-func (h *hub) receive(e session.KeyspaceEvent) {
+// handleEvent runs with the state machine locked.
+func (h *eventHub) handleEvent(e session.KeyspaceEvent) {
 	switch e.Kind {
 	case session.KeyspaceMessage:
 		h.broker.publish(e.Channel, e.Message)
@@ -46,12 +48,12 @@ func (h *hub) receive(e session.KeyspaceEvent) {
 			h.waiters.signalKey(e.DB, e.Key)
 		}
 	case session.KeyspaceGap:
-		h.broker.lose(closedGap)
+		h.broker.disconnectAll(closedGap)
 		h.waiters.signalAll()
 	}
 }
 
-func (h *hub) maintain(ctx context.Context, timeout time.Duration) {
+func (h *eventHub) runMaintenance(ctx context.Context, timeout time.Duration) {
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for tick := time.Duration(1); ; tick++ {
@@ -61,7 +63,7 @@ func (h *hub) maintain(ctx context.Context, timeout time.Duration) {
 		case <-ticker.C:
 		}
 		var authorized session.Keyspace
-		for _, s := range h.broker.all() {
+		for _, s := range h.broker.allSubscribers() {
 			if s.keyspace.Authorized() {
 				authorized = s.keyspace
 			} else {
@@ -73,8 +75,8 @@ func (h *hub) maintain(ctx context.Context, timeout time.Duration) {
 		}
 		if authorized != nil {
 			attempt, cancel := context.WithTimeout(ctx, timeout)
-			if !h.registry.renew(attempt, authorized.Clone()) {
-				h.broker.lose(closedNoQuorum)
+			if !h.registry.renewLease(attempt, authorized.Clone()) {
+				h.broker.disconnectAll(closedNoQuorum)
 			}
 			cancel()
 		}

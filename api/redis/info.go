@@ -16,29 +16,32 @@ import (
 
 // infoCommands describe the server. To a client every node is a standalone primary without Redis replicas, whose slow
 // log and latency monitor are disabled.
-func infoCommands() []command {
-	none := constant(keyspace.Array())
-	noCluster := constant(keyspace.Fail(keyspace.Error("ERR This instance has cluster support disabled")))
-	return []command{
-		{name: "info", arity: -1, run: (*conn).info},
-		{name: "role", arity: 1, run: constant(keyspace.Array(keyspace.Bulk("master"), keyspace.Int(0), keyspace.Array()))},
-		{name: "wait", arity: 3, run: (*conn).wait},
+func infoCommands() []commandSpec {
+	none := constantReply(keyspace.Array())
+	noCluster := constantReply(keyspace.ErrorReply(keyspace.Error("ERR This instance has cluster support disabled")))
+	return []commandSpec{
+		{name: "info", arity: -1, run: (*conn).handleInfo},
+		{
+			name: "role", arity: 1, run: constantReply(
+				keyspace.Array(keyspace.Bulk("master"), keyspace.Int(0), keyspace.Array())),
+		},
+		{name: "wait", arity: 3, run: (*conn).handleWait},
 		{name: "cluster", arity: -2, run: noCluster},
 		{name: "readonly", arity: 1, run: noCluster},
 		{name: "readwrite", arity: 1, run: noCluster},
 		{name: "latency", arity: -2},
-		{name: "latency|histogram", arity: -2, run: constant(keyspace.Map())},
+		{name: "latency|histogram", arity: -2, run: constantReply(keyspace.Map())},
 		{name: "latency|latest", arity: 2, run: none},
 		{name: "module", arity: -2},
 		{name: "module|list", arity: 2, run: none},
 		{name: "slowlog", arity: -2},
 		{name: "slowlog|get", arity: -2, run: none},
-		{name: "slowlog|len", arity: 2, run: constant(keyspace.Int(0))},
+		{name: "slowlog|len", arity: 2, run: constantReply(keyspace.Int(0))},
 	}
 }
 
-// wait never blocks: a quorum has every acknowledged write already.
-func (c *conn) wait(r request) (keyspace.Reply, error) {
+// handleWait never blocks: a quorum has every acknowledged write already.
+func (c *conn) handleWait(r request) (keyspace.Reply, error) {
 	_, replicasErr := keyspace.ParseInt(r.args[0])
 	timeout, err := keyspace.ParseInt(r.args[1])
 	if err != nil {
@@ -54,12 +57,12 @@ type infoSection struct {
 	fields []any // alternating names and values
 }
 
-// info needs no quorum, because libraries send it when they connect.
-func (c *conn) info(r request) (keyspace.Reply, error) {
+// handleInfo needs no quorum, because libraries send it when they connect.
+func (c *conn) handleInfo(r request) (keyspace.Reply, error) {
 	var sections []string
 	for _, section := range c.infoSections() {
-		selectors := []string{keyword(section.title), "default", "all", "everything"}
-		selects := func(arg string) bool { return slices.Contains(selectors, keyword(arg)) }
+		selectors := []string{lowerASCII(section.title), "default", "all", "everything"}
+		selects := func(arg string) bool { return slices.Contains(selectors, lowerASCII(arg)) }
 		if len(r.args) > 0 && !slices.ContainsFunc(r.args, selects) {
 			continue
 		}
@@ -69,7 +72,7 @@ func (c *conn) info(r request) (keyspace.Reply, error) {
 		}
 		sections = append(sections, string(text))
 	}
-	return verbatim(strings.Join(sections, "\r\n")), nil
+	return verbatimReply(strings.Join(sections, "\r\n")), nil
 }
 
 // infoSections has the application's memory and keys in the cluster, and its clients and commands at this node.

@@ -8,11 +8,12 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-func introspectionCommands() []command {
-	return []command{
+func introspectionCommands() []commandSpec {
+	return []commandSpec{
 		{name: "command", arity: -1, run: (*conn).commandInfo},
 		{name: "command|count", arity: 2, run: (*conn).commandCount},
-		{name: "command|docs", arity: -2, run: constant(keyspace.Map())}, // redis-cli requests help texts; there are none
+		// redis-cli requests help texts; there are none
+		{name: "command|docs", arity: -2, run: constantReply(keyspace.Map())},
 		{name: "command|getkeys", arity: -3, run: (*conn).commandGetKeys},
 		{name: "command|info", arity: -2, run: (*conn).commandInfo},
 		{name: "command|list", arity: -2, run: (*conn).commandList},
@@ -35,7 +36,7 @@ func (c *conn) commandList(r request) (keyspace.Reply, error) {
 		}
 	}
 	slices.Sort(names)
-	return keyspace.Array(bulks(names...)...), nil
+	return keyspace.Array(bulkReplies(names...)...), nil
 }
 
 func (c *conn) commandInfo(r request) (keyspace.Reply, error) {
@@ -44,9 +45,9 @@ func (c *conn) commandInfo(r request) (keyspace.Reply, error) {
 		names = slices.Sorted(maps.Keys(c.server.commands))
 	}
 	infos := make([]keyspace.Reply, len(names))
-	described := map[*command]keyspace.Reply{nil: {}} // repeated names share their memory
+	described := map[*commandSpec]keyspace.Reply{nil: {}} // repeated names share their memory
 	for i, name := range names {
-		parent, subcommand, nested := strings.Cut(keyword(name), "|")
+		parent, subcommand, nested := strings.Cut(lowerASCII(name), "|")
 		cmd := c.server.commands[parent]
 		if cmd != nil && nested {
 			cmd = cmd.subcommands[subcommand]
@@ -87,7 +88,7 @@ func (c *conn) commandGetKeys(r request) (keyspace.Reply, error) {
 	case err != nil:
 		return keyspace.Reply{}, keyspace.Error("ERR Invalid number of arguments specified for command")
 	}
-	return keyspace.Array(bulks(target.keys()...)...), nil
+	return keyspace.Array(bulkReplies(target.keys()...)...), nil
 }
 
 func (r *request) keys() (keys []string) {

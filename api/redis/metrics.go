@@ -16,7 +16,7 @@ type metrics struct {
 	closedSubscribers *prometheus.CounterVec
 }
 
-func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) (*metrics, error) {
+func newMetrics(r prometheus.Registerer, connections *connlimit.Limiter, b *memoryBudget) (*metrics, error) {
 	m := &metrics{
 		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_redis_commands_total", Help: "Commands of the Redis protocol, by name and result (ok or error).",
@@ -50,7 +50,7 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Set, b *budget) 
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_redis_buffer_bytes",
 			Help: "Memory that connections hold for commands, transactions, subscriptions and unsent replies.",
-		}, func() float64 { return float64(b.used()) }),
+		}, func() float64 { return float64(b.usedBytes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_redis_connections", Help: "Open connections of the Redis protocol.",
 		}, func() float64 { return float64(connections.Stats().Open) }),

@@ -36,12 +36,12 @@ func TestPipeline_IsOneBatch(t *testing.T) {
 		"+OK", `"1"`, "-ERR wrong number of arguments for 'get' command", "-ERR unknown command 'NOPE'",
 		"+OK", "+QUEUED", "+QUEUED", "[:2 :1]", "-ERR syntax error", `"2"`,
 	}
-	applied := h.node.Log.Applied()
+	applied := h.node.Log.AppliedIndex()
 	got := w.pipeline("SET a 1", "GET a", "GET", "NOPE", "MULTI", "INCR a", "EXPIRE a 9", "EXEC", "SET a x y", "GET a")
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if calls, entries := h.execs.Load(), h.node.Log.Applied()-applied; calls != 1 || entries != 1 {
+	if calls, entries := h.execs.Load(), h.node.Log.AppliedIndex()-applied; calls != 1 || entries != 1 {
 		t.Errorf("%d calls and %d log entries, want one of each", calls, entries)
 	}
 }
@@ -163,13 +163,13 @@ func TestUnchangedWrite_IsATouch(t *testing.T) {
 			h := start(t)
 			w := h.open()
 			send := func(commands [][]string) (entries uint64) {
-				before := h.node.Log.Applied()
+				before := h.node.Log.AppliedIndex()
 				for _, c := range commands {
 					if got := w.do(c...); strings.HasPrefix(got, "-") {
 						t.Fatalf("%q: got %s", c, got)
 					}
 				}
-				return h.node.Log.Applied() - before
+				return h.node.Log.AppliedIndex() - before
 			}
 			if got := send(test.first); got == 0 && len(test.first) > 0 {
 				t.Error("the first write was not sent")
@@ -194,7 +194,7 @@ func TestPipeline_SharesLogEntries(t *testing.T) {
 		"SUBSCRIBE c%d": `["subscribe" "c%d" :%[1]d]`,
 	} {
 		const n = 60
-		w, before, pipeline := h.open(), h.node.Log.Applied(), ""
+		w, before, pipeline := h.open(), h.node.Log.AppliedIndex(), ""
 		for i := range n {
 			pipeline += fmt.Sprintf(command, i+1) + "\r\n"
 		}
@@ -202,7 +202,7 @@ func TestPipeline_SharesLogEntries(t *testing.T) {
 		for i := range n {
 			w.expect(fmt.Sprintf(reply, i+1))
 		}
-		if entries := h.node.Log.Applied() - before; entries >= n {
+		if entries := h.node.Log.AppliedIndex() - before; entries >= n {
 			t.Errorf("%d times %s: %d entries", n, command, entries)
 		}
 	}

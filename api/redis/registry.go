@@ -28,9 +28,9 @@ type topic struct {
 	name string
 }
 
-// registry replicates the subscription counts of a hub for PUBLISH and PUBSUB; see [keyspace.PubSubServers]. It writes
-// absolute counts, so a write with an unknown outcome can be repeated.
-type registry struct {
+// subscriptionRegistry replicates the subscription counts of a hub for PUBLISH and PUBSUB; see
+// [keyspace.PubSubServers]. It writes absolute counts, so a write with an unknown outcome can be repeated.
+type subscriptionRegistry struct {
 	id          string
 	keys        [topicKinds]string
 	clusterTime atomic.Int64 // Unix seconds, as last seen
@@ -44,16 +44,16 @@ type registry struct {
 	contactAt time.Time // when the cluster last responded to a write
 }
 
-func newRegistry() *registry {
+func newSubscriptionRegistry() *subscriptionRegistry {
 	id := rand.Text()
-	return &registry{
+	return &subscriptionRegistry{
 		id: id, keys: [...]string{keyspace.PubSubChannels + id, keyspace.PubSubPatterns + id},
 		storing: make(chan struct{}, 1),
 		counts:  [topicKinds]map[string]int{{}, {}}, dirty: map[topic]bool{},
 	}
 }
 
-func (r *registry) adjust(kind topicKind, names []string, delta int) {
+func (r *subscriptionRegistry) adjustCounts(kind topicKind, names []string, delta int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.counts[channelTopic])+len(r.counts[patternTopic]) == 0 {
@@ -67,15 +67,18 @@ func (r *registry) adjust(kind topicKind, names []string, delta int) {
 	}
 }
 
-// catchUp is a linearizable read: afterwards this node has applied all writes that were acknowledged before the call.
-func (r *registry) catchUp(ctx context.Context, k session.Keyspace) error {
+// readBarrier is a linearizable read: afterwards this node has applied all writes that were acknowledged before the
+// call.
+func (r *subscriptionRegistry) readBarrier(ctx context.Context, k session.Keyspace) error {
 	_, err := r.transact(ctx, k, systemCommand("exists", keyspace.PubSubServers))
 	return err
 }
 
 // transact also updates clusterTime.
-func (r *registry) transact(ctx context.Context, k session.Keyspace, c ...session.Command) ([]keyspace.Reply, error) {
-	replies, err := transact(ctx, k, append(c, systemCommand("time"))...)
+func (r *subscriptionRegistry) transact(
+	ctx context.Context, k session.Keyspace, c ...session.Command,
+) ([]keyspace.Reply, error) {
+	replies, err := runTransaction(ctx, k, append(c, systemCommand("time"))...)
 	if err != nil {
 		return nil, err
 	}
@@ -84,22 +87,22 @@ func (r *registry) transact(ctx context.Context, k session.Keyspace, c ...sessio
 	return replies, err
 }
 
-// renew extends the lease if that is due, and reports whether it still holds.
-func (r *registry) renew(ctx context.Context, k session.Keyspace) bool {
-	if r.sinceContact() >= renewInterval {
-		_ = r.store(ctx, k) // retried at the next call
+// renewLease extends the lease if that is due, and reports whether it still holds.
+func (r *subscriptionRegistry) renewLease(ctx context.Context, k session.Keyspace) bool {
+	if r.sinceLastContact() >= renewInterval {
+		_ = r.flushCounts(ctx, k) // retried at the next call
 	}
-	return r.sinceContact() < subscriptionLease
+	return r.sinceLastContact() < subscriptionLease
 }
 
-func (r *registry) sinceContact() time.Duration {
+func (r *subscriptionRegistry) sinceLastContact() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Since(r.contactAt)
 }
 
-// store returns when the cluster has all earlier adjustments.
-func (r *registry) store(ctx context.Context, k session.Keyspace) error {
+// flushCounts returns when the cluster has all earlier adjustments.
+func (r *subscriptionRegistry) flushCounts(ctx context.Context, k session.Keyspace) error {
 	select {
 	case r.storing <- struct{}{}:
 		defer func() { <-r.storing }()
@@ -108,10 +111,10 @@ func (r *registry) store(ctx context.Context, k session.Keyspace) error {
 	}
 	for {
 		changes, lengths := r.takeChanges()
-		if len(changes) == 0 && r.sinceContact() < renewInterval {
+		if len(changes) == 0 && r.sinceLastContact() < renewInterval {
 			return nil
 		}
-		stored, err := r.write(ctx, k, changes, lengths == [topicKinds]int{})
+		stored, err := r.writeChanges(ctx, k, changes, lengths == [topicKinds]int{})
 		if _, rejected := errors.AsType[keyspace.Error](err); err == nil || rejected {
 			r.mu.Lock()
 			r.contactAt = time.Now()
@@ -126,7 +129,7 @@ func (r *registry) store(ctx context.Context, k session.Keyspace) error {
 }
 
 // takeChanges returns the commands that update the hashes, and the lengths that these have afterwards.
-func (r *registry) takeChanges() (changes []session.Command, lengths [topicKinds]int) {
+func (r *subscriptionRegistry) takeChanges() (changes []session.Command, lengths [topicKinds]int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.rewrite {
@@ -149,8 +152,8 @@ func (r *registry) takeChanges() (changes []session.Command, lengths [topicKinds
 	return changes, [...]int{len(r.counts[channelTopic]), len(r.counts[patternTopic])}
 }
 
-// write executes the changes in transactions that each extend the lease, and returns the lengths of the hashes.
-func (r *registry) write(
+// writeChanges executes the changes in transactions that each extend the lease, and returns the lengths of the hashes.
+func (r *subscriptionRegistry) writeChanges(
 	ctx context.Context, k session.Keyspace, changes []session.Command, empty bool,
 ) ([topicKinds]int, error) {
 	for {
@@ -168,7 +171,7 @@ func (r *registry) write(
 	}
 }
 
-func (r *registry) leaseCommands(empty bool) []session.Command {
+func (r *subscriptionRegistry) leaseCommands(empty bool) []session.Command {
 	now, lease := r.clusterTime.Load(), strconv.FormatInt(subscriptionLease.Milliseconds(), 10)
 	stale := strconv.FormatInt(now-int64(serverRetention.Seconds()), 10)
 	membership := systemCommand("zadd", keyspace.PubSubServers, strconv.FormatInt(now, 10), r.id)

@@ -27,8 +27,8 @@ type Server struct {
 	tls            *tls.Config // may be nil
 	commands       commandTable
 	metrics        *metrics
-	connections    *connlimit.Set
-	budget         budget
+	connections    *connlimit.Limiter
+	budget         memoryBudget
 	authFailureLog logLimiter
 	startedAt      time.Time
 	lastID         atomic.Int64
@@ -41,7 +41,7 @@ type Server struct {
 	mu           sync.Mutex
 	listeners    []net.Listener
 	conns        map[*conn]struct{}
-	applications map[string]*application
+	applications map[string]*appState
 }
 
 // New returns a server. It does not listen or start goroutines.
@@ -51,11 +51,11 @@ func New(config Config, service Service) (*Server, error) {
 	}
 	s := &Server{
 		config: config.withDefaults(), service: service, commands: newCommandTable(), startedAt: time.Now(),
-		conns: map[*conn]struct{}{}, applications: map[string]*application{}, budget: budget{max: config.MaxHeldBytes},
+		conns: map[*conn]struct{}{}, applications: map[string]*appState{}, budget: memoryBudget{max: config.MaxHeldBytes},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	var err error
-	if s.tls, err = s.config.tls(); err != nil {
+	if s.tls, err = s.config.loadTLS(); err != nil {
 		return nil, err
 	}
 	s.connections = connlimit.New(connlimit.Limits{
@@ -81,7 +81,7 @@ func (s *Server) Serve(l net.Listener) error {
 		switch {
 		case err == nil:
 			if limited := s.connections.Add(socket.New(raw)); limited != nil {
-				s.start(limited)
+				s.startConn(limited)
 			}
 		case s.draining.Load():
 		case errors.Is(err, net.ErrClosed):
@@ -96,7 +96,7 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-func (s *Server) start(limited *connlimit.Conn) {
+func (s *Server) startConn(limited *connlimit.Conn) {
 	c := newConn(s, limited)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,7 +123,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-delay.C:
 	case <-ctx.Done():
 	}
-	s.stop()
+	s.stopAccepting()
 	finished := make(chan struct{})
 	go func() {
 		s.running.Wait()
@@ -145,8 +145,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return fmt.Errorf("finish the commands of the Redis protocol: %w", ctx.Err())
 }
 
-// stop closes the listeners and wakes connections that wait for their clients.
-func (s *Server) stop() {
+// stopAccepting closes the listeners and wakes connections that wait for their clients.
+func (s *Server) stopAccepting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.draining.Store(true)
@@ -154,6 +154,6 @@ func (s *Server) stop() {
 		_ = l.Close()
 	}
 	for c := range s.conns {
-		c.transport.wake()
+		c.transport.interruptRead()
 	}
 }

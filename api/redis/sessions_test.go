@@ -15,7 +15,7 @@ const express = `{"cookie":{"originalMaxAge":1800000,"expires":"2026-01-02T03:34
 func (h *fixture) sessionsOf(user string) []session.Session {
 	h.t.Helper()
 	filter := session.Filter{User: user}
-	page, err := h.node.ListSessions(h.t.Context(), operator, filter, session.Page{})
+	page, err := h.node.ListSessions(h.t.Context(), operator, filter, session.PageRequest{})
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestRevoke_DeletesSessionKeys(t *testing.T) {
 		t.Fatalf("got %+v, want one session", got)
 	}
 	if _, err := h.node.RevokeUserSessions(
-		t.Context(), operator, "shop/42", session.UserSessions{},
+		t.Context(), operator, "shop/42", session.UserSessionFilter{},
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -82,13 +82,13 @@ func TestTouch_ExtendsSession(t *testing.T) {
 	h := start(t)
 	w := h.open()
 	w.do("SET", "sess:a", express, "EX", "1800")
-	applied := h.node.Log.Applied()
+	applied := h.node.Log.AppliedIndex()
 	for range 10 {
 		if got := w.do("SET", "sess:a", express, "EX", "1800") + w.do("EXPIRE", "sess:a", "1800"); got != "+OK:1" {
 			t.Fatalf("got %s", got)
 		}
 	}
-	if got := h.node.Log.Applied(); got != applied {
+	if got := h.node.Log.AppliedIndex(); got != applied {
 		t.Errorf("uses within the window made %d entries, want none", got-applied)
 	}
 	for range 5 {

@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func settingCommands() []command {
-	return []command{
+func settingCommands() []commandSpec {
+	return []commandSpec{
 		{name: "config", arity: -2},
 		{name: "config|get", arity: -3, prepare: prepareConfigGet, run: (*conn).configGet},
 		{name: "config|set", arity: -4, prepare: prepareConfigSet, run: (*conn).configSet},
@@ -48,7 +48,7 @@ func (c *conn) configGet(r request) (keyspace.Reply, error) {
 	if len(r.prepared) > 0 {
 		pairs = append(pairs, keyspace.NotifySetting, r.prepared[0].Str)
 	}
-	return keyspace.Map(bulks(pairs...)...), nil
+	return keyspace.Map(bulkReplies(pairs...)...), nil
 }
 
 func prepareConfigSet(args []string) []session.Command {
@@ -73,7 +73,7 @@ func parseConfigSet(args []string) (string, error) {
 	switch {
 	case len(args)%2 != 0:
 		return "", keyspace.ErrSyntax
-	case len(args) > 2 || keyword(args[0]) != keyspace.NotifySetting:
+	case len(args) > 2 || lowerASCII(args[0]) != keyspace.NotifySetting:
 		return "", unsupportedError("CONFIG SET (except " + keyspace.NotifySetting + ")")
 	case strings.Trim(args[1], "A"+all+others+unsupported) != "":
 		return "", keyspace.Error("ERR CONFIG SET failed (possibly related to argument '" + keyspace.NotifySetting +

@@ -9,42 +9,42 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func subscriptionCommands() []command {
+func subscriptionCommands() []commandSpec {
 	const mode = whileSubscribed | notInMulti
-	return []command{
-		{name: "subscribe", arity: -2, flags: mode, handle: merged(channelTopic.subscribe)},
-		{name: "psubscribe", arity: -2, flags: mode, handle: merged(patternTopic.subscribe)},
-		{name: "unsubscribe", arity: -1, flags: mode, handle: merged(channelTopic.unsubscribe)},
-		{name: "punsubscribe", arity: -1, flags: mode, handle: merged(patternTopic.unsubscribe)},
+	return []commandSpec{
+		{name: "subscribe", arity: -2, flags: mode, handle: batchSubscriptions(channelTopic.subscribe)},
+		{name: "psubscribe", arity: -2, flags: mode, handle: batchSubscriptions(patternTopic.subscribe)},
+		{name: "unsubscribe", arity: -1, flags: mode, handle: batchSubscriptions(channelTopic.unsubscribe)},
+		{name: "punsubscribe", arity: -1, flags: mode, handle: batchSubscriptions(patternTopic.unsubscribe)},
 	}
 }
 
-// subscriptionRun is a sequence of equal subscription commands that run as one, with one write to the log. Celery
+// subscriptionBatch is a sequence of equal subscription commands that run as one, with one write to the log. Celery
 // sends a SUBSCRIBE for each task without waiting for the reply, and misses results if the connection falls behind.
-type subscriptionRun struct {
+type subscriptionBatch struct {
 	request  // with the arguments of all
 	requests int
-	execute  func(*conn, subscriptionRun)
+	execute  func(*conn, subscriptionBatch)
 }
 
-func merged(execute func(*conn, subscriptionRun)) func(*conn, request) {
+func batchSubscriptions(execute func(*conn, subscriptionBatch)) func(*conn, request) {
 	return func(c *conn, r request) {
 		run := &c.subscribing
 		run.command, run.execute, run.args = r.command, execute, append(run.args, r.args...)
-		if run.requests, run.held = run.requests+1, run.held+r.held; !run.continuesWith(r) {
-			c.finishSubscribing()
+		if run.requests, run.held = run.requests+1, run.held+r.held; !run.canAppend(r) {
+			c.flushSubscriptionBatch()
 		}
 	}
 }
 
-func (run *subscriptionRun) continuesWith(r request) bool {
+func (run *subscriptionBatch) canAppend(r request) bool {
 	return r.command == run.command && len(r.args) > 0 && len(run.args) < maxBatchJobs &&
 		subscriptionBytes(r.args) <= maxTopicBytes
 }
 
-func (c *conn) finishSubscribing() {
+func (c *conn) flushSubscriptionBatch() {
 	run := c.subscribing
-	if c.subscribing = (subscriptionRun{}); run.requests > 0 && c.keyspace != nil {
+	if c.subscribing = (subscriptionBatch{}); run.requests > 0 && c.keyspace != nil {
 		run.execute(c, run)
 	}
 }
@@ -64,12 +64,12 @@ func subscriptionBytes(names []string) (size int) {
 	return size
 }
 
-// changes returns the distinct names whose subscription a command adds (delta 1) or removes (delta -1), and the number
-// of subscriptions after each argument.
-func (c *conn) changes(kind topicKind, names []string, delta int) (changed []string, counts []int) {
+// subscriptionChanges returns the distinct names whose subscription a command adds (delta 1) or removes (delta -1), and
+// the number of subscriptions after each argument.
+func (c *conn) subscriptionChanges(kind topicKind, names []string, delta int) (changed []string, counts []int) {
 	if c.subscriber == nil {
 		c.subscriber = &subscriber{
-			hub: c.hub(), keyspace: c.keyspace, transport: &c.transport, topics: [topicKinds]map[string]bool{{}, {}},
+			eventHub: c.ensureHub(), keyspace: c.keyspace, transport: &c.transport, topics: [topicKinds]map[string]bool{{}, {}},
 		}
 	}
 	seen := map[string]bool{}
@@ -77,22 +77,22 @@ func (c *conn) changes(kind topicKind, names []string, delta int) (changed []str
 		if !seen[name] && c.subscriber.topics[kind][name] == (delta < 0) {
 			seen[name], changed = true, append(changed, name)
 		}
-		counts = append(counts, c.subscriber.count()+delta*len(changed))
+		counts = append(counts, c.subscriber.subscriptionCount()+delta*len(changed))
 	}
 	return changed, counts
 }
 
-func (kind topicKind) subscribe(c *conn, r subscriptionRun) {
-	added, counts := c.changes(kind, r.args, 1)
+func (kind topicKind) subscribe(c *conn, r subscriptionBatch) {
+	added, counts := c.subscriptionChanges(kind, r.args, 1)
 	if err := c.addSubscriptions(kind, added); err != nil {
 		for range r.requests {
-			c.respond(r.request, keyspace.Reply{}, err)
+			c.respondInOrder(r.request, keyspace.Reply{}, err)
 			r.held = 0
 		}
 	} else {
-		c.confirm(r, bulks(r.args...), counts)
+		c.confirmSubscriptions(r, bulkReplies(r.args...), counts)
 	}
-	c.subscriptionsChanged()
+	c.onSubscriptionsChanged()
 }
 
 // addSubscriptions takes three steps, so that each subscriber that PUBLISH counts receives the message:
@@ -106,19 +106,19 @@ func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 		c.keyspace.Report(session.IncidentTooLarge, "SUBSCRIBE")
 		return errTopicTooLarge
 	}
-	if err := s.registry.catchUp(c.requestContext(), c.keyspace); err != nil {
+	if err := s.registry.readBarrier(c.requestContext(), c.keyspace); err != nil {
 		return err
 	}
 	if !c.account.reserve(subscriptionBytes(names), essential) {
 		return resp.ErrBuffersFull
 	}
-	s.broker.add(s, kind, names)
-	s.registry.adjust(kind, names, 1)
-	err := s.registry.store(c.requestContext(), c.keyspace)
+	s.broker.addSubscriptions(s, kind, names)
+	s.registry.adjustCounts(kind, names, 1)
+	err := s.registry.flushCounts(c.requestContext(), c.keyspace)
 	if err != nil {
-		s.registry.adjust(kind, names, -1)
+		s.registry.adjustCounts(kind, names, -1)
 		c.removeSubscriptions(kind, names)
-		s.drain(func(d delivery) {
+		s.drain(func(d messageDelivery) {
 			if s.topics[d.kind][d.topic] {
 				c.sendMessage(d)
 			}
@@ -129,30 +129,30 @@ func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 
 // unsubscribe reverses the steps of addSubscriptions. It succeeds without a quorum, too: the registry is then corrected
 // by its next renewal or expires.
-func (kind topicKind) unsubscribe(c *conn, r subscriptionRun) {
+func (kind topicKind) unsubscribe(c *conn, r subscriptionBatch) {
 	names := r.args
 	if len(names) == 0 && c.subscriber != nil {
 		names = slices.Sorted(maps.Keys(c.subscriber.topics[kind]))
 	}
-	removed, counts := c.changes(kind, names, -1)
+	removed, counts := c.subscriptionChanges(kind, names, -1)
 	if s := c.subscriber; len(removed) > 0 {
-		s.registry.adjust(kind, removed, -1)
-		if s.registry.store(c.requestContext(), c.keyspace) == nil {
-			_ = s.registry.catchUp(c.requestContext(), c.keyspace)
+		s.registry.adjustCounts(kind, removed, -1)
+		if s.registry.flushCounts(c.requestContext(), c.keyspace) == nil {
+			_ = s.registry.readBarrier(c.requestContext(), c.keyspace)
 		}
 		c.removeSubscriptions(kind, removed)
 		c.deliverMessages()
 	}
 	if len(names) == 0 {
-		c.confirm(r, []keyspace.Reply{{}}, []int{c.subscriber.count()})
+		c.confirmSubscriptions(r, []keyspace.Reply{{}}, []int{c.subscriber.subscriptionCount()})
 	} else {
-		c.confirm(r, bulks(names...), counts)
+		c.confirmSubscriptions(r, bulkReplies(names...), counts)
 	}
-	c.subscriptionsChanged()
+	c.onSubscriptionsChanged()
 }
 
 func (c *conn) removeSubscriptions(kind topicKind, names []string) {
-	c.subscriber.broker.remove(c.subscriber, kind, names)
+	c.subscriber.broker.removeSubscriptions(c.subscriber, kind, names)
 	c.account.release(subscriptionBytes(names))
 }
 
@@ -164,40 +164,40 @@ func (c *conn) dropSubscriptions() {
 	}
 	for kind := range topicKinds {
 		names := slices.Collect(maps.Keys(s.topics[kind]))
-		s.registry.adjust(kind, names, -1)
+		s.registry.adjustCounts(kind, names, -1)
 		c.removeSubscriptions(kind, names)
 	}
-	s.drain(func(delivery) {})
-	c.subscriptionsChanged()
-	_ = s.registry.store(c.requestContext(), c.keyspace) // see unsubscribe
+	s.drain(func(messageDelivery) {})
+	c.onSubscriptionsChanged()
+	_ = s.registry.flushCounts(c.requestContext(), c.keyspace) // see unsubscribe
 }
 
-func (c *conn) subscriptionsChanged() {
+func (c *conn) onSubscriptionsChanged() {
 	s := c.subscriber
-	c.updateClient(func(i *clientInfo) {
+	c.updateClientInfo(func(i *clientInfo) {
 		i.channels, i.patterns = len(s.topics[channelTopic]), len(s.topics[patternTopic])
 	})
-	if s.count() == 0 {
+	if s.subscriptionCount() == 0 {
 		c.subscriber = nil
 	}
 }
 
-func (c *conn) confirm(r subscriptionRun, names []keyspace.Reply, counts []int) {
+func (c *conn) confirmSubscriptions(r subscriptionBatch, names []keyspace.Reply, counts []int) {
 	for i, name := range names {
-		c.push(keyspace.Bulk(r.command.name), name, keyspace.Int(counts[i]))
+		c.sendPush(keyspace.Bulk(r.command.name), name, keyspace.Int(counts[i]))
 	}
 	for range r.requests {
-		c.count(r.command, "ok")
+		c.countCommand(r.command, "ok")
 	}
 	c.account.release(r.held)
 }
 
 // deliverMessages writes the messages that this node has applied.
 func (c *conn) deliverMessages() {
-	if s := c.subscriber; s != nil && c.active() {
-		s.broker.route()
+	if s := c.subscriber; s != nil && c.isActive() {
+		s.broker.routePending()
 		checked := false
-		s.drain(func(d delivery) {
+		s.drain(func(d messageDelivery) {
 			if !checked && !c.keyspace.Authorized() { // after taking the messages, so that none follows the revocation
 				s.disconnect(closedRevoked)
 			}
@@ -207,14 +207,14 @@ func (c *conn) deliverMessages() {
 	}
 }
 
-func (c *conn) sendMessage(d delivery) {
+func (c *conn) sendMessage(d messageDelivery) {
 	if d.kind == patternTopic {
-		c.push(bulks("pmessage", d.topic, d.channel, d.payload)...)
+		c.sendPush(bulkReplies("pmessage", d.topic, d.channel, d.payload)...)
 	} else {
-		c.push(bulks("message", d.channel, d.payload)...)
+		c.sendPush(bulkReplies("message", d.channel, d.payload)...)
 	}
 }
 
-func (c *conn) push(elems ...keyspace.Reply) {
-	c.out.Reply(keyspace.Reply{Kind: keyspace.KindPush, Elems: elems})
+func (c *conn) sendPush(elems ...keyspace.Reply) {
+	c.out.WriteReply(keyspace.Reply{Kind: keyspace.KindPush, Elems: elems})
 }

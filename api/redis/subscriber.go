@@ -9,20 +9,22 @@ import (
 
 // subscriber is the mailbox of a connection.
 type subscriber struct {
-	*hub
+	*eventHub
 	keyspace  session.Keyspace
 	transport *transport
 	topics    [topicKinds]map[string]bool // belongs to the connection's goroutine
 	backlog   atomic.Int64                // bytes that it has yet to write
 
 	mu           sync.Mutex
-	mailbox      []delivery
+	mailbox      []messageDelivery
 	disconnected bool
 }
 
-func (s *subscriber) count() int { return len(s.topics[channelTopic]) + len(s.topics[patternTopic]) }
+func (s *subscriber) subscriptionCount() int {
+	return len(s.topics[channelTopic]) + len(s.topics[patternTopic])
+}
 
-func (s *subscriber) push(d delivery) bool {
+func (s *subscriber) enqueue(d messageDelivery) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.disconnected || !s.broker.account.reserve(messageOverhead, essential) {
@@ -31,22 +33,22 @@ func (s *subscriber) push(d delivery) bool {
 	d.references.Add(1)
 	s.backlog.Add(int64(d.size()))
 	if s.mailbox = append(s.mailbox, d); len(s.mailbox) == 1 {
-		s.transport.wake()
+		s.transport.interruptRead()
 	}
 	return true
 }
 
 // drain empties the mailbox.
-func (s *subscriber) drain(consume func(delivery)) {
+func (s *subscriber) drain(consume func(messageDelivery)) {
 	s.mu.Lock()
 	mailbox := s.mailbox
 	s.mailbox = nil
 	s.mu.Unlock()
 	for i, d := range mailbox {
 		consume(d)
-		mailbox[i] = delivery{}
+		mailbox[i] = messageDelivery{}
 		s.broker.account.release(messageOverhead)
-		s.broker.release(d.message)
+		s.broker.releaseMessage(d.pubsubMessage)
 		s.backlog.Add(-int64(d.size()))
 	}
 }
@@ -59,6 +61,6 @@ func (s *subscriber) disconnect(reason string) {
 	if first {
 		s.broker.closed.WithLabelValues(reason).Inc()
 		s.transport.abort()
-		s.drain(func(delivery) {})
+		s.drain(func(messageDelivery) {})
 	}
 }

@@ -8,26 +8,26 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func transactionCommands() []command {
-	return []command{
+func transactionCommands() []commandSpec {
+	return []commandSpec{
 		{name: "multi", arity: 1, flags: notQueued | batched, handle: (*conn).beginMulti},
-		{name: "exec", arity: 1, flags: notQueued | batched, handle: (*conn).exec},
-		{name: "discard", arity: 1, flags: notQueued, run: (*conn).discard},
-		{name: "watch", arity: -2, flags: notQueued, run: (*conn).watch},
-		{name: "unwatch", arity: 1, run: (*conn).unwatch},
+		{name: "exec", arity: 1, flags: notQueued | batched, handle: (*conn).handleExec},
+		{name: "discard", arity: 1, flags: notQueued, run: (*conn).handleDiscard},
+		{name: "watch", arity: -2, flags: notQueued, run: (*conn).handleWatch},
+		{name: "unwatch", arity: 1, run: (*conn).handleUnwatch},
 	}
 }
 
-// multi is an open MULTI block.
-type multi struct {
+// multiState is an open MULTI block.
+type multiState struct {
 	queued []request
 	held   int
 	failed bool // a command was rejected
 }
 
-// watches are the conditions of the next EXEC.
-type watches struct {
-	keys   []session.Watch
+// watchedKeys are the conditions of the next EXEC.
+type watchedKeys struct {
+	keys   []session.WatchedKey
 	held   int
 	failed bool // EXEC must not run without a condition that the client requested
 }
@@ -37,29 +37,30 @@ const watchOverhead = 128
 
 func (c *conn) beginMulti(r request) {
 	if c.multi != nil {
-		c.respond(r, keyspace.Reply{}, keyspace.Error("ERR MULTI calls can not be nested"))
+		c.respondInOrder(r, keyspace.Reply{}, keyspace.Error("ERR MULTI calls can not be nested"))
 		return
 	}
-	c.multi = &multi{}
-	c.respond(r, keyspace.OK(), nil)
+	c.multi = &multiState{}
+	c.respondInOrder(r, keyspace.OK(), nil)
 }
 
-func (c *conn) queue(r request) {
+func (c *conn) queueInMulti(r request) {
 	switch {
 	case c.multi.failed:
 		c.account.release(r.held)
 	case r.held == 0: // see resp.Reader.admit
-		c.reject(r, resp.ErrBuffersFull)
+		c.rejectCommand(r, resp.ErrBuffersFull)
 		return
 	default:
 		c.multi.queued = append(c.multi.queued, r)
 		c.multi.held += r.held
 	}
-	c.respond(request{}, keyspace.Status("QUEUED"), nil)
+	c.respondInOrder(request{}, keyspace.Status("QUEUED"), nil)
 }
 
-// reject responds to a command that was neither executed nor queued, and fails the transaction that it belongs to.
-func (c *conn) reject(r request, err error) {
+// rejectCommand responds to a command that was neither executed nor queued, and fails the transaction that it belongs
+// to.
+func (c *conn) rejectCommand(r request, err error) {
 	switch {
 	case c.keyspace == nil:
 	case r.command != nil && r.command.name == "exec":
@@ -67,26 +68,26 @@ func (c *conn) reject(r request, err error) {
 		err = keyspace.Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(err.Error(), "ERR "))
 	case c.multi != nil:
 		c.account.release(c.multi.held)
-		c.multi = &multi{failed: true}
+		c.multi = &multiState{failed: true}
 	case r.command != nil && r.command.name == "watch" && !strings.HasPrefix(err.Error(), "ERR "):
 		c.watches.failed = true
 	}
-	c.respond(r, keyspace.Reply{}, err)
+	c.respondInOrder(r, keyspace.Reply{}, err)
 }
 
-func (c *conn) exec(r request) {
+func (c *conn) handleExec(r request) {
 	if c.multi == nil {
-		c.respond(r, keyspace.Reply{}, keyspace.Error("ERR EXEC without MULTI"))
+		c.respondInOrder(r, keyspace.Reply{}, keyspace.Error("ERR EXEC without MULTI"))
 		return
 	}
 	if c.multi.failed || c.watches.failed {
 		c.endTransaction()
-		c.respond(r, keyspace.Reply{}, keyspace.Error("EXECABORT Transaction discarded because of previous errors."))
+		c.respondInOrder(r, keyspace.Reply{}, keyspace.Error("EXECABORT Transaction discarded because of previous errors."))
 		return
 	}
 	queued, t := c.multi.queued, session.Transaction{Watches: c.watches.keys}
 	r.held += c.multi.held + c.watches.held
-	c.multi, c.watches = nil, watches{}
+	c.multi, c.watches = nil, watchedKeys{}
 	db, local := c.client.db, false
 	for i := range queued {
 		q := &queued[i]
@@ -98,13 +99,13 @@ func (c *conn) exec(r request) {
 			}
 		}
 	}
-	c.addJob(job{request: r, kind: jobExec, queued: queued}, t)
+	c.addJob(replyJob{request: r, kind: jobExec, queued: queued}, t)
 	if local {
 		c.executeBatch()
 	}
 }
 
-func (c *conn) discard(request) (keyspace.Reply, error) {
+func (c *conn) handleDiscard(request) (keyspace.Reply, error) {
 	if c.multi == nil {
 		return keyspace.Reply{}, keyspace.Error("ERR DISCARD without MULTI")
 	}
@@ -117,10 +118,10 @@ func (c *conn) endTransaction() {
 		c.account.release(c.multi.held)
 	}
 	c.account.release(c.watches.held)
-	c.multi, c.watches = nil, watches{}
+	c.multi, c.watches = nil, watchedKeys{}
 }
 
-func (c *conn) watch(r request) (keyspace.Reply, error) {
+func (c *conn) handleWatch(r request) (keyspace.Reply, error) {
 	if c.multi != nil {
 		return keyspace.Reply{}, keyspace.Error("ERR WATCH inside MULTI is not allowed")
 	}
@@ -136,7 +137,7 @@ func (c *conn) watch(r request) (keyspace.Reply, error) {
 	return keyspace.OK(), err
 }
 
-func (c *conn) unwatch(request) (keyspace.Reply, error) {
+func (c *conn) handleUnwatch(request) (keyspace.Reply, error) {
 	c.endTransaction()
 	return keyspace.OK(), nil
 }

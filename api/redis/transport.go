@@ -32,7 +32,7 @@ var largeChunks = sync.Pool{New: func() any { return new([largeChunk]byte) }}
 type transport struct {
 	raw          *connlimit.Conn
 	socket       net.Conn // raw, or TLS over it
-	account      *account
+	account      *memoryAccount
 	writeTimeout time.Duration
 	writeBy      time.Time // replaces writeTimeout if set
 
@@ -46,16 +46,16 @@ type transport struct {
 	stallDone chan struct{}
 }
 
-// wake makes the current or next read return early.
-func (t *transport) wake() {
+// interruptRead makes the current or next read return early.
+func (t *transport) interruptRead() {
 	t.woken.Store(true)
 	t.raw.SetReadDeadline(time.Unix(1, 0))
 }
 
 func (t *transport) abort() { _ = t.raw.Close() }
 
-// receive reads from the socket once. It returns 0 after the deadline, a wake or an error.
-func (t *transport) receive(p []byte, deadline time.Time) int {
+// readSocket reads from the socket once. It returns 0 after the deadline, a wake or an error.
+func (t *transport) readSocket(p []byte, deadline time.Time) int {
 	t.raw.SetReadDeadline(deadline)
 	if t.readErr != nil || t.woken.Swap(false) { // checked after setting the deadline, which undoes that of wake
 		return 0
@@ -74,7 +74,7 @@ func (t *transport) readAhead(scratch []byte, deadline time.Time) bool {
 	if !t.account.reserve(unused, buffering) {
 		return false
 	}
-	if n := t.receive(scratch, deadline); n > 0 {
+	if n := t.readSocket(scratch, deadline); n > 0 {
 		t.ahead = append(t.ahead, bytes.Clone(scratch[:n]))
 		unused -= n + chunkOverhead
 	}
@@ -88,8 +88,8 @@ func (t *transport) readLargeChunk(deadline time.Time) bool {
 	return t.readAhead(scratch[:], deadline)
 }
 
-// take moves data that was read ahead to p.
-func (t *transport) take(p []byte) int {
+// takeBuffered moves data that was read ahead to p.
+func (t *transport) takeBuffered(p []byte) int {
 	if len(t.ahead) == 0 {
 		t.ahead = nil
 		return 0
@@ -106,9 +106,9 @@ func (t *transport) take(p []byte) int {
 // read returns the next input, or 0 as receive does.
 func (t *transport) read(p []byte, deadline time.Time) int {
 	if len(t.ahead) > 0 || t.streaming && t.readLargeChunk(deadline) {
-		return t.take(p)
+		return t.takeBuffered(p)
 	}
-	return t.receive(p, deadline)
+	return t.readSocket(p, deadline)
 }
 
 // Write implements io.Writer. Its first error is final.
@@ -131,9 +131,9 @@ func (t *transport) Write(p []byte) (n int, _ error) {
 	n, t.writeErr = t.socket.Write(p)
 	t.writing.Store(false)
 	if !t.stall.Stop() {
-		t.wake()
+		t.interruptRead()
 		<-t.stallDone
-		t.wake() // in case the read-ahead consumed another goroutine's wake
+		t.interruptRead() // in case the read-ahead consumed another goroutine's wake
 	}
 	return n, t.writeErr
 }
@@ -145,8 +145,8 @@ func (t *transport) readWhileWriting() {
 	t.stallDone <- struct{}{}
 }
 
-// linger lets the last replies arrive: closing a socket with unread input would reset it and discard them.
-func (t *transport) linger() {
+// lingerBeforeClose lets the last replies arrive: closing a socket with unread input would reset it and discard them.
+func (t *transport) lingerBeforeClose() {
 	half, ok := t.raw.Conn.(interface{ CloseWrite() error })
 	if !ok || t.writeErr != nil || t.readErr != nil {
 		return

@@ -35,9 +35,9 @@ var unsupportedCommands = strings.Fields(`
 // modulePrefixes start the command names of the modules that are distributed with Redis 8.
 var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk", "ts"}
 
-// IsUnsupported reports whether Hydrastore lacks a command that Redis names in INFO commandstats, such as
+// IsUnsupportedCommand reports whether Hydrastore lacks a command that Redis names in INFO commandstats, such as
 // "client|kill".
-func IsUnsupported(name string) bool {
+func IsUnsupportedCommand(name string) bool {
 	parent, _, _ := strings.Cut(name, "|")
 	return slices.Contains(unsupportedCommands, name) || slices.Contains(unsupportedCommands, parent) ||
 		strings.Contains(name, ".")
@@ -46,13 +46,13 @@ func IsUnsupported(name string) bool {
 // maxEchoBytes bounds the client's text in an error, as in Redis.
 const maxEchoBytes = 128
 
-func unknownCommand(words []string) error {
-	name := keyword(words[0])
+func errUnknownCommand(words []string) error {
+	name := lowerASCII(words[0])
 	if slices.Contains(unsupportedCommands, name) {
-		return unsupportedError(displayName(name))
+		return unsupportedError(commandDisplayName(name))
 	}
 	if module, _, ok := strings.Cut(name, "."); ok && slices.Contains(modulePrefixes, module) {
-		return unsupportedError(displayName(module) + ".*")
+		return unsupportedError(commandDisplayName(module) + ".*")
 	}
 	message, args := "ERR unknown command '"+truncate(words[0], maxEchoBytes)+"'", ""
 	for i := 1; i < len(words) && len(args) < maxEchoBytes; i++ {
@@ -64,9 +64,9 @@ func unknownCommand(words []string) error {
 	return keyspace.Error(message)
 }
 
-func unknownSubcommand(parent, word string) error {
-	if name := parent + "|" + keyword(word); slices.Contains(unsupportedCommands, name) {
-		return unsupportedError(displayName(name))
+func errUnknownSubcommand(parent, word string) error {
+	if name := parent + "|" + lowerASCII(word); slices.Contains(unsupportedCommands, name) {
+		return unsupportedError(commandDisplayName(name))
 	}
-	return keyspace.UnknownSubcommand(parent, word)
+	return keyspace.UnknownSubcommandError(parent, word)
 }

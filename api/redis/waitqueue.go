@@ -16,8 +16,8 @@ type waitKey struct {
 	valueType keyspace.Type
 }
 
-// waiter is a client in a blocking pop.
-type waiter struct {
+// popWaiter is a client in a blocking pop.
+type popWaiter struct {
 	transport *transport
 	keys      []waitKey
 	deadline  time.Time   // zero = none
@@ -32,10 +32,10 @@ type waiter struct {
 // leaves signals the next.
 type waitQueues struct {
 	mu     sync.Mutex
-	queues map[waitKey][]*waiter
+	queues map[waitKey][]*popWaiter
 }
 
-func (q *waitQueues) enter(w *waiter) {
+func (q *waitQueues) addWaiter(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	w.parked = false
@@ -44,18 +44,18 @@ func (q *waitQueues) enter(w *waiter) {
 	}
 }
 
-// behindParked reports whether a parked waiter is first in one of w's queues.
-func (q *waitQueues) behindParked(w *waiter) bool {
+// isBehindParkedWaiter reports whether a parked waiter is first in one of w's queues.
+func (q *waitQueues) isBehindParkedWaiter(w *popWaiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.ContainsFunc(w.keys, func(key waitKey) bool { return q.queues[key][0].parked })
 }
 
-// yield delays a new waiter while earlier ones have their turn. Clients that have not found a list empty do not wait
-// for each other, so pops from a long list run concurrently.
-func (q *waitQueues) yield(ctx context.Context, w *waiter) {
+// awaitTurn delays a new waiter while earlier ones have their turn. Clients that have not found a list empty do not
+// wait for each other, so pops from a long list run concurrently.
+func (q *waitQueues) awaitTurn(ctx context.Context, w *popWaiter) {
 	for _, key := range w.keys {
-		for retry := q.currentRetry(key); retry != nil; retry = q.currentRetry(key) {
+		for retry := q.headRetrySignal(key); retry != nil; retry = q.headRetrySignal(key) {
 			select {
 			case <-retry:
 			case <-ctx.Done():
@@ -65,32 +65,32 @@ func (q *waitQueues) yield(ctx context.Context, w *waiter) {
 	}
 }
 
-func (q *waitQueues) currentRetry(key waitKey) <-chan struct{} {
+func (q *waitQueues) headRetrySignal(key waitKey) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.queues[key][0].retry
 }
 
-// park records an attempt that found nothing.
-func (q *waitQueues) park(w *waiter) {
+// parkWaiter records an attempt that found nothing.
+func (q *waitQueues) parkWaiter(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if w.parked = true; !w.signaled.Load() {
-		w.endTurn()
+		w.finishPopAttempt()
 	}
 }
 
-func (w *waiter) endTurn() {
+func (w *popWaiter) finishPopAttempt() {
 	if w.retry != nil {
 		close(w.retry)
 		w.retry = nil
 	}
 }
 
-func (q *waitQueues) leave(w *waiter) {
+func (q *waitQueues) removeWaiter(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	w.endTurn()
+	w.finishPopAttempt()
 	for _, key := range w.keys {
 		i := slices.Index(q.queues[key], w)
 		if q.queues[key] = slices.Delete(q.queues[key], i, i+1); len(q.queues[key]) == 0 {
@@ -101,12 +101,12 @@ func (q *waitQueues) leave(w *waiter) {
 	}
 }
 
-func (w *waiter) signal() {
+func (w *popWaiter) signal() {
 	if w.parked && w.retry == nil {
 		w.retry = make(chan struct{})
 	}
 	if !w.signaled.Swap(true) {
-		w.transport.wake()
+		w.transport.interruptRead()
 	}
 }
 

@@ -17,7 +17,7 @@ func (h *Handler) listApplications(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, meta, apiv1.FromApplications(all))
+	return h.writeOK(c, &call, meta, apiv1.FromApplications(all))
 }
 
 func (h *Handler) createApplication(c echo.Context, call session.Call) error {
@@ -38,7 +38,7 @@ func (h *Handler) getApplication(c echo.Context, call session.Call, name string)
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, meta, apiv1.FromApplication(a))
+	return h.writeOK(c, &call, meta, apiv1.FromApplication(a))
 }
 
 func (h *Handler) updateApplication(c echo.Context, call session.Call, name string) error {
@@ -54,7 +54,7 @@ func (h *Handler) updateApplication(c echo.Context, call session.Call, name stri
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, meta, apiv1.FromApplication(a))
+	return h.writeOK(c, &call, meta, apiv1.FromApplication(a))
 }
 
 func (h *Handler) deleteApplication(c echo.Context, call session.Call, name string) error {
@@ -62,7 +62,7 @@ func (h *Handler) deleteApplication(c echo.Context, call session.Call, name stri
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, revoked.Meta, apiv1.FromRevoked(revoked))
+	return h.writeOK(c, &call, revoked.Meta, apiv1.FromRevokeResult(revoked))
 }
 
 func (h *Handler) issueApplicationKey(c echo.Context, call session.Call, name string) error {
@@ -73,15 +73,15 @@ func (h *Handler) issueApplicationKey(c echo.Context, call session.Call, name st
 	return h.writeIssuedApplication(c, &call, issued)
 }
 
-func (h *Handler) writeIssuedApplication(c echo.Context, call *session.Call, a session.NewApplication) error {
-	setMeta(c, call, a.Meta)
-	a.Address = h.redisAddress(c, a)
+func (h *Handler) writeIssuedApplication(c echo.Context, call *session.Call, a session.ApplicationWithKey) error {
+	setMetaHeaders(c, call, a.Meta)
+	a.Address = h.redisURL(c, a)
 	return h.writeJSON(c, http.StatusCreated, apiv1.FromIssuedApplication(a))
 }
 
-// redisAddress returns the URL for an application's session library; "" if the Redis protocol is off. It uses the host
+// redisURL returns the URL for an application's session library; "" if the Redis protocol is off. It uses the host
 // of the request, which the caller can reach.
-func (h *Handler) redisAddress(c echo.Context, a session.NewApplication) string {
+func (h *Handler) redisURL(c echo.Context, a session.ApplicationWithKey) string {
 	if h.RedisPort == 0 {
 		return ""
 	}

@@ -30,7 +30,7 @@ func (h *Handler) backup(c echo.Context, call session.Call) error {
 		return nil
 	}
 	to := &deadlineWriter{c.Response(), http.NewResponseController(c.Response()), h.WriteTimeout}
-	if err := backup.Save(to); err != nil {
+	if err := backup.WriteBackup(to); err != nil {
 		panic(http.ErrAbortHandler) // a truncated file must not look complete
 	}
 	return nil
@@ -80,7 +80,7 @@ func (h *Handler) restore(c echo.Context, call session.Call, p apiv1.RestorePara
 		_, _ = io.Copy(io.Discard, file) // a client that is still sending would miss the response
 		return err
 	}
-	return h.respond(c, &call, restored.Meta, apiv1.FromRestored(restored))
+	return h.writeOK(c, &call, restored.Meta, apiv1.FromRestoreResult(restored))
 }
 
 // deadlineReader extends the read deadline before each read.

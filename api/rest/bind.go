@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// binder parses the parameters of one request. err holds the first error; values read after it are meaningless.
-type binder struct {
+// paramBinder parses the parameters of one request. err holds the first error; values read after it are meaningless.
+type paramBinder struct {
 	request *http.Request
 	context echo.Context
 	query   []parameter
@@ -27,30 +27,30 @@ type binder struct {
 type parameter struct{ name, value string }
 
 // bind rejects unknown, duplicate and empty query parameters. An ignored misspelled filter would select everything.
-func bind(c echo.Context, known ...string) binder {
-	b := binder{request: c.Request(), context: c}
-	b.readQuery(known)
+func bind(c echo.Context, knownParams ...string) paramBinder {
+	b := paramBinder{request: c.Request(), context: c}
+	b.readQuery(knownParams)
 	return b
 }
 
 // bindKnown is bind for health checks and ignores unknown parameters. Some load balancers add their own, and a 400
 // would take the node out of service.
-func bindKnown(c echo.Context, known ...string) binder {
-	b := binder{request: c.Request(), context: c, unknownIgnored: true}
-	b.readQuery(known)
+func bindKnown(c echo.Context, knownParams ...string) paramBinder {
+	b := paramBinder{request: c.Request(), context: c, unknownIgnored: true}
+	b.readQuery(knownParams)
 	return b
 }
 
-func (b *binder) readQuery(known []string) {
+func (b *paramBinder) readQuery(known []string) {
 	for rest := b.request.URL.RawQuery; rest != "" && b.err == nil; {
 		var pair string
 		pair, rest, _ = strings.Cut(rest, "&")
-		b.add(pair, known)
+		b.addQueryPair(pair, known)
 	}
 }
 
-// add parses one name=value pair. It avoids url.ParseQuery, which allocates a map and a slice per parameter.
-func (b *binder) add(pair string, known []string) {
+// addQueryPair parses one name=value pair. It avoids url.ParseQuery, which allocates a map and a slice per parameter.
+func (b *paramBinder) addQueryPair(pair string, known []string) {
 	name, value, _ := strings.Cut(pair, "=")
 	name, nameErr := url.QueryUnescape(name)
 	value, valueErr := url.QueryUnescape(value)
@@ -58,17 +58,17 @@ func (b *binder) add(pair string, known []string) {
 		return
 	}
 	if nameErr != nil || valueErr != nil || strings.Contains(pair, ";") {
-		b.fail(session.Invalid("query",
+		b.recordError(session.Invalid("query",
 			"the query is not well-formed: every parameter is name=value with percent-escapes, joined by '&'"))
 		return
 	}
 	if err := checkQueryParameter(name, value, known); err != nil {
-		b.fail(err)
+		b.recordError(err)
 		return
 	}
 	for _, earlier := range b.query {
 		if earlier.name == name {
-			b.fail(session.Invalid(name, "given more than once"))
+			b.recordError(session.Invalid(name, "given more than once"))
 		}
 	}
 	b.query = append(b.query, parameter{name, value})
@@ -77,7 +77,7 @@ func (b *binder) add(pair string, known []string) {
 func checkQueryParameter(name, value string, known []string) *session.Error {
 	switch {
 	case !slices.Contains(known, name):
-		return session.Invalid(fieldName(name), "unknown query parameter; this route takes %s", joinNames(known))
+		return session.Invalid(sanitizeFieldName(name), "unknown query parameter; this route takes %s", joinNames(known))
 	case value == "":
 		return session.Invalid(name, "is empty: leave it out or give it a value")
 	case !utf8.ValidString(value):
@@ -86,41 +86,41 @@ func checkQueryParameter(name, value string, known []string) *session.Error {
 	return nil
 }
 
-func (b *binder) path(name string) string {
+func (b *paramBinder) path(name string) string {
 	value := b.context.Param(name)
 	if b.request.URL.RawPath != "" { // the router matched the escaped path, so the parameter is escaped too
 		unescaped, err := url.PathUnescape(value)
 		if err != nil {
-			b.fail(session.Invalid(name, "has a wrong percent-escape"))
+			b.recordError(session.Invalid(name, "has a wrong percent-escape"))
 		}
 		value = unescaped
 	}
 	if value == "" || !utf8.ValidString(value) {
-		b.fail(session.Invalid(name, "must be valid UTF-8 and not empty"))
+		b.recordError(session.Invalid(name, "must be valid UTF-8 and not empty"))
 	}
 	return value
 }
 
 // queryString stores a string parameter in to; "" if it is absent. oneOf lists the values of an enumeration.
-func queryString[S ~string](b *binder, to *S, name string, oneOf ...string) {
-	value, given := b.lookup(name)
+func queryString[S ~string](b *paramBinder, to *S, name string, oneOf ...string) {
+	value, given := b.lookupQuery(name)
 	if given && len(oneOf) > 0 && !slices.Contains(oneOf, value) {
-		b.fail(session.Invalid(name, "must be %s", joinNames(oneOf)))
+		b.recordError(session.Invalid(name, "must be %s", joinNames(oneOf)))
 	}
 	*to = S(value)
 }
 
-func (b *binder) queryBoolean(name string) bool {
+func (b *paramBinder) queryBoolean(name string) bool {
 	var value string
 	queryString(b, &value, name)
 	if value != "" && value != "true" && value != "false" {
-		b.fail(session.Invalid(name, "must be true or false"))
+		b.recordError(session.Invalid(name, "must be true or false"))
 	}
 	return value == "true"
 }
 
-func (b *binder) queryOptionalBoolean(name string) *bool {
-	if _, given := b.lookup(name); !given {
+func (b *paramBinder) queryOptionalBoolean(name string) *bool {
+	if _, given := b.lookupQuery(name); !given {
 		return nil
 	}
 	return new(b.queryBoolean(name))
@@ -129,14 +129,14 @@ func (b *binder) queryOptionalBoolean(name string) *bool {
 // queryInteger parses an integer within the bounds from openapi.yaml.
 //
 //nolint:unparam // the only such parameter today is limit
-func (b *binder) queryInteger(name string, minimum, limit int) int {
-	value, given := b.lookup(name)
+func (b *paramBinder) queryInteger(name string, minimum, maximum int) int {
+	value, given := b.lookupQuery(name)
 	if !given {
 		return 0
 	}
 	number, err := strconv.ParseInt(value, 10, 64)
-	if err != nil || number < int64(minimum) || number > int64(limit) || value[0] == '+' {
-		b.fail(session.Invalid(name, "must be a whole number between %d and %d", minimum, limit))
+	if err != nil || number < int64(minimum) || number > int64(maximum) || value[0] == '+' {
+		b.recordError(session.Invalid(name, "must be a whole number between %d and %d", minimum, maximum))
 	}
 	return int(number)
 }
@@ -144,20 +144,20 @@ func (b *binder) queryInteger(name string, minimum, limit int) int {
 // querySeconds parses a number of seconds within the bounds from openapi.yaml.
 //
 //nolint:unparam // all parameters have the same least value today
-func (b *binder) querySeconds(name string, minimum, limit float64) apiv1.Seconds {
-	value, given := b.lookup(name)
+func (b *paramBinder) querySeconds(name string, minimum, maximum float64) apiv1.Seconds {
+	value, given := b.lookupQuery(name)
 	if !given {
 		return 0
 	}
 	seconds, err := strconv.ParseFloat(value, 64)
 	plain := strings.Trim(value, "0123456789.") == "" // no hex, exponent, sign, infinity
-	if err != nil || !plain || seconds < minimum || seconds > limit {
-		b.fail(session.Invalid(name, "must be a number of seconds between %g and %.0f", minimum, limit))
+	if err != nil || !plain || seconds < minimum || seconds > maximum {
+		b.recordError(session.Invalid(name, "must be a number of seconds between %g and %.0f", minimum, maximum))
 	}
 	return apiv1.RoundSeconds(seconds)
 }
 
-func (b *binder) lookup(name string) (string, bool) {
+func (b *paramBinder) lookupQuery(name string) (string, bool) {
 	if b.err != nil {
 		return "", false
 	}
@@ -178,14 +178,14 @@ var canonicalHeaders = map[string]string{
 	"Idempotency-Key":       "Idempotency-Key",
 }
 
-func (b *binder) header(name string) string {
+func (b *paramBinder) header(name string) string {
 	if value := b.optionalHeader(name); value != nil {
 		return *value
 	}
 	return ""
 }
 
-func (b *binder) optionalHeader(name string) *string {
+func (b *paramBinder) optionalHeader(name string) *string {
 	canonical, known := canonicalHeaders[name]
 	if !known {
 		canonical = http.CanonicalHeaderKey(name)
@@ -195,12 +195,12 @@ func (b *binder) optionalHeader(name string) *string {
 	case len(values) == 0:
 		return nil
 	case len(values) > 1:
-		b.fail(session.Invalid(name, "given %d times, may be given once", len(values)))
+		b.recordError(session.Invalid(name, "given %d times, may be given once", len(values)))
 	}
 	return &values[0]
 }
 
-func (b *binder) fail(err *session.Error) {
+func (b *paramBinder) recordError(err *session.Error) {
 	if b.err == nil {
 		b.err = err
 	}
@@ -213,8 +213,8 @@ func joinNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// fieldName sanitizes and truncates a client-supplied name for an error response.
-func fieldName(name string) string {
+// sanitizeFieldName sanitizes and truncates a client-supplied name for an error response.
+func sanitizeFieldName(name string) string {
 	const maxLen = 64
 	name = strings.ToValidUTF8(name, "�")
 	if len(name) > maxLen {

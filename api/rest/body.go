@@ -55,12 +55,12 @@ func (h *Handler) readBody(c echo.Context, limit int64, model any) error {
 	if err := checkMediaType(c.Request()); err != nil {
 		return err
 	}
-	buffer := h.Budget.Buffer()
-	defer h.Budget.Recycle(buffer)
-	if err := httpx.ReadAll(c.Request(), buffer, limit); err != nil {
+	buffer := h.Budget.GetBuffer()
+	defer h.Budget.PutBuffer(buffer)
+	if err := httpx.ReadBody(c.Request(), buffer, limit); err != nil {
 		return err
 	}
-	return decode(*buffer, model)
+	return decodeModel(*buffer, model)
 }
 
 // checkMediaType requires uncompressed JSON in UTF-8. This also blocks cross-site HTML forms.

@@ -26,15 +26,15 @@ var subjectHeaders = [...]string{"Hydrastore-Session", "Hydrastore-Client-Ip", "
 // call returns the caller's key and address, for routes that do not accept subject headers.
 func (h *Handler) call(c echo.Context) (session.Call, error) {
 	for _, name := range subjectHeaders {
-		if err := rejectHeader(c, name); err != nil {
+		if err := rejectSubjectHeader(c, name); err != nil {
 			return session.Call{}, err
 		}
 	}
-	return h.ownCall(c)
+	return h.parseCallerKey(c)
 }
 
-// rejectHeader returns an error if the request carries the named subject header.
-func rejectHeader(c echo.Context, name string) error {
+// rejectSubjectHeader returns an error if the request carries the named subject header.
+func rejectSubjectHeader(c echo.Context, name string) error {
 	if _, given := c.Request().Header[name]; given {
 		return session.Invalid(strings.Replace(name, "-Ip", "-IP", 1), "is accepted only on the /v1/session routes")
 	}
@@ -46,20 +46,20 @@ type subject struct{ session, clientIP, userAgent *string }
 
 // subjectCall is call for the /v1/session routes, where a service may act on behalf of its user.
 func (h *Handler) subjectCall(c echo.Context, s subject) (session.Call, error) {
-	call, err := h.ownCall(c)
+	call, err := h.parseCallerKey(c)
 	if err != nil {
 		return call, err
 	}
-	call.Subject, err = s.presented()
+	call.Subject, err = s.toPresented()
 	return call, err
 }
 
 // callerCall reads the caller's key from the Authorization header or, failing that, from the cookie.
-func (h *Handler) ownCall(c echo.Context) (session.Call, error) {
+func (h *Handler) parseCallerKey(c echo.Context) (session.Call, error) {
 	r := c.Request()
 	call := session.Call{Operator: h.Operator, UserAgent: session.TruncateUserAgent(r.UserAgent())}
-	call.Address = h.Addresses.Client(r)
-	text, presented, err := httpx.Bearer(r.Header)
+	call.Address = h.Addresses.ClientAddr(r)
+	text, presented, err := httpx.BearerToken(r.Header)
 	if err != nil {
 		return call, err
 	}
@@ -77,13 +77,13 @@ func (h *Handler) ownCall(c echo.Context) (session.Call, error) {
 	return call, nil
 }
 
-// AttributeAuthError finds out which credential failed when a service's request has two: its own key, and its user's
+// ClassifyAuthError finds out which credential failed when a service's request has two: its own key, and its user's
 // key or password. A service that mistook its own failure for its user's would log all users out.
-func (h *Handler) AttributeAuthError(c echo.Context, err error) error {
+func (h *Handler) ClassifyAuthError(c echo.Context, err error) error {
 	if session.CodeOf(err) != session.CodeUnauthenticated {
 		return err
 	}
-	call, failure := h.ownCall(c)
+	call, failure := h.parseCallerKey(c)
 	if failure == nil && !call.Operator {
 		call.Consistency = session.Local
 		_, failure = h.Service.Identify(c.Request().Context(), call)
@@ -100,7 +100,7 @@ func (h *Handler) AttributeAuthError(c echo.Context, err error) error {
 		if c.Request().Header.Get(echo.HeaderAuthorization) == "" {
 			return session.ErrCallerKeyMissing()
 		}
-		return session.ErrCaller()
+		return session.ErrCallerUnauthenticated()
 	}
 	return failure // cannot tell which credential failed
 }
@@ -118,7 +118,7 @@ func errMalformedKey(field string) error {
 	return &malformedKeyError{err}
 }
 
-func (s subject) presented() (*session.Presented, error) {
+func (s subject) toPresented() (*session.PresentedKey, error) {
 	if s.session == nil {
 		switch {
 		case s.clientIP != nil:
@@ -128,7 +128,7 @@ func (s subject) presented() (*session.Presented, error) {
 		}
 		return nil, nil
 	}
-	presented := &session.Presented{}
+	presented := &session.PresentedKey{}
 	if s.clientIP != nil {
 		address, err := parseAddress(headerClientIP, *s.clientIP)
 		if err != nil {
@@ -147,12 +147,12 @@ func (s subject) presented() (*session.Presented, error) {
 	return presented, nil
 }
 
-// unknownKey returns a well-formed key that matches no session. It replaces a malformed key when the service must still
+// randomKey returns a well-formed key that matches no session. It replaces a malformed key when the service must still
 // authorize the caller.
-func unknownKey() (session.Key, error) { return session.NewKey(rand.Reader) }
+func randomKey() (session.Key, error) { return session.NewKey(rand.Reader) }
 
-// optionalAddress parses a query parameter; "" gives the zero Addr.
-func optionalAddress(field, text string) (netip.Addr, error) {
+// parseOptionalAddress parses a query parameter; "" gives the zero Addr.
+func parseOptionalAddress(field, text string) (netip.Addr, error) {
 	if text == "" {
 		return netip.Addr{}, nil
 	}
@@ -175,7 +175,7 @@ func setConsistency(call *session.Call, consistency apiv1.Consistency, minIndex 
 	if minIndex != "" && !isIndexToken(minIndex) {
 		return session.Invalid("min_index", "must be the value of a Hydrastore-Index header: <history>:<index>")
 	}
-	call.MinIndex = session.IndexToken(minIndex)
+	call.MinIndex = session.LogPosition(minIndex)
 	return nil
 }
 

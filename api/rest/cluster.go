@@ -22,7 +22,7 @@ func (h *Handler) activity(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, activity.Meta, apiv1.FromActivity(activity))
+	return h.writeOK(c, &call, activity.Meta, apiv1.FromActivity(activity))
 }
 
 func (h *Handler) addMember(c echo.Context, call session.Call) error {
@@ -34,7 +34,7 @@ func (h *Handler) addMember(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return noContent(c, &call, meta)
+	return writeNoContent(c, &call, meta)
 }
 
 func (h *Handler) removeMember(c echo.Context, call session.Call, id string) error {
@@ -42,7 +42,7 @@ func (h *Handler) removeMember(c echo.Context, call session.Call, id string) err
 	if err != nil {
 		return err
 	}
-	return noContent(c, &call, meta)
+	return writeNoContent(c, &call, meta)
 }
 
 func (h *Handler) transferLeadership(c echo.Context, call session.Call) (err error) {
@@ -56,7 +56,7 @@ func (h *Handler) transferLeadership(c echo.Context, call session.Call) (err err
 	if err != nil {
 		return err
 	}
-	return noContent(c, &call, meta)
+	return writeNoContent(c, &call, meta)
 }
 
 func (h *Handler) reseal(c echo.Context, call session.Call, p apiv1.ResealParams) error {
@@ -64,7 +64,7 @@ func (h *Handler) reseal(c echo.Context, call session.Call, p apiv1.ResealParams
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, resealed.Meta, apiv1.FromResealed(resealed))
+	return h.writeOK(c, &call, resealed.Meta, apiv1.FromResealResult(resealed))
 }
 
 func (h *Handler) getMigration(c echo.Context, call session.Call) error {
@@ -72,7 +72,7 @@ func (h *Handler) getMigration(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, migration.Meta, apiv1.FromMigration(migration))
+	return h.writeOK(c, &call, migration.Meta, apiv1.FromMigration(migration))
 }
 
 func (h *Handler) stepMigration(c echo.Context, call session.Call) error {
@@ -84,5 +84,5 @@ func (h *Handler) stepMigration(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, migration.Meta, apiv1.FromMigration(migration))
+	return h.writeOK(c, &call, migration.Meta, apiv1.FromMigration(migration))
 }

@@ -15,16 +15,16 @@ func parseIfMatch(header *string) (*uint64, error) {
 	}
 	text := *header
 	if len(text) < 2 || text[0] != '"' || text[len(text)-1] != '"' {
-		return nil, errIfMatch()
+		return nil, errInvalidIfMatch()
 	}
 	version, err := strconv.ParseUint(text[1:len(text)-1], 10, 64)
 	if err != nil {
-		return nil, errIfMatch()
+		return nil, errInvalidIfMatch()
 	}
 	return &version, nil
 }
 
-func errIfMatch() error {
+func errInvalidIfMatch() error {
 	return session.Invalid("If-Match", `must be one ETag from a response, like "4711" with the quotes, or *`)
 }
 
@@ -45,8 +45,8 @@ func parseIdempotencyKey(header *string) (string, error) {
 	return key, nil
 }
 
-// readConditional is readJSON for a change with an If-Match header. version is nil if the change is unconditional.
-func readConditional[M any](
+// readConditionalJSON is readJSON for a change with an If-Match header. version is nil if the change is unconditional.
+func readConditionalJSON[M any](
 	h *Handler, c echo.Context, call session.Call, ifMatch *string,
 ) (model M, version *uint64, err error) {
 	if model, err = readJSON[M](h, c, call); err == nil {

@@ -29,7 +29,7 @@ func (h *Handler) check(c echo.Context, call session.Call, p apiv1.CheckParams) 
 	if err != nil {
 		return err
 	}
-	return h.writeChecked(c, &call, &checked)
+	return h.writeCheckResult(c, &call, &checked)
 }
 
 func (h *Handler) touch(c echo.Context, call session.Call) error {
@@ -37,7 +37,7 @@ func (h *Handler) touch(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeChecked(c, &call, &checked)
+	return h.writeCheckResult(c, &call, &checked)
 }
 
 func (h *Handler) rotate(c echo.Context, call session.Call) error {
@@ -45,7 +45,7 @@ func (h *Handler) rotate(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeRotated(c, &call, &issued)
+	return h.writeRotatedKey(c, &call, &issued)
 }
 
 func (h *Handler) reauthenticate(c echo.Context, call session.Call) error {
@@ -57,15 +57,15 @@ func (h *Handler) reauthenticate(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeRotated(c, &call, &issued)
+	return h.writeRotatedKey(c, &call, &issued)
 }
 
-// writeRotated writes a session's new key. If the old key came in a cookie, it also replaces the cookie.
-func (h *Handler) writeRotated(c echo.Context, call *session.Call, issued *session.Issued) error {
+// writeRotatedKey writes a session's new key. If the old key came in a cookie, it also replaces the cookie.
+func (h *Handler) writeRotatedKey(c echo.Context, call *session.Call, issued *session.IssuedSession) error {
 	if _, asHeader := c.Request().Header[echo.HeaderAuthorization]; !asHeader && call.Subject == nil {
 		h.Cookies.Issue(c.Response().Header(), c.Request(), issued)
 	}
-	return h.writeIssued(c, call, http.StatusOK, issued)
+	return h.writeIssuedSession(c, call, http.StatusOK, issued)
 }
 
 // delegate sets no cookie: the key is for a program, and the browser keeps its own.
@@ -78,22 +78,26 @@ func (h *Handler) delegate(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeIssued(c, &call, http.StatusCreated, &issued)
+	return h.writeIssuedSession(c, &call, http.StatusCreated, &issued)
 }
 
 func (h *Handler) patchAttributes(c echo.Context, call session.Call, p apiv1.PatchAttributesParams) error {
-	return h.patch(c, call, p.IfMatch, h.Service.PatchAttributes)
+	return h.applyAttributePatch(c, call, p.IfMatch, h.Service.PatchAttributes)
 }
 
 func (h *Handler) sealAttributes(c echo.Context, call session.Call, p apiv1.SealAttributesParams) error {
-	return h.patch(c, call, p.IfMatch, h.Service.SealAttributes)
+	return h.applyAttributePatch(c, call, p.IfMatch, h.Service.SealAttributes)
 }
 
-// patchFunc is the service's PatchAttributes or SealAttributes.
-type patchFunc func(context.Context, session.Call, session.AttributePatch, *uint64) (session.Checked, error)
+// attributePatchFunc is the service's PatchAttributes or SealAttributes.
+type attributePatchFunc func(
+	context.Context, session.Call, session.AttributePatch, *uint64,
+) (session.CheckResult, error)
 
-func (h *Handler) patch(c echo.Context, call session.Call, ifMatch *string, change patchFunc) error {
-	patch, version, err := readConditional[session.AttributePatch](h, c, call, ifMatch)
+func (h *Handler) applyAttributePatch(
+	c echo.Context, call session.Call, ifMatch *string, change attributePatchFunc,
+) error {
+	patch, version, err := readConditionalJSON[session.AttributePatch](h, c, call, ifMatch)
 	if err != nil {
 		return err
 	}
@@ -101,7 +105,7 @@ func (h *Handler) patch(c echo.Context, call session.Call, ifMatch *string, chan
 	if err != nil {
 		return err
 	}
-	return h.writeChecked(c, &call, &checked)
+	return h.writeCheckResult(c, &call, &checked)
 }
 
 // logout returns 204 for an unknown or malformed key, too.
@@ -111,7 +115,7 @@ func (h *Handler) logout(c echo.Context, p apiv1.LogoutParams) error {
 	switch {
 	case errors.As(err, &bad) && bad.coded.Field == HeaderSession:
 		// The service must still authorize the caller, so it gets a key that matches no session.
-		if call.Subject.Key, err = unknownKey(); err != nil {
+		if call.Subject.Key, err = randomKey(); err != nil {
 			return err
 		}
 	case errors.As(err, &bad) && p.HydrastoreSession == nil:
@@ -125,5 +129,5 @@ func (h *Handler) logout(c echo.Context, p apiv1.LogoutParams) error {
 		return err
 	}
 	h.Cookies.Clear(c.Response().Header(), c.Request())
-	return noContent(c, &call, meta)
+	return writeNoContent(c, &call, meta)
 }

@@ -18,20 +18,20 @@ import (
 // maxListElements bounds every array of a request body, before the service validates it.
 const maxListElements = 64
 
-// decode reads a JSON object into a request model of package apiv1, to which model points. It rejects unknown and
+// decodeModel reads a JSON object into a request model of package apiv1, to which model points. It rejects unknown and
 // repeated members, null, and a missing required member. It checks types only: the service validates the values. The
 // model keeps no reference to body. Errors have session.CodeInvalid or CodeTooLarge, and name the member.
-func decode(body []byte, model any) error {
+func decodeModel(body []byte, model any) error {
 	if patch, ok := model.(*session.AttributePatch); ok {
 		*patch = session.AttributePatch{}
-		return jsonbody.ReadObject(body, attributeInto(*patch))
+		return jsonbody.ReadObject(body, attributeCollector(*patch))
 	}
 	target := reflect.ValueOf(model).Elem()
 	fields := fieldsOf(target.Type())
 	missing := slices.Clone(fields.required)
 	err := jsonbody.ReadObject(body, func(name string, v *jsonbody.Value) error {
 		missing = slices.DeleteFunc(missing, func(required string) bool { return required == name })
-		return fields.decode(target, name, v)
+		return fields.decodeField(target, name, v)
 	})
 	if err == nil && len(missing) > 0 {
 		return session.Invalid(missing[0], "is needed")
@@ -60,7 +60,7 @@ func fieldsOf(t reflect.Type) *modelFields {
 	return fields
 }
 
-func (f *modelFields) decode(model reflect.Value, name string, v *jsonbody.Value) error {
+func (f *modelFields) decodeField(model reflect.Value, name string, v *jsonbody.Value) error {
 	i := slices.Index(f.names, name)
 	if i < 0 {
 		return v.Errorf("unknown member; this body takes %s", strings.Join(f.names, ", "))
@@ -86,7 +86,7 @@ func decodeValue(target reflect.Value, v *jsonbody.Value) (err error) {
 		*(*time.Duration)(to), err = v.Seconds()
 	case *session.Attributes:
 		*to = session.Attributes{}
-		err = v.Object(attributeInto(*to))
+		err = v.ForEachMember(attributeCollector(*to))
 	case *netip.Addr:
 		*to, err = parseString(v, parseAddress)
 	case *session.ID:
@@ -104,7 +104,7 @@ func decodeByKind(target reflect.Value, v *jsonbody.Value) error {
 		target.SetString(text)
 		return err
 	case reflect.Slice: // of strings
-		texts, err := v.Texts(maxListElements)
+		texts, err := v.Strings(maxListElements)
 		target.Set(reflect.MakeSlice(target.Type(), len(texts), len(texts)))
 		for i, text := range texts {
 			target.Index(i).SetString(text)
@@ -115,7 +115,7 @@ func decodeByKind(target reflect.Value, v *jsonbody.Value) error {
 		return decodeValue(target.Elem(), v)
 	case reflect.Struct:
 		fields := fieldsOf(target.Type())
-		return v.Object(func(name string, v *jsonbody.Value) error { return fields.decode(target, name, v) })
+		return v.ForEachMember(func(name string, v *jsonbody.Value) error { return fields.decodeField(target, name, v) })
 	}
 	return fmt.Errorf("decode %s: unsupported type %s", v.Field, target.Type())
 }
@@ -136,8 +136,8 @@ func parseID(field, text string) (session.ID, error) {
 	return id, nil
 }
 
-// attributeInto stores attributes one by one. It stops reading at session.MaxAttributes.
-func attributeInto(all map[string]json.RawMessage) func(string, *jsonbody.Value) error {
+// attributeCollector stores attributes one by one. It stops reading at session.MaxAttributes.
+func attributeCollector(all map[string]json.RawMessage) func(string, *jsonbody.Value) error {
 	return func(name string, v *jsonbody.Value) (err error) {
 		if len(all) == session.MaxAttributes {
 			return session.ErrTooManyAttributes()

@@ -12,7 +12,7 @@ import (
 )
 
 func decoded[M any](body []byte) (model M, err error) {
-	err = decode(body, &model)
+	err = decodeModel(body, &model)
 	return model, err
 }
 
@@ -25,7 +25,7 @@ func TestDecode_SupportsEveryField(t *testing.T) {
 		&apiv1.LimitsChange{}, &apiv1.NewMember{}, &apiv1.LeaderTransfer{}, &apiv1.MigrationStep{},
 	} {
 		for _, name := range fieldsOf(reflect.TypeOf(model).Elem()).names {
-			err := decode([]byte(`{"`+name+`":null}`), model)
+			err := decodeModel([]byte(`{"`+name+`":null}`), model)
 			if e, ok := errors.AsType[*session.Error](err); !ok || e.Code != session.CodeInvalid || e.Field != name {
 				t.Errorf("%T: null for %s: got %v, want an invalid field", model, name, err)
 			}

@@ -16,7 +16,7 @@ func (h *Handler) bindDevice(c echo.Context, call session.Call, p apiv1.BindDevi
 	if err != nil {
 		return err
 	}
-	return h.writeIssued(c, &call, http.StatusOK, &issued)
+	return h.writeIssuedSession(c, &call, http.StatusOK, &issued)
 }
 
 func (h *Handler) refreshDevice(c echo.Context, call session.Call, p apiv1.RefreshDeviceParams) error {
@@ -34,7 +34,7 @@ func (h *Handler) refreshDevice(c echo.Context, call session.Call, p apiv1.Refre
 	}
 	if result.Challenge != "" {
 		c.Response().Header().Set(device.HeaderChallenge, `"`+result.Challenge+`"`)
-		return session.ErrDeviceChallenge()
+		return session.ErrDeviceChallengeRequired()
 	}
-	return h.writeIssued(c, &call, http.StatusOK, &result.Issued)
+	return h.writeIssuedSession(c, &call, http.StatusOK, &result.IssuedSession)
 }

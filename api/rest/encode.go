@@ -68,7 +68,7 @@ func appendSession(b []byte, s *session.Session) []byte {
 	return b
 }
 
-func appendChecked(b []byte, s *session.Checked) []byte {
+func appendCheckResult(b []byte, s *session.CheckResult) []byte {
 	b = append(b, '{')
 	b = appendSession(b, &s.Session)
 	b = appendStrings(append(b, `,"roles":`...), s.Roles)
@@ -76,12 +76,12 @@ func appendChecked(b []byte, s *session.Checked) []byte {
 	b = strconv.AppendBool(b, s.Rotate)
 	b = append(b, `,"attributes":`...)
 	b = appendAttributes(b, s.Attributes)
-	b = appendSealed(b, s.Sealed)
+	b = appendSealedAttributes(b, s.Sealed)
 	return append(b, '}')
 }
 
-// appendIssued is the only encoder that writes a session key.
-func appendIssued(b []byte, s *session.Issued) []byte {
+// appendIssuedSession is the only encoder that writes a session key.
+func appendIssuedSession(b []byte, s *session.IssuedSession) []byte {
 	b = append(b, `{"key":`...)
 	b = appendString(b, s.Key.Reveal())
 	if s.Registration != "" {
@@ -94,7 +94,7 @@ func appendIssued(b []byte, s *session.Issued) []byte {
 	b = appendSession(b, &s.Session)
 	b = append(b, `,"attributes":`...)
 	b = appendAttributes(b, s.Attributes)
-	b = appendSealed(b, s.Sealed)
+	b = appendSealedAttributes(b, s.Sealed)
 	return append(b, '}')
 }
 
@@ -120,8 +120,8 @@ func appendSessionList(b []byte, list *session.SessionList) []byte {
 	return append(b, '}')
 }
 
-// appendSealed appends the sealed_attributes member unless it is empty.
-func appendSealed(b []byte, sealed session.Attributes) []byte {
+// appendSealedAttributes appends the sealed_attributes member unless it is empty.
+func appendSealedAttributes(b []byte, sealed session.Attributes) []byte {
 	if len(sealed) == 0 {
 		return b
 	}

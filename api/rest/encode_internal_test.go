@@ -32,15 +32,15 @@ func TestEncoder_MatchesModels(t *testing.T) {
 		if random.IntN(2) == 0 {
 			sealed = session.Attributes{randomText(random): json.RawMessage(`"s"`)}
 		}
-		checked := session.Checked{
+		checked := session.CheckResult{
 			Session: s, Roles: session.Roles(), Rotate: random.IntN(2) == 0, Attributes: attributes, Sealed: sealed,
 		}
-		wantSameJSON(t, seed, appendChecked(nil, &checked), apiv1.FromChecked(checked))
-		issued := session.Issued{
+		wantSameJSON(t, seed, appendCheckResult(nil, &checked), apiv1.FromCheckResult(checked))
+		issued := session.IssuedSession{
 			Key: key, Session: s, Attributes: attributes, Sealed: sealed, Registration: randomText(random),
 			CookieLifetime: time.Duration(random.IntN(3)) * time.Minute,
 		}
-		wantSameJSON(t, seed, appendIssued(nil, &issued), apiv1.FromIssued(issued))
+		wantSameJSON(t, seed, appendIssuedSession(nil, &issued), apiv1.FromIssuedSession(issued))
 		list := session.SessionList{Items: []session.Session{s, s}[:random.IntN(3)], NextCursor: randomText(random)}
 		list.Node = randomText(random)
 		wantSameJSON(t, seed, appendSessionList(nil, &list), apiv1.FromSessionList(list))

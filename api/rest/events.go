@@ -54,21 +54,21 @@ func (h *Handler) events(c echo.Context, call session.Call, p apiv1.EventsParams
 	for to.send() == nil {
 		batch, err := stream.Next(ctx)
 		if err != nil {
-			h.endEvents(to, err)
+			h.endEventStream(to, err)
 			return nil
 		}
-		to.batch(batch)
+		to.writeBatch(batch)
 	}
 	return nil
 }
 
-// endEvents sends a final event with the problem document that a regular response would carry.
-func (h *Handler) endEvents(to *eventWriter, err error) {
+// endEventStream sends a final event with the problem document that a regular response would carry.
+func (h *Handler) endEventStream(to *eventWriter, err error) {
 	if h.Stopping.Err() != nil {
 		err = session.ErrStopping()
 	}
 	status, public := httpx.ProblemOf(err)
-	to.event("", "end", httpx.ProblemModel(to.requestID, status, public))
+	to.writeEvent("", "end", httpx.ProblemDocument(to.requestID, status, public))
 	_ = to.send() // the client may be gone
 }
 
@@ -89,10 +89,10 @@ func (w *eventWriter) send() error {
 	return w.flush()
 }
 
-func (w *eventWriter) batch(b session.EventBatch) {
+func (w *eventWriter) writeBatch(b session.EventBatch) {
 	for i := range b.Events {
 		e := &b.Events[i]
-		w.event(e.ID, string(e.Kind), e)
+		w.writeEvent(e.ID, string(e.Kind), e)
 	}
 	if !b.At.IsZero() {
 		// An id without data is not an event. It only advances the client's Last-Event-ID.
@@ -101,7 +101,7 @@ func (w *eventWriter) batch(b session.EventBatch) {
 	}
 }
 
-func (w *eventWriter) event(id session.EventID, name string, data any) {
+func (w *eventWriter) writeEvent(id session.EventID, name string, data any) {
 	text, err := json.Marshal(data)
 	if err != nil {
 		return // models always marshal

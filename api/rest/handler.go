@@ -21,11 +21,11 @@ type Service interface {
 	session.Policies
 	session.Applications
 	session.Events
-	session.Overview
+	session.AdminReports
 	session.Cluster
 	session.Backups
-	session.Moves
-	Identify(context.Context, session.Call) (session.Identified, error)
+	session.Migrations
+	Identify(context.Context, session.Call) (session.IdentifyResult, error)
 	// Ready returns nil if a linearizable request, or with local a local read, would be served. It never blocks.
 	Ready(local bool) error
 }

@@ -30,7 +30,7 @@ func (h *Handler) readyz(c echo.Context, p apiv1.ReadyzParams) error {
 func (h *Handler) metrics(c echo.Context) error {
 	page := bufferedResponse{header: c.Response().Header(), status: http.StatusOK}
 	h.Metrics.ServeHTTP(&page, c.Request())
-	return h.Budget.Send(c, page.status, page.body.Bytes())
+	return h.Budget.WriteResponse(c, page.status, page.body.Bytes())
 }
 
 // bufferedResponse buffers a response, so that a slow client cannot block the handler that produces it.

@@ -14,7 +14,7 @@ func (h *Handler) listPolicies(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, list.Meta, apiv1.FromPolicies(list.Items))
+	return h.writeOK(c, &call, list.Meta, apiv1.FromPolicies(list.Items))
 }
 
 func (h *Handler) getPolicy(c echo.Context, call session.Call, name string) error {
@@ -23,7 +23,7 @@ func (h *Handler) getPolicy(c echo.Context, call session.Call, name string) erro
 		return err
 	}
 	setETag(c, policy.Version)
-	return h.respond(c, &call, policy.Meta, apiv1.FromPolicy(policy.Policy))
+	return h.writeOK(c, &call, policy.Meta, apiv1.FromPolicy(policy.Policy))
 }
 
 func (h *Handler) putPolicy(c echo.Context, call session.Call, name string, p apiv1.PutPolicyParams) error {
@@ -34,9 +34,11 @@ func (h *Handler) patchPolicy(c echo.Context, call session.Call, name string, p 
 	return h.changePolicy(c, call, name, p.IfMatch, h.Service.PatchPolicy)
 }
 
-type policyChanger func(context.Context, session.Call, string, session.PolicyChange) (session.PolicyResult, error)
+type policyChangeFunc func(context.Context, session.Call, string, session.PolicyChange) (session.PolicyResult, error)
 
-func (h *Handler) changePolicy(c echo.Context, call session.Call, name string, ifMatch *string, f policyChanger) error {
+func (h *Handler) changePolicy(
+	c echo.Context, call session.Call, name string, ifMatch *string, f policyChangeFunc,
+) error {
 	change, err := h.readPolicyChange(c, call, ifMatch)
 	if err != nil {
 		return err
@@ -46,7 +48,7 @@ func (h *Handler) changePolicy(c echo.Context, call session.Call, name string, i
 		return err
 	}
 	setETag(c, policy.Version)
-	return h.respond(c, &call, policy.Meta, apiv1.FromPolicy(policy.Policy))
+	return h.writeOK(c, &call, policy.Meta, apiv1.FromPolicy(policy.Policy))
 }
 
 func (h *Handler) previewPolicy(c echo.Context, call session.Call, name string, p apiv1.PreviewPolicyParams) error {
@@ -58,11 +60,11 @@ func (h *Handler) previewPolicy(c echo.Context, call session.Call, name string, 
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, preview.Policy.Meta, apiv1.FromPolicyPreview(preview))
+	return h.writeOK(c, &call, preview.Policy.Meta, apiv1.FromPolicyPreview(preview))
 }
 
 func (h *Handler) readPolicyChange(c echo.Context, call session.Call, ifMatch *string) (session.PolicyChange, error) {
-	body, version, err := readConditional[apiv1.PolicySettings](h, c, call, ifMatch)
+	body, version, err := readConditionalJSON[apiv1.PolicySettings](h, c, call, ifMatch)
 	change := body.ToDomain()
 	change.IfMatch = version
 	return change, err
@@ -73,7 +75,7 @@ func (h *Handler) deletePolicy(c echo.Context, call session.Call, name string) e
 	if err != nil {
 		return err
 	}
-	return noContent(c, &call, meta)
+	return writeNoContent(c, &call, meta)
 }
 
 func (h *Handler) getLimits(c echo.Context, call session.Call) error {
@@ -82,11 +84,11 @@ func (h *Handler) getLimits(c echo.Context, call session.Call) error {
 		return err
 	}
 	setETag(c, limits.Version)
-	return h.respond(c, &call, limits.Meta, apiv1.FromLimits(limits.ClusterLimits))
+	return h.writeOK(c, &call, limits.Meta, apiv1.FromLimits(limits.ClusterLimits))
 }
 
 func (h *Handler) patchLimits(c echo.Context, call session.Call, p apiv1.PatchLimitsParams) error {
-	body, version, err := readConditional[apiv1.LimitsChange](h, c, call, p.IfMatch)
+	body, version, err := readConditionalJSON[apiv1.LimitsChange](h, c, call, p.IfMatch)
 	if err != nil {
 		return err
 	}
@@ -97,5 +99,5 @@ func (h *Handler) patchLimits(c echo.Context, call session.Call, p apiv1.PatchLi
 		return err
 	}
 	setETag(c, limits.Version)
-	return h.respond(c, &call, limits.Meta, apiv1.FromLimits(limits.ClusterLimits))
+	return h.writeOK(c, &call, limits.Meta, apiv1.FromLimits(limits.ClusterLimits))
 }

@@ -16,8 +16,8 @@ import (
 // valueJSON is shared by all responses; net/http does not modify it.
 var valueJSON = []string{httpx.JSONType}
 
-// setMeta sets the log index of a response and, for a read that did not contact the leader, the age of its data.
-func setMeta(c echo.Context, call *session.Call, m session.Meta) {
+// setMetaHeaders sets the log index of a response and, for a read that did not contact the leader, the age of its data.
+func setMetaHeaders(c echo.Context, call *session.Call, m session.Meta) {
 	header := c.Response().Header()
 	if m.Index != "" {
 		header["Hydrastore-Index"] = []string{string(m.Index)}
@@ -35,15 +35,15 @@ func setETag(c echo.Context, version uint64) {
 	c.Response().Header()["Etag"] = []string{string(append(b, '"'))}
 }
 
-// respond writes a 200 response with a model of package apiv1.
-func (h *Handler) respond(c echo.Context, call *session.Call, meta session.Meta, model any) error {
-	setMeta(c, call, meta)
+// writeOK writes a 200 response with a model of package apiv1.
+func (h *Handler) writeOK(c echo.Context, call *session.Call, meta session.Meta, model any) error {
+	setMetaHeaders(c, call, meta)
 	return h.writeJSON(c, http.StatusOK, model)
 }
 
-// noContent writes the 204 response to a change that has no result.
-func noContent(c echo.Context, call *session.Call, meta session.Meta) error {
-	setMeta(c, call, meta)
+// writeNoContent writes the 204 response to a change that has no result.
+func writeNoContent(c echo.Context, call *session.Call, meta session.Meta) error {
+	setMetaHeaders(c, call, meta)
 	return c.NoContent(http.StatusNoContent)
 }
 
@@ -53,32 +53,34 @@ func (h *Handler) writeJSON(c echo.Context, status int, model any) error {
 		return err
 	}
 	c.Response().Header()[echo.HeaderContentType] = valueJSON
-	return h.Budget.Send(c, status, body)
+	return h.Budget.WriteResponse(c, status, body)
 }
 
 // writeBuffer writes JSON from a pooled buffer, and recycles the buffer.
 func (h *Handler) writeBuffer(c echo.Context, status int, buffer *[]byte) error {
-	defer h.Budget.Recycle(buffer)
+	defer h.Budget.PutBuffer(buffer)
 	c.Response().Header()[echo.HeaderContentType] = valueJSON
-	return h.Budget.Send(c, status, *buffer)
+	return h.Budget.WriteResponse(c, status, *buffer)
 }
 
-func (h *Handler) writeChecked(c echo.Context, call *session.Call, checked *session.Checked) error {
-	setMeta(c, call, checked.Meta)
+func (h *Handler) writeCheckResult(c echo.Context, call *session.Call, checked *session.CheckResult) error {
+	setMetaHeaders(c, call, checked.Meta)
 	setETag(c, checked.AttributesVersion)
-	buffer := h.Budget.Buffer()
-	*buffer = appendChecked(*buffer, checked)
+	buffer := h.Budget.GetBuffer()
+	*buffer = appendCheckResult(*buffer, checked)
 	return h.writeBuffer(c, http.StatusOK, buffer)
 }
 
-// writeIssued writes a session with its key. Status 201 adds the Location header.
-func (h *Handler) writeIssued(c echo.Context, call *session.Call, status int, issued *session.Issued) error {
-	setMeta(c, call, issued.Meta)
+// writeIssuedSession writes a session with its key. Status 201 adds the Location header.
+func (h *Handler) writeIssuedSession(
+	c echo.Context, call *session.Call, status int, issued *session.IssuedSession,
+) error {
+	setMetaHeaders(c, call, issued.Meta)
 	setETag(c, issued.AttributesVersion)
 	if status == http.StatusCreated {
 		c.Response().Header()[echo.HeaderLocation] = []string{"/v1/sessions/" + issued.ID.String()}
 	}
-	buffer := h.Budget.Buffer()
-	*buffer = appendIssued(*buffer, issued)
+	buffer := h.Budget.GetBuffer()
+	*buffer = appendIssuedSession(*buffer, issued)
 	return h.writeBuffer(c, status, buffer)
 }

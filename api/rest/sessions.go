@@ -14,7 +14,7 @@ import (
 // login ignores a malformed key beside a password, like an expired one. Otherwise a browser with such a cookie, which
 // no page can remove, could never log in again.
 func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
-	call, err := h.loginCall(c, p)
+	call, err := h.parseLoginCall(c, p)
 	var bad *malformedKeyError
 	if err != nil && !errors.As(err, &bad) {
 		return err
@@ -33,28 +33,28 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 	issued, err := h.Service.Login(c.Request().Context(), call, login)
 	if err != nil {
 		if !login.Trusted && (login.ClientAddress.IsValid() || login.UserAgent != "") { // only a service may set these
-			err = h.AttributeAuthError(c, err)
+			err = h.ClassifyAuthError(c, err)
 		}
 		return err
 	}
 	if !login.Trusted && !login.Permanent { // a permanent key is for a program: the browser keeps its own
 		h.Cookies.Issue(c.Response().Header(), c.Request(), &issued)
 	}
-	return h.writeIssued(c, &call, http.StatusCreated, &issued)
+	return h.writeIssuedSession(c, &call, http.StatusCreated, &issued)
 }
 
-// loginCall is call for a login, which may carry the key of a session that it replaces. A malformed key replaces
+// parseLoginCall is call for a login, which may carry the key of a session that it replaces. A malformed key replaces
 // nothing, like an expired one.
-func (h *Handler) loginCall(c echo.Context, p apiv1.LoginParams) (session.Call, error) {
+func (h *Handler) parseLoginCall(c echo.Context, p apiv1.LoginParams) (session.Call, error) {
 	for _, name := range subjectHeaders[1:] {
-		if err := rejectHeader(c, name); err != nil {
+		if err := rejectSubjectHeader(c, name); err != nil {
 			return session.Call{}, err
 		}
 	}
 	call, err := h.subjectCall(c, subject{session: p.HydrastoreSession})
 	var bad *malformedKeyError
 	if errors.As(err, &bad) && bad.coded.Field == HeaderSession {
-		call.Subject.Key, err = unknownKey()
+		call.Subject.Key, err = randomKey()
 	}
 	return call, err
 }
@@ -64,13 +64,13 @@ func (h *Handler) listSessions(c echo.Context, call session.Call, p apiv1.ListSe
 	if err != nil {
 		return err
 	}
-	page := session.Page{Limit: p.Limit, Cursor: p.Cursor, Newest: p.Newest}
+	page := session.PageRequest{Limit: p.Limit, Cursor: p.Cursor, Newest: p.Newest}
 	list, err := h.Service.ListSessions(c.Request().Context(), call, filter, page)
 	if err != nil {
 		return err
 	}
-	setMeta(c, &call, list.Meta)
-	buffer := h.Budget.Buffer()
+	setMetaHeaders(c, &call, list.Meta)
+	buffer := h.Budget.GetBuffer()
 	*buffer = appendSessionList(*buffer, &list)
 	return h.writeBuffer(c, http.StatusOK, buffer)
 }
@@ -103,22 +103,22 @@ func (h *Handler) revokeSessions(c echo.Context, call session.Call, p apiv1.Revo
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, revoked.Meta, apiv1.FromRevoked(revoked))
+	return h.writeOK(c, &call, revoked.Meta, apiv1.FromRevokeResult(revoked))
 }
 
 func (h *Handler) revokeUserSessions(
 	c echo.Context, call session.Call, user string, p apiv1.RevokeUserSessionsParams,
 ) error {
-	user, err := session.FoldOwner(user)
+	user, err := session.FoldOwnerName(user)
 	if err != nil {
 		return err
 	}
-	which := session.UserSessions{Permanent: p.Permanent, ExceptCurrent: p.Except != ""}
+	which := session.UserSessionFilter{Permanent: p.Permanent, ExceptCurrent: p.Except != ""}
 	revoked, err := h.Service.RevokeUserSessions(c.Request().Context(), call, user, which)
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, revoked.Meta, apiv1.FromRevoked(revoked))
+	return h.writeOK(c, &call, revoked.Meta, apiv1.FromRevokeResult(revoked))
 }
 
 func (h *Handler) logoutIdentity(c echo.Context, call session.Call) error {
@@ -131,11 +131,11 @@ func (h *Handler) logoutIdentity(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, revoked.Meta, apiv1.FromRevoked(revoked))
+	return h.writeOK(c, &call, revoked.Meta, apiv1.FromRevokeResult(revoked))
 }
 
-func (h *Handler) getSession(c echo.Context, call session.Call, text string) error {
-	id, err := session.ParseID(text)
+func (h *Handler) getSession(c echo.Context, call session.Call, rawID string) error {
+	id, err := session.ParseID(rawID)
 	if err != nil {
 		return err
 	}
@@ -143,11 +143,11 @@ func (h *Handler) getSession(c echo.Context, call session.Call, text string) err
 	if err != nil {
 		return err
 	}
-	return h.writeChecked(c, &call, &checked)
+	return h.writeCheckResult(c, &call, &checked)
 }
 
-func (h *Handler) revokeSession(c echo.Context, call session.Call, text string) error {
-	id, err := session.ParseID(text)
+func (h *Handler) revokeSession(c echo.Context, call session.Call, rawID string) error {
+	id, err := session.ParseID(rawID)
 	if err != nil {
 		return err
 	}
@@ -155,15 +155,15 @@ func (h *Handler) revokeSession(c echo.Context, call session.Call, text string) 
 	if err != nil {
 		return err
 	}
-	return noContent(c, &call, meta)
+	return writeNoContent(c, &call, meta)
 }
 
 // sessionFilter normalizes names here: a name that normalizes to "" must not become a filter that selects everything.
 func sessionFilter(p apiv1.ListSessionsParams) (f session.Filter, err error) {
 	f = session.Filter{Policy: p.Policy, Permanent: p.Permanent, IdleLongerThan: time.Duration(p.IdleLongerThan)}
-	f.ClientAddress, err = optionalAddress("client_ip", p.ClientIP)
+	f.ClientAddress, err = parseOptionalAddress("client_ip", p.ClientIP)
 	if err == nil && p.User != "" {
-		f.User, err = session.FoldOwner(p.User)
+		f.User, err = session.FoldOwnerName(p.User)
 	}
 	if err == nil && p.UserPrefix != "" {
 		f.UserPrefix, err = session.FoldUserPrefix(p.UserPrefix)

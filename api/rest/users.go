@@ -11,11 +11,11 @@ import (
 )
 
 func (h *Handler) listUsers(c echo.Context, call session.Call, p apiv1.ListUsersParams) error {
-	list, err := h.Service.ListUsers(c.Request().Context(), call, session.Page{Limit: p.Limit, Cursor: p.Cursor})
+	list, err := h.Service.ListUsers(c.Request().Context(), call, session.PageRequest{Limit: p.Limit, Cursor: p.Cursor})
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, list.Meta, apiv1.FromUserList(list))
+	return h.writeOK(c, &call, list.Meta, apiv1.FromUserList(list))
 }
 
 func (h *Handler) createUser(c echo.Context, call session.Call) error {
@@ -40,7 +40,7 @@ func (h *Handler) getUser(c echo.Context, call session.Call, name string) error 
 }
 
 func (h *Handler) updateUser(c echo.Context, call session.Call, name string, p apiv1.UpdateUserParams) error {
-	body, version, err := readConditional[apiv1.UserChange](h, c, call, p.IfMatch)
+	body, version, err := readConditionalJSON[apiv1.UserChange](h, c, call, p.IfMatch)
 	if err != nil {
 		return err
 	}
@@ -58,25 +58,25 @@ func (h *Handler) deleteUser(c echo.Context, call session.Call, name string) err
 	if err != nil {
 		return err
 	}
-	return noContent(c, &call, meta)
+	return writeNoContent(c, &call, meta)
 }
 
 func (h *Handler) unlock(c echo.Context, call session.Call, p apiv1.UnlockParams) error {
-	address, err := optionalAddress("client_ip", p.ClientIP)
+	address, err := parseOptionalAddress("client_ip", p.ClientIP)
 	if err != nil {
 		return err
 	}
-	which := session.WrongPasswords{User: p.User, ClientAddress: address}
+	which := session.UnlockRequest{User: p.User, ClientAddress: address}
 	unlocked, err := h.Service.Unlock(c.Request().Context(), call, which)
 	if err != nil {
 		return err
 	}
-	return h.respond(c, &call, unlocked.Meta, apiv1.Unlocked{Counters: unlocked.Count})
+	return h.writeOK(c, &call, unlocked.Meta, apiv1.Unlocked{Counters: unlocked.Count})
 }
 
 func (h *Handler) userHistory(c echo.Context, call session.Call, user string, p apiv1.UserHistoryParams) (err error) {
 	query := session.HistoryQuery{Limit: p.Limit, Before: p.Cursor}
-	if query.User, err = session.FoldOwner(user); err == nil && p.SessionID != "" {
+	if query.User, err = session.FoldOwnerName(user); err == nil && p.SessionID != "" {
 		query.Session, err = session.ParseID(p.SessionID)
 	}
 	if err != nil {
@@ -90,7 +90,7 @@ func (h *Handler) userHistory(c echo.Context, call session.Call, user string, p 
 }
 
 func (h *Handler) writeUser(c echo.Context, call *session.Call, status int, user session.UserResult) error {
-	setMeta(c, call, user.Meta)
+	setMetaHeaders(c, call, user.Meta)
 	setETag(c, user.Version)
 	return h.writeJSON(c, status, apiv1.FromUserResult(user))
 }

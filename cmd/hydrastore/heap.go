@@ -34,7 +34,7 @@ func tuneGC(ctx context.Context) {
 			return
 		}
 		metrics.Read(sample)
-		percent, shrunk := h.observe(sample[0].Value.Uint64())
+		percent, shrunk := h.observeLiveHeap(sample[0].Value.Uint64())
 		if percent != current { // each change briefly stops the world
 			debug.SetGCPercent(percent)
 			current = percent
@@ -45,9 +45,9 @@ func tuneGC(ctx context.Context) {
 	}
 }
 
-// limitHeap sets Go's soft memory limit to 7/8 of the node's memory. The rest is for code and socket buffers. It does
-// nothing if GOMEMLIMIT is set.
-func limitHeap(nodeBytes int64) {
+// setMemoryLimit sets Go's soft memory limit to 7/8 of the node's memory. The rest is for code and socket buffers. It
+// does nothing if GOMEMLIMIT is set.
+func setMemoryLimit(nodeBytes int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(nodeBytes - nodeBytes/8)
 	}
@@ -56,16 +56,16 @@ func limitHeap(nodeBytes int64) {
 // heapTracker records the peak live heap since memory was last released.
 type heapTracker struct{ peak uint64 }
 
-// observe takes the live bytes after the last collection. It returns the GOGC value to use, and whether the live heap
-// has shrunk by a third.
-func (h *heapTracker) observe(live uint64) (percent int, shrunk bool) {
-	h.peak = max(h.peak, live)
-	if shrunk = h.peak-live > max(minHeapDrop, h.peak/3); shrunk {
-		h.peak = live
+// observeLiveHeap takes the live bytes after the last collection. It returns the GOGC value to use, and whether the
+// live heap has shrunk by a third.
+func (h *heapTracker) observeLiveHeap(liveBytes uint64) (gcPercent int, shrunk bool) {
+	h.peak = max(h.peak, liveBytes)
+	if shrunk = h.peak-liveBytes > max(minHeapDrop, h.peak/3); shrunk {
+		h.peak = liveBytes
 	}
 	const whole = 100
-	if live <= smallHeap {
+	if liveBytes <= smallHeap {
 		return whole, shrunk
 	}
-	return int(min(whole, (smallHeap+live/growthDivisor)*whole/live)), shrunk
+	return int(min(whole, (smallHeap+liveBytes/growthDivisor)*whole/liveBytes)), shrunk
 }

@@ -25,10 +25,10 @@ func run() int {
 	go tuneGC(ctx)
 	program := cli.Program{
 		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Version: version,
-		Commit: commit, Notify: notify, LimitMemory: limitHeap,
+		Commit: commit, Notify: notifySystemd, LimitMemory: setMemoryLimit,
 	}
 	return program.Run(ctx)
 }
 
-// notify sends a state to systemd, if systemd started this process. Errors are ignored.
-func notify(state string) { _, _ = daemon.SdNotify(false, state) }
+// notifySystemd sends a state to systemd, if systemd started this process. Errors are ignored.
+func notifySystemd(state string) { _, _ = daemon.SdNotify(false, state) }

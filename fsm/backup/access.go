@@ -9,18 +9,18 @@ import (
 
 // RegainedAccess lists the application keys, then the accounts, that have access in the backup which they lack in the
 // current state. A state without accounts has no lockout to undo, so its list is empty.
-func (c *Content) RegainedAccess(current *fsm.Machine) []session.RegainedAccess {
+func (c *Importer) RegainedAccess(current *fsm.Machine) []session.RegainedAccess {
 	if len(current.ListUsers("", 1)) == 0 {
 		return nil
 	}
-	all := c.regainedKeys(current)
+	all := c.regainedAppKeys(current)
 	for after := ""; ; {
 		page := c.source.ListUsers(after, session.MaxPageSize)
 		if len(page) == 0 {
 			return all
 		}
 		for _, u := range page {
-			if reasons := regainReasons(u, current); len(reasons) > 0 {
+			if reasons := regainedAccessReasons(u, current); len(reasons) > 0 {
 				all = append(all, session.RegainedAccess{User: u.Name, Reasons: reasons})
 			}
 			after = u.Name
@@ -28,7 +28,7 @@ func (c *Content) RegainedAccess(current *fsm.Machine) []session.RegainedAccess 
 	}
 }
 
-func regainReasons(restored fsm.UserRecord, current *fsm.Machine) (reasons []string) {
+func regainedAccessReasons(restored fsm.UserRecord, current *fsm.Machine) (reasons []string) {
 	now, exists := current.User(restored.Name)
 	switch {
 	case restored.Disabled:
@@ -41,18 +41,18 @@ func regainReasons(restored fsm.UserRecord, current *fsm.Machine) (reasons []str
 	if restored.PasswordHash != now.PasswordHash { // also without one: a directory then verifies the password
 		reasons = append(reasons, session.RegainOlderPassword)
 	}
-	if slices.ContainsFunc(restored.Roles, func(r session.Role) bool { return !now.Has(r) }) {
+	if slices.ContainsFunc(restored.Roles, func(r session.Role) bool { return !now.HasRole(r) }) {
 		reasons = append(reasons, session.RegainMoreRoles)
 	}
 	return reasons
 }
 
-func (c *Content) regainedKeys(current *fsm.Machine) (all []session.RegainedAccess) {
+func (c *Importer) regainedAppKeys(current *fsm.Machine) (all []session.RegainedAccess) {
 	if len(c.source.Applications()) == 0 {
 		return nil
 	}
 	for s := range c.source.ExportSessions() {
-		if c.isApplicationKey(s) && current.ApplicationOf(session.KeyHash(s.KeyHash)) == nil {
+		if c.isApplicationKey(s) && current.AppSettingsByKey(session.KeyHash(s.KeyHash)) == nil {
 			all = append(all, session.RegainedAccess{
 				User: s.User, SessionID: session.ID(s.Id).String(), Reasons: []string{session.RegainApplicationKey},
 			})
@@ -61,7 +61,7 @@ func (c *Content) regainedKeys(current *fsm.Machine) (all []session.RegainedAcce
 	return all
 }
 
-func (c *Content) isApplicationKey(s fsm.ExportedSession) bool {
+func (c *Importer) isApplicationKey(s fsm.ExportedSession) bool {
 	if !s.Permanent || s.Value != nil || len(s.Parent) > 0 {
 		return false
 	}

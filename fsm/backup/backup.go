@@ -57,7 +57,7 @@ var (
 func Write(w io.Writer, cluster string, state *fsm.Snapshot, keys encryption.Keyring) error {
 	info := Info{
 		Format: Format, Cluster: cluster, Time: time.UnixMilli(state.ClockMS()).UTC(), Index: state.Index(),
-		Users: state.Accounts(), Sessions: state.Sessions(),
+		Users: state.AccountCount(), Sessions: state.SessionCount(),
 	}
 	if keys.Enabled() {
 		info.Key = keys.ID()
@@ -96,12 +96,12 @@ func Write(w io.Writer, cluster string, state *fsm.Snapshot, keys encryption.Key
 type Reader struct {
 	Info  Info
 	first string // the first line
-	body  body
+	body  checksumReader
 }
 
 // NewReader reads the first line. Info is unverified until Restore or Copy succeeds.
 func NewReader(r io.Reader) (*Reader, error) {
-	b := &Reader{body: body{r: bufio.NewReaderSize(r, readAhead), sum: sha256.New()}}
+	b := &Reader{body: checksumReader{r: bufio.NewReaderSize(r, readAhead), sum: sha256.New()}}
 	start, err := b.body.r.Peek(maxLineBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read backup: %w", err)
@@ -136,7 +136,7 @@ func (b *Reader) Restore(m *fsm.Machine, keys encryption.Keyring) error {
 }
 
 func (b *Reader) restore(m *fsm.Machine, keys encryption.Keyring) error {
-	if err := keys.Require(cmp.Or(b.Info.Key, encryption.None)); err != nil {
+	if err := keys.RequireKey(cmp.Or(b.Info.Key, encryption.None)); err != nil {
 		return err
 	}
 	plaintext, err := keys.Decrypt(&b.body, b.first)
@@ -161,7 +161,7 @@ func (b *Reader) finish() error {
 	if _, err := io.Copy(io.Discard, &b.body); err != nil {
 		return err
 	}
-	return b.body.check()
+	return b.body.verifyChecksum()
 }
 
 // Copy copies a backup and verifies its checksum. It does not validate the state.
@@ -174,14 +174,14 @@ func Copy(w io.Writer, r io.Reader) (Info, error) {
 	return copied.Info, copied.finish()
 }
 
-// body reads and hashes everything except the trailing checksum.
-type body struct {
+// checksumReader reads and hashes everything except the trailing checksum.
+type checksumReader struct {
 	r   *bufio.Reader
 	sum hash.Hash
 }
 
 // Read implements io.Reader.
-func (b *body) Read(p []byte) (int, error) {
+func (b *checksumReader) Read(p []byte) (int, error) {
 	_, err := b.r.Peek(sha256.Size + 1)
 	more := b.r.Buffered() - sha256.Size
 	switch {
@@ -195,8 +195,8 @@ func (b *body) Read(p []byte) (int, error) {
 	return 0, fmt.Errorf("read backup: %w", err)
 }
 
-// check verifies the checksum, which is the remaining input.
-func (b *body) check() error {
+// verifyChecksum verifies the checksum, which is the remaining input.
+func (b *checksumReader) verifyChecksum() error {
 	want, err := io.ReadAll(io.LimitReader(b.r, sha256.Size))
 	if err != nil {
 		return fmt.Errorf("read backup: %w", err)

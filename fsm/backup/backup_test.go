@@ -138,7 +138,7 @@ func TestBackup_RejectsModifiedFiles(t *testing.T) {
 func TestRestore_RejectsForgedBackups(t *testing.T) {
 	t.Parallel()
 	write := func(key string) (keys encryption.Keyring, first, body string) {
-		keys, err := encryption.Parse(key)
+		keys, err := encryption.ParseKeyring(key)
 		s := machine(t, 3).Snapshot()
 		defer s.Release()
 		var out bytes.Buffer

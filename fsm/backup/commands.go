@@ -29,14 +29,14 @@ type Options struct {
 	Owner func(node string) string
 }
 
-// Content restores the state of a backup into a cluster through log commands:
+// Importer restores the state of a backup into a cluster through log commands:
 //
 //  1. Begin: the cluster discards its state and stops serving.
 //  2. Import: policy history, users, sessions, plain keys.
 //  3. Finish: the cluster serves again.
 //
 // Content is not safe for concurrent use.
-type Content struct {
+type Importer struct {
 	// The counts that Import has sent.
 	Accounts, Sessions int
 	TimedOut           int // sessions skipped because they expired since the backup
@@ -47,13 +47,13 @@ type Content struct {
 	shiftMS int64 // added to all session timestamps
 }
 
-// NewContent reads from a machine that must not be modified afterwards.
-func NewContent(from *fsm.Machine, o Options) *Content {
-	return &Content{source: from, options: o}
+// NewImporter reads from a machine that must not be modified afterwards.
+func NewImporter(from *fsm.Machine, o Options) *Importer {
+	return &Importer{source: from, options: o}
 }
 
-// Seals returns the seal keys used by the values that Import sends.
-func (c *Content) Seals() []fsm.SealKey {
+// SealKeys returns the seal keys used by the values that Import sends.
+func (c *Importer) SealKeys() []fsm.SealKey {
 	keys, _ := c.source.SealKeys()
 	if !c.options.DropSessions {
 		return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return k.Uses == 0 })
@@ -67,22 +67,22 @@ func (c *Content) Seals() []fsm.SealKey {
 	return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return !needed[k.ID] })
 }
 
-// Begin returns the first command. It is valid only for the cluster's current history: see fsm.Machine.History.
-func (c *Content) Begin(history uint64) *fsmpb.Command {
-	begin := c.source.ExportCluster()
+// BeginCommand returns the first command. It is valid only for the cluster's current history: see fsm.Machine.History.
+func (c *Importer) BeginCommand(history uint64) *fsmpb.Command {
+	begin := c.source.ExportClusterConfig()
 	begin.Origin, begin.Restart, begin.History = c.options.Origin, c.options.Restart, history
 	return &fsmpb.Command{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}}
 }
 
 // Import passes the import commands to send, in the order in which they must be applied. into is the cluster's status
 // after Begin. No command exceeds maxBytes, unless a single record does. Import stops at the first error from send.
-func (c *Content) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsmpb.Command) error) error {
+func (c *Importer) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsmpb.Command) error) error {
 	if c.target = into; c.options.Extend {
 		c.shiftMS = max(0, into.AtMS-c.source.ClockMS())
 	}
 	origin, id := c.options.Origin, into.RestoreNumber
-	out := &sender{maxBytes: maxBytes - commandBytes - len(origin), send: send}
-	sendAll(out, c.revisions, func(batch []*fsmpb.StoredRevisions) *fsmpb.Command {
+	out := &commandSender{maxBytes: maxBytes - commandBytes - len(origin), send: send}
+	sendAll(out, c.policyRevisions, func(batch []*fsmpb.StoredRevisions) *fsmpb.Command {
 		m := &fsmpb.ImportRevisions{Origin: origin, ImportId: id, Policies: batch}
 		return &fsmpb.Command{Kind: &fsmpb.Command_ImportRevisions{ImportRevisions: m}}
 	})
@@ -105,8 +105,8 @@ func (c *Content) Import(into fsm.MigrationStatus, maxBytes int, send func(*fsmp
 	return out.err
 }
 
-func (c *Content) revisions(yield func(*fsmpb.StoredRevisions) bool) {
-	for _, p := range c.source.ExportRevisions() {
+func (c *Importer) policyRevisions(yield func(*fsmpb.StoredRevisions) bool) {
+	for _, p := range c.source.ExportPolicyRevisions() {
 		for _, l := range p.Lifetimes {
 			l.UntilMs += c.shiftMS
 		}
@@ -116,7 +116,7 @@ func (c *Content) revisions(yield func(*fsmpb.StoredRevisions) bool) {
 	}
 }
 
-func (c *Content) users(yield func(*fsmpb.StoredUser) bool) {
+func (c *Importer) users(yield func(*fsmpb.StoredUser) bool) {
 	for u := range c.source.ExportUsers() {
 		if u.Account != nil {
 			c.Accounts++
@@ -128,7 +128,7 @@ func (c *Content) users(yield func(*fsmpb.StoredUser) bool) {
 	}
 }
 
-func (c *Content) sessions(yield func(*fsmpb.StoredSession) bool) {
+func (c *Importer) sessions(yield func(*fsmpb.StoredSession) bool) {
 	for s := range c.source.ExportSessions() {
 		if c.options.DropSessions {
 			if !c.isApplicationKey(s) {
@@ -141,7 +141,7 @@ func (c *Content) sessions(yield func(*fsmpb.StoredSession) bool) {
 			continue
 		}
 		c.Sessions++
-		c.extend(s.StoredSession)
+		c.shiftTimestamps(s.StoredSession)
 		if s.Node != "" && c.options.Owner != nil {
 			s.Node = c.options.Owner(s.Node)
 		}
@@ -156,7 +156,7 @@ func (c *Content) sessions(yield func(*fsmpb.StoredSession) bool) {
 
 // keys omits what belongs to the connections of the old cluster. Scripts and the notification setting stay, because
 // applications send them only when they start.
-func (c *Content) keys(yield func(*fsmpb.StoredKey) bool) {
+func (c *Importer) keys(yield func(*fsmpb.StoredKey) bool) {
 	snapshot := c.source.Snapshot()
 	defer snapshot.Release()
 	for k := range snapshot.Keys() {
@@ -171,7 +171,7 @@ func (c *Content) keys(yield func(*fsmpb.StoredKey) bool) {
 	}
 }
 
-func (c *Content) tombstones(yield func(*fsmpb.Tombstone) bool) {
+func (c *Importer) tombstones(yield func(*fsmpb.Tombstone) bool) {
 	for _, t := range c.source.ExportTombstones() {
 		if t.ExpireAt += c.shiftMS; !yield(t) {
 			return
@@ -179,15 +179,15 @@ func (c *Content) tombstones(yield func(*fsmpb.Tombstone) bool) {
 	}
 }
 
-// Finish returns the last command. The cluster rejects it if its counts differ from what Import sent.
-func (c *Content) Finish() *fsmpb.Command {
+// FinishCommand returns the last command. The cluster rejects it if its counts differ from what Import sent.
+func (c *Importer) FinishCommand() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: &fsmpb.FinishImport{
 		Origin: c.options.Origin, ImportId: c.target.RestoreNumber, Users: uint64(c.Accounts), Sessions: uint64(c.Sessions),
 	}}}
 }
 
-// extend shifts a session's timestamps by the time since the backup.
-func (c *Content) extend(s *fsmpb.StoredSession) {
+// shiftTimestamps shifts a session's timestamps by the time since the backup.
+func (c *Importer) shiftTimestamps(s *fsmpb.StoredSession) {
 	for _, timestamp := range []*int64{&s.CreatedMs, &s.LastUseMs, &s.LastActivityMs, &s.AuthMs} {
 		*timestamp += c.shiftMS
 	}
@@ -202,7 +202,7 @@ func (c *Content) extend(s *fsmpb.StoredSession) {
 }
 
 // remapSealKey rewrites a sealed value's key id to its id in the target cluster. Other values are returned unchanged.
-func (c *Content) remapSealKey(value []byte) []byte {
+func (c *Importer) remapSealKey(value []byte) []byte {
 	key, sealed, ok := fsm.CutSealed(value)
 	if !ok {
 		return value
@@ -210,15 +210,15 @@ func (c *Content) remapSealKey(value []byte) []byte {
 	return slices.Concat(fsm.SealHeader(key+c.target.SealOffset), sealed)
 }
 
-// sender sends commands until the first error.
-type sender struct {
+// commandSender sends commands until the first error.
+type commandSender struct {
 	maxBytes int // of the records in one command
 	send     func(*fsmpb.Command) error
 	err      error
 }
 
 // sendAll sends records in as few commands as possible.
-func sendAll[R interface{ SizeVT() int }](s *sender, records iter.Seq[R], command func([]R) *fsmpb.Command) {
+func sendAll[R interface{ SizeVT() int }](s *commandSender, records iter.Seq[R], command func([]R) *fsmpb.Command) {
 	var batch []R
 	var bytes int
 	flush := func() {

@@ -54,17 +54,17 @@ const (
 // localName is the authenticator name of the cluster's own passwords.
 const localName = "local"
 
-// Chain selects the authenticators for a login. An account with a password is checked against that password only, so
-// that write access to a directory cannot be used to impersonate a cluster user. All other users are tried against the
-// external authenticators in order, until one accepts.
-type Chain struct {
+// AuthenticatorChain selects the authenticators for a login. An account with a password is checked against that
+// password only, so that write access to a directory cannot be used to impersonate a cluster user. All other users are
+// tried against the external authenticators in order, until one accepts.
+type AuthenticatorChain struct {
 	hasher   *Hasher
 	external []Authenticator
 	observe  func(authenticator string, o Outcome, err error)
 }
 
-// Names returns the authenticator names that a Chain reports: the local one, then the external ones.
-func Names(external []Authenticator) []string {
+// AuthenticatorNames returns the authenticator names that a Chain reports: the local one, then the external ones.
+func AuthenticatorNames(external []Authenticator) []string {
 	names := []string{localName}
 	for _, a := range external {
 		names = append(names, a.Name())
@@ -72,18 +72,18 @@ func Names(external []Authenticator) []string {
 	return names
 }
 
-// NewChain returns a Chain that owns and closes the authenticators. observe is called with each authenticator's
-// outcome, and with the cause if it was unavailable. It must not block.
-func NewChain(
+// NewAuthenticatorChain returns a Chain that owns and closes the authenticators. observe is called with each
+// authenticator's outcome, and with the cause if it was unavailable. It must not block.
+func NewAuthenticatorChain(
 	hasher *Hasher,
 	external []Authenticator,
 	observe func(authenticator string, o Outcome, err error),
-) *Chain {
-	return &Chain{hasher: hasher, external: external, observe: observe}
+) *AuthenticatorChain {
+	return &AuthenticatorChain{hasher: hasher, external: external, observe: observe}
 }
 
 // Close closes the authenticators.
-func (c *Chain) Close() {
+func (c *AuthenticatorChain) Close() {
 	for _, a := range c.external {
 		a.Close()
 	}
@@ -92,9 +92,9 @@ func (c *Chain) Close() {
 // Authenticate checks a login. stored is the password hash of the user's account, or "" if the user is unknown or has
 // no password. On error, only Result.Checked is valid. Errors: session.CodeUnauthenticated, session.CodeUnavailable if
 // no authenticator accepted and one was unavailable, session.CodeOverloaded, or ctx's error.
-func (c *Chain) Authenticate(ctx context.Context, user, stored, password string) (Result, error) {
-	if stored != "" || len(c.external) == 0 {
-		return c.local(ctx, stored, password)
+func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash, password string) (Result, error) {
+	if storedHash != "" || len(c.external) == 0 {
+		return c.authenticateLocal(ctx, storedHash, password)
 	}
 	if password == "" {
 		return Result{}, session.ErrWrongCredentials() // LDAP would accept it as an anonymous bind
@@ -132,8 +132,8 @@ func errUnavailable(cause error) error {
 	}
 }
 
-func (c *Chain) local(ctx context.Context, stored, password string) (Result, error) {
-	match, err := c.hasher.Verify(ctx, stored, password)
+func (c *AuthenticatorChain) authenticateLocal(ctx context.Context, storedHash, password string) (Result, error) {
+	match, err := c.hasher.Verify(ctx, storedHash, password)
 	switch {
 	case err != nil:
 		c.observe(localName, OutcomeUnavailable, err)

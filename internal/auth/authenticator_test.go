@@ -28,7 +28,7 @@ func (k *fakeAuthenticator) Authenticate(context.Context, string, string) (auth.
 
 func TestChain(t *testing.T) {
 	t.Parallel()
-	h := newHasher(t, auth.Config{Params: cheap})
+	h := newHasher(t, auth.HasherConfig{Params: cheap})
 	stored, err := h.Hash(t.Context(), "the cluster's own")
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestChain(t *testing.T) {
 	} {
 		var calls []string
 		one, two := &fakeAuthenticator{name: "one", err: c.first}, &fakeAuthenticator{name: "two", err: c.second}
-		chain := auth.NewChain(h, []auth.Authenticator{one, two}, func(name string, o auth.Outcome, _ error) {
+		chain := auth.NewAuthenticatorChain(h, []auth.Authenticator{one, two}, func(name string, o auth.Outcome, _ error) {
 			calls = append(calls, fmt.Sprintf("%s %s", name, o))
 		})
 		v, err := chain.Authenticate(t.Context(), "ada", c.stored, c.password)
@@ -90,8 +90,8 @@ func errorMessage(err error) string {
 func TestChain_HashesForUnknownUser(t *testing.T) {
 	t.Parallel()
 	calls := ""
-	chain := auth.NewChain(
-		newHasher(t, auth.Config{Params: cheap}),
+	chain := auth.NewAuthenticatorChain(
+		newHasher(t, auth.HasherConfig{Params: cheap}),
 		nil,
 		func(name string, o auth.Outcome, _ error) { calls = name + " " + string(o) },
 	)
@@ -103,17 +103,18 @@ func TestChain_HashesForUnknownUser(t *testing.T) {
 
 func TestHasher_Outdated(t *testing.T) {
 	t.Parallel()
-	now := newHasher(t, auth.Config{Params: auth.Params{MemoryKiB: 128, Iterations: 2, Parallelism: 1}})
+	now := newHasher(t, auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 128, Iterations: 2, Parallelism: 1}})
 	for _, c := range []struct {
 		memory, iterations uint32
 		want               bool
 	}{{64, 2, true}, {128, 1, true}, {128, 2, false}, {256, 1, false}, {64, 4, false}, {64, 3, true}, {512, 4, false}} {
-		old := newHasher(t, auth.Config{Params: auth.Params{MemoryKiB: c.memory, Iterations: c.iterations, Parallelism: 1}})
+		old := newHasher(t,
+			auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: c.memory, Iterations: c.iterations, Parallelism: 1}})
 		stored, err := old.Hash(t.Context(), "password")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := now.Outdated(stored); got != c.want {
+		if got := now.NeedsRehash(stored); got != c.want {
 			t.Errorf("m=%d t=%d: got %v, want %v", c.memory, c.iterations, got, c.want)
 		}
 	}

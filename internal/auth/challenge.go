@@ -61,12 +61,12 @@ func NewChallenge(random io.Reader, secret []byte, at time.Time, lifetime time.D
 		int64(lifetime.Seconds()),
 		word,
 	)
-	c, _ := ParseChallenge(bare + ":" + sign(bare, secret))
+	c, _ := ParseChallenge(bare + ":" + signChallenge(bare, secret))
 	return c, nil
 }
 
-func sign(bare string, secret []byte) string {
-	return hexMD5(append([]byte(bare), secret...))
+func signChallenge(unsigned string, secret []byte) string {
+	return hexMD5(append([]byte(unsigned), secret...))
 }
 
 // ParseChallenge parses a challenge. It returns false if text is malformed.
@@ -103,7 +103,7 @@ func parseDecimal(text string) (int64, bool) {
 
 // VerifySignature reports whether the challenge was signed with secret.
 func (c Challenge) VerifySignature(secret []byte) bool {
-	return subtle.ConstantTimeCompare([]byte(sign(c.unsigned, secret)), []byte(c.signature)) == 1
+	return subtle.ConstantTimeCompare([]byte(signChallenge(c.unsigned, secret)), []byte(c.signature)) == 1
 }
 
 // PasswordMD5 returns the verifier stored for MD5-based logins. The password is normalized as in Hasher.Hash.
@@ -113,15 +113,15 @@ func PasswordMD5(password string) []byte {
 	return sum[:]
 }
 
-// IsPasswordMD5 reports whether given is the stored MD5 in hexadecimal, in either case.
-func IsPasswordMD5(stored []byte, given string) bool {
-	return subtle.ConstantTimeCompare([]byte(hex.EncodeToString(stored)), []byte(strings.ToLower(given))) == 1
+// MatchesPasswordMD5 reports whether given is the stored MD5 in hexadecimal, in either case.
+func MatchesPasswordMD5(storedMD5 []byte, given string) bool {
+	return subtle.ConstantTimeCompare([]byte(hex.EncodeToString(storedMD5)), []byte(strings.ToLower(given))) == 1
 }
 
-// IsResponse reports whether given is the correct response to challenge: the MD5 of the challenge followed by the
-// stored MD5, both in lowercase hexadecimal.
-func IsResponse(stored []byte, challenge, given string) bool {
-	want := hexMD5([]byte(challenge + hex.EncodeToString(stored)))
+// VerifyChallengeResponse reports whether given is the correct response to challenge: the MD5 of the challenge followed
+// by the stored MD5, both in lowercase hexadecimal.
+func VerifyChallengeResponse(storedMD5 []byte, challenge, given string) bool {
+	want := hexMD5([]byte(challenge + hex.EncodeToString(storedMD5)))
 	return subtle.ConstantTimeCompare([]byte(want), []byte(given)) == 1
 }
 

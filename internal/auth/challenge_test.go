@@ -27,10 +27,10 @@ func TestChallenge_Vectors(t *testing.T) {
 		if got := hex.EncodeToString(stored); got != want {
 			t.Errorf("MD5 of %q is %s, want %s", password, got, want)
 		}
-		if !auth.IsPasswordMD5(stored, want) || !auth.IsPasswordMD5(stored, strings.ToUpper(want)) ||
-			auth.IsPasswordMD5(stored, want[1:]) ||
-			auth.IsPasswordMD5(stored, password) ||
-			auth.IsPasswordMD5(stored, "") {
+		if !auth.MatchesPasswordMD5(stored, want) || !auth.MatchesPasswordMD5(stored, strings.ToUpper(want)) ||
+			auth.MatchesPasswordMD5(stored, want[1:]) ||
+			auth.MatchesPasswordMD5(stored, password) ||
+			auth.MatchesPasswordMD5(stored, "") {
 			t.Errorf("the MD5 of %q is not distinguished from others", password)
 		}
 	}
@@ -39,7 +39,7 @@ func TestChallenge_Vectors(t *testing.T) {
 		{c1, "password", "8e7556d27661eddbe9a138f8a5ccd15b"}, {c2, "test", "36017482aa1eb677166ec586a899f9df"},
 		{c2, "pass", "43360f374de6922cbe7678e166d984d9"}, {c2, "password", "879d317bdb6353187f788de61e8dad16"},
 	} {
-		if !auth.IsResponse(auth.PasswordMD5(v.password), v.challenge, v.response) {
+		if !auth.VerifyChallengeResponse(auth.PasswordMD5(v.password), v.challenge, v.response) {
 			t.Errorf("%s is not a valid response to %s for %q", v.response, v.challenge, v.password)
 		}
 	}
@@ -49,7 +49,7 @@ func TestChallenge_Vectors(t *testing.T) {
 		"6C3058176BA0EE6E7DE961E4AEBB23A1", // not in lower case
 		"6c3058176ba0ee6e7de961e4aebb23a", "",
 	} {
-		if auth.IsResponse(auth.PasswordMD5("test"), c1, wrong) {
+		if auth.VerifyChallengeResponse(auth.PasswordMD5("test"), c1, wrong) {
 			t.Errorf("%q was accepted as a response", wrong)
 		}
 	}

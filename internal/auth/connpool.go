@@ -23,14 +23,14 @@ const (
 	waitersPerConnection = 32
 )
 
-// server is one address of a directory.
-type server struct {
+// ldapServer is one address of a directory.
+type ldapServer struct {
 	host, port string
 	tls        bool // implicit TLS (ldaps)
 	startTLS   bool
 }
 
-func (s server) address() string { return net.JoinHostPort(s.host, s.port) }
+func (s ldapServer) address() string { return net.JoinHostPort(s.host, s.port) }
 
 // directoryConn is a pool slot, which connects when it is used: only the caller knows which server to try, and for
 // how long. Every user binds first, which resets the previous authorization: a successful bind replaces the
@@ -50,7 +50,7 @@ func (c *directoryConn) close() {
 
 // connPool bounds and reuses the connections to a directory, and fails over between its servers.
 type connPool struct {
-	servers   []server
+	servers   []ldapServer
 	preferred atomic.Int32 // index of the last server that responded; tried first
 	tls       *tls.Config
 	dial      func(ctx context.Context, network, address string) (net.Conn, error)
@@ -60,7 +60,7 @@ type connPool struct {
 	maxCallers int64
 }
 
-func newConnPool(c DirectoryConfig, servers []server) (*connPool, error) {
+func newConnPool(c DirectoryConfig, servers []ldapServer) (*connPool, error) {
 	p := &connPool{
 		servers: servers, tls: cmp.Or(c.TLS, &tls.Config{MinVersion: tls.VersionTLS12}), dial: c.Dial,
 		maxCallers: int64(c.MaxConnections) * (1 + waitersPerConnection),
@@ -77,9 +77,9 @@ func newConnPool(c DirectoryConfig, servers []server) (*connPool, error) {
 	return p, err
 }
 
-// use runs f on a connection, within ctx. If the server does not respond, f is retried on a new connection to each
+// withConn runs f on a connection, within ctx. If the server does not respond, f is retried on a new connection to each
 // server in turn, so it must be safe to call repeatedly.
-func (p *connPool) use(ctx context.Context, f func(*ldap.Conn) error) error {
+func (p *connPool) withConn(ctx context.Context, f func(*ldap.Conn) error) error {
 	defer p.callers.Add(-1)
 	if p.callers.Add(1) > p.maxCallers {
 		return &session.Error{
@@ -101,18 +101,18 @@ func (p *connPool) use(ctx context.Context, f func(*ldap.Conn) error) error {
 		}
 	}
 	c.close()
-	return p.useFresh(ctx, c, f)
+	return p.withNewConn(ctx, c, f)
 }
 
-// useFresh tries the servers in turn. Each gets an equal share of the remaining time, so that a blackholed or hung
+// withNewConn tries the servers in turn. Each gets an equal share of the remaining time, so that a blackholed or hung
 // server cannot use up the login's timeout.
-func (p *connPool) useFresh(ctx context.Context, c *directoryConn, f func(*ldap.Conn) error) error {
+func (p *connPool) withNewConn(ctx context.Context, c *directoryConn, f func(*ldap.Conn) error) error {
 	var errs []error
 	begin := int(p.preferred.Load())
 	for i := range p.servers {
 		at := (begin + i) % len(p.servers)
 		attemptCtx, cancel := splitTimeout(ctx, len(p.servers)-i)
-		err := p.useServer(attemptCtx, p.servers[at], c, f)
+		err := p.withServerConn(attemptCtx, p.servers[at], c, f)
 		cancel()
 		if !errors.Is(err, errNoResponse) {
 			p.preferred.Store(int32(at))
@@ -125,8 +125,8 @@ func (p *connPool) useFresh(ctx context.Context, c *directoryConn, f func(*ldap.
 	return errors.Join(errs...)
 }
 
-func (p *connPool) useServer(ctx context.Context, s server, c *directoryConn, f func(*ldap.Conn) error) error {
-	opened, err := p.open(ctx, s)
+func (p *connPool) withServerConn(ctx context.Context, s ldapServer, c *directoryConn, f func(*ldap.Conn) error) error {
+	opened, err := p.connectToServer(ctx, s)
 	if err != nil {
 		return fmt.Errorf("%w: connect: %w", errNoResponse, err)
 	}
@@ -172,14 +172,14 @@ func splitTimeout(ctx context.Context, n int) (context.Context, context.CancelFu
 	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
-// open connects to a server and sets up TLS before any other operation.
-func (p *connPool) open(ctx context.Context, s server) (*directoryConn, error) {
+// connectToServer connects to a server and sets up TLS before any other operation.
+func (p *connPool) connectToServer(ctx context.Context, s ldapServer) (*directoryConn, error) {
 	raw, err := p.dial(ctx, "tcp", s.address())
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	c, err := p.secure(ctx, s, raw)
+	c, err := p.setUpTLS(ctx, s, raw)
 	if stopped := stop(); err == nil && !stopped {
 		err = context.Cause(ctx)
 	}
@@ -193,7 +193,7 @@ func (p *connPool) open(ctx context.Context, s server) (*directoryConn, error) {
 	return c, nil
 }
 
-func (p *connPool) secure(ctx context.Context, s server, raw net.Conn) (*directoryConn, error) {
+func (p *connPool) setUpTLS(ctx context.Context, s ldapServer, raw net.Conn) (*directoryConn, error) {
 	config := p.tls.Clone()
 	config.ServerName = s.host
 	if s.tls {

@@ -24,26 +24,26 @@ const (
 
 var errInvalidDeviceProof = errors.New("verify a device's proof: invalid key, format or signature")
 
-// NewDevice verifies the proof with which a device binds a session. The proof contains the public key that verifies it.
-// NewDevice returns that key as PKIX DER, and the signed challenge.
-func NewDevice(token string) (publicKey []byte, challenge string, err error) {
+// VerifyDeviceRegistration verifies the proof with which a device binds a session. The proof contains the public key
+// that verifies it. NewDevice returns that key as PKIX DER, and the signed challenge.
+func VerifyDeviceRegistration(token string) (publicKey []byte, challenge string, err error) {
 	signed, err := parseDeviceToken(token)
 	if err != nil {
 		return nil, "", err
 	}
 	key := signed.Signatures[0].Protected.JSONWebKey
-	if key == nil || !isDeviceKey(key.Key) {
+	if key == nil || !isValidDeviceKey(key.Key) {
 		return nil, "", errInvalidDeviceProof
 	}
 	if publicKey, err = x509.MarshalPKIXPublicKey(key.Key); err != nil || len(publicKey) > session.MaxDeviceKeyBytes {
 		return nil, "", errInvalidDeviceProof
 	}
-	challenge, err = signedChallenge(signed, key.Key)
+	challenge, err = verifiedChallenge(signed, key.Key)
 	return publicKey, challenge, err
 }
 
-// VerifyDevice verifies a proof against a device's known public key and returns the signed challenge.
-func VerifyDevice(publicKey []byte, token string) (challenge string, err error) {
+// VerifyDeviceProof verifies a proof against a device's known public key and returns the signed challenge.
+func VerifyDeviceProof(publicKey []byte, token string) (challenge string, err error) {
 	key, err := x509.ParsePKIXPublicKey(publicKey)
 	if err != nil {
 		return "", fmt.Errorf("read a device's public key: %w", err)
@@ -52,7 +52,7 @@ func VerifyDevice(publicKey []byte, token string) (challenge string, err error) 
 	if err != nil {
 		return "", err
 	}
-	return signedChallenge(signed, key)
+	return verifiedChallenge(signed, key)
 }
 
 // parseDeviceToken parses, but does not verify, a token that uses one of the two algorithms that browsers support.
@@ -68,9 +68,9 @@ func parseDeviceToken(token string) (*jose.JSONWebSignature, error) {
 	return signed, nil
 }
 
-// isDeviceKey reports whether key is acceptable for binding. A weak key would protect nothing, and a huge one is
+// isValidDeviceKey reports whether key is acceptable for binding. A weak key would protect nothing, and a huge one is
 // expensive to verify.
-func isDeviceKey(key any) bool {
+func isValidDeviceKey(key any) bool {
 	switch k := key.(type) {
 	case *ecdsa.PublicKey:
 		return k.Curve == elliptic.P256()
@@ -81,7 +81,7 @@ func isDeviceKey(key any) bool {
 	return false
 }
 
-func signedChallenge(signed *jose.JSONWebSignature, key any) (string, error) {
+func verifiedChallenge(signed *jose.JSONWebSignature, key any) (string, error) {
 	payload, err := signed.Verify(key)
 	if err != nil {
 		return "", errInvalidDeviceProof

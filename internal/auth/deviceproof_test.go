@@ -42,18 +42,18 @@ func proofWith(t *testing.T, algorithm jose.SignatureAlgorithm, key any, kind st
 func TestDeviceProof_RegisterAndVerify(t *testing.T) {
 	t.Parallel()
 	ada, eve := testutil.NewDevice(), testutil.NewDevice()
-	key, challenge, err := auth.NewDevice(ada.Register("first"))
+	key, challenge, err := auth.VerifyDeviceRegistration(ada.Register("first"))
 	if err != nil || challenge != "first" {
 		t.Fatalf("register: got %q, %v", challenge, err)
 	}
-	if challenge, err := auth.VerifyDevice(key, ada.Refresh("second")); err != nil || challenge != "second" {
+	if challenge, err := auth.VerifyDeviceProof(key, ada.Refresh("second")); err != nil || challenge != "second" {
 		t.Errorf("a good proof: got %q, %v", challenge, err)
 	}
 	// A key included in a later proof is ignored.
 	for name, token := range map[string]string{
 		"another key": eve.Refresh("second"), "which it brings": eve.Register("second"),
 	} {
-		if _, err := auth.VerifyDevice(key, token); err == nil {
+		if _, err := auth.VerifyDeviceProof(key, token); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -74,7 +74,7 @@ func TestDeviceProof_RejectsWeakProofs(t *testing.T) {
 	}
 	const kind = "dbsc+jwt"
 	claims := map[string]string{"jti": "x"}
-	if _, _, err := auth.NewDevice(proofWith(t, jose.RS256, strong, kind, claims)); err != nil {
+	if _, _, err := auth.VerifyDeviceRegistration(proofWith(t, jose.RS256, strong, kind, claims)); err != nil {
 		t.Errorf("RS256: %v", err)
 	}
 	p256 := curve(elliptic.P256())
@@ -94,7 +94,7 @@ func TestDeviceProof_RejectsWeakProofs(t *testing.T) {
 		"another payload": header + ".eyJqdGkiOiJ5In0" + rest[strings.IndexByte(rest, '.'):],
 		"no key":          testutil.NewDevice().Refresh("x"),
 	} {
-		if _, _, err := auth.NewDevice(token); err == nil {
+		if _, _, err := auth.VerifyDeviceRegistration(token); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}

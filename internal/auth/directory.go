@@ -13,19 +13,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Kind is the type of a directory. It determines how a user name maps to an entry and where groups are found.
-type Kind string
+// DirectoryKind is the type of a directory. It determines how a user name maps to an entry and where groups are found.
+type DirectoryKind string
 
 const (
 	// OpenLDAP names the user's entry by a pattern. Groups are entries that list their members.
-	OpenLDAP Kind = "openldap"
+	OpenLDAP DirectoryKind = "openldap"
 	// Microsoft is Active Directory. Users log in as DOMAIN\user, and their entries list their groups.
-	Microsoft Kind = "microsoft"
+	Microsoft DirectoryKind = "microsoft"
 )
 
 // DirectoryConfig describes an LDAP directory. Start from DefaultDirectoryConfig. NewDirectory copies it.
 type DirectoryConfig struct {
-	Kind Kind
+	Kind DirectoryKind
 	// Servers are replicas of the directory, tried in order until one responds: ldaps://HOST[:636], or ldap://HOST[:389],
 	// which is upgraded with StartTLS before any other operation.
 	Servers []string
@@ -65,7 +65,7 @@ type DirectoryConfig struct {
 }
 
 // DefaultDirectoryConfig returns the defaults documented in DirectoryConfig.
-func DefaultDirectoryConfig(k Kind) DirectoryConfig {
+func DefaultDirectoryConfig(k DirectoryKind) DirectoryConfig {
 	c := DirectoryConfig{Kind: k, Timeout: 3 * time.Second, MaxConnections: 8}
 	if k == Microsoft {
 		c.UserPattern = accountPattern
@@ -80,7 +80,7 @@ const retryAfter = time.Second
 // service account.
 type Directory struct {
 	config DirectoryConfig
-	names  naming
+	names  nameMapper
 	rules  groupRules
 	pool   *connPool
 }
@@ -96,7 +96,7 @@ func NewDirectory(c DirectoryConfig) (*Directory, error) {
 	if c.NestedGroups && c.Kind != Microsoft {
 		return nil, session.Invalid("nested_groups", "only Active Directory resolves nested groups")
 	}
-	names, err := newNaming(c)
+	names, err := newNameMapper(c)
 	if err != nil {
 		return nil, err
 	}
@@ -116,11 +116,11 @@ func NewDirectory(c DirectoryConfig) (*Directory, error) {
 }
 
 // parseServers reads the servers' addresses.
-func parseServers(c DirectoryConfig) ([]server, error) {
+func parseServers(c DirectoryConfig) ([]ldapServer, error) {
 	if len(c.Servers) == 0 {
 		return nil, session.Invalid("servers", "a directory needs at least one server, such as ldaps://ldap.example.org")
 	}
-	var all []server
+	var all []ldapServer
 	for _, text := range c.Servers {
 		u, err := url.Parse(text)
 		if err != nil || u.Hostname() == "" || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.User != nil ||
@@ -132,7 +132,9 @@ func parseServers(c DirectoryConfig) ([]server, error) {
 				text,
 			)
 		}
-		s := server{host: u.Hostname(), port: u.Port(), tls: u.Scheme == "ldaps", startTLS: u.Scheme == "ldap" && !c.Insecure}
+		s := ldapServer{
+			host: u.Hostname(), port: u.Port(), tls: u.Scheme == "ldaps", startTLS: u.Scheme == "ldap" && !c.Insecure,
+		}
 		if s.port == "" {
 			s.port = map[bool]string{true: "636", false: "389"}[s.tls]
 		}
@@ -149,14 +151,14 @@ func (d *Directory) Close() { d.pool.slots.Close() }
 
 // Authenticate implements Authenticator.
 func (d *Directory) Authenticate(ctx context.Context, user, password string) (Grant, error) {
-	who, err := d.names.identityOf(user)
+	who, err := d.names.mapUser(user)
 	if err != nil {
 		return Grant{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.config.Timeout)
 	defer cancel()
-	var groups []group
-	err = d.pool.use(ctx, func(c *ldap.Conn) error {
+	var groups []directoryGroup
+	err = d.pool.withConn(ctx, func(c *ldap.Conn) error {
 		var err error
 		groups, err = d.bindAndSearch(c, who, password)
 		return err
@@ -169,12 +171,12 @@ func (d *Directory) Authenticate(ctx context.Context, user, password string) (Gr
 
 // bindAndSearch binds as the user, which verifies the password, and then reads the user's groups with the user's
 // rights.
-func (d *Directory) bindAndSearch(c *ldap.Conn, who identity, password string) ([]group, error) {
+func (d *Directory) bindAndSearch(c *ldap.Conn, who directoryUser, password string) ([]directoryGroup, error) {
 	if err := c.Bind(who.bind, password); err != nil {
 		return nil, classifyBindError(err)
 	}
 	if d.config.Kind == Microsoft {
-		return d.searchMicrosoft(c, who)
+		return d.searchActiveDirectory(c, who)
 	}
 	return d.searchOpenLDAP(c, who)
 }

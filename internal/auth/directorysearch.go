@@ -16,7 +16,7 @@ import (
 const maxGroups = 1000
 
 // searchOpenLDAP reads the user's entry and the groups that list it.
-func (d *Directory) searchOpenLDAP(c *ldap.Conn, who identity) ([]group, error) {
+func (d *Directory) searchOpenLDAP(c *ldap.Conn, who directoryUser) ([]directoryGroup, error) {
 	entry, err := d.searchOne(c, &ldap.SearchRequest{
 		BaseDN: who.bind, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{d.names.attribute},
 	})
@@ -24,7 +24,7 @@ func (d *Directory) searchOpenLDAP(c *ldap.Conn, who identity) ([]group, error) 
 		return nil, err
 	}
 	login, err := d.names.canonicalLogin(who, entry)
-	if err != nil || !d.rules.needed() {
+	if err != nil || !d.rules.needsGroups() {
 		return nil, err
 	}
 	dn := ldap.EscapeFilter(entry.DN)
@@ -42,8 +42,8 @@ func (d *Directory) searchOpenLDAP(c *ldap.Conn, who identity) ([]group, error) 
 // matchingRuleInChain is Active Directory's LDAP_MATCHING_RULE_IN_CHAIN, which follows nested membership.
 const matchingRuleInChain = "1.2.840.113556.1.4.1941"
 
-// searchMicrosoft finds the user's entry, which lists its groups. Active Directory omits the primary group.
-func (d *Directory) searchMicrosoft(c *ldap.Conn, who identity) ([]group, error) {
+// searchActiveDirectory finds the user's entry, which lists its groups. Active Directory omits the primary group.
+func (d *Directory) searchActiveDirectory(c *ldap.Conn, who directoryUser) ([]directoryGroup, error) {
 	entry, err := d.searchOne(c, &ldap.SearchRequest{
 		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: 2,
 		Filter:     fmt.Sprintf("(%s=%s)", d.names.attribute, ldap.EscapeFilter(who.login)),
@@ -62,7 +62,7 @@ func (d *Directory) searchMicrosoft(c *ldap.Conn, who identity) ([]group, error)
 	if len(names) > maxGroups {
 		return nil, fmt.Errorf("the user is in more than %d groups", maxGroups)
 	}
-	if d.config.NestedGroups && d.rules.needed() {
+	if d.config.NestedGroups && d.rules.needsGroups() {
 		found, err := d.search(c, &ldap.SearchRequest{
 			BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: maxGroups, Attributes: []string{"1.1"},
 			Filter: fmt.Sprintf("(member:%s:=%s)", matchingRuleInChain, ldap.EscapeFilter(entry.DN)),
@@ -82,8 +82,8 @@ func distinguishedNames(entries []*ldap.Entry) (names []string) {
 	return names
 }
 
-func parseGroups(names []string) ([]group, error) {
-	groups := make([]group, 0, len(names))
+func parseGroups(names []string) ([]directoryGroup, error) {
+	groups := make([]directoryGroup, 0, len(names))
 	for _, name := range names {
 		g, err := parseGroup(name)
 		if err != nil {
@@ -97,7 +97,7 @@ func parseGroups(names []string) ([]group, error) {
 // verifyBoundEntry checks that the bind authenticated entry. A bind name that is not derived from the account name may
 // belong to another user: a user whose principal name or DN matches another user's account name could otherwise log in
 // as that user.
-func (d *Directory) verifyBoundEntry(c *ldap.Conn, who identity, entry *ldap.Entry) error {
+func (d *Directory) verifyBoundEntry(c *ldap.Conn, who directoryUser, entry *ldap.Entry) error {
 	switch {
 	case d.names.byAccount:
 		return nil

@@ -11,7 +11,7 @@ func NewFairQueueWith(concurrent, waiting int, random func(n int) int) *FairQueu
 func (h *Hasher) CountWork(blocks *uint64) {
 	derive := h.derive
 	h.derive = func(password, salt []byte, iterations, memoryKiB uint32, parallelism uint8, bytes uint32) []byte {
-		*blocks += Params{MemoryKiB: memoryKiB, Iterations: iterations}.work()
+		*blocks += Argon2Params{MemoryKiB: memoryKiB, Iterations: iterations}.blockCount()
 		return derive(password, salt, iterations, memoryKiB, parallelism, bytes)
 	}
 }

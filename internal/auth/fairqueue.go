@@ -37,8 +37,8 @@ type FairQueue struct {
 	unknown    int // running checks from unknown networks
 	maxWaiting int
 	waiting    waitQueue
-	busy       map[subject]struct{} // with a running check
-	recent     recentSubnets        // subnets of recently served unknown callers
+	busy       map[userSubnet]struct{} // with a running check
+	recent     recentSubnets           // subnets of recently served unknown callers
 }
 
 // Caller identifies the client of a password check.
@@ -50,19 +50,19 @@ type Caller struct {
 	Known bool
 }
 
-// subject is a user and the subnet from which its password is checked.
-type subject struct {
+// userSubnet is a user and the subnet from which its password is checked.
+type userSubnet struct {
 	subnet netip.Addr
 	user   string
 }
 
-func subjectOf(address netip.Addr, user string) subject {
-	return subject{session.Subnet(address), user}
+func userSubnetOf(address netip.Addr, user string) userSubnet {
+	return userSubnet{session.Subnet(address), user}
 }
 
 // waiter is a caller that has no slot yet.
 type waiter struct {
-	subject
+	userSubnet
 	known    bool
 	network  netip.Addr
 	path     []any     // keys of its nested queues, outermost first
@@ -71,10 +71,10 @@ type waiter struct {
 
 func newWaiter(c Caller) *waiter {
 	return &waiter{
-		subject:  subjectOf(c.Address, c.User),
-		known:    c.Known,
-		network:  session.Network(c.Address),
-		admitted: make(chan bool, 1),
+		userSubnet: userSubnetOf(c.Address, c.User),
+		known:      c.Known,
+		network:    session.ClientNetwork(c.Address),
+		admitted:   make(chan bool, 1),
 	}
 }
 
@@ -84,13 +84,13 @@ func NewFairQueue(concurrent, waiting int) *FairQueue {
 	return &FairQueue{
 		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
 			concurrent/reservedShare),
-		free: concurrent, maxWaiting: max(1, waiting), busy: map[subject]struct{}{},
+		free: concurrent, maxWaiting: max(1, waiting), busy: map[userSubnet]struct{}{},
 	}
 }
 
-// Wait blocks until c's password may be checked. The caller must call done afterward. Errors: session.CodeOverloaded if
-// the queue is full, or ctx's error.
-func (q *FairQueue) Wait(ctx context.Context, c Caller) (done func(), err error) {
+// Acquire blocks until c's password may be checked. The caller must call done afterward. Errors: session.CodeOverloaded
+// if the queue is full, or ctx's error.
+func (q *FairQueue) Acquire(ctx context.Context, c Caller) (done func(), err error) {
 	w := newWaiter(c)
 	q.enqueue(w)
 	select {
@@ -107,16 +107,16 @@ func (q *FairQueue) Wait(ctx context.Context, c Caller) (done func(), err error)
 	}
 }
 
-// Busy reports whether a check for user from the subnet of address is running.
-func (q *FairQueue) Busy(address netip.Addr, user string) bool {
+// IsChecking reports whether a check for user from the subnet of address is running.
+func (q *FairQueue) IsChecking(address netip.Addr, user string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	_, busy := q.busy[subjectOf(address, user)]
+	_, busy := q.busy[userSubnetOf(address, user)]
 	return busy
 }
 
-// Waiting returns the number of waiting callers.
-func (q *FairQueue) Waiting() int {
+// WaiterCount returns the number of waiting callers.
+func (q *FairQueue) WaiterCount() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.waiting.n
@@ -135,7 +135,7 @@ func (q *FairQueue) enqueue(w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.canRunLocked(w) {
-		q.runLocked(w)
+		q.admitLocked(w)
 		return
 	}
 	w.path = []any{w.known, !w.known && q.recent.has(w.subnet), w.subnet, w.network}
@@ -148,17 +148,17 @@ func (q *FairQueue) enqueue(w *waiter) {
 }
 
 func (q *FairQueue) canRunLocked(w *waiter) bool {
-	_, busy := q.busy[w.subject]
+	_, busy := q.busy[w.userSubnet]
 	return !busy && q.free > 0 && (w.known || q.unknown < q.maxUnknown)
 }
 
-func (q *FairQueue) runLocked(w *waiter) {
+func (q *FairQueue) admitLocked(w *waiter) {
 	q.free--
 	if !w.known {
 		q.unknown++
 		q.recent.add(w.subnet)
 	}
-	q.busy[w.subject] = struct{}{}
+	q.busy[w.userSubnet] = struct{}{}
 	w.admitted <- true
 }
 
@@ -177,22 +177,22 @@ func (q *FairQueue) release(w *waiter) {
 	if !w.known {
 		q.unknown--
 	}
-	delete(q.busy, w.subject)
-	for next := q.nextLocked(); next != nil; next = q.nextLocked() {
-		q.runLocked(next)
+	delete(q.busy, w.userSubnet)
+	for next := q.popRunnableLocked(); next != nil; next = q.popRunnableLocked() {
+		q.admitLocked(next)
 	}
 }
 
-// nextLocked removes and returns the next waiter that can run, or nil.
-func (q *FairQueue) nextLocked() *waiter {
+// popRunnableLocked removes and returns the next waiter that can run, or nil.
+func (q *FairQueue) popRunnableLocked() *waiter {
 	if q.free == 0 {
 		return nil
 	}
-	first := q.waiting.next(func(w *waiter) bool {
+	first := q.waiting.popEligible(func(w *waiter) bool {
 		return (w.known || q.unknown < q.reservedUnknown) && q.canRunLocked(w)
 	})
 	if first != nil {
 		return first
 	}
-	return q.waiting.next(q.canRunLocked)
+	return q.waiting.popEligible(q.canRunLocked)
 }

@@ -24,7 +24,7 @@ func order(t *testing.T, waiting int, addresses ...string) (served []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewFairQueueWith(1, waiting, func(int) int { return 0 })
-		first, err := queue.Wait(t.Context(), auth.Caller{Address: at("198.18.0.1"), User: "first"})
+		first, err := queue.Acquire(t.Context(), auth.Caller{Address: at("198.18.0.1"), User: "first"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,7 +32,7 @@ func order(t *testing.T, waiting int, addresses ...string) (served []string) {
 		for i, a := range addresses {
 			go func() {
 				address, known := strings.CutSuffix(a, "*")
-				done, err := queue.Wait(t.Context(), auth.Caller{Address: at(address), User: fmt.Sprint(i), Known: known})
+				done, err := queue.Acquire(t.Context(), auth.Caller{Address: at(address), User: fmt.Sprint(i), Known: known})
 				mu.Lock()
 				defer mu.Unlock()
 				if err != nil {
@@ -49,7 +49,7 @@ func order(t *testing.T, waiting int, addresses ...string) (served []string) {
 		}
 		first()
 		synctest.Wait()
-		if n := queue.Waiting(); n != 0 {
+		if n := queue.WaiterCount(); n != 0 {
 			t.Errorf("%d still wait", n)
 		}
 	})
@@ -101,7 +101,7 @@ func TestFairQueue_ReservesSlotsForKnownNetworks(t *testing.T) {
 		for i := range 300 {
 			go func() {
 				address := netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, byte(i >> 8), byte(i)}) // each from a different /48
-				if done, err := queue.Wait(ctx, auth.Caller{Address: address, User: "ann"}); err == nil {
+				if done, err := queue.Acquire(ctx, auth.Caller{Address: address, User: "ann"}); err == nil {
 					going.Add(1)
 					<-ctx.Done()
 					done()
@@ -114,7 +114,7 @@ func TestFairQueue_ReservesSlotsForKnownNetworks(t *testing.T) {
 		}
 		begin := time.Now()
 		for i := range 2 {
-			if _, err := queue.Wait(t.Context(), auth.Caller{Address: at("192.0.2.1"), User: fmt.Sprint(i),
+			if _, err := queue.Acquire(t.Context(), auth.Caller{Address: at("192.0.2.1"), User: fmt.Sprint(i),
 				Known: true}); err != nil {
 				t.Errorf("a caller of a known network: %v", err)
 			}
@@ -138,7 +138,7 @@ func TestFairQueue_FloodDoesNotStarveNewSubnet(t *testing.T) {
 		for i := range subnets {
 			go func() {
 				for n := 0; ctx.Err() == nil; n++ {
-					done, err := queue.Wait(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1}),
+					done, err := queue.Acquire(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1}),
 						User: fmt.Sprint(n)})
 					if err == nil {
 						time.Sleep(checkTime)
@@ -151,7 +151,8 @@ func TestFairQueue_FloodDoesNotStarveNewSubnet(t *testing.T) {
 		time.Sleep(subnets * checkTime) // long enough for a check of each
 		for i := range 16 {
 			begin := time.Now()
-			done, err := queue.Wait(t.Context(), auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: "ann"})
+			done, err := queue.Acquire(t.Context(),
+				auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, byte(i), 1}), User: "ann"})
 			if err != nil {
 				t.Errorf("subnet %d: %v", i, err)
 				continue
@@ -178,7 +179,7 @@ func TestFairQueue_ReservesSlotsForUnknownNetworks(t *testing.T) {
 		for i := range 400 {
 			go func() {
 				known := i%2 == 0
-				done, err := queue.Wait(
+				done, err := queue.Acquire(
 					t.Context(),
 					auth.Caller{Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 1}), User: "ann", Known: known},
 				)
@@ -213,14 +214,14 @@ func TestFairQueue_EvictsRandomWaiter(t *testing.T) {
 		queue := auth.NewFairQueueWith(1, 8, rand.New(rand.NewPCG(1, 2)).IntN)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		if _, err := queue.Wait(ctx, auth.Caller{User: "first"}); err != nil {
+		if _, err := queue.Acquire(ctx, auth.Caller{User: "first"}); err != nil {
 			t.Fatal(err)
 		}
 		const callers = 200
 		var rejected [callers]atomic.Bool
 		for i := range callers {
 			go func() {
-				_, err := queue.Wait(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, 0, byte(i), 1}), User: "ann"})
+				_, err := queue.Acquire(ctx, auth.Caller{Address: netip.AddrFrom4([4]byte{10, 0, byte(i), 1}), User: "ann"})
 				rejected[i].Store(session.CodeOf(err) == session.CodeOverloaded)
 			}()
 			synctest.Wait()
@@ -228,7 +229,7 @@ func TestFairQueue_EvictsRandomWaiter(t *testing.T) {
 				t.Fatalf("caller %d was rejected on arrival", i)
 			}
 		}
-		if n := queue.Waiting(); n != 8 {
+		if n := queue.WaiterCount(); n != 8 {
 			t.Errorf("%d wait, want 8", n)
 		}
 		// If the oldest or the newest waiter were always evicted, the survivors would be the 8 newest, or 7 of the first 8.
@@ -248,22 +249,22 @@ func TestFairQueue_CanceledWaiterTakesNoSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := auth.NewFairQueue(1, 10)
-		first, err := queue.Wait(t.Context(), auth.Caller{Address: netip.Addr{}, User: "ann"})
+		first, err := queue.Acquire(t.Context(), auth.Caller{Address: netip.Addr{}, User: "ann"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := queue.Wait(ctx, auth.Caller{Address: at("192.0.2.1"), User: "ann"}); err != context.DeadlineExceeded {
+		if _, err := queue.Acquire(ctx, auth.Caller{Address: at("192.0.2.1"), User: "ann"}); err != context.DeadlineExceeded {
 			t.Fatalf("got %v", err)
 		}
 		first()
 		first() // a second call has no effect
-		second, err := queue.Wait(t.Context(), auth.Caller{Address: at("192.0.2.1"), User: "bob"})
+		second, err := queue.Acquire(t.Context(), auth.Caller{Address: at("192.0.2.1"), User: "bob"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := queue.Wait(ctx, auth.Caller{Address: at("192.0.2.1"), User: "ann"}); err == nil {
+		if _, err := queue.Acquire(ctx, auth.Caller{Address: at("192.0.2.1"), User: "ann"}); err == nil {
 			t.Fatal("two have the only place")
 		}
 		second()
@@ -281,7 +282,7 @@ func TestFairQueue_ConservesSlots(t *testing.T) {
 		work.Go(func() {
 			for j := range 200 {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(j%5)*time.Microsecond*50)
-				done, err := queue.Wait(
+				done, err := queue.Acquire(
 					ctx,
 					auth.Caller{Address: netip.AddrFrom4([4]byte{192, 0, 2, byte(i % 7)}), User: fmt.Sprint(i % 11)},
 				)
@@ -302,7 +303,7 @@ func TestFairQueue_ConservesSlots(t *testing.T) {
 	work.Wait()
 	for i := range places {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		if _, err := queue.Wait(ctx, auth.Caller{Address: netip.Addr{}, User: fmt.Sprint(i)}); err != nil {
+		if _, err := queue.Acquire(ctx, auth.Caller{Address: netip.Addr{}, User: fmt.Sprint(i)}); err != nil {
 			t.Fatalf("a place is lost: %v", err)
 		}
 		cancel()
@@ -317,7 +318,7 @@ func TestFairQueue_SerializesUserPerSubnet(t *testing.T) {
 		wait := func(address, user string) func() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			done, err := queue.Wait(ctx, auth.Caller{Address: at(address), User: user})
+			done, err := queue.Acquire(ctx, auth.Caller{Address: at(address), User: user})
 			if err != nil {
 				return nil
 			}
@@ -345,16 +346,16 @@ func TestFairQueue_Busy(t *testing.T) {
 	t.Parallel()
 	queue := auth.NewFairQueue(2, 2)
 	here, near, away := at("2001:db8::1"), at("2001:db8:0:1::1"), at("2001:db8:1::1")
-	done, err := queue.Wait(t.Context(), auth.Caller{Address: here, User: "ada"})
+	done, err := queue.Acquire(t.Context(), auth.Caller{Address: here, User: "ada"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !queue.Busy(near, "ada") || queue.Busy(away, "ada") || queue.Busy(here, "bob") {
+	if !queue.IsChecking(near, "ada") || queue.IsChecking(away, "ada") || queue.IsChecking(here, "bob") {
 		t.Error("another's check goes on, or not this one")
 	}
 	done()
 	done()
-	if queue.Busy(here, "ada") {
+	if queue.IsChecking(here, "ada") {
 		t.Error("the check goes on after its end")
 	}
 }

@@ -22,22 +22,22 @@ type GroupRole struct {
 	Role  session.Role
 }
 
-// group is one that a user belongs to.
-type group struct {
+// directoryGroup is one that a user belongs to.
+type directoryGroup struct {
 	name string // common name
 	dn   *ldap.DN
 }
 
 // parseGroup parses a group's distinguished name. The common name is the value of its first RDN.
-func parseGroup(dn string) (group, error) {
+func parseGroup(dn string) (directoryGroup, error) {
 	parsed, err := ldap.ParseDN(dn)
 	if err != nil {
-		return group{}, fmt.Errorf("parse a group's name: %w", err)
+		return directoryGroup{}, fmt.Errorf("parse a group's name: %w", err)
 	}
 	if len(parsed.RDNs) == 0 || len(parsed.RDNs[0].Attributes) == 0 {
-		return group{}, fmt.Errorf("parse a group's name: it is empty")
+		return directoryGroup{}, fmt.Errorf("parse a group's name: it is empty")
 	}
-	return group{name: parsed.RDNs[0].Attributes[0].Value, dn: parsed}, nil
+	return directoryGroup{name: parsed.RDNs[0].Attributes[0].Value, dn: parsed}, nil
 }
 
 // groupName is a group as written in the settings.
@@ -60,14 +60,16 @@ func parseGroupName(field, text string) (groupName, error) {
 	return groupName{dn: dn}, nil
 }
 
-func (n groupName) matches(g group) bool {
+func (n groupName) matches(g directoryGroup) bool {
 	if n.dn != nil {
 		return n.dn.EqualFold(g.dn)
 	}
 	return strings.EqualFold(n.name, g.name)
 }
 
-func (n groupName) in(groups []group) bool { return slices.ContainsFunc(groups, n.matches) }
+func (n groupName) matchesAny(groups []directoryGroup) bool {
+	return slices.ContainsFunc(groups, n.matches)
+}
 
 // groupRules map a user's groups to permissions.
 type groupRules struct {
@@ -118,12 +120,12 @@ func newGroupRules(c DirectoryConfig) (groupRules, error) {
 	return rules, nil
 }
 
-// needed reports whether any rule depends on the user's groups.
-func (r groupRules) needed() bool { return len(r.allowed)+len(r.policies)+len(r.roles) > 0 }
+// needsGroups reports whether any rule depends on the user's groups.
+func (r groupRules) needsGroups() bool { return len(r.allowed)+len(r.policies)+len(r.roles) > 0 }
 
 // grantFor returns the grant for a member of groups, or ErrRejected.
-func (r groupRules) grantFor(groups []group) (Grant, error) {
-	in := func(n groupName) bool { return n.in(groups) }
+func (r groupRules) grantFor(groups []directoryGroup) (Grant, error) {
+	in := func(n groupName) bool { return n.matchesAny(groups) }
 	if len(r.allowed) > 0 && !slices.ContainsFunc(r.allowed, in) {
 		return Grant{}, ErrRejected
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// identity is a user as a directory names it.
-type identity struct {
+// directoryUser is a user as a directory names it.
+type directoryUser struct {
 	bind  string // name to bind with
 	login string // the user part of the login name, case-folded
 }
 
-// naming maps user names to directory names.
-type naming struct {
-	kind      Kind
+// nameMapper maps user names to directory names.
+type nameMapper struct {
+	kind      DirectoryKind
 	pattern   string // contains {user}; {domain} is already substituted
 	isDN      bool
 	domain    string // case-folded
@@ -39,8 +39,8 @@ const accountPattern = `{domain}\{user}`
 // leadingRDNPattern matches a pattern whose first RDN is exactly the login name.
 var leadingRDNPattern = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9-]*)=\{user\},`)
 
-func newNaming(c DirectoryConfig) (naming, error) {
-	n := naming{kind: c.Kind, pattern: strings.ReplaceAll(c.UserPattern, "%s", "{user}")}
+func newNameMapper(c DirectoryConfig) (nameMapper, error) {
+	n := nameMapper{kind: c.Kind, pattern: strings.ReplaceAll(c.UserPattern, "%s", "{user}")}
 	if strings.Count(n.pattern, "{user}") != 1 {
 		return n, session.Invalid("user_pattern", "must contain {user} exactly once, got %q", c.UserPattern)
 	}
@@ -85,14 +85,14 @@ func newNaming(c DirectoryConfig) (naming, error) {
 	return n, nil
 }
 
-// identityOf returns the user's directory identity, or ErrRejected if the name cannot exist there.
-func (n naming) identityOf(user string) (identity, error) {
+// mapUser returns the user's directory identity, or ErrRejected if the name cannot exist there.
+func (n nameMapper) mapUser(user string) (directoryUser, error) {
 	login := user
 	if n.kind == Microsoft {
 		domain, account, found := strings.Cut(user, `\`)
 		if !found || domain != n.domain || account == "" || len([]rune(account)) > maxAccountRunes ||
 			strings.ContainsAny(account, forbiddenInAccounts) {
-			return identity{}, ErrRejected
+			return directoryUser{}, ErrRejected
 		}
 		login = account
 	}
@@ -100,13 +100,13 @@ func (n naming) identityOf(user string) (identity, error) {
 	if n.isDN {
 		name = ldap.EscapeDN(login)
 	}
-	return identity{bind: strings.Replace(n.pattern, "{user}", name, 1), login: login}, nil
+	return directoryUser{bind: strings.Replace(n.pattern, "{user}", name, 1), login: login}, nil
 }
 
 // canonicalLogin returns the login name as the directory spells it. A directory treats more spellings as equal than the
 // cluster does (full-width letters, repeated spaces, accents). Each would be a separate user here, with its own limits
 // and unaffected by disabling the original. Only the directory's own spelling is therefore accepted, ignoring case.
-func (n naming) canonicalLogin(who identity, e *ldap.Entry) (string, error) {
+func (n nameMapper) canonicalLogin(who directoryUser, e *ldap.Entry) (string, error) {
 	for _, value := range e.GetEqualFoldAttributeValues(n.attribute) {
 		if folded, err := session.FoldUserName(value); err == nil && folded == who.login {
 			return value, nil

@@ -19,16 +19,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Params are the argon2id costs. Every hash records them, so they can be raised later.
-type Params struct {
+// Argon2Params are the argon2id costs. Every hash records them, so they can be raised later.
+type Argon2Params struct {
 	MemoryKiB   uint32
 	Iterations  uint32
 	Parallelism uint8
 }
 
-// DefaultParams returns OWASP's recommendation: 19 MiB, two passes, one lane (Password Storage Cheat Sheet,
+// DefaultArgon2Params returns OWASP's recommendation: 19 MiB, two passes, one lane (Password Storage Cheat Sheet,
 // "Argon2id").
-func DefaultParams() Params { return Params{MemoryKiB: 19 << 10, Iterations: 2, Parallelism: 1} }
+func DefaultArgon2Params() Argon2Params {
+	return Argon2Params{MemoryKiB: 19 << 10, Iterations: 2, Parallelism: 1}
+}
 
 const (
 	saltBytes = 16
@@ -38,9 +40,9 @@ const (
 	maxIterations = 64
 )
 
-// Config configures a Hasher. A zero field selects its default.
-type Config struct {
-	Params     Params
+// HasherConfig configures a Hasher. A zero field selects its default.
+type HasherConfig struct {
+	Params     Argon2Params
 	Concurrent int       // concurrent hashes; default: the number of CPUs
 	Waiting    int       // waiting callers; further ones are rejected; default 256
 	Random     io.Reader // default crypto/rand.Reader
@@ -49,7 +51,7 @@ type Config struct {
 // Hasher computes and verifies password hashes with bounded concurrency, so that a flood of logins cannot exhaust
 // memory or CPUs. It is safe for concurrent use.
 type Hasher struct {
-	params     Params
+	params     Argon2Params
 	random     io.Reader
 	slots      chan struct{}
 	waiting    atomic.Int64
@@ -60,9 +62,9 @@ type Hasher struct {
 }
 
 // NewHasher returns a Hasher, or an error if the costs are out of range.
-func NewHasher(c Config) (*Hasher, error) {
-	if c.Params == (Params{}) {
-		c.Params = DefaultParams()
+func NewHasher(c HasherConfig) (*Hasher, error) {
+	if c.Params == (Argon2Params{}) {
+		c.Params = DefaultArgon2Params()
 	}
 	if p := c.Params; p.MemoryKiB == 0 || p.MemoryKiB > maxMemoryKiB || p.Iterations == 0 ||
 		p.Iterations > maxIterations ||
@@ -95,8 +97,8 @@ func NewHasher(c Config) (*Hasher, error) {
 	return h, err
 }
 
-// Concurrent returns the maximum number of concurrent hashes.
-func (h *Hasher) Concurrent() int { return cap(h.slots) }
+// MaxConcurrency returns the maximum number of concurrent hashes.
+func (h *Hasher) MaxConcurrency() int { return cap(h.slots) }
 
 // Hash returns the PHC string of password, normalized by session.PreparePassword, with a new salt. Errors:
 // session.CodeOverloaded if too many callers are waiting, or ctx's error.
@@ -110,11 +112,11 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return phc{h.params, salt, sum}.String(), nil
+	return phcHash{h.params, salt, sum}.String(), nil
 }
 
-// Match is the result of verifying a password.
-type Match struct {
+// VerifyResult is the result of verifying a password.
+type VerifyResult struct {
 	OK bool
 	// Outdated means that the hash should be recomputed: it is cheaper than a new one, or is of the unnormalized password.
 	Outdated bool
@@ -126,60 +128,60 @@ type Match struct {
 //
 // Older hashes are of unnormalized passwords, so a password that session.PreparePassword changes is tried in both
 // forms. Both are always computed, so that timing does not reveal which one matched.
-func (h *Hasher) Verify(ctx context.Context, stored, password string) (Match, error) {
-	known := stored != ""
+func (h *Hasher) Verify(ctx context.Context, storedHash, password string) (VerifyResult, error) {
+	known := storedHash != ""
 	if !known {
-		stored = h.decoy
+		storedHash = h.decoy
 	}
-	parsed, err := parsePHC(stored)
+	parsed, err := parsePHC(storedHash)
 	if err != nil {
-		return Match{}, err
+		return VerifyResult{}, err
 	}
 	prepared, _ := session.PreparePassword(password)
 	ok, err := h.matches(ctx, parsed, prepared)
 	if err != nil {
-		return Match{}, err
+		return VerifyResult{}, err
 	}
 	asTyped := false
 	if password != prepared {
 		if asTyped, err = h.matches(ctx, parsed, password); err != nil {
-			return Match{}, err
+			return VerifyResult{}, err
 		}
 	}
-	m := Match{OK: (ok || asTyped) && known}
-	m.Outdated = m.OK && (asTyped || h.Outdated(stored))
+	m := VerifyResult{OK: (ok || asTyped) && known}
+	m.Outdated = m.OK && (asTyped || h.NeedsRehash(storedHash))
 	return m, nil
 }
 
 // matches reports whether stored is the hash of exactly this string.
-func (h *Hasher) matches(ctx context.Context, stored phc, text string) (bool, error) {
+func (h *Hasher) matches(ctx context.Context, stored phcHash, text string) (bool, error) {
 	sum, err := h.compute(ctx, text, stored.salt, stored.params)
 	return err == nil && subtle.ConstantTimeCompare(sum, stored.sum) == 1, err
 }
 
-// Outdated reports whether the stored hash is cheaper to attack than a new one, in blocks computed. Different
+// NeedsRehash reports whether the stored hash is cheaper to attack than a new one, in blocks computed. Different
 // parameters with the same total cost are not outdated, so that nodes with different settings do not rewrite each
 // other's hashes.
-func (h *Hasher) Outdated(stored string) bool {
-	p, err := parsePHC(stored)
-	return err == nil && p.params.work() < h.params.work()
+func (h *Hasher) NeedsRehash(storedHash string) bool {
+	p, err := parsePHC(storedHash)
+	return err == nil && p.params.blockCount() < h.params.blockCount()
 }
 
-// work is how many blocks of 1 KiB are computed.
-func (p Params) work() uint64 { return uint64(p.MemoryKiB) * uint64(p.Iterations) }
+// blockCount is how many blocks of 1 KiB are computed.
+func (p Argon2Params) blockCount() uint64 { return uint64(p.MemoryKiB) * uint64(p.Iterations) }
 
-// padding returns the extra work after a hash with costs p that brings the total up to the cost of a new hash.
-func (h *Hasher) padding(p Params) Params {
+// paddingCost returns the extra work after a hash with costs p that brings the total up to the cost of a new hash.
+func (h *Hasher) paddingCost(p Argon2Params) Argon2Params {
 	rest := h.params
-	if p.work() >= h.params.work() {
+	if p.blockCount() >= h.params.blockCount() {
 		rest.MemoryKiB = 0
 		return rest
 	}
-	rest.MemoryKiB = uint32((h.params.work() - p.work()) / uint64(rest.Iterations))
+	rest.MemoryKiB = uint32((h.params.blockCount() - p.blockCount()) / uint64(rest.Iterations))
 	return rest
 }
 
-func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Params) ([]byte, error) {
+func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Argon2Params) ([]byte, error) {
 	if h.waiting.Add(1) > h.maxWaiting {
 		h.waiting.Add(-1)
 		return nil, &session.Error{
@@ -197,28 +199,28 @@ func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Pa
 	}
 	defer func() { <-h.slots }()
 	sum := h.derive([]byte(password), salt, p.Iterations, p.MemoryKiB, p.Parallelism, hashBytes)
-	if rest := h.padding(p); rest.MemoryKiB > 0 {
+	if rest := h.paddingCost(p); rest.MemoryKiB > 0 {
 		h.derive([]byte(password), salt, rest.Iterations, rest.MemoryKiB, rest.Parallelism, hashBytes)
 	}
 	return sum, nil
 }
 
-// phc is a hash in the PHC string format: $argon2id$v=19$m=19456,t=2,p=1$salt$hash.
-type phc struct {
-	params    Params
+// phcHash is a hash in the PHC string format: $argon2id$v=19$m=19456,t=2,p=1$salt$hash.
+type phcHash struct {
+	params    Argon2Params
 	salt, sum []byte
 }
 
 var errBadHash = errors.New("stored password hash is not a valid argon2id PHC string")
 
-func (p phc) String() string {
+func (p phcHash) String() string {
 	e := base64.RawStdEncoding
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$%s$%s", argon2.Version, p.params.MemoryKiB, p.params.Iterations,
 		p.params.Parallelism, e.EncodeToString(p.salt), e.EncodeToString(p.sum))
 }
 
-func parsePHC(text string) (phc, error) {
-	var p phc
+func parsePHC(text string) (phcHash, error) {
+	var p phcHash
 	parts := strings.Split(text, "$")
 	if len(parts) != 6 || parts[0] != "" || parts[1] != "argon2id" || parts[2] != fmt.Sprintf("v=%d", argon2.Version) {
 		return p, errBadHash

@@ -14,9 +14,9 @@ import (
 )
 
 // cheap keeps the tests fast; the costs do not change what is tested.
-var cheap = auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
+var cheap = auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
 
-func newHasher(t *testing.T, c auth.Config) *auth.Hasher {
+func newHasher(t *testing.T, c auth.HasherConfig) *auth.Hasher {
 	t.Helper()
 	h, err := auth.NewHasher(c)
 	if err != nil {
@@ -27,7 +27,7 @@ func newHasher(t *testing.T, c auth.Config) *auth.Hasher {
 
 func TestVerify_AcceptsOnlyCorrectPassword(t *testing.T) {
 	t.Parallel()
-	h := newHasher(t, auth.Config{Params: cheap})
+	h := newHasher(t, auth.HasherConfig{Params: cheap})
 	stored, err := h.Hash(t.Context(), "correct horse")
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestVerify_AcceptsOnlyCorrectPassword(t *testing.T) {
 // Keyboards send composed or decomposed letters.
 func TestHash_NormalizesPassword(t *testing.T) {
 	t.Parallel()
-	h := newHasher(t, auth.Config{Params: cheap})
+	h := newHasher(t, auth.HasherConfig{Params: cheap})
 	const composed, decomposed = "contrase\u00f1a", "contrasen\u0303a"
 	for _, set := range []string{composed, decomposed} {
 		stored, err := h.Hash(t.Context(), set)
@@ -60,7 +60,7 @@ func TestHash_NormalizesPassword(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, typed := range []string{composed, decomposed} {
-			if got, err := h.Verify(t.Context(), stored, typed); err != nil || got != (auth.Match{OK: true}) {
+			if got, err := h.Verify(t.Context(), stored, typed); err != nil || got != (auth.VerifyResult{OK: true}) {
 				t.Errorf("set as %+q, typed as %+q: %+v, %v; want it to be right", set, typed, got, err)
 			}
 		}
@@ -78,15 +78,16 @@ func TestVerify_UnnormalizedHashIsOutdated(t *testing.T) {
 	sum := argon2.IDKey([]byte(typed), salt, cheap.Iterations, cheap.MemoryKiB, cheap.Parallelism, 32)
 	e := base64.RawStdEncoding
 	stored := "$argon2id$v=19$m=64,t=1,p=1$" + e.EncodeToString(salt) + "$" + e.EncodeToString(sum)
-	h := newHasher(t, auth.Config{Params: cheap})
-	if got, err := h.Verify(t.Context(), stored, typed); err != nil || got != (auth.Match{OK: true, Outdated: true}) {
+	h := newHasher(t, auth.HasherConfig{Params: cheap})
+	if got, err := h.Verify(t.Context(), stored, typed); err != nil ||
+		got != (auth.VerifyResult{OK: true, Outdated: true}) {
 		t.Errorf("Verify = %+v, %v; want it to be right and outdated", got, err)
 	}
 }
 
 func TestHash_RecordsCostsAndSalt(t *testing.T) {
 	t.Parallel()
-	h := newHasher(t, auth.Config{})
+	h := newHasher(t, auth.HasherConfig{})
 	a, _ := h.Hash(t.Context(), "same password")
 	b, _ := h.Hash(t.Context(), "same password")
 	if !strings.HasPrefix(a, "$argon2id$v=19$m=19456,t=2,p=1$") {
@@ -99,9 +100,9 @@ func TestHash_RecordsCostsAndSalt(t *testing.T) {
 
 func TestVerify_UsesStoredCosts(t *testing.T) {
 	t.Parallel()
-	old := newHasher(t, auth.Config{Params: cheap})
+	old := newHasher(t, auth.HasherConfig{Params: cheap})
 	stored, _ := old.Hash(t.Context(), "kept password")
-	now := newHasher(t, auth.Config{Params: auth.Params{MemoryKiB: 128, Iterations: 2, Parallelism: 1}})
+	now := newHasher(t, auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 128, Iterations: 2, Parallelism: 1}})
 	if ok, err := now.Verify(t.Context(), stored, "kept password"); !ok.OK || err != nil {
 		t.Errorf("a hash with older costs: %v, %v; want true", ok, err)
 	}
@@ -109,7 +110,7 @@ func TestVerify_UsesStoredCosts(t *testing.T) {
 
 func TestVerify_RejectsMalformedHash(t *testing.T) {
 	t.Parallel()
-	h := newHasher(t, auth.Config{Params: cheap})
+	h := newHasher(t, auth.HasherConfig{Params: cheap})
 	for _, stored := range []string{
 		"x", "$argon2id$v=19$m=64,t=1,p=1$c2FsdA", "$argon2i$v=19$m=64,t=1,p=1$c2FsdA$aGFzaA",
 		"$argon2id$v=19$m=99999999,t=1,p=1$c2FsdHNhbHQ$aGFzaA", "$argon2id$v=19$m=64,t=0,p=1$c2FsdHNhbHQ$aGFzaA",
@@ -122,9 +123,9 @@ func TestVerify_RejectsMalformedHash(t *testing.T) {
 
 func TestNewHasher_RejectsInvalidCosts(t *testing.T) {
 	t.Parallel()
-	for _, p := range []auth.Params{{MemoryKiB: 64}, {MemoryKiB: 64, Iterations: 1}, {Iterations: 1, Parallelism: 1},
+	for _, p := range []auth.Argon2Params{{MemoryKiB: 64}, {MemoryKiB: 64, Iterations: 1}, {Iterations: 1, Parallelism: 1},
 		{MemoryKiB: 2 << 20, Iterations: 1, Parallelism: 1}} {
-		if _, err := auth.NewHasher(auth.Config{Params: p}); err == nil {
+		if _, err := auth.NewHasher(auth.HasherConfig{Params: p}); err == nil {
 			t.Errorf("%+v is accepted", p)
 		}
 	}
@@ -134,7 +135,9 @@ func TestHasher_RejectsWhenOverloaded(t *testing.T) {
 	t.Parallel()
 	h := newHasher(
 		t,
-		auth.Config{Params: auth.Params{MemoryKiB: 32 << 10, Iterations: 4, Parallelism: 1}, Concurrent: 1, Waiting: 2},
+		auth.HasherConfig{
+			Params: auth.Argon2Params{MemoryKiB: 32 << 10, Iterations: 4, Parallelism: 1}, Concurrent: 1, Waiting: 2,
+		},
 	)
 	const callers = 40
 	errs := make(chan error, callers)
@@ -159,7 +162,7 @@ func TestHasher_RejectsWhenOverloaded(t *testing.T) {
 
 func TestHasher_HonorsContext(t *testing.T) {
 	t.Parallel()
-	h := newHasher(t, auth.Config{Params: cheap, Concurrent: 1})
+	h := newHasher(t, auth.HasherConfig{Params: cheap, Concurrent: 1})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	// The only slot may be free, so repeat until select has taken both branches. Any error must be the context's.
@@ -173,10 +176,10 @@ func TestHasher_HonorsContext(t *testing.T) {
 // After the costs were raised, the response time must not reveal which accounts exist.
 func TestVerify_ConstantCost(t *testing.T) {
 	t.Parallel()
-	costly := auth.Params{MemoryKiB: 512, Iterations: 3, Parallelism: 1}
-	for _, older := range []auth.Params{cheap, {MemoryKiB: 256, Iterations: 5, Parallelism: 1}, {MemoryKiB: 100,
+	costly := auth.Argon2Params{MemoryKiB: 512, Iterations: 3, Parallelism: 1}
+	for _, older := range []auth.Argon2Params{cheap, {MemoryKiB: 256, Iterations: 5, Parallelism: 1}, {MemoryKiB: 100,
 		Iterations: 1, Parallelism: 2}, costly} {
-		stored, err := newHasher(t, auth.Config{Params: older}).Hash(t.Context(), "kept password")
+		stored, err := newHasher(t, auth.HasherConfig{Params: older}).Hash(t.Context(), "kept password")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -184,7 +187,7 @@ func TestVerify_ConstantCost(t *testing.T) {
 		for who, try := range map[string][2]string{"unknown": {"", "a guess"}, "wrong": {stored, "a guess"},
 			"right": {stored, "kept password"}} {
 			var blocks uint64
-			h := newHasher(t, auth.Config{Params: costly})
+			h := newHasher(t, auth.HasherConfig{Params: costly})
 			h.CountWork(&blocks)
 			if _, err := h.Verify(t.Context(), try[0], try[1]); err != nil {
 				t.Fatal(err)

@@ -54,8 +54,8 @@ func (l *waitQueue) remove(w *waiter, path []any) bool {
 	return true
 }
 
-// next removes and returns the first eligible waiter, or nil, and moves its queues behind their siblings.
-func (l *waitQueue) next(eligible func(*waiter) bool) *waiter {
+// popEligible removes and returns the first eligible waiter, or nil, and moves its queues behind their siblings.
+func (l *waitQueue) popEligible(eligible func(*waiter) bool) *waiter {
 	if i := slices.IndexFunc(l.waiters, eligible); i >= 0 {
 		w := l.waiters[i]
 		l.waiters = slices.Delete(l.waiters, i, i+1)
@@ -63,7 +63,7 @@ func (l *waitQueue) next(eligible func(*waiter) bool) *waiter {
 		return w
 	}
 	for i, o := range l.children {
-		w := o.next(eligible)
+		w := o.popEligible(eligible)
 		if w == nil {
 			continue
 		}

@@ -23,13 +23,15 @@ const (
 
 // DefaultSealParams returns the costs of deriving a seal key, which happens once at start. They are the second
 // recommendation of RFC 9106.
-func DefaultSealParams() Params { return Params{MemoryKiB: 64 << 10, Iterations: 3, Parallelism: 4} }
+func DefaultSealParams() Argon2Params {
+	return Argon2Params{MemoryKiB: 64 << 10, Iterations: 3, Parallelism: 4}
+}
 
-// SealRecipe holds the parameters for deriving a seal key from a password. It is not secret: it only allows guessing,
-// at the cost of Params per guess.
-type SealRecipe struct {
+// SealKeyParams holds the parameters for deriving a seal key from a password. It is not secret: it only allows
+// guessing, at the cost of Params per guess.
+type SealKeyParams struct {
 	Salt   [sealSaltBytes]byte
-	Params Params
+	Params Argon2Params
 	Check  [sealCheckBytes]byte // verifies the password
 }
 
@@ -43,11 +45,11 @@ func (k *SealKey) String() string { return "seal key" }
 func (k *SealKey) GoString() string { return "auth.SealKey{}" }
 
 // NewSealKey derives a key from password with a new salt, and returns the recipe with which other nodes derive it.
-func NewSealKey(random io.Reader, password string, p Params) (*SealKey, SealRecipe, error) {
+func NewSealKey(random io.Reader, password string, p Argon2Params) (*SealKey, SealKeyParams, error) {
 	if random == nil {
 		random = rand.Reader
 	}
-	r := SealRecipe{Params: p}
+	r := SealKeyParams{Params: p}
 	if _, err := io.ReadFull(random, r.Salt[:]); err != nil {
 		return nil, r, fmt.Errorf("generate salt: %w", err)
 	}
@@ -56,8 +58,8 @@ func NewSealKey(random io.Reader, password string, p Params) (*SealKey, SealReci
 	return k, r, err
 }
 
-// Key derives the key, or returns false if the password is wrong. It takes a fraction of a second.
-func (r SealRecipe) Key(password string) (*SealKey, bool) {
+// DeriveKey derives the key, or returns false if the password is wrong. It takes a fraction of a second.
+func (r SealKeyParams) DeriveKey(password string) (*SealKey, bool) {
 	k, check, err := r.derive(password)
 	if err != nil || subtle.ConstantTimeCompare(check[:], r.Check[:]) != 1 {
 		return nil, false
@@ -65,7 +67,7 @@ func (r SealRecipe) Key(password string) (*SealKey, bool) {
 	return k, true
 }
 
-func (r SealRecipe) derive(password string) (*SealKey, [sealCheckBytes]byte, error) {
+func (r SealKeyParams) derive(password string) (*SealKey, [sealCheckBytes]byte, error) {
 	var check [sealCheckBytes]byte
 	if p := r.Params; p.MemoryKiB == 0 || p.MemoryKiB > maxMemoryKiB || p.Iterations == 0 ||
 		p.Iterations > maxIterations ||

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/auth"
 )
 
-func sealKey(t *testing.T, password string) (*auth.SealKey, auth.SealRecipe) {
+func sealKey(t *testing.T, password string) (*auth.SealKey, auth.SealKeyParams) {
 	t.Helper()
 	k, r, err := auth.NewSealKey(nil, password, cheap)
 	if err != nil {
@@ -28,14 +28,14 @@ func TestSealKey_BindsOwnerAndName(t *testing.T) {
 		t.Fatalf("sealed %q, %v", sealed, err)
 	}
 	sealed = sealed[4:]
-	again, ok := recipe.Key("correct horse")
+	again, ok := recipe.DeriveKey("correct horse")
 	if !ok {
 		t.Fatal("the right password does not fit")
 	}
 	if got, err := again.Open(sealed, owner, "token"); err != nil || !bytes.Equal(got, value) {
 		t.Fatalf("opened %q, %v", got, err)
 	}
-	if _, ok := recipe.Key("correct horsf"); ok {
+	if _, ok := recipe.DeriveKey("correct horsf"); ok {
 		t.Error("a wrong password fits")
 	}
 	other, _ := sealKey(t, "correct horse") // another salt
@@ -79,7 +79,7 @@ func TestSealRecipe_RejectsExcessiveCosts(t *testing.T) {
 	t.Parallel()
 	_, recipe := sealKey(t, "correct horse")
 	recipe.Params.MemoryKiB = 1 << 31
-	if _, ok := recipe.Key("correct horse"); ok {
+	if _, ok := recipe.DeriveKey("correct horse"); ok {
 		t.Error("it was derived")
 	}
 }

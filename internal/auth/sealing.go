@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Sealing configures the encryption of sealed attributes.
-type Sealing struct {
+// SealingConfig configures the encryption of sealed attributes.
+type SealingConfig struct {
 	// Password derives the key that seals new values, once all nodes have it. It must be the same on all nodes. If it is
 	// empty, this node seals nothing.
 	Password string
@@ -18,11 +18,11 @@ type Sealing struct {
 	// session.SealsCredentials requires it.
 	PlainCredentials bool
 	// Params are the costs of deriving a new key. Default DefaultSealParams.
-	Params Params
+	Params Argon2Params
 }
 
 // Validate returns an error for the first invalid password.
-func (s Sealing) Validate() error {
+func (s SealingConfig) Validate() error {
 	if len(s.Previous) > session.MaxSealKeys-1 {
 		return session.TooLarge("encryption.previous_passphrases", "at most %d", session.MaxSealKeys-1)
 	}
@@ -35,7 +35,7 @@ func (s Sealing) Validate() error {
 }
 
 // Passwords returns all passwords, the current one first.
-func (s Sealing) Passwords() []string {
+func (s SealingConfig) Passwords() []string {
 	if s.Password == "" {
 		return s.Previous
 	}
@@ -49,16 +49,16 @@ const (
 	SealedSecret = "challenge secret"
 )
 
-// VerifierOwner returns the owner for sealing the MD5 of a user's password.
-func VerifierOwner(user string) []byte {
+// VerifierSealOwner returns the owner for sealing the MD5 of a user's password.
+func VerifierSealOwner(user string) []byte {
 	h := sha256.New()
-	session.WriteParts(h, "user", user)
+	session.WriteLengthPrefixed(h, "user", user)
 	return h.Sum(nil)
 }
 
-// SecretOwner returns the owner for sealing an hour's challenge secret.
-func SecretOwner(hour time.Time) []byte {
+// ChallengeSealOwner returns the owner for sealing an hour's challenge secret.
+func ChallengeSealOwner(hour time.Time) []byte {
 	h := sha256.New()
-	session.WriteParts(h, "hour", hour.UTC().Format(time.RFC3339))
+	session.WriteLengthPrefixed(h, "hour", hour.UTC().Format(time.RFC3339))
 	return h.Sum(nil)
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Throttle limits the rate of password attempts. Failed attempts are counted cluster-wide, regardless of the node.
+// LoginThrottle limits the rate of password attempts. Failed attempts are counted cluster-wide, regardless of the node.
 // Successful ones do not count.
-type Throttle struct {
+type LoginThrottle struct {
 	// Window is the time over which attempts are replenished, evenly. A longer window is harder on attackers and on users
 	// who forgot their password. Default 5 min.
 	Window time.Duration
@@ -24,13 +24,13 @@ type Throttle struct {
 	PerNode int
 }
 
-// DefaultThrottle returns the defaults documented in Throttle.
-func DefaultThrottle() Throttle {
-	return Throttle{Window: 5 * time.Minute, PerUser: 10, PerAddress: 100, PerNode: 256}
+// DefaultLoginThrottle returns the defaults documented in Throttle.
+func DefaultLoginThrottle() LoginThrottle {
+	return LoginThrottle{Window: 5 * time.Minute, PerUser: 10, PerAddress: 100, PerNode: 256}
 }
 
 // Validate returns an error for the first invalid field.
-func (t Throttle) Validate() error {
+func (t LoginThrottle) Validate() error {
 	within := func(field string, n int) error {
 		if n < 0 || n > session.MaxAttempts {
 			return session.Invalid(field, "must be between 0 (no such limit) and %d", session.MaxAttempts)
@@ -57,9 +57,9 @@ func (t Throttle) Validate() error {
 	return within("throttle.per_address", t.PerAddress)
 }
 
-// Rejection returns the error for a throttled attempt. byUser is true if the per-user limit was reached, and false for
-// the per-address limit.
-func (t Throttle) Rejection(byUser bool, wait time.Duration) *session.Error {
+// ThrottledError returns the error for a throttled attempt. byUser is true if the per-user limit was reached, and false
+// for the per-address limit.
+func (t LoginThrottle) ThrottledError(byUser bool, wait time.Duration) *session.Error {
 	if byUser {
 		return session.ErrThrottled("user", t.PerUser, t.Window, wait)
 	}
@@ -75,6 +75,6 @@ const checksPerHash = 4
 const directoryChecks = 64
 
 // NewQueues returns the queues for local password checks and for directory checks.
-func (t Throttle) NewQueues(h *Hasher) (local, remote *FairQueue) {
-	return NewFairQueue(checksPerHash*h.Concurrent(), t.PerNode), NewFairQueue(directoryChecks, t.PerNode)
+func (t LoginThrottle) NewQueues(h *Hasher) (local, remote *FairQueue) {
+	return NewFairQueue(checksPerHash*h.MaxConcurrency(), t.PerNode), NewFairQueue(directoryChecks, t.PerNode)
 }

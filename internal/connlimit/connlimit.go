@@ -25,8 +25,8 @@ type Limits struct {
 	Trusted func(netip.Addr) bool
 }
 
-// Set holds the open connections of one port. It is safe for concurrent use.
-type Set struct {
+// Limiter holds the open connections of one port. It is safe for concurrent use.
+type Limiter struct {
 	limits   Limits
 	evicted  atomic.Uint64
 	rejected atomic.Uint64
@@ -43,11 +43,11 @@ type subnetKey struct {
 }
 
 // New returns an empty Set.
-func New(limits Limits) *Set {
+func New(limits Limits) *Limiter {
 	if limits.PerSubnet == 0 {
 		limits.PerSubnet = limits.Total
 	}
-	return &Set{limits: limits, subnets: map[subnetKey]*list.List{}}
+	return &Limiter{limits: limits, subnets: map[subnetKey]*list.List{}}
 }
 
 // Stats holds the current number of open connections, and counters since New.
@@ -58,18 +58,18 @@ type Stats struct {
 }
 
 // Stats returns the current statistics.
-func (s *Set) Stats() Stats {
+func (s *Limiter) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return Stats{Open: s.open, Evicted: s.evicted.Load(), Rejected: s.rejected.Load()}
 }
 
-// Listener returns l with these limits. Its connections are of type *Conn.
-func (s *Set) Listener(l net.Listener) net.Listener { return listener{l, s} }
+// WrapListener returns l with these limits. Its connections are of type *Conn.
+func (s *Limiter) WrapListener(l net.Listener) net.Listener { return listener{l, s} }
 
 type listener struct {
 	net.Listener
-	set *Set
+	set *Limiter
 }
 
 // Accept implements net.Listener.
@@ -88,7 +88,7 @@ func (l listener) Accept() (net.Conn, error) {
 // Conn is a connection in a Set. It is idle until SetInUse(true).
 type Conn struct {
 	net.Conn
-	set   *Set
+	set   *Limiter
 	key   subnetKey
 	inUse atomic.Bool
 
@@ -99,8 +99,8 @@ type Conn struct {
 }
 
 // Add adds raw to the Set. If a limit is reached and no connection can be evicted, it closes raw and returns nil.
-func (s *Set) Add(raw net.Conn) *Conn {
-	c := &Conn{Conn: raw, set: s, key: s.keyOf(raw.RemoteAddr())}
+func (s *Limiter) Add(raw net.Conn) *Conn {
+	c := &Conn{Conn: raw, set: s, key: s.subnetKeyOf(raw.RemoteAddr())}
 	victim, ok := s.admit(c)
 	if victim != nil {
 		s.evicted.Add(1)
@@ -114,7 +114,7 @@ func (s *Set) Add(raw net.Conn) *Conn {
 	return c
 }
 
-func (s *Set) keyOf(remote net.Addr) subnetKey {
+func (s *Limiter) subnetKeyOf(remote net.Addr) subnetKey {
 	tcp, ok := remote.(*net.TCPAddr)
 	if !ok {
 		return subnetKey{}
@@ -124,7 +124,7 @@ func (s *Set) keyOf(remote net.Addr) subnetKey {
 }
 
 // admit registers c and returns the connection evicted for it, if any.
-func (s *Set) admit(c *Conn) (victim *Conn, ok bool) {
+func (s *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	subnet := s.subnets[c.key]
@@ -166,7 +166,7 @@ func oldestIdle(conns *list.List) *Conn {
 	return nil
 }
 
-func (s *Set) removeLocked(c *Conn) {
+func (s *Limiter) removeLocked(c *Conn) {
 	if c.inSubnet == nil {
 		return
 	}

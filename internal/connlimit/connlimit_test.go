@@ -24,7 +24,7 @@ func (c *fakeConn) Close() error { c.closed = true; return nil }
 // port is a Set with the connections that were made to it.
 type port struct {
 	t     *testing.T
-	set   *connlimit.Set
+	set   *connlimit.Limiter
 	conns map[string]*fakeConn
 }
 

@@ -22,7 +22,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func ring(keys ...string) encryption.Keyring { return must(encryption.Parse(keys...)) }
+func ring(keys ...string) encryption.Keyring { return must(encryption.ParseKeyring(keys...)) }
 
 func encrypt(r encryption.Keyring, plaintext []byte, position string) []byte {
 	var file bytes.Buffer
@@ -127,7 +127,8 @@ func TestParse_RejectsInvalidListsWithoutShowingKeys(t *testing.T) {
 	t.Parallel()
 	key := encryption.NewKey()
 	for _, text := range []string{"", "# " + key, key[:40], key + "x", strings.Repeat(key+"\n", encryption.MaxKeys+1)} {
-		if _, err := encryption.Parse(strings.Split(text, "\n")...); err == nil || strings.Contains(err.Error(), key[:8]) {
+		if _, err := encryption.ParseKeyring(strings.Split(text, "\n")...); err == nil || strings.Contains(err.Error(),
+			key[:8]) {
 			t.Errorf("%q: got %v", text, err)
 		}
 	}
@@ -139,13 +140,14 @@ func TestParse_RejectsInvalidListsWithoutShowingKeys(t *testing.T) {
 func TestKeyFile_NeverLosesAKey(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "keys")
-	first := must(encryption.CreateFile(path, true))
-	if _, err := encryption.CreateFile(path, false); !errors.Is(err, os.ErrExist) || must(os.Stat(path)).Mode() != 0o600 {
+	first := must(encryption.CreateKeyFile(path, true))
+	if _, err := encryption.CreateKeyFile(path, false); !errors.Is(err, os.ErrExist) ||
+		must(os.Stat(path)).Mode() != 0o600 {
 		t.Errorf("second CreateFile: got %v and mode %v", err, must(os.Stat(path)).Mode())
 	}
 	must(0, os.Chmod(path, 0o640))
-	want := must(encryption.RotateFile(path)).ID() + ", " + first.ID() + ", none"
-	if got, mode := must(encryption.ReadFile(path)).String(), must(os.Stat(path)).Mode(); got != want || mode != 0o640 {
+	want := must(encryption.RotateKeyFile(path)).ID() + ", " + first.ID() + ", none"
+	if got, mode := must(encryption.ReadKeyFile(path)).String(), must(os.Stat(path)).Mode(); got != want || mode != 0o640 {
 		t.Errorf("got keys %s and mode %v, want %s and 0640", got, mode, want)
 	}
 }

@@ -12,13 +12,13 @@ import (
 
 const maxFileBytes = 64 << 10
 
-// ReadFile reads a key file. See Parse for its format.
-func ReadFile(path string) (Keyring, error) {
-	r, _, err := readFile(path)
+// ReadKeyFile reads a key file. See Parse for its format.
+func ReadKeyFile(path string) (Keyring, error) {
+	r, _, err := readKeyFile(path)
 	return r, err
 }
 
-func readFile(path string) (Keyring, string, error) {
+func readKeyFile(path string) (Keyring, string, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return Keyring{}, "", fmt.Errorf("read key file: %w", err)
@@ -31,18 +31,18 @@ func readFile(path string) (Keyring, string, error) {
 	if len(text) > maxFileBytes {
 		return Keyring{}, "", fmt.Errorf("key file %s has more than %d bytes", path, maxFileBytes)
 	}
-	r, err := Parse(strings.Split(string(text), "\n")...)
+	r, err := ParseKeyring(strings.Split(string(text), "\n")...)
 	if err != nil {
 		return Keyring{}, "", fmt.Errorf("key file %s: %w", path, err)
 	}
 	return r, string(text), nil
 }
 
-// CreateFile writes a key file of mode 0600 with a new key, followed by None if unencrypted data must stay readable.
+// CreateKeyFile writes a key file of mode 0600 with a new key, followed by None if unencrypted data must stay readable.
 // It fails with fs.ErrExist if the file exists.
-func CreateFile(path string, unencrypted bool) (Keyring, error) {
+func CreateKeyFile(path string, allowPlaintext bool) (Keyring, error) {
 	previous := ""
-	if unencrypted {
+	if allowPlaintext {
 		previous = None + "\n"
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -56,8 +56,8 @@ func CreateFile(path string, unencrypted bool) (Keyring, error) {
 	return r, nil
 }
 
-// RotateFile atomically inserts a new current key at the top of a key file. The file keeps its owner and mode.
-func RotateFile(path string) (Keyring, error) {
+// RotateKeyFile atomically inserts a new current key at the top of a key file. The file keeps its owner and mode.
+func RotateKeyFile(path string) (Keyring, error) {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return Keyring{}, fmt.Errorf("read key file: %w", err)
@@ -67,7 +67,7 @@ func RotateFile(path string) (Keyring, error) {
 	if err != nil {
 		return Keyring{}, fmt.Errorf("rotate key: %w", err)
 	}
-	r, err := writeRotated(file, path)
+	r, err := writeRotatedKeys(file, path)
 	if err = errors.Join(err, file.Close()); err == nil {
 		err = os.Rename(file.Name(), path)
 	}
@@ -77,8 +77,8 @@ func RotateFile(path string) (Keyring, error) {
 	return r, syncParent(path)
 }
 
-func writeRotated(file *os.File, path string) (Keyring, error) {
-	_, previous, err := readFile(path)
+func writeRotatedKeys(file *os.File, path string) (Keyring, error) {
+	_, previous, err := readKeyFile(path)
 	if err != nil {
 		return Keyring{}, err
 	}
@@ -95,7 +95,7 @@ func writeRotated(file *os.File, path string) (Keyring, error) {
 // writeKeys writes a new key, followed by the previous content of the file.
 func writeKeys(file *os.File, previous string) (Keyring, error) {
 	text := NewKey() + "\n" + previous
-	r, err := Parse(strings.Split(text, "\n")...)
+	r, err := ParseKeyring(strings.Split(text, "\n")...)
 	if err != nil {
 		return Keyring{}, err
 	}

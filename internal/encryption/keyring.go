@@ -56,9 +56,9 @@ func NewKey() string {
 	return base64.StdEncoding.EncodeToString(secret)
 }
 
-// Parse reads one key, or None, from each line. It skips empty lines and those that start with #. Errors contain no
-// keys.
-func Parse(lines ...string) (Keyring, error) {
+// ParseKeyring reads one key, or None, from each line. It skips empty lines and those that start with #. Errors contain
+// no keys.
+func ParseKeyring(lines ...string) (Keyring, error) {
 	var r Keyring
 	for i, line := range lines {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
@@ -115,18 +115,18 @@ func (r Keyring) String() string {
 	return cmp.Or(strings.Join(ids, ", "), None)
 }
 
-// Require returns ErrKey, or ErrUnencrypted for None, unless the keyring has the key with this ID.
-func (r Keyring) Require(id string) error {
+// RequireKey returns ErrKey, or ErrUnencrypted for None, unless the keyring has the key with this ID.
+func (r Keyring) RequireKey(id string) error {
 	switch {
 	case id == r.ID(), slices.ContainsFunc(r.keys, func(k *key) bool { return formatID(k.id) == id }):
 		return nil
 	case id == None:
 		return ErrUnencrypted
 	}
-	return r.missing(fmt.Sprintf("key %.16q", id))
+	return r.missingKeyError(fmt.Sprintf("key %.16q", id))
 }
 
-func (r Keyring) missing(name string) error {
+func (r Keyring) missingKeyError(name string) error {
 	return fmt.Errorf("%w: the data is encrypted with %s (configured: %s): add that key to encryption.keys_file",
 		ErrKey, name, r)
 }

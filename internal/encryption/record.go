@@ -43,7 +43,7 @@ func (r Keyring) Open(record []byte, position string) ([]byte, error) {
 	id, body := cutHeader(record)
 	i := slices.IndexFunc(r.keys, func(k *key) bool { return k.id == id && k.aead != nil })
 	if i < 0 {
-		if err := r.Require(formatID(id)); err != nil {
+		if err := r.RequireKey(formatID(id)); err != nil {
 			return nil, err
 		}
 		return body, nil

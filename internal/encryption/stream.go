@@ -51,14 +51,14 @@ func (r Keyring) Decrypt(source io.Reader, position string) (io.Reader, error) {
 		return nil, fmt.Errorf("decrypt: %w", err)
 	}
 	if string(start) != ageMagic {
-		if err := r.Require(None); err != nil {
+		if err := r.RequireKey(None); err != nil {
 			return nil, err
 		}
 		return in, nil
 	}
-	stream, err := age.Decrypt(in, identity(r))
+	stream, err := age.Decrypt(in, ageIdentity(r))
 	if errors.Is(err, ErrKey) {
-		return nil, r.missing("another key")
+		return nil, r.missingKeyError("another key")
 	} else if err != nil {
 		return nil, fmt.Errorf("%w: invalid header", ErrCorrupt) // age's message can quote the file
 	}
@@ -69,10 +69,10 @@ func (r Keyring) Decrypt(source io.Reader, position string) (io.Reader, error) {
 	return streamReader{stream}, nil
 }
 
-// identity is an age.Identity that tries each key.
-type identity Keyring
+// ageIdentity is an age.Identity that tries each key.
+type ageIdentity Keyring
 
-func (r identity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+func (r ageIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	for _, k := range r.keys {
 		if k.aead == nil {
 			continue

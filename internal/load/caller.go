@@ -20,9 +20,9 @@ const (
 // maxCreated limits the keys that a caller remembers for logging out.
 const maxCreated = 1024
 
-// caller is used by one goroutine.
-type caller struct {
-	load    *Load
+// worker is used by one goroutine.
+type worker struct {
+	load    *Generator
 	store   Store
 	user    int // of the next session; callers have different ones
 	step    int
@@ -31,68 +31,68 @@ type caller struct {
 	stats   map[string]*OpStats
 }
 
-func newCaller(l *Load, number, callers int) *caller {
-	return &caller{
+func newWorker(l *Generator, number, callers int) *worker {
+	return &worker{
 		load: l, store: l.Stores[(l.First+number)%len(l.Stores)], user: number, step: callers, stats: map[string]*OpStats{},
 		random: rand.New(rand.NewPCG(uint64(number), l.Responses.all.Load())),
 	}
 }
 
-// work runs until running is done. A request in flight at that point completes under ctx and is counted, because
+// run runs until running is done. A request in flight at that point completes under ctx and is counted, because
 // dropping it would hide the slowest ones.
-func (c *caller) work(ctx, running context.Context) {
+func (c *worker) run(ctx, running context.Context) {
 	for running.Err() == nil {
-		name, do := c.next()
+		name, do := c.nextOperation()
 		begin := time.Now()
 		err := do(ctx)
 		took := time.Since(begin)
 		if ctx.Err() != nil {
 			return // interrupted, so not a valid sample
 		}
-		c.count(name, took, err)
+		c.recordResult(name, took, err)
 		if err != nil {
-			pause(running)
+			pauseAfterError(running)
 		}
 	}
 }
 
-func (c *caller) next() (name string, do func(context.Context) error) {
+func (c *worker) nextOperation() (name string, do func(context.Context) error) {
 	switch c.load.Workload {
 	case Create:
-		return "create", c.create
+		return "create", c.createSession
 	case Mixed:
 		switch n := c.random.IntN(100); {
 		case n < 4:
-			return "create", c.create
+			return "create", c.createSession
 		case n < 7 && len(c.created) > 0:
 			return "logout", c.logout
 		}
 	}
-	return "check", c.check
+	return "check", c.checkSession
 }
 
-func (c *caller) create(ctx context.Context) error {
+func (c *worker) createSession(ctx context.Context) error {
 	c.user += c.step
-	key, err := c.store.Create(ctx, userOf(c.user), c.load.Policy)
+	key, err := c.store.Create(ctx, userForSession(c.user), c.load.Policy)
 	if err == nil && len(c.created) < maxCreated {
 		c.created = append(c.created, key)
 	}
 	return err
 }
 
-func (c *caller) check(ctx context.Context) error {
+func (c *worker) checkSession(ctx context.Context) error {
 	key := c.load.keys[c.random.IntN(len(c.load.keys))]
 	return c.store.Check(ctx, key, c.load.Consistency)
 }
 
-func (c *caller) logout(ctx context.Context) error {
+func (c *worker) logout(ctx context.Context) error {
 	last := len(c.created) - 1
 	key := c.created[last]
 	c.created = c.created[:last]
 	return c.store.Logout(ctx, key)
 }
 
-func (c *caller) count(name string, took time.Duration, err error) {
+func (c *worker) recordResult(name string, took time.Duration, err error) {
 	if c.stats[name] == nil {
 		c.stats[name] = newOpStats()
 	}
@@ -100,8 +100,8 @@ func (c *caller) count(name string, took time.Duration, err error) {
 	c.load.Responses.add(err)
 }
 
-// pause keeps a caller from spinning when its requests fail immediately.
-func pause(running context.Context) {
+// pauseAfterError keeps a caller from spinning when its requests fail immediately.
+func pauseAfterError(running context.Context) {
 	const afterError = 10 * time.Millisecond
 	select {
 	case <-running.Done():

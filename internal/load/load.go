@@ -23,8 +23,8 @@ type Store interface {
 	Logout(ctx context.Context, key session.Key) error
 }
 
-// Load is a workload on a set of stores. Call Prepare first. Run may be called repeatedly.
-type Load struct {
+// Generator is a workload on a set of stores. Call Prepare first. Run may be called repeatedly.
+type Generator struct {
 	Workload    Workload
 	Stores      []Store             // loaded evenly
 	First       int                 // caller i uses Stores[(First+i) % len(Stores)]
@@ -32,14 +32,14 @@ type Load struct {
 	Consistency session.Consistency // of checks
 	Sessions    int                 // number that checks choose from
 	// Responses counts all responses during Prepare and Run. It may be read concurrently.
-	Responses Counter
+	Responses ResponseCounter
 
 	keys []session.Key
 }
 
-// Prepare creates the sessions that checks choose from, using the given number of concurrent callers. A workload
+// CreateSessions creates the sessions that checks choose from, using the given number of concurrent callers. A workload
 // without checks needs none.
-func (l *Load) Prepare(ctx context.Context, callers int) error {
+func (l *Generator) CreateSessions(ctx context.Context, callers int) error {
 	if l.Workload == Create {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (l *Load) Prepare(ctx context.Context, callers int) error {
 	for c := range callers {
 		wait.Go(func() {
 			for i := c; i < len(l.keys) && ctx.Err() == nil; i += callers {
-				key, err := l.Stores[i%len(l.Stores)].Create(ctx, userOf(i), l.Policy)
+				key, err := l.Stores[i%len(l.Stores)].Create(ctx, userForSession(i), l.Policy)
 				if err != nil {
 					cancel(fmt.Errorf("create a session to check: %w", err))
 					return
@@ -65,15 +65,15 @@ func (l *Load) Prepare(ctx context.Context, callers int) error {
 }
 
 // Run runs the callers for duration, or until ctx is done.
-func (l *Load) Run(ctx context.Context, callers int, duration time.Duration) Result {
+func (l *Generator) Run(ctx context.Context, callers int, duration time.Duration) Result {
 	begin := time.Now() // before the deadline is set, so that Elapsed is at least duration
 	running, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
-	all := make([]*caller, callers)
+	all := make([]*worker, callers)
 	var wait sync.WaitGroup
 	for i := range all {
-		all[i] = newCaller(l, i, callers)
-		wait.Go(func() { all[i].work(ctx, running) })
+		all[i] = newWorker(l, i, callers)
+		wait.Go(func() { all[i].run(ctx, running) })
 	}
 	wait.Wait()
 	result := Result{Elapsed: time.Since(begin), Operations: map[string]*OpStats{}}
@@ -83,5 +83,5 @@ func (l *Load) Run(ctx context.Context, callers int, duration time.Duration) Res
 	return result
 }
 
-// userOf spreads sessions over users, so that no user has too many.
-func userOf(i int) string { return fmt.Sprintf("bench-%d", i%10_000) }
+// userForSession spreads sessions over users, so that no user has too many.
+func userForSession(i int) string { return fmt.Sprintf("bench-%d", i%10_000) }

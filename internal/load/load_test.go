@@ -67,15 +67,15 @@ func TestRun_MeasuresLatency(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{alive: map[session.Key]bool{}}
-		l := load.Load{Workload: load.Check, Stores: []load.Store{s}, Sessions: 3}
-		if err := l.Prepare(t.Context(), 2); err != nil {
+		l := load.Generator{Workload: load.Check, Stores: []load.Store{s}, Sessions: 3}
+		if err := l.CreateSessions(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
 		result := l.Run(t.Context(), 1, 5049*time.Millisecond) // ends during the hundredth check
-		stats := result.All()
-		if stats.Count() != 100 || stats.Failed() != 0 || s.unknown != 0 || result.Elapsed != 5050*time.Millisecond {
+		stats := result.Total()
+		if stats.Successes() != 100 || stats.Failures() != 0 || s.unknown != 0 || result.Elapsed != 5050*time.Millisecond {
 			t.Fatalf("got %d successes and %d failures in %v, %d keys unknown",
-				stats.Count(), stats.Failed(), result.Elapsed, s.unknown)
+				stats.Successes(), stats.Failures(), result.Elapsed, s.unknown)
 		}
 		for q, ms := range map[float64]time.Duration{0.01: 1, 0.5: 50, 0.99: 99, 1: 100} {
 			want := ms * time.Millisecond
@@ -91,21 +91,21 @@ func TestRun_MixedWorkload(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{alive: map[session.Key]bool{}}
-		l := load.Load{Workload: load.Mixed, Stores: []load.Store{s}, Sessions: 3}
-		if err := l.Prepare(t.Context(), 2); err != nil {
+		l := load.Generator{Workload: load.Mixed, Stores: []load.Store{s}, Sessions: 3}
+		if err := l.CreateSessions(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
 		result := l.Run(t.Context(), 8, 200*time.Second)
-		all := result.All()
-		total := float64(all.Count() + all.Failed())
+		all := result.Total()
+		total := float64(all.Successes() + all.Failures())
 		for name, want := range map[string]float64{"check": 0.93, "create": 0.04, "logout": 0.03} {
 			stats := result.Operations[name]
-			if got := float64(stats.Count()+stats.Failed()) / total; got < want-0.01 || got > want+0.01 {
+			if got := float64(stats.Successes()+stats.Failures()) / total; got < want-0.01 || got > want+0.01 {
 				t.Errorf("%s: got a part of %.3f, want %.2f", name, got, want)
 			}
 		}
-		if all.Failed() != uint64(s.logouts/10) || !errors.Is(all.LastError, errTenth) {
-			t.Errorf("got %d failures, the last one %v; want %d", all.Failed(), all.LastError, s.logouts/10)
+		if all.Failures() != uint64(s.logouts/10) || !errors.Is(all.LastError, errTenth) {
+			t.Errorf("got %d failures, the last one %v; want %d", all.Failures(), all.LastError, s.logouts/10)
 		}
 	})
 }
@@ -115,8 +115,8 @@ func TestRun_FirstSelectsStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		stores := []*store{{alive: map[session.Key]bool{}}, {alive: map[session.Key]bool{}}}
-		l := load.Load{Workload: load.Check, Stores: []load.Store{stores[0], stores[1]}, Sessions: 1}
-		if err := l.Prepare(t.Context(), 1); err != nil {
+		l := load.Generator{Workload: load.Check, Stores: []load.Store{stores[0], stores[1]}, Sessions: 1}
+		if err := l.CreateSessions(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
 		for l.First = range 4 {

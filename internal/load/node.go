@@ -7,17 +7,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Node is a Store backed by the Go client. The client's key must have the service or admin role.
-type Node struct{ *client.Client }
+// NodeStore is a Store backed by the Go client. The client's key must have the service or admin role.
+type NodeStore struct{ *client.Client }
 
 // Create implements Store.
-func (n Node) Create(ctx context.Context, user, policy string) (session.Key, error) {
+func (n NodeStore) Create(ctx context.Context, user, policy string) (session.Key, error) {
 	issued, err := n.Login(ctx, session.Login{User: user, Trusted: true, Policy: policy})
 	return issued.Key, err
 }
 
 // Check implements Store.
-func (n Node) Check(ctx context.Context, key session.Key, consistency session.Consistency) error {
+func (n NodeStore) Check(ctx context.Context, key session.Key, consistency session.Consistency) error {
 	options := []client.Option{client.As(key)}
 	if consistency == session.Local {
 		options = append(options, client.Local())
@@ -27,7 +27,7 @@ func (n Node) Check(ctx context.Context, key session.Key, consistency session.Co
 }
 
 // Logout implements Store.
-func (n Node) Logout(ctx context.Context, key session.Key) error {
+func (n NodeStore) Logout(ctx context.Context, key session.Key) error {
 	_, err := n.Client.Logout(ctx, client.As(key))
 	return err
 }

@@ -24,8 +24,8 @@ func (r *Result) add(stats map[string]*OpStats) {
 	}
 }
 
-// All returns the sum of all operations.
-func (r *Result) All() *OpStats {
+// Total returns the sum of all operations.
+func (r *Result) Total() *OpStats {
 	all := newOpStats()
 	for _, s := range r.Operations {
 		all.Add(s)
@@ -74,11 +74,11 @@ func (s *OpStats) Add(other *OpStats) {
 	}
 }
 
-// Count returns the number of successes. Latencies cover successes only.
-func (s *OpStats) Count() uint64 { return uint64(s.successes.TotalCount()) }
+// Successes returns the number of successes. Latencies cover successes only.
+func (s *OpStats) Successes() uint64 { return uint64(s.successes.TotalCount()) }
 
-// Failed returns the number of failed requests.
-func (s *OpStats) Failed() (n uint64) {
+// Failures returns the number of failed requests.
+func (s *OpStats) Failures() (n uint64) {
 	for _, count := range s.Errors {
 		n += count
 	}
@@ -96,10 +96,10 @@ func (s *OpStats) Quantile(q float64) time.Duration {
 	return time.Duration(s.successes.ValueAtQuantile(100 * q))
 }
 
-// Counter counts responses during a run.
-type Counter struct{ all, failed atomic.Uint64 }
+// ResponseCounter counts responses during a run.
+type ResponseCounter struct{ all, failed atomic.Uint64 }
 
-func (c *Counter) add(err error) {
+func (c *ResponseCounter) add(err error) {
 	c.all.Add(1)
 	if err != nil {
 		c.failed.Add(1)
@@ -107,4 +107,4 @@ func (c *Counter) add(err error) {
 }
 
 // Read returns the number of responses, and how many of them were errors.
-func (c *Counter) Read() (all, failed uint64) { return c.all.Load(), c.failed.Load() }
+func (c *ResponseCounter) Read() (all, failed uint64) { return c.all.Load(), c.failed.Load() }

@@ -19,36 +19,36 @@ type Options struct {
 	Patterns  []string // of session keys, in addition to those of the profile
 }
 
-// Kind is the result of parsing a session.
-type Kind uint8
+// OwnerKind is the result of parsing a session.
+type OwnerKind uint8
 
 const (
-	Unchanged  Kind = iota // a write to a hash that does not concern the user
-	Anonymous              // no user is logged in
-	User                   // Owner.ID is logged in
-	Unreadable             // the value does not tell; the session keeps its owner
+	Unchanged  OwnerKind = iota // a write to a hash that does not concern the user
+	Anonymous                   // no user is logged in
+	User                        // Owner.ID is logged in
+	Unreadable                  // the value does not tell; the session keeps its owner
 )
 
-// Owner is the user of a session.
-type Owner struct {
-	Kind Kind
+// SessionOwner is the user of a session.
+type SessionOwner struct {
+	Kind OwnerKind
 	ID   string // only for User: not empty, of any length and any bytes; a number is in decimal
 }
 
 // Classifier applies an application's settings to its keys. It is immutable and safe for concurrent use.
 type Classifier struct {
 	profile   *Profile
-	rules     *rules // nil if values are not parsed
-	own, keys patterns
+	rules     *parsingRules // nil if values are not parsed
+	own, keys keyPatterns
 	userField string
 
-	candidates []*rules // for detection
+	candidates []*parsingRules // for detection
 }
 
 // New returns a classifier. The error is a *session.Error with CodeInvalid for the field "framework", "profile",
 // "user_field" or "session_patterns".
 func New(o Options) (*Classifier, error) {
-	p, err := o.profile()
+	p, err := o.resolveProfile()
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func New(o Options) (*Classifier, error) {
 	return c, nil
 }
 
-func (o Options) profile() (*Profile, error) {
+func (o Options) resolveProfile() (*Profile, error) {
 	if o.Source != "" {
 		p, err := Parse(o.Source)
 		if err == nil && o.Framework != "" && o.Framework != p.Name {
@@ -107,7 +107,7 @@ func (c *Classifier) addRules() (err error) {
 	return nil
 }
 
-func (c *Classifier) rulesFor(p *Profile) (*rules, error) {
+func (c *Classifier) rulesFor(p *Profile) (*parsingRules, error) {
 	if c.userField == "" {
 		return p.rules, nil
 	}
@@ -117,43 +117,45 @@ func (c *Classifier) rulesFor(p *Profile) (*rules, error) {
 // Profile returns the profile that the options chose, or nil.
 func (c *Classifier) Profile() *Profile { return c.profile }
 
-// Match reports whether a key is a session key. prefix is the part of its name before the id, which is no secret.
-// Without a profile, the application's patterns and the distinctive ones of all built-in profiles apply.
-func (c *Classifier) Match(name string) (prefix string, isSession bool) { return c.keys.match(name) }
-
-// Owner returns the user according to the content of a session key. Without a profile, that is Anonymous.
-func (c *Classifier) Owner(content Content) Owner {
-	if c.rules == nil {
-		return Owner{Kind: Anonymous}
-	}
-	if d, ok := c.rules.open(content); ok {
-		return d.owner()
-	}
-	return Owner{Kind: Unreadable}
+// MatchSessionKey reports whether a key is a session key. prefix is the part of its name before the id, which is no
+// secret. Without a profile, the application's patterns and the distinctive ones of all built-in profiles apply.
+func (c *Classifier) MatchSessionKey(name string) (prefix string, isSession bool) {
+	return c.keys.match(name)
 }
 
-// Detect returns the built-in profile of the framework that wrote a key. It returns nil in doubt, if the classifier has
-// a profile, and for None. It parses the content only if the name fits a profile.
-func (c *Classifier) Detect(name string, content Content) *Profile {
-	return c.detect(content, func(all patterns) bool {
+// ExtractOwner returns the user according to the content of a session key. Without a profile, that is Anonymous.
+func (c *Classifier) ExtractOwner(content KeyContent) SessionOwner {
+	if c.rules == nil {
+		return SessionOwner{Kind: Anonymous}
+	}
+	if d, ok := c.rules.decodeContent(content); ok {
+		return d.owner()
+	}
+	return SessionOwner{Kind: Unreadable}
+}
+
+// DetectProfile returns the built-in profile of the framework that wrote a key. It returns nil in doubt, if the
+// classifier has a profile, and for None. It parses the content only if the name fits a profile.
+func (c *Classifier) DetectProfile(name string, content KeyContent) *Profile {
+	return c.bestProfile(content, func(all keyPatterns) bool {
 		_, ok := all.match(name)
 		return ok
 	})
 }
 
-// DetectSession is Detect for a session key of which only the prefix from Match is known.
-func (c *Classifier) DetectSession(prefix string, content Content) *Profile {
-	return c.detect(content, func(all patterns) bool { return all.matchesPrefix(prefix) })
+// DetectProfileByPrefix is Detect for a session key of which only the prefix from Match is known.
+func (c *Classifier) DetectProfileByPrefix(prefix string, content KeyContent) *Profile {
+	return c.bestProfile(content, func(all keyPatterns) bool { return all.matchesPrefix(prefix) })
 }
 
-func (c *Classifier) detect(content Content, matches func(patterns) bool) (best *Profile) {
+func (c *Classifier) bestProfile(content KeyContent, matches func(keyPatterns) bool) (best *Profile) {
 	if c.candidates == nil || !matches(builtin().keys) && !matches(c.own) {
 		return nil
 	}
 	var top int
 	for _, r := range c.candidates {
-		switch rank := c.rank(r, matches); {
-		case rank == 0 || rank < top || !r.recognises(content):
+		switch rank := c.matchSpecificity(r, matches); {
+		case rank == 0 || rank < top || !r.matchesContent(content):
 		case rank == top:
 			best = nil
 		default:
@@ -163,8 +165,8 @@ func (c *Classifier) detect(content Content, matches func(patterns) bool) (best 
 	return best
 }
 
-// rank returns how specific a candidate is for a key, or 0 if the key rules it out. Markers count most.
-func (c *Classifier) rank(r *rules, matches func(patterns) bool) int {
+// matchSpecificity returns how specific a candidate is for a key, or 0 if the key rules it out. Markers count most.
+func (c *Classifier) matchSpecificity(r *parsingRules, matches func(keyPatterns) bool) int {
 	// Without markers or its own path of the user, only a distinctive name identifies a framework.
 	byContent := len(r.markers) > 0 || c.userField == "" && r.profile.file.Detect == detectUser
 	switch {
@@ -172,18 +174,19 @@ func (c *Classifier) rank(r *rules, matches func(patterns) bool) int {
 		return 1
 	case matches(r.profile.distinctive), byContent && matches(r.profile.keys):
 		return 3 + 2*len(r.markers)
-	case byContent && matches(c.own) && !r.wholeValue():
+	case byContent && matches(c.own) && !r.isValueUserID():
 		return 2 + 2*len(r.markers)
 	}
 	return 0
 }
 
-// wholeValue reports whether the value itself is the user's id, so that any content would be recognised.
-func (r *rules) wholeValue() bool { return len(r.user) > 0 && len(r.user[0]) == 0 }
+// isValueUserID reports whether the value itself is the user's id, so that any content would be recognised.
+func (r *parsingRules) isValueUserID() bool { return len(r.user) > 0 && len(r.user[0]) == 0 }
 
-func (r *rules) recognises(content Content) bool {
-	d, ok := r.open(content)
-	if !ok || payload.IsEmpty(d.root) || slices.ContainsFunc(r.markers, func(c condition) bool { return !d.holds(c) }) {
+func (r *parsingRules) matchesContent(content KeyContent) bool {
+	d, ok := r.decodeContent(content)
+	if !ok || payload.IsEmpty(d.root) || slices.ContainsFunc(r.markers,
+		func(c pathCondition) bool { return !d.satisfies(c) }) {
 		return false
 	}
 	return r.profile.file.Detect == detectMarkers || d.owner().Kind == User

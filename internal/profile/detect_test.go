@@ -28,7 +28,7 @@ func TestDetect_Frameworks(t *testing.T) {
 	v := sampleValues(t)
 	for want, test := range map[string]struct {
 		key, path string
-		content   profile.Content
+		content   profile.KeyContent
 	}{
 		"express":        {"sess:" + mixed(32), "", set(v["express-passport"])},
 		"fastify":        {"sess:" + mixed(32), "", set(v["fastify-passport"])},
@@ -63,17 +63,18 @@ func TestDetect_Frameworks(t *testing.T) {
 		"json":           {"sess:" + mixed(32), "u", set(`{"u":42}`)},
 		"hash":           {"session:" + mixed(32), "u", hset("u", "42")},
 	} {
-		if got := nameOf(classifier(t, profile.Options{UserField: test.path}).Detect(test.key, test.content)); got != want {
+		if got := nameOf(
+			classifier(t, profile.Options{UserField: test.path}).DetectProfile(test.key, test.content)); got != want {
 			t.Errorf("detected %q, want %q", got, want)
 		}
 		pinned, owner := classifier(t, profile.Options{Framework: want, UserField: test.path}), "42"
 		if pinned.Profile().Opaque {
 			owner = unreadable
 		}
-		if _, ok := pinned.Match(test.key); !ok || describe(pinned.Owner(test.content)) != owner {
-			t.Errorf("%s: session key %v, owner %+v", want, ok, pinned.Owner(test.content))
+		if _, ok := pinned.MatchSessionKey(test.key); !ok || describe(pinned.ExtractOwner(test.content)) != owner {
+			t.Errorf("%s: session key %v, owner %+v", want, ok, pinned.ExtractOwner(test.content))
 		}
-		if p := pinned.Detect(test.key, test.content); p != nil {
+		if p := pinned.DetectProfile(test.key, test.content); p != nil {
 			t.Errorf("%s: detected %s although it has a profile", want, p.Name)
 		}
 	}
@@ -98,11 +99,11 @@ func TestDetect_RequiresCertainty(t *testing.T) {
 		"tie":                {"my:1", "", `{"cookie":{},"passport":{"user":1},"_fresh":true,"_user_id":2}`, ""},
 	} {
 		c := classifier(t, profile.Options{UserField: test.path, Patterns: []string{"my:{id}"}})
-		if got := nameOf(c.Detect(test.key, set(test.value))); got != test.want {
+		if got := nameOf(c.DetectProfile(test.key, set(test.value))); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
-		if prefix, ok := c.Match(test.key); ok {
-			if got := nameOf(c.DetectSession(prefix, set(test.value))); got != test.want {
+		if prefix, ok := c.MatchSessionKey(test.key); ok {
+			if got := nameOf(c.DetectProfileByPrefix(prefix, set(test.value))); got != test.want {
 				t.Errorf("%s, by prefix: got %q, want %q", name, got, test.want)
 			}
 		}
@@ -113,10 +114,10 @@ func BenchmarkClassifier(b *testing.B) {
 	open, pinned := classifier(b, profile.Options{}), classifier(b, profile.Options{Framework: "express"})
 	key, plain, content := "sess:"+mixed(32), "cache:page:"+digest(40), set(sampleValues(b)["express-passport"])
 	for name, run := range map[string]func(){
-		"Match":               func() { pinned.Match(key) },
-		"MatchWithoutProfile": func() { open.Match(plain) },
-		"DetectPlainKey":      func() { open.Detect(plain, content) },
-		"Owner":               func() { pinned.Owner(content) },
+		"Match":               func() { pinned.MatchSessionKey(key) },
+		"MatchWithoutProfile": func() { open.MatchSessionKey(plain) },
+		"DetectPlainKey":      func() { open.DetectProfile(plain, content) },
+		"Owner":               func() { pinned.ExtractOwner(content) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

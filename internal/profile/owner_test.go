@@ -21,18 +21,18 @@ const anonymous, unreadable, unchanged = "", "(unreadable)", "(unchanged)"
 
 const springContext = "sessionAttr:SPRING_SECURITY_CONTEXT"
 
-func describe(o profile.Owner) string {
-	return map[profile.Kind]string{profile.Unreadable: unreadable, profile.Unchanged: unchanged}[o.Kind] + o.ID
+func describe(o profile.SessionOwner) string {
+	return map[profile.OwnerKind]string{profile.Unreadable: unreadable, profile.Unchanged: unchanged}[o.Kind] + o.ID
 }
 
-func written(command string, args ...string) profile.Content {
-	content, _ := profile.Written(command, append([]string{"key"}, args...))
+func written(command string, args ...string) profile.KeyContent {
+	content, _ := profile.ContentFromCommand(command, append([]string{"key"}, args...))
 	return content
 }
 
-func set(value string) profile.Content { return written("set", value) }
+func set(value string) profile.KeyContent { return written("set", value) }
 
-func hset(pairs ...string) profile.Content { return written("hset", pairs...) }
+func hset(pairs ...string) profile.KeyContent { return written("hset", pairs...) }
 
 func php(text string) string { return fmt.Sprintf(`s:%d:"%s";`, len(text), text) }
 
@@ -110,10 +110,10 @@ func TestOwner_RecordedValues(t *testing.T) {
 				want = "42"
 			}
 			c := classifier(t, profile.Options{Framework: s.framework(), UserField: strings.TrimPrefix(path, "-")})
-			if got := describe(c.Owner(profile.Stored(keyspace.String(s.value)))); got != want {
+			if got := describe(c.ExtractOwner(profile.ContentFromValue(keyspace.String(s.value)))); got != want {
 				t.Errorf("%s at %s: got %q, want %q", s.name, path, got, want)
 			}
-			if got := describe(c.Owner(set(s.value[:len(s.value)/3]))); got != unreadable {
+			if got := describe(c.ExtractOwner(set(s.value[:len(s.value)/3]))); got != unreadable {
 				t.Errorf("truncated %s: got %q", s.name, got)
 			}
 		}
@@ -123,11 +123,11 @@ func TestOwner_RecordedValues(t *testing.T) {
 func TestOwner_Rules(t *testing.T) {
 	t.Parallel()
 	v := sampleValues(t)
-	stored, _ := keyspace.Extend(nil, keyspace.TypeHash, []string{"other", "1"})
+	stored, _ := keyspace.AppendElements(nil, keyspace.TypeHash, []string{"other", "1"})
 	long := strings.Repeat("x", 999)
 	for i, test := range []struct {
 		framework, path string
-		content         profile.Content
+		content         profile.KeyContent
 		want            string
 	}{
 		{"", "", set(v["express-passport"]), anonymous},
@@ -165,8 +165,8 @@ func TestOwner_Rules(t *testing.T) {
 		{"hash", "u", hset("other", "u"), unchanged},
 		{"hash", "u", written("hdel", "other"), unchanged},
 		{"hash", "u", written("hdel", "other", "u"), anonymous},
-		{"hash", "u", profile.Stored(stored), anonymous},
-		{"hash", "other", profile.Stored(stored), "1"},
+		{"hash", "u", profile.ContentFromValue(stored), anonymous},
+		{"hash", "other", profile.ContentFromValue(stored), "1"},
 		{"spring", "", hset(springContext, v["java-security-context"]), "ann"},
 		{"spring", "", hset(springContext, v["java-unauthenticated"]), anonymous},
 		{"spring", "", hset(springContext, ""), anonymous},
@@ -176,7 +176,7 @@ func TestOwner_Rules(t *testing.T) {
 		{"spring", "", hset("maxInactiveInterval", "1800"), unchanged},
 	} {
 		c := classifier(t, profile.Options{Framework: test.framework, UserField: test.path})
-		if got := describe(c.Owner(test.content)); got != test.want {
+		if got := describe(c.ExtractOwner(test.content)); got != test.want {
 			t.Errorf("case %d, %s: got %q, want %q", i, test.framework, got, test.want)
 		}
 	}
@@ -199,7 +199,8 @@ func TestOwner_GobWithApplicationTypes(t *testing.T) {
 	gob.Register(account{})
 	cart := map[string][]any{"a": {item{1.5, [2]uint8{1, 200}, time.Now(), &item{}}, nil, 2i, []byte("b")}}
 	value := gobbed(t, map[any]any{"user": account{Cart: cart, ID: 4200}, 7: true})
-	if got := classifier(t, profile.Options{Framework: "gob", UserField: "user"}).Owner(set(value)); got.ID != "4200" {
+	if got := classifier(t, profile.Options{Framework: "gob", UserField: "user"}).ExtractOwner(
+		set(value)); got.ID != "4200" {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -242,7 +243,7 @@ func TestOwner_LargeAndDeepValues(t *testing.T) {
 		c := classifier(t, profile.Options{Source: `{name: a, keys: ["{id}"], user: [u], encodings: [` + test.encoding + `]}`})
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		got := describe(c.Owner(set(test.value)))
+		got := describe(c.ExtractOwner(set(test.value)))
 		runtime.ReadMemStats(&after)
 		used := (after.TotalAlloc - before.TotalAlloc) >> 20
 		if t.Logf("%s: %d MiB", name, used); got != test.want || used >= test.maxMiB {
@@ -257,7 +258,7 @@ func FuzzOwner(f *testing.F) {
 	}
 	f.Add(astroSession)
 	var all []*profile.Classifier
-	for _, p := range profile.Builtin() {
+	for _, p := range profile.BuiltinProfiles() {
 		o := profile.Options{Framework: p.Name}
 		if p.NeedsUserField {
 			o.UserField = "*.*"
@@ -266,11 +267,11 @@ func FuzzOwner(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, value string) {
 		for _, c := range all {
-			if prefix, _ := c.Match(value); !strings.HasPrefix(value, prefix) {
+			if prefix, _ := c.MatchSessionKey(value); !strings.HasPrefix(value, prefix) {
 				t.Errorf("%s: prefix %q", c.Profile().Name, prefix)
 			}
-			for _, content := range []profile.Content{set(value), hset("data", value, springContext, value)} {
-				if o := c.Owner(content); (o.Kind == profile.User) != (o.ID != "") {
+			for _, content := range []profile.KeyContent{set(value), hset("data", value, springContext, value)} {
+				if o := c.ExtractOwner(content); (o.Kind == profile.User) != (o.ID != "") {
 					t.Errorf("%s: %+v", c.Profile().Name, o)
 				}
 			}

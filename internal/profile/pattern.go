@@ -14,9 +14,9 @@ import (
 
 const maxIDBytes = 256
 
-// pattern describes the whole name of a session key. A prefix would not do: locks and caches share theirs with
+// keyPattern describes the whole name of a session key. A prefix would not do: locks and caches share theirs with
 // sessions.
-type pattern struct {
+type keyPattern struct {
 	anyStart       bool
 	prefix, suffix string
 	minID, maxID   int
@@ -25,12 +25,12 @@ type pattern struct {
 
 var patternSyntax = regexp.MustCompile(`^(\*?)([^*]*)\{id(?::(\d+)(\+?))?(?::(hex|mixed|uuid|any))?\}([^*]*)$`)
 
-func parsePattern(text string) (pattern, error) {
+func parsePattern(text string) (keyPattern, error) {
 	m := patternSyntax.FindStringSubmatch(text)
 	if m == nil || strings.Count(text, "{id") != 1 || m[1] != "" && m[2] == "" {
-		return pattern{}, errors.New(`must contain {id} once, and * only before leading text, as in "*:sess:{id:32}"`)
+		return keyPattern{}, errors.New(`must contain {id} once, and * only before leading text, as in "*:sess:{id:32}"`)
 	}
-	p := pattern{anyStart: m[1] != "", prefix: m[2], suffix: m[6], minID: 1, maxID: maxIDBytes, alphabet: m[5]}
+	p := keyPattern{anyStart: m[1] != "", prefix: m[2], suffix: m[6], minID: 1, maxID: maxIDBytes, alphabet: m[5]}
 	if m[3] != "" {
 		if p.minID, _ = strconv.Atoi(m[3]); m[4] == "" {
 			p.maxID = p.minID
@@ -50,7 +50,7 @@ func parsePattern(text string) (pattern, error) {
 }
 
 // match returns the part of a name before the id.
-func (p *pattern) match(name string) (prefix string, ok bool) {
+func (p *keyPattern) match(name string) (prefix string, ok bool) {
 	end := len(name) - len(p.suffix)
 	start := len(p.prefix)
 	switch {
@@ -66,11 +66,11 @@ func (p *pattern) match(name string) (prefix string, ok bool) {
 		p.matchesID(name[start:end])
 }
 
-func (p *pattern) matchesPrefix(prefix string) bool {
+func (p *keyPattern) matchesPrefix(prefix string) bool {
 	return prefix == p.prefix || p.anyStart && len(prefix) <= session.MaxPrefixBytes && strings.HasSuffix(prefix, p.prefix)
 }
 
-func (p *pattern) matchesID(id string) bool {
+func (p *keyPattern) matchesID(id string) bool {
 	var upper, beyondHex bool
 	var punctuation int
 	for _, c := range []byte(id) {
@@ -97,9 +97,9 @@ func (p *pattern) matchesID(id string) bool {
 	return !strings.HasSuffix(id, "_LOCK") // as phpredis names the lock of a session
 }
 
-type patterns []pattern
+type keyPatterns []keyPattern
 
-func (all patterns) match(name string) (prefix string, ok bool) {
+func (all keyPatterns) match(name string) (prefix string, ok bool) {
 	for i := range all {
 		if prefix, ok := all[i].match(name); ok {
 			return prefix, true
@@ -108,12 +108,12 @@ func (all patterns) match(name string) (prefix string, ok bool) {
 	return "", false
 }
 
-func (all patterns) matchesPrefix(prefix string) bool {
-	return slices.ContainsFunc(all, func(p pattern) bool { return p.matchesPrefix(prefix) })
+func (all keyPatterns) matchesPrefix(prefix string) bool {
+	return slices.ContainsFunc(all, func(p keyPattern) bool { return p.matchesPrefix(prefix) })
 }
 
 // union returns a new list without duplicates.
-func (all patterns) union(more patterns) patterns {
+func (all keyPatterns) union(more keyPatterns) keyPatterns {
 	all = slices.Clip(all)
 	for _, p := range more {
 		if !slices.Contains(all, p) {

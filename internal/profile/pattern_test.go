@@ -35,7 +35,7 @@ func TestMatch_WithoutProfile(t *testing.T) {
 		"eu:web:.json":                                        plain,
 		"":                                                    plain,
 	} {
-		got, ok := c.Match(name)
+		got, ok := c.MatchSessionKey(name)
 		if !ok {
 			got = plain
 		}
@@ -70,7 +70,7 @@ func TestMatch_Alphabets(t *testing.T) {
 	} {
 		c := classifier(t, profile.Options{Patterns: []string{pattern}})
 		for i, name := range names {
-			if _, ok := c.Match(name); ok != (i == 0) {
+			if _, ok := c.MatchSessionKey(name); ok != (i == 0) {
 				t.Errorf("%s matches %s: %v", pattern, name, ok)
 			}
 		}

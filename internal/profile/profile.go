@@ -43,13 +43,13 @@ type Profile struct {
 	Caveats []string
 
 	source            string
-	file              file
-	distinctive, keys patterns // keys includes distinctive
-	rules             *rules
+	file              profileYAML
+	distinctive, keys keyPatterns // keys includes distinctive
+	rules             *parsingRules
 }
 
-// file is the YAML form of a profile.
-type file struct {
+// profileYAML is the YAML form of a profile.
+type profileYAML struct {
 	Name             string              `yaml:"name"`
 	Title            string              `yaml:"title"`
 	Keys             []string            `yaml:"keys"`
@@ -74,8 +74,8 @@ type file struct {
 // Values of file.Detect.
 const detectUser, detectMarkers, detectFallback, detectNever = "user", "markers", "fallback", "never"
 
-// Source returns the text that the profile was parsed from.
-func (p *Profile) Source() string { return p.source }
+// SourceText returns the text that the profile was parsed from.
+func (p *Profile) SourceText() string { return p.source }
 
 // Parse parses a profile. The error is a *session.Error with CodeInvalid for the field "profile".
 func Parse(source string) (*Profile, error) {
@@ -90,7 +90,7 @@ func parse(source string) (*Profile, error) {
 	if len(source) > MaxSourceBytes || !utf8.ValidString(source) {
 		return nil, fmt.Errorf("it must be UTF-8 of at most %d bytes", MaxSourceBytes)
 	}
-	f := file{Type: "string", Detect: detectUser, Anonymous: []string{"0"}}
+	f := profileYAML{Type: "string", Detect: detectUser, Anonymous: []string{"0"}}
 	decoder := yaml.NewDecoder(strings.NewReader(source))
 	decoder.KnownFields(true)
 	if err := decoder.Decode(&f); err != nil && !errors.Is(err, io.EOF) {
@@ -115,14 +115,15 @@ func parse(source string) (*Profile, error) {
 	if _, err = parseAll(f.Timestamps, payload.ParsePath); err != nil {
 		return nil, err
 	}
-	p.distinctive = slices.DeleteFunc(slices.Clone(p.keys[:len(f.Keys)]), func(p pattern) bool { return p.prefix == "" })
+	p.distinctive = slices.DeleteFunc(slices.Clone(p.keys[:len(f.Keys)]),
+		func(p keyPattern) bool { return p.prefix == "" })
 	p.rules, err = newRules(p, f.User)
 	return p, err
 }
 
 var nameSyntax = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,63}$`)
 
-func (f *file) validate() error {
+func (f *profileYAML) validate() error {
 	switch {
 	case !nameSyntax.MatchString(f.Name):
 		return errors.New("name must be 1 to 64 lower-case letters, digits, - and _")
@@ -156,12 +157,12 @@ func parseAll[T any](texts []string, parse func(string) (T, error)) ([]T, error)
 //go:embed builtin/*.yaml
 var builtinFiles embed.FS
 
-type catalog struct {
+type builtinCatalog struct {
 	profiles          []*Profile
-	distinctive, keys patterns // of all profiles
+	distinctive, keys keyPatterns // of all profiles
 }
 
-var builtin = sync.OnceValue(func() (c catalog) {
+var builtin = sync.OnceValue(func() (c builtinCatalog) {
 	entries, _ := builtinFiles.ReadDir("builtin")
 	for _, entry := range entries {
 		source, _ := builtinFiles.ReadFile("builtin/" + entry.Name())
@@ -169,14 +170,14 @@ var builtin = sync.OnceValue(func() (c catalog) {
 		if err != nil {
 			panic(fmt.Sprintf("built-in profile %s: %v", entry.Name(), err))
 		}
-		c = catalog{append(c.profiles, p), c.distinctive.union(p.distinctive), c.keys.union(p.keys)}
+		c = builtinCatalog{append(c.profiles, p), c.distinctive.union(p.distinctive), c.keys.union(p.keys)}
 	}
 	slices.SortFunc(c.profiles, func(a, b *Profile) int { return strings.Compare(a.Name, b.Name) })
 	return c
 })
 
-// Builtin returns the built-in profiles, sorted by name.
-func Builtin() []*Profile { return slices.Clone(builtin().profiles) }
+// BuiltinProfiles returns the built-in profiles, sorted by name.
+func BuiltinProfiles() []*Profile { return slices.Clone(builtin().profiles) }
 
 // Lookup returns a built-in profile, or nil.
 func Lookup(name string) *Profile {

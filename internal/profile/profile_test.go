@@ -50,13 +50,13 @@ func TestDocs_AreCurrent(t *testing.T) {
 	}
 	_, example, _ := strings.Cut(string(page), "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
-	if got := classifier(t, profile.Options{Source: example}).Owner(set(`{"account":{"id":42}}`)); got.ID != "42" {
+	if got := classifier(t, profile.Options{Source: example}).ExtractOwner(set(`{"account":{"id":42}}`)); got.ID != "42" {
 		t.Errorf("the example gives %+v", got)
 	}
 	want, _, _ := strings.Cut(string(page), header)
 	want += header
-	for _, p := range profile.Builtin() {
-		if source, _ := os.ReadFile("builtin/" + p.Name + ".yaml"); string(source) != p.Source() {
+	for _, p := range profile.BuiltinProfiles() {
+		if source, _ := os.ReadFile("builtin/" + p.Name + ".yaml"); string(source) != p.SourceText() {
 			t.Errorf("%s is not in the file of its name", p.Name)
 		}
 		user := "built in"

@@ -13,18 +13,19 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// rules are the parsed paths and encodings of a profile, with an application's own path of the user if it has one.
-type rules struct {
+// parsingRules are the parsed paths and encodings of a profile, with an application's own path of the user if it has
+// one.
+type parsingRules struct {
 	profile            *Profile
 	encoding           payload.Encoding
 	nested             []payload.Path // the last step of each has the encoding
 	user               []payload.Path
-	markers, loggedOut []condition
-	filter             *payload.Filter
+	markers, loggedOut []pathCondition
+	filter             *payload.MemberFilter
 }
 
-// condition holds if a path exists and, unless glob is empty, has a value that matches.
-type condition struct {
+// pathCondition holds if a path exists and, unless glob is empty, has a value that matches.
+type pathCondition struct {
 	path payload.Path
 	glob string
 }
@@ -32,15 +33,15 @@ type condition struct {
 // idFields continues a path of the user that ends at a container.
 var idFields = payload.Path{{Names: []string{"id", "_id", "ID", "userId", "user_id", "sub", "username", "email"}}}
 
-func newRules(p *Profile, user []string) (r *rules, err error) {
-	r = &rules{profile: p}
+func newRules(p *Profile, userPaths []string) (r *parsingRules, err error) {
+	r = &parsingRules{profile: p}
 	if r.encoding, err = payload.ParseEncoding(p.file.Encodings); err != nil {
 		return nil, err
 	}
-	if r.nested, err = parseAll(slices.Sorted(maps.Keys(p.file.Nested)), r.parseNested); err != nil {
+	if r.nested, err = parseAll(slices.Sorted(maps.Keys(p.file.Nested)), r.parseNestedPath); err != nil {
 		return nil, err
 	}
-	if r.user, err = parseAll(user, r.parsePath); err != nil {
+	if r.user, err = parseAll(userPaths, r.parsePath); err != nil {
 		return nil, err
 	}
 	conditions, err := parseAll(slices.Concat(p.file.Markers, p.file.LoggedOut), r.parseCondition)
@@ -52,11 +53,11 @@ func newRules(p *Profile, user []string) (r *rules, err error) {
 	for _, c := range conditions {
 		paths = append(paths, c.path)
 	}
-	r.filter = payload.NewFilter(paths...)
+	r.filter = payload.NewMemberFilter(paths...)
 	return r, nil
 }
 
-func (r *rules) parseNested(text string) (payload.Path, error) {
+func (r *parsingRules) parseNestedPath(text string) (payload.Path, error) {
 	path, err := payload.ParsePath(text)
 	if len(path) == 0 {
 		return nil, cmp.Or(err, errors.New("must name a field"))
@@ -68,13 +69,13 @@ func (r *rules) parseNested(text string) (payload.Path, error) {
 }
 
 // parsePath parses a path and gives its steps the encodings that the profile declares for them.
-func (r *rules) parsePath(text string) (payload.Path, error) {
+func (r *parsingRules) parsePath(text string) (payload.Path, error) {
 	path, err := payload.ParsePath(text)
 	encoded := path
 	if r.profile.file.Detect == detectFallback && len(path) > 0 {
 		encoded = path[:len(path)-1] // only a path that continues shows that a field of an unknown framework is encoded
 	}
-	covers := func(a, b payload.Step) bool { return slices.ContainsFunc(b.Names, a.Matches) }
+	covers := func(a, b payload.PathStep) bool { return slices.ContainsFunc(b.Names, a.Matches) }
 	for _, nested := range r.nested {
 		if n := len(nested); n <= len(encoded) && slices.EqualFunc(nested, encoded[:n], covers) {
 			encoded[n-1].Encoding = nested[n-1].Encoding
@@ -83,60 +84,60 @@ func (r *rules) parsePath(text string) (payload.Path, error) {
 	return path, err
 }
 
-func (r *rules) parseCondition(text string) (c condition, err error) {
+func (r *parsingRules) parseCondition(text string) (c pathCondition, err error) {
 	text, c.glob, _ = strings.Cut(text, "=")
 	c.path, err = r.parsePath(text)
 	return c, err
 }
 
-// document is content that was decoded by the rules.
-type document struct {
-	*rules
-	content Content
+// decodedSession is content that was decoded by the rules.
+type decodedSession struct {
+	*parsingRules
+	content KeyContent
 	reader  *payload.Reader
 	root    any
 }
 
-// open reports false if the content does not have the profile's type and encoding.
-func (r *rules) open(content Content) (document, bool) {
+// decodeContent reports false if the content does not have the profile's type and encoding.
+func (r *parsingRules) decodeContent(content KeyContent) (decodedSession, bool) {
 	if content.kind.String() != r.profile.file.Type {
-		return document{}, false
+		return decodedSession{}, false
 	}
-	d := document{rules: r, content: content, reader: payload.NewReader(r.filter)}
+	d := decodedSession{parsingRules: r, content: content, reader: payload.NewReader(r.filter)}
 	if content.kind == keyspace.TypeHash {
-		d.root = d.reader.Hash(content.fields())
+		d.root = d.reader.DecodeHash(content.fields())
 	} else {
-		d.root = d.reader.String(content.text, r.encoding)
+		d.root = d.reader.DecodeString(content.text, r.encoding)
 	}
-	return d, d.root != payload.Unreadable{}
+	return d, d.root != payload.UnreadableValue{}
 }
 
-func (d document) holds(c condition) bool {
+func (d decodedSession) satisfies(c pathCondition) bool {
 	return slices.ContainsFunc(d.reader.Find(d.root, c.path), func(value any) bool {
 		if b, ok := value.(bool); ok {
 			value = strconv.FormatBool(b)
 		}
 		text, ok := value.(string)
-		return c.glob == "" && value != payload.Unreadable{} || ok && keyspace.Match(c.glob, text)
+		return c.glob == "" && value != payload.UnreadableValue{} || ok && keyspace.Match(c.glob, text)
 	})
 }
 
-func (d document) owner() Owner {
+func (d decodedSession) owner() SessionOwner {
 	switch {
 	case d.profile.Opaque:
-		return Owner{Kind: Unreadable}
-	case slices.ContainsFunc(d.loggedOut, d.holds):
-		return Owner{Kind: Anonymous}
-	case d.content.partial() && !slices.ContainsFunc(d.user, d.writes):
-		return Owner{Kind: Unchanged}
+		return SessionOwner{Kind: Unreadable}
+	case slices.ContainsFunc(d.loggedOut, d.satisfies):
+		return SessionOwner{Kind: Anonymous}
+	case d.content.isPartial() && !slices.ContainsFunc(d.user, d.writesPath):
+		return SessionOwner{Kind: Unchanged}
 	}
-	result := Owner{Kind: Anonymous}
+	result := SessionOwner{Kind: Anonymous}
 	for _, path := range d.user {
 		if len(path) > 0 && !payload.IsContainer(d.root) && !payload.IsEmpty(d.root) {
 			result.Kind = Unreadable
 		}
 		for _, value := range d.reader.Find(d.root, path) {
-			switch owner := d.ownerAt(value); owner.Kind {
+			switch owner := d.ownerFromValue(value); owner.Kind {
 			case User:
 				return owner
 			case Unreadable:
@@ -147,13 +148,13 @@ func (d document) owner() Owner {
 	return result
 }
 
-// writes reports whether a partial write sets or deletes the field at which a path starts.
-func (d document) writes(path payload.Path) bool {
+// writesPath reports whether a partial write sets or deletes the field at which a path starts.
+func (d decodedSession) writesPath(path payload.Path) bool {
 	return len(path) > 0 &&
 		(slices.ContainsFunc(d.content.deleted, path[0].Matches) || len(d.reader.Find(d.root, path[:1])) > 0)
 }
 
-func (d document) ownerAt(value any) Owner {
+func (d decodedSession) ownerFromValue(value any) SessionOwner {
 	if payload.IsContainer(value) {
 		// An id that is present but unreadable gives way to the next field; null ones alone mean anonymous.
 		for _, field := range slices.Backward(d.reader.Find(value, idFields)) {
@@ -165,9 +166,9 @@ func (d document) ownerAt(value any) Owner {
 	}
 	switch id, ok := value.(string); {
 	case payload.IsEmpty(value), ok && slices.Contains(d.profile.file.Anonymous, id):
-		return Owner{Kind: Anonymous}
+		return SessionOwner{Kind: Anonymous}
 	case ok:
-		return Owner{Kind: User, ID: strings.Clone(id)}
+		return SessionOwner{Kind: User, ID: strings.Clone(id)}
 	}
-	return Owner{Kind: Unreadable}
+	return SessionOwner{Kind: Unreadable}
 }

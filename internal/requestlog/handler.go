@@ -16,13 +16,13 @@ import (
 // Handler is a slog.JSONHandler that can also write buffered request lines, in the same format.
 type Handler struct {
 	slog.Handler // for all other lines
-	out          *output
+	out          *lineBuffer
 	attrs        []slog.Attr // from WithAttrs
 }
 
 // NewHandler logs JSON to w.
 func NewHandler(w io.Writer, options *slog.HandlerOptions) *Handler {
-	out := newOutput(w)
+	out := newLineBuffer(w)
 	return &Handler{Handler: slog.NewJSONHandler(out, options), out: out}
 }
 
@@ -48,13 +48,13 @@ func Flush(l *slog.Logger) {
 
 // Writer writes request lines at level Info. It is safe for concurrent use.
 type Writer struct {
-	out    *output
+	out    *lineBuffer
 	prefix []byte // of every line, after the time
 }
 
-// Requests returns a Writer whose lines have l's current attributes. It returns nil if l does not use a Handler or
+// NewWriter returns a Writer whose lines have l's current attributes. It returns nil if l does not use a Handler or
 // level Info is disabled.
-func Requests(l *slog.Logger) *Writer {
+func NewWriter(l *slog.Logger) *Writer {
 	h, ok := l.Handler().(*Handler)
 	if !ok || !h.Enabled(context.Background(), slog.LevelInfo) {
 		return nil

@@ -30,7 +30,7 @@ func (l Line) Attrs() []slog.Attr {
 		slog.String("method", l.Method),
 		slog.String("route", l.Route),
 		slog.Int("status", l.Status),
-		slog.Float64("duration_ms", l.milliseconds()),
+		slog.Float64("duration_ms", l.durationMS()),
 	)
 	if l.Address.IsValid() {
 		attrs = append(attrs, slog.String("client_ip", l.Address.String()))
@@ -44,7 +44,7 @@ func (l Line) Attrs() []slog.Attr {
 	return attrs
 }
 
-func (l Line) milliseconds() float64 { return float64(l.Took.Microseconds()) / 1000 }
+func (l Line) durationMS() float64 { return float64(l.Took.Microseconds()) / 1000 }
 
 // appendJSON appends Attrs as slog.JSONHandler would format them. None of the strings needs escaping.
 func (l Line) appendJSON(b []byte) []byte {
@@ -52,7 +52,7 @@ func (l Line) appendJSON(b []byte) []byte {
 	b = append(append(b, `","method":"`...), l.Method...)
 	b = append(append(b, `","route":"`...), l.Route...)
 	b = strconv.AppendInt(append(b, `","status":`...), int64(l.Status), 10)
-	b = strconv.AppendFloat(append(b, `,"duration_ms":`...), l.milliseconds(), 'f', -1, 64)
+	b = strconv.AppendFloat(append(b, `,"duration_ms":`...), l.durationMS(), 'f', -1, 64)
 	if l.Address.IsValid() {
 		b = append(l.Address.AppendTo(append(b, `,"client_ip":"`...)), '"')
 	}

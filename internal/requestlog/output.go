@@ -13,11 +13,11 @@ const (
 	maxBuffered = 64 << 10 // bytes; a full buffer is flushed early
 )
 
-// output buffers whole lines.
+// lineBuffer buffers whole lines.
 //
 // Lines enter the buffer in order, and each flush writes all of them, which preserves that order. If the log's reader
 // is slow, requests continue until the buffer is full and then block.
-type output struct {
+type lineBuffer struct {
 	to    io.Writer
 	timer *time.Timer // flushes buf
 
@@ -28,15 +28,15 @@ type output struct {
 	buf []byte
 }
 
-func newOutput(to io.Writer) *output {
-	o := &output{to: to}
+func newLineBuffer(to io.Writer) *lineBuffer {
+	o := &lineBuffer{to: to}
 	o.timer = time.AfterFunc(time.Hour, func() { _ = o.flush() }) // there is nowhere to report a logging error
 	o.timer.Stop()
 	return o
 }
 
 // buffer appends a line for a later flush.
-func (o *output) buffer(appendLine func([]byte) []byte) {
+func (o *lineBuffer) buffer(appendLine func([]byte) []byte) {
 	o.mu.Lock()
 	first := len(o.buf) == 0
 	o.buf = appendLine(o.buf)
@@ -51,7 +51,7 @@ func (o *output) buffer(appendLine func([]byte) []byte) {
 }
 
 // Write implements io.Writer, for lines that are flushed immediately.
-func (o *output) Write(line []byte) (int, error) {
+func (o *lineBuffer) Write(line []byte) (int, error) {
 	o.mu.Lock()
 	o.buf = append(o.buf, line...)
 	o.mu.Unlock()
@@ -62,7 +62,7 @@ func (o *output) Write(line []byte) (int, error) {
 }
 
 // flush writes the buffer. When it returns, all earlier lines have been written.
-func (o *output) flush() error {
+func (o *lineBuffer) flush() error {
 	o.writing.Lock()
 	defer o.writing.Unlock()
 	o.mu.Lock()

@@ -52,7 +52,7 @@ func TestWriter_MatchesSlogFormat(t *testing.T) {
 	for _, l := range []requestlog.Line{line("r1"), full, quick, slow} {
 		var ours, theirs bytes.Buffer
 		logger := slog.New(requestlog.NewHandler(&ours, nil)).With("name", `a "node"`).With("node", 7)
-		requestlog.Requests(logger).Write(l)
+		requestlog.NewWriter(logger).Write(l)
 		requestlog.Flush(logger)
 		slog.New(slog.NewJSONHandler(&theirs, nil)).With("name", `a "node"`).With("node", 7).
 			LogAttrs(context.Background(), slog.LevelInfo, requestlog.Message, l.Attrs()...)
@@ -73,7 +73,7 @@ func TestWriter_BuffersLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var j countingWriter
 		logger := slog.New(requestlog.NewHandler(&j, nil))
-		requests := requestlog.Requests(logger)
+		requests := requestlog.NewWriter(logger)
 		for range 2 { // the second pass reuses the buffer and the timer
 			_, before := j.read()
 			requests.Write(line("a"))
@@ -99,7 +99,7 @@ func TestHandler_FlushesInOrder(t *testing.T) {
 	t.Parallel()
 	var j countingWriter
 	logger := slog.New(requestlog.NewHandler(&j, nil))
-	requestlog.Requests(logger).Write(line("first"))
+	requestlog.NewWriter(logger).Write(line("first"))
 	logger.WithGroup("g").Info("second", "a", 1)
 	lines, _ := j.read()
 	if len(lines) != 2 || !strings.Contains(lines[0], "first") || !strings.Contains(lines[1], `"g":{"a":1}`) {
@@ -113,7 +113,7 @@ func TestWriter_Concurrent(t *testing.T) {
 	const writers, each = 8, 500
 	var j countingWriter
 	logger := slog.New(requestlog.NewHandler(&j, nil))
-	requests := requestlog.Requests(logger)
+	requests := requestlog.NewWriter(logger)
 	var all sync.WaitGroup
 	for w := range writers {
 		all.Go(func() {
@@ -155,14 +155,14 @@ func TestRequests_NilForOtherLoggers(t *testing.T) {
 		"a higher level":  requestlog.NewHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelWarn}),
 		"a group":         requestlog.NewHandler(io.Discard, nil).WithGroup("g"),
 	} {
-		if requestlog.Requests(slog.New(h)) != nil {
+		if requestlog.NewWriter(slog.New(h)) != nil {
 			t.Errorf("%s: there is a writer", name)
 		}
 	}
 }
 
 func TestWriter_DoesNotAllocate(t *testing.T) {
-	requests := requestlog.Requests(slog.New(requestlog.NewHandler(io.Discard, nil)))
+	requests := requestlog.NewWriter(slog.New(requestlog.NewHandler(io.Discard, nil)))
 	l := line("r1")
 	l.Address, l.Term = netip.MustParseAddr("192.0.2.1"), func() uint64 { return 7 }
 	if got := testing.AllocsPerRun(2000, func() { requests.Write(l) }); got != 0 {

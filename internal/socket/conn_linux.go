@@ -37,7 +37,7 @@ func (c *rawConn) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	n, err := c.in.once(b)
+	n, err := c.in.transferOnce(b)
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
@@ -50,7 +50,7 @@ func (c *rawConn) Write(b []byte) (n int, err error) {
 	defer c.out.writeMu.Unlock()
 	for n < len(b) && err == nil {
 		var written int
-		written, err = c.out.once(b[n:])
+		written, err = c.out.transferOnce(b[n:])
 		n += written
 	}
 	return n, err
@@ -78,8 +78,8 @@ func (d *halfConn) prepare(name string, await func(func(uintptr) bool) error, ca
 	}
 }
 
-// once reads or writes a part of b.
-func (d *halfConn) once(b []byte) (int, error) {
+// transferOnce reads or writes a part of b.
+func (d *halfConn) transferOnce(b []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.b, d.n, d.err = b, 0, nil

@@ -35,7 +35,7 @@ type fileVersion struct {
 // New calls load, which reads the given files, and returns its error.
 func New[T any](files []string, load func() (T, error), log *slog.Logger) (*Reloader[T], error) {
 	r := &Reloader[T]{files: files, load: load, log: log}
-	r.versions = r.stat()
+	r.versions = r.statFiles()
 	var err error
 	r.value, err = load()
 	return r, err
@@ -46,7 +46,7 @@ func New[T any](files []string, load func() (T, error), log *slog.Logger) (*Relo
 func (r *Reloader[T]) Current() T {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	versions := r.stat()
+	versions := r.statFiles()
 	changed := !slices.Equal(versions, r.versions)
 	if !changed && (r.failedAt.IsZero() || time.Since(r.failedAt) < retryInterval) {
 		return r.value
@@ -65,7 +65,7 @@ func (r *Reloader[T]) Current() T {
 	return value
 }
 
-func (r *Reloader[T]) stat() []fileVersion {
+func (r *Reloader[T]) statFiles() []fileVersion {
 	versions := make([]fileVersion, len(r.files))
 	for i, name := range r.files {
 		if info, err := os.Stat(name); err == nil {

@@ -9,8 +9,8 @@ import (
 )
 
 // bitLibrary is Lua BitOp (https://bitop.luajit.org/api.html). Results are signed 32-bit integers.
-func bitLibrary() functions {
-	return functions{
+func bitLibrary() functionTable {
+	return functionTable{
 		"tobit":   bitUnary(func(a uint32) uint32 { return a }),
 		"bnot":    bitUnary(func(a uint32) uint32 { return ^a }),
 		"bswap":   bitUnary(bits.ReverseBytes32),
@@ -27,33 +27,33 @@ func bitLibrary() functions {
 }
 
 // bitsArg rounds to an integer modulo 2^32: the addition moves that integer into the low bits of the mantissa.
-func (c call) bitsArg(i int) uint32 {
+func (c luaCall) bitsArg(i int) uint32 {
 	return uint32(math.Float64bits(c.numberArg(i) + (1<<52 + 1<<51)))
 }
 
-func bitUnary(op func(uint32) uint32) function {
-	return func(c call) int { return c.results(lua.LNumber(int32(op(c.bitsArg(1))))) }
+func bitUnary(op func(uint32) uint32) goFunction {
+	return func(c luaCall) int { return c.pushResults(lua.LNumber(int32(op(c.bitsArg(1))))) }
 }
 
-func bitShift(op func(uint32, int) uint32) function {
-	return func(c call) int { return c.results(lua.LNumber(int32(op(c.bitsArg(1), int(c.bitsArg(2)%32))))) }
+func bitShift(op func(uint32, int) uint32) goFunction {
+	return func(c luaCall) int { return c.pushResults(lua.LNumber(int32(op(c.bitsArg(1), int(c.bitsArg(2)%32))))) }
 }
 
-func bitFold(op func(a, b uint32) uint32) function {
-	return func(c call) int {
+func bitFold(op func(a, b uint32) uint32) goFunction {
+	return func(c luaCall) int {
 		result := c.bitsArg(1)
 		for i := 2; i <= c.GetTop(); i++ {
 			result = op(result, c.bitsArg(i))
 		}
-		return c.results(lua.LNumber(int32(result)))
+		return c.pushResults(lua.LNumber(int32(result)))
 	}
 }
 
-func bitToHex(c call) int {
+func bitToHex(c luaCall) int {
 	format, digits := "%08x", min(max(c.intArgOr(2, 8), -8), 8)
 	if digits < 0 {
 		format, digits = "%08X", -digits
 	}
-	c.charge(8)
-	return c.results(lua.LString(fmt.Sprintf(format, c.bitsArg(1))[8-digits:]))
+	c.chargeMemory(8)
+	return c.pushResults(lua.LString(fmt.Sprintf(format, c.bitsArg(1))[8-digits:]))
 }

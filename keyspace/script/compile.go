@@ -49,7 +49,7 @@ func Compile(source string) (*Script, error) {
 		return nil, keyspace.Error(singleLine(err.Error()))
 	}
 	if err := s.compile(body); err != nil {
-		return nil, keyspace.Error("ERR Error compiling script (new function): " + singleLine(describeSyntax(err, body)))
+		return nil, keyspace.Error("ERR Error compiling script (new function): " + singleLine(syntaxErrorMessage(err, body)))
 	}
 	return s, nil
 }
@@ -108,10 +108,10 @@ func (s *Script) compile(body string) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.proto, err = lua.Compile(new(rewriter).block(chunk), chunkName); err != nil {
+	if s.proto, err = lua.Compile(new(astRewriter).rewriteBlock(chunk), chunkName); err != nil {
 		return err
 	}
-	s.finish(s.proto)
+	s.finalizeProto(s.proto)
 	return nil
 }
 
@@ -128,29 +128,29 @@ func checkLength(body string) error {
 	return fmt.Errorf("script has more than %d tokens", maxTokens)
 }
 
-// finish validates a function and those in it, releases the compiler's spare capacity, and adds up their size.
-func (s *Script) finish(p *lua.FunctionProto) {
+// finalizeProto validates a function and those in it, releases the compiler's spare capacity, and adds up their size.
+func (s *Script) finalizeProto(p *lua.FunctionProto) {
 	if len(p.DbgUpvalues) > maxUpvalues {
-		reject(p.LineDefined, fmt.Sprintf("function has more than %d upvalues", maxUpvalues))
+		abortCompile(p.LineDefined, fmt.Sprintf("function has more than %d upvalues", maxUpvalues))
 	}
 	if len(p.Code) > maxInstructions {
-		reject(p.LineDefined, "function is too long")
+		abortCompile(p.LineDefined, "function is too long")
 	}
 	p.IsVarArg &^= lua.VarArgNeedsArg // the interpreter would allocate the arg table free of charge
 	p.Code, p.DbgSourcePositions = slices.Clone(p.Code), slices.Clone(p.DbgSourcePositions)
 	p.DbgCalls, p.DbgLocals = slices.Clone(p.DbgCalls), nil
 	s.size += 2048 + 16*len(p.Code) + 64*len(p.Constants) + 32*len(p.DbgCalls)
 	for _, inner := range p.FunctionPrototypes {
-		s.finish(inner)
+		s.finalizeProto(inner)
 	}
 }
 
-// reject ends the compilation with an error.
-func reject(line int, message string) { panic(&lua.CompileError{Line: line, Message: message}) }
+// abortCompile ends the compilation with an error.
+func abortCompile(line int, message string) { panic(&lua.CompileError{Line: line, Message: message}) }
 
-func describeSyntax(err error, body string) string {
+func syntaxErrorMessage(err error, body string) string {
 	if e, ok := errors.AsType[*lua.CompileError](err); ok {
-		return position(e.Line) + e.Message
+		return formatPosition(e.Line) + e.Message
 	}
 	e, ok := errors.AsType[*parse.Error](err)
 	if !ok {
@@ -159,7 +159,7 @@ func describeSyntax(err error, body string) string {
 	if e.Pos.Line == parse.EOF {
 		e.Pos.Line, e.Token = 1+strings.Count(body, "\n"), "<eof>"
 	}
-	return fmt.Sprintf("%s%s near '%.80s'", position(e.Pos.Line), e.Message, e.Token)
+	return fmt.Sprintf("%s%s near '%.80s'", formatPosition(e.Pos.Line), e.Message, e.Token)
 }
 
-func position(line int) string { return fmt.Sprintf("%s:%d: ", chunkName, line) }
+func formatPosition(line int) string { return fmt.Sprintf("%s:%d: ", chunkName, line) }

@@ -19,7 +19,7 @@ type environment struct {
 
 var sharedEnvironment = sync.OnceValue(newEnvironment)
 
-type fields map[string]lua.LValue
+type fieldTable map[string]lua.LValue
 
 func newEnvironment() *environment {
 	e := &environment{null: &lua.LUserData{}, readOnly: map[*lua.LTable]bool{}}
@@ -28,37 +28,37 @@ func newEnvironment() *environment {
 	lua.OpenBase(stock)
 	lua.OpenMath(stock)
 
-	redis := e.table(redisLibrary(), redisConstants())
-	names := fields{
+	redis := e.newReadOnlyTable(redisLibrary(), redisConstants())
+	names := fieldTable{
 		"_VERSION": lua.LString(lua.LuaVersion),
 		"redis":    redis,
 		"server":   redis,
-		"string":   e.table(stringLibrary(), nil),
-		"table":    e.table(tableLibrary(), nil),
-		"math":     e.table(mathLibrary(stock.GetGlobal("math").(*lua.LTable)), mathConstants()),
-		"bit":      e.table(bitLibrary(), nil),
-		"struct":   e.table(structLibrary(), nil),
-		"cjson":    e.table(jsonLibrary(), fields{"null": e.null}),
-		"cmsgpack": e.table(msgpackLibrary(), nil),
+		"string":   e.newReadOnlyTable(stringLibrary(), nil),
+		"table":    e.newReadOnlyTable(tableLibrary(), nil),
+		"math":     e.newReadOnlyTable(mathLibrary(stock.GetGlobal("math").(*lua.LTable)), mathConstants()),
+		"bit":      e.newReadOnlyTable(bitLibrary(), nil),
+		"struct":   e.newReadOnlyTable(structLibrary(), nil),
+		"cjson":    e.newReadOnlyTable(jsonLibrary(), fieldTable{"null": e.null}),
+		"cmsgpack": e.newReadOnlyTable(msgpackLibrary(), nil),
 	}
 	for _, name := range []string{"ipairs", "rawequal", "rawget", "type"} {
 		names[name] = stock.GetGlobal(name)
 	}
-	globals := e.table(baseLibrary(), names)
+	globals := e.newReadOnlyTable(baseLibrary(), names)
 	globals.RawSetString("_G", globals)
-	globals.Metatable = e.table(functions{"__index": lookUpGlobal}, nil)
+	globals.Metatable = e.newReadOnlyTable(functionTable{"__index": lookUpGlobal}, nil)
 
-	e.scope = e.table(intrinsics(), nil)
+	e.scope = e.newReadOnlyTable(intrinsics(), nil)
 	globals.ForEach(e.scope.RawSet)
 	e.scope.Metatable = globals.Metatable
-	e.scalarMetatable = e.table(scalarMetamethods(), nil)
+	e.scalarMetatable = e.newReadOnlyTable(scalarMetamethods(), nil)
 	e.null.Metatable = e.scalarMetatable
-	e.stringMetatable = e.table(scalarMetamethods(), fields{"__index": names["string"]})
+	e.stringMetatable = e.newReadOnlyTable(scalarMetamethods(), fieldTable{"__index": names["string"]})
 	return e
 }
 
-// table returns a read-only table.
-func (e *environment) table(library functions, values fields) *lua.LTable {
+// newReadOnlyTable returns a read-only table.
+func (e *environment) newReadOnlyTable(library functionTable, values fieldTable) *lua.LTable {
 	t := &lua.LTable{Metatable: lua.LNil}
 	for _, name := range slices.Sorted(maps.Keys(library)) {
 		t.RawSetString(name, newFunction(name, library[name]))
@@ -71,13 +71,13 @@ func (e *environment) table(library functions, values fields) *lua.LTable {
 }
 
 // lookUpGlobal resolves the names that are not shared between runs.
-func lookUpGlobal(c call) int {
+func lookUpGlobal(c luaCall) int {
 	switch name := c.stringArg(2); name {
 	case "KEYS":
-		return c.results(c.keys)
+		return c.pushResults(c.keys)
 	case "ARGV":
-		return c.results(c.args)
+		return c.pushResults(c.args)
 	default:
-		return c.fail("Script attempted to access nonexistent global variable '%.200s'", name)
+		return c.throwf("Script attempted to access nonexistent global variable '%.200s'", name)
 	}
 }

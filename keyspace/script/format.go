@@ -5,26 +5,26 @@ import (
 	"strings"
 )
 
-// directive is a conversion of string.format, such as %-5.2f. Without a precision, that field is -1.
-type directive struct {
+// formatDirective is a conversion of string.format, such as %-5.2f. Without a precision, that field is -1.
+type formatDirective struct {
 	flags            string
 	width, precision int
 	verb             byte
 }
 
-func stringFormat(c call) int {
-	format, out := c.stringArg(1), buffer{c: c}
+func stringFormat(c luaCall) int {
+	format, out := c.stringArg(1), meteredBuffer{c: c}
 	for arg := 2; ; {
 		text, rest, found := strings.Cut(format, "%")
 		if out.write(text); !found {
-			return c.results(out.value())
+			return c.pushResults(out.value())
 		}
 		if format, found = strings.CutPrefix(rest, "%"); found {
 			out.write("%")
 			continue
 		}
 		c.checkArg(arg <= c.GetTop(), arg, "no value")
-		var d directive
+		var d formatDirective
 		if d, format = parseDirective(c, rest); d.verb == 'q' {
 			out.quote(c.stringArg(arg), escapeLua)
 		} else {
@@ -34,17 +34,17 @@ func stringFormat(c call) int {
 	}
 }
 
-func parseDirective(c call, s string) (directive, string) {
+func parseDirective(c luaCall, s string) (formatDirective, string) {
 	rest := strings.TrimLeft(s, "-+ #0")
-	d := directive{flags: s[:len(s)-len(rest)], precision: -1}
+	d := formatDirective{flags: s[:len(s)-len(rest)], precision: -1}
 	if len(d.flags) > 5 {
-		c.fail("invalid format (repeated flags)")
+		c.throwf("invalid format (repeated flags)")
 	}
 	if d.width, rest = cutDigits(rest, 2); byteAt(rest, 0) == '.' {
 		d.precision, rest = cutDigits(rest[1:], 2)
 	}
 	if d.verb = byteAt(rest, 0); isDigit(d.verb) {
-		c.fail("invalid format (width or precision too long)")
+		c.throwf("invalid format (width or precision too long)")
 	}
 	return d, rest[min(1, len(rest)):]
 }
@@ -57,7 +57,7 @@ func cutDigits(s string, limit int) (n int, rest string) {
 	return n, s
 }
 
-func (d directive) format(c call, arg int) string {
+func (d formatDirective) format(c luaCall, arg int) string {
 	switch d.verb {
 	case 'c':
 		return d.pad(string([]byte{byte(c.intArg(arg))}))
@@ -79,11 +79,11 @@ func (d directive) format(c call, arg int) string {
 		}
 		return d.sprintf(d.verb, n)
 	}
-	c.fail("invalid option '%%%c' to 'format'", d.verb)
+	c.throwf("invalid option '%%%c' to 'format'", d.verb)
 	return ""
 }
 
-func (d directive) sprintf(verb byte, number any) string {
+func (d formatDirective) sprintf(verb byte, number any) string {
 	if d.precision < 0 {
 		return fmt.Sprintf("%"+d.flags+"*"+string(verb), d.width, number)
 	}
@@ -91,7 +91,7 @@ func (d directive) sprintf(verb byte, number any) string {
 }
 
 // pad counts bytes, where fmt would count runes.
-func (d directive) pad(s string) string {
+func (d formatDirective) pad(s string) string {
 	padding := strings.Repeat(" ", max(d.width-len(s), 0))
 	if strings.Contains(d.flags, "-") {
 		return s + padding
@@ -100,7 +100,7 @@ func (d directive) pad(s string) string {
 }
 
 // quote writes s in double quotes. escape returns "" for a byte that stands for itself.
-func (b *buffer) quote(s string, escape func(byte) string) {
+func (b *meteredBuffer) quote(s string, escape func(byte) string) {
 	b.write(`"`)
 	copied := 0
 	for i := range len(s) {

@@ -27,32 +27,37 @@ func defaultJSONSettings() jsonSettings {
 
 // jsonLibrary is cjson. Go's JSON packages do not fit: cjson passes bytes that are not UTF-8 through unchanged, and
 // scripts store its exact output.
-func jsonLibrary() functions {
-	return functions{
-		"encode":                  jsonEncode,
-		"decode":                  jsonDecode,
-		"encode_max_depth":        func(c call) int { return c.intSetting(1, &c.json.encodeDepth, 1, math.MaxInt32) },
-		"decode_max_depth":        func(c call) int { return c.intSetting(1, &c.json.decodeDepth, 1, math.MaxInt32) },
-		"encode_number_precision": func(c call) int { return c.intSetting(1, &c.json.precision, 1, luaPrecision) },
-		"encode_invalid_numbers":  func(c call) int { return c.boolSetting(&c.json.invalidNumbers) },
-		"encode_keep_buffer":      func(c call) int { return c.boolSetting(&c.json.keepBuffer) },
-		"encode_sparse_array": func(c call) int {
+func jsonLibrary() functionTable {
+	return functionTable{
+		"encode": jsonEncode,
+		"decode": jsonDecode,
+		"encode_max_depth": func(c luaCall) int {
+			return c.updateIntSetting(1, &c.json.encodeDepth, 1, math.MaxInt32)
+		},
+		"decode_max_depth": func(c luaCall) int {
+			return c.updateIntSetting(1, &c.json.decodeDepth, 1, math.MaxInt32)
+		},
+		"encode_number_precision": func(c luaCall) int { return c.updateIntSetting(1, &c.json.precision, 1, luaPrecision) },
+		"encode_invalid_numbers":  func(c luaCall) int { return c.updateBoolSetting(&c.json.invalidNumbers) },
+		"encode_keep_buffer":      func(c luaCall) int { return c.updateBoolSetting(&c.json.keepBuffer) },
+		"encode_sparse_array": func(c luaCall) int {
 			c.SetTop(3)
-			return c.boolSetting(&c.json.sparseAsObject) +
-				c.intSetting(2, &c.json.sparseRatio, 0, math.MaxInt32) + c.intSetting(3, &c.json.sparseSafe, 0, math.MaxInt32)
+			return c.updateBoolSetting(&c.json.sparseAsObject) +
+				c.updateIntSetting(2, &c.json.sparseRatio, 0, math.MaxInt32) + c.updateIntSetting(3, &c.json.sparseSafe, 0,
+				math.MaxInt32)
 		},
 	}
 }
 
-// intSetting changes a setting if argument i is present, and pushes its value.
-func (c call) intSetting(i int, setting *int, low, high int) int {
+// updateIntSetting changes a setting if argument i is present, and pushes its value.
+func (c luaCall) updateIntSetting(i int, setting *int, low, high int) int {
 	n := c.intArgOr(i, *setting)
 	c.checkArg(low <= n && n <= high, i, fmt.Sprintf("expected integer between %d and %d", low, high))
 	*setting = n
-	return c.results(lua.LNumber(n))
+	return c.pushResults(lua.LNumber(n))
 }
 
-func (c call) boolSetting(setting *bool) int {
+func (c luaCall) updateBoolSetting(setting *bool) int {
 	switch c.Get(1) {
 	case lua.LTrue, lua.LString("on"):
 		*setting = true
@@ -61,16 +66,16 @@ func (c call) boolSetting(setting *bool) int {
 	default:
 		c.checkArg(c.Get(1) == lua.LNil, 1, "invalid option")
 	}
-	return c.results(lua.LBool(*setting))
+	return c.pushResults(lua.LBool(*setting))
 }
 
-type jsonEncoder struct{ buffer }
+type jsonEncoder struct{ meteredBuffer }
 
-func jsonEncode(c call) int {
+func jsonEncode(c luaCall) int {
 	c.checkArg(c.GetTop() == 1, 1, "expected 1 argument")
-	e := jsonEncoder{buffer{c: c}}
+	e := jsonEncoder{meteredBuffer{c: c}}
 	e.encode(c.Get(1), 1)
-	return c.results(e.value())
+	return c.pushResults(e.value())
 }
 
 func (e *jsonEncoder) encode(value lua.LValue, depth int) {
@@ -78,28 +83,28 @@ func (e *jsonEncoder) encode(value lua.LValue, depth int) {
 	case lua.LString:
 		e.quote(string(v), escapeJSON)
 	case lua.LNumber:
-		e.write(e.number(v))
+		e.write(e.formatNumber(v))
 	case lua.LBool:
 		e.write(v.String())
 	case *lua.LNilType, *lua.LUserData:
 		e.write("null")
 	case *lua.LTable:
 		if depth > min(e.c.json.encodeDepth, maxNesting) {
-			e.c.fail("Cannot serialise, excessive nesting (%d)", depth)
+			e.c.throwf("Cannot serialise, excessive nesting (%d)", depth)
 		}
 		if length := e.arrayLength(v); length > 0 {
-			e.array(v, length, depth)
+			e.encodeArray(v, length, depth)
 		} else {
-			e.object(v, depth)
+			e.encodeObject(v, depth)
 		}
 	default:
-		e.c.fail("Cannot serialise %s: type not supported", v.Type())
+		e.c.throwf("Cannot serialise %s: type not supported", v.Type())
 	}
 }
 
-func (e *jsonEncoder) number(n lua.LNumber) string {
+func (e *jsonEncoder) formatNumber(n lua.LNumber) string {
 	if !isFinite(float64(n)) && !e.c.json.invalidNumbers {
-		e.c.fail("Cannot serialise number: must not be NaN or Inf")
+		e.c.throwf("Cannot serialise number: must not be NaN or Inf")
 	}
 	return formatNumber(float64(n), e.c.json.precision)
 }
@@ -112,12 +117,12 @@ func (e *jsonEncoder) arrayLength(t *lua.LTable) int {
 		return highest
 	}
 	if !settings.sparseAsObject {
-		e.c.fail("Cannot serialise table: excessively sparse array")
+		e.c.throwf("Cannot serialise table: excessively sparse array")
 	}
 	return 0
 }
 
-func (e *jsonEncoder) array(t *lua.LTable, length, depth int) {
+func (e *jsonEncoder) encodeArray(t *lua.LTable, length, depth int) {
 	separator := "["
 	for i := range length {
 		e.write(separator)
@@ -127,14 +132,14 @@ func (e *jsonEncoder) array(t *lua.LTable, length, depth int) {
 	e.write("]")
 }
 
-func (e *jsonEncoder) object(t *lua.LTable, depth int) {
+func (e *jsonEncoder) encodeObject(t *lua.LTable, depth int) {
 	e.write("{")
 	separator := ""
-	for key, value := range e.c.entries(t) {
+	for key, value := range e.c.tableEntries(t) {
 		if n, ok := key.(lua.LNumber); ok {
-			key = lua.LString(e.number(n))
+			key = lua.LString(e.formatNumber(n))
 		} else if key.Type() != lua.LTString {
-			e.c.fail("Cannot serialise %s: table key must be a number or string", key.Type())
+			e.c.throwf("Cannot serialise %s: table key must be a number or string", key.Type())
 		}
 		e.write(separator)
 		e.encode(key, depth)

@@ -11,7 +11,7 @@ import (
 
 // jsonDecoder is a recursive descent parser with one token of lookahead.
 type jsonDecoder struct {
-	c           call
+	c           luaCall
 	input, rest string
 
 	token  string     // as cjson names it in errors, or a description of invalid input
@@ -19,18 +19,18 @@ type jsonDecoder struct {
 	scalar lua.LValue // the token's value, or nil
 }
 
-func jsonDecode(c call) int {
+func jsonDecode(c luaCall) int {
 	c.checkArg(c.GetTop() == 1, 1, "expected 1 argument")
 	d := jsonDecoder{c: c, input: c.stringArg(1), rest: c.stringArg(1)}
 	d.advance()
 	v := d.decode(1)
 	d.expect(d.token == "T_END", "the end")
-	return c.results(v)
+	return c.pushResults(v)
 }
 
 func (d *jsonDecoder) expect(ok bool, want string) {
 	if !ok {
-		d.c.fail("Expected %s but found %s at character %d", want, d.token, d.offset+1)
+		d.c.throwf("Expected %s but found %s at character %d", want, d.token, d.offset+1)
 	}
 }
 
@@ -50,20 +50,20 @@ func (d *jsonDecoder) decode(depth int) lua.LValue {
 	isArray := d.token == "T_ARR_BEGIN"
 	d.expect(isArray || d.token == "T_OBJ_BEGIN", "value")
 	if depth > min(d.c.json.decodeDepth, maxNesting) {
-		d.c.fail("Found too many nested data structures (%d) at character %d", depth, d.offset+1)
+		d.c.throwf("Found too many nested data structures (%d) at character %d", depth, d.offset+1)
 	}
 	d.advance()
 	t := d.c.newTable()
 	for i := 1; isArray && !d.accept("T_ARR_END"); i++ {
 		d.expect(i == 1 || d.accept("T_COMMA"), "comma or array end")
-		d.c.set(t, lua.LNumber(i), d.decode(depth+1))
+		d.c.rawSet(t, lua.LNumber(i), d.decode(depth+1))
 	}
 	for i := 1; !isArray && !d.accept("T_OBJ_END"); i++ {
 		d.expect(i == 1 || d.accept("T_COMMA"), "comma or object end")
 		key := d.scalar
 		d.expect(d.accept("T_STRING"), "object key string")
 		d.expect(d.accept("T_COLON"), "colon")
-		d.c.set(t, key, d.decode(depth+1))
+		d.c.rawSet(t, key, d.decode(depth+1))
 	}
 	return t
 }
@@ -107,7 +107,7 @@ func (d *jsonDecoder) scanNumber() string {
 }
 
 func (d *jsonDecoder) scanString() string {
-	out := buffer{c: d.c}
+	out := meteredBuffer{c: d.c}
 	for {
 		i := strings.IndexAny(d.rest, `"\`)
 		if i < 0 {

@@ -54,48 +54,48 @@ func limitError(format string, args ...any) error {
 	return keyspace.Error(CodeLimit + " script " + singleLine(fmt.Sprintf(format, args...)))
 }
 
-// poll unwinds the run if it must end. Each loop that can take longer than one pass over a value calls it.
-func (c call) poll() {
+// checkInterrupt unwinds the run if it must end. Each loop that can take longer than one pass over a value calls it.
+func (c luaCall) checkInterrupt() {
 	if c.aborted != nil || c.Err() != nil {
 		c.throw(lua.LNil)
 	}
 }
 
-// charge accounts for bytes that are about to be allocated, and polls.
-func (c call) charge(bytes int) { c.chargeEach(1, bytes) }
+// chargeMemory accounts for bytes that are about to be allocated, and polls.
+func (c luaCall) chargeMemory(bytes int) { c.chargeEach(1, bytes) }
 
 // chargeEach charges count times size bytes without overflow.
-func (c call) chargeEach(count, size int) {
+func (c luaCall) chargeEach(count, size int) {
 	if c.aborted == nil && float64(count)*float64(size) > float64(c.in.Limits.MaxBytes-c.allocated) {
 		c.aborted = limitError("exceeded the memory limit of %d bytes", c.in.Limits.MaxBytes)
 	}
-	c.poll()
+	c.checkInterrupt()
 	c.allocated += count * size
 }
 
-func (c call) newTable() *lua.LTable {
-	c.charge(tableCost)
+func (c luaCall) newTable() *lua.LTable {
+	c.chargeMemory(tableCost)
 	return c.CreateTable(1, 1) // with 0, the first write would allocate 32 entries
 }
 
-// writable returns t, unless runs share it. Every change of a table passes through it.
-func (c call) writable(t *lua.LTable) *lua.LTable {
+// requireWritable returns t, unless runs share it. Every change of a table passes through it.
+func (c luaCall) requireWritable(t *lua.LTable) *lua.LTable {
 	if c.env.readOnly[t] {
 		c.throw(lua.LString(readOnlyMessage))
 	}
 	return t
 }
 
-// set is t[key] = value without metamethods.
-func (c call) set(t *lua.LTable, key, value lua.LValue) {
-	c.writable(t)
+// rawSet is t[key] = value without metamethods.
+func (c luaCall) rawSet(t *lua.LTable, key, value lua.LValue) {
+	c.requireWritable(t)
 	n, _ := key.(lua.LNumber)
-	c.poll()
+	c.checkInterrupt()
 	switch i := arrayIndex(key); {
 	case key == lua.LNil:
-		c.fail("table index is nil")
+		c.throwf("table index is nil")
 	case math.IsNaN(float64(n)):
-		c.fail("table index is NaN")
+		c.throwf("table index is NaN")
 	case t.RawGet(key) != lua.LNil:
 		if value == lua.LNil && i > 0 && i == t.Len() {
 			t.Remove(i) // Len scans trailing nils, which would make popping a stack quadratic
@@ -106,10 +106,10 @@ func (c call) set(t *lua.LTable, key, value lua.LValue) {
 	case i > 0: // gopher-lua fills the array up to the index
 		c.chargeEach(max(i-t.Len(), 0), slotCost)
 	default:
-		c.charge(entryCost)
-		key = detach(key)
+		c.chargeMemory(entryCost)
+		key = copyNumber(key)
 	}
-	t.RawSet(key, detach(value))
+	t.RawSet(key, copyNumber(value))
 }
 
 func isIndex(n lua.LNumber) bool { return n >= 1 && float64(n) == math.Floor(float64(n)) }
@@ -122,8 +122,8 @@ func arrayIndex(key lua.LValue) int {
 	return 0
 }
 
-// detach copies a number out of the block in which gopher-lua allocated it, so that the block can be collected.
-func detach(v lua.LValue) lua.LValue {
+// copyNumber copies a number out of the block in which gopher-lua allocated it, so that the block can be collected.
+func copyNumber(v lua.LValue) lua.LValue {
 	if n, ok := v.(lua.LNumber); ok {
 		return n
 	}
@@ -133,18 +133,18 @@ func detach(v lua.LValue) lua.LValue {
 // readOnlyBytes avoids a copy of s, which would have to be charged. The caller must not change the result.
 func readOnlyBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// buffer builds a string and charges for it.
-type buffer struct {
-	c    call
+// meteredBuffer builds a string and charges for it.
+type meteredBuffer struct {
+	c    luaCall
 	text strings.Builder
 }
 
-func (b *buffer) write(parts ...string) {
+func (b *meteredBuffer) write(parts ...string) {
 	for _, part := range parts {
-		b.c.charge(len(part))
+		b.c.chargeMemory(len(part))
 		b.text.Grow(len(part)) // doubles, which leaves less garbage than append
 		b.text.WriteString(part)
 	}
 }
 
-func (b *buffer) value() lua.LValue { return lua.LString(b.text.String()) }
+func (b *meteredBuffer) value() lua.LValue { return lua.LString(b.text.String()) }

@@ -7,16 +7,16 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-func mathConstants() fields {
-	return fields{"pi": lua.LNumber(math.Pi), "huge": lua.LNumber(math.Inf(1))}
+func mathConstants() fieldTable {
+	return fieldTable{"pi": lua.LNumber(math.Pi), "huge": lua.LNumber(math.Inf(1))}
 }
 
 // mathLibrary is that of gopher-lua, with Lua's conversion of strings and a random generator per run.
-func mathLibrary(stock *lua.LTable) functions {
-	library := functions{}
+func mathLibrary(stock *lua.LTable) functionTable {
+	library := functionTable{}
 	stock.ForEach(func(name, value lua.LValue) {
 		if f, ok := value.(*lua.LFunction); ok {
-			library[name.String()] = func(c call) int {
+			library[name.String()] = func(c luaCall) int {
 				for i := 1; i <= max(c.GetTop(), 1); i++ {
 					if i == 1 || c.Get(i).Type() == lua.LTString {
 						c.Replace(i, lua.LNumber(c.numberArg(i)))
@@ -28,25 +28,25 @@ func mathLibrary(stock *lua.LTable) functions {
 	})
 	library["mod"] = library["fmod"]
 	library["random"] = mathRandom
-	library["randomseed"] = func(c call) int {
+	library["randomseed"] = func(c luaCall) int {
 		c.random.Seed(toUint64(c.numberArg(1)), 0)
 		return 0
 	}
 	return library
 }
 
-func mathRandom(c call) int {
+func mathRandom(c luaCall) int {
 	random, low := rand.New(&c.random), 1
 	switch c.GetTop() {
 	case 0:
-		return c.results(lua.LNumber(random.Float64()))
+		return c.pushResults(lua.LNumber(random.Float64()))
 	case 1:
 	case 2:
 		low = c.intArg(1)
 	default:
-		c.fail("wrong number of arguments")
+		c.throwf("wrong number of arguments")
 	}
 	high := c.intArg(c.GetTop())
 	c.checkArg(low <= high, c.GetTop(), "interval is empty")
-	return c.results(lua.LNumber(low + random.IntN(high-low+1)))
+	return c.pushResults(lua.LNumber(low + random.IntN(high-low+1)))
 }

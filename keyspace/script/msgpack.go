@@ -11,27 +11,27 @@ import (
 // maxPackDepth is where cmsgpack replaces tables with nil: LUACMSGPACK_MAX_NESTING.
 const maxPackDepth = 16
 
-func msgpackLibrary() functions {
-	return functions{
+func msgpackLibrary() functionTable {
+	return functionTable{
 		"pack":         msgpackPack,
-		"unpack":       func(c call) int { return msgpackUnpack(c, 0, 0) },
-		"unpack_one":   func(c call) int { return msgpackUnpack(c, 1, c.intArgOr(2, 0)) },
-		"unpack_limit": func(c call) int { return msgpackUnpack(c, c.intArg(2), c.intArgOr(3, 0)) },
+		"unpack":       func(c luaCall) int { return msgpackUnpack(c, 0, 0) },
+		"unpack_one":   func(c luaCall) int { return msgpackUnpack(c, 1, c.intArgOr(2, 0)) },
+		"unpack_limit": func(c luaCall) int { return msgpackUnpack(c, c.intArg(2), c.intArgOr(3, 0)) },
 	}
 }
 
 type msgpackEncoder struct {
-	buffer
+	meteredBuffer
 	scratch []byte
 }
 
-func msgpackPack(c call) int {
+func msgpackPack(c luaCall) int {
 	c.checkArg(c.GetTop() > 0, 0, "MessagePack pack needs input.")
-	e := msgpackEncoder{buffer: buffer{c: c}}
+	e := msgpackEncoder{meteredBuffer: meteredBuffer{c: c}}
 	for i := range c.GetTop() {
 		e.encode(c.Get(i+1), 0)
 	}
-	return c.results(e.value())
+	return c.pushResults(e.value())
 }
 
 func (e *msgpackEncoder) emit(b []byte) {
@@ -41,12 +41,12 @@ func (e *msgpackEncoder) emit(b []byte) {
 
 func (e *msgpackEncoder) encode(value lua.LValue, depth int) {
 	if t, ok := value.(*lua.LTable); ok && depth < maxPackDepth {
-		e.table(t, depth+1)
+		e.encodeTable(t, depth+1)
 		return
 	}
 	switch v := value.(type) {
 	case lua.LString:
-		e.c.charge(len(v)) // the scratch copy
+		e.c.chargeMemory(len(v)) // the scratch copy
 		e.emit(msgp.AppendString(e.scratch, string(v)))
 	case lua.LBool:
 		e.emit(msgp.AppendBool(e.scratch, bool(v)))
@@ -68,7 +68,7 @@ func appendNumber(b []byte, n float64) []byte {
 	}
 }
 
-func (e *msgpackEncoder) table(t *lua.LTable, depth int) {
+func (e *msgpackEncoder) encodeTable(t *lua.LTable, depth int) {
 	count, highest := e.c.arrayShape(t)
 	isMap := count != highest
 	if isMap {
@@ -76,7 +76,7 @@ func (e *msgpackEncoder) table(t *lua.LTable, depth int) {
 	} else {
 		e.emit(msgp.AppendArrayHeader(e.scratch, uint32(count)))
 	}
-	for key, value := range e.c.entries(t) {
+	for key, value := range e.c.tableEntries(t) {
 		if isMap {
 			e.encode(key, depth)
 		}
@@ -85,19 +85,19 @@ func (e *msgpackEncoder) table(t *lua.LTable, depth int) {
 }
 
 type msgpackDecoder struct {
-	c    call
+	c    luaCall
 	rest []byte
 }
 
 // msgpackUnpack returns the next offset (-1 at the end) and up to limit values. If limit and offset are 0, it returns
 // all values and no offset.
-func msgpackUnpack(c call, limit, offset int) int {
+func msgpackUnpack(c luaCall, limit, offset int) int {
 	input := c.stringArg(1)
 	if offset < 0 || limit < 0 {
-		c.fail("Invalid request to unpack with offset of %d and limit of %d.", offset, limit)
+		c.throwf("Invalid request to unpack with offset of %d and limit of %d.", offset, limit)
 	}
 	if offset > len(input) {
-		c.fail("Start offset %d greater than input length %d.", offset, len(input))
+		c.throwf("Start offset %d greater than input length %d.", offset, len(input))
 	}
 	all := limit == 0 && offset == 0
 	if all {
@@ -118,41 +118,42 @@ func msgpackUnpack(c call, limit, offset int) int {
 
 func (d *msgpackDecoder) decode(depth int) lua.LValue {
 	if depth > maxNesting {
-		d.c.fail("stack overflow (too many nested data structures)")
+		d.c.throwf("stack overflow (too many nested data structures)")
 	}
 	switch msgp.NextType(d.rest) {
 	case msgp.NilType:
 		d.rest = d.rest[1:]
 		return lua.LNil
 	case msgp.BoolType:
-		return lua.LBool(read(d, msgp.ReadBoolBytes))
+		return lua.LBool(readMsgpack(d, msgp.ReadBoolBytes))
 	case msgp.IntType:
-		return lua.LNumber(read(d, msgp.ReadInt64Bytes))
+		return lua.LNumber(readMsgpack(d, msgp.ReadInt64Bytes))
 	case msgp.UintType:
-		return lua.LNumber(read(d, msgp.ReadUint64Bytes))
+		return lua.LNumber(readMsgpack(d, msgp.ReadUint64Bytes))
 	case msgp.Float32Type, msgp.Float64Type:
-		return lua.LNumber(read(d, msgp.ReadFloat64Bytes))
+		return lua.LNumber(readMsgpack(d, msgp.ReadFloat64Bytes))
 	case msgp.ArrayType:
-		return d.c.array(int(read(d, msgp.ReadArrayHeaderBytes)), func(int) lua.LValue { return d.decode(depth + 1) })
+		return d.c.newArray(int(readMsgpack(d, msgp.ReadArrayHeaderBytes)),
+			func(int) lua.LValue { return d.decode(depth + 1) })
 	case msgp.MapType:
 		t := d.c.newTable()
-		for range read(d, msgp.ReadMapHeaderBytes) {
-			d.c.set(t, d.decode(depth+1), d.decode(depth+1))
+		for range readMsgpack(d, msgp.ReadMapHeaderBytes) {
+			d.c.rawSet(t, d.decode(depth+1), d.decode(depth+1))
 		}
 		return t
 	default: // a string or an error: cmsgpack has no binary and no extension types
-		s := read(d, msgp.ReadStringZC)
-		d.c.charge(len(s))
+		s := readMsgpack(d, msgp.ReadStringZC)
+		d.c.chargeMemory(len(s))
 		return lua.LString(s)
 	}
 }
 
-func read[T any](d *msgpackDecoder, reader func([]byte) (T, []byte, error)) T {
+func readMsgpack[T any](d *msgpackDecoder, reader func([]byte) (T, []byte, error)) T {
 	v, rest, err := reader(d.rest)
 	if errors.Is(err, msgp.ErrShortBytes) {
-		d.c.fail("Missing bytes in input.")
+		d.c.throwf("Missing bytes in input.")
 	} else if err != nil {
-		d.c.fail("Bad data format in input.")
+		d.c.throwf("Bad data format in input.")
 	}
 	d.rest = rest
 	return v

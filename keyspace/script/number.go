@@ -28,9 +28,9 @@ func parseNumber(s string) (float64, bool) {
 	return n, err == nil || errors.Is(err, strconv.ErrRange)
 }
 
-func (c call) toNumber(v lua.LValue) (float64, bool) {
+func (c luaCall) toNumber(v lua.LValue) (float64, bool) {
 	if s, ok := v.(lua.LString); ok {
-		c.poll()
+		c.checkInterrupt()
 		return parseNumber(string(s))
 	}
 	n, ok := v.(lua.LNumber)
@@ -46,8 +46,8 @@ func toString(v lua.LValue) (string, bool) {
 	return string(s), ok
 }
 
-// display is tostring without metamethods.
-func display(v lua.LValue) string {
+// rawToString is tostring without metamethods.
+func rawToString(v lua.LValue) string {
 	if s, ok := toString(v); ok {
 		return s
 	}

@@ -7,10 +7,10 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// matcher matches Lua patterns (Lua 5.1 Reference Manual, 5.4.1) by backtracking. Unlike the matcher of gopher-lua, it
-// can be interrupted and has a small stack.
-type matcher struct {
-	c                call
+// patternMatcher matches Lua patterns (Lua 5.1 Reference Manual, 5.4.1) by backtracking. Unlike the matcher of
+// gopher-lua, it can be interrupted and has a small stack.
+type patternMatcher struct {
+	c                luaCall
 	subject, pattern string
 	anchored         bool // the pattern starts with a ^ that is an anchor
 	depth            int
@@ -28,12 +28,14 @@ const (
 	maxCaptures  = 32 // LUA_MAXCAPTURES
 )
 
-func newMatcher(c call) *matcher {
-	return &matcher{c: c, subject: c.stringArg(1), pattern: c.stringArg(2), anchored: byteAt(c.stringArg(2), 0) == '^'}
+func newPatternMatcher(c luaCall) *patternMatcher {
+	return &patternMatcher{
+		c: c, subject: c.stringArg(1), pattern: c.stringArg(2), anchored: byteAt(c.stringArg(2), 0) == '^',
+	}
 }
 
 // search finds the first match that starts at or after an offset.
-func (m *matcher) search(from int) bool {
+func (m *patternMatcher) search(from int) bool {
 	m.captures = m.captures[:0]
 	for m.start = from; m.start <= len(m.subject); m.start++ {
 		if m.anchored {
@@ -46,26 +48,26 @@ func (m *matcher) search(from int) bool {
 	return false
 }
 
-// resume returns the offset from which to search for the next match.
-func (m *matcher) resume() int { return max(m.end, m.start+1) }
+// nextSearchOffset returns the offset from which to search for the next match.
+func (m *patternMatcher) nextSearchOffset() int { return max(m.end, m.start+1) }
 
-// values returns the captures, or the whole match if there are none.
-func (m *matcher) values() []lua.LValue {
+// captureValues returns the captures, or the whole match if there are none.
+func (m *patternMatcher) captureValues() []lua.LValue {
 	values := make([]lua.LValue, max(len(m.captures), 1))
 	for i := range values {
-		values[i] = m.value(i)
+		values[i] = m.captureValue(i)
 	}
 	return values
 }
 
-func (m *matcher) value(i int) lua.LValue {
+func (m *patternMatcher) captureValue(i int) lua.LValue {
 	switch {
 	case i == 0 && len(m.captures) == 0:
 		return lua.LString(m.subject[m.start:m.end])
 	case i >= len(m.captures):
-		m.c.fail("invalid capture index")
+		m.c.throwf("invalid capture index")
 	case m.captures[i].end == unfinished:
-		m.c.fail("unfinished capture")
+		m.c.throwf("unfinished capture")
 	case m.captures[i].end == positionOnly:
 		return lua.LNumber(m.captures[i].start + 1)
 	}
@@ -73,18 +75,18 @@ func (m *matcher) value(i int) lua.LValue {
 }
 
 // match reports whether pattern p matches at offset i, and sets m.end if so.
-func (m *matcher) match(i int, p string) bool {
+func (m *patternMatcher) match(i int, p string) bool {
 	if m.depth++; m.depth > maxNesting {
-		m.c.fail("pattern too complex")
+		m.c.throwf("pattern too complex")
 	}
-	matched := m.sequence(i, p)
+	matched := m.matchSequence(i, p)
 	m.depth--
 	return matched
 }
 
-func (m *matcher) sequence(i int, p string) bool {
+func (m *patternMatcher) matchSequence(i int, p string) bool {
 	for ok := true; ok; {
-		m.c.poll()
+		m.c.checkInterrupt()
 		switch {
 		case p == "" || p == "$":
 			m.end = i
@@ -96,36 +98,36 @@ func (m *matcher) sequence(i int, p string) bool {
 		case p[0] == ')':
 			return m.closeCapture(i, p[1:])
 		case strings.HasPrefix(p, "%b"):
-			i, ok = m.balanced(i, p[2:])
+			i, ok = m.matchBalanced(i, p[2:])
 			p = p[4:]
 		case strings.HasPrefix(p, "%f"):
-			p, ok = m.frontier(i, p[2:])
+			p, ok = m.matchFrontier(i, p[2:])
 		case p[0] == '%' && isDigit(byteAt(p, 1)):
-			i, ok = m.backReference(i, int(p[1])-'1')
+			i, ok = m.matchBackReference(i, int(p[1])-'1')
 			p = p[2:]
 		default:
 			class, rest := m.cutClass(p)
 			if strings.IndexByte("?*+-", byteAt(rest, 0)) >= 0 {
-				return m.repeat(i, class, rest[0], rest[1:])
+				return m.matchRepeat(i, class, rest[0], rest[1:])
 			}
-			i, p, ok = i+1, rest, m.accepts(i, class)
+			i, p, ok = i+1, rest, m.matchesClass(i, class)
 		}
 	}
 	return false
 }
 
-func (m *matcher) repeat(i int, class string, quantifier byte, rest string) bool {
+func (m *patternMatcher) matchRepeat(i int, class string, quantifier byte, rest string) bool {
 	if quantifier == '-' {
 		for ; !m.match(i, rest); i++ {
-			if !m.accepts(i, class) {
+			if !m.matchesClass(i, class) {
 				return false
 			}
 		}
 		return true
 	}
 	end := i
-	for m.accepts(end, class) && (quantifier != '?' || end == i) {
-		m.c.poll()
+	for m.matchesClass(end, class) && (quantifier != '?' || end == i) {
+		m.c.checkInterrupt()
 		end++
 	}
 	for ; end > i; end-- {
@@ -136,9 +138,9 @@ func (m *matcher) repeat(i int, class string, quantifier byte, rest string) bool
 	return quantifier != '+' && m.match(i, rest)
 }
 
-func (m *matcher) openCapture(opened capture, rest string) bool {
+func (m *patternMatcher) openCapture(opened capture, rest string) bool {
 	if len(m.captures) == maxCaptures {
-		m.c.fail("too many captures")
+		m.c.throwf("too many captures")
 	}
 	if m.captures = append(m.captures, opened); m.match(opened.start, rest) {
 		return true
@@ -147,7 +149,7 @@ func (m *matcher) openCapture(opened capture, rest string) bool {
 	return false
 }
 
-func (m *matcher) closeCapture(i int, rest string) bool {
+func (m *patternMatcher) closeCapture(i int, rest string) bool {
 	for n, open := range slices.Backward(m.captures) {
 		if open.end == unfinished {
 			if m.captures[n].end = i; m.match(i, rest) {
@@ -157,13 +159,13 @@ func (m *matcher) closeCapture(i int, rest string) bool {
 			return false
 		}
 	}
-	m.c.fail("invalid pattern capture")
+	m.c.throwf("invalid pattern capture")
 	return false
 }
 
-func (m *matcher) balanced(i int, pair string) (end int, ok bool) {
+func (m *patternMatcher) matchBalanced(i int, pair string) (end int, ok bool) {
 	if len(pair) < 2 {
-		m.c.fail("unbalanced pattern")
+		m.c.throwf("unbalanced pattern")
 	}
 	if !strings.HasPrefix(m.subject[i:], pair[:1]) {
 		return 0, false
@@ -180,28 +182,28 @@ func (m *matcher) balanced(i int, pair string) (end int, ok bool) {
 	return i, open == 0
 }
 
-func (m *matcher) frontier(i int, p string) (rest string, ok bool) {
+func (m *patternMatcher) matchFrontier(i int, p string) (rest string, ok bool) {
 	if byteAt(p, 0) != '[' {
-		m.c.fail("missing '[' after '%%f' in pattern")
+		m.c.throwf("missing '[' after '%%f' in pattern")
 	}
 	set, rest := m.cutClass(p)
 	return rest, !inSet(byteAt(m.subject, i-1), set) && inSet(byteAt(m.subject, i), set)
 }
 
-func (m *matcher) backReference(i, n int) (end int, ok bool) {
+func (m *patternMatcher) matchBackReference(i, n int) (end int, ok bool) {
 	if n < 0 || n >= len(m.captures) || m.captures[n].end == unfinished {
-		m.c.fail("invalid capture index")
+		m.c.throwf("invalid capture index")
 	}
-	text, ok := m.value(n).(lua.LString)
+	text, ok := m.captureValue(n).(lua.LString)
 	return i + len(text), ok && strings.HasPrefix(m.subject[i:], string(text))
 }
 
 // cutClass splits p after its first character class.
-func (m *matcher) cutClass(p string) (class, rest string) {
+func (m *patternMatcher) cutClass(p string) (class, rest string) {
 	switch p[0] {
 	case '%':
 		if len(p) == 1 {
-			m.c.fail("malformed pattern (ends with '%%')")
+			m.c.throwf("malformed pattern (ends with '%%')")
 		}
 		return p[:2], p[2:]
 	case '[':
@@ -213,12 +215,12 @@ func (m *matcher) cutClass(p string) (class, rest string) {
 				return p[:i+1], p[i+1:]
 			}
 		}
-		m.c.fail("malformed pattern (missing ']')")
+		m.c.throwf("malformed pattern (missing ']')")
 	}
 	return p[:1], p[1:]
 }
 
-func (m *matcher) accepts(i int, class string) bool {
+func (m *patternMatcher) matchesClass(i int, class string) bool {
 	switch {
 	case i >= len(m.subject):
 		return false

@@ -48,7 +48,7 @@ func fakeCall(args []string) keyspace.Reply {
 	return map[string]keyspace.Reply{
 		"ping":     keyspace.Status("PONG"),
 		"echo":     keyspace.Bulk(args[len(args)-1]),
-		"incr":     keyspace.Fail(keyspace.ErrWrongType),
+		"incr":     keyspace.ErrorReply(keyspace.ErrWrongType),
 		"hlen":     keyspace.Int(1),
 		"hgetall":  keyspace.Map(keyspace.Bulk("f"), keyspace.Bulk("v")),
 		"smembers": {Kind: keyspace.KindSet, Elems: []keyspace.Reply{member}},

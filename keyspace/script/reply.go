@@ -11,11 +11,11 @@ import (
 
 // The conversions follow https://redis.io/docs/latest/develop/programmability/lua-api/#data-type-conversion.
 
-// fromReply converts the reply of a command, in the protocol that the script has selected.
-func (c call) fromReply(r keyspace.Reply) lua.LValue {
-	c.charge(len(r.Str))
+// replyToLua converts the reply of a command, in the protocol that the script has selected.
+func (c luaCall) replyToLua(r keyspace.Reply) lua.LValue {
+	c.chargeMemory(len(r.Str))
 	if c.resp3 {
-		if v := c.fromRESP3(r); v != nil {
+		if v := c.resp3ToLua(r); v != nil {
 			return v
 		}
 	}
@@ -23,7 +23,7 @@ func (c call) fromReply(r keyspace.Reply) lua.LValue {
 	case keyspace.KindNull, keyspace.KindNullArray:
 		return lua.LFalse
 	case keyspace.KindStatus:
-		return c.wrap("ok", lua.LString(r.Str))
+		return c.singleFieldTable("ok", lua.LString(r.Str))
 	case keyspace.KindError:
 		return c.errorTable(r.Str)
 	case keyspace.KindInt, keyspace.KindBool:
@@ -32,13 +32,13 @@ func (c call) fromReply(r keyspace.Reply) lua.LValue {
 		_, text, _ := strings.Cut(r.Str, ":")
 		return lua.LString(text)
 	case keyspace.KindArray, keyspace.KindSet, keyspace.KindMap, keyspace.KindPairs, keyspace.KindPush:
-		return c.array(len(r.Elems), func(i int) lua.LValue { return c.fromReply(r.Elems[i]) })
+		return c.newArray(len(r.Elems), func(i int) lua.LValue { return c.replyToLua(r.Elems[i]) })
 	}
 	return lua.LString(r.Str)
 }
 
-// fromRESP3 returns nil for the kinds that are the same in RESP2.
-func (c call) fromRESP3(r keyspace.Reply) lua.LValue {
+// resp3ToLua returns nil for the kinds that are the same in RESP2.
+func (c luaCall) resp3ToLua(r keyspace.Reply) lua.LValue {
 	switch r.Kind {
 	case keyspace.KindNull, keyspace.KindNullArray:
 		return lua.LNil
@@ -46,38 +46,39 @@ func (c call) fromRESP3(r keyspace.Reply) lua.LValue {
 		return lua.LBool(r.Int != 0)
 	case keyspace.KindDouble:
 		n, _ := parseNumber(r.Str)
-		return c.wrap("double", lua.LNumber(n))
+		return c.singleFieldTable("double", lua.LNumber(n))
 	case keyspace.KindBigNumber:
-		return c.wrap("big_number", lua.LString(r.Str))
+		return c.singleFieldTable("big_number", lua.LString(r.Str))
 	case keyspace.KindVerbatim:
 		format, text, _ := strings.Cut(r.Str, ":")
-		t := c.wrap("format", lua.LString(format))
-		c.set(t, lua.LString("string"), lua.LString(text))
-		return c.wrap("verbatim_string", t)
+		t := c.singleFieldTable("format", lua.LString(format))
+		c.rawSet(t, lua.LString("string"), lua.LString(text))
+		return c.singleFieldTable("verbatim_string", t)
 	case keyspace.KindSet:
 		t := c.newTable()
 		for _, member := range r.Elems {
-			c.set(t, c.fromReply(member), lua.LTrue)
+			c.rawSet(t, c.replyToLua(member), lua.LTrue)
 		}
-		return c.wrap("set", t)
+		return c.singleFieldTable("set", t)
 	case keyspace.KindMap:
 		t := c.newTable()
 		for pair := range slices.Chunk(r.Elems, 2) {
-			c.set(t, c.fromReply(pair[0]), c.fromReply(pair[1]))
+			c.rawSet(t, c.replyToLua(pair[0]), c.replyToLua(pair[1]))
 		}
-		return c.wrap("map", t)
+		return c.singleFieldTable("map", t)
 	case keyspace.KindPairs:
-		return c.array(len(r.Elems)/2, func(i int) lua.LValue { return c.fromReply(keyspace.Array(r.Elems[2*i:][:2]...)) })
+		return c.newArray(len(r.Elems)/2,
+			func(i int) lua.LValue { return c.replyToLua(keyspace.Array(r.Elems[2*i:][:2]...)) })
 	}
 	return nil
 }
 
-// toReply converts the result of a script. It calls no metamethods.
-func (c call) toReply(value lua.LValue, depth int) keyspace.Reply {
-	c.charge(replyCost)
+// luaToReply converts the result of a script. It calls no metamethods.
+func (c luaCall) luaToReply(value lua.LValue, depth int) keyspace.Reply {
+	c.chargeMemory(replyCost)
 	switch v := value.(type) {
 	case lua.LString:
-		return keyspace.Bulk(c.export(string(v)))
+		return keyspace.Bulk(c.copyOutString(string(v)))
 	case lua.LNumber:
 		return keyspace.Int(toInt64(float64(v)))
 	case lua.LBool:
@@ -91,10 +92,10 @@ func (c call) toReply(value lua.LValue, depth int) keyspace.Reply {
 		return r
 	case *lua.LTable:
 		if depth == maxNesting {
-			return keyspace.Fail(keyspace.Error("ERR reached lua stack limit"))
+			return keyspace.ErrorReply(keyspace.Error("ERR reached lua stack limit"))
 		}
 		if kind, text := scalarReply(v); kind != keyspace.KindNull {
-			return keyspace.Reply{Kind: kind, Str: c.export(text)}
+			return keyspace.Reply{Kind: kind, Str: c.copyOutString(text)}
 		}
 		return c.aggregateReply(v, depth+1)
 	}
@@ -104,16 +105,16 @@ func (c call) toReply(value lua.LValue, depth int) keyspace.Reply {
 // scalarReply recognizes tables such as {ok = "OK"}. It returns KindNull for others.
 func scalarReply(t *lua.LTable) (keyspace.Kind, string) {
 	if s, ok := stringField(t, "err"); ok {
-		return keyspace.KindError, replyLine(strings.TrimRight(s, "\r\n"))
+		return keyspace.KindError, sanitizeReplyLine(strings.TrimRight(s, "\r\n"))
 	}
 	if s, ok := stringField(t, "ok"); ok {
-		return keyspace.KindStatus, replyLine(s)
+		return keyspace.KindStatus, sanitizeReplyLine(s)
 	}
 	if n, ok := t.RawGetString("double").(lua.LNumber); ok {
 		return keyspace.KindDouble, formatDouble(float64(n))
 	}
 	if s, ok := stringField(t, "big_number"); ok {
-		return keyspace.KindBigNumber, replyLine(s)
+		return keyspace.KindBigNumber, sanitizeReplyLine(s)
 	}
 	verbatim := t.RawGetString("verbatim_string")
 	if format, ok := stringField(verbatim, "format"); ok {
@@ -124,44 +125,44 @@ func scalarReply(t *lua.LTable) (keyspace.Kind, string) {
 	return keyspace.KindNull, ""
 }
 
-func (c call) aggregateReply(t *lua.LTable, depth int) keyspace.Reply {
+func (c luaCall) aggregateReply(t *lua.LTable, depth int) keyspace.Reply {
 	var elems []keyspace.Reply
 	if entries, ok := t.RawGetString("map").(*lua.LTable); ok {
-		for key, value := range c.entries(entries) {
-			elems = append(elems, c.toReply(key, depth), c.toReply(value, depth))
+		for key, value := range c.tableEntries(entries) {
+			elems = append(elems, c.luaToReply(key, depth), c.luaToReply(value, depth))
 		}
 		return keyspace.Map(elems...)
 	}
 	if members, ok := t.RawGetString("set").(*lua.LTable); ok {
-		for member := range c.entries(members) {
-			elems = append(elems, c.toReply(member, depth))
+		for member := range c.tableEntries(members) {
+			elems = append(elems, c.luaToReply(member, depth))
 		}
 		return keyspace.Reply{Kind: keyspace.KindSet, Elems: elems}
 	}
 	for i := 1; t.RawGetInt(i) != lua.LNil; i++ {
-		elems = append(elems, c.toReply(t.RawGetInt(i), depth))
+		elems = append(elems, c.luaToReply(t.RawGetInt(i), depth))
 	}
 	return keyspace.Array(elems...)
 }
 
-// wrap returns {[key] = value}.
-func (c call) wrap(key string, value lua.LValue) *lua.LTable {
+// singleFieldTable returns {[key] = value}.
+func (c luaCall) singleFieldTable(key string, value lua.LValue) *lua.LTable {
 	t := c.newTable()
-	c.set(t, lua.LString(key), value)
+	c.rawSet(t, lua.LString(key), value)
 	return t
 }
 
-// array returns a table of n elements. The argument of element counts from 0.
-func (c call) array(n int, element func(i int) lua.LValue) *lua.LTable {
+// newArray returns a table of n elements. The argument of element counts from 0.
+func (c luaCall) newArray(n int, element func(i int) lua.LValue) *lua.LTable {
 	t := c.newTable()
 	for i := range n {
-		c.set(t, lua.LNumber(i+1), element(i))
+		c.rawSet(t, lua.LNumber(i+1), element(i))
 	}
 	return t
 }
 
-func (c call) stringArray(list []string) *lua.LTable {
-	return c.array(len(list), func(i int) lua.LValue { return lua.LString(list[i]) })
+func (c luaCall) stringArray(list []string) *lua.LTable {
+	return c.newArray(len(list), func(i int) lua.LValue { return lua.LString(list[i]) })
 }
 
 func stringField(v lua.LValue, key string) (string, bool) {
@@ -176,8 +177,8 @@ func stringField(v lua.LValue, key string) (string, bool) {
 // maxLineBytes is where the text of a status, an error or a big number is truncated.
 const maxLineBytes = 64 << 10
 
-// replyLine returns s as the text of a status or an error, which ends at a zero byte in Redis.
-func replyLine(s string) string {
+// sanitizeReplyLine returns s as the text of a status or an error, which ends at a zero byte in Redis.
+func sanitizeReplyLine(s string) string {
 	s, _, _ = strings.Cut(substring(s, 1, maxLineBytes), "\x00")
 	return singleLine(s)
 }

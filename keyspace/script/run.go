@@ -26,9 +26,9 @@ type Invocation struct {
 	Limits Limits
 }
 
-// run is the state of one execution. It is the context of its interpreter states, which is how the shared library
+// runState is the state of one execution. It is the context of its interpreter states, which is how the shared library
 // functions find it.
-type run struct {
+type runState struct {
 	context.Context
 	in  Invocation
 	env *environment
@@ -54,13 +54,13 @@ func (s *Script) Run(ctx context.Context, in Invocation) (keyspace.Reply, error)
 	in.Limits.MaxBytes = cmp.Or(in.Limits.MaxBytes, DefaultLimits().MaxBytes)
 	limited, cancel := context.WithTimeout(ctx, in.Limits.Timeout)
 	defer cancel()
-	r := &run{Context: limited, in: in, env: sharedEnvironment(), json: defaultJSONSettings()}
+	r := &runState{Context: limited, in: in, env: sharedEnvironment(), json: defaultJSONSettings()}
 	r.random.Seed(rand.Uint64(), rand.Uint64())
 
 	var reply keyspace.Reply
-	thrown := r.protect(func(c call) {
+	thrown := r.runProtected(func(c luaCall) {
 		r.keys, r.args = c.stringArray(in.Keys), c.stringArray(in.Args)
-		reply = c.toReply(c.invoke(&lua.LFunction{Proto: s.proto, Env: r.env.scope}), 0)
+		reply = c.luaToReply(c.invoke(&lua.LFunction{Proto: s.proto, Env: r.env.scope}), 0)
 	})
 	switch {
 	case thrown == nil:
@@ -76,15 +76,15 @@ func (s *Script) Run(ctx context.Context, in Invocation) (keyspace.Reply, error)
 	return keyspace.Reply{Kind: keyspace.KindError, Str: singleLine(message)}, nil
 }
 
-// protect runs body and returns the value that it threw, or nil. Each level has its own interpreter state, because
+// runProtected runs body and returns the value that it threw, or nil. Each level has its own interpreter state, because
 // gopher-lua closes all upvalues of a state on an error, including those of functions that continue.
-func (r *run) protect(body func(call)) lua.LValue {
+func (r *runState) runProtected(body func(luaCall)) lua.LValue {
 	if r.level == len(r.states) {
 		r.states = append(r.states, r.newState())
 	}
 	state := r.states[r.level]
 	r.level++
-	state.Push(newFunction("?", func(c call) int {
+	state.Push(newFunction("?", func(c luaCall) int {
 		defer c.annotatePanic()
 		body(c)
 		return 0
@@ -98,14 +98,14 @@ func (r *run) protect(body func(call)) lua.LValue {
 }
 
 // annotatePanic records the line of a Lua error, and makes any other panic abort the run.
-func (c call) annotatePanic() {
+func (c luaCall) annotatePanic() {
 	cause := recover()
 	if cause == nil {
 		return
 	}
 	thrown, ok := cause.(*lua.ApiError)
 	if ok {
-		c.errorLine = cmp.Or(c.line(0), c.line(1), c.line(2))
+		c.errorLine = cmp.Or(c.callerLine(0), c.callerLine(1), c.callerLine(2))
 	} else {
 		c.aborted = limitError("failed with an internal error: %v", cause)
 		thrown = &lua.ApiError{Object: lua.LNil}
@@ -114,7 +114,7 @@ func (c call) annotatePanic() {
 	panic(thrown)
 }
 
-func (r *run) newState() *lua.LState {
+func (r *runState) newState() *lua.LState {
 	state := lua.NewState(lua.Options{
 		SkipOpenLibs:     true,
 		CallStackSize:    maxCallDepth,
@@ -132,10 +132,10 @@ func (r *run) newState() *lua.LState {
 
 func errorMessage(thrown lua.LValue) string {
 	if message, ok := stringField(thrown, "err"); ok {
-		return replyLine(message)
+		return sanitizeReplyLine(message)
 	}
 	if thrown.Type() == lua.LTTable {
 		return "ERR unknown error"
 	}
-	return "ERR " + replyLine(display(thrown))
+	return "ERR " + sanitizeReplyLine(rawToString(thrown))
 }

@@ -7,8 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-func stringLibrary() functions {
-	return functions{
+func stringLibrary() functionTable {
+	return functionTable{
 		"byte":    stringByte,
 		"char":    stringChar,
 		"rep":     stringRep,
@@ -18,18 +18,18 @@ func stringLibrary() functions {
 		"gmatch":  stringGMatch,
 		"gfind":   stringGMatch,
 		"gsub":    stringGSub,
-		"lower":   transform(flipCase('A', 'Z')),
-		"upper":   transform(flipCase('a', 'z')),
-		"reverse": transform(slices.Reverse[[]byte]),
-		"len":     func(c call) int { return c.results(lua.LNumber(len(c.stringArg(1)))) },
-		"sub": func(c call) int {
-			return c.results(lua.LString(substring(c.stringArg(1), c.intArg(2), c.intArgOr(3, -1))))
+		"lower":   stringTransformer(flipCase('A', 'Z')),
+		"upper":   stringTransformer(flipCase('a', 'z')),
+		"reverse": stringTransformer(slices.Reverse[[]byte]),
+		"len":     func(c luaCall) int { return c.pushResults(lua.LNumber(len(c.stringArg(1)))) },
+		"sub": func(c luaCall) int {
+			return c.pushResults(lua.LString(substring(c.stringArg(1), c.intArg(2), c.intArgOr(3, -1))))
 		},
 	}
 }
 
-// absolute resolves a position that counts from the end of s if it is negative.
-func absolute(s string, i int) int {
+// absolutePosition resolves a position that counts from the end of s if it is negative.
+func absolutePosition(s string, i int) int {
 	if i < 0 {
 		return max(len(s)+i+1, 0)
 	}
@@ -37,17 +37,17 @@ func absolute(s string, i int) int {
 }
 
 func substring(s string, first, last int) string {
-	end := min(absolute(s, last), len(s))
-	return s[min(max(absolute(s, first)-1, 0), end):end]
+	end := min(absolutePosition(s, last), len(s))
+	return s[min(max(absolutePosition(s, first)-1, 0), end):end]
 }
 
-func transform(change func([]byte)) function {
-	return func(c call) int {
+func stringTransformer(change func([]byte)) goFunction {
+	return func(c luaCall) int {
 		s := c.stringArg(1)
-		c.charge(len(s))
+		c.chargeMemory(len(s))
 		b := []byte(s)
 		change(b)
-		return c.results(lua.LString(b))
+		return c.pushResults(lua.LString(b))
 	}
 }
 
@@ -61,11 +61,11 @@ func flipCase(first, last byte) func([]byte) {
 	}
 }
 
-func stringByte(c call) int {
+func stringByte(c luaCall) int {
 	first := c.intArgOr(2, 1)
 	s := substring(c.stringArg(1), first, c.intArgOr(3, first))
 	if len(s) > maxValues {
-		c.fail("stack overflow (string slice too long)")
+		c.throwf("stack overflow (string slice too long)")
 	}
 	for i := range len(s) {
 		c.Push(lua.LNumber(s[i]))
@@ -73,43 +73,47 @@ func stringByte(c call) int {
 	return len(s)
 }
 
-func stringChar(c call) int {
-	c.charge(c.GetTop())
+func stringChar(c luaCall) int {
+	c.chargeMemory(c.GetTop())
 	s := make([]byte, c.GetTop())
 	for i := range s {
 		code := c.intArg(i + 1)
 		c.checkArg(0 <= code && code <= 255, i+1, "invalid value")
 		s[i] = byte(code)
 	}
-	return c.results(lua.LString(s))
+	return c.pushResults(lua.LString(s))
 }
 
-func stringRep(c call) int {
+func stringRep(c luaCall) int {
 	s, count := c.stringArg(1), max(c.intArg(2), 0)
 	c.chargeEach(count, len(s))
-	return c.results(lua.LString(strings.Repeat(s, count)))
+	return c.pushResults(lua.LString(strings.Repeat(s, count)))
 }
 
 // startArg returns the offset at which find and match start.
-func (c call) startArg(s string) int { return min(max(absolute(s, c.intArgOr(3, 1))-1, 0), len(s)) }
-
-func stringFind(c call) int {
-	m := newMatcher(c)
-	from := c.startArg(m.subject)
-	if c.ToBool(4) || !strings.ContainsAny(m.pattern, "^$*+?.([%-") {
-		if i := c.index(m.subject, m.pattern, from); i >= 0 {
-			return c.results(lua.LNumber(i+1), lua.LNumber(i+len(m.pattern)))
-		}
-	} else if m.search(from) {
-		return c.results(lua.LNumber(m.start+1), lua.LNumber(m.end)) + c.results(m.values()[:len(m.captures)]...)
-	}
-	return c.results(lua.LNil)
+func (c luaCall) startArg(s string) int {
+	return min(max(absolutePosition(s, c.intArgOr(3, 1))-1, 0), len(s))
 }
 
-// index finds needle in s at or after from. It gives strings.Index, which cannot be interrupted, only a short prefix.
-func (c call) index(s, needle string, from int) int {
+func stringFind(c luaCall) int {
+	m := newPatternMatcher(c)
+	from := c.startArg(m.subject)
+	if c.ToBool(4) || !strings.ContainsAny(m.pattern, "^$*+?.([%-") {
+		if i := c.indexSubstring(m.subject, m.pattern, from); i >= 0 {
+			return c.pushResults(lua.LNumber(i+1), lua.LNumber(i+len(m.pattern)))
+		}
+	} else if m.search(from) {
+		return c.pushResults(lua.LNumber(m.start+1), lua.LNumber(m.end)) +
+			c.pushResults(m.captureValues()[:len(m.captures)]...)
+	}
+	return c.pushResults(lua.LNil)
+}
+
+// indexSubstring finds needle in s at or after from. It gives strings.Index, which cannot be interrupted, only a short
+// prefix.
+func (c luaCall) indexSubstring(s, needle string, from int) int {
 	for ; ; from++ {
-		c.poll()
+		c.checkInterrupt()
 		i := strings.Index(s[from:], needle[:min(len(needle), 16)])
 		if i < 0 {
 			return -1
@@ -120,28 +124,28 @@ func (c call) index(s, needle string, from int) int {
 	}
 }
 
-func stringMatch(c call) int {
-	if m := newMatcher(c); m.search(c.startArg(m.subject)) {
-		return c.results(m.values()...)
+func stringMatch(c luaCall) int {
+	if m := newPatternMatcher(c); m.search(c.startArg(m.subject)) {
+		return c.pushResults(m.captureValues()...)
 	}
-	return c.results(lua.LNil)
+	return c.pushResults(lua.LNil)
 }
 
-func stringGMatch(c call) int {
+func stringGMatch(c luaCall) int {
 	subject, pattern, from := c.stringArg(1), c.stringArg(2), 0
-	c.charge(2 * closureCost)
-	return c.results(newFunction("?", func(c call) int {
-		m := matcher{c: c, subject: subject, pattern: pattern}
+	c.chargeMemory(2 * closureCost)
+	return c.pushResults(newFunction("?", func(c luaCall) int {
+		m := patternMatcher{c: c, subject: subject, pattern: pattern}
 		if !m.search(from) {
 			return 0
 		}
-		from = m.resume()
-		return c.results(m.values()...)
+		from = m.nextSearchOffset()
+		return c.pushResults(m.captureValues()...)
 	}))
 }
 
-func stringGSub(c call) int {
-	m, with, out := newMatcher(c), c.Get(3), buffer{c: c}
+func stringGSub(c luaCall) int {
+	m, with, out := newPatternMatcher(c), c.Get(3), meteredBuffer{c: c}
 	valid := lua.LVCanConvToString(with) || with.Type() == lua.LTTable || with.Type() == lua.LTFunction
 	c.checkArg(valid, 3, "string/function/table expected")
 	limit := c.intArgOr(4, len(m.subject)+1)
@@ -149,37 +153,37 @@ func stringGSub(c call) int {
 		limit = min(limit, 1)
 	}
 	count, copied := 0, 0
-	for from := 0; count < limit && m.search(from); from = m.resume() {
+	for from := 0; count < limit && m.search(from); from = m.nextSearchOffset() {
 		out.write(m.subject[copied:m.start])
-		m.replace(&out, with)
+		m.writeReplacement(&out, with)
 		count, copied = count+1, m.end
 	}
 	out.write(m.subject[copied:])
-	return c.results(out.value(), lua.LNumber(count))
+	return c.pushResults(out.value(), lua.LNumber(count))
 }
 
-// replace writes the replacement of the current match.
-func (m *matcher) replace(out *buffer, with lua.LValue) {
+// writeReplacement writes the replacement of the current match.
+func (m *patternMatcher) writeReplacement(out *meteredBuffer, with lua.LValue) {
 	var v lua.LValue
 	switch with.Type() {
 	case lua.LTFunction:
-		v = m.c.invoke(with, m.values()...)
+		v = m.c.invoke(with, m.captureValues()...)
 	case lua.LTTable:
-		v = m.c.GetTable(with, m.value(0))
+		v = m.c.GetTable(with, m.captureValue(0))
 	default:
-		m.expand(out, display(with))
+		m.expandTemplate(out, rawToString(with))
 		return
 	}
 	s, ok := toString(v)
 	if lua.LVIsFalse(v) {
 		s = m.subject[m.start:m.end]
 	} else if !ok {
-		m.c.fail("invalid replacement value (a %s)", v.Type())
+		m.c.throwf("invalid replacement value (a %s)", v.Type())
 	}
 	out.write(s)
 }
 
-func (m *matcher) expand(out *buffer, template string) {
+func (m *patternMatcher) expandTemplate(out *meteredBuffer, template string) {
 	for {
 		text, rest, found := strings.Cut(template, "%")
 		if out.write(text); !found {
@@ -189,7 +193,7 @@ func (m *matcher) expand(out *buffer, template string) {
 		case b == '0':
 			out.write(m.subject[m.start:m.end])
 		case isDigit(b):
-			out.write(display(m.value(int(b - '1'))))
+			out.write(rawToString(m.captureValue(int(b - '1'))))
 		default:
 			out.write(string([]byte{b}))
 		}

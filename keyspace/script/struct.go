@@ -9,15 +9,15 @@ import (
 )
 
 // structLibrary is https://www.inf.puc-rio.br/~roberto/struct/ with the sizes and the byte order of amd64.
-func structLibrary() functions {
-	return functions{"pack": structPack, "unpack": structUnpack, "size": structSize}
+func structLibrary() functionTable {
+	return functionTable{"pack": structPack, "unpack": structUnpack, "size": structSize}
 }
 
 const maxIntegerBytes = 32
 
-// layout iterates over the fields of a format.
-type layout struct {
-	c         call
+// structLayout iterates over the fields of a format.
+type structLayout struct {
+	c         luaCall
 	format    string // the unread part
 	bigEndian bool
 	alignment int
@@ -26,18 +26,20 @@ type layout struct {
 	size   int  // in bytes; 0 if it depends on the data
 }
 
-func newLayout(c call) *layout { return &layout{c: c, format: c.stringArg(1), alignment: 1} }
+func newStructLayout(c luaCall) *structLayout {
+	return &structLayout{c: c, format: c.stringArg(1), alignment: 1}
+}
 
-func (l *layout) next() bool {
+func (l *structLayout) nextField() bool {
 	for l.format != "" {
-		l.c.poll()
+		l.c.checkInterrupt()
 		switch l.option, l.format = l.format[0], l.format[1:]; l.option {
 		case ' ':
 		case '<', '>':
 			l.bigEndian = l.option == '>'
 		case '!':
-			if l.alignment = l.number(8); bits.OnesCount(uint(l.alignment)) != 1 {
-				l.c.fail("alignment %d is not a power of 2", l.alignment)
+			if l.alignment = l.parseCount(8); bits.OnesCount(uint(l.alignment)) != 1 {
+				l.c.throwf("alignment %d is not a power of 2", l.alignment)
 			}
 		default:
 			l.size = l.fieldSize()
@@ -47,7 +49,7 @@ func (l *layout) next() bool {
 	return false
 }
 
-func (l *layout) fieldSize() int {
+func (l *structLayout) fieldSize() int {
 	switch l.option {
 	case 'b', 'B', 'x':
 		return 1
@@ -58,11 +60,11 @@ func (l *layout) fieldSize() int {
 	case 'l', 'L', 'T', 'd':
 		return 8
 	case 'c':
-		return l.number(1)
+		return l.parseCount(1)
 	case 'i', 'I':
-		size := l.number(4)
+		size := l.parseCount(4)
 		if size > maxIntegerBytes {
-			l.c.fail("integral size %d is larger than limit of %d", size, maxIntegerBytes)
+			l.c.throwf("integral size %d is larger than limit of %d", size, maxIntegerBytes)
 		}
 		return size
 	}
@@ -70,18 +72,18 @@ func (l *layout) fieldSize() int {
 	return 0
 }
 
-func (l *layout) number(fallback int) (n int) {
+func (l *structLayout) parseCount(fallback int) (n int) {
 	if !isDigit(byteAt(l.format, 0)) {
 		return fallback
 	}
 	if n, l.format = cutDigits(l.format, 9); isDigit(byteAt(l.format, 0)) {
-		l.c.fail("integral size overflow")
+		l.c.throwf("integral size overflow")
 	}
 	return n
 }
 
 // padding returns the number of bytes between offset and the current field.
-func (l *layout) padding(offset int) int {
+func (l *structLayout) padding(offset int) int {
 	if l.size == 0 || l.option == 'c' {
 		return 0
 	}
@@ -89,15 +91,15 @@ func (l *layout) padding(offset int) int {
 	return (unit - offset&(unit-1)) & (unit - 1)
 }
 
-// shift returns the position in bits of byte i of the current field.
-func (l *layout) shift(i int) int {
+// byteShift returns the position in bits of byte i of the current field.
+func (l *structLayout) byteShift(i int) int {
 	if l.bigEndian {
 		return 8 * (l.size - 1 - i)
 	}
 	return 8 * i
 }
 
-func (l *layout) encode(n float64) string {
+func (l *structLayout) encode(n float64) string {
 	word := toUint64(n)
 	switch l.option {
 	case 'f':
@@ -107,15 +109,15 @@ func (l *layout) encode(n float64) string {
 	}
 	b := make([]byte, l.size)
 	for i := range b {
-		b[i] = byte(word >> l.shift(i))
+		b[i] = byte(word >> l.byteShift(i))
 	}
 	return string(b)
 }
 
-func (l *layout) decode(data string) lua.LNumber {
+func (l *structLayout) decode(data string) lua.LNumber {
 	var word uint64
 	for i := range l.size {
-		word |= uint64(data[i]) << l.shift(i)
+		word |= uint64(data[i]) << l.byteShift(i)
 	}
 	switch l.option {
 	case 'f':
@@ -129,9 +131,9 @@ func (l *layout) decode(data string) lua.LNumber {
 	return lua.LNumber(word)
 }
 
-func structPack(c call) int {
-	out, arg := buffer{c: c}, 2
-	for l := newLayout(c); l.next(); {
+func structPack(c luaCall) int {
+	out, arg := meteredBuffer{c: c}, 2
+	for l := newStructLayout(c); l.nextField(); {
 		out.write(strings.Repeat("\x00", l.padding(out.text.Len())))
 		switch l.option {
 		case 'x':
@@ -150,16 +152,16 @@ func structPack(c call) int {
 		}
 		arg++
 	}
-	return c.results(out.value())
+	return c.pushResults(out.value())
 }
 
-func structUnpack(c call) int {
-	l, data, offset := newLayout(c), c.stringArg(2), c.intArgOr(3, 1)-1
+func structUnpack(c luaCall) int {
+	l, data, offset := newStructLayout(c), c.stringArg(2), c.intArgOr(3, 1)-1
 	c.checkArg(offset >= 0, 3, "offset must be 1 or greater")
-	for c.SetTop(0); l.next(); offset += l.size {
+	for c.SetTop(0); l.nextField(); offset += l.size {
 		if l.option == 'c' && l.size == 0 {
 			if _, ok := c.toNumber(c.Get(-1)); !ok {
-				c.fail("format 'c0' needs a previous size")
+				c.throwf("format 'c0' needs a previous size")
 			}
 			l.size = c.intArg(c.GetTop())
 			c.Pop(1)
@@ -173,7 +175,7 @@ func structUnpack(c call) int {
 		case 's':
 			s, _, found := strings.Cut(data[offset:], "\x00")
 			if !found {
-				c.fail("unfinished string in data")
+				c.throwf("unfinished string in data")
 			}
 			l.size = len(s) + 1
 			c.Push(lua.LString(s))
@@ -185,12 +187,12 @@ func structUnpack(c call) int {
 	return c.GetTop()
 }
 
-func structSize(c call) int {
+func structSize(c luaCall) int {
 	size := 0
-	for l := newLayout(c); l.next(); {
+	for l := newStructLayout(c); l.nextField(); {
 		c.checkArg(l.option != 's', 1, "option 's' has no fixed size")
 		c.checkArg(l.option != 'c' || l.size > 0, 1, "option 'c0' has no fixed size")
 		size += l.padding(size) + l.size
 	}
-	return c.results(lua.LNumber(size))
+	return c.pushResults(lua.LNumber(size))
 }

@@ -7,8 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-func tableLibrary() functions {
-	return functions{
+func tableLibrary() functionTable {
+	return functionTable{
 		"concat":   tableConcat,
 		"insert":   tableInsert,
 		"remove":   tableRemove,
@@ -16,7 +16,7 @@ func tableLibrary() functions {
 		"maxn":     tableMaxN,
 		"foreach":  tableForEach,
 		"foreachi": tableForEachIndex,
-		"getn":     func(c call) int { return c.results(lua.LNumber(c.tableArg().Len())) },
+		"getn":     func(c luaCall) int { return c.pushResults(lua.LNumber(c.tableArg().Len())) },
 	}
 }
 
@@ -30,18 +30,18 @@ func nextEntry(t *lua.LTable, key lua.LValue) (lua.LValue, lua.LValue) {
 	return t.Next(key)
 }
 
-// entries iterates in the order of pairs.
-func (c call) entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
+// tableEntries iterates in the order of pairs.
+func (c luaCall) tableEntries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	return func(yield func(key, value lua.LValue) bool) {
 		for key, value := t.Next(lua.LNil); key != lua.LNil && yield(key, value); key, value = nextEntry(t, key) {
-			c.poll()
+			c.checkInterrupt()
 		}
 	}
 }
 
 // arrayShape returns the number of entries of t and its highest index, which is -1 unless all keys are indexes.
-func (c call) arrayShape(t *lua.LTable) (count, highest int) {
-	for key := range c.entries(t) {
+func (c luaCall) arrayShape(t *lua.LTable) (count, highest int) {
+	for key := range c.tableEntries(t) {
 		count++
 		if n, _ := key.(lua.LNumber); isIndex(n) && highest >= 0 {
 			highest = max(highest, int(min(n, 1<<30)))
@@ -52,50 +52,50 @@ func (c call) arrayShape(t *lua.LTable) (count, highest int) {
 	return count, highest
 }
 
-func tableConcat(c call) int {
-	t, separator, out := c.tableArg(), c.stringArgOr(2, ""), buffer{c: c}
+func tableConcat(c luaCall) int {
+	t, separator, out := c.tableArg(), c.stringArgOr(2, ""), meteredBuffer{c: c}
 	for i, last := c.intArgOr(3, 1), c.intArgOr(4, t.Len()); i <= last; i++ {
 		v := t.RawGet(lua.LNumber(i))
 		s, ok := toString(v)
 		if !ok {
-			c.fail("invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
+			c.throwf("invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
 		}
 		if out.write(s); i < last {
 			out.write(separator)
 		}
 	}
-	return c.results(out.value())
+	return c.pushResults(out.value())
 }
 
-func tableInsert(c call) int {
+func tableInsert(c luaCall) int {
 	t := c.tableArg()
 	length := t.Len()
 	index := length + 1
 	if c.GetTop() == 3 {
 		index = c.intArg(2)
 	} else if c.GetTop() != 2 {
-		c.fail("wrong number of arguments to 'insert'")
+		c.throwf("wrong number of arguments to 'insert'")
 	}
 	if 1 <= index && index <= length {
-		c.charge(slotCost)
-		c.writable(t).Insert(index, detach(c.Get(-1)))
+		c.chargeMemory(slotCost)
+		c.requireWritable(t).Insert(index, copyNumber(c.Get(-1)))
 	} else {
-		c.set(t, lua.LNumber(index), c.Get(-1))
+		c.rawSet(t, lua.LNumber(index), c.Get(-1))
 	}
 	return 0
 }
 
-func tableRemove(c call) int {
+func tableRemove(c luaCall) int {
 	t := c.tableArg()
 	length := t.Len()
 	if index := c.intArgOr(2, length); 1 <= index && index <= length {
-		return c.results(c.writable(t).Remove(index))
+		return c.pushResults(c.requireWritable(t).Remove(index))
 	}
 	return 0
 }
 
 // tableSort sorts a copy, because the comparison may change the table.
-func tableSort(c call) int {
+func tableSort(c luaCall) int {
 	t, less := c.tableArg(), c.Get(2)
 	c.checkType(less == lua.LNil || less.Type() == lua.LTFunction, 2, "function")
 	c.chargeEach(t.Len(), slotCost)
@@ -107,38 +107,38 @@ func tableSort(c call) int {
 		if less != lua.LNil {
 			return lua.LVAsBool(c.invoke(less, values[i], values[j]))
 		}
-		c.poll()
+		c.checkInterrupt()
 		return c.LessThan(values[i], values[j])
 	})
 	for i, v := range values {
-		c.set(t, lua.LNumber(i+1), v)
+		c.rawSet(t, lua.LNumber(i+1), v)
 	}
 	return 0
 }
 
-func tableMaxN(c call) int {
+func tableMaxN(c luaCall) int {
 	var highest lua.LNumber
-	for key := range c.entries(c.tableArg()) {
+	for key := range c.tableEntries(c.tableArg()) {
 		n, _ := key.(lua.LNumber)
 		highest = max(highest, n)
 	}
-	return c.results(highest)
+	return c.pushResults(highest)
 }
 
-func tableForEach(c call) int {
-	for key, value := range c.entries(c.tableArg()) {
+func tableForEach(c luaCall) int {
+	for key, value := range c.tableEntries(c.tableArg()) {
 		if result := c.invoke(c.Get(2), key, value); result != lua.LNil {
-			return c.results(result)
+			return c.pushResults(result)
 		}
 	}
 	return 0
 }
 
-func tableForEachIndex(c call) int {
+func tableForEachIndex(c luaCall) int {
 	t := c.tableArg()
 	for i := range t.Len() {
 		if result := c.invoke(c.Get(2), lua.LNumber(i+1), t.RawGetInt(i+1)); result != lua.LNil {
-			return c.results(result)
+			return c.pushResults(result)
 		}
 	}
 	return 0

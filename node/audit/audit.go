@@ -52,8 +52,8 @@ type Config struct {
 // DefaultQueueLines is the default of Config.QueueLines.
 const DefaultQueueLines = 65_536
 
-// ToFile reports whether the audit log is enabled and written to a file.
-func (c Config) ToFile() bool { return c.File != "" && c.File != Stdout }
+// WritesToFile reports whether the audit log is enabled and written to a file.
+func (c Config) WritesToFile() bool { return c.File != "" && c.File != Stdout }
 
 // Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
@@ -89,7 +89,7 @@ type Log struct {
 	clockMS       int64        // of the last line
 	unsyncedIndex uint64       // the last index written when a sync failed; 0 = none failed
 	gapLine       bytes.Buffer // the unwritten rest of the gap line for that failure
-	requests      chan request
+	requests      chan writerRequest
 	cancel        context.CancelFunc
 	done          chan struct{}
 
@@ -105,7 +105,7 @@ func Open(c Config) (*Log, error) {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
-	t := &Log{config: c, requests: make(chan request), done: make(chan struct{})}
+	t := &Log{config: c, requests: make(chan writerRequest), done: make(chan struct{})}
 	var err error
 	if t.checkpoint, err = readCheckpoint(c.CheckpointFile); err != nil {
 		c.Logger.Error(
@@ -131,34 +131,38 @@ func Open(c Config) (*Log, error) {
 // SetLeader records that a new leader was established, and whether it is this node.
 func (t *Log) SetLeader(self bool) { t.leading = self }
 
-// Entry queues the events of an applied entry and takes ownership of them. It never blocks.
-func (t *Log) Entry(index uint64, clockMS int64, events []fsm.Event) {
+// RecordEntry queues the events of an applied entry and takes ownership of them. It never blocks.
+func (t *Log) RecordEntry(index uint64, clockMS int64, events []fsm.Event) {
 	if t.config.Nodes == LeaderOnly && !t.leading {
 		events = nil
 	}
-	t.queue.entry(index, clockMS, events)
+	t.queue.addEntry(index, clockMS, events)
 }
 
-// Restored records that a snapshot has replaced all entries up to index.
-func (t *Log) Restored(index uint64, clockMS int64) { t.queue.restored(index, clockMS) }
+// RecordRestore records that a snapshot has replaced all entries up to index.
+func (t *Log) RecordRestore(index uint64, clockMS int64) { t.queue.addRestoreGap(index, clockMS) }
 
 // Flush waits until the lines up to index are synced and checkpointed. It gives up after 10 seconds, because an
 // unwritable audit log must not block log compaction; the lines then stay in memory, and a restart writes a gap.
 func (t *Log) Flush(index uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
-	return t.call(ctx, request{kind: requestFlush, index: index})
+	return t.sendRequest(ctx, writerRequest{kind: requestFlush, index: index})
 }
 
 // WaitWritten waits until the lines of all entries queued before the call can be read.
-func (t *Log) WaitWritten(ctx context.Context) error { return t.call(ctx, request{kind: requestWrite}) }
+func (t *Log) WaitWritten(ctx context.Context) error {
+	return t.sendRequest(ctx, writerRequest{kind: requestWrite})
+}
 
 // Reopen closes the file and opens it again by name, for log rotation. It has no effect on standard output.
-func (t *Log) Reopen(ctx context.Context) error { return t.call(ctx, request{kind: requestReopen}) }
+func (t *Log) Reopen(ctx context.Context) error {
+	return t.sendRequest(ctx, writerRequest{kind: requestReopen})
+}
 
 // Close writes the queued lines until ctx is done and closes the file. No entry may be added afterwards.
 func (t *Log) Close(ctx context.Context) error {
-	err := t.call(ctx, request{kind: requestFlush})
+	err := t.sendRequest(ctx, writerRequest{kind: requestFlush})
 	t.cancel()
 	select {
 	case <-t.done:

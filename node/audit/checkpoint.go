@@ -60,8 +60,8 @@ func readCheckpoint(path string) (m checkpoint, err error) {
 	return m, nil
 }
 
-// store replaces the checkpoint file. With flush it survives a machine crash, otherwise only a process crash.
-func (m checkpoint) store(path string, flush bool) error {
+// save replaces the checkpoint file. With flush it survives a machine crash, otherwise only a process crash.
+func (m checkpoint) save(path string, flush bool) error {
 	text, err := json.Marshal(m)
 	if err != nil {
 		return err

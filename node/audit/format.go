@@ -12,14 +12,14 @@ import (
 )
 
 // Description returns a human-readable summary of the line. Client-supplied text is included unescaped.
-func (l Match) Description() string {
+func (l MatchedLine) Description() string {
 	switch fsm.EventKind(l.Event) {
 	case fsm.EventLogin:
-		return "logged in" + methodText(l.Line)
+		return "logged in" + describeMethod(l.Line)
 	case fsm.EventLoginRepeated:
 		return "repeated a login and got a new key"
 	case fsm.EventLoginFailed:
-		return loginFailureText(l.Line)
+		return describeLoginFailure(l.Line)
 	case fsm.EventLoginAfterRevoke:
 		return "logged in right after a revocation, possibly by a remember-me cookie"
 	case fsm.EventKeyRotated:
@@ -30,14 +30,14 @@ func (l Match) Description() string {
 		return "is still logged in, but a client at " + cmp.Or(l.ActorIP, "an unknown address") +
 			" used an old key of the device-bound session, and may have stolen its cookie"
 	case fsm.EventReauthenticated:
-		return "reauthenticated" + methodText(l.Line)
+		return "reauthenticated" + describeMethod(l.Line)
 	case fsm.EventSessionEnded:
-		return endText(l)
+		return describeSessionEnd(l)
 	case fsm.EventUserSessionsRevoked:
 		if l.Cause == fsm.CauseProvider.String() {
 			return "all sessions of the user were ended, because the identity provider logged the user out"
 		}
-		return "all sessions of the user were ended" + byText(l.Line)
+		return "all sessions of the user were ended" + describeActor(l.Line)
 	case gapEvent:
 		return "LINES ARE MISSING HERE (" + l.Reason + "): look at another node's audit log"
 	}
@@ -54,11 +54,11 @@ func (l Match) Description() string {
 	for _, name := range slices.Sorted(maps.Keys(l.Changes)) {
 		text += fmt.Sprintf(", %s: %v", name, l.Changes[name].To)
 	}
-	return text + byText(l.Line)
+	return text + describeActor(l.Line)
 }
 
-// byText names the actor, unless that is the line's own user.
-func byText(l Line) string {
+// describeActor names the actor, unless that is the line's own user.
+func describeActor(l Line) string {
 	switch {
 	case l.System:
 		return ", by an operator or the cluster itself"
@@ -68,7 +68,7 @@ func byText(l Line) string {
 	return ""
 }
 
-func methodText(l Line) string {
+func describeMethod(l Line) string {
 	switch l.Method {
 	case "password":
 		return " with a password"
@@ -84,11 +84,11 @@ func methodText(l Line) string {
 	return ""
 }
 
-// endText describes why a session ended.
-func endText(l Match) string {
+// describeSessionEnd describes why a session ended.
+func describeSessionEnd(l MatchedLine) string {
 	switch l.Cause {
 	case fsm.CauseLogout.String():
-		return "logged out" + byText(l.Line)
+		return "logged out" + describeActor(l.Line)
 	case fsm.CauseIdle.String():
 		return "logged out, because the session was not used for its idle timeout"
 	case fsm.CauseInactive.String():
@@ -96,7 +96,7 @@ func endText(l Match) string {
 	case fsm.CauseAbsolute.String():
 		return "logged out, because the session reached its absolute lifetime"
 	case fsm.CauseRevoked.String():
-		return "logged out, because the session was revoked" + byText(l.Line)
+		return "logged out, because the session was revoked" + describeActor(l.Line)
 	case fsm.CauseReused.String():
 		return "logged out, because an old key was used from " + cmp.Or(l.ActorIP, "an unknown address") +
 			": it may have been stolen"
@@ -111,13 +111,13 @@ func endText(l Match) string {
 	case fsm.CauseUnbound.String():
 		return "logged out, because the policy requires a device-bound session, and the browser did not bind it"
 	case fsm.CauseUser.String():
-		return "logged out, because " + userChangeText(l.UserChange)
+		return "logged out, because " + describeUserChange(l.UserChange)
 	}
 	return "logged out: " + l.Cause
 }
 
-// userChangeText describes the user change that ended a session. l is nil if the audit log does not have it.
-func userChangeText(l *Line) string {
+// describeUserChange describes the user change that ended a session. l is nil if the audit log does not have it.
+func describeUserChange(l *Line) string {
 	if l == nil {
 		return "the user was disabled or deleted, got another password, or had all sessions revoked"
 	}
@@ -132,11 +132,11 @@ func userChangeText(l *Line) string {
 	case l.PasswordChanged:
 		text = "the user got another password"
 	}
-	return text + byText(*l)
+	return text + describeActor(*l)
 }
 
-// loginFailureText describes why a login failed.
-func loginFailureText(l Line) string {
+// describeLoginFailure describes why a login failed.
+func describeLoginFailure(l Line) string {
 	if l.Reason == "unreported" {
 		return fmt.Sprintf("more logins failed, too fast for a line each: %d", l.Count)
 	}

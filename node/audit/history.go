@@ -34,30 +34,30 @@ const (
 	maxCauseLookback = 32
 )
 
-// History returns the events of a user or a session from an audit file and its rotated files, newest first. It reads
-// backwards, so recent events are found quickly however long the log is. Lines that are still queued are not included:
-// see Log.WaitWritten.
-func History(ctx context.Context, file string, q session.HistoryQuery) (session.History, error) {
+// ReadHistory returns the events of a user or a session from an audit file and its rotated files, newest first. It
+// reads backwards, so recent events are found quickly however long the log is. Lines that are still queued are not
+// included: see Log.WaitWritten.
+func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (session.History, error) {
 	before, err := parseLineKey(q.Before)
 	if err != nil {
 		return session.History{}, err
 	}
 	r := &reverseReader{
-		query: Query{User: q.User, Session: id(q.Session)}, before: before, limit: q.Limit,
+		query: Query{User: q.User, Session: formatID(q.Session)}, before: before, limit: q.Limit,
 		deadline: time.Now().Add(historyTimeBudget), buffer: make([]byte, historyBlock),
 	}
-	r.needles = r.query.needles()
-	files, err := r.files(file)
+	r.needles = r.query.searchTerms()
+	files, err := r.listFiles(file)
 	if err != nil {
 		return session.History{}, err
 	}
 	for _, f := range files {
-		switch err := r.file(ctx, f.name); {
+		switch err := r.scanFile(ctx, f.name); {
 		case errors.Is(err, errUnreadable):
 			return r.result(false), nil
 		case err != nil:
 			return session.History{}, err
-		case r.done():
+		case r.shouldStop():
 			return r.result(true), nil
 		}
 	}
@@ -80,11 +80,11 @@ type reverseReader struct {
 
 	before    lineKey // only earlier lines count
 	scannedTo lineKey // the earliest scanned line
-	matches   []Match
+	matches   []MatchedLine
 }
 
-// needles returns byte strings of which every matching line contains one.
-func (q Query) needles() [][]byte {
+// searchTerms returns byte strings of which every matching line contains one.
+func (q Query) searchTerms() [][]byte {
 	text := `"event":`
 	switch {
 	case q.Session != "":
@@ -101,8 +101,8 @@ func (q Query) needles() [][]byte {
 	return [][]byte{[]byte(text[:min(len(text), needleBytes)]), []byte(`"event":"` + gapEvent)}
 }
 
-// done reports whether this call should stop. Each call advances by at least one block.
-func (r *reverseReader) done() bool {
+// shouldStop reports whether this call should stop. Each call advances by at least one block.
+func (r *reverseReader) shouldStop() bool {
 	return len(r.matches) >= r.limit || r.scannedTo != (lineKey{}) && time.Now().After(r.deadline)
 }
 
@@ -112,10 +112,10 @@ type logFile struct {
 	first lineKey
 }
 
-// files lists the files to scan, newest first. It orders them by content, because compressing or copying a file may
+// listFiles lists the files to scan, newest first. It orders them by content, because compressing or copying a file may
 // change its modification time.
-func (r *reverseReader) files(file string) (files []logFile, err error) {
-	names, err := Files(file)
+func (r *reverseReader) listFiles(file string) (files []logFile, err error) {
+	names, err := ListLogFiles(file)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (r *reverseReader) firstKeyIn(name string) (first lineKey, err error) {
 	return first, err
 }
 
-func (r *reverseReader) file(ctx context.Context, name string) error {
+func (r *reverseReader) scanFile(ctx context.Context, name string) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnreadable, err)
@@ -164,9 +164,9 @@ func (r *reverseReader) file(ctx context.Context, name string) error {
 		return r.readCompressed(ctx, text)
 	}
 	end, err := r.endOffset(f)
-	for err == nil && end > 0 && !r.done() {
+	for err == nil && end > 0 && !r.shouldStop() {
 		if err = ctx.Err(); err == nil {
-			end, err = r.block(f, end)
+			end, err = r.scanBlock(f, end)
 		}
 	}
 	return err
@@ -197,15 +197,15 @@ func firstLineKey(text []byte, whole bool) (lineKey, bool) {
 		line, rest, _ := bytes.Cut(text, []byte{'\n'})
 		var l Line
 		if whole && json.Unmarshal(line, &l) == nil && l.Time != "" {
-			return keyOf(&l), true
+			return lineKeyOf(&l), true
 		}
 		text, whole = rest, true
 	}
 	return lineKey{}, false
 }
 
-// block scans the block of lines that ends at end and returns the offset of its first line.
-func (r *reverseReader) block(f *os.File, end int64) (begin int64, err error) {
+// scanBlock scans the block of lines that ends at end and returns the offset of its first line.
+func (r *reverseReader) scanBlock(f *os.File, end int64) (begin int64, err error) {
 	begin = max(0, end-historyBlock)
 	text := r.buffer[:end-begin]
 	if _, err := f.ReadAt(text, begin); err != nil {
@@ -216,8 +216,8 @@ func (r *reverseReader) block(f *os.File, end int64) (begin int64, err error) {
 			begin, text = begin+int64(feed)+1, text[feed+1:]
 		}
 	}
-	for _, at := range slices.Backward(r.candidates(text)) {
-		if r.line(text, at); len(r.matches) >= r.limit {
+	for _, at := range slices.Backward(r.candidateOffsets(text)) {
+		if r.addIfMatch(text, at); len(r.matches) >= r.limit {
 			return begin, nil
 		}
 	}
@@ -227,8 +227,8 @@ func (r *reverseReader) block(f *os.File, end int64) (begin int64, err error) {
 	return begin, nil
 }
 
-// candidates returns the sorted start offsets of the lines that may match.
-func (r *reverseReader) candidates(text []byte) (begins []int) {
+// candidateOffsets returns the sorted start offsets of the lines that may match.
+func (r *reverseReader) candidateOffsets(text []byte) (begins []int) {
 	for _, needle := range r.needles {
 		for at := 0; ; {
 			found := bytes.Index(text[at:], needle)
@@ -247,19 +247,19 @@ func (r *reverseReader) candidates(text []byte) (begins []int) {
 	return slices.Compact(begins)
 }
 
-func lineAt(text []byte, at int) (l Line, ok bool) {
+func parseLineAt(text []byte, at int) (l Line, ok bool) {
 	line, _, _ := bytes.Cut(text[at:], []byte{'\n'})
 	return l, json.Unmarshal(line, &l) == nil && l.Event != "" && l.Time != ""
 }
 
-// line adds a line if it matches. Lines repeated after a crash are added once, because each must be earlier than the
-// last.
-func (r *reverseReader) line(text []byte, at int) {
-	l, ok := lineAt(text, at)
-	if !ok || !keyOf(&l).before(r.before) || !r.query.selects(l) {
+// addIfMatch adds a line if it matches. Lines repeated after a crash are added once, because each must be earlier than
+// the last.
+func (r *reverseReader) addIfMatch(text []byte, at int) {
+	l, ok := parseLineAt(text, at)
+	if !ok || !lineKeyOf(&l).before(r.before) || !r.query.matches(l) {
 		return
 	}
-	r.before = keyOf(&l)
+	r.before = lineKeyOf(&l)
 	if endsSessions(l) { // it may explain session ends already found in a later block or file
 		for i, m := range r.matches {
 			if m.Cause == fsm.CauseUser.String() && m.UserChange == nil && m.User == l.User {
@@ -267,7 +267,7 @@ func (r *reverseReader) line(text []byte, at int) {
 			}
 		}
 	}
-	m := Match{Line: l}
+	m := MatchedLine{Line: l}
 	if l.Cause == fsm.CauseUser.String() {
 		m.UserChange = findUserChange(text[:at], l.User)
 	}
@@ -276,14 +276,14 @@ func (r *reverseReader) line(text []byte, at int) {
 
 // findUserChange returns the last change of a user that ends sessions. It shortly precedes the lines of those sessions.
 func findUserChange(text []byte, user string) *Line {
-	needle := Query{User: user}.needles()[0]
+	needle := Query{User: user}.searchTerms()[0]
 	for range maxCauseLookback {
 		found := bytes.LastIndex(text, needle)
 		if found < 0 {
 			return nil
 		}
 		at := bytes.LastIndexByte(text[:found], '\n') + 1
-		if l, ok := lineAt(text, at); ok && l.User == user && endsSessions(l) {
+		if l, ok := parseLineAt(text, at); ok && l.User == user && endsSessions(l) {
 			return &l
 		}
 		text = text[:at]
@@ -303,7 +303,7 @@ func (r *reverseReader) readCompressed(ctx context.Context, text io.Reader) erro
 		return fmt.Errorf("%w: %w", errUnreadable, err)
 	}
 	for _, m := range slices.Backward(forward.Result().Lines) {
-		r.matches, r.before = append(r.matches, m), keyOf(&m.Line)
+		r.matches, r.before = append(r.matches, m), lineKeyOf(&m.Line)
 	}
 	if forward.oldest != (lineKey{}) {
 		r.scannedTo = forward.oldest
@@ -322,12 +322,12 @@ func (r *reverseReader) result(more bool) session.History {
 	}
 	h.ReadBackTo, _ = time.Parse(time.RFC3339, r.scannedTo.time)
 	for i, m := range r.matches {
-		h.Events[i] = m.event()
+		h.Events[i] = m.toHistoryEvent()
 	}
 	return h
 }
 
-func (l Match) event() session.HistoryEvent {
+func (l MatchedLine) toHistoryEvent() session.HistoryEvent {
 	e := session.HistoryEvent{
 		Kind: session.EventKind(l.Event), Description: l.Description(), User: l.User, Number: l.Number, Policy: l.Policy,
 		UserAgent: l.UserAgent, Method: l.Method, Cause: l.Cause, Reason: l.Reason, Actor: l.Actor,

@@ -19,7 +19,7 @@ import (
 func historyDescriptions(t *testing.T, dir string, q session.HistoryQuery) (words []string) {
 	t.Helper()
 	for pages := 0; ; pages++ {
-		h, err := audit.History(t.Context(), filepath.Join(dir, "audit.log"), q)
+		h, err := audit.ReadHistory(t.Context(), filepath.Join(dir, "audit.log"), q)
 		if err != nil || pages > 10_000 {
 			t.Fatalf("page %d: %v", pages, err)
 		}
@@ -44,7 +44,7 @@ func TestHistory_MatchesReaderInReverse(t *testing.T) {
 	index := uint64(0)
 	entry := func(events ...fsm.Event) {
 		index++
-		auditLog.Entry(index, start+int64(index/3)*1000, events) // several entries have the same time
+		auditLog.RecordEntry(index, start+int64(index/3)*1000, events) // several entries have the same time
 	}
 	rename := func(name string) {
 		t.Helper()
@@ -120,7 +120,7 @@ func TestHistory_PagesThroughLongLog(t *testing.T) {
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
-	_, err := audit.History(ended, filepath.Join(dir, "audit.log"), session.HistoryQuery{User: "x", Limit: 1})
+	_, err := audit.ReadHistory(ended, filepath.Join(dir, "audit.log"), session.HistoryQuery{User: "x", Limit: 1})
 	if err == nil {
 		t.Error("it went on after the end of its context")
 	}
@@ -169,7 +169,7 @@ func TestHistory_UnreadableOldFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h, err := audit.History(t.Context(), path, session.HistoryQuery{User: "last", Limit: 10})
+	h, err := audit.ReadHistory(t.Context(), path, session.HistoryQuery{User: "last", Limit: 10})
 	if err != nil || len(h.Events) != 1 || h.Next != "" || h.ReadBackTo.IsZero() {
 		t.Errorf("got %+v, %v; want one event, and how far back the audit log was read", h, err)
 	}
@@ -178,7 +178,8 @@ func TestHistory_UnreadableOldFile(t *testing.T) {
 func TestHistory_RejectsInvalidCursors(t *testing.T) {
 	t.Parallel()
 	for _, cursor := range []string{"x", "AAAAAAAAAAE", "MjAyNiAxIHg"} {
-		_, err := audit.History(t.Context(), filepath.Join(t.TempDir(), "audit.log"), session.HistoryQuery{Before: cursor})
+		_, err := audit.ReadHistory(t.Context(), filepath.Join(t.TempDir(), "audit.log"),
+			session.HistoryQuery{Before: cursor})
 		if session.CodeOf(err) != session.CodeInvalid {
 			t.Errorf("%q: %v", cursor, err)
 		}
@@ -195,7 +196,7 @@ func BenchmarkHistory1GiB(b *testing.B) {
 			calls := 0
 			for range b.N {
 				for q := (session.HistoryQuery{User: user, Limit: 1}); ; {
-					h, err := audit.History(b.Context(), path, q)
+					h, err := audit.ReadHistory(b.Context(), path, q)
 					if err != nil {
 						b.Fatal(err)
 					}

@@ -39,8 +39,8 @@ type Line struct {
 	Origin    string `json:"origin,omitempty"`
 	Version   uint64 `json:"version,omitempty"`
 
-	PasswordChanged bool              `json:"password_changed,omitempty"`
-	Changes         map[string]change `json:"changes,omitempty"`
+	PasswordChanged bool                   `json:"password_changed,omitempty"`
+	Changes         map[string]fieldChange `json:"changes,omitempty"`
 
 	Actor          string `json:"actor,omitempty"`
 	ActorSessionID string `json:"actor_session_id,omitempty"`
@@ -53,8 +53,8 @@ type Line struct {
 	Node      string `json:"node,omitempty"`
 }
 
-// change is the old and new value of a field of a user or policy. From is absent if there was none.
-type change struct {
+// fieldChange is the old and new value of a field of a user or policy. From is absent if there was none.
+type fieldChange struct {
 	From any `json:"from,omitempty"`
 	To   any `json:"to"`
 }
@@ -63,7 +63,7 @@ type change struct {
 const gapEvent = "gap"
 
 // appendLines appends the lines of an item.
-func (t *Log) appendLines(out *bytes.Buffer, it item) {
+func (t *Log) appendLines(out *bytes.Buffer, it queueItem) {
 	encoder := json.NewEncoder(out) // writes exactly one line per value
 	encoder.SetEscapeHTML(false)
 	if g := it.gap; g != nil {
@@ -74,35 +74,36 @@ func (t *Log) appendLines(out *bytes.Buffer, it item) {
 		return
 	}
 	for i, e := range it.events[it.skip:] {
-		_ = encoder.Encode(lineOf(it, it.skip+i, e)) // strings and numbers always encode
+		_ = encoder.Encode(newLine(it, it.skip+i, e)) // strings and numbers always encode
 	}
 }
 
-func lineOf(it item, position int, e fsm.Event) Line {
+func newLine(it queueItem, position int, e fsm.Event) Line {
 	l := Line{
 		Time: formatTime(it.clockMS), Event: string(e.Kind), Index: it.index, Position: position,
-		User: e.User, SessionID: id(e.Session), Number: e.Number, Policy: e.Policy, ClientIP: address(e.Address),
+		User: e.User, SessionID: formatID(e.Session), Number: e.Number, Policy: e.Policy, ClientIP: formatAddress(e.Address),
 		UserAgent: e.UserAgent,
-		Label:     e.Label, ParentID: id(e.Parent),
+		Label:     e.Label, ParentID: formatID(e.Parent),
 		Method: e.Method, Reason: e.Reason, Field: e.Field, Permanent: e.Permanent, Count: e.Count, Users: e.Users,
 		Origin: e.Origin, Version: e.Version, PasswordChanged: e.PasswordChanged,
-		Actor: e.Actor.User, ActorSessionID: id(e.Actor.Session), ActorIP: address(e.Actor.Address), System: e.Actor.System,
+		Actor: e.Actor.User, ActorSessionID: formatID(e.Actor.Session), ActorIP: formatAddress(e.Actor.Address),
+		System: e.Actor.System,
 	}
 	if e.Cause != 0 {
 		l.Cause = e.Cause.String()
 	}
 	switch {
 	case e.UserAfter != nil:
-		l.Changes = changes(e.UserBefore, e.UserAfter)
+		l.Changes = diffRecords(e.UserBefore, e.UserAfter)
 		if before := e.UserBefore; before != nil && before.Name != e.User {
-			l.Changes["user"] = change{From: before.Name, To: e.User}
+			l.Changes["user"] = fieldChange{From: before.Name, To: e.User}
 		}
 	case e.PolicyAfter != nil:
-		l.Changes = changes(e.PolicyBefore, e.PolicyAfter)
+		l.Changes = diffRecords(e.PolicyBefore, e.PolicyAfter)
 	case e.LimitsAfter != nil:
-		l.Changes = changes(e.LimitsBefore, e.LimitsAfter)
+		l.Changes = diffRecords(e.LimitsBefore, e.LimitsAfter)
 	case e.ApplicationAfter != nil:
-		l.Changes = changes(e.ApplicationBefore, e.ApplicationAfter)
+		l.Changes = diffRecords(e.ApplicationBefore, e.ApplicationAfter)
 	}
 	return l
 }
@@ -111,37 +112,37 @@ func formatTime(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
 
-func id(id session.ID) string {
+func formatID(id session.ID) string {
 	if id == (session.ID{}) {
 		return ""
 	}
 	return id.String()
 }
 
-func address(a netip.Addr) string {
+func formatAddress(a netip.Addr) string {
 	if !a.IsValid() {
 		return ""
 	}
 	return a.String()
 }
 
-// changes compares two records by reflection, so that new fields of a user or policy appear in the audit log
+// diffRecords compares two records by reflection, so that new fields of a user or policy appear in the audit log
 // automatically.
-func changes[T any](before, after *T) map[string]change {
+func diffRecords[T any](before, after *T) map[string]fieldChange {
 	first := before == nil
 	if first {
 		before = new(T)
 	}
-	out := map[string]change{}
-	compare(out, reflect.ValueOf(before).Elem(), reflect.ValueOf(after).Elem(), first)
+	out := map[string]fieldChange{}
+	diffFields(out, reflect.ValueOf(before).Elem(), reflect.ValueOf(after).Elem(), first)
 	return out
 }
 
-// compare records the differing fields in out. Embedded structs are flattened.
-func compare(out map[string]change, a, b reflect.Value, first bool) {
+// diffFields records the differing fields in out. Embedded structs are flattened.
+func diffFields(out map[string]fieldChange, a, b reflect.Value, first bool) {
 	for i := range a.NumField() {
 		if a.Type().Field(i).Anonymous {
-			compare(out, a.Field(i), b.Field(i), first)
+			diffFields(out, a.Field(i), b.Field(i), first)
 			continue
 		}
 		name := a.Type().Field(i).Name
@@ -149,9 +150,9 @@ func compare(out map[string]change, a, b reflect.Value, first bool) {
 		switch {
 		case isDerivedField(name) || !first && reflect.DeepEqual(from, to):
 		case first:
-			out[apiFieldName(name, a.Field(i))] = change{To: to}
+			out[apiFieldName(name, a.Field(i))] = fieldChange{To: to}
 		default:
-			out[apiFieldName(name, a.Field(i))] = change{From: from, To: to}
+			out[apiFieldName(name, a.Field(i))] = fieldChange{From: from, To: to}
 		}
 	}
 }

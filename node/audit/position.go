@@ -16,7 +16,7 @@ type lineKey struct {
 	position int
 }
 
-func keyOf(l *Line) lineKey { return lineKey{l.Time, l.Index, l.Position} }
+func lineKeyOf(l *Line) lineKey { return lineKey{l.Time, l.Index, l.Position} }
 
 func (m lineKey) compare(other lineKey) int {
 	return cmp.Or(
@@ -45,14 +45,14 @@ func parseLineKey(cursor string) (m lineKey, err error) {
 	text, err := base64.RawURLEncoding.DecodeString(cursor)
 	parts := strings.Split(string(text), " ")
 	if err != nil || len(parts) != lineKeyParts || parts[0] == "" {
-		return m, session.ErrCursor()
+		return m, session.ErrInvalidCursor()
 	}
 	m.time = parts[0]
 	if m.index, err = strconv.ParseUint(parts[1], 10, 64); err == nil {
 		m.position, err = strconv.Atoi(parts[2])
 	}
 	if err != nil {
-		return lineKey{}, session.ErrCursor()
+		return lineKey{}, session.ErrInvalidCursor()
 	}
 	return m, nil
 }

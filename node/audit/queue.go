@@ -6,17 +6,17 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// item is a queued unit of output: the events of an entry, or a gap.
-type item struct {
+// queueItem is a queued unit of output: the events of an entry, or a gap.
+type queueItem struct {
 	index   uint64
 	clockMS int64
 	events  []fsm.Event
 	skip    int // the number of leading events already written
-	gap     *gap
+	gap     *indexGap
 }
 
-// gap is a range of entries whose lines are missing.
-type gap struct {
+// indexGap is a range of entries whose lines are missing.
+type indexGap struct {
 	from, to uint64
 	lines    uint64 // how many are missing; 0 = not known
 	reason   string
@@ -43,10 +43,10 @@ type queue struct {
 	metrics  *metrics
 
 	mu      sync.Mutex
-	items   []item
+	items   []queueItem
 	lines   int
-	openGap *item  // a growing gap that absorbs all later entries
-	seen    uint64 // the last entry, with or without lines
+	openGap *queueItem // a growing gap that absorbs all later entries
+	seen    uint64     // the last entry, with or without lines
 	wake    chan struct{}
 }
 
@@ -58,12 +58,12 @@ func newQueue(limit int, written logPosition, f *metrics) *queue {
 	return q
 }
 
-// entry adds an entry. Most have no events and cost only a lock.
-func (q *queue) entry(index uint64, clockMS int64, events []fsm.Event) {
+// addEntry adds an entry. Most have no events and cost only a lock.
+func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.seen = max(q.seen, index)
-	it := item{index: index, clockMS: clockMS, events: events}
+	it := queueItem{index: index, clockMS: clockMS, events: events}
 	switch w := q.written; {
 	case index < w.index || index == w.index && w.whole:
 		return
@@ -81,10 +81,10 @@ func (q *queue) entry(index uint64, clockMS int64, events []fsm.Event) {
 		q.metrics.lost.Add(uint64(lines))
 		return
 	case q.lines > 0 && q.lines+lines > q.maxLines:
-		q.openGap = &item{
+		q.openGap = &queueItem{
 			index:   index,
 			clockMS: clockMS,
-			gap:     &gap{from: index, to: index, lines: uint64(lines), reason: gapFull},
+			gap:     &indexGap{from: index, to: index, lines: uint64(lines), reason: gapFull},
 		}
 		q.metrics.lost.Add(uint64(lines))
 	default:
@@ -94,8 +94,8 @@ func (q *queue) entry(index uint64, clockMS int64, events []fsm.Event) {
 	q.wakeLocked()
 }
 
-// restored adds a gap if a snapshot skips entries that the queue has not seen.
-func (q *queue) restored(index uint64, clockMS int64) {
+// addRestoreGap adds a gap if a snapshot skips entries that the queue has not seen.
+func (q *queue) addRestoreGap(index uint64, clockMS int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if index <= q.seen {
@@ -107,7 +107,8 @@ func (q *queue) restored(index uint64, clockMS int64) {
 		q.openGap.gap.to, q.openGap.gap.lines, q.openGap.gap.reason, q.openGap.clockMS = index, 0, gapSnapshot, clockMS
 		return
 	}
-	q.items = append(q.items, item{index: index, clockMS: clockMS, gap: &gap{from: from, to: index, reason: gapSnapshot}})
+	q.items = append(q.items,
+		queueItem{index: index, clockMS: clockMS, gap: &indexGap{from: from, to: index, reason: gapSnapshot}})
 	q.lines++
 	q.wakeLocked()
 }
@@ -119,8 +120,8 @@ func (q *queue) wakeLocked() {
 	}
 }
 
-// take empties the queue. seen is the last entry that the items fully cover.
-func (q *queue) take() (items []item, seen uint64) {
+// takeAll empties the queue. seen is the last entry that the items fully cover.
+func (q *queue) takeAll() (items []queueItem, seen uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	items, q.items, q.lines = q.items, nil, 0
@@ -130,8 +131,8 @@ func (q *queue) take() (items []item, seen uint64) {
 	return items, q.seen
 }
 
-// waiting returns the number of queued lines.
-func (q *queue) waiting() int {
+// lineCount returns the number of queued lines.
+func (q *queue) lineCount() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.lines

@@ -32,23 +32,23 @@ type Query struct {
 	Limit   int        // keep only this many of the newest lines
 }
 
-// Match is a line that a query selects.
-type Match struct {
+// MatchedLine is a line that a query selects.
+type MatchedLine struct {
 	Line
 	Text json.RawMessage // as it was written
 	// UserChange is the change of a user that ended this session; nil if there is none in the audit log.
 	UserChange *Line
 }
 
-// Result is what a Reader has found.
-type Result struct {
-	Lines     []Match // in chronological order, without duplicates
-	Truncated bool    // there are older lines beyond Query.Limit
-	Oldest    string  // the time of the oldest line read; "" if there is none or older files were skipped
+// QueryResult is what a Reader has found.
+type QueryResult struct {
+	Lines     []MatchedLine // in chronological order, without duplicates
+	Truncated bool          // there are older lines beyond Query.Limit
+	Oldest    string        // the time of the oldest line read; "" if there is none or older files were skipped
 }
 
-// Files returns an audit file and its rotated files, as logrotate names them, oldest first.
-func Files(path string) ([]string, error) {
+// ListLogFiles returns an audit file and its rotated files, as logrotate names them, oldest first.
+func ListLogFiles(path string) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Dir(path))
 	if err != nil {
 		return nil, err
@@ -86,8 +86,8 @@ const clockSlack = time.Hour
 // Reader searches the audit files of one or several nodes.
 type Reader struct {
 	query          Query
-	matches        []Match
-	result         Result
+	matches        []MatchedLine
+	result         QueryResult
 	skipped        bool             // a file was skipped as too old
 	before         lineKey          // only earlier lines count
 	oldest         lineKey          // the oldest line read
@@ -97,8 +97,8 @@ type Reader struct {
 // NewReader returns a reader for one query.
 func NewReader(q Query) *Reader { return &Reader{query: q, lastUserChange: map[string]*Line{}} }
 
-// File reads a file, which may be compressed by gzip or bzip2.
-func (r *Reader) File(ctx context.Context, path string) error {
+// ReadFile reads a file, which may be compressed by gzip or bzip2.
+func (r *Reader) ReadFile(ctx context.Context, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -151,35 +151,35 @@ func (r *Reader) Read(ctx context.Context, text io.Reader) error {
 		if json.Unmarshal(lines.Bytes(), &l) != nil || l.Event == "" || l.Time == "" {
 			continue
 		}
-		if keyOf(&l).before(r.oldest) {
-			r.oldest = keyOf(&l)
+		if lineKeyOf(&l).before(r.oldest) {
+			r.oldest = lineKeyOf(&l)
 		}
-		r.line(l, lines.Bytes())
+		r.addIfMatch(l, lines.Bytes())
 	}
 	return lines.Err()
 }
 
-func (r *Reader) line(l Line, text []byte) {
+func (r *Reader) addIfMatch(l Line, text []byte) {
 	if endsSessions(l) {
 		r.lastUserChange[l.User] = &l
 	}
-	if !keyOf(&l).before(r.before) || !r.query.selects(l) {
+	if !lineKeyOf(&l).before(r.before) || !r.query.matches(l) {
 		return
 	}
-	f := Match{Line: l, Text: bytes.Clone(text)}
+	f := MatchedLine{Line: l, Text: bytes.Clone(text)}
 	if userChange := r.lastUserChange[l.User]; l.Cause == fsm.CauseUser.String() && userChange != nil &&
 		userChange.Time <= l.Time {
 		f.UserChange = userChange
 	}
 	r.matches = append(r.matches, f)
 	if r.query.Limit > 0 && len(r.matches) > 2*r.query.Limit+1000 {
-		r.finish()
+		r.sortAndLimit()
 	}
 }
 
 // Result returns the matches in everything read so far.
-func (r *Reader) Result() Result {
-	r.finish()
+func (r *Reader) Result() QueryResult {
+	r.sortAndLimit()
 	r.result.Lines, r.result.Oldest = r.matches, r.oldest.time
 	if r.skipped {
 		r.result.Oldest = ""
@@ -187,18 +187,18 @@ func (r *Reader) Result() Result {
 	return r.result
 }
 
-// finish sorts the matches, removes duplicates from several files and applies the limit.
-func (r *Reader) finish() {
-	slices.SortStableFunc(r.matches, func(a, b Match) int {
-		return keyOf(&a.Line).compare(keyOf(&b.Line))
+// sortAndLimit sorts the matches, removes duplicates from several files and applies the limit.
+func (r *Reader) sortAndLimit() {
+	slices.SortStableFunc(r.matches, func(a, b MatchedLine) int {
+		return lineKeyOf(&a.Line).compare(lineKeyOf(&b.Line))
 	})
-	r.matches = slices.CompactFunc(r.matches, func(a, b Match) bool { return bytes.Equal(a.Text, b.Text) })
+	r.matches = slices.CompactFunc(r.matches, func(a, b MatchedLine) bool { return bytes.Equal(a.Text, b.Text) })
 	if over := len(r.matches) - r.query.Limit; r.query.Limit > 0 && over > 0 {
 		r.matches, r.result.Truncated = slices.Delete(r.matches, 0, over), true
 	}
 }
 
-func (q Query) selects(l Line) bool {
+func (q Query) matches(l Line) bool {
 	if at := l.Time; !q.From.IsZero() && at < formatTime(q.From.UnixMilli()) ||
 		!q.Until.IsZero() && at >= formatTime(q.Until.UnixMilli()) {
 		return false

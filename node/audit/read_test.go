@@ -17,15 +17,15 @@ import (
 )
 
 // queryAll runs a query over all audit files in dir.
-func queryAll(t *testing.T, dir string, q audit.Query) audit.Result {
+func queryAll(t *testing.T, dir string, q audit.Query) audit.QueryResult {
 	t.Helper()
-	files, err := audit.Files(filepath.Join(dir, "audit.log"))
+	files, err := audit.ListLogFiles(filepath.Join(dir, "audit.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := audit.NewReader(q)
 	for _, name := range files {
-		if err := r.File(t.Context(), name); err != nil {
+		if err := r.ReadFile(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -33,7 +33,7 @@ func queryAll(t *testing.T, dir string, q audit.Query) audit.Result {
 }
 
 // descriptions returns the descriptions of the lines in a result.
-func descriptions(a audit.Result) string {
+func descriptions(a audit.QueryResult) string {
 	var all []string
 	for _, l := range a.Lines {
 		all = append(all, l.Description())
@@ -76,7 +76,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 	}
 	phone, laptop, root := session.ID{1}, session.ID{2}, fsm.Actor{User: "root"}
 	home := netip.MustParseAddr("192.0.2.7")
-	auditLog.Entry(1, start, []fsm.Event{
+	auditLog.RecordEntry(1, start, []fsm.Event{
 		{Kind: fsm.EventLogin, User: "ada", Session: phone, Method: "trusted", Address: home, Actor: fsm.Actor{User: "shop"}},
 		{Kind: fsm.EventLogin, User: "bob", Session: session.ID{3}, Method: "password"},
 		{Kind: fsm.EventLogin, User: "ada", Session: laptop, Method: "password"},
@@ -86,7 +86,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 	}
 	rotate("audit.log.2")
 	compress(t, filepath.Join(dir, "audit.log.2"))
-	auditLog.Entry(2, start+60_000, []fsm.Event{
+	auditLog.RecordEntry(2, start+60_000, []fsm.Event{
 		{Kind: fsm.EventSessionEnded, User: "ada", Session: phone, Cause: fsm.CauseIdle, Address: home},
 		{Kind: fsm.EventUserChanged, User: "ada", PasswordChanged: true, Actor: root},
 	})
@@ -94,7 +94,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	rotate("audit.log-20260301")
-	auditLog.Entry(
+	auditLog.RecordEntry(
 		3,
 		start+120_000,
 		[]fsm.Event{{Kind: fsm.EventSessionEnded, User: "ada", Session: laptop, Cause: fsm.CauseUser}},
@@ -147,8 +147,8 @@ func TestReader_DeduplicatesAcrossNodes(t *testing.T) {
 func TestDescription_CoversEveryCause(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
-	for _, c := range fsm.Causes() {
-		l := audit.Match{Line: audit.Line{Event: string(fsm.EventSessionEnded), Cause: c.String()}}
+	for _, c := range fsm.EndCauses() {
+		l := audit.MatchedLine{Line: audit.Line{Event: string(fsm.EventSessionEnded), Cause: c.String()}}
 		text := l.Description()
 		if !strings.HasPrefix(text, "logged out") || strings.HasSuffix(text, ": "+c.String()) || seen[text] {
 			t.Errorf("the cause %s is described as %q", c, text)
@@ -165,13 +165,13 @@ func TestRotate_DropsOldestLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		auditLog := open(t, c)
 		for index := range uint64(200) {
-			auditLog.Entry(index+1, start+int64(index), events(index+1, 5))
+			auditLog.RecordEntry(index+1, start+int64(index), events(index+1, 5))
 			time.Sleep(time.Second) // fake clock; each sync checks the size
 		}
 		closeLog(t, auditLog)
 	})
 	dir := filepath.Dir(c.File)
-	files, err := audit.Files(c.File)
+	files, err := audit.ListLogFiles(c.File)
 	if err != nil || len(files) != 8 {
 		t.Fatalf("got the files %v, %v; want 8", files, err)
 	}

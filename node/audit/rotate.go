@@ -17,7 +17,7 @@ func (t *Log) rotate() {
 	if t.config.MaxBytes <= 0 || t.config.File == Stdout || t.checkpoint.Offset < t.config.MaxBytes/(olderFiles+1) {
 		return
 	}
-	if err := errors.Join(shift(t.config.File), t.sink.reopen(), t.flush()); err != nil {
+	if err := errors.Join(shiftRotatedFiles(t.config.File), t.sink.reopen(), t.flush()); err != nil {
 		t.config.Logger.Error(
 			"the audit log exceeds audit.max_mib because its file cannot be rotated; retrying",
 			slog.String("file", t.config.File),
@@ -26,8 +26,8 @@ func (t *Log) rotate() {
 	}
 }
 
-// shift renames path to path.1, path.1 to path.2 and so on. The last one is replaced.
-func shift(path string) error {
+// shiftRotatedFiles renames path to path.1, path.1 to path.2 and so on. The last one is replaced.
+func shiftRotatedFiles(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil // already renamed, but opening the new file failed
 	}

@@ -25,38 +25,38 @@ type sink interface {
 func openSink(c Config, m *checkpoint) (sink, error) {
 	if c.File == Stdout {
 		m.File, m.Offset = "", 0
-		return stream{c.stdout()}, nil
+		return stdoutSink{c.stdout()}, nil
 	}
 	path, err := filepath.Abs(c.File)
 	if err != nil {
 		return nil, fmt.Errorf("open the audit file: %w", err)
 	}
-	s := &file{path: path}
+	s := &fileSink{path: path}
 	if err := s.open(); err != nil {
 		return nil, err
 	}
-	if err := s.recover(m); err != nil {
+	if err := s.recoverCheckpoint(m); err != nil {
 		s.close()
 		return nil, fmt.Errorf("read the end of the audit file: %w", err)
 	}
 	return s, nil
 }
 
-// stream is standard output, which cannot be synced or read back.
-type stream struct{ io.Writer }
+// stdoutSink is standard output, which cannot be synced or read back.
+type stdoutSink struct{ io.Writer }
 
-func (stream) flush(*checkpoint) error    { return nil }
-func (stream) checkpointEveryWrite() bool { return true }
-func (stream) reopen() error              { return nil }
-func (stream) close()                     {}
+func (stdoutSink) flush(*checkpoint) error    { return nil }
+func (stdoutSink) checkpointEveryWrite() bool { return true }
+func (stdoutSink) reopen() error              { return nil }
+func (stdoutSink) close()                     {}
 
-// file is an append-only sink, so that other programs can tail or rename it.
-type file struct {
+// fileSink is an append-only sink, so that other programs can tail or rename it.
+type fileSink struct {
 	path string
 	f    *os.File
 }
 
-func (s *file) open() error {
+func (s *fileSink) open() error {
 	f, err := os.OpenFile(s.path, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
 		return fmt.Errorf("open the audit file: %w", err)
@@ -75,10 +75,10 @@ func (s *file) open() error {
 	return nil
 }
 
-func (s *file) Write(p []byte) (int, error) { return s.f.Write(p) }
-func (s *file) checkpointEveryWrite() bool  { return false }
+func (s *fileSink) Write(p []byte) (int, error) { return s.f.Write(p) }
+func (s *fileSink) checkpointEveryWrite() bool  { return false }
 
-func (s *file) flush(m *checkpoint) error {
+func (s *fileSink) flush(m *checkpoint) error {
 	if err := s.f.Sync(); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (s *file) flush(m *checkpoint) error {
 }
 
 // reopen closes the old file only after the new one is open.
-func (s *file) reopen() error {
+func (s *fileSink) reopen() error {
 	old := s.f
 	if err := s.open(); err != nil {
 		return err
@@ -100,12 +100,12 @@ func (s *file) reopen() error {
 	return nil
 }
 
-func (s *file) close() { s.f.Close() }
+func (s *fileSink) close() { s.f.Close() }
 
-// recover advances m over the lines that a killed process wrote after the checkpoint. It reads only past the
+// recoverCheckpoint advances m over the lines that a killed process wrote after the checkpoint. It reads only past the
 // checkpointed offset of the same file, and stops at the first corrupt line. A truncated last line is kept and
 // terminated with a line feed.
-func (s *file) recover(m *checkpoint) error {
+func (s *fileSink) recoverCheckpoint(m *checkpoint) error {
 	size, err := s.f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
@@ -130,7 +130,7 @@ func (s *file) recover(m *checkpoint) error {
 const maxLineBytes = 1 << 20
 
 // scanTail advances m over the valid, consecutive lines after its offset. The last one may lack its line feed.
-func (s *file) scanTail(m *checkpoint) error {
+func (s *fileSink) scanTail(m *checkpoint) error {
 	lines := bufio.NewReaderSize(io.NewSectionReader(s.f, m.Offset, 1<<62), maxLineBytes)
 	for {
 		text, err := lines.ReadSlice('\n')
@@ -140,7 +140,7 @@ func (s *file) scanTail(m *checkpoint) error {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		next, ok := positionOf(text)
+		next, ok := parseLinePosition(text)
 		if !ok || !next.after(m.position()) {
 			return nil
 		}
@@ -148,8 +148,8 @@ func (s *file) scanTail(m *checkpoint) error {
 	}
 }
 
-// positionOf returns the position of a line.
-func positionOf(text []byte) (logPosition, bool) {
+// parseLinePosition returns the position of a line.
+func parseLinePosition(text []byte) (logPosition, bool) {
 	var l Line
 	if err := json.Unmarshal(text, &l); err != nil || l.Index == 0 || l.Event == "" {
 		return logPosition{}, false

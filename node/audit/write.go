@@ -28,12 +28,12 @@ func (t *Log) Metrics() Metrics {
 		Written: t.metrics.written.Load(),
 		Lost:    t.metrics.lost.Load(),
 		Failed:  t.metrics.failed.Load(),
-		Waiting: t.queue.waiting(),
+		Waiting: t.queue.lineCount(),
 	}
 }
 
-// request is a command for the writer goroutine.
-type request struct {
+// writerRequest is a command for the writer goroutine.
+type writerRequest struct {
 	kind  int
 	index uint64
 	done  chan error // capacity 1
@@ -47,7 +47,7 @@ const (
 
 var errClosed = errors.New("the audit log is closed")
 
-func (t *Log) call(ctx context.Context, r request) error {
+func (t *Log) sendRequest(ctx context.Context, r writerRequest) error {
 	r.done = make(chan error, 1)
 	select {
 	case t.requests <- r:
@@ -76,20 +76,20 @@ func (t *Log) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.queue.wake:
-			t.drain(ctx)
+			t.drainQueue(ctx)
 		case <-flushes.C:
 			if t.dirty && t.retry(ctx, t.flush) {
 				t.rotate()
 			}
 		case r := <-t.requests:
-			t.drain(ctx)
-			r.done <- t.handle(ctx, r)
+			t.drainQueue(ctx)
+			r.done <- t.handleRequest(ctx, r)
 		}
 	}
 }
 
-// handle executes a request.
-func (t *Log) handle(ctx context.Context, r request) error {
+// handleRequest executes a request.
+func (t *Log) handleRequest(ctx context.Context, r writerRequest) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -114,23 +114,23 @@ func (t *Log) flush() error {
 		return err
 	}
 	if t.unsyncedIndex != 0 {
-		if err := t.writeDiskGap(); err != nil {
+		if err := t.writeSyncFailureGap(); err != nil {
 			return err
 		}
 	}
-	if err := t.checkpoint.store(t.config.CheckpointFile, true); err != nil {
+	if err := t.checkpoint.save(t.config.CheckpointFile, true); err != nil {
 		return err
 	}
 	t.stored, t.dirty = t.checkpoint.Index, false
 	return nil
 }
 
-// writeDiskGap writes a gap line for the lines written before a failed sync. The kernel may have dropped them and still
-// report success for the next sync.
-func (t *Log) writeDiskGap() error {
+// writeSyncFailureGap writes a gap line for the lines written before a failed sync. The kernel may have dropped them
+// and still report success for the next sync.
+func (t *Log) writeSyncFailureGap() error {
 	if t.gapLine.Len() == 0 {
 		t.appendLines(&t.gapLine,
-			item{clockMS: t.clockMS, gap: &gap{from: t.stored + 1, to: t.unsyncedIndex, reason: gapDisk}})
+			queueItem{clockMS: t.clockMS, gap: &indexGap{from: t.stored + 1, to: t.unsyncedIndex, reason: gapDisk}})
 	}
 	if err := t.write(&t.gapLine); err != nil {
 		return err
@@ -142,9 +142,9 @@ func (t *Log) writeDiskGap() error {
 	return nil
 }
 
-// drain writes all queued items.
-func (t *Log) drain(ctx context.Context) {
-	items, seen := t.queue.take()
+// drainQueue writes all queued items.
+func (t *Log) drainQueue(ctx context.Context) {
+	items, seen := t.queue.takeAll()
 	var text bytes.Buffer
 	lines := uint64(0)
 	for i, it := range items {
@@ -164,7 +164,7 @@ func (t *Log) drain(ctx context.Context) {
 	}
 	t.checkpoint.Index = max(t.checkpoint.Index, seen)
 	if len(items) > 0 && t.sink.checkpointEveryWrite() {
-		t.retry(ctx, func() error { return t.checkpoint.store(t.config.CheckpointFile, false) })
+		t.retry(ctx, func() error { return t.checkpoint.save(t.config.CheckpointFile, false) })
 	}
 }
 

@@ -34,7 +34,7 @@ func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, e
 		return nil, err
 	}
 	if m.fsm.Phase() == fsm.PhaseRestoring {
-		return nil, m.core.CheckOpen()
+		return nil, m.core.CheckClusterOpen()
 	}
 	select {
 	case m.backups <- struct{}{}:
@@ -49,7 +49,7 @@ func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, e
 		b.releaseSlot()
 		return nil, err
 	}
-	if err := m.log.AtBarrier(ctx, func() {
+	if err := m.log.RunAtBarrier(ctx, func() {
 		start := m.config.Monotonic()
 		b.state = m.fsm.Snapshot()
 		m.config.Pause.Observe((m.config.Monotonic() - start).Seconds())
@@ -68,7 +68,9 @@ type backupSnapshot struct {
 	releaseSlot func()
 }
 
-func (b *backupSnapshot) Save(w io.Writer) error { return backup.Write(w, b.cluster, b.state, b.keys) }
+func (b *backupSnapshot) WriteBackup(w io.Writer) error {
+	return backup.Write(w, b.cluster, b.state, b.keys)
+}
 
 func (b *backupSnapshot) Release() {
 	b.state.Release()
@@ -90,66 +92,66 @@ func (m *Manager) ownerAfterRestore(node string) string {
 // each step, not to the whole restore.
 func (m *Manager) Restore(
 	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
-) (session.Restored, error) {
+) (session.RestoreResult, error) {
 	requestCtx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
 	if _, err := m.requireOperator(requestCtx, c); err != nil {
-		return session.Restored{}, err
+		return session.RestoreResult{}, err
 	}
-	history := m.fsm.History()
+	history := m.fsm.HistoryNumber()
 	if o.Sessions != session.KeepSessions && o.Sessions != session.DropSessions {
-		return session.Restored{}, session.Invalid("sessions",
+		return session.RestoreResult{}, session.Invalid("sessions",
 			"must be %q or %q: a backup can contain sessions that have since been revoked", session.KeepSessions,
 			session.DropSessions)
 	}
 	if !slices.Contains([]session.MigrationMode{"", session.MigrationCheck, session.MigrationRestore}, o.Migration) {
-		return session.Restored{}, session.Invalid(
+		return session.RestoreResult{}, session.Invalid(
 			"migration", "must be %q, %q or absent", session.MigrationCheck, session.MigrationRestore,
 		)
 	}
 	read, err := backup.NewReader(file)
 	if err != nil {
-		return session.Restored{}, session.Invalid("body", "%v", err)
+		return session.RestoreResult{}, session.Invalid("body", "%v", err)
 	}
 	from := fsm.New(fsm.Options{})
 	if err := read.Restore(from, m.config.Keys); err != nil {
-		return session.Restored{}, session.Invalid("body", "%v", err)
+		return session.RestoreResult{}, session.Invalid("body", "%v", err)
 	}
 	if from.Phase() == fsm.PhaseRestoring {
-		return session.Restored{}, session.Invalid("body",
+		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken during an unfinished migration or restore and is incomplete")
 	}
 	if o.Migration == session.MigrationRestore && from.Phase() == fsm.PhaseOpen {
-		return session.Restored{}, session.Invalid("body",
+		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken before its cluster was closed for the migration")
 	}
-	m.awaitTime(ctx, from.ClockMS())
+	m.awaitLogTime(ctx, from.ClockMS())
 	if now := m.log.NowMS(); now != 0 && from.ClockMS() > now {
-		return session.Restored{}, session.Invalid("body",
+		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken at %s, which is in the future by this cluster's clock",
 			time.UnixMilli(from.ClockMS()).UTC().Format(time.RFC3339))
 	}
-	r := &restore{
+	r := &restorer{
 		manager: m, migration: o.Migration, history: history,
 		origin: fsm.RestoreOrigin + rand.Text(), // unique, so that no other restore continues this one
 	}
 	restart := true
 	if o.Migration != "" {
 		r.origin = migrationOrigin(read.Info.Cluster, from.MigrationStatus())
-		restart = o.Replace || sameMigration(m.fsm.MigrationStatus(), r.origin)
+		restart = o.Replace || isSameMigration(m.fsm.MigrationStatus(), r.origin)
 	}
-	r.content = backup.NewContent(from, backup.Options{
+	r.content = backup.NewImporter(from, backup.Options{
 		Origin: r.origin, Restart: restart, DropSessions: o.Sessions == session.DropSessions, Extend: o.Extend,
 		Owner: m.ownerAfterRestore,
 	})
-	r.seals = r.content.Seals()
+	r.seals = r.content.SealKeys()
 	if err := r.run(ctx); err != nil {
-		return session.Restored{}, err
+		return session.RestoreResult{}, err
 	}
-	restored := session.Restored{
+	restored := session.RestoreResult{
 		Time: read.Info.Time, Users: r.content.Accounts, Sessions: r.content.Sessions, TimedOut: r.content.TimedOut,
 		Regained: r.regained[:min(len(r.regained), session.MaxRegained)], RegainedTotal: len(r.regained),
-		Meta: m.core.WriteMeta(m.log.Applied()),
+		Meta: m.core.WriteMeta(m.log.AppliedIndex()),
 	}
 	if o.Migration == session.MigrationRestore {
 		restored.Origin, restored.RestoreNumber = r.origin, history+1
@@ -157,8 +159,8 @@ func (m *Manager) Restore(
 	return restored, nil
 }
 
-// awaitTime waits up to maxClockLead for the log's time to reach timeMS.
-func (m *Manager) awaitTime(ctx context.Context, timeMS int64) {
+// awaitLogTime waits up to maxClockLead for the log's time to reach timeMS.
+func (m *Manager) awaitLogTime(ctx context.Context, timeMS int64) {
 	ctx, cancel := context.WithTimeout(ctx, maxClockLead)
 	defer cancel()
 	for now := m.log.NowMS(); now != 0 && now < timeMS && timeMS-now <= maxClockLead.Milliseconds(); now = m.log.NowMS() {

@@ -26,7 +26,7 @@ type Config struct {
 	// Authorize admits the operator, also during a migration, and admins. It returns the caller as the log records it.
 	Authorize func(context.Context, session.Call) (*fsmpb.Caller, error)
 	Members   func() []session.Member
-	Sealing   *sealing.Ring
+	Sealing   *sealing.Keyring
 
 	Pause     prometheus.Observer  // receives the seconds for which a backup blocked writes
 	Monotonic func() time.Duration // time since a fixed moment

@@ -22,7 +22,7 @@ func (m *Manager) requireOperator(ctx context.Context, c session.Call) (core.Rea
 		}
 		return core.ReadPoint{}, session.ErrOperatorOnly()
 	}
-	point, err := m.core.ReadDuringMigration(ctx, session.Call{})
+	point, err := m.core.AwaitMigrationRead(ctx, session.Call{})
 	return point, session.AsError("read", err)
 }
 
@@ -35,15 +35,15 @@ func (m *Manager) MigrationStatus(ctx context.Context, c session.Call) (session.
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	return m.status(m.core.WriteMeta(point.Index)), nil
+	return m.localMigrationStatus(m.core.WriteMeta(point.Index)), nil
 }
 
-func (m *Manager) status(meta session.Meta) session.MigrationStatus {
+func (m *Manager) localMigrationStatus(meta session.Meta) session.MigrationStatus {
 	state := m.fsm.MigrationStatus()
 	out := session.MigrationStatus{
 		Origin: state.Origin, Target: state.Target, Users: state.Accounts, Sessions: state.Sessions, Meta: meta,
 	}
-	out.Phase, out.At = PhaseOf(state)
+	out.Phase, out.At = MigrationPhaseOf(state)
 	switch state.Phase {
 	case fsm.PhaseRestoring:
 		out.Number = state.RestoreNumber
@@ -53,8 +53,8 @@ func (m *Manager) status(meta session.Meta) session.MigrationStatus {
 	return out
 }
 
-// PhaseOf returns the migration phase and when it began. since is zero while the cluster is open.
-func PhaseOf(m fsm.MigrationStatus) (phase session.MigrationPhase, since time.Time) {
+// MigrationPhaseOf returns the migration phase and when it began. since is zero while the cluster is open.
+func MigrationPhaseOf(m fsm.MigrationStatus) (phase session.MigrationPhase, since time.Time) {
 	if m.Phase != fsm.PhaseOpen {
 		since = time.UnixMilli(m.AtMS).UTC()
 	}
@@ -78,15 +78,15 @@ func (m *Manager) Migrate(
 	case session.MigrationReopen:
 		closing := cmp.Or(s.Number, m.fsm.MigrationStatus().CloseNumber) // a delayed reopen must not undo a later close
 		open := &fsmpb.OpenCluster{CloseId: closing, Force: s.Force}
-		return m.submitStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
+		return m.submitMigrationStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
 	case session.MigrationLeave:
 		leave := &fsmpb.LeaveCluster{CloseId: s.Number, Target: s.Target}
-		return m.submitStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: leave}})
+		return m.submitMigrationStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_LeaveCluster{LeaveCluster: leave}})
 	case session.MigrationFinish:
 		finish := &fsmpb.FinishImport{
 			Origin: s.Origin, ImportId: s.Number, Users: uint64(max(0, s.Users)), Sessions: uint64(max(0, s.Sessions)),
 		}
-		return m.submitStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: finish}})
+		return m.submitMigrationStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: finish}})
 	}
 	return session.MigrationStatus{}, session.Invalid("step", "must be %q, %q, %q or %q",
 		session.MigrationClose, session.MigrationReopen, session.MigrationLeave, session.MigrationFinish)
@@ -99,18 +99,18 @@ func (m *Manager) closeCluster(ctx context.Context) (session.MigrationStatus, er
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	closed := m.status(m.core.WriteMeta(index))
+	closed := m.localMigrationStatus(m.core.WriteMeta(index))
 	closed.Number = result.GetCloseId()
 	return closed, nil
 }
 
-// submitStep submits a step and returns the resulting status.
-func (m *Manager) submitStep(ctx context.Context, c *fsmpb.Command) (session.MigrationStatus, error) {
+// submitMigrationStep submits a step and returns the resulting status.
+func (m *Manager) submitMigrationStep(ctx context.Context, c *fsmpb.Command) (session.MigrationStatus, error) {
 	_, index, err := m.submitAndApply(ctx, c)
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	return m.status(m.core.WriteMeta(index)), nil
+	return m.localMigrationStatus(m.core.WriteMeta(index)), nil
 }
 
 // submitAndApply submits a command and waits until this node has applied it, so that local state explains a rejection.
@@ -168,9 +168,9 @@ func migrationOrigin(cluster string, m fsm.MigrationStatus) string {
 	return cluster + originSeparator + time.UnixMilli(m.AtMS).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
 
-// sameMigration reports whether the unfinished restore is an earlier attempt to migrate the same cluster. That cluster
-// may have been reopened and closed again since.
-func sameMigration(m fsm.MigrationStatus, origin string) bool {
+// isSameMigration reports whether the unfinished restore is an earlier attempt to migrate the same cluster. That
+// cluster may have been reopened and closed again since.
+func isSameMigration(m fsm.MigrationStatus, origin string) bool {
 	cluster, _, _ := strings.Cut(origin, originSeparator)
 	return m.Phase == fsm.PhaseRestoring && strings.HasPrefix(m.Origin, cluster+originSeparator)
 }

@@ -20,16 +20,16 @@ const (
 	restorePrefetch = 2
 )
 
-// restore loads a backup into the cluster:
+// restorer loads a backup into the cluster:
 //
 //  1. It enters the restoring phase. The state machine drops its state and the cluster rejects requests.
 //  2. It sends policies, users and sessions through the log, in entries of bounded size.
 //  3. It leaves the phase, and the cluster serves again under a new history. A migration does this in a separate step.
 //
 // If a restore fails between 1 and 3, the cluster keeps rejecting requests. The next restore starts over.
-type restore struct {
+type restorer struct {
 	manager   *Manager
-	content   *backup.Content
+	content   *backup.Importer
 	seals     []fsm.SealKey
 	migration session.MigrationMode
 	origin    string
@@ -40,7 +40,7 @@ type restore struct {
 	regained []session.RegainedAccess // set by run
 }
 
-func (r *restore) run(ctx context.Context) error {
+func (r *restorer) run(ctx context.Context) error {
 	if r.migration == "" {
 		r.regained = r.content.RegainedAccess(r.manager.fsm)
 	}
@@ -66,7 +66,7 @@ func (r *restore) run(ctx context.Context) error {
 }
 
 // abortedError describes the state that a failed restore leaves behind.
-func (r *restore) abortedError(err error) error {
+func (r *restorer) abortedError(err error) error {
 	if session.CodeOf(err) == session.CodeConflict && !r.inProgress() {
 		return session.Errorf(session.CodeConflict, "restore aborted: another migration or restore has begun since, the "+
 			"cluster was reopened, or the backend lost restored data")
@@ -82,16 +82,16 @@ func (r *restore) abortedError(err error) error {
 
 // begin checks that all nodes can open the backup's sealed values, then enters the restoring phase and returns its
 // state.
-func (r *restore) begin(ctx context.Context) (fsm.MigrationStatus, error) {
+func (r *restorer) begin(ctx context.Context) (fsm.MigrationStatus, error) {
 	m := r.manager
 	err := r.retry(ctx, func(ctx context.Context) error {
-		if err := m.config.Sealing.CheckAllNodes(ctx, r.seals); err != nil {
+		if err := m.config.Sealing.CheckKeysOnNodes(ctx, r.seals); err != nil {
 			return err
 		}
-		if _, err := m.core.ReadDuringMigration(ctx, session.Call{}); err != nil {
+		if _, err := m.core.AwaitMigrationRead(ctx, session.Call{}); err != nil {
 			return err
 		}
-		begin := r.content.Begin(r.history)
+		begin := r.content.BeginCommand(r.history)
 		switch {
 		case r.migration == session.MigrationCheck:
 			return m.fsm.CheckImport(begin.GetBeginImport())
@@ -107,14 +107,14 @@ func (r *restore) begin(ctx context.Context) (fsm.MigrationStatus, error) {
 }
 
 // inProgress reports whether the cluster is in the restoring phase of this restore.
-func (r *restore) inProgress() bool {
+func (r *restorer) inProgress() bool {
 	now := r.manager.fsm.MigrationStatus()
 	return now.Phase == fsm.PhaseRestoring && now.Origin == r.origin && now.RestoreNumber == r.history+1
 }
 
 // sendRecords submits the commands one at a time, because sessions must arrive in order, and prepares the next ones
 // meanwhile. Records that already exist are skipped.
-func (r *restore) sendRecords(ctx context.Context, into fsm.MigrationStatus) error {
+func (r *restorer) sendRecords(ctx context.Context, into fsm.MigrationStatus) error {
 	producerCtx, stop := context.WithCancel(ctx)
 	commands, produced := make(chan *fsmpb.Command, restorePrefetch), make(chan error, 1)
 	go func() {
@@ -134,7 +134,7 @@ func (r *restore) sendRecords(ctx context.Context, into fsm.MigrationStatus) err
 		if err != nil {
 			continue
 		}
-		if err = r.step(ctx, c); err != nil {
+		if err = r.submitStep(ctx, c); err != nil {
 			stop()
 		}
 	}
@@ -143,21 +143,21 @@ func (r *restore) sendRecords(ctx context.Context, into fsm.MigrationStatus) err
 }
 
 // finish waits until every member can open the sealed values, then reopens the cluster.
-func (r *restore) finish(ctx context.Context) error {
+func (r *restorer) finish(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	if err := r.manager.awaitSealKeys(waiting); err != nil || r.migration != "" {
 		// a migration's finish step does the rest
 		return err
 	}
-	err := r.step(ctx, r.content.Finish())
+	err := r.submitStep(ctx, r.content.FinishCommand())
 	if session.CodeOf(err) == session.CodeExists {
 		return nil // an earlier attempt succeeded but its response was lost
 	}
 	return err
 }
 
-func (r *restore) step(ctx context.Context, c *fsmpb.Command) error {
+func (r *restorer) submitStep(ctx context.Context, c *fsmpb.Command) error {
 	return r.retry(ctx, func(ctx context.Context) error {
 		_, _, err := r.manager.submitAndApply(ctx, c)
 		return err
@@ -165,7 +165,7 @@ func (r *restore) step(ctx context.Context, c *fsmpb.Command) error {
 }
 
 // retry repeats try after transient errors, for up to restoreTimeout.
-func (r *restore) retry(ctx context.Context, try func(context.Context) error) error {
+func (r *restorer) retry(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	for {

@@ -5,8 +5,8 @@ import "github.com/hydrastore/hydrastore/fsm/fsmpb"
 // Batch is a group of commands that share a log entry and an outcome.
 type Batch struct{ commands Commands }
 
-// Wanted reports whether any caller is still waiting for an unsent command.
-func (b *Batch) Wanted() bool {
+// HasWaiters reports whether any caller is still waiting for an unsent command.
+func (b *Batch) HasWaiters() bool {
 	for _, p := range b.commands {
 		if p.stage.Load() == stageQueued {
 			return true
@@ -15,8 +15,8 @@ func (b *Batch) Wanted() bool {
 	return false
 }
 
-// Queued returns the commands whose callers are still waiting. They can be withdrawn until Begin is called.
-func (b *Batch) Queued() Commands {
+// QueuedCommands returns the commands whose callers are still waiting. They can be withdrawn until Begin is called.
+func (b *Batch) QueuedCommands() Commands {
 	queued := make(Commands, 0, len(b.commands))
 	for _, p := range b.commands {
 		if p.stage.Load() == stageQueued {
@@ -26,8 +26,8 @@ func (b *Batch) Queued() Commands {
 	return queued
 }
 
-// Begin marks the commands as possibly in the log and returns them. Withdrawn commands are dropped.
-func (b *Batch) Begin() Commands {
+// MarkSent marks the commands as possibly in the log and returns them. Withdrawn commands are dropped.
+func (b *Batch) MarkSent() Commands {
 	live := make(Commands, 0, len(b.commands))
 	for _, p := range b.commands {
 		if p.stage.CompareAndSwap(stageQueued, stageSent) {
@@ -38,9 +38,9 @@ func (b *Batch) Begin() Commands {
 	return live
 }
 
-// Retract requeues the commands after an attempt that had no effect. Abandoned commands, whose callers already got an
+// Requeue requeues the commands after an attempt that had no effect. Abandoned commands, whose callers already got an
 // unknown outcome, are not retried.
-func (b *Batch) Retract() {
+func (b *Batch) Requeue() {
 	for _, p := range b.commands {
 		p.stage.CompareAndSwap(stageSent, stageQueued)
 	}
@@ -50,7 +50,7 @@ func (b *Batch) Retract() {
 func (b *Batch) Fail(err error) { b.commands.Fail(err) }
 
 // Commands holds the commands of a batch that may be in the log.
-type Commands []*pending
+type Commands []*pendingCommand
 
 // Encoded returns the encoded commands.
 func (c Commands) Encoded() [][]byte {
@@ -64,13 +64,13 @@ func (c Commands) Encoded() [][]byte {
 // Fail completes all commands with err. Already completed commands keep their result.
 func (c Commands) Fail(err error) {
 	for _, p := range c {
-		p.complete(outcome{err: err})
+		p.complete(commandResult{err: err})
 	}
 }
 
 // Complete delivers each command's result and the index of its entry. results must have one element per command.
 func (c Commands) Complete(index uint64, results []*fsmpb.Result) {
 	for i, p := range c {
-		p.complete(outcome{result: results[i], index: index})
+		p.complete(commandResult{result: results[i], index: index})
 	}
 }

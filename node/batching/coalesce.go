@@ -17,8 +17,8 @@ type Coalescer[T any] struct {
 	try        func(ctx context.Context) (T, error) // may be nil
 
 	mu       sync.Mutex
-	waiting  []caller[T] // for the next query
-	inFlight []caller[T] // callers of the current query
+	waiting  []queryWaiter[T] // for the next query
+	inFlight []queryWaiter[T] // callers of the current query
 	running  bool
 	number   int         // of the current query
 	slow     bool        // the current query is slow
@@ -26,7 +26,7 @@ type Coalescer[T any] struct {
 	watching bool        // the timer is set
 	watched  int         // number when the timer last fired
 
-	linger      Linger
+	linger      LingerPolicy
 	gathering   bool          // the next query is waiting for more callers
 	enough      chan struct{} // signaled when it has enough; gathering is then false
 	lingerTimer *time.Timer   // limits gathering; created on first use
@@ -43,22 +43,22 @@ const (
 	maxRoundLinger    = 4 * time.Millisecond
 )
 
-type caller[T any] struct {
-	done     chan<- reply[T]
+type queryWaiter[T any] struct {
+	done     chan<- queryResult[T]
 	notified bool // that the query is slow; guarded by Coalescer.mu
 }
 
-type reply[T any] struct {
+type queryResult[T any] struct {
 	result T
 	err    error
 	slow   bool // no result yet: the caller must also select on its context
 }
 
 // notifySlow is called with Coalescer.mu held.
-func (c *caller[T]) notifySlow() {
+func (c *queryWaiter[T]) notifySlow() {
 	if !c.notified {
 		c.notified = true
-		c.done <- reply[T]{slow: true}
+		c.done <- queryResult[T]{slow: true}
 	}
 }
 
@@ -67,13 +67,13 @@ func (c *caller[T]) notifySlow() {
 func NewCoalescer[T any](maxWaiting int, query func(callers int) (T, error)) *Coalescer[T] {
 	return &Coalescer[T]{
 		maxWaiting: maxWaiting, query: query, enough: make(chan struct{}, 1),
-		linger: Linger{ExtendBelow: math.MaxInt},
+		linger: LingerPolicy{ExtendBelow: math.MaxInt},
 	}
 }
 
-// TryFirst lets an uncontended caller run try on its own goroutine, which saves two goroutine switches. try makes one
-// attempt and must return when ctx is done. After an error, the caller waits for a regular query.
-func (r *Coalescer[T]) TryFirst(try func(ctx context.Context) (T, error)) { r.try = try }
+// SetFastPath lets an uncontended caller run try on its own goroutine, which saves two goroutine switches. try makes
+// one attempt and must return when ctx is done. After an error, the caller waits for a regular query.
+func (r *Coalescer[T]) SetFastPath(try func(ctx context.Context) (T, error)) { r.try = try }
 
 // Wait returns the result of a query that started after the call. Besides the query's errors, it returns
 // CodeOverloaded, or CodeNoQuorum within 100 ms after ctx is done.
@@ -82,15 +82,15 @@ func (r *Coalescer[T]) Wait(ctx context.Context) (T, error) {
 		var none T
 		return none, session.ErrNoQuorum()
 	}
-	if r.try != nil && r.begin() {
+	if r.try != nil && r.beginFastPath() {
 		result, err := r.try(ctx)
-		r.release()
+		r.endFastPath()
 		if err == nil {
 			return result, nil
 		}
 	}
-	done := make(chan reply[T], 2) // holds the slow notice and the result, so sends never block
-	if !r.join(done) {
+	done := make(chan queryResult[T], 2) // holds the slow notice and the result, so sends never block
+	if !r.addWaiter(done) {
 		var none T
 		return none, &session.Error{
 			Code:       session.CodeOverloaded,
@@ -111,20 +111,20 @@ func (r *Coalescer[T]) Wait(ctx context.Context) (T, error) {
 	}
 }
 
-// begin reports whether the caller may query directly: no query is running and no other callers are expected.
-func (r *Coalescer[T]) begin() bool {
+// beginFastPath reports whether the caller may query directly: no query is running and no other callers are expected.
+func (r *Coalescer[T]) beginFastPath() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running || r.linger.TargetSize() > 1 {
 		return false
 	}
 	r.running = true
-	r.beginLocked()
+	r.beginQueryLocked()
 	return true
 }
 
-// release starts a query for the callers that arrived after begin.
-func (r *Coalescer[T]) release() {
+// endFastPath starts a query for the callers that arrived after begin.
+func (r *Coalescer[T]) endFastPath() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running = len(r.waiting) > 0; r.running {
@@ -132,18 +132,18 @@ func (r *Coalescer[T]) release() {
 	}
 }
 
-func (r *Coalescer[T]) join(done chan<- reply[T]) bool {
+func (r *Coalescer[T]) addWaiter(done chan<- queryResult[T]) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.waiting) >= r.maxWaiting {
 		return false
 	}
-	c := caller[T]{done: done}
+	c := queryWaiter[T]{done: done}
 	if r.slow {
 		c.notifySlow()
 	}
 	r.waiting = append(r.waiting, c)
-	if r.gathering && r.hasEnough() {
+	if r.gathering && r.hasEnoughCallers() {
 		r.gathering = false
 		r.enough <- struct{}{}
 	}
@@ -157,23 +157,23 @@ func (r *Coalescer[T]) join(done chan<- reply[T]) bool {
 // run runs queries while callers are waiting.
 func (r *Coalescer[T]) run() {
 	for {
-		r.gather()
-		round := r.next()
+		r.lingerForCallers()
+		round := r.startRound()
 		if len(round) == 0 {
 			return
 		}
 		began := time.Now()
 		result, err := r.query(len(round))
-		r.done(len(round), time.Since(began))
+		r.recordRound(len(round), time.Since(began))
 		for i := range round {
-			round[i].done <- reply[T]{result: result, err: err}
+			round[i].done <- queryResult[T]{result: result, err: err}
 		}
 	}
 }
 
-// gather waits until the next query has enough callers or has lingered long enough.
-func (r *Coalescer[T]) gather() {
-	if !r.beginGathering() {
+// lingerForCallers waits until the next query has enough callers or has lingered long enough.
+func (r *Coalescer[T]) lingerForCallers() {
+	if !r.beginLinger() {
 		return
 	}
 	select {
@@ -190,10 +190,10 @@ func (r *Coalescer[T]) gather() {
 	r.gathering = false
 }
 
-func (r *Coalescer[T]) beginGathering() bool {
+func (r *Coalescer[T]) beginLinger() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.waiting) == 0 || r.hasEnough() {
+	if len(r.waiting) == 0 || r.hasEnoughCallers() {
 		return false
 	}
 	if r.lingerTimer == nil {
@@ -205,49 +205,49 @@ func (r *Coalescer[T]) beginGathering() bool {
 	return true
 }
 
-// hasEnough is called with Coalescer.mu held. No more than maxWaiting callers can wait.
-func (r *Coalescer[T]) hasEnough() bool {
+// hasEnoughCallers is called with Coalescer.mu held. No more than maxWaiting callers can wait.
+func (r *Coalescer[T]) hasEnoughCallers() bool {
 	return len(r.waiting) >= min(r.linger.TargetSize(), r.maxWaiting)
 }
 
-func (r *Coalescer[T]) done(callers int, took time.Duration) {
+func (r *Coalescer[T]) recordRound(callers int, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.linger.Done(callers, len(r.waiting), took)
+	r.linger.RecordBatch(callers, len(r.waiting), took)
 	r.linger.Max = max(1, min(roundLingerFactor*took, maxRoundLinger)) // 0 would mean 10 ms
 }
 
-// next begins a round, and returns its callers.
-func (r *Coalescer[T]) next() []caller[T] {
+// startRound begins a round, and returns its callers.
+func (r *Coalescer[T]) startRound() []queryWaiter[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.inFlight, r.waiting = r.waiting, nil
 	if r.running = len(r.inFlight) > 0; r.running {
-		r.beginLocked()
+		r.beginQueryLocked()
 	}
 	return r.inFlight
 }
 
-// beginLocked records the start of a query and arms the slow-query timer.
-func (r *Coalescer[T]) beginLocked() {
+// beginQueryLocked records the start of a query and arms the slow-query timer.
+func (r *Coalescer[T]) beginQueryLocked() {
 	r.number++
 	r.slow = false
 	if !r.watching {
 		r.watching = true
-		r.watchLater()
+		r.armSlowQueryTimer()
 	}
 }
 
-func (r *Coalescer[T]) watchLater() {
+func (r *Coalescer[T]) armSlowQueryTimer() {
 	if r.timer == nil {
-		r.timer = time.AfterFunc(slowRoundThreshold, r.watch)
+		r.timer = time.AfterFunc(slowRoundThreshold, r.checkSlowQuery)
 	} else {
 		r.timer.Reset(slowRoundThreshold)
 	}
 }
 
-// watch notifies all callers if the same query was already running when the timer last fired.
-func (r *Coalescer[T]) watch() {
+// checkSlowQuery notifies all callers if the same query was already running when the timer last fired.
+func (r *Coalescer[T]) checkSlowQuery() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.watching = r.running; !r.running {
@@ -263,5 +263,5 @@ func (r *Coalescer[T]) watch() {
 		}
 	}
 	r.watched = r.number
-	r.watchLater()
+	r.armSlowQueryTimer()
 }

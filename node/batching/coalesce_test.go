@@ -205,7 +205,7 @@ func runBursts(t *testing.T, limit int, random *rand.Rand) {
 	r := batching.NewCoalescer(limit, func(int) (queryTimes, error) {
 		return query(time.Duration(below(3)) * time.Millisecond)
 	})
-	r.TryFirst(func(context.Context) (queryTimes, error) { return query(time.Millisecond) })
+	r.SetFastPath(func(context.Context) (queryTimes, error) { return query(time.Millisecond) })
 	call := func() {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(below(1000))*time.Millisecond)
 		defer cancel()

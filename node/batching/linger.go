@@ -8,13 +8,13 @@ const (
 	maxExtendedLinger = 10 * time.Millisecond
 )
 
-// Linger decides how long a batch waits for more commands before it is sent.
+// LingerPolicy decides how long a batch waits for more commands before it is sent.
 //
 // When a batch completes, its callers return one by one. If the first of them started the next batch immediately, that
 // batch would be nearly empty and all others would wait a full round trip. The callers would settle into two
 // alternating batches of half the possible size. A batch therefore waits for most of the expected callers: those in the
 // last batch and those queued behind it. It waits at most half a batch's latency, and a lone caller never waits.
-type Linger struct {
+type LingerPolicy struct {
 	// ExtendBelow is the number of callers below which a batch waits for the full latency of the last one; see
 	// Limits.ExtendedLinger. As long as the callers do return, it waits even longer, and one batch in probeEvery tests
 	// whether they would. With more callers the extra wait does not pay, because they already share the entry's cost.
@@ -34,32 +34,32 @@ const probeEvery = 8
 // minLingerCallers is the number of callers from which waiting can pay off.
 const minLingerCallers = 4
 
-// Done records the last batch's size, the commands queued behind it when it completed, and its latency.
-func (l *Linger) Done(size, queued int, took time.Duration) {
+// RecordBatch records the last batch's size, the commands queued behind it when it completed, and its latency.
+func (l *LingerPolicy) RecordBatch(size, queued int, took time.Duration) {
 	l.reachedTarget = size >= l.TargetSize()
 	l.callers, l.took = size+queued, took
 	l.batches++
 }
 
 // TargetSize returns the size at which a batch is sent without waiting.
-func (l *Linger) TargetSize() int {
+func (l *LingerPolicy) TargetSize() int {
 	if l.callers < minLingerCallers {
 		return 1
 	}
-	if l.extended() {
+	if l.isExtended() {
 		return l.callers * 31 / 32
 	}
 	return l.callers * 7 / 8
 }
 
 // MaxDelay returns how long a batch waits to reach TargetSize.
-func (l *Linger) MaxDelay() time.Duration {
+func (l *LingerPolicy) MaxDelay() time.Duration {
 	limit := maxExtendedLinger
 	if l.Max > 0 {
 		limit = l.Max
 	}
 	switch {
-	case !l.extended():
+	case !l.isExtended():
 		return min(l.took/2, maxLinger, limit)
 	case l.reachedTarget, l.batches%probeEvery == 0:
 		return limit
@@ -68,4 +68,4 @@ func (l *Linger) MaxDelay() time.Duration {
 	}
 }
 
-func (l *Linger) extended() bool { return l.callers < l.ExtendBelow }
+func (l *LingerPolicy) isExtended() bool { return l.callers < l.ExtendBelow }

@@ -9,9 +9,9 @@ import (
 
 func TestLinger_NeverDelaysLoneCaller(t *testing.T) {
 	t.Parallel()
-	var l batching.Linger
+	var l batching.LingerPolicy
 	for _, size := range []int{0, 1, 2, 3} {
-		l.Done(size, 0, time.Second)
+		l.RecordBatch(size, 0, time.Second)
 		if got := l.TargetSize(); got != 1 {
 			t.Errorf("after a batch of %d a batch waits for %d commands, want 1", size, got)
 		}
@@ -20,15 +20,15 @@ func TestLinger_NeverDelaysLoneCaller(t *testing.T) {
 
 func TestLinger_TargetSizeAndMaxDelay(t *testing.T) {
 	t.Parallel()
-	var l batching.Linger
-	l.Done(60, 40, 2*time.Millisecond)
+	var l batching.LingerPolicy
+	l.RecordBatch(60, 40, 2*time.Millisecond)
 	if got := l.TargetSize(); got != 87 {
 		t.Errorf("waits for %d commands, want 87", got)
 	}
 	if got := l.MaxDelay(); got != time.Millisecond {
 		t.Errorf("waits %v, want half of the last batch's time", got)
 	}
-	l.Done(60, 40, time.Minute)
+	l.RecordBatch(60, 40, time.Minute)
 	if got := l.MaxDelay(); got != 3*time.Millisecond {
 		t.Errorf("waits %v after a very slow batch, want 3ms", got)
 	}
@@ -37,8 +37,8 @@ func TestLinger_TargetSizeAndMaxDelay(t *testing.T) {
 func TestLinger_ExtendsWhileCallersReturn(t *testing.T) {
 	t.Parallel()
 	const took = 2 * time.Millisecond
-	l := batching.Linger{ExtendBelow: 80}
-	l.Done(64, 0, took)
+	l := batching.LingerPolicy{ExtendBelow: 80}
+	l.RecordBatch(64, 0, took)
 	if got := l.TargetSize(); got != 62 {
 		t.Errorf("waits for %d of 64 callers, want 62", got)
 	}
@@ -50,7 +50,7 @@ func TestLinger_ExtendsWhileCallersReturn(t *testing.T) {
 		"a third stayed out": {43, took},
 	} {
 		next := l
-		next.Done(c.size, 64-c.size, took)
+		next.RecordBatch(c.size, 64-c.size, took)
 		if got := next.MaxDelay(); got != c.want {
 			t.Errorf("%s: waits %v, want %v", name, got, c.want)
 		}
@@ -60,10 +60,10 @@ func TestLinger_ExtendsWhileCallersReturn(t *testing.T) {
 // Without probing, callers that need a longer wait would never arrive in time.
 func TestLinger_ProbesPeriodically(t *testing.T) {
 	t.Parallel()
-	l := batching.Linger{ExtendBelow: 80}
+	l := batching.LingerPolicy{ExtendBelow: 80}
 	longer := 0
 	for range 80 {
-		l.Done(32, 32, time.Millisecond)
+		l.RecordBatch(32, 32, time.Millisecond)
 		if l.MaxDelay() > time.Millisecond {
 			longer++
 		}
@@ -75,12 +75,12 @@ func TestLinger_ProbesPeriodically(t *testing.T) {
 
 func TestLinger_NotExtendedForFewOrManyCallers(t *testing.T) {
 	t.Parallel()
-	few, many := batching.Linger{ExtendBelow: 80}, batching.Linger{ExtendBelow: 80}
-	few.Done(3, 0, time.Second)
+	few, many := batching.LingerPolicy{ExtendBelow: 80}, batching.LingerPolicy{ExtendBelow: 80}
+	few.RecordBatch(3, 0, time.Second)
 	if got := few.TargetSize(); got != 1 {
 		t.Errorf("after a batch of 3 a batch waits for %d commands, want 1", got)
 	}
-	many.Done(100, 0, time.Second)
+	many.RecordBatch(100, 0, time.Second)
 	if got := many.MaxDelay(); got != 3*time.Millisecond {
 		t.Errorf("after a batch of 100 a batch waits %v, want 3ms", got)
 	}

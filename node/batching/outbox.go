@@ -21,27 +21,27 @@ const (
 	stageAbandoned              // the caller gave up after it was sent, with an unknown outcome
 )
 
-// pending is a submitted command that has not completed.
-type pending struct {
+// pendingCommand is a submitted command that has not completed.
+type pendingCommand struct {
 	encoded []byte
 	stage   atomic.Int32
-	done    chan outcome // capacity 1
+	done    chan commandResult // capacity 1
 }
 
-func newPending(encoded []byte) *pending {
-	return &pending{encoded: encoded, done: make(chan outcome, 1)}
+func newPendingCommand(encoded []byte) *pendingCommand {
+	return &pendingCommand{encoded: encoded, done: make(chan commandResult, 1)}
 }
 
 // complete delivers the command's outcome. Only the first call has an effect.
-func (p *pending) complete(o outcome) {
+func (p *pendingCommand) complete(o commandResult) {
 	select {
 	case p.done <- o:
 	default:
 	}
 }
 
-// outcome is the result of a command.
-type outcome struct {
+// commandResult is the result of a command.
+type commandResult struct {
 	result *fsmpb.Result
 	index  uint64
 	err    error
@@ -55,11 +55,11 @@ type Outbox struct {
 	slowTimer coarseTimer
 
 	mu       sync.Mutex
-	queue    []*pending
+	queue    []*pendingCommand
 	bytes    int // of the commands in the queue
 	active   int // batches in flight
 	closed   bool
-	linger   Linger
+	linger   LingerPolicy
 	timer    *time.Timer // non-nil while a batch lingers
 	idle     *sync.Cond  // signaled when active decreases
 	limits   Limits
@@ -75,7 +75,7 @@ const extendBelow = 40
 // completed or was withdrawn by its caller.
 func New(l Limits, deliver func(*Batch)) *Outbox {
 	o := &Outbox{deliver: deliver, limits: l}
-	o.sizes = o.metrics.Counts("batch_commands", "Commands in a batch that this node sent to the leader.")
+	o.sizes = o.metrics.SizeHistogram("batch_commands", "Commands in a batch that this node sent to the leader.")
 	o.rejected = o.metrics.Counter("writes_rejected_total", "Writes rejected because the queue was full.")
 	if l.ExtendedLinger {
 		o.linger.ExtendBelow = extendBelow
@@ -100,7 +100,7 @@ func (o *Outbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, u
 			"", "the request needs a log entry of %d bytes, at most %d are allowed", len(encoded), limit,
 		)
 	}
-	p := newPending(encoded)
+	p := newPendingCommand(encoded)
 	if err := o.enqueue(p); err != nil {
 		return nil, 0, err
 	}
@@ -119,7 +119,7 @@ func (o *Outbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, u
 
 // abandon returns the result for a caller whose context is done. It waits briefly, because an in-flight command may
 // turn out not to have reached the leader, which turns "unknown" into "not executed".
-func (p *pending) abandon() (*fsmpb.Result, uint64, error) {
+func (p *pendingCommand) abandon() (*fsmpb.Result, uint64, error) {
 	poll := time.NewTicker(abandonGrace / 10)
 	defer poll.Stop()
 	for end := time.Now().Add(abandonGrace); ; {
@@ -140,29 +140,29 @@ func (p *pending) abandon() (*fsmpb.Result, uint64, error) {
 // abandonGrace is how long a timed-out caller still waits for the outcome of an in-flight command.
 const abandonGrace = 50 * time.Millisecond
 
-func (o *Outbox) enqueue(p *pending) error {
+func (o *Outbox) enqueue(p *pendingCommand) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
 	case o.closed:
 		return session.ErrStopping()
-	case o.fullLocked(p) && !o.sweepLocked(p):
+	case o.isFullLocked(p) && !o.dropWithdrawnLocked(p):
 		o.rejected.Inc()
 		return &session.Error{Code: session.CodeOverloaded, Message: "the queue of writes is full", RetryAfter: time.Second}
 	}
 	o.queue = append(o.queue, p)
 	o.bytes += len(p.encoded)
-	o.startLocked()
+	o.startBatchesLocked()
 	return nil
 }
 
-func (o *Outbox) fullLocked(p *pending) bool {
+func (o *Outbox) isFullLocked(p *pendingCommand) bool {
 	return len(o.queue) >= o.limits.QueueCommands || o.bytes+len(p.encoded) > o.limits.QueueBytes
 }
 
-// sweepLocked drops withdrawn commands and reports whether p fits now. Without it, a long loss of quorum would fill the
-// queue with withdrawn commands.
-func (o *Outbox) sweepLocked(p *pending) bool {
+// dropWithdrawnLocked drops withdrawn commands and reports whether p fits now. Without it, a long loss of quorum would
+// fill the queue with withdrawn commands.
+func (o *Outbox) dropWithdrawnLocked(p *pendingCommand) bool {
 	kept := o.queue[:0]
 	o.bytes = 0
 	for _, q := range o.queue {
@@ -173,11 +173,12 @@ func (o *Outbox) sweepLocked(p *pending) bool {
 	}
 	clear(o.queue[len(kept):])
 	o.queue = kept
-	return !o.fullLocked(p)
+	return !o.isFullLocked(p)
 }
 
-// startLocked starts batches while there are commands and free capacity. A small batch may be delayed; see Linger.
-func (o *Outbox) startLocked() {
+// startBatchesLocked starts batches while there are commands and free capacity. A small batch may be delayed; see
+// Linger.
+func (o *Outbox) startBatchesLocked() {
 	for o.active < o.limits.BatchesInFlight && len(o.queue) > 0 {
 		if len(o.queue) < o.linger.TargetSize() {
 			if o.timer == nil {
@@ -185,7 +186,7 @@ func (o *Outbox) startLocked() {
 			}
 			return
 		}
-		o.startOneLocked()
+		o.startBatchLocked()
 	}
 }
 
@@ -195,27 +196,27 @@ func (o *Outbox) onLingerTimeout() {
 	defer o.mu.Unlock()
 	o.timer = nil
 	if o.active < o.limits.BatchesInFlight && len(o.queue) > 0 {
-		o.startOneLocked()
+		o.startBatchLocked()
 	}
-	o.startLocked()
+	o.startBatchesLocked()
 }
 
-func (o *Outbox) startOneLocked() {
+func (o *Outbox) startBatchLocked() {
 	if o.timer != nil {
 		o.timer.Stop()
 		o.timer = nil
 	}
-	b := o.takeLocked()
+	b := o.takeBatchLocked()
 	if len(b.commands) == 0 {
 		o.idle.Broadcast() // all of them were withdrawn
 		return
 	}
 	o.active++
-	go o.run(b)
+	go o.runBatch(b)
 }
 
-// takeLocked moves the head of the queue into a batch, within the limits on commands and bytes.
-func (o *Outbox) takeLocked() *Batch {
+// takeBatchLocked moves the head of the queue into a batch, within the limits on commands and bytes.
+func (o *Outbox) takeBatchLocked() *Batch {
 	b := &Batch{}
 	n, bytes := 0, 0
 	for n < len(o.queue) && len(b.commands) < o.limits.BatchCommands {
@@ -238,20 +239,20 @@ func (o *Outbox) takeLocked() *Batch {
 	return b
 }
 
-func (o *Outbox) run(b *Batch) {
+func (o *Outbox) runBatch(b *Batch) {
 	size, started := len(b.commands), time.Now()
 	o.sizes.Observe(float64(size))
 	o.deliver(b)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.linger.Done(size, len(o.queue), time.Since(started))
+	o.linger.RecordBatch(size, len(o.queue), time.Since(started))
 	o.active--
-	o.startLocked()
+	o.startBatchesLocked()
 	o.idle.Broadcast()
 }
 
-// Waiting returns the number of batches in flight and of queued commands.
-func (o *Outbox) Waiting() (batches, commands int) {
+// Backlog returns the number of batches in flight and of queued commands.
+func (o *Outbox) Backlog() (batches, commands int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.active, len(o.queue)

@@ -43,9 +43,9 @@ func AppendEntry(dst []byte, level uint32, clockMS int64, epoch uint64, batches 
 	return dst
 }
 
-// AppendRemoval appends an encoded fsmpb.Entry that only removes up to maxSessions expired sessions. clockMS should be
-// the current replicated clock, so that time does not advance.
-func AppendRemoval(dst []byte, level uint32, clockMS int64, epoch uint64, maxSessions int) []byte {
+// AppendExpiryEntry appends an encoded fsmpb.Entry that only removes up to maxSessions expired sessions. clockMS should
+// be the current replicated clock, so that time does not advance.
+func AppendExpiryEntry(dst []byte, level uint32, clockMS int64, epoch uint64, maxSessions int) []byte {
 	return appendUint(AppendEntry(dst, level, clockMS, epoch, nil), entryEnds, uint64(maxSessions))
 }
 

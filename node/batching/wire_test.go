@@ -39,7 +39,7 @@ func TestAppendEntry_MatchesGeneratedCode(t *testing.T) {
 		t.Errorf("entry reads as %v, want %v", got, want)
 	}
 	got, want = new(fsmpb.Entry), &fsmpb.Entry{FormatLevel: 1, ClockMs: 1_700_000_000_123, Epoch: 7, MaxRemovals: 512}
-	if err := proto.Unmarshal(batching.AppendRemoval(nil, 1, 1_700_000_000_123, 7, 512), got); err != nil {
+	if err := proto.Unmarshal(batching.AppendExpiryEntry(nil, 1, 1_700_000_000_123, 7, 512), got); err != nil {
 		t.Fatal(err)
 	}
 	if !proto.Equal(got, want) {

@@ -30,7 +30,7 @@ func BenchmarkLogins(b *testing.B) {
 					b.Fatal(err, applied)
 				}
 				if kept {
-					buffer.Entry(applied.Index, applied.ClockMS, applied.Events)
+					buffer.AppendEntry(applied.Index, applied.ClockMS, applied.Events)
 				}
 			}
 		})

@@ -31,7 +31,7 @@ type Buffer struct {
 	limit, blockBytes int
 
 	mu       sync.Mutex
-	blocks   []block
+	blocks   []recordBlock
 	first    uint64        // number of blocks[0]
 	since    Offset        // all events after this offset are buffered
 	last     uint64        // the newest entry
@@ -39,8 +39,8 @@ type Buffer struct {
 	wake     chan struct{} // closed at the next event; nil if no reader waits
 }
 
-// block holds consecutive records. Written bytes never change, so readers decode them without a lock.
-type block struct {
+// recordBlock holds consecutive records. Written bytes never change, so readers decode them without a lock.
+type recordBlock struct {
 	data []byte
 	last Offset
 }
@@ -51,16 +51,16 @@ func New(limit int) *Buffer {
 	return &Buffer{limit: limit, blockBytes: min(limit/minBlocks, maxBlockBytes)}
 }
 
-// Entry adds the events of an applied entry. An entry without events for subscribers costs only a lock.
-func (b *Buffer) Entry(index uint64, clockMS int64, events []fsm.Event) {
+// AppendEntry adds the events of an applied entry. An entry without events for subscribers costs only a lock.
+func (b *Buffer) AppendEntry(index uint64, clockMS int64, events []fsm.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.last = index
 	added := false
 	var scratch [16]byte
 	for i := range events {
-		if kind := slices.Index(kinds(), events[i].Kind); kind >= 0 {
-			e := Describe(&events[i])
+		if kind := slices.Index(publishedKinds(), events[i].Kind); kind >= 0 {
+			e := ToPublicEvent(&events[i])
 			record := newRecord(kind, events[i].Cause, Offset{index, uint32(i)}, clockMS, &e, scratch[:])
 			b.add(&record)
 			added = true
@@ -92,12 +92,12 @@ func (b *Buffer) addBlock(size int) {
 		b.blocks = slices.Delete(b.blocks, 0, 1)
 		b.first++
 	}
-	b.blocks = append(b.blocks, block{data: make([]byte, 0, size)})
+	b.blocks = append(b.blocks, recordBlock{data: make([]byte, 0, size)})
 }
 
-// Restart drops all events, because the entries up to index were replaced by a snapshot or belong to another history.
+// Reset drops all events, because the entries up to index were replaced by a snapshot or belong to another history.
 // Existing readers get Lost.
-func (b *Buffer) Restart(index uint64) {
+func (b *Buffer) Reset(index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.first += uint64(len(b.blocks))

@@ -64,7 +64,7 @@ func TestAfter_ReturnsLaterEvents(t *testing.T) {
 		const entries = 900
 		for index := uint64(1); index <= entries; index++ {
 			list, want := entry(r, index)
-			b.Entry(index, start+int64(index), list)
+			b.AppendEntry(index, start+int64(index), list)
 			all = append(all, want...)
 		}
 		held, since := b.Usage()
@@ -73,7 +73,7 @@ func TestAfter_ReturnsLaterEvents(t *testing.T) {
 		}
 		rejected := 0
 		for i := range all {
-			reader, kept := b.After(all[i].offset)
+			reader, kept := b.ReaderAfter(all[i].offset)
 			if !kept {
 				rejected++
 				if all[i].offset.Index > since {
@@ -88,7 +88,7 @@ func TestAfter_ReturnsLaterEvents(t *testing.T) {
 		if rejected == 0 {
 			t.Errorf("seed %d: nothing was dropped", seed)
 		}
-		if _, kept := b.After(events.Offset{Index: entries + 1}); kept {
+		if _, kept := b.ReaderAfter(events.Offset{Index: entries + 1}); kept {
 			t.Errorf("seed %d: a place that is not reached is taken", seed)
 		}
 	}
@@ -108,7 +108,7 @@ func TestReader_SeesConcurrentAppends(t *testing.T) {
 	}
 	var readers sync.WaitGroup
 	for range 4 {
-		reader, _ := b.End()
+		reader, _ := b.ReaderAtEnd()
 		readers.Go(func() {
 			var got []receivedEvent
 			for len(got) < len(want) {
@@ -130,7 +130,7 @@ func TestReader_SeesConcurrentAppends(t *testing.T) {
 		})
 	}
 	for i, list := range lists {
-		b.Entry(uint64(i+1), start, list)
+		b.AppendEntry(uint64(i+1), start, list)
 	}
 	readers.Wait()
 }
@@ -139,23 +139,23 @@ func TestReader_SeesConcurrentAppends(t *testing.T) {
 func TestReader_ReportsLostEvents(t *testing.T) {
 	t.Parallel()
 	b := events.New(events.MinBytes)
-	slow, _ := b.End()
+	slow, _ := b.ReaderAtEnd()
 	agent := strings.Repeat("x", 500)
 	for index := range uint64(1000) {
-		b.Entry(index+1, start, []fsm.Event{{Kind: fsm.EventLogin, UserAgent: agent}})
+		b.AppendEntry(index+1, start, []fsm.Event{{Kind: fsm.EventLogin, UserAgent: agent}})
 	}
 	if found := slow.Next(); !found.Lost {
 		t.Errorf("got %d events, and many were dropped before", len(found.Events))
 	}
-	reader, last := b.End()
-	b.Restart(last + 5)
+	reader, last := b.ReaderAtEnd()
+	b.Reset(last + 5)
 	if found := reader.Next(); !found.Lost {
 		t.Error("a reader goes on over a restart")
 	}
-	if _, kept := b.After(events.Offset{Index: last, Position: events.EndOfEntry}); kept {
+	if _, kept := b.ReaderAfter(events.Offset{Index: last, Position: events.EndOfEntry}); kept {
 		t.Error("a place before the restart is taken")
 	}
-	if _, kept := b.After(events.Offset{Index: last + 5, Position: events.EndOfEntry}); !kept {
+	if _, kept := b.ReaderAfter(events.Offset{Index: last + 5, Position: events.EndOfEntry}); !kept {
 		t.Error("the offset of the restart is rejected")
 	}
 }
@@ -164,9 +164,9 @@ func TestReader_ReportsLostEvents(t *testing.T) {
 func TestBuffer_RoundTrip(t *testing.T) {
 	t.Parallel()
 	b := events.New(0)
-	reader, _ := b.End()
+	reader, _ := b.ReaderAtEnd()
 	id := session.ID{1, 2, 3}
-	b.Entry(7, start, []fsm.Event{
+	b.AppendEntry(7, start, []fsm.Event{
 		{
 			Kind: fsm.EventLogin, User: "shop/42", Session: id, Number: 300, Policy: "default", Application: "shop",
 			Address: netip.MustParseAddr("192.0.2.1"), UserAgent: "a browser", Method: "trusted", Permanent: true,
@@ -197,7 +197,7 @@ func TestBuffer_RoundTrip(t *testing.T) {
 func TestParseID(t *testing.T) {
 	t.Parallel()
 	for _, p := range []events.Offset{{0, 0}, {7, 3}, {7, events.EndOfEntry}, {1 << 63, 1}} {
-		history, got, err := events.ParseID(p.ID("1a2b-1"))
+		history, got, err := events.ParseID(p.EventID("1a2b-1"))
 		if err != nil || got != p || history != "1a2b-1" {
 			t.Errorf("%v: got %q %v, %v", p, history, got, err)
 		}

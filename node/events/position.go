@@ -23,8 +23,8 @@ func (p Offset) compare(o Offset) int {
 	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(p.Position, o.Position))
 }
 
-// ID returns the event id of an offset in a history.
-func (p Offset) ID(history string) session.EventID {
+// EventID returns the event id of an offset in a history.
+func (p Offset) EventID(history string) session.EventID {
 	id := history + ":" + strconv.FormatUint(p.Index, 10)
 	if p.Position != EndOfEntry {
 		id += ":" + strconv.FormatUint(uint64(p.Position), 10)

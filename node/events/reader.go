@@ -14,8 +14,8 @@ type Reader struct {
 	offset   int
 }
 
-// End returns a reader of future events, and the index of the newest entry.
-func (b *Buffer) End() (*Reader, uint64) {
+// ReaderAtEnd returns a reader of future events, and the index of the newest entry.
+func (b *Buffer) ReaderAtEnd() (*Reader, uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := &Reader{buffer: b, restarts: b.restarts, block: b.first + uint64(len(b.blocks))}
@@ -26,15 +26,15 @@ func (b *Buffer) End() (*Reader, uint64) {
 	return r, b.last
 }
 
-// After returns a reader of the events after p. It returns false if some of them were dropped or p has not been reached
-// yet.
-func (b *Buffer) After(p Offset) (*Reader, bool) {
+// ReaderAfter returns a reader of the events after p. It returns false if some of them were dropped or p has not been
+// reached yet.
+func (b *Buffer) ReaderAfter(p Offset) (*Reader, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if p.compare(b.since) < 0 || p.Index > b.last {
 		return nil, false
 	}
-	at, _ := slices.BinarySearchFunc(b.blocks, p, func(k block, p Offset) int {
+	at, _ := slices.BinarySearchFunc(b.blocks, p, func(k recordBlock, p Offset) int {
 		if k.last.compare(p) <= 0 {
 			return -1
 		}
@@ -49,7 +49,7 @@ func (b *Buffer) After(p Offset) (*Reader, bool) {
 		return r, true
 	}
 	for data := b.blocks[at].data; ; {
-		_, next, rest := decode(data)
+		_, next, rest := decodeRecord(data)
 		if next.compare(p) > 0 {
 			return r, true
 		}
@@ -72,18 +72,18 @@ type Batch struct {
 // Next reads up to the end of a block. It never blocks.
 func (r *Reader) Next() (out Batch) {
 	var data []byte
-	if data, out = r.take(); len(data) == 0 {
+	if data, out = r.takeRecords(); len(data) == 0 {
 		return out
 	}
 	for len(data) > 0 {
-		e, at, rest := decode(data)
+		e, at, rest := decodeRecord(data)
 		out.Events, out.Offsets, data = append(out.Events, e), append(out.Offsets, at), rest
 	}
 	return out
 }
 
-// take returns the next records or, if there are none, the reader's status.
-func (r *Reader) take() ([]byte, Batch) {
+// takeRecords returns the next records or, if there are none, the reader's status.
+func (r *Reader) takeRecords() ([]byte, Batch) {
 	b := r.buffer
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -11,8 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// kinds lists the events that subscribers receive. Records store the index into this list; they are never persisted.
-func kinds() []fsm.EventKind {
+// publishedKinds lists the events that subscribers receive. Records store the index into this list; they are never
+// persisted.
+func publishedKinds() []fsm.EventKind {
 	return []fsm.EventKind{
 		fsm.EventLogin, fsm.EventLoginRepeated, fsm.EventKeyRotated, fsm.EventReauthenticated, fsm.EventSessionEnded,
 		fsm.EventUserSessionsRevoked, fsm.EventUserCreated, fsm.EventUserChanged, fsm.EventUserDeleted,
@@ -22,7 +23,7 @@ func kinds() []fsm.EventKind {
 
 // newRecord returns the form in which a Buffer stores e: about 60 bytes, or 150 with a user agent. The record refers to
 // the ids in e and to scratch, so that the goroutine that applies the log does not allocate.
-func newRecord(kind int, cause fsm.Cause, p Offset, timeMS int64, e *session.Event, scratch []byte) nodepb.Event {
+func newRecord(kind int, cause fsm.EndCause, p Offset, timeMS int64, e *session.Event, scratch []byte) nodepb.Event {
 	address, _ := e.ClientAddress.Unmap().AppendBinary(scratch[:0]) // cannot fail
 	return nodepb.Event{
 		Index: p.Index, Position: p.Position, Kind: uint32(kind), Cause: uint32(cause), TimeMs: timeMS,
@@ -39,13 +40,13 @@ func idBytes(id *session.ID) []byte {
 	return id[:]
 }
 
-// decode reads the first length-prefixed record of a block and returns the bytes that follow it.
-func decode(data []byte) (e session.Event, at Offset, rest []byte) {
+// decodeRecord reads the first length-prefixed record of a block and returns the bytes that follow it.
+func decodeRecord(data []byte) (e session.Event, at Offset, rest []byte) {
 	encoded, n := protowire.ConsumeBytes(data)
 	var r nodepb.Event
 	_ = r.UnmarshalVT(encoded) // cannot fail: Buffer.add wrote it
 	e = session.Event{
-		Kind: session.EventKind(kinds()[r.Kind]), Time: time.UnixMilli(r.TimeMs).UTC(), User: r.User,
+		Kind: session.EventKind(publishedKinds()[r.Kind]), Time: time.UnixMilli(r.TimeMs).UTC(), User: r.User,
 		FormerUser: r.FormerUser, Number: r.Number, Policy: r.Policy, Application: r.Application, UserAgent: r.UserAgent,
 		Method: r.Method, Permanent: r.Permanent, Disabled: r.Disabled,
 	}
@@ -53,13 +54,13 @@ func decode(data []byte) (e session.Event, at Offset, rest []byte) {
 	copy(e.Except[:], r.ExceptSessionId)
 	e.ClientAddress, _ = netip.AddrFromSlice(r.Address)
 	if r.Cause != 0 {
-		e.Cause = fsm.Cause(r.Cause).String()
+		e.Cause = fsm.EndCause(r.Cause).String()
 	}
 	return e, Offset{r.Index, r.Position}, data[n:]
 }
 
-// Describe converts a state machine event to its public form. The caller sets the kind, time and id.
-func Describe(e *fsm.Event) session.Event {
+// ToPublicEvent converts a state machine event to its public form. The caller sets the kind, time and id.
+func ToPublicEvent(e *fsm.Event) session.Event {
 	out := session.Event{
 		User: e.User, Session: e.Session, Number: e.Number, Policy: e.Policy, Application: e.Application,
 		ClientAddress: e.Address, UserAgent: e.UserAgent, Method: e.Method, Permanent: e.Permanent,

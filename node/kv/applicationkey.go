@@ -29,25 +29,26 @@ func (k *applicationKey) Application() session.Application {
 }
 
 // Authorized implements session.Keyspace.
-func (k *applicationKey) Authorized() bool { return k.service.fsm.ApplicationOf(k.hash) != nil }
+func (k *applicationKey) Authorized() bool { return k.service.fsm.AppSettingsByKey(k.hash) != nil }
 
 // Listen implements session.Keyspace.
 func (k *applicationKey) Listen(f func(session.KeyspaceEvent)) (stop func()) {
-	return k.service.fsm.Listen(k.name, fsm.Listener{Receive: f, KeyName: k.keyName})
+	return k.service.fsm.Listen(k.name, fsm.KeyspaceListener{Receive: f, KeyName: k.clientKeyName})
 }
 
-func (k *applicationKey) access(nowMS int64) fsm.Access {
-	return fsm.Access{Key: k.hash, NowMS: nowMS, MaxValueBytes: uint32(k.service.config.ApplicationValueBytes)}
+func (k *applicationKey) fsmAccess(nowMS int64) fsm.KeyspaceAccess {
+	return fsm.KeyspaceAccess{Key: k.hash, NowMS: nowMS, MaxValueBytes: uint32(k.service.config.ApplicationValueBytes)}
 }
 
-// command completes a Transact. The key was valid at AUTH, so a connection that outlives its rotation is no key reuse.
-func (k *applicationKey) command(t *fsmpb.Transact) *fsmpb.Command {
+// transactCommand completes a Transact. The key was valid at AUTH, so a connection that outlives its rotation is no key
+// reuse.
+func (k *applicationKey) transactCommand(t *fsmpb.Transact) *fsmpb.Command {
 	t.Caller = &fsmpb.Caller{KeyHash: k.hash[:], Address: k.address, Validated: true}
 	t.MaxValueBytes = uint32(k.service.config.ApplicationValueBytes)
 	return &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: t}}
 }
 
-func (s *Service) newSeed() ([]byte, error) {
+func (s *Service) newRandomSeed() ([]byte, error) {
 	seed := make([]byte, session.IDBytes)
 	if _, err := io.ReadFull(s.config.Random, seed); err != nil {
 		return nil, session.ErrInternal("generate a seed", err)
@@ -55,14 +56,14 @@ func (s *Service) newSeed() ([]byte, error) {
 	return seed, nil
 }
 
-// confirm waits for a read index and returns the log's time. It periodically touches the key.
-func (k *applicationKey) confirm(ctx context.Context) (nowMS int64, err error) {
+// confirmRead waits for a read index and returns the log's time. It periodically touches the key.
+func (k *applicationKey) confirmRead(ctx context.Context) (nowMS int64, err error) {
 	s := k.service
-	point, err := s.core.Read(ctx, session.Call{})
+	point, err := s.core.AwaitRead(ctx, session.Call{})
 	if err != nil {
 		return 0, session.AsError("read", err)
 	}
-	if !s.applicationKeys.due(k.hash, point.TimeMS) {
+	if !s.applicationKeys.isDue(k.hash, point.TimeMS) {
 		return point.TimeMS, nil
 	}
 	record, ok := s.fsm.SessionByKey(k.hash)
@@ -84,7 +85,7 @@ type keyTouchSchedule struct {
 // maxScheduledKeys bounds keyTouchSchedule, which is cleared when full.
 const maxScheduledKeys = 1 << 10
 
-func (k *keyTouchSchedule) due(key session.KeyHash, nowMS int64) bool {
+func (k *keyTouchSchedule) isDue(key session.KeyHash, nowMS int64) bool {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return nowMS >= k.nextCheckMS[key]

@@ -15,41 +15,41 @@ const maxTransactionBytes = 8<<20 + 256<<10
 
 const errTransactionTooLarge keyspace.Error = keyspace.CodeTooLarge + " the command or transaction exceeds 8 MiB"
 
-// encoder turns commands into operations of the log. It hashes the names of session keys, so that they never leave this
-// node, and parses their values, so that no parser is part of the log format.
-type encoder struct {
+// commandEncoder turns commands into operations of the log. It hashes the names of session keys, so that they never
+// leave this node, and parses their values, so that no parser is part of the log format.
+type commandEncoder struct {
 	*applicationKey
-	*classifier
+	*appClassifier
 	loaded []*fsmpb.LoadedSession
 	bytes  int // encoded so far
 }
 
-func (k *applicationKey) newEncoder(loaded []*fsmpb.LoadedSession) (encoder, error) {
-	settings := k.service.fsm.ApplicationOf(k.hash)
-	if err := k.service.core.CheckOpen(); err != nil {
-		return encoder{}, err
+func (k *applicationKey) newEncoder(loaded []*fsmpb.LoadedSession) (commandEncoder, error) {
+	settings := k.service.fsm.AppSettingsByKey(k.hash)
+	if err := k.service.core.CheckClusterOpen(); err != nil {
+		return commandEncoder{}, err
 	}
 	if settings == nil {
-		return encoder{}, session.ErrUnauthenticated()
+		return commandEncoder{}, session.ErrUnauthenticated()
 	}
 	c, err := k.service.classifierOf(settings)
-	return encoder{applicationKey: k, classifier: c, loaded: loaded}, err
+	return commandEncoder{applicationKey: k, appClassifier: c, loaded: loaded}, err
 }
 
-// key encodes the name of a key.
-func (e *encoder) key(name string) (key string, isSession bool) {
-	if key, ok := e.parseHandle(name); ok {
+// encodeKey encodes the name of a key.
+func (e *commandEncoder) encodeKey(name string) (key string, isSession bool) {
+	if key, ok := e.parseSessionHandle(name); ok {
 		return key, true
 	}
-	prefix, isSession := e.Match(name)
+	prefix, isSession := e.MatchSessionKey(name)
 	if !isSession {
-		return fsm.PlainKey(name), false
+		return fsm.EncodePlainKey(name), false
 	}
-	return fsm.SessionKey(fsm.HashName(&e.settings.Salt, name), prefix), true
+	return fsm.EncodeSessionKey(fsm.HashKeyName(&e.settings.Salt, name), prefix), true
 }
 
-// header returns a transaction without its operations.
-func (e *encoder) header(t session.Transaction) (tx *fsmpb.Transaction, err error) {
+// encodeHeader returns a transaction without its operations.
+func (e *commandEncoder) encodeHeader(t session.Transaction) (tx *fsmpb.Transaction, err error) {
 	tx = &fsmpb.Transaction{Imported: t.Imported, Generation: e.settings.Generation}
 	for _, w := range t.Watches {
 		tx.Watches = append(tx.Watches,
@@ -59,22 +59,22 @@ func (e *encoder) header(t session.Transaction) (tx *fsmpb.Transaction, err erro
 		command := keyspace.Lookup(c.Name)
 		return command == nil || command.Flags&(keyspace.Write|keyspace.Random) != 0
 	}) {
-		tx.Seed, err = e.service.newSeed()
+		tx.Seed, err = e.service.newRandomSeed()
 	}
 	e.bytes += tx.SizeVT()
 	return tx, err
 }
 
-func (e *encoder) transaction(t session.Transaction) (*fsmpb.Transaction, error) {
-	tx, err := e.header(t)
+func (e *commandEncoder) encodeTransaction(t session.Transaction) (*fsmpb.Transaction, error) {
+	tx, err := e.encodeHeader(t)
 	tx.Operations = make([]*fsmpb.Operation, len(t.Commands))
 	for i := 0; i < len(t.Commands) && err == nil; i++ {
-		tx.Operations[i], err = e.operation(t.Commands[i])
+		tx.Operations[i], err = e.encodeOperation(t.Commands[i])
 	}
 	return tx, err
 }
 
-func (e *encoder) operation(c session.Command) (*fsmpb.Operation, error) {
+func (e *commandEncoder) encodeOperation(c session.Command) (*fsmpb.Operation, error) {
 	command := keyspace.Lookup(c.Name)
 	if command == nil {
 		return nil, keyspace.Error(keyspace.CodeUnsupported + " unknown command")
@@ -101,33 +101,33 @@ func (e *encoder) operation(c session.Command) (*fsmpb.Operation, error) {
 	return op, nil
 }
 
-// encodeKeys returns a detectedError if a value reveals the application's framework.
-func (e *encoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Command, args []string) error {
+// encodeKeys returns a frameworkDetectedError if a value reveals the application's framework.
+func (e *commandEncoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Command, args []string) error {
 	p := e.Profile()
 	for _, i := range command.KeyIndexes(args) {
-		key, isSession := e.key(args[i])
+		key, isSession := e.encodeKey(args[i])
 		op.Args[i] = []byte(key)
-		content, written := profile.Written(command.Name, args[i:])
+		content, written := profile.ContentFromCommand(command.Name, args[i:])
 		if written && p == nil {
-			if detected := e.Detect(args[i], content); detected != nil {
-				return detectedError{e.settings, detected.Name}
+			if detected := e.DetectProfile(args[i], content); detected != nil {
+				return frameworkDetectedError{e.settings, detected.Name}
 			}
 		}
 		if !written || !isSession {
 			continue
 		}
-		hint := e.hint(content)
+		hint := e.ownerHint(content)
 		if hint.Arg, op.Hints = uint32(i), append(op.Hints, hint); p != nil && p.OwnConnection {
-			hint.LoadedSeq = e.loadedSeq(op.Db, key)
+			hint.LoadedSeq = e.loadedSessionSeq(op.Db, key)
 		}
 	}
 	return nil
 }
 
-func (e *encoder) loadedSeq(db uint32, key string) uint64 {
+func (e *commandEncoder) loadedSessionSeq(db uint32, key string) uint64 {
 	_, hash, _ := fsm.ParseKey(key)
 	for _, l := range e.loaded {
-		if l.Db == db && l.Fingerprint == fsm.Fingerprint(hash) {
+		if l.Db == db && l.Fingerprint == fsm.KeyFingerprint(hash) {
 			return l.Seq
 		}
 	}

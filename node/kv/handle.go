@@ -19,8 +19,8 @@ const (
 	handleLength   = len(handleMarker) + 2*(len(session.KeyHash{})+handleMACBytes)
 )
 
-// keyName returns the name of an encoded key for the client.
-func (k *applicationKey) keyName(key string) string {
+// clientKeyName returns the name of an encoded key for the client.
+func (k *applicationKey) clientKeyName(key string) string {
 	name, hash, isSession := fsm.ParseKey(key)
 	if !isSession {
 		return name
@@ -31,8 +31,8 @@ func (k *applicationKey) keyName(key string) string {
 	return name + handleMarker + hex.EncodeToString(mac.Sum(hash[:])[:len(hash)+handleMACBytes])
 }
 
-// parseHandle is the inverse of keyName for session keys.
-func (k *applicationKey) parseHandle(name string) (key string, ok bool) {
+// parseSessionHandle is the inverse of clientKeyName for session keys.
+func (k *applicationKey) parseSessionHandle(name string) (key string, ok bool) {
 	start := len(name) - handleLength
 	if start < 0 || name[start:start+len(handleMarker)] != handleMarker {
 		return "", false
@@ -41,23 +41,23 @@ func (k *applicationKey) parseHandle(name string) (key string, ok bool) {
 	if err != nil {
 		return "", false
 	}
-	key = fsm.SessionKey(session.KeyHash(raw), name[:start])
-	return key, hmac.Equal([]byte(k.keyName(key)), []byte(name))
+	key = fsm.EncodeSessionKey(session.KeyHash(raw), name[:start])
+	return key, hmac.Equal([]byte(k.clientKeyName(key)), []byte(name))
 }
 
-// nameKeys replaces the encoded keys in the reply to a command. A key that the command names, as BLPOP does, keeps its
-// name.
-func (k *applicationKey) nameKeys(r *keyspace.Reply, c session.Command) {
+// decodeReplyKeys replaces the encoded keys in the reply to a command. A key that the command names, as BLPOP does,
+// keeps its name.
+func (k *applicationKey) decodeReplyKeys(r *keyspace.Reply, c session.Command) {
 	for i := range r.Elems {
-		k.nameKeys(&r.Elems[i], c)
+		k.decodeReplyKeys(&r.Elems[i], c)
 	}
 	if r.Kind != keyspace.KindKey {
 		return
 	}
 	_, hash, isSession := fsm.ParseKey(r.Str)
-	*r = keyspace.Bulk(k.keyName(r.Str))
+	*r = keyspace.Bulk(k.clientKeyName(r.Str))
 	for _, i := range keyspace.Lookup(c.Name).KeyIndexes(c.Args) {
-		if isSession && fsm.HashName(&k.salt, c.Args[i]) == hash {
+		if isSession && fsm.HashKeyName(&k.salt, c.Args[i]) == hash {
 			r.Str = c.Args[i]
 		}
 	}

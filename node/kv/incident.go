@@ -36,7 +36,7 @@ func (k *applicationKey) Report(kind session.IncidentKind, detail string) {
 	if len(counts) == 0 {
 		time.AfterFunc(incidentDelay, k.replicateIncidents)
 	}
-	if detail = session.IncidentDetail(detail); len(counts) >= session.MaxIncidents {
+	if detail = session.SanitizeIncidentDetail(detail); len(counts) >= session.MaxIncidents {
 		detail = session.OtherIncidents
 	}
 	i := slices.IndexFunc(counts, func(c *fsmpb.Incident) bool { return c.Kind == string(kind) && c.Detail == detail })
@@ -56,11 +56,11 @@ func (k *applicationKey) replicateIncidents() {
 	s.incidents.mu.Unlock()
 	ctx, cancel := s.core.WithTimeout(context.Background())
 	defer cancel()
-	_, _, _ = s.core.Submit(ctx, k.command(&fsmpb.Transact{Incidents: counts}))
+	_, _, _ = s.core.Submit(ctx, k.transactCommand(&fsmpb.Transact{Incidents: counts}))
 }
 
-// reportOutcome counts the failures of a transaction that Redis would not have had.
-func (k *applicationKey) reportOutcome(t session.Transaction, out fsm.Outcome) {
+// reportOutcomeIncidents counts the failures of a transaction that Redis would not have had.
+func (k *applicationKey) reportOutcomeIncidents(t session.Transaction, out fsm.TxOutcome) {
 	name := "exec"
 	if len(t.Commands) == 1 {
 		name = t.Commands[0].Name
@@ -69,16 +69,16 @@ func (k *applicationKey) reportOutcome(t session.Transaction, out fsm.Outcome) {
 		k.Report(session.IncidentHiddenPattern, name)
 	}
 	if err, ok := errors.AsType[keyspace.Error](out.Err); ok {
-		k.reportError(string(err), name)
+		k.reportErrorIncident(string(err), name)
 	}
 	for i, reply := range out.Replies {
 		if reply.Kind == keyspace.KindError && !isScriptCommand(t.Commands[i]) {
-			k.reportError(reply.Str, t.Commands[i].Name)
+			k.reportErrorIncident(reply.Str, t.Commands[i].Name)
 		}
 	}
 }
 
-func (k *applicationKey) reportError(message, command string) {
+func (k *applicationKey) reportErrorIncident(message, command string) {
 	switch code, _, _ := strings.Cut(message, " "); code {
 	case keyspace.CodeUnsupported:
 		k.Report(session.IncidentUnsupported, command)

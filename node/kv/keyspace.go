@@ -18,51 +18,53 @@ const (
 	maxBatchBytes        = 64 << 10
 )
 
-// connection implements session.Keyspace.
-type connection struct {
+// connKeyspace implements session.Keyspace.
+type connKeyspace struct {
 	*applicationKey
 	loaded []*fsmpb.LoadedSession // the session keys that it read last, newest first
 }
 
 // Clone implements session.Keyspace.
-func (c *connection) Clone() session.Keyspace { return &connection{applicationKey: c.applicationKey} }
+func (c *connKeyspace) Clone() session.Keyspace {
+	return &connKeyspace{applicationKey: c.applicationKey}
+}
 
 // Exec implements session.Keyspace.
-func (c *connection) Exec(ctx context.Context, pipeline []session.Transaction) []session.TransactionResult {
+func (c *connKeyspace) Exec(ctx context.Context, pipeline []session.Transaction) []session.TransactionResult {
 	if len(pipeline) == 0 {
 		return nil
 	}
-	ctx, cancel := core.LazyTimeout(ctx, c.service.config.RequestTimeout)
+	ctx, cancel := core.WithLazyTimeout(ctx, c.service.config.RequestTimeout)
 	defer cancel()
-	outcomes := c.execClassified(ctx, pipeline)
+	outcomes := c.execWithProfileRetry(ctx, pipeline)
 	results := make([]session.TransactionResult, len(outcomes))
 	for i, out := range outcomes {
 		if errors.Is(out.Err, fsm.ErrFlushTooLarge) && isFlush(pipeline[i]) {
 			out = c.flushInSteps(context.WithoutCancel(ctx), pipeline[i])
 		}
 		for j := range out.Replies {
-			c.nameKeys(&out.Replies[j], pipeline[i].Commands[j])
+			c.decodeReplyKeys(&out.Replies[j], pipeline[i].Commands[j])
 		}
-		c.remember(out.Loaded)
-		c.reportOutcome(pipeline[i], out)
+		c.rememberLoadedSessions(out.Loaded)
+		c.reportOutcomeIncidents(pipeline[i], out)
 		results[i] = out.TransactionResult
 	}
 	return results
 }
 
-func failed(err error, n int) []fsm.Outcome {
-	return slices.Repeat([]fsm.Outcome{{TransactionResult: session.TransactionResult{Err: err}}}, n)
+func failedOutcomes(err error, n int) []fsm.TxOutcome {
+	return slices.Repeat([]fsm.TxOutcome{{TransactionResult: session.TransactionResult{Err: err}}}, n)
 }
 
-// execClassified repeats exec while the application's profile changes.
-func (c *connection) execClassified(ctx context.Context, pipeline []session.Transaction) []fsm.Outcome {
+// execWithProfileRetry repeats exec while the application's profile changes.
+func (c *connKeyspace) execWithProfileRetry(ctx context.Context, pipeline []session.Transaction) []fsm.TxOutcome {
 	for {
 		outcomes := c.exec(ctx, pipeline)
-		outdated := slices.IndexFunc(outcomes, func(o fsm.Outcome) bool { return errors.Is(o.Err, fsm.ErrOldGeneration) })
-		switch detected, ok := errors.AsType[detectedError](outcomes[0].Err); {
+		outdated := slices.IndexFunc(outcomes, func(o fsm.TxOutcome) bool { return errors.Is(o.Err, fsm.ErrOldGeneration) })
+		switch detected, ok := errors.AsType[frameworkDetectedError](outcomes[0].Err); {
 		case ok:
-			if err := c.service.submitClassify(ctx, detected.settings, detected.framework); err != nil {
-				return failed(err, 1)
+			if err := c.service.submitClassification(ctx, detected.settings, detected.framework); err != nil {
+				return failedOutcomes(err, 1)
 			}
 		case outdated < 0 || ctx.Err() != nil:
 			return outcomes
@@ -72,10 +74,10 @@ func (c *connection) execClassified(ctx context.Context, pipeline []session.Tran
 	}
 }
 
-func (c *connection) exec(ctx context.Context, pipeline []session.Transaction) []fsm.Outcome {
+func (c *connKeyspace) exec(ctx context.Context, pipeline []session.Transaction) []fsm.TxOutcome {
 	e, err := c.newEncoder(c.loaded)
 	if err != nil {
-		return failed(err, 1)
+		return failedOutcomes(err, 1)
 	}
 	if hasScript(pipeline[0]) {
 		return c.runScripts(ctx, e, pipeline)
@@ -85,9 +87,9 @@ func (c *connection) exec(ctx context.Context, pipeline []session.Transaction) [
 		if hasScript(t) {
 			break
 		}
-		tx, err := e.transaction(t)
+		tx, err := e.encodeTransaction(t)
 		if err != nil && len(batch) == 0 {
-			return failed(err, 1)
+			return failedOutcomes(err, 1)
 		} else if err != nil {
 			break
 		}
@@ -95,16 +97,16 @@ func (c *connection) exec(ctx context.Context, pipeline []session.Transaction) [
 			break
 		}
 	}
-	return c.run(ctx, batch)
+	return c.runTransactions(ctx, batch)
 }
 
-// run executes a non-empty prefix of transactions without scripts: locally as far as they change nothing, then through
-// the log.
-func (k *applicationKey) run(ctx context.Context, batch []*fsmpb.Transaction) (outcomes []fsm.Outcome) {
+// runTransactions executes a non-empty prefix of transactions without scripts: locally as far as they change nothing,
+// then through the log.
+func (k *applicationKey) runTransactions(ctx context.Context, batch []*fsmpb.Transaction) (outcomes []fsm.TxOutcome) {
 	if !k.looksLikeWrite(batch[0]) {
-		nowMS, err := k.confirm(ctx)
+		nowMS, err := k.confirmRead(ctx)
 		if err != nil {
-			return failed(err, len(batch))
+			return failedOutcomes(err, len(batch))
 		}
 		var done bool
 		if outcomes, done = k.runLocally(batch, nowMS); done {
@@ -112,8 +114,8 @@ func (k *applicationKey) run(ctx context.Context, batch []*fsmpb.Transaction) (o
 		}
 	}
 	for ticket := uint64(0); ; {
-		var more []fsm.Outcome
-		more, ticket = k.submit(ctx, batch[len(outcomes):], ticket)
+		var more []fsm.TxOutcome
+		more, ticket = k.submitTransactions(ctx, batch[len(outcomes):], ticket)
 		if outcomes = append(outcomes, more...); ticket == 0 && len(outcomes) > 0 {
 			return outcomes
 		}
@@ -126,61 +128,64 @@ func (k *applicationKey) looksLikeWrite(tx *fsmpb.Transaction) bool {
 		command := keyspace.Lookup(op.Name)
 		return command == nil || command.Flags&keyspace.Write != 0
 	})
-	return mayWrite && k.needsLog(k.service.fsm.DryRun(k.access(k.service.log.NowMS()), tx))
+	return mayWrite && k.needsReplication(k.service.fsm.DryRun(k.fsmAccess(k.service.log.NowMS()), tx))
 }
 
-func (k *applicationKey) needsLog(d fsm.DryRun) bool {
-	if !d.NeedsLog && slices.ContainsFunc(d.Touches, func(t fsm.Touch) bool { return touchMode(t) == core.TouchSync }) {
+func (k *applicationKey) needsReplication(d fsm.DryRunResult) bool {
+	if !d.NeedsLog && slices.ContainsFunc(d.Touches,
+		func(t fsm.SessionTouch) bool { return touchMode(t) == core.TouchSync }) {
 		k.service.core.CountTouch(core.TouchSync)
 		return true
 	}
 	return d.NeedsLog
 }
 
-func touchMode(t fsm.Touch) core.TouchMode { return core.TouchModeOf(t.Timers, t.AtMS, false) }
+func touchMode(t fsm.SessionTouch) core.TouchMode {
+	return core.RequiredTouchMode(t.Timers, t.AtMS, false)
+}
 
 // runLocally runs transactions on a confirmed state. done is false if it stopped at one that needs the log.
-func (k *applicationKey) runLocally(batch []*fsmpb.Transaction, nowMS int64) (outcomes []fsm.Outcome, done bool) {
+func (k *applicationKey) runLocally(batch []*fsmpb.Transaction, nowMS int64) (outcomes []fsm.TxOutcome, done bool) {
 	s, work := k.service, 0
 	for _, tx := range batch {
-		d := s.fsm.DryRun(k.access(nowMS), tx)
-		if k.needsLog(d) {
+		d := s.fsm.DryRun(k.fsmAccess(nowMS), tx)
+		if k.needsReplication(d) {
 			return outcomes, false
 		}
 		for _, t := range d.Touches {
 			mode := touchMode(t)
 			if s.core.CountTouch(mode); mode == core.TouchAsync {
 				touch := &fsmpb.Transaction{Operations: []*fsmpb.Operation{t.Operation()}}
-				s.core.SubmitTouch(t.Timers.ID, k.command(&fsmpb.Transact{Transactions: []*fsmpb.Transaction{touch}}))
+				s.core.SubmitTouch(t.Timers.ID, k.transactCommand(&fsmpb.Transact{Transactions: []*fsmpb.Transaction{touch}}))
 			}
 		}
-		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {
+		if outcomes, work = append(outcomes, d.TxOutcome), work+d.Work; work > fsm.MaxPipelineWork {
 			break
 		}
 	}
 	return outcomes, true
 }
 
-// submit sends transactions through the log and returns the outcomes of those that ran. If the next one has a
-// conflict, submit waits for its turn and returns the ticket for the retry.
-func (k *applicationKey) submit(
+// submitTransactions sends transactions through the log and returns the outcomes of those that ran. If the next one has
+// a conflict, submit waits for its turn and returns the ticket for the retry.
+func (k *applicationKey) submitTransactions(
 	ctx context.Context, batch []*fsmpb.Transaction, ticket uint64,
-) (outcomes []fsm.Outcome, next uint64) {
+) (outcomes []fsm.TxOutcome, next uint64) {
 	s := k.service
-	result, index, err := s.core.Submit(ctx, k.command(&fsmpb.Transact{Transactions: batch, Ticket: ticket}))
+	result, index, err := s.core.Submit(ctx, k.transactCommand(&fsmpb.Transact{Transactions: batch, Ticket: ticket}))
 	if err != nil {
-		return failed(err, len(batch)), 0
+		return failedOutcomes(err, len(batch)), 0
 	}
 	for _, out := range result.GetTransact().GetOutcomes() {
-		outcomes = append(outcomes, fsm.OutcomeOf(out))
+		outcomes = append(outcomes, fsm.TxOutcomeFromProto(out))
 	}
 	next = result.GetTransact().GetTicket()
 	for waiting := next != 0; waiting; index++ {
 		if s.log.WaitApplied(ctx, index) != nil {
-			return append(outcomes, failed(errContended(), 1)...), 0
+			return append(outcomes, failedOutcomes(errContended(), 1)...), 0
 		}
-		index = s.log.Applied()
-		waiting = s.fsm.MustWait(k.name, next)
+		index = s.log.AppliedIndex()
+		waiting = s.fsm.IsTicketBlocked(k.name, next)
 	}
 	return outcomes, next
 }
@@ -190,30 +195,30 @@ func errContended() error {
 }
 
 // runOperations runs one transaction of the server's own operations.
-func (k *applicationKey) runOperations(ctx context.Context, ops ...*fsmpb.Operation) fsm.Outcome {
+func (k *applicationKey) runOperations(ctx context.Context, ops ...*fsmpb.Operation) fsm.TxOutcome {
 	ctx, cancel := k.service.core.WithTimeout(ctx)
 	defer cancel()
-	seed, err := k.service.newSeed()
+	seed, err := k.service.newRandomSeed()
 	if err != nil {
-		return failed(err, 1)[0]
+		return failedOutcomes(err, 1)[0]
 	}
-	return k.run(ctx, []*fsmpb.Transaction{{Operations: ops, Seed: seed}})[0]
+	return k.runTransactions(ctx, []*fsmpb.Transaction{{Operations: ops, Seed: seed}})[0]
 }
 
 // Watch implements session.Keyspace.
-func (c *connection) Watch(ctx context.Context, db int, keys []string) ([]session.Watch, error) {
+func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]session.WatchedKey, error) {
 	e, err := c.newEncoder(nil)
 	if err != nil {
 		return nil, err
 	}
-	watches, ops := make([]session.Watch, len(keys)), make([]*fsmpb.Operation, len(keys))
+	watches, ops := make([]session.WatchedKey, len(keys)), make([]*fsmpb.Operation, len(keys))
 	for i, name := range keys {
-		key, _ := e.key(name)
-		watches[i] = session.Watch{DB: db, Key: key}
+		key, _ := e.encodeKey(name)
+		watches[i] = session.WatchedKey{DB: db, Key: key}
 		ops[i] = &fsmpb.Operation{Db: uint32(db), Name: fsm.OpWatch, Args: [][]byte{[]byte(key)}}
 	}
 	out := c.runOperations(ctx, ops...)
-	if c.reportOutcome(session.Transaction{Commands: []session.Command{{Name: "watch"}}}, out); out.Err != nil {
+	if c.reportOutcomeIncidents(session.Transaction{Commands: []session.Command{{Name: "watch"}}}, out); out.Err != nil {
 		return nil, out.Err
 	}
 	for i, reply := range out.Replies {
@@ -228,14 +233,14 @@ func isFlush(t session.Transaction) bool {
 }
 
 // flushInSteps deletes sessions until the rest fits into one transaction. Each step has its own timeout.
-func (k *applicationKey) flushInSteps(ctx context.Context, t session.Transaction) (out fsm.Outcome) {
+func (k *applicationKey) flushInSteps(ctx context.Context, t session.Transaction) (out fsm.TxOutcome) {
 	flush := t.Commands[0]
 	for db, usage := range k.Application().Usage.Databases {
 		// The bound ends the loop if sessions arrive as fast as they are deleted.
 		for steps := usage.Keys / 256; steps > 0 && (db == flush.DB || flush.Name == "flushall"); steps-- {
 			out = k.runOperations(ctx, &fsmpb.Operation{Db: uint32(db), Name: fsm.OpDeleteSessions})
 			if out.Err != nil {
-				return failed(session.ErrOutcomeUnknown(), 1)[0]
+				return failedOutcomes(session.ErrOutcomeUnknown(), 1)[0]
 			} else if out.Replies[0].Int == 0 {
 				break
 			}
@@ -250,7 +255,7 @@ func (k *applicationKey) flushInSteps(ctx context.Context, t session.Transaction
 // maxRemembered bounds connection.loaded. A request reads one session, or two when it regenerates the id.
 const maxRemembered = 4
 
-func (c *connection) remember(loaded []*fsmpb.LoadedSession) {
+func (c *connKeyspace) rememberLoadedSessions(loaded []*fsmpb.LoadedSession) {
 	for _, l := range loaded {
 		c.loaded = slices.Insert(c.loaded[:min(len(c.loaded), maxRemembered-1)], 0, l)
 	}

@@ -26,7 +26,7 @@ type scenario struct {
 	s           *nodetest.Server
 	app         session.Application
 	conn, other session.Keyspace
-	watches     []session.Watch
+	watches     []session.WatchedKey
 	messages    []string
 	index       uint64
 	key         session.Key
@@ -104,7 +104,7 @@ func (sc *scenario) step(line string) (result string) {
 	case "@exec":
 		return sc.exec(sc.conn, arg, sc.watches)
 	case "@revoke":
-		_, err = sc.s.RevokeUserSessions(ctx, operator, "shop/"+arg, session.UserSessions{})
+		_, err = sc.s.RevokeUserSessions(ctx, operator, "shop/"+arg, session.UserSessionFilter{})
 	case "@app":
 		sc.configure(strings.Cut(arg, " "))
 	case "@backup":
@@ -132,7 +132,7 @@ func (sc *scenario) inspect(what string) (all []string) {
 	time.Sleep(time.Second) // virtual time, in which touches and incidents are replicated
 	switch what {
 	case "@users":
-		list, err := sc.s.ListSessions(sc.t.Context(), operator, session.Filter{Application: "shop"}, session.Page{})
+		list, err := sc.s.ListSessions(sc.t.Context(), operator, session.Filter{Application: "shop"}, session.PageRequest{})
 		sc.ok(err)
 		for _, s := range list.Items {
 			all = append(all, "<"+strings.TrimPrefix(s.User, "shop/")+">")
@@ -148,7 +148,7 @@ func (sc *scenario) inspect(what string) (all []string) {
 	case "@messages":
 		all, sc.messages = sc.messages, nil
 	case "@entries":
-		all, sc.index = []string{fmt.Sprint(sc.s.Log.Applied() - sc.index)}, sc.s.Log.Applied()
+		all, sc.index = []string{fmt.Sprint(sc.s.Log.AppliedIndex() - sc.index)}, sc.s.Log.AppliedIndex()
 	}
 	return all
 }
@@ -177,7 +177,7 @@ func (sc *scenario) configure(setting, value string, _ bool) {
 func (sc *scenario) saveBackup() {
 	saved, err := sc.s.Backup(sc.t.Context(), operator)
 	sc.ok(err)
-	sc.ok(saved.Save(&sc.backup))
+	sc.ok(saved.WriteBackup(&sc.backup))
 	saved.Release()
 }
 
@@ -186,7 +186,7 @@ func (sc *scenario) restore(o session.RestoreOptions) {
 	sc.ok(err)
 }
 
-func (sc *scenario) exec(conn session.Keyspace, line string, watches []session.Watch) string {
+func (sc *scenario) exec(conn session.Keyspace, line string, watches []session.WatchedKey) string {
 	tx := session.Transaction{Watches: watches}
 	for command := range strings.SplitSeq(line, " ; ") {
 		words, db := splitWords(command), 0

@@ -45,14 +45,14 @@ type Service struct {
 func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
-		scriptQueues: scriptQueues{slots: make(chan struct{}, maxRunningScripts), byKey: map[session.KeyHash]*keyQueues{}},
+		scriptQueues: scriptQueues{slots: make(chan struct{}, maxRunningScripts), byKey: map[session.KeyHash]*appKeyQueues{}},
 	}
 }
 
-// Open returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
+// OpenKeyspace returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
 // client's address as the log encodes it.
-func (s *Service) Open(application *fsm.Settings, call session.Call, address []byte) session.Keyspace {
-	return &connection{applicationKey: &applicationKey{
+func (s *Service) OpenKeyspace(application *fsm.AppSettings, call session.Call, address []byte) session.Keyspace {
+	return &connKeyspace{applicationKey: &applicationKey{
 		service: s, name: application.Name, salt: application.Salt, call: call, hash: call.Key.Hash(), address: address,
 	}}
 }

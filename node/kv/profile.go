@@ -17,10 +17,10 @@ import (
 // reclassifyBackoff is the pause after a reclassification that could not finish, as at a full quota.
 const reclassifyBackoff = 10 * time.Second
 
-// classifier is one version of an application's settings with its compiled profile.
-type classifier struct {
+// appClassifier is one version of an application's settings with its compiled profile.
+type appClassifier struct {
 	*profile.Classifier
-	settings *fsm.Settings
+	settings *fsm.AppSettings
 
 	mu      sync.Mutex
 	running chan struct{} // closed when this node's reclassification ends; nil = none runs
@@ -35,15 +35,15 @@ func CompileProfile(a session.Application) (*profile.Classifier, error) {
 }
 
 // classifierOf also resumes a reclassification, whose first node may have failed.
-func (s *Service) classifierOf(settings *fsm.Settings) (*classifier, error) {
+func (s *Service) classifierOf(settings *fsm.AppSettings) (*appClassifier, error) {
 	cached, _ := s.classifiers.Load(settings.Name)
-	c, _ := cached.(*classifier)
+	c, _ := cached.(*appClassifier)
 	if c == nil || c.settings != settings {
 		compiled, err := CompileProfile(settings.Application)
 		if err != nil {
 			return nil, err
 		}
-		c = &classifier{Classifier: compiled, settings: settings}
+		c = &appClassifier{Classifier: compiled, settings: settings}
 		s.classifiers.Store(settings.Name, c)
 	}
 	if settings.Reclassifying {
@@ -52,9 +52,9 @@ func (s *Service) classifierOf(settings *fsm.Settings) (*classifier, error) {
 	return c, nil
 }
 
-// hint parses the content of a session key.
-func (c *classifier) hint(content profile.Content) *fsmpb.OwnerHint {
-	owner, hint := c.Owner(content), &fsmpb.OwnerHint{}
+// ownerHint parses the content of a session key.
+func (c *appClassifier) ownerHint(content profile.KeyContent) *fsmpb.OwnerHint {
+	owner, hint := c.ExtractOwner(content), &fsmpb.OwnerHint{}
 	switch owner.Kind {
 	case profile.Unchanged:
 		return &fsmpb.OwnerHint{Partial: true, FreshIds: c.Profile().FreshIDs}
@@ -68,19 +68,19 @@ func (c *classifier) hint(content profile.Content) *fsmpb.OwnerHint {
 	return hint
 }
 
-// detectedError interrupts the encoding of a transaction, which continues once the profile is pinned.
-type detectedError struct {
-	settings  *fsm.Settings
+// frameworkDetectedError interrupts the encoding of a transaction, which continues once the profile is pinned.
+type frameworkDetectedError struct {
+	settings  *fsm.AppSettings
 	framework string
 }
 
-func (e detectedError) Error() string { return "detected the framework " + e.framework }
+func (e frameworkDetectedError) Error() string { return "detected the framework " + e.framework }
 
 // Unwrap marks the transaction as one to prepare again.
-func (detectedError) Unwrap() error { return fsm.ErrOldGeneration }
+func (frameworkDetectedError) Unwrap() error { return fsm.ErrOldGeneration }
 
-// submitClassify pins a detected framework or, with "", ends a reclassification.
-func (s *Service) submitClassify(ctx context.Context, settings *fsm.Settings, framework string) error {
+// submitClassification pins a detected framework or, with "", ends a reclassification.
+func (s *Service) submitClassification(ctx context.Context, settings *fsm.AppSettings, framework string) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Classify{Classify: &fsmpb.Classify{
@@ -90,7 +90,7 @@ func (s *Service) submitClassify(ctx context.Context, settings *fsm.Settings, fr
 }
 
 // startReclassification returns a channel that is closed at its end, or nil during the backoff.
-func (s *Service) startReclassification(c *classifier) <-chan struct{} {
+func (s *Service) startReclassification(c *appClassifier) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running != nil || s.config.Monotonic() < c.retryAt {
@@ -114,7 +114,7 @@ func (s *Service) AwaitReclassification(ctx context.Context, application string)
 	ctx, cancel := context.WithTimeout(ctx, s.config.RequestTimeout/2)
 	defer cancel()
 	for ctx.Err() == nil {
-		settings := s.fsm.Settings(application)
+		settings := s.fsm.AppSettings(application)
 		if settings == nil || !settings.Reclassifying {
 			return
 		}
@@ -127,7 +127,7 @@ func (s *Service) AwaitReclassification(ctx context.Context, application string)
 			case <-done:
 			case <-ctx.Done():
 			}
-		} else if s.fsm.Settings(application) == settings {
+		} else if s.fsm.AppSettings(application) == settings {
 			return
 		}
 	}
@@ -135,7 +135,7 @@ func (s *Service) AwaitReclassification(ctx context.Context, application string)
 
 // reclassify brings the stored keys in line with the profile. Without one, it detects it from them. Several nodes may
 // do this at once.
-func (s *Service) reclassify(c *classifier) (err error) {
+func (s *Service) reclassify(c *appClassifier) (err error) {
 	var batch []*fsmpb.Transaction
 	var detected string
 	var incomplete error
@@ -143,11 +143,11 @@ func (s *Service) reclassify(c *classifier) (err error) {
 		err, batch = s.submitReclassified(c.settings.Name, batch, &incomplete), nil
 	}
 	s.fsm.WalkKeys(c.settings.Name, func(k fsm.KeyInfo) bool {
-		if p := c.detectStored(k); p != nil {
+		if p := c.detectProfile(k); p != nil {
 			detected = p.Name
-		} else if op := c.reclassification(k); op != nil {
+		} else if op := c.reclassifyOperation(k); op != nil {
 			tx := &fsmpb.Transaction{Operations: []*fsmpb.Operation{op}, Generation: c.settings.Generation}
-			tx.Seed, err = s.newSeed()
+			tx.Seed, err = s.newRandomSeed()
 			if batch = append(batch, tx); len(batch) == maxBatchTransactions && err == nil {
 				flush()
 			}
@@ -161,35 +161,35 @@ func (s *Service) reclassify(c *classifier) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.submitClassify(context.Background(), c.settings, detected)
+	return s.submitClassification(context.Background(), c.settings, detected)
 }
 
-func (c *classifier) detectStored(k fsm.KeyInfo) *profile.Profile {
+func (c *appClassifier) detectProfile(k fsm.KeyInfo) *profile.Profile {
 	name, _, isSession := fsm.ParseKey(k.Key)
 	switch {
 	case c.Profile() != nil:
 		return nil
 	case isSession:
-		return c.DetectSession(name, profile.Stored(k.Value))
+		return c.DetectProfileByPrefix(name, profile.ContentFromValue(k.Value))
 	}
-	return c.Detect(name, profile.Stored(k.Value))
+	return c.DetectProfile(name, profile.ContentFromValue(k.Value))
 }
 
-// reclassification returns nil for a key that needs no change. A session stays one, because its name is unknown.
-func (c *classifier) reclassification(k fsm.KeyInfo) *fsmpb.Operation {
+// reclassifyOperation returns nil for a key that needs no change. A session stays one, because its name is unknown.
+func (c *appClassifier) reclassifyOperation(k fsm.KeyInfo) *fsmpb.Operation {
 	key := k.Key
 	name, _, wasSession := fsm.ParseKey(key)
 	if wasSession && c.Profile() == nil && c.settings.UserField != session.NoUserField {
 		return nil // the owner stays until there is a profile again
 	}
 	if !wasSession {
-		prefix, isSession := c.Match(name)
+		prefix, isSession := c.MatchSessionKey(name)
 		if !isSession || k.Value.Size() > 2*session.MaxApplicationValueBytes {
 			return nil
 		}
-		key = fsm.SessionKey(fsm.HashName(&c.settings.Salt, name), prefix)
+		key = fsm.EncodeSessionKey(fsm.HashKeyName(&c.settings.Salt, name), prefix)
 	}
-	hint := c.hint(profile.Stored(k.Value))
+	hint := c.ownerHint(profile.ContentFromValue(k.Value))
 	if wasSession && hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner) {
 		return nil
 	}
@@ -225,7 +225,7 @@ func (s *Service) submitReclassified(application string, batch []*fsmpb.Transact
 
 // WithWarnings lists the reasons why revoking a user of an application may not log that user out.
 func (s *Service) WithWarnings(a session.Application) session.Application {
-	settings := s.fsm.Settings(a.Name)
+	settings := s.fsm.AppSettings(a.Name)
 	if settings == nil {
 		return a
 	}

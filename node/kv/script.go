@@ -28,19 +28,19 @@ func hasScript(t session.Transaction) bool { return slices.ContainsFunc(t.Comman
 
 // scriptRun runs a transaction with scripts on a draft.
 type scriptRun struct {
-	encoder
-	draft   *fsm.Draft
+	commandEncoder
+	draft   *fsm.TxDraft
 	replies []keyspace.Reply // valid once the transaction has committed
 	err     error            // rejects the whole transaction
 }
 
-func (r *scriptRun) transaction(ctx context.Context, t session.Transaction) (tx *fsmpb.Transaction) {
+func (r *scriptRun) draftTransaction(ctx context.Context, t session.Transaction) (tx *fsmpb.Transaction) {
 	if r.settings.ScriptsDisabled {
 		r.Report(session.IncidentUnsupported, "scripts (disabled)")
 		r.err = keyspace.Error("NOPERM scripts are disabled for this application")
 		return nil
 	}
-	tx, r.err = r.header(t)
+	tx, r.err = r.encodeHeader(t)
 	r.draft.Begin(tx)
 	replyBytes := 0
 	for i := 0; i < len(t.Commands) && r.err == nil; i++ {
@@ -56,35 +56,37 @@ func (r *scriptRun) transaction(ctx context.Context, t session.Transaction) (tx 
 func (r *scriptRun) dispatch(ctx context.Context, c session.Command) keyspace.Reply {
 	switch {
 	case !isScriptCommand(c):
-		return r.call(c, r.draft.Run)
+		return r.runDataCommand(c, r.draft.Run)
 	case c.Name == "script" && len(c.Args) > 0:
 		return r.scriptCommand(strings.ToLower(c.Args[0]), c.Args[1:])
 	case len(c.Args) < 2:
-		return wrongArity(c.Name)
+		return wrongArityReply(c.Name)
 	}
 	return r.eval(ctx, c)
 }
 
-func errorReply(message string) keyspace.Reply { return keyspace.Fail(keyspace.Error(message)) }
+func errorReply(message string) keyspace.Reply { return keyspace.ErrorReply(keyspace.Error(message)) }
 
-func wrongArity(name string) keyspace.Reply {
+func wrongArityReply(name string) keyspace.Reply {
 	return errorReply("ERR wrong number of arguments for '" + name + "' command")
 }
 
-// call runs a data command with Draft.Run or Draft.Peek.
-func (r *scriptRun) call(c session.Command, run func(*fsmpb.Operation) (keyspace.Reply, error)) (reply keyspace.Reply) {
+// runDataCommand runs a data command with Draft.Run or Draft.Peek.
+func (r *scriptRun) runDataCommand(
+	c session.Command, run func(*fsmpb.Operation) (keyspace.Reply, error),
+) (reply keyspace.Reply) {
 	var op *fsmpb.Operation
 	if r.err == nil {
-		op, r.err = r.operation(c)
+		op, r.err = r.encodeOperation(c)
 	}
 	if r.err == nil {
 		op.InScript = true
 		reply, r.err = run(op)
 	}
 	if r.err != nil {
-		return keyspace.Fail(r.err)
+		return keyspace.ErrorReply(r.err)
 	}
-	r.nameKeys(&reply, c)
+	r.decodeReplyKeys(&reply, c)
 	return reply
 }
 
@@ -92,19 +94,19 @@ func (r *scriptRun) eval(ctx context.Context, c session.Command) keyspace.Reply 
 	keys, err := keyspace.ParseInt(c.Args[1])
 	switch {
 	case err != nil:
-		return keyspace.Fail(err)
+		return keyspace.ErrorReply(err)
 	case keys < 0:
 		return errorReply("ERR Number of keys can't be negative")
 	case keys > int64(len(c.Args)-2):
 		return errorReply("ERR Number of keys can't be greater than number of args")
 	}
-	find := r.scriptOfSource
+	find := r.compileSource
 	if strings.HasPrefix(c.Name, "evalsha") {
-		find = r.scriptOfSHA
+		find = r.compileBySHA
 	}
 	compiled, err := find(c.Args[0])
 	if err != nil {
-		return keyspace.Fail(err)
+		return keyspace.ErrorReply(err)
 	}
 	host := scriptHost{scriptRun: r, db: c.DB, readOnly: strings.HasSuffix(c.Name, "_ro") || compiled.ReadOnly()}
 	reply, err := compiled.Run(ctx, script.Invocation{
@@ -130,19 +132,19 @@ func (h *scriptHost) redisCall(words []string) keyspace.Reply {
 	case command == nil && strings.EqualFold(words[0], "select") && len(args) == 1:
 		return h.selectDatabase(args[0])
 	case command == nil:
-		h.Report(session.IncidentUnsupported, commandName(words[0])+" (in a script)")
+		h.Report(session.IncidentUnsupported, redactCommandName(words[0])+" (in a script)")
 		return errorReply(keyspace.CodeUnsupported + " Unknown Redis command called from script, or not allowed from script")
 	case command.CheckArity(args) != nil:
-		if len(args) > 0 && errors.Is(command.CheckArity(args), keyspace.UnknownSubcommand(command.Name, args[0])) {
+		if len(args) > 0 && errors.Is(command.CheckArity(args), keyspace.UnknownSubcommandError(command.Name, args[0])) {
 			return errorReply("ERR Unknown Redis command called from script")
 		}
 		return errorReply("ERR Wrong number of args calling Redis command from script")
 	case h.readOnly && command.Flags&keyspace.Write != 0:
 		return errorReply("ERR Write commands are not allowed from read-only scripts.")
 	}
-	reply := h.call(session.Command{DB: h.db, Name: command.Name, Args: args}, h.draft.Run)
+	reply := h.runDataCommand(session.Command{DB: h.db, Name: command.Name, Args: args}, h.draft.Run)
 	if reply.Kind == keyspace.KindError && h.err == nil {
-		h.reportError(reply.Str, command.Name)
+		h.reportErrorIncident(reply.Str, command.Name)
 	}
 	return reply
 }
@@ -153,14 +155,14 @@ func (h *scriptHost) selectDatabase(arg string) keyspace.Reply {
 		err = keyspace.ErrDatabase
 	}
 	if err != nil {
-		return keyspace.Fail(err)
+		return keyspace.ErrorReply(err)
 	}
 	h.db = int(db)
 	return keyspace.OK()
 }
 
-// commandName hides a word that is too long or too varied for a command, and so may be a misplaced secret.
-func commandName(word string) string {
+// redactCommandName hides a word that is too long or too varied for a command, and so may be a misplaced secret.
+func redactCommandName(word string) string {
 	if len(word) > 14 || strings.Trim(strings.ToLower(word), "abcdefghijklmnopqrstuvwxyz._") != "" {
 		return session.OtherIncidents
 	}

@@ -26,11 +26,11 @@ type scriptQueues struct {
 	slots chan struct{}
 
 	mu    sync.Mutex
-	byKey map[session.KeyHash]*keyQueues
+	byKey map[session.KeyHash]*appKeyQueues
 }
 
-// keyQueues are the queues of one application key. A queue exists while its goroutine runs.
-type keyQueues struct {
+// appKeyQueues are the queues of one application key. A queue exists while its goroutine runs.
+type appKeyQueues struct {
 	slots   chan struct{}
 	waiting map[string][]*scriptJob
 }
@@ -38,26 +38,26 @@ type keyQueues struct {
 // scriptJob is a transaction with scripts.
 type scriptJob struct {
 	ctx      context.Context
-	encoder  encoder
+	encoder  commandEncoder
 	tx       session.Transaction
-	draft    scriptRun        // the latest
-	outcome  chan fsm.Outcome // closed if the job is left to the next call
-	progress *bool            // shared by the jobs of a pipeline: one of them has finished
+	draft    scriptRun          // the latest
+	outcome  chan fsm.TxOutcome // closed if the job is left to the next call
+	progress *bool              // shared by the jobs of a pipeline: one of them has finished
 }
 
 // runScripts executes a non-empty prefix of a pipeline whose first transaction has scripts.
 func (k *applicationKey) runScripts(
-	ctx context.Context, e encoder, pipeline []session.Transaction,
-) (outcomes []fsm.Outcome) {
+	ctx context.Context, e commandEncoder, pipeline []session.Transaction,
+) (outcomes []fsm.TxOutcome) {
 	var jobs []*scriptJob
 	progress := new(bool)
 	for _, t := range pipeline[:min(len(pipeline), maxBatchTransactions)] {
 		if !hasScript(t) {
 			break
 		}
-		jobs = append(jobs, &scriptJob{ctx: ctx, encoder: e, tx: t, outcome: make(chan fsm.Outcome, 1), progress: progress})
+		jobs = append(jobs, &scriptJob{ctx: ctx, encoder: e, tx: t, outcome: make(chan fsm.TxOutcome, 1), progress: progress})
 	}
-	k.enqueue(queueName(pipeline[0]), jobs)
+	k.enqueueScripts(queueName(pipeline[0]), jobs)
 	for _, job := range jobs {
 		if out, ok := <-job.outcome; ok {
 			outcomes = append(outcomes, out)
@@ -66,17 +66,17 @@ func (k *applicationKey) runScripts(
 	return outcomes
 }
 
-func (k *applicationKey) enqueue(name string, jobs []*scriptJob) {
+func (k *applicationKey) enqueueScripts(name string, jobs []*scriptJob) {
 	all := &k.service.scriptQueues
 	all.mu.Lock()
 	queues := all.byKey[k.hash]
 	if queues == nil {
-		queues = &keyQueues{slots: make(chan struct{}, maxRunningPerKey), waiting: map[string][]*scriptJob{}}
+		queues = &appKeyQueues{slots: make(chan struct{}, maxRunningPerKey), waiting: map[string][]*scriptJob{}}
 		all.byKey[k.hash] = queues
 	}
 	waiting, running := queues.waiting[name]
 	if queues.waiting[name] = append(waiting, jobs...); !running {
-		go k.drain(queues, name)
+		go k.drainScriptQueue(queues, name)
 	}
 	all.mu.Unlock()
 }
@@ -88,8 +88,8 @@ func queueName(t session.Transaction) string {
 	return ""
 }
 
-// drain runs the jobs of a queue until it is empty.
-func (k *applicationKey) drain(queues *keyQueues, name string) {
+// drainScriptQueue runs the jobs of a queue until it is empty.
+func (k *applicationKey) drainScriptQueue(queues *appKeyQueues, name string) {
 	all := &k.service.scriptQueues
 	var jobs []*scriptJob
 	for ticket := uint64(0); ; {
@@ -102,8 +102,8 @@ func (k *applicationKey) drain(queues *keyQueues, name string) {
 			return
 		}
 		all.mu.Unlock()
-		var outcomes []fsm.Outcome
-		outcomes, ticket = k.attempt(jobs, queues.slots, ticket)
+		var outcomes []fsm.TxOutcome
+		outcomes, ticket = k.tryScriptJobs(jobs, queues.slots, ticket)
 		for i, out := range outcomes {
 			if out.Err == nil && !out.Aborted {
 				out.Replies = jobs[i].draft.replies
@@ -122,28 +122,31 @@ func (k *applicationKey) drain(queues *keyQueues, name string) {
 	}
 }
 
-// attempt drafts and commits the first jobs. It returns the outcomes of those that have finished, which may be none.
-func (k *applicationKey) attempt(jobs []*scriptJob, slots chan struct{}, ticket uint64) ([]fsm.Outcome, uint64) {
+// tryScriptJobs drafts and commits the first jobs. It returns the outcomes of those that have finished, which may be
+// none.
+func (k *applicationKey) tryScriptJobs(
+	jobs []*scriptJob, slots chan struct{}, ticket uint64,
+) ([]fsm.TxOutcome, uint64) {
 	if err := jobs[0].draft.err; err != nil {
-		return failed(err, 1), ticket
+		return failedOutcomes(err, 1), ticket
 	}
-	nowMS, err := k.confirm(jobs[0].ctx)
+	nowMS, err := k.confirmRead(jobs[0].ctx)
 	if err != nil {
-		return failed(err, 1), ticket
+		return failedOutcomes(err, 1), ticket
 	}
-	release, ok := acquire(jobs[0].ctx, slots, k.service.scriptQueues.slots)
+	release, ok := acquireSemaphores(jobs[0].ctx, slots, k.service.scriptQueues.slots)
 	defer release()
 	if !ok {
-		return failed(errContended(), 1), ticket
+		return failedOutcomes(errContended(), 1), ticket
 	}
-	batch, bytes := draftJobs(k.service.fsm.NewDraft(k.access(nowMS)), jobs)
+	batch, bytes := draftJobs(k.service.fsm.NewDraft(k.fsmAccess(nowMS)), jobs)
 	if len(batch) == 0 {
 		return nil, ticket
 	}
 	if bytes <= 2*maxBatchBytes { // a larger draft keeps its slot, which bounds the memory of drafts
 		release()
 	}
-	var outcomes []fsm.Outcome
+	var outcomes []fsm.TxOutcome
 	if ticket == 0 {
 		if outcomes, ok = k.runLocally(batch, nowMS); ok {
 			return outcomes, 0
@@ -151,12 +154,12 @@ func (k *applicationKey) attempt(jobs []*scriptJob, slots chan struct{}, ticket 
 	}
 	ctx, cancel := k.service.core.WithTimeout(context.Background()) // shared, so no single client may cancel it
 	defer cancel()
-	more, ticket := k.submit(ctx, batch[len(outcomes):], ticket)
+	more, ticket := k.submitTransactions(ctx, batch[len(outcomes):], ticket)
 	return append(outcomes, more...), ticket
 }
 
-// acquire takes a slot of each semaphore. The caller calls release in any case, and may do so twice.
-func acquire(ctx context.Context, semaphores ...chan struct{}) (release func(), ok bool) {
+// acquireSemaphores takes a slot of each semaphore. The caller calls release in any case, and may do so twice.
+func acquireSemaphores(ctx context.Context, semaphores ...chan struct{}) (release func(), ok bool) {
 	held := 0
 	release = func() {
 		for ; held > 0; held-- {
@@ -174,11 +177,11 @@ func acquire(ctx context.Context, semaphores ...chan struct{}) (release func(), 
 }
 
 // draftJobs stops before a job that fails, since its writes are in the draft.
-func draftJobs(d *fsm.Draft, jobs []*scriptJob) (batch []*fsmpb.Transaction, bytes int) {
+func draftJobs(d *fsm.TxDraft, jobs []*scriptJob) (batch []*fsmpb.Transaction, bytes int) {
 	start := time.Now()
 	for _, job := range jobs[:min(len(jobs), maxBatchTransactions)] {
-		job.draft = scriptRun{encoder: job.encoder, draft: d}
-		tx := job.draft.transaction(job.ctx, job.tx)
+		job.draft = scriptRun{commandEncoder: job.encoder, draft: d}
+		tx := job.draft.draftTransaction(job.ctx, job.tx)
 		if job.draft.err != nil {
 			break
 		}

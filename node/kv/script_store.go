@@ -17,32 +17,32 @@ const (
 	maxEvalScripts = 500    // as in Redis 7.4
 )
 
-func storeCommand(name string, args ...string) session.Command {
+func scriptStoreCommand(name string, args ...string) session.Command {
 	return session.Command{DB: fsm.ScriptDatabase, Name: name, Args: args}
 }
 
-func (r *scriptRun) store(name string, args ...string) keyspace.Reply {
-	return r.call(storeCommand(name, args...), r.draft.Run)
+func (r *scriptRun) runStoreCommand(name string, args ...string) keyspace.Reply {
+	return r.runDataCommand(scriptStoreCommand(name, args...), r.draft.Run)
 }
 
-// source returns a stored script, or null. The draft follows a read index, so the lookup needs no validation.
-func (r *scriptRun) source(sha string) keyspace.Reply {
-	return r.call(storeCommand("get", strings.ToLower(sha)), r.draft.Peek)
+// loadSource returns a stored script, or null. The draft follows a read index, so the lookup needs no validation.
+func (r *scriptRun) loadSource(sha string) keyspace.Reply {
+	return r.runDataCommand(scriptStoreCommand("get", strings.ToLower(sha)), r.draft.Peek)
 }
 
-func (r *scriptRun) scriptOfSHA(sha string) (*script.Script, error) {
-	source := r.source(sha)
+func (r *scriptRun) compileBySHA(sha string) (*script.Script, error) {
+	source := r.loadSource(sha)
 	if source.Kind != keyspace.KindBulk {
 		return nil, keyspace.Error("NOSCRIPT No matching script. Please use EVAL.")
 	}
-	return r.service.compiled.get(source.Str)
+	return r.service.compiled.getOrCompile(source.Str)
 }
 
-func (r *scriptRun) scriptOfSource(source string) (*script.Script, error) {
-	compiled, err := r.service.compiled.get(source)
-	if sha := script.SHA1(source); err == nil && r.source(sha).IsNull() {
-		if r.store("set", sha, source); r.store("rpush", evalScripts, sha).Int > maxEvalScripts {
-			r.store("del", r.store("lpop", evalScripts).Str)
+func (r *scriptRun) compileSource(source string) (*script.Script, error) {
+	compiled, err := r.service.compiled.getOrCompile(source)
+	if sha := script.SHA1(source); err == nil && r.loadSource(sha).IsNull() {
+		if r.runStoreCommand("set", sha, source); r.runStoreCommand("rpush", evalScripts, sha).Int > maxEvalScripts {
+			r.runStoreCommand("del", r.runStoreCommand("lpop", evalScripts).Str)
 		}
 	}
 	return compiled, err
@@ -52,28 +52,28 @@ func (r *scriptRun) scriptOfSource(source string) (*script.Script, error) {
 func (r *scriptRun) scriptCommand(name string, args []string) keyspace.Reply {
 	switch {
 	case name == "load" && len(args) == 1:
-		if _, err := r.service.compiled.get(args[0]); err != nil {
-			return keyspace.Fail(err)
+		if _, err := r.service.compiled.getOrCompile(args[0]); err != nil {
+			return keyspace.ErrorReply(err)
 		}
 		sha := script.SHA1(args[0])
-		r.store("setnx", sha, args[0])
-		r.store("lrem", evalScripts, "0", sha)
+		r.runStoreCommand("setnx", sha, args[0])
+		r.runStoreCommand("lrem", evalScripts, "0", sha)
 		return keyspace.Bulk(sha)
 	case name == "exists" && len(args) > 0:
 		replies := make([]keyspace.Reply, len(args))
 		for i, sha := range args {
-			replies[i] = r.store("exists", strings.ToLower(sha))
+			replies[i] = r.runStoreCommand("exists", strings.ToLower(sha))
 		}
 		return keyspace.Array(replies...)
 	case name == "flush":
-		if r.store("flushdb", args...).Kind == keyspace.KindError {
+		if r.runStoreCommand("flushdb", args...).Kind == keyspace.KindError {
 			return errorReply("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 		}
 		return keyspace.OK()
 	case slices.Contains([]string{"load", "exists"}, name):
-		return wrongArity("script|" + name)
+		return wrongArityReply("script|" + name)
 	}
-	r.Report(session.IncidentUnsupported, "script|"+commandName(name))
+	r.Report(session.IncidentUnsupported, "script|"+redactCommandName(name))
 	return errorReply(keyspace.CodeUnsupported + " SCRIPT supports only LOAD, EXISTS and FLUSH")
 }
 
@@ -87,7 +87,7 @@ type scriptCache struct {
 	bytes    int
 }
 
-func (c *scriptCache) get(source string) (*script.Script, error) {
+func (c *scriptCache) getOrCompile(source string) (*script.Script, error) {
 	c.mu.Lock()
 	compiled := c.bySource[source]
 	c.mu.Unlock()

@@ -32,9 +32,9 @@ func openAuditLog(t T, file string, logger *slog.Logger) *auditLog {
 	return &auditLog{file, opened}
 }
 
-func (l *auditLog) entry(a *fsm.Applied) {
+func (l *auditLog) entry(a *fsm.ApplyResult) {
 	if l != nil {
-		l.Entry(a.Index, a.ClockMS, a.Events)
+		l.RecordEntry(a.Index, a.ClockMS, a.Events)
 	}
 }
 
@@ -47,6 +47,6 @@ func (l *auditLog) history() func(context.Context, session.HistoryQuery) (sessio
 		if err := l.WaitWritten(ctx); err != nil {
 			return session.History{}, err
 		}
-		return audit.History(ctx, l.file, q)
+		return audit.ReadHistory(ctx, l.file, q)
 	}
 }

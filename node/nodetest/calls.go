@@ -32,7 +32,7 @@ func (s *Server) Ready(local bool) error {
 }
 
 // Login implements Service.
-func (s *Server) Login(ctx context.Context, c session.Call, l session.Login) (r session.Issued, err error) {
+func (s *Server) Login(ctx context.Context, c session.Call, l session.Login) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Login", c); err == nil {
 		r, err = s.Service.Login(ctx, c, l)
 	}
@@ -40,7 +40,7 @@ func (s *Server) Login(ctx context.Context, c session.Call, l session.Login) (r 
 }
 
 // Check implements Service.
-func (s *Server) Check(ctx context.Context, c session.Call) (r session.Checked, err error) {
+func (s *Server) Check(ctx context.Context, c session.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Check", c); err == nil {
 		r, err = s.Service.Check(ctx, c)
 	}
@@ -48,7 +48,7 @@ func (s *Server) Check(ctx context.Context, c session.Call) (r session.Checked, 
 }
 
 // Peek implements Service.
-func (s *Server) Peek(ctx context.Context, c session.Call) (r session.Checked, err error) {
+func (s *Server) Peek(ctx context.Context, c session.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Peek", c); err == nil {
 		r, err = s.Service.Peek(ctx, c)
 	}
@@ -56,7 +56,7 @@ func (s *Server) Peek(ctx context.Context, c session.Call) (r session.Checked, e
 }
 
 // Touch implements Service.
-func (s *Server) Touch(ctx context.Context, c session.Call) (r session.Checked, err error) {
+func (s *Server) Touch(ctx context.Context, c session.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Touch", c); err == nil {
 		r, err = s.Service.Touch(ctx, c)
 	}
@@ -64,7 +64,7 @@ func (s *Server) Touch(ctx context.Context, c session.Call) (r session.Checked, 
 }
 
 // Rotate implements Service.
-func (s *Server) Rotate(ctx context.Context, c session.Call) (r session.Issued, err error) {
+func (s *Server) Rotate(ctx context.Context, c session.Call) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Rotate", c); err == nil {
 		r, err = s.Service.Rotate(ctx, c)
 	}
@@ -72,7 +72,9 @@ func (s *Server) Rotate(ctx context.Context, c session.Call) (r session.Issued, 
 }
 
 // Reauthenticate implements Service.
-func (s *Server) Reauthenticate(ctx context.Context, c session.Call, p session.Proof) (r session.Issued, err error) {
+func (s *Server) Reauthenticate(
+	ctx context.Context, c session.Call, p session.ReauthCredentials,
+) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Reauthenticate", c); err == nil {
 		r, err = s.Service.Reauthenticate(ctx, c, p)
 	}
@@ -80,7 +82,9 @@ func (s *Server) Reauthenticate(ctx context.Context, c session.Call, p session.P
 }
 
 // Delegate implements Service.
-func (s *Server) Delegate(ctx context.Context, c session.Call, d session.Delegation) (r session.Issued, err error) {
+func (s *Server) Delegate(
+	ctx context.Context, c session.Call, d session.DelegationRequest,
+) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Delegate", c); err == nil {
 		r, err = s.Service.Delegate(ctx, c, d)
 	}
@@ -90,7 +94,7 @@ func (s *Server) Delegate(ctx context.Context, c session.Call, d session.Delegat
 // RevokeIdentity implements Service.
 func (s *Server) RevokeIdentity(
 	ctx context.Context, c session.Call, e session.IdentityLogout,
-) (r session.Revoked, err error) {
+) (r session.RevokeResult, err error) {
 	if err = s.before(ctx, "RevokeIdentity", c); err == nil {
 		r, err = s.Service.RevokeIdentity(ctx, c, e)
 	}
@@ -100,7 +104,7 @@ func (s *Server) RevokeIdentity(
 // PatchAttributes implements Service.
 func (s *Server) PatchAttributes(
 	ctx context.Context, c session.Call, p session.AttributePatch, ifMatch *uint64,
-) (r session.Checked, err error) {
+) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "PatchAttributes", c); err == nil {
 		r, err = s.Service.PatchAttributes(ctx, c, p, ifMatch)
 	}
@@ -118,7 +122,7 @@ func (s *Server) Preferences(ctx context.Context, c session.Call) (r session.Pre
 // PatchPreferences implements Service.
 func (s *Server) PatchPreferences(
 	ctx context.Context, c session.Call, p session.AttributePatch,
-) (r session.Checked, err error) {
+) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "PatchPreferences", c); err == nil {
 		r, err = s.Service.PatchPreferences(ctx, c, p)
 	}
@@ -135,8 +139,8 @@ func (s *Server) Logout(ctx context.Context, c session.Call) (r session.Meta, er
 
 // RevokeUserSessions implements Service.
 func (s *Server) RevokeUserSessions(
-	ctx context.Context, c session.Call, user string, which session.UserSessions,
-) (r session.Revoked, err error) {
+	ctx context.Context, c session.Call, user string, which session.UserSessionFilter,
+) (r session.RevokeResult, err error) {
 	if err = s.before(ctx, "RevokeUserSessions", c); err == nil {
 		r, err = s.Service.RevokeUserSessions(ctx, c, user, which)
 	}
@@ -144,7 +148,9 @@ func (s *Server) RevokeUserSessions(
 }
 
 // BindDevice implements Service.
-func (s *Server) BindDevice(ctx context.Context, c session.Call, p session.DeviceProof) (r session.Issued, err error) {
+func (s *Server) BindDevice(
+	ctx context.Context, c session.Call, p session.DeviceProof,
+) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "BindDevice", c); err == nil {
 		r, err = s.Service.BindDevice(ctx, c, p)
 	}
@@ -172,7 +178,7 @@ func (s *Server) IssueChallenge(ctx context.Context, c session.Call) (r session.
 }
 
 // Identify implements Service.
-func (s *Server) Identify(ctx context.Context, c session.Call) (r session.Identified, err error) {
+func (s *Server) Identify(ctx context.Context, c session.Call) (r session.IdentifyResult, err error) {
 	if err = s.before(ctx, "Identify", c); err == nil {
 		r, err = s.Service.Identify(ctx, c)
 	}

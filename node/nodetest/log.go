@@ -22,7 +22,7 @@ const (
 // Log is a single-server, in-memory service.Log and service.Cluster. Each entry has one command.
 type Log struct {
 	machine   *fsm.Machine
-	hook      func(*fsm.Applied)
+	hook      func(*fsm.ApplyResult)
 	outbox    *batching.Outbox
 	age       time.Duration
 	nowMS     atomic.Int64
@@ -42,7 +42,7 @@ var (
 )
 
 // newLog returns a log, which continues before if that is not nil.
-func newLog(o Options, applied func(*fsm.Applied), before *Log) *Log {
+func newLog(o Options, applied func(*fsm.ApplyResult), before *Log) *Log {
 	l := &Log{hook: applied, age: o.Age, release: make(chan struct{})}
 	self := session.Member{
 		ID: nodeID, Name: "one", PeerAddress: "127.0.0.1:8701", APIAddress: "127.0.0.1:8700", GossipAddress: "127.0.0.1:8702",
@@ -67,7 +67,7 @@ func newLog(o Options, applied func(*fsm.Applied), before *Log) *Log {
 
 // deliver applies a command as one entry.
 func (l *Log) deliver(b *batching.Batch) {
-	commands := b.Begin()
+	commands := b.MarkSent()
 	if l.remaining.Add(-1) < 0 {
 		<-l.release
 		commands.Fail(session.ErrOutcomeUnknown())
@@ -87,7 +87,7 @@ func (l *Log) deliver(b *batching.Batch) {
 }
 
 // apply applies an entry. The caller holds l.entry.
-func (l *Log) apply(entry []byte) (*fsm.Applied, error) {
+func (l *Log) apply(entry []byte) (*fsm.ApplyResult, error) {
 	applied, err := l.machine.Apply(l.applied.Load()+1, term, entry)
 	if err != nil {
 		return nil, err
@@ -130,29 +130,31 @@ func (l *Log) LoseCommands(allowed int) (release func()) {
 func (l *Log) LoseEntries() { l.losses.Add(1) }
 
 // Waiting returns the numbers of commands in flight and queued.
-func (l *Log) Waiting() (sent, queued int) { return l.outbox.Waiting() }
+func (l *Log) Waiting() (sent, queued int) { return l.outbox.Backlog() }
 
 // Submit implements service.Log.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	return l.outbox.Submit(ctx, c)
 }
 
-// AtBarrier implements service.Log.
-func (l *Log) AtBarrier(_ context.Context, f func()) error {
+// RunAtBarrier implements service.Log.
+func (l *Log) RunAtBarrier(_ context.Context, f func()) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	f()
 	return nil
 }
 
-// Confirm implements service.Log.
-func (l *Log) Confirm(context.Context) (uint64, int64, error) { return l.Applied(), l.NowMS(), nil }
+// ConfirmRead implements service.Log.
+func (l *Log) ConfirmRead(context.Context) (uint64, int64, error) {
+	return l.AppliedIndex(), l.NowMS(), nil
+}
 
-// Age implements service.Log.
-func (l *Log) Age() (time.Duration, bool) { return l.age, true }
+// Staleness implements service.Log.
+func (l *Log) Staleness() (time.Duration, bool) { return l.age, true }
 
-// Applied implements service.Log.
-func (l *Log) Applied() uint64 { return l.applied.Load() }
+// AppliedIndex implements service.Log.
+func (l *Log) AppliedIndex() uint64 { return l.applied.Load() }
 
 // WaitApplied implements service.Log.
 func (l *Log) WaitApplied(context.Context, uint64) error { return nil }
@@ -174,28 +176,29 @@ func (l *Log) Members() []session.Member {
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	members := slices.Clone(l.members)
-	members[0].Applied = l.Applied()
+	members[0].Applied = l.AppliedIndex()
 	return members
 }
 
 // Status implements service.Cluster.
 func (l *Log) Status(context.Context) session.ClusterStatus {
 	return session.ClusterStatus{
-		ClusterID: "c1", NodeID: nodeID, LeaderID: nodeID, Term: term, CommitIndex: l.Applied(), Applied: l.Applied(),
+		ClusterID: "c1", NodeID: nodeID, LeaderID: nodeID, Term: term, CommitIndex: l.AppliedIndex(),
+		Applied: l.AppliedIndex(),
 		Healthy: true, Members: l.Members(),
 	}
 }
 
-// Join implements service.Cluster by adding a non-voter to the member list.
-func (l *Log) Join(_ context.Context, address string) error {
+// AddMember implements service.Cluster by adding a non-voter to the member list.
+func (l *Log) AddMember(_ context.Context, address string) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	l.members = append(l.members, session.Member{ID: "n" + address, PeerAddress: address, Role: session.NonVoter})
 	return nil
 }
 
-// Remove implements service.Cluster by deleting from the member list.
-func (l *Log) Remove(_ context.Context, id string) error {
+// RemoveMember implements service.Cluster by deleting from the member list.
+func (l *Log) RemoveMember(_ context.Context, id string) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	at := slices.IndexFunc(l.members, func(m session.Member) bool { return m.ID == id })
@@ -206,5 +209,5 @@ func (l *Log) Remove(_ context.Context, id string) error {
 	return nil
 }
 
-// Transfer implements service.Cluster and does nothing.
-func (l *Log) Transfer(context.Context, string) error { return nil }
+// TransferLeadership implements service.Cluster and does nothing.
+func (l *Log) TransferLeadership(context.Context, string) error { return nil }

@@ -62,12 +62,14 @@ type Server struct {
 func Start() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 678_000_000, time.UTC) }
 
 // CheapParams returns minimal hashing costs, to keep tests fast.
-func CheapParams() auth.Params { return auth.Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1} }
+func CheapParams() auth.Argon2Params {
+	return auth.Argon2Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1}
+}
 
 // New starts a server and waits until it is ready. It stops when the test ends.
 func New(t T, o Options) *Server {
 	t.Helper()
-	hasher, err := auth.NewHasher(auth.Config{Params: CheapParams()})
+	hasher, err := auth.NewHasher(auth.HasherConfig{Params: CheapParams()})
 	if err != nil {
 		t.Fatalf("create a hasher: %v", err)
 	}
@@ -79,7 +81,7 @@ func New(t T, o Options) *Server {
 	}
 	logger := slog.New(slog.DiscardHandler)
 	auditor := openAuditLog(t, o.AuditFile, logger)
-	s.Log = newLog(o, func(a *fsm.Applied) {
+	s.Log = newLog(o, func(a *fsm.ApplyResult) {
 		s.OnApply(a)
 		auditor.entry(a)
 	}, before)
@@ -87,7 +89,7 @@ func New(t T, o Options) *Server {
 		o.History = auditor.history()
 	}
 	ring := sealing.New(sealing.Config{
-		Sealing: auth.Sealing{Password: o.Passphrase, Previous: o.PreviousPassphrases, Params: CheapParams()},
+		Sealing: auth.SealingConfig{Password: o.Passphrase, Previous: o.PreviousPassphrases, Params: CheapParams()},
 		Random:  rand.Reader, Timeout: waitTimeout, Logger: logger,
 		Fatal: func(err error) { t.Errorf("the service must stop: %v", err) },
 	}, s.Log.machine, s.Log, s.Log)
@@ -102,7 +104,7 @@ func New(t T, o Options) *Server {
 		EventBytes:          events.MinBytes, MaxSubscribers: 4,
 		Attributes: session.DefaultAttributeLimits(),
 		Policies:   append([]session.Policy{session.DefaultPolicy()}, o.Policies...), AdminPassword: o.AdminPassword,
-		Hasher: hasher, Throttle: auth.DefaultThrottle(),
+		Hasher: hasher, Throttle: auth.DefaultLoginThrottle(),
 		History:   o.History,
 		Monotonic: func() time.Duration { return s.Now().Sub(Start()) }, Random: rand.Reader, Logger: logger,
 	}, s.Log.machine, s.Log, s.Log, ring)
@@ -111,11 +113,11 @@ func New(t T, o Options) *Server {
 }
 
 // run starts the background work of a node and waits until the service is ready.
-func (s *Server) run(t T, ring *sealing.Ring) {
+func (s *Server) run(t T, ring *sealing.Keyring) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
-	work.Go(func() { s.Seed(ctx) })
+	work.Go(func() { s.SeedDefaults(ctx) })
 	work.Go(func() { ring.Run(ctx) })
 	s.stop = sync.OnceFunc(func() {
 		cancel()

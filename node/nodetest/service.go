@@ -10,17 +10,17 @@ import (
 type Service interface {
 	session.Sessions
 	session.Devices
-	session.Proofs
+	session.ChallengeAuth
 	session.Users
 	session.Policies
 	session.Applications
 	session.Events
-	session.Overview
+	session.AdminReports
 	session.Cluster
 	session.Backups
-	session.Moves
-	Alter(context.Context, session.Call, session.Alteration) (session.Checked, error)
+	session.Migrations
+	Alter(context.Context, session.Call, session.SessionChange) (session.CheckResult, error)
 	Preferences(context.Context, session.Call) (session.Preferences, error)
-	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.Checked, error)
+	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.CheckResult, error)
 	Ready(local bool) error
 }

@@ -50,9 +50,9 @@ func (b *barrierQueue) run() {
 	}
 }
 
-// AtBarrier runs f between two entries, once this node has applied every write acknowledged before the call. f blocks
-// the apply loop, so it must be quick. If AtBarrier returns an error, f has not run and will not run.
-func (l *Log) AtBarrier(ctx context.Context, f func()) error {
+// RunAtBarrier runs f between two entries, once this node has applied every write acknowledged before the call. f
+// blocks the apply loop, so it must be quick. If RunAtBarrier returns an error, f has not run and will not run.
+func (l *Log) RunAtBarrier(ctx context.Context, f func()) error {
 	if err := l.submitNoOp(ctx); err != nil { // also advances the replicated clock
 		return err
 	}

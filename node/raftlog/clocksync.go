@@ -37,11 +37,11 @@ func (l *leader) syncClock(ctx context.Context, epoch uint64) (us int64, err err
 	for {
 		voters, reports := l.queryClocks(ctx)
 		majority := len(reports) > voters/2
-		keepWaiting := len(reports) < voters && !anySynced(reports) && time.Since(started) < wallClockWait
+		keepWaiting := len(reports) < voters && !anyClockSynced(reports) && time.Since(started) < wallClockWait
 		if majority && !keepWaiting {
-			return max(l.chooseTime(reports), l.log.machine.ClockMS()*1000), nil
+			return max(l.chooseStartTime(reports), l.log.machine.ClockMS()*1000), nil
 		}
-		if current, ok := l.log.cluster.Leading(); !ok || current != epoch {
+		if current, ok := l.log.cluster.LeaderEpoch(); !ok || current != epoch {
 			return 0, cluster.ErrNotLeader
 		}
 		select {
@@ -52,13 +52,13 @@ func (l *leader) syncClock(ctx context.Context, epoch uint64) (us int64, err err
 	}
 }
 
-func anySynced(reports []clockReport) bool {
+func anyClockSynced(reports []clockReport) bool {
 	return slices.ContainsFunc(reports, func(t clockReport) bool { return t.synced })
 }
 
-// chooseTime picks the highest leader time among the reports of the newest epoch. A voter that was partitioned for days
-// reports an older epoch, plus its own clock drift since then.
-func (l *leader) chooseTime(reports []clockReport) int64 {
+// chooseStartTime picks the highest leader time among the reports of the newest epoch. A voter that was partitioned for
+// days reports an older epoch, plus its own clock drift since then.
+func (l *leader) chooseStartTime(reports []clockReport) int64 {
 	var newest clockReport
 	walls := make([]int64, 0, len(reports))
 	for _, a := range reports {
@@ -105,7 +105,7 @@ func (l *leader) queryClocks(ctx context.Context) (voters int, reports []clockRe
 	for range pending {
 		if t := <-got; t != nil {
 			reports = append(reports, *t)
-			if len(reports) > voters/2 && anySynced(reports) {
+			if len(reports) > voters/2 && anyClockSynced(reports) {
 				cancel() // a majority with a leader time is enough
 			}
 		}
@@ -130,7 +130,7 @@ func (l *Log) reportClock() clockReport {
 	return clockReport{leaderTime: us, epoch: epoch, synced: synced, wall: l.config.Clock.Wall().UnixMicro()}
 }
 
-func (l *Log) handleTime() *nodepb.TimeResponse {
+func (l *Log) handleClockQuery() *nodepb.TimeResponse {
 	t := l.reportClock()
 	return &nodepb.TimeResponse{HasLeaderTime: t.synced, LeaderTimeUs: t.leaderTime, Epoch: t.epoch, WallUs: t.wall}
 }

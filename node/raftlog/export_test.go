@@ -17,50 +17,52 @@ type Timekeeper = timekeeper
 var NewTimekeeper = newTimekeeper
 
 // Observe, Estimate, Lead, Now and Slew expose its methods.
-func (t *timekeeper) Observe(epoch uint64, us int64) { t.observe(epoch, us) }
+func (t *timekeeper) Observe(epoch uint64, us int64) { t.observeLeaderTime(epoch, us) }
 func (t *timekeeper) Estimate() (int64, bool) {
 	us, _, ok := t.estimate()
 	return us, ok
 }
-func (t *timekeeper) Lead(epoch uint64, us int64)    { t.lead(epoch, us) }
+func (t *timekeeper) Lead(epoch uint64, us int64)    { t.beginEpoch(epoch, us) }
 func (t *timekeeper) Now(epoch uint64) (int64, bool) { return t.now(epoch) }
 func (t *timekeeper) Slew(epoch uint64, offset int64, interval time.Duration) {
 	t.slew(epoch, offset, interval)
 }
 
-// WallOffset exposes wallOffset.
-var WallOffset = wallOffset
+// WallOffset exposes wallClockOffset.
+var WallOffset = wallClockOffset
 
 // Freshness exposes the age of a node's data.
-type Freshness = freshness
+type Freshness = stalenessTracker
 
-// NewFreshness exposes newFreshness.
-var NewFreshness = newFreshness
+// NewFreshness exposes newStalenessTracker.
+var NewFreshness = newStalenessTracker
 
 // Confirm and Age expose its methods.
-func (f *freshness) Confirm(at time.Duration, commit uint64) { f.confirm(at, commit) }
-func (f *freshness) Age() (time.Duration, bool)              { return f.age() }
+func (f *stalenessTracker) Confirm(at time.Duration, commit uint64) { f.recordConfirmation(at, commit) }
+func (f *stalenessTracker) Staleness() (time.Duration, bool)        { return f.staleness() }
 
 // Inbox exposes the leader's side of batches.
-type Inbox = inbox
+type Inbox = leaderInbox
 
 // NewInbox and FinishSubmissions expose the functions of the same names.
 var (
-	NewInbox          = newInbox
+	NewInbox          = newLeaderInbox
 	FinishSubmissions = finishSubmissions
 )
 
 // Open, Close, Submit, Take and Applied expose its methods.
-func (b *inbox) Open(epoch uint64)                                       { b.open(epoch) }
-func (b *inbox) Close()                                                  { b.close() }
-func (b *inbox) Submit(from string, r *nodepb.SubmitRequest) *submission { return b.submit(from, r) }
-func (b *inbox) Take() []*submission                                     { return b.take() }
-func (b *inbox) Applied(epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result) {
-	b.applied(epoch, from, incarnation, number, index, results)
+func (b *leaderInbox) Open(epoch uint64) { b.openEpoch(epoch) }
+func (b *leaderInbox) Close()            { b.closeEpoch() }
+func (b *leaderInbox) Submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
+	return b.submit(from, r)
+}
+func (b *leaderInbox) Take() []*batchSubmission { return b.takeForEntry() }
+func (b *leaderInbox) Applied(epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result) {
+	b.onBatchApplied(epoch, from, incarnation, number, index, results)
 }
 
 // Outcome returns a submission's outcome, or false while it is pending.
-func (i *submission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
+func (i *batchSubmission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 	select {
 	case <-i.done:
 		return i.outcome, true
@@ -70,10 +72,10 @@ func (i *submission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 }
 
 // Tracker exposes the tracking of this node's batches.
-type Tracker = tracker
+type Tracker = attemptTracker
 
-// NewTracker exposes newTracker.
-var NewTracker = newTracker
+// NewTracker exposes newAttemptTracker.
+var NewTracker = newAttemptTracker
 
 // The outcomes of an attempt.
 const (
@@ -82,32 +84,32 @@ const (
 )
 
 // Begin starts an attempt and returns its number, 0 for none, and a function that waits for its outcome.
-func (t *tracker) Begin(b *batching.Batch, epoch uint64) (number uint64, decided func() outcome) {
+func (t *attemptTracker) Begin(b *batching.Batch, epoch uint64) (number uint64, decided func() attemptOutcome) {
 	a := t.begin(b, epoch)
 	if a == nil {
 		return 0, nil
 	}
-	return a.number, func() outcome { <-a.decided; return a.outcome }
+	return a.number, func() attemptOutcome { <-a.decided; return a.outcome }
 }
 
 // Applied, Established, Restored and Oldest expose its methods.
-func (t *tracker) Applied(number, index uint64, results []*fsmpb.Result) {
-	t.applied(number, index, results)
+func (t *attemptTracker) Applied(number, index uint64, results []*fsmpb.Result) {
+	t.onBatchApplied(number, index, results)
 }
-func (t *tracker) Established(epoch uint64) { t.established(epoch) }
-func (t *tracker) Restored()                { t.restored() }
-func (t *tracker) Oldest() uint64           { return t.oldest() }
+func (t *attemptTracker) Established(epoch uint64) { t.onNewEpoch(epoch) }
+func (t *attemptTracker) Restored()                { t.onRestore() }
+func (t *attemptTracker) Oldest() uint64           { return t.oldestPendingNumber() }
 
 // Pacer exposes the pacing of removals.
-type Pacer = pacer
+type Pacer = removalPacer
 
 // MaxPause exposes maxPause.
 const MaxPause = maxPause
 
 // NextPause exposes nextPause.
-func (p *pacer) NextPause(took time.Duration, contended bool) time.Duration {
+func (p *removalPacer) NextPause(took time.Duration, contended bool) time.Duration {
 	return p.nextPause(took, contended)
 }
 
 // BatchSize exposes batchSize.
-func (p *pacer) BatchSize(now time.Time) int { return p.batchSize(now) }
+func (p *removalPacer) BatchSize(now time.Time) int { return p.batchSize(now) }

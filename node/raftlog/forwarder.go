@@ -22,27 +22,27 @@ const (
 	retryMax = 50 * time.Millisecond
 )
 
-// forwarder drives this node's batches to completion. It sends each to the leader, retries when a response is lost, and
-// sends it to the next leader once the previous attempt is known to have had no effect.
-type forwarder struct {
+// batchForwarder drives this node's batches to completion. It sends each to the leader, retries when a response is
+// lost, and sends it to the next leader once the previous attempt is known to have had no effect.
+type batchForwarder struct {
 	log     *Log
-	tracker *tracker
+	tracker *attemptTracker
 }
 
 // deliver returns when every command of b has completed or was withdrawn by its caller.
-func (f *forwarder) deliver(b *batching.Batch) {
+func (f *batchForwarder) deliver(b *batching.Batch) {
 	pause := retryMin
 	for {
 		lead, changed := f.log.cluster.Leadership()
 		if lead.NodeID != "" {
 			if a := f.tracker.begin(b, lead.Epoch); a != nil {
-				if f.try(a, lead) == outcomeCompleted {
+				if f.attemptDelivery(a, lead) == outcomeCompleted {
 					return
 				}
-				b.Retract()
+				b.Requeue()
 			}
 		}
-		if !b.Wanted() {
+		if !b.HasWaiters() {
 			return
 		}
 		select {
@@ -57,9 +57,9 @@ func (f *forwarder) deliver(b *batching.Batch) {
 	}
 }
 
-// try makes one attempt with one leader and returns its outcome.
-func (f *forwarder) try(a *attempt, lead cluster.Leadership) outcome {
-	request := f.request(a)
+// attemptDelivery makes one attempt with one leader and returns its outcome.
+func (f *batchForwarder) attemptDelivery(a *batchAttempt, lead cluster.Leadership) attemptOutcome {
+	request := f.buildRequest(a)
 	uncertain := false
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		switch f.submit(lead, a, request) {
@@ -67,7 +67,7 @@ func (f *forwarder) try(a *attempt, lead cluster.Leadership) outcome {
 			uncertain = true // it may be in the log; only the log or the same leader can decide now
 		case statusUnsent, statusRejected:
 			if !uncertain {
-				decided, _ := f.tracker.decide(a, outcomeNoEffect)
+				decided, _ := f.tracker.setOutcome(a, outcomeNoEffect)
 				return decided
 			}
 		}
@@ -92,8 +92,8 @@ const (
 )
 
 // submit sends a to the leader once.
-func (f *forwarder) submit(lead cluster.Leadership, a *attempt, request *nodepb.SubmitRequest) submitStatus {
-	request.OldestPending = f.tracker.oldest()
+func (f *batchForwarder) submit(lead cluster.Leadership, a *batchAttempt, request *nodepb.SubmitRequest) submitStatus {
+	request.OldestPending = f.tracker.oldestPendingNumber()
 	if lead.Self {
 		return f.submitLocal(a, request)
 	}
@@ -122,10 +122,10 @@ func (f *forwarder) submit(lead cluster.Leadership, a *attempt, request *nodepb.
 	if err := proto.Unmarshal(reply, &response); err != nil {
 		return statusUnknown
 	}
-	return f.accept(a, &response)
+	return f.handleResponse(a, &response)
 }
 
-func (f *forwarder) accept(a *attempt, r *nodepb.SubmitResponse) submitStatus {
+func (f *batchForwarder) handleResponse(a *batchAttempt, r *nodepb.SubmitResponse) submitStatus {
 	switch r.Outcome {
 	case nodepb.SubmitResponse_OUTCOME_REJECTED:
 		return statusRejected
@@ -148,7 +148,7 @@ func (f *forwarder) accept(a *attempt, r *nodepb.SubmitResponse) submitStatus {
 }
 
 // submitLocal is submit for the leader's own batches, without an RPC.
-func (f *forwarder) submitLocal(a *attempt, request *nodepb.SubmitRequest) submitStatus {
+func (f *batchForwarder) submitLocal(a *batchAttempt, request *nodepb.SubmitRequest) submitStatus {
 	item := f.log.inbox.submit(f.log.cluster.NodeID(), request)
 	select {
 	case <-item.done:
@@ -168,8 +168,8 @@ func (f *forwarder) submitLocal(a *attempt, request *nodepb.SubmitRequest) submi
 	}
 }
 
-// request encodes an attempt.
-func (f *forwarder) request(a *attempt) *nodepb.SubmitRequest {
+// buildRequest encodes an attempt.
+func (f *batchForwarder) buildRequest(a *batchAttempt) *nodepb.SubmitRequest {
 	self, incarnation := f.log.cluster.NodeID(), f.log.cluster.Incarnation()
 	return &nodepb.SubmitRequest{
 		Epoch: a.epoch, Incarnation: incarnation, Number: a.number, Commands: uint32(len(a.commands)),

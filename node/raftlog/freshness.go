@@ -8,29 +8,29 @@ import (
 // maxPoints limits the confirmations that wait for their index to be applied. Beyond it, a new one replaces the last.
 const maxPoints = 64
 
-// freshness tracks the maximum staleness of this node's data: the time since the last leadership confirmation whose
-// commit index is applied locally.
-type freshness struct {
+// stalenessTracker tracks the maximum staleness of this node's data: the time since the last leadership confirmation
+// whose commit index is applied locally.
+type stalenessTracker struct {
 	clock   Clock
 	applied func() uint64
 
 	mu     sync.Mutex
-	points []point // ascending in both fields; only the first can be applied
-	valid  bool    // points[0] is applied
+	points []commitObservation // ascending in both fields; only the first can be applied
+	valid  bool                // points[0] is applied
 }
 
-// point records that commit was the highest committed index at time at.
-type point struct {
+// commitObservation records that commit was the highest committed index at time at.
+type commitObservation struct {
 	at     time.Duration
 	commit uint64
 }
 
-func newFreshness(c Clock, applied func() uint64) *freshness {
-	return &freshness{clock: c, applied: applied}
+func newStalenessTracker(c Clock, applied func() uint64) *stalenessTracker {
+	return &stalenessTracker{clock: c, applied: applied}
 }
 
-// confirm records that a confirmed leader had commit index commit at the given local monotonic time.
-func (f *freshness) confirm(at time.Duration, commit uint64) {
+// recordConfirmation records that a confirmed leader had commit index commit at the given local monotonic time.
+func (f *stalenessTracker) recordConfirmation(at time.Duration, commit uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if n := len(f.points); n > 0 && at <= f.points[n-1].at {
@@ -39,12 +39,13 @@ func (f *freshness) confirm(at time.Duration, commit uint64) {
 	if len(f.points) >= maxPoints {
 		f.points = f.points[:maxPoints-1]
 	}
-	f.points = append(f.points, point{at, commit})
+	f.points = append(f.points, commitObservation{at, commit})
 	f.advanceLocked()
 }
 
-// age returns the maximum staleness of this node's data, or false if there has been no confirmation since the start.
-func (f *freshness) age() (time.Duration, bool) {
+// staleness returns the maximum staleness of this node's data, or false if there has been no confirmation since the
+// start.
+func (f *stalenessTracker) staleness() (time.Duration, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.advanceLocked()
@@ -54,7 +55,7 @@ func (f *freshness) age() (time.Duration, bool) {
 	return max(0, f.clock.Monotonic()-f.points[0].at), true
 }
 
-func (f *freshness) advanceLocked() {
+func (f *stalenessTracker) advanceLocked() {
 	applied := f.applied()
 	for i := len(f.points) - 1; i >= 0; i-- {
 		if f.points[i].commit <= applied {

@@ -11,12 +11,12 @@ import (
 // fullDiskRetryAfter is the retry delay suggested to clients when the disk is full.
 const fullDiskRetryAfter = 10 * time.Second
 
-// checkSpace rejects a command that adds data while the disk is full.
-func (l *Log) checkSpace(c *fsmpb.Command) error {
+// checkDiskSpace rejects a command that adds data while the disk is full.
+func (l *Log) checkDiskSpace(c *fsmpb.Command) error {
 	if !growsData(c) {
 		return nil
 	}
-	full := l.cluster.FullDisk()
+	full := l.cluster.CheckDiskSpace()
 	if full == nil {
 		return nil
 	}

@@ -22,22 +22,22 @@ const (
 	slewInterval = 10 * time.Second
 )
 
-// heartbeats sends the leader's heartbeats. The replies confirm its leadership and report the nodes' clocks.
-type heartbeats struct {
+// heartbeatSender sends the leader's heartbeats. The replies confirm its leadership and report the nodes' clocks.
+type heartbeatSender struct {
 	log *Log
 
 	mu        sync.Mutex
 	inFlight  map[string]bool // nodes with a pending heartbeat
-	confirmed confirmation
+	confirmed leadershipConfirmation
 	offsets   map[string]int64       // wall clock minus leader time in µs, by voter
 	clocks    map[string]remoteClock // from the last reply
 
 	skewed map[string]bool // voters already warned about; used only by run's goroutine
 }
 
-// confirmation records a time at which this node was the leader, the commit index then, and the other nodes' clock
-// readings from before it.
-type confirmation struct {
+// leadershipConfirmation records a time at which this node was the leader, the commit index then, and the other nodes'
+// clock readings from before it.
+type leadershipConfirmation struct {
 	at     time.Duration // local monotonic clock
 	commit uint64
 	clocks map[string]remoteClock
@@ -50,19 +50,19 @@ type remoteClock struct {
 	us          int64
 }
 
-// round is one broadcast of heartbeats.
-type round struct {
-	confirmation
+// heartbeatRound is one broadcast of heartbeats.
+type heartbeatRound struct {
+	leadershipConfirmation
 	voters int
 	votes  int
 }
 
-func newHeartbeats(l *Log) *heartbeats { return &heartbeats{log: l} }
+func newHeartbeatSender(l *Log) *heartbeatSender { return &heartbeatSender{log: l} }
 
-func (b *heartbeats) run(ctx context.Context, epoch uint64) {
+func (b *heartbeatSender) run(ctx context.Context, epoch uint64) {
 	b.mu.Lock()
 	b.inFlight, b.offsets, b.clocks, b.confirmed = map[string]bool{}, map[string]int64{}, map[string]remoteClock{},
-		confirmation{}
+		leadershipConfirmation{}
 	b.mu.Unlock()
 	b.skewed = map[string]bool{}
 	var sending sync.WaitGroup
@@ -71,10 +71,10 @@ func (b *heartbeats) run(ctx context.Context, epoch uint64) {
 	defer ticker.Stop()
 	lastSlew := b.log.config.Clock.Monotonic()
 	for {
-		b.send(ctx, epoch, &sending)
+		b.broadcast(ctx, epoch, &sending)
 		if now := b.log.config.Clock.Monotonic(); now-lastSlew >= slewInterval {
 			lastSlew = now
-			b.slew(epoch)
+			b.slewLeaderTime(epoch)
 		}
 		select {
 		case <-ticker.C:
@@ -84,19 +84,19 @@ func (b *heartbeats) run(ctx context.Context, epoch uint64) {
 	}
 }
 
-// send sends a heartbeat to every node without a pending one.
-func (b *heartbeats) send(ctx context.Context, epoch uint64, sending *sync.WaitGroup) {
+// broadcast sends a heartbeat to every node without a pending one.
+func (b *heartbeatSender) broadcast(ctx context.Context, epoch uint64, sending *sync.WaitGroup) {
 	nowMS, ok := b.log.time.now(epoch)
 	if !ok {
 		return
 	}
 	members := b.log.cluster.Members()
-	alive, tolerated := 1+b.log.peers.alive(b.log.config.Clock.Monotonic()), failuresTolerated(members)
+	alive, tolerated := 1+b.log.peers.countAlive(b.log.config.Clock.Monotonic()), failuresTolerated(members)
 	b.log.liveness.update(alive, tolerated)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pruneLocked(members)
-	r := &round{confirmation: confirmation{
+	r := &heartbeatRound{leadershipConfirmation: leadershipConfirmation{
 		at: b.log.config.Clock.Monotonic(), commit: b.log.cluster.CommitIndex(), clocks: maps.Clone(b.clocks), ok: true,
 	}}
 	for _, m := range members {
@@ -107,7 +107,7 @@ func (b *heartbeats) send(ctx context.Context, epoch uint64, sending *sync.WaitG
 	for _, m := range members {
 		switch {
 		case m.ID == b.log.cluster.NodeID():
-			b.countLocked(r, epoch, m)
+			b.countAckLocked(r, epoch, m)
 		case !b.inFlight[m.ID]:
 			b.inFlight[m.ID] = true
 			heartbeat := &nodepb.Heartbeat{
@@ -123,7 +123,7 @@ func (b *heartbeats) send(ctx context.Context, epoch uint64, sending *sync.WaitG
 }
 
 // pruneLocked drops the state of nodes that are no longer members.
-func (b *heartbeats) pruneLocked(members []cluster.Member) {
+func (b *heartbeatSender) pruneLocked(members []cluster.Member) {
 	gone := func(id string) bool {
 		return !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
 	}
@@ -132,13 +132,13 @@ func (b *heartbeats) pruneLocked(members []cluster.Member) {
 	b.log.peers.retain(func(id string) bool { return !gone(id) })
 }
 
-func (b *heartbeats) sendOne(
-	ctx context.Context, epoch uint64, m cluster.Member, r *round, heartbeat *nodepb.Heartbeat,
+func (b *heartbeatSender) sendOne(
+	ctx context.Context, epoch uint64, m cluster.Member, r *heartbeatRound, heartbeat *nodepb.Heartbeat,
 ) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
 	sentAt, _, _ := b.log.time.estimate()
-	reply, err := b.call(ctx, m.ID, heartbeat)
+	reply, err := b.callPeer(ctx, m.ID, heartbeat)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.inFlight, m.ID)
@@ -146,16 +146,16 @@ func (b *heartbeats) sendOne(
 		return
 	}
 	if receivedAt, _, ok := b.log.time.estimate(); ok && m.Suffrage == cluster.Voter {
-		b.offsets[m.ID] = wallOffset(reply.WallUs, sentAt, receivedAt)
+		b.offsets[m.ID] = wallClockOffset(reply.WallUs, sentAt, receivedAt)
 	}
 	b.clocks[m.ID] = remoteClock{incarnation: reply.Incarnation, us: reply.ClockUs}
 	b.log.peers.recordReply(m.ID, reply, b.log.config.Clock.Monotonic())
 	if reply.Term == epoch {
-		b.countLocked(r, epoch, m)
+		b.countAckLocked(r, epoch, m)
 	}
 }
 
-func (b *heartbeats) call(
+func (b *heartbeatSender) callPeer(
 	ctx context.Context, id string, heartbeat *nodepb.Heartbeat,
 ) (*nodepb.HeartbeatResponse, error) {
 	payload, err := proto.Marshal(heartbeat)
@@ -170,24 +170,24 @@ func (b *heartbeats) call(
 	return reply, proto.Unmarshal(response, reply)
 }
 
-// countLocked counts a voter's confirmation, given after the round began, that no later leader was elected.
-func (b *heartbeats) countLocked(r *round, epoch uint64, m cluster.Member) {
+// countAckLocked counts a voter's confirmation, given after the round began, that no later leader was elected.
+func (b *heartbeatSender) countAckLocked(r *heartbeatRound, epoch uint64, m cluster.Member) {
 	if m.Suffrage != cluster.Voter {
 		return
 	}
 	if r.votes++; r.votes != r.voters/2+1 {
 		return
 	}
-	if leads, ok := b.log.cluster.Leading(); ok && leads == epoch && (!b.confirmed.ok || r.at > b.confirmed.at) {
-		b.confirmed = r.confirmation
-		b.log.freshness.confirm(r.at, r.commit)
+	if leads, ok := b.log.cluster.LeaderEpoch(); ok && leads == epoch && (!b.confirmed.ok || r.at > b.confirmed.at) {
+		b.confirmed = r.leadershipConfirmation
+		b.log.freshness.recordConfirmation(r.at, r.commit)
 	}
 }
 
-// wallOffset returns how far a wall clock is definitely ahead of leader time (negative if behind), in µs. The clock was
-// read between sentAt and receivedAt in leader time, so any value in that range counts as correct. Comparing with
-// receivedAt alone would make every clock look late, more so under load, and slow time down.
-func wallOffset(wall, sentAt, receivedAt int64) int64 {
+// wallClockOffset returns how far a wall clock is definitely ahead of leader time (negative if behind), in µs. The
+// clock was read between sentAt and receivedAt in leader time, so any value in that range counts as correct. Comparing
+// with receivedAt alone would make every clock look late, more so under load, and slow time down.
+func wallClockOffset(wall, sentAt, receivedAt int64) int64 {
 	switch {
 	case wall < sentAt:
 		return wall - sentAt
@@ -197,8 +197,8 @@ func wallOffset(wall, sentAt, receivedAt int64) int64 {
 	return 0
 }
 
-// slew adjusts leader time toward the median of the voters' wall clocks, including this node's.
-func (b *heartbeats) slew(epoch uint64) {
+// slewLeaderTime adjusts leader time toward the median of the voters' wall clocks, including this node's.
+func (b *heartbeatSender) slewLeaderTime(epoch uint64) {
 	us, _, ok := b.log.time.estimate()
 	if !ok {
 		return
@@ -215,7 +215,7 @@ func (b *heartbeats) slew(epoch uint64) {
 }
 
 // warnSkewedClocks logs each voter whose wall clock is far from the median, once until it recovers.
-func (b *heartbeats) warnSkewedClocks(offsets map[string]int64, median int64) {
+func (b *heartbeatSender) warnSkewedClocks(offsets map[string]int64, median int64) {
 	for id, offset := range offsets {
 		ahead := time.Duration(offset-median) * time.Microsecond
 		wrong := ahead.Abs() > maxClockSkew
@@ -231,10 +231,10 @@ func (b *heartbeats) warnSkewedClocks(offsets map[string]int64, median int64) {
 // the heartbeat echoes a reading of that clock from before the leader was confirmed. A delayed heartbeat or a paused
 // process therefore cannot make the data look fresher than it is.
 func (l *Log) handleHeartbeat(heartbeat *nodepb.Heartbeat) *nodepb.HeartbeatResponse {
-	l.time.observe(heartbeat.Epoch, heartbeat.TimeMs*1000)
+	l.time.observeLeaderTime(heartbeat.Epoch, heartbeat.TimeMs*1000)
 	l.liveness.update(int(heartbeat.MembersAlive), int(heartbeat.FailuresTolerated))
 	if heartbeat.Confirmed && heartbeat.Incarnation == l.cluster.Incarnation() {
-		l.freshness.confirm(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
+		l.freshness.recordConfirmation(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
 	}
 	return &nodepb.HeartbeatResponse{
 		Term: l.cluster.Term(), WallUs: l.config.Clock.Wall().UnixMicro(), AppliedIndex: l.cluster.AppliedIndex(),

@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
-// submission is one node's batch at the leader.
-type submission struct {
+// batchSubmission is one node's batch at the leader.
+type batchSubmission struct {
 	origin      string
 	incarnation uint64
 	number      uint64
@@ -22,15 +22,15 @@ type submission struct {
 	results []*fsmpb.Result
 }
 
-func (i *submission) complete(o nodepb.SubmitResponse_Outcome, index uint64, results []*fsmpb.Result) {
+func (i *batchSubmission) complete(o nodepb.SubmitResponse_Outcome, index uint64, results []*fsmpb.Result) {
 	i.once.Do(func() {
 		i.outcome, i.index, i.results = o, index, results
 		close(i.done)
 	})
 }
 
-// rejected reports whether the batch was rejected, and so is in no entry.
-func (i *submission) rejected() bool {
+// isRejected reports whether the batch was rejected, and so is in no entry.
+func (i *batchSubmission) isRejected() bool {
 	select {
 	case <-i.done:
 		return i.outcome == nodepb.SubmitResponse_OUTCOME_REJECTED
@@ -39,58 +39,58 @@ func (i *submission) rejected() bool {
 	}
 }
 
-// originState is the leader's per-epoch record of one node's batches, for deduplicating retries.
-type originState struct {
+// originDedupState is the leader's per-epoch record of one node's batches, for deduplicating retries.
+type originDedupState struct {
 	incarnation uint64
 	oldest      uint64 // lower numbers are finished at the origin
-	items       map[uint64]*submission
+	items       map[uint64]*batchSubmission
 }
 
-// inbox receives all nodes' batches on the leader, including its own. It serves one epoch at a time.
-type inbox struct {
+// leaderInbox receives all nodes' batches on the leader, including its own. It serves one epoch at a time.
+type leaderInbox struct {
 	limits  Limits
 	mu      sync.Mutex
 	epoch   uint64 // current, or the last one while closed
 	closed  bool
-	queue   []*submission
-	origins map[string]*originState
+	queue   []*batchSubmission
+	origins map[string]*originDedupState
 	ready   chan struct{} // capacity 1: signals new batches
 }
 
-func newInbox(l Limits) *inbox {
-	return &inbox{limits: l, closed: true, origins: map[string]*originState{}, ready: make(chan struct{}, 1)}
+func newLeaderInbox(l Limits) *leaderInbox {
+	return &leaderInbox{limits: l, closed: true, origins: map[string]*originDedupState{}, ready: make(chan struct{}, 1)}
 }
 
-// open starts an epoch. Reopening the same epoch keeps its deduplication state.
-func (b *inbox) open(epoch uint64) {
+// openEpoch starts an epoch. Reopening the same epoch keeps its deduplication state.
+func (b *leaderInbox) openEpoch(epoch uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.rejectQueueLocked()
 	if epoch != b.epoch {
-		b.epoch, b.origins = epoch, map[string]*originState{}
+		b.epoch, b.origins = epoch, map[string]*originDedupState{}
 	}
 	b.closed = false
 }
 
-// close ends the epoch and rejects the queued batches, which are in no entry. Proposed batches still complete when
+// closeEpoch ends the epoch and rejects the queued batches, which are in no entry. Proposed batches still complete when
 // applied, because entries committed just before leadership was lost are applied afterward.
-func (b *inbox) close() {
+func (b *leaderInbox) closeEpoch() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.rejectQueueLocked()
 	b.closed = true
 }
 
-func (b *inbox) rejectQueueLocked() {
+func (b *leaderInbox) rejectQueueLocked() {
 	for _, i := range b.queue {
-		reject(i)
+		rejectSubmission(i)
 	}
 	b.queue = nil
 }
 
 // submit queues a batch, or returns the earlier submission with the same number.
-func (b *inbox) submit(from string, r *nodepb.SubmitRequest) *submission {
-	fresh := &submission{
+func (b *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
+	fresh := &batchSubmission{
 		origin: from, incarnation: r.Incarnation, number: r.Number, commands: int(r.Commands), encoded: r.Batch,
 		done: make(chan struct{}),
 	}
@@ -98,22 +98,22 @@ func (b *inbox) submit(from string, r *nodepb.SubmitRequest) *submission {
 	defer b.mu.Unlock()
 	// A rejection means only that this request did not append the batch. A retry may be accepted.
 	if b.closed || r.Epoch != b.epoch || len(b.queue) >= b.limits.InboxBatches {
-		return reject(fresh)
+		return rejectSubmission(fresh)
 	}
 	o := b.origins[from]
 	if o == nil || o.incarnation < r.Incarnation {
-		o = &originState{incarnation: r.Incarnation, items: map[uint64]*submission{}}
+		o = &originDedupState{incarnation: r.Incarnation, items: map[uint64]*batchSubmission{}}
 		b.origins[from] = o
 	}
 	if o.incarnation > r.Incarnation {
-		return reject(fresh) // from before the origin's restart; no caller is waiting
+		return rejectSubmission(fresh) // from before the origin's restart; no caller is waiting
 	}
-	if known := o.items[r.Number]; known != nil && !known.rejected() {
+	if known := o.items[r.Number]; known != nil && !known.isRejected() {
 		return known
 	}
 	o.pruneBelow(r.OldestPending)
 	if r.Number < o.oldest || len(o.items) >= b.limits.InboxBatches {
-		return reject(fresh) // a late duplicate of a finished request
+		return rejectSubmission(fresh) // a late duplicate of a finished request
 	}
 	o.items[r.Number] = fresh
 	b.queue = append(b.queue, fresh)
@@ -124,12 +124,12 @@ func (b *inbox) submit(from string, r *nodepb.SubmitRequest) *submission {
 	return fresh
 }
 
-func reject(i *submission) *submission {
+func rejectSubmission(i *batchSubmission) *batchSubmission {
 	i.complete(nodepb.SubmitResponse_OUTCOME_REJECTED, 0, nil)
 	return i
 }
 
-func (o *originState) pruneBelow(oldest uint64) {
+func (o *originDedupState) pruneBelow(oldest uint64) {
 	if oldest <= o.oldest {
 		return
 	}
@@ -142,14 +142,14 @@ func (o *originState) pruneBelow(oldest uint64) {
 }
 
 // hasEpoch reports whether this inbox received the batches of epoch.
-func (b *inbox) hasEpoch(epoch uint64) bool {
+func (b *leaderInbox) hasEpoch(epoch uint64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.epoch == epoch
 }
 
-// waiting returns the number of queued batches and of their commands.
-func (b *inbox) waiting() (batches, commands int) {
+// backlog returns the number of queued batches and of their commands.
+func (b *leaderInbox) backlog() (batches, commands int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, i := range b.queue {
@@ -158,9 +158,9 @@ func (b *inbox) waiting() (batches, commands int) {
 	return len(b.queue), commands
 }
 
-// writers returns the number of distinct nodes with a batch in items or in the queue. A node whose batch has just
+// countOrigins returns the number of distinct nodes with a batch in items or in the queue. A node whose batch has just
 // completed may be in both.
-func (b *inbox) writers(items []*submission) int {
+func (b *leaderInbox) countOrigins(items []*batchSubmission) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	nodes := make(map[string]bool, len(items))
@@ -173,8 +173,8 @@ func (b *inbox) writers(items []*submission) int {
 	return len(nodes)
 }
 
-// take removes the head of the queue, within the limits of one entry.
-func (b *inbox) take() (items []*submission) {
+// takeForEntry removes the head of the queue, within the limits of one entry.
+func (b *leaderInbox) takeForEntry() (items []*batchSubmission) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n, commands, bytes := 0, 0, 0
@@ -193,8 +193,10 @@ func (b *inbox) take() (items []*submission) {
 	return items
 }
 
-// applied is called by the state machine for every batch of an entry of the inbox's epoch.
-func (b *inbox) applied(epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result) {
+// onBatchApplied is called by the state machine for every batch of an entry of the inbox's epoch.
+func (b *leaderInbox) onBatchApplied(
+	epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result,
+) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.epoch != epoch {

@@ -22,8 +22,8 @@ type leader struct {
 	inFlight chan struct{} // semaphore for entries in flight
 	kick     chan struct{} // capacity 1: requests a tick for an overdue deadline
 
-	heartbeats *heartbeats
-	pacer      pacer         // of removals; used only by tick
+	heartbeats *heartbeatSender
+	pacer      removalPacer  // of removals; used only by tick
 	requests   atomic.Uint64 // count of read index requests and write entries
 
 	mu          sync.Mutex
@@ -33,7 +33,7 @@ type leader struct {
 func newLeader(log *Log) *leader {
 	return &leader{
 		log: log, inFlight: make(chan struct{}, log.config.Limits.EntriesInFlight), kick: make(chan struct{}, 1),
-		heartbeats: newHeartbeats(log), entryLinger: newEntryLinger(log.config.Limits.ExtendedLinger),
+		heartbeats: newHeartbeatSender(log), entryLinger: newEntryLinger(log.config.Limits.ExtendedLinger),
 	}
 }
 
@@ -41,7 +41,7 @@ func newLeader(log *Log) *leader {
 func (l *leader) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, changed := l.log.cluster.Leadership()
-		if epoch, ok := l.log.cluster.Leading(); ok {
+		if epoch, ok := l.log.cluster.LeaderEpoch(); ok {
 			l.leadEpoch(ctx, epoch, changed)
 		}
 		select {
@@ -66,21 +66,21 @@ func (l *leader) leadEpoch(ctx context.Context, epoch uint64, changed <-chan str
 	if err != nil {
 		return
 	}
-	l.log.time.lead(epoch, start)
+	l.log.time.beginEpoch(epoch, start)
 	if !l.commitStartTime(ctx, epoch) {
 		return
 	}
-	l.log.inbox.open(epoch)
+	l.log.inbox.openEpoch(epoch)
 	l.epoch.Store(epoch)
 	defer func() {
 		l.epoch.Store(0)
-		l.log.inbox.close()
+		l.log.inbox.closeEpoch()
 	}()
 	l.log.logger.Info("leading", slog.Uint64("epoch", epoch), slog.Time("leader_time", time.UnixMicro(start).UTC()))
 
 	var work sync.WaitGroup
-	work.Go(func() { l.propose(ctx, epoch) })
-	work.Go(func() { l.tick(ctx, epoch) })
+	work.Go(func() { l.proposeLoop(ctx, epoch) })
+	work.Go(func() { l.tickLoop(ctx, epoch) })
 	work.Go(func() { l.heartbeats.run(ctx, epoch) })
 	work.Go(func() { l.log.hooks.Leading(ctx) })
 	work.Wait()
@@ -101,8 +101,8 @@ func (l *leader) commitStartTime(ctx context.Context, epoch uint64) bool {
 	return false
 }
 
-// propose turns queued batches into entries. While EntriesInFlight entries are pending, the next one fills.
-func (l *leader) propose(ctx context.Context, epoch uint64) {
+// proposeLoop turns queued batches into entries. While EntriesInFlight entries are pending, the next one fills.
+func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 	for {
 		select {
 		case <-l.log.inbox.ready:
@@ -116,7 +116,7 @@ func (l *leader) propose(ctx context.Context, epoch uint64) {
 				return
 			}
 			l.awaitBatches(ctx)
-			items := l.log.inbox.take()
+			items := l.log.inbox.takeForEntry()
 			if len(items) == 0 {
 				<-l.inFlight
 				break
@@ -131,12 +131,12 @@ func (l *leader) awaitBatches(ctx context.Context) {
 	l.mu.Lock()
 	linger := l.entryLinger
 	l.mu.Unlock()
-	if batches, commands := l.log.inbox.waiting(); batches == 0 || linger.complete(batches, commands) {
+	if batches, commands := l.log.inbox.backlog(); batches == 0 || linger.isEntryFull(batches, commands) {
 		return
 	}
 	timer := time.NewTimer(linger.linger.MaxDelay())
 	defer timer.Stop()
-	for !linger.complete(l.log.inbox.waiting()) {
+	for !linger.isEntryFull(l.log.inbox.backlog()) {
 		select {
 		case <-l.log.inbox.ready:
 		case <-timer.C:
@@ -148,7 +148,7 @@ func (l *leader) awaitBatches(ctx context.Context) {
 }
 
 // proposeEntry proposes one entry and completes its batches once the outcome is known.
-func (l *leader) proposeEntry(epoch uint64, items []*submission) {
+func (l *leader) proposeEntry(epoch uint64, items []*batchSubmission) {
 	batches := make([][]byte, len(items))
 	commands := 0
 	for i, it := range items {
@@ -156,7 +156,7 @@ func (l *leader) proposeEntry(epoch uint64, items []*submission) {
 		it.encoded = nil // the entry holds the data; the submission stays for deduplication
 		commands += it.commands
 	}
-	proposal, ok := l.send(epoch, batches)
+	proposal, ok := l.proposeWithTime(epoch, batches)
 	if !ok {
 		<-l.inFlight
 		rejectAll(items)
@@ -172,8 +172,8 @@ func (l *leader) proposeEntry(epoch uint64, items []*submission) {
 		}
 		took := time.Since(started)
 		l.mu.Lock()
-		_, behind := l.log.inbox.waiting()
-		l.entryLinger.done(l.log.inbox.writers(items), commands, behind, took)
+		_, behind := l.log.inbox.backlog()
+		l.entryLinger.recordEntry(l.log.inbox.countOrigins(items), commands, behind, took)
 		l.mu.Unlock()
 		<-l.inFlight
 		l.log.metrics.commitSeconds.Observe(took.Seconds())
@@ -184,7 +184,7 @@ func (l *leader) proposeEntry(epoch uint64, items []*submission) {
 // finishSubmissions completes the batches that the state machine has not completed when their proposal finishes. They
 // are rejected only if the entry is definitely not in the log, because a rejected batch is resent under a new number.
 // If the entry was ignored or its results were not delivered, the origin learns the outcome from the log.
-func finishSubmissions(items []*submission, err error) {
+func finishSubmissions(items []*batchSubmission, err error) {
 	outcome := nodepb.SubmitResponse_OUTCOME_UNKNOWN
 	if errors.Is(err, cluster.ErrNotLeader) {
 		outcome = nodepb.SubmitResponse_OUTCOME_REJECTED
@@ -194,24 +194,24 @@ func finishSubmissions(items []*submission, err error) {
 	}
 }
 
-// send proposes an entry stamped with leader time. It returns false if this node is not the leader of epoch.
-func (l *leader) send(epoch uint64, batches [][]byte) (*cluster.Proposal, bool) {
-	now, ok := l.now(epoch)
+// proposeWithTime proposes an entry stamped with leader time. It returns false if this node is not the leader of epoch.
+func (l *leader) proposeWithTime(epoch uint64, batches [][]byte) (*cluster.Proposal, bool) {
+	now, ok := l.leaderTimeMS(epoch)
 	if !ok {
 		return nil, false
 	}
 	return l.log.cluster.Propose(batching.AppendEntry(nil, l.log.machine.FormatLevel(), now, epoch, batches)), true
 }
 
-// now returns leader time, or false if this node is not the leader of epoch.
-func (l *leader) now(epoch uint64) (ms int64, ok bool) {
+// leaderTimeMS returns leader time, or false if this node is not the leader of epoch.
+func (l *leader) leaderTimeMS(epoch uint64) (ms int64, ok bool) {
 	now, ok := l.log.time.now(epoch)
-	current, leads := l.log.cluster.Leading()
+	current, leads := l.log.cluster.LeaderEpoch()
 	return now, ok && leads && current == epoch
 }
 
-func rejectAll(items []*submission) {
+func rejectAll(items []*batchSubmission) {
 	for _, it := range items {
-		reject(it)
+		rejectSubmission(it)
 	}
 }

@@ -11,9 +11,9 @@ import (
 // A node sends its next batch only after the previous one has completed. An entry is therefore complete once it has a
 // batch from every recent writer: every node with a batch in, or queued behind, one of the last two entries.
 type entryLinger struct {
-	linger      batching.Linger // in commands
-	writers     int             // nodes with a batch in the last entry or queued behind it
-	prevWriters int             // the same for the entry before it
+	linger      batching.LingerPolicy // in commands
+	writers     int                   // nodes with a batch in the last entry or queued behind it
+	prevWriters int                   // the same for the entry before it
 }
 
 // extendBelow is batching.Linger.ExtendBelow for all nodes together.
@@ -23,16 +23,16 @@ func newEntryLinger(extended bool) entryLinger {
 	if !extended {
 		return entryLinger{}
 	}
-	return entryLinger{linger: batching.Linger{ExtendBelow: extendBelow}}
+	return entryLinger{linger: batching.LingerPolicy{ExtendBelow: extendBelow}}
 }
 
-// complete reports whether an entry of this size should be proposed without waiting.
-func (c *entryLinger) complete(batches, commands int) bool {
+// isEntryFull reports whether an entry of this size should be proposed without waiting.
+func (c *entryLinger) isEntryFull(batches, commands int) bool {
 	return batches >= max(c.writers, c.prevWriters) || commands >= c.linger.TargetSize()
 }
 
-// done records the last entry's writers, its commands, the commands queued behind it, and its latency.
-func (c *entryLinger) done(writers, commands, behind int, took time.Duration) {
+// recordEntry records the last entry's writers, its commands, the commands queued behind it, and its latency.
+func (c *entryLinger) recordEntry(writers, commands, queued int, took time.Duration) {
 	c.writers, c.prevWriters = writers, c.writers
-	c.linger.Done(commands, behind, took)
+	c.linger.RecordBatch(commands, queued, took)
 }

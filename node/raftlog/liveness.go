@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 )
 
-// liveness holds the leader's last report of how many members are alive and how many more may fail.
-type liveness struct {
+// livenessReport holds the leader's last report of how many members are alive and how many more may fail.
+type livenessReport struct {
 	clock Clock
 
 	mu        sync.Mutex
@@ -17,25 +17,25 @@ type liveness struct {
 	at        time.Duration // by the node's monotonic clock
 }
 
-func (a *liveness) update(n, tolerated int) {
+func (a *livenessReport) update(n, tolerated int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.n, a.tolerated, a.at = n, tolerated, a.clock.Monotonic()
 }
 
-// count returns the number of live members, or 1 without a recent report.
-func (a *liveness) count() int {
+// aliveCount returns the number of live members, or 1 without a recent report.
+func (a *livenessReport) aliveCount() int {
 	n, _ := a.last()
 	return n
 }
 
-// failures returns how many more servers may fail, or 0 without a recent report.
-func (a *liveness) failures() int {
+// failuresTolerated returns how many more servers may fail, or 0 without a recent report.
+func (a *livenessReport) failuresTolerated() int {
 	_, tolerated := a.last()
 	return tolerated
 }
 
-func (a *liveness) last() (n, tolerated int) {
+func (a *livenessReport) last() (n, tolerated int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.n == 0 || a.clock.Monotonic()-a.at >= livenessWindow {

@@ -39,7 +39,7 @@ type Limits struct {
 // block.
 type Hooks struct {
 	// Applied is called for each entry, before its commands' callers get their results.
-	Applied func(*fsm.Applied)
+	Applied func(*fsm.ApplyResult)
 	// Restored is called after a snapshot has replaced the state.
 	Restored func()
 	// Established is called when a new leader's first entry is applied. self is true if this node is the leader.
@@ -60,14 +60,14 @@ type Log struct {
 	cluster *cluster.Cluster
 
 	time      *timekeeper
-	freshness *freshness
-	tracker   *tracker
+	freshness *stalenessTracker
+	tracker   *attemptTracker
 	outbox    *batching.Outbox
-	inbox     *inbox
+	inbox     *leaderInbox
 	leader    *leader
 	reads     *readGate
-	peers     *peers
-	liveness  *liveness
+	peers     *peerTracker
+	liveness  *livenessReport
 	barriers  barrierQueue
 
 	stopped  chan struct{} // closed at shutdown to release all waiters
@@ -80,10 +80,10 @@ type Log struct {
 func New(c Config) *Log {
 	l := &Log{
 		config: c, logger: c.Logger, metrics: newMetrics(), stopped: make(chan struct{}),
-		time: newTimekeeper(c.Clock), tracker: newTracker(), inbox: newInbox(c.Limits), peers: newPeers(),
-		liveness: &liveness{clock: c.Clock},
+		time: newTimekeeper(c.Clock), tracker: newAttemptTracker(), inbox: newLeaderInbox(c.Limits), peers: newPeerTracker(),
+		liveness: &livenessReport{clock: c.Clock},
 	}
-	l.outbox = batching.New(c.Limits.Limits, (&forwarder{log: l, tracker: l.tracker}).deliver)
+	l.outbox = batching.New(c.Limits.Limits, (&batchForwarder{log: l, tracker: l.tracker}).deliver)
 	l.reads = newReadGate(l)
 	l.leader = newLeader(l)
 	return l
@@ -92,11 +92,11 @@ func New(c Config) *Log {
 // Open opens the node's data directory and peer port. Nothing is applied, sent or served before Start.
 func (l *Log) Open(m *fsm.Machine, h Hooks) (err error) {
 	l.machine, l.hooks = m, h
-	if l.cluster, err = cluster.Open(l.config.Cluster, &machine{log: l, fsm: m}); err != nil {
+	if l.cluster, err = cluster.Open(l.config.Cluster, &clusterFSM{log: l, fsm: m}); err != nil {
 		return fmt.Errorf("open cluster: %w", err)
 	}
 	l.logger = l.logger.With(slog.String("node", l.cluster.NodeID()))
-	l.freshness = newFreshness(l.config.Clock, l.cluster.AppliedIndex)
+	l.freshness = newStalenessTracker(l.config.Clock, l.cluster.AppliedIndex)
 	l.registerHandlers()
 	return nil
 }
@@ -116,7 +116,7 @@ func (l *Log) Start(ctx context.Context) error {
 // part; the rest always runs.
 func (l *Log) Close(ctx context.Context) error {
 	if !l.outbox.Close(ctx) {
-		batches, commands := l.Waiting()
+		batches, commands := l.Backlog()
 		l.logger.Warn("stopping with pending writes: their outcome is unknown to their callers",
 			slog.Int("batches", batches), slog.Int("queued", commands))
 	}
@@ -133,10 +133,10 @@ func (l *Log) Close(ctx context.Context) error {
 // Submit appends one command to the log and returns its result and the index of its entry. For errors, see
 // batching.Outbox.Submit. CodeUnavailable is also returned for a hung or full disk.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	if err := l.checkDisk(); err != nil {
+	if err := l.checkHungDisk(); err != nil {
 		return nil, 0, err
 	}
-	if err := l.checkSpace(c); err != nil {
+	if err := l.checkDiskSpace(c); err != nil {
 		return nil, 0, err
 	}
 	result, index, err := l.outbox.Submit(ctx, c)
@@ -146,13 +146,13 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	return result, index, err
 }
 
-// Confirm waits until this node has applied every write acknowledged before the call, and returns that index and leader
-// time. Errors: CodeNoQuorum, CodeOverloaded, CodeUnavailable.
-func (l *Log) Confirm(ctx context.Context) (index uint64, timeMS int64, err error) {
+// ConfirmRead waits until this node has applied every write acknowledged before the call, and returns that index and
+// leader time. Errors: CodeNoQuorum, CodeOverloaded, CodeUnavailable.
+func (l *Log) ConfirmRead(ctx context.Context) (index uint64, timeMS int64, err error) {
 	if l.ID() == "" {
 		return 0, 0, session.ErrStarting(l.WaitReason())
 	}
-	if err := l.checkDisk(); err != nil {
+	if err := l.checkHungDisk(); err != nil {
 		return 0, 0, err
 	}
 	point, err := l.reads.wait(ctx)
@@ -162,14 +162,14 @@ func (l *Log) Confirm(ctx context.Context) (index uint64, timeMS int64, err erro
 	return point.index, point.timeMS, err
 }
 
-// Waiting returns the number of this node's batches in flight and of its queued commands.
-func (l *Log) Waiting() (batches, commands int) { return l.outbox.Waiting() }
+// Backlog returns the number of this node's batches in flight and of its queued commands.
+func (l *Log) Backlog() (batches, commands int) { return l.outbox.Backlog() }
 
-// Age returns the maximum staleness of this node's data, or false if it is unknown since the start.
-func (l *Log) Age() (time.Duration, bool) { return l.freshness.age() }
+// Staleness returns the maximum staleness of this node's data, or false if it is unknown since the start.
+func (l *Log) Staleness() (time.Duration, bool) { return l.freshness.staleness() }
 
-// Applied returns the index of the last entry that this node has applied.
-func (l *Log) Applied() uint64 { return l.cluster.AppliedIndex() }
+// AppliedIndex returns the index of the last entry that this node has applied.
+func (l *Log) AppliedIndex() uint64 { return l.cluster.AppliedIndex() }
 
 // WaitApplied waits until this node has applied the entry at index, or returns an error when ctx is done.
 func (l *Log) WaitApplied(ctx context.Context, index uint64) error {

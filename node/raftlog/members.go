@@ -19,7 +19,7 @@ func (l *Log) Members() []session.Member {
 	members := l.cluster.Members()
 	out := make([]session.Member, len(members))
 	for i, m := range members {
-		out[i] = memberFrom(m)
+		out[i] = toSessionMember(m)
 	}
 	return out
 }
@@ -38,7 +38,7 @@ func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 		// Without a leader no member is replicating, so none is healthy. Alive still shows which ones respond.
 		m.Healthy = hasLeader && report != nil && !report.Lagging
 		m.Alive = m.Self || report != nil && (!hasLeader || isResponsive(report))
-		status.Members = append(status.Members, l.member(m, s, report))
+		status.Members = append(status.Members, l.describeMember(m, s, report))
 		if m.Suffrage == cluster.Voter {
 			voters++
 			if m.Healthy {
@@ -53,29 +53,29 @@ func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 	return status
 }
 
-// Join adds the node at peerAddress to the cluster.
-func (l *Log) Join(ctx context.Context, peerAddress string) error {
-	return clusterError(l.cluster.Join(ctx, peerAddress))
+// AddMember adds the node at peerAddress to the cluster.
+func (l *Log) AddMember(ctx context.Context, peerAddress string) error {
+	return translateClusterError(l.cluster.AddMember(ctx, peerAddress))
 }
 
-// Remove removes a member.
-func (l *Log) Remove(ctx context.Context, nodeID string) error {
-	return clusterError(l.cluster.RemoveMember(ctx, nodeID))
+// RemoveMember removes a member.
+func (l *Log) RemoveMember(ctx context.Context, nodeID string) error {
+	return translateClusterError(l.cluster.RemoveMember(ctx, nodeID))
 }
 
-// Transfer hands leadership to a member.
-func (l *Log) Transfer(ctx context.Context, nodeID string) error {
-	return clusterError(l.cluster.TransferLeadership(ctx, nodeID))
+// TransferLeadership hands leadership to a member.
+func (l *Log) TransferLeadership(ctx context.Context, nodeID string) error {
+	return translateClusterError(l.cluster.TransferLeadership(ctx, nodeID))
 }
 
-// Leads reports whether this node is the leader.
-func (l *Log) Leads() bool {
-	_, leading := l.cluster.Leading()
+// IsLeader reports whether this node is the leader.
+func (l *Log) IsLeader() bool {
+	_, leading := l.cluster.LeaderEpoch()
 	return leading
 }
 
-// Disagreeing returns the names of the other live members whose shared settings differ from this node's.
-func (l *Log) Disagreeing() (names []string) {
+// SettingsMismatches returns the names of the other live members whose shared settings differ from this node's.
+func (l *Log) SettingsMismatches() (names []string) {
 	for _, m := range l.cluster.Members() {
 		if !m.Self && m.Alive && m.SharedSettings != "" && m.SharedSettings != l.config.Cluster.SharedSettings {
 			names = append(names, m.Name)
@@ -107,14 +107,14 @@ func (l *Log) peerReports(
 			return reports, true
 		}
 	}
-	for _, p := range l.selfReports(ctx, s) {
+	for _, p := range l.queryMemberReports(ctx, s) {
 		reports[p.Id] = p
 	}
 	return reports, false
 }
 
-// selfReports queries all other members concurrently and returns the reports that arrive.
-func (l *Log) selfReports(ctx context.Context, s cluster.Status) []*nodepb.PeersResponse_Peer {
+// queryMemberReports queries all other members concurrently and returns the reports that arrive.
+func (l *Log) queryMemberReports(ctx context.Context, s cluster.Status) []*nodepb.PeersResponse_Peer {
 	ctx, cancel := context.WithTimeout(ctx, peerReportTimeout)
 	defer cancel()
 	reports := make([]*nodepb.PeersResponse_Peer, len(s.Members))
@@ -153,7 +153,7 @@ func (l *Log) reportPeers() *nodepb.PeersResponse {
 		Id: l.cluster.NodeID(), AppliedIndex: l.cluster.AppliedIndex(), Version: l.config.Version,
 		DiskFree: l.cluster.DiskFree(),
 	})
-	if _, leading := l.cluster.Leading(); !leading {
+	if _, leading := l.cluster.LeaderEpoch(); !leading {
 		return reply
 	}
 	for _, m := range l.cluster.Members() {
@@ -181,8 +181,8 @@ func isResponsive(p *nodepb.PeersResponse_Peer) bool {
 // promptly.
 const peerReportTimeout = time.Second
 
-func (l *Log) member(m cluster.Member, s cluster.Status, report *nodepb.PeersResponse_Peer) session.Member {
-	out := memberFrom(m)
+func (l *Log) describeMember(m cluster.Member, s cluster.Status, report *nodepb.PeersResponse_Peer) session.Member {
+	out := toSessionMember(m)
 	switch {
 	case m.Self:
 		out.Applied, out.Version, out.DiskFree = s.AppliedIndex, l.config.Version, l.cluster.DiskFree()
@@ -201,7 +201,7 @@ func (l *Log) member(m cluster.Member, s cluster.Status, report *nodepb.PeersRes
 	return out
 }
 
-func memberFrom(m cluster.Member) session.Member {
+func toSessionMember(m cluster.Member) session.Member {
 	out := session.Member{
 		ID: m.ID, Name: m.Name, PeerAddress: m.PeerAddress, APIAddress: m.APIAddress, GossipAddress: m.GossipAddress,
 		Role: roleOf(m), Healthy: m.Healthy, State: "unreachable", FormatLevel: m.FormatLevel, LastContact: -1,
@@ -224,8 +224,8 @@ func roleOf(m cluster.Member) string {
 	}
 }
 
-// clusterError translates the cluster's errors.
-func clusterError(err error) error {
+// translateClusterError translates the cluster's errors.
+func translateClusterError(err error) error {
 	if err == nil {
 		return nil
 	}

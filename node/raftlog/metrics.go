@@ -24,10 +24,11 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	m := &metrics{}
-	m.entryCommands = m.Counts("entry_commands", "Commands in a log entry that this node proposed as leader.")
-	m.applySeconds = m.Seconds("apply_seconds", "Time to apply one log entry.")
-	m.commitSeconds = m.Seconds("commit_seconds", "Time from proposing a log entry to having applied it, at the leader.")
-	m.readsPerRound = m.Counts("read_index_reads", "Reads that shared one request to the leader or the store.")
+	m.entryCommands = m.SizeHistogram("entry_commands", "Commands in a log entry that this node proposed as leader.")
+	m.applySeconds = m.DurationHistogram("apply_seconds", "Time to apply one log entry.")
+	m.commitSeconds = m.DurationHistogram("commit_seconds",
+		"Time from proposing a log entry to having applied it, at the leader.")
+	m.readsPerRound = m.SizeHistogram("read_index_reads", "Reads that shared one request to the leader or the store.")
 	m.readRounds = m.Counter("read_index_rounds_total", "Read index requests to the leader.")
 	m.ticks = m.Counter("ticks_total", "Log entries that this node wrote to carry time, without a command.")
 	m.removals = m.Counter("removals_total", "Log entries written only to remove expired sessions, at the leader.")
@@ -37,26 +38,29 @@ func newMetrics() *metrics {
 
 // Collectors returns the metrics of the log and of the cluster.
 func (l *Log) Collectors() []prometheus.Collector {
-	sampled := metric.Set{metric.Func(l.collectRaft), metric.Func(l.collectDisk), metric.Func(l.collectPeers)}
+	sampled := metric.Set{
+		metric.CollectorFunc(l.collectRaftMetrics), metric.CollectorFunc(l.collectDiskMetrics), metric.CollectorFunc(
+			l.collectPeerMetrics),
+	}
 	return slices.Concat(l.outbox.Collectors(), l.metrics.Set, sampled)
 }
 
-func (l *Log) collectRaft(out metric.Scrape) {
-	out.Gauge("data_age_seconds", "Greatest possible age of this node's data; -1 when unknown.", l.ageSeconds())
+func (l *Log) collectRaftMetrics(out metric.SampleWriter) {
+	out.Gauge("data_age_seconds", "Greatest possible age of this node's data; -1 when unknown.", l.stalenessSeconds())
 	out.Gauge("raft_term", "Raft's current term.", float64(l.cluster.Term()))
 	out.Gauge("raft_commit_index", "Last index known to be committed.", float64(l.cluster.CommitIndex()))
 	out.Gauge("raft_applied_index", "Last index applied.", float64(l.cluster.AppliedIndex()))
-	out.Gauge("raft_leader", "1 when this node leads.", boolFloat(l.leader.epoch.Load() != 0))
+	out.Gauge("raft_leader", "1 when this node leads.", boolToFloat(l.leader.epoch.Load() != 0))
 	out.Gauge("members", "Members of the cluster.", float64(len(l.cluster.Members())))
 	out.Gauge("members_alive", "Members that respond to the leader; 1 on a node without leader contact.",
-		float64(l.liveness.count()))
+		float64(l.liveness.aliveCount()))
 	out.Gauge("failures_tolerated",
 		"Servers that may still fail while the cluster works; 0 on a node without leader contact.",
-		float64(l.liveness.failures()))
+		float64(l.liveness.failuresTolerated()))
 }
 
-func (l *Log) collectDisk(out metric.Scrape) {
-	disk := l.cluster.Storage() // once per scrape: reading resets the maximum
+func (l *Log) collectDiskMetrics(out metric.SampleWriter) {
+	disk := l.cluster.StorageStats() // once per scrape: reading resets the maximum
 	out.Counter("log_writes_total", "Durable writes of the log.", float64(disk.Append.Count))
 	out.Counter("log_write_seconds_total", "Time of durable writes of the log, the flush included.",
 		disk.Append.Sum.Seconds())
@@ -68,13 +72,13 @@ func (l *Log) collectDisk(out metric.Scrape) {
 	out.Gauge("snapshot_bytes", "Size of the newest snapshot.", float64(disk.LastSnapshot.Bytes))
 }
 
-func (l *Log) collectPeers(out metric.Scrape) {
+func (l *Log) collectPeerMetrics(out metric.SampleWriter) {
 	const (
 		bytes    = "Bytes on the peer port, Raft's included."
 		calls    = "Calls between nodes: sent by this node, served by it."
 		failures = "Calls of this node that failed: unreachable (certainly not executed) or unknown."
 	)
-	peer, gossip := l.cluster.Link(), l.cluster.Gossip()
+	peer, gossip := l.cluster.LinkStats(), l.cluster.GossipStats()
 	out.Counter("peer_bytes_total", bytes, float64(peer.BytesRead), "direction", "in")
 	out.Counter("peer_bytes_total", bytes, float64(peer.BytesWritten), "direction", "out")
 	out.Counter("peer_calls_total", calls, float64(peer.CallsSent), "side", "sent")
@@ -91,15 +95,15 @@ func (l *Log) collectPeers(out metric.Scrape) {
 		float64(gossip.Health))
 }
 
-func (l *Log) ageSeconds() float64 {
-	age, ok := l.freshness.age()
+func (l *Log) stalenessSeconds() float64 {
+	age, ok := l.freshness.staleness()
 	if !ok {
 		return -1
 	}
 	return age.Seconds()
 }
 
-func boolFloat(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}

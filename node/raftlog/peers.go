@@ -8,29 +8,29 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
-// peers holds, on the leader, each node's last heartbeat reply.
-type peers struct {
+// peerTracker holds, on the leader, each node's last heartbeat reply.
+type peerTracker struct {
 	mu   sync.Mutex
-	last map[string]peer
+	last map[string]peerState
 }
 
-type peer struct {
+type peerState struct {
 	applied uint64
 	version string
 	free    *uint64
 	at      time.Duration // of the reply, by the leader's monotonic clock
 }
 
-func newPeers() *peers { return &peers{last: map[string]peer{}} }
+func newPeerTracker() *peerTracker { return &peerTracker{last: map[string]peerState{}} }
 
-func (p *peers) recordReply(id string, r *nodepb.HeartbeatResponse, at time.Duration) {
+func (p *peerTracker) recordReply(id string, r *nodepb.HeartbeatResponse, at time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.last[id] = peer{applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, at: at}
+	p.last[id] = peerState{applied: r.AppliedIndex, version: r.Version, free: r.DiskFree, at: at}
 }
 
 // report lists the peers' state as of now.
-func (p *peers) report(now time.Duration) *nodepb.PeersResponse {
+func (p *peerTracker) report(now time.Duration) *nodepb.PeersResponse {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	reply := &nodepb.PeersResponse{}
@@ -43,8 +43,8 @@ func (p *peers) report(now time.Duration) *nodepb.PeersResponse {
 	return reply
 }
 
-// alive counts the nodes that have replied recently.
-func (p *peers) alive(now time.Duration) (n int) {
+// countAlive counts the nodes that have replied recently.
+func (p *peerTracker) countAlive(now time.Duration) (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, known := range p.last {
@@ -56,8 +56,8 @@ func (p *peers) alive(now time.Duration) (n int) {
 }
 
 // retain drops the nodes for which member returns false.
-func (p *peers) retain(member func(id string) bool) {
+func (p *peerTracker) retain(member func(id string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.last, func(id string, _ peer) bool { return !member(id) })
+	maps.DeleteFunc(p.last, func(id string, _ peerState) bool { return !member(id) })
 }

@@ -23,16 +23,16 @@ type readPoint struct {
 type readGate struct {
 	log       *Log
 	coalescer *batching.Coalescer[readPoint]
-	queryCtx  sharedContext // needs no lock, because rounds are sequential
+	queryCtx  sharedQueryContext // needs no lock, because rounds are sequential
 }
 
 func newReadGate(l *Log) *readGate {
-	g := &readGate{log: l, queryCtx: sharedContext{stopped: l.stopped}}
+	g := &readGate{log: l, queryCtx: sharedQueryContext{stopped: l.stopped}}
 	g.coalescer = batching.NewCoalescer(l.config.Limits.WaitingReads, func(reads int) (readPoint, error) {
 		l.metrics.readsPerRound.Observe(float64(reads))
-		return g.round()
+		return g.fetchReadPoint()
 	})
-	g.coalescer.TryFirst(func(ctx context.Context) (readPoint, error) {
+	g.coalescer.SetFastPath(func(ctx context.Context) (readPoint, error) {
 		l.metrics.readsPerRound.Observe(1)
 		point, _, err := g.queryLeader(ctx)
 		return point, err
@@ -52,9 +52,9 @@ func (g *readGate) wait(ctx context.Context) (readPoint, error) {
 	return point, nil
 }
 
-// round retries across leader changes until it gets a read index. It stops after the request timeout, since all reads
-// of the round began earlier and have timed out by then.
-func (g *readGate) round() (readPoint, error) {
+// fetchReadPoint retries across leader changes until it gets a read index. It stops after the request timeout, since
+// all reads of the round began earlier and have timed out by then.
+func (g *readGate) fetchReadPoint() (readPoint, error) {
 	began := time.Now()
 	point, changed, err := g.queryLeader(context.Background())
 	if err == nil { // the common case, which needs no timer
@@ -115,17 +115,17 @@ func (g *readGate) query(ctx context.Context, lead cluster.Leadership) (readPoin
 	if err := proto.Unmarshal(encoded, &response); err != nil {
 		return readPoint{}, err
 	}
-	g.log.time.observe(response.Epoch, response.TimeMs*1000)
+	g.log.time.observeLeaderTime(response.Epoch, response.TimeMs*1000)
 	return readPoint{index: response.Index, timeMS: response.TimeMs}, nil
 }
 
 // attemptsPerRequest is how many timed-out queries fit into the request timeout.
 const attemptsPerRequest = 5
 
-// sharedContext provides the context for queries. It expires after a fraction of the request timeout or on a leader
-// change, so a hung leader is abandoned as soon as another is elected. Many queries share one context, because its
-// timer and goroutine cost more than a query.
-type sharedContext struct {
+// sharedQueryContext provides the context for queries. It expires after a fraction of the request timeout or on a
+// leader change, so a hung leader is abandoned as soon as another is elected. Many queries share one context, because
+// its timer and goroutine cost more than a query.
+type sharedQueryContext struct {
 	ctx      context.Context
 	changed  <-chan struct{} // cancels ctx, as does stopped
 	stopped  <-chan struct{}
@@ -133,7 +133,7 @@ type sharedContext struct {
 }
 
 // get returns a context that is canceled by changed, and expires after between 3/4 of limit and limit.
-func (a *sharedContext) get(changed <-chan struct{}, limit time.Duration) context.Context {
+func (a *sharedQueryContext) get(changed <-chan struct{}, limit time.Duration) context.Context {
 	now := time.Now()
 	if a.changed == changed && a.deadline.Sub(now) > limit*3/4 {
 		return a.ctx
@@ -153,14 +153,14 @@ func (a *sharedContext) get(changed <-chan struct{}, limit time.Duration) contex
 
 var errNotLeading = errors.New("this node is not the leader")
 
-// readIndexNow is a non-blocking leaderReadIndex. It returns nil if it would have to wait.
-func (l *Log) readIndexNow(votes ...cluster.Vote) *nodepb.ReadIndexResponse {
+// tryReadIndex is a non-blocking leaderReadIndex. It returns nil if it would have to wait.
+func (l *Log) tryReadIndex(votes ...cluster.Vote) *nodepb.ReadIndexResponse {
 	epoch := l.leader.epoch.Load()
 	nowMS, ok := l.time.now(epoch)
-	if epoch == 0 || !ok || !l.leader.caughtUp(nowMS) {
+	if epoch == 0 || !ok || !l.leader.isExpiryCaughtUp(nowMS) {
 		return nil
 	}
-	index, confirmed, ok := l.cluster.ReadIndexNow(votes...)
+	index, confirmed, ok := l.cluster.TryReadIndex(votes...)
 	if !ok || confirmed != epoch {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (l *Log) leaderReadIndex(ctx context.Context, votes ...cluster.Vote) (*node
 	if epoch == 0 || !ok {
 		return nil, errNotLeading
 	}
-	if err := l.leader.catchUp(ctx, nowMS); err != nil {
+	if err := l.leader.awaitOverdueExpiries(ctx, nowMS); err != nil {
 		return nil, err
 	}
 	index, confirmed, err := l.cluster.ReadIndex(ctx, votes...)

@@ -9,7 +9,7 @@ import (
 
 // Ready returns an error if, as far as the log is concerned, this node should not receive requests.
 func (l *Log) Ready() error {
-	if hung := l.cluster.HungDisk(); hung != nil {
+	if hung := l.cluster.CheckHungDisk(); hung != nil {
 		return errHungDisk(hung)
 	}
 	return nil
@@ -18,10 +18,10 @@ func (l *Log) Ready() error {
 // WaitReason returns what a node without a cluster is waiting for, if known.
 func (l *Log) WaitReason() string { return l.cluster.Status().Reason }
 
-// checkDisk returns an error if this node believes it is the leader and its disk is hung. A follower with a hung disk
-// still forwards its commands.
-func (l *Log) checkDisk() error {
-	if hung := l.cluster.HungDisk(); hung != nil && l.Leads() {
+// checkHungDisk returns an error if this node believes it is the leader and its disk is hung. A follower with a hung
+// disk still forwards its commands.
+func (l *Log) checkHungDisk() error {
+	if hung := l.cluster.CheckHungDisk(); hung != nil && l.IsLeader() {
 		return errHungDisk(hung)
 	}
 	return nil
@@ -41,7 +41,7 @@ func (l *Log) annotateHungDisk(err error) error {
 	if code != session.CodeNoQuorum && code != session.CodeOutcomeUnknown {
 		return err
 	}
-	hung := l.cluster.HungDisk()
+	hung := l.cluster.CheckHungDisk()
 	if hung == nil {
 		return err
 	}

@@ -22,13 +22,13 @@ const (
 	maxPause = 32 * time.Millisecond
 )
 
-// remove writes removal entries in sequence while expired sessions remain. Between them it commits leader time. Readers
-// wait for that during a backlog, because it is then unknown whether further sessions are due.
-func (l *leader) remove(ctx context.Context, epoch uint64) {
+// removeExpired writes removal entries in sequence while expired sessions remain. Between them it commits leader time.
+// Readers wait for that during a backlog, because it is then unknown whether further sessions are due.
+func (l *leader) removeExpired(ctx context.Context, epoch uint64) {
 	for {
 		clock := l.log.machine.ClockMS()
 		deadline, exists := l.log.machine.NextDeadlineMS()
-		now, leads := l.now(epoch)
+		now, leads := l.leaderTimeMS(epoch)
 		if !leads || !exists || deadline > clock {
 			return
 		}
@@ -40,7 +40,7 @@ func (l *leader) remove(ctx context.Context, epoch uint64) {
 			continue
 		}
 		requests, started := l.requests.Load(), time.Now()
-		if !l.removeOnce(ctx, epoch, clock) {
+		if !l.proposeRemoval(ctx, epoch, clock) {
 			return
 		}
 		rest := l.pacer.nextPause(time.Since(started), l.requests.Load() != requests)
@@ -64,17 +64,17 @@ func (l *leader) pauseOrTick(ctx context.Context, epoch uint64, d time.Duration)
 	}
 }
 
-// removeOnce writes one removal entry. It carries the current replicated clock, so time does not advance.
-func (l *leader) removeOnce(ctx context.Context, epoch uint64, clockMS int64) bool {
+// proposeRemoval writes one removal entry. It carries the current replicated clock, so time does not advance.
+func (l *leader) proposeRemoval(ctx context.Context, epoch uint64, clockMS int64) bool {
 	l.log.metrics.removals.Inc()
-	entry := batching.AppendRemoval(nil, l.log.machine.FormatLevel(), clockMS, epoch, l.pacer.batchSize(time.Now()))
-	return succeeded(ctx, l.log.cluster.ProposeMaintenance(entry))
+	entry := batching.AppendExpiryEntry(nil, l.log.machine.FormatLevel(), clockMS, epoch, l.pacer.batchSize(time.Now()))
+	return awaitProposal(ctx, l.log.cluster.ProposeMaintenance(entry))
 }
 
-// pacer determines the size of removal entries and the pause after each. On an idle leader it barely pauses. Otherwise
-// it leaves most of the time to other requests, and more as load grows. It estimates the load from how much longer an
-// entry takes to commit than an uncontended one.
-type pacer struct {
+// removalPacer determines the size of removal entries and the pause after each. On an idle leader it barely pauses.
+// Otherwise it leaves most of the time to other requests, and more as load grows. It estimates the load from how much
+// longer an entry takes to commit than an uncontended one.
+type removalPacer struct {
 	baseline time.Duration // approximate latency of an uncontended entry; 0 = unknown
 	last     time.Time     // time of the last batchSize call
 }
@@ -90,7 +90,7 @@ const (
 )
 
 // nextPause records an entry's latency and whether other requests arrived meanwhile, and returns the pause.
-func (p *pacer) nextPause(took time.Duration, contended bool) time.Duration {
+func (p *removalPacer) nextPause(took time.Duration, contended bool) time.Duration {
 	took = max(took, time.Microsecond)
 	if p.baseline += p.baseline / baselineDecay; p.baseline == 0 || took < p.baseline {
 		p.baseline = took
@@ -102,7 +102,7 @@ func (p *pacer) nextPause(took time.Duration, contended bool) time.Duration {
 }
 
 // batchSize returns how many sessions the next entry removes.
-func (p *pacer) batchSize(now time.Time) int {
+func (p *removalPacer) batchSize(now time.Time) int {
 	since := now.Sub(p.last)
 	p.last = now
 	if since > time.Second { // removal has just started

@@ -34,7 +34,7 @@ func (l *Log) registerHandlers() {
 		return proto.Marshal(l.handleHeartbeat(&heartbeat))
 	})
 	l.cluster.Handle(methodTime, func(context.Context, cluster.Identity, []byte) ([]byte, error) {
-		return proto.Marshal(l.handleTime())
+		return proto.Marshal(l.handleClockQuery())
 	})
 	l.cluster.Handle(methodPeers, func(context.Context, cluster.Identity, []byte) ([]byte, error) {
 		return proto.Marshal(l.reportPeers())
@@ -87,7 +87,7 @@ func (l *Log) handleReadIndexInline(from cluster.Identity, payload []byte) ([]by
 	if err := proto.Unmarshal(payload, &request); err != nil {
 		return nil, false
 	}
-	response := l.readIndexNow(cluster.Vote{NodeID: from.NodeID, Term: request.Term})
+	response := l.tryReadIndex(cluster.Vote{NodeID: from.NodeID, Term: request.Term})
 	if response == nil {
 		return nil, false
 	}

@@ -19,9 +19,9 @@ const (
 	maxOverdue = 600 * time.Millisecond
 )
 
-// tick writes an entry that advances time whenever a deadline is due and no other entry has passed it, and then removes
-// the remaining expired sessions.
-func (l *leader) tick(ctx context.Context, epoch uint64) {
+// tickLoop writes an entry that advances time whenever a deadline is due and no other entry has passed it, and then
+// removes the remaining expired sessions.
+func (l *leader) tickLoop(ctx context.Context, epoch uint64) {
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
 	for {
@@ -31,30 +31,30 @@ func (l *leader) tick(ctx context.Context, epoch uint64) {
 		case <-ctx.Done():
 			return
 		}
-		if l.due(epoch) && l.tickOnce(ctx, epoch) {
-			l.remove(ctx, epoch)
+		if l.isExpiryDue(epoch) && l.tickOnce(ctx, epoch) {
+			l.removeExpired(ctx, epoch)
 		}
 	}
 }
 
-// due reports whether leader time has passed the deadline of a stored session.
-func (l *leader) due(epoch uint64) bool {
-	now, ok := l.now(epoch)
+// isExpiryDue reports whether leader time has passed the deadline of a stored session.
+func (l *leader) isExpiryDue(epoch uint64) bool {
+	now, ok := l.leaderTimeMS(epoch)
 	deadline, exists := l.log.machine.NextDeadlineMS()
 	return ok && exists && deadline <= now
 }
 
 // tickOnce commits leader time to the log.
 func (l *leader) tickOnce(ctx context.Context, epoch uint64) bool {
-	proposal, ok := l.send(epoch, nil)
+	proposal, ok := l.proposeWithTime(epoch, nil)
 	if !ok {
 		return false
 	}
 	l.log.metrics.ticks.Inc()
-	return succeeded(ctx, proposal)
+	return awaitProposal(ctx, proposal)
 }
 
-func succeeded(ctx context.Context, proposal *cluster.Proposal) bool {
+func awaitProposal(ctx context.Context, proposal *cluster.Proposal) bool {
 	select {
 	case <-proposal.Done():
 		return proposal.Err() == nil
@@ -63,9 +63,9 @@ func succeeded(ctx context.Context, proposal *cluster.Proposal) bool {
 	}
 }
 
-// catchUp waits until the replicated clock has passed every deadline that is overdue by more than maxOverdue, for
-// example after an election. No reader then sees a session for longer than G4 allows.
-func (l *leader) catchUp(ctx context.Context, nowMS int64) error {
+// awaitOverdueExpiries waits until the replicated clock has passed every deadline that is overdue by more than
+// maxOverdue, for example after an election. No reader then sees a session for longer than G4 allows.
+func (l *leader) awaitOverdueExpiries(ctx context.Context, nowMS int64) error {
 	limit := nowMS - maxOverdue.Milliseconds()
 	if l.log.machine.ClockMS() < limit { // committed but unapplied entries may hold past deadlines
 		if err := l.log.cluster.WaitApplied(ctx, l.log.cluster.CommitIndex()); err != nil {
@@ -88,8 +88,8 @@ func (l *leader) catchUp(ctx context.Context, nowMS int64) error {
 	}
 }
 
-// caughtUp reports whether catchUp has nothing to wait for.
-func (l *leader) caughtUp(nowMS int64) bool {
+// isExpiryCaughtUp reports whether catchUp has nothing to wait for.
+func (l *leader) isExpiryCaughtUp(nowMS int64) bool {
 	limit, commit := nowMS-maxOverdue.Milliseconds(), l.log.cluster.CommitIndex()
 	return l.log.machine.ClockMS() >= limit || l.log.cluster.AppliedIndex() >= commit && l.noDeadlineBefore(limit)
 }

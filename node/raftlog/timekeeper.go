@@ -36,8 +36,8 @@ type timekeeper struct {
 
 func newTimekeeper(clock Clock) *timekeeper { return &timekeeper{clock: clock} }
 
-// observe adopts the time of the leader of epoch, unless a newer leader is known or this node is that leader.
-func (t *timekeeper) observe(epoch uint64, us int64) {
+// observeLeaderTime adopts the time of the leader of epoch, unless a newer leader is known or this node is that leader.
+func (t *timekeeper) observeLeaderTime(epoch uint64, us int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if epoch < t.epoch || (t.leading && epoch == t.epoch) {
@@ -58,8 +58,8 @@ func (t *timekeeper) estimate() (us int64, epoch uint64, ok bool) {
 	return t.nowLocked(), t.epoch, t.synced
 }
 
-// lead begins this node's leadership of epoch at the given time.
-func (t *timekeeper) lead(epoch uint64, us int64) {
+// beginEpoch begins this node's leadership of epoch at the given time.
+func (t *timekeeper) beginEpoch(epoch uint64, us int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if epoch < t.epoch {

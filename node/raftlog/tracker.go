@@ -8,64 +8,64 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// attempt is one submission of a batch, under one number and in one epoch. Only the last three fields change.
-type attempt struct {
+// batchAttempt is one submission of a batch, under one number and in one epoch. Only the last three fields change.
+type batchAttempt struct {
 	number   uint64
 	epoch    uint64
 	commands batching.Commands
 
-	unverifiable bool          // a snapshot skipped part of the log, which may have included it
-	outcome      outcome       // set before decided is closed, once
-	decided      chan struct{} // closed when the outcome is known
+	unverifiable bool           // a snapshot skipped part of the log, which may have included it
+	outcome      attemptOutcome // set before decided is closed, once
+	decided      chan struct{}  // closed when the outcome is known
 }
 
-// outcome is the result of an attempt.
-type outcome int
+// attemptOutcome is the result of an attempt.
+type attemptOutcome int
 
 const (
-	outcomePending   outcome = iota
-	outcomeCompleted         // the commands have their results or errors
-	outcomeNoEffect          // it definitely has no effect, so the batch may be resent
+	outcomePending   attemptOutcome = iota
+	outcomeCompleted                // the commands have their results or errors
+	outcomeNoEffect                 // it definitely has no effect, so the batch may be resent
 )
 
-// tracker tracks this node's batches that may be in the log, and learns their outcome from the log itself.
+// attemptTracker tracks this node's batches that may be in the log, and learns their outcome from the log itself.
 //
 // Terms never decrease along the log. Once this node applies the established entry of a later epoch, any earlier batch
 // that it has not seen applied never will be, and may be resent.
-type tracker struct {
+type attemptTracker struct {
 	mu         sync.Mutex
 	epoch      uint64 // newest established epoch applied by this node
 	lastNumber uint64 // last number assigned
-	waiting    map[uint64]*attempt
+	waiting    map[uint64]*batchAttempt
 }
 
-func newTracker() *tracker { return &tracker{waiting: map[uint64]*attempt{}} }
+func newAttemptTracker() *attemptTracker { return &attemptTracker{waiting: map[uint64]*batchAttempt{}} }
 
 // begin starts an attempt for b in epoch. It returns nil if a later epoch is known or all callers have withdrawn.
-func (t *tracker) begin(b *batching.Batch, epoch uint64) *attempt {
+func (t *attemptTracker) begin(b *batching.Batch, epoch uint64) *batchAttempt {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if epoch < t.epoch {
 		return nil
 	}
-	commands := b.Begin()
+	commands := b.MarkSent()
 	if len(commands) == 0 {
 		return nil
 	}
 	t.lastNumber++
-	a := &attempt{number: t.lastNumber, epoch: epoch, commands: commands, decided: make(chan struct{})}
+	a := &batchAttempt{number: t.lastNumber, epoch: epoch, commands: commands, decided: make(chan struct{})}
 	t.waiting[a.number] = a
 	return a
 }
 
-// decide sets the outcome of a unless it is already set, and returns the effective outcome.
-func (t *tracker) decide(a *attempt, f outcome) (decided outcome, first bool) {
+// setOutcome sets the outcome of a unless it is already set, and returns the effective outcome.
+func (t *attemptTracker) setOutcome(a *batchAttempt, f attemptOutcome) (decided attemptOutcome, first bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.decideLocked(a, f)
+	return t.setOutcomeLocked(a, f)
 }
 
-func (t *tracker) decideLocked(a *attempt, f outcome) (decided outcome, first bool) {
+func (t *attemptTracker) setOutcomeLocked(a *batchAttempt, f attemptOutcome) (decided attemptOutcome, first bool) {
 	if a.outcome != outcomePending {
 		return a.outcome, false
 	}
@@ -76,21 +76,21 @@ func (t *tracker) decideLocked(a *attempt, f outcome) (decided outcome, first bo
 }
 
 // resolve completes the commands of a with their results.
-func (t *tracker) resolve(a *attempt, index uint64, results []*fsmpb.Result) {
-	if _, first := t.decide(a, outcomeCompleted); first {
+func (t *attemptTracker) resolve(a *batchAttempt, index uint64, results []*fsmpb.Result) {
+	if _, first := t.setOutcome(a, outcomeCompleted); first {
 		a.commands.Complete(index, results)
 	}
 }
 
 // fail completes the commands of a with err.
-func (t *tracker) fail(a *attempt, err error) {
-	if _, first := t.decide(a, outcomeCompleted); first {
+func (t *attemptTracker) fail(a *batchAttempt, err error) {
+	if _, first := t.setOutcome(a, outcomeCompleted); first {
 		a.commands.Fail(err)
 	}
 }
 
-// oldest returns the lowest pending number. The leader may prune all below it.
-func (t *tracker) oldest() uint64 {
+// oldestPendingNumber returns the lowest pending number. The leader may prune all below it.
+func (t *attemptTracker) oldestPendingNumber() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	oldest := t.lastNumber + 1
@@ -100,8 +100,8 @@ func (t *tracker) oldest() uint64 {
 	return oldest
 }
 
-// applied is called by the state machine for each batch of this node and incarnation.
-func (t *tracker) applied(number, index uint64, results []*fsmpb.Result) {
+// onBatchApplied is called by the state machine for each batch of this node and incarnation.
+func (t *attemptTracker) onBatchApplied(number, index uint64, results []*fsmpb.Result) {
 	t.mu.Lock()
 	a := t.waiting[number]
 	t.mu.Unlock()
@@ -110,8 +110,8 @@ func (t *tracker) applied(number, index uint64, results []*fsmpb.Result) {
 	}
 }
 
-// established is called by the state machine when the log has reached a later epoch.
-func (t *tracker) established(epoch uint64) {
+// onNewEpoch is called by the state machine when the log has reached a later epoch.
+func (t *attemptTracker) onNewEpoch(epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.epoch = max(t.epoch, epoch)
@@ -119,16 +119,16 @@ func (t *tracker) established(epoch uint64) {
 		switch {
 		case a.epoch >= epoch:
 		case a.unverifiable:
-			t.decideLocked(a, outcomeCompleted)
+			t.setOutcomeLocked(a, outcomeCompleted)
 			a.commands.Fail(session.ErrOutcomeUnknown())
 		default:
-			t.decideLocked(a, outcomeNoEffect)
+			t.setOutcomeLocked(a, outcomeNoEffect)
 		}
 	}
 }
 
-// restored is called by the state machine before a snapshot replaces part of the log.
-func (t *tracker) restored() {
+// onRestore is called by the state machine before a snapshot replaces part of the log.
+func (t *attemptTracker) onRestore() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, a := range t.waiting {

@@ -56,7 +56,7 @@ func TestTracker_ResendsBatchOfEarlierEpoch(t *testing.T) {
 		t.Errorf("outcome %v, want none", got)
 	}
 	tr.Applied(number, 10, []*fsmpb.Result{{}}) // impossible, and must be ignored
-	b.Retract()
+	b.Requeue()
 	if again, _ := tr.Begin(b, 1); again != 0 {
 		t.Error("an attempt in an epoch that is over")
 	}

@@ -17,26 +17,26 @@ type keyDeriver struct {
 	hasCurrent bool // the first passphrase is the current one
 
 	mu    sync.Mutex
-	cache map[auth.SealRecipe]derivation
+	cache map[auth.SealKeyParams]derivedKey
 }
 
-// derivation is a cached result. key is nil if no passphrase matches; current means that the current passphrase did.
-type derivation struct {
+// derivedKey is a cached result. key is nil if no passphrase matches; current means that the current passphrase did.
+type derivedKey struct {
 	key     *auth.SealKey
 	current bool
 }
 
 // derive is slow unless the result is cached.
-func (t *keyDeriver) derive(r auth.SealRecipe) derivation {
+func (t *keyDeriver) derive(r auth.SealKeyParams) derivedKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if known, done := t.cache[r]; done {
 		return known
 	}
-	var result derivation
+	var result derivedKey
 	for i, password := range t.passwords {
-		if key, fits := r.Key(password); fits {
-			result = derivation{key, t.hasCurrent && i == 0}
+		if key, fits := r.DeriveKey(password); fits {
+			result = derivedKey{key, t.hasCurrent && i == 0}
 			break
 		}
 	}

@@ -15,10 +15,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// configMismatch is the reason why a node cannot serve with its passphrases.
-type configMismatch struct{ message string }
+// passphraseMismatchError is the reason why a node cannot serve with its passphrases.
+type passphraseMismatchError struct{ message string }
 
-func (m *configMismatch) Error() string { return m.message }
+func (m *passphraseMismatchError) Error() string { return m.message }
 
 const (
 	initRetryDelay = 100 * time.Millisecond
@@ -29,7 +29,7 @@ const (
 // Run initializes the ring and then keeps it up to date until ctx is done. The cluster records the keys of a bounded
 // number of nodes and evicts the oldest announcement, which may be that of a long-running node, so Run repeats it when
 // needed.
-func (s *Ring) Run(ctx context.Context) {
+func (s *Keyring) Run(ctx context.Context) {
 	s.initializeWithRetry(ctx)
 	if !s.ready.Load() {
 		return
@@ -38,7 +38,7 @@ func (s *Ring) Run(ctx context.Context) {
 		select {
 		case <-ticker.C:
 			s.deriveNewKeys(ctx)
-			s.reannounce(ctx)
+			s.announceIfMissing(ctx)
 		case q := <-s.probes:
 			s.respondToProbe(ctx, q)
 		case <-ctx.Done():
@@ -50,13 +50,13 @@ func (s *Ring) Run(ctx context.Context) {
 
 // deriveNewKeys derives the keys that the cluster has gained since the last check. If it cannot, the node logs an error
 // and keeps running; other nodes must serve those values.
-func (s *Ring) deriveNewKeys(ctx context.Context) {
+func (s *Keyring) deriveNewKeys(ctx context.Context) {
 	now := s.keySetFingerprint()
 	if now == s.checkedKeySet {
 		return
 	}
 	err := s.Initialize(ctx)
-	var mismatch *configMismatch
+	var mismatch *passphraseMismatchError
 	if errors.As(err, &mismatch) {
 		s.config.Logger.Error(
 			"this node cannot open the sealed values of migrated sessions",
@@ -67,27 +67,27 @@ func (s *Ring) deriveNewKeys(ctx context.Context) {
 }
 
 // keySetFingerprint changes when the cluster's keys change or a migration finishes.
-func (s *Ring) keySetFingerprint() string {
+func (s *Keyring) keySetFingerprint() string {
 	known, _ := s.machine.SealKeys()
 	ids := make([]uint32, len(known))
 	for i, k := range known {
 		ids[i] = k.ID
 	}
-	return fmt.Sprint(s.machine.History(), ids)
+	return fmt.Sprint(s.machine.HistoryNumber(), ids)
 }
 
-// reannounce announces this node's keys if the cluster has no record of them. The next tick retries a failure.
-func (s *Ring) reannounce(ctx context.Context) {
+// announceIfMissing announces this node's keys if the cluster has no record of them. The next tick retries a failure.
+func (s *Keyring) announceIfMissing(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	_ = s.announce(ctx)
+	_ = s.announceKeys(ctx)
 }
 
 // initializeWithRetry initializes the ring, retrying until the cluster can be read. A passphrase mismatch is fatal.
-func (s *Ring) initializeWithRetry(ctx context.Context) {
+func (s *Keyring) initializeWithRetry(ctx context.Context) {
 	for {
 		err := s.Initialize(ctx)
-		var mismatch *configMismatch
+		var mismatch *passphraseMismatchError
 		switch {
 		case err == nil:
 			s.ready.Store(true)
@@ -108,8 +108,8 @@ func (s *Ring) initializeWithRetry(ctx context.Context) {
 
 // Initialize derives the cluster's keys, registers a key for the current passphrase if it is new, and announces this
 // node's keys. Derivation has no time limit; each cluster request before and after it has Config.Timeout.
-func (s *Ring) Initialize(ctx context.Context) error {
-	if err := s.catchUp(ctx); err != nil {
+func (s *Keyring) Initialize(ctx context.Context) error {
+	if err := s.awaitReadIndex(ctx); err != nil {
 		return err
 	}
 	now := s.keySetFingerprint()
@@ -126,43 +126,43 @@ func (s *Ring) Initialize(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	return s.announce(ctx)
+	return s.announceKeys(ctx)
 }
 
-// catchUp waits for a read index.
-func (s *Ring) catchUp(ctx context.Context) error {
+// awaitReadIndex waits for a read index.
+func (s *Keyring) awaitReadIndex(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	_, _, err := s.log.Confirm(ctx)
+	_, _, err := s.log.ConfirmRead(ctx)
 	return err
 }
 
 // deriveKnownKeys derives the keys that match the node's passphrases and reports whether one belongs to the current
 // passphrase. Keys that predate a migration into this cluster do not count: the newest key is used for sealing, and it
 // must be the current passphrase's rather than one of the source cluster.
-func (s *Ring) deriveKnownKeys(ctx context.Context, known []fsm.SealKey) (current bool, err error) {
+func (s *Keyring) deriveKnownKeys(ctx context.Context, known []fsm.SealKey) (current bool, err error) {
 	passwords, before := s.config.Sealing.Passwords(), s.machine.MigrationStatus().SealOffset
 	s.pruneKeys(known)
 	for _, k := range known {
-		if !s.holds(k.ID) {
+		if !s.hasKey(k.ID) {
 			if ctx.Err() != nil {
 				return false, ctx.Err()
 			}
-			if t := s.derivations.derive(recipeOf(k)); t.key != nil {
-				s.put(k.ID, t.key, t.current)
+			if t := s.derivations.derive(keyParamsOf(k)); t.key != nil {
+				s.putKey(k.ID, t.key, t.current)
 			}
 		}
-		current = current || s.isCurrent(k.ID) && k.ID > before
+		current = current || s.isCurrentKey(k.ID) && k.ID > before
 	}
-	missing := slices.IndexFunc(known, func(k fsm.SealKey) bool { return k.Uses > 0 && !s.holds(k.ID) })
+	missing := slices.IndexFunc(known, func(k fsm.SealKey) bool { return k.Uses > 0 && !s.hasKey(k.ID) })
 	switch {
 	case len(passwords) > 0 && len(known) > 0 && s.KeyCount() == 0:
-		return false, &configMismatch{
+		return false, &passphraseMismatchError{
 			"encryption.passphrase is not the one that this cluster's attributes are sealed with, nor is any of " +
 				"encryption.previous_passphrases: give this node the same values as the other nodes",
 		}
 	case missing >= 0:
-		return false, &configMismatch{
+		return false, &passphraseMismatchError{
 			fmt.Sprintf(
 				"%d attributes are sealed with a key that none of this node's passphrases derives: add the earlier passphrase"+
 					" to encryption.previous_passphrases",
@@ -173,15 +173,15 @@ func (s *Ring) deriveKnownKeys(ctx context.Context, known []fsm.SealKey) (curren
 	return current, nil
 }
 
-func recipeOf(k fsm.SealKey) auth.SealRecipe {
-	return auth.SealRecipe{
-		Salt: k.Salt, Check: k.Check, Params: auth.Params{MemoryKiB: k.MemoryKiB, Iterations: k.Iterations,
+func keyParamsOf(k fsm.SealKey) auth.SealKeyParams {
+	return auth.SealKeyParams{
+		Salt: k.Salt, Check: k.Check, Params: auth.Argon2Params{MemoryKiB: k.MemoryKiB, Iterations: k.Iterations,
 			Parallelism: k.Parallelism},
 	}
 }
 
 // registerKey registers a key for the current passphrase. It fails if another node was faster; the caller then retries.
-func (s *Ring) registerKey(ctx context.Context, last uint32) error {
+func (s *Keyring) registerKey(ctx context.Context, last uint32) error {
 	c := s.config
 	key, r, err := auth.NewSealKey(c.Random, c.Sealing.Password, c.Sealing.Params)
 	if err != nil {
@@ -198,7 +198,7 @@ func (s *Ring) registerKey(ctx context.Context, last uint32) error {
 	}
 	rejection := fsm.ResultError(result)
 	if session.CodeOf(rejection) == session.CodeTooLarge {
-		return &configMismatch{
+		return &passphraseMismatchError{
 			fmt.Sprintf(
 				"this cluster has values sealed with %d different keys: run `hydrastore cluster reseal` before you set a new "+
 					"encryption.passphrase",
@@ -209,7 +209,7 @@ func (s *Ring) registerKey(ctx context.Context, last uint32) error {
 	if rejection != nil {
 		return fmt.Errorf("register a seal key: %w", rejection)
 	}
-	s.put(uint32(result.GetVersion()), key, true)
+	s.putKey(uint32(result.GetVersion()), key, true)
 	s.config.Logger.Info(
 		"registered a new passphrase; it is used for sealing once all nodes have it",
 		slog.Uint64("seal_key", result.GetVersion()),
@@ -217,8 +217,8 @@ func (s *Ring) registerKey(ctx context.Context, last uint32) error {
 	return nil
 }
 
-// announce records this node's keys in the log, unless they are already recorded.
-func (s *Ring) announce(ctx context.Context) error {
+// announceKeys records this node's keys in the log, unless they are already recorded.
+func (s *Keyring) announceKeys(ctx context.Context) error {
 	s.mu.RLock()
 	ids := slices.Sorted(maps.Keys(s.keys))
 	s.mu.RUnlock()
@@ -240,7 +240,7 @@ func (s *Ring) announce(ctx context.Context) error {
 }
 
 // KeysByNode returns the key ids that each node has announced, by node id.
-func (s *Ring) KeysByNode() map[string][]uint32 {
+func (s *Keyring) KeysByNode() map[string][]uint32 {
 	held := map[string][]uint32{}
 	for _, h := range s.machine.SealHolders() {
 		held[h.Node] = h.IDs

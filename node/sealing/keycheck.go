@@ -20,15 +20,15 @@ const (
 	maxQueuedProbes = 4
 )
 
-// CheckAllNodes probes all nodes through the log and returns nil if each can derive all the keys. CodeConflict: a node
-// lacks the passphrase or is down. CodeUnavailable: a node was still deriving keys when ctx was done; it caches its
-// progress, so retry.
-func (s *Ring) CheckAllNodes(ctx context.Context, keys []fsm.SealKey) error {
+// CheckKeysOnNodes probes all nodes through the log and returns nil if each can derive all the keys. CodeConflict: a
+// node lacks the passphrase or is down. CodeUnavailable: a node was still deriving keys when ctx was done; it caches
+// its progress, so retry.
+func (s *Keyring) CheckKeysOnNodes(ctx context.Context, keys []fsm.SealKey) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	q := fsm.SealQuery{ID: rand.Uint64(), Keys: keys}
-	responses := make(chan fsm.SealReply, session.MaxSealHolders)
+	q := fsm.SealKeyQuery{ID: rand.Uint64(), Keys: keys}
+	responses := make(chan fsm.SealKeyReply, session.MaxSealHolders)
 	s.pendingProbes.Store(q.ID, responses)
 	defer s.pendingProbes.Delete(q.ID)
 	result, _, err := s.log.Submit(ctx, q.Command())
@@ -48,7 +48,7 @@ func (s *Ring) CheckAllNodes(ctx context.Context, keys []fsm.SealKey) error {
 		select {
 		case a := <-responses:
 			if responded[a.Node] = true; !a.Opens {
-				cannot = append(cannot, nameOf(members, a.Node))
+				cannot = append(cannot, memberName(members, a.Node))
 			}
 		case <-ctx.Done():
 			return cmp.Or(errCannotOpen(cannot), errNoResponse(members[i]))
@@ -56,7 +56,7 @@ func (s *Ring) CheckAllNodes(ctx context.Context, keys []fsm.SealKey) error {
 	}
 }
 
-func nameOf(members []session.Member, id string) string {
+func memberName(members []session.Member, id string) string {
 	if i := slices.IndexFunc(members, func(m session.Member) bool { return m.ID == id }); i >= 0 {
 		return cmp.Or(members[i].Name, id)
 	}
@@ -93,8 +93,8 @@ func errNoResponse(m session.Member) error {
 	}
 }
 
-// Applied must be called for each entry that the state machine has applied. It does not block.
-func (s *Ring) Applied(a *fsm.Applied) {
+// OnApply must be called for each entry that the state machine has applied. It does not block.
+func (s *Keyring) OnApply(a *fsm.ApplyResult) {
 	for _, q := range a.SealQueries {
 		select {
 		case s.probes <- q:
@@ -104,7 +104,7 @@ func (s *Ring) Applied(a *fsm.Applied) {
 	for _, response := range a.SealReplies {
 		if waiting, ok := s.pendingProbes.Load(response.QueryID); ok {
 			select {
-			case waiting.(chan fsm.SealReply) <- response:
+			case waiting.(chan fsm.SealKeyReply) <- response:
 			default:
 			}
 		}
@@ -112,7 +112,7 @@ func (s *Ring) Applied(a *fsm.Applied) {
 }
 
 // respondToProbe derives the keys of a probe and submits the result. If that fails, the sender repeats the probe.
-func (s *Ring) respondToProbe(ctx context.Context, q fsm.SealQuery) {
+func (s *Keyring) respondToProbe(ctx context.Context, q fsm.SealKeyQuery) {
 	if s.machine.ClockMS()-q.AtMS > maxProbeAge.Milliseconds() {
 		return
 	}
@@ -121,11 +121,11 @@ func (s *Ring) respondToProbe(ctx context.Context, q fsm.SealQuery) {
 		if ctx.Err() != nil {
 			return
 		}
-		if opens = s.derivations.derive(recipeOf(k)).key != nil; !opens {
+		if opens = s.derivations.derive(keyParamsOf(k)).key != nil; !opens {
 			break
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	_, _, _ = s.log.Submit(ctx, fsm.SealReply{QueryID: q.ID, Node: s.nodes.NodeID(), Opens: opens}.Command())
+	_, _, _ = s.log.Submit(ctx, fsm.SealKeyReply{QueryID: q.ID, Node: s.nodes.NodeID(), Opens: opens}.Command())
 }

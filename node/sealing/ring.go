@@ -19,7 +19,7 @@ import (
 
 // Config configures a Ring. All fields are required.
 type Config struct {
-	Sealing auth.Sealing
+	Sealing auth.SealingConfig
 	Random  io.Reader
 	Timeout time.Duration // of each request to the cluster
 	Logger  *slog.Logger
@@ -29,22 +29,22 @@ type Config struct {
 // Log is the part of service.Log that a Ring uses.
 type Log interface {
 	Submit(context.Context, *fsmpb.Command) (*fsmpb.Result, uint64, error)
-	Confirm(context.Context) (index uint64, timeMS int64, err error)
+	ConfirmRead(context.Context) (index uint64, timeMS int64, err error)
 }
 
-// Nodes lists the nodes that must all have a key before it is used for sealing.
-type Nodes interface {
+// NodeLister lists the nodes that must all have a key before it is used for sealing.
+type NodeLister interface {
 	NodeID() string // of this node
 	Members() []session.Member
 }
 
-// Ring holds the seal keys that this node has derived. At startup, Run checks the node's passphrases against the
+// Keyring holds the seal keys that this node has derived. At startup, Run checks the node's passphrases against the
 // cluster's keys; the node is not ready until then. Keys added by a migration are derived when they appear.
-type Ring struct {
+type Keyring struct {
 	config  Config
 	machine *fsm.Machine
 	log     Log
-	nodes   Nodes
+	nodes   NodeLister
 	ready   atomic.Bool
 
 	mu        sync.RWMutex
@@ -54,30 +54,30 @@ type Ring struct {
 	checkedKeySet string // keySetFingerprint at the last check; owned by Run
 	derivations   keyDeriver
 
-	probes        chan fsm.SealQuery // that this node must respond to
-	pendingProbes sync.Map           // id of a probe sent by this node → chan fsm.SealReply
+	probes        chan fsm.SealKeyQuery // that this node must respond to
+	pendingProbes sync.Map              // id of a probe sent by this node → chan fsm.SealKeyReply
 }
 
 // New returns a ring without keys.
-func New(c Config, m *fsm.Machine, l Log, n Nodes) *Ring {
-	return &Ring{
+func New(c Config, m *fsm.Machine, l Log, n NodeLister) *Keyring {
+	return &Keyring{
 		config:  c,
 		machine: m,
 		log:     l,
 		nodes:   n,
 		keys:    map[uint32]*auth.SealKey{},
 		derivations: keyDeriver{
-			passwords: c.Sealing.Passwords(), hasCurrent: c.Sealing.Password != "", cache: map[auth.SealRecipe]derivation{},
+			passwords: c.Sealing.Passwords(), hasCurrent: c.Sealing.Password != "", cache: map[auth.SealKeyParams]derivedKey{},
 		},
-		probes: make(chan fsm.SealQuery, maxQueuedProbes),
+		probes: make(chan fsm.SealKeyQuery, maxQueuedProbes),
 	}
 }
 
 // Ready reports whether the node's passphrases have been checked against the cluster's keys.
-func (s *Ring) Ready() bool { return s.ready.Load() }
+func (s *Keyring) Ready() bool { return s.ready.Load() }
 
-// put stores a derived key. isCurrent marks it as the current passphrase's.
-func (s *Ring) put(id uint32, k *auth.SealKey, isCurrent bool) {
+// putKey stores a derived key. isCurrent marks it as the current passphrase's.
+func (s *Keyring) putKey(id uint32, k *auth.SealKey, isCurrent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.keys[id] = k; isCurrent {
@@ -87,7 +87,7 @@ func (s *Ring) put(id uint32, k *auth.SealKey, isCurrent bool) {
 
 // pruneKeys drops the keys that the cluster has dropped. Nothing is sealed with them, and a repeated migration supplies
 // them under new ids.
-func (s *Ring) pruneKeys(known []fsm.SealKey) {
+func (s *Keyring) pruneKeys(known []fsm.SealKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.keys, func(id uint32, _ *auth.SealKey) bool {
@@ -95,22 +95,22 @@ func (s *Ring) pruneKeys(known []fsm.SealKey) {
 	})
 }
 
-func (s *Ring) isCurrent(id uint32) bool {
+func (s *Keyring) isCurrentKey(id uint32) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.currentID == id
 }
 
-func (s *Ring) key(id uint32) *auth.SealKey {
+func (s *Keyring) key(id uint32) *auth.SealKey {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.keys[id]
 }
 
-func (s *Ring) holds(id uint32) bool { return s.key(id) != nil }
+func (s *Keyring) hasKey(id uint32) bool { return s.key(id) != nil }
 
 // KeyCount returns the number of keys that this node has.
-func (s *Ring) KeyCount() int {
+func (s *Keyring) KeyCount() int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return len(s.keys)
@@ -120,12 +120,12 @@ func (s *Ring) KeyCount() int {
 type Key struct {
 	ID   uint32
 	key  *auth.SealKey
-	ring *Ring
+	ring *Keyring
 }
 
-// Active returns the newest key held by all voters and by all non-voters that have announced keys. CodeConflict: there
-// is none.
-func (s *Ring) Active() (Key, error) {
+// ActiveKey returns the newest key held by all voters and by all non-voters that have announced keys. CodeConflict:
+// there is none.
+func (s *Keyring) ActiveKey() (Key, error) {
 	known, _ := s.machine.SealKeys()
 	held := s.KeysByNode()
 	for _, k := range slices.Backward(known) {
@@ -144,18 +144,18 @@ func (s *Ring) Active() (Key, error) {
 	}
 }
 
-// Seal encrypts values as sealed attributes of a session, sorted by name. Its errors include those of Active.
-func (s *Ring) Seal(id session.ID, values session.Attributes) ([]*fsmpb.Attribute, error) {
+// SealAttributes encrypts values as sealed attributes of a session, sorted by name. Its errors include those of Active.
+func (s *Keyring) SealAttributes(id session.ID, values session.Attributes) ([]*fsmpb.Attribute, error) {
 	if len(values) == 0 {
 		return nil, nil
 	}
-	key, err := s.Active()
+	key, err := s.ActiveKey()
 	if err != nil {
 		return nil, err
 	}
 	var out []*fsmpb.Attribute
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		value, err := key.sealOne(id, name, values[name])
+		value, err := key.sealAttribute(id, name, values[name])
 		if err != nil {
 			return nil, err
 		}
@@ -164,7 +164,7 @@ func (s *Ring) Seal(id session.ID, values session.Attributes) ([]*fsmpb.Attribut
 	return out, nil
 }
 
-func (k Key) sealOne(id session.ID, name string, value []byte) ([]byte, error) {
+func (k Key) sealAttribute(id session.ID, name string, value []byte) ([]byte, error) {
 	sealed, err := k.key.Seal(fsm.SealHeader(k.ID), k.ring.config.Random, id[:], name, value)
 	if err != nil {
 		return nil, session.ErrInternal("seal attribute", err)
@@ -172,15 +172,16 @@ func (k Key) sealOne(id session.ID, name string, value []byte) ([]byte, error) {
 	return sealed, nil
 }
 
-// Open decrypts the sealed attributes of a session; nil if it has none. CodeUnavailable: this node lacks the key.
-func (s *Ring) Open(id session.ID, list []fsm.Attribute) (session.Attributes, error) {
+// OpenAttributes decrypts the sealed attributes of a session; nil if it has none. CodeUnavailable: this node lacks the
+// key.
+func (s *Keyring) OpenAttributes(id session.ID, list []fsm.Attribute) (session.Attributes, error) {
 	var out session.Attributes
 	for _, a := range list {
 		key, _, isSealed := fsm.CutSealed(a.Value)
 		if !isSealed {
 			continue
 		}
-		value, err := s.openOne(key, id, a)
+		value, err := s.openAttribute(key, id, a)
 		if err != nil {
 			return nil, err
 		}
@@ -192,7 +193,7 @@ func (s *Ring) Open(id session.ID, list []fsm.Attribute) (session.Attributes, er
 	return out, nil
 }
 
-func (s *Ring) openOne(key uint32, id session.ID, a fsm.Attribute) (json.RawMessage, error) {
+func (s *Keyring) openAttribute(key uint32, id session.ID, a fsm.Attribute) (json.RawMessage, error) {
 	k := s.key(key)
 	if k == nil {
 		return nil, &session.Error{

@@ -21,13 +21,13 @@ func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	point, err := s.core.Read(ctx, c)
+	point, err := s.core.AwaitRead(ctx, c)
 	if err != nil {
 		return nil, session.AsError("read", err)
 	}
 	p := &principal{call: c, point: point, hash: c.Key.Hash()}
 	p.record, _ = s.fsm.SessionByKey(p.hash)
-	application := s.fsm.ApplicationOf(p.hash)
+	application := s.fsm.AppSettingsByKey(p.hash)
 	if application == nil || !p.record.ApplicationKey || !s.allowsAddress(p.record, c.Address) {
 		return nil, session.ErrNoApplicationKey()
 	}
@@ -39,7 +39,7 @@ func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 	if err := s.touchCaller(ctx, p); err != nil {
 		return nil, err
 	}
-	return s.kv.Open(application, c, addressBytes(c.Address)), nil
+	return s.kv.OpenKeyspace(application, c, addressBytes(c.Address)), nil
 }
 
 // touchApplicationKey implements kv.Config.TouchKey.
@@ -51,8 +51,8 @@ func (s *Service) touchApplicationKey(ctx context.Context, c session.Call, point
 // here. It requires role admin.
 func (s *Service) CreateApplication(
 	ctx context.Context, c session.Call, a session.Application,
-) (created session.NewApplication, err error) {
-	salt := make([]byte, len(fsm.Settings{}.Salt))
+) (created session.ApplicationWithKey, err error) {
+	salt := make([]byte, len(fsm.AppSettings{}.Salt))
 	if _, err := io.ReadFull(s.config.Random, salt); err != nil {
 		return created, session.ErrInternal("create application", err)
 	}
@@ -89,7 +89,7 @@ func (s *Service) UpdateApplication(
 // requires role admin.
 func (s *Service) IssueApplicationKey(
 	ctx context.Context, c session.Call, name string,
-) (issued session.NewApplication, err error) {
+) (issued session.ApplicationWithKey, err error) {
 	a, _, err := s.GetApplication(ctx, c, name)
 	if err != nil {
 		return issued, err
@@ -125,7 +125,7 @@ func (s *Service) putApplication(
 		}
 	}
 	put.Name, put.Settings = a.Name, fsm.SettingsToProto(a)
-	put.Caller = p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
+	put.Caller = p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
 	if err != nil {
 		return a, session.Meta{}, err
@@ -144,8 +144,8 @@ func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 		return nil
 	}
 	policy, _ := session.Preset(session.PresetApplication)
-	put := fsm.PutWholePolicy(policy)
-	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
+	put := fsm.ReplacePolicyCommand(policy)
+	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if session.CodeOf(err) == session.CodeExists {
 		return nil
@@ -197,53 +197,55 @@ func (s *Service) currentApplication(name string) (session.Application, error) {
 
 // DeleteApplication revokes an application's keys, then its sessions, and deletes it. The keys go first so that it
 // creates no more sessions. If a later step fails, repeating the call completes the deletion. It requires role admin.
-func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name string) (session.Revoked, error) {
+func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name string) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	folded, err := session.FoldUserName(name)
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
 	if _, err := s.currentApplication(folded); err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
 	for _, permanent := range []bool{true, false} {
-		if _, err := s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
+		if _, err := s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
 			RevokeUserSessions: &fsmpb.RevokeUserSessions{
-				User: folded, Permanent: permanent, Caller: p.logCaller(false, fsmpb.Role_ROLE_ADMIN),
+				User: folded, Permanent: permanent, Caller: p.commandCaller(false, fsmpb.Role_ROLE_ADMIN),
 			},
 		}}); err != nil {
-			return session.Revoked{}, err
+			return session.RevokeResult{}, err
 		}
 	}
-	return s.drainAndDelete(ctx, p, folded)
+	return s.purgeApplication(ctx, p, folded)
 }
 
-// drainAndDelete revokes an application's sessions and deletes it. It retries because a write that was in flight when
+// purgeApplication revokes an application's sessions and deletes it. It retries because a write that was in flight when
 // the keys were revoked may add a session after the listing.
-func (s *Service) drainAndDelete(ctx context.Context, p *principal, name string) (revoked session.Revoked, err error) {
+func (s *Service) purgeApplication(
+	ctx context.Context, p *principal, name string,
+) (revoked session.RevokeResult, err error) {
 	remove := &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: &fsmpb.DeleteApplication{
-		Name: name, Caller: p.logCaller(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.commandCaller(false, fsmpb.Role_ROLE_ADMIN),
 	}}}
 	for range maxDeleteAttempts {
-		ids, _, err := s.selectIDs(
+		ids, _, err := s.selectSessionIDs(
 			ctx, session.Filter{Application: name}, session.ID{}, func(fsm.Record) bool { return true },
 		)
 		if err != nil {
-			return session.Revoked{}, session.ErrPartlyRevoked(err, revoked.Count)
+			return session.RevokeResult{}, session.ErrPartlyRevoked(err, revoked.Count)
 		}
-		part, err := s.revokeIDs(ctx, p, ids, false, session.Meta{})
+		part, err := s.revokeByIDs(ctx, p, ids, false, session.Meta{})
 		if err != nil {
-			return session.Revoked{}, session.ErrPartlyRevoked(err, revoked.Count)
+			return session.RevokeResult{}, session.ErrPartlyRevoked(err, revoked.Count)
 		}
 		revoked.Count += part.Count
-		if revoked.Meta, err = s.write(ctx, remove); session.CodeOf(err) != session.CodeConflict {
+		if revoked.Meta, err = s.submitCommand(ctx, remove); session.CodeOf(err) != session.CodeConflict {
 			return revoked, err
 		}
 	}
-	return session.Revoked{}, session.ErrPartlyRevoked(session.ErrApplicationBusy(), revoked.Count)
+	return session.RevokeResult{}, session.ErrPartlyRevoked(session.ErrApplicationBusy(), revoked.Count)
 }

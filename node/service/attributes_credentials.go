@@ -9,9 +9,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// sealsCredentials reports whether the session that a login creates stores its credentials sealed. The user's default
-// policy is the one at the time of the password check; otherwise the state machine rejects the login.
-func (s *Service) sealsCredentials(create *fsmpb.CreateSession, params fsm.LoginParams) bool {
+// shouldSealCredentials reports whether the session that a login creates stores its credentials sealed. The user's
+// default policy is the one at the time of the password check; otherwise the state machine rejects the login.
+func (s *Service) shouldSealCredentials(create *fsmpb.CreateSession, params fsm.LoginParams) bool {
 	method := session.MethodPassword
 	switch {
 	case create.Trusted:
@@ -22,7 +22,7 @@ func (s *Service) sealsCredentials(create *fsmpb.CreateSession, params fsm.Login
 	return !s.config.PlainCredentials && session.SealsCredentials(params.Policy, []session.Method{method})
 }
 
-// keepsCredentialsSealed is sealsCredentials for an existing session.
+// keepsCredentialsSealed is shouldSealCredentials for an existing session.
 func (s *Service) keepsCredentialsSealed(r fsm.Record) bool {
 	return !s.config.PlainCredentials && session.SealsCredentials(r.Policy, r.Methods)
 }
@@ -47,7 +47,7 @@ func (s *Service) sealCredentials(ctx context.Context, c session.Call, command *
 	if err := s.validateCredentials(change.Value); err != nil {
 		return err
 	}
-	sealed, err := s.sealing.Seal(r.ID, session.Attributes{change.Name: change.Value})
+	sealed, err := s.sealing.SealAttributes(r.ID, session.Attributes{change.Name: change.Value})
 	if err != nil {
 		return err
 	}
@@ -57,8 +57,8 @@ func (s *Service) sealCredentials(ctx context.Context, c session.Call, command *
 
 // validateCredentials checks that credentials can be sealed.
 func (s *Service) validateCredentials(value []byte) error {
-	if _, err := s.sealing.Active(); err != nil {
-		return session.ErrCredentialsUnsealed()
+	if _, err := s.sealing.ActiveKey(); err != nil {
+		return session.ErrCredentialsNeedSealKey()
 	}
 	return session.CheckCredentials(value, s.config.Attributes)
 }
@@ -68,15 +68,15 @@ func (s *Service) validateCredentials(value []byte) error {
 func (s *Service) targetForPolicy(ctx context.Context, c session.Call, policy string) (fsm.Record, error) {
 	key, unknown := c.Key, session.ErrUnauthenticated()
 	if c.Subject != nil {
-		key, unknown = c.Subject.Key, session.ErrSubject()
+		key, unknown = c.Subject.Key, session.ErrPresentedKeyInvalid()
 	}
-	if r, ok := s.sessionOf(key); ok && (r.Policy != policy || s.keepsCredentialsSealed(r)) {
+	if r, ok := s.sessionByKey(key); ok && (r.Policy != policy || s.keepsCredentialsSealed(r)) {
 		return r, nil
 	}
-	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
+	if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
 		return fsm.Record{}, session.AsError("read", err)
 	}
-	r, ok := s.sessionOf(key)
+	r, ok := s.sessionByKey(key)
 	if !ok {
 		return fsm.Record{}, unknown
 	}

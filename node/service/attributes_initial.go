@@ -28,30 +28,30 @@ type initialAttributes struct {
 func (s *Service) storeInitialAttributes(
 	id session.ID, create *fsmpb.CreateSession, params fsm.LoginParams, initial initialAttributes,
 ) error {
-	seals := s.sealsCredentials(create, params)
+	seals := s.shouldSealCredentials(create, params)
 	if seals {
 		initial = initial.withCredentialsSealed()
 	}
 	create.AttributesLocal = params.Attributes == session.AttributesLocal
-	create.Attributes, create.Carried = newReserved(initial.reserved), nil
+	create.Attributes, create.Carried = encodeReservedAttributes(initial.reserved), nil
 	create.WritesLocal = create.AttributesLocal && len(initial.plain) > 0
 	s.local.drop(id)
 	switch {
 	case !create.AttributesLocal:
 		return s.sealInitialAttributes(id, create, initial)
 	case initial.wantsSealed:
-		return errSealLocal()
+		return errCannotSealLocal()
 	case initial.newCredentials:
-		return session.ErrCredentialsLocal()
+		return session.ErrCredentialsNodeLocal()
 	}
 	all := session.Attributes{}
 	if replacesSession(create) {
 		if old, ok := s.fsm.SessionByKey(session.KeyHash(create.Replaces)); ok && old.AttributesLocal &&
-			carriesOver(
+			inheritsAttributes(
 				old,
 				create.User,
-				addressFrom(create.Address),
-			) && fsm.CarriesAttributes(old.AttributesWrite, params.AttributesWrite) {
+				addressFromBytes(create.Address),
+			) && fsm.LoginInheritsAttributes(old.AttributesWrite, params.AttributesWrite) {
 			all = s.local.get(old.ID)
 		}
 	}
@@ -102,11 +102,11 @@ func (s *Service) sealInitialAttributes(id session.ID, create *fsmpb.CreateSessi
 	if err := s.config.Attributes.CheckSealed(initial.sealed); err != nil {
 		return err
 	}
-	sealed, err := s.sealing.Seal(id, initial.sealed)
+	sealed, err := s.sealing.SealAttributes(id, initial.sealed)
 	if err != nil {
 		return err
 	}
-	create.Attributes = slices.Concat(newAttributes(initial.plain), create.Attributes, sealed)
-	create.Carried, err = s.sealing.Seal(id, initial.carriedSealed)
+	create.Attributes = slices.Concat(encodeAttributes(initial.plain), create.Attributes, sealed)
+	create.Carried, err = s.sealing.SealAttributes(id, initial.carriedSealed)
 	return err
 }

@@ -59,7 +59,7 @@ func (l *localAttributes) patch(id session.ID, patch session.AttributePatch) err
 	if err := l.checkLimits(before, after); err != nil {
 		return err
 	}
-	grown := l.used - localBytes(before) + localBytes(after)
+	grown := l.used - localMemoryBytes(before) + localMemoryBytes(after)
 	if grown > l.maxBytes && grown > l.used {
 		return session.Errorf(
 			session.CodeOverloaded,
@@ -93,7 +93,7 @@ func payloadBytes(a session.Attributes) (n int) {
 	return n
 }
 
-func localBytes(a session.Attributes) (n int) {
+func localMemoryBytes(a session.Attributes) (n int) {
 	if len(a) == 0 {
 		return 0
 	}
@@ -111,7 +111,7 @@ func (l *localAttributes) drop(id session.ID) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.used -= localBytes(l.bySession[id])
+	l.used -= localMemoryBytes(l.bySession[id])
 	delete(l.bySession, id)
 	l.count.Store(int64(len(l.bySession)))
 }
@@ -151,38 +151,38 @@ func (s *Service) attributesOf(r fsm.Record) session.Attributes {
 	return plainAttributes(r.Attributes)
 }
 
-// patchLocal patches node-local attributes. It authorizes the caller with a linearizable read and touches the session.
-// It returns errWrongStorage if the attributes are now replicated.
-func (s *Service) patchLocal(
+// patchLocalAttributes patches node-local attributes. It authorizes the caller with a linearizable read and touches the
+// session. It returns errWrongStorage if the attributes are now replicated.
+func (s *Service) patchLocalAttributes(
 	ctx context.Context,
 	c session.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
-) (session.Checked, error) {
+) (session.CheckResult, error) {
 	c.Consistency, c.MinIndex = session.Linearizable, ""
 	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	switch {
 	case !t.record.AttributesLocal:
-		return session.Checked{}, errWrongStorage
+		return session.CheckResult{}, errWrongStorage
 	case ifMatch != nil:
-		return session.Checked{}, errNoLocalVersions()
+		return session.CheckResult{}, errLocalVersionsUnsupported()
 	}
 	if !t.byService && !t.record.MayWriteAttributes(t.principal.record.Roles) {
-		return session.Checked{}, session.ErrAttributesForbidden()
+		return session.CheckResult{}, session.ErrAttributesForbidden()
 	}
 	if value, found := p[session.CredentialsAttribute]; found && !session.IsDeletion(value) &&
 		s.keepsCredentialsSealed(*t.record) {
-		return session.Checked{}, session.ErrCredentialsLocal()
+		return session.CheckResult{}, session.ErrCredentialsNodeLocal()
 	}
 	r, index, err := s.touchTarget(ctx, t, false)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	if err := s.local.patch(r.ID, p); err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	if !s.sessionExists(r.ID) { // it was removed concurrently, possibly before the patch was stored
 		s.local.drop(r.ID)
@@ -190,19 +190,20 @@ func (s *Service) patchLocal(
 	return s.renderWithSealed(r, s.core.WriteMeta(index), t.maySeeSealed())
 }
 
-// isLocal reports whether the target session's attributes are node-local. For an unknown session it first waits for a
-// read index: attributes sent to the log by mistake are rejected, but stay on disk until the log is compacted.
-func (s *Service) isLocal(ctx context.Context, c session.Call) (bool, error) {
+// hasLocalAttributes reports whether the target session's attributes are node-local. For an unknown session it first
+// waits for a read index: attributes sent to the log by mistake are rejected, but stay on disk until the log is
+// compacted.
+func (s *Service) hasLocalAttributes(ctx context.Context, c session.Call) (bool, error) {
 	key := c.Key
 	if c.Subject != nil {
 		key = c.Subject.Key
 	}
-	r, known := s.sessionOf(key)
+	r, known := s.sessionByKey(key)
 	if !known {
-		if _, err := s.core.Read(ctx, session.Call{}); err != nil {
+		if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
 			return false, session.AsError("read", err)
 		}
-		r, known = s.sessionOf(key)
+		r, known = s.sessionByKey(key)
 	}
 	return known && r.AttributesLocal, nil
 }
@@ -213,7 +214,7 @@ func (s *Service) awaitPolicy(ctx context.Context, create *fsmpb.CreateSession) 
 	if create.Policy == "" || s.fsm.LoginParams(create.User, create.Policy).Policy == create.Policy {
 		return nil
 	}
-	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
+	if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
 		return session.AsError("read policy", err)
 	}
 	return nil
@@ -223,7 +224,7 @@ func (s *Service) awaitPolicy(ctx context.Context, create *fsmpb.CreateSession) 
 // leaves the node.
 var errWrongStorage = errors.New("the session's attributes are elsewhere")
 
-func errStorageChanging() error {
+func errAttributeStorageChanging() error {
 	return &session.Error{
 		Code:    session.CodeConflict,
 		Field:   "attributes",
@@ -231,14 +232,14 @@ func errStorageChanging() error {
 	}
 }
 
-func errNoLocalVersions() error {
+func errLocalVersionsUnsupported() error {
 	return session.Invalid(
 		"If-Match",
 		"this session's attributes are node-local (attributes: local) and have no version to compare",
 	)
 }
 
-func errSealLocal() error {
+func errCannotSealLocal() error {
 	return session.Invalid(
 		"sealed_attributes",
 		"the policy keeps attributes in node memory (attributes: local), so they cannot be sealed",

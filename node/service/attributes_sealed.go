@@ -21,44 +21,44 @@ func (s *Service) SealAttributes(
 	c session.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
-) (session.Checked, error) {
+) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	patch, err := p.Canonical(s.config.Attributes)
 	if err != nil {
-		return session.Checked{}, session.WithSealedField(err)
+		return session.CheckResult{}, session.WithSealedField(err)
 	}
-	id, err := s.targetID(ctx, c)
+	id, err := s.targetSessionID(ctx, c)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	command := &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: attributeChanges(patch)}
 	values := maps.Clone(session.Attributes(patch))
 	maps.DeleteFunc(values, func(_ string, value json.RawMessage) bool { return session.IsDeletion(value) })
 	if err := s.config.Attributes.CheckSealed(values); err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
-	sealed, err := s.sealing.Seal(id, values)
+	sealed, err := s.sealing.SealAttributes(id, values)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	for _, change := range command.Changes {
 		if i := slices.IndexFunc(sealed, func(a *fsmpb.Attribute) bool { return a.Name == change.Name }); i >= 0 {
 			change.Value = sealed[i].Value
 		}
 	}
-	checked, err := s.patch(ctx, c, command)
+	checked, err := s.submitAttributePatch(ctx, c, command)
 	if errors.Is(err, errWrongStorage) {
-		return session.Checked{}, errSealLocal()
+		return session.CheckResult{}, errCannotSealLocal()
 	}
 	return checked, err
 }
 
-// carryOver copies the sealed attributes of the replaced session into a login. The state machine copies plaintext
-// attributes itself, but a sealed value opens only in its own session. The login's attributes take precedence, and
-// nothing is copied if the old key is invalid. Plaintext credentials are tracked separately, because the new session
-// may seal them. The state machine rejects the login if either has changed since.
-func (s *Service) carryOver(
+// inheritSealedAttributes copies the sealed attributes of the replaced session into a login. The state machine copies
+// plaintext attributes itself, but a sealed value opens only in its own session. The login's attributes take
+// precedence, and nothing is copied if the old key is invalid. Plaintext credentials are tracked separately, because
+// the new session may seal them. The state machine rejects the login if either has changed since.
+func (s *Service) inheritSealedAttributes(
 	ctx context.Context,
 	create *fsmpb.CreateSession,
 	initial initialAttributes,
@@ -70,20 +70,20 @@ func (s *Service) carryOver(
 	hash := session.KeyHash(create.Replaces)
 	old, ok := s.fsm.SessionByKey(hash)
 	if !ok { // it may just have been created on another node
-		if _, err := s.core.Read(ctx, session.Call{}); err != nil {
+		if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
 			return initial, session.AsError("read", err)
 		}
 		old, ok = s.fsm.SessionByKey(hash)
 	}
-	if !ok || !carriesOver(old, create.User, addressFrom(create.Address)) {
+	if !ok || !inheritsAttributes(old, create.User, addressFromBytes(create.Address)) {
 		return initial, nil
 	}
-	digest := fsm.CarriedDigest(old.Attributes)
+	digest := fsm.InheritedAttributesDigest(old.Attributes)
 	create.CarriedDigest = digest[:]
 	if _, own := initial.sealed[session.CredentialsAttribute]; !own && !old.AttributesLocal {
 		initial.carriedCredentials = plainAttributes(old.Attributes)[session.CredentialsAttribute]
 	}
-	before, err := s.sealing.Open(old.ID, old.Attributes)
+	before, err := s.sealing.OpenAttributes(old.ID, old.Attributes)
 	if err != nil || before == nil {
 		return initial, err
 	}
@@ -101,21 +101,21 @@ func replacesSession(create *fsmpb.CreateSession) bool {
 	return len(create.Replaces) > 0 && !create.Permanent
 }
 
-// carriesOver reports whether a login inherits the attributes of the session that it replaces. It mirrors the state
-// machine's rule.
-func carriesOver(old fsm.Record, user string, address netip.Addr) bool {
+// inheritsAttributes reports whether a login inherits the attributes of the session that it replaces. It mirrors the
+// state machine's rule.
+func inheritsAttributes(old fsm.Record, user string, address netip.Addr) bool {
 	return session.InheritsAttributes(user, old.User) && !old.Permanent &&
-		(old.BindAddress != session.BindStrict || !addressMismatch(old, address))
+		(old.BindAddress != session.BindStrict || !isAddressMismatch(old, address))
 }
 
-// targetID returns the id of the target session, to which sealed values are bound. A key unknown to this node may just
-// have been issued on another one, or be superseded, in which case this counts as reuse.
-func (s *Service) targetID(ctx context.Context, c session.Call) (session.ID, error) {
+// targetSessionID returns the id of the target session, to which sealed values are bound. A key unknown to this node
+// may just have been issued on another one, or be superseded, in which case this counts as reuse.
+func (s *Service) targetSessionID(ctx context.Context, c session.Call) (session.ID, error) {
 	key := c.Key
 	if c.Subject != nil {
 		key = c.Subject.Key
 	}
-	if record, ok := s.sessionOf(key); ok {
+	if record, ok := s.sessionByKey(key); ok {
 		return record.ID, nil
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""

@@ -18,7 +18,7 @@ type principal struct {
 	point      core.ReadPoint
 	record     fsm.Record // the caller's session; zero for the operator; only user and roles if verified is set
 	hash       session.KeyHash
-	superseded supersededKeys // as of the request's arrival
+	superseded supersededKeyFlags // as of the request's arrival
 	// verified is set if the caller authenticated with a password, and nil if it used a key.
 	verified *fsmpb.VerifiedUser
 }
@@ -31,8 +31,8 @@ func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 	if !c.Operator && c.Key.IsZero() {
 		return nil, session.ErrKeyMissing()
 	}
-	superseded := s.supersededAtArrival(ctx, c)
-	point, err := s.core.Read(ctx, c)
+	superseded := s.checkSupersededKeys(ctx, c)
+	point, err := s.core.AwaitRead(ctx, c)
 	if err != nil {
 		return nil, session.AsError("read", err)
 	}
@@ -41,7 +41,7 @@ func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 		return p, nil
 	}
 	p.hash = c.Key.Hash()
-	record, ok, err := s.resolveKey(ctx, c, session.Presented{Key: c.Key, Address: c.Address}, superseded.caller)
+	record, ok, err := s.resolveKey(ctx, c, session.PresentedKey{Key: c.Key, Address: c.Address}, superseded.caller)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (s *Service) authorizeRead(ctx context.Context, c session.Call, roles ...se
 	if !p.hasAnyRole(roles...) {
 		return nil, session.ErrNeedsRole(roles[len(roles)-1])
 	}
-	if err := s.touchUnlessLocal(ctx, p); err != nil {
+	if err := s.touchCallerIfUsed(ctx, p); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -81,9 +81,9 @@ func (s *Service) authorizeWrite(ctx context.Context, c session.Call, roles ...s
 	if c.Operator {
 		return &principal{call: c}, nil
 	}
-	if record, ok := s.sessionOf(c.Key); ok && !addressMismatch(record, c.Address) {
+	if record, ok := s.sessionByKey(c.Key); ok && !isAddressMismatch(record, c.Address) {
 		if p := (&principal{
-			call: c, record: record, hash: c.Key.Hash(), superseded: s.supersededAtArrival(ctx, c),
+			call: c, record: record, hash: c.Key.Hash(), superseded: s.checkSupersededKeys(ctx, c),
 		}); p.hasAnyRole(roles...) {
 			return p, nil
 		}
@@ -105,33 +105,33 @@ func (p *principal) touchesSession() bool {
 	return p.call.Consistency == session.Linearizable && p.call.MinIndex == ""
 }
 
-// logCaller returns the caller's identity and required roles for a command.
-func (p *principal) logCaller(orOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
+// commandCaller returns the caller's identity and required roles for a command.
+func (p *principal) commandCaller(allowOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
 	if p.call.Operator {
 		return &fsmpb.Caller{System: true}
 	}
 	if p.verified != nil {
-		return &fsmpb.Caller{Verified: p.verified, Address: addressBytes(p.call.Address), AnyOf: anyOf, OrOwner: orOwner}
+		return &fsmpb.Caller{Verified: p.verified, Address: addressBytes(p.call.Address), AnyOf: anyOf, OrOwner: allowOwner}
 	}
 	return &fsmpb.Caller{
 		KeyHash:   p.hash[:],
 		Address:   addressBytes(p.call.Address),
 		AnyOf:     anyOf,
-		OrOwner:   orOwner,
+		OrOwner:   allowOwner,
 		Validated: !p.superseded.caller,
 	}
 }
 
-// target is the session that a call acts on: the caller's own, or the one that a service presents.
-type target struct {
+// targetSession is the session that a call acts on: the caller's own, or the one that a service presents.
+type targetSession struct {
 	principal *principal
 	record    *fsm.Record // read-only: it may alias the principal's
-	presented session.Presented
+	presented session.PresentedKey
 	byService bool
 }
 
 // resolveTarget finds the target session. It touches a presenting service's own session unless the read is local.
-func (s *Service) resolveTarget(ctx context.Context, c session.Call) (*target, error) {
+func (s *Service) resolveTarget(ctx context.Context, c session.Call) (*targetSession, error) {
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
@@ -143,36 +143,36 @@ func (s *Service) resolveTarget(ctx context.Context, c session.Call) (*target, e
 		if c.Operator {
 			return nil, session.Invalid("Hydrastore-Session", "the operator has no session; present a user's key")
 		}
-		own := session.Presented{Key: c.Key, Address: c.Address, UserAgent: c.UserAgent}
-		return &target{principal: p, record: &p.record, presented: own}, nil
+		own := session.PresentedKey{Key: c.Key, Address: c.Address, UserAgent: c.UserAgent}
+		return &targetSession{principal: p, record: &p.record, presented: own}, nil
 	}
 	if !p.hasAnyRole(session.RoleService, session.RoleAdmin) {
-		return nil, session.ErrMayNotPresent()
+		return nil, session.ErrPresentKeyForbidden()
 	}
 	record, ok, err := s.resolveKey(ctx, c, *c.Subject, p.superseded.subject)
 	if err != nil {
 		return nil, err
 	}
 	if !ok {
-		return nil, session.ErrSubject()
+		return nil, session.ErrPresentedKeyInvalid()
 	}
 	if p.touchesSession() {
 		if err := s.touchCaller(ctx, p); err != nil {
 			return nil, err
 		}
 	}
-	return &target{principal: p, record: &record, presented: *c.Subject, byService: true}, nil
+	return &targetSession{principal: p, record: &record, presented: *c.Subject, byService: true}, nil
 }
 
 // maySeeSealed reports whether the caller may read sealed attributes. Only the session's bearer and services may.
-func (t *target) maySeeSealed() bool { return !t.byService || t.principal.isService() }
+func (t *targetSession) maySeeSealed() bool { return !t.byService || t.principal.isService() }
 
-// logCaller returns the identity of the service that presents the key, or nil if the bearer is the caller.
-func (t *target) logCaller() *fsmpb.Caller {
+// commandCaller returns the identity of the service that presents the key, or nil if the bearer is the caller.
+func (t *targetSession) commandCaller() *fsmpb.Caller {
 	if !t.byService {
 		return nil
 	}
-	return t.principal.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	return t.principal.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 }
 
 // addressBytes returns the log form of an address: 16 bytes, or nil for an invalid or unspecified one.
@@ -184,7 +184,7 @@ func addressBytes(a netip.Addr) []byte {
 	return b[:]
 }
 
-func addressFrom(b []byte) netip.Addr {
+func addressFromBytes(b []byte) netip.Addr {
 	a, _ := netip.AddrFromSlice(b)
 	return a.Unmap()
 }

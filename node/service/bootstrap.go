@@ -14,18 +14,18 @@ import (
 // firstAdmin is the name of the user that AdminPassword creates.
 const firstAdmin = "admin"
 
-// Seed runs on a new leader until ctx is done. It creates what the cluster lacks: the initial policies, the first
-// admin, and the format level that all members support. Existing records are never overwritten. It seeds again when a
-// migration or restore starts a new history.
-func (s *Service) Seed(ctx context.Context) {
+// SeedDefaults runs on a new leader until ctx is done. It creates what the cluster lacks: the initial policies, the
+// first admin, and the format level that all members support. Existing records are never overwritten. It seeds again
+// when a migration or restore starts a new history.
+func (s *Service) SeedDefaults(ctx context.Context) {
 	isOpen, warn := true, time.Duration(0)
 	for seeded := uint64(0); ctx.Err() == nil; {
-		if rejection := s.core.CheckOpen(); (rejection == nil) != isOpen {
+		if rejection := s.core.CheckClusterOpen(); (rejection == nil) != isOpen {
 			isOpen = rejection == nil
 			s.logPhaseChange(rejection)
 		}
-		if history := s.fsm.History(); history != seeded && s.core.CheckOpen() == nil {
-			err := s.seedOnce(ctx)
+		if history := s.fsm.HistoryNumber(); history != seeded && s.core.CheckClusterOpen() == nil {
+			err := s.trySeedDefaults(ctx)
 			if err == nil && s.fsm.FormatLevel() >= fsm.SupportedFormatLevel {
 				seeded = history
 			}
@@ -34,7 +34,7 @@ func (s *Service) Seed(ctx context.Context) {
 					slog.Any("error", err))
 			}
 		}
-		if seeded != 0 && seeded == s.fsm.History() {
+		if seeded != 0 && seeded == s.fsm.HistoryNumber() {
 			warn = s.warnIfNoAdmin(warn)
 		}
 		select {
@@ -44,35 +44,35 @@ func (s *Service) Seed(ctx context.Context) {
 	}
 }
 
-// seedOnce writes the policy "default" last. Ready treats it as the sign that seeding is complete, so a ready node
-// always has its admin.
-func (s *Service) seedOnce(ctx context.Context) error {
+// trySeedDefaults writes the policy "default" last. Ready treats it as the sign that seeding is complete, so a ready
+// node always has its admin.
+func (s *Service) trySeedDefaults(ctx context.Context) error {
 	if err := s.seedAdmin(ctx); err != nil {
 		return err
 	}
-	if err := s.raiseFormat(ctx); err != nil {
+	if err := s.raiseFormatLevel(ctx); err != nil {
 		return err
 	}
-	for _, p := range defaultLast(s.config.Policies) {
+	for _, p := range sortDefaultLast(s.config.Policies) {
 		if _, known := s.fsm.Policy(p.Name); known {
 			continue
 		}
-		put := fsm.PutWholePolicy(p)
+		put := fsm.ReplacePolicyCommand(p)
 		put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, &fsmpb.Caller{System: true}
-		if err := s.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
+		if err := s.submitSeedCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func defaultLast(policies []session.Policy) []session.Policy {
+func sortDefaultLast(policies []session.Policy) []session.Policy {
 	return slices.SortedStableFunc(slices.Values(policies), func(a, b session.Policy) int {
-		return rank(a) - rank(b)
+		return policySortRank(a) - policySortRank(b)
 	})
 }
 
-func rank(p session.Policy) int {
+func policySortRank(p session.Policy) int {
 	if p.Name == session.DefaultPolicyName {
 		return 1
 	}
@@ -96,15 +96,15 @@ func (s *Service) seedAdmin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.seedWith(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
+	return s.submitSeedCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
 		Name: firstAdmin, Mode: fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN, PasswordHash: &hash,
 		Caller: &fsmpb.Caller{System: true},
 	}}})
 }
 
-// raiseFormat raises the format level to the lowest one that the members have announced, so that an old node never
+// raiseFormatLevel raises the format level to the lowest one that the members have announced, so that an old node never
 // receives an entry that it cannot apply.
-func (s *Service) raiseFormat(ctx context.Context) error {
+func (s *Service) raiseFormatLevel(ctx context.Context) error {
 	level := uint32(fsm.SupportedFormatLevel)
 	for _, m := range s.cluster.Members() {
 		if m.FormatLevel == 0 {
@@ -115,13 +115,13 @@ func (s *Service) raiseFormat(ctx context.Context) error {
 	if level <= s.fsm.FormatLevel() {
 		return nil
 	}
-	return s.seedWith(
+	return s.submitSeedCommand(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_SetFormatLevel{SetFormatLevel: &fsmpb.SetFormatLevel{Level: level}}},
 	)
 }
 
-func (s *Service) seedWith(ctx context.Context, c *fsmpb.Command) error {
+func (s *Service) submitSeedCommand(ctx context.Context, c *fsmpb.Command) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if _, _, err := s.core.Submit(ctx, c); session.CodeOf(err) != session.CodeExists {

@@ -17,11 +17,11 @@ type Cluster interface {
 	Members() []session.Member
 	// Status returns the state of the log and its servers. It may query them, but waits only briefly.
 	Status(context.Context) session.ClusterStatus
-	// Join adds the server at an address, Remove removes a member, and Transfer transfers leadership. Their errors can be
-	// returned to clients.
-	Join(ctx context.Context, address string) error
-	Remove(ctx context.Context, id string) error
-	Transfer(ctx context.Context, id string) error
+	// AddMember adds the server at an address, Remove removes a member, and Transfer transfers leadership. Their errors
+	// can be returned to clients.
+	AddMember(ctx context.Context, address string) error
+	RemoveMember(ctx context.Context, id string) error
+	TransferLeadership(ctx context.Context, id string) error
 }
 
 // ClusterStatus returns this node's view of the cluster: members, leader, indexes, phase and memory. It requires role
@@ -30,15 +30,15 @@ func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.Cl
 	if err := s.authorizeStatus(ctx, c); err != nil {
 		return session.ClusterStatus{}, err
 	}
-	if err := s.core.CheckLog(); err != nil {
+	if err := s.core.CheckLogAvailable(); err != nil {
 		return session.ClusterStatus{}, err
 	}
 	status := s.cluster.Status(ctx)
 	status.FormatLevel, status.Time, status.Sessions = s.fsm.FormatLevel(), timeFromMS(s.fsm.ClockMS()),
 		s.fsm.Stats().Sessions
-	status.MemoryBytes, status.MemoryBudgetBytes = s.fsm.MemoryBytes(), s.fsm.SmallestNode().Budget()
+	status.MemoryBytes, status.MemoryBudgetBytes = s.fsm.MemoryBytes(), s.fsm.MinMemoryNode().Budget()
 	status.SessionsOf = s.config.Owner
-	status.Phase, status.PhaseSince = backup.PhaseOf(s.fsm.MigrationStatus())
+	status.Phase, status.PhaseSince = backup.MigrationPhaseOf(s.fsm.MigrationStatus())
 	return status, nil
 }
 
@@ -50,16 +50,16 @@ func (s *Service) authorizeStatus(ctx context.Context, c session.Call) error {
 	if c.Key.IsZero() {
 		return session.ErrKeyMissing()
 	}
-	superseded := s.supersededAtArrival(ctx, c).caller
+	superseded := s.checkSupersededKeys(ctx, c).caller
 	readable, cancel := context.WithTimeout(ctx, session.ElectionRetryAfter)
 	defer cancel()
-	_, _ = s.core.ReadLinearizable(readable) // catch up if there is a quorum
+	_, _ = s.core.AwaitLinearizable(readable) // catch up if there is a quorum
 	c.Consistency = session.Local
 	record, ok, _ := s.resolveKey(
-		ctx, c, session.Presented{Key: c.Key, Address: c.Address}, superseded,
+		ctx, c, session.PresentedKey{Key: c.Key, Address: c.Address}, superseded,
 	) // a local read waits for no write
 	if !ok && s.fsm.Phase() == fsm.PhaseRestoring {
-		return s.core.CheckOpen() // the key may not have been restored yet
+		return s.core.CheckClusterOpen() // the key may not have been restored yet
 	}
 	if !ok {
 		return session.ErrUnauthenticated()
@@ -80,21 +80,21 @@ func (s *Service) AddMember(ctx context.Context, c session.Call, peerAddress str
 			"must be the host:port of the joining node's peer listener",
 		)
 	}
-	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Join(ctx, peerAddress) })
+	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.AddMember(ctx, peerAddress) })
 }
 
 // RemoveMember removes a node from the cluster. It requires role admin and works on every node.
 func (s *Service) RemoveMember(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
-	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Remove(ctx, nodeID) })
+	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.RemoveMember(ctx, nodeID) })
 }
 
 // TransferLeadership makes nodeID the leader; "" selects the most up-to-date voter. It requires role admin and works on
 // every node.
 func (s *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
-	return s.changeCluster(ctx, c, func(ctx context.Context) error { return s.cluster.Transfer(ctx, nodeID) })
+	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.TransferLeadership(ctx, nodeID) })
 }
 
-func (s *Service) changeCluster(
+func (s *Service) changeMembership(
 	ctx context.Context,
 	c session.Call,
 	change func(context.Context) error,
@@ -107,14 +107,14 @@ func (s *Service) changeCluster(
 	if err := change(ctx); err != nil {
 		return session.Meta{}, err
 	}
-	return s.core.WriteMeta(s.log.Applied()), nil
+	return s.core.WriteMeta(s.log.AppliedIndex()), nil
 }
 
 // authorizeClusterChange admits operators during a migration too. No other caller could replace a lost member then, and
 // sealed values are not served until every member can open them.
 func (s *Service) authorizeClusterChange(ctx context.Context, c session.Call) error {
 	if c.Operator {
-		_, err := s.core.ReadDuringMigration(ctx, session.Call{})
+		_, err := s.core.AwaitMigrationRead(ctx, session.Call{})
 		return session.AsError("read", err)
 	}
 	_, err := s.authenticateAs(ctx, c, session.RoleAdmin)
@@ -123,18 +123,18 @@ func (s *Service) authorizeClusterChange(ctx context.Context, c session.Call) er
 
 // Ready returns nil if a linearizable request, or with local a local read, would be served. It never blocks.
 func (s *Service) Ready(local bool) error {
-	if err := s.core.CheckLog(); err != nil {
+	if err := s.core.CheckLogAvailable(); err != nil {
 		return err
 	}
 	limit := s.config.RequestTimeout // requests wait out a shorter leader loss
 	if local {
 		limit = s.config.MaxStale
 	}
-	age, known := s.log.Age()
+	age, known := s.log.Staleness()
 	if !known {
 		return session.ErrStarting("it has not caught up with the cluster yet")
 	}
-	if err := s.core.CheckOpen(); err != nil { // first: seeding and the key check pause during a migration
+	if err := s.core.CheckClusterOpen(); err != nil { // first: seeding and the key check pause during a migration
 		return err
 	}
 	if _, seeded := s.fsm.Policy(session.DefaultPolicyName); !seeded {
@@ -162,5 +162,5 @@ func (s *Service) authorizeBackup(ctx context.Context, c session.Call) (*fsmpb.C
 	if err != nil {
 		return nil, err
 	}
-	return p.logCaller(false, fsmpb.Role_ROLE_ADMIN), nil
+	return p.commandCaller(false, fsmpb.Role_ROLE_ADMIN), nil
 }

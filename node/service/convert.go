@@ -18,7 +18,7 @@ func toSession(r fsm.Record, nowMS int64) session.Session {
 	return session.Session{
 		ID: r.ID, Number: r.Number, User: r.User, Policy: r.Policy,
 		CreatedAt: timeFromMS(r.CreatedMS), LastUsedAt: timeFromMS(r.LastUseMS), ExpiresAt: expiresAt(r),
-		IdleTimeout: milliseconds(r.IdleMS), Permanent: r.Permanent, Prompt: inPromptPeriod(r, nowMS),
+		IdleTimeout: milliseconds(r.IdleMS), Permanent: r.Permanent, Prompt: inInactivityPrompt(r, nowMS),
 		ClientAddress: r.Address, UserAgent: r.UserAgent, AttributesVersion: r.AttributesVersion,
 		AuthTime: timeFromMS(r.AuthMS), Methods: slices.Clone(r.Methods), Reserved: reservedAttributes(r.Attributes),
 		Application: r.Application, Anonymous: r.Anonymous, Label: r.Label, Parent: r.Parent,
@@ -39,10 +39,10 @@ func reservedAttributes(list []fsm.Attribute) (out session.Attributes) {
 	return out
 }
 
-// render converts a record to its public form with roles and attributes.
-func (s *Service) render(r fsm.Record, m session.Meta) session.Checked {
+// renderSession converts a record to its public form with roles and attributes.
+func (s *Service) renderSession(r fsm.Record, m session.Meta) session.CheckResult {
 	now := s.core.NowMS()
-	return session.Checked{
+	return session.CheckResult{
 		Session: toSession(
 			r,
 			now,
@@ -51,13 +51,13 @@ func (s *Service) render(r fsm.Record, m session.Meta) session.Checked {
 }
 
 // renderWithSealed is render plus, if openSealed is set, the decrypted sealed attributes.
-func (s *Service) renderWithSealed(r fsm.Record, m session.Meta, openSealed bool) (session.Checked, error) {
-	c := s.render(r, m)
+func (s *Service) renderWithSealed(r fsm.Record, m session.Meta, openSealed bool) (session.CheckResult, error) {
+	c := s.renderSession(r, m)
 	if !openSealed || r.AttributesLocal || len(c.Attributes) == len(r.Attributes) {
 		return c, nil
 	}
 	var err error
-	c.Sealed, err = s.sealing.Open(r.ID, r.Attributes)
+	c.Sealed, err = s.sealing.OpenAttributes(r.ID, r.Attributes)
 	return c, err
 }
 
@@ -74,7 +74,7 @@ func plainAttributes(list []fsm.Attribute) session.Attributes {
 
 func timeFromMS(ms int64) time.Time       { return time.UnixMilli(ms).UTC() }
 func milliseconds(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
-func newAttributes(a session.Attributes) []*fsmpb.Attribute {
+func encodeAttributes(a session.Attributes) []*fsmpb.Attribute {
 	names := make([]string, 0, len(a))
 	for name := range a {
 		names = append(names, name)

@@ -4,9 +4,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// worseError returns the error to report for a request of several writes. An unknown outcome takes precedence over a
-// definite failure.
-func worseError(a, b error) error {
+// moreSevereError returns the error to report for a request of several writes. An unknown outcome takes precedence over
+// a definite failure.
+func moreSevereError(a, b error) error {
 	if a == nil || session.CodeOf(b) == session.CodeOutcomeUnknown {
 		return b
 	}

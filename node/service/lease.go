@@ -11,14 +11,14 @@ import (
 // holds it, AcquireLease returns false and writes nothing. note is stored with the lease for the next holder; nil keeps
 // the stored note. On success it returns the stored note.
 func (s *Service) AcquireLease(
-	ctx context.Context, self, name string, d time.Duration, note []byte,
+	ctx context.Context, serverID, name string, d time.Duration, note []byte,
 ) (held bool, currentNote []byte, err error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if err := s.core.CheckOpen(); err != nil {
+	if err := s.core.CheckClusterOpen(); err != nil {
 		return false, nil, err
 	}
-	if now := s.fsm.Lease(name); now.Node != self && now.ExpiryMS > s.core.NowMS() {
+	if now := s.fsm.Lease(name); now.Node != serverID && now.ExpiryMS > s.core.NowMS() {
 		return false, nil, nil
 	}
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_HoldLease{

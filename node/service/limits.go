@@ -35,8 +35,8 @@ func (s *Service) PatchLimits(
 	if err := ch.ApplyTo(s.fsm.Limits()).Validate(); err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	put := fsm.MergeLimits(ch.MaxSessions, ch.OnLimit)
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
+	put := fsm.PatchLimitsCommand(ch.MaxSessions, ch.OnLimit)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err

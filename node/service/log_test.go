@@ -24,7 +24,8 @@ func TestService_WorksWithoutRaft(t *testing.T) {
 	if err != nil || checked.User != "admin" {
 		t.Errorf("check: user %q, %v; want admin", checked.User, err)
 	}
-	if list, err := s.ListSessions(ctx, call, session.Filter{}, session.Page{}); err != nil || len(list.Items) != 1 {
+	if list, err := s.ListSessions(ctx, call, session.Filter{}, session.PageRequest{}); err != nil ||
+		len(list.Items) != 1 {
 		t.Errorf("%d sessions, %v; want 1", len(list.Items), err)
 	}
 	call.MinIndex = checked.Index

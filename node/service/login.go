@@ -15,19 +15,19 @@ import (
 //
 // Errors: CodeUnauthenticated (any wrong credentials), CodeForbidden, CodeInvalid, CodeTooLarge, CodeConflict (the user
 // changed concurrently; retry), CodeIdempotencyMismatch, CodeThrottled (too many wrong passwords), CodeSessionLimit.
-func (s *Service) Login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
+func (s *Service) Login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
 	issued, err := s.login(ctx, c, l)
-	s.metrics.loggedIn(err)
+	s.metrics.countLogin(err)
 	return issued, err
 }
 
-func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (session.Issued, error) {
+func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	superseded := s.supersededAtArrival(ctx, c)
+	superseded := s.checkSupersededKeys(ctx, c)
 	l, err := l.Normalize(s.config.Attributes)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	original := l // without the connection's address: a retry may come from another one
 	create := &fsmpb.CreateSession{
@@ -46,7 +46,7 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 	}
 	proof, err := s.authenticateLogin(ctx, c, &l, create)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	initial := initialAttributes{
 		plain: l.Attributes, reserved: l.Reserved, sealed: l.Sealed, wantsSealed: len(l.Sealed) > 0,
@@ -54,16 +54,16 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 	// a service may supply these even if the user may not
 	imports := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil
 	if create.Replaces, err = s.replacedKeyHash(ctx, c, l); err == nil && !l.Trusted && imports {
-		create.Caller, initial.invalidCallerKey, err = s.attributesWriter(ctx, c, l.User)
+		create.Caller, initial.invalidCallerKey, err = s.attributesCaller(ctx, c, l.User)
 	}
 	if err != nil {
 		s.releaseAttempt(ctx, create.Attempt)
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
-	create.ReplacesValidated = len(create.Replaces) > 0 && !superseded.target(c)
+	create.ReplacesValidated = len(create.Replaces) > 0 && !superseded.isTargetSuperseded(c)
 	create.Address = addressBytes(l.ClientAddress)
-	create.Idempotency = idempotency(proof.subject, original)
-	issued, err := s.create(ctx, create, initial)
+	create.Idempotency = encodeIdempotency(proof.subject, original)
+	issued, err := s.createSession(ctx, create, initial)
 	if err == nil && !l.Trusted && l.Digest == nil {
 		s.rehashIfNeeded(ctx, l.Password, proof.checked)
 	}
@@ -76,9 +76,9 @@ func (s *Service) authenticateLogin(
 	c session.Call,
 	l *session.Login,
 	create *fsmpb.CreateSession,
-) (loginAuth, error) {
+) (loginAuthResult, error) {
 	if l.Trusted {
-		proof, err := s.trustLogin(ctx, c, create)
+		proof, err := s.authorizeTrustedLogin(ctx, c, create)
 		if err == nil && l.Anonymous {
 			create.User, err = s.newAnonymousUser(proof.service, *l)
 		}
@@ -86,25 +86,27 @@ func (s *Service) authenticateLogin(
 	}
 	if c.Subject != nil || l.ClientAddress.IsValid() || l.UserAgent != "" {
 		if err := s.authorizeClientInfo(ctx, c); err != nil {
-			return loginAuth{}, err
+			return loginAuthResult{}, err
 		}
 	} else {
 		l.ClientAddress, create.UserAgent = c.Address, session.TruncateUserAgent(c.UserAgent)
 	}
-	return s.verify(ctx, c, *l, create)
+	return s.verifyLoginPassword(ctx, c, *l, create)
 }
 
-// trustLogin authorizes a trusted login, in which a service asserts the user's identity.
-func (s *Service) trustLogin(ctx context.Context, c session.Call, create *fsmpb.CreateSession) (loginAuth, error) {
+// authorizeTrustedLogin authorizes a trusted login, in which a service asserts the user's identity.
+func (s *Service) authorizeTrustedLogin(
+	ctx context.Context, c session.Call, create *fsmpb.CreateSession,
+) (loginAuthResult, error) {
 	if c.Key.IsZero() && !c.Operator {
-		return loginAuth{}, session.ErrPasswordMissing()
+		return loginAuthResult{}, session.ErrPasswordMissing()
 	}
 	p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
 	if err != nil {
-		return loginAuth{}, err
+		return loginAuthResult{}, err
 	}
-	create.Trusted, create.Caller = true, p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
-	return loginAuth{subject: "service " + p.record.User, service: p.record.User}, nil
+	create.Trusted, create.Caller = true, p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	return loginAuthResult{subject: "service " + p.record.User, service: p.record.User}, nil
 }
 
 // newAnonymousUser returns the internal user name for a service's anonymous session. A retried request gets the same
@@ -123,9 +125,9 @@ func (s *Service) newAnonymousUser(service string, l session.Login) (string, err
 // authorizeClientInfo checks that the caller may supply the client's key, address or user agent. Only services and
 // admins may.
 func (s *Service) authorizeClientInfo(ctx context.Context, c session.Call) error {
-	forbidden := session.ErrMayNotNameClient()
+	forbidden := session.ErrClientInfoForbidden()
 	if c.Subject != nil {
-		forbidden = session.ErrMayNotPresent()
+		forbidden = session.ErrPresentKeyForbidden()
 	}
 	if c.Key.IsZero() && !c.Operator {
 		return forbidden
@@ -147,7 +149,7 @@ func (s *Service) replacedKeyHash(ctx context.Context, c session.Call, l session
 	case l.Trusted || key.IsZero():
 		return nil, nil
 	default:
-		caller, ok := s.sessionOf(key)
+		caller, ok := s.sessionByKey(key)
 		p := principal{call: c, record: caller}
 		if ok && caller.User != l.User && p.hasAnyRole(session.RoleService, session.RoleAdmin) {
 			return nil, nil
@@ -160,10 +162,10 @@ func (s *Service) replacedKeyHash(ctx context.Context, c session.Call, l session
 	return hash[:], nil
 }
 
-// attributesWriter returns the identity of a service that logs a user in with the user's password and supplies
+// attributesCaller returns the identity of a service that logs a user in with the user's password and supplies
 // attributes. It returns nil if there is no such service; the state machine then applies the user's own permissions.
 // invalidKey reports that the caller's key is invalid: it may be the user's previous key or a service's.
-func (s *Service) attributesWriter(
+func (s *Service) attributesCaller(
 	ctx context.Context,
 	c session.Call,
 	user string,
@@ -184,7 +186,7 @@ func (s *Service) attributesWriter(
 	if p.record.User == user { // the user's own permissions apply
 		return nil, false, nil
 	}
-	return p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN), false, nil
+	return p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN), false, nil
 }
 
 const (
@@ -194,39 +196,39 @@ const (
 	maxCarryAttempts = 32
 )
 
-// create generates the id, seals the attributes and writes the session.
-func (s *Service) create(
+// createSession generates the id, seals the attributes and writes the session.
+func (s *Service) createSession(
 	ctx context.Context,
 	create *fsmpb.CreateSession,
 	initial initialAttributes,
-) (session.Issued, error) {
+) (session.IssuedSession, error) {
 	id, err := session.NewID(s.config.Random)
 	if err != nil {
-		return session.Issued{}, session.ErrInternal("create session", err)
+		return session.IssuedSession{}, session.ErrInternal("create session", err)
 	}
 	create.Id = id[:]
-	key, result, index, err := s.createWithRetry(ctx, id, create, initial)
+	key, result, index, err := s.submitCreateSession(ctx, id, create, initial)
 	if err != nil {
 		s.local.drop(id)
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	if result.Repeated {
 		s.local.drop(id) // the first request created the session under another id
 	}
-	r := fsm.RecordOf(result)
-	issued, err := s.newIssued(key, r, index)
+	r := fsm.RecordFromResult(result)
+	issued, err := s.issuedKeyResponse(key, r, index)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	if !r.AttributesLocal {
-		issued.Sealed, err = s.sealing.Open(r.ID, r.Attributes)
+		issued.Sealed, err = s.sealing.OpenAttributes(r.ID, r.Attributes)
 	}
 	return issued, err
 }
 
-// createWithRetry writes the session using the policy parameters known to this node: the key format and the attribute
-// storage. If the state machine reports that they are outdated, it catches up and retries.
-func (s *Service) createWithRetry(
+// submitCreateSession writes the session using the policy parameters known to this node: the key format and the
+// attribute storage. If the state machine reports that they are outdated, it catches up and retries.
+func (s *Service) submitCreateSession(
 	ctx context.Context,
 	id session.ID,
 	create *fsmpb.CreateSession,
@@ -238,7 +240,7 @@ func (s *Service) createWithRetry(
 	}
 	var rejection error
 	for params, carries := 0, 0; params < maxPolicyAttempts && carries < maxCarryAttempts; {
-		all, err := s.carryOver(ctx, create, initial)
+		all, err := s.inheritSealedAttributes(ctx, create, initial)
 		if err != nil {
 			s.releaseAttempt(ctx, create.Attempt)
 			return key, nil, 0, err
@@ -267,7 +269,7 @@ func (s *Service) createWithRetry(
 				s.releaseAttempt(ctx, create.Attempt)
 			}
 			if initial.invalidCallerKey && errors.Is(err, session.ErrAttributesForbidden()) {
-				err = session.ErrCaller() // a service must learn that its session is gone, not that it lacks a role
+				err = session.ErrCallerUnauthenticated() // a service must learn that its session is gone, not that it lacks a role
 			}
 			return key, result, index, err
 		}
@@ -280,8 +282,8 @@ func (s *Service) createWithRetry(
 	return key, nil, 0, rejection
 }
 
-// idempotency returns the log form of an Idempotency-Key.
-func idempotency(subject string, l session.Login) *fsmpb.Idempotency {
+// encodeIdempotency returns the log form of an Idempotency-Key.
+func encodeIdempotency(subject string, l session.Login) *fsmpb.Idempotency {
 	h, ok := l.RequestHash(subject)
 	if !ok {
 		return nil

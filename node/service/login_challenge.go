@@ -20,12 +20,12 @@ import (
 func (s *Service) IssueChallenge(ctx context.Context, _ session.Call) (session.Challenge, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	point, err := s.core.Read(ctx, session.Call{})
+	point, err := s.core.AwaitRead(ctx, session.Call{})
 	if err != nil {
 		return session.Challenge{}, session.AsError("read", err)
 	}
 	now := time.UnixMilli(max(point.TimeMS, s.fsm.ClockMS())).UTC()
-	secret, err := s.signingSecret(ctx, auth.ChallengeHour(now))
+	secret, err := s.challengeSecret(ctx, auth.ChallengeHour(now))
 	if err != nil {
 		return session.Challenge{}, err
 	}
@@ -41,10 +41,10 @@ func (s *Service) IssueChallenge(ctx context.Context, _ session.Call) (session.C
 	}, nil
 }
 
-// signingSecret returns the current hour's secret. It generates one if the cluster has none or this node cannot open
+// challengeSecret returns the current hour's secret. It generates one if the cluster has none or this node cannot open
 // it: after a passphrase change, possibly no node can.
-func (s *Service) signingSecret(ctx context.Context, hour time.Time) ([]byte, error) {
-	secret, err := s.hourSecret(hour)
+func (s *Service) challengeSecret(ctx context.Context, hour time.Time) ([]byte, error) {
+	secret, err := s.openChallengeSecret(hour)
 	if lost := session.CodeOf(err) == session.CodeUnavailable; secret != nil || err != nil && !lost {
 		return secret, err
 	}
@@ -52,7 +52,7 @@ func (s *Service) signingSecret(ctx context.Context, hour time.Time) ([]byte, er
 	if _, err := io.ReadFull(s.config.Random, secret); err != nil {
 		return nil, session.ErrInternal("generate challenge secret", err)
 	}
-	sealed, err := s.sealing.SealSecret(hour, secret)
+	sealed, err := s.sealing.SealChallengeSecret(hour, secret)
 	if err != nil {
 		return nil, err
 	}
@@ -65,60 +65,60 @@ func (s *Service) signingSecret(ctx context.Context, hour time.Time) ([]byte, er
 	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return nil, session.ErrNoQuorum()
 	}
-	if secret, err = s.hourSecret(hour); secret == nil && err == nil { // another node's secret may have won
+	if secret, err = s.openChallengeSecret(hour); secret == nil && err == nil { // another node's secret may have won
 		err = session.ErrNoQuorum() // the hour has passed
 	}
 	return secret, err
 }
 
-// hourSecret decrypts the secret of an hour. It returns nil if this node has none.
-func (s *Service) hourSecret(hour time.Time) ([]byte, error) {
+// openChallengeSecret decrypts the secret of an hour. It returns nil if this node has none.
+func (s *Service) openChallengeSecret(hour time.Time) ([]byte, error) {
 	sealed, ok := s.fsm.ChallengeSecret(hour.UnixMilli())
 	if !ok {
 		return nil, nil
 	}
-	return s.sealing.OpenSecret(hour, sealed)
+	return s.sealing.OpenChallengeSecret(hour, sealed)
 }
 
 // checkDigest is verifyPassword for a digest login. It validates a challenge before it writes anything, and consumes
 // the challenge before it compares the response.
-func (s *Service) checkDigest(ctx context.Context, c passwordCheck) (checkedPassword, error) {
+func (s *Service) checkDigest(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
 	byChallenge := c.digest.MD5 == ""
 	var challenge auth.Challenge
 	if byChallenge {
 		var err error
 		if challenge, err = s.validateChallenge(ctx, c.digest.Challenge); err != nil {
-			s.reportChallenge(c, err)
-			return checkedPassword{}, err
+			s.reportRejectedChallenge(c, err)
+			return passwordCheckResult{}, err
 		}
 	}
-	attempt, err := s.takeAttempt(ctx, c)
+	attempt, err := s.chargeAttempt(ctx, c)
 	if err != nil {
-		return checkedPassword{}, err
+		return passwordCheckResult{}, err
 	}
 	if byChallenge {
 		if err := s.consumeChallenge(ctx, challenge, attempt); err != nil {
-			s.reportChallenge(c, err)
-			return checkedPassword{}, err
+			s.reportRejectedChallenge(c, err)
+			return passwordCheckResult{}, err
 		}
 	}
-	user, _ := s.account(c.user)
+	user, _ := s.lookupAccount(c.user)
 	correct, err := s.digestMatches(user, c.digest)
 	switch {
 	case err != nil:
 		s.releaseAttempt(ctx, attempt) // the digest was not compared
-		return checkedPassword{}, err
+		return passwordCheckResult{}, err
 	case !correct || user.Disabled:
 		s.failures.report(user.Name, c.address, digestFailureReason(user, correct))
-		return checkedPassword{}, session.ErrWrongCredentials()
+		return passwordCheckResult{}, session.ErrWrongCredentials()
 	}
-	return checkedPassword{Result: auth.Result{Checked: true}, account: user, attempt: attempt}, nil
+	return passwordCheckResult{Result: auth.Result{Checked: true}, account: user, attempt: attempt}, nil
 }
 
-// reportChallenge records a rejected challenge in the audit log.
-func (s *Service) reportChallenge(c passwordCheck, err error) {
+// reportRejectedChallenge records a rejected challenge in the audit log.
+func (s *Service) reportRejectedChallenge(c passwordCheck, err error) {
 	if session.CodeOf(err) == session.CodeUnauthenticated {
-		known, _ := s.account(c.user)
+		known, _ := s.lookupAccount(c.user)
 		s.failures.report(known.Name, c.address, fsmpb.LoginFailed_REASON_CHALLENGE)
 	}
 }
@@ -141,11 +141,11 @@ func (s *Service) validateChallenge(ctx context.Context, text string) (auth.Chal
 	if !ok {
 		return c, session.ErrWrongCredentials()
 	}
-	point, err := s.core.Read(ctx, session.Call{})
+	point, err := s.core.AwaitRead(ctx, session.Call{})
 	if err != nil {
 		return c, session.AsError("read", err)
 	}
-	secret, err := s.hourSecret(c.Hour)
+	secret, err := s.openChallengeSecret(c.Hour)
 	switch {
 	case err != nil:
 		return c, err

@@ -37,7 +37,7 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 		roles = []session.Role{session.RoleUser}
 	}
 	return &principal{
-		call: c, point: core.ReadPoint{Index: s.log.Applied(), TimeMS: s.core.NowMS()},
+		call: c, point: core.ReadPoint{Index: s.log.AppliedIndex(), TimeMS: s.core.NowMS()},
 		record:   fsm.Record{User: given.User, Roles: roles},
 		verified: &fsmpb.VerifiedUser{User: given.User, UserVersion: checked.account.Version, External: checked.External},
 	}, nil
@@ -45,21 +45,21 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 
 // Identify returns the caller's user and roles, authenticated by c.Credentials or c.Key. It creates no session. For the
 // operator it returns CodeInvalid.
-func (s *Service) Identify(ctx context.Context, c session.Call) (session.Identified, error) {
+func (s *Service) Identify(ctx context.Context, c session.Call) (session.IdentifyResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
-		return session.Identified{}, err
+		return session.IdentifyResult{}, err
 	}
 	if c.Operator {
-		return session.Identified{}, session.Invalid("Credentials", "the operator is not a user")
+		return session.IdentifyResult{}, session.Invalid("Credentials", "the operator is not a user")
 	}
-	if err := s.touchUnlessLocal(ctx, p); err != nil {
-		return session.Identified{}, err
+	if err := s.touchCallerIfUsed(ctx, p); err != nil {
+		return session.IdentifyResult{}, err
 	}
 	meta := s.core.ReadMeta(c, p.point)
-	return session.Identified{User: p.record.User, Roles: slices.Clone(p.record.Roles), Meta: meta}, nil
+	return session.IdentifyResult{User: p.record.User, Roles: slices.Clone(p.record.Roles), Meta: meta}, nil
 }
 
 // isExternalWithoutRecord reports whether the caller authenticated by password as name, a user who has no record in the

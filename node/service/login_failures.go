@@ -17,8 +17,8 @@ const (
 	LoginFailuresBurst     = 50
 )
 
-// loginFailures submits failed logins to the log for the audit log, without blocking requests.
-type loginFailures struct {
+// loginFailureReporter submits failed logins to the log for the audit log, without blocking requests.
+type loginFailureReporter struct {
 	send func(context.Context, *fsmpb.Command) // waits for the outcome
 	now  func() time.Duration                  // monotonic
 
@@ -31,8 +31,8 @@ type loginFailures struct {
 	sending    sync.WaitGroup // reports in flight
 }
 
-func newLoginFailures(s *Service) *loginFailures {
-	f := &loginFailures{now: s.config.Monotonic, tokens: LoginFailuresBurst}
+func newLoginFailureReporter(s *Service) *loginFailureReporter {
+	f := &loginFailureReporter{now: s.config.Monotonic, tokens: LoginFailuresBurst}
 	f.refilledAt = f.now()
 	f.send = func(ctx context.Context, c *fsmpb.Command) {
 		ctx, cancel := context.WithTimeout(ctx, s.config.RequestTimeout)
@@ -48,25 +48,25 @@ func newLoginFailures(s *Service) *loginFailures {
 }
 
 // report records one failed login. user is "" if no such account exists.
-func (f *loginFailures) report(user string, from netip.Addr, reason fsmpb.LoginFailed_Reason) {
+func (f *loginFailureReporter) report(user string, from netip.Addr, reason fsmpb.LoginFailed_Reason) {
 	if f == nil {
 		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.allowLocked() {
-		f.startLocked(&fsmpb.LoginFailed{User: user, Address: addressBytes(from), Reason: reason})
+	if f.takeTokenLocked() {
+		f.sendAsyncLocked(&fsmpb.LoginFailed{User: user, Address: addressBytes(from), Reason: reason})
 		return
 	}
 	f.unreported++
 	if f.timer == nil {
-		f.timer = time.AfterFunc(time.Second, f.reportRest)
+		f.timer = time.AfterFunc(time.Second, f.reportSuppressed)
 	}
 }
 
-// startLocked sends a report in the background.
-func (f *loginFailures) startLocked(c *fsmpb.LoginFailed) {
-	send := func() { f.send(context.Background(), loginFailed(c)) }
+// sendAsyncLocked sends a report in the background.
+func (f *loginFailureReporter) sendAsyncLocked(c *fsmpb.LoginFailed) {
+	send := func() { f.send(context.Background(), loginFailedCommand(c)) }
 	if f.closed {
 		go send() // close is already waiting
 		return
@@ -74,8 +74,8 @@ func (f *loginFailures) startLocked(c *fsmpb.LoginFailed) {
 	f.sending.Go(send)
 }
 
-// allowLocked takes a token from the bucket.
-func (f *loginFailures) allowLocked() bool {
+// takeTokenLocked takes a token from the bucket.
+func (f *loginFailureReporter) takeTokenLocked() bool {
 	now := f.now()
 	f.tokens = min(LoginFailuresBurst, f.tokens+(now-f.refilledAt).Seconds()*LoginFailuresPerSecond)
 	f.refilledAt = now
@@ -86,31 +86,31 @@ func (f *loginFailures) allowLocked() bool {
 	return true
 }
 
-// reportRest reports the rate-limited failures as one count, at most once per second.
-func (f *loginFailures) reportRest() {
+// reportSuppressed reports the rate-limited failures as one count, at most once per second.
+func (f *loginFailureReporter) reportSuppressed() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.reportRestLocked()
+	f.reportSuppressedLocked()
 }
 
-func (f *loginFailures) reportRestLocked() {
+func (f *loginFailureReporter) reportSuppressedLocked() {
 	if f.timer != nil {
 		f.timer.Stop()
 	}
 	if f.unreported > 0 {
-		f.startLocked(&fsmpb.LoginFailed{Reason: fsmpb.LoginFailed_REASON_UNREPORTED, Count: f.unreported})
+		f.sendAsyncLocked(&fsmpb.LoginFailed{Reason: fsmpb.LoginFailed_REASON_UNREPORTED, Count: f.unreported})
 	}
 	f.unreported, f.timer = 0, nil
 }
 
 // close reports the remaining failures and waits for all reports, or until ctx is done. The node calls it before it
 // stops accepting writes.
-func (f *loginFailures) close(ctx context.Context) {
+func (f *loginFailureReporter) close(ctx context.Context) {
 	if f == nil {
 		return
 	}
 	f.mu.Lock()
-	f.reportRestLocked()
+	f.reportSuppressedLocked()
 	f.closed = true
 	f.mu.Unlock()
 	ended := make(chan struct{})
@@ -124,16 +124,16 @@ func (f *loginFailures) close(ctx context.Context) {
 	}
 }
 
-func loginFailed(c *fsmpb.LoginFailed) *fsmpb.Command {
+func loginFailedCommand(c *fsmpb.LoginFailed) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_LoginFailed{LoginFailed: c}}
 }
 
-// failureReason returns the reason for the audit log. The caller never sees it.
-func (s *Service) failureReason(user fsm.UserRecord, wrong bool) fsmpb.LoginFailed_Reason {
+// loginFailureReason returns the reason for the audit log. The caller never sees it.
+func (s *Service) loginFailureReason(user fsm.UserRecord, wrongPassword bool) fsmpb.LoginFailed_Reason {
 	switch {
-	case wrong && user.PasswordHash == "" && len(s.config.Authenticators) > 0:
+	case wrongPassword && user.PasswordHash == "" && len(s.config.Authenticators) > 0:
 		return fsmpb.LoginFailed_REASON_DIRECTORY
-	case !wrong:
+	case !wrongPassword:
 		return fsmpb.LoginFailed_REASON_DISABLED
 	case user.Name == "":
 		return fsmpb.LoginFailed_REASON_UNKNOWN_USER

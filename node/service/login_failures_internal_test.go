@@ -26,7 +26,7 @@ func TestLoginFailures_CloseWaitsForReports(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				var reported atomic.Uint64
-				f := &loginFailures{tokens: c.atOnce, now: func() time.Duration { return 0 }}
+				f := &loginFailureReporter{tokens: c.atOnce, now: func() time.Duration { return 0 }}
 				f.send = func(_ context.Context, c *fsmpb.Command) {
 					time.Sleep(time.Second) // a busy machine
 					reported.Add(max(1, c.GetLoginFailed().Count))

@@ -13,17 +13,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func perUser(t auth.Throttle) fsm.AttemptLimit {
+func userAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
 	return fsm.AttemptLimit{Attempts: t.PerUser, Window: t.Window}
 }
 
-func perAddress(t auth.Throttle) fsm.AttemptLimit {
+func addressAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
 	return fsm.AttemptLimit{Attempts: t.PerAddress, Window: t.Window}
 }
 
-// queueFor predicts from local state whether this node or a directory will check the password.
-func (s *Service) queueFor(c passwordCheck) *auth.FairQueue {
-	account, _ := s.account(c.user)
+// passwordQueueFor predicts from local state whether this node or a directory will check the password.
+func (s *Service) passwordQueueFor(c passwordCheck) *auth.FairQueue {
+	account, _ := s.lookupAccount(c.user)
 	if account.HasPassword || c.digest != nil || len(s.config.Authenticators) == 0 {
 		return s.localChecks
 	}
@@ -34,8 +34,8 @@ func (s *Service) queueFor(c passwordCheck) *auth.FairQueue {
 type passwordCheck struct {
 	user     string // folded
 	password string
-	digest   *session.Digest // instead of the password; nil = none
-	address  netip.Addr      // invalid = unknown
+	digest   *session.PasswordDigest // instead of the password; nil = none
+	address  netip.Addr              // invalid = unknown
 }
 
 // attemptAddress returns the address that a password attempt is counted for: the client that a service names, or else
@@ -47,8 +47,8 @@ func attemptAddress(c session.Call, client netip.Addr) netip.Addr {
 	return c.Address
 }
 
-// checkedPassword is the result of a successful password check.
-type checkedPassword struct {
+// passwordCheckResult is the result of a successful password check.
+type passwordCheckResult struct {
 	auth.Result
 	account fsm.UserRecord // the record it was checked against; zero = none
 	attempt *fsmpb.Attempt // to be refunded; nil = none was counted
@@ -58,31 +58,32 @@ type checkedPassword struct {
 // ctx must end with the request. On success the attempt is returned, to be refunded by the next command or by
 // releaseAttempt. Unknown and disabled users take the same time as others. Errors: CodeUnauthenticated; CodeThrottled
 // and CodeOverloaded, for which nothing was compared.
-func (s *Service) checkPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
+func (s *Service) checkPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
 	checked, err := s.tryPassword(ctx, c)
-	s.metrics.passwordAttempt(err)
+	s.metrics.countPasswordAttempt(err)
 	if session.CodeOf(err) == session.CodeThrottled {
-		known, _ := s.account(c.user)
+		known, _ := s.lookupAccount(c.user)
 		s.failures.report(known.Name, c.address, fsmpb.LoginFailed_REASON_THROTTLED)
 	}
 	return checked, err
 }
 
-func (s *Service) tryPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
-	queue := s.queueFor(c)
-	if !queue.Busy(c.address, c.user) { // otherwise the running check is still counted and may succeed
+func (s *Service) tryPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
+	queue := s.passwordQueueFor(c)
+	if !queue.IsChecking(c.address, c.user) { // otherwise the running check is still counted and may succeed
 		if err := s.checkThrottle(ctx, c); err != nil {
-			return checkedPassword{}, err
+			return passwordCheckResult{}, err
 		}
 	}
-	done, err := queue.Wait(ctx, auth.Caller{Address: c.address, User: c.user, Known: s.fsm.KnownNetwork(c.address)})
+	done, err := queue.Acquire(ctx,
+		auth.Caller{Address: c.address, User: c.user, Known: s.fsm.HasRecentLoginFrom(c.address)})
 	if err != nil {
-		return checkedPassword{}, session.AsError("wait in password queue", err)
+		return passwordCheckResult{}, session.AsError("wait in password queue", err)
 	}
 	checked, err := s.verifyPassword(ctx, c)
 	if err != nil {
 		done()
-		return checkedPassword{}, err
+		return passwordCheckResult{}, err
 	}
 	// A successful attempt counts until the request refunds it. Hold the queue slot until then, or the next check would be
 	// counted on top of it.
@@ -91,24 +92,24 @@ func (s *Service) tryPassword(ctx context.Context, c passwordCheck) (checkedPass
 }
 
 // verifyPassword is the part of tryPassword that runs while holding the queue slot.
-func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (checkedPassword, error) {
+func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
 	if err := s.checkThrottle(ctx, c); err != nil { // again, for attempts made while queued
-		return checkedPassword{}, err
+		return passwordCheckResult{}, err
 	}
 	if c.digest != nil {
 		return s.checkDigest(ctx, c)
 	}
-	attempt, err := s.takeAttempt(ctx, c)
+	attempt, err := s.chargeAttempt(ctx, c)
 	if err != nil {
-		return checkedPassword{}, err
+		return passwordCheckResult{}, err
 	}
-	user, _ := s.account(c.user)
+	user, _ := s.lookupAccount(c.user)
 	verdict, err := s.chain.Authenticate(ctx, c.user, user.PasswordHash, c.password)
 	wrong := session.CodeOf(err) == session.CodeUnauthenticated
 	switch {
 	case wrong, err == nil && user.Disabled:
-		s.failures.report(user.Name, c.address, s.failureReason(user, wrong))
-		return checkedPassword{}, session.ErrWrongCredentials()
+		s.failures.report(user.Name, c.address, s.loginFailureReason(user, wrong))
+		return passwordCheckResult{}, session.ErrWrongCredentials()
 	case !verdict.Checked && (session.CodeOf(err) == session.CodeUnavailable ||
 		session.CodeOf(err) == session.CodeOverloaded):
 		// The password was not checked. If one directory rejected it and another is down, the attempt still counts; otherwise
@@ -116,9 +117,9 @@ func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (checkedP
 		s.releaseAttempt(ctx, attempt)
 	}
 	if err != nil {
-		return checkedPassword{}, session.AsError("verify password", err)
+		return passwordCheckResult{}, session.AsError("verify password", err)
 	}
-	return checkedPassword{Result: verdict, account: user, attempt: attempt}, nil
+	return passwordCheckResult{Result: verdict, account: user, attempt: attempt}, nil
 }
 
 // checkThrottle rejects what the state machine would reject, so that a flood writes nothing. Local state may miss a
@@ -128,7 +129,7 @@ func (s *Service) checkThrottle(ctx context.Context, c passwordCheck) error {
 	if rejection == nil {
 		return nil
 	}
-	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
+	if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
 		return rejection
 	}
 	return s.checkThrottleLocally(c)
@@ -141,27 +142,28 @@ func (s *Service) checkThrottleLocally(c passwordCheck) error {
 		return nil
 	}
 	t := s.config.Throttle
-	wait, field := s.fsm.AttemptWait(c.address, s.attemptHash(c.user), perUser(t), perAddress(t), now)
+	wait, field := s.fsm.LoginThrottleDelay(c.address, s.throttleUserHash(c.user), userAttemptLimit(t),
+		addressAttemptLimit(t), now)
 	if wait == 0 {
 		return nil
 	}
 	return s.errThrottled(field, wait)
 }
 
-// takeAttempt counts the attempt. Afterwards this node has applied everything acknowledged before the request. Without
-// limits it only waits for a read index.
-func (s *Service) takeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Attempt, error) {
-	if err := s.core.CheckLog(); err != nil {
+// chargeAttempt counts the attempt. Afterwards this node has applied everything acknowledged before the request.
+// Without limits it only waits for a read index.
+func (s *Service) chargeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Attempt, error) {
+	if err := s.core.CheckLogAvailable(); err != nil {
 		return nil, err
 	}
 	t := s.config.Throttle
 	if t.PerUser == 0 && t.PerAddress == 0 {
-		_, err := s.core.Read(ctx, session.Call{})
+		_, err := s.core.AwaitRead(ctx, session.Call{})
 		return nil, session.AsError("read user", err)
 	}
 	take := &fsmpb.TakeAttempt{
-		Address: addressBytes(c.address), UserHash: uint32(s.attemptHash(c.user)),
-		PerUser: perUser(t).Proto(), PerAddress: perAddress(t).Proto(),
+		Address: addressBytes(c.address), UserHash: uint32(s.throttleUserHash(c.user)),
+		PerUser: userAttemptLimit(t).Proto(), PerAddress: addressAttemptLimit(t).Proto(),
 	}
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}})
 	if err != nil {
@@ -190,14 +192,14 @@ func (s *Service) refundAttempt(ctx context.Context, c *fsmpb.RefundAttempt) {
 	}
 }
 
-// attemptHash returns the log form of a user name. Users sometimes type their password into the name field, so the hash
-// is just long enough to distinguish the users of one address and too short to recover a password.
-func (s *Service) attemptHash(user string) uint16 {
+// throttleUserHash returns the log form of a user name. Users sometimes type their password into the name field, so the
+// hash is just long enough to distinguish the users of one address and too short to recover a password.
+func (s *Service) throttleUserHash(user string) uint16 {
 	h := sha256.New()
-	session.WriteParts(h, "attempt", s.log.ID(), user)
+	session.WriteLengthPrefixed(h, "attempt", s.log.ID(), user)
 	return binary.BigEndian.Uint16(h.Sum(nil))
 }
 
 func (s *Service) errThrottled(by string, wait time.Duration) *session.Error {
-	return s.config.Throttle.Rejection(by == "user", wait)
+	return s.config.Throttle.ThrottledError(by == "user", wait)
 }

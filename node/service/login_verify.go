@@ -12,34 +12,34 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// loginAuth is the result of authenticating a login.
-type loginAuth struct {
-	subject string          // identifies the caller
-	service string          // the service of a trusted login; "" = none, or the operator
-	checked checkedPassword // zero for a trusted login
+// loginAuthResult is the result of authenticating a login.
+type loginAuthResult struct {
+	subject string              // identifies the caller
+	service string              // the service of a trusted login; "" = none, or the operator
+	checked passwordCheckResult // zero for a trusted login
 }
 
-// verify checks the user's password and records in create the user version that it was checked against, which the state
-// machine checks again.
-func (s *Service) verify(
+// verifyLoginPassword checks the user's password and records in create the user version that it was checked against,
+// which the state machine checks again.
+func (s *Service) verifyLoginPassword(
 	ctx context.Context,
 	c session.Call,
 	l session.Login,
 	create *fsmpb.CreateSession,
-) (loginAuth, error) {
+) (loginAuthResult, error) {
 	checked, err := s.checkPassword(
 		ctx,
 		passwordCheck{user: l.User, password: l.Password, digest: l.Digest, address: attemptAddress(c, l.ClientAddress)},
 	)
 	if err != nil {
-		return loginAuth{}, err
+		return loginAuthResult{}, err
 	}
 	create.UserVersion, create.Attempt = checked.account.Version, checked.attempt
 	if checked.External {
 		create.External = &fsmpb.ExternalLogin{Roles: grantedRoles(checked.Result)}
-		grantPolicy(checked.Policies, create)
+		selectGrantedPolicy(checked.Policies, create)
 	}
-	return loginAuth{subject: "user " + l.User, checked: checked}, nil
+	return loginAuthResult{subject: "user " + l.User, checked: checked}, nil
 }
 
 // grantedRoles returns the roles that directory groups grant to a user without an account, or nil.
@@ -50,9 +50,9 @@ func grantedRoles(v auth.Result) *fsmpb.RoleList {
 	return fsm.RolesToProto(v.Roles)
 }
 
-// grantPolicy selects one of the policies that directory groups grant: the requested one, or else the first. If there
-// are none, the account decides.
-func grantPolicy(granted []string, create *fsmpb.CreateSession) {
+// selectGrantedPolicy selects one of the policies that directory groups grant: the requested one, or else the first. If
+// there are none, the account decides.
+func selectGrantedPolicy(granted []string, create *fsmpb.CreateSession) {
 	if create.Policy == "" && len(granted) > 0 {
 		create.Policy = granted[0]
 	}

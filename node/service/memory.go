@@ -26,14 +26,14 @@ func (s *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
 	defer ticker.Stop()
 	lastSeen := s.config.Monotonic()
 	for {
-		smallest, departed := s.fsm.SmallestNode(), ""
+		smallest, departed := s.fsm.MinMemoryNode(), ""
 		if slices.ContainsFunc(s.cluster.Members(), func(m session.Member) bool { return m.ID == smallest.Node }) {
 			lastSeen = s.config.Monotonic()
 		} else if s.config.Monotonic()-lastSeen >= departureDelay {
 			departed = smallest.Node
 		}
-		if s.log.ID() != "" && self.Replaces(smallest, departed) {
-			s.submitMemory(ctx, self, departed)
+		if s.log.ID() != "" && self.ReplacesSmallest(smallest, departed) {
+			s.submitMemoryReport(ctx, self, departed)
 		}
 		select {
 		case <-ticker.C:
@@ -43,26 +43,26 @@ func (s *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
 	}
 }
 
-// submitMemory ignores errors: the next poll retries.
-func (s *Service) submitMemory(ctx context.Context, self fsm.NodeMemory, departed string) {
+// submitMemoryReport ignores errors: the next poll retries.
+func (s *Service) submitMemoryReport(ctx context.Context, self fsm.NodeMemory, departed string) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if _, _, err := s.log.Confirm(ctx); err != nil || !self.Replaces(s.fsm.SmallestNode(), departed) {
+	if _, _, err := s.log.ConfirmRead(ctx); err != nil || !self.ReplacesSmallest(s.fsm.MinMemoryNode(), departed) {
 		return
 	}
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
 		ReportMemory: &fsmpb.ReportMemory{Bytes: self.Bytes, Departed: departed},
 	}})
-	if err == nil && s.fsm.SmallestNode() == self {
+	if err == nil && s.fsm.MinMemoryNode() == self {
 		s.logger.Info("the memory of this node determines the cluster's budget",
 			slog.Int64("memory_bytes", self.Bytes), slog.Int64("budget_bytes", self.Budget()))
 	}
 }
 
-// collectMemory reports the budget and the usage of applications. All nodes report the same values.
-func (s *Service) collectMemory(out metric.Scrape) {
+// collectMemoryMetrics reports the budget and the usage of applications. All nodes report the same values.
+func (s *Service) collectMemoryMetrics(out metric.SampleWriter) {
 	out.Gauge("memory_budget_bytes", "The cluster's memory budget, derived from its smallest node; 0 = none yet.",
-		float64(s.fsm.SmallestNode().Budget()))
+		float64(s.fsm.MinMemoryNode().Budget()))
 	out.Gauge("memory_used_bytes", "Accounted bytes of the replicated data, which count against the budget.",
 		float64(s.fsm.MemoryBytes()))
 	for _, a := range s.fsm.Applications() {

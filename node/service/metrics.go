@@ -26,7 +26,7 @@ type metrics struct {
 
 // newMetrics creates all counter series at zero. A series that first appears at 1 would hide that event from an alert
 // on its increase.
-func newMetrics(outside []auth.Authenticator) *metrics {
+func newMetrics(external []auth.Authenticator) *metrics {
 	m := &metrics{}
 	m.logins = m.CounterVec("logins_total",
 		"Logins at this node by outcome: success, rejected (the caller's fault), failed (the cluster's).", "outcome")
@@ -40,15 +40,15 @@ func newMetrics(outside []auth.Authenticator) *metrics {
 		"Passwords checked by each authenticator, by outcome: accepted, rejected, unavailable.", "authenticator", "outcome")
 	m.rejectedKeys = m.Counter("device_bound_keys_rejected_total",
 		"Expired keys of device-bound sessions presented at this node. A cookie may have been stolen.")
-	m.backupPause = m.Seconds("backup_pause_seconds",
+	m.backupPause = m.DurationHistogram("backup_pause_seconds",
 		"How long writes waited at this node while the snapshot for a backup was taken.")
 	initSeries(m.logins, outcomeCreated, outcomeRejected, outcomeFailed)
 	initSeries(m.passwords, "success", "invalid", "throttled", "failed")
 	initSeries(m.addressMismatches, string(session.BindLog), string(session.BindStrict))
-	for _, cause := range fsm.Causes() {
+	for _, cause := range fsm.EndCauses() {
 		initSeries(m.expired, cause.String())
 	}
-	for _, name := range auth.Names(outside) {
+	for _, name := range auth.AuthenticatorNames(external) {
 		for _, o := range []auth.Outcome{auth.OutcomeAccepted, auth.OutcomeRejected, auth.OutcomeUnavailable} {
 			m.authenticated.WithLabelValues(name, string(o))
 		}
@@ -70,7 +70,7 @@ const (
 	outcomeFailed   = "failed"
 )
 
-func (m *metrics) loggedIn(err error) {
+func (m *metrics) countLogin(err error) {
 	outcome := outcomeRejected
 	switch session.CodeOf(err) {
 	case "":
@@ -88,9 +88,9 @@ func (m *metrics) loggedIn(err error) {
 	m.logins.WithLabelValues(outcome).Inc()
 }
 
-func (m *metrics) ended(cause string) { m.expired.WithLabelValues(cause).Inc() }
+func (m *metrics) countSessionEnd(cause string) { m.expired.WithLabelValues(cause).Inc() }
 
-func (m *metrics) passwordAttempt(err error) {
+func (m *metrics) countPasswordAttempt(err error) {
 	outcome := "failed"
 	switch session.CodeOf(err) {
 	case "":
@@ -105,11 +105,11 @@ func (m *metrics) passwordAttempt(err error) {
 
 // Collectors returns the metrics of the service and of the state machine.
 func (s *Service) Collectors() []prometheus.Collector {
-	sampled := metric.Set{metric.Func(s.collect), metric.Func(s.collectMemory)}
+	sampled := metric.Set{metric.CollectorFunc(s.collectMetrics), metric.CollectorFunc(s.collectMemoryMetrics)}
 	return slices.Concat(s.core.Collectors(), s.metrics.Set, sampled)
 }
 
-func (s *Service) collect(out metric.Scrape) {
+func (s *Service) collectMetrics(out metric.SampleWriter) {
 	stats := s.fsm.Stats()
 	eventBytes, _ := s.subscriptions.buffer.Usage()
 	out.Gauge("sessions",
@@ -117,7 +117,7 @@ func (s *Service) collect(out metric.Scrape) {
 		float64(stats.Sessions))
 	out.Gauge("session_limit_used",
 		"Highest used fraction of a limit that rejects logins when it is full: the cluster's, or a policy's max_sessions.",
-		s.fsm.LimitUsed())
+		s.fsm.SessionLimitUsage())
 	out.Gauge("users", "User accounts.", float64(stats.Users))
 	out.Gauge("idempotency_records", "Remembered Idempotency-Keys.", float64(stats.IdempotencyRecords))
 	out.Gauge("used_challenges",
@@ -126,7 +126,7 @@ func (s *Service) collect(out metric.Scrape) {
 	out.Gauge("password_attempt_counters", "Counters of the login throttle; at most 100,000.",
 		float64(stats.AttemptCounters))
 	out.Gauge("password_attempts_queued", "Password checks queued at this node.",
-		float64(s.localChecks.Waiting()+s.remoteChecks.Waiting()))
+		float64(s.localChecks.WaiterCount()+s.remoteChecks.WaiterCount()))
 	out.Gauge("attribute_bytes", "Memory of names, user agents, password hashes and attributes.", float64(stats.BlobBytes))
 	out.Gauge("local_attribute_bytes", "Memory of node-local attributes.",
 		float64(s.Usage().LocalAttributeBytes))

@@ -25,11 +25,11 @@ func (s *Service) History(ctx context.Context, c session.Call, q session.History
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	var err error
-	if q.Limit, err = (session.Page{Limit: q.Limit}).Size(); err != nil {
+	if q.Limit, err = (session.PageRequest{Limit: q.Limit}).Size(); err != nil {
 		return session.History{}, err
 	}
 	if q.User != "" {
-		if q.User, err = session.FoldOwner(q.User); err != nil {
+		if q.User, err = session.FoldOwnerName(q.User); err != nil {
 			return session.History{}, err
 		}
 	}
@@ -60,7 +60,7 @@ func (s *Service) PreviewPolicy(
 		return session.PolicyPreview{}, err
 	}
 	if ch.IfMatch != nil && *ch.IfMatch != preview.Version {
-		return session.PolicyPreview{}, session.ErrVersion("policy")
+		return session.PolicyPreview{}, session.ErrVersionMismatch("policy")
 	}
 	preview.Policy = ch.ApplyTo(preview.Policy)
 	if err := preview.Validate(); err != nil {

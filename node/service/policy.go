@@ -96,11 +96,11 @@ func (s *Service) changePolicy(
 	}
 	var put *fsmpb.PutPolicy
 	if mode == fsmpb.PutPolicy_MODE_MERGE {
-		put = fsm.MergePolicy(base.Name, ch)
+		put = fsm.PatchPolicyCommand(base.Name, ch)
 	} else {
-		put = fsm.PutWholePolicy(whole)
+		put = fsm.ReplacePolicyCommand(whole)
 	}
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if err != nil {
 		return session.PolicyResult{}, err
@@ -124,7 +124,7 @@ func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string)
 	if err != nil {
 		return session.Meta{}, err
 	}
-	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
-		Name: name, Caller: p.logCaller(false, fsmpb.Role_ROLE_ADMIN),
+	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
+		Name: name, Caller: p.commandCaller(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }

@@ -32,11 +32,11 @@ func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 	}
 	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	_, err := s.ListSessions(short, operator, session.Filter{UserPrefix: "a"}, session.Page{})
+	_, err := s.ListSessions(short, operator, session.Filter{UserPrefix: "a"}, session.PageRequest{})
 	if session.CodeOf(err) != session.CodeUnavailable {
 		t.Errorf("one search more: got %v", err)
 	}
-	if _, err := s.ListSessions(t.Context(), operator, session.Filter{User: "ada"}, session.Page{}); err != nil {
+	if _, err := s.ListSessions(t.Context(), operator, session.Filter{User: "ada"}, session.PageRequest{}); err != nil {
 		t.Errorf("a list that needs no search: got %v", err)
 	}
 	close(release)
@@ -45,7 +45,8 @@ func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if _, err := s.ListSessions(t.Context(), operator, session.Filter{UserPrefix: "a"}, session.Page{}); err != nil {
+	if _, err := s.ListSessions(t.Context(), operator, session.Filter{UserPrefix: "a"},
+		session.PageRequest{}); err != nil {
 		t.Errorf("a search afterwards: got %v", err)
 	}
 }

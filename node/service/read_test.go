@@ -24,7 +24,7 @@ func TestLocalRead_ReportsAge(t *testing.T) {
 			return r.Meta, err
 		},
 		"users": func(c session.Call) (session.Meta, error) {
-			r, err := s.ListUsers(ctx, c, session.Page{})
+			r, err := s.ListUsers(ctx, c, session.PageRequest{})
 			return r.Meta, err
 		},
 		"a policy": func(c session.Call) (session.Meta, error) {
@@ -40,7 +40,7 @@ func TestLocalRead_ReportsAge(t *testing.T) {
 			return r.Meta, err
 		},
 		"sessions": func(c session.Call) (session.Meta, error) {
-			r, err := s.ListSessions(ctx, c, session.Filter{}, session.Page{})
+			r, err := s.ListSessions(ctx, c, session.Filter{}, session.PageRequest{})
 			return r.Meta, err
 		},
 	} {

@@ -16,27 +16,27 @@ const maxConcurrentReseals = 64
 // Reseal re-encrypts with the active seal key the values that older keys have sealed, for one page of sessions or
 // users. Start with from "" and pass NextCursor until it is empty. A concurrent write to a value wins. It requires role
 // admin and works on every node.
-func (s *Service) Reseal(ctx context.Context, c session.Call, from string) (session.Resealed, error) {
+func (s *Service) Reseal(ctx context.Context, c session.Call, from string) (session.ResealResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	at, err := parseResealCursor(from)
 	if err != nil {
-		return session.Resealed{}, err
+		return session.ResealResult{}, err
 	}
 	if _, err := s.authenticateAs(ctx, c, session.RoleAdmin); err != nil {
-		return session.Resealed{}, err
+		return session.ResealResult{}, err
 	}
-	key, err := s.sealing.Active()
+	key, err := s.sealing.ActiveKey()
 	if err != nil {
-		return session.Resealed{}, err
+		return session.ResealResult{}, err
 	}
 	commands, next, err := s.resealPage(ctx, key, at)
 	if err != nil {
-		return session.Resealed{}, err
+		return session.ResealResult{}, err
 	}
-	out := session.Resealed{}
+	out := session.ResealResult{}
 	if out.Count, err = s.resealAll(ctx, commands); err != nil {
-		return session.Resealed{}, session.ErrPartlyDone(err, out.Count, "some of the values were resealed")
+		return session.ResealResult{}, session.ErrPartlyDone(err, out.Count, "some of the values were resealed")
 	}
 	if out = s.finishResealResult(key, out); out.Left > 0 || next.stage == at.stage {
 		out.NextCursor = next.String()
@@ -51,10 +51,11 @@ func (s *Service) resealPage(
 	at resealCursor,
 ) ([]*fsmpb.Command, resealCursor, error) {
 	if at.stage == resealUsers {
-		return verifierCommands(key, s.fsm.ListUsers(at.name, session.MaxPageSize))
+		return resealVerifierCommands(key, s.fsm.ListUsers(at.name, session.MaxPageSize))
 	}
 	filter := session.Filter{Permanent: at.stage == resealPermanent}
-	records, after, done := scan(ctx, s.fsm.ListOfAllNodes, filter, at.seq, s.fsm.LastSeq(), session.MaxPageSize)
+	records, after, done := scanSessions(ctx, s.fsm.ListClusterSessions, filter, at.seq, s.fsm.LastSeq(),
+		session.MaxPageSize)
 	next := resealCursor{stage: at.stage, seq: after}
 	if done {
 		next = resealCursor{stage: at.stage + 1}
@@ -64,14 +65,14 @@ func (s *Service) resealPage(
 }
 
 // finishResealResult adds the remaining count and the metadata.
-func (s *Service) finishResealResult(key sealing.Key, out session.Resealed) session.Resealed {
+func (s *Service) finishResealResult(key sealing.Key, out session.ResealResult) session.ResealResult {
 	known, _ := s.fsm.SealKeys()
 	for _, k := range known {
 		if k.ID != key.ID {
 			out.Left += k.Uses
 		}
 	}
-	out.Meta = s.core.WriteMeta(s.log.Applied())
+	out.Meta = s.core.WriteMeta(s.log.AppliedIndex())
 	return out
 }
 
@@ -107,7 +108,7 @@ func (s *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (cou
 			defer mu.Unlock()
 			count += int(result.GetCount())
 			if failed != nil {
-				err = worseError(err, failed)
+				err = moreSevereError(err, failed)
 			}
 		})
 	}
@@ -124,7 +125,7 @@ func resealSession(key sealing.Key, r fsm.Record) (commands []*fsmpb.Command, er
 	var replace *fsmpb.ReplaceSealed
 	size := 0
 	for _, a := range r.Attributes {
-		resealed, err := key.Reseal(r.ID, a)
+		resealed, err := key.ResealAttribute(r.ID, a)
 		if err != nil {
 			return nil, err
 		}

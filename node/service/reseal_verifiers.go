@@ -37,7 +37,7 @@ func (c resealCursor) String() string {
 	case resealUsers:
 		return resealPrefixes[resealUsers] + base64.RawURLEncoding.EncodeToString([]byte(c.name))
 	}
-	return resealPrefixes[c.stage] + cursor(c.seq)
+	return resealPrefixes[c.stage] + encodeCursor(c.seq)
 }
 
 func parseResealCursor(text string) (c resealCursor, err error) {
@@ -48,7 +48,7 @@ func parseResealCursor(text string) (c resealCursor, err error) {
 		case resealPrefixes[resealUsers]:
 			raw, err := base64.RawURLEncoding.DecodeString(text[2:])
 			if err != nil || len(raw) > session.MaxUserNameBytes {
-				return c, session.ErrCursor()
+				return c, session.ErrInvalidCursor()
 			}
 			return resealCursor{stage: resealUsers, name: string(raw)}, nil
 		}
@@ -58,8 +58,8 @@ func parseResealCursor(text string) (c resealCursor, err error) {
 	return c, err
 }
 
-// verifierCommands returns the commands that reseal the verifiers of one page of users.
-func verifierCommands(
+// resealVerifierCommands returns the commands that reseal the verifiers of one page of users.
+func resealVerifierCommands(
 	key sealing.Key,
 	records []fsm.UserRecord,
 ) (commands []*fsmpb.Command, next resealCursor, err error) {

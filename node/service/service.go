@@ -45,7 +45,7 @@ type Config struct {
 
 	Hasher           *auth.Hasher
 	Authenticators   []auth.Authenticator // for users without a local password; closed by Close; nil = none
-	Throttle         auth.Throttle
+	Throttle         auth.LoginThrottle
 	PlainCredentials bool   // do not seal the credentials stored in sessions
 	ReportFailures   bool   // submit failed logins for the audit log
 	Owner            string // this node's id if its sessions are node-local; "" = shared by all nodes
@@ -70,25 +70,25 @@ type Service struct {
 	config       Config
 	logger       *slog.Logger
 	metrics      *metrics
-	chain        *auth.Chain
+	chain        *auth.AuthenticatorChain
 	localChecks  *auth.FairQueue // passwords that this node checks
 	remoteChecks *auth.FairQueue // passwords that directories check
 
 	fsm               *fsm.Machine
 	log               Log
 	cluster           Cluster
-	sealing           *sealing.Ring
-	reuseDetector     *reuseDetector
+	sealing           *sealing.Keyring
+	reuseDetector     *keyReuseDetector
 	local             *localAttributes
-	failures          *loginFailures // nil = not reported
-	addressMismatches addressMismatches
+	failures          *loginFailureReporter // nil = not reported
+	addressMismatches addressMismatchCounter
 	querySlots        chan struct{} // semaphore for searches, histories and previews
-	subscriptions     subscriptions
+	subscriptions     eventHub
 }
 
 // New returns a service over a state machine, the log that feeds it and the servers that share the log. The code that
 // applies the log must call OnApply, OnRestore and OnRemove.
-func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *Service {
+func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Keyring) *Service {
 	if c.DeviceCookie == 0 {
 		c.DeviceCookie = session.DefaultDeviceCookie
 	}
@@ -109,21 +109,21 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Ring) *
 		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, Authorize: s.authorizeBackup,
 		Members: servers.Members, Sealing: ring, Pause: s.metrics.backupPause, Monotonic: c.Monotonic, Logger: c.Logger,
 	}, s.core, m, l)
-	s.subscriptions = newSubscriptions(c, m)
+	s.subscriptions = newEventHub(c, m)
 	s.localChecks, s.remoteChecks = c.Throttle.NewQueues(c.Hasher)
-	s.chain = auth.NewChain(c.Hasher, c.Authenticators, s.recordAuthentication)
-	s.reuseDetector = newReuseDetector(s, c.AsyncTouches)
+	s.chain = auth.NewAuthenticatorChain(c.Hasher, c.Authenticators, s.recordAuthentication)
+	s.reuseDetector = newKeyReuseDetector(s, c.AsyncTouches)
 	s.addressMismatches.service = s
 	if c.ReportFailures {
-		s.failures = newLoginFailures(s)
+		s.failures = newLoginFailureReporter(s)
 	}
 	return s
 }
 
 // OnApply must be called for each entry that the state machine has applied. It does not block.
-func (s *Service) OnApply(a *fsm.Applied) {
-	s.sealing.Applied(a)
-	s.subscriptions.applied(a, s.fsm.History())
+func (s *Service) OnApply(a *fsm.ApplyResult) {
+	s.sealing.OnApply(a)
+	s.subscriptions.onApply(a, s.fsm.HistoryNumber())
 	if a.Emptied {
 		s.local.retain(s.sessionExists)
 	}
@@ -131,19 +131,19 @@ func (s *Service) OnApply(a *fsm.Applied) {
 
 // OnRestore must be called after a snapshot has replaced the state.
 func (s *Service) OnRestore() {
-	s.subscriptions.restored(s.fsm.Index(), s.fsm.History())
+	s.subscriptions.onRestore(s.fsm.Index(), s.fsm.HistoryNumber())
 	s.local.retain(s.sessionExists)
 }
 
 // OnRemove must be called for each session that the state machine removes.
-func (s *Service) OnRemove(id session.ID, why fsm.Cause) {
-	s.metrics.ended(why.String())
+func (s *Service) OnRemove(id session.ID, cause fsm.EndCause) {
+	s.metrics.countSessionEnd(cause.String())
 	s.local.drop(id)
 }
 
-// Flush reports the failed logins that are still only counted, and waits for all reports or until ctx is done. Call it
-// before the log stops accepting writes.
-func (s *Service) Flush(ctx context.Context) { s.failures.close(ctx) }
+// FlushLoginFailures reports the failed logins that are still only counted, and waits for all reports or until ctx is
+// done. Call it before the log stops accepting writes.
+func (s *Service) FlushLoginFailures(ctx context.Context) { s.failures.close(ctx) }
 
 // Close closes the authenticators. No request may be in flight.
 func (s *Service) Close() { s.chain.Close() }

@@ -10,29 +10,29 @@ import (
 )
 
 // Check validates the target session's key and returns the session with its roles and attributes. It counts as a use
-// unless the read is local. Errors: CodeUnauthenticated (the caller's key is invalid), session.ErrSubject (the
-// presented key is invalid), CodeReauthenticate (the last authentication is older than Call.MaxAuthAge).
-func (s *Service) Check(ctx context.Context, c session.Call) (session.Checked, error) {
-	return s.check(ctx, c, true)
+// unless the read is local. Errors: CodeUnauthenticated (the caller's key is invalid), session.ErrPresentedKeyInvalid
+// (the presented key is invalid), CodeReauthenticate (the last authentication is older than Call.MaxAuthAge).
+func (s *Service) Check(ctx context.Context, c session.Call) (session.CheckResult, error) {
+	return s.checkSession(ctx, c, true)
 }
 
 // Peek is Check without counting as a use of the target session.
-func (s *Service) Peek(ctx context.Context, c session.Call) (session.Checked, error) {
-	return s.check(ctx, c, false)
+func (s *Service) Peek(ctx context.Context, c session.Call) (session.CheckResult, error) {
+	return s.checkSession(ctx, c, false)
 }
 
-func (s *Service) check(ctx context.Context, c session.Call, use bool) (session.Checked, error) {
+func (s *Service) checkSession(ctx context.Context, c session.Call, touch bool) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	if err := s.checkAuthAge(c, t); err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	meta := s.core.ReadMeta(c, t.principal.point)
-	if !use || !t.principal.touchesSession() {
+	if !touch || !t.principal.touchesSession() {
 		return s.renderWithSealed(*t.record, meta, t.maySeeSealed())
 	}
 	return s.touchAndRender(ctx, t, false)
@@ -40,22 +40,22 @@ func (s *Service) check(ctx context.Context, c session.Call, use bool) (session.
 
 // Touch is a tickle: it resets the target session's idle timer but is not user activity, so the inactivity timer keeps
 // running. It has no effect under a policy with NoTickle. It is always linearizable and returns the same as Check.
-func (s *Service) Touch(ctx context.Context, c session.Call) (session.Checked, error) {
+func (s *Service) Touch(ctx context.Context, c session.Call) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
 	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	return s.touchAndRender(ctx, t, true)
 }
 
 // touchAndRender counts a use or a tickle and returns the resulting state.
-func (s *Service) touchAndRender(ctx context.Context, t *target, tickle bool) (session.Checked, error) {
+func (s *Service) touchAndRender(ctx context.Context, t *targetSession, tickle bool) (session.CheckResult, error) {
 	r, index, err := s.touchTarget(ctx, t, tickle)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	return s.renderWithSealed(r, s.core.WriteMeta(index), t.maySeeSealed())
 }
@@ -68,30 +68,31 @@ func (s *Service) PatchAttributes(
 	c session.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
-) (session.Checked, error) {
+) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	patch, err := p.Canonical(s.config.Attributes)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
-	local, err := s.isLocal(ctx, c)
+	local, err := s.hasLocalAttributes(ctx, c)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	for range maxPolicyAttempts { // this node's view of the policy may be stale
-		var checked session.Checked
+		var checked session.CheckResult
 		if local {
-			checked, err = s.patchLocal(ctx, c, patch, ifMatch)
+			checked, err = s.patchLocalAttributes(ctx, c, patch, ifMatch)
 		} else {
-			checked, err = s.patch(ctx, c, &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: attributeChanges(patch)})
+			checked, err = s.submitAttributePatch(ctx, c,
+				&fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: attributeChanges(patch)})
 		}
 		if !errors.Is(err, errWrongStorage) {
 			return checked, err
 		}
 		local = !local
 	}
-	return session.Checked{}, errStorageChanging()
+	return session.CheckResult{}, errAttributeStorageChanging()
 }
 
 // attributeQuota returns this node's limit on a session's attribute bytes, for a command; 0 = the default.
@@ -102,25 +103,28 @@ func (s *Service) attributeQuota() uint32 {
 	return uint32(s.config.Attributes.TotalBytes)
 }
 
-// patch submits a patch for the target session. It returns errWrongStorage if the attributes are node-local.
-func (s *Service) patch(ctx context.Context, c session.Call, command *fsmpb.PatchAttributes) (session.Checked, error) {
+// submitAttributePatch submits a patch for the target session. It returns errWrongStorage if the attributes are
+// node-local.
+func (s *Service) submitAttributePatch(
+	ctx context.Context, c session.Call, command *fsmpb.PatchAttributes,
+) (session.CheckResult, error) {
 	openSealed, err := s.setPatchTarget(ctx, c, command)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	command.MaxAttributesBytes = s.attributeQuota()
 	if err := s.sealCredentials(ctx, c, command); err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	kind := &fsmpb.Command_PatchAttributes{PatchAttributes: command}
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: kind})
 	if errors.Is(err, fsm.OutdatedLocation) {
-		return session.Checked{}, errWrongStorage
+		return session.CheckResult{}, errWrongStorage
 	}
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
-	return s.renderWithSealed(fsm.RecordOf(result), s.core.WriteMeta(index), openSealed)
+	return s.renderWithSealed(fsm.RecordFromResult(result), s.core.WriteMeta(index), openSealed)
 }
 
 // setPatchTarget sets the target session and the caller in a patch, and reports whether the caller may read sealed
@@ -150,10 +154,10 @@ func (s *Service) resolveWriteTarget(ctx context.Context, c session.Call) (to wr
 		if c.Key.IsZero() {
 			return to, session.ErrKeyMissing()
 		}
-		presented = &session.Presented{Key: c.Key, Address: c.Address}
+		presented = &session.PresentedKey{Key: c.Key, Address: c.Address}
 	}
 	if c.Subject != nil {
-		_, _ = s.findPresented(*presented) // only to count an address mismatch; the state machine validates the key
+		_, _ = s.findByPresentedKey(*presented) // only to count an address mismatch; the state machine validates the key
 	}
 	hash := presented.Key.Hash()
 	to.keyHash, to.address = hash[:], addressBytes(presented.Address)
@@ -161,12 +165,12 @@ func (s *Service) resolveWriteTarget(ctx context.Context, c session.Call) (to wr
 	if err != nil {
 		return to, err
 	}
-	to.validated = !p.superseded.target(c)
+	to.validated = !p.superseded.isTargetSuperseded(c)
 	switch {
 	case p.hasAnyRole(session.RoleService, session.RoleAdmin): // also for a service's own session
-		to.caller = p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+		to.caller = p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	case c.Subject != nil:
-		return to, session.ErrMayNotPresent()
+		return to, session.ErrPresentKeyForbidden()
 	}
 	known, err := s.keyMatchesSession(ctx, presented.Key)
 	if err == nil && !known {
@@ -178,7 +182,7 @@ func (s *Service) resolveWriteTarget(ctx context.Context, c session.Call) (to wr
 
 func attributeChanges(patch session.AttributePatch) []*fsmpb.AttributeChange {
 	out := make([]*fsmpb.AttributeChange, 0, len(patch))
-	for _, a := range newAttributes(session.Attributes(patch)) {
+	for _, a := range encodeAttributes(session.Attributes(patch)) {
 		if session.IsDeletion(a.Value) {
 			out = append(out, &fsmpb.AttributeChange{Name: a.Name, Delete: true})
 		} else {
@@ -198,12 +202,12 @@ func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, err
 	if c.Subject != nil {
 		p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
 		if session.CodeOf(err) == session.CodeForbidden {
-			return session.Meta{}, session.ErrMayNotPresent()
+			return session.Meta{}, session.ErrPresentKeyForbidden()
 		}
 		if err != nil {
 			return session.Meta{}, err
 		}
-		key, revoke.Caller = c.Subject.Key, p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+		key, revoke.Caller = c.Subject.Key, p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	}
 	if key.IsZero() {
 		return session.Meta{}, session.ErrKeyMissing()
@@ -216,11 +220,11 @@ func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, err
 	if c.Subject == nil {
 		revoke.Address = addressBytes(c.Address)
 	}
-	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: revoke}})
+	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: revoke}})
 }
 
-// write submits a command that has no result other than success.
-func (s *Service) write(ctx context.Context, c *fsmpb.Command) (session.Meta, error) {
+// submitCommand submits a command that has no result other than success.
+func (s *Service) submitCommand(ctx context.Context, c *fsmpb.Command) (session.Meta, error) {
 	_, index, err := s.core.Submit(ctx, c)
 	if err != nil {
 		return session.Meta{}, err
@@ -230,34 +234,34 @@ func (s *Service) write(ctx context.Context, c *fsmpb.Command) (session.Meta, er
 
 // GetSession returns a session by id, without its sealed attributes. It is for the session's user and admins; other
 // callers get session.ErrNoSuchSession.
-func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID) (session.Checked, error) {
+func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
-	if err := s.touchUnlessLocal(ctx, p); err != nil {
-		return session.Checked{}, err
+	if err := s.touchCallerIfUsed(ctx, p); err != nil {
+		return session.CheckResult{}, err
 	}
 	r, ok := s.fsm.SessionByID(id)
 	if !ok || (r.User != p.record.User && !p.hasAnyRole(session.RoleAdmin)) {
-		return session.Checked{}, session.ErrNoSuchSession()
+		return session.CheckResult{}, session.ErrNoSuchSession()
 	}
-	return s.render(r, s.core.ReadMeta(c, p.point)), nil
+	return s.renderSession(r, s.core.ReadMeta(c, p.point)), nil
 }
 
-func (s *Service) touchUnlessLocal(ctx context.Context, p *principal) error {
+func (s *Service) touchCallerIfUsed(ctx context.Context, p *principal) error {
 	if !p.touchesSession() {
 		return nil
 	}
 	return s.touchCaller(ctx, p)
 }
 
-// mayList returns an error unless p may list the sessions that f selects.
-func (p *principal) mayList(f session.Filter) error {
+// authorizeFilter returns an error unless p may list the sessions that f selects.
+func (p *principal) authorizeFilter(f session.Filter) error {
 	if p.hasAnyRole(session.RoleAdmin) || (f.User != "" && f.User == p.record.User) {
 		return nil
 	}
-	return session.ErrListOfOthers()
+	return session.ErrListOthersForbidden()
 }

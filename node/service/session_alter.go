@@ -9,19 +9,19 @@ import (
 )
 
 // Alter implements faircom.Service.
-func (s *Service) Alter(ctx context.Context, c session.Call, a session.Alteration) (session.Checked, error) {
+func (s *Service) Alter(ctx context.Context, c session.Call, a session.SessionChange) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	command := &fsmpb.AlterSession{MaxAttributesBytes: s.attributeQuota()}
 	if a.IdleTimeout != nil {
 		if err := session.ValidateSessionIdleTimeout(*a.IdleTimeout); err != nil {
-			return session.Checked{}, err
+			return session.CheckResult{}, err
 		}
 		command.IdleMs = ptr(a.IdleTimeout.Milliseconds())
 	}
 	patch, err := a.Reserved.Canonical(s.config.Attributes)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	command.Changes = attributeChanges(patch)
 	for _, change := range command.Changes {
@@ -29,19 +29,19 @@ func (s *Service) Alter(ctx context.Context, c session.Call, a session.Alteratio
 	}
 	to, err := s.resolveWriteTarget(ctx, c)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	command.KeyHash, command.Address, command.Caller, command.Validated = to.keyHash, to.address, to.caller, to.validated
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_AlterSession{AlterSession: command}})
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
-	return s.renderWithSealed(fsm.RecordOf(result), s.core.WriteMeta(index), to.openSealed)
+	return s.renderWithSealed(fsm.RecordFromResult(result), s.core.WriteMeta(index), to.openSealed)
 }
 
-// newReserved converts reserved attributes to their log form, with the reserved prefix.
-func newReserved(a session.Attributes) []*fsmpb.Attribute {
-	out := newAttributes(a)
+// encodeReservedAttributes converts reserved attributes to their log form, with the reserved prefix.
+func encodeReservedAttributes(a session.Attributes) []*fsmpb.Attribute {
+	out := encodeAttributes(a)
 	for _, attribute := range out {
 		attribute.Name = session.ReservedAttributePrefix + attribute.Name
 	}

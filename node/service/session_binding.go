@@ -14,8 +14,8 @@ import (
 // the log.
 const mismatchLogInterval = time.Second
 
-// addressMismatches counts and logs keys presented from an address other than their login address.
-type addressMismatches struct {
+// addressMismatchCounter counts and logs keys presented from an address other than their login address.
+type addressMismatchCounter struct {
 	service *Service
 
 	mu      sync.Mutex
@@ -24,10 +24,10 @@ type addressMismatches struct {
 	logged  bool
 }
 
-// findPresented looks up the active session of a presented key and enforces its address binding. Under a strict policy
-// a mismatch looks like an unknown key.
-func (s *Service) findPresented(p session.Presented) (fsm.Record, bool) {
-	record, ok := s.sessionOf(p.Key)
+// findByPresentedKey looks up the active session of a presented key and enforces its address binding. Under a strict
+// policy a mismatch looks like an unknown key.
+func (s *Service) findByPresentedKey(p session.PresentedKey) (fsm.Record, bool) {
+	record, ok := s.sessionByKey(p.Key)
 	if !ok || !s.allowsAddress(record, p.Address) {
 		return fsm.Record{}, false
 	}
@@ -36,21 +36,21 @@ func (s *Service) findPresented(p session.Presented) (fsm.Record, bool) {
 
 // allowsAddress reports whether the session may be used from the address, and counts a mismatch.
 func (s *Service) allowsAddress(r fsm.Record, address netip.Addr) bool {
-	if !addressMismatch(r, address) {
+	if !isAddressMismatch(r, address) {
 		return true
 	}
 	s.addressMismatches.count(r, address)
 	return r.BindAddress != session.BindStrict
 }
 
-// addressMismatch reports whether an address-bound session is presented from another network or an unknown address. A
+// isAddressMismatch reports whether an address-bound session is presented from another network or an unknown address. A
 // session without a login address is not bound.
-func addressMismatch(r fsm.Record, address netip.Addr) bool {
+func isAddressMismatch(r fsm.Record, address netip.Addr) bool {
 	return r.BindAddress != session.BindOff && r.Address.IsValid() &&
-		session.Network(r.Address) != session.Network(address)
+		session.ClientNetwork(r.Address) != session.ClientNetwork(address)
 }
 
-func (m *addressMismatches) count(r fsm.Record, address netip.Addr) {
+func (m *addressMismatchCounter) count(r fsm.Record, address netip.Addr) {
 	m.service.metrics.addressMismatches.WithLabelValues(string(r.BindAddress)).Inc()
 	now := m.service.config.Monotonic()
 	m.mu.Lock()

@@ -12,29 +12,31 @@ import (
 // parent, has no role that the parent lacks and cannot delegate further. It has its own attributes and does not count
 // toward session limits. Errors: CodeForbidden, CodeSessionLimit (the parent has the maximum number of delegated
 // sessions).
-func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delegation) (session.Issued, error) {
+func (s *Service) Delegate(
+	ctx context.Context, c session.Call, d session.DelegationRequest,
+) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	d, err := d.Normalize()
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
 	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	id, err := session.NewID(s.config.Random)
 	if err != nil {
-		return session.Issued{}, session.ErrInternal("delegate session", err)
+		return session.IssuedSession{}, session.ErrInternal("delegate session", err)
 	}
 	key, err := session.NewKeyFor(t.record.User, session.KeyNative, s.config.Random)
 	if err != nil {
-		return session.Issued{}, session.ErrInternal("delegate session", err)
+		return session.IssuedSession{}, session.ErrInternal("delegate session", err)
 	}
 	parent, hash := t.presented.Key.Hash(), key.Hash()
 	delegate := &fsmpb.DelegateSession{
-		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Caller: t.logCaller(), Validated: true,
+		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Caller: t.commandCaller(), Validated: true,
 		NewKeyHash: hash[:], Id: id[:], Label: d.Label, UserAgent: d.UserAgent,
 	}
 	if delegate.UserAgent == "" {
@@ -48,11 +50,11 @@ func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delega
 		&fsmpb.Command{Kind: &fsmpb.Command_DelegateSession{DelegateSession: delegate}},
 	)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
-	r := fsm.RecordOf(result)
-	return session.Issued{
-		Key:        key.WithNumber(r.Number),
+	r := fsm.RecordFromResult(result)
+	return session.IssuedSession{
+		Key:        key.WithSessionNumber(r.Number),
 		Session:    toSession(r, s.core.NowMS()),
 		Attributes: s.attributesOf(r),
 		Meta:       s.core.WriteMeta(index),
@@ -63,19 +65,19 @@ func (s *Service) Delegate(ctx context.Context, c session.Call, d session.Delega
 // requires role service or admin. CodeExists: the logout token was used before, and nothing was revoked.
 func (s *Service) RevokeIdentity(
 	ctx context.Context, c session.Call, e session.IdentityLogout,
-) (session.Revoked, error) {
+) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := e.ValidateLogout(); err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
 	p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
 	subject, sid := e.SubjectHash(), e.SIDHash()
 	end := &fsmpb.RevokeIdentity{
-		Caller:      p.logCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
+		Caller:      p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
 		SubjectHash: hashOrNil(subject), SidHash: hashOrNil(sid), TokenHash: hashOrNil(e.Token),
 	}
 	if e.Token != (session.IdentityHash{}) {
@@ -87,11 +89,11 @@ func (s *Service) RevokeIdentity(
 			end.RealmUsers = append(end.RealmUsers, appUser)
 		}
 	}
-	var done session.Revoked
+	var done session.RevokeResult
 	for {
 		result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{RevokeIdentity: end}})
 		if err != nil {
-			return session.Revoked{}, session.ErrPartlyRevoked(err, done.Count)
+			return session.RevokeResult{}, session.ErrPartlyRevoked(err, done.Count)
 		}
 		done.Count += int(result.GetCount())
 		if done.Meta = s.core.WriteMeta(index); !result.More {

@@ -14,35 +14,37 @@ import (
 // BindDevice binds a session to a device (Device Bound Session Credentials, docs/device-bound.md) and issues its next
 // key. The challenge in the proof, taken from Issued.Registration, identifies the session; no key is needed. Errors:
 // CodeUnauthenticated, CodeConflict (the session cannot be bound).
-func (s *Service) BindDevice(ctx context.Context, c session.Call, p session.DeviceProof) (session.Issued, error) {
+func (s *Service) BindDevice(
+	ctx context.Context, c session.Call, p session.DeviceProof,
+) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	publicKey, challenge, err := auth.NewDevice(p.Token)
+	publicKey, challenge, err := auth.VerifyDeviceRegistration(p.Token)
 	if err != nil {
-		return session.Issued{}, session.ErrUnauthenticated()
+		return session.IssuedSession{}, session.ErrUnauthenticated()
 	}
-	id, ok := session.RegistrationSession(challenge)
+	id, ok := session.RegistrationSessionID(challenge)
 	if !ok {
-		return session.Issued{}, session.ErrUnauthenticated()
+		return session.IssuedSession{}, session.ErrUnauthenticated()
 	}
-	device, err := s.device(ctx, id)
+	device, err := s.findDeviceSession(ctx, id)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	key, err := session.OpenRegistration(challenge, device.Key, timeFromMS(s.core.NowMS()))
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	successor, err := key.NewSuccessor(s.config.Random)
 	if err != nil {
-		return session.Issued{}, session.ErrInternal("bind device", err)
+		return session.IssuedSession{}, session.ErrInternal("bind device", err)
 	}
 	secret := make([]byte, session.DeviceSecretBytes)
 	if _, err := rand.Read(secret); err != nil {
-		return session.Issued{}, session.ErrInternal("bind device", err)
+		return session.IssuedSession{}, session.ErrInternal("bind device", err)
 	}
 	next := successor.Hash()
-	return s.issueToDevice(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_BindDevice{BindDevice: &fsmpb.BindDevice{
+	return s.issueDeviceKey(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_BindDevice{BindDevice: &fsmpb.BindDevice{
 		KeyHash: device.Key[:], Address: addressBytes(c.Address), SuccessorHash: next[:], PublicKey: publicKey,
 		Secret: secret,
 		KeyMs:  session.DeviceKeyLifetime(s.config.DeviceCookie).Milliseconds(),
@@ -59,7 +61,7 @@ func (s *Service) RefreshDevice(
 ) (session.DeviceResponse, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	device, err := s.device(ctx, p.Session)
+	device, err := s.findDeviceSession(ctx, p.Session)
 	if err != nil {
 		return session.DeviceResponse{}, err
 	}
@@ -69,7 +71,7 @@ func (s *Service) RefreshDevice(
 	if p.Token == "" {
 		return s.challengeDevice(device), nil
 	}
-	challenge, err := auth.VerifyDevice(device.PublicKey, p.Token)
+	challenge, err := auth.VerifyDeviceProof(device.PublicKey, p.Token)
 	if err != nil {
 		return session.DeviceResponse{}, session.ErrUnauthenticated()
 	}
@@ -82,54 +84,56 @@ func (s *Service) RefreshDevice(
 		return session.DeviceResponse{}, session.ErrInternal("refresh device", err)
 	}
 	next := successor.Hash()
-	issued, err := s.issueToDevice(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_RotateByDevice{
+	issued, err := s.issueDeviceKey(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_RotateByDevice{
 		RotateByDevice: &fsmpb.RotateByDevice{
 			Id: device.ID[:], KeyHash: device.Key[:], Address: addressBytes(c.Address), SuccessorHash: next[:],
 			KeyMs: session.DeviceKeyLifetime(s.config.DeviceCookie).Milliseconds(),
 		},
 	}})
 	if session.CodeOf(err) != session.CodeConflict {
-		return session.DeviceResponse{Issued: issued}, err
+		return session.DeviceResponse{IssuedSession: issued}, err
 	}
-	if device, err = s.device(ctx, p.Session); err != nil { // two concurrent refreshes
+	if device, err = s.findDeviceSession(ctx, p.Session); err != nil { // two concurrent refreshes
 		return session.DeviceResponse{}, err
 	}
 	return s.challengeDevice(device), nil
 }
 
-// device finds the active session that a device names. It reads linearizably, because the session may just have been
-// created or revoked on another node and a browser treats the response as final.
-func (s *Service) device(ctx context.Context, id session.ID) (fsm.Device, error) {
-	if _, err := s.core.Read(ctx, session.Call{}); err != nil {
-		return fsm.Device{}, session.AsError("read", err)
+// findDeviceSession finds the active session that a device names. It reads linearizably, because the session may just
+// have been created or revoked on another node and a browser treats the response as final.
+func (s *Service) findDeviceSession(ctx context.Context, id session.ID) (fsm.DeviceSession, error) {
+	if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
+		return fsm.DeviceSession{}, session.AsError("read", err)
 	}
-	device, found := s.fsm.Device(id)
+	device, found := s.fsm.DeviceSession(id)
 	if !found {
-		return fsm.Device{}, session.ErrUnauthenticated()
+		return fsm.DeviceSession{}, session.ErrUnauthenticated()
 	}
 	return device, nil
 }
 
-func (s *Service) challengeDevice(d fsm.Device) session.DeviceResponse {
+func (s *Service) challengeDevice(d fsm.DeviceSession) session.DeviceResponse {
 	now := s.core.NowMS()
 	return session.DeviceResponse{
-		Issued:    session.Issued{Session: toSession(d.Record, now), Meta: s.core.WriteMeta(s.fsm.Index())},
-		Challenge: session.DeviceChallenge(d.Secret, d.ID, d.Key, timeFromMS(now)),
+		IssuedSession: session.IssuedSession{Session: toSession(d.Record, now), Meta: s.core.WriteMeta(s.fsm.Index())},
+		Challenge:     session.DeviceChallenge(d.Secret, d.ID, d.Key, timeFromMS(now)),
 	}
 }
 
-// issueToDevice submits a command that gives a session its next key.
-func (s *Service) issueToDevice(ctx context.Context, key session.Key, c *fsmpb.Command) (session.Issued, error) {
+// issueDeviceKey submits a command that gives a session its next key.
+func (s *Service) issueDeviceKey(
+	ctx context.Context, key session.Key, c *fsmpb.Command,
+) (session.IssuedSession, error) {
 	result, index, err := s.core.Submit(ctx, c)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
-	r := fsm.RecordOf(result)
-	issued, err := s.newIssued(key, r, index)
+	r := fsm.RecordFromResult(result)
+	issued, err := s.issuedKeyResponse(key, r, index)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
-	if issued.Sealed, err = s.sealing.Open(r.ID, r.Attributes); err != nil {
+	if issued.Sealed, err = s.sealing.OpenAttributes(r.ID, r.Attributes); err != nil {
 		s.logger.Warn("issued a device key without the session's sealed attributes, because this node cannot open them",
 			slog.String("session", r.ID.String()), slog.Any("error", err))
 	}

@@ -23,7 +23,7 @@ func (s *Service) ListSessions(
 	ctx context.Context,
 	c session.Call,
 	f session.Filter,
-	p session.Page,
+	p session.PageRequest,
 ) (session.SessionList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -39,7 +39,7 @@ func (s *Service) ListSessions(
 	if err != nil {
 		return session.SessionList{}, err
 	}
-	if err := s.touchUnlessLocal(ctx, caller); err != nil {
+	if err := s.touchCallerIfUsed(ctx, caller); err != nil {
 		return session.SessionList{}, err
 	}
 	if f.UserPrefix != "" {
@@ -50,7 +50,7 @@ func (s *Service) ListSessions(
 		defer free()
 	}
 	last := s.fsm.LastSeq()
-	records, next, done := scan(ctx, s.listerFor(f, p.Newest), f, after, last, limit)
+	records, next, done := scanSessions(ctx, s.selectListFunc(f, p.Newest), f, after, last, limit)
 	list := session.SessionList{Items: make([]session.Session, len(records)), Meta: s.core.ReadMeta(c, caller.point)}
 	list.Node = s.config.Owner
 	now := s.core.NowMS()
@@ -67,7 +67,7 @@ func (s *Service) ListSessions(
 func (s *Service) authorizeList(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
 	var err error
 	if f.User != "" {
-		if f.User, err = session.FoldOwner(f.User); err != nil {
+		if f.User, err = session.FoldOwnerName(f.User); err != nil {
 			return nil, err
 		}
 	}
@@ -89,16 +89,18 @@ func (s *Service) authorizeList(ctx context.Context, c session.Call, f *session.
 	if err != nil {
 		return nil, err
 	}
-	return p, p.mayList(*f)
+	return p, p.authorizeFilter(*f)
 }
 
-// lister is one of the state machine's list methods.
-type lister func(f session.Filter, from, last uint64, limit, budget int) (part []fsm.Record, next uint64, done bool)
+// sessionListFunc is one of the state machine's list methods.
+type sessionListFunc func(
+	f session.Filter, from, last uint64, limit, budget int,
+) (part []fsm.Record, next uint64, done bool)
 
-// listerFor returns the most efficient lister for a filter.
-func (s *Service) listerFor(f session.Filter, newest bool) lister {
+// selectListFunc returns the most efficient lister for a filter.
+func (s *Service) selectListFunc(f session.Filter, newest bool) sessionListFunc {
 	if f.UserPrefix != "" && f.User == "" && !f.ClientAddress.IsValid() {
-		return s.fsm.Search(f.UserPrefix, newest)
+		return s.fsm.UserPrefixLister(f.UserPrefix, newest)
 	}
 	if newest {
 		return s.fsm.NewestSessions
@@ -106,10 +108,10 @@ func (s *Service) listerFor(f session.Filter, newest bool) lister {
 	return s.fsm.ListSessions
 }
 
-// scan collects up to limit sessions after the position after, with seq ≤ last, in bounded steps.
-func scan(
+// scanSessions collects up to limit sessions after the position after, with seq ≤ last, in bounded steps.
+func scanSessions(
 	ctx context.Context,
-	list lister,
+	list sessionListFunc,
 	f session.Filter,
 	after, last uint64,
 	limit int,
@@ -132,11 +134,11 @@ func (s *Service) listCursor(seq uint64, newest bool) string {
 	if newest {
 		seq = ^seq
 	}
-	return strings.TrimSuffix(cursor(seq)+cursorOwnerSeparator+s.config.Owner, cursorOwnerSeparator)
+	return strings.TrimSuffix(encodeCursor(seq)+cursorOwnerSeparator+s.config.Owner, cursorOwnerSeparator)
 }
 
 // parseListCursor rejects a cursor from another node's list or from the other order.
-func (s *Service) parseListCursor(p session.Page) (uint64, error) {
+func (s *Service) parseListCursor(p session.PageRequest) (uint64, error) {
 	position, owner, _ := strings.Cut(p.Cursor, cursorOwnerSeparator)
 	after, err := parseCursor(position)
 	newest := after > math.MaxInt64
@@ -157,8 +159,8 @@ func (s *Service) parseListCursor(p session.Page) (uint64, error) {
 	return after, nil
 }
 
-// cursor encodes the position after which a list continues. It is opaque to clients.
-func cursor(seq uint64) string {
+// encodeCursor encodes the position after which a list continues. It is opaque to clients.
+func encodeCursor(seq uint64) string {
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint64(nil, seq))
 }
 
@@ -168,13 +170,13 @@ func parseCursor(text string) (uint64, error) {
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) != 8 || binary.BigEndian.Uint64(raw) == math.MaxUint64 {
-		return 0, session.ErrCursor()
+		return 0, session.ErrInvalidCursor()
 	}
 	return binary.BigEndian.Uint64(raw), nil
 }
 
-// withOwner marks a list or count as covering only this node's sessions, if sessions are node-local.
-func (s *Service) withOwner(m session.Meta) session.Meta {
+// markNodeLocal marks a list or count as covering only this node's sessions, if sessions are node-local.
+func (s *Service) markNodeLocal(m session.Meta) session.Meta {
 	m.Node = s.config.Owner
 	return m
 }

@@ -10,50 +10,51 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// supersededKeys records which keys of a call this node knew to be superseded when the call arrived. A request that was
-// already in flight when its key was superseded is harmless, since the user may have rotated the key. It is rejected
-// but does not revoke the session.
-type supersededKeys struct{ caller, subject bool }
+// supersededKeyFlags records which keys of a call this node knew to be superseded when the call arrived. A request that
+// was already in flight when its key was superseded is harmless, since the user may have rotated the key. It is
+// rejected but does not revoke the session.
+type supersededKeyFlags struct{ caller, subject bool }
 
-// target returns the flag for the key of the call's target session.
-func (s supersededKeys) target(c session.Call) bool {
+// isTargetSuperseded returns the flag for the key of the call's target session.
+func (s supersededKeyFlags) isTargetSuperseded(c session.Call) bool {
 	if c.Subject != nil {
 		return s.subject
 	}
 	return s.caller
 }
 
-// supersededAtArrival must be called before the request waits for anything. Later calls for the same request return the
+// checkSupersededKeys must be called before the request waits for anything. Later calls for the same request return the
 // same result.
-func (s *Service) supersededAtArrival(ctx context.Context, c session.Call) (superseded supersededKeys) {
-	superseded.caller = session.SupersededAtArrival(ctx, c.Key.Hash(), s.isSuperseded)
-	superseded.subject = c.Subject != nil && session.SupersededAtArrival(ctx, c.Subject.Key.Hash(), s.isSuperseded)
+func (s *Service) checkSupersededKeys(ctx context.Context, c session.Call) (superseded supersededKeyFlags) {
+	superseded.caller = session.SupersededAtArrival(ctx, c.Key.Hash(), s.isKeySuperseded)
+	superseded.subject = c.Subject != nil && session.SupersededAtArrival(ctx, c.Subject.Key.Hash(), s.isKeySuperseded)
 	return superseded
 }
 
-// isSuperseded reports whether a key was rotated and its grace period is over, according to local state of any age
+// isKeySuperseded reports whether a key was rotated and its grace period is over, according to local state of any age
 // (docs/adr/0054).
-func (s *Service) isSuperseded(k session.KeyHash) bool {
+func (s *Service) isKeySuperseded(k session.KeyHash) bool {
 	graceMS, rotated := s.fsm.KeyExpiry(k)
 	return rotated && graceMS <= s.core.NowMS()
 }
 
-// resolveKey is findPresented with reuse detection. If the key was already superseded when the request arrived, its use
-// is written to the log, which revokes the session, before the caller gets the response for an unknown key. A local
-// read does not wait for that write, because there may be no quorum. After an error the use may not be in the log.
+// resolveKey is findByPresentedKey with reuse detection. If the key was already superseded when the request arrived,
+// its use is written to the log, which revokes the session, before the caller gets the response for an unknown key. A
+// local read does not wait for that write, because there may be no quorum. After an error the use may not be in the
+// log.
 func (s *Service) resolveKey(
-	ctx context.Context, c session.Call, p session.Presented, superseded bool,
+	ctx context.Context, c session.Call, p session.PresentedKey, superseded bool,
 ) (fsm.Record, bool, error) {
-	if record, ok := s.findPresented(p); ok || !superseded {
+	if record, ok := s.findByPresentedKey(p); ok || !superseded {
 		return record, ok, nil
 	}
-	rotated, ok := s.sessionOfSupersededKey(p.Key)
+	rotated, ok := s.sessionBySupersededKey(p.Key)
 	if !ok {
 		return fsm.Record{}, false, nil
 	}
 	if rotated.KeyExpiryMS != 0 { // device-bound
 		s.metrics.rejectedKeys.Inc()
-		if s.fsm.SupersededKeyReported(rotated.ID) {
+		if s.fsm.IsKeyReuseReported(rotated.ID) {
 			return fsm.Record{}, false, nil
 		}
 	}
@@ -69,35 +70,35 @@ func (s *Service) resolveKey(
 	}
 }
 
-// reuseDetector revokes sessions whose superseded keys were used, with at most one command in flight per session. The
-// command continues if the caller disconnects.
-type reuseDetector struct {
+// keyReuseDetector revokes sessions whose superseded keys were used, with at most one command in flight per session.
+// The command continues if the caller disconnects.
+type keyReuseDetector struct {
 	service     *Service
 	maxInFlight int
 
 	mu       sync.Mutex
-	inFlight map[session.ID]*reuseReport
+	inFlight map[session.ID]*keyReuseReport
 }
 
-// reuseReport is one command of the reuseDetector.
-type reuseReport struct {
+// keyReuseReport is one command of the reuseDetector.
+type keyReuseReport struct {
 	done chan struct{}
 	err  error // valid once done is closed
 }
 
-func newReuseDetector(s *Service, limit int) *reuseDetector {
-	return &reuseDetector{service: s, maxInFlight: limit, inFlight: map[session.ID]*reuseReport{}}
+func newKeyReuseDetector(s *Service, limit int) *keyReuseDetector {
+	return &keyReuseDetector{service: s, maxInFlight: limit, inFlight: map[session.ID]*keyReuseReport{}}
 }
 
 // revoke submits a command that presents the key. If too many are in flight it reports CodeOverloaded instead; the next
 // use of the key retries.
-func (r *reuseDetector) revoke(s fsm.Record, p session.Presented) *reuseReport {
+func (r *keyReuseDetector) revoke(s fsm.Record, p session.PresentedKey) *keyReuseReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if busy := r.inFlight[s.ID]; busy != nil {
 		return busy
 	}
-	one := &reuseReport{done: make(chan struct{})}
+	one := &keyReuseReport{done: make(chan struct{})}
 	if len(r.inFlight) >= r.maxInFlight {
 		one.err = &session.Error{
 			Code:       session.CodeOverloaded,
@@ -121,7 +122,7 @@ func (r *reuseDetector) revoke(s fsm.Record, p session.Presented) *reuseReport {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), r.service.config.RequestTimeout)
 		defer cancel()
-		_, _, err := r.service.core.Submit(ctx, presentCommand(p))
+		_, _, err := r.service.core.Submit(ctx, presentKeyCommand(p))
 		if session.CodeOf(err) != session.CodeUnauthenticated { // the expected result once the session is revoked
 			one.err = err
 		}
@@ -139,9 +140,9 @@ func (r *reuseDetector) revoke(s fsm.Record, p session.Presented) *reuseReport {
 	return one
 }
 
-// presentCommand presents a key to the state machine. Any command would do; this one names no caller, so authorization
-// cannot reject it first.
-func presentCommand(p session.Presented) *fsmpb.Command {
+// presentKeyCommand presents a key to the state machine. Any command would do; this one names no caller, so
+// authorization cannot reject it first.
+func presentKeyCommand(p session.PresentedKey) *fsmpb.Command {
 	hash := p.Key.Hash()
 	return &fsmpb.Command{
 		Kind: &fsmpb.Command_TouchSession{

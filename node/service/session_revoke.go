@@ -22,87 +22,90 @@ const (
 // RevokeSessions revokes exactly the sessions that ListSessions would return for f at one read index, with the same
 // permissions. It revokes in batches and returns their count when all are done. A failure after the first batch is
 // reported by session.ErrPartlyRevoked.
-func (s *Service) RevokeSessions(ctx context.Context, c session.Call, f session.Filter) (session.Revoked, error) {
+func (s *Service) RevokeSessions(ctx context.Context, c session.Call, f session.Filter) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
 	p, err := s.authorizeList(ctx, c, &f)
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
 	if err := s.touchCaller(ctx, p); err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
-	ids, own, err := s.selectIDs(ctx, f, p.record.ID, func(fsm.Record) bool { return true })
+	ids, own, err := s.selectSessionIDs(ctx, f, p.record.ID, func(fsm.Record) bool { return true })
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
-	return s.revokeIDs(ctx, p, ids, own, s.core.ReadMeta(c, p.point))
+	return s.revokeByIDs(ctx, p, ids, own, s.core.ReadMeta(c, p.point))
 }
 
-// revokeIDs revokes sessions in batches, the caller's own last.
-func (s *Service) revokeIDs(
+// revokeByIDs revokes sessions in batches, the caller's own last.
+func (s *Service) revokeByIDs(
 	ctx context.Context,
 	p *principal,
 	ids []session.ID,
 	own bool,
 	meta session.Meta,
-) (session.Revoked, error) {
-	r := &revocation{service: s, caller: p.logCaller(true, fsmpb.Role_ROLE_ADMIN), done: session.Revoked{Meta: meta}}
+) (session.RevokeResult, error) {
+	r := &bulkRevocation{
+		service: s, caller: p.commandCaller(true, fsmpb.Role_ROLE_ADMIN), done: session.RevokeResult{Meta: meta},
+	}
 	for part := range slices.Chunk(ids, revokeBatch) {
-		r.start(ctx, part)
+		r.startBatch(ctx, part)
 	}
 	if err := r.wait(); err != nil {
-		return session.Revoked{}, session.ErrPartlyRevoked(err, r.done.Count)
+		return session.RevokeResult{}, session.ErrPartlyRevoked(err, r.done.Count)
 	}
 	if own {
-		r.start(ctx, []session.ID{p.record.ID}) // last: its key authorizes the other batches
+		r.startBatch(ctx, []session.ID{p.record.ID}) // last: its key authorizes the other batches
 		if err := r.wait(); err != nil {
-			return session.Revoked{}, session.ErrPartlyRevoked(err, r.done.Count)
+			return session.RevokeResult{}, session.ErrPartlyRevoked(err, r.done.Count)
 		}
 	}
 	r.done.Node = s.config.Owner
 	return r.done, nil
 }
 
-// revokeNumbers revokes a user's sessions by number, permanent or not.
-func (s *Service) revokeNumbers(
+// revokeByNumbers revokes a user's sessions by number, permanent or not.
+func (s *Service) revokeByNumbers(
 	ctx context.Context,
 	p *principal,
 	user string,
-	which session.UserSessions,
-) (session.Revoked, error) {
+	which session.UserSessionFilter,
+) (session.RevokeResult, error) {
 	named, err := which.NumberSet()
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
-	if err := p.mayList(session.Filter{User: user}); err != nil {
-		return session.Revoked{}, err
+	if err := p.authorizeFilter(session.Filter{User: user}); err != nil {
+		return session.RevokeResult{}, err
 	}
 	var ids []session.ID
 	own := false
 	for _, permanent := range []bool{false, true} {
-		part, ownPart, err := s.selectIDs(
+		part, ownPart, err := s.selectSessionIDs(
 			ctx, session.Filter{User: user, Permanent: permanent}, p.record.ID,
 			func(r fsm.Record) bool { return named[r.Number] },
 		)
 		if err != nil {
-			return session.Revoked{}, err
+			return session.RevokeResult{}, err
 		}
 		ids, own = append(ids, part...), own || ownPart
 	}
-	return s.revokeIDs(ctx, p, ids, own, s.core.WriteMeta(p.point.Index))
+	return s.revokeByIDs(ctx, p, ids, own, s.core.WriteMeta(p.point.Index))
 }
 
-// selectIDs returns the existing sessions that satisfy f and match. The caller's own session is reported separately.
-func (s *Service) selectIDs(
+// selectSessionIDs returns the existing sessions that satisfy f and match. The caller's own session is reported
+// separately.
+func (s *Service) selectSessionIDs(
 	ctx context.Context,
 	f session.Filter,
 	caller session.ID,
 	match func(fsm.Record) bool,
 ) (ids []session.ID, own bool, err error) {
 	last, after, done := s.fsm.LastSeq(), uint64(0), false
-	list := s.listerFor(f, false)
+	list := s.selectListFunc(f, false)
 	for !done {
 		if ctx.Err() != nil {
 			return nil, false, &session.Error{
@@ -126,21 +129,22 @@ func (s *Service) selectIDs(
 	return ids, own, nil
 }
 
-// revocation revokes many sessions with concurrent commands.
-type revocation struct {
+// bulkRevocation revokes many sessions with concurrent commands.
+type bulkRevocation struct {
 	service *Service
 	caller  *fsmpb.Caller
 
 	slots chan struct{}
 	work  sync.WaitGroup
 	mu    sync.Mutex
-	done  session.Revoked
+	done  session.RevokeResult
 	index uint64
 	err   error // the worst so far
 }
 
-// start revokes a batch in a new goroutine, unless another batch has failed. It blocks while too many are in flight.
-func (r *revocation) start(ctx context.Context, part []session.ID) {
+// startBatch revokes a batch in a new goroutine, unless another batch has failed. It blocks while too many are in
+// flight.
+func (r *bulkRevocation) startBatch(ctx context.Context, part []session.ID) {
 	if r.slots == nil {
 		r.slots = make(chan struct{}, maxConcurrentRevokes)
 	}
@@ -158,10 +162,10 @@ func (r *revocation) start(ctx context.Context, part []session.ID) {
 	})
 }
 
-func (r *revocation) revokeBatch(ctx context.Context, part []session.ID) {
-	ids := make([][]byte, len(part))
-	for i := range part {
-		ids[i] = part[i][:]
+func (r *bulkRevocation) revokeBatch(ctx context.Context, batch []session.ID) {
+	ids := make([][]byte, len(batch))
+	for i := range batch {
+		ids[i] = batch[i][:]
 	}
 	result, index, err := r.service.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSessions{
 		RevokeSessions: &fsmpb.RevokeSessions{Ids: ids, Caller: r.caller},
@@ -169,7 +173,7 @@ func (r *revocation) revokeBatch(ctx context.Context, part []session.ID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		r.err = worseError(r.err, err)
+		r.err = moreSevereError(r.err, err)
 		return
 	}
 	r.done.Count += int(result.GetCount())
@@ -179,7 +183,7 @@ func (r *revocation) revokeBatch(ctx context.Context, part []session.ID) {
 }
 
 // wait waits for all batches and returns the worst error.
-func (r *revocation) wait() error {
+func (r *bulkRevocation) wait() error {
 	r.work.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -195,8 +199,8 @@ func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.
 	if err != nil {
 		return session.Meta{}, err
 	}
-	return s.write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
-		Id: id[:], Caller: p.logCaller(true, fsmpb.Role_ROLE_ADMIN),
+	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
+		Id: id[:], Caller: p.commandCaller(true, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }
 
@@ -206,32 +210,32 @@ func (s *Service) RevokeUserSessions(
 	ctx context.Context,
 	c session.Call,
 	user string,
-	which session.UserSessions,
-) (session.Revoked, error) {
+	which session.UserSessionFilter,
+) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	name, err := session.FoldOwner(user)
+	name, err := session.FoldOwnerName(user)
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
 	p, err := s.authenticateAs(ctx, c, session.Roles()...)
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
 	if len(which.Numbers) > 0 {
-		return s.revokeNumbers(ctx, p, name, which)
+		return s.revokeByNumbers(ctx, p, name, which)
 	}
 	if s.isExternalWithoutRecord(p, name) {
-		return session.Revoked{Meta: s.core.WriteMeta(p.point.Index)}, nil
+		return session.RevokeResult{Meta: s.core.WriteMeta(p.point.Index)}, nil
 	}
 	revoke := &fsmpb.RevokeUserSessions{
 		User:      name,
-		Caller:    p.logCaller(true, fsmpb.Role_ROLE_ADMIN),
+		Caller:    p.commandCaller(true, fsmpb.Role_ROLE_ADMIN),
 		Permanent: which.Permanent,
 	}
 	if which.ExceptCurrent {
-		if revoke.ExceptId, err = s.currentID(ctx, p, name); err != nil {
-			return session.Revoked{}, err
+		if revoke.ExceptId, err = s.currentSessionID(ctx, p, name); err != nil {
+			return session.RevokeResult{}, err
 		}
 	}
 	result, index, err := s.core.Submit(
@@ -239,29 +243,29 @@ func (s *Service) RevokeUserSessions(
 		&fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{RevokeUserSessions: revoke}},
 	)
 	if err != nil {
-		return session.Revoked{}, err
+		return session.RevokeResult{}, err
 	}
-	return session.Revoked{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
+	return session.RevokeResult{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
 }
 
-// currentID returns the session that "except=current" refers to: the caller's own, or the one that it presents.
-func (s *Service) currentID(ctx context.Context, p *principal, user string) ([]byte, error) {
+// currentSessionID returns the session that "except=current" refers to: the caller's own, or the one that it presents.
+func (s *Service) currentSessionID(ctx context.Context, p *principal, user string) ([]byte, error) {
 	current := p.record
 	if subject := p.call.Subject; subject != nil {
 		if !p.hasAnyRole(session.RoleService, session.RoleAdmin) {
-			return nil, session.ErrMayNotPresent()
+			return nil, session.ErrPresentKeyForbidden()
 		}
 		record, ok, err := s.resolveKey(ctx, p.call, *subject, p.superseded.subject)
 		if err != nil {
 			return nil, err
 		}
 		if !ok {
-			return nil, session.ErrSubject()
+			return nil, session.ErrPresentedKeyInvalid()
 		}
 		current = record
 	}
 	if current.ID.IsZero() || current.User != user {
-		return nil, session.ErrNotCurrent()
+		return nil, session.ErrExceptCurrentInvalid()
 	}
 	return slices.Clone(current.ID[:]), nil
 }

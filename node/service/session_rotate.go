@@ -14,85 +14,90 @@ import (
 // again returns the same successor. If the rotation grants a role, the old key is invalid at once. Using the old key
 // after that revokes the session. Errors: CodeConflict (too many rotations within the grace period), CodeForbidden (the
 // session is bound to a device, or is about to be).
-func (s *Service) Rotate(ctx context.Context, c session.Call) (session.Issued, error) {
+func (s *Service) Rotate(ctx context.Context, c session.Call) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
 	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
-	return s.rotate(ctx, t, nil)
+	return s.rotateKey(ctx, t, nil)
 }
 
 // Reauthenticate verifies the user's password, or accepts the assertion of the service that presents the key, and then
 // rotates the key and sets AuthTime. The old key is invalid at once. Errors: those of a password check (see Login),
 // CodeConflict (the key already has a successor, or the user changed concurrently).
-func (s *Service) Reauthenticate(ctx context.Context, c session.Call, p session.Proof) (session.Issued, error) {
+func (s *Service) Reauthenticate(
+	ctx context.Context, c session.Call, p session.ReauthCredentials,
+) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if len(p.Password) > session.MaxPasswordBytes {
-		return session.Issued{}, session.TooLarge("password", "a password has at most %d bytes", session.MaxPasswordBytes)
+		return session.IssuedSession{}, session.TooLarge("password", "a password has at most %d bytes",
+			session.MaxPasswordBytes)
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
 	t, err := s.resolveTarget(ctx, c)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	if p.Trusted {
 		if !t.byService {
-			return session.Issued{}, session.ErrPasswordRequired()
+			return session.IssuedSession{}, session.ErrPasswordRequired()
 		}
-		return s.rotate(ctx, t, &fsmpb.Reauthentication{Trusted: true})
+		return s.rotateKey(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
 	checked, err := s.checkPassword(
 		ctx,
 		passwordCheck{user: t.record.User, password: p.Password, address: attemptAddress(c, t.presented.Address)},
 	)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	defer s.confirmAttempt(ctx, checked.attempt)
-	return s.rotate(ctx, t, &fsmpb.Reauthentication{
+	return s.rotateKey(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.account.Version, External: checked.External, Roles: grantedRoles(checked.Result),
 	})
 }
 
-// rotate generates a successor and proposes it. Among concurrent rotations the first in the log wins; the others
+// rotateKey generates a successor and proposes it. Among concurrent rotations the first in the log wins; the others
 // receive its key, sealed under the key that they presented.
-func (s *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthentication) (session.Issued, error) {
+func (s *Service) rotateKey(
+	ctx context.Context, t *targetSession, proof *fsmpb.Reauthentication,
+) (session.IssuedSession, error) {
 	old := t.presented.Key
 	successor, err := old.NewSuccessor(s.config.Random)
 	if err != nil {
-		return session.Issued{}, session.ErrInternal("rotate key", err)
+		return session.IssuedSession{}, session.ErrInternal("rotate key", err)
 	}
 	sealed, err := old.SealSuccessor(successor)
 	if err != nil {
-		return session.Issued{}, session.ErrInternal("rotate key", err)
+		return session.IssuedSession{}, session.ErrInternal("rotate key", err)
 	}
 	hash, next := old.Hash(), successor.Hash()
 	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_RotateSession{RotateSession: &fsmpb.RotateSession{
-			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.logCaller(),
+			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.commandCaller(),
 			SuccessorHash: next[:], SealedSuccessor: sealed, Reauthentication: proof, Validated: true,
 		}}},
 	)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	if len(result.Successors) > 0 {
-		if successor, err = openSuccessors(old, result.Successors); err != nil {
-			return session.Issued{}, session.ErrInternal("rotate key", err)
+		if successor, err = decryptSuccessorKeys(old, result.Successors); err != nil {
+			return session.IssuedSession{}, session.ErrInternal("rotate key", err)
 		}
 	}
-	r := fsm.RecordOf(result)
-	issued, err := s.newIssued(successor, r, index)
+	r := fsm.RecordFromResult(result)
+	issued, err := s.issuedKeyResponse(successor, r, index)
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	if t.maySeeSealed() {
-		if issued.Sealed, err = s.sealing.Open(r.ID, r.Attributes); err != nil {
+		if issued.Sealed, err = s.sealing.OpenAttributes(r.ID, r.Attributes); err != nil {
 			// This is the only chance to return the new key, so return it without the sealed attributes.
 			s.logger.Warn("rotated a session without returning its sealed attributes, because this node cannot open them",
 				slog.String("session", r.ID.String()), slog.Any("error", err))
@@ -101,11 +106,11 @@ func (s *Service) rotate(ctx context.Context, t *target, proof *fsmpb.Reauthenti
 	return issued, nil
 }
 
-// newIssued builds the response that reveals a key.
-func (s *Service) newIssued(key session.Key, r fsm.Record, index uint64) (session.Issued, error) {
+// issuedKeyResponse builds the response that reveals a key.
+func (s *Service) issuedKeyResponse(key session.Key, r fsm.Record, index uint64) (session.IssuedSession, error) {
 	now := s.core.NowMS()
-	key = key.WithNumber(r.Number)
-	issued := session.Issued{
+	key = key.WithSessionNumber(r.Number)
+	issued := session.IssuedSession{
 		Key: key, Session: toSession(r, now), Attributes: s.attributesOf(r), Meta: s.core.WriteMeta(index),
 	}
 	if r.DeviceBound {
@@ -118,13 +123,13 @@ func (s *Service) newIssued(key session.Key, r fsm.Record, index uint64) (sessio
 	var err error
 	issued.Registration, err = key.SealRegistration(r.ID, timeFromMS(now))
 	if err != nil {
-		return session.Issued{}, session.ErrInternal("issue key", err)
+		return session.IssuedSession{}, session.ErrInternal("issue key", err)
 	}
 	return issued, nil
 }
 
-// openSuccessors decrypts the chain of successors and returns the current key.
-func openSuccessors(k session.Key, successors []*fsmpb.Successor) (session.Key, error) {
+// decryptSuccessorKeys decrypts the chain of successors and returns the current key.
+func decryptSuccessorKeys(k session.Key, successors []*fsmpb.Successor) (session.Key, error) {
 	for _, s := range successors {
 		var hash session.KeyHash
 		if copy(hash[:], s.Hash) != len(hash) {
@@ -139,11 +144,11 @@ func openSuccessors(k session.Key, successors []*fsmpb.Successor) (session.Key, 
 }
 
 // checkAuthAge enforces Call.MaxAuthAge at the time of the read.
-func (s *Service) checkAuthAge(c session.Call, t *target) error {
+func (s *Service) checkAuthAge(c session.Call, t *targetSession) error {
 	now := max(t.principal.point.TimeMS, s.fsm.ClockMS())
 	recent := !session.IsAnonymous(t.record.User) && milliseconds(now-t.record.AuthMS) <= c.MaxAuthAge
 	if c.MaxAuthAge <= 0 || recent {
 		return nil
 	}
-	return session.ErrReauthenticate()
+	return session.ErrReauthenticationRequired()
 }

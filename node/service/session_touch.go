@@ -13,11 +13,12 @@ import (
 // touchCommand records a use that a read has validated. If the key is rotated before the command is applied, even on
 // another node, that is not key reuse. The use counts from the time of the read, so the session expires when the client
 // was told it would.
-func (t *target) touchCommand(tickle bool) *fsmpb.Command {
+func (t *targetSession) touchCommand(tickle bool) *fsmpb.Command {
 	hash := t.presented.Key.Hash()
 	return &fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{
-		KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.logCaller(), Tickle: tickle, Validated: true,
-		UsedMs: t.principal.point.TimeMS,
+		KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.commandCaller(), Tickle: tickle,
+		Validated: true,
+		UsedMs:    t.principal.point.TimeMS,
 	}}}
 }
 
@@ -26,21 +27,21 @@ func (s *Service) touchCaller(ctx context.Context, p *principal) error {
 	if p.call.Operator || p.verified != nil {
 		return nil
 	}
-	own := session.Presented{Key: p.call.Key, Address: p.call.Address, UserAgent: p.call.UserAgent}
-	_, _, err := s.touchTarget(ctx, &target{principal: p, record: &p.record, presented: own}, false)
+	own := session.PresentedKey{Key: p.call.Key, Address: p.call.Address, UserAgent: p.call.UserAgent}
+	_, _, err := s.touchTarget(ctx, &targetSession{principal: p, record: &p.record, presented: own}, false)
 	return err
 }
 
 // touchTarget counts a use or a tickle of the target session and returns the resulting state.
-func (s *Service) touchTarget(ctx context.Context, t *target, tickle bool) (fsm.Record, uint64, error) {
-	switch core.TouchModeOf(*t.record, t.principal.point.TimeMS, tickle) {
+func (s *Service) touchTarget(ctx context.Context, t *targetSession, tickle bool) (fsm.Record, uint64, error) {
+	switch core.RequiredTouchMode(*t.record, t.principal.point.TimeMS, tickle) {
 	case core.TouchSync:
 		s.core.CountTouch(core.TouchSync)
 		result, index, err := s.core.Submit(ctx, t.touchCommand(tickle))
 		if err != nil {
 			return fsm.Record{}, 0, err
 		}
-		r := fsm.RecordOf(result)
+		r := fsm.RecordFromResult(result)
 		r.ApplicationKey = t.record.ApplicationKey
 		return r, index, nil
 	case core.TouchAsync:
@@ -49,11 +50,11 @@ func (s *Service) touchTarget(ctx context.Context, t *target, tickle bool) (fsm.
 	default:
 		s.core.CountTouch(core.TouchNone)
 	}
-	return withUse(*t.record, t.principal.point.TimeMS, tickle), t.principal.point.Index, nil
+	return applyTouch(*t.record, t.principal.point.TimeMS, tickle), t.principal.point.Index, nil
 }
 
-// withUse returns r after a use that the recorded deadlines already cover.
-func withUse(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
+// applyTouch returns r after a use that the recorded deadlines already cover.
+func applyTouch(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
 	if r.IdleMS == 0 && r.InactivityMS == 0 || tickle && r.NoTickle {
 		return r
 	}
@@ -84,7 +85,7 @@ func expiresAt(r fsm.Record) time.Time {
 	return time.UnixMilli(end).UTC()
 }
 
-// inPromptPeriod reports whether a session is in the last PromptPeriod before its inactivity timeout.
-func inPromptPeriod(r fsm.Record, nowMS int64) bool {
+// inInactivityPrompt reports whether a session is in the last PromptPeriod before its inactivity timeout.
+func inInactivityPrompt(r fsm.Record, nowMS int64) bool {
 	return r.InactivityMS != 0 && nowMS >= r.LastActivityMS+r.InactivityMS+r.WindowMS
 }

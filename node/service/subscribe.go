@@ -23,36 +23,36 @@ const (
 	streamTouchInterval = time.Minute
 )
 
-// subscriptions is the state shared by all event subscribers.
-type subscriptions struct {
+// eventHub is the state shared by all event subscribers.
+type eventHub struct {
 	buffer        *events.Buffer
 	history       uint64        // the state machine's; owned by the apply goroutine
 	slots         chan struct{} // semaphore for subscribers
 	snapshotSlots chan struct{} // semaphore for subscribers that are receiving a snapshot
 }
 
-func newSubscriptions(c Config, m *fsm.Machine) subscriptions {
-	f := subscriptions{
+func newEventHub(c Config, m *fsm.Machine) eventHub {
+	f := eventHub{
 		buffer: events.New(c.EventBytes), slots: make(chan struct{}, c.MaxSubscribers), snapshotSlots: make(chan struct{},
 			maxSnapshotStreams),
 	}
-	f.restored(m.Index(), m.History())
+	f.onRestore(m.Index(), m.HistoryNumber())
 	return f
 }
 
-// applied publishes an entry's events. A new history resets the buffer.
-func (f *subscriptions) applied(a *fsm.Applied, history uint64) {
+// onApply publishes an entry's events. A new history resets the buffer.
+func (f *eventHub) onApply(a *fsm.ApplyResult, history uint64) {
 	if history != f.history {
 		f.history = history
-		f.buffer.Restart(a.Index)
+		f.buffer.Reset(a.Index)
 		return
 	}
-	f.buffer.Entry(a.Index, a.ClockMS, a.Events)
+	f.buffer.AppendEntry(a.Index, a.ClockMS, a.Events)
 }
 
-func (f *subscriptions) restored(index, history uint64) {
+func (f *eventHub) onRestore(index, history uint64) {
 	f.history = history
-	f.buffer.Restart(index)
+	f.buffer.Reset(index)
 }
 
 // subscriber implements session.EventStream. It sends the snapshot, if it has one, and then the events from its reader.
@@ -95,7 +95,7 @@ func (s *Service) Subscribe(
 	default:
 		return nil, errTooManySubscribers()
 	}
-	f := &subscriber{service: s, caller: p, history: s.core.History(), lastTouch: time.Now()}
+	f := &subscriber{service: s, caller: p, history: s.core.HistoryID(), lastTouch: time.Now()}
 	if err := f.start(ctx, o); err != nil {
 		<-s.subscriptions.slots
 		return nil, err
@@ -116,7 +116,7 @@ func (f *subscriber) start(ctx context.Context, o session.SubscribeOptions) erro
 			return f.startWithSnapshot(ctx, session.ResetRequested)
 		}
 		var last uint64
-		f.reader, last = f.service.subscriptions.buffer.End()
+		f.reader, last = f.service.subscriptions.buffer.ReaderAtEnd()
 		f.begin = events.Offset{Index: last, Position: events.EndOfEntry}
 		return nil
 	}
@@ -128,7 +128,7 @@ func (f *subscriber) start(ctx context.Context, o session.SubscribeOptions) erro
 		return f.startWithSnapshot(ctx, session.ResetHistory)
 	}
 	var kept bool
-	if f.reader, kept = f.service.subscriptions.buffer.After(position); !kept {
+	if f.reader, kept = f.service.subscriptions.buffer.ReaderAfter(position); !kept {
 		return f.startWithSnapshot(ctx, session.ResetNotKept)
 	}
 	f.begin = position
@@ -144,11 +144,11 @@ func (f *subscriber) startWithSnapshot(ctx context.Context, reason string) error
 		return &session.Error{Code: session.CodeOverloaded, RetryAfter: session.ElectionRetryAfter,
 			Message: "this node is sending snapshots to too many other subscribers"}
 	}
-	err := s.log.AtBarrier(ctx, func() {
+	err := s.log.RunAtBarrier(ctx, func() {
 		var last uint64
 		f.state = s.fsm.Snapshot()
-		f.reader, last = s.subscriptions.buffer.End()
-		f.begin, f.history = events.Offset{Index: last, Position: events.EndOfEntry}, s.core.History()
+		f.reader, last = s.subscriptions.buffer.ReaderAtEnd()
+		f.begin, f.history = events.Offset{Index: last, Position: events.EndOfEntry}, s.core.HistoryID()
 	})
 	if err != nil {
 		<-s.subscriptions.snapshotSlots
@@ -182,23 +182,23 @@ func (f *subscriber) Next(ctx context.Context) (session.EventBatch, error) {
 			return f.nextSnapshotBatch()
 		}
 		if !f.readySent {
-			return f.ready(), nil
+			return f.readyEvent(), nil
 		}
-		batch, more, err := f.read()
+		batch, more, err := f.readEvents()
 		if err != nil || len(batch.Events) > 0 || !batch.At.IsZero() {
 			return batch, err
 		}
 		if more == nil {
 			continue // no event was visible to this subscriber
 		}
-		if err := f.wait(ctx, more); err != nil {
+		if err := f.awaitEvents(ctx, more); err != nil {
 			return session.EventBatch{}, err
 		}
 	}
 }
 
-// wait returns when there are new events or a heartbeat is due.
-func (f *subscriber) wait(ctx context.Context, more <-chan struct{}) error {
+// awaitEvents returns when there are new events or a heartbeat is due.
+func (f *subscriber) awaitEvents(ctx context.Context, more <-chan struct{}) error {
 	pause := time.NewTimer(max(time.Until(f.nextHeartbeat), core.FreshnessPoll))
 	defer pause.Stop()
 	select {
@@ -210,17 +210,17 @@ func (f *subscriber) wait(ctx context.Context, more <-chan struct{}) error {
 	return nil
 }
 
-// read returns the reader's next events. If a heartbeat is due and the node's data is fresh, it adds the stream's
+// readEvents returns the reader's next events. If a heartbeat is due and the node's data is fresh, it adds the stream's
 // position.
-func (f *subscriber) read() (batch session.EventBatch, more <-chan struct{}, err error) {
+func (f *subscriber) readEvents() (batch session.EventBatch, more <-chan struct{}, err error) {
 	var at time.Time
 	if !time.Now().Before(f.nextHeartbeat) {
-		if at, err = f.freshAt(); err != nil {
+		if at, err = f.upToDateAsOf(); err != nil {
 			return batch, nil, err
 		}
 	}
 	found := f.reader.Next()
-	if f.history != f.service.core.History() {
+	if f.history != f.service.core.HistoryID() {
 		return batch, nil, &session.Error{Code: session.CodeHistoryMismatch,
 			Message: "the cluster was restored or migrated; subscribe again with a snapshot"}
 	}
@@ -230,21 +230,21 @@ func (f *subscriber) read() (batch session.EventBatch, more <-chan struct{}, err
 	}
 	for i := range found.Events {
 		if e, visible := f.caller.filterEvent(found.Events[i]); visible {
-			e.ID = found.Offsets[i].ID(f.history)
+			e.ID = found.Offsets[i].EventID(f.history)
 			batch.Events = append(batch.Events, e)
 		}
 	}
 	if found.More != nil && !at.IsZero() {
-		batch.At, batch.Through = at, events.Offset{Index: found.Through, Position: events.EndOfEntry}.ID(f.history)
+		batch.At, batch.Through = at, events.Offset{Index: found.Through, Position: events.EndOfEntry}.EventID(f.history)
 		f.nextHeartbeat = time.Now().Add(session.EventHeartbeat)
 	}
 	return batch, found.More, nil
 }
 
-// freshAt returns a time before which every acknowledged write is applied here, or zero if the data is too old for a
-// heartbeat. On a partitioned node it fails, which closes the stream so that the subscriber reconnects elsewhere.
-func (f *subscriber) freshAt() (time.Time, error) {
-	point, err := f.service.core.ReadLocal()
+// upToDateAsOf returns a time before which every acknowledged write is applied here, or zero if the data is too old for
+// a heartbeat. On a partitioned node it fails, which closes the stream so that the subscriber reconnects elsewhere.
+func (f *subscriber) upToDateAsOf() (time.Time, error) {
+	point, err := f.service.core.LocalReadPoint()
 	if err != nil || point.Age > core.MinIndexFreshness {
 		return time.Time{}, err
 	}
@@ -255,13 +255,13 @@ func (f *subscriber) freshAt() (time.Time, error) {
 // touches the key.
 func (f *subscriber) authorize(ctx context.Context) error {
 	s, p := f.service, f.caller
-	if err := s.core.CheckOpen(); err != nil {
+	if err := s.core.CheckClusterOpen(); err != nil {
 		return err
 	}
 	if p.call.Operator {
 		return nil
 	}
-	record, ok := s.sessionOf(p.call.Key)
+	record, ok := s.sessionByKey(p.call.Key)
 	if !ok {
 		return session.ErrUnauthenticated()
 	}
@@ -281,11 +281,11 @@ func (f *subscriber) authorize(ctx context.Context) error {
 	return nil // a later touch succeeds, or the key expires
 }
 
-// ready returns the event that reports where the stream starts.
-func (f *subscriber) ready() session.EventBatch {
+// readyEvent returns the event that reports where the stream starts.
+func (f *subscriber) readyEvent() session.EventBatch {
 	f.readySent = true
 	return session.EventBatch{Events: []session.Event{
-		{Kind: session.EventReady, ID: f.begin.ID(f.history), Time: timeFromMS(f.service.core.NowMS())},
+		{Kind: session.EventReady, ID: f.begin.EventID(f.history), Time: timeFromMS(f.service.core.NowMS())},
 	}}
 }
 
@@ -303,7 +303,7 @@ func (f *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
 	found, last, done := f.state.ActiveSessions(f.slot, snapshotBatchSize)
 	f.slot = last
 	for i := range found {
-		if e, visible := f.caller.filterEvent(events.Describe(&found[i])); visible {
+		if e, visible := f.caller.filterEvent(events.ToPublicEvent(&found[i])); visible {
 			e.Kind, e.Time = session.EventSession, at
 			batch.Events = append(batch.Events, e)
 		}

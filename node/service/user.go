@@ -52,20 +52,20 @@ func (s *Service) putUser(
 	ch session.UserChange,
 	put *fsmpb.PutUser,
 ) (session.UserResult, error) {
-	folded, err := nameToPut(name, ch, put)
+	folded, err := canonicalUserName(name, ch, put)
 	if err != nil {
 		return session.UserResult{}, err
 	}
 	put.Name = folded
-	if err := fillUser(ch, put); err != nil {
+	if err := copyUserChange(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
 	p, err := s.authorizeUserChange(ctx, c, ch, put)
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	put.Caller = p.logCaller(true, fsmpb.Role_ROLE_ADMIN)
-	if err := s.fillVerifier(ch, put); err != nil {
+	put.Caller = p.commandCaller(true, fsmpb.Role_ROLE_ADMIN)
+	if err := s.setMD5Verifier(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
 	if ch.Password != nil {
@@ -74,7 +74,7 @@ func (s *Service) putUser(
 			return session.UserResult{}, session.AsError("hash password", err)
 		}
 		put.PasswordHash = &hash
-		put.ResetAttempts = ptr(uint32(s.attemptHash(folded)))
+		put.ResetAttempts = ptr(uint32(s.throttleUserHash(folded)))
 		if p.record.User == folded {
 			put.ExceptId = slices.Clone(p.record.ID[:])
 		}
@@ -89,13 +89,13 @@ func (s *Service) putUser(
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	return s.userAfter(ctx, nameAfter(put), index)
+	return s.readUserAfter(ctx, nameAfterChange(put), index)
 }
 
-// nameToPut folds the name of the user to change. An application user has no account here and can only be disabled or
-// enabled.
-func nameToPut(name string, ch session.UserChange, put *fsmpb.PutUser) (string, error) {
-	owner, err := session.FoldOwner(name)
+// canonicalUserName folds the name of the user to change. An application user has no account here and can only be
+// disabled or enabled.
+func canonicalUserName(name string, ch session.UserChange, put *fsmpb.PutUser) (string, error) {
+	owner, err := session.FoldOwnerName(name)
 	if err != nil || !session.IsAppUser(owner) {
 		return owner, err
 	}
@@ -106,16 +106,16 @@ func nameToPut(name string, ch session.UserChange, put *fsmpb.PutUser) (string, 
 	return owner, nil
 }
 
-// nameAfter returns the user's name after the change.
-func nameAfter(put *fsmpb.PutUser) string {
+// nameAfterChange returns the user's name after the change.
+func nameAfterChange(put *fsmpb.PutUser) string {
 	if put.NewName != "" {
 		return put.NewName
 	}
 	return put.Name
 }
 
-// fillUser validates and copies the parts of a change that need no hashing or sealing.
-func fillUser(ch session.UserChange, put *fsmpb.PutUser) error {
+// copyUserChange validates and copies the parts of a change that need no hashing or sealing.
+func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 	if ch.Name != nil {
 		folded, err := session.FoldUserName(*ch.Name)
 		if err != nil {
@@ -126,7 +126,7 @@ func fillUser(ch session.UserChange, put *fsmpb.PutUser) error {
 		}
 	}
 	if ch.Password != nil {
-		if err := session.ValidateNewPassword(nameAfter(put), *ch.Password); err != nil {
+		if err := session.ValidateNewPassword(nameAfterChange(put), *ch.Password); err != nil {
 			return err
 		}
 	}
@@ -147,20 +147,20 @@ func fillUser(ch session.UserChange, put *fsmpb.PutUser) error {
 	return nil
 }
 
-// userAfter returns the user once this node has applied the write at index.
-func (s *Service) userAfter(ctx context.Context, name string, index uint64) (session.UserResult, error) {
+// readUserAfter returns the user once this node has applied the write at index.
+func (s *Service) readUserAfter(ctx context.Context, name string, index uint64) (session.UserResult, error) {
 	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return session.UserResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
-	record, ok := s.account(name)
+	record, ok := s.lookupAccount(name)
 	if !ok {
 		return session.UserResult{}, session.ErrNoSuchUser()
 	}
-	return session.UserResult{User: record.User, Meta: s.withOwner(s.core.WriteMeta(index))}, nil
+	return session.UserResult{User: record.User, Meta: s.markNodeLocal(s.core.WriteMeta(index))}, nil
 }
 
-// account returns a stored user, or the zero record.
-func (s *Service) account(name string) (fsm.UserRecord, bool) {
+// lookupAccount returns a stored user, or the zero record.
+func (s *Service) lookupAccount(name string) (fsm.UserRecord, bool) {
 	record, ok := s.fsm.User(name)
 	if !ok || record.Shell {
 		return fsm.UserRecord{}, false
@@ -172,7 +172,7 @@ func (s *Service) account(name string) (fsm.UserRecord, bool) {
 func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.FoldOwner(name)
+	folded, err := session.FoldOwnerName(name)
 	if err != nil {
 		return session.UserResult{}, err
 	}
@@ -180,15 +180,15 @@ func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (ses
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	record, ok := s.account(folded)
+	record, ok := s.lookupAccount(folded)
 	if !ok {
 		return session.UserResult{}, session.ErrNoSuchUser()
 	}
-	return session.UserResult{User: record.User, Meta: s.withOwner(s.core.ReadMeta(c, p.point))}, nil
+	return session.UserResult{User: record.User, Meta: s.markNodeLocal(s.core.ReadMeta(c, p.point))}, nil
 }
 
 // ListUsers returns one page of users sorted by name. It requires role admin.
-func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.Page) (session.UserList, error) {
+func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.PageRequest) (session.UserList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	limit, err := p.Size()
@@ -197,14 +197,14 @@ func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.Page)
 	}
 	after, err := base64.RawURLEncoding.DecodeString(p.Cursor)
 	if err != nil || len(after) > session.MaxUserNameBytes {
-		return session.UserList{}, session.ErrCursor()
+		return session.UserList{}, session.ErrInvalidCursor()
 	}
 	caller, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
 		return session.UserList{}, err
 	}
 	records := s.fsm.ListUsers(string(after), limit+1)
-	list := session.UserList{Meta: s.withOwner(s.core.ReadMeta(c, caller.point))}
+	list := session.UserList{Meta: s.markNodeLocal(s.core.ReadMeta(c, caller.point))}
 	if len(records) > limit {
 		records = records[:limit]
 		list.NextCursor = base64.RawURLEncoding.EncodeToString([]byte(records[limit-1].Name))
@@ -219,7 +219,7 @@ func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.Page)
 func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (session.Meta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.FoldOwner(name)
+	folded, err := session.FoldOwnerName(name)
 	if err != nil {
 		return session.Meta{}, err
 	}
@@ -228,7 +228,7 @@ func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (
 		return session.Meta{}, err
 	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{
-		Name: folded, Caller: p.logCaller(false, fsmpb.Role_ROLE_ADMIN),
+		Name: folded, Caller: p.commandCaller(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 	if err != nil {
 		return session.Meta{}, err
@@ -239,26 +239,26 @@ func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (
 // Unlock resets the failed password attempts of a user or of a client address, so that throttled logins are accepted
 // again at once. w must name exactly one of the two (otherwise CodeInvalid). It returns the number of counters reset
 // and requires role admin.
-func (s *Service) Unlock(ctx context.Context, c session.Call, w session.WrongPasswords) (session.Unlocked, error) {
+func (s *Service) Unlock(ctx context.Context, c session.Call, w session.UnlockRequest) (session.UnlockResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	reset, err := s.unlockCommand(w)
 	if err != nil {
-		return session.Unlocked{}, err
+		return session.UnlockResult{}, err
 	}
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
-		return session.Unlocked{}, err
+		return session.UnlockResult{}, err
 	}
-	reset.Caller = p.logCaller(false, fsmpb.Role_ROLE_ADMIN)
+	reset.Caller = p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: reset}})
 	if err != nil {
-		return session.Unlocked{}, err
+		return session.UnlockResult{}, err
 	}
-	return session.Unlocked{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
+	return session.UnlockResult{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
 }
 
-func (s *Service) unlockCommand(w session.WrongPasswords) (*fsmpb.ResetAttempts, error) {
+func (s *Service) unlockCommand(w session.UnlockRequest) (*fsmpb.ResetAttempts, error) {
 	if (w.User == "") != w.ClientAddress.IsValid() {
 		return nil, session.Invalid("user", "specify either a user or a client_ip")
 	}
@@ -269,5 +269,5 @@ func (s *Service) unlockCommand(w session.WrongPasswords) (*fsmpb.ResetAttempts,
 	if err != nil {
 		return nil, err
 	}
-	return &fsmpb.ResetAttempts{User: name, UserHash: uint32(s.attemptHash(name))}, nil
+	return &fsmpb.ResetAttempts{User: name, UserHash: uint32(s.throttleUserHash(name))}, nil
 }

@@ -53,7 +53,7 @@ func (s *Service) verifyCurrentPassword(
 	if len(*ch.CurrentPassword) > session.MaxPasswordBytes {
 		return session.TooLarge("current_password", "a password has at most %d bytes", session.MaxPasswordBytes)
 	}
-	user, _ := s.account(put.Name)
+	user, _ := s.lookupAccount(put.Name)
 	if !user.HasPassword {
 		return &session.Error{
 			Code:    session.CodeForbidden,

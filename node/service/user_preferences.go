@@ -33,20 +33,20 @@ func (s *Service) PatchPreferences(
 	ctx context.Context,
 	c session.Call,
 	p session.AttributePatch,
-) (session.Checked, error) {
+) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
 	patch, err := p.Canonical(s.config.Attributes)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	if c.Subject != nil {
-		return session.Checked{}, session.ErrMayNotPresent()
+		return session.CheckResult{}, session.ErrPresentKeyForbidden()
 	}
 	t, err := s.resolveTarget(ctx, c) // read first, so that guessed keys cause no writes
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	hash := c.Key.Hash()
 	result, index, err := s.core.Submit(
@@ -57,7 +57,7 @@ func (s *Service) PatchPreferences(
 		}}},
 	)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
-	return s.renderWithSealed(fsm.RecordOf(result), s.core.WriteMeta(index), t.maySeeSealed())
+	return s.renderWithSealed(fsm.RecordFromResult(result), s.core.WriteMeta(index), t.maySeeSealed())
 }

@@ -11,42 +11,42 @@ import (
 )
 
 // digestMatches reports whether a digest matches the user's verifier. It takes the same time for a user without one.
-func (s *Service) digestMatches(user fsm.UserRecord, d *session.Digest) (bool, error) {
+func (s *Service) digestMatches(user fsm.UserRecord, d *session.PasswordDigest) (bool, error) {
 	known := len(user.Verifier) > 0
 	stored := make([]byte, 16)
 	if known {
 		var err error
-		if stored, err = s.sealing.OpenVerifier(user.Name, user.Verifier); err != nil {
+		if stored, err = s.sealing.OpenMD5Verifier(user.Name, user.Verifier); err != nil {
 			return false, err
 		}
-	} else if key, err := s.sealing.Active(); err == nil {
+	} else if key, err := s.sealing.ActiveKey(); err == nil {
 		decoy := append(fsm.SealHeader(key.ID), make([]byte, fsm.MaxVerifierBytes-len(fsm.SealHeader(key.ID)))...)
-		_, _ = s.sealing.OpenVerifier(user.Name, decoy)
+		_, _ = s.sealing.OpenMD5Verifier(user.Name, decoy)
 	}
 	if d.MD5 != "" {
-		return auth.IsPasswordMD5(stored, d.MD5) && known, nil
+		return auth.MatchesPasswordMD5(stored, d.MD5) && known, nil
 	}
-	return auth.IsResponse(stored, d.Challenge, d.Response) && known, nil
+	return auth.VerifyChallengeResponse(stored, d.Challenge, d.Response) && known, nil
 }
 
-// fillVerifier sets the MD5 login fields of a user change. Enabling MD5 logins requires a seal key, and a new password
-// needs a new verifier. If that cannot be sealed now, the password still changes and the next password login creates
-// the verifier.
-func (s *Service) fillVerifier(ch session.UserChange, put *fsmpb.PutUser) error {
+// setMD5Verifier sets the MD5 login fields of a user change. Enabling MD5 logins requires a seal key, and a new
+// password needs a new verifier. If that cannot be sealed now, the password still changes and the next password login
+// creates the verifier.
+func (s *Service) setMD5Verifier(ch session.UserChange, put *fsmpb.PutUser) error {
 	put.Md5Login = ch.MD5Login
 	wanted := ch.MD5Login != nil && *ch.MD5Login
 	if wanted {
-		if _, err := s.sealing.Active(); err != nil {
+		if _, err := s.sealing.ActiveKey(); err != nil {
 			return session.ErrNoMD5Login()
 		}
 	} else if ch.MD5Login == nil {
-		user, _ := s.account(put.Name)
+		user, _ := s.lookupAccount(put.Name)
 		wanted = user.MD5Login
 	}
 	if !wanted || ch.Password == nil && put.NewName == "" {
 		return nil
 	}
-	sealed, err := s.verifierAfter(ch, put)
+	sealed, err := s.sealUpdatedVerifier(ch, put)
 	if err != nil {
 		s.logger.Warn(
 			"MD5 logins are unavailable for this user until the next password login",
@@ -59,32 +59,32 @@ func (s *Service) fillVerifier(ch session.UserChange, put *fsmpb.PutUser) error 
 	return nil
 }
 
-// verifierAfter seals the MD5 of a user's password after a change of password or name; nil if there is none. Renaming a
-// verifier makes the change conditional on the user version that it was read from.
-func (s *Service) verifierAfter(ch session.UserChange, put *fsmpb.PutUser) ([]byte, error) {
+// sealUpdatedVerifier seals the MD5 of a user's password after a change of password or name; nil if there is none.
+// Renaming a verifier makes the change conditional on the user version that it was read from.
+func (s *Service) sealUpdatedVerifier(ch session.UserChange, put *fsmpb.PutUser) ([]byte, error) {
 	if ch.Password != nil {
-		return s.sealing.SealVerifier(nameAfter(put), *ch.Password)
+		return s.sealing.SealMD5Verifier(nameAfterChange(put), *ch.Password)
 	}
-	user, _ := s.account(put.Name)
+	user, _ := s.lookupAccount(put.Name)
 	if len(user.Verifier) == 0 {
 		return nil, nil
 	}
 	if put.ExpectedVersion == nil {
 		put.ExpectedVersion = &user.Version
 	}
-	return s.sealing.RenameVerifier(put.Name, put.NewName, user.Verifier)
+	return s.sealing.ResealRenamedVerifier(put.Name, put.NewName, user.Verifier)
 }
 
 // rehashIfNeeded upgrades what is stored for a just-verified password: an outdated hash, or a missing MD5 verifier. It
 // runs after the request has succeeded; after a failure the next login retries.
-func (s *Service) rehashIfNeeded(ctx context.Context, password string, checked checkedPassword) {
+func (s *Service) rehashIfNeeded(ctx context.Context, password string, checked passwordCheckResult) {
 	upgrade := &fsmpb.UpgradePassword{User: checked.account.Name, ExpectedVersion: checked.account.Version}
 	var err error
 	if checked.Outdated {
 		upgrade.PasswordHash, err = s.config.Hasher.Hash(ctx, password)
 	}
 	if err == nil && checked.account.MD5Login && len(checked.account.Verifier) == 0 && !checked.External {
-		upgrade.Md5Verifier, err = s.sealing.SealVerifier(checked.account.Name, password)
+		upgrade.Md5Verifier, err = s.sealing.SealMD5Verifier(checked.account.Name, password)
 	}
 	if upgrade.PasswordHash != "" || len(upgrade.Md5Verifier) > 0 {
 		_, _, err = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_UpgradePassword{UpgradePassword: upgrade}})

@@ -113,7 +113,7 @@ func lastAdmin(e *env) {
 	e.wantCode("delete the last enabled admin", err, session.CodeConflict)
 	e.user("root", session.RoleAdmin)
 	e.update("demote with another one there", "admin", session.UserChange{Roles: &[]session.Role{session.RoleUser}})
-	_, err = e.other.ListUsers(e.Context(), e.admin, session.Page{})
+	_, err = e.other.ListUsers(e.Context(), e.admin, session.PageRequest{})
 	e.wantCode("the old admin", err, session.CodeForbidden)
 	root := with(e.login("root"))
 	_, err = e.s.UpdateUser(e.Context(), root, "root", session.UserChange{Disabled: ptr(true)})
@@ -166,7 +166,7 @@ func accountVersions(e *env) {
 	}
 	e.loginUnder("shell", "")
 	for cursor := ""; ; {
-		list, err := e.s.ListUsers(e.Context(), e.admin, session.Page{Limit: 3, Cursor: cursor})
+		list, err := e.s.ListUsers(e.Context(), e.admin, session.PageRequest{Limit: 3, Cursor: cursor})
 		e.ok("list users", err)
 		for _, u := range list.Items {
 			names[u.Name]++

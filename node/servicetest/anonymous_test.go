@@ -11,7 +11,7 @@ func anonymousSessions(e *env) {
 	e.policy("web", session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessionsPerUser: ptr(1)}})
 	e.user("shop", session.RoleService)
 	shop := with(e.login("shop"))
-	newAnonymous := func(cart string) session.Issued {
+	newAnonymous := func(cart string) session.IssuedSession {
 		issued, err := e.s.Login(e.Context(), shop, session.Login{
 			Anonymous: true, Trusted: true, Policy: "web", Attributes: values("cart", cart), IdempotencyKey: "visit " + cart,
 		})
@@ -40,9 +40,9 @@ func anonymousSessions(e *env) {
 	e.wantCode("an anonymous session is not authenticated", err, session.CodeReauthenticate)
 
 	// Replace it by a trusted login and by a password login.
-	over := func(i session.Issued) session.Call {
+	over := func(i session.IssuedSession) session.Call {
 		c := shop
-		c.Subject = &session.Presented{Key: i.Key, Address: clientAddr}
+		c.Subject = &session.PresentedKey{Key: i.Key, Address: clientAddr}
 		return c
 	}
 	ada, err := e.s.Login(e.Context(), over(one), session.Login{

@@ -12,7 +12,7 @@ func applicationKeysAreUnknownElsewhere(e *env) {
 	_, err := e.s.Logout(e.Context(), session.Call{Key: revoked.Key})
 	e.ok("log out", err)
 	created, _ := e.application(session.Application{Name: "shop"})
-	issued := session.Issued{Key: created.Key}
+	issued := session.IssuedSession{Key: created.Key}
 
 	for name, call := range e.sessionCalls() {
 		e.wantCode(name+" as the caller", call(session.Call{Key: created.Key}), session.CodeUnauthenticated)
@@ -22,9 +22,9 @@ func applicationKeysAreUnknownElsewhere(e *env) {
 		}
 	}
 	_, err = e.other.ListSessions(e.Context(), session.Call{Key: created.Key}, session.Filter{User: "shop"},
-		session.Page{})
+		session.PageRequest{})
 	e.wantCode("list the application's keys", err, session.CodeUnauthenticated)
-	_, err = e.other.RevokeUserSessions(e.Context(), session.Call{Key: created.Key}, "shop", session.UserSessions{})
+	_, err = e.other.RevokeUserSessions(e.Context(), session.Call{Key: created.Key}, "shop", session.UserSessionFilter{})
 	e.wantCode("revoke the application's keys", err, session.CodeUnauthenticated)
 
 	for _, c := range []session.Call{{Key: created.Key}, e.asAdmin(issued)} {
@@ -45,7 +45,7 @@ func (e *env) sessionCalls() map[string]func(session.Call) error {
 		"look":     func(c session.Call) error { return errorOf(s.Peek(ctx, c)) },
 		"touch":    func(c session.Call) error { return errorOf(s.Touch(ctx, c)) },
 		"rotate":   func(c session.Call) error { return errorOf(s.Rotate(ctx, c)) },
-		"delegate": func(c session.Call) error { return errorOf(s.Delegate(ctx, c, session.Delegation{Label: "a"})) },
+		"delegate": func(c session.Call) error { return errorOf(s.Delegate(ctx, c, session.DelegationRequest{Label: "a"})) },
 		"patch":    func(c session.Call) error { return errorOf(s.PatchAttributes(ctx, c, patch, nil)) },
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // application creates an application and opens its keyspace at each service.
-func (e *env) application(a session.Application) (session.NewApplication, []session.Keyspace) {
+func (e *env) application(a session.Application) (session.ApplicationWithKey, []session.Keyspace) {
 	e.Helper()
 	made, err := e.s.CreateApplication(e.Context(), e.admin, a)
 	e.ok("make application "+a.Name, err)
@@ -173,7 +173,7 @@ func applicationUsers(e *env) {
 	e.wantOwners("anonymous", session.Filter{User: "shop/"}, "shop anonymous")
 	e.wantOwners("an application's", session.Filter{Application: "Shop"}, "shop customers/Ann", "shop anonymous")
 
-	revoked, err := e.s.RevokeUserSessions(e.Context(), e.admin, "customers/Ann", session.UserSessions{})
+	revoked, err := e.s.RevokeUserSessions(e.Context(), e.admin, "customers/Ann", session.UserSessionFilter{})
 	if err != nil || revoked.Count != 2 {
 		e.Errorf("revoked %d, %v; want 2", revoked.Count, err)
 	}
@@ -189,7 +189,7 @@ func applicationUsers(e *env) {
 
 func (e *env) wantOwners(what string, f session.Filter, want ...string) {
 	e.Helper()
-	list, err := e.other.ListSessions(e.Context(), e.admin, f, session.Page{})
+	list, err := e.other.ListSessions(e.Context(), e.admin, f, session.PageRequest{})
 	e.ok("list "+what, err)
 	var got []string
 	for _, s := range list.Items {

@@ -10,9 +10,9 @@ import (
 )
 
 // asAdmin presents a session's key through the admin, who may write attributes.
-func (e *env) asAdmin(i session.Issued) session.Call {
+func (e *env) asAdmin(i session.IssuedSession) session.Call {
 	c := e.admin
-	c.Subject = &session.Presented{Key: i.Key, Address: clientAddr}
+	c.Subject = &session.PresentedKey{Key: i.Key, Address: clientAddr}
 	return c
 }
 
@@ -121,7 +121,7 @@ func attributeWriters(e *env) {
 	_, err = e.s.PatchAttributes(e.Context(), with(app), patchOf("a", "1"), nil)
 	e.ok("a service, its own", err)
 	c := with(app)
-	c.Subject = &session.Presented{Key: byService.Key}
+	c.Subject = &session.PresentedKey{Key: byService.Key}
 	_, err = e.s.PatchAttributes(e.Context(), c, patchOf("a", "1"), nil)
 	e.ok("a service, a user's", err)
 }
@@ -149,7 +149,7 @@ func loginAttributes(e *env) {
 	}
 	e.wantAttributes("of the session before", e.wantValid("after rejections", first).Attributes, `{"role":"guest"}`)
 	through := app
-	through.Subject = &session.Presented{Key: first.Key, Address: clientAddr}
+	through.Subject = &session.PresentedKey{Key: first.Key, Address: clientAddr}
 	second, err := e.s.Login(e.Context(), through, session.Login{User: "ada", Password: password("ada"), Attributes: boss})
 	e.ok("a service that sends the user's password", err)
 	e.wantAttributes("the service's", second.Attributes, `{"role":"boss"}`)
@@ -188,16 +188,16 @@ func sealedAttributes(e *env) {
 	bearer := e.wantValid("the bearer", i)
 	e.wantAttributes("the bearer sees", bearer.Sealed, `{"secret":"sesame"}`)
 	through := app
-	through.Subject = &session.Presented{Key: i.Key}
+	through.Subject = &session.PresentedKey{Key: i.Key}
 	c, err := e.other.Peek(e.Context(), through)
 	e.ok("a service looks", err)
 	e.wantAttributes("a service sees", c.Sealed, `{"secret":"sesame"}`)
-	for what, look := range map[string]func() (session.Checked, error){
-		"an admin that presents the key": func() (session.Checked, error) {
+	for what, look := range map[string]func() (session.CheckResult, error){
+		"an admin that presents the key": func() (session.CheckResult, error) {
 			return e.s.Peek(e.Context(), e.asAdmin(i))
 
 		},
-		"an admin that reads it by id": func() (session.Checked, error) {
+		"an admin that reads it by id": func() (session.CheckResult, error) {
 			return e.s.GetSession(e.Context(), e.admin,
 				i.ID)
 		},
@@ -222,7 +222,7 @@ func sealedAttributes(e *env) {
 	_, err = e.s.SealAttributes(
 		e.Context(),
 		through,
-		patchOf("long", `"`+strings.Repeat("x", session.DefaultAttributeLimits().SealedBytes())+`"`),
+		patchOf("long", `"`+strings.Repeat("x", session.DefaultAttributeLimits().MaxSealedBytes())+`"`),
 		nil,
 	)
 	e.wantCode("a value too long to be sealed", err, session.CodeTooLarge)
@@ -240,13 +240,13 @@ func alterations(e *env) {
 	e.ok("log in", err)
 	e.wantAttributes("reserved", i.Reserved, `{"x.a":1}`)
 	e.wantAttributes("not reserved", i.Attributes, `{"a":1}`)
-	_, err = e.s.Alter(e.Context(), with(i), session.Alteration{IdleTimeout: ptr(time.Hour)})
+	_, err = e.s.Alter(e.Context(), with(i), session.SessionChange{IdleTimeout: ptr(time.Hour)})
 	e.wantCode("longer than the policy's", err, session.CodeForbidden)
-	_, err = e.s.Alter(e.Context(), with(i), session.Alteration{IdleTimeout: ptr(time.Millisecond)})
+	_, err = e.s.Alter(e.Context(), with(i), session.SessionChange{IdleTimeout: ptr(time.Millisecond)})
 	e.wantCode("too short", err, session.CodeInvalid)
-	_, err = e.s.Alter(e.Context(), session.Call{}, session.Alteration{})
+	_, err = e.s.Alter(e.Context(), session.Call{}, session.SessionChange{})
 	e.wantCode("without key", err, session.CodeUnauthenticated)
-	c, err := e.other.Alter(e.Context(), with(i), session.Alteration{Reserved: patchOf("x.a", "null", "x.b", "2")})
+	c, err := e.other.Alter(e.Context(), with(i), session.SessionChange{Reserved: patchOf("x.a", "null", "x.b", "2")})
 	e.ok("alter what is reserved", err)
 	e.wantAttributes("altered", c.Reserved, `{"x.b":2}`)
 	if c.AttributesVersion != i.AttributesVersion || c.IdleTimeout != 10*time.Minute {
@@ -265,12 +265,12 @@ func alterations(e *env) {
 			LongerIdleAllowed: ptr(true),
 		},
 	)
-	c, err = e.s.Alter(e.Context(), with(next), session.Alteration{IdleTimeout: ptr(time.Hour)})
+	c, err = e.s.Alter(e.Context(), with(next), session.SessionChange{IdleTimeout: ptr(time.Hour)})
 	e.ok("longer, where users may choose", err)
 	if c.IdleTimeout != time.Hour || !near(c.ExpiresAt, c.LastUsedAt.Add(time.Hour), time.Second) {
 		e.Errorf("idle timeout %v, used %v, expires %v", c.IdleTimeout, c.LastUsedAt, c.ExpiresAt)
 	}
-	shorter, err := e.s.Alter(e.Context(), e.asAdmin(next), session.Alteration{IdleTimeout: ptr(30 * time.Minute)})
+	shorter, err := e.s.Alter(e.Context(), e.asAdmin(next), session.SessionChange{IdleTimeout: ptr(30 * time.Minute)})
 	e.ok("an admin makes it shorter", err)
 	e.advance(20 * time.Minute)
 	e.wantValid("within the session's own timeout", next)

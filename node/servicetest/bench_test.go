@@ -32,7 +32,7 @@ func BenchmarkRedis(b *testing.B) {
 		}
 		on := ready(b, nil, nodes...)
 		var calls atomic.Int64
-		login := func() (session.Issued, error) {
+		login := func() (session.IssuedSession, error) {
 			n := calls.Add(1)
 			return on.services[n%2].Login(
 				context.Background(),

@@ -40,7 +40,7 @@ func concurrentLimits(e *env) {
 	for _, o := range []session.OnLimit{session.OnLimitReject, session.OnLimitOldest} {
 		policy := string(o)
 		e.policy(policy[:5], perUser(limit, o))
-		issued := make([]session.Issued, callers)
+		issued := make([]session.IssuedSession, callers)
 		errs := e.concurrently(callers, func(i int, s nodetest.Service) (err error) {
 			issued[i], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true, Policy: policy[:5]})
 			return err
@@ -67,7 +67,7 @@ func concurrentLimits(e *env) {
 
 func concurrentSingle(e *env) {
 	e.policy("one", session.PolicyChange{LimitsChange: session.LimitsChange{SingleSession: ptr(true)}})
-	issued := make([]session.Issued, 40)
+	issued := make([]session.IssuedSession, 40)
 	for i, err := range e.concurrently(len(issued), func(i int, s nodetest.Service) (err error) {
 		issued[i], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true, Policy: "one"})
 		return err
@@ -76,7 +76,7 @@ func concurrentSingle(e *env) {
 			e.Errorf("login %d: %v", i, err)
 		}
 	}
-	var active []session.Issued
+	var active []session.IssuedSession
 	numbers := map[uint64]bool{}
 	for _, i := range issued {
 		numbers[i.Number] = true
@@ -87,14 +87,14 @@ func concurrentSingle(e *env) {
 	if len(active) != 1 || len(numbers) != len(issued) {
 		e.Fatalf("%d sessions live, with %d numbers", len(active), len(numbers))
 	}
-	newest := slices.MaxFunc(issued, func(a, b session.Issued) int { return int(a.Number) - int(b.Number) })
+	newest := slices.MaxFunc(issued, func(a, b session.IssuedSession) int { return int(a.Number) - int(b.Number) })
 	if active[0].ID != newest.ID {
 		e.Errorf("number %d lives, not the newest, %d", active[0].Number, newest.Number)
 	}
 }
 
 // useConcurrently uses a session in every way on all services until stop is called.
-func (e *env) useConcurrently(i session.Issued) (stop func()) {
+func (e *env) useConcurrently(i session.IssuedSession) (stop func()) {
 	ctx, cancel := context.WithCancel(e.Context())
 	var work sync.WaitGroup
 	var uses atomic.Int64
@@ -142,7 +142,7 @@ func revocationIsFinal(e *env) {
 		var err error
 		switch round % 3 {
 		case 0:
-			_, err = s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessions{})
+			_, err = s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessionFilter{})
 		case 1:
 			_, err = s.RevokeSession(e.Context(), e.admin, i.ID)
 		default:
@@ -161,7 +161,7 @@ func concurrentRotation(e *env) {
 	e.policy("web", session.PolicyChange{RotateGrace: ptr(time.Minute)})
 	for range 3 {
 		i := e.loginUnder("ada", "web")
-		next := make([]session.Issued, 20)
+		next := make([]session.IssuedSession, 20)
 		for n, err := range e.concurrently(len(next), func(n int, s nodetest.Service) (err error) {
 			next[n], err = s.Rotate(e.Context(), with(i))
 			return err
@@ -213,7 +213,7 @@ func concurrentPatches(e *env) {
 }
 
 func concurrentIdempotency(e *env) {
-	issued := make([]session.Issued, 20)
+	issued := make([]session.IssuedSession, 20)
 	for n, err := range e.concurrently(len(issued), func(n int, s nodetest.Service) (err error) {
 		issued[n], err = s.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true,
 			IdempotencyKey: "one request"})
@@ -263,7 +263,7 @@ func concurrentAdmins(e *env) {
 			e.wantCode("resign", err, session.CodeConflict)
 			stayed++
 		}
-		if _, err := e.s.ListUsers(e.Context(), calls[i], session.Page{}); (err == nil) != (errs[i] != nil) {
+		if _, err := e.s.ListUsers(e.Context(), calls[i], session.PageRequest{}); (err == nil) != (errs[i] != nil) {
 			e.Errorf("admin %d: resigned with %v, and lists users with %v", i, errs[i], err)
 		}
 	}
@@ -309,7 +309,7 @@ type carryOverCase struct {
 
 func checkCarryOver(e *env, w carryOverCase) {
 	const logins, patches = 10, 10
-	var present atomic.Pointer[session.Issued]
+	var present atomic.Pointer[session.IssuedSession]
 	first := e.trustedLogin(session.Login{User: "ada"})
 	present.Store(&first)
 	var made, patched atomic.Int64

@@ -161,7 +161,7 @@ func TestCredentials_NeverStoredInPlaintext(t *testing.T) {
 		store := memory.New(clock.Wall)
 		useCredentials(newEnv(t, overMemory(t, clock, store)))
 		var held [][]byte
-		for _, r := range store.Save() {
+		for _, r := range store.Snapshot() {
 			held = append(held, r.Value)
 		}
 		wantNoCredentials(t, held)
@@ -185,12 +185,12 @@ func TestCredentials_WithoutPassphrase(t *testing.T) {
 	for name, start := range map[string]starter{"raft": raft(1), "store": inMemory} {
 		for _, c := range []struct {
 			name    string
-			sealing auth.Sealing
+			sealing auth.SealingConfig
 			run     func(*env)
 		}{
-			{"none", auth.Sealing{}, wantCredentialsRejected},
-			{"none, not to be sealed", auth.Sealing{PlainCredentials: true}, keepCredentialsPlain},
-			{"not to be sealed", auth.Sealing{PlainCredentials: true, Password: passphrase, Params: cheap()},
+			{"none", auth.SealingConfig{}, wantCredentialsRejected},
+			{"none, not to be sealed", auth.SealingConfig{PlainCredentials: true}, keepCredentialsPlain},
+			{"not to be sealed", auth.SealingConfig{PlainCredentials: true, Password: passphrase, Params: cheap()},
 				keepCredentialsPlain},
 		} {
 			t.Run(name+"/"+c.name, func(t *testing.T) {

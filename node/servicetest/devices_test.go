@@ -11,7 +11,7 @@ import (
 // cookieLife is the cookie lifetime of a device-bound session in these tests.
 const cookieLife = session.DefaultDeviceCookie
 
-func (e *env) bindTo(d *testutil.Device, i session.Issued) session.Issued {
+func (e *env) bindTo(d *testutil.Device, i session.IssuedSession) session.IssuedSession {
 	e.Helper()
 	bound, err := e.other.BindDevice(e.Context(), session.Call{}, session.DeviceProof{Token: d.Register(i.Registration)})
 	e.ok("bind the session", err)
@@ -23,7 +23,7 @@ func (e *env) bindTo(d *testutil.Device, i session.Issued) session.Issued {
 }
 
 // refresh requests the next key as a browser does: first without a proof.
-func (e *env) refresh(on nodetest.Service, d *testutil.Device, i session.Issued) session.Issued {
+func (e *env) refresh(on nodetest.Service, d *testutil.Device, i session.IssuedSession) session.IssuedSession {
 	e.Helper()
 	requested, err := on.RefreshDevice(e.Context(), session.Call{}, session.DeviceProof{Session: i.ID})
 	e.ok("request a challenge", err)
@@ -37,7 +37,7 @@ func (e *env) refresh(on nodetest.Service, d *testutil.Device, i session.Issued)
 	if response.Challenge != "" || response.ID != i.ID {
 		e.Fatalf("the response to a valid proof: %+v", response)
 	}
-	return response.Issued
+	return response.IssuedSession
 }
 
 func boundDevices(e *env) {
@@ -107,7 +107,7 @@ func wrongDevices(e *env) {
 	if again.Challenge == "" || again.Challenge == requested.Challenge || !again.Key.IsZero() {
 		e.Errorf("one proof has got two keys: %+v", again)
 	}
-	e.wantValid("after all that", response.Issued)
+	e.wantValid("after all that", response.IssuedSession)
 	e.wantValid("the key before", bound)
 	e.advance(session.DeviceChallengeLifetime)
 	late, err := e.s.RefreshDevice(

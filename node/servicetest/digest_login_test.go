@@ -13,7 +13,7 @@ func keyFormats(e *env) {
 	for _, format := range session.KeyFormats() {
 		e.policy("web", session.PolicyChange{KeyFormat: ptr(format), RotateGrace: ptr(time.Minute)})
 		i := e.loginUnder("ada lovelace:?", "web")
-		if i.Key.Format() != format || !i.Key.MatchesNumber(i.Number) {
+		if i.Key.Format() != format || !i.Key.MatchesSessionNumber(i.Number) {
 			e.Errorf("a key of format %q for number %d, want %q", i.Key.Format(), i.Number, format)
 		}
 		parsed, err := session.ParseKey(i.Key.Reveal())
@@ -32,7 +32,7 @@ func keyFormats(e *env) {
 		e.wantValid("the successor", next)
 		if format == session.KeyWS {
 			wrong := i
-			wrong.Key = next.Key.WithNumber(i.Number + 1)
+			wrong.Key = next.Key.WithSessionNumber(i.Number + 1)
 			e.wantInvalid("a key that names another session", wrong)
 			_, err := e.s.Logout(e.Context(), with(wrong))
 			e.ok("log it out", err)
@@ -70,17 +70,17 @@ func hexMD5(text string) string {
 func digests(e *env) {
 	e.newUser(session.NewUser{Name: "ada", Password: password("ada"), MD5Login: true})
 	e.user("bob")
-	login := func(user string, d session.Digest) error {
+	login := func(user string, d session.PasswordDigest) error {
 		_, err := e.other.Login(e.Context(), session.Call{Address: clientAddr}, session.Login{User: user, Digest: &d})
 		return err
 	}
-	e.ok("by MD5", login("ada", session.Digest{MD5: hexMD5(password("ada"))}))
-	e.ok("by MD5 in upper case", login("ADA", session.Digest{MD5: strings.ToUpper(hexMD5(password("ada")))}))
-	e.wantCode("a wrong MD5", login("ada", session.Digest{MD5: hexMD5("wrong")}), session.CodeUnauthenticated)
-	e.wantCode("a user that may not", login("bob", session.Digest{MD5: hexMD5(password("bob"))}),
+	e.ok("by MD5", login("ada", session.PasswordDigest{MD5: hexMD5(password("ada"))}))
+	e.ok("by MD5 in upper case", login("ADA", session.PasswordDigest{MD5: strings.ToUpper(hexMD5(password("ada")))}))
+	e.wantCode("a wrong MD5", login("ada", session.PasswordDigest{MD5: hexMD5("wrong")}), session.CodeUnauthenticated)
+	e.wantCode("a user that may not", login("bob", session.PasswordDigest{MD5: hexMD5(password("bob"))}),
 		session.CodeUnauthenticated)
-	response := func(c session.Challenge, p string) session.Digest {
-		return session.Digest{Challenge: c.Text, Response: hexMD5(c.Text + hexMD5(p))}
+	response := func(c session.Challenge, p string) session.PasswordDigest {
+		return session.PasswordDigest{Challenge: c.Text, Response: hexMD5(c.Text + hexMD5(p))}
 	}
 	challenge := func() session.Challenge {
 		e.Helper()
@@ -104,20 +104,22 @@ func digests(e *env) {
 		session.CodeUnauthenticated,
 	)
 	e.update("another password", "ada", session.UserChange{Password: ptr("another password")})
-	e.wantCode("by the old MD5", login("ada", session.Digest{MD5: hexMD5(password("ada"))}), session.CodeUnauthenticated)
-	e.ok("by the new MD5", login("ada", session.Digest{MD5: hexMD5("another password")}))
+	e.wantCode("by the old MD5", login("ada", session.PasswordDigest{MD5: hexMD5(password("ada"))}),
+		session.CodeUnauthenticated)
+	e.ok("by the new MD5", login("ada", session.PasswordDigest{MD5: hexMD5("another password")}))
 	e.update("allow it", "bob", session.UserChange{MD5Login: ptr(true)})
 	e.wantCode(
 		"before the next password login",
-		login("bob", session.Digest{MD5: hexMD5(password("bob"))}),
+		login("bob", session.PasswordDigest{MD5: hexMD5(password("bob"))}),
 		session.CodeUnauthenticated,
 	)
 	e.login("bob")
-	e.ok("after it", login("bob", session.Digest{MD5: hexMD5(password("bob"))}))
+	e.ok("after it", login("bob", session.PasswordDigest{MD5: hexMD5(password("bob"))}))
 	if u := e.update("forbid it", "bob", session.UserChange{MD5Login: ptr(false)}); u.MD5Login {
 		e.Errorf("it is allowed still")
 	}
-	e.wantCode("after that", login("bob", session.Digest{MD5: hexMD5(password("bob"))}), session.CodeUnauthenticated)
+	e.wantCode("after that", login("bob", session.PasswordDigest{MD5: hexMD5(password("bob"))}),
+		session.CodeUnauthenticated)
 	old := challenge()
 	e.advance(session.ChallengeLifetime + time.Second)
 	err := login("ada", response(old, "another password"))
@@ -142,7 +144,7 @@ func credentials(e *env) {
 		e.Context(),
 		session.Call{
 			Address:     clientAddr,
-			Credentials: &session.Credentials{User: "ada", Digest: &session.Digest{MD5: hexMD5(password("ada"))}},
+			Credentials: &session.Credentials{User: "ada", Digest: &session.PasswordDigest{MD5: hexMD5(password("ada"))}},
 		},
 	)
 	e.ok("identify by MD5", err)
@@ -162,11 +164,11 @@ func credentials(e *env) {
 	e.wantCode("beside a key", err, session.CodeInvalid)
 	_, err = e.s.Check(e.Context(), call("ada", password("ada")))
 	e.wantCode("check a session of its own", err, session.CodeInvalid)
-	_, err = e.s.ListUsers(e.Context(), call("ada", password("ada")), session.Page{})
+	_, err = e.s.ListUsers(e.Context(), call("ada", password("ada")), session.PageRequest{})
 	e.wantCode("a user acts as admin", err, session.CodeForbidden)
-	_, err = e.s.ListUsers(e.Context(), call("root", password("root")), session.Page{})
+	_, err = e.s.ListUsers(e.Context(), call("root", password("root")), session.PageRequest{})
 	e.ok("an admin does", err)
-	done, err := e.s.RevokeUserSessions(e.Context(), call("ada", password("ada")), "ada", session.UserSessions{})
+	done, err := e.s.RevokeUserSessions(e.Context(), call("ada", password("ada")), "ada", session.UserSessionFilter{})
 	e.ok("end the own sessions", err)
 	if done.Count != 1 {
 		e.Errorf("ended %d", done.Count)
@@ -177,25 +179,26 @@ func credentials(e *env) {
 func revokeNumbers(e *env) {
 	e.policy("keys", session.PolicyChange{PermanentAllowed: ptr(true)})
 	e.user("bob")
-	var all []session.Issued
+	var all []session.IssuedSession
 	for range 4 {
 		all = append(all, e.trustedLogin(session.Login{User: "ada"}))
 	}
 	all = append(all, e.trustedLogin(session.Login{User: "ada", Policy: "keys", Permanent: true}))
-	_, err := e.s.RevokeUserSessions(e.Context(), with(e.login("bob")), "ada", session.UserSessions{Numbers: []uint64{1}})
+	_, err := e.s.RevokeUserSessions(e.Context(), with(e.login("bob")), "ada",
+		session.UserSessionFilter{Numbers: []uint64{1}})
 	e.wantCode("another user's", err, session.CodeForbidden)
 	_, err = e.s.RevokeUserSessions(
 		e.Context(),
 		e.admin,
 		"ada",
-		session.UserSessions{Numbers: []uint64{1}, Permanent: true},
+		session.UserSessionFilter{Numbers: []uint64{1}, Permanent: true},
 	)
 	e.wantCode("numbers and more", err, session.CodeInvalid)
 	done, err := e.other.RevokeUserSessions(
 		e.Context(),
 		with(all[0]),
 		"ada",
-		session.UserSessions{Numbers: []uint64{all[1].Number, all[4].Number, 999, all[1].Number}},
+		session.UserSessionFilter{Numbers: []uint64{all[1].Number, all[4].Number, 999, all[1].Number}},
 	)
 	e.ok("by their user", err)
 	if done.Count != 2 {
@@ -212,7 +215,7 @@ func revokeNumbers(e *env) {
 		e.Context(),
 		with(all[0]),
 		"ada",
-		session.UserSessions{Numbers: []uint64{all[0].Number, all[2].Number}},
+		session.UserSessionFilter{Numbers: []uint64{all[0].Number, all[2].Number}},
 	)
 	e.ok("the own too", err)
 	if done.Count != 2 {

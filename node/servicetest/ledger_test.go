@@ -16,7 +16,7 @@ import (
 
 // outcome is what clients know about one session.
 type outcome struct {
-	issued      session.Issued
+	issued      session.IssuedSession
 	logoutSent  bool
 	logoutAcked bool
 }

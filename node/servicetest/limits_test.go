@@ -78,7 +78,7 @@ func permanentCounted(e *env) {
 	ch := perUser(2, session.OnLimitOldest)
 	ch.PermanentAllowed, ch.PermanentCounted = ptr(true), ptr(true)
 	e.policy("keys", ch)
-	permanent := func() (session.Issued, error) {
+	permanent := func() (session.IssuedSession, error) {
 		return e.other.Login(e.Context(), e.admin, session.Login{User: "ada", Trusted: true, Policy: "keys", Permanent: true})
 	}
 	first, err := permanent()

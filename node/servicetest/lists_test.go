@@ -12,11 +12,11 @@ import (
 // ids pages through a list and returns its ids in order. No id may occur twice.
 func (e *env) ids(c session.Call, f session.Filter, limit int) []session.ID {
 	e.Helper()
-	return e.pages(c, f, session.Page{Limit: limit})
+	return e.pages(c, f, session.PageRequest{Limit: limit})
 }
 
 // pages is ids starting at a given page.
-func (e *env) pages(c session.Call, f session.Filter, p session.Page) (out []session.ID) {
+func (e *env) pages(c session.Call, f session.Filter, p session.PageRequest) (out []session.ID) {
 	e.Helper()
 	for limit := p.Limit; ; {
 		list, err := e.other.ListSessions(e.Context(), c, f, p)
@@ -36,7 +36,7 @@ func (e *env) pages(c session.Call, f session.Filter, p session.Page) (out []ses
 	}
 }
 
-func (e *env) wantIDs(what string, got []session.ID, want ...session.Issued) {
+func (e *env) wantIDs(what string, got []session.ID, want ...session.IssuedSession) {
 	e.Helper()
 	missing := 0
 	for _, i := range want {
@@ -63,7 +63,7 @@ func listFilters(e *env) {
 	far := e.trustedLogin(session.Login{User: "bob", ClientAddress: otherAddr, Policy: "web"})
 	near := e.trustedLogin(session.Login{User: "bob", ClientAddress: clientAddr, Policy: "web"})
 	permanent := e.trustedLogin(session.Login{User: "bob", Policy: "web", Permanent: true})
-	admin := session.Issued{}
+	admin := session.IssuedSession{}
 	c, err := e.s.Peek(e.Context(), e.admin)
 	e.ok("check", err)
 	admin.ID = c.ID
@@ -77,9 +77,9 @@ func listFilters(e *env) {
 	e.wantIDs("of an unknown user", e.ids(e.admin, session.Filter{User: "unknown"}, 0))
 	e.wantIDs("of no policy", e.ids(e.admin, session.Filter{Policy: "missing"}, 0))
 	e.wantIDs("a user's own", e.ids(with(ada), session.Filter{User: "ada"}, 0), ada)
-	_, err = e.s.ListSessions(e.Context(), with(ada), session.Filter{}, session.Page{})
+	_, err = e.s.ListSessions(e.Context(), with(ada), session.Filter{}, session.PageRequest{})
 	e.wantCode("a user lists all", err, session.CodeForbidden)
-	_, err = e.s.ListSessions(e.Context(), with(ada), session.Filter{User: "bob"}, session.Page{})
+	_, err = e.s.ListSessions(e.Context(), with(ada), session.Filter{User: "bob"}, session.PageRequest{})
 	e.wantCode("a user lists another's", err, session.CodeForbidden)
 	e.advance(time.Hour)
 	e.admin = with(e.relogin("admin"))
@@ -88,17 +88,17 @@ func listFilters(e *env) {
 }
 
 func listPages(e *env) {
-	var all []session.Issued
+	var all []session.IssuedSession
 	for i := range 23 {
 		all = append(all, e.trustedLogin(session.Login{User: numberedUser(i % 3), Policy: ""}))
 	}
 	c, err := e.s.Peek(e.Context(), e.admin)
 	e.ok("check", err)
-	everybody := append(slices.Clone(all), session.Issued{Session: c.Session})
+	everybody := append(slices.Clone(all), session.IssuedSession{Session: c.Session})
 	for _, limit := range []int{1, 5, 24, 100} {
 		e.wantIDs(fmt.Sprintf("pages of %d", limit), e.ids(e.admin, session.Filter{}, limit), everybody...)
 	}
-	var first []session.Issued
+	var first []session.IssuedSession
 	for i := 0; i < len(all); i += 3 {
 		first = append(first, all[i])
 	}
@@ -124,16 +124,17 @@ func listNewest(e *env) {
 		want := e.ids(e.admin, f, 0)
 		slices.Reverse(want)
 		for _, limit := range []int{1, 5, 100} {
-			if got := e.pages(e.admin, f, session.Page{Limit: limit, Newest: true}); !slices.Equal(got, want) {
+			if got := e.pages(e.admin, f, session.PageRequest{Limit: limit, Newest: true}); !slices.Equal(got, want) {
 				e.Errorf("%+v, pages of %d: got %v, want %v", f, limit, got, want)
 			}
 		}
 	}
 	for _, newest := range []bool{true, false} {
-		list, err := e.other.ListSessions(e.Context(), e.admin, session.Filter{}, session.Page{Limit: 1, Newest: newest})
+		list, err := e.other.ListSessions(e.Context(), e.admin, session.Filter{},
+			session.PageRequest{Limit: 1, Newest: newest})
 		e.ok("list", err)
 		_, err = e.other.ListSessions(e.Context(), e.admin, session.Filter{},
-			session.Page{Cursor: list.NextCursor, Newest: !newest})
+			session.PageRequest{Cursor: list.NextCursor, Newest: !newest})
 		e.wantCode("go on in the other order", err, session.CodeInvalid)
 	}
 }
@@ -142,7 +143,7 @@ func revokeByFilter(e *env) {
 	e.policy("web", session.PolicyChange{})
 	e.user("ada")
 	own := e.login("ada")
-	var web, rest []session.Issued
+	var web, rest []session.IssuedSession
 	for i := range 30 {
 		web = append(web, e.loginUnder(numberedUser(i%7), "web"))
 		rest = append(rest, e.loginUnder(numberedUser(i%7), ""))
@@ -180,13 +181,13 @@ func revokeUser(e *env) {
 	e.user("bob")
 	own, second, bob := e.login("ada"), e.login("ada"), e.login("bob")
 	permanent := e.trustedLogin(session.Login{User: "ada", Policy: "keys", Permanent: true})
-	_, err := e.s.RevokeUserSessions(e.Context(), with(bob), "ada", session.UserSessions{})
+	_, err := e.s.RevokeUserSessions(e.Context(), with(bob), "ada", session.UserSessionFilter{})
 	e.wantCode("another user", err, session.CodeForbidden)
-	_, err = e.s.RevokeUserSessions(e.Context(), with(bob), "bob", session.UserSessions{ExceptCurrent: true})
+	_, err = e.s.RevokeUserSessions(e.Context(), with(bob), "bob", session.UserSessionFilter{ExceptCurrent: true})
 	e.ok("all but the only one", err)
-	_, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessions{ExceptCurrent: true})
+	_, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessionFilter{ExceptCurrent: true})
 	e.wantCode("except a session that is none of the user's", err, session.CodeInvalid)
-	done, err := e.other.RevokeUserSessions(e.Context(), with(own), "ADA", session.UserSessions{ExceptCurrent: true})
+	done, err := e.other.RevokeUserSessions(e.Context(), with(own), "ADA", session.UserSessionFilter{ExceptCurrent: true})
 	e.ok("all but the own", err)
 	if done.Count != 1 {
 		e.Errorf("revoked %d", done.Count)
@@ -194,20 +195,20 @@ func revokeUser(e *env) {
 	e.wantInvalid("the other one", second)
 	e.wantValid("the own", own)
 	e.wantValid("the permanent one", permanent)
-	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessions{Permanent: true})
+	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessionFilter{Permanent: true})
 	e.ok("the permanent ones", err)
 	if done.Count != 1 {
 		e.Errorf("revoked %d", done.Count)
 	}
 	e.wantInvalid("permanent", permanent)
 	e.wantValid("not permanent", own)
-	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessions{})
+	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "ada", session.UserSessionFilter{})
 	e.ok("all", err)
 	if done.Count != 1 {
 		e.Errorf("revoked %d", done.Count)
 	}
 	e.wantInvalid("in the end", own)
-	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "unknown", session.UserSessions{})
+	done, err = e.s.RevokeUserSessions(e.Context(), e.admin, "unknown", session.UserSessionFilter{})
 	e.ok("of an unknown user", err)
 	if done.Count != 0 {
 		e.Errorf("revoked %d", done.Count)

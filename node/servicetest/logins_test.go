@@ -152,7 +152,7 @@ func presenting(e *env) {
 	e.user("ada")
 	app, ada, i := e.login("app"), e.login("ada"), e.loginUnder("guest", "")
 	c := with(app)
-	c.Subject = &session.Presented{Key: i.Key, Address: otherAddr}
+	c.Subject = &session.PresentedKey{Key: i.Key, Address: otherAddr}
 	checked, err := e.other.Check(e.Context(), c)
 	e.ok("check a user's key", err)
 	if checked.ID != i.ID {
@@ -167,7 +167,7 @@ func presenting(e *env) {
 	_, err = e.s.Logout(e.Context(), asUser)
 	e.wantCode("a user logs another key out", err, session.CodeInvalid)
 	bad := with(app)
-	bad.Subject = &session.Presented{Key: mustKey(e)}
+	bad.Subject = &session.PresentedKey{Key: mustKey(e)}
 	_, err = e.s.Check(e.Context(), bad)
 	e.wantCode("an unknown key", err, session.CodeUnauthenticated)
 	if field := fieldOf(err); field != "Hydrastore-Session" {
@@ -192,7 +192,7 @@ func choosingPolicies(e *env) {
 	e.newUser(session.NewUser{Name: "ada", Password: password("ada"), Policies: []string{"web", "default"}})
 	e.user("bob")
 	e.user("app", session.RoleService)
-	login := func(user, policy string) (session.Issued, error) {
+	login := func(user, policy string) (session.IssuedSession, error) {
 		return e.s.Login(
 			e.Context(),
 			session.Call{Address: clientAddr},
@@ -240,7 +240,8 @@ func permanentSessions(e *env) {
 	}
 	e.trustedLogin(session.Login{User: "ada", Policy: "keys", Permanent: true})
 	e.loginUnder("ada", "keys") // limits do not count permanent ones
-	list, err := e.s.ListSessions(e.Context(), e.admin, session.Filter{User: "ada", Permanent: true}, session.Page{})
+	list, err := e.s.ListSessions(e.Context(), e.admin, session.Filter{User: "ada", Permanent: true},
+		session.PageRequest{})
 	e.ok("list", err)
 	if len(list.Items) != 2 {
 		e.Errorf("%d permanent sessions", len(list.Items))
@@ -253,7 +254,7 @@ func permanentSessions(e *env) {
 }
 
 // relogin logs the admin in again after its session has expired.
-func (e *env) relogin(string) session.Issued {
+func (e *env) relogin(string) session.IssuedSession {
 	e.Helper()
 	i, err := e.s.Login(e.Context(), session.Call{Address: clientAddr},
 		session.Login{User: "admin", Password: adminPassword})
@@ -345,7 +346,9 @@ func replacing(e *env) {
 	e.ok("log in", err)
 	sealed, err := e.s.SealAttributes(
 		e.Context(),
-		session.Call{Key: e.admin.Key, Address: clientAddr, Subject: &session.Presented{Key: first.Key, Address: clientAddr}},
+		session.Call{
+			Key: e.admin.Key, Address: clientAddr, Subject: &session.PresentedKey{Key: first.Key, Address: clientAddr},
+		},
 		patchOf("s", `"x"`),
 		nil,
 	)
@@ -417,7 +420,7 @@ func throttle(e *env) {
 func numbersAreNotReused(e *env) {
 	first := e.loginUnder("guest", "")
 	second := e.loginUnder("guest", "")
-	for _, i := range []session.Issued{first, second} {
+	for _, i := range []session.IssuedSession{first, second} {
 		_, err := e.s.Logout(e.Context(), with(i))
 		e.ok("log out", err)
 	}
@@ -456,11 +459,11 @@ func badRequests(e *env) {
 	e.wantCode("a short password", err, session.CodeInvalid)
 	_, err = e.s.CreateUser(e.Context(), e.admin, session.NewUser{Name: "ada", Roles: []session.Role{"king"}})
 	e.wantCode("an unknown role", err, session.CodeInvalid)
-	_, err = e.s.ListSessions(e.Context(), e.admin, session.Filter{}, session.Page{Cursor: "!"})
+	_, err = e.s.ListSessions(e.Context(), e.admin, session.Filter{}, session.PageRequest{Cursor: "!"})
 	e.wantCode("a bad cursor", err, session.CodeInvalid)
-	_, err = e.s.ListSessions(e.Context(), e.admin, session.Filter{}, session.Page{Limit: session.MaxPageSize + 1})
+	_, err = e.s.ListSessions(e.Context(), e.admin, session.Filter{}, session.PageRequest{Limit: session.MaxPageSize + 1})
 	e.wantCode("a large page", err, session.CodeInvalid)
-	_, err = e.s.ListUsers(e.Context(), e.admin, session.Page{Cursor: "!"})
+	_, err = e.s.ListUsers(e.Context(), e.admin, session.PageRequest{Cursor: "!"})
 	e.wantCode("a bad cursor of users", err, session.CodeInvalid)
 	_, err = e.s.PutPolicy(e.Context(), e.admin, "web", session.PolicyChange{IdleTimeout: ptr(-time.Second)})
 	e.wantCode("a negative timeout", err, session.CodeInvalid)

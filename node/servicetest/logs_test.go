@@ -27,7 +27,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	redis.LogTo(slog.New(slog.DiscardHandler))
+	redis.SetClientLogger(slog.New(slog.DiscardHandler))
 	// they wait for the disk most of the time, but not under CI's race detector
 	testutil.SetParallel(testutil.Count(16, 8))
 	os.Exit(m.Run())
@@ -181,7 +181,9 @@ func raft(n int) starter {
 	}
 }
 
-func cheap() auth.Params { return auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1} }
+func cheap() auth.Argon2Params {
+	return auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
+}
 
 // startNode starts a node with cheap password hashing.
 func startNode(t testing.TB, clock node.Clock, changes ...func(*node.Config)) *node.Node {
@@ -189,7 +191,7 @@ func startNode(t testing.TB, clock node.Clock, changes ...func(*node.Config)) *n
 	c := node.DefaultConfig()
 	c.Cluster.Dir = t.TempDir()
 	c.AdminPassword, c.Hashing.Params = adminPassword, cheap()
-	c.Sealing = auth.Sealing{Password: passphrase, Params: cheap()}
+	c.Sealing = auth.SealingConfig{Password: passphrase, Params: cheap()}
 	c.Clock = clock
 	c.RequestTimeout = waitTimeout            // an extra election on a busy machine must not fail requests
 	c.Cluster.WriteTimeout = 10 * waitTimeout // nor must a slow disk

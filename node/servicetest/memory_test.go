@@ -115,7 +115,7 @@ func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
 
 	_, err = e.s.PatchAttributes(t.Context(), ada, patchOf("b", large), nil)
 	e.wantCode("add an attribute", err, session.CodeOutOfMemory)
-	_, err = e.s.Delegate(t.Context(), ada, session.Delegation{Label: "script"})
+	_, err = e.s.Delegate(t.Context(), ada, session.DelegationRequest{Label: "script"})
 	e.wantCode("delegate", err, session.CodeOutOfMemory)
 	if _, err = nodetest.Exec(e.s, shop, "set", "more", large); !errors.Is(err, fsm.ErrOutOfMemory) {
 		t.Errorf("a write of the application: got %v, want OOM", err)
@@ -201,7 +201,7 @@ func largeValues(e *env) {
 	saved, err := e.s.Backup(e.Context(), byOperator)
 	e.ok("start a backup", err)
 	var file bytes.Buffer
-	e.ok("write the backup", saved.Save(&file))
+	e.ok("write the backup", saved.WriteBackup(&file))
 	saved.Release()
 	if got, err := nodetest.Exec(e.other, key, "getdel", "plain"); err != nil || got.Str != value {
 		e.Errorf("a large reply of a write: got %d other bytes, %v", len(got.Str), err)

@@ -13,7 +13,7 @@ import (
 // searches finds users by name prefix, combined with other filters and paging.
 func searches(e *env) {
 	e.policy("web", session.PolicyChange{PermanentAllowed: ptr(true)})
-	var all, web []session.Issued
+	var all, web []session.IssuedSession
 	for range 3 {
 		all = append(all, e.trustedLogin(session.Login{User: "Zoran"}))
 		all = append(all, e.trustedLogin(session.Login{User: "zora", ClientAddress: otherAddr}))
@@ -29,7 +29,7 @@ func searches(e *env) {
 	e.wantIDs("zo of a user", search(session.Filter{UserPrefix: "zo", User: "zoran"}), all[0], all[2], all[4])
 	e.wantIDs("b of a user", search(session.Filter{UserPrefix: "b", User: "zoran"}))
 	e.wantIDs("no match", search(session.Filter{UserPrefix: "zora-"}))
-	_, err := e.s.ListSessions(e.Context(), with(all[0]), session.Filter{UserPrefix: "zoran"}, session.Page{})
+	_, err := e.s.ListSessions(e.Context(), with(all[0]), session.Filter{UserPrefix: "zoran"}, session.PageRequest{})
 	e.wantCode("a user searches", err, session.CodeForbidden)
 	revoked, err := e.s.RevokeSessions(e.Context(), e.admin, session.Filter{UserPrefix: "zoe"})
 	e.ok("revoke", err)
@@ -84,7 +84,7 @@ func previews(e *env) {
 	if got, err = preview(session.PolicyChange{IdleTimeout: ptr(time.Hour)}); err != nil || got.EndNow+got.EndSooner != 0 {
 		e.Errorf("a longer idle timeout: %+v, %v", got, err)
 	}
-	for _, s := range []session.Issued{old, unused, young} {
+	for _, s := range []session.IssuedSession{old, unused, young} {
 		e.wantValid("after the previews", s)
 	}
 	_, err = preview(session.PolicyChange{IdleTimeout: ptr(time.Nanosecond)})

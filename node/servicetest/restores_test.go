@@ -84,7 +84,7 @@ func sealedBackup(t *testing.T) (session.Key, []byte) {
 	login := session.Login{
 		User: "ada", Trusted: true, Sealed: session.Attributes{"token": json.RawMessage(`"sesame"`)},
 	}
-	var issued session.Issued
+	var issued session.IssuedSession
 	testutil.Eventually(t, "sealed with a key that both servers have", func() bool {
 		var err error
 		issued, err = s.Login(t.Context(), byOperator, login)
@@ -96,7 +96,7 @@ func sealedBackup(t *testing.T) (session.Key, []byte) {
 	}
 	defer saved.Release()
 	var file bytes.Buffer
-	if err := saved.Save(&file); err != nil {
+	if err := saved.WriteBackup(&file); err != nil {
 		t.Fatal(err)
 	}
 	return issued.Key, file.Bytes()

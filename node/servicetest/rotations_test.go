@@ -7,7 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (e *env) rotate(what string, i session.Issued) session.Issued {
+func (e *env) rotate(what string, i session.IssuedSession) session.IssuedSession {
 	e.Helper()
 	next, err := e.s.Rotate(e.Context(), with(i))
 	e.ok(what, err)
@@ -68,7 +68,7 @@ func supersededKey(e *env) {
 func rotationBound(e *env) {
 	e.policy("web", session.PolicyChange{RotateGrace: ptr(time.Minute)})
 	i := e.loginUnder("ada", "web")
-	keys := []session.Issued{i}
+	keys := []session.IssuedSession{i}
 	for range session.MaxRetiredKeys {
 		i = e.rotate("rotate", i)
 		keys = append(keys, i)
@@ -97,16 +97,16 @@ func reauthentication(e *env) {
 	recent.MaxAuthAge = 10 * time.Minute
 	_, err := e.s.Check(e.Context(), recent)
 	e.ok("proved recently", err)
-	_, err = e.s.Reauthenticate(e.Context(), with(i), session.Proof{Password: "wrong"})
+	_, err = e.s.Reauthenticate(e.Context(), with(i), session.ReauthCredentials{Password: "wrong"})
 	e.wantCode("a wrong password", err, session.CodeUnauthenticated)
-	_, err = e.s.Reauthenticate(e.Context(), with(i), session.Proof{Trusted: true})
+	_, err = e.s.Reauthenticate(e.Context(), with(i), session.ReauthCredentials{Trusted: true})
 	e.wantCode("a trusted reauthentication by the bearer", err, session.CodeInvalid)
 	e.wantValid("after that", i)
 	e.advance(20 * time.Minute)
 	app := e.login("app")
 	_, err = e.s.Check(e.Context(), recent)
 	e.wantCode("proved long ago", err, session.CodeReauthenticate)
-	next, err := e.s.Reauthenticate(e.Context(), with(i), session.Proof{Password: password("ada")})
+	next, err := e.s.Reauthenticate(e.Context(), with(i), session.ReauthCredentials{Password: password("ada")})
 	e.ok("prove", err)
 	if next.ID != i.ID || !next.AuthTime.After(i.AuthTime) {
 		e.Errorf("proved at %v, before at %v", next.AuthTime, i.AuthTime)
@@ -115,14 +115,14 @@ func reauthentication(e *env) {
 	_, err = e.s.Check(e.Context(), recent)
 	e.ok("proved again", err)
 	c := with(app)
-	c.Subject = &session.Presented{Key: next.Key}
-	trusted, err := e.s.Reauthenticate(e.Context(), c, session.Proof{Trusted: true})
+	c.Subject = &session.PresentedKey{Key: next.Key}
+	trusted, err := e.s.Reauthenticate(e.Context(), c, session.ReauthCredentials{Trusted: true})
 	e.ok("a trusted reauthentication by a service", err)
 	if !slices.Equal(trusted.Methods, []session.Method{session.MethodPassword, session.MethodService}) {
 		e.Errorf("proved by %v", trusted.Methods)
 	}
 	rotated := e.rotate("rotate", trusted)
-	_, err = e.s.Reauthenticate(e.Context(), with(trusted), session.Proof{Password: password("ada")})
+	_, err = e.s.Reauthenticate(e.Context(), with(trusted), session.ReauthCredentials{Password: password("ada")})
 	e.wantCode("prove with a key that has a successor", err, session.CodeConflict)
 	e.wantValid("the successor", rotated)
 	_, err = e.s.Peek(e.Context(), with(next))
@@ -137,7 +137,7 @@ func firstReauthentication(e *env) {
 	roles := []session.Role{session.RoleService}
 	_, err := e.s.UpdateUser(e.Context(), e.admin, "eve", session.UserChange{Roles: &roles})
 	e.ok("change roles", err)
-	want := func(what string, i session.Issued, r session.Role) {
+	want := func(what string, i session.IssuedSession, r session.Role) {
 		e.Helper()
 		if c := e.wantValid(what, i); !slices.Equal(c.Roles, []session.Role{r}) || c.Rotate {
 			e.Errorf("%s: roles %v, rotate %v", what, c.Roles, c.Rotate)
@@ -146,7 +146,7 @@ func firstReauthentication(e *env) {
 	want("after a trusted login", i, session.RoleUser)
 	i = e.rotate("rotate", i)
 	want("rotated", i, session.RoleUser)
-	proved, err := e.other.Reauthenticate(e.Context(), with(i), session.Proof{Password: password("eve")})
+	proved, err := e.other.Reauthenticate(e.Context(), with(i), session.ReauthCredentials{Password: password("eve")})
 	e.ok("prove", err)
 	want("proved", proved, session.RoleService)
 }
@@ -159,7 +159,7 @@ func roleChanges(e *env) {
 		_, err := e.s.UpdateUser(e.Context(), e.admin, "ada", session.UserChange{Roles: &r})
 		e.ok("change roles", err)
 	}
-	want := func(what string, i session.Issued, rotate bool, r ...session.Role) {
+	want := func(what string, i session.IssuedSession, rotate bool, r ...session.Role) {
 		e.Helper()
 		if c := e.wantValid(what, i); !slices.Equal(c.Roles, r) || c.Rotate != rotate {
 			e.Errorf("%s: roles %v, rotate %v", what, c.Roles, c.Rotate)
@@ -168,7 +168,7 @@ func roleChanges(e *env) {
 	want("at first", i, false, session.RoleAdmin)
 	roles(session.RoleUser)
 	want("after a loss", i, true, session.RoleUser)
-	_, err := e.other.ListUsers(e.Context(), with(i), session.Page{})
+	_, err := e.other.ListUsers(e.Context(), with(i), session.PageRequest{})
 	e.wantCode("what it was allowed to do", err, session.CodeForbidden)
 	i = e.rotate("rotate", i)
 	want("rotated after a loss", i, false, session.RoleUser)

@@ -188,7 +188,7 @@ func (e *env) policy(name string, ch session.PolicyChange) session.Policy {
 func ptr[T any](v T) *T { return &v }
 
 // login logs a user in by password.
-func (e *env) login(user string) session.Issued {
+func (e *env) login(user string) session.IssuedSession {
 	e.Helper()
 	issued, err := e.s.Login(e.Context(), session.Call{Address: clientAddr},
 		session.Login{User: user, Password: password(user)})
@@ -197,7 +197,7 @@ func (e *env) login(user string) session.Issued {
 }
 
 // trustedLogin makes a trusted login as the admin.
-func (e *env) trustedLogin(l session.Login) session.Issued {
+func (e *env) trustedLogin(l session.Login) session.IssuedSession {
 	e.Helper()
 	l.Trusted = true
 	issued, err := e.s.Login(e.Context(), e.admin, l)
@@ -205,22 +205,22 @@ func (e *env) trustedLogin(l session.Login) session.Issued {
 	return issued
 }
 
-func (e *env) loginUnder(user, policy string) session.Issued {
+func (e *env) loginUnder(user, policy string) session.IssuedSession {
 	e.Helper()
 	return e.trustedLogin(session.Login{User: user, Policy: policy})
 }
 
-func with(i session.Issued) session.Call { return session.Call{Key: i.Key, Address: clientAddr} }
+func with(i session.IssuedSession) session.Call { return session.Call{Key: i.Key, Address: clientAddr} }
 
 // check uses a session at the given service.
-func (e *env) check(s nodetest.Service, i session.Issued) (session.Checked, error) {
+func (e *env) check(s nodetest.Service, i session.IssuedSession) (session.CheckResult, error) {
 	return s.Check(e.Context(), with(i))
 }
 
 // wantValid checks on every service that the key is valid, without touching it.
-func (e *env) wantValid(what string, i session.Issued) session.Checked {
+func (e *env) wantValid(what string, i session.IssuedSession) session.CheckResult {
 	e.Helper()
-	var checked session.Checked
+	var checked session.CheckResult
 	for n, s := range e.services {
 		var err error
 		if checked, err = s.Peek(e.Context(), with(i)); err != nil {
@@ -231,7 +231,7 @@ func (e *env) wantValid(what string, i session.Issued) session.Checked {
 }
 
 // wantInvalid checks that every service rejects the key.
-func (e *env) wantInvalid(what string, i session.Issued) {
+func (e *env) wantInvalid(what string, i session.IssuedSession) {
 	e.Helper()
 	for n, s := range e.services {
 		if _, err := s.Peek(e.Context(), with(i)); session.CodeOf(err) != session.CodeUnauthenticated {

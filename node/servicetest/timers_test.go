@@ -17,14 +17,14 @@ func (e *env) exactTouchPolicy(name string, ch session.PolicyChange) {
 	e.policy(name, ch)
 }
 
-func (e *env) use(what string, i session.Issued) session.Checked {
+func (e *env) use(what string, i session.IssuedSession) session.CheckResult {
 	e.Helper()
 	c, err := e.check(e.s, i)
 	e.ok(what, err)
 	return c
 }
 
-func (e *env) tickle(what string, i session.Issued) session.Checked {
+func (e *env) tickle(what string, i session.IssuedSession) session.CheckResult {
 	e.Helper()
 	c, err := e.s.Touch(e.Context(), with(i))
 	e.ok(what, err)
@@ -47,7 +47,7 @@ func idleExpiry(e *env) {
 	}
 	_, err := e.s.PatchAttributes(
 		e.Context(),
-		session.Call{Key: e.admin.Key, Address: clientAddr, Subject: &session.Presented{Key: unused.Key}},
+		session.Call{Key: e.admin.Key, Address: clientAddr, Subject: &session.PresentedKey{Key: unused.Key}},
 		patchOf("a", "1"),
 		nil,
 	)
@@ -71,7 +71,7 @@ func windowCovers(e *env) {
 			e.Errorf("used at %v, promised until %v", c.LastUsedAt, c.ExpiresAt)
 		}
 	}
-	var last session.Checked
+	var last session.CheckResult
 	testutil.Eventually(e, "what is written without waiting", func() bool {
 		last = e.use("the last use", i) // again: an asynchronous touch may fail
 		return last.LastUsedAt.Sub(e.wantValid("a look", i).LastUsedAt) <= window/2+time.Second
@@ -205,7 +205,7 @@ func strictBinding(e *env) {
 			return err
 		},
 		"list": func() error {
-			_, err := e.s.ListSessions(e.Context(), elsewhere, session.Filter{User: "ada"}, session.Page{})
+			_, err := e.s.ListSessions(e.Context(), elsewhere, session.Filter{User: "ada"}, session.PageRequest{})
 			return err
 		},
 		"nowhere": func() error { _, err := e.s.Check(e.Context(), session.Call{Key: bound.Key}); return err },

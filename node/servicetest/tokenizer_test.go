@@ -29,7 +29,7 @@ func (e *env) tokenUser() {
 	)
 }
 
-func (e *env) loginWith(c session.Call, l session.Login) session.Issued {
+func (e *env) loginWith(c session.Call, l session.Login) session.IssuedSession {
 	e.Helper()
 	if c.Key.IsZero() {
 		c.Address = clientAddr
@@ -41,12 +41,12 @@ func (e *env) loginWith(c session.Call, l session.Login) session.Issued {
 
 // tryLogin logs in with the user's password. If the login has attributes, the admin sends it and presents the user's
 // key, as QueryCommander would.
-func (e *env) tryLogin(c session.Call, l session.Login) (session.Issued, error) {
+func (e *env) tryLogin(c session.Call, l session.Login) (session.IssuedSession, error) {
 	e.Helper()
 	if len(l.Attributes)+len(l.Sealed) > 0 {
 		user := c
 		if c = e.admin; !user.Key.IsZero() {
-			c.Subject = &session.Presented{Key: user.Key, Address: user.Address}
+			c.Subject = &session.PresentedKey{Key: user.Key, Address: user.Address}
 		}
 	}
 	if l.Password == "" {
@@ -56,7 +56,7 @@ func (e *env) tryLogin(c session.Call, l session.Login) (session.Issued, error) 
 }
 
 // wantSealed checks a session's plaintext and sealed attributes on every service.
-func (e *env) wantSealed(what string, i session.Issued, open, sealed string) {
+func (e *env) wantSealed(what string, i session.IssuedSession, open, sealed string) {
 	e.Helper()
 	c := e.wantValid(what, i)
 	e.wantAttributes(what+", in the clear", c.Attributes, open)
@@ -89,7 +89,7 @@ func credentialsAreSealed(e *env) {
 	e.ok("get it by id", err)
 	e.wantAttributes("by its id", list.Attributes, `{"role":"dba"}`)
 
-	patch := func(p session.AttributePatch, ifMatch *uint64) (session.Checked, error) {
+	patch := func(p session.AttributePatch, ifMatch *uint64) (session.CheckResult, error) {
 		return e.other.PatchAttributes(e.Context(), e.asAdmin(i), p, ifMatch)
 	}
 	c, err := patch(patchOf("credentials", otherCredentials, "role", `"guest"`), &i.AttributesVersion)
@@ -114,7 +114,7 @@ func credentialsAreSealed(e *env) {
 	e.ok("delete", err)
 	e.wantSealed("deleted", i, `{}`, noneSealed)
 
-	long := `"` + strings.Repeat("x", session.DefaultAttributeLimits().SealedBytes()-2) + `"`
+	long := `"` + strings.Repeat("x", session.DefaultAttributeLimits().MaxSealedBytes()-2) + `"`
 	_, err = patch(patchOf("credentials", long[:len(long)-1]+`y"`, "role", "1"), nil)
 	e.wantCode("credentials too long to be sealed", err, session.CodeTooLarge)
 	e.wantSealed("after that", i, `{}`, noneSealed)
@@ -130,7 +130,7 @@ func credentialsAreSealed(e *env) {
 		session.Call{
 			Key:     e.admin.Key,
 			Address: clientAddr,
-			Subject: &session.Presented{Key: e.loginWith(session.Call{}, session.Login{User: "ada"}).Key},
+			Subject: &session.PresentedKey{Key: e.loginWith(session.Call{}, session.Login{User: "ada"}).Key},
 		},
 		session.AttributePatch{"credentials": []byte(`{"`)},
 		nil,
@@ -155,7 +155,7 @@ func credentialsOfOthers(e *env) {
 	e.wantSealed("patched", trusted, `{"credentials":`+otherCredentials+`}`, noneSealed)
 
 	early := e.trustedLogin(session.Login{User: "ada", Policy: session.PresetTokenizer, Attributes: given})
-	proved, err := e.s.Reauthenticate(e.Context(), with(early), session.Proof{Password: password("ada")})
+	proved, err := e.s.Reauthenticate(e.Context(), with(early), session.ReauthCredentials{Password: password("ada")})
 	e.ok("prove the user", err)
 	e.wantSealed("in the clear from before", proved, open, noneSealed)
 	_, err = e.other.PatchAttributes(e.Context(), e.asAdmin(proved), patchOf("credentials", otherCredentials), nil)
@@ -210,7 +210,7 @@ func credentialsCarriedOver(e *env) {
 	e.wantSealed("repeated with others", other, `{}`, sealed(secretCredentials))
 	requested.Attributes = values("another", otherCredentials)
 	_, err := e.tryLogin(session.Call{}, requested)
-	e.wantCode("repeated without any", err, session.CodeOf(session.ErrRequestMismatch()))
+	e.wantCode("repeated without any", err, session.CodeOf(session.ErrIdempotencyKeyReused()))
 }
 
 // tokenizerTimeline checks QueryCommander's rule: twenty minutes after the last use, not counting peeks. The policy's

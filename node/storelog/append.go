@@ -32,14 +32,14 @@ type pendingWrite struct {
 	resolved atomic.Bool
 }
 
-// deliver appends one batch. It returns when each command has a result or was withdrawn by its caller.
-func (l *Log) deliver(b *batching.Batch) {
+// deliverBatch appends one batch. It returns when each command has a result or was withdrawn by its caller.
+func (l *Log) deliverBatch(b *batching.Batch) {
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
-		err := l.append(b, 0)
+		err := l.appendBatch(b, 0)
 		if err == nil {
 			return
 		}
-		b.Retract()
+		b.Requeue()
 		switch {
 		case errors.Is(err, errWithdrawn):
 			continue
@@ -49,7 +49,7 @@ func (l *Log) deliver(b *batching.Batch) {
 		case session.CodeOf(err) == session.CodeOverloaded:
 			b.Fail(err) // the store is full: waiting does not help
 			return
-		case !b.Wanted():
+		case !b.HasWaiters():
 			return
 		}
 		l.sleep(l.ctx, pause)
@@ -64,18 +64,18 @@ func (l *Log) sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// append writes a batch to the log and applies it. Without a batch it appends a tick, which advances the clock and
+// appendBatch writes a batch to the log and applies it. Without a batch it appends a tick, which advances the clock and
 // expires the given number of sessions; a tick yields to any other entry. After an error the entry is definitely not in
 // the log. Otherwise all commands have their results.
 //
 // Callers can withdraw their commands until the first swap of the head, so neither waiting for another write of this
 // server nor writing the entry record makes an outcome unknown.
-func (l *Log) append(b *batching.Batch, expiries int) error {
+func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	var commands batching.Commands
 	if b != nil {
-		if commands = b.Queued(); len(commands) == 0 {
+		if commands = b.QueuedCommands(); len(commands) == 0 {
 			return nil
 		}
 	}
@@ -83,19 +83,19 @@ func (l *Log) append(b *batching.Batch, expiries int) error {
 	if h == nil || l.ctx.Err() != nil {
 		return session.ErrStarting("it has not read the log yet")
 	}
-	w, err := l.prepare(h, commands, expiries)
+	w, err := l.writeEntryRecord(h, commands, maxExpiries)
 	if err != nil {
 		return err
 	}
 	defer func() { l.waiting.Delete(w.id) }()
-	if b != nil && len(b.Begin()) < len(commands) {
-		l.drop(w)
+	if b != nil && len(b.MarkSent()) < len(commands) {
+		l.deleteUncommitted(w)
 		return errWithdrawn
 	}
 	for uncertain := false; ; { // uncertain: a swap whose response was lost may have succeeded, or still may
-		next := h.next()
-		next.add(w.id)
-		next.heartbeat(l.self, l.clock.nowMS())
+		next := h.cloneForUpdate()
+		next.appendEntryID(w.id)
+		next.refreshServer(l.self, l.clock.nowMS())
 		err := l.putHead(l.ctx, next, h.version)
 		if err == nil {
 			l.applyThrough(w, next)
@@ -108,7 +108,7 @@ func (l *Log) append(b *batching.Batch, expiries int) error {
 		if errors.Is(err, ErrChanged) {
 			l.metrics.conflicts.Inc()
 		}
-		now, err := l.resolveSwap(w, h.Number+1, uncertain)
+		now, err := l.resolveHeadSwap(w, h.Number+1, uncertain)
 		switch {
 		case errors.Is(err, errOutcomeLost):
 			commands.Fail(session.ErrOutcomeUnknown())
@@ -124,16 +124,16 @@ func (l *Log) append(b *batching.Batch, expiries int) error {
 		}
 		uncertain = false // the head has changed, so an earlier swap can no longer succeed
 		if len(commands) == 0 {
-			l.drop(w)
+			l.deleteUncommitted(w)
 			return errLostRace
 		}
 		if h, err = l.headForAppend(now.head); err != nil {
 			return err
 		}
 		if h.History != w.history || h.Number-w.after > maxInterleaved {
-			l.drop(w)
+			l.deleteUncommitted(w)
 			l.waiting.Delete(w.id)
-			fresh, err := l.prepare(h, commands, expiries)
+			fresh, err := l.writeEntryRecord(h, commands, maxExpiries)
 			if err != nil {
 				return err
 			}
@@ -148,8 +148,8 @@ func isDefiniteFailure(err error) bool {
 	return code == session.CodeUnavailable || code == session.CodeOverloaded || code == session.CodeTooLarge
 }
 
-// prepare writes the entry record, which has no effect until the head refers to it.
-func (l *Log) prepare(h *head, commands batching.Commands, expiries int) (*pendingWrite, error) {
+// writeEntryRecord writes the entry record, which has no effect until the head refers to it.
+func (l *Log) writeEntryRecord(h *logHead, commands batching.Commands, maxExpiries int) (*pendingWrite, error) {
 	w := &pendingWrite{id: newID(), history: h.History, commands: commands}
 	w.after, w.recent, w.clockMS = h.Number, h.Recent, l.clock.nowMS()
 	level := l.machine.FormatLevel()
@@ -158,9 +158,9 @@ func (l *Log) prepare(h *head, commands batching.Commands, expiries int) (*pendi
 		batch := batching.AppendBatch(nil, l.self.ID, 1, l.number, commands.Encoded())
 		w.data = batching.AppendEntry(nil, level, w.clockMS, term, [][]byte{batch})
 	} else {
-		w.data = batching.AppendRemoval(nil, level, w.clockMS, term, expiries)
+		w.data = batching.AppendExpiryEntry(nil, level, w.clockMS, term, maxExpiries)
 	}
-	version, err := l.store.Put(l.ctx, entryName(w.id), w.encode(), "")
+	version, err := l.store.Put(l.ctx, entryRecordName(w.id), w.encode(), "")
 	if err != nil {
 		return nil, err
 	}
@@ -169,39 +169,39 @@ func (l *Log) prepare(h *head, commands batching.Commands, expiries int) (*pendi
 	return w, nil
 }
 
-// drop deletes an entry that will not be committed. If that fails, the sweep deletes it.
-func (l *Log) drop(w *pendingWrite) {
-	_ = l.store.Delete(l.ctx, entryName(w.id), w.version)
+// deleteUncommitted deletes an entry that will not be committed. If that fails, the sweep deletes it.
+func (l *Log) deleteUncommitted(w *pendingWrite) {
+	_ = l.store.Delete(l.ctx, entryRecordName(w.id), w.version)
 }
 
 // errOutcomeLost means that it can no longer be determined whether an entry was committed.
 var errOutcomeLost = errors.New("the entry's position in the log was compacted, or this server is stopping")
 
-// swapOutcome is the result of a swap of the head.
-type swapOutcome struct {
-	head      *head
+// headSwapResult is the result of a swap of the head.
+type headSwapResult struct {
+	head      *logHead
 	committed bool
 }
 
-// resolveSwap determines whether an entry was committed at number. If that is uncertain, it retries until the store
+// resolveHeadSwap determines whether an entry was committed at number. If that is uncertain, it retries until the store
 // responds.
-func (l *Log) resolveSwap(w *pendingWrite, number uint64, uncertain bool) (swapOutcome, error) {
+func (l *Log) resolveHeadSwap(w *pendingWrite, number uint64, uncertain bool) (headSwapResult, error) {
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		h, err := l.readHead(l.ctx)
 		if err == nil && (!uncertain || h.Number < number) {
-			return swapOutcome{head: h}, nil
+			return headSwapResult{head: h}, nil
 		}
 		if err == nil {
 			var ids []string
 			if ids, err = l.entryIDsFrom(l.ctx, h, number); err == nil {
-				return swapOutcome{h, ids[0] == w.id}, nil
+				return headSwapResult{h, ids[0] == w.id}, nil
 			}
 		}
 		switch {
 		case !uncertain:
-			return swapOutcome{}, err
+			return headSwapResult{}, err
 		case errors.Is(err, errMissingRecord), l.ctx.Err() != nil:
-			return swapOutcome{}, errOutcomeLost
+			return headSwapResult{}, errOutcomeLost
 		}
 		l.sleep(l.ctx, pause)
 	}
@@ -209,10 +209,10 @@ func (l *Log) resolveSwap(w *pendingWrite, number uint64, uncertain bool) (swapO
 
 // headForAppend returns a head to append to. If h continues what this server has applied, it is returned without
 // applying the entries in between. Otherwise the server catches up first.
-func (l *Log) headForAppend(h *head) (*head, error) {
+func (l *Log) headForAppend(h *logHead) (*logHead, error) {
 	known := l.known.Load()
-	last, _ := known.idAt(known.Number)
-	if id, found := h.idAt(known.Number); found && id == last && h.History == known.History {
+	last, _ := known.entryIDAt(known.Number)
+	if id, found := h.entryIDAt(known.Number); found && id == last && h.History == known.History {
 		return h, nil
 	}
 	if err := l.catchUp(l.ctx, h); err != nil {
@@ -222,7 +222,7 @@ func (l *Log) headForAppend(h *head) (*head, error) {
 }
 
 // applyThrough applies the log up to a committed entry.
-func (l *Log) applyThrough(w *pendingWrite, h *head) {
+func (l *Log) applyThrough(w *pendingWrite, h *logHead) {
 	for pause := retryMin; l.ctx.Err() == nil && !w.resolved.Load(); pause = min(2*pause, retryMax) {
 		if l.catchUp(l.ctx, h) == nil {
 			break
@@ -236,7 +236,7 @@ func (l *Log) applyThrough(w *pendingWrite, h *head) {
 
 // updateHead changes the head without appending an entry. change returns false if no update is needed. After an error
 // the update may have been made.
-func (l *Log) updateHead(ctx context.Context, change func(next *head) bool) (changed bool, err error) {
+func (l *Log) updateHead(ctx context.Context, change func(next *logHead) bool) (changed bool, err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	for {
@@ -248,7 +248,7 @@ func (l *Log) updateHead(ctx context.Context, change func(next *head) bool) (cha
 			return false, err
 		}
 		h = l.known.Load()
-		next := h.next()
+		next := h.cloneForUpdate()
 		if !change(next) {
 			return false, nil
 		}

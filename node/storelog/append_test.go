@@ -21,7 +21,7 @@ func TestLimits_ExactAcrossServers(t *testing.T) {
 	t.Parallel()
 	const limit, attempts = 10, 200
 	store := newMemory()
-	servers := []*server{start(t, store, nil), start(t, store, nil)}
+	servers := []*serverRecord{start(t, store, nil), start(t, store, nil)}
 	servers[0].submit(t, policyWithLimits("few", time.Hour, limit))
 	var made, rejected atomic.Int64
 	var work sync.WaitGroup
@@ -70,7 +70,7 @@ func TestAppend_ResolvesLostResponses(t *testing.T) {
 			var work sync.WaitGroup
 			for i := range 20 {
 				work.Go(func() {
-					result, _, err := []*server{a, b}[i%2].Submit(
+					result, _, err := []*serverRecord{a, b}[i%2].Submit(
 						t.Context(),
 						policy(named("p", i)),
 					) // already_exists if it were in the log twice
@@ -167,7 +167,7 @@ func TestAppend_FullStoreFailsFast(t *testing.T) {
 	if _, _, err := a.Submit(t.Context(), policy("big")); session.CodeOf(err) != session.CodeOverloaded {
 		t.Errorf("got %v, want %s", err, session.CodeOverloaded)
 	}
-	if _, _, err := a.Confirm(t.Context()); err != nil {
+	if _, _, err := a.ConfirmRead(t.Context()); err != nil {
 		t.Errorf("reads need no room, and got %v", err)
 	}
 }
@@ -176,7 +176,7 @@ func TestAppend_FullStoreFailsFast(t *testing.T) {
 func TestTick_ExpiresSessionsWhenIdle(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
-	servers := []*server{start(t, store, nil), start(t, store, nil), start(t, store, nil)}
+	servers := []*serverRecord{start(t, store, nil), start(t, store, nil), start(t, store, nil)}
 	servers[0].submit(t, policyWithLimits("short", time.Second, 0))
 	for i := range 700 {
 		servers[i%3].submit(t, login(named("user", i), "short"))
@@ -214,7 +214,7 @@ func TestApply_RejectsFutureEntries(t *testing.T) {
 	a := start(t, store, func(c *configuration) { c.MaxAhead, c.RequestTimeout = 10*time.Second, 100*time.Millisecond })
 	b := start(t, skewedStore{store}, nil)
 	b.submit(t, policy("tomorrow"))
-	_, _, err := a.Confirm(t.Context())
+	_, _, err := a.ConfirmRead(t.Context())
 	if session.CodeOf(err) != session.CodeUnavailable || !strings.Contains(fmt.Sprint(err), "NTP") {
 		t.Errorf("got %v, want %s and what to do", err, session.CodeUnavailable)
 	}
@@ -241,7 +241,7 @@ func TestOutage_ReportedAsStoreError(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	_, _, write := a.Submit(ctx, policy("later"))
-	_, _, read := a.Confirm(ctx)
+	_, _, read := a.ConfirmRead(ctx)
 	for what, err := range map[string]error{"write": write, "read": read} {
 		if session.CodeOf(err) != session.CodeUnavailable || !strings.Contains(fmt.Sprint(err), "the store did not respond") {
 			t.Errorf("%s: got %v, want %s", what, err, session.CodeUnavailable)

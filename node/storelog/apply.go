@@ -48,7 +48,7 @@ func (p *appliedPosition) trim(upTo uint64) []appliedEntry {
 }
 
 // readHead reads the head, creating it if the store has none.
-func (l *Log) readHead(ctx context.Context) (*head, error) {
+func (l *Log) readHead(ctx context.Context) (*logHead, error) {
 	for {
 		records, now, err := l.store.Get(ctx, headName)
 		if err != nil {
@@ -71,7 +71,7 @@ func (l *Log) readHead(ctx context.Context) (*head, error) {
 
 // createHead writes the first head. Another server may be faster.
 func (l *Log) createHead(ctx context.Context) error {
-	value, err := (&head{Format: headFormat, History: newID(), Key: l.self.Key}).encode()
+	value, err := (&logHead{Format: headFormat, History: newID(), Key: l.self.Key}).encode()
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (l *Log) createHead(ctx context.Context) error {
 }
 
 // catchUp applies the entries up to a head that this server has read or written.
-func (l *Log) catchUp(ctx context.Context, h *head) error {
+func (l *Log) catchUp(ctx context.Context, h *logHead) error {
 	if h == l.known.Load() {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (l *Log) setCatchUpError(err error) {
 	}
 }
 
-func (l *Log) catchUpLocked(ctx context.Context, h *head) (err error) {
+func (l *Log) catchUpLocked(ctx context.Context, h *logHead) (err error) {
 	known := l.known.Load()
 	if known != nil && h.version == known.version {
 		return nil
@@ -121,13 +121,13 @@ func (l *Log) catchUpLocked(ctx context.Context, h *head) (err error) {
 		}
 	}
 	for tries := 0; ; tries++ {
-		err := l.advance(ctx, h)
+		err := l.applyUpToHead(ctx, h)
 		if latest && errors.Is(err, errDiverged) {
-			err = l.restart(ctx, h)
+			err = l.reloadFromSnapshot(ctx, h)
 		}
 		switch {
 		case err == nil:
-			l.accept(h)
+			l.recordAppliedHead(h)
 			return nil
 		case errors.Is(err, errMissingRecord) && tries == maxMissingRetries:
 			return &session.Error{
@@ -146,8 +146,8 @@ func (l *Log) catchUpLocked(ctx context.Context, h *head) (err error) {
 	}
 }
 
-// accept records a head that is fully applied.
-func (l *Log) accept(h *head) {
+// recordAppliedHead records a head that is fully applied.
+func (l *Log) recordAppliedHead(h *logHead) {
 	known := l.known.Load()
 	l.known.Store(h)
 	if known != nil && known.KeyChange != 0 && h.KeyChange == 0 && h.Key == l.self.Key {
@@ -162,17 +162,17 @@ func (l *Log) accept(h *head) {
 	}
 }
 
-// advance applies the entries up to h. It returns errDiverged if h does not continue the applied log.
-func (l *Log) advance(ctx context.Context, h *head) error {
+// applyUpToHead applies the entries up to h. It returns errDiverged if h does not continue the applied log.
+func (l *Log) applyUpToHead(ctx context.Context, h *logHead) error {
 	if h.Number < l.position.number {
 		return errDiverged
 	}
 	if l.position.number < h.Previous.Number || l.position.number == 0 && h.Snapshot.Number > 0 {
-		if err := l.load(ctx, h.Snapshot); err != nil {
+		if err := l.loadSnapshot(ctx, h.Snapshot); err != nil {
 			return err
 		}
 	}
-	if id, known := h.idAt(l.position.number); known && id != l.position.id {
+	if id, known := h.entryIDAt(l.position.number); known && id != l.position.id {
 		return errDiverged
 	}
 	var ids []string
@@ -189,14 +189,14 @@ func (l *Log) advance(ctx context.Context, h *head) error {
 		}
 	}
 	l.history.Store(&h.History)
-	return l.applyAll(ctx, ids)
+	return l.applyEntries(ctx, ids)
 }
 
-// restart discards the applied state, part of which the store has lost, and reloads from the store's snapshot. Index
-// tokens of the old history become invalid on all servers.
-func (l *Log) restart(ctx context.Context, h *head) error {
+// reloadFromSnapshot discards the applied state, part of which the store has lost, and reloads from the store's
+// snapshot. Index tokens of the old history become invalid on all servers.
+func (l *Log) reloadFromSnapshot(ctx context.Context, h *logHead) error {
 	if h.History == l.ID() {
-		next := h.next()
+		next := h.cloneForUpdate()
 		next.History = newID()
 		if err := l.putHead(ctx, next, h.version); err != nil {
 			return err
@@ -207,18 +207,18 @@ func (l *Log) restart(ctx context.Context, h *head) error {
 		slog.Uint64("applied", l.position.number), slog.Uint64("stored", h.Number))
 	l.metrics.losses.Inc()
 	l.history.Store(&h.History)
-	if err := l.load(ctx, h.Snapshot); err != nil {
+	if err := l.loadSnapshot(ctx, h.Snapshot); err != nil {
 		return err
 	}
 	select {
 	case l.reseed <- struct{}{}:
 	default:
 	}
-	return l.advance(ctx, h)
+	return l.applyUpToHead(ctx, h)
 }
 
 // putHead replaces the head if it has the expected version.
-func (l *Log) putHead(ctx context.Context, h *head, expected string) error {
+func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string) error {
 	if h.Key != l.self.Key {
 		h.Key, h.KeyChange = l.self.Key, h.Change
 	}
@@ -226,19 +226,19 @@ func (l *Log) putHead(ctx context.Context, h *head, expected string) error {
 	if err != nil {
 		return err
 	}
-	h.version, err = l.store.Put(ctx, headName, value, expected)
+	h.version, err = l.store.Put(ctx, headName, value, expectedVersion)
 	return err
 }
 
-func (l *Log) applyAll(ctx context.Context, ids []string) error {
+func (l *Log) applyEntries(ctx context.Context, ids []string) error {
 	for len(ids) > 0 {
 		group := ids[:min(len(ids), entriesPerRead)]
-		entries, err := l.entries(ctx, group)
+		entries, err := l.loadEntries(ctx, group)
 		if err != nil {
 			return err
 		}
 		for i, e := range entries {
-			if err := l.apply(group[i], e); err != nil {
+			if err := l.applyEntry(group[i], e); err != nil {
 				return err
 			}
 		}
@@ -247,8 +247,8 @@ func (l *Log) applyAll(ctx context.Context, ids []string) error {
 	return nil
 }
 
-// entries returns the entries with these ids. This server's pending writes are taken from memory.
-func (l *Log) entries(ctx context.Context, ids []string) ([]entry, error) {
+// loadEntries returns the entries with these ids. This server's pending writes are taken from memory.
+func (l *Log) loadEntries(ctx context.Context, ids []string) ([]entry, error) {
 	all := make([]entry, len(ids))
 	var missing []string
 	var indexes []int
@@ -272,8 +272,8 @@ func (l *Log) entries(ctx context.Context, ids []string) ([]entry, error) {
 	return all, nil
 }
 
-// apply applies the next entry and delivers its results to local callers.
-func (l *Log) apply(id string, e entry) error {
+// applyEntry applies the next entry and delivers its results to local callers.
+func (l *Log) applyEntry(id string, e entry) error {
 	if ahead := time.Duration(e.clockMS-l.clock.nowMS()) * time.Millisecond; l.config.MaxAhead > 0 &&
 		ahead > l.config.MaxAhead {
 		return &session.Error{Code: session.CodeUnavailable, RetryAfter: time.Second, Message: fmt.Sprintf(

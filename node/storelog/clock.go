@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// clock extrapolates the store's time between its responses.
-type clock struct {
+// storeClock extrapolates the store's time between its responses.
+type storeClock struct {
 	monotonic func() time.Duration
 
 	mu         sync.Mutex
@@ -17,7 +17,7 @@ type clock struct {
 
 // observe records the timestamp of a response. The store took it slightly earlier, so this clock is never ahead of the
 // store's.
-func (c *clock) observe(now time.Time) {
+func (c *storeClock) observe(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.first.IsZero() {
@@ -26,15 +26,15 @@ func (c *clock) observe(now time.Time) {
 	c.now, c.observedAt = now, c.monotonic()
 }
 
-// firstMS returns the timestamp of the first response.
-func (c *clock) firstMS() int64 {
+// firstResponseMS returns the timestamp of the first response.
+func (c *storeClock) firstResponseMS() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.first.UnixMilli()
 }
 
 // nowMS returns the time in Unix milliseconds, or 0 before the first response.
-func (c *clock) nowMS() int64 {
+func (c *storeClock) nowMS() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.now.IsZero() {

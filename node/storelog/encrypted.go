@@ -41,8 +41,8 @@ func (s encryptedStore) Get(ctx context.Context, names ...string) ([]Record, tim
 }
 
 // Put implements Store.
-func (s encryptedStore) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
-	return s.Store.Put(ctx, name, s.keys.Seal(value, name), expected)
+func (s encryptedStore) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
+	return s.Store.Put(ctx, name, s.keys.Seal(value, name), expectedVersion)
 }
 
 // Scan implements Store. A record that cannot be decrypted has no value, so that it does not block the sweep.
@@ -60,8 +60,8 @@ func errUndecryptable(cause error) error {
 	}
 }
 
-// decryptionFailed stops a server that is starting, and makes a running one unready.
-func (l *Log) decryptionFailed(err error) {
+// onDecryptionFailure stops a server that is starting, and makes a running one unready.
+func (l *Log) onDecryptionFailure(err error) {
 	l.setCatchUpError(errUndecryptable(err))
 	if l.known.Load() == nil {
 		l.keyFailure.Do(func() { l.config.Fatal(fmt.Errorf("the store cannot be read, and nothing was changed: %w", err)) })
@@ -72,7 +72,7 @@ func (l *Log) decryptionFailed(err error) {
 func (l *Log) reencryptIfDue() {
 	h := l.known.Load()
 	if h.KeyChange == 0 || h.Key != l.self.Key || len(h.Servers) == 0 || h.Servers[0].ID != l.self.ID ||
-		slices.ContainsFunc(h.Servers, func(s server) bool { return s.Key != h.Key }) || l.reencrypting.Swap(true) {
+		slices.ContainsFunc(h.Servers, func(s serverRecord) bool { return s.Key != h.Key }) || l.reencrypting.Swap(true) {
 		return
 	}
 	l.background.Go(func() {
@@ -99,7 +99,7 @@ func (l *Log) reencrypt(ctx context.Context, keyChange uint64) error {
 		}
 		after = next
 	}
-	_, err := l.updateHead(ctx, func(next *head) bool {
+	_, err := l.updateHead(ctx, func(next *logHead) bool {
 		unchanged := next.KeyChange == keyChange
 		next.KeyChange = 0
 		return unchanged

@@ -15,9 +15,9 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
-func startWithKeys(t *testing.T, store storelog.Store, lines ...string) *server {
+func startWithKeys(t *testing.T, store storelog.Store, lines ...string) *serverRecord {
 	t.Helper()
-	keys, err := encryption.Parse(lines...)
+	keys, err := encryption.ParseKeyring(lines...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func awaitRecords(t *testing.T, store storelog.Store, want map[string]bool) {
 func TestEncryption_RollingRotationRewritesEntriesAndSnapshots(t *testing.T) {
 	t.Parallel()
 	store, previous := memory.New(time.Now), encryption.None
-	servers := []*server{startWithKeys(t, store, previous), startWithKeys(t, store, previous)}
+	servers := []*serverRecord{startWithKeys(t, store, previous), startWithKeys(t, store, previous)}
 	written := 0
 	restart := func(keys ...string) {
 		for i := range servers {

@@ -23,7 +23,7 @@ type entry struct {
 	version string // of the record
 }
 
-func entryName(id string) string { return "entry/" + id }
+func entryRecordName(id string) string { return "entry/" + id }
 
 func (e entry) encode() []byte {
 	return append(fmt.Appendf(nil, "%d %d %s\n", e.after, e.clockMS, e.recent), e.data...)
@@ -47,7 +47,7 @@ func decodeEntry(r Record) (e entry, err error) {
 func (l *Log) readEntries(ctx context.Context, ids []string) ([]entry, error) {
 	names := make([]string, len(ids))
 	for i, id := range ids {
-		names[i] = entryName(id)
+		names[i] = entryRecordName(id)
 	}
 	records, now, err := l.store.Get(ctx, names...)
 	if err != nil {
@@ -68,7 +68,7 @@ func (l *Log) readEntries(ctx context.Context, ids []string) ([]entry, error) {
 
 // entryIDsFrom returns the ids of the entries from number first to the head's newest by walking backwards. It returns
 // errMissingRecord if they were compacted.
-func (l *Log) entryIDsFrom(ctx context.Context, h *head, first uint64) ([]string, error) {
+func (l *Log) entryIDsFrom(ctx context.Context, h *logHead, first uint64) ([]string, error) {
 	ids := splitIDs(h.Recent)
 	for {
 		lowest := h.Number - uint64(len(ids)) + 1

@@ -15,7 +15,7 @@ func TestFailover_DiscardsLostEntries(t *testing.T) {
 	store := newMemory()
 	a, b := start(t, store, nil), start(t, store, nil)
 	a.submit(t, policy("kept"))
-	before := store.Save()
+	before := store.Snapshot()
 	lost := a.submit(t, policy("lost"))
 	b.confirm(t)
 	history := a.ID()
@@ -24,7 +24,7 @@ func TestFailover_DiscardsLostEntries(t *testing.T) {
 	}
 
 	store.Restore(before)
-	for i, s := range []*server{a, b} {
+	for i, s := range []*serverRecord{a, b} {
 		if s.confirm(t); s.knows("lost") || !s.knows("kept") {
 			t.Errorf(
 				"after the failover server %d knows the lost entry: %t, the kept one: %t",
@@ -65,7 +65,7 @@ func TestFailover_WriteUsesStoreState(t *testing.T) {
 	store := newMemory()
 	a := start(t, store, func(c *configuration) { c.Poll = time.Hour })
 	a.submit(t, policy("kept"))
-	before := store.Save()
+	before := store.Snapshot()
 	a.submit(t, policy("again"))
 	store.Restore(before)
 	a.submit(t, policy("again")) // fails if the lost entry is still applied
@@ -84,7 +84,7 @@ func TestFailover_EmptyStoreStartsNewLog(t *testing.T) {
 	history := a.ID()
 	store.Restore(memory.State{})
 	b.submit(t, policy("new"))
-	for i, s := range []*server{a, b} {
+	for i, s := range []*serverRecord{a, b} {
 		if s.confirm(t); s.knows("lost") || !s.knows("new") || s.ID() == history {
 			t.Errorf(
 				"server %d knows the lost entry: %t, the new one: %t, of history %q after %q",

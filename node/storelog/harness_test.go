@@ -16,15 +16,15 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog"
 )
 
-// server is a log with its state machine, without a service.
-type server struct {
+// serverRecord is a log with its state machine, without a service.
+type serverRecord struct {
 	*storelog.Log
 	machine *fsm.Machine
 	seeds   atomic.Int64 // how often the hook has run
 }
 
 // start starts a server over a store. change may be nil.
-func start(t *testing.T, store storelog.Store, change func(*storelog.Config)) *server {
+func start(t *testing.T, store storelog.Store, change func(*storelog.Config)) *serverRecord {
 	t.Helper()
 	c := storelog.DefaultConfig()
 	c.Store, c.Logger, c.Poll = store, slog.New(slog.DiscardHandler), 20*time.Millisecond
@@ -32,14 +32,16 @@ func start(t *testing.T, store storelog.Store, change func(*storelog.Config)) *s
 	if change != nil {
 		change(&c)
 	}
-	s := &server{}
+	s := &serverRecord{}
 	s.machine = fsm.New(
 		fsm.Options{
-			Awaited: func(term uint64, origin string, incarnation uint64) bool { return s.Awaits(term, origin, incarnation) },
+			Awaited: func(term uint64, origin string, incarnation uint64) bool {
+				return s.NeedsResults(term, origin, incarnation)
+			},
 		},
 	)
 	s.Log = storelog.New(c, s.machine, storelog.Hooks{
-		Applied: func(*fsm.Applied) {}, Restored: func() {}, Snapshot: func(uint64) {},
+		Applied: func(*fsm.ApplyResult) {}, Restored: func() {}, Snapshot: func(uint64) {},
 		Seed: func(ctx context.Context) { s.seeds.Add(1); <-ctx.Done() },
 	})
 	if err := s.Start(t.Context()); err != nil {
@@ -54,9 +56,9 @@ func start(t *testing.T, store storelog.Store, change func(*storelog.Config)) *s
 	return s
 }
 
-func (s *server) confirm(t *testing.T) uint64 {
+func (s *serverRecord) confirm(t *testing.T) uint64 {
 	t.Helper()
-	index, _, err := s.Confirm(t.Context())
+	index, _, err := s.ConfirmRead(t.Context())
 	if err != nil {
 		t.Fatalf("confirm: %v", err)
 	}
@@ -86,7 +88,7 @@ func login(user, policy string) *fsmpb.Command {
 	}}}
 }
 
-func (s *server) submit(t *testing.T, c *fsmpb.Command) uint64 {
+func (s *serverRecord) submit(t *testing.T, c *fsmpb.Command) uint64 {
 	t.Helper()
 	result, index, err := s.Submit(t.Context(), c)
 	if err != nil || result.Rejection != nil {
@@ -95,13 +97,13 @@ func (s *server) submit(t *testing.T, c *fsmpb.Command) uint64 {
 	return index
 }
 
-func (s *server) knows(policy string) bool {
+func (s *serverRecord) knows(policy string) bool {
 	_, known := s.machine.Policy(policy)
 	return known
 }
 
 // state returns the snapshot of a server after it has caught up. There must be no concurrent writes.
-func (s *server) state(t *testing.T) []byte {
+func (s *serverRecord) state(t *testing.T) []byte {
 	t.Helper()
 	s.confirm(t)
 	var b bytes.Buffer
@@ -113,11 +115,11 @@ func (s *server) state(t *testing.T) []byte {
 	return b.Bytes()
 }
 
-func wantEqual(t *testing.T, servers ...*server) {
+func wantEqual(t *testing.T, servers ...*serverRecord) {
 	t.Helper()
 	for i, s := range servers[1:] {
 		if !bytes.Equal(servers[0].state(t), s.state(t)) {
-			t.Errorf("servers 0 and %d have different states at %d and %d", i+1, servers[0].Applied(), s.Applied())
+			t.Errorf("servers 0 and %d have different states at %d and %d", i+1, servers[0].AppliedIndex(), s.AppliedIndex())
 		}
 	}
 }

@@ -25,25 +25,25 @@ const (
 	maxServers = 256
 )
 
-// head is the one record that defines the log. A shared head is immutable: use next for a copy to modify.
-type head struct {
+// logHead is the one record that defines the log. A shared head is immutable: use next for a copy to modify.
+type logHead struct {
 	Format  int    `json:"format"`
 	History string `json:"history"` // random; replaced when the store has lost entries
 	Change  uint64 `json:"change"`  // how often the head was written
 	Number  uint64 `json:"number"`  // of the newest entry; 0 = none
 	Recent  string `json:"recent"`  // ids of the newest entries, the newest last
 
-	Snapshot snapshotRef `json:"snapshot"` // the newest
-	Previous snapshotRef `json:"previous"` // the one before: entries up to it are gone, or soon will be
-	Writing  claim       `json:"writing"`  // the server that is writing the next snapshot
-	SweptMS  int64       `json:"swept_ms"` // time of the last sweep
+	Snapshot snapshotRef   `json:"snapshot"` // the newest
+	Previous snapshotRef   `json:"previous"` // the one before: entries up to it are gone, or soon will be
+	Writing  snapshotClaim `json:"writing"`  // the server that is writing the next snapshot
+	SweptMS  int64         `json:"swept_ms"` // time of the last sweep
 
 	// Key is the encryption key ID of the last writer; "" = none. KeyChange is the Change at which Key last changed, and
 	// 0 once all records use Key.
 	Key       string `json:"key,omitempty"`
 	KeyChange uint64 `json:"key_change,omitempty"`
 
-	Servers []server `json:"servers"`
+	Servers []serverRecord `json:"servers"`
 
 	version string // of the record; "" = not written yet
 }
@@ -57,15 +57,15 @@ type snapshotRef struct {
 	Bytes  int64  `json:"bytes,omitempty"`
 }
 
-// claim records that a server is writing a snapshot with an id.
-type claim struct {
+// snapshotClaim records that a server is writing a snapshot with an id.
+type snapshotClaim struct {
 	ID      string `json:"id,omitempty"`
 	Server  string `json:"server,omitempty"`
 	SinceMS int64  `json:"since_ms,omitempty"`
 }
 
-// server is a server that uses the log.
-type server struct {
+// serverRecord is a server that uses the log.
+type serverRecord struct {
 	ID             string `json:"id"`
 	Name           string `json:"name"`
 	APIAddress     string `json:"api_address,omitempty"`
@@ -78,8 +78,8 @@ type server struct {
 
 func newID() string { return rand.Text()[:idBytes] }
 
-func decodeHead(r Record) (*head, error) {
-	h := &head{version: r.Version}
+func decodeHead(r Record) (*logHead, error) {
+	h := &logHead{version: r.Version}
 	if err := json.Unmarshal(r.Value, h); err != nil {
 		return nil, session.Errorf(session.CodeInternal, "the head of the log in the store is corrupt")
 	}
@@ -96,7 +96,7 @@ func decodeHead(r Record) (*head, error) {
 	return h, nil
 }
 
-func (h *head) encode() ([]byte, error) {
+func (h *logHead) encode() ([]byte, error) {
 	value, err := json.Marshal(h)
 	if err != nil {
 		return nil, fmt.Errorf("encode head: %w", err)
@@ -104,34 +104,34 @@ func (h *head) encode() ([]byte, error) {
 	return value, nil
 }
 
-// next returns a copy of h to modify and write as its successor.
-func (h *head) next() *head {
+// cloneForUpdate returns a copy of h to modify and write as its successor.
+func (h *logHead) cloneForUpdate() *logHead {
 	next := *h
 	next.Servers = slices.Clone(h.Servers)
 	next.Change++
 	return &next
 }
 
-// add appends an entry.
-func (h *head) add(id string) {
+// appendEntryID appends an entry.
+func (h *logHead) appendEntryID(id string) {
 	h.Number++
 	h.Recent += id
 	h.Recent = h.Recent[max(0, len(h.Recent)-recentIDs*idBytes):]
 }
 
-// idAt returns the id of an entry if h holds it.
-func (h *head) idAt(number uint64) (string, bool) {
+// entryIDAt returns the id of an entry if h holds it.
+func (h *logHead) entryIDAt(number uint64) (string, bool) {
 	switch {
 	case number == h.Snapshot.Number && number != 0:
 		return h.Snapshot.Entry, true
 	case number == h.Previous.Number && number != 0:
 		return h.Previous.Entry, true
 	}
-	return idAmong(h.Recent, h.Number, number)
+	return findEntryID(h.Recent, h.Number, number)
 }
 
-// idAmong finds the id of an entry in concatenated ids that end with the entry last.
-func idAmong(ids string, last, number uint64) (string, bool) {
+// findEntryID finds the id of an entry in concatenated ids that end with the entry last.
+func findEntryID(ids string, last, number uint64) (string, bool) {
 	n := uint64(len(ids) / idBytes)
 	if number > last || number+n <= last {
 		return "", false
@@ -147,15 +147,15 @@ const (
 	serverExpiry      = time.Minute
 )
 
-// heartbeat adds or refreshes self if that is due, removes expired servers, and reports whether anything changed.
-func (h *head) heartbeat(self server, nowMS int64) bool {
+// refreshServer adds or refreshes self if that is due, removes expired servers, and reports whether anything changed.
+func (h *logHead) refreshServer(self serverRecord, nowMS int64) bool {
 	before := len(h.Servers)
 	h.Servers = slices.DeleteFunc(
 		h.Servers,
-		func(s server) bool { return s.ID != self.ID && nowMS-s.SeenMS > serverExpiry.Milliseconds() },
+		func(s serverRecord) bool { return s.ID != self.ID && nowMS-s.SeenMS > serverExpiry.Milliseconds() },
 	)
 	changed := len(h.Servers) != before
-	i := slices.IndexFunc(h.Servers, func(s server) bool { return s.ID == self.ID })
+	i := slices.IndexFunc(h.Servers, func(s serverRecord) bool { return s.ID == self.ID })
 	switch {
 	case i >= 0:
 		if self.SeenMS = h.Servers[i].SeenMS; self == h.Servers[i] && nowMS-self.SeenMS < heartbeatInterval.Milliseconds() {

@@ -29,7 +29,7 @@ func TestLog_RandomHistoriesConverge(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	store := newMemory()
-	servers := []*server{
+	servers := []*serverRecord{
 		start(t, store, frequentSnapshots), start(t, store, frequentSnapshots), start(t, store, frequentSnapshots),
 	}
 	servers[0].submit(t, policyWithLimits("web", time.Hour, 50))
@@ -79,7 +79,7 @@ func TestLog_RandomHistoriesConverge(t *testing.T) {
 func TestLog_Linearizable(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
-	servers := []*server{
+	servers := []*serverRecord{
 		start(t, store, frequentSnapshots), start(t, store, frequentSnapshots), start(t, store, frequentSnapshots),
 	}
 	model := porcupine.Model{
@@ -107,7 +107,7 @@ func TestLog_Linearizable(t *testing.T) {
 					_, _, err = s.Submit(t.Context(), &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: &fsmpb.PutLimits{
 						MaxSessions: &limit, Caller: &fsmpb.Caller{System: true},
 					}}})
-				} else if _, _, err = s.Confirm(t.Context()); err == nil {
+				} else if _, _, err = s.ConfirmRead(t.Context()); err == nil {
 					read = s.machine.Limits().MaxSessions
 				}
 				returned := time.Since(began).Nanoseconds()
@@ -151,7 +151,7 @@ func TestCatchUp_LaggingServerLoadsSnapshot(t *testing.T) {
 		}
 		return nil
 	})
-	at := slow.Applied()
+	at := slow.AppliedIndex()
 	user := 0
 	testutil.Eventually(t, "entries that the slow server needs are deleted", func() error {
 		for range 50 {
@@ -163,7 +163,7 @@ func TestCatchUp_LaggingServerLoadsSnapshot(t *testing.T) {
 		}
 		return nil
 	})
-	if slow.Applied() != at {
+	if slow.AppliedIndex() != at {
 		t.Fatal("the slow server is not slow")
 	}
 	wantEqual(t, a, slow)
@@ -201,11 +201,12 @@ func TestSweep_DeletesOrphans(t *testing.T) {
 func TestSnapshot_AbandonedClaimDoesNotBlock(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name  string
-		after func(t *testing.T, store *faultyStore, a *server) *server // returns the server that writes the next one
+		name string
+		// returns the server that writes the next one
+		after func(t *testing.T, store *faultyStore, a *serverRecord) *serverRecord
 	}{
-		{"the store rejected a part", func(_ *testing.T, _ *faultyStore, a *server) *server { return a }},
-		{"the writer has stopped", func(t *testing.T, store *faultyStore, a *server) *server {
+		{"the store rejected a part", func(_ *testing.T, _ *faultyStore, a *serverRecord) *serverRecord { return a }},
+		{"the writer has stopped", func(t *testing.T, store *faultyStore, a *serverRecord) *serverRecord {
 			t.Helper()
 			if err := a.Close(t.Context()); err != nil {
 				t.Fatal(err)
@@ -227,7 +228,7 @@ func TestSnapshot_AbandonedClaimDoesNotBlock(t *testing.T) {
 				return nil
 			})
 			user := 0
-			more := func(s *server) {
+			more := func(s *serverRecord) {
 				for range 50 {
 					user++
 					s.submit(t, login(named("user", user), "web"))
@@ -267,7 +268,7 @@ func TestAtBarrier_SeesAcknowledgedWrites(t *testing.T) {
 		name := named("p", i)
 		one.submit(t, policy(name))
 		known := false
-		if err := two.AtBarrier(t.Context(), func() { known = two.knows(name) }); err != nil || !known {
+		if err := two.RunAtBarrier(t.Context(), func() { known = two.knows(name) }); err != nil || !known {
 			t.Fatalf("after %d policies the newest is known: %v, %v", i+1, known, err)
 		}
 	}

@@ -75,7 +75,7 @@ func DefaultConfig() Config {
 // applied, so they must not block.
 type Hooks struct {
 	// Applied is called for each entry, before the callers of its commands receive their results.
-	Applied func(*fsm.Applied)
+	Applied func(*fsm.ApplyResult)
 	// Restored is called after a snapshot has replaced the state.
 	Restored func()
 	// Seed runs until ctx is done. It is restarted when the store has lost entries.
@@ -91,9 +91,9 @@ type Log struct {
 	hooks   Hooks
 	logger  *slog.Logger
 	metrics *metrics
-	self    server
+	self    serverRecord
 	machine *fsm.Machine
-	clock   *clock
+	clock   *storeClock
 	outbox  *batching.Outbox
 	rounds  *batching.Coalescer[uint64]
 
@@ -102,17 +102,17 @@ type Log struct {
 
 	applying   sync.Mutex      // held while applying entries
 	position   appliedPosition // guarded by applying
-	applied    progress
-	known      atomic.Pointer[head]   // the newest fully applied head; nil = none yet
-	history    atomic.Pointer[string] // of the applied entries; nil = none yet
-	fresh      atomic.Int64           // monotonic time at which the state was last known to be current; -1 = never
-	catchUpErr atomic.Pointer[error]  // the result of the last catchUp; nil = success
+	applied    appliedIndex
+	known      atomic.Pointer[logHead] // the newest fully applied head; nil = none yet
+	history    atomic.Pointer[string]  // of the applied entries; nil = none yet
+	fresh      atomic.Int64            // monotonic time at which the state was last known to be current; -1 = never
+	catchUpErr atomic.Pointer[error]   // the result of the last catchUp; nil = success
 
 	keyFailure   sync.Once
 	reencrypting atomic.Bool
 
 	waiting    sync.Map // entry id → *pendingWrite
-	snapshots  snapshots
+	snapshots  snapshotState
 	reseed     chan struct{}
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -124,7 +124,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	c.Limits.BatchesInFlight = 1
 	l := &Log{
 		config: c, hooks: h, logger: c.Logger, metrics: newMetrics(), machine: m,
-		self: server{
+		self: serverRecord{
 			ID:             cmp.Or(c.ID, newID()),
 			Name:           c.Name,
 			APIAddress:     c.APIAddress,
@@ -132,23 +132,23 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 			SharedSettings: c.SharedSettings,
 			FormatLevel:    fsm.SupportedFormatLevel,
 		},
-		clock: &clock{monotonic: c.Monotonic}, reseed: make(chan struct{}, 1),
+		clock: &storeClock{monotonic: c.Monotonic}, reseed: make(chan struct{}, 1),
 	}
-	l.store = encryptedStore{Store: c.Store, keys: c.Keys, failed: l.decryptionFailed}
+	l.store = encryptedStore{Store: c.Store, keys: c.Keys, failed: l.onDecryptionFailure}
 	if c.Keys.Enabled() {
 		l.self.Key = c.Keys.ID()
 	}
 	l.fresh.Store(-1)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.outbox = batching.New(c.Limits, l.deliver)
-	l.rounds = batching.NewCoalescer(c.WaitingReads, l.readRound)
+	l.outbox = batching.New(c.Limits, l.deliverBatch)
+	l.rounds = batching.NewCoalescer(c.WaitingReads, l.catchUpForReads)
 	return l
 }
 
 // Start starts applying the log in the background. It does not wait for the store.
 func (l *Log) Start(context.Context) error {
-	l.background.Go(l.watch)
-	l.background.Go(l.seed)
+	l.background.Go(l.pollLoop)
+	l.background.Go(l.runSeedHook)
 	return nil
 }
 
@@ -158,7 +158,7 @@ func (l *Log) Close(ctx context.Context) error {
 		l.logger.Warn("stopping with writes in flight; their callers get an unknown outcome")
 	}
 	if ctx.Err() == nil {
-		l.leave(ctx)
+		l.deregisterServer(ctx)
 	}
 	l.cancel()
 	l.background.Wait()
@@ -176,9 +176,9 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	return result, index, l.asStoreError(err)
 }
 
-// Confirm returns once this server has applied everything acknowledged on any server before the call. It returns that
-// index and the log's time.
-func (l *Log) Confirm(ctx context.Context) (index uint64, timeMS int64, err error) {
+// ConfirmRead returns once this server has applied everything acknowledged on any server before the call. It returns
+// that index and the log's time.
+func (l *Log) ConfirmRead(ctx context.Context) (index uint64, timeMS int64, err error) {
 	index, err = l.rounds.Wait(ctx)
 	return index, l.NowMS(), l.asStoreError(err)
 }
@@ -197,9 +197,9 @@ func (l *Log) asStoreError(err error) error {
 	}
 }
 
-// AtBarrier runs f between two entries, once this server has applied everything acknowledged on any server before the
-// call. No entry is applied while f runs, so f must be fast. After an error f has not run and never will.
-func (l *Log) AtBarrier(ctx context.Context, f func()) error {
+// RunAtBarrier runs f between two entries, once this server has applied everything acknowledged on any server before
+// the call. No entry is applied while f runs, so f must be fast. After an error f has not run and never will.
+func (l *Log) RunAtBarrier(ctx context.Context, f func()) error {
 	noOp := &fsmpb.Command{Kind: &fsmpb.Command_NoOp{NoOp: &fsmpb.NoOp{}}}
 	if _, _, err := l.Submit(ctx, noOp); err != nil { // also advances the replicated clock
 		return err
@@ -210,14 +210,14 @@ func (l *Log) AtBarrier(ctx context.Context, f func()) error {
 	return nil
 }
 
-// Age returns an upper bound on the staleness of this server's data, or false before the first successful read.
-func (l *Log) Age() (time.Duration, bool) {
+// Staleness returns an upper bound on the staleness of this server's data, or false before the first successful read.
+func (l *Log) Staleness() (time.Duration, bool) {
 	fresh := l.fresh.Load()
 	return max(0, l.config.Monotonic()-time.Duration(fresh)), fresh >= 0
 }
 
-// Applied returns the index of the last entry that this server has applied.
-func (l *Log) Applied() uint64 { return l.applied.load() }
+// AppliedIndex returns the index of the last entry that this server has applied.
+func (l *Log) AppliedIndex() uint64 { return l.applied.load() }
 
 // WaitApplied returns when this server has applied the entry at index, or with an error when ctx ends.
 func (l *Log) WaitApplied(ctx context.Context, index uint64) error { return l.applied.wait(ctx, index) }
@@ -250,8 +250,8 @@ func (l *Log) WaitReason() string {
 // NodeID returns this server's id.
 func (l *Log) NodeID() string { return l.self.ID }
 
-// Awaits reports to the state machine whether a caller on this server waits for the results of a batch.
-func (l *Log) Awaits(_ uint64, origin string, _ uint64) bool { return origin == l.self.ID }
+// NeedsResults reports to the state machine whether a caller on this server waits for the results of a batch.
+func (l *Log) NeedsResults(_ uint64, origin string, _ uint64) bool { return origin == l.self.ID }
 
 // Ready returns nil if this server can apply the log, and otherwise the reason.
 func (l *Log) Ready() error {

@@ -18,8 +18,8 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	m := &metrics{}
-	m.applySeconds = m.Seconds("apply_seconds", "Time to apply one log entry.")
-	m.readsPerRound = m.Counts("read_index_reads", "Reads that shared one request to the leader or the store.")
+	m.applySeconds = m.DurationHistogram("apply_seconds", "Time to apply one log entry.")
+	m.readsPerRound = m.SizeHistogram("read_index_reads", "Reads that shared one request to the leader or the store.")
 	m.ticks = m.Counter("ticks_total", "Log entries that this node wrote to carry time, without a command.")
 	m.conflicts = m.Counter("store_conflicts_total", "Appends that lost the race with another server's and were retried.")
 	m.losses = m.Counter("store_losses_total", "How often the store had lost entries that this server had applied.")
@@ -30,12 +30,12 @@ func newMetrics() *metrics {
 
 // Collectors returns the metrics of the log.
 func (l *Log) Collectors() []prometheus.Collector {
-	return slices.Concat(l.outbox.Collectors(), l.metrics.Set, metric.Set{metric.Func(l.collect)})
+	return slices.Concat(l.outbox.Collectors(), l.metrics.Set, metric.Set{metric.CollectorFunc(l.collectMetrics)})
 }
 
-func (l *Log) collect(out metric.Scrape) {
+func (l *Log) collectMetrics(out metric.SampleWriter) {
 	seconds := -1.0
-	if age, known := l.Age(); known {
+	if age, known := l.Staleness(); known {
 		seconds = age.Seconds()
 	}
 	out.Gauge("data_age_seconds", "Greatest possible age of this node's data; -1 when unknown.", seconds)

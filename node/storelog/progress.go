@@ -5,20 +5,20 @@ import (
 	"sync"
 )
 
-// progress holds the last applied index and lets goroutines wait for it.
-type progress struct {
+// appliedIndex holds the last applied index and lets goroutines wait for it.
+type appliedIndex struct {
 	mu      sync.Mutex
 	index   uint64
 	changed chan struct{} // closed at the next change; nil if there are no waiters
 }
 
-func (p *progress) load() uint64 {
+func (p *appliedIndex) load() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.index
 }
 
-func (p *progress) store(index uint64) {
+func (p *appliedIndex) store(index uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.index = index
@@ -28,7 +28,7 @@ func (p *progress) store(index uint64) {
 	}
 }
 
-func (p *progress) wait(ctx context.Context, index uint64) error {
+func (p *appliedIndex) wait(ctx context.Context, index uint64) error {
 	for {
 		p.mu.Lock()
 		if p.index >= index {

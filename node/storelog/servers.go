@@ -21,14 +21,14 @@ func (l *Log) Members() []session.Member {
 				l.clock.nowMS()-s.SeenMS)) * time.Millisecond,
 		}
 		if s.ID == l.self.ID {
-			members[i].Applied, members[i].LastContact = l.Applied(), -1
+			members[i].Applied, members[i].LastContact = l.AppliedIndex(), -1
 		}
 	}
 	return members
 }
 
-// Disagreeing returns the names of the servers whose shared settings differ from this one's.
-func (l *Log) Disagreeing() (names []string) {
+// SettingsMismatches returns the names of the servers whose shared settings differ from this one's.
+func (l *Log) SettingsMismatches() (names []string) {
 	h := l.known.Load()
 	if h == nil {
 		return nil
@@ -46,7 +46,7 @@ func (l *Log) Status(context.Context) session.ClusterStatus {
 	status := session.ClusterStatus{
 		ClusterID: l.ID(),
 		NodeID:    l.self.ID,
-		Applied:   l.Applied(),
+		Applied:   l.AppliedIndex(),
 		Members:   l.Members(),
 		Healthy:   l.Ready() == nil,
 	}
@@ -77,18 +77,18 @@ func (l *Log) failuresTolerated() int {
 	return others
 }
 
-func errNoMembers() error {
+func errMembershipUnsupported() error {
 	return session.Errorf(
 		session.CodeConflict,
 		"the servers of this log share a store: every server that uses it is a member, and there is no leader",
 	)
 }
 
-// Join returns CodeConflict: a server is a member as long as it uses the store.
-func (l *Log) Join(context.Context, string) error { return errNoMembers() }
+// AddMember returns CodeConflict: a server is a member as long as it uses the store.
+func (l *Log) AddMember(context.Context, string) error { return errMembershipUnsupported() }
 
-// Remove returns CodeConflict; see Join.
-func (l *Log) Remove(context.Context, string) error { return errNoMembers() }
+// RemoveMember returns CodeConflict; see Join.
+func (l *Log) RemoveMember(context.Context, string) error { return errMembershipUnsupported() }
 
-// Transfer returns CodeConflict: there is no leader.
-func (l *Log) Transfer(context.Context, string) error { return errNoMembers() }
+// TransferLeadership returns CodeConflict: there is no leader.
+func (l *Log) TransferLeadership(context.Context, string) error { return errMembershipUnsupported() }

@@ -23,18 +23,20 @@ const (
 	maxEntriesFactor = 8
 )
 
-// snapshots is this server's snapshot state.
-type snapshots struct {
+// snapshotState is this server's snapshot state.
+type snapshotState struct {
 	writing atomic.Bool
 	claim   atomic.Pointer[string] // this server's last claim since startup; nil = none
 	bytes   atomic.Int64           // of the entries applied since the newest snapshot
 }
 
-func partName(snapshot string, part int) string { return fmt.Sprintf("part/%s/%06d", snapshot, part) }
+func snapshotPartName(snapshot string, part int) string {
+	return fmt.Sprintf("part/%s/%06d", snapshot, part)
+}
 
-// load replaces the state with a snapshot.
-func (l *Log) load(ctx context.Context, ref snapshotRef) error {
-	source := io.Reader(&partReader{ctx: ctx, store: l.store, ref: ref})
+// loadSnapshot replaces the state with a snapshot.
+func (l *Log) loadSnapshot(ctx context.Context, ref snapshotRef) error {
+	source := io.Reader(&snapshotPartReader{ctx: ctx, store: l.store, ref: ref})
 	if ref.ID == "" {
 		empty := fsm.New(fsm.Options{}).Snapshot()
 		defer empty.Release()
@@ -53,8 +55,8 @@ func (l *Log) load(ctx context.Context, ref snapshotRef) error {
 	return nil
 }
 
-// partReader reads a snapshot's parts in order. It returns errMissingRecord if one is missing.
-type partReader struct {
+// snapshotPartReader reads a snapshot's parts in order. It returns errMissingRecord if one is missing.
+type snapshotPartReader struct {
 	ctx   context.Context
 	store Store
 	ref   snapshotRef
@@ -62,7 +64,7 @@ type partReader struct {
 	ready []Record
 }
 
-func (r *partReader) Read(p []byte) (int, error) {
+func (r *snapshotPartReader) Read(p []byte) (int, error) {
 	for len(r.ready) == 0 || len(r.ready[0].Value) == 0 {
 		if len(r.ready) > 0 {
 			r.ready = r.ready[1:]
@@ -73,7 +75,7 @@ func (r *partReader) Read(p []byte) (int, error) {
 		}
 		var names []string
 		for ; r.next < r.ref.Parts && len(names) < partsPerRead; r.next++ {
-			names = append(names, partName(r.ref.ID, r.next))
+			names = append(names, snapshotPartName(r.ref.ID, r.next))
 		}
 		var err error
 		if r.ready, _, err = r.store.Get(r.ctx, names...); err != nil {
@@ -90,15 +92,15 @@ func (r *partReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// partWriter splits a snapshot into parts.
-type partWriter struct {
+// snapshotPartWriter splits a snapshot into parts.
+type snapshotPartWriter struct {
 	ctx   context.Context
 	store Store
 	ref   *snapshotRef
 	part  []byte
 }
 
-func (w *partWriter) Write(p []byte) (int, error) {
+func (w *snapshotPartWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		n := min(len(rest), maxPlaintextBytes-len(w.part))
 		w.part, rest = append(w.part, rest[:n]...), rest[n:]
@@ -111,11 +113,11 @@ func (w *partWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (w *partWriter) flush() error {
+func (w *snapshotPartWriter) flush() error {
 	if len(w.part) == 0 {
 		return nil
 	}
-	if _, err := w.store.Put(w.ctx, partName(w.ref.ID, w.ref.Parts), w.part, ""); err != nil {
+	if _, err := w.store.Put(w.ctx, snapshotPartName(w.ref.ID, w.ref.Parts), w.part, ""); err != nil {
 		return err
 	}
 	w.ref.Parts++
@@ -130,7 +132,7 @@ func (l *Log) compactIfDue() {
 	entries := h.Number - h.Snapshot.Number
 	enough := l.snapshots.bytes.Load() >= max(l.config.SnapshotBytes, h.Snapshot.Bytes) ||
 		entries >= maxEntriesFactor*l.config.SnapshotEntries
-	if entries < l.config.SnapshotEntries || !enough || l.claimedByOther(h) || l.snapshots.writing.Swap(true) {
+	if entries < l.config.SnapshotEntries || !enough || l.isSnapshotClaimed(h) || l.snapshots.writing.Swap(true) {
 		return
 	}
 	l.background.Go(func() {
@@ -144,15 +146,16 @@ func (l *Log) compactIfDue() {
 	})
 }
 
-// claimedByOther reports whether another server is writing a snapshot. The claim of a server that has left or given up
-// does not count.
-func (l *Log) claimedByOther(h *head) bool {
+// isSnapshotClaimed reports whether another server is writing a snapshot. The claim of a server that has left or given
+// up does not count.
+func (l *Log) isSnapshotClaimed(h *logHead) bool {
 	w := h.Writing
 	last := l.snapshots.claim.Load()
 	switch {
-	case w.ID == "", last != nil && *last == w.ID, w.Server == l.self.ID && w.SinceMS < l.clock.firstMS():
+	case w.ID == "", last != nil && *last == w.ID, w.Server == l.self.ID && w.SinceMS < l.clock.firstResponseMS():
 		return false
-	case len(h.Servers) < maxServers && !slices.ContainsFunc(h.Servers, func(s server) bool { return s.ID == w.Server }):
+	case len(h.Servers) < maxServers && !slices.ContainsFunc(h.Servers,
+		func(s serverRecord) bool { return s.ID == w.Server }):
 		return false
 	}
 	return l.clock.nowMS()-w.SinceMS < snapshotClaimTimeout.Milliseconds()
@@ -167,11 +170,11 @@ func (l *Log) claimedByOther(h *head) bool {
 //  4. Delete the entries up to the previous snapshot and the parts of the one before it. The rest is swept.
 func (l *Log) compact(ctx context.Context) error {
 	id := newID()
-	claimed, err := l.updateHead(ctx, func(next *head) bool {
-		if l.claimedByOther(next) {
+	claimed, err := l.updateHead(ctx, func(next *logHead) bool {
+		if l.isSnapshotClaimed(next) {
 			return false
 		}
-		next.Writing = claim{ID: id, Server: l.self.ID, SinceMS: l.clock.nowMS()}
+		next.Writing = snapshotClaim{ID: id, Server: l.self.ID, SinceMS: l.clock.nowMS()}
 		return true
 	})
 	l.snapshots.claim.Store(&id)
@@ -181,17 +184,17 @@ func (l *Log) compact(ctx context.Context) error {
 	ref, history, err := l.writeSnapshot(ctx, id)
 	if err != nil {
 		ref.Parts++ // the failed part may have been written
-		l.deleteParts(ctx, ref)
+		l.deleteSnapshotParts(ctx, ref)
 		return err
 	}
 	var old snapshotRef
 	var upTo uint64
-	published, err := l.updateHead(ctx, func(next *head) bool {
+	published, err := l.updateHead(ctx, func(next *logHead) bool {
 		if next.Writing.ID != id || next.History != history {
 			return false
 		}
 		old, upTo = next.Previous, next.Snapshot.Number
-		next.Previous, next.Snapshot, next.Writing = next.Snapshot, ref, claim{}
+		next.Previous, next.Snapshot, next.Writing = next.Snapshot, ref, snapshotClaim{}
 		return true
 	})
 	if !published {
@@ -199,7 +202,7 @@ func (l *Log) compact(ctx context.Context) error {
 	}
 	l.metrics.snapshots.Inc()
 	l.deleteEntries(ctx, upTo)
-	l.deleteParts(ctx, old)
+	l.deleteSnapshotParts(ctx, old)
 	return l.sweepIfDue(ctx)
 }
 
@@ -211,7 +214,7 @@ func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, hi
 	l.applying.Unlock()
 	defer state.Release()
 	l.hooks.Snapshot(ref.Number)
-	w := &partWriter{ctx: ctx, store: l.store, ref: &ref}
+	w := &snapshotPartWriter{ctx: ctx, store: l.store, ref: &ref}
 	if _, err := state.WriteTo(w); err != nil {
 		return ref, history, fmt.Errorf("write snapshot: %w", err)
 	}

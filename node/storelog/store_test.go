@@ -39,11 +39,11 @@ func (f *faultyStore) inject(name string, done bool) error {
 	return nil
 }
 
-func (f *faultyStore) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
+func (f *faultyStore) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
 	if err := f.inject(name, false); err != nil {
 		return "", err
 	}
-	version, err := f.Store.Put(ctx, name, value, expected)
+	version, err := f.Store.Put(ctx, name, value, expectedVersion)
 	if err == nil {
 		err = f.inject(name, true)
 	}
@@ -51,7 +51,7 @@ func (f *faultyStore) Put(ctx context.Context, name string, value []byte, expect
 }
 
 func (f *faultyStore) count(prefix string) (n int) {
-	for name := range f.Save() {
+	for name := range f.Snapshot() {
 		if strings.HasPrefix(name, prefix) {
 			n++
 		}

@@ -17,14 +17,14 @@ func (l *Log) deleteEntries(ctx context.Context, upTo uint64) {
 		if ctx.Err() != nil {
 			return
 		}
-		_ = l.store.Delete(ctx, entryName(s.id), s.version) // the rest is left to the sweep
+		_ = l.store.Delete(ctx, entryRecordName(s.id), s.version) // the rest is left to the sweep
 	}
 }
 
-// deleteParts deletes a snapshot that nothing refers to any more.
-func (l *Log) deleteParts(ctx context.Context, ref snapshotRef) {
+// deleteSnapshotParts deletes a snapshot that nothing refers to any more.
+func (l *Log) deleteSnapshotParts(ctx context.Context, ref snapshotRef) {
 	for part := range ref.Parts {
-		records, _, err := l.store.Get(ctx, partName(ref.ID, part))
+		records, _, err := l.store.Get(ctx, snapshotPartName(ref.ID, part))
 		if err != nil {
 			return // the rest is left to the sweep
 		}
@@ -37,7 +37,7 @@ func (l *Log) deleteParts(ctx context.Context, ref snapshotRef) {
 // sweepIfDue sweeps if no server has done so within Config.Sweep.
 func (l *Log) sweepIfDue(ctx context.Context) error {
 	now := l.clock.nowMS()
-	due, err := l.updateHead(ctx, func(next *head) bool {
+	due, err := l.updateHead(ctx, func(next *logHead) bool {
 		if now-next.SweptMS < l.config.Sweep.Milliseconds() {
 			return false
 		}
@@ -47,11 +47,11 @@ func (l *Log) sweepIfDue(ctx context.Context) error {
 	if !due {
 		return err
 	}
-	return l.sweep(ctx)
+	return l.sweepOrphans(ctx)
 }
 
-// sweep deletes orphaned records: uncommitted entries and snapshot parts of servers that stopped midway.
-func (l *Log) sweep(ctx context.Context) error {
+// sweepOrphans deletes orphaned records: uncommitted entries and snapshot parts of servers that stopped midway.
+func (l *Log) sweepOrphans(ctx context.Context) error {
 	for after := ""; ; {
 		page, next, err := l.store.Scan(ctx, after, sweepPage)
 		if err != nil {
@@ -75,7 +75,7 @@ func (l *Log) sweep(ctx context.Context) error {
 }
 
 // isOrphan reports whether a record is unused according to a head that was read after it.
-func isOrphan(h *head, r Record) bool {
+func isOrphan(h *logHead, r Record) bool {
 	if rest, found := strings.CutPrefix(r.Name, "part/"); found {
 		id, _, _ := strings.Cut(rest, "/")
 		return id != h.Snapshot.ID && id != h.Previous.ID && id != h.Writing.ID

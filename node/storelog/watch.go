@@ -20,16 +20,16 @@ const (
 	tickStagger = 150 * time.Millisecond
 )
 
-// readRound catches up with everything acknowledged before the call. It retries until the request timeout.
-func (l *Log) readRound(reads int) (uint64, error) {
+// catchUpForReads catches up with everything acknowledged before the call. It retries until the request timeout.
+func (l *Log) catchUpForReads(reads int) (uint64, error) {
 	l.metrics.readsPerRound.Observe(float64(reads))
 	ctx, cancel := context.WithTimeout(l.ctx, l.config.RequestTimeout)
 	defer cancel()
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
-		err := l.confirm(ctx)
+		err := l.tryCatchUp(ctx)
 		switch {
 		case err == nil:
-			return l.Applied(), nil
+			return l.AppliedIndex(), nil
 		case l.ctx.Err() != nil:
 			return 0, session.ErrStopping()
 		}
@@ -40,8 +40,8 @@ func (l *Log) readRound(reads int) (uint64, error) {
 	}
 }
 
-// confirm makes one attempt to catch up with the store.
-func (l *Log) confirm(ctx context.Context) error {
+// tryCatchUp makes one attempt to catch up with the store.
+func (l *Log) tryCatchUp(ctx context.Context) error {
 	began := l.config.Monotonic()
 	for {
 		h, err := l.readHead(ctx)
@@ -56,7 +56,7 @@ func (l *Log) confirm(ctx context.Context) error {
 		if !found || deadline > limit || l.machine.ClockMS() >= limit {
 			break
 		}
-		if err := l.append(nil, expiriesPerTick); err != nil && !errors.Is(err, errLostRace) {
+		if err := l.appendBatch(nil, expiriesPerTick); err != nil && !errors.Is(err, errLostRace) {
 			return err
 		}
 	}
@@ -66,14 +66,14 @@ func (l *Log) confirm(ctx context.Context) error {
 	return nil
 }
 
-// watch polls the log and runs the periodic maintenance.
-func (l *Log) watch() {
+// pollLoop polls the log and runs the periodic maintenance.
+func (l *Log) pollLoop() {
 	ticker := time.NewTicker(l.config.Poll)
 	defer ticker.Stop()
 	for {
 		if _, err := l.rounds.Wait(l.ctx); err == nil {
 			l.heartbeat()
-			l.tick()
+			l.appendExpiryTicks()
 			l.reencryptIfDue()
 			l.compactIfDue()
 		}
@@ -88,31 +88,32 @@ func (l *Log) watch() {
 // heartbeat refreshes this server's entry in the head if that is due.
 func (l *Log) heartbeat() {
 	now := l.clock.nowMS()
-	if l.known.Load().next().heartbeat(l.self, now) {
-		_, _ = l.updateHead(l.ctx, func(next *head) bool { return next.heartbeat(l.self, now) }) // the next poll retries
+	if l.known.Load().cloneForUpdate().refreshServer(l.self, now) {
+		// the next poll retries
+		_, _ = l.updateHead(l.ctx, func(next *logHead) bool { return next.refreshServer(l.self, now) })
 	}
 }
 
-// leave removes this server from the head.
-func (l *Log) leave(ctx context.Context) {
+// deregisterServer removes this server from the head.
+func (l *Log) deregisterServer(ctx context.Context) {
 	if l.known.Load() == nil {
 		return
 	}
-	_, _ = l.updateHead(ctx, func(next *head) bool { // on failure its entry expires
+	_, _ = l.updateHead(ctx, func(next *logHead) bool { // on failure its entry expires
 		before := len(next.Servers)
-		next.Servers = slices.DeleteFunc(next.Servers, func(s server) bool { return s.ID == l.self.ID })
+		next.Servers = slices.DeleteFunc(next.Servers, func(s serverRecord) bool { return s.ID == l.self.ID })
 		return len(next.Servers) != before
 	})
 }
 
-// tick appends a tick when a session is due, and more while the last one left overdue sessions.
-func (l *Log) tick() {
-	turn := slices.IndexFunc(l.known.Load().Servers, func(s server) bool { return s.ID == l.self.ID })
+// appendExpiryTicks appends a tick when a session is due, and more while the last one left overdue sessions.
+func (l *Log) appendExpiryTicks() {
+	turn := slices.IndexFunc(l.known.Load().Servers, func(s serverRecord) bool { return s.ID == l.self.ID })
 	late := time.Duration(min(max(turn, 0), 2)) * tickStagger
 	deadline, found := l.machine.NextDeadlineMS()
 	for found && deadline+late.Milliseconds() <= l.clock.nowMS() {
 		l.metrics.ticks.Inc()
-		if l.append(nil, expiriesPerTick) != nil {
+		if l.appendBatch(nil, expiriesPerTick) != nil {
 			return
 		}
 		if deadline, found = l.machine.NextDeadlineMS(); deadline > l.machine.ClockMS() {
@@ -121,8 +122,8 @@ func (l *Log) tick() {
 	}
 }
 
-// seed runs the Seed hook, restarting it whenever the store has lost entries.
-func (l *Log) seed() {
+// runSeedHook runs the Seed hook, restarting it whenever the store has lost entries.
+func (l *Log) runSeedHook() {
 	for l.ctx.Err() == nil {
 		ctx, cancel := context.WithCancel(l.ctx)
 		done := make(chan struct{})

@@ -31,7 +31,7 @@ type Config struct {
 	// Secrets each sign every request. The receiver needs only one of them, so they can be rotated without downtime. They
 	// are never printed.
 	Secrets [][]byte
-	// Events are the kinds to send; nil = AllEvents. A reset is always sent.
+	// Events are the kinds to send; nil = AllEventKinds. A reset is always sent.
 	Events []session.EventKind
 
 	// The remaining fields are set by the node.
@@ -39,8 +39,8 @@ type Config struct {
 	Logger    *slog.Logger
 }
 
-// AllEvents returns the kinds that Config.Events may contain.
-func AllEvents() []session.EventKind {
+// AllEventKinds returns the kinds that Config.Events may contain.
+func AllEventKinds() []session.EventKind {
 	return []session.EventKind{
 		session.EventLogin, session.EventLoginRepeated, session.EventKeyRotated, session.EventReauthenticated,
 		session.EventSessionEnded, session.EventUserSessionsRevoked, session.EventUserCreated, session.EventUserChanged,
@@ -60,7 +60,7 @@ func (c Config) Validate() error {
 		return errors.New("a webhook needs a secret, so that the receiver can authenticate its requests")
 	}
 	for _, kind := range c.Events {
-		if !slices.Contains(AllEvents(), kind) {
+		if !slices.Contains(AllEventKinds(), kind) {
 			return fmt.Errorf("unknown event %q", kind)
 		}
 	}

@@ -31,8 +31,8 @@ type payload struct {
 	Data      session.Event     `json:"data"`
 }
 
-// sign returns the Webhook-Signature header: one signature per secret.
-func sign(secrets [][]byte, id, timestamp string, body []byte) string {
+// signPayload returns the Webhook-Signature header: one signature per secret.
+func signPayload(secrets [][]byte, id, timestamp string, body []byte) string {
 	signatures := make([]string, len(secrets))
 	for i, secret := range secrets {
 		mac := hmac.New(sha256.New, secret)
@@ -50,8 +50,8 @@ func newHTTPClient(transport http.RoundTripper) *http.Client {
 	}
 }
 
-// post sends one event once. Only a 2xx response acknowledges it.
-func (s *Sender) post(ctx context.Context, id string, e *session.Event) error {
+// postEvent sends one event once. Only a 2xx response acknowledges it.
+func (s *Sender) postEvent(ctx context.Context, id string, e *session.Event) error {
 	body, err := json.Marshal(payload{Type: e.Kind, Timestamp: e.Time, Data: *e})
 	if err != nil {
 		return fmt.Errorf("encode an event: %w", err)
@@ -65,7 +65,7 @@ func (s *Sender) post(ctx context.Context, id string, e *session.Event) error {
 	r.Header.Set("User-Agent", "hydrastore-webhook")
 	r.Header.Set("Webhook-Id", id)
 	r.Header.Set("Webhook-Timestamp", timestamp)
-	r.Header.Set("Webhook-Signature", sign(s.config.Secrets, id, timestamp, body))
+	r.Header.Set("Webhook-Signature", signPayload(s.config.Secrets, id, timestamp, body))
 	response, err := s.http.Do(r)
 	if err != nil {
 		return err

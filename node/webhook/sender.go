@@ -94,16 +94,16 @@ func (s *Sender) resumeID() session.EventID {
 
 // runWithLease sends events while it renews the lease, which was acquired at since. It returns before another server
 // can acquire it.
-func (s *Sender) runWithLease(ctx context.Context, since time.Time) {
+func (s *Sender) runWithLease(ctx context.Context, acquiredAt time.Time) {
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
 	var work sync.WaitGroup
 	work.Go(func() {
 		defer stop()
-		s.renew(sending, since)
+		s.renewLease(sending, acquiredAt)
 	})
 	for sending.Err() == nil {
-		s.stream(sending)
+		s.streamEvents(sending)
 		sleep(sending, minRetryDelay)
 	}
 	work.Wait()
@@ -116,29 +116,29 @@ func (s *Sender) runWithLease(ctx context.Context, since time.Time) {
 	_, _, _ = s.service.AcquireLease(releaseCtx, leaseName, 0, []byte(s.resumeID()))
 }
 
-// renew renews the lease and stores the position with it. It returns when the lease is lost or about to expire.
-func (s *Sender) renew(ctx context.Context, since time.Time) {
+// renewLease renews the lease and stores the position with it. It returns when the lease is lost or about to expire.
+func (s *Sender) renewLease(ctx context.Context, acquiredAt time.Time) {
 	_, stored := s.getPosition()
 	for sleep(ctx, checkpointInterval); ctx.Err() == nil; sleep(ctx, checkpointInterval) {
 		position, advances := s.getPosition()
 		now := time.Now()
-		if advances == stored && now.Sub(since) < renewInterval {
+		if advances == stored && now.Sub(acquiredAt) < renewInterval {
 			continue
 		}
-		renewCtx, cancel := context.WithDeadline(ctx, since.Add(leaseDuration-leaseMargin))
+		renewCtx, cancel := context.WithDeadline(ctx, acquiredAt.Add(leaseDuration-leaseMargin))
 		held, _, err := s.service.AcquireLease(renewCtx, leaseName, leaseDuration, []byte(position))
 		cancel()
 		switch {
-		case err == nil && !held, time.Since(since) > leaseDuration-leaseMargin:
+		case err == nil && !held, time.Since(acquiredAt) > leaseDuration-leaseMargin:
 			return
 		case err == nil:
-			stored, since = advances, now
+			stored, acquiredAt = advances, now
 		}
 	}
 }
 
-// stream delivers the events of one subscription until it fails.
-func (s *Sender) stream(ctx context.Context) {
+// streamEvents delivers the events of one subscription until it fails.
+func (s *Sender) streamEvents(ctx context.Context) {
 	events, err := s.service.Subscribe(ctx, session.Call{Operator: true}, session.SubscribeOptions{After: s.resumeID()})
 	if err != nil {
 		return
@@ -151,11 +151,11 @@ func (s *Sender) stream(ctx context.Context) {
 		}
 		for i := range batch.Events {
 			e := &batch.Events[i]
-			if e.Kind == session.EventReady && !s.checkpointStart(ctx, e.ID) || !s.deliver(ctx, e) {
+			if e.Kind == session.EventReady && !s.saveStartPosition(ctx, e.ID) || !s.deliverWithRetry(ctx, e) {
 				return
 			}
 			if e.ID != "" {
-				s.setPosition(e.ID, e.Kind == session.EventReady || s.wants(e))
+				s.setPosition(e.ID, e.Kind == session.EventReady || s.shouldSend(e))
 			}
 		}
 		if batch.Through != "" {
@@ -164,9 +164,9 @@ func (s *Sender) stream(ctx context.Context) {
 	}
 }
 
-// checkpointStart stores the start position of the very first sender before it sends anything, so that its successor
+// saveStartPosition stores the start position of the very first sender before it sends anything, so that its successor
 // does not start later.
-func (s *Sender) checkpointStart(ctx context.Context, position session.EventID) bool {
+func (s *Sender) saveStartPosition(ctx context.Context, position session.EventID) bool {
 	if s.resumeID() != "" {
 		return true
 	}
@@ -174,8 +174,9 @@ func (s *Sender) checkpointStart(ctx context.Context, position session.EventID) 
 	return err == nil && held
 }
 
-// wants reports whether to send an event. The snapshot that follows a reset is not sent; the receiver can query it.
-func (s *Sender) wants(e *session.Event) bool {
+// shouldSend reports whether to send an event. The snapshot that follows a reset is not sent; the receiver can query
+// it.
+func (s *Sender) shouldSend(e *session.Event) bool {
 	switch e.Kind {
 	case session.EventReset:
 		return true
@@ -185,9 +186,9 @@ func (s *Sender) wants(e *session.Event) bool {
 	return s.config.Events == nil || slices.Contains(s.config.Events, e.Kind)
 }
 
-// deliver retries an event until the receiver accepts it. It returns false if ctx is done first.
-func (s *Sender) deliver(ctx context.Context, e *session.Event) bool {
-	if !s.wants(e) {
+// deliverWithRetry retries an event until the receiver accepts it. It returns false if ctx is done first.
+func (s *Sender) deliverWithRetry(ctx context.Context, e *session.Event) bool {
+	if !s.shouldSend(e) {
 		return true
 	}
 	id := string(e.ID)
@@ -196,7 +197,7 @@ func (s *Sender) deliver(ctx context.Context, e *session.Event) bool {
 	}
 	var warned time.Time
 	for wait := minRetryDelay; ; wait = min(2*wait, maxRetryDelay) {
-		err := s.post(ctx, id, e)
+		err := s.postEvent(ctx, id, e)
 		if err == nil {
 			s.delivered.Add(1)
 			if s.failing.Swap(0) != 0 {

@@ -10,18 +10,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// call is one request in progress.
-type call struct {
+// actionCall is one request in progress.
+type actionCall struct {
 	*handler
 	ctx context.Context
 	session.Call
-	envelope *envelope
-	issued   string    // token of a new session, returned in the response
-	warnings []warning // returned if the request enables debug
+	envelope *requestEnvelope
+	issued   string            // token of a new session, returned in the response
+	warnings []responseWarning // returned if the request enables debug
 }
 
-// action executes a request and returns its result.
-type action func(c *call) (any, error)
+// actionFunc executes a request and returns its result.
+type actionFunc func(c *actionCall) (any, error)
 
 // actionCreate is the only action that ignores the token.
 const actionCreate = "createSession"
@@ -29,23 +29,23 @@ const actionCreate = "createSession"
 // emptyResult is the result of actions that return no data.
 type emptyResult struct{}
 
-func actions() map[string]action {
-	return map[string]action{
+func actionTable() map[string]actionFunc {
+	return map[string]actionFunc{
 		actionCreate: createSession, "alterSession": alterSession, "deleteSession": deleteSession,
 		"describeSessions": describeSessions, "listSessions": listSessions, "pingSession": pingSession,
 	}
 }
 
-func actionNames() []string { return slices.Sorted(maps.Keys(actions())) }
-func actionList() string    { return strings.Join(actionNames(), ", ") }
+func actionNames() []string   { return slices.Sorted(maps.Keys(actionTable())) }
+func joinActionNames() string { return strings.Join(actionNames(), ", ") }
 
-func createSession(c *call) (any, error) {
-	var s settings
+func createSession(c *actionCall) (any, error) {
+	var s sessionSettings
 	login := session.Login{Policy: session.PresetFairCom}
-	fields := s.fields()
+	fields := s.fieldParsers()
 	fields["username"] = func(v *jsonbody.Value) (err error) { login.User, err = v.Text(); return err }
 	fields["password"] = func(v *jsonbody.Value) (err error) { login.Password, err = v.Text(); return err }
-	if err := c.envelope.parseParams(fields, fieldNames(fields)); err != nil {
+	if err := c.envelope.parseParams(fields, joinFieldNames(fields)); err != nil {
 		return nil, err
 	}
 	switch {
@@ -57,30 +57,30 @@ func createSession(c *call) (any, error) {
 	login.Permanent = s.permanent != nil && *s.permanent
 	if !login.Permanent {
 		if s.neverIdle {
-			return nil, errOnlyPermanent()
+			return nil, errNegativeIdleTimeout()
 		}
 		login.IdleTimeout = s.idle
 	}
-	login.Reserved = session.Attributes(s.reserved())
+	login.Reserved = session.Attributes(s.toAttributePatch())
 	issued, err := c.service.Login(c.ctx, c.Call, login)
 	if err != nil {
 		return nil, err
 	}
 	c.issued = issued.Key.Reveal()
-	return c.describe(issued.Session, c.issued), nil
+	return c.describeSession(issued.Session, c.issued), nil
 }
 
-func alterSession(c *call) (any, error) {
-	var s settings
-	fields := s.fields()
+func alterSession(c *actionCall) (any, error) {
+	var s sessionSettings
+	fields := s.fieldParsers()
 	reject := func(v *jsonbody.Value) error {
 		return v.Errorf("of a session cannot be changed: use createSession")
 	}
 	fields["username"], fields["password"] = reject, reject
-	if err := c.envelope.parseParams(fields, fieldNames(s.fields())); err != nil {
+	if err := c.envelope.parseParams(fields, joinFieldNames(s.fieldParsers())); err != nil {
 		return nil, err
 	}
-	current, err := c.peek()
+	current, err := c.peekSession()
 	if err != nil {
 		return nil, err
 	}
@@ -98,36 +98,37 @@ func alterSession(c *call) (any, error) {
 			Message: "a permanent session cannot be made temporary: delete it and create another one",
 		}
 	case s.neverIdle && !current.Permanent:
-		return nil, errOnlyPermanent()
+		return nil, errNegativeIdleTimeout()
 	}
-	checked, err := c.service.Alter(c.ctx, c.Call, session.Alteration{IdleTimeout: s.idle, Reserved: s.reserved()})
+	checked, err := c.service.Alter(c.ctx, c.Call,
+		session.SessionChange{IdleTimeout: s.idle, Reserved: s.toAttributePatch()})
 	if err != nil {
 		return nil, err
 	}
-	return c.describe(checked.Session, *c.envelope.authToken), nil
+	return c.describeSession(checked.Session, *c.envelope.authToken), nil
 }
 
-func errOnlyPermanent() error {
+func errNegativeIdleTimeout() error {
 	return session.Invalid(
 		"params.idleConnectionTimeoutSeconds",
 		"-1 is what permanent sessions report; use 0 for a session that does not expire by itself",
 	)
 }
 
-func deleteSession(c *call) (any, error) {
-	if err := c.noParams(); err != nil {
+func deleteSession(c *actionCall) (any, error) {
+	if err := c.requireNoParams(); err != nil {
 		return nil, err
 	}
 	if c.envelope.authToken == nil {
-		return nil, errTokenNeeded()
+		return nil, errTokenRequired()
 	}
-	checked, err := c.peek()
+	checked, err := c.peekSession()
 	unknown := session.CodeOf(err) == session.CodeUnauthenticated
 	if err != nil && !unknown {
 		return nil, err
 	}
 	if unknown {
-		c.warnings = append(c.warnings, warning{codeNoSession, textNoSessionShort})
+		c.warnings = append(c.warnings, responseWarning{codeNoSession, textNoSessionShort})
 		if c.Key.IsZero() || checked.Policy != "" { // no token, or another protocol's
 			return emptyResult{}, nil
 		}
@@ -137,8 +138,8 @@ func deleteSession(c *call) (any, error) {
 	return emptyResult{}, err
 }
 
-func pingSession(c *call) (any, error) {
-	if err := c.noParams(); err != nil {
+func pingSession(c *actionCall) (any, error) {
+	if err := c.requireNoParams(); err != nil {
 		return nil, err
 	}
 	if c.envelope.authToken == nil {
@@ -148,30 +149,34 @@ func pingSession(c *call) (any, error) {
 	return emptyResult{}, err
 }
 
-func (c *call) noParams() error {
+func (c *actionCall) requireNoParams() error {
 	return c.envelope.parseParams(nil, "none")
 }
 
 // checkAndTouch authenticates the request's token and touches the session.
-func (c *call) checkAndTouch() (session.Checked, error) { return c.check(c.service.Check) }
+func (c *actionCall) checkAndTouch() (session.CheckResult, error) {
+	return c.checkToken(c.service.Check)
+}
 
-// peek authenticates the request's token without touching the session.
-func (c *call) peek() (session.Checked, error) { return c.check(c.service.Peek) }
+// peekSession authenticates the request's token without touching the session.
+func (c *actionCall) peekSession() (session.CheckResult, error) { return c.checkToken(c.service.Peek) }
 
-func (c *call) check(lookup func(context.Context, session.Call) (session.Checked, error)) (session.Checked, error) {
+func (c *actionCall) checkToken(
+	lookup func(context.Context, session.Call) (session.CheckResult, error),
+) (session.CheckResult, error) {
 	if c.envelope.authToken == nil {
-		return session.Checked{}, errTokenNeeded()
+		return session.CheckResult{}, errTokenRequired()
 	}
 	key, err := session.ParseKey(*c.envelope.authToken)
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	c.Key = key
 	return requireFairComPolicy(lookup(c.ctx, c.Call))
 }
 
 // requireFairComPolicy treats other protocols' sessions as unauthenticated, but still returns them with the error.
-func requireFairComPolicy(checked session.Checked, err error) (session.Checked, error) {
+func requireFairComPolicy(checked session.CheckResult, err error) (session.CheckResult, error) {
 	if err == nil && checked.Policy != session.PresetFairCom {
 		err = session.ErrUnauthenticated()
 	}

@@ -18,8 +18,8 @@ const permanentIdleSeconds = -1
 // timestampLayout is FairCom's format: no zone (UTC here) and no fractional seconds.
 const timestampLayout = "2006-01-02T15:04:05"
 
-// description is a session with FairCom's member names and order.
-type description struct {
+// sessionDescription is a session with FairCom's member names and order.
+type sessionDescription struct {
 	AuthToken                    string          `json:"authToken"`
 	SessionID                    string          `json:"sessionId"` // our extension: identifies sessions whose token is not returned
 	Username                     string          `json:"username"`
@@ -48,8 +48,8 @@ type description struct {
 	ServerVersion                string          `json:"serverVersion,omitempty"`
 }
 
-// describe converts a session. token is "" unless the request presented it, because tokens are not stored.
-func (r *handler) describe(s session.Session, token string) description {
+// describeSession converts a session. token is "" unless the request presented it, because tokens are not stored.
+func (r *handler) describeSession(s session.Session, token string) sessionDescription {
 	d, host := r.config.Defaults, r.config.Host
 	setting := func(name string, byDefault any) json.RawMessage {
 		if kept, found := s.Reserved[settingPrefix+name]; found {
@@ -65,7 +65,7 @@ func (r *handler) describe(s session.Session, token string) description {
 	if s.Permanent {
 		idle = permanentIdleSeconds
 	}
-	return description{
+	return sessionDescription{
 		AuthToken: token, SessionID: s.ID.String(), Username: upperUserName(s.User), Description: setting(settingDescription,
 			nil),
 		DefaultDatabaseName: setting(
@@ -101,10 +101,10 @@ func upperUserName(name string) string {
 }
 
 type sessionsResult struct {
-	Sessions []description `json:"sessions"`
+	Sessions []sessionDescription `json:"sessions"`
 }
 
-func describeSessions(c *call) (any, error) {
+func describeSessions(c *actionCall) (any, error) {
 	var tokens []string
 	listed := false
 	fields := map[string]func(*jsonbody.Value) error{"authTokens": func(v *jsonbody.Value) (err error) {
@@ -112,10 +112,10 @@ func describeSessions(c *call) (any, error) {
 			return nil
 		}
 		listed = true
-		tokens, err = v.Texts(MaxTokensDescribed)
+		tokens, err = v.Strings(MaxTokensDescribed)
 		return err
 	}}
-	if err := c.envelope.parseParams(fields, fieldNames(fields)); err != nil {
+	if err := c.envelope.parseParams(fields, joinFieldNames(fields)); err != nil {
 		return nil, err
 	}
 	caller, err := c.checkAndTouch()
@@ -125,23 +125,23 @@ func describeSessions(c *call) (any, error) {
 	if listed {
 		return c.describeTokens(caller, tokens)
 	}
-	return c.describeAll(caller)
+	return c.describeAllSessions(caller)
 }
 
-func listSessions(c *call) (any, error) {
-	if err := c.noParams(); err != nil {
+func listSessions(c *actionCall) (any, error) {
+	if err := c.requireNoParams(); err != nil {
 		return nil, err
 	}
 	caller, err := c.checkAndTouch()
 	if err != nil {
 		return nil, err
 	}
-	return c.describeAll(caller)
+	return c.describeAllSessions(caller)
 }
 
 // describeTokens returns the sessions of the valid tokens that the caller may see.
-func (c *call) describeTokens(caller session.Checked, tokens []string) (any, error) {
-	all := sessionsResult{Sessions: []description{}}
+func (c *actionCall) describeTokens(caller session.CheckResult, tokens []string) (any, error) {
+	all := sessionsResult{Sessions: []sessionDescription{}}
 	for i, token := range tokens {
 		if slices.Contains(tokens[:i], token) {
 			continue
@@ -158,15 +158,16 @@ func (c *call) describeTokens(caller session.Checked, tokens []string) (any, err
 		case err != nil:
 			return nil, err
 		case checked.User == caller.User || isAdmin(caller):
-			all.Sessions = append(all.Sessions, c.describe(checked.Session, token))
+			all.Sessions = append(all.Sessions, c.describeSession(checked.Session, token))
 		}
 	}
 	return all, nil
 }
 
-// describeAll returns all sessions for an admin, and the caller's sessions otherwise. Temporary sessions come first.
-func (c *call) describeAll(caller session.Checked) (any, error) {
-	all := sessionsResult{Sessions: []description{}}
+// describeAllSessions returns all sessions for an admin, and the caller's sessions otherwise. Temporary sessions come
+// first.
+func (c *actionCall) describeAllSessions(caller session.CheckResult) (any, error) {
+	all := sessionsResult{Sessions: []sessionDescription{}}
 	for _, permanent := range []bool{false, true} {
 		filter := session.Filter{Policy: session.PresetFairCom, Permanent: permanent}
 		if !isAdmin(caller) {
@@ -179,8 +180,8 @@ func (c *call) describeAll(caller session.Checked) (any, error) {
 	return all, nil
 }
 
-func (c *call) appendSessions(caller session.Checked, filter session.Filter, all *sessionsResult) error {
-	page := session.Page{Limit: session.MaxPageSize}
+func (c *actionCall) appendSessions(caller session.CheckResult, filter session.Filter, all *sessionsResult) error {
+	page := session.PageRequest{Limit: session.MaxPageSize}
 	for {
 		list, err := c.service.ListSessions(c.ctx, c.Call, filter, page)
 		if err != nil {
@@ -190,7 +191,7 @@ func (c *call) appendSessions(caller session.Checked, filter session.Filter, all
 			if len(all.Sessions) == MaxSessionsListed {
 				c.warnings = append(
 					c.warnings,
-					warning{
+					responseWarning{
 						codeTooLarge, "there are more sessions than fit in one response; GET /v1/sessions pages through all of them",
 					},
 				)
@@ -200,7 +201,7 @@ func (c *call) appendSessions(caller session.Checked, filter session.Filter, all
 			if s.ID == caller.ID {
 				token = *c.envelope.authToken
 			}
-			all.Sessions = append(all.Sessions, c.describe(s, token))
+			all.Sessions = append(all.Sessions, c.describeSession(s, token))
 		}
 		if page.Cursor = list.NextCursor; page.Cursor == "" {
 			return nil
@@ -208,4 +209,4 @@ func (c *call) appendSessions(caller session.Checked, filter session.Filter, all
 	}
 }
 
-func isAdmin(c session.Checked) bool { return slices.Contains(c.Roles, session.RoleAdmin) }
+func isAdmin(c session.CheckResult) bool { return slices.Contains(c.Roles, session.RoleAdmin) }

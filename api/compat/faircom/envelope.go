@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// envelope holds the members common to all requests.
-type envelope struct {
+// requestEnvelope holds the members common to all requests.
+type requestEnvelope struct {
 	action    string
 	authToken *string         // nil = not given
 	requestID json.RawMessage // verbatim; nil = not given
@@ -25,27 +25,27 @@ func apiVersions() []string { return []string{"1.0"} }
 
 // parseEnvelope parses a request. On error it also returns the members parsed so far, so that the response can identify
 // the request.
-func parseEnvelope(body []byte) (*envelope, error) {
-	e := &envelope{echo: map[string]json.RawMessage{}}
+func parseEnvelope(body []byte) (*requestEnvelope, error) {
+	e := &requestEnvelope{echo: map[string]json.RawMessage{}}
 	err := jsonbody.ReadObject(body, e.parseMember)
 	switch {
 	case err != nil:
 		return e, err
 	case e.action == "":
-		return e, session.Invalid("action", "is needed: one of %s", actionList())
+		return e, session.Invalid("action", "is needed: one of %s", joinActionNames())
 	}
 	return e, nil
 }
 
-func (e *envelope) parseMember(name string, v *jsonbody.Value) (err error) {
+func (e *requestEnvelope) parseMember(name string, v *jsonbody.Value) (err error) {
 	if name != "params" && v.Kind() == jsontext.KindNull {
 		return nil
 	}
 	switch name {
 	case "api":
-		err = oneOf(v, "admin")
+		err = requireOneOf(v, "admin")
 	case "apiVersion":
-		err = oneOf(v, apiVersions()...)
+		err = requireOneOf(v, apiVersions()...)
 	case "action":
 		e.action, err = v.Text()
 	case "authToken":
@@ -56,10 +56,10 @@ func (e *envelope) parseMember(name string, v *jsonbody.Value) (err error) {
 		err = e.parseRequestID(v)
 	case "debug":
 		var level string
-		level, err = boundedString(v, MaxSettingBytes)
+		level, err = parseBoundedString(v, MaxSettingBytes)
 		e.debug = level != "none" && level != ""
 	case "responseOptions":
-		err = v.Object(
+		err = v.ForEachMember(
 			func(string, *jsonbody.Value) error { return nil },
 		) // ignored: it formats query results, and there are none
 	case "params":
@@ -81,7 +81,7 @@ func (e *envelope) parseMember(name string, v *jsonbody.Value) (err error) {
 	return err
 }
 
-func (e *envelope) parseRequestID(v *jsonbody.Value) error {
+func (e *requestEnvelope) parseRequestID(v *jsonbody.Value) error {
 	if k := v.Kind(); k != jsontext.KindString && k != jsontext.KindNumber {
 		return v.Errorf("must be a string or a number")
 	}
@@ -96,7 +96,7 @@ func (e *envelope) parseRequestID(v *jsonbody.Value) error {
 	return nil
 }
 
-func oneOf(v *jsonbody.Value, allowed ...string) error {
+func requireOneOf(v *jsonbody.Value, allowed ...string) error {
 	text, err := v.Text()
 	if err == nil && !slices.Contains(allowed, text) {
 		err = v.Errorf("must be %q", allowed)
@@ -104,8 +104,8 @@ func oneOf(v *jsonbody.Value, allowed ...string) error {
 	return err
 }
 
-// boundedString reads a string of at most limit bytes.
-func boundedString(v *jsonbody.Value, limit int) (string, error) {
+// parseBoundedString reads a string of at most limit bytes.
+func parseBoundedString(v *jsonbody.Value, limit int) (string, error) {
 	text, err := v.Text()
 	if err == nil && len(text) > limit {
 		err = v.Errorf("has at most %d bytes", limit)
@@ -113,8 +113,8 @@ func boundedString(v *jsonbody.Value, limit int) (string, error) {
 	return text, err
 }
 
-// parseFlag reads a boolean or the string "true" or "false". FairCom's documentation uses both.
-func parseFlag(v *jsonbody.Value) (bool, error) {
+// parseBool reads a boolean or the string "true" or "false". FairCom's documentation uses both.
+func parseBool(v *jsonbody.Value) (bool, error) {
 	if v.Kind() != jsontext.KindString {
 		return v.Boolean()
 	}
@@ -129,12 +129,12 @@ func parseFlag(v *jsonbody.Value) (bool, error) {
 
 // parseParams passes each member of the optional params object to its handler in known. The error for an unknown member
 // lists names.
-func (e *envelope) parseParams(known map[string]func(*jsonbody.Value) error, names string) error {
+func (e *requestEnvelope) parseParams(known map[string]func(*jsonbody.Value) error, names string) error {
 	if e.params == nil {
 		return nil
 	}
 	echoed := map[string]json.RawMessage{}
-	err := e.params.Object(func(name string, v *jsonbody.Value) error {
+	err := e.params.ForEachMember(func(name string, v *jsonbody.Value) error {
 		take, found := known[name]
 		if !found {
 			return v.Errorf("unknown member; this action takes %s", names)

@@ -18,15 +18,15 @@ const DefaultPath = "/api"
 type Config struct {
 	Path string // default DefaultPath. Subpaths are accepted too, because FairCom's clients use some
 	// Defaults are the settings of sessions that do not override them: FairCom's jsonActionApiDefaults.
-	Defaults Defaults
+	Defaults SessionDefaults
 	// Host describes this node in responses.
-	Host Host
+	Host HostInfo
 	// Version is the program version, returned as serverVersion.
 	Version string
 }
 
-// Defaults holds a session's default settings. Names and values follow FairCom.
-type Defaults struct {
+// SessionDefaults holds a session's default settings. Names and values follow FairCom.
+type SessionDefaults struct {
 	API, BinaryFormat, DatabaseName, Debug, OwnerName string
 	ResponseOptions                                   ResponseOptions
 	IdleCursorTimeoutSeconds                          int
@@ -41,8 +41,8 @@ type ResponseOptions struct {
 	NumberFormat string `json:"numberFormat"`
 }
 
-// Host describes the responding node.
-type Host struct {
+// HostInfo describes the responding node.
+type HostInfo struct {
 	Name           string
 	UUID           string
 	Addresses      []string
@@ -54,7 +54,7 @@ type Host struct {
 func DefaultConfig() Config {
 	return Config{
 		Path: DefaultPath,
-		Defaults: Defaults{
+		Defaults: SessionDefaults{
 			API: "hub", BinaryFormat: "hex", DatabaseName: "faircom", Debug: "max", OwnerName: "admin",
 			ResponseOptions:          ResponseOptions{BinaryFormat: "hex", DataFormat: "objects", NumberFormat: "number"},
 			IdleCursorTimeoutSeconds: 600, RetentionPolicy: "autoPurge", RetentionUnit: "week", RetentionPeriod: 4,
@@ -74,15 +74,15 @@ const (
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
 	Logout(context.Context, session.Call) (session.Meta, error)
-	Check(context.Context, session.Call) (session.Checked, error)
-	Peek(context.Context, session.Call) (session.Checked, error)
-	ListSessions(context.Context, session.Call, session.Filter, session.Page) (session.SessionList, error)
+	Check(context.Context, session.Call) (session.CheckResult, error)
+	Peek(context.Context, session.Call) (session.CheckResult, error)
+	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
 	Ready(local bool) error
 	// Alter changes the caller's per-session settings and touches the session. Errors: CodeConflict (a permanent session
 	// has no idle timeout), CodeForbidden (a longer one than the policy allows).
-	Alter(context.Context, session.Call, session.Alteration) (session.Checked, error)
+	Alter(context.Context, session.Call, session.SessionChange) (session.CheckResult, error)
 }
 
 // handler serves one node. It is stateless.
@@ -97,7 +97,7 @@ func New(config Config, service Service) protocol.Protocol {
 	return protocol.Protocol{
 		Name: Name, Operations: actionNames(),
 		Routes: []protocol.Route{
-			{Path: config.Path, Below: true, Methods: []string{http.MethodPost}, Serve: r.serve, Fail: fail},
+			{Path: config.Path, Below: true, Methods: []string{http.MethodPost}, Serve: r.serve, Fail: errorResponse},
 		},
 	}
 }
@@ -105,16 +105,16 @@ func New(config Config, service Service) protocol.Protocol {
 func (r *handler) serve(ctx context.Context, request *protocol.Request) (protocol.Response, error) {
 	e, err := parseEnvelope(request.Body)
 	if err != nil {
-		return protocol.Response{}, &failure{envelope: e, err: err}
+		return protocol.Response{}, &requestError{envelope: e, err: err}
 	}
-	act, known := actions()[e.action]
+	act, known := actionTable()[e.action]
 	if !known {
-		return protocol.Response{}, &failure{envelope: e, err: errUnknownAction()}
+		return protocol.Response{}, &requestError{envelope: e, err: errUnknownAction()}
 	}
-	c := &call{handler: r, ctx: ctx, Call: request.Call, envelope: e}
+	c := &actionCall{handler: r, ctx: ctx, Call: request.Call, envelope: e}
 	result, err := act(c)
 	if err != nil {
-		return protocol.Response{}, &failure{envelope: e, err: err}
+		return protocol.Response{}, &requestError{envelope: e, err: err}
 	}
-	return e.succeed(result, c), nil
+	return e.successResponse(result, c), nil
 }

@@ -38,7 +38,7 @@ func newFixture(t *testing.T) *fixture {
 	h.service.AddUser(t, "ada", password, session.RoleUser)
 	h.service.AddUser(t, "bob", password, session.RoleUser)
 	c := faircom.DefaultConfig()
-	c.Host = faircom.Host{
+	c.Host = faircom.HostInfo{
 		Name:           "node1",
 		UUID:           "d1430a57-5c8e-44db-adf6-2dbb17ae3e06",
 		Addresses:      []string{"10.0.0.5"},

@@ -25,16 +25,16 @@ const (
 	codeTooLarge   = customCodeBase + http.StatusRequestEntityTooLarge
 )
 
-// failure is an error together with the request that caused it.
-type failure struct {
-	envelope *envelope
+// requestError is an error together with the request that caused it.
+type requestError struct {
+	envelope *requestEnvelope
 	err      error
 }
 
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
+func (f *requestError) Error() string { return f.err.Error() }
+func (f *requestError) Unwrap() error { return f.err }
 
-func errTokenNeeded() error {
+func errTokenRequired() error {
 	return &session.Error{
 		Code:    session.CodeUnauthenticated,
 		Field:   "authToken",
@@ -46,12 +46,12 @@ func errUnknownAction() error {
 	return &session.Error{
 		Code:    session.CodeNotFound,
 		Field:   "action",
-		Message: "there is no such action here; there are " + actionList(),
+		Message: "there is no such action here; there are " + joinActionNames(),
 	}
 }
 
-// reply is the body of every response.
-type reply struct {
+// responseBody is the body of every response.
+type responseBody struct {
 	RequestID    json.RawMessage `json:"requestId,omitempty"`
 	Result       any             `json:"result,omitempty"`
 	ErrorCode    int             `json:"errorCode"`
@@ -62,31 +62,31 @@ type reply struct {
 
 type debugInfo struct {
 	Request  map[string]json.RawMessage `json:"request"`
-	Warnings []warning                  `json:"warnings"`
+	Warnings []responseWarning          `json:"warnings"`
 }
 
-type warning struct {
+type responseWarning struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"`
 }
 
-func (e *envelope) succeed(result any, c *call) protocol.Response {
-	resp := reply{Result: result, AuthToken: e.echoedToken()}
+func (e *requestEnvelope) successResponse(result any, c *actionCall) protocol.Response {
+	resp := responseBody{Result: result, AuthToken: e.echoedToken()}
 	if c.issued != "" {
 		resp.AuthToken = &c.issued
 	}
 	return e.respond(resp, c.warnings)
 }
 
-// fail renders an error. f.Err carries the request if it was parsed.
-func fail(f protocol.Failure) protocol.Response {
-	e := &envelope{}
-	var known *failure
+// errorResponse renders an error. f.Err carries the request if it was parsed.
+func errorResponse(f protocol.Failure) protocol.Response {
+	e := &requestEnvelope{}
+	var known *requestError
 	if errors.As(f.Err, &known) {
 		e = known.envelope
 	}
-	code, text := e.codeOf(f)
-	response := e.respond(reply{ErrorCode: code, ErrorMessage: text, AuthToken: e.echoedToken()}, nil)
+	code, text := e.errorCodeOf(f)
+	response := e.respond(responseBody{ErrorCode: code, ErrorMessage: text, AuthToken: e.echoedToken()}, nil)
 	if f.Status == http.StatusMethodNotAllowed || f.Status == http.StatusRequestEntityTooLarge ||
 		f.Status == http.StatusUnsupportedMediaType {
 		response.Status = f.Status
@@ -94,8 +94,8 @@ func fail(f protocol.Failure) protocol.Response {
 	return response
 }
 
-// codeOf returns a failure's error code and message.
-func (e *envelope) codeOf(f protocol.Failure) (int, string) {
+// errorCodeOf returns a failure's error code and message.
+func (e *requestEnvelope) errorCodeOf(f protocol.Failure) (int, string) {
 	if f.Public.Code == session.CodeUnauthenticated && e.authToken != nil && e.action != actionCreate {
 		return codeNoSession, textNoSession
 	}
@@ -107,17 +107,17 @@ func (e *envelope) codeOf(f protocol.Failure) (int, string) {
 }
 
 // echoedToken returns the request's token, or nil if it is too long to be one.
-func (e *envelope) echoedToken() *string {
+func (e *requestEnvelope) echoedToken() *string {
 	if e.authToken == nil || len(*e.authToken) > maxTokenBytes {
 		return nil
 	}
 	return e.authToken
 }
 
-func (e *envelope) respond(resp reply, warnings []warning) protocol.Response {
+func (e *requestEnvelope) respond(resp responseBody, warnings []responseWarning) protocol.Response {
 	resp.RequestID = e.requestID
 	if e.debug {
-		resp.DebugInfo = &debugInfo{Request: e.echo, Warnings: append([]warning{}, warnings...)}
+		resp.DebugInfo = &debugInfo{Request: e.echo, Warnings: append([]responseWarning{}, warnings...)}
 	}
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)

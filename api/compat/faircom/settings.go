@@ -22,8 +22,8 @@ const (
 	settingCursorTimeout   = "idleCursorTimeoutSeconds"
 )
 
-// settings holds the session parameters of createSession and alterSession.
-type settings struct {
+// sessionSettings holds the session parameters of createSession and alterSession.
+type sessionSettings struct {
 	stored map[string]json.RawMessage // by FairCom's name; null = use the default
 	// idle is the session's idle timeout, or nil if unspecified. neverIdle is set if the request gave -1, which permanent
 	// sessions report.
@@ -32,29 +32,29 @@ type settings struct {
 	permanent *bool
 }
 
-// fields returns the parser of each parameter.
-func (s *settings) fields() map[string]func(*jsonbody.Value) error {
+// fieldParsers returns the parser of each parameter.
+func (s *sessionSettings) fieldParsers() map[string]func(*jsonbody.Value) error {
 	s.stored = map[string]json.RawMessage{}
 	fields := map[string]func(*jsonbody.Value) error{
-		settingDescription:             s.store(settingDescription, checkString(MaxDescriptionBytes)),
-		settingResponseOptions:         s.store(settingResponseOptions, checkResponseOptions),
-		settingCursorTimeout:           s.store(settingCursorTimeout, checkSeconds),
-		"idleConnectionTimeoutSeconds": s.parseIdle,
+		settingDescription:             s.storingParser(settingDescription, stringValidator(MaxDescriptionBytes)),
+		settingResponseOptions:         s.storingParser(settingResponseOptions, checkResponseOptions),
+		settingCursorTimeout:           s.storingParser(settingCursorTimeout, checkSeconds),
+		"idleConnectionTimeoutSeconds": s.parseIdleTimeout,
 		"permanentSession":             s.parsePermanent,
 	}
 	for _, name := range []string{"defaultApi", "defaultDebug", "defaultDatabaseName", "defaultOwnerName",
 		"defaultBinaryFormat", "defaultVariantFormat"} {
-		fields[name] = s.store(name, checkString(MaxSettingBytes))
+		fields[name] = s.storingParser(name, stringValidator(MaxSettingBytes))
 	}
 	return fields
 }
 
-func fieldNames(fields map[string]func(*jsonbody.Value) error) string {
+func joinFieldNames(fields map[string]func(*jsonbody.Value) error) string {
 	return strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
 }
 
-// store returns a parser that validates a value with check and stores it. null restores the default.
-func (s *settings) store(name string, check func(*jsonbody.Value) error) func(*jsonbody.Value) error {
+// storingParser returns a parser that validates a value with check and stores it. null restores the default.
+func (s *sessionSettings) storingParser(name string, check func(*jsonbody.Value) error) func(*jsonbody.Value) error {
 	return func(v *jsonbody.Value) (err error) {
 		if v.Kind() != jsontext.KindNull {
 			err = check(v)
@@ -66,9 +66,9 @@ func (s *settings) store(name string, check func(*jsonbody.Value) error) func(*j
 	}
 }
 
-func checkString(limit int) func(*jsonbody.Value) error {
+func stringValidator(limit int) func(*jsonbody.Value) error {
 	return func(v *jsonbody.Value) error {
-		_, err := boundedString(v, limit)
+		_, err := parseBoundedString(v, limit)
 		return err
 	}
 }
@@ -83,10 +83,10 @@ func checkSeconds(v *jsonbody.Value) error {
 
 // checkResponseOptions validates defaultResponseOptions, whose members are format names and flags.
 func checkResponseOptions(v *jsonbody.Value) error {
-	return v.Object(func(name string, v *jsonbody.Value) error {
+	return v.ForEachMember(func(name string, v *jsonbody.Value) error {
 		switch name {
 		case "binaryFormat", "dataFormat", "numberFormat", "variantFormat":
-			_, err := boundedString(v, MaxSettingBytes)
+			_, err := parseBoundedString(v, MaxSettingBytes)
 			return err
 		case "includeBookmarks":
 			_, err := v.Boolean()
@@ -98,7 +98,7 @@ func checkResponseOptions(v *jsonbody.Value) error {
 	})
 }
 
-func (s *settings) parseIdle(v *jsonbody.Value) error {
+func (s *sessionSettings) parseIdleTimeout(v *jsonbody.Value) error {
 	if v.Kind() == jsontext.KindNull {
 		return nil
 	}
@@ -117,17 +117,17 @@ func (s *settings) parseIdle(v *jsonbody.Value) error {
 	return nil
 }
 
-func (s *settings) parsePermanent(v *jsonbody.Value) error {
+func (s *sessionSettings) parsePermanent(v *jsonbody.Value) error {
 	if v.Kind() == jsontext.KindNull {
 		return nil
 	}
-	permanent, err := parseFlag(v)
+	permanent, err := parseBool(v)
 	s.permanent = &permanent
 	return err
 }
 
-// reserved returns the settings as a patch of reserved attributes.
-func (s *settings) reserved() session.AttributePatch {
+// toAttributePatch returns the settings as a patch of reserved attributes.
+func (s *sessionSettings) toAttributePatch() session.AttributePatch {
 	patch := make(session.AttributePatch, len(s.stored))
 	for name, value := range s.stored {
 		patch[settingPrefix+name] = value

@@ -19,10 +19,10 @@ const (
 // cookieNames are tried in this order.
 var cookieNames = [...]string{"ljmastersession", "ljsession"}
 
-func (r *request) byCookie() bool { return r.args["auth_method"] == "cookie" }
+func (r *request) usesCookieAuth() bool { return r.args["auth_method"] == "cookie" }
 
-// credentials returns a call with the request's clear-text password, MD5 hash or challenge response.
-func (r *request) credentials() (session.Call, error) {
+// credentialsCall returns a call with the request's clear-text password, MD5 hash or challenge response.
+func (r *request) credentialsCall() (session.Call, error) {
 	given := &session.Credentials{User: r.user, Password: r.args["password"]}
 	switch r.args["auth_method"] {
 	case "", "clear":
@@ -30,10 +30,10 @@ func (r *request) credentials() (session.Call, error) {
 			if sum == "" {
 				return session.Call{}, session.ErrWrongCredentials()
 			}
-			given.Digest = &session.Digest{MD5: sum}
+			given.Digest = &session.PasswordDigest{MD5: sum}
 		}
 	case "challenge":
-		given.Digest = &session.Digest{Challenge: r.args["auth_challenge"], Response: r.args["auth_response"]}
+		given.Digest = &session.PasswordDigest{Challenge: r.args["auth_challenge"], Response: r.args["auth_response"]}
 	default:
 		return session.Call{}, session.ErrWrongCredentials()
 	}
@@ -65,13 +65,13 @@ func (h *handler) authenticateCookie(ctx context.Context, r *request) (session.K
 		case checked.User != r.user:
 			continue
 		}
-		return key, names, h.renew(ctx, call, checked)
+		return key, names, h.renewSession(ctx, call, checked)
 	}
 	return session.Key{}, nil, wrong
 }
 
-// renew extends a session only when less than half of its idle timeout is left.
-func (h *handler) renew(ctx context.Context, call session.Call, checked session.Checked) error {
+// renewSession extends a session only when less than half of its idle timeout is left.
+func (h *handler) renewSession(ctx context.Context, call session.Call, checked session.CheckResult) error {
 	if checked.ExpiresAt.IsZero() || checked.ExpiresAt.Sub(checked.At) >= checked.IdleTimeout/2 {
 		return nil
 	}
@@ -92,10 +92,10 @@ func (r *request) cookieKeys() (keys []session.Key, names []string) {
 			}
 		}
 	}
-	return keys, compact(names)
+	return keys, dedupAdjacent(names)
 }
 
-func compact(names []string) []string {
+func dedupAdjacent(names []string) []string {
 	var out []string
 	for _, name := range names {
 		if len(out) == 0 || out[len(out)-1] != name {

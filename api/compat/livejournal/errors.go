@@ -60,24 +60,28 @@ func newFault(code int, detail string) fault {
 	return fault{code, prefix + faultTexts[code] + detail}
 }
 
-// rejection is an error raised before the service was called.
-type rejection struct {
+// validationError is an error raised before the service was called.
+type validationError struct {
 	fault
 	coded *session.Error // for metrics and the log
 }
 
-func (r *rejection) Error() string { return r.text }
-func (r *rejection) Unwrap() error { return r.coded }
+func (r *validationError) Error() string { return r.text }
+func (r *validationError) Unwrap() error { return r.coded }
 
-// reject returns a rejection with a LiveJournal error code.
-func reject(code int, detail string) *rejection { return rejectWithFault(newFault(code, detail)) }
-
-// rejectWithText returns a rejection whose message has no error code of its own.
-func rejectWithText(text string) *rejection {
-	return rejectWithFault(fault{codeArguments, "Client error: " + text})
+// newValidationError returns a rejection with a LiveJournal error code.
+func newValidationError(code int, detail string) *validationError {
+	return validationErrorFault(newFault(code, detail))
 }
 
-func rejectWithFault(f fault) *rejection { return &rejection{f, session.Invalid("", "%s", f.text)} }
+// validationErrorText returns a rejection whose message has no error code of its own.
+func validationErrorText(text string) *validationError {
+	return validationErrorFault(fault{codeArguments, "Client error: " + text})
+}
+
+func validationErrorFault(f fault) *validationError {
+	return &validationError{f, session.Invalid("", "%s", f.text)}
+}
 
 // requestError is an error with the request details needed to render it.
 type requestError struct {
@@ -91,7 +95,7 @@ func (a *requestError) Unwrap() error { return a.err }
 
 // faultOf converts a failure to a LiveJournal fault.
 func faultOf(f protocol.Failure) fault {
-	var r *rejection
+	var r *validationError
 	if errors.As(f.Err, &r) {
 		return r.fault
 	}

@@ -37,7 +37,7 @@ func (h *handler) serveFlat(ctx context.Context, in *protocol.Request) (protocol
 		pairs[name] = strconv.FormatInt(n, 10)
 	}
 	return protocol.Response{
-		Status: http.StatusOK, ContentType: "text/plain", Body: writeFlat(pairs, encode), Header: out.header(),
+		Status: http.StatusOK, ContentType: "text/plain", Body: encodeFlat(pairs, encode), Header: out.httpHeader(),
 		Operation: r.mode,
 	}, nil
 }
@@ -46,19 +46,19 @@ func (h *handler) serveFlat(ctx context.Context, in *protocol.Request) (protocol
 func (h *handler) dispatchFlat(ctx context.Context, r *request) (reply, error) {
 	switch r.mode {
 	case "":
-		return reply{}, rejectWithText("No mode specified.")
+		return reply{}, validationErrorText("No mode specified.")
 	case modeChallenge:
 		return h.dispatch(ctx, r)
 	}
 	var ok bool
 	if r.user, ok = h.config.canonicalUser(r.args["user"]); !ok {
-		return reply{}, rejectWithText("No username sent.")
+		return reply{}, validationErrorText("No username sent.")
 	}
-	if !slices.Contains(modes(), r.mode) {
-		return reply{}, rejectWithText("Unknown mode (" + r.mode + ")")
+	if !slices.Contains(supportedModes(), r.mode) {
+		return reply{}, validationErrorText("Unknown mode (" + r.mode + ")")
 	}
 	for name, value := range r.args {
-		if id, found := strings.CutPrefix(name, expirePrefix); found && isTrue(value) {
+		if id, found := strings.CutPrefix(name, expirePrefix); found && isPerlTrue(value) {
 			r.ids = append(r.ids, id)
 		}
 	}
@@ -82,19 +82,19 @@ func parseForm(body []byte) (map[string]string, error) {
 			continue
 		}
 		name, value, _ := strings.Cut(pair, "=")
-		name, value = unescape(name), unescape(value)
+		name, value = unescapeFormValue(name), unescapeFormValue(value)
 		if _, twice := args[name]; twice {
-			return nil, reject(codeArguments, "an argument is given twice")
+			return nil, newValidationError(codeArguments, "an argument is given twice")
 		}
 		if len(args) == MaxArguments {
-			return nil, reject(codeTooMany, "")
+			return nil, newValidationError(codeTooMany, "")
 		}
 		args[name] = value
 	}
 	return args, nil
 }
 
-func unescape(text string) string {
+func unescapeFormValue(text string) string {
 	if !strings.ContainsAny(text, "%+") {
 		return text
 	}
@@ -118,8 +118,8 @@ func isHex(c byte) bool {
 	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
 }
 
-// failFlat renders an error in the flat protocol.
-func failFlat(f protocol.Failure) protocol.Response {
+// flatErrorResponse renders an error in the flat protocol.
+func flatErrorResponse(f protocol.Failure) protocol.Response {
 	var a *requestError
 	if !errors.As(f.Err, &a) {
 		a = &requestError{}
@@ -128,22 +128,22 @@ func failFlat(f protocol.Failure) protocol.Response {
 	return protocol.Response{
 		Status:      httpStatus(f),
 		ContentType: "text/plain",
-		Body:        writeFlat(pairs, a.urlEncode),
+		Body:        encodeFlat(pairs, a.urlEncode),
 		Operation:   a.mode,
 	}
 }
 
-// writeFlat writes the pairs sorted by name: each name and value on its own line, or URL-encoded with a trailing "&".
-func writeFlat(pairs map[string]string, encode bool) []byte {
+// encodeFlat writes the pairs sorted by name: each name and value on its own line, or URL-encoded with a trailing "&".
+func encodeFlat(pairs map[string]string, encode bool) []byte {
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(pairs)) {
 		if encode {
 			out.WriteString(url.QueryEscape(name) + "=" + url.QueryEscape(pairs[name]) + "&")
 		} else {
-			out.WriteString(oneLine(name) + "\n" + oneLine(pairs[name]) + "\n")
+			out.WriteString(toSingleLine(name) + "\n" + toSingleLine(pairs[name]) + "\n")
 		}
 	}
 	return []byte(out.String())
 }
 
-func oneLine(text string) string { return strings.NewReplacer("\r", "", "\n", "").Replace(text) }
+func toSingleLine(text string) string { return strings.NewReplacer("\r", "", "\n", "").Replace(text) }

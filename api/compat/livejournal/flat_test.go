@@ -135,7 +135,7 @@ func TestFlat_Authentication(t *testing.T) {
 
 func (s *fixture) count() int {
 	s.t.Helper()
-	list, err := s.node.ListSessions(s.t.Context(), operator, session.Filter{User: "test"}, session.Page{})
+	list, err := s.node.ListSessions(s.t.Context(), operator, session.Filter{User: "test"}, session.PageRequest{})
 	if err != nil {
 		s.t.Fatal(err)
 	}

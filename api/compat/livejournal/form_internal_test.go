@@ -53,8 +53,8 @@ func FuzzParseForm(f *testing.F) {
 		if len(args) > MaxArguments || size > len(body) {
 			t.Fatalf("%d arguments of %d bytes out of %d", len(args), size, len(body))
 		}
-		writeFlat(args, true)
-		if lines := strings.Count(string(writeFlat(args, false)), "\n"); lines != 2*len(args) {
+		encodeFlat(args, true)
+		if lines := strings.Count(string(encodeFlat(args, false)), "\n"); lines != 2*len(args) {
 			t.Fatalf("%d lines for %d pairs", lines, len(args))
 		}
 	})

@@ -32,7 +32,7 @@ const (
 
 var (
 	operator = session.Call{Operator: true}
-	cheap    = auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
+	cheap    = auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
 )
 
 // clock is a test clock that runs until stopped and can be advanced. The single node's time is the cluster time.
@@ -88,10 +88,10 @@ func newFixture(t *testing.T, setups ...func(*node.Config)) *fixture {
 	c := node.DefaultConfig()
 	c.Cluster.Dir, c.Cluster.Name, c.Cluster.PeerListen, c.Cluster.GossipListen = t.TempDir(), "n1", peer, "127.0.0.1:0"
 	c.Cluster.Join, c.Cluster.BootstrapExpect = []string{peer}, 1
-	c.Hashing = auth.Config{Params: cheap}
+	c.Hashing = auth.HasherConfig{Params: cheap}
 	c.RequestTimeout = waitTimeout // unless a test overrides it
 	c.Clock, c.Logger = s.clock, slog.New(slog.DiscardHandler)
-	c.Sealing = auth.Sealing{Password: "a test passphrase", Params: cheap}
+	c.Sealing = auth.SealingConfig{Password: "a test passphrase", Params: cheap}
 	c.Fatal = func(err error) { t.Errorf("the node failed: %v", err) }
 	for _, name := range []string{session.PresetLiveJournalShort, session.PresetLiveJournalLong} {
 		p, _ := session.Preset(name)
@@ -243,7 +243,7 @@ const byCookie = "mode=login&user=test&auth_method=cookie"
 
 // peek reads a session without touching it.
 func (s *fixture) peek(number uint64) (session.Session, error) {
-	list, err := s.node.ListSessions(s.t.Context(), operator, session.Filter{User: "test"}, session.Page{})
+	list, err := s.node.ListSessions(s.t.Context(), operator, session.Filter{User: "test"}, session.PageRequest{})
 	if err != nil {
 		return session.Session{}, err
 	}

@@ -61,25 +61,25 @@ func New(c Config, service Service) protocol.Protocol {
 			Path:    path,
 			Methods: []string{http.MethodPost, http.MethodGet},
 			Serve:   h.serveFlat,
-			Fail:    failFlat,
+			Fail:    flatErrorResponse,
 		}
 	}
 	return protocol.Protocol{
-		Name: "livejournal", Operations: modes(),
+		Name: "livejournal", Operations: supportedModes(),
 		Routes: []protocol.Route{
 			flat(FlatPath), flat(OldFlatPath),
-			{Path: XMLRPCPath, Methods: []string{http.MethodPost}, Serve: h.serveXMLRPC, Fail: failXMLRPC},
+			{Path: XMLRPCPath, Methods: []string{http.MethodPost}, Serve: h.serveXMLRPC, Fail: xmlrpcErrorResponse},
 		},
 	}
 }
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.Issued, error)
-	Check(context.Context, session.Call) (session.Checked, error)
-	Peek(context.Context, session.Call) (session.Checked, error)
-	RevokeUserSessions(context.Context, session.Call, string, session.UserSessions) (session.Revoked, error)
-	Identify(context.Context, session.Call) (session.Identified, error)
+	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
+	Check(context.Context, session.Call) (session.CheckResult, error)
+	Peek(context.Context, session.Call) (session.CheckResult, error)
+	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
+	Identify(context.Context, session.Call) (session.IdentifyResult, error)
 	IssueChallenge(context.Context, session.Call) (session.Challenge, error)
 }
 
@@ -98,7 +98,7 @@ const (
 	modeCheck     = "checksession"
 )
 
-func modes() []string {
+func supportedModes() []string {
 	return []string{modeChallenge, modeLogin, modeGenerate, modeExpire, modeCheck}
 }
 
@@ -106,13 +106,13 @@ func modes() []string {
 func (h *handler) dispatch(ctx context.Context, r *request) (reply, error) {
 	switch r.mode {
 	case modeChallenge:
-		return h.challenge(ctx, r)
+		return h.getChallenge(ctx, r)
 	case modeLogin:
 		return h.login(ctx, r)
 	case modeGenerate:
-		return h.generate(ctx, r)
+		return h.generateSession(ctx, r)
 	case modeExpire:
-		return h.expire(ctx, r)
+		return h.expireSessions(ctx, r)
 	}
-	return h.check(ctx, r)
+	return h.checkSession(ctx, r)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (h *handler) challenge(ctx context.Context, r *request) (reply, error) {
+func (h *handler) getChallenge(ctx context.Context, r *request) (reply, error) {
 	c, err := h.service.IssueChallenge(ctx, r.call)
 	if err != nil {
 		return reply{}, err
@@ -32,11 +32,11 @@ func (h *handler) login(ctx context.Context, r *request) (reply, error) {
 
 // authenticate verifies the request's cookie or credentials.
 func (h *handler) authenticate(ctx context.Context, r *request) error {
-	if r.byCookie() {
+	if r.usesCookieAuth() {
 		_, _, err := h.authenticateCookie(ctx, r)
 		return err
 	}
-	call, err := r.credentials()
+	call, err := r.credentialsCall()
 	if err != nil {
 		return err
 	}
@@ -44,15 +44,15 @@ func (h *handler) authenticate(ctx context.Context, r *request) error {
 	return err
 }
 
-func (h *handler) generate(ctx context.Context, r *request) (reply, error) {
-	if r.byCookie() {
+func (h *handler) generateSession(ctx context.Context, r *request) (reply, error) {
+	if r.usesCookieAuth() {
 		if _, _, err := h.authenticateCookie(ctx, r); err != nil {
 			return reply{}, err
 		}
-		return reply{}, reject(codeArguments,
+		return reply{}, newValidationError(codeArguments,
 			"a session cannot create another session: send a password or a challenge response")
 	}
-	call, err := r.credentials()
+	call, err := r.credentialsCall()
 	if err != nil {
 		return reply{}, err
 	}
@@ -60,8 +60,8 @@ func (h *handler) generate(ctx context.Context, r *request) (reply, error) {
 	call.Credentials = nil
 	login := session.Login{
 		User: given.User, Password: given.Password, Digest: given.Digest, Policy: h.config.Short,
-		BindAddress: r.flag("ipfixed") ||
-			r.flag("bindtoip"), // ipfixed is documented, but LiveJournal's servers read bindtoip
+		BindAddress: r.boolArg("ipfixed") ||
+			r.boolArg("bindtoip"), // ipfixed is documented, but LiveJournal's servers read bindtoip
 	}
 	if r.args["expiration"] == "long" {
 		login.Policy = h.config.Long
@@ -73,46 +73,46 @@ func (h *handler) generate(ctx context.Context, r *request) (reply, error) {
 	return reply{strings: map[string]string{"ljsession": issued.Key.Reveal()}}, nil
 }
 
-func (h *handler) expire(ctx context.Context, r *request) (reply, error) {
+func (h *handler) expireSessions(ctx context.Context, r *request) (reply, error) {
 	var out reply
 	call := r.call
-	if r.byCookie() {
+	if r.usesCookieAuth() {
 		key, names, err := h.authenticateCookie(ctx, r)
 		if err != nil {
 			return reply{}, err
 		}
-		if call.Key = key; r.flag("expireall") {
+		if call.Key = key; r.boolArg("expireall") {
 			out.cookies = names
 		}
 	} else {
 		var err error
-		if call, err = r.credentials(); err != nil {
+		if call, err = r.credentialsCall(); err != nil {
 			return reply{}, err
 		}
 	}
-	numbers := sessionNumbers(r.ids)
+	numbers := parseSessionNumbers(r.ids)
 	switch {
-	case r.flag("expireall"):
-		return out, h.expireAll(ctx, call, r.user)
+	case r.boolArg("expireall"):
+		return out, h.expireAllSessions(ctx, call, r.user)
 	case len(numbers) == 0:
-		if r.byCookie() {
+		if r.usesCookieAuth() {
 			return out, nil
 		}
 		_, err := h.service.Identify(ctx, call) // nothing to do, but still authenticate
 		return out, err
 	}
-	_, err := h.service.RevokeUserSessions(ctx, call, r.user, session.UserSessions{Numbers: numbers})
+	_, err := h.service.RevokeUserSessions(ctx, call, r.user, session.UserSessionFilter{Numbers: numbers})
 	return out, err
 }
 
-// expireAll revokes all of a user's sessions except permanent ones, which this protocol does not manage.
-func (h *handler) expireAll(ctx context.Context, call session.Call, user string) error {
-	_, err := h.service.RevokeUserSessions(ctx, call, user, session.UserSessions{})
+// expireAllSessions revokes all of a user's sessions except permanent ones, which this protocol does not manage.
+func (h *handler) expireAllSessions(ctx context.Context, call session.Call, user string) error {
+	_, err := h.service.RevokeUserSessions(ctx, call, user, session.UserSessionFilter{})
 	return err
 }
 
-// sessionNumbers parses session numbers and skips invalid ones: expiring a nonexistent session is not an error.
-func sessionNumbers(ids []string) []uint64 {
+// parseSessionNumbers parses session numbers and skips invalid ones: expiring a nonexistent session is not an error.
+func parseSessionNumbers(ids []string) []uint64 {
 	var numbers []uint64
 	for _, id := range ids {
 		if n, err := strconv.ParseUint(id, 10, 64); err == nil {
@@ -122,14 +122,14 @@ func sessionNumbers(ids []string) []uint64 {
 	return numbers
 }
 
-// check describes the cookie's session or, without a cookie, only the user.
-func (h *handler) check(ctx context.Context, r *request) (reply, error) {
+// checkSession describes the cookie's session or, without a cookie, only the user.
+func (h *handler) checkSession(ctx context.Context, r *request) (reply, error) {
 	out := reply{
 		strings: map[string]string{"username": r.user},
 		numbers: map[string]int64{"caps": 0},
 		lists:   []string{"usejournals"},
 	}
-	if !r.byCookie() {
+	if !r.usesCookieAuth() {
 		return out, h.authenticate(ctx, r)
 	}
 	key, _, err := h.authenticateCookie(ctx, r)

@@ -21,10 +21,10 @@ type request struct {
 	headers http.Header
 }
 
-// flag evaluates an argument as Perl does: absent, empty and "0" are false.
-func (r *request) flag(name string) bool { return isTrue(r.args[name]) }
+// boolArg evaluates an argument as Perl does: absent, empty and "0" are false.
+func (r *request) boolArg(name string) bool { return isPerlTrue(r.args[name]) }
 
-func isTrue(text string) bool { return text != "" && text != "0" }
+func isPerlTrue(text string) bool { return text != "" && text != "0" }
 
 var userName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
@@ -45,8 +45,8 @@ type reply struct {
 	cookies []string // cookies to clear
 }
 
-// header returns the reply's HTTP headers.
-func (r reply) header() http.Header {
+// httpHeader returns the reply's HTTP headers.
+func (r reply) httpHeader() http.Header {
 	if len(r.cookies) == 0 {
 		return nil
 	}

@@ -15,13 +15,13 @@ const methodPrefix = "LJ.XMLRPC."
 
 // serveXMLRPC handles one XML-RPC call.
 func (h *handler) serveXMLRPC(ctx context.Context, in *protocol.Request) (protocol.Response, error) {
-	call, err := xmlrpc.Parse(in.Body, xmlrpc.Limits{Values: MaxArguments})
+	call, err := xmlrpc.Parse(in.Body, xmlrpc.ParseLimits{Values: MaxArguments})
 	if err != nil {
-		return protocol.Response{}, reject(codeArguments, err.Error())
+		return protocol.Response{}, newValidationError(codeArguments, err.Error())
 	}
 	mode, known := strings.CutPrefix(call.Method, methodPrefix)
-	if !known || !slices.Contains(modes(), mode) {
-		return protocol.Response{}, reject(codeMethod, "")
+	if !known || !slices.Contains(supportedModes(), mode) {
+		return protocol.Response{}, newValidationError(codeMethod, "")
 	}
 	r := &request{mode: mode, call: in.Call, headers: in.Header}
 	out, err := h.dispatchXMLRPC(ctx, r, call.Params)
@@ -29,7 +29,7 @@ func (h *handler) serveXMLRPC(ctx context.Context, in *protocol.Request) (protoc
 		return protocol.Response{}, &requestError{err: err, mode: mode}
 	}
 	return protocol.Response{
-		Status: http.StatusOK, ContentType: "text/xml", Body: xmlrpc.Response(out.value()), Header: out.header(),
+		Status: http.StatusOK, ContentType: "text/xml", Body: xmlrpc.EncodeResponse(out.toXMLRPC()), Header: out.httpHeader(),
 		Operation: mode,
 	}, nil
 }
@@ -44,11 +44,11 @@ func (h *handler) dispatchXMLRPC(ctx context.Context, r *request, params []xmlrp
 	}
 	name, sent := r.args["username"]
 	if !sent || name == "" {
-		return reply{}, reject(codeMissing, "")
+		return reply{}, newValidationError(codeMissing, "")
 	}
 	var ok bool
 	if r.user, ok = h.config.canonicalUser(name); !ok {
-		return reply{}, reject(codeUserName, "")
+		return reply{}, newValidationError(codeUserName, "")
 	}
 	out, err := h.dispatch(ctx, r)
 	delete(out.strings, "name") // flat protocol only
@@ -60,11 +60,11 @@ func (r *request) parseParams(params []xmlrpc.Value) error {
 	r.args = map[string]string{}
 	switch {
 	case len(params) > 1:
-		return reject(codeTooMany, "")
+		return newValidationError(codeTooMany, "")
 	case len(params) == 0:
 		return nil
 	case params[0].Kind != xmlrpc.Struct:
-		return reject(codeArguments, "the parameter must be a struct")
+		return newValidationError(codeArguments, "the parameter must be a struct")
 	}
 	for name, v := range params[0].Members {
 		switch {
@@ -84,9 +84,9 @@ func (r *request) parseParams(params []xmlrpc.Value) error {
 	return nil
 }
 
-// value converts a reply to an XML-RPC struct.
-func (r reply) value() xmlrpc.Out {
-	out := xmlrpc.Out{}
+// toXMLRPC converts a reply to an XML-RPC struct.
+func (r reply) toXMLRPC() xmlrpc.ResponseStruct {
+	out := xmlrpc.ResponseStruct{}
 	for name, text := range r.strings {
 		out[name] = text
 	}
@@ -99,7 +99,7 @@ func (r reply) value() xmlrpc.Out {
 	return out
 }
 
-func failXMLRPC(f protocol.Failure) protocol.Response {
+func xmlrpcErrorResponse(f protocol.Failure) protocol.Response {
 	var a *requestError
 	if !errors.As(f.Err, &a) {
 		a = &requestError{}
@@ -108,7 +108,7 @@ func failXMLRPC(f protocol.Failure) protocol.Response {
 	return protocol.Response{
 		Status:      httpStatus(f),
 		ContentType: "text/xml",
-		Body:        xmlrpc.Fault(result.code, result.text),
+		Body:        xmlrpc.EncodeFault(result.code, result.text),
 		Operation:   a.mode,
 	}
 }

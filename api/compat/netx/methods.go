@@ -19,32 +19,32 @@ const notAuthenticated = "-1"
 // tickleTime is a pseudo-preference: setting it to any value keeps the session alive.
 const tickleTime = "TickleTime"
 
-// call is one request in progress.
-type call struct {
+// rpcCall is one request in progress.
+type rpcCall struct {
 	*handler
 	ctx context.Context
 	session.Call
 	request *request
 
-	args    []string // the string parameters, in order
-	bean    bean     // the last parameter of a method that takes one
-	softErr error    // a failure reported through the result
+	args    []string       // the string parameters, in order
+	bean    labelValueBean // the last parameter of a method that takes one
+	softErr error          // a failure reported through the result
 }
 
-// bean is NetX's LabelValueBean.
-type bean struct{ label, value string }
+// labelValueBean is NetX's LabelValueBean.
+type labelValueBean struct{ label, value string }
 
-// method describes a JSON-RPC method.
-type method struct {
+// rpcMethod describes a JSON-RPC method.
+type rpcMethod struct {
 	numStrings    int // number of string parameters; the session key is first
 	takesBean     bool
 	needsResponse bool // useless as a notification
 	signature     string
-	run           func(c *call) (any, error)
+	run           func(c *rpcCall) (any, error)
 }
 
-func methods() map[string]method {
-	return map[string]method{
+func methodTable() map[string]rpcMethod {
+	return map[string]rpcMethod{
 		"authenticate": {numStrings: 2, needsResponse: true, signature: "authenticate(login, password)", run: authenticate},
 		"setUserPreference": {
 			numStrings: 1,
@@ -66,10 +66,10 @@ func methods() map[string]method {
 	}
 }
 
-func methodNames() []string { return slices.Sorted(maps.Keys(methods())) }
+func methodNames() []string { return slices.Sorted(maps.Keys(methodTable())) }
 
-// bind parses the request's parameters for method m.
-func (c *call) bind(m method) error {
+// bindParams parses the request's parameters for method m.
+func (c *rpcCall) bindParams(m rpcMethod) error {
 	paramsError := func(cause error) error {
 		text := "the parameters are " + m.signature
 		if cause != nil {
@@ -100,9 +100,9 @@ func (c *call) bind(m method) error {
 	return nil
 }
 
-func (b *bean) parse(v *jsonbody.Value) error {
+func (b *labelValueBean) parse(v *jsonbody.Value) error {
 	labelled := false
-	err := v.Object(func(name string, v *jsonbody.Value) (err error) {
+	err := v.ForEachMember(func(name string, v *jsonbody.Value) (err error) {
 		switch name {
 		case "label":
 			labelled = true
@@ -123,8 +123,8 @@ func (b *bean) parse(v *jsonbody.Value) error {
 }
 
 // authenticate returns the same result for every failure, as NetX does. The log has the cause.
-func authenticate(c *call) (any, error) {
-	var issued session.Issued
+func authenticate(c *rpcCall) (any, error) {
+	var issued session.IssuedSession
 	issued, c.softErr = c.service.Login(
 		c.ctx,
 		c.Call,
@@ -138,8 +138,8 @@ func authenticate(c *call) (any, error) {
 }
 
 // setUserPreference tickles the session for any preference: it resets the idle timeout, never the inactivity timeout.
-func setUserPreference(c *call) (any, error) {
-	_, err := c.peek()
+func setUserPreference(c *rpcCall) (any, error) {
+	_, err := c.peekSession()
 	if err == nil && c.bean.label == tickleTime {
 		_, err = c.service.Touch(c.ctx, c.Call)
 	} else if err == nil {
@@ -155,8 +155,8 @@ type preferenceResult struct {
 	Value *string `json:"value"` // nil = never set
 }
 
-func getUserPreference(c *call) (any, error) {
-	if _, err := c.peek(); err != nil {
+func getUserPreference(c *rpcCall) (any, error) {
+	if _, err := c.peekSession(); err != nil {
 		return nil, err
 	}
 	preferences, err := c.service.Preferences(c.ctx, c.Call)
@@ -173,8 +173,8 @@ func getUserPreference(c *call) (any, error) {
 	return result, nil
 }
 
-func validateSession(c *call) (any, error) {
-	_, err := c.peek()
+func validateSession(c *rpcCall) (any, error) {
+	_, err := c.peekSession()
 	if err == nil {
 		_, err = c.service.Check(c.ctx, c.Call)
 	}
@@ -192,8 +192,8 @@ type sessionState struct {
 	ExpiresAt string `json:"expiresAt"` // RFC 3339
 }
 
-func getSessionState(c *call) (any, error) {
-	checked, err := c.peek()
+func getSessionState(c *rpcCall) (any, error) {
+	checked, err := c.peekSession()
 	if err != nil {
 		return nil, err
 	}
@@ -204,8 +204,8 @@ func getSessionState(c *call) (any, error) {
 
 // closeSession revokes the session even if the key fails its address binding: a logout must take effect from any
 // address.
-func closeSession(c *call) (any, error) {
-	checked, err := c.peek()
+func closeSession(c *rpcCall) (any, error) {
+	checked, err := c.peekSession()
 	unknown := session.CodeOf(err) == session.CodeUnauthenticated
 	if err != nil && !unknown {
 		return nil, err
@@ -217,12 +217,12 @@ func closeSession(c *call) (any, error) {
 	return true, err
 }
 
-// peek looks up the session of the first parameter without touching it. Other protocols' sessions count as
+// peekSession looks up the session of the first parameter without touching it. Other protocols' sessions count as
 // unauthenticated, but are returned with the error.
-func (c *call) peek() (session.Checked, error) {
+func (c *rpcCall) peekSession() (session.CheckResult, error) {
 	key, err := session.ParseKey(c.args[0])
 	if err != nil {
-		return session.Checked{}, err
+		return session.CheckResult{}, err
 	}
 	c.Key = key
 	checked, err := c.service.Peek(c.ctx, c.Call)

@@ -22,16 +22,16 @@ const (
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.Issued, error)
+	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
 	Logout(context.Context, session.Call) (session.Meta, error)
-	Check(context.Context, session.Call) (session.Checked, error)
-	Peek(context.Context, session.Call) (session.Checked, error)
-	Touch(context.Context, session.Call) (session.Checked, error)
+	Check(context.Context, session.Call) (session.CheckResult, error)
+	Peek(context.Context, session.Call) (session.CheckResult, error)
+	Touch(context.Context, session.Call) (session.CheckResult, error)
 	// Preferences returns the preferences of the caller's user, which all its sessions share. It touches the session.
 	Preferences(context.Context, session.Call) (session.Preferences, error)
 	// PatchPreferences changes them and counts as a tickle. They have the limits of attributes, and are deleted with the
 	// user.
-	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.Checked, error)
+	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.CheckResult, error)
 }
 
 // handler serves one node. It is stateless.
@@ -42,29 +42,29 @@ func New(path string, service Service) protocol.Protocol {
 	r := &handler{service: service}
 	return protocol.Protocol{
 		Name: Name, Operations: methodNames(),
-		Routes: []protocol.Route{{Path: path, Methods: []string{http.MethodPost}, Serve: r.serve, Fail: fail}},
+		Routes: []protocol.Route{{Path: path, Methods: []string{http.MethodPost}, Serve: r.serve, Fail: errorResponse}},
 	}
 }
 
 func (r *handler) serve(ctx context.Context, hr *protocol.Request) (protocol.Response, error) {
 	request, err := parseRequest(hr.Body)
 	if err != nil {
-		return protocol.Response{}, &failure{request: request, err: err}
+		return protocol.Response{}, &requestError{request: request, err: err}
 	}
-	m, known := methods()[request.method]
+	m, known := methodTable()[request.method]
 	switch {
 	case !known:
-		err = errNoMethod()
+		err = errMethodNotFound()
 	case request.notification && m.needsResponse:
-		return request.succeed(nil, nil), nil // skip work whose result would be discarded
+		return request.successResponse(nil, nil), nil // skip work whose result would be discarded
 	default:
-		c := &call{handler: r, ctx: ctx, Call: hr.Call, request: request}
+		c := &rpcCall{handler: r, ctx: ctx, Call: hr.Call, request: request}
 		var result any
-		if err = c.bind(m); err == nil {
+		if err = c.bindParams(m); err == nil {
 			if result, err = m.run(c); err == nil {
-				return request.succeed(result, c.softErr), nil
+				return request.successResponse(result, c.softErr), nil
 			}
 		}
 	}
-	return protocol.Response{}, &failure{request: request, err: err}
+	return protocol.Response{}, &requestError{request: request, err: err}
 }

@@ -31,7 +31,7 @@ func (e *rpcError) Unwrap() error { return e.err }
 func parseRequest(body []byte) (*request, error) {
 	r := &request{id: json.RawMessage("null"), notification: true}
 	if trimmed := bytes.TrimLeft(body, " \t\r\n"); len(trimmed) > 0 && trimmed[0] == '[' {
-		return r, invalidRequest("batches are not supported: send one request at a time")
+		return r, errInvalidRequest("batches are not supported: send one request at a time")
 	}
 	var firstErr error // reported after the whole request is read, so that the id is known
 	note := func(err error) {
@@ -43,22 +43,22 @@ func parseRequest(body []byte) (*request, error) {
 	err := jsonbody.ReadObject(body, func(name string, v *jsonbody.Value) error {
 		switch name {
 		case "jsonrpc":
-			version = textOf(v)
+			version = stringOrEmpty(v)
 		case "method":
-			if r.method = textOf(v); r.method == "" {
-				note(invalidRequest("method must be a string that is not empty"))
+			if r.method = stringOrEmpty(v); r.method == "" {
+				note(errInvalidRequest("method must be a string that is not empty"))
 			}
 		case "id":
 			note(r.parseID(v))
 		case "params":
 			note(r.parseParams(v))
 		case "dataContext":
-			if textOf(v) != "json" {
-				note(invalidRequest(`dataContext, where it is given, must be "json"`))
+			if stringOrEmpty(v) != "json" {
+				note(errInvalidRequest(`dataContext, where it is given, must be "json"`))
 			}
 		default:
 			if firstErr == nil { // one error is enough
-				firstErr = invalidRequest("a request has jsonrpc, method, params, id and dataContext, no other member")
+				firstErr = errInvalidRequest("a request has jsonrpc, method, params, id and dataContext, no other member")
 			}
 		}
 		return nil
@@ -67,14 +67,14 @@ func parseRequest(body []byte) (*request, error) {
 	case err != nil:
 		return r, &rpcError{codeParse, err}
 	case version != "2.0":
-		firstErr = invalidRequest(`jsonrpc must be "2.0"`)
+		firstErr = errInvalidRequest(`jsonrpc must be "2.0"`)
 	case firstErr == nil && r.method == "":
-		firstErr = invalidRequest("method is missing")
+		firstErr = errInvalidRequest("method is missing")
 	}
 	return r, firstErr
 }
 
-func textOf(v *jsonbody.Value) string {
+func stringOrEmpty(v *jsonbody.Value) string {
 	text, err := v.Text()
 	if err != nil {
 		return ""
@@ -87,14 +87,14 @@ func (r *request) parseID(v *jsonbody.Value) error {
 	switch v.Kind() {
 	case jsontext.KindString, jsontext.KindNumber, jsontext.KindNull:
 	default:
-		return invalidRequest("id must be a string, a number or null")
+		return errInvalidRequest("id must be a string, a number or null")
 	}
 	raw, err := v.Raw()
 	if err != nil {
 		return err
 	}
 	if len(raw) > MaxIDBytes {
-		return invalidRequest("id is too long")
+		return errInvalidRequest("id is too long")
 	}
 	r.id = raw
 	return nil
@@ -105,9 +105,9 @@ func (r *request) parseParams(v *jsonbody.Value) error {
 		return &rpcError{codeParams, errInvalid("parameters go by their position, in an array")}
 	}
 	if v.Kind() != jsontext.KindBeginArray {
-		return invalidRequest("params must be an array")
+		return errInvalidRequest("params must be an array")
 	}
-	err := v.Elements(MaxParams, func(v *jsonbody.Value) error {
+	err := v.ForEachElement(MaxParams, func(v *jsonbody.Value) error {
 		r.params = append(r.params, v)
 		return nil
 	})

@@ -28,27 +28,27 @@ const (
 	codeUnknown     = -32005 // may have been applied
 )
 
-// failure is an error together with the request that caused it.
-type failure struct {
+// requestError is an error together with the request that caused it.
+type requestError struct {
 	request *request
 	err     error
 }
 
-func (f *failure) Error() string { return f.err.Error() }
-func (f *failure) Unwrap() error { return f.err }
+func (f *requestError) Error() string { return f.err.Error() }
+func (f *requestError) Unwrap() error { return f.err }
 
 func errInvalid(message string) error {
 	return &session.Error{Code: session.CodeInvalid, Message: message}
 }
 
-func invalidRequest(message string) error { return &rpcError{codeRequest, errInvalid(message)} }
+func errInvalidRequest(message string) error { return &rpcError{codeRequest, errInvalid(message)} }
 
-func errNoMethod() error {
+func errMethodNotFound() error {
 	return &rpcError{codeMethod, &session.Error{Code: session.CodeNotFound, Message: "there is no such method here"}}
 }
 
-// reply is the body of every response, in the member order of NetX's examples.
-type reply struct {
+// responseBody is the body of every response, in the member order of NetX's examples.
+type responseBody struct {
 	ID      json.RawMessage `json:"id"`
 	Result  json.RawMessage `json:"result,omitempty"`
 	Error   *errorObject    `json:"error,omitempty"`
@@ -66,34 +66,35 @@ type errorData struct {
 	Code session.Code `json:"code"`
 }
 
-// succeed responds with a result. softErr is a failure that NetX reports through the result instead of an error.
-func (r *request) succeed(result any, softErr error) protocol.Response {
+// successResponse responds with a result. softErr is a failure that NetX reports through the result instead of an
+// error.
+func (r *request) successResponse(result any, softErr error) protocol.Response {
 	var response protocol.Response
 	if r.notification {
 		response = protocol.Response{Status: http.StatusNoContent, Operation: r.method}
 	} else {
-		response = r.respond(reply{Result: mustEncode(result)})
+		response = r.respond(responseBody{Result: mustEncode(result)})
 	}
 	response.Err = softErr
 	return response
 }
 
-// fail renders an error. f.Err carries the request if it was parsed.
-func fail(f protocol.Failure) protocol.Response {
+// errorResponse renders an error. f.Err carries the request if it was parsed.
+func errorResponse(f protocol.Failure) protocol.Response {
 	r := &request{id: json.RawMessage("null")}
-	var known *failure
+	var known *requestError
 	if errors.As(f.Err, &known) {
 		r = known.request
 	}
-	code := codeOf(f)
+	code := rpcErrorCode(f)
 	if r.notification && code != codeParse && code != codeRequest {
-		return r.succeed(nil, nil)
+		return r.successResponse(nil, nil)
 	}
 	text := f.Public.Message
 	if f.Public.Field != "" {
 		text = f.Public.Field + ": " + text
 	}
-	response := r.respond(reply{Error: &errorObject{Code: code, Message: text, Data: errorData{f.Public.Code}}})
+	response := r.respond(responseBody{Error: &errorObject{Code: code, Message: text, Data: errorData{f.Public.Code}}})
 	if f.Status == http.StatusMethodNotAllowed || f.Status == http.StatusRequestEntityTooLarge ||
 		f.Status == http.StatusUnsupportedMediaType {
 		response.Status = f.Status
@@ -101,8 +102,8 @@ func fail(f protocol.Failure) protocol.Response {
 	return response
 }
 
-// codeOf returns the JSON-RPC code of a failure.
-func codeOf(f protocol.Failure) int {
+// rpcErrorCode returns the JSON-RPC code of a failure.
+func rpcErrorCode(f protocol.Failure) int {
 	var prescribed *rpcError
 	if errors.As(f.Err, &prescribed) {
 		return prescribed.code
@@ -124,7 +125,7 @@ func codeOf(f protocol.Failure) int {
 	return codeRequest
 }
 
-func (r *request) respond(resp reply) protocol.Response {
+func (r *request) respond(resp responseBody) protocol.Response {
 	resp.ID, resp.JSONRPC = r.id, "2.0"
 	return protocol.Response{
 		Status:      http.StatusOK,

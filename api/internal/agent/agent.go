@@ -9,9 +9,9 @@ import (
 
 const maxAgentNameBytes = 40
 
-// Describe returns a browser and its operating system, such as Firefox and Linux, or else a program name. It returns
-// nothing for an unknown client without a simple name, because the header is untrusted.
-func Describe(userAgent string) (browser, system, program string) {
+// ParseUserAgent returns a browser and its operating system, such as Firefox and Linux, or else a program name. It
+// returns nothing for an unknown client without a simple name, because the header is untrusted.
+func ParseUserAgent(userAgent string) (browser, system, program string) {
 	parsed := useragent.Parse(userAgent)
 	if parsed.OS != "" {
 		if parsed.Device == "iPhone" || parsed.Device == "iPad" {

@@ -22,17 +22,17 @@ func NewAddressResolver(trusted []netip.Prefix) AddressResolver {
 	return AddressResolver{trusted: normal}
 }
 
-// Client returns the client's address, without zone and with IPv4-mapped addresses unmapped, or the zero Addr if it is
-// unknown.
+// ClientAddr returns the client's address, without zone and with IPv4-mapped addresses unmapped, or the zero Addr if it
+// is unknown.
 //
 // Each proxy appends its client to X-Forwarded-For. The list is therefore read from the right, and only while the proxy
 // that wrote an entry is trusted: entries further left may be forged.
-func (a AddressResolver) Client(r *http.Request) netip.Addr {
+func (a AddressResolver) ClientAddr(r *http.Request) netip.Addr {
 	if a.Unix {
 		return netip.Addr{}
 	}
 	client := PeerAddr(r.RemoteAddr)
-	if !a.IsTrusted(client) {
+	if !a.IsTrustedProxy(client) {
 		return client
 	}
 	lines := r.Header["X-Forwarded-For"]
@@ -48,7 +48,7 @@ func (a AddressResolver) Client(r *http.Request) netip.Addr {
 			if err != nil {
 				return client // the last address reported by a trusted proxy
 			}
-			if client = before; !a.IsTrusted(client) {
+			if client = before; !a.IsTrustedProxy(client) {
 				return client
 			}
 		}
@@ -56,16 +56,16 @@ func (a AddressResolver) Client(r *http.Request) netip.Addr {
 	return client
 }
 
-// Extract is Client in the form of Echo's IPExtractor.
-func (a AddressResolver) Extract(r *http.Request) string {
-	if client := a.Client(r); client.IsValid() {
+// ExtractIP is Client in the form of Echo's IPExtractor.
+func (a AddressResolver) ExtractIP(r *http.Request) string {
+	if client := a.ClientAddr(r); client.IsValid() {
 		return client.String()
 	}
 	return ""
 }
 
-// IsTrusted reports whether the address belongs to a trusted proxy.
-func (a AddressResolver) IsTrusted(address netip.Addr) bool {
+// IsTrustedProxy reports whether the address belongs to a trusted proxy.
+func (a AddressResolver) IsTrustedProxy(address netip.Addr) bool {
 	if !address.IsValid() {
 		return false
 	}
@@ -83,7 +83,7 @@ func PeerAddr(remote string) netip.Addr {
 	if err != nil {
 		return netip.Addr{} // a Unix socket has no address
 	}
-	return normalAddress(addrPort.Addr())
+	return normalizeAddress(addrPort.Addr())
 }
 
 // parseForwardedEntry parses an address with an optional port, which some proxies add.
@@ -92,16 +92,16 @@ func parseForwardedEntry(entry string) (netip.Addr, error) {
 		entry = entry[1 : len(entry)-1]
 	}
 	if address, err := netip.ParseAddr(entry); err == nil {
-		return normalAddress(address), nil
+		return normalizeAddress(address), nil
 	}
 	addrPort, err := netip.ParseAddrPort(entry)
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	return normalAddress(addrPort.Addr()), nil
+	return normalizeAddress(addrPort.Addr()), nil
 }
 
-func normalAddress(address netip.Addr) netip.Addr { return address.Unmap().WithZone("") }
+func normalizeAddress(address netip.Addr) netip.Addr { return address.Unmap().WithZone("") }
 
 func unmapPrefix(p netip.Prefix) netip.Prefix {
 	const mappedBits = 96

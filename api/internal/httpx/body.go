@@ -19,8 +19,8 @@ const (
 	maxPooledBytes = 64 << 10
 )
 
-// Buffer returns an empty pooled buffer for a request or response body.
-func (b *BodyBudget) Buffer() *[]byte {
+// GetBuffer returns an empty pooled buffer for a request or response body.
+func (b *BodyBudget) GetBuffer() *[]byte {
 	if buffer, ok := b.buffers.Get().(*[]byte); ok {
 		return buffer
 	}
@@ -28,8 +28,8 @@ func (b *BodyBudget) Buffer() *[]byte {
 	return &buffer
 }
 
-// Recycle returns a buffer to the pool. The caller must not keep references to its bytes.
-func (b *BodyBudget) Recycle(buffer *[]byte) {
+// PutBuffer returns a buffer to the pool. The caller must not keep references to its bytes.
+func (b *BodyBudget) PutBuffer(buffer *[]byte) {
 	if cap(*buffer) <= maxPooledBytes {
 		*buffer = (*buffer)[:0]
 		b.buffers.Put(buffer)
@@ -49,19 +49,19 @@ func UnsupportedMediaType(field, message string) error {
 	return &StatusError{http.StatusUnsupportedMediaType, session.Invalid(field, "%s", message)}
 }
 
-// ReadAll reads the body into the buffer, up to the limit.
-func ReadAll(r *http.Request, buffer *[]byte, limit int64) error {
+// ReadBody reads the body into the buffer, up to the limit.
+func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 	if r.ContentLength > limit {
-		return bodyTooLarge(limit)
+		return errBodyTooLarge(limit)
 	}
-	held, counted := r.Body.(*Reservation)
+	held, counted := r.Body.(*BodyReservation)
 	if !counted { // no body
 		return nil
 	}
-	held.beginWait(false)
-	defer held.endWait()
+	held.beginClientWait(false)
+	defer held.endClientWait()
 	b := (*buffer)[:0]
-	if !held.grow(headerBytes(r) + int64(cap(b))) {
+	if !held.grow(estimateHeaderBytes(r) + int64(cap(b))) {
 		return errBudgetExhausted()
 	}
 	for {
@@ -77,49 +77,49 @@ func ReadAll(r *http.Request, buffer *[]byte, limit int64) error {
 		*buffer = b
 		switch {
 		case int64(len(b)) > limit:
-			return bodyTooLarge(limit)
-		case err != nil && !held.endWait():
+			return errBodyTooLarge(limit)
+		case err != nil && !held.endClientWait():
 			return errBudgetExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
 			return nil
 		case err != nil:
-			return errUnreadable()
+			return errUnreadableBody()
 		}
 	}
 }
 
-func errUnreadable() error {
+func errUnreadableBody() error {
 	return session.Invalid(jsonbody.FieldBody, "could not be read completely")
 }
 
-func bodyTooLarge(limit int64) error {
+func errBodyTooLarge(limit int64) error {
 	coded := session.TooLarge(jsonbody.FieldBody, "a body has at most %d bytes", limit)
 	return &StatusError{http.StatusRequestEntityTooLarge, coded}
 }
 
-// RejectBody returns an error if the request has a body. Routes that take no body call it.
-func RejectBody(r *http.Request) error {
-	held, counted := r.Body.(*Reservation)
+// RequireNoBody returns an error if the request has a body. Routes that take no body call it.
+func RequireNoBody(r *http.Request) error {
+	held, counted := r.Body.(*BodyReservation)
 	if !counted {
 		return nil
 	}
 	if r.ContentLength < 0 { // it may be empty
-		held.beginWait(false)
-		defer held.endWait()
-		if !held.grow(headerBytes(r)) {
+		held.beginClientWait(false)
+		defer held.endClientWait()
+		if !held.grow(estimateHeaderBytes(r)) {
 			return errBudgetExhausted()
 		}
 		var one [1]byte
 		n, err := io.ReadFull(r.Body, one[:])
 		switch {
-		case !held.endWait():
+		case !held.endClientWait():
 			return errBudgetExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
 			return nil
 		case n == 0:
-			return errUnreadable()
+			return errUnreadableBody()
 		}
 	}
 	return session.Invalid(jsonbody.FieldBody, "this route takes no body")

@@ -27,8 +27,8 @@ type BodyBudget struct {
 	waiting list.List // of *Reservation that wait for their client, longest first
 }
 
-// Reservation is one request's share of the budget. It replaces the request's body.
-type Reservation struct {
+// BodyReservation is one request's share of the budget. It replaces the request's body.
+type BodyReservation struct {
 	io.ReadCloser
 	budget *BodyBudget
 	writer http.ResponseWriter
@@ -43,15 +43,15 @@ type Reservation struct {
 }
 
 // Reserve starts a request's reservation. The caller must call Release.
-func (b *BodyBudget) Reserve(c echo.Context) *Reservation {
+func (b *BodyBudget) Reserve(c echo.Context) *BodyReservation {
 	r := c.Request()
-	h := &Reservation{ReadCloser: r.Body, budget: b, writer: c.Response().Writer}
+	h := &BodyReservation{ReadCloser: r.Body, budget: b, writer: c.Response().Writer}
 	r.Body = h
 	return h
 }
 
 // Release returns the reserved bytes to the budget and restores the request's body.
-func (h *Reservation) Release(r *http.Request) {
+func (h *BodyReservation) Release(r *http.Request) {
 	r.Body = h.ReadCloser // net/http inspects it once more
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
@@ -60,16 +60,16 @@ func (h *Reservation) Release(r *http.Request) {
 	h.bytes = 0
 }
 
-// beginWait marks the request as waiting for the client to send its body or, if writing, to read the response.
-func (h *Reservation) beginWait(writing bool) {
+// beginClientWait marks the request as waiting for the client to send its body or, if writing, to read the response.
+func (h *BodyReservation) beginClientWait(writing bool) {
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
 	h.budget.removeWaiting(h)
 	h.writing, h.element = writing, h.budget.waiting.PushBack(h)
 }
 
-// endWait ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
-func (h *Reservation) endWait() bool {
+// endClientWait ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
+func (h *BodyReservation) endClientWait() bool {
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
 	h.budget.removeWaiting(h)
@@ -78,11 +78,11 @@ func (h *Reservation) endWait() bool {
 
 // grow reserves more bytes, evicting stalled clients if needed. It returns false if the budget is exhausted or this
 // request was evicted.
-func (h *Reservation) grow(bytes int64) bool {
+func (h *BodyReservation) grow(bytes int64) bool {
 	b := h.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.evictFor(h, bytes) || h.evicted {
+	if !b.evictSlowClients(h, bytes) || h.evicted {
 		return false
 	}
 	h.bytes += bytes
@@ -90,14 +90,14 @@ func (h *Reservation) grow(bytes int64) bool {
 	return true
 }
 
-// send reserves a response's bytes while write delivers them. A response is never rejected, because the operation has
-// already taken effect.
-func (h *Reservation) send(bytes int64, write func() error) error {
-	h.beginWait(true)
-	defer h.endWait()
+// reserveAndWrite reserves a response's bytes while write delivers them. A response is never rejected, because the
+// operation has already taken effect.
+func (h *BodyReservation) reserveAndWrite(bytes int64, write func() error) error {
+	h.beginClientWait(true)
+	defer h.endClientWait()
 	b := h.budget
 	b.mu.Lock()
-	b.evictFor(h, bytes)
+	b.evictSlowClients(h, bytes)
 	if !h.evicted {
 		h.bytes += bytes
 		b.held += bytes
@@ -106,8 +106,8 @@ func (h *Reservation) send(bytes int64, write func() error) error {
 	return write()
 }
 
-// evictFor evicts the slowest clients other than the requester until the given number of bytes is free.
-func (b *BodyBudget) evictFor(requester *Reservation, bytes int64) bool {
+// evictSlowClients evicts the slowest clients other than the requester until the given number of bytes is free.
+func (b *BodyBudget) evictSlowClients(requester *BodyReservation, bytes int64) bool {
 	for b.held+bytes > b.Limit {
 		slowest := b.waiting.Front()
 		if slowest != nil && slowest.Value == requester {
@@ -116,13 +116,13 @@ func (b *BodyBudget) evictFor(requester *Reservation, bytes int64) bool {
 		if slowest == nil {
 			return false
 		}
-		slowest.Value.(*Reservation).evict()
+		slowest.Value.(*BodyReservation).evict()
 	}
 	return true
 }
 
 // evict aborts the wait for a client, which fails its request. Its bytes count as free immediately.
-func (h *Reservation) evict() {
+func (h *BodyReservation) evict() {
 	h.budget.removeWaiting(h)
 	h.budget.held -= h.bytes
 	h.bytes, h.evicted = 0, true
@@ -135,7 +135,7 @@ func (h *Reservation) evict() {
 	}
 }
 
-func (b *BodyBudget) removeWaiting(h *Reservation) {
+func (b *BodyBudget) removeWaiting(h *BodyReservation) {
 	if h.element != nil {
 		b.waiting.Remove(h.element)
 		h.element = nil
@@ -147,8 +147,8 @@ func errBudgetExhausted() error {
 		Message: "request memory limit reached; the request was not processed"}
 }
 
-// headerBytes estimates the memory that a request's header occupies while the server waits for the body.
-func headerBytes(r *http.Request) int64 {
+// estimateHeaderBytes estimates the memory that a request's header occupies while the server waits for the body.
+func estimateHeaderBytes(r *http.Request) int64 {
 	n := len(r.RequestURI)
 	for name, values := range r.Header {
 		n += len(name)

@@ -24,7 +24,7 @@ const (
 // CookieManager is the session cookie of one server; the zero value is off.
 type CookieManager struct {
 	name    string
-	Devices device.Paths // device binding endpoints
+	Devices device.EndpointPaths // device binding endpoints
 }
 
 // NewCookieManager names the cookie "__Host-"+name; an empty name turns cookies off. prefix is that of the device
@@ -33,7 +33,9 @@ func NewCookieManager(name, prefix string) CookieManager {
 	if name == "" {
 		return CookieManager{}
 	}
-	return CookieManager{name: CookiePrefix + strings.TrimPrefix(name, CookiePrefix), Devices: device.PathsBelow(prefix)}
+	return CookieManager{
+		name: CookiePrefix + strings.TrimPrefix(name, CookiePrefix), Devices: device.PathsWithPrefix(prefix),
+	}
 }
 
 // Enabled reports whether the server uses a session cookie.
@@ -55,8 +57,8 @@ func (k CookieManager) Value(r *http.Request) (string, bool) {
 	return "", true
 }
 
-// Key returns the key in the session cookie, or the zero Key if it is missing or malformed.
-func (k CookieManager) Key(r *http.Request) session.Key {
+// SessionKey returns the key in the session cookie, or the zero Key if it is missing or malformed.
+func (k CookieManager) SessionKey(r *http.Request) session.Key {
 	text, presented := k.Value(r)
 	if !presented {
 		return session.Key{}
@@ -69,7 +71,7 @@ func (k CookieManager) Key(r *http.Request) session.Key {
 }
 
 // Set issues a key, or with a zero key clears the cookie.
-func (k CookieManager) Set(header http.Header, r *http.Request, issued *session.Issued) {
+func (k CookieManager) Set(header http.Header, r *http.Request, issued *session.IssuedSession) {
 	if issued.Key.IsZero() {
 		k.Clear(header, r)
 		return
@@ -79,7 +81,7 @@ func (k CookieManager) Set(header http.Header, r *http.Request, issued *session.
 
 // CheckOrigin rejects a write that may be cross-origin, because browsers attach the cookie to those too.
 func (k CookieManager) CheckOrigin(r *http.Request) error {
-	if r.Method == http.MethodGet || r.Method == http.MethodHead || SameOrigin(r) {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead || IsSameOrigin(r) {
 		return nil
 	}
 	return session.Errorf(session.CodeForbidden,
@@ -88,25 +90,25 @@ func (k CookieManager) CheckOrigin(r *http.Request) error {
 
 // Issue sets the cookie for a same-origin browser login, and requests device binding if the policy offers it. Clients
 // that send no Origin get no cookie.
-func (k CookieManager) Issue(header http.Header, r *http.Request, issued *session.Issued) {
-	if !k.Enabled() || !SameOrigin(r) {
+func (k CookieManager) Issue(header http.Header, r *http.Request, issued *session.IssuedSession) {
+	if !k.Enabled() || !IsSameOrigin(r) {
 		return
 	}
-	header.Add("Set-Cookie", k.Cookie(issued.Key.Reveal(), apiv1.CeilSeconds(issued.CookieLifetime)).String())
+	header.Add("Set-Cookie", k.NewCookie(issued.Key.Reveal(), apiv1.CeilSeconds(issued.CookieLifetime)).String())
 	if issued.Registration != "" {
-		header.Set(device.HeaderRegistration, k.Devices.Registration(issued.Registration))
+		header.Set(device.HeaderRegistration, k.Devices.RegistrationHeader(issued.Registration))
 	}
 }
 
 // Clear expires the cookie if the request has one.
 func (k CookieManager) Clear(header http.Header, r *http.Request) {
 	if _, presented := k.Value(r); presented {
-		header.Add("Set-Cookie", k.Cookie("", -1).String())
+		header.Add("Set-Cookie", k.NewCookie("", -1).String())
 	}
 }
 
-// Cookie returns the session cookie. maxAge is in seconds, as in http.Cookie.
-func (k CookieManager) Cookie(value string, maxAge int) *http.Cookie {
+// NewCookie returns the session cookie. maxAge is in seconds, as in http.Cookie.
+func (k CookieManager) NewCookie(value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
 		Name:     k.name,
 		Value:    value,
@@ -118,9 +120,9 @@ func (k CookieManager) Cookie(value string, maxAge int) *http.Cookie {
 	}
 }
 
-// SameOrigin reports whether a request is same-origin. It trusts Sec-Fetch-Site, which pages cannot forge. Without that
-// header, Origin must be this host, over TLS or on loopback. A request with neither header is not same-origin.
-func SameOrigin(r *http.Request) bool {
+// IsSameOrigin reports whether a request is same-origin. It trusts Sec-Fetch-Site, which pages cannot forge. Without
+// that header, Origin must be this host, over TLS or on loopback. A request with neither header is not same-origin.
+func IsSameOrigin(r *http.Request) bool {
 	if sites := r.Header["Sec-Fetch-Site"]; len(sites) > 0 {
 		return len(sites) == 1 && sites[0] == "same-origin"
 	}
@@ -140,9 +142,9 @@ func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
 }
 
-// SiteCookies returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids
+// OtherCookies returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids
 // Request.Cookies, which drops values that browsers send and sites accept, such as JSON.
-func (k CookieManager) SiteCookies(r *http.Request) string {
+func (k CookieManager) OtherCookies(r *http.Request) string {
 	var kept []string
 	for _, line := range r.Header["Cookie"] {
 		for pair := range strings.SplitSeq(line, ";") {
@@ -156,8 +158,8 @@ func (k CookieManager) SiteCookies(r *http.Request) string {
 	return strings.Join(kept, "; ")
 }
 
-// Bearer returns the token of the Authorization header. presented is false if there is no such header.
-func Bearer(header http.Header) (text string, presented bool, err error) {
+// BearerToken returns the token of the Authorization header. presented is false if there is no such header.
+func BearerToken(header http.Header) (text string, presented bool, err error) {
 	const bearerScheme = "Bearer "
 	values := header[echo.HeaderAuthorization]
 	switch {

@@ -101,7 +101,7 @@ func routerProblem(err *echo.HTTPError) (int, *session.Error) {
 
 // WriteProblem responds with a problem document, which exposes only the code, message and field of the error.
 func WriteProblem(c echo.Context, requestID string, status int, public *session.Error) error {
-	problem := ProblemModel(requestID, status, public)
+	problem := ProblemDocument(requestID, status, public)
 	SetRetryAfter(c, public)
 	header := c.Response().Header()
 	if status == http.StatusUnauthorized {
@@ -129,11 +129,11 @@ func AuthChallenge(code session.Code) string {
 	return `Bearer realm="hydrastore"`
 }
 
-// ProblemModel returns the problem document (RFC 9457) of an error that ProblemOf has returned, with keys redacted.
-func ProblemModel(requestID string, status int, public *session.Error) apiv1.Problem {
+// ProblemDocument returns the problem document (RFC 9457) of an error that ProblemOf has returned, with keys redacted.
+func ProblemDocument(requestID string, status int, public *session.Error) apiv1.Problem {
 	return apiv1.Problem{
 		Type: typePrefix + string(public.Code), Title: problemKinds[public.Code].title, Status: status,
-		Detail: Redact(public.Message), Code: apiv1.ProblemCode(public.Code), RequestID: requestID,
-		Field: Redact(public.Field), RetryAfterS: apiv1.Seconds(max(0, public.RetryAfter)),
+		Detail: RedactKeys(public.Message), Code: apiv1.ProblemCode(public.Code), RequestID: requestID,
+		Field: RedactKeys(public.Field), RetryAfterS: apiv1.Seconds(max(0, public.RetryAfter)),
 	}
 }

@@ -10,28 +10,29 @@ import (
 // keyPattern matches keys in the ws format, and alphanumeric runs long enough to be an unprefixed key.
 var keyPattern = regexp.MustCompile(`ws:[^\s:]*:[^\s:]*:[A-Za-z0-9]*|[A-Za-z0-9]{25,}`)
 
-// Redact removes anything that resembles a session key from a string that is returned or logged. Messages quote client
-// input, which may contain a misplaced key. Prefixed keys are found anywhere; unprefixed keys only if no alphanumeric
-// character adjoins them.
-func Redact(text string) string {
-	return keyPattern.ReplaceAllStringFunc(redactNative(text), func(found string) string {
+// RedactKeys removes anything that resembles a session key from a string that is returned or logged. Messages quote
+// client input, which may contain a misplaced key. Prefixed keys are found anywhere; unprefixed keys only if no
+// alphanumeric character adjoins them.
+func RedactKeys(text string) string {
+	return keyPattern.ReplaceAllStringFunc(redactPrefixedKeys(text), func(found string) string {
 		switch {
 		case strings.HasPrefix(found, "ws:"):
 			return "ws:[redacted]"
-		case IsKey(found), IsKey(strings.ToLower(found)): // an upper-cased key is invalid but reveals the valid one
+		case IsSessionKey(found), IsSessionKey(strings.ToLower(found)):
+			// an upper-cased key is invalid but reveals the valid one
 			return "[redacted]"
 		}
 		return found
 	})
 }
 
-// IsKey reports whether text has the format of a session key.
-func IsKey(text string) bool {
+// IsSessionKey reports whether text has the format of a session key.
+func IsSessionKey(text string) bool {
 	_, err := session.ParseKey(text)
 	return err == nil
 }
 
-func redactNative(text string) string {
+func redactPrefixedKeys(text string) string {
 	if !strings.Contains(text, session.KeyPrefix) {
 		return text
 	}

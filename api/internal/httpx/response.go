@@ -32,16 +32,16 @@ func writeBody(c echo.Context, status int, body []byte) error {
 	return nil
 }
 
-// Send writes a response body that may be large. Its bytes count against the budget until they are written.
-func (b *BodyBudget) Send(c echo.Context, status int, body []byte) error {
+// WriteResponse writes a response body that may be large. Its bytes count against the budget until they are written.
+func (b *BodyBudget) WriteResponse(c echo.Context, status int, body []byte) error {
 	write := func() error { return writeBody(c, status, body) }
 	if len(body) < autoLengthLimit {
 		return write()
 	}
-	held, reserved := c.Request().Body.(*Reservation)
+	held, reserved := c.Request().Body.(*BodyReservation)
 	if !reserved {
 		held = b.Reserve(c)
 		defer held.Release(c.Request())
 	}
-	return held.send(int64(len(body)), write)
+	return held.reserveAndWrite(int64(len(body)), write)
 }

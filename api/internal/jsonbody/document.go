@@ -28,25 +28,25 @@ const (
 // reading its value. An error from member stops parsing and is returned unchanged. All other errors are CodeInvalid;
 // their field is the member's dotted path, or FieldBody.
 func ReadObject(body []byte, member func(name string, v *Value) error) error {
-	d := newDocument(body, 0, "")
+	d := newParser(body, 0, "")
 	if d.PeekKind() != jsontext.KindBeginObject {
-		at, empty := d.skip(space), ""
+		at, empty := d.offsetSkipping(space), ""
 		if at == len(body) {
 			empty = "the body is empty; "
 		}
 		return d.errorf("", at, "%sa JSON object should be here", empty)
 	}
-	if err := d.members("", member); err != nil {
+	if err := d.readMembers("", member); err != nil {
 		return err
 	}
-	if at := d.skip(space); at < len(body) {
+	if at := d.offsetSkipping(space); at < len(body) {
 		return d.errorf("", at, "more text follows the JSON object")
 	}
 	return nil
 }
 
-// document is the parser state for a body or for one value in it.
-type document struct {
+// parser is the parser state for a body or for one value in it.
+type parser struct {
 	jsontext.Decoder
 	source bytes.Buffer // the decoder reads it without copying
 	body   []byte
@@ -54,32 +54,32 @@ type document struct {
 	path   string // of the value being read
 }
 
-func newDocument(body []byte, from int, path string) *document {
-	d := &document{source: *bytes.NewBuffer(body[from:]), body: body, start: from, path: path}
+func newParser(body []byte, from int, path string) *parser {
+	d := &parser{source: *bytes.NewBuffer(body[from:]), body: body, start: from, path: path}
 	d.Reset(&d.source)
 	return d
 }
 
 // offset returns the end of the last token.
-func (d *document) offset() int { return d.start + int(d.InputOffset()) }
+func (d *parser) offset() int { return d.start + int(d.InputOffset()) }
 
 const space = " \t\r\n"
 
-// skip returns the first offset after the last token whose byte is not in cutset.
-func (d *document) skip(cutset string) int {
+// offsetSkipping returns the first offset after the last token whose byte is not in cutset.
+func (d *parser) offsetSkipping(cutset string) int {
 	return len(d.body) - len(bytes.TrimLeft(d.body[d.offset():], cutset))
 }
 
 // nextOffset returns the start of the next token.
-func (d *document) nextOffset() int { return d.skip(space + ":,") }
+func (d *parser) nextOffset() int { return d.offsetSkipping(space + ":,") }
 
-// value returns the next value, unread.
-func (d *document) value(field string) *Value {
+// nextValue returns the next value, unread.
+func (d *parser) nextValue(field string) *Value {
 	return &Value{Field: field, document: d, start: d.nextOffset(), outerDepth: d.StackDepth()}
 }
 
-// members reads an object, consuming whatever the member callback leaves unread.
-func (d *document) members(path string, member func(name string, v *Value) error) error {
+// readMembers reads an object, consuming whatever the member callback leaves unread.
+func (d *parser) readMembers(path string, member func(name string, v *Value) error) error {
 	if _, err := d.ReadToken(); err != nil {
 		return d.syntaxError(err)
 	}
@@ -89,11 +89,11 @@ func (d *document) members(path string, member func(name string, v *Value) error
 			return d.syntaxError(err)
 		}
 		name := token.String()
-		v := d.value(joinPath(path, name))
+		v := d.nextValue(joinPath(path, name))
 		if err := member(name, v); err != nil {
 			return err
 		}
-		if err := v.read(); err != nil {
+		if err := v.readToEnd(); err != nil {
 			return err
 		}
 	}
@@ -101,17 +101,17 @@ func (d *document) members(path string, member func(name string, v *Value) error
 	return d.syntaxError(err)
 }
 
-// elements is like members, for an array.
-func (d *document) elements(path string, element func(*Value) error) error {
+// readElements is like members, for an array.
+func (d *parser) readElements(path string, element func(*Value) error) error {
 	if _, err := d.ReadToken(); err != nil {
 		return d.syntaxError(err)
 	}
 	for n := 0; d.PeekKind() != jsontext.KindEndArray; n++ {
-		v := d.value(path + "[" + strconv.Itoa(n) + "]")
+		v := d.nextValue(path + "[" + strconv.Itoa(n) + "]")
 		if err := element(v); err != nil {
 			return err
 		}
-		if err := v.read(); err != nil {
+		if err := v.readToEnd(); err != nil {
 			return err
 		}
 	}
@@ -120,7 +120,7 @@ func (d *document) elements(path string, element func(*Value) error) error {
 }
 
 // syntaxError converts a jsontext error to one with a field and position.
-func (d *document) syntaxError(err error) error {
+func (d *parser) syntaxError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -141,9 +141,9 @@ func (d *document) syntaxError(err error) error {
 		return d.errorf(field, at, "given twice in one object")
 	case errors.Is(err, io.ErrUnexpectedEOF) || len(rest) == 0:
 		return d.errorf(field, at, "the text ends too early")
-	case d.missingName(at):
+	case d.isMissingName(at):
 		return d.errorf(field, d.nextOffset(), "a name in double quotes should be here")
-	case !startsValid(rest):
+	case !startsWithValidUTF8(rest):
 		return d.errorf(field, at, "not valid UTF-8")
 	case rest[0] == '\\': // jsontext would quote the following text, which may be a secret
 		return d.errorf(field, at, "no JSON string knows this escape, or it is half of a surrogate pair")
@@ -151,14 +151,14 @@ func (d *document) syntaxError(err error) error {
 	return d.errorf(field, at, "%v", found.Err)
 }
 
-// missingName reports whether the error at an offset is a missing name, at the start of an object or after a comma.
-func (d *document) missingName(at int) bool {
+// isMissingName reports whether the error at an offset is a missing name, at the start of an object or after a comma.
+func (d *parser) isMissingName(at int) bool {
 	kind, read := d.StackIndex(d.StackDepth()) // names and values
 	return kind == jsontext.KindBeginObject && read%2 == 0 && (d.body[at] == ',' || read == 0 && at == d.nextOffset())
 }
 
 // errorf returns an error with the line and column of an offset.
-func (d *document) errorf(field string, at int, format string, args ...any) error {
+func (d *parser) errorf(field string, at int, format string, args ...any) error {
 	if field == "" {
 		field = FieldBody
 	}
@@ -167,8 +167,8 @@ func (d *document) errorf(field string, at int, format string, args ...any) erro
 	return session.Invalid(field, "line %d, column %d: "+format, append([]any{line, column}, args...)...)
 }
 
-// startsValid reports whether text begins with a valid UTF-8 sequence.
-func startsValid(text []byte) bool {
+// startsWithValidUTF8 reports whether text begins with a valid UTF-8 sequence.
+func startsWithValidUTF8(text []byte) bool {
 	r, size := utf8.DecodeRune(text)
 	return r != utf8.RuneError || size > 1
 }

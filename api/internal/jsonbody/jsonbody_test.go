@@ -78,10 +78,10 @@ func TestValues(t *testing.T) {
 			got[name], err = v.Seconds()
 		case "list", "none":
 			var list []string
-			list, err = v.Texts(2)
+			list, err = v.Strings(2)
 			got[name] = fmt.Sprint(len(list), list)
 		case "in":
-			err = v.Object(func(inner string, v *jsonbody.Value) error {
+			err = v.ForEachMember(func(inner string, v *jsonbody.Value) error {
 				raw, err := v.Raw()
 				got[v.Field] = string(raw)
 				return err
@@ -143,8 +143,8 @@ func FuzzReadObject(f *testing.F) {
 		err := jsonbody.ReadObject(body, func(name string, v *jsonbody.Value) error {
 			// A caller may stop in the middle of a value and continue after it.
 			stop := func(string, *jsonbody.Value) error { return errors.New("enough") }
-			_, _ = v.Texts(1)
-			_ = v.Object(stop)
+			_, _ = v.Strings(1)
+			_ = v.ForEachMember(stop)
 			raw, err := v.Raw()
 			if err != nil {
 				return err
@@ -157,7 +157,7 @@ func FuzzReadObject(f *testing.F) {
 				}
 			}
 			_, _ = v.Seconds()
-			_, _ = v.Texts(3)
+			_, _ = v.Strings(3)
 			return nil
 		})
 		if err != nil {
@@ -188,7 +188,7 @@ func TestValue_ElementsAndKinds(t *testing.T) {
 	var got string
 	read := func(body string, limit int, element func(v *jsonbody.Value) error) error {
 		return jsonbody.ReadObject([]byte(body),
-			func(_ string, v *jsonbody.Value) error { return v.Elements(limit, element) })
+			func(_ string, v *jsonbody.Value) error { return v.ForEachElement(limit, element) })
 	}
 	if err := read(kinds, 8, func(v *jsonbody.Value) error {
 		raw, err := v.Raw()

@@ -13,14 +13,14 @@ import (
 // Value is one value within a body. It is valid as long as the body is, and may be read more than once.
 type Value struct {
 	Field      string // dotted path
-	document   *document
+	document   *parser
 	start      int
 	outerDepth int // nesting depth around the value
 	end        int // 0 = not read yet
 }
 
-// read validates the rest of the value and finds its end.
-func (v *Value) read() error {
+// readToEnd validates the rest of the value and finds its end.
+func (v *Value) readToEnd() error {
 	for d := v.document; v.end == 0; {
 		if _, err := d.ReadToken(); err != nil {
 			return d.syntaxError(err)
@@ -35,8 +35,8 @@ func (v *Value) read() error {
 	return nil
 }
 
-// raw returns the value's bytes in the body. The value must have been read.
-func (v *Value) raw() []byte { return v.document.body[v.start:v.end] }
+// rawBytes returns the value's bytes in the body. The value must have been read.
+func (v *Value) rawBytes() []byte { return v.document.body[v.start:v.end] }
 
 // Errorf returns an error with v's field and position.
 func (v *Value) Errorf(format string, args ...any) error {
@@ -44,14 +44,14 @@ func (v *Value) Errorf(format string, args ...any) error {
 }
 
 // expectKind returns an error with the given message unless the value has that kind.
-func (v *Value) expectKind(kind jsontext.Kind, otherwise string) error {
+func (v *Value) expectKind(kind jsontext.Kind, message string) error {
 	if v.Kind() == kind {
 		return nil
 	}
-	if err := v.read(); err != nil {
+	if err := v.readToEnd(); err != nil {
 		return err
 	}
-	return v.Errorf("%s", otherwise)
+	return v.Errorf("%s", message)
 }
 
 // Kind returns the value's kind, based on its first byte.
@@ -64,21 +64,21 @@ func (v *Value) Kind() jsontext.Kind {
 
 // Raw returns a copy of the value's bytes.
 func (v *Value) Raw() (json.RawMessage, error) {
-	if err := v.read(); err != nil {
+	if err := v.readToEnd(); err != nil {
 		return nil, err
 	}
-	return bytes.Clone(v.raw()), nil
+	return bytes.Clone(v.rawBytes()), nil
 }
 
 // Text returns the value as a string.
 func (v *Value) Text() (string, error) {
-	if err := v.read(); err != nil {
+	if err := v.readToEnd(); err != nil {
 		return "", err
 	}
 	if v.Kind() != jsontext.KindString {
 		return "", v.Errorf("must be a string")
 	}
-	quoted := v.raw()
+	quoted := v.rawBytes()
 	if bytes.IndexByte(quoted, '\\') < 0 {
 		return string(quoted[1 : len(quoted)-1]), nil
 	}
@@ -88,7 +88,7 @@ func (v *Value) Text() (string, error) {
 
 // Boolean returns the value as a bool.
 func (v *Value) Boolean() (bool, error) {
-	err := v.read()
+	err := v.readToEnd()
 	if k := v.Kind(); err == nil && k != jsontext.KindTrue && k != jsontext.KindFalse {
 		err = v.Errorf("must be true or false")
 	}
@@ -97,21 +97,21 @@ func (v *Value) Boolean() (bool, error) {
 
 // Int returns the value as a 32-bit integer. Fractions and exponents are rejected.
 func (v *Value) Int() (int, error) {
-	n, err := v.integer(32)
+	n, err := v.parseInt(32)
 	return int(n), err
 }
 
 // Int64 is like Int, for 64 bits.
-func (v *Value) Int64() (int64, error) { return v.integer(64) }
+func (v *Value) Int64() (int64, error) { return v.parseInt(64) }
 
-func (v *Value) integer(bits int) (int64, error) {
-	if err := v.read(); err != nil {
+func (v *Value) parseInt(bits int) (int64, error) {
+	if err := v.readToEnd(); err != nil {
 		return 0, err
 	}
-	if v.Kind() != jsontext.KindNumber || bytes.ContainsAny(v.raw(), ".eE") {
+	if v.Kind() != jsontext.KindNumber || bytes.ContainsAny(v.rawBytes(), ".eE") {
 		return 0, v.Errorf("must be a whole number")
 	}
-	n, err := strconv.ParseInt(string(v.raw()), 10, bits)
+	n, err := strconv.ParseInt(string(v.rawBytes()), 10, bits)
 	if err != nil {
 		return 0, v.Errorf("is out of range")
 	}
@@ -120,10 +120,10 @@ func (v *Value) integer(bits int) (int64, error) {
 
 // Seconds returns a number of seconds as a duration. It must be a whole number of milliseconds.
 func (v *Value) Seconds() (time.Duration, error) {
-	if err := v.read(); err != nil {
+	if err := v.readToEnd(); err != nil {
 		return 0, err
 	}
-	number, err := strconv.ParseFloat(string(v.raw()), 64)
+	number, err := strconv.ParseFloat(string(v.rawBytes()), 64)
 	const limit = math.MaxInt64 / float64(time.Second) / 2
 	switch {
 	case v.Kind() != jsontext.KindNumber:
@@ -138,13 +138,13 @@ func (v *Value) Seconds() (time.Duration, error) {
 	return time.Duration(ms) * time.Millisecond, nil
 }
 
-// Texts returns an array of at most limit strings.
-func (v *Value) Texts(limit int) ([]string, error) {
+// Strings returns an array of at most limit strings.
+func (v *Value) Strings(limit int) ([]string, error) {
 	if err := v.expectKind(jsontext.KindBeginArray, "must be an array of strings"); err != nil {
 		return nil, err
 	}
 	texts := []string{}
-	err := v.Elements(limit, func(e *Value) error {
+	err := v.ForEachElement(limit, func(e *Value) error {
 		e.Field = v.Field
 		if err := e.expectKind(jsontext.KindString, "must be an array of strings"); err != nil {
 			return err
@@ -156,22 +156,22 @@ func (v *Value) Texts(limit int) ([]string, error) {
 	return texts, err
 }
 
-// Object calls member for each member of an object, as ReadObject does.
-func (v *Value) Object(member func(name string, v *Value) error) error {
+// ForEachMember calls member for each member of an object, as ReadObject does.
+func (v *Value) ForEachMember(member func(name string, v *Value) error) error {
 	if err := v.expectKind(jsontext.KindBeginObject, "must be an object"); err != nil {
 		return err
 	}
-	return v.stream(func(d *document) error { return d.members(v.Field, member) })
+	return v.readIncrementally(func(d *parser) error { return d.readMembers(v.Field, member) })
 }
 
-// Elements calls element for each element of an array. More than limit elements is an error.
-func (v *Value) Elements(limit int, element func(*Value) error) error {
+// ForEachElement calls element for each element of an array. More than limit elements is an error.
+func (v *Value) ForEachElement(limit int, element func(*Value) error) error {
 	if err := v.expectKind(jsontext.KindBeginArray, "must be an array"); err != nil {
 		return err
 	}
 	n := 0
-	return v.stream(func(d *document) error {
-		return d.elements(v.Field, func(e *Value) error {
+	return v.readIncrementally(func(d *parser) error {
+		return d.readElements(v.Field, func(e *Value) error {
 			if n++; n > limit {
 				return d.errorf(v.Field, e.start, "has at most %d elements", limit)
 			}
@@ -180,10 +180,11 @@ func (v *Value) Elements(limit int, element func(*Value) error) error {
 	})
 }
 
-// stream reads the value incrementally. The first pass uses the body's decoder, so that an error stops parsing there.
-func (v *Value) stream(parts func(*document) error) error {
+// readIncrementally reads the value incrementally. The first pass uses the body's decoder, so that an error stops
+// parsing there.
+func (v *Value) readIncrementally(parts func(*parser) error) error {
 	if v.end != 0 {
-		return parts(newDocument(v.document.body, v.start, v.Field))
+		return parts(newParser(v.document.body, v.start, v.Field))
 	}
 	err := parts(v.document)
 	if err == nil {

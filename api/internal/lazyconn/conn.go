@@ -18,12 +18,12 @@ import (
 // ReadDelay is the minimum delay before a one-byte read starts. The maximum is twice as long.
 const ReadDelay = 100 * time.Millisecond
 
-// Listener wraps l so that it returns connections of type *Conn.
-func Listener(l net.Listener) net.Listener { return &listener{l, newSweeper()} }
+// WrapListener wraps l so that it returns connections of type *Conn.
+func WrapListener(l net.Listener) net.Listener { return &listener{l, newReadSweeper()} }
 
 type listener struct {
 	net.Listener
-	sweeper *sweeper
+	sweeper *readSweeper
 }
 
 // Accept implements net.Listener.
@@ -38,8 +38,8 @@ func (l *listener) Accept() (net.Conn, error) {
 // Conn is a net.Conn optimized for the net/http server.
 type Conn struct {
 	net.Conn
-	reads, writes deadline
-	sweeper       *sweeper
+	reads, writes lazyDeadline
+	sweeper       *readSweeper
 
 	// One-byte reads are numbered from 1; those after resumed wait. Guarded by reads.mu.
 	lastRead, resumed uint64
@@ -47,7 +47,7 @@ type Conn struct {
 	closed            bool
 }
 
-func newConn(inner net.Conn, s *sweeper) *Conn {
+func newConn(inner net.Conn, s *readSweeper) *Conn {
 	c := &Conn{Conn: inner, sweeper: s}
 	c.reads.set, c.writes.set = inner.SetReadDeadline, inner.SetWriteDeadline
 	c.resume.L = &c.reads.mu
@@ -60,21 +60,21 @@ func (c *Conn) NetConn() net.Conn { return c.Conn }
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
 	if len(b) == 1 {
-		c.pause()
+		c.delayRead()
 	}
 	for {
-		if err := c.reads.begin(); err != nil {
+		if err := c.reads.beforeIO(); err != nil {
 			return 0, err
 		}
 		n, err := c.Conn.Read(b)
-		if retry := c.reads.end(err); !retry || n > 0 {
+		if retry := c.reads.afterIO(err); !retry || n > 0 {
 			return n, err
 		}
 	}
 }
 
-// pause returns after ReadDelay, or as soon as a read deadline is set or the connection is closed.
-func (c *Conn) pause() {
+// delayRead returns after ReadDelay, or as soon as a read deadline is set or the connection is closed.
+func (c *Conn) delayRead() {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	if c.closed || !c.reads.wanted.IsZero() {
@@ -88,10 +88,10 @@ func (c *Conn) pause() {
 	}
 }
 
-// resumeLocked releases the one-byte reads up to the given number.
-func (c *Conn) resumeLocked(number uint64) {
-	if c.resumed < number {
-		c.resumed = number
+// resumeReadsLocked releases the one-byte reads up to the given number.
+func (c *Conn) resumeReadsLocked(readSeq uint64) {
+	if c.resumed < readSeq {
+		c.resumed = readSeq
 		c.resume.Broadcast()
 	}
 }
@@ -99,12 +99,12 @@ func (c *Conn) resumeLocked(number uint64) {
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (written int, err error) {
 	for {
-		if err := c.writes.begin(); err != nil {
+		if err := c.writes.beforeIO(); err != nil {
 			return written, err
 		}
 		n, err := c.Conn.Write(b[written:])
 		written += n
-		if retry := c.writes.end(err); !retry {
+		if retry := c.writes.afterIO(err); !retry {
 			return written, err
 		}
 	}
@@ -115,7 +115,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	if !t.IsZero() {
-		c.resumeLocked(c.lastRead)
+		c.resumeReadsLocked(c.lastRead)
 	}
 	return c.reads.update(t)
 }
@@ -141,6 +141,6 @@ func (c *Conn) Close() error {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	c.closed = true
-	c.resumeLocked(c.lastRead)
+	c.resumeReadsLocked(c.lastRead)
 	return err
 }

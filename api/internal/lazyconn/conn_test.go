@@ -29,7 +29,7 @@ func pair() (ours, theirs net.Conn, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := lazyconn.Listener(raw)
+	l := lazyconn.WrapListener(raw)
 	defer l.Close()
 	if theirs, err = net.Dial("tcp", l.Addr().String()); err != nil {
 		return nil, nil, err

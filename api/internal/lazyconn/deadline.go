@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// deadline is the read or write deadline of one connection.
+// lazyDeadline is the read or write deadline of one connection.
 //
 // While a call is in progress, the underlying deadline is never later than the wanted one, so it can only wake the call
 // too early. In that case end sets the wanted deadline and the call is retried.
-type deadline struct {
+type lazyDeadline struct {
 	set func(time.Time) error // sets the underlying deadline
 
 	mu      sync.Mutex
@@ -21,31 +21,31 @@ type deadline struct {
 }
 
 // update records a new deadline. An earlier one is applied immediately if a call is in progress. The caller holds mu.
-func (d *deadline) update(t time.Time) error {
+func (d *lazyDeadline) update(t time.Time) error {
 	d.wanted = t
-	if d.calls == 0 || !d.isLate() {
+	if d.calls == 0 || !d.isAppliedTooLate() {
 		return nil
 	}
 	return d.apply()
 }
 
-// isLate reports whether the underlying deadline is later than the wanted one.
-func (d *deadline) isLate() bool {
+// isAppliedTooLate reports whether the underlying deadline is later than the wanted one.
+func (d *lazyDeadline) isAppliedTooLate() bool {
 	return !d.wanted.IsZero() && (d.applied.IsZero() || d.wanted.Before(d.applied))
 }
 
-func (d *deadline) apply() error {
+func (d *lazyDeadline) apply() error {
 	d.applied = d.wanted
 	return d.set(d.wanted)
 }
 
-func (d *deadline) expired() bool { return !d.wanted.IsZero() && !time.Now().Before(d.wanted) }
+func (d *lazyDeadline) expired() bool { return !d.wanted.IsZero() && !time.Now().Before(d.wanted) }
 
-// begin precedes each call. If it succeeds, end must follow the call.
-func (d *deadline) begin() error {
+// beforeIO precedes each call. If it succeeds, end must follow the call.
+func (d *lazyDeadline) beforeIO() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.isLate() {
+	if d.isAppliedTooLate() {
 		if d.expired() {
 			return os.ErrDeadlineExceeded
 		}
@@ -57,8 +57,8 @@ func (d *deadline) begin() error {
 	return nil
 }
 
-// end reports whether a call failed only because of an outdated deadline and should be retried.
-func (d *deadline) end(err error) (retry bool) {
+// afterIO reports whether a call failed only because of an outdated deadline and should be retried.
+func (d *lazyDeadline) afterIO(err error) (retry bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.calls--

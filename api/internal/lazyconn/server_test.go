@@ -30,7 +30,7 @@ func serve(t *testing.T, s *http.Server, handler http.HandlerFunc) (address stri
 	}
 	s.Handler = handler
 	ended := make(chan error, 1)
-	go func() { ended <- s.Serve(lazyconn.Listener(raw)) }()
+	go func() { ended <- s.Serve(lazyconn.WrapListener(raw)) }()
 	t.Cleanup(func() {
 		if err := s.Shutdown(t.Context()); err != nil {
 			_ = s.Close()

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// sweeper releases delayed one-byte reads. All connections of a listener share one sweeper and its timer.
+// readSweeper releases delayed one-byte reads. All connections of a listener share one sweeper and its timer.
 //
 // Nearly all of these reads are canceled earlier, so entries are not removed individually: each sweep visits those
 // added before the previous sweep, and most need no action.
-type sweeper struct {
+type readSweeper struct {
 	timer *time.Timer
 
 	mu         sync.Mutex
@@ -23,31 +23,31 @@ type delayedRead struct {
 	number uint64
 }
 
-func newSweeper() *sweeper {
-	s := &sweeper{}
-	s.timer = time.AfterFunc(time.Hour, s.sweep)
+func newReadSweeper() *readSweeper {
+	s := &readSweeper{}
+	s.timer = time.AfterFunc(time.Hour, s.releaseReads)
 	s.timer.Stop()
 	return s
 }
 
-func (s *sweeper) add(c *Conn, number uint64) {
+func (s *readSweeper) add(c *Conn, readSeq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.young = append(s.young, delayedRead{c, number})
+	s.young = append(s.young, delayedRead{c, readSeq})
 	if !s.running {
 		s.running = true
 		s.timer.Reset(ReadDelay)
 	}
 }
 
-func (s *sweeper) sweep() {
+func (s *readSweeper) releaseReads() {
 	s.mu.Lock()
 	due := s.old
 	s.old, s.young = s.young, nil
 	s.mu.Unlock()
 	for _, read := range due {
 		read.conn.reads.mu.Lock()
-		read.conn.resumeLocked(read.number)
+		read.conn.resumeReadsLocked(read.number)
 		read.conn.reads.mu.Unlock()
 	}
 	clear(due) // do not retain closed connections

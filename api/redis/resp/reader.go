@@ -60,16 +60,16 @@ func (r *Reader) Next() (f Frame, err error) {
 			break
 		}
 		if r.InCommand = true; first[0] == '*' {
-			err = r.multibulk(&f)
+			err = r.readMultibulk(&f)
 		} else {
-			err = r.inline(&f)
+			err = r.readInline(&f)
 		}
 	}
 	return f, err
 }
 
-func (r *Reader) multibulk(f *Frame) error {
-	count, err := r.header('*', "invalid multibulk length")
+func (r *Reader) readMultibulk(f *Frame) error {
+	count, err := r.readLengthHeader('*', "invalid multibulk length")
 	if err != nil {
 		return err
 	}
@@ -78,14 +78,14 @@ func (r *Reader) multibulk(f *Frame) error {
 	}
 	f.Words = make([]string, 0, min(max(count, 0), maxLoginArguments))
 	for i := 0; i < count && err == nil; i++ {
-		err = r.bulk(f)
+		err = r.readBulk(f)
 	}
 	return err
 }
 
-func (r *Reader) bulk(f *Frame) error {
+func (r *Reader) readBulk(f *Frame) error {
 	const invalid ProtocolError = "invalid bulk length"
-	size, err := r.header('$', invalid)
+	size, err := r.readLengthHeader('$', invalid)
 	switch {
 	case err != nil:
 		return err
@@ -93,9 +93,9 @@ func (r *Reader) bulk(f *Frame) error {
 		return invalid
 	case !r.Authenticated && f.Held+size > BufferSize:
 		return ProtocolError("unauthenticated bulk length")
-	case r.admit(f, size):
+	case r.reserveArgument(f, size):
 		var word string
-		word, err = r.read(size)
+		word, err = r.readString(size)
 		f.Words = append(f.Words, word)
 	default:
 		_, err = r.In.Discard(size)
@@ -103,15 +103,15 @@ func (r *Reader) bulk(f *Frame) error {
 	if err != nil {
 		return err
 	}
-	excess, err := r.line(len("\r\n"), invalid)
+	excess, err := r.readLine(len("\r\n"), invalid)
 	if len(excess) > 0 {
 		return invalid
 	}
 	return err
 }
 
-// admit reserves memory for the next word, or rejects the frame.
-func (r *Reader) admit(f *Frame, size int) bool {
+// reserveArgument reserves memory for the next word, or rejects the frame.
+func (r *Reader) reserveArgument(f *Frame, size int) bool {
 	if size += argumentCost; f.Held == 0 {
 		size += commandOverhead
 	}
@@ -132,7 +132,7 @@ func (r *Reader) admit(f *Frame, size int) bool {
 	return f.Rejected == nil
 }
 
-func (r *Reader) read(size int) (string, error) {
+func (r *Reader) readString(size int) (string, error) {
 	var word strings.Builder
 	word.Grow(size)
 	for word.Len() < size {
@@ -146,9 +146,9 @@ func (r *Reader) read(size int) (string, error) {
 	return word.String(), nil
 }
 
-// header reads a line such as "$5".
-func (r *Reader) header(kind byte, invalid ProtocolError) (int, error) {
-	line, err := r.line(maxHeaderBytes, invalid)
+// readLengthHeader reads a line such as "$5".
+func (r *Reader) readLengthHeader(kind byte, errInvalid ProtocolError) (int, error) {
+	line, err := r.readLine(maxHeaderBytes, errInvalid)
 	if err != nil {
 		return 0, err
 	}
@@ -157,13 +157,13 @@ func (r *Reader) header(kind byte, invalid ProtocolError) (int, error) {
 	}
 	n, err := strconv.Atoi(string(line[1:]))
 	if err != nil || n > math.MaxInt32 {
-		return 0, invalid
+		return 0, errInvalid
 	}
 	return n, nil
 }
 
-// line reads a line of at most limit bytes including its end. The result is valid until the next read.
-func (r *Reader) line(limit int, tooLong error) ([]byte, error) {
+// readLine reads a line of at most limit bytes including its end. The result is valid until the next read.
+func (r *Reader) readLine(limit int, errTooLong error) ([]byte, error) {
 	for searched := 0; searched < limit; {
 		data, err := r.In.Peek(min(max(r.In.Buffered(), searched+1), limit))
 		if err != nil {
@@ -175,12 +175,13 @@ func (r *Reader) line(limit int, tooLong error) ([]byte, error) {
 		}
 		searched = len(data)
 	}
-	return nil, tooLong
+	return nil, errTooLong
 }
 
-// inline reads a line of words, as health checks send it. It rejects HTTP, which a web page could make a browser send.
-func (r *Reader) inline(f *Frame) error {
-	line, err := r.line(BufferSize, ProtocolError("too big inline request"))
+// readInline reads a line of words, as health checks send it. It rejects HTTP, which a web page could make a browser
+// send.
+func (r *Reader) readInline(f *Frame) error {
+	line, err := r.readLine(BufferSize, ProtocolError("too big inline request"))
 	if err != nil {
 		return err
 	}
@@ -192,7 +193,7 @@ func (r *Reader) inline(f *Frame) error {
 		if len(f.Words) == 0 && (strings.EqualFold(word, "post") || strings.EqualFold(word, "host:")) {
 			return ProtocolError("this port does not serve HTTP")
 		}
-		if r.admit(f, len(word)) {
+		if r.reserveArgument(f, len(word)) {
 			f.Words = append(f.Words, strings.Clone(word))
 		}
 	}

@@ -43,86 +43,86 @@ func (w *Writer) write(s string) {
 	_, _ = w.buffer.WriteString(s)
 }
 
-func (w *Writer) line(prefix, s string) {
+func (w *Writer) writeLine(prefix, s string) {
 	w.write(prefix)
 	w.write(s)
 	w.write("\r\n")
 }
 
-func (w *Writer) number(prefix string, n int64) {
+func (w *Writer) writeInt(prefix string, n int64) {
 	w.write(prefix)
 	_, _ = w.buffer.Write(append(strconv.AppendInt(w.buffer.AvailableBuffer(), n, 10), '\r', '\n'))
 }
 
-func (w *Writer) bulk(prefix, s string) {
-	w.number(prefix, int64(len(s)))
-	w.line("", s)
+func (w *Writer) writeBulk(prefix, s string) {
+	w.writeInt(prefix, int64(len(s)))
+	w.writeLine("", s)
 }
 
-func (w *Writer) aggregate(prefix string, n int, elems []keyspace.Reply) {
-	w.number(prefix, int64(n))
+func (w *Writer) writeAggregate(prefix string, n int, elems []keyspace.Reply) {
+	w.writeInt(prefix, int64(n))
 	for _, e := range elems {
-		w.Reply(e)
+		w.WriteReply(e)
 	}
 }
 
-// ArrayHeader begins an array. The caller writes its n elements with Reply.
-func (w *Writer) ArrayHeader(n int) { w.number("*", int64(n)) }
+// WriteArrayHeader begins an array. The caller writes its n elements with Reply.
+func (w *Writer) WriteArrayHeader(n int) { w.writeInt("*", int64(n)) }
 
-// Reply buffers one reply in the protocol version of the connection.
-func (w *Writer) Reply(r keyspace.Reply) {
+// WriteReply buffers one reply in the protocol version of the connection.
+func (w *Writer) WriteReply(r keyspace.Reply) {
 	if w.RESP3 {
-		w.replyRESP3(r)
+		w.writeRESP3(r)
 	} else {
-		w.replyRESP2(r)
+		w.writeRESP2(r)
 	}
 }
 
-func (w *Writer) replyRESP2(r keyspace.Reply) {
+func (w *Writer) writeRESP2(r keyspace.Reply) {
 	switch r.Kind {
 	case keyspace.KindNull:
-		w.number("$", -1)
+		w.writeInt("$", -1)
 	case keyspace.KindNullArray:
-		w.number("*", -1)
+		w.writeInt("*", -1)
 	case keyspace.KindStatus:
-		w.line("+", lineBreaks.Replace(r.Str))
+		w.writeLine("+", lineBreaks.Replace(r.Str))
 	case keyspace.KindError:
-		w.line("-", lineBreaks.Replace(r.Str))
+		w.writeLine("-", lineBreaks.Replace(r.Str))
 	case keyspace.KindInt, keyspace.KindBool:
-		w.number(":", r.Int)
+		w.writeInt(":", r.Int)
 	case keyspace.KindBulk, keyspace.KindKey, keyspace.KindDouble, keyspace.KindBigNumber:
-		w.bulk("$", r.Str)
+		w.writeBulk("$", r.Str)
 	case keyspace.KindVerbatim:
-		w.bulk("$", r.Str[len("txt:"):])
+		w.writeBulk("$", r.Str[len("txt:"):])
 	default:
-		w.aggregate("*", len(r.Elems), r.Elems)
+		w.writeAggregate("*", len(r.Elems), r.Elems)
 	}
 }
 
-func (w *Writer) replyRESP3(r keyspace.Reply) {
+func (w *Writer) writeRESP3(r keyspace.Reply) {
 	switch r.Kind {
 	case keyspace.KindNull, keyspace.KindNullArray:
-		w.line("_", "")
+		w.writeLine("_", "")
 	case keyspace.KindDouble:
-		w.line(",", r.Str)
+		w.writeLine(",", r.Str)
 	case keyspace.KindBool:
-		w.line("#", strconv.FormatBool(r.Int != 0)[:1])
+		w.writeLine("#", strconv.FormatBool(r.Int != 0)[:1])
 	case keyspace.KindBigNumber:
-		w.line("(", lineBreaks.Replace(r.Str))
+		w.writeLine("(", lineBreaks.Replace(r.Str))
 	case keyspace.KindVerbatim:
-		w.bulk("=", r.Str)
+		w.writeBulk("=", r.Str)
 	case keyspace.KindSet:
-		w.aggregate("~", len(r.Elems), r.Elems)
+		w.writeAggregate("~", len(r.Elems), r.Elems)
 	case keyspace.KindPush:
-		w.aggregate(">", len(r.Elems), r.Elems)
+		w.writeAggregate(">", len(r.Elems), r.Elems)
 	case keyspace.KindMap:
-		w.aggregate("%", len(r.Elems)/2, r.Elems)
+		w.writeAggregate("%", len(r.Elems)/2, r.Elems)
 	case keyspace.KindPairs:
-		w.number("*", int64(len(r.Elems)/2))
+		w.writeInt("*", int64(len(r.Elems)/2))
 		for pair := range slices.Chunk(r.Elems, 2) {
-			w.aggregate("*", len(pair), pair)
+			w.writeAggregate("*", len(pair), pair)
 		}
 	default:
-		w.replyRESP2(r)
+		w.writeRESP2(r)
 	}
 }

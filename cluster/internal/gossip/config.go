@@ -12,14 +12,14 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Profile is a set of gossip timers.
-type Profile string
+// TimingProfile is a set of gossip timers.
+type TimingProfile string
 
 // The profiles. In a three-node pool a failure is detected after about 4 s (LAN), 30 s (WAN) or 2 s (Loopback).
 const (
-	LAN      Profile = "lan"      // one data center; the default
-	WAN      Profile = "wan"      // several data centers: slower, fewer false positives
-	Loopback Profile = "loopback" // all nodes on one machine: fast, not for real networks
+	LAN      TimingProfile = "lan"      // one data center; the default
+	WAN      TimingProfile = "wan"      // several data centers: slower, fewer false positives
+	Loopback TimingProfile = "loopback" // all nodes on one machine: fast, not for real networks
 )
 
 // Limits of a pool.
@@ -50,7 +50,7 @@ type Config struct {
 	// Meta is broadcast to all members. It is at most MaxMetaBytes long.
 	Meta []byte
 	// Profile sets the timers. Default LAN.
-	Profile Profile
+	Profile TimingProfile
 	// Logger receives memberlist's lines. Default: discarded.
 	Logger *slog.Logger
 }
@@ -81,8 +81,8 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// timers returns memberlist's settings for the profile.
-func (c Config) timers() *memberlist.Config {
+// profileDefaults returns memberlist's settings for the profile.
+func (c Config) profileDefaults() *memberlist.Config {
 	switch c.Profile {
 	case WAN:
 		return memberlist.DefaultWANConfig()
@@ -98,12 +98,12 @@ func (c Config) timers() *memberlist.Config {
 
 // memberlistConfig resolves the addresses and returns memberlist's settings, without the delegates.
 func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error) {
-	m := c.timers()
+	m := c.profileDefaults()
 	m.Name, m.Label = c.Name, c.Label
 	m.DeadNodeReclaimTime = deadNodeReclaim
 	m.MsgpackUseNewTimeFormat = true
 	m.RequireNodeNames = false
-	bind, err := resolve(ctx, c.BindAddr)
+	bind, err := resolveTCPAddr(ctx, c.BindAddr)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: bind address: %w", err)
 	}
@@ -115,7 +115,7 @@ func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error
 		}
 		return m, nil
 	}
-	advertise, err := resolve(ctx, c.AdvertiseAddr)
+	advertise, err := resolveTCPAddr(ctx, c.AdvertiseAddr)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: advertise address: %w", err)
 	}
@@ -130,9 +130,9 @@ func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error
 	return m, nil
 }
 
-// resolve resolves host:port to an IP address, because memberlist would treat a host name as "all interfaces". An empty
-// host is 0.0.0.0.
-func resolve(ctx context.Context, hostPort string) (*net.TCPAddr, error) {
+// resolveTCPAddr resolves host:port to an IP address, because memberlist would treat a host name as "all interfaces".
+// An empty host is 0.0.0.0.
+func resolveTCPAddr(ctx context.Context, hostPort string) (*net.TCPAddr, error) {
 	host, portText, err := net.SplitHostPort(hostPort)
 	if err != nil {
 		return nil, fmt.Errorf("%q: want host:port", hostPort)

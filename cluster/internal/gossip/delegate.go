@@ -14,21 +14,21 @@ const leavingMeta = "\x00leaving\x00\xb5\x1f\x8e\x9c\x4a\xd3"
 
 func isLeaving(meta []byte) bool { return string(meta) == leavingMeta }
 
-// delegate receives memberlist's callbacks.
-type delegate struct {
-	table *table
+// memberlistDelegate receives memberlist's callbacks.
+type memberlistDelegate struct {
+	table *memberTable
 	mu    sync.Mutex
 	meta  []byte // broadcast to the other members
 }
 
 // NotifyJoin implements memberlist.EventDelegate.
-func (d *delegate) NotifyJoin(n *memberlist.Node) { d.table.set(n, Alive) }
+func (d *memberlistDelegate) NotifyJoin(n *memberlist.Node) { d.table.set(n, Alive) }
 
 // NotifyUpdate implements memberlist.EventDelegate.
-func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.table.set(n, Alive) }
+func (d *memberlistDelegate) NotifyUpdate(n *memberlist.Node) { d.table.set(n, Alive) }
 
 // NotifyLeave implements memberlist.EventDelegate.
-func (d *delegate) NotifyLeave(n *memberlist.Node) {
+func (d *memberlistDelegate) NotifyLeave(n *memberlist.Node) {
 	if isLeaving(n.Meta) {
 		d.table.set(n, Left)
 		return
@@ -37,34 +37,34 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 }
 
 // AckPayload implements memberlist.PingDelegate.
-func (d *delegate) AckPayload() []byte { return nil }
+func (d *memberlistDelegate) AckPayload() []byte { return nil }
 
 // NotifyPingComplete implements memberlist.PingDelegate.
-func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
+func (d *memberlistDelegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
 	d.table.recordAck(n.Name, rtt)
 }
 
 // NodeMeta implements memberlist.Delegate.
-func (d *delegate) NodeMeta(int) []byte {
+func (d *memberlistDelegate) NodeMeta(int) []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.meta
 }
 
-func (d *delegate) setMeta(meta []byte) {
+func (d *memberlistDelegate) setMeta(meta []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.meta = bytes.Clone(meta)
 }
 
 // NotifyMsg implements memberlist.Delegate; no user messages are used.
-func (d *delegate) NotifyMsg([]byte) {}
+func (d *memberlistDelegate) NotifyMsg([]byte) {}
 
 // GetBroadcasts implements memberlist.Delegate.
-func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
+func (d *memberlistDelegate) GetBroadcasts(int, int) [][]byte { return nil }
 
 // LocalState implements memberlist.Delegate.
-func (d *delegate) LocalState(bool) []byte { return nil }
+func (d *memberlistDelegate) LocalState(bool) []byte { return nil }
 
 // MergeRemoteState implements memberlist.Delegate.
-func (d *delegate) MergeRemoteState([]byte, bool) {}
+func (d *memberlistDelegate) MergeRemoteState([]byte, bool) {}

@@ -43,7 +43,7 @@ func (p *Pool) InstallKey(key []byte) error {
 	if err := ValidateKey(key); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
-	return p.withRing(func(ring *memberlist.Keyring) error {
+	return p.withKeyring(func(ring *memberlist.Keyring) error {
 		if len(ring.GetKeys()) >= maxKeys && !containsKey(ring, key) {
 			return ErrTooManyKeys
 		}
@@ -53,7 +53,7 @@ func (p *Pool) InstallKey(key []byte) error {
 
 // UseKey makes this node encrypt with key.
 func (p *Pool) UseKey(key []byte) error {
-	return p.withRing(func(ring *memberlist.Keyring) error {
+	return p.withKeyring(func(ring *memberlist.Keyring) error {
 		if !containsKey(ring, key) {
 			return ErrUnknownKey
 		}
@@ -63,7 +63,7 @@ func (p *Pool) UseKey(key []byte) error {
 
 // RemoveKey removes key from this node. Removing a key that is not installed does nothing.
 func (p *Pool) RemoveKey(key []byte) error {
-	return p.withRing(func(ring *memberlist.Keyring) error {
+	return p.withKeyring(func(ring *memberlist.Keyring) error {
 		primary := ring.GetPrimaryKey()
 		if bytes.Equal(primary, key) {
 			return ErrKeyInUse
@@ -91,8 +91,8 @@ func (p *Pool) Keys() [][]byte {
 	return keys
 }
 
-// withRing runs f with exclusive access to the keyring.
-func (p *Pool) withRing(f func(*memberlist.Keyring) error) error {
+// withKeyring runs f with exclusive access to the keyring.
+func (p *Pool) withKeyring(f func(*memberlist.Keyring) error) error {
 	p.ringMu.Lock()
 	defer p.ringMu.Unlock()
 	return f(p.ring)

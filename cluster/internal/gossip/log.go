@@ -28,26 +28,26 @@ const (
 type lineWriter struct {
 	to        *slog.Logger
 	suspected func(name string)
-	limit     loglimit.Limit
+	limit     loglimit.Limiter
 }
 
 // Write implements io.Writer for one line.
 func (w *lineWriter) Write(line []byte) (int, error) {
 	text := string(bytes.TrimSpace(line[:min(len(line), maxLineBytes)]))
-	level, text := splitLevel(text)
+	level, text := cutLogLevel(text)
 	text = strings.TrimPrefix(text, "memberlist: ")
 	if name, ok := strings.CutPrefix(text, suspectPrefix); ok {
 		if name, ok = strings.CutSuffix(name, suspectSuffix); ok {
 			w.suspected(name)
 		}
 	}
-	w.limit.Log(w.to, level, kindOf(level, text), text, "part", "gossip")
+	w.limit.Log(w.to, level, rateLimitKey(level, text), text, "part", "gossip")
 	return len(line), nil
 }
 
-// kindOf returns a line's rate-limit key: the prefix that peers cannot control, up to a number, a quote or an error
-// text. Lines about membership changes are their own key, so all of them are logged.
-func kindOf(level slog.Level, text string) string {
+// rateLimitKey returns a line's rate-limit key: the prefix that peers cannot control, up to a number, a quote or an
+// error text. Lines about membership changes are their own key, so all of them are logged.
+func rateLimitKey(level slog.Level, text string) string {
 	if level < slog.LevelWarn && !strings.Contains(text, "from=") {
 		return text
 	}
@@ -57,8 +57,8 @@ func kindOf(level slog.Level, text string) string {
 	return text
 }
 
-// splitLevel removes the level prefix from a line. A line without one is treated as an error.
-func splitLevel(line string) (slog.Level, string) {
+// cutLogLevel removes the level prefix from a line. A line without one is treated as an error.
+func cutLogLevel(line string) (slog.Level, string) {
 	for _, l := range []struct {
 		mark  string
 		level slog.Level

@@ -11,14 +11,14 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// State is a member's state according to gossip.
-type State string
+// MemberState is a member's state according to gossip.
+type MemberState string
 
 // The states of a member.
 const (
-	Alive State = "alive" // includes suspects until they are declared dead
-	Left  State = "left"  // left gracefully
-	Dead  State = "dead"  // declared dead by the pool
+	Alive MemberState = "alive" // includes suspects until they are declared dead
+	Left  MemberState = "left"  // left gracefully
+	Dead  MemberState = "dead"  // declared dead by the pool
 )
 
 // Member is one node as gossip knows it.
@@ -26,7 +26,7 @@ type Member struct {
 	Name  string
 	Addr  string // gossip host:port
 	Meta  []byte // must not be changed
-	State State
+	State MemberState
 	Since time.Time     // when State was entered, by this node's clock
 	RTT   time.Duration // of the last successful probe; 0 = none yet
 }
@@ -34,32 +34,32 @@ type Member struct {
 // maxGone bounds the members that are remembered after they left or died.
 const maxGone = 128
 
-// table is this package's copy of the member list. Its lock covers only map operations, so the delegates, which run
-// under memberlist's lock, never block.
-type table struct {
+// memberTable is this package's copy of the member list. Its lock covers only map operations, so the delegates, which
+// run under memberlist's lock, never block.
+type memberTable struct {
 	events chan struct{} // capacity 1: changes are coalesced
 
 	mu      sync.Mutex
-	members map[string]*entry
+	members map[string]*memberEntry
 }
 
-// entry is a member and whether this node's last probe of it failed.
-type entry struct {
+// memberEntry is a member and whether this node's last probe of it failed.
+type memberEntry struct {
 	Member
 	suspect bool
 }
 
-func newTable() *table {
-	return &table{events: make(chan struct{}, 1), members: make(map[string]*entry)}
+func newMemberTable() *memberTable {
+	return &memberTable{events: make(chan struct{}, 1), members: make(map[string]*memberEntry)}
 }
 
 // set records a node. memberlist owns n, so all retained data is copied.
-func (t *table) set(n *memberlist.Node, state State) {
+func (t *memberTable) set(n *memberlist.Node, state MemberState) {
 	t.mu.Lock()
 	now := time.Now()
 	e := t.members[n.Name]
 	if e == nil {
-		e = &entry{Member: Member{Name: n.Name}}
+		e = &memberEntry{Member: Member{Name: n.Name}}
 		t.members[n.Name] = e
 	}
 	if e.State != state {
@@ -70,7 +70,7 @@ func (t *table) set(n *memberlist.Node, state State) {
 	if !isLeaving(n.Meta) && !bytes.Equal(e.Meta, n.Meta) {
 		e.Meta = bytes.Clone(n.Meta)
 	}
-	t.pruneGone()
+	t.pruneDeparted()
 	t.mu.Unlock()
 	select {
 	case t.events <- struct{}{}:
@@ -78,9 +78,9 @@ func (t *table) set(n *memberlist.Node, state State) {
 	}
 }
 
-// pruneGone drops the oldest departed members beyond maxGone. The caller holds mu.
-func (t *table) pruneGone() {
-	var gone []*entry
+// pruneDeparted drops the oldest departed members beyond maxGone. The caller holds mu.
+func (t *memberTable) pruneDeparted() {
+	var gone []*memberEntry
 	for _, e := range t.members {
 		if e.State != Alive {
 			gone = append(gone, e)
@@ -89,14 +89,14 @@ func (t *table) pruneGone() {
 	if len(gone) <= maxGone {
 		return
 	}
-	slices.SortFunc(gone, func(a, b *entry) int { return a.Since.Compare(b.Since) })
+	slices.SortFunc(gone, func(a, b *memberEntry) int { return a.Since.Compare(b.Since) })
 	for _, e := range gone[:len(gone)-maxGone] {
 		delete(t.members, e.Name)
 	}
 }
 
 // recordAck records a successful probe.
-func (t *table) recordAck(name string, rtt time.Duration) {
+func (t *memberTable) recordAck(name string, rtt time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if e := t.members[name]; e != nil {
@@ -105,7 +105,7 @@ func (t *table) recordAck(name string, rtt time.Duration) {
 }
 
 // list returns all members sorted by name.
-func (t *table) list() []Member {
+func (t *memberTable) list() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	members := make([]Member, 0, len(t.members))
@@ -116,8 +116,8 @@ func (t *table) list() []Member {
 	return members
 }
 
-// suspected records a failed probe.
-func (t *table) suspected(name string) {
+// markSuspect records a failed probe.
+func (t *memberTable) markSuspect(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if e := t.members[name]; e != nil && e.State == Alive {
@@ -125,8 +125,8 @@ func (t *table) suspected(name string) {
 	}
 }
 
-// count returns the numbers of members.
-func (t *table) count() (s Stats) {
+// stats returns the numbers of members.
+func (t *memberTable) stats() (s Stats) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.members {

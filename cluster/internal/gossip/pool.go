@@ -20,8 +20,8 @@ var ErrShutdown = errors.New("gossip: the pool is shut down")
 // Pool is this node's membership in a gossip pool. It is safe for concurrent use.
 type Pool struct {
 	list     *memberlist.Memberlist
-	table    *table
-	delegate *delegate
+	table    *memberTable
+	delegate *memberlistDelegate
 	addr     string
 	ringMu   sync.Mutex
 	ring     *memberlist.Keyring
@@ -41,17 +41,17 @@ func Start(ctx context.Context, cfg Config) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Pool{table: newTable()}
+	p := &Pool{table: newMemberTable()}
 	if p.ring, err = newKeyring(cfg.Keyring); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
-	p.delegate = &delegate{table: p.table}
+	p.delegate = &memberlistDelegate{table: p.table}
 	p.delegate.setMeta(cfg.Meta)
 	logger := cfg.Logger
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
-	mc.Logger = newLogger(logger, p.table.suspected)
+	mc.Logger = newLogger(logger, p.table.markSuspect)
 	mc.Keyring, mc.Delegate, mc.Events, mc.Ping = p.ring, p.delegate, p.delegate, p.delegate
 	sockets, err := listen(mc, mc.Logger)
 	if err != nil {
@@ -101,7 +101,7 @@ func (p *Pool) joinOne(ctx context.Context, addr string) (int, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
-	if p.isDown() {
+	if p.isShutDown() {
 		return 0, ErrShutdown
 	}
 	var (
@@ -129,21 +129,21 @@ func (p *Pool) SetMeta(ctx context.Context, meta []byte) error {
 	if isLeaving(meta) {
 		return errors.New("gossip: this metadata value is reserved for leaving")
 	}
-	return p.do(func() error {
+	return p.runIfOpen(func() error {
 		p.delegate.setMeta(meta)
-		return p.list.UpdateNode(timeoutOf(ctx))
+		return p.list.UpdateNode(timeUntilDeadline(ctx))
 	})
 }
 
 // Leave broadcasts that this node is leaving, and waits until the message has spread or ctx is done. It takes two
 // gossip rounds: about 2 s (LAN) or 4 s (WAN). Call Shutdown afterward.
 func (p *Pool) Leave(ctx context.Context) error {
-	return p.do(func() error {
-		wait := timeoutOf(ctx)
+	return p.runIfOpen(func() error {
+		wait := timeUntilDeadline(ctx)
 		p.delegate.setMeta([]byte(leavingMeta))
 		// If this times out, the others report the node as dead instead of left.
 		updateErr := p.list.UpdateNode(wait / 2)
-		return errors.Join(updateErr, p.list.Leave(timeoutOf(ctx)))
+		return errors.Join(updateErr, p.list.Leave(timeUntilDeadline(ctx)))
 	})
 }
 
@@ -177,14 +177,14 @@ type Stats struct {
 
 // Stats returns the current statistics.
 func (p *Pool) Stats() Stats {
-	s := p.table.count()
+	s := p.table.stats()
 	s.Health = p.list.GetHealthScore()
 	return s
 }
 
-// do runs f unless the pool is down, and keeps Shutdown waiting for it.
-func (p *Pool) do(f func() error) error {
-	if err := p.begin(); err != nil {
+// runIfOpen runs f unless the pool is down, and keeps Shutdown waiting for it.
+func (p *Pool) runIfOpen(f func() error) error {
+	if err := p.beginOperation(); err != nil {
 		return err
 	}
 	defer p.work.Done()
@@ -194,7 +194,7 @@ func (p *Pool) do(f func() error) error {
 	return nil
 }
 
-func (p *Pool) begin() error {
+func (p *Pool) beginOperation() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.down {
@@ -204,14 +204,14 @@ func (p *Pool) begin() error {
 	return nil
 }
 
-func (p *Pool) isDown() bool {
+func (p *Pool) isShutDown() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.down
 }
 
-// timeoutOf returns the time until ctx's deadline. It is never 0, which memberlist treats as no limit.
-func timeoutOf(ctx context.Context) time.Duration {
+// timeUntilDeadline returns the time until ctx's deadline. It is never 0, which memberlist treats as no limit.
+func timeUntilDeadline(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return defaultWait

@@ -20,10 +20,10 @@ const (
 	maxStreamBytes      = 1 << 20
 )
 
-// transport is memberlist's transport with limits on inbound streams.
-type transport struct {
+// limitedTransport is memberlist's transport with limits on inbound streams.
+type limitedTransport struct {
 	*memberlist.NetTransport
-	limits  *connlimit.Set
+	limits  *connlimit.Limiter
 	bounded chan net.Conn
 	done    chan struct{}
 	work    sync.WaitGroup
@@ -33,7 +33,7 @@ type transport struct {
 const bindTries = 10
 
 // listen binds the sockets. For port 0 it picks a free port and stores it in mc.
-func listen(mc *memberlist.Config, logger *log.Logger) (*transport, error) {
+func listen(mc *memberlist.Config, logger *log.Logger) (*limitedTransport, error) {
 	tries := 1
 	if mc.BindPort == 0 {
 		tries = bindTries
@@ -57,7 +57,7 @@ func listen(mc *memberlist.Config, logger *log.Logger) (*transport, error) {
 		mc.BindPort = inner.GetAutoBindPort()
 		mc.AdvertisePort = mc.BindPort
 	}
-	t := &transport{
+	t := &limitedTransport{
 		NetTransport: inner, bounded: make(chan net.Conn), done: make(chan struct{}),
 		limits: connlimit.New(connlimit.Limits{Total: maxStreams, PerSubnet: maxStreamsPerSubnet}),
 	}
@@ -66,10 +66,10 @@ func listen(mc *memberlist.Config, logger *log.Logger) (*transport, error) {
 }
 
 // StreamCh implements memberlist.Transport.
-func (t *transport) StreamCh() <-chan net.Conn { return t.bounded }
+func (t *limitedTransport) StreamCh() <-chan net.Conn { return t.bounded }
 
 // limitStreams forwards inbound streams, with limits applied, until Shutdown.
-func (t *transport) limitStreams() {
+func (t *limitedTransport) limitStreams() {
 	for {
 		select {
 		case raw := <-t.NetTransport.StreamCh():
@@ -78,7 +78,7 @@ func (t *transport) limitStreams() {
 				continue
 			}
 			select {
-			case t.bounded <- &stream{Conn: conn, left: maxStreamBytes}:
+			case t.bounded <- &limitedConn{Conn: conn, left: maxStreamBytes}:
 			case <-t.done:
 				_ = conn.Close()
 				return
@@ -90,7 +90,7 @@ func (t *transport) limitStreams() {
 }
 
 // Shutdown implements memberlist.Transport.
-func (t *transport) Shutdown() error {
+func (t *limitedTransport) Shutdown() error {
 	err := t.NetTransport.Shutdown() // blocks until its last stream is received
 	close(t.done)
 	t.work.Wait()
@@ -100,14 +100,14 @@ func (t *transport) Shutdown() error {
 // errStreamTooLong means that a stream exceeds the size of any valid message.
 var errStreamTooLong = errors.New("the stream exceeds the maximum size of a cluster's state")
 
-// stream is a connection with a read limit.
-type stream struct {
+// limitedConn is a connection with a read limit.
+type limitedConn struct {
 	net.Conn
 	left int
 }
 
 // Read implements io.Reader.
-func (s *stream) Read(b []byte) (int, error) {
+func (s *limitedConn) Read(b []byte) (int, error) {
 	if s.left == 0 {
 		return 0, errStreamTooLong
 	}
@@ -117,6 +117,6 @@ func (s *stream) Read(b []byte) (int, error) {
 }
 
 var (
-	_ memberlist.NodeAwareTransport = (*transport)(nil)
-	_ io.Reader                     = (*stream)(nil)
+	_ memberlist.NodeAwareTransport = (*limitedTransport)(nil)
+	_ io.Reader                     = (*limitedConn)(nil)
 )

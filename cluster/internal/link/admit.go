@@ -20,23 +20,24 @@ const (
 	rejectWrongNode  rejectReason = 7
 )
 
-// authorize checks the remote hello. dialer is true on the dialing side. expect is the required node id, or "" for any.
-func (l *Link) authorize(local, remote hello, dialer bool, expect string) rejectReason {
+// authorizePeer checks the remote hello. dialer is true on the dialing side. expect is the required node id, or "" for
+// any.
+func (l *Link) authorizePeer(local, remote helloMessage, isDialer bool, wantNodeID string) rejectReason {
 	switch {
 	case remote.proof != local.proof:
 		return rejectAuthMethod
-	case expect != "" && remote.id.NodeID != expect:
+	case wantNodeID != "" && remote.id.NodeID != wantNodeID:
 		return rejectWrongNode
 	case local.purpose == PurposeRaft && remote.id.NodeID == local.id.NodeID:
 		return rejectSameNode
 	case local.purpose == PurposeBootstrap:
 		return admitted
 	}
-	return l.authorizeCluster(local, remote, dialer)
+	return l.authorizeCluster(local, remote, isDialer)
 }
 
 // authorizeCluster compares the cluster ids, for purposes that require a common cluster.
-func (l *Link) authorizeCluster(local, remote hello, dialer bool) rejectReason {
+func (l *Link) authorizeCluster(local, remote helloMessage, isDialer bool) rejectReason {
 	mine, theirs := local.id.ClusterID, remote.id.ClusterID
 	switch {
 	case mine != "" && theirs != "":
@@ -49,7 +50,7 @@ func (l *Link) authorizeCluster(local, remote hello, dialer bool) rejectReason {
 			return admitted
 		}
 		return rejectNotJoined
-	case dialer:
+	case isDialer:
 		// The peer has no cluster id yet, so its AllowBeforeJoin decides.
 		return admitted
 	}
@@ -57,7 +58,7 @@ func (l *Link) authorizeCluster(local, remote hello, dialer bool) rejectReason {
 }
 
 // message tells the local operator what is wrong and how to fix it. keysFrom is Config.KeysFrom.
-func (r rejectReason) message(local, remote hello, expect, keysFrom string) string {
+func (r rejectReason) message(local, remote helloMessage, wantNodeID, keySource string) string {
 	switch r {
 	case rejectVersion:
 		return "the peers use different protocol versions: run releases that are at most one apart"
@@ -67,7 +68,7 @@ func (r rejectReason) message(local, remote hello, expect, keysFrom string) stri
 	case rejectProof:
 		return fmt.Sprintf("node %s has none of this node's gossip keys: give both the same keys (this node reads them "+
 			"from %s); if they are the same, the connection is being intercepted",
-			remote.id.NodeID, keysFrom)
+			remote.id.NodeID, keySource)
 	case rejectCluster:
 		return fmt.Sprintf("this node belongs to cluster %s, node %s to cluster %s: "+
 			"two clusters never merge; correct the join list, or remove the data of the node that is to move",
@@ -79,12 +80,12 @@ func (r rejectReason) message(local, remote hello, expect, keysFrom string) stri
 		return fmt.Sprintf("both sides have node id %s: a data directory was copied; remove the data of one",
 			local.id.NodeID)
 	case rejectWrongNode:
-		if expect == "" {
+		if wantNodeID == "" {
 			return fmt.Sprintf("node %s dialed this address and expected a node other than %s: the members' addresses are out "+
 				"of date", remote.id.NodeID, local.id.NodeID)
 		}
 		return fmt.Sprintf("expected node %s, but found node %s: the address was reassigned or its node lost its disk",
-			expect, remote.id.NodeID)
+			wantNodeID, remote.id.NodeID)
 	}
 	return fmt.Sprintf("rejected by node %s for a reason that this release does not know (%d)", remote.id.NodeID, byte(r))
 }

@@ -15,12 +15,12 @@ type Peer struct {
 // Call sends payload to method at addr and returns the response, which the caller owns. It blocks until the response
 // arrives, ctx is done, or the connection fails. If ctx has no deadline, Config.CallTimeout applies. The remaining time
 // is sent with the request. payload is not retained. See ErrUnreachable for the errors.
-func (l *Link) Call(ctx context.Context, addr string, p Purpose, method string, payload []byte) ([]byte, error) {
-	return l.CallExpect(ctx, Peer{Addr: addr}, p, method, payload)
+func (l *Link) Call(ctx context.Context, addr string, p ConnPurpose, method string, payload []byte) ([]byte, error) {
+	return l.CallPeer(ctx, Peer{Addr: addr}, p, method, payload)
 }
 
-// CallExpect is like Call, but fails with ErrWrongNode unless the remote authenticates as to.NodeID.
-func (l *Link) CallExpect(ctx context.Context, to Peer, p Purpose, method string, payload []byte) ([]byte, error) {
+// CallPeer is like Call, but fails with ErrWrongNode unless the remote authenticates as to.NodeID.
+func (l *Link) CallPeer(ctx context.Context, to Peer, p ConnPurpose, method string, payload []byte) ([]byte, error) {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, l.cfg.CallTimeout)
@@ -31,19 +31,19 @@ func (l *Link) CallExpect(ctx context.Context, to Peer, p Purpose, method string
 	response, err := l.attemptCall(ctx, to, p, method, payload)
 	l.counters.callsInFlight.Add(-1)
 	if err != nil {
-		err = l.callFailed(err, to, method)
+		err = l.recordCallFailure(err, to, method)
 	}
 	return response, err
 }
 
 // attemptCall sends the request, and retries once if the connection failed before the request was sent.
-func (l *Link) attemptCall(ctx context.Context, to Peer, p Purpose, method string, payload []byte) ([]byte, error) {
-	if err := l.checkCall(p, method, payload); err != nil {
+func (l *Link) attemptCall(ctx context.Context, to Peer, p ConnPurpose, method string, payload []byte) ([]byte, error) {
+	if err := l.validateCall(p, method, payload); err != nil {
 		return nil, &linkError{kind: ErrUnreachable, cause: err}
 	}
-	n := l.laneFor(laneKey{to: to, purpose: p, bulk: len(payload) > bulkBytes})
+	n := l.sharedConnFor(sharedConnKey{to: to, purpose: p, bulk: len(payload) > bulkBytes})
 	for retried := false; ; retried = true {
-		c, err := n.get(ctx)
+		c, err := n.getOrDial(ctx)
 		if err != nil {
 			return nil, &linkError{kind: ErrUnreachable, cause: err}
 		}
@@ -57,8 +57,8 @@ func (l *Link) attemptCall(ctx context.Context, to Peer, p Purpose, method strin
 	}
 }
 
-// checkCall rejects calls that cannot be sent.
-func (l *Link) checkCall(p Purpose, method string, payload []byte) error {
+// validateCall rejects calls that cannot be sent.
+func (l *Link) validateCall(p ConnPurpose, method string, payload []byte) error {
 	if p != PurposeRPC && p != PurposeBootstrap {
 		return fmt.Errorf("purpose %s does not support calls", p)
 	}
@@ -72,8 +72,8 @@ func (l *Link) checkCall(p Purpose, method string, payload []byte) error {
 	return nil
 }
 
-// callFailed counts a link error and annotates it with the operation. Handler errors are returned unchanged.
-func (l *Link) callFailed(err error, to Peer, method string) error {
+// recordCallFailure counts a link error and annotates it with the operation. Handler errors are returned unchanged.
+func (l *Link) recordCallFailure(err error, to Peer, method string) error {
 	var failure *linkError
 	if !errors.As(err, &failure) {
 		return err
@@ -89,11 +89,11 @@ func (l *Link) callFailed(err error, to Peer, method string) error {
 
 // PeerIdentity returns the authenticated identity of the node at addr, dialing it if there is no connection of that
 // purpose.
-func (l *Link) PeerIdentity(ctx context.Context, addr string, p Purpose) (Identity, error) {
+func (l *Link) PeerIdentity(ctx context.Context, addr string, p ConnPurpose) (Identity, error) {
 	if p != PurposeRPC && p != PurposeBootstrap {
 		return Identity{}, fmt.Errorf("link: no connections of purpose %s are kept", p)
 	}
-	c, err := l.laneFor(laneKey{to: Peer{Addr: addr}, purpose: p}).get(ctx)
+	c, err := l.sharedConnFor(sharedConnKey{to: Peer{Addr: addr}, purpose: p}).getOrDial(ctx)
 	if err != nil {
 		return Identity{}, &linkError{op: "identify " + addr, kind: ErrUnreachable, cause: err}
 	}

@@ -96,14 +96,14 @@ func TestCall_PreservesErrorCode(t *testing.T) {
 	t.Parallel()
 	s, c := newCallPair(t, link.Config{}, link.Config{}, map[string]link.Handler{
 		"coded": func(context.Context, link.Identity, []byte) ([]byte, error) {
-			return nil, link.Error("not_leader", "ask b")
+			return nil, link.NewCallError("not_leader", "ask b")
 		},
 		"wrapped": func(context.Context, link.Identity, []byte) ([]byte, error) {
-			return nil, fmt.Errorf("x: %w", link.Error("gone", ""))
+			return nil, fmt.Errorf("x: %w", link.NewCallError("gone", ""))
 		},
 		"plain": func(context.Context, link.Identity, []byte) ([]byte, error) { return nil, errors.New("disk on fire") },
 		"long": func(context.Context, link.Identity, []byte) ([]byte, error) {
-			return nil, link.Error("long", strings.Repeat("x", 1<<20))
+			return nil, link.NewCallError("long", strings.Repeat("x", 1<<20))
 		},
 	})
 	for method, want := range map[string]link.CallError{
@@ -129,7 +129,7 @@ func TestCall_NotExecuted(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		method  string
-		purpose link.Purpose
+		purpose link.ConnPurpose
 		payload int
 		want    error
 	}{

@@ -11,9 +11,9 @@ import (
 // errNotSent means that the connection closed before the request was sent, so a retry is safe.
 var errNotSent = errors.New("the connection ended before the request was sent")
 
-// caller is the dialing side of a connection that carries calls.
-type caller struct {
-	*wire
+// clientConn is the dialing side of a connection that carries calls.
+type clientConn struct {
+	*framedConn
 	link   *Link
 	remote Identity
 
@@ -36,24 +36,24 @@ type pendingCall struct {
 
 var pendingCalls = sync.Pool{New: func() any { return &pendingCall{done: make(chan struct{}, 1)} }}
 
-func newCaller(l *Link, w *wire, remote Identity) *caller {
-	return &caller{wire: w, link: l, remote: remote, pending: make(map[uint64]*pendingCall)}
+func newClientConn(l *Link, w *framedConn, remote Identity) *clientConn {
+	return &clientConn{framedConn: w, link: l, remote: remote, pending: make(map[uint64]*pendingCall)}
 }
 
 // start starts the connection's goroutines. ended is called when the connection has failed.
-func (c *caller) start(ended func()) {
+func (c *clientConn) start(onClosed func()) {
 	c.link.wg.Go(c.writeLoop)
-	c.link.wg.Go(func() { c.watch(c.link.cfg.PingInterval, clientSilentIntervals, true, c.retire) })
+	c.link.wg.Go(func() { c.watchLiveness(c.link.cfg.PingInterval, clientSilentIntervals, true, c.retireIfIdle) })
 	c.link.wg.Go(func() {
-		c.fail(c.readLoop())
-		ended()
+		c.closeWithError(c.readLoop())
+		onClosed()
 		<-c.written // sent is final only after the writer has exited
-		c.failPending()
+		c.failPendingCalls()
 	})
 }
 
 // readLoop dispatches responses until the connection closes.
-func (c *caller) readLoop() error {
+func (c *clientConn) readLoop() error {
 	for {
 		f, err := readFrame(c.reader, c.link.cfg.MaxFrameBytes)
 		if err != nil {
@@ -61,16 +61,16 @@ func (c *caller) readLoop() error {
 		}
 		switch f.kind {
 		case frameResponse:
-			c.resolve(f.id, f.body, nil)
+			c.completeCall(f.id, f.body, nil)
 		case frameFailure, frameRejection:
 			coded, err := decodeError(f.body)
 			if err != nil {
 				return err
 			}
 			if f.kind == frameRejection {
-				c.resolve(f.id, nil, &linkError{kind: ErrUnreachable, cause: coded})
+				c.completeCall(f.id, nil, &linkError{kind: ErrUnreachable, cause: coded})
 			} else {
-				c.resolve(f.id, nil, coded)
+				c.completeCall(f.id, nil, coded)
 			}
 		case framePong:
 		default:
@@ -79,14 +79,14 @@ func (c *caller) readLoop() error {
 	}
 }
 
-// resolve delivers the response of call id. An unknown id belongs to an abandoned call.
-func (c *caller) resolve(id uint64, response []byte, err error) {
+// completeCall delivers the response of call id. An unknown id belongs to an abandoned call.
+func (c *clientConn) completeCall(id uint64, response []byte, err error) {
 	c.mu.Lock()
 	p := c.pending[id]
 	if p != nil {
 		delete(c.pending, id)
 		c.ackedOffset = max(c.ackedOffset, p.endOffset)
-		c.signalSpace()
+		c.signalBufferSpace()
 	}
 	c.mu.Unlock()
 	if p != nil {
@@ -95,9 +95,9 @@ func (c *caller) resolve(id uint64, response []byte, err error) {
 	}
 }
 
-// failPending fails all pending calls, after the writer has exited. Calls that were not sent completely were definitely
-// not executed.
-func (c *caller) failPending() {
+// failPendingCalls fails all pending calls, after the writer has exited. Calls that were not sent completely were
+// definitely not executed.
+func (c *clientConn) failPendingCalls() {
 	c.mu.Lock()
 	pending, sent, cause := c.pending, c.sent, c.err
 	c.pending = nil
@@ -113,7 +113,7 @@ func (c *caller) failPending() {
 }
 
 // call sends one request and waits. errNotSent means that the caller may try another connection.
-func (c *caller) call(ctx context.Context, method string, payload []byte) ([]byte, error) {
+func (c *clientConn) call(ctx context.Context, method string, payload []byte) ([]byte, error) {
 	p := pendingCalls.Get().(*pendingCall)
 	id, err := c.send(ctx, p, method, payload)
 	if err != nil {
@@ -123,7 +123,7 @@ func (c *caller) call(ctx context.Context, method string, payload []byte) ([]byt
 	select {
 	case <-p.done:
 	case <-ctx.Done():
-		if c.abandon(id, ctx.Err()) {
+		if c.cancelCall(id, ctx.Err()) {
 			pendingCalls.Put(p)
 			return nil, &linkError{kind: ErrUnknownOutcome, cause: ctx.Err()}
 		}
@@ -136,10 +136,10 @@ func (c *caller) call(ctx context.Context, method string, payload []byte) ([]byt
 }
 
 // send queues the request, waiting for capacity if necessary.
-func (c *caller) send(ctx context.Context, p *pendingCall, method string, payload []byte) (id uint64, err error) {
+func (c *clientConn) send(ctx context.Context, p *pendingCall, method string, payload []byte) (id uint64, err error) {
 	c.mu.Lock()
-	for !c.closed && !c.retired && (c.full() || len(c.pending) >= c.link.cfg.MaxInFlight) {
-		space := c.spaceChan()
+	for !c.closed && !c.retired && (c.isBufferFull() || len(c.pending) >= c.link.cfg.MaxInFlight) {
+		space := c.bufferSpaceChan()
 		c.mu.Unlock()
 		select {
 		case <-space:
@@ -163,7 +163,7 @@ func (c *caller) send(ctx context.Context, p *pendingCall, method string, payloa
 	c.buf = appendRequest(c.buf, id, remaining, method, payload)
 	p.endOffset = c.queued + uint64(len(c.buf)-before)
 	c.pending[id] = p
-	c.appended(before, direct)
+	c.scheduleWrite(before, direct)
 	return id, nil
 }
 
@@ -180,18 +180,18 @@ func timeLeft(ctx context.Context) (time.Duration, error) {
 	return max(time.Until(deadline), time.Microsecond), nil
 }
 
-// abandon cancels call id. It returns false if the response is already being delivered. It notifies the peer unless the
-// deadline passed, which the peer detects itself.
-func (c *caller) abandon(id uint64, cause error) bool {
+// cancelCall cancels call id. It returns false if the response is already being delivered. It notifies the peer unless
+// the deadline passed, which the peer detects itself.
+func (c *clientConn) cancelCall(id uint64, cause error) bool {
 	c.mu.Lock()
 	_, waiting := c.pending[id]
 	if waiting {
 		delete(c.pending, id)
-		c.signalSpace()
+		c.signalBufferSpace()
 	}
 	c.mu.Unlock()
 	if waiting && !errors.Is(cause, context.DeadlineExceeded) {
-		c.control(frameCancel, id)
+		c.sendControlFrame(frameCancel, id)
 	}
 	return waiting
 }
@@ -200,9 +200,9 @@ func (c *caller) abandon(id uint64, cause error) bool {
 // default). This releases connections to removed members.
 const idleIntervals = 300
 
-// retire reports whether the connection has been idle for idleIntervals, after which it accepts no calls. It is called
-// once per interval.
-func (c *caller) retire() bool {
+// retireIfIdle reports whether the connection has been idle for idleIntervals, after which it accepts no calls. It is
+// called once per interval.
+func (c *clientConn) retireIfIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.nextID != c.lastID || len(c.pending) > 0 {
@@ -214,8 +214,8 @@ func (c *caller) retire() bool {
 	return c.retired
 }
 
-// alive reports whether calls may still be sent.
-func (c *caller) alive() bool {
+// isAlive reports whether calls may still be sent.
+func (c *clientConn) isAlive() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.closed && !c.retired

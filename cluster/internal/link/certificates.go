@@ -15,35 +15,35 @@ import (
 	"time"
 )
 
-// certificates provides this node's TLS configuration and its checks of a peer.
-type certificates interface {
-	// current returns the configuration for one handshake, as client or server.
-	current() *tls.Config
+// tlsProvider provides this node's TLS configuration and its checks of a peer.
+type tlsProvider interface {
+	// tlsConfig returns the configuration for one handshake, as client or server.
+	tlsConfig() *tls.Config
 	// verifyPeer checks a peer after the TLS handshake.
 	verifyPeer(tls.ConnectionState) error
-	// explain converts a misconfiguration error to a rejection and returns connection errors unchanged. A dialer sees the
-	// acceptor's TLS alert only on its first read after the TLS handshake.
-	explain(error) error
+	// explainError converts a misconfiguration error to a rejection and returns connection errors unchanged. A dialer sees
+	// the acceptor's TLS alert only on its first read after the TLS handshake.
+	explainError(error) error
 }
 
-// openCertificates loads the operator's certificates, or generates a self-signed one.
-func openCertificates(cfg Config) (certificates, error) {
+// openTLSProvider loads the operator's certificates, or generates a self-signed one.
+func openTLSProvider(cfg Config) (tlsProvider, error) {
 	if cfg.TLS != nil {
-		return loadCredentials(*cfg.TLS, cfg.ClusterName, cfg.Logger)
+		return loadFileTLS(*cfg.TLS, cfg.ClusterName, cfg.Logger)
 	}
-	return newSelfSigned()
+	return newSelfSignedTLS()
 }
 
 // tlsHandshake runs the TLS handshake and verifies the peer.
-func (l *Link) tlsHandshake(ctx context.Context, conn net.Conn, dialer bool) (*tls.Conn, error) {
+func (l *Link) tlsHandshake(ctx context.Context, conn net.Conn, isDialer bool) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.HandshakeTimeout)
 	defer cancel()
-	secured := tls.Server(conn, l.certs.current())
-	if dialer {
-		secured = tls.Client(conn, l.certs.current())
+	secured := tls.Server(conn, l.certs.tlsConfig())
+	if isDialer {
+		secured = tls.Client(conn, l.certs.tlsConfig())
 	}
 	if err := secured.HandshakeContext(ctx); err != nil {
-		return nil, l.certs.explain(err)
+		return nil, l.certs.explainError(err)
 	}
 	return secured, l.certs.verifyPeer(secured.ConnectionState())
 }
@@ -52,11 +52,12 @@ func (l *Link) tlsHandshake(ctx context.Context, conn net.Conn, dialer bool) (*t
 // lets a node with operator certificates report the mismatch.
 const selfSignedName = "hydrastore peer by gossip key"
 
-// selfSigned is TLS without a CA, for encryption only. The inner handshake authenticates the peer with the gossip key.
-type selfSigned struct{ config *tls.Config }
+// selfSignedTLS is TLS without a CA, for encryption only. The inner handshake authenticates the peer with the gossip
+// key.
+type selfSignedTLS struct{ config *tls.Config }
 
-// newSelfSigned generates a key and a certificate for the lifetime of the Link.
-func newSelfSigned() (*selfSigned, error) {
+// newSelfSignedTLS generates a key and a certificate for the lifetime of the Link.
+func newSelfSignedTLS() (*selfSignedTLS, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("generate a TLS key: %w", err)
@@ -71,7 +72,7 @@ func newSelfSigned() (*selfSigned, error) {
 		return nil, fmt.Errorf("generate a TLS certificate: %w", err)
 	}
 	cert := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-	return &selfSigned{&tls.Config{
+	return &selfSignedTLS{&tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{cert},
 		// Only a peer with operator certificates requests this, and uses it to report the mismatch.
@@ -82,22 +83,22 @@ func newSelfSigned() (*selfSigned, error) {
 	}}, nil
 }
 
-func (s *selfSigned) current() *tls.Config { return s.config }
+func (s *selfSignedTLS) tlsConfig() *tls.Config { return s.config }
 
 // verifyPeer rejects an acceptor with CA-signed certificates, which would reject this node anyway.
-func (s *selfSigned) verifyPeer(state tls.ConnectionState) error {
+func (s *selfSignedTLS) verifyPeer(state tls.ConnectionState) error {
 	if certs := state.PeerCertificates; len(certs) > 0 && !isSelfSigned(certs) {
 		return errPeerHasCertificates
 	}
 	return nil
 }
 
-func (s *selfSigned) explain(err error) error {
+func (s *selfSignedTLS) explainError(err error) error {
 	var remote *net.OpError
 	if errors.As(err, &remote) && remote.Op == alertOp {
 		return errPeerHasCertificates
 	}
-	return explainNonTLS(err)
+	return explainNonTLSError(err)
 }
 
 func isSelfSigned(certs []*x509.Certificate) bool {
@@ -115,8 +116,8 @@ var (
 		text: "the peer authenticates with the gossip key, this node with certificates: " + tlsMismatchHint}
 )
 
-// explainNonTLS converts the error caused by a non-TLS peer to a rejection.
-func explainNonTLS(err error) error {
+// explainNonTLSError converts the error caused by a non-TLS peer to a rejection.
+func explainNonTLSError(err error) error {
 	var record tls.RecordHeaderError
 	switch {
 	case !errors.As(err, &record):

@@ -20,7 +20,7 @@ type Config struct {
 	// AllowBeforeJoin is called when this node has no cluster id and a peer requests PurposeRaft or PurposeRPC. It admits
 	// peers that already count this node as a member. It must check the peer's cluster id and must not block. Default:
 	// reject all.
-	AllowBeforeJoin func(remote Identity, p Purpose) bool
+	AllowBeforeJoin func(remote Identity, p ConnPurpose) bool
 
 	// TLS names the operator's certificates for authenticating peers. Both sides' certificates must be signed by the CA
 	// and have the SAN node.<ClusterName>. If nil, peers authenticate with the gossip key, over TLS 1.3 with self-signed

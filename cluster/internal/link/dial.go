@@ -10,19 +10,19 @@ import (
 	"github.com/hydrastore/hydrastore/internal/socket"
 )
 
-// keepAlive detects a vanished peer on an idle Raft stream within 30 s. RPC connections use pings instead.
-func keepAlive() net.KeepAliveConfig {
+// keepAliveConfig detects a vanished peer on an idle Raft stream within 30 s. RPC connections use pings instead.
+func keepAliveConfig() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 }
 
 // dialTCP is the default Config.Dial. Go disables Nagle's algorithm by default.
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	d := net.Dialer{KeepAliveConfig: keepAlive()}
+	d := net.Dialer{KeepAliveConfig: keepAliveConfig()}
 	return d.DialContext(ctx, "tcp", addr)
 }
 
-// connection is a connection after its handshake.
-type connection struct {
+// authenticatedConn is a connection after its handshake.
+type authenticatedConn struct {
 	conn    net.Conn
 	tracked *trackedConn
 	remote  Identity
@@ -30,7 +30,7 @@ type connection struct {
 
 // connect dials within timeout and runs the handshake. A rejection is both logged and returned, because heartbeats and
 // retries discard their errors and the operator must see it on both sides.
-func (l *Link) connect(ctx context.Context, to Peer, p Purpose, timeout time.Duration) (connection, error) {
+func (l *Link) connect(ctx context.Context, to Peer, p ConnPurpose, timeout time.Duration) (authenticatedConn, error) {
 	l.counters.dials.Add(1)
 	c, err := l.tryConnect(ctx, to, p, timeout)
 	if err != nil {
@@ -43,38 +43,42 @@ func (l *Link) connect(ctx context.Context, to Peer, p Purpose, timeout time.Dur
 	return c, err
 }
 
-func (l *Link) tryConnect(ctx context.Context, to Peer, p Purpose, timeout time.Duration) (connection, error) {
+func (l *Link) tryConnect(
+	ctx context.Context, to Peer, p ConnPurpose, timeout time.Duration,
+) (authenticatedConn, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	raw, err := l.cfg.Dial(dialCtx, to.Addr)
 	if err != nil {
-		return connection{}, err
+		return authenticatedConn{}, err
 	}
 	tracked, err := l.conns.add(socket.New(raw), &l.counters)
 	if err != nil {
-		return connection{}, errors.Join(err, raw.Close())
+		return authenticatedConn{}, errors.Join(err, raw.Close())
 	}
 	c, err := l.clientHandshake(ctx, tracked, to, p)
 	if err != nil {
 		tracked.Close() // err takes precedence
-		return connection{}, err
+		return authenticatedConn{}, err
 	}
 	return c, nil
 }
 
 // clientHandshake runs TLS and the dialer's side of the handshake.
-func (l *Link) clientHandshake(ctx context.Context, tracked *trackedConn, to Peer, p Purpose) (connection, error) {
+func (l *Link) clientHandshake(
+	ctx context.Context, tracked *trackedConn, to Peer, p ConnPurpose,
+) (authenticatedConn, error) {
 	conn, err := l.tlsHandshake(ctx, tracked, true)
 	if err != nil {
-		return connection{}, err
+		return authenticatedConn{}, err
 	}
 	g, err := l.newHandshake(conn)
 	if err != nil {
-		return connection{}, err
+		return authenticatedConn{}, err
 	}
-	remote, err := g.dial(p, to.NodeID)
+	remote, err := g.runAsDialer(p, to.NodeID)
 	if err != nil {
-		return connection{}, l.certs.explain(err)
+		return authenticatedConn{}, l.certs.explainError(err)
 	}
-	return connection{conn: conn, tracked: tracked, remote: remote}, nil
+	return authenticatedConn{conn: conn, tracked: tracked, remote: remote}, nil
 }

@@ -59,8 +59,8 @@ func (e *CallError) Error() string {
 	return e.Code + ": " + e.Message
 }
 
-// Error returns an error with which a Handler sends a stable code to its caller.
-func Error(code, message string) error { return &CallError{Code: code, Message: message} }
+// NewCallError returns an error with which a Handler sends a stable code to its caller.
+func NewCallError(code, message string) error { return &CallError{Code: code, Message: message} }
 
 // linkError is a failure of the link itself, with the operation, kind and cause.
 type linkError struct {

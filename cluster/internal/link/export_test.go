@@ -22,14 +22,14 @@ func DecodeHello(body []byte) (again []byte, err error) {
 }
 
 // EncodeHello returns the body of a hello.
-func EncodeHello(p Purpose, id Identity) []byte {
-	h := hello{purpose: p, proof: proofKey, id: id}
+func EncodeHello(p ConnPurpose, id Identity) []byte {
+	h := helloMessage{purpose: p, proof: proofKey, id: id}
 	return h.encode()
 }
 
 // SelfSignedTLS returns the TLS configuration of a node that authenticates with the gossip key.
 func SelfSignedTLS() (*tls.Config, error) {
-	s, err := newSelfSigned()
+	s, err := newSelfSignedTLS()
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func AppendFailure(b []byte, id uint64, e *CallError) []byte {
 
 // EncodeProof returns the body of a verdict that admits the peer and carries proof.
 func EncodeProof(proof []byte) []byte {
-	var v verdict
+	var v handshakeVerdict
 	copy(v.proof[:], proof)
 	return v.encode()
 }
@@ -106,11 +106,11 @@ func RetiresAfter() (intervals int, rejects bool) {
 		return 0, false
 	}
 	defer tracked.Close()
-	c := newCaller(&Link{cfg: Config{}.withDefaults()}, newWire(tracked, tracked), Identity{})
-	for intervals = 1; !c.retire(); intervals++ {
+	c := newClientConn(&Link{cfg: Config{}.withDefaults()}, newFramedConn(tracked, tracked), Identity{})
+	for intervals = 1; !c.retireIfIdle(); intervals++ {
 	}
 	_, err = c.send(context.Background(), &pendingCall{}, "m", nil)
-	return intervals, errors.Is(err, errNotSent) && !c.alive()
+	return intervals, errors.Is(err, errNotSent) && !c.isAlive()
 }
 
 // SetCloseGrace sets how long Close waits for handlers.

@@ -67,8 +67,8 @@ func readFrame(r *bufio.Reader, max int) (frame, error) {
 	return f, err
 }
 
-// appendHeader appends the header of a frame whose body will have size bytes.
-func appendHeader(b []byte, kind byte, id uint64, size int) []byte {
+// appendFrameHeader appends the header of a frame whose body will have size bytes.
+func appendFrameHeader(b []byte, kind byte, id uint64, size int) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(frameRestBytes+size))
 	b = append(b, kind)
 	return binary.BigEndian.AppendUint64(b, id)
@@ -76,7 +76,7 @@ func appendHeader(b []byte, kind byte, id uint64, size int) []byte {
 
 // appendRequest appends a request frame. remaining 0 = no deadline.
 func appendRequest(b []byte, id uint64, remaining time.Duration, method string, payload []byte) []byte {
-	b = appendHeader(b, frameRequest, id, requestHeadBytes+len(method)+len(payload))
+	b = appendFrameHeader(b, frameRequest, id, requestHeadBytes+len(method)+len(payload))
 	b = binary.BigEndian.AppendUint64(b, uint64(remaining.Microseconds()))
 	b = append(b, byte(len(method)))
 	b = append(b, method...)
@@ -106,7 +106,7 @@ func appendError(b []byte, kind byte, id uint64, e *CallError) []byte {
 	code, message := e.Code, e.Message
 	code = code[:min(len(code), maxCodeBytes)]
 	message = message[:min(len(message), maxMessageBytes)]
-	b = appendHeader(b, kind, id, 1+len(code)+len(message))
+	b = appendFrameHeader(b, kind, id, 1+len(code)+len(message))
 	b = append(b, byte(len(code)))
 	b = append(b, code...)
 	return append(b, message...)

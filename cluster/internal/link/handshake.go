@@ -35,8 +35,8 @@ type handshake struct {
 	conn       *tls.Conn
 	keys       [][]byte
 	binding    []byte // TLS channel binding, covered by the proofs
-	local      hello
-	remote     hello
+	local      helloMessage
+	remote     helloMessage
 	transcript []byte // both hellos as sent, the dialer's first
 	expect     string // node id that the dialer requires; "" = any
 }
@@ -49,12 +49,12 @@ func (l *Link) newHandshake(conn *tls.Conn) (*handshake, error) {
 	g := &handshake{link: l, conn: conn}
 	g.local.proof = proofTLS
 	if l.cfg.TLS == nil {
-		if err := g.bind(l.gossipKeys()); err != nil {
+		if err := g.prepareKeyAuth(l.gossipKeys()); err != nil {
 			return nil, err
 		}
 	}
 	g.local.id = l.cfg.Identity()
-	if !g.local.id.valid() {
+	if !g.local.id.isValid() {
 		return nil, fmt.Errorf("local node id %q, cluster id %q: want 1 to %d printable ASCII characters without spaces",
 			g.local.id.NodeID, g.local.id.ClusterID, MaxIDBytes)
 	}
@@ -62,8 +62,8 @@ func (l *Link) newHandshake(conn *tls.Conn) (*handshake, error) {
 	return g, err
 }
 
-// bind prepares key authentication on this connection.
-func (g *handshake) bind(keys [][]byte) error {
+// prepareKeyAuth prepares key authentication on this connection.
+func (g *handshake) prepareKeyAuth(keys [][]byte) error {
 	if len(keys) == 0 {
 		return errors.New("this node has no gossip key")
 	}
@@ -76,9 +76,9 @@ func (g *handshake) bind(keys [][]byte) error {
 	return nil
 }
 
-// dial runs the dialer's side. It returns a rejectedError if either side rejects the other.
-func (g *handshake) dial(p Purpose, expect string) (Identity, error) {
-	g.local.purpose, g.expect = p, expect
+// runAsDialer runs the dialer's side. It returns a rejectedError if either side rejects the other.
+func (g *handshake) runAsDialer(p ConnPurpose, wantNodeID string) (Identity, error) {
+	g.local.purpose, g.expect = p, wantNodeID
 	mine := g.local.encode()
 	if _, err := g.conn.Write(appendMessage(nil, mine)); err != nil {
 		return Identity{}, err
@@ -88,7 +88,7 @@ func (g *handshake) dial(p Purpose, expect string) (Identity, error) {
 		return Identity{}, err
 	}
 	if g.remote, err = decodeHello(theirs); err != nil {
-		return Identity{}, asVersionRejection(err)
+		return Identity{}, toVersionRejection(err)
 	}
 	if g.remote.purpose != p {
 		return Identity{}, errNotHandshake
@@ -102,19 +102,19 @@ func (g *handshake) dial(p Purpose, expect string) (Identity, error) {
 }
 
 // finishDial verifies the acceptor, sends this side's proof and waits for the final verdict.
-func (g *handshake) finishDial(response verdict) error {
-	v := verdict{reason: g.link.authorize(g.local, g.remote, true, g.expect)}
+func (g *handshake) finishDial(response handshakeVerdict) error {
+	v := handshakeVerdict{reason: g.link.authorizePeer(g.local, g.remote, true, g.expect)}
 	if v.reason == admitted && !g.verifyProof(response.proof, acceptorRole) {
 		v.reason = rejectProof
 	}
 	if v.reason == admitted {
-		v.proof = g.proof(dialerRole)
+		v.proof = g.computeProof(dialerRole)
 	}
 	if _, err := g.conn.Write(appendMessage(nil, v.encode())); err != nil {
 		return err
 	}
 	if v.reason != admitted {
-		return g.rejection(v.reason)
+		return g.rejectionError(v.reason)
 	}
 	if _, err := g.readVerdict(); err != nil {
 		return err
@@ -122,8 +122,8 @@ func (g *handshake) finishDial(response verdict) error {
 	return g.conn.SetDeadline(time.Time{})
 }
 
-// accept runs the acceptor's side and returns the peer's identity and purpose.
-func (g *handshake) accept() (Identity, Purpose, error) {
+// runAsAcceptor runs the acceptor's side and returns the peer's identity and purpose.
+func (g *handshake) runAsAcceptor() (Identity, ConnPurpose, error) {
 	theirs, err := readMessage(g.conn)
 	if err != nil {
 		return Identity{}, 0, err
@@ -134,15 +134,15 @@ func (g *handshake) accept() (Identity, Purpose, error) {
 	g.local.purpose = g.remote.purpose
 	mine := g.local.encode()
 	g.transcript = append(append(g.transcript, theirs...), mine...)
-	v := verdict{reason: g.link.authorize(g.local, g.remote, false, "")}
+	v := handshakeVerdict{reason: g.link.authorizePeer(g.local, g.remote, false, "")}
 	if v.reason == admitted {
-		v.proof = g.proof(acceptorRole)
+		v.proof = g.computeProof(acceptorRole)
 	}
 	if err := g.sendHello(v); err != nil {
 		return g.remote.id, g.remote.purpose, err
 	}
 	if v.reason != admitted {
-		return g.remote.id, g.remote.purpose, g.rejection(v.reason)
+		return g.remote.id, g.remote.purpose, g.rejectionError(v.reason)
 	}
 	return g.remote.id, g.remote.purpose, g.finishAccept()
 }
@@ -153,7 +153,7 @@ func (g *handshake) finishAccept() error {
 	if err != nil {
 		return err
 	}
-	var last verdict
+	var last handshakeVerdict
 	if !g.verifyProof(response.proof, dialerRole) {
 		last.reason = rejectProof
 	}
@@ -161,33 +161,33 @@ func (g *handshake) finishAccept() error {
 		return err
 	}
 	if last.reason != admitted {
-		return g.rejection(last.reason)
+		return g.rejectionError(last.reason)
 	}
 	return g.conn.SetDeadline(time.Time{})
 }
 
 // sendHello sends the acceptor's hello and verdict in one write.
-func (g *handshake) sendHello(v verdict) error {
+func (g *handshake) sendHello(v handshakeVerdict) error {
 	b := appendMessage(nil, g.local.encode())
 	_, err := g.conn.Write(appendMessage(b, v.encode()))
 	return err
 }
 
 // readVerdict reads the peer's verdict. A rejection is returned as an error.
-func (g *handshake) readVerdict() (verdict, error) {
+func (g *handshake) readVerdict() (handshakeVerdict, error) {
 	body, err := readMessage(g.conn)
 	if err != nil {
-		return verdict{}, err
+		return handshakeVerdict{}, err
 	}
 	v, err := decodeVerdict(body)
 	if err == nil && v.reason != admitted {
-		err = g.rejection(v.reason)
+		err = g.rejectionError(v.reason)
 	}
 	return v, err
 }
 
-// proof returns this side's proof, made with the first key, or zeros if certificates are used.
-func (g *handshake) proof(role string) (p [proofBytes]byte) {
+// computeProof returns this side's proof, made with the first key, or zeros if certificates are used.
+func (g *handshake) computeProof(role string) (p [proofBytes]byte) {
 	if g.local.proof == proofKey {
 		copy(p[:], g.hmac(g.keys[0], role))
 	}
@@ -216,24 +216,24 @@ func (g *handshake) hmac(key []byte, role string) []byte {
 	return m.Sum(nil)
 }
 
-func (g *handshake) rejection(r rejectReason) error {
+func (g *handshake) rejectionError(r rejectReason) error {
 	return &rejectedError{reason: r, text: r.message(g.local, g.remote, g.expect, g.link.cfg.KeysFrom)}
 }
 
 // rejectHello handles a hello that cannot be decoded. It sends a version rejection to a peer of another version, and
 // nothing otherwise.
 func (g *handshake) rejectHello(err error) error {
-	rejected := asVersionRejection(err)
+	rejected := toVersionRejection(err)
 	if isRejection(rejected) {
-		if err := g.sendHello(verdict{reason: rejectVersion}); err != nil {
+		if err := g.sendHello(handshakeVerdict{reason: rejectVersion}); err != nil {
 			return err
 		}
 	}
 	return rejected
 }
 
-// asVersionRejection converts a versionError to a rejection and returns other errors unchanged.
-func asVersionRejection(err error) error {
+// toVersionRejection converts a versionError to a rejection and returns other errors unchanged.
+func toVersionRejection(err error) error {
 	var v versionError
 	if errors.As(err, &v) {
 		return &rejectedError{reason: rejectVersion, text: v.Error()}

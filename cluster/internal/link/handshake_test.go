@@ -42,10 +42,10 @@ func openPair(t *testing.T, server, client link.Config) pair {
 }
 
 // call sends a probe over purpose, as calls or as a Raft stream.
-func (p pair) call(t *testing.T, purpose link.Purpose) error {
+func (p pair) call(t *testing.T, purpose link.ConnPurpose) error {
 	t.Helper()
 	if purpose == link.PurposeRaft {
-		conn, err := p.client.RaftStreams().Dial("b@"+addressOf(p.server), waitLimit)
+		conn, err := p.client.RaftStreamLayer().Dial("b@"+addressOf(p.server), waitLimit)
 		if err != nil {
 			return err
 		}
@@ -61,12 +61,12 @@ func (p pair) call(t *testing.T, purpose link.Purpose) error {
 func TestHandshake_Accepts(t *testing.T) {
 	t.Parallel()
 	both := func(f func(*link.Config)) func(a, b *link.Config) { return func(a, b *link.Config) { f(a); f(b) } }
-	allow := func(remote link.Identity, p link.Purpose) bool {
+	allow := func(remote link.Identity, p link.ConnPurpose) bool {
 		return remote == link.Identity{NodeID: "a", ClusterID: "c1"} && p == link.PurposeRaft
 	}
 	for _, tc := range []struct {
 		name    string
-		purpose link.Purpose
+		purpose link.ConnPurpose
 		set     func(a, b *link.Config)
 	}{
 		{"calls with the same key", link.PurposeRPC, both(func(c *link.Config) { c.GossipKey = keyA })},
@@ -98,7 +98,7 @@ func TestHandshake_Rejects(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name     string
-		purpose  link.Purpose
+		purpose  link.ConnPurpose
 		set      func(a, b *link.Config)
 		contains []string // substrings of the message on each side
 	}{
@@ -125,7 +125,7 @@ func TestHandshake_Rejects(t *testing.T) {
 		}, []string{"must join first"}},
 		{"raft to a node without a cluster with another proposal", link.PurposeRaft, func(a, b *link.Config) {
 			b.Identity = as("b", "")
-			b.AllowBeforeJoin = func(remote link.Identity, _ link.Purpose) bool { return remote.ClusterID == "c9" }
+			b.AllowBeforeJoin = func(remote link.Identity, _ link.ConnPurpose) bool { return remote.ClusterID == "c9" }
 		}, []string{"must join first"}},
 		{"a copied data directory", link.PurposeRaft, func(a, b *link.Config) { a.Identity = as("b", "c1") },
 			[]string{"data directory was copied"}},
@@ -172,7 +172,7 @@ func TestHandshake_LogsRejectionOnce(t *testing.T) {
 	t.Parallel()
 	p := openPair(t, link.Config{Identity: as("b", "c2")}, link.Config{Identity: as("a", "c1")})
 	for range 5 {
-		if _, err := p.client.RaftStreams().Dial("b@"+addressOf(p.server), waitLimit); !errors.Is(err, link.ErrRejected) {
+		if _, err := p.client.RaftStreamLayer().Dial("b@"+addressOf(p.server), waitLimit); !errors.Is(err, link.ErrRejected) {
 			t.Fatalf("error = %v, want ErrRejected", err)
 		}
 	}
@@ -187,11 +187,11 @@ func TestHandshake_LogsRejectionOnce(t *testing.T) {
 func TestCallExpect_NeverReachesWrongNode(t *testing.T) {
 	t.Parallel()
 	p := openPair(t, link.Config{Identity: as("b", "c1")}, link.Config{Identity: as("a", "c1")})
-	_, err := p.client.CallExpect(bounded(t), link.Peer{Addr: p.server.Addr(), NodeID: "z"}, link.PurposeRPC, "echo", nil)
+	_, err := p.client.CallPeer(bounded(t), link.Peer{Addr: p.server.Addr(), NodeID: "z"}, link.PurposeRPC, "echo", nil)
 	if !errors.Is(err, link.ErrWrongNode) || !errors.Is(err, link.ErrUnreachable) {
 		t.Errorf("error = %v, want ErrWrongNode and ErrUnreachable", err)
 	}
-	if _, err := p.client.CallExpect(bounded(t), link.Peer{Addr: p.server.Addr(), NodeID: "b"}, link.PurposeRPC, "echo",
+	if _, err := p.client.CallPeer(bounded(t), link.Peer{Addr: p.server.Addr(), NodeID: "b"}, link.PurposeRPC, "echo",
 		nil); err != nil {
 		t.Errorf("call to the right node: %v", err)
 	}

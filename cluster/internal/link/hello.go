@@ -32,15 +32,15 @@ func (v versionError) Error() string {
 		uint16(v), protocolVersion)
 }
 
-// proofKind is the authentication method. Both sides must use the same one.
-type proofKind byte
+// authMethod is the authentication method. Both sides must use the same one.
+type authMethod byte
 
 const (
-	proofKey proofKind = 1 // HMAC of the gossip key
-	proofTLS proofKind = 2 // the operator's certificates, checked before the first hello
+	proofKey authMethod = 1 // HMAC of the gossip key
+	proofTLS authMethod = 2 // the operator's certificates, checked before the first hello
 )
 
-func (k proofKind) String() string {
+func (k authMethod) String() string {
 	switch k {
 	case proofKey:
 		return "the gossip key"
@@ -50,16 +50,16 @@ func (k proofKind) String() string {
 	return fmt.Sprintf("proof kind %d", byte(k))
 }
 
-// hello is the first message of each side.
-type hello struct {
-	purpose Purpose
-	proof   proofKind
+// helloMessage is the first message of each side.
+type helloMessage struct {
+	purpose ConnPurpose
+	proof   authMethod
 	nonce   [nonceBytes]byte
 	id      Identity
 }
 
 // encode returns the body of h.
-func (h *hello) encode() []byte {
+func (h *helloMessage) encode() []byte {
 	b := make([]byte, 0, maxHandshakeBody)
 	b = append(b, kindHello)
 	b = binary.BigEndian.AppendUint16(b, protocolVersion)
@@ -72,8 +72,8 @@ func (h *hello) encode() []byte {
 }
 
 // decodeHello decodes an untrusted hello. It returns a versionError for another version.
-func decodeHello(body []byte) (hello, error) {
-	var h hello
+func decodeHello(body []byte) (helloMessage, error) {
+	var h helloMessage
 	if len(body) < 3 || body[0] != kindHello {
 		return h, errNotHandshake
 	}
@@ -84,7 +84,7 @@ func decodeHello(body []byte) (hello, error) {
 	if len(body) < 2+nonceBytes {
 		return h, errNotHandshake
 	}
-	h.purpose, h.proof = Purpose(body[0]), proofKind(body[1])
+	h.purpose, h.proof = ConnPurpose(body[0]), authMethod(body[1])
 	copy(h.nonce[:], body[2:])
 	body = body[2+nonceBytes:]
 	var ok bool
@@ -94,7 +94,7 @@ func decodeHello(body []byte) (hello, error) {
 	if h.id.ClusterID, body, ok = cutLengthPrefixed(body); !ok || len(body) != 0 {
 		return h, errNotHandshake
 	}
-	if !h.purpose.valid() || !h.id.valid() {
+	if !h.purpose.isValid() || !h.id.isValid() {
 		return h, errNotHandshake
 	}
 	return h, nil
@@ -109,18 +109,18 @@ func cutLengthPrefixed(b []byte) (s string, rest []byte, ok bool) {
 	return string(b[1 : 1+n]), b[1+n:], true
 }
 
-// verdict accepts or rejects the peer. With key authentication it carries the sender's proof.
-type verdict struct {
+// handshakeVerdict accepts or rejects the peer. With key authentication it carries the sender's proof.
+type handshakeVerdict struct {
 	reason rejectReason
 	proof  [proofBytes]byte
 }
 
-func (v *verdict) encode() []byte {
+func (v *handshakeVerdict) encode() []byte {
 	return append([]byte{kindVerdict, byte(v.reason)}, v.proof[:]...)
 }
 
-func decodeVerdict(body []byte) (verdict, error) {
-	var v verdict
+func decodeVerdict(body []byte) (handshakeVerdict, error) {
+	var v handshakeVerdict
 	if len(body) != 2+proofBytes || body[0] != kindVerdict {
 		return v, errNotHandshake
 	}

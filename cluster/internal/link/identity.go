@@ -2,22 +2,22 @@ package link
 
 import "fmt"
 
-// Purpose specifies what a connection is for. The handshake fixes and authenticates it.
-type Purpose byte
+// ConnPurpose specifies what a connection is for. The handshake fixes and authenticates it.
+type ConnPurpose byte
 
 // The purposes of a connection.
 const (
 	// PurposeRaft carries the Raft stream. Both sides must belong to the same cluster.
-	PurposeRaft Purpose = 1
+	PurposeRaft ConnPurpose = 1
 	// PurposeRPC carries calls between members of one cluster.
-	PurposeRPC Purpose = 2
+	PurposeRPC ConnPurpose = 2
 	// PurposeBootstrap carries bootstrap and join calls. It is the only purpose that needs no common cluster id. The peers
 	// still authenticate with the gossip key or certificates.
-	PurposeBootstrap Purpose = 3
+	PurposeBootstrap ConnPurpose = 3
 )
 
 // String returns the purpose's name as it appears in logs.
-func (p Purpose) String() string {
+func (p ConnPurpose) String() string {
 	switch p {
 	case PurposeRaft:
 		return "raft"
@@ -29,7 +29,7 @@ func (p Purpose) String() string {
 	return fmt.Sprintf("purpose %d", byte(p))
 }
 
-func (p Purpose) valid() bool { return p >= PurposeRaft && p <= PurposeBootstrap }
+func (p ConnPurpose) isValid() bool { return p >= PurposeRaft && p <= PurposeBootstrap }
 
 // Identity identifies a node in the handshake. Both ids are printable ASCII of at most MaxIDBytes.
 type Identity struct {
@@ -40,12 +40,12 @@ type Identity struct {
 // MaxIDBytes bounds a node id and a cluster id.
 const MaxIDBytes = 128
 
-// valid reports whether the ids can be sent, compared and logged as they are.
-func (i Identity) valid() bool {
-	return i.NodeID != "" && printableID(i.NodeID) && printableID(i.ClusterID)
+// isValid reports whether the ids can be sent, compared and logged as they are.
+func (i Identity) isValid() bool {
+	return i.NodeID != "" && isPrintableID(i.NodeID) && isPrintableID(i.ClusterID)
 }
 
-func printableID(id string) bool {
+func isPrintableID(id string) bool {
 	if len(id) > MaxIDBytes {
 		return false
 	}

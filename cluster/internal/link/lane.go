@@ -14,20 +14,20 @@ const bulkBytes = 16 << 10
 // maxLanes is the number of lanes at which unconnected ones are dropped.
 const maxLanes = 1024
 
-// laneKey identifies a shared connection. Calls that expect different nodes never share one.
-type laneKey struct {
+// sharedConnKey identifies a shared connection. Calls that expect different nodes never share one.
+type sharedConnKey struct {
 	to      Peer
-	purpose Purpose
+	purpose ConnPurpose
 	bulk    bool
 }
 
-// lane holds at most one connection and runs at most one dial at a time.
-type lane struct {
+// sharedConn holds at most one connection and runs at most one dial at a time.
+type sharedConn struct {
 	link *Link
-	key  laneKey
+	key  sharedConnKey
 
 	mu       sync.Mutex
-	conn     *caller
+	conn     *clientConn
 	attempt  *dialAttempt // in progress
 	failure  error        // of the last attempt
 	failedAt time.Time    // zero unless the last attempt failed
@@ -36,45 +36,45 @@ type lane struct {
 // dialAttempt is one dial, shared by all callers of a lane.
 type dialAttempt struct {
 	done chan struct{} // closed when conn and err are set
-	conn *caller
+	conn *clientConn
 	err  error
 }
 
-// laneFor returns the lane for key, creating it if necessary.
-func (l *Link) laneFor(key laneKey) *lane {
+// sharedConnFor returns the lane for key, creating it if necessary.
+func (l *Link) sharedConnFor(key sharedConnKey) *sharedConn {
 	l.lanesMu.Lock()
 	defer l.lanesMu.Unlock()
 	if n := l.lanes[key]; n != nil {
 		return n
 	}
 	if len(l.lanes) >= maxLanes {
-		l.dropUnusedLanes()
+		l.dropUnusedConns()
 	}
-	n := &lane{link: l, key: key}
+	n := &sharedConn{link: l, key: key}
 	l.lanes[key] = n
 	return n
 }
 
-// dropUnusedLanes drops the lanes without a connection. The caller holds lanesMu.
-func (l *Link) dropUnusedLanes() {
+// dropUnusedConns drops the lanes without a connection. The caller holds lanesMu.
+func (l *Link) dropUnusedConns() {
 	for key, n := range l.lanes {
-		if n.unused() {
+		if n.isUnused() {
 			delete(l.lanes, key)
 		}
 	}
 }
 
-func (n *lane) unused() bool {
+func (n *sharedConn) isUnused() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.conn == nil && n.attempt == nil
 }
 
-// get returns a live connection, dialing if necessary. Within DialBackoff of a failed dial it returns that error
+// getOrDial returns a live connection, dialing if necessary. Within DialBackoff of a failed dial it returns that error
 // immediately.
-func (n *lane) get(ctx context.Context) (*caller, error) {
+func (n *sharedConn) getOrDial(ctx context.Context) (*clientConn, error) {
 	n.mu.Lock()
-	if n.conn != nil && n.conn.alive() {
+	if n.conn != nil && n.conn.isAlive() {
 		defer n.mu.Unlock()
 		return n.conn, nil
 	}
@@ -102,8 +102,8 @@ func (n *lane) get(ctx context.Context) (*caller, error) {
 
 // dial opens the lane's connection. It uses the Link's context, because the caller that started it may cancel before
 // the others.
-func (n *lane) dial() {
-	conn, err := n.link.dialCaller(n.link.ctx, n.key)
+func (n *sharedConn) dial() {
+	conn, err := n.link.dialClientConn(n.link.ctx, n.key)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	a := n.attempt
@@ -120,7 +120,7 @@ func (n *lane) dial() {
 }
 
 // drop removes a closed connection from the lane.
-func (n *lane) drop(conn *caller) {
+func (n *sharedConn) drop(conn *clientConn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.conn == conn {
@@ -128,11 +128,11 @@ func (n *lane) drop(conn *caller) {
 	}
 }
 
-// dialCaller connects, runs the handshake and prepares the connection for calls.
-func (l *Link) dialCaller(ctx context.Context, key laneKey) (*caller, error) {
+// dialClientConn connects, runs the handshake and prepares the connection for calls.
+func (l *Link) dialClientConn(ctx context.Context, key sharedConnKey) (*clientConn, error) {
 	c, err := l.connect(ctx, key.to, key.purpose, l.cfg.DialTimeout)
 	if err != nil {
 		return nil, err
 	}
-	return newCaller(l, newWire(c.conn, c.tracked), c.remote), nil
+	return newClientConn(l, newFramedConn(c.conn, c.tracked), c.remote), nil
 }

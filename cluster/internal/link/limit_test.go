@@ -152,7 +152,7 @@ func TestClose_LetsHandlersRespond(t *testing.T) {
 		"block": func(ctx context.Context, _ link.Identity, _ []byte) ([]byte, error) {
 			<-ctx.Done()
 			<-finish
-			return nil, link.Error("stopped", "")
+			return nil, link.NewCallError("stopped", "")
 		},
 	})
 	link.SetCloseGrace(s, time.Hour) // otherwise a busy machine may close the connection before responding

@@ -30,13 +30,13 @@ type Link struct {
 	cfg      Config
 	listener net.Listener // nil = no port is open
 	addr     string
-	certs    certificates
-	streams  *raftStreams
-	methods  map[Purpose]map[string]Handler // read-only once serving
-	inline   map[string]InlineHandler       // of PurposeRPC; read-only once serving
+	certs    tlsProvider
+	streams  *raftStreamLayer
+	methods  map[ConnPurpose]map[string]Handler // read-only once serving
+	inline   map[string]InlineHandler           // of PurposeRPC; read-only once serving
 	counters counters
-	logLimit loglimit.Limit
-	accepted *connlimit.Set // evicts unauthenticated connections when full
+	logLimit loglimit.Limiter
+	accepted *connlimit.Limiter // evicts unauthenticated connections when full
 	conns    connSet
 
 	ctx       context.Context // canceled by Close; used for dials
@@ -46,12 +46,12 @@ type Link struct {
 	wg        sync.WaitGroup // all goroutines except handlers; added to under mu while not closed
 
 	lanesMu sync.Mutex // lock order: lanesMu, lane.mu, mu
-	lanes   map[laneKey]*lane
+	lanes   map[sharedConnKey]*sharedConn
 
 	mu      sync.Mutex
 	serving bool
 	closed  bool
-	servers map[*server]struct{}
+	servers map[*serverConn]struct{}
 }
 
 // Open opens the port. No connection is accepted before Serve.
@@ -61,18 +61,18 @@ func Open(cfg Config) (*Link, error) {
 	}
 	l := &Link{
 		cfg:       cfg.withDefaults(),
-		methods:   map[Purpose]map[string]Handler{PurposeRPC: {}, PurposeBootstrap: {}},
+		methods:   map[ConnPurpose]map[string]Handler{PurposeRPC: {}, PurposeBootstrap: {}},
 		inline:    map[string]InlineHandler{},
 		grace:     closeGrace,
 		abandoned: make(chan struct{}),
-		lanes:     make(map[laneKey]*lane),
-		servers:   make(map[*server]struct{}),
+		lanes:     make(map[sharedConnKey]*sharedConn),
+		servers:   make(map[*serverConn]struct{}),
 	}
 	l.conns = connSet{conns: make(map[*trackedConn]struct{})}
 	l.accepted = connlimit.New(connlimit.Limits{Total: l.cfg.MaxConns})
-	l.streams = &raftStreams{link: l, arrived: make(chan net.Conn, raftBacklog), closed: newOnceChan()}
+	l.streams = &raftStreamLayer{link: l, arrived: make(chan net.Conn, raftBacklog), closed: newOnceChan()}
 	var err error
-	if l.certs, err = openCertificates(l.cfg); err != nil {
+	if l.certs, err = openTLSProvider(l.cfg); err != nil {
 		return nil, fmt.Errorf("link: %w", err)
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -88,7 +88,7 @@ func (l *Link) Addr() string { return l.addr }
 
 // Handle registers h for calls of method on connections of purpose p. It must be called before Serve. It panics on a
 // duplicate registration, and for PurposeRaft, which carries no calls.
-func (l *Link) Handle(method string, p Purpose, h Handler) {
+func (l *Link) Handle(method string, p ConnPurpose, h Handler) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	methods := l.methods[p]
@@ -160,7 +160,7 @@ func (l *Link) Close() error {
 		return nil
 	}
 	l.closed = true
-	servers := make([]*server, 0, len(l.servers))
+	servers := make([]*serverConn, 0, len(l.servers))
 	for s := range l.servers {
 		servers = append(servers, s)
 	}
@@ -174,7 +174,7 @@ func (l *Link) Close() error {
 }
 
 // drainServers cancels running handlers and gives them l.grace to respond.
-func (l *Link) drainServers(servers []*server) error {
+func (l *Link) drainServers(servers []*serverConn) error {
 	defer close(l.abandoned)
 	for _, s := range servers {
 		s.cancelAll()
@@ -189,7 +189,7 @@ func (l *Link) drainServers(servers []*server) error {
 		}
 	}
 	for _, s := range servers {
-		s.flush()
+		s.flushAndClose()
 	}
 	for _, s := range servers {
 		select {

@@ -21,7 +21,7 @@ func (l *Link) listen() error {
 	if l.cfg.Listen == "" {
 		return nil
 	}
-	lc := net.ListenConfig{KeepAliveConfig: keepAlive()}
+	lc := net.ListenConfig{KeepAliveConfig: keepAliveConfig()}
 	listener, err := lc.Listen(l.ctx, "tcp", l.cfg.Listen)
 	if err != nil {
 		return err
@@ -94,17 +94,17 @@ func (l *Link) serveConn(limited *connlimit.Conn, tracked *trackedConn) {
 	}
 	limited.SetInUse(true)
 	if purpose != PurposeRaft {
-		l.serveCalls(newServer(l, newWire(conn, tracked), from, purpose))
+		l.serveCalls(newServerConn(l, newFramedConn(conn, tracked), from, purpose))
 		return
 	}
-	if !l.streams.offer(conn) {
+	if !l.streams.enqueueConn(conn) {
 		tracked.Close() // the dialer tries again
 		l.logInboundRejection(tracked.RemoteAddr(), from, errors.New("raft is not accepting connections"))
 	}
 }
 
 // serverHandshake runs TLS and the acceptor's side of the handshake.
-func (l *Link) serverHandshake(tracked *trackedConn) (net.Conn, Identity, Purpose, error) {
+func (l *Link) serverHandshake(tracked *trackedConn) (net.Conn, Identity, ConnPurpose, error) {
 	conn, err := l.tlsHandshake(l.ctx, tracked, false)
 	if err != nil {
 		return nil, Identity{}, 0, err
@@ -113,12 +113,12 @@ func (l *Link) serverHandshake(tracked *trackedConn) (net.Conn, Identity, Purpos
 	if err != nil {
 		return nil, Identity{}, 0, err
 	}
-	from, purpose, err := g.accept()
-	return conn, from, purpose, l.certs.explain(err)
+	from, purpose, err := g.runAsAcceptor()
+	return conn, from, purpose, l.certs.explainError(err)
 }
 
 // serveCalls registers s so that Close can find it, and runs it until its connection closes.
-func (l *Link) serveCalls(s *server) {
+func (l *Link) serveCalls(s *serverConn) {
 	l.mu.Lock()
 	if l.closed {
 		l.mu.Unlock()
@@ -152,25 +152,26 @@ func (l *Link) logInboundRejection(remote net.Addr, from Identity, err error) {
 	}
 	var rejected *rejectedError
 	if errors.As(err, &rejected) && rejected.reason == rejectNotJoined {
-		l.logLimit.Log(l.cfg.Logger, slog.LevelInfo, "accepted: "+kindOf(err),
+		l.logLimit.Log(l.cfg.Logger, slog.LevelInfo, "accepted: "+handshakeErrorKind(err),
 			"a node connected before both were in the same cluster, which is normal during a join",
 			"peer", remote.String(), "peer_id", from.NodeID, "cause", err)
 		return
 	}
-	l.logLimit.Log(l.cfg.Logger, slog.LevelWarn, "accepted: "+kindOf(err),
+	l.logLimit.Log(l.cfg.Logger, slog.LevelWarn, "accepted: "+handshakeErrorKind(err),
 		"rejected a connection to the peer port; if it came from a node of this cluster, correct that node",
 		"peer", remote.String(), "peer_id", from.NodeID, "error", err)
 }
 
 // logOutboundRejection logs why the handshake with a dialed peer was rejected.
-func (l *Link) logOutboundRejection(addr string, p Purpose, err error) {
-	l.logLimit.Log(l.cfg.Logger, slog.LevelWarn, "dialed "+addr+": "+kindOf(err),
+func (l *Link) logOutboundRejection(addr string, p ConnPurpose, err error) {
+	l.logLimit.Log(l.cfg.Logger, slog.LevelWarn, "dialed "+addr+": "+handshakeErrorKind(err),
 		"cannot connect to another node: the handshake was rejected",
 		"peer", addr, "purpose", p.String(), "error", err)
 }
 
-// kindOf classifies a handshake error for rate limiting. It omits the error text, which the peer can influence.
-func kindOf(err error) string {
+// handshakeErrorKind classifies a handshake error for rate limiting. It omits the error text, which the peer can
+// influence.
+func handshakeErrorKind(err error) string {
 	var rejected *rejectedError
 	if errors.As(err, &rejected) {
 		return fmt.Sprint("rejection ", rejected.reason)

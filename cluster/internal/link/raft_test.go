@@ -16,7 +16,7 @@ func transport(t *testing.T, node string) (*raft.NetworkTransport, *link.Link) {
 	t.Helper()
 	l := open(t, link.Config{Identity: as(node, "c1"), GossipKey: keyA})
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: l.RaftStreams(), MaxPool: 3, MaxRPCsInFlight: 1, Timeout: waitLimit, MsgpackUseNewTimeFormat: true,
+		Stream: l.RaftStreamLayer(), MaxPool: 3, MaxRPCsInFlight: 1, Timeout: waitLimit, MsgpackUseNewTimeFormat: true,
 	})
 	t.Cleanup(func() { trans.Close() })
 	l.Serve()
@@ -32,7 +32,7 @@ func TestRaftStreams_CarryRaftTransport(t *testing.T) {
 	}
 	const appends = 100
 	go serveFollower(t, b, appends)
-	target := link.ExpectNode("b", addressOf(linkB))
+	target := link.AddressWithNodeID("b", addressOf(linkB))
 	for i := range uint64(appends) {
 		args := &raft.AppendEntriesRequest{
 			RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("a")},
@@ -59,7 +59,7 @@ func TestRaftStreams_CarryRaftTransport(t *testing.T) {
 	if err != nil || !resp.Success {
 		t.Fatalf("install snapshot: %v, %+v", err, resp)
 	}
-	if err := a.AppendEntries("x", link.ExpectNode("x", addressOf(linkB)), &raft.AppendEntriesRequest{},
+	if err := a.AppendEntries("x", link.AddressWithNodeID("x", addressOf(linkB)), &raft.AppendEntriesRequest{},
 		&raft.AppendEntriesResponse{}); err == nil {
 		t.Error("an append for node x was served by node b")
 	}
@@ -97,7 +97,7 @@ func (z *zeros) Read(p []byte) (int, error) {
 func TestRaftStreams_CloseDoesNotAffectCalls(t *testing.T) {
 	t.Parallel()
 	p := openPair(t, link.Config{Identity: as("b", "c1")}, link.Config{Identity: as("a", "c1")})
-	streams := p.server.RaftStreams()
+	streams := p.server.RaftStreamLayer()
 	if err := streams.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -123,7 +123,7 @@ func dialVia(r **relay) func(context.Context, string) (net.Conn, error) {
 // control.
 func TestHandshake_DetectsManInTheMiddle(t *testing.T) {
 	t.Parallel()
-	for _, purpose := range []link.Purpose{link.PurposeRPC, link.PurposeRaft, link.PurposeBootstrap} {
+	for _, purpose := range []link.ConnPurpose{link.PurposeRPC, link.PurposeRaft, link.PurposeBootstrap} {
 		t.Run(purpose.String(), func(t *testing.T) {
 			t.Parallel()
 			var r *relay
@@ -157,13 +157,13 @@ func TestHandshake_DetectsManInTheMiddle(t *testing.T) {
 }
 
 // reach sends a message of the given purpose to the server's address.
-func reach(t *testing.T, p pair, purpose link.Purpose) error {
+func reach(t *testing.T, p pair, purpose link.ConnPurpose) error {
 	t.Helper()
 	if purpose != link.PurposeRaft {
 		_, err := p.client.Call(bounded(t), p.server.Addr(), purpose, "echo", []byte("hello"))
 		return err
 	}
-	conn, err := p.client.RaftStreams().Dial(addressOf(p.server), waitLimit)
+	conn, err := p.client.RaftStreamLayer().Dial(addressOf(p.server), waitLimit)
 	if err == nil {
 		err = conn.Close()
 	}
@@ -186,18 +186,18 @@ func TestLink_EncryptsAllTraffic(t *testing.T) {
 			server.Identity, client.Identity, client.Dial = as("b", "c1"), as("a", "c1"), dialVia(&r)
 			p := openPair(t, server, client)
 			r = startRelay(t, p.server.Addr(), nil)
-			for _, purpose := range []link.Purpose{link.PurposeRPC, link.PurposeBootstrap} {
+			for _, purpose := range []link.ConnPurpose{link.PurposeRPC, link.PurposeBootstrap} {
 				if got, err := p.client.Call(bounded(t), p.server.Addr(), purpose, "echo", []byte(secret)); err != nil ||
 					string(got) != secret {
 					t.Errorf("%s: %q, %v", purpose, got, err)
 				}
 			}
-			stream, err := p.client.RaftStreams().Dial(addressOf(p.server), waitLimit)
+			stream, err := p.client.RaftStreamLayer().Dial(addressOf(p.server), waitLimit)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer stream.Close()
-			taken, err := p.server.RaftStreams().Accept()
+			taken, err := p.server.RaftStreamLayer().Accept()
 			if err != nil {
 				t.Fatal(err)
 			}

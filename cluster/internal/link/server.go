@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// server is the accepting side of a connection that carries calls.
-type server struct {
-	*wire
+// serverConn is the accepting side of a connection that carries calls.
+type serverConn struct {
+	*framedConn
 	link    *Link
 	from    Identity
 	methods map[string]Handler // of the connection's purpose; read-only
@@ -21,14 +21,14 @@ type server struct {
 	idle    chan struct{}           // closed once closing is set and no handler runs
 }
 
-func newServer(l *Link, w *wire, from Identity, p Purpose) *server {
-	s := &server{
-		wire:    w,
-		link:    l,
-		from:    from,
-		methods: l.methods[p],
-		running: make(map[uint64]*callContext),
-		idle:    make(chan struct{}),
+func newServerConn(l *Link, w *framedConn, from Identity, p ConnPurpose) *serverConn {
+	s := &serverConn{
+		framedConn: w,
+		link:       l,
+		from:       from,
+		methods:    l.methods[p],
+		running:    make(map[uint64]*callContext),
+		idle:       make(chan struct{}),
 	}
 	if p == PurposeRPC {
 		s.inline = l.inline
@@ -38,13 +38,13 @@ func newServer(l *Link, w *wire, from Identity, p Purpose) *server {
 
 // serve reads requests until the connection closes. It then cancels its handlers and waits for them, but no longer than
 // Close does.
-func (s *server) serve() {
+func (s *serverConn) serve() {
 	s.link.wg.Go(s.writeLoop)
 	s.link.wg.Go(func() {
-		s.watch(s.link.cfg.PingInterval, serverSilentIntervals, false, func() bool { return false })
+		s.watchLiveness(s.link.cfg.PingInterval, serverSilentIntervals, false, func() bool { return false })
 	})
 	err := s.readLoop()
-	s.fail(err)
+	s.closeWithError(err)
 	<-s.written
 	s.cancelAll()
 	select {
@@ -55,7 +55,7 @@ func (s *server) serve() {
 
 // readLoop reads and dispatches frames. It never waits for a Handler, but may block on a peer that does not read its
 // responses.
-func (s *server) readLoop() error {
+func (s *serverConn) readLoop() error {
 	for {
 		f, err := readFrame(s.reader, s.link.cfg.MaxFrameBytes)
 		if err != nil {
@@ -63,11 +63,11 @@ func (s *server) readLoop() error {
 		}
 		switch f.kind {
 		case frameRequest:
-			err = s.request(f)
+			err = s.handleRequest(f)
 		case frameCancel:
-			s.cancel(f.id)
+			s.cancelCall(f.id)
 		case framePing:
-			s.control(framePong, f.id)
+			s.sendControlFrame(framePong, f.id)
 		default:
 			err = fmt.Errorf("%w: kind %d from a dialer", errFrame, f.kind)
 		}
@@ -77,15 +77,15 @@ func (s *server) readLoop() error {
 	}
 }
 
-// request starts the handler of a call, or rejects the call as not executed.
-func (s *server) request(f frame) error {
+// handleRequest starts the handler of a call, or rejects the call as not executed.
+func (s *serverConn) handleRequest(f frame) error {
 	remaining, method, payload, err := decodeRequest(f.body)
 	if err != nil {
 		return err
 	}
 	h := s.methods[string(method)]
 	if h == nil {
-		s.reject(f.id, CodeNoMethod, "unknown method; the peer may run another release")
+		s.rejectCall(f.id, CodeNoMethod, "unknown method; the peer may run another release")
 		return nil
 	}
 	if s.serveInline(f.id, string(method), payload) {
@@ -95,20 +95,20 @@ func (s *server) request(f frame) error {
 	if remaining > 0 {
 		call.deadline = time.Now().Add(remaining)
 	}
-	code, err := s.admit(f.id, call)
+	code, err := s.registerCall(f.id, call)
 	switch {
 	case err != nil:
 		return err
 	case code != "":
-		s.reject(f.id, code, "")
+		s.rejectCall(f.id, code, "")
 		return nil
 	}
-	go s.run(f.id, call, h, payload)
+	go s.runHandler(f.id, call, h, payload)
 	return nil
 }
 
 // serveInline tries to serve a call on the reader goroutine and reports whether it did.
-func (s *server) serveInline(id uint64, method string, payload []byte) bool {
+func (s *serverConn) serveInline(id uint64, method string, payload []byte) bool {
 	h := s.inline[method]
 	if h == nil {
 		return false
@@ -119,7 +119,7 @@ func (s *server) serveInline(id uint64, method string, payload []byte) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closing || s.running[id] != nil || !s.awaitSpace() {
+	if s.closing || s.running[id] != nil || !s.awaitBufferSpace() {
 		return false // the regular path handles these cases
 	}
 	s.link.counters.callsServed.Add(1)
@@ -128,14 +128,14 @@ func (s *server) serveInline(id uint64, method string, payload []byte) bool {
 }
 
 // appendResponse queues a response. The caller holds mu.
-func (s *server) appendResponse(id uint64, response []byte, direct bool) {
+func (s *serverConn) appendResponse(id uint64, response []byte, direct bool) {
 	before := len(s.buf)
-	s.buf = append(appendHeader(s.buf, frameResponse, id, len(response)), response...)
-	s.appended(before, direct)
+	s.buf = append(appendFrameHeader(s.buf, frameResponse, id, len(response)), response...)
+	s.scheduleWrite(before, direct)
 }
 
-// admit registers a call. A non-empty code is the reason for rejecting it.
-func (s *server) admit(id uint64, call *callContext) (code string, err error) {
+// registerCall registers a call. A non-empty code is the reason for rejecting it.
+func (s *serverConn) registerCall(id uint64, call *callContext) (code string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -150,8 +150,8 @@ func (s *server) admit(id uint64, call *callContext) (code string, err error) {
 	return "", nil
 }
 
-// run executes one handler and queues its response.
-func (s *server) run(id uint64, call *callContext, h Handler, payload []byte) {
+// runHandler executes one handler and queues its response.
+func (s *serverConn) runHandler(id uint64, call *callContext, h Handler, payload []byte) {
 	n := &s.link.counters
 	n.callsServed.Add(1)
 	n.handlersActive.Add(1)
@@ -162,14 +162,14 @@ func (s *server) run(id uint64, call *callContext, h Handler, payload []byte) {
 }
 
 // reply queues the response of call id, waiting for buffer space while the connection is open, and removes the call.
-func (s *server) reply(id uint64, response []byte, err error) {
+func (s *serverConn) reply(id uint64, response []byte, err error) {
 	if err == nil && frameHeaderBytes+len(response) > s.link.cfg.MaxFrameBytes {
-		err = Error(CodeReplyTooLarge, fmt.Sprintf("the response has %d bytes", len(response)))
+		err = NewCallError(CodeReplyTooLarge, fmt.Sprintf("the response has %d bytes", len(response)))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.removeCall(id)
-	if !s.awaitSpace() {
+	if !s.awaitBufferSpace() {
 		return
 	}
 	direct := len(s.running) <= 1
@@ -178,12 +178,12 @@ func (s *server) reply(id uint64, response []byte, err error) {
 		return
 	}
 	before := len(s.buf)
-	s.buf = appendError(s.buf, frameFailure, id, codedError(err))
-	s.appended(before, direct)
+	s.buf = appendError(s.buf, frameFailure, id, toCallError(err))
+	s.scheduleWrite(before, direct)
 }
 
 // removeCall removes a finished call. The caller holds mu.
-func (s *server) removeCall(id uint64) {
+func (s *serverConn) removeCall(id uint64) {
 	delete(s.running, id)
 	if s.closing && len(s.running) == 0 {
 		s.signalIdle()
@@ -191,7 +191,7 @@ func (s *server) removeCall(id uint64) {
 }
 
 // signalIdle closes idle once. The caller holds mu.
-func (s *server) signalIdle() {
+func (s *serverConn) signalIdle() {
 	select {
 	case <-s.idle:
 	default:
@@ -199,11 +199,11 @@ func (s *server) signalIdle() {
 	}
 }
 
-// awaitSpace waits until the buffer can take another frame, and returns false if the connection is closed. The caller
-// holds mu, which is released while waiting.
-func (s *server) awaitSpace() bool {
-	for !s.closed && s.full() {
-		space := s.spaceChan()
+// awaitBufferSpace waits until the buffer can take another frame, and returns false if the connection is closed. The
+// caller holds mu, which is released while waiting.
+func (s *serverConn) awaitBufferSpace() bool {
+	for !s.closed && s.isBufferFull() {
+		space := s.bufferSpaceChan()
 		s.mu.Unlock()
 		<-space
 		s.mu.Lock()
@@ -211,22 +211,22 @@ func (s *server) awaitSpace() bool {
 	return !s.closed
 }
 
-// reject responds that a call was not executed. It blocks the reader if the dialer exceeds its limit and reads no
+// rejectCall responds that a call was not executed. It blocks the reader if the dialer exceeds its limit and reads no
 // responses.
-func (s *server) reject(id uint64, code, message string) {
+func (s *serverConn) rejectCall(id uint64, code, message string) {
 	s.link.counters.callsRejected.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.awaitSpace() {
+	if !s.awaitBufferSpace() {
 		return
 	}
 	before := len(s.buf)
 	s.buf = appendError(s.buf, frameRejection, id, &CallError{Code: code, Message: message})
-	s.appended(before, false)
+	s.scheduleWrite(before, false)
 }
 
-// cancel cancels the context of an abandoned call. An unknown id means that the call has already finished.
-func (s *server) cancel(id uint64) {
+// cancelCall cancels the context of an abandoned call. An unknown id means that the call has already finished.
+func (s *serverConn) cancelCall(id uint64) {
 	s.mu.Lock()
 	call := s.running[id]
 	s.mu.Unlock()
@@ -236,7 +236,7 @@ func (s *server) cancel(id uint64) {
 }
 
 // cancelAll cancels all running handlers and prevents new ones from starting.
-func (s *server) cancelAll() {
+func (s *serverConn) cancelAll() {
 	s.mu.Lock()
 	s.closing = true
 	calls := make([]*callContext, 0, len(s.running))
@@ -252,8 +252,8 @@ func (s *server) cancelAll() {
 	}
 }
 
-// codedError converts a handler's error to its wire form.
-func codedError(err error) *CallError {
+// toCallError converts a handler's error to its wire form.
+func toCallError(err error) *CallError {
 	var coded *CallError
 	switch {
 	case errors.As(err, &coded):

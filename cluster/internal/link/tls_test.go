@@ -52,7 +52,7 @@ func TestTLS(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			p := openPair(t, tc.server, tc.client)
-			for _, purpose := range []link.Purpose{link.PurposeRPC, link.PurposeRaft, link.PurposeBootstrap} {
+			for _, purpose := range []link.ConnPurpose{link.PurposeRPC, link.PurposeRaft, link.PurposeBootstrap} {
 				err := p.call(t, purpose)
 				if (err == nil) != tc.ok {
 					t.Errorf("%s: %v, want success %v", purpose, err, tc.ok)
@@ -99,7 +99,7 @@ func TestTLS_CertificatesOnOneSide(t *testing.T) {
 			t.Parallel()
 			p := openPair(t, sides.server, sides.client)
 			const want = "set peer.tls on all nodes of a cluster, or on none"
-			for _, purpose := range []link.Purpose{link.PurposeRPC, link.PurposeRaft, link.PurposeBootstrap} {
+			for _, purpose := range []link.ConnPurpose{link.PurposeRPC, link.PurposeRaft, link.PurposeBootstrap} {
 				if err := p.call(t, purpose); !errors.Is(err, link.ErrRejected) || !strings.Contains(err.Error(), want) {
 					t.Errorf("%s: error = %v, want a rejection containing %q", purpose, err, want)
 				}
@@ -151,7 +151,7 @@ func TestTLS_ReloadsCertificates(t *testing.T) {
 		link.Config{Identity: as("b", "c1"), ClusterName: "blue", TLS: issue(t, oldCA, serverDir, "node.blue", oldCA)},
 		link.Config{Identity: as("a", "c1"), ClusterName: "blue", TLS: issue(t, oldCA, clientDir, "node.blue", oldCA)})
 	dial := func() error {
-		conn, err := p.client.RaftStreams().Dial(raft.ServerAddress(p.server.Addr()), waitLimit)
+		conn, err := p.client.RaftStreamLayer().Dial(raft.ServerAddress(p.server.Addr()), waitLimit)
 		if err == nil {
 			err = conn.Close()
 		}

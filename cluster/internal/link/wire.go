@@ -29,10 +29,10 @@ const (
 // errPeerTimeout means that the peer stopped responding to pings.
 var errPeerTimeout = errors.New("the peer stopped responding: connection closed")
 
-// wire is a connection that carries frames. Senders append to a buffer under mu and one goroutine writes it, so that
-// under load many frames share one system call. A lone sender writes directly, which avoids waking that goroutine. The
-// owner of the wire does the reading.
-type wire struct {
+// framedConn is a connection that carries frames. Senders append to a buffer under mu and one goroutine writes it, so
+// that under load many frames share one system call. A lone sender writes directly, which avoids waking that goroutine.
+// The owner of the wire does the reading.
+type framedConn struct {
 	conn    net.Conn
 	tracked *trackedConn // underlies conn and counts its bytes
 	reader  *bufio.Reader
@@ -53,8 +53,8 @@ type wire struct {
 	err           error // why it closed
 }
 
-func newWire(conn net.Conn, tracked *trackedConn) *wire {
-	w := &wire{
+func newFramedConn(conn net.Conn, tracked *trackedConn) *framedConn {
+	w := &framedConn{
 		conn:    conn,
 		tracked: tracked,
 		reader:  bufio.NewReaderSize(conn, readBufferBytes),
@@ -65,59 +65,59 @@ func newWire(conn net.Conn, tracked *trackedConn) *wire {
 	return w
 }
 
-// fail closes the wire with err. Only the first call has an effect.
-func (w *wire) fail(err error) {
+// closeWithError closes the wire with err. Only the first call has an effect.
+func (w *framedConn) closeWithError(err error) {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
 		return
 	}
 	w.closed, w.err = true, err
-	w.signalSpace()
+	w.signalBufferSpace()
 	w.work.Broadcast()
 	w.mu.Unlock()
 	close(w.stopped)
 	w.tracked.Close() // interrupts pending I/O; no TLS close_notify is needed
 }
 
-// flush lets the writer write what is queued and then close the wire.
-func (w *wire) flush() {
+// flushAndClose lets the writer write what is queued and then close the wire.
+func (w *framedConn) flushAndClose() {
 	w.mu.Lock()
 	w.flushing = true
 	w.work.Broadcast()
 	w.mu.Unlock()
 }
 
-// spaceChan returns a channel that is closed when space is available. The caller holds mu.
-func (w *wire) spaceChan() <-chan struct{} {
+// bufferSpaceChan returns a channel that is closed when space is available. The caller holds mu.
+func (w *framedConn) bufferSpaceChan() <-chan struct{} {
 	if w.spaceFreed == nil {
 		w.spaceFreed = make(chan struct{})
 	}
 	return w.spaceFreed
 }
 
-// signalSpace wakes all senders that wait for space. The caller holds mu.
-func (w *wire) signalSpace() {
+// signalBufferSpace wakes all senders that wait for space. The caller holds mu.
+func (w *framedConn) signalBufferSpace() {
 	if w.spaceFreed != nil {
 		close(w.spaceFreed)
 		w.spaceFreed = nil
 	}
 }
 
-// full reports whether senders must wait. The caller holds mu.
-func (w *wire) full() bool { return len(w.buf) >= maxQueuedBytes }
+// isBufferFull reports whether senders must wait. The caller holds mu.
+func (w *framedConn) isBufferFull() bool { return len(w.buf) >= maxQueuedBytes }
 
-// appended accounts for frames just appended to buf and gets them written. before is the previous len(buf). If direct
-// is true, no other sender is expected and the caller may block on the socket, so it writes the frames itself. The
-// caller holds mu, which is released while writing.
-func (w *wire) appended(before int, direct bool) {
-	w.queued += uint64(len(w.buf) - before)
+// scheduleWrite accounts for frames just appended to buf and gets them written. before is the previous len(buf). If
+// direct is true, no other sender is expected and the caller may block on the socket, so it writes the frames itself.
+// The caller holds mu, which is released while writing.
+func (w *framedConn) scheduleWrite(prevLen int, direct bool) {
+	w.queued += uint64(len(w.buf) - prevLen)
 	switch {
-	case before > 0: // the writer was already signaled
+	case prevLen > 0: // the writer was already signaled
 	case direct && !w.writing && !w.closed:
 		if err := w.writeQueued(); err != nil {
 			w.mu.Unlock()
-			w.fail(err)
+			w.closeWithError(err)
 			w.mu.Lock()
 		}
 		if len(w.buf) > 0 || w.closed || w.flushing { // work that the writer deferred meanwhile
@@ -129,10 +129,10 @@ func (w *wire) appended(before int, direct bool) {
 }
 
 // writeQueued writes buf. The caller holds mu, which is released while writing.
-func (w *wire) writeQueued() error {
+func (w *framedConn) writeQueued() error {
 	batch := w.buf
 	w.buf, w.spare, w.writing = w.spare, nil, true
-	w.signalSpace()
+	w.signalBufferSpace()
 	w.mu.Unlock()
 	n, err := w.write(batch)
 	w.mu.Lock()
@@ -145,7 +145,7 @@ func (w *wire) writeQueued() error {
 }
 
 // write extends the deadline only occasionally, because that costs as much as copying a frame.
-func (w *wire) write(b []byte) (int, error) {
+func (w *framedConn) write(b []byte) (int, error) {
 	if now := time.Now(); w.writeDeadline.Sub(now) < writeTimeout/2 {
 		w.writeDeadline = now.Add(writeTimeout)
 		if err := w.conn.SetWriteDeadline(w.writeDeadline); err != nil {
@@ -155,37 +155,37 @@ func (w *wire) write(b []byte) (int, error) {
 	return w.conn.Write(b)
 }
 
-// control queues a frame without a body. It drops the frame if the buffer is full, since the queued data shows that
-// this side is alive.
-func (w *wire) control(kind byte, id uint64) {
+// sendControlFrame queues a frame without a body. It drops the frame if the buffer is full, since the queued data shows
+// that this side is alive.
+func (w *framedConn) sendControlFrame(kind byte, id uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed || w.full() {
+	if w.closed || w.isBufferFull() {
 		return
 	}
 	before := len(w.buf)
-	w.buf = appendHeader(w.buf, kind, id, 0)
-	w.appended(before, false)
+	w.buf = appendFrameHeader(w.buf, kind, id, 0)
+	w.scheduleWrite(before, false)
 }
 
 // writeLoop writes queued frames until the wire is closed or flushed. Nothing is written after it returns.
-func (w *wire) writeLoop() {
+func (w *framedConn) writeLoop() {
 	defer close(w.written)
 	w.mu.Lock()
 	for w.awaitFrames() {
 		if err := w.writeQueued(); err != nil {
 			w.mu.Unlock()
-			w.fail(err)
+			w.closeWithError(err)
 			w.mu.Lock()
 		}
 	}
 	w.mu.Unlock()
-	w.fail(ErrClosed)
+	w.closeWithError(ErrClosed)
 }
 
 // awaitFrames waits until there is data and no write is in progress. It returns false if the writer should exit. The
 // caller holds mu, which is released while waiting.
-func (w *wire) awaitFrames() bool {
+func (w *framedConn) awaitFrames() bool {
 	for w.writing || len(w.buf) == 0 && !w.closed && !w.flushing {
 		w.work.Wait()
 	}
@@ -200,10 +200,10 @@ func (w *wire) awaitFrames() bool {
 	return !w.closed && len(w.buf) > 0
 }
 
-// watch closes the wire after silence intervals without received data. If probe is set, it pings the peer in each of
-// them. It counts intervals rather than time, so a process that was suspended for a minute sees only one silent
+// watchLiveness closes the wire after silence intervals without received data. If probe is set, it pings the peer in
+// each of them. It counts intervals rather than time, so a process that was suspended for a minute sees only one silent
 // interval. retire is called once per interval and reports whether to close the wire as idle.
-func (w *wire) watch(interval time.Duration, silence int, probe bool, retire func() bool) {
+func (w *framedConn) watchLiveness(interval time.Duration, silence int, probe bool, retire func() bool) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	last, silent := w.tracked.received.Load(), 0
@@ -214,7 +214,7 @@ func (w *wire) watch(interval time.Duration, silence int, probe bool, retire fun
 		case <-ticker.C:
 		}
 		if retire() {
-			w.fail(errIdle)
+			w.closeWithError(errIdle)
 			return
 		}
 		if now := w.tracked.received.Load(); now != last {
@@ -222,11 +222,11 @@ func (w *wire) watch(interval time.Duration, silence int, probe bool, retire fun
 			continue
 		}
 		if silent++; silent >= silence {
-			w.fail(errPeerTimeout)
+			w.closeWithError(errPeerTimeout)
 			return
 		}
 		if probe {
-			w.control(framePing, 0)
+			w.sendControlFrame(framePing, 0)
 		}
 	}
 }

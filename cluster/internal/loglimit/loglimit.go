@@ -15,20 +15,20 @@ const (
 	maxKinds = 64
 )
 
-// Limit allows one line of each kind per Interval. The zero value is ready to use. It is safe for concurrent use.
-type Limit struct {
+// Limiter allows one line of each kind per Interval. The zero value is ready to use. It is safe for concurrent use.
+type Limiter struct {
 	mu    sync.Mutex
-	kinds map[string]kind
+	kinds map[string]kindState
 }
 
-type kind struct {
+type kindState struct {
 	written    time.Time
 	suppressed int // lines dropped since written
 }
 
 // Log writes a line unless one of the same kind was written within Interval. The line includes the number of lines
 // suppressed before it. kind must not contain peer-controlled data, such as an address.
-func (l *Limit) Log(to *slog.Logger, level slog.Level, kind, message string, args ...any) {
+func (l *Limiter) Log(to *slog.Logger, level slog.Level, kind, message string, args ...any) {
 	suppressed, ok := l.allow(kind)
 	if !ok {
 		return
@@ -39,12 +39,12 @@ func (l *Limit) Log(to *slog.Logger, level slog.Level, kind, message string, arg
 	to.Log(context.Background(), level, message, args...)
 }
 
-func (l *Limit) allow(name string) (suppressed int, ok bool) {
+func (l *Limiter) allow(name string) (suppressed int, ok bool) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.kinds == nil {
-		l.kinds = map[string]kind{}
+		l.kinds = map[string]kindState{}
 	}
 	if _, known := l.kinds[name]; !known && len(l.kinds) >= maxKinds {
 		l.prune(now)
@@ -58,12 +58,12 @@ func (l *Limit) allow(name string) (suppressed int, ok bool) {
 		l.kinds[name] = k
 		return 0, false
 	}
-	l.kinds[name] = kind{written: now}
+	l.kinds[name] = kindState{written: now}
 	return k.suppressed, true
 }
 
 // prune drops the kinds whose interval has passed.
-func (l *Limit) prune(now time.Time) {
+func (l *Limiter) prune(now time.Time) {
 	for name, k := range l.kinds {
 		if now.Sub(k.written) >= Interval {
 			delete(l.kinds, name)

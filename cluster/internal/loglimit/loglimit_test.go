@@ -14,7 +14,7 @@ import (
 
 // limitedLog is a rate-limited log buffer.
 type limitedLog struct {
-	limit loglimit.Limit
+	limit loglimit.Limiter
 	text  bytes.Buffer
 }
 

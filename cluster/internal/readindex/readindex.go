@@ -48,15 +48,15 @@ const hedgeDelay = 5 * time.Millisecond
 // ErrNotLeader reports that this node is not the leader, or that a voter is in a later term.
 var ErrNotLeader = errors.New("this node is not the leader")
 
-// Vote is a voter's report of its Raft term.
-type Vote struct {
+// TermVote is a voter's report of its Raft term.
+type TermVote struct {
 	NodeID string
 	Term   uint64
 }
 
-// Confirmer confirms leadership by querying the voters' terms, in rounds that concurrent callers share. Set all
-// exported fields before the first call. Its methods are safe for concurrent use; only QueryTerm may block.
-type Confirmer struct {
+// LeadershipConfirmer confirms leadership by querying the voters' terms, in rounds that concurrent callers share. Set
+// all exported fields before the first call. Its methods are safe for concurrent use; only QueryTerm may block.
+type LeadershipConfirmer struct {
 	Self      string                         // id of this node
 	Timeout   time.Duration                  // of one QueryTerm
 	Leading   func() (epoch uint64, ok bool) // this node's established epoch; false if it is not the leader
@@ -65,17 +65,17 @@ type Confirmer struct {
 	QueryTerm func(ctx context.Context, id string) (term uint64, err error)
 
 	mu       sync.Mutex
-	current  *round          // in progress, or nil
-	next     *round          // starts after current; nil if there are no waiters
+	current  *quorumRound    // in progress, or nil
+	next     *quorumRound    // starts after current; nil if there are no waiters
 	querying map[string]bool // voters with a running queryLoop
 
 	lastQuorum  map[string]bool // voters that confirmed the last successful round
 	watching    bool            // the hedge timer is running
-	lastWatched *round          // in progress when the timer last fired
+	lastWatched *quorumRound    // in progress when the timer last fired
 }
 
-// round is one query of a majority of the voters, shared by all callers that arrived before it began.
-type round struct {
+// quorumRound is one query of a majority of the voters, shared by all callers that arrived before it began.
+type quorumRound struct {
 	started   chan struct{}   // closed when the queries are sent
 	changed   chan struct{}   // closed and replaced with every response; guarded by Confirmer.mu
 	epoch     uint64          // set before started closes
@@ -90,19 +90,19 @@ type round struct {
 
 // Confirm returns a read index and its epoch. votes are terms that the caller has obtained itself. The error is
 // ErrNotLeader or the cause of ctx.
-func (c *Confirmer) Confirm(ctx context.Context, votes []Vote) (index, epoch uint64, err error) {
+func (c *LeadershipConfirmer) Confirm(ctx context.Context, votes []TermVote) (index, epoch uint64, err error) {
 	epoch, own, err := c.countVotes(votes)
 	if err != nil {
 		return 0, 0, err
 	}
 	if index = c.Commit(); isMajority(c.Voters(), own) {
-		return c.finish(index, epoch)
+		return c.recheckLeadership(index, epoch)
 	}
-	return c.join(ctx, epoch, own)
+	return c.awaitQuorum(ctx, epoch, own)
 }
 
-// ConfirmNow is Confirm without querying any voter. It returns false if votes are not a majority.
-func (c *Confirmer) ConfirmNow(votes []Vote) (index, epoch uint64, ok bool) {
+// TryConfirm is Confirm without querying any voter. It returns false if votes are not a majority.
+func (c *LeadershipConfirmer) TryConfirm(votes []TermVote) (index, epoch uint64, ok bool) {
 	epoch, own, err := c.countVotes(votes)
 	if err != nil {
 		return 0, 0, false
@@ -110,15 +110,15 @@ func (c *Confirmer) ConfirmNow(votes []Vote) (index, epoch uint64, ok bool) {
 	if index = c.Commit(); !isMajority(c.Voters(), own) {
 		return 0, 0, false
 	}
-	index, epoch, err = c.finish(index, epoch)
+	index, epoch, err = c.recheckLeadership(index, epoch)
 	return index, epoch, err == nil
 }
 
-// Waiting returns the number of callers that wait for a round.
-func (c *Confirmer) Waiting() (n int) {
+// WaiterCount returns the number of callers that wait for a round.
+func (c *LeadershipConfirmer) WaiterCount() (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, r := range []*round{c.current, c.next} {
+	for _, r := range []*quorumRound{c.current, c.next} {
 		if r != nil {
 			n += r.waiters
 		}
@@ -127,7 +127,7 @@ func (c *Confirmer) Waiting() (n int) {
 }
 
 // countVotes returns this leader's epoch and the nodes that confirm it: this node and the matching votes.
-func (c *Confirmer) countVotes(votes []Vote) (epoch uint64, confirmed map[string]bool, err error) {
+func (c *LeadershipConfirmer) countVotes(votes []TermVote) (epoch uint64, confirmed map[string]bool, err error) {
 	epoch, ok := c.Leading()
 	if !ok {
 		return 0, nil, ErrNotLeader
@@ -144,18 +144,20 @@ func (c *Confirmer) countVotes(votes []Vote) (epoch uint64, confirmed map[string
 	return epoch, confirmed, nil
 }
 
-// finish rechecks that this node is the leader in epoch, which is its own vote.
-func (c *Confirmer) finish(index, epoch uint64) (uint64, uint64, error) {
+// recheckLeadership rechecks that this node is the leader in epoch, which is its own vote.
+func (c *LeadershipConfirmer) recheckLeadership(index, epoch uint64) (uint64, uint64, error) {
 	if now, ok := c.Leading(); !ok || now != epoch {
 		return 0, 0, ErrNotLeader
 	}
 	return index, epoch, nil
 }
 
-// join waits until the next round, together with confirmed, has a majority.
-func (c *Confirmer) join(ctx context.Context, epoch uint64, confirmed map[string]bool) (uint64, uint64, error) {
-	r := c.enter()
-	defer c.exit(r)
+// awaitQuorum waits until the next round, together with confirmed, has a majority.
+func (c *LeadershipConfirmer) awaitQuorum(
+	ctx context.Context, epoch uint64, confirmed map[string]bool,
+) (uint64, uint64, error) {
+	r := c.joinNextRound()
+	defer c.leaveRound(r)
 	select {
 	case <-r.started:
 	case <-ctx.Done():
@@ -165,10 +167,10 @@ func (c *Confirmer) join(ctx context.Context, epoch uint64, confirmed map[string
 		return 0, 0, ErrNotLeader
 	}
 	for {
-		won, lost, changed := c.tally(r, confirmed)
+		won, lost, changed := c.tallyVotes(r, confirmed)
 		switch {
 		case won:
-			return c.finish(r.index, epoch)
+			return c.recheckLeadership(r.index, epoch)
 		case lost:
 			return 0, 0, ErrNotLeader
 		}
@@ -183,32 +185,32 @@ func (c *Confirmer) join(ctx context.Context, epoch uint64, confirmed map[string
 	}
 }
 
-// enter adds the caller to the next round and returns it.
-func (c *Confirmer) enter() *round {
+// joinNextRound adds the caller to the next round and returns it.
+func (c *LeadershipConfirmer) joinNextRound() *quorumRound {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.next == nil {
-		c.next = newRound()
+		c.next = newQuorumRound()
 	}
 	r := c.next
 	r.waiters++
 	if c.current == nil {
-		c.begin()
+		c.startRound()
 	}
 	return r
 }
 
-// exit removes a caller from its round. A round without waiters ends.
-func (c *Confirmer) exit(r *round) {
+// leaveRound removes a caller from its round. A round without waiters ends.
+func (c *LeadershipConfirmer) leaveRound(r *quorumRound) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.waiters--; r.waiters == 0 {
-		c.end(r)
+		c.finishRound(r)
 	}
 }
 
-// begin starts the next round. The caller holds c.mu.
-func (c *Confirmer) begin() {
+// startRound starts the next round. The caller holds c.mu.
+func (c *LeadershipConfirmer) startRound() {
 	r := c.next
 	c.current, c.next = r, nil
 	epoch, ok := c.Leading()
@@ -218,7 +220,7 @@ func (c *Confirmer) begin() {
 	r.epoch, r.index = epoch, c.Commit()
 	close(r.started)
 	if !ok {
-		c.end(r)
+		c.finishRound(r)
 		return
 	}
 	voters := c.Voters()
@@ -226,41 +228,41 @@ func (c *Confirmer) begin() {
 	for _, trusted := range []bool{true, false} {
 		for _, id := range voters {
 			if others > 0 && id != c.Self && c.lastQuorum[id] == trusted {
-				c.query(id)
+				c.queryVoter(id)
 				others--
 			}
 		}
 	}
 	if !c.watching {
 		c.watching, c.lastWatched = true, r
-		time.AfterFunc(hedgeDelay, c.watch)
+		time.AfterFunc(hedgeDelay, c.watchSlowRound)
 	}
 }
 
-// watch queries all voters if a round is slow. One timer serves many rounds.
-func (c *Confirmer) watch() {
+// watchSlowRound queries all voters if a round is slow. One timer serves many rounds.
+func (c *LeadershipConfirmer) watchSlowRound() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current != nil && c.current == c.lastWatched {
-		c.queryAll()
+		c.queryAllVoters()
 	}
 	c.lastWatched, c.watching = c.current, c.current != nil
 	if c.watching {
-		time.AfterFunc(hedgeDelay, c.watch)
+		time.AfterFunc(hedgeDelay, c.watchSlowRound)
 	}
 }
 
-// queryAll ensures that all voters are queried in the current round. The caller holds c.mu.
-func (c *Confirmer) queryAll() {
+// queryAllVoters ensures that all voters are queried in the current round. The caller holds c.mu.
+func (c *LeadershipConfirmer) queryAllVoters() {
 	for _, id := range c.Voters() {
 		if id != c.Self {
-			c.query(id)
+			c.queryVoter(id)
 		}
 	}
 }
 
-// end finishes a round and begins the next, if any. The caller holds c.mu.
-func (c *Confirmer) end(r *round) {
+// finishRound finishes a round and begins the next, if any. The caller holds c.mu.
+func (c *LeadershipConfirmer) finishRound(r *quorumRound) {
 	r.finished = true
 	if c.current != r {
 		if c.next == r {
@@ -270,13 +272,15 @@ func (c *Confirmer) end(r *round) {
 	}
 	c.current = nil
 	if c.next != nil {
-		c.begin()
+		c.startRound()
 	}
 }
 
-// tally reports whether confirmed and the responses so far form a majority, or the round is lost. changed is closed on
-// the next response.
-func (c *Confirmer) tally(r *round, confirmed map[string]bool) (won, lost bool, changed <-chan struct{}) {
+// tallyVotes reports whether confirmed and the responses so far form a majority, or the round is lost. changed is
+// closed on the next response.
+func (c *LeadershipConfirmer) tallyVotes(
+	r *quorumRound, confirmed map[string]bool,
+) (won, lost bool, changed <-chan struct{}) {
 	voters := c.Voters()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -289,9 +293,9 @@ func (c *Confirmer) tally(r *round, confirmed map[string]bool) (won, lost bool, 
 	return false, false, r.changed
 }
 
-// query ensures that id is queried in the current round: immediately, or after the pending query completes or times
-// out. Each voter thus has at most one query in flight, even if it never responds. The caller holds c.mu.
-func (c *Confirmer) query(id string) {
+// queryVoter ensures that id is queried in the current round: immediately, or after the pending query completes or
+// times out. Each voter thus has at most one query in flight, even if it never responds. The caller holds c.mu.
+func (c *LeadershipConfirmer) queryVoter(id string) {
 	if !c.querying[id] {
 		if c.querying == nil {
 			c.querying = map[string]bool{}
@@ -302,7 +306,7 @@ func (c *Confirmer) query(id string) {
 }
 
 // queryLoop queries id as long as the current round has not queried it yet.
-func (c *Confirmer) queryLoop(id string) {
+func (c *LeadershipConfirmer) queryLoop(id string) {
 	for {
 		r := c.pendingRound(id)
 		if r == nil {
@@ -320,7 +324,7 @@ func (c *Confirmer) queryLoop(id string) {
 
 // pendingRound returns the current round if id still has to be queried in it. Otherwise it returns nil and the caller
 // must exit.
-func (c *Confirmer) pendingRound(id string) *round {
+func (c *LeadershipConfirmer) pendingRound(id string) *quorumRound {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.current
@@ -333,14 +337,14 @@ func (c *Confirmer) pendingRound(id string) *round {
 }
 
 // recordResponse records the response of id in round r.
-func (c *Confirmer) recordResponse(r *round, id string, term uint64, err error) {
+func (c *LeadershipConfirmer) recordResponse(r *quorumRound, id string, term uint64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case err != nil || term < r.epoch: // it may be about to adopt the leader's term
 		delete(r.queried, id) // retry while the round has waiters
 		if r == c.current {
-			c.queryAll()
+			c.queryAllVoters()
 		}
 	case term == r.epoch:
 		r.confirmed[id] = true
@@ -352,14 +356,14 @@ func (c *Confirmer) recordResponse(r *round, id string, term uint64, err error) 
 	r.won = r.won || isMajority(c.Voters(), r.confirmed, map[string]bool{c.Self: true})
 	if !r.finished && (r.rejected || r.won) {
 		c.lastQuorum = r.confirmed
-		defer c.end(r)
+		defer c.finishRound(r)
 	}
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
 
-func newRound() *round {
-	return &round{
+func newQuorumRound() *quorumRound {
+	return &quorumRound{
 		started:   make(chan struct{}),
 		changed:   make(chan struct{}),
 		confirmed: map[string]bool{},

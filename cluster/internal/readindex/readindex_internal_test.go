@@ -14,14 +14,14 @@ import (
 func TestConfirmer_WonRoundStaysWon(t *testing.T) {
 	t.Parallel()
 	voters := []string{"a", "b", "c"}
-	c := &Confirmer{
+	c := &LeadershipConfirmer{
 		Self: "a", Timeout: time.Second,
 		Leading:   func() (uint64, bool) { return 7, true },
 		Commit:    func() uint64 { return 42 },
 		Voters:    func() []string { return voters },
 		QueryTerm: func(context.Context, string) (uint64, error) { return 7, nil },
 	}
-	r := newRound()
+	r := newQuorumRound()
 	r.epoch, r.index, r.waiters = 7, 42, 1
 	c.current = r
 	c.recordResponse(r, "b", 7, nil)
@@ -29,7 +29,7 @@ func TestConfirmer_WonRoundStaysWon(t *testing.T) {
 		t.Fatal("two of three voters do not decide the round")
 	}
 	voters = []string{"a", "b", "c", "d"}
-	if won, lost, _ := c.tally(r, map[string]bool{"a": true}); !won || lost {
+	if won, lost, _ := c.tallyVotes(r, map[string]bool{"a": true}); !won || lost {
 		t.Errorf("tally = %v, %v; no more queries will be sent, so the round must be won", won, lost)
 	}
 }
@@ -40,7 +40,7 @@ func TestConfirmer_RoundWithoutLeadershipFails(t *testing.T) {
 	for range 200 {
 		var leads atomic.Bool
 		leads.Store(true)
-		c := &Confirmer{
+		c := &LeadershipConfirmer{
 			Self: "a", Timeout: time.Second,
 			Leading: func() (uint64, bool) { return 7, leads.Load() },
 			Commit:  func() uint64 { return 42 },
@@ -50,13 +50,13 @@ func TestConfirmer_RoundWithoutLeadershipFails(t *testing.T) {
 				return 0, nil
 			},
 		}
-		first := newRound()
+		first := newQuorumRound()
 		first.waiters = 1
 		c.current = first
 		waiting := make(chan error, 8)
 		for range cap(waiting) {
 			go func() {
-				_, _, err := c.join(t.Context(), 7, map[string]bool{"a": true})
+				_, _, err := c.awaitQuorum(t.Context(), 7, map[string]bool{"a": true})
 				waiting <- err
 			}()
 		}
@@ -68,7 +68,7 @@ func TestConfirmer_RoundWithoutLeadershipFails(t *testing.T) {
 			c.mu.Unlock()
 		}
 		leads.Store(false)
-		c.exit(first)
+		c.leaveRound(first)
 		for range cap(waiting) {
 			if err := <-waiting; !errors.Is(err, ErrNotLeader) {
 				t.Fatalf("got %v, want %v", err, ErrNotLeader)
@@ -83,7 +83,7 @@ func TestConfirmer_RetriesVoterInEarlierTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const learns = 300 * time.Millisecond
 		began := time.Now()
-		c := &Confirmer{
+		c := &LeadershipConfirmer{
 			Self: "a", Timeout: time.Second,
 			Leading: func() (uint64, bool) { return 7, true },
 			Commit:  func() uint64 { return 42 },
@@ -120,7 +120,7 @@ func TestConfirmer_QueriesMinimalQuorum(t *testing.T) {
 		var hung atomic.Value // id of the unresponsive voter
 		hung.Store("")
 		queried := map[string]*atomic.Int64{"b": {}, "c": {}}
-		c := &Confirmer{
+		c := &LeadershipConfirmer{
 			Self: "a", Timeout: time.Second,
 			Leading: func() (uint64, bool) { return 7, true },
 			Commit:  func() uint64 { return 42 },

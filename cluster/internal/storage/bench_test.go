@@ -38,7 +38,7 @@ func benchmarkStore(b *testing.B, kind string, batch uint64, key string) {
 			logs[i] = &raft.Log{Index: next, Term: 1, Data: payload}
 			next++
 		}
-		if err := s.Log().StoreLogs(logs); err != nil {
+		if err := s.LogStore().StoreLogs(logs); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -36,7 +36,7 @@ func TestBoltStore_LimitsResidentMemory(t *testing.T) {
 	}
 	var log raft.Log
 	for index := uint64(1); index <= enough; index++ { // a follower that is far behind
-		if err := s.Log().GetLog(index, &log); err != nil || log.Index != index || len(log.Data) != largeEntry {
+		if err := s.LogStore().GetLog(index, &log); err != nil || log.Index != index || len(log.Data) != largeEntry {
 			t.Fatalf("entry %d: %d with %d bytes, %v", index, log.Index, len(log.Data), err)
 		}
 	}

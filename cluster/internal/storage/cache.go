@@ -14,9 +14,10 @@ const (
 	cacheBytes   = 16 << 20
 )
 
-// cache is a raft.LogStore that serves the newest entries from memory. It relies on snapshotLog's guarantee that
-// entries are appended only at the end and deleted only from either end. Entries are shared with raft and immutable.
-type cache struct {
+// logCache is a raft.LogStore that serves the newest entries from memory. It relies on snapshotAlignedLog's guarantee
+// that entries are appended only at the end and deleted only from either end. Entries are shared with raft and
+// immutable.
+type logCache struct {
 	raft.LogStore
 
 	mu    sync.RWMutex
@@ -26,10 +27,10 @@ type cache struct {
 	bytes int
 }
 
-func newCache(store raft.LogStore) *cache { return &cache{LogStore: store, first: 1} }
+func newLogCache(store raft.LogStore) *logCache { return &logCache{LogStore: store, first: 1} }
 
 // GetLog implements raft.LogStore.
-func (c *cache) GetLog(index uint64, log *raft.Log) error {
+func (c *logCache) GetLog(index uint64, log *raft.Log) error {
 	c.mu.RLock()
 	if c.first <= index && index <= c.last {
 		*log = *c.ring[index%cacheEntries]
@@ -40,8 +41,8 @@ func (c *cache) GetLog(index uint64, log *raft.Log) error {
 	return c.LogStore.GetLog(index, log)
 }
 
-// LastIndex implements raft.LogStore. snapshotLog calls it before each append.
-func (c *cache) LastIndex() (uint64, error) {
+// LastIndex implements raft.LogStore. snapshotAlignedLog calls it before each append.
+func (c *logCache) LastIndex() (uint64, error) {
 	c.mu.RLock()
 	last, known := c.last, c.first <= c.last
 	c.mu.RUnlock()
@@ -52,10 +53,10 @@ func (c *cache) LastIndex() (uint64, error) {
 }
 
 // StoreLog implements raft.LogStore.
-func (c *cache) StoreLog(log *raft.Log) error { return c.StoreLogs([]*raft.Log{log}) }
+func (c *logCache) StoreLog(log *raft.Log) error { return c.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore.
-func (c *cache) StoreLogs(logs []*raft.Log) error {
+func (c *logCache) StoreLogs(logs []*raft.Log) error {
 	if err := c.LogStore.StoreLogs(logs); err != nil {
 		return err
 	}
@@ -68,15 +69,15 @@ func (c *cache) StoreLogs(logs []*raft.Log) error {
 }
 
 // DeleteRange implements raft.LogStore.
-func (c *cache) DeleteRange(first, last uint64) error {
+func (c *logCache) DeleteRange(first, last uint64) error {
 	c.mu.Lock()
-	c.drop(first, last)
+	c.evictRange(first, last)
 	c.mu.Unlock()
 	return c.LogStore.DeleteRange(first, last)
 }
 
 // push adds one entry at the end; the caller holds mu.
-func (c *cache) push(log *raft.Log) {
+func (c *logCache) push(log *raft.Log) {
 	if log.Index != c.last+1 {
 		c.clear()
 		c.first = log.Index
@@ -93,15 +94,15 @@ func (c *cache) push(log *raft.Log) {
 }
 
 // evictOldest evicts the oldest entry. The caller holds mu.
-func (c *cache) evictOldest() {
+func (c *logCache) evictOldest() {
 	slot := &c.ring[c.first%cacheEntries]
 	c.bytes -= entryBytes(*slot)
 	*slot = nil
 	c.first++
 }
 
-// drop evicts a deleted range, and all later entries if the range starts inside the cache. The caller holds mu.
-func (c *cache) drop(first, last uint64) {
+// evictRange evicts a deleted range, and all later entries if the range starts inside the cache. The caller holds mu.
+func (c *logCache) evictRange(first, last uint64) {
 	switch {
 	case last < c.first || first > c.last:
 	case first <= c.first:
@@ -118,7 +119,7 @@ func (c *cache) drop(first, last uint64) {
 }
 
 // clear evicts all entries. The caller holds mu.
-func (c *cache) clear() {
+func (c *logCache) clear() {
 	for c.first <= c.last {
 		c.evictOldest()
 	}

@@ -17,13 +17,13 @@ func (l *countingLog) GetLog(index uint64, log *raft.Log) error {
 	return l.InmemStore.GetLog(index, log)
 }
 
-func cached(t *testing.T) (*cache, *countingLog) {
+func cached(t *testing.T) (*logCache, *countingLog) {
 	t.Helper()
 	below := &countingLog{InmemStore: raft.NewInmemStore()}
-	return newCache(below), below
+	return newLogCache(below), below
 }
 
-func push(t *testing.T, c *cache, first, last uint64, size int) {
+func push(t *testing.T, c *logCache, first, last uint64, size int) {
 	t.Helper()
 	for i := first; i <= last; i++ {
 		if err := c.StoreLog(&raft.Log{Index: i, Term: 1, Data: make([]byte, size)}); err != nil {
@@ -33,7 +33,7 @@ func push(t *testing.T, c *cache, first, last uint64, size int) {
 }
 
 // wantRead reads an entry and checks where it came from.
-func wantRead(t *testing.T, c *cache, below *countingLog, index uint64, fromCache bool) {
+func wantRead(t *testing.T, c *logCache, below *countingLog, index uint64, fromCache bool) {
 	t.Helper()
 	before := below.reads
 	var log raft.Log

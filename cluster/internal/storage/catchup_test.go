@@ -65,7 +65,7 @@ type stores struct {
 func guarded(t *testing.T, kind string) stores {
 	t.Helper()
 	s := open(t, withKeys(t, config(t, kind), encryption.NewKey()))
-	return stores{s.Log(), s.Stable(), s.Snapshots(), s.Close}
+	return stores{s.LogStore(), s.StableStore(), s.SnapshotStore(), s.Close}
 }
 
 // member is one raft node.

@@ -19,12 +19,12 @@ var (
 	ErrClosed = errors.New("storage is closed")
 )
 
-// disk runs every write and enforces the rule that hashicorp/raft#503 (also #614, #666) calls for: a log or vote write
-// that fails or times out stops the node. Raft itself would continue. Its heartbeats run on other goroutines, so a
-// leader with a hung disk would stay leader forever. And after a failed fsync the kernel may have dropped the dirty
+// diskGuard runs every write and enforces the rule that hashicorp/raft#503 (also #614, #666) calls for: a log or vote
+// write that fails or times out stops the node. Raft itself would continue. Its heartbeats run on other goroutines, so
+// a leader with a hung disk would stay leader forever. And after a failed fsync the kernel may have dropped the dirty
 // pages, so a retry can falsely succeed. The first failure is therefore latched: fatal is called once, and all pending
 // and later writes are rejected.
-type disk struct {
+type diskGuard struct {
 	timeout time.Duration
 	fatal   func(error)
 	faults  Faults
@@ -40,18 +40,18 @@ type disk struct {
 
 // PendingWrite is an unfinished log or vote write.
 type PendingWrite struct {
-	Op    Op
+	Op    WriteOp
 	Since time.Time
 }
 
-func newDisk(timeout time.Duration, fatal func(error), faults Faults) *disk {
-	return &disk{timeout: timeout, fatal: fatal, faults: faults, failed: make(chan struct{})}
+func newDiskGuard(timeout time.Duration, fatal func(error), faults Faults) *diskGuard {
+	return &diskGuard{timeout: timeout, fatal: fatal, faults: faults, failed: make(chan struct{})}
 }
 
 // write runs do on a separate goroutine, so that the caller returns within the timeout even if the disk hangs. A failed
 // do must not be retried. On failure, fatal is called before write returns.
-func (d *disk) write(op Op, do func() error) error {
-	if err := d.begin(); err != nil {
+func (d *diskGuard) write(op WriteOp, do func() error) error {
+	if err := d.beginWrite(); err != nil {
 		return err
 	}
 	ended := d.trackWrite(op)
@@ -59,7 +59,7 @@ func (d *disk) write(op Op, do func() error) error {
 	go func() {
 		defer d.inFlight.Done()
 		defer ended()
-		done <- d.perform(op, do)
+		done <- d.writeWithFaults(op, do)
 	}()
 
 	timer := time.NewTimer(d.timeout)
@@ -67,33 +67,33 @@ func (d *disk) write(op Op, do func() error) error {
 	select {
 	case err := <-done:
 		if err != nil {
-			return d.fail(op, err)
+			return d.recordFailure(op, err)
 		}
-		return d.failureErr() // if another write failed meanwhile, this success cannot be trusted
+		return d.firstFailure() // if another write failed meanwhile, this success cannot be trusted
 	case <-timer.C:
-		return d.fail(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, d.timeout))
+		return d.recordFailure(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, d.timeout))
 	case <-d.failed:
-		return d.failureErr()
+		return d.firstFailure()
 	}
 }
 
 // writeRetryable runs do on the caller's goroutine. An error is returned and is not fatal. It is for snapshots, which
 // are written to new temporary files, so a full disk fails only this attempt. A hang is fatal, because it cannot be
 // retried and Raft has only one snapshot goroutine.
-func (d *disk) writeRetryable(op Op, timeout time.Duration, do func() error) error {
-	if err := d.begin(); err != nil {
+func (d *diskGuard) writeRetryable(op WriteOp, timeout time.Duration, do func() error) error {
+	if err := d.beginWrite(); err != nil {
 		return err
 	}
 	defer d.inFlight.Done()
 	watchdog := time.AfterFunc(timeout, func() {
-		_ = d.fail(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, timeout))
+		_ = d.recordFailure(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, timeout))
 	})
 	defer watchdog.Stop()
-	return d.perform(op, do)
+	return d.writeWithFaults(op, do)
 }
 
 // trackWrite records the start of a write. The caller calls ended when it has finished.
-func (d *disk) trackWrite(op Op) (ended func()) {
+func (d *diskGuard) trackWrite(op WriteOp) (ended func()) {
 	w := &PendingWrite{Op: op, Since: time.Now()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -106,8 +106,8 @@ func (d *disk) trackWrite(op Op) (ended func()) {
 	}
 }
 
-// oldest returns the oldest pending write, or false if there is none.
-func (d *disk) oldest() (PendingWrite, bool) {
+// oldestPendingWrite returns the oldest pending write, or false if there is none.
+func (d *diskGuard) oldestPendingWrite() (PendingWrite, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == 0 {
@@ -116,11 +116,11 @@ func (d *disk) oldest() (PendingWrite, bool) {
 	return *d.waiting[0], true
 }
 
-func (d *disk) perform(op Op, do func() error) error {
+func (d *diskGuard) writeWithFaults(op WriteOp, do func() error) error {
 	if err := d.faults.BeforeWrite(op); err != nil {
 		return err
 	}
-	if err := d.failureErr(); err != nil {
+	if err := d.firstFailure(); err != nil {
 		return err // abandoned while waiting, so it must not reach the disk
 	}
 	if err := do(); err != nil {
@@ -129,7 +129,7 @@ func (d *disk) perform(op Op, do func() error) error {
 	return d.faults.AfterWrite(op)
 }
 
-func (d *disk) begin() error {
+func (d *diskGuard) beginWrite() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.failure != nil {
@@ -142,9 +142,9 @@ func (d *disk) begin() error {
 	return nil
 }
 
-// fail latches and reports the first failure, and returns it for all later ones. After close, a failure is only
-// returned to the caller.
-func (d *disk) fail(op Op, cause error) error {
+// recordFailure latches and reports the first failure, and returns it for all later ones. After close, a failure is
+// only returned to the caller.
+func (d *diskGuard) recordFailure(op WriteOp, cause error) error {
 	d.mu.Lock()
 	if d.failure != nil || d.closed {
 		defer d.mu.Unlock()
@@ -162,7 +162,7 @@ func (d *disk) fail(op Op, cause error) error {
 	return failure
 }
 
-func (d *disk) failureErr() error {
+func (d *diskGuard) firstFailure() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.failure
@@ -170,7 +170,7 @@ func (d *disk) failureErr() error {
 
 // close rejects further writes. The returned channel is closed when no write is in progress and the files can be
 // closed, which may never happen on a failed disk.
-func (d *disk) close() (idle <-chan struct{}) {
+func (d *diskGuard) close() (idle <-chan struct{}) {
 	d.mu.Lock()
 	d.closed = true
 	d.mu.Unlock()

@@ -18,22 +18,22 @@ import (
 // badDisk injects faults into one kind of write.
 type badDisk struct {
 	mu            sync.Mutex
-	op            storage.Op
+	op            storage.WriteOp
 	before, after error
 	hang          chan struct{} // writes wait until it is closed
-	writes        map[storage.Op]int
+	writes        map[storage.WriteOp]int
 }
 
-func (d *badDisk) set(op storage.Op, before, after error, hang chan struct{}) {
+func (d *badDisk) set(op storage.WriteOp, before, after error, hang chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.op, d.before, d.after, d.hang = op, before, after, hang
 }
 
-func (d *badDisk) BeforeWrite(op storage.Op) error {
+func (d *badDisk) BeforeWrite(op storage.WriteOp) error {
 	d.mu.Lock()
 	if d.writes == nil {
-		d.writes = make(map[storage.Op]int)
+		d.writes = make(map[storage.WriteOp]int)
 	}
 	d.writes[op]++
 	hang, err := d.hang, d.before
@@ -48,7 +48,7 @@ func (d *badDisk) BeforeWrite(op storage.Op) error {
 	return err
 }
 
-func (d *badDisk) AfterWrite(op storage.Op) error {
+func (d *badDisk) AfterWrite(op storage.WriteOp) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if op != d.op {
@@ -96,13 +96,13 @@ func onBadDisk(t *testing.T, kind string) (*storage.Storage, *badDisk, *fatalErr
 }
 
 // fatalWrites are the writes whose failure must stop a node.
-var fatalWrites = map[storage.Op]func(*storage.Storage) error{
-	storage.OpAppend: func(s *storage.Storage) error { return s.Log().StoreLogs(entries(11, 12, 1)) },
+var fatalWrites = map[storage.WriteOp]func(*storage.Storage) error{
+	storage.OpAppend: func(s *storage.Storage) error { return s.LogStore().StoreLogs(entries(11, 12, 1)) },
 	storage.OpDelete: func(s *storage.Storage) error {
-		last, err := s.Log().LastIndex()
-		return errors.Join(err, s.Log().DeleteRange(last, last))
+		last, err := s.LogStore().LastIndex()
+		return errors.Join(err, s.LogStore().DeleteRange(last, last))
 	},
-	storage.OpState: func(s *storage.Storage) error { return s.Stable().SetUint64(currentTerm, 9) },
+	storage.OpState: func(s *storage.Storage) error { return s.StableStore().SetUint64(currentTerm, 9) },
 }
 
 // wantAllWritesRejected checks that no further write reaches the disk.
@@ -114,7 +114,7 @@ func wantAllWritesRejected(t *testing.T, s *storage.Storage, disk *badDisk) {
 			t.Errorf("later %s: %v, want ErrFailed", op, err)
 		}
 	}
-	if _, err := s.Snapshots().Create(1, 10, 1, raft.Configuration{}, 1, nil); !errors.Is(err, storage.ErrFailed) {
+	if _, err := s.SnapshotStore().Create(1, 10, 1, raft.Configuration{}, 1, nil); !errors.Is(err, storage.ErrFailed) {
 		t.Errorf("later snapshot: %v, want ErrFailed", err)
 	}
 	if got := disk.count(); got != before {
@@ -198,10 +198,10 @@ func checkUntouched(t *testing.T, cfg storage.Config) {
 	cfg.Faults = nil
 	s := open(t, cfg)
 	defer closeStore(t, s)
-	if first, last := bounds(t, s.Log()); first != 1 || last != 10 {
+	if first, last := logBounds(t, s.LogStore()); first != 1 || last != 10 {
 		t.Errorf("log from %d to %d, want 1 to 10", first, last)
 	}
-	if got := read(t, s.Stable()); got != (election{}) {
+	if got := read(t, s.StableStore()); got != (electionState{}) {
 		t.Errorf("saved %+v", got)
 	}
 }
@@ -217,7 +217,7 @@ func TestDisk_QueuedWritesFailTogether(t *testing.T) {
 		errs := make(chan error, 2)
 		go func() { errs <- fatalWrites[storage.OpAppend](s) }()
 		time.Sleep(9 * time.Second)
-		go func() { errs <- s.Log().StoreLogs(entries(11, 11, 1)) }()
+		go func() { errs <- s.LogStore().StoreLogs(entries(11, 11, 1)) }()
 		for range 2 {
 			if err := <-errs; !errors.Is(err, storage.ErrFailed) {
 				t.Errorf("write: %v", err)

@@ -16,7 +16,7 @@ type encryptedLog struct {
 	keys encryption.Keyring
 }
 
-func entryPosition(log *raft.Log) string {
+func entryAssociatedData(log *raft.Log) string {
 	return fmt.Sprintf("raft entry %d %d %d", log.Index, log.Term, log.Type)
 }
 
@@ -26,7 +26,7 @@ func (l encryptedLog) GetLog(index uint64, log *raft.Log) (err error) {
 		return err
 	}
 	log.Index = index // the stored index moves with a misplaced entry
-	log.Data, err = l.keys.Open(log.Data, entryPosition(log))
+	log.Data, err = l.keys.Open(log.Data, entryAssociatedData(log))
 	return err
 }
 
@@ -38,7 +38,7 @@ func (l encryptedLog) StoreLogs(logs []*raft.Log) error {
 	sealed := make([]*raft.Log, len(logs))
 	for i, log := range logs {
 		sealed[i] = new(*log)
-		sealed[i].Data = l.keys.Seal(log.Data, entryPosition(log))
+		sealed[i].Data = l.keys.Seal(log.Data, entryAssociatedData(log))
 	}
 	return l.LogStore.StoreLogs(sealed)
 }
@@ -58,7 +58,7 @@ func openSnapshotFiles(cfg Config) (raft.SnapshotStore, error) {
 	return encryptedSnapshots{files, cfg.Keys}, nil
 }
 
-func snapshotPosition(at position) string {
+func snapshotAssociatedData(at logPosition) string {
 	return fmt.Sprintf("raft snapshot %d %d\n", at.index, at.term)
 }
 
@@ -69,7 +69,7 @@ func (s encryptedSnapshots) Create(version raft.SnapshotVersion, index, term uin
 	if err != nil {
 		return nil, err
 	}
-	stream, err := s.keys.Encrypt(file, snapshotPosition(position{index, term}))
+	stream, err := s.keys.Encrypt(file, snapshotAssociatedData(logPosition{index, term}))
 	if err != nil {
 		return nil, errors.Join(err, file.Cancel())
 	}
@@ -96,7 +96,7 @@ func (s encryptedSnapshots) open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 	if err != nil {
 		return nil, nil, err
 	}
-	plaintext, err := s.keys.Decrypt(file, snapshotPosition(position{meta.Index, meta.Term}))
+	plaintext, err := s.keys.Decrypt(file, snapshotAssociatedData(logPosition{meta.Index, meta.Term}))
 	if err != nil {
 		return nil, nil, errors.Join(err, file.Close())
 	}

@@ -24,7 +24,7 @@ func noError(t testing.TB, errs ...error) {
 func withKeys(t testing.TB, cfg storage.Config, keys ...string) storage.Config {
 	t.Helper()
 	var err error
-	cfg.Keys, err = encryption.Parse(keys...)
+	cfg.Keys, err = encryption.ParseKeyring(keys...)
 	noError(t, err)
 	return cfg
 }
@@ -37,8 +37,9 @@ func populated(t *testing.T, kind, key string) storage.Config {
 	store(t, s, entries(1, 50, 3))
 	snapshot(t, s, 20, 3)
 	snapshot(t, s, 30, 3)
-	noError(t, s.Log().DeleteRange(1, 9), s.Stable().SetUint64([]byte("CurrentTerm"), 3),
-		s.Stable().SetUint64([]byte("LastVoteTerm"), 3), s.Stable().Set([]byte("LastVoteCand"), []byte("n2")), s.Close())
+	noError(t, s.LogStore().DeleteRange(1, 9), s.StableStore().SetUint64([]byte("CurrentTerm"), 3),
+		s.StableStore().SetUint64([]byte("LastVoteTerm"), 3), s.StableStore().Set([]byte("LastVoteCand"), []byte("n2")),
+		s.Close())
 	return cfg
 }
 
@@ -48,13 +49,13 @@ func wantPopulated(t *testing.T, cfg storage.Config) {
 	defer closeStore(t, s)
 	wantBounds(t, s, 10, 50)
 	var entry raft.Log
-	vote, voteErr := s.Stable().Get([]byte("LastVoteCand"))
-	list, err := s.Snapshots().List()
-	noError(t, voteErr, err, s.Log().GetLog(10, &entry))
+	vote, voteErr := s.StableStore().Get([]byte("LastVoteCand"))
+	list, err := s.SnapshotStore().List()
+	noError(t, voteErr, err, s.LogStore().GetLog(10, &entry))
 	if string(vote) != "n2" || len(list) != 2 || string(entry.Data) != "command" {
 		t.Fatalf("got vote %q, %d snapshots, entry %q", vote, len(list), entry.Data)
 	}
-	meta, source, err := s.Snapshots().Open(list[0].ID)
+	meta, source, err := s.SnapshotStore().Open(list[0].ID)
 	noError(t, err)
 	state, err := io.ReadAll(source)
 	noError(t, err, source.Close())

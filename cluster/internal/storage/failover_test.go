@@ -22,7 +22,7 @@ func TestFailover_HungLeaderDisk(t *testing.T) {
 			disks = append(disks, disk)
 			cfg.Faults, cfg.Fatal, cfg.WriteTimeout = disk, func(err error) { fatal <- err }, 0 // the default
 			s := open(t, cfg)
-			return stores{s.Log(), s.Stable(), s.Snapshots(), s.Close}
+			return stores{s.LogStore(), s.StableStore(), s.SnapshotStore(), s.Close}
 		})
 		old := leaderOf(t, members...)
 		put(t, old, 1)

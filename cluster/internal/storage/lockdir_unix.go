@@ -16,7 +16,7 @@ func lockDir(path string) (unlock func(), err error) {
 		return nil, err
 	}
 	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
-		return nil, errors.Join(inUseError(path), dir.Close())
+		return nil, errors.Join(dirInUseError(path), dir.Close())
 	}
 	return func() {
 		_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_UN) // a forked child may still share the descriptor

@@ -45,15 +45,15 @@ var (
 	ErrLogKindMismatch = errors.New("the data directory holds a log of another kind")
 )
 
-// backends are the library stores below the decorators.
-type backends struct {
+// backendStores are the library stores below the decorators.
+type backendStores struct {
 	log    raft.LogStore
 	stable raft.StableStore
 	batch  uint64
 	close  []io.Closer
 }
 
-func (b *backends) Close() error {
+func (b *backendStores) Close() error {
 	var errs []error
 	for _, c := range b.close {
 		errs = append(errs, c.Close())
@@ -61,12 +61,12 @@ func (b *backends) Close() error {
 	return errors.Join(errs...)
 }
 
-func openBackends(cfg Config) (_ *backends, err error) {
+func openBackendStores(cfg Config) (_ *backendStores, err error) {
 	bolt, err := openBolt(cfg)
 	if err != nil {
 		return nil, err
 	}
-	b := &backends{log: bolt, stable: bolt, batch: deleteBatch, close: []io.Closer{bolt}}
+	b := &backendStores{log: bolt, stable: bolt, batch: deleteBatch, close: []io.Closer{bolt}}
 	defer func() {
 		if err != nil {
 			_ = b.Close()
@@ -78,7 +78,7 @@ func openBackends(cfg Config) (_ *backends, err error) {
 	if last, err := bolt.LastIndex(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", boltFile, err)
 	} else if last > 0 {
-		return nil, logKindError(cfg, LogStoreBoltDB)
+		return nil, wrongLogStoreError(cfg, LogStoreBoltDB)
 	}
 	log, err := openWAL(cfg)
 	if err != nil {
@@ -104,7 +104,7 @@ func openBolt(cfg Config) (*boltStore, error) {
 		},
 	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, inUseError(path)
+		return nil, dirInUseError(path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
@@ -112,7 +112,7 @@ func openBolt(cfg Config) (*boltStore, error) {
 	return newBoltStore(store, path), nil
 }
 
-func inUseError(path string) error {
+func dirInUseError(path string) error {
 	return fmt.Errorf("open %s: %w: stop it, or give this node its own data directory", path, ErrInUse)
 }
 
@@ -148,12 +148,12 @@ func checkNoWAL(cfg Config) error {
 		return fmt.Errorf("inspect the log of another kind: %w", err)
 	}
 	if last > 0 {
-		return logKindError(cfg, LogStoreWAL)
+		return wrongLogStoreError(cfg, LogStoreWAL)
 	}
 	return nil
 }
 
-func logKindError(cfg Config, found string) error {
+func wrongLogStoreError(cfg Config, found string) error {
 	return fmt.Errorf(
 		"open log in %s as %s: %w (%s): set the log store to %s, or let the node rejoin with an empty directory",
 		cfg.Dir,
@@ -180,12 +180,12 @@ func prepareDir(dir string) error {
 
 // libraryLogger forwards the warnings of a HashiCorp library to logger.
 func libraryLogger(logger *slog.Logger) hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, DisableTime: true, Output: logLines{logger}})
+	return hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, DisableTime: true, Output: logLineWriter{logger}})
 }
 
-type logLines struct{ logger *slog.Logger }
+type logLineWriter struct{ logger *slog.Logger }
 
-func (l logLines) Write(line []byte) (int, error) {
+func (l logLineWriter) Write(line []byte) (int, error) {
 	l.logger.Warn("storage library", "message", strings.TrimSpace(string(line)))
 	return len(line), nil
 }

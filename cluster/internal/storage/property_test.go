@@ -124,7 +124,7 @@ func (h *history) step() string {
 		return h.append(max(m.last(), m.newest)+2+h.rand.Uint64N(50), "append with a gap")
 	case n < 11 && m.last() > m.newest: // a new leader's entries replace a tail that was not committed
 		from := max(m.first(), m.newest+1) + h.rand.Uint64N(m.last()-max(m.first(), m.newest+1)+1)
-		h.must(h.store.Log().DeleteRange(from, m.last()))
+		h.must(h.store.LogStore().DeleteRange(from, m.last()))
 		m.keep(0, from-1)
 		return fmt.Sprintf("truncate from %d", from)
 	case n < 14 && m.last() > 0:
@@ -141,7 +141,7 @@ func (h *history) step() string {
 		return h.snapshot(m.newest+1+h.rand.Uint64N(60), m.nextTerm, "snapshot received")
 	case n < 18:
 		m.record++
-		h.must(h.store.Stable().SetUint64(currentTerm, m.record))
+		h.must(h.store.StableStore().SetUint64(currentTerm, m.record))
 		return "new term"
 	default:
 		closeStore(h.T, h.store)
@@ -161,7 +161,7 @@ func (h *history) append(from uint64, name string) string {
 	for _, log := range logs {
 		log.Data = bytes.Repeat([]byte{byte(log.Index)}, h.rand.IntN(2000))
 	}
-	h.must(h.store.Log().StoreLogs(logs))
+	h.must(h.store.LogStore().StoreLogs(logs))
 	h.model.append(logs)
 	return fmt.Sprintf("%s %d to %d of term %d", name, from, logs[len(logs)-1].Index, h.model.nextTerm)
 }
@@ -173,7 +173,7 @@ func (h *history) compact() string {
 	if h.rand.IntN(2) == 0 {
 		upTo = m.newest
 	}
-	h.must(h.store.Log().DeleteRange(m.first(), upTo))
+	h.must(h.store.LogStore().DeleteRange(m.first(), upTo))
 	name := fmt.Sprintf("compact from %d to %d", m.first(), upTo)
 	if upTo == m.newest && m.known && m.at(upTo) != nil {
 		upTo--
@@ -200,15 +200,15 @@ func (h *history) must(err error) {
 func (h *history) check(after string) {
 	h.Helper()
 	m := &h.model
-	if first, last := bounds(h.T, h.store.Log()); first != m.first() || last != m.last() {
+	if first, last := logBounds(h.T, h.store.LogStore()); first != m.first() || last != m.last() {
 		h.Errorf("after %s: log from %d to %d, want %d to %d", after, first, last, m.first(), m.last())
 	}
-	if term, err := h.store.Stable().GetUint64(currentTerm); err != nil || term != m.record {
+	if term, err := h.store.StableStore().GetUint64(currentTerm); err != nil || term != m.record {
 		h.Errorf("after %s: term %d, %v, want %d", after, term, err, m.record)
 	}
 	for index := m.first() - min(m.first(), 60); index <= max(m.last(), m.newest)+3; index++ {
 		var got raft.Log
-		err := h.store.Log().GetLog(index, &got)
+		err := h.store.LogStore().GetLog(index, &got)
 		want := m.want(index)
 		if want == nil {
 			if err != raft.ErrLogNotFound {

@@ -24,12 +24,13 @@ const (
 	copyBatchBytes = 4 << 20
 )
 
-// useCurrentKey re-encrypts the data directory if it uses a previous key. If the key is missing, it changes nothing.
+// reencryptIfNeeded re-encrypts the data directory if it uses a previous key. If the key is missing, it changes
+// nothing.
 //
 //  1. It copies log, vote and snapshots to new files, so that no free page keeps old data. A crash discards the copy.
 //  2. It renames the copy to stagingDir, which commits it.
 //  3. It moves each file into place. After a crash, the next start continues here.
-func useCurrentKey(cfg Config) error {
+func reencryptIfNeeded(cfg Config) error {
 	staging := filepath.Join(cfg.Dir, stagingDir)
 	id, err := readKeyID(staging, cfg.Dir)
 	if err != nil {
@@ -38,10 +39,10 @@ func useCurrentKey(cfg Config) error {
 	if _, err := os.Stat(filepath.Join(cfg.Dir, boltFile)); errors.Is(err, fs.ErrNotExist) && id == encryption.None {
 		return writeKeyID(cfg) // a new directory
 	}
-	if err := cfg.Keys.Require(id); err != nil {
+	if err := cfg.Keys.RequireKey(id); err != nil {
 		return fmt.Errorf("%s cannot be read, and nothing was changed: %w", cfg.Dir, err)
 	}
-	if err := errors.Join(installStaged(cfg.Dir), os.RemoveAll(staging+tmpSuffix)); err != nil {
+	if err := errors.Join(installStagedFiles(cfg.Dir), os.RemoveAll(staging+tmpSuffix)); err != nil {
 		return fmt.Errorf("resume re-encryption: %w", err)
 	}
 	if id == cfg.Keys.ID() || cfg.KeepKey {
@@ -85,7 +86,7 @@ func renameDurably(from, to string) error {
 }
 
 func reencrypt(cfg Config, staging string) (err error) {
-	from, err := openBackends(cfg)
+	from, err := openBackendStores(cfg)
 	if err != nil {
 		return err
 	}
@@ -95,7 +96,7 @@ func reencrypt(cfg Config, staging string) (err error) {
 	if err := prepareDir(target.Dir); err != nil {
 		return err
 	}
-	to, err := openBackends(target)
+	to, err := openBackendStores(target)
 	if err != nil {
 		return err
 	}
@@ -107,11 +108,11 @@ func reencrypt(cfg Config, staging string) (err error) {
 	if err := renameDurably(target.Dir, staging); err != nil {
 		return err
 	}
-	return installStaged(cfg.Dir)
+	return installStagedFiles(cfg.Dir)
 }
 
-// installStaged moves the content of stagingDir, if there is one, into the data directory.
-func installStaged(dir string) error {
+// installStagedFiles moves the content of stagingDir, if there is one, into the data directory.
+func installStagedFiles(dir string) error {
 	staging := filepath.Join(dir, stagingDir)
 	files, err := os.ReadDir(staging)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -134,7 +135,7 @@ func installStaged(dir string) error {
 }
 
 func copyLog(to, from raft.LogStore) error {
-	next, last, err := bounds(from)
+	next, last, err := logBounds(from)
 	for err == nil && last > 0 && next <= last {
 		var batch []*raft.Log
 		for size := 0; next <= last && size < copyBatchBytes; next++ {

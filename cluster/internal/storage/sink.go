@@ -9,12 +9,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sink is one snapshot being written. Like every raft.SnapshotSink it is used by one goroutine.
-type sink struct {
+// snapshotSink is one snapshot being written. Like every raft.SnapshotSink it is used by one goroutine.
+type snapshotSink struct {
 	raft.SnapshotSink
-	store   *snapshots
-	at      position
-	covered growth // the log's growth when the snapshot began
+	store   *snapshotStore
+	at      logPosition
+	covered logGrowth // the log's growth when the snapshot began
 	size    int64
 
 	ended bool
@@ -23,7 +23,7 @@ type sink struct {
 
 // Write implements raft.SnapshotSink. After an error the snapshot must be cancelled; the next attempt writes a new
 // file.
-func (s *sink) Write(data []byte) (n int, err error) {
+func (s *snapshotSink) Write(data []byte) (n int, err error) {
 	err = s.store.disk.writeRetryable(OpSnapshotWrite, s.store.disk.timeout, func() (err error) {
 		n, err = s.SnapshotSink.Write(data)
 		return err
@@ -33,27 +33,27 @@ func (s *sink) Write(data []byte) (n int, err error) {
 }
 
 // Close implements raft.SnapshotSink: when it returns nil the snapshot is durable, and log and snapshot agree.
-func (s *sink) Close() error {
+func (s *snapshotSink) Close() error {
 	if !s.ended {
 		s.ended = true
-		defer s.store.doneWriting(s.ID())
+		defer s.store.markWritten(s.ID())
 		s.err = s.finish()
 	}
 	return s.err
 }
 
 // Cancel implements raft.SnapshotSink.
-func (s *sink) Cancel() error {
+func (s *snapshotSink) Cancel() error {
 	if s.ended {
 		return nil
 	}
 	s.ended = true
-	defer s.store.doneWriting(s.ID())
+	defer s.store.markWritten(s.ID())
 	s.err = errors.New("snapshot was cancelled")
 	return s.discard()
 }
 
-func (s *sink) finish() error {
+func (s *snapshotSink) finish() error {
 	s.store.finishing.Lock()
 	defer s.store.finishing.Unlock()
 	if newest := s.store.log.snapshotPos(); s.at.index < newest.index {
@@ -72,17 +72,17 @@ func (s *sink) finish() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("finish snapshot of index %d: %w", s.at.index, err), s.discard())
 	}
-	if err := s.store.log.adopt(s.at); err != nil {
+	if err := s.store.log.alignToSnapshot(s.at); err != nil {
 		return fmt.Errorf("cut log at snapshot of index %d: %w", s.at.index, err)
 	}
-	s.store.trigger.snapshotTaken(s.covered, uint64(s.size))
-	s.store.stats.snapshot(s.at.index, s.at.term, s.size, snapshotTime(s.ID()))
+	s.store.trigger.recordSnapshot(s.covered, uint64(s.size))
+	s.store.stats.recordSnapshot(s.at.index, s.at.term, s.size, snapshotTime(s.ID()))
 	return nil
 }
 
 // discard removes the unfinished file. raft.FileSnapshotStore leaves it behind if the final flush fails, as on a full
 // disk, where the space is needed most.
-func (s *sink) discard() error {
+func (s *snapshotSink) discard() error {
 	_ = s.SnapshotSink.Cancel() // may fail like the write, or be closed already; remove the directory regardless
 	if err := os.RemoveAll(filepath.Join(s.store.dir, s.ID()+tmpSuffix)); err != nil {
 		return fmt.Errorf("remove unfinished snapshot: %w", err)

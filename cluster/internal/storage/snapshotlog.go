@@ -8,12 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// position is the log position that a snapshot covers.
-type position struct{ index, term uint64 }
+// logPosition is the log position that a snapshot covers.
+type logPosition struct{ index, term uint64 }
 
-// snapshotLog is a raft.LogStore that is consistent with the latest snapshot. Raft checks incoming entries against its
-// log and largely ignores the snapshot, which has left followers permanently stuck (hashicorp/raft#697). Three rules
-// prevent that, and keep entries that the snapshot replaced from being read again:
+// snapshotAlignedLog is a raft.LogStore that is consistent with the latest snapshot. Raft checks incoming entries
+// against its log and largely ignores the snapshot, which has left followers permanently stuck (hashicorp/raft#697).
+// Three rules prevent that, and keep entries that the snapshot replaced from being read again:
 //
 //  1. If the log lacks the entry at the snapshot's index, a no-op of the snapshot's term is returned for it.
 //  2. In that case the log diverges from the snapshot's history. All entries up to the snapshot's index are deleted
@@ -25,19 +25,19 @@ type position struct{ index, term uint64 }
 // With these rules raft needs no monotonic store. IsMonotonic returns false, and an append that would leave a gap
 // deletes all older entries, so the underlying log never has one. It is safe for concurrent use; appends come from one
 // goroutine.
-type snapshotLog struct {
+type snapshotAlignedLog struct {
 	raft.LogStore
 	batch uint64 // entries deleted per compaction step, to limit append latency; 0 = no limit
 
 	mu     sync.RWMutex
-	newest position
+	newest logPosition
 	masked bool // rule 1 applies at newest
 
 	deleting sync.Mutex // held for one step of a deletion, never while waiting for an append
 }
 
 // GetLog implements raft.LogStore.
-func (l *snapshotLog) GetLog(index uint64, log *raft.Log) error {
+func (l *snapshotAlignedLog) GetLog(index uint64, log *raft.Log) error {
 	err := l.LogStore.GetLog(index, log)
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -53,14 +53,14 @@ func (l *snapshotLog) GetLog(index uint64, log *raft.Log) error {
 
 // IsMonotonic implements raft.MonotonicLogStore. It always returns false, because raft's handling of monotonic stores
 // contradicts the rules above.
-func (l *snapshotLog) IsMonotonic() bool { return false }
+func (l *snapshotAlignedLog) IsMonotonic() bool { return false }
 
 // StoreLog implements raft.LogStore.
-func (l *snapshotLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
+func (l *snapshotAlignedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore. The entries become the end of the log. Existing entries from their first index on
 // are deleted. If they would leave a gap, all older entries are deleted.
-func (l *snapshotLog) StoreLogs(logs []*raft.Log) error {
+func (l *snapshotAlignedLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (l *snapshotLog) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore. The range is inclusive, must include one end of the log, and is clamped to the
 // log's bounds.
-func (l *snapshotLog) DeleteRange(first, last uint64) error {
+func (l *snapshotAlignedLog) DeleteRange(first, last uint64) error {
 	if p := l.snapshotPos(); last == p.index {
 		var kept raft.Log
 		if err := l.LogStore.GetLog(p.index, &kept); err == nil && kept.Term == p.term {
@@ -94,20 +94,20 @@ func (l *snapshotLog) DeleteRange(first, last uint64) error {
 	return l.delete(first, last)
 }
 
-func (l *snapshotLog) delete(first, last uint64) error {
+func (l *snapshotAlignedLog) delete(first, last uint64) error {
 	for {
-		done, err := l.deleteStep(first, last)
+		done, err := l.deleteChunk(first, last)
 		if done || err != nil {
 			return err
 		}
 	}
 }
 
-// deleteStep deletes the oldest entries of a range at the head of the log, or all of a range at its tail.
-func (l *snapshotLog) deleteStep(first, last uint64) (done bool, err error) {
+// deleteChunk deletes the oldest entries of a range at the head of the log, or all of a range at its tail.
+func (l *snapshotAlignedLog) deleteChunk(first, last uint64) (done bool, err error) {
 	l.deleting.Lock()
 	defer l.deleting.Unlock()
-	head, tail, err := bounds(l.LogStore)
+	head, tail, err := logBounds(l.LogStore)
 	if err != nil {
 		return false, err
 	}
@@ -129,9 +129,9 @@ func (l *snapshotLog) deleteStep(first, last uint64) (done bool, err error) {
 	return true, l.LogStore.DeleteRange(first, last)
 }
 
-// adopt makes the log consistent with a snapshot that is complete on disk. It is called for each finished snapshot, and
-// at start for the latest one, to redo work that a crash interrupted.
-func (l *snapshotLog) adopt(p position) error {
+// alignToSnapshot makes the log consistent with a snapshot that is complete on disk. It is called for each finished
+// snapshot, and at start for the latest one, to redo work that a crash interrupted.
+func (l *snapshotAlignedLog) alignToSnapshot(p logPosition) error {
 	var log raft.Log
 	err := l.LogStore.GetLog(p.index, &log)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
@@ -154,14 +154,14 @@ func (l *snapshotLog) adopt(p position) error {
 }
 
 // snapshotPos returns the position of the latest snapshot.
-func (l *snapshotLog) snapshotPos() position {
+func (l *snapshotAlignedLog) snapshotPos() logPosition {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.newest
 }
 
-// bounds returns the first and last index of a log, or zeros if it is empty.
-func bounds(log raft.LogStore) (first, last uint64, err error) {
+// logBounds returns the first and last index of a log, or zeros if it is empty.
+func logBounds(log raft.LogStore) (first, last uint64, err error) {
 	if first, err = log.FirstIndex(); err != nil {
 		return 0, 0, fmt.Errorf("read first index: %w", err)
 	}

@@ -13,7 +13,7 @@ import (
 func wantEntry(t *testing.T, s *storage.Storage, index, term uint64, kind raft.LogType) {
 	t.Helper()
 	var log raft.Log
-	err := s.Log().GetLog(index, &log)
+	err := s.LogStore().GetLog(index, &log)
 	switch {
 	case term == 0:
 		if err != raft.ErrLogNotFound { // raft compares with ==
@@ -26,7 +26,7 @@ func wantEntry(t *testing.T, s *storage.Storage, index, term uint64, kind raft.L
 
 func wantBounds(t *testing.T, s *storage.Storage, first, last uint64) {
 	t.Helper()
-	if gotFirst, gotLast := bounds(t, s.Log()); gotFirst != first || gotLast != last {
+	if gotFirst, gotLast := logBounds(t, s.LogStore()); gotFirst != first || gotLast != last {
 		t.Errorf("log from %d to %d, want %d to %d", gotFirst, gotLast, first, last)
 	}
 }
@@ -94,7 +94,7 @@ func TestSnapshotLog_SnapshotBeyondLog(t *testing.T) {
 		store(t, s, entries(1, 10, 1))
 		snapshot(t, s, 100, 2)
 		wantBounds(t, s, 0, 0)
-		if err := s.Log().DeleteRange(0, 8); err != nil { // raft compacts the range it believes exists
+		if err := s.LogStore().DeleteRange(0, 8); err != nil { // raft compacts the range it believes exists
 			t.Errorf("delete from the empty log: %v", err)
 		}
 		store(t, s, entries(101, 105, 2))
@@ -114,10 +114,10 @@ func TestSnapshotLog_CompactionKeepsSnapshotEntry(t *testing.T) {
 		s := open(t, cfg)
 		store(t, s, entries(1, 30, 1))
 		snapshot(t, s, 20, 1)
-		if err := s.Log().DeleteRange(1, 20); err != nil {
+		if err := s.LogStore().DeleteRange(1, 20); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Log().DeleteRange(20, 20); err != nil { // and again, as raft may
+		if err := s.LogStore().DeleteRange(20, 20); err != nil { // and again, as raft may
 			t.Fatal(err)
 		}
 		nowAndReopened(t, cfg, s, func(s *storage.Storage) {
@@ -128,7 +128,7 @@ func TestSnapshotLog_CompactionKeepsSnapshotEntry(t *testing.T) {
 		s = open(t, cfg)
 		defer closeStore(t, s)
 		snapshot(t, s, 30, 1)
-		if err := s.Log().DeleteRange(20, 28); err != nil {
+		if err := s.LogStore().DeleteRange(20, 28); err != nil {
 			t.Fatal(err)
 		}
 		wantBounds(t, s, 29, 30)
@@ -143,13 +143,13 @@ func TestSnapshotLog_NeverMasksFirstEntry(t *testing.T) {
 	wantEntry(t, s, 1, 0, 0)
 }
 
-// Raft may leave gaps (see snapshotLog.IsMonotonic), but the underlying log has none.
+// Raft may leave gaps (see snapshotAlignedLog.IsMonotonic), but the underlying log has none.
 func TestSnapshotLog_GapDropsOlderEntries(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {
 		s := open(t, config(t, kind))
 		defer closeStore(t, s)
-		if m, ok := s.Log().(raft.MonotonicLogStore); ok && m.IsMonotonic() {
+		if m, ok := s.LogStore().(raft.MonotonicLogStore); ok && m.IsMonotonic() {
 			t.Error("IsMonotonic = true")
 		}
 		store(t, s, entries(1, 10, 1))
@@ -170,7 +170,7 @@ func TestSnapshotLog_RejectsDeleteInMiddle(t *testing.T) {
 		s := open(t, config(t, kind))
 		defer closeStore(t, s)
 		store(t, s, entries(1, 10, 1))
-		if err := s.Log().DeleteRange(4, 6); err == nil {
+		if err := s.LogStore().DeleteRange(4, 6); err == nil {
 			t.Error("a gap was made")
 		}
 		wantBounds(t, s, 1, 10)
@@ -190,7 +190,7 @@ func TestSnapshotLog_CompactsInSteps(t *testing.T) {
 		defer closeStore(t, s)
 		store(t, s, entries(1, 10_000, 1))
 		before := disk.count()
-		if err := s.Log().DeleteRange(1, 9_000); err != nil {
+		if err := s.LogStore().DeleteRange(1, 9_000); err != nil {
 			t.Fatal(err)
 		}
 		wantBounds(t, s, 9_001, 10_000)

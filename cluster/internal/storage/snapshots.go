@@ -22,15 +22,15 @@ const snapshotSyncTimeouts = 6
 // tmpSuffix marks a snapshot that raft.FileSnapshotStore has not finished.
 const tmpSuffix = ".tmp"
 
-// snapshots wraps raft.FileSnapshotStore. It removes the files of failed attempts, since the likely cause is a full
+// snapshotStore wraps raft.FileSnapshotStore. It removes the files of failed attempts, since the likely cause is a full
 // disk. Errors are not fatal, but hangs are; see disk.writeRetryable.
-type snapshots struct {
+type snapshotStore struct {
 	raft.SnapshotStore
 	dir     string // holds one subdirectory per snapshot
-	disk    *disk
-	log     *snapshotLog
-	trigger *Trigger
-	stats   *recorder
+	disk    *diskGuard
+	log     *snapshotAlignedLog
+	trigger *SnapshotTrigger
+	stats   *statsRecorder
 
 	finishing sync.Mutex // serializes the completion of snapshots
 
@@ -39,22 +39,22 @@ type snapshots struct {
 	created time.Time       // start of the last snapshot
 }
 
-// openSnapshots opens the snapshot directory and makes the log consistent with the latest snapshot.
-func openSnapshots(cfg Config, of *Storage) (*snapshots, error) {
+// openSnapshotStore opens the snapshot directory and makes the log consistent with the latest snapshot.
+func openSnapshotStore(cfg Config, owner *Storage) (*snapshotStore, error) {
 	files, err := openSnapshotFiles(cfg)
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshots{
+	s := &snapshotStore{
 		SnapshotStore: files, dir: filepath.Join(cfg.Dir, snapshotsDir),
-		disk: of.disk, log: of.log, trigger: of.trigger, stats: of.stats,
+		disk: owner.disk, log: owner.log, trigger: owner.trigger, stats: owner.stats,
 		writing: make(map[string]bool),
 	}
-	return s, errors.Join(s.removeUnfinished(), s.adoptNewest())
+	return s, errors.Join(s.removeUnfinished(), s.alignLogToNewest())
 }
 
 // removeUnfinished deletes abandoned snapshots left by a crash or a failed Create.
-func (s *snapshots) removeUnfinished() error {
+func (s *snapshotStore) removeUnfinished() error {
 	dirs, err := os.ReadDir(s.dir)
 	if err != nil {
 		return fmt.Errorf("list unfinished snapshots: %w", err)
@@ -73,8 +73,8 @@ func (s *snapshots) removeUnfinished() error {
 	return nil
 }
 
-// adoptNewest makes the log and statistics consistent with the latest snapshot on disk.
-func (s *snapshots) adoptNewest() error {
+// alignLogToNewest makes the log and statistics consistent with the latest snapshot on disk.
+func (s *snapshotStore) alignLogToNewest() error {
 	list, err := s.List()
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
@@ -82,13 +82,13 @@ func (s *snapshots) adoptNewest() error {
 	if len(list) == 0 {
 		return nil
 	}
-	s.trigger.snapshotTaken(growth{}, uint64(list[0].Size))
-	s.stats.snapshot(list[0].Index, list[0].Term, list[0].Size, snapshotTime(list[0].ID))
-	return s.log.adopt(position{list[0].Index, list[0].Term})
+	s.trigger.recordSnapshot(logGrowth{}, uint64(list[0].Size))
+	s.stats.recordSnapshot(list[0].Index, list[0].Term, list[0].Size, snapshotTime(list[0].ID))
+	return s.log.alignToSnapshot(logPosition{list[0].Index, list[0].Term})
 }
 
 // Create implements raft.SnapshotStore.
-func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
+func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
 	if newest := s.log.snapshotPos(); index < newest.index {
 		return nil, fmt.Errorf("create snapshot of index %d: %w: %d", index, ErrOlderSnapshot, newest.index)
@@ -111,15 +111,15 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	if err != nil {
 		if inner != nil {
 			_ = inner.Cancel()
-			s.doneWriting(inner.ID())
+			s.markWritten(inner.ID())
 		}
 		return nil, errors.Join(fmt.Errorf("create snapshot of index %d: %w", index, err), s.removeUnfinished())
 	}
-	return &sink{SnapshotSink: inner, store: s, at: position{index, term}, covered: mark}, nil
+	return &snapshotSink{SnapshotSink: inner, store: s, at: logPosition{index, term}, covered: mark}, nil
 }
 
-// doneWriting records that the snapshot is no longer being written.
-func (s *snapshots) doneWriting(id string) {
+// markWritten records that the snapshot is no longer being written.
+func (s *snapshotStore) markWritten(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.writing, id)

@@ -33,7 +33,7 @@ func unfinished(t *testing.T, dir string) (names []string) {
 
 func listed(t *testing.T, s *storage.Storage) (indexes []uint64) {
 	t.Helper()
-	list, err := s.Snapshots().List()
+	list, err := s.SnapshotStore().List()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func listed(t *testing.T, s *storage.Storage) (indexes []uint64) {
 // new one.
 func TestSnapshots_FullDiskIsNotFatal(t *testing.T) {
 	t.Parallel()
-	for name, op := range map[string]storage.Op{"while writing": storage.OpSnapshotWrite,
+	for name, op := range map[string]storage.WriteOp{"while writing": storage.OpSnapshotWrite,
 		"at the end": storage.OpSnapshotSync} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -92,7 +92,7 @@ func TestSnapshots_FailedCreateLeavesNoFiles(t *testing.T) {
 	other := begin(t, s, 4, 1)
 	disk.set(storage.OpSnapshotWrite, nil, syscall.EIO, nil)
 	_, inmem := raft.NewInmemTransport("")
-	if _, err := s.Snapshots().Create(1, 5, 1, raft.Configuration{}, 1, inmem); !errors.Is(err, syscall.EIO) {
+	if _, err := s.SnapshotStore().Create(1, 5, 1, raft.Configuration{}, 1, inmem); !errors.Is(err, syscall.EIO) {
 		t.Errorf("create: %v", err)
 	}
 	disk.set("", nil, nil, nil)
@@ -110,7 +110,7 @@ func TestSnapshots_FailedCreateLeavesNoFiles(t *testing.T) {
 // A hang is fatal for snapshots too, because it cannot be retried.
 func TestSnapshots_HangIsFatal(t *testing.T) {
 	t.Parallel()
-	for op, timeout := range map[storage.Op]time.Duration{
+	for op, timeout := range map[storage.WriteOp]time.Duration{
 		storage.OpSnapshotWrite: 10 * time.Second,
 		storage.OpSnapshotSync:  time.Minute,
 	} {
@@ -156,7 +156,8 @@ func TestSnapshots_RejectsOlderSnapshot(t *testing.T) {
 	if err := own.Close(); !errors.Is(err, storage.ErrOlderSnapshot) {
 		t.Errorf("close: %v, want ErrOlderSnapshot", err)
 	}
-	if _, err := s.Snapshots().Create(1, 99, 2, raft.Configuration{}, 1, nil); !errors.Is(err, storage.ErrOlderSnapshot) {
+	if _, err := s.SnapshotStore().Create(1, 99, 2, raft.Configuration{}, 1, nil); !errors.Is(err,
+		storage.ErrOlderSnapshot) {
 		t.Errorf("create: %v, want ErrOlderSnapshot", err)
 	}
 	snapshot(t, s, 100, 2) // a leader that missed the response resends the same snapshot
@@ -203,11 +204,11 @@ func TestSnapshots_Retention(t *testing.T) {
 	if got := listed(t, s); len(got) != 2 || got[0] != 15 || got[1] != 10 {
 		t.Errorf("snapshots %v, want 15 and 10", got)
 	}
-	list, err := s.Snapshots().List()
+	list, err := s.SnapshotStore().List()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, r, err := s.Snapshots().Open(list[0].ID)
+	_, r, err := s.SnapshotStore().Open(list[0].ID)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 // Stats holds the store's statistics since Open.
 type Stats struct {
 	// Append is the latency of log appends, from the call until the write is durable.
-	Append Latency
+	Append LatencyStats
 	// AppendedEntries and AppendedBytes count entries and their payload; one append has one or many entries.
 	AppendedEntries, AppendedBytes uint64
 	// LastSnapshot is the latest snapshot, written locally or received. It is zero if there is none.
@@ -19,8 +19,8 @@ type Stats struct {
 	Failure error
 }
 
-// Latency summarises durations.
-type Latency struct {
+// LatencyStats summarises durations.
+type LatencyStats struct {
 	Count uint64
 	Sum   time.Duration
 	Last  time.Duration
@@ -34,19 +34,19 @@ type SnapshotStats struct {
 	At          time.Time // start time, UTC
 }
 
-// recorder gathers Stats. Safe for concurrent use.
-type recorder struct {
+// statsRecorder gathers Stats. Safe for concurrent use.
+type statsRecorder struct {
 	mu      sync.Mutex
 	stats   Stats
-	trigger *Trigger
+	trigger *SnapshotTrigger
 }
 
-func (r *recorder) appended(logs []*raft.Log, took time.Duration) {
+func (r *statsRecorder) recordAppend(logs []*raft.Log, took time.Duration) {
 	bytes := 0
 	for _, log := range logs {
 		bytes += entryBytes(log)
 	}
-	r.trigger.appended(len(logs), bytes)
+	r.trigger.recordAppend(len(logs), bytes)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stats.AppendedEntries += uint64(len(logs))
@@ -57,13 +57,13 @@ func (r *recorder) appended(logs []*raft.Log, took time.Duration) {
 	r.stats.Append.Max = max(r.stats.Append.Max, took)
 }
 
-func (r *recorder) snapshot(index, term uint64, bytes int64, at time.Time) {
+func (r *statsRecorder) recordSnapshot(index, term uint64, bytes int64, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stats.LastSnapshot = SnapshotStats{Index: index, Term: term, Bytes: bytes, At: at}
 }
 
-func (r *recorder) read() Stats {
+func (r *statsRecorder) currentStats() Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.stats

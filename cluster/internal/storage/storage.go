@@ -12,13 +12,13 @@ import (
 
 // Storage is a node's open data directory. It is safe for concurrent use and must outlive the raft.Raft that uses it.
 type Storage struct {
-	disk      *disk
-	backends  *backends
-	log       *snapshotLog
-	stable    *votes
-	snapshots *snapshots
-	trigger   *Trigger
-	stats     *recorder
+	disk      *diskGuard
+	backends  *backendStores
+	log       *snapshotAlignedLog
+	stable    *voteStore
+	snapshots *snapshotStore
+	trigger   *SnapshotTrigger
+	stats     *statsRecorder
 }
 
 // Open opens a data directory, creating it if necessary. It may take seconds, to recover the log and to wait for
@@ -36,62 +36,65 @@ func Open(cfg Config) (*Storage, error) {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
 	defer unlock()
-	if err := useCurrentKey(cfg); err != nil {
+	if err := reencryptIfNeeded(cfg); err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
-	backends, err := openBackends(cfg)
+	backends, err := openBackendStores(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
-	s, err := assemble(cfg, backends)
+	s, err := wrapBackends(cfg, backends)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open storage: %w", err), backends.Close())
 	}
 	return s, nil
 }
 
-// assemble wraps the stores in the decorators. From raft downward: snapshotLog, cache, diskLog, encryptedLog, library.
-func assemble(cfg Config, below *backends) (*Storage, error) {
-	s := &Storage{backends: below, disk: newDisk(cfg.WriteTimeout, cfg.Fatal, cfg.Faults), trigger: newTrigger(cfg)}
-	s.stats = &recorder{trigger: s.trigger}
-	s.log = &snapshotLog{
-		LogStore: newCache(&diskLog{LogStore: encryptedLog{below.log, cfg.Keys}, disk: s.disk, stats: s.stats}),
-		batch:    below.batch,
+// wrapBackends wraps the stores in the decorators. From raft downward: snapshotAlignedLog, cache, diskLog,
+// encryptedLog, library.
+func wrapBackends(cfg Config, stores *backendStores) (*Storage, error) {
+	s := &Storage{
+		backends: stores, disk: newDiskGuard(cfg.WriteTimeout, cfg.Fatal, cfg.Faults), trigger: newSnapshotTrigger(cfg),
+	}
+	s.stats = &statsRecorder{trigger: s.trigger}
+	s.log = &snapshotAlignedLog{
+		LogStore: newLogCache(&guardedLogStore{LogStore: encryptedLog{stores.log, cfg.Keys}, disk: s.disk, stats: s.stats}),
+		batch:    stores.batch,
 	}
 	var err error
-	if s.stable, err = openVotes(&diskStable{StableStore: below.stable, disk: s.disk}); err != nil {
+	if s.stable, err = openVoteStore(&guardedStableStore{StableStore: stores.stable, disk: s.disk}); err != nil {
 		return nil, err
 	}
-	if s.snapshots, err = openSnapshots(cfg, s); err != nil {
+	if s.snapshots, err = openSnapshotStore(cfg, s); err != nil {
 		return nil, err
 	}
-	if err := s.trigger.recover(s.log); err != nil {
+	if err := s.trigger.measureExistingLog(s.log); err != nil {
 		return nil, err
 	}
 	return s, syncDir(cfg.Dir)
 }
 
-// Log returns raft's log store.
-func (s *Storage) Log() raft.LogStore { return s.log }
+// LogStore returns raft's log store.
+func (s *Storage) LogStore() raft.LogStore { return s.log }
 
-// Stable returns raft's store for the term and vote.
-func (s *Storage) Stable() raft.StableStore { return s.stable }
+// StableStore returns raft's store for the term and vote.
+func (s *Storage) StableStore() raft.StableStore { return s.stable }
 
-// Snapshots returns raft's snapshot store.
-func (s *Storage) Snapshots() raft.SnapshotStore { return s.snapshots }
+// SnapshotStore returns raft's snapshot store.
+func (s *Storage) SnapshotStore() raft.SnapshotStore { return s.snapshots }
 
-// Trigger returns the snapshot trigger.
-func (s *Storage) Trigger() *Trigger { return s.trigger }
+// SnapshotTrigger returns the snapshot trigger.
+func (s *Storage) SnapshotTrigger() *SnapshotTrigger { return s.trigger }
 
 // Stats returns the store's statistics. Each call resets the maximum latency.
 func (s *Storage) Stats() Stats {
-	stats := s.stats.read()
-	stats.Failure = s.disk.failureErr()
+	stats := s.stats.currentStats()
+	stats.Failure = s.disk.firstFailure()
 	return stats
 }
 
 // OldestPendingWrite returns the oldest unfinished log or vote write, or false if there is none. It never blocks.
-func (s *Storage) OldestPendingWrite() (PendingWrite, bool) { return s.disk.oldest() }
+func (s *Storage) OldestPendingWrite() (PendingWrite, bool) { return s.disk.oldestPendingWrite() }
 
 // Close waits up to the write timeout for pending writes and closes the files. Call it after raft has shut down. After
 // a failure it returns ErrFailed, and the files are closed when the pending writes return, if ever.
@@ -101,7 +104,7 @@ func (s *Storage) Close() error {
 	defer timer.Stop()
 	select {
 	case <-idle:
-		return errors.Join(s.disk.failureErr(), s.backends.Close())
+		return errors.Join(s.disk.firstFailure(), s.backends.Close())
 	case <-s.disk.failed:
 	case <-timer.C:
 	}
@@ -109,5 +112,5 @@ func (s *Storage) Close() error {
 		<-idle
 		_ = s.backends.Close() // Close has already returned
 	}()
-	return fmt.Errorf("close storage: %w", errors.Join(ErrFailed, s.disk.failureErr()))
+	return fmt.Errorf("close storage: %w", errors.Join(ErrFailed, s.disk.firstFailure()))
 }

@@ -64,7 +64,7 @@ func entries(first, last, term uint64) []*raft.Log {
 
 func store(t *testing.T, s *storage.Storage, logs []*raft.Log) {
 	t.Helper()
-	if err := s.Log().StoreLogs(logs); err != nil {
+	if err := s.LogStore().StoreLogs(logs); err != nil {
 		t.Fatalf("store: %v", err)
 	}
 }
@@ -84,14 +84,14 @@ func snapshot(t *testing.T, s *storage.Storage, index, term uint64) {
 func begin(t *testing.T, s *storage.Storage, index, term uint64) raft.SnapshotSink {
 	t.Helper()
 	_, inmem := raft.NewInmemTransport("")
-	sink, err := s.Snapshots().Create(1, index, term, raft.Configuration{}, 1, inmem)
+	sink, err := s.SnapshotStore().Create(1, index, term, raft.Configuration{}, 1, inmem)
 	if err != nil {
 		t.Fatalf("create snapshot: %v", err)
 	}
 	return sink
 }
 
-func bounds(t *testing.T, log raft.LogStore) (first, last uint64) {
+func logBounds(t *testing.T, log raft.LogStore) (first, last uint64) {
 	t.Helper()
 	first, err := log.FirstIndex()
 	if err != nil {
@@ -111,21 +111,21 @@ func TestOpen_KeepsDataAcrossRestart(t *testing.T) {
 		s := open(t, cfg)
 		store(t, s, entries(1, 20, 3))
 		snapshot(t, s, 10, 3)
-		if err := s.Stable().Set([]byte("name"), []byte("value")); err != nil {
+		if err := s.StableStore().Set([]byte("name"), []byte("value")); err != nil {
 			t.Fatal(err)
 		}
 		closeStore(t, s)
 
 		s = open(t, cfg)
 		defer closeStore(t, s)
-		if first, last := bounds(t, s.Log()); first != 1 || last != 20 {
+		if first, last := logBounds(t, s.LogStore()); first != 1 || last != 20 {
 			t.Errorf("log from %d to %d, want 1 to 20", first, last)
 		}
 		var log raft.Log
-		if err := s.Log().GetLog(20, &log); err != nil || log.Term != 3 || string(log.Data) != "command" {
+		if err := s.LogStore().GetLog(20, &log); err != nil || log.Term != 3 || string(log.Data) != "command" {
 			t.Errorf("entry 20: %+v, %v", log, err)
 		}
-		if value, err := s.Stable().Get([]byte("name")); err != nil || string(value) != "value" {
+		if value, err := s.StableStore().Get([]byte("name")); err != nil || string(value) != "value" {
 			t.Errorf("stable value %q, %v", value, err)
 		}
 		if got := s.Stats().LastSnapshot; got.Index != 10 || got.Term != 3 || got.Bytes != 5 || got.At.IsZero() {
@@ -163,7 +163,7 @@ func TestOpen_RejectsLogKindMismatch(t *testing.T) {
 		}
 		s = open(t, cfg) // the rejected Open changed nothing
 		defer closeStore(t, s)
-		if _, last := bounds(t, s.Log()); last != 3 {
+		if _, last := logBounds(t, s.LogStore()); last != 3 {
 			t.Errorf("last index %d after the rejection, want 3", last)
 		}
 	})

@@ -14,27 +14,30 @@ const (
 	maxTrailing = 1 << 20
 )
 
-// Trigger decides when to snapshot and how much log to keep, based on bytes and commands. Raft counts entries, but a
-// batched entry may hold one command or a thousand, so raft.Config.SnapshotThreshold should be disabled. It is safe for
-// concurrent use.
-type Trigger struct {
+// SnapshotTrigger decides when to snapshot and how much log to keep, based on bytes and commands. Raft counts entries,
+// but a batched entry may hold one command or a thousand, so raft.Config.SnapshotThreshold should be disabled. It is
+// safe for concurrent use.
+type SnapshotTrigger struct {
 	maxBytes, maxCommands, trailingBytes uint64
 
 	mu            sync.Mutex
-	since         growth // growth of the log since the newest snapshot
-	snapshotBytes uint64 // size of the latest snapshot
+	since         logGrowth // growth of the log since the newest snapshot
+	snapshotBytes uint64    // size of the latest snapshot
 	average       float64
 }
 
-// growth counts what has been appended to the log.
-type growth struct{ entries, bytes, commands uint64 }
+// logGrowth counts what has been appended to the log.
+type logGrowth struct{ entries, bytes, commands uint64 }
 
-func newTrigger(cfg Config) *Trigger {
-	return &Trigger{maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, trailingBytes: cfg.TrailingBytes}
+func newSnapshotTrigger(cfg Config) *SnapshotTrigger {
+	return &SnapshotTrigger{
+		maxBytes: cfg.SnapshotBytes, maxCommands: cfg.SnapshotCommands, trailingBytes: cfg.TrailingBytes,
+	}
 }
 
-// AddCommands counts applied commands. The state machine calls it, since only it knows how many an entry holds.
-func (t *Trigger) AddCommands(n int) {
+// CountAppliedCommands counts applied commands. The state machine calls it, since only it knows how many an entry
+// holds.
+func (t *SnapshotTrigger) CountAppliedCommands(n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.since.commands += uint64(n)
@@ -43,7 +46,7 @@ func (t *Trigger) AddCommands(n int) {
 // ShouldSnapshot reports whether the log since the latest snapshot has reached Config.SnapshotBytes or that snapshot's
 // size, whichever is larger. Snapshots thus never cost more writing than the log, however large the state.
 // Config.SnapshotCommands scales in the same proportion. It is cheap enough to poll, and does not start a snapshot.
-func (t *Trigger) ShouldSnapshot() bool {
+func (t *SnapshotTrigger) ShouldSnapshot() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	share := max(1, float64(t.snapshotBytes)/float64(t.maxBytes))
@@ -53,7 +56,7 @@ func (t *Trigger) ShouldSnapshot() bool {
 
 // TrailingLogs returns how many entries to retain before a snapshot (raft.ReloadableConfig.TrailingLogs), so that they
 // hold about Config.TrailingBytes at the recent average entry size. Apply it before each snapshot.
-func (t *Trigger) TrailingLogs() uint64 {
+func (t *SnapshotTrigger) TrailingLogs() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return uint64(min(maxTrailing, max(minTrailing, float64(t.trailingBytes)/max(t.average, 1))))
@@ -62,7 +65,7 @@ func (t *Trigger) TrailingLogs() uint64 {
 // averageWindow is the number of entries in the moving average of their size.
 const averageWindow = 1024
 
-func (t *Trigger) appended(entries, bytes int) {
+func (t *SnapshotTrigger) recordAppend(entries, bytes int) {
 	if entries == 0 {
 		return
 	}
@@ -79,9 +82,9 @@ func (t *Trigger) appended(entries, bytes int) {
 	t.since.bytes += uint64(bytes)
 }
 
-// recover counts the log after the latest snapshot at start. It stops reading once a snapshot is due.
-func (t *Trigger) recover(log *snapshotLog) error {
-	first, last, err := bounds(log)
+// measureExistingLog counts the log after the latest snapshot at start. It stops reading once a snapshot is due.
+func (t *SnapshotTrigger) measureExistingLog(log *snapshotAlignedLog) error {
+	first, last, err := logBounds(log)
 	if err != nil {
 		return err
 	}
@@ -90,20 +93,20 @@ func (t *Trigger) recover(log *snapshotLog) error {
 		if err := log.GetLog(index, &entry); err != nil {
 			return fmt.Errorf("read log entry %d: %w", index, err)
 		}
-		t.appended(1, entryBytes(&entry))
+		t.recordAppend(1, entryBytes(&entry))
 	}
 	return nil
 }
 
 // currentGrowth returns the growth so far, which a snapshot started now would cover.
-func (t *Trigger) currentGrowth() growth {
+func (t *SnapshotTrigger) currentGrowth() logGrowth {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.since
 }
 
-// snapshotTaken subtracts the growth that a snapshot covers and records its size.
-func (t *Trigger) snapshotTaken(covered growth, size uint64) {
+// recordSnapshot subtracts the growth that a snapshot covers and records its size.
+func (t *SnapshotTrigger) recordSnapshot(covered logGrowth, size uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.snapshotBytes = size

@@ -24,18 +24,18 @@ func TestTrigger_DueByBytes(t *testing.T) {
 		cfg.SnapshotBytes = 10_000
 		s := open(t, cfg)
 		sized(t, s, 1, 9, 1000)
-		if s.Trigger().ShouldSnapshot() {
+		if s.SnapshotTrigger().ShouldSnapshot() {
 			t.Error("due after 9,000 bytes")
 		}
 		sized(t, s, 10, 10, 1000)
-		if !s.Trigger().ShouldSnapshot() {
+		if !s.SnapshotTrigger().ShouldSnapshot() {
 			t.Error("not due after 10,000 bytes")
 		}
 		closeStore(t, s)
 
 		s = open(t, cfg)
 		defer closeStore(t, s)
-		if !s.Trigger().ShouldSnapshot() {
+		if !s.SnapshotTrigger().ShouldSnapshot() {
 			t.Error("forgotten in a restart")
 		}
 		sink := begin(t, s, 10, 1)
@@ -43,11 +43,11 @@ func TestTrigger_DueByBytes(t *testing.T) {
 		if err := sink.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if s.Trigger().ShouldSnapshot() {
+		if s.SnapshotTrigger().ShouldSnapshot() {
 			t.Error("due right after the snapshot")
 		}
 		sized(t, s, 17, 20, 1000)
-		if !s.Trigger().ShouldSnapshot() {
+		if !s.SnapshotTrigger().ShouldSnapshot() {
 			t.Error("what was appended while the snapshot was written does not count")
 		}
 	})
@@ -68,18 +68,18 @@ func TestTrigger_ScalesWithSnapshotSize(t *testing.T) {
 		t.Fatal(err)
 	}
 	sized(t, s, 2, 4, 1000)
-	if s.Trigger().ShouldSnapshot() {
+	if s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("due after 3,000 bytes beside a state of 5,000")
 	}
 	closeStore(t, s)
 
 	s = open(t, cfg)
 	defer closeStore(t, s)
-	if s.Trigger().ShouldSnapshot() {
+	if s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("the size of the state is forgotten in a restart")
 	}
 	sized(t, s, 5, 6, 1000)
-	if !s.Trigger().ShouldSnapshot() {
+	if !s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("not due after 5,000 bytes beside a state of 5,000")
 	}
 }
@@ -94,7 +94,7 @@ func TestTrigger_FailedSnapshotStaysDue(t *testing.T) {
 	if err := begin(t, s, 2, 1).Cancel(); err != nil {
 		t.Fatal(err)
 	}
-	if !s.Trigger().ShouldSnapshot() {
+	if !s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("no longer due, and there is no snapshot")
 	}
 }
@@ -105,22 +105,22 @@ func TestTrigger_DueByCommands(t *testing.T) {
 	cfg.SnapshotCommands = 1000
 	s := open(t, cfg)
 	defer closeStore(t, s)
-	s.Trigger().AddCommands(2000)
-	if s.Trigger().ShouldSnapshot() {
+	s.SnapshotTrigger().CountAppliedCommands(2000)
+	if s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("due with an empty log")
 	}
 	store(t, s, entries(1, 5, 1))
-	if !s.Trigger().ShouldSnapshot() {
+	if !s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("not due after 2,000 commands")
 	}
 	snapshot(t, s, 5, 1)
 	store(t, s, entries(6, 6, 1))
-	s.Trigger().AddCommands(999)
-	if s.Trigger().ShouldSnapshot() {
+	s.SnapshotTrigger().CountAppliedCommands(999)
+	if s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("due after 999 commands")
 	}
-	s.Trigger().AddCommands(1)
-	if !s.Trigger().ShouldSnapshot() {
+	s.SnapshotTrigger().CountAppliedCommands(1)
+	if !s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("not due after 1,000 commands")
 	}
 }
@@ -132,15 +132,15 @@ func TestTrailingLogs_LimitedInBytes(t *testing.T) {
 	s := open(t, cfg)
 	defer closeStore(t, s)
 	sized(t, s, 1, 2000, 100)
-	if got := s.Trigger().TrailingLogs(); got < 10_000 || got > 10_600 {
+	if got := s.SnapshotTrigger().TrailingLogs(); got < 10_000 || got > 10_600 {
 		t.Errorf("%d entries of 100 bytes for 1 MiB", got)
 	}
 	sized(t, s, 2001, 4000, 1000) // larger entries quickly lower the count
-	if got := s.Trigger().TrailingLogs(); got < 1000 || got > 1100 {
+	if got := s.SnapshotTrigger().TrailingLogs(); got < 1000 || got > 1100 {
 		t.Errorf("%d entries of 1,000 bytes for 1 MiB", got)
 	}
 	sized(t, s, 4001, 4020, 2<<20)
-	if got := s.Trigger().TrailingLogs(); got != 64 {
+	if got := s.SnapshotTrigger().TrailingLogs(); got != 64 {
 		t.Errorf("%d entries of 2 MiB, want the least", got)
 	}
 }
@@ -149,7 +149,7 @@ func TestTrailingLogs_EmptyLog(t *testing.T) {
 	t.Parallel()
 	s := open(t, config(t, storage.LogStoreBoltDB))
 	defer closeStore(t, s)
-	if got := s.Trigger().TrailingLogs(); got != 1<<20 {
+	if got := s.SnapshotTrigger().TrailingLogs(); got != 1<<20 {
 		t.Errorf("%d entries, want the most", got)
 	}
 }

@@ -28,29 +28,29 @@ var ErrCorruptVote = errors.New(
 		"let the node rejoin as a new member",
 )
 
-// election is a node's persistent election state: its current term and its last vote.
-type election struct {
+// electionState is a node's persistent election state: its current term and its last vote.
+type electionState struct {
 	term      uint64
 	voteTerm  uint64
 	candidate []byte // nil: no vote yet
 }
 
-// votes is a raft.StableStore that stores the term and vote in one atomic record (hashicorp/raft#661). Raft writes a
-// vote in two steps, first the term and then the candidate. A crash in between pairs the new term with the old
+// voteStore is a raft.StableStore that stores the term and vote in one atomic record (hashicorp/raft#661). Raft writes
+// a vote in two steps, first the term and then the candidate. A crash in between pairs the new term with the old
 // candidate. After a restart, raft treats that as a vote already cast and grants it again, even if the candidate's log
 // is behind. Here the vote's term is held in memory until the candidate arrives, and both are written together with the
 // current term. Other keys pass through. It is safe for concurrent use.
-type votes struct {
+type voteStore struct {
 	raft.StableStore // other keys; every write goes through a disk
 
 	mu       sync.Mutex
-	saved    election // the record on disk
-	voteTerm uint64   // set by raft, waiting for its candidate; 0 = none
+	saved    electionState // the record on disk
+	voteTerm uint64        // set by raft, waiting for its candidate; 0 = none
 }
 
-// openVotes reads the record from store.
-func openVotes(store raft.StableStore) (*votes, error) {
-	v := &votes{StableStore: store}
+// openVoteStore reads the record from store.
+func openVoteStore(store raft.StableStore) (*voteStore, error) {
+	v := &voteStore{StableStore: store}
 	data, err := store.Get([]byte(keyElection))
 	if err != nil && !isNotFound(err) {
 		return nil, fmt.Errorf("read term and vote: %w", err)
@@ -58,12 +58,12 @@ func openVotes(store raft.StableStore) (*votes, error) {
 	if len(data) == 0 {
 		return v, nil
 	}
-	v.saved, err = decodeElection(data)
+	v.saved, err = decodeElectionState(data)
 	return v, err
 }
 
 // SetUint64 implements raft.StableStore. Terms only grow.
-func (v *votes) SetUint64(key []byte, value uint64) error {
+func (v *voteStore) SetUint64(key []byte, value uint64) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch string(key) {
@@ -85,13 +85,13 @@ func (v *votes) SetUint64(key []byte, value uint64) error {
 }
 
 // Set implements raft.StableStore. A saved vote is never replaced by another of the same term.
-func (v *votes) Set(key, value []byte) error {
+func (v *voteStore) Set(key, value []byte) error {
 	if string(key) != keyLastVoteCand {
 		return v.StableStore.Set(key, value)
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	next := election{term: v.saved.term, voteTerm: v.voteTerm, candidate: bytes.Clone(value)}
+	next := electionState{term: v.saved.term, voteTerm: v.voteTerm, candidate: bytes.Clone(value)}
 	if next.voteTerm == 0 {
 		return errors.New("save vote: the candidate has no term")
 	}
@@ -105,7 +105,7 @@ func (v *votes) Set(key, value []byte) error {
 }
 
 // save writes the record; the caller holds mu.
-func (v *votes) save(next election) error {
+func (v *voteStore) save(next electionState) error {
 	if err := v.StableStore.Set([]byte(keyElection), next.encode()); err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (v *votes) save(next election) error {
 }
 
 // GetUint64 implements raft.StableStore: 0 for a key that was never set.
-func (v *votes) GetUint64(key []byte) (uint64, error) {
+func (v *voteStore) GetUint64(key []byte) (uint64, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch string(key) {
@@ -131,7 +131,7 @@ func (v *votes) GetUint64(key []byte) (uint64, error) {
 }
 
 // Get implements raft.StableStore: nil for a key that was never set.
-func (v *votes) Get(key []byte) ([]byte, error) {
+func (v *voteStore) Get(key []byte) ([]byte, error) {
 	if string(key) == keyLastVoteCand {
 		v.mu.Lock()
 		defer v.mu.Unlock()
@@ -150,7 +150,7 @@ const (
 	electionHead    = 1 + 8 + 8
 )
 
-func (e election) encode() []byte {
+func (e electionState) encode() []byte {
 	b := make([]byte, 0, electionHead+len(e.candidate)+4)
 	b = append(b, electionVersion)
 	b = binary.BigEndian.AppendUint64(b, e.term)
@@ -159,15 +159,15 @@ func (e election) encode() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 }
 
-func decodeElection(b []byte) (election, error) {
+func decodeElectionState(b []byte) (electionState, error) {
 	if len(b) < electionHead+4 {
-		return election{}, ErrCorruptVote
+		return electionState{}, ErrCorruptVote
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if body[0] != electionVersion || crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)) != sum {
-		return election{}, ErrCorruptVote
+		return electionState{}, ErrCorruptVote
 	}
-	e := election{term: binary.BigEndian.Uint64(body[1:]), voteTerm: binary.BigEndian.Uint64(body[9:])}
+	e := electionState{term: binary.BigEndian.Uint64(body[1:]), voteTerm: binary.BigEndian.Uint64(body[9:])}
 	if e.voteTerm > 0 {
 		e.candidate = bytes.Clone(body[electionHead:])
 	}

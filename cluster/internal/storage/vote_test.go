@@ -35,7 +35,7 @@ var voters = []voter{
 		cfg := config(t, storage.LogStoreBoltDB)
 		cfg.Dir = dir
 		s := open(t, cfg)
-		return s.Stable(), func() { closeStore(t, s) }
+		return s.StableStore(), func() { closeStore(t, s) }
 	}},
 	{"unguarded", false, func(t *testing.T, dir string) (raft.StableStore, func()) {
 		s, err := raftboltdb.NewBoltStore(filepath.Join(dir, "raft.db"))
@@ -46,13 +46,13 @@ var voters = []voter{
 	}},
 }
 
-// election is the state that raft reads on a vote request.
-type election struct {
+// electionState is the state that raft reads on a vote request.
+type electionState struct {
 	term, voteTerm uint64
 	candidate      string
 }
 
-func read(t *testing.T, s raft.StableStore) (e election) {
+func read(t *testing.T, s raft.StableStore) (e electionState) {
 	t.Helper()
 	var errs [3]error
 	var candidate []byte
@@ -84,14 +84,14 @@ func saveCandidate(name string) step {
 // twoVotes is a vote for a in term 4 and one for b in term 5, and what the disk may hold after each write.
 var twoVotes = []struct {
 	do    step
-	after election
+	after electionState
 }{
-	{saveTerm(4), election{4, 0, ""}},
-	{saveVoteTerm(4), election{4, 0, ""}},
-	{saveCandidate("a"), election{4, 4, "a"}},
-	{saveTerm(5), election{5, 4, "a"}},
-	{saveVoteTerm(5), election{5, 4, "a"}},
-	{saveCandidate("b"), election{5, 5, "b"}},
+	{saveTerm(4), electionState{4, 0, ""}},
+	{saveVoteTerm(4), electionState{4, 0, ""}},
+	{saveCandidate("a"), electionState{4, 4, "a"}},
+	{saveTerm(5), electionState{5, 4, "a"}},
+	{saveVoteTerm(5), electionState{5, 4, "a"}},
+	{saveCandidate("b"), electionState{5, 5, "b"}},
 }
 
 // hashicorp/raft#661: a crash between the two writes of a vote must not leave the new term with the old candidate.
@@ -104,7 +104,7 @@ func TestVotes_AtomicAcrossCrash(t *testing.T) {
 			for writes := 0; writes <= len(twoVotes); writes++ {
 				dir := t.TempDir()
 				s, closeIt := v.open(t, dir)
-				want := election{}
+				want := electionState{}
 				for _, w := range twoVotes[:writes] {
 					if err := w.do(s); err != nil {
 						t.Fatal(err)
@@ -210,7 +210,7 @@ func TestVotes_Monotonic(t *testing.T) {
 	s := open(t, config(t, storage.LogStoreBoltDB))
 	defer closeStore(t, s)
 	for _, w := range twoVotes {
-		if err := w.do(s.Stable()); err != nil {
+		if err := w.do(s.StableStore()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -222,21 +222,21 @@ func TestVotes_Monotonic(t *testing.T) {
 	} {
 		var err error
 		for _, do := range steps {
-			err = do(s.Stable())
+			err = do(s.StableStore())
 		}
 		if err == nil {
 			t.Errorf("%s was saved", name)
 		}
-		if got, want := read(t, s.Stable()), (election{5, 5, "b"}); got != want {
+		if got, want := read(t, s.StableStore()), (electionState{5, 5, "b"}); got != want {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
 		}
 	}
 	for _, do := range []step{saveVoteTerm(5), saveCandidate("b"), saveVoteTerm(7), saveCandidate("c")} {
-		if err := do(s.Stable()); err != nil {
+		if err := do(s.StableStore()); err != nil {
 			t.Error(err)
 		}
 	}
-	if got, want := read(t, s.Stable()), (election{7, 7, "c"}); got != want {
+	if got, want := read(t, s.StableStore()), (electionState{7, 7, "c"}); got != want {
 		t.Errorf("%+v, want %+v: a vote proves its term", got, want)
 	}
 }
@@ -246,7 +246,7 @@ func TestVotes_CorruptRecordFailsOpen(t *testing.T) {
 	cfg := config(t, storage.LogStoreBoltDB)
 	s := open(t, cfg)
 	for _, w := range twoVotes {
-		if err := w.do(s.Stable()); err != nil {
+		if err := w.do(s.StableStore()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -35,25 +35,26 @@ func repairWAL(dir string) (err error) {
 	if !tail.SealTime.IsZero() {
 		return nil
 	}
-	sealed, complete, err := inspectTail(dir, tail)
+	sealed, complete, err := inspectLastSegment(dir, tail)
 	if err != nil || !sealed.isSet {
 		return err
 	}
 	if !complete {
-		return eraseIndex(dir, tail, sealed.indexStart)
+		return eraseIndexBlock(dir, tail, sealed.indexStart)
 	}
-	return meta.CommitState(rotate(state, sealed))
+	return meta.CommitState(rotateSegment(state, sealed))
 }
 
-// sealState describes whether and where a segment was sealed.
-type sealState struct {
+// segmentSealState describes whether and where a segment was sealed.
+type segmentSealState struct {
 	isSet      bool
 	indexStart uint64
 	last       uint64
 }
 
-// inspectTail reports whether the last segment is sealed, and whether its index block resolves all of its entries.
-func inspectTail(dir string, tail types.SegmentInfo) (s sealState, complete bool, err error) {
+// inspectLastSegment reports whether the last segment is sealed, and whether its index block resolves all of its
+// entries.
+func inspectLastSegment(dir string, tail types.SegmentInfo) (s segmentSealState, complete bool, err error) {
 	files := segment.NewFiler(dir, fs.New())
 	writer, err := files.RecoverTail(tail)
 	if errors.Is(err, os.ErrNotExist) {
@@ -97,8 +98,9 @@ func sameEntry(scanned, indexed types.SegmentReader, index uint64) bool {
 	return bytes.Equal(want.Bs, got.Bs)
 }
 
-// rotate returns the log's state with its last segment sealed and the next one opened; see WAL.rotateSegmentLocked.
-func rotate(state types.PersistentState, sealed sealState) types.PersistentState {
+// rotateSegment returns the log's state with its last segment sealed and the next one opened; see
+// WAL.rotateSegmentLocked.
+func rotateSegment(state types.PersistentState, sealed segmentSealState) types.PersistentState {
 	now := time.Now()
 	tail := &state.Segments[len(state.Segments)-1]
 	tail.SealTime, tail.MaxIndex, tail.IndexStart = now, sealed.last, sealed.indexStart
@@ -114,8 +116,8 @@ func rotate(state types.PersistentState, sealed sealState) types.PersistentState
 	return state
 }
 
-// eraseIndex zeroes the header of an index block from an incomplete append, so that recovery stops before it.
-func eraseIndex(dir string, tail types.SegmentInfo, indexStart uint64) error {
+// eraseIndexBlock zeroes the header of an index block from an incomplete append, so that recovery stops before it.
+func eraseIndexBlock(dir string, tail types.SegmentInfo, indexStart uint64) error {
 	path := filepath.Join(dir, segment.FileName(tail))
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -125,7 +127,7 @@ func eraseIndex(dir string, tail types.SegmentInfo, indexStart uint64) error {
 	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("repair %s: %w", path, err)
 	}
-	again, _, err := inspectTail(dir, tail)
+	again, _, err := inspectLastSegment(dir, tail)
 	if err == nil && again.isSet {
 		err = fmt.Errorf("repair %s: the segment is still sealed", path)
 	}

@@ -105,7 +105,7 @@ func TestRepairWAL_SealedTailSegment(t *testing.T) {
 				wantBounds(t, s, 1, last)
 				for index := uint64(1); index <= last; index++ {
 					var log raft.Log
-					if err := s.Log().GetLog(index, &log); err != nil || len(log.Data) != 1024 || log.Data[9] != byte(index) {
+					if err := s.LogStore().GetLog(index, &log); err != nil || len(log.Data) != 1024 || log.Data[9] != byte(index) {
 						t.Fatalf("entry %d: %v", index, err)
 					}
 				}

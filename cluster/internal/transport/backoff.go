@@ -18,9 +18,9 @@ var (
 	errStaleSnapshot = errors.New("the follower is reachable again: send it the latest snapshot")
 )
 
-// Replicates reports whether this node is the leader in term and id is its follower. It is called concurrently and must
-// not block.
-type Replicates func(id raft.ServerID, term uint64) bool
+// ReplicatesToFunc reports whether this node is the leader in term and id is its follower. It is called concurrently
+// and must not block.
+type ReplicatesToFunc func(id raft.ServerID, term uint64) bool
 
 // unreachableSet holds the followers that did not respond to the last append or snapshot.
 //
@@ -29,7 +29,7 @@ type Replicates func(id raft.ServerID, term uint64) bool
 // here for any response from it, typically to a heartbeat. Raft sees one failure per outage, and its backoff stays at
 // 10 ms.
 type unreachableSet struct {
-	needed Replicates // nil disables waiting
+	needed ReplicatesToFunc // nil disables waiting
 	closed chan struct{}
 	once   sync.Once
 
@@ -76,9 +76,9 @@ func (s *unreachableSet) has(id raft.ServerID, term uint64) bool {
 	return down && p.term == term
 }
 
-// wait blocks until a message of term may be sent to id, and reports whether it had to wait. It fails when the
-// transport closes, and soon after the message is no longer needed, so that raft can stop the sending goroutine.
-func (s *unreachableSet) wait(id raft.ServerID, term uint64) (waited bool, err error) {
+// awaitReachable blocks until a message of term may be sent to id, and reports whether it had to wait. It fails when
+// the transport closes, and soon after the message is no longer needed, so that raft can stop the sending goroutine.
+func (s *unreachableSet) awaitReachable(id raft.ServerID, term uint64) (waited bool, err error) {
 	s.mu.Lock()
 	p, down := s.peers[id]
 	s.mu.Unlock()
@@ -101,25 +101,27 @@ func (s *unreachableSet) wait(id raft.ServerID, term uint64) (waited bool, err e
 	}
 }
 
-// WaitForFollowers makes messages to an unreachable follower wait for its next response, as long as replicates returns
-// true. Otherwise they fail immediately. Call it before passing the transport to raft.
-func (t *Transport) WaitForFollowers(replicates Replicates) { t.unreachable.needed = replicates }
+// EnableFollowerBackoff makes messages to an unreachable follower wait for its next response, as long as replicates
+// returns true. Otherwise they fail immediately. Call it before passing the transport to raft.
+func (t *Transport) EnableFollowerBackoff(replicates ReplicatesToFunc) {
+	t.unreachable.needed = replicates
+}
 
-// Unreachable reports whether the last append or snapshot to a follower failed in term, with no response since.
-func (t *Transport) Unreachable(id raft.ServerID, term uint64) bool {
+// IsUnreachable reports whether the last append or snapshot to a follower failed in term, with no response since.
+func (t *Transport) IsUnreachable(id raft.ServerID, term uint64) bool {
 	return t.unreachable.has(id, term)
 }
 
-// Acknowledged returns the last index that a follower has acknowledged to the leader of term (0 if none), and when.
+// LastAcked returns the last index that a follower has acknowledged to the leader of term (0 if none), and when.
 // Raft keeps sending appends to a responsive follower even without new entries.
-func (t *Transport) Acknowledged(id raft.ServerID, term uint64) (index uint64, at time.Time) {
+func (t *Transport) LastAcked(id raft.ServerID, term uint64) (index uint64, at time.Time) {
 	return t.commits.lastAcked(id, term)
 }
 
 // Close implements raft.WithClose. It releases all waiting messages.
 func (t *Transport) Close() error {
 	t.unreachable.once.Do(func() { close(t.unreachable.closed) })
-	return t.Inner.Close()
+	return t.InnerTransport.Close()
 }
 
 // InstallSnapshot implements raft.Transport. After waiting for the follower it fails once, so that raft retries with
@@ -128,12 +130,13 @@ func (t *Transport) InstallSnapshot(
 	id raft.ServerID, addr raft.ServerAddress,
 	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	if waited, err := t.unreachable.wait(id, args.Term); err != nil {
+	if waited, err := t.unreachable.awaitReachable(id, args.Term); err != nil {
 		return err
 	} else if waited {
 		return errStaleSnapshot
 	}
-	err := t.send(KindSnapshot, id, addr, func() error { return t.Inner.InstallSnapshot(id, addr, args, resp, data) })
+	err := t.send(KindSnapshot, id, addr,
+		func() error { return t.InnerTransport.InstallSnapshot(id, addr, args, resp, data) })
 	if err != nil {
 		t.unreachable.markUnreachable(id, args.Term)
 	}

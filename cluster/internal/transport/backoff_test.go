@@ -112,7 +112,7 @@ func TestInstallSnapshot_FailsOnceAfterWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := transporttest.NewNetwork(time.Second)
 		leader, follower := network.Join("leader"), network.Join("follower")
-		leader.WaitForFollowers(func(raft.ServerID, uint64) bool { return true })
+		leader.EnableFollowerBackoff(func(raft.ServerID, uint64) bool { return true })
 		var received []uint64
 		ended := make(chan struct{})
 		go func() {

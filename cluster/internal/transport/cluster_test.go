@@ -87,7 +87,9 @@ func startOn(
 	m := &member{addr: tr.LocalAddr(), state: &machine{}, log: raft.NewInmemStore()}
 	var runs atomic.Bool
 	if guarded, ok := tr.(*transport.Transport); ok {
-		guarded.WaitForFollowers(func(id raft.ServerID, term uint64) bool { return runs.Load() && m.replicates(id, term) })
+		guarded.EnableFollowerBackoff(func(id raft.ServerID, term uint64) bool {
+			return runs.Load() && m.replicates(id, term)
+		})
 	}
 	log := on(m.log)
 	if guarded, ok := tr.(*transport.Transport); ok {
@@ -186,7 +188,7 @@ const streamTimeout = 20 * time.Second
 // overTCP is a guarded transport on the loopback interface.
 func overTCP(t *testing.T) *transport.Transport {
 	t.Helper()
-	tr, err := transport.OverStreams(transport.StreamConfig{Streams: listen(t), Timeout: streamTimeout})
+	tr, err := transport.NewStreamTransport(transport.StreamConfig{Streams: listen(t), Timeout: streamTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

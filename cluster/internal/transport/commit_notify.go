@@ -32,8 +32,8 @@ type followerProgress struct {
 	busy   bool
 }
 
-// acknowledged records a message that a follower accepted.
-func (c *commitNotifier) acknowledged(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest) {
+// recordAck records a message that a follower accepted.
+func (c *commitNotifier) recordAck(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.peers[id]
@@ -58,9 +58,9 @@ func (c *commitNotifier) acknowledged(id raft.ServerID, addr raft.ServerAddress,
 	c.startLocked(id, p) // these entries may have been committed without this follower
 }
 
-// reset clears a follower's acknowledged position after a rejected append. Its disk may have been wiped or restored
-// from an old copy.
-func (c *commitNotifier) reset(id raft.ServerID) {
+// resetFollower clears a follower's acknowledged position after a rejected append. Its disk may have been wiped or
+// restored from an old copy.
+func (c *commitNotifier) resetFollower(id raft.ServerID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := c.peers[id]; p != nil {
@@ -115,8 +115,9 @@ func (c *commitNotifier) notify(term, commit uint64) {
 	}
 }
 
-// nextLocked returns the commit index to send to p, capped at its acknowledged index, or 0 if there is nothing to send.
-func (c *commitNotifier) nextLocked(p *followerProgress) uint64 {
+// nextCommitLocked returns the commit index to send to p, capped at its acknowledged index, or 0 if there is nothing to
+// send.
+func (c *commitNotifier) nextCommitLocked(p *followerProgress) uint64 {
 	next := min(c.commit, p.last.PrevLogEntry)
 	if p.last.Term != c.term || next <= p.commit {
 		return 0
@@ -125,17 +126,17 @@ func (c *commitNotifier) nextLocked(p *followerProgress) uint64 {
 }
 
 func (c *commitNotifier) startLocked(id raft.ServerID, p *followerProgress) {
-	if !p.busy && c.nextLocked(p) > 0 {
+	if !p.busy && c.nextCommitLocked(p) > 0 {
 		p.busy = true
-		go c.run(id, p)
+		go c.notifyLoop(id, p)
 	}
 }
 
-// run sends notifications until the follower is up to date.
-func (c *commitNotifier) run(id raft.ServerID, p *followerProgress) {
+// notifyLoop sends notifications until the follower is up to date.
+func (c *commitNotifier) notifyLoop(id raft.ServerID, p *followerProgress) {
 	for {
 		c.mu.Lock()
-		commit := c.nextLocked(p)
+		commit := c.nextCommitLocked(p)
 		if commit == 0 {
 			p.busy = false
 			c.mu.Unlock()

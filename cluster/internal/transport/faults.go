@@ -2,22 +2,22 @@ package transport
 
 import "github.com/hashicorp/raft"
 
-// Kind is the kind of a message between Raft nodes.
-type Kind string
+// MessageKind is the kind of a message between Raft nodes.
+type MessageKind string
 
 // The kinds of messages.
 const (
-	KindHeartbeat     Kind = "heartbeat"
-	KindAppendEntries Kind = "append entries"
-	KindVote          Kind = "request vote"
-	KindPreVote       Kind = "request pre-vote"
-	KindSnapshot      Kind = "install snapshot"
-	KindTimeoutNow    Kind = "timeout now"
+	KindHeartbeat     MessageKind = "heartbeat"
+	KindAppendEntries MessageKind = "append entries"
+	KindVote          MessageKind = "request vote"
+	KindPreVote       MessageKind = "request pre-vote"
+	KindSnapshot      MessageKind = "install snapshot"
+	KindTimeoutNow    MessageKind = "timeout now"
 )
 
 // Message describes a message's kind, sender and recipient.
 type Message struct {
-	Kind     Kind
+	Kind     MessageKind
 	From, To raft.ServerAddress
 	ToID     raft.ServerID
 }

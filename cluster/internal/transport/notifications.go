@@ -5,11 +5,11 @@ import "sync"
 // notificationBuffer buffers the changes that raft reports while the drain goroutine is not scheduled.
 const notificationBuffer = 16
 
-// Notifications receives raft's leadership notifications. Raft sends them from its main loop and blocks until they are
-// received (raft.go, runLeader; hashicorp/consul#6852, hashicorp/vault#8547), so a handler that waits for raft
+// LeadershipNotifier receives raft's leadership notifications. Raft sends them from its main loop and blocks until they
+// are received (raft.go, runLeader; hashicorp/consul#6852, hashicorp/vault#8547), so a handler that waits for raft
 // deadlocks the node. Here a goroutine receives every notification immediately, keeps the latest, and never blocks.
 // raft.Raft.LeaderCh is no alternative: it drops notifications, so a leadership lost and regained goes unnoticed.
-type Notifications struct {
+type LeadershipNotifier struct {
 	notifyCh chan bool
 	changed  chan struct{}
 	done     chan struct{}
@@ -20,9 +20,9 @@ type Notifications struct {
 	closed  sync.Once
 }
 
-// NewNotifications starts the drain goroutine. Close stops it.
-func NewNotifications() *Notifications {
-	n := &Notifications{
+// NewLeadershipNotifier starts the drain goroutine. Close stops it.
+func NewLeadershipNotifier() *LeadershipNotifier {
+	n := &LeadershipNotifier{
 		notifyCh: make(chan bool, notificationBuffer),
 		changed:  make(chan struct{}, 1),
 		done:     make(chan struct{}),
@@ -32,24 +32,24 @@ func NewNotifications() *Notifications {
 }
 
 // Channel returns the channel for raft.Config.NotifyCh.
-func (n *Notifications) Channel() chan<- bool { return n.notifyCh }
+func (n *LeadershipNotifier) Channel() chan<- bool { return n.notifyCh }
 
 // Changed returns a channel that receives a value after one or more changes. Call Leading for the state. The channel is
 // never closed.
-func (n *Notifications) Changed() <-chan struct{} { return n.changed }
+func (n *LeadershipNotifier) Changed() <-chan struct{} { return n.changed }
 
 // Leading returns the latest notification and the number of notifications. The count reveals a leadership lost and
 // regained between two calls.
-func (n *Notifications) Leading() (leading bool, count uint64) {
+func (n *LeadershipNotifier) Leading() (leading bool, count uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.leading, n.count
 }
 
 // Close stops the goroutine. Call it only after raft has shut down, or raft will block on its next notification.
-func (n *Notifications) Close() { n.closed.Do(func() { close(n.done) }) }
+func (n *LeadershipNotifier) Close() { n.closed.Do(func() { close(n.done) }) }
 
-func (n *Notifications) drain() {
+func (n *LeadershipNotifier) drain() {
 	for {
 		select {
 		case leading := <-n.notifyCh:
@@ -60,7 +60,7 @@ func (n *Notifications) drain() {
 	}
 }
 
-func (n *Notifications) record(leading bool) {
+func (n *LeadershipNotifier) record(leading bool) {
 	n.mu.Lock()
 	n.leading, n.count = leading, n.count+1
 	n.mu.Unlock()

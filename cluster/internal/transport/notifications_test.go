@@ -17,7 +17,7 @@ import (
 func TestNotifications_NeverBlockRaft(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		notifications := transport.NewNotifications()
+		notifications := transport.NewLeadershipNotifier()
 		defer notifications.Close()
 		for i := range 1000 {
 			select {
@@ -39,7 +39,7 @@ func TestNotifications_CountAllChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const changes = 40
 		network := transporttest.NewNetwork(time.Second)
-		notifications := transport.NewNotifications()
+		notifications := transport.NewLeadershipNotifier()
 		defer notifications.Close()
 		observed := start(t, network.Join("a"), func(cfg *raft.Config) { cfg.NotifyCh = notifications.Channel() })
 		other := start(t, network.Join("b"), func(cfg *raft.Config) { // never starts an election before a

@@ -18,17 +18,17 @@ const maxAckAge = 100 * time.Millisecond
 // This is safe because an entry is committed once a majority has written it, and raft counts the leader only after its
 // own write. See section 10.2.1 of the Raft thesis, and docs/adr/0097.
 func (t *Transport) WithParallelAppend(log raft.LogStore) raft.LogStore {
-	return &parallelLog{LogStore: log, transport: t}
+	return &parallelAppendLog{LogStore: log, transport: t}
 }
 
-type parallelLog struct {
+type parallelAppendLog struct {
 	raft.LogStore
 	transport *Transport
 }
 
 // StoreLogs implements raft.LogStore.
-func (l *parallelLog) StoreLogs(logs []*raft.Log) error {
-	l.transport.sendEarly(logs)
+func (l *parallelAppendLog) StoreLogs(logs []*raft.Log) error {
+	l.transport.sendEarlyAppend(logs)
 	return l.LogStore.StoreLogs(logs)
 }
 
@@ -64,18 +64,18 @@ func (e *earlyAppends) remove(id raft.ServerID, sent *earlyAppend) {
 	}
 }
 
-// sendEarly sends new entries to the followers without blocking. Raft calls it on its main loop, as leader and as
+// sendEarlyAppend sends new entries to the followers without blocking. Raft calls it on its main loop, as leader and as
 // follower.
 //
 // Configuration changes are not sent early: for a moment after its own write, raft counts acknowledgments against the
 // old configuration, and the followers' responses could arrive by then.
-func (t *Transport) sendEarly(logs []*raft.Log) {
+func (t *Transport) sendEarlyAppend(logs []*raft.Log) {
 	if len(logs) == 0 || t.unreachable.needed == nil || logs[0].Type == raft.LogConfiguration {
 		return
 	}
 	first, newest := logs[0], logs[len(logs)-1]
 	for _, f := range t.commits.followersAt(first.Index-1, newest.Term) {
-		if !t.unreachable.needed(f.id, newest.Term) || t.Unreachable(f.id, newest.Term) {
+		if !t.unreachable.needed(f.id, newest.Term) || t.IsUnreachable(f.id, newest.Term) {
 			continue
 		}
 		f.request.Entries = make([]*raft.Log, len(logs))
@@ -88,20 +88,21 @@ func (t *Transport) sendEarly(logs []*raft.Log) {
 		go func() {
 			defer close(sent.done)
 			var response raft.AppendEntriesResponse
-			sent.err = t.append(f.id, f.addr, &f.request, &response)
+			sent.err = t.sendAppend(f.id, f.addr, &f.request, &response)
 			if sent.err == nil && response.Success && response.Term == f.request.Term {
-				t.commits.acknowledged(f.id, f.addr, &f.request)
+				t.commits.recordAck(f.id, f.addr, &f.request)
 			}
 		}()
 	}
 }
 
-// resolveEarly waits for the response to entries that were sent early, and returns the request that remains to be sent:
+// resolveEarlyAppend waits for the response to entries that were sent early, and returns the request that remains to be
+// sent:
 //
 //   - args, if these entries were not sent early or the follower did not accept them
 //   - a request without entries, if the response is too old
 //   - nil otherwise, with resp filled in
-func (t *Transport) resolveEarly(
+func (t *Transport) resolveEarlyAppend(
 	id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) (*raft.AppendEntriesRequest, error) {
 	if len(args.Entries) == 0 {
@@ -110,7 +111,7 @@ func (t *Transport) resolveEarly(
 	newest := args.Entries[len(args.Entries)-1]
 	index, at := t.commits.lastAcked(id, args.Term)
 	if index < newest.Index { // otherwise newer entries may already be in flight
-		if err := t.awaitEarly(id, args.Term, newest.Index); err != nil {
+		if err := t.awaitEarlyAppend(id, args.Term, newest.Index); err != nil {
 			return nil, err
 		}
 		index, at = t.commits.lastAcked(id, args.Term)
@@ -127,8 +128,8 @@ func (t *Transport) resolveEarly(
 	return nil, nil
 }
 
-// awaitEarly waits for the response to a follower's early append, if it includes index.
-func (t *Transport) awaitEarly(id raft.ServerID, term, index uint64) error {
+// awaitEarlyAppend waits for the response to a follower's early append, if it includes index.
+func (t *Transport) awaitEarlyAppend(id raft.ServerID, term, index uint64) error {
 	sent := t.early.get(id)
 	if sent == nil || sent.term != term || sent.last < index {
 		return nil

@@ -64,7 +64,7 @@ func (s *server) current() *incarnation {
 func (s *server) start() {
 	tr := s.network.Join(s.addr)
 	l := &incarnation{started: make(chan struct{}), crashed: make(chan struct{}), state: &machine{}, transport: tr}
-	tr.WaitForFollowers(func(id raft.ServerID, term uint64) bool {
+	tr.EnableFollowerBackoff(func(id raft.ServerID, term uint64) bool {
 		return l.leads() && l.CurrentTerm() == term && slices.ContainsFunc(l.GetConfiguration().Configuration().Servers,
 			func(m raft.Server) bool { return m.ID == id })
 	})

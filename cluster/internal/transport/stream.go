@@ -20,16 +20,18 @@ type StreamConfig struct {
 	// Timeout limits one RPC, and each 256 KiB of a snapshot. Lower values detect a dead peer sooner, but resend entries
 	// to a peer with a slow disk. Default 10 s.
 	Timeout time.Duration
-	// Replicates makes messages wait for an unreachable follower; see WaitForFollowers. Default: they fail immediately.
-	Replicates Replicates
+	// Replicates makes messages wait for an unreachable follower; see EnableFollowerBackoff. Default: they fail
+	// immediately.
+	Replicates ReplicatesToFunc
 	// Logger is for the library; default: nothing is logged.
 	Logger hclog.Logger
 	// Faults is for tests; default: none.
 	Faults Faults
 }
 
-// OverStreams returns a guarded raft.NetworkTransport. It starts a goroutine that accepts connections until Close.
-func OverStreams(cfg StreamConfig) (*Transport, error) {
+// NewStreamTransport returns a guarded raft.NetworkTransport. It starts a goroutine that accepts connections until
+// Close.
+func NewStreamTransport(cfg StreamConfig) (*Transport, error) {
 	if cfg.Streams == nil {
 		return nil, errors.New("transport.StreamConfig.Streams is required")
 	}
@@ -51,6 +53,6 @@ func OverStreams(cfg StreamConfig) (*Transport, error) {
 		MsgpackUseNewTimeFormat: true,
 		Logger:                  cfg.Logger,
 	}), cfg.Faults)
-	t.WaitForFollowers(cfg.Replicates)
+	t.EnableFollowerBackoff(cfg.Replicates)
 	return t, nil
 }

@@ -4,9 +4,9 @@ package transport
 
 import "github.com/hashicorp/raft"
 
-// Inner is a transport that can be guarded: *raft.NetworkTransport or *raft.InmemTransport. Pre-vote is required,
-// because raft otherwise disables it with only a log line.
-type Inner interface {
+// InnerTransport is a transport that can be guarded: *raft.NetworkTransport or *raft.InmemTransport. Pre-vote is
+// required, because raft otherwise disables it with only a log line.
+type InnerTransport interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
@@ -17,12 +17,12 @@ type Inner interface {
 //   - No heartbeat handler (hashicorp/raft#695): see SetHeartbeatHandler.
 //   - No pipeline (hashicorp/raft#612, #611): see AppendEntriesPipeline.
 //   - No commit index beyond the entries a request verifies: see AppendEntries.
-//   - No growing backoff for an unreachable follower: see WaitForFollowers.
+//   - No growing backoff for an unreachable follower: see EnableFollowerBackoff.
 //   - Pre-vote and Close are forwarded.
 //
 // It is safe for concurrent use if the inner transport is.
 type Transport struct {
-	Inner
+	InnerTransport
 	faults      Faults
 	commits     commitNotifier
 	early       earlyAppends
@@ -36,12 +36,12 @@ var (
 )
 
 // New wraps inner and takes ownership of it. faults may be nil.
-func New(inner Inner, faults Faults) *Transport {
+func New(inner InnerTransport, faults Faults) *Transport {
 	if faults == nil {
 		faults = noFaults{}
 	}
-	t := &Transport{Inner: inner, faults: faults, unreachable: newUnreachableSet()}
-	t.commits = commitNotifier{send: t.append, peers: map[raft.ServerID]*followerProgress{}}
+	t := &Transport{InnerTransport: inner, faults: faults, unreachable: newUnreachableSet()}
+	t.commits = commitNotifier{send: t.sendAppend, peers: map[raft.ServerID]*followerProgress{}}
 	t.early.peers = map[raft.ServerID]*earlyAppend{}
 	return t
 }
@@ -72,24 +72,24 @@ func (t *Transport) AppendEntries(
 	resp *raft.AppendEntriesResponse,
 ) error {
 	if isHeartbeat(args) {
-		return t.append(id, addr, args, resp)
+		return t.sendAppend(id, addr, args, resp)
 	}
 	term := args.Term
-	if _, err := t.unreachable.wait(id, term); err != nil {
+	if _, err := t.unreachable.awaitReachable(id, term); err != nil {
 		return err
 	}
-	args, err := t.resolveEarly(id, args, resp)
+	args, err := t.resolveEarlyAppend(id, args, resp)
 	if err == nil && args == nil {
 		return nil
 	}
 	if err == nil {
-		err = t.append(id, addr, args, resp)
+		err = t.sendAppend(id, addr, args, resp)
 	}
 	switch {
 	case err != nil:
 		t.unreachable.markUnreachable(id, term)
 	case resp.Success && resp.Term == args.Term:
-		t.commits.acknowledged(id, addr, args)
+		t.commits.recordAck(id, addr, args)
 	}
 	return err
 }
@@ -98,8 +98,8 @@ func (t *Transport) AppendEntries(
 // waiting for the next append. It does not block. See commitNotifier.
 func (t *Transport) NotifyCommit(term, commit uint64) { t.commits.notify(term, commit) }
 
-// append sends one request, with its commit index capped at the entries it verifies.
-func (t *Transport) append(
+// sendAppend sends one request, with its commit index capped at the entries it verifies.
+func (t *Transport) sendAppend(
 	id raft.ServerID,
 	addr raft.ServerAddress,
 	args *raft.AppendEntriesRequest,
@@ -114,9 +114,9 @@ func (t *Transport) append(
 		bounded.LeaderCommitIndex = verified
 		args = &bounded
 	}
-	err := t.send(kind, id, addr, func() error { return t.Inner.AppendEntries(id, addr, args, resp) })
+	err := t.send(kind, id, addr, func() error { return t.InnerTransport.AppendEntries(id, addr, args, resp) })
 	if err == nil && !resp.Success {
-		t.commits.reset(id)
+		t.commits.resetFollower(id)
 	}
 	return err
 }
@@ -128,7 +128,7 @@ func (t *Transport) RequestVote(
 	args *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse,
 ) error {
-	return t.send(KindVote, id, addr, func() error { return t.Inner.RequestVote(id, addr, args, resp) })
+	return t.send(KindVote, id, addr, func() error { return t.InnerTransport.RequestVote(id, addr, args, resp) })
 }
 
 // RequestPreVote implements raft.WithPreVote.
@@ -138,7 +138,7 @@ func (t *Transport) RequestPreVote(
 	args *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse,
 ) error {
-	return t.send(KindPreVote, id, addr, func() error { return t.Inner.RequestPreVote(id, addr, args, resp) })
+	return t.send(KindPreVote, id, addr, func() error { return t.InnerTransport.RequestPreVote(id, addr, args, resp) })
 }
 
 // TimeoutNow implements raft.Transport.
@@ -148,11 +148,11 @@ func (t *Transport) TimeoutNow(
 	args *raft.TimeoutNowRequest,
 	resp *raft.TimeoutNowResponse,
 ) error {
-	return t.send(KindTimeoutNow, id, addr, func() error { return t.Inner.TimeoutNow(id, addr, args, resp) })
+	return t.send(KindTimeoutNow, id, addr, func() error { return t.InnerTransport.TimeoutNow(id, addr, args, resp) })
 }
 
 // send makes one call, applying the request and response faults.
-func (t *Transport) send(kind Kind, id raft.ServerID, addr raft.ServerAddress, call func() error) error {
+func (t *Transport) send(kind MessageKind, id raft.ServerID, addr raft.ServerAddress, call func() error) error {
 	message := Message{Kind: kind, From: t.LocalAddr(), To: addr, ToID: id}
 	if err := t.faults.Request(message); err != nil {
 		return err

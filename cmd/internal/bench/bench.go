@@ -24,8 +24,8 @@ const (
 	policyEveryUse = "bench-every-use" // touch window 0: every touch is a write
 )
 
-// Admin sets up and cleans up a run.
-type Admin interface {
+// ClusterAdmin sets up and cleans up a run.
+type ClusterAdmin interface {
 	PutPolicy(ctx context.Context, name string, change session.PolicyChange) error
 	DeletePolicy(ctx context.Context, name string) error
 	RevokePolicySessions(ctx context.Context, policy string) (int, error)
@@ -87,22 +87,22 @@ func workloads() map[string]workload {
 
 // Run prepares the sessions, generates load for o.Duration and cleans up. If ctx ends early, it returns the results so
 // far and still cleans up.
-func Run(ctx context.Context, nodes []load.Store, admin Admin, o Options) (report Report, err error) {
+func Run(ctx context.Context, nodes []load.Store, admin ClusterAdmin, o Options) (report Report, err error) {
 	if err := o.Validate(); err != nil {
 		return Report{}, err
 	}
 	work := workloads()[o.Workload]
-	l := &load.Load{
+	l := &load.Generator{
 		Workload: work.Workload, Stores: nodes, Policy: work.policy, Consistency: o.Consistency, Sessions: o.Sessions,
 	}
 	defer func() {
 		err = errors.Join(err, cleanUp(context.WithoutCancel(ctx), admin, work.policy))
 	}()
-	if err := admin.PutPolicy(ctx, work.policy, policyChange(work.policy)); err != nil {
+	if err := admin.PutPolicy(ctx, work.policy, workloadPolicy(work.policy)); err != nil {
 		return Report{}, fmt.Errorf("create policy %s: %w", work.policy, err)
 	}
 	stop := o.reportProgress(Progress{Preparing: true, Of: o.Sessions}, &l.Responses)
-	err = l.Prepare(ctx, o.Clients)
+	err = l.CreateSessions(ctx, o.Clients)
 	stop()
 	if err != nil {
 		return Report{}, err
@@ -111,7 +111,7 @@ func Run(ctx context.Context, nodes []load.Store, admin Admin, o Options) (repor
 	return summarize(o, len(nodes), l.Run(ctx, o.Clients, o.Duration)), nil
 }
 
-func policyChange(name string) session.PolicyChange {
+func workloadPolicy(name string) session.PolicyChange {
 	if name != policyEveryUse {
 		return session.PolicyChange{}
 	}
@@ -120,7 +120,7 @@ func policyChange(name string) session.PolicyChange {
 }
 
 // cleanUp revokes the run's sessions and deletes its policy, even after a failed preparation.
-func cleanUp(ctx context.Context, admin Admin, policy string) error {
+func cleanUp(ctx context.Context, admin ClusterAdmin, policy string) error {
 	const timeout = 2 * time.Minute
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -134,7 +134,7 @@ func cleanUp(ctx context.Context, admin Admin, policy string) error {
 }
 
 // reportProgress calls o.Progress every second until stop is called. stop waits for the last call to return.
-func (o Options) reportProgress(first Progress, completed *load.Counter) (stop func()) {
+func (o Options) reportProgress(first Progress, completed *load.ResponseCounter) (stop func()) {
 	if o.Progress == nil {
 		return func() {}
 	}

@@ -117,7 +117,7 @@ func TestRun_Workloads(t *testing.T) {
 			if got := strings.Join(names, " "); got != operations {
 				t.Errorf("got the operations %q, want %q", got, operations)
 			}
-			if report.Nodes != 2 || report.Clients != 4 || report.Seconds < 0.1 || report.Failed() != 0 {
+			if report.Nodes != 2 || report.Clients != 4 || report.Seconds < 0.1 || report.FailedRequests() != 0 {
 				t.Errorf("got %+v", report)
 			}
 			if len(c.keys) != 0 || len(c.policies) != 0 {
@@ -161,7 +161,7 @@ func TestRun_CountsErrorsByCode(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := report.Operations[0].Errors
-	if got[session.CodeNoQuorum] == 0 || len(got) != 1 || report.Failed() != got[session.CodeNoQuorum] {
+	if got[session.CodeNoQuorum] == 0 || len(got) != 1 || report.FailedRequests() != got[session.CodeNoQuorum] {
 		t.Errorf("got errors %v, want no_quorum only", got)
 	}
 	if c.checks[session.Linearizable] != 0 || report.Consistency != "local" {

@@ -33,44 +33,44 @@ type Store struct {
 	Now func() time.Time // nil = time.Now
 }
 
-// Node is the subject of a node certificate.
-type Node struct {
+// NodeSubject is the subject of a node certificate.
+type NodeSubject struct {
 	Name    string   // host name; also the base name of the files
 	Cluster string   // cluster.name in the configuration
 	Hosts   []string // additional host names and IP addresses
 }
 
-// Outcome reports what was done with a certificate.
-type Outcome int
+// IssueOutcome reports what was done with a certificate.
+type IssueOutcome int
 
 // A certificate that is not due for renewal is Kept.
 const (
-	Created Outcome = iota
+	Created IssueOutcome = iota
 	Renewed
 	Kept
 )
 
-// Result describes a certificate.
-type Result struct {
-	Outcome           Outcome
+// IssueResult describes a certificate.
+type IssueResult struct {
+	Outcome           IssueOutcome
 	CertFile, KeyFile string
 	Names             []string
 	NotAfter          time.Time
 }
 
 // EnsureCA creates the CA, or renews its certificate when due. Renewal keeps the key, so node certificates stay valid.
-func (f Store) EnsureCA() (Result, error) {
-	found, err := f.read(caName)
+func (f Store) EnsureCA() (IssueResult, error) {
+	found, err := f.readKeyPair(caName)
 	if err != nil {
-		return Result{}, err
+		return IssueResult{}, err
 	}
 	if found.cert != nil && !found.cert.IsCA {
-		return Result{}, fmt.Errorf("%s is not a CA certificate: use another directory", found.certFile)
+		return IssueResult{}, fmt.Errorf("%s is not a CA certificate: use another directory", found.certFile)
 	}
-	if found.cert != nil && !f.renewalDue(found.cert) {
-		return found.result(Kept), nil
+	if found.cert != nil && !f.isRenewalDue(found.cert) {
+		return found.issueResult(Kept), nil
 	}
-	return f.issue(found, nil, &x509.Certificate{
+	return f.signCertificate(found, nil, &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "Hydrastore CA"},
 		NotAfter:              f.now().Add(caLifetime),
 		IsCA:                  true,
@@ -81,37 +81,37 @@ func (f Store) EnsureCA() (Result, error) {
 }
 
 // Issue creates a node certificate, or renews it if it is due or lacks a name. The CA must be in the directory.
-func (f Store) Issue(n Node) (Result, error) {
+func (f Store) Issue(n NodeSubject) (IssueResult, error) {
 	if err := n.validate(); err != nil {
-		return Result{}, err
+		return IssueResult{}, err
 	}
-	ca, err := f.read(caName)
+	ca, err := f.readKeyPair(caName)
 	if err != nil {
-		return Result{}, err
+		return IssueResult{}, err
 	}
 	if ca.cert == nil {
-		return Result{}, fmt.Errorf("no CA in directory %s: create one with hydrastore cert ca", f.Dir)
+		return IssueResult{}, fmt.Errorf("no CA in directory %s: create one with hydrastore cert ca", f.Dir)
 	}
-	found, err := f.read(n.Name)
+	found, err := f.readKeyPair(n.Name)
 	if err != nil {
-		return Result{}, err
+		return IssueResult{}, err
 	}
 	names := append([]string{nodePrefix + n.Cluster, n.Name}, n.Hosts...)
 	if found.cert != nil {
 		if err := found.cert.CheckSignatureFrom(ca.cert); err != nil {
-			return Result{}, fmt.Errorf("%s was not signed by the CA in this directory: move it away first", found.certFile)
+			return IssueResult{}, fmt.Errorf("%s was not signed by the CA in this directory: move it away first", found.certFile)
 		}
-		if !f.renewalDue(found.cert) && covers(found.cert, names) {
-			return found.result(Kept), nil
+		if !f.isRenewalDue(found.cert) && coversNames(found.cert, names) {
+			return found.issueResult(Kept), nil
 		}
-		names = append(names, namesOf(found.cert)...) // a renewal keeps all names
+		names = append(names, subjectAltNames(found.cert)...) // a renewal keeps all names
 	}
 	notAfter := f.now().Add(nodeLifetime)
 	if notAfter.After(ca.cert.NotAfter) {
-		return Result{}, fmt.Errorf("the CA expires on %s: renew it first with hydrastore cert ca",
+		return IssueResult{}, fmt.Errorf("the CA expires on %s: renew it first with hydrastore cert ca",
 			ca.cert.NotAfter.Format(time.DateOnly))
 	}
-	return f.issue(found, ca, nodeTemplate(n.Name, notAfter, names))
+	return f.signCertificate(found, ca, nodeTemplate(n.Name, notAfter, names))
 }
 
 // nodeTemplate describes a certificate that serves the API and the peers alike.
@@ -122,13 +122,13 @@ func nodeTemplate(name string, notAfter time.Time, names []string) *x509.Certifi
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	setNames(c, names)
-	setNames(c, []string{"localhost", "127.0.0.1", "::1"}) // for commands on the node's own machine
+	addSubjectAltNames(c, names)
+	addSubjectAltNames(c, []string{"localhost", "127.0.0.1", "::1"}) // for commands on the node's own machine
 	return c
 }
 
-func (n Node) validate() error {
-	if !isHostName(n.Name) || canonical(n.Name) == caName {
+func (n NodeSubject) validate() error {
+	if !isHostName(n.Name) || canonicalHostName(n.Name) == caName {
 		return fmt.Errorf("invalid node name %q: use its host name, such as node1.example", n.Name)
 	}
 	if !isHostName(n.Cluster) {
@@ -142,8 +142,8 @@ func (n Node) validate() error {
 	return nil
 }
 
-// renewalDue reports whether a certificate is in the last third of its lifetime.
-func (f Store) renewalDue(c *x509.Certificate) bool {
+// isRenewalDue reports whether a certificate is in the last third of its lifetime.
+func (f Store) isRenewalDue(c *x509.Certificate) bool {
 	return c.NotAfter.Sub(f.now()) < c.NotAfter.Sub(c.NotBefore)/renewalDivisor
 }
 
@@ -156,13 +156,13 @@ func (f Store) now() time.Time {
 
 func (f Store) path(name, extension string) string { return filepath.Join(f.Dir, name+extension) }
 
-// covers reports whether a certificate has all these names.
-func covers(c *x509.Certificate, names []string) bool {
-	has := namesOf(c)
-	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(has, canonical(name)) })
+// coversNames reports whether a certificate has all these names.
+func coversNames(c *x509.Certificate, names []string) bool {
+	has := subjectAltNames(c)
+	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(has, canonicalHostName(name)) })
 }
 
-func namesOf(c *x509.Certificate) []string {
+func subjectAltNames(c *x509.Certificate) []string {
 	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		names = append(names, ip.String())
@@ -170,13 +170,13 @@ func namesOf(c *x509.Certificate) []string {
 	return names
 }
 
-// setNames adds names to the certificate, without duplicates.
-func setNames(c *x509.Certificate, names []string) {
+// addSubjectAltNames adds names to the certificate, without duplicates.
+func addSubjectAltNames(c *x509.Certificate, names []string) {
 	for _, name := range names {
-		name = canonical(name)
+		name = canonicalHostName(name)
 		ip := net.ParseIP(name)
 		switch {
-		case slices.Contains(namesOf(c), name):
+		case slices.Contains(subjectAltNames(c), name):
 		case ip != nil:
 			c.IPAddresses = append(c.IPAddresses, ip)
 		default:

@@ -28,21 +28,21 @@ type keyPair struct {
 	key               *ecdsa.PrivateKey
 }
 
-func (p *keyPair) result(o Outcome) Result {
-	return Result{
-		Outcome: o, CertFile: p.certFile, KeyFile: p.keyFile, Names: namesOf(p.cert), NotAfter: p.cert.NotAfter,
+func (p *keyPair) issueResult(o IssueOutcome) IssueResult {
+	return IssueResult{
+		Outcome: o, CertFile: p.certFile, KeyFile: p.keyFile, Names: subjectAltNames(p.cert), NotAfter: p.cert.NotAfter,
 	}
 }
 
-// read loads the certificate and key with the given base name. A certificate without a key is an error. A key without a
-// certificate is left by an interrupted command.
-func (f Store) read(name string) (*keyPair, error) {
+// readKeyPair loads the certificate and key with the given base name. A certificate without a key is an error. A key
+// without a certificate is left by an interrupted command.
+func (f Store) readKeyPair(name string) (*keyPair, error) {
 	p := &keyPair{certFile: f.path(name, ".pem"), keyFile: f.path(name, ".key")}
-	key, err := readBlock(p.keyFile, keyBlock)
+	key, err := readPEMBlock(p.keyFile, keyBlock)
 	if err != nil {
 		return nil, err
 	}
-	cert, err := readBlock(p.certFile, certBlock)
+	cert, err := readPEMBlock(p.certFile, certBlock)
 	if err != nil {
 		return nil, err
 	}
@@ -70,8 +70,8 @@ func (f Store) read(name string) (*keyPair, error) {
 	return p, nil
 }
 
-// readBlock returns the content of a file's first PEM block, or nil if the file does not exist.
-func readBlock(file, kind string) ([]byte, error) {
+// readPEMBlock returns the content of a file's first PEM block, or nil if the file does not exist.
+func readPEMBlock(file, kind string) ([]byte, error) {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -86,15 +86,15 @@ func readBlock(file, kind string) ([]byte, error) {
 	return block.Bytes, nil
 }
 
-// issue signs a certificate for p's key, generating the key if needed. With a nil signer it is self-signed.
-func (f Store) issue(p, signer *keyPair, template *x509.Certificate) (Result, error) {
+// signCertificate signs a certificate for p's key, generating the key if needed. With a nil signer it is self-signed.
+func (f Store) signCertificate(p, signer *keyPair, template *x509.Certificate) (IssueResult, error) {
 	outcome := Created
 	if p.cert != nil {
 		outcome = Renewed
 	}
 	if p.key == nil {
 		if err := p.generateKey(); err != nil {
-			return Result{}, err
+			return IssueResult{}, err
 		}
 	}
 	template.NotBefore = f.now().Add(-clockSkew)
@@ -106,15 +106,15 @@ func (f Store) issue(p, signer *keyPair, template *x509.Certificate) (Result, er
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, p.key.Public(), signer.key)
 	if err != nil {
-		return Result{}, fmt.Errorf("sign the certificate: %w", err)
+		return IssueResult{}, fmt.Errorf("sign the certificate: %w", err)
 	}
 	if p.cert, err = x509.ParseCertificate(der); err != nil {
-		return Result{}, fmt.Errorf("read the new certificate: %w", err)
+		return IssueResult{}, fmt.Errorf("read the new certificate: %w", err)
 	}
 	if err := writeAtomically(p.certFile, pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: der})); err != nil {
-		return Result{}, fmt.Errorf("write %s: %w", p.certFile, err)
+		return IssueResult{}, fmt.Errorf("write %s: %w", p.certFile, err)
 	}
-	return p.result(outcome), nil
+	return p.issueResult(outcome), nil
 }
 
 // generateKey generates a key and writes it to a new file. All browsers and libraries support P-256.

@@ -18,8 +18,8 @@ func isHostName(name string) bool {
 	return len(name) <= maxHostNameLen && net.ParseIP(name) == nil && hostNames.MatchString(name)
 }
 
-// canonical returns a name in the form that certificates use.
-func canonical(name string) string {
+// canonicalHostName returns a name in the form that certificates use.
+func canonicalHostName(name string) string {
 	if ip := net.ParseIP(name); ip != nil {
 		return ip.String()
 	}

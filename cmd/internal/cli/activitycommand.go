@@ -19,7 +19,7 @@ func (p *Program) clusterActivityCommand() *cobra.Command {
 		Use: "activity", Short: "Show login, failed login and logout counts for the last 24 hours", Args: cobra.NoArgs,
 		Long: "Prints one row per hour. With -o json, each item covers ten minutes.",
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		activity, err := r.Activity(ctx)
 		if err != nil {
 			return err
@@ -45,7 +45,7 @@ func activityTable(steps []session.ActivityStep) *table {
 		for _, cause := range slices.Sorted(maps.Keys(hour.Ends)) {
 			ends = append(ends, cause+" "+strconv.Itoa(hour.Ends[cause]))
 		}
-		t.add(formatTime(hour.Begin), strconv.Itoa(hour.Logins), strconv.Itoa(hour.Rejected), strconv.Itoa(hour.Sessions),
+		t.addRow(formatTime(hour.Begin), strconv.Itoa(hour.Logins), strconv.Itoa(hour.Rejected), strconv.Itoa(hour.Sessions),
 			strings.Join(ends, ", "))
 	}
 	return t

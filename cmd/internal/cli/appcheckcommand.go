@@ -27,7 +27,7 @@ func (p *Program) appCheckCommand() *cobra.Command {
 			if file == "" || maxKeys < 1 {
 				return usagef("app check: --from-file is required, and --sample must be positive")
 			}
-			from, err := redisAddresses(file)
+			from, err := readRedisURLs(file)
 			if err != nil {
 				return err
 			}
@@ -35,8 +35,8 @@ func (p *Program) appCheckCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			printReport(p.Stdout, &report)
-			_, err = fmt.Fprintf(p.Stdout, "\n%s\n", appAddLine(report.Profile, o))
+			printCheckReport(p.Stdout, &report)
+			_, err = fmt.Fprintf(p.Stdout, "\n%s\n", suggestAppAddCommand(report.Profile, o))
 			return err
 		},
 	}
@@ -48,7 +48,7 @@ func (p *Program) appCheckCommand() *cobra.Command {
 	return c
 }
 
-func printReport(w io.Writer, r *importer.Report) {
+func printCheckReport(w io.Writer, r *importer.CheckReport) {
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(w, "%-12s %s\n", name, fmt.Sprintf(format, args...))
 	}
@@ -67,16 +67,16 @@ func printReport(w io.Writer, r *importer.Report) {
 		row("largest", "%s (%s %s)", humanize.IBytes(uint64(k.Bytes)), class, k.Type)
 	}
 	row("memory", "about %s of quota", humanize.IBytes(uint64(r.MemoryBytes)))
-	row("unsupported", "%s", unsupportedText(r.Unsupported))
-	for _, warning := range reportWarnings(r) {
+	row("unsupported", "%s", formatUnsupportedCommands(r.Unsupported))
+	for _, warning := range checkReportWarnings(r) {
 		row("warning", "%s", warning)
 	}
 }
 
-func unsupportedText(calls map[string]int64) string {
+func formatUnsupportedCommands(calls map[string]int64) string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(calls)) {
-		all = append(all, fmt.Sprintf("%s (%s)", name, plural(int(calls[name]), "call")))
+		all = append(all, fmt.Sprintf("%s (%s)", name, pluralize(int(calls[name]), "call")))
 	}
 	switch {
 	case calls == nil:
@@ -87,7 +87,7 @@ func unsupportedText(calls map[string]int64) string {
 	return strings.Join(all, ", ") + ", by any client of the server"
 }
 
-func reportWarnings(r *importer.Report) (all []string) {
+func checkReportWarnings(r *importer.CheckReport) (all []string) {
 	if r.TooLarge+r.OtherTypes > 0 {
 		all = append(all, fmt.Sprintf("An import would omit keys: %d too large, %d of an unsupported type such as stream.",
 			r.TooLarge, r.OtherTypes))
@@ -104,7 +104,7 @@ func reportWarnings(r *importer.Report) (all []string) {
 	return all
 }
 
-func appAddLine(p *profile.Profile, o profile.Options) string {
+func suggestAppAddCommand(p *profile.Profile, o profile.Options) string {
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 	words := []string{"hydrastore app add NAME"}
 	if p != nil {

@@ -30,11 +30,11 @@ type appFlags struct {
 	sessionPatterns                    []string
 	policy, userField, realm, eviction string
 	framework, profile                 string
-	maxMemory                          config.Size
+	maxMemory                          config.ByteSize
 	scripts                            bool
 }
 
-func (f *appFlags) define(c *cobra.Command) {
+func (f *appFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.framework, "framework", "",
 		"built-in profile, such as laravel (default: detected at the first login)")
 	c.Flags().Func("profile-file", "YAML `file` with a custom profile", func(name string) error {
@@ -92,8 +92,8 @@ func (p *Program) appAddCommand() *cobra.Command {
 			"contains the application's key, which is shown only once.",
 		Args: cobra.ExactArgs(1),
 	}
-	flags.define(c)
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	flags.register(c)
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		created, err := r.CreateApplication(ctx, flags.applyTo(c, session.Application{Name: args[0]}))
 		if err != nil {
 			return r.explainAddError(ctx, args[0], err)
@@ -103,7 +103,7 @@ func (p *Program) appAddCommand() *cobra.Command {
 }
 
 // explainAddError adds a hint on how to get a URL if the application already exists.
-func (r *remote) explainAddError(ctx context.Context, name string, err error) error {
+func (r *remoteClient) explainAddError(ctx context.Context, name string, err error) error {
 	if session.CodeOf(err) != session.CodeExists {
 		return err
 	}
@@ -115,7 +115,7 @@ func (r *remote) explainAddError(ctx context.Context, name string, err error) er
 }
 
 // printAppURL prints only the URL on standard output, so that scripts can capture it.
-func (r *remote) printAppURL(a session.NewApplication) error {
+func (r *remoteClient) printAppURL(a session.ApplicationWithKey) error {
 	text := a.Address
 	advice := fmt.Sprintf("Configure %s with this URL instead of its Redis URL (often REDIS_URL). It contains a key "+
 		"that is shown only once.", a.Name)
@@ -137,8 +137,8 @@ func (p *Program) appSetCommand() *cobra.Command {
 		Use: "set NAME", Short: "Update an application", Args: cobra.ExactArgs(1),
 		Long: "Updates the given settings. Changing the profile, patterns or realm reclassifies the stored keys.",
 	}
-	flags.define(c)
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	flags.register(c)
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		a, _, err := r.GetApplication(ctx, args[0])
 		if err != nil {
 			return err
@@ -152,7 +152,7 @@ func (p *Program) appSetCommand() *cobra.Command {
 
 func (p *Program) appListCommand() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List applications", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		all, _, err := r.ListApplications(ctx)
 		if err != nil {
 			return err
@@ -165,12 +165,12 @@ func (p *Program) appShowCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "show NAME", Short: "Show an application's settings, memory and incidents", Args: cobra.ExactArgs(1),
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		a, _, err := r.GetApplication(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return r.print(apiv1.FromApplication(a), func() *table { return appDetails(a) })
+		return r.print(apiv1.FromApplication(a), func() *table { return appDetailsTable(a) })
 	})
 }
 
@@ -181,7 +181,7 @@ func (p *Program) appKeyCommand() *cobra.Command {
 			"sessions:\nlist them with \"hydrastore session list --permanent --of-user NAME\" and revoke one with " +
 			"\"hydrastore session revoke ID\".",
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		issued, err := r.IssueApplicationKey(ctx, args[0])
 		if err != nil {
 			return err
@@ -194,7 +194,7 @@ func (p *Program) appDeleteCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME", Short: "Delete an application with its keys and sessions", Args: cobra.ExactArgs(1),
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		revoked, err := r.DeleteApplication(ctx, args[0])
 		var coded *session.Error
 		if errors.As(err, &coded) && coded.Code == session.CodeOutcomeUnknown {
@@ -203,7 +203,7 @@ func (p *Program) appDeleteCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.printMessage(apiv1.FromRevoked(revoked), "application %s deleted; %s revoked", args[0],
-			plural(revoked.Count, "session"))
+		return r.printMessage(apiv1.FromRevokeResult(revoked), "application %s deleted; %s revoked", args[0],
+			pluralize(revoked.Count, "session"))
 	})
 }

@@ -11,8 +11,8 @@ import (
 
 // revocationWarnings returns the warnings of the applications in which a revocation may leave users logged in. It is
 // called before the revocation, which changes the counts.
-func (r *remote) revocationWarnings(ctx context.Context, f session.Filter) (warnings []string) {
-	user, _ := session.FoldOwner(f.User)
+func (r *remoteClient) revocationWarnings(ctx context.Context, f session.Filter) (warnings []string) {
+	user, _ := session.FoldOwnerName(f.User)
 	realm, _, ofApplication := strings.Cut(user, session.RealmSeparator)
 	if !ofApplication && f.Application == "" {
 		return nil
@@ -36,7 +36,7 @@ func (r *remote) revocationWarnings(ctx context.Context, f session.Filter) (warn
 	return warnings
 }
 
-func (r *remote) warn(warnings []string) {
+func (r *remoteClient) printWarnings(warnings []string) {
 	for _, warning := range warnings {
 		fmt.Fprintln(r.program.Stderr, "warning:", warning)
 	}

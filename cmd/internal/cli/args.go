@@ -7,11 +7,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// rewriteShortLogin translates FlowTraq's -un, -up and -us options to long flags before parsing.
+// rewriteFlowTraqFlags translates FlowTraq's -un, -up and -us options to long flags before parsing.
 //
 // -us takes a session key as its value. If a user or password is also given, it takes no value and requests a new key
 // under the FlowTraq policy, printed on standard error. Arguments after "--" are not changed.
-func rewriteShortLogin(args []string) []string {
+func rewriteFlowTraqFlags(args []string) []string {
 	end := slices.Index(args, "--")
 	if end < 0 {
 		end = len(args)

@@ -37,7 +37,7 @@ as arguments; - is standard input. With audit.nodes: leader, pass the files of a
   hydrastore audit --config node1.yaml --of-user ada --since 24h`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, files []string) error {
-			query, err := f.query()
+			query, err := f.toQuery()
 			if err != nil {
 				return err
 			}
@@ -65,22 +65,22 @@ as arguments; - is standard input. With audit.nodes: leader, pass the files of a
 	c.Flags().Var(&f.since, "since", "start time: 24h (ago), 2026-03-01 (UTC) or 2026-03-01T09:30:00Z")
 	c.Flags().Var(&f.until, "until", "end time (exclusive), in the same formats as --since")
 	c.Flags().IntVar(&f.limit, "limit", 1000, "maximum number of records, keeping the newest; 0 for all")
-	output.define(c)
+	output.register(c)
 	return c
 }
 
-func (f auditFlags) query() (audit.Query, error) {
+func (f auditFlags) toQuery() (audit.Query, error) {
 	q := audit.Query{From: f.since.at, Until: f.until.at, Limit: f.limit}
 	var err error
 	if f.user != "" {
-		if q.User, err = session.FoldOwner(f.user); err != nil {
-			return q, usagef("--of-user: %s", messageOf(err))
+		if q.User, err = session.FoldOwnerName(f.user); err != nil {
+			return q, usagef("--of-user: %s", errorMessage(err))
 		}
 	}
 	if f.session != "" {
 		id, err := session.ParseID(f.session)
 		if err != nil {
-			return q, usagef("--session: %s", messageOf(err))
+			return q, usagef("--session: %s", errorMessage(err))
 		}
 		q.Session = id.String()
 	}
@@ -101,7 +101,7 @@ func (p *Program) auditFiles(file string) ([]string, error) {
 	if file == "" {
 		file = p.getenv("HYDRASTORE_CONFIG")
 	}
-	c, err := config.Load(config.Input{File: file, Environ: p.Environ})
+	c, err := config.Load(config.Sources{File: file, Environ: p.Environ})
 	if err != nil {
 		return nil, err
 	}
@@ -109,32 +109,32 @@ func (p *Program) auditFiles(file string) ([]string, error) {
 	case c.Audit.File == "":
 		return nil, usagef("the audit log is disabled: the configuration has no audit.file. For another node, pass its " +
 			"configuration with --config, or its audit log files")
-	case !c.Audit.ToFile():
+	case !c.Audit.WritesToFile():
 		return nil, usagef(
 			"the node writes its audit log to standard output. Pipe the collected output to: hydrastore audit -")
 	}
-	files, err := audit.Files(c.Audit.File)
-	return files, explainAudit(err)
+	files, err := audit.ListLogFiles(c.Audit.File)
+	return files, explainAuditError(err)
 }
 
-func (p *Program) readAudit(ctx context.Context, files []string, q audit.Query) (audit.Result, error) {
+func (p *Program) readAudit(ctx context.Context, files []string, q audit.Query) (audit.QueryResult, error) {
 	r := audit.NewReader(q)
 	for _, name := range files {
 		var err error
 		if name == "-" {
 			err = r.Read(ctx, p.Stdin)
 		} else {
-			err = r.File(ctx, name)
+			err = r.ReadFile(ctx, name)
 		}
 		if err != nil {
-			return audit.Result{}, explainAudit(err)
+			return audit.QueryResult{}, explainAuditError(err)
 		}
 	}
 	return r.Result(), nil
 }
 
-// explainAudit adds a hint to an error from reading the audit log.
-func explainAudit(err error) error {
+// explainAuditError adds a hint to an error from reading the audit log.
+func explainAuditError(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: only the node's user and root can read the audit log. Run this command as one of them", err)
@@ -176,7 +176,7 @@ func (f *timeFlag) Set(text string) error {
 // Type implements pflag.Value.
 func (f *timeFlag) Type() string { return "time" }
 
-func auditTable(a audit.Result) *table {
+func auditTable(a audit.QueryResult) *table {
 	t := &table{header: []string{"time", "user", "session", "client", "description"}}
 	for _, l := range a.Lines {
 		at, err := time.Parse(time.RFC3339, l.Time)
@@ -184,7 +184,7 @@ func auditTable(a audit.Result) *table {
 		if err == nil {
 			timestamp = formatTime(at)
 		}
-		t.add(timestamp, l.User, l.SessionID, l.ClientIP, l.Description())
+		t.addRow(timestamp, l.User, l.SessionID, l.ClientIP, l.Description())
 	}
 	switch {
 	case a.Truncated:

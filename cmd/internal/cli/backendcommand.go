@@ -30,7 +30,7 @@ storage.type must be dynamodb. An existing table is validated and left unchanged
 Required permissions: ` + dynamodb.TablePermissions + `.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := config.Load(flags.Input(p.Environ, p.getenv))
+			settings, err := config.Load(flags.Sources(p.Environ, p.getenv))
 			if err != nil {
 				return err
 			}

@@ -18,7 +18,7 @@ import (
 const standardOutput = "-"
 
 func (p *Program) backupCommand() *cobra.Command {
-	var s backupSeries
+	var s periodicBackup
 	c := &cobra.Command{
 		Use: "backup FILE | --every 1h --keep 48 --dir DIR", Short: "Back up the cluster",
 		Args: cobra.MaximumNArgs(1),
@@ -34,14 +34,14 @@ The node encrypts the file with its current encryption key. Keep a copy of that 
 key, the file is unencrypted and can contain valid session IDs. To restore it:
 hydrastore restore FILE`,
 	}
-	f := &connection{program: p}
-	f.define(c)
+	f := &connectionFlags{program: p}
+	f.register(c)
 	c.Flags().DurationVar(&s.every, "every", 0, "back up at this interval until stopped")
 	c.Flags().IntVar(&s.keep, "keep", 48, "with --every: number of files to keep")
 	c.Flags().StringVar(&s.dir, "dir", "", "with --every: directory for the files")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		save := func(ctx context.Context, name string) error {
-			return f.withLogin(ctx, func(ctx context.Context, r *remote) error { return r.backUp(ctx, name) })
+			return f.withLogin(ctx, func(ctx context.Context, r *remoteClient) error { return r.backUp(ctx, name) })
 		}
 		switch {
 		case !c.Flags().Changed("every") && len(args) == 1 && s.dir == "" && !c.Flags().Changed("keep"):
@@ -56,7 +56,7 @@ hydrastore restore FILE`,
 }
 
 // backUp writes one backup to a file, or to standard output.
-func (r *remote) backUp(ctx context.Context, name string) error {
+func (r *remoteClient) backUp(ctx context.Context, path string) error {
 	file, err := r.Backup(ctx)
 	if err != nil {
 		return err
@@ -65,20 +65,20 @@ func (r *remote) backUp(ctx context.Context, name string) error {
 	from := &progressReader{Reader: file, label: "saved", out: r.program.Stderr, lastReport: time.Now()}
 	start := time.Now()
 	var info backup.Info
-	if name == standardOutput {
+	if path == standardOutput {
 		if err := restrictToOwner(r.program.Stdout); err != nil {
 			return err
 		}
 		info, err = backup.Copy(r.program.Stdout, from)
 	} else {
-		info, err = saveBackup(name, from)
+		info, err = saveBackup(path, from)
 	}
 	if err != nil {
-		return fmt.Errorf("%s was not written: %w", name, err)
+		return fmt.Errorf("%s was not written: %w", path, err)
 	}
 	fmt.Fprintf(r.program.Stderr, "%s: %s, %s as of %s, %s in %v\n",
-		name, plural(info.Users, "account"), plural(info.Sessions, "session"),
-		info.Time.Format(time.RFC3339), megabytes(from.bytes), time.Since(start).Round(time.Millisecond))
+		path, pluralize(info.Users, "account"), pluralize(info.Sessions, "session"),
+		info.Time.Format(time.RFC3339), formatMegabytes(from.bytes), time.Since(start).Round(time.Millisecond))
 	if info.Key == "" {
 		fmt.Fprintln(r.program.Stderr, "warning: the backup is not encrypted, because the node has no encryption.keys_file")
 	}
@@ -86,8 +86,8 @@ func (r *remote) backUp(ctx context.Context, name string) error {
 }
 
 // saveBackup writes a backup atomically: the file appears only after it is complete, verified and synced.
-func saveBackup(name string, from io.Reader) (info backup.Info, err error) {
-	part, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".part-*") // mode 0600
+func saveBackup(path string, from io.Reader) (info backup.Info, err error) {
+	part, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".part-*") // mode 0600
 	if err != nil {
 		return info, err
 	}
@@ -103,7 +103,7 @@ func saveBackup(name string, from io.Reader) (info backup.Info, err error) {
 	if err = errors.Join(err, part.Close()); err != nil {
 		return info, err
 	}
-	return info, os.Rename(part.Name(), name)
+	return info, os.Rename(part.Name(), path)
 }
 
 // progressReader periodically prints the number of bytes read.
@@ -119,9 +119,9 @@ func (t *progressReader) Read(p []byte) (int, error) {
 	n, err := t.Reader.Read(p)
 	if t.bytes += int64(n); time.Since(t.lastReport) >= progressInterval {
 		t.lastReport = time.Now()
-		fmt.Fprintf(t.out, "%s %s\n", t.label, megabytes(t.bytes))
+		fmt.Fprintf(t.out, "%s %s\n", t.label, formatMegabytes(t.bytes))
 	}
 	return n, err
 }
 
-func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+func formatMegabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }

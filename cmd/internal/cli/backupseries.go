@@ -16,8 +16,8 @@ const (
 	seriesRetry = time.Minute
 )
 
-// backupSeries makes periodic backups until it is stopped.
-type backupSeries struct {
+// periodicBackup makes periodic backups until it is stopped.
+type periodicBackup struct {
 	every time.Duration
 	keep  int
 	dir   string
@@ -25,10 +25,10 @@ type backupSeries struct {
 	logf  func(format string, args ...any)
 }
 
-func (s *backupSeries) run(ctx context.Context) error {
+func (s *periodicBackup) run(ctx context.Context) error {
 	for {
 		pause := s.every
-		if err := s.once(ctx); err != nil && ctx.Err() == nil {
+		if err := s.backUpAndPrune(ctx); err != nil && ctx.Err() == nil {
 			pause = min(pause, seriesRetry)
 			s.logf("backup failed, retrying in %v: %v", pause, err)
 		}
@@ -40,8 +40,8 @@ func (s *backupSeries) run(ctx context.Context) error {
 	}
 }
 
-// once makes one backup and only then deletes the oldest ones, so a failure loses no file.
-func (s *backupSeries) once(ctx context.Context) error {
+// backUpAndPrune makes one backup and only then deletes the oldest ones, so a failure loses no file.
+func (s *periodicBackup) backUpAndPrune(ctx context.Context) error {
 	name := seriesPrefix + time.Now().UTC().Format(seriesTime) + seriesSuffix
 	if err := s.save(ctx, filepath.Join(s.dir, name)); err != nil {
 		return err
@@ -52,7 +52,7 @@ func (s *backupSeries) once(ctx context.Context) error {
 	}
 	var backups []string
 	for _, e := range entries {
-		if e.Type().IsRegular() && isSeriesFile(e.Name()) {
+		if e.Type().IsRegular() && isPeriodicBackupFile(e.Name()) {
 			backups = append(backups, e.Name())
 		}
 	}
@@ -64,8 +64,8 @@ func (s *backupSeries) once(ctx context.Context) error {
 	return nil
 }
 
-// isSeriesFile reports whether name has the format of a periodic backup.
-func isSeriesFile(name string) bool {
+// isPeriodicBackupFile reports whether name has the format of a periodic backup.
+func isPeriodicBackupFile(name string) bool {
 	_, err := time.Parse(seriesPrefix+seriesTime+seriesSuffix, name)
 	return err == nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 func (p *Program) benchCommand() *cobra.Command {
-	f := &connection{program: p}
+	f := &connectionFlags{program: p}
 	var o bench.Options
 	var consistency string
 	var quiet bool
@@ -52,10 +52,10 @@ afterwards.`,
 			if !quiet {
 				o.Progress = func(progress bench.Progress) { showProgress(p.Stderr, progress) }
 			}
-			return f.bench(c.Context(), o)
+			return f.runBench(c.Context(), o)
 		},
 	}
-	f.define(c)
+	f.register(c)
 	c.Flags().IntVar(&o.Clients, "clients", 64, "number of concurrent requests across all nodes")
 	c.Flags().DurationVar(&o.Duration, "duration", 10*time.Second, "duration of the measurement")
 	c.Flags().IntVar(&o.Sessions, "sessions", 1000, "number of sessions to check")
@@ -64,15 +64,15 @@ afterwards.`,
 	return c
 }
 
-func (f *connection) bench(ctx context.Context, o bench.Options) error {
-	return f.withLogin(ctx, func(ctx context.Context, r *remote) error {
-		nodes, err := f.benchNodes(r, o.Clients)
+func (f *connectionFlags) runBench(ctx context.Context, o bench.Options) error {
+	return f.withLogin(ctx, func(ctx context.Context, r *remoteClient) error {
+		nodes, err := f.newBenchClients(r, o.Clients)
 		if err != nil {
 			return err
 		}
 		report, err := bench.Run(ctx, nodes, benchAdmin{r}, o)
 		if len(report.Operations) > 0 {
-			if err := r.print(report, func() *table { return reportTable(report) }); err != nil {
+			if err := r.print(report, func() *table { return benchReportTable(report) }); err != nil {
 				return err
 			}
 		}
@@ -81,16 +81,16 @@ func (f *connection) bench(ctx context.Context, o bench.Options) error {
 			return err
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case report.Failed() > 0:
-			fmt.Fprintf(f.program.Stderr, "hydrastore: %s failed\n", plural(int(report.Failed()), "request"))
+		case report.FailedRequests() > 0:
+			fmt.Fprintf(f.program.Stderr, "hydrastore: %s failed\n", pluralize(int(report.FailedRequests()), "request"))
 			return errAlreadyReported
 		}
 		return nil
 	})
 }
 
-// benchNodes creates one client per address, so that load is spread evenly and failover cannot hide errors.
-func (f *connection) benchNodes(r *remote, clients int) ([]load.Store, error) {
+// newBenchClients creates one client per address, so that load is spread evenly and failover cannot hide errors.
+func (f *connectionFlags) newBenchClients(r *remoteClient, clients int) ([]load.Store, error) {
 	if f.socket != "" {
 		return nil, usagef("bench measures the public API: use --address, not --socket")
 	}
@@ -107,21 +107,21 @@ func (f *connection) benchNodes(r *remote, clients int) ([]load.Store, error) {
 		if err != nil {
 			return nil, usagef("%v", err)
 		}
-		nodes = append(nodes, load.Node{Client: c})
+		nodes = append(nodes, load.NodeStore{Client: c})
 	}
 	return nodes, nil
 }
 
 // benchAdmin sets up and cleans up a benchmark run.
-type benchAdmin struct{ *remote }
+type benchAdmin struct{ *remoteClient }
 
 func (a benchAdmin) PutPolicy(ctx context.Context, name string, change session.PolicyChange) error {
-	_, err := a.remote.PutPolicy(ctx, name, change)
+	_, err := a.remoteClient.PutPolicy(ctx, name, change)
 	return err
 }
 
 func (a benchAdmin) DeletePolicy(ctx context.Context, name string) error {
-	_, err := a.remote.DeletePolicy(ctx, name)
+	_, err := a.remoteClient.DeletePolicy(ctx, name)
 	return err
 }
 
@@ -142,12 +142,12 @@ func showProgress(w io.Writer, p bench.Progress) {
 	fmt.Fprintln(w)
 }
 
-func reportTable(r bench.Report) *table {
+func benchReportTable(r bench.Report) *table {
 	t := &table{header: []string{"operation", "count", "rate/s", "mean ms", "p50", "p90", "p99", "p99.9", "max", "errors"}}
 	milliseconds := func(v float64) string { return strconv.FormatFloat(v, 'f', 2, 64) }
 	for _, o := range r.Operations {
 		l := o.Latency
-		t.add(
+		t.addRow(
 			o.Name,
 			strconv.FormatUint(o.Count, 10),
 			strconv.FormatFloat(o.Rate, 'f', 0, 64),
@@ -157,21 +157,21 @@ func reportTable(r bench.Report) *table {
 			milliseconds(l.P99),
 			milliseconds(l.P999),
 			milliseconds(l.Max),
-			errorsText(o.Errors),
+			formatErrorCounts(o.Errors),
 		)
 	}
 	t.footer = fmt.Sprintf(
 		"%s, %s reads, %s on %s, %.1f s",
 		r.Workload,
 		r.Consistency,
-		plural(r.Clients, "client"),
-		plural(r.Nodes, "node"),
+		pluralize(r.Clients, "client"),
+		pluralize(r.Nodes, "node"),
 		r.Seconds,
 	)
 	return t
 }
 
-func errorsText(errors map[session.Code]uint64) string {
+func formatErrorCounts(errors map[session.Code]uint64) string {
 	text := ""
 	for _, code := range slices.Sorted(maps.Keys(errors)) {
 		if text != "" {

@@ -54,7 +54,7 @@ Next, create a certificate for each node: hydrastore cert node node1.example --a
 }
 
 func (p *Program) certNodeCommand() *cobra.Command {
-	var node certs.Node
+	var node certs.NodeSubject
 	c := &cobra.Command{
 		Use: "node NAME", Short: "Create or renew a node certificate", Args: cobra.ExactArgs(1),
 		Long: `Creates the certificate NAME.pem and the key NAME.key, signed by the CA in the same directory. NAME is the node's host
@@ -87,8 +87,8 @@ the old one: the node reloads it without a restart.`,
 // certUsageError reports invalid names, or invalid files in the directory, as a usage error.
 func certUsageError(err error) error { return &usageError{text: err.Error()} }
 
-func (p *Program) printCert(r certs.Result) {
-	what := map[certs.Outcome]string{
+func (p *Program) printCert(r certs.IssueResult) {
+	what := map[certs.IssueOutcome]string{
 		certs.Created: "created", certs.Renewed: "renewed", certs.Kept: "still valid, unchanged",
 	}
 	fmt.Fprintf(p.Stdout, "%s: %s; expires on %s", r.CertFile, what[r.Outcome], r.NotAfter.UTC().Format(time.DateOnly))
@@ -99,7 +99,7 @@ func (p *Program) printCert(r certs.Result) {
 }
 
 // printCertSettings prints the files to copy and the settings that the node needs.
-func (p *Program) printCertSettings(r certs.Result, cluster string) {
+func (p *Program) printCertSettings(r certs.IssueResult, cluster string) {
 	caFile := filepath.Join(filepath.Dir(r.CertFile), "ca.pem")
 	cert, key := certDir+filepath.Base(r.CertFile), certDir+filepath.Base(r.KeyFile)
 	fmt.Fprintf(p.Stdout, `

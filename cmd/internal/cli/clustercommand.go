@@ -38,7 +38,7 @@ func (p *Program) clusterMembersCommand() *cobra.Command {
 		}, Short: "Show members, the leader, replication lag and cluster health", Args: cobra.NoArgs,
 		Long: `Shows the cluster as the contacted node sees it. With --socket, this also works without quorum and during a migration.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		status, err := r.ClusterStatus(ctx)
 		if err != nil {
 			return err
@@ -92,11 +92,11 @@ func (p *Program) clusterAddCommand() *cobra.Command {
 		Long: `Adds a node that was started with an empty data directory and cluster.bootstrap_expect: 0. It becomes a voter when it
 has caught up. If its cluster.join lists a member, the node joins without this command.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		if _, err := r.AddMember(ctx, args[0]); err != nil {
 			return err
 		}
-		return r.printMessage(doneView{true}, "%s invited; `hydrastore cluster members` shows when it becomes a voter", args[0])
+		return r.printMessage(emptyResultJSON{true}, "%s invited; `hydrastore cluster members` shows when it becomes a voter", args[0])
 	})
 }
 
@@ -105,15 +105,15 @@ func (p *Program) clusterRemoveCommand() *cobra.Command {
 		Use: "remove ID|NAME", Short: "Remove a member permanently", Args: cobra.ExactArgs(1),
 		Long: `Removes a member permanently. Stop it first. It cannot rejoin with its old data directory.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
-		id, err := memberID(ctx, r, args[0])
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+		id, err := resolveMemberID(ctx, r, args[0])
 		if err != nil {
 			return err
 		}
 		if _, err := r.RemoveMember(ctx, id); err != nil {
 			return err
 		}
-		return r.printMessage(doneView{true}, "%s removed", args[0])
+		return r.printMessage(emptyResultJSON{true}, "%s removed", args[0])
 	})
 }
 
@@ -122,11 +122,11 @@ func (p *Program) clusterTransferCommand() *cobra.Command {
 		Use: "transfer [ID|NAME]", Short: "Transfer leadership to another member", Args: cobra.MaximumNArgs(1),
 		Long: `Transfers leadership to the given member, or to the most up-to-date one. Requests wait briefly; none fails.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		id, to := "", "another server"
 		if len(args) == 1 {
 			var err error
-			if id, err = memberID(ctx, r, args[0]); err != nil {
+			if id, err = resolveMemberID(ctx, r, args[0]); err != nil {
 				return err
 			}
 			to = args[0]
@@ -134,7 +134,7 @@ func (p *Program) clusterTransferCommand() *cobra.Command {
 		if _, err := r.TransferLeadership(ctx, id); err != nil {
 			return err
 		}
-		return r.printMessage(doneView{true}, "leadership transferred to %s", to)
+		return r.printMessage(emptyResultJSON{true}, "leadership transferred to %s", to)
 	})
 }
 
@@ -147,7 +147,7 @@ Progress is printed on standard error.
 When no values remain under an old passphrase, remove it from encryption.previous_passphrases on all nodes. With an
 external storage backend, none remain when this command reports 0 values.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		var all apiv1.Resealed // the sum of all pages
 		for cursor := ""; ; {
 			page, err := r.Reseal(ctx, cursor)
@@ -155,20 +155,20 @@ external storage backend, none remain when this command reports 0 values.`,
 				return err
 			}
 			page.Count += all.Resealed
-			all = apiv1.FromResealed(page)
+			all = apiv1.FromResealResult(page)
 			if cursor = page.NextCursor; cursor == "" {
 				break
 			}
-			fmt.Fprintln(p.Stderr, resealText(all))
+			fmt.Fprintln(p.Stderr, formatResealResult(all))
 		}
 		if all.Left == nil && all.Resealed > 0 {
 			return r.printMessage(
 				all,
 				"%s. The remaining count is unknown: once all servers have the new passphrase, repeat until it reports 0 values",
-				resealText(all),
+				formatResealResult(all),
 			)
 		}
-		return r.printMessage(all, "%s", resealText(all))
+		return r.printMessage(all, "%s", formatResealResult(all))
 	})
 }
 
@@ -184,29 +184,29 @@ serves again, because this cluster lacks its changes. If a migration or restore 
 --force deletes the partial data and the cluster starts empty.`,
 	}
 	c.Flags().BoolVar(&force, "force", false, "also open a cluster that was already migrated or is partially restored")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		state, err := r.Migrate(ctx, session.MigrationStep{Kind: session.MigrationReopen, Force: force})
 		if err != nil {
 			return err
 		}
 		return r.printMessage(
-			doneView{true},
+			emptyResultJSON{true},
 			"cluster reopened: %s, %s",
-			plural(state.Users, "user"),
-			plural(state.Sessions, "session"),
+			pluralize(state.Users, "user"),
+			pluralize(state.Sessions, "session"),
 		)
 	})
 }
 
-func resealText(v apiv1.Resealed) string {
+func formatResealResult(v apiv1.Resealed) string {
 	if v.Left == nil {
 		return fmt.Sprintf("%d values resealed", v.Resealed)
 	}
 	return fmt.Sprintf("%d values resealed, %d remaining", v.Resealed, *v.Left)
 }
 
-// memberID resolves a member's ID or unique name to its ID.
-func memberID(ctx context.Context, r *remote, text string) (string, error) {
+// resolveMemberID resolves a member's ID or unique name to its ID.
+func resolveMemberID(ctx context.Context, r *remoteClient, text string) (string, error) {
 	status, err := r.ClusterStatus(ctx)
 	if err != nil {
 		return "", err

@@ -22,11 +22,11 @@ func clusterTable(s session.ClusterStatus) *table {
 		if m.LastContact >= 0 {
 			contact = m.LastContact.Round(time.Millisecond).String()
 		}
-		t.add(m.Name, m.ID, m.Role, health, m.State, lag, contact, m.PeerAddress, m.APIAddress, m.Version)
+		t.addRow(m.Name, m.ID, m.Role, health, m.State, lag, contact, m.PeerAddress, m.APIAddress, m.Version)
 	}
 	t.footer = clusterSummary(s)
 	if s.MemoryBudgetBytes > 0 {
-		t.footer += "\nmemory budget: " + memoryText(s.MemoryBytes, s.MemoryBudgetBytes) + " used"
+		t.footer += "\nmemory budget: " + formatMemoryUsage(s.MemoryBytes, s.MemoryBudgetBytes) + " used"
 	}
 	if state := migrationSummary(s); state != "" {
 		t.footer += "\n" + state
@@ -60,24 +60,26 @@ func clusterSummary(s session.ClusterStatus) string {
 			leader = "leader " + m.Name
 		}
 	}
-	if sharesStore(s) {
-		return "index " + strconv.FormatUint(s.CommitIndex, 10) + ", " + sessionCount(s) + "\n" + faultToleranceText(s)
+	if usesSharedStore(s) {
+		return "index " + strconv.FormatUint(s.CommitIndex, 10) + ", " + formatSessionCount(s) + "\n" +
+			formatFaultTolerance(s)
 	}
 	return strings.Join([]string{
-		leader, "term " + strconv.FormatUint(s.Term, 10), "index " + strconv.FormatUint(s.CommitIndex, 10), sessionCount(s),
-	}, ", ") + "\n" + faultToleranceText(s)
+		leader, "term " + strconv.FormatUint(s.Term, 10), "index " + strconv.FormatUint(s.CommitIndex,
+			10), formatSessionCount(s),
+	}, ", ") + "\n" + formatFaultTolerance(s)
 }
 
-func sharesStore(s session.ClusterStatus) bool {
+func usesSharedStore(s session.ClusterStatus) bool {
 	return slices.ContainsFunc(s.Members, func(m session.Member) bool { return m.Role == session.Peer })
 }
 
-// faultToleranceText describes how many more servers can fail.
-func faultToleranceText(s session.ClusterStatus) string {
+// formatFaultTolerance describes how many more servers can fail.
+func formatFaultTolerance(s session.ClusterStatus) string {
 	switch {
-	case sharesStore(s) && !s.Healthy:
+	case usesSharedStore(s) && !s.Healthy:
 		return "This server cannot use the shared store: see its log."
-	case sharesStore(s):
+	case usesSharedStore(s):
 		return "The servers share a store. While it is available, one server is enough."
 	case s.LeaderID == "":
 		return "There is no leader. If this persists, start the unreachable servers: a majority must be alive.\nIf they " +
@@ -88,12 +90,12 @@ func faultToleranceText(s session.ClusterStatus) string {
 	if s.Failures == 1 {
 		return "The cluster keeps working if 1 more server fails."
 	}
-	return "The cluster keeps working if " + plural(s.Failures, "more server") + " fail."
+	return "The cluster keeps working if " + pluralize(s.Failures, "more server") + " fail."
 }
 
-// sessionCount formats the session count, naming the node if sessions are node-local.
-func sessionCount(s session.ClusterStatus) string {
-	text := plural(s.Sessions, "session")
+// formatSessionCount formats the session count, naming the node if sessions are node-local.
+func formatSessionCount(s session.ClusterStatus) string {
+	text := pluralize(s.Sessions, "session")
 	if s.SessionsOf == "" {
 		return text
 	}

@@ -25,7 +25,7 @@ func (p *Program) configCheckCommand() *cobra.Command {
 Nothing is started or changed. The exit code is 2 if there are errors. Warnings do not affect it.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			in := flags.Input(p.Environ, p.getenv)
+			in := flags.Sources(p.Environ, p.getenv)
 			if len(args) == 1 {
 				if in.File = args[0]; in.File == "" {
 					return usagef("config check: the name of a file is needed")
@@ -38,7 +38,7 @@ Nothing is started or changed. The exit code is 2 if there are errors. Warnings 
 			for _, w := range settings.Warnings {
 				fmt.Fprintln(p.Stderr, "warning:", w)
 			}
-			if hint := proxyHint(settings.API); hint != "" {
+			if hint := trustedProxiesHint(settings.API); hint != "" {
 				fmt.Fprintln(p.Stderr, "hint:", hint)
 			}
 			what := in.File
@@ -58,9 +58,9 @@ Nothing is started or changed. The exit code is 2 if there are errors. Warnings 
 	return c
 }
 
-// proxyHint returns a reminder about api.trusted_proxies if the API accepts remote connections. A load balancer cannot
-// be detected.
-func proxyHint(a config.API) string {
+// trustedProxiesHint returns a reminder about api.trusted_proxies if the API accepts remote connections. A load
+// balancer cannot be detected.
+func trustedProxiesHint(a config.API) string {
 	host, _, _ := net.SplitHostPort(a.Listen) // validated by Load
 	address, err := netip.ParseAddr(host)
 	if len(a.TrustedProxies) > 0 || host == "localhost" || err == nil && address.Unmap().IsLoopback() {

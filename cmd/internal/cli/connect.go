@@ -20,8 +20,8 @@ import (
 // defaultAddress is the API address of a `dev` node, or of a local node with default settings.
 const defaultAddress = "127.0.0.1:8700"
 
-// connection holds the flags common to all client commands.
-type connection struct {
+// connectionFlags holds the flags common to all client commands.
+type connectionFlags struct {
 	program      *Program
 	addresses    []string
 	socket       string
@@ -36,8 +36,8 @@ type connection struct {
 	output       outputFlag
 }
 
-// remote is a command's connection to a cluster, with its credentials.
-type remote struct {
+// remoteClient is a command's connection to a cluster, with its credentials.
+type remoteClient struct {
 	*client.Client
 	program   *Program
 	output    *outputFlag
@@ -47,12 +47,12 @@ type remote struct {
 }
 
 // print writes a result in the format selected by -o.
-func (r *remote) print(value any, toTable func() *table) error {
+func (r *remoteClient) print(value any, toTable func() *table) error {
 	return r.output.print(r.program.Stdout, value, toTable)
 }
 
 // printMessage writes a formatted message, or value if the output format is JSON.
-func (r *remote) printMessage(value any, format string, args ...any) error {
+func (r *remoteClient) printMessage(value any, format string, args ...any) error {
 	if r.output.format == "json" {
 		return writeJSON(r.program.Stdout, value)
 	}
@@ -60,29 +60,29 @@ func (r *remote) printMessage(value any, format string, args ...any) error {
 	return err
 }
 
-// doneView is the JSON output of a change that has no result.
-type doneView struct {
+// emptyResultJSON is the JSON output of a change that has no result.
+type emptyResultJSON struct {
 	Done bool `json:"done"`
 }
 
 // remoteCommand adds the connection flags to c and makes it call run with an authenticated client.
 func (p *Program) remoteCommand(
 	c *cobra.Command,
-	run func(ctx context.Context, r *remote, args []string) error,
+	run func(ctx context.Context, r *remoteClient, args []string) error,
 ) *cobra.Command {
-	f := &connection{program: p}
-	f.define(c)
+	f := &connectionFlags{program: p}
+	f.register(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		err := f.withLogin(c.Context(), func(ctx context.Context, r *remote) error { return run(ctx, r, args) })
+		err := f.withLogin(c.Context(), func(ctx context.Context, r *remoteClient) error { return run(ctx, r, args) })
 		if err != nil && f.socket != "" {
-			return &socketError{err}
+			return &operatorSocketError{err}
 		}
 		return err
 	}
 	return c
 }
 
-func (f *connection) define(c *cobra.Command) {
+func (f *connectionFlags) register(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringSliceVar(
 		&f.addresses,
@@ -125,11 +125,11 @@ func (f *connection) define(c *cobra.Command) {
 	)
 	flags.Lookup("issue-key").NoOptDefVal = "true"
 	flags.DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "request timeout")
-	f.output.define(c)
+	f.output.register(c)
 }
 
 // withLogin connects, authenticates and calls run. It logs out a session that was created only for this command.
-func (f *connection) withLogin(ctx context.Context, run func(context.Context, *remote) error) error {
+func (f *connectionFlags) withLogin(ctx context.Context, run func(context.Context, *remoteClient) error) error {
 	r, err := f.connect()
 	if err != nil {
 		return err
@@ -152,13 +152,13 @@ func (f *connection) withLogin(ctx context.Context, run func(context.Context, *r
 }
 
 // connect creates an unauthenticated client.
-func (f *connection) connect() (*remote, error) {
+func (f *connectionFlags) connect() (*remoteClient, error) {
 	p := f.program
 	config := client.Config{Timeout: f.timeout, Rounds: f.rounds, UserAgent: "hydrastore-cli"}
 	if f.timeout <= 0 {
 		return nil, usagef("--timeout must be positive, got %v", f.timeout)
 	}
-	r := &remote{program: p, output: &f.output, addresses: f.addresses}
+	r := &remoteClient{program: p, output: &f.output, addresses: f.addresses}
 	r.caFile = cmp.Or(f.caFile, p.getenv("HYDRASTORE_CA_FILE"))
 	if f.socket == "" && len(f.addresses) == 0 {
 		f.socket = p.getenv("HYDRASTORE_SOCKET")
@@ -186,7 +186,7 @@ func (f *connection) connect() (*remote, error) {
 
 // resolveAddresses takes the addresses from the flag, the environment, the saved login or the default, in that order.
 // Saved addresses come with their saved CA file.
-func (f *connection) resolveAddresses(r *remote) error {
+func (f *connectionFlags) resolveAddresses(r *remoteClient) error {
 	if len(r.addresses) > 0 {
 		return nil
 	}
@@ -222,7 +222,7 @@ func loadTLSConfig(file string) (*tls.Config, error) {
 
 // authenticate gives r a key from the flag, a new login, the environment or the saved login. temporary reports that the
 // session must be logged out after the command.
-func (f *connection) authenticate(ctx context.Context, r *remote) (temporary bool, err error) {
+func (f *connectionFlags) authenticate(ctx context.Context, r *remoteClient) (temporary bool, err error) {
 	p := f.program
 	user, envKey := f.user, p.getenv("HYDRASTORE_SESSION_KEY")
 	if user == "" && envKey == "" {
@@ -243,18 +243,20 @@ func (f *connection) authenticate(ctx context.Context, r *remote) (temporary boo
 			hint: "To set a new password, use --new-password-file FILE or HYDRASTORE_NEW_PASSWORD.",
 		} // do not fall back to other credentials
 	case f.key != "":
-		return false, r.useKey(f.key)
+		return false, r.parseAndSetKey(f.key)
 	case user != "":
 		return f.logInForCommand(ctx, r, user)
 	case f.issueKey.requested:
 		return false, usagef("--issue-key requires --user")
 	case envKey != "":
-		return false, r.useKey(envKey)
+		return false, r.parseAndSetKey(envKey)
 	}
 	return false, r.useSavedKey()
 }
 
-func (f *connection) logInForCommand(ctx context.Context, r *remote, user string) (temporary bool, err error) {
+func (f *connectionFlags) logInForCommand(
+	ctx context.Context, r *remoteClient, user string,
+) (temporary bool, err error) {
 	issued, err := f.logIn(ctx, r, session.Login{User: user, Policy: f.issueKey.policy})
 	if err != nil {
 		return false, err
@@ -267,12 +269,14 @@ func (f *connection) logInForCommand(ctx context.Context, r *remote, user string
 }
 
 // logIn creates a session, prompting for the password if none was given.
-func (f *connection) logIn(ctx context.Context, r *remote, login session.Login) (session.Issued, error) {
+func (f *connectionFlags) logIn(
+	ctx context.Context, r *remoteClient, login session.Login,
+) (session.IssuedSession, error) {
 	password, err := f.program.readSecret(secretSource{
 		flag: f.password, file: f.passwordFile, env: "HYDRASTORE_PASSWORD", prompt: "Password for " + login.User,
 	})
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	login.Password = password
 	issued, err := r.Login(ctx, login)
@@ -282,12 +286,12 @@ func (f *connection) logIn(ctx context.Context, r *remote, login session.Login) 
 	return issued, f.issueKey.explainPolicyError(login.User, err)
 }
 
-func (r *remote) setKey(key session.Key) {
+func (r *remoteClient) setKey(key session.Key) {
 	r.key = key
 	r.Client = r.With(key)
 }
 
-func (r *remote) useKey(text string) error {
+func (r *remoteClient) parseAndSetKey(text string) error {
 	key, err := session.ParseKey(text)
 	if err != nil {
 		return err
@@ -296,7 +300,7 @@ func (r *remote) useKey(text string) error {
 	return nil
 }
 
-func (r *remote) useSavedKey() error {
+func (r *remoteClient) useSavedKey() error {
 	saved, found, err := r.program.loadLogin()
 	if err != nil {
 		return err
@@ -304,7 +308,7 @@ func (r *remote) useSavedKey() error {
 	if !found {
 		return &session.Error{Code: session.CodeUnauthenticated, Message: "you are not logged in"}
 	}
-	if err := r.useKey(saved.Key); err != nil {
+	if err := r.parseAndSetKey(saved.Key); err != nil {
 		return errors.Join(usagef("the saved login is corrupt: log in again"), err)
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 )
 
 func (p *Program) sessionDelegateCommand() *cobra.Command {
-	f := &connection{program: p}
-	var d session.Delegation
+	f := &connectionFlags{program: p}
+	var d session.DelegationRequest
 	var idle durationFlag
 	c := &cobra.Command{
 		Use: "delegate --label TEXT", Short: "Create a delegated session and print its key",
@@ -22,7 +22,7 @@ It has your permissions and ends with your current session. To revoke it earlier
 "hydrastore session revoke ID".`,
 		Example: `  hydrastore session delegate --label "backup script" > backup.key`,
 	}
-	f.define(c)
+	f.register(c)
 	c.Flags().StringVar(&d.Label, "label", "", "description shown in session lists")
 	c.Flags().Var(&idle, "idle-timeout", "idle timeout of the delegated session, such as 1h")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -34,7 +34,7 @@ It has your permissions and ends with your current session. To revoke it earlier
 			return usagef("--label is required")
 		}
 		d.IdleTimeout = idle.value
-		return f.withLogin(c.Context(), func(ctx context.Context, r *remote) error {
+		return f.withLogin(c.Context(), func(ctx context.Context, r *remoteClient) error {
 			if r.key.IsZero() {
 				return usagef("--socket has no session to delegate")
 			}
@@ -42,7 +42,7 @@ It has your permissions and ends with your current session. To revoke it earlier
 			if err != nil {
 				return err
 			}
-			view := apiv1.FromIssued(issued)
+			view := apiv1.FromIssuedSession(issued)
 			if err := r.printMessage(view, "%s", view.Key); err != nil || r.output.format == "json" {
 				return err
 			}

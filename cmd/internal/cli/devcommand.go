@@ -33,7 +33,7 @@ It runs until Ctrl-C. With --once it exits after the checks. The exit code is 1 
 			if file == "" {
 				file = p.getenv("HYDRASTORE_CONFIG")
 			}
-			if o.Base, err = config.Load(config.Input{File: file, Environ: p.Environ, Dev: true}); err != nil {
+			if o.Base, err = config.Load(config.Sources{File: file, Environ: p.Environ, Dev: true}); err != nil {
 				return err
 			}
 			o.Logger = slog.New(slog.DiscardHandler) // important failures are returned as errors

@@ -26,9 +26,9 @@ directory, and set encryption.keys_file to it.
 --existing-data adds the line "none", which lets nodes read their unencrypted data and encrypt it. Remove that line
 when the nodes have logged "re-encryption finished".`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			keys, err := encryption.CreateFile(args[0], existing)
+			keys, err := encryption.CreateKeyFile(args[0], existing)
 			if err == nil {
-				p.reportNewKey(args[0], keys)
+				p.printNewKeyNotice(args[0], keys)
 			}
 			return err
 		},
@@ -46,16 +46,16 @@ one at a time. When they have logged "re-encryption finished", only older backup
 Servers that share Redis or DynamoDB are unavailable from the first write with the new key until their own restart.
 To avoid that, first restart all of them with the new key moved to the end of the file.`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			keys, err := encryption.RotateFile(args[0])
+			keys, err := encryption.RotateKeyFile(args[0])
 			if err == nil {
-				p.reportNewKey(args[0], keys)
+				p.printNewKeyNotice(args[0], keys)
 			}
 			return err
 		},
 	}
 }
 
-func (p *Program) reportNewKey(file string, keys encryption.Keyring) {
+func (p *Program) printNewKeyNotice(file string, keys encryption.Keyring) {
 	fmt.Fprintf(p.Stdout, "%s has the new key %s. Keep a copy in a safe place: data and backups are lost without it.\n",
 		file, keys.ID())
 }

@@ -44,10 +44,10 @@ type noHintError struct{ error }
 
 func (e *noHintError) Unwrap() error { return e.error }
 
-// socketError wraps an error of a command that used --socket, where trying another address does not help.
-type socketError struct{ error }
+// operatorSocketError wraps an error of a command that used --socket, where trying another address does not help.
+type operatorSocketError struct{ error }
 
-func (e *socketError) Unwrap() error { return e.error }
+func (e *operatorSocketError) Unwrap() error { return e.error }
 
 // socketHint is printed when nothing listens on the socket.
 const socketHint = "Nothing was changed. --socket takes the socket of a node that runs on this machine: api.socket " +
@@ -104,8 +104,8 @@ func printError(w io.Writer, err error) {
 		}
 	case errors.As(err, &coded):
 		fmt.Fprintf(w, "hydrastore: %s\n", formatError(coded))
-		next := hintFor(coded)
-		if errors.As(err, new(*socketError)) && coded.Code == session.CodeUnavailable {
+		next := errorHint(coded)
+		if errors.As(err, new(*operatorSocketError)) && coded.Code == session.CodeUnavailable {
 			switch next = "Nothing was changed."; {
 			case errors.Is(err, fs.ErrPermission):
 				next = "Nothing was changed. Run this command as the user that runs the node, or as root: only they can use its " +
@@ -134,8 +134,8 @@ func formatError(e *session.Error) string {
 	return text
 }
 
-// messageOf returns the message of a coded error without its code.
-func messageOf(err error) string {
+// errorMessage returns the message of a coded error without its code.
+func errorMessage(err error) string {
 	var coded *session.Error
 	if errors.As(err, &coded) {
 		return coded.Message
@@ -156,8 +156,8 @@ func certificateHint(err error) string {
 	return ""
 }
 
-// hintFor returns the usual remedy for an error, or "".
-func hintFor(e *session.Error) string {
+// errorHint returns the usual remedy for an error, or "".
+func errorHint(e *session.Error) string {
 	switch e.Code {
 	case session.CodeUnauthenticated, session.CodeCallerUnauthenticated:
 		return "Log in with: hydrastore login NAME"

@@ -83,10 +83,10 @@ func someSession(n uint64, user string) session.Session {
 }
 
 // Identify is called by the server to authenticate a key before it reads a request body.
-func (f *fake) Identify(_ context.Context, c session.Call) (session.Identified, error) {
+func (f *fake) Identify(_ context.Context, c session.Call) (session.IdentifyResult, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.Identified{User: s.User}, err
+	return session.IdentifyResult{User: s.User}, err
 }
 
 func (f *fake) Ready(bool) error { f.mu.Lock(); defer f.mu.Unlock(); return f.failure }
@@ -101,42 +101,42 @@ func timersText(l session.Login) (text string) {
 	return text
 }
 
-func (f *fake) Login(_ context.Context, _ session.Call, l session.Login) (session.Issued, error) {
+func (f *fake) Login(_ context.Context, _ session.Call, l session.Login) (session.IssuedSession, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failure != nil {
-		return session.Issued{}, f.failure
+		return session.IssuedSession{}, f.failure
 	}
 	if l.Password != password && !l.Trusted {
-		return session.Issued{}, session.ErrWrongCredentials()
+		return session.IssuedSession{}, session.ErrWrongCredentials()
 	}
 	format := session.KeyNative
 	if l.Policy == session.PresetFlowTraq {
 		format = session.KeyHex32
 		if f.noKeys {
-			return session.Issued{}, session.ErrLoginPolicyUnknown()
+			return session.IssuedSession{}, session.ErrLoginPolicyUnknown()
 		}
 		if l.User == "eve" {
-			return session.Issued{}, session.ErrLoginPolicyForbidden()
+			return session.IssuedSession{}, session.ErrLoginPolicyForbidden()
 		}
 	}
 	key, err := session.NewKeyFor(l.User, format, rand.Reader)
 	s := someSession(uint64(len(f.sessions)+1), l.User)
 	f.sessions[key.Hash()] = s
-	return session.Issued{Key: key, Session: s, Meta: f.record("login %s %s", l.User, l.Policy+timersText(l))}, err
+	return session.IssuedSession{Key: key, Session: s, Meta: f.record("login %s %s", l.User, l.Policy+timersText(l))}, err
 }
 
-func (f *fake) Peek(ctx context.Context, c session.Call) (session.Checked, error) {
+func (f *fake) Peek(ctx context.Context, c session.Call) (session.CheckResult, error) {
 	return f.Check(ctx, c)
 }
 
-func (f *fake) Check(_ context.Context, c session.Call) (session.Checked, error) {
+func (f *fake) Check(_ context.Context, c session.Call) (session.CheckResult, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
 	if f.rejectLocal && c.Consistency == session.Local {
-		return session.Checked{}, session.Errorf(session.CodeTooStale, "too old")
+		return session.CheckResult{}, session.Errorf(session.CodeTooStale, "too old")
 	}
-	return session.Checked{
+	return session.CheckResult{
 		Session:    s,
 		Roles:      []session.Role{session.RoleAdmin},
 		Attributes: session.Attributes{"cart": []byte(`[1]`)},
@@ -151,23 +151,23 @@ func (f *fake) Logout(_ context.Context, c session.Call) (session.Meta, error) {
 }
 
 // Rotate invalidates the previous key immediately.
-func (f *fake) Rotate(_ context.Context, c session.Call) (session.Issued, error) {
+func (f *fake) Rotate(_ context.Context, c session.Call) (session.IssuedSession, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	key, err := session.NewKey(rand.Reader)
 	delete(f.sessions, c.Key.Hash())
 	f.sessions[key.Hash()] = s
-	return session.Issued{Key: key, Session: s, Meta: f.record("rotate")}, err
+	return session.IssuedSession{Key: key, Session: s, Meta: f.record("rotate")}, err
 }
 
-func (f *fake) Delegate(_ context.Context, c session.Call, d session.Delegation) (session.Issued, error) {
+func (f *fake) Delegate(_ context.Context, c session.Call, d session.DelegationRequest) (session.IssuedSession, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err != nil {
-		return session.Issued{}, err
+		return session.IssuedSession{}, err
 	}
 	s.Parent, s.Label = s.ID, d.Label
 	key, err := session.NewKey(rand.Reader)
@@ -175,12 +175,14 @@ func (f *fake) Delegate(_ context.Context, c session.Call, d session.Delegation)
 	if d.IdleTimeout != nil {
 		idle = fmt.Sprintf(" idle=%v", *d.IdleTimeout)
 	}
-	return session.Issued{Key: key, Session: s, Meta: f.record("delegate %s%s", d.Label, idle)}, err
+	return session.IssuedSession{Key: key, Session: s, Meta: f.record("delegate %s%s", d.Label, idle)}, err
 }
 
-func (f *fake) Reauthenticate(ctx context.Context, c session.Call, p session.Proof) (session.Issued, error) {
+func (f *fake) Reauthenticate(
+	ctx context.Context, c session.Call, p session.ReauthCredentials,
+) (session.IssuedSession, error) {
 	if p.Password != password {
-		return session.Issued{}, session.ErrWrongCredentials()
+		return session.IssuedSession{}, session.ErrWrongCredentials()
 	}
 	return f.Rotate(ctx, c)
 }
@@ -189,26 +191,26 @@ func (f *fake) ListSessions(
 	_ context.Context,
 	c session.Call,
 	filter session.Filter,
-	_ session.Page,
+	_ session.PageRequest,
 ) (session.SessionList, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	f.record("list %+v", filter)
 	if err == nil && f.nonAdmin && filter.User == "" {
-		err = session.ErrListOfOthers()
+		err = session.ErrListOthersForbidden()
 	}
 	return session.SessionList{
 		Items: []session.Session{someSession(1, "ada"), someSession(2, "ada"), someSession(3, "bob\x1b[2J")},
 	}, err
 }
 
-func (f *fake) GetSession(_ context.Context, c session.Call, id session.ID) (session.Checked, error) {
+func (f *fake) GetSession(_ context.Context, c session.Call, id session.ID) (session.CheckResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err == nil && id != (session.ID{15: 1}) {
 		err = session.Errorf(session.CodeNotFound, "there is no such session")
 	}
-	return session.Checked{Session: someSession(1, "ada")}, err
+	return session.CheckResult{Session: someSession(1, "ada")}, err
 }
 
 func (f *fake) RevokeSession(_ context.Context, c session.Call, id session.ID) (session.Meta, error) {
@@ -217,10 +219,12 @@ func (f *fake) RevokeSession(_ context.Context, c session.Call, id session.ID) (
 	return f.record("revoke %s", id), err
 }
 
-func (f *fake) RevokeSessions(_ context.Context, c session.Call, filter session.Filter) (session.Revoked, error) {
+func (f *fake) RevokeSessions(_ context.Context, c session.Call, filter session.Filter) (session.RevokeResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.Revoked{Count: 3, Meta: f.record("revoke where user=%s policy=%s", filter.User, filter.Policy)}, err
+	return session.RevokeResult{
+		Count: 3, Meta: f.record("revoke where user=%s policy=%s", filter.User, filter.Policy),
+	}, err
 }
 
 func (f *fake) CreateUser(_ context.Context, c session.Call, u session.NewUser) (session.UserResult, error) {
@@ -236,7 +240,7 @@ func (f *fake) CreateUser(_ context.Context, c session.Call, u session.NewUser) 
 	}, err
 }
 
-func (f *fake) ListUsers(_ context.Context, c session.Call, _ session.Page) (session.UserList, error) {
+func (f *fake) ListUsers(_ context.Context, c session.Call, _ session.PageRequest) (session.UserList, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return session.UserList{
@@ -300,10 +304,10 @@ func (f *fake) DeleteUser(_ context.Context, c session.Call, name string) (sessi
 	return f.record("delete %s", name), err
 }
 
-func (f *fake) Unlock(_ context.Context, c session.Call, w session.WrongPasswords) (session.Unlocked, error) {
+func (f *fake) Unlock(_ context.Context, c session.Call, w session.UnlockRequest) (session.UnlockResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.Unlocked{Count: len(w.User), Meta: f.record("unlock %s%v", w.User, w.ClientAddress)}, err
+	return session.UnlockResult{Count: len(w.User), Meta: f.record("unlock %s%v", w.User, w.ClientAddress)}, err
 }
 
 func (f *fake) ListPolicies(_ context.Context, c session.Call) (session.PolicyList, error) {
@@ -353,7 +357,7 @@ func someApplication() session.Application {
 		Name: "shop", SessionPatterns: []string{"s:{id}"}, Policy: session.PresetApplication, Sessions: 2,
 		MaxMemoryBytes: 64 << 20, Eviction: session.EvictNothing, ScriptsDisabled: true,
 		Usage: session.ApplicationUsage{
-			MemoryBytes: 3 << 20, QuotaBytes: 48 << 20, PlainKeys: 7, Incidents: []session.Incident{
+			MemoryBytes: 3 << 20, QuotaBytes: 48 << 20, PlainKeys: 7, Incidents: []session.IncidentCount{
 				{Kind: session.IncidentUnsupported, Detail: "xadd", Count: 5, LastAt: time.Unix(1_700_000_000, 0)},
 			},
 		},
@@ -371,10 +375,10 @@ func (f *fake) putApplication(
 
 func (f *fake) CreateApplication(
 	_ context.Context, c session.Call, a session.Application,
-) (session.NewApplication, error) {
+) (session.ApplicationWithKey, error) {
 	a, meta, err := f.putApplication(c, "make", a)
 	key, failed := session.NewKey(rand.Reader)
-	return session.NewApplication{Application: a, Key: key, Meta: meta}, errors.Join(err, failed)
+	return session.ApplicationWithKey{Application: a, Key: key, Meta: meta}, errors.Join(err, failed)
 }
 
 func (f *fake) UpdateApplication(
@@ -399,18 +403,20 @@ func (f *fake) ListApplications(_ context.Context, c session.Call) ([]session.Ap
 
 func (f *fake) IssueApplicationKey(
 	_ context.Context, c session.Call, name string,
-) (session.NewApplication, error) {
+) (session.ApplicationWithKey, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	key, failed := session.NewKey(rand.Reader)
-	created := session.NewApplication{Application: someApplication(), Key: key, Meta: f.record("another key for %s", name)}
+	created := session.ApplicationWithKey{
+		Application: someApplication(), Key: key, Meta: f.record("another key for %s", name),
+	}
 	return created, errors.Join(err, failed)
 }
 
-func (f *fake) DeleteApplication(_ context.Context, c session.Call, name string) (session.Revoked, error) {
+func (f *fake) DeleteApplication(_ context.Context, c session.Call, name string) (session.RevokeResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.Revoked{Count: 2, Meta: f.record("remove %s", name)}, err
+	return session.RevokeResult{Count: 2, Meta: f.record("remove %s", name)}, err
 }
 
 func (f *fake) DeletePolicy(_ context.Context, c session.Call, name string) (session.Meta, error) {
@@ -488,7 +494,7 @@ func (f *fake) TransferLeadership(_ context.Context, c session.Call, id string) 
 	return f.record("transfer to %q", id), err
 }
 
-func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session.Resealed, error) {
+func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session.ResealResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	meta := f.record("reseal from %q", cursor)
@@ -497,12 +503,12 @@ func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session
 		if f.resealed {
 			count = 0
 		}
-		return session.Resealed{Count: count, Left: session.LeftUnknown, Meta: meta}, err
+		return session.ResealResult{Count: count, Left: session.LeftUnknown, Meta: meta}, err
 	}
 	if cursor == "" {
-		return session.Resealed{Count: 3, Left: 2, NextCursor: "c1", Meta: meta}, err
+		return session.ResealResult{Count: 3, Left: 2, NextCursor: "c1", Meta: meta}, err
 	}
-	return session.Resealed{Count: 2, Meta: meta}, err
+	return session.ResealResult{Count: 2, Meta: meta}, err
 }
 
 func (f *fake) Migrate(_ context.Context, c session.Call, step session.MigrationStep) (session.MigrationStatus, error) {

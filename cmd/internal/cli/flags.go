@@ -36,8 +36,8 @@ func (f *durationFlag) Type() string { return "duration" }
 // optionalBoolFlag is true, false or unset. pflag's booleans do not distinguish false from unset.
 type optionalBoolFlag struct{ value *bool }
 
-// set assigns the value to field if the flag was given.
-func (f *optionalBoolFlag) set(field **bool) {
+// assignIfSet assigns the value to field if the flag was given.
+func (f *optionalBoolFlag) assignIfSet(field **bool) {
 	if f.value != nil {
 		*field = f.value
 	}

@@ -70,7 +70,7 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 		address, "127.0.0.1:0"
 	config.Cluster.Join, config.Cluster.BootstrapExpect = []string{address}, 1
 	config.AdminPassword, config.Clock = password+"-admin", clock
-	config.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}
+	config.Hashing = auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}
 	config.Logger = slog.New(slog.DiscardHandler)
 	config.Fatal = func(err error) { t.Error(err) }
 	if maxAge > 0 {

@@ -8,22 +8,22 @@ import (
 )
 
 func (p *Program) healthCommand() *cobra.Command {
-	f := &connection{program: p, rounds: 1}
+	f := &connectionFlags{program: p, rounds: 1}
 	var local bool
 	c := &cobra.Command{
 		Use: "health", Short: "Check whether a node is ready", Args: cobra.NoArgs,
 		Long: `Sends one GET /readyz request. The exit code is 0 if the node is ready and 4 if it is not. Use it in container health
 checks and scripts. With several addresses, one ready node is enough.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return f.health(c.Context(), local)
+			return f.checkHealth(c.Context(), local)
 		},
 	}
-	f.define(c)
+	f.register(c)
 	c.Flags().BoolVar(&local, "local", false, "only require readiness for reads with consistency=local")
 	return c
 }
 
-func (f *connection) health(ctx context.Context, local bool) error {
+func (f *connectionFlags) checkHealth(ctx context.Context, local bool) error {
 	r, err := f.connect()
 	if err != nil {
 		return err

@@ -19,13 +19,13 @@ func wrapHelp(root *cobra.Command) {
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		names := 0
 		c.Flags().VisitAll(func(f *pflag.Flag) { names = max(names, len(f.Name)+len(f.Value.Type())+len("  -x, --   ")) })
-		c.Flags().VisitAll(func(f *pflag.Flag) { f.Usage = wrap(f.Usage, max(minUsageWidth, helpWidth-names)) })
+		c.Flags().VisitAll(func(f *pflag.Flag) { f.Usage = wrapText(f.Usage, max(minUsageWidth, helpWidth-names)) })
 		show(c, args)
 	})
 }
 
-// wrap breaks text at spaces into lines of at most width bytes, where possible.
-func wrap(text string, width int) string {
+// wrapText breaks text at spaces into lines of at most width bytes, where possible.
+func wrapText(text string, width int) string {
 	var b strings.Builder
 	column := 0
 	for _, word := range strings.Fields(text) {

@@ -21,11 +21,11 @@ func (p *Program) userHistoryCommand() *cobra.Command {
 With audit.nodes: leader, each node has only part of the log. hydrastore audit offers more filters.`,
 	}
 	c.Flags().IntVar(&limit, "limit", 20, "maximum number of events")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		if limit < 1 || limit > session.MaxPageSize {
 			return usagef("--limit must be between 1 and %d", session.MaxPageSize)
 		}
-		events, last, err := r.history(ctx, session.HistoryQuery{User: args[0], Limit: limit})
+		events, last, err := r.fetchHistory(ctx, session.HistoryQuery{User: args[0], Limit: limit})
 		if err != nil {
 			return err
 		}
@@ -38,8 +38,8 @@ With audit.nodes: leader, each node has only part of the log. hydrastore audit o
 	})
 }
 
-// history reads audit log pages until it has q.Limit events or reaches the end.
-func (r *remote) history(
+// fetchHistory reads audit log pages until it has q.Limit events or reaches the end.
+func (r *remoteClient) fetchHistory(
 	ctx context.Context, q session.HistoryQuery,
 ) (events []session.HistoryEvent, last session.History, err error) {
 	for range maxHistoryPages {
@@ -58,7 +58,7 @@ func (r *remote) history(
 func historyTable(events []session.HistoryEvent, last session.History) *table {
 	t := &table{header: []string{"time", "session", "client", "description"}}
 	for _, e := range events {
-		t.add(formatTime(e.Time), idOrNone(e.Session), addressOrNone(e.ClientAddress), e.Description)
+		t.addRow(formatTime(e.Time), idOrNone(e.Session), addressOrNone(e.ClientAddress), e.Description)
 	}
 	switch {
 	case !last.ReadBackTo.IsZero():

@@ -46,10 +46,10 @@ imported again. A session that ended in Redis between two runs is deleted from H
 				return usagef("import: --from-file and --to-file are required")
 			}
 			var err error
-			if o.From, err = redisAddresses(from); err != nil {
+			if o.From, err = readRedisURLs(from); err != nil {
 				return err
 			}
-			targets, err := redisAddresses(to)
+			targets, err := readRedisURLs(to)
 			if err != nil {
 				return err
 			}
@@ -66,11 +66,11 @@ imported again. A session that ended in Redis between two runs is deleted from H
 			o.Progress = func(s *importer.Summary) {
 				if time.Since(lastReport) >= progressInterval {
 					lastReport = time.Now()
-					fmt.Fprintf(p.Stderr, "%s read, %d of them written\n", plural(s.Sessions(), "key"), s.Imported+s.Updated)
+					fmt.Fprintf(p.Stderr, "%s read, %d of them written\n", pluralize(s.SessionCount(), "key"), s.Imported+s.Updated)
 				}
 			}
 			s, err := importer.Run(c.Context(), o)
-			p.printImport(&s, o.CheckpointFile)
+			p.printImportSummary(&s, o.CheckpointFile)
 			if err != nil {
 				return fmt.Errorf("%w (the import is incomplete: run it again to continue)", err)
 			}
@@ -86,8 +86,8 @@ imported again. A session that ended in Redis between two runs is deleted from H
 	return c
 }
 
-// redisAddresses reads a file with one URL per line. Errors omit the URLs, which contain passwords.
-func redisAddresses(path string) ([]*goredis.Options, error) {
+// readRedisURLs reads a file with one URL per line. Errors omit the URLs, which contain passwords.
+func readRedisURLs(path string) ([]*goredis.Options, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, usagef("%s cannot be read: %v", path, errors.Unwrap(err))
@@ -116,8 +116,8 @@ func redisAddresses(path string) ([]*goredis.Options, error) {
 	return all, nil
 }
 
-// printImport prints the number of keys for each outcome.
-func (p *Program) printImport(s *importer.Summary, checkpointFile string) {
+// printImportSummary prints the number of keys for each outcome.
+func (p *Program) printImportSummary(s *importer.Summary, checkpointFile string) {
 	printf := func(n int, format string, args ...any) {
 		if n > 0 {
 			fmt.Fprintf(p.Stdout, "%8d  "+format+"\n", append([]any{n}, args...)...)

@@ -17,7 +17,7 @@ func (p *Program) limitsCommand() *cobra.Command {
 
 func (p *Program) limitsShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show", Short: "Show the limits", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		result, err := r.GetLimits(ctx)
 		if err != nil {
 			return err
@@ -37,12 +37,12 @@ For limits per user, address or policy, use hydrastore policy set.`,
 		"maximum sessions in the cluster, across all policies: a number, or none")
 	c.Flags().StringVar(&onLimit, "on-limit", "",
 		"action when a login would exceed the limit: reject, evict_oldest or evict_idle")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		var change session.ClusterLimitsChange
-		if err := setLimit(&change.MaxSessions, "--max-sessions", maxSessions); err != nil {
+		if err := parseLimitFlag(&change.MaxSessions, "--max-sessions", maxSessions); err != nil {
 			return err
 		}
-		setString(&change.OnLimit, onLimit)
+		setIfNotEmpty(&change.OnLimit, onLimit)
 		result, err := r.PatchLimits(ctx, change)
 		if err != nil {
 			return err
@@ -51,7 +51,7 @@ For limits per user, address or policy, use hydrastore policy set.`,
 	})
 }
 
-func (r *remote) printLimits(l session.ClusterLimits, footer string) error {
+func (r *remoteClient) printLimits(l session.ClusterLimits, footer string) error {
 	return r.print(apiv1.FromLimits(l), func() *table {
 		t := limitsTable(l)
 		t.footer = footer

@@ -13,7 +13,7 @@ import (
 )
 
 func (p *Program) loginCommand() *cobra.Command {
-	f := &connection{program: p}
+	f := &connectionFlags{program: p}
 	var login session.Login
 	var idle durationFlag
 	c := &cobra.Command{
@@ -37,7 +37,7 @@ is printed on standard error instead.`,
 			return f.loginAndSave(c.Context(), login)
 		},
 	}
-	f.define(c)
+	f.register(c)
 	c.Flags().StringVar(&login.Policy, "policy", "", "session policy (default: the user's first policy)")
 	c.Flags().BoolVar(&login.Permanent, "permanent", false,
 		"create a session that never expires (an API key); the policy must allow it")
@@ -45,7 +45,7 @@ is printed on standard error instead.`,
 	return c
 }
 
-func (f *connection) loginAndSave(ctx context.Context, login session.Login) error {
+func (f *connectionFlags) loginAndSave(ctx context.Context, login session.Login) error {
 	switch {
 	case f.socket != "" || f.key != "":
 		return usagef("log in with a user name and a password, not with --socket or --session-key")
@@ -84,11 +84,11 @@ func (f *connection) loginAndSave(ctx context.Context, login session.Login) erro
 		keyLocation = "its key is saved in " + path
 	}
 	return r.printMessage(apiv1.FromSession(issued.Session), "logged in as %s at %s: session %s, %s; %s", issued.User,
-		strings.Join(r.addresses, ", "), issued.ID, expiryText(issued.Session), keyLocation)
+		strings.Join(r.addresses, ", "), issued.ID, formatExpiry(issued.Session), keyLocation)
 }
 
-// expiryText formats a session's expiry.
-func expiryText(s session.Session) string {
+// formatExpiry formats a session's expiry.
+func formatExpiry(s session.Session) string {
 	if s.Permanent {
 		return "permanent"
 	}
@@ -97,7 +97,7 @@ func expiryText(s session.Session) string {
 
 func (p *Program) whoamiCommand() *cobra.Command {
 	c := &cobra.Command{Use: "whoami", Short: "Show the current session", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		if r.key.IsZero() {
 			return usagef("over --socket you are the operator and have no session")
 		}
@@ -105,7 +105,7 @@ func (p *Program) whoamiCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(apiv1.FromChecked(checked), func() *table { return checkedTable(checked) })
+		return r.print(apiv1.FromCheckResult(checked), func() *table { return sessionDetailsTable(checked) })
 	})
 }
 
@@ -115,7 +115,7 @@ func (p *Program) logoutCommand() *cobra.Command {
 		Short: "Log out and delete the saved key",
 		Args:  cobra.NoArgs,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		if r.key.IsZero() {
 			return usagef("--socket has no session to log out")
 		}
@@ -125,6 +125,6 @@ func (p *Program) logoutCommand() *cobra.Command {
 		if err := p.deleteSavedLogin(r.key); err != nil {
 			return err
 		}
-		return r.printMessage(doneView{true}, "logged out")
+		return r.printMessage(emptyResultJSON{true}, "logged out")
 	})
 }

@@ -149,10 +149,10 @@ func (k *killable) Migrate(
 
 func (k *killable) Restore(
 	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
-) (session.Restored, error) {
+) (session.RestoreResult, error) {
 	call := string(o.Migration)
 	if err := k.before(call); err != nil {
-		return session.Restored{}, err
+		return session.RestoreResult{}, err
 	}
 	if k.at == "half a fill" && o.Migration == session.MigrationRestore {
 		stopped, stop := context.WithCancel(ctx)
@@ -170,7 +170,7 @@ func (k *killable) Restore(
 		if err == nil {
 			err = k.after(k.at, nil) // the restore finished before the kill
 		}
-		return session.Restored{}, err
+		return session.RestoreResult{}, err
 	}
 	r, err := k.Node.Restore(ctx, c, file, o)
 	return r, k.after(call, err)
@@ -272,7 +272,7 @@ func TestMigrate_AbortAfterKill(t *testing.T) {
 	}
 	x.must("cluster open --force" + socketOf(two))
 	awaitReady(t, twoNode)
-	if list, err := twoNode.ListUsers(t.Context(), operator, session.Page{}); err != nil || len(list.Items) != 0 {
+	if list, err := twoNode.ListUsers(t.Context(), operator, session.PageRequest{}); err != nil || len(list.Items) != 0 {
 		t.Errorf("what had arrived is there: %+v, %v", list.Items, err)
 	}
 	x.must("migrate --from " + one + " --to " + two) // a new migration succeeds
@@ -330,7 +330,7 @@ type interrupting struct {
 
 func (i *interrupting) Restore(
 	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
-) (session.Restored, error) {
+) (session.RestoreResult, error) {
 	if o.Migration == session.MigrationRestore {
 		i.interrupt()
 	}

@@ -61,8 +61,8 @@ The new cluster's encryption.keys_file must contain the old cluster's current ke
 			if m.restored.RestoreNumber == 0 {
 				fmt.Fprintln(p.Stdout, "already migrated by an earlier run")
 			} else {
-				fmt.Fprintf(p.Stdout, "migrated: %s, %s\n", plural(m.restored.Users, "account"),
-					plural(m.restored.Sessions, "session"))
+				fmt.Fprintf(p.Stdout, "migrated: %s, %s\n", pluralize(m.restored.Users, "account"),
+					pluralize(m.restored.Sessions, "session"))
 			}
 			m.logf("Took %v. The new cluster is serving, and the old one stays closed.\nTo roll back: %s",
 				time.Since(start).Round(time.Millisecond), "hydrastore migrate --from "+to+" --to "+from+" --drop-target")
@@ -91,7 +91,7 @@ func newMigrationEndpoint(name string) (*migrationEndpoint, error) {
 	case err != nil:
 		return nil, fmt.Errorf("migrate: %w", err)
 	case info.Mode()&fs.ModeSocket == 0:
-		settings, err := config.Load(config.Input{File: name}) // the environment would apply to both sides
+		settings, err := config.Load(config.Sources{File: name}) // the environment would apply to both sides
 		if err != nil {
 			return nil, err
 		}

@@ -39,7 +39,7 @@ type migration struct {
 
 	target      string // ID of the new cluster
 	loadStarted bool   // the new cluster may hold partial data
-	restored    session.Restored
+	restored    session.RestoreResult
 }
 
 // migrationError is the cause of a failed migration and the state that it leaves behind.
@@ -48,16 +48,16 @@ type migrationError struct {
 	advice string // current state and next step, for the operator
 }
 
-func (f *migrationError) Error() string { return "migrate: " + messageOf(f.cause) + "\n" + f.advice }
+func (f *migrationError) Error() string { return "migrate: " + errorMessage(f.cause) + "\n" + f.advice }
 func (f *migrationError) Unwrap() error { return f.cause }
 
 func (m *migration) run(ctx context.Context) error {
-	now, err := m.prepare(ctx)
+	now, err := m.checkPreconditions(ctx)
 	if err != nil {
 		return &migrationError{err, "Nothing was changed."}
 	}
 	m.logf("closing the old cluster. If this command is killed, run it again, or abort the migration: %s",
-		openCommandLine(m.from, ""))
+		clusterOpenCommandLine(m.from, ""))
 	closed, err := m.from.Migrate(ctx, session.MigrationStep{Kind: session.MigrationClose})
 	if err == nil {
 		err = m.loadTarget(ctx)
@@ -74,11 +74,11 @@ func (m *migration) run(ctx context.Context) error {
 			return failure
 		}
 	}
-	return m.finish(ctx)
+	return m.openTarget(ctx)
 }
 
-// prepare checks the preconditions of the migration without changing anything.
-func (m *migration) prepare(ctx context.Context) (now session.MigrationStatus, err error) {
+// checkPreconditions checks the preconditions of the migration without changing anything.
+func (m *migration) checkPreconditions(ctx context.Context) (now session.MigrationStatus, err error) {
 	source, err := m.from.clusterID(ctx)
 	if err != nil {
 		return now, err
@@ -113,28 +113,28 @@ func (m *migration) loadTarget(ctx context.Context) (err error) {
 	m.loadStarted = true
 	for range maxRestoreAttempts {
 		m.restored, err = m.restore(ctx, session.MigrationRestore)
-		if !isPreempted(err) {
+		if !isRestorePreempted(err) {
 			break
 		}
 	}
 	return err
 }
 
-// isPreempted reports whether another restore started before this one.
-func isPreempted(err error) bool {
+// isRestorePreempted reports whether another restore started before this one.
+func isRestorePreempted(err error) bool {
 	var coded *session.Error
 	return errors.As(err, &coded) && coded.Code == session.CodeConflict && coded.Field == "history"
 }
 
 // restore streams a backup of the old cluster to the new one.
-func (m *migration) restore(ctx context.Context, how session.MigrationMode) (session.Restored, error) {
+func (m *migration) restore(ctx context.Context, mode session.MigrationMode) (session.RestoreResult, error) {
 	file, err := m.from.Backup(ctx)
 	if err != nil {
-		return session.Restored{}, err
+		return session.RestoreResult{}, err
 	}
 	defer file.Close()
 	from := &errRecordingReader{Reader: file}
-	options := session.RestoreOptions{Sessions: session.KeepSessions, Migration: how, Replace: m.replace}
+	options := session.RestoreOptions{Sessions: session.KeepSessions, Migration: mode, Replace: m.replace}
 	restored, err := m.to.Restore(ctx, from, options)
 	if from.err != nil {
 		err = fmt.Errorf("read the old cluster: %w", from.err)
@@ -165,7 +165,7 @@ func (m *migration) reportProgress(ctx context.Context) {
 			return
 		}
 		if now, err := m.to.MigrationStatus(ctx); err == nil && now.Phase == session.PhaseRestoring {
-			m.logf("%s and %s are in the new cluster", plural(now.Users, "account"), plural(now.Sessions, "session"))
+			m.logf("%s and %s are in the new cluster", pluralize(now.Users, "account"), pluralize(now.Sessions, "session"))
 		}
 	}
 }
@@ -193,24 +193,24 @@ func (m *migration) abort(ctx context.Context, closing uint64, cause error) (com
 		text = "Another migration has closed the old cluster in the meantime, so it stays closed."
 	default:
 		text = fmt.Sprintf("The old cluster may still be closed (%v). Run this command again, or abort the migration: %s",
-			failed, openCommandLine(m.from, ""))
+			failed, clusterOpenCommandLine(m.from, ""))
 	}
 	if m.loadStarted {
 		now, failed := m.to.MigrationStatus(ctx)
 		if failed != nil || now.Phase == session.PhaseRestoring {
 			text += "\nThe new cluster is incomplete and not serving. Run this command again, or reset it to empty: " +
-				openCommandLine(m.to, " --force")
+				clusterOpenCommandLine(m.to, " --force")
 		}
 	}
 	return false, &migrationError{cause, text}
 }
 
-func openCommandLine(s *migrationEndpoint, force string) string {
+func clusterOpenCommandLine(s *migrationEndpoint, force string) string {
 	return "hydrastore cluster open --socket " + s.socket + force
 }
 
-// finish opens the new cluster. The migration is already committed, so finish retries transient errors.
-func (m *migration) finish(ctx context.Context) error {
+// openTarget opens the new cluster. The migration is already committed, so finish retries transient errors.
+func (m *migration) openTarget(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, finishTimeout)
 	defer cancel()
 	for {

@@ -20,7 +20,7 @@ type table struct {
 	footer string // optional line below the rows
 }
 
-func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
+func (t *table) addRow(cells ...string) { t.rows = append(t.rows, cells) }
 
 // write prints the table with aligned columns. Cells are untrusted: control characters are replaced so that a user
 // agent string cannot manipulate the terminal.
@@ -35,7 +35,7 @@ func (t *table) write(w io.Writer) error {
 			if i > 0 {
 				fmt.Fprint(tabs, "\t")
 			}
-			fmt.Fprint(tabs, printable(cell))
+			fmt.Fprint(tabs, sanitizeForTerminal(cell))
 		}
 		fmt.Fprintln(tabs)
 	}
@@ -55,7 +55,7 @@ func (t *table) write(w io.Writer) error {
 	return nil
 }
 
-func printable(s string) string {
+func sanitizeForTerminal(s string) string {
 	if s == "" {
 		return "-"
 	}
@@ -123,7 +123,7 @@ func writeCompactJSON(w io.Writer, value any) error {
 // outputFlag is -o json|table.
 type outputFlag struct{ format string }
 
-func (o *outputFlag) define(c *cobra.Command) {
+func (o *outputFlag) register(c *cobra.Command) {
 	o.format = "table"
 	c.Flags().VarP(o, "output", "o", "output format: `table` or `json`")
 	_ = c.RegisterFlagCompletionFunc(

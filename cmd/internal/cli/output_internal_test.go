@@ -25,8 +25,8 @@ func TestFormatDuration(t *testing.T) {
 func TestTable(t *testing.T) {
 	t.Parallel()
 	tab := table{header: []string{"user", "agent"}, footer: "1 more"}
-	tab.add("ada", "curl\x1b[2J\tx")
-	tab.add("bartholomew", "")
+	tab.addRow("ada", "curl\x1b[2J\tx")
+	tab.addRow("bartholomew", "")
 	var out strings.Builder
 	if err := tab.write(&out); err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestClusterSummary_SharedStore(t *testing.T) {
 		{role: "follower", want: "a majority must be alive"},
 	} {
 		members := []session.Member{{ID: "a1", Role: c.role}}
-		got := faultToleranceText(session.ClusterStatus{Healthy: c.healthy, Members: members})
+		got := formatFaultTolerance(session.ClusterStatus{Healthy: c.healthy, Members: members})
 		if !strings.Contains(got, c.want) {
 			t.Errorf("healthy %v, role %q: got %q, want %q", c.healthy, c.role, got, c.want)
 		}

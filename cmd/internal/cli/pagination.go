@@ -17,9 +17,9 @@ type pagedList[T any] struct {
 // collectPages fetches pages until it has limit items; 0 = all.
 func collectPages[T any](
 	limit int,
-	page func(session.Page) (items []T, cursor string, m session.Meta, err error),
+	page func(session.PageRequest) (items []T, cursor string, m session.Meta, err error),
 ) (out pagedList[T], err error) {
-	for next := (session.Page{Limit: session.MaxPageSize}); ; {
+	for next := (session.PageRequest{Limit: session.MaxPageSize}); ; {
 		items, cursor, meta, err := page(next)
 		if err != nil {
 			return out, err
@@ -55,5 +55,7 @@ func joinLines(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(line string) bool { return line == "" }), "\n")
 }
 
-// meta names all nodes whose sessions the pages cover, separated by commas.
-func (g pagedList[T]) meta() session.Meta { return session.Meta{Node: strings.Join(g.nodes, ",")} }
+// mergedMeta names all nodes whose sessions the pages cover, separated by commas.
+func (g pagedList[T]) mergedMeta() session.Meta {
+	return session.Meta{Node: strings.Join(g.nodes, ",")}
+}

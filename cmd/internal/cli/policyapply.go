@@ -23,7 +23,7 @@ type policyDifference struct {
 	To     any    `json:"to"`
 }
 
-type appliedView struct {
+type policyApplyResult struct {
 	Differences []policyDifference `json:"differences"`
 	Applied     bool               `json:"applied"`
 }
@@ -40,32 +40,34 @@ HYDRASTORE_… variables apply as they do for hydrastore server.`,
 	}
 	c.Flags().StringVar(&file, "from-config", "", "the configuration file")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show the differences")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		if file == "" {
 			return usagef("--from-config FILE is required")
 		}
-		settings, err := config.Load(config.Input{File: file, Environ: p.Environ})
+		settings, err := config.Load(config.Sources{File: file, Environ: p.Environ})
 		if err != nil {
 			return err
 		}
-		view := appliedView{Differences: []policyDifference{}, Applied: !dryRun}
+		view := policyApplyResult{Differences: []policyDifference{}, Applied: !dryRun}
 		policies := 0
-		for _, wanted := range settings.GivenPolicies() {
+		for _, wanted := range settings.ConfiguredPolicies() {
 			found, err := r.applyPolicy(ctx, wanted, dryRun)
 			if err != nil {
-				return fmt.Errorf("policy %s, after %s: %w", wanted.Name, plural(policies, "policy change"), err)
+				return fmt.Errorf("policy %s, after %s: %w", wanted.Name, pluralize(policies, "policy change"), err)
 			}
 			if len(found) > 0 {
 				policies++
 			}
 			view.Differences = append(view.Differences, found...)
 		}
-		return r.print(view, func() *table { return differenceTable(view, policies) })
+		return r.print(view, func() *table { return policyDiffTable(view, policies) })
 	})
 }
 
 // applyPolicy updates one policy to match wanted and returns the differences.
-func (r *remote) applyPolicy(ctx context.Context, wanted session.Policy, dryRun bool) ([]policyDifference, error) {
+func (r *remoteClient) applyPolicy(
+	ctx context.Context, wanted session.Policy, dryRun bool,
+) ([]policyDifference, error) {
 	change := wanted.AsChange()
 	current, err := r.GetPolicy(ctx, wanted.Name)
 	var before *session.Policy
@@ -124,22 +126,22 @@ func policyFields(p session.Policy) (map[string]any, error) {
 	return fields, nil
 }
 
-func differenceTable(view appliedView, policies int) *table {
+func policyDiffTable(view policyApplyResult, policies int) *table {
 	t := &table{header: []string{"policy", "field", "cluster", "file"}}
 	for _, d := range view.Differences {
 		from := "none"
 		if d.From != nil {
 			from = fmt.Sprint(d.From)
 		}
-		t.add(d.Policy, d.Field, from, fmt.Sprint(d.To))
+		t.addRow(d.Policy, d.Field, from, fmt.Sprint(d.To))
 	}
 	switch {
 	case policies == 0:
 		return &table{footer: "the cluster's policies match the file"}
 	case view.Applied:
-		t.footer = plural(policies, "policy change") + " made"
+		t.footer = pluralize(policies, "policy change") + " made"
 	default:
-		t.footer = plural(policies, "policy change") + " pending; run without --dry-run to apply"
+		t.footer = pluralize(policies, "policy change") + " pending; run without --dry-run to apply"
 	}
 	return t
 }

@@ -29,7 +29,7 @@ func (p *Program) policyCommand() *cobra.Command {
 
 func (p *Program) policyListCommand() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List policies", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		list, err := r.ListPolicies(ctx)
 		if err != nil {
 			return err
@@ -40,12 +40,12 @@ func (p *Program) policyListCommand() *cobra.Command {
 
 func (p *Program) policyShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show NAME", Short: "Show a policy", Args: cobra.ExactArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		policy, err := r.GetPolicy(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return r.print(apiv1.FromPolicy(policy.Policy), func() *table { return policyDetails(policy.Policy) })
+		return r.print(apiv1.FromPolicy(policy.Policy), func() *table { return policyDetailsTable(policy.Policy) })
 	})
 }
 
@@ -57,7 +57,7 @@ type policyFlags struct {
 	noTickle, permanentAllowed, permanentCounted, longerIdleAllowed, single optionalBoolFlag
 }
 
-func (f *policyFlags) define(c *cobra.Command) {
+func (f *policyFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.preset, "preset", "", "start from a preset: "+strings.Join(session.PresetNames(), ", "))
 	c.Flags().StringVar(&f.idle, "idle-timeout", "", "expire sessions after this idle time: 30m, or none")
 	c.Flags().StringVar(&f.absolute, "absolute-lifetime", "", "expire sessions this long after login: 12h, or none")
@@ -93,7 +93,7 @@ func (f *policyFlags) define(c *cobra.Command) {
 	c.Flags().Var(&f.single, "single-session", "if true, a login revokes the user's other sessions under this policy")
 }
 
-func (f *policyFlags) change() (session.PolicyChange, error) {
+func (f *policyFlags) toPolicyChange() (session.PolicyChange, error) {
 	var change session.PolicyChange
 	if f.preset != "" {
 		preset, found := session.Preset(f.preset)
@@ -103,38 +103,38 @@ func (f *policyFlags) change() (session.PolicyChange, error) {
 		change = preset.AsChange()
 	}
 	err := cmp.Or(
-		setDuration(&change.IdleTimeout, "--idle-timeout", f.idle, "none", 0),
-		setDuration(&change.AbsoluteLifetime, "--absolute-lifetime", f.absolute, "none", 0),
-		setDuration(&change.TouchWindow, "--touch-window", f.window, "auto", session.TouchWindowAuto),
-		setDuration(&change.InactivityTimeout, "--inactivity-timeout", f.inactivity, "none", 0),
-		setDuration(&change.RotateGrace, "--rotate-grace", f.rotateGrace, "none", 0),
-		setLimit(&change.MaxSessionsPerUser, "--max-sessions-per-user", f.perUser),
-		setLimit(&change.MaxSessionsPerAddress, "--max-sessions-per-address", f.perAddress),
-		setLimit(&change.MaxSessions, "--max-sessions", f.total),
+		parseDurationFlag(&change.IdleTimeout, "--idle-timeout", f.idle, "none", 0),
+		parseDurationFlag(&change.AbsoluteLifetime, "--absolute-lifetime", f.absolute, "none", 0),
+		parseDurationFlag(&change.TouchWindow, "--touch-window", f.window, "auto", session.TouchWindowAuto),
+		parseDurationFlag(&change.InactivityTimeout, "--inactivity-timeout", f.inactivity, "none", 0),
+		parseDurationFlag(&change.RotateGrace, "--rotate-grace", f.rotateGrace, "none", 0),
+		parseLimitFlag(&change.MaxSessionsPerUser, "--max-sessions-per-user", f.perUser),
+		parseLimitFlag(&change.MaxSessionsPerAddress, "--max-sessions-per-address", f.perAddress),
+		parseLimitFlag(&change.MaxSessions, "--max-sessions", f.total),
 	)
-	f.noTickle.set(&change.NoTickle)
-	f.permanentAllowed.set(&change.PermanentAllowed)
-	f.longerIdleAllowed.set(&change.LongerIdleAllowed)
-	setString(&change.BindAddress, f.bindAddress)
-	setString(&change.DeviceBound, f.deviceBound)
-	setString(&change.KeyFormat, f.keyFormat)
-	setString(&change.Attributes, f.attributes)
-	setString(&change.AttributesWrite, f.attributesWrite)
-	setString(&change.OnLimit, f.onLimit)
-	f.single.set(&change.SingleSession)
-	f.permanentCounted.set(&change.PermanentCounted)
+	f.noTickle.assignIfSet(&change.NoTickle)
+	f.permanentAllowed.assignIfSet(&change.PermanentAllowed)
+	f.longerIdleAllowed.assignIfSet(&change.LongerIdleAllowed)
+	setIfNotEmpty(&change.BindAddress, f.bindAddress)
+	setIfNotEmpty(&change.DeviceBound, f.deviceBound)
+	setIfNotEmpty(&change.KeyFormat, f.keyFormat)
+	setIfNotEmpty(&change.Attributes, f.attributes)
+	setIfNotEmpty(&change.AttributesWrite, f.attributesWrite)
+	setIfNotEmpty(&change.OnLimit, f.onLimit)
+	f.single.assignIfSet(&change.SingleSession)
+	f.permanentCounted.assignIfSet(&change.PermanentCounted)
 	return change, err
 }
 
-// setString sets an optional field if its flag is not empty.
-func setString[S ~string](field **S, text string) {
+// setIfNotEmpty sets an optional field if its flag is not empty.
+func setIfNotEmpty[S ~string](field **S, text string) {
 	if text != "" {
 		*field = new(S(text))
 	}
 }
 
-// setLimit parses a limit or "none" into field.
-func setLimit(field **int, flag, text string) error {
+// parseLimitFlag parses a limit or "none" into field.
+func parseLimitFlag(field **int, flag, text string) error {
 	switch text {
 	case "":
 		return nil
@@ -150,18 +150,18 @@ func setLimit(field **int, flag, text string) error {
 	return nil
 }
 
-// setDuration parses a duration into field. The keyword word selects the value special.
-func setDuration(field **time.Duration, flag, text, word string, special time.Duration) error {
+// parseDurationFlag parses a duration into field. The keyword word selects the value special.
+func parseDurationFlag(field **time.Duration, flag, text, keyword string, keywordValue time.Duration) error {
 	switch text {
 	case "":
 		return nil
-	case word:
-		*field = &special
+	case keyword:
+		*field = &keywordValue
 		return nil
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return usagef("%s: use a duration such as 90s or 12h, or %s; got %q", flag, word, text)
+		return usagef("%s: use a duration such as 90s or 12h, or %s; got %q", flag, keyword, text)
 	}
 	*field = &d
 	return nil
@@ -177,7 +177,7 @@ func (p *Program) policyPresetsCommand() *cobra.Command {
 			return output.print(p.Stdout, apiv1.FromPolicies(all), func() *table { return policyTable(all) })
 		},
 	}
-	output.define(c)
+	output.register(c)
 	return c
 }
 
@@ -191,12 +191,12 @@ Expired sessions stay expired. The absolute lifetime of an existing session can 
 --dry-run shows the resulting policy and how many sessions would expire, without changing anything.
 --create creates the policy if it does not exist, with defaults for the fields that are not given.`,
 	}
-	flags.define(c)
+	flags.register(c)
 	c.Flags().BoolVar(&create, "create", false, "create the policy if it does not exist")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect on sessions without changing anything")
 	c.MarkFlagsMutuallyExclusive("create", "dry-run")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
-		change, err := flags.change()
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+		change, err := flags.toPolicyChange()
 		if err != nil {
 			return err
 		}
@@ -207,7 +207,7 @@ Expired sessions stay expired. The absolute lifetime of an existing session can 
 		result, err := r.PatchPolicy(ctx, args[0], change)
 		if session.CodeOf(err) == session.CodeNotFound {
 			if !create {
-				return noSuchPolicy(ctx, r, args[0])
+				return policyNotFoundError(ctx, r, args[0])
 			}
 			verb = "created"
 			result, err = r.PutPolicy(ctx, args[0], change)
@@ -216,23 +216,23 @@ Expired sessions stay expired. The absolute lifetime of an existing session can 
 			return err
 		}
 		return r.print(apiv1.FromPolicy(result.Policy), func() *table {
-			t := policyDetails(result.Policy)
+			t := policyDetailsTable(result.Policy)
 			t.footer = verb
 			return t
 		})
 	})
 }
 
-func previewPolicy(ctx context.Context, r *remote, name string, change session.PolicyChange) error {
+func previewPolicy(ctx context.Context, r *remoteClient, name string, change session.PolicyChange) error {
 	preview, err := r.PreviewPolicy(ctx, name, change)
 	if session.CodeOf(err) == session.CodeNotFound {
-		return noSuchPolicy(ctx, r, name)
+		return policyNotFoundError(ctx, r, name)
 	}
 	if err != nil {
 		return err
 	}
 	return r.print(apiv1.FromPolicyPreview(preview), func() *table {
-		t := policyDetails(preview.Policy.Policy)
+		t := policyDetailsTable(preview.Policy.Policy)
 		t.footer = fmt.Sprintf(
 			"Nothing was changed. Of %d sessions, %d would expire immediately and %d would expire earlier.",
 			preview.Sessions, preview.EndNow, preview.EndSooner)
@@ -240,8 +240,8 @@ func previewPolicy(ctx context.Context, r *remote, name string, change session.P
 	})
 }
 
-// noSuchPolicy returns a not-found error that lists the existing policies, in case of a typo.
-func noSuchPolicy(ctx context.Context, r *remote, name string) error {
+// policyNotFoundError returns a not-found error that lists the existing policies, in case of a typo.
+func policyNotFoundError(ctx context.Context, r *remoteClient, name string) error {
 	list, err := r.ListPolicies(ctx)
 	if err != nil {
 		return err
@@ -264,10 +264,10 @@ func (p *Program) policyDeleteCommand() *cobra.Command {
 		Short: "Delete a policy that no session or user refers to",
 		Args:  cobra.ExactArgs(1),
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		if _, err := r.DeletePolicy(ctx, args[0]); err != nil {
 			return err
 		}
-		return r.printMessage(doneView{true}, "policy %s deleted", args[0])
+		return r.printMessage(emptyResultJSON{true}, "policy %s deleted", args[0])
 	})
 }

@@ -19,77 +19,77 @@ func policyTable(items []session.Policy) *table {
 		},
 	}
 	for _, p := range items {
-		t.add(
+		t.addRow(
 			p.Name,
 			formatDuration(p.IdleTimeout),
 			formatDuration(p.AbsoluteLifetime),
 			formatDuration(p.InactivityTimeout),
-			windowText(p),
+			formatTouchWindow(p),
 			string(p.BindAddress),
-			allowedText(p.PermanentAllowed),
+			formatAllowed(p.PermanentAllowed),
 		)
 	}
 	return t
 }
 
-// policyDetails lists all fields of a policy.
-func policyDetails(p session.Policy) *table {
+// policyDetailsTable lists all fields of a policy.
+func policyDetailsTable(p session.Policy) *table {
 	t := &table{}
 	tickles := "extend the session"
 	if p.NoTickle {
 		tickles = "do not extend the session"
 	}
-	t.add("policy", p.Name)
-	t.add("idle timeout", formatDuration(p.IdleTimeout))
-	t.add("absolute lifetime", formatDuration(p.AbsoluteLifetime))
-	t.add("inactivity timeout", formatDuration(p.InactivityTimeout))
-	t.add("touches", tickles)
-	t.add("touch window", windowText(p))
-	t.add("bound to address", string(p.BindAddress))
-	t.add("bound to device", string(p.DeviceBound))
-	t.add("permanent sessions", allowedText(p.PermanentAllowed))
-	t.add("longer idle timeouts", allowedText(p.LongerIdleAllowed))
-	t.add("attributes", string(p.Attributes))
-	t.add("attributes written by", string(p.AttributesWrite))
-	t.add("keys", string(p.KeyFormat))
-	t.add("rotation grace", graceText(p))
-	t.add("sessions per user", perUser(p))
-	t.add("sessions per address", limitText(p.MaxSessionsPerAddress))
-	t.add("max sessions", limitText(p.MaxSessions))
-	t.add("on limit", string(p.OnLimit))
+	t.addRow("policy", p.Name)
+	t.addRow("idle timeout", formatDuration(p.IdleTimeout))
+	t.addRow("absolute lifetime", formatDuration(p.AbsoluteLifetime))
+	t.addRow("inactivity timeout", formatDuration(p.InactivityTimeout))
+	t.addRow("touches", tickles)
+	t.addRow("touch window", formatTouchWindow(p))
+	t.addRow("bound to address", string(p.BindAddress))
+	t.addRow("bound to device", string(p.DeviceBound))
+	t.addRow("permanent sessions", formatAllowed(p.PermanentAllowed))
+	t.addRow("longer idle timeouts", formatAllowed(p.LongerIdleAllowed))
+	t.addRow("attributes", string(p.Attributes))
+	t.addRow("attributes written by", string(p.AttributesWrite))
+	t.addRow("keys", string(p.KeyFormat))
+	t.addRow("rotation grace", formatRotateGrace(p))
+	t.addRow("sessions per user", formatPerUserLimit(p))
+	t.addRow("sessions per address", formatLimit(p.MaxSessionsPerAddress))
+	t.addRow("max sessions", formatLimit(p.MaxSessions))
+	t.addRow("on limit", string(p.OnLimit))
 	return t
 }
 
-func graceText(p session.Policy) string {
+func formatRotateGrace(p session.Policy) string {
 	if p.RotateGrace > 0 {
 		return formatDuration(p.RotateGrace)
 	}
 	return "none"
 }
 
-func windowText(p session.Policy) string {
+func formatTouchWindow(p session.Policy) string {
 	if w := p.EffectiveTouchWindow(); w > 0 {
 		return formatDuration(w)
 	}
 	return "every touch"
 }
 
-func allowedText(yes bool) string {
-	if yes {
+func formatAllowed(allowed bool) string {
+	if allowed {
 		return "allowed"
 	}
 	return "no"
 }
 
-// perUser formats a policy's per-user session limit.
-func perUser(p session.Policy) string {
+// formatPerUserLimit formats a policy's per-user session limit.
+func formatPerUserLimit(p session.Policy) string {
 	if p.SingleSession {
 		return "single"
 	}
-	return limitText(p.MaxSessionsPerUser)
+	return formatLimit(p.MaxSessionsPerUser)
 }
 
-func limitText(n int) string {
+func formatLimit(n int) string {
 	if n == 0 {
 		return "any"
 	}
@@ -98,6 +98,6 @@ func limitText(n int) string {
 
 func limitsTable(l session.ClusterLimits) *table {
 	t := &table{header: []string{"max sessions", "on limit"}}
-	t.add(limitText(l.MaxSessions), string(l.OnLimit))
+	t.addRow(formatLimit(l.MaxSessions), string(l.OnLimit))
 	return t
 }

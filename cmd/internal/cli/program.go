@@ -32,8 +32,8 @@ type Program struct {
 // Run executes the command in Args and returns its exit code. Cancelling ctx shuts down server and dev gracefully and
 // aborts a client command.
 func (p *Program) Run(ctx context.Context) int {
-	root := p.root()
-	root.SetArgs(rewriteShortLogin(p.Args))
+	root := p.rootCommand()
+	root.SetArgs(rewriteFlowTraqFlags(p.Args))
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
@@ -42,7 +42,7 @@ func (p *Program) Run(ctx context.Context) int {
 	return exitCode(err)
 }
 
-func (p *Program) root() *cobra.Command {
+func (p *Program) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "hydrastore",
 		Short: "A clustered session store",
@@ -59,7 +59,7 @@ Exit codes: 0 success, 1 rejected or failed, 2 invalid usage or configuration, 3
 	root.AddGroup(&cobra.Group{ID: groupNode, Title: "Server commands:"},
 		&cobra.Group{ID: groupClient, Title: "Client commands:"})
 	root.AddCommand(
-		inGroup(
+		assignHelpGroup(
 			groupNode,
 			p.serverCommand(),
 			p.devCommand(),
@@ -72,7 +72,7 @@ Exit codes: 0 success, 1 rejected or failed, 2 invalid usage or configuration, 3
 			p.auditCommand(),
 		)...)
 	root.AddCommand(
-		inGroup(
+		assignHelpGroup(
 			groupClient,
 			p.loginCommand(),
 			p.whoamiCommand(),
@@ -101,7 +101,7 @@ const (
 	groupClient = "client"
 )
 
-func inGroup(id string, commands ...*cobra.Command) []*cobra.Command {
+func assignHelpGroup(id string, commands ...*cobra.Command) []*cobra.Command {
 	for _, c := range commands {
 		c.GroupID = id
 	}
@@ -116,18 +116,18 @@ func requireSubcommand(c *cobra.Command) *cobra.Command {
 			if !c.HasParent() {
 				return c.Help()
 			}
-			return &usageError{text: "missing subcommand: " + c.CommandPath() + " " + subcommands(c), hint: seeHelp(c)}
+			return &usageError{text: "missing subcommand: " + c.CommandPath() + " " + joinSubcommandNames(c), hint: helpHint(c)}
 		}
 		text := "unknown command \"" + c.CommandPath() + " " + args[0] + "\""
 		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
 			text += "; did you mean " + near[0] + "?"
 		}
-		return &usageError{text: text, hint: seeHelp(c)}
+		return &usageError{text: text, hint: helpHint(c)}
 	}
 	return c
 }
 
-func subcommands(c *cobra.Command) string {
+func joinSubcommandNames(c *cobra.Command) string {
 	var names []string
 	for _, sub := range c.Commands() {
 		if sub.IsAvailableCommand() {
@@ -144,11 +144,11 @@ func wrapUsageErrors(c *cobra.Command) {
 		text := err.Error()
 		var unknown *pflag.NotExistError
 		if errors.As(err, &unknown) {
-			if near := config.Nearest(unknown.GetSpecifiedName(), flagNames(c)); near != "" {
+			if near := config.ClosestMatch(unknown.GetSpecifiedName(), flagNames(c)); near != "" {
 				text += "; did you mean --" + near + "?"
 			}
 		}
-		return &usageError{text: text, hint: seeHelp(c)}
+		return &usageError{text: text, hint: helpHint(c)}
 	})
 	if check := c.Args; check != nil {
 		c.Args = func(c *cobra.Command, args []string) error {
@@ -157,7 +157,7 @@ func wrapUsageErrors(c *cobra.Command) {
 			if err == nil || errors.As(err, &usage) {
 				return err
 			}
-			return &usageError{text: err.Error() + "; usage: " + c.UseLine(), hint: seeHelp(c)}
+			return &usageError{text: err.Error() + "; usage: " + c.UseLine(), hint: helpHint(c)}
 		}
 	}
 	for _, sub := range c.Commands() {
@@ -171,7 +171,7 @@ func flagNames(c *cobra.Command) []string {
 	return names
 }
 
-func seeHelp(c *cobra.Command) string { return "More: " + c.CommandPath() + " --help" }
+func helpHint(c *cobra.Command) string { return "More: " + c.CommandPath() + " --help" }
 
 // getenv looks up a variable in p.Environ. The last entry wins, as in a shell.
 func (p *Program) getenv(name string) string {
@@ -183,8 +183,8 @@ func (p *Program) getenv(name string) string {
 	return ""
 }
 
-// terminal returns standard input and whether it is a terminal.
-func (p *Program) terminal() (*os.File, bool) {
+// stdinTerminal returns standard input and whether it is a terminal.
+func (p *Program) stdinTerminal() (*os.File, bool) {
 	f, ok := p.Stdin.(*os.File)
 	return f, ok && term.IsTerminal(int(f.Fd()))
 }

@@ -45,7 +45,7 @@ command fails if the node is running or another member is reachable. It does not
 			} else if err != nil {
 				return err
 			}
-			return p.recover(c.Context(), found, args[0], yes)
+			return p.recoverCluster(c.Context(), found, args[0], yes)
 		},
 	}
 	c.Flags().StringVar(&dir, "data-dir", "", "data directory of a surviving node")
@@ -57,16 +57,17 @@ command fails if the node is running or another member is reachable. It does not
 // recoveryKeys reads the keys from a file, or from the environment as a server does.
 func (p *Program) recoveryKeys(file string) (encryption.Keyring, error) {
 	if file = cmp.Or(file, p.getenv("HYDRASTORE_ENCRYPTION_KEYS_FILE")); file != "" {
-		return encryption.ReadFile(file)
+		return encryption.ReadKeyFile(file)
 	}
-	keys, err := encryption.Parse(strings.Split(cmp.Or(p.getenv("HYDRASTORE_ENCRYPTION_KEYS"), encryption.None), ",")...)
+	keys, err := encryption.ParseKeyring(
+		strings.Split(cmp.Or(p.getenv("HYDRASTORE_ENCRYPTION_KEYS"), encryption.None), ",")...)
 	if err != nil {
 		return keys, usagef("HYDRASTORE_ENCRYPTION_KEYS: %v", err)
 	}
 	return keys, nil
 }
 
-func (p *Program) recover(ctx context.Context, found *node.Recovered, name string, yes bool) error {
+func (p *Program) recoverCluster(ctx context.Context, found *node.RecoveredState, name string, skipConfirm bool) error {
 	if at := firstReachable(ctx, found.Others); at != "" {
 		return fmt.Errorf(
 			"another cluster member is reachable at %s: restart this node, because together they may have quorum; if not, "+
@@ -75,13 +76,13 @@ func (p *Program) recover(ctx context.Context, found *node.Recovered, name strin
 		)
 	}
 	fmt.Fprintf(p.Stderr, "%s contains %s and %s, up to log index %d.\nChanges after %s may be missing.\n",
-		found.Dir, plural(found.Users, "account"), plural(found.Sessions, "session"), found.Index,
+		found.Dir, pluralize(found.Users, "account"), pluralize(found.Sessions, "session"), found.Index,
 		found.Time.Format(time.RFC3339))
-	if !yes && !p.confirm("Are the other members' disks permanently lost? Type yes: ") {
+	if !skipConfirm && !p.confirm("Are the other members' disks permanently lost? Type yes: ") {
 		return errors.New("nothing was written: confirm with yes, or pass --yes")
 	}
 	reading, writing := io.Pipe()
-	go func() { writing.CloseWithError(found.Save(writing)) }()
+	go func() { writing.CloseWithError(found.WriteBackup(writing)) }()
 	defer reading.Close()
 	if _, err := saveBackup(name, reading); err != nil {
 		return fmt.Errorf("%s was not written: %w", name, err)

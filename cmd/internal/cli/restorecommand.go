@@ -45,7 +45,7 @@ the cluster that made the backup.`,
 			hint: "FILE is operator.sock in the node's data directory, such as /var/lib/hydrastore/operator.sock.",
 		}
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		o.Sessions = session.RestoredSessions(sessions)
 		if o.Sessions != session.KeepSessions && o.Sessions != session.DropSessions {
 			return usagef(
@@ -55,7 +55,7 @@ the cluster that made the backup.`,
 	})
 }
 
-func (r *remote) restore(ctx context.Context, name string, o session.RestoreOptions) error {
+func (r *remoteClient) restore(ctx context.Context, name string, o session.RestoreOptions) error {
 	file := r.program.Stdin
 	if name != "-" {
 		opened, err := os.Open(name)
@@ -74,13 +74,13 @@ func (r *remote) restore(ctx context.Context, name string, o session.RestoreOpti
 		return explainRestoreError(name, err)
 	}
 	fmt.Fprintf(r.program.Stderr, "took %v\n", time.Since(start).Round(time.Millisecond))
-	return r.printMessage(apiv1.FromRestored(restored),
+	return r.printMessage(apiv1.FromRestoreResult(restored),
 		"restored as of %s: %s, %s; skipped as expired: %d. The cluster is serving again%s",
-		restored.Time.Format(time.RFC3339), plural(restored.Users, "account"), plural(restored.Sessions, "session"),
-		restored.TimedOut, regainedText(restored))
+		restored.Time.Format(time.RFC3339), pluralize(restored.Users, "account"), pluralize(restored.Sessions, "session"),
+		restored.TimedOut, formatRegainedAccess(restored))
 }
 
-func regainedText(r session.Restored) string {
+func formatRegainedAccess(r session.RestoreResult) string {
 	if r.RegainedTotal == 0 {
 		return ""
 	}

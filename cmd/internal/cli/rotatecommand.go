@@ -16,7 +16,7 @@ func (p *Program) sessionRotateCommand() *cobra.Command {
 		Long: `Issues a new key for the session. If login saved the old key, the new one replaces it; otherwise it is printed on
 standard error. The old key stays valid for the policy's rotation grace period, unless you have gained a role.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		if r.key.IsZero() {
 			return usagef("--socket has no session to rotate")
 		}
@@ -24,18 +24,18 @@ standard error. The old key stays valid for the policy's rotation grace period, 
 		if err != nil {
 			return err
 		}
-		return r.adoptKey(issued, "rotated")
+		return r.switchToNewKey(issued, "rotated")
 	})
 }
 
 func (p *Program) sessionReauthenticateCommand() *cobra.Command {
-	f := &connection{program: p}
+	f := &connectionFlags{program: p}
 	c := &cobra.Command{
 		Use: "reauthenticate", Short: "Re-authenticate the current session with your password", Args: cobra.NoArgs,
 		Long: `Prompts for the current user's password. Some applications require recent authentication for sensitive actions.
 The session gets a new key, and the old key becomes invalid immediately.`,
 	}
-	f.define(c)
+	f.register(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.user != "" {
 			return usagef(
@@ -44,7 +44,7 @@ The session gets a new key, and the old key becomes invalid immediately.`,
 		}
 		source := secretSource{flag: f.password, file: f.passwordFile, env: "HYDRASTORE_PASSWORD", prompt: "Password"}
 		f.password, f.passwordFile = "", ""
-		return f.withLogin(c.Context(), func(ctx context.Context, r *remote) error {
+		return f.withLogin(c.Context(), func(ctx context.Context, r *remoteClient) error {
 			if r.key.IsZero() {
 				return usagef("--socket has no session to re-authenticate")
 			}
@@ -52,21 +52,21 @@ The session gets a new key, and the old key becomes invalid immediately.`,
 			if err != nil {
 				return err
 			}
-			issued, err := r.Reauthenticate(ctx, session.Proof{Password: password})
+			issued, err := r.Reauthenticate(ctx, session.ReauthCredentials{Password: password})
 			if session.CodeOf(err) == session.CodeUnauthenticated {
 				return &noHintError{err}
 			}
 			if err != nil {
 				return err
 			}
-			return r.adoptKey(issued, "re-authenticated")
+			return r.switchToNewKey(issued, "re-authenticated")
 		})
 	}
 	return c
 }
 
-// adoptKey switches to a session's new key. It saves the key if the old one was saved, and prints it otherwise.
-func (r *remote) adoptKey(issued session.Issued, verb string) error {
+// switchToNewKey switches to a session's new key. It saves the key if the old one was saved, and prints it otherwise.
+func (r *remoteClient) switchToNewKey(issued session.IssuedSession, verb string) error {
 	old := r.key
 	r.setKey(issued.Key)
 	saved, found, err := r.program.loadLogin()

@@ -38,7 +38,7 @@ func (p *Program) readSecret(s secretSource) (string, error) {
 	if value := p.getenv(s.env); s.env != "" && value != "" {
 		return value, nil
 	}
-	terminal, ok := p.terminal()
+	terminal, ok := p.stdinTerminal()
 	if !ok {
 		text := "a password is required: use " + cmp.Or(s.option, "--password-file") + " FILE (- reads standard input)"
 		if s.env != "" {

@@ -21,7 +21,7 @@ See docs/configuration.md. To validate them without starting: hydrastore config 
 If the cluster has no admin, the node creates the user "admin" with the password in HYDRASTORE_ADMIN_PASSWORD, or in
 the file HYDRASTORE_ADMIN_PASSWORD_FILE.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := config.Load(flags.Input(p.Environ, p.getenv))
+			settings, err := config.Load(flags.Sources(p.Environ, p.getenv))
 			if err != nil {
 				return err
 			}
@@ -30,7 +30,7 @@ the file HYDRASTORE_ADMIN_PASSWORD_FILE.`,
 				return err
 			}
 			if p.LimitMemory != nil {
-				p.LimitMemory(settings.Memory())
+				p.LimitMemory(settings.MemoryLimit())
 			}
 			return server.Run(c.Context(), server.Options{
 				Config: settings, AdminPassword: password, Version: p.version().Version,
@@ -58,7 +58,7 @@ func (p *Program) adminPassword() (string, error) {
 		return "", nil
 	}
 	if err := session.ValidatePassword(password); err != nil {
-		return "", usagef("HYDRASTORE_ADMIN_PASSWORD: %s", messageOf(err))
+		return "", usagef("HYDRASTORE_ADMIN_PASSWORD: %s", errorMessage(err))
 	}
 	return password, nil
 }

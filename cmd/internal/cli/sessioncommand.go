@@ -14,15 +14,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// filterFlags select sessions.
-type filterFlags struct {
+// sessionFilterFlags select sessions.
+type sessionFilterFlags struct {
 	user, prefix, clientIP, policy, application string
 	idleLongerThan                              time.Duration
 	permanent                                   bool
 	flags                                       *pflag.FlagSet // to detect which flags were set
 }
 
-func (f *filterFlags) define(c *cobra.Command) {
+func (f *sessionFilterFlags) register(c *cobra.Command) {
 	f.flags = c.Flags()
 	c.Flags().StringVar(&f.user, "of-user", "", "filter by user; shop/42 is user 42 of the application shop")
 	c.Flags().StringVar(&f.prefix, "search", "", "filter by user name prefix")
@@ -33,7 +33,7 @@ func (f *filterFlags) define(c *cobra.Command) {
 	c.Flags().BoolVar(&f.permanent, "permanent", false, "select permanent sessions instead of regular ones")
 }
 
-func (f *filterFlags) filter() (session.Filter, error) {
+func (f *sessionFilterFlags) toFilter() (session.Filter, error) {
 	for _, name := range []string{"of-user", "search", "client-ip", "policy", "application"} {
 		if given := f.flags.Lookup(name); given.Changed && given.Value.String() == "" { // such as an unset shell variable
 			return session.Filter{}, usagef("--%s is empty. Omit it to match all sessions", name)
@@ -70,7 +70,7 @@ func (p *Program) sessionCommand() *cobra.Command {
 }
 
 func (p *Program) sessionListCommand() *cobra.Command {
-	var flags filterFlags
+	var flags sessionFilterFlags
 	var limit int
 	var newest bool
 	c := &cobra.Command{
@@ -78,18 +78,18 @@ func (p *Program) sessionListCommand() *cobra.Command {
 		Long: "Lists active sessions, oldest first. Permanent sessions are listed only with --permanent.\nAdmins see the " +
 			"sessions of all users; other users see their own.",
 	}
-	flags.define(c)
+	flags.register(c)
 	c.Flags().IntVar(&limit, "limit", 1000, "maximum number of sessions, 0 for all")
 	c.Flags().BoolVar(&newest, "newest", false, "list the newest first")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
-		filter, err := flags.filter()
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+		filter, err := flags.toFilter()
 		if err != nil {
 			return err
 		}
 		if limit < 0 {
 			return usagef("--limit must not be negative")
 		}
-		list, err := collectPages(limit, func(p session.Page) ([]session.Session, string, session.Meta, error) {
+		list, err := collectPages(limit, func(p session.PageRequest) ([]session.Session, string, session.Meta, error) {
 			p.Newest = newest
 			page, err := r.ListSessions(ctx, filter, p)
 			if session.CodeOf(err) == session.CodeForbidden && filter.User == "" {
@@ -102,7 +102,7 @@ func (p *Program) sessionListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		view := apiv1.FromSessionList(session.SessionList{Items: list.items, Meta: list.meta()})
+		view := apiv1.FromSessionList(session.SessionList{Items: list.items, Meta: list.mergedMeta()})
 		return r.print(view, func() *table {
 			t, cut := sessionTable(list.items), ""
 			if list.more {
@@ -115,14 +115,14 @@ func (p *Program) sessionListCommand() *cobra.Command {
 }
 
 // currentUser returns the name of the logged-in user.
-func (r *remote) currentUser(ctx context.Context) (string, error) {
+func (r *remoteClient) currentUser(ctx context.Context) (string, error) {
 	current, err := r.Check(ctx, client.Peek())
 	return current.User, err
 }
 
 func (p *Program) sessionShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show ID", Short: "Show a session and its attributes", Args: cobra.ExactArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		id, err := session.ParseID(args[0])
 		if err != nil {
 			return err
@@ -131,12 +131,12 @@ func (p *Program) sessionShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(apiv1.FromChecked(checked), func() *table { return checkedTable(checked) })
+		return r.print(apiv1.FromCheckResult(checked), func() *table { return sessionDetailsTable(checked) })
 	})
 }
 
 func (p *Program) sessionRevokeCommand() *cobra.Command {
-	var flags filterFlags
+	var flags sessionFilterFlags
 	var all bool
 	c := &cobra.Command{
 		Use: "revoke [ID…]", Short: "Revoke sessions by ID or filter",
@@ -144,29 +144,31 @@ func (p *Program) sessionRevokeCommand() *cobra.Command {
 --all revokes every non-permanent session in the cluster, including your own.`,
 		Args: cobra.ArbitraryArgs,
 	}
-	flags.define(c)
+	flags.register(c)
 	c.Flags().BoolVar(&all, "all", false, "revoke every non-permanent session in the cluster")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
-		filter, err := flags.filter()
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+		filter, err := flags.toFilter()
 		if err != nil {
 			return err
 		}
 		warnings := r.revocationWarnings(ctx, filter)
-		revoked, err := revoke(ctx, r, args, filter, all)
+		revoked, err := revokeSelected(ctx, r, args, filter, all)
 		if err != nil {
 			return err
 		}
-		defer r.warn(warnings)
+		defer r.printWarnings(warnings)
 		return r.printMessage(
-			apiv1.FromRevoked(revoked),
+			apiv1.FromRevokeResult(revoked),
 			"%s",
-			joinLines(plural(revoked.Count, "session")+" revoked", nodeLocalNote("they were sessions", revoked.Node)),
+			joinLines(pluralize(revoked.Count, "session")+" revoked", nodeLocalNote("they were sessions", revoked.Node)),
 		)
 	})
 }
 
-// revoke revokes the sessions selected by exactly one of ids, filter and all.
-func revoke(ctx context.Context, r *remote, ids []string, filter session.Filter, all bool) (session.Revoked, error) {
+// revokeSelected revokes the sessions selected by exactly one of ids, filter and all.
+func revokeSelected(
+	ctx context.Context, r *remoteClient, ids []string, filter session.Filter, all bool,
+) (session.RevokeResult, error) {
 	ways := 0
 	for _, given := range []bool{len(ids) > 0, !filter.IsZero(), all} {
 		if given {
@@ -174,7 +176,7 @@ func revoke(ctx context.Context, r *remote, ids []string, filter session.Filter,
 		}
 	}
 	if ways != 1 {
-		return session.Revoked{}, usagef(
+		return session.RevokeResult{}, usagef(
 			"specify exactly one of: session IDs, filters (--of-user, --search, --client-ip, --policy, --idle-longer-than, " +
 				"--permanent, --application), or --all",
 		)
@@ -189,18 +191,18 @@ func revoke(ctx context.Context, r *remote, ids []string, filter session.Filter,
 	for i, text := range ids {
 		var err error
 		if parsed[i], err = session.ParseID(text); err != nil {
-			return session.Revoked{}, err
+			return session.RevokeResult{}, err
 		}
 	}
 	for i, id := range parsed {
 		if _, err := r.RevokeSession(ctx, id); err != nil {
-			return session.Revoked{Count: i}, fmt.Errorf("%s revoked, then %s: %w", plural(i, "session"), id, err)
+			return session.RevokeResult{Count: i}, fmt.Errorf("%s revoked, then %s: %w", pluralize(i, "session"), id, err)
 		}
 	}
-	return session.Revoked{Count: len(parsed)}, nil
+	return session.RevokeResult{Count: len(parsed)}, nil
 }
 
-func plural(n int, noun string) string {
+func pluralize(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}

@@ -13,7 +13,7 @@ func sessionTable(items []session.Session) *table {
 		"id", "user", "number", "policy", "created", "last used", "expires", "client", "application", "label", "parent",
 	}}
 	for _, s := range items {
-		t.add(
+		t.addRow(
 			s.ID.String(),
 			s.User,
 			strconv.FormatUint(s.Number, 10),
@@ -44,51 +44,51 @@ func idOrNone(id session.ID) string {
 	return id.String()
 }
 
-func checkedTable(c session.Checked) *table {
+func sessionDetailsTable(c session.CheckResult) *table {
 	t := &table{}
-	t.add("user", c.User)
-	t.add("roles", roleList(c.Roles))
-	t.add("session", c.ID.String())
-	t.add("number", strconv.FormatUint(c.Number, 10))
-	t.add("policy", c.Policy)
-	t.add("created", formatTime(c.CreatedAt))
-	t.add("last used", formatTime(c.LastUsedAt))
-	t.add("auth time", authText(c.Session))
-	t.add("expires", formatTime(c.ExpiresAt))
-	t.add("idle timeout", idleText(c.Session))
-	t.add("client", addressOrNone(c.ClientAddress))
-	t.add("user agent", c.UserAgent)
+	t.addRow("user", c.User)
+	t.addRow("roles", formatRoles(c.Roles))
+	t.addRow("session", c.ID.String())
+	t.addRow("number", strconv.FormatUint(c.Number, 10))
+	t.addRow("policy", c.Policy)
+	t.addRow("created", formatTime(c.CreatedAt))
+	t.addRow("last used", formatTime(c.LastUsedAt))
+	t.addRow("auth time", formatAuthentication(c.Session))
+	t.addRow("expires", formatTime(c.ExpiresAt))
+	t.addRow("idle timeout", formatIdleTimeout(c.Session))
+	t.addRow("client", addressOrNone(c.ClientAddress))
+	t.addRow("user agent", c.UserAgent)
 	for _, row := range [][2]string{
 		{"application", c.Application}, {"label", c.Label}, {"parent", idOrNone(c.Parent)},
 	} {
 		if row[1] != "" {
-			t.add(row[0], row[1])
+			t.addRow(row[0], row[1])
 		}
 	}
-	t.add("attributes", attributesText(c.Attributes))
+	t.addRow("attributes", formatAttributes(c.Attributes))
 	if c.Rotate {
 		t.footer = "rotate this session: it has a newer key, or the user's roles have changed"
 	}
 	return t
 }
 
-// idleText formats a session's idle timeout.
-func idleText(s session.Session) string {
+// formatIdleTimeout formats a session's idle timeout.
+func formatIdleTimeout(s session.Session) string {
 	if s.Permanent {
 		return "permanent"
 	}
 	return formatDuration(s.IdleTimeout)
 }
 
-// authText formats when and how the session's user authenticated.
-func authText(s session.Session) string {
+// formatAuthentication formats when and how the session's user authenticated.
+func formatAuthentication(s session.Session) string {
 	if len(s.Methods) == 0 {
 		return formatTime(s.AuthTime)
 	}
 	return formatTime(s.AuthTime) + " by " + join(s.Methods, ", ")
 }
 
-func attributesText(a session.Attributes) string {
+func formatAttributes(a session.Attributes) string {
 	if len(a) == 0 {
 		return ""
 	}

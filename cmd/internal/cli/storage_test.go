@@ -41,7 +41,7 @@ func startCluster(t *testing.T, change func(*node.Config)) (file string, n *node
 	config.Cluster.Dir, config.Cluster.Name = filepath.Join(dir, "raft"), "one"
 	config.Cluster.PeerListen, config.Cluster.GossipListen = address, "127.0.0.1:0"
 	config.Cluster.Join, config.Cluster.BootstrapExpect = []string{address}, 1
-	config.Hashing = auth.Config{Params: auth.Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}
+	config.Hashing = auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}
 	config.Sealing = node.Sealing{Password: passphrase, Params: config.Hashing.Params}
 	config.Logger = slog.New(slog.DiscardHandler)
 	config.Fatal = func(err error) { t.Error(err) }
@@ -110,7 +110,7 @@ var operator = session.Call{Operator: true}
 
 // wantSession is the expected state of a session in any cluster that holds it.
 type wantSession struct {
-	session.Checked
+	session.CheckResult
 	key    session.Key
 	sealed string
 }
@@ -176,7 +176,7 @@ func populate(t *testing.T, s nodetest.Service) []wantSession {
 	must(err)
 	all = append(all, wantSession{key: byPassword.Key})
 	for i := range all {
-		all[i].Checked, err = s.Peek(t.Context(), session.Call{Key: all[i].key})
+		all[i].CheckResult, err = s.Peek(t.Context(), session.Call{Key: all[i].key})
 		must(err)
 	}
 	return all
@@ -199,7 +199,7 @@ func verifySessions(t *testing.T, where string, s nodetest.Service, all []wantSe
 			t.Errorf("%s: key %d: %v", where, i, err)
 			continue
 		}
-		want := k.Checked
+		want := k.CheckResult
 		got.Meta, want.Meta, got.At, want.At = session.Meta{}, session.Meta{}, time.Time{}, time.Time{}
 		if fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", want) {
 			t.Errorf("%s: session %d:\ngot  %+v\nwant %+v", where, i, got, want)
@@ -208,12 +208,12 @@ func verifySessions(t *testing.T, where string, s nodetest.Service, all []wantSe
 			t.Errorf("%s: session %d: sealed %s", where, i, got.Sealed)
 		}
 	}
-	list, err := s.ListSessions(t.Context(), operator, session.Filter{}, session.Page{Limit: 1000})
+	list, err := s.ListSessions(t.Context(), operator, session.Filter{}, session.PageRequest{Limit: 1000})
 	permanent, errPermanent := s.ListSessions(
 		t.Context(),
 		operator,
 		session.Filter{Permanent: true},
-		session.Page{Limit: 1000},
+		session.PageRequest{Limit: 1000},
 	)
 	if got := len(list.Items) + len(permanent.Items); err != nil || errPermanent != nil || got != len(all) {
 		t.Errorf("%s: got %d sessions, want %d: %v %v", where, got, len(all), err, errPermanent)

@@ -22,8 +22,8 @@ func (p *Program) userCommand() *cobra.Command {
 		p.userListCommand(),
 		p.userShowCommand(),
 		p.userHistoryCommand(),
-		p.userSwitchCommand("disable", true, "Disable a user and revoke their sessions"),
-		p.userSwitchCommand(
+		p.userEnableDisableCommand("disable", true, "Disable a user and revoke their sessions"),
+		p.userEnableDisableCommand(
 			"enable",
 			false,
 			"Enable a disabled user",
@@ -38,7 +38,7 @@ func (p *Program) userCommand() *cobra.Command {
 // newPasswordFlags supply a password to set, as opposed to the caller's password.
 type newPasswordFlags struct{ file string }
 
-func (n *newPasswordFlags) define(c *cobra.Command) {
+func (n *newPasswordFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&n.file, "new-password-file", "",
 		"read the new password from the first line of this file, - for standard input "+
 			"(HYDRASTORE_NEW_PASSWORD; default: prompt)")
@@ -60,15 +60,15 @@ func (p *Program) userAddCommand() *cobra.Command {
 	var roles, policies []string
 	var disabled, none, md5 bool
 	c := &cobra.Command{Use: "add NAME", Short: "Create a user", Args: cobra.ExactArgs(1)}
-	password.define(c)
+	password.register(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: user, service or admin")
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
 	c.Flags().BoolVar(&disabled, "disabled", false, "create the user disabled")
 	c.Flags().BoolVar(&none, "no-password", false, "create the user without a password; only services can log the user in")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp)
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
-		user := session.NewUser{Name: args[0], Roles: rolesOf(roles), Policies: policies, Disabled: disabled, MD5Login: md5}
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+		user := session.NewUser{Name: args[0], Roles: toRoles(roles), Policies: policies, Disabled: disabled, MD5Login: md5}
 		if !none {
 			var err error
 			if user.Password, err = password.read(p, user.Name); err != nil {
@@ -80,7 +80,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 			return err
 		}
 		return r.printMessage(apiv1.FromUserResult(created), "user %s created with roles %s", created.Name,
-			roleList(created.Roles))
+			formatRoles(created.Roles))
 	})
 }
 
@@ -98,10 +98,10 @@ func (p *Program) userSetCommand() *cobra.Command {
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp+"; --md5-login=false removes it")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		var change session.UserChange
 		if c.Flags().Changed("role") {
-			given := rolesOf(roles)
+			given := toRoles(roles)
 			change.Roles = &given
 		}
 		if c.Flags().Changed("policy") {
@@ -137,14 +137,14 @@ func (p *Program) userPasswdCommand() *cobra.Command {
 		Long: "With NAME, sets that user's password (admins only). Without NAME, changes your own, which requires the\n" +
 			"current one. The user's other sessions are revoked; permanent ones only with --revoke-permanent.",
 	}
-	password.define(c)
+	password.register(c)
 	c.Flags().StringVar(&currentFile, "current-password-file", "",
 		"read your current password from the first line of this file, - for standard input "+
 			"(HYDRASTORE_PASSWORD; default: prompt)")
 	c.Flags().BoolVar(&revokePermanent, "revoke-permanent", false, "also revoke permanent sessions")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		if len(args) == 0 {
-			return p.changeOwnPassword(ctx, r, passwordChange{currentFile, &password, revokePermanent})
+			return p.changeOwnPassword(ctx, r, passwordChangeOptions{currentFile, &password, revokePermanent})
 		}
 		if currentFile != "" {
 			return usagef("--current-password-file applies only to your own password: omit NAME")
@@ -166,15 +166,15 @@ func (p *Program) userPasswdCommand() *cobra.Command {
 	})
 }
 
-// passwordChange holds the options for changing the caller's own password.
-type passwordChange struct {
+// passwordChangeOptions holds the options for changing the caller's own password.
+type passwordChangeOptions struct {
 	currentFile     string
 	next            *newPasswordFlags
 	revokePermanent bool
 }
 
 // changeOwnPassword changes the caller's password.
-func (p *Program) changeOwnPassword(ctx context.Context, r *remote, o passwordChange) error {
+func (p *Program) changeOwnPassword(ctx context.Context, r *remoteClient, o passwordChangeOptions) error {
 	if r.key.IsZero() {
 		return usagef("--socket has no current user: specify NAME")
 	}
@@ -205,22 +205,22 @@ func (p *Program) changeOwnPassword(ctx context.Context, r *remote, o passwordCh
 
 func (p *Program) userListCommand() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List users", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, _ []string) error {
-		list, err := collectPages(0, func(p session.Page) ([]session.User, string, session.Meta, error) {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+		list, err := collectPages(0, func(p session.PageRequest) ([]session.User, string, session.Meta, error) {
 			page, err := r.ListUsers(ctx, p)
 			return page.Items, page.NextCursor, page.Meta, err
 		})
 		if err != nil {
 			return err
 		}
-		view := apiv1.FromUserList(session.UserList{Items: list.items, Meta: list.meta()})
+		view := apiv1.FromUserList(session.UserList{Items: list.items, Meta: list.mergedMeta()})
 		return r.print(view, func() *table { return userTable(list.items, list.nodes...) })
 	})
 }
 
 func (p *Program) userShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show NAME", Short: "Show a user", Args: cobra.ExactArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		user, err := r.GetUser(ctx, args[0])
 		if err != nil {
 			return err
@@ -229,16 +229,16 @@ func (p *Program) userShowCommand() *cobra.Command {
 	})
 }
 
-func (p *Program) userSwitchCommand(verb string, disabled bool, short string) *cobra.Command {
+func (p *Program) userEnableDisableCommand(verb string, disabled bool, short string) *cobra.Command {
 	c := &cobra.Command{Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		warnings := r.revocationWarnings(ctx, session.Filter{User: args[0]})
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Disabled: &disabled})
 		if err != nil {
 			return err
 		}
 		if disabled {
-			defer r.warn(warnings)
+			defer r.printWarnings(warnings)
 		}
 		return r.printMessage(apiv1.FromUserResult(changed), "user %s %sd", changed.Name, verb)
 	})
@@ -249,7 +249,7 @@ func (p *Program) userRenameCommand() *cobra.Command {
 		Use: "rename NAME NEW-NAME", Short: "Rename a user", Args: cobra.ExactArgs(2),
 		Long: "Renames a user. Sessions, API keys, roles and the password are kept.",
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Name: &args[1]})
 		if err != nil {
 			return err
@@ -266,8 +266,8 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 			"user passwd also resets the user's count.",
 	}
 	c.Flags().StringVar(&address, "client-ip", "", "unlock this client address instead of a user")
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
-		var which session.WrongPasswords
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+		var which session.UnlockRequest
 		what := address
 		switch {
 		case (len(args) == 0) == (address == ""):
@@ -285,28 +285,28 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 			return err
 		}
 		if unlocked.Count == 0 {
-			return r.printMessage(doneView{true}, "no failed logins recorded for %s", what)
+			return r.printMessage(emptyResultJSON{true}, "no failed logins recorded for %s", what)
 		}
-		return r.printMessage(doneView{true}, "failed logins cleared for %s", what)
+		return r.printMessage(emptyResultJSON{true}, "failed logins cleared for %s", what)
 	})
 }
 
 func (p *Program) userDeleteCommand() *cobra.Command {
 	c := &cobra.Command{Use: "delete NAME…", Short: "Delete users and revoke their sessions", Args: cobra.MinimumNArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remote, args []string) error {
+	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
 		for i, name := range args {
 			if _, err := r.DeleteUser(ctx, name); err != nil {
 				if i > 0 {
-					err = fmt.Errorf("%s deleted, then %s: %w", plural(i, "user"), name, err)
+					err = fmt.Errorf("%s deleted, then %s: %w", pluralize(i, "user"), name, err)
 				}
 				return err
 			}
 		}
-		return r.printMessage(doneView{true}, "%s deleted", plural(len(args), "user"))
+		return r.printMessage(emptyResultJSON{true}, "%s deleted", pluralize(len(args), "user"))
 	})
 }
 
-func rolesOf(names []string) []session.Role {
+func toRoles(names []string) []session.Role {
 	roles := make([]session.Role, len(names))
 	for i, name := range names {
 		roles[i] = session.Role(name)

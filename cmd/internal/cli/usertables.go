@@ -23,9 +23,9 @@ func userTable(items []session.User, nodes ...string) *table {
 		if u.MD5Login {
 			password += ", md5"
 		}
-		t.add(
+		t.addRow(
 			u.Name,
-			roleList(u.Roles),
+			formatRoles(u.Roles),
 			strings.Join(u.Policies, ","),
 			state,
 			password,
@@ -36,4 +36,4 @@ func userTable(items []session.User, nodes ...string) *table {
 	return t
 }
 
-func roleList(roles []session.Role) string { return join(roles, ",") }
+func formatRoles(roles []session.Role) string { return join(roles, ",") }

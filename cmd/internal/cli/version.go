@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-type versionView struct {
+type versionInfo struct {
 	Version  string `json:"version"`
 	Commit   string `json:"commit,omitempty"`
 	Go       string `json:"go"`
@@ -23,23 +23,23 @@ func (p *Program) versionCommand() *cobra.Command {
 			v := p.version()
 			return out.print(p.Stdout, v, func() *table {
 				t := &table{}
-				t.add("version", v.Version)
+				t.addRow("version", v.Version)
 				if v.Commit != "" {
-					t.add("commit", v.Commit)
+					t.addRow("commit", v.Commit)
 				}
-				t.add("built with", v.Go)
-				t.add("for", v.Platform)
+				t.addRow("built with", v.Go)
+				t.addRow("for", v.Platform)
 				return t
 			})
 		},
 	}
-	out.define(c)
+	out.register(c)
 	return c
 }
 
 // version returns the version, falling back to the build info for values that were not set at link time.
-func (p *Program) version() versionView {
-	v := versionView{
+func (p *Program) version() versionInfo {
+	v := versionInfo{
 		Version:  p.Version,
 		Commit:   p.Commit,
 		Go:       runtime.Version(),

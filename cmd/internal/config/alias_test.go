@@ -38,11 +38,11 @@ func TestAlias_QueryCommanderBlocks(t *testing.T) {
 			t.Errorf("%s: got backend %q", name, got.Backend)
 		}
 		found := false
-		for _, p := range got.GivenPolicies() {
+		for _, p := range got.ConfiguredPolicies() {
 			found = found || p.Name == "tokenizer" && p.IdleTimeout == 20*time.Minute && p.SingleSession
 		}
 		if !found {
-			t.Errorf("%s: got policies %+v", name, got.GivenPolicies())
+			t.Errorf("%s: got policies %+v", name, got.ConfiguredPolicies())
 		}
 	}
 }
@@ -55,7 +55,7 @@ func TestAlias_AllSources(t *testing.T) {
 		t.Fatal(err)
 	}
 	environ := []string{"HYDRASTORE_TOKENIZER_SAFE_PASSWORD=abc123456abcdef", "HYDRASTORE_USER_SESSIONPERSISTENCE=false"}
-	given := flags.Input(nil, func(string) string { return "" }).Flags
+	given := flags.Sources(nil, func(string) string { return "" }).Flags
 	c, err := load(t, "tokenizer: {type: redis, host: a, port: 1}", environ, given)
 	if err != nil {
 		t.Fatal(err)

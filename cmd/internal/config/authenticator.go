@@ -12,71 +12,76 @@ import (
 func (l *loader) authenticatorSettings() []Setting {
 	hashing := &l.config.Hashing.Params
 	return slices.Concat([]Setting{
-		{Key: "authenticator.order", Default: "local", value: list().into(&l.authenticators),
+		{Key: "authenticator.order", Default: "local", value: stringListParser().bindTo(&l.authenticators),
 			Help: "Authenticators that verify passwords, in this order: `local` (the cluster's users; always first), " +
 				"`openldap`, `microsoft` (or `ldap`). Must be the same on all nodes."},
 		// The minimum is that of OWASP's Password Storage Cheat Sheet: 7 MiB, with five iterations.
 		{Key: "authenticator.local.argon2_memory_kib", Default: "19456",
-			value: scaled(number(7<<10, 1<<20), 1, &hashing.MemoryKiB),
+			value: bindScaled(intRangeParser(7<<10, 1<<20), 1, &hashing.MemoryKiB),
 			Help: "Memory cost of a new password hash, in KiB. More makes offline guessing and each login more expensive. " +
 				"Weaker hashes are upgraded at the next login."},
-		{Key: "authenticator.local.argon2_iterations", Default: "2", value: scaled(number(1, 64), 1, &hashing.Iterations),
-			Help: "Time cost of a new password hash: the number of passes over that memory."},
+		{Key: "authenticator.local.argon2_iterations", Default: "2",
+			value: bindScaled(intRangeParser(1, 64), 1, &hashing.Iterations),
+			Help:  "Time cost of a new password hash: the number of passes over that memory."},
 
-		{Key: "authenticator.openldap.user_pattern", value: text().into(&l.openldap.UserPattern),
+		{Key: "authenticator.openldap.user_pattern", value: stringParser().bindTo(&l.openldap.UserPattern),
 			Help: "DN of a user's entry, with `{user}` (or `%s`) for the user name: " +
 				"`uid={user},ou=users,dc=example,dc=org`. Required."},
-		{Key: "authenticator.openldap.base_dn", value: text().into(&l.openldap.BaseDN),
+		{Key: "authenticator.openldap.base_dn", value: stringParser().bindTo(&l.openldap.BaseDN),
 			Help: "Base DN of the search for groups by `memberUid`, `member` and `uniqueMember`. Required."},
 	}, directorySettings(&l.openldap), []Setting{
-		{Key: "authenticator.microsoft.domain", value: text().into(&l.microsoft.Domain),
+		{Key: "authenticator.microsoft.domain", value: stringParser().bindTo(&l.microsoft.Domain),
 			Help: "NetBIOS name of the domain: users bind as `DOMAIN\\user`. Required."},
 		{Key: "authenticator.microsoft.user_pattern", Default: `{domain}\{user}`,
-			value: text().into(&l.microsoft.UserPattern),
+			value: stringParser().bindTo(&l.microsoft.UserPattern),
 			Help:  "Name to bind with. `{user}@example.org` also works if the servers confirm the account (RFC 4532)."},
-		{Key: "authenticator.microsoft.base_dn", value: text().into(&l.microsoft.BaseDN),
+		{Key: "authenticator.microsoft.base_dn", value: stringParser().bindTo(&l.microsoft.BaseDN),
 			Help: "Base DN of the search for the user by `sAMAccountName`; `memberOf` lists the groups. Required."},
-		{Key: "authenticator.microsoft.nested_groups", Default: "false", value: boolean().into(&l.microsoft.NestedGroups),
-			Help: "Include nested groups under `base_dn`, at any depth. Costs one more search per login."},
+		{Key: "authenticator.microsoft.nested_groups", Default: "false",
+			value: boolParser().bindTo(&l.microsoft.NestedGroups),
+			Help:  "Include nested groups under `base_dn`, at any depth. Costs one more search per login."},
 	}, directorySettings(&l.microsoft))
 }
 
-func directorySection(d *auth.DirectoryConfig) string { return "authenticator." + string(d.Kind) + "." }
+func directoryKeyPrefix(d *auth.DirectoryConfig) string {
+	return "authenticator." + string(d.Kind) + "."
+}
 
 // directorySettings are the settings that all kinds of directories have.
 func directorySettings(d *auth.DirectoryConfig) []Setting {
-	section := directorySection(d)
-	policies := groupMapping("POLICY", func(group, policy string) auth.GroupPolicy {
+	section := directoryKeyPrefix(d)
+	policies := groupMappingParser("POLICY", func(group, policy string) auth.GroupPolicy {
 		return auth.GroupPolicy{Group: group, Policy: policy}
 	})
-	roles := groupMapping("ROLE", func(group, role string) auth.GroupRole {
+	roles := groupMappingParser("ROLE", func(group, role string) auth.GroupRole {
 		return auth.GroupRole{Group: group, Role: session.Role(role)}
 	})
 	return []Setting{
-		{Key: section + "servers", value: list().into(&d.Servers),
+		{Key: section + "servers", value: stringListParser().bindTo(&d.Servers),
 			Help: "Directory servers, in failover order: `ldaps://HOST`, or `ldap://HOST` with StartTLS. Required."},
-		{Key: section + "ca_file", value: caFile(&d.TLS.RootCAs),
+		{Key: section + "ca_file", value: bindCAFile(&d.TLS.RootCAs),
 			Help: "PEM certificates of the CAs that sign the servers' certificates. Default: the system's CAs."},
-		{Key: section + "insecure", Default: "false", value: boolean().into(&d.Insecure),
+		{Key: section + "insecure", Default: "false", value: boolParser().bindTo(&d.Insecure),
 			Help: "Use `ldap://` without StartTLS, which sends passwords in plaintext."},
-		{Key: section + "allowed_groups", value: list().into(&d.AllowedGroups),
+		{Key: section + "allowed_groups", value: stringListParser().bindTo(&d.AllowedGroups),
 			Help: "Only members of these groups may log in. Give each group's common name, or its DN (only in the file, " +
 				"because a DN contains commas). Default: all users."},
-		{Key: section + "group_policies", value: policies.into(&d.GroupPolicies),
+		{Key: section + "group_policies", value: policies.bindTo(&d.GroupPolicies),
 			Help: "`GROUP=POLICY`: the policies that a group's members may use. The first match is the user's default."},
-		{Key: section + "group_roles", value: roles.into(&d.GroupRoles),
+		{Key: section + "group_roles", value: roles.bindTo(&d.GroupRoles),
 			Help: "`GROUP=ROLE`: the role (`user`, `service` or `admin`) of a group's members who have no local account. " +
 				"Default: `user`."},
-		{Key: section + "timeout", Default: "3s", value: duration(100*time.Millisecond, time.Minute).into(&d.Timeout),
-			Help: "Total time that one login may wait for the directory. Must be less than `limits.request_timeout`."},
-		{Key: section + "max_connections", Default: "8", value: number(1, 1000).into(&d.MaxConnections),
+		{Key: section + "timeout", Default: "3s",
+			value: durationRangeParser(100*time.Millisecond, time.Minute).bindTo(&d.Timeout),
+			Help:  "Total time that one login may wait for the directory. Must be less than `limits.request_timeout`."},
+		{Key: section + "max_connections", Default: "8", value: intRangeParser(1, 1000).bindTo(&d.MaxConnections),
 			Help: "Size of the connection pool, and so the maximum number of concurrent logins."},
 	}
 }
 
-// groupMapping accepts a list of GROUP=VALUE. It splits at the last equals sign, because a DN contains others.
-func groupMapping[T any](placeholder string, pair func(group, value string) T) parser[[]T] {
-	return listOf(func(s string) (zero T, _ error) {
+// groupMappingParser accepts a list of GROUP=VALUE. It splits at the last equals sign, because a DN contains others.
+func groupMappingParser[T any](placeholder string, pair func(group, value string) T) valueParser[[]T] {
+	return listParser(func(s string) (zero T, _ error) {
 		i := strings.LastIndexByte(s, '=')
 		if i < 1 {
 			return zero, valueError{"GROUP=" + placeholder + " is needed here,", s}
@@ -88,7 +93,7 @@ func groupMapping[T any](placeholder string, pair func(group, value string) T) p
 // validateAuthenticators fills Config.Directories in the order of authenticator.order.
 func (l *loader) validateAuthenticators() {
 	if len(l.authenticators) == 0 || l.authenticators[0] != "local" {
-		l.problem("authenticator.order",
+		l.addProblem("authenticator.order",
 			"local must come first: an account with a local password is authenticated only by it")
 		return
 	}
@@ -97,9 +102,9 @@ func (l *loader) validateAuthenticators() {
 	for _, name := range l.authenticators[1:] {
 		switch d := byName[name]; {
 		case d == nil:
-			l.problem("authenticator.order", "use local, openldap or microsoft, got %s", describe(name))
+			l.addProblem("authenticator.order", "use local, openldap or microsoft, got %s", describeValue(name))
 		case slices.Contains(used, d):
-			l.problem("authenticator.order", "%s is named twice", d.Kind)
+			l.addProblem("authenticator.order", "%s is named twice", d.Kind)
 		default:
 			used = append(used, d)
 			l.addDirectory(d)
@@ -107,17 +112,17 @@ func (l *loader) validateAuthenticators() {
 	}
 	for _, d := range []*auth.DirectoryConfig{&l.openldap, &l.microsoft} {
 		if len(d.Servers) > 0 && !slices.Contains(used, d) {
-			l.problem(directorySection(d)+"servers", "has no effect while %s is not in authenticator.order", d.Kind)
+			l.addProblem(directoryKeyPrefix(d)+"servers", "has no effect while %s is not in authenticator.order", d.Kind)
 		}
 	}
 }
 
 func (l *loader) addDirectory(d *auth.DirectoryConfig) {
 	if limit := l.config.RequestTimeout; d.Timeout >= limit {
-		l.problem(directorySection(d)+"timeout",
+		l.addProblem(directoryKeyPrefix(d)+"timeout",
 			"%v must be below limits.request_timeout (%v), or requests time out first", d.Timeout, limit)
 	}
 	_, err := auth.NewDirectory(*d) // validates without connecting
-	l.reportField(directorySection(d), err)
+	l.addFieldError(directoryKeyPrefix(d), err)
 	l.config.Directories = append(l.config.Directories, *d)
 }

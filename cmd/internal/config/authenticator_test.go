@@ -55,7 +55,7 @@ func TestLoad_LDAP(t *testing.T) {
 		microsoft.Timeout != 3*time.Second {
 		t.Errorf("got %+v", microsoft)
 	}
-	if c.Hashing.Params != auth.DefaultParams() {
+	if c.Hashing.Params != auth.DefaultArgon2Params() {
 		t.Errorf("got the costs %+v", c.Hashing.Params)
 	}
 }

@@ -17,69 +17,70 @@ func (l *loader) compatSettings() []Setting {
 	short, long := preset(session.PresetLiveJournalShort), preset(session.PresetLiveJournalLong)
 	faircom, flowtraq := preset(session.PresetFairCom), preset(session.PresetFlowTraq)
 	return append([]Setting{
-		{Key: "tokenizer.timeout", policy: tokenizer, value: timeout(time.Minute).into(&tokenizer.IdleTimeout),
+		{Key: "tokenizer.timeout", policy: tokenizer, value: timeoutParser(time.Minute).bindTo(&tokenizer.IdleTimeout),
 			Help: "Initial idle timeout of the policy `tokenizer`, in minutes. Preset: 20."},
-		{Key: "user.sessionDuration", policy: netx, value: timeout(time.Minute).into(&netx.IdleTimeout),
+		{Key: "user.sessionDuration", policy: netx, value: timeoutParser(time.Minute).bindTo(&netx.IdleTimeout),
 			Help: "Initial idle timeout of the policy `netx`, in minutes. Preset: 30."},
-		{Key: "user.sessionInactivityTimeout", policy: netx, value: timeout(time.Minute).into(&netx.InactivityTimeout),
-			Help: "Initial inactivity timeout of the policy `netx`, in minutes. 0: none. Preset: 60."},
-		{Key: "user.sessionNoTickle", policy: netx, value: boolean().into(&netx.NoTickle),
+		{Key: "user.sessionInactivityTimeout", policy: netx,
+			value: timeoutParser(time.Minute).bindTo(&netx.InactivityTimeout),
+			Help:  "Initial inactivity timeout of the policy `netx`, in minutes. 0: none. Preset: 60."},
+		{Key: "user.sessionNoTickle", policy: netx, value: boolParser().bindTo(&netx.NoTickle),
 			Help: "Initial `no_tickle` of the policy `netx`: touches do not extend sessions."},
-		{Key: "userdata.maxsessionkeyage", policy: flowtraq, value: timeout(time.Second).into(&flowtraq.IdleTimeout),
+		{Key: "userdata.maxsessionkeyage", policy: flowtraq, value: timeoutParser(time.Second).bindTo(&flowtraq.IdleTimeout),
 			Help: "Initial idle timeout of the policy `flowtraq`, in seconds. 0: the policy is not created."},
-		{Key: "livejournal.short", policy: short, value: anyDuration().into(&short.IdleTimeout),
+		{Key: "livejournal.short", policy: short, value: durationParser().bindTo(&short.IdleTimeout),
 			Help: "Initial idle timeout of the policy `livejournal-short`. Preset: 24h."},
-		{Key: "livejournal.long", policy: long, value: anyDuration().into(&long.IdleTimeout),
+		{Key: "livejournal.long", policy: long, value: durationParser().bindTo(&long.IdleTimeout),
 			Help: "Initial idle timeout of the policy `livejournal-long`. Preset: 720h."},
 		{Key: "livejournal.maxUserName", Default: "15",
-			value: number(1, session.MaxUserNameBytes).into(&l.config.Protocols.LiveJournalMaxUserName),
+			value: intRangeParser(1, session.MaxUserNameBytes).bindTo(&l.config.Protocols.LiveJournalMaxUserName),
 			Help:  "Maximum length of a user name in LiveJournal's protocol, in bytes. Old clients may reject longer names."},
 		{Key: fairComSection + "idleConnectionTimeoutSeconds", policy: faircom,
-			value: timeout(time.Second).into(&faircom.IdleTimeout),
+			value: timeoutParser(time.Second).bindTo(&faircom.IdleTimeout),
 			Help:  "Initial idle timeout of the policy `faircom`, in seconds. Preset: 3600."},
 		{Key: fairComSection + "enablePermanentJsonApiSessions", policy: faircom,
-			value: boolean().into(&faircom.PermanentAllowed),
+			value: boolParser().bindTo(&faircom.PermanentAllowed),
 			Help:  "Whether the policy `faircom` initially allows permanent sessions."},
-		{Key: fairComSection + "maxJsonApiSessions", policy: faircom, value: integer().into(&faircom.MaxSessions),
+		{Key: fairComSection + "maxJsonApiSessions", policy: faircom, value: intParser().bindTo(&faircom.MaxSessions),
 			Help: "Initial `max_sessions` of the policy `faircom`. 0: unlimited. Preset: 1024."},
 		{Key: fairComSection + "maxJsonApiSessionsPerIpAddress", policy: faircom,
-			value: integer().into(&faircom.MaxSessionsPerAddress),
+			value: intParser().bindTo(&faircom.MaxSessionsPerAddress),
 			Help:  "Initial `max_sessions_per_address` of the policy `faircom`. 0: unlimited. Preset: 50."},
 		{Key: fairComSection + "maxJsonApiSessionsPerUsername", policy: faircom,
-			value: integer().into(&faircom.MaxSessionsPerUser),
+			value: intParser().bindTo(&faircom.MaxSessionsPerUser),
 			Help:  "Initial `max_sessions_per_user` of the policy `faircom`. 0: unlimited. Preset: 50."},
-	}, l.fairComDefaults()...)
+	}, l.fairComDefaultSettings()...)
 }
 
 const fairComSection = "jsonActionApiDefaults."
 
-// fairComDefaults are the settings that FairCom's API only reports.
-func (l *loader) fairComDefaults() []Setting {
+// fairComDefaultSettings are the settings that FairCom's API only reports.
+func (l *loader) fairComDefaultSettings() []Setting {
 	d := &l.config.Protocols.FairComDefaults
-	reported := func(name, value string, b binding) Setting {
+	reported := func(name, value string, b settingBinding) Setting {
 		return Setting{Key: fairComSection + name, Default: value, value: b,
 			Help: "Default that FairCom's API reports for a session. It has no other effect."}
 	}
 	return []Setting{
-		reported("defaultApi", "hub", text().into(&d.API)),
-		reported("defaultBinaryFormat", "hex", text().into(&d.BinaryFormat)),
-		reported("defaultDatabaseName", "faircom", text().into(&d.DatabaseName)),
-		reported("defaultDebug", "max", text().into(&d.Debug)),
-		reported("defaultOwnerName", "admin", text().into(&d.OwnerName)),
-		reported("defaultResponseOptions.binaryFormat", "hex", text().into(&d.ResponseOptions.BinaryFormat)),
-		reported("defaultResponseOptions.dataFormat", "objects", text().into(&d.ResponseOptions.DataFormat)),
-		reported("defaultResponseOptions.numberFormat", "number", text().into(&d.ResponseOptions.NumberFormat)),
-		reported("idleCursorTimeoutSeconds", "600", number(0, math.MaxInt32).into(&d.IdleCursorTimeoutSeconds)),
-		reported("defaultRetentionPolicy", "autoPurge", text().into(&d.RetentionPolicy)),
-		reported("defaultRetentionUnit", "week", text().into(&d.RetentionUnit)),
-		reported("defaultRetentionPeriod", "4", number(0, math.MaxInt32).into(&d.RetentionPeriod)),
+		reported("defaultApi", "hub", stringParser().bindTo(&d.API)),
+		reported("defaultBinaryFormat", "hex", stringParser().bindTo(&d.BinaryFormat)),
+		reported("defaultDatabaseName", "faircom", stringParser().bindTo(&d.DatabaseName)),
+		reported("defaultDebug", "max", stringParser().bindTo(&d.Debug)),
+		reported("defaultOwnerName", "admin", stringParser().bindTo(&d.OwnerName)),
+		reported("defaultResponseOptions.binaryFormat", "hex", stringParser().bindTo(&d.ResponseOptions.BinaryFormat)),
+		reported("defaultResponseOptions.dataFormat", "objects", stringParser().bindTo(&d.ResponseOptions.DataFormat)),
+		reported("defaultResponseOptions.numberFormat", "number", stringParser().bindTo(&d.ResponseOptions.NumberFormat)),
+		reported("idleCursorTimeoutSeconds", "600", intRangeParser(0, math.MaxInt32).bindTo(&d.IdleCursorTimeoutSeconds)),
+		reported("defaultRetentionPolicy", "autoPurge", stringParser().bindTo(&d.RetentionPolicy)),
+		reported("defaultRetentionUnit", "week", stringParser().bindTo(&d.RetentionUnit)),
+		reported("defaultRetentionPeriod", "4", intRangeParser(0, math.MaxInt32).bindTo(&d.RetentionPeriod)),
 	}
 }
 
-// timeout accepts a whole number of units. It clamps the number, so that an invalid one stays invalid and cannot
+// timeoutParser accepts a whole number of units. It clamps the number, so that an invalid one stays invalid and cannot
 // overflow; Policy.Validate rejects it.
-func timeout(unit time.Duration) parser[time.Duration] {
-	return convert(integer(), func(n int) (time.Duration, error) {
+func timeoutParser(unit time.Duration) valueParser[time.Duration] {
+	return mapParser(intParser(), func(n int) (time.Duration, error) {
 		return time.Duration(max(-1, min(n, int(session.MaxTimeout/unit)+1))) * unit, nil
 	})
 }
@@ -89,7 +90,7 @@ func (l *loader) addCompatPolicies() {
 	var seen []*session.Policy
 	for _, s := range l.settings {
 		p := s.policy
-		if p == nil || !l.isGiven(s.Key) || slices.Contains(seen, p) {
+		if p == nil || !l.isSpecified(s.Key) || slices.Contains(seen, p) {
 			continue
 		}
 		seen = append(seen, p)
@@ -97,11 +98,11 @@ func (l *loader) addCompatPolicies() {
 		switch {
 		case p.Name == session.PresetFlowTraq && p.IdleTimeout == 0: // FlowTraq's way to disable session keys
 		case l.hasPolicy(p.Name):
-			l.problem(s.Key, "policies.%s is set too: use one of them", p.Name)
+			l.addProblem(s.Key, "policies.%s is set too: use one of them", p.Name)
 		case p.IdleTimeout == 0:
-			l.problem(s.Key, "a number above 0 is needed here")
+			l.addProblem(s.Key, "a number above 0 is needed here")
 		case errors.As(p.Validate(), &invalid):
-			l.problem(s.Key, "gives the policy %s an invalid value: %s", p.Name, invalid.Message)
+			l.addProblem(s.Key, "gives the policy %s an invalid value: %s", p.Name, invalid.Message)
 		default:
 			l.config.Policies = append(l.config.Policies, *p)
 		}

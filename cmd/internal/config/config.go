@@ -40,17 +40,17 @@ type Config struct {
 	implied []string // names of the policies that the operator did not configure
 }
 
-// GivenPolicies returns the policies that the operator configured, sorted by name.
-func (c Config) GivenPolicies() []session.Policy {
+// ConfiguredPolicies returns the policies that the operator configured, sorted by name.
+func (c Config) ConfiguredPolicies() []session.Policy {
 	implied := func(p session.Policy) bool { return slices.Contains(c.implied, p.Name) }
 	return slices.DeleteFunc(slices.Clone(c.Policies), implied)
 }
 
 const maxMemory int64 = 1 << 46
 
-// Memory returns the bytes of memory that the node may use: limits.memory, or else the smaller of the cgroup limit and
-// the physical memory. It assumes 1 GiB where the operating system reports neither.
-func (c Config) Memory() int64 {
+// MemoryLimit returns the bytes of memory that the node may use: limits.memory, or else the smaller of the cgroup limit
+// and the physical memory. It assumes 1 GiB where the operating system reports neither.
+func (c Config) MemoryLimit() int64 {
 	if c.MemoryBytes != 0 {
 		return c.MemoryBytes
 	}
@@ -72,8 +72,8 @@ type API struct {
 	Console bool
 }
 
-// ShowsPages reports whether the node serves the login pages.
-func (a API) ShowsPages() bool { return a.CookieName != "" && a.Pages.Prefix != "" }
+// ServesLoginPages reports whether the node serves the login pages.
+func (a API) ServesLoginPages() bool { return a.CookieName != "" && a.Pages.Prefix != "" }
 
 // RedisPort is the conventional port of the Redis protocol.
 const RedisPort = 8703
@@ -81,7 +81,7 @@ const RedisPort = 8703
 // Protocols configures the protocols other than REST.
 type Protocols struct {
 	FairCom                bool
-	FairComDefaults        faircom.Defaults
+	FairComDefaults        faircom.SessionDefaults
 	LiveJournal            bool
 	LiveJournalMaxUserName int // bytes
 	NetX                   bool

@@ -19,7 +19,7 @@ func hostname() (string, error) { return "box7.example.net", nil }
 // load loads the settings, with a file that contains yaml unless that is empty.
 func load(t *testing.T, yaml string, environ []string, flags map[string]string) (config.Config, error) {
 	t.Helper()
-	in := config.Input{Environ: environ, Flags: flags, Hostname: hostname}
+	in := config.Sources{Environ: environ, Flags: flags, Hostname: hostname}
 	if yaml != "" {
 		in.File = filepath.Join(t.TempDir(), "hydrastore.yaml")
 		if err := os.WriteFile(in.File, []byte(yaml), 0o600); err != nil {

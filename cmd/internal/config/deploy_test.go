@@ -44,7 +44,7 @@ func TestDeploy_ComposeFileIsValid(t *testing.T) {
 			value = required.ReplaceAllString(value, encryption.NewKey())
 			environ = append(environ, key+"="+value)
 		}
-		c, err := config.Load(config.Input{Environ: environ, Hostname: hostname})
+		c, err := config.Load(config.Sources{Environ: environ, Hostname: hostname})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -57,7 +57,7 @@ func TestDeploy_ComposeFileIsValid(t *testing.T) {
 		if c.Protocols.RedisListen != ":8703" || !slices.Contains(slices.Collect(maps.Values(balancer)), name+":8703") {
 			t.Errorf("%s: HAProxy does not pass the Redis protocol on to it: %v", name, balancer)
 		}
-		if !c.Audit.ToFile() || c.Audit.MaxBytes == 0 || filepath.Dir(c.Audit.File) != "/var/lib/hydrastore" {
+		if !c.Audit.WritesToFile() || c.Audit.MaxBytes == 0 || filepath.Dir(c.Audit.File) != "/var/lib/hydrastore" {
 			t.Errorf("%s has no size-limited audit log on its volume: %+v", name, c.Audit)
 		}
 		peers[c.Cluster.PeerAdvertise] = true
@@ -82,7 +82,7 @@ func TestDeploy_VariablesExist(t *testing.T) {
 	for _, name := range []string{"Dockerfile", "docker-compose.yml", "scripts/compose", "docs/operations.md",
 		"docs/configuration.md", "README.md"} {
 		for _, variable := range regexp.MustCompile(`HYDRASTORE_[A-Z][A-Z_]*[A-Z]`).FindAllString(string(readFile(t, name)), -1) {
-			_, err := config.Load(config.Input{Environ: []string{variable + "="}, Hostname: hostname})
+			_, err := config.Load(config.Sources{Environ: []string{variable + "="}, Hostname: hostname})
 			if err != nil && strings.Contains(err.Error(), "there is no such setting") {
 				t.Errorf("%s names %s: %v", name, variable, err)
 			}
@@ -135,12 +135,12 @@ func TestExamples_AreValid(t *testing.T) {
 func TestDeploy_PackagedConfigIsValid(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")
-	if _, err := encryption.CreateFile(keys, false); err != nil {
+	if _, err := encryption.CreateKeyFile(keys, false); err != nil {
 		t.Fatal(err)
 	}
 	text := strings.ReplaceAll(string(readFile(t, "deploy/hydrastore.yaml")), "/etc/hydrastore/encryption.keys", keys)
 	c, err := load(t, text, nil, nil)
-	if err != nil || c.Cluster.Dir != "/var/lib/hydrastore" || !c.Audit.ToFile() || len(c.Warnings) != 0 ||
+	if err != nil || c.Cluster.Dir != "/var/lib/hydrastore" || !c.Audit.WritesToFile() || len(c.Warnings) != 0 ||
 		!c.Cluster.EncryptionKeys.Enabled() {
 		t.Errorf("got %+v, %v", c, err)
 	}

@@ -14,7 +14,7 @@ func TestEncryption_RejectsUnusableKeys(t *testing.T) {
 	t.Parallel()
 	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 	file := filepath.Join(dir, "keys")
-	_, err := encryption.CreateFile(file, false)
+	_, err := encryption.CreateKeyFile(file, false)
 	if err := errors.Join(err, os.Symlink(file, link)); err != nil {
 		t.Fatal(err)
 	}

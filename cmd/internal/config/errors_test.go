@@ -467,7 +467,7 @@ func TestLoad_Errors(t *testing.T) {
 
 func TestLoad_MissingFile(t *testing.T) {
 	t.Parallel()
-	_, err := config.Load(config.Input{File: "/none/hydrastore.yaml"})
+	_, err := config.Load(config.Sources{File: "/none/hydrastore.yaml"})
 	if want := "/none/hydrastore.yaml: cannot be read: no such file or directory"; err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

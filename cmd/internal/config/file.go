@@ -27,7 +27,7 @@ var (
 func (l *loader) readFile() {
 	text, err := readBounded(l.in.File, MaxFileBytes)
 	if err != nil {
-		l.problems = append(l.problems, Problem{Source: Source{File: l.in.File}, Text: err.Error()})
+		l.problems = append(l.problems, Problem{Source: SourceLocation{File: l.in.File}, Text: err.Error()})
 		return
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
@@ -43,7 +43,7 @@ func (l *loader) readFile() {
 	case err != nil:
 		l.problems = append(l.problems, yamlProblem(l.in.File, text, err))
 	case !errors.Is(decoder.Decode(&second), io.EOF):
-		l.fileProblem("", &yaml.Node{}, "the file holds more than one YAML document; only one is read")
+		l.addFileProblem("", &yaml.Node{}, "the file holds more than one YAML document; only one is read")
 	default:
 		l.readSection("", root.Content[0], values)
 	}
@@ -71,8 +71,8 @@ func readBounded(path string, limit int64) ([]byte, error) {
 
 // yamlProblem converts "yaml: line 3: …" to a Problem with a line number.
 func yamlProblem(path string, file []byte, err error) Problem {
-	p := Problem{Source: Source{File: path}}
-	if line := tabbedLine(file); line > 0 {
+	p := Problem{Source: SourceLocation{File: path}}
+	if line := firstTabIndentedLine(file); line > 0 {
 		p.Source.Line, p.Text = line, "this line is indented with a tab: YAML requires spaces"
 		return p
 	}
@@ -86,8 +86,8 @@ func yamlProblem(path string, file []byte, err error) Problem {
 	return p
 }
 
-// tabbedLine returns the first line (from 1) that is indented with a tab, or 0.
-func tabbedLine(file []byte) int {
+// firstTabIndentedLine returns the first line (from 1) that is indented with a tab, or 0.
+func firstTabIndentedLine(file []byte) int {
 	n := 0
 	for line := range bytes.Lines(file) {
 		n++
@@ -99,7 +99,7 @@ func tabbedLine(file []byte) int {
 }
 
 // yamlHint returns the usual remedy for a parser error.
-func yamlHint(found string) string {
+func yamlHint(parserMessage string) string {
 	for part, hint := range map[string]string{
 		"mapping values are not allowed": "settings of one section begin in the same column, and a value with a colon and " +
 			"a space needs quotes",
@@ -108,7 +108,7 @@ func yamlHint(found string) string {
 		"cannot start any token":    "put the value in quotes",
 		"already defined":           "remove one of the two",
 	} {
-		if strings.Contains(found, part) {
+		if strings.Contains(parserMessage, part) {
 			return ": " + hint
 		}
 	}
@@ -123,57 +123,58 @@ func (l *loader) readSection(path string, n *yaml.Node, values any) {
 	switch {
 	case n.Kind == yaml.MappingNode:
 		for i := 0; i+1 < len(n.Content); i += 2 {
-			l.readPair(path, n.Content[i], n.Content[i+1], values)
+			l.readYAMLEntry(path, n.Content[i], n.Content[i+1], values)
 		}
 	case n.Tag == "!!null": // an empty section
 	case path == "":
-		l.fileProblem(path, n, "the file must hold sections such as api: and cluster:, each with settings")
+		l.addFileProblem(path, n, "the file must hold sections such as api: and cluster:, each with settings")
 	default:
-		l.fileProblem(path, n, "a section is needed here: its settings, each on a line of its own, indented, with a colon "+
-			"and a space behind its name")
+		l.addFileProblem(path, n,
+			"a section is needed here: its settings, each on a line of its own, indented, with a colon "+
+				"and a space behind its name")
 	}
 }
 
-func (l *loader) readPair(path string, name, n *yaml.Node, values any) {
+func (l *loader) readYAMLEntry(path string, name, n *yaml.Node, values any) {
 	key := strings.TrimPrefix(path+".", ".") + name.Value
-	section, _ := mapping(values)
+	section, _ := asStringMap(values)
 	switch known := slices.Contains(l.names, key); {
 	case name.Tag == "!!merge":
 		l.readSection(path, n, values)
 	case known && strings.Contains(name.Value, "."):
-		l.fileProblem(key, name,
+		l.addFileProblem(key, name,
 			"write it as a section: what is before the last dot, a colon, and the rest below it, indented")
 	case known:
-		l.given[key] = entry{key, section[name.Value], Source{File: l.in.File, Line: name.Line}}
-		l.recordLines(key, n)
-	case name.Value != "" && len(l.namesIn(key)) > 0:
+		l.given[key] = rawSetting{key, section[name.Value], SourceLocation{File: l.in.File, Line: name.Line}}
+		l.recordLineNumbers(key, n)
+	case name.Value != "" && len(l.namesInSection(key)) > 0:
 		l.readSection(key, n, section[name.Value])
 	case path == "":
-		l.fileProblem(key, name, unknownText(key, slices.Concat(l.names, l.namesIn(""))))
+		l.addFileProblem(key, name, unknownNameMessage(key, slices.Concat(l.names, l.namesInSection(""))))
 	default:
-		text := unknownText(key, l.names)
+		text := unknownNameMessage(key, l.names)
 		if text == noSuchSetting {
-			text += " (" + path + " has " + strings.Join(l.namesIn(path), ", ") + ")"
+			text += " (" + path + " has " + strings.Join(l.namesInSection(path), ", ") + ")"
 		}
-		l.fileProblem(key, name, text)
+		l.addFileProblem(key, name, text)
 	}
 }
 
-// recordLines records the lines of nested fields, such as those of policies.
-func (l *loader) recordLines(path string, n *yaml.Node) {
+// recordLineNumbers records the lines of nested fields, such as those of policies.
+func (l *loader) recordLineNumbers(path string, n *yaml.Node) {
 	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
 		key := path + "." + n.Content[i].Value
-		l.given[key] = entry{source: Source{File: l.in.File, Line: n.Content[i].Line}}
-		l.recordLines(key, n.Content[i+1])
+		l.given[key] = rawSetting{source: SourceLocation{File: l.in.File, Line: n.Content[i].Line}}
+		l.recordLineNumbers(key, n.Content[i+1])
 	}
 }
 
-func (l *loader) fileProblem(key string, n *yaml.Node, text string) {
-	l.problems = append(l.problems, Problem{Source: Source{File: l.in.File, Line: n.Line}, Key: key, Text: text})
+func (l *loader) addFileProblem(key string, n *yaml.Node, text string) {
+	l.problems = append(l.problems, Problem{Source: SourceLocation{File: l.in.File, Line: n.Line}, Key: key, Text: text})
 }
 
-// namesIn returns the sorted names of the settings and subsections of a section ("" = the whole file).
-func (l *loader) namesIn(section string) []string {
+// namesInSection returns the sorted names of the settings and subsections of a section ("" = the whole file).
+func (l *loader) namesInSection(section string) []string {
 	var names []string
 	for _, key := range l.names {
 		if rest, below := strings.CutPrefix(key, section+"."); below || section == "" {

@@ -20,7 +20,7 @@ func AddFlags(set *pflag.FlagSet) *Flags {
 		if s.Secret {
 			continue
 		}
-		for _, name := range s.names() {
+		for _, name := range s.keyAndAlias() {
 			set.String(flagName(name), "", plainHelp(s))
 			flag := set.Lookup(flagName(name))
 			flag.Hidden = name == s.Alias
@@ -36,27 +36,27 @@ func AddFlags(set *pflag.FlagSet) *Flags {
 // AddFileFlag defines --config on set. It rejects an empty name, which usually comes from an unset shell variable and
 // would start a node with default settings.
 func AddFileFlag(set *pflag.FlagSet, file *string, help string) {
-	set.VarP((*fileName)(file), "config", "c", help)
+	set.VarP((*fileNameFlag)(file), "config", "c", help)
 }
 
-// fileName is a pflag.Value.
-type fileName string
+// fileNameFlag is a pflag.Value.
+type fileNameFlag string
 
-func (f *fileName) String() string { return string(*f) }
+func (f *fileNameFlag) String() string { return string(*f) }
 
-func (f *fileName) Type() string { return "string" }
+func (f *fileNameFlag) Type() string { return "string" }
 
-func (f *fileName) Set(name string) error {
+func (f *fileNameFlag) Set(name string) error {
 	if name == "" {
 		return errors.New("the name of a file is needed")
 	}
-	*f = fileName(name)
+	*f = fileNameFlag(name)
 	return nil
 }
 
-// Input collects the given flags and the environment. lookup reads one environment variable.
-func (f *Flags) Input(environ []string, lookup func(string) string) Input {
-	in := Input{File: f.file, Environ: environ, Flags: map[string]string{}}
+// Sources collects the given flags and the environment. lookup reads one environment variable.
+func (f *Flags) Sources(environ []string, lookup func(string) string) Sources {
+	in := Sources{File: f.file, Environ: environ, Flags: map[string]string{}}
 	if in.File == "" {
 		in.File = lookup(EnvPrefix + "CONFIG")
 	}

@@ -26,7 +26,7 @@ func FuzzLoad(f *testing.F) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c, err := config.Load(config.Input{File: path, Hostname: hostname})
+		c, err := config.Load(config.Sources{File: path, Hostname: hostname})
 		var problems config.Problems
 		switch {
 		case err == nil:

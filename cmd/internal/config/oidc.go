@@ -10,9 +10,9 @@ import (
 	"github.com/hydrastore/hydrastore/api/backchannel"
 )
 
-// issuers accepts a list of OpenID Connect providers.
-func issuers() parser[[]backchannel.Issuer] {
-	return parser[[]backchannel.Issuer]{"providers", func(raw any) (all []backchannel.Issuer, _ error) {
+// issuersParser accepts a list of OpenID Connect providers.
+func issuersParser() valueParser[[]backchannel.Issuer] {
+	return valueParser[[]backchannel.Issuer]{"providers", func(raw any) (all []backchannel.Issuer, _ error) {
 		items, ok := raw.([]any)
 		if s, isString := raw.(string); isString { // from a variable or a flag
 			ok = yaml.Unmarshal([]byte(s), &items) == nil
@@ -38,12 +38,13 @@ func issuers() parser[[]backchannel.Issuer] {
 }
 
 func parseIssuer(raw any) (i backchannel.Issuer, _ error) {
-	values, ok := mapping(raw)
+	values, ok := asStringMap(raw)
 	if !ok {
 		return i, valueError{"issuer and client_id are needed here,", raw}
 	}
-	fields := map[string]binding{
-		"issuer": text().into(&i.URL), "client_id": text().into(&i.ClientID), "realm": text().into(&i.Realm),
+	fields := map[string]settingBinding{
+		"issuer": stringParser().bindTo(&i.URL), "client_id": stringParser().bindTo(&i.ClientID),
+		"realm": stringParser().bindTo(&i.Realm),
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if err := setField(fields, name, values[name]); err != nil {

@@ -35,8 +35,8 @@ func TestLoad_ValidatesPages(t *testing.T) {
 		`{cookie: {name: s}, pages: {prefix: /account}}`: true,
 	} {
 		c, err := load(t, "api: "+settings, nil, nil)
-		if err != nil || c.API.ShowsPages() != want {
-			t.Errorf("%s: pages are on: %v, %v, want %v", settings, c.API.ShowsPages(), err, want)
+		if err != nil || c.API.ServesLoginPages() != want {
+			t.Errorf("%s: pages are on: %v, %v, want %v", settings, c.API.ServesLoginPages(), err, want)
 		}
 	}
 }
@@ -45,15 +45,15 @@ func TestLoad_ValidatesPages(t *testing.T) {
 func TestLoad_DevTrustsLoopbackProxies(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		in   config.Input
+		in   config.Sources
 		want string
 	}{
-		"server": {config.Input{}, "[]"},
-		"dev":    {config.Input{Dev: true}, "[127.0.0.1/32 ::1/128]"},
+		"server": {config.Sources{}, "[]"},
+		"dev":    {config.Sources{Dev: true}, "[127.0.0.1/32 ::1/128]"},
 		"dev, its own": {
-			config.Input{Dev: true, Flags: map[string]string{"api.trusted_proxies": "10.0.0.5"}}, "[10.0.0.5/32]",
+			config.Sources{Dev: true, Flags: map[string]string{"api.trusted_proxies": "10.0.0.5"}}, "[10.0.0.5/32]",
 		},
-		"dev, and none": {config.Input{Dev: true, Flags: map[string]string{"api.trusted_proxies": ""}}, "[]"},
+		"dev, and none": {config.Sources{Dev: true, Flags: map[string]string{"api.trusted_proxies": ""}}, "[]"},
 	} {
 		c, err := config.Load(test.in)
 		if got := fmt.Sprint(c.API.TrustedProxies); err != nil || got != test.want {
@@ -66,13 +66,13 @@ func TestLoad_DevTrustsLoopbackProxies(t *testing.T) {
 func TestLoad_ConsoleOffByDefault(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		in   config.Input
+		in   config.Sources
 		want bool
 	}{
-		"server":       {config.Input{}, false},
-		"server, on":   {config.Input{Flags: map[string]string{"api.console": "true"}}, true},
-		"dev":          {config.Input{Dev: true}, true},
-		"dev, and off": {config.Input{Dev: true, Flags: map[string]string{"api.console": "false"}}, false},
+		"server":       {config.Sources{}, false},
+		"server, on":   {config.Sources{Flags: map[string]string{"api.console": "true"}}, true},
+		"dev":          {config.Sources{Dev: true}, true},
+		"dev, and off": {config.Sources{Dev: true, Flags: map[string]string{"api.console": "false"}}, false},
 	} {
 		c, err := config.Load(test.in)
 		if err != nil || c.API.Console != test.want {

@@ -14,57 +14,57 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// policyFields binds the fields of a policy. Their names are those of the REST API.
-func policyFields(p *session.Policy) map[string]binding {
-	touchWindow := parser[time.Duration]{parse: func(raw any) (time.Duration, error) {
+// policyBindings binds the fields of a policy. Their names are those of the REST API.
+func policyBindings(p *session.Policy) map[string]settingBinding {
+	touchWindow := valueParser[time.Duration]{parse: func(raw any) (time.Duration, error) {
 		if raw == -1 {
 			return session.TouchWindowAuto, nil
 		}
-		return seconds().parse(raw)
+		return secondsParser().parse(raw)
 	}}
-	textOrOff := parser[string]{parse: func(raw any) (string, error) {
+	textOrOff := valueParser[string]{parse: func(raw any) (string, error) {
 		if raw == false { // YAML 1.1 tools turn an unquoted off into false
 			raw = "off"
 		}
-		return text().parse(raw)
+		return stringParser().parse(raw)
 	}}
-	return map[string]binding{
-		"preset":                   oneOfPresets().into(p),
-		"idle_timeout_s":           seconds().into(&p.IdleTimeout),
-		"absolute_lifetime_s":      seconds().into(&p.AbsoluteLifetime),
-		"inactivity_timeout_s":     seconds().into(&p.InactivityTimeout),
-		"touch_window_s":           touchWindow.into(&p.TouchWindow),
-		"rotate_grace_s":           seconds().into(&p.RotateGrace),
-		"no_tickle":                boolean().into(&p.NoTickle),
-		"allow_permanent":          boolean().into(&p.PermanentAllowed),
-		"count_permanent":          boolean().into(&p.PermanentCounted),
-		"allow_longer_idle":        boolean().into(&p.LongerIdleAllowed),
-		"single_session":           boolean().into(&p.SingleSession),
-		"bind_address":             textOrOff.into((*string)(&p.BindAddress)),
-		"device_bound":             textOrOff.into((*string)(&p.DeviceBound)),
-		"attributes":               text().into((*string)(&p.Attributes)),
-		"attributes_write":         text().into((*string)(&p.AttributesWrite)),
-		"key_format":               text().into((*string)(&p.KeyFormat)),
-		"on_limit":                 text().into((*string)(&p.OnLimit)),
-		"max_sessions":             integer().into(&p.MaxSessions),
-		"max_sessions_per_user":    integer().into(&p.MaxSessionsPerUser),
-		"max_sessions_per_address": integer().into(&p.MaxSessionsPerAddress),
+	return map[string]settingBinding{
+		"preset":                   presetParser().bindTo(p),
+		"idle_timeout_s":           secondsParser().bindTo(&p.IdleTimeout),
+		"absolute_lifetime_s":      secondsParser().bindTo(&p.AbsoluteLifetime),
+		"inactivity_timeout_s":     secondsParser().bindTo(&p.InactivityTimeout),
+		"touch_window_s":           touchWindow.bindTo(&p.TouchWindow),
+		"rotate_grace_s":           secondsParser().bindTo(&p.RotateGrace),
+		"no_tickle":                boolParser().bindTo(&p.NoTickle),
+		"allow_permanent":          boolParser().bindTo(&p.PermanentAllowed),
+		"count_permanent":          boolParser().bindTo(&p.PermanentCounted),
+		"allow_longer_idle":        boolParser().bindTo(&p.LongerIdleAllowed),
+		"single_session":           boolParser().bindTo(&p.SingleSession),
+		"bind_address":             textOrOff.bindTo((*string)(&p.BindAddress)),
+		"device_bound":             textOrOff.bindTo((*string)(&p.DeviceBound)),
+		"attributes":               stringParser().bindTo((*string)(&p.Attributes)),
+		"attributes_write":         stringParser().bindTo((*string)(&p.AttributesWrite)),
+		"key_format":               stringParser().bindTo((*string)(&p.KeyFormat)),
+		"on_limit":                 stringParser().bindTo((*string)(&p.OnLimit)),
+		"max_sessions":             intParser().bindTo(&p.MaxSessions),
+		"max_sessions_per_user":    intParser().bindTo(&p.MaxSessionsPerUser),
+		"max_sessions_per_address": intParser().bindTo(&p.MaxSessionsPerAddress),
 	}
 }
 
 // setField sets one field of a nested section, or suggests the nearest name if there is no such field.
-func setField(fields map[string]binding, name string, raw any) error {
+func setField(fields map[string]settingBinding, name string, raw any) error {
 	field, known := fields[name]
 	if !known {
-		return errors.New(unknownText(name, slices.Sorted(maps.Keys(fields))))
+		return errors.New(unknownNameMessage(name, slices.Sorted(maps.Keys(fields))))
 	}
 	_, err := field.set(raw)
 	return err
 }
 
-// seconds accepts a number of seconds and truncates it to milliseconds.
-func seconds() parser[time.Duration] {
-	return parser[time.Duration]{parse: func(raw any) (time.Duration, error) {
+// secondsParser accepts a number of seconds and truncates it to milliseconds.
+func secondsParser() valueParser[time.Duration] {
+	return valueParser[time.Duration]{parse: func(raw any) (time.Duration, error) {
 		s, ok := raw.(float64)
 		if n, isInt := raw.(int); isInt {
 			s, ok = float64(n), true
@@ -79,8 +79,8 @@ func seconds() parser[time.Duration] {
 	}}
 }
 
-func oneOfPresets() parser[session.Policy] {
-	return parser[session.Policy]{parse: func(raw any) (session.Policy, error) {
+func presetParser() valueParser[session.Policy] {
+	return valueParser[session.Policy]{parse: func(raw any) (session.Policy, error) {
 		p, found := session.Preset(fmt.Sprint(raw))
 		if !found {
 			return p, valueError{"use one of " + strings.Join(session.PresetNames(), ", ") + ";", raw}
@@ -91,7 +91,7 @@ func oneOfPresets() parser[session.Policy] {
 
 // parsePolicies sets Config.Policies from a mapping of policy names to fields.
 func (l *loader) parsePolicies(raw any) (any, error) {
-	policies, ok := mapping(raw)
+	policies, ok := asStringMap(raw)
 	if s, isString := raw.(string); isString { // from a variable or a flag
 		if err := yaml.Unmarshal([]byte(s), &policies); err != nil {
 			return nil, fmt.Errorf("a YAML or JSON text with policies by name is needed here: %w", err)
@@ -111,17 +111,17 @@ func (l *loader) parsePolicies(raw any) (any, error) {
 // parsePolicy reports problems at the line of each field. Absent fields keep the value of the preset, or the default.
 func (l *loader) parsePolicy(name string, raw any) session.Policy {
 	p, key, before := session.DefaultPolicy(), "policies."+name, len(l.problems)
-	values, ok := mapping(raw)
+	values, ok := asStringMap(raw)
 	if !ok && raw != nil {
-		l.report(key, valueError{"the fields of a policy are needed here,", raw})
+		l.addError(key, valueError{"the fields of a policy are needed here,", raw})
 	}
-	fields := policyFields(&p)
+	fields := policyBindings(&p)
 	if preset, given := values["preset"]; given { // first, because it overwrites all fields
-		l.report(key+".preset", setField(fields, "preset", preset))
+		l.addError(key+".preset", setField(fields, "preset", preset))
 	}
 	for _, field := range slices.Sorted(maps.Keys(values)) {
 		if field != "preset" {
-			l.report(key+"."+field, setField(fields, field, values[field]))
+			l.addError(key+"."+field, setField(fields, field, values[field]))
 		}
 	}
 	p.Name = name
@@ -130,7 +130,7 @@ func (l *loader) parsePolicy(name string, raw any) session.Policy {
 		if _, isField := fields[invalid.Field]; isField {
 			key += "." + invalid.Field
 		}
-		l.report(key, invalid)
+		l.addError(key, invalid)
 	}
 	return p
 }

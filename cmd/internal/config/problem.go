@@ -9,20 +9,20 @@ import (
 
 // Problem is one configuration error and its location.
 type Problem struct {
-	Source Source
+	Source SourceLocation
 	Key    string // the setting; "" if the whole source is unreadable
 	Text   string // the message; never contains a secret
 }
 
-// Source is the location of a value.
-type Source struct {
+// SourceLocation is the location of a value.
+type SourceLocation struct {
 	File string // path as given, with Line; "" = not from a file
 	Line int    // from 1; 0 = unknown
 	Name string // "HYDRASTORE_API_LISTEN" or "--api-listen"; "" = neither
 }
 
 // String returns "file:line", or the name of the variable or flag.
-func (s Source) String() string {
+func (s SourceLocation) String() string {
 	switch {
 	case s.File != "" && s.Line > 0:
 		return fmt.Sprintf("%s:%d", s.File, s.Line)

@@ -36,7 +36,7 @@ func TestLoad_FairComBlock(t *testing.T) {
 	}
 	want, _ := session.Preset(session.PresetFairCom)
 	want.PermanentAllowed = true
-	if given := c.GivenPolicies(); len(given) != 1 || given[0] != want {
+	if given := c.ConfiguredPolicies(); len(given) != 1 || given[0] != want {
 		t.Errorf("got %+v, want %+v", given, want)
 	}
 }
@@ -50,15 +50,15 @@ func TestLoad_ProtocolsOffByDefault(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]struct {
-		in   config.Input
+		in   config.Sources
 		want bool
 	}{
-		"server": {config.Input{}, false},
-		"server, enabled": {config.Input{Environ: []string{"HYDRASTORE_PROTOCOLS_FAIRCOM=true",
+		"server": {config.Sources{}, false},
+		"server, enabled": {config.Sources{Environ: []string{"HYDRASTORE_PROTOCOLS_FAIRCOM=true",
 			"HYDRASTORE_PROTOCOLS_LIVEJOURNAL=true", "HYDRASTORE_PROTOCOLS_NETX=true"}}, true},
-		"dev":             {config.Input{Dev: true}, true},
-		"dev, turned off": {config.Input{Dev: true, File: path}, false},
-		"dev, by the flag": {config.Input{Dev: true, Flags: map[string]string{"protocols.faircom": "false",
+		"dev":             {config.Sources{Dev: true}, true},
+		"dev, turned off": {config.Sources{Dev: true, File: path}, false},
+		"dev, by the flag": {config.Sources{Dev: true, Flags: map[string]string{"protocols.faircom": "false",
 			"protocols.livejournal": "false", "protocols.netx": "false"}}, false},
 	} {
 		test.in.Hostname = func() (string, error) { return "here", nil }
@@ -76,7 +76,7 @@ func TestLoad_ProtocolsOffByDefault(t *testing.T) {
 				t.Errorf("%s: on %v, with the policy %s %v; want %v", name, on, policy, named, test.want)
 			}
 		}
-		if given := c.GivenPolicies(); len(given) != 0 {
+		if given := c.ConfiguredPolicies(); len(given) != 0 {
 			t.Errorf("%s: %v were not given", name, given)
 		}
 	}
@@ -87,24 +87,24 @@ func TestLoad_RedisProtocol(t *testing.T) {
 	t.Parallel()
 	type flags = map[string]string
 	for name, test := range map[string]struct {
-		in   config.Input
+		in   config.Sources
 		want string // the address, or a part of the error
 	}{
-		"server":          {config.Input{}, ""},
-		"server, enabled": {config.Input{Flags: flags{"protocols.redis.listen": ":8703"}}, ":8703"},
-		"dev":             {config.Input{Dev: true}, "127.0.0.1:8703"},
-		"dev, turned off": {config.Input{Dev: true, Flags: flags{"protocols.redis.listen": ""}}, ""},
+		"server":          {config.Sources{}, ""},
+		"server, enabled": {config.Sources{Flags: flags{"protocols.redis.listen": ":8703"}}, ":8703"},
+		"dev":             {config.Sources{Dev: true}, "127.0.0.1:8703"},
+		"dev, turned off": {config.Sources{Dev: true, Flags: flags{"protocols.redis.listen": ""}}, ""},
 		"dev, where each node serves its own sessions": {
-			config.Input{Dev: true, Flags: flags{"storage.shared_sessions": "false"}}, "",
+			config.Sources{Dev: true, Flags: flags{"storage.shared_sessions": "false"}}, "",
 		},
 		"each node serves its own sessions": {
-			config.Input{Flags: flags{"storage.shared_sessions": "false", "protocols.redis.listen": ":8703"}},
+			config.Sources{Flags: flags{"storage.shared_sessions": "false", "protocols.redis.listen": ":8703"}},
 			"the Redis protocol needs sessions that all nodes serve",
 		},
 		"the API's port": {
-			config.Input{Flags: flags{"protocols.redis.listen": "127.0.0.1:8700"}}, "already the address of api.listen",
+			config.Sources{Flags: flags{"protocols.redis.listen": "127.0.0.1:8700"}}, "already the address of api.listen",
 		},
-		"no port": {config.Input{Flags: flags{"protocols.redis.listen": "8703"}}, "host:port is needed here"},
+		"no port": {config.Sources{Flags: flags{"protocols.redis.listen": "8703"}}, "host:port is needed here"},
 	} {
 		test.in.Hostname = func() (string, error) { return "here", nil }
 		c, err := config.Load(test.in)
@@ -126,7 +126,7 @@ func TestLoad_ApplicationValueLimit(t *testing.T) {
 		if text != "" {
 			flags["limits.application_value"] = text
 		}
-		c, err := config.Load(config.Input{Flags: flags, Hostname: func() (string, error) { return "here", nil }})
+		c, err := config.Load(config.Sources{Flags: flags, Hostname: func() (string, error) { return "here", nil }})
 		if got := c.ApplicationValueBytes; (err == nil) != (want != 0) || err == nil && got != want {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
@@ -136,8 +136,8 @@ func TestLoad_ApplicationValueLimit(t *testing.T) {
 func TestMemory_IsConfiguredOrDetected(t *testing.T) {
 	t.Parallel()
 	load := func(text string) (int64, error) {
-		c, err := config.Load(config.Input{Flags: map[string]string{"limits.memory": text}})
-		return c.Memory(), err
+		c, err := config.Load(config.Sources{Flags: map[string]string{"limits.memory": text}})
+		return c.MemoryLimit(), err
 	}
 	for text, want := range map[string]int64{
 		"700MiB": 700 << 20, "8GiB": 8 << 30, "255MiB": 0, "700MB": 0, "700": 0, "65537GiB": 0, "17179869185GiB": 0,

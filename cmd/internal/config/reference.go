@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Reference returns the table of docs/configuration.md, in Markdown.
-func Reference() string {
+// MarkdownReference returns the table of docs/configuration.md, in Markdown.
+func MarkdownReference() string {
 	var out strings.Builder
 	out.WriteString("| setting | type | default | meaning |\n| --- | --- | --- | --- |\n")
 	for _, s := range Settings() {

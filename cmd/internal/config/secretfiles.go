@@ -13,7 +13,7 @@ const readableByAll fs.FileMode = 0o004
 // names.
 func (l *loader) warnOfReadableSecrets() {
 	open := map[string]bool{}
-	warn := func(source Source, key, file string) {
+	warn := func(source SourceLocation, key, file string) {
 		info, err := os.Stat(file)
 		if open[file] || err != nil || info.Mode()&readableByAll == 0 {
 			return
@@ -33,7 +33,7 @@ func (l *loader) warnOfReadableSecrets() {
 	const adminPasswordFile = EnvPrefix + "ADMIN_PASSWORD_FILE"
 	for _, pair := range l.in.Environ {
 		if file, found := strings.CutPrefix(pair, adminPasswordFile+"="); found {
-			warn(Source{Name: adminPasswordFile}, "", file)
+			warn(SourceLocation{Name: adminPasswordFile}, "", file)
 		}
 	}
 }

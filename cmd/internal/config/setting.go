@@ -21,7 +21,7 @@ type Setting struct {
 	Secret     bool // has no flag, so that it stays out of the process list, and never appears in an error
 	SecretFile bool // is the path of a file that should not be world-readable
 
-	value    binding         // type, range and target
+	value    settingBinding  // type, range and target
 	backends []string        // the storage backends that it applies to; nil = all
 	requires string          // a setting without which it has no effect
 	excludes string          // a setting that it replaces
@@ -29,9 +29,9 @@ type Setting struct {
 }
 
 // Settings returns all settings, in the order of the reference.
-func Settings() []Setting { return newLoader(Input{}).settings }
+func Settings() []Setting { return newLoader(Sources{}).settings }
 
-func (l *loader) declare() []Setting {
+func (l *loader) declareSettings() []Setting {
 	return slices.Concat(
 		l.nodeSettings(), l.storageSettings(), l.encryptionSettings(), l.apiSettings(), l.clusterSettings(),
 		l.authenticatorSettings(), l.throttleSettings(), l.limitSettings(), l.outputSettings(), l.protocolSettings(),
@@ -39,27 +39,27 @@ func (l *loader) declare() []Setting {
 	)
 }
 
-// onlyFor restricts settings to the given storage backends.
-func onlyFor(backends []string, settings []Setting) []Setting {
+// restrictToBackends restricts settings to the given storage backends.
+func restrictToBackends(backends []string, settings []Setting) []Setting {
 	for i := range settings {
 		settings[i].backends = backends
 	}
 	return settings
 }
 
-// Env returns the name of the setting's environment variable.
-func (s Setting) Env() string { return envName(s.Key) }
+// EnvName returns the name of the setting's environment variable.
+func (s Setting) EnvName() string { return envName(s.Key) }
 
-// Flag returns the name of the setting's flag without the dashes, or "" for a secret.
-func (s Setting) Flag() string {
+// FlagName returns the name of the setting's flag without the dashes, or "" for a secret.
+func (s Setting) FlagName() string {
 	if s.Secret {
 		return ""
 	}
 	return flagName(s.Key)
 }
 
-// names returns the key, followed by the alias if there is one.
-func (s Setting) names() []string {
+// keyAndAlias returns the key, followed by the alias if there is one.
+func (s Setting) keyAndAlias() []string {
 	if s.Alias == "" {
 		return []string{s.Key}
 	}

@@ -34,17 +34,17 @@ var (
 func (l *loader) nodeSettings() []Setting {
 	c := &l.config.Cluster
 	return []Setting{
-		{Key: "node.name", value: text().into(&c.Name),
+		{Key: "node.name", value: stringParser().bindTo(&c.Name),
 			Help: "Name of the node in logs and member lists. Default: the host name."},
-		{Key: "node.data_dir", Default: "data", value: text().check(checkDir).into(&c.Dir),
+		{Key: "node.data_dir", Default: "data", value: stringParser().withValidation(checkDir).bindTo(&c.Dir),
 			Help: "Directory for the log, the snapshots and the node's identity. Each node needs its own."},
-		{Key: "node.log_store", Default: "boltdb", value: oneOf("boltdb", "wal").into(&c.LogStore),
+		{Key: "node.log_store", Default: "boltdb", value: enumParser("boltdb", "wal").bindTo(&c.LogStore),
 			backends: []string{BackendRaft, BackendLocal},
 			Help: "Storage engine of the Raft log. `wal` uses segment files and fewer fsync calls, but is less mature. " +
 				"It cannot be changed for an existing data directory."},
-		{Key: "cluster.name", Default: "hydrastore", value: text().check(checkName).into(&c.ClusterName),
+		{Key: "cluster.name", Default: "hydrastore", value: stringParser().withValidation(checkName).bindTo(&c.ClusterName),
 			Help: "Name of the cluster, which the peer certificates must contain. Must be the same on all nodes."},
-		{Key: "policies", value: binding{"policies", l.parsePolicies},
+		{Key: "policies", value: settingBinding{"policies", l.parsePolicies},
 			Help: "Initial policies, by name; one YAML or JSON string in a variable or flag. After the first start, " +
 				"policies are replicated and changed with `hydrastore policy set`. See below."},
 	}
@@ -52,25 +52,26 @@ func (l *loader) nodeSettings() []Setting {
 
 func (l *loader) encryptionSettings() []Setting {
 	keys, sealing := &l.config.Cluster.EncryptionKeys, &l.config.Sealing
-	parseKeys := func(items []string) (err error) { *keys, err = encryption.Parse(items...); return err }
-	readKeys := func(path string) (err error) { *keys, err = encryption.ReadFile(path); return err }
-	passphrases := listOf(func(s string) (string, error) { return s, session.ValidatePassphrase(s) })
+	parseKeys := func(items []string) (err error) { *keys, err = encryption.ParseKeyring(items...); return err }
+	readKeys := func(path string) (err error) { *keys, err = encryption.ReadKeyFile(path); return err }
+	passphrases := listParser(func(s string) (string, error) { return s, session.ValidatePassphrase(s) })
 	return []Setting{
-		{Key: "encryption.keys", Secret: true, value: list().apply(parseKeys),
+		{Key: "encryption.keys", Secret: true, value: stringListParser().bindFunc(parseKeys),
 			Help: "Keys that encrypt the log, snapshots, Redis or DynamoDB records, and backups: each is 32 random bytes " +
 				"in base64. The first key encrypts; all decrypt. Default: no encryption, and a warning at startup."},
-		{Key: "encryption.keys_file", SecretFile: true, excludes: "encryption.keys", value: text().apply(optional(readKeys)),
+		{Key: "encryption.keys_file", SecretFile: true, excludes: "encryption.keys",
+			value: stringParser().bindFunc(skipIfEmpty(readKeys)),
 			Help: "File with the encryption keys, instead of `encryption.keys`; `hydrastore encryption init` generates it. " +
 				"It must be outside the data directory."},
 		{Key: "encryption.passphrase", Alias: "tokenizer.safe_password", Secret: true,
-			value: text().check(session.ValidatePassphrase).into(&sealing.Password),
+			value: stringParser().withValidation(session.ValidatePassphrase).bindTo(&sealing.Password),
 			Help: "Passphrase from which the key for sealed attributes is derived: at least 12 bytes, the same on all nodes. " +
 				"It is not stored: if it is lost, sealed values cannot be recovered. Default: none, which disables sealing."},
 		{Key: "encryption.previous_passphrases", Alias: "tokenizer.safe_password_previous", Secret: true,
-			value: passphrases.check(maxItems(session.MaxSealKeys - 1)).into(&sealing.Previous),
+			value: passphrases.withValidation(maxItems(session.MaxSealKeys - 1)).bindTo(&sealing.Previous),
 			Help:  "Previous passphrases, which keep values readable until `hydrastore cluster reseal` has re-encrypted them."},
 		{Key: "encryption.seal_credentials", Alias: "tokenizer.seal_credentials", Default: "true",
-			value: negated(&sealing.PlainCredentials),
+			value: bindNegated(&sealing.PlainCredentials),
 			Help: "Always seal the attribute `credentials` in sessions of local users under the policy `tokenizer`, and " +
 				"reject it if `encryption.passphrase` is not set. Must be the same on all nodes. " +
 				"See [QueryCommander](protocols/querycommander.md)."},
@@ -80,90 +81,95 @@ func (l *loader) encryptionSettings() []Setting {
 func (l *loader) apiSettings() []Setting {
 	c, a := &l.config, &l.config.API
 	return []Setting{
-		{Key: "api.listen", Default: "127.0.0.1:8700", value: text().check(checkListenAddress).into(&a.Listen),
-			Help: "Listen address of the HTTP API."},
-		{Key: "api.advertise", value: text().check(optional(checkDialAddress)).into(&c.Cluster.APIAddress),
+		{Key: "api.listen", Default: "127.0.0.1:8700",
+			value: stringParser().withValidation(checkListenAddress).bindTo(&a.Listen),
+			Help:  "Listen address of the HTTP API."},
+		{Key: "api.advertise",
+			value: stringParser().withValidation(skipIfEmpty(checkDialAddress)).bindTo(&c.Cluster.APIAddress),
 			Help: "host:port at which clients reach this node's API; `cluster members` shows it. Default: `api.listen`, " +
 				"with the host of `peer.advertise` if it listens on all addresses."},
-		{Key: "api.socket", value: text().into(&c.Socket),
+		{Key: "api.socket", value: stringParser().bindTo(&c.Socket),
 			Help: "Unix socket for operator commands, with mode 0600. A process that can open it has the admin role. " +
 				"Default: `operator.sock` in the data directory."},
-		{Key: "api.tls.cert_file", value: text().into(&a.TLSCertFile),
+		{Key: "api.tls.cert_file", value: stringParser().bindTo(&a.TLSCertFile),
 			Help: "PEM certificate chain of the API, reloaded when the file changes. Without it, session keys are sent in " +
 				"plaintext: terminate TLS at a load balancer."},
-		{Key: "api.tls.key_file", SecretFile: true, value: text().into(&a.TLSKeyFile),
+		{Key: "api.tls.key_file", SecretFile: true, value: stringParser().bindTo(&a.TLSKeyFile),
 			Help: "PEM private key of the API certificate."},
-		{Key: "api.trusted_proxies", DevDefault: "127.0.0.1,::1", value: listOf(parseNetwork).into(&a.TrustedProxies),
+		{Key: "api.trusted_proxies", DevDefault: "127.0.0.1,::1", value: listParser(parseNetwork).bindTo(&a.TrustedProxies),
 			Help: "Addresses or networks, such as `10.0.0.0/8`, of the proxies whose `X-Forwarded-For` header is trusted. " +
 				"All clients behind an unlisted proxy share one address, so one client's failed logins throttle them all."},
-		{Key: "api.proxy_protocol", Default: "false", value: boolean().into(&a.ProxyProtocol),
+		{Key: "api.proxy_protocol", Default: "false", value: boolParser().bindTo(&a.ProxyProtocol),
 			Help: "Require a PROXY protocol v2 header (HAProxy: `send-proxy-v2`) on connections from `api.trusted_proxies`. " +
 				"Other connections must not send one."},
-		{Key: "api.drain_delay", Default: "2s", value: duration(0, 5*time.Minute).into(&a.DrainDelay),
+		{Key: "api.drain_delay", Default: "2s", value: durationRangeParser(0, 5*time.Minute).bindTo(&a.DrainDelay),
 			Help: "How long `/readyz` fails after SIGTERM before connections are closed. Set it to at least the load " +
 				"balancer's check interval times its failure threshold (`fall`)."},
-		{Key: "api.max_connections", Default: "16384", value: number(1, 1_000_000).into(&a.MaxConnections),
+		{Key: "api.max_connections", Default: "16384", value: intRangeParser(1, 1_000_000).bindTo(&a.MaxConnections),
 			Help: "Maximum number of HTTP connections. At the limit, a new connection evicts the longest idle one. The node " +
 				"lowers the limit, and logs that, if it lacks the file descriptors or 256 KiB of memory per connection."},
 		{Key: "api.max_connections_per_network", Default: "4096",
-			value: number(0, 1_000_000).into(&a.MaxConnectionsPerNetwork),
+			value: intRangeParser(0, 1_000_000).bindTo(&a.MaxConnectionsPerNetwork),
 			Help: "Maximum number of connections from one subnet (IPv4 /24, IPv6 /48). `api.trusted_proxies` are exempt. " +
 				"0: unlimited."},
-		{Key: "api.cookie.name", DevDefault: "session", value: text().check(optional(checkCookieName)).into(&a.CookieName),
-			Help: "Also accept session keys from the cookie with this name, prefixed with `__Host-`. Default: no cookies."},
+		{Key: "api.cookie.name", DevDefault: "session",
+			value: stringParser().withValidation(skipIfEmpty(checkCookieName)).bindTo(&a.CookieName),
+			Help:  "Also accept session keys from the cookie with this name, prefixed with `__Host-`. Default: no cookies."},
 		{Key: "api.cookie.device_max_age", Default: "5m",
-			value: duration(session.MinDeviceCookie, session.MaxDeviceCookie).into(&c.DeviceCookie),
+			value: durationRangeParser(session.MinDeviceCookie, session.MaxDeviceCookie).bindTo(&c.DeviceCookie),
 			Help: "Lifetime of the cookie of a device-bound session; the browser then signs a challenge to renew it. " +
 				"Browsers allow about six signatures in nine minutes, so less than 5m can log users out."},
 		{Key: "api.pages.prefix", Default: pages.DefaultPrefix,
-			value: text().check(optional(pages.ValidatePrefix)).into(&a.Pages.Prefix),
+			value: stringParser().withValidation(skipIfEmpty(pages.ValidatePrefix)).bindTo(&a.Pages.Prefix),
 			Help: "URL prefix of the `login`, `logout` and `devices` pages, which require `api.cookie.name`. Empty: " +
 				"disabled. See [protect a site](protect-a-site.md)."},
-		{Key: "api.pages.dir", value: text().into(&a.Pages.Dir),
+		{Key: "api.pages.dir", value: stringParser().bindTo(&a.Pages.Dir),
 			Help: "Directory with custom pages. Each file overrides the file of the same name in `api/pages/templates`; " +
 				"`style.css` is enough to change colours and fonts."},
-		{Key: "api.console", Default: "false", DevDefault: "true", value: boolean().into(&a.Console),
+		{Key: "api.console", Default: "false", DevDefault: "true", value: boolParser().bindTo(&a.Console),
 			Help: "Serve the admin [console](console.md) at `/console`. Any client of the API can then open its login page."},
 	}
 }
 
 func (l *loader) clusterSettings() []Setting {
 	c := &l.config.Cluster
-	listen, advertise := text().check(checkListenAddress), text().check(optional(checkDialAddress))
-	return onlyFor([]string{BackendRaft}, []Setting{
-		{Key: "peer.listen", Default: "127.0.0.1:8701", value: listen.into(&c.PeerListen),
+	listen, advertise := stringParser().withValidation(checkListenAddress), stringParser().withValidation(
+		skipIfEmpty(checkDialAddress))
+	return restrictToBackends([]string{BackendRaft}, []Setting{
+		{Key: "peer.listen", Default: "127.0.0.1:8701", value: listen.bindTo(&c.PeerListen),
 			Help: "Listen address for Raft and RPC between nodes (TCP)."},
-		{Key: "peer.advertise", value: advertise.into(&c.PeerAdvertise),
+		{Key: "peer.advertise", value: advertise.bindTo(&c.PeerAdvertise),
 			Help: "host:port at which other nodes reach this node. Default: `peer.listen`. Required if that listens on all " +
 				"addresses."},
-		{Key: "peer.tls.ca_file", value: text().into(&l.peerTLS.CA),
+		{Key: "peer.tls.ca_file", value: stringParser().bindTo(&l.peerTLS.CA),
 			Help: "PEM certificates of the CAs that sign the peer certificates. With the three `peer.tls` files, nodes " +
 				"authenticate by certificate; without them, by the gossip key. Peer traffic is always encrypted."},
-		{Key: "peer.tls.cert_file", value: text().into(&l.peerTLS.Cert),
+		{Key: "peer.tls.cert_file", value: stringParser().bindTo(&l.peerTLS.Cert),
 			Help: "PEM certificate of this node. One SAN must be `node.` followed by `cluster.name`."},
-		{Key: "peer.tls.key_file", SecretFile: true, value: text().into(&l.peerTLS.Key),
+		{Key: "peer.tls.key_file", SecretFile: true, value: stringParser().bindTo(&l.peerTLS.Key),
 			Help: "PEM private key of the peer certificate."},
-		{Key: "gossip.listen", Default: "127.0.0.1:8702", value: listen.into(&c.GossipListen),
+		{Key: "gossip.listen", Default: "127.0.0.1:8702", value: listen.bindTo(&c.GossipListen),
 			Help: "Listen address for failure detection (UDP and TCP)."},
-		{Key: "gossip.advertise", value: advertise.into(&c.GossipAdvertise),
+		{Key: "gossip.advertise", value: advertise.bindTo(&c.GossipAdvertise),
 			Help: "host:port at which other nodes reach the gossip port. Default: `gossip.listen`, with the host of " +
 				"`peer.advertise` if it listens on all addresses."},
-		{Key: "gossip.keys", Secret: true, value: list().apply(l.setGossipKeys),
+		{Key: "gossip.keys", Secret: true, value: stringListParser().bindFunc(l.setGossipKeys),
 			Help: "Keys shared by the nodes of a cluster; `hydrastore cluster key` generates one. The first key encrypts " +
 				"gossip; all decrypt. Without `peer.tls`, the first key also authenticates peers. Default: the file " +
 				"`gossip.keys` in the data directory, which a single node generates."},
-		{Key: "gossip.keys_file", SecretFile: true, excludes: "gossip.keys", value: text().apply(optional(l.readGossipKeys)),
-			Help: "File with the gossip keys, one per line, instead of `gossip.keys`."},
-		{Key: "cluster.join", value: dialAddresses().check(maxItems(maxMembers)).into(&c.Join),
+		{Key: "gossip.keys_file", SecretFile: true, excludes: "gossip.keys",
+			value: stringParser().bindFunc(skipIfEmpty(l.readGossipKeys)),
+			Help:  "File with the gossip keys, one per line, instead of `gossip.keys`."},
+		{Key: "cluster.join", value: dialAddressesParser().withValidation(maxItems(maxMembers)).bindTo(&c.Join),
 			Help: "Peer addresses (host:port) of some or all of the other nodes. May include this node's address."},
-		{Key: "cluster.bootstrap_expect", value: number(0, maxMembers).into(&c.BootstrapExpect),
+		{Key: "cluster.bootstrap_expect", value: intRangeParser(0, maxMembers).bindTo(&c.BootstrapExpect),
 			Help: "Number of servers that bootstrap a new cluster; must be the same on all of them. 0: only join an " +
 				"existing cluster. Required with `cluster.join`; otherwise the default is 1."},
 		{Key: "cluster.dead_after", Default: "72h",
-			value: orZero(duration(time.Minute, 10*365*24*time.Hour)).into(&c.DeadAfter),
+			value: allowZero(durationRangeParser(time.Minute, 10*365*24*time.Hour)).bindTo(&c.DeadAfter),
 			Help:  "Remove a server that has been unreachable for this long, if a quorum remains. 0: never."},
 		{Key: "cluster.heartbeat_timeout", Default: "500ms",
-			value: duration(50*time.Millisecond, 30*time.Second).into(&c.ElectionTimeout),
+			value: durationRangeParser(50*time.Millisecond, 30*time.Second).bindTo(&c.ElectionTimeout),
 			Help: "How long followers wait for the leader before they start an election. Lower values fail over faster " +
 				"(p95: 1.3 s with 500ms, 2.7 s with 1s); higher values tolerate slower disks and networks. Must be the same " +
 				"on all nodes."},
@@ -173,16 +179,17 @@ func (l *loader) clusterSettings() []Setting {
 func (l *loader) throttleSettings() []Setting {
 	t := &l.config.Throttle
 	return []Setting{
-		{Key: "throttle.window", Default: "5m", value: duration(time.Second, session.MaxAttemptWindow).into(&t.Window),
+		{Key: "throttle.window", Default: "5m",
+			value: durationRangeParser(time.Second, session.MaxAttemptWindow).bindTo(&t.Window),
 			Help: "Period over which the allowance of password attempts refills at a constant rate. Only failed attempts " +
 				"count, across all nodes. A longer window slows down guessing, and also users who forgot their password."},
-		{Key: "throttle.per_user", Default: "10", value: number(0, session.MaxAttempts).into(&t.PerUser),
+		{Key: "throttle.per_user", Default: "10", value: intRangeParser(0, session.MaxAttempts).bindTo(&t.PerUser),
 			Help: "Failed attempts per window for one user from one address (IPv6: one /64). Further attempts get 429 until " +
 				"one is refilled (by default, in 30 s). A subnet (IPv4 /24, IPv6 /48) has three times as many. 0: unlimited."},
-		{Key: "throttle.per_address", Default: "100", value: number(0, session.MaxAttempts).into(&t.PerAddress),
+		{Key: "throttle.per_address", Default: "100", value: intRangeParser(0, session.MaxAttempts).bindTo(&t.PerAddress),
 			Help: "Failed attempts per window from one address, for all users. A subnet has three times as many. Raise it if " +
 				"many users share an address, or an application logs users in without `client_ip`. 0: unlimited."},
-		{Key: "throttle.per_node", Default: "256", value: number(1, session.MaxAttempts).into(&t.PerNode),
+		{Key: "throttle.per_node", Default: "256", value: intRangeParser(1, session.MaxAttempts).bindTo(&t.PerNode),
 			Help: "Maximum number of queued password checks on this node; further ones get 503. Subnets are served " +
 				"round-robin. Half of the queue is reserved for subnets with a successful login in the last 30 days."},
 	}
@@ -190,13 +197,16 @@ func (l *loader) throttleSettings() []Setting {
 
 func (l *loader) limitSettings() []Setting {
 	c := &l.config
-	kib := func(lo, hi int, target *int) binding { return scaled(number(lo>>10, hi>>10), 1<<10, target) }
+	kib := func(lo, hi int, target *int) settingBinding {
+		return bindScaled(intRangeParser(lo>>10, hi>>10), 1<<10, target)
+	}
 	return []Setting{
 		{Key: "limits.request_timeout", Default: "5s",
-			value: duration(100*time.Millisecond, time.Minute).into(&c.RequestTimeout),
+			value: durationRangeParser(100*time.Millisecond, time.Minute).bindTo(&c.RequestTimeout),
 			Help:  "How long a request may wait, including for a leader election, before it fails with 503 or 504."},
-		{Key: "limits.max_stale", Default: "5s", value: duration(100*time.Millisecond, 24*time.Hour).into(&c.MaxStale),
-			Help: "Maximum staleness of a read with `consistency=local`."},
+		{Key: "limits.max_stale", Default: "5s",
+			value: durationRangeParser(100*time.Millisecond, 24*time.Hour).bindTo(&c.MaxStale),
+			Help:  "Maximum staleness of a read with `consistency=local`."},
 		{Key: "limits.attribute_kib", Default: "4",
 			value: kib(session.DefaultAttributeBytes, session.MaxAttributeBytes, &c.Attributes.Bytes),
 			Help: "Maximum size of one session attribute, in KiB; 33 bytes less if it is sealed. Tokens of identity " +
@@ -206,9 +216,9 @@ func (l *loader) limitSettings() []Setting {
 			Help: "Maximum total size of a session's attributes, and of a user's preferences, in KiB. Every node keeps all " +
 				"sessions in memory. Must be the same on all nodes."},
 		{Key: "limits.application_value", Default: "4MiB",
-			value: size(1<<10, session.MaxApplicationValueBytes).into(&c.ApplicationValueBytes),
+			value: sizeRangeParser(1<<10, session.MaxApplicationValueBytes).bindTo(&c.ApplicationValueBytes),
 			Help:  "Maximum size of a value written over the Redis protocol. Must be the same on all nodes."},
-		{Key: "limits.memory", Default: "0", value: orZero(size(256<<20, maxMemory)).into(&c.MemoryBytes),
+		{Key: "limits.memory", Default: "0", value: allowZero(sizeRangeParser(256<<20, maxMemory)).bindTo(&c.MemoryBytes),
 			Help: "Memory that this node may use, such as `2GiB`. 0: the cgroup limit, or else the physical memory. The " +
 				"cluster's budget for data is at most a third of the smallest node's memory."},
 	}
@@ -220,32 +230,34 @@ func (l *loader) outputSettings() []Setting {
 	setLevel := func(name string) error { return c.Log.Level.UnmarshalText([]byte(name)) }
 	setSecrets := func(content string) (err error) { c.Webhook.Secrets, err = webhook.ParseSecrets(content); return err }
 	return []Setting{
-		{Key: "log.level", Default: "info", value: oneOf("debug", "info", "warn", "error").apply(setLevel),
+		{Key: "log.level", Default: "info", value: enumParser("debug", "info", "warn", "error").bindFunc(setLevel),
 			Help: "Minimum level of the messages that are logged."},
-		{Key: "log.format", Default: "json", value: oneOf("json", "text").into(&c.Log.Format),
+		{Key: "log.format", Default: "json", value: enumParser("json", "text").bindTo(&c.Log.Format),
 			Help: "Format of the log, which is written to standard error."},
-		{Key: "log.requests", Default: "true", value: boolean().into(&c.Log.Requests),
+		{Key: "log.requests", Default: "true", value: boolParser().bindTo(&c.Log.Requests),
 			Help: "Log every request. `false` logs only failed requests, which is cheaper under load. In JSON format, " +
 				"request lines are buffered for up to 50 ms."},
-		{Key: "audit.file", value: text().into(&c.Audit.File),
+		{Key: "audit.file", value: stringParser().bindTo(&c.Audit.File),
 			Help: "File of the [audit log](audit.md), with one JSON object per line; `-` is standard output. SIGHUP reopens " +
 				"it. Default: no audit log."},
-		{Key: "audit.nodes", Default: "all", requires: "audit.file", value: oneOf("all", "leader").into(&c.Audit.Nodes),
+		{Key: "audit.nodes", Default: "all", requires: "audit.file",
+			value: enumParser("all", "leader").bindTo(&c.Audit.Nodes),
 			Help: "`all`: every node with an `audit.file` writes every record. `leader`: each record is written once, by " +
 				"the node that was the leader at the time of the change."},
-		{Key: "audit.max_mib", Default: "0", value: scaled(number(0, 1<<30), 1<<20, &c.Audit.MaxBytes),
+		{Key: "audit.max_mib", Default: "0", value: bindScaled(intRangeParser(0, 1<<30), 1<<20, &c.Audit.MaxBytes),
 			Help: "Approximate maximum size of the audit log, in MiB. The node rotates the file and keeps 8 files. " +
 				"0: unlimited; rotate the file externally."},
-		{Key: "events.memory_mib", Default: "16", value: scaled(number(1, 4096), 1<<20, &c.Limits.EventBytes),
+		{Key: "events.memory_mib", Default: "16", value: bindScaled(intRangeParser(1, 4096), 1<<20, &c.Limits.EventBytes),
 			Help: "Size of the buffer of recent [events](events.md), in MiB; 16 MiB hold about 100,000 events. A larger " +
 				"buffer lets subscribers resume after a longer disconnection."},
-		{Key: "webhook.url", value: text().check(optional(webhook.ValidateURL)).into(&c.Webhook.URL),
+		{Key: "webhook.url", value: stringParser().withValidation(skipIfEmpty(webhook.ValidateURL)).bindTo(&c.Webhook.URL),
 			Help: "URL that receives [events](events.md#webhooks): https, or http on a loopback address. Must be the same " +
 				"on all nodes; one node sends at a time. Default: no webhook."},
-		{Key: "webhook.secret_file", SecretFile: true, requires: "webhook.url", value: file(maxPasswordFile, setSecrets),
+		{Key: "webhook.secret_file", SecretFile: true, requires: "webhook.url",
+			value: bindFileContent(maxPasswordFile, setSecrets),
 			Help: "File with the signing secret: `whsec_` followed by 24 to 64 random bytes in base64. Use two lines while " +
 				"rotating the secret. Required with `webhook.url`."},
-		{Key: "webhook.events", requires: "webhook.url", value: listOf(parseEventKind).into(&c.Webhook.Events),
+		{Key: "webhook.events", requires: "webhook.url", value: listParser(parseEventKind).bindTo(&c.Webhook.Events),
 			Help: "Kinds of events to send, such as `login` and `session_ended`. Default: all."},
 	}
 }
@@ -254,25 +266,26 @@ func (l *loader) protocolSettings() []Setting {
 	p, oidc := &l.config.Protocols, &l.config.OIDC
 	return []Setting{
 		{Key: "protocols.redis.listen", DevDefault: "127.0.0.1:" + strconv.Itoa(RedisPort),
-			value: text().check(optional(checkListenAddress)).into(&p.RedisListen),
+			value: stringParser().withValidation(skipIfEmpty(checkListenAddress)).bindTo(&p.RedisListen),
 			Help: "Listen address of the Redis protocol, such as `:8703`, for [applications](applications.md) whose session " +
 				"library uses Redis. It uses TLS if `api.tls` is set. Default: disabled."},
-		{Key: "protocols.faircom", Default: "false", DevDefault: "true", value: boolean().into(&p.FairCom),
+		{Key: "protocols.faircom", Default: "false", DevDefault: "true", value: boolParser().bindTo(&p.FairCom),
 			Help: "Serve the session actions of FairCom's JSON Admin API at `POST /api`, under the policy `faircom`. " +
 				"See [protocols](protocols/README.md)."},
-		{Key: "protocols.livejournal", Default: "false", DevDefault: "true", value: boolean().into(&p.LiveJournal),
+		{Key: "protocols.livejournal", Default: "false", DevDefault: "true", value: boolParser().bindTo(&p.LiveJournal),
 			Help: "Serve LiveJournal's protocol at `POST /interface/flat` and `POST /interface/xmlrpc`, under the policies " +
 				"`livejournal-short` and `livejournal-long`."},
-		{Key: "protocols.netx", Default: "false", DevDefault: "true", value: boolean().into(&p.NetX),
+		{Key: "protocols.netx", Default: "false", DevDefault: "true", value: boolParser().bindTo(&p.NetX),
 			Help: "Serve NetX's JSON-RPC for session keys at `protocols.netx_path`, under the policy `netx`."},
-		{Key: "protocols.netx_path", Default: "/x7/json", value: text().check(protocol.ValidatePath).into(&p.NetXPath),
-			Help: "URL path that the NetX clients are configured to use."},
-		{Key: "oidc.issuers", value: issuers().into(&oidc.Issuers),
+		{Key: "protocols.netx_path", Default: "/x7/json",
+			value: stringParser().withValidation(protocol.ValidatePath).bindTo(&p.NetXPath),
+			Help:  "URL path that the NetX clients are configured to use."},
+		{Key: "oidc.issuers", value: issuersParser().bindTo(&oidc.Issuers),
 			Help: "OpenID Connect providers that may log users out at `POST /backchannel-logout`. Each item has `issuer`, " +
 				"`client_id` and, for applications that use the Redis protocol, `realm`; one YAML or JSON string in a " +
 				"variable or flag. Must be the same on all nodes. " +
 				"See [applications](applications.md#back-channel-logout)."},
-		{Key: "oidc.ca_file", requires: "oidc.issuers", value: caFile(&oidc.TLS.RootCAs),
+		{Key: "oidc.ca_file", requires: "oidc.issuers", value: bindCAFile(&oidc.TLS.RootCAs),
 			Help: "PEM certificates of the CAs that sign the providers' certificates. Default: the system's CAs."},
 	}
 }
@@ -300,8 +313,8 @@ func checkDir(path string) error {
 }
 
 func parseEventKind(name string) (session.EventKind, error) {
-	if !slices.Contains(webhook.AllEvents(), session.EventKind(name)) {
-		return "", fmt.Errorf("there is no event %s; there are %v", describe(name), webhook.AllEvents())
+	if !slices.Contains(webhook.AllEventKinds(), session.EventKind(name)) {
+		return "", fmt.Errorf("there is no event %s; there are %v", describeValue(name), webhook.AllEventKinds())
 	}
 	return session.EventKind(name), nil
 }

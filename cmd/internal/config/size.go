@@ -7,20 +7,20 @@ import (
 	"strings"
 )
 
-// Size is a number of bytes. It implements pflag.Value.
-type Size int64
+// ByteSize is a number of bytes. It implements pflag.Value.
+type ByteSize int64
 
 // Set parses "0", or an integer with the unit KiB, MiB or GiB. It rejects "MB" and the like, which Redis and
 // Kubernetes interpret differently.
-func (s *Size) Set(text string) error {
+func (s *ByteSize) Set(text string) error {
 	if text = strings.TrimSpace(text); text == "0" {
 		*s = 0
 		return nil
 	}
-	for unit, bytes := range map[string]Size{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30} {
+	for unit, bytes := range map[string]ByteSize{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30} {
 		number, hasUnit := strings.CutSuffix(text, unit)
 		if n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 30); hasUnit && err == nil {
-			*s = Size(n) * bytes
+			*s = ByteSize(n) * bytes
 			return nil
 		}
 	}
@@ -28,7 +28,7 @@ func (s *Size) Set(text string) error {
 }
 
 // String returns a form that Set accepts.
-func (s *Size) String() string {
+func (s *ByteSize) String() string {
 	switch {
 	case *s == 0:
 		return "0"
@@ -41,4 +41,4 @@ func (s *Size) String() string {
 }
 
 // Type names the value in help texts.
-func (*Size) Type() string { return "size" }
+func (*ByteSize) Type() string { return "size" }

@@ -45,7 +45,7 @@ policies:
 		preset("high-value", func(p *session.Policy) { p.Name, p.IdleTimeout = "shop", 4*time.Minute }),
 		preset("tokenizer", func(p *session.Policy) { p.IdleTimeout = 7 * time.Minute }),
 	}
-	if got := c.GivenPolicies(); !slices.Equal(got, want) {
+	if got := c.ConfiguredPolicies(); !slices.Equal(got, want) {
 		t.Errorf("got\n%+v, want\n%+v", got, want)
 	}
 	if len(c.Policies) != len(want)+1 {
@@ -61,8 +61,8 @@ func TestLoad_CompatBlocksKeepPresetDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	netx, _ := session.Preset("netx")
-	if want := []session.Policy{session.DefaultPolicy(), netx}; !slices.Equal(c.GivenPolicies(), want) {
-		t.Errorf("got %+v, want %+v", c.GivenPolicies(), want)
+	if want := []session.Policy{session.DefaultPolicy(), netx}; !slices.Equal(c.ConfiguredPolicies(), want) {
+		t.Errorf("got %+v, want %+v", c.ConfiguredPolicies(), want)
 	}
 }
 
@@ -113,25 +113,25 @@ func TestSettings_HaveFlagAndVariable(t *testing.T) {
 	flags := config.AddFlags(set)
 	seen := map[string]string{}
 	for _, s := range config.Settings() {
-		if other := seen[s.Env()]; other != "" {
-			t.Errorf("%s and %s share the variable %s", s.Key, other, s.Env())
+		if other := seen[s.EnvName()]; other != "" {
+			t.Errorf("%s and %s share the variable %s", s.Key, other, s.EnvName())
 		}
-		seen[s.Env()] = s.Key
+		seen[s.EnvName()] = s.Key
 		if s.Help == "" {
 			t.Errorf("%s has no help", s.Key)
 		}
 		if s.Secret {
 			continue
 		}
-		if help := set.Lookup(s.Flag()).Usage; strings.Contains(help, "](") || strings.Contains(help, "`") {
+		if help := set.Lookup(s.FlagName()).Usage; strings.Contains(help, "](") || strings.Contains(help, "`") {
 			t.Errorf("%s: a terminal shows Markdown: %s", s.Key, help)
 		}
-		if err := set.Set(s.Flag(), "x"); err != nil {
+		if err := set.Set(s.FlagName(), "x"); err != nil {
 			t.Errorf("%s: %v", s.Key, err)
 		}
-		in := flags.Input(nil, func(string) string { return "file" })
+		in := flags.Sources(nil, func(string) string { return "file" })
 		if in.Flags[s.Key] != "x" || in.File != "file" {
-			t.Errorf("%s: the flag --%s gave %q, the file is %q", s.Key, s.Flag(), in.Flags[s.Key], in.File)
+			t.Errorf("%s: the flag --%s gave %q, the file is %q", s.Key, s.FlagName(), in.Flags[s.Key], in.File)
 		}
 	}
 }

@@ -21,8 +21,8 @@ const (
 	BackendDynamoDB = "dynamodb"
 )
 
-// storageInput holds the settings of the external backends until validateStorage has chosen one.
-type storageInput struct {
+// backendSettings holds the settings of the external backends until validateStorage has chosen one.
+type backendSettings struct {
 	redis    redis.Config
 	host     string
 	port     int
@@ -40,28 +40,31 @@ func (l *loader) storageSettings() []Setting {
 	external := []string{BackendRedis, BackendDynamoDB}
 	settings := slices.Concat([]Setting{
 		{Key: "storage.type", Default: BackendRaft,
-			value: oneOf(BackendRaft, BackendLocal, BackendRedis, BackendDynamoDB).into(&c.Backend),
+			value: enumParser(BackendRaft, BackendLocal, BackendRedis, BackendDynamoDB).bindTo(&c.Backend),
 			Help: "[Storage backend](backends.md): the cluster's Raft log, a directory of a single server, Redis or " +
 				"DynamoDB."},
-		{Key: "storage.path", backends: []string{BackendLocal}, value: text().check(checkDir).into(&c.LocalPath),
-			Help: "Local: the directory, which only one server can open at a time. Default: `node.data_dir`."},
+		{Key: "storage.path", backends: []string{BackendLocal},
+			value: stringParser().withValidation(checkDir).bindTo(&c.LocalPath),
+			Help:  "Local: the directory, which only one server can open at a time. Default: `node.data_dir`."},
 		{Key: "storage.call_timeout", Default: "1s", backends: external,
-			value: duration(10*time.Millisecond, time.Minute).into(&s.callTimeout),
+			value: durationRangeParser(10*time.Millisecond, time.Minute).bindTo(&s.callTimeout),
 			Help:  "Redis, DynamoDB: timeout of one call. Idempotent calls are retried within `limits.request_timeout`."},
-		{Key: "storage.max_connections", Default: "64", backends: external, value: number(1, 10_000).into(&s.maxConnections),
-			Help: "Redis, DynamoDB: maximum number of connections to one server, and so of concurrent calls."},
+		{Key: "storage.max_connections", Default: "64", backends: external,
+			value: intRangeParser(1, 10_000).bindTo(&s.maxConnections),
+			Help:  "Redis, DynamoDB: maximum number of connections to one server, and so of concurrent calls."},
 	}, s.redisSettings(), s.dynamodbSettings())
 	for i := range settings {
 		settings[i].Alias = strings.Replace(settings[i].Key, "storage.", "tokenizer.", 1)
 	}
 	return append(settings, Setting{
-		Key: "storage.shared_sessions", Alias: "user.sessionPersistence", Default: "true", value: negated(&c.SessionsAtNode),
+		Key: "storage.shared_sessions", Alias: "user.sessionPersistence", Default: "true", value: bindNegated(
+			&c.SessionsAtNode),
 		Help: "`true`: every node accepts every session key. `false`: only the node that created a session accepts and " +
 			"lists it. Must be the same on all nodes. See [backends](backends.md#node-local-sessions).",
 	})
 }
 
-func (s *storageInput) redisSettings() []Setting {
+func (s *backendSettings) redisSettings() []Setting {
 	r := &s.redis
 	setPassword := func(content string) error {
 		if r.Password = strings.TrimSpace(content); r.Password == "" {
@@ -69,65 +72,65 @@ func (s *storageInput) redisSettings() []Setting {
 		}
 		return nil
 	}
-	return onlyFor([]string{BackendRedis}, []Setting{
-		{Key: "storage.host", Default: "localhost", value: text().check(checkHost).into(&s.host),
+	return restrictToBackends([]string{BackendRedis}, []Setting{
+		{Key: "storage.host", Default: "localhost", value: stringParser().withValidation(checkHost).bindTo(&s.host),
 			Help: "Redis: host name or address, without the port."},
-		{Key: "storage.port", Default: "6379", value: number(1, 65535).into(&s.port),
+		{Key: "storage.port", Default: "6379", value: intRangeParser(1, 65535).bindTo(&s.port),
 			Help: "Redis: port."},
-		{Key: "storage.cluster", value: dialAddresses().into(&r.Cluster),
+		{Key: "storage.cluster", value: dialAddressesParser().bindTo(&r.Cluster),
 			Help: "Redis: host:port of some nodes of a Redis Cluster, instead of `storage.host`."},
-		{Key: "storage.sentinel.master", value: text().into(&r.Sentinel.Master),
+		{Key: "storage.sentinel.master", value: stringParser().bindTo(&r.Sentinel.Master),
 			Help: "Redis: name of the master that the Sentinels monitor, instead of `storage.host`."},
-		{Key: "storage.sentinel.addresses", value: dialAddresses().into(&r.Sentinel.Addresses),
+		{Key: "storage.sentinel.addresses", value: dialAddressesParser().bindTo(&r.Sentinel.Addresses),
 			Help: "Redis: host:port of the Sentinels."},
-		{Key: "storage.sentinel.user", value: text().into(&r.Sentinel.User),
+		{Key: "storage.sentinel.user", value: stringParser().bindTo(&r.Sentinel.User),
 			Help: "Redis: user name for the Sentinels. Default: their default user."},
-		{Key: "storage.sentinel.password", Secret: true, value: text().into(&r.Sentinel.Password),
+		{Key: "storage.sentinel.password", Secret: true, value: stringParser().bindTo(&r.Sentinel.Password),
 			Help: "Redis: password for the Sentinels."},
-		{Key: "storage.user", value: text().into(&r.User),
+		{Key: "storage.user", value: stringParser().bindTo(&r.User),
 			Help: "Redis: user name. Default: the default user."},
-		{Key: "storage.password", Secret: true, value: text().into(&r.Password),
+		{Key: "storage.password", Secret: true, value: stringParser().bindTo(&r.Password),
 			Help: "Redis: password."},
 		{Key: "storage.password_file", SecretFile: true, excludes: "storage.password",
-			value: file(maxPasswordFile, setPassword),
+			value: bindFileContent(maxPasswordFile, setPassword),
 			Help:  "Redis: file with the password, instead of `storage.password`."},
-		{Key: "storage.database", Default: "0", value: integer().into(&r.Database),
+		{Key: "storage.database", Default: "0", value: intParser().bindTo(&r.Database),
 			Help: "Redis: database number; must be 0 with Redis Cluster."},
-		{Key: "storage.prefix", Default: "hydrastore", value: text().into(&r.Prefix),
+		{Key: "storage.prefix", Default: "hydrastore", value: stringParser().bindTo(&r.Prefix),
 			Help: "Redis: prefix of all keys, so that several products can share a server."},
-		{Key: "storage.options.ssl", Default: "false", value: boolean().into(&s.useTLS),
+		{Key: "storage.options.ssl", Default: "false", value: boolParser().bindTo(&s.useTLS),
 			Help: "Redis: use TLS, also for the Sentinels. The certificate must be signed by a trusted CA and match the host."},
-		{Key: "storage.options.ssl_ca_file", requires: "storage.options.ssl", value: caFile(&s.tls.RootCAs),
+		{Key: "storage.options.ssl_ca_file", requires: "storage.options.ssl", value: bindCAFile(&s.tls.RootCAs),
 			Help: "Redis: PEM certificates of the trusted CAs. Default: the system's CAs."},
 		{Key: "storage.options.ssl_verify", Default: "true", requires: "storage.options.ssl",
-			value: negated(&s.tls.InsecureSkipVerify),
+			value: bindNegated(&s.tls.InsecureSkipVerify),
 			Help: "Redis: verify the certificate. With `false`, an attacker on the network can read and modify every " +
 				"session; the node logs a warning at startup."},
-		{Key: "storage.wait_replicas", Default: "0", value: integer().into(&r.WaitReplicas),
+		{Key: "storage.wait_replicas", Default: "0", value: intParser().bindTo(&r.WaitReplicas),
 			Help: "Redis: number of replicas (per master) that must have the data of a write or read before the node " +
 				"responds. With fewer replicas online, requests fail. 0: a [failover](backends.md#failover) can lose " +
 				"acknowledged writes."},
 		{Key: "storage.connect_timeout", Default: "1s",
-			value: duration(10*time.Millisecond, time.Minute).into(&r.DialTimeout),
+			value: durationRangeParser(10*time.Millisecond, time.Minute).bindTo(&r.DialTimeout),
 			Help:  "Redis: timeout for opening a connection."},
 	})
 }
 
-func (s *storageInput) dynamodbSettings() []Setting {
+func (s *backendSettings) dynamodbSettings() []Setting {
 	d := &s.dynamodb
-	return onlyFor([]string{BackendDynamoDB}, []Setting{
-		{Key: "storage.table", Default: "tokens", value: text().into(&d.Table),
+	return restrictToBackends([]string{BackendDynamoDB}, []Setting{
+		{Key: "storage.table", Default: "tokens", value: stringParser().bindTo(&d.Table),
 			Help: "DynamoDB: table name; `hydrastore backend create-table` creates the table. Its only key is the " +
 				"partition key `username`, a string."},
-		{Key: "storage.aws_region_name", value: text().into(&d.Region),
+		{Key: "storage.aws_region_name", value: stringParser().bindTo(&d.Region),
 			Help: "DynamoDB: region. Default: from the AWS variables and configuration files."},
-		{Key: "storage.profile_name", value: text().into(&d.Profile),
+		{Key: "storage.profile_name", value: stringParser().bindTo(&d.Profile),
 			Help: "DynamoDB: AWS profile. Default: from the AWS variables and configuration files, or the instance role."},
-		{Key: "storage.aws_access_key", value: text().into(&d.AccessKey),
+		{Key: "storage.aws_access_key", value: stringParser().bindTo(&d.AccessKey),
 			Help: "DynamoDB: access key ID, if there is no role or profile."},
-		{Key: "storage.aws_secret_key", Secret: true, value: text().into(&d.SecretKey),
+		{Key: "storage.aws_secret_key", Secret: true, value: stringParser().bindTo(&d.SecretKey),
 			Help: "DynamoDB: secret access key."},
-		{Key: "storage.endpoint", value: text().into(&d.Endpoint),
+		{Key: "storage.endpoint", value: stringParser().bindTo(&d.Endpoint),
 			Help: "DynamoDB: URL of a custom endpoint, such as a VPC endpoint. Default: the region's endpoint."},
 	})
 }
@@ -149,16 +152,17 @@ func (l *loader) validateStorage() {
 		if s.useTLS {
 			c.Redis.TLS = s.tls
 		}
-		l.reportField("storage.", c.Redis.Validate())
+		l.addFieldError("storage.", c.Redis.Validate())
 	case BackendDynamoDB:
 		c.DynamoDB = s.dynamodb
 		c.DynamoDB.Timeout, c.DynamoDB.MaxConnections = s.callTimeout, s.maxConnections
-		l.reportField("storage.", c.DynamoDB.Validate())
+		l.addFieldError("storage.", c.DynamoDB.Validate())
 	default:
 		return
 	}
 	if c.Audit.Nodes == "leader" {
-		l.problem("audit.nodes", "no server leads while storage.type is %s: write all, and one server's file has everything",
+		l.addProblem("audit.nodes",
+			"no server leads while storage.type is %s: write all, and one server's file has everything",
 			c.Backend)
 	}
 }
@@ -166,13 +170,13 @@ func (l *loader) validateStorage() {
 // redisAddress returns the address of a single Redis server, or "" with Redis Cluster or Sentinel.
 func (l *loader) redisAddress() string {
 	alternatives := []string{"storage.cluster", "storage.sentinel.master", "storage.sentinel.addresses"}
-	i := slices.IndexFunc(alternatives, l.isSet)
+	i := slices.IndexFunc(alternatives, l.isNonZero)
 	if i < 0 {
 		return net.JoinHostPort(l.storage.host, strconv.Itoa(l.storage.port))
 	}
 	for _, key := range []string{"storage.host", "storage.port"} {
-		if l.isGiven(key) {
-			l.problem(key, "has no effect with %s: remove one of them", alternatives[i])
+		if l.isSpecified(key) {
+			l.addProblem(key, "has no effect with %s: remove one of them", alternatives[i])
 		}
 	}
 	return ""

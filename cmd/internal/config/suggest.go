@@ -1,7 +1,7 @@
 package config
 
-// Nearest returns the candidate with the smallest edit distance to word, or "" if none is close.
-func Nearest(word string, candidates []string) string {
+// ClosestMatch returns the candidate with the smallest edit distance to word, or "" if none is close.
+func ClosestMatch(word string, candidates []string) string {
 	best, bestDistance := "", max(2, len(word)/3)+1
 	for _, c := range candidates {
 		if d := editDistance(word, c); d < bestDistance {

@@ -45,12 +45,12 @@ func (l *loader) validateNodeName() {
 		}
 		name, err := hostname()
 		if err != nil {
-			l.problem("node.name", "cannot determine the host name (%v): set it", err)
+			l.addProblem("node.name", "cannot determine the host name (%v): set it", err)
 			return
 		}
 		c.Name, _, _ = strings.Cut(name, ".")
 	}
-	l.report("node.name", checkName(c.Name))
+	l.addError("node.name", checkName(c.Name))
 }
 
 func (l *loader) validatePaths() {
@@ -59,7 +59,7 @@ func (l *loader) validatePaths() {
 	c.Cluster.Dir = cmp.Or(c.LocalPath, dataDir)
 	c.Socket = cmp.Or(c.Socket, filepath.Join(dataDir, "operator.sock"))
 	if len(c.Socket) > maxSocketBytes {
-		l.problem("api.socket", "the path of a Unix socket has at most %d bytes, %q has %d: set a shorter one",
+		l.addProblem("api.socket", "the path of a Unix socket has at most %d bytes, %q has %d: set a shorter one",
 			maxSocketBytes, c.Socket, len(c.Socket))
 	}
 	for _, key := range []string{"encryption.keys", "encryption.keys_file"} {
@@ -67,8 +67,8 @@ func (l *loader) validatePaths() {
 		if !isPath {
 			path = l.given[key].source.File
 		}
-		if path != "" && (isInside(path, dataDir) || isInside(path, c.Cluster.Dir)) {
-			l.problem(key, "%s is inside the data directory, so a copy of the data would include its key: move it", path)
+		if path != "" && (isInsideDir(path, dataDir) || isInsideDir(path, c.Cluster.Dir)) {
+			l.addProblem(key, "%s is inside the data directory, so a copy of the data would include its key: move it", path)
 		}
 	}
 }
@@ -86,28 +86,28 @@ func (l *loader) validateAddresses() {
 		{"protocols.redis", c.Protocols.RedisListen, nil},
 	} {
 		if other := used[a.listen]; other != "" && !strings.HasSuffix(a.listen, ":0") {
-			l.problem(a.section+".listen", "%s is already the address of %s", a.listen, other)
+			l.addProblem(a.section+".listen", "%s is already the address of %s", a.listen, other)
 		}
 		used[a.listen] = a.section + ".listen"
 		if a.advertise != nil && *a.advertise == "" {
-			*a.advertise = l.defaultAdvertise(a.section, a.listen)
+			*a.advertise = l.defaultAdvertiseAddress(a.section, a.listen)
 		}
 	}
 }
 
-// defaultAdvertise returns the listen address if other machines can dial it, or else the host of peer.advertise with
-// the listen port. For port 0 it returns "": the node advertises the port that it is assigned.
-func (l *loader) defaultAdvertise(section, listen string) string {
+// defaultAdvertiseAddress returns the listen address if other machines can dial it, or else the host of peer.advertise
+// with the listen port. For port 0 it returns "": the node advertises the port that it is assigned.
+func (l *loader) defaultAdvertiseAddress(section, listen string) string {
 	host, port, _ := net.SplitHostPort(listen)
 	if port == "0" {
 		return ""
 	}
-	if !isUnspecified(host) {
+	if !isWildcardHost(host) {
 		return listen
 	}
 	peerHost, _, err := net.SplitHostPort(l.config.Cluster.PeerAdvertise)
 	if err != nil {
-		l.problem(section+".advertise",
+		l.addProblem(section+".advertise",
 			"%s.listen is the wildcard address %s: set the host:port at which others reach this node", section, listen)
 		return ""
 	}
@@ -119,17 +119,17 @@ func (l *loader) validateBootstrap() {
 	c := &l.config.Cluster
 	switch joins := len(c.Join) > 0; {
 	case joins && l.parsed[key] == nil:
-		l.given[key] = entry{name: key, source: l.given["cluster.join"].source}
-		l.problem(key, "must be set with cluster.join: 0 to join a cluster that exists, or the number of servers that "+
+		l.given[key] = rawSetting{name: key, source: l.given["cluster.join"].source}
+		l.addProblem(key, "must be set with cluster.join: 0 to join a cluster that exists, or the number of servers that "+
 			"form a new one together (usually 3)")
 	case !joins && c.BootstrapExpect == 0:
-		l.problem(key, "0 means to join a cluster that exists: cluster.join must name one of its nodes")
+		l.addProblem(key, "0 means to join a cluster that exists: cluster.join must name one of its nodes")
 	case !joins && c.BootstrapExpect > 1:
-		l.problem("cluster.join", "cluster.bootstrap_expect is %d: name the peer addresses of the other nodes",
+		l.addProblem("cluster.join", "cluster.bootstrap_expect is %d: name the peer addresses of the other nodes",
 			c.BootstrapExpect)
 	}
 	if l.config.Backend == BackendRaft && !l.in.Dev && len(c.GossipKeys) == 0 { // dev generates a key for its nodes
-		l.report("gossip.keys", c.CheckGossipKeys())
+		l.addError("gossip.keys", c.CheckGossipKeys())
 	}
 }
 
@@ -137,78 +137,79 @@ func (l *loader) validateBootstrap() {
 func (l *loader) validateTLS() {
 	checkPair := func(key, certFile, keyFile string) {
 		if _, err := tls.LoadX509KeyPair(certFile, keyFile); err != nil {
-			l.problem(key, "%s and %s cannot be used: %v", certFile, keyFile, err)
+			l.addProblem(key, "%s and %s cannot be used: %v", certFile, keyFile, err)
 		}
 	}
 	switch a := &l.config.API; {
 	case (a.TLSCertFile == "") != (a.TLSKeyFile == ""):
-		l.problem("api.tls.cert_file", "api.tls needs both cert_file and key_file")
+		l.addProblem("api.tls.cert_file", "api.tls needs both cert_file and key_file")
 	case a.TLSCertFile != "":
 		checkPair("api.tls.cert_file", a.TLSCertFile, a.TLSKeyFile)
 	}
 	switch peer := l.peerTLS; {
 	case peer == node.PeerTLS{}:
 	case peer.CA == "" || peer.Cert == "" || peer.Key == "":
-		l.problem("peer.tls.ca_file", "peer.tls needs all of ca_file, cert_file and key_file")
+		l.addProblem("peer.tls.ca_file", "peer.tls needs all of ca_file, cert_file and key_file")
 	default:
 		checkPair("peer.tls.cert_file", peer.Cert, peer.Key)
 		_, err := readCAs(peer.CA)
-		l.report("peer.tls.ca_file", err)
+		l.addError("peer.tls.ca_file", err)
 		l.config.Cluster.TLS = &peer
 	}
 }
 
 func (l *loader) validateLimits() {
 	c := &l.config
-	l.reportField("", c.Attributes.Validate())
+	l.addFieldError("", c.Attributes.Validate())
 	for _, key := range []string{"throttle.per_user", "throttle.per_address"} {
 		n, _ := l.parsed[key].(int)
 		if window := time.Duration(n) * time.Millisecond; window > c.Throttle.Window {
-			l.problem(key, "%d attempts need a throttle.window of at least %v, a millisecond for each", n, window)
+			l.addProblem(key, "%d attempts need a throttle.window of at least %v, a millisecond for each", n, window)
 		}
 	}
-	if c.Audit.MaxBytes > 0 && !c.Audit.ToFile() {
-		l.problem("audit.max_mib", "limits the file of audit.file: set that too, and give 0 or more here")
+	if c.Audit.MaxBytes > 0 && !c.Audit.WritesToFile() {
+		l.addProblem("audit.max_mib", "limits the file of audit.file: set that too, and give 0 or more here")
 	}
 }
 
 func (l *loader) validateAPI() {
 	a := &l.config.API
 	if a.ProxyProtocol && len(a.TrustedProxies) == 0 {
-		l.problem("api.proxy_protocol", "requires api.trusted_proxies: PROXY headers are accepted only from them")
+		l.addProblem("api.proxy_protocol", "requires api.trusted_proxies: PROXY headers are accepted only from them")
 	}
 	switch {
 	case a.Pages.Dir == "":
-	case !a.ShowsPages():
-		l.problem("api.pages.dir", "there are no pages: they need api.cookie.name and api.pages.prefix")
+	case !a.ServesLoginPages():
+		l.addProblem("api.pages.dir", "there are no pages: they need api.cookie.name and api.pages.prefix")
 	default:
-		l.report("api.pages.dir", pages.CheckDir(a.Pages.Dir))
+		l.addError("api.pages.dir", pages.ValidateTemplateDir(a.Pages.Dir))
 	}
-	if l.isSet("webhook.url") && !l.isSet("webhook.secret_file") {
-		l.problem("webhook.secret_file", "is required with webhook.url: the receiver uses it to authenticate events")
+	if l.isNonZero("webhook.url") && !l.isNonZero("webhook.secret_file") {
+		l.addProblem("webhook.secret_file", "is required with webhook.url: the receiver uses it to authenticate events")
 	}
 }
 
 func (l *loader) validateProtocols() {
 	p := &l.config.Protocols
 	if p.FairCom && p.NetXPath == faircom.DefaultPath {
-		l.problem("protocols.netx_path", "%s is the path of protocols.faircom", p.NetXPath)
+		l.addProblem("protocols.netx_path", "%s is the path of protocols.faircom", p.NetXPath)
 	}
 	liveJournalPaths := []string{livejournal.FlatPath, livejournal.OldFlatPath, livejournal.XMLRPCPath}
 	if p.LiveJournal && slices.Contains(liveJournalPaths, p.NetXPath) {
-		l.problem("protocols.netx_path", "%s is a path of protocols.livejournal", p.NetXPath)
+		l.addProblem("protocols.netx_path", "%s is a path of protocols.livejournal", p.NetXPath)
 	}
 	if l.config.SessionsAtNode && p.RedisListen != "" {
-		if l.isGiven("protocols.redis.listen") {
-			l.problem("protocols.redis.listen", "the Redis protocol needs sessions that all nodes serve, because a client may "+
-				"use another node for each request. Remove %s: false, or this setting", l.given["storage.shared_sessions"].name)
+		if l.isSpecified("protocols.redis.listen") {
+			l.addProblem("protocols.redis.listen",
+				"the Redis protocol needs sessions that all nodes serve, because a client may "+
+					"use another node for each request. Remove %s: false, or this setting", l.given["storage.shared_sessions"].name)
 		}
 		p.RedisListen = "" // the default of dev does not apply
 	}
 }
 
-// isInside reports whether an existing file is below dir, after resolving symbolic links.
-func isInside(file, dir string) bool {
+// isInsideDir reports whether an existing file is below dir, after resolving symbolic links.
+func isInsideDir(file, dir string) bool {
 	paths := []string{dir, file}
 	for i, path := range paths {
 		absolute, err := filepath.Abs(path)

@@ -12,25 +12,25 @@ import (
 )
 
 // A parser converts and validates a raw value: a decoded YAML node, or the string of a variable or flag.
-type parser[T any] struct {
+type valueParser[T any] struct {
 	kind  string // the type and range, as the reference shows them
 	parse func(raw any) (T, error)
 }
 
 // A binding is a parser together with its target. set also returns the parsed value.
-type binding struct {
+type settingBinding struct {
 	kind string
 	set  func(raw any) (any, error)
 }
 
-// check returns a parser that also rejects the values that validate rejects.
-func (p parser[T]) check(validate func(T) error) parser[T] {
-	return convert(p, func(v T) (T, error) { return v, validate(v) })
+// withValidation returns a parser that also rejects the values that validate rejects.
+func (p valueParser[T]) withValidation(validate func(T) error) valueParser[T] {
+	return mapParser(p, func(v T) (T, error) { return v, validate(v) })
 }
 
-// apply binds the parser to a function that stores the value or rejects it.
-func (p parser[T]) apply(store func(T) error) binding {
-	return binding{p.kind, func(raw any) (any, error) {
+// bindFunc binds the parser to a function that stores the value or rejects it.
+func (p valueParser[T]) bindFunc(store func(T) error) settingBinding {
+	return settingBinding{p.kind, func(raw any) (any, error) {
 		v, err := p.parse(raw)
 		if err != nil {
 			return v, err
@@ -39,14 +39,14 @@ func (p parser[T]) apply(store func(T) error) binding {
 	}}
 }
 
-// into binds the parser to a variable.
-func (p parser[T]) into(target *T) binding {
-	return p.apply(func(v T) error { *target = v; return nil })
+// bindTo binds the parser to a variable.
+func (p valueParser[T]) bindTo(target *T) settingBinding {
+	return p.bindFunc(func(v T) error { *target = v; return nil })
 }
 
-// convert returns a parser that passes the result of p through f.
-func convert[T, U any](p parser[T], f func(T) (U, error)) parser[U] {
-	return parser[U]{p.kind, func(raw any) (zero U, _ error) {
+// mapParser returns a parser that passes the result of p through f.
+func mapParser[T, U any](p valueParser[T], f func(T) (U, error)) valueParser[U] {
+	return valueParser[U]{p.kind, func(raw any) (zero U, _ error) {
 		v, err := p.parse(raw)
 		if err != nil {
 			return zero, err
@@ -61,10 +61,10 @@ type valueError struct {
 	got  any
 }
 
-func (e valueError) Error() string { return e.want + " this is " + describe(e.got) }
+func (e valueError) Error() string { return e.want + " this is " + describeValue(e.got) }
 
-func text() parser[string] {
-	return parser[string]{"string", func(raw any) (string, error) {
+func stringParser() valueParser[string] {
+	return valueParser[string]{"string", func(raw any) (string, error) {
 		switch v := raw.(type) {
 		case string:
 			return strings.TrimSpace(v), nil
@@ -75,8 +75,8 @@ func text() parser[string] {
 	}}
 }
 
-// optional calls f only for a non-empty string, so that an empty variable or flag unsets a setting of the file.
-func optional(f func(string) error) func(string) error {
+// skipIfEmpty calls f only for a non-empty string, so that an empty variable or flag unsets a setting of the file.
+func skipIfEmpty(f func(string) error) func(string) error {
 	return func(s string) error {
 		if s == "" {
 			return nil
@@ -85,8 +85,8 @@ func optional(f func(string) error) func(string) error {
 	}
 }
 
-func oneOf(allowed ...string) parser[string] {
-	p := text().check(func(s string) error {
+func enumParser(allowed ...string) valueParser[string] {
+	p := stringParser().withValidation(func(s string) error {
 		if slices.Contains(allowed, s) {
 			return nil
 		}
@@ -98,8 +98,8 @@ func oneOf(allowed ...string) parser[string] {
 
 const kindBoolean = "boolean"
 
-func boolean() parser[bool] {
-	return parser[bool]{kindBoolean, func(raw any) (bool, error) {
+func boolParser() valueParser[bool] {
+	return valueParser[bool]{kindBoolean, func(raw any) (bool, error) {
 		s := strings.ToLower(strings.TrimSpace(fmt.Sprint(raw)))
 		if s != "true" && s != "false" {
 			return false, valueError{"true or false is needed here,", raw}
@@ -108,14 +108,14 @@ func boolean() parser[bool] {
 	}}
 }
 
-// negated binds a boolean to a variable with the opposite meaning.
-func negated(target *bool) binding {
-	return boolean().apply(func(v bool) error { *target = !v; return nil })
+// bindNegated binds a boolean to a variable with the opposite meaning.
+func bindNegated(target *bool) settingBinding {
+	return boolParser().bindFunc(func(v bool) error { *target = !v; return nil })
 }
 
-func integer() parser[int] {
-	return parser[int]{"integer", func(raw any) (int, error) {
-		s, _ := text().parse(raw)
+func intParser() valueParser[int] {
+	return valueParser[int]{"integer", func(raw any) (int, error) {
+		s, _ := stringParser().parse(raw)
 		n, err := strconv.Atoi(s)
 		if err != nil {
 			return 0, valueError{"a whole number is needed here,", raw}
@@ -124,16 +124,18 @@ func integer() parser[int] {
 	}}
 }
 
-// number accepts an integer from lo to hi, inclusive.
-func number(lo, hi int) parser[int] { return between(integer(), "a number", lo, hi, strconv.Itoa) }
-
-// scaled binds an integer to a variable with a smaller unit: it stores n × unit.
-func scaled[T ~int | ~int64 | ~uint32](p parser[int], unit T, target *T) binding {
-	return p.apply(func(n int) error { *target = T(n) * unit; return nil })
+// intRangeParser accepts an integer from lo to hi, inclusive.
+func intRangeParser(lo, hi int) valueParser[int] {
+	return withRange(intParser(), "a number", lo, hi, strconv.Itoa)
 }
 
-func anyDuration() parser[time.Duration] {
-	return parser[time.Duration]{"duration", func(raw any) (time.Duration, error) {
+// bindScaled binds an integer to a variable with a smaller unit: it stores n × unit.
+func bindScaled[T ~int | ~int64 | ~uint32](p valueParser[int], unit T, target *T) settingBinding {
+	return p.bindFunc(func(n int) error { *target = T(n) * unit; return nil })
+}
+
+func durationParser() valueParser[time.Duration] {
+	return valueParser[time.Duration]{"duration", func(raw any) (time.Duration, error) {
 		s, _ := raw.(string)
 		d, err := time.ParseDuration(strings.TrimSpace(s))
 		if err != nil {
@@ -143,27 +145,27 @@ func anyDuration() parser[time.Duration] {
 	}}
 }
 
-// duration accepts a duration from lo to hi, inclusive.
-func duration(lo, hi time.Duration) parser[time.Duration] {
-	return between(anyDuration(), "a duration", lo, hi, time.Duration.String)
+// durationRangeParser accepts a duration from lo to hi, inclusive.
+func durationRangeParser(lo, hi time.Duration) valueParser[time.Duration] {
+	return withRange(durationParser(), "a duration", lo, hi, time.Duration.String)
 }
 
-// size accepts a Size from lo to hi, inclusive, and returns bytes.
-func size[T int | int64](lo, hi T) parser[T] {
-	p := parser[T]{"size", func(raw any) (T, error) {
-		var s Size
+// sizeRangeParser accepts a Size from lo to hi, inclusive, and returns bytes.
+func sizeRangeParser[T int | int64](lo, hi T) valueParser[T] {
+	p := valueParser[T]{"size", func(raw any) (T, error) {
+		var s ByteSize
 		if err := s.Set(fmt.Sprint(raw)); err != nil {
 			return 0, valueError{err.Error() + ";", raw}
 		}
 		return T(s), nil
 	}}
-	return between(p, "a size", lo, hi, func(n T) string { return new(Size(n)).String() })
+	return withRange(p, "a size", lo, hi, func(n T) string { return new(ByteSize(n)).String() })
 }
 
-func between[T ~int | ~int64](p parser[T], noun string, lo, hi T, format func(T) string) parser[T] {
+func withRange[T ~int | ~int64](p valueParser[T], noun string, lo, hi T, format func(T) string) valueParser[T] {
 	bounds := format(lo) + " to " + format(hi)
 	p.kind += ", " + bounds
-	return p.check(func(v T) error {
+	return p.withValidation(func(v T) error {
 		if v < lo || v > hi {
 			return fmt.Errorf("%s from %s is needed here, this is %s", noun, bounds, format(v))
 		}
@@ -171,9 +173,9 @@ func between[T ~int | ~int64](p parser[T], noun string, lo, hi T, format func(T)
 	})
 }
 
-// orZero also accepts 0, with or without a unit.
-func orZero[T ~int64](p parser[T]) parser[T] {
-	return parser[T]{p.kind + ", or 0", func(raw any) (T, error) {
+// allowZero also accepts 0, with or without a unit.
+func allowZero[T ~int64](p valueParser[T]) valueParser[T] {
+	return valueParser[T]{p.kind + ", or 0", func(raw any) (T, error) {
 		if d, err := time.ParseDuration(strings.TrimSpace(fmt.Sprint(raw))); err == nil && d == 0 {
 			return 0, nil
 		}
@@ -181,9 +183,9 @@ func orZero[T ~int64](p parser[T]) parser[T] {
 	}}
 }
 
-// list accepts a YAML list of strings, or one string with comma-separated items. It drops empty items.
-func list() parser[[]string] {
-	return parser[[]string]{"list", func(raw any) (items []string, _ error) {
+// stringListParser accepts a YAML list of strings, or one string with comma-separated items. It drops empty items.
+func stringListParser() valueParser[[]string] {
+	return valueParser[[]string]{"list", func(raw any) (items []string, _ error) {
 		switch v := raw.(type) {
 		case string:
 			items = strings.Split(v, ",")
@@ -205,9 +207,9 @@ func list() parser[[]string] {
 	}}
 }
 
-// listOf accepts a list and converts each item.
-func listOf[T any](item func(string) (T, error)) parser[[]T] {
-	return convert(list(), func(items []string) (all []T, _ error) {
+// listParser accepts a list and converts each item.
+func listParser[T any](item func(string) (T, error)) valueParser[[]T] {
+	return mapParser(stringListParser(), func(items []string) (all []T, _ error) {
 		for _, s := range items {
 			v, err := item(s)
 			if err != nil {
@@ -229,9 +231,9 @@ func maxItems(n int) func([]string) error {
 	}
 }
 
-// file binds a path to a function that receives the file's content. The file may have at most limit bytes.
-func file(limit int64, store func(content string) error) binding {
-	return text().apply(optional(func(path string) error {
+// bindFileContent binds a path to a function that receives the file's content. The file may have at most limit bytes.
+func bindFileContent(limit int64, store func(content string) error) settingBinding {
+	return stringParser().bindFunc(skipIfEmpty(func(path string) error {
 		content, err := readBounded(path, limit)
 		if err == nil {
 			err = store(string(content))
@@ -243,9 +245,9 @@ func file(limit int64, store func(content string) error) binding {
 	}))
 }
 
-// caFile binds the path of a PEM file to a pool of CA certificates.
-func caFile(target **x509.CertPool) binding {
-	return text().apply(optional(func(path string) (err error) {
+// bindCAFile binds the path of a PEM file to a pool of CA certificates.
+func bindCAFile(target **x509.CertPool) settingBinding {
+	return stringParser().bindFunc(skipIfEmpty(func(path string) (err error) {
 		*target, err = readCAs(path)
 		return err
 	}))
@@ -274,18 +276,18 @@ func checkListenAddress(address string) error {
 // checkDialAddress accepts an address that another machine can connect to.
 func checkDialAddress(address string) error {
 	host, port, _ := net.SplitHostPort(address)
-	if checkListenAddress(address) != nil || isUnspecified(host) || strings.Trim(port, "0") == "" {
+	if checkListenAddress(address) != nil || isWildcardHost(host) || strings.Trim(port, "0") == "" {
 		return valueError{"the host:port that others dial is needed here, such as node1.example:8701;", address}
 	}
 	return nil
 }
 
-func dialAddresses() parser[[]string] {
-	return listOf(func(s string) (string, error) { return s, checkDialAddress(s) })
+func dialAddressesParser() valueParser[[]string] {
+	return listParser(func(s string) (string, error) { return s, checkDialAddress(s) })
 }
 
-// isUnspecified reports whether host means all addresses of the machine.
-func isUnspecified(host string) bool {
+// isWildcardHost reports whether host means all addresses of the machine.
+func isWildcardHost(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return host == "" || err == nil && ip.IsUnspecified()
 }
@@ -302,8 +304,8 @@ func parseNetwork(s string) (netip.Prefix, error) {
 	return prefix.Masked(), nil
 }
 
-// mapping returns a YAML mapping with its keys as strings.
-func mapping(raw any) (map[string]any, bool) {
+// asStringMap returns a YAML mapping with its keys as strings.
+func asStringMap(raw any) (map[string]any, bool) {
 	m, ok := raw.(map[string]any)
 	if mixed, isMixed := raw.(map[any]any); isMixed {
 		m, ok = map[string]any{}, true
@@ -314,8 +316,8 @@ func mapping(raw any) (map[string]any, bool) {
 	return m, ok
 }
 
-// describe briefly formats a value for an error message.
-func describe(value any) string {
+// describeValue briefly formats a value for an error message.
+func describeValue(value any) string {
 	switch v := value.(type) {
 	case string:
 		const maxBytes = 60

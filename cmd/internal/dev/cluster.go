@@ -41,8 +41,8 @@ type nodeLayout struct {
 
 func (p nodeLayout) url() string { return "http://" + p.api }
 
-// start starts all nodes, or none. With free ports, it retries if another program takes one first.
-func start(ctx context.Context, o Options, dir string) (*cluster, error) {
+// startCluster starts all nodes, or none. With free ports, it retries if another program takes one first.
+func startCluster(ctx context.Context, o Options, dir string) (*cluster, error) {
 	const attempts = 5
 	for i := 1; ; i++ {
 		layouts, err := layoutNodes(ctx, o.PortBase, dir)
@@ -63,13 +63,13 @@ func start(ctx context.Context, o Options, dir string) (*cluster, error) {
 		}
 		err = errors.Join(err, c.stop())
 		if o.PortBase != 0 || i == attempts || !errors.Is(err, syscall.EADDRINUSE) {
-			return nil, portHint(o.PortBase, err)
+			return nil, withPortHint(o.PortBase, err)
 		}
 	}
 }
 
-func portHint(base int, err error) error {
-	if base != 0 && errors.Is(err, syscall.EADDRINUSE) {
+func withPortHint(basePort int, err error) error {
+	if basePort != 0 && errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf(
 			"%w\nIs another dev cluster running? Use --port-base 9700 for other ports, or --port-base 0 for free ones",
 			err,
@@ -79,10 +79,10 @@ func portHint(base int, err error) error {
 }
 
 func (c *cluster) start(ctx context.Context, o Options) error {
-	c.audit = c.settings(o.Base, 0).Audit.File
+	c.audit = c.nodeConfig(o.Base, 0).Audit.File
 	for i := range c.layouts {
 		s, err := server.Start(ctx, server.Options{
-			Config: c.settings(o.Base, i), AdminPassword: o.AdminPassword, Version: o.Version, Logger: o.Logger,
+			Config: c.nodeConfig(o.Base, i), AdminPassword: o.AdminPassword, Version: o.Version, Logger: o.Logger,
 			Fatal: func(err error) { c.failed <- fmt.Errorf("%s failed: %w", c.layouts[i].name, err) },
 		})
 		if err != nil {
@@ -104,8 +104,8 @@ func demoPolicies(policies []session.Policy) []string {
 	return names
 }
 
-// settings returns the user's configuration with the addresses and directory of node i.
-func (c *cluster) settings(base config.Config, i int) config.Config {
+// nodeConfig returns the user's configuration with the addresses and directory of node i.
+func (c *cluster) nodeConfig(base config.Config, i int) config.Config {
 	p := c.layouts[i]
 	base.Cluster.Name, base.Cluster.Dir, base.LocalPath = p.name, p.dir, ""
 	base.API.Listen, base.Cluster.APIAddress = p.api, p.api
@@ -114,7 +114,7 @@ func (c *cluster) settings(base config.Config, i int) config.Config {
 		base.Protocols.RedisListen = p.redis
 	}
 	if base.MemoryBytes == 0 { // the nodes share one process
-		base.MemoryBytes = base.Memory() / nodes
+		base.MemoryBytes = base.MemoryLimit() / nodes
 	}
 	base.API.TLSCertFile, base.API.TLSKeyFile = "", ""
 	base.API.ProxyProtocol = false // this program connects directly
@@ -124,7 +124,7 @@ func (c *cluster) settings(base config.Config, i int) config.Config {
 	switch {
 	case base.Audit.File == "":
 		base.Audit.File = filepath.Join(p.dir, "audit.log")
-	case base.Audit.ToFile():
+	case base.Audit.WritesToFile():
 		base.Audit.File += "." + p.name
 	case base.Audit.File != "":
 		base.Audit.Nodes = "leader" // the nodes share one standard output
@@ -144,9 +144,9 @@ func (c *cluster) waitReady(ctx context.Context) (leader string, err error) {
 	every := time.NewTicker(20 * time.Millisecond)
 	defer every.Stop()
 	for {
-		notReady := c.notReady()
+		notReady := c.checkReady()
 		if notReady == nil {
-			return c.leader(ctx)
+			return c.leaderName(ctx)
 		}
 		select {
 		case <-every.C:
@@ -158,7 +158,7 @@ func (c *cluster) waitReady(ctx context.Context) (leader string, err error) {
 	}
 }
 
-func (c *cluster) notReady() error {
+func (c *cluster) checkReady() error {
 	for i, s := range c.servers {
 		if err := s.Ready(); err != nil {
 			return fmt.Errorf("%s: %w", c.layouts[i].name, err)
@@ -167,9 +167,9 @@ func (c *cluster) notReady() error {
 	return nil
 }
 
-// leader queries the first node's operator socket for the leader's name.
-func (c *cluster) leader(ctx context.Context) (string, error) {
-	status, err := c.operator().do(ctx, "GET", "/v1/cluster", "", nil)
+// leaderName queries the first node's operator socket for the leader's name.
+func (c *cluster) leaderName(ctx context.Context) (string, error) {
+	status, err := c.operatorClient().do(ctx, "GET", "/v1/cluster", "", nil)
 	if err != nil {
 		return "", err
 	}
@@ -200,35 +200,35 @@ func (c *cluster) stop() error {
 
 // layoutNodes assigns ports: base, base+10 and base+20 for the APIs, +1 for peers, +2 for gossip and +3 for the Redis
 // protocol.
-func layoutNodes(ctx context.Context, base int, dir string) ([]nodeLayout, error) {
+func layoutNodes(ctx context.Context, basePort int, dir string) ([]nodeLayout, error) {
 	const each = 4
 	layouts := make([]nodeLayout, nodes)
 	var free []int // allocated together, so none repeats
-	if base == 0 {
+	if basePort == 0 {
 		var err error
 		if free, err = freePorts(ctx, each*nodes); err != nil {
 			return nil, err
 		}
 	}
 	for i := range layouts {
-		ports := []int{base + 10*i, base + 10*i + 1, base + 10*i + 2, base + 10*i + 3}
-		if base == 0 {
+		ports := []int{basePort + 10*i, basePort + 10*i + 1, basePort + 10*i + 2, basePort + 10*i + 3}
+		if basePort == 0 {
 			ports = free[each*i : each*(i+1)]
 		}
 		name := "node" + strconv.Itoa(i+1)
 		layouts[i] = nodeLayout{
 			name:   name,
-			api:    loopback(ports[0]),
-			peer:   loopback(ports[1]),
-			gossip: loopback(ports[2]),
-			redis:  loopback(ports[3]),
+			api:    loopbackAddress(ports[0]),
+			peer:   loopbackAddress(ports[1]),
+			gossip: loopbackAddress(ports[2]),
+			redis:  loopbackAddress(ports[3]),
 			dir:    filepath.Join(dir, name),
 		}
 	}
 	return layouts, nil
 }
 
-func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func loopbackAddress(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // Free ports are chosen below the kernel's ephemeral range: a node listens for gossip only once its cluster is ready,
 // and an outgoing connection could take the port in the meantime.
@@ -249,14 +249,14 @@ func freePorts(ctx context.Context, n int) ([]int, error) {
 	var ports []int
 	for tries := 0; len(ports) < n; tries++ {
 		port := firstFreePort + rand.IntN(lastFreePort-firstFreePort+1)
-		l, err := settings.Listen(ctx, "tcp", loopback(port))
+		l, err := settings.Listen(ctx, "tcp", loopbackAddress(port))
 		if err != nil && tries < 1000 {
 			continue
 		} else if err != nil {
 			return nil, fmt.Errorf("find a free port: %w", err)
 		}
 		open = append(open, l)
-		u, err := settings.ListenPacket(ctx, "udp", loopback(port))
+		u, err := settings.ListenPacket(ctx, "udp", loopbackAddress(port))
 		if err != nil && tries < 1000 {
 			continue
 		} else if err != nil {

@@ -66,7 +66,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	dir, remove, err := dataDir(o.Data)
+	dir, remove, err := createDataDir(o.Data)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		len(o.Base.Sealing.Previous) == 0 {
 		// For challenges. Nothing that is sealed with this passphrase outlives the process.
 		o.Base.Sealing.Password = rand.Text()
-		o.Base.Sealing.Params = auth.Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1}
+		o.Base.Sealing.Params = auth.Argon2Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1}
 	}
 	if len(o.Base.Cluster.GossipKeys) == 0 {
 		if o.Base.Cluster.GossipKeys, err = node.ParseGossipKeys([]string{node.NewGossipKey()}); err != nil {
@@ -87,18 +87,18 @@ func Run(ctx context.Context, o Options) (err error) {
 		}
 	}
 	if !o.Base.Cluster.EncryptionKeys.Enabled() {
-		if o.Base.Cluster.EncryptionKeys, err = encryptionKeys(dir); err != nil {
+		if o.Base.Cluster.EncryptionKeys, err = loadOrCreateKeyring(dir); err != nil {
 			return err
 		}
 	}
 	out := &printer{w: o.Out}
 	begin := time.Now()
-	c, err := start(ctx, o, dir)
+	c, err := startCluster(ctx, o, dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
-	out.nodes(c)
+	out.printNodes(c)
 	leader, err := c.waitReady(ctx)
 	if err != nil {
 		return err
@@ -106,52 +106,52 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := c.ensureUsers(ctx, o.AdminPassword); err != nil {
 		return fmt.Errorf("create users: %w", err)
 	}
-	out.ready(leader, time.Since(begin)) // after this line, scripts can log in as the demo user
+	out.printReady(leader, time.Since(begin)) // after this line, scripts can log in as the demo user
 	if o.Base.API.Console {
-		out.console(c.layouts[0].url() + console.Path)
+		out.printConsoleURL(c.layouts[0].url() + console.Path)
 	}
-	out.users(o.AdminPassword, printed)
-	checked := c.check(ctx, out)
+	out.printUsers(o.AdminPassword, printed)
+	checked := c.runDemoChecks(ctx, out)
 	if o.Once || ctx.Err() != nil {
-		return out.summary(checked)
+		return out.printSummary(checked)
 	}
 	if c.redis {
 		address, err := c.ensureApplication(ctx)
 		if err != nil {
 			return fmt.Errorf("create application: %w", err)
 		}
-		out.application(address)
+		out.printApplicationURL(address)
 	}
-	if o.Base.API.ShowsPages() {
-		out.pages(c.layouts[0].url() + pages.DevicesPath(o.Base.API.Pages.Prefix))
+	if o.Base.API.ServesLoginPages() {
+		out.printPagesURL(c.layouts[0].url() + pages.DevicesPath(o.Base.API.Pages.Prefix))
 	}
-	out.curlExamples(c, o.Data, dir)
+	out.printCurlExamples(c, o.Data, dir)
 	select {
 	case <-ctx.Done():
-		out.line("stopping")
+		out.printLine("stopping")
 		return checked
 	case err := <-c.failed:
 		return err
 	}
 }
 
-// encryptionKeys reads or generates the key file beside the nodes' data directories.
-func encryptionKeys(dir string) (encryption.Keyring, error) {
+// loadOrCreateKeyring reads or generates the key file beside the nodes' data directories.
+func loadOrCreateKeyring(dir string) (encryption.Keyring, error) {
 	path := filepath.Join(dir, "encryption.keys")
-	keys, err := encryption.ReadFile(path)
+	keys, err := encryption.ReadKeyFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return encryption.CreateFile(path, false)
+		return encryption.CreateKeyFile(path, false)
 	}
 	return keys, err
 }
 
-// dataDir creates the data directory. remove does nothing if the user named it.
-func dataDir(named string) (dir string, remove func(), err error) {
-	if named != "" {
-		if err := os.MkdirAll(named, 0o700); err != nil {
+// createDataDir creates the data directory. remove does nothing if the user named it.
+func createDataDir(path string) (dir string, remove func(), err error) {
+	if path != "" {
+		if err := os.MkdirAll(path, 0o700); err != nil {
 			return "", nil, fmt.Errorf("create data directory (--data): %w", err)
 		}
-		return named, func() {}, nil
+		return path, func() {}, nil
 	}
 	dir, err = os.MkdirTemp("", "hydrastore-dev-")
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 
 func options(t *testing.T, out io.Writer) dev.Options {
 	t.Helper()
-	base, err := config.Load(config.Input{})
+	base, err := config.Load(config.Sources{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestRun_NodeLocalSessions(t *testing.T) {
 	if err := os.WriteFile(file, []byte("storage: {shared_sessions: false}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	base, err := config.Load(config.Input{File: file, Dev: true})
+	base, err := config.Load(config.Sources{File: file, Dev: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,60 +10,60 @@ import (
 // printer writes the command's output.
 type printer struct{ w io.Writer }
 
-func (s *printer) line(format string, args ...any) { fmt.Fprintf(s.w, format+"\n", args...) }
+func (s *printer) printLine(format string, args ...any) { fmt.Fprintf(s.w, format+"\n", args...) }
 
-func (s *printer) nodes(c *cluster) {
-	s.line("Three nodes in this process:\n")
+func (s *printer) printNodes(c *cluster) {
+	s.printLine("Three nodes in this process:\n")
 	for _, p := range c.layouts {
-		s.line("  %-6s  %-22s  peers %-16s  gossip %s", p.name, p.url(), p.peer, p.gossip)
+		s.printLine("  %-6s  %-22s  peers %-16s  gossip %s", p.name, p.url(), p.peer, p.gossip)
 	}
-	s.line("")
+	s.printLine("")
 }
 
-func (s *printer) ready(leader string, took time.Duration) {
-	s.line("ready after %v; the leader is %s\n", took.Round(10*time.Millisecond), leader)
+func (s *printer) printReady(leader string, took time.Duration) {
+	s.printLine("ready after %v; the leader is %s\n", took.Round(10*time.Millisecond), leader)
 }
 
-func (s *printer) console(address string) {
-	s.line("  console      %s  (log in as %s)", address, adminUser)
+func (s *printer) printConsoleURL(address string) {
+	s.printLine("  console      %s  (log in as %s)", address, adminUser)
 }
 
-func (s *printer) users(adminPassword string, printed bool) {
+func (s *printer) printUsers(adminPassword string, printed bool) {
 	password := "as in HYDRASTORE_ADMIN_PASSWORD"
 	if printed {
 		password = adminPassword
 	}
-	s.line("  user %-6s  password %s", adminUser, password)
-	s.line("  user %-6s  password %s\n", demoUser, demoPassword)
+	s.printLine("  user %-6s  password %s", adminUser, password)
+	s.printLine("  user %-6s  password %s\n", demoUser, demoPassword)
 }
 
-func (s *printer) application(address string) {
-	s.line("\nFor an application that keeps sessions in Redis, replace its Redis URL with:\n")
-	s.line("  REDIS_URL=%s", address)
+func (s *printer) printApplicationURL(address string) {
+	s.printLine("\nFor an application that keeps sessions in Redis, replace its Redis URL with:\n")
+	s.printLine("  REDIS_URL=%s", address)
 }
 
-func (s *printer) pages(address string) {
-	s.line("\nIn a browser, as the user %s: %s", demoUser, address)
+func (s *printer) printPagesURL(address string) {
+	s.printLine("\nIn a browser, as the user %s: %s", demoUser, address)
 }
 
-func (s *printer) step(ok bool, what, outcome string, took time.Duration) {
+func (s *printer) printCheckResult(ok bool, what, outcome string, took time.Duration) {
 	mark := "ok  "
 	if !ok {
 		mark = "FAIL"
 	}
-	s.line("  %s  %-18s  %s  (%v)", mark, what, outcome, took.Round(100*time.Microsecond))
+	s.printLine("  %s  %-18s  %s  (%v)", mark, what, outcome, took.Round(100*time.Microsecond))
 }
 
-// summary prints the result of a run with --once.
-func (s *printer) summary(checked error) error {
-	if checked == nil {
-		s.line("\nall checks passed")
+// printSummary prints the result of a run with --once.
+func (s *printer) printSummary(checkErr error) error {
+	if checkErr == nil {
+		s.printLine("\nall checks passed")
 	}
-	return checked
+	return checkErr
 }
 
-// curlExamples prints commands that repeat the checks by hand.
-func (s *printer) curlExamples(c *cluster, dataFlag, dir string) {
+// printCurlExamples prints commands that repeat the checks by hand.
+func (s *printer) printCurlExamples(c *cluster, dataFlag, dir string) {
 	one, two, three := c.layouts[0].url(), c.layouts[1].url(), c.layouts[2].url()
 	others, out := "# the other nodes accept the key", "# log out at "+c.layouts[1].name+"; all nodes then reject the key"
 	at := two
@@ -95,14 +95,14 @@ func (s *printer) curlExamples(c *cluster, dataFlag, dir string) {
 			"hydrastore audit --of-user "+demoUser+" "+c.audit,
 		)
 	}
-	s.line("\nTry it yourself:\n")
+	s.printLine("\nTry it yourself:\n")
 	for _, line := range lines {
-		s.line("%s", strings.TrimRight("  "+line, " "))
+		s.printLine("%s", strings.TrimRight("  "+line, " "))
 	}
-	s.line("")
+	s.printLine("")
 	lifetime := "is removed on exit"
 	if dataFlag != "" {
 		lifetime = "stays"
 	}
-	s.line("Press Ctrl-C to stop. The data is in %s, which %s.", dir, lifetime)
+	s.printLine("Press Ctrl-C to stop. The data is in %s, which %s.", dir, lifetime)
 }

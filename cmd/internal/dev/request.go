@@ -40,13 +40,13 @@ type apiResponse struct {
 	} `json:"members"`
 }
 
-// at returns a client for the public API of node i.
-func (c *cluster) at(i int) apiClient {
+// nodeClient returns a client for the public API of node i.
+func (c *cluster) nodeClient(i int) apiClient {
 	return apiClient{base: c.layouts[i].url(), client: http.DefaultClient}
 }
 
-// operator returns a client for the first node's operator socket.
-func (c *cluster) operator() apiClient {
+// operatorClient returns a client for the first node's operator socket.
+func (c *cluster) operatorClient() apiClient {
 	socket := c.socketPath(0)
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
@@ -98,13 +98,15 @@ func (c apiClient) do(ctx context.Context, method, path, key string, body any) (
 	return a, nil
 }
 
-// must is like do, but returns an error unless the status is one of wanted.
-func (c apiClient) must(ctx context.Context, method, path, key string, body any, wanted ...int) (apiResponse, error) {
+// doExpecting is like do, but returns an error unless the status is one of wanted.
+func (c apiClient) doExpecting(
+	ctx context.Context, method, path, key string, body any, wantStatuses ...int,
+) (apiResponse, error) {
 	a, err := c.do(ctx, method, path, key, body)
 	if err != nil {
 		return a, err
 	}
-	for _, status := range wanted {
+	for _, status := range wantStatuses {
 		if a.status == status {
 			return a, nil
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// Report describes an existing Redis. It contains no value, user id or key name.
-type Report struct {
+// CheckReport describes an existing Redis. It contains no value, user id or key name.
+type CheckReport struct {
 	Keys, Sampled int              // in the given databases; the counts below are of the sample
 	Profile       *profile.Profile // the given or best-matching profile; nil = none
 	OtherProfiles []string         // profiles that match other keys
@@ -43,14 +43,14 @@ type KeySize struct {
 
 // Check reads about maxKeys keys of each database, twice: to detect the framework, and to apply it. SCAN's order is
 // that of a hash table, so they are a random sample.
-func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxKeys int) (Report, error) {
-	report, votes := Report{Unsupported: map[string]int64{}}, map[string]int{}
+func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxKeys int) (CheckReport, error) {
+	report, votes := CheckReport{Unsupported: map[string]int64{}}, map[string]int{}
 	classifier, err := profile.New(o)
 	if err != nil {
 		return report, err
 	}
-	if _, err := sample(ctx, from, maxKeys, func(b *item, v keyspace.Value) {
-		if p := classifier.Detect(b.name, profile.Stored(v)); p != nil {
+	if _, err := sampleKeys(ctx, from, maxKeys, func(b *importKey, v keyspace.Value) {
+		if p := classifier.DetectProfile(b.name, profile.ContentFromValue(v)); p != nil {
 			votes[p.Name]++
 		}
 	}); err != nil {
@@ -64,22 +64,23 @@ func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxK
 	if classifier, err = profile.New(o); err != nil {
 		return report, err
 	}
-	omitted, err := sample(ctx, from, maxKeys, func(b *item, v keyspace.Value) { report.add(classifier, b, v) })
+	omitted, err := sampleKeys(ctx, from, maxKeys,
+		func(b *importKey, v keyspace.Value) { report.addKey(classifier, b, v) })
 	report.Profile, report.TooLarge, report.OtherTypes = classifier.Profile(), omitted.TooLarge, omitted.OtherTypes
 	report.Sampled += omitted.TooLarge + omitted.OtherTypes
 	for i := 0; i < len(from) && err == nil; i++ {
-		err = report.addServer(ctx, from, i)
+		err = report.addServerStats(ctx, from, i)
 	}
 	report.MemoryBytes = int64(float64(report.MemoryBytes) * float64(report.Keys) / float64(max(report.Sampled, 1)))
 	return report, err
 }
 
-func sample(
-	ctx context.Context, from []*goredis.Options, maxKeys int, visit func(*item, keyspace.Value),
+func sampleKeys(
+	ctx context.Context, from []*goredis.Options, maxKeys int, visit func(*importKey, keyspace.Value),
 ) (Summary, error) {
-	var r run
+	var r importRun
 	for _, o := range from {
-		r.from = newSource(o)
+		r.from = newSourceClient(o)
 		err := r.sampleDatabase(ctx, maxKeys, visit)
 		if r.from.Close(); err != nil {
 			return r.summary, fmt.Errorf("read Redis at %s: %w", o.Addr, err)
@@ -88,18 +89,18 @@ func sample(
 	return r.summary, nil
 }
 
-func (r *run) sampleDatabase(ctx context.Context, maxKeys int, visit func(*item, keyspace.Value)) error {
+func (r *importRun) sampleDatabase(ctx context.Context, maxKeys int, visit func(*importKey, keyspace.Value)) error {
 	for cursor, more := uint64(0), true; more; more = cursor != 0 && maxKeys > 0 {
 		names, next, err := r.from.Scan(ctx, cursor, "", int64(min(maxKeys, batchSize))).Result()
 		if err != nil {
 			return err
 		}
-		found, err := r.read(ctx, names)
+		found, err := r.readSourceKeys(ctx, names)
 		if err != nil {
 			return err
 		}
 		for i, b := range found {
-			v, err := keyspace.Extend(nil, b.value.kind, b.value.elements)
+			v, err := keyspace.AppendElements(nil, b.value.kind, b.value.elements)
 			if err != nil {
 				return err
 			}
@@ -117,8 +118,8 @@ const (
 	sessionOverhead  = 512
 )
 
-func (r *Report) add(c *profile.Classifier, b *item, v keyspace.Value) {
-	_, isSession := c.Match(b.name)
+func (r *CheckReport) addKey(c *profile.Classifier, b *importKey, v keyspace.Value) {
+	_, isSession := c.MatchSessionKey(b.name)
 	r.Sampled++
 	r.Largest = append(r.Largest, KeySize{v.Type(), isSession, b.value.size()})
 	slices.SortStableFunc(r.Largest, func(a, b KeySize) int { return b.Bytes - a.Bytes })
@@ -128,7 +129,7 @@ func (r *Report) add(c *profile.Classifier, b *item, v keyspace.Value) {
 	}
 	r.Sessions++
 	r.MemoryBytes += int64(sessionOverhead + b.value.size()*5/4) // size classes waste up to a half
-	switch c.Owner(profile.Stored(v)).Kind {
+	switch c.ExtractOwner(profile.ContentFromValue(v)).Kind {
 	case profile.User:
 		r.WithUser++
 	case profile.Unreadable:
@@ -136,9 +137,10 @@ func (r *Report) add(c *profile.Classifier, b *item, v keyspace.Value) {
 	}
 }
 
-// addServer adds the size of from[i], and the statistics of its server unless an earlier database has the same one.
-func (r *Report) addServer(ctx context.Context, from []*goredis.Options, i int) error {
-	client, address := newSource(from[i]), from[i].Addr
+// addServerStats adds the size of from[i], and the statistics of its server unless an earlier database has the same
+// one.
+func (r *CheckReport) addServerStats(ctx context.Context, from []*goredis.Options, i int) error {
+	client, address := newSourceClient(from[i]), from[i].Addr
 	defer client.Close()
 	keys, err := client.DBSize(ctx).Result()
 	r.Keys += int(keys)
@@ -152,7 +154,8 @@ func (r *Report) addServer(ctx context.Context, from []*goredis.Options, i int) 
 	for field, stats := range info["Commandstats"] {
 		var calls int64
 		name := strings.TrimPrefix(field, "cmdstat_")
-		if _, err := fmt.Sscanf(stats, "calls=%d", &calls); err == nil && r.Unsupported != nil && redis.IsUnsupported(name) {
+		if _, err := fmt.Sscanf(stats, "calls=%d", &calls); err == nil && r.Unsupported != nil &&
+			redis.IsUnsupportedCommand(name) {
 			r.Unsupported[strings.ToUpper(strings.ReplaceAll(name, "|", " "))] += calls
 		}
 	}

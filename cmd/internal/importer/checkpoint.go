@@ -31,11 +31,11 @@ type checkpoint struct {
 	aead cipher.AEAD
 
 	mu     sync.Mutex
-	byName map[nameHash]indexEntry
+	byName map[keyHash]indexEntry
 	size   int64
 }
 
-type nameHash [16]byte
+type keyHash [16]byte
 
 // indexEntry is the in-memory form of a checkpointEntry. The key's name is only in the file.
 type indexEntry struct {
@@ -49,13 +49,13 @@ type indexEntry struct {
 
 // checkpointEntry records an imported key and its state in the target.
 type checkpointEntry struct {
-	value value // without elements
+	value keyValue // without elements
 	state syncState
 }
 
-func hashOf(name string) nameHash {
+func hashKey(name string) keyHash {
 	sum := sha256.Sum256([]byte(name))
-	return nameHash(sum[:])
+	return keyHash(sum[:])
 }
 
 func openCheckpoint(path string, to *goredis.Options) (*checkpoint, error) {
@@ -76,7 +76,7 @@ func openCheckpoint(path string, to *goredis.Options) (*checkpoint, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open checkpoint file: %w", err)
 	}
-	n := &checkpoint{file: file, aead: aead, byName: map[nameHash]indexEntry{}}
+	n := &checkpoint{file: file, aead: aead, byName: map[keyHash]indexEntry{}}
 	if err := n.load(); err != nil {
 		file.Close()
 		return nil, fmt.Errorf("read checkpoint file %s: %w", path, err)
@@ -94,37 +94,37 @@ const checkpointHeader = "notes of hydrastore import, 1\n"
 var errNotCheckpoint = errors.New("not a checkpoint file")
 
 // load reads all frames and truncates an incomplete last one.
-func (n *checkpoint) load() error {
-	in := bufio.NewReaderSize(n.file, 1<<20)
+func (c *checkpoint) load() error {
+	in := bufio.NewReaderSize(c.file, 1<<20)
 	first := make([]byte, len(checkpointHeader))
 	switch length, err := io.ReadFull(in, first); {
 	case length == 0 && errors.Is(err, io.EOF):
-		if _, err := n.file.WriteString(checkpointHeader); err != nil {
+		if _, err := c.file.WriteString(checkpointHeader); err != nil {
 			return err
 		}
 	case string(first) != checkpointHeader:
 		return errNotCheckpoint
 	}
-	n.size = int64(len(checkpointHeader))
+	c.size = int64(len(checkpointHeader))
 	for {
-		name, v, err := n.readFrame(in)
+		name, v, err := c.readFrame(in)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
 		if err != nil {
 			return err
 		}
-		n.index(name, v)
+		c.indexFrame(name, v)
 	}
-	if err := n.file.Truncate(n.size); err != nil {
+	if err := c.file.Truncate(c.size); err != nil {
 		return err
 	}
-	_, err := n.file.Seek(n.size, io.SeekStart)
+	_, err := c.file.Seek(c.size, io.SeekStart)
 	return err
 }
 
 // readFrame reads and decrypts one frame.
-func (n *checkpoint) readFrame(in io.Reader) (name string, v checkpointEntry, err error) {
+func (c *checkpoint) readFrame(in io.Reader) (name string, v checkpointEntry, err error) {
 	var length [2]byte
 	if _, err := io.ReadFull(in, length[:]); err != nil {
 		return "", v, err
@@ -133,7 +133,7 @@ func (n *checkpoint) readFrame(in io.Reader) (name string, v checkpointEntry, er
 	if _, err := io.ReadFull(in, sealed); err != nil {
 		return "", v, err
 	}
-	plain, err := n.aead.Open(sealed[:0], nil, sealed, nil)
+	plain, err := c.aead.Open(sealed[:0], nil, sealed, nil)
 	if err != nil || len(plain) < entryBytes {
 		return "", v, errOtherKey
 	}
@@ -152,83 +152,84 @@ const (
 	maxKeyBytes = 1 << 12
 )
 
-// index adds the file's next frame to the in-memory index.
-func (n *checkpoint) index(name string, v checkpointEntry) {
-	key := hashOf(name)
-	n.byName[key] = indexEntry{
-		digest: v.value.digest, offset: n.size, expiry: unix(v.value.expiry), state: v.state, kind: v.value.kind,
-		seen: n.byName[key].seen,
+// indexFrame adds the file's next frame to the in-memory index.
+func (c *checkpoint) indexFrame(name string, v checkpointEntry) {
+	key := hashKey(name)
+	c.byName[key] = indexEntry{
+		digest: v.value.digest, offset: c.size, expiry: unixSeconds(v.value.expiry), state: v.state, kind: v.value.kind,
+		seen: c.byName[key].seen,
 	}
-	n.size += int64(frameBytes + len(name))
+	c.size += int64(frameBytes + len(name))
 }
 
-func unix(t time.Time) uint32 {
+func unixSeconds(t time.Time) uint32 {
 	if t.IsZero() {
 		return 0
 	}
 	return uint32(min(t.Unix(), 1<<32-1))
 }
 
-// find returns the entry of a key and marks the key as still present in Redis.
-func (n *checkpoint) find(name string) (v checkpointEntry, known bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	key := hashOf(name)
-	e, known := n.byName[key]
+// findAndMarkSeen returns the entry of a key and marks the key as still present in Redis.
+func (c *checkpoint) findAndMarkSeen(name string) (v checkpointEntry, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := hashKey(name)
+	e, known := c.byName[key]
 	if !known {
 		return checkpointEntry{}, false
 	}
 	e.seen = true
-	n.byName[key] = e
-	v = checkpointEntry{state: e.state, value: value{kind: e.kind, digest: e.digest}}
+	c.byName[key] = e
+	v = checkpointEntry{state: e.state, value: keyValue{kind: e.kind, digest: e.digest}}
 	if e.expiry != 0 {
 		v.value.expiry = time.Unix(int64(e.expiry), 0)
 	}
 	return v, true
 }
 
-// add appends the outcome of each key.
-func (n *checkpoint) add(all []*item) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+// appendOutcomes appends the outcome of each key.
+func (c *checkpoint) appendOutcomes(keys []*importKey) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	var frames []byte
-	for _, b := range all {
+	for _, b := range keys {
 		plain := make([]byte, entryBytes, entryBytes+len(b.name))
 		plain[0], plain[1] = byte(b.state), byte(b.value.kind)
 		binary.BigEndian.PutUint64(plain[2:], b.value.digest)
-		binary.BigEndian.PutUint32(plain[10:], unix(b.value.expiry))
+		binary.BigEndian.PutUint32(plain[10:], unixSeconds(b.value.expiry))
 		plain = append(plain, b.name...)
 		frames = binary.BigEndian.AppendUint16(frames, uint16(frameBytes-2+len(b.name)))
-		frames = n.aead.Seal(frames, nil, plain, nil)
-		n.index(b.name, checkpointEntry{value: b.value, state: b.state})
-		key := hashOf(b.name)
-		e := n.byName[key]
+		frames = c.aead.Seal(frames, nil, plain, nil)
+		c.indexFrame(b.name, checkpointEntry{value: b.value, state: b.state})
+		key := hashKey(b.name)
+		e := c.byName[key]
 		e.seen = true
-		n.byName[key] = e
+		c.byName[key] = e
 	}
-	if _, err := n.file.Write(frames); err != nil {
+	if _, err := c.file.Write(frames); err != nil {
 		return fmt.Errorf("write checkpoint: %w", err)
 	}
 	return nil
 }
 
-// missing returns the keys that are unchanged in Hydrastore and have disappeared from Redis before their expiry.
-func (n *checkpoint) missing(now time.Time) ([]*item, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	var gone []*item
-	for _, e := range n.byName {
+// keysDeletedInSource returns the keys that are unchanged in Hydrastore and have disappeared from Redis before their
+// expiry.
+func (c *checkpoint) keysDeletedInSource(now time.Time) ([]*importKey, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var gone []*importKey
+	for _, e := range c.byName {
 		if e.seen || e.state != inSync || e.expiry != 0 && now.Unix() >= int64(e.expiry)-1 {
 			continue
 		}
-		name, v, err := n.readFrame(io.NewSectionReader(n.file, e.offset, n.size-e.offset))
+		name, v, err := c.readFrame(io.NewSectionReader(c.file, e.offset, c.size-e.offset))
 		if err != nil {
 			return nil, fmt.Errorf("read checkpoint: %w", err)
 		}
 		gone = append(gone,
-			&item{name: name, previous: v, hasPrevious: true, deleted: true, value: value{kind: v.value.kind}})
+			&importKey{name: name, previous: v, hasPrevious: true, deleted: true, value: keyValue{kind: v.value.kind}})
 	}
 	return gone, nil
 }
 
-func (n *checkpoint) close() error { return n.file.Close() }
+func (c *checkpoint) close() error { return c.file.Close() }

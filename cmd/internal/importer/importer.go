@@ -60,10 +60,12 @@ type Summary struct {
 	Rejected   map[string]int // by Hydrastore, keyed by error message
 }
 
-// Sessions returns the number of keys that were compared with the target.
-func (s *Summary) Sessions() int { return s.Imported + s.Updated + s.Unchanged + s.Changed + s.Ended }
+// SessionCount returns the number of keys that were compared with the target.
+func (s *Summary) SessionCount() int {
+	return s.Imported + s.Updated + s.Unchanged + s.Changed + s.Ended
+}
 
-type run struct {
+type importRun struct {
 	options    Options
 	from       *goredis.Client // the current source
 	to         *goredis.Client
@@ -75,7 +77,7 @@ type run struct {
 
 // Run performs one import pass. After an error, the keys imported so far remain.
 func Run(ctx context.Context, o Options) (Summary, error) {
-	r := &run{options: o, to: newTarget(o.To), summary: Summary{Rejected: map[string]int{}}}
+	r := &importRun{options: o, to: newTargetClient(o.To), summary: Summary{Rejected: map[string]int{}}}
 	defer r.to.Close()
 	if err := r.to.Ping(ctx).Err(); err != nil {
 		return r.summary, fmt.Errorf("connect to Hydrastore at %s: %w", o.To.Addr, err)
@@ -86,19 +88,19 @@ func Run(ctx context.Context, o Options) (Summary, error) {
 	}
 	defer r.checkpoint.close()
 	for _, from := range o.From {
-		if err := r.importServer(ctx, from); err != nil {
+		if err := r.importDatabase(ctx, from); err != nil {
 			return r.summary, err
 		}
 	}
-	if r.summary.Sessions() > 0 { // an empty Redis was flushed; its users did not log out
+	if r.summary.SessionCount() > 0 { // an empty Redis was flushed; its users did not log out
 		err = r.deleteLoggedOut(ctx)
 	}
 	return r.summary, err
 }
 
-// importServer imports one Redis database, handing batches of keys to workers.
-func (r *run) importServer(ctx context.Context, from *goredis.Options) error {
-	r.from = newSource(from)
+// importDatabase imports one Redis database, handing batches of keys to workers.
+func (r *importRun) importDatabase(ctx context.Context, from *goredis.Options) error {
+	r.from = newSourceClient(from)
 	defer r.from.Close()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -114,7 +116,7 @@ func (r *run) importServer(ctx context.Context, from *goredis.Options) error {
 			}
 		})
 	}
-	err := r.scan(ctx, batches)
+	err := r.scanKeys(ctx, batches)
 	close(batches)
 	working.Wait()
 	if cause := context.Cause(ctx); cause != nil {
@@ -126,7 +128,7 @@ func (r *run) importServer(ctx context.Context, from *goredis.Options) error {
 	return nil
 }
 
-func (r *run) scan(ctx context.Context, batches chan<- []string) error {
+func (r *importRun) scanKeys(ctx context.Context, batches chan<- []string) error {
 	match := ""
 	if len(r.options.Prefixes) == 1 {
 		match = escapePattern(r.options.Prefixes[0]) + "*"
@@ -155,36 +157,36 @@ func escapePattern(text string) string {
 }
 
 // filterKeys returns the keys to import.
-func (r *run) filterKeys(names []string) []string {
+func (r *importRun) filterKeys(names []string) []string {
 	chosen := names[:0]
 	locks, others := 0, 0
 	for _, name := range names {
 		switch {
-		case isLock(name):
+		case isLockKey(name):
 			locks++
-		case r.selects(name):
+		case r.shouldImport(name):
 			chosen = append(chosen, name)
 		default:
 			others++
 		}
 	}
-	r.count(func(s *Summary) { s.Locks += locks; s.Unselected += others })
+	r.updateSummary(func(s *Summary) { s.Locks += locks; s.Unselected += others })
 	return chosen
 }
 
-func (r *run) selects(name string) bool {
+func (r *importRun) shouldImport(name string) bool {
 	return len(r.options.Prefixes) == 0 ||
 		slices.ContainsFunc(r.options.Prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
-// isLock recognises the locks of phpredis, oauth2-proxy, CodeIgniter and hand-written code. A lock's holder releases it
-// in Redis only, so a copy would block requests until it expires.
-func isLock(name string) bool {
+// isLockKey recognises the locks of phpredis, oauth2-proxy, CodeIgniter and hand-written code. A lock's holder releases
+// it in Redis only, so a copy would block requests until it expires.
+func isLockKey(name string) bool {
 	return strings.HasSuffix(name, "_LOCK") || strings.HasSuffix(name, ".lock") || strings.HasSuffix(name, ":lock") ||
 		strings.HasPrefix(name, "lock:")
 }
 
-func (r *run) count(change func(*Summary)) {
+func (r *importRun) updateSummary(change func(*Summary)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.summary)
@@ -194,16 +196,16 @@ func (r *run) count(change func(*Summary)) {
 }
 
 // importBatch reads a batch from Redis and writes new and changed keys to Hydrastore.
-func (r *run) importBatch(ctx context.Context, names []string) error {
-	found, err := r.read(ctx, names)
+func (r *importRun) importBatch(ctx context.Context, names []string) error {
+	found, err := r.readSourceKeys(ctx, names)
 	if err != nil {
 		return fmt.Errorf("read sessions from Redis: %w", err)
 	}
-	var pending []*item
+	var pending []*importKey
 	unchanged, changed, ended := 0, 0, 0
 	for i := range found {
 		b := &found[i]
-		b.previous, b.hasPrevious = r.checkpoint.find(b.name)
+		b.previous, b.hasPrevious = r.checkpoint.findAndMarkSeen(b.name)
 		switch {
 		case b.hasPrevious && b.previous.state == endedInTarget:
 			ended++
@@ -216,9 +218,9 @@ func (r *run) importBatch(ctx context.Context, names []string) error {
 			pending = append(pending, b)
 		}
 	}
-	r.count(func(s *Summary) { s.Unchanged += unchanged; s.Changed += changed; s.Ended += ended })
+	r.updateSummary(func(s *Summary) { s.Unchanged += unchanged; s.Changed += changed; s.Ended += ended })
 	for part := range chunkBySize(pending) {
-		if err := r.save(ctx, part); err != nil {
+		if err := r.writeBatch(ctx, part); err != nil {
 			return fmt.Errorf("write sessions to Hydrastore: %w", err)
 		}
 	}
@@ -227,20 +229,20 @@ func (r *run) importBatch(ctx context.Context, names []string) error {
 
 const transactionBytes = 256 << 10 // of values, unless a single one is larger
 
-func chunkBySize(all []*item) func(yield func([]*item) bool) {
-	return func(yield func([]*item) bool) {
-		for len(all) > 0 {
+func chunkBySize(keys []*importKey) func(yield func([]*importKey) bool) {
+	return func(yield func([]*importKey) bool) {
+		for len(keys) > 0 {
 			n, bytes := 0, 0
-			for n < len(all) {
-				if bytes += all[n].value.size() + 16*len(all[n].value.elements); n > 0 && bytes > transactionBytes {
+			for n < len(keys) {
+				if bytes += keys[n].value.size() + 16*len(keys[n].value.elements); n > 0 && bytes > transactionBytes {
 					break
 				}
 				n++
 			}
-			if !yield(all[:n]) {
+			if !yield(keys[:n]) {
 				return
 			}
-			all = all[n:]
+			keys = keys[n:]
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// newSource returns a client for the source Redis.
-func newSource(o *goredis.Options) *goredis.Client {
+// newSourceClient returns a client for the source Redis.
+func newSourceClient(o *goredis.Options) *goredis.Client {
 	from := *o
 	from.DisableIdentity, from.MaintNotificationsConfig = true, noMaintNotifications()
 	return goredis.NewClient(&from)
@@ -22,10 +22,10 @@ func noMaintNotifications() *maintnotifications.Config {
 	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 }
 
-// item is a key being imported.
-type item struct {
+// importKey is a key being imported.
+type importKey struct {
 	name        string
-	value       value
+	value       keyValue
 	previous    checkpointEntry // from an earlier run
 	hasPrevious bool
 	deleted     bool // no longer in Redis
@@ -35,10 +35,10 @@ type item struct {
 	rejections int
 }
 
-// read returns the keys that exist and fit into one transaction. It counts the others.
-func (r *run) read(ctx context.Context, names []string) (found []item, err error) {
+// readSourceKeys returns the keys that exist and fit into one transaction. It counts the others.
+func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found []importKey, err error) {
 	types, lengths := make([]*goredis.StatusCmd, len(names)), make([]*goredis.Cmd, len(names))
-	reads, p := make([]func() (value, error), len(names)), r.from.Pipeline()
+	reads, p := make([]func() (keyValue, error), len(names)), r.from.Pipeline()
 	others, large := 0, 0
 	for i, name := range names {
 		types[i] = p.Type(ctx, name)
@@ -47,7 +47,7 @@ func (r *run) read(ctx context.Context, names []string) (found []item, err error
 		return nil, err
 	}
 	for i, name := range names {
-		lengths[i] = queueLength(ctx, p, parseType(types[i].Val()), name)
+		lengths[i] = queueLengthRead(ctx, p, parseType(types[i].Val()), name)
 	}
 	if _, err := p.Exec(ctx); isTransportError(err) {
 		return nil, err
@@ -63,7 +63,7 @@ func (r *run) read(ctx context.Context, names []string) (found []item, err error
 			reads[i] = queueRead(ctx, p, max(t, keyspace.TypeString), name)
 			continue
 		}
-		r.keep(name)
+		r.preserveInTarget(name)
 	}
 	if _, err := p.Exec(ctx); isTransportError(err) {
 		return nil, err
@@ -79,19 +79,19 @@ func (r *run) read(ctx context.Context, names []string) (found []item, err error
 			others++
 		case v.size() > maxValueBytes:
 			large++
-			r.keep(names[i])
+			r.preserveInTarget(names[i])
 		case v.kind != keyspace.TypeNone:
-			found = append(found, item{name: names[i], value: v})
+			found = append(found, importKey{name: names[i], value: v})
 		}
 	}
-	r.count(func(s *Summary) { s.OtherTypes += others; s.TooLarge += large })
+	r.updateSummary(func(s *Summary) { s.OtherTypes += others; s.TooLarge += large })
 	return found, nil
 }
 
-// keep prevents the copy of an omitted key from being deleted as if Redis had lost it.
-func (r *run) keep(name string) {
+// preserveInTarget prevents the copy of an omitted key from being deleted as if Redis had lost it.
+func (r *importRun) preserveInTarget(name string) {
 	if r.checkpoint != nil {
-		r.checkpoint.find(name)
+		r.checkpoint.findAndMarkSeen(name)
 	}
 }
 

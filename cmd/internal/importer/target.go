@@ -24,35 +24,35 @@ const (
 	endedInTarget                    // must not be imported again
 )
 
-// action is what a transaction does to a session.
-type action uint8
+// syncAction is what a transaction does to a session.
+type syncAction uint8
 
 const (
-	actionNone action = iota
+	actionNone syncAction = iota
 	actionCreate
 	actionUpdate
 	actionDelete
 )
 
-func newTarget(o *goredis.Options) *goredis.Client {
+func newTargetClient(o *goredis.Options) *goredis.Client {
 	to := *o
 	to.ClientName, to.DisableIdentity, to.MaintNotificationsConfig = redis.ImportName, true, noMaintNotifications()
 	return goredis.NewClient(&to)
 }
 
-// decide compares a key in Redis with its state in Hydrastore. A missing string or hash without a TTL may be a session
-// that the policy has expired; a missing list, set or sorted set is a drained queue.
-func decide(b *item, target *value, now time.Time) (action, syncState) {
+// decideAction compares a key in Redis with its state in Hydrastore. A missing string or hash without a TTL may be a
+// session that the policy has expired; a missing list, set or sorted set is a drained queue.
+func decideAction(key *importKey, target *keyValue, now time.Time) (syncAction, syncState) {
 	switch {
-	case target.kind == keyspace.TypeNone && b.hasPrevious && now.Before(b.previous.value.expiry),
-		target.kind == keyspace.TypeNone && b.hasPrevious && b.previous.value.expiry.IsZero() &&
-			b.value.kind > keyspace.TypeHash:
+	case target.kind == keyspace.TypeNone && key.hasPrevious && now.Before(key.previous.value.expiry),
+		target.kind == keyspace.TypeNone && key.hasPrevious && key.previous.value.expiry.IsZero() &&
+			key.value.kind > keyspace.TypeHash:
 		return actionNone, endedInTarget
 	case target.kind == keyspace.TypeNone: // new, or expired here while still in use in Redis
 		return actionCreate, inSync
-	case target.digest != b.value.digest && !(b.hasPrevious && target.digest == b.previous.value.digest):
+	case target.digest != key.value.digest && !(key.hasPrevious && target.digest == key.previous.value.digest):
 		return actionNone, changedInTarget
-	case target.digest == b.value.digest && !expiresLater(b.value.expiry, target.expiry):
+	case target.digest == key.value.digest && !expiresLater(key.value.expiry, target.expiry):
 		return actionNone, inSync
 	}
 	return actionUpdate, inSync
@@ -64,11 +64,11 @@ func expiresLater(a, b time.Time) bool {
 }
 
 // decideDelete handles a session that has ended in Redis. A user who has used it in Hydrastore since stays logged in.
-func decideDelete(b *item, target *value) (action, syncState) {
+func decideDelete(key *importKey, target *keyValue) (syncAction, syncState) {
 	switch {
 	case target.kind == keyspace.TypeNone:
 		return actionNone, endedInTarget
-	case target.digest != b.previous.value.digest || expiresLater(target.expiry, b.previous.value.expiry):
+	case target.digest != key.previous.value.digest || expiresLater(target.expiry, key.previous.value.expiry):
 		return actionNone, changedInTarget
 	}
 	return actionDelete, endedInTarget
@@ -81,38 +81,38 @@ const (
 	maxRejections = 2 // retries of a single key, whose outcome may only have been unknown
 )
 
-// save writes a batch to Hydrastore and records the outcomes in the checkpoint.
-func (r *run) save(ctx context.Context, all []*item) error {
-	results, err := r.transactWithRetry(ctx, all)
+// writeBatch writes a batch to Hydrastore and records the outcomes in the checkpoint.
+func (r *importRun) writeBatch(ctx context.Context, keys []*importKey) error {
+	results, err := r.transactWithRetry(ctx, keys)
 	if err != nil {
 		return err
 	}
-	var done, rejected []*item
-	var actions []action
-	for i, b := range all {
+	var done, rejected []*importKey
+	var actions []syncAction
+	for i, b := range keys {
 		if b.rejection = results[i].err; b.rejection != nil {
 			rejected = append(rejected, b)
 			continue
 		}
 		done, actions = append(done, b), append(actions, results[i].action)
 	}
-	if err := r.checkpoint.add(done); err != nil {
+	if err := r.checkpoint.appendOutcomes(done); err != nil {
 		return err
 	}
-	r.count(func(s *Summary) {
+	r.updateSummary(func(s *Summary) {
 		for i, b := range done {
-			s.add(actions[i], b.state)
+			s.countOutcome(actions[i], b.state)
 		}
 	})
-	return r.saveIndividually(ctx, rejected)
+	return r.writeIndividually(ctx, rejected)
 }
 
 // transactWithRetry retries a transaction, which fails on a concurrent change and while the cluster has no leader.
-func (r *run) transactWithRetry(ctx context.Context, all []*item) ([]result, error) {
+func (r *importRun) transactWithRetry(ctx context.Context, keys []*importKey) ([]keyResult, error) {
 	pause := minBackoff
 	for attempt := 1; ; attempt++ {
-		results, err := r.transact(ctx, all)
-		if err == nil || attempt == maxAttempts || isPermanent(err) {
+		results, err := r.applyBatch(ctx, keys)
+		if err == nil || attempt == maxAttempts || isPermanentError(err) {
 			return results, err
 		}
 		select {
@@ -124,30 +124,32 @@ func (r *run) transactWithRetry(ctx context.Context, all []*item) ([]result, err
 	}
 }
 
-// saveIndividually retries rejected keys one by one, because the whole transaction may have been rejected.
-func (r *run) saveIndividually(ctx context.Context, rejected []*item) error {
+// writeIndividually retries rejected keys one by one, because the whole transaction may have been rejected.
+func (r *importRun) writeIndividually(ctx context.Context, rejected []*importKey) error {
 	for _, b := range rejected {
 		if b.rejections++; b.rejections > maxRejections {
-			r.count(func(s *Summary) { s.Rejected[strings.TrimPrefix(b.rejection.Error(), "ERR ")]++ })
+			r.updateSummary(func(s *Summary) { s.Rejected[strings.TrimPrefix(b.rejection.Error(), "ERR ")]++ })
 			continue
 		}
-		if err := r.save(ctx, []*item{b}); err != nil {
+		if err := r.writeBatch(ctx, []*importKey{b}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// isPermanent reports whether a retry cannot succeed.
-func isPermanent(err error) bool {
-	return errors.Is(err, context.Canceled) || hasCode(err, "NOAUTH", "WRONGPASS", "OOM")
+// isPermanentError reports whether a retry cannot succeed.
+func isPermanentError(err error) bool {
+	return errors.Is(err, context.Canceled) || hasErrorCode(err, "NOAUTH", "WRONGPASS", "OOM")
 }
 
-// isRejection reports whether a single session may have caused the error, so that the others can still be imported.
-func isRejection(err error) bool { return hasCode(err, "ERR", "TOOLARGE", "NOPERM", "EXECABORT") }
+// isPerKeyError reports whether a single session may have caused the error, so that the others can still be imported.
+func isPerKeyError(err error) bool {
+	return hasErrorCode(err, "ERR", "TOOLARGE", "NOPERM", "EXECABORT")
+}
 
-// hasCode reports whether err is an error reply whose first word is one of codes.
-func hasCode(err error, codes ...string) bool {
+// hasErrorCode reports whether err is an error reply whose first word is one of codes.
+func hasErrorCode(err error, codes ...string) bool {
 	var reply goredis.Error
 	if !errors.As(err, &reply) {
 		return false
@@ -156,34 +158,34 @@ func hasCode(err error, codes ...string) bool {
 	return slices.Contains(codes, code)
 }
 
-type result struct {
-	action action
+type keyResult struct {
+	action syncAction
 	err    error // of this key only
 }
 
-// transact applies a batch atomically, unless one of its keys changes concurrently.
-func (r *run) transact(ctx context.Context, all []*item) ([]result, error) {
-	names := make([]string, len(all))
-	for i, b := range all {
+// applyBatch applies a batch atomically, unless one of its keys changes concurrently.
+func (r *importRun) applyBatch(ctx context.Context, keys []*importKey) ([]keyResult, error) {
+	names := make([]string, len(keys))
+	for i, b := range keys {
 		names[i] = b.name
 	}
-	results := make([]result, len(all))
+	results := make([]keyResult, len(keys))
 	err := r.to.Watch(ctx, func(tx *goredis.Tx) error {
-		target, err := readTarget(ctx, tx, all)
+		target, err := readTargetValues(ctx, tx, keys)
 		if err != nil {
 			return err
 		}
-		commands := make([][]goredis.Cmder, len(all))
+		commands := make([][]goredis.Cmder, len(keys))
 		some := false
 		now := time.Now()
 		_, err = tx.TxPipelined(ctx, func(p goredis.Pipeliner) error {
-			for i, b := range all {
+			for i, b := range keys {
 				if b.deleted {
 					results[i].action, b.state = decideDelete(b, &target[i])
 				} else {
-					results[i].action, b.state = decide(b, &target[i], now)
+					results[i].action, b.state = decideAction(b, &target[i], now)
 				}
-				commands[i] = b.queue(ctx, p, results[i].action, &target[i], now)
+				commands[i] = b.queueAction(ctx, p, results[i].action, &target[i], now)
 				some = some || len(commands[i]) > 0
 			}
 			return nil
@@ -191,14 +193,15 @@ func (r *run) transact(ctx context.Context, all []*item) ([]result, error) {
 		if !some {
 			return nil
 		}
-		if errors.Is(err, goredis.TxFailedErr) || isTransportError(err) || err != nil && !isRejection(err) {
+		if errors.Is(err, goredis.TxFailedErr) || isTransportError(err) || err != nil && !isPerKeyError(err) {
 			return err
 		}
-		for i, b := range all {
+		for i, b := range keys {
 			for _, c := range commands[i] {
 				results[i].err = cmp.Or(results[i].err, c.Err())
 			}
-			if exists, ok := last(commands[i]).(*goredis.IntCmd); ok && results[i].action == actionCreate && exists.Val() == 0 {
+			if exists, ok := lastCommand(commands[i]).(*goredis.IntCmd); ok && results[i].action == actionCreate &&
+				exists.Val() == 0 {
 				results[i].action, b.state = actionNone, endedInTarget // Hydrastore has a tombstone that the checkpoint lacked
 			}
 		}
@@ -207,41 +210,41 @@ func (r *run) transact(ctx context.Context, all []*item) ([]result, error) {
 	return results, err
 }
 
-func last(commands []goredis.Cmder) goredis.Cmder {
+func lastCommand(commands []goredis.Cmder) goredis.Cmder {
 	if len(commands) == 0 {
 		return nil
 	}
 	return commands[len(commands)-1]
 }
 
-// queue adds the commands for an action. After a create, the last command checks that the key exists.
-func (b *item) queue(
-	ctx context.Context, p goredis.Pipeliner, a action, target *value, now time.Time,
+// queueAction adds the commands for an action. After a create, the last command checks that the key exists.
+func (key *importKey) queueAction(
+	ctx context.Context, p goredis.Pipeliner, a syncAction, target *keyValue, now time.Time,
 ) (commands []goredis.Cmder) {
 	if a == actionDelete {
-		return []goredis.Cmder{p.Del(ctx, b.name)}
+		return []goredis.Cmder{p.Del(ctx, key.name)}
 	}
 	if a != actionCreate && a != actionUpdate {
 		return nil
 	}
-	expiry := b.value.expiry
+	expiry := key.value.expiry
 	if a == actionUpdate && expiresLater(target.expiry, expiry) { // touched in Hydrastore since
 		expiry = target.expiry
 	}
-	commands = append(commands, p.Del(ctx, b.name), p.Do(ctx, b.value.writeCommand(b.name)...))
+	commands = append(commands, p.Del(ctx, key.name), p.Do(ctx, key.value.writeCommand(key.name)...))
 	if !expiry.IsZero() {
-		commands = append(commands, p.PExpire(ctx, b.name, max(expiry.Sub(now), time.Millisecond)))
+		commands = append(commands, p.PExpire(ctx, key.name, max(expiry.Sub(now), time.Millisecond)))
 	}
 	if a == actionCreate {
-		commands = append(commands, p.Exists(ctx, b.name))
+		commands = append(commands, p.Exists(ctx, key.name))
 	}
 	return commands
 }
 
-// readTarget reads the keys' current values from Hydrastore.
-func readTarget(ctx context.Context, tx *goredis.Tx, all []*item) ([]value, error) {
-	target, reads, p := make([]value, len(all)), make([]func() (value, error), len(all)), tx.Pipeline()
-	for i, b := range all {
+// readTargetValues reads the keys' current values from Hydrastore.
+func readTargetValues(ctx context.Context, tx *goredis.Tx, keys []*importKey) ([]keyValue, error) {
+	target, reads, p := make([]keyValue, len(keys)), make([]func() (keyValue, error), len(keys)), tx.Pipeline()
+	for i, b := range keys {
 		reads[i] = queueRead(ctx, p, b.value.kind, b.name)
 	}
 	_, err := p.Exec(ctx)
@@ -256,7 +259,7 @@ func readTarget(ctx context.Context, tx *goredis.Tx, all []*item) ([]value, erro
 	return target, nil
 }
 
-func (s *Summary) add(a action, f syncState) {
+func (s *Summary) countOutcome(a syncAction, state syncState) {
 	switch {
 	case a == actionCreate:
 		s.Imported++
@@ -264,9 +267,9 @@ func (s *Summary) add(a action, f syncState) {
 		s.Updated++
 	case a == actionDelete:
 		s.LoggedOut++
-	case f == endedInTarget:
+	case state == endedInTarget:
 		s.Ended++
-	case f == changedInTarget:
+	case state == changedInTarget:
 		s.Changed++
 	default:
 		s.Unchanged++
@@ -274,14 +277,14 @@ func (s *Summary) add(a action, f syncState) {
 }
 
 // deleteLoggedOut deletes previously imported sessions that have since ended in Redis.
-func (r *run) deleteLoggedOut(ctx context.Context) error {
-	gone, err := r.checkpoint.missing(time.Now())
+func (r *importRun) deleteLoggedOut(ctx context.Context) error {
+	gone, err := r.checkpoint.keysDeletedInSource(time.Now())
 	if err != nil {
 		return err
 	}
 	for len(gone) > 0 {
 		n := min(len(gone), batchSize)
-		if err := r.save(ctx, gone[:n]); err != nil {
+		if err := r.writeBatch(ctx, gone[:n]); err != nil {
 			return fmt.Errorf("delete sessions that have ended in Redis: %w", err)
 		}
 		gone = gone[n:]

@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// value is the content of a key on either side.
-type value struct {
+// keyValue is the content of a key on either side.
+type keyValue struct {
 	kind     keyspace.Type
 	elements []string  // as in keyspace.Value, but hashes and sets are sorted
 	expiry   time.Time // the zero time = no expiry
@@ -32,14 +32,14 @@ func parseType(name string) (t keyspace.Type) {
 	return t
 }
 
-func (v *value) size() (bytes int) {
+func (v *keyValue) size() (bytes int) {
 	for _, e := range v.elements {
 		bytes += len(e)
 	}
 	return bytes
 }
 
-func digestOf(v *value) uint64 {
+func digestOf(v *keyValue) uint64 {
 	h := sha256.New()
 	h.Write([]byte{byte(v.kind)})
 	for _, e := range v.elements {
@@ -48,28 +48,28 @@ func digestOf(v *value) uint64 {
 	return binary.BigEndian.Uint64(h.Sum(nil))
 }
 
-// queueLength queues the command for the bytes of a string or the elements of a collection.
-func queueLength(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) *goredis.Cmd {
+// queueLengthRead queues the command for the bytes of a string or the elements of a collection.
+func queueLengthRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) *goredis.Cmd {
 	return p.Do(ctx, [...]string{"exists", "strlen", "hlen", "llen", "scard", "zcard", "exists"}[t], name)
 }
 
 // queueRead queues the commands that read a key of a type. The result may be called after the pipeline has run.
-func queueRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) func() (value, error) {
-	content := queueContent(ctx, p, t, name)
+func queueRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) func() (keyValue, error) {
+	content := queueContentRead(ctx, p, t, name)
 	ttl := p.PTTL(ctx, name) // last: it shows whether the key still existed
-	return func() (value, error) {
+	return func() (keyValue, error) {
 		const noKey time.Duration = -2 // go-redis does not scale it
 		left, err := ttl.Result()
-		v := value{kind: t, elements: elementsOf(t, content)}
+		v := keyValue{kind: t, elements: elementsOf(t, content)}
 		switch {
 		case err != nil || left == noKey:
-			return value{}, err
-		case hasCode(content.Err(), "WRONGTYPE", "TOOLARGE"):
+			return keyValue{}, err
+		case hasErrorCode(content.Err(), "WRONGTYPE", "TOOLARGE"):
 			v.kind = otherType
 		case errors.Is(content.Err(), goredis.Nil):
-			return value{}, nil
+			return keyValue{}, nil
 		case content.Err() != nil || len(v.elements) == 0:
-			return value{}, content.Err()
+			return keyValue{}, content.Err()
 		}
 		if v.digest = digestOf(&v); left >= 0 {
 			v.expiry = time.Now().Add(left)
@@ -78,7 +78,7 @@ func queueRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name s
 	}
 }
 
-func queueContent(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) goredis.Cmder {
+func queueContentRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) goredis.Cmder {
 	switch t {
 	case keyspace.TypeHash:
 		return p.HGetAll(ctx, name)
@@ -114,7 +114,7 @@ func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
 }
 
 // writeCommand returns the command that stores the value under a missing key.
-func (v *value) writeCommand(name string) []any {
+func (v *keyValue) writeCommand(name string) []any {
 	command := []any{[...]string{"", "set", "hset", "rpush", "sadd", "zadd"}[v.kind], name}
 	for i := range v.elements {
 		if v.kind == keyspace.TypeSortedSet {

@@ -31,7 +31,7 @@ func TestConfigurationPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := replacePart(t, string(text), "settings", config.Reference())
+	want := replacePart(t, string(text), "settings", config.MarkdownReference())
 	want = replacePart(t, want, "limits", limitsTable())
 	if *update {
 		if err := os.WriteFile(configurationPage, []byte(want), 0o644); err != nil {
@@ -74,7 +74,7 @@ func firstDifference(got, want string) string {
 // The defaults in the settings table match the node's.
 func TestThrottle_DocumentedDefaults(t *testing.T) {
 	t.Parallel()
-	d := auth.DefaultThrottle()
+	d := auth.DefaultLoginThrottle()
 	want := map[string]string{
 		"throttle.window": "5m", "throttle.per_user": fmt.Sprint(d.PerUser),
 		"throttle.per_address": fmt.Sprint(d.PerAddress), "throttle.per_node": fmt.Sprint(d.PerNode),

@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// explainListen adds the setting's name and a remedy to a listen error.
-func explainListen(setting, address string, err error) error {
+// explainListenError adds the setting's name and a remedy to a listen error.
+func explainListenError(setting, address string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf(
@@ -29,8 +29,8 @@ func explainListen(setting, address string, err error) error {
 	return fmt.Errorf("listen on %s (%s): %w", address, setting, err)
 }
 
-// explainStart adds the relevant address or directory setting to a node's startup error.
-func explainStart(c config.Config, err error) error {
+// explainStartError adds the relevant address or directory setting to a node's startup error.
+func explainStartError(c config.Config, err error) error {
 	var listening *net.OpError
 	if errors.As(err, &listening) && listening.Op == "listen" {
 		setting := "peer.listen"
@@ -41,7 +41,7 @@ func explainStart(c config.Config, err error) error {
 		if listening.Addr != nil {
 			address = listening.Addr.String()
 		}
-		return explainListen(setting, address, err)
+		return explainListenError(setting, address, err)
 	}
 	if errors.Is(err, node.ErrAudit) {
 		return fmt.Errorf("cannot write the audit log to %s (audit.file): %w", c.Audit.File, err)

@@ -54,7 +54,7 @@ func scrapeWith(t *testing.T, backend string, settings map[string]string) string
 		flags["peer.listen"], flags["gossip.listen"] = "127.0.0.1:0", "127.0.0.1:0"
 	}
 	maps.Copy(flags, settings)
-	c, err := config.Load(config.Input{Flags: flags})
+	c, err := config.Load(config.Sources{Flags: flags})
 	if err != nil {
 		t.Fatal(err)
 	}

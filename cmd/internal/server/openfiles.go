@@ -11,9 +11,10 @@ import (
 // stores. Client connections must not use them up.
 const reservedFiles = 1024
 
-// clientConnections returns the client connection limit for a given open file limit. If that is low, clients get half.
-func clientConnections(wanted, files int) int {
-	return min(wanted, max(files-reservedFiles, files/2))
+// capConnectionsByFiles returns the client connection limit for a given open file limit. If that is low, clients get
+// half.
+func capConnectionsByFiles(wanted, fileLimit int) int {
+	return min(wanted, max(fileLimit-reservedFiles, fileLimit/2))
 }
 
 // maxConnections returns api.max_connections, capped by memory and the open file limit. The Redis listener has the same
@@ -23,7 +24,7 @@ func (s *Server) maxConnections(c config.Config) int {
 	if c.Protocols.RedisListen != "" {
 		ports = 2
 	}
-	if fit := s.memory.connections(); fit < wanted {
+	if fit := s.memory.connectionLimit(); fit < wanted {
 		s.log.Info("the node's memory allows fewer connections than api.max_connections", slog.Int("connections", fit))
 		wanted = fit
 	}
@@ -31,7 +32,7 @@ func (s *Server) maxConnections(c config.Config) int {
 	if !known {
 		return wanted
 	}
-	limit := clientConnections(wanted, files/ports)
+	limit := capConnectionsByFiles(wanted, files/ports)
 	if limit < wanted {
 		s.log.Warn(fmt.Sprintf("api.max_connections is %d, but only %d are accepted because the open file limit is %d: "+
 			"raise it to %d (ulimit -n, or LimitNOFILE in systemd)", wanted, limit, files, ports*(wanted+reservedFiles)),

@@ -8,13 +8,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// comparePollInterval is how often comparePolicies polls a node that is not ready.
+// comparePollInterval is how often warnOnPolicyDrift polls a node that is not ready.
 const comparePollInterval = 250 * time.Millisecond
 
-// comparePolicies warns if the cluster's policies differ from this node's configuration, which only supplies initial
+// warnOnPolicyDrift warns if the cluster's policies differ from this node's configuration, which only supplies initial
 // values. It blocks until the cluster is ready or ctx is done.
-func (s *Server) comparePolicies(ctx context.Context, given []session.Policy) {
-	if len(given) == 0 {
+func (s *Server) warnOnPolicyDrift(ctx context.Context, configured []session.Policy) {
+	if len(configured) == 0 {
 		return
 	}
 	ticker := time.NewTicker(comparePollInterval)
@@ -22,7 +22,7 @@ func (s *Server) comparePolicies(ctx context.Context, given []session.Policy) {
 	for {
 		if s.node.Ready(false) == nil {
 			if list, err := s.node.ListPolicies(ctx, session.Call{Operator: true}); err == nil {
-				s.logPolicyDrift(given, list.Items)
+				s.logPolicyDrift(configured, list.Items)
 				return
 			}
 		}
@@ -34,13 +34,13 @@ func (s *Server) comparePolicies(ctx context.Context, given []session.Policy) {
 	}
 }
 
-func (s *Server) logPolicyDrift(given, replicated []session.Policy) {
+func (s *Server) logPolicyDrift(configured, replicated []session.Policy) {
 	now := map[string]session.Policy{}
 	for _, p := range replicated {
 		now[p.Name] = p
 	}
 	var differ []string
-	for _, p := range given {
+	for _, p := range configured {
 		if !p.SameRules(now[p.Name]) {
 			differ = append(differ, p.Name)
 		}

@@ -47,7 +47,7 @@ func TestStart_WarnsOfPolicyDrift(t *testing.T) {
 			testutil.Eventually(t, "a warning", func() bool {
 				return strings.Contains(log.String(), sentence) && strings.Contains(log.String(), c.warns)
 			})
-		} else if len(c.settings.GivenPolicies()) > 0 {
+		} else if len(c.settings.ConfiguredPolicies()) > 0 {
 			testutil.Eventually(t, c.name+": the comparison", func() bool {
 				return strings.Contains(log.String(),
 					"match the configuration")

@@ -15,13 +15,13 @@ import (
 	"github.com/hydrastore/hydrastore/api/protocol"
 )
 
-// protocols returns the enabled protocols other than REST.
-func (s *Server) protocols(o Options) ([]protocol.Protocol, error) {
+// enabledProtocols returns the enabled protocols other than REST.
+func (s *Server) enabledProtocols(o Options) ([]protocol.Protocol, error) {
 	var on []protocol.Protocol
 	p := o.Config.Protocols
 	if p.FairCom {
 		c := faircom.DefaultConfig()
-		c.Defaults, c.Host, c.Version = p.FairComDefaults, s.host(o), o.Version
+		c.Defaults, c.Host, c.Version = p.FairComDefaults, s.fairComHost(o), o.Version
 		on = append(on, faircom.New(c, s.node))
 	}
 	if p.LiveJournal {
@@ -36,7 +36,7 @@ func (s *Server) protocols(o Options) ([]protocol.Protocol, error) {
 		providers.Logger = s.log
 		on = append(on, backchannel.New(providers, s.node))
 	}
-	if o.Config.API.ShowsPages() {
+	if o.Config.API.ServesLoginPages() {
 		handler, err := pages.New(o.Config.API.Pages, s.node)
 		if err != nil {
 			return nil, fmt.Errorf("read the pages (api.pages.dir): %w", err)
@@ -53,10 +53,10 @@ func (s *Server) protocols(o Options) ([]protocol.Protocol, error) {
 	return on, nil
 }
 
-// host describes the node to FairCom clients. It reveals nothing that cluster members do not already see.
-func (s *Server) host(o Options) faircom.Host {
+// fairComHost describes the node to FairCom clients. It reveals nothing that cluster members do not already see.
+func (s *Server) fairComHost(o Options) faircom.HostInfo {
 	c := o.Config.Cluster
-	h := faircom.Host{Name: c.Name, UUID: uuidOf(s.node.NodeID()), ServerNamePort: c.ClusterName}
+	h := faircom.HostInfo{Name: c.Name, UUID: uuidOf(s.node.NodeID()), ServerNamePort: c.ClusterName}
 	host, _, _ := net.SplitHostPort(c.APIAddress)
 	if _, err := netip.ParseAddr(host); err == nil {
 		h.Addresses = []string{host}

@@ -23,8 +23,8 @@ func (s *Server) listenRedis(ctx context.Context, o Options) (net.Listener, erro
 	return l, nil
 }
 
-// newRedis creates the Redis protocol server. It shares the API's TLS, proxy and connection settings.
-func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*redis.Server, error) {
+// newRedisServer creates the Redis protocol server. It shares the API's TLS, proxy and connection settings.
+func (s *Server) newRedisServer(o Options, registry *prometheus.Registry) (*redis.Server, error) {
 	c := redis.DefaultConfig()
 	c.TLSCertFile, c.TLSKeyFile = o.Config.API.TLSCertFile, o.Config.API.TLSKeyFile
 	c.TrustedProxies = o.Config.API.TrustedProxies
@@ -34,7 +34,7 @@ func (s *Server) newRedis(o Options, registry *prometheus.Registry) (*redis.Serv
 	c.RequestTimeout = o.Config.RequestTimeout
 	c.Logger = o.Logger.With("node", s.node.NodeID())
 	c.Registerer = registry
-	s.memory.limitRedis(&c)
+	s.memory.applyRedisLimits(&c)
 	return redis.New(c, s.node)
 }
 

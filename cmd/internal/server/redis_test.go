@@ -71,7 +71,8 @@ func TestRedisProtocol(t *testing.T) {
 			t.Fatalf("%s: %s", words[0], reply)
 		}
 	}
-	list, err := operator.ListSessions(t.Context(), session.Filter{User: "shop/42", Application: "shop"}, session.Page{})
+	list, err := operator.ListSessions(t.Context(), session.Filter{User: "shop/42", Application: "shop"},
+		session.PageRequest{})
 	if err != nil || len(list.Items) != 1 || list.Items[0].Application != "shop" {
 		t.Errorf("listed %+v, %v", list.Items, err)
 	}

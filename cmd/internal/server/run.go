@@ -38,8 +38,8 @@ func Run(ctx context.Context, o Options) error {
 	}
 	stopNotifying := s.notifyWhenReady(ctx, o.Notify)
 	defer stopNotifying()
-	if o.Config.Audit.ToFile() {
-		stopListening := s.reopenOnHangup()
+	if o.Config.Audit.WritesToFile() {
+		stopListening := s.reopenAuditOnSIGHUP()
 		defer stopListening()
 	}
 	select {
@@ -66,9 +66,9 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
-// reopenOnHangup reopens the audit file on each SIGHUP, for log rotation. Without an audit file, SIGHUP keeps its
+// reopenAuditOnSIGHUP reopens the audit file on each SIGHUP, for log rotation. Without an audit file, SIGHUP keeps its
 // default effect and terminates the process.
-func (s *Server) reopenOnHangup() (stop func()) {
+func (s *Server) reopenAuditOnSIGHUP() (stop func()) {
 	hangups, done := make(chan os.Signal, 1), make(chan struct{})
 	signal.Notify(hangups, syscall.SIGHUP)
 	var listening sync.WaitGroup
@@ -76,7 +76,7 @@ func (s *Server) reopenOnHangup() (stop func()) {
 		for {
 			select {
 			case <-hangups:
-				s.ReopenAudit()
+				s.ReopenAuditLog()
 			case <-done:
 				return
 			}
@@ -89,8 +89,8 @@ func (s *Server) reopenOnHangup() (stop func()) {
 	}
 }
 
-// ReopenAudit reopens the audit file after rotation and logs the result.
-func (s *Server) ReopenAudit() {
+// ReopenAuditLog reopens the audit file after rotation and logs the result.
+func (s *Server) ReopenAuditLog() {
 	ctx, cancel := context.WithTimeout(context.Background(), auditReopenTimeout)
 	defer cancel()
 	if err := s.node.ReopenAudit(ctx); err != nil {

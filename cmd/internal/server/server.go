@@ -47,7 +47,7 @@ type Server struct {
 	serving  sync.WaitGroup
 	shutdown sync.Once
 	stopped  error
-	unwatch  context.CancelFunc // stops comparePolicies
+	unwatch  context.CancelFunc // stops warnOnPolicyDrift
 
 	redisAddress string // with the bound port; "" = disabled
 }
@@ -57,7 +57,7 @@ type Server struct {
 func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	o.Logger = o.Logger.With("name", o.Config.Cluster.Name) // lower layers add the node ID
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
-	s.memory = nodeMemory(o.Config.Memory())
+	s.memory = nodeMemory(o.Config.MemoryLimit())
 	for _, w := range o.Config.Warnings {
 		o.Logger.Warn(w.String())
 	}
@@ -85,7 +85,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		o.Config.Cluster.APIAddress = s.address
 	}
 	if o.Config.Backend == config.BackendRaft {
-		if err := probe(ctx, "gossip.listen", o.Config.Cluster.GossipListen); err != nil {
+		if err := checkAddressFree(ctx, "gossip.listen", o.Config.Cluster.GossipListen); err != nil {
 			return nil, err
 		}
 	}
@@ -97,7 +97,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	}
 	defer func() {
 		if err != nil {
-			_ = s.node.Shutdown(cancelled()) // err is the relevant error
+			_ = s.node.Shutdown(cancelledContext()) // err is the relevant error
 		}
 	}()
 	operator, err := api.ListenOperator(o.Config.Socket)
@@ -117,7 +117,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, err
 	}
 	if redis != nil {
-		if s.redis, err = s.newRedis(o, registry); err != nil {
+		if s.redis, err = s.newRedisServer(o, registry); err != nil {
 			return nil, err
 		}
 	}
@@ -125,13 +125,13 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, err
 	}
 	if redis != nil {
-		s.serving.Go(func() { s.fail(s.redis.Serve(redis)) })
+		s.serving.Go(func() { s.reportFatal(s.redis.Serve(redis)) })
 	}
-	s.serving.Go(func() { s.fail(s.api.Serve(public)) })
-	s.serving.Go(func() { s.fail(s.api.ServeOperator(operator)) })
+	s.serving.Go(func() { s.reportFatal(s.api.Serve(public)) })
+	s.serving.Go(func() { s.reportFatal(s.api.ServeOperator(operator)) })
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.unwatch = cancel
-	s.serving.Go(func() { s.comparePolicies(watching, o.Config.GivenPolicies()) })
+	s.serving.Go(func() { s.warnOnPolicyDrift(watching, o.Config.ConfiguredPolicies()) })
 	warnUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
 		"peers", s.node.PeerAddress(), "data", o.Config.Cluster.Dir, "sessions", o.Config.Backend,
@@ -145,8 +145,8 @@ func (s *Server) nodeConfig(o Options, registry *prometheus.Registry) (node.Conf
 	c.Version = o.Version
 	c.Logger = o.Logger
 	c.Registerer = registry
-	c.Fatal = s.fail
-	s.memory.limitNode(&c)
+	c.Fatal = s.reportFatal
+	s.memory.applyNodeLimits(&c)
 	var err error
 	c.Authenticators, err = ldapAuthenticators(o.Config)
 	return c, err
@@ -157,25 +157,25 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	c.Node = s.node.NodeID()
 	c.Term = s.node.Term
 	c.MaxConnections = s.maxConnections(o.Config)
-	c.MaxBodyBytes = api.BodyBytes(o.Config.Attributes)
+	c.MaxBodyBytes = api.MaxBodyBytesFor(o.Config.Attributes)
 	c.WriteTimeout = max(c.WriteTimeout, 2*o.Config.RequestTimeout)
 	c.Logger = o.Logger
 	if !o.Config.Log.Requests {
 		c.AccessLevel = slog.LevelDebug
 	}
 	c.Registerer, c.Gatherer = registry, registry
-	if o.Config.API.ShowsPages() {
+	if o.Config.API.ServesLoginPages() {
 		c.LoginPage, c.DevicePrefix = pages.LoginPath(o.Config.API.Pages.Prefix), o.Config.API.Pages.Prefix
 	}
-	s.memory.limitAPI(&c)
+	s.memory.applyAPILimits(&c)
 	s.advertiseRedis(o, &c)
 	var err error
-	c.Protocols, err = s.protocols(o)
+	c.Protocols, err = s.enabledProtocols(o)
 	return c, err
 }
 
-// fail reports the first fatal error.
-func (s *Server) fail(err error) {
+// reportFatal reports the first fatal error.
+func (s *Server) reportFatal(err error) {
 	if err != nil {
 		s.failed.Do(func() { s.fatal(err) })
 	}
@@ -216,13 +216,14 @@ func listen(ctx context.Context, setting, address string) (net.Listener, error) 
 	var settings net.ListenConfig
 	l, err := settings.Listen(ctx, "tcp", address)
 	if err != nil {
-		return nil, explainListen(setting, address, err)
+		return nil, explainListenError(setting, address, err)
 	}
 	return l, nil
 }
 
-// probe checks early that an address is available, for listeners that open only after the node has joined a cluster.
-func probe(ctx context.Context, setting, address string) error {
+// checkAddressFree checks early that an address is available, for listeners that open only after the node has joined a
+// cluster.
+func checkAddressFree(ctx context.Context, setting, address string) error {
 	l, err := listen(ctx, setting, address)
 	if err != nil {
 		return err
@@ -230,8 +231,8 @@ func probe(ctx context.Context, setting, address string) error {
 	return l.Close()
 }
 
-// cancelled returns a cancelled context, to stop a node that never started.
-func cancelled() context.Context {
+// cancelledContext returns a cancelled context, to stop a node that never started.
+func cancelledContext() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx

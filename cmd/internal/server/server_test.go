@@ -52,7 +52,7 @@ func settingsIn(t *testing.T, dir string, more map[string]string) config.Config 
 		"api.drain_delay": "100ms", "limits.request_timeout": "60s",
 	}
 	maps.Copy(flags, more)
-	c, err := config.Load(config.Input{Flags: flags})
+	c, err := config.Load(config.Sources{Flags: flags})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -363,7 +363,7 @@ func TestAPI_AcceptsLargeAttributes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var issued session.Issued
+	var issued session.IssuedSession
 	testutil.Eventually(t, "the initial admin's login", func() bool {
 		issued, err = admin.Login(t.Context(), session.Login{User: "admin", Password: adminPassword})
 		return err == nil

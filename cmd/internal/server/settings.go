@@ -37,7 +37,7 @@ func warnUnencrypted(log *slog.Logger, keys encryption.Keyring) {
 	case !keys.Enabled():
 		log.Warn("stored data and backups are not encrypted, and can contain valid session IDs: " +
 			"run `hydrastore encryption init --existing-data FILE` and set encryption.keys_file")
-	case keys.Require(encryption.None) == nil:
+	case keys.RequireKey(encryption.None) == nil:
 		log.Warn("unencrypted data and backups are still accepted: " +
 			"remove `none` from the encryption keys when re-encryption has finished")
 	}

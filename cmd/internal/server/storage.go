@@ -26,14 +26,14 @@ func (s *Server) openNode(ctx context.Context, o Options, registry *prometheus.R
 	case config.BackendLocal:
 		err = configureStandalone(&settings)
 	default:
-		err = configureStore(ctx, &settings, o)
+		err = configureExternalStore(ctx, &settings, o)
 	}
 	if err != nil {
 		return nil, err
 	}
 	n, err := node.New(settings)
 	if err != nil {
-		return nil, explainStart(o.Config, err)
+		return nil, explainStartError(o.Config, err)
 	}
 	return n, nil
 }
@@ -48,14 +48,14 @@ func configureStandalone(c *node.Config) error {
 	return nil
 }
 
-// configureStore makes a node use the log in the configured external store.
-func configureStore(ctx context.Context, c *node.Config, o Options) (err error) {
+// configureExternalStore makes a node use the log in the configured external store.
+func configureExternalStore(ctx context.Context, c *node.Config, o Options) (err error) {
 	log := o.Logger.With("store", o.Config.Backend)
 	switch o.Config.Backend {
 	case config.BackendRedis:
 		settings := o.Config.Redis
 		settings.Logger = log
-		redis.LogTo(log)
+		redis.SetClientLogger(log)
 		c.Store, err = redis.Open(context.WithoutCancel(ctx), settings)
 	case config.BackendDynamoDB:
 		settings := o.Config.DynamoDB

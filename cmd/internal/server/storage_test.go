@@ -29,7 +29,7 @@ func localSettings(t *testing.T, dir string) config.Config {
 	if err := os.WriteFile(file, []byte(queryCommanderFile+filepath.Join(dir, "tokens")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := config.Load(config.Input{File: file, Flags: map[string]string{
+	c, err := config.Load(config.Sources{File: file, Flags: map[string]string{
 		"node.data_dir": filepath.Join(
 			dir,
 			"data",
@@ -94,9 +94,9 @@ func TestLocalStorage_SurvivesRestart(t *testing.T) {
 	t.Parallel()
 	c := localSettings(t, newDataDir(t))
 	c.Audit.File = filepath.Join(t.TempDir(), "audit.log")
-	if c.Backend != config.BackendLocal || len(c.GivenPolicies()) != 1 ||
-		c.GivenPolicies()[0].IdleTimeout != 20*time.Minute {
-		t.Fatalf("backend %q, policies %+v", c.Backend, c.GivenPolicies())
+	if c.Backend != config.BackendLocal || len(c.ConfiguredPolicies()) != 1 ||
+		c.ConfiguredPolicies()[0].IdleTimeout != 20*time.Minute {
+		t.Fatalf("backend %q, policies %+v", c.Backend, c.ConfiguredPolicies())
 	}
 	s := startLocal(t, c)
 	base := "http://" + s.Address()

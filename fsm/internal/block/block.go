@@ -127,7 +127,7 @@ func Read(r io.Reader, visit func(kind Kind, record []byte) error) error {
 		return err
 	}
 	for {
-		payload, err := b.next()
+		payload, err := b.readBlock()
 		if err != nil || b.kind == trailer {
 			return err
 		}
@@ -180,8 +180,8 @@ func (b *reader) readHeader() error {
 	return nil
 }
 
-// next reads and verifies a block. The payload is valid until the following call.
-func (b *reader) next() (payload []byte, err error) {
+// readBlock reads and verifies a block. The payload is valid until the following call.
+func (b *reader) readBlock() (payload []byte, err error) {
 	b.buf = b.buf[:0]
 	if err := b.fill(headBytes); err != nil {
 		return nil, err

@@ -77,8 +77,8 @@ func (t *Table) Put(it *Item) {
 	t.Len, t.Expiring, t.Bytes = t.byHash.Len(), t.byExpiry.Len(), t.Bytes-old.Size()
 }
 
-// From iterates in hash order over the items whose hash is not below start.
-func (t *Table) From(start [32]byte) iter.Seq[*Item] {
+// AllFrom iterates in hash order over the items whose hash is not below start.
+func (t *Table) AllFrom(start [32]byte) iter.Seq[*Item] {
 	return func(yield func(*Item) bool) {
 		if t.Len > 0 {
 			t.byHash.AscendGreaterOrEqual(&Item{Hash: start}, yield)
@@ -87,7 +87,7 @@ func (t *Table) From(start [32]byte) iter.Seq[*Item] {
 }
 
 // All iterates over all items in hash order.
-func (t *Table) All() iter.Seq[*Item] { return t.From([32]byte{}) }
+func (t *Table) All() iter.Seq[*Item] { return t.AllFrom([32]byte{}) }
 
 // NextToExpire returns the item with the earliest expiry that skip, which may be nil, does not exclude; nil if none.
 func (t *Table) NextToExpire(skip func(*Item) bool) (next *Item) {

@@ -28,13 +28,13 @@ const largeClass = len(blobSizes)
 // BlobSize returns an upper bound on the bytes that a blob of the given length occupies.
 func BlobSize(length int) int64 {
 	const page = 8 << 10 // of Go's allocator
-	if class := classOf(length); class != largeClass {
+	if class := sizeClassOf(length); class != largeClass {
 		return int64(blobSizes[class])
 	}
 	return int64((length + page - 1) / page * page)
 }
 
-func classOf(length int) int {
+func sizeClassOf(length int) int {
 	class, _ := slices.BinarySearch(blobSizes[:], length+blobHeader)
 	return class
 }
@@ -43,26 +43,26 @@ func classOf(length int) int {
 // snapshot copies only the slab directories. A blob that is freed while a snapshot may read it is reused only after
 // that snapshot ends, as is the memory of an empty slab.
 type Arena struct {
-	classes   [len(blobSizes)]blobClass
+	classes   [len(blobSizes)]sizeClass
 	large     [][]byte
-	freeLarge []uint32        // indexes of large
-	Bytes     int64           // occupied, headers and slack included
-	deferred  []*deferredRefs // freed while a snapshot ran, oldest first
+	freeLarge []uint32         // indexes of large
+	Bytes     int64            // occupied, headers and slack included
+	deferred  []*deferredFrees // freed while a snapshot ran, oldest first
 
 	// A snapshot must not pin blobs that are younger than it is, or a slow backup would hold all that clients write
 	// meanwhile.
 	oldest, newest uint64         // running snapshots; 0 = none
 	born           map[Ref]uint64 // the newest snapshot at the time of put, if one ran
-	young          []youngBlob
+	young          []snapshotPinnedBlob
 }
 
-// youngBlob is a freed blob that snapshots in the range (born, freed] may read.
-type youngBlob struct {
+// snapshotPinnedBlob is a freed blob that snapshots in the range (born, freed] may read.
+type snapshotPinnedBlob struct {
 	ref         Ref
 	born, freed uint64
 }
 
-type blobClass struct {
+type sizeClass struct {
 	slabs [][]byte // nil = released
 	cells []freeCells
 	slots slotAllocator
@@ -74,7 +74,7 @@ type freeCells struct {
 	next  uint16 // first never-used cell
 }
 
-type deferredRefs struct {
+type deferredFrees struct {
 	newest uint64 // the newest snapshot that may read them
 	n      int
 	refs   [deferredPage]Ref
@@ -109,11 +109,11 @@ func (a *Arena) Put(b []byte) Ref {
 		return 0
 	}
 	a.Bytes += BlobSize(len(b))
-	class := classOf(len(b))
+	class := sizeClassOf(len(b))
 	if class == largeClass {
 		return a.putLarge(slices.Clone(b))
 	}
-	index := a.take(class)
+	index := a.allocCell(class)
 	cell := a.cell(class, index)
 	binary.LittleEndian.PutUint16(cell, uint16(len(cell)-blobHeader-len(b)))
 	copy(cell[blobHeader:], b)
@@ -135,7 +135,7 @@ func (a *Arena) putLarge(b []byte) Ref {
 	return Ref(uint32(largeClass)<<blobIndexBits | index)
 }
 
-func (a *Arena) take(class int) uint32 {
+func (a *Arena) allocCell(class int) uint32 {
 	c, n := &a.classes[class], slabLen(class)
 	slab, fresh := c.slots.alloc(uint16(n))
 	if int(slab) == len(c.slabs) {
@@ -154,7 +154,7 @@ func (a *Arena) take(class int) uint32 {
 	if index := slab*n + uint32(free.next) - 1; index != 0 {
 		return index
 	}
-	return a.take(class) // index 0 of class 0 would be ref 0, so every class reserves it
+	return a.allocCell(class) // index 0 of class 0 would be ref 0, so every class reserves it
 }
 
 // Get returns a blob's bytes. They are read-only, and valid until the blob is freed.
@@ -176,8 +176,8 @@ func blobBytes(cell []byte) []byte {
 func (r Ref) class() int    { return int(r >> blobIndexBits) }
 func (r Ref) index() uint32 { return uint32(r) & (1<<blobIndexBits - 1) }
 
-// Drop frees a blob. shared is the newest running snapshot; 0 = none.
-func (a *Arena) Drop(ref Ref, shared uint64) {
+// Free frees a blob. shared is the newest running snapshot; 0 = none.
+func (a *Arena) Free(ref Ref, snapshotGen uint64) {
 	if ref == 0 {
 		return
 	}
@@ -189,21 +189,21 @@ func (a *Arena) Drop(ref Ref, shared uint64) {
 	a.Bytes -= int64(blobSizes[ref.class()])
 	born := a.born[ref]
 	delete(a.born, ref)
-	if born >= shared {
+	if born >= snapshotGen {
 		a.recycle(ref)
 		return
 	}
 	if born != 0 {
-		a.young = append(a.young, youngBlob{ref, born, shared})
+		a.young = append(a.young, snapshotPinnedBlob{ref, born, snapshotGen})
 		return
 	}
 	last := len(a.deferred) - 1
 	if last < 0 || a.deferred[last].n == deferredPage {
-		a.deferred = append(a.deferred, &deferredRefs{})
+		a.deferred = append(a.deferred, &deferredFrees{})
 		last++
 	}
 	page := a.deferred[last]
-	page.newest = shared
+	page.newest = snapshotGen
 	page.refs[page.n] = ref
 	page.n++
 }

@@ -27,47 +27,49 @@ type Array[T any] struct {
 // At returns a record for reading. The pointer is valid until the next Mut.
 func (c *Array[T]) At(i uint32) *T { return &c.chunks[i>>chunkBits][i%chunkLen] }
 
-// Mut returns a record for writing. shared is the newest running snapshot; 0 = none.
-func (c *Array[T]) Mut(i uint32, shared uint64) *T {
+// Mutable returns a record for writing. shared is the newest running snapshot; 0 = none.
+func (c *Array[T]) Mutable(i uint32, snapshotGen uint64) *T {
 	chunk := i >> chunkBits
-	if c.gens[chunk] < shared {
+	if c.gens[chunk] < snapshotGen {
 		own := *c.chunks[chunk]
 		c.chunks[chunk] = &own
-		c.gens[chunk] = shared
+		c.gens[chunk] = snapshotGen
 	}
 	return &c.chunks[chunk][i%chunkLen]
 }
 
 // Grow allocates the next index.
-func (c *Array[T]) Grow(shared uint64) uint32 {
+func (c *Array[T]) Grow(snapshotGen uint64) uint32 {
 	if c.Len == 0 {
 		c.Len = 1
 	}
 	i := c.Len
 	if int(i>>chunkBits) == len(c.chunks) {
 		c.chunks = append(c.chunks, new([chunkLen]T))
-		c.gens = append(c.gens, shared)
+		c.gens = append(c.gens, snapshotGen)
 	}
 	c.Len++
 	return i
 }
 
 // Freeze returns an immutable view of the array. Every later write must pass a newer snapshot as shared.
-func (c *Array[T]) Freeze() Frozen[T] { return Frozen[T]{chunks: slices.Clone(c.chunks), Len: c.Len} }
+func (c *Array[T]) Freeze() FrozenArray[T] {
+	return FrozenArray[T]{chunks: slices.Clone(c.chunks), Len: c.Len}
+}
 
-// Frozen is an immutable chunked array.
-type Frozen[T any] struct {
+// FrozenArray is an immutable chunked array.
+type FrozenArray[T any] struct {
 	chunks []*[chunkLen]T
 	Len    uint32
 }
 
 // At returns a record for reading; i must be below Len.
-func (f Frozen[T]) At(i uint32) *T { return &f.chunks[i>>chunkBits][i%chunkLen] }
+func (f FrozenArray[T]) At(i uint32) *T { return &f.chunks[i>>chunkBits][i%chunkLen] }
 
-// Copied counts the chunks that were allocated or copied while shared was the newest snapshot.
-func (c *Array[T]) Copied(shared uint64) (chunks int) {
+// CopiedChunks counts the chunks that were allocated or copied while shared was the newest snapshot.
+func (c *Array[T]) CopiedChunks(snapshotGen uint64) (chunks int) {
 	for _, generation := range c.gens {
-		if generation == shared {
+		if generation == snapshotGen {
 			chunks++
 		}
 	}
@@ -75,7 +77,7 @@ func (c *Array[T]) Copied(shared uint64) (chunks int) {
 }
 
 // Sorted iterates in ascending order over the records whose rank is not 0. It needs 16 bytes of memory per slot.
-func (f Frozen[T]) Sorted(rank func(*T) uint64) iter.Seq[*T] {
+func (f FrozenArray[T]) Sorted(rank func(*T) uint64) iter.Seq[*T] {
 	type ranked struct {
 		rank uint64
 		slot uint32

@@ -5,16 +5,16 @@ import (
 	"sync"
 )
 
-// Snapshots tracks the running snapshots of a state. They end on their own goroutines. The state reads Bounds once per
-// entry, so a snapshot counts as running for a whole entry.
-type Snapshots struct {
+// SnapshotTracker tracks the running snapshots of a state. They end on their own goroutines. The state reads Bounds
+// once per entry, so a snapshot counts as running for a whole entry.
+type SnapshotTracker struct {
 	mu      sync.Mutex
 	last    uint64
 	running []uint64 // ascending
 }
 
 // Begin registers a new snapshot.
-func (s *Snapshots) Begin() uint64 {
+func (s *SnapshotTracker) Begin() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last++
@@ -23,7 +23,7 @@ func (s *Snapshots) Begin() uint64 {
 }
 
 // End unregisters a snapshot. It is idempotent.
-func (s *Snapshots) End(generation uint64) {
+func (s *SnapshotTracker) End(generation uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i, found := slices.BinarySearch(s.running, generation); found {
@@ -32,7 +32,7 @@ func (s *Snapshots) End(generation uint64) {
 }
 
 // Bounds returns the oldest and the newest running snapshot, or 0 and 0 if there is none.
-func (s *Snapshots) Bounds() (oldest, newest uint64) {
+func (s *SnapshotTracker) Bounds() (oldest, newest uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.running) == 0 {

@@ -20,13 +20,13 @@ func mix(a, b uint64) uint64 {
 	return hi ^ lo
 }
 
-// Random hashes a value that is already random, such as a key hash or an id. Eight bytes suffice.
-func (h Hasher) Random(b []byte) uint64 {
+// HashRandom hashes a value that is already random, such as a key hash or an id. Eight bytes suffice.
+func (h Hasher) HashRandom(b []byte) uint64 {
 	return mix(binary.LittleEndian.Uint64(b)^uint64(h), hashMul1)
 }
 
-// Bytes hashes a value that a client may choose.
-func (h Hasher) Bytes(b []byte) uint64 {
+// HashUntrusted hashes a value that a client may choose.
+func (h Hasher) HashUntrusted(b []byte) uint64 {
 	sum := mix(uint64(h)^hashMul2, uint64(len(b))^hashMul1)
 	for len(b) >= 8 {
 		sum = mix(binary.LittleEndian.Uint64(b)^uint64(h)^hashMul1, sum^hashMul2)

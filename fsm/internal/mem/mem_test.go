@@ -105,7 +105,7 @@ func TestArena_KeepsBlobsForSnapshots(t *testing.T) {
 		blobs      map[Ref][]byte
 	}
 	var a Arena
-	var sharing Snapshots
+	var sharing SnapshotTracker
 	var running []snapshot
 	now := map[Ref][]byte{}
 	for step := range 6000 {
@@ -127,7 +127,7 @@ func TestArena_KeepsBlobsForSnapshots(t *testing.T) {
 			if !bytes.Equal(a.Get(ref), b) {
 				t.Fatalf("step %d: a blob has changed", step)
 			}
-			a.Drop(ref, newest)
+			a.Free(ref, newest)
 			delete(now, ref)
 		}
 		switch {
@@ -171,7 +171,7 @@ func TestRecords_MatchesMap(t *testing.T) {
 	var beside Array[uint64]
 	want := map[uint32]uint64{}
 	shared := uint64(0)
-	var frozenThen Frozen[uint64]
+	var frozenThen FrozenArray[uint64]
 	var then map[uint32]uint64
 	for step := uint64(1); step < 60_000; step++ {
 		if step%1000 == 0 {
@@ -185,12 +185,12 @@ func TestRecords_MatchesMap(t *testing.T) {
 		}
 		// It grows to thousands and shrinks to few, again and again.
 		if grows := step/10_000%2 == 0; random.IntN(10) < 7 == grows || len(want) == 0 {
-			i := r.Take(shared)
+			i := r.Alloc(shared)
 			beside.Ensure(i)
 			if _, used := want[i]; used || i == 0 || *r.At(i) != 0 || *beside.At(i) != 0 {
 				t.Fatalf("step %d: place %d is not free", step, i)
 			}
-			*r.Mut(i, shared), *beside.At(i) = step, step
+			*r.Mutable(i, shared), *beside.At(i) = step, step
 			want[i] = step
 			continue
 		}
@@ -198,7 +198,7 @@ func TestRecords_MatchesMap(t *testing.T) {
 			if *r.At(i) != v || *beside.At(i) != v {
 				t.Fatalf("step %d: the record at %d has changed", step, i)
 			}
-			*r.Mut(i, shared), *beside.At(i) = 0, 0
+			*r.Mutable(i, shared), *beside.At(i) = 0, 0
 			if r.Release(i) {
 				beside.Discard(i)
 			}
@@ -207,7 +207,7 @@ func TestRecords_MatchesMap(t *testing.T) {
 		}
 	}
 	for i := range want {
-		*r.Mut(i, shared) = 0
+		*r.Mutable(i, shared) = 0
 		r.Release(i)
 	}
 	kept := 0
@@ -230,7 +230,7 @@ func TestArena_RewriteDoesNotAllocate(t *testing.T) {
 		kept = append(kept, a.Put(large))
 	}
 	for _, ref := range kept {
-		a.Drop(ref, 0)
+		a.Free(ref, 0)
 	}
 	class := kept[0].class()
 	withMemory := func() (n int) {
@@ -244,7 +244,7 @@ func TestArena_RewriteDoesNotAllocate(t *testing.T) {
 	if withMemory() > 2 { // that of index 0, and one to spare
 		t.Errorf("%d slabs have memory, and none has a blob", withMemory())
 	}
-	if n := testing.AllocsPerRun(100, func() { a.Drop(a.Put(large), 0) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { a.Free(a.Put(large), 0) }); n != 0 {
 		t.Errorf("%v allocations for a blob that comes and goes", n)
 	}
 }
@@ -286,7 +286,7 @@ func TestArena_SnapshotsPinOnlyBlobsThatTheyRead(t *testing.T) {
 	overwrite := func(newest, n uint64) {
 		a.SetSnapshots(1, newest)
 		a.Reclaim(1)
-		a.Drop(ref, newest)
+		a.Free(ref, newest)
 		ref = a.Put(value(n))
 	}
 	for generation := uint64(2); generation < 100; generation++ {

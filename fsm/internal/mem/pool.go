@@ -10,19 +10,19 @@ type Pool[T any] struct {
 	none   *[chunkLen]T // shared by all released chunks, so free slots read as zero, also in snapshots
 }
 
-// Take allocates a slot, whose record is zero.
-func (r *Pool[T]) Take(shared uint64) uint32 {
+// Alloc allocates a slot, whose record is zero.
+func (r *Pool[T]) Alloc(snapshotGen uint64) uint32 {
 	if len(r.chunks) == 0 {
 		r.places.alloc(chunkLen) // reserve index 0
 		r.none = new([chunkLen]T)
-		r.chunks, r.gens, r.taken = append(r.chunks, new([chunkLen]T)), append(r.gens, shared), append(r.taken, 1)
+		r.chunks, r.gens, r.taken = append(r.chunks, new([chunkLen]T)), append(r.gens, snapshotGen), append(r.taken, 1)
 	}
 	chunk, fresh := r.places.alloc(chunkLen)
 	switch {
 	case int(chunk) == len(r.chunks):
-		r.chunks, r.gens, r.taken = append(r.chunks, new([chunkLen]T)), append(r.gens, shared), append(r.taken, 0)
+		r.chunks, r.gens, r.taken = append(r.chunks, new([chunkLen]T)), append(r.gens, snapshotGen), append(r.taken, 0)
 	case fresh:
-		r.chunks[chunk], r.gens[chunk] = new([chunkLen]T), shared
+		r.chunks[chunk], r.gens[chunk] = new([chunkLen]T), snapshotGen
 	}
 	at := uint32(bits.TrailingZeros16(^r.taken[chunk]))
 	r.taken[chunk] |= 1 << at

@@ -52,10 +52,10 @@ func (l *SeqLog) Seek(seq uint64) SeqCursor {
 		return SeqCursor{run: i + 1}
 	}
 	at, _ := slices.BinarySearch(r.run.deltas[:r.run.n], uint32(seq-r.base))
-	return l.normal(SeqCursor{run: i, at: at})
+	return l.normalizeCursor(SeqCursor{run: i, at: at})
 }
 
-func (l *SeqLog) normal(c SeqCursor) SeqCursor {
+func (l *SeqLog) normalizeCursor(c SeqCursor) SeqCursor {
 	if c.run < len(l.runs) && c.at == l.runs[c.run].run.n {
 		return SeqCursor{run: c.run + 1}
 	}
@@ -63,7 +63,9 @@ func (l *SeqLog) normal(c SeqCursor) SeqCursor {
 }
 
 // Next returns the position after c, which must not be the end.
-func (l *SeqLog) Next(c SeqCursor) SeqCursor { return l.normal(SeqCursor{run: c.run, at: c.at + 1}) }
+func (l *SeqLog) Next(c SeqCursor) SeqCursor {
+	return l.normalizeCursor(SeqCursor{run: c.run, at: c.at + 1})
+}
 
 // Prev returns the position before c, which may be the end.
 func (l *SeqLog) Prev(c SeqCursor) SeqCursor {

@@ -96,9 +96,9 @@ func (s *tableShard) locate(hash uint64, slot uint32) int {
 }
 
 // Replace substitutes another slot with the same key for one that is present.
-func (t *Table) Replace(hash uint64, slot, by uint32) {
+func (t *Table) Replace(hash uint64, slot, replacement uint32) {
 	s := t.shard(hash)
-	s.entries[s.locate(hash, slot)] = uint64(uint32(hash))<<32 | uint64(by)
+	s.entries[s.locate(hash, slot)] = uint64(uint32(hash))<<32 | uint64(replacement)
 }
 
 // Remove deletes a slot, which must be present. It shifts later entries back, so the table needs no tombstones.

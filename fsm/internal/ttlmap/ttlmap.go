@@ -19,12 +19,12 @@ type Entry[V any] struct {
 	serial   uint64 // the order of the Put calls; 0 = a free slot
 }
 
-// Order is the order in which a Map removes entries.
-type Order uint8
+// EvictionOrder is the order in which a Map removes entries.
+type EvictionOrder uint8
 
 const (
 	// ByInsertion removes the entry that was put first. An expired entry waits for those before it.
-	ByInsertion Order = iota
+	ByInsertion EvictionOrder = iota
 	// ByExpiry removes the entry that expires first, and breaks ties by insertion.
 	ByExpiry
 )
@@ -34,7 +34,7 @@ const maxExpiries = 4096
 
 // Map holds entries until Expire or an eviction removes them. Pointers to entries are valid until the next write.
 type Map[V any] struct {
-	order     Order
+	order     EvictionOrder
 	hasher    mem.Hasher
 	shared    *uint64
 	entries   mem.Pool[Entry[V]]
@@ -45,8 +45,8 @@ type Map[V any] struct {
 }
 
 // New returns an empty map. Each write reads the generation of the newest running snapshot from shared.
-func New[V any](order Order, hasher mem.Hasher, shared *uint64) *Map[V] {
-	return &Map[V]{order: order, hasher: hasher, shared: shared}
+func New[V any](order EvictionOrder, hasher mem.Hasher, snapshotGen *uint64) *Map[V] {
+	return &Map[V]{order: order, hasher: hasher, shared: snapshotGen}
 }
 
 // Len returns the number of entries, including expired ones.
@@ -56,7 +56,7 @@ func (m *Map[V]) find(key Key) (slot uint32) {
 	if len(m.heap) == 0 {
 		return 0
 	}
-	return m.byKey.Find(m.hasher.Bytes(key[:]), func(slot uint32) bool { return m.entries.At(slot).Key == key })
+	return m.byKey.Find(m.hasher.HashUntrusted(key[:]), func(slot uint32) bool { return m.entries.At(slot).Key == key })
 }
 
 // Has reports whether a key has an entry, even an expired one.
@@ -74,7 +74,7 @@ func (m *Map[V]) Get(key Key, nowMS int64) *Entry[V] {
 // change Key, nor ExpiryMS in a map that is ordered ByExpiry.
 func (m *Map[V]) Update(key Key) *Entry[V] {
 	if slot := m.find(key); slot != 0 {
-		return m.entries.Mut(slot, *m.shared)
+		return m.entries.Mutable(slot, *m.shared)
 	}
 	return nil
 }
@@ -86,12 +86,12 @@ func (m *Map[V]) Put(e Entry[V], maxLen int) {
 	} else if len(m.heap) >= max(maxLen, 1) {
 		m.remove(m.heap[0])
 	}
-	slot := m.entries.Take(*m.shared)
+	slot := m.entries.Alloc(*m.shared)
 	m.positions.Ensure(slot)
 	m.serial++
 	e.serial = m.serial
-	*m.entries.Mut(slot, *m.shared) = e
-	m.byKey.Insert(m.hasher.Bytes(e.Key[:]), slot)
+	*m.entries.Mutable(slot, *m.shared) = e
+	m.byKey.Insert(m.hasher.HashUntrusted(e.Key[:]), slot)
 	m.heap = append(m.heap, 0)
 	m.sift(len(m.heap)-1, slot)
 }
@@ -130,14 +130,14 @@ func (m *Map[V]) remove(slot uint32) {
 	if m.heap = m.heap[:len(m.heap)-1]; last != slot {
 		m.sift(position, last)
 	}
-	e := m.entries.Mut(slot, *m.shared)
-	m.byKey.Remove(m.hasher.Bytes(e.Key[:]), slot)
+	e := m.entries.Mutable(slot, *m.shared)
+	m.byKey.Remove(m.hasher.HashUntrusted(e.Key[:]), slot)
 	if *e = (Entry[V]{}); m.entries.Release(slot) {
 		m.positions.Discard(slot)
 	}
 }
 
-func (m *Map[V]) before(a, b uint32) bool {
+func (m *Map[V]) evictsBefore(a, b uint32) bool {
 	x, y := m.entries.At(a), m.entries.At(b)
 	if m.order == ByExpiry && x.ExpiryMS != y.ExpiryMS {
 		return x.ExpiryMS < y.ExpiryMS
@@ -148,14 +148,14 @@ func (m *Map[V]) before(a, b uint32) bool {
 // sift moves a hole in the heap up or down to where slot belongs, and stores slot there.
 func (m *Map[V]) sift(hole int, slot uint32) {
 	index := func(slot uint32) { m.heap[hole], *m.positions.At(slot) = slot, uint32(hole) }
-	for ; hole > 0 && m.before(slot, m.heap[(hole-1)/2]); hole = (hole - 1) / 2 {
+	for ; hole > 0 && m.evictsBefore(slot, m.heap[(hole-1)/2]); hole = (hole - 1) / 2 {
 		index(m.heap[(hole-1)/2])
 	}
 	for child := 2*hole + 1; child < len(m.heap); hole, child = child, 2*child+1 {
-		if child+1 < len(m.heap) && m.before(m.heap[child+1], m.heap[child]) {
+		if child+1 < len(m.heap) && m.evictsBefore(m.heap[child+1], m.heap[child]) {
 			child++
 		}
-		if !m.before(m.heap[child], slot) {
+		if !m.evictsBefore(m.heap[child], slot) {
 			break
 		}
 		index(m.heap[child])

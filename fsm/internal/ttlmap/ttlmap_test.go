@@ -17,7 +17,7 @@ func same(a entry, b *entry) bool {
 func TestMap_MatchesSliceModel(t *testing.T) {
 	t.Parallel()
 	const maxLen = 60
-	for _, order := range []ttlmap.Order{ttlmap.ByInsertion, ttlmap.ByExpiry} {
+	for _, order := range []ttlmap.EvictionOrder{ttlmap.ByInsertion, ttlmap.ByExpiry} {
 		random := rand.New(rand.NewPCG(1, uint64(order)))
 		var shared uint64
 		m := ttlmap.New[int](order, 7, &shared)

@@ -14,13 +14,16 @@ import (
 type Encoding [][]decoder
 
 // decoder must consume its whole source.
-type decoder func(*source) any
+type decoder func(*cursor) any
 
 var decoders = map[string]decoder{
-	"json": readJSON, "devalue": devalue, "msgpack": msgpack, "pickle": pickle, "java": java, "gob": gob, "scs": scs,
-	"php": phpValue, "php-session": phpSession, "igbinary": igbinary, "marshal": marshal, "rails-cache": railsCache,
-	"text": text, "base64": unbase64, "zlib": unzlib, "gzip": gunzip, "django-signed": djangoSigned,
-	"storable": storable,
+	"json": decodeJSON, "devalue": decodeDevalue, "msgpack": decodeMsgpack, "pickle": decodePickle, "java": decodeJava,
+	"gob": decodeGob, "scs": decodeSCS,
+	"php": decodePHPValue, "php-session": decodePHPSession, "igbinary": decodeIgbinary, "marshal": decodeRubyMarshal,
+	"rails-cache": decodeRailsCache,
+	"text":        decodeText, "base64": decodeBase64, "zlib": decodeZlib, "gzip": decodeGzip,
+	"django-signed": decodeDjangoSigned,
+	"storable":      decodeStorable,
 }
 
 // ParseEncoding parses alternatives such as "base64 zlib json". docs/profiles.md lists the decoders.
@@ -31,9 +34,9 @@ func ParseEncoding(alternatives []string) (Encoding, error) {
 		for name := range strings.FieldsSeq(names) {
 			next := decoders[name]
 			if prefix, ok := strings.CutPrefix(name, "prefix="); ok {
-				next = func(s *source) any {
+				next = func(s *cursor) any {
 					s.expect(prefix)
-					return s.all()
+					return s.takeRest()
 				}
 			}
 			if next == nil {
@@ -55,66 +58,66 @@ func (r *Reader) decode(text string, encoding Encoding) any {
 		return nil
 	}
 	for _, chain := range encoding {
-		if value := r.run(text, chain...); value != (Unreadable{}) {
+		if value := r.runDecoders(text, chain...); value != (UnreadableValue{}) {
 			return value
 		}
 	}
-	return Unreadable{}
+	return UnreadableValue{}
 }
 
-func (r *Reader) run(value any, chain ...decoder) any {
+func (r *Reader) runDecoders(value any, chain ...decoder) any {
 	for _, decode := range chain {
 		text, ok := value.(string)
-		if !ok || !r.spend(len(text)) {
-			return Unreadable{}
+		if !ok || !r.chargeWork(len(text)) {
+			return UnreadableValue{}
 		}
-		s := &source{Reader: r, rest: text}
+		s := &cursor{Reader: r, rest: text}
 		if value = decode(s); s.failed || s.rest != "" {
-			return Unreadable{}
+			return UnreadableValue{}
 		}
 	}
 	return value
 }
 
-func text(s *source) any { return s.all() }
+func decodeText(s *cursor) any { return s.takeRest() }
 
-// unbase64 accepts both alphabets, with or without padding.
-func unbase64(s *source) any {
+// decodeBase64 accepts both alphabets, with or without padding.
+func decodeBase64(s *cursor) any {
 	encoding := base64.RawStdEncoding
 	if strings.ContainsAny(s.rest, "-_") {
 		encoding = base64.RawURLEncoding
 	}
-	plain, err := encoding.DecodeString(strings.TrimRight(s.all(), "=\r\n"))
+	plain, err := encoding.DecodeString(strings.TrimRight(s.takeRest(), "=\r\n"))
 	if err != nil {
-		s.fail()
+		s.markFailed()
 	}
 	return string(plain)
 }
 
-func unzlib(s *source) any { return s.inflate(zlib.NewReader(strings.NewReader(s.all()))) }
+func decodeZlib(s *cursor) any { return s.inflate(zlib.NewReader(strings.NewReader(s.takeRest()))) }
 
-func gunzip(s *source) any { return s.inflate(gzip.NewReader(strings.NewReader(s.all()))) }
+func decodeGzip(s *cursor) any { return s.inflate(gzip.NewReader(strings.NewReader(s.takeRest()))) }
 
 func (r *Reader) inflate(in io.Reader, err error) any {
 	if err != nil {
-		return Unreadable{}
+		return UnreadableValue{}
 	}
 	var out strings.Builder
 	_, err = io.CopyBuffer(&out, io.LimitReader(in, int64(maxInflatedBytes-r.inflated+1)), make([]byte, 4096))
 	if r.inflated += out.Len(); err != nil || r.inflated > maxInflatedBytes {
-		return Unreadable{}
+		return UnreadableValue{}
 	}
 	r.work += workPerByte * out.Len()
 	return out.String()
 }
 
-// djangoSigned reads "base64:time:signature". A leading dot means zlib (django.core.signing.dumps).
-func djangoSigned(s *source) any {
-	body, compressed := strings.CutPrefix(s.until(':'), ".")
-	s.until(':')
-	s.all()
+// decodeDjangoSigned reads "base64:time:signature". A leading dot means zlib (django.core.signing.dumps).
+func decodeDjangoSigned(s *cursor) any {
+	body, compressed := strings.CutPrefix(s.takeUntil(':'), ".")
+	s.takeUntil(':')
+	s.takeRest()
 	if compressed {
-		return s.run(body, unbase64, unzlib)
+		return s.runDecoders(body, decodeBase64, decodeZlib)
 	}
-	return s.run(body, unbase64)
+	return s.runDecoders(body, decodeBase64)
 }

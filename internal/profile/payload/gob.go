@@ -9,7 +9,7 @@ import (
 // gobReader reads the format that the documentation of encoding/gob describes. That package itself rejects a value
 // that holds a type which only the application has registered.
 type gobReader struct {
-	*source
+	*cursor
 	types map[int64]*gobType
 }
 
@@ -26,37 +26,37 @@ type gobField struct {
 
 const gobArray, gobSlice, gobStruct, gobMap = 1, 2, 3, 4
 
-func gob(s *source) any {
-	r := &gobReader{source: s, types: map[int64]*gobType{}}
-	r.uint() // the length of the message
-	return r.message(r.typeID(), 0)
+func decodeGob(s *cursor) any {
+	r := &gobReader{cursor: s, types: map[int64]*gobType{}}
+	r.readUint() // the length of the message
+	return r.readMessage(r.readTypeID(), 0)
 }
 
-// scs reads the values of a session of alexedwards/scs (codec.go).
-func scs(s *source) any {
-	if o, ok := gob(s).(*object); ok && o.get("Values") != nil {
+// decodeSCS reads the values of a session of alexedwards/scs (codec.go).
+func decodeSCS(s *cursor) any {
+	if o, ok := decodeGob(s).(*object); ok && o.get("Values") != nil {
 		return o.get("Values")
 	}
-	return Unreadable{}
+	return UnreadableValue{}
 }
 
-func (r *gobReader) uint() uint64 {
-	first := r.byte()
+func (r *gobReader) readUint() uint64 {
+	first := r.takeByte()
 	if first < 0x80 {
 		return uint64(first)
 	}
-	return r.big(-int(int8(first)))
+	return r.takeBigEndian(-int(int8(first)))
 }
 
-func (r *gobReader) int() int64 {
-	n := r.uint()
+func (r *gobReader) readInt() int64 {
+	n := r.readUint()
 	return int64(n>>1) ^ -int64(n&1)
 }
 
-// fields yields the numbers, from 1, of the fields of a struct. The caller reads their values.
-func (r *gobReader) fields() iter.Seq[uint64] {
+// fieldNumbers yields the numbers, from 1, of the fields of a struct. The caller reads their values.
+func (r *gobReader) fieldNumbers() iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
-		for field, delta := uint64(0), r.uint(); delta != 0; delta = r.uint() {
+		for field, delta := uint64(0), r.readUint(); delta != 0; delta = r.readUint() {
 			if field += delta; !yield(field) {
 				return
 			}
@@ -64,120 +64,120 @@ func (r *gobReader) fields() iter.Seq[uint64] {
 	}
 }
 
-// typeID reads any type definitions, and the type of the value after them.
-func (r *gobReader) typeID() int64 {
-	id := r.int()
-	for ; id < 0; id = r.int() {
-		for kind := range r.fields() {
-			r.types[-id] = r.definition(kind)
+// readTypeID reads any type definitions, and the type of the value after them.
+func (r *gobReader) readTypeID() int64 {
+	id := r.readInt()
+	for ; id < 0; id = r.readInt() {
+		for kind := range r.fieldNumbers() {
+			r.types[-id] = r.readTypeDefinition(kind)
 		}
-		r.uint() // the length of the next message
+		r.readUint() // the length of the next message
 	}
 	return id
 }
 
-func (r *gobReader) definition(kind uint64) *gobType {
+func (r *gobReader) readTypeDefinition(kind uint64) *gobType {
 	t := &gobType{kind: kind}
-	for field := range r.fields() {
+	for field := range r.fieldNumbers() {
 		switch {
 		case field == 1:
-			r.nameAndID()
+			r.readNameAndID()
 		case kind == gobStruct:
-			for n := r.uint(); n > 0 && !r.failed; n-- {
-				t.fields = append(t.fields, r.nameAndID())
+			for n := r.readUint(); n > 0 && !r.failed; n-- {
+				t.fields = append(t.fields, r.readNameAndID())
 			}
 		case kind == gobMap && field == 2:
-			t.key = r.int()
+			t.key = r.readInt()
 		case kind == gobArray && field == 3:
-			r.int() // the length
+			r.readInt() // the length
 		default:
-			t.elem = r.int()
+			t.elem = r.readInt()
 		}
 	}
 	return t
 }
 
-func (r *gobReader) nameAndID() (f gobField) {
-	for field := range r.fields() {
+func (r *gobReader) readNameAndID() (f gobField) {
+	for field := range r.fieldNumbers() {
 		if field == 1 {
-			f.name = r.text(r.uint())
+			f.name = r.takeString(r.readUint())
 		} else {
-			f.id = r.int()
+			f.id = r.readInt()
 		}
 	}
 	return f
 }
 
-func (r *gobReader) message(id int64, depth int) any {
+func (r *gobReader) readMessage(id int64, depth int) any {
 	if t := r.types[id]; t == nil || t.kind != gobStruct {
 		r.expect("\x00")
 	}
-	return r.value(id, depth)
+	return r.readValue(id, depth)
 }
 
-func (r *gobReader) value(id int64, depth int) any {
-	if !r.node(depth) {
+func (r *gobReader) readValue(id int64, depth int) any {
+	if !r.countValue(depth) {
 		return nil
 	}
 	switch id {
 	case 1:
-		return r.uint() != 0
+		return r.readUint() != 0
 	case 2:
-		return strconv.FormatInt(r.int(), 10)
+		return strconv.FormatInt(r.readInt(), 10)
 	case 3:
-		return strconv.FormatUint(r.uint(), 10)
+		return strconv.FormatUint(r.readUint(), 10)
 	case 4: // float
-		r.uint()
+		r.readUint()
 	case 5, 6:
-		return r.text(r.uint())
+		return r.takeString(r.readUint())
 	case 7: // complex
-		r.uint()
-		r.uint()
+		r.readUint()
+		r.readUint()
 	case 8: // interface
-		if name := r.text(r.uint()); name != "" {
-			id = r.typeID()
-			r.uint() // the length
-			return r.message(id, depth+1)
+		if name := r.takeString(r.readUint()); name != "" {
+			id = r.readTypeID()
+			r.readUint() // the length
+			return r.readMessage(id, depth+1)
 		}
 	default:
-		return r.composite(r.types[id], depth+1)
+		return r.readComposite(r.types[id], depth+1)
 	}
 	return nil
 }
 
-func (r *gobReader) composite(t *gobType, depth int) any {
+func (r *gobReader) readComposite(t *gobType, depth int) any {
 	if t == nil {
-		r.fail()
+		r.markFailed()
 		return nil
 	}
 	o := &object{}
 	switch t.kind {
 	case gobArray, gobSlice:
-		for n := r.uint(); n > 0 && !r.failed; n-- {
-			r.add(o, r.value(t.elem, depth))
+		for n := r.readUint(); n > 0 && !r.failed; n-- {
+			r.appendElement(o, r.readValue(t.elem, depth))
 		}
 	case gobMap:
-		for n := r.uint(); n > 0 && !r.failed; n-- {
-			r.put(o, r.value(t.key, depth), r.value(t.elem, depth))
+		for n := r.readUint(); n > 0 && !r.failed; n-- {
+			r.putMember(o, r.readValue(t.key, depth), r.readValue(t.elem, depth))
 		}
 	case gobStruct:
-		for field := range r.fields() {
+		for field := range r.fieldNumbers() {
 			if field-1 >= uint64(len(t.fields)) {
-				r.fail()
+				r.markFailed()
 				break
 			}
-			r.put(o, t.fields[field-1].name, r.value(t.fields[field-1].id, depth))
+			r.putMember(o, t.fields[field-1].name, r.readValue(t.fields[field-1].id, depth))
 		}
 	default:
-		return marshaledID(r.text(r.uint()))
+		return formatMarshaledUUID(r.takeString(r.readUint()))
 	}
 	return o
 }
 
-// marshaledID formats the output of a marshaler, if it has the size of a UUID.
-func marshaledID(b string) any {
+// formatMarshaledUUID formats the output of a marshaler, if it has the size of a UUID.
+func formatMarshaledUUID(b string) any {
 	if len(b) != 16 {
-		return Unreadable{}
+		return UnreadableValue{}
 	}
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

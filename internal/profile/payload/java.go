@@ -9,7 +9,7 @@ import (
 // javaReader reads Java's object serialization (Java Object Serialization Specification, chapter 6). The objects that a
 // writeObject method adds become the entries of a map, or else the elements "0", "1" and so on.
 type javaReader struct {
-	*source
+	*cursor
 	seen []any // by handle
 }
 
@@ -29,116 +29,116 @@ type javaField struct {
 // Tags of what a writeObject method adds: primitive data, and the end.
 const javaBlock, javaLongBlock, javaEnd = 0x77, 0x7a, 0x78
 
-func java(s *source) any {
+func decodeJava(s *cursor) any {
 	s.expect("\xac\xed\x00\x05")
-	return (&javaReader{source: s}).content(0)
+	return (&javaReader{cursor: s}).readContent(0)
 }
 
-func (r *javaReader) content(depth int) any {
-	if !r.node(depth) {
+func (r *javaReader) readContent(depth int) any {
+	if !r.countValue(depth) {
 		return nil
 	}
-	switch kind := r.byte(); kind {
+	switch kind := r.takeByte(); kind {
 	case 0x70:
 		return nil
 	case 0x71:
-		return r.earlier()
+		return r.readBackref()
 	case 0x72, 0x7d:
-		return r.describe(kind, depth)
+		return r.readNewClassDesc(kind, depth)
 	case 0x73:
-		return r.object(depth)
+		return r.readObject(depth)
 	case 0x74:
-		return r.remember(r.text(r.big(2)))
+		return r.assignHandle(r.takeString(r.takeBigEndian(2)))
 	case 0x7c:
-		return r.remember(r.text(r.big(8)))
+		return r.assignHandle(r.takeString(r.takeBigEndian(8)))
 	case 0x75:
-		return r.array(depth)
+		return r.readArray(depth)
 	case 0x76: // a class as a value
-		r.class(depth)
-		return r.remember(nil)
+		r.readClassDesc(depth)
+		return r.assignHandle(nil)
 	case 0x7e: // a constant of an enum
-		r.class(depth)
-		place := r.reserve()
-		name := r.content(depth + 1)
+		r.readClassDesc(depth)
+		place := r.reserveHandle()
+		name := r.readContent(depth + 1)
 		r.seen[place] = name
 		return name
 	default:
-		r.fail()
+		r.markFailed()
 	}
 	return nil
 }
 
-func (r *javaReader) remember(value any) any {
+func (r *javaReader) assignHandle(value any) any {
 	r.seen = append(r.seen, value)
 	return value
 }
 
-func (r *javaReader) reserve() int {
+func (r *javaReader) reserveHandle() int {
 	r.seen = append(r.seen, nil)
 	return len(r.seen) - 1
 }
 
-func (r *javaReader) earlier() any {
+func (r *javaReader) readBackref() any {
 	const firstHandle = 0x7e0000
-	n := int(r.big(4)) - firstHandle
+	n := int(r.takeBigEndian(4)) - firstHandle
 	if n < 0 || n >= len(r.seen) {
-		r.fail()
+		r.markFailed()
 		return nil
 	}
 	return r.seen[n]
 }
 
-// class reads a class's description, or the handle of an earlier one. It returns nil for none.
-func (r *javaReader) class(depth int) *javaClass {
-	class, _ := r.content(depth + 1).(*javaClass)
+// readClassDesc reads a class's description, or the handle of an earlier one. It returns nil for none.
+func (r *javaReader) readClassDesc(depth int) *javaClass {
+	class, _ := r.readContent(depth + 1).(*javaClass)
 	return class
 }
 
-func (r *javaReader) describe(kind byte, depth int) any {
+func (r *javaReader) readNewClassDesc(kind byte, depth int) any {
 	class := &javaClass{}
 	if kind == 0x7d { // a proxy: its interfaces' names
-		r.remember(class)
-		for range r.big(4) {
+		r.assignHandle(class)
+		for range r.takeBigEndian(4) {
 			if r.failed {
 				return nil
 			}
-			r.text(r.big(2))
+			r.takeString(r.takeBigEndian(2))
 		}
 	} else {
-		class.name = r.text(r.big(2))
+		class.name = r.takeString(r.takeBigEndian(2))
 		r.take(8)
-		r.remember(class)
-		class.flags = r.byte()
-		for range r.big(2) {
-			if !r.node(depth) {
+		r.assignHandle(class)
+		class.flags = r.takeByte()
+		for range r.takeBigEndian(2) {
+			if !r.countValue(depth) {
 				return nil
 			}
-			field := javaField{kind: r.byte(), name: r.text(r.big(2))}
+			field := javaField{kind: r.takeByte(), name: r.takeString(r.takeBigEndian(2))}
 			if field.kind == 'L' || field.kind == '[' {
-				r.content(depth + 1) // its type
+				r.readContent(depth + 1) // its type
 			}
 			class.fields = append(class.fields, field)
 		}
 	}
-	r.annotation(&object{}, false, depth)
-	class.super = r.class(depth)
+	r.readAnnotation(&object{}, false, depth)
+	class.super = r.readClassDesc(depth)
 	return class
 }
 
-// annotation reads what a class writes after its fields.
-func (r *javaReader) annotation(o *object, isMap bool, depth int) {
+// readAnnotation reads what a class writes after its fields.
+func (r *javaReader) readAnnotation(o *object, isMap bool, depth int) {
 	for !r.failed && r.peek() != javaEnd {
 		switch {
 		case r.peek() == javaBlock:
 			r.take(1)
-			r.text(r.big(1))
+			r.takeString(r.takeBigEndian(1))
 		case r.peek() == javaLongBlock:
 			r.take(1)
-			r.text(r.big(4))
+			r.takeString(r.takeBigEndian(4))
 		case isMap:
-			r.put(o, r.content(depth+1), r.content(depth+1))
+			r.putMember(o, r.readContent(depth+1), r.readContent(depth+1))
 		default:
-			r.add(o, r.content(depth+1))
+			r.appendElement(o, r.readContent(depth+1))
 		}
 	}
 	r.take(1)
@@ -152,16 +152,16 @@ func (c *javaClass) isMap() bool {
 	return false
 }
 
-func (r *javaReader) object(depth int) any {
-	class := r.class(depth)
-	place := r.reserve()
+func (r *javaReader) readObject(depth int) any {
+	class := r.readClassDesc(depth)
+	place := r.reserveHandle()
 	if class == nil {
-		r.fail()
+		r.markFailed()
 		return nil
 	}
 	o := &object{}
 	r.seen[place] = o
-	r.fields(class, o, depth)
+	r.readFields(class, o, depth)
 	switch {
 	case strings.HasPrefix(class.name, "java.lang."): // Long, Integer and so on
 		r.seen[place] = cmp.Or(o.get("value"), any(o))
@@ -171,44 +171,44 @@ func (r *javaReader) object(depth int) any {
 	return r.seen[place]
 }
 
-// fields reads the fields of a class behind those of the classes that it extends.
-func (r *javaReader) fields(class *javaClass, o *object, depth int) {
+// readFields reads the fields of a class behind those of the classes that it extends.
+func (r *javaReader) readFields(class *javaClass, o *object, depth int) {
 	const written, serializable, external, blocks = 0x01, 0x02, 0x04, 0x08
-	if class == nil || !r.node(depth) {
+	if class == nil || !r.countValue(depth) {
 		return
 	}
-	r.fields(class.super, o, depth+1)
+	r.readFields(class.super, o, depth+1)
 	if class.flags&serializable != 0 {
 		for _, field := range class.fields {
 			next, isObject := r.peek(), field.kind == 'L' || field.kind == '['
 			if r.failed || isObject && (next == javaBlock || next == javaLongBlock || next == javaEnd) {
 				break // writeObject has not called defaultWriteObject
 			}
-			r.put(o, field.name, r.field(field.kind, depth))
+			r.putMember(o, field.name, r.readField(field.kind, depth))
 		}
 	}
 	switch {
 	case class.flags&(serializable|written) == serializable|written, class.flags&(external|blocks) == external|blocks:
-		r.annotation(o, class.isMap(), depth)
+		r.readAnnotation(o, class.isMap(), depth)
 	case class.flags&external != 0:
-		r.fail() // nothing says where it ends
+		r.markFailed() // nothing says where it ends
 	}
 }
 
-func (r *javaReader) field(kind byte, depth int) any {
+func (r *javaReader) readField(kind byte, depth int) any {
 	switch kind {
 	case 'L', '[':
-		return r.content(depth + 1)
+		return r.readContent(depth + 1)
 	case 'Z':
-		return r.byte() != 0
+		return r.takeByte() != 0
 	case 'B':
-		return strconv.Itoa(int(int8(r.byte())))
+		return strconv.Itoa(int(int8(r.takeByte())))
 	case 'S':
-		return strconv.Itoa(int(int16(r.big(2))))
+		return strconv.Itoa(int(int16(r.takeBigEndian(2))))
 	case 'I':
-		return strconv.Itoa(int(int32(r.big(4))))
+		return strconv.Itoa(int(int32(r.takeBigEndian(4))))
 	case 'J':
-		return strconv.FormatInt(int64(r.big(8)), 10)
+		return strconv.FormatInt(int64(r.takeBigEndian(8)), 10)
 	case 'C':
 		r.take(2)
 	case 'F':
@@ -216,29 +216,29 @@ func (r *javaReader) field(kind byte, depth int) any {
 	case 'D':
 		r.take(8)
 	default:
-		r.fail()
+		r.markFailed()
 	}
 	return nil
 }
 
-func (r *javaReader) array(depth int) any {
-	class := r.class(depth)
+func (r *javaReader) readArray(depth int) any {
+	class := r.readClassDesc(depth)
 	o := &object{}
-	r.remember(o)
+	r.assignHandle(o)
 	if class == nil || len(class.name) < 2 {
-		r.fail()
+		r.markFailed()
 		return nil
 	}
-	count := r.big(4)
+	count := r.takeBigEndian(4)
 	if class.name[1] == 'B' {
-		r.text(count)
+		r.takeString(count)
 		return o
 	}
 	for range count {
-		if !r.node(depth) {
+		if !r.countValue(depth) {
 			return nil
 		}
-		r.add(o, r.field(class.name[1], depth))
+		r.appendElement(o, r.readField(class.name[1], depth))
 	}
 	return o
 }

@@ -10,36 +10,36 @@ import (
 
 const jsonSpace = " \t\r\n"
 
-// readJSON decodes one level. It finds the ends of members itself, because jsontext stops at a depth of 10,000, which a
-// user of the application can exceed.
-func readJSON(s *source) any {
+// decodeJSON decodes one level. It finds the ends of members itself, because jsontext stops at a depth of 10,000, which
+// a user of the application can exceed.
+func decodeJSON(s *cursor) any {
 	s.rest = strings.Trim(s.rest, jsonSpace)
 	if s.peek() != '{' && s.peek() != '[' {
-		return jsonScalar(s.all())
+		return parseJSONScalar(s.takeRest())
 	}
 	o := &object{}
 	for name, raw := range jsonMembers(s) {
-		s.putLazy(o, name, raw, readJSON)
+		s.putLazyMember(o, name, raw, decodeJSON)
 	}
 	return o
 }
 
-// putLazy adds an undecoded member, or an element if name is nil.
-func (r *Reader) putLazy(o *object, name any, raw string, decode decoder) {
+// putLazyMember adds an undecoded member, or an element if name is nil.
+func (r *Reader) putLazyMember(o *object, name any, raw string, decode decoder) {
 	o.nonEmpty = true
 	if name == nil && o.elements < maxIndex {
 		name = strconv.Itoa(int(o.elements))
 		o.elements++
 	}
-	if text, ok := name.(string); ok && r.filter.keeps(text) {
-		r.put(o, name, lazy(func() any { return r.run(raw, decode) }))
+	if text, ok := name.(string); ok && r.filter.allows(text) {
+		r.putMember(o, name, lazyValue(func() any { return r.runDecoders(raw, decode) }))
 	}
 }
 
 // jsonMembers yields the names and undecoded values of an object, or nil and the elements of an array.
-func jsonMembers(s *source) iter.Seq2[any, string] {
+func jsonMembers(s *cursor) iter.Seq2[any, string] {
 	return func(yield func(any, string) bool) {
-		end := s.byte() + 2 // in ASCII, for both kinds of brackets
+		end := s.takeByte() + 2 // in ASCII, for both kinds of brackets
 		s.rest = strings.TrimLeft(s.rest, jsonSpace)
 		for first := true; !s.failed && s.peek() != end; first = false {
 			if !first {
@@ -47,10 +47,10 @@ func jsonMembers(s *source) iter.Seq2[any, string] {
 			}
 			var name any
 			if end == '}' {
-				name = jsonScalar(skipJSON(s))
+				name = parseJSONScalar(takeRawJSON(s))
 				s.expect(":")
 			}
-			if !yield(name, skipJSON(s)) {
+			if !yield(name, takeRawJSON(s)) {
 				return
 			}
 		}
@@ -58,8 +58,8 @@ func jsonMembers(s *source) iter.Seq2[any, string] {
 	}
 }
 
-// skipJSON takes one value of a container without validating it.
-func skipJSON(s *source) string {
+// takeRawJSON takes one value of a container without validating it.
+func takeRawJSON(s *cursor) string {
 	depth, quoted := 0, false
 	for i := 0; i < len(s.rest); i++ {
 		switch c := s.rest[i]; {
@@ -76,11 +76,11 @@ func skipJSON(s *source) string {
 			depth--
 		}
 	}
-	s.fail()
+	s.markFailed()
 	return ""
 }
 
-func jsonScalar(raw string) any {
+func parseJSONScalar(raw string) any {
 	switch {
 	case len(raw) >= 2 && raw[0] == '"' && raw[len(raw)-1] == '"':
 		if !strings.Contains(raw, `\`) {
@@ -93,13 +93,13 @@ func jsonScalar(raw string) any {
 	case raw == "null":
 		return nil
 	case raw != "" && strings.Trim(raw, "+-.0123456789eE") == "":
-		return wholeNumber(raw)
+		return integerOrNil(raw)
 	}
-	return Unreadable{}
+	return UnreadableValue{}
 }
 
-// wholeNumber returns the digits of a number, and nil for a fraction, which is never an id.
-func wholeNumber(text string) any {
+// integerOrNil returns the digits of a number, and nil for a fraction, which is never an id.
+func integerOrNil(text string) any {
 	if strings.Trim(text, "-0123456789") != "" {
 		return nil
 	}
@@ -110,21 +110,21 @@ func wholeNumber(text string) any {
 // their members. The first value is the root.
 type devalueTable []string
 
-func devalue(s *source) any {
+func decodeDevalue(s *cursor) any {
 	if !strings.HasPrefix(s.rest, "[") {
-		return Unreadable{}
+		return UnreadableValue{}
 	}
 	var table devalueTable
 	for _, raw := range jsonMembers(s) {
 		table = append(table, raw)
 	}
-	return s.run("0", table.lookup, table.value)
+	return s.runDecoders("0", table.decodeByIndex, table.decodeValue)
 }
 
-func (t devalueTable) lookup(s *source) any {
-	switch i, err := strconv.Atoi(s.all()); {
+func (t devalueTable) decodeByIndex(s *cursor) any {
+	switch i, err := strconv.Atoi(s.takeRest()); {
 	case err != nil || i >= len(t):
-		return Unreadable{}
+		return UnreadableValue{}
 	case i < 0: // undefined, NaN and the like
 		return "null"
 	default:
@@ -132,21 +132,21 @@ func (t devalueTable) lookup(s *source) any {
 	}
 }
 
-func (t devalueTable) value(s *source) any {
+func (t devalueTable) decodeValue(s *cursor) any {
 	if s.peek() != '{' && s.peek() != '[' {
-		return jsonScalar(s.all())
+		return parseJSONScalar(s.takeRest())
 	}
-	follow := func(s *source) any { return s.run(s.all(), t.lookup, t.value) }
+	follow := func(s *cursor) any { return s.runDecoders(s.takeRest(), t.decodeByIndex, t.decodeValue) }
 	o, isMap, i := &object{}, strings.HasPrefix(s.rest, `["Map"`), 0
 	var key any
 	for name, raw := range jsonMembers(s) {
 		switch {
 		case !isMap:
-			s.putLazy(o, name, raw, follow)
+			s.putLazyMember(o, name, raw, follow)
 		case i%2 == 1:
-			key = s.run(raw, t.lookup, readJSON)
+			key = s.runDecoders(raw, t.decodeByIndex, decodeJSON)
 		case i > 0:
-			s.putLazy(o, key, raw, follow)
+			s.putLazyMember(o, key, raw, follow)
 		}
 		i++
 	}

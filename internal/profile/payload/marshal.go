@@ -10,182 +10,183 @@ import (
 // rubyReader reads Ruby's Marshal 4.8 (ruby/doc/marshal.rdoc). Symbols and other values are numbered apart, in the
 // order in which Ruby's marshal.c makes them; later parts name them by these numbers.
 type rubyReader struct {
-	*source
+	*cursor
 	symbols []string
 	seen    []any
 }
 
-func marshal(s *source) any {
+func decodeRubyMarshal(s *cursor) any {
 	s.expect("\x04\x08")
-	return (&rubyReader{source: s}).value(0)
+	return (&rubyReader{cursor: s}).readValue(0)
 }
 
-// railsCache reads Marshal, bare or in a cache entry (activesupport/lib/active_support/cache/coder.rb and
+// decodeRailsCache reads Marshal, bare or in a cache entry (activesupport/lib/active_support/cache/coder.rb and
 // serializer_with_fallback.rb).
-func railsCache(s *source) any {
+func decodeRailsCache(s *cursor) any {
 	rest := func(compressed bool) any {
 		if compressed {
-			return s.run(s.all(), unzlib, marshal)
+			return s.runDecoders(s.takeRest(), decodeZlib, decodeRubyMarshal)
 		}
-		return marshal(s)
+		return decodeRubyMarshal(s)
 	}
 	switch {
 	case strings.HasPrefix(s.rest, "\x00\x11"): // 7.1: signature, type, expiry, length of the version, version
 		s.take(2)
-		kind := s.byte()
+		kind := s.takeByte()
 		s.take(8)
-		s.take(max(0, int(int32(s.little(4)))))
+		s.take(max(0, int(int32(s.takeLittleEndian(4)))))
 		return rest(kind&0x80 != 0)
 	case s.peek() <= 1: // 7.0: a list that starts with the value
-		if entry, ok := rest(s.byte() == 1).(*object); ok {
+		if entry, ok := rest(s.takeByte() == 1).(*object); ok {
 			return entry.get("0")
 		}
-		return Unreadable{}
+		return UnreadableValue{}
 	case strings.HasPrefix(s.rest, "\x04\x08o"): // 6.1: an ActiveSupport::Cache::Entry
-		entry, ok := marshal(s).(*object)
+		entry, ok := decodeRubyMarshal(s).(*object)
 		if !ok {
-			return Unreadable{}
+			return UnreadableValue{}
 		}
 		if value := entry.get("@value"); IsContainer(value) {
 			return value
 		}
-		return s.run(entry.get("@value"), unzlib, marshal)
+		return s.runDecoders(entry.get("@value"), decodeZlib, decodeRubyMarshal)
 	}
-	return marshal(s)
+	return decodeRubyMarshal(s)
 }
 
-func (r *rubyReader) value(depth int) any {
-	if !r.node(depth) {
+func (r *rubyReader) readValue(depth int) any {
+	if !r.countValue(depth) {
 		return nil
 	}
-	kind := r.byte()
+	kind := r.takeByte()
 	switch kind {
 	case '0':
 		return nil
 	case 'T', 'F':
 		return kind == 'T'
 	case 'i':
-		return strconv.Itoa(r.long())
+		return strconv.Itoa(r.readLong())
 	case ':':
-		text := r.take(r.long())
+		text := r.take(r.readLong())
 		r.symbols = append(r.symbols, text)
 		return text
 	case ';':
-		return numbered(r, r.symbols)
+		return readBackref(r, r.symbols)
 	case '@':
-		return numbered(r, r.seen)
+		return readBackref(r, r.seen)
 	case 'I':
-		return r.withVariables(depth)
+		return r.readWithInstanceVars(depth)
 	case 'u':
-		r.dumped(depth)
-		return r.remember(Unreadable{})
+		r.skipUserDump(depth)
+		return r.registerBackref(UnreadableValue{})
 	case 'C', 'e': // a subclass of a list, map or text; a value with a module
-		r.value(depth + 1)
-		return r.value(depth + 1)
+		r.readValue(depth + 1)
+		return r.readValue(depth + 1)
 	}
-	return r.entry(kind, depth)
+	return r.readLinkableValue(kind, depth)
 }
 
-// entry reads a value that gets its number before its parts.
-func (r *rubyReader) entry(kind byte, depth int) any {
+// readLinkableValue reads a value that gets its number before its parts.
+func (r *rubyReader) readLinkableValue(kind byte, depth int) any {
 	switch kind {
 	case '"', 'c', 'm', 'M':
-		return r.remember(r.take(r.long()))
+		return r.registerBackref(r.take(r.readLong()))
 	case '/':
-		r.take(r.long())
+		r.take(r.readLong())
 		r.take(1)
-		return r.remember(nil)
+		return r.registerBackref(nil)
 	case 'f':
-		r.take(r.long())
-		return r.remember(nil)
+		r.take(r.readLong())
+		return r.registerBackref(nil)
 	case 'l':
-		return r.remember(r.bignum())
+		return r.registerBackref(r.readBignum())
 	case '[':
 		o := &object{}
-		r.remember(o)
-		for range r.count() {
+		r.registerBackref(o)
+		for range r.readCount() {
 			if r.failed {
 				return nil
 			}
-			r.add(o, r.value(depth+1))
+			r.appendElement(o, r.readValue(depth+1))
 		}
 		return o
 	case '{', '}':
 		o := &object{}
-		r.remember(o)
-		r.pairs(o, depth)
+		r.registerBackref(o)
+		r.readPairs(o, depth)
 		if kind == '}' {
-			r.value(depth + 1)
+			r.readValue(depth + 1)
 		}
 		return o
 	case 'o', 'S':
 		o := &object{}
-		r.remember(o)
-		r.value(depth + 1) // the class
-		r.pairs(o, depth)
+		r.registerBackref(o)
+		r.readValue(depth + 1) // the class
+		r.readPairs(o, depth)
 		return o
 	case 'U', 'd': // an instance that its class makes from a value
 		place := len(r.seen)
-		r.remember(nil)
-		r.value(depth + 1)
-		value := r.value(depth + 1)
+		r.registerBackref(nil)
+		r.readValue(depth + 1)
+		value := r.readValue(depth + 1)
 		if place < len(r.seen) {
 			r.seen[place] = value
 		}
 		return value
 	}
-	r.fail()
+	r.markFailed()
 	return nil
 }
 
-// withVariables reads a value that has variables, such as a text's encoding. What a class dumped by itself gets its
-// number after its variables.
-func (r *rubyReader) withVariables(depth int) any {
+// readWithInstanceVars reads a value that has variables, such as a text's encoding. What a class dumped by itself gets
+// its number after its variables.
+func (r *rubyReader) readWithInstanceVars(depth int) any {
 	if strings.HasPrefix(r.rest, "u") {
 		r.take(1)
-		r.dumped(depth)
-		r.pairs(&object{}, depth)
-		return r.remember(Unreadable{})
+		r.skipUserDump(depth)
+		r.readPairs(&object{}, depth)
+		return r.registerBackref(UnreadableValue{})
 	}
-	value := r.value(depth + 1)
-	r.pairs(&object{}, depth)
+	value := r.readValue(depth + 1)
+	r.readPairs(&object{}, depth)
 	return value
 }
 
-func (r *rubyReader) dumped(depth int) {
-	r.value(depth + 1) // the class
-	r.take(r.long())
+func (r *rubyReader) skipUserDump(depth int) {
+	r.readValue(depth + 1) // the class
+	r.take(r.readLong())
 }
 
-func (r *rubyReader) pairs(o *object, depth int) {
-	for range r.count() {
+func (r *rubyReader) readPairs(o *object, depth int) {
+	for range r.readCount() {
 		if r.failed {
 			return
 		}
-		name := r.value(depth + 1)
-		r.put(o, name, r.value(depth+1))
+		name := r.readValue(depth + 1)
+		r.putMember(o, name, r.readValue(depth+1))
 	}
 }
 
-func (r *rubyReader) remember(value any) any {
+func (r *rubyReader) registerBackref(value any) any {
 	r.seen = append(r.seen, value)
 	return value
 }
 
-func numbered[T any](r *rubyReader, all []T) any {
-	n := r.long()
-	if n < 0 || n >= len(all) {
-		r.fail()
+func readBackref[T any](r *rubyReader, table []T) any {
+	n := r.readLong()
+	if n < 0 || n >= len(table) {
+		r.markFailed()
 		return nil
 	}
-	return all[n]
+	return table[n]
 }
 
-func (r *rubyReader) count() int { return max(0, r.long()) }
+func (r *rubyReader) readCount() int { return max(0, r.readLong()) }
 
-// long reads a number as marshal.c's r_long does: small ones in the first byte, others in up to four bytes behind it.
-func (r *rubyReader) long() int {
-	first := int(int8(r.byte()))
+// readLong reads a number as marshal.c's r_long does: small ones in the first byte, others in up to four bytes behind
+// it.
+func (r *rubyReader) readLong() int {
+	first := int(int8(r.takeByte()))
 	switch {
 	case first == 0:
 		return 0
@@ -194,15 +195,15 @@ func (r *rubyReader) long() int {
 	case first < -4:
 		return first + 5
 	case first > 0:
-		return int(r.little(first))
+		return int(r.takeLittleEndian(first))
 	}
-	return int(r.little(-first)) - 1<<(8*-first)
+	return int(r.takeLittleEndian(-first)) - 1<<(8*-first)
 }
 
-func (r *rubyReader) bignum() any {
+func (r *rubyReader) readBignum() any {
 	const longestID = 32
-	sign := r.byte()
-	digits := []byte(r.take(2 * r.count()))
+	sign := r.takeByte()
+	digits := []byte(r.take(2 * r.readCount()))
 	if len(digits) > longestID {
 		return nil
 	}

@@ -2,60 +2,60 @@ package payload
 
 import "strconv"
 
-// msgpack decodes one level of MessagePack (github.com/msgpack/msgpack, spec.md).
-func msgpack(s *source) any {
-	kind, data, parts := msgpackToken(s)
-	number := source{rest: data}
+// decodeMsgpack decodes one level of MessagePack (github.com/msgpack/msgpack, spec.md).
+func decodeMsgpack(s *cursor) any {
+	kind, data, parts := readMsgpackToken(s)
+	number := cursor{rest: data}
 	switch {
 	case kind <= 0x7f, kind >= 0xe0:
 		return strconv.Itoa(int(int8(kind)))
 	case kind <= 0x9f, kind >= 0xdc:
-		return msgpackContainer(s, parts, kind <= 0x8f || kind >= 0xde)
+		return decodeMsgpackContainer(s, parts, kind <= 0x8f || kind >= 0xde)
 	case kind <= 0xbf, kind >= 0xd9, kind >= 0xc4 && kind <= 0xc6:
 		return data
 	case kind == 0xc2, kind == 0xc3:
 		return kind == 0xc3
 	case kind >= 0xcc && kind <= 0xcf:
-		return strconv.FormatUint(number.big(len(data)), 10)
+		return strconv.FormatUint(number.takeBigEndian(len(data)), 10)
 	case kind >= 0xd0 && kind <= 0xd3:
 		unused := 64 - 8*len(data)
-		return strconv.FormatInt(int64(number.big(len(data)))<<unused>>unused, 10)
+		return strconv.FormatInt(int64(number.takeBigEndian(len(data)))<<unused>>unused, 10)
 	case kind == 0xc0, kind == 0xca, kind == 0xcb:
 		return nil
 	}
-	return Unreadable{}
+	return UnreadableValue{}
 }
 
-func msgpackContainer(s *source, parts uint64, isMap bool) any {
+func decodeMsgpackContainer(s *cursor, parts uint64, isMap bool) any {
 	o := &object{}
 	for ; parts > 0 && !s.failed; parts-- {
 		var name any
 		if isMap {
 			parts--
-			name = Unreadable{}
-			raw := skipMsgpack(s)
-			if _, _, nested := msgpackToken(&source{rest: raw}); nested == 0 {
-				name = s.run(raw, msgpack)
+			name = UnreadableValue{}
+			raw := takeRawMsgpack(s)
+			if _, _, nested := readMsgpackToken(&cursor{rest: raw}); nested == 0 {
+				name = s.runDecoders(raw, decodeMsgpack)
 			}
 		}
-		s.putLazy(o, name, skipMsgpack(s), msgpack)
+		s.putLazyMember(o, name, takeRawMsgpack(s), decodeMsgpack)
 	}
 	return o
 }
 
-// skipMsgpack takes one value. It does not recurse, so it has no depth limit.
-func skipMsgpack(s *source) string {
+// takeRawMsgpack takes one value. It does not recurse, so it has no depth limit.
+func takeRawMsgpack(s *cursor) string {
 	start := s.rest
 	for pending := uint64(1); pending > 0 && !s.failed; pending-- {
-		_, _, parts := msgpackToken(s)
+		_, _, parts := readMsgpackToken(s)
 		pending += parts
 	}
 	return start[:len(start)-len(s.rest)]
 }
 
-// msgpackToken takes a scalar with its data, or the header of a container with the number of values that follow.
-func msgpackToken(s *source) (kind byte, data string, parts uint64) {
-	switch kind = s.byte(); {
+// readMsgpackToken takes a scalar with its data, or the header of a container with the number of values that follow.
+func readMsgpackToken(s *cursor) (kind byte, data string, parts uint64) {
+	switch kind = s.takeByte(); {
 	case kind <= 0x7f, kind >= 0xe0:
 	case kind <= 0x8f:
 		parts = 2 * uint64(kind&0x0f)
@@ -65,19 +65,19 @@ func msgpackToken(s *source) (kind byte, data string, parts uint64) {
 		data = s.take(int(kind & 0x1f))
 	case kind <= 0xc3:
 	case kind <= 0xc6: // bin
-		data = s.text(s.big(1 << (kind - 0xc4)))
+		data = s.takeString(s.takeBigEndian(1 << (kind - 0xc4)))
 	case kind <= 0xc9: // ext
-		data = s.text(1 + s.big(1<<(kind-0xc7)))
+		data = s.takeString(1 + s.takeBigEndian(1<<(kind-0xc7)))
 	case kind <= 0xd3: // float, uint, int
 		data = s.take(1 << (kind & 3))
 	case kind <= 0xd8: // fixext
 		data = s.take(1 + 1<<(kind-0xd4))
 	case kind <= 0xdb: // str
-		data = s.text(s.big(1 << (kind - 0xd9)))
+		data = s.takeString(s.takeBigEndian(1 << (kind - 0xd9)))
 	case kind <= 0xdd:
-		parts = s.big(2 << (kind - 0xdc))
+		parts = s.takeBigEndian(2 << (kind - 0xdc))
 	default:
-		parts = 2 * s.big(2<<(kind-0xde))
+		parts = 2 * s.takeBigEndian(2<<(kind-0xde))
 	}
 	return kind, data, parts
 }

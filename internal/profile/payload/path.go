@@ -9,10 +9,10 @@ import (
 )
 
 // Path leads from a value to some of its parts. The empty path leads to the value itself.
-type Path []Step
+type Path []PathStep
 
-// Step selects members of a container.
-type Step struct {
+// PathStep selects members of a container.
+type PathStep struct {
 	Names    []string // globs, in order of preference
 	Encoding Encoding // if set, the members are strings that hold a serialized value
 }
@@ -34,32 +34,34 @@ func ParsePath(text string) (Path, error) {
 		if !valid || slices.Contains(names, "") || strings.ContainsAny(step, "[]") {
 			return nil, errors.New(`must be names separated by dots, as in "user.id" or "[name.with.dots].0"`)
 		}
-		path = append(path, Step{Names: names})
+		path = append(path, PathStep{Names: names})
 	}
 	return path, nil
 }
 
 // Matches reports whether the step selects a member's name.
-func (s Step) Matches(name string) bool {
-	return slices.ContainsFunc(s.Names, func(glob string) bool { return matches(glob, name) })
+func (s PathStep) Matches(name string) bool {
+	return slices.ContainsFunc(s.Names, func(glob string) bool { return matchGlob(glob, name) })
 }
 
 func isGlob(name string) bool { return strings.ContainsAny(name, "*?") }
 
-func matches(glob, name string) bool {
+func matchGlob(glob, name string) bool {
 	return glob == name || isGlob(glob) && keyspace.Match(glob, name)
 }
 
-// Filter is the set of member names that a Reader keeps. It is immutable.
-type Filter struct {
+// MemberFilter is the set of member names that a Reader keeps. It is immutable.
+type MemberFilter struct {
 	names map[string]bool
-	globs Step
+	globs PathStep
 }
 
-// NewFilter returns the filter for all paths that will be passed to [Reader.Find].
-func NewFilter(paths ...Path) *Filter {
+// NewMemberFilter returns the filter for all paths that will be passed to [Reader.Find].
+func NewMemberFilter(paths ...Path) *MemberFilter {
 	// The decoders themselves need these names to unwrap values.
-	f := &Filter{names: map[string]bool{"0": true, "@value": true, "value": true, "m": true, "c": true, "Values": true}}
+	f := &MemberFilter{
+		names: map[string]bool{"0": true, "@value": true, "value": true, "m": true, "c": true, "Values": true},
+	}
 	for _, step := range slices.Concat(paths...) {
 		for _, name := range step.Names {
 			if isGlob(name) && !f.names[name] {
@@ -71,4 +73,4 @@ func NewFilter(paths ...Path) *Filter {
 	return f
 }
 
-func (f *Filter) keeps(name string) bool { return f.names[name] || f.globs.Matches(name) }
+func (f *MemberFilter) allows(name string) bool { return f.names[name] || f.globs.Matches(name) }

@@ -7,117 +7,117 @@ import (
 
 // phpReader reads what PHP's serialize writes. Each value has a number, by which later parts may name it again.
 type phpReader struct {
-	*source
+	*cursor
 	seen []any
 }
 
-func phpValue(s *source) any { return (&phpReader{source: s}).value(0) }
+func decodePHPValue(s *cursor) any { return (&phpReader{cursor: s}).readValue(0) }
 
-// phpSession reads the format of session.serialize_handler=php: each variable's name, a "|", and its value.
-func phpSession(s *source) any {
-	p := &phpReader{source: s}
+// decodePHPSession reads the format of session.serialize_handler=php: each variable's name, a "|", and its value.
+func decodePHPSession(s *cursor) any {
+	p := &phpReader{cursor: s}
 	variables := &object{}
 	for len(p.rest) > 0 {
-		name := p.until('|')
-		p.put(variables, name, p.value(1))
+		name := p.takeUntil('|')
+		p.putMember(variables, name, p.readValue(1))
 	}
 	return variables
 }
 
-func (p *phpReader) value(depth int) any {
-	if !p.node(depth) {
+func (p *phpReader) readValue(depth int) any {
+	if !p.countValue(depth) {
 		return nil
 	}
-	kind := p.byte()
+	kind := p.takeByte()
 	if kind == 'N' {
 		p.expect(";")
-		return p.remember(nil)
+		return p.registerBackref(nil)
 	}
 	p.expect(":")
 	switch kind {
 	case 'b':
-		return p.remember(p.until(';') == "1")
+		return p.registerBackref(p.takeUntil(';') == "1")
 	case 'i':
-		return p.remember(wholeNumber(p.until(';')))
+		return p.registerBackref(integerOrNil(p.takeUntil(';')))
 	case 'd':
-		p.until(';')
-		return p.remember(nil)
+		p.takeUntil(';')
+		return p.registerBackref(nil)
 	case 's':
-		text := p.quoted()
+		text := p.readQuotedString()
 		p.expect(";")
-		return p.remember(text)
+		return p.registerBackref(text)
 	case 'E': // a case of an enum
-		p.quoted()
+		p.readQuotedString()
 		p.expect(";")
-		return p.remember(nil)
+		return p.registerBackref(nil)
 	case 'a':
-		return p.fields(depth)
+		return p.readFields(depth)
 	case 'O':
-		p.quoted()
+		p.readQuotedString()
 		p.expect(":")
-		return p.fields(depth)
+		return p.readFields(depth)
 	case 'C':
-		return p.serializable(depth)
+		return p.readCustomObject(depth)
 	case 'R': // the same variable; it has no number of its own
-		return p.earlier()
+		return p.readBackref()
 	case 'r': // the same object
-		return p.remember(p.earlier())
+		return p.registerBackref(p.readBackref())
 	}
-	p.fail()
+	p.markFailed()
 	return nil
 }
 
-// serializable reads an instance of a class with its own format. Most such classes serialize an array.
-func (p *phpReader) serializable(depth int) any {
-	p.quoted()
+// readCustomObject reads an instance of a class with its own format. Most such classes serialize an array.
+func (p *phpReader) readCustomObject(depth int) any {
+	p.readQuotedString()
 	p.expect(":")
-	length := p.number(':')
+	length := p.readInt(':')
 	p.expect("{")
 	place := len(p.seen)
-	p.remember(Unreadable{})
-	inner := phpReader{&source{Reader: p.Reader, rest: p.take(length)}, p.seen}
+	p.registerBackref(UnreadableValue{})
+	inner := phpReader{&cursor{Reader: p.Reader, rest: p.take(length)}, p.seen}
 	p.expect("}")
-	if value := inner.value(depth + 1); !inner.failed && IsContainer(value) {
+	if value := inner.readValue(depth + 1); !inner.failed && IsContainer(value) {
 		inner.seen[place] = value
 	}
 	p.seen = inner.seen
 	return p.seen[place]
 }
 
-func (p *phpReader) remember(value any) any {
+func (p *phpReader) registerBackref(value any) any {
 	p.seen = append(p.seen, value)
 	return value
 }
 
-func (p *phpReader) earlier() any {
-	n := p.number(';')
+func (p *phpReader) readBackref() any {
+	n := p.readInt(';')
 	if n < 1 || n > len(p.seen) {
-		return Unreadable{} // a class with its own format may have numbered values
+		return UnreadableValue{} // a class with its own format may have numbered values
 	}
 	return p.seen[n-1]
 }
 
-func (p *phpReader) number(end byte) int {
-	n, err := strconv.Atoi(p.until(end))
+func (p *phpReader) readInt(delimiter byte) int {
+	n, err := strconv.Atoi(p.takeUntil(delimiter))
 	if err != nil || n < 0 {
-		p.fail()
+		p.markFailed()
 	}
 	return n
 }
 
-// quoted reads LENGTH:"TEXT".
-func (p *phpReader) quoted() string {
-	length := p.number(':')
+// readQuotedString reads LENGTH:"TEXT".
+func (p *phpReader) readQuotedString() string {
+	length := p.readInt(':')
 	p.expect(`"`)
 	text := p.take(length)
 	p.expect(`"`)
 	return text
 }
 
-func (p *phpReader) fields(depth int) any {
+func (p *phpReader) readFields(depth int) any {
 	fields := &object{}
-	p.remember(fields)
-	count := p.number(':')
+	p.registerBackref(fields)
+	count := p.readInt(':')
 	p.expect("{")
 	for range count {
 		if p.failed {
@@ -126,21 +126,21 @@ func (p *phpReader) fields(depth int) any {
 		var name string
 		switch kind := p.take(2); kind {
 		case "i:":
-			name = p.until(';')
+			name = p.takeUntil(';')
 		case "s:":
-			name = p.quoted()
+			name = p.readQuotedString()
 			p.expect(";")
 		default:
-			p.fail()
+			p.markFailed()
 		}
-		p.put(fields, phpName(name), p.value(depth+1))
+		p.putMember(fields, phpPropertyName(name), p.readValue(depth+1))
 	}
 	p.expect("}")
 	return fields
 }
 
-// phpName returns a property's name without its class: PHP writes private ones as "\0CLASS\0NAME".
-func phpName(name string) string {
+// phpPropertyName returns a property's name without its class: PHP writes private ones as "\0CLASS\0NAME".
+func phpPropertyName(name string) string {
 	if strings.HasPrefix(name, "\x00") && len(name) <= 2*maxNameBytes {
 		return name[strings.LastIndexByte(name, 0)+1:]
 	}

@@ -9,97 +9,97 @@ import (
 // pickleReader runs the stack machine of Python's pickle, protocols 2 to 5 (CPython, Lib/pickletools.py). A class and
 // what is called to make an instance stay an empty object: nothing is looked up.
 type pickleReader struct {
-	*source
+	*cursor
 	stack []any
 	memo  []any
 }
 
-// mark is where a list of arguments begins on the stack.
-type mark struct{}
+// stackMark is where a list of arguments begins on the stack.
+type stackMark struct{}
 
-func pickle(s *source) any {
-	p := &pickleReader{source: s}
+func decodePickle(s *cursor) any {
+	p := &pickleReader{cursor: s}
 	if s.peek() != 0x80 {
-		s.fail()
+		s.markFailed()
 	}
-	for p.node(0) {
-		op := p.byte()
+	for p.countValue(0) {
+		op := p.takeByte()
 		if op == '.' {
 			return p.pop()
 		}
-		p.step(op)
+		p.execOpcode(op)
 	}
 	return nil
 }
 
-func (p *pickleReader) step(op byte) {
+func (p *pickleReader) execOpcode(op byte) {
 	switch op {
 	case 0x80: // the protocol
 		p.take(1)
 	case 0x95: // a frame
 		p.take(8)
 	case '(':
-		p.push(mark{})
+		p.push(stackMark{})
 	case '0':
 		p.pop()
 	case '1':
-		p.toMark()
+		p.popToMark()
 	case '2':
 		value := p.pop()
 		p.push(value)
 		p.push(value)
 	case 'q':
-		p.memoize(p.little(1))
+		p.memoize(p.takeLittleEndian(1))
 	case 'r':
-		p.memoize(p.little(4))
+		p.memoize(p.takeLittleEndian(4))
 	case 0x94:
 		p.memoize(uint64(len(p.memo)))
 	case 'h':
-		p.recall(p.little(1))
+		p.pushMemoized(p.takeLittleEndian(1))
 	case 'j':
-		p.recall(p.little(4))
+		p.pushMemoized(p.takeLittleEndian(4))
 	default:
-		if !p.scalar(op) && !p.container(op) && !p.instance(op) {
-			p.fail()
+		if !p.execScalarOp(op) && !p.execContainerOp(op) && !p.execInstanceOp(op) {
+			p.markFailed()
 		}
 	}
 }
 
-func (p *pickleReader) scalar(op byte) bool {
+func (p *pickleReader) execScalarOp(op byte) bool {
 	switch op {
 	case 'N':
 		p.push(nil)
 	case 0x88, 0x89:
 		p.push(op == 0x88)
 	case 'K':
-		p.push(strconv.FormatUint(p.little(1), 10))
+		p.push(strconv.FormatUint(p.takeLittleEndian(1), 10))
 	case 'M':
-		p.push(strconv.FormatUint(p.little(2), 10))
+		p.push(strconv.FormatUint(p.takeLittleEndian(2), 10))
 	case 'J':
-		p.push(strconv.Itoa(int(int32(p.little(4)))))
+		p.push(strconv.Itoa(int(int32(p.takeLittleEndian(4)))))
 	case 0x8a:
-		p.push(p.long(p.little(1)))
+		p.push(p.readLong(p.takeLittleEndian(1)))
 	case 0x8b:
-		p.push(p.long(p.little(4)))
+		p.push(p.readLong(p.takeLittleEndian(4)))
 	case 'G':
 		p.take(8)
 		p.push(nil)
 	case 0x8c, 'U', 'C':
-		p.push(p.text(p.little(1)))
+		p.push(p.takeString(p.takeLittleEndian(1)))
 	case 'X', 'T', 'B':
-		p.push(p.text(p.little(4)))
+		p.push(p.takeString(p.takeLittleEndian(4)))
 	case 0x8d, 0x8e, 0x96:
-		p.push(p.text(p.little(8)))
+		p.push(p.takeString(p.takeLittleEndian(8)))
 	default:
 		return false
 	}
 	return true
 }
 
-// long reads a whole number of any length, least byte first, negative if the highest bit is set.
-func (p *pickleReader) long(length uint64) any {
+// readLong reads a whole number of any length, least byte first, negative if the highest bit is set.
+func (p *pickleReader) readLong(length uint64) any {
 	const longestID = 32
-	digits := []byte(p.text(length))
+	digits := []byte(p.takeString(length))
 	if len(digits) > longestID {
 		return nil
 	}
@@ -111,40 +111,40 @@ func (p *pickleReader) long(length uint64) any {
 	return n.String()
 }
 
-func (p *pickleReader) container(op byte) bool {
+func (p *pickleReader) execContainerOp(op byte) bool {
 	switch op {
 	case '}', ']', ')', 0x8f:
 		p.push(&object{})
 	case 't', 'l', 0x91:
-		p.push(p.list(p.toMark()))
+		p.push(p.newList(p.popToMark()))
 	case 0x85, 0x86, 0x87:
-		p.push(p.list(p.popN(int(op - 0x84))))
+		p.push(p.newList(p.popN(int(op - 0x84))))
 	case 'd':
-		items := p.toMark()
+		items := p.popToMark()
 		o := &object{}
-		p.putAll(o, items)
+		p.putPairs(o, items)
 		p.push(o)
 	case 'a':
 		value := p.pop()
 		if o, ok := p.top().(*object); ok {
-			p.add(o, value)
+			p.appendElement(o, value)
 		}
 	case 'e', 0x90:
-		items := p.toMark()
+		items := p.popToMark()
 		if o, ok := p.top().(*object); ok {
 			for _, item := range items {
-				p.add(o, item)
+				p.appendElement(o, item)
 			}
 		}
 	case 's':
 		pair := p.popN(2)
 		if o, ok := p.top().(*object); ok {
-			p.putAll(o, pair)
+			p.putPairs(o, pair)
 		}
 	case 'u':
-		items := p.toMark()
+		items := p.popToMark()
 		if o, ok := p.top().(*object); ok {
-			p.putAll(o, items)
+			p.putPairs(o, items)
 		}
 	default:
 		return false
@@ -152,11 +152,11 @@ func (p *pickleReader) container(op byte) bool {
 	return true
 }
 
-func (p *pickleReader) instance(op byte) bool {
+func (p *pickleReader) execInstanceOp(op byte) bool {
 	switch op {
 	case 'c': // a class or function by name
-		p.until('\n')
-		p.until('\n')
+		p.takeUntil('\n')
+		p.takeUntil('\n')
 		p.push(&object{nonEmpty: true})
 	case 0x93: // the same, with both names on the stack
 		p.popN(2)
@@ -178,17 +178,17 @@ func (p *pickleReader) instance(op byte) bool {
 	return true
 }
 
-func (p *pickleReader) list(items []any) *object {
+func (p *pickleReader) newList(items []any) *object {
 	o := &object{}
 	for _, item := range items {
-		p.add(o, item)
+		p.appendElement(o, item)
 	}
 	return o
 }
 
-func (p *pickleReader) putAll(o *object, pairs []any) {
+func (p *pickleReader) putPairs(o *object, pairs []any) {
 	for i := 0; i+1 < len(pairs); i += 2 {
-		p.put(o, pairs[i], pairs[i+1])
+		p.putMember(o, pairs[i], pairs[i+1])
 	}
 }
 
@@ -200,14 +200,14 @@ func (p *pickleReader) memoize(n uint64) {
 		p.memo = []any{nil}
 	}
 	if n != uint64(len(p.memo)) {
-		p.fail()
+		p.markFailed()
 	}
 	p.memo = append(p.memo, p.top())
 }
 
-func (p *pickleReader) recall(n uint64) {
+func (p *pickleReader) pushMemoized(n uint64) {
 	if n >= uint64(len(p.memo)) {
-		p.fail()
+		p.markFailed()
 		return
 	}
 	p.push(p.memo[n])
@@ -215,7 +215,7 @@ func (p *pickleReader) recall(n uint64) {
 
 func (p *pickleReader) top() any {
 	if len(p.stack) == 0 {
-		p.fail()
+		p.markFailed()
 		return nil
 	}
 	return p.stack[len(p.stack)-1]
@@ -232,7 +232,7 @@ func (p *pickleReader) pop() any {
 // popN returns the n highest values, the highest last. They are void after the next push.
 func (p *pickleReader) popN(n int) []any {
 	if n > len(p.stack) {
-		p.fail()
+		p.markFailed()
 		return nil
 	}
 	items := p.stack[len(p.stack)-n:]
@@ -240,15 +240,15 @@ func (p *pickleReader) popN(n int) []any {
 	return items
 }
 
-// toMark returns all values above the last mark and drops the mark. They are void after the next push.
-func (p *pickleReader) toMark() []any {
+// popToMark returns all values above the last mark and drops the mark. They are void after the next push.
+func (p *pickleReader) popToMark() []any {
 	for i := len(p.stack) - 1; i >= 0; i-- {
-		if p.stack[i] == any(mark{}) {
+		if p.stack[i] == any(stackMark{}) {
 			items := p.stack[i+1:]
 			p.stack = p.stack[:i]
 			return items
 		}
 	}
-	p.fail()
+	p.markFailed()
 	return nil
 }

@@ -20,8 +20,8 @@ const (
 	minWork     = 4096
 )
 
-// Unreadable stands for a value that exists but cannot be decoded.
-type Unreadable struct{}
+// UnreadableValue stands for a value that exists but cannot be decoded.
+type UnreadableValue struct{}
 
 // object is a map, a list or an instance of a class. The members of a list are named "0", "1" and so on. An object can
 // contain itself.
@@ -46,8 +46,8 @@ func (o *object) get(name string) any {
 	return nil
 }
 
-// lazy is a member that is decoded only when a path reaches it.
-type lazy func() any
+// lazyValue is a member that is decoded only when a path reaches it.
+type lazyValue func() any
 
 // IsContainer reports whether a value is a map, a list or an instance.
 func IsContainer(value any) bool {
@@ -63,28 +63,28 @@ func IsEmpty(value any) bool {
 
 // Reader reads one stored value. It is not safe for concurrent use.
 type Reader struct {
-	filter   *Filter
+	filter   *MemberFilter
 	work     int // that remains
 	inflated int
 	nested   map[*member]any // decoded strings
 }
 
 // NewReader returns a reader that keeps the members which pass the filter.
-func NewReader(filter *Filter) *Reader { return &Reader{filter: filter, work: minWork} }
+func NewReader(filter *MemberFilter) *Reader { return &Reader{filter: filter, work: minWork} }
 
-// String decodes a Redis string.
-func (r *Reader) String(text string, encoding Encoding) any {
+// DecodeString decodes a Redis string.
+func (r *Reader) DecodeString(text string, encoding Encoding) any {
 	r.work += workPerByte * len(text)
 	return r.decode(text, encoding)
 }
 
-// Hash returns a container for the alternating fields and values of a Redis hash.
-func (r *Reader) Hash(elements iter.Seq[string]) any {
+// DecodeHash returns a container for the alternating fields and values of a Redis hash.
+func (r *Reader) DecodeHash(elements iter.Seq[string]) any {
 	o := &object{}
 	field, isValue := "", false
 	for element := range elements {
 		if r.work += workPerByte * len(element); isValue {
-			r.put(o, field, element)
+			r.putMember(o, field, element)
 		}
 		field, isValue = element, !isValue
 	}
@@ -94,7 +94,7 @@ func (r *Reader) Hash(elements iter.Seq[string]) any {
 // Find returns the values at a path, with [Unreadable] for each branch that cannot be followed. Members that match one
 // glob are ordered by name; of members with the same name, the last counts.
 func (r *Reader) Find(value any, path Path) []any {
-	if len(path) == 0 || value == (Unreadable{}) {
+	if len(path) == 0 || value == (UnreadableValue{}) {
 		return []any{value}
 	}
 	o, ok := value.(*object)
@@ -103,23 +103,23 @@ func (r *Reader) Find(value any, path Path) []any {
 	}
 	var found []any
 	for _, glob := range path[0].Names {
-		for _, m := range r.members(o, glob) {
+		for _, m := range r.matchingMembers(o, glob) {
 			// One result decides, so a limit keeps shared containers from multiplying them.
 			if len(found) < maxIndex {
-				found = append(found, r.Find(r.open(m, path[0].Encoding), path[1:])...)
+				found = append(found, r.Find(r.decodeMember(m, path[0].Encoding), path[1:])...)
 			}
 		}
 	}
 	if r.work < 0 {
-		return []any{Unreadable{}}
+		return []any{UnreadableValue{}}
 	}
 	return found
 }
 
-func (r *Reader) members(o *object, glob string) []*member {
+func (r *Reader) matchingMembers(o *object, glob string) []*member {
 	var all []*member
-	for m := o.last; m != nil && r.spend(1+len(m.name)); m = m.previous {
-		if matches(glob, m.name) {
+	for m := o.last; m != nil && r.chargeWork(1+len(m.name)); m = m.previous {
+		if matchGlob(glob, m.name) {
 			all = append(all, m)
 		}
 	}
@@ -127,8 +127,8 @@ func (r *Reader) members(o *object, glob string) []*member {
 	return slices.CompactFunc(all, func(a, b *member) bool { return a.name == b.name })
 }
 
-func (r *Reader) open(m *member, encoding Encoding) any {
-	if decode, ok := m.value.(lazy); ok {
+func (r *Reader) decodeMember(m *member, encoding Encoding) any {
+	if decode, ok := m.value.(lazyValue); ok {
 		m.value = decode()
 	}
 	text, ok := m.value.(string)
@@ -144,15 +144,15 @@ func (r *Reader) open(m *member, encoding Encoding) any {
 	return r.nested[m]
 }
 
-func (r *Reader) spend(work int) bool {
+func (r *Reader) chargeWork(work int) bool {
 	r.work -= work
 	return r.work >= 0
 }
 
-// put sets a member, unless its name is no string or is off all paths.
-func (r *Reader) put(o *object, name, value any) {
+// putMember sets a member, unless its name is no string or is off all paths.
+func (r *Reader) putMember(o *object, name, value any) {
 	o.nonEmpty = true
-	if name, ok := name.(string); ok && len(name) <= maxNameBytes && r.filter.keeps(name) {
+	if name, ok := name.(string); ok && len(name) <= maxNameBytes && r.filter.allows(name) {
 		o.last = &member{name, value, o.last}
 	}
 }
@@ -160,9 +160,9 @@ func (r *Reader) put(o *object, name, value any) {
 // maxNameBytes bounds the names that a path can select.
 const maxNameBytes = 256
 
-func (r *Reader) add(list *object, value any) {
+func (r *Reader) appendElement(list *object, value any) {
 	if list.elements < maxIndex {
-		r.put(list, strconv.Itoa(int(list.elements)), value)
+		r.putMember(list, strconv.Itoa(int(list.elements)), value)
 		list.elements++
 	}
 }

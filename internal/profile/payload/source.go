@@ -4,27 +4,27 @@ import "strings"
 
 // A source is the unread rest of a value. After the first failure it is empty, and every later read fails, too. So a
 // reader has to look at failed only where it loops.
-type source struct {
+type cursor struct {
 	*Reader
 	rest   string
 	failed bool
 }
 
-func (s *source) fail() {
+func (s *cursor) markFailed() {
 	s.rest, s.failed = "", true
 }
 
-// node counts one more value. It reports whether the reader may go on.
-func (s *source) node(depth int) bool {
-	if !s.spend(1) || depth > maxDepth {
-		s.fail()
+// countValue counts one more value. It reports whether the reader may go on.
+func (s *cursor) countValue(depth int) bool {
+	if !s.chargeWork(1) || depth > maxDepth {
+		s.markFailed()
 	}
 	return !s.failed
 }
 
-func (s *source) take(n int) string {
+func (s *cursor) take(n int) string {
 	if n < 0 || n > len(s.rest) {
-		s.fail()
+		s.markFailed()
 		return ""
 	}
 	taken := s.rest[:n]
@@ -32,28 +32,28 @@ func (s *source) take(n int) string {
 	return taken
 }
 
-func (s *source) all() string { return s.take(len(s.rest)) }
+func (s *cursor) takeRest() string { return s.take(len(s.rest)) }
 
 // peek returns the next byte without taking it, or 0 at the end.
-func (s *source) peek() byte {
+func (s *cursor) peek() byte {
 	if s.rest == "" {
 		return 0
 	}
 	return s.rest[0]
 }
 
-func (s *source) byte() byte {
+func (s *cursor) takeByte() byte {
 	if taken := s.take(1); taken != "" {
 		return taken[0]
 	}
 	return 0
 }
 
-// until takes the text before the next end, and end itself.
-func (s *source) until(end byte) string {
-	i := strings.IndexByte(s.rest, end)
+// takeUntil takes the text before the next end, and end itself.
+func (s *cursor) takeUntil(delimiter byte) string {
+	i := strings.IndexByte(s.rest, delimiter)
 	if i < 0 {
-		s.fail()
+		s.markFailed()
 		return ""
 	}
 	taken := s.rest[:i]
@@ -61,14 +61,14 @@ func (s *source) until(end byte) string {
 	return taken
 }
 
-func (s *source) expect(text string) {
+func (s *cursor) expect(text string) {
 	if s.take(len(text)) != text {
-		s.fail()
+		s.markFailed()
 	}
 }
 
-// big and little read an unsigned number of n bytes, at most 8.
-func (s *source) big(n int) uint64 {
+// takeBigEndian and little read an unsigned number of n bytes, at most 8.
+func (s *cursor) takeBigEndian(n int) uint64 {
 	var value uint64
 	for _, b := range []byte(s.take(n)) {
 		value = value<<8 | uint64(b)
@@ -76,7 +76,7 @@ func (s *source) big(n int) uint64 {
 	return value
 }
 
-func (s *source) little(n int) uint64 {
+func (s *cursor) takeLittleEndian(n int) uint64 {
 	var value uint64
 	for i, b := range []byte(s.take(n)) {
 		value |= uint64(b) << (8 * i)
@@ -84,10 +84,10 @@ func (s *source) little(n int) uint64 {
 	return value
 }
 
-// text is take for a length from the input.
-func (s *source) text(length uint64) string {
+// takeString is take for a length from the input.
+func (s *cursor) takeString(length uint64) string {
 	if length > uint64(len(s.rest)) {
-		s.fail()
+		s.markFailed()
 		return ""
 	}
 	return s.take(int(length))

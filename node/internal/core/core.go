@@ -29,7 +29,7 @@ type Core struct {
 
 	largeCommands fairLock
 	touches       *asyncTouches
-	historyName   atomic.Pointer[historyName]
+	historyName   atomic.Pointer[historyIDCache]
 	lastToken     atomic.Pointer[indexToken]
 }
 
@@ -43,11 +43,11 @@ func (c *Core) Collectors() []prometheus.Collector { return c.touches.metrics }
 
 // WithTimeout bounds a request by the request timeout, and records its arrival time.
 func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return LazyTimeout(session.WithArrival(ctx), c.config.RequestTimeout)
+	return WithLazyTimeout(session.WithArrivalTracking(ctx), c.config.RequestTimeout)
 }
 
-// CheckOpen returns an error unless the cluster is open.
-func (c *Core) CheckOpen() error {
+// CheckClusterOpen returns an error unless the cluster is open.
+func (c *Core) CheckClusterOpen() error {
 	if c.fsm.Phase() == fsm.PhaseOpen {
 		return nil
 	}

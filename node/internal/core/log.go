@@ -16,18 +16,18 @@ type Log interface {
 	// CodeOverloaded, CodeNoQuorum, CodeUnavailable or CodeTooLarge the command was definitely not applied; after
 	// CodeOutcomeUnknown it may have been.
 	Submit(context.Context, *fsmpb.Command) (r *fsmpb.Result, index uint64, err error)
-	// Confirm waits for a read index: it returns once the state machine has applied everything acknowledged on any server
-	// before the call. It returns that index and the log's time.
-	Confirm(context.Context) (index uint64, timeMS int64, err error)
-	// AtBarrier runs f between two entries, once the state machine has applied everything acknowledged on any server
+	// ConfirmRead waits for a read index: it returns once the state machine has applied everything acknowledged on any
+	// server before the call. It returns that index and the log's time.
+	ConfirmRead(context.Context) (index uint64, timeMS int64, err error)
+	// RunAtBarrier runs f between two entries, once the state machine has applied everything acknowledged on any server
 	// before the call. No entry is applied while f runs, so f must be fast. After an error f has not run and never will.
-	AtBarrier(ctx context.Context, f func()) error
-	// Age returns an upper bound on the staleness of the state machine. known is false until the first contact after
+	RunAtBarrier(ctx context.Context, f func()) error
+	// Staleness returns an upper bound on the staleness of the state machine. known is false until the first contact after
 	// startup.
-	Age() (age time.Duration, known bool)
+	Staleness() (age time.Duration, known bool)
 
-	// Applied returns the index of the last applied entry. WaitApplied waits until an index is applied.
-	Applied() uint64
+	// AppliedIndex returns the index of the last applied entry. WaitApplied waits until an index is applied.
+	AppliedIndex() uint64
 	WaitApplied(ctx context.Context, index uint64) error
 
 	// NowMS returns the log's time in Unix milliseconds, which also advances between entries. It is 0 until this server
@@ -40,8 +40,8 @@ type Log interface {
 	WaitReason() string
 }
 
-// CheckLog returns an error with the reason while this server has no log.
-func (c *Core) CheckLog() error {
+// CheckLogAvailable returns an error with the reason while this server has no log.
+func (c *Core) CheckLogAvailable() error {
 	if c.log.ID() != "" {
 		return nil
 	}

@@ -19,27 +19,27 @@ const MinIndexFreshness = 800 * time.Millisecond
 // FreshnessPoll is how often a min_index read rechecks the staleness.
 const FreshnessPoll = 25 * time.Millisecond
 
-// Read waits until this node may serve the call at the consistency that it requests. It fails during a migration.
-func (c *Core) Read(ctx context.Context, call session.Call) (ReadPoint, error) {
-	point, err := c.ReadDuringMigration(ctx, call)
+// AwaitRead waits until this node may serve the call at the consistency that it requests. It fails during a migration.
+func (c *Core) AwaitRead(ctx context.Context, call session.Call) (ReadPoint, error) {
+	point, err := c.AwaitMigrationRead(ctx, call)
 	if err == nil {
-		err = c.CheckOpen()
+		err = c.CheckClusterOpen()
 	}
 	return point, err
 }
 
-// ReadDuringMigration is Read for the requests that are also served during a migration.
-func (c *Core) ReadDuringMigration(ctx context.Context, call session.Call) (ReadPoint, error) {
-	if err := c.CheckLog(); err != nil {
+// AwaitMigrationRead is Read for the requests that are also served during a migration.
+func (c *Core) AwaitMigrationRead(ctx context.Context, call session.Call) (ReadPoint, error) {
+	if err := c.CheckLogAvailable(); err != nil {
 		return ReadPoint{}, err
 	}
 	switch {
 	case call.MinIndex != "":
 		return c.readMinIndex(ctx, call.MinIndex)
 	case call.Consistency == session.Local:
-		return c.ReadLocal()
+		return c.LocalReadPoint()
 	case call.Consistency == session.Linearizable:
-		return c.ReadLinearizable(ctx)
+		return c.AwaitLinearizable(ctx)
 	default:
 		return ReadPoint{}, session.Invalid("consistency", "must be \"local\" or absent")
 	}
@@ -52,15 +52,15 @@ type ReadPoint struct {
 	Age    time.Duration // staleness; 0 for a linearizable read
 }
 
-// ReadLinearizable waits until this node has applied every write that was acknowledged before the call.
-func (c *Core) ReadLinearizable(ctx context.Context) (ReadPoint, error) {
-	index, timeMS, err := c.log.Confirm(ctx)
+// AwaitLinearizable waits until this node has applied every write that was acknowledged before the call.
+func (c *Core) AwaitLinearizable(ctx context.Context) (ReadPoint, error) {
+	index, timeMS, err := c.log.ConfirmRead(ctx)
 	return ReadPoint{Index: index, TimeMS: timeMS}, err
 }
 
-// ReadLocal does not wait. It fails with CodeTooStale if this node's data may be older than Config.MaxStale.
-func (c *Core) ReadLocal() (ReadPoint, error) {
-	age, known := c.log.Age()
+// LocalReadPoint does not wait. It fails with CodeTooStale if this node's data may be older than Config.MaxStale.
+func (c *Core) LocalReadPoint() (ReadPoint, error) {
+	age, known := c.log.Staleness()
 	if !known || age > c.config.MaxStale {
 		return ReadPoint{}, &session.Error{
 			Code: session.CodeTooStale, RetryAfter: session.ElectionRetryAfter,
@@ -70,12 +70,12 @@ func (c *Core) ReadLocal() (ReadPoint, error) {
 			),
 		}
 	}
-	return ReadPoint{Index: c.log.Applied(), Age: age}, nil
+	return ReadPoint{Index: c.log.AppliedIndex(), Age: age}, nil
 }
 
 // readMinIndex waits until an index of this history is applied and the node's data is fresh.
-func (c *Core) readMinIndex(ctx context.Context, token session.IndexToken) (ReadPoint, error) {
-	index, err := c.parseToken(token)
+func (c *Core) readMinIndex(ctx context.Context, token session.LogPosition) (ReadPoint, error) {
+	index, err := c.parseIndexToken(token)
 	if err != nil {
 		return ReadPoint{}, err
 	}
@@ -83,8 +83,8 @@ func (c *Core) readMinIndex(ctx context.Context, token session.IndexToken) (Read
 		return ReadPoint{}, errIndexTimeout()
 	}
 	for {
-		if age, known := c.log.Age(); known && age <= MinIndexFreshness && !c.expiryLags() {
-			return ReadPoint{Index: c.log.Applied(), Age: age}, nil
+		if age, known := c.log.Staleness(); known && age <= MinIndexFreshness && !c.isExpiryLagging() {
+			return ReadPoint{Index: c.log.AppliedIndex(), Age: age}, nil
 		}
 		select {
 		case <-time.After(FreshnessPoll):
@@ -94,9 +94,10 @@ func (c *Core) readMinIndex(ctx context.Context, token session.IndexToken) (Read
 	}
 }
 
-// expiryLags reports whether this node may still hold sessions that are well past their deadline. That can happen with
-// fresh data: a leader that has a quorum but cannot write because of a slow disk does not advance the replicated clock.
-func (c *Core) expiryLags() bool {
+// isExpiryLagging reports whether this node may still hold sessions that are well past their deadline. That can happen
+// with fresh data: a leader that has a quorum but cannot write because of a slow disk does not advance the replicated
+// clock.
+func (c *Core) isExpiryLagging() bool {
 	limit := c.log.NowMS() - MinIndexFreshness.Milliseconds()
 	if c.fsm.ClockMS() >= limit {
 		return false
@@ -112,35 +113,35 @@ func errIndexTimeout() *session.Error {
 	}
 }
 
-// History identifies the current history: the cluster and its number of restores. It changes when indexes restart.
-func (c *Core) History() string {
-	number, log := c.fsm.History(), c.log.ID()
+// HistoryID identifies the current history: the cluster and its number of restores. It changes when indexes restart.
+func (c *Core) HistoryID() string {
+	number, log := c.fsm.HistoryNumber(), c.log.ID()
 	if known := c.historyName.Load(); known != nil && known.number == number && known.log == log {
 		return known.name
 	}
 	sum := sha256.Sum256([]byte(log))
 	name := hex.EncodeToString(sum[:4]) + "-" + strconv.FormatUint(number, 10)
 	if log != "" {
-		c.historyName.Store(&historyName{number: number, log: log, name: name})
+		c.historyName.Store(&historyIDCache{number: number, log: log, name: name})
 	}
 	return name
 }
 
-// historyName caches the name of a history, which every response carries.
-type historyName struct {
+// historyIDCache caches the name of a history, which every response carries.
+type historyIDCache struct {
 	number uint64
 	log    string // the log's id
 	name   string
 }
 
-// token returns the token for an index of the current history. It caches the last one, because all responses between
-// two writes share it.
-func (c *Core) token(index uint64) session.IndexToken {
-	history := c.History()
+// encodeIndexToken returns the token for an index of the current history. It caches the last one, because all responses
+// between two writes share it.
+func (c *Core) encodeIndexToken(index uint64) session.LogPosition {
+	history := c.HistoryID()
 	if last := c.lastToken.Load(); last != nil && last.index == index && last.history == history {
 		return last.token
 	}
-	token := session.IndexToken(history + ":" + strconv.FormatUint(index, 10))
+	token := session.LogPosition(history + ":" + strconv.FormatUint(index, 10))
 	c.lastToken.Store(&indexToken{history: history, index: index, token: token})
 	return token
 }
@@ -148,16 +149,16 @@ func (c *Core) token(index uint64) session.IndexToken {
 type indexToken struct {
 	history string
 	index   uint64
-	token   session.IndexToken
+	token   session.LogPosition
 }
 
-func (c *Core) parseToken(token session.IndexToken) (uint64, error) {
+func (c *Core) parseIndexToken(token session.LogPosition) (uint64, error) {
 	history, text, found := strings.Cut(string(token), ":")
 	index, err := strconv.ParseUint(text, 10, 64)
 	if !found || err != nil {
 		return 0, session.Invalid("min_index", "must be the value of a Hydrastore-Index header")
 	}
-	if history != c.History() {
+	if history != c.HistoryID() {
 		return 0, &session.Error{
 			Code: session.CodeHistoryMismatch, Field: "min_index",
 			Message: "that index belongs to another cluster or predates a restore",
@@ -168,7 +169,7 @@ func (c *Core) parseToken(token session.IndexToken) (uint64, error) {
 
 // ReadMeta returns the response metadata of a read.
 func (c *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
-	m := session.Meta{Index: c.token(p.Index), Age: -1}
+	m := session.Meta{Index: c.encodeIndexToken(p.Index), Age: -1}
 	if call.Consistency == session.Local || call.MinIndex != "" {
 		m.Age = p.Age
 	}
@@ -177,5 +178,5 @@ func (c *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
 
 // WriteMeta returns the response metadata of a write.
 func (c *Core) WriteMeta(index uint64) session.Meta {
-	return session.Meta{Index: c.token(index), Age: -1}
+	return session.Meta{Index: c.encodeIndexToken(index), Age: -1}
 }

@@ -18,8 +18,8 @@ type lazyTimeoutCtx struct {
 	canceled bool
 }
 
-// LazyTimeout is context.WithTimeout, but starts its timer only when the first caller waits on Done.
-func LazyTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+// WithLazyTimeout is context.WithTimeout, but starts its timer only when the first caller waits on Done.
+func WithLazyTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	t := &lazyTimeoutCtx{Context: ctx, deadline: time.Now().Add(limit)}
 	return t, t.finish
 }
@@ -34,8 +34,8 @@ func (t *lazyTimeoutCtx) finish() {
 	}
 }
 
-// started returns the context with the timer.
-func (t *lazyTimeoutCtx) started() context.Context {
+// timerContext returns the context with the timer.
+func (t *lazyTimeoutCtx) timerContext() context.Context {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.timed == nil {
@@ -56,7 +56,7 @@ func (t *lazyTimeoutCtx) Deadline() (time.Time, bool) {
 }
 
 // Done implements context.Context.
-func (t *lazyTimeoutCtx) Done() <-chan struct{} { return t.started().Done() }
+func (t *lazyTimeoutCtx) Done() <-chan struct{} { return t.timerContext().Done() }
 
 // Err implements context.Context without starting the timer.
 func (t *lazyTimeoutCtx) Err() error {
@@ -77,5 +77,5 @@ func (t *lazyTimeoutCtx) Err() error {
 
 // AfterFunc saves derived contexts a goroutine.
 func (t *lazyTimeoutCtx) AfterFunc(f func()) (stop func() bool) {
-	return context.AfterFunc(t.started(), f)
+	return context.AfterFunc(t.timerContext(), f)
 }

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// TestLazyTimeout_MatchesContextWithTimeout holds LazyTimeout to context.WithTimeout, whenever a caller begins to wait.
+// TestLazyTimeout_MatchesContextWithTimeout holds WithLazyTimeout to context.WithTimeout, whenever a caller begins to
+// wait.
 func TestLazyTimeout_MatchesContextWithTimeout(t *testing.T) {
 	t.Parallel()
 	const limit = time.Second
@@ -32,12 +33,12 @@ func TestLazyTimeout_MatchesContextWithTimeout(t *testing.T) {
 				if test.parent != 0 {
 					time.AfterFunc(test.parent, cancel)
 				}
-				ctx, finish := LazyTimeout(parent, limit)
+				ctx, finish := WithLazyTimeout(parent, limit)
 				defer finish()
 				child, stop := context.WithCancel(ctx)
 				defer stop()
 				if test.late != 0 {
-					ctx, finish = LazyTimeout(parent, limit) // one without a child
+					ctx, finish = WithLazyTimeout(parent, limit) // one without a child
 					defer finish()
 					time.Sleep(test.late)
 					if err := ctx.Err(); (err != nil) != (test.late >= limit) {
@@ -64,7 +65,7 @@ func TestLazyTimeout_MatchesContextWithTimeout(t *testing.T) {
 
 // Every request calls Err, so it must not start the timer.
 func TestLazyTimeout_ErrStartsNoTimer(t *testing.T) {
-	ctx, finish := LazyTimeout(t.Context(), time.Hour)
+	ctx, finish := WithLazyTimeout(t.Context(), time.Hour)
 	defer finish()
 	if allocated := testing.AllocsPerRun(100, func() { _ = ctx.Err() }); allocated != 0 {
 		t.Errorf("%v allocations", allocated)

@@ -26,10 +26,10 @@ const (
 // LastSeenWindow is the precision of a session's recorded last use when no timer depends on it.
 const LastSeenWindow = time.Minute
 
-// TouchModeOf returns how a use, or a tickle, at leader time nowMS must be recorded. Each deadline is the last recorded
-// use or activity + timeout + window. So a use within the window needs no write: a session never expires early, and at
-// most one window late.
-func TouchModeOf(r fsm.Record, nowMS int64, tickle bool) TouchMode {
+// RequiredTouchMode returns how a use, or a tickle, at leader time nowMS must be recorded. Each deadline is the last
+// recorded use or activity + timeout + window. So a use within the window needs no write: a session never expires
+// early, and at most one window late.
+func RequiredTouchMode(r fsm.Record, nowMS int64, tickle bool) TouchMode {
 	recorded := r.LastActivityMS // never later than the last use
 	timed := r.IdleMS != 0 || r.InactivityMS != 0
 	if tickle {

@@ -49,7 +49,7 @@ func TestTouchModeOf(t *testing.T) {
 		{"no tickle: an activity does", deaf, 5000, false, core.TouchSync},
 		{"inactivity timeout turned off: the activity is kept for later", off, 5000, false, core.TouchSync},
 	} {
-		if got := core.TouchModeOf(c.r, c.now, c.tickle); any(got) != c.want {
+		if got := core.RequiredTouchMode(c.r, c.now, c.tickle); any(got) != c.want {
 			t.Errorf("%s: decideTouch = %v, want %v", c.name, got, c.want)
 		}
 	}

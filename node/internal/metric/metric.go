@@ -29,13 +29,13 @@ func (s *Set) Gauge(name, help string) prometheus.Gauge {
 	return add(s, prometheus.NewGauge(prometheus.GaugeOpts{Name: prefix + name, Help: help}))
 }
 
-// Seconds declares a histogram of durations, with buckets from 50 µs to 6.5 s.
-func (s *Set) Seconds(name, help string) prometheus.Histogram {
+// DurationHistogram declares a histogram of durations, with buckets from 50 µs to 6.5 s.
+func (s *Set) DurationHistogram(name, help string) prometheus.Histogram {
 	return s.histogram(name, help, prometheus.ExponentialBuckets(0.00005, 2, 18))
 }
 
-// Counts declares a histogram of batch sizes, with buckets from 1 to 1,024.
-func (s *Set) Counts(name, help string) prometheus.Histogram {
+// SizeHistogram declares a histogram of batch sizes, with buckets from 1 to 1,024.
+func (s *Set) SizeHistogram(name, help string) prometheus.Histogram {
 	return s.histogram(name, help, prometheus.ExponentialBuckets(1, 2, 11))
 }
 
@@ -43,29 +43,29 @@ func (s *Set) histogram(name, help string, buckets []float64) prometheus.Histogr
 	return add(s, prometheus.NewHistogram(prometheus.HistogramOpts{Name: prefix + name, Help: help, Buckets: buckets}))
 }
 
-// Func is a collector that reports current values. It is called once per scrape, possibly concurrently.
-type Func func(Scrape)
+// CollectorFunc is a collector that reports current values. It is called once per scrape, possibly concurrently.
+type CollectorFunc func(SampleWriter)
 
 // Describe implements prometheus.Collector. It sends nothing, so the set of series may change between scrapes.
-func (Func) Describe(chan<- *prometheus.Desc) {}
+func (CollectorFunc) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (f Func) Collect(out chan<- prometheus.Metric) { f(out) }
+func (f CollectorFunc) Collect(out chan<- prometheus.Metric) { f(out) }
 
-// Scrape receives the samples of a Func. Its methods take labels as alternating names and values.
-type Scrape chan<- prometheus.Metric
+// SampleWriter receives the samples of a Func. Its methods take labels as alternating names and values.
+type SampleWriter chan<- prometheus.Metric
 
 // Gauge reports one sample of a gauge.
-func (s Scrape) Gauge(name, help string, value float64, labels ...string) {
+func (s SampleWriter) Gauge(name, help string, value float64, labels ...string) {
 	s.sample(prometheus.GaugeValue, name, help, value, labels)
 }
 
 // Counter reports one sample of a counter.
-func (s Scrape) Counter(name, help string, value float64, labels ...string) {
+func (s SampleWriter) Counter(name, help string, value float64, labels ...string) {
 	s.sample(prometheus.CounterValue, name, help, value, labels)
 }
 
-func (s Scrape) sample(kind prometheus.ValueType, name, help string, value float64, pairs []string) {
+func (s SampleWriter) sample(kind prometheus.ValueType, name, help string, value float64, pairs []string) {
 	labels := prometheus.Labels{}
 	for i := 0; i+1 < len(pairs); i += 2 {
 		labels[pairs[i]] = pairs[i+1]

@@ -23,19 +23,19 @@ const (
 	initialBackoff = 25 * time.Millisecond // maximum before the second attempt; doubles each time
 )
 
-// attempts returns the retry policy: exponential backoff with full jitter, so that throttled callers do not retry
+// retryPolicy returns the retry policy: exponential backoff with full jitter, so that throttled callers do not retry
 // together.
-func attempts() attempt.Attempts {
-	return attempt.Attempts{
+func retryPolicy() attempt.RetryPolicy {
+	return attempt.RetryPolicy{
 		Store:   "DynamoDB",
 		Max:     maxAttempts,
 		Backoff: func(n int) time.Duration { return rand.N(initialBackoff << (n - 1)) },
 	}
 }
 
-// write sends a conditional write with retries. If the condition fails after a lost response, done checks whether an
-// earlier attempt succeeded.
-func (s *Store) write(
+// writeWithRetry sends a conditional write with retries. If the condition fails after a lost response, done checks
+// whether an earlier attempt succeeded.
+func (s *Store) writeWithRetry(
 	ctx context.Context,
 	try func(context.Context) error,
 	done func(context.Context) (bool, error),
@@ -43,8 +43,8 @@ func (s *Store) write(
 	if err := s.checkUsable(ctx); err != nil {
 		return err
 	}
-	return attempts().Write(ctx, func() error {
-		sent, err := s.attempt(ctx, try)
+	return retryPolicy().Write(ctx, func() error {
+		sent, err := s.sendOnce(ctx, try)
 		var failed *types.ConditionalCheckFailedException
 		switch {
 		case err == nil:
@@ -52,23 +52,23 @@ func (s *Store) write(
 		case errors.As(err, &failed):
 			return storelog.ErrChanged
 		}
-		return classify(err, sent)
+		return classifyError(err, sent)
 	}, func() (bool, error) { return done(ctx) })
 }
 
-// read sends a read with retries.
-func (s *Store) read(ctx context.Context, request func(context.Context) error) error {
-	return attempts().Read(ctx, func() error {
-		sent, err := s.attempt(ctx, request)
+// readWithRetry sends a read with retries.
+func (s *Store) readWithRetry(ctx context.Context, request func(context.Context) error) error {
+	return retryPolicy().Read(ctx, func() error {
+		sent, err := s.sendOnce(ctx, request)
 		if err == nil {
 			return nil
 		}
-		return classify(err, sent)
+		return classifyError(err, sent)
 	})
 }
 
-// attempt makes one request and reports whether any of it was sent.
-func (s *Store) attempt(ctx context.Context, request func(context.Context) error) (sent bool, err error) {
+// sendOnce makes one request and reports whether any of it was sent.
+func (s *Store) sendOnce(ctx context.Context, request func(context.Context) error) (sent bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
 	var wrote atomic.Bool // the transport may still be writing after the request is canceled
@@ -80,18 +80,18 @@ func (s *Store) attempt(ctx context.Context, request func(context.Context) error
 	return wrote.Load(), err
 }
 
-// classify converts the error of a request to a Fault.
-func classify(err error, sent bool) *attempt.Fault {
+// classifyError converts the error of a request to a Fault.
+func classifyError(err error, sent bool) *attempt.StoreError {
 	var coded *session.Error
 	if errors.As(err, &coded) {
-		return &attempt.Fault{Code: coded.Code, Message: coded.Message, Cause: coded.Err}
+		return &attempt.StoreError{Code: coded.Code, Message: coded.Message, Cause: coded.Err}
 	}
 	var api smithy.APIError
 	if errors.As(err, &api) {
 		var response *smithyhttp.ResponseError
 		return classifyAPIError(api, errors.As(err, &response) && response.HTTPStatusCode() < http.StatusInternalServerError)
 	}
-	f := &attempt.Fault{
+	f := &attempt.StoreError{
 		Code:      session.CodeUnavailable,
 		Message:   "DynamoDB cannot be reached",
 		NotDone:   !sent,
@@ -105,8 +105,8 @@ func classify(err error, sent bool) *attempt.Fault {
 }
 
 // classifyAPIError classifies an error response. clientError means that its HTTP status is below 500.
-func classifyAPIError(api smithy.APIError, clientError bool) *attempt.Fault {
-	f := &attempt.Fault{Code: session.CodeUnavailable, NotDone: true, Cause: api}
+func classifyAPIError(api smithy.APIError, clientError bool) *attempt.StoreError {
+	f := &attempt.StoreError{Code: session.CodeUnavailable, NotDone: true, Cause: api}
 	switch api.ErrorCode() {
 	case "ProvisionedThroughputExceededException",
 		"ThrottlingException",

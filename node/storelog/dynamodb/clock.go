@@ -10,11 +10,11 @@ import (
 // would expire sessions early or late.
 const MaxSkew = 2 * time.Second
 
-// skewMonitor compares the local clock with the Date header of responses, which has a resolution of one second.
-type skewMonitor struct{ offset atomic.Int64 }
+// clockSkewMonitor compares the local clock with the Date header of responses, which has a resolution of one second.
+type clockSkewMonitor struct{ offset atomic.Int64 }
 
 // observe records the Date of a response, given the local times of the request and the response.
-func (c *skewMonitor) observe(sent, received time.Time, date string) {
+func (c *clockSkewMonitor) observe(sent, received time.Time, date string) {
 	at, err := http.ParseTime(date)
 	if err != nil {
 		return
@@ -32,4 +32,4 @@ func (c *skewMonitor) observe(sent, received time.Time, date string) {
 }
 
 // skew returns the minimum by which DynamoDB's clock is ahead (negative: behind), or 0 if it may be within MaxSkew.
-func (c *skewMonitor) skew() time.Duration { return time.Duration(c.offset.Load()) }
+func (c *clockSkewMonitor) skew() time.Duration { return time.Duration(c.offset.Load()) }

@@ -81,15 +81,17 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// client returns a client that connects lazily. It never retries; attempt.go decides what is safe to retry. Call
+// newClient returns a client that connects lazily. It never retries; attempt.go decides what is safe to retry. Call
 // closeIdle when done.
-func (c Config) client(ctx context.Context, clock *skewMonitor) (client *dynamodb.Client, closeIdle func(), err error) {
+func (c Config) newClient(
+	ctx context.Context, clock *clockSkewMonitor,
+) (client *dynamodb.Client, closeIdle func(), err error) {
 	options := []func(*awsconfig.LoadOptions) error{
 		// The SDK applies its own settings (AWS_CA_BUNDLE) to this client.
 		awsconfig.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 			t.MaxConnsPerHost, t.MaxIdleConnsPerHost, t.MaxIdleConns = c.MaxConnections, c.MaxConnections, c.MaxConnections
 		})),
-		awsconfig.WithLogger(clientLog{c.Logger}),
+		awsconfig.WithLogger(sdkLogger{c.Logger}),
 		awsconfig.WithRetryer(func() aws.Retryer { return aws.NopRetryer{} }),
 	}
 	if c.Region != "" {
@@ -127,10 +129,10 @@ func (c Config) client(ctx context.Context, clock *skewMonitor) (client *dynamod
 	}), transport.CloseIdleConnections, nil
 }
 
-// dateCheckingClient passes the Date header of every response to the skewMonitor.
+// dateCheckingClient passes the Date header of every response to the clockSkewMonitor.
 type dateCheckingClient struct {
 	client *http.Client
-	clock  *skewMonitor
+	clock  *clockSkewMonitor
 }
 
 // Do implements the SDK's HTTP client.
@@ -143,11 +145,11 @@ func (w dateCheckingClient) Do(r *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// clientLog logs the SDK's messages at level debug; the store logs what operators need itself.
-type clientLog struct{ to *slog.Logger }
+// sdkLogger logs the SDK's messages at level debug; the store logs what operators need itself.
+type sdkLogger struct{ to *slog.Logger }
 
 // Logf implements the SDK's logger.
-func (l clientLog) Logf(_ logging.Classification, format string, v ...any) {
+func (l sdkLogger) Logf(_ logging.Classification, format string, v ...any) {
 	if l.to.Enabled(context.Background(), slog.LevelDebug) {
 		l.to.Debug("DynamoDB client: " + fmt.Sprintf(format, v...))
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// health is the last known state of the table; nil = available.
-type health struct{ state atomic.Pointer[session.Error] }
+// tableHealth is the last known state of the table; nil = available.
+type tableHealth struct{ state atomic.Pointer[session.Error] }
 
 // Ready implements storelog.Store.
 func (s *Store) Ready() error {

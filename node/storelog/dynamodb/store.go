@@ -39,8 +39,8 @@ type Store struct {
 	config     Config
 	client     *dynamodb.Client
 	closeIdle  func() // closes idle connections
-	clock      skewMonitor
-	health     health
+	clock      clockSkewMonitor
+	health     tableHealth
 	stop       context.CancelFunc
 	background sync.WaitGroup
 	closing    sync.Once
@@ -56,7 +56,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	}
 	s := &Store{config: c.withDefaults()}
 	var err error
-	if s.client, s.closeIdle, err = s.config.client(ctx, &s.clock); err != nil {
+	if s.client, s.closeIdle, err = s.config.newClient(ctx, &s.clock); err != nil {
 		return nil, fmt.Errorf("open DynamoDB: %w", err)
 	}
 	s.checkHealth(ctx)
@@ -76,7 +76,7 @@ func (s *Store) Close() error {
 	return nil
 }
 
-func keyOf(name string) item { return item{keyAttribute: stringValue(keyPrefix + name)} }
+func itemKey(name string) item { return item{keyAttribute: stringValue(keyPrefix + name)} }
 
 func stringValue(s string) types.AttributeValue { return &types.AttributeValueMemberS{Value: s} }
 
@@ -113,21 +113,21 @@ func (s *Store) Get(ctx context.Context, names ...string) ([]storelog.Record, ti
 
 func (s *Store) getOne(ctx context.Context, name string) (storelog.Record, error) {
 	r := storelog.Record{Name: name}
-	err := s.read(ctx, func(ctx context.Context) error {
+	err := s.readWithRetry(ctx, func(ctx context.Context) error {
 		got, err := s.client.GetItem(
 			ctx,
-			&dynamodb.GetItemInput{TableName: &s.config.Table, Key: keyOf(name), ConsistentRead: aws.Bool(true)},
+			&dynamodb.GetItemInput{TableName: &s.config.Table, Key: itemKey(name), ConsistentRead: aws.Bool(true)},
 		)
 		if err != nil || len(got.Item) == 0 {
 			return err
 		}
-		r, err = record(got.Item)
+		r, err = recordFromItem(got.Item)
 		return err
 	})
 	return r, err
 }
 
-func record(from item) (storelog.Record, error) {
+func recordFromItem(from item) (storelog.Record, error) {
 	key, hasKey := from[keyAttribute].(*types.AttributeValueMemberS)
 	version, hasVersion := from[versionAttribute].(*types.AttributeValueMemberS)
 	data, hasData := from[dataAttribute].(*types.AttributeValueMemberB)
@@ -141,7 +141,7 @@ func record(from item) (storelog.Record, error) {
 }
 
 // Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
+func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
 	if len(value) > storelog.MaxValueBytes {
 		return "", session.Errorf(
 			session.CodeTooLarge,
@@ -151,14 +151,15 @@ func (s *Store) Put(ctx context.Context, name string, value []byte, expected str
 		)
 	}
 	version := newVersion()
-	put := &dynamodb.PutItemInput{TableName: &s.config.Table, Item: keyOf(name)}
+	put := &dynamodb.PutItemInput{TableName: &s.config.Table, Item: itemKey(name)}
 	put.Item[versionAttribute], put.Item[dataAttribute] = stringValue(version), &types.AttributeValueMemberB{Value: value}
-	if expected == "" {
+	if expectedVersion == "" {
 		put.ConditionExpression = aws.String("attribute_not_exists(" + keyAttribute + ")")
 	} else {
-		put.ConditionExpression, put.ExpressionAttributeNames, put.ExpressionAttributeValues = versionCondition(expected)
+		put.ConditionExpression, put.ExpressionAttributeNames, put.ExpressionAttributeValues = versionCondition(
+			expectedVersion)
 	}
-	err := s.write(ctx, func(ctx context.Context) error {
+	err := s.writeWithRetry(ctx, func(ctx context.Context) error {
 		_, err := s.client.PutItem(ctx, put)
 		return err
 	}, func(ctx context.Context) (bool, error) {
@@ -171,17 +172,18 @@ func (s *Store) Put(ctx context.Context, name string, value []byte, expected str
 	return version, nil
 }
 
-func versionCondition(expected string) (condition *string, names map[string]string, values item) {
+func versionCondition(expectedVersion string) (condition *string, names map[string]string, values item) {
 	return aws.String("#version = :was"), map[string]string{
 		"#version": versionAttribute,
-	}, item{":was": stringValue(expected)}
+	}, item{":was": stringValue(expectedVersion)}
 }
 
 // Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, expected string) error {
-	del := &dynamodb.DeleteItemInput{TableName: &s.config.Table, Key: keyOf(name)}
-	del.ConditionExpression, del.ExpressionAttributeNames, del.ExpressionAttributeValues = versionCondition(expected)
-	return s.write(ctx, func(ctx context.Context) error {
+func (s *Store) Delete(ctx context.Context, name, expectedVersion string) error {
+	del := &dynamodb.DeleteItemInput{TableName: &s.config.Table, Key: itemKey(name)}
+	del.ConditionExpression, del.ExpressionAttributeNames, del.ExpressionAttributeValues = versionCondition(
+		expectedVersion)
+	return s.writeWithRetry(ctx, func(ctx context.Context) error {
 		_, err := s.client.DeleteItem(ctx, del)
 		return err
 	}, func(context.Context) (bool, error) { return false, errors.New("cannot tell which writer deleted it") })
@@ -201,14 +203,14 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 	if after != "" {
 		in.ExclusiveStartKey = item{keyAttribute: stringValue(after)}
 	}
-	err = s.read(ctx, func(ctx context.Context) error {
+	err = s.readWithRetry(ctx, func(ctx context.Context) error {
 		got, err := s.client.Scan(ctx, in)
 		if err != nil {
 			return err
 		}
 		page, next = nil, ""
 		for _, it := range got.Items {
-			r, err := record(it)
+			r, err := recordFromItem(it)
 			if err != nil {
 				return err
 			}
@@ -225,12 +227,14 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 // checkUsable returns an error if ctx is done or the local clock is skewed.
 func (s *Store) checkUsable(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return (&attempt.Fault{Code: session.CodeUnavailable, Message: "the request has ended", Cause: err}).DefiniteError()
+		return (&attempt.StoreError{
+			Code: session.CodeUnavailable, Message: "the request has ended", Cause: err,
+		}).NotAppliedError()
 	}
 	if off := s.clock.skew(); off != 0 {
-		return (&attempt.Fault{Code: session.CodeUnavailable,
+		return (&attempt.StoreError{Code: session.CodeUnavailable,
 			Message: fmt.Sprintf("this node's clock differs from DynamoDB's by %v: synchronize it (NTP)",
-				off.Round(time.Second))}).DefiniteError()
+				off.Round(time.Second))}).NotAppliedError()
 	}
 	return nil
 }

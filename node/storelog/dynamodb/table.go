@@ -20,18 +20,18 @@ func CreateTable(ctx context.Context, c Config, logf func(format string, args ..
 		return fmt.Errorf("create table: %w", err)
 	}
 	c = c.withDefaults()
-	client, closeIdle, err := c.client(ctx, &skewMonitor{})
+	client, closeIdle, err := c.newClient(ctx, &clockSkewMonitor{})
 	if err != nil {
 		return fmt.Errorf("create table: %w", err)
 	}
 	defer closeIdle()
-	if err := create(ctx, client, c.Table, logf); err != nil {
+	if err := createTable(ctx, client, c.Table, logf); err != nil {
 		return fmt.Errorf("create table %s: %w", c.Table, err)
 	}
 	return nil
 }
 
-func create(ctx context.Context, client *dynamodb.Client, table string, logf func(string, ...any)) error {
+func createTable(ctx context.Context, client *dynamodb.Client, table string, logf func(string, ...any)) error {
 	_, err := client.CreateTable(ctx, &dynamodb.CreateTableInput{
 		TableName: &table,
 		AttributeDefinitions: []types.AttributeDefinition{

@@ -36,9 +36,9 @@ func New(now func() time.Time) *Store {
 	return &Store{now: now, records: State{}}
 }
 
-// Save returns the store's content. Passing it to Restore later simulates a failover to a replica that lacks the newest
-// writes.
-func (s *Store) Save() State {
+// Snapshot returns the store's content. Passing it to Restore later simulates a failover to a replica that lacks the
+// newest writes.
+func (s *Store) Snapshot() State {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.records)
@@ -71,13 +71,13 @@ func contextError(ctx context.Context) error {
 }
 
 // Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
+func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := contextError(ctx); err != nil {
 		return "", err
 	}
-	if s.records[name].Version != expected {
+	if s.records[name].Version != expectedVersion {
 		return "", storelog.ErrChanged
 	}
 	s.last++
@@ -87,13 +87,13 @@ func (s *Store) Put(ctx context.Context, name string, value []byte, expected str
 }
 
 // Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, expected string) error {
+func (s *Store) Delete(ctx context.Context, name, expectedVersion string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := contextError(ctx); err != nil {
 		return err
 	}
-	if r, found := s.records[name]; !found || r.Version != expected {
+	if r, found := s.records[name]; !found || r.Version != expectedVersion {
 		return storelog.ErrChanged
 	}
 	delete(s.records, name)

@@ -20,20 +20,20 @@ const (
 	retryAfter     = time.Second           // for the returned errors
 )
 
-// attempts returns the retry policy.
-func attempts() attempt.Attempts {
-	return attempt.Attempts{
+// retryPolicy returns the retry policy.
+func retryPolicy() attempt.RetryPolicy {
+	return attempt.RetryPolicy{
 		Store:   "Redis",
 		Max:     maxAttempts,
 		Backoff: func(n int) time.Duration { return initialBackoff << (2 * (n - 1)) },
 	}
 }
 
-// write runs a script that returns replyDone or replyChanged, after the commands that before queues. It retries if the
-// outcome is unknown; the scripts recognize their own earlier writes.
-func (s *Store) write(
+// runWriteScript runs a script that returns replyDone or replyChanged, after the commands that before queues. It
+// retries if the outcome is unknown; the scripts recognize their own earlier writes.
+func (s *Store) runWriteScript(
 	ctx context.Context,
-	program script,
+	program luaScript,
 	keys []string,
 	before func(goredis.Pipeliner),
 	args ...any,
@@ -41,11 +41,11 @@ func (s *Store) write(
 	if err := s.checkUsable(ctx); err != nil {
 		return err
 	}
-	return attempts().Write(ctx, func() error {
-		reply, err := s.run(ctx, program, keys, before, args)
+	return retryPolicy().Write(ctx, func() error {
+		reply, err := s.evalScript(ctx, program, keys, before, args)
 		switch {
 		case err != nil:
-			return classify(err)
+			return classifyError(err)
 		case reply != replyDone:
 			return storelog.ErrChanged
 		}
@@ -53,21 +53,21 @@ func (s *Store) write(
 	}, nil)
 }
 
-// run sends a script by its hash, falling back to its source after NOSCRIPT.
-func (s *Store) run(
+// evalScript sends a script by its hash, falling back to its source after NOSCRIPT.
+func (s *Store) evalScript(
 	ctx context.Context,
-	program script,
+	program luaScript,
 	keys []string,
 	before func(goredis.Pipeliner),
 	args []any,
 ) (int64, error) {
-	reply, err := s.send(
+	reply, err := s.sendAndWait(
 		ctx,
 		before,
 		func(pipe goredis.Pipeliner) *goredis.Cmd { return pipe.EvalSha(ctx, program.hash, keys, args...) },
 	)
 	if goredis.HasErrorPrefix(err, "NOSCRIPT") {
-		reply, err = s.send(
+		reply, err = s.sendAndWait(
 			ctx,
 			before,
 			func(pipe goredis.Pipeliner) *goredis.Cmd { return pipe.Eval(ctx, program.text, keys, args...) },
@@ -76,8 +76,8 @@ func (s *Store) run(
 	return reply, err
 }
 
-// send waits for the replicas after any reply, because the caller also acts on replyChanged.
-func (s *Store) send(
+// sendAndWait waits for the replicas after any reply, because the caller also acts on replyChanged.
+func (s *Store) sendAndWait(
 	ctx context.Context,
 	before func(goredis.Pipeliner),
 	eval func(goredis.Pipeliner) *goredis.Cmd,
@@ -92,19 +92,19 @@ func (s *Store) send(
 	}
 	reply, err := cmd.Int64()
 	if err == nil && waited != nil {
-		return 0, &waitError{cause: waited, changed: reply != replyChanged}
+		return 0, &replicationWaitError{cause: waited, changed: reply != replyChanged}
 	}
 	return reply, err
 }
 
-// classify converts a Redis or network error to a Fault.
-func classify(err error) *attempt.Fault {
+// classifyError converts a Redis or network error to a Fault.
+func classifyError(err error) *attempt.StoreError {
 	var dial *dialError
 	var reply goredis.Error
 	var coded *session.Error
-	var lag *lagError
-	var wait *waitError
-	unavailable := &attempt.Fault{
+	var lag *replicaLagError
+	var wait *replicationWaitError
+	unavailable := &attempt.StoreError{
 		Code:      session.CodeUnavailable,
 		Message:   "Redis cannot be reached",
 		Cause:     err,
@@ -112,9 +112,9 @@ func classify(err error) *attempt.Fault {
 	}
 	switch {
 	case errors.As(err, &coded):
-		return &attempt.Fault{Code: coded.Code, Message: coded.Message, Cause: coded.Err}
+		return &attempt.StoreError{Code: coded.Code, Message: coded.Message, Cause: coded.Err}
 	case errors.As(err, &wait):
-		f := classify(wait.cause)
+		f := classifyError(wait.cause)
 		f.NotDone, f.Unknown = !wait.changed, "the change was made in Redis, but its replicas are not known to have it: it "+
 			"may be undone"
 		return f
@@ -130,14 +130,14 @@ func classify(err error) *attempt.Fault {
 		unavailable.NotDone = true
 		return unavailable
 	case errors.Is(err, goredis.ErrPoolTimeout), errors.Is(err, goredis.ErrPoolExhausted):
-		return &attempt.Fault{
+		return &attempt.StoreError{
 			Code:    session.CodeOverloaded,
 			Message: "all connections to Redis are busy",
 			NotDone: true,
 			Cause:   err,
 		}
 	case errors.Is(err, goredis.ErrClosed):
-		return &attempt.Fault{Code: session.CodeUnavailable, Message: "the node is stopping", NotDone: true, Cause: err}
+		return &attempt.StoreError{Code: session.CodeUnavailable, Message: "the node is stopping", NotDone: true, Cause: err}
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		unavailable.Message, unavailable.Retryable = "Redis did not respond in time", false
 		return unavailable
@@ -148,9 +148,9 @@ func classify(err error) *attempt.Fault {
 }
 
 // classifyReply classifies an error reply by its first word. Such a command had no effect.
-func classifyReply(reply goredis.Error) *attempt.Fault {
+func classifyReply(reply goredis.Error) *attempt.StoreError {
 	word, _, _ := strings.Cut(strings.TrimPrefix(reply.Error(), "-"), " ")
-	f := &attempt.Fault{Code: session.CodeUnavailable, NotDone: true, Cause: reply}
+	f := &attempt.StoreError{Code: session.CodeUnavailable, NotDone: true, Cause: reply}
 	switch word {
 	case "OOM":
 		f.Code, f.Message = session.CodeOverloaded, "Redis is out of memory"

@@ -32,7 +32,7 @@ func newClient(c Config) client {
 			ContextTimeoutEnabled: true, PoolSize: c.MaxConnections, MaxActiveConns: c.MaxConnections, PipelinePoolSize: -1,
 			PoolTimeout: c.Timeout,
 			MaxRetries:  -1, DisableRoutingPolicies: true, DisableIdentity: true,
-			MaintNotificationsConfig: noMaintNotifications(),
+			MaintNotificationsConfig: disabledMaintNotifications(),
 		})
 	case c.Sentinel.Master != "":
 		return goredis.NewFailoverClient(&goredis.FailoverOptions{
@@ -51,7 +51,7 @@ func newClient(c Config) client {
 		Dialer: c.dial, DialTimeout: c.DialTimeout, DialerRetries: 1, ReadTimeout: c.readTimeout(), WriteTimeout: c.Timeout,
 		ContextTimeoutEnabled: true, PoolSize: c.MaxConnections, MaxActiveConns: c.MaxConnections, PipelinePoolSize: -1,
 		PoolTimeout: c.Timeout,
-		MaxRetries:  -1, DisableIdentity: true, MaintNotificationsConfig: noMaintNotifications(),
+		MaxRetries:  -1, DisableIdentity: true, MaintNotificationsConfig: disabledMaintNotifications(),
 	})
 }
 
@@ -63,8 +63,8 @@ func (c Config) readTimeout() time.Duration {
 	return c.Timeout
 }
 
-// noMaintNotifications disables a vendor-specific handshake.
-func noMaintNotifications() *maintnotifications.Config {
+// disabledMaintNotifications disables a vendor-specific handshake.
+func disabledMaintNotifications() *maintnotifications.Config {
 	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 }
 

@@ -84,13 +84,13 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// warn logs risky settings at each start.
-func (c Config) warn() {
+// logRiskySettings logs risky settings at each start.
+func (c Config) logRiskySettings() {
 	if c.WaitReplicas == 0 && (c.Sentinel.Master != "" || len(c.Cluster) > 0) {
 		c.Logger.Warn("a failover of Redis can undo acknowledged logins and logouts: set storage.wait_replicas")
 	}
 	switch {
-	case c.TLS == nil && !c.isLocal():
+	case c.TLS == nil && !c.isLoopback():
 		c.Logger.Warn("sessions travel to Redis in the clear: set storage.options.ssl, unless the network is closed")
 	case c.TLS != nil && c.TLS.InsecureSkipVerify:
 		c.Logger.Warn(
@@ -100,8 +100,8 @@ func (c Config) warn() {
 	}
 }
 
-// isLocal reports whether all configured servers are on loopback addresses.
-func (c Config) isLocal() bool {
+// isLoopback reports whether all configured servers are on loopback addresses.
+func (c Config) isLoopback() bool {
 	for _, address := range slices.Concat([]string{c.Address}, c.Cluster, c.Sentinel.Addresses) {
 		host, _, _ := net.SplitHostPort(address)
 		ip, err := netip.ParseAddr(host)

@@ -16,15 +16,15 @@ import (
 // probeInterval is how often the settings of a healthy server are checked again.
 const probeInterval = time.Minute
 
-// health is the last known state of Redis. One goroutine writes it; any may read it.
-type health struct {
+// serverHealth is the last known state of Redis. One goroutine writes it; any may read it.
+type serverHealth struct {
 	state        atomic.Pointer[session.Error] // nil = available
 	unsafeReason atomic.Pointer[session.Error] // non-nil = available but unsafe to use
 	lastProbe    time.Time                     // zero after an outage
 	warned       map[string]bool
 }
 
-func (h *health) unsafeError() error {
+func (h *serverHealth) unsafeError() error {
 	if e := h.unsafeReason.Load(); e != nil {
 		return e
 	}
@@ -63,7 +63,7 @@ func (s *Store) checkHealth(ctx context.Context) {
 	err := s.ping(ctx)
 	// Probe an unsafe server every time: it may be fixed and restarted between two checks.
 	if err == nil && (h.unsafeReason.Load() != nil || time.Since(h.lastProbe) > probeInterval) {
-		if err = s.probe(ctx); err != nil && classify(err).Code == session.CodeOverloaded {
+		if err = s.probeCapabilities(ctx); err != nil && classifyError(err).Code == session.CodeOverloaded {
 			s.config.Logger.Warn("Redis is not accepting new records", "err", err)
 			err = nil // existing records are still readable
 		}
@@ -80,7 +80,7 @@ func (s *Store) checkHealth(ctx context.Context) {
 	}
 	h.lastProbe = time.Time{}
 	var e *session.Error
-	if !errors.As(classify(err).DefiniteError(), &e) {
+	if !errors.As(classifyError(err).NotAppliedError(), &e) {
 		return
 	}
 	if h.state.Store(e); before == nil || before.Message != e.Message {
@@ -93,17 +93,18 @@ func (s *Store) ping(ctx context.Context) error {
 	return s.runPipeline(ctx, func(pipe goredis.Pipeliner) { s.appendTime(ctx, pipe) })
 }
 
-// probe checks that a server supports the store's scripts, writes and permissions, and that it does not evict keys.
-func (s *Store) probe(ctx context.Context) error {
+// probeCapabilities checks that a server supports the store's scripts, writes and permissions, and that it does not
+// evict keys.
+func (s *Store) probeCapabilities(ctx context.Context) error {
 	err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
-		pipe.Eval(ctx, probeScript, []string{s.index() + "try"})
+		pipe.Eval(ctx, probeScript, []string{s.indexKey() + "try"})
 	})
 	if err != nil {
 		return fmt.Errorf("try to write and delete: %w", err)
 	}
 	server := goredis.Cmdable(s.client)
 	if cluster, ok := s.client.(*goredis.ClusterClient); ok {
-		if server, err = cluster.MasterForKey(ctx, s.index()); err != nil {
+		if server, err = cluster.MasterForKey(ctx, s.indexKey()); err != nil {
 			return err
 		}
 	}
@@ -117,7 +118,7 @@ func (s *Store) probe(ctx context.Context) error {
 	case err != nil:
 		return err
 	default:
-		reason = s.checkSettings(parseInfo(text))
+		reason = s.checkServerSettings(parseInfo(text))
 	}
 	before := s.health.unsafeReason.Load()
 	if s.health.unsafeReason.Store(reason); reason != nil && before == nil {
@@ -126,8 +127,8 @@ func (s *Store) probe(ctx context.Context) error {
 	return nil
 }
 
-// checkSettings returns an error if the server is unsafe to use.
-func (s *Store) checkSettings(info map[string]string) *session.Error {
+// checkServerSettings returns an error if the server is unsafe to use.
+func (s *Store) checkServerSettings(info map[string]string) *session.Error {
 	if info["aof_enabled"] == "0" {
 		s.warnOnce("Redis has appendonly off: a restart loses the accounts and sessions written since its last snapshot, " +
 			"or all of them")

@@ -10,7 +10,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	redis.LogTo(slog.New(slog.DiscardHandler))
+	redis.SetClientLogger(slog.New(slog.DiscardHandler))
 	testutil.SetParallel(8)
 	os.Exit(testutil.VerifyNoLeaks(m))
 }

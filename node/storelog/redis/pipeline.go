@@ -15,7 +15,7 @@ func (s *Store) runPipeline(ctx context.Context, add func(goredis.Pipeliner)) er
 	pipe := s.client.Pipeline()
 	cluster, isCluster := s.client.(*goredis.ClusterClient)
 	if isCluster && s.config.WaitReplicas > 0 { // WAIT covers only its own connection's writes
-		master, err := cluster.MasterForKey(ctx, s.index())
+		master, err := cluster.MasterForKey(ctx, s.indexKey())
 		if err != nil {
 			return &dialError{err}
 		}
@@ -23,12 +23,12 @@ func (s *Store) runPipeline(ctx context.Context, add func(goredis.Pipeliner)) er
 	}
 	add(pipe)
 	replicated := s.appendWait(ctx, pipe)
-	err := exec(ctx, pipe)
+	err := execPipeline(ctx, pipe)
 	if err == nil {
 		err = replicated()
 	}
 	if isCluster && err != nil {
-		refreshSlots(ctx, cluster, err)
+		refreshClusterSlots(ctx, cluster, err)
 	}
 	return err
 }
@@ -41,7 +41,7 @@ func (s *Store) appendWait(ctx context.Context, pipe goredis.Pipeliner) func() e
 	if want == 0 {
 		return func() error { return nil }
 	}
-	written := pipe.Eval(ctx, waitScript, []string{s.index() + "wait"}, waitKeyTTL.Milliseconds())
+	written := pipe.Eval(ctx, waitScript, []string{s.indexKey() + "wait"}, waitKeyTTL.Milliseconds())
 	waited := pipe.Do(ctx, "wait", want, s.config.Timeout.Milliseconds())
 	return func() error {
 		if err := written.Err(); err != nil {
@@ -49,7 +49,7 @@ func (s *Store) appendWait(ctx context.Context, pipe goredis.Pipeliner) func() e
 		}
 		have, err := waited.Int64()
 		if err == nil && have < want {
-			return &lagError{have: have, want: want}
+			return &replicaLagError{have: have, want: want}
 		}
 		return err
 	}
@@ -58,17 +58,17 @@ func (s *Store) appendWait(ctx context.Context, pipe goredis.Pipeliner) func() e
 // waitKeyTTL is the TTL of the wait key. Each use resets it.
 const waitKeyTTL = 7 * 24 * time.Hour
 
-// exec runs a pipeline. If it returns nil, each command has its own reply or error; without a connection they have
-// neither.
-func exec(ctx context.Context, pipe goredis.Pipeliner) error {
+// execPipeline runs a pipeline. If it returns nil, each command has its own reply or error; without a connection they
+// have neither.
+func execPipeline(ctx context.Context, pipe goredis.Pipeliner) error {
 	if _, err := pipe.Exec(ctx); err != nil && !errors.Is(err, goredis.Nil) {
 		return err
 	}
 	return nil
 }
 
-// refreshSlots reloads the cluster's slot map, synchronously after a MOVED reply.
-func refreshSlots(ctx context.Context, cluster *goredis.ClusterClient, cause error) {
+// refreshClusterSlots reloads the cluster's slot map, synchronously after a MOVED reply.
+func refreshClusterSlots(ctx context.Context, cluster *goredis.ClusterClient, cause error) {
 	if goredis.HasErrorPrefix(cause, "MOVED") {
 		// it reloads the slots first
 		_ = cluster.ForEachMaster(ctx, func(context.Context, *goredis.Client) error { return nil })
@@ -77,17 +77,17 @@ func refreshSlots(ctx context.Context, cluster *goredis.ClusterClient, cause err
 	cluster.ReloadState(ctx)
 }
 
-// lagError means that too few replicas have the data that was written or read, so a failover might undo it.
-type lagError struct{ have, want int64 }
+// replicaLagError means that too few replicas have the data that was written or read, so a failover might undo it.
+type replicaLagError struct{ have, want int64 }
 
-func (e *lagError) Error() string { return fmt.Sprintf("%d of %d replicas", e.have, e.want) }
+func (e *replicaLagError) Error() string { return fmt.Sprintf("%d of %d replicas", e.have, e.want) }
 
-// waitError means that a script has run, but its result is not known to be replicated.
-type waitError struct {
+// replicationWaitError means that a script has run, but its result is not known to be replicated.
+type replicationWaitError struct {
 	cause   error
 	changed bool // the script changed data, in this or an earlier attempt
 }
 
-func (e *waitError) Error() string { return "wait for replicas: " + e.cause.Error() }
+func (e *replicationWaitError) Error() string { return "wait for replicas: " + e.cause.Error() }
 
-func (e *waitError) Unwrap() error { return e.cause }
+func (e *replicationWaitError) Unwrap() error { return e.cause }

@@ -57,10 +57,10 @@ return 1`
 // clockScript: KEYS the index. A bare TIME has no key to route it to the log's server in a cluster.
 const clockScript = `return redis.call('TIME')`
 
-// script is a Lua script. Redis caches it by its hash until it restarts.
-type script struct{ text, hash string }
+// luaScript is a Lua script. Redis caches it by its hash until it restarts.
+type luaScript struct{ text, hash string }
 
-func newScript(text string) script {
+func newLuaScript(text string) luaScript {
 	sum := sha1.Sum([]byte(text)) //nolint:gosec // how Redis names scripts
-	return script{text: text, hash: hex.EncodeToString(sum[:])}
+	return luaScript{text: text, hash: hex.EncodeToString(sum[:])}
 }

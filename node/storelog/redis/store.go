@@ -18,8 +18,8 @@ import (
 type Store struct {
 	config      Config
 	client      client
-	put, delete script
-	health      health
+	put, delete luaScript
+	health      serverHealth
 	stop        context.CancelFunc
 	background  sync.WaitGroup
 	closing     sync.Once
@@ -35,8 +35,8 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 		return nil, fmt.Errorf("open Redis: %w", err)
 	}
 	c = c.withDefaults()
-	s := &Store{config: c, client: newClient(c), put: newScript(putScript), delete: newScript(deleteScript)}
-	c.warn()
+	s := &Store{config: c, client: newClient(c), put: newLuaScript(putScript), delete: newLuaScript(deleteScript)}
+	c.logRiskySettings()
 	first, cancel := context.WithTimeout(ctx, c.DialTimeout)
 	s.checkHealth(first)
 	cancel()
@@ -56,19 +56,19 @@ func (s *Store) Close() error {
 	return s.closeErr
 }
 
-// index returns the key of the set of record names. It is also the prefix of the records' keys.
-func (s *Store) index() string { return s.config.Prefix + ":{log}" }
+// indexKey returns the key of the set of record names. It is also the prefix of the records' keys.
+func (s *Store) indexKey() string { return s.config.Prefix + ":{log}" }
 
-func (s *Store) key(name string) string { return s.index() + ":" + name }
+func (s *Store) recordKey(name string) string { return s.indexKey() + ":" + name }
 
 // Get implements storelog.Store.
 func (s *Store) Get(ctx context.Context, names ...string) (records []storelog.Record, now time.Time, err error) {
 	if err := s.checkUsable(ctx); err != nil {
 		return nil, time.Time{}, err
 	}
-	err = attempts().Read(ctx, func() error {
+	err = retryPolicy().Read(ctx, func() error {
 		if records, now, err = s.get(ctx, names); err != nil {
-			return classify(err)
+			return classifyError(err)
 		}
 		return nil
 	})
@@ -81,7 +81,7 @@ func (s *Store) get(ctx context.Context, names []string) ([]storelog.Record, tim
 	err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
 		clock = s.appendTime(ctx, pipe)
 		for i, name := range names {
-			values[i] = pipe.Get(ctx, s.key(name))
+			values[i] = pipe.Get(ctx, s.recordKey(name))
 		}
 	})
 	if err != nil {
@@ -91,13 +91,13 @@ func (s *Store) get(ctx context.Context, names []string) ([]storelog.Record, tim
 	records := make([]storelog.Record, len(names))
 	for i, name := range names {
 		if err == nil {
-			records[i], err = record(name, values[i])
+			records[i], err = recordFromReply(name, values[i])
 		}
 	}
 	return records, now, err
 }
 
-func record(name string, value *goredis.StringCmd) (storelog.Record, error) {
+func recordFromReply(name string, value *goredis.StringCmd) (storelog.Record, error) {
 	text, err := value.Result()
 	switch {
 	case errors.Is(err, goredis.Nil):
@@ -115,7 +115,7 @@ func (s *Store) appendTime(ctx context.Context, pipe goredis.Pipeliner) func() (
 	if len(s.config.Cluster) == 0 {
 		return pipe.Time(ctx).Result
 	}
-	cmd := pipe.Eval(ctx, clockScript, []string{s.index()})
+	cmd := pipe.Eval(ctx, clockScript, []string{s.indexKey()})
 	return func() (time.Time, error) {
 		parts, err := cmd.Int64Slice()
 		if err != nil || len(parts) != 2 {
@@ -126,21 +126,22 @@ func (s *Store) appendTime(ctx context.Context, pipe goredis.Pipeliner) func() (
 }
 
 // Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, expected string) (string, error) {
+func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
 	version := newVersion()
 	add := func(goredis.Pipeliner) {}
-	if expected == "" {
-		add = func(pipe goredis.Pipeliner) { pipe.ZAdd(ctx, s.index(), goredis.Z{Member: name}) }
+	if expectedVersion == "" {
+		add = func(pipe goredis.Pipeliner) { pipe.ZAdd(ctx, s.indexKey(), goredis.Z{Member: name}) }
 	}
-	if err := s.write(ctx, s.put, []string{s.key(name)}, add, expected, version, value); err != nil {
+	if err := s.runWriteScript(ctx, s.put, []string{s.recordKey(name)}, add, expectedVersion, version, value); err != nil {
 		return "", err
 	}
 	return version, nil
 }
 
 // Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, expected string) error {
-	return s.write(ctx, s.delete, []string{s.key(name), s.index()}, func(goredis.Pipeliner) {}, expected, name)
+func (s *Store) Delete(ctx context.Context, name, expectedVersion string) error {
+	return s.runWriteScript(ctx, s.delete, []string{s.recordKey(name), s.indexKey()}, func(goredis.Pipeliner) {},
+		expectedVersion, name)
 }
 
 // Scan implements storelog.Store, in name order.
@@ -153,13 +154,13 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 		from = "(" + after
 	}
 	var names []string
-	err = attempts().Read(ctx, func() error {
+	err = retryPolicy().Read(ctx, func() error {
 		var found *goredis.StringSliceCmd
 		err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
-			found = pipe.ZRangeByLex(ctx, s.index(), &goredis.ZRangeBy{Min: from, Max: "+", Count: int64(limit)})
+			found = pipe.ZRangeByLex(ctx, s.indexKey(), &goredis.ZRangeBy{Min: from, Max: "+", Count: int64(limit)})
 		})
 		if names = found.Val(); err != nil {
-			return classify(err)
+			return classifyError(err)
 		}
 		return nil
 	})
@@ -182,7 +183,7 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 		}
 	}
 	if len(gone) > 0 { // the next Scan retries
-		_ = s.runPipeline(ctx, func(pipe goredis.Pipeliner) { pipe.ZRem(ctx, s.index(), gone...) })
+		_ = s.runPipeline(ctx, func(pipe goredis.Pipeliner) { pipe.ZRem(ctx, s.indexKey(), gone...) })
 	}
 	return page, next, nil
 }
@@ -190,7 +191,9 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 // checkUsable returns an error if ctx is done or Redis is unsafe to use.
 func (s *Store) checkUsable(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return (&attempt.Fault{Code: session.CodeUnavailable, Message: "the request has ended", Cause: err}).DefiniteError()
+		return (&attempt.StoreError{
+			Code: session.CodeUnavailable, Message: "the request has ended", Cause: err,
+		}).NotAppliedError()
 	}
 	return s.health.unsafeError()
 }

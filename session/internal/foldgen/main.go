@@ -30,8 +30,8 @@ func main() {
 	}
 }
 
-// assigned reports whether r is an assigned Unicode character. Surrogates are not.
-func assigned(r rune) bool {
+// isAssigned reports whether r is an assigned Unicode character. Surrogates are not.
+func isAssigned(r rune) bool {
 	return unicode.In(
 		r, unicode.Cc, unicode.Cf, unicode.Co, unicode.L, unicode.M, unicode.N, unicode.P, unicode.S, unicode.Z,
 	)
@@ -46,11 +46,11 @@ func writeAssigned(out *bytes.Buffer) {
 	const perLine = 5
 	ranges := 0
 	for r := rune(0); r <= unicode.MaxRune; r++ {
-		if !assigned(r) {
+		if !isAssigned(r) {
 			continue
 		}
 		first := r
-		for assigned(r + 1) {
+		for isAssigned(r + 1) {
 			r++
 		}
 		fmt.Fprintf(out, "{%#x, %#x},", first, r)
@@ -69,16 +69,16 @@ func writeFolding(out *bytes.Buffer) {
 	)
 	fmt.Fprint(out, "var foldTable = [][2]rune{\n")
 	for r := rune(0x80); r <= unicode.MaxRune; r++ {
-		if to := unicode.ToLower(smallest(r)); to != r {
+		if to := unicode.ToLower(smallestFoldRune(r)); to != r {
 			fmt.Fprintf(out, "{%#x, %#x},\n", r, to)
 		}
 	}
 	fmt.Fprint(out, "}\n")
 }
 
-// smallest returns the smallest rune that folds with r, preferring letters: the Greek iota folds with a mark (U+0345),
-// which would combine with the preceding letter.
-func smallest(r rune) rune {
+// smallestFoldRune returns the smallest rune that folds with r, preferring letters: the Greek iota folds with a mark
+// (U+0345), which would combine with the preceding letter.
+func smallestFoldRune(r rune) rune {
 	lowest := r
 	for f := unicode.SimpleFold(r); f != r; f = unicode.SimpleFold(f) {
 		if letter := unicode.IsLetter(f); letter == unicode.IsLetter(lowest) && f < lowest ||

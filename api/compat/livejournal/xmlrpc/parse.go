@@ -18,48 +18,48 @@ import (
 // maxDepth limits element nesting: methodCall, params, param, value and nested values.
 const maxDepth = 24
 
-// Kind is the type of a Value.
-type Kind int
+// ValueKind is the type of a Value.
+type ValueKind int
 
 const (
-	Scalar Kind = iota + 1
+	Scalar ValueKind = iota + 1
 	Array
 	Struct
 )
 
 // Value is a parsed value. Scalars of every type are held as text: booleans as "0" or "1", base64 decoded.
 type Value struct {
-	Kind    Kind
+	Kind    ValueKind
 	Text    string
 	Items   []Value
 	Members map[string]Value
 }
 
-// Call is a parsed method call.
-type Call struct {
+// MethodCall is a parsed method call.
+type MethodCall struct {
 	Method string
 	Params []Value
 }
 
-// Limits restricts a call, in addition to the caller's limit on body size.
-type Limits struct {
+// ParseLimits restricts a call, in addition to the caller's limit on body size.
+type ParseLimits struct {
 	Values int // total, including nested values
 }
 
 // Parse parses a call. Its errors are safe to return to the client: they never quote the body.
-func Parse(body []byte, l Limits) (Call, error) {
+func Parse(body []byte, l ParseLimits) (MethodCall, error) {
 	p := &parser{d: xml.NewDecoder(bytes.NewReader(body)), remaining: l.Values}
-	p.d.CharsetReader = p.charset
-	c, err := p.call()
+	p.d.CharsetReader = p.charsetReader
+	c, err := p.parseCall()
 	if err != nil {
-		return Call{}, p.explain(err)
+		return MethodCall{}, p.withPosition(err)
 	}
 	return c, nil
 }
 
-// charset decodes the encodings that old clients declare; the decoder handles UTF-8 itself. The decoder calls it for
-// every declaration, so only one is allowed: each further one could double the size of the input.
-func (p *parser) charset(label string, in io.Reader) (io.Reader, error) {
+// charsetReader decodes the encodings that old clients declare; the decoder handles UTF-8 itself. The decoder calls it
+// for every declaration, so only one is allowed: each further one could double the size of the input.
+func (p *parser) charsetReader(label string, in io.Reader) (io.Reader, error) {
 	if p.declared || p.depth > 0 {
 		return nil, errCharset
 	}
@@ -98,8 +98,8 @@ type parser struct {
 	declared  bool // a non-UTF-8 encoding was declared
 }
 
-// explain adds the position to an error and avoids quoting the input, which may contain a password.
-func (p *parser) explain(err error) error {
+// withPosition adds the position to an error and avoids quoting the input, which may contain a password.
+func (p *parser) withPosition(err error) error {
 	line, column := p.d.InputPos()
 	var syntax *xml.SyntaxError
 	switch {
@@ -111,8 +111,8 @@ func (p *parser) explain(err error) error {
 	return fmt.Errorf("line %d, column %d: %w", line, column, err)
 }
 
-// next returns the next start or end element. It skips comments and blank text, and rejects anything else.
-func (p *parser) next() (xml.Token, error) {
+// nextElement returns the next start or end element. It skips comments and blank text, and rejects anything else.
+func (p *parser) nextElement() (xml.Token, error) {
 	for {
 		token, err := p.d.Token()
 		if err != nil {
@@ -131,7 +131,7 @@ func (p *parser) next() (xml.Token, error) {
 		case xml.Directive:
 			return nil, errors.New("document types and other directives are not supported")
 		case xml.StartElement:
-			return t, p.enter(t)
+			return t, p.enterElement(t)
 		case xml.EndElement:
 			p.depth--
 			return t, nil
@@ -139,7 +139,7 @@ func (p *parser) next() (xml.Token, error) {
 	}
 }
 
-func (p *parser) enter(e xml.StartElement) error {
+func (p *parser) enterElement(e xml.StartElement) error {
 	if p.depth++; p.depth > maxDepth {
 		return errDeep
 	}
@@ -149,9 +149,9 @@ func (p *parser) enter(e xml.StartElement) error {
 	return nil
 }
 
-// start returns the name of the next start element, or "" if the enclosing element ends instead.
-func (p *parser) start() (string, error) {
-	token, err := p.next()
+// nextStartName returns the name of the next start element, or "" if the enclosing element ends instead.
+func (p *parser) nextStartName() (string, error) {
+	token, err := p.nextElement()
 	if err != nil {
 		return "", err
 	}
@@ -163,7 +163,7 @@ func (p *parser) start() (string, error) {
 
 // expectStart consumes the start of the named element.
 func (p *parser) expectStart(name string) error {
-	got, err := p.start()
+	got, err := p.nextStartName()
 	if err == nil && got != name {
 		err = fmt.Errorf("the element %s is expected", name)
 	}
@@ -172,15 +172,15 @@ func (p *parser) expectStart(name string) error {
 
 // expectEnd consumes the end of the current element.
 func (p *parser) expectEnd() error {
-	got, err := p.start()
+	got, err := p.nextStartName()
 	if err == nil && got != "" {
 		err = errors.New("an element is expected to end")
 	}
 	return err
 }
 
-// text reads the rest of an element that contains only text.
-func (p *parser) text() (string, error) {
+// readText reads the rest of an element that contains only text.
+func (p *parser) readText() (string, error) {
 	var out []byte
 	for {
 		token, err := p.d.Token()
@@ -200,22 +200,22 @@ func (p *parser) text() (string, error) {
 	}
 }
 
-func (p *parser) call() (c Call, err error) {
+func (p *parser) parseCall() (c MethodCall, err error) {
 	if err := p.expectStart("methodCall"); err != nil {
 		return c, err
 	}
 	if err := p.expectStart("methodName"); err != nil {
 		return c, err
 	}
-	if c.Method, err = p.text(); err != nil {
+	if c.Method, err = p.readText(); err != nil {
 		return c, err
 	}
 	c.Method = strings.TrimSpace(c.Method)
-	switch name, err := p.start(); {
+	switch name, err := p.nextStartName(); {
 	case err != nil:
 		return c, err
 	case name == "params":
-		if c.Params, err = p.params(); err != nil {
+		if c.Params, err = p.parseParams(); err != nil {
 			return c, err
 		}
 		if err := p.expectEnd(); err != nil {
@@ -224,15 +224,15 @@ func (p *parser) call() (c Call, err error) {
 	case name != "":
 		return c, errors.New("the element params is expected")
 	}
-	if _, err := p.next(); !errors.Is(err, io.EOF) {
+	if _, err := p.nextElement(); !errors.Is(err, io.EOF) {
 		return c, errors.New("something follows the call")
 	}
 	return c, nil
 }
 
-func (p *parser) params() (out []Value, err error) {
+func (p *parser) parseParams() (out []Value, err error) {
 	for {
-		name, err := p.start()
+		name, err := p.nextStartName()
 		switch {
 		case err != nil:
 			return nil, err
@@ -244,7 +244,7 @@ func (p *parser) params() (out []Value, err error) {
 		if err := p.expectStart("value"); err != nil {
 			return nil, err
 		}
-		v, err := p.value()
+		v, err := p.parseValue()
 		if err != nil {
 			return nil, err
 		}
@@ -255,8 +255,8 @@ func (p *parser) params() (out []Value, err error) {
 	}
 }
 
-// value reads the rest of a value element. Without a type element, the value is a string.
-func (p *parser) value() (Value, error) {
+// parseValue reads the rest of a value element. Without a type element, the value is a string.
+func (p *parser) parseValue() (Value, error) {
 	if p.remaining--; p.remaining < 0 {
 		return Value{}, errors.New("there are too many values")
 	}
@@ -277,10 +277,10 @@ func (p *parser) value() (Value, error) {
 			if len(bytes.TrimSpace(text)) > 0 {
 				return Value{}, errors.New("a value is either text or an element")
 			}
-			if err := p.enter(t); err != nil {
+			if err := p.enterElement(t); err != nil {
 				return Value{}, err
 			}
-			v, err := p.typed(t.Name.Local)
+			v, err := p.parseTypedValue(t.Name.Local)
 			if err != nil {
 				return Value{}, err
 			}
@@ -291,25 +291,25 @@ func (p *parser) value() (Value, error) {
 	}
 }
 
-// typed reads the rest of a type element.
-func (p *parser) typed(name string) (Value, error) {
-	switch name {
+// parseTypedValue reads the rest of a type element.
+func (p *parser) parseTypedValue(typeName string) (Value, error) {
+	switch typeName {
 	case "struct":
-		return p.structure()
+		return p.parseStruct()
 	case "array":
-		return p.array()
+		return p.parseArray()
 	}
-	text, err := p.text()
+	text, err := p.readText()
 	if err == nil {
-		text, err = scalar(name, text)
+		text, err = normalizeScalar(typeName, text)
 	}
 	return Value{Kind: Scalar, Text: text}, err
 }
 
-// scalar validates and normalizes text of the named type.
-func scalar(name, text string) (string, error) {
+// normalizeScalar validates and normalizes text of the named type.
+func normalizeScalar(typeName, text string) (string, error) {
 	bare := strings.TrimSpace(text)
-	switch name {
+	switch typeName {
 	case "string", "dateTime.iso8601":
 		return text, nil
 	case "int", "i4", "i8":
@@ -338,13 +338,13 @@ func scalar(name, text string) (string, error) {
 	return "", errors.New("a value has a type that XML-RPC does not know")
 }
 
-func (p *parser) array() (Value, error) {
+func (p *parser) parseArray() (Value, error) {
 	out := Value{Kind: Array}
 	if err := p.expectStart("data"); err != nil {
 		return out, err
 	}
 	for {
-		name, err := p.start()
+		name, err := p.nextStartName()
 		switch {
 		case err != nil:
 			return out, err
@@ -353,7 +353,7 @@ func (p *parser) array() (Value, error) {
 		case name != "value":
 			return out, errors.New("the element value is expected")
 		}
-		v, err := p.value()
+		v, err := p.parseValue()
 		if err != nil {
 			return out, err
 		}
@@ -361,10 +361,10 @@ func (p *parser) array() (Value, error) {
 	}
 }
 
-func (p *parser) structure() (Value, error) {
+func (p *parser) parseStruct() (Value, error) {
 	out := Value{Kind: Struct, Members: map[string]Value{}}
 	for {
-		element, err := p.start()
+		element, err := p.nextStartName()
 		switch {
 		case err != nil:
 			return out, err
@@ -373,17 +373,17 @@ func (p *parser) structure() (Value, error) {
 		case element != "member":
 			return out, errors.New("the element member is expected")
 		}
-		if err := p.member(out.Members); err != nil {
+		if err := p.parseMember(out.Members); err != nil {
 			return out, err
 		}
 	}
 }
 
-func (p *parser) member(members map[string]Value) error {
+func (p *parser) parseMember(members map[string]Value) error {
 	if err := p.expectStart("name"); err != nil {
 		return err
 	}
-	name, err := p.text()
+	name, err := p.readText()
 	if err != nil {
 		return err
 	}
@@ -393,7 +393,7 @@ func (p *parser) member(members map[string]Value) error {
 	if err := p.expectStart("value"); err != nil {
 		return err
 	}
-	v, err := p.value()
+	v, err := p.parseValue()
 	if err != nil {
 		return err
 	}

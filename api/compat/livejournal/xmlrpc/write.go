@@ -8,16 +8,16 @@ import (
 	"slices"
 )
 
-// Out is a response struct. Its values are strings, int64s, or nil for an empty array.
-type Out map[string]any
+// ResponseStruct is a response struct. Its values are strings, int64s, or nil for an empty array.
+type ResponseStruct map[string]any
 
 const (
 	head = xml.Header + "<methodResponse>"
 	tail = "</methodResponse>\n"
 )
 
-// Response encodes a successful response.
-func Response(o Out) []byte {
+// EncodeResponse encodes a successful response.
+func EncodeResponse(o ResponseStruct) []byte {
 	var b bytes.Buffer
 	b.WriteString(head + "<params><param>")
 	o.write(&b)
@@ -25,28 +25,28 @@ func Response(o Out) []byte {
 	return b.Bytes()
 }
 
-// Fault encodes an error response.
-func Fault(code int, text string) []byte {
+// EncodeFault encodes an error response.
+func EncodeFault(code int, text string) []byte {
 	var b bytes.Buffer
 	b.WriteString(head + "<fault>")
-	Out{"faultCode": int64(code), "faultString": text}.write(&b)
+	ResponseStruct{"faultCode": int64(code), "faultString": text}.write(&b)
 	b.WriteString("</fault>" + tail)
 	return b.Bytes()
 }
 
 // write writes the struct as a value, with members sorted by name.
-func (o Out) write(b *bytes.Buffer) {
+func (o ResponseStruct) write(b *bytes.Buffer) {
 	b.WriteString("<value><struct>")
 	for _, name := range slices.Sorted(maps.Keys(o)) {
 		b.WriteString("<member><name>")
-		escape(b, name)
+		writeEscaped(b, name)
 		b.WriteString("</name><value>")
 		switch v := o[name].(type) {
 		case int64:
 			fmt.Fprintf(b, "<int>%d</int>", v)
 		case string:
 			b.WriteString("<string>")
-			escape(b, v)
+			writeEscaped(b, v)
 			b.WriteString("</string>")
 		default:
 			b.WriteString("<array><data></data></array>")
@@ -56,5 +56,5 @@ func (o Out) write(b *bytes.Buffer) {
 	b.WriteString("</struct></value>")
 }
 
-// escape writes XML-escaped text. Invalid characters become U+FFFD.
-func escape(b *bytes.Buffer, text string) { _ = xml.EscapeText(b, []byte(text)) }
+// writeEscaped writes XML-escaped text. Invalid characters become U+FFFD.
+func writeEscaped(b *bytes.Buffer, text string) { _ = xml.EscapeText(b, []byte(text)) }

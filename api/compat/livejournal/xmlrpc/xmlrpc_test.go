@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/livejournal/xmlrpc"
 )
 
-var limits = xmlrpc.Limits{Values: 100}
+var limits = xmlrpc.ParseLimits{Values: 100}
 
 func wrap(value string) string {
 	return "<methodCall><methodName>m</methodName><params><param><value>" + value +
@@ -126,7 +126,7 @@ func TestParse_BoundedMemory(t *testing.T) {
 		for range 3 { // the runtime also allocates occasionally
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			_, err = xmlrpc.Parse([]byte(body), xmlrpc.Limits{Values: 2000})
+			_, err = xmlrpc.Parse([]byte(body), xmlrpc.ParseLimits{Values: 2000})
 			runtime.ReadMemStats(&after)
 			taken = min(taken, after.TotalAlloc-before.TotalAlloc)
 		}
@@ -141,10 +141,10 @@ func TestWrite(t *testing.T) {
 	want := `<?xml version="1.0" encoding="UTF-8"?>` + "\n<methodResponse><params><param><value><struct>" +
 		"<member><name>a</name><value><string>&lt;&amp;�</string></value></member><member><name>b</name><value><int>-7</int></value></member>" +
 		"<member><name>c</name><value><array><data></data></array></value></member></struct></value></param></params></methodResponse>\n"
-	if got := string(xmlrpc.Response(xmlrpc.Out{"b": int64(-7), "a": "<&\x00", "c": nil})); got != want {
+	if got := string(xmlrpc.EncodeResponse(xmlrpc.ResponseStruct{"b": int64(-7), "a": "<&\x00", "c": nil})); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	for _, resp := range [][]byte{xmlrpc.Response(nil), xmlrpc.Fault(101, "a\n</x>")} {
+	for _, resp := range [][]byte{xmlrpc.EncodeResponse(nil), xmlrpc.EncodeFault(101, "a\n</x>")} {
 		var anything struct {
 			XMLName xml.Name
 		}

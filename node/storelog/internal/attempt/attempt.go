@@ -15,15 +15,15 @@ import (
 // retryAfter is the RetryAfter of the returned errors.
 const retryAfter = time.Second
 
-// Attempts is a retry policy.
-type Attempts struct {
+// RetryPolicy is a retry policy.
+type RetryPolicy struct {
 	Store   string // the store's name in errors
 	Max     int
 	Backoff func(attempt int) time.Duration // the delay after an attempt; the first is 1
 }
 
-// Fault is a classified store or network error.
-type Fault struct {
+// StoreError is a classified store or network error.
+type StoreError struct {
 	Code      session.Code // used if definitely nothing was written
 	Message   string
 	Unknown   string // the message if something may have been written; "" = "did not respond"
@@ -33,13 +33,13 @@ type Fault struct {
 }
 
 // Error implements error.
-func (f *Fault) Error() string { return f.Message }
+func (f *StoreError) Error() string { return f.Message }
 
 // Unwrap returns the cause.
-func (f *Fault) Unwrap() error { return f.Cause }
+func (f *StoreError) Unwrap() error { return f.Cause }
 
-// DefiniteError returns the error for a request that definitely had no effect.
-func (f *Fault) DefiniteError() error {
+// NotAppliedError returns the error for a request that definitely had no effect.
+func (f *StoreError) NotAppliedError() error {
 	e := &session.Error{Code: f.Code, Message: f.Message, RetryAfter: retryAfter, Err: f.Cause}
 	if e.Code == session.CodeInternal {
 		e.RetryAfter = 0
@@ -48,14 +48,14 @@ func (f *Fault) DefiniteError() error {
 }
 
 // Read runs an idempotent request with retries. request returns nil or a *Fault.
-func (a Attempts) Read(ctx context.Context, request func() error) error {
-	return a.retry(ctx, request, func(f *Fault) error { return f.DefiniteError() })
+func (a RetryPolicy) Read(ctx context.Context, request func() error) error {
+	return a.retry(ctx, request, func(f *StoreError) error { return f.NotAppliedError() })
 }
 
 // Write runs a conditional write with retries. try returns nil, storelog.ErrChanged or a *Fault. If the condition fails
 // after a lost response, appliedByUs reports whether an earlier try caused that; it is nil if try detects this itself.
 // A write that succeeded and was then overwritten looks like one that failed, so its outcome is CodeOutcomeUnknown.
-func (a Attempts) Write(ctx context.Context, try func() error, appliedByUs func() (bool, error)) error {
+func (a RetryPolicy) Write(ctx context.Context, try func() error, appliedByUs func() (bool, error)) error {
 	unknown := false // an earlier try may have succeeded
 	return a.retry(ctx, func() error {
 		err := try()
@@ -67,10 +67,10 @@ func (a Attempts) Write(ctx context.Context, try func() error, appliedByUs func(
 				return nil
 			}
 		}
-		return &Fault{Cause: errors.New("the record has changed since the response was lost")}
-	}, func(f *Fault) error {
+		return &StoreError{Cause: errors.New("the record has changed since the response was lost")}
+	}, func(f *StoreError) error {
 		if unknown = unknown || !f.NotDone; !unknown {
-			return f.DefiniteError()
+			return f.NotAppliedError()
 		}
 		message := cmp.Or(f.Unknown, a.Store+" did not respond; the change may have been made")
 		return &session.Error{Code: session.CodeOutcomeUnknown, Message: message, RetryAfter: retryAfter, Err: f.Cause}
@@ -79,20 +79,20 @@ func (a Attempts) Write(ctx context.Context, try func() error, appliedByUs func(
 
 // retry repeats request until it returns no Fault or retrying cannot help. classify is called for each fault; its last
 // result is returned.
-func (a Attempts) retry(ctx context.Context, request func() error, classify func(f *Fault) error) error {
+func (a RetryPolicy) retry(ctx context.Context, request func() error, classify func(f *StoreError) error) error {
 	for n := 1; ; n++ {
 		err := request()
-		var f *Fault
+		var f *StoreError
 		if !errors.As(err, &f) {
 			return err
 		}
-		if result := classify(f); n == a.Max || !f.Retryable || !a.pause(ctx, n) {
+		if result := classify(f); n == a.Max || !f.Retryable || !a.backoff(ctx, n) {
 			return result
 		}
 	}
 }
 
-func (a Attempts) pause(ctx context.Context, attempt int) bool {
+func (a RetryPolicy) backoff(ctx context.Context, attempt int) bool {
 	t := time.NewTimer(a.Backoff(attempt))
 	defer t.Stop()
 	select {

@@ -15,15 +15,15 @@ import (
 var (
 	errCause = errors.New("cause")
 	// notDone, lost and rejected are the kinds of store errors.
-	notDone = &attempt.Fault{
+	notDone = &attempt.StoreError{
 		Code: session.CodeOverloaded, Message: "busy", NotDone: true, Retryable: true, Cause: errCause,
 	}
-	lost     = &attempt.Fault{Code: session.CodeUnavailable, Message: "silent", Retryable: true, Cause: errCause}
-	rejected = &attempt.Fault{Code: session.CodeInternal, Message: "strange", NotDone: true, Cause: errCause}
+	lost     = &attempt.StoreError{Code: session.CodeUnavailable, Message: "silent", Retryable: true, Cause: errCause}
+	rejected = &attempt.StoreError{Code: session.CodeInternal, Message: "strange", NotDone: true, Cause: errCause}
 )
 
-func threeAttempts() attempt.Attempts {
-	return attempt.Attempts{Store: "The store", Max: 3, Backoff: func(int) time.Duration { return 0 }}
+func threeAttempts() attempt.RetryPolicy {
+	return attempt.RetryPolicy{Store: "The store", Max: 3, Backoff: func(int) time.Duration { return 0 }}
 }
 
 // responses returns the errors one after another and counts the calls.
@@ -103,7 +103,7 @@ func TestWrite(t *testing.T) {
 func TestWrite_UnknownOutcomeHasReason(t *testing.T) {
 	t.Parallel()
 	calls := 0
-	behind := &attempt.Fault{
+	behind := &attempt.StoreError{
 		Code:      session.CodeUnavailable,
 		Message:   "behind",
 		Unknown:   "others do not have it",
@@ -124,7 +124,7 @@ func TestWrite_UnknownOutcomeHasReason(t *testing.T) {
 func TestRetry_StopsWhenContextIsDone(t *testing.T) {
 	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
-	a := attempt.Attempts{Store: "The store", Max: 3, Backoff: func(int) time.Duration { return time.Hour }}
+	a := attempt.RetryPolicy{Store: "The store", Max: 3, Backoff: func(int) time.Duration { return time.Hour }}
 	calls := 0
 	err := a.Write(ctx, func() error { calls++; end(); return lost }, nil)
 	if session.CodeOf(err) != session.CodeOutcomeUnknown || calls != 1 {
