@@ -264,6 +264,9 @@ func TestCommands(t *testing.T) {
 			if got := x.fake.changes(); c.calls != "" && got != "login ada ; "+c.calls {
 				t.Errorf("calls: %s\nwant: login ada ; %s", got, c.calls)
 			}
+			if strings.Contains(stdout, "sealed-secret") {
+				t.Errorf("a sealed attribute is printed:\n%s", stdout)
+			}
 			if strings.Contains(c.line, "-o json") && !json.Valid([]byte(stdout)) {
 				t.Errorf("invalid JSON:\n%s", stdout)
 			}

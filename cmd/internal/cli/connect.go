@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -49,6 +50,12 @@ type remoteClient struct {
 // print writes a result in the format selected by -o.
 func (r *remoteClient) print(value any, toTable func() *table) error {
 	return r.output.print(r.program.Stdout, value, toTable)
+}
+
+// printSession omits sealed attributes, which are secrets such as database credentials.
+func (r *remoteClient) printSession(checked session.CheckResult) error {
+	checked.Sealed = nil
+	return r.print(apiv1.FromCheckResult(checked), func() *table { return sessionDetailsTable(checked) })
 }
 
 // printMessage writes a formatted message, or value if the output format is JSON.

@@ -140,6 +140,7 @@ func (f *fake) Check(_ context.Context, c session.Call) (session.CheckResult, er
 		Session:    s,
 		Roles:      []session.Role{session.RoleAdmin},
 		Attributes: session.Attributes{"cart": []byte(`[1]`)},
+		Sealed:     session.Attributes{"credentials": []byte(`"sealed-secret"`)},
 	}, err
 }
 

@@ -105,7 +105,7 @@ func (p *Program) whoamiCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(apiv1.FromCheckResult(checked), func() *table { return sessionDetailsTable(checked) })
+		return r.printSession(checked)
 	})
 }
 

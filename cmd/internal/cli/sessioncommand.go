@@ -131,7 +131,7 @@ func (p *Program) sessionShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return r.print(apiv1.FromCheckResult(checked), func() *table { return sessionDetailsTable(checked) })
+		return r.printSession(checked)
 	})
 }
 
