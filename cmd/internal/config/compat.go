@@ -90,7 +90,14 @@ func (l *loader) addCompatPolicies() {
 	var seen []*session.Policy
 	for _, s := range l.settings {
 		p := s.policy
-		if p == nil || !l.isSpecified(s.Key) || slices.Contains(seen, p) {
+		if p == nil || !l.isSpecified(s.Key) {
+			continue
+		}
+		if l.given[s.Key].raw == nil { // an empty value must not enable a policy
+			l.addProblem(s.Key, "a value is needed here")
+			continue
+		}
+		if slices.Contains(seen, p) {
 			continue
 		}
 		seen = append(seen, p)

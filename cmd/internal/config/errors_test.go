@@ -322,6 +322,11 @@ func TestLoad_Errors(t *testing.T) {
 			yaml: "tokenizer: {timeout: 0}",
 			want: []string{":1: tokenizer.timeout: a number above 0"},
 		},
+		{
+			name: "compat setting without a value",
+			yaml: "userdata:\n  maxsessionkeyage:",
+			want: []string{":2: userdata.maxsessionkeyage: a value is needed"},
+		},
 		{name: "compat timers", yaml: "user: {sessionDuration: 99999999999}\nuserdata: {maxsessionkeyage: -1}",
 			want: []string{
 				":1: user.sessionDuration: gives the policy netx an invalid value: must be between",
