@@ -21,13 +21,14 @@ const (
 	maxLogLines  = 100   // that a node may log about the flood
 )
 
-// crowdConnections is the number of connections from one network to one port. Even the smaller value exceeds the
+// crowdConnections is the number of connections from one network to one port. It exceeds the
 // per-network limit.
-func crowdConnections() int { return testutil.Count(6_000, 16_000) }
+const crowdConnections = 16_000
 
 // One network opens thousands of idle connections to each port of a node and sends 2,000 garbage packets. Other clients
 // are still served, the node stays within 768 MiB, and its log stays short.
 func TestConnectionFlood(t *testing.T) {
+	testutil.RequireIntegration(t)
 	t.Parallel()
 	if testutil.RaceBinary() {
 		t.Skip("the race detector multiplies the memory use that this test checks")
@@ -55,7 +56,7 @@ func TestConnectionFlood(t *testing.T) {
 		leave := openIdleConns(t, crowd.address, crowd.sends, crowd.responded)
 		c.wantServedDuringFlood()
 		peak := peakMemory(t, node.cmd.Process.Pid)
-		t.Logf("%d %s: the node has had at most %d MiB", crowdConnections(), crowd.what, peak>>20)
+		t.Logf("%d %s: the node has had at most %d MiB", crowdConnections, crowd.what, peak>>20)
 		if peak > memoryLimit {
 			t.Errorf("%s: the node has had %d MiB of memory, more than %d", crowd.what, peak>>20, memoryLimit>>20)
 		}
@@ -78,7 +79,7 @@ func attackerIP(i int) net.IP { return net.IPv4(127, 5, 0, byte(1+i%200)) }
 // openIdleConns opens connections from one network. They stay open until leave is called or the node closes them.
 func openIdleConns(t *testing.T, address, sends string, responded bool) (leave func()) {
 	t.Helper()
-	conns := make([]net.Conn, crowdConnections())
+	conns := make([]net.Conn, crowdConnections)
 	var callers sync.WaitGroup
 	for caller := range crowdCallers {
 		callers.Go(func() {

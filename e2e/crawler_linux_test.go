@@ -21,7 +21,8 @@ const crawledNodeMiB = 700
 // The peak resident memory of a node, which the kernel records, stands in for a cgroup: tests have no right to create
 // one. HYDRASTORE_CRAWL_MB sets the volume.
 func TestCrawler_ExhaustsOnlyItsOwnQuota(t *testing.T) {
-	volume := int64(testutil.CountFromEnv(t, "HYDRASTORE_CRAWL_MB", 300, 500)) * 1e6
+	testutil.RequireIntegration(t)
+	volume := int64(testutil.CountFromEnv(t, "HYDRASTORE_CRAWL_MB", 500, 500)) * 1e6
 	c := (&cluster{t: t, dir: shortDir(t), redis: true, changes: func(_ int, settings fields) {
 		settings["limits"].(fields)["memory"] = fmt.Sprint(crawledNodeMiB, "MiB")
 		defaultHashing(settings)

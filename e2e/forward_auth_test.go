@@ -139,6 +139,7 @@ func script(path string) request {
 
 // Each proxy authenticates against Hydrastore, passes the user to the site, and ignores identity headers from clients.
 func TestForwardAuth_Proxies(t *testing.T) {
+	testutil.RequireExternal(t, nil)
 	t.Parallel()
 	c := startCluster(t, 3, withCookie)
 	admin, behind := c.admin(), site(t)

@@ -34,6 +34,7 @@ const (
 // and 250 more over HTTP/2. The test reads the peak memory (VmHWM) instead of enforcing a limit, so that a failure
 // shows the excess.
 func TestMemory_UnfinishedBodies(t *testing.T) {
+	testutil.RequireIntegration(t)
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("the peak of a process's memory is read from Linux's /proc")

@@ -23,17 +23,16 @@ const (
 // 300 networks send wrong passwords as fast as they can. Meanwhile, users log in from networks that they have used
 // before. Their latency is logged, not asserted: see docs/performance.md.
 func TestPasswordFlood_KnownUsersCanLogIn(t *testing.T) {
+	testutil.RequireIntegration(t)
 	t.Parallel()
-	rounds := testutil.Count(1, 4)
+	const rounds = 4
 	for name, network := range map[string]string{
-		"of one site":    "2001:db8:0:%x::1",
-		"of other sites": "2001:db8:%x::1",
+		"one subnet":   "2001:db8:0:%x::1",
+		"many subnets": "2001:db8:%x::1",
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, 1, func(_ int, settings fields) {
-				if testutil.Integration {
-					defaultHashing(settings) // as described in docs/performance.md
-				}
+				defaultHashing(settings) // as described in docs/performance.md
 			})
 			admin := c.admin()
 			for i := range floodUsers {

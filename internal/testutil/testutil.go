@@ -4,7 +4,7 @@
 //
 //	go test -short              starts no process
 //	go test                     also starts the hydrastore binary; needs nothing but Go
-//	go test -tags integration   also runs the programs that scripts/ci-deps installs, and repeats faults more often
+//	go test -tags integration   also runs load tests and the programs that scripts/ci-deps installs
 package testutil
 
 import (
@@ -63,6 +63,14 @@ func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts processes: run it without -short")
+	}
+}
+
+// RequireIntegration skips a load test without the integration tag, because it would slow down concurrent tests.
+func RequireIntegration(t testing.TB) {
+	t.Helper()
+	if !Integration {
+		t.Skip("load test: run it with -tags integration")
 	}
 }
 
