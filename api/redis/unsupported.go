@@ -15,7 +15,8 @@ func (e unsupportedError) Error() string {
 	return keyspace.CodeUnsupported + " " + string(e) + " is not supported by Hydrastore"
 }
 
-// unsupportedCommands are the commands of Redis 8 that have no row. TestCommands_CoverRedis keeps the list complete.
+// unsupportedCommands are the commands of Redis 8 that are out of scope; a row in package keyspace takes precedence.
+// TestCommands_CoverRedis keeps the list complete.
 var unsupportedCommands = strings.Fields(`
 	acl arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop
 	arring arscan arseek arset asking bgrewriteaof bgsave bitfield bitfield_ro bitop bitpos client|caching
@@ -39,8 +40,8 @@ var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk"
 // "client|kill".
 func IsUnsupportedCommand(name string) bool {
 	parent, _, _ := strings.Cut(name, "|")
-	return slices.Contains(unsupportedCommands, name) || slices.Contains(unsupportedCommands, parent) ||
-		strings.Contains(name, ".")
+	listed := slices.Contains(unsupportedCommands, name) || slices.Contains(unsupportedCommands, parent)
+	return listed && keyspace.Lookup(name) == nil || strings.Contains(name, ".")
 }
 
 // maxEchoBytes bounds the client's text in an error, as in Redis.
