@@ -676,3 +676,13 @@ func TestSessionList_NonAdmin(t *testing.T) {
 		t.Errorf("requested %s, want the sessions of ada", calls)
 	}
 }
+
+func TestRevoke_ExplainsAnUnqualifiedUserWithoutSessions(t *testing.T) {
+	t.Parallel()
+	x := newTerminal(t)
+	one, _ := startCluster(t, nil)
+	stdout, stderr, code := x.run("session revoke --of-user bob" + socketOf(one))
+	if code != 0 || !strings.Contains(stdout, "0 sessions revoked") || !strings.Contains(stderr, "shop/bob") {
+		t.Errorf("got %d %q %q, want a hint at the names of application users", code, stdout, stderr)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -155,6 +156,9 @@ func (p *Program) sessionRevokeCommand() *cobra.Command {
 		revoked, err := revokeSelected(ctx, r, args, filter, all)
 		if err != nil {
 			return err
+		}
+		if revoked.Count == 0 && filter.User != "" && !strings.Contains(filter.User, "/") {
+			warnings = append(warnings, "The user of an application is named REALM/ID, such as shop/"+filter.User+".")
 		}
 		defer r.printWarnings(warnings)
 		return r.printMessage(

@@ -204,7 +204,11 @@ func (p *Program) changeOwnPassword(ctx context.Context, r *remoteClient, o pass
 }
 
 func (p *Program) userListCommand() *cobra.Command {
-	c := &cobra.Command{Use: "list", Short: "List users", Args: cobra.NoArgs}
+	c := &cobra.Command{
+		Use: "list", Short: "List users", Args: cobra.NoArgs,
+		Long: "Lists the cluster's accounts. For the users of an application, run: hydrastore session list --application " +
+			"NAME",
+	}
 	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
 		list, err := collectPages(0, func(p session.PageRequest) ([]session.User, string, session.Meta, error) {
 			page, err := r.ListUsers(ctx, p)
