@@ -150,6 +150,8 @@ func commandCountForLock(commands []*fsmpb.Command) int {
 		switch k := c.Kind.(type) {
 		case *fsmpb.Command_Transact:
 			work += 1 + len(k.Transact.GetTransactions())
+		case *fsmpb.Command_TouchBatch:
+			work += 1 + len(k.TouchBatch.GetTouches())
 		case *fsmpb.Command_BeginImport, *fsmpb.Command_ImportRevisions,
 			*fsmpb.Command_ImportUsers, *fsmpb.Command_ImportSessions, *fsmpb.Command_ImportKeys, *fsmpb.Command_Chunk:
 			work += commandsPerLock
@@ -189,6 +191,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return err
 	case *fsmpb.Command_TouchSession:
 		return s.touchSession(k.TouchSession, r)
+	case *fsmpb.Command_TouchBatch:
+		return s.touchBatch(k.TouchBatch)
 	case *fsmpb.Command_PatchAttributes:
 		return s.patchAttributes(k.PatchAttributes, r)
 	case *fsmpb.Command_AlterSession:

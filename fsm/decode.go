@@ -138,7 +138,7 @@ func checkValue(f protoreflect.FieldDescriptor, v protoreflect.Value) error {
 
 func isKnownOperation(name string) bool {
 	return keyspace.Lookup(name) != nil ||
-		slices.Contains([]string{"", OpWatch, OpTouch, OpDeleteSessions, opReclassify}, name)
+		slices.Contains([]string{"", OpWatch, OpDeleteSessions, opReclassify}, name)
 }
 
 // passesFastCheck reports whether c is a usual login, touch or Redis write that checkMessage would accept. For these,
@@ -153,6 +153,9 @@ func passesFastCheck(c *fsmpb.Command) bool {
 			allValid(m.Attributes, func(a *fsmpb.Attribute) bool { return isWellFormed(a, a.Name) })
 	case *fsmpb.Command_TouchSession:
 		return isWellFormed(c) && isWellFormed(k.TouchSession) && isWellFormedCaller(k.TouchSession.Caller)
+	case *fsmpb.Command_TouchBatch:
+		return isWellFormed(c) && isWellFormed(k.TouchBatch) &&
+			allValid(k.TouchBatch.Touches, func(t *fsmpb.Touch) bool { return isWellFormed(t) })
 	case *fsmpb.Command_Transact:
 		m := k.Transact
 		return isWellFormed(c) && isWellFormed(m, m.Application) && isWellFormedCaller(m.Caller) && len(m.Incidents) == 0 &&

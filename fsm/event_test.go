@@ -34,6 +34,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"reset_attempts":       {fsm.EventUnlocked},
 	"set_format_level":     {fsm.EventFormatLevel},
 	"report_backup":        {fsm.EventBackupStarted},
+	"touch_batch":          nil, // uses are not audited
 	"no_op":                nil, // it does nothing
 	"login_failed":         {fsm.EventLoginFailed},
 	"put_seal_key":         nil, // no user, session or policy changes

@@ -236,18 +236,22 @@ func (s *state) unscheduleExpiry(slot uint32) {
 // one.
 func (s *state) recordTouch(slot uint32, isTickle bool) { s.recordTouchAt(slot, isTickle, s.clock) }
 
-// recordTouchAt is use at a given time, no later than the clock. A later use may already be recorded.
+// recordTouchAt is recordTouch at a given time, no later than the clock. A later use may already be recorded.
+func (s *state) recordTouchAt(slot uint32, isTickle bool, at int64) {
+	if r := s.sessions.recs.At(slot); !isTickle || r.isPermanent() || !s.policies.byIndex[r.policy].NoTickle {
+		s.advanceTimers(slot, isTickle, at)
+	}
+}
+
+// advanceTimers is recordTouchAt regardless of the policy's NoTickle.
 //
 // Under a policy without an inactivity timeout, a tickle is recorded as an activity. Every session thus has a last
 // activity if the policy gains such a timeout.
-func (s *state) recordTouchAt(slot uint32, isTickle bool, at int64) {
+func (s *state) advanceTimers(slot uint32, isTickle bool, at int64) {
 	r := s.mutableSession(slot)
 	p := s.policies.byIndex[r.policy]
 	if r.isPermanent() {
 		s.setLastUse(slot, max(r.lastUseMS, at))
-		return
-	}
-	if isTickle && p.NoTickle {
 		return
 	}
 	if r.isDelegated() {

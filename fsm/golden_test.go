@@ -352,6 +352,9 @@ func goldenSteps() []goldenStep {
 		{"report_backup", &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{
 			ReportBackup: &fsmpb.ReportBackup{Caller: &fsmpb.Caller{System: true}},
 		}}},
+		{"touch_batch", touchBatch(
+			&fsmpb.Touch{Id: bytesOf(idOf(190)), UsedMs: start + 600_000, Tickle: true},
+			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, TtlMs: 60_000, KeyHash: bytesOf(hashOf(4))})},
 	}
 }
 

@@ -132,6 +132,29 @@ func (h *history) entry() []*fsmpb.Command {
 	return commands
 }
 
+// touchBatch touches native sessions and session keys, of which some have ended or have another TTL.
+func (h *history) touchBatch() *fsmpb.Command {
+	stored, _, _ := h.m.ListSessions(session.Filter{}, 0, 0, 100, 100)
+	var touches []*fsmpb.Touch
+	for range h.IntN(6) {
+		t := &fsmpb.Touch{
+			Id: bytesOf(idOf(h.known())), UsedMs: h.m.ClockMS() + 500 - int64(h.IntN(5000)), Tickle: h.chance(30),
+		}
+		if len(stored) > 0 && h.chance(60) {
+			r, hash := pick(h, stored), hashOf(h.IntN(historyNames))
+			t.KeyHash, t.TtlMs = hash[:], pick(h, []int64{0, r.IdleMS, r.IdleMS})
+			if h.chance(70) {
+				t.Id = r.ID[:]
+			}
+		}
+		if h.chance(2) {
+			t.Id = t.Id[1:]
+		}
+		touches = append(touches, t)
+	}
+	return touchBatch(touches...)
+}
+
 func (h *history) command() *fsmpb.Command {
 	if c := h.migrationCommand(); c != nil {
 		return c
@@ -162,6 +185,9 @@ func (h *history) command() *fsmpb.Command {
 	}
 	if h.chance(8) {
 		return h.relation()
+	}
+	if h.m != nil && h.chance(4) {
+		return h.touchBatch()
 	}
 	switch n := h.IntN(103); {
 	case n < 38:

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"hash"
 	"slices"
-	"strconv"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
@@ -17,7 +16,6 @@ import (
 // The operations of the server itself, beside the commands of package keyspace.
 const (
 	OpWatch          = "#watch"           // key → [token, exists]
-	OpTouch          = "#touch"           // key, sequence number, Unix milliseconds: records an earlier use of a session
 	OpDeleteSessions = "#delete-sessions" // → whether sessions are left in the database
 	opReclassify     = "#reclassify"      // see KeyInfo.Reclassify
 )
@@ -170,12 +168,6 @@ func (d txDatabase) dispatch(args []string) (keyspace.Reply, error) {
 		return d.reclassify(args[0], args[1], d.hints[0]), nil
 	case name == OpDeleteSessions:
 		return keyspace.Int(int(boolToByte(d.deleteSessions()))), nil
-	case name == OpTouch && len(args) == 3:
-		at, err := keyspace.ParseInt(args[2])
-		if c := d.lookup(args[0]); c.session != nil && strconv.FormatUint(c.session.seq, 10) == args[1] {
-			c.usedAt = max(at, 0)
-		}
-		return keyspace.OK(), err
 	}
 	return keyspace.Reply{}, errMalformedOperation
 }

@@ -79,8 +79,6 @@ func (o *txOverlay) commitKey(c *txKey) {
 	switch {
 	case !c.dirty && c.isRenewedByRead():
 		s.recordTouchAt(c.session.slot, false, s.clock)
-	case !c.dirty && c.usedAt != 0:
-		s.recordTouchAt(c.session.slot, false, min(c.usedAt, s.clock))
 	case !c.dirty:
 	case !c.isSession:
 		s.putItem(o.app, c.db, &kvstore.Item{Hash: c.hash, Name: strings.Clone(c.name), Entry: c.Entry})

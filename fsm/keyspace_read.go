@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"hash"
 	"slices"
-	"strconv"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/keyspace"
@@ -29,16 +28,16 @@ type DryRunResult struct {
 
 // SessionTouch is a use of a session that changes nothing but its deadline.
 type SessionTouch struct {
-	Timers Record // ID, LastUseMS, LastActivityMS, IdleMS, InactivityMS and WindowMS
+	Timers Record // ID, Seq, LastUseMS, LastActivityMS, IdleMS, InactivityMS and WindowMS
 	AtMS   int64
-	key    decodedKey
-	seq    uint64
+	key    session.KeyHash
+	ttlMS  int64
 }
 
-// Operation returns the operation that records the touch.
-func (t SessionTouch) Operation() *fsmpb.Operation {
-	args := [][]byte{[]byte(t.key.encode()), strconv.AppendUint(nil, t.seq, 10), strconv.AppendInt(nil, t.AtMS, 10)}
-	return &fsmpb.Operation{Db: uint32(t.key.db), Name: OpTouch, Args: args}
+// Proto returns the touch for a TouchBatch.
+func (t SessionTouch) Proto() *fsmpb.Touch {
+	id, key := t.Timers.ID, t.key
+	return &fsmpb.Touch{Id: id[:], UsedMs: t.AtMS, TtlMs: t.ttlMS, KeyHash: key[:]}
 }
 
 // applicationByKey returns the application that a key belongs to, or nil. The caller holds the lock.
@@ -95,8 +94,8 @@ func (o *txOverlay) onlyTouches(c *txKey) bool {
 
 func (o *txOverlay) newSessionTouch(c *txKey, at int64) SessionTouch {
 	s, r := o.s, o.s.sessions.recs.At(c.session.slot)
-	return SessionTouch{AtMS: at, key: c.decodedKey, seq: r.seq, Timers: Record{
-		ID: r.id, LastUseMS: r.lastUseMS, LastActivityMS: r.lastUseMS,
+	return SessionTouch{AtMS: at, key: r.key, ttlMS: c.session.ttl, Timers: Record{
+		ID: r.id, Seq: r.seq, LastUseMS: r.lastUseMS, LastActivityMS: r.lastUseMS,
 		IdleMS: s.idleTimeoutMS(r), InactivityMS: s.inactivityTimeoutMS(r), WindowMS: s.touchWindowMS(r),
 	}}
 }

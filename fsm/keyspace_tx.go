@@ -78,7 +78,6 @@ type txKey struct {
 	owner        string         // "" = anonymous
 	renewed      bool           // a command has set the TTL
 	read         bool           // the client has learned the content, or that there is none
-	usedAt       int64          // of OpTouch
 	unreadable   bool
 	endsRequest  bool   // see tombstone.countSave
 	revokedOwner string // of a revoked session that awaits removal
@@ -235,8 +234,20 @@ func (d txDatabase) Put(key string, e keyspace.Entry) {
 	case d.source != nil && d.source != c: // as in COPY and MOVE
 		c.owner, c.unreadable = d.source.owner, d.source.hasUnknownOwner()
 	}
-	c.renewed = c.renewed || c.Value == nil || e.ExpireAt != c.ExpireAt
+	c.renewed = c.renewed || c.Value == nil || e.ExpireAt != c.ExpireAt || c.isSession && d.setsTTL()
 	d.write(c, key, e)
+}
+
+// setsTTL reports whether the running command sets the TTL of a key that it writes. A TTL that happens to end with the
+// recorded one still replaces it, so that a pending touch does not extend it.
+func (d txDatabase) setsTTL() bool {
+	switch d.command.Name {
+	case "expire", "pexpire", "expireat", "pexpireat", "setex", "psetex", "getex":
+		return true
+	case "set":
+		return !slices.ContainsFunc(d.args[2:], func(option string) bool { return strings.EqualFold(option, "keepttl") })
+	}
+	return false
 }
 
 func (d txDatabase) write(c *txKey, key string, e keyspace.Entry) {

@@ -275,7 +275,7 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 	case op.Name == "del":
 		m.removeFor(s, fsm.CauseLogout)
 	default:
-		m.renew(s, m.ttlArgument(s, op))
+		m.renew(s, ttlArgument(op))
 	}
 	return keyspace.Int(1), ""
 }
@@ -283,13 +283,13 @@ func (m *model) runOperation(of *modelUser, tx *fsmpb.Transaction) (reply keyspa
 const keepTTL = -1
 
 // ttlArgument returns keepTTL for a command that leaves the expiry as it is, and 0 for none.
-func (m *model) ttlArgument(s *modelSession, op *fsmpb.Operation) int64 {
+func ttlArgument(op *fsmpb.Operation) int64 {
 	last := string(op.Args[len(op.Args)-1])
 	ttl, _ := strconv.ParseInt(last, 10, 64)
 	switch {
 	case op.Name == "set" && len(op.Args) == 2:
 		return 0
-	case last == "keepttl", ttl != 0 && s != nil && s.own != nil && s.lastUse+*s.own == m.clock+ttl:
+	case last == "keepttl":
 		return keepTTL
 	}
 	return ttl
@@ -339,7 +339,7 @@ func (m *model) isStale(k foundKey, hint *fsmpb.OwnerHint) bool {
 
 func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (reply keyspace.Reply, rejection string) {
 	op, old := tx.Operations[0], k.live
-	owner, ttl, nx := op.Hints[0].Owner, m.ttlArgument(old, op), string(op.Args[len(op.Args)-1]) == "nx"
+	owner, ttl, nx := op.Hints[0].Owner, ttlArgument(op), string(op.Args[len(op.Args)-1]) == "nx"
 	appUser := cmp.Or(owner, of.name+"/")
 	value := &modelValue{of: of, database: op.Db, prefix: k.prefix, text: string(op.Args[1])}
 	switch u := m.users[appUser]; {

@@ -43,6 +43,8 @@ func (m *model) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 			m.respond(s, r)
 			m.hint(k.TouchSession.KeyHash, s, r)
 		}
+	case *fsmpb.Command_TouchBatch:
+		m.touchBatch(k.TouchBatch, r)
 	case *fsmpb.Command_PatchAttributes:
 		m.patch(k.PatchAttributes, r)
 	case *fsmpb.Command_AlterSession:
@@ -478,9 +480,12 @@ func (m *model) use(s *modelSession, isTickle bool, r *fsmpb.Result) {
 
 // use moves the timers. Where there is no inactivity timeout a tickle is as good as an activity.
 func (s *modelSession) use(clock int64, isTickle bool) {
-	if isTickle && s.policy.noTickle && !s.permanent {
-		return
+	if !isTickle || !s.policy.noTickle || s.permanent {
+		s.advance(clock, isTickle)
 	}
+}
+
+func (s *modelSession) advance(clock int64, isTickle bool) {
 	s.lastUse = max(s.lastUse, clock)
 	if !isTickle || s.inactivity() == 0 {
 		s.activity = max(s.activity, clock)
@@ -887,3 +892,21 @@ func impossibleIdle(ms *int64) bool { return ms != nil && (*ms < 0 || *ms > 0 &&
 
 // isLonger reports whether an idle timeout is longer than the policy's.
 func (p *modelPolicy) isLonger(own int64) bool { return p.idle != 0 && (own == 0 || own > p.idle) }
+
+func (m *model) touchBatch(c *fsmpb.TouchBatch, r *fsmpb.Result) {
+	if slices.ContainsFunc(c.Touches, func(t *fsmpb.Touch) bool {
+		return len(t.Id) != 16 || t.UsedMs <= 0 || len(t.KeyHash) != 0 && len(t.KeyHash) != 32
+	}) {
+		set(r, session.CodeInvalid, "")
+		return
+	}
+	for _, t := range c.Touches {
+		s := m.byID(t.Id)
+		if heir := m.byKey(t.KeyHash); s == nil && heir != nil && heir.value != nil && heir.lastUse < heir.created {
+			s = heir
+		}
+		if s != nil && m.alive(s) && (s.value == nil || s.own == nil && t.TtlMs == 0 || s.own != nil && *s.own == t.TtlMs) {
+			s.advance(min(t.UsedMs, m.clock), t.Tickle && s.value == nil)
+		}
+	}
+}

@@ -131,7 +131,11 @@ type Limits struct {
 	// The leader's log entries in flight; default 1, because more resulted in smaller entries and more fsyncs.
 	EntriesInFlight int
 	InboxBatches    int // batches waiting at the leader; default 1,024
-	AsyncTouches    int // asynchronous touches in flight; default 4,096
+
+	// Touches that are acknowledged but not yet replicated, before more are written synchronously; default 16,384.
+	PendingTouches int
+	// How long those wait for their batch; default 250 ms. It must be far below the 10 s that their sessions have left.
+	TouchInterval time.Duration
 
 	LocalAttributeBytes int // memory for node-local attributes; default 64 MiB
 	EventBytes          int // buffer of recent events for subscribers; default 16 MiB
@@ -154,8 +158,8 @@ func DefaultLimits() Limits {
 	return Limits{
 		QueueCommands: 65_536, QueueBytes: 256 << 20, WaitingReads: 65_536, BatchCommands: 1_024, BatchBytes: 256 << 10,
 		BatchesInFlight: 1, EntriesInFlight: 1,
-		InboxBatches: 1_024, AsyncTouches: 4_096, LocalAttributeBytes: 64 << 20,
-		EventBytes: events.DefaultBytes, Subscribers: 256,
+		InboxBatches: 1_024, PendingTouches: 16_384, TouchInterval: 250 * time.Millisecond,
+		LocalAttributeBytes: 64 << 20, EventBytes: events.DefaultBytes, Subscribers: 256,
 	}
 }
 
@@ -167,8 +171,8 @@ func (c Config) serviceConfig(node string, hasher *auth.Hasher, logger *slog.Log
 	}
 	return service.Config{
 		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, DeviceCookie: c.DeviceCookie,
-		CommandBytes:        batching.Limits{BatchBytes: c.Limits.BatchBytes}.MaxCommandBytes(),
-		AsyncTouches:        c.Limits.AsyncTouches,
+		CommandBytes:   batching.Limits{BatchBytes: c.Limits.BatchBytes}.MaxCommandBytes(),
+		PendingTouches: c.Limits.PendingTouches, TouchInterval: c.Limits.TouchInterval,
 		LocalAttributeBytes: c.Limits.LocalAttributeBytes, EventBytes: c.Limits.EventBytes,
 		MaxSubscribers: c.Limits.Subscribers,
 		Attributes:     c.Attributes, ApplicationValueBytes: c.ApplicationValueBytes,
@@ -237,12 +241,15 @@ func (l Limits) withDefaults() Limits {
 		{&l.QueueCommands, &d.QueueCommands}, {&l.QueueBytes, &d.QueueBytes}, {&l.WaitingReads, &d.WaitingReads},
 		{&l.BatchCommands, &d.BatchCommands}, {&l.BatchBytes, &d.BatchBytes},
 		{&l.BatchesInFlight, &d.BatchesInFlight}, {&l.EntriesInFlight, &d.EntriesInFlight},
-		{&l.InboxBatches, &d.InboxBatches}, {&l.AsyncTouches, &d.AsyncTouches}, {&l.LocalAttributeBytes,
+		{&l.InboxBatches, &d.InboxBatches}, {&l.PendingTouches, &d.PendingTouches}, {&l.LocalAttributeBytes,
 			&d.LocalAttributeBytes}, {&l.EventBytes, &d.EventBytes}, {&l.Subscribers, &d.Subscribers},
 	} {
 		if *f.value <= 0 {
 			*f.value = *f.fallback
 		}
+	}
+	if l.TouchInterval <= 0 {
+		l.TouchInterval = d.TouchInterval
 	}
 	return l
 }

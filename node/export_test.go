@@ -14,7 +14,7 @@ func (n *Node) WritesWaiting() int {
 	return batches
 }
 
-// TouchesWaiting returns the number of asynchronous touches in flight.
+// TouchesWaiting returns the number of pending touches.
 func (n *Node) TouchesWaiting() int { return n.service.Usage().Touches }
 
 // InitializeSealing initializes the seal keys again, as a node does after a failure at startup.

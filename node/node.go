@@ -166,7 +166,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		n.stopWebhook()
 		n.sending.Wait()
 	}
-	n.service.FlushLoginFailures(ctx)
+	n.service.Flush(ctx)
 	err := n.log.Close(ctx)
 	if n.cancel != nil {
 		n.cancel()

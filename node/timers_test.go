@@ -17,8 +17,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// advance advances the clocks of all nodes.
-func (c *testCluster) advance(d time.Duration) { advanceTogether(c.clocks, d) }
+// advance writes the pending touches, as passing time would, and advances the clocks of all nodes.
+func (c *testCluster) advance(d time.Duration) {
+	c.t.Helper()
+	for i, n := range c.nodes {
+		if n == nil {
+			continue
+		}
+		if err := n.FlushTouches(c.t.Context()); err != nil {
+			c.t.Fatalf("flush the touches of node %d: %v", i+1, err)
+		}
+	}
+	advanceTogether(c.clocks, d)
+}
 
 // freeze stops all clocks, for tests that come close to a deadline.
 func (c *testCluster) freeze() { freezeTogether(c.clocks) }

@@ -508,7 +508,7 @@ func (x PutUser_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutUser_Mode.Descriptor instead.
 func (PutUser_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{27, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{29, 0}
 }
 
 type PutPolicy_Mode int32
@@ -560,7 +560,7 @@ func (x PutPolicy_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutPolicy_Mode.Descriptor instead.
 func (PutPolicy_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{30, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{32, 0}
 }
 
 type LoginFailed_Reason int32
@@ -630,7 +630,7 @@ func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoginFailed_Reason.Descriptor instead.
 func (LoginFailed_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{87, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{89, 0}
 }
 
 // Entry is the payload of one log entry. An entry without batches is a tick, which only advances the clock.
@@ -795,6 +795,7 @@ type Command struct {
 	//	*Command_DeletePolicy
 	//	*Command_SetFormatLevel
 	//	*Command_NoOp
+	//	*Command_TouchBatch
 	//	*Command_PutLimits
 	//	*Command_RotateSession
 	//	*Command_UpgradePassword
@@ -979,6 +980,15 @@ func (x *Command) GetNoOp() *NoOp {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_NoOp); ok {
 			return x.NoOp
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTouchBatch() *TouchBatch {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_TouchBatch); ok {
+			return x.TouchBatch
 		}
 	}
 	return nil
@@ -1376,6 +1386,10 @@ type Command_NoOp struct {
 	NoOp *NoOp `protobuf:"bytes,12,opt,name=no_op,json=noOp,proto3,oneof"`
 }
 
+type Command_TouchBatch struct {
+	TouchBatch *TouchBatch `protobuf:"bytes,13,opt,name=touch_batch,json=touchBatch,proto3,oneof"`
+}
+
 type Command_PutLimits struct {
 	PutLimits *PutLimits `protobuf:"bytes,30,opt,name=put_limits,json=putLimits,proto3,oneof"`
 }
@@ -1547,6 +1561,8 @@ func (*Command_DeletePolicy) isCommand_Kind() {}
 func (*Command_SetFormatLevel) isCommand_Kind() {}
 
 func (*Command_NoOp) isCommand_Kind() {}
+
+func (*Command_TouchBatch) isCommand_Kind() {}
 
 func (*Command_PutLimits) isCommand_Kind() {}
 
@@ -2642,6 +2658,131 @@ func (x *TouchSession) GetUsedMs() int64 {
 	return 0
 }
 
+// TouchBatch records up to 512 uses that a node has validated and acknowledged. It skips sessions that have ended, and
+// only ever advances a last use, so it can be delayed, reordered and repeated. It has no result.
+type TouchBatch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Touches       []*Touch               `protobuf:"bytes,1,rep,name=touches,proto3" json:"touches,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TouchBatch) Reset() {
+	*x = TouchBatch{}
+	mi := &file_fsm_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TouchBatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TouchBatch) ProtoMessage() {}
+
+func (x *TouchBatch) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TouchBatch.ProtoReflect.Descriptor instead.
+func (*TouchBatch) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *TouchBatch) GetTouches() []*Touch {
+	if x != nil {
+		return x.Touches
+	}
+	return nil
+}
+
+type Touch struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Id     []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	UsedMs int64                  `protobuf:"varint,2,opt,name=used_ms,json=usedMs,proto3" json:"used_ms,omitempty"` // positive; capped by the entry's clock
+	Tickle bool                   `protobuf:"varint,3,opt,name=tickle,proto3" json:"tickle,omitempty"`               // see TouchSession
+	// Of a session key: the TTL that was renewed, 0 = none. The touch is skipped if the key has another TTL by now.
+	TtlMs int64 `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// Of a session key. A write that changes the owner but keeps the TTL replaces the session by one that inherits its
+	// timer, and so its touch.
+	KeyHash       []byte `protobuf:"bytes,5,opt,name=key_hash,json=keyHash,proto3" json:"key_hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Touch) Reset() {
+	*x = Touch{}
+	mi := &file_fsm_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Touch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Touch) ProtoMessage() {}
+
+func (x *Touch) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Touch.ProtoReflect.Descriptor instead.
+func (*Touch) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Touch) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *Touch) GetUsedMs() int64 {
+	if x != nil {
+		return x.UsedMs
+	}
+	return 0
+}
+
+func (x *Touch) GetTickle() bool {
+	if x != nil {
+		return x.Tickle
+	}
+	return false
+}
+
+func (x *Touch) GetTtlMs() int64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *Touch) GetKeyHash() []byte {
+	if x != nil {
+		return x.KeyHash
+	}
+	return nil
+}
+
 type AttributeChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2653,7 +2794,7 @@ type AttributeChange struct {
 
 func (x *AttributeChange) Reset() {
 	*x = AttributeChange{}
-	mi := &file_fsm_proto_msgTypes[14]
+	mi := &file_fsm_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2665,7 +2806,7 @@ func (x *AttributeChange) String() string {
 func (*AttributeChange) ProtoMessage() {}
 
 func (x *AttributeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[14]
+	mi := &file_fsm_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2678,7 +2819,7 @@ func (x *AttributeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttributeChange.ProtoReflect.Descriptor instead.
 func (*AttributeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{14}
+	return file_fsm_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AttributeChange) GetName() string {
@@ -2719,7 +2860,7 @@ type PatchAttributes struct {
 
 func (x *PatchAttributes) Reset() {
 	*x = PatchAttributes{}
-	mi := &file_fsm_proto_msgTypes[15]
+	mi := &file_fsm_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2731,7 +2872,7 @@ func (x *PatchAttributes) String() string {
 func (*PatchAttributes) ProtoMessage() {}
 
 func (x *PatchAttributes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[15]
+	mi := &file_fsm_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2744,7 +2885,7 @@ func (x *PatchAttributes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchAttributes.ProtoReflect.Descriptor instead.
 func (*PatchAttributes) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{15}
+	return file_fsm_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PatchAttributes) GetKeyHash() []byte {
@@ -2814,7 +2955,7 @@ type AlterSession struct {
 
 func (x *AlterSession) Reset() {
 	*x = AlterSession{}
-	mi := &file_fsm_proto_msgTypes[16]
+	mi := &file_fsm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2967,7 @@ func (x *AlterSession) String() string {
 func (*AlterSession) ProtoMessage() {}
 
 func (x *AlterSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[16]
+	mi := &file_fsm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +2980,7 @@ func (x *AlterSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSession.ProtoReflect.Descriptor instead.
 func (*AlterSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{16}
+	return file_fsm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AlterSession) GetKeyHash() []byte {
@@ -2906,7 +3047,7 @@ type PatchPreferences struct {
 
 func (x *PatchPreferences) Reset() {
 	*x = PatchPreferences{}
-	mi := &file_fsm_proto_msgTypes[17]
+	mi := &file_fsm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +3059,7 @@ func (x *PatchPreferences) String() string {
 func (*PatchPreferences) ProtoMessage() {}
 
 func (x *PatchPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[17]
+	mi := &file_fsm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3072,7 @@ func (x *PatchPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchPreferences.ProtoReflect.Descriptor instead.
 func (*PatchPreferences) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{17}
+	return file_fsm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PatchPreferences) GetKeyHash() []byte {
@@ -2986,7 +3127,7 @@ type RotateSession struct {
 
 func (x *RotateSession) Reset() {
 	*x = RotateSession{}
-	mi := &file_fsm_proto_msgTypes[18]
+	mi := &file_fsm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3139,7 @@ func (x *RotateSession) String() string {
 func (*RotateSession) ProtoMessage() {}
 
 func (x *RotateSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[18]
+	mi := &file_fsm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3152,7 @@ func (x *RotateSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSession.ProtoReflect.Descriptor instead.
 func (*RotateSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{18}
+	return file_fsm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RotateSession) GetKeyHash() []byte {
@@ -3077,7 +3218,7 @@ type Reauthentication struct {
 
 func (x *Reauthentication) Reset() {
 	*x = Reauthentication{}
-	mi := &file_fsm_proto_msgTypes[19]
+	mi := &file_fsm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3230,7 @@ func (x *Reauthentication) String() string {
 func (*Reauthentication) ProtoMessage() {}
 
 func (x *Reauthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[19]
+	mi := &file_fsm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3243,7 @@ func (x *Reauthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reauthentication.ProtoReflect.Descriptor instead.
 func (*Reauthentication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{19}
+	return file_fsm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Reauthentication) GetTrusted() bool {
@@ -3147,7 +3288,7 @@ type RevokeSession struct {
 
 func (x *RevokeSession) Reset() {
 	*x = RevokeSession{}
-	mi := &file_fsm_proto_msgTypes[20]
+	mi := &file_fsm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3300,7 @@ func (x *RevokeSession) String() string {
 func (*RevokeSession) ProtoMessage() {}
 
 func (x *RevokeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[20]
+	mi := &file_fsm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3313,7 @@ func (x *RevokeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSession.ProtoReflect.Descriptor instead.
 func (*RevokeSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{20}
+	return file_fsm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RevokeSession) GetKeyHash() []byte {
@@ -3215,7 +3356,7 @@ type RevokeSessions struct {
 
 func (x *RevokeSessions) Reset() {
 	*x = RevokeSessions{}
-	mi := &file_fsm_proto_msgTypes[21]
+	mi := &file_fsm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3227,7 +3368,7 @@ func (x *RevokeSessions) String() string {
 func (*RevokeSessions) ProtoMessage() {}
 
 func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[21]
+	mi := &file_fsm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3240,7 +3381,7 @@ func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
 func (*RevokeSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{21}
+	return file_fsm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RevokeSessions) GetIds() [][]byte {
@@ -3270,7 +3411,7 @@ type RevokeUserSessions struct {
 
 func (x *RevokeUserSessions) Reset() {
 	*x = RevokeUserSessions{}
-	mi := &file_fsm_proto_msgTypes[22]
+	mi := &file_fsm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3282,7 +3423,7 @@ func (x *RevokeUserSessions) String() string {
 func (*RevokeUserSessions) ProtoMessage() {}
 
 func (x *RevokeUserSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[22]
+	mi := &file_fsm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3295,7 +3436,7 @@ func (x *RevokeUserSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeUserSessions.ProtoReflect.Descriptor instead.
 func (*RevokeUserSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{22}
+	return file_fsm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RevokeUserSessions) GetUser() string {
@@ -3343,7 +3484,7 @@ type BindDevice struct {
 
 func (x *BindDevice) Reset() {
 	*x = BindDevice{}
-	mi := &file_fsm_proto_msgTypes[23]
+	mi := &file_fsm_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3355,7 +3496,7 @@ func (x *BindDevice) String() string {
 func (*BindDevice) ProtoMessage() {}
 
 func (x *BindDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[23]
+	mi := &file_fsm_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3368,7 +3509,7 @@ func (x *BindDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BindDevice.ProtoReflect.Descriptor instead.
 func (*BindDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{23}
+	return file_fsm_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BindDevice) GetKeyHash() []byte {
@@ -3428,7 +3569,7 @@ type RotateByDevice struct {
 
 func (x *RotateByDevice) Reset() {
 	*x = RotateByDevice{}
-	mi := &file_fsm_proto_msgTypes[24]
+	mi := &file_fsm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3581,7 @@ func (x *RotateByDevice) String() string {
 func (*RotateByDevice) ProtoMessage() {}
 
 func (x *RotateByDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[24]
+	mi := &file_fsm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3594,7 @@ func (x *RotateByDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateByDevice.ProtoReflect.Descriptor instead.
 func (*RotateByDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{24}
+	return file_fsm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RotateByDevice) GetId() []byte {
@@ -3500,7 +3641,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_fsm_proto_msgTypes[25]
+	mi := &file_fsm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +3653,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[25]
+	mi := &file_fsm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +3666,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{25}
+	return file_fsm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RoleList) GetRoles() []Role {
@@ -3544,7 +3685,7 @@ type NameList struct {
 
 func (x *NameList) Reset() {
 	*x = NameList{}
-	mi := &file_fsm_proto_msgTypes[26]
+	mi := &file_fsm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3556,7 +3697,7 @@ func (x *NameList) String() string {
 func (*NameList) ProtoMessage() {}
 
 func (x *NameList) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[26]
+	mi := &file_fsm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3569,7 +3710,7 @@ func (x *NameList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameList.ProtoReflect.Descriptor instead.
 func (*NameList) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{26}
+	return file_fsm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NameList) GetNames() []string {
@@ -3608,7 +3749,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_fsm_proto_msgTypes[27]
+	mi := &file_fsm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3620,7 +3761,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[27]
+	mi := &file_fsm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3633,7 +3774,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{27}
+	return file_fsm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PutUser) GetName() string {
@@ -3748,7 +3889,7 @@ type UpgradePassword struct {
 
 func (x *UpgradePassword) Reset() {
 	*x = UpgradePassword{}
-	mi := &file_fsm_proto_msgTypes[28]
+	mi := &file_fsm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3760,7 +3901,7 @@ func (x *UpgradePassword) String() string {
 func (*UpgradePassword) ProtoMessage() {}
 
 func (x *UpgradePassword) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[28]
+	mi := &file_fsm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3773,7 +3914,7 @@ func (x *UpgradePassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradePassword.ProtoReflect.Descriptor instead.
 func (*UpgradePassword) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{28}
+	return file_fsm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UpgradePassword) GetUser() string {
@@ -3816,7 +3957,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_fsm_proto_msgTypes[29]
+	mi := &file_fsm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3828,7 +3969,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[29]
+	mi := &file_fsm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3841,7 +3982,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{29}
+	return file_fsm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -3899,7 +4040,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_fsm_proto_msgTypes[30]
+	mi := &file_fsm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3911,7 +4052,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[30]
+	mi := &file_fsm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3924,7 +4065,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{30}
+	return file_fsm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PutPolicy) GetName() string {
@@ -4101,7 +4242,7 @@ type PutLimits struct {
 
 func (x *PutLimits) Reset() {
 	*x = PutLimits{}
-	mi := &file_fsm_proto_msgTypes[31]
+	mi := &file_fsm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4113,7 +4254,7 @@ func (x *PutLimits) String() string {
 func (*PutLimits) ProtoMessage() {}
 
 func (x *PutLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[31]
+	mi := &file_fsm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4126,7 +4267,7 @@ func (x *PutLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLimits.ProtoReflect.Descriptor instead.
 func (*PutLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{31}
+	return file_fsm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PutLimits) GetMaxSessions() uint32 {
@@ -4169,7 +4310,7 @@ type DeletePolicy struct {
 
 func (x *DeletePolicy) Reset() {
 	*x = DeletePolicy{}
-	mi := &file_fsm_proto_msgTypes[32]
+	mi := &file_fsm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4181,7 +4322,7 @@ func (x *DeletePolicy) String() string {
 func (*DeletePolicy) ProtoMessage() {}
 
 func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[32]
+	mi := &file_fsm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4194,7 +4335,7 @@ func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicy.ProtoReflect.Descriptor instead.
 func (*DeletePolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{32}
+	return file_fsm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeletePolicy) GetName() string {
@@ -4229,7 +4370,7 @@ type AttemptLimit struct {
 
 func (x *AttemptLimit) Reset() {
 	*x = AttemptLimit{}
-	mi := &file_fsm_proto_msgTypes[33]
+	mi := &file_fsm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4241,7 +4382,7 @@ func (x *AttemptLimit) String() string {
 func (*AttemptLimit) ProtoMessage() {}
 
 func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[33]
+	mi := &file_fsm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4254,7 +4395,7 @@ func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttemptLimit.ProtoReflect.Descriptor instead.
 func (*AttemptLimit) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{33}
+	return file_fsm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AttemptLimit) GetAttempts() uint32 {
@@ -4287,7 +4428,7 @@ type TakeAttempt struct {
 
 func (x *TakeAttempt) Reset() {
 	*x = TakeAttempt{}
-	mi := &file_fsm_proto_msgTypes[34]
+	mi := &file_fsm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4299,7 +4440,7 @@ func (x *TakeAttempt) String() string {
 func (*TakeAttempt) ProtoMessage() {}
 
 func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[34]
+	mi := &file_fsm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4312,7 +4453,7 @@ func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeAttempt.ProtoReflect.Descriptor instead.
 func (*TakeAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{34}
+	return file_fsm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TakeAttempt) GetAddress() []byte {
@@ -4361,7 +4502,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_proto_msgTypes[35]
+	mi := &file_fsm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4373,7 +4514,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[35]
+	mi := &file_fsm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4386,7 +4527,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{35}
+	return file_fsm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Attempt) GetAddress() []byte {
@@ -4456,7 +4597,7 @@ type RefundAttempt struct {
 
 func (x *RefundAttempt) Reset() {
 	*x = RefundAttempt{}
-	mi := &file_fsm_proto_msgTypes[36]
+	mi := &file_fsm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4468,7 +4609,7 @@ func (x *RefundAttempt) String() string {
 func (*RefundAttempt) ProtoMessage() {}
 
 func (x *RefundAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[36]
+	mi := &file_fsm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4481,7 +4622,7 @@ func (x *RefundAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefundAttempt.ProtoReflect.Descriptor instead.
 func (*RefundAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{36}
+	return file_fsm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RefundAttempt) GetAttempt() *Attempt {
@@ -4512,7 +4653,7 @@ type ResetAttempts struct {
 
 func (x *ResetAttempts) Reset() {
 	*x = ResetAttempts{}
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4524,7 +4665,7 @@ func (x *ResetAttempts) String() string {
 func (*ResetAttempts) ProtoMessage() {}
 
 func (x *ResetAttempts) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4537,7 +4678,7 @@ func (x *ResetAttempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAttempts.ProtoReflect.Descriptor instead.
 func (*ResetAttempts) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{37}
+	return file_fsm_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ResetAttempts) GetUser() string {
@@ -4584,7 +4725,7 @@ type PutSealKey struct {
 
 func (x *PutSealKey) Reset() {
 	*x = PutSealKey{}
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4596,7 +4737,7 @@ func (x *PutSealKey) String() string {
 func (*PutSealKey) ProtoMessage() {}
 
 func (x *PutSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4609,7 +4750,7 @@ func (x *PutSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSealKey.ProtoReflect.Descriptor instead.
 func (*PutSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{38}
+	return file_fsm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PutSealKey) GetAfter() uint32 {
@@ -4665,7 +4806,7 @@ type HoldSealKeys struct {
 
 func (x *HoldSealKeys) Reset() {
 	*x = HoldSealKeys{}
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4677,7 +4818,7 @@ func (x *HoldSealKeys) String() string {
 func (*HoldSealKeys) ProtoMessage() {}
 
 func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4690,7 +4831,7 @@ func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSealKeys.ProtoReflect.Descriptor instead.
 func (*HoldSealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{39}
+	return file_fsm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *HoldSealKeys) GetNode() string {
@@ -4719,7 +4860,7 @@ type QuerySealKeys struct {
 
 func (x *QuerySealKeys) Reset() {
 	*x = QuerySealKeys{}
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4731,7 +4872,7 @@ func (x *QuerySealKeys) String() string {
 func (*QuerySealKeys) ProtoMessage() {}
 
 func (x *QuerySealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4744,7 +4885,7 @@ func (x *QuerySealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySealKeys.ProtoReflect.Descriptor instead.
 func (*QuerySealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{40}
+	return file_fsm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *QuerySealKeys) GetQueryId() uint64 {
@@ -4773,7 +4914,7 @@ type ReplySealKeys struct {
 
 func (x *ReplySealKeys) Reset() {
 	*x = ReplySealKeys{}
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4785,7 +4926,7 @@ func (x *ReplySealKeys) String() string {
 func (*ReplySealKeys) ProtoMessage() {}
 
 func (x *ReplySealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4798,7 +4939,7 @@ func (x *ReplySealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplySealKeys.ProtoReflect.Descriptor instead.
 func (*ReplySealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{41}
+	return file_fsm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReplySealKeys) GetQueryId() uint64 {
@@ -4833,7 +4974,7 @@ type SealedChange struct {
 
 func (x *SealedChange) Reset() {
 	*x = SealedChange{}
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4845,7 +4986,7 @@ func (x *SealedChange) String() string {
 func (*SealedChange) ProtoMessage() {}
 
 func (x *SealedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4858,7 +4999,7 @@ func (x *SealedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedChange.ProtoReflect.Descriptor instead.
 func (*SealedChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{42}
+	return file_fsm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SealedChange) GetName() string {
@@ -4895,7 +5036,7 @@ type ReplaceSealed struct {
 
 func (x *ReplaceSealed) Reset() {
 	*x = ReplaceSealed{}
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4907,7 +5048,7 @@ func (x *ReplaceSealed) String() string {
 func (*ReplaceSealed) ProtoMessage() {}
 
 func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4920,7 +5061,7 @@ func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceSealed.ProtoReflect.Descriptor instead.
 func (*ReplaceSealed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{43}
+	return file_fsm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReplaceSealed) GetId() []byte {
@@ -4957,7 +5098,7 @@ type PutChallengeSecret struct {
 
 func (x *PutChallengeSecret) Reset() {
 	*x = PutChallengeSecret{}
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4969,7 +5110,7 @@ func (x *PutChallengeSecret) String() string {
 func (*PutChallengeSecret) ProtoMessage() {}
 
 func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4982,7 +5123,7 @@ func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChallengeSecret.ProtoReflect.Descriptor instead.
 func (*PutChallengeSecret) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{44}
+	return file_fsm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PutChallengeSecret) GetHourMs() int64 {
@@ -5013,7 +5154,7 @@ type UseChallenge struct {
 
 func (x *UseChallenge) Reset() {
 	*x = UseChallenge{}
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5166,7 @@ func (x *UseChallenge) String() string {
 func (*UseChallenge) ProtoMessage() {}
 
 func (x *UseChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5179,7 @@ func (x *UseChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseChallenge.ProtoReflect.Descriptor instead.
 func (*UseChallenge) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{45}
+	return file_fsm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *UseChallenge) GetHash() []byte {
@@ -5075,7 +5216,7 @@ type HoldLease struct {
 
 func (x *HoldLease) Reset() {
 	*x = HoldLease{}
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5087,7 +5228,7 @@ func (x *HoldLease) String() string {
 func (*HoldLease) ProtoMessage() {}
 
 func (x *HoldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5100,7 +5241,7 @@ func (x *HoldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldLease.ProtoReflect.Descriptor instead.
 func (*HoldLease) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{46}
+	return file_fsm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *HoldLease) GetName() string {
@@ -5154,7 +5295,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5307,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5320,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{47}
+	return file_fsm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BeginImport) GetOrigin() string {
@@ -5260,7 +5401,7 @@ type ImportRevisions struct {
 
 func (x *ImportRevisions) Reset() {
 	*x = ImportRevisions{}
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5272,7 +5413,7 @@ func (x *ImportRevisions) String() string {
 func (*ImportRevisions) ProtoMessage() {}
 
 func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5285,7 +5426,7 @@ func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRevisions.ProtoReflect.Descriptor instead.
 func (*ImportRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{48}
+	return file_fsm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ImportRevisions) GetOrigin() string {
@@ -5322,7 +5463,7 @@ type ImportUsers struct {
 
 func (x *ImportUsers) Reset() {
 	*x = ImportUsers{}
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5334,7 +5475,7 @@ func (x *ImportUsers) String() string {
 func (*ImportUsers) ProtoMessage() {}
 
 func (x *ImportUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5347,7 +5488,7 @@ func (x *ImportUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsers.ProtoReflect.Descriptor instead.
 func (*ImportUsers) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{49}
+	return file_fsm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ImportUsers) GetOrigin() string {
@@ -5386,7 +5527,7 @@ type ImportSessions struct {
 
 func (x *ImportSessions) Reset() {
 	*x = ImportSessions{}
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5398,7 +5539,7 @@ func (x *ImportSessions) String() string {
 func (*ImportSessions) ProtoMessage() {}
 
 func (x *ImportSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5411,7 +5552,7 @@ func (x *ImportSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSessions.ProtoReflect.Descriptor instead.
 func (*ImportSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{50}
+	return file_fsm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ImportSessions) GetOrigin() string {
@@ -5450,7 +5591,7 @@ type FinishImport struct {
 
 func (x *FinishImport) Reset() {
 	*x = FinishImport{}
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5462,7 +5603,7 @@ func (x *FinishImport) String() string {
 func (*FinishImport) ProtoMessage() {}
 
 func (x *FinishImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5475,7 +5616,7 @@ func (x *FinishImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishImport.ProtoReflect.Descriptor instead.
 func (*FinishImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{51}
+	return file_fsm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *FinishImport) GetOrigin() string {
@@ -5516,7 +5657,7 @@ type CloseCluster struct {
 
 func (x *CloseCluster) Reset() {
 	*x = CloseCluster{}
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5528,7 +5669,7 @@ func (x *CloseCluster) String() string {
 func (*CloseCluster) ProtoMessage() {}
 
 func (x *CloseCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5541,7 +5682,7 @@ func (x *CloseCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseCluster.ProtoReflect.Descriptor instead.
 func (*CloseCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{52}
+	return file_fsm_proto_rawDescGZIP(), []int{54}
 }
 
 // LeaveCluster records that the target serves a closed cluster's sessions from now on. It is idempotent. conflict with
@@ -5556,7 +5697,7 @@ type LeaveCluster struct {
 
 func (x *LeaveCluster) Reset() {
 	*x = LeaveCluster{}
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5568,7 +5709,7 @@ func (x *LeaveCluster) String() string {
 func (*LeaveCluster) ProtoMessage() {}
 
 func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5581,7 +5722,7 @@ func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCluster.ProtoReflect.Descriptor instead.
 func (*LeaveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{53}
+	return file_fsm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LeaveCluster) GetCloseId() uint64 {
@@ -5611,7 +5752,7 @@ type OpenCluster struct {
 
 func (x *OpenCluster) Reset() {
 	*x = OpenCluster{}
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5623,7 +5764,7 @@ func (x *OpenCluster) String() string {
 func (*OpenCluster) ProtoMessage() {}
 
 func (x *OpenCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5636,7 +5777,7 @@ func (x *OpenCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenCluster.ProtoReflect.Descriptor instead.
 func (*OpenCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{54}
+	return file_fsm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OpenCluster) GetCloseId() uint64 {
@@ -5663,7 +5804,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5675,7 +5816,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5688,7 +5829,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{55}
+	return file_fsm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *StoredPolicy) GetPolicy() *PutPolicy {
@@ -5716,7 +5857,7 @@ type StoredRevisions struct {
 
 func (x *StoredRevisions) Reset() {
 	*x = StoredRevisions{}
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5728,7 +5869,7 @@ func (x *StoredRevisions) String() string {
 func (*StoredRevisions) ProtoMessage() {}
 
 func (x *StoredRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5741,7 +5882,7 @@ func (x *StoredRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevisions.ProtoReflect.Descriptor instead.
 func (*StoredRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{56}
+	return file_fsm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *StoredRevisions) GetPolicy() string {
@@ -5769,7 +5910,7 @@ type StoredLifetime struct {
 
 func (x *StoredLifetime) Reset() {
 	*x = StoredLifetime{}
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5781,7 +5922,7 @@ func (x *StoredLifetime) String() string {
 func (*StoredLifetime) ProtoMessage() {}
 
 func (x *StoredLifetime) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5794,7 +5935,7 @@ func (x *StoredLifetime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLifetime.ProtoReflect.Descriptor instead.
 func (*StoredLifetime) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{57}
+	return file_fsm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *StoredLifetime) GetUntilMs() int64 {
@@ -5826,7 +5967,7 @@ type StoredSealKey struct {
 
 func (x *StoredSealKey) Reset() {
 	*x = StoredSealKey{}
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5838,7 +5979,7 @@ func (x *StoredSealKey) String() string {
 func (*StoredSealKey) ProtoMessage() {}
 
 func (x *StoredSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5851,7 +5992,7 @@ func (x *StoredSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSealKey.ProtoReflect.Descriptor instead.
 func (*StoredSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{58}
+	return file_fsm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *StoredSealKey) GetId() uint32 {
@@ -5907,7 +6048,7 @@ type StoredLimits struct {
 
 func (x *StoredLimits) Reset() {
 	*x = StoredLimits{}
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5919,7 +6060,7 @@ func (x *StoredLimits) String() string {
 func (*StoredLimits) ProtoMessage() {}
 
 func (x *StoredLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5932,7 +6073,7 @@ func (x *StoredLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLimits.ProtoReflect.Descriptor instead.
 func (*StoredLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{59}
+	return file_fsm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StoredLimits) GetMaxSessions() uint32 {
@@ -5970,7 +6111,7 @@ type StoredUser struct {
 
 func (x *StoredUser) Reset() {
 	*x = StoredUser{}
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5982,7 +6123,7 @@ func (x *StoredUser) String() string {
 func (*StoredUser) ProtoMessage() {}
 
 func (x *StoredUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5995,7 +6136,7 @@ func (x *StoredUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredUser.ProtoReflect.Descriptor instead.
 func (*StoredUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{60}
+	return file_fsm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StoredUser) GetName() string {
@@ -6043,7 +6184,7 @@ type StoredAccount struct {
 
 func (x *StoredAccount) Reset() {
 	*x = StoredAccount{}
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6055,7 +6196,7 @@ func (x *StoredAccount) String() string {
 func (*StoredAccount) ProtoMessage() {}
 
 func (x *StoredAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6068,7 +6209,7 @@ func (x *StoredAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAccount.ProtoReflect.Descriptor instead.
 func (*StoredAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{61}
+	return file_fsm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *StoredAccount) GetPasswordHash() string {
@@ -6148,7 +6289,7 @@ type StoredApplication struct {
 
 func (x *StoredApplication) Reset() {
 	*x = StoredApplication{}
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6160,7 +6301,7 @@ func (x *StoredApplication) String() string {
 func (*StoredApplication) ProtoMessage() {}
 
 func (x *StoredApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6173,7 +6314,7 @@ func (x *StoredApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApplication.ProtoReflect.Descriptor instead.
 func (*StoredApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{62}
+	return file_fsm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *StoredApplication) GetSettings() *ApplicationSettings {
@@ -6246,7 +6387,7 @@ type StoredSession struct {
 
 func (x *StoredSession) Reset() {
 	*x = StoredSession{}
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6399,7 @@ func (x *StoredSession) String() string {
 func (*StoredSession) ProtoMessage() {}
 
 func (x *StoredSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6412,7 @@ func (x *StoredSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSession.ProtoReflect.Descriptor instead.
 func (*StoredSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{63}
+	return file_fsm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StoredSession) GetKeyHash() []byte {
@@ -6477,7 +6618,7 @@ type StoredDevice struct {
 
 func (x *StoredDevice) Reset() {
 	*x = StoredDevice{}
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +6630,7 @@ func (x *StoredDevice) String() string {
 func (*StoredDevice) ProtoMessage() {}
 
 func (x *StoredDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +6643,7 @@ func (x *StoredDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDevice.ProtoReflect.Descriptor instead.
 func (*StoredDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{64}
+	return file_fsm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StoredDevice) GetPublicKey() []byte {
@@ -6553,7 +6694,7 @@ type StoredValue struct {
 
 func (x *StoredValue) Reset() {
 	*x = StoredValue{}
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6565,7 +6706,7 @@ func (x *StoredValue) String() string {
 func (*StoredValue) ProtoMessage() {}
 
 func (x *StoredValue) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6578,7 +6719,7 @@ func (x *StoredValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredValue.ProtoReflect.Descriptor instead.
 func (*StoredValue) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{65}
+	return file_fsm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StoredValue) GetApplication() string {
@@ -6621,7 +6762,7 @@ type RetiredKey struct {
 
 func (x *RetiredKey) Reset() {
 	*x = RetiredKey{}
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6633,7 +6774,7 @@ func (x *RetiredKey) String() string {
 func (*RetiredKey) ProtoMessage() {}
 
 func (x *RetiredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6646,7 +6787,7 @@ func (x *RetiredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetiredKey.ProtoReflect.Descriptor instead.
 func (*RetiredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{66}
+	return file_fsm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RetiredKey) GetHash() []byte {
@@ -6686,7 +6827,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_fsm_proto_msgTypes[67]
+	mi := &file_fsm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6698,7 +6839,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[67]
+	mi := &file_fsm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6711,7 +6852,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{67}
+	return file_fsm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StoredKey) GetApplication() string {
@@ -6780,7 +6921,7 @@ type Tombstone struct {
 
 func (x *Tombstone) Reset() {
 	*x = Tombstone{}
-	mi := &file_fsm_proto_msgTypes[68]
+	mi := &file_fsm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6792,7 +6933,7 @@ func (x *Tombstone) String() string {
 func (*Tombstone) ProtoMessage() {}
 
 func (x *Tombstone) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[68]
+	mi := &file_fsm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6805,7 +6946,7 @@ func (x *Tombstone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tombstone.ProtoReflect.Descriptor instead.
 func (*Tombstone) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{68}
+	return file_fsm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Tombstone) GetName() []byte {
@@ -6877,7 +7018,7 @@ type ImportKeys struct {
 
 func (x *ImportKeys) Reset() {
 	*x = ImportKeys{}
-	mi := &file_fsm_proto_msgTypes[69]
+	mi := &file_fsm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6889,7 +7030,7 @@ func (x *ImportKeys) String() string {
 func (*ImportKeys) ProtoMessage() {}
 
 func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[69]
+	mi := &file_fsm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6902,7 +7043,7 @@ func (x *ImportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
 func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{69}
+	return file_fsm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ImportKeys) GetOrigin() string {
@@ -6951,7 +7092,7 @@ type ApplicationSettings struct {
 
 func (x *ApplicationSettings) Reset() {
 	*x = ApplicationSettings{}
-	mi := &file_fsm_proto_msgTypes[70]
+	mi := &file_fsm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6963,7 +7104,7 @@ func (x *ApplicationSettings) String() string {
 func (*ApplicationSettings) ProtoMessage() {}
 
 func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[70]
+	mi := &file_fsm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6976,7 +7117,7 @@ func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationSettings.ProtoReflect.Descriptor instead.
 func (*ApplicationSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{70}
+	return file_fsm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ApplicationSettings) GetPolicy() string {
@@ -7061,7 +7202,7 @@ type PutApplication struct {
 
 func (x *PutApplication) Reset() {
 	*x = PutApplication{}
-	mi := &file_fsm_proto_msgTypes[71]
+	mi := &file_fsm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7073,7 +7214,7 @@ func (x *PutApplication) String() string {
 func (*PutApplication) ProtoMessage() {}
 
 func (x *PutApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[71]
+	mi := &file_fsm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7086,7 +7227,7 @@ func (x *PutApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutApplication.ProtoReflect.Descriptor instead.
 func (*PutApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{71}
+	return file_fsm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *PutApplication) GetName() string {
@@ -7142,7 +7283,7 @@ type DeleteApplication struct {
 
 func (x *DeleteApplication) Reset() {
 	*x = DeleteApplication{}
-	mi := &file_fsm_proto_msgTypes[72]
+	mi := &file_fsm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7154,7 +7295,7 @@ func (x *DeleteApplication) String() string {
 func (*DeleteApplication) ProtoMessage() {}
 
 func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[72]
+	mi := &file_fsm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7167,7 +7308,7 @@ func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteApplication.ProtoReflect.Descriptor instead.
 func (*DeleteApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{72}
+	return file_fsm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DeleteApplication) GetName() string {
@@ -7200,7 +7341,7 @@ type Transact struct {
 
 func (x *Transact) Reset() {
 	*x = Transact{}
-	mi := &file_fsm_proto_msgTypes[73]
+	mi := &file_fsm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7212,7 +7353,7 @@ func (x *Transact) String() string {
 func (*Transact) ProtoMessage() {}
 
 func (x *Transact) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[73]
+	mi := &file_fsm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7225,7 +7366,7 @@ func (x *Transact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transact.ProtoReflect.Descriptor instead.
 func (*Transact) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{73}
+	return file_fsm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Transact) GetCaller() *Caller {
@@ -7286,7 +7427,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7298,7 +7439,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7311,7 +7452,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Transaction) GetOperations() []*Operation {
@@ -7378,7 +7519,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7390,7 +7531,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7403,7 +7544,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Operation) GetDb() uint32 {
@@ -7458,7 +7599,7 @@ type OwnerHint struct {
 
 func (x *OwnerHint) Reset() {
 	*x = OwnerHint{}
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7470,7 +7611,7 @@ func (x *OwnerHint) String() string {
 func (*OwnerHint) ProtoMessage() {}
 
 func (x *OwnerHint) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7483,7 +7624,7 @@ func (x *OwnerHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerHint.ProtoReflect.Descriptor instead.
 func (*OwnerHint) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *OwnerHint) GetArg() uint32 {
@@ -7555,7 +7696,7 @@ type Classify struct {
 
 func (x *Classify) Reset() {
 	*x = Classify{}
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7567,7 +7708,7 @@ func (x *Classify) String() string {
 func (*Classify) ProtoMessage() {}
 
 func (x *Classify) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7580,7 +7721,7 @@ func (x *Classify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Classify.ProtoReflect.Descriptor instead.
 func (*Classify) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Classify) GetApplication() string {
@@ -7616,7 +7757,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7628,7 +7769,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7641,7 +7782,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Watch) GetDb() uint32 {
@@ -7684,7 +7825,7 @@ type Incident struct {
 
 func (x *Incident) Reset() {
 	*x = Incident{}
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7696,7 +7837,7 @@ func (x *Incident) String() string {
 func (*Incident) ProtoMessage() {}
 
 func (x *Incident) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7709,7 +7850,7 @@ func (x *Incident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incident.ProtoReflect.Descriptor instead.
 func (*Incident) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Incident) GetKind() string {
@@ -7743,7 +7884,7 @@ type TransactResult struct {
 
 func (x *TransactResult) Reset() {
 	*x = TransactResult{}
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7755,7 +7896,7 @@ func (x *TransactResult) String() string {
 func (*TransactResult) ProtoMessage() {}
 
 func (x *TransactResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7768,7 +7909,7 @@ func (x *TransactResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResult.ProtoReflect.Descriptor instead.
 func (*TransactResult) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *TransactResult) GetOutcomes() []*Outcome {
@@ -7799,7 +7940,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7811,7 +7952,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7824,7 +7965,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{81}
+	return file_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Outcome) GetReplies() []*Reply {
@@ -7874,7 +8015,7 @@ type LoadedSession struct {
 
 func (x *LoadedSession) Reset() {
 	*x = LoadedSession{}
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7886,7 +8027,7 @@ func (x *LoadedSession) String() string {
 func (*LoadedSession) ProtoMessage() {}
 
 func (x *LoadedSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7899,7 +8040,7 @@ func (x *LoadedSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadedSession.ProtoReflect.Descriptor instead.
 func (*LoadedSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{82}
+	return file_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *LoadedSession) GetDb() uint32 {
@@ -7936,7 +8077,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7948,7 +8089,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7961,7 +8102,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{83}
+	return file_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Reply) GetKind() uint32 {
@@ -8002,7 +8143,7 @@ type SetFormatLevel struct {
 
 func (x *SetFormatLevel) Reset() {
 	*x = SetFormatLevel{}
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8014,7 +8155,7 @@ func (x *SetFormatLevel) String() string {
 func (*SetFormatLevel) ProtoMessage() {}
 
 func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8027,7 +8168,7 @@ func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFormatLevel.ProtoReflect.Descriptor instead.
 func (*SetFormatLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SetFormatLevel) GetLevel() uint32 {
@@ -8045,7 +8186,7 @@ type NoOp struct {
 
 func (x *NoOp) Reset() {
 	*x = NoOp{}
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8057,7 +8198,7 @@ func (x *NoOp) String() string {
 func (*NoOp) ProtoMessage() {}
 
 func (x *NoOp) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8070,7 +8211,7 @@ func (x *NoOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoOp.ProtoReflect.Descriptor instead.
 func (*NoOp) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 // ReportBackup records in the audit log that an admin or an operator starts a backup.
@@ -8083,7 +8224,7 @@ type ReportBackup struct {
 
 func (x *ReportBackup) Reset() {
 	*x = ReportBackup{}
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8095,7 +8236,7 @@ func (x *ReportBackup) String() string {
 func (*ReportBackup) ProtoMessage() {}
 
 func (x *ReportBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8108,7 +8249,7 @@ func (x *ReportBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBackup.ProtoReflect.Descriptor instead.
 func (*ReportBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ReportBackup) GetCaller() *Caller {
@@ -8131,7 +8272,7 @@ type LoginFailed struct {
 
 func (x *LoginFailed) Reset() {
 	*x = LoginFailed{}
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8143,7 +8284,7 @@ func (x *LoginFailed) String() string {
 func (*LoginFailed) ProtoMessage() {}
 
 func (x *LoginFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8156,7 +8297,7 @@ func (x *LoginFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginFailed.ProtoReflect.Descriptor instead.
 func (*LoginFailed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LoginFailed) GetUser() string {
@@ -8201,7 +8342,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8213,7 +8354,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8226,7 +8367,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Rejection) GetCode() string {
@@ -8275,7 +8416,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8287,7 +8428,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8300,7 +8441,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Successor) GetHash() []byte {
@@ -8340,7 +8481,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8352,7 +8493,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8365,7 +8506,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Result) GetRejection() *Rejection {
@@ -8551,7 +8692,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_fsm_proto_msgTypes[91]
+	mi := &file_fsm_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8563,7 +8704,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[91]
+	mi := &file_fsm_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8576,7 +8717,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SessionState) GetId() []byte {
@@ -8805,7 +8946,7 @@ const file_fsm_proto_rawDesc = "" +
 	"originNode\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x126\n" +
-	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\x8c\x1c\n" +
+	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\xce\x1c\n" +
 	"\aCommand\x12I\n" +
 	"\x0ecreate_session\x18\x01 \x01(\v2 .hydrastore.fsm.v1.CreateSessionH\x00R\rcreateSession\x12F\n" +
 	"\rtouch_session\x18\x02 \x01(\v2\x1f.hydrastore.fsm.v1.TouchSessionH\x00R\ftouchSession\x12O\n" +
@@ -8821,7 +8962,9 @@ const file_fsm_proto_rawDesc = "" +
 	"\rdelete_policy\x18\n" +
 	" \x01(\v2\x1f.hydrastore.fsm.v1.DeletePolicyH\x00R\fdeletePolicy\x12M\n" +
 	"\x10set_format_level\x18\v \x01(\v2!.hydrastore.fsm.v1.SetFormatLevelH\x00R\x0esetFormatLevel\x12.\n" +
-	"\x05no_op\x18\f \x01(\v2\x17.hydrastore.fsm.v1.NoOpH\x00R\x04noOp\x12=\n" +
+	"\x05no_op\x18\f \x01(\v2\x17.hydrastore.fsm.v1.NoOpH\x00R\x04noOp\x12@\n" +
+	"\vtouch_batch\x18\r \x01(\v2\x1d.hydrastore.fsm.v1.TouchBatchH\x00R\n" +
+	"touchBatch\x12=\n" +
 	"\n" +
 	"put_limits\x18\x1e \x01(\v2\x1c.hydrastore.fsm.v1.PutLimitsH\x00R\tputLimits\x12I\n" +
 	"\x0erotate_session\x18( \x01(\v2 .hydrastore.fsm.v1.RotateSessionH\x00R\rrotateSession\x12O\n" +
@@ -8963,7 +9106,16 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06caller\x18\x03 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\x12\x16\n" +
 	"\x06tickle\x18\x14 \x01(\bR\x06tickle\x12\x1c\n" +
 	"\tvalidated\x18Z \x01(\bR\tvalidated\x12\x17\n" +
-	"\aused_ms\x18[ \x01(\x03R\x06usedMs\"S\n" +
+	"\aused_ms\x18[ \x01(\x03R\x06usedMs\"@\n" +
+	"\n" +
+	"TouchBatch\x122\n" +
+	"\atouches\x18\x01 \x03(\v2\x18.hydrastore.fsm.v1.TouchR\atouches\"z\n" +
+	"\x05Touch\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x17\n" +
+	"\aused_ms\x18\x02 \x01(\x03R\x06usedMs\x12\x16\n" +
+	"\x06tickle\x18\x03 \x01(\bR\x06tickle\x12\x15\n" +
+	"\x06ttl_ms\x18\x04 \x01(\x03R\x05ttlMs\x12\x19\n" +
+	"\bkey_hash\x18\x05 \x01(\fR\akeyHash\"S\n" +
 	"\x0fAttributeChange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x16\n" +
@@ -9605,7 +9757,7 @@ func file_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_fsm_proto_goTypes = []any{
 	(Role)(0),                   // 0: hydrastore.fsm.v1.Role
 	(AttributesWriter)(0),       // 1: hydrastore.fsm.v1.AttributesWriter
@@ -9632,237 +9784,241 @@ var file_fsm_proto_goTypes = []any{
 	(*RevokeIdentity)(nil),      // 22: hydrastore.fsm.v1.RevokeIdentity
 	(*ExternalLogin)(nil),       // 23: hydrastore.fsm.v1.ExternalLogin
 	(*TouchSession)(nil),        // 24: hydrastore.fsm.v1.TouchSession
-	(*AttributeChange)(nil),     // 25: hydrastore.fsm.v1.AttributeChange
-	(*PatchAttributes)(nil),     // 26: hydrastore.fsm.v1.PatchAttributes
-	(*AlterSession)(nil),        // 27: hydrastore.fsm.v1.AlterSession
-	(*PatchPreferences)(nil),    // 28: hydrastore.fsm.v1.PatchPreferences
-	(*RotateSession)(nil),       // 29: hydrastore.fsm.v1.RotateSession
-	(*Reauthentication)(nil),    // 30: hydrastore.fsm.v1.Reauthentication
-	(*RevokeSession)(nil),       // 31: hydrastore.fsm.v1.RevokeSession
-	(*RevokeSessions)(nil),      // 32: hydrastore.fsm.v1.RevokeSessions
-	(*RevokeUserSessions)(nil),  // 33: hydrastore.fsm.v1.RevokeUserSessions
-	(*BindDevice)(nil),          // 34: hydrastore.fsm.v1.BindDevice
-	(*RotateByDevice)(nil),      // 35: hydrastore.fsm.v1.RotateByDevice
-	(*RoleList)(nil),            // 36: hydrastore.fsm.v1.RoleList
-	(*NameList)(nil),            // 37: hydrastore.fsm.v1.NameList
-	(*PutUser)(nil),             // 38: hydrastore.fsm.v1.PutUser
-	(*UpgradePassword)(nil),     // 39: hydrastore.fsm.v1.UpgradePassword
-	(*DeleteUser)(nil),          // 40: hydrastore.fsm.v1.DeleteUser
-	(*PutPolicy)(nil),           // 41: hydrastore.fsm.v1.PutPolicy
-	(*PutLimits)(nil),           // 42: hydrastore.fsm.v1.PutLimits
-	(*DeletePolicy)(nil),        // 43: hydrastore.fsm.v1.DeletePolicy
-	(*AttemptLimit)(nil),        // 44: hydrastore.fsm.v1.AttemptLimit
-	(*TakeAttempt)(nil),         // 45: hydrastore.fsm.v1.TakeAttempt
-	(*Attempt)(nil),             // 46: hydrastore.fsm.v1.Attempt
-	(*RefundAttempt)(nil),       // 47: hydrastore.fsm.v1.RefundAttempt
-	(*ResetAttempts)(nil),       // 48: hydrastore.fsm.v1.ResetAttempts
-	(*PutSealKey)(nil),          // 49: hydrastore.fsm.v1.PutSealKey
-	(*HoldSealKeys)(nil),        // 50: hydrastore.fsm.v1.HoldSealKeys
-	(*QuerySealKeys)(nil),       // 51: hydrastore.fsm.v1.QuerySealKeys
-	(*ReplySealKeys)(nil),       // 52: hydrastore.fsm.v1.ReplySealKeys
-	(*SealedChange)(nil),        // 53: hydrastore.fsm.v1.SealedChange
-	(*ReplaceSealed)(nil),       // 54: hydrastore.fsm.v1.ReplaceSealed
-	(*PutChallengeSecret)(nil),  // 55: hydrastore.fsm.v1.PutChallengeSecret
-	(*UseChallenge)(nil),        // 56: hydrastore.fsm.v1.UseChallenge
-	(*HoldLease)(nil),           // 57: hydrastore.fsm.v1.HoldLease
-	(*BeginImport)(nil),         // 58: hydrastore.fsm.v1.BeginImport
-	(*ImportRevisions)(nil),     // 59: hydrastore.fsm.v1.ImportRevisions
-	(*ImportUsers)(nil),         // 60: hydrastore.fsm.v1.ImportUsers
-	(*ImportSessions)(nil),      // 61: hydrastore.fsm.v1.ImportSessions
-	(*FinishImport)(nil),        // 62: hydrastore.fsm.v1.FinishImport
-	(*CloseCluster)(nil),        // 63: hydrastore.fsm.v1.CloseCluster
-	(*LeaveCluster)(nil),        // 64: hydrastore.fsm.v1.LeaveCluster
-	(*OpenCluster)(nil),         // 65: hydrastore.fsm.v1.OpenCluster
-	(*StoredPolicy)(nil),        // 66: hydrastore.fsm.v1.StoredPolicy
-	(*StoredRevisions)(nil),     // 67: hydrastore.fsm.v1.StoredRevisions
-	(*StoredLifetime)(nil),      // 68: hydrastore.fsm.v1.StoredLifetime
-	(*StoredSealKey)(nil),       // 69: hydrastore.fsm.v1.StoredSealKey
-	(*StoredLimits)(nil),        // 70: hydrastore.fsm.v1.StoredLimits
-	(*StoredUser)(nil),          // 71: hydrastore.fsm.v1.StoredUser
-	(*StoredAccount)(nil),       // 72: hydrastore.fsm.v1.StoredAccount
-	(*StoredApplication)(nil),   // 73: hydrastore.fsm.v1.StoredApplication
-	(*StoredSession)(nil),       // 74: hydrastore.fsm.v1.StoredSession
-	(*StoredDevice)(nil),        // 75: hydrastore.fsm.v1.StoredDevice
-	(*StoredValue)(nil),         // 76: hydrastore.fsm.v1.StoredValue
-	(*RetiredKey)(nil),          // 77: hydrastore.fsm.v1.RetiredKey
-	(*StoredKey)(nil),           // 78: hydrastore.fsm.v1.StoredKey
-	(*Tombstone)(nil),           // 79: hydrastore.fsm.v1.Tombstone
-	(*ImportKeys)(nil),          // 80: hydrastore.fsm.v1.ImportKeys
-	(*ApplicationSettings)(nil), // 81: hydrastore.fsm.v1.ApplicationSettings
-	(*PutApplication)(nil),      // 82: hydrastore.fsm.v1.PutApplication
-	(*DeleteApplication)(nil),   // 83: hydrastore.fsm.v1.DeleteApplication
-	(*Transact)(nil),            // 84: hydrastore.fsm.v1.Transact
-	(*Transaction)(nil),         // 85: hydrastore.fsm.v1.Transaction
-	(*Operation)(nil),           // 86: hydrastore.fsm.v1.Operation
-	(*OwnerHint)(nil),           // 87: hydrastore.fsm.v1.OwnerHint
-	(*Classify)(nil),            // 88: hydrastore.fsm.v1.Classify
-	(*Watch)(nil),               // 89: hydrastore.fsm.v1.Watch
-	(*Incident)(nil),            // 90: hydrastore.fsm.v1.Incident
-	(*TransactResult)(nil),      // 91: hydrastore.fsm.v1.TransactResult
-	(*Outcome)(nil),             // 92: hydrastore.fsm.v1.Outcome
-	(*LoadedSession)(nil),       // 93: hydrastore.fsm.v1.LoadedSession
-	(*Reply)(nil),               // 94: hydrastore.fsm.v1.Reply
-	(*SetFormatLevel)(nil),      // 95: hydrastore.fsm.v1.SetFormatLevel
-	(*NoOp)(nil),                // 96: hydrastore.fsm.v1.NoOp
-	(*ReportBackup)(nil),        // 97: hydrastore.fsm.v1.ReportBackup
-	(*LoginFailed)(nil),         // 98: hydrastore.fsm.v1.LoginFailed
-	(*Rejection)(nil),           // 99: hydrastore.fsm.v1.Rejection
-	(*Successor)(nil),           // 100: hydrastore.fsm.v1.Successor
-	(*Result)(nil),              // 101: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),        // 102: hydrastore.fsm.v1.SessionState
+	(*TouchBatch)(nil),          // 25: hydrastore.fsm.v1.TouchBatch
+	(*Touch)(nil),               // 26: hydrastore.fsm.v1.Touch
+	(*AttributeChange)(nil),     // 27: hydrastore.fsm.v1.AttributeChange
+	(*PatchAttributes)(nil),     // 28: hydrastore.fsm.v1.PatchAttributes
+	(*AlterSession)(nil),        // 29: hydrastore.fsm.v1.AlterSession
+	(*PatchPreferences)(nil),    // 30: hydrastore.fsm.v1.PatchPreferences
+	(*RotateSession)(nil),       // 31: hydrastore.fsm.v1.RotateSession
+	(*Reauthentication)(nil),    // 32: hydrastore.fsm.v1.Reauthentication
+	(*RevokeSession)(nil),       // 33: hydrastore.fsm.v1.RevokeSession
+	(*RevokeSessions)(nil),      // 34: hydrastore.fsm.v1.RevokeSessions
+	(*RevokeUserSessions)(nil),  // 35: hydrastore.fsm.v1.RevokeUserSessions
+	(*BindDevice)(nil),          // 36: hydrastore.fsm.v1.BindDevice
+	(*RotateByDevice)(nil),      // 37: hydrastore.fsm.v1.RotateByDevice
+	(*RoleList)(nil),            // 38: hydrastore.fsm.v1.RoleList
+	(*NameList)(nil),            // 39: hydrastore.fsm.v1.NameList
+	(*PutUser)(nil),             // 40: hydrastore.fsm.v1.PutUser
+	(*UpgradePassword)(nil),     // 41: hydrastore.fsm.v1.UpgradePassword
+	(*DeleteUser)(nil),          // 42: hydrastore.fsm.v1.DeleteUser
+	(*PutPolicy)(nil),           // 43: hydrastore.fsm.v1.PutPolicy
+	(*PutLimits)(nil),           // 44: hydrastore.fsm.v1.PutLimits
+	(*DeletePolicy)(nil),        // 45: hydrastore.fsm.v1.DeletePolicy
+	(*AttemptLimit)(nil),        // 46: hydrastore.fsm.v1.AttemptLimit
+	(*TakeAttempt)(nil),         // 47: hydrastore.fsm.v1.TakeAttempt
+	(*Attempt)(nil),             // 48: hydrastore.fsm.v1.Attempt
+	(*RefundAttempt)(nil),       // 49: hydrastore.fsm.v1.RefundAttempt
+	(*ResetAttempts)(nil),       // 50: hydrastore.fsm.v1.ResetAttempts
+	(*PutSealKey)(nil),          // 51: hydrastore.fsm.v1.PutSealKey
+	(*HoldSealKeys)(nil),        // 52: hydrastore.fsm.v1.HoldSealKeys
+	(*QuerySealKeys)(nil),       // 53: hydrastore.fsm.v1.QuerySealKeys
+	(*ReplySealKeys)(nil),       // 54: hydrastore.fsm.v1.ReplySealKeys
+	(*SealedChange)(nil),        // 55: hydrastore.fsm.v1.SealedChange
+	(*ReplaceSealed)(nil),       // 56: hydrastore.fsm.v1.ReplaceSealed
+	(*PutChallengeSecret)(nil),  // 57: hydrastore.fsm.v1.PutChallengeSecret
+	(*UseChallenge)(nil),        // 58: hydrastore.fsm.v1.UseChallenge
+	(*HoldLease)(nil),           // 59: hydrastore.fsm.v1.HoldLease
+	(*BeginImport)(nil),         // 60: hydrastore.fsm.v1.BeginImport
+	(*ImportRevisions)(nil),     // 61: hydrastore.fsm.v1.ImportRevisions
+	(*ImportUsers)(nil),         // 62: hydrastore.fsm.v1.ImportUsers
+	(*ImportSessions)(nil),      // 63: hydrastore.fsm.v1.ImportSessions
+	(*FinishImport)(nil),        // 64: hydrastore.fsm.v1.FinishImport
+	(*CloseCluster)(nil),        // 65: hydrastore.fsm.v1.CloseCluster
+	(*LeaveCluster)(nil),        // 66: hydrastore.fsm.v1.LeaveCluster
+	(*OpenCluster)(nil),         // 67: hydrastore.fsm.v1.OpenCluster
+	(*StoredPolicy)(nil),        // 68: hydrastore.fsm.v1.StoredPolicy
+	(*StoredRevisions)(nil),     // 69: hydrastore.fsm.v1.StoredRevisions
+	(*StoredLifetime)(nil),      // 70: hydrastore.fsm.v1.StoredLifetime
+	(*StoredSealKey)(nil),       // 71: hydrastore.fsm.v1.StoredSealKey
+	(*StoredLimits)(nil),        // 72: hydrastore.fsm.v1.StoredLimits
+	(*StoredUser)(nil),          // 73: hydrastore.fsm.v1.StoredUser
+	(*StoredAccount)(nil),       // 74: hydrastore.fsm.v1.StoredAccount
+	(*StoredApplication)(nil),   // 75: hydrastore.fsm.v1.StoredApplication
+	(*StoredSession)(nil),       // 76: hydrastore.fsm.v1.StoredSession
+	(*StoredDevice)(nil),        // 77: hydrastore.fsm.v1.StoredDevice
+	(*StoredValue)(nil),         // 78: hydrastore.fsm.v1.StoredValue
+	(*RetiredKey)(nil),          // 79: hydrastore.fsm.v1.RetiredKey
+	(*StoredKey)(nil),           // 80: hydrastore.fsm.v1.StoredKey
+	(*Tombstone)(nil),           // 81: hydrastore.fsm.v1.Tombstone
+	(*ImportKeys)(nil),          // 82: hydrastore.fsm.v1.ImportKeys
+	(*ApplicationSettings)(nil), // 83: hydrastore.fsm.v1.ApplicationSettings
+	(*PutApplication)(nil),      // 84: hydrastore.fsm.v1.PutApplication
+	(*DeleteApplication)(nil),   // 85: hydrastore.fsm.v1.DeleteApplication
+	(*Transact)(nil),            // 86: hydrastore.fsm.v1.Transact
+	(*Transaction)(nil),         // 87: hydrastore.fsm.v1.Transaction
+	(*Operation)(nil),           // 88: hydrastore.fsm.v1.Operation
+	(*OwnerHint)(nil),           // 89: hydrastore.fsm.v1.OwnerHint
+	(*Classify)(nil),            // 90: hydrastore.fsm.v1.Classify
+	(*Watch)(nil),               // 91: hydrastore.fsm.v1.Watch
+	(*Incident)(nil),            // 92: hydrastore.fsm.v1.Incident
+	(*TransactResult)(nil),      // 93: hydrastore.fsm.v1.TransactResult
+	(*Outcome)(nil),             // 94: hydrastore.fsm.v1.Outcome
+	(*LoadedSession)(nil),       // 95: hydrastore.fsm.v1.LoadedSession
+	(*Reply)(nil),               // 96: hydrastore.fsm.v1.Reply
+	(*SetFormatLevel)(nil),      // 97: hydrastore.fsm.v1.SetFormatLevel
+	(*NoOp)(nil),                // 98: hydrastore.fsm.v1.NoOp
+	(*ReportBackup)(nil),        // 99: hydrastore.fsm.v1.ReportBackup
+	(*LoginFailed)(nil),         // 100: hydrastore.fsm.v1.LoginFailed
+	(*Rejection)(nil),           // 101: hydrastore.fsm.v1.Rejection
+	(*Successor)(nil),           // 102: hydrastore.fsm.v1.Successor
+	(*Result)(nil),              // 103: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),        // 104: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
 	12,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
 	13,  // 1: hydrastore.fsm.v1.Batch.commands:type_name -> hydrastore.fsm.v1.Command
 	20,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
 	24,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
-	26,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
-	31,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
-	32,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
-	33,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
-	38,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
-	40,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
-	41,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	43,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
-	95,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
-	96,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
-	42,  // 14: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
-	29,  // 15: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
-	39,  // 16: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
-	45,  // 17: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
-	47,  // 18: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
-	48,  // 19: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
-	49,  // 20: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
-	50,  // 21: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
-	54,  // 22: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
-	51,  // 23: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
-	52,  // 24: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
-	98,  // 25: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
-	97,  // 26: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
-	55,  // 27: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
-	56,  // 28: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
-	27,  // 29: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
-	28,  // 30: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
-	58,  // 31: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
-	60,  // 32: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
-	61,  // 33: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
-	62,  // 34: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
-	63,  // 35: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
-	65,  // 36: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
-	59,  // 37: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
-	64,  // 38: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
-	82,  // 39: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
-	83,  // 40: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
-	84,  // 41: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
-	80,  // 42: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
-	88,  // 43: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
-	21,  // 44: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
-	22,  // 45: hydrastore.fsm.v1.Command.revoke_identity:type_name -> hydrastore.fsm.v1.RevokeIdentity
-	34,  // 46: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
-	35,  // 47: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
-	57,  // 48: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
-	14,  // 49: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
-	15,  // 50: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
-	0,   // 51: hydrastore.fsm.v1.Caller.any_of:type_name -> hydrastore.fsm.v1.Role
-	17,  // 52: hydrastore.fsm.v1.Caller.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
-	16,  // 53: hydrastore.fsm.v1.CreateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 54: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	19,  // 55: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
-	3,   // 56: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	23,  // 57: hydrastore.fsm.v1.CreateSession.external:type_name -> hydrastore.fsm.v1.ExternalLogin
-	18,  // 58: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
-	46,  // 59: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 60: hydrastore.fsm.v1.DelegateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 61: hydrastore.fsm.v1.RevokeIdentity.caller:type_name -> hydrastore.fsm.v1.Caller
-	36,  // 62: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 63: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	25,  // 64: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 65: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 66: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	25,  // 67: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	25,  // 68: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 69: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	30,  // 70: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
-	36,  // 71: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 72: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 73: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 74: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 75: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
-	8,   // 76: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
-	36,  // 77: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
-	37,  // 78: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
-	16,  // 79: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 80: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	9,   // 81: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 82: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	16,  // 83: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	2,   // 84: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 85: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 86: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 87: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 88: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	16,  // 89: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 90: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	44,  // 91: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	44,  // 92: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	46,  // 93: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 94: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
-	69,  // 95: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	53,  // 96: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	66,  // 97: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
-	69,  // 98: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	70,  // 99: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
-	67,  // 100: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
-	71,  // 101: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
-	74,  // 102: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
-	41,  // 103: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	68,  // 104: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
-	5,   // 105: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	18,  // 106: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	72,  // 107: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
-	0,   // 108: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	73,  // 109: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
-	81,  // 110: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	0,   // 111: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 112: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
-	18,  // 113: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	77,  // 114: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
-	76,  // 115: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
-	75,  // 116: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
-	78,  // 117: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
-	79,  // 118: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
-	81,  // 119: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	20,  // 120: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	16,  // 121: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 122: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 123: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
-	85,  // 124: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	90,  // 125: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	86,  // 126: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	89,  // 127: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	87,  // 128: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	92,  // 129: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	94,  // 130: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	93,  // 131: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	94,  // 132: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	16,  // 133: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
-	10,  // 134: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 135: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	99,  // 136: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
-	102, // 137: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	46,  // 138: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	91,  // 139: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	100, // 140: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 141: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	18,  // 142: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 143: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 144: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 145: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	146, // [146:146] is the sub-list for method output_type
-	146, // [146:146] is the sub-list for method input_type
-	146, // [146:146] is the sub-list for extension type_name
-	146, // [146:146] is the sub-list for extension extendee
-	0,   // [0:146] is the sub-list for field type_name
+	28,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
+	33,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
+	34,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
+	35,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
+	40,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
+	42,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
+	43,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	45,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
+	97,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
+	98,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
+	25,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
+	44,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
+	31,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
+	41,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
+	47,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
+	49,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
+	50,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
+	51,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
+	52,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
+	56,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
+	53,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
+	54,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
+	100, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	99,  // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
+	57,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
+	58,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
+	29,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
+	30,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
+	60,  // 32: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
+	62,  // 33: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
+	63,  // 34: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
+	64,  // 35: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
+	65,  // 36: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
+	67,  // 37: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
+	61,  // 38: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
+	66,  // 39: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
+	84,  // 40: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
+	85,  // 41: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
+	86,  // 42: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
+	82,  // 43: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
+	90,  // 44: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
+	21,  // 45: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
+	22,  // 46: hydrastore.fsm.v1.Command.revoke_identity:type_name -> hydrastore.fsm.v1.RevokeIdentity
+	36,  // 47: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
+	37,  // 48: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
+	59,  // 49: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
+	14,  // 50: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
+	15,  // 51: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
+	0,   // 52: hydrastore.fsm.v1.Caller.any_of:type_name -> hydrastore.fsm.v1.Role
+	17,  // 53: hydrastore.fsm.v1.Caller.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
+	16,  // 54: hydrastore.fsm.v1.CreateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	18,  // 55: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	19,  // 56: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
+	3,   // 57: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	23,  // 58: hydrastore.fsm.v1.CreateSession.external:type_name -> hydrastore.fsm.v1.ExternalLogin
+	18,  // 59: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
+	48,  // 60: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 61: hydrastore.fsm.v1.DelegateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 62: hydrastore.fsm.v1.RevokeIdentity.caller:type_name -> hydrastore.fsm.v1.Caller
+	38,  // 63: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
+	16,  // 64: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	26,  // 65: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
+	27,  // 66: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 67: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 68: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	27,  // 69: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	27,  // 70: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 71: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	32,  // 72: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
+	38,  // 73: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
+	16,  // 74: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 75: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 76: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 77: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
+	8,   // 78: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
+	38,  // 79: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
+	39,  // 80: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
+	16,  // 81: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 82: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	9,   // 83: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 84: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	16,  // 85: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	2,   // 86: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 87: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 88: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 89: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 90: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	16,  // 91: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 92: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	46,  // 93: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	46,  // 94: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	48,  // 95: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 96: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
+	71,  // 97: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	55,  // 98: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	68,  // 99: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
+	71,  // 100: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	72,  // 101: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
+	69,  // 102: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
+	73,  // 103: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
+	76,  // 104: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
+	43,  // 105: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	70,  // 106: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
+	5,   // 107: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	18,  // 108: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	74,  // 109: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
+	0,   // 110: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	75,  // 111: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
+	83,  // 112: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	0,   // 113: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 114: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
+	18,  // 115: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	79,  // 116: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
+	78,  // 117: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
+	77,  // 118: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
+	80,  // 119: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	81,  // 120: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
+	83,  // 121: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	20,  // 122: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	16,  // 123: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 124: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 125: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
+	87,  // 126: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	92,  // 127: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	88,  // 128: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	91,  // 129: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	89,  // 130: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	94,  // 131: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	96,  // 132: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	95,  // 133: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	96,  // 134: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	16,  // 135: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
+	10,  // 136: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 137: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	101, // 138: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
+	104, // 139: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	48,  // 140: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	93,  // 141: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	102, // 142: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 143: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	18,  // 144: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 145: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 146: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 147: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	148, // [148:148] is the sub-list for method output_type
+	148, // [148:148] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -9883,6 +10039,7 @@ func file_fsm_proto_init() {
 		(*Command_DeletePolicy)(nil),
 		(*Command_SetFormatLevel)(nil),
 		(*Command_NoOp)(nil),
+		(*Command_TouchBatch)(nil),
 		(*Command_PutLimits)(nil),
 		(*Command_RotateSession)(nil),
 		(*Command_UpgradePassword)(nil),
@@ -9923,16 +10080,16 @@ func file_fsm_proto_init() {
 	}
 	file_fsm_proto_msgTypes[9].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[10].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[15].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[16].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[27].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[17].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[18].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[29].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[30].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[31].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[32].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[46].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[63].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[90].OneofWrappers = []any{
+	file_fsm_proto_msgTypes[33].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[34].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[48].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[65].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[92].OneofWrappers = []any{
 		(*Result_Session)(nil),
 		(*Result_Count)(nil),
 		(*Result_Version)(nil),
@@ -9947,7 +10104,7 @@ func file_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   92,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -36,6 +36,9 @@ func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, e
 	if m.fsm.Phase() == fsm.PhaseRestoring {
 		return nil, m.core.CheckClusterOpen()
 	}
+	if err := m.core.FlushTouches(ctx); err != nil {
+		return nil, err
+	}
 	select {
 	case m.backups <- struct{}{}:
 	default:

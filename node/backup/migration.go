@@ -94,6 +94,9 @@ func (m *Manager) Migrate(
 
 // closeCluster returns the number of this close operation, even if another one has followed.
 func (m *Manager) closeCluster(ctx context.Context) (session.MigrationStatus, error) {
+	if err := m.core.FlushTouches(ctx); err != nil {
+		return session.MigrationStatus{}, err
+	}
 	c := &fsmpb.Command{Kind: &fsmpb.Command_CloseCluster{CloseCluster: &fsmpb.CloseCluster{}}}
 	result, index, err := m.submitAndApply(ctx, c)
 	if err != nil {

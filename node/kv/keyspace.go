@@ -102,14 +102,18 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []session.Transaction)
 
 // runTransactions executes a non-empty prefix of transactions without scripts: locally as far as they change nothing,
 // then through the log.
-func (k *applicationKey) runTransactions(ctx context.Context, batch []*fsmpb.Transaction) (outcomes []fsm.TxOutcome) {
-	if !k.looksLikeWrite(batch[0]) {
+func (k *applicationKey) runTransactions(ctx context.Context, batch []*fsmpb.Transaction) []fsm.TxOutcome {
+	outcomes, next := k.runUnconfirmed(batch)
+	if next == stepReturn {
+		return outcomes
+	}
+	if rest := batch[len(outcomes):]; next == stepConfirm {
 		nowMS, err := k.confirmRead(ctx)
 		if err != nil {
-			return failedOutcomes(err, len(batch))
+			return append(outcomes, failedOutcomes(err, len(rest))...)
 		}
-		var done bool
-		if outcomes, done = k.runLocally(batch, nowMS); done {
+		more, done := k.runLocally(rest, nowMS)
+		if outcomes = append(outcomes, more...); done {
 			return outcomes
 		}
 	}
@@ -122,43 +126,57 @@ func (k *applicationKey) runTransactions(ctx context.Context, batch []*fsmpb.Tra
 	}
 }
 
-// looksLikeWrite saves a write the read index. The state may be stale: a wrong guess costs time only.
-func (k *applicationKey) looksLikeWrite(tx *fsmpb.Transaction) bool {
-	mayWrite := slices.ContainsFunc(tx.Operations, func(op *fsmpb.Operation) bool {
+// step is what a batch needs after runUnconfirmed.
+type step int
+
+const (
+	stepReturn  step = iota // nothing
+	stepConfirm             // a read index
+	stepSubmit              // the log
+)
+
+// runUnconfirmed runs the leading pure touches that can rest on a recent read, and saves a write the read index. The
+// state may be stale: taking a transaction for a write, or not, costs time only.
+func (k *applicationKey) runUnconfirmed(batch []*fsmpb.Transaction) (outcomes []fsm.TxOutcome, next step) {
+	s, work := k.service, 0
+	for _, tx := range batch {
+		if !mayWrite(tx) {
+			return outcomes, stepConfirm
+		}
+		hasOwnWrites := s.log.AppliedIndex() >= s.lastWrite.Load() // before the state is read
+		d := s.fsm.DryRun(k.fsmAccess(s.log.NowMS()), tx)
+		switch {
+		case s.needsReplication(d):
+			return outcomes, stepSubmit
+		case !hasOwnWrites || !isPureTouch(tx, d) || !s.recentReads.has(d.Touches[0].Timers.Seq, s.core.NowMS()):
+			return outcomes, stepConfirm
+		case !s.queueTouches(d):
+			return outcomes, stepSubmit
+		}
+		if outcomes, work = append(outcomes, d.TxOutcome), work+d.Work; work > fsm.MaxPipelineWork {
+			break
+		}
+	}
+	return outcomes, stepReturn
+}
+
+func mayWrite(tx *fsmpb.Transaction) bool {
+	return slices.ContainsFunc(tx.Operations, func(op *fsmpb.Operation) bool {
 		command := keyspace.Lookup(op.Name)
 		return command == nil || command.Flags&keyspace.Write != 0
 	})
-	return mayWrite && k.needsReplication(k.service.fsm.DryRun(k.fsmAccess(k.service.log.NowMS()), tx))
 }
 
-func (k *applicationKey) needsReplication(d fsm.DryRunResult) bool {
-	if !d.NeedsLog && slices.ContainsFunc(d.Touches,
-		func(t fsm.SessionTouch) bool { return touchMode(t) == core.TouchSync }) {
-		k.service.core.CountTouch(core.TouchSync)
-		return true
-	}
-	return d.NeedsLog
-}
-
-func touchMode(t fsm.SessionTouch) core.TouchMode {
-	return core.RequiredTouchMode(t.Timers, t.AtMS, false)
-}
-
-// runLocally runs transactions on a confirmed state. done is false if it stopped at one that needs the log.
+// runLocally runs transactions on a state that was confirmed at nowMS. done is false if it stopped at one that needs
+// the log.
 func (k *applicationKey) runLocally(batch []*fsmpb.Transaction, nowMS int64) (outcomes []fsm.TxOutcome, done bool) {
 	s, work := k.service, 0
 	for _, tx := range batch {
 		d := s.fsm.DryRun(k.fsmAccess(nowMS), tx)
-		if k.needsReplication(d) {
+		if s.needsReplication(d) || !s.queueTouches(d) {
 			return outcomes, false
 		}
-		for _, t := range d.Touches {
-			mode := touchMode(t)
-			if s.core.CountTouch(mode); mode == core.TouchAsync {
-				touch := &fsmpb.Transaction{Operations: []*fsmpb.Operation{t.Operation()}}
-				s.core.SubmitTouch(t.Timers.ID, k.transactCommand(&fsmpb.Transact{Transactions: []*fsmpb.Transaction{touch}}))
-			}
-		}
+		s.recentReads.add(d.Loaded, nowMS)
 		if outcomes, work = append(outcomes, d.TxOutcome), work+d.Work; work > fsm.MaxPipelineWork {
 			break
 		}
@@ -176,6 +194,7 @@ func (k *applicationKey) submitTransactions(
 	if err != nil {
 		return failedOutcomes(err, len(batch)), 0
 	}
+	s.noteWrite(index)
 	for _, out := range result.GetTransact().GetOutcomes() {
 		outcomes = append(outcomes, fsm.TxOutcomeFromProto(out))
 	}

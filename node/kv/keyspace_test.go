@@ -29,6 +29,7 @@ type scenario struct {
 	watches     []session.WatchedKey
 	messages    []string
 	index       uint64
+	readIndexes int64
 	key         session.Key
 	backup      bytes.Buffer
 }
@@ -52,7 +53,7 @@ func TestKeyspace_Scenarios(t *testing.T) {
 }
 
 func runScenario(t *testing.T, lines []string) {
-	sc := &scenario{t: t, s: nodetest.New(t, nodetest.Options{})}
+	sc := &scenario{t: t, s: nodetest.New(t, nodetest.Options{PendingTouches: 1000})}
 	sc.app = session.Application{Name: "shop", SessionPatterns: []string{"s:{id}"}, UserField: "user"}
 	created, err := sc.s.CreateApplication(t.Context(), operator, sc.app)
 	sc.ok(err)
@@ -119,6 +120,17 @@ func (sc *scenario) step(line string) (result string) {
 		}
 		sc.restore(session.RestoreOptions{Sessions: session.KeepSessions})
 		sc.connect()
+	case "@reads":
+		before := sc.readIndexes
+		sc.readIndexes = sc.s.Log.ReadIndexes()
+		return fmt.Sprint(sc.readIndexes - before)
+	case "@pending":
+		return fmt.Sprint(sc.s.Usage().Touches)
+	case "@pipeline":
+		return sc.pipeline(strings.Split(arg, " | "))
+	case "@window":
+		d, _ := time.ParseDuration(arg)
+		_, err = sc.s.PatchPolicy(ctx, operator, sc.conn.Application().Policy, session.PolicyChange{TouchWindow: &d})
 	case "@users", "@incidents", "@messages", "@entries", "@show":
 		return fmt.Sprint(sc.inspect(directive))
 	default:
@@ -205,6 +217,22 @@ func (sc *scenario) exec(conn session.Keyspace, line string, watches []session.W
 	default:
 		return keyspacetest.Format(keyspace.Array(r.Replies...))
 	}
+}
+
+func (sc *scenario) pipeline(commands []string) string {
+	var txs []session.Transaction
+	for _, command := range commands {
+		words := splitWords(command)
+		txs = append(txs, session.Transaction{Commands: []session.Command{{Name: words[0], Args: words[1:]}}})
+	}
+	var replies []keyspace.Reply
+	for len(replies) < len(txs) {
+		for _, r := range sc.conn.Exec(sc.t.Context(), txs[len(replies):]) {
+			sc.ok(r.Err)
+			replies = append(replies, r.Replies[0])
+		}
+	}
+	return keyspacetest.Format(keyspace.Array(replies...))
 }
 
 func splitWords(command string) (words []string) {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -39,6 +40,8 @@ type Service struct {
 	incidents       pendingIncidents
 	scriptQueues    scriptQueues
 	compiled        scriptCache
+	recentReads     recentReads
+	lastWrite       atomic.Uint64 // highest index of the transactions that this node has acknowledged
 }
 
 // New returns a Service over the state machine and the log of requests.

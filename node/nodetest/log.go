@@ -32,6 +32,9 @@ type Log struct {
 	remaining atomic.Int64  // commands that still succeed
 	release   chan struct{} // closed to fail the blocked commands
 
+	flushTouches func(context.Context) error
+	readIndexes  atomic.Int64
+
 	entry   sync.Mutex // held while an entry is applied
 	members []session.Member
 }
@@ -97,8 +100,12 @@ func (l *Log) apply(entry []byte) (*fsm.ApplyResult, error) {
 	return applied, nil
 }
 
-// Advance advances the log's time and expires the sessions that are then due.
+// Advance writes the pending touches, as passing time would. It then advances the log's time and expires the sessions
+// that are due.
 func (l *Log) Advance(d time.Duration) error {
+	if err := l.flushTouches(context.Background()); err != nil {
+		return err
+	}
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	now := l.nowMS.Add(d.Milliseconds())
@@ -147,8 +154,12 @@ func (l *Log) RunAtBarrier(_ context.Context, f func()) error {
 
 // ConfirmRead implements service.Log.
 func (l *Log) ConfirmRead(context.Context) (uint64, int64, error) {
+	l.readIndexes.Add(1)
 	return l.AppliedIndex(), l.NowMS(), nil
 }
+
+// ReadIndexes returns the number of calls of ConfirmRead.
+func (l *Log) ReadIndexes() int64 { return l.readIndexes.Load() }
 
 // Staleness implements service.Log.
 func (l *Log) Staleness() (time.Duration, bool) { return l.age, true }

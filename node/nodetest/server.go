@@ -3,6 +3,7 @@
 package nodetest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"log/slog"
@@ -19,8 +20,9 @@ import (
 )
 
 const (
-	waitTimeout  = time.Minute // bounds every wait; a passing test needs far less
-	pollInterval = 100 * time.Microsecond
+	waitTimeout   = time.Minute // bounds every wait; a passing test needs far less
+	pollInterval  = 100 * time.Microsecond
+	touchInterval = 250 * time.Millisecond // as on a node
 )
 
 // T is the part of *testing.T that a Server needs.
@@ -40,6 +42,7 @@ type Options struct {
 	Others              []session.Member
 	Age                 time.Duration // the data age that local reads report
 	NodeLocalSessions   bool          // it serves no sessions but its own, as with storage.shared_sessions: false
+	PendingTouches      int           // maximum; 0 = 1,024
 	// Before is a server to stop and whose log to continue; nil = a new log.
 	Before *Server
 	// AuditFile is the path of the audit log that History reads; "" = none.
@@ -99,7 +102,8 @@ func New(t T, o Options) *Server {
 	}
 	s.Service = service.New(service.Config{
 		Owner:          owner,
-		RequestTimeout: waitTimeout, MaxStale: waitTimeout, CommandBytes: 1 << 19, AsyncTouches: 1,
+		RequestTimeout: waitTimeout, MaxStale: waitTimeout, CommandBytes: 1 << 19,
+		PendingTouches: cmp.Or(o.PendingTouches, 1<<10), TouchInterval: touchInterval,
 		LocalAttributeBytes: 1 << 20,
 		EventBytes:          events.MinBytes, MaxSubscribers: 4,
 		Attributes: session.DefaultAttributeLimits(),
@@ -108,6 +112,7 @@ func New(t T, o Options) *Server {
 		History:   o.History,
 		Monotonic: func() time.Duration { return s.Now().Sub(Start()) }, Random: rand.Reader, Logger: logger,
 	}, s.Log.machine, s.Log, s.Log, ring)
+	s.Log.flushTouches = s.FlushTouches
 	s.run(t, ring)
 	return s
 }
@@ -122,6 +127,7 @@ func (s *Server) run(t T, ring *sealing.Keyring) {
 	s.stop = sync.OnceFunc(func() {
 		cancel()
 		work.Wait()
+		s.Flush(ctx)
 		s.Log.outbox.Close(context.Background())
 		s.Close()
 	})
@@ -165,10 +171,12 @@ func (s *Server) HasSession(k session.Key) bool {
 	return ok
 }
 
-// LastUse returns the recorded last use of a key's session, or zero if there is none.
+// LastUse writes the pending touches and returns the recorded last use of a key's session. It returns zero if there is
+// no such session or the write fails.
 func (s *Server) LastUse(k session.Key) time.Time {
+	err := s.FlushTouches(context.Background())
 	r, ok := s.Log.machine.SessionByKey(k.Hash())
-	if !ok {
+	if err != nil || !ok {
 		return time.Time{}
 	}
 	return time.UnixMilli(r.LastUseMS).UTC()

@@ -22,5 +22,6 @@ type Service interface {
 	Alter(context.Context, session.Call, session.SessionChange) (session.CheckResult, error)
 	Preferences(context.Context, session.Call) (session.Preferences, error)
 	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.CheckResult, error)
+	FlushTouches(context.Context) error
 	Ready(local bool) error
 }

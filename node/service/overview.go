@@ -66,6 +66,9 @@ func (s *Service) PreviewPolicy(
 	if err := preview.Validate(); err != nil {
 		return session.PolicyPreview{}, err
 	}
+	if err := s.core.FlushTouches(ctx); err != nil { // as the change would
+		return session.PolicyPreview{}, err
+	}
 	done, err := s.acquireQuerySlot(ctx)
 	if err != nil {
 		return session.PolicyPreview{}, err

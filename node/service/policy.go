@@ -101,6 +101,9 @@ func (s *Service) changePolicy(
 		put = fsm.ReplacePolicyCommand(whole)
 	}
 	put.ExpectedVersion, put.Caller = ch.IfMatch, p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
+	if err := s.core.FlushTouches(ctx); err != nil { // a shorter timeout counts from the recorded uses
+		return session.PolicyResult{}, err
+	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if err != nil {
 		return session.PolicyResult{}, err

@@ -27,7 +27,8 @@ type Config struct {
 	RequestTimeout      time.Duration // bounds every request
 	MaxStale            time.Duration // maximum age of the data behind a local read
 	CommandBytes        int           // the largest command that the log accepts
-	AsyncTouches        int           // maximum asynchronous touches in flight
+	PendingTouches      int           // maximum touches that are acknowledged but not yet replicated
+	TouchInterval       time.Duration // how long those wait for their batch
 	LocalAttributeBytes int           // memory limit for node-local attributes
 	// ApplicationValueBytes bounds one value that an application stores; 0 = session.DefaultApplicationValueBytes.
 	ApplicationValueBytes int
@@ -99,7 +100,8 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Keyring
 		querySlots: newQuerySlots(),
 	}
 	s.core = core.New(core.Config{
-		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, CommandBytes: c.CommandBytes, AsyncTouches: c.AsyncTouches,
+		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, CommandBytes: c.CommandBytes,
+		PendingTouches: c.PendingTouches, TouchInterval: c.TouchInterval,
 	}, m, l)
 	s.kv = kv.New(kv.Config{
 		RequestTimeout: c.RequestTimeout, ApplicationValueBytes: c.ApplicationValueBytes, TouchKey: s.touchApplicationKey,
@@ -112,7 +114,7 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Keyring
 	s.subscriptions = newEventHub(c, m)
 	s.localChecks, s.remoteChecks = c.Throttle.NewQueues(c.Hasher)
 	s.chain = auth.NewAuthenticatorChain(c.Hasher, c.Authenticators, s.recordAuthentication)
-	s.reuseDetector = newKeyReuseDetector(s, c.AsyncTouches)
+	s.reuseDetector = newKeyReuseDetector(s)
 	s.addressMismatches.service = s
 	if c.ReportFailures {
 		s.failures = newLoginFailureReporter(s)
@@ -141,23 +143,29 @@ func (s *Service) OnRemove(id session.ID, cause fsm.EndCause) {
 	s.local.drop(id)
 }
 
-// FlushLoginFailures reports the failed logins that are still only counted, and waits for all reports or until ctx is
-// done. Call it before the log stops accepting writes.
-func (s *Service) FlushLoginFailures(ctx context.Context) { s.failures.close(ctx) }
+// Flush writes the pending touches, reports the failed logins that are still only counted, and waits for both or until
+// ctx is done. Later touches are synchronous. Call it before the log stops accepting writes.
+func (s *Service) Flush(ctx context.Context) {
+	if unwritten := s.core.CloseTouches(ctx); unwritten > 0 {
+		s.logger.Warn("stopping with touches that may not be replicated; their sessions keep the previous recorded use",
+			slog.Int("touches", unwritten))
+	}
+	s.failures.close(ctx)
+}
 
 // Close closes the authenticators. No request may be in flight.
 func (s *Service) Close() { s.chain.Close() }
 
 // Usage describes the node-local state that a service holds in memory.
 type Usage struct {
-	Touches             int // asynchronous touches in flight
+	Touches             int // acknowledged but not yet replicated
 	LocalAttributes     int // sessions with node-local attributes
 	LocalAttributeBytes int
 }
 
 // Usage returns the service's current usage.
 func (s *Service) Usage() Usage {
-	h := Usage{Touches: s.core.TouchesInFlight()}
+	h := Usage{Touches: s.core.PendingTouches()}
 	h.LocalAttributes, h.LocalAttributeBytes = s.local.usage()
 	return h
 }

@@ -70,11 +70,13 @@ func (s *Service) resolveKey(
 	}
 }
 
+// maxReuseReports bounds the commands that a keyReuseDetector has in flight.
+const maxReuseReports = 4096
+
 // keyReuseDetector revokes sessions whose superseded keys were used, with at most one command in flight per session.
 // The command continues if the caller disconnects.
 type keyReuseDetector struct {
-	service     *Service
-	maxInFlight int
+	service *Service
 
 	mu       sync.Mutex
 	inFlight map[session.ID]*keyReuseReport
@@ -86,8 +88,8 @@ type keyReuseReport struct {
 	err  error // valid once done is closed
 }
 
-func newKeyReuseDetector(s *Service, limit int) *keyReuseDetector {
-	return &keyReuseDetector{service: s, maxInFlight: limit, inFlight: map[session.ID]*keyReuseReport{}}
+func newKeyReuseDetector(s *Service) *keyReuseDetector {
+	return &keyReuseDetector{service: s, inFlight: map[session.ID]*keyReuseReport{}}
 }
 
 // revoke submits a command that presents the key. If too many are in flight it reports CodeOverloaded instead; the next
@@ -99,7 +101,7 @@ func (r *keyReuseDetector) revoke(s fsm.Record, p session.PresentedKey) *keyReus
 		return busy
 	}
 	one := &keyReuseReport{done: make(chan struct{})}
-	if len(r.inFlight) >= r.maxInFlight {
+	if len(r.inFlight) >= maxReuseReports {
 		one.err = &session.Error{
 			Code:       session.CodeOverloaded,
 			Message:    "too many writes are waiting",

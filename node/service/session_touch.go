@@ -22,6 +22,12 @@ func (t *targetSession) touchCommand(tickle bool) *fsmpb.Command {
 	}}}
 }
 
+// pendingTouch is touchCommand for a batch. It names the session by its id, so it also holds if the key is rotated.
+func (t *targetSession) pendingTouch(tickle bool) *fsmpb.Touch {
+	id := t.record.ID
+	return &fsmpb.Touch{Id: id[:], UsedMs: t.principal.point.TimeMS, Tickle: tickle}
+}
+
 // touchCaller counts a use of the caller's own session, for a request about something else.
 func (s *Service) touchCaller(ctx context.Context, p *principal) error {
 	if p.call.Operator || p.verified != nil {
@@ -34,26 +40,28 @@ func (s *Service) touchCaller(ctx context.Context, p *principal) error {
 
 // touchTarget counts a use or a tickle of the target session and returns the resulting state.
 func (s *Service) touchTarget(ctx context.Context, t *targetSession, tickle bool) (fsm.Record, uint64, error) {
-	switch core.RequiredTouchMode(*t.record, t.principal.point.TimeMS, tickle) {
-	case core.TouchSync:
-		s.core.CountTouch(core.TouchSync)
-		result, index, err := s.core.Submit(ctx, t.touchCommand(tickle))
-		if err != nil {
-			return fsm.Record{}, 0, err
-		}
-		r := fsm.RecordFromResult(result)
-		r.ApplicationKey = t.record.ApplicationKey
-		return r, index, nil
-	case core.TouchAsync:
-		s.core.CountTouch(core.TouchAsync)
-		s.core.SubmitTouch(t.record.ID, t.touchCommand(tickle))
-	default:
-		s.core.CountTouch(core.TouchNone)
+	point := t.principal.point
+	mode := core.RequiredTouchMode(*t.record, point.TimeMS, tickle)
+	if mode == core.TouchAsync && !s.core.QueueTouch(t.pendingTouch(tickle)) {
+		mode = core.TouchSync
 	}
-	return applyTouch(*t.record, t.principal.point.TimeMS, tickle), t.principal.point.Index, nil
+	if s.core.CountTouch(mode); mode != core.TouchSync {
+		return applyTouch(*t.record, point.TimeMS, tickle), point.Index, nil
+	}
+	result, index, err := s.core.Submit(ctx, t.touchCommand(tickle))
+	if err != nil {
+		return fsm.Record{}, 0, err
+	}
+	r := fsm.RecordFromResult(result)
+	r.ApplicationKey = t.record.ApplicationKey
+	return r, index, nil
 }
 
-// applyTouch returns r after a use that the recorded deadlines already cover.
+// FlushTouches replicates the touches that this node has acknowledged, without waiting for their next batch. It does
+// nothing during a migration or restore. Its errors are those of a write.
+func (s *Service) FlushTouches(ctx context.Context) error { return s.core.FlushTouches(ctx) }
+
+// applyTouch returns r after a use that is pending, or that the recorded deadlines already cover.
 func applyTouch(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
 	if r.IdleMS == 0 && r.InactivityMS == 0 || tickle && r.NoTickle {
 		return r

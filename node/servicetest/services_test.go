@@ -41,6 +41,10 @@ func cases() []testCase {
 		{"a permanent login replaces nothing", permanentLoginReplacesNothing},
 		{"idle sessions end, used ones do not", idleExpiry},
 		{"uses within the window are covered", windowCovers},
+		{"pending touches are written in the background", pendingTouchIsWritten},
+		{"a pending touch does not undo a logout", pendingTouchAfterLogout},
+		{"a pending touch does not overwrite a later TTL", pendingTouchAfterLaterTTL},
+		{"a policy change sees its node's pending touches", pendingTouchBeforePolicyChange},
 		{"the absolute lifetime is never extended", absoluteExpiry},
 		{"tickles keep alive but are no activity", tickles},
 		{"a session's own idle timeout", perSessionIdleTimeout},
@@ -240,8 +244,14 @@ func (e *env) wantInvalid(what string, i session.IssuedSession) {
 	}
 }
 
-// advance advances the shared clock.
-func (e *env) advance(d time.Duration) { e.clock.advance(d) }
+// advance writes the pending touches, as passing time would, and advances the shared clock.
+func (e *env) advance(d time.Duration) {
+	e.Helper()
+	for _, s := range e.services {
+		e.ok("flush touches", s.FlushTouches(e.Context()))
+	}
+	e.clock.advance(d)
+}
 
 func values(pairs ...string) session.Attributes {
 	out := session.Attributes{}

@@ -18,7 +18,8 @@ type Config struct {
 	RequestTimeout time.Duration
 	MaxStale       time.Duration // maximum staleness of a local read
 	CommandBytes   int           // size of the largest command that fits into one log entry
-	AsyncTouches   int           // maximum number of asynchronous touches in flight
+	PendingTouches int           // maximum number of queued touches
+	TouchInterval  time.Duration // how long queued touches wait for their batch, and between attempts
 }
 
 // Core reads from a state machine and writes through its log. Its methods are safe for concurrent use.
@@ -28,14 +29,14 @@ type Core struct {
 	log    Log
 
 	largeCommands fairLock
-	touches       *asyncTouches
+	touches       *touchQueue
 	historyName   atomic.Pointer[historyIDCache]
 	lastToken     atomic.Pointer[indexToken]
 }
 
 // New returns a Core for a state machine and the log that it applies.
 func New(c Config, m *fsm.Machine, l Log) *Core {
-	return &Core{config: c, fsm: m, log: l, touches: newAsyncTouches()}
+	return &Core{config: c, fsm: m, log: l, touches: newTouchQueue()}
 }
 
 // Collectors returns the metrics of touches.

@@ -1,16 +1,9 @@
 package core
 
 import (
-	"context"
-	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/hydrastore/hydrastore/fsm"
-	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/node/internal/metric"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // TouchMode is how a use of a session is recorded.
@@ -19,16 +12,21 @@ type TouchMode int
 // The touch modes.
 const (
 	TouchNone  TouchMode = iota // the recorded use is recent enough; no write
-	TouchAsync                  // past half the window: written in the background, so that later uses need not wait
-	TouchSync                   // past the window: written before the response
+	TouchAsync                  // acknowledged at once and written with the next batch
+	TouchSync                   // written before the response
 )
 
 // LastSeenWindow is the precision of a session's recorded last use when no timer depends on it.
 const LastSeenWindow = time.Minute
 
+// minTouchMargin is the least time that a pending touch must have to reach the log. It is twice the default request
+// timeout, which bounds the elections that a cluster hides from its clients.
+const minTouchMargin = 10 * time.Second
+
 // RequiredTouchMode returns how a use, or a tickle, at leader time nowMS must be recorded. Each deadline is the last
 // recorded use or activity + timeout + window. So a use within the window needs no write: a session never expires
-// early, and at most one window late.
+// early, and at most one window late. A later use must be written, but the response waits for that only if a timer is
+// running out.
 func RequiredTouchMode(r fsm.Record, nowMS int64, tickle bool) TouchMode {
 	recorded := r.LastActivityMS // never later than the last use
 	timed := r.IdleMS != 0 || r.InactivityMS != 0
@@ -45,65 +43,20 @@ func RequiredTouchMode(r fsm.Record, nowMS int64, tickle bool) TouchMode {
 		return TouchAsync // no guarantee depends on it
 	case !timed:
 		return TouchNone
-	case nowMS == 0 || r.WindowMS == 0 || since > r.WindowMS:
+	case nowMS == 0 || r.WindowMS == 0:
 		return TouchSync
-	case since > r.WindowMS/2:
-		return TouchAsync
-	default:
+	case since <= r.WindowMS/2:
 		return TouchNone
+	case since <= r.WindowMS:
+		return TouchAsync
+	case runsOut(r.IdleMS, nowMS-r.LastUseMS) || !tickle && runsOut(r.InactivityMS, nowMS-r.LastActivityMS):
+		return TouchSync
+	default:
+		return TouchAsync
 	}
 }
 
-// asyncTouches tracks the asynchronous touches in flight, and counts all touches.
-type asyncTouches struct {
-	metrics metric.Set
-	byMode  [TouchSync + 1]prometheus.Counter // cached because nearly every request counts
-
-	mu       sync.Mutex
-	inFlight map[session.ID]struct{}
-}
-
-func newAsyncTouches() *asyncTouches {
-	t := &asyncTouches{inFlight: map[session.ID]struct{}{}}
-	total := t.metrics.CounterVec("touches_total",
-		"Session touches by mode: none (within the window), async, sync.", "touch")
-	for mode, label := range [...]string{TouchNone: "none", TouchAsync: "async", TouchSync: "sync"} {
-		t.byMode[mode] = total.WithLabelValues(label)
-	}
-	return t
-}
-
-// CountTouch counts one use of a session in the metrics.
-func (c *Core) CountTouch(mode TouchMode) { c.touches.byMode[mode].Inc() }
-
-// TouchesInFlight returns the number of unfinished asynchronous touches.
-func (c *Core) TouchesInFlight() int {
-	c.touches.mu.Lock()
-	defer c.touches.mu.Unlock()
-	return len(c.touches.inFlight)
-}
-
-// SubmitTouch submits a touch without waiting. It drops the touch if the session has one in flight, or the node has
-// Config.AsyncTouches: the next use after the touch window is then written synchronously.
-func (c *Core) SubmitTouch(id session.ID, command *fsmpb.Command) {
-	t := c.touches
-	t.mu.Lock()
-	_, busy := t.inFlight[id]
-	full := len(t.inFlight) >= c.config.AsyncTouches
-	if !busy && !full {
-		t.inFlight[id] = struct{}{}
-	}
-	t.mu.Unlock()
-	if busy || full {
-		return
-	}
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), c.config.RequestTimeout)
-		defer cancel()
-		// A failure is harmless: the recorded deadline covers the uses so far.
-		_, _, _ = c.Submit(ctx, command)
-		t.mu.Lock()
-		delete(t.inFlight, id)
-		t.mu.Unlock()
-	}()
+// runsOut reports whether too little of a timeout (0 = none) remains to acknowledge a touch before it is written.
+func runsOut(timeoutMS, elapsedMS int64) bool {
+	return timeoutMS != 0 && timeoutMS-elapsedMS <= max(timeoutMS/2, minTouchMargin.Milliseconds())
 }

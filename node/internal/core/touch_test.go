@@ -18,6 +18,14 @@ func TestTouchModeOf(t *testing.T) {
 	deaf.NoTickle = true
 	off := tickled
 	off.InactivityMS = 0
+	long := fsm.Record{LastUseMS: 1000, LastActivityMS: 1000, IdleMS: 60_000, WindowMS: 100}
+	exact := long
+	exact.WindowMS = 0
+	brief := long
+	brief.IdleMS = 12_000
+	wide := long
+	wide.WindowMS = 50_000
+	inactive := fsm.Record{LastUseMS: 40_000, LastActivityMS: 1000, IdleMS: 60_000, InactivityMS: 90_000, WindowMS: 100}
 	still := fsm.Record{LastUseMS: 1000, LastActivityMS: 1000}
 	permanent := fsm.Record{LastUseMS: 1000, LastActivityMS: 1000, WindowMS: 90_000, Permanent: true, NoTickle: true}
 	for _, c := range []struct {
@@ -32,6 +40,15 @@ func TestTouchModeOf(t *testing.T) {
 		{"past half the window", used, 1051, false, core.TouchAsync},
 		{"at the window's end", used, 1100, false, core.TouchAsync},
 		{"past the window", used, 1101, false, core.TouchSync},
+		{"more than half of the timeout remains", long, 30_999, false, core.TouchAsync},
+		{"half of the timeout remains", long, 31_000, false, core.TouchSync},
+		{"more than ten seconds remain", brief, 2999, false, core.TouchAsync},
+		{"ten seconds remain", brief, 3000, false, core.TouchSync},
+		{"a window beyond half of the timeout", wide, 51_000, false, core.TouchAsync},
+		{"no window, however much remains", exact, 1001, false, core.TouchSync},
+		{"more than half of the inactivity timeout remains", inactive, 45_999, false, core.TouchAsync},
+		{"half of the inactivity timeout remains", inactive, 46_000, false, core.TouchSync},
+		{"a tickle does not depend on the inactivity timeout", inactive, 46_000, true, core.TouchAsync},
 		{"leader time behind the recorded use", used, 900, false, core.TouchNone},
 		{"no leader time", used, 0, false, core.TouchSync},
 		{"no window: every use is written", written, 1000, false, core.TouchSync},
