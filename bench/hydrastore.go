@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -37,11 +36,15 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 		return err
 	}
 	p.description = "create: trusted login · check: GET /v1/session · local: the same with consistency=local"
-	redis, err := l.redisListeners(ctx, program, len(apis))
+	help, err := readServerHelp(ctx, program)
 	if err != nil {
 		return err
 	}
-	if redis != nil {
+	var redis []string
+	if help.has(redisFlag) {
+		if redis, err = l.addresses(len(apis)); err != nil {
+			return err
+		}
 		p.description += " · get, get16: GET over the Redis protocol"
 	} else {
 		p.description += " · no Redis protocol"
@@ -55,7 +58,8 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 		if redis != nil {
 			flags = append(flags, redisFlag+redis[i])
 		}
-		s, err := startServer(ctx, dir, []string{"HYDRASTORE_ADMIN_PASSWORD=" + password}, program, flags...)
+		env := []string{"HYDRASTORE_ADMIN_PASSWORD=" + password}
+		s, err := startServer(ctx, dir, env, program, help.translate(flags)...)
 		if err != nil {
 			return err
 		}
@@ -66,15 +70,6 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 
 // redisFlag sets a node's Redis protocol address.
 const redisFlag = "--protocols-redis-listen="
-
-// redisListeners returns addresses for the Redis protocol, or nil for an older commit without it.
-func (l *testbed) redisListeners(ctx context.Context, program string, n int) ([]string, error) {
-	help, err := exec.CommandContext(ctx, program, "server", "--help").Output()
-	if err != nil || !strings.Contains(string(help), strings.TrimSuffix(redisFlag, "=")) {
-		return nil, err
-	}
-	return l.addresses(n)
-}
 
 // hydrastoreFlags returns the servers' API addresses and each server's storage flags.
 func (l *testbed) hydrastoreFlags(ctx context.Context, p *target) (apis []string, flags [][]string, err error) {
@@ -152,18 +147,19 @@ func (l *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 		status, err := anyNode.ClusterStatus(ctx)
 		return status.Sessions, err
 	}
-	operator, err := client.New(client.Config{Socket: filepath.Join(l.dir, p.name, "node1", "operator.sock")})
+	socket := filepath.Join(l.dir, p.name, "node1", "operator.sock")
+	operator, err := client.New(client.Config{Socket: socket})
 	if err != nil {
 		return err
 	}
 	p.grow = func(ctx context.Context, sessions int) error { return grow(ctx, operator, sessions) }
 	if redis != nil {
-		app, err := anyNode.CreateApplication(ctx, session.Application{Name: "shop"})
+		key, err := createApplication(ctx, socket, "shop")
 		if err != nil {
 			return fmt.Errorf("create application: %w", err)
 		}
 		for _, address := range redis {
-			p.urls = append(p.urls, "redis://"+app.Name+":"+app.Key.Reveal()+"@"+address)
+			p.urls = append(p.urls, "redis://shop:"+key+"@"+address)
 		}
 	}
 	if p.stores, err = nodes(apis, admin.Key); err != nil || l.store != "raft" {
