@@ -76,7 +76,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	s.stopping, stop = context.WithCancel(context.Background())
 	s.public, s.operator = newRouter(s, false), newRouter(s, true)
 	s.publicServer = s.newHTTPServer(s.public)
-	s.operatorServer = s.newHTTPServer(s.operator)
+	s.operatorServer = s.newHTTPServer(s.withProfiling(s.operator))
 	s.publicServer.RegisterOnShutdown(stop)
 	s.operatorServer.RegisterOnShutdown(stop)
 	return s, nil
