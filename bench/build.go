@@ -17,6 +17,10 @@ func (l *testbed) build(ctx context.Context, from, pkg, name string) (string, er
 
 // buildHydrastore compiles the enclosing module, or the commit after the @ in a target's name.
 func (l *testbed) buildHydrastore(ctx context.Context, name string) (string, error) {
+	built := filepath.Join(l.dir, "bin", name)
+	if _, err := os.Stat(built); err == nil { // by an earlier start in this run
+		return built, nil
+	}
 	_, commit, earlier := strings.Cut(name, "@")
 	if !earlier {
 		return l.build(ctx, "..", "./cmd/hydrastore", name)

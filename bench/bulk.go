@@ -50,10 +50,8 @@ func measureBulk(ctx context.Context, p *target, sessions int, fast bool, progre
 		return r, err
 	}
 	r.Created = float64(sessions) / time.Since(begin).Seconds()
-	select {
-	case <-time.After(settleTime):
-	case <-ctx.Done():
-		return r, ctx.Err()
+	if err := sleep(ctx, settleTime); err != nil {
+		return r, err
 	}
 	full, err := p.resident()
 	if err != nil {

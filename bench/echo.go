@@ -23,6 +23,6 @@ func (l *testbed) echo(ctx context.Context, p *target) error {
 		return err
 	}
 	p.servers = []*server{s}
-	p.stores, err = nodes(apis, session.Key{})
+	p.stores, err = nodes(apis, session.Key{}, nil)
 	return err
 }

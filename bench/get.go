@@ -85,9 +85,8 @@ func (g *getLoad) run(ctx context.Context, clients, _ int, turn time.Duration) (
 		return seen, 0, fmt.Errorf("%s: %w", g.peer, err)
 	}
 	count = len(took) * g.pipeline
-	slices.Sort(took)
 	seen.Rate = float64(count) / time.Since(begin).Seconds()
-	seen.P50, seen.P99 = took[len(took)/2].Seconds()*1e3, took[len(took)*99/100].Seconds()*1e3
+	seen.P50, seen.P99 = percentiles(took)
 	return seen, count, nil
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -58,6 +59,9 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 		if redis != nil {
 			flags = append(flags, redisFlag+redis[i])
 		}
+		if l.tls != nil {
+			flags = append(flags, "--api-tls-cert-file="+l.cert.Cert, "--api-tls-key-file="+l.cert.Key)
+		}
 		env := []string{"HYDRASTORE_ADMIN_PASSWORD=" + password}
 		s, err := startServer(ctx, dir, env, program, help.translate(flags)...)
 		if err != nil {
@@ -65,6 +69,7 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 		}
 		p.servers = append(p.servers, s)
 	}
+	p.apis = apis
 	return l.logIn(ctx, p, apis, redis, password)
 }
 
@@ -76,7 +81,7 @@ func (l *testbed) hydrastoreFlags(ctx context.Context, p *target) (apis []string
 	kind := "--storage-type=" + l.store
 	switch l.store {
 	case "raft":
-		return l.clusterFlags(p)
+		return l.clusterFlags(ctx, p)
 	case "local":
 		apis, err = l.addresses(1)
 		return apis, [][]string{{kind}}, err
@@ -93,17 +98,24 @@ func (l *testbed) hydrastoreFlags(ctx context.Context, p *target) (apis []string
 	return apis, [][]string{{kind}, {kind}, {kind}}, err
 }
 
-func (l *testbed) clusterFlags(p *target) (apis []string, flags [][]string, err error) {
+func (l *testbed) clusterFlags(ctx context.Context, p *target) (apis []string, flags [][]string, err error) {
 	n := l.nodes
 	all, err := l.addresses(3 * n)
 	if err != nil {
 		return nil, nil, err
 	}
+	peers := make([]string, n)
+	for i := range peers {
+		if peers[i], err = l.delayed(ctx, all[n+i]); err != nil {
+			return nil, nil, err
+		}
+	}
 	keys, err := l.gossipKey(p.name)
 	for i := range n {
 		flags = append(flags, []string{
-			"--peer-listen=" + all[n+i], "--gossip-listen=" + all[2*n+i], "--gossip-keys-file=" + keys,
-			"--cluster-join=" + strings.Join(all[n:2*n], ","), "--cluster-bootstrap-expect=" + strconv.Itoa(n),
+			"--peer-listen=" + all[n+i], "--peer-advertise=" + peers[i],
+			"--gossip-listen=" + all[2*n+i], "--gossip-keys-file=" + keys,
+			"--cluster-join=" + strings.Join(peers, ","), "--cluster-bootstrap-expect=" + strconv.Itoa(n),
 		})
 	}
 	return all[:n], flags, err
@@ -120,7 +132,7 @@ func (l *testbed) gossipKey(name string) (file string, err error) {
 // logIn waits until the admin can log in, creates the policies, and creates one client per node, as a load balancer
 // would spread requests.
 func (l *testbed) logIn(ctx context.Context, p *target, apis, redis []string, password string) error {
-	anyNode, err := client.New(client.Config{Addresses: apis})
+	anyNode, err := client.New(client.Config{Addresses: apis, TLS: l.tls})
 	if err != nil {
 		return err
 	}
@@ -162,7 +174,7 @@ func (l *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 			p.urls = append(p.urls, "redis://shop:"+key+"@"+address)
 		}
 	}
-	if p.stores, err = nodes(apis, admin.Key); err != nil || l.store != "raft" {
+	if p.stores, err = nodes(apis, admin.Key, l.tls); err != nil || l.store != "raft" {
 		return err
 	}
 	return await(ctx, p.servers, func(ctx context.Context) error { return ensureLeader(ctx, anyNode, "node1") })
@@ -185,10 +197,12 @@ func ensureLeader(ctx context.Context, c *client.Client, name string) error {
 }
 
 // nodes returns stores without idempotency keys, which the other products lack, too.
-func nodes(apis []string, key session.Key) ([]load.Store, error) {
+func nodes(apis []string, key session.Key, trust *tls.Config) ([]load.Store, error) {
 	var stores []load.Store
 	for _, api := range apis {
-		c, err := client.New(client.Config{Addresses: []string{api}, Key: key, Rounds: 1, NoIdempotencyKeys: true})
+		c, err := client.New(client.Config{
+			Addresses: []string{api}, Key: key, TLS: trust, Rounds: 1, NoIdempotencyKeys: true,
+		})
 		if err != nil {
 			return nil, err
 		}

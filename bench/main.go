@@ -25,11 +25,12 @@ func main() {
 	}
 }
 
-// report is the result of a run. It has either Rows or Bulk.
+// report is the result of a run. It has one of Rows, Bulk and Views.
 type report struct {
 	Configurations []string  `json:"configurations"`
 	Rows           []row     `json:"rows,omitempty"`
 	Bulk           []bulkRow `json:"bulk,omitempty"`
+	Views          []viewRow `json:"page_views,omitempty"`
 }
 
 // run starts, measures and stops the targets.
@@ -44,6 +45,12 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		return o.draw(ctx, l, progress)
 	}
 	var r report
+	if o.pageViews {
+		if err := o.measurePageViews(ctx, l, &r, progress); err != nil {
+			return err
+		}
+		return r.print(out, o.json)
+	}
 	var peers []*target
 	for _, name := range o.peers {
 		fmt.Fprintln(progress, "building and starting", name)
@@ -92,9 +99,12 @@ func (r *report) print(out io.Writer, asJSON bool) error {
 	for _, text := range r.Configurations {
 		fmt.Fprintln(out, text)
 	}
-	if len(r.Bulk) > 0 {
+	switch {
+	case len(r.Bulk) > 0:
 		printBulk(out, r.Bulk)
-	} else {
+	case len(r.Views) > 0:
+		printViews(out, r.Views)
+	default:
 		printTable(out, r.Rows)
 	}
 	return nil

@@ -41,6 +41,7 @@ func TestParse(t *testing.T) {
 		"-against v1":                {"hydrastore@v1", "hydrastore"},
 		"-against v1 -peers redis":   {"hydrastore@v1", "redis"},
 		"-peers echo -clients 3,500": {"echo"},
+		"-page-views -against v1":    {"redis", "hydrastore@v1", "hydrastore"},
 		"-work get,get16":            {"redis-single", "hydrastore"},
 	} {
 		o, err := parse(strings.Fields(line), t.Output())
@@ -54,6 +55,8 @@ func TestParse(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"-work nap": `unknown workload "nap"`, "-clients 0": `"0" is not a positive number`, "-o xml": "text or json", "-set wal": "NAME=VALUE",
+		"-tls": "require -page-views", "-page-views -frameworks cobol": `unknown framework "cobol"`,
+		"-page-views -sessions 10": "between 1 and -sessions", "-page-views -store local": "requires -store raft",
 	} {
 		var messages bytes.Buffer
 		if _, err := parse(strings.Fields(line), &messages); err == nil || !strings.Contains(messages.String(), want) {

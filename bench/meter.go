@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/load"
@@ -14,6 +15,12 @@ type stats struct {
 	P50  float64 `json:"p50_ms"`
 	P99  float64 `json:"p99_ms"`
 	CPU  float64 `json:"cpu_us"` // user and system time of all servers, per operation
+}
+
+// percentiles sorts the latencies and returns two percentiles in milliseconds.
+func percentiles(took []time.Duration) (p50, p99 float64) {
+	slices.Sort(took)
+	return took[len(took)/2].Seconds() * 1e3, took[len(took)*99/100].Seconds() * 1e3
 }
 
 // driver runs one workload against a target.

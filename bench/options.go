@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // options are the command-line flags.
@@ -24,6 +26,9 @@ type options struct {
 	store    string
 	settings []string
 	json     bool
+
+	pageViews bool
+	views     viewOptions
 }
 
 func parse(args []string, messages io.Writer) (options, error) {
@@ -44,14 +49,56 @@ func parse(args []string, messages io.Writer) (options, error) {
 		"instead of the table: plot cost curves to this SVG file; -bulk is the maximum session count")
 	flags.StringVar(&o.store, "store", "raft", "Hydrastore's storage backend, such as raft, local or redis")
 	flags.Func("set", "additional Hydrastore setting, such as node.log_store=wal; repeatable", o.set)
+	frameworks := o.defineViewFlags(flags)
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
-	err := o.parseLists(*peers, *against, *work, *clients, *output)
+	err := errors.Join(o.parseLists(*peers, *against, *work, *clients, *output), o.parseViewFlags(*frameworks))
 	if err != nil {
 		fmt.Fprintln(messages, "bench:", err)
 	}
 	return o, err
+}
+
+// defineViewFlags defines the flags of -page-views, and returns the value of -frameworks.
+func (o *options) defineViewFlags(flags *flag.FlagSet) *string {
+	v := &o.views
+	flags.BoolVar(&o.pageViews, "page-views", false, "instead of the table: measure page views with open-loop arrivals")
+	flags.IntVar(&v.sessions, "sessions", 300_000, "with -page-views: number of sessions")
+	flags.IntVar(&v.rate, "rate", 2000, "with -page-views: views per second")
+	flags.DurationVar(&v.duration, "duration", 5*time.Second, "with -page-views: length of each run")
+	flags.DurationVar(&v.thinkTime, "think-time", session.MaxTouchWindow+time.Second,
+		"with -page-views: minimum idle time of a session before a view")
+	flags.BoolVar(&v.tls, "tls", false, "with -page-views: encrypt all connections")
+	flags.DurationVar(&v.rtt, "rtt", 0, "with -page-views: round-trip time to add between servers")
+	var names []string
+	for _, f := range frameworks() {
+		names = append(names, f.name)
+	}
+	return flags.String("frameworks", strings.Join(names, ","), "with -page-views: frameworks")
+}
+
+// parseViewFlags parses -frameworks and validates the other flags of -page-views.
+func (o *options) parseViewFlags(names string) error {
+	v := &o.views
+	for name := range strings.SplitSeq(names, ",") {
+		i := slices.IndexFunc(frameworks(), func(f framework) bool { return f.name == name })
+		if i < 0 {
+			return fmt.Errorf("unknown framework %q", name)
+		}
+		v.frameworks = append(v.frameworks, frameworks()[i])
+	}
+	switch {
+	case !o.pageViews && (v.tls || v.rtt != 0):
+		return errors.New("-tls and -rtt require -page-views")
+	case o.pageViews && o.store != "raft":
+		return errors.New("-page-views requires -store raft")
+	case v.rtt < 0 || v.thinkTime < 0:
+		return errors.New("-rtt and -think-time must not be negative")
+	case v.rate < 1 || v.viewsPerRun() < 1 || v.viewsPerRun() > v.sessions:
+		return errors.New("-rate times -duration must be between 1 and -sessions")
+	}
+	return nil
 }
 
 // set converts a setting to the corresponding hydrastore flag.
@@ -73,7 +120,7 @@ func (o *options) parseLists(peers, against, works, clients, output string) (err
 	switch {
 	case peers != "":
 		o.peers = strings.Split(peers, ",")
-	case against != "":
+	case against != "" || o.pageViews:
 		o.peers = []string{"hydrastore"}
 	case !slices.ContainsFunc(o.works, func(w workload) bool { return w.pipeline == 0 }):
 		o.peers = []string{"redis-single", "hydrastore"}
@@ -82,6 +129,9 @@ func (o *options) parseLists(peers, against, works, clients, output string) (err
 	}
 	if against != "" {
 		o.peers = append([]string{"hydrastore@" + against}, o.peers...)
+	}
+	if o.pageViews && peers == "" {
+		o.peers = append([]string{"redis"}, o.peers...)
 	}
 	for _, text := range strings.Split(clients, ",") {
 		n, err := strconv.Atoi(text)

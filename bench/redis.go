@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -22,20 +23,46 @@ func (l *testbed) redis(ctx context.Context, p *target) error {
 	if err != nil {
 		return err
 	}
-	host, masterPort, _ := net.SplitHostPort(addresses[0])
+	master, err := l.delayed(ctx, addresses[0])
+	if err != nil {
+		return err
+	}
+	host, masterPort, _ := net.SplitHostPort(master)
 	for i, address := range addresses {
-		_, port, _ := net.SplitHostPort(address)
-		args := []string{"--bind", host, "--port", port, "--appendonly", "yes", "--appendfsync", "always", "--save", ""}
+		args := []string{"--appendonly", "yes", "--appendfsync", "always"}
 		if i > 0 {
 			args = append(args, "--replicaof", host, masterPort)
 		}
-		s, err := startServer(ctx, filepath.Join(l.dir, p.name, fmt.Sprint("redis", i+1)), nil, "redis-server", args...)
-		if err != nil {
-			return fmt.Errorf("%w (scripts/ci-deps installs redis-server)", err)
+		if err := l.startRedis(ctx, p, address, args...); err != nil {
+			return err
 		}
-		p.servers = append(p.servers, s)
 	}
-	p.stores = []load.Store{redisStore{redis.NewClient(&redis.Options{Addr: addresses[0], PoolSize: 256})}}
+	p.stores = []load.Store{redisStore{
+		redis.NewClient(&redis.Options{Addr: addresses[0], PoolSize: 256, TLSConfig: l.tls}),
+	}}
+	if p.name == "redis" { // not as Hydrastore's backend
+		p.urls, p.replicas = []string{"redis://" + addresses[0]}, len(addresses)-1
+	}
+	return nil
+}
+
+// startRedis adds a Redis server to the target.
+func (l *testbed) startRedis(ctx context.Context, p *target, address string, settings ...string) error {
+	host, port, _ := net.SplitHostPort(address)
+	args := []string{"--bind", host, "--port", port}
+	if l.tls != nil {
+		args = []string{
+			"--bind", host, "--port", "0", "--tls-port", port, "--tls-replication", "yes", "--tls-auth-clients", "no",
+			"--tls-cert-file", l.cert.Cert, "--tls-key-file", l.cert.Key, "--tls-ca-cert-file", l.cert.CA,
+		}
+	}
+	args = append(append(args, settings...), "--save", "")
+	dir := filepath.Join(l.dir, p.name, fmt.Sprint("redis", len(p.servers)+1))
+	s, err := startServer(ctx, dir, nil, cmp.Or(l.redisServer, "redis-server"), args...)
+	if err != nil {
+		return fmt.Errorf("%w (scripts/ci-deps installs redis-server)", err)
+	}
+	p.servers = append(p.servers, s)
 	return nil
 }
 
@@ -46,14 +73,11 @@ func (l *testbed) redisSingle(ctx context.Context, p *target) error {
 	if err != nil {
 		return err
 	}
-	host, port, _ := net.SplitHostPort(addresses[0])
-	s, err := startServer(ctx, filepath.Join(l.dir, p.name), nil, "redis-server",
-		"--bind", host, "--port", port, "--appendonly", "no", "--save", "")
-	if err != nil {
-		return fmt.Errorf("%w (scripts/ci-deps installs redis-server)", err)
+	if err := l.startRedis(ctx, p, addresses[0], "--appendonly", "no"); err != nil {
+		return err
 	}
-	p.servers, p.urls = []*server{s}, []string{"redis://" + addresses[0]}
-	c := redis.NewClient(&redis.Options{Addr: addresses[0]})
+	p.urls = []string{"redis://" + addresses[0]}
+	c := redis.NewClient(&redis.Options{Addr: addresses[0], TLSConfig: l.tls})
 	defer c.Close()
 	return await(ctx, p.servers, func(ctx context.Context) error { return c.Ping(ctx).Err() })
 }

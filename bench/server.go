@@ -63,15 +63,27 @@ func (s *server) cpu() (time.Duration, error) {
 
 // resident returns the process's resident memory in bytes.
 func (s *server) resident() (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", s.command.Process.Pid))
+	kib, err := s.procValue("status", "VmRSS")
+	return kib << 10, err
+}
+
+// anonymous returns the process's resident memory in bytes, without mapped files such as the program and the Raft log.
+func (s *server) anonymous() (int64, error) {
+	kib, err := s.procValue("status", "RssAnon")
+	return kib << 10, err
+}
+
+// procValue returns the number in the line "name: number" of a file in /proc/PID. See proc(5).
+func (s *server) procValue(file, name string) (value int64, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", s.command.Process.Pid, file))
+	if err == nil {
+		_, rest, _ := strings.Cut(string(text), "\n"+name+":")
+		_, err = fmt.Sscan(rest, &value)
+	}
 	if err != nil {
-		return 0, fmt.Errorf("read the memory of %s: %w", s.command.Path, err)
+		return 0, fmt.Errorf("read %s of %s: %w\n%s", name, s.command.Path, err, s.lastLines())
 	}
-	var size, pages int64
-	if _, err := fmt.Sscan(string(text), &size, &pages); err != nil {
-		return 0, fmt.Errorf("read the memory of %s: %w", s.command.Path, err)
-	}
-	return pages * int64(os.Getpagesize()), nil
+	return value, nil
 }
 
 // lastLines returns the tail of the log.
@@ -79,6 +91,16 @@ func (s *server) lastLines() string {
 	text, _ := os.ReadFile(s.log)
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	return strings.Join(lines[max(0, len(lines)-5):], "\n")
+}
+
+// sleep waits for d, or until ctx is done.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // await retries until try succeeds, a server exits, or a minute has passed.

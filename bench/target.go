@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,7 +20,10 @@ type target struct {
 	description string // what the client sends for each workload
 	servers     []*server
 	stores      []load.Store
-	urls        []string // of the servers with the Redis protocol
+	urls        []string    // of the servers with the Redis protocol
+	apis        []string    // addresses of the servers with the REST API
+	replicas    int         // of a Redis master
+	tls         *tls.Config // for clients; nil = plaintext
 	// expireBulk expires all sessions of the policy "bulk" at once. It is nil if unsupported.
 	expireBulk func(context.Context) error
 	// grow adds sessions of the policy "bulk" faster than logins can. It is nil if unsupported.
@@ -43,18 +46,37 @@ func (p *target) cpu() (time.Duration, error) {
 	return all, nil
 }
 
-// resident returns the median resident memory of the servers in bytes, because one may have done more work than the
-// others.
-func (p *target) resident() (int64, error) {
+// usage is the total resource usage of a target's servers.
+type usage struct {
+	cpu     time.Duration
+	written int64 // bytes, to storage
+}
+
+func (p *target) usage() (u usage, err error) {
+	for _, s := range p.servers {
+		written, err := s.procValue("io", "write_bytes")
+		if err != nil {
+			return u, err
+		}
+		u.written += written
+	}
+	u.cpu, err = p.cpu()
+	return u, err
+}
+
+// resident returns the median resident memory of the servers in bytes.
+func (p *target) resident() (int64, error) { return p.memory((*server).resident) }
+
+// memory returns the median over the servers, because one may have done more work than the others.
+func (p *target) memory(read func(*server) (int64, error)) (int64, error) {
 	all := make([]int64, len(p.servers))
 	for i, s := range p.servers {
 		var err error
-		if all[i], err = s.resident(); err != nil {
+		if all[i], err = read(s); err != nil {
 			return 0, err
 		}
 	}
-	slices.Sort(all)
-	return all[len(all)/2], nil
+	return median(all), nil
 }
 
 // stop stops all servers concurrently.
@@ -107,6 +129,19 @@ type testbed struct {
 	store    string   // storage.type of Hydrastore
 	nodes    int      // size of a Hydrastore cluster
 	settings []string // additional Hydrastore flags
+
+	redisServer string             // the program; "" = redis-server in PATH
+	rtt         time.Duration      // added between the servers of Hydrastore and of Redis
+	tls         *tls.Config        // for their clients; nil = plaintext
+	cert        testutil.CertFiles // of the servers, if tls is set
+}
+
+// enableTLS issues the certificate that the servers of Hydrastore and Redis use.
+func (l *testbed) enableTLS() (err error) {
+	ca := testutil.NewCA()
+	l.tls = &tls.Config{RootCAs: ca.Pool()}
+	l.cert, err = ca.Issue(filepath.Join(l.dir, "tls"), "127.0.0.1", time.Now().AddDate(0, 0, 7))
+	return err
 }
 
 // addresses returns n free addresses.
@@ -129,7 +164,7 @@ func (l *testbed) start(ctx context.Context, name string) (*target, error) {
 	if launch == nil {
 		launch = l.hydrastore
 	}
-	p := &target{name: name}
+	p := &target{name: name, tls: l.tls}
 	err := launch(ctx, p)
 	if err == nil {
 		err = p.ready(ctx)

@@ -50,7 +50,7 @@ func workloadsNamed(names []string) ([]workload, error) {
 // supportedBy reports whether the target supports the workload.
 func (w workload) supportedBy(p *target) bool {
 	if w.pipeline > 0 {
-		return len(p.urls) > 0
+		return len(p.urls) > 0 && p.replicas == 0 // the baseline of GET is a single Redis
 	}
 	return len(p.stores) > 0 && (!w.hydrastoreOnly || strings.HasPrefix(p.name, "hydrastore"))
 }

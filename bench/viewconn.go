@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// viewTimeout limits one round trip. It exceeds Hydrastore's request timeout.
+const viewTimeout = 20 * time.Second
+
+// view is one scheduled page view. It is prepared before the run, so that the client uses little CPU during it.
+type view struct {
+	due      time.Duration // since the start of the run
+	commands []command
+	// Of a native session:
+	path, user string
+	key        session.Key
+}
+
+// viewConn is one connection of an application server. It never retries.
+type viewConn interface {
+	// view returns an error unless every reply is the expected one.
+	view(context.Context, view) error
+	io.Closer
+}
+
+// redisConn is a viewConn over the Redis protocol.
+type redisConn struct {
+	*redis.Client
+	replicas int // of a Redis master; 0 for Hydrastore, which needs no WAIT
+}
+
+// dialRedis opens the nth connection. Connections are spread over the target's servers.
+func (p *target) dialRedis(ctx context.Context, nth int) (redisConn, error) {
+	options, err := redis.ParseURL(p.urls[nth%len(p.urls)])
+	if err != nil {
+		return redisConn{}, err
+	}
+	options.TLSConfig, options.ReadTimeout, options.WriteTimeout = p.tls, viewTimeout, viewTimeout
+	options.Protocol, options.PoolSize, options.MaxRetries = 2, 1, -1
+	c := redisConn{Client: redis.NewClient(options), replicas: p.replicas}
+	// Not Ping: go-redis has a separate pool for pipelines, and the first view would include the handshake.
+	if err := c.send(ctx, []command{{args: []any{"PING"}, want: "PONG"}}, 0); err != nil {
+		return redisConn{}, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+func (c redisConn) view(ctx context.Context, v view) error {
+	for i, next := range v.commands {
+		replicas := 0
+		if next.durable {
+			replicas = min(1, c.replicas) // with the master, a majority
+		}
+		if err := c.send(ctx, v.commands[i:i+1], replicas); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send sends the commands in one pipeline, followed by WAIT unless replicas is 0, and validates the replies.
+func (c redisConn) send(ctx context.Context, commands []command, replicas int) error {
+	pipe := c.Pipeline()
+	replies := make([]*redis.Cmd, len(commands))
+	for i, next := range commands {
+		replies[i] = pipe.Do(ctx, next.args...)
+	}
+	var wait *redis.Cmd
+	if replicas > 0 {
+		wait = pipe.Do(ctx, "WAIT", replicas, (viewTimeout / 2).Milliseconds())
+	}
+	_, pipeErr := pipe.Exec(ctx)
+	for i, next := range commands {
+		if err := replies[i].Err(); err != nil {
+			return fmt.Errorf("%s: %w", next.args[0], err)
+		}
+		if !strings.Contains(fmt.Sprint(replies[i].Val()), next.want) {
+			return fmt.Errorf("%s: the reply does not contain %q", next.args[0], next.want)
+		}
+	}
+	if pipeErr != nil || wait == nil {
+		return pipeErr
+	}
+	if got, _ := wait.Int(); got < replicas { // 0 if malformed
+		return fmt.Errorf("WAIT: %d of %d replicas have the write", got, replicas)
+	}
+	return nil
+}
+
+// httpConn is a viewConn over HTTP/1.1, as a reverse proxy uses it.
+type httpConn struct {
+	client *http.Client
+	base   string // URL
+}
+
+// dialHTTP opens the nth connection. Connections are spread over the target's servers.
+func (p *target) dialHTTP(ctx context.Context, nth int) (httpConn, error) {
+	c := httpConn{
+		client: &http.Client{Transport: &http.Transport{TLSClientConfig: p.tls}, Timeout: viewTimeout},
+		base:   "http://" + p.apis[nth%len(p.apis)],
+	}
+	if p.tls != nil {
+		c.base = strings.Replace(c.base, "http", "https", 1)
+	}
+	return c, c.view(ctx, view{path: "/readyz"})
+}
+
+func (c httpConn) view(ctx context.Context, v view) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+v.path, nil)
+	if err != nil {
+		return err
+	}
+	if !v.key.IsZero() {
+		request.Header.Set("Authorization", "Bearer "+v.key.Reveal())
+	}
+	response, err := c.client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	switch {
+	case err != nil:
+		return err
+	case response.StatusCode != http.StatusOK && response.StatusCode != http.StatusNoContent:
+		return fmt.Errorf("GET %s: %s", v.path, response.Status)
+	case response.Header.Get("Remote-User") != v.user && !strings.Contains(string(body), v.user):
+		return fmt.Errorf("GET %s: the response does not name user %s", v.path, v.user)
+	}
+	return nil
+}
+
+// Close closes the connection.
+func (c httpConn) Close() error {
+	c.client.CloseIdleConnections()
+	return nil
+}
