@@ -114,7 +114,7 @@ func TestRestore_OutlastsTimeouts(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- server.ServeOperator(l) }()
+	go func() { ended <- server.ServeOperatorSocket(l) }()
 	c, err := client.New(client.Config{Addresses: []string{l.Addr().String()}})
 	if err != nil {
 		t.Fatal(err)

@@ -45,10 +45,10 @@ type Config struct {
 	TLSCertFile, TLSKeyFile string
 
 	// MaxBodyBytes limits the body of an authenticated request; larger bodies get 413. Default 64 KiB: see
-	// MaxBodyBytesFor.
+	// MaxBodyBytesForAttributes.
 	MaxBodyBytes int64
-	// MaxKeylessBodyBytes limits a body that is read before authentication: a login, or a request in another protocol.
-	// Default 16 KiB.
+	// MaxKeylessBodyBytes limits a body that is read before authentication: that of a login, or of a request in a protocol
+	// other than REST. Default 16 KiB.
 	MaxKeylessBodyBytes int64
 	// MaxOperatorBodyBytes limits a body on the operator socket, which handles session imports. Default 1 MiB.
 	MaxOperatorBodyBytes int64
@@ -79,8 +79,9 @@ type Config struct {
 	// Protocols are served in addition to REST, on the public listener only. Default: none.
 	Protocols []protocol.Protocol
 
-	// RedisPort is this node's Redis protocol port, used in the addresses issued to applications; RedisTLS specifies that
-	// it uses TLS. OperatorHost is the host in addresses requested over the operator socket. Default: no Redis listener.
+	// RedisPort is this node's Redis protocol port, for the Redis URLs that the API returns to applications. RedisTLS
+	// specifies that the port uses TLS. OperatorHost is the host name in those URLs if the request came over the operator
+	// socket. Default: no Redis listener.
 	RedisPort    int
 	RedisTLS     bool
 	OperatorHost string
@@ -95,14 +96,16 @@ type Config struct {
 	Gatherer   prometheus.Gatherer
 }
 
-// MaxBodyBytesFor returns the MaxBodyBytes that suits the attribute limits: 16 KiB plus three times a session's
-// attribute limit, because JSON can escape a two-byte character as six bytes.
-func MaxBodyBytesFor(l session.AttributeLimits) int64 { return 3*int64(l.TotalBytes) + 16<<10 }
+// MaxBodyBytesForAttributes returns the MaxBodyBytes that suits the attribute limits: 16 KiB plus three times a
+// session's attribute limit, because JSON can escape a two-byte character as six bytes.
+func MaxBodyBytesForAttributes(l session.AttributeLimits) int64 {
+	return 3*int64(l.TotalBytes) + 16<<10
+}
 
 // DefaultConfig returns the defaults documented on the fields.
 func DefaultConfig() Config {
 	return Config{
-		MaxBodyBytes: MaxBodyBytesFor(session.DefaultAttributeLimits()), MaxKeylessBodyBytes: 16 << 10,
+		MaxBodyBytes: MaxBodyBytesForAttributes(session.DefaultAttributeLimits()), MaxKeylessBodyBytes: 16 << 10,
 		MaxOperatorBodyBytes: 1 << 20, MaxHeldBytes: 64 << 20,
 		MaxHeaderBytes: 16 << 10, MaxConnections: 16384, MaxConnectionsPerNetwork: 4096, MaxStreams: 32,
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,
@@ -114,24 +117,24 @@ func DefaultConfig() Config {
 // Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	return errors.Join(
-		validateMin("max body bytes", c.MaxBodyBytes, 1024),
-		validateMin("max keyless body bytes", c.MaxKeylessBodyBytes, 1024),
-		validateMin("max operator body bytes", c.MaxOperatorBodyBytes, 1024),
-		validateMin("max held bytes", c.MaxHeldBytes, 1<<20),
-		validateMin("max streams", int64(c.MaxStreams), 1),
-		validateMin("max header bytes", int64(c.MaxHeaderBytes), 1024),
-		validateMin("max connections", int64(c.MaxConnections), 1),
-		validateMin("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
-		validateMin("read header timeout", int64(c.ReadHeaderTimeout), 1),
-		validateMin("read timeout", int64(c.ReadTimeout), 1),
-		validateMin("write timeout", int64(c.WriteTimeout), 1),
-		validateMin("idle timeout", int64(c.IdleTimeout), 1),
-		validateMin("drain delay", int64(c.DrainDelay), 0),
-		c.validateTLS(), c.validateCookie(), c.validateProxies(), c.validateMetrics(), validateProtocols(c.Protocols),
+		validateSettingAtLeast("max body bytes", c.MaxBodyBytes, 1024),
+		validateSettingAtLeast("max keyless body bytes", c.MaxKeylessBodyBytes, 1024),
+		validateSettingAtLeast("max operator body bytes", c.MaxOperatorBodyBytes, 1024),
+		validateSettingAtLeast("max held bytes", c.MaxHeldBytes, 1<<20),
+		validateSettingAtLeast("max streams", int64(c.MaxStreams), 1),
+		validateSettingAtLeast("max header bytes", int64(c.MaxHeaderBytes), 1024),
+		validateSettingAtLeast("max connections", int64(c.MaxConnections), 1),
+		validateSettingAtLeast("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
+		validateSettingAtLeast("read header timeout", int64(c.ReadHeaderTimeout), 1),
+		validateSettingAtLeast("read timeout", int64(c.ReadTimeout), 1),
+		validateSettingAtLeast("write timeout", int64(c.WriteTimeout), 1),
+		validateSettingAtLeast("idle timeout", int64(c.IdleTimeout), 1),
+		validateSettingAtLeast("drain delay", int64(c.DrainDelay), 0),
+		c.validateTLS(), c.validateCookie(), c.validateTrustedProxies(), c.validateMetrics(), validateProtocols(c.Protocols),
 	)
 }
 
-func validateMin(name string, value, minimum int64) error {
+func validateSettingAtLeast(name string, value, minimum int64) error {
 	if value < minimum {
 		return fmt.Errorf("api: %s is %d, must be at least %d", name, value, minimum)
 	}
@@ -153,7 +156,7 @@ func (c Config) validateCookie() error {
 	return nil
 }
 
-func (c Config) validateProxies() error {
+func (c Config) validateTrustedProxies() error {
 	for _, p := range c.TrustedProxies {
 		if !p.IsValid() {
 			return errors.New("api: a trusted proxy is not a valid network: write it as 10.0.0.0/8 or 2001:db8::/32")

@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-var registerPath = device.PathsWithPrefix(device.DefaultPrefix).Register
+var registerPath = device.EndpointPathsWithPrefix(device.DefaultPrefix).Register
 
 // browserHeaders returns the headers of a same-origin request.
 func browserHeaders(more ...string) map[string]string {

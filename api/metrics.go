@@ -50,7 +50,7 @@ func newMetrics(s *Server) (*metrics, error) {
 	for _, p := range s.config.Protocols {
 		for _, operation := range append([]string{protocol.OtherOperation}, p.Operations...) {
 			m.operations.WithLabelValues(p.Name, operation, resultOK)
-			for _, code := range alertedErrorCodes() {
+			for _, code := range errorCodesWatchedByAlerts() {
 				m.operations.WithLabelValues(p.Name, operation, string(code))
 			}
 		}
@@ -80,9 +80,9 @@ func newMetrics(s *Server) (*metrics, error) {
 	return m, nil
 }
 
-// alertedErrorCodes returns the error codes that alerts watch. Their series start at 0, because an alert on a counter's
-// increase would miss the first failure otherwise. Initializing all codes would create a thousand series.
-func alertedErrorCodes() []session.Code {
+// errorCodesWatchedByAlerts returns the error codes that alerts watch. Their series start at 0, because an alert on a
+// counter's increase would miss the first failure otherwise. Initializing all codes would create a thousand series.
+func errorCodesWatchedByAlerts() []session.Code {
 	return []session.Code{
 		session.CodeUnauthenticated, session.CodeThrottled, session.CodeOverloaded, session.CodeNoQuorum,
 		session.CodeOutOfMemory,
@@ -124,8 +124,8 @@ func (m *metrics) newRouteMetrics(routes []*echo.Route) map[routeKey]routeMetric
 			continue
 		}
 		known := routeMetrics{duration: m.duration.WithLabelValues(r.Path, r.Method), statuses: new(sync.Map)}
-		for _, code := range alertedErrorCodes() {
-			status, _ := httpx.ProblemOf(&session.Error{Code: code})
+		for _, code := range errorCodesWatchedByAlerts() {
+			status, _ := httpx.StatusAndPublicError(&session.Error{Code: code})
 			known.statuses.Store(status, m.requests.WithLabelValues(r.Path, r.Method, strconv.Itoa(status)))
 		}
 		all[routeKey{r.Path, r.Method}] = known

@@ -38,7 +38,7 @@ func (h *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 		if !h.operator {
 			h.server.warnUntrustedProxy(c.Request())
 		}
-		id := h.server.requestIDs.forRequest(c.Request())
+		id := h.server.requestIDs.reuseOrGenerate(c.Request())
 		header := c.Response().Header()
 		header[httpx.HeaderRequestID] = []string{id}
 		header[echo.HeaderCacheControl] = valueNoStore
@@ -46,19 +46,19 @@ func (h *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 
 		if r := c.Request(); r.ContentLength != 0 || r.Header[rest.HeaderSession] != nil {
 			// It may call the service several times.
-			c.SetRequest(r.WithContext(session.WithArrivalTracking(r.Context())))
+			c.SetRequest(r.WithContext(session.WithSupersededKeyCache(r.Context())))
 		}
 		var code session.Code
 		if err := h.callWithRecover(c, next); err != nil {
 			code = h.writeError(c, id, err)
 		}
-		h.finishRequest(c, id, code, time.Since(started))
+		h.logAndCountRequest(c, id, code, time.Since(started))
 		return nil
 	}
 }
 
-// runGuarded runs the handler and converts a panic to an error. It re-raises http.ErrAbortHandler, which aborts the
-// connection.
+// callWithRecover runs the handler and converts a panic to an error. It re-raises http.ErrAbortHandler, which aborts
+// the connection.
 func (h *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err error) {
 	defer func() {
 		switch cause := recover(); cause {
@@ -92,12 +92,12 @@ func (h *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err err
 }
 
 // writeError writes a problem document or the protocol's equivalent, and logs the cause of an internal error.
-func (h *router) writeError(c echo.Context, id string, err error) session.Code {
+func (h *router) writeError(c echo.Context, requestID string, err error) session.Code {
 	forwarded := c.Path() == forwardauth.Path
 	if c.Request().Header[rest.HeaderSession] != nil && h.mounted[c.Path()] == nil && !forwarded {
 		err = h.rest.ClassifyAuthError(c, err)
 	}
-	status, public := httpx.ProblemOf(err)
+	status, public := httpx.StatusAndPublicError(err)
 	h.logInternalError(c, public, err)
 	if c.Response().Committed {
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
@@ -108,7 +108,7 @@ func (h *router) writeError(c echo.Context, id string, err error) session.Code {
 	case forwarded:
 		err = forwardauth.WriteError(c, status, public)
 	default:
-		err = httpx.WriteProblem(c, id, status, public)
+		err = httpx.WriteProblem(c, requestID, status, public)
 	}
 	if err != nil {
 		panic(http.ErrAbortHandler)
@@ -117,22 +117,22 @@ func (h *router) writeError(c echo.Context, id string, err error) session.Code {
 }
 
 // logInternalError logs the cause of an internal error. Clients see only the request ID.
-func (h *router) logInternalError(c echo.Context, public *session.Error, err error) {
-	if public.Code == session.CodeInternal {
+func (h *router) logInternalError(c echo.Context, publicErr *session.Error, err error) {
+	if publicErr.Code == session.CodeInternal {
 		h.server.config.Logger.LogAttrs(c.Request().Context(), slog.LevelError, "internal error",
 			slog.String("request_id", c.Response().Header().Get(httpx.HeaderRequestID)),
-			slog.String("route", routeOf(c)), slog.String("cause", httpx.RedactKeys(err.Error())))
+			slog.String("route", routeOf(c)), slog.String("cause", httpx.RedactSessionKeys(err.Error())))
 	}
 }
 
-// recordRequest counts and logs one request. Path and query are not logged: they contain user names and may contain a
-// misplaced secret.
-func (h *router) finishRequest(c echo.Context, id string, code session.Code, elapsed time.Duration) {
+// logAndCountRequest counts and logs one request. Path and query are not logged: they contain user names and may
+// contain a misplaced secret.
+func (h *router) logAndCountRequest(c echo.Context, requestID string, code session.Code, elapsed time.Duration) {
 	s, r, status := h.server, c.Request(), c.Response().Status
 	route := routeOf(c)
 	latency := elapsed
 	if began, streamed := c.Get(rest.StreamKey).(time.Time); streamed {
-		latency -= time.Since(began) // the lifetime of a stream is not latency
+		latency -= time.Since(began) // the time spent streaming the response does not count as latency
 	}
 	h.recordRequest(route, r.Method, status, latency)
 	var protocolAttrs []slog.Attr
@@ -141,7 +141,7 @@ func (h *router) finishRequest(c echo.Context, id string, code session.Code, ela
 		if failure, failed := c.Get(failureKey).(session.Code); failed && code == "" {
 			code = failure
 		}
-		protocolAttrs = h.countOperation(c, m, code)
+		protocolAttrs = h.countProtocolOperation(c, m, code)
 	}
 
 	level := s.accessLogLevel(route, status, m != nil)
@@ -149,7 +149,8 @@ func (h *router) finishRequest(c echo.Context, id string, code session.Code, ela
 		return
 	}
 	line := requestlog.Line{
-		ID: id, Method: methodLabel(r.Method), Route: route, Status: status, Took: elapsed, Address: h.addresses.ClientAddr(
+		ID: requestID, Method: methodLabel(r.Method), Route: route, Status: status, Took: elapsed,
+		Address: h.addresses.ClientAddr(
 			r),
 		Term: s.config.Term, Code: string(code),
 	}
@@ -166,11 +167,11 @@ func (h *router) finishRequest(c echo.Context, id string, code session.Code, ela
 }
 
 // accessLogLevel returns the log level of a request. Health checks and scrapes are logged at Debug.
-func (s *Server) accessLogLevel(route string, status int, isProtocol bool) slog.Level {
+func (s *Server) accessLogLevel(route string, status int, isProtocolRoute bool) slog.Level {
 	switch {
 	case status == http.StatusInternalServerError:
 		return slog.LevelError
-	case !strings.HasPrefix(route, "/v1/") && route != unmatchedRoute && !isProtocol:
+	case !strings.HasPrefix(route, "/v1/") && route != unmatchedRoute && !isProtocolRoute:
 		return slog.LevelDebug
 	case status > http.StatusInternalServerError:
 		return slog.LevelWarn

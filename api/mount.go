@@ -92,7 +92,7 @@ func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 		return err
 	}
 	if response.Err != nil {
-		h.recordFailure(c, response.Err)
+		h.recordProtocolFailure(c, response.Err)
 	}
 	return h.writeProtocolResponse(c, route, response)
 }
@@ -100,8 +100,8 @@ func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 // failureKey is the Echo context key for the code of an error that the protocol rendered itself.
 const failureKey = "hydrastore.failure"
 
-func (h *router) recordFailure(c echo.Context, err error) {
-	_, public := httpx.ProblemOf(err)
+func (h *router) recordProtocolFailure(c echo.Context, err error) {
+	_, public := httpx.StatusAndPublicError(err)
 	h.logInternalError(c, public, err)
 	httpx.SetRetryAfter(c, public)
 	c.Set(failureKey, public.Code)
@@ -112,7 +112,7 @@ func (h *router) writeProtocolError(
 	c echo.Context, m *protocolRoute, status int, public *session.Error, err error,
 ) error {
 	redacted := *public
-	redacted.Field, redacted.Message, redacted.Err = httpx.RedactKeys(redacted.Field), httpx.RedactKeys(
+	redacted.Field, redacted.Message, redacted.Err = httpx.RedactSessionKeys(redacted.Field), httpx.RedactSessionKeys(
 		redacted.Message), nil
 	httpx.SetRetryAfter(c, public)
 	return h.writeProtocolResponse(c, m, m.Fail(protocol.Failure{Err: err, Public: &redacted, Status: status}))
@@ -126,7 +126,7 @@ func (h *router) writeProtocolResponse(c echo.Context, route *protocolRoute, r p
 	c.Set(operationKey, operation)
 	header := c.Response().Header()
 	if r.Cookie != nil {
-		h.server.cookies.Set(header, c.Request(), r.Cookie)
+		h.server.cookies.SetOrClear(header, c.Request(), r.Cookie)
 	}
 	for name, values := range r.Header {
 		header[http.CanonicalHeaderKey(name)] = values
@@ -138,8 +138,9 @@ func (h *router) writeProtocolResponse(c echo.Context, route *protocolRoute, r p
 // resultOK is the metric label of a successful operation.
 const resultOK = "ok"
 
-// countOperation counts a protocol operation. HTTP status metrics are not enough: most protocols always return 200.
-func (h *router) countOperation(c echo.Context, route *protocolRoute, code session.Code) []slog.Attr {
+// countProtocolOperation counts a protocol operation. HTTP status metrics are not enough: most protocols always return
+// 200.
+func (h *router) countProtocolOperation(c echo.Context, route *protocolRoute, code session.Code) []slog.Attr {
 	operation, _ := c.Get(operationKey).(string)
 	if operation == "" {
 		operation = protocol.OtherOperation

@@ -14,12 +14,12 @@ import (
 // operatorSocketMode restricts the socket to the user that runs the node.
 const operatorSocketMode = 0o600
 
-// ListenOperator listens on a Unix socket at path that only the current user can open. It replaces a stale socket left
-// by a dead process. Closing the listener removes the socket.
+// ListenOperatorSocket listens on a Unix socket at path that only the current user can open. It replaces a stale socket
+// left by a dead process. Closing the listener removes the socket.
 //
 // The socket is created in a private directory and renamed to path after its mode is set, so other users can never
 // connect.
-func ListenOperator(path string) (net.Listener, error) {
+func ListenOperatorSocket(path string) (net.Listener, error) {
 	if err := checkSocketPath(path); err != nil {
 		return nil, err
 	}
@@ -51,12 +51,12 @@ func checkSocketPath(path string) error {
 	case found.Mode().Type() != os.ModeSocket:
 		return fmt.Errorf("%s is not a socket: move it away, or choose another path for the operator's socket", path)
 	}
-	return checkStaleSocket(path)
+	return requireSocketUnused(path)
 }
 
-// checkStaleSocket requires proof that no process is listening. A failed dial is not enough: a live process may have a
-// full backlog, or a socket that this user cannot open.
-func checkStaleSocket(path string) error {
+// requireSocketUnused returns an error unless it is certain that no process is listening on the socket. A failed dial
+// is not enough: a live process may have a full backlog, or a socket that this user cannot open.
+func requireSocketUnused(path string) error {
 	dialer := net.Dialer{Timeout: time.Second}
 	conn, err := dialer.DialContext(context.Background(), "unix", path)
 	switch {

@@ -29,7 +29,7 @@ func TestOperatorSocket(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
 	path := socketPath(t)
-	l, err := api.ListenOperator(path)
+	l, err := api.ListenOperatorSocket(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestOperatorSocket(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- h.server.ServeOperator(l) }()
+	go func() { ended <- h.server.ServeOperatorSocket(l) }()
 
 	transport := &http.Transport{
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", path) },
@@ -53,7 +53,7 @@ func TestOperatorSocket(t *testing.T) {
 	if r.StatusCode != 200 {
 		t.Errorf("got %d, want admin access", r.StatusCode)
 	}
-	if _, err := api.ListenOperator(path); err == nil {
+	if _, err := api.ListenOperatorSocket(path); err == nil {
 		t.Error("a second process took the socket from the first")
 	}
 	transport.CloseIdleConnections()
@@ -77,7 +77,7 @@ func TestOperatorSocket_ReplacesStale(t *testing.T) {
 	}
 	dead.SetUnlinkOnClose(false)
 	_ = dead.Close()
-	l, err := api.ListenOperator(path)
+	l, err := api.ListenOperatorSocket(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestOperatorSocket_KeepsRegularFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := api.ListenOperator(path); err == nil {
+	if _, err := api.ListenOperatorSocket(path); err == nil {
 		t.Error("the file was taken for a socket")
 	}
 	if kept, err := os.ReadFile(path); err != nil || string(kept) != "precious" {
@@ -120,7 +120,7 @@ func TestOperatorSocket_KeepsBusyProcess(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = conn.Close() })
 	}
-	if l, err := api.ListenOperator(path); err == nil {
+	if l, err := api.ListenOperatorSocket(path); err == nil {
 		_ = l.Close()
 		t.Error("the socket was taken from a process that is only busy")
 	}

@@ -15,11 +15,11 @@ func TestProfiling_OperatorSocketOnly(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
 	path := socketPath(t)
-	l, err := api.ListenOperator(path)
+	l, err := api.ListenOperatorSocket(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { _ = h.server.ServeOperator(l) }() // until serve shuts the server down
+	go func() { _ = h.server.ServeOperatorSocket(l) }() // until serve shuts the server down
 	public := serve(t, h)
 	get := func(network, address, target string) (status int, body string) {
 		t.Helper()

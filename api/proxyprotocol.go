@@ -10,9 +10,9 @@ import (
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 )
 
-// proxyProtocolListener gives connections from trusted proxies the client address in their PROXY protocol v2 header.
-// The header is mandatory: otherwise a proxy that sends none would forward headers forged by its clients. Other
-// connections are left unchanged, so a PROXY header on them is invalid HTTP.
+// withProxyProtocol wraps l so that connections from trusted proxies report the client address from their PROXY
+// protocol v2 header. The header is mandatory: otherwise a proxy that sends none would forward headers forged by its
+// clients. Other connections are left unchanged, so a PROXY header on them is invalid HTTP.
 func withProxyProtocol(l net.Listener, a httpx.AddressResolver, headerTimeout time.Duration) net.Listener {
 	return &proxyproto.Listener{
 		Listener: l, ReadHeaderTimeout: headerTimeout, ValidateHeader: validateProxyHeader,

@@ -22,7 +22,7 @@ type requestIDGenerator struct {
 	count  atomic.Uint64
 }
 
-func newRequestIDs() (*requestIDGenerator, error) {
+func newRequestIDGenerator() (*requestIDGenerator, error) {
 	var random [8]byte
 	if _, err := rand.Read(random[:]); err != nil {
 		return nil, fmt.Errorf("generate request ID prefix: %w", err)
@@ -30,8 +30,8 @@ func newRequestIDs() (*requestIDGenerator, error) {
 	return &requestIDGenerator{prefix: hex.EncodeToString(random[:]) + "-"}, nil
 }
 
-// forRequest returns the request's X-Request-Id if it is safe to log, and generates an ID otherwise.
-func (ids *requestIDGenerator) forRequest(r *http.Request) string {
+// reuseOrGenerate returns the request's X-Request-Id if it is safe to log, and generates an ID otherwise.
+func (ids *requestIDGenerator) reuseOrGenerate(r *http.Request) string {
 	if given := r.Header[httpx.HeaderRequestID]; len(given) == 1 && isSafeRequestID(given[0]) {
 		return given[0]
 	}

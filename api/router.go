@@ -17,19 +17,21 @@ type router struct {
 	server    *Server
 	operator  bool // behind the operator socket
 	addresses httpx.AddressResolver
-	bodies    httpx.BodyBudget
+	bodies    httpx.BodyMemoryBudget
 	rest      *rest.Handler
 	series    map[routeKey]routeMetrics // metrics of this router's routes; immutable after newRouter
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 }
 
-func newRouter(s *Server, operator bool) *echo.Echo {
+func newRouter(s *Server, forOperatorSocket bool) *echo.Echo {
 	c := &s.config
-	h := &router{server: s, operator: operator, addresses: s.addresses, bodies: httpx.BodyBudget{Limit: c.MaxHeldBytes}}
-	h.addresses.Unix = operator
+	h := &router{
+		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
+	}
+	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage}
 	h.rest = &rest.Handler{
-		Service: s.service, Operator: operator, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,
+		Service: s.service, Operator: forOperatorSocket, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,
 		MaxBodyBytes: c.MaxBodyBytes, MaxKeylessBodyBytes: c.MaxKeylessBodyBytes,
 		ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
@@ -44,7 +46,7 @@ func newRouter(s *Server, operator bool) *echo.Echo {
 	e.HTTPErrorHandler = func(error, echo.Context) {} // observe has already responded
 	e.Use(h.observeRequests)
 	h.rest.Register(e)
-	if operator {
+	if forOperatorSocket {
 		h.rest.MaxBodyBytes = c.MaxOperatorBodyBytes
 	} else {
 		h.mountProtocols(e, c.Protocols)
@@ -53,9 +55,9 @@ func newRouter(s *Server, operator bool) *echo.Echo {
 	return e
 }
 
-// optionsAsReadyz routes `OPTIONS /` and `OPTIONS *` to /readyz: load balancers send them when no path is configured.
+// routeOptionsProbesToReadyz routes `OPTIONS /` and `OPTIONS *` to /readyz: load balancers send them when no path is configured.
 // net/http would return 200 for the latter regardless of the node's state.
-func optionsAsReadyz(next http.Handler) http.Handler {
+func routeOptionsProbesToReadyz(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodOptions && (r.URL.Path == "/" || r.URL.Path == "*") {
 			r.URL.Path = rest.PathReadyz

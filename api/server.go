@@ -30,7 +30,7 @@ type Server struct {
 	service      rest.Service
 	tls          *tls.Config // may be nil
 	addresses    httpx.AddressResolver
-	cookies      httpx.CookieManager
+	cookies      httpx.SessionCookieManager
 	requestIDs   *requestIDGenerator
 	metrics      *metrics
 	requestLog   *requestlog.Writer // nil if the logger does not support the fast path
@@ -45,7 +45,7 @@ type Server struct {
 
 // New returns a server backed by service. It does not listen or start goroutines.
 func New(config Config, service rest.Service) (*Server, error) {
-	cookies := httpx.NewCookieManager(config.CookieName, cmp.Or(config.DevicePrefix, device.DefaultPrefix))
+	cookies := httpx.NewSessionCookieManager(config.CookieName, cmp.Or(config.DevicePrefix, device.DefaultPrefix))
 	if cookies.Enabled() {
 		browsers := device.New(cookies.Devices, cookies.NewCookie, service)
 		config.Protocols = append(slices.Clone(config.Protocols), browsers)
@@ -63,7 +63,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	if s.tls, err = config.loadTLS(); err != nil {
 		return nil, err
 	}
-	if s.requestIDs, err = newRequestIDs(); err != nil {
+	if s.requestIDs, err = newRequestIDGenerator(); err != nil {
 		return nil, err
 	}
 	s.connections = connlimit.New(connlimit.Limits{
@@ -84,8 +84,8 @@ func New(config Config, service rest.Service) (*Server, error) {
 
 // Handler returns the routes as an http.Handler. The operator handler grants admin rights without a key: serve it only
 // on a socket that is restricted to the node's owner.
-func (s *Server) Handler(operator bool) http.Handler {
-	if operator {
+func (s *Server) Handler(forOperatorSocket bool) http.Handler {
+	if forOperatorSocket {
 		return s.operator
 	}
 	return s.public
@@ -102,7 +102,7 @@ func (s *Server) checkReady(local bool) error {
 func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	c := s.config
 	return &http.Server{
-		Handler: optionsAsReadyz(handler), DisableGeneralOptionsHandler: true,
+		Handler: routeOptionsProbesToReadyz(handler), DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout: c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: trackConnState,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
@@ -134,9 +134,9 @@ func (s *Server) Serve(l net.Listener) error {
 	return ignoreServerClosed(s.publicServer.Serve(l))
 }
 
-// ServeOperator serves the operator API on l until Shutdown, then returns nil. l must be a Unix socket with mode 0600
-// (see ListenOperator). It closes l.
-func (s *Server) ServeOperator(l net.Listener) error {
+// ServeOperatorSocket serves the operator API on l until Shutdown, then returns nil. l must be a Unix socket with mode
+// 0600 (see ListenOperatorSocket). It closes l.
+func (s *Server) ServeOperatorSocket(l net.Listener) error {
 	return ignoreServerClosed(
 		s.operatorServer.Serve(connlimit.New(connlimit.Limits{Total: maxOperatorConnections}).WrapListener(l)))
 }

@@ -15,13 +15,15 @@ func (c *Client) Activity(ctx context.Context, options ...Option) (session.Activ
 
 // History returns a page of a user's events from one node's audit log, newest first. It requires the admin role and
 // q.User. For older events, call it again with q.Before = Next, even if a page is empty.
-func (c *Client) History(ctx context.Context, q session.HistoryQuery, options ...Option) (session.History, error) {
+func (c *Client) History(
+	ctx context.Context, q session.HistoryQuery, options ...Option,
+) (session.EventHistoryPage, error) {
 	r := c.newRequest(http.MethodGet, userPath(q.User)+"/history", options)
 	if !q.Session.IsZero() {
 		r.setQuery("session_id", q.Session.String())
 	}
 	setPageParams(r, session.PageRequest{Limit: q.Limit, Cursor: q.Before})
-	model, _, err := fetchModel[apiv1.History](ctx, c, r)
+	model, _, err := fetchAndDecode[apiv1.History](ctx, c, r)
 	return model.ToDomain(), err
 }
 

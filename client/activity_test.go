@@ -52,10 +52,12 @@ func TestAdmin_Overview(t *testing.T) {
 type withHistory struct {
 	nodetest.Service
 	query   session.HistoryQuery
-	history session.History
+	history session.EventHistoryPage
 }
 
-func (s *withHistory) History(_ context.Context, _ session.Call, q session.HistoryQuery) (session.History, error) {
+func (s *withHistory) History(
+	_ context.Context, _ session.Call, q session.HistoryQuery,
+) (session.EventHistoryPage, error) {
 	s.query = q
 	return s.history, nil
 }
@@ -69,7 +71,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("without an audit log: %+v, %v", got, err)
 	}
 	address := netip.MustParseAddr("192.0.2.7")
-	node := &withHistory{Service: service, history: session.History{
+	node := &withHistory{Service: service, history: session.EventHistoryPage{
 		Next: "next", ReadBackTo: nodetest.Start(), Events: []session.HistoryEvent{
 			{
 				Time: nodetest.Start(), Kind: session.EventLogin, Description: "logged in", User: "shop/42", Session: session.ID{7},

@@ -11,8 +11,11 @@ import (
 )
 
 // ListApplications returns all applications, sorted by name.
-func (c *Client) ListApplications(ctx context.Context, options ...Option) ([]session.Application, session.Meta, error) {
-	page, meta, err := fetchModel[apiv1.ApplicationPage](ctx, c, c.newRequest(http.MethodGet, "/v1/applications", options))
+func (c *Client) ListApplications(
+	ctx context.Context, options ...Option,
+) ([]session.Application, session.ResponseMeta, error) {
+	page, meta, err := fetchAndDecode[apiv1.ApplicationPage](ctx, c,
+		c.newRequest(http.MethodGet, "/v1/applications", options))
 	return page.ToDomain(), meta, err
 }
 
@@ -21,23 +24,24 @@ func (c *Client) CreateApplication(
 	ctx context.Context, a session.Application, options ...Option,
 ) (session.ApplicationWithKey, error) {
 	r := c.newRequest(http.MethodPost, "/v1/applications", options)
-	return c.fetchNewApplication(ctx, r.withJSONBody(apiv1.FromNewApplication(a)))
+	return c.fetchApplicationWithKey(ctx, r.withJSONBody(apiv1.FromNewApplication(a)))
 }
 
 // GetApplication returns one application.
 func (c *Client) GetApplication(
 	ctx context.Context, name string, options ...Option,
-) (session.Application, session.Meta, error) {
-	model, meta, err := fetchModel[apiv1.Application](ctx, c, c.newRequest(http.MethodGet, applicationPath(name), options))
+) (session.Application, session.ResponseMeta, error) {
+	model, meta, err := fetchAndDecode[apiv1.Application](ctx, c,
+		c.newRequest(http.MethodGet, applicationPath(name), options))
 	return model.ToDomain(), meta, err
 }
 
 // UpdateApplication replaces all settings of the application named a.Name.
 func (c *Client) UpdateApplication(
 	ctx context.Context, a session.Application, options ...Option,
-) (session.Application, session.Meta, error) {
-	r := c.newRequest(http.MethodPatch, applicationPath(a.Name), options).withJSONBody(apiv1.FromApplicationSettings(a))
-	model, meta, err := fetchModel[apiv1.Application](ctx, c, r)
+) (session.Application, session.ResponseMeta, error) {
+	r := c.newRequest(http.MethodPatch, applicationPath(a.Name), options).withJSONBody(apiv1.FullApplicationChange(a))
+	model, meta, err := fetchAndDecode[apiv1.Application](ctx, c, r)
 	return model.ToDomain(), meta, err
 }
 
@@ -45,7 +49,7 @@ func (c *Client) UpdateApplication(
 func (c *Client) IssueApplicationKey(
 	ctx context.Context, name string, options ...Option,
 ) (session.ApplicationWithKey, error) {
-	return c.fetchNewApplication(ctx, c.newRequest(http.MethodPost, applicationPath(name)+"/keys", options))
+	return c.fetchApplicationWithKey(ctx, c.newRequest(http.MethodPost, applicationPath(name)+"/keys", options))
 }
 
 // DeleteApplication revokes an application's keys and sessions and deletes it.
@@ -53,7 +57,7 @@ func (c *Client) DeleteApplication(ctx context.Context, name string, options ...
 	return fetchResult(ctx, c, c.newRequest(http.MethodDelete, applicationPath(name), options), apiv1.Revoked.ToDomain)
 }
 
-func (c *Client) fetchNewApplication(ctx context.Context, r *request) (session.ApplicationWithKey, error) {
+func (c *Client) fetchApplicationWithKey(ctx context.Context, r *request) (session.ApplicationWithKey, error) {
 	issued, err := fetchResult(ctx, c, r, apiv1.IssuedApplication.ToDomain)
 	if err == nil && issued.Key.IsZero() {
 		return session.ApplicationWithKey{}, errMalformedResponse(errors.New("no valid key"))

@@ -32,18 +32,18 @@ type attemptError struct {
 	fromNode bool
 }
 
-// tryNode sends the request to one node once.
-func (c *Client) tryNode(ctx context.Context, node string, r *request) (rawResponse, *attemptError) {
+// sendOnceToNode sends the request to one node once.
+func (c *Client) sendOnceToNode(ctx context.Context, node string, r *request) (rawResponse, *attemptError) {
 	ctx, cancel := context.WithTimeout(ctx, c.config.AttemptTimeout)
 	defer cancel()
 	return c.sendAndRead(ctx, node, r, nil)
 }
 
-// sendAndRead is open followed by reading the whole response.
+// sendAndRead sends a request with sendForStreamingResponse and reads the whole response.
 func (c *Client) sendAndRead(
 	ctx context.Context, node string, r *request, body io.Reader,
 ) (rawResponse, *attemptError) {
-	response, failed := c.openResponse(ctx, node, r, body)
+	response, failed := c.sendForStreamingResponse(ctx, node, r, body)
 	if failed != nil {
 		return rawResponse{}, failed
 	}
@@ -51,11 +51,12 @@ func (c *Client) sendAndRead(
 	return rawResponse{header: response.Header, body: text}, failed
 }
 
-// openResponse sends a request with a body of any length and returns a successful response without reading it.
-func (c *Client) openResponse(
+// sendForStreamingResponse sends a request with a body of any length and returns a successful response without reading
+// it.
+func (c *Client) sendForStreamingResponse(
 	ctx context.Context, node string, r *request, body io.Reader,
 ) (*http.Response, *attemptError) {
-	ctx, connected := traceConnected(ctx)
+	ctx, connected := withConnectedFlag(ctx)
 	h, err := r.toHTTPRequest(ctx, node, c.config.UserAgent)
 	if err != nil {
 		invalid := &session.Error{Code: session.CodeInvalid, Message: "the request cannot be built", Err: err}
@@ -92,9 +93,9 @@ func (c *Client) readBody(node string, r *request, response *http.Response) ([]b
 	return body, nil
 }
 
-// traceConnected returns a flag that is set once the request has a connection. From then on the node may have received
-// it.
-func traceConnected(ctx context.Context) (context.Context, *atomic.Bool) {
+// withConnectedFlag returns a flag that is set once the request has a connection. From then on the node may have
+// received it.
+func withConnectedFlag(ctx context.Context) (context.Context, *atomic.Bool) {
 	connected := new(atomic.Bool)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },

@@ -26,7 +26,7 @@ func (c *Client) Backup(ctx context.Context, options ...Option) (io.ReadCloser, 
 		if !failed.notApplied {
 			break
 		}
-		c.preferNextNode(at)
+		c.preferNodeAfter(at)
 	}
 	return nil, failed.Error
 }
@@ -37,7 +37,7 @@ func (c *Client) openStream(
 ) (*idleTimeoutReader, *attemptError) {
 	ctx, cancel := context.WithCancel(ctx)
 	idleTimer := time.AfterFunc(c.config.AttemptTimeout, cancel)
-	response, failed := c.openResponse(ctx, node, r, nil) //nolint:bodyclose // stream closes it
+	response, failed := c.sendForStreamingResponse(ctx, node, r, nil) //nolint:bodyclose // stream closes it
 	if failed != nil {
 		idleTimer.Stop()
 		cancel()
@@ -57,7 +57,7 @@ type idleTimeoutReader struct {
 func (s *idleTimeoutReader) Read(p []byte) (int, error) {
 	s.idleTimer.Reset(s.timeout)
 	n, err := s.ReadCloser.Read(p)
-	s.idleTimer.Stop() // time spent in the caller does not count
+	s.idleTimer.Stop() // the timeout runs only during Read, not between calls
 	if errors.Is(err, context.Canceled) {
 		err = fmt.Errorf("the connection was lost, or the node sent nothing for %v: %w", s.timeout, err)
 	}

@@ -17,7 +17,8 @@ const (
 	cacheTTLDivisor = 10
 	// maxCacheEntries limits the size of a Cache. At the limit, the cache is cleared.
 	maxCacheEntries = 1 << 17
-	// maxClockDrift is the assumed maximum drift between log time and the local clock per event heartbeat.
+	// maxClockDrift is the assumed maximum drift between the leader's clock and the local clock from one event stream
+	// heartbeat to the next.
 	maxClockDrift = time.Millisecond
 )
 
@@ -31,8 +32,8 @@ type Cache struct {
 
 	mu         sync.Mutex
 	validUntil time.Time // entries are trusted until then
-	// The local and the log time of the first heartbeat. lag is the delay of the fastest message since, relative to that
-	// one.
+	// When the event stream's first heartbeat was received (local clock) and stamped (leader's clock). lag is the smallest
+	// delivery delay of any later message, relative to that heartbeat's.
 	firstReceived, firstLogTime time.Time
 	lag                         time.Duration
 	entries                     map[cacheKey]cacheEntry
@@ -71,7 +72,7 @@ func (k *Cache) Run(ctx context.Context) error {
 			k.validUntil = time.Time{}
 			return err
 		}
-		k.applyBatch(batch, time.Now())
+		k.applyEventBatch(batch, time.Now())
 	}
 }
 
@@ -116,8 +117,8 @@ func (k *Cache) reset() {
 	k.entries, k.keysBySession = map[cacheKey]cacheEntry{}, map[session.ID][]cacheKey{}
 }
 
-// applyBatch processes a batch of events and extends the cache's validity.
-func (k *Cache) applyBatch(b session.EventBatch, now time.Time) {
+// applyEventBatch processes a batch of events and extends the cache's validity.
+func (k *Cache) applyEventBatch(b session.EventBatch, now time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for i := range b.Events {
@@ -129,7 +130,7 @@ func (k *Cache) applyBatch(b session.EventBatch, now time.Time) {
 	if k.firstReceived.IsZero() {
 		k.firstReceived, k.firstLogTime = now, b.At
 	}
-	// A delayed message extends the validity by less.
+	// Shorten the cache's validity by the time that this message was delayed beyond the fastest one.
 	lag := now.Sub(k.firstReceived) - b.At.Sub(k.firstLogTime)
 	k.lag = min(k.lag+maxClockDrift, lag)
 	k.validUntil = now.Add(session.EventStreamTimeout - (lag - k.lag))

@@ -11,24 +11,26 @@ import (
 
 // ClusterStatus returns the cluster status as the responding node sees it.
 func (c *Client) ClusterStatus(ctx context.Context, options ...Option) (session.ClusterStatus, error) {
-	model, _, err := fetchModel[apiv1.ClusterStatus](ctx, c, c.newRequest(http.MethodGet, "/v1/cluster", options))
+	model, _, err := fetchAndDecode[apiv1.ClusterStatus](ctx, c, c.newRequest(http.MethodGet, "/v1/cluster", options))
 	return model.ToDomain(), err
 }
 
 // AddMember adds the node that is waiting at peerAddress.
-func (c *Client) AddMember(ctx context.Context, peerAddress string, options ...Option) (session.Meta, error) {
+func (c *Client) AddMember(ctx context.Context, peerAddress string, options ...Option) (session.ResponseMeta, error) {
 	r := c.newRequest(http.MethodPost, "/v1/cluster/members", options)
-	return c.doNoContent(ctx, r.withJSONBody(apiv1.NewMember{PeerAddress: peerAddress}))
+	return c.doExpectingNoContent(ctx, r.withJSONBody(apiv1.NewMember{PeerAddress: peerAddress}))
 }
 
 // RemoveMember removes a node from the cluster.
-func (c *Client) RemoveMember(ctx context.Context, nodeID string, options ...Option) (session.Meta, error) {
+func (c *Client) RemoveMember(ctx context.Context, nodeID string, options ...Option) (session.ResponseMeta, error) {
 	return c.deleteResource(ctx, "/v1/cluster/members/"+url.PathEscape(nodeID), options)
 }
 
 // TransferLeadership transfers leadership to nodeID or, if it is "", to the most up-to-date voter.
-func (c *Client) TransferLeadership(ctx context.Context, nodeID string, options ...Option) (session.Meta, error) {
-	return c.doNoContent(ctx,
+func (c *Client) TransferLeadership(
+	ctx context.Context, nodeID string, options ...Option,
+) (session.ResponseMeta, error) {
+	return c.doExpectingNoContent(ctx,
 		c.newRequest(http.MethodPost, "/v1/cluster/leader", options).withJSONBody(apiv1.LeaderTransfer{ID: nodeID}))
 }
 

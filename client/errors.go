@@ -100,9 +100,9 @@ func responseError(r *http.Response, body []byte, node string) *session.Error {
 }
 
 // retryAfter prefers the exact value from the body. It supports only the seconds form of the header.
-func retryAfter(header http.Header, exact apiv1.Seconds) time.Duration {
+func retryAfter(header http.Header, bodyRetryAfter apiv1.Seconds) time.Duration {
 	const limit = time.Hour
-	if d := time.Duration(exact); d > 0 && d <= limit {
+	if d := time.Duration(bodyRetryAfter); d > 0 && d <= limit {
 		return d
 	}
 	if whole, err := strconv.Atoi(header.Get("Retry-After")); err == nil && whole >= 0 && whole <= int(limit.Seconds()) {

@@ -20,14 +20,14 @@ const maxEventBytes = 64 << 10
 // the stream resumes on the next node: every event is delivered once, in order. Next fails only if its context ends or
 // with an error that every node would return, such as an invalid key.
 //
-// A cache that relies on the stream may serve from memory for session.EventStreamTimeout after a batch with a time At.
-// After that it must query the cluster until the next such batch.
+// A cache that relies on the stream may serve from memory for session.EventStreamTimeout after each batch whose At
+// field is set. After that it must query the cluster until the next such batch.
 func (c *Client) Subscribe(f session.SubscribeOptions, options ...Option) session.EventStream {
-	return &subscription{client: c, position: f, options: options}
+	return &eventSubscription{client: c, position: f, options: options}
 }
 
-// subscription implements session.EventStream with failover between nodes.
-type subscription struct {
+// eventSubscription implements session.EventStream with failover between nodes.
+type eventSubscription struct {
 	client   *Client
 	options  []Option
 	position session.SubscribeOptions // where the next stream starts
@@ -39,7 +39,7 @@ type subscription struct {
 }
 
 // Next implements session.EventStream.
-func (f *subscription) Next(ctx context.Context) (session.EventBatch, error) {
+func (f *eventSubscription) Next(ctx context.Context) (session.EventBatch, error) {
 	for {
 		var failed *attemptError
 		if f.lines == nil {
@@ -57,10 +57,10 @@ func (f *subscription) Next(ctx context.Context) (session.EventBatch, error) {
 		if err := ctx.Err(); err != nil {
 			return session.EventBatch{}, session.AsError("subscribe to events", err)
 		}
-		if isFinalError(failed.Code) {
+		if isSameErrorOnEveryNode(failed.Code) {
 			return session.EventBatch{}, failed.Error
 		}
-		f.client.preferNextNode(f.node)
+		f.client.preferNodeAfter(f.node)
 		if f.failures++; f.failures%len(f.client.nodes) == 0 && !backoff(ctx, f.failures/len(f.client.nodes),
 			failed.RetryAfter) {
 			return session.EventBatch{}, failed.Error
@@ -68,8 +68,8 @@ func (f *subscription) Next(ctx context.Context) (session.EventBatch, error) {
 	}
 }
 
-// isFinalError reports whether every node would return the same error.
-func isFinalError(code session.Code) bool {
+// isSameErrorOnEveryNode reports whether every node would return the same error.
+func isSameErrorOnEveryNode(code session.Code) bool {
 	switch code {
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid, session.CodeNotFound:
 		return true
@@ -78,7 +78,7 @@ func isFinalError(code session.Code) bool {
 }
 
 // Close implements session.EventStream. A later Next opens a new stream.
-func (f *subscription) Close() {
+func (f *eventSubscription) Close() {
 	if f.body != nil {
 		_ = f.body.Close()
 	}
@@ -86,7 +86,7 @@ func (f *subscription) Close() {
 }
 
 // openStream opens a stream on the preferred node. The stream outlives ctx, which limits only one call of Next.
-func (f *subscription) openStream(ctx context.Context) *attemptError {
+func (f *eventSubscription) openStream(ctx context.Context) *attemptError {
 	r := f.client.newRequest(http.MethodGet, "/v1/events", f.options)
 	r.setQueryFlag("state", f.position.State)
 	if f.position.After != "" {
@@ -109,7 +109,7 @@ func (f *subscription) openStream(ctx context.Context) *attemptError {
 type sseMessage struct{ name, id, data, comment string }
 
 // readBatch returns the next event or heartbeat.
-func (f *subscription) readBatch(ctx context.Context) (batch session.EventBatch, failed *attemptError) {
+func (f *eventSubscription) readBatch(ctx context.Context) (batch session.EventBatch, failed *attemptError) {
 	defer context.AfterFunc(ctx, f.body.cancel)()
 	for {
 		m, err := f.readMessage()
@@ -132,14 +132,15 @@ func (f *subscription) readBatch(ctx context.Context) (batch session.EventBatch,
 		default:
 			continue
 		}
-		if m.id != "" { // the initial state has no IDs, so a stream lost during it restarts
+		if m.id != "" {
+			// messages of the initial state have no IDs, so a stream that breaks during them restarts from the beginning
 			f.position.After = session.EventID(m.id)
 		}
 		return batch, nil
 	}
 }
 
-func (f *subscription) readMessage() (m sseMessage, err error) {
+func (f *eventSubscription) readMessage() (m sseMessage, err error) {
 	for f.lines.Scan() {
 		field, value, _ := strings.Cut(f.lines.Text(), ":")
 		value = strings.TrimPrefix(value, " ")

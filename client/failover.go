@@ -21,7 +21,7 @@ func (c *Client) doWithFailover(ctx context.Context, r *request) (rawResponse, e
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
-	var attempts attemptLog
+	var attempts failedAttemptLog
 	for round := range c.config.Rounds {
 		if round > 0 && !backoff(ctx, round, attempts.last.RetryAfter) {
 			break
@@ -29,13 +29,13 @@ func (c *Client) doWithFailover(ctx context.Context, r *request) (rawResponse, e
 		attempted := false
 		for range c.nodes {
 			at := c.preferred.Load()
-			if !attempts.hasTimeFor(ctx, at) {
-				c.preferNextNode(at)
+			if !attempts.hasTimeToRetryNode(ctx, at) {
+				c.preferNodeAfter(at)
 				continue
 			}
 			attempted = true
 			started := time.Now()
-			a, failed := c.tryNode(ctx, c.nodes[at], r)
+			a, failed := c.sendOnceToNode(ctx, c.nodes[at], r)
 			switch {
 			case failed == nil:
 				return a, nil
@@ -45,7 +45,7 @@ func (c *Client) doWithFailover(ctx context.Context, r *request) (rawResponse, e
 				return rawResponse{}, attempts.finalError(ctx, r, failed)
 			}
 			attempts.add(at, failed, time.Since(started))
-			c.preferNextNode(at)
+			c.preferNodeAfter(at)
 		}
 		if !attempted {
 			break
@@ -54,8 +54,9 @@ func (c *Client) doWithFailover(ctx context.Context, r *request) (rawResponse, e
 	return rawResponse{}, attempts.finalError(ctx, r, attempts.last)
 }
 
-// preferNextNode prefers the node after at, unless another call has already moved on.
-func (c *Client) preferNextNode(failedNode uint32) {
+// preferNodeAfter makes the node after failedNode the first to try, unless a concurrent call has already chosen
+// another.
+func (c *Client) preferNodeAfter(failedNode uint32) {
 	c.preferred.CompareAndSwap(failedNode, (failedNode+1)%uint32(len(c.nodes)))
 }
 

@@ -32,8 +32,8 @@ func For(p session.PresentedKey) Option {
 func Local() Option { return func(r *request) { r.setQuery("consistency", "local") } }
 
 // MinIndex reads from any node once it has applied the given index, the Meta.Index of an earlier call.
-func MinIndex(token session.LogPosition) Option {
-	return func(r *request) { r.setQuery("min_index", string(token)) }
+func MinIndex(position session.LogPosition) Option {
+	return func(r *request) { r.setQuery("min_index", string(position)) }
 }
 
 // Peek makes Check leave the session untouched.

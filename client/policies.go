@@ -36,7 +36,7 @@ func (c *Client) PatchPolicy(
 }
 
 // DeletePolicy deletes a policy that is not in use.
-func (c *Client) DeletePolicy(ctx context.Context, name string, options ...Option) (session.Meta, error) {
+func (c *Client) DeletePolicy(ctx context.Context, name string, options ...Option) (session.ResponseMeta, error) {
 	return c.deleteResource(ctx, policyPath(name), options)
 }
 

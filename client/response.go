@@ -11,8 +11,8 @@ import (
 )
 
 // decode returns the Meta from the headers and, if to is not nil, decodes the body into it.
-func (a rawResponse) decode(to any) (session.Meta, error) {
-	meta := session.Meta{Index: session.LogPosition(a.header.Get("Hydrastore-Index")), Age: -1}
+func (a rawResponse) decode(to any) (session.ResponseMeta, error) {
+	meta := session.ResponseMeta{Index: session.LogPosition(a.header.Get("Hydrastore-Index")), Age: -1}
 	if ms, err := strconv.ParseInt(a.header.Get("Hydrastore-Age-Ms"), 10, 64); err == nil {
 		meta.Age = time.Duration(ms) * time.Millisecond
 	}
@@ -33,8 +33,8 @@ func errMalformedResponse(err error) error {
 	}
 }
 
-// fetchModel sends r and decodes the response into a model.
-func fetchModel[M any](ctx context.Context, c *Client, r *request) (model M, meta session.Meta, err error) {
+// fetchAndDecode sends r and decodes the response into a model.
+func fetchAndDecode[M any](ctx context.Context, c *Client, r *request) (model M, meta session.ResponseMeta, err error) {
 	a, err := c.doWithFailover(ctx, r)
 	if err == nil {
 		meta, err = a.decode(&model)
@@ -42,9 +42,11 @@ func fetchModel[M any](ctx context.Context, c *Client, r *request) (model M, met
 	return model, meta, err
 }
 
-// fetchResult is fetch followed by the model's mapping. After an error it returns the zero T.
-func fetchResult[M, T any](ctx context.Context, c *Client, r *request, toDomain func(M, session.Meta) T) (T, error) {
-	model, meta, err := fetchModel[M](ctx, c, r)
+// fetchResult sends r, decodes the response and converts it with toDomain. After an error it returns the zero T.
+func fetchResult[M, T any](
+	ctx context.Context, c *Client, r *request, toDomain func(M, session.ResponseMeta) T,
+) (T, error) {
+	model, meta, err := fetchAndDecode[M](ctx, c, r)
 	if err != nil {
 		var zero T
 		return zero, err
@@ -52,18 +54,18 @@ func fetchResult[M, T any](ctx context.Context, c *Client, r *request, toDomain 
 	return toDomain(model, meta), nil
 }
 
-// doNoContent sends a request whose response has no body.
-func (c *Client) doNoContent(ctx context.Context, r *request) (session.Meta, error) {
+// doExpectingNoContent sends a request whose response has no body.
+func (c *Client) doExpectingNoContent(ctx context.Context, r *request) (session.ResponseMeta, error) {
 	a, err := c.doWithFailover(ctx, r)
 	if err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
 	return a.decode(nil)
 }
 
 // deleteResource sends a DELETE for one resource.
-func (c *Client) deleteResource(ctx context.Context, path string, options []Option) (session.Meta, error) {
+func (c *Client) deleteResource(ctx context.Context, path string, options []Option) (session.ResponseMeta, error) {
 	r := c.newRequest(http.MethodDelete, path, options)
 	r.notFoundOK = true
-	return c.doNoContent(ctx, r)
+	return c.doExpectingNoContent(ctx, r)
 }

@@ -36,7 +36,7 @@ func (c *Client) Reauthenticate(
 	ctx context.Context, p session.ReauthCredentials, options ...Option,
 ) (session.IssuedSession, error) {
 	return c.fetchIssuedSession(ctx,
-		c.newRequest(http.MethodPost, "/v1/session/reauthenticate", options).withJSONBody(apiv1.FromProof(p)))
+		c.newRequest(http.MethodPost, "/v1/session/reauthenticate", options).withJSONBody(apiv1.FromReauthCredentials(p)))
 }
 
 // Delegate creates a delegated session, which acts for the current session's user and ends with that session. If the
@@ -45,16 +45,16 @@ func (c *Client) Delegate(
 	ctx context.Context, d session.DelegationRequest, options ...Option,
 ) (session.IssuedSession, error) {
 	return c.fetchIssuedSession(ctx,
-		c.newRequest(http.MethodPost, "/v1/session/delegate", options).withJSONBody(apiv1.FromDelegation(d)))
+		c.newRequest(http.MethodPost, "/v1/session/delegate", options).withJSONBody(apiv1.FromDelegationRequest(d)))
 }
 
 // RevokeIdentity revokes the sessions of a user whom an identity provider has logged out: those with its SID or,
 // without one, all with its Subject. It requires the service or admin role.
 func (c *Client) RevokeIdentity(
-	ctx context.Context, i session.Identity, options ...Option,
+	ctx context.Context, i session.ProviderIdentity, options ...Option,
 ) (session.RevokeResult, error) {
 	r := c.newRequest(http.MethodPost, "/v1/identity/logout", options).markRetryable()
-	return c.fetchRevokeResult(ctx, r.withJSONBody(apiv1.FromIdentity(i)))
+	return c.fetchRevokeResult(ctx, r.withJSONBody(apiv1.IdentityLogoutFor(i)))
 }
 
 // Check returns the current session if it is active. It touches the session unless Peek, Local or MinIndex is given.
@@ -82,8 +82,8 @@ func (c *Client) SealAttributes(
 }
 
 // Logout revokes the current session. An invalid key is not an error.
-func (c *Client) Logout(ctx context.Context, options ...Option) (session.Meta, error) {
-	return c.doNoContent(ctx, c.newRequest(http.MethodDelete, "/v1/session", options))
+func (c *Client) Logout(ctx context.Context, options ...Option) (session.ResponseMeta, error) {
+	return c.doExpectingNoContent(ctx, c.newRequest(http.MethodDelete, "/v1/session", options))
 }
 
 // GetSession returns one session. The caller must be its user or an admin.
@@ -92,7 +92,7 @@ func (c *Client) GetSession(ctx context.Context, id session.ID, options ...Optio
 }
 
 // RevokeSession revokes one session. The caller must be its user or an admin.
-func (c *Client) RevokeSession(ctx context.Context, id session.ID, options ...Option) (session.Meta, error) {
+func (c *Client) RevokeSession(ctx context.Context, id session.ID, options ...Option) (session.ResponseMeta, error) {
 	return c.deleteResource(ctx, "/v1/sessions/"+id.String(), options)
 }
 

@@ -31,14 +31,14 @@ func (c *Client) UpdateUser(
 }
 
 // DeleteUser deletes a user and revokes their sessions.
-func (c *Client) DeleteUser(ctx context.Context, name string, options ...Option) (session.Meta, error) {
+func (c *Client) DeleteUser(ctx context.Context, name string, options ...Option) (session.ResponseMeta, error) {
 	return c.deleteResource(ctx, userPath(name), options)
 }
 
 // Unlock clears the failed-login throttle of a user or an address.
 func (c *Client) Unlock(
-	ctx context.Context, target session.UnlockRequest, options ...Option,
-) (session.UnlockResult, error) {
+	ctx context.Context, target session.LoginThrottleResetRequest, options ...Option,
+) (session.LoginThrottleResetResult, error) {
 	r := c.newRequest(http.MethodDelete, "/v1/throttle", options)
 	r.setQuery("user", target.User)
 	if target.ClientAddress.IsValid() {

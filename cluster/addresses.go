@@ -11,9 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// peerTracker holds what this node has learned about other nodes outside the log: the records they announced (claims)
-// and their last contact. All of it is a hint. A wrong address is harmless, because the handshake verifies the peer's
-// node id.
+// peerTracker holds what this node has learned about other nodes outside the log: the member records that they
+// announced (called claims) and the time of the last contact. This data may be stale. A wrong address is harmless,
+// because the handshake verifies the peer's node id.
 type peerTracker struct {
 	opened time.Time
 
@@ -34,8 +34,9 @@ func newPeerTracker() *peerTracker {
 	}
 }
 
-// beginClaimCheck marks a claim of id as being verified, until endClaimCheck. It returns false if one already is.
-func (p *peerTracker) beginClaimCheck(id string) bool {
+// beginDuplicateIDCheck notes that a member record announced by node id is being verified, until endDuplicateIDCheck.
+// It returns false if a verification for id is already running.
+func (p *peerTracker) beginDuplicateIDCheck(id string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.verifying[id] {
@@ -45,7 +46,7 @@ func (p *peerTracker) beginClaimCheck(id string) bool {
 	return true
 }
 
-func (p *peerTracker) endClaimCheck(id string) {
+func (p *peerTracker) endDuplicateIDCheck(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.verifying, id)
@@ -107,15 +108,16 @@ func (p *peerTracker) sinceLastSeen(id string) time.Duration {
 	return time.Since(seen)
 }
 
-// retainOnly drops all nodes except the given ones.
-func (p *peerTracker) retainOnly(ids map[string]bool) {
+// pruneNodesExcept drops all nodes except the given ones.
+func (p *peerTracker) pruneNodesExcept(ids map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.claims, func(id string, _ *clusterpb.Member) bool { return !ids[id] })
 	maps.DeleteFunc(p.seen, func(id string, _ time.Time) bool { return !ids[id] })
 }
 
-// latestMemberRecord returns the newest known record of a node, from a claim or from the log, or nil.
+// latestMemberRecord returns the newest known member record of a node, either announced by that node or stored in the
+// log, or nil if there is none.
 func (c *Cluster) latestMemberRecord(id string) *clusterpb.Member {
 	record, claim := c.table.get(id), c.peers.lastAnnouncement(id)
 	if claim != nil && claim.GetIncarnation() >= record.GetIncarnation() {
@@ -130,18 +132,18 @@ func (c *Cluster) addressOf(id string) (string, bool) {
 		return m.GetPeerAddress(), true
 	}
 	if s, member := c.raftServer(id); member {
-		return admissionAddress(s), true
+		return addressInRaftConfig(s), true
 	}
 	return "", false
 }
 
-// registeredAddress returns a member's peer address according to the log, ignoring hints: from its record, or else its
-// address at admission.
-func (c *Cluster) registeredAddress(s raft.Server) string {
+// peerAddressFromLog returns a member's peer address according to the log only: the address in its member record, or
+// else the one it had when it joined.
+func (c *Cluster) peerAddressFromLog(s raft.Server) string {
 	if addr := c.table.get(string(s.ID)).GetPeerAddress(); addr != "" {
 		return addr
 	}
-	return admissionAddress(s)
+	return addressInRaftConfig(s)
 }
 
 // serverAddress returns the address stored in the Raft configuration: the node id plus the address at admission. It
@@ -152,8 +154,8 @@ func serverAddress(id, addr string) raft.ServerAddress {
 	return link.AddressWithNodeID(id, raft.ServerAddress(addr))
 }
 
-// admissionAddress returns the address that a server had at admission.
-func admissionAddress(s raft.Server) string { return link.ParsePeerAddress(s.Address).Addr }
+// addressInRaftConfig returns the address that a server had at admission.
+func addressInRaftConfig(s raft.Server) string { return link.ParsePeerAddress(s.Address).Addr }
 
 // ServerAddr implements raft.ServerAddressProvider. The result holds the address to dial and the node id to expect.
 func (c *Cluster) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {

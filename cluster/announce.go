@@ -22,8 +22,8 @@ const announceGrace = 5 * time.Second
 // maxAddressBytes limits each address that a node sends. A DNS name has at most 253 bytes.
 const maxAddressBytes = 512
 
-// announcement returns this node's current record.
-func (c *Cluster) announcement() *clusterpb.AnnounceRequest {
+// newAnnounceRequest returns this node's current record.
+func (c *Cluster) newAnnounceRequest() *clusterpb.AnnounceRequest {
 	id := c.ident.get()
 	incarnation := id.Incarnation
 	if record := c.table.get(id.NodeID); record.GetRunId() == c.runID {
@@ -49,7 +49,7 @@ func (c *Cluster) announceLoop(ctx context.Context) {
 	var missing time.Time // when announcements began to fail
 	for {
 		_, changed := c.Leadership()
-		registered, removed, err := c.ensureRegistered(ctx)
+		registered, removed, err := c.ensureRegisteredAsMember(ctx)
 		if removed {
 			c.markSelfRemoved()
 			return
@@ -74,18 +74,19 @@ func (c *Cluster) announceLoop(ctx context.Context) {
 	}
 }
 
-// ensureRegistered announces this node if necessary, and reports whether it is now registered or has been removed. err
-// explains why neither is known.
-func (c *Cluster) ensureRegistered(ctx context.Context) (registered, removed bool, err error) {
-	// The tombstone alone is not enough: the others may need this node's vote to change the configuration.
+// ensureRegisteredAsMember announces this node if necessary, and reports whether it is now registered or has been
+// removed. err explains why neither is known.
+func (c *Cluster) ensureRegisteredAsMember(ctx context.Context) (registered, removed bool, err error) {
+	// Being marked as removed is not enough: while this node is still in the Raft configuration, the others may need its
+	// vote to change that configuration.
 	if _, member := c.raftServer(c.NodeID()); !member && c.table.isRemoved(c.NodeID()) {
 		return false, true, nil
 	}
-	if c.isRegistered() {
+	if c.isRegisteredAsMember() {
 		c.reason.clear()
 		return true, false, nil
 	}
-	err = c.announce(ctx)
+	err = c.announceSelfToLeader(ctx)
 	switch {
 	case errors.Is(err, ErrRemoved):
 		return false, true, nil
@@ -95,21 +96,21 @@ func (c *Cluster) ensureRegistered(ctx context.Context) (registered, removed boo
 	return err == nil, false, err
 }
 
-// isRegistered reports whether the cluster has this node's current record and the leader is in contact with it.
-func (c *Cluster) isRegistered() bool {
+// isRegisteredAsMember reports whether the cluster has this node's current record and the leader is in contact with it.
+func (c *Cluster) isRegisteredAsMember() bool {
 	if _, member := c.raftServer(c.NodeID()); !member || !proto.Equal(c.table.get(c.NodeID()),
-		c.announcement().GetMember()) {
+		c.newAnnounceRequest().GetMember()) {
 		return false
 	}
 	r := c.raft.Load()
-	return r.State() == raft.Leader || time.Since(r.LastContact()) < livenessWindow(c.cfg.ElectionTimeout)
+	return r.State() == raft.Leader || time.Since(r.LastContact()) < peerLivenessTimeout(c.cfg.ElectionTimeout)
 }
 
-// announce sends this node's record to the leader, directly or through another node.
-func (c *Cluster) announce(ctx context.Context) error {
+// announceSelfToLeader sends this node's record to the leader, directly or through another node.
+func (c *Cluster) announceSelfToLeader(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	q := c.announcement()
+	q := c.newAnnounceRequest()
 	if _, ok := c.LeaderEpoch(); ok {
 		m, err := c.verifyAnnouncement(ctx, q.GetMember())
 		if err != nil {
@@ -119,8 +120,8 @@ func (c *Cluster) announce(ctx context.Context) error {
 	}
 	err := error(ErrNoLeader)
 	for _, to := range c.announceTargets() {
-		err = c.callProto(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
-		if err == nil || !isRetryable(err) {
+		err = c.callProtobufRPC(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
+		if err == nil || !isMembershipChangeRetryable(err) {
 			return err
 		}
 	}
@@ -209,7 +210,7 @@ func (c *Cluster) admitOrForwardMember(ctx context.Context, q *clusterpb.Announc
 	return c.tryOnLeader(ctx,
 		func(ctx context.Context) error { return c.admitMember(ctx, q.GetMember()) },
 		func(ctx context.Context, to link.Peer) error {
-			return c.callProto(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
+			return c.callProtobufRPC(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
 		})
 }
 
@@ -239,7 +240,7 @@ func (c *Cluster) AddMember(ctx context.Context, peerAddress string) error {
 	}
 	var a clusterpb.InviteResponse
 	q := &clusterpb.InviteRequest{ClusterName: c.cfg.ClusterName, ClusterId: c.ClusterID(), PeerAddress: c.PeerAddress()}
-	err := c.callProto(ctx, link.Peer{Addr: peerAddress}, link.PurposeBootstrap, methodInvite, q, &a)
+	err := c.callProtobufRPC(ctx, link.Peer{Addr: peerAddress}, link.PurposeBootstrap, methodInvite, q, &a)
 	if errors.Is(err, link.ErrUnreachable) {
 		return wrapError(
 			CodeConflict,

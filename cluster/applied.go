@@ -37,11 +37,11 @@ func (a *appliedIndex) wait(ctx context.Context, index uint64) error {
 	}
 	w := a.addWaiter(index)
 	if w == nil {
-		return a.waitResult(index)
+		return a.errUnlessReached(index)
 	}
 	select {
 	case <-w.done:
-		return a.waitResult(index)
+		return a.errUnlessReached(index)
 	case <-ctx.Done():
 		a.removeWaiter(w)
 		return context.Cause(ctx)
@@ -59,7 +59,7 @@ func (a *appliedIndex) addWaiter(index uint64) *indexWaiter {
 	return w
 }
 
-func (a *appliedIndex) waitResult(index uint64) error {
+func (a *appliedIndex) errUnlessReached(index uint64) error {
 	if a.index.Load() >= index {
 		return nil
 	}

@@ -36,14 +36,14 @@ func (p *autopilotRunner) run(ctx context.Context) {
 	update, reconcile := p.intervals()
 	ap := autopilot.New(autopilotRaft{p.c.raft.Load(), p.c, ctx}, &autopilotDelegate{p, ctx},
 		autopilot.WithLogger(newRaftLogger(p.c.ctx, p.c.log, "autopilot")),
-		autopilot.WithPromoter(&promoter{c: p.c}),
+		autopilot.WithPromoter(&autopilotPromoter{c: p.c}),
 		autopilot.WithUpdateInterval(update),
 		autopilot.WithReconcileInterval(reconcile))
 	ap.Start(ctx)
 	tick := time.NewTicker(cleanupInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		p.c.finishRemovals(ctx)
+		p.c.finishPendingMemberRemovals(ctx)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -86,7 +86,7 @@ func (p autopilotRaft) AddVoter(
 		return errorFuture{newError(CodeConflict, "node %s was removed or changed its address in the meantime", id)}
 	}
 	f := p.Raft.AddVoter(id, addr, prevIndex, timeout)
-	_ = f.Error() // wait under the lock; autopilot reads the result again
+	_ = f.Error() // hold the lock until the change finishes; autopilot calls Error again
 	return f
 }
 
@@ -140,7 +140,7 @@ type autopilotDelegate struct {
 func (d *autopilotDelegate) AutopilotConfig() *autopilot.Config {
 	return &autopilot.Config{
 		CleanupDeadServers:      d.c.cfg.DeadAfter > 0,
-		LastContactThreshold:    livenessWindow(d.c.cfg.ElectionTimeout),
+		LastContactThreshold:    peerLivenessTimeout(d.c.cfg.ElectionTimeout),
 		MaxTrailingLogs:         maxPromotionLag,
 		MinQuorum:               uint(d.c.cfg.BootstrapExpect),
 		ServerStabilizationTime: d.c.cfg.PromoteAfter,
@@ -181,7 +181,7 @@ func (d *autopilotDelegate) FetchServerStats(
 	)
 	for _, s := range d.c.raftServers() { // including dead ones: a response marks them alive
 		wg.Go(func() {
-			stats, err := d.fetchStats(ctx, string(s.ID))
+			stats, err := d.fetchRaftStats(ctx, string(s.ID))
 			if err != nil {
 				return
 			}
@@ -194,7 +194,7 @@ func (d *autopilotDelegate) FetchServerStats(
 	return out
 }
 
-func (d *autopilotDelegate) fetchStats(ctx context.Context, id string) (*autopilot.ServerStats, error) {
+func (d *autopilotDelegate) fetchRaftStats(ctx context.Context, id string) (*autopilot.ServerStats, error) {
 	a := new(clusterpb.Stats)
 	if id == d.c.NodeID() {
 		local, err := d.c.serveRaftStats(ctx, link.Identity{}, nil)
@@ -207,7 +207,8 @@ func (d *autopilotDelegate) fetchStats(ctx context.Context, id string) (*autopil
 		if !ok {
 			return nil, ErrUnknownNode
 		}
-		if err := d.c.callProto(ctx, link.Peer{Addr: addr, NodeID: id}, link.PurposeRPC, methodStats, new(clusterpb.Stats),
+		if err := d.c.callProtobufRPC(ctx, link.Peer{Addr: addr, NodeID: id}, link.PurposeRPC, methodStats,
+			new(clusterpb.Stats),
 			a); err != nil {
 			return nil, err
 		}
@@ -233,23 +234,25 @@ func (c *Cluster) removeDeadMember(ctx context.Context, id string) error {
 		return err
 	}
 	defer c.unlockMembership()
-	if _, member := c.raftServer(id); !member || !c.isDead(ctx, id, c.cfg.DeadAfter) {
+	if _, member := c.raftServer(id); !member || !c.isMemberDead(ctx, id, c.cfg.DeadAfter) {
 		return nil
 	}
-	// Use the rule for live members: automatic removal never goes below bootstrap_expect.
+	// Pass dead=false, so that automatic removal never leaves fewer voters than bootstrap_expect.
 	return c.removeMemberLocked(ctx, id, false)
 }
 
-// promoter tightens two autopilot rules. A node is promoted only after this leader has seen it stable for
+// autopilotPromoter tightens two autopilot rules. A node is promoted only after this leader has seen it stable for
 // Config.PromoteAfter (autopilot lets a new leader promote immediately). A member is removed only after being
 // unreachable for Config.DeadAfter (autopilot removes any member that is currently down).
-type promoter struct {
+type autopilotPromoter struct {
 	autopilot.StablePromoter
 	c *Cluster
 }
 
 // CalculatePromotionsAndDemotions promotes the stable non-voters.
-func (p *promoter) CalculatePromotionsAndDemotions(_ *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
+func (p *autopilotPromoter) CalculatePromotionsAndDemotions(
+	_ *autopilot.Config, s *autopilot.State,
+) autopilot.RaftChanges {
 	var changes autopilot.RaftChanges
 	for id, server := range s.Servers {
 		known := p.c.table.get(string(id)) != nil // missing after an unfinished join
@@ -261,7 +264,7 @@ func (p *promoter) CalculatePromotionsAndDemotions(_ *autopilot.Config, s *autop
 }
 
 // FilterFailedServerRemovals limits removals to members that have been unreachable for Config.DeadAfter.
-func (p *promoter) FilterFailedServerRemovals(
+func (p *autopilotPromoter) FilterFailedServerRemovals(
 	_ *autopilot.Config,
 	_ *autopilot.State,
 	failed *autopilot.FailedServers,

@@ -21,7 +21,7 @@ import (
 const (
 	probeInterval    = 200 * time.Millisecond // between rounds, plus up to 50% jitter
 	minProbeInterval = 10 * time.Millisecond  // between rounds after a state change
-	maxFastRounds    = 32                     // burst of early rounds; each full wait refills one
+	maxFastRounds    = 32                     // limit on probe rounds started early; each full wait allows one more
 	probeTimeout     = 2 * time.Second        // per probe
 	joinTimeout      = 15 * time.Second       // per join attempt
 	maxKnownPeers    = 64                     // remembered nodes without a cluster
@@ -37,8 +37,8 @@ const (
 type bootstrapper struct {
 	c *Cluster
 
-	unreachable *addressFailures // addresses of the join list
-	rejections  *addressFailures // clusters that rejected this node, by id
+	unreachable *unreachableAddresses // addresses of the join list
+	rejections  *unreachableAddresses // clusters that rejected this node, by id
 
 	reasons []string // this round's status messages; guarded by mu
 
@@ -52,20 +52,20 @@ type bootstrapper struct {
 	joining atomic.Pointer[string]
 
 	wakeup     chan struct{} // starts the next round early after a state change
-	fastRounds int           // early rounds left, since misconfigured nodes change forever; used by run only
+	fastRounds int           // remaining early rounds, limited because misconfigured peers never settle; used by run only
 }
 
 type discoveredPeer struct {
 	bootstrapCandidate
 	lastSeen time.Time
-	progress string // its reported state; "" if known only through other nodes
+	progress string // bootstrap state that the peer reported; "" if known only through other nodes
 }
 
 func newBootstrapper(c *Cluster) *bootstrapper {
 	return &bootstrapper{
 		c:           c,
-		unreachable: newAddressFailures(),
-		rejections:  newAddressFailures(),
+		unreachable: newUnreachableAddresses(),
+		rejections:  newUnreachableAddresses(),
 		known:       map[string]discoveredPeer{},
 		wakeup:      make(chan struct{}, 1),
 		fastRounds:  maxFastRounds,
@@ -75,18 +75,18 @@ func newBootstrapper(c *Cluster) *bootstrapper {
 // run probes peers until this node belongs to a cluster, then returns nil.
 func (b *bootstrapper) run(ctx context.Context) error {
 	for {
-		done, err := b.runRound(ctx)
+		done, err := b.runProbeRound(ctx)
 		if done || err != nil {
 			return err
 		}
-		if err := b.awaitNextRound(ctx); err != nil {
+		if err := b.awaitNextProbeRound(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitNextRound waits for the next round.
-func (b *bootstrapper) awaitNextRound(ctx context.Context) error {
+// awaitNextProbeRound waits for the next round.
+func (b *bootstrapper) awaitNextProbeRound(ctx context.Context) error {
 	rest := time.After(probeInterval + rand.N(probeInterval/2))
 	select {
 	case <-time.After(minProbeInterval):
@@ -108,22 +108,22 @@ func (b *bootstrapper) awaitNextRound(ctx context.Context) error {
 	return nil
 }
 
-// wake starts the next round early.
-func (b *bootstrapper) wake() {
+// triggerProbeRound starts the next round early.
+func (b *bootstrapper) triggerProbeRound() {
 	select {
 	case b.wakeup <- struct{}{}:
 	default: // already signaled
 	}
 }
 
-// addStatusReason adds a message to this round's status.
+// addStatusReason adds a message to the node status that is published after the current probe round.
 func (b *bootstrapper) addStatusReason(format string, args ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reasons = append(b.reasons, fmt.Sprintf(format, args...))
 }
 
-// publishStatusReasons publishes this round's messages as the node's status reason.
+// publishStatusReasons publishes the messages of the current probe round in the node's status.
 func (b *bootstrapper) publishStatusReasons() {
 	b.mu.Lock()
 	reasons := b.reasons
@@ -133,20 +133,20 @@ func (b *bootstrapper) publishStatusReasons() {
 	b.c.reason.set("%s", strings.Join(slices.Compact(reasons), "; "))
 }
 
-// runRound probes all targets once and takes the next step that the responses allow. An error is fatal: the identity
-// could not be stored, or the cluster's shared settings differ.
-func (b *bootstrapper) runRound(ctx context.Context) (joined bool, err error) {
+// runProbeRound probes all targets once and takes the next step that the responses allow. An error is fatal: the
+// identity could not be stored, or the cluster's shared settings differ.
+func (b *bootstrapper) runProbeRound(ctx context.Context) (joined bool, err error) {
 	defer b.publishStatusReasons()
-	responses := b.probeAll(ctx)
+	responses := b.probeAllPeers(ctx)
 	for _, a := range responses {
 		if p := proposalFromProto(a.GetProposal()); p.hasNode(b.selfCandidate().ID) {
-			if _, err := b.acceptProposal(p); err != nil {
+			if _, err := b.acceptClusterProposal(p); err != nil {
 				return false, err
 			}
 		}
 	}
 	if p := b.c.ident.get().Proposal; p != nil {
-		return b.finishIfAccepted(ctx, p, responses)
+		return b.finishIfProposalAccepted(ctx, p, responses)
 	}
 	switch clusters := groupPeersByCluster(responses); len(clusters) {
 	case 0:
@@ -164,9 +164,9 @@ func (b *bootstrapper) runRound(ctx context.Context) (joined bool, err error) {
 	return false, nil
 }
 
-// finishIfAccepted finishes the bootstrap once all other candidates have accepted the same proposal. It sends the
-// proposal to those that have not.
-func (b *bootstrapper) finishIfAccepted(
+// finishIfProposalAccepted finishes the bootstrap once all other candidates have accepted the same proposal. It sends
+// the proposal to those that have not.
+func (b *bootstrapper) finishIfProposalAccepted(
 	ctx context.Context, p *proposedCluster, responses map[string]*clusterpb.Probe,
 ) (bool, error) {
 	var missing []string
@@ -188,7 +188,7 @@ func (b *bootstrapper) finishIfAccepted(
 			)
 			return false, nil
 		case responded:
-			b.sendProposal(ctx, peer, p)
+			b.sendClusterProposal(ctx, peer, p)
 		}
 		missing = append(missing, peer.PeerAddress)
 	}
@@ -199,12 +199,12 @@ func (b *bootstrapper) finishIfAccepted(
 	return true, b.c.ident.update(func(id *nodeIdentity) { id.ClusterID = p.ClusterID })
 }
 
-// sendProposal sends the proposal to a node that has none. The next round observes the result.
-func (b *bootstrapper) sendProposal(ctx context.Context, to bootstrapCandidate, p *proposedCluster) {
+// sendClusterProposal sends the proposal to a node that has none. The next round observes the result.
+func (b *bootstrapper) sendClusterProposal(ctx context.Context, to bootstrapCandidate, p *proposedCluster) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	var a clusterpb.AcceptResponse
-	err := b.c.callProto(
+	err := b.c.callProtobufRPC(
 		ctx,
 		link.Peer{Addr: to.PeerAddress, NodeID: to.ID},
 		link.PurposeBootstrap,
@@ -231,10 +231,10 @@ func groupPeersByCluster(responses map[string]*clusterpb.Probe) map[string][]*cl
 // join tries to join an existing cluster through any of its nodes. Meanwhile this node accepts no proposal, because it
 // could end up in two clusters.
 func (b *bootstrapper) join(ctx context.Context, clusterID string, members []*clusterpb.Peer) (bool, error) {
-	if !b.reserveJoin(clusterID) {
+	if !b.tryMarkJoining(clusterID) {
 		return false, nil // a proposal was accepted in the meantime
 	}
-	defer b.releaseJoin()
+	defer b.clearJoining()
 	for _, m := range members {
 		err := b.joinVia(ctx, clusterID, m)
 		if err == nil {
@@ -251,8 +251,9 @@ func (b *bootstrapper) join(ctx context.Context, clusterID string, members []*cl
 	return false, nil
 }
 
-// reserveJoin blocks proposals until release. It returns false if one is already accepted.
-func (b *bootstrapper) reserveJoin(clusterID string) bool {
+// tryMarkJoining makes this node reject bootstrap proposals while it tries to join clusterID. It returns false if the
+// node has already accepted a proposal.
+func (b *bootstrapper) tryMarkJoining(clusterID string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.c.ident.get().Proposal != nil {
@@ -262,7 +263,7 @@ func (b *bootstrapper) reserveJoin(clusterID string) bool {
 	return true
 }
 
-func (b *bootstrapper) releaseJoin() {
+func (b *bootstrapper) clearJoining() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.joining.Store(nil)
@@ -272,12 +273,12 @@ func (b *bootstrapper) joinVia(ctx context.Context, clusterID string, member *cl
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	var a clusterpb.AnnounceResponse
-	err := b.c.callProto(
+	err := b.c.callProtobufRPC(
 		ctx,
 		link.Peer{Addr: member.GetPeerAddress(), NodeID: member.GetId()},
 		link.PurposeBootstrap,
 		methodAnnounce,
-		b.c.announcement(),
+		b.c.newAnnounceRequest(),
 		&a,
 	)
 	if err == nil && a.GetClusterId() != clusterID {
@@ -289,11 +290,11 @@ func (b *bootstrapper) joinVia(ctx context.Context, clusterID string, member *cl
 // proposeCluster proposes a cluster if all candidates agree and this node has the lowest id.
 func (b *bootstrapper) proposeCluster(responses map[string]*clusterpb.Probe) error {
 	expect := b.c.cfg.BootstrapExpect
-	list := b.selectCandidates(responses)
+	list := b.selectInitialMembers(responses)
 	b.mu.Lock()
 	if !slices.Equal(b.candidates, list) {
 		b.candidates = list
-		b.wake()
+		b.triggerProbeRound()
 	}
 	b.mu.Unlock()
 	switch {
@@ -313,13 +314,13 @@ func (b *bootstrapper) proposeCluster(responses map[string]*clusterpb.Probe) err
 			return nil
 		}
 	}
-	_, err := b.acceptProposal(&proposedCluster{ClusterID: newID(), Peers: list})
+	_, err := b.acceptClusterProposal(&proposedCluster{ClusterID: newRandomID(), Peers: list})
 	return err
 }
 
-// selectCandidates returns the nodes with which this node would form a cluster: the lowest ids among itself and the
+// selectInitialMembers returns the nodes with which this node would form a cluster: the lowest ids among itself and the
 // responders that have no proposal or cluster.
-func (b *bootstrapper) selectCandidates(responses map[string]*clusterpb.Probe) []bootstrapCandidate {
+func (b *bootstrapper) selectInitialMembers(responses map[string]*clusterpb.Probe) []bootstrapCandidate {
 	expect := b.c.cfg.BootstrapExpect
 	list := []bootstrapCandidate{b.selfCandidate()}
 	for id, a := range responses {
@@ -345,9 +346,9 @@ func (b *bootstrapper) selectCandidates(responses map[string]*clusterpb.Probe) [
 	return list[:min(len(list), max(expect, 1))]
 }
 
-// acceptProposal stores p unless a proposal is already stored, and returns the stored one. It returns nil if p is
-// invalid or this node is joining a cluster.
-func (b *bootstrapper) acceptProposal(p *proposedCluster) (*proposedCluster, error) {
+// acceptClusterProposal stores p unless a proposal is already stored, and returns the stored one. It returns nil if p
+// is invalid or this node is joining a cluster.
+func (b *bootstrapper) acceptClusterProposal(p *proposedCluster) (*proposedCluster, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	id := b.c.ident.get()
@@ -357,7 +358,7 @@ func (b *bootstrapper) acceptProposal(p *proposedCluster) (*proposedCluster, err
 	if b.joining.Load() != nil {
 		return nil, nil
 	}
-	if err := b.validateProposal(p); err != nil {
+	if err := b.validateClusterProposal(p); err != nil {
 		b.c.log.Warn("rejected a bootstrap proposal; waiting for the next one",
 			"error", err)
 		return nil, nil
@@ -365,13 +366,13 @@ func (b *bootstrapper) acceptProposal(p *proposedCluster) (*proposedCluster, err
 	if err := b.c.ident.update(func(id *nodeIdentity) { id.Proposal = p }); err != nil {
 		return nil, err
 	}
-	b.wake()
+	b.triggerProbeRound()
 	b.c.log.Info("accepted a bootstrap proposal", "cluster", p.ClusterID, "nodes", len(p.Peers))
 	return p, nil
 }
 
-// validateProposal checks a proposal against this node's configuration.
-func (b *bootstrapper) validateProposal(p *proposedCluster) error {
+// validateClusterProposal checks a proposal against this node's configuration.
+func (b *bootstrapper) validateClusterProposal(p *proposedCluster) error {
 	switch {
 	case p.ClusterID == "" || len(p.ClusterID) > link.MaxIDBytes:
 		return fmt.Errorf("its cluster id has %d bytes, must have 1 to %d", len(p.ClusterID), link.MaxIDBytes)

@@ -55,8 +55,8 @@ func TestBootstrap_LimitsFastRounds(t *testing.T) {
 		b := newBootstrapper(nil)
 		rounds := func(d time.Duration) (n int) {
 			for end := time.Now().Add(d); time.Now().Before(end); n++ {
-				b.wake()
-				if err := b.awaitNextRound(t.Context()); err != nil {
+				b.triggerProbeRound()
+				if err := b.awaitNextProbeRound(t.Context()); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -83,24 +83,24 @@ func TestBootstrap_ExpiresDeadPeer(t *testing.T) {
 	wantReported := func(want bool, when string) {
 		t.Helper()
 		got := false
-		for _, p := range b.probeState().Discovered {
+		for _, p := range b.localBootstrapState().Discovered {
 			got = got || p.Id == dead.ID
 		}
 		if got != want {
 			t.Errorf("%s: reported to others = %v, want %v", when, got, want)
 		}
 	}
-	b.recordProbe(other)
+	b.recordDiscoveredPeers(other)
 	if _, known := b.known[dead.ID]; !known {
 		t.Error("it is not probed")
 	}
 	wantReported(false, "learned from another node")
-	b.recordProbe(&clusterpb.Probe{Peer: candidateToProto(dead)})
+	b.recordDiscoveredPeers(&clusterpb.Probe{Peer: candidateToProto(dead)})
 	wantReported(true, "direct contact")
 	k := b.known[dead.ID]
 	k.lastSeen = k.lastSeen.Add(-knownPeerTTL - time.Second)
 	b.known[dead.ID] = k
-	b.recordProbe(other)
+	b.recordDiscoveredPeers(other)
 	wantReported(false, "long dead, but still reported by another node")
 }
 
@@ -129,14 +129,14 @@ func TestBootstrap_RejectsProposalWhileJoining(t *testing.T) {
 		ClusterID: "other",
 		Peers:     []bootstrapCandidate{{ID: "0", Name: "0", PeerAddress: "127.0.0.1:1"}, c.bootstrap.selfCandidate()},
 	}
-	if stored, err := c.bootstrap.acceptProposal(p); stored != nil || err != nil || c.ident.get().Proposal != nil {
+	if stored, err := c.bootstrap.acceptClusterProposal(p); stored != nil || err != nil || c.ident.get().Proposal != nil {
 		t.Errorf("accept while joining = %v, %v; want a rejection", stored, err)
 	}
 	cancel()
 	if <-entered {
 		t.Error("the node joined without being admitted")
 	}
-	if stored, err := c.bootstrap.acceptProposal(p); stored != p || err != nil {
+	if stored, err := c.bootstrap.acceptClusterProposal(p); stored != p || err != nil {
 		t.Errorf("accept afterwards = %v, %v; want the proposal", stored, err)
 	}
 	if in, err := c.bootstrap.join(t.Context(), "existing", nil); in || err != nil {

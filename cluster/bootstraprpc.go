@@ -14,20 +14,20 @@ func (b *bootstrapper) serveProbe(_ context.Context, from link.Identity, q *clus
 		return nil, newError(CodeInvalid, "the probe's node id differs from the authenticated one")
 	}
 	if q.GetClusterName() == b.c.cfg.ClusterName && b.c.ClusterID() == "" {
-		b.recordProbe(q)
+		b.recordDiscoveredPeers(q)
 	}
-	return b.probeState(), nil
+	return b.localBootstrapState(), nil
 }
 
-// serveProposal stores a proposal.
-func (b *bootstrapper) serveProposal(
+// serveClusterProposal stores a proposal.
+func (b *bootstrapper) serveClusterProposal(
 	_ context.Context, from link.Identity, q *clusterpb.AcceptRequest,
 ) (*clusterpb.AcceptResponse, error) {
 	p := proposalFromProto(q.GetProposal())
 	if !p.hasNode(from.NodeID) {
 		return nil, newError(CodeInvalid, "the proposal does not list the node that sent it")
 	}
-	stored, err := b.acceptProposal(p)
+	stored, err := b.acceptClusterProposal(p)
 	if err != nil {
 		b.c.failFatally(err)
 		return nil, err
@@ -35,8 +35,8 @@ func (b *bootstrapper) serveProposal(
 	return &clusterpb.AcceptResponse{Proposal: proposalToProto(stored)}, nil
 }
 
-// serveInvite adds the address of an inviting cluster to the probe targets.
-func (b *bootstrapper) serveInvite(
+// serveJoinInvitation adds the address of an inviting cluster to the probe targets.
+func (b *bootstrapper) serveJoinInvitation(
 	_ context.Context, _ link.Identity, q *clusterpb.InviteRequest,
 ) (*clusterpb.InviteResponse, error) {
 	if q.GetClusterName() != b.c.cfg.ClusterName {

@@ -35,8 +35,8 @@ func (c *Cluster) transferLeadership(ctx context.Context, id string) error {
 	if c.transport.IsUnreachable(s.ID, c.Term()) {
 		return newError(CodeConflict, "node %s is unreachable and cannot take over", id)
 	}
-	return c.wrapTransferError(
-		c.awaitInBackground(ctx, func() error { return r.LeadershipTransferToServer(s.ID, s.Address).Error() }))
+	return c.wrapLeadershipTransferError(
+		c.runInBackgroundAndWait(ctx, func() error { return r.LeadershipTransferToServer(s.ID, s.Address).Error() }))
 }
 
 // pickNextLeader returns the most up-to-date responsive voter other than this node, or "".
@@ -53,7 +53,7 @@ func (c *Cluster) pickNextLeader() (id string) {
 	return id
 }
 
-func (c *Cluster) wrapTransferError(err error) error {
+func (c *Cluster) wrapLeadershipTransferError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (c *Cluster) routeMembershipChange(ctx context.Context, q *clusterpb.Change
 	return c.runOnLeader(ctx,
 		func(ctx context.Context) error { return c.changeMembership(ctx, q) },
 		func(ctx context.Context, to link.Peer) error {
-			return c.callProto(ctx, to, link.PurposeRPC, methodChange, q, new(clusterpb.ChangeRequest))
+			return c.callProtobufRPC(ctx, to, link.PurposeRPC, methodChange, q, new(clusterpb.ChangeRequest))
 		})
 }
 
@@ -120,7 +120,7 @@ func (c *Cluster) changeRaftConfig(ctx context.Context, change func(*raft.Raft, 
 		return ErrNoCluster
 	}
 	var f raft.IndexFuture
-	err := c.awaitInBackground(ctx, func() error {
+	err := c.runInBackgroundAndWait(ctx, func() error {
 		f = change(r, c.cfg.EnqueueTimeout)
 		return f.Error()
 	})
@@ -133,14 +133,14 @@ func (c *Cluster) changeRaftConfig(ctx context.Context, change func(*raft.Raft, 
 	return wrapError(CodeOutcomeUnknown, err, "configuration change")
 }
 
-// awaitInBackground runs wait, which may outlast ctx, on a goroutine that Shutdown waits for.
-func (c *Cluster) awaitInBackground(ctx context.Context, wait func() error) error {
-	if !c.proposals.enter() {
+// runInBackgroundAndWait runs wait, which may outlast ctx, on a goroutine that Shutdown waits for.
+func (c *Cluster) runInBackgroundAndWait(ctx context.Context, wait func() error) error {
+	if !c.proposals.tryBegin() {
 		return ErrClosed
 	}
 	done := make(chan error, 1)
 	go func() {
-		defer c.proposals.leave()
+		defer c.proposals.finish()
 		done <- wait()
 	}()
 	select {

@@ -29,7 +29,7 @@ type Cluster struct {
 	log   *slog.Logger
 
 	store *storage.Storage
-	ident *identityStore
+	ident *nodeIdentityStore
 	link  *link.Link
 
 	machine     *raftFSM
@@ -38,7 +38,7 @@ type Cluster struct {
 	readBarrier *readBarrier
 	leadership  *leadershipState
 	peers       *peerTracker
-	reason      *statusReason
+	reason      *notReadyReason
 	confirmer   *readindex.LeadershipConfirmer
 	bootstrap   *bootstrapper
 	pilot       *autopilotRunner
@@ -50,9 +50,9 @@ type Cluster struct {
 	ready         chan struct{}                 // closed when raft is set
 	diskFree      atomic.Pointer[uint64]        // free bytes at the last measurement; nil if unknown
 
-	proposals     operationGate // pending futures
-	changes       chan struct{} // membership lock
-	transferGuard stuckTransferGuard
+	proposals     inFlightOperations // pending futures
+	changes       chan struct{}      // membership lock
+	transferGuard stuckLeadershipTransferDetector
 
 	ctx         context.Context // canceled when the node closes
 	cancel      context.CancelFunc
@@ -72,17 +72,17 @@ func Open(cfg Config, sm StateMachine) (*Cluster, error) {
 		return nil, wrapError(CodeInvalid, err, "cluster configuration")
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
-	cfg.Faults = cmp.Or(cfg.Faults, new(Faults))
+	cfg.Faults = cmp.Or(cfg.Faults, new(FaultInjectionHooks))
 	c := &Cluster{
 		cfg:         cfg,
-		runID:       newID(),
+		runID:       newRandomID(),
 		log:         cfg.Logger,
 		table:       newMemberTable(),
 		applied:     new(appliedIndex),
 		readBarrier: new(readBarrier),
 		leadership:  newLeadershipState(),
 		peers:       newPeerTracker(),
-		reason:      &statusReason{log: cfg.Logger},
+		reason:      &notReadyReason{log: cfg.Logger},
 		ready:       make(chan struct{}),
 		changes:     make(chan struct{}, 1),
 		removed:     make(chan struct{}),
@@ -109,7 +109,7 @@ func (c *Cluster) open(sm StateMachine) error {
 	if err != nil {
 		return fmt.Errorf("read Raft state: %w", err)
 	}
-	if c.ident, err = openIdentity(c.cfg.Dir, hasState); err != nil {
+	if c.ident, err = openNodeIdentityStore(c.cfg.Dir, hasState); err != nil {
 		return err
 	}
 	c.name = cmp.Or(c.cfg.Name, c.NodeID())
@@ -147,8 +147,8 @@ func (c *Cluster) openPeerPort(hasState bool) error {
 		return err
 	}
 	c.link, err = link.Open(link.Config{
-		Listen: c.cfg.PeerListen, Advertise: c.cfg.PeerAdvertise, Identity: c.linkIdentity,
-		AllowBeforeJoin: c.allowBeforeJoin,
+		Listen: c.cfg.PeerListen, Advertise: c.cfg.PeerAdvertise, Identity: c.handshakeIdentity,
+		AllowBeforeJoin: c.allowsPeerBeforeJoin,
 		TLS:             c.cfg.TLS, ClusterName: c.cfg.ClusterName,
 		GossipKeys: func() [][]byte { return c.cfg.GossipKeys }, KeysFrom: keysFrom,
 		Logger: c.log, Dial: c.cfg.Faults.Dial, DialTimeout: max(c.cfg.ElectionTimeout, minDialTimeout),
@@ -156,17 +156,17 @@ func (c *Cluster) openPeerPort(hasState bool) error {
 	return err
 }
 
-// linkIdentity returns the identity that this node presents in handshakes.
-func (c *Cluster) linkIdentity() link.Identity {
+// handshakeIdentity returns the identity that this node presents in handshakes.
+func (c *Cluster) handshakeIdentity() link.Identity {
 	id := c.ident.get()
 	return link.Identity{NodeID: id.NodeID, ClusterID: id.ClusterID}
 }
 
-// allowBeforeJoin admits peers that already count this node as a member before it knows so itself: the other candidates
-// of its accepted proposal, and the members of the cluster it is joining. Raft accepts these connections once it runs.
-// RPCs wait for that too; see afterBootstrap.
-func (c *Cluster) allowBeforeJoin(remote link.Identity, p link.ConnPurpose) bool {
-	joining := c.bootstrap.joining.Load() // read first: the cluster id is set before this is cleared
+// allowsPeerBeforeJoin admits peers that already count this node as a member before it knows so itself: the other
+// candidates of its accepted proposal, and the members of the cluster it is joining. Raft accepts these connections
+// once it runs. RPCs wait for that too; see delayUntilRaftStarts.
+func (c *Cluster) allowsPeerBeforeJoin(remote link.Identity, p link.ConnPurpose) bool {
+	joining := c.bootstrap.joining.Load() // load before the identity: a join sets the cluster id, then clears joining
 	id := c.ident.get()
 	switch {
 	case id.ClusterID != "": // set since the handshake began
@@ -177,16 +177,16 @@ func (c *Cluster) allowBeforeJoin(remote link.Identity, p link.ConnPurpose) bool
 	return p == link.PurposeRPC && joining != nil && remote.ClusterID == *joining
 }
 
-// Handle registers an RPC method that other members can Call. It must be called before Start. The prefix "cluster." is
-// reserved. Calls that arrive before this node has joined wait until it has.
-func (c *Cluster) Handle(method string, h link.Handler) {
-	c.link.Handle(method, link.PurposeRPC, c.afterBootstrap(h))
+// RegisterRPCHandler registers an RPC method that other members can Call. It must be called before Start. The prefix
+// "cluster." is reserved. Calls that arrive before this node has joined wait until it has.
+func (c *Cluster) RegisterRPCHandler(method string, h link.Handler) {
+	c.link.RegisterRPCHandler(method, link.PurposeRPC, c.delayUntilRaftStarts(h))
 }
 
-// HandleInline registers a non-blocking fast path for a method; see link.InlineHandler. Calls that it declines go to
-// the handler registered with Handle.
-func (c *Cluster) HandleInline(method string, h link.InlineHandler) {
-	c.link.HandleInline(method, func(from link.Identity, payload []byte) ([]byte, bool) {
+// RegisterNonBlockingRPCHandler registers a non-blocking fast path for a method; see link.NonBlockingHandler. Calls
+// that it declines go to the handler registered with Handle.
+func (c *Cluster) RegisterNonBlockingRPCHandler(method string, h link.NonBlockingHandler) {
+	c.link.RegisterNonBlockingRPCHandler(method, func(from link.Identity, payload []byte) ([]byte, bool) {
 		select {
 		case <-c.ready:
 		default:
@@ -273,9 +273,10 @@ func (c *Cluster) PeerAddress() string { return c.link.Addr() }
 // Ready is closed when this node belongs to a cluster and runs Raft.
 func (c *Cluster) Ready() <-chan struct{} { return c.ready }
 
-// Leadership returns the latest leadership that this node has applied, and a channel that is closed on the next change:
-// when an established entry is applied, or when this node gains or loses Raft leadership. A node that has won an
-// election reports no leader until its established entry is applied. A follower may report a stale leader.
+// Leadership returns the current leader according to the log that this node has applied. The channel is closed on the
+// next change: when a new leader's announcement entry is applied, or when this node gains or loses Raft leadership. A
+// node that has won an election reports no leader until it has applied its own announcement entry. A follower may
+// report a stale leader.
 func (c *Cluster) Leadership() (Leadership, <-chan struct{}) {
 	l, changed := c.leadership.get()
 	r := c.raft.Load()
@@ -285,29 +286,29 @@ func (c *Cluster) Leadership() (Leadership, <-chan struct{}) {
 	return l, changed
 }
 
-// LeaderEpoch reports whether this node considers itself the leader of an established epoch. Another leader may already
-// exist; ReadIndex rules that out.
+// LeaderEpoch returns the Raft term (epoch) in which this node is the leader. ok is false unless it considers itself
+// the leader and has applied the entry that announces this. A newer leader may already exist; ReadIndex rules that out.
 func (c *Cluster) LeaderEpoch() (epoch uint64, ok bool) {
 	l, _ := c.leadership.get()
-	if !l.Self || !c.isLeaderIn(l.Epoch) {
+	if !l.Self || !c.isLeaderInEpoch(l.Epoch) {
 		return 0, false
 	}
 	return l.Epoch, true
 }
 
-// isLeaderIn reports whether this node is the Raft leader in the term epoch.
-func (c *Cluster) isLeaderIn(epoch uint64) bool {
+// isLeaderInEpoch reports whether this node is the Raft leader in the term epoch.
+func (c *Cluster) isLeaderInEpoch(epoch uint64) bool {
 	r := c.raft.Load()
 	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == epoch
 }
 
-// ReadIndex returns an index that covers every write acknowledged on any node before the call began, and the epoch in
-// which it was confirmed. It succeeds only on the leader, which queries the voters for their terms. Concurrent calls
-// share these rounds.
+// ReadIndex returns an index that covers every write acknowledged on any node before the call began, and the Raft term
+// (epoch) in which leadership was confirmed. It succeeds only on the leader, which queries the voters for their terms.
+// Concurrent calls share a round of queries.
 //
-// votes are confirmations that the caller already has. A follower that requests a read index sends its Term, read after
+// votes are voters' terms that the caller already has. A follower that requests a read index sends its Term, read after
 // the last of its reads began, and the leader passes it here under the follower's authenticated id. Votes of non-voters
-// are ignored. If the votes form a majority, no round is needed.
+// are ignored. If the votes form a majority, no voter is queried.
 //
 // It returns ErrNotLeader if this node is not the leader or has seen a later term, or the context's error.
 func (c *Cluster) ReadIndex(ctx context.Context, votes ...Vote) (index, epoch uint64, err error) {
@@ -352,14 +353,18 @@ func (c *Cluster) CommitIndex() uint64 {
 }
 
 // readBarrierIndex returns the last committed index that a read must wait for.
-func (c *Cluster) readBarrierIndex() uint64 { return c.readBarrier.requiredIndex(c.CommitIndex()) }
+func (c *Cluster) readBarrierIndex() uint64 {
+	return c.readBarrier.indexReadsMustAwait(c.CommitIndex())
+}
 
-// CountAppliedCommands counts applied commands toward Config.SnapshotCommands. Only the state machine knows how many
-// commands an entry holds.
-func (c *Cluster) CountAppliedCommands(n int) { c.store.SnapshotTrigger().CountAppliedCommands(n) }
+// CountCommandsTowardSnapshot counts applied commands toward Config.SnapshotCommands. Only the state machine knows how
+// many commands an entry holds.
+func (c *Cluster) CountCommandsTowardSnapshot(n int) {
+	c.store.SnapshotTrigger().CountCommandsTowardSnapshot(n)
+}
 
-// StorageStats returns disk statistics. Each call resets the maximum.
+// StorageStats returns disk statistics. Each call resets the maximum append latency.
 func (c *Cluster) StorageStats() storage.Stats { return c.store.Stats() }
 
-// LinkStats returns the counters of the peer port.
-func (c *Cluster) LinkStats() link.Stats { return c.link.Stats() }
+// PeerConnectionStats returns the counters of the peer port.
+func (c *Cluster) PeerConnectionStats() link.Stats { return c.link.Stats() }

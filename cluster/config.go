@@ -75,7 +75,7 @@ type Config struct {
 	GossipKeys [][]byte
 
 	// Join lists the peer addresses to probe while this node belongs to no cluster. It may include this node's address. It
-	// may be empty if other nodes list this one or invite it (Cluster.Join).
+	// may be empty if other nodes list this one or invite it (Cluster.AddMember).
 	Join []string
 
 	// BootstrapExpect is the initial size of a new cluster, and the number of voters below which no node is removed. It
@@ -110,8 +110,8 @@ type Config struct {
 	WriteTimeout time.Duration
 
 	// SnapshotBytes and SnapshotCommands trigger a snapshot when the log has grown by either amount since the last one.
-	// CountAppliedCommands counts the commands. Lower values speed up start and catch-up but write more. Defaults 64 MiB
-	// and 1,000,000.
+	// CountCommandsTowardSnapshot counts the commands. Lower values speed up start and catch-up but write more. Defaults
+	// 64 MiB and 1,000,000.
 	SnapshotBytes    uint64
 	SnapshotCommands uint64
 
@@ -137,7 +137,7 @@ type Config struct {
 	Logger *slog.Logger
 
 	// Faults injects faults in tests. It may be nil.
-	Faults *Faults
+	Faults *FaultInjectionHooks
 }
 
 // DefaultConfig returns the defaults documented in Config.

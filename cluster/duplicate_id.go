@@ -16,7 +16,8 @@ import (
 // node had at its last start.
 func (c *Cluster) checkDuplicateID(ctx context.Context) error {
 	addr := c.PeerAddress()
-	if last := c.ident.get().PeerAddress; last != "" && last != addr && c.queryRunID(ctx, last, c.NodeID()) != "" {
+	if last := c.ident.get().PeerAddress; last != "" && last != addr && c.queryPeerProcessRunID(ctx, last,
+		c.NodeID()) != "" {
 		return c.duplicateIDError(c.NodeID(), last)
 	}
 	if c.ident.get().PeerAddress == addr {
@@ -25,13 +26,14 @@ func (c *Cluster) checkDuplicateID(ctx context.Context) error {
 	return c.ident.update(func(id *nodeIdentity) { id.PeerAddress = addr })
 }
 
-// verifyAnnouncement verifies and records the record that a process announced. It returns ErrDuplicateID if another
-// live process has the same node id, and may block for livenessTimeout. The returned claim has a higher incarnation
-// than any known one, because a copy may have started more often than the original.
+// verifyAnnouncement verifies and stores the member record m that a process announced. It returns ErrDuplicateID if
+// another live process has the same node id, and may block for livenessTimeout. If m comes from a new process, the
+// returned record has a higher incarnation (start count) than the known one, because a process on a copied data
+// directory may have started more often than the original.
 func (c *Cluster) verifyAnnouncement(ctx context.Context, m *clusterpb.Member) (*clusterpb.Member, error) {
 	known := c.latestMemberRecord(m.GetId())
 	if known != nil && known.GetRunId() != m.GetRunId() {
-		run := c.queryRunID(ctx, known.GetPeerAddress(), m.GetId())
+		run := c.queryPeerProcessRunID(ctx, known.GetPeerAddress(), m.GetId())
 		if run != "" && run != m.GetRunId() {
 			return nil, c.duplicateIDError(m.GetId(), known.GetPeerAddress())
 		}
@@ -44,15 +46,15 @@ func (c *Cluster) verifyAnnouncement(ctx context.Context, m *clusterpb.Member) (
 	return m, nil
 }
 
-// verifyAnnouncementAsync verifies a possibly stale claim from gossip in the background.
+// verifyAnnouncementAsync runs verifyAnnouncement in the background on a member record from gossip, which may be stale.
 func (c *Cluster) verifyAnnouncementAsync(m *clusterpb.Member) {
 	known := c.latestMemberRecord(m.GetId())
 	old := known.GetRunId() == m.GetRunId() || known.GetIncarnation() >= m.GetIncarnation()
-	if old || m.GetId() == c.NodeID() || !c.peers.beginClaimCheck(m.GetId()) {
+	if old || m.GetId() == c.NodeID() || !c.peers.beginDuplicateIDCheck(m.GetId()) {
 		return
 	}
 	c.goBackground(func(ctx context.Context) {
-		defer c.peers.endClaimCheck(m.GetId())
+		defer c.peers.endDuplicateIDCheck(m.GetId())
 		if _, err := c.verifyAnnouncement(ctx, m); err != nil {
 			c.log.Warn("rejected a second process with the id of a member; if it runs on a copy of the data directory, start "+
 				"it with an empty one",
@@ -61,8 +63,8 @@ func (c *Cluster) verifyAnnouncementAsync(m *clusterpb.Member) {
 	})
 }
 
-// queryRunID returns the run id of the process that responds as node id at addr, or "" if there is none.
-func (c *Cluster) queryRunID(ctx context.Context, addr, id string) string {
+// queryPeerProcessRunID returns the run id of the process that responds as node id at addr, or "" if there is none.
+func (c *Cluster) queryPeerProcessRunID(ctx context.Context, addr, id string) string {
 	if id == c.NodeID() && addr == c.PeerAddress() {
 		return c.runID
 	}
@@ -70,7 +72,8 @@ func (c *Cluster) queryRunID(ctx context.Context, addr, id string) string {
 	defer cancel()
 	var a clusterpb.Probe
 	to := link.Peer{Addr: addr, NodeID: id}
-	if err := c.callProto(ctx, to, link.PurposeBootstrap, methodProbe, c.bootstrap.probeState(), &a); err != nil {
+	if err := c.callProtobufRPC(ctx, to, link.PurposeBootstrap, methodProbe, c.bootstrap.localBootstrapState(),
+		&a); err != nil {
 		return ""
 	}
 	return a.GetRunId()

@@ -35,7 +35,7 @@ func TestHandle_WaitsForClusterID(t *testing.T) {
 			p := &proposedCluster{ClusterID: "ours", Peers: []bootstrapCandidate{
 				{ID: "member", Name: "member", PeerAddress: m.Addr()}, c.bootstrap.selfCandidate(),
 			}}
-			if stored, err := c.bootstrap.acceptProposal(p); stored != p || err != nil {
+			if stored, err := c.bootstrap.acceptClusterProposal(p); stored != p || err != nil {
 				t.Fatalf("accept = %v, %v", stored, err)
 			}
 			call()
@@ -48,7 +48,7 @@ func TestHandle_WaitsForClusterID(t *testing.T) {
 				call()
 				return &clusterpb.AnnounceResponse{ClusterId: "ours"}, nil
 			}
-			m.Handle(methodAnnounce, link.PurposeBootstrap, protoHandler(admit))
+			m.RegisterRPCHandler(methodAnnounce, link.PurposeBootstrap, protoHandler(admit))
 			m.Serve()
 			members := []*clusterpb.Peer{{Id: "member", PeerAddress: m.Addr()}}
 			if in, err := c.bootstrap.join(t.Context(), "ours", members); !in || err != nil {
@@ -59,7 +59,8 @@ func TestHandle_WaitsForClusterID(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := openAlone(t, 2)
-			c.Handle("echo", func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) { return payload, nil })
+			c.RegisterRPCHandler("echo",
+				func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) { return payload, nil })
 			c.link.Serve()
 			m := member(t, "ours")
 			responded := make(chan struct{})
@@ -71,7 +72,7 @@ func TestHandle_WaitsForClusterID(t *testing.T) {
 					to := link.Peer{Addr: c.PeerAddress(), NodeID: c.NodeID()}
 					response, failure = m.CallPeer(t.Context(), to, link.PurposeRPC, "echo", []byte("hello"))
 				}()
-				for c.LinkStats().HandlersRunning == 0 { // until the call has arrived and is waiting
+				for c.PeerConnectionStats().HandlersRunning == 0 { // until the call has arrived and is waiting
 					select {
 					case <-responded:
 						t.Errorf("responded before the node knew its cluster: %q, %v", response, failure)

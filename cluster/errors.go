@@ -10,7 +10,7 @@ type Code string
 
 // Error codes.
 const (
-	// CodeNotLeader means that this node is not the leader, or not in the requested epoch. The proposal or change is
+	// CodeNotLeader means that this node is not the leader, or not in the requested Raft term. The proposal or change is
 	// definitely not in the log.
 	CodeNotLeader Code = "not_leader"
 	// CodeOutcomeUnknown means that leadership or the response was lost during a change, which may or may not take effect.

@@ -8,14 +8,14 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
 )
 
-// Faults holds fault-injection hooks for tests. Each may be nil.
-type Faults struct {
+// FaultInjectionHooks holds fault-injection hooks for tests. Each may be nil.
+type FaultInjectionHooks struct {
 	// Dial opens every TCP connection to a peer port.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Raft intercepts Raft messages.
-	Raft transport.Faults
+	Raft transport.FaultInjector
 	// Disk intercepts Raft's disk writes.
-	Disk storage.Faults
+	Disk storage.FaultInjector
 	// FreeBytes overrides the free space of the data directory's disk.
 	FreeBytes func() uint64
 	// Apply is called before committed entries are applied.

@@ -32,7 +32,8 @@ type raftFSM struct {
 	table       *memberTable
 	applied     *appliedIndex
 	readBarrier *readBarrier
-	// established and configured notify the Cluster of applied entries.
+	// established and configured are called when a new leader's announcement entry or a Raft configuration is applied,
+	// respectively.
 	established func(Leadership)
 	configured  func(raft.Configuration)
 	// committed is called with the commit index before the entries are applied. It may be nil.
@@ -60,7 +61,7 @@ func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 	if m.beforeApply != nil {
 		m.beforeApply()
 	}
-	m.readBarrier.recordCommitted(logs)
+	m.readBarrier.recordCommittedEntries(logs)
 	if m.committed != nil {
 		m.committed(logs[len(logs)-1].Index)
 	}
@@ -73,13 +74,13 @@ func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 			continue
 		}
 		if err := m.applyEntry(l); err != nil {
-			m.halt(fmt.Errorf("apply log entry %d: %w", l.Index, err))
+			m.stopNodeOnFailure(fmt.Errorf("apply log entry %d: %w", l.Index, err))
 			break
 		}
 		m.index, m.term = l.Index, l.Term
 	}
-	if err := m.flushBatch(); err != nil {
-		m.halt(fmt.Errorf("apply log entries up to %d: %w", m.index, err))
+	if err := m.applyBufferedEntries(); err != nil {
+		m.stopNodeOnFailure(fmt.Errorf("apply log entries up to %d: %w", m.index, err))
 	}
 	if m.halted.Load() {
 		for i := range responses {
@@ -105,7 +106,7 @@ func (m *raftFSM) applyEntry(l *raft.Log) error {
 		m.batch = append(m.batch, Entry{Index: l.Index, Term: l.Term, Data: l.Data[1:]})
 		return nil
 	case kindInternal:
-		if err := m.flushBatch(); err != nil {
+		if err := m.applyBufferedEntries(); err != nil {
 			return err
 		}
 		return m.applyInternalEntry(l)
@@ -114,8 +115,8 @@ func (m *raftFSM) applyEntry(l *raft.Log) error {
 	}
 }
 
-// flushBatch passes the batched entries to the StateMachine.
-func (m *raftFSM) flushBatch() error {
+// applyBufferedEntries passes the batched entries to the StateMachine.
+func (m *raftFSM) applyBufferedEntries() error {
 	if len(m.batch) == 0 || m.halted.Load() {
 		return nil
 	}
@@ -154,8 +155,8 @@ func (m *raftFSM) recordLeader(l Leadership) {
 // stop prevents any further entry from being applied.
 func (m *raftFSM) stop() { m.halted.Store(true) }
 
-// halt stops this node after a state machine failure.
-func (m *raftFSM) halt(err error) {
+// stopNodeOnFailure stops this node after a state machine failure.
+func (m *raftFSM) stopNodeOnFailure(err error) {
 	m.stop()
 	m.fatal(err)
 }
@@ -179,7 +180,7 @@ func (m *raftFSM) Restore(source io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
-	if err := m.checkHeader(h); err != nil {
+	if err := m.checkSnapshotHeader(h); err != nil {
 		return err
 	}
 	if m.halted.Load() || (m.index > 0 && h.GetAppliedIndex() <= m.index) {

@@ -23,8 +23,8 @@ const (
 	rejoinTimeout = 10 * time.Second
 )
 
-// startGossip starts gossip, labeled with the cluster id, and its background loops. Gossip provides only hints: which
-// nodes are alive, and their peer addresses.
+// startGossip starts gossip, labeled with the cluster id, and its background loops. Gossip only reports which nodes
+// seem alive, and their peer addresses; it does not decide membership.
 func (c *Cluster) startGossip() error {
 	id := c.ident.get()
 	meta, err := proto.Marshal(
@@ -75,7 +75,7 @@ func (c *Cluster) GossipStats() gossip.Stats {
 	return gossip.Stats{}
 }
 
-// watchGossip copies liveness and claims from gossip into c.peers.
+// watchGossip copies the nodes' liveness and announced member records from gossip into c.peers.
 func (c *Cluster) watchGossip(ctx context.Context) {
 	pool := c.gossip.Load()
 	tick := time.NewTicker(gossipInterval)

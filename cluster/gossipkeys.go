@@ -69,7 +69,7 @@ func (c Config) isSingleNode() bool {
 }
 
 // openGossipKeys loads the keys from the data directory if none are configured, and generates one for a single node.
-// hasState is whether the directory holds Raft state. keysFrom is the key file's path, for error messages.
+// hasState is whether the directory holds Raft state. The returned string is the key file's path, for error messages.
 func (c *Cluster) openGossipKeys(hasState bool) (keySource string, err error) {
 	if len(c.cfg.GossipKeys) > 0 {
 		return "", nil
@@ -86,7 +86,7 @@ func (c *Cluster) openGossipKeys(hasState bool) (keySource string, err error) {
 		}
 	}
 	if err != nil {
-		// Do not wrap err: callers would attribute it to the whole directory.
+		// Do not wrap err, or callers would report it as a problem with the whole data directory.
 		return "", newError(CodeInvalid,
 			"cannot read the gossip keys: %v; let the node's user read the file, or set gossip.keys_file", err)
 	}
@@ -105,7 +105,7 @@ func (c *Cluster) openGossipKeys(hasState bool) (keySource string, err error) {
 // generateGossipKey writes a new key to path. It fails if this node has peers, whose key it must share.
 func (c *Cluster) generateGossipKey(path string, hasState bool) ([]byte, error) {
 	if hasState {
-		switch servers, err := c.serversOnDisk(); {
+		switch servers, err := c.readRaftServersFromDisk(); {
 		case err != nil:
 			return nil, err
 		case len(servers) > 1:
@@ -121,8 +121,8 @@ func (c *Cluster) generateGossipKey(path string, hasState bool) ([]byte, error) 
 	return text, nil
 }
 
-// serversOnDisk returns the servers of the latest configuration on disk. It is used before Raft runs.
-func (c *Cluster) serversOnDisk() ([]raft.Server, error) {
+// readRaftServersFromDisk returns the servers of the latest configuration on disk. It is used before Raft runs.
+func (c *Cluster) readRaftServersFromDisk() ([]raft.Server, error) {
 	snapshots, err := c.store.SnapshotStore().List()
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)

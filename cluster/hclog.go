@@ -25,11 +25,12 @@ func newRaftLogger(nodeCtx context.Context, out *slog.Logger, name string) hclog
 	return &raftLogger{out: out.With("part", name), name: name, nodeCtx: nodeCtx}
 }
 
-// reservedKeys are already present in every log line. JSON parsers disagree about duplicate keys.
+// reservedKeys are the attribute names that every log line already has. They must not be repeated, because JSON parsers
+// treat duplicate keys differently.
 var reservedKeys = []any{slog.TimeKey, slog.LevelKey, slog.MessageKey, slog.SourceKey, "node", "part"}
 
-// renameReservedKeys returns args with reserved keys prefixed.
-func renameReservedKeys(args []any) []any {
+// prefixReservedLogKeys returns args with reserved keys prefixed.
+func prefixReservedLogKeys(args []any) []any {
 	args = slices.Clone(args)
 	for i := 0; i < len(args); i += 2 {
 		if slices.Contains(reservedKeys, args[i]) {
@@ -56,7 +57,7 @@ func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	if !ok || !l.out.Enabled(context.Background(), at) {
 		return
 	}
-	attrs := renameReservedKeys(args)
+	attrs := prefixReservedLogKeys(args)
 	for i, a := range attrs {
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
 			attrs[i] = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
@@ -106,7 +107,7 @@ func (l *raftLogger) ImpliedArgs() []any { return l.args }
 func (l *raftLogger) With(args ...any) hclog.Logger {
 	return &raftLogger{
 		out: l.out.With(
-			renameReservedKeys(args)...), name: l.name, args: append(l.args[:len(l.args):len(l.args)],
+			prefixReservedLogKeys(args)...), name: l.name, args: append(l.args[:len(l.args):len(l.args)],
 			args...), nodeCtx: l.nodeCtx,
 	}
 }

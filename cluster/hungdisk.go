@@ -65,7 +65,7 @@ func (c *Cluster) watchHungDisk(ctx context.Context) {
 // yieldLeadership makes another voter start an election, if this node is the leader and no later term exists.
 func (c *Cluster) yieldLeadership(ctx context.Context) {
 	r := c.raft.Load()
-	if r.State() != raft.Leader || c.seesLaterTerm(ctx) {
+	if r.State() != raft.Leader || c.anyVoterHasHigherTerm(ctx) {
 		return
 	}
 	id := c.pickNextLeader()
@@ -85,8 +85,8 @@ func (c *Cluster) yieldLeadership(ctx context.Context) {
 	}
 }
 
-// seesLaterTerm reports whether any voter is in a later term than this node.
-func (c *Cluster) seesLaterTerm(ctx context.Context) bool {
+// anyVoterHasHigherTerm reports whether any voter is in a later term than this node.
+func (c *Cluster) anyVoterHasHigherTerm(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.ElectionTimeout)
 	defer cancel()
 	term := c.Term()

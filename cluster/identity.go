@@ -32,8 +32,8 @@ type nodeIdentity struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 	// Proposal is the bootstrap proposal that this node has accepted. It accepts no other.
 	Proposal *proposedCluster `json:"proposal,omitempty"`
-	// Seeded means that this disk holds Raft state of this cluster. A seeded node with an empty log has lost data and must
-	// not vote.
+	// Seeded means that Raft state of this cluster has been written to this disk. If it is set and the log is empty, the
+	// node has lost data and must not vote.
 	Seeded bool `json:"seeded,omitempty"`
 	// Removed means that the cluster has removed this node.
 	Removed bool `json:"removed,omitempty"`
@@ -64,19 +64,19 @@ func (p *proposedCluster) hasNode(id string) bool {
 	return false
 }
 
-// identityStore keeps the identity in memory and on disk. A change is durable before it becomes visible. Reads never
-// wait for the disk.
-type identityStore struct {
+// nodeIdentityStore keeps the identity in memory and on disk. A change is durable before it becomes visible. Reads
+// never wait for the disk.
+type nodeIdentityStore struct {
 	dir     string
 	current atomic.Pointer[nodeIdentity]
 
 	mu sync.Mutex // serializes updates; held during the write
 }
 
-// openIdentity reads or creates the identity in dir and increments its incarnation. hasState is whether dir holds Raft
-// state, which must be consistent with the identity.
-func openIdentity(dir string, hasState bool) (*identityStore, error) {
-	s := &identityStore{dir: dir}
+// openNodeIdentityStore reads or creates the identity in dir and increments its incarnation. hasState is whether dir
+// holds Raft state, which must be consistent with the identity.
+func openNodeIdentityStore(dir string, hasState bool) (*nodeIdentityStore, error) {
+	s := &nodeIdentityStore{dir: dir}
 	var id nodeIdentity
 	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
 	switch {
@@ -90,7 +90,7 @@ func openIdentity(dir string, hasState bool) (*identityStore, error) {
 				identityFile,
 			)
 		}
-		id = nodeIdentity{Version: identityVersion, NodeID: newID()}
+		id = nodeIdentity{Version: identityVersion, NodeID: newRandomID()}
 	case err != nil:
 		return nil, fmt.Errorf("read identity: %w", err)
 	default:
@@ -102,7 +102,7 @@ func openIdentity(dir string, hasState bool) (*identityStore, error) {
 	return s, s.update(func(id *nodeIdentity) { id.Incarnation++ })
 }
 
-func (s *identityStore) decode(raw []byte, hasState bool) (nodeIdentity, error) {
+func (s *nodeIdentityStore) decode(raw []byte, hasState bool) (nodeIdentity, error) {
 	path := filepath.Join(s.dir, identityFile)
 	var id nodeIdentity
 	if err := json.Unmarshal(raw, &id); err != nil {
@@ -134,13 +134,13 @@ func (s *identityStore) decode(raw []byte, hasState bool) (nodeIdentity, error) 
 }
 
 // get returns a copy of the identity. Its Proposal is shared and immutable.
-func (s *identityStore) get() nodeIdentity { return *s.current.Load() }
+func (s *nodeIdentityStore) get() nodeIdentity { return *s.current.Load() }
 
 // nodeID returns the node's id, which never changes.
-func (s *identityStore) nodeID() string { return s.current.Load().NodeID }
+func (s *nodeIdentityStore) nodeID() string { return s.current.Load().NodeID }
 
 // update changes the identity durably. After an error, memory is unchanged and the disk may hold either version.
-func (s *identityStore) update(change func(*nodeIdentity)) error {
+func (s *nodeIdentityStore) update(change func(*nodeIdentity)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := s.get()
@@ -152,7 +152,7 @@ func (s *identityStore) update(change func(*nodeIdentity)) error {
 	return nil
 }
 
-func (s *identityStore) write(id nodeIdentity) error {
+func (s *nodeIdentityStore) write(id nodeIdentity) error {
 	raw, err := json.MarshalIndent(id, "", "  ")
 	if err != nil {
 		return err
@@ -191,5 +191,5 @@ func syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// newID returns a random 130-bit id of lowercase letters and digits.
-func newID() string { return strings.ToLower(rand.Text()) }
+// newRandomID returns a random 130-bit id of lowercase letters and digits.
+func newRandomID() string { return strings.ToLower(rand.Text()) }

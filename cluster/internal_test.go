@@ -307,7 +307,7 @@ func TestAppliedIndex_WakesWaiters(t *testing.T) {
 // One rejection is a transfer in progress. Persistent rejections are hashicorp/raft#696.
 func TestTransferGuard(t *testing.T) {
 	t.Parallel()
-	var g stuckTransferGuard
+	var g stuckLeadershipTransferDetector
 	limit, at := time.Second, time.Now()
 	for _, step := range []struct {
 		after    time.Duration
@@ -360,14 +360,14 @@ func TestProposal_Outcomes(t *testing.T) {
 func TestIdentity_PersistsAndRejectsCorruption(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	first, err := openIdentity(dir, false)
+	first, err := openNodeIdentityStore(dir, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := first.update(func(id *nodeIdentity) { id.ClusterID = "c1"; id.Seeded = true }); err != nil {
 		t.Fatal(err)
 	}
-	second, err := openIdentity(dir, true)
+	second, err := openNodeIdentityStore(dir, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -385,7 +385,7 @@ func TestIdentity_PersistsAndRejectsCorruption(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, identityFile), []byte(raw), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := openIdentity(dir, true); !errors.Is(err, ErrInvalid) {
+		if _, err := openNodeIdentityStore(dir, true); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %v, want ErrInvalid", name, err)
 		}
 	}

@@ -71,7 +71,7 @@ func TestCall(t *testing.T) {
 	t.Parallel()
 	nodes := threeNodes(t, nil)
 	for _, n := range nodes {
-		n.Handle("echo", func(_ context.Context, from link.Identity, payload []byte) ([]byte, error) {
+		n.RegisterRPCHandler("echo", func(_ context.Context, from link.Identity, payload []byte) ([]byte, error) {
 			if len(payload) == 0 {
 				return nil, link.NewCallError("empty", "say something")
 			}

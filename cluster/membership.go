@@ -24,8 +24,8 @@ const (
 //
 // A join writes the configuration first and the record second. A removal writes the tombstone first and the
 // configuration second. A new leader can therefore classify unfinished changes: a record without a server, or a server
-// with a tombstone, is a removal to finish (finishRemovals); a server without a record will announce itself again. An
-// address change updates only the record (see serverAddress).
+// with a tombstone, is a removal to finish (finishPendingMemberRemovals); a server without a record will announce
+// itself again. An address change updates only the record (see serverAddress).
 
 // admitMember handles an announcement: a new node becomes a non-voter, and an existing member's record is updated.
 func (c *Cluster) admitMember(ctx context.Context, m *clusterpb.Member) error {
@@ -35,7 +35,7 @@ func (c *Cluster) admitMember(ctx context.Context, m *clusterpb.Member) error {
 	defer c.unlockMembership()
 	server, member := c.raftServer(m.GetId())
 	if c.table.isRemoved(m.GetId()) {
-		if member { // it keeps voting until it leaves the configuration
+		if member { // a removed node keeps voting until it leaves the Raft configuration
 			return newError(CodeConflict, "the removal of node %s is not finished yet", m.GetId())
 		}
 		return newError(
@@ -52,7 +52,7 @@ func (c *Cluster) admitMember(ctx context.Context, m *clusterpb.Member) error {
 			c.cfg.SharedSettings,
 		)
 	}
-	if !member || c.registeredAddress(server) != m.GetPeerAddress() {
+	if !member || c.peerAddressFromLog(server) != m.GetPeerAddress() {
 		if err := c.resolveMemberConflicts(ctx, m); err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func (c *Cluster) admitMember(ctx context.Context, m *clusterpb.Member) error {
 		return newError(CodeConflict, "the name %q is in use by node %s: give this node another name", m.GetName(),
 			holder.GetId())
 	}
-	return c.proposeInternal(
+	return c.proposeInternalEntry(
 		ctx,
 		&clusterpb.Internal{Entry: &clusterpb.Internal_MemberPut{MemberPut: &clusterpb.MemberPut{Member: m}}},
 	)
@@ -89,8 +89,8 @@ func (c *Cluster) addNonVoter(ctx context.Context, m *clusterpb.Member) error {
 // must respond at the address, so that a mistyped address does not evict a member that is merely restarting.
 func (c *Cluster) resolveMemberConflicts(ctx context.Context, m *clusterpb.Member) error {
 	for _, s := range c.raftServers() {
-		if id := string(s.ID); id != m.GetId() && c.registeredAddress(s) == m.GetPeerAddress() {
-			if !c.isDead(ctx, id, 0) {
+		if id := string(s.ID); id != m.GetId() && c.peerAddressFromLog(s) == m.GetPeerAddress() {
+			if !c.isMemberDead(ctx, id, 0) {
 				return newError(CodeConflict, "the address %s is in use by node %s, which is alive", m.GetPeerAddress(), id)
 			}
 			if !c.isReachableAt(ctx, m) {
@@ -109,10 +109,10 @@ func (c *Cluster) resolveMemberConflicts(ctx context.Context, m *clusterpb.Membe
 	}
 	holder := c.memberWithName(m)
 	if _, member := c.raftServer(m.GetId()); holder == nil || member {
-		return nil // a member stays; admit rejects its record later
+		return nil // keep the existing member; admitMember rejects its record later
 	}
 	// A name clash does not show that the current holder is gone, so it must have been unreachable for a while.
-	if !c.isDead(ctx, holder.GetId(), 2*livenessWindow(c.cfg.ElectionTimeout)) {
+	if !c.isMemberDead(ctx, holder.GetId(), 2*peerLivenessTimeout(c.cfg.ElectionTimeout)) {
 		return newError(
 			CodeConflict,
 			"the name %q is in use by node %s, which was recently alive: give this node another name, or try again",
@@ -133,8 +133,8 @@ func (c *Cluster) memberWithName(m *clusterpb.Member) *clusterpb.Member {
 	return nil
 }
 
-// isDead reports whether a member has had no contact for minDowntime and does not respond now.
-func (c *Cluster) isDead(ctx context.Context, id string, minDowntime time.Duration) bool {
+// isMemberDead reports whether a member has had no contact for minDowntime and does not respond now.
+func (c *Cluster) isMemberDead(ctx context.Context, id string, minDowntime time.Duration) bool {
 	if id == c.NodeID() || c.peers.sinceLastSeen(id) < minDowntime {
 		return false
 	}
@@ -154,7 +154,8 @@ func (c *Cluster) isReachableAt(ctx context.Context, m *clusterpb.Member) bool {
 	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
 	defer cancel()
 	to := link.Peer{Addr: m.GetPeerAddress(), NodeID: m.GetId()}
-	return c.callProto(ctx, to, link.PurposeBootstrap, methodProbe, c.bootstrap.probeState(), new(clusterpb.Probe)) == nil
+	return c.callProtobufRPC(ctx, to, link.PurposeBootstrap, methodProbe, c.bootstrap.localBootstrapState(),
+		new(clusterpb.Probe)) == nil
 }
 
 // removeMember removes a member on the leader. A leader that removes itself transfers leadership first.
@@ -178,7 +179,7 @@ func (c *Cluster) removeMember(ctx context.Context, id string) error {
 		}
 		return newError(CodeUnknownNode, "no member has the id %q", id)
 	}
-	return c.removeMemberLocked(ctx, id, c.isDead(ctx, id, 0))
+	return c.removeMemberLocked(ctx, id, c.isMemberDead(ctx, id, 0))
 }
 
 // removeMemberLocked removes a member if checkRemovalQuorum allows it. The caller holds c.changes.
@@ -186,7 +187,7 @@ func (c *Cluster) removeMemberLocked(ctx context.Context, id string, dead bool) 
 	if err := c.checkRemovalQuorum(ctx, id, dead); err != nil {
 		return err
 	}
-	err := c.proposeInternal(
+	err := c.proposeInternalEntry(
 		ctx,
 		&clusterpb.Internal{Entry: &clusterpb.Internal_MemberRemove{MemberRemove: &clusterpb.MemberRemove{Id: id}}},
 	)
@@ -216,7 +217,7 @@ func (c *Cluster) checkRemovalQuorum(ctx context.Context, id string, dead bool) 
 			c.cfg.BootstrapExpect,
 		)
 	}
-	if alive := c.countAlive(ctx, rest); alive <= len(rest)/2 {
+	if alive := c.countReachableMembers(ctx, rest); alive <= len(rest)/2 {
 		return newError(
 			CodeQuorum,
 			"without node %s only %d of %d voters would be alive, which is not a majority: bring a node back first",
@@ -228,7 +229,7 @@ func (c *Cluster) checkRemovalQuorum(ctx context.Context, id string, dead bool) 
 	return nil
 }
 
-func (c *Cluster) countAlive(ctx context.Context, ids []string) int {
+func (c *Cluster) countReachableMembers(ctx context.Context, ids []string) int {
 	alive := make(chan bool, len(ids))
 	for _, id := range ids {
 		go func() { alive <- id == c.NodeID() || c.isReachable(ctx, id) }()
@@ -242,8 +243,8 @@ func (c *Cluster) countAlive(ctx context.Context, ids []string) int {
 	return n
 }
 
-// finishRemovals completes removals that an earlier leader started.
-func (c *Cluster) finishRemovals(ctx context.Context) {
+// finishPendingMemberRemovals completes removals that an earlier leader started.
+func (c *Cluster) finishPendingMemberRemovals(ctx context.Context) {
 	if err := c.lockMembership(ctx); err != nil {
 		return
 	}
@@ -255,14 +256,14 @@ func (c *Cluster) finishRemovals(ctx context.Context) {
 	for _, s := range c.raftServers() {
 		in[string(s.ID)] = true
 		if string(s.ID) != c.NodeID() && c.table.isRemoved(string(s.ID)) {
-			if err := c.removeMemberLocked(ctx, string(s.ID), c.isDead(ctx, string(s.ID), 0)); err != nil {
+			if err := c.removeMemberLocked(ctx, string(s.ID), c.isMemberDead(ctx, string(s.ID), 0)); err != nil {
 				c.log.Warn("cannot finish the removal of a member; retrying", "member", s.ID, "error", err)
 			}
 		}
 	}
 	for _, m := range c.table.all() {
 		if !in[m.GetId()] {
-			err := c.proposeInternal(
+			err := c.proposeInternalEntry(
 				ctx,
 				&clusterpb.Internal{Entry: &clusterpb.Internal_MemberRemove{MemberRemove: &clusterpb.MemberRemove{Id: m.GetId()}}},
 			)
@@ -271,5 +272,5 @@ func (c *Cluster) finishRemovals(ctx context.Context) {
 			}
 		}
 	}
-	c.peers.retainOnly(in)
+	c.peers.pruneNodesExcept(in)
 }

@@ -17,7 +17,7 @@ func TestRemoveMember_VotesUntilConfigurationChanges(t *testing.T) {
 	}
 	awaitLeading(t, c)
 	c.table.remove(c.NodeID())
-	if _, removed, _ := c.ensureRegistered(t.Context()); removed {
+	if _, removed, _ := c.ensureRegisteredAsMember(t.Context()); removed {
 		t.Error("a node that is still in the configuration takes itself for removed")
 	}
 }

@@ -23,8 +23,8 @@ type node struct {
 	cfg  cluster.Config
 	sm   *register
 	net  *network
-	disk storage.Faults   // may be nil
-	raft transport.Faults // may be nil
+	disk storage.FaultInjector   // may be nil
+	raft transport.FaultInjector // may be nil
 	dead bool
 }
 
@@ -75,7 +75,7 @@ func (n *node) reopen() {
 	n.t.Helper()
 	n.sm = new(register)
 	cfg := n.cfg
-	cfg.Faults = &cluster.Faults{Disk: n.disk, Raft: n.raft}
+	cfg.Faults = &cluster.FaultInjectionHooks{Disk: n.disk, Raft: n.raft}
 	var self atomic.Pointer[string] // the address of this incarnation
 	if n.net != nil {
 		cfg.Faults.Dial = n.net.dialer(&self)

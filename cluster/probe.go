@@ -12,15 +12,15 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// probeAll probes every known address and returns the responses by node id. It omits this node and nodes of differently
-// named clusters.
-func (b *bootstrapper) probeAll(ctx context.Context) map[string]*clusterpb.Probe {
+// probeAllPeers probes every known address and returns the responses by node id. It omits this node and nodes of
+// differently named clusters.
+func (b *bootstrapper) probeAllPeers(ctx context.Context) map[string]*clusterpb.Probe {
 	var (
 		mu        sync.Mutex
 		wg        sync.WaitGroup
 		responses = map[string]*clusterpb.Probe{}
 	)
-	for _, addr := range b.probeTargets() {
+	for _, addr := range b.addressesToProbe() {
 		wg.Go(func() {
 			a, err := b.probe(ctx, addr)
 			if err != nil {
@@ -57,7 +57,7 @@ func (b *bootstrapper) probe(ctx context.Context, addr string) (*clusterpb.Probe
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	a := new(clusterpb.Probe)
-	if err := b.c.callProto(ctx, link.Peer{Addr: addr}, link.PurposeBootstrap, methodProbe, b.probeState(),
+	if err := b.c.callProtobufRPC(ctx, link.Peer{Addr: addr}, link.PurposeBootstrap, methodProbe, b.localBootstrapState(),
 		a); err != nil {
 		return nil, err
 	}
@@ -71,12 +71,12 @@ func (b *bootstrapper) probe(ctx context.Context, addr string) (*clusterpb.Probe
 		return nil, fmt.Errorf("it belongs to a cluster named %q, this node to %q: change cluster.join or cluster.name",
 			a.GetClusterName(), b.c.cfg.ClusterName)
 	}
-	b.recordProbe(a)
+	b.recordDiscoveredPeers(a)
 	return a, nil
 }
 
-// probeState returns this node's bootstrap state.
-func (b *bootstrapper) probeState() *clusterpb.Probe {
+// localBootstrapState returns this node's bootstrap state.
+func (b *bootstrapper) localBootstrapState() *clusterpb.Probe {
 	id := b.c.ident.get()
 	p := &clusterpb.Probe{
 		Peer:            candidateToProto(b.selfCandidate()),
@@ -97,8 +97,9 @@ func (b *bootstrapper) probeState() *clusterpb.Probe {
 	return p
 }
 
-// recordProbe remembers the unjoined nodes that a message names, so that they are probed too.
-func (b *bootstrapper) recordProbe(m *clusterpb.Probe) {
+// recordDiscoveredPeers remembers the nodes without a cluster that the probe message m lists, so that they are probed
+// too.
+func (b *bootstrapper) recordDiscoveredPeers(m *clusterpb.Probe) {
 	if m.GetClusterId() != "" {
 		return
 	}
@@ -119,7 +120,7 @@ func (b *bootstrapper) recordProbe(m *clusterpb.Probe) {
 			peerInfo.progress = probeSummary(m)
 		}
 		if !old || peerInfo.progress != known.progress {
-			b.wake()
+			b.triggerProbeRound()
 		}
 		b.known[peer.GetId()] = peerInfo
 	}
@@ -130,8 +131,8 @@ func probeSummary(m *clusterpb.Probe) string {
 	return fmt.Sprint(candidatesFromProto(m.GetCandidates()), m.GetProposal().GetClusterId())
 }
 
-// probeTargets returns the addresses to probe.
-func (b *bootstrapper) probeTargets() []string {
+// addressesToProbe returns the addresses to probe.
+func (b *bootstrapper) addressesToProbe() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	list := append(slices.Clone(b.c.cfg.Join), b.invited...)

@@ -14,15 +14,17 @@ import (
 // Propose appends data to the log if this node is the leader. It blocks only while Raft's queue is full, for at most
 // Config.EnqueueTimeout. Proposals from one goroutine enter the log in call order. data is copied and must not exceed
 // MaxEntryBytes.
-func (c *Cluster) Propose(data []byte) *Proposal { return c.proposeData(kindApplication, data) }
-
-// ProposeMaintenance is like Propose, for data that does not affect the result of any read. ReadIndex skips such
-// entries, so reads do not wait for them.
-func (c *Cluster) ProposeMaintenance(data []byte) *Proposal {
-	return c.proposeData(kindMaintenance, data)
+func (c *Cluster) Propose(data []byte) *Proposal {
+	return c.proposeStateMachineEntry(kindApplication, data)
 }
 
-func (c *Cluster) proposeData(kind byte, data []byte) *Proposal {
+// ProposeInvisibleToReads is like Propose, for data that does not affect the result of any read. ReadIndex skips such
+// entries, so reads do not wait for them.
+func (c *Cluster) ProposeInvisibleToReads(data []byte) *Proposal {
+	return c.proposeStateMachineEntry(kindMaintenance, data)
+}
+
+func (c *Cluster) proposeStateMachineEntry(kind byte, data []byte) *Proposal {
 	if len(data) > MaxEntryBytes {
 		return failedProposal(wrapError(CodeNotLeader, ErrInvalid, "entry of %d bytes, at most %d", len(data), MaxEntryBytes))
 	}
@@ -35,8 +37,8 @@ func (c *Cluster) proposeData(kind byte, data []byte) *Proposal {
 	return c.propose(entry)
 }
 
-// proposeInternal proposes an internal entry and waits for its outcome.
-func (c *Cluster) proposeInternal(ctx context.Context, in *clusterpb.Internal) error {
+// proposeInternalEntry proposes an internal entry and waits for its outcome.
+func (c *Cluster) proposeInternalEntry(ctx context.Context, in *clusterpb.Internal) error {
 	body, err := proto.Marshal(in)
 	if err != nil {
 		return err
@@ -57,16 +59,16 @@ func (c *Cluster) propose(entry []byte) *Proposal {
 	if r == nil {
 		return failedProposal(wrapError(CodeNotLeader, ErrNoCluster, "propose"))
 	}
-	if !c.proposals.enter() {
+	if !c.proposals.tryBegin() {
 		return failedProposal(wrapError(CodeNotLeader, ErrClosed, "propose"))
 	}
 	p := &Proposal{done: make(chan struct{})}
 	future := r.Apply(entry, c.cfg.EnqueueTimeout)
 	go func() {
-		defer c.proposals.leave()
+		defer c.proposals.finish()
 		p.err = proposalError(future)
 		p.index = future.Index()
-		c.detectStuckTransfer(p.err)
+		c.detectStuckLeadershipTransfer(p.err)
 		close(p.done)
 	}()
 	return p
@@ -88,11 +90,11 @@ func proposalError(future raft.ApplyFuture) error {
 	return wrapError(CodeOutcomeUnknown, err, "entry %d", future.Index())
 }
 
-// detectStuckTransfer guards against a stuck leadership transfer (hashicorp/raft#696: the flag can survive into a later
-// term, in which the leader then rejects every entry). A transfer takes at most one election timeout and Shutdown
-// attempts two, so uninterrupted rejections for four timeouts indicate this bug. The node then stops, because only a
-// restart resets Raft.
-func (c *Cluster) detectStuckTransfer(err error) {
+// detectStuckLeadershipTransfer guards against a stuck leadership transfer (hashicorp/raft#696: the flag can survive
+// into a later term, in which the leader then rejects every entry). A transfer takes at most one election timeout and
+// Shutdown attempts two, so uninterrupted rejections for four timeouts indicate this bug. The node then stops, because
+// only a restart resets Raft.
+func (c *Cluster) detectStuckLeadershipTransfer(err error) {
 	if c.transferGuard.observe(errors.Is(err, raft.ErrLeadershipTransferInProgress), time.Now(), 4*c.cfg.ElectionTimeout) {
 		c.failFatally(
 			wrapError(
@@ -104,15 +106,15 @@ func (c *Cluster) detectStuckTransfer(err error) {
 	}
 }
 
-// stuckTransferGuard tracks how long entries have been rejected because of a transfer.
-type stuckTransferGuard struct {
+// stuckLeadershipTransferDetector tracks how long entries have been rejected because of a transfer.
+type stuckLeadershipTransferDetector struct {
 	mu          sync.Mutex
 	since, last time.Time // of the consecutive rejections
 }
 
 // observe records one outcome and reports whether rejections have lasted longer than limit. Rejections further apart
 // than limit belong to different transfers.
-func (g *stuckTransferGuard) observe(rejected bool, now time.Time, limit time.Duration) bool {
+func (g *stuckLeadershipTransferDetector) observe(rejected bool, now time.Time, limit time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !rejected {
@@ -126,16 +128,16 @@ func (g *stuckTransferGuard) observe(rejected bool, now time.Time, limit time.Du
 	return now.Sub(g.since) > limit
 }
 
-// operationGate counts operations in progress and can be closed to new ones.
-type operationGate struct {
+// inFlightOperations counts operations in progress and can be closed to new ones.
+type inFlightOperations struct {
 	mu     sync.Mutex
 	closed bool
 	n      int
 	empty  chan struct{} // created by close; closed when n is 0
 }
 
-// enter starts an operation, or returns false if the gate is closed.
-func (g *operationGate) enter() bool {
+// tryBegin starts an operation, or returns false if the gate is closed.
+func (g *inFlightOperations) tryBegin() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -145,8 +147,8 @@ func (g *operationGate) enter() bool {
 	return true
 }
 
-// leave finishes an operation.
-func (g *operationGate) leave() {
+// finish finishes an operation.
+func (g *inFlightOperations) finish() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.n--
@@ -157,7 +159,7 @@ func (g *operationGate) leave() {
 
 // close rejects new operations and returns a channel that is closed when all have finished. It must be called at most
 // once.
-func (g *operationGate) close() <-chan struct{} {
+func (g *inFlightOperations) close() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closed, g.empty = true, make(chan struct{})

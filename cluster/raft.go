@@ -21,7 +21,7 @@ const (
 	minRaftTimeout = 2 * time.Second
 	// snapshotPollInterval is how often the log's growth is checked.
 	snapshotPollInterval = time.Second
-	// establishRetry is the delay between attempts to commit the established entry.
+	// establishRetry is the delay between a new leader's attempts to commit the entry that announces its leadership.
 	establishRetry = 20 * time.Millisecond
 )
 
@@ -31,7 +31,7 @@ func (c *Cluster) startRaft() error {
 		Streams:    c.link.RaftStreamLayer(),
 		Addresses:  c,
 		Timeout:    max(minRaftTimeout, 4*c.cfg.ElectionTimeout),
-		Replicates: c.replicatesTo,
+		Replicates: c.isLeaderOfPeer,
 		Logger:     newRaftLogger(c.ctx, c.log, "raft-transport"),
 		Faults:     c.cfg.Faults.Raft,
 	})
@@ -41,7 +41,7 @@ func (c *Cluster) startRaft() error {
 	c.transport = tr
 	c.notifications = transport.NewLeadershipNotifier()
 	rc := c.raftConfig()
-	justBootstrapped, err := c.seedInitialConfig(rc)
+	justBootstrapped, err := c.writeInitialRaftConfig(rc)
 	if err != nil {
 		return err
 	}
@@ -59,8 +59,8 @@ func (c *Cluster) startRaft() error {
 			return err // Shutdown stops Raft
 		}
 	}
-	if c.mayCampaignNow(justBootstrapped) {
-		if err := c.campaignNow(r); err != nil {
+	if c.canSkipElectionTimeout(justBootstrapped) {
+		if err := c.startElectionNow(r); err != nil {
 			return err
 		}
 	}
@@ -74,9 +74,10 @@ func (c *Cluster) startRaft() error {
 	return nil
 }
 
-// replicatesTo implements transport.Replicates: this node is the leader in term, and id is a member.
-func (c *Cluster) replicatesTo(id raft.ServerID, term uint64) bool {
-	if !c.isLeaderIn(term) {
+// isLeaderOfPeer reports whether this node is the leader in term and id is a member. It is a
+// transport.IsLeaderOfPeerFunc.
+func (c *Cluster) isLeaderOfPeer(id raft.ServerID, term uint64) bool {
+	if !c.isLeaderInEpoch(term) {
 		return false
 	}
 	_, member := c.raftServer(string(id))
@@ -103,9 +104,9 @@ func (c *Cluster) raftConfig() *raft.Config {
 	return rc
 }
 
-// seedInitialConfig writes the agreed initial configuration to an empty log and reports whether it did. A node that
-// joined has no proposal, or that of a failed bootstrap, and receives the log from the leader instead.
-func (c *Cluster) seedInitialConfig(rc *raft.Config) (seeded bool, err error) {
+// writeInitialRaftConfig writes the agreed initial configuration to an empty log and reports whether it did. A node
+// that joined has no proposal, or that of a failed bootstrap, and receives the log from the leader instead.
+func (c *Cluster) writeInitialRaftConfig(rc *raft.Config) (seeded bool, err error) {
 	id := c.ident.get()
 	if id.Seeded || id.Proposal == nil || id.Proposal.ClusterID != id.ClusterID {
 		return false, nil
@@ -116,18 +117,18 @@ func (c *Cluster) seedInitialConfig(rc *raft.Config) (seeded bool, err error) {
 	}
 	err = raft.BootstrapCluster(rc, c.store.LogStore(), c.store.StableStore(), c.store.SnapshotStore(), c.transport, list)
 	if errors.Is(err, raft.ErrCantBootstrap) {
-		err = c.resumeInitialConfig(list)
+		err = c.resumeInterruptedRaftBootstrap(list)
 	}
 	if err != nil {
 		return false, fmt.Errorf("write the first configuration: %w", err)
 	}
-	return true, c.markSeeded()
+	return true, c.markInitialRaftConfigWritten()
 }
 
-// resumeInitialConfig resumes a raft.BootstrapCluster that a crash interrupted. That function writes the term and then
-// the configuration, and treats either as proof of completion, so a single node would wait forever for its
-// configuration. Raft has never run on an unseeded node, so no vote is lost.
-func (c *Cluster) resumeInitialConfig(list raft.Configuration) error {
+// resumeInterruptedRaftBootstrap resumes a raft.BootstrapCluster that a crash interrupted. That function writes the
+// term and then the configuration, and treats either as proof of completion, so a single node would wait forever for
+// its configuration. Raft has not run on this node yet, so no vote is lost.
+func (c *Cluster) resumeInterruptedRaftBootstrap(list raft.Configuration) error {
 	last, err := c.store.LogStore().LastIndex()
 	if err != nil || last > 0 {
 		return err
@@ -139,7 +140,7 @@ func (c *Cluster) resumeInitialConfig(list raft.Configuration) error {
 		StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(list)})
 }
 
-func (c *Cluster) markSeeded() error {
+func (c *Cluster) markInitialRaftConfigWritten() error {
 	return c.ident.update(func(id *nodeIdentity) { id.Seeded = true })
 }
 
@@ -148,7 +149,7 @@ func (c *Cluster) onConfigApplied(raft.Configuration) {
 	if c.ident.get().Seeded {
 		return
 	}
-	if err := c.markSeeded(); err != nil {
+	if err := c.markInitialRaftConfigWritten(); err != nil {
 		c.failFatally(err)
 	}
 }
@@ -161,7 +162,7 @@ func (c *Cluster) onCommitted(index uint64) {
 	}
 }
 
-// onLeaderEstablished is called on the apply goroutine when a leader's established entry is applied.
+// onLeaderEstablished is called on the apply goroutine when the entry that announces a new leader is applied.
 func (c *Cluster) onLeaderEstablished(l Leadership) { c.leadership.set(l) }
 
 // watchLeadership starts and stops the leader's tasks as leadership changes.
@@ -177,7 +178,7 @@ func (c *Cluster) watchLeadership(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		leading, count := c.notifications.Leading()
+		leading, count := c.notifications.IsLeader()
 		if count == seen {
 			continue
 		}
@@ -208,14 +209,14 @@ func (c *Cluster) startLeaderTasks(ctx context.Context) (stop func()) {
 	}
 }
 
-// establishLeadership proposes this leader's established entry until it is applied. It returns false if ctx is canceled
-// first.
+// establishLeadership proposes the entry that announces this node as the new leader, and retries until it is applied.
+// It returns false if ctx is canceled first.
 func (c *Cluster) establishLeadership(ctx context.Context) bool {
 	entry := &clusterpb.Internal{
 		Entry: &clusterpb.Internal_Established{Established: &clusterpb.Established{NodeId: c.NodeID()}},
 	}
 	for {
-		err := c.proposeInternal(ctx, entry)
+		err := c.proposeInternalEntry(ctx, entry)
 		if err == nil {
 			epoch, ok := c.LeaderEpoch()
 			c.log.Info("this node leads", "epoch", epoch, "still", ok)
@@ -259,7 +260,7 @@ func (c *Cluster) Snapshot(ctx context.Context) error {
 	if err := r.ReloadConfig(reload); err != nil {
 		return fmt.Errorf("set the trailing log: %w", err)
 	}
-	return c.awaitInBackground(ctx, func() error {
+	return c.runInBackgroundAndWait(ctx, func() error {
 		err := r.Snapshot().Error()
 		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return nil

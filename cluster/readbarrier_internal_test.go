@@ -23,7 +23,7 @@ func TestReadBarrier_SkipsMaintenance(t *testing.T) {
 	m, _ := testMachine(s)
 	want := func(commit, index uint64) {
 		t.Helper()
-		if got := m.readBarrier.requiredIndex(commit); got != index {
+		if got := m.readBarrier.indexReadsMustAwait(commit); got != index {
 			t.Errorf("committed up to %d: a read waits for %d, want %d", commit, got, index)
 		}
 	}
@@ -81,7 +81,7 @@ func TestReadBarrier_NeverSkipsVisibleEntry(t *testing.T) {
 	go func() {
 		defer close(done)
 		for _, l := range logs {
-			r.recordCommitted([]*raft.Log{l})
+			r.recordCommittedEntries([]*raft.Log{l})
 		}
 	}()
 	for going := true; going; {
@@ -91,11 +91,11 @@ func TestReadBarrier_NeverSkipsVisibleEntry(t *testing.T) {
 		default:
 		}
 		commit := min(r.scanned.Load()+random.Uint64N(2), entries)
-		if got := r.requiredIndex(commit); got < newest[commit] || got > commit {
+		if got := r.indexReadsMustAwait(commit); got < newest[commit] || got > commit {
 			t.Fatalf("committed up to %d: a read waits for %d, want %d or more", commit, got, newest[commit])
 		}
 	}
-	if got := r.requiredIndex(entries); got != newest[entries] {
+	if got := r.indexReadsMustAwait(entries); got != newest[entries] {
 		t.Errorf("at the end a read waits for %d, want %d", got, newest[entries])
 	}
 }

@@ -35,15 +35,15 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult,
 	} else if err != nil {
 		return out, fmt.Errorf("read identity: %w", err)
 	}
-	id, err := (&identityStore{dir: dir}).decode(raw, true)
+	id, err := (&nodeIdentityStore{dir: dir}).decode(raw, true)
 	if err != nil {
 		return out, err
 	}
-	store, err := openAnyLogStore(dir, keys)
+	store, err := openWALOrBoltStorage(dir, keys)
 	if err != nil {
 		return out, err
 	}
-	r := &replayer{store: store, table: newMemberTable()}
+	r := &logReplayer{store: store, table: newMemberTable()}
 	r.machine = &raftFSM{
 		sm: sm, self: id.NodeID, clusterID: func() string { return id.ClusterID }, table: r.table, applied: new(appliedIndex),
 		readBarrier: new(readBarrier), established: func(Leadership) {}, configured: func(raft.Configuration) {},
@@ -59,8 +59,8 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult,
 	return out, err
 }
 
-// openAnyLogStore opens a data directory with either kind of log store.
-func openAnyLogStore(dir string, keys encryption.Keyring) (*storage.Storage, error) {
+// openWALOrBoltStorage opens a data directory with either kind of log store.
+func openWALOrBoltStorage(dir string, keys encryption.Keyring) (*storage.Storage, error) {
 	config := storage.Config{Dir: dir, Keys: keys, KeepKey: true, Fatal: func(error) {}} // nothing is written
 	store, err := storage.Open(config)
 	if errors.Is(err, storage.ErrLogKindMismatch) {
@@ -70,14 +70,14 @@ func openAnyLogStore(dir string, keys encryption.Keyring) (*storage.Storage, err
 	return store, err
 }
 
-type replayer struct {
+type logReplayer struct {
 	store   *storage.Storage
 	table   *memberTable
 	machine *raftFSM
 	failure error // of the state machine
 }
 
-func (r *replayer) run() error {
+func (r *logReplayer) run() error {
 	if err := r.restore(); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (r *replayer) run() error {
 }
 
 // restore restores the latest readable snapshot.
-func (r *replayer) restore() error {
+func (r *logReplayer) restore() error {
 	list, err := r.store.SnapshotStore().List()
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)

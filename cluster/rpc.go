@@ -24,23 +24,23 @@ const (
 
 // registerHandlers registers the handlers of the internal methods with the link.
 func (c *Cluster) registerHandlers() {
-	c.Handle(methodConfirm, c.serveTermQuery)
-	c.HandleInline(methodConfirm, func(from link.Identity, _ []byte) ([]byte, bool) {
+	c.RegisterRPCHandler(methodConfirm, c.serveTermQuery)
+	c.RegisterNonBlockingRPCHandler(methodConfirm, func(from link.Identity, _ []byte) ([]byte, bool) {
 		term, err := c.serveTermQuery(c.ctx, from, nil)
 		return term, err == nil
 	})
-	c.Handle(methodStats, protoHandler(c.serveRaftStats))
-	c.Handle(methodAnnounce, protoHandler(c.serveAnnounce))
-	c.Handle(methodChange, protoHandler(c.serveMembershipChange))
-	c.link.Handle(methodAnnounce, link.PurposeBootstrap, protoHandler(c.serveAnnounce))
-	c.link.Handle(methodProbe, link.PurposeBootstrap, protoHandler(c.bootstrap.serveProbe))
-	c.link.Handle(methodAccept, link.PurposeBootstrap, protoHandler(c.bootstrap.serveProposal))
-	c.link.Handle(methodInvite, link.PurposeBootstrap, protoHandler(c.bootstrap.serveInvite))
+	c.RegisterRPCHandler(methodStats, protoHandler(c.serveRaftStats))
+	c.RegisterRPCHandler(methodAnnounce, protoHandler(c.serveAnnounce))
+	c.RegisterRPCHandler(methodChange, protoHandler(c.serveMembershipChange))
+	c.link.RegisterRPCHandler(methodAnnounce, link.PurposeBootstrap, protoHandler(c.serveAnnounce))
+	c.link.RegisterRPCHandler(methodProbe, link.PurposeBootstrap, protoHandler(c.bootstrap.serveProbe))
+	c.link.RegisterRPCHandler(methodAccept, link.PurposeBootstrap, protoHandler(c.bootstrap.serveClusterProposal))
+	c.link.RegisterRPCHandler(methodInvite, link.PurposeBootstrap, protoHandler(c.bootstrap.serveJoinInvitation))
 }
 
-// afterBootstrap returns a handler that runs h once Raft is running. Other members may learn of the bootstrap or of
-// this node's admission slightly before it does. Their calls wait until then, or until the caller cancels.
-func (c *Cluster) afterBootstrap(h link.Handler) link.Handler {
+// delayUntilRaftStarts returns a handler that runs h once Raft is running. Other members may learn of the bootstrap or
+// of this node's admission slightly before it does. Their calls wait until then, or until the caller cancels.
+func (c *Cluster) delayUntilRaftStarts(h link.Handler) link.Handler {
 	return func(ctx context.Context, from link.Identity, payload []byte) ([]byte, error) {
 		if c.ident.get().Removed {
 			return h(ctx, from, payload) // Raft will never start
@@ -77,9 +77,9 @@ func protoHandler[Q any, PQ interface {
 	}
 }
 
-// callProto calls method on a peer and decodes the response into a. It returns an *Error for errors from the peer's
-// handler, and link errors otherwise.
-func (c *Cluster) callProto(
+// callProtobufRPC calls method on a peer and decodes the response into a. It returns an *Error for errors from the
+// peer's handler, and link errors otherwise.
+func (c *Cluster) callProtobufRPC(
 	ctx context.Context, to link.Peer, p link.ConnPurpose, method string, q, a proto.Message,
 ) error {
 	payload, err := proto.Marshal(q)
@@ -169,7 +169,7 @@ func (c *Cluster) runOnLeader(
 ) error {
 	for {
 		err := c.tryOnLeader(ctx, local, remote)
-		if !isRetryable(err) {
+		if !isMembershipChangeRetryable(err) {
 			return err
 		}
 		_, changed := c.Leadership()
@@ -207,7 +207,8 @@ func (c *Cluster) tryOnLeader(
 	return remote(ctx, link.Peer{Addr: addr, NodeID: string(id)})
 }
 
-// isRetryable reports whether the change can be retried safely and may then succeed, on this or another leader.
-func isRetryable(err error) bool {
+// isMembershipChangeRetryable reports whether the change can be retried safely and may then succeed, on this or another
+// leader.
+func isMembershipChangeRetryable(err error) bool {
 	return errors.Is(err, ErrNotLeader) || errors.Is(err, ErrNoLeader) || errors.Is(err, link.ErrUnreachable)
 }

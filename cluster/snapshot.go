@@ -39,8 +39,8 @@ func (m *raftFSM) snapshotHeader() *clusterpb.SnapshotHeader {
 	}
 }
 
-// checkHeader rejects unsupported versions and snapshots of other clusters.
-func (m *raftFSM) checkHeader(h *clusterpb.SnapshotHeader) error {
+// checkSnapshotHeader rejects unsupported versions and snapshots of other clusters.
+func (m *raftFSM) checkSnapshotHeader(h *clusterpb.SnapshotHeader) error {
 	if h.GetVersion() != snapshotVersion {
 		return fmt.Errorf("snapshot has version %d, this program reads version %d", h.GetVersion(), snapshotVersion)
 	}

@@ -13,14 +13,14 @@ func (c *Cluster) openStandalone() error {
 		return newError(CodeInvalid, "%s belongs to a member of a multi-node cluster: start it as such; to continue "+
 			"standalone, back up the cluster and restore it into an empty directory", c.cfg.Dir)
 	}
-	c.link, err = link.Open(link.Config{Identity: c.linkIdentity, Logger: c.log})
+	c.link, err = link.Open(link.Config{Identity: c.handshakeIdentity, Logger: c.log})
 	return err
 }
 
 // countMembersOnDisk returns the current or proposed size of the cluster according to the data directory, or 0 if
 // unknown.
 func (c *Cluster) countMembersOnDisk() (int, error) {
-	servers, err := c.serversOnDisk()
+	servers, err := c.readRaftServersFromDisk()
 	if err != nil {
 		return 0, err
 	}

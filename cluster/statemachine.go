@@ -13,9 +13,9 @@ type StateMachine interface {
 	// nothing more is applied.
 	Apply(entries []Entry) error
 
-	// Established is called when a leader's established entry is applied. Every later entry has term l.Epoch or higher.
-	// l.Self is true if this node is that leader. It is also called right after Restore, with the leadership recorded in
-	// the snapshot, so epochs may repeat but never decrease.
+	// Established is called when the entry that announces a new leader is applied. Every later entry has the Raft term
+	// l.Epoch or higher. l.Self is true if this node is that leader. It is also called right after Restore, with the
+	// leader recorded in the snapshot, so l.Epoch may repeat but never decreases.
 	Established(l Leadership)
 
 	// Snapshot captures the current state. It blocks applies, so its duration must not depend on the state's size. The
@@ -49,7 +49,7 @@ type Snapshot interface {
 type Leadership struct {
 	// NodeID is the leader's node id.
 	NodeID string
-	// Epoch is the Raft term of the leader's established entry. Epochs only increase.
+	// Epoch is the Raft term in which the leader was elected. It only increases.
 	Epoch uint64
 	// Self is true if this node is the leader.
 	Self bool

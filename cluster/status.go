@@ -24,7 +24,8 @@ const (
 	StateFollower State = "follower"
 	// StateCandidate means that the node has started an election.
 	StateCandidate State = "candidate"
-	// StateLeader means that the node is the Raft leader, possibly not yet established (see Leading).
+	// StateLeader means that the node is the Raft leader. It may not yet have applied the entry that announces its
+	// leadership (see Cluster.LeaderEpoch).
 	StateLeader State = "leader"
 	// StateRemoved means that the cluster has removed this node. It can rejoin with an empty data directory.
 	StateRemoved State = "removed"
@@ -53,7 +54,8 @@ type Member struct {
 	Leader bool
 	// Self is true for the local node.
 	Self bool
-	// Alive is true if gossip reports the member alive or the local node had recent contact with it. It is a hint.
+	// Alive is true if gossip reports the member alive or the local node had recent contact with it. It may be out of
+	// date.
 	Alive bool
 	// LastSeen is the local node's last contact with the member, or zero if there was none since it started.
 	LastSeen time.Time

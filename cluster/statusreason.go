@@ -6,16 +6,16 @@ import (
 	"sync"
 )
 
-// statusReason holds the message that tells an operator what a node is waiting for, or why it cannot continue. Each new
-// message is logged once.
-type statusReason struct {
+// notReadyReason holds the message that tells an operator what a node is waiting for, or why it cannot continue. Each
+// new message is logged once.
+type notReadyReason struct {
 	log *slog.Logger
 
 	mu   sync.Mutex
 	text string
 }
 
-func (n *statusReason) set(format string, args ...any) {
+func (n *notReadyReason) set(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -28,9 +28,9 @@ func (n *statusReason) set(format string, args ...any) {
 	}
 }
 
-func (n *statusReason) clear() { n.set("") }
+func (n *notReadyReason) clear() { n.set("") }
 
-func (n *statusReason) get() string {
+func (n *notReadyReason) get() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.text

@@ -18,24 +18,24 @@ const (
 	unreachableWarnInterval = time.Minute
 )
 
-// addressFailures records which addresses are failing, and why.
-type addressFailures struct {
+// unreachableAddresses records which addresses are failing, and why.
+type unreachableAddresses struct {
 	mu    sync.Mutex
 	addrs map[string]*failingAddress
 }
 
 type failingAddress struct {
 	since, warnedAt time.Time
-	cause           string // the latest; causes that differ only in numbers, such as ports, count as one
+	cause           string // latest error; errors that differ only in numbers, such as ports, count as the same
 }
 
-func newAddressFailures() *addressFailures {
-	return &addressFailures{addrs: map[string]*failingAddress{}}
+func newUnreachableAddresses() *unreachableAddresses {
+	return &unreachableAddresses{addrs: map[string]*failingAddress{}}
 }
 
 // recordFailure records a failure. It returns the cause, or "" during the grace period, and whether to log a warning
 // now.
-func (u *addressFailures) recordFailure(addr string, err error) (cause string, warn bool) {
+func (u *unreachableAddresses) recordFailure(addr string, err error) (cause string, warn bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	now, s := time.Now(), u.addrs[addr]
@@ -65,7 +65,7 @@ func stripDigits(s string) string {
 }
 
 // recordSuccess clears the failures of an address.
-func (u *addressFailures) recordSuccess(addr string) {
+func (u *unreachableAddresses) recordSuccess(addr string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.addrs, addr)

@@ -11,7 +11,7 @@ import (
 func TestFailureTracker_WarnsEachMinute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		u := newAddressFailures()
+		u := newUnreachableAddresses()
 		began := time.Now()
 		var got []time.Duration
 		for time.Since(began) < 3*time.Minute {
@@ -34,7 +34,7 @@ func TestFailureTracker_WarnsEachMinute(t *testing.T) {
 func TestFailureTracker_ReportsLatestCause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		u := newAddressFailures()
+		u := newUnreachableAddresses()
 		u.recordFailure("a:1", errors.New("connection refused"))
 		time.Sleep(unreachableGrace)
 		for _, c := range []struct{ cause, want string }{

@@ -24,7 +24,7 @@ func (c *Cluster) Members() []Member {
 func (c *Cluster) describeMember(r *raft.Raft, s raft.Server, leader bool) Member {
 	id := string(s.ID)
 	m := Member{
-		ID: id, Name: id, PeerAddress: c.registeredAddress(s), Suffrage: NonVoter,
+		ID: id, Name: id, PeerAddress: c.peerAddressFromLog(s), Suffrage: NonVoter,
 		Leader: leader, Self: id == c.NodeID(),
 	}
 	if s.Suffrage == raft.Voter {
@@ -51,11 +51,11 @@ func (c *Cluster) describeMember(r *raft.Raft, s raft.Server, leader bool) Membe
 // isAlive reports whether this node had recent contact with id.
 func (c *Cluster) isAlive(id string) bool {
 	return id == c.NodeID() ||
-		(!c.peers.lastSeen(id).IsZero() && c.peers.sinceLastSeen(id) < livenessWindow(c.cfg.ElectionTimeout))
+		(!c.peers.lastSeen(id).IsZero() && c.peers.sinceLastSeen(id) < peerLivenessTimeout(c.cfg.ElectionTimeout))
 }
 
-// livenessWindow returns how long a node counts as alive after a contact.
-func livenessWindow(electionTimeout time.Duration) time.Duration {
+// peerLivenessTimeout returns how long a node counts as alive after a contact.
+func peerLivenessTimeout(electionTimeout time.Duration) time.Duration {
 	return max(3*time.Second, 4*electionTimeout)
 }
 

@@ -11,11 +11,11 @@ import (
 // activityStats holds the statistics of the last day. It counts the logins and session ends that are reported as
 // events.
 type activityStats struct {
-	last  int64          // number of the last step: clock / activityStepMS
-	steps []activityStep // consecutive, at most session.ActivitySteps; never empty during Apply
+	last  int64              // number of the latest time interval: clock / activityStepMS
+	steps []activityInterval // consecutive time intervals, at most session.ActivitySteps; never empty during Apply
 }
 
-type activityStep struct {
+type activityInterval struct {
 	logins, rejected uint32
 	sessions         uint32 // count at the end of the step
 	ends             [len(causeNames)]uint32
@@ -23,40 +23,42 @@ type activityStep struct {
 
 const activityStepMS = int64(session.ActivityStepLength / time.Millisecond)
 
-// advance moves to the step that contains clock. sessions is the session count up to now.
-func (a *activityStats) advance(clock int64, sessions int) {
+// advanceToInterval starts new statistics intervals up to the one that contains clock. sessions is the session count
+// until then.
+func (a *activityStats) advanceToInterval(clock int64, sessions int) {
 	step := clock / activityStepMS
 	if len(a.steps) == 0 {
-		a.last, a.steps = step, make([]activityStep, 1)
+		a.last, a.steps = step, make([]activityInterval, 1)
 		return
 	}
 	if step == a.last {
 		return
 	}
 	a.steps[len(a.steps)-1].sessions = uint32(sessions)
-	a.steps = appendEmptySteps(a.steps, step-a.last, uint32(sessions))
+	a.steps = appendEmptyIntervals(a.steps, step-a.last, uint32(sessions))
 	a.last = step
 }
 
-// appendEmptySteps appends n steps without activity and drops those older than a day.
-func appendEmptySteps(steps []activityStep, n int64, sessions uint32) []activityStep {
+// appendEmptyIntervals appends n time intervals without activity and drops those older than a day.
+func appendEmptyIntervals(steps []activityInterval, n int64, sessions uint32) []activityInterval {
 	for range min(n, session.ActivitySteps) {
-		steps = append(steps, activityStep{sessions: sessions})
+		steps = append(steps, activityInterval{sessions: sessions})
 	}
 	return slices.Delete(steps, 0, max(0, len(steps)-session.ActivitySteps))
 }
 
 // reset discards the statistics, which belong to the replaced state.
-func (a *activityStats) reset() { a.steps = make([]activityStep, 1) }
+func (a *activityStats) reset() { a.steps = make([]activityInterval, 1) }
 
 func (a *activityStats) clone() activityStats {
 	return activityStats{last: a.last, steps: slices.Clone(a.steps)}
 }
 
-func (a *activityStats) currentStep() *activityStep { return &a.steps[len(a.steps)-1] }
+func (a *activityStats) currentInterval() *activityInterval { return &a.steps[len(a.steps)-1] }
 
-// countFailedLogin counts a password as wrong until uncountAttempt, which may come in the next step.
-func (a *activityStats) countFailedLogin() { a.currentStep().rejected++ }
+// countFailedLogin counts a password attempt as failed in advance. If the password is correct, uncountLoginAttempt
+// undoes this, possibly in the next time interval.
+func (a *activityStats) countFailedLogin() { a.currentInterval().rejected++ }
 
 func (a *activityStats) uncountFailedLogin() {
 	for i := len(a.steps) - 1; i >= max(0, len(a.steps)-2); i-- {
@@ -69,7 +71,7 @@ func (a *activityStats) uncountFailedLogin() {
 
 // Activity returns the statistics of the day up to nowMS, or up to the replicated clock if that is later, in steps of
 // session.ActivityStepLength.
-func (m *Machine) Activity(nowMS int64) []session.ActivityStep {
+func (m *Machine) Activity(nowMS int64) []session.ActivityInterval {
 	var sessions uint32
 	a := withReadLock(m, func(s *state) activityStats {
 		sessions = uint32(s.sessions.n)
@@ -78,19 +80,19 @@ func (m *Machine) Activity(nowMS int64) []session.ActivityStep {
 	if len(a.steps) == 0 {
 		return nil
 	}
-	a.currentStep().sessions = sessions
+	a.currentInterval().sessions = sessions
 	if step := nowMS / activityStepMS; step > a.last {
-		a.steps = appendEmptySteps(a.steps, step-a.last, sessions)
+		a.steps = appendEmptyIntervals(a.steps, step-a.last, sessions)
 		a.last = step
 	}
-	out := make([]session.ActivityStep, len(a.steps))
+	out := make([]session.ActivityInterval, len(a.steps))
 	for i, step := range a.steps {
 		begin := (a.last - int64(len(a.steps)-1-i)) * activityStepMS
-		out[i] = session.ActivityStep{
+		out[i] = session.ActivityInterval{
 			Begin: time.UnixMilli(begin).UTC(), Logins: int(step.logins), Rejected: int(step.rejected),
 			Sessions: int(step.sessions), Ends: map[string]int{},
 		}
-		for _, cause := range EndCauses() {
+		for _, cause := range SessionEndCauses() {
 			if n := step.ends[cause]; n > 0 {
 				out[i].Ends[cause.String()] = int(n)
 			}
@@ -99,13 +101,14 @@ func (m *Machine) Activity(nowMS int64) []session.ActivityStep {
 	return out
 }
 
-func (s activityStep) encode() *fsmpb.ActivityStep {
+func (s activityInterval) encode() *fsmpb.ActivityStep {
 	return &fsmpb.ActivityStep{Logins: s.logins, Rejected: s.rejected, Sessions: s.sessions, Removals: s.ends[:]}
 }
 
-// restoreActivity appends a step and reports whether it is valid. The last step is that of the clock.
-func (s *state) restoreActivity(m *fsmpb.ActivityStep) bool {
-	step := activityStep{logins: m.Logins, rejected: m.Rejected, sessions: m.Sessions}
+// restoreActivityInterval appends one statistics interval from a snapshot and reports whether it is valid. The last
+// interval is the one that contains the replicated clock.
+func (s *state) restoreActivityInterval(m *fsmpb.ActivityStep) bool {
+	step := activityInterval{logins: m.Logins, rejected: m.Rejected, sessions: m.Sessions}
 	copy(step.ends[:], m.Removals)
 	s.activity = activityStats{last: s.clock / activityStepMS, steps: append(s.activity.steps, step)}
 	return len(m.Removals) == len(step.ends) && len(s.activity.steps) <= session.ActivitySteps

@@ -18,11 +18,11 @@ type application struct {
 	session.Application      // Sessions is not maintained
 	salt                     [32]byte
 	user                     uint32 // its account
-	anonymousOwner           string // name of the owner of its anonymous sessions
+	anonymousOwner           string // name of the pseudo-user that owns the application's anonymous sessions
 	sessions                 int    // stored sessions
 	spaces                   []uint32
 	settings                 *AppSettings
-	generation               uint64 // see sameKeyClassification
+	generation               uint64 // see sameSessionDetectionSettings
 	reclassifying            bool
 	userSessions, unreadable int
 	sessionBytes             int64
@@ -38,12 +38,13 @@ type AppSettings struct {
 	session.Application          // without Sessions and Usage
 	Salt                [32]byte // see HashKeyName
 	Generation          uint64   // for fsmpb.Transaction and fsmpb.Classify
-	Reclassifying       bool     // stored keys may not match the settings yet
+	// the settings changed, and stored keys are still being reclassified as sessions or plain keys
+	Reclassifying bool
 }
 
-// prefixGroup holds an application's sessions with one database and prefix. Its identifying fields are immutable, so
-// snapshots can read them concurrently with Apply.
-type prefixGroup struct {
+// sessionPrefixGroup holds an application's sessions with one database and prefix. Its identifying fields are
+// immutable, so snapshots can read them concurrently with Apply.
+type sessionPrefixGroup struct {
 	app      *application // snapshots read only its account slot
 	database uint8
 	prefix   string
@@ -57,8 +58,8 @@ type prefixGroupKey struct {
 	prefix   string
 }
 
-// ensurePrefixGroup returns the space for a new session, creating it if needed. If the application already has too many
-// prefixes, the session gets none.
+// ensurePrefixGroup returns the index of the sessionPrefixGroup for a new session, creating the group if needed. If the
+// application already has too many key prefixes, the session joins the group with the empty prefix.
 func (s *state) ensurePrefixGroup(a *application, database uint8, prefix string) uint32 {
 	ss := &s.sessions
 	if index, known := ss.spaceIndexes[prefixGroupKey{a.user, database, prefix}]; known &&
@@ -78,13 +79,14 @@ func (s *state) ensurePrefixGroup(a *application, database uint8, prefix string)
 	if index, known := ss.spaceIndexes[key]; known {
 		return index
 	}
-	return ss.addPrefixGroup(&prefixGroup{
+	return ss.addPrefixGroup(&sessionPrefixGroup{
 		app: a, database: database, prefix: strings.Clone(prefix), sessions: btree.NewOrderedG[uint64](accountsDegree),
 	})
 }
 
-// addPrefixGroup reuses the index of an empty space once the application has many, since clients choose prefixes.
-func (ss *sessionTable) addPrefixGroup(sp *prefixGroup) (index uint32) {
+// addPrefixGroup stores a sessionPrefixGroup and returns its index. Once the application has many groups, it reuses the
+// index of an empty one, because clients can create any number of prefixes.
+func (ss *sessionTable) addPrefixGroup(sp *sessionPrefixGroup) (index uint32) {
 	a := sp.app
 	empty := slices.IndexFunc(a.spaces, func(i uint32) bool { return ss.spaces[i].sessions.Len() == 0 })
 	if empty >= 0 && len(a.spaces) > session.MaxPrefixes {
@@ -100,11 +102,12 @@ func (ss *sessionTable) addPrefixGroup(sp *prefixGroup) (index uint32) {
 	return index
 }
 
-func (sp *prefixGroup) key() prefixGroupKey {
+func (sp *sessionPrefixGroup) key() prefixGroupKey {
 	return prefixGroupKey{sp.app.user, sp.database, sp.prefix}
 }
 
-// addToPrefixGroup indexes and accounts the session of an application; removeFromPrefixGroup undoes that.
+// addToPrefixGroup adds an application's session to the index for its key prefix, and counts its memory.
+// removeFromPrefixGroup undoes that.
 func (s *state) addToPrefixGroup(r *sessionRec) {
 	s.updatePrefixGroup(r, 1, (*btree.BTreeG[uint64]).ReplaceOrInsert)
 }
@@ -113,17 +116,17 @@ func (s *state) removeFromPrefixGroup(r *sessionRec) {
 }
 
 func (s *state) updatePrefixGroup(r *sessionRec, sign int, update func(*btree.BTreeG[uint64], uint64) (uint64, bool)) {
-	if !r.inApplication() {
+	if !r.belongsToApplication() {
 		return
 	}
 	x := s.optionalFieldsOf(r)
 	sp := s.sessions.spaces[x.space]
 	if update(sp.sessions, r.seq); !s.isAnonymous(r) {
 		sp.app.userSessions += sign
-	} else if !s.hasUnreadableValue(r) {
+	} else if !s.hasUnparsableSessionValue(r) {
 		update(sp.app.anonymous, r.seq)
 	}
-	sp.app.unreadable += sign * int(boolToByte(s.hasUnreadableValue(r)))
+	sp.app.unreadable += sign * int(boolToByte(s.hasUnparsableSessionValue(r)))
 	sp.expiring += sign * int(boolToByte(x.idleMS != 0))
 	sp.app.sessions += sign
 	sp.app.sessionBytes += int64(sign) * sessionSize(s.arena.Get(x.value))
@@ -131,7 +134,7 @@ func (s *state) updatePrefixGroup(r *sessionRec, sign int, update func(*btree.BT
 
 // applicationOf returns the application that a session belongs to, or nil for a native session.
 func (s *state) applicationOf(r *sessionRec) *application {
-	if !r.inApplication() {
+	if !r.belongsToApplication() {
 		return nil
 	}
 	return s.sessions.spaces[s.optionalFieldsOf(r).space].app
@@ -166,8 +169,8 @@ func (s *state) storeApplication(a *application) {
 	s.users.applications[a.user] = a
 }
 
-// SettingsToProto converts the configurable fields of an application.
-func SettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
+// AppSettingsToProto converts the configurable fields of an application.
+func AppSettingsToProto(a session.Application) *fsmpb.ApplicationSettings {
 	return &fsmpb.ApplicationSettings{
 		Policy: a.Policy, UserField: a.UserField, Realm: a.Realm, SessionPatterns: slices.Clone(a.SessionPatterns),
 		MaxMemoryBytes: a.MaxMemoryBytes, Eviction: string(a.Eviction), ScriptsDisabled: a.ScriptsDisabled,
@@ -244,7 +247,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		return session.ErrNoSuchApplication()
 	case c.Key != nil && old != nil && s.users.recs.At(slot).isDisabled():
 		return session.ErrUserDisabled()
-	case c.Key != nil && s.isKeyOrIDTaken(c.Key):
+	case c.Key != nil && s.isSessionKeyOrIDTaken(c.Key):
 		return errConcurrentChange("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
 		return errClusterLimit("sessions")
@@ -260,10 +263,10 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *session.Error) {
 	a = newApplication(c.Name, c.Settings, s.clock)
 	if err := session.ValidateApplication(a.Application); err != nil {
-		return nil, errInvalid(invalidField(err))
+		return nil, errInvalid(invalidFieldName(err))
 	}
 	if c.Create && len(c.Salt) != len(a.salt) || !c.Create && len(c.Salt) != 0 || c.Create && c.Key == nil {
-		return nil, errMalformed()
+		return nil, errMalformedCommand()
 	}
 	copy(a.salt[:], c.Salt)
 	if _, p := s.policies.find(a.Policy); p == nil {
@@ -273,7 +276,7 @@ func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *
 		_, key := parseKeyHash(c.Key.KeyHash)
 		_, id := parseSessionID(c.Key.Id)
 		if !key || !id {
-			return nil, errMalformed()
+			return nil, errMalformedCommand()
 		}
 		if _, p := s.policies.find(appKeyPolicyName(c.Key)); p == nil {
 			return nil, session.ErrNoSuchPolicy()
@@ -290,7 +293,7 @@ func appKeyPolicyName(key *fsmpb.CreateSession) string {
 	return key.Policy
 }
 
-func (s *state) isKeyOrIDTaken(key *fsmpb.CreateSession) bool {
+func (s *state) isSessionKeyOrIDTaken(key *fsmpb.CreateSession) bool {
 	hash, _ := parseKeyHash(key.KeyHash)
 	id, _ := parseSessionID(key.Id)
 	return s.isKeyTaken(hash) || s.findByID(id) != 0
@@ -303,7 +306,7 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 	version := s.users.recs.At(a.user).version
 	s.storeApplication(a)
 	setResultVersion(r, version)
-	s.emitUserEvent(nil, s.accountForEvent(a.user), version)
+	s.emitUserEvent(nil, s.copyAccountForEvent(a.user), version)
 	s.emitApplicationEvent(nil, a, version)
 	s.createApplicationKey(a, c.Key)
 }
@@ -311,7 +314,7 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application, r *fsmpb.Result) {
 	before := a.publicCopy()
 	next.CreatedAt = a.CreatedAt
-	if !sameKeyClassification(a.Application, next.Application) {
+	if !sameSessionDetectionSettings(a.Application, next.Application) {
 		a.generation, a.reclassifying = a.generation+1, a.memoryBytes() > 0
 	}
 	a.Application = next.Application
@@ -334,7 +337,7 @@ func (s *state) createApplicationKey(a *application, key *fsmpb.CreateSession) {
 	rec.key, _ = parseKeyHash(key.KeyHash)
 	rec.id, _ = parseSessionID(key.Id)
 	slot := s.storeSession(rec)
-	s.activity.currentStep().logins++
+	s.activity.currentInterval().logins++
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method = "trusted" })
 	}
@@ -351,13 +354,13 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *
 	case a.sessions > 0:
 		return session.ErrApplicationInUse()
 	}
-	account, was, version := s.accountForEvent(a.user), a.publicCopy(), s.nextVersion()
+	account, was, version := s.copyAccountForEvent(a.user), a.publicCopy(), s.nextVersion()
 	delete(s.users.applications, a.user)
 	for _, index := range a.spaces {
 		delete(s.sessions.spaceIndexes, s.sessions.spaces[index].key())
 	}
 	for db := range a.tables {
-		s.clearTable(a, db)
+		s.clearPlainKeys(a, db)
 	}
 	s.deleteAccount(a.user)
 	setResultVersion(r, version)
@@ -376,8 +379,8 @@ func (s *state) policyUsedByApplication(policy string) bool {
 	return false
 }
 
-// hasApplicationRealm reports whether the name is an application user's in the realm of some application.
-func (s *state) hasApplicationRealm(appUser string) bool {
+// isInApplicationRealm reports whether appUser, a name of the form REALM/ID, has the realm of an existing application.
+func (s *state) isInApplicationRealm(appUser string) bool {
 	realm, id, _ := strings.Cut(appUser, session.RealmSeparator)
 	for _, a := range s.users.applications {
 		if id != "" && realm == cmp.Or(a.Realm, a.Name) && a.Realm != session.ClusterRealm {
@@ -394,7 +397,7 @@ func onlyTogglesDisabled(c *fsmpb.PutUser) bool {
 		c.Policies == nil && c.Md5Login == nil && c.NewName == ""
 }
 
-// errAppUserName rejects an account name that has the form of an application user's.
-func errAppUserName() *session.Error {
+// errNameReservedForAppUsers rejects an account name that has the form of an application user's.
+func errNameReservedForAppUsers() *session.Error {
 	return session.Invalid("user", "must not contain %q: users of applications have such names", session.RealmSeparator)
 }

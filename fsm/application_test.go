@@ -100,7 +100,7 @@ func (a *shop) done(op *fsmpb.Operation) {
 }
 
 func (a *shop) dryRun(op *fsmpb.Operation) fsm.DryRunResult {
-	return a.m.DryRun(fsm.KeyspaceAccess{Key: keyOf(a.key), NowMS: a.clock}, transaction(0, op))
+	return a.m.DryRun(fsm.LocalRunOptions{Key: keyOf(a.key), NowMS: a.clock}, transaction(0, op))
 }
 
 func (a *shop) wantText(n int, want string) {

@@ -8,8 +8,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Apply releases the lock after this much work, which bounds how long reads wait. The state is consistent between
-// slices, and each command is atomic.
+// Apply releases the state's lock after this much work, which bounds how long reads wait. The state is consistent
+// whenever the lock is released, and each command is atomic.
 const (
 	commandsPerLock = 32
 	removalsPerLock = 8
@@ -53,16 +53,16 @@ func (m *Machine) withWriteLock(f func()) {
 // beginEntry advances the index and the clock. After it the entry cannot fail.
 func (m *Machine) beginEntry(index uint64, clock int64) {
 	s := m.state
-	oldest, newest := s.snapshots.Bounds()
+	oldest, newest := s.snapshots.ActiveGenerationRange()
 	m.withWriteLock(func() {
 		s.shared = newest
 		s.index = index
 		s.clock = max(s.clock, clock)
-		s.activity.advance(s.clock, s.sessions.n)
-		s.arena.SetSnapshots(oldest, newest)
+		s.activity.advanceToInterval(s.clock, s.sessions.n)
+		s.arena.SetActiveSnapshotRange(oldest, newest)
 		s.arena.Reclaim(oldest)
 		s.staging.expire(s.clock)
-		s.expireTables()
+		s.removeExpiredTTLEntries()
 		s.endedByCommands, s.emptied, s.sealQueries, s.sealReplies = nil, false, nil, nil
 		if s.isServing() {
 			s.expireGracePeriods()
@@ -70,8 +70,8 @@ func (m *Machine) beginEntry(index uint64, clock int64) {
 	})
 }
 
-// removeExpired removes expired sessions, then revoked sessions, then imported users without sessions. All share one
-// budget; 0 means the machine's default.
+// removeExpired removes expired sessions, then revoked sessions, then imported users without sessions. budget limits
+// the total number of removals; 0 means the machine's default.
 func (m *Machine) removeExpired(budget int) []EndedSession {
 	s := m.state
 	var ended []EndedSession
@@ -87,10 +87,10 @@ func (m *Machine) removeExpired(budget int) []EndedSession {
 		m.withWriteLock(func() {
 			for range min(budget, removalsPerLock) {
 				before := s.sessions.n
-				if ended, dead = s.expireNext(ended); !dead {
+				if ended, dead = s.removeNextExpiredSession(ended); !dead {
 					ended, dead = s.purgeNextRevoked(ended)
 				}
-				if more = dead || s.expirePlainKey() || s.dropOrphanUser(); !more {
+				if more = dead || s.removeNextExpiredPlainKey() || s.dropOldestOrphanUser(); !more {
 					return
 				}
 				if budget -= max(1, before-s.sessions.n); budget <= 0 { // delegated sessions count too
@@ -129,7 +129,7 @@ func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int
 
 func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Result) {
 	for len(commands) > 0 {
-		n := commandCountForLock(commands)
+		n := commandsToApplyPerLock(commands)
 		m.withWriteLock(func() {
 			for i, c := range commands[:n] {
 				if err := m.state.apply(c, results[i]); err != nil {
@@ -142,9 +142,9 @@ func (m *Machine) applyCommands(commands []*fsmpb.Command, results []*fsmpb.Resu
 	}
 }
 
-// commandCountForLock returns how many of the commands (at least one) to apply under one lock. An import command uses
-// up the whole allowance.
-func commandCountForLock(commands []*fsmpb.Command) int {
+// commandsToApplyPerLock returns how many of the commands (at least one) to apply before releasing the state's lock. An
+// import command counts as the whole limit.
+func commandsToApplyPerLock(commands []*fsmpb.Command) int {
 	work := 0
 	for n, c := range commands {
 		switch k := c.Kind.(type) {
@@ -169,11 +169,11 @@ func commandCountForLock(commands []*fsmpb.Command) int {
 // successful one counts as a use of the caller's session.
 func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	if chunk := c.GetChunk(); chunk != nil {
-		return s.applyChunk(chunk, r)
+		return s.applyCommandChunk(chunk, r)
 	}
-	s.callerSession = authorizedSession{}
+	s.callerSession = callerSessionRef{}
 	s.events.clearActor()
-	if s.isBlockedByPhase(c) {
+	if s.isBlockedByMigrationPhase(c) {
 		return s.migrationStatus().UnavailableError()
 	}
 	err := s.dispatch(c, r)
@@ -220,21 +220,21 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_TakeAttempt:
 		return s.chargeLoginAttempt(k.TakeAttempt, r)
 	case *fsmpb.Command_RefundAttempt:
-		return s.refundAttempt(k.RefundAttempt)
+		return s.refundLoginAttempt(k.RefundAttempt)
 	case *fsmpb.Command_ResetAttempts:
 		return s.resetLoginThrottle(k.ResetAttempts, r)
 	case *fsmpb.Command_PutSealKey:
 		return s.putSealKey(k.PutSealKey, r)
 	case *fsmpb.Command_HoldSealKeys:
-		if !s.putSealHolder(k.HoldSealKeys) {
-			return errMalformed()
+		if !s.putNodeSealKeyReport(k.HoldSealKeys) {
+			return errMalformedCommand()
 		}
 	case *fsmpb.Command_QuerySealKeys:
 		return s.querySealKeys(k.QuerySealKeys)
 	case *fsmpb.Command_ReplySealKeys:
 		s.replySealKeys(k.ReplySealKeys)
 	case *fsmpb.Command_ReplaceSealed:
-		return s.replaceSealed(k.ReplaceSealed, r)
+		return s.replaceSealedValues(k.ReplaceSealed, r)
 	case *fsmpb.Command_PutLimits:
 		return s.putLimits(k.PutLimits, r)
 	case *fsmpb.Command_PutChallengeSecret:
@@ -246,7 +246,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_BeginImport:
 		return s.beginImport(k.BeginImport, r)
 	case *fsmpb.Command_ImportRevisions:
-		return s.importRevisions(k.ImportRevisions, r)
+		return s.importPolicyRevisions(k.ImportRevisions, r)
 	case *fsmpb.Command_ImportUsers:
 		return s.importUsers(k.ImportUsers, r)
 	case *fsmpb.Command_ImportSessions:
@@ -254,13 +254,13 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_FinishImport:
 		return s.finishImport(k.FinishImport)
 	case *fsmpb.Command_CloseCluster:
-		return s.closeCluster(r)
+		return s.closeClusterForMigration(r)
 	case *fsmpb.Command_LeaveCluster:
 		return s.commitMigration(k.LeaveCluster)
 	case *fsmpb.Command_OpenCluster:
-		return s.openCluster(k.OpenCluster)
+		return s.reopenClusterToClients(k.OpenCluster)
 	case *fsmpb.Command_ReportBackup:
-		return s.reportBackup(k.ReportBackup)
+		return s.emitBackupStartedEvent(k.ReportBackup)
 	case *fsmpb.Command_LoginFailed:
 		return s.reportFailedLogin(k.LoginFailed)
 	case *fsmpb.Command_PutApplication:
@@ -268,23 +268,23 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_DeleteApplication:
 		return s.deleteApplication(k.DeleteApplication, r)
 	case *fsmpb.Command_Transact:
-		return s.transact(k.Transact, r)
+		return s.applyRedisTransactions(k.Transact, r)
 	case *fsmpb.Command_Classify:
-		s.applyClassification(k.Classify, r)
+		s.applySessionDetectionResult(k.Classify, r)
 	case *fsmpb.Command_ImportKeys:
-		return s.importKeys(k.ImportKeys)
+		return s.importPlainKeys(k.ImportKeys)
 	case *fsmpb.Command_DelegateSession:
 		return s.delegateSession(k.DelegateSession, r)
 	case *fsmpb.Command_RevokeIdentity:
-		return s.logoutIdentity(k.RevokeIdentity, r)
+		return s.logoutProviderIdentity(k.RevokeIdentity, r)
 	case *fsmpb.Command_BindDevice:
 		return s.bindDevice(k.BindDevice, r)
 	case *fsmpb.Command_RotateByDevice:
-		return s.rotateByDevice(k.RotateByDevice, r)
+		return s.rotateDeviceBoundKey(k.RotateByDevice, r)
 	case *fsmpb.Command_ReportMemory:
-		return s.reportMemory(k.ReportMemory)
+		return s.applyNodeMemoryReport(k.ReportMemory)
 	case *fsmpb.Command_HoldLease:
-		return s.holdLease(k.HoldLease, r)
+		return s.acquireOrRenewTaskLease(k.HoldLease, r)
 	}
 	return nil
 }

@@ -226,14 +226,15 @@ func TestAwaited_AffectsOnlyPayload(t *testing.T) {
 func TestRemoved_ReportsEveryRemoval(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(10) {
-		recorded, causes := map[session.ID]bool{}, map[fsm.EndCause]int{}
-		l, h := newLog(t, fsm.Options{EndsPerEntry: 2, Self: firstNode, Removed: func(id session.ID, cause fsm.EndCause) {
-			causes[cause]++
-			if !recorded[id] {
-				t.Errorf("seed %d: a session that is not there has gone", seed)
-			}
-			delete(recorded, id)
-		}}), newHistory(seed)
+		recorded, causes := map[session.ID]bool{}, map[fsm.SessionEndCause]int{}
+		l, h := newLog(t,
+			fsm.Options{EndsPerEntry: 2, Self: firstNode, Removed: func(id session.ID, cause fsm.SessionEndCause) {
+				causes[cause]++
+				if !recorded[id] {
+					t.Errorf("seed %d: a session that is not there has gone", seed)
+				}
+				delete(recorded, id)
+			}}), newHistory(seed)
 		purged := 0
 		for range 1500 {
 			l.clock += h.advance()

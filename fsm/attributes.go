@@ -51,8 +51,9 @@ func filterAttributes(blob []byte, keep func(name string, value []byte) bool) (o
 	return out
 }
 
-// attributeQuota returns the attribute size limit for a command, which carries its node's setting.
-func attributeQuota(bytes uint32) int {
+// attributeSizeLimit returns the effective attribute size limit, given the limit that the proposing node put in the
+// command. 0 means the default.
+func attributeSizeLimit(bytes uint32) int {
 	if bytes == 0 {
 		return session.DefaultAttributesBytes
 	}
@@ -72,12 +73,12 @@ func (s *state) checkAttributeChanges(changes []*fsmpb.AttributeChange) ([]*fsmp
 	for i, c := range changes {
 		switch {
 		case c.Name == "" || i > 0 && c.Name == changes[i-1].Name || c.Delete && len(c.Value) > 0:
-			return nil, errMalformed()
+			return nil, errMalformedCommand()
 		case len(c.Name) > session.MaxAttributeNameBytes || len(c.Value) > session.MaxAttributeBytes:
 			return nil, errClusterLimit("")
 		}
 	}
-	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !s.isStorableValue(c.Value) }) {
+	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !s.isUnsealedOrHasKnownKey(c.Value) }) {
 		return nil, errSealKeyGone("sealed_attributes")
 	}
 	return changes, nil
@@ -111,7 +112,7 @@ func mergeAttributes(blob []byte, changes []*fsmpb.AttributeChange, limit int) (
 		changes = changes[1:]
 	}
 	if count > session.MaxAttributes || total > limit {
-		return nil, session.ErrAttributesFull(limit)
+		return nil, session.ErrAttributeQuotaExceeded(limit)
 	}
 	return out, nil
 }
@@ -124,8 +125,10 @@ func attributeBytes(blob []byte) (n int) {
 	return n
 }
 
-// initialAttributes returns the blob for a new session: its attributes merged into before, which may be nil.
-func (s *state) initialAttributes(before []byte, attributes []*fsmpb.Attribute, limit int) ([]byte, *session.Error) {
+// buildInitialAttributeBlob returns the blob for a new session: its attributes merged into before, which may be nil.
+func (s *state) buildInitialAttributeBlob(
+	before []byte, attributes []*fsmpb.Attribute, limit int,
+) ([]byte, *session.Error) {
 	if len(attributes) == 0 {
 		return before, nil
 	}
@@ -170,7 +173,7 @@ func mayWriteAttributes(mayActForOthers bool, w session.AttributesWriter) bool {
 
 // MayWriteAttributes reports whether a caller with these roles may write the session's attributes. Nodes call it for
 // node-local attributes; Apply checks all others.
-func (r Record) MayWriteAttributes(roles []session.Role) bool {
+func (r SessionRecord) MayWriteAttributes(roles []session.Role) bool {
 	return mayWriteAttributes(
 		slices.Contains(roles, session.RoleService) || slices.Contains(roles, session.RoleAdmin),
 		r.AttributesWrite,
@@ -183,26 +186,26 @@ func LoginInheritsAttributes(from, to session.AttributesWriter) bool {
 	return from == session.WriteByService || to == session.WriteByBearer
 }
 
-// forbidsAttributes reports whether a login sets attributes that its policy allows only services to write.
-func (s *state) forbidsAttributes(c *fsmpb.CreateSession, l *loginRequest) bool {
+// loginSetsForbiddenAttributes reports whether a login sets attributes that its policy allows only services to write.
+func (s *state) loginSetsForbiddenAttributes(c *fsmpb.CreateSession, l *loginRequest) bool {
 	supplied := c.WritesLocal || slices.ContainsFunc(c.Attributes,
 		func(a *fsmpb.Attribute) bool { return !isReservedAttribute(a.Name) })
 	return supplied && !mayWriteAttributes(l.writer, s.policies.byIndex[l.policy].AttributesWrite)
 }
 
-// InheritedAttributesDigest hashes the attributes that the node, rather than Apply, carries over to a replacing login:
-// sealed values, which are bound to their session, and the credentials attribute, which the new session may seal. all
-// must be sorted by name. While the digest is unchanged, other attributes may be patched during the login, and Apply
-// carries over their latest values.
+// InheritedAttributesDigest hashes those attributes of a replaced session that the node must copy to the new login
+// itself, because Apply cannot encrypt: sealed values, which are bound to their session, and the credentials attribute,
+// which the new session may seal. The digest detects concurrent changes to them. Apply copies the latest values of the
+// other attributes. all must be sorted by name.
 func InheritedAttributesDigest(all []Attribute) [sha256.Size]byte {
 	var blob []byte
 	for _, a := range all {
 		blob = appendAttribute(blob, a.Name, a.Value)
 	}
-	return inheritedBlobDigest(blob)
+	return digestInheritedAttributeBlob(blob)
 }
 
-func inheritedBlobDigest(blob []byte) [sha256.Size]byte {
+func digestInheritedAttributeBlob(blob []byte) [sha256.Size]byte {
 	return sha256.Sum256(filterAttributes(blob, func(name string, value []byte) bool {
 		return !isUnsealed(value) || name == session.CredentialsAttribute
 	}))

@@ -128,7 +128,7 @@ func TestAttributesWrite_LimitsCarryOver(t *testing.T) {
 		w.must(create(first))
 		next := w.login(2, "ann", c.to)
 		next.Replaces, next.CarriedDigest, next.Carried = bytesOf(keyOf(1)),
-			inheritedBlobDigest(), attribute(
+			digestInheritedAttributeBlob(), attribute(
 				"sealed",
 				string(sealedValue(1, 's')),
 			)

@@ -121,10 +121,10 @@ func BenchmarkSearch1M(b *testing.B) {
 				list := m.UserPrefixLister(prefix, true)
 				search = max(search, threadTime()-started)
 				for !done && found < session.DefaultPageSize {
-					var part []fsm.Record
+					var part []fsm.SessionRecord
 					began := threadTime()
 					part, after, done = list(
-						session.Filter{UserPrefix: prefix}, after, m.LastSeq(), session.DefaultPageSize-found, fsm.MaxScan)
+						session.Filter{UserPrefix: prefix}, after, m.LastSessionSeq(), session.DefaultPageSize-found, fsm.MaxScan)
 					longest = max(longest, threadTime()-began)
 					found += len(part)
 				}

@@ -12,8 +12,8 @@ type caller struct {
 	roles  uint8
 }
 
-// authorizedSession is the caller's session in the current command; seq 0 = none.
-type authorizedSession struct {
+// callerSessionRef is the caller's session in the current command; seq 0 = none.
+type callerSessionRef struct {
 	slot uint32
 	seq  uint64
 }
@@ -30,35 +30,35 @@ func (s *state) touchCaller() {
 // attributes.
 func (c caller) mayActForOthers() bool { return c.system || c.roles&(roleService|roleAdmin) != 0 }
 
-// authorize authenticates and authorizes a command's caller at the entry's clock. owner is the slot of the user that
-// the command acts on, or 0. With or_owner that user needs no role.
-func (s *state) authorize(a *fsmpb.Caller, owner uint32) (caller, *session.Error) {
+// authorize authenticates and authorizes a command's caller at the log entry's time. owner is the slot of the user that
+// the command acts on, or 0. If the caller is that user and a.OrOwner is set, no role is required.
+func (s *state) authorize(a *fsmpb.Caller, ownerSlot uint32) (caller, *session.Error) {
 	if a == nil {
 		return caller{}, session.ErrUnauthenticated()
 	}
 	anyOf, known := roleSets.toBitmask(a.AnyOf)
 	if !known || !validAddress(a.Address) || credentialCount(a) != 1 {
-		return caller{}, errMalformed()
+		return caller{}, errMalformedCommand()
 	}
 	if a.System {
 		s.events.setSystemActor()
 		return caller{system: true}, nil
 	}
 	if a.Verified != nil {
-		return s.authorizePasswordCaller(a, anyOf, owner)
+		return s.authorizePasswordCaller(a, anyOf, ownerSlot)
 	}
 	key, ok := parseKeyHash(a.KeyHash)
 	if !ok {
-		return caller{}, errMalformed()
+		return caller{}, errMalformedCommand()
 	}
-	slot, _ := s.resolveKey(key, a.Address, a.Validated)
+	slot, _ := s.resolveSessionKey(key, a.Address, a.Validated)
 	if slot == 0 {
 		return caller{}, session.ErrUnauthenticated()
 	}
 	rec := s.sessions.recs.At(slot)
 	c := caller{user: rec.user, roles: s.effectiveRoles(rec)}
-	if c.isAuthorized(a, anyOf, owner) {
-		s.callerSession = authorizedSession{slot: slot, seq: rec.seq}
+	if c.isAuthorized(a, anyOf, ownerSlot) {
+		s.callerSession = callerSessionRef{slot: slot, seq: rec.seq}
 		s.setSessionActor(slot, a.Address)
 		return c, nil
 	}
@@ -66,8 +66,8 @@ func (s *state) authorize(a *fsmpb.Caller, owner uint32) (caller, *session.Error
 }
 
 // isAuthorized reports whether the caller has one of the required roles, or needs none.
-func (c caller) isAuthorized(a *fsmpb.Caller, anyOf uint8, owner uint32) bool {
-	return c.roles&anyOf != 0 || a.OrOwner && owner == c.user && owner != 0 || anyOf == 0 && !a.OrOwner
+func (c caller) isAuthorized(a *fsmpb.Caller, anyOfRoles uint8, owner uint32) bool {
+	return c.roles&anyOfRoles != 0 || a.OrOwner && owner == c.user && owner != 0 || anyOfRoles == 0 && !a.OrOwner
 }
 
 // credentialCount returns how many kinds of credentials a carries. Exactly one is valid.
@@ -82,17 +82,17 @@ func credentialCount(a *fsmpb.Caller) (n int) {
 
 // authorizePasswordCaller authorizes a caller whose password was verified. A user without a record has no sessions to
 // act on, and is rejected.
-func (s *state) authorizePasswordCaller(a *fsmpb.Caller, anyOf uint8, owner uint32) (caller, *session.Error) {
+func (s *state) authorizePasswordCaller(a *fsmpb.Caller, anyOfRoles uint8, owner uint32) (caller, *session.Error) {
 	v := a.Verified
 	if !validUserName(v.User) {
-		return caller{}, errMalformed()
+		return caller{}, errMalformedCommand()
 	}
 	slot := s.findUser(v.User)
 	c, err := s.authorizePasswordLogin(slot, v.UserVersion, v.External)
 	switch {
 	case err != nil || slot == 0:
 		return caller{}, session.ErrUnauthenticated()
-	case !c.isAuthorized(a, anyOf, owner):
+	case !c.isAuthorized(a, anyOfRoles, owner):
 		return caller{}, errMissingRole()
 	}
 	s.setUserActor(v.User, a.Address)
@@ -148,13 +148,13 @@ func (s *state) effectiveRoles(r *sessionRec) uint8 {
 	if s.users.applications[r.user] != nil {
 		return roleUser
 	}
-	return s.retainedRoles(r)
+	return s.sessionRolesStillHeldByUser(r)
 }
 
-// retainedRoles returns the roles that a session was given and its user still has.
-func (s *state) retainedRoles(r *sessionRec) uint8 {
+// sessionRolesStillHeldByUser returns the roles that a session was given and its user still has.
+func (s *state) sessionRolesStillHeldByUser(r *sessionRec) uint8 {
 	if r.isDelegated() {
-		return commonRoles(r.roles, s.retainedRoles(s.sessions.recs.At(s.parentOf(r))))
+		return commonRoles(r.roles, s.sessionRolesStillHeldByUser(s.sessions.recs.At(s.parentOf(r))))
 	}
 	u := s.users.recs.At(r.user)
 	if !u.hasAccount() {
@@ -168,7 +168,7 @@ func commonRoles(a, b uint8) uint8 { return impliedRoles(a) & impliedRoles(b) & 
 
 // applicationOfKey returns the application whose keyspace the session's key may access, or nil.
 func (s *state) applicationOfKey(r *sessionRec) *application {
-	if app := s.users.applications[r.user]; app != nil && s.retainedRoles(r)&roleService != 0 {
+	if app := s.users.applications[r.user]; app != nil && s.sessionRolesStillHeldByUser(r)&roleService != 0 {
 		return app
 	}
 	return nil
@@ -189,8 +189,8 @@ func (s *state) rotationGainsRights(r *sessionRec) bool {
 	return impliedRoles(s.rolesAfterRotation(r))&^impliedRoles(r.roles) != 0
 }
 
-// parseExternalRoles converts the roles from an external authenticator. It returns false if one is unknown.
-func parseExternalRoles(l *fsmpb.RoleList) (uint8, bool) {
+// parseExternalAuthRoles converts the roles from an external authenticator. It returns false if one is unknown.
+func parseExternalAuthRoles(l *fsmpb.RoleList) (uint8, bool) {
 	roles, known := roleSets.toBitmask(l.GetRoles())
 	if roles == 0 {
 		roles = roleUser

@@ -222,7 +222,7 @@ func TestLogin_PermanentReplacesNothing(t *testing.T) {
 		l.must(create(browser))
 		permanent := func(n int) *fsmpb.CreateSession {
 			c := trustedLogin(n, user)
-			c.Policy, c.Permanent, c.Replaces, c.CarriedDigest = "keys", true, bytesOf(keyOf(1)), inheritedBlobDigest()
+			c.Policy, c.Permanent, c.Replaces, c.CarriedDigest = "keys", true, bytesOf(keyOf(1)), digestInheritedAttributeBlob()
 			return c
 		}
 		if made := l.must(create(permanent(2))).GetSession(); len(made.GetAttributes()) != 0 {
@@ -269,8 +269,8 @@ func TestLogin_FailureKeepsSession(t *testing.T) {
 		func(c *fsmpb.CreateSession) { c.Caller = callerKey(1) },
 		func(c *fsmpb.CreateSession) { c.KeyHash = bytesOf(keyOf(1)) },
 		func(c *fsmpb.CreateSession) { c.Replaces = c.Replaces[1:] },
-		func(c *fsmpb.CreateSession) { c.CarriedDigest = inheritedBlobDigest(credentials) },
-		func(c *fsmpb.CreateSession) { c.CarriedDigest = inheritedBlobDigest()[1:] },
+		func(c *fsmpb.CreateSession) { c.CarriedDigest = digestInheritedAttributeBlob(credentials) },
+		func(c *fsmpb.CreateSession) { c.CarriedDigest = digestInheritedAttributeBlob()[1:] },
 	} {
 		c := trustedLogin(2, "ann")
 		c.Replaces = bytesOf(keyOf(1))
@@ -296,7 +296,7 @@ func TestLogin_StaleAttributesAreOutdated(t *testing.T) {
 	change("cart", "1")
 	change(session.CredentialsAttribute, "1")
 	c := trustedLogin(2, "ann")
-	c.Replaces, c.CarriedDigest = bytesOf(keyOf(1)), inheritedBlobDigest()
+	c.Replaces, c.CarriedDigest = bytesOf(keyOf(1)), digestInheritedAttributeBlob()
 	r := l.do(create(c))
 	if !errors.Is(fsm.ResultError(r), fsm.OutdatedCarried) {
 		t.Fatalf("got %v", r)
@@ -305,7 +305,7 @@ func TestLogin_StaleAttributesAreOutdated(t *testing.T) {
 	other := trustedLogin(3, "bob") // inherits nothing from another user
 	other.CarriedDigest = c.CarriedDigest
 	l.must(create(other))
-	c.CarriedDigest = inheritedBlobDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")})
+	c.CarriedDigest = digestInheritedAttributeBlob(fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")})
 	change("cart", "2")
 	after := l.must(create(c)).GetSession().GetAttributes()
 	if len(after) != 2 || string(after[0].Value) != "2" || string(after[1].Value) != "1" {

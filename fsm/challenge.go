@@ -12,27 +12,29 @@ import (
 )
 
 const (
-	// MaxChallengeSecretBytes bounds the sealed challenge secret of one hour.
+	// MaxChallengeSecretBytes limits the size of the encrypted hourly secret behind login challenges.
 	MaxChallengeSecretBytes = 128
 
 	challengeHourMS     = int64(time.Hour / time.Millisecond)
 	challengeLifetimeMS = int64(session.ChallengeLifetime / time.Millisecond)
 )
 
-// challengeSecret signs the challenges of an hour.
-type challengeSecret struct {
+// challengeSigningSecret signs the challenges of an hour.
+type challengeSigningSecret struct {
 	hourMS int64
 	sealed []byte
 }
 
-// expiryMS returns the time after which no challenge of the hour can be valid.
-func (c challengeSecret) expiryMS() int64 { return c.hourMS + challengeHourMS + challengeLifetimeMS }
+// expiryMS returns the time after which all challenges issued during the secret's hour have expired.
+func (c challengeSigningSecret) expiryMS() int64 {
+	return c.hourMS + challengeHourMS + challengeLifetimeMS
+}
 
-func (s *state) parseChallengeSecret(c *fsmpb.PutChallengeSecret) (challengeSecret, *session.Error) {
-	secret := challengeSecret{hourMS: c.HourMs, sealed: bytes.Clone(c.Secret)}
+func (s *state) parseChallengeSecret(c *fsmpb.PutChallengeSecret) (challengeSigningSecret, *session.Error) {
+	secret := challengeSigningSecret{hourMS: c.HourMs, sealed: bytes.Clone(c.Secret)}
 	switch {
 	case !isValidHourStart(c.HourMs) || len(c.Secret) == 0 || len(c.Secret) > MaxChallengeSecretBytes:
-		return secret, errMalformed()
+		return secret, errMalformedCommand()
 	case c.HourMs > s.clock || secret.expiryMS() <= s.clock:
 		return secret, errConcurrentChange("hour")
 	}
@@ -44,7 +46,7 @@ func (s *state) putChallengeSecret(c *fsmpb.PutChallengeSecret, r *fsmpb.Result)
 	if err != nil {
 		return err
 	}
-	if before, known := s.challengeSecret(c.HourMs); known && !sealKeysDiffer(before, secret.sealed) {
+	if before, known := s.challengeSecretForHour(c.HourMs); known && !sealedWithDifferentKeys(before, secret.sealed) {
 		setResultCount(r, 0)
 		return nil
 	}
@@ -53,25 +55,25 @@ func (s *state) putChallengeSecret(c *fsmpb.PutChallengeSecret, r *fsmpb.Result)
 	return nil
 }
 
-// sealKeysDiffer reports whether two secrets are sealed under different keys. A node generates a second secret only if
-// it lacks the first one's key. After a passphrase change no node may have that key, and without a replacement there
-// would be no challenges for the rest of the hour.
-func sealKeysDiffer(before, after []byte) bool {
-	was, _, sealed := CutSealed(before)
-	is, _, sealedAfter := CutSealed(after)
+// sealedWithDifferentKeys reports whether two challenge secrets are encrypted with different keys. A node proposes a
+// second secret for the same hour only if it cannot decrypt the first. After a passphrase change that may be true of
+// all nodes, and without a replacement no challenges could be issued for the rest of the hour.
+func sealedWithDifferentKeys(before, after []byte) bool {
+	was, _, sealed := SplitSealedValue(before)
+	is, _, sealedAfter := SplitSealedValue(after)
 	return sealed && sealedAfter && was != is
 }
 
 // addChallengeSecret inserts or replaces the secret of an hour. Expired secrets are pruned, so there are at most two.
-func (s *state) addChallengeSecret(secret challengeSecret) {
-	sameHour := func(c challengeSecret) bool { return c.hourMS == secret.hourMS }
+func (s *state) addChallengeSecret(secret challengeSigningSecret) {
+	sameHour := func(c challengeSigningSecret) bool { return c.hourMS == secret.hourMS }
 	s.challengeSecrets = append(slices.DeleteFunc(s.challengeSecrets, sameHour), secret)
-	slices.SortFunc(s.challengeSecrets, func(a, b challengeSecret) int { return cmp.Compare(a.hourMS, b.hourMS) })
+	slices.SortFunc(s.challengeSecrets, func(a, b challengeSigningSecret) int { return cmp.Compare(a.hourMS, b.hourMS) })
 }
 
 func isValidHourStart(ms int64) bool { return validTime(ms) && ms%challengeHourMS == 0 }
 
-func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
+func (s *state) challengeSecretForHour(hourMS int64) ([]byte, bool) {
 	for _, c := range s.challengeSecrets {
 		if c.hourMS == hourMS {
 			return c.sealed, true
@@ -83,10 +85,10 @@ func (s *state) challengeSecret(hourMS int64) ([]byte, bool) {
 func (s *state) consumeChallenge(c *fsmpb.UseChallenge) *session.Error {
 	if len(c.Hash) != 16 || !isValidHourStart(c.HourMs) || c.ExpiryMs <= c.HourMs ||
 		c.ExpiryMs > c.HourMs+challengeHourMS+challengeLifetimeMS {
-		return errMalformed()
+		return errMalformedCommand()
 	}
-	key := paddedKey([16]byte(c.Hash))
-	_, known := s.challengeSecret(c.HourMs)
+	key := padHashToTTLMapKey([16]byte(c.Hash))
+	_, known := s.challengeSecretForHour(c.HourMs)
 	switch {
 	case s.clock >= c.ExpiryMs:
 		return session.ErrChallengeExpired()
@@ -104,40 +106,42 @@ func (s *state) consumeChallenge(c *fsmpb.UseChallenge) *session.Error {
 func (m *Machine) ChallengeSecret(hourMS int64) ([]byte, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.state.challengeSecret(hourMS)
+	return m.state.challengeSecretForHour(hourMS)
 }
 
 // A verifier is the MD5 of a user's password, sealed like an attribute. Nodes with the seal key use it to authenticate
 // clients that send an MD5 digest instead of the password.
 
-// MaxVerifierBytes is the length of a sealed verifier: an MD5 plus the sealing overhead.
+// MaxVerifierBytes is the length of an MD5 verifier, a password's encrypted MD5 hash: the hash plus the encryption
+// overhead.
 const MaxVerifierBytes = 16 + session.SealOverheadBytes
 
-// verifierField is the Error.Field of rejections that concern a verifier.
+// verifierField is the Error.Field of errors about a user's encrypted MD5 password hash.
 const verifierField = "md5_login"
 
-// isWellFormedVerifier reports whether sealed is empty or has the form of a verifier.
-func isWellFormedVerifier(sealed []byte) bool {
-	_, _, ok := CutSealed(sealed)
+// isWellFormedSealedMD5Hash reports whether sealed is empty or has the form of an encrypted MD5 password hash.
+func isWellFormedSealedMD5Hash(sealed []byte) bool {
+	_, _, ok := SplitSealedValue(sealed)
 	return len(sealed) == 0 || ok && len(sealed) == MaxVerifierBytes
 }
 
-// isValidMD5Verifier reports whether a verifier is well formed and its seal key is known.
-func (s *state) isValidMD5Verifier(sealed []byte) bool {
-	return isWellFormedVerifier(sealed) && s.isStorableValue(sealed)
+// isValidSealedMD5Hash reports whether an encrypted MD5 password hash is well formed and its encryption key is known.
+func (s *state) isValidSealedMD5Hash(sealed []byte) bool {
+	return isWellFormedSealedMD5Hash(sealed) && s.isUnsealedOrHasKnownKey(sealed)
 }
 
-// mayKeepVerifier reports whether a change's verifier is valid, or will not be stored anyway.
-func (s *state) mayKeepVerifier(slot uint32, c *userChange) bool {
+// isMD5HashValidOrUnused reports whether the encrypted MD5 password hash in a user change is acceptable: either it is
+// valid, or MD5 login is off and it will not be stored.
+func (s *state) isMD5HashValidOrUnused(slot uint32, c *userChange) bool {
 	on := slot != 0 && s.users.recs.At(slot).allowsMD5Login()
 	if c.md5 != nil {
 		on = *c.md5
 	}
-	return !on || s.isValidMD5Verifier(c.verifier)
+	return !on || s.isValidSealedMD5Hash(c.verifier)
 }
 
-// applyMD5LoginChange applies a change's MD5 login setting and verifier. The caller has already removed the verifier of
-// a replaced password.
+// applyMD5LoginChange updates a user's MD5 login setting and encrypted MD5 password hash. If the password changed, the
+// caller has already removed the old hash.
 func (s *state) applyMD5LoginChange(u *userRec, c userChange) {
 	if c.md5 != nil {
 		u.flags &^= userMD5
@@ -147,29 +151,30 @@ func (s *state) applyMD5LoginChange(u *userRec, c userChange) {
 	}
 	switch {
 	case !u.allowsMD5Login():
-		s.setMD5Verifier(u, nil)
+		s.setMD5PasswordHash(u, nil)
 	case len(c.verifier) > 0:
-		s.setMD5Verifier(u, c.verifier)
+		s.setMD5PasswordHash(u, c.verifier)
 	}
 }
 
-// setMD5Verifier replaces the user's verifier; nil removes it.
-func (s *state) setMD5Verifier(u *userRec, sealed []byte) {
+// setMD5PasswordHash replaces the user's encrypted MD5 password hash; nil removes it.
+func (s *state) setMD5PasswordHash(u *userRec, sealed []byte) {
 	if u.verifier == 0 && len(sealed) == 0 {
 		return
 	}
-	s.countSealedValue(s.arena.Get(u.verifier), -1)
+	s.adjustSealKeyUseCount(s.arena.Get(u.verifier), -1)
 	s.arena.Free(u.verifier, s.shared)
 	u.verifier = s.arena.Put(sealed)
-	s.countSealedValue(sealed, 1)
+	s.adjustSealKeyUseCount(sealed, 1)
 }
 
-// replaceMD5Verifier stores a resealed verifier if the old one is unchanged.
-func (s *state) replaceMD5Verifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
+// resealMD5PasswordHash stores a user's re-encrypted MD5 password hash, unless the stored hash has changed since the
+// node read it.
+func (s *state) resealMD5PasswordHash(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
 	if !validUserName(c.User) || len(c.Id) != 0 || len(c.Changes) != 1 || c.Changes[0].Name != "" ||
 		len(c.Changes[0].New) == 0 ||
-		!s.isValidMD5Verifier(c.Changes[0].New) {
-		return errMalformed()
+		!s.isValidSealedMD5Hash(c.Changes[0].New) {
+		return errMalformedCommand()
 	}
 	slot := s.findUser(c.User)
 	if slot == 0 || !s.users.recs.At(slot).hasAccount() {
@@ -180,7 +185,7 @@ func (s *state) replaceMD5Verifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *ses
 		setResultCount(r, 0)
 		return nil
 	}
-	s.setMD5Verifier(s.mutableUser(slot), c.Changes[0].New)
+	s.setMD5PasswordHash(s.mutableUser(slot), c.Changes[0].New)
 	setResultCount(r, 1)
 	return nil
 }

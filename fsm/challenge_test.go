@@ -75,7 +75,7 @@ func TestChallengeSecret_ReplacedUnderNewSealKey(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	sealedWith := func(id uint32, text string) []byte {
-		return append(fsm.SealHeader(id), text+strings.Repeat(".", 40)...)
+		return append(fsm.SealedValueHeader(id), text+strings.Repeat(".", 40)...)
 	}
 	for i, step := range []struct {
 		secret []byte

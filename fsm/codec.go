@@ -14,34 +14,36 @@ import (
 // Each entity has one stored record in fsmpb, one encoder, one decoder that validates it, and one insert function.
 // Snapshots and imports share all four. They differ in their bounds, and in how they number and deduplicate records.
 
-// decodeLimits are the maximum values in a stored record. Those of imports are lower than those of snapshots, so that a
-// state can be restored however it develops after an import.
-type decodeLimits struct {
+// recordDecodeLimits are the maximum values accepted in a stored record. Imports have lower limits than snapshots, so
+// that imported values can keep growing without making a later snapshot invalid.
+type recordDecodeLimits struct {
 	counter   uint64 // of versions, serials and session numbers
 	createdMS int64  // of the creation time of a session
 }
 
 // snapshotBounds keep counters and sums of times from overflowing.
-var snapshotBounds = decodeLimits{counter: 1 << 62, createdMS: 2 * MaxClockMS}
+var snapshotBounds = recordDecodeLimits{counter: 1 << 62, createdMS: 2 * MaxClockMS}
 
-// importDecodeLimits allow creation times slightly ahead of the clock: see policy.creationTime.
-func (s *state) importDecodeLimits() decodeLimits {
-	return decodeLimits{counter: 1 << 60, createdMS: s.clock + time.Minute.Milliseconds()}
+// importDecodeLimits allow creation times slightly ahead of the clock: see policy.newSessionCreationMS.
+func (s *state) importDecodeLimits() recordDecodeLimits {
+	return recordDecodeLimits{counter: 1 << 60, createdMS: s.clock + time.Minute.Milliseconds()}
 }
 
-// recordEncoder converts users and sessions to their stored records. The records alias the memory of the state, or of
-// the snapshot, that the encoder reads.
-type recordEncoder struct {
+// storedRecordEncoder converts users and sessions to their stored records. The records alias the memory of the state,
+// or of the snapshot, that the encoder reads.
+type storedRecordEncoder struct {
 	blob     func(mem.Ref) []byte
 	user     func(slot uint32) *userRec
 	policies [session.MaxPolicies]string // names by index
-	spaces   []*prefixGroup
-	owners   []*ownerNode
+	spaces   []*sessionPrefixGroup
+	owners   []*sessionOwnerNode
 }
 
-// newRecordEncoder returns an encoder that is valid until the state changes.
-func (s *state) newRecordEncoder() *recordEncoder {
-	e := &recordEncoder{blob: s.arena.Get, user: s.users.recs.At, spaces: s.sessions.spaces, owners: s.sessions.nodes.all}
+// newStoredRecordEncoder returns an encoder that is valid until the state changes.
+func (s *state) newStoredRecordEncoder() *storedRecordEncoder {
+	e := &storedRecordEncoder{
+		blob: s.arena.Get, user: s.users.recs.At, spaces: s.sessions.spaces, owners: s.sessions.nodes.all,
+	}
 	for i, p := range s.policies.all() {
 		if p != nil {
 			e.policies[i] = p.Name
@@ -50,7 +52,7 @@ func (s *state) newRecordEncoder() *recordEncoder {
 	return e
 }
 
-func (e *recordEncoder) userName(slot uint32) string { return string(e.blob(e.user(slot).name)) }
+func (e *storedRecordEncoder) userName(slot uint32) string { return string(e.blob(e.user(slot).name)) }
 
 // encodeClusterConfig returns what all sessions share: policies in the order of their names, seal keys, limits and
 // counters.
@@ -74,10 +76,10 @@ type decodedClusterConfig struct {
 }
 
 func (s *state) decodeClusterConfig(
-	c *fsmpb.BeginImport, b decodeLimits,
+	c *fsmpb.BeginImport, b recordDecodeLimits,
 ) (in decodedClusterConfig, err *session.Error) {
 	if c == nil || max(c.Version, c.Floor) > b.counter {
-		return in, errInvalidRecord("version")
+		return in, errInvalidStoredRecord("version")
 	}
 	if in.policies, err = s.decodePolicies(c); err != nil {
 		return in, err
@@ -90,7 +92,7 @@ func (s *state) decodeClusterConfig(
 		Version: c.Limits.GetVersion(),
 	}
 	if in.limits.Validate() != nil || in.limits.Version > c.Version {
-		return in, errInvalidRecord("limits")
+		return in, errInvalidStoredRecord("limits")
 	}
 	return in, nil
 }
@@ -100,16 +102,16 @@ func (s *state) decodeSealKeys(c *fsmpb.BeginImport) (keys []SealKey, err *sessi
 	if len(c.SealKeys) > session.MaxSealKeys || uint64(s.seals.last)+uint64(c.LastSealKey) > math.MaxUint32 {
 		return nil, errClusterLimit("seal_keys")
 	}
-	keys = s.nodeSealKeys()
+	keys = s.sealKeysWithoutAbortedImport()
 	keys = keys[max(0, len(keys)+len(c.SealKeys)-session.MaxSealKeys):]
 	last := uint32(0)
 	for _, m := range c.SealKeys {
 		if m.Id <= last || m.Id > c.LastSealKey {
-			return nil, errInvalidRecord("seal_keys")
+			return nil, errInvalidStoredRecord("seal_keys")
 		}
 		k, ok := decodeSealKey(m)
 		if !ok {
-			return nil, errInvalidRecord("seal_keys")
+			return nil, errInvalidStoredRecord("seal_keys")
 		}
 		last, k.ID = m.Id, s.seals.last+m.Id
 		keys = append(keys, k)
@@ -126,7 +128,7 @@ func (s *state) installClusterConfig(c *fsmpb.BeginImport, in decodedClusterConf
 	s.users.floor, s.version = max(s.users.floor, c.Floor), max(s.version, c.Version)
 }
 
-func appendUints(out []byte, values ...uint64) []byte {
+func appendUint64s(out []byte, values ...uint64) []byte {
 	for _, v := range values {
 		out = binary.LittleEndian.AppendUint64(out, v)
 	}
@@ -140,8 +142,8 @@ func boolToByte(set bool) byte {
 	return 0
 }
 
-// readUint returns the i-th integer that appendUints wrote. Missing bytes count as zeros.
-func readUint(b []byte, i int) uint64 {
+// readUint64At returns the i-th integer that appendUint64s wrote. Missing bytes count as zeros.
+func readUint64At(b []byte, i int) uint64 {
 	var padded [8]byte
 	copy(padded[:], b[min(8*i, len(b)):])
 	return binary.LittleEndian.Uint64(padded[:])
@@ -202,19 +204,19 @@ type bitmaskCodec[D, P comparable] struct {
 	proto  [16][]P
 }
 
-type bitmaskValue[D, P any] struct {
+type enumBitMapping[D, P any] struct {
 	bit    uint8
 	domain D
 	proto  P
 }
 
 var (
-	roleSets = newBitmaskCodec([]bitmaskValue[session.Role, fsmpb.Role]{
+	roleSets = newBitmaskCodec([]enumBitMapping[session.Role, fsmpb.Role]{
 		{roleAdmin, session.RoleAdmin, fsmpb.Role_ROLE_ADMIN},
 		{roleService, session.RoleService, fsmpb.Role_ROLE_SERVICE},
 		{roleUser, session.RoleUser, fsmpb.Role_ROLE_USER},
 	})
-	methodSets = newBitmaskCodec([]bitmaskValue[session.Method, fsmpb.Method]{
+	methodSets = newBitmaskCodec([]enumBitMapping[session.Method, fsmpb.Method]{
 		{methodDelegation, session.MethodDelegation, fsmpb.Method_METHOD_DELEGATION},
 		{methodDirectory, session.MethodDirectory, fsmpb.Method_METHOD_DIRECTORY},
 		{methodPassword, session.MethodPassword, fsmpb.Method_METHOD_PASSWORD},
@@ -222,7 +224,7 @@ var (
 	})
 )
 
-func newBitmaskCodec[D, P comparable](values []bitmaskValue[D, P]) *bitmaskCodec[D, P] {
+func newBitmaskCodec[D, P comparable](values []enumBitMapping[D, P]) *bitmaskCodec[D, P] {
 	f := &bitmaskCodec[D, P]{}
 	for bits := range uint8(len(f.domain)) {
 		for _, v := range values {

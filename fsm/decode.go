@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// MaxEntryBytes bounds an entry; nodes propose at most a quarter of it, and one oversized command.
+	// MaxEntryBytes bounds the size of a log entry. Nodes propose at most a quarter of this, plus one oversized command.
 	MaxEntryBytes = 1 << 20
 	// MaxEntryCommands bounds the commands of an entry; nodes propose far fewer.
 	MaxEntryCommands = 1 << 15
@@ -66,7 +66,7 @@ func decodeEntry(data []byte, level uint32) (*fsmpb.Entry, int, error) {
 			return nil, 0, fmt.Errorf("entry has more than %d commands", MaxEntryCommands)
 		}
 		for _, c := range b.Commands {
-			if err := checkCommand(c); err != nil {
+			if err := validateCommandEncoding(c); err != nil {
 				return nil, 0, err
 			}
 		}
@@ -84,8 +84,8 @@ func errUnknownField(where string) error {
 
 func hasUnknownFields(m proto.Message) bool { return len(m.ProtoReflect().GetUnknown()) > 0 }
 
-// checkCommand rejects a command that a newer release may understand and this one does not.
-func checkCommand(c *fsmpb.Command) error {
+// validateCommandEncoding rejects a command that a newer release may understand and this one does not.
+func validateCommandEncoding(c *fsmpb.Command) error {
 	if c.Kind == nil {
 		if c.Ignorable {
 			return nil // regardless of its other fields
@@ -98,25 +98,25 @@ func checkCommand(c *fsmpb.Command) error {
 			level, SupportedFormatLevel,
 		)
 	}
-	if passesFastCheck(c) {
+	if isValidWithoutReflection(c) {
 		return nil
 	}
-	return checkMessage(c.ProtoReflect())
+	return validateProtoMessage(c.ProtoReflect())
 }
 
-// checkMessage rejects unknown fields, unknown Redis commands and invalid UTF-8 at any depth. The vtprotobuf decoder
-// accepts all three.
-func checkMessage(m protoreflect.Message) (err error) {
+// validateProtoMessage rejects unknown fields, unknown Redis commands and invalid UTF-8 at any depth. The vtprotobuf
+// decoder accepts all three.
+func validateProtoMessage(m protoreflect.Message) (err error) {
 	if len(m.GetUnknown()) > 0 {
 		return errUnknownField("command")
 	}
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		if !f.IsList() {
-			err = checkValue(f, v)
+			err = validateProtoFieldValue(f, v)
 			return err == nil
 		}
 		for i := 0; i < v.List().Len() && err == nil; i++ {
-			err = checkValue(f, v.List().Get(i))
+			err = validateProtoFieldValue(f, v.List().Get(i))
 		}
 		return err == nil
 	})
@@ -126,10 +126,10 @@ func checkMessage(m protoreflect.Message) (err error) {
 	return err
 }
 
-func checkValue(f protoreflect.FieldDescriptor, v protoreflect.Value) error {
+func validateProtoFieldValue(f protoreflect.FieldDescriptor, v protoreflect.Value) error {
 	switch {
 	case f.Kind() == protoreflect.MessageKind:
-		return checkMessage(v.Message())
+		return validateProtoMessage(v.Message())
 	case f.Kind() == protoreflect.StringKind && !utf8.ValidString(v.String()):
 		return errInvalidUTF8
 	}
@@ -141,42 +141,49 @@ func isKnownOperation(name string) bool {
 		slices.Contains([]string{"", OpWatch, OpDeleteSessions, opReclassify}, name)
 }
 
-// passesFastCheck reports whether c is a usual login, touch or Redis write that checkMessage would accept. For these,
-// reflection takes longer than applying them. Tests corrupt every field to find what is missing here.
-func passesFastCheck(c *fsmpb.Command) bool {
+// isValidWithoutReflection reports whether c is a typical login, touch or Redis write that validateProtoMessage would
+// accept. It avoids validateProtoMessage's reflection, which takes longer than applying such a command. Tests corrupt
+// every field to verify that no check is missing here.
+func isValidWithoutReflection(c *fsmpb.Command) bool {
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession:
 		m := k.CreateSession
-		return isWellFormed(c) && isWellFormed(m, m.User, m.Policy, m.UserAgent, m.Label) && isWellFormedCaller(m.Caller) &&
-			(m.Idempotency == nil || isWellFormed(m.Idempotency)) && (m.Attempt == nil || isWellFormed(m.Attempt)) &&
+		return hasKnownFieldsAndValidUTF8(c) && hasKnownFieldsAndValidUTF8(m, m.User, m.Policy, m.UserAgent, m.Label) &&
+			isWellFormedCaller(m.Caller) &&
+			(m.Idempotency == nil || hasKnownFieldsAndValidUTF8(m.Idempotency)) &&
+			(m.Attempt == nil || hasKnownFieldsAndValidUTF8(m.Attempt)) &&
 			m.External == nil && len(m.Carried) == 0 &&
-			allValid(m.Attributes, func(a *fsmpb.Attribute) bool { return isWellFormed(a, a.Name) })
+			allValid(m.Attributes, func(a *fsmpb.Attribute) bool { return hasKnownFieldsAndValidUTF8(a, a.Name) })
 	case *fsmpb.Command_TouchSession:
-		return isWellFormed(c) && isWellFormed(k.TouchSession) && isWellFormedCaller(k.TouchSession.Caller)
+		return hasKnownFieldsAndValidUTF8(c) && hasKnownFieldsAndValidUTF8(k.TouchSession) &&
+			isWellFormedCaller(k.TouchSession.Caller)
 	case *fsmpb.Command_TouchBatch:
-		return isWellFormed(c) && isWellFormed(k.TouchBatch) &&
-			allValid(k.TouchBatch.Touches, func(t *fsmpb.Touch) bool { return isWellFormed(t) })
+		return hasKnownFieldsAndValidUTF8(c) && hasKnownFieldsAndValidUTF8(k.TouchBatch) &&
+			allValid(k.TouchBatch.Touches, func(t *fsmpb.Touch) bool { return hasKnownFieldsAndValidUTF8(t) })
 	case *fsmpb.Command_Transact:
 		m := k.Transact
-		return isWellFormed(c) && isWellFormed(m, m.Application) && isWellFormedCaller(m.Caller) && len(m.Incidents) == 0 &&
+		return hasKnownFieldsAndValidUTF8(c) && hasKnownFieldsAndValidUTF8(m, m.Application) &&
+			isWellFormedCaller(m.Caller) && len(m.Incidents) == 0 &&
 			allValid(m.Transactions, isWellFormedTransaction)
 	}
 	return false
 }
 
-// isWellFormed reports whether a message has no unknown fields of its own, and the given strings are UTF-8.
-func isWellFormed(m proto.Message, fields ...string) bool {
+// hasKnownFieldsAndValidUTF8 reports whether a message has no unknown fields of its own, and the given strings are
+// UTF-8.
+func hasKnownFieldsAndValidUTF8(m proto.Message, fields ...string) bool {
 	return !hasUnknownFields(m) && allValid(fields, utf8.ValidString)
 }
 
 func isWellFormedCaller(c *fsmpb.Caller) bool {
-	return c == nil || c.Verified == nil && isWellFormed(c)
+	return c == nil || c.Verified == nil && hasKnownFieldsAndValidUTF8(c)
 }
 
 func isWellFormedTransaction(tx *fsmpb.Transaction) bool {
-	return isWellFormed(tx) && allValid(tx.Watches, func(w *fsmpb.Watch) bool { return isWellFormed(w) }) &&
+	return hasKnownFieldsAndValidUTF8(tx) && allValid(tx.Watches,
+		func(w *fsmpb.Watch) bool { return hasKnownFieldsAndValidUTF8(w) }) &&
 		allValid(tx.Operations, func(op *fsmpb.Operation) bool {
-			return isWellFormed(op, op.Name) && isKnownOperation(op.Name) &&
-				allValid(op.Hints, func(h *fsmpb.OwnerHint) bool { return isWellFormed(h, h.Owner) })
+			return hasKnownFieldsAndValidUTF8(op, op.Name) && isKnownOperation(op.Name) &&
+				allValid(op.Hints, func(h *fsmpb.OwnerHint) bool { return hasKnownFieldsAndValidUTF8(h, h.Owner) })
 		})
 }

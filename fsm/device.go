@@ -8,30 +8,31 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// deviceFields are the extras of a session that is bound to a device, or must be soon.
-type deviceFields struct {
+// deviceBindingFields are the optional fields of a session that is bound to a device or must soon be bound.
+type deviceBindingFields struct {
 	keyExpiryMS   int64   // when the current key expires
 	keyLifetimeMS int64   // lifetime of each new key; 0 = no device is bound yet
 	keys          mem.Ref // challenge secret and public key; 0 = no device is bound yet
-	reported      bool    // an expired key was presented since the device's last proof
+	// the use of an expired key has been reported since the device last proved possession of its private key
+	reported bool
 }
 
 const deviceExtrasBytes = 3 * 8
 
-func (r *sessionRec) needsDevice() bool { return r.flags&sessionNeedsDevice != 0 }
+func (r *sessionRec) requiresDeviceBinding() bool { return r.flags&sessionNeedsDevice != 0 }
 
-func parseDeviceFields(b []byte) (x deviceFields) {
+func parseDeviceBindingFields(b []byte) (x deviceBindingFields) {
 	if len(b) != deviceExtrasBytes {
 		return x
 	}
 	at := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
-	return deviceFields{
+	return deviceBindingFields{
 		keyExpiryMS: int64(at(0)), keyLifetimeMS: int64(at(1)), keys: mem.Ref(at(2)), reported: at(2)>>32 != 0,
 	}
 }
 
-func (x deviceFields) appendTo(out []byte) []byte {
-	return appendUints(out, uint64(x.keyExpiryMS), uint64(x.keyLifetimeMS),
+func (x deviceBindingFields) appendTo(out []byte) []byte {
+	return appendUint64s(out, uint64(x.keyExpiryMS), uint64(x.keyLifetimeMS),
 		uint64(boolToByte(x.reported))<<32|uint64(x.keys))
 }
 
@@ -45,7 +46,7 @@ func validKeyLifetime(ms int64) bool { return ms >= minKeyLifetimeMS && ms <= ma
 // keyExpiry returns when a session's current key expires, or 0 for never.
 func (s *state) keyExpiry(slot uint32) int64 {
 	r := s.sessions.recs.At(slot)
-	if !r.needsDevice() {
+	if !r.requiresDeviceBinding() {
 		return 0
 	}
 	return s.optionalFieldsOf(r).device.keyExpiryMS
@@ -53,39 +54,39 @@ func (s *state) keyExpiry(slot uint32) int64 {
 
 func (s *state) isDeviceBound(slot uint32) bool {
 	r := s.sessions.recs.At(slot)
-	return r.needsDevice() && s.optionalFieldsOf(r).device.keys != 0
+	return r.requiresDeviceBinding() && s.optionalFieldsOf(r).device.keys != 0
 }
 
-// awaitsDevice reports whether a session will expire with its current key unless a device is bound first.
-func (s *state) awaitsDevice(slot uint32) bool {
+// awaitsDeviceBinding reports whether a session will expire with its current key unless a device is bound first.
+func (s *state) awaitsDeviceBinding(slot uint32) bool {
 	r := s.sessions.recs.At(slot)
-	return r.needsDevice() && s.optionalFieldsOf(r).device.keys == 0
+	return r.requiresDeviceBinding() && s.optionalFieldsOf(r).device.keys == 0
 }
 
-// scheduleBindDeadline schedules the expiry of a session that awaits its device.
-func (s *state) scheduleBindDeadline(slot uint32) {
-	if s.awaitsDevice(slot) {
+// scheduleDeviceBindingDeadline schedules the expiry of a session that awaits its device.
+func (s *state) scheduleDeviceBindingDeadline(slot uint32) {
+	if s.awaitsDeviceBinding(slot) {
 		s.sessions.graces.ReplaceOrInsert(
-			graceExpiry{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq, slot: slot},
+			gracePeriodExpiry{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq, slot: slot},
 		)
 	}
 }
 
-func (s *state) cancelBindDeadline(slot uint32) {
-	if s.awaitsDevice(slot) {
+func (s *state) cancelDeviceBindingDeadline(slot uint32) {
+	if s.awaitsDeviceBinding(slot) {
 		s.sessions.graces.Delete(
-			graceExpiry{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq},
+			gracePeriodExpiry{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq},
 		)
 	}
 }
 
-// dropDevice frees the device data of a session that is being removed.
-func (s *state) dropDevice(slot uint32) {
+// freeDeviceBinding frees the device data of a session that is being removed.
+func (s *state) freeDeviceBinding(slot uint32) {
 	r := s.sessions.recs.At(slot)
-	if !r.needsDevice() {
+	if !r.requiresDeviceBinding() {
 		return
 	}
-	s.cancelBindDeadline(slot)
+	s.cancelDeviceBindingDeadline(slot)
 	s.arena.Free(s.optionalFieldsOf(r).device.keys, s.shared)
 }
 
@@ -95,9 +96,9 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	successor, valid := parseKeyHash(c.SuccessorHash)
 	if !ok || !valid || !validAddress(c.Address) || len(c.Secret) != session.DeviceSecretBytes || len(c.PublicKey) == 0 ||
 		len(c.PublicKey) > session.MaxDeviceKeyBytes || !validKeyLifetime(c.KeyMs) {
-		return errMalformed()
+		return errMalformedCommand()
 	}
-	slot, state := s.resolveKey(key, c.Address, true)
+	slot, state := s.resolveSessionKey(key, c.Address, true)
 	switch {
 	case slot == 0:
 		return session.ErrUnauthenticated()
@@ -109,11 +110,11 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 		return errConcurrentChange("successor_hash")
 	}
 	s.setSessionActor(slot, c.Address)
-	s.removeDelegated(slot) // a thief may have created them with the cookie, and they need no device
-	s.cancelBindDeadline(slot)
+	s.removeDelegatedSessions(slot) // a cookie thief may have created delegated sessions, which work without the device
+	s.cancelDeviceBindingDeadline(slot)
 	rec := s.mutableSession(slot)
 	x := s.optionalFieldsOf(rec)
-	x.device = deviceFields{
+	x.device = deviceBindingFields{
 		keyExpiryMS: s.clock +
 			c.KeyMs, keyLifetimeMS: c.KeyMs, keys: s.arena.Put(append(append([]byte{}, c.Secret...), c.PublicKey...)),
 	}
@@ -134,15 +135,16 @@ func (s *state) canBindDevice(slot uint32) bool {
 	return !r.isPermanent() && !s.isDeviceBound(slot) && s.policies.byIndex[r.policy].DeviceBound != session.DeviceOff
 }
 
-// rotateByDevice issues a bound session's next key. It emits no audit event, because it happens every few minutes.
-func (s *state) rotateByDevice(c *fsmpb.RotateByDevice, r *fsmpb.Result) *session.Error {
+// rotateDeviceBoundKey issues a bound session's next key. It emits no audit event, because it happens every few
+// minutes.
+func (s *state) rotateDeviceBoundKey(c *fsmpb.RotateByDevice, r *fsmpb.Result) *session.Error {
 	id, ok := parseSessionID(c.Id)
 	key, known := parseKeyHash(c.KeyHash)
 	successor, valid := parseKeyHash(c.SuccessorHash)
 	if !ok || !known || !valid || !validAddress(c.Address) || !validKeyLifetime(c.KeyMs) {
-		return errMalformed()
+		return errMalformedCommand()
 	}
-	slot := s.findServedSession(s.origin, id)
+	slot := s.findSessionServedByNode(s.origin, id)
 	switch {
 	case slot == 0 || !s.isDeviceBound(slot) || !s.allowsAddress(slot, c.Address):
 		return session.ErrUnauthenticated()
@@ -157,7 +159,7 @@ func (s *state) rotateByDevice(c *fsmpb.RotateByDevice, r *fsmpb.Result) *sessio
 	x.device.keyLifetimeMS, x.device.reported = c.KeyMs, false
 	s.setOptionalFields(rec, x)
 	s.rotateKey(slot, &rotationRequest{successor: successor, device: true})
-	s.recordTouch(slot, true) // a tickle: the browser refreshes without user activity
+	s.recordTouch(slot, true) // recorded as a keep-alive (tickle), because the browser refreshes without user activity
 	s.setSessionResult(slot, "", r)
 	return nil
 }
@@ -173,8 +175,9 @@ func (s *state) renewKeyExpiry(slot uint32) {
 	s.setOptionalFields(rec, x)
 }
 
-// reportSupersededKey reports the use of a bound session's old key, at most once until the device's next proof.
-func (s *state) reportSupersededKey(slot uint32) {
+// reportSupersededKeyUse emits an event for the use of a device-bound session's old key. It does so at most once until
+// the device next proves possession of its private key.
+func (s *state) reportSupersededKeyUse(slot uint32) {
 	rec := s.sessions.recs.At(slot)
 	x := s.optionalFieldsOf(rec)
 	if x.device.reported || x.device.keys == 0 {
@@ -187,24 +190,24 @@ func (s *state) reportSupersededKey(slot uint32) {
 	}
 }
 
-// DeviceSession is what a node needs to verify a device proof for an active session.
-type DeviceSession struct {
-	Record
+// DeviceBoundSession is what a node needs to verify a device proof for an active session.
+type DeviceBoundSession struct {
+	SessionRecord
 	Key       session.KeyHash // of the current key
 	PublicKey []byte          // PKIX DER; empty = no device is bound
 	Secret    []byte          // for deriving challenges
 }
 
-// DeviceSession finds an active session and its device.
-func (m *Machine) DeviceSession(id session.ID) (DeviceSession, bool) {
+// DeviceBoundSessionByID finds an active session and its device.
+func (m *Machine) DeviceBoundSessionByID(id session.ID) (DeviceBoundSession, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := m.state
-	slot := s.findServedSession(m.self(), id)
+	slot := s.findSessionServedByNode(m.self(), id)
 	if slot == 0 {
-		return DeviceSession{}, false
+		return DeviceBoundSession{}, false
 	}
-	d := DeviceSession{Record: s.sessionRecord(slot), Key: s.sessions.recs.At(slot).key}
+	d := DeviceBoundSession{SessionRecord: s.sessionRecord(slot), Key: s.sessions.recs.At(slot).key}
 	if s.isDeviceBound(slot) {
 		keys := append([]byte{}, s.arena.Get(s.optionalFieldsOf(s.sessions.recs.At(slot)).device.keys)...)
 		d.Secret, d.PublicKey = keys[:session.DeviceSecretBytes:session.DeviceSecretBytes], keys[session.DeviceSecretBytes:]
@@ -215,7 +218,7 @@ func (m *Machine) DeviceSession(id session.ID) (DeviceSession, bool) {
 // IsKeyReuseReported reports whether the use of a session's old keys is already in the audit log.
 func (m *Machine) IsKeyReuseReported(id session.ID) bool {
 	return withReadLock(m, func(s *state) bool {
-		slot := s.findServedSession(m.self(), id)
+		slot := s.findSessionServedByNode(m.self(), id)
 		if slot == 0 || !s.isDeviceBound(slot) {
 			return false
 		}

@@ -246,14 +246,14 @@ func TestDevice_SurvivesSnapshotAndMigration(t *testing.T) {
 	l := boundSession(t)
 	l.must(devicePolicy(fsmpb.DeviceBinding_DEVICE_BINDING_REQUIRE))
 	l.must(create(inPolicy(20, "bob")))
-	before, _ := l.m.DeviceSession(idOf(1))
+	before, _ := l.m.DeviceBoundSessionByID(idOf(1))
 	again := newLog(t, fsm.Options{})
 	again.m, again.index = restored(t, snapshotOf(t, l.m), fsm.Options{}), l.index
 	moved := newLog(t, fsm.Options{})
-	moved.must(importFrom(moved, l.m, backup.Options{Restart: true, Origin: "first"}).FinishCommand())
+	moved.must(importFrom(moved, l.m, backup.Options{Restart: true, Origin: "first"}).FinishImportCommand())
 	moved.clock = l.clock
 	for name, l := range map[string]*log{"snapshot": again, "move": moved} {
-		after, found := l.m.DeviceSession(idOf(1))
+		after, found := l.m.DeviceBoundSessionByID(idOf(1))
 		if !found || !bytes.Equal(after.PublicKey, before.PublicKey) || !bytes.Equal(after.Secret, before.Secret) ||
 			after.KeyExpiryMS != before.KeyExpiryMS || len(after.Secret) != session.DeviceSecretBytes {
 			t.Errorf("%s: got %+v, want %+v", name, after, before)

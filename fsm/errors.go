@@ -13,7 +13,8 @@ import (
 // A rejected command's result carries the error for its caller. The log and snapshots contain no rejections, so the
 // messages may change between releases.
 
-// removalRetryAfter is how long a login should wait for dead sessions to be removed.
+// removalRetryAfter is how long a client should wait before retrying a login, while expired or revoked sessions are
+// being removed.
 const removalRetryAfter = time.Second
 
 // ResultError returns the *session.Error with which a command was rejected, or nil if it succeeded.
@@ -46,13 +47,16 @@ func errorToRejection(e *session.Error) *fsmpb.Rejection {
 type StaleStateError fsmpb.Outdated
 
 const (
-	// OutdatedPolicy: the key format or attribute location of the login's policy changed.
+	// OutdatedPolicy means that the key format or attribute location of the login's policy has changed since the node read
+	// it.
 	OutdatedPolicy = StaleStateError(fsmpb.Outdated_OUTDATED_POLICY)
-	// OutdatedCarried: the attributes that a login inherits from the replaced session changed.
+	// OutdatedCarried means that the attributes which a login inherits from the session it replaces have changed since the
+	// node read them.
 	OutdatedCarried = StaleStateError(fsmpb.Outdated_OUTDATED_CARRIED)
 	// OutdatedLocation: the session's attributes are now node-local.
 	OutdatedLocation = StaleStateError(fsmpb.Outdated_OUTDATED_ATTRIBUTES_LOCAL)
-	// OutdatedStaging: the staging area is full, or no longer holds the earlier chunks of a large command.
+	// OutdatedStaging means that the buffer for reassembling large commands is full, or no longer holds a command's
+	// earlier chunks.
 	OutdatedStaging = StaleStateError(fsmpb.Outdated_OUTDATED_STAGING)
 )
 
@@ -83,8 +87,8 @@ func withField(field string, e *session.Error) *session.Error {
 
 func isForbidden(e *session.Error) bool { return e != nil && e.Code == session.CodeForbidden }
 
-// errMalformed rejects a command that no node of this release would send.
-func errMalformed() *session.Error { return errInvalid("") }
+// errMalformedCommand rejects a command that no node of this release would send.
+func errMalformedCommand() *session.Error { return errInvalid("") }
 
 func errInvalid(field string) *session.Error {
 	return session.Invalid(field, "the state machine rejected this as malformed")
@@ -108,8 +112,9 @@ func errConcurrentChange(field string) *session.Error {
 	)
 }
 
-// errRemovalPending rejects a login at a limit that is filled by dead sessions awaiting removal.
-func errRemovalPending(limit string) *session.Error {
+// errLimitFilledByEndedSessions rejects a login because a session limit is filled by expired or revoked sessions that
+// have not been removed yet.
+func errLimitFilledByEndedSessions(limit string) *session.Error {
 	return &session.Error{
 		Code: session.CodeOverloaded, Field: limit, RetryAfter: removalRetryAfter,
 		Message: "ended sessions count towards this limit until their removal completes; nothing was done",
@@ -129,7 +134,7 @@ func errExists(resource string) *session.Error {
 	return &session.Error{Code: session.CodeExists, Field: resource, Message: "this name is already in use"}
 }
 
-func errIdleOnPermanent() *session.Error {
+func errPermanentSessionIdleTimeout() *session.Error {
 	return &session.Error{
 		Code:    session.CodeConflict,
 		Field:   "idle_timeout_s",
@@ -144,8 +149,9 @@ func errPolicyInUse() *session.Error {
 	}
 }
 
-// errTooManyLifetimeSteps rejects a lifetime change that would exceed maxLifetimeSteps.
-func errTooManyLifetimeSteps() *session.Error {
+// errTooManyLifetimeChanges rejects a change of a policy's absolute lifetime because too many earlier lifetimes
+// (maxLifetimeSteps) still apply to existing sessions.
+func errTooManyLifetimeChanges() *session.Error {
 	return &session.Error{
 		Code: session.CodeConflict, Field: "absolute_lifetime_s",
 		Message: fmt.Sprintf(
@@ -173,8 +179,8 @@ func errMigration(field, text string) *session.Error {
 	return &session.Error{Code: session.CodeConflict, Field: field, Message: text}
 }
 
-// errWrongPhase rejects a step that the current phase does not allow.
-func errWrongPhase(p Phase) *session.Error {
+// errWrongMigrationPhase rejects a migration or restore step that the cluster's current phase does not allow.
+func errWrongMigrationPhase(p MigrationPhase) *session.Error {
 	switch p {
 	case PhaseClosed:
 		return errMigration(p.String(),
@@ -194,7 +200,7 @@ func errMigrationSuperseded() *session.Error {
 	return errMigration("history", "another migration or restore has begun since")
 }
 
-func errOriginMismatch() *session.Error {
+func errOtherImportInProgress() *session.Error {
 	return errMigration("origin", "another migration or restore into the cluster is in progress: repeat that one, or abort it with `hydrastore cluster open --force`")
 }
 
@@ -205,24 +211,24 @@ func errAlreadyRestored() *session.Error {
 	}
 }
 
-func errNotEmpty(what string) *session.Error {
+func errImportTargetNotEmpty(what string) *session.Error {
 	return errMigration(what, "the cluster holds other "+what+" than it should. A migration needs an empty cluster, "+
 		"or --drop-target, which deletes what it holds")
 }
 
-func errStaleCloseID() *session.Error {
+func errClusterReopenedSinceClose() *session.Error {
 	return errMigration("closing", "the cluster has since been reopened, or closed by another migration")
 }
 
-// errRecordDiffers rejects an imported record that already exists with different content.
-func errRecordDiffers(field string) *session.Error {
+// errImportedRecordConflict rejects an imported record that already exists with different content.
+func errImportedRecordConflict(field string) *session.Error {
 	return errMigration(
 		field,
 		"the cluster already has a different version of a record: the source changed while it was read",
 	)
 }
 
-func errInvalidRecord(field string) *session.Error {
+func errInvalidStoredRecord(field string) *session.Error {
 	if strings.HasSuffix(field, "_ms") {
 		return session.Invalid(
 			field,
@@ -233,12 +239,12 @@ func errInvalidRecord(field string) *session.Error {
 	return session.Invalid(field, "a record is invalid or inconsistent with the others: it fails at %q", field)
 }
 
-// migrationRetryAfter is the retry delay suggested to clients while the cluster is closed. It is longer than for an
-// election.
+// migrationRetryAfter is the retry delay suggested to clients while a migration or restore keeps the cluster from
+// serving. It is longer than the delay suggested during an election.
 const migrationRetryAfter = 10 * time.Second
 
-// UnavailableError returns the error for requests to a cluster that is not open. It may be all that an operator sees,
-// so it states why, since when, and what to do.
+// UnavailableError returns the error for requests to a cluster that is not serving because of a migration or restore.
+// It may be all that an operator sees, so it states why, since when, and what to do.
 func (m MigrationStatus) UnavailableError() *session.Error {
 	since := time.UnixMilli(m.AtMS).UTC().Format(time.RFC3339)
 	text := "this cluster has been closed since " + since + ": "

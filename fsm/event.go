@@ -62,17 +62,17 @@ type Event struct {
 	Application string
 	Address     netip.Addr // client address of the login or login attempt
 	UserAgent   string
-	Version     uint64 // of the user or policy after the change; the format level
+	Version     uint64 // the user's or policy's version after the change, or the new format level
 
 	// The authentication method of a login or reauthentication: "password", "directory", "trusted", "application" if an
 	// application's session value names the user, or "delegation" for a delegated session.
 	Method    string
-	Label     string     // the user's name for the session
-	Parent    session.ID // of a delegated session
-	Cause     EndCause   // why the session or sessions ended
-	Reason    string     // why a login was rejected
-	Field     string     // the field that Reason refers to
-	Permanent bool       // the session, or the sessions revoked together, are permanent
+	Label     string          // the user's name for the session
+	Parent    session.ID      // of a delegated session
+	Cause     SessionEndCause // why the session or sessions ended
+	Reason    string          // why a login was rejected
+	Field     string          // the field that Reason refers to
+	Permanent bool            // the session, or the sessions revoked together, are permanent
 	// Count is the number of sessions revoked or migrated, or of failed logins reported together.
 	Count  uint64
 	Users  uint64 // accounts migrated
@@ -121,14 +121,16 @@ func (r *eventRecorder) take() []Event {
 	return events
 }
 
-// clearActor leaves the actor empty until a command's caller is authorized.
+// clearActor resets the actor to which events are attributed. It stays empty until the next command's caller is
+// authorized.
 func (r *eventRecorder) clearActor() {
 	if r != nil {
 		r.actor = Actor{}
 	}
 }
 
-// setUnauthenticatedActor attributes the effects of an invalid key to its address, unless a service presented the key.
+// setUnauthenticatedActor attributes the events caused by an invalid key to the address it came from, unless a service
+// presented the key.
 func (r *eventRecorder) setUnauthenticatedActor(address []byte) {
 	if r != nil && r.actor == (Actor{}) {
 		r.actor = Actor{Address: parseAddress(address)}
@@ -256,7 +258,7 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 	s.events.add(e)
 }
 
-func (s *state) reportBackup(c *fsmpb.ReportBackup) *session.Error {
+func (s *state) emitBackupStartedEvent(c *fsmpb.ReportBackup) *session.Error {
 	if err := s.requireAdmin(c.Caller); err != nil {
 		return err
 	}
@@ -271,7 +273,7 @@ func (s *state) reportFailedLogin(c *fsmpb.LoginFailed) *session.Error {
 	reason, known := loginFailures[c.Reason]
 	if !known || !validAddress(c.Address) || c.User != "" && !validUserName(c.User) ||
 		(c.Count != 0) != (c.Reason == fsmpb.LoginFailed_REASON_UNREPORTED) {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	if s.events != nil {
 		s.events.add(
@@ -300,8 +302,8 @@ var loginFailures = map[fsmpb.LoginFailed_Reason]string{
 	fsmpb.LoginFailed_REASON_NO_VERIFIER:  "no_md5_login",
 }
 
-// accountForEvent copies an account for an event. It returns nil if there is no account or events are disabled.
-func (s *state) accountForEvent(slot uint32) *UserRecord {
+// copyAccountForEvent copies an account for an event. It returns nil if there is no account or events are disabled.
+func (s *state) copyAccountForEvent(slot uint32) *UserRecord {
 	if s.events == nil || slot == 0 || !s.users.recs.At(slot).hasAccount() {
 		return nil
 	}
@@ -363,19 +365,21 @@ func (s *state) emitApplicationEvent(before *session.Application, a *application
 	s.events.add(e)
 }
 
-// EndCause is the reason why a session ended. Each is listed in causeNames and docs/audit.md.
-type EndCause uint8
+// SessionEndCause is the reason why a session ended. Each is listed in causeNames and docs/audit.md.
+type SessionEndCause uint8
 
 const (
-	CauseIdle     EndCause = iota + 1 // unused for longer than its idle timeout and window
-	CauseAbsolute                     // at the end of its absolute lifetime
-	CauseUser                         // its user was disabled, deleted, given a new password, or had its sessions revoked
-	CauseLogout                       // a client presented its key to log out
-	CauseRevoked                      // revoked by id, by its user or an admin
-	// CauseInactive: only tickles for longer than the inactivity timeout, prompt period and window.
+	CauseIdle     SessionEndCause = iota + 1 // unused for longer than its idle timeout plus the touch window
+	CauseAbsolute                            // at the end of its absolute lifetime
+	// its user was disabled, deleted, given a new password, or had its sessions revoked
+	CauseUser
+	CauseLogout  // a client presented its key to log out
+	CauseRevoked // revoked by id, by its user or an admin
+	// CauseInactive means that the session had keep-alives but no user activity for longer than its inactivity timeout,
+	// prompt period and touch window combined.
 	CauseInactive
 	CauseReused   // a rotated key was used after its grace period
-	CauseReplaced // by a login that presented its key, or under single_session
+	CauseReplaced // replaced by a login that presented its key, or by a new login under single_session
 	CauseEvicted  // by a new session at a limit
 	CauseParent   // the parent of a delegated session ended
 	CauseProvider // the user logged out at an identity provider
@@ -390,17 +394,17 @@ var causeNames = [...]string{
 	CauseUnbound: "unbound",
 }
 
-// EndCauses returns all causes.
-func EndCauses() []EndCause {
-	all := make([]EndCause, 0, len(causeNames)-1)
+// SessionEndCauses returns all causes.
+func SessionEndCauses() []SessionEndCause {
+	all := make([]SessionEndCause, 0, len(causeNames)-1)
 	for c := range causeNames[1:] {
-		all = append(all, EndCause(c+1))
+		all = append(all, SessionEndCause(c+1))
 	}
 	return all
 }
 
 // String returns the name used in metrics and events.
-func (c EndCause) String() string {
+func (c SessionEndCause) String() string {
 	if c == 0 || int(c) >= len(causeNames) {
 		return "unknown"
 	}

@@ -143,7 +143,7 @@ func TestEvents_ReportEachSessionOnce(t *testing.T) {
 // follow tracks the sessions according to events.
 func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.ApplyResult) {
 	t.Helper()
-	var byItself []fsm.EndCause
+	var byItself []fsm.SessionEndCause
 	reported := map[session.ID]bool{}
 	for _, e := range applied.Events {
 		switch e.Kind {
@@ -165,7 +165,7 @@ func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.ApplyResult
 			}
 		}
 	}
-	var ended []fsm.EndCause
+	var ended []fsm.SessionEndCause
 	for _, e := range applied.Ended {
 		if reported[e.ID] || !strings.HasSuffix(e.User, "/") { // anonymous application sessions have no events
 			ended = append(ended, e.Cause)
@@ -178,9 +178,9 @@ func follow(t *testing.T, recorded map[session.ID]bool, applied *fsm.ApplyResult
 
 // delegatedLast moves the ends of delegated sessions to the back. Events list them next to their parents, but
 // Applied.Ended does not.
-func delegatedLast(causes []fsm.EndCause) []fsm.EndCause {
-	others := slices.DeleteFunc(slices.Clone(causes), func(c fsm.EndCause) bool { return c == fsm.CauseParent })
-	return append(others, slices.Repeat([]fsm.EndCause{fsm.CauseParent}, len(causes)-len(others))...)
+func delegatedLast(causes []fsm.SessionEndCause) []fsm.SessionEndCause {
+	others := slices.DeleteFunc(slices.Clone(causes), func(c fsm.SessionEndCause) bool { return c == fsm.CauseParent })
+	return append(others, slices.Repeat([]fsm.SessionEndCause{fsm.CauseParent}, len(causes)-len(others))...)
 }
 
 func compareRecorded(t *testing.T, got map[session.ID]bool, m *model) {

@@ -10,46 +10,50 @@ import (
 
 // The bits of sessionRec.flags.
 const (
-	sessionPermanent     = 1 << iota // never expires
-	sessionIdleOverride              // has a per-session idle timeout: see extras
-	sessionTickled                   // its last recorded use was a tickle: see extras
-	sessionAddressBound              // bound to its address, regardless of its policy
-	sessionNodeLocal                 // served by one node only: see extras
-	sessionInApplication             // its key is the hash of a Redis key and cannot authenticate: see extras
-	sessionRelated                   // it has relations: see extras
-	sessionNeedsDevice               // it is bound to a device, or must be soon: see extras
+	sessionPermanent    = 1 << iota // never expires
+	sessionIdleOverride             // has a per-session idle timeout: see extras
+	// its last recorded use was a keep-alive, not user activity; see optionalSessionFields
+	sessionTickled
+	sessionAddressBound // bound to its address, regardless of its policy
+	sessionNodeLocal    // served by one node only: see extras
+	// an application's session: its key hash is that of a Redis key name and cannot authenticate; see
+	// optionalSessionFields
+	sessionInApplication
+	sessionRelated     // it has relations: see extras
+	sessionNeedsDevice // it is bound to a device, or must soon be bound; see optionalSessionFields
 
 	flagsWithExtras = sessionIdleOverride | sessionTickled | sessionNodeLocal | sessionInApplication | sessionRelated |
 		sessionNeedsDevice
 )
 
-func (r *sessionRec) isPermanent() bool      { return r.flags&sessionPermanent != 0 }
-func (r *sessionRec) hasIdleOverride() bool  { return r.flags&sessionIdleOverride != 0 }
-func (r *sessionRec) lastUseWasTickle() bool { return r.flags&sessionTickled != 0 }
+func (r *sessionRec) isPermanent() bool         { return r.flags&sessionPermanent != 0 }
+func (r *sessionRec) hasIdleOverride() bool     { return r.flags&sessionIdleOverride != 0 }
+func (r *sessionRec) lastUseWasKeepAlive() bool { return r.flags&sessionTickled != 0 }
 
-func (r *sessionRec) inApplication() bool { return r.flags&sessionInApplication != 0 }
+func (r *sessionRec) belongsToApplication() bool { return r.flags&sessionInApplication != 0 }
 
-// optionalFields are rarely used session fields, stored in the arena.
-type optionalFields struct {
-	idleMS, windowMS int64   // with sessionIdleOverride; idleMS 0 = no idle timeout
-	activityMS       int64   // with sessionTickled: the last recorded use other than a tickle
+// optionalSessionFields are rarely used session fields, stored in the arena.
+type optionalSessionFields struct {
+	idleMS, windowMS int64   // set if the flag sessionIdleOverride is; idleMS 0 = no idle timeout
+	activityMS       int64   // set if the flag sessionTickled is: the time of the last user activity
 	node             uint32  // with sessionNodeLocal: the owner's index in nodes
 	related          mem.Ref // with sessionRelated: its relations
 
-	// With sessionInApplication: the application's value, which is freed with the session, and the index of its space.
+	// If the flag sessionInApplication is set: the value of the Redis key, which is freed with the session, and the index
+	// of the session's sessionPrefixGroup.
 	value mem.Ref
 	space uint32
 
-	device deviceFields // with sessionNeedsDevice
+	device deviceBindingFields // with sessionNeedsDevice
 }
 
-const extrasBytes = 5 * 8 // device extras follow in sessions that have some
+const extrasBytes = 5 * 8 // encoded size of optionalSessionFields without the device fields, which follow if present
 
-func (s *state) optionalFieldsOf(r *sessionRec) optionalFields {
-	return parseOptionalFields(s.arena.Get(r.extras))
+func (s *state) optionalFieldsOf(r *sessionRec) optionalSessionFields {
+	return parseOptionalSessionFields(s.arena.Get(r.extras))
 }
 
-func parseOptionalFields(b []byte) (x optionalFields) {
+func parseOptionalSessionFields(b []byte) (x optionalSessionFields) {
 	if len(b) < extrasBytes {
 		return x
 	}
@@ -59,22 +63,22 @@ func parseOptionalFields(b []byte) (x optionalFields) {
 	x.node, x.related = binary.LittleEndian.Uint32(b[24:]), mem.Ref(binary.LittleEndian.Uint32(b[28:]))
 	x.value, x.space = mem.Ref(binary.LittleEndian.Uint32(b[32:])), binary.LittleEndian.Uint32(b[36:])
 	if b = b[extrasBytes:]; len(b) > 0 {
-		x.device = parseDeviceFields(b)
+		x.device = parseDeviceBindingFields(b)
 	}
 	return x
 }
 
-// setOptionalFields stores x if the record's flags call for extras.
-func (s *state) setOptionalFields(r *sessionRec, x optionalFields) {
+// setOptionalFields stores x in the record if the record's flags require optional fields.
+func (s *state) setOptionalFields(r *sessionRec, x optionalSessionFields) {
 	s.arena.Free(r.extras, s.shared)
 	r.extras = 0
 	if r.flags&flagsWithExtras != 0 {
 		var buf [extrasBytes + deviceExtrasBytes]byte
-		b := appendUints(
+		b := appendUint64s(
 			buf[:0], uint64(x.idleMS), uint64(x.windowMS), uint64(x.activityMS),
 			uint64(x.related)<<32|uint64(x.node), uint64(x.space)<<32|uint64(x.value),
 		)
-		if r.needsDevice() {
+		if r.requiresDeviceBinding() {
 			b = x.device.appendTo(b)
 		}
 		r.extras = s.arena.Put(b)
@@ -91,7 +95,7 @@ func parseIdleOverride(ms int64) (time.Duration, bool) {
 }
 
 // idleExpiry returns when a per-session idle timeout expires. Policy changes do not affect it.
-func (x optionalFields) idleExpiry(lastUse int64) int64 {
+func (x optionalSessionFields) idleExpiry(lastUse int64) int64 {
 	if x.idleMS == 0 {
 		return forever
 	}
@@ -104,7 +108,7 @@ type sessionExpiries struct{ idle, inactive, absolute int64 }
 func (e sessionExpiries) earliest() int64 { return min(e.idle, e.inactive, e.absolute) }
 
 // cause returns the cause for the timer that expires first.
-func (e sessionExpiries) cause() EndCause {
+func (e sessionExpiries) cause() SessionEndCause {
 	switch e.earliest() {
 	case e.absolute:
 		return CauseAbsolute
@@ -137,10 +141,10 @@ func (s *state) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExpiries {
 	return e
 }
 
-func (s *state) deadline(r *sessionRec) int64 { return s.expiriesOf(r).earliest() }
+func (s *state) sessionDeadlineMS(r *sessionRec) int64 { return s.expiriesOf(r).earliest() }
 
-func (r *sessionRec) lastActivity(x optionalFields) int64 {
-	if r.lastUseWasTickle() {
+func (r *sessionRec) lastActivity(x optionalSessionFields) int64 {
+	if r.lastUseWasKeepAlive() {
 		return x.activityMS
 	}
 	return r.lastUseMS
@@ -164,7 +168,8 @@ func (s *state) inactivityTimeoutMS(r *sessionRec) int64 {
 	return s.policies.byIndex[r.policy].InactivityTimeout.Milliseconds()
 }
 
-// touchWindowMS returns the session's touch window, within which all its timers allow for unrecorded uses.
+// touchWindowMS returns the session's touch window: the period after a recorded use in which further uses need not be
+// recorded. All of the session's timers allow for it.
 func (s *state) touchWindowMS(r *sessionRec) int64 {
 	window := s.policies.byIndex[r.policy].touchWindowMS()
 	if x := s.optionalFieldsOf(r); r.hasIdleOverride() && x.idleMS != 0 {
@@ -196,7 +201,7 @@ func (s *state) scheduleExpiry(slot uint32) {
 	case x.idleMS != 0:
 		p.overridden.push(slot, x.idleExpiry(r.lastUseMS))
 	}
-	if r.hasIdleOverride() || r.lastUseWasTickle() {
+	if r.hasIdleOverride() || r.lastUseWasKeepAlive() {
 		p.inactive.push(slot, r.lastActivity(x))
 	}
 	if r.hasIdleOverride() {
@@ -224,7 +229,7 @@ func (s *state) unscheduleExpiry(slot uint32) {
 	case s.optionalFieldsOf(r).idleMS != 0:
 		p.overridden.remove(slot)
 	}
-	if r.hasIdleOverride() || r.lastUseWasTickle() {
+	if r.hasIdleOverride() || r.lastUseWasKeepAlive() {
 		p.inactive.remove(slot)
 	}
 	if r.hasIdleOverride() {
@@ -255,13 +260,13 @@ func (s *state) advanceTimers(slot uint32, isTickle bool, at int64) {
 		return
 	}
 	if r.isDelegated() {
-		s.recordDelegatedTouch(slot, max(r.lastUseMS, at))
+		s.touchDelegatedSession(slot, max(r.lastUseMS, at))
 		return
 	}
 	if isTickle = isTickle && p.InactivityTimeout > 0; !isTickle {
 		s.recordActivity(slot, r, p, at)
 	} else if at > r.lastUseMS {
-		s.preserveLastActivity(slot, r, p)
+		s.saveLastActivityBeforeKeepAlive(slot, r, p)
 	}
 	if at <= r.lastUseMS {
 		return
@@ -277,8 +282,8 @@ func (s *state) advanceTimers(slot uint32, isTickle bool, at int64) {
 	}
 }
 
-// recordDelegatedTouch is recordTouchAt for a delegated session, which has at most one timer.
-func (s *state) recordDelegatedTouch(slot uint32, at int64) {
+// touchDelegatedSession is recordTouchAt for a delegated session, which has at most one timer.
+func (s *state) touchDelegatedSession(slot uint32, at int64) {
 	s.setLastUse(slot, at)
 	r := s.sessions.recs.At(slot)
 	if x := s.optionalFieldsOf(r); x.idleMS != 0 {
@@ -286,8 +291,9 @@ func (s *state) recordDelegatedTouch(slot uint32, at int64) {
 	}
 }
 
-// recordActivity records at as the session's last activity, unless a later one is recorded. If at is not before the
-// last use, recordTouchAt stores it as the last use, which then serves as both.
+// recordActivity updates the time of the session's last user activity to at, unless a later activity is recorded. The
+// time is stored separately only if it precedes the last use; otherwise recordTouchAt stores it as the last use, which
+// then represents both.
 func (s *state) recordActivity(slot uint32, r *sessionRec, p *policy, at int64) {
 	x := s.optionalFieldsOf(r)
 	if at <= r.lastActivity(x) {
@@ -302,7 +308,7 @@ func (s *state) recordActivity(slot uint32, r *sessionRec, p *policy, at int64) 
 	if r.hasIdleOverride() {
 		p.inactive.increaseKey(slot, at)
 	}
-	if !r.lastUseWasTickle() {
+	if !r.lastUseWasKeepAlive() {
 		return
 	}
 	if !r.hasIdleOverride() {
@@ -313,9 +319,9 @@ func (s *state) recordActivity(slot uint32, r *sessionRec, p *policy, at int64) 
 	s.setOptionalFields(r, x)
 }
 
-// preserveLastActivity saves the last activity separately before a tickle advances the last use.
-func (s *state) preserveLastActivity(slot uint32, r *sessionRec, p *policy) {
-	if r.lastUseWasTickle() {
+// saveLastActivityBeforeKeepAlive saves the last activity separately before a tickle advances the last use.
+func (s *state) saveLastActivityBeforeKeepAlive(slot uint32, r *sessionRec, p *policy) {
+	if r.lastUseWasKeepAlive() {
 		return
 	}
 	if !r.hasIdleOverride() {
@@ -352,25 +358,26 @@ func (s *state) allowsAddress(slot uint32, address []byte) bool {
 		len(address) == len(r.address) && sameClientNetwork(r.address, [16]byte(address))
 }
 
-// foreverToZero converts forever to 0, which means "never" outside this package.
-func foreverToZero(timestamp int64) int64 {
+// zeroIfNeverExpires converts forever to 0, which means "never" outside this package.
+func zeroIfNeverExpires(timestamp int64) int64 {
 	if timestamp == forever {
 		return 0
 	}
 	return timestamp
 }
 
-// publicExpiries returns the expiries reported to clients. Those of a delegated session are capped by its parent's.
-func (s *state) publicExpiries(r *sessionRec) sessionExpiries {
+// clientVisibleExpiries returns the expiries reported to clients. Those of a delegated session are capped by its
+// parent's.
+func (s *state) clientVisibleExpiries(r *sessionRec) sessionExpiries {
 	e := s.expiriesOf(r)
 	if r.isDelegated() {
-		e.absolute = s.deadline(s.sessions.recs.At(s.parentOf(r)))
+		e.absolute = s.sessionDeadlineMS(s.sessions.recs.At(s.parentOf(r)))
 	}
 	return e
 }
 
-// expireNext removes the session with the earliest deadline, if that has passed.
-func (s *state) expireNext(ended []EndedSession) ([]EndedSession, bool) {
+// removeNextExpiredSession removes the session with the earliest deadline, if that has passed.
+func (s *state) removeNextExpiredSession(ended []EndedSession) ([]EndedSession, bool) {
 	d, ok := s.policies.nextToExpire()
 	if !ok || d.deadline > s.clock {
 		return ended, false
@@ -381,16 +388,16 @@ func (s *state) expireNext(ended []EndedSession) ([]EndedSession, bool) {
 	return ended, true
 }
 
-func (s *state) newEndedSession(slot uint32, deadline int64, cause EndCause) EndedSession {
+func (s *state) newEndedSession(slot uint32, deadline int64, cause SessionEndCause) EndedSession {
 	r := s.sessions.recs.At(slot)
 	return EndedSession{
-		ID: r.id, Number: r.number, User: string(s.userName(r.user)), Cause: cause, DeadlineMS: foreverToZero(deadline),
+		ID: r.id, Number: r.number, User: string(s.userName(r.user)), Cause: cause, DeadlineMS: zeroIfNeverExpires(deadline),
 	}
 }
 
 // nextDeadline returns the earliest time at which something expires. This includes grace periods and challenge secrets,
-// so that their secrets are erased without waiting for the next write. Sessions do not expire while the cluster is not
-// open.
+// so that their secrets are erased without waiting for the next write. Sessions do not expire while a migration or
+// restore keeps the cluster from serving.
 func (s *state) nextDeadline() (at int64, ok bool) {
 	if s.isServing() {
 		if s.users.purgeHead != 0 || s.users.orphans.Len() > 0 {

@@ -28,7 +28,7 @@ func merge(name string, more func(*fsmpb.PutPolicy)) *fsmpb.Command {
 }
 
 // endsAt steps the clock by milliseconds around at: the session must be active before it and expire at it.
-func (l *log) endsAt(n int, at int64, cause fsm.EndCause) {
+func (l *log) endsAt(n int, at int64, cause fsm.SessionEndCause) {
 	l.t.Helper()
 	l.clock = at - 1
 	l.apply()

@@ -12,7 +12,8 @@ import (
 // The Export methods return the records that the import commands take. The caller owns them. They read without the
 // lock, so no Apply or Restore may run until the iteration ends.
 
-// ExportClusterConfig returns the policies, seal keys, limits and counters, as a command without origin and history.
+// ExportClusterConfig returns the policies, seal keys, limits and counters as a BeginImport command. The caller must
+// set its Origin and History fields.
 func (m *Machine) ExportClusterConfig() *fsmpb.BeginImport { return m.state.encodeClusterConfig() }
 
 // ExportPolicyRevisions returns the earlier absolute lifetimes of the policies that have any, in the order of their
@@ -20,7 +21,7 @@ func (m *Machine) ExportClusterConfig() *fsmpb.BeginImport { return m.state.enco
 func (m *Machine) ExportPolicyRevisions() (all []*fsmpb.StoredRevisions) {
 	for _, p := range m.state.policies.sorted() {
 		if len(p.steps) > 0 {
-			all = append(all, p.encodeRevisions())
+			all = append(all, p.encodeLifetimeHistory())
 		}
 	}
 	return all
@@ -29,7 +30,7 @@ func (m *Machine) ExportPolicyRevisions() (all []*fsmpb.StoredRevisions) {
 // ExportUsers iterates over all users, with or without an account, in an unspecified order.
 func (m *Machine) ExportUsers() iter.Seq[*fsmpb.StoredUser] {
 	return func(yield func(*fsmpb.StoredUser) bool) {
-		e, scratch := m.state.newRecordEncoder(), &fsmpb.StoredUser{}
+		e, scratch := m.state.newStoredRecordEncoder(), &fsmpb.StoredUser{}
 		for slot := uint32(1); slot < m.state.users.recs.Len; slot++ {
 			if u := e.user(slot); u.serial != 0 && !yield(proto.CloneOf(e.encodeUser(u, scratch))) {
 				return
@@ -45,18 +46,18 @@ type ExportedSession struct {
 	AbsoluteEndMS int64 // 0 = never
 }
 
-// ExportSessions iterates over the active sessions in the order of their creation. A closed cluster exports those that
-// were active when it was closed, and an importing one exports all.
+// ExportSessions iterates over the active sessions in creation order. A cluster that has stopped serving for a
+// migration exports those that were active at that moment. A cluster that is importing exports all sessions.
 func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 	return func(yield func(ExportedSession) bool) {
-		s, e, scratch := m.state, m.state.newRecordEncoder(), &fsmpb.StoredSession{}
+		s, e, scratch := m.state, m.state.newStoredRecordEncoder(), &fsmpb.StoredSession{}
 		for slot, r := range s.sessionsInOrder() {
 			if !s.isExportable(slot) {
 				continue
 			}
-			ends := s.publicExpiries(r)
+			ends := s.clientVisibleExpiries(r)
 			if !yield(ExportedSession{
-				proto.CloneOf(e.encodeSession(r, scratch)), foreverToZero(ends.earliest()), foreverToZero(ends.absolute),
+				proto.CloneOf(e.encodeSession(r, scratch)), zeroIfNeverExpires(ends.earliest()), zeroIfNeverExpires(ends.absolute),
 			}) {
 				return
 			}
@@ -75,7 +76,7 @@ func (s *state) isExportable(slot uint32) bool {
 	}
 	r := s.sessions.recs.At(slot)
 	u := s.users.recs.At(r.user)
-	return !u.isDisabled() && !s.isBulkRevoked(u, r) && at < s.deadline(r) &&
+	return !u.isDisabled() && !s.isBulkRevoked(u, r) && at < s.sessionDeadlineMS(r) &&
 		(!r.isDelegated() || s.isExportable(s.parentOf(r)))
 }
 
@@ -86,7 +87,7 @@ func (m *Machine) ExportTombstones() (all []*fsmpb.Tombstone) {
 			all = append(all, encodeTombstone(t))
 		}
 	}
-	for _, ban := range m.state.pendingBans() {
+	for _, ban := range m.state.pendingRevocationMarkers() {
 		all = append(all, encodeTombstone(&ban))
 	}
 	return all

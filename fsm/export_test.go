@@ -148,7 +148,7 @@ func (u *modelUser) asMoved(created int64) *fsmpb.StoredUser {
 func importFrom(l *log, from *fsm.Machine, o backup.Options) *backup.Importer {
 	l.t.Helper()
 	c := backup.NewImporter(from, o)
-	l.must(c.BeginCommand(l.m.HistoryNumber()))
+	l.must(c.BeginImportCommand(l.m.RestoreGeneration()))
 	if err := c.Import(l.m.MigrationStatus(), 2000, func(c *fsmpb.Command) error {
 		l.must(c)
 		l.clock += 100 // which changes nothing
@@ -283,8 +283,8 @@ func TestBackup_RestoresRandomHistory(t *testing.T) {
 				o.Origin = "backup"
 				c := importFrom(second, file, o)
 				wantRestored(t, second.m, first.m, c, o)
-				second.must(c.FinishCommand())
-				if second.m.Phase() != fsm.PhaseOpen {
+				second.must(c.FinishImportCommand())
+				if second.m.MigrationPhase() != fsm.PhaseOpen {
 					t.Errorf("%+v: the cluster does not serve", o)
 				}
 			}
@@ -306,7 +306,7 @@ func usedCluster(t *testing.T, h *history, entries int) *log {
 	if now.Phase == fsm.PhaseMigrated {
 		l.must(&fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: &fsmpb.OpenCluster{Force: true}}})
 	}
-	if l.m.Phase() != fsm.PhaseOpen {
+	if l.m.MigrationPhase() != fsm.PhaseOpen {
 		t.Fatalf("the cluster does not serve: %+v", l.m.MigrationStatus())
 	}
 	return l
@@ -434,8 +434,8 @@ func shiftedBy(s fsm.ExportedSession, ms int64) fsm.ExportedSession {
 
 // withKey adds offset to the seal key id of a value.
 func withKey(value []byte, offset uint32) []byte {
-	if id, sealed, ok := fsm.CutSealed(value); ok {
-		return append(fsm.SealHeader(id+offset), sealed...)
+	if id, sealed, ok := fsm.SplitSealedValue(value); ok {
+		return append(fsm.SealedValueHeader(id+offset), sealed...)
 	}
 	return value
 }

@@ -117,7 +117,7 @@ func goldenSteps() []goldenStep {
 	over := trustedLogin(30, "zoë")
 	over.Replaces, over.Address = bytesOf(keyOf(43)), goldenAddress(2)
 	tookAlong := trustedLogin(62, "zoë")
-	tookAlong.Replaces, tookAlong.CarriedDigest = bytesOf(keyOf(60)), inheritedBlobDigest()
+	tookAlong.Replaces, tookAlong.CarriedDigest = bytesOf(keyOf(60)), digestInheritedAttributeBlob()
 	withMD5 := account("old", "$argon2id$old")
 	withMD5.Md5Login, withMD5.Md5Verifier, withMD5.Caller = ptr(true),
 		sealedMD5(
@@ -154,7 +154,8 @@ func goldenSteps() []goldenStep {
 		UserVersion: 11,
 		Address:     goldenAddress(1),
 	}
-	carrying.Caller, carrying.Replaces, carrying.CarriedDigest = system(), bytesOf(keyOf(5)), inheritedBlobDigest()
+	carrying.Caller, carrying.Replaces, carrying.CarriedDigest = system(), bytesOf(
+		keyOf(5)), digestInheritedAttributeBlob()
 	carrying.ReplacesValidated = true
 	carrying.Attributes = []*fsmpb.Attribute{{Name: "cart", Value: []byte("[3]")}}
 	carrying.Carried = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(2, 'c')}}

@@ -205,12 +205,12 @@ func replaceSealed(c *fsmpb.ReplaceSealed) *fsmpb.Command {
 
 // sealedValue looks like a value that is sealed with a key.
 func sealedValue(key uint32, content byte) []byte {
-	return append(fsm.SealHeader(key), bytes.Repeat([]byte{content}, 40)...)
+	return append(fsm.SealedValueHeader(key), bytes.Repeat([]byte{content}, 40)...)
 }
 
 // sealedMD5 looks like the MD5 of a password that is sealed with a key.
 func sealedMD5(key uint32, content byte) []byte {
-	return append(fsm.SealHeader(key), bytes.Repeat([]byte{content}, 44)...)
+	return append(fsm.SealedValueHeader(key), bytes.Repeat([]byte{content}, 44)...)
 }
 
 func putSecret(c *fsmpb.PutChallengeSecret) *fsmpb.Command {

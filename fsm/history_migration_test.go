@@ -110,9 +110,9 @@ func (h *history) anyMigrationCommand(now fsm.MigrationStatus) *fsmpb.Command {
 // restoreNumber is usually that of the restore in progress.
 func (h *history) restoreNumber() uint64 {
 	if h.chance(3) {
-		return 1 + h.Uint64N(h.m.HistoryNumber()+1)
+		return 1 + h.Uint64N(h.m.RestoreGeneration()+1)
 	}
-	return h.m.HistoryNumber()
+	return h.m.RestoreGeneration()
 }
 
 func (h *history) importRevisions() *fsmpb.ImportRevisions {

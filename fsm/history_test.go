@@ -401,9 +401,9 @@ func (h *history) carriedDigest() []byte {
 		return []byte{1, 2, 3}
 	}
 	if h.chance(30) {
-		return inheritedBlobDigest(fsm.Attribute{Name: session.CredentialsAttribute, Value: h.plainValue()})
+		return digestInheritedAttributeBlob(fsm.Attribute{Name: session.CredentialsAttribute, Value: h.plainValue()})
 	}
-	return inheritedBlobDigest()
+	return digestInheritedAttributeBlob()
 }
 
 func (h *history) rotation() *fsmpb.RotateSession {
@@ -836,7 +836,7 @@ func (h *history) operation(which int) (op *fsmpb.Operation) {
 		hint := &fsmpb.OwnerHint{Owner: pick(h, append(historyAppUsers, "", "ann", "bob")), FreshIds: h.chance(10)}
 		hint.LoginChangesId = h.chance(10)
 		if op.Hints = append(op.Hints, hint); h.chance(10) && h.m != nil {
-			hint.LoadedSeq = max(1, h.m.LastSeq()-h.Uint64N(5))
+			hint.LoadedSeq = max(1, h.m.LastSessionSeq()-h.Uint64N(5))
 		}
 	}
 	return op

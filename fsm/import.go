@@ -11,7 +11,7 @@ import (
 
 func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) *session.Error {
 	if c.Origin == "" || len(c.Origin) > MaxOriginBytes {
-		return errInvalidRecord("origin")
+		return errInvalidStoredRecord("origin")
 	}
 	if err := s.checkImportAllowed(c); err != nil {
 		return err
@@ -40,36 +40,38 @@ func (m *Machine) CheckImport(c *fsmpb.BeginImport) error {
 }
 
 // checkImportAllowed checks whether an import may begin. A repeated import discards the data of an earlier one from the
-// same origin. With Restart it discards any data, unless the cluster is closed.
+// same backup or source cluster. With Restart it discards any data, unless the cluster has stopped serving for an
+// outgoing migration.
 func (s *state) checkImportAllowed(c *fsmpb.BeginImport) *session.Error {
 	switch {
 	case s.migration.phase == PhaseClosed: // this cluster may be the source itself
-		return errWrongPhase(PhaseClosed)
-	case c.History != s.history: // a stale command: another import has begun or completed since
+		return errWrongMigrationPhase(PhaseClosed)
+	case c.History != s.history: // a stale command: another import has begun or completed since it was prepared
 		return errMigrationSuperseded()
 	case s.migration.phase != PhaseRestoring && s.migration.origin == c.Origin:
-		// it has served since, and that must not be undone
+		// This source was already imported and the cluster has served clients since. A repeat would discard their writes.
 		return errAlreadyRestored()
 	case c.Restart:
 	case s.migration.phase == PhaseRestoring && s.migration.origin != c.Origin:
-		return errOriginMismatch()
+		return errOtherImportInProgress()
 	case s.migration.phase == PhaseRestoring:
 	case s.migration.phase == PhaseMigrated:
-		return errWrongPhase(PhaseMigrated)
+		return errWrongMigrationPhase(PhaseMigrated)
 	case s.users.accounts.Len() > 0:
-		return errNotEmpty("users")
+		return errImportTargetNotEmpty("users")
 	case s.sessions.n > 0:
-		return errNotEmpty("sessions")
-	case s.users.shells > 0: // they await removal, and their numbers must not be reused
-		return errNotEmpty("users")
+		return errImportTargetNotEmpty("sessions")
+	case s.users.shells > 0: // users without accounts await removal, and their session numbers must not be reused
+		return errImportTargetNotEmpty("users")
 	}
 	return nil
 }
 
-// nodeSealKeys returns the seal keys except those of an aborted import. None of them is in use.
-func (s *state) nodeSealKeys() (keys []SealKey) {
+// sealKeysWithoutAbortedImport returns the seal keys that this cluster's nodes added, as opposed to those of an aborted
+// import, with their use counts reset to 0.
+func (s *state) sealKeysWithoutAbortedImport() (keys []SealKey) {
 	for _, k := range s.seals.keys {
-		if !s.isNeededByRestore(k) {
+		if !s.isSealKeyNeededByRestore(k) {
 			k.Uses = 0
 			keys = append(keys, k)
 		}
@@ -87,18 +89,18 @@ func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
 		sealLast:   s.seals.last + c.LastSealKey,
 	}
 	s.emitMigrationEvent(EventImportBegun)
-	s.clearData()
+	s.clearUsersSessionsAndPolicies()
 	s.installClusterConfig(c, in)
 	s.emitImportEvents(policiesBefore, limitsBefore)
 }
 
-// clearData discards all users, sessions and policies at once. Counters continue, so no sequence number or version is
-// reused. Short-lived records, such as idempotency records and throttle counters, expire normally. Running snapshots
-// keep their frozen data.
-func (s *state) clearData() {
+// clearUsersSessionsAndPolicies discards all users, sessions and policies at once. Counters continue, so no sequence
+// number or version is reused. Short-lived records, such as idempotency records and throttle counters, expire normally.
+// Running snapshots keep their frozen data.
+func (s *state) clearUsersSessionsAndPolicies() {
 	s.emptied = true
-	s.listeners.reportGap()
-	for _, ban := range s.pendingBans() {
+	s.listeners.notifyMissedEvents()
+	for _, ban := range s.pendingRevocationMarkers() {
 		s.putTombstone(ban)
 	}
 	s.initSessions()
@@ -141,16 +143,16 @@ func findPolicyByName(policies []session.Policy, name string) *session.Policy {
 // server, and latency does not matter while the cluster is not serving.
 const MaxImport = 4096
 
-func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *session.Error {
-	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+func (s *state) importPolicyRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *session.Error {
+	if err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	histories := make(map[*policy][]lifetimeStep, len(c.Policies))
+	histories := make(map[*policy][]pastLifetimeLimit, len(c.Policies))
 	fresh := make([]*policy, 0, len(c.Policies)) // a map has no order
 	for _, m := range c.Policies {
-		p, steps, err := s.decodeRevisions(m, s.importDecodeLimits())
+		p, steps, err := s.decodeLifetimeHistory(m, s.importDecodeLimits())
 		if _, twice := histories[p]; err == nil && twice {
-			err = errInvalidRecord("revisions")
+			err = errInvalidStoredRecord("revisions")
 		}
 		if err != nil {
 			return err
@@ -158,13 +160,13 @@ func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *sess
 		switch histories[p] = steps; {
 		case slices.Equal(p.steps, steps):
 		case len(p.steps) > 0:
-			return errRecordDiffers("revisions")
+			return errImportedRecordConflict("revisions")
 		default:
 			fresh = append(fresh, p)
 		}
 	}
 	if len(fresh) > 0 && s.sessions.n > 0 {
-		return errNotEmpty("sessions")
+		return errImportTargetNotEmpty("sessions")
 	}
 	for _, p := range fresh {
 		p.steps = histories[p]
@@ -175,10 +177,10 @@ func (s *state) importRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result) *sess
 
 // importUsers validates all users before it inserts any. It skips those that a retried command has already inserted.
 func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Error {
-	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+	if err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	users, err := s.decodeNewUsers(c.Users)
+	users, err := s.decodeUsersNotYetImported(c.Users)
 	if err != nil {
 		return err
 	}
@@ -188,7 +190,7 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 		slot := s.insertUser(&users[i], s.users.serial)
 		if !s.hasAccount(slot) {
 			s.addOrphanUser(slot)
-		} else if u := s.accountForEvent(slot); u != nil {
+		} else if u := s.copyAccountForEvent(slot); u != nil {
 			s.events.add(Event{
 				Kind: EventUserImported, User: u.Name, UserAfter: &u.User, Version: u.Version, PasswordChanged: u.HasPassword,
 			})
@@ -198,19 +200,19 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 	return nil
 }
 
-// decodeNewUsers validates the records of a command and returns those that the state does not have.
-func (s *state) decodeNewUsers(records []*fsmpb.StoredUser) (users []decodedUser, err *session.Error) {
+// decodeUsersNotYetImported validates the records of a command and returns those that the state does not have.
+func (s *state) decodeUsersNotYetImported(records []*fsmpb.StoredUser) (users []decodedUser, err *session.Error) {
 	if len(records) > MaxImport {
 		return nil, errClusterLimit("users")
 	}
-	e, names, applications := s.newRecordEncoder(), map[string]bool{}, 0
+	e, names, applications := s.newStoredRecordEncoder(), map[string]bool{}, 0
 	for _, m := range records {
 		u, err := s.decodeUser(m, s.importDecodeLimits())
 		if err != nil {
 			return nil, err
 		}
 		if names[u.name] {
-			return nil, errInvalidRecord("user")
+			return nil, errInvalidStoredRecord("user")
 		}
 		names[u.name] = true
 		if slot := s.findUser(u.name); slot != 0 {
@@ -227,10 +229,10 @@ func (s *state) decodeNewUsers(records []*fsmpb.StoredUser) (users []decodedUser
 
 // importSessions is like importUsers. The sessions get new sequence numbers.
 func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *session.Error {
-	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+	if err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	sessions, err := s.decodeNewSessions(c.Sessions)
+	sessions, err := s.decodeSessionsNotYetImported(c.Sessions)
 	if err != nil {
 		return err
 	}
@@ -244,16 +246,16 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *sessio
 	return nil
 }
 
-// decodeNewSessions validates the records of a command and returns those that the state does not have.
-func (s *state) decodeNewSessions(records []*fsmpb.StoredSession) ([]*decodedSession, *session.Error) {
+// decodeSessionsNotYetImported validates the records of a command and returns those that the state does not have.
+func (s *state) decodeSessionsNotYetImported(records []*fsmpb.StoredSession) ([]*decodedSession, *session.Error) {
 	if len(records) > MaxImport {
 		return nil, errClusterLimit("sessions")
 	}
-	e, batch := s.newRecordEncoder(), newSessionImportBatch()
+	e, batch := s.newStoredRecordEncoder(), newSessionImportBatch()
 	for _, m := range records {
 		n, err := s.decodeSession(m, s.importDecodeLimits())
 		if n.rec.user != 0 && e.user(n.rec.user).isDisabled() { // only snapshots hold revoked sessions
-			err = errInvalidRecord("user")
+			err = errInvalidStoredRecord("user")
 		}
 		if err != nil {
 			return nil, err
@@ -261,7 +263,7 @@ func (s *state) decodeNewSessions(records []*fsmpb.StoredSession) ([]*decodedSes
 		if slot := s.findByID(n.rec.id); slot != 0 {
 			stored, _ := s.decodeSession(e.encodeSession(s.sessions.recs.At(slot), &fsmpb.StoredSession{}), snapshotBounds)
 			if !reflect.DeepEqual(stored, n) {
-				return nil, errRecordDiffers("id")
+				return nil, errImportedRecordConflict("id")
 			}
 			continue
 		}
@@ -273,20 +275,20 @@ func (s *state) decodeNewSessions(records []*fsmpb.StoredSession) ([]*decodedSes
 	return batch.sessions, nil
 }
 
-func (s *state) importKeys(c *fsmpb.ImportKeys) *session.Error {
-	if err := s.checkImport(c.ImportId, c.Origin); err != nil {
+func (s *state) importPlainKeys(c *fsmpb.ImportKeys) *session.Error {
+	if err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
 	keys := make([]importedKey, 1, 1+len(c.Keys))
 	for i, record := range c.Keys {
 		k, ok := s.parseImportedKey(record, keys[i])
 		if !ok {
-			return errInvalidRecord("keys")
+			return errInvalidStoredRecord("keys")
 		}
 		keys = append(keys, k)
 	}
 	if slices.ContainsFunc(c.Tombstones, func(m *fsmpb.Tombstone) bool { _, ok := decodeTombstone(m); return !ok }) {
-		return errInvalidRecord("tombstones")
+		return errInvalidStoredRecord("tombstones")
 	}
 	for _, m := range c.Tombstones {
 		if t, _ := decodeTombstone(m); s.tombstoneTableFor(t).Get(t.Key, s.clock) == nil {
@@ -295,7 +297,7 @@ func (s *state) importKeys(c *fsmpb.ImportKeys) *session.Error {
 		}
 	}
 	for _, k := range keys[1:] {
-		s.putItem(k.app, k.db, k.item)
+		s.putPlainKey(k.app, k.db, k.item)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func TestImport_RejectsRepeatAfterServing(t *testing.T) {
 	l.must(sessionsOf(importedSessionOfAnn(1)))
 	l.must(finishImport("source", 0, 1))
 	second := smallImport("source")
-	second.Restart, second.History = true, l.m.HistoryNumber()
+	second.Restart, second.History = true, l.m.RestoreGeneration()
 	wantRejection(l, beginImport(second), session.CodeExists, "origin")
 }
 
@@ -42,7 +42,7 @@ func TestImport_Abort(t *testing.T) {
 		importUsers(&fsmpb.ImportUsers{Origin: "source", Users: []*fsmpb.StoredUser{{Name: "ann", LastNumber: 10_000}}}))
 	l.must(sessionsOf(importedSessionOfAnn(1)))
 	wantRejection(l, openCluster(), codeConflict, "restoring")
-	history := l.m.HistoryNumber()
+	history := l.m.RestoreGeneration()
 	l.must(forceOpen())
 
 	keys, _ := l.m.SealKeys()
@@ -51,8 +51,8 @@ func TestImport_Abort(t *testing.T) {
 		l.m.Limits().MaxSessions != 0 {
 		t.Errorf("seal keys %v, %+v, limits %+v", keys, st, l.m.Limits())
 	}
-	if now := l.m.MigrationStatus(); now != (fsm.MigrationStatus{}) || l.m.HistoryNumber() != history+1 {
-		t.Errorf("%+v in history %d after %d", now, l.m.HistoryNumber(), history)
+	if now := l.m.MigrationStatus(); now != (fsm.MigrationStatus{}) || l.m.RestoreGeneration() != history+1 {
+		t.Errorf("%+v in history %d after %d", now, l.m.RestoreGeneration(), history)
 	}
 	wantRejection(l, sessionsOf(importedSessionOfAnn(1)), codeConflict, "open") // belongs to the aborted import
 	snapshot := snapshotOf(t, l.m)
@@ -184,7 +184,7 @@ func TestBeginImport_Preconditions(t *testing.T) {
 	wantRejection(l, begin("source"), codeConflict, "history") // a duplicate of the same command
 	begin = func(origin string) *fsmpb.Command {
 		c := smallImport(origin)
-		c.History = l.m.HistoryNumber()
+		c.History = l.m.RestoreGeneration()
 		return beginImport(c)
 	}
 	wantRejection(l, begin("another"), codeConflict, "origin")
@@ -193,11 +193,11 @@ func TestBeginImport_Preconditions(t *testing.T) {
 	wantRejection(l, finishImport("another", 0, 0), codeConflict, "origin")
 	wantRejection(l, finishImport("source", 1, 0), codeConflict, "users")
 	wantRejection(l, finishImport("source", 0, 1), codeConflict, "sessions")
-	history := l.m.HistoryNumber()
+	history := l.m.RestoreGeneration()
 	l.must(finishImport("source", 0, 0))
 	if now := l.m.MigrationStatus(); now != (fsm.MigrationStatus{CloseNumber: 1, Origin: "source", SealLast: 0}) ||
-		l.m.HistoryNumber() != history+1 {
-		t.Errorf("%+v in history %d, want to be open in %d", now, l.m.HistoryNumber(), history+1)
+		l.m.RestoreGeneration() != history+1 {
+		t.Errorf("%+v in history %d, want to be open in %d", now, l.m.RestoreGeneration(), history+1)
 	}
 	wantRejection(l, begin("source"), session.CodeExists, "origin")
 	wantRejection(l, finishImport("source", 0, 0), session.CodeExists, "origin")
@@ -263,15 +263,15 @@ func TestImport_Restart(t *testing.T) {
 			},
 		),
 	)
-	before := l.m.LastSeq()
+	before := l.m.LastSessionSeq()
 	sealing.Attributes[0].Value = sealedValue(6, 't')
 	l.must(
 		importSessions(
 			&fsmpb.ImportSessions{Origin: "source", ImportId: firstRestore + 1, Sessions: []*fsmpb.StoredSession{sealing}},
 		),
 	)
-	if l.m.LastSeq() != before+1 || before != 1 {
-		t.Errorf("the sequence numbers go on from %d to %d", before, l.m.LastSeq())
+	if l.m.LastSessionSeq() != before+1 || before != 1 {
+		t.Errorf("the sequence numbers go on from %d to %d", before, l.m.LastSessionSeq())
 	}
 	var got bytes.Buffer
 	if _, err := running.WriteTo(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
@@ -288,7 +288,7 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 		m.Stats().GraceSessions == 0 {
 		t.Fatalf("the sample has too little: %+v", m.Stats())
 	}
-	before, history, seq, version := m.Stats(), m.HistoryNumber(), m.LastSeq(), m.ExportClusterConfig().Version
+	before, history, seq, version := m.Stats(), m.RestoreGeneration(), m.LastSessionSeq(), m.ExportClusterConfig().Version
 	c := smallImport("source")
 	c.History = history
 	l.wantCode(beginImport(proto.Clone(c).(*fsmpb.BeginImport)), codeConflict)
@@ -316,8 +316,10 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 		st.Policies != 1 {
 		t.Errorf("left: %+v", st)
 	}
-	if st.AttemptCounters != before.AttemptCounters || m.LastSeq() != seq || m.ExportClusterConfig().Version < version {
-		t.Errorf("%d counters of %d, sequence number %d of %d", st.AttemptCounters, before.AttemptCounters, m.LastSeq(), seq)
+	if st.AttemptCounters != before.AttemptCounters || m.LastSessionSeq() != seq ||
+		m.ExportClusterConfig().Version < version {
+		t.Errorf("%d counters of %d, sequence number %d of %d", st.AttemptCounters, before.AttemptCounters,
+			m.LastSessionSeq(), seq)
 	}
 	snapshot := snapshotOf(t, m)
 	if !bytes.Equal(snapshotOf(t, restored(t, snapshot, fsm.Options{})), snapshot) {
@@ -340,8 +342,8 @@ func TestImport_ReplacesOpenCluster(t *testing.T) {
 			Sessions: []*fsmpb.StoredSession{active}}),
 	)
 	l.must(finishRestore(history+1, "source", 0, 1))
-	if m.HistoryNumber() != history+2 {
-		t.Errorf("history %d after %d", m.HistoryNumber(), history)
+	if m.RestoreGeneration() != history+2 {
+		t.Errorf("history %d after %d", m.RestoreGeneration(), history)
 	}
 	l.must(touch(1))
 }
@@ -412,11 +414,11 @@ func TestBeginImport_RejectsStale(t *testing.T) {
 	t.Parallel()
 	l := restoringLog(t, fsm.Options{})
 	late := smallImport("source")
-	late.Restart, late.History = true, l.m.HistoryNumber()
+	late.Restart, late.History = true, l.m.RestoreGeneration()
 	l.must(sessionsOf(importedSessionOfAnn(1)))
 	l.must(finishImport("source", 0, 1))
 	wantRejection(l, beginImport(late), codeConflict, "history")
-	late.History = l.m.HistoryNumber()
+	late.History = l.m.RestoreGeneration()
 	wantRejection(l, beginImport(late), session.CodeExists, "origin") // it has served since
 	late.Origin = "elsewhere"
 	l.must(beginImport(late))

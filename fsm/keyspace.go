@@ -13,11 +13,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The operations of the server itself, beside the commands of package keyspace.
+// Internal operations that a transaction may contain in addition to the Redis commands of package keyspace.
 const (
 	OpWatch          = "#watch"           // key → [token, exists]
-	OpDeleteSessions = "#delete-sessions" // → whether sessions are left in the database
-	opReclassify     = "#reclassify"      // see KeyInfo.Reclassify
+	OpDeleteSessions = "#delete-sessions" // deletes a batch of sessions; replies whether any are left in the database
+	opReclassify     = "#reclassify"      // see KeyInfo.ConvertToSessionOperation
 )
 
 // MaxPipelineWork is the work in bytes after which the rest of a pipeline is left for another call.
@@ -28,13 +28,14 @@ const errMalformedOperation keyspace.Error = "ERR malformed operation"
 // TxOutcome is the result of a transaction. Its replies have encoded keys.
 type TxOutcome struct {
 	session.TransactionResult
-	// Conflict: a script saw replies that differ from the current state, or the keys are reserved. Nothing was done.
+	// Conflict means that the transaction had no effect, because the data that a script read has changed, or another
+	// transaction has reserved the keys.
 	Conflict      bool
 	HiddenPattern bool                   // see session.IncidentHiddenPattern
 	Loaded        []*fsmpb.LoadedSession // the first few session keys that were read
 }
 
-// maxLoaded bounds Outcome.Loaded. A request that reads more sessions lists them.
+// maxLoaded bounds TxOutcome.Loaded. A request that reads more sessions than this is assumed to be listing them.
 const maxLoaded = 4
 
 // authorizeApplication returns the application whose key a command presents.
@@ -54,16 +55,16 @@ func (s *state) authorizeApplication(c *fsmpb.Transact) (*application, *session.
 	return nil, errMissingRole()
 }
 
-func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
+func (s *state) applyRedisTransactions(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 	a, err := s.authorizeApplication(c)
 	if err != nil {
 		return err
 	}
 	for _, i := range c.Incidents {
-		s.countIncident(a, session.IncidentKind(i.Kind), i.Detail, i.Count)
+		s.countApplicationFailure(a, session.IncidentKind(i.Kind), i.Detail, i.Count)
 	}
 	if c.Ticket != 0 {
-		s.putItem(a, reservationDatabase, &kvstore.Item{Hash: ticketHash(c.Ticket)})
+		s.putPlainKey(a, reservationDatabase, &kvstore.Item{Hash: reservationKeyForTicket(c.Ticket)})
 	}
 	results, work := &fsmpb.TransactResult{}, 0
 	r.Payload = &fsmpb.Result_Transact{Transact: results}
@@ -72,8 +73,8 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 		out := o.run(tx)
 		valid := out.Err == nil && !out.Aborted
 		if out.Conflict || valid && a.tables[reservationDatabase].Len > 0 && o.writesData() &&
-			s.hasEarlierReservation(a, o.claimKeys(), c.Ticket) {
-			results.Ticket = s.reserveKeys(a, o.claimKeys(), c.Ticket)
+			s.hasEarlierKeyReservation(a, o.accessedKeySet(), c.Ticket) {
+			results.Ticket = s.reserveKeysForRetry(a, o.accessedKeySet(), c.Ticket)
 			return nil
 		}
 		if valid {
@@ -92,12 +93,12 @@ func (s *state) transact(c *fsmpb.Transact, r *fsmpb.Result) *session.Error {
 }
 
 func (o *txOverlay) writesData() bool {
-	return slices.ContainsFunc(o.cells, func(c *txKey) bool { return c.dirty && c.db < keyspace.Databases })
+	return slices.ContainsFunc(o.cells, func(c *txKeyEntry) bool { return c.dirty && c.db < keyspace.Databases })
 }
 
 // run executes a transaction on the overlay.
 func (o *txOverlay) run(tx *fsmpb.Transaction) (out TxOutcome) {
-	o.txExecution = txExecution{tx: tx}
+	o.txExecutionState = txExecutionState{tx: tx}
 	if tx.Generation != 0 && tx.Generation != o.app.generation {
 		o.fail(ErrOldGeneration)
 	}
@@ -130,7 +131,7 @@ func (o *txOverlay) run(tx *fsmpb.Transaction) (out TxOutcome) {
 }
 
 // KeyFingerprint abbreviates the hash of a session key for fsmpb.LoadedSession.
-func KeyFingerprint(hash session.KeyHash) uint64 { return readUint(hash[:], 0) }
+func KeyFingerprint(hash session.KeyHash) uint64 { return readUint64At(hash[:], 0) }
 
 // execute runs one operation. The reply is meaningless if o.err is set afterwards.
 func (o *txOverlay) execute(op *fsmpb.Operation) keyspace.Reply {
@@ -165,7 +166,7 @@ func (d txDatabase) dispatch(args []string) (keyspace.Reply, error) {
 	case name == OpWatch && len(args) == 1:
 		return d.watch(args[0]), nil
 	case name == opReclassify && len(args) == 2 && len(d.hints) == 1:
-		return d.reclassify(args[0], args[1], d.hints[0]), nil
+		return d.convertToSessionKey(args[0], args[1], d.hints[0]), nil
 	case name == OpDeleteSessions:
 		return keyspace.Int(int(boolToByte(d.deleteSessions()))), nil
 	}
@@ -181,7 +182,7 @@ func digestReplies(replies []keyspace.Reply) []byte {
 // hashReplies returns its scratch buffer for reuse.
 func hashReplies(h hash.Hash, buffer []byte, replies ...keyspace.Reply) []byte {
 	for _, r := range replies {
-		buffer = appendUints(buffer[:0], uint64(r.Kind), uint64(r.Int), uint64(len(r.Str)), uint64(len(r.Elems)))
+		buffer = appendUint64s(buffer[:0], uint64(r.Kind), uint64(r.Int), uint64(len(r.Str)), uint64(len(r.Elems)))
 		buffer = append(buffer, r.Str...)
 		h.Write(buffer)
 		buffer = hashReplies(h, buffer, r.Elems...)
@@ -231,10 +232,10 @@ func repliesFromProto(replies []*fsmpb.Reply) (out []keyspace.Reply) {
 // watch implements OpWatch.
 func (d txDatabase) watch(key string) keyspace.Reply {
 	c := d.lookup(key)
-	marker := d.loadKey(decodedKey{keyAddress: keyAddress{watchDatabase, c.hash}})
+	marker := d.loadKey(decodedRedisKey{databaseKeyHash: databaseKeyHash{watchDatabase, c.hash}})
 	token, ok := marker.Value.(keyspace.String)
 	if !ok {
-		token = keyspace.String(appendUints(nil, d.random().Uint64()))
+		token = keyspace.String(appendUint64s(nil, d.random().Uint64()))
 	}
 	marker.Entry = keyspace.Entry{Value: token, ExpireAt: d.now + session.WatchTimeout.Milliseconds()}
 	marker.dirty = true
@@ -242,9 +243,9 @@ func (d txDatabase) watch(key string) keyspace.Reply {
 		keyspace.Int(int(boolToByte(c.Value != nil))))
 }
 
-func parseWatchToken(token string) uint64 { return readUint([]byte(token), 0) }
+func parseWatchToken(token string) uint64 { return readUint64At([]byte(token), 0) }
 
-func (o *txOverlay) isWatched(c *txKey) bool {
+func (o *txOverlay) isWatched(c *txKeyEntry) bool {
 	return c.db < keyspace.Databases && o.app.tables[watchDatabase].Get(c.hash) != nil
 }
 
@@ -254,7 +255,7 @@ func (o *txOverlay) isWatchInvalidated(w *fsmpb.Watch) bool {
 	}
 	c := txDatabase{o, int(w.Db)}.lookup(string(w.Key))
 	marker := o.app.tables[watchDatabase].Get(c.hash)
-	return marker == nil || parseWatchToken(itemString(marker)) != w.Token || c.isStored() != w.Existed
+	return marker == nil || parseWatchToken(stringValueOrEmpty(marker)) != w.Token || c.isStored() != w.Existed
 }
 
 // Scripts run optimistically, so on a hot key the node that applies entries first would always win. A script that
@@ -266,18 +267,18 @@ const (
 	maxReservedKeys = 64 // more count as all keys
 )
 
-// keyClaim is the set of keys of a transaction. It is stored as one byte of flags and four bytes of each key's hash.
-type keyClaim []byte
+// txKeySet is the set of keys of a transaction. It is stored as one byte of flags and four bytes of each key's hash.
+type txKeySet []byte
 
 const (
-	claimByScript = 1 << iota // other commands do not wait for each other
+	claimByScript = 1 << iota // the transaction runs a script; two claims conflict only if at least one has this flag
 	claimAllKeys
 )
 
-func (o *txOverlay) claimKeys() keyClaim {
-	c := keyClaim{claimByScript * boolToByte(len(o.tx.Digest) > 0)}
+func (o *txOverlay) accessedKeySet() txKeySet {
+	c := txKeySet{claimByScript * boolToByte(len(o.tx.Digest) > 0)}
 	if o.scanned || len(o.cells) > maxReservedKeys {
-		return keyClaim{c[0] | claimAllKeys}
+		return txKeySet{c[0] | claimAllKeys}
 	}
 	for _, cell := range o.cells {
 		if cell.db < keyspace.Databases {
@@ -287,7 +288,7 @@ func (o *txOverlay) claimKeys() keyClaim {
 	return c
 }
 
-func (c keyClaim) conflicts(other keyClaim) bool {
+func (c txKeySet) conflicts(other txKeySet) bool {
 	if len(c) == 0 || len(other) == 0 || (c[0]|other[0])&claimByScript == 0 {
 		return false
 	}
@@ -301,27 +302,29 @@ func (c keyClaim) conflicts(other keyClaim) bool {
 	return (c[0]|other[0])&claimAllKeys != 0
 }
 
-// ticketHash orders reservations by ticket.
-func ticketHash(ticket uint64) (hash [32]byte) {
+// reservationKeyForTicket orders reservations by ticket.
+func reservationKeyForTicket(ticket uint64) (hash [32]byte) {
 	binary.BigEndian.PutUint64(hash[:], ticket)
 	return hash
 }
 
-// hasEarlierReservation reports whether a claim conflicts with a reservation before a ticket's. Ticket 0 is last.
-func (s *state) hasEarlierReservation(a *application, c keyClaim, ticket uint64) bool {
+// hasEarlierKeyReservation reports whether the keys in c conflict with a reservation that is ahead of ticket in the
+// queue. Ticket 0 is behind all reservations.
+func (s *state) hasEarlierKeyReservation(a *application, c txKeySet, ticket uint64) bool {
 	for it := range a.tables[reservationDatabase].All() {
 		if ticket != 0 && binary.BigEndian.Uint64(it.Hash[:]) >= ticket {
 			break
 		}
-		if !it.Expired(s.clock) && c.conflicts(keyClaim(itemString(it))) {
+		if !it.Expired(s.clock) && c.conflicts(txKeySet(stringValueOrEmpty(it))) {
 			return true
 		}
 	}
 	return false
 }
 
-// reserveKeys stores or renews a reservation and returns its ticket; 0 if there are too many.
-func (s *state) reserveKeys(a *application, c keyClaim, ticket uint64) uint64 {
+// reserveKeysForRetry reserves keys for a transaction's retry, or renews the reservation. It returns the ticket that
+// gives its queue position, or 0 if there are too many reservations.
+func (s *state) reserveKeysForRetry(a *application, c txKeySet, ticket uint64) uint64 {
 	if a.tables[reservationDatabase].Len >= maxReservations {
 		return 0
 	}
@@ -329,16 +332,16 @@ func (s *state) reserveKeys(a *application, c keyClaim, ticket uint64) uint64 {
 		ticket = s.nextVersion()
 	}
 	entry := keyspace.Entry{Value: keyspace.String(c), ExpireAt: s.clock + reservationMS}
-	s.putItem(a, reservationDatabase, &kvstore.Item{Hash: ticketHash(ticket), Entry: entry})
+	s.putPlainKey(a, reservationDatabase, &kvstore.Item{Hash: reservationKeyForTicket(ticket), Entry: entry})
 	return ticket
 }
 
-// IsTicketBlocked reports whether the holder of a ticket is still behind another reservation. The result changes only
-// when an entry is applied.
-func (m *Machine) IsTicketBlocked(application string, ticket uint64) bool {
+// IsKeyReservationBlocked reports whether the key reservation with this ticket (queue number) must still wait for an
+// earlier one. The result changes only when a log entry is applied.
+func (m *Machine) IsKeyReservationBlocked(application string, ticket uint64) bool {
 	return withReadLock(m, func(s *state) bool {
 		a := s.findApplication(application)
-		return a != nil && s.hasEarlierReservation(a,
-			keyClaim(itemString(a.tables[reservationDatabase].Get(ticketHash(ticket)))), ticket)
+		return a != nil && s.hasEarlierKeyReservation(a,
+			txKeySet(stringValueOrEmpty(a.tables[reservationDatabase].Get(reservationKeyForTicket(ticket)))), ticket)
 	})
 }

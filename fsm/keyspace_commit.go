@@ -18,7 +18,7 @@ func (o *txOverlay) commit() error {
 				return err
 			}
 		}
-		if c.continuesSession() {
+		if c.keepsExistingSession() {
 			c.continues.kept = true
 		}
 	}
@@ -27,17 +27,17 @@ func (o *txOverlay) commit() error {
 	}
 	for db, flushed := range o.flushed {
 		if flushed {
-			o.s.clearTable(o.app, db)
+			o.s.clearPlainKeys(o.app, db)
 		}
 	}
 	for _, c := range o.cells {
-		o.removeStaleEntry(c)
+		o.removeExpiredOrEndedEntry(c)
 	}
 	for _, c := range o.cells {
 		o.commitKey(c)
 	}
-	for _, c := range o.cells { // last, because a session limit may evict any other session
-		if c.dirty && c.isSession && c.Value != nil && !c.continuesSession() {
+	for _, c := range o.cells { // create sessions last, because doing so at a session limit may evict any other session
+		if c.dirty && c.isSession && c.Value != nil && !c.keepsExistingSession() {
 			o.createSession(c)
 		}
 	}
@@ -45,56 +45,60 @@ func (o *txOverlay) commit() error {
 	return nil
 }
 
-// removeStaleEntry removes what has expired under a cell's key, and the session that the transaction has ended.
-func (o *txOverlay) removeStaleEntry(c *txKey) {
+// removeExpiredOrEndedEntry removes what is stored under a transaction's key if it has expired, or if it is a session
+// that the transaction has ended.
+func (o *txOverlay) removeExpiredOrEndedEntry(c *txKeyEntry) {
 	s := o.s
 	if !c.isStored() {
 		if it := o.app.tables[c.db].Get(c.hash); it != nil {
-			s.removeItem(o.app, c.db, it, keyspace.ClassExpired)
+			s.removePlainKey(o.app, c.db, it, keyspace.ClassExpired)
 		} else if slot := s.findByKeyHash(c.hash); slot != 0 && c.db < keyspace.Databases {
-			s.removeDead(slot)
+			s.removeEndedSession(slot)
 		}
 	}
-	if c.observesTombstone() {
-		s.updateTombstone(c.hash, (*tombstone).countRead)
+	if c.readUpdatesTombstone() {
+		s.updateTombstone(c.hash, (*tombstone).countReadAfterLogout)
 	}
 	switch {
 	case c.session == nil || c.session.kept:
 	case c.owner == "":
 		s.removeSession(c.session.slot, CauseLogout)
 	default:
-		s.removeAndReport(c.session.slot, CauseReplaced)
+		s.removeSessionAndReportEnded(c.session.slot, CauseReplaced)
 	}
 }
 
-// commitKey writes a cell, unless it is a new session.
-func (o *txOverlay) commitKey(c *txKey) {
+// commitKey writes one key of the transaction to the state. New sessions are created separately.
+func (o *txOverlay) commitKey(c *txKeyEntry) {
 	s := o.s
 	if c.endsRequest {
-		s.updateTombstone(c.hash, (*tombstone).countSave)
+		s.updateTombstone(c.hash, (*tombstone).countAnonymousSessionSave)
 	}
 	if c.suppressed {
-		s.countIncident(o.app, session.IncidentStaleWrite, c.name, 1)
+		s.countApplicationFailure(o.app, session.IncidentStaleWrite, c.name, 1)
 	}
 	switch {
-	case !c.dirty && c.isRenewedByRead():
+	case !c.dirty && c.readExtendsSessionExpiry():
 		s.recordTouchAt(c.session.slot, false, s.clock)
 	case !c.dirty:
 	case !c.isSession:
-		s.putItem(o.app, c.db, &kvstore.Item{Hash: c.hash, Name: strings.Clone(c.name), Entry: c.Entry})
+		s.putPlainKey(o.app, c.db, &kvstore.Item{Hash: c.hash, Name: strings.Clone(c.name), Entry: c.Entry})
 	case c.item != nil:
-		s.putItem(o.app, c.db, &kvstore.Item{Hash: c.hash})
+		s.putPlainKey(o.app, c.db, &kvstore.Item{Hash: c.hash})
 	}
-	if c.dirty && c.continuesSession() {
+	if c.dirty && c.keepsExistingSession() {
 		o.updateSession(c)
 	}
 	if c.dirty && o.isWatched(c) {
-		s.putItem(o.app, watchDatabase, &kvstore.Item{Hash: c.hash})
+		s.putPlainKey(o.app, watchDatabase, &kvstore.Item{Hash: c.hash})
 	}
 }
 
-// isRenewedByRead reports whether a session without a TTL was read. Its library may never write it again.
-func (c *txKey) isRenewedByRead() bool { return c.read && c.session != nil && c.session.ttl == 0 }
+// readExtendsSessionExpiry reports whether the transaction read a session that has no TTL. Such a read renews the
+// session, because the client library may never write it again.
+func (c *txKeyEntry) readExtendsSessionExpiry() bool {
+	return c.read && c.session != nil && c.session.ttl == 0
+}
 
 // keyspaceEvent is a published message or, if class is set, a keyspace notification.
 type keyspaceEvent struct {
@@ -114,8 +118,8 @@ type KeyspaceListener struct {
 // listenersByApp maps the name of an application to its listeners at this node. It is no part of the replicated state.
 type listenersByApp map[string][]*KeyspaceListener
 
-// Listen registers a listener until stop is called.
-func (m *Machine) Listen(application string, l KeyspaceListener) (stop func()) {
+// AddKeyspaceListener registers a listener until stop is called.
+func (m *Machine) AddKeyspaceListener(application string, l KeyspaceListener) (stop func()) {
 	m.withWriteLock(func() { m.listeners[application] = append(m.listeners[application], &l) })
 	return func() {
 		m.withWriteLock(func() {
@@ -127,7 +131,7 @@ func (m *Machine) Listen(application string, l KeyspaceListener) (stop func()) {
 	}
 }
 
-func (all listenersByApp) reportGap() {
+func (all listenersByApp) notifyMissedEvents() {
 	for _, some := range all {
 		for _, l := range some {
 			l.Receive(session.KeyspaceEvent{Kind: session.KeyspaceGap})
@@ -176,8 +180,8 @@ func (o *txOverlay) emitEvents() {
 	}
 }
 
-// notifyRemoval reports a key that no Redis command has removed.
-func (s *state) notifyRemoval(a *application, k decodedKey, reason keyspace.NotifyClass) {
+// notifyKeyRemoval reports a key that no Redis command has removed.
+func (s *state) notifyKeyRemoval(a *application, k decodedRedisKey, reason keyspace.NotifyClass) {
 	if k.db >= keyspace.Databases || !a.isNotifyEnabled(reason) {
 		return
 	}
@@ -191,14 +195,14 @@ func (s *state) notifyRemoval(a *application, k decodedKey, reason keyspace.Noti
 	s.emitKeyspaceEvent(a, keyspaceEvent{class: reason, name: name, db: k.db, key: k.encode()})
 }
 
-func (s *state) notifySessionRemoval(r *sessionRec, cause EndCause) {
+func (s *state) notifySessionRemoval(r *sessionRec, cause SessionEndCause) {
 	switch a := s.applicationOf(r); {
 	case a == nil || cause == CauseLogout || cause == CauseReplaced: // the command has its own notification
 	case cause == CauseIdle || cause == CauseAbsolute || cause == CauseInactive:
-		s.notifyRemoval(a, s.redisKeyOf(r), keyspace.ClassExpired)
+		s.notifyKeyRemoval(a, s.redisKeyOf(r), keyspace.ClassExpired)
 	case cause == CauseEvicted:
-		s.notifyRemoval(a, s.redisKeyOf(r), keyspace.ClassEvicted)
+		s.notifyKeyRemoval(a, s.redisKeyOf(r), keyspace.ClassEvicted)
 	default:
-		s.notifyRemoval(a, s.redisKeyOf(r), keyspace.ClassGeneric)
+		s.notifyKeyRemoval(a, s.redisKeyOf(r), keyspace.ClassGeneric)
 	}
 }

@@ -23,14 +23,15 @@ const (
 	ScriptDatabase      = keyspace.SystemDatabase + 1 + iota // SHA-1 → source
 	watchDatabase                                            // see database.watch
 	reservationDatabase                                      // see state.reserve
-	incidentDatabase                                         // see state.countIncident
+	incidentDatabase                                         // see state.countApplicationFailure
 	databaseCount
 )
 
 // MaxKeyBytes bounds the name of a key.
 const MaxKeyBytes = math.MaxUint16
 
-// In the databases of clients, a key in an Operation or a reply starts with its class.
+// In the databases that clients can select, a key in an Operation or a reply starts with one of these bytes, which
+// marks it as a plain key or a session key.
 const (
 	classPlain   = 'p' // followed by the name
 	classSession = 's' // followed by the hash of the name, and the name's prefix
@@ -45,7 +46,8 @@ func EncodeSessionKey(hash session.KeyHash, prefix string) string {
 	return string(classSession) + string(hash[:]) + prefix
 }
 
-// ParseKey is the inverse of EncodePlainKey and SessionKey. For a session key, name is the prefix.
+// ParseKey is the inverse of EncodePlainKey and EncodeSessionKey. For a session key, name is only the key's non-secret
+// prefix.
 func ParseKey(key string) (name string, hash session.KeyHash, isSession bool) {
 	if len(key) > len(hash) && key[0] == classSession {
 		copy(hash[:], key[1:])
@@ -54,34 +56,34 @@ func ParseKey(key string) (name string, hash session.KeyHash, isSession bool) {
 	return key[min(1, len(key)):], hash, false
 }
 
-// HashKeyName hashes the name of a key with its application's salt. Keys of both classes are stored under this hash, so
-// a key stays readable when its class changes.
+// HashKeyName hashes the name of a Redis key with its application's salt. Both plain keys and sessions are stored under
+// this hash, so a key stays readable when it is reclassified from one to the other.
 func HashKeyName(salt *[32]byte, name string) session.KeyHash {
 	return sha256.Sum256(append(append(make([]byte, 0, 160), salt[:]...), name...))
 }
 
-// hashForDatabase converts between the hash of a name and the hash under which a database stores it, in both
-// directions.
+// hashForDatabase mixes a database number into the hash of a key name, giving the hash under which the key is stored.
+// It is its own inverse.
 func hashForDatabase(hash session.KeyHash, db int) session.KeyHash {
 	hash[len(hash)-1] ^= byte(db)
 	return hash
 }
 
-// keyAddress identifies a key within an application.
-type keyAddress struct {
+// databaseKeyHash identifies a key within an application.
+type databaseKeyHash struct {
 	db   int
 	hash session.KeyHash // after hashForDatabase
 }
 
-// decodedKey is a decoded key.
-type decodedKey struct {
-	keyAddress
+// decodedRedisKey is a decoded key.
+type decodedRedisKey struct {
+	databaseKeyHash
 	name      string // of a plain key; the prefix of a session key
 	isSession bool
 }
 
-func (a *application) decodeKey(db int, key string) decodedKey {
-	k := decodedKey{keyAddress: keyAddress{db: db}, name: key}
+func (a *application) decodeKey(db int, key string) decodedRedisKey {
+	k := decodedRedisKey{databaseKeyHash: databaseKeyHash{db: db}, name: key}
 	if db < keyspace.Databases {
 		k.name, k.hash, k.isSession = ParseKey(key)
 	}
@@ -94,7 +96,7 @@ func (a *application) decodeKey(db int, key string) decodedKey {
 	return k
 }
 
-func (k decodedKey) encode() string {
+func (k decodedRedisKey) encode() string {
 	switch {
 	case k.db >= keyspace.Databases:
 		return k.name
@@ -105,51 +107,51 @@ func (k decodedKey) encode() string {
 }
 
 // redisKeyOf returns the key of an application's session.
-func (s *state) redisKeyOf(r *sessionRec) decodedKey {
+func (s *state) redisKeyOf(r *sessionRec) decodedRedisKey {
 	in := s.sessions.spaces[s.optionalFieldsOf(r).space]
-	return decodedKey{keyAddress: keyAddress{int(in.database), r.key}, name: in.prefix, isSession: true}
+	return decodedRedisKey{databaseKeyHash: databaseKeyHash{int(in.database), r.key}, name: in.prefix, isSession: true}
 }
 
-// tableExpiry is the earliest time at which a table has an expired key.
-type tableExpiry struct {
+// databaseNextExpiry is the earliest time at which a table has an expired key.
+type databaseNextExpiry struct {
 	at  int64 // 0 = never
 	app *application
 	db  int
 }
 
-func (e tableExpiry) less(other tableExpiry) bool {
+func (e databaseNextExpiry) less(other databaseNextExpiry) bool {
 	return cmp.Or(cmp.Compare(e.at, other.at), strings.Compare(e.app.Name, other.app.Name), e.db-other.db) < 0
 }
 
-// putItem is kvstore.Table.Put with the bookkeeping of the state.
-func (s *state) putItem(a *application, db int, it *kvstore.Item) {
+// putPlainKey is kvstore.Table.Put with the bookkeeping of the state.
+func (s *state) putPlainKey(a *application, db int, it *kvstore.Item) {
 	a.tables[db].Put(it)
-	s.updateTableExpiry(a, db)
+	s.updateDatabaseNextExpiry(a, db)
 }
 
-func (s *state) clearTable(a *application, db int) {
+func (s *state) clearPlainKeys(a *application, db int) {
 	a.tables[db] = kvstore.Table{}
-	s.updateTableExpiry(a, db)
+	s.updateDatabaseNextExpiry(a, db)
 }
 
-func (s *state) updateTableExpiry(a *application, db int) {
+func (s *state) updateDatabaseNextExpiry(a *application, db int) {
 	var next int64
 	if it := a.tables[db].NextToExpire(nil); it != nil {
 		next = min(it.ExpireAt, MaxClockMS) + 1
 	}
 	if next != a.expiries[db] {
-		s.users.expiries.Delete(tableExpiry{a.expiries[db], a, db})
+		s.users.expiries.Delete(databaseNextExpiry{a.expiries[db], a, db})
 		if a.expiries[db] = next; next != 0 {
-			s.users.expiries.ReplaceOrInsert(tableExpiry{next, a, db})
+			s.users.expiries.ReplaceOrInsert(databaseNextExpiry{next, a, db})
 		}
 	}
 	if db == keyspace.SystemDatabase {
-		a.notifyFlags = itemString(a.tables[db].Get(a.decodeKey(db, keyspace.NotifySetting).hash))
+		a.notifyFlags = stringValueOrEmpty(a.tables[db].Get(a.decodeKey(db, keyspace.NotifySetting).hash))
 	}
 }
 
-// itemString returns the value of an item; "" if it is nil or has another type.
-func itemString(it *kvstore.Item) string {
+// stringValueOrEmpty returns the value of an item; "" if it is nil or has another type.
+func stringValueOrEmpty(it *kvstore.Item) string {
 	if it == nil {
 		return ""
 	}
@@ -157,38 +159,38 @@ func itemString(it *kvstore.Item) string {
 	return string(value)
 }
 
-// removeItem removes a key that has expired or is evicted.
-func (s *state) removeItem(a *application, db int, it *kvstore.Item, reason keyspace.NotifyClass) {
-	s.putItem(a, db, &kvstore.Item{Hash: it.Hash})
-	s.notifyRemoval(a, decodedKey{keyAddress: keyAddress{db: db}, name: it.Name}, reason)
+// removePlainKey removes a key that has expired or is evicted.
+func (s *state) removePlainKey(a *application, db int, it *kvstore.Item, reason keyspace.NotifyClass) {
+	s.putPlainKey(a, db, &kvstore.Item{Hash: it.Hash})
+	s.notifyKeyRemoval(a, decodedRedisKey{databaseKeyHash: databaseKeyHash{db: db}, name: it.Name}, reason)
 }
 
-// expirePlainKey removes the plain key that expired first, and reports whether there was one.
-func (s *state) expirePlainKey() bool {
+// removeNextExpiredPlainKey removes the plain key that expired first, and reports whether there was one.
+func (s *state) removeNextExpiredPlainKey() bool {
 	e, ok := s.users.expiries.Min()
 	if !ok || e.at > s.clock {
 		return false
 	}
-	s.removeItem(e.app, e.db, e.app.tables[e.db].NextToExpire(nil), keyspace.ClassExpired)
+	s.removePlainKey(e.app, e.db, e.app.tables[e.db].NextToExpire(nil), keyspace.ClassExpired)
 	return true
 }
 
-// keyRecordBytes is the size from which a collection continues in another record.
+// keyRecordBytes is the size at which a large collection value is split across several snapshot or import records.
 const keyRecordBytes = 64 << 10
 
-// frozenTable is a database of plain keys in a snapshot.
-type frozenTable struct {
+// databaseSnapshot is a database of plain keys in a snapshot.
+type databaseSnapshot struct {
 	application string
 	db          int
 	items       iter.Seq[*kvstore.Item]
 }
 
-func (s *state) freezeTables() (tables []frozenTable) {
+func (s *state) snapshotDatabases() (tables []databaseSnapshot) {
 	byName := func(a, b *application) int { return strings.Compare(a.Name, b.Name) }
 	for _, a := range slices.SortedFunc(maps.Values(s.users.applications), byName) {
 		for db := range a.tables {
 			if a.tables[db].Len > 0 {
-				tables = append(tables, frozenTable{a.Name, db, a.tables[db].Freeze()})
+				tables = append(tables, databaseSnapshot{a.Name, db, a.tables[db].Freeze()})
 			}
 		}
 	}
@@ -200,7 +202,7 @@ func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
 	return func(yield func(*fsmpb.StoredKey) bool) {
 		for _, t := range s.tables {
 			for it := range t.items {
-				if !t.yieldRecords(it, yield) {
+				if !t.yieldStoredKeyChunks(it, yield) {
 					return
 				}
 			}
@@ -208,7 +210,7 @@ func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
 	}
 }
 
-func (t frozenTable) yieldRecords(it *kvstore.Item, yield func(*fsmpb.StoredKey) bool) bool {
+func (t databaseSnapshot) yieldStoredKeyChunks(it *kvstore.Item, yield func(*fsmpb.StoredKey) bool) bool {
 	var r *fsmpb.StoredKey
 	var offset, bytes int
 	for element := range it.Value.Elements() {
@@ -217,7 +219,7 @@ func (t frozenTable) yieldRecords(it *kvstore.Item, yield func(*fsmpb.StoredKey)
 				Application: t.application, Db: uint32(t.db), Name: []byte(it.Name), ExpireAt: it.ExpireAt,
 				Type: uint32(it.Value.Type()), Offset: uint64(offset),
 			}, 0
-			if isHashOnlyDatabase(t.db) {
+			if databaseOmitsKeyNames(t.db) {
 				r.Name = slices.Clone(it.Hash[:])
 			}
 		}
@@ -232,8 +234,8 @@ func (t frozenTable) yieldRecords(it *kvstore.Item, yield func(*fsmpb.StoredKey)
 	return r == nil || yield(r)
 }
 
-// isHashOnlyDatabase reports whether the keys of a database have only a hash.
-func isHashOnlyDatabase(db int) bool { return db == watchDatabase || db == reservationDatabase }
+// databaseOmitsKeyNames reports whether the keys of a database have only a hash.
+func databaseOmitsKeyNames(db int) bool { return db == watchDatabase || db == reservationDatabase }
 
 // importedKey is a key with the elements of all its records so far.
 type importedKey struct {
@@ -243,14 +245,15 @@ type importedKey struct {
 	duplicate bool // the last record was imported before
 }
 
-// parseImportedKey validates a record, which may continue the stored key or the previous one of its command.
+// parseImportedKey validates an imported key record. A large collection spans several records, so r may extend a key
+// that is already stored, or the previous record of the same command.
 func (s *state) parseImportedKey(r *fsmpb.StoredKey, previous importedKey) (k importedKey, ok bool) {
 	k = importedKey{app: s.findApplication(r.Application), db: int(r.Db), item: &kvstore.Item{}}
 	if k.app == nil || r.Db >= databaseCount || len(r.Name) > MaxKeyBytes || r.ExpireAt < 0 ||
 		r.Type > uint32(keyspace.TypeSortedSet) {
 		return k, false
 	}
-	if k.item.Hash, ok = parseKeyHash(r.Name); !isHashOnlyDatabase(k.db) {
+	if k.item.Hash, ok = parseKeyHash(r.Name); !databaseOmitsKeyNames(k.db) {
 		k.item.Name = string(r.Name)
 		k.item.Hash = hashForDatabase(HashKeyName(&k.app.salt, k.item.Name), k.db)
 		ok = s.findByKeyHash(k.item.Hash) == 0
@@ -287,32 +290,33 @@ func elementCount(v keyspace.Value) uint64 {
 	return uint64(c.Len())
 }
 
-// countIncident adds to a counter in incidentDatabase. Its name is "KIND DETAIL", its value the count and the time.
-func (s *state) countIncident(a *application, kind session.IncidentKind, detail string, n int64) {
-	kinds := session.IncidentKinds()
+// countApplicationFailure adds to a counter in incidentDatabase. Its name is "KIND DETAIL", its value the count and the
+// time.
+func (s *state) countApplicationFailure(a *application, kind session.IncidentKind, detail string, n int64) {
+	kinds := session.AppFailureKinds()
 	if n <= 0 || n > math.MaxUint32 || !slices.Contains(kinds, kind) {
 		return
 	}
 	table := &a.tables[incidentDatabase]
-	k := a.decodeKey(incidentDatabase, string(kind)+" "+session.SanitizeIncidentDetail(detail))
+	k := a.decodeKey(incidentDatabase, string(kind)+" "+session.SanitizeAppFailureDetail(detail))
 	if table.Len >= session.MaxIncidents-len(kinds) && table.Get(k.hash) == nil {
 		k = a.decodeKey(incidentDatabase, string(kind)+" "+session.OtherIncidents)
 	}
-	old := []byte(itemString(table.Get(k.hash)))
-	value := keyspace.String(appendUints(nil, readUint(old, 0)+uint64(n), uint64(s.clock)))
-	s.putItem(a, incidentDatabase, &kvstore.Item{Hash: k.hash, Name: k.name, Entry: keyspace.Entry{Value: value}})
+	old := []byte(stringValueOrEmpty(table.Get(k.hash)))
+	value := keyspace.String(appendUint64s(nil, readUint64At(old, 0)+uint64(n), uint64(s.clock)))
+	s.putPlainKey(a, incidentDatabase, &kvstore.Item{Hash: k.hash, Name: k.name, Entry: keyspace.Entry{Value: value}})
 }
 
-func (a *application) incidentCounts() (all []session.IncidentCount) {
+func (a *application) failureCounts() (all []session.AppFailureCount) {
 	for it := range a.tables[incidentDatabase].All() {
 		kind, detail, _ := strings.Cut(it.Name, " ")
-		value := []byte(itemString(it))
-		all = append(all, session.IncidentCount{
-			Kind: session.IncidentKind(kind), Detail: detail, Count: int64(readUint(value, 0)),
-			LastAt: time.UnixMilli(int64(readUint(value, 1))).UTC(),
+		value := []byte(stringValueOrEmpty(it))
+		all = append(all, session.AppFailureCount{
+			Kind: session.IncidentKind(kind), Detail: detail, Count: int64(readUint64At(value, 0)),
+			LastAt: time.UnixMilli(int64(readUint64At(value, 1))).UTC(),
 		})
 	}
-	slices.SortFunc(all, func(a, b session.IncidentCount) int {
+	slices.SortFunc(all, func(a, b session.AppFailureCount) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Detail, b.Detail))
 	})
 	return all

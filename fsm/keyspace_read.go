@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// KeyspaceAccess specifies the application and the time for commands that a node runs on its copy of the state.
-type KeyspaceAccess struct {
+// LocalRunOptions specifies the application and the time for commands that a node runs on its copy of the state.
+type LocalRunOptions struct {
 	Key           session.KeyHash // of the application
 	NowMS         int64           // the log's time
 	MaxValueBytes uint32          // as in fsmpb.Transact
@@ -20,7 +20,8 @@ type KeyspaceAccess struct {
 // DryRunResult is the result of a transaction that was run without changing the state.
 type DryRunResult struct {
 	TxOutcome
-	// NeedsLog: the transaction changes more than Touches, so the outcome is void.
+	// NeedsLog means that the transaction does more than touch sessions, so this result is invalid and the transaction
+	// must go through the log.
 	NeedsLog bool
 	Touches  []SessionTouch
 	Work     int // bytes; see MaxPipelineWork
@@ -28,7 +29,7 @@ type DryRunResult struct {
 
 // SessionTouch is a use of a session that changes nothing but its deadline.
 type SessionTouch struct {
-	Timers Record // ID, Seq, LastUseMS, LastActivityMS, IdleMS, InactivityMS and WindowMS
+	Timers SessionRecord // ID, Seq, LastUseMS, LastActivityMS, IdleMS, InactivityMS and WindowMS
 	AtMS   int64
 	key    session.KeyHash
 	ttlMS  int64
@@ -49,7 +50,7 @@ func (m *Machine) applicationByKey(key session.KeyHash) *application {
 }
 
 // DryRun runs a transaction on the current state and discards its writes.
-func (m *Machine) DryRun(access KeyspaceAccess, tx *fsmpb.Transaction) (out DryRunResult) {
+func (m *Machine) DryRun(access LocalRunOptions, tx *fsmpb.Transaction) (out DryRunResult) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	a := m.applicationByKey(access.Key)
@@ -65,9 +66,10 @@ func (m *Machine) DryRun(access KeyspaceAccess, tx *fsmpb.Transaction) (out DryR
 	out.NeedsLog = o.needsLog || out.Conflict || len(o.events) > 0
 	for _, c := range o.cells {
 		switch {
-		case c.suppressed || c.observesTombstone() || c.endsRequest && c.tombstone != nil || c.dirty && !o.onlyTouches(c):
+		case c.suppressed || c.readUpdatesTombstone() || c.endsRequest && c.tombstone != nil ||
+			c.dirty && !o.writeLeavesSessionUnchanged(c):
 			out.NeedsLog = true
-		case c.isRenewedByRead() || c.dirty && c.ExpireAt == 0:
+		case c.readExtendsSessionExpiry() || c.dirty && c.ExpireAt == 0:
 			out.Touches = append(out.Touches, o.newSessionTouch(c, o.now))
 		case c.dirty && c.renewed:
 			out.Touches = append(out.Touches, o.newSessionTouch(c, c.ExpireAt-c.session.ttl))
@@ -76,11 +78,11 @@ func (m *Machine) DryRun(access KeyspaceAccess, tx *fsmpb.Transaction) (out DryR
 	return out
 }
 
-// onlyTouches reports whether a write leaves the value, owner and TTL of a session as they are. TTLs of a minute or
-// more are equal if they differ by less than a second, because libraries derive them from their own clocks.
-func (o *txOverlay) onlyTouches(c *txKey) bool {
+// writeLeavesSessionUnchanged reports whether a write leaves the value, owner and TTL of a session as they are. TTLs of
+// a minute or more are equal if they differ by less than a second, because libraries derive them from their own clocks.
+func (o *txOverlay) writeLeavesSessionUnchanged(c *txKeyEntry) bool {
 	old := c.session
-	if !c.continuesSession() || c.continues != old || (c.ExpireAt == 0) != (old.ttl == 0) || o.isWatched(c) {
+	if !c.keepsExistingSession() || c.continues != old || (c.ExpireAt == 0) != (old.ttl == 0) || o.isWatched(c) {
 		return false
 	}
 	if d := c.ExpireAt - o.now - old.ttl; c.renewed && old.ttl != 0 && d != 0 && (old.ttl < 60_000 || max(d, -d) >= 1000) {
@@ -92,47 +94,47 @@ func (o *txOverlay) onlyTouches(c *txKey) bool {
 	return c.Value.Size() == old.value.Size() && slices.Equal(encodeValue(c.Value), encodeValue(old.value))
 }
 
-func (o *txOverlay) newSessionTouch(c *txKey, at int64) SessionTouch {
+func (o *txOverlay) newSessionTouch(c *txKeyEntry, at int64) SessionTouch {
 	s, r := o.s, o.s.sessions.recs.At(c.session.slot)
-	return SessionTouch{AtMS: at, key: r.key, ttlMS: c.session.ttl, Timers: Record{
+	return SessionTouch{AtMS: at, key: r.key, ttlMS: c.session.ttl, Timers: SessionRecord{
 		ID: r.id, Seq: r.seq, LastUseMS: r.lastUseMS, LastActivityMS: r.lastUseMS,
 		IdleMS: s.idleTimeoutMS(r), InactivityMS: s.inactivityTimeoutMS(r), WindowMS: s.touchWindowMS(r),
 	}}
 }
 
-// TxDraft records the commands of scripts while they run outside the state machine. It locks the state for one command
-// at a time, so the replies count only once DryRun or the log has reproduced them. A transaction sees the writes of
-// the draft's earlier ones. A Draft belongs to one goroutine.
-type TxDraft struct {
+// SpeculativeTx records the Redis commands of scripts that run outside the state machine. It locks the state for one
+// command at a time, so the replies are tentative until DryRun or Apply has reproduced them. Each transaction sees the
+// writes of the draft's earlier ones. A SpeculativeTx is not safe for concurrent use.
+type SpeculativeTx struct {
 	m       *Machine
 	key     session.KeyHash
 	o       *txOverlay
 	replies hash.Hash
 }
 
-// NewDraft starts a draft. Its time stands still, as it does for a script in Redis.
-func (m *Machine) NewDraft(access KeyspaceAccess) *TxDraft {
-	return withReadLock(m, func(s *state) *TxDraft {
+// NewSpeculativeTx returns a SpeculativeTx for running scripts. Its clock is frozen, as it is during a script in Redis.
+func (m *Machine) NewSpeculativeTx(access LocalRunOptions) *SpeculativeTx {
+	return withReadLock(m, func(s *state) *SpeculativeTx {
 		o := s.newOverlay(m.applicationByKey(access.Key), max(access.NowMS, s.clock), access.MaxValueBytes)
-		return &TxDraft{m: m, key: access.Key, o: o}
+		return &SpeculativeTx{m: m, key: access.Key, o: o}
 	})
 }
 
 // Begin starts recording into a transaction that has no operations yet.
-func (d *TxDraft) Begin(tx *fsmpb.Transaction) {
-	tx.NowMs, d.o.txExecution, d.replies = d.o.now, txExecution{tx: tx}, sha256.New()
+func (d *SpeculativeTx) Begin(tx *fsmpb.Transaction) {
+	tx.NowMs, d.o.txExecutionState, d.replies = d.o.now, txExecutionState{tx: tx}, sha256.New()
 }
 
 // Run executes an operation and appends it to the transaction. After an error the draft must be discarded.
-func (d *TxDraft) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
-	reply, err := d.Peek(op)
+func (d *SpeculativeTx) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
+	reply, err := d.RunUnrecorded(op)
 	d.o.tx.Operations = append(d.o.tx.Operations, op)
 	hashReplies(d.replies, nil, reply)
 	return reply, err
 }
 
-// Peek is Run for a read whose reply needs no validation.
-func (d *TxDraft) Peek(op *fsmpb.Operation) (keyspace.Reply, error) {
+// RunUnrecorded is Run for a read whose reply needs no validation.
+func (d *SpeculativeTx) RunUnrecorded(op *fsmpb.Operation) (keyspace.Reply, error) {
 	d.m.mu.RLock()
 	defer d.m.mu.RUnlock()
 	switch a := d.m.applicationByKey(d.key); {
@@ -145,8 +147,9 @@ func (d *TxDraft) Peek(op *fsmpb.Operation) (keyspace.Reply, error) {
 	return reply, d.o.err
 }
 
-// End seals the transaction with the digest of its replies, and returns its work in bytes.
-func (d *TxDraft) End() (work int) {
+// End finishes recording the transaction and stores the digest of its replies in it. It returns the transaction's cost
+// in bytes processed.
+func (d *SpeculativeTx) End() (work int) {
 	d.o.tx.Digest = d.replies.Sum(nil)
 	return d.o.work
 }

@@ -16,12 +16,13 @@ import (
 // each after its length as a varint.
 const maxValueBlob = 1 + session.MaxApplicationValueBytes
 
-// unreadableBit in the first byte of a blob marks a value that the profile could not parse.
+// unreadableBit in the first byte of a blob marks a session value that the application's framework profile could not
+// parse.
 const unreadableBit = 0x80
 
 func blobValueType(blob []byte) keyspace.Type { return keyspace.Type(blob[0] &^ unreadableBit) }
 
-func (s *state) hasUnreadableValue(r *sessionRec) bool {
+func (s *state) hasUnparsableSessionValue(r *sessionRec) bool {
 	return s.arena.Get(s.optionalFieldsOf(r).value)[0]&unreadableBit != 0
 }
 
@@ -57,8 +58,8 @@ func decodeValue(blob []byte) keyspace.Value {
 	return v
 }
 
-// validValue reports whether decodeValue accepts a blob.
-func validValue(blob []byte) bool {
+// isValidValueBlob reports whether decodeValue accepts a blob.
+func isValidValueBlob(blob []byte) bool {
 	return len(blob) > 0 && len(blob) <= maxValueBlob &&
 		(blobValueType(blob) == keyspace.TypeString || decodeValue(blob) != nil)
 }
@@ -68,8 +69,8 @@ const sessionOverhead = 512
 
 func sessionSize(blob []byte) int64 { return sessionOverhead + mem.BlobSize(len(blob)) }
 
-// storedSession is a session as a transaction found it.
-type storedSession struct {
+// sessionBeforeTx is a session as a transaction found it.
+type sessionBeforeTx struct {
 	slot  uint32
 	seq   uint64
 	owner string
@@ -84,8 +85,8 @@ type sessionTTL struct {
 	usedAt, ttl, window int64 // milliseconds; ttl 0 = the policy's idle timeout applies
 }
 
-// loadSession fills a cell from the session and the tombstone under its hash.
-func (o *txOverlay) loadSession(c *txKey) {
+// loadSession fills a transaction's key from the session and the tombstone that are stored under the key's hash.
+func (o *txOverlay) loadSession(c *txKeyEntry) {
 	s := o.s
 	c.tombstone = s.findTombstone(c.hash)
 	slot := s.findByKeyHash(c.hash)
@@ -101,10 +102,10 @@ func (o *txOverlay) loadSession(c *txKey) {
 		o.fail(errMalformedOperation)
 		return
 	case !s.isActive(slot):
-		if s.leavesTombstone(r, s.endCauseOf(r)) { // as its removal will
+		if s.needsTombstone(r, s.endCauseOf(r)) { // as its removal will
 			c.tombstone = new(s.newTombstone(r).Value)
 		}
-		if s.leavesBan(r, s.endCauseOf(r)) {
+		if s.needsRevocationMarker(r, s.endCauseOf(r)) {
 			c.revokedOwner = string(s.userName(r.user))
 		}
 		return
@@ -121,26 +122,28 @@ func (o *txOverlay) loadSession(c *txKey) {
 	if !s.isAnonymous(r) {
 		c.owner = string(s.userName(r.user))
 	}
-	c.session = &storedSession{
+	c.session = &sessionBeforeTx{
 		slot: slot, seq: r.seq, owner: c.owner, value: c.Value, size: sessionSize(blob),
 		sessionTTL: sessionTTL{r.lastUseMS, x.idleMS, x.windowMS},
 	}
-	c.decodedKey, c.continues, c.unreadable = s.redisKeyOf(r), c.session, s.hasUnreadableValue(r)
+	c.decodedRedisKey, c.continues, c.unreadable = s.redisKeyOf(r), c.session, s.hasUnparsableSessionValue(r)
 }
 
-// onlyDeletes reports whether the transaction needs no values. Libraries clear their store with one DEL of all keys.
+// onlyDeletes reports whether the transaction is a single DEL or UNLINK, so that no values need to be loaded. Session
+// libraries clear their store with one DEL of all keys.
 func (o *txOverlay) onlyDeletes() bool {
 	ops := o.tx.Operations
 	return len(ops) == 1 && !ops[0].InScript && (ops[0].Name == "del" || ops[0].Name == "unlink")
 }
 
-// continuesSession reports whether a cell's content is an existing session. Another owner makes it a new one.
-func (c *txKey) continuesSession() bool {
+// keepsExistingSession reports whether the key's content still belongs to an existing session. A value that names a
+// different user starts a new session.
+func (c *txKeyEntry) keepsExistingSession() bool {
 	return c.Value != nil && c.isSession && c.continues != nil && c.continues.owner == c.owner
 }
 
 // sessionKeyTTL returns the timer that a written session key gets under a policy.
-func (o *txOverlay) sessionKeyTTL(c *txKey, p *policy) sessionTTL {
+func (o *txOverlay) sessionKeyTTL(c *txKeyEntry, p *policy) sessionTTL {
 	switch {
 	case c.ExpireAt == 0:
 		return sessionTTL{usedAt: o.s.clock}
@@ -151,19 +154,19 @@ func (o *txOverlay) sessionKeyTTL(c *txKey, p *policy) sessionTTL {
 	return sessionTTL{o.s.clock, ttl, p.sessionTouchWindowMS(ttl)}
 }
 
-// setSessionContent stores a cell's value, prefix and TTL in a record.
-func (o *txOverlay) setSessionContent(r *sessionRec, c *txKey, t sessionTTL) {
+// setSessionValueAndTTL copies the value and prefix of a transaction's key, and the TTL t, into a session record.
+func (o *txOverlay) setSessionValueAndTTL(r *sessionRec, c *txKeyEntry, t sessionTTL) {
 	s := o.s
 	s.arena.Free(s.optionalFieldsOf(r).value, s.shared)
 	if r.flags &^= sessionIdleOverride; t.ttl != 0 {
 		r.flags |= sessionIdleOverride
 	}
-	s.setOptionalFields(r, optionalFields{
+	s.setOptionalFields(r, optionalSessionFields{
 		value: s.arena.Put(c.blob), space: s.ensurePrefixGroup(o.app, uint8(c.db), c.name), idleMS: t.ttl, windowMS: t.window,
 	})
 }
 
-func (o *txOverlay) updateSession(c *txKey) {
+func (o *txOverlay) updateSession(c *txKeyEntry) {
 	s, slot := o.s, c.continues.slot
 	t := o.sessionKeyTTL(c, s.policies.byIndex[s.sessions.recs.At(slot).policy])
 	s.recordTouchAt(slot, false, t.usedAt)
@@ -172,10 +175,10 @@ func (o *txOverlay) updateSession(c *txKey) {
 	s.removeFromPrefixGroup(r)
 	renamed := c.continues != c.session
 	if renamed {
-		s.storeTombstoneAndBan(r, CauseReplaced)
-		s.rekey(slot, c.hash)
+		s.storeTombstoneAndRevocationMarker(r, CauseReplaced)
+		s.replaceSessionKey(slot, c.hash)
 	}
-	o.setSessionContent(r, c, t)
+	o.setSessionValueAndTTL(r, c, t)
 	s.addToPrefixGroup(r)
 	s.scheduleExpiry(slot)
 	if renamed && s.events != nil && c.owner != "" {
@@ -183,7 +186,7 @@ func (o *txOverlay) updateSession(c *txKey) {
 	}
 }
 
-func (o *txOverlay) createSession(c *txKey) {
+func (o *txOverlay) createSession(c *txKeyEntry) {
 	s, owner := o.s, cmp.Or(c.owner, o.app.anonymousOwner)
 	index, p := s.policies.find(o.app.Policy)
 	user := s.findUser(owner)
@@ -195,14 +198,14 @@ func (o *txOverlay) createSession(c *txKey) {
 	r.key, r.lastUseMS, r.attributesVersion = c.hash, t.usedAt, 0
 	r.roles, r.methods, r.flags = roleUser, methodService, sessionInApplication
 	for r.id == (session.ID{}) || s.findByID(r.id) != 0 {
-		copy(r.id[:], appendUints(nil, o.random().Uint64(), o.random().Uint64()))
+		copy(r.id[:], appendUint64s(nil, o.random().Uint64(), o.random().Uint64()))
 	}
-	o.setSessionContent(&r, c, t)
+	o.setSessionValueAndTTL(&r, c, t)
 	slot := s.storeSession(r)
 	if c.owner == "" {
 		return
 	}
-	s.activity.currentStep().logins++
+	s.activity.currentInterval().logins++
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method = "application" })
 	}
@@ -211,7 +214,7 @@ func (o *txOverlay) createSession(c *txKey) {
 }
 
 // validateSession encodes the value of a session key, and checks that it may be stored.
-func (o *txOverlay) validateSession(c *txKey) error {
+func (o *txOverlay) validateSession(c *txKeyEntry) error {
 	if err := o.Charge(c.Value.Size()); err != nil {
 		return err
 	}
@@ -220,41 +223,43 @@ func (o *txOverlay) validateSession(c *txKey) error {
 		return ErrValueTooLarge(o.maxValueBytes)
 	}
 	switch c.blob[0] |= unreadableBit * boolToByte(c.unreadable); {
-	case c.continuesSession() && c.continues == c.session:
+	case c.keepsExistingSession() && c.continues == c.session:
 		return nil
 	case o.s.sessions.n+len(o.cells) > maxSessions:
 		return ErrOutOfMemory
-	case !c.continuesSession() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.anonymousOwner ||
+	case !c.keepsExistingSession() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.anonymousOwner ||
 		!session.IsAppUser(c.owner) && o.app.Realm != session.ClusterRealm):
 		return errMalformedOperation
 	}
-	return o.checkSessionAllowed(c, c.owner)
+	return o.checkUserMayOwnSessionKey(c, c.owner)
 }
 
-// checkSessionAllowed checks that a user may have a session under a key.
-func (o *txOverlay) checkSessionAllowed(c *txKey, user string) error {
+// checkUserMayOwnSessionKey checks that a user may have a session under a key.
+func (o *txOverlay) checkUserMayOwnSessionKey(c *txKeyEntry, user string) error {
 	if slot := o.s.findUser(cmp.Or(user, o.app.anonymousOwner)); slot != 0 && o.s.users.recs.At(slot).isDisabled() {
 		return keyspace.Error("NOPERM the user of this session is disabled")
 	}
-	if o.isBanned(c, user) {
+	if o.isKeyRevokedForUser(c, user) {
 		return keyspace.Error("NOPERM this session was revoked")
 	}
 	return nil
 }
 
-// Nodes classify keys and parse values by an application's profile; the state machine only stores its name. Each change
-// of the classification starts a generation. Transactions prepared under an earlier one are rejected, and nodes
-// reclassify the stored keys until one of them reports that none is left.
+// Nodes use an application's framework profile to classify keys as sessions or plain keys, and to parse values; the
+// state machine only stores the profile's name. Each change of the classification increments a generation number.
+// Transactions prepared under an earlier generation are rejected, and nodes reclassify the stored keys until one node
+// reports that it has finished.
 
-// ErrOldGeneration tells the node to prepare a transaction again.
+// ErrOldGeneration rejects a transaction that was prepared before the application's framework profile changed. The node
+// must prepare it again.
 const ErrOldGeneration keyspace.Error = "TRYAGAIN the profile of the application has changed"
 
-func sameKeyClassification(a, b session.Application) bool {
+func sameSessionDetectionSettings(a, b session.Application) bool {
 	return a.Framework == b.Framework && a.Profile == b.Profile && a.UserField == b.UserField && a.Realm == b.Realm &&
 		slices.Equal(a.SessionPatterns, b.SessionPatterns)
 }
 
-func (s *state) applyClassification(c *fsmpb.Classify, r *fsmpb.Result) {
+func (s *state) applySessionDetectionResult(c *fsmpb.Classify, r *fsmpb.Result) {
 	a := s.findApplication(c.Application)
 	switch {
 	case a == nil || a.generation != c.Generation:
@@ -307,7 +312,8 @@ func (m *Machine) WalkKeys(application string, visit func(KeyInfo) bool) {
 		from := cursor
 		cursor = 0
 		m.withDatabaseView(application, db, func(d txDatabase) {
-			keys, cursor, _ = d.Scan(from, 64, "*", keyspace.TypeNone) // too few keys to exceed the work limit
+			// cannot fail: 64 keys are too few to exceed the transaction's work limit
+			keys, cursor, _ = d.Scan(from, 64, "*", keyspace.TypeNone)
 		})
 		for _, key := range keys {
 			info := KeyInfo{DB: db, Key: key}
@@ -322,9 +328,9 @@ func (m *Machine) WalkKeys(application string, visit func(KeyInfo) bool) {
 	}
 }
 
-// Reclassify returns the operation that stores the key as the given session key, with the hint's owner. Its reply is 0
-// if the value has changed since.
-func (k KeyInfo) Reclassify(sessionKey string, hint *fsmpb.OwnerHint) *fsmpb.Operation {
+// ConvertToSessionOperation returns the operation that converts the key into the given session key, owned by the user
+// that hint names. The operation replies 0 if the value has changed since k was read.
+func (k KeyInfo) ConvertToSessionOperation(sessionKey string, hint *fsmpb.OwnerHint) *fsmpb.Operation {
 	args := [][]byte{[]byte(sessionKey), []byte(valueDigest(k.Value))}
 	return &fsmpb.Operation{Db: uint32(k.DB), Name: opReclassify, Args: args, Hints: []*fsmpb.OwnerHint{hint}}
 }
@@ -334,26 +340,27 @@ func valueDigest(v keyspace.Value) string {
 	return string(sum[:])
 }
 
-func (d txDatabase) reclassify(key, digest string, hint *fsmpb.OwnerHint) keyspace.Reply {
+func (d txDatabase) convertToSessionKey(key, digest string, hint *fsmpb.OwnerHint) keyspace.Reply {
 	k := d.app.decodeKey(d.db, key)
 	c := d.loadKey(k)
 	switch {
 	case c.Value == nil || !k.isSession || d.Charge(c.Value.Size()) != nil:
 	case valueDigest(c.Value) != digest:
 		return keyspace.Int(0)
-	case d.checkSessionAllowed(c, hint.Owner) != nil:
-		// the user was revoked or disabled while the session was not recognised
+	case d.checkUserMayOwnSessionKey(c, hint.Owner) != nil:
+		// The user was revoked or disabled while this key was not yet recognized as a session, so delete it.
 		c.clear()
 	default:
-		c.applyOwnerHint(k, hint)
+		c.markAsSessionOfOwner(k, hint)
 		c.dirty = true
 	}
 	return keyspace.Int(1)
 }
 
-// applyOwnerHint makes a cell a session key. An unreadable value keeps the owner.
-func (c *txKey) applyOwnerHint(k decodedKey, hint *fsmpb.OwnerHint) {
-	if c.decodedKey, c.unreadable = k, hint.Unreadable; !hint.Unreadable {
+// markAsSessionOfOwner turns c into a session key owned by the user that the node parsed from its value (hint). If the
+// value could not be parsed, the session keeps its user.
+func (c *txKeyEntry) markAsSessionOfOwner(k decodedRedisKey, hint *fsmpb.OwnerHint) {
+	if c.decodedRedisKey, c.unreadable = k, hint.Unreadable; !hint.Unreadable {
 		c.owner, c.endsRequest = hint.Owner, hint.Owner == "" && hint.SavesOncePerRead
 	}
 }

@@ -110,7 +110,7 @@ func TestScript_ConflictReservesItsKeys(t *testing.T) {
 	t.Parallel()
 	a, incr := newShop(t, fsm.Options{}), operation("incr", fsm.EncodePlainKey("n"))
 	draft := func() *fsmpb.Transaction {
-		d, tx := a.m.NewDraft(fsm.KeyspaceAccess{Key: keyOf(0)}), transaction(0)
+		d, tx := a.m.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(0)}), transaction(0)
 		d.Begin(tx)
 		if _, err := d.Run(incr); err != nil {
 			t.Fatal(err)
@@ -132,7 +132,7 @@ func TestScript_ConflictReservesItsKeys(t *testing.T) {
 	first := submit("a stale script", stale, 0, false)
 	second := submit("a command behind it", transaction(0, incr), 0, false)
 	a.done(operation("incr", fsm.EncodePlainKey("other")))
-	if a.m.IsTicketBlocked("shop", first) || !a.m.IsTicketBlocked("shop", second) {
+	if a.m.IsKeyReservationBlocked("shop", first) || !a.m.IsKeyReservationBlocked("shop", second) {
 		t.Fatal("the tickets are not served in order")
 	}
 	submit("the retry", draft(), first, true)
@@ -164,7 +164,7 @@ func TestReportMemory_KeepsTheSmallestNode(t *testing.T) {
 		l.origin = step.node
 		l.must(reportMemory(step.mib<<20, step.departed))
 		l.reinstall()
-		if got := l.m.MinMemoryNode().Budget(); got != step.budgetMiB<<20 {
+		if got := l.m.MinMemoryNode().BudgetBytes(); got != step.budgetMiB<<20 {
 			t.Errorf("%+v: got a budget of %d bytes", step, got)
 		}
 	}

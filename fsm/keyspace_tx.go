@@ -29,28 +29,28 @@ func ErrValueTooLarge(maxBytes int) keyspace.Error {
 		keyspace.CodeTooLarge, maxBytes))
 }
 
-// txOverlay buffers the writes of a transaction. It only reads the state, so the same code serves reads, drafts of
-// scripts and Apply, which then calls commit.
+// txOverlay buffers the writes of a Redis transaction. It only reads the state, so the same code serves reads,
+// tentative script runs and Apply, which then calls commit.
 type txOverlay struct {
 	s             *state
 	app           *application
 	now           int64
 	maxValueBytes int
 
-	cells   []*txKey              // in the order of their first access
-	index   map[keyAddress]*txKey // nil while cells is short
+	cells   []*txKeyEntry                   // in the order of their first access
+	index   map[databaseKeyHash]*txKeyEntry // nil while cells is short
 	flushed [databaseCount]bool
 	events  []keyspaceEvent
 
 	scanned       bool // a command depends on the set of all keys
 	hiddenPattern bool
-	needsLog      bool // for a reason that cells and events do not show
+	needsLog      bool // must go through the log even if it changed no key and emitted no event
 
-	txExecution
+	txExecutionState
 }
 
-// txExecution is the part of an overlay that a Draft resets for each transaction.
-type txExecution struct {
+// txExecutionState is the per-transaction part of a txOverlay, which a SpeculativeTx resets for each transaction.
+type txExecutionState struct {
 	tx      *fsmpb.Transaction
 	work    int
 	err     error // rejects the whole transaction
@@ -60,37 +60,37 @@ type txExecution struct {
 	command *keyspace.Command
 	args    []string
 	hints   []*fsmpb.OwnerHint // that it has not used yet
-	source  *txKey             // the first existing key that it has read
+	source  *txKeyEntry        // the first existing key that the running command has read
 }
 
-// txKey is a key as the transaction sees it.
-type txKey struct {
-	decodedKey
+// txKeyEntry is a key as the transaction sees it.
+type txKeyEntry struct {
+	decodedRedisKey
 	keyspace.Entry
 	dirty bool
 
-	// What the state holds: at most one of them.
+	// The key's stored content before the transaction: a plain key (item) or a session. At most one is set.
 	item    *kvstore.Item
-	session *storedSession
+	session *sessionBeforeTx
 
 	// For session keys.
-	continues    *storedSession // the session whose identity the content has; RENAME moves it
-	owner        string         // "" = anonymous
-	renewed      bool           // a command has set the TTL
-	read         bool           // the client has learned the content, or that there is none
+	continues    *sessionBeforeTx // the stored session that this content still belongs to; RENAME moves it to the new key
+	owner        string           // "" = anonymous
+	renewed      bool             // a command has set the TTL
+	read         bool             // a reply has revealed the key's content, or its absence, to the client
 	unreadable   bool
-	endsRequest  bool   // see tombstone.countSave
+	endsRequest  bool   // see tombstone.countAnonymousSessionSave
 	revokedOwner string // of a revoked session that awaits removal
 	tombstone    *tombstone
 	suppressed   bool   // the tombstone has suppressed a write
 	blob         []byte // the encoded value, during commit
 }
 
-// hasUnknownOwner reports whether a session key that gets this content has an unknown user. Plain values are never
-// parsed.
-func (c *txKey) hasUnknownOwner() bool { return c.unreadable || !c.isSession }
+// hasUnknownSessionOwner reports whether the user would be unknown if this content were copied to a session key. That
+// is so for a value that could not be parsed, and for a plain key's value, which is never parsed.
+func (c *txKeyEntry) hasUnknownSessionOwner() bool { return c.unreadable || !c.isSession }
 
-func (c *txKey) isStored() bool { return c.item != nil || c.session != nil }
+func (c *txKeyEntry) isStored() bool { return c.item != nil || c.session != nil }
 
 func (s *state) newOverlay(a *application, now int64, maxValueBytes uint32) *txOverlay {
 	if maxValueBytes == 0 || maxValueBytes > session.MaxApplicationValueBytes {
@@ -105,28 +105,28 @@ func (o *txOverlay) fail(err error) {
 	}
 }
 
-// maxLinearCells is the number of cells up to which a linear search is cheaper than a map.
+// maxLinearCells is the number of keys in a transaction up to which a linear search is cheaper than a map.
 const maxLinearCells = 8
 
-func (o *txOverlay) cachedKey(at keyAddress) *txKey {
+func (o *txOverlay) cachedKey(at databaseKeyHash) *txKeyEntry {
 	if o.index != nil {
 		return o.index[at]
 	}
 	for _, c := range o.cells {
-		if c.keyAddress == at {
+		if c.databaseKeyHash == at {
 			return c
 		}
 	}
 	return nil
 }
 
-// loadKey returns a key's cell, and loads it at the first access. An existing key keeps the class under which it is
-// stored.
-func (o *txOverlay) loadKey(k decodedKey) *txKey {
-	if c := o.cachedKey(k.keyAddress); c != nil {
+// loadKey returns the transaction's view of a key, loading it at the first access. An existing key stays a plain key or
+// a session, as it is stored.
+func (o *txOverlay) loadKey(k decodedRedisKey) *txKeyEntry {
+	if c := o.cachedKey(k.databaseKeyHash); c != nil {
 		return c
 	}
-	c := &txKey{decodedKey: k}
+	c := &txKeyEntry{decodedRedisKey: k}
 	if o.Charge(cellCost) != nil {
 		return c
 	}
@@ -140,10 +140,10 @@ func (o *txOverlay) loadKey(k decodedKey) *txKey {
 	}
 	if o.cells = append(o.cells, c); len(o.cells) > maxLinearCells {
 		if o.index == nil {
-			o.index = map[keyAddress]*txKey{}
+			o.index = map[databaseKeyHash]*txKeyEntry{}
 		}
 		for _, c := range o.cells[len(o.index):] {
-			o.index[c.keyAddress] = c
+			o.index[c.databaseKeyHash] = c
 		}
 	}
 	return c
@@ -159,7 +159,7 @@ func (o *txOverlay) isExpired(it *kvstore.Item) bool {
 	return it.Expired(o.now)
 }
 
-func (c *txKey) clear() {
+func (c *txKeyEntry) clear() {
 	c.dirty = c.dirty || c.Value != nil
 	c.Entry, c.owner, c.unreadable = keyspace.Entry{}, "", false
 }
@@ -199,7 +199,7 @@ type txDatabase struct {
 	db int
 }
 
-func (d txDatabase) lookup(key string) *txKey { return d.loadKey(d.app.decodeKey(d.db, key)) }
+func (d txDatabase) lookup(key string) *txKeyEntry { return d.loadKey(d.app.decodeKey(d.db, key)) }
 
 // DB implements keyspace.Tx.
 func (d txDatabase) DB() int { return d.db }
@@ -225,14 +225,14 @@ func (d txDatabase) Put(key string, e keyspace.Entry) {
 	if s, ok := e.Value.(keyspace.String); ok && len(s) > d.maxValueBytes {
 		d.fail(ErrValueTooLarge(d.maxValueBytes))
 	}
-	switch hint := d.nextOwnerHint(key); {
-	case hint != nil && k.isSession && d.isStaleWrite(c, hint):
+	switch hint := d.nextSessionOwnerHint(key); {
+	case hint != nil && k.isSession && d.isStaleWriteAfterLogout(c, hint):
 		c.suppressed = true
 		return
 	case hint != nil && k.isSession && !hint.Partial:
-		c.applyOwnerHint(k, hint)
+		c.markAsSessionOfOwner(k, hint)
 	case d.source != nil && d.source != c: // as in COPY and MOVE
-		c.owner, c.unreadable = d.source.owner, d.source.hasUnknownOwner()
+		c.owner, c.unreadable = d.source.owner, d.source.hasUnknownSessionOwner()
 	}
 	c.renewed = c.renewed || c.Value == nil || e.ExpireAt != c.ExpireAt || c.isSession && d.setsTTL()
 	d.write(c, key, e)
@@ -250,7 +250,7 @@ func (d txDatabase) setsTTL() bool {
 	return false
 }
 
-func (d txDatabase) write(c *txKey, key string, e keyspace.Entry) {
+func (d txDatabase) write(c *txKeyEntry, key string, e keyspace.Entry) {
 	if len(c.name) > MaxKeyBytes {
 		d.fail(keyspace.Error(keyspace.CodeTooLarge + " the name of the key exceeds 65,535 bytes"))
 	}
@@ -269,7 +269,7 @@ func (d txDatabase) Rename(from, to string) {
 	target.clear()
 	d.write(target, to, source.Entry)
 	target.owner, target.renewed, target.continues = source.owner, source.renewed, source.continues
-	target.unreadable = source.hasUnknownOwner()
+	target.unreadable = source.hasUnknownSessionOwner()
 	source.clear()
 	source.continues = nil
 }
@@ -288,7 +288,8 @@ const firstSessionCursor = 1 << 32
 // maxFlushedSessions bounds the sessions that FLUSHDB removes in one step: each has a tombstone and an audit event.
 const maxFlushedSessions = 1024
 
-// ErrFlushTooLarge rejects a FLUSHDB or FLUSHALL. The caller can remove sessions with OpDeleteSessions first.
+// ErrFlushTooLarge rejects a FLUSHDB or FLUSHALL that would remove too many sessions at once. The caller can remove
+// sessions with OpDeleteSessions first.
 const ErrFlushTooLarge keyspace.Error = keyspace.CodeTooLarge +
 	" a database with more than 1,024 sessions cannot be flushed within MULTI or a script"
 
@@ -313,7 +314,7 @@ func (d txDatabase) Scan(cursor uint64, count int, pattern string, t keyspace.Ty
 	}
 	for _, c := range d.cells {
 		if cursor == 0 && c.db == d.db && !c.isStored() {
-			sc.visit(c.decodedKey, keyspace.TypeNone)
+			sc.visit(c.decodedRedisKey, keyspace.TypeNone)
 		}
 	}
 	return sc.keys, cursor, d.Charge(len(d.cells))
@@ -328,7 +329,7 @@ func (sc *keyScan) scanPlainKeys(cursor uint64) (next uint64) {
 			return position
 		}
 		if cursor, sc.left = position, sc.left-1; !sc.isExpired(it) {
-			sc.visit(decodedKey{keyAddress: keyAddress{sc.db, it.Hash}, name: it.Name}, it.Value.Type())
+			sc.visit(decodedRedisKey{databaseKeyHash: databaseKeyHash{sc.db, it.Hash}, name: it.Name}, it.Value.Type())
 		}
 	}
 	return firstSessionCursor
@@ -365,9 +366,9 @@ func (d txDatabase) sessionSeqsFrom(from uint64, n int, accept func(prefix strin
 }
 
 // visit adds a key to the page if it matches. stored is its type in the state.
-func (sc *keyScan) visit(k decodedKey, stored keyspace.Type) {
-	if c := sc.cachedKey(k.keyAddress); c != nil && c.Value != nil {
-		k, stored = c.decodedKey, c.Value.Type()
+func (sc *keyScan) visit(k decodedRedisKey, stored keyspace.Type) {
+	if c := sc.cachedKey(k.databaseKeyHash); c != nil && c.Value != nil {
+		k, stored = c.decodedRedisKey, c.Value.Type()
 	} else if c != nil || sc.flushed[sc.db] {
 		stored = keyspace.TypeNone
 	}
@@ -382,8 +383,8 @@ func (sc *keyScan) visit(k decodedKey, stored keyspace.Type) {
 	}
 }
 
-// matchesSessions reports whether the pattern matches every name with a prefix. It notes a pattern whose result would
-// depend on the hashed rest.
+// matchesSessions reports whether the SCAN pattern matches every key name that starts with prefix. Only the prefix of a
+// session's key is stored in clear, so it sets hiddenPattern if the result would depend on the rest of the name.
 func (sc *keyScan) matchesSessions(prefix string) bool {
 	if sc.Charge(keyspace.MatchCost(sc.pattern, prefix)) != nil {
 		return false

@@ -17,42 +17,43 @@ const (
 	maxLeaseMS        = int64(time.Hour / time.Millisecond)
 )
 
-// lease grants one node a task that any node could do. It is kept after it expires, to preserve the note.
-type lease struct {
+// taskLease assigns a cluster-wide task to one node for a limited time. An expired lease stays stored, so that the next
+// holder can read its note.
+type taskLease struct {
 	name, node string
 	expiryMS   int64 // after this, other nodes may acquire it
 	note       string
 }
 
-// Lease identifies the node that performs a cluster-wide task.
-type Lease struct {
+// TaskLease identifies the node that performs a cluster-wide task.
+type TaskLease struct {
 	Node     string // the current or last holder; "" = never held
 	ExpiryMS int64
 	Note     []byte
 }
 
-func (s *state) findLease(name string) (at int, known bool) {
-	return slices.BinarySearchFunc(s.leases, name, func(l lease, name string) int { return cmp.Compare(l.name, name) })
+func (s *state) findTaskLease(name string) (at int, known bool) {
+	return slices.BinarySearchFunc(s.leases, name, func(l taskLease, name string) int { return cmp.Compare(l.name, name) })
 }
 
-// Lease returns the named lease, or the zero Lease.
-func (m *Machine) Lease(name string) Lease {
-	return withReadLock(m, func(s *state) Lease {
-		at, known := s.findLease(name)
+// TaskLease returns the named lease, or the zero Lease.
+func (m *Machine) TaskLease(name string) TaskLease {
+	return withReadLock(m, func(s *state) TaskLease {
+		at, known := s.findTaskLease(name)
 		if !known {
-			return Lease{}
+			return TaskLease{}
 		}
 		l := s.leases[at]
-		return Lease{Node: l.node, ExpiryMS: l.expiryMS, Note: []byte(l.note)}
+		return TaskLease{Node: l.node, ExpiryMS: l.expiryMS, Note: []byte(l.note)}
 	})
 }
 
-func (s *state) holdLease(c *fsmpb.HoldLease, r *fsmpb.Result) *session.Error {
-	wanted := lease{name: c.Name, node: s.origin, expiryMS: s.clock + c.LeaseMs, note: string(c.Note)}
+func (s *state) acquireOrRenewTaskLease(c *fsmpb.HoldLease, r *fsmpb.Result) *session.Error {
+	wanted := taskLease{name: c.Name, node: s.origin, expiryMS: s.clock + c.LeaseMs, note: string(c.Note)}
 	if c.LeaseMs < 0 || c.LeaseMs > maxLeaseMS || !wanted.valid() {
-		return errMalformed()
+		return errMalformedCommand()
 	}
-	at, known := s.findLease(c.Name)
+	at, known := s.findTaskLease(c.Name)
 	switch {
 	case !known && len(s.leases) == maxLeases:
 		return errClusterLimit("leases")
@@ -69,19 +70,20 @@ func (s *state) holdLease(c *fsmpb.HoldLease, r *fsmpb.Result) *session.Error {
 	return nil
 }
 
-func (l *lease) valid() bool {
+func (l *taskLease) valid() bool {
 	return l.name != "" && len(l.name) <= maxLeaseNameBytes && utf8.ValidString(l.name) && isValidNodeID(l.node) &&
 		len(l.note) <= maxLeaseNoteBytes
 }
 
-func (l *lease) encode() *fsmpb.StoredLease {
+func (l *taskLease) encode() *fsmpb.StoredLease {
 	return &fsmpb.StoredLease{Name: l.name, Node: l.node, ExpiryMs: l.expiryMS, Note: []byte(l.note)}
 }
 
-// restoreLease reports whether m is valid and follows the leases that are restored so far.
-func (s *state) restoreLease(m *fsmpb.StoredLease) bool {
-	l := lease{name: m.Name, node: m.Node, expiryMS: m.ExpiryMs, note: string(m.Note)}
-	at, _ := s.findLease(l.name)
+// restoreTaskLease adds a lease from a snapshot. It reports whether the lease is valid and sorts after those already
+// restored.
+func (s *state) restoreTaskLease(m *fsmpb.StoredLease) bool {
+	l := taskLease{name: m.Name, node: m.Node, expiryMS: m.ExpiryMs, note: string(m.Note)}
+	at, _ := s.findTaskLease(l.name)
 	s.leases = append(s.leases, l)
 	return l.valid() && at == len(s.leases)-1 && at < maxLeases && l.expiryMS >= 0 && l.expiryMS <= s.clock+maxLeaseMS
 }

@@ -25,7 +25,7 @@ type Options struct {
 	// Removed, if not nil, is called with the id and cause of every removed session. It runs on the applying goroutine
 	// with the state locked, so it must not call the Machine. It is not called for sessions discarded by Restore or by the
 	// start of an import (Applied.Emptied).
-	Removed func(session.ID, EndCause)
+	Removed func(session.ID, SessionEndCause)
 	// Self returns this node's id. Reads hide the node-local sessions of other nodes. Readers call it with the state
 	// locked. nil = the Machine is not part of a node.
 	Self func() string
@@ -43,7 +43,8 @@ const (
 // Machine is the replicated state machine. Apply, Snapshot and Restore must be called from one goroutine, in log order.
 // All other methods are safe for concurrent use and see each command atomically.
 type Machine struct {
-	// mu is write-locked for each slice of an entry and read-locked by reads. The applying goroutine reads without it.
+	// mu guards the state. Apply write-locks it for a few commands at a time, and reads read-lock it. The applying
+	// goroutine reads without it.
 	mu           sync.RWMutex
 	state        *state
 	seed         uint64
@@ -93,35 +94,36 @@ type state struct {
 	seals    sealKeyState
 	arena    mem.Arena
 
-	idem             *ttlmap.Map[idempotentLogin] // by scope
-	attempts         *ttlmap.Map[uint64]          // see countAttempt
-	attemptSerial    uint64                       // counts the calls of countAttempt
-	knownNetworks    *ttlmap.Map[struct{}]        // the networks of password logins, alone and paired with each user
+	idem          *ttlmap.Map[loginIdempotencyRecord] // by scope
+	attempts      *ttlmap.Map[uint64]                 // see countAttempt
+	attemptSerial uint64                              // counts the calls of countAttempt
+	// client networks with a successful password login, keyed by network and by (network, user)
+	knownNetworks    *ttlmap.Map[struct{}]
 	usedChallenges   *ttlmap.Map[struct{}]
-	challengeSecrets []challengeSecret // of at most two hours, ascending
+	challengeSecrets []challengeSigningSecret // of at most two hours, ascending
 	tombstones, bans *ttlmap.Map[tombstone]
 	logouts          *ttlmap.Map[struct{}] // used logout tokens
 
 	snapshots     mem.SnapshotTracker
 	shared        uint64 // the newest snapshot that was running when the current entry began
 	hasher        mem.Hasher
-	callerSession authorizedSession
+	callerSession callerSessionRef
 	events        *eventRecorder // nil = events are disabled
-	removed       func(session.ID, EndCause)
+	removed       func(session.ID, SessionEndCause)
 	listeners     listenersByApp
 	origin        string // the node whose batch is being applied
 	awaited       bool   // a caller waits for that batch's results
 	resultSlot    uint32 // the session in the current command's result; 0 = none
 
 	smallest  NodeMemory
-	staging   chunkStaging
+	staging   commandChunkBuffer
 	assembled map[*fsmpb.Chunk]*fsmpb.Command // the large commands that the current entry completes
 
-	leases    []lease // sorted by name
+	leases    []taskLease // sorted by name
 	activity  activityStats
 	migration migrationState
 	limits    session.ClusterLimits
-	quota     evictionBudget
+	quota     perEntryEvictionBudget
 	pinned    uint32 // the user logging in, kept even if its last session is removed
 
 	endedByCommands []EndedSession // in the current entry
@@ -140,7 +142,7 @@ func newState(seed uint64) *state {
 
 func emptyState(seed uint64) *state {
 	s := &state{hasher: mem.Hasher(seed), limits: session.ClusterLimits{OnLimit: session.OnLimitReject}}
-	s.idem = ttlmap.New[idempotentLogin](ttlmap.ByInsertion, s.hasher, &s.shared)
+	s.idem = ttlmap.New[loginIdempotencyRecord](ttlmap.ByInsertion, s.hasher, &s.shared)
 	s.attempts = ttlmap.New[uint64](ttlmap.ByInsertion, s.hasher, &s.shared)
 	s.knownNetworks = ttlmap.New[struct{}](ttlmap.ByInsertion, s.hasher, &s.shared)
 	s.usedChallenges = ttlmap.New[struct{}](ttlmap.ByInsertion, s.hasher, &s.shared)
@@ -150,8 +152,8 @@ func emptyState(seed uint64) *state {
 	return s
 }
 
-// expireTables frees the memory of expired entries. Lookups do not depend on it.
-func (s *state) expireTables() {
+// removeExpiredTTLEntries frees the memory of expired entries. Lookups do not depend on it.
+func (s *state) removeExpiredTTLEntries() {
 	s.idem.Expire(s.clock)
 	s.attempts.Expire(s.clock)
 	s.knownNetworks.Expire(s.clock)
@@ -175,7 +177,8 @@ func (s *state) nextVersion() uint64 {
 type ApplyResult struct {
 	Index   uint64
 	ClockMS int64 // the replicated clock after the entry
-	// Ignored reports that the entry's epoch differs from its log term. It changed nothing, not even the clock.
+	// Ignored reports that the entry was proposed for a different Raft term than the one in which it was logged. It
+	// changed nothing, not even the clock.
 	Ignored bool
 	Batches []BatchResult
 	// Ended lists the expired sessions first, then those removed as side effects of commands, each in removal order.
@@ -203,6 +206,6 @@ type EndedSession struct {
 	ID         session.ID
 	Number     uint64
 	User       string
-	Cause      EndCause
+	Cause      SessionEndCause
 	DeadlineMS int64 // 0 = never
 }

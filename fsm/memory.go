@@ -11,12 +11,13 @@ import (
 
 // These constants are part of the replicated rules. docs/adr/0100-memory-quotas-in-bytes.md derives them.
 const (
-	reservedBytes = 256 << 20 // of a node, for log caches, buffers and password hashing
-	stateCopies   = 3         // the state, a snapshot being written, and a snapshot being installed
-	minBudgetPart = 16        // the budget of a small node is this fraction of its memory
-	maxNodeMemory = 1 << 50   // sums over all applications cannot overflow
+	reservedBytes = 256 << 20 // memory set aside on each node for log caches, buffers and password hashing
+	// copies that may be in memory at once: the state, a snapshot being written, and one being installed
+	stateCopies   = 3
+	minBudgetPart = 16      // the state may always use at least 1/minBudgetPart of a node's memory, even on a small node
+	maxNodeMemory = 1 << 50 // sums over all applications cannot overflow
 
-	// Records and their index entries, without blobs (DESIGN.md).
+	// Memory per record, including its index entries but not its variable-length data (see DESIGN.md).
 	sessionRecordBytes = 280
 	userRecordBytes    = 128
 )
@@ -27,14 +28,14 @@ type NodeMemory struct {
 	Bytes int64
 }
 
-// Budget returns the accounted bytes that the node can hold; 0 without a report.
-func (n NodeMemory) Budget() int64 {
+// BudgetBytes returns how many bytes of state the node can hold, or 0 if it has not reported its memory.
+func (n NodeMemory) BudgetBytes() int64 {
 	return max((n.Bytes-reservedBytes)/stateCopies, n.Bytes/minBudgetPart)
 }
 
-// ReplacesSmallest reports whether n becomes the cluster's smallest node in place of smallest. departed is a node that
-// has left the cluster, or "".
-func (n NodeMemory) ReplacesSmallest(smallest NodeMemory, departed string) bool {
+// BecomesMinMemoryNode reports whether n should replace smallest as the node with the least memory, which sets the
+// cluster's budget. departed is a node that has left the cluster, or "".
+func (n NodeMemory) BecomesMinMemoryNode(smallest NodeMemory, departed string) bool {
 	return n != smallest &&
 		(smallest.Node == "" || smallest.Node == n.Node || smallest.Node == departed || n.Bytes < smallest.Bytes)
 }
@@ -43,11 +44,11 @@ func (n NodeMemory) valid() bool {
 	return isValidNodeID(n.Node) && n.Bytes > 0 && n.Bytes <= maxNodeMemory
 }
 
-func (s *state) reportMemory(c *fsmpb.ReportMemory) *session.Error {
+func (s *state) applyNodeMemoryReport(c *fsmpb.ReportMemory) *session.Error {
 	switch reported := (NodeMemory{Node: s.origin, Bytes: c.Bytes}); {
 	case !reported.valid():
-		return errMalformed()
-	case reported.ReplacesSmallest(s.smallest, c.Departed):
+		return errMalformedCommand()
+	case reported.BecomesMinMemoryNode(s.smallest, c.Departed):
 		s.smallest = reported
 	}
 	return nil
@@ -66,14 +67,14 @@ func (m *Machine) MemoryBytes() int64 {
 // memoryUse sums up the accounted bytes and the settings of applications.
 type memoryUse struct {
 	total, applications int64
-	requested           int64 // the sum of MaxMemoryBytes, each capped at the pool
+	requested           int64 // sum of the applications' MaxMemoryBytes, each capped at the total budget for applications
 	sharing             int64 // applications without MaxMemoryBytes
 }
 
 func (s *state) memoryUse() memoryUse {
 	users := s.users.accounts.Len() + s.users.shells
 	u := memoryUse{total: s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes}
-	pool := s.applicationBudget()
+	pool := s.totalApplicationMemoryBudget()
 	for _, a := range s.users.applications {
 		plain := a.plainKeyBytes()
 		u.total += plain
@@ -86,23 +87,24 @@ func (s *state) memoryUse() memoryUse {
 	return u
 }
 
-// applicationBudget is the part of the budget that applications divide among themselves.
-func (s *state) applicationBudget() int64 { return s.smallest.Budget() / 4 * 3 }
+// totalApplicationMemoryBudget is the part of the budget that applications divide among themselves.
+func (s *state) totalApplicationMemoryBudget() int64 { return s.smallest.BudgetBytes() / 4 * 3 }
 
 // memoryQuota returns the bytes that an application may hold; 0 = no limit, because the cluster has no budget yet.
 func (s *state) memoryQuota(a *application) int64 { return s.memoryQuotaForUsage(s.memoryUse(), a) }
 
 // memoryQuotaForUsage caps the application's share at the part of the budget that other data leaves free.
 func (s *state) memoryQuotaForUsage(u memoryUse, a *application) int64 {
-	budget := s.smallest.Budget()
+	budget := s.smallest.BudgetBytes()
 	if budget == 0 {
 		return a.MaxMemoryBytes
 	}
-	return max(1, min(u.applicationShare(a, s.applicationBudget()), budget-u.total+a.memoryBytes()))
+	return max(1, min(u.applicationShare(a, s.totalApplicationMemoryBudget()), budget-u.total+a.memoryBytes()))
 }
 
-// applicationShare divides the pool. Explicit quotas that do not fit shrink in proportion, and leave an eighth to the
-// applications that have none.
+// applicationShare returns a's share of pool, the memory budget of all applications. If the explicit quotas exceed the
+// pool, they shrink proportionally. At least an eighth of the pool is left for applications without an explicit quota,
+// if there are any.
 func (u memoryUse) applicationShare(a *application, pool int64) int64 {
 	granted := min(u.requested, pool)
 	if u.sharing > 0 {
@@ -116,22 +118,25 @@ func (u memoryUse) applicationShare(a *application, pool int64) int64 {
 	return int64(share)
 }
 
-// checkMemoryGrowth rejects growth of data outside of applications beyond the budget. The part outside of the pool is
-// always available, even while applications exceed quotas that have shrunk.
+// checkMemoryGrowth returns an error if adding bytes of non-application data would exceed the cluster's memory budget.
+// The part of the budget that is not set aside for applications is always available, even while applications exceed
+// quotas that have shrunk.
 func (s *state) checkMemoryGrowth(bytes int) *session.Error {
-	budget := s.smallest.Budget()
+	budget := s.smallest.BudgetBytes()
 	if bytes <= 0 || budget == 0 {
 		return nil
 	}
 	u := s.memoryUse()
-	if u.total-u.applications+int64(bytes) <= budget-min(u.applications, s.applicationBudget()) {
+	if u.total-u.applications+int64(bytes) <= budget-min(u.applications, s.totalApplicationMemoryBudget()) {
 		return nil
 	}
 	return session.ErrOutOfMemory()
 }
 
-// mergeWithinBudget is mergeAttributes for a stored blob.
-func (s *state) mergeWithinBudget(old []byte, changes []*fsmpb.AttributeChange, maxBytes int) ([]byte, *session.Error) {
+// mergeAttributesWithinMemoryBudget is mergeAttributes for a stored blob.
+func (s *state) mergeAttributesWithinMemoryBudget(
+	old []byte, changes []*fsmpb.AttributeChange, maxBytes int,
+) ([]byte, *session.Error) {
 	blob, err := mergeAttributes(old, changes, maxBytes)
 	if err != nil {
 		return nil, err
@@ -148,7 +153,7 @@ const maxExtraEviction = 256 << 10
 // memoryBytes returns the accounted bytes of an application. They depend on its content alone.
 func (a *application) memoryBytes() int64 { return a.sessionBytes + a.plainKeyBytes() }
 
-// plainKeyBytes is the part of memoryBytes that is outside the arena.
+// plainKeyBytes returns the memory charged for the application's plain keys, which are stored outside the arena.
 func (a *application) plainKeyBytes() (bytes int64) {
 	for db := range reservationDatabase { // the others have small, fixed bounds
 		bytes += a.tables[db].Bytes
@@ -156,7 +161,8 @@ func (a *application) plainKeyBytes() (bytes int64) {
 	return bytes
 }
 
-// memoryGrowth returns by how many bytes the transaction grows the databases of clients, and all databases.
+// memoryGrowth returns how many bytes the transaction adds to the databases that clients can select (data), and to all
+// databases including internal ones (total).
 func (o *txOverlay) memoryGrowth() (data, total int64) {
 	var bytes [databaseCount]int64
 	for _, c := range o.cells {
@@ -185,14 +191,15 @@ func (o *txOverlay) memoryGrowth() (data, total int64) {
 	return data, total
 }
 
-// reserveMemory evicts until the transaction fits into the quota, or at least does not add to the excess.
+// reserveMemory evicts keys until the transaction fits into the application's memory quota or, if the quota is already
+// exceeded, does not increase usage.
 func (o *txOverlay) reserveMemory() error {
 	data, growth := o.memoryGrowth()
 	if growth <= 0 {
 		return nil
 	}
 	quota, before := o.s.memoryQuota(o.app), o.app.memoryBytes()
-	if data <= 0 { // releasing a lock can take a WATCH or a new script
+	if data <= 0 { // allow some slack: a client may need a WATCH or a new script just to release a lock
 		quota += quota / 16
 	}
 	if quota == 0 || before+growth <= quota {
@@ -202,9 +209,9 @@ func (o *txOverlay) reserveMemory() error {
 		return ErrOutOfMemory
 	}
 	target := max(quota, before-maxExtraEviction) - growth
-	o.evictUntil(target, "anonymous sessions", o.evictAnonymous)
+	o.evictUntil(target, "anonymous sessions", o.evictAnonymousSession)
 	if o.app.Eviction == session.EvictVolatileTTL {
-		o.evictUntil(target, "plain keys", o.evictVolatile)
+		o.evictUntil(target, "plain keys", o.evictVolatileKey)
 	}
 	if o.app.memoryBytes()+growth > max(quota, before) {
 		return ErrOutOfMemory
@@ -217,11 +224,11 @@ func (o *txOverlay) evictUntil(target int64, class string, evictOne func() bool)
 	for o.app.memoryBytes() > target && evictOne() {
 		n++
 	}
-	o.s.countIncident(o.app, session.IncidentEvicted, class, n)
+	o.s.countApplicationFailure(o.app, session.IncidentEvicted, class, n)
 }
 
 // isKeyAccessed reports whether the transaction has accessed a key, which therefore must not be evicted.
-func (o *txOverlay) isKeyAccessed(at keyAddress) bool {
+func (o *txOverlay) isKeyAccessed(at databaseKeyHash) bool {
 	if o.cachedKey(at) == nil {
 		return false
 	}
@@ -229,10 +236,10 @@ func (o *txOverlay) isKeyAccessed(at keyAddress) bool {
 	return true
 }
 
-func (o *txOverlay) evictAnonymous() bool {
+func (o *txOverlay) evictAnonymousSession() bool {
 	s, victim := o.s, uint32(0)
 	o.app.anonymous.Ascend(func(seq uint64) bool {
-		if slot := s.sessions.order.Find(seq); !o.isKeyAccessed(s.redisKeyOf(s.sessions.recs.At(slot)).keyAddress) {
+		if slot := s.sessions.order.Find(seq); !o.isKeyAccessed(s.redisKeyOf(s.sessions.recs.At(slot)).databaseKeyHash) {
 			victim = slot
 		}
 		return victim == 0
@@ -240,15 +247,17 @@ func (o *txOverlay) evictAnonymous() bool {
 	if victim == 0 || o.work > 2*maxWorkBytes {
 		return false
 	}
-	s.removeAndReport(victim, CauseEvicted)
+	s.removeSessionAndReportEnded(victim, CauseEvicted)
 	return true
 }
 
-func (o *txOverlay) evictVolatile() bool {
+func (o *txOverlay) evictVolatileKey() bool {
 	var victim *kvstore.Item
 	var from int
 	for db := range keyspace.Databases {
-		it := o.app.tables[db].NextToExpire(func(it *kvstore.Item) bool { return o.isKeyAccessed(keyAddress{db, it.Hash}) })
+		it := o.app.tables[db].NextToExpire(func(it *kvstore.Item) bool {
+			return o.isKeyAccessed(databaseKeyHash{db, it.Hash})
+		})
 		if it != nil && !o.flushed[db] && (victim == nil || it.ExpireAt < victim.ExpireAt) {
 			victim, from = it, db
 		}
@@ -256,7 +265,7 @@ func (o *txOverlay) evictVolatile() bool {
 	if victim == nil || o.work > 2*maxWorkBytes {
 		return false
 	}
-	o.s.removeItem(o.app, from, victim, keyspace.ClassEvicted)
+	o.s.removePlainKey(o.app, from, victim, keyspace.ClassEvicted)
 	return true
 }
 
@@ -275,7 +284,7 @@ func (s *state) databaseUsage(a *application, db int) session.DatabaseUsage {
 func (s *state) applicationWithUsage(u memoryUse, a *application) session.Application {
 	out := a.publicCopy()
 	out.Usage = session.ApplicationUsage{
-		MemoryBytes: a.memoryBytes(), QuotaBytes: s.memoryQuotaForUsage(u, a), Incidents: a.incidentCounts(),
+		MemoryBytes: a.memoryBytes(), QuotaBytes: s.memoryQuotaForUsage(u, a), Incidents: a.failureCounts(),
 	}
 	out.Usage.UserSessions, out.Usage.UnreadableSessions = a.userSessions, a.unreadable
 	for db := range keyspace.Databases {

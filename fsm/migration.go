@@ -7,18 +7,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Phase specifies whether a cluster is serving, and if not, why.
-type Phase uint8
+// MigrationPhase specifies whether a cluster is serving, and if not, why.
+type MigrationPhase uint8
 
 const (
-	PhaseOpen      Phase = iota // serving
-	PhaseRestoring              // a backup or another cluster's state is being restored
-	PhaseClosed                 // frozen for a migration
-	PhaseMigrated               // another cluster serves its sessions
+	PhaseOpen      MigrationPhase = iota // serving
+	PhaseRestoring                       // a backup or another cluster's state is being restored
+	PhaseClosed                          // frozen for a migration
+	PhaseMigrated                        // another cluster serves its sessions
 )
 
 // String returns the name of the phase.
-func (p Phase) String() string {
+func (p MigrationPhase) String() string {
 	switch p {
 	case PhaseRestoring:
 		return "restoring"
@@ -35,27 +35,28 @@ const MaxOriginBytes = 64
 
 // MigrationStatus is the state of a cluster's migration or restore.
 type MigrationStatus struct {
-	Phase         Phase
+	Phase         MigrationPhase
 	RestoreNumber uint64 // identifies the restore in progress; 0 = none
 	CloseNumber   uint64 // identifies the latest close
 	Origin        string // source of the current or last restore; "" = none
 	Target        string // after a migration, the cluster that serves the sessions
-	AtMS          int64  // when the cluster stopped serving; 0 while it is open
-	SealOffset    uint32 // added to the ids of the source's seal keys
-	SealLast      uint32 // highest id of those keys here; higher ids were added by nodes
-	Accounts      int
-	Sessions      int // stored, including dead ones that ExportSessions omits
+	AtMS          int64  // when the cluster stopped serving; 0 while it is serving
+	SealOffset    uint32 // offset added to the IDs of the imported seal keys
+	// highest ID of an imported seal key, after the offset; higher IDs were added by this cluster's nodes
+	SealLast uint32
+	Accounts int
+	Sessions int // stored, including dead ones that ExportSessions omits
 }
 
 // migrationState is the replicated state of migrations and restores.
 type migrationState struct {
-	phase       Phase
+	phase       MigrationPhase
 	closeNumber uint64 // number of CloseCluster commands accepted
 	origin      string
 	target      string // in PhaseMigrated
 	atMS        int64
 	sealOffset  uint32
-	sealLast    uint32 // highest id of the source's seal keys here; higher ids were added by nodes
+	sealLast    uint32 // highest ID of an imported seal key; higher IDs were added by this cluster's nodes
 }
 
 // MigrationStatus returns a consistent view of the migration state.
@@ -82,14 +83,15 @@ const RestoreOrigin = "backup "
 // IsRestore reports whether the source of the current or last restore is a backup.
 func IsRestore(m MigrationStatus) bool { return strings.HasPrefix(m.Origin, RestoreOrigin) }
 
-// Phase returns MigrationStatus().Phase without locking.
-func (m *Machine) Phase() Phase { return Phase(m.phase.Load()) }
+// MigrationPhase returns MigrationStatus().Phase without locking.
+func (m *Machine) MigrationPhase() MigrationPhase { return MigrationPhase(m.phase.Load()) }
 
 // isServing reports whether the cluster is serving. Otherwise only migration commands change it, and nothing expires.
 func (s *state) isServing() bool { return s.migration.phase == PhaseOpen }
 
-// isBlockedByPhase reports whether a command must be rejected because the cluster is not open.
-func (s *state) isBlockedByPhase(c *fsmpb.Command) bool {
+// isBlockedByMigrationPhase reports whether a command must be rejected because the cluster is not serving, due to a
+// migration or restore.
+func (s *state) isBlockedByMigrationPhase(c *fsmpb.Command) bool {
 	if s.isServing() {
 		return false
 	}
@@ -108,27 +110,27 @@ func (s *state) isBlockedByPhase(c *fsmpb.Command) bool {
 	return true
 }
 
-// checkImport rejects a command that does not belong to the running import. An import that was restarted is another
-// one: its origin may no longer have the records of the first.
-func (s *state) checkImport(id uint64, origin string) *session.Error {
+// checkBelongsToRunningImport rejects a command that does not belong to the running import. A restarted import counts
+// as a new one, because its source may no longer contain the records of the first attempt.
+func (s *state) checkBelongsToRunningImport(id uint64, origin string) *session.Error {
 	switch {
 	case s.migration.phase != PhaseRestoring:
-		return errWrongPhase(s.migration.phase)
+		return errWrongMigrationPhase(s.migration.phase)
 	case s.migration.origin != origin:
-		return errOriginMismatch()
+		return errOtherImportInProgress()
 	case s.history != id:
 		return errMigrationSuperseded()
 	}
 	return nil
 }
 
-// closeCluster gives each close a new number. A failed migration reopens what it closed, but must not if another
-// migration has closed the cluster since. A migrated cluster keeps its number, so that the completed migration can be
-// repeated.
-func (s *state) closeCluster(r *fsmpb.Result) *session.Error {
+// closeClusterForMigration stops the cluster from serving, for a migration, and increments the close number. That
+// number keeps a failed migration from reopening a cluster that another migration has closed since. An already migrated
+// cluster keeps its number, so that the completed migration can be repeated.
+func (s *state) closeClusterForMigration(r *fsmpb.Result) *session.Error {
 	switch {
 	case s.migration.phase == PhaseRestoring:
-		return errWrongPhase(PhaseRestoring)
+		return errWrongMigrationPhase(PhaseRestoring)
 	case s.migration.phase == PhaseMigrated:
 	case s.isServing():
 		s.migration.phase, s.migration.atMS = PhaseClosed, s.clock
@@ -146,12 +148,12 @@ func (s *state) closeCluster(r *fsmpb.Result) *session.Error {
 func (s *state) commitMigration(c *fsmpb.LeaveCluster) *session.Error {
 	switch {
 	case c.Target == "" || len(c.Target) > MaxOriginBytes:
-		return errInvalidRecord("target")
+		return errInvalidStoredRecord("target")
 	case s.migration.phase == PhaseMigrated && s.migration.target != c.Target:
-		return errWrongPhase(PhaseMigrated)
+		return errWrongMigrationPhase(PhaseMigrated)
 	case s.migration.phase == PhaseMigrated:
 	case s.migration.phase != PhaseClosed || s.migration.closeNumber != c.CloseId:
-		return errStaleCloseID()
+		return errClusterReopenedSinceClose()
 	default:
 		s.migration.phase, s.migration.target = PhaseMigrated, c.Target
 		s.emitMigrationEvent(EventClusterMigrated)
@@ -159,16 +161,16 @@ func (s *state) commitMigration(c *fsmpb.LeaveCluster) *session.Error {
 	return nil
 }
 
-func (s *state) openCluster(c *fsmpb.OpenCluster) *session.Error {
+func (s *state) reopenClusterToClients(c *fsmpb.OpenCluster) *session.Error {
 	switch {
 	case s.isServing():
 		return nil
 	case !c.Force && s.migration.phase != PhaseClosed:
-		return errWrongPhase(s.migration.phase)
+		return errWrongMigrationPhase(s.migration.phase)
 	case s.migration.phase == PhaseRestoring:
 		s.abortRestore()
 	case c.CloseId != 0 && c.CloseId != s.migration.closeNumber:
-		return errStaleCloseID()
+		return errClusterReopenedSinceClose()
 	}
 	s.resumeServing()
 	s.emitMigrationEvent(EventClusterOpened)
@@ -180,15 +182,15 @@ func (s *state) abortRestore() {
 	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
 	s.emitMigrationEvent(EventImportDropped)
 	s.history++
-	s.seals.keys = s.nodeSealKeys()
+	s.seals.keys = s.sealKeysWithoutAbortedImport()
 	s.migration = migrationState{phase: PhaseRestoring, closeNumber: s.migration.closeNumber}
-	s.clearData()
+	s.clearUsersSessionsAndPolicies()
 	s.policies.add(newPolicy(session.DefaultPolicy(), &s.sessions))
 	s.limits = session.ClusterLimits{OnLimit: session.OnLimitReject}
 	s.emitImportEvents(policiesBefore, limitsBefore)
 }
 
-// resumeServing opens the cluster. Sessions that expired meanwhile are removed as a backlog.
+// resumeServing makes the cluster serve clients again. Sessions that expired in the meantime are removed gradually.
 func (s *state) resumeServing() {
 	s.migration.phase, s.migration.atMS, s.migration.target = PhaseOpen, 0, ""
 	s.quota.backlog = true
@@ -199,18 +201,18 @@ func (s *state) finishImport(c *fsmpb.FinishImport) *session.Error {
 	if s.isServing() && c.Origin != "" && s.migration.origin == c.Origin {
 		return errAlreadyRestored()
 	}
-	switch err := s.checkImport(c.ImportId, c.Origin); {
+	switch err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); {
 	case err != nil:
 		return err
 	case c.Users != uint64(s.users.accounts.Len()):
-		return errNotEmpty("users")
+		return errImportTargetNotEmpty("users")
 	case c.Sessions != uint64(s.sessions.n):
-		return errNotEmpty("sessions")
+		return errImportTargetNotEmpty("sessions")
 	default:
 		s.history++
 		s.resumeServing()
 		s.emitMigrationEvent(EventImportFinished)
-		s.removeBanned()
+		s.removeRestoredRevokedSessions()
 	}
 	return nil
 }
@@ -238,7 +240,7 @@ func (s *state) restoreMigration(m *fsmpb.MigrationState) bool {
 		return false
 	}
 	s.migration = migrationState{
-		phase: Phase(m.Phase), closeNumber: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
+		phase: MigrationPhase(m.Phase), closeNumber: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
 		sealOffset: m.SealOffset, sealLast: m.SealLast,
 	}
 	switch {

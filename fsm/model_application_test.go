@@ -41,7 +41,7 @@ func (s *modelSession) isAnonymous() bool {
 }
 
 // recordEnd records the end of an application session, which is final unless it was idle.
-func (m *model) recordEnd(s *modelSession, cause fsm.EndCause) {
+func (m *model) recordEnd(s *modelSession, cause fsm.SessionEndCause) {
 	if s.value == nil || s.isAnonymous() {
 		return
 	}

@@ -130,7 +130,7 @@ func (m *model) dispatch(c *fsmpb.Command, r *fsmpb.Result) {
 }
 
 // authorize returns the caller's session, or nil for the system.
-func (m *model) authorize(a *fsmpb.Caller, owner *modelUser) (*modelSession, session.Code) {
+func (m *model) authorize(a *fsmpb.Caller, ownerSlot *modelUser) (*modelSession, session.Code) {
 	if a == nil {
 		return nil, session.CodeUnauthenticated
 	}
@@ -139,7 +139,7 @@ func (m *model) authorize(a *fsmpb.Caller, owner *modelUser) (*modelSession, ses
 		return nil, session.CodeInvalid
 	}
 	if a.Verified != nil {
-		return m.authorizeVerified(a, owner)
+		return m.authorizeVerified(a, ownerSlot)
 	}
 	if !a.System && len(a.KeyHash) != 32 || a.System && len(a.KeyHash) != 0 {
 		return nil, session.CodeInvalid
@@ -151,7 +151,7 @@ func (m *model) authorize(a *fsmpb.Caller, owner *modelUser) (*modelSession, ses
 	if s == nil {
 		return nil, session.CodeUnauthenticated
 	}
-	if !mayAct(a, s.effectiveRoles(), s.user == owner) {
+	if !mayAct(a, s.effectiveRoles(), s.user == ownerSlot) {
 		return nil, session.CodeForbidden
 	}
 	m.by = s
@@ -648,7 +648,7 @@ func (m *model) revokeUser(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) {
 
 func (m *model) putUser(c *fsmpb.PutUser, r *fsmpb.Result) {
 	roles := c.Roles.GetRoles()
-	if !isWellFormedVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" {
+	if !isWellFormedSealedMD5Hash(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" {
 		set(r, session.CodeInvalid, "")
 		return
 	}
@@ -734,7 +734,7 @@ func (m *model) lastAdmin(u *modelUser) bool {
 func (m *model) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) {
 	u := m.users[c.User]
 	switch {
-	case c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !isWellFormedVerifier(c.Md5Verifier):
+	case c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !isWellFormedSealedMD5Hash(c.Md5Verifier):
 		set(r, session.CodeInvalid, "")
 	case u == nil || !u.stored || u.password == "" || u.version != c.ExpectedVersion:
 		set(r, session.CodeConflict, "user")

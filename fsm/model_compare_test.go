@@ -76,7 +76,7 @@ func sortedRoles(roles []fsmpb.Role) (out []fsmpb.Role) {
 }
 
 // asResult converts a read to the form of a result.
-func asResult(r fsm.Record) *fsmpb.SessionState {
+func asResult(r fsm.SessionRecord) *fsmpb.SessionState {
 	st := &fsmpb.SessionState{
 		Id: bytes.Clone(r.ID[:]), Number: r.Number, Seq: r.Seq, CreatedMs: r.CreatedMS, LastUseMs: r.LastUseMS,
 		AbsoluteExpiryMs: r.AbsoluteExpiryMS, DeadlineMs: r.DeadlineMS, IdleMs: r.IdleMS, WindowMs: r.WindowMS, User: r.User,
@@ -207,8 +207,9 @@ func compareReads(t *testing.T, h *history, got *fsm.Machine, want *model) {
 	}
 	moving := want.migration
 	moving.Accounts, moving.Sessions = want.accounts(), len(want.sessions)
-	if got.MigrationStatus() != moving || got.HistoryNumber() != want.history {
-		t.Fatalf("moving %+v of history %d, want %+v of %d", got.MigrationStatus(), got.HistoryNumber(), moving, want.history)
+	if got.MigrationStatus() != moving || got.RestoreGeneration() != want.history {
+		t.Fatalf("moving %+v of history %d, want %+v of %d", got.MigrationStatus(), got.RestoreGeneration(), moving,
+			want.history)
 	}
 	retired := 0
 	for _, s := range want.sessions {
@@ -251,8 +252,8 @@ func compareSeals(t *testing.T, got *fsm.Machine, want *model) {
 			t.Fatalf("seal key %+v, want %d with %d uses", k, want.sealKeys[i], want.sealUses(k.ID))
 		}
 	}
-	if fmt.Sprint(got.SealHolders()) != fmt.Sprint(want.holders) {
-		t.Fatalf("holders %v, want %v", got.SealHolders(), want.holders)
+	if fmt.Sprint(got.NodeSealKeyReports()) != fmt.Sprint(want.holders) {
+		t.Fatalf("holders %v, want %v", got.NodeSealKeyReports(), want.holders)
 	}
 }
 
@@ -281,7 +282,7 @@ func compareNetworks(t *testing.T, got *fsm.Machine, want *model) {
 	}
 }
 
-func compareSession(t *testing.T, m *model, s *modelSession, r fsm.Record, ok bool, key []byte) {
+func compareSession(t *testing.T, m *model, s *modelSession, r fsm.SessionRecord, ok bool, key []byte) {
 	t.Helper()
 	if ok != (s != nil) {
 		t.Fatalf("session is there: %v, want %v (%+v)", ok, s != nil, s)
@@ -300,7 +301,7 @@ func compareSession(t *testing.T, m *model, s *modelSession, r fsm.Record, ok bo
 	if r.Anonymous != s.isAnonymous() || (r.Application != "") != (s.value != nil) {
 		t.Fatalf("read %+v, want %+v", r, s)
 	}
-	if decoded := asResult(fsm.RecordFromResult(&want)); !proto.Equal(decoded, want.GetSession()) {
+	if decoded := asResult(fsm.SessionRecordFromResult(&want)); !proto.Equal(decoded, want.GetSession()) {
 		t.Fatalf("RecordOf gives\n%v, want\n%v", decoded, want.GetSession())
 	}
 	if !proto.Equal(asResult(r), want.GetSession()) {
@@ -347,12 +348,12 @@ func compareList(t *testing.T, h *history, got *fsm.Machine, m *model) {
 // compareFromAnywhere starts a list after a sequence number whose session may be gone or not in the list.
 func compareFromAnywhere(t *testing.T, h *history, got *fsm.Machine, f session.Filter, want []uint64) {
 	t.Helper()
-	last := got.LastSeq()
+	last := got.LastSessionSeq()
 	after, limit := h.Uint64N(last+1), h.Uint64N(last+1)+1
 	want = slices.DeleteFunc(slices.Clone(want), func(seq uint64) bool { return seq <= after || seq > limit })
 	var seqs []uint64
 	for at, done := after, false; !done; {
-		var items []fsm.Record
+		var items []fsm.SessionRecord
 		items, at, done = got.ListSessions(f, at, limit, 1+h.IntN(4), 2+h.IntN(6))
 		for _, r := range items {
 			seqs = append(seqs, r.Seq)
@@ -366,7 +367,7 @@ func compareFromAnywhere(t *testing.T, h *history, got *fsm.Machine, f session.F
 // compareBackwards starts a newest-first list before a sequence number whose session may be gone or not in the list.
 func compareBackwards(t *testing.T, h *history, got *fsm.Machine, f session.Filter, want []uint64) {
 	t.Helper()
-	last := got.LastSeq()
+	last := got.LastSessionSeq()
 	for _, before := range []uint64{0, 1 + h.Uint64N(last+1)} {
 		limit := h.Uint64N(last+1) + 1
 		want := slices.DeleteFunc(slices.Clone(want), func(seq uint64) bool {
@@ -375,7 +376,7 @@ func compareBackwards(t *testing.T, h *history, got *fsm.Machine, f session.Filt
 		slices.Reverse(want)
 		var seqs []uint64
 		for at, done := before, false; !done; {
-			var items []fsm.Record
+			var items []fsm.SessionRecord
 			items, at, done = got.NewestSessions(f, at, limit, 1+h.IntN(4), 2+h.IntN(6))
 			for _, r := range items {
 				seqs = append(seqs, r.Seq)
@@ -395,7 +396,7 @@ func compareValues(t *testing.T, h *history, got *fsm.Machine, want *model) {
 		if ok != (u.app != nil) || ok && a.Realm != u.app.put.Settings.Realm {
 			t.Fatalf("application %q: %+v %v", name, a, ok)
 		}
-		access := fsm.KeyspaceAccess{Key: keyOf(h.keys[name])}
+		access := fsm.LocalRunOptions{Key: keyOf(h.keys[name])}
 		if opened := got.AppSettingsByKey(access.Key); ok && opened != nil && opened.Name == name {
 			compareKeys(t, h, want, u,
 				func(op *fsmpb.Operation) fsm.DryRunResult { return got.DryRun(access, transaction(0, op)) })

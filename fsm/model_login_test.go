@@ -255,8 +255,8 @@ func (m *model) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
 	}
 }
 
-// isWellFormedVerifier accepts a sealed MD5 or an empty value.
-func isWellFormedVerifier(v []byte) bool { return len(v) == 0 || len(v) == 49 && v[0] == 0 }
+// isWellFormedSealedMD5Hash accepts a sealed MD5 or an empty value.
+func isWellFormedSealedMD5Hash(v []byte) bool { return len(v) == 0 || len(v) == 49 && v[0] == 0 }
 
 func (m *model) replaceVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) {
 	u := m.users[c.User]
@@ -291,10 +291,10 @@ func (s *modelSession) carriedDigest() []byte {
 			carried = append(carried, fsm.Attribute{Name: name, Value: []byte(value)})
 		}
 	}
-	return inheritedBlobDigest(carried...)
+	return digestInheritedAttributeBlob(carried...)
 }
 
-func inheritedBlobDigest(all ...fsm.Attribute) []byte {
+func digestInheritedAttributeBlob(all ...fsm.Attribute) []byte {
 	digest := fsm.InheritedAttributesDigest(all)
 	return digest[:]
 }
@@ -349,8 +349,8 @@ func (m *model) holdSealKeys(c *fsmpb.HoldSealKeys, r *fsmpb.Result) {
 		set(r, session.CodeInvalid, "")
 		return
 	}
-	m.holders = slices.DeleteFunc(m.holders, func(h fsm.SealKeyHolder) bool { return h.Node == c.Node })
-	m.holders = append(m.holders, fsm.SealKeyHolder{Node: c.Node, IDs: c.Ids})
+	m.holders = slices.DeleteFunc(m.holders, func(h fsm.NodeSealKeyReport) bool { return h.Node == c.Node })
+	m.holders = append(m.holders, fsm.NodeSealKeyReport{Node: c.Node, IDs: c.Ids})
 	m.holders = m.holders[max(0, len(m.holders)-64):]
 }
 

@@ -294,7 +294,7 @@ func (m *model) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) {
 		case a != nil && (a.Version == 0 || a.Version > m.version):
 			set(r, session.CodeInvalid, "version")
 			return
-		case a != nil && !m.mayStore(a.Md5Verifier), a != nil && !isWellFormedVerifier(a.Md5Verifier):
+		case a != nil && !m.mayStore(a.Md5Verifier), a != nil && !isWellFormedSealedMD5Hash(a.Md5Verifier):
 			set(r, session.CodeInvalid, "md5_login")
 			return
 		case slices.ContainsFunc(a.GetPolicies(), unknown):

@@ -84,7 +84,7 @@ type modelLimit struct {
 	field   string
 	limit   int
 	onLimit fsmpb.OnLimit
-	cause   fsm.EndCause
+	cause   fsm.SessionEndCause
 	owner   bool
 	of      func(*modelSession) bool // the stored sessions in its scope
 }
@@ -129,7 +129,9 @@ func (m *model) enforceQuotas(s, old, chosen *modelSession, r *fsmpb.Result) boo
 
 func (m *model) limitsOf(s *modelSession) (limits []modelLimit) {
 	p := s.policy
-	add := func(field string, limit int, o fsmpb.OnLimit, cause fsm.EndCause, owner bool, scope func(*modelSession) bool) {
+	add := func(
+		field string, limit int, o fsmpb.OnLimit, cause fsm.SessionEndCause, owner bool, scope func(*modelSession) bool,
+	) {
 		countPermanent := p.limits.countPermanent && field != "single_session" && field != "cluster"
 		if limit > 0 && (countPermanent || !s.permanent) {
 			limits = append(

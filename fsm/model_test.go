@@ -34,7 +34,7 @@ type model struct {
 	limits        modelLimits      // of the cluster; only total and onLimit
 	limitsVersion uint64
 	origin        string // the node that proposes the commands
-	leases        map[string]fsm.Lease
+	leases        map[string]fsm.TaskLease
 	migration     fsm.MigrationStatus // without the counts
 	history       uint64
 	orphans       []*modelUser // imported users without a session yet
@@ -48,7 +48,7 @@ type model struct {
 
 	sealKeys    []uint32
 	lastSealKey uint32
-	holders     []fsm.SealKeyHolder
+	holders     []fsm.NodeSealKeyReport
 	secrets     []modelSecret
 	used        []modelUsed
 
@@ -151,7 +151,7 @@ func newModel(ends int) *model {
 		},
 		limits: modelLimits{onLimit: reject}, history: 1, networks: map[string]int64{}, origin: historyNodes[0],
 		logouts: map[string]int64{},
-		leases:  map[string]fsm.Lease{},
+		leases:  map[string]fsm.TaskLease{},
 		bans:    map[modelBan]int64{}, tombstones: map[session.KeyHash]*modelTombstone{},
 	}
 }
@@ -355,7 +355,7 @@ func (m *model) presentAnywhere(key []byte, validated bool) *modelSession {
 	return m.liveByKey(key)
 }
 
-func (m *model) endNow(s *modelSession, cause fsm.EndCause) {
+func (m *model) endNow(s *modelSession, cause fsm.SessionEndCause) {
 	m.byCommands = append(m.byCommands, s.endedBy(cause))
 	m.removeFor(s, cause)
 }
@@ -372,7 +372,7 @@ func (m *model) of(match func(*modelSession) bool) (out []*modelSession) {
 
 func (m *model) remove(s *modelSession) { m.removeFor(s, fsm.CauseRevoked) }
 
-func (m *model) removeFor(s *modelSession, cause fsm.EndCause) {
+func (m *model) removeFor(s *modelSession, cause fsm.SessionEndCause) {
 	m.removeDelegated(s)
 	m.recordEnd(s, cause)
 	m.sessions = slices.DeleteFunc(m.sessions, func(o *modelSession) bool { return o == s })
@@ -454,7 +454,7 @@ func (m *model) endOne() (*fsm.EndedSession, bool) {
 }
 
 // deathOf is why a dead session is dead.
-func (m *model) deathOf(s *modelSession) fsm.EndCause {
+func (m *model) deathOf(s *modelSession) fsm.SessionEndCause {
 	if s.deadline() > m.clock {
 		return fsm.CauseUser
 	}
@@ -467,13 +467,13 @@ func (m *model) deathOf(s *modelSession) fsm.EndCause {
 	return fsm.CauseInactive
 }
 
-func (m *model) end(s *modelSession, cause fsm.EndCause) *fsm.EndedSession {
+func (m *model) end(s *modelSession, cause fsm.SessionEndCause) *fsm.EndedSession {
 	e := s.endedBy(cause)
 	m.removeFor(s, cause)
 	return &e
 }
 
-func (s *modelSession) endedBy(cause fsm.EndCause) fsm.EndedSession {
+func (s *modelSession) endedBy(cause fsm.SessionEndCause) fsm.EndedSession {
 	return fsm.EndedSession{
 		ID: s.id, Number: s.number, User: s.user.name, Cause: cause, DeadlineMS: zeroIfNever(s.deadline()),
 	}

@@ -17,57 +17,58 @@ const (
 	maxLifetimeSteps = 64
 )
 
-// policy is a session.Policy with the effects of its earlier revisions on active sessions, and the expiry heaps of its
-// sessions.
+// policy is a session.Policy plus its runtime state: the earlier timeouts that still apply to existing sessions, and
+// the expiry heaps of its sessions.
 type policy struct {
 	session.Policy
 	users         int // accounts that list it
 	live          int // stored sessions, neither permanent nor revoked
 	livePermanent int // stored permanent sessions, not revoked
 
-	uses       slidingTimer // idle timeout + touch window
-	activities slidingTimer // inactivity timeout + prompt period + touch window
-	lifetime   int64        // absolute; forever = none
+	uses       slidingTimeout // idle timeout + touch window
+	activities slidingTimeout // inactivity timeout + prompt period + touch window
+	lifetime   int64          // absolute; forever = none
 
-	// steps are the shorter lifetimes of sessions created earlier, oldest first, with ascending lifetimes. A policy change
-	// can bring a session's absolute expiry forward, but never postpone it.
-	steps            []lifetimeStep
+	// steps are earlier, shorter absolute lifetimes that still apply to older sessions. They are ordered oldest first,
+	// which is also shortest first. A policy change can bring a session's absolute expiry forward, but never postpone it.
+	steps            []pastLifetimeLimit
 	latestCreationMS int64 // creation time of the newest session
 
 	idle       deadlineHeap // by last use: sessions without a per-session idle timeout
 	overridden deadlineHeap // by idle expiry: sessions with one
-	recent     deadlineHeap // by last use: sessions that are not in idle, for eviction
+	recent     deadlineHeap // by last use, for eviction: sessions that are not in the idle heap
 	absolute   deadlineHeap // by creation: all non-permanent sessions
-	inactive   deadlineHeap // by last activity: sessions for which idle does not give it
-	permanent  int
+	// by last user activity: sessions whose inactivity deadline cannot be derived from the idle heap
+	inactive  deadlineHeap
+	permanent int
 }
 
-// lifetimeStep limits the lifetime of sessions created at or before throughMS.
-type lifetimeStep struct {
+// pastLifetimeLimit limits the lifetime of sessions created at or before throughMS.
+type pastLifetimeLimit struct {
 	throughMS int64
 	lifetime  int64
 }
 
 func newPolicy(p session.Policy, s *sessionTable) *policy {
 	n := &policy{
-		uses: slidingTimer{lapsed: noLapse}, activities: slidingTimer{lapsed: noLapse},
+		uses: slidingTimeout{lapsed: noLapse}, activities: slidingTimeout{lapsed: noLapse},
 		idle: deadlineHeap{
 			sessions: s,
 		}, absolute: deadlineHeap{sessions: s, posIndex: 1}, inactive: deadlineHeap{sessions: s, posIndex: 2},
 		overridden: deadlineHeap{sessions: s}, recent: deadlineHeap{sessions: s, posIndex: 3},
 	}
-	n.setTimers(p)
+	n.setTimeouts(p)
 	return n
 }
 
-func (p *policy) setTimers(n session.Policy) {
+func (p *policy) setTimeouts(n session.Policy) {
 	p.Policy = n
-	p.uses.span, p.activities.span, p.lifetime = timerDurations(n)
+	p.uses.span, p.activities.span, p.lifetime = policyTimeoutsMS(n)
 }
 
-// timerDurations returns how long a session may live after its last use, last activity and creation; forever = the
+// policyTimeoutsMS returns how long a session may live after its last use, last activity and creation; forever = the
 // timer is off.
-func timerDurations(p session.Policy) (use, activity, lifetime int64) {
+func policyTimeoutsMS(p session.Policy) (use, activity, lifetime int64) {
 	use, activity, lifetime = forever, forever, forever
 	if p.IdleTimeout > 0 {
 		use = (p.IdleTimeout + p.EffectiveTouchWindow()).Milliseconds()
@@ -96,10 +97,10 @@ func (p *policy) absoluteExpiry(created int64) int64 {
 	return created + lifetime
 }
 
-// updateTimers applies new timers to all sessions, including active ones, without visiting them. It returns false and
+// updateTimeouts applies new timers to all sessions, including active ones, without visiting them. It returns false and
 // changes nothing if too many earlier lifetimes are still in effect.
-func (p *policy) updateTimers(n session.Policy, clock int64) bool {
-	use, activity, lifetime := timerDurations(n)
+func (p *policy) updateTimeouts(n session.Policy, clock int64) bool {
+	use, activity, lifetime := policyTimeoutsMS(n)
 	if !p.changeLifetime(lifetime) {
 		return false
 	}
@@ -109,7 +110,7 @@ func (p *policy) updateTimers(n session.Policy, clock int64) bool {
 		oldest, hasSessions = inactive, true
 	}
 	p.activities.setDuration(activity, clock, oldest, hasSessions)
-	p.setTimers(n)
+	p.setTimeouts(n)
 	return true
 }
 
@@ -129,14 +130,15 @@ func (p *policy) changeLifetime(lifetime int64) bool {
 		if len(steps) == maxLifetimeSteps {
 			return false
 		}
-		steps = append(steps, lifetimeStep{throughMS: p.latestCreationMS, lifetime: p.lifetime})
+		steps = append(steps, pastLifetimeLimit{throughMS: p.latestCreationMS, lifetime: p.lifetime})
 	}
 	p.steps = steps
 	return true
 }
 
-// creationTime returns a new session's creation time: the clock, or the first millisecond after the last lifetime step.
-func (p *policy) creationTime(clock int64) int64 {
+// newSessionCreationMS returns a new session's creation time. That is the clock, advanced if necessary so that none of
+// the policy's earlier lifetimes applies to the session.
+func (p *policy) newSessionCreationMS(clock int64) int64 {
 	if n := len(p.steps); n > 0 {
 		clock = max(clock, p.steps[n-1].throughMS+1)
 	}
@@ -209,7 +211,7 @@ type sessionDeadline struct {
 // built.
 func (ps *policyTable) nextToExpire() (d sessionDeadline, ok bool) { return earliestDeadline(ps.all()) }
 
-// earliestDeadline is first for a subset of the policies.
+// earliestDeadline returns the session that expires first among the given policies, with its deadline.
 func earliestDeadline(candidates []*policy) (d sessionDeadline, ok bool) {
 	d.deadline = forever
 	var id []byte
@@ -242,13 +244,14 @@ func earliestDeadline(candidates []*policy) (d sessionDeadline, ok bool) {
 	return d, ok
 }
 
-// slidingTimer is a sliding timer of a policy. It computes a session's expiry from its last recorded use, and keeps
+// slidingTimeout is a sliding timer of a policy. It computes a session's expiry from its last recorded use, and keeps
 // expired sessions from being revived by a policy change.
-type slidingTimer struct {
+type slidingTimeout struct {
 	span int64 // forever = none
 
-	// Sessions last recorded at or before lapsed had expired when a change lengthened the span. They stay dead by keeping
-	// lapsedSpan, the shortest span that any of them had, until their removal shortly after.
+	// lapsed is a cutoff: sessions last used at or before it had already expired when a policy change lengthened the
+	// timeout. So that they stay expired until they are removed, they keep lapsedSpan, the shortest timeout that any of
+	// them had.
 	lapsed     int64
 	lapsedSpan int64
 }
@@ -257,7 +260,7 @@ type slidingTimer struct {
 const noLapse = int64(-1)
 
 // expiry returns the deadline for a recorded time. It is monotonic in recorded, and strictly increasing where finite.
-func (t *slidingTimer) expiry(recorded int64) int64 {
+func (t *slidingTimeout) expiry(recorded int64) int64 {
 	switch {
 	case recorded <= t.lapsed:
 		return recorded + min(t.lapsedSpan, t.span)
@@ -267,9 +270,9 @@ func (t *slidingTimer) expiry(recorded int64) int64 {
 	return recorded + t.span
 }
 
-// setDuration sets a new span, keeping dead the sessions that expired under the old one. oldest is the earliest
-// recorded time of any session that uses the timer; any is false if there is none.
-func (t *slidingTimer) setDuration(span, clock, oldest int64, hasSessions bool) {
+// setDuration changes the timeout to span without reviving sessions that expired under the old one. oldest is the
+// earliest recorded use of any session with this timer; hasSessions is false if there is none.
+func (t *slidingTimeout) setDuration(span, clock, oldest int64, hasSessions bool) {
 	if !hasSessions || oldest > t.lapsed {
 		t.lapsed, t.lapsedSpan = noLapse, 0
 	}
@@ -285,7 +288,7 @@ func (t *slidingTimer) setDuration(span, clock, oldest int64, hasSessions bool) 
 
 const (
 	heapPage  = 1024
-	heapArity = 4 // fewer cache lines on the way down than a binary heap
+	heapArity = 4 // a 4-ary heap touches fewer cache lines per sift-down than a binary heap
 )
 
 // heapItem is ordered by key, then by session id. prefix caches the id's first bytes, so ties rarely read the record.
@@ -295,8 +298,8 @@ type heapItem struct {
 	prefix uint32
 }
 
-// deadlineHeap is an indexed priority queue of sessions. Each session's position is stored in its links, so it can be
-// updated or removed and no stale items accumulate. Storage is paged, so growth never copies.
+// deadlineHeap is an indexed priority queue of sessions. Each session's heap position is recorded, so it can be updated
+// or removed and no stale items accumulate. Storage is paged, so growth never copies.
 type deadlineHeap struct {
 	sessions *sessionTable
 	posIndex int // this heap's index in sessionIndexPositions.heapPos

@@ -42,8 +42,8 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *ses
 			before = &was
 		}
 		p.Version = max(s.index, s.version+1)
-		if !old.updateTimers(p, s.clock) {
-			return errTooManyLifetimeSteps()
+		if !old.updateTimeouts(p, s.clock) {
+			return errTooManyLifetimeChanges()
 		}
 		s.quota.backlog = true // the change may have expired sessions
 		s.nextVersion()
@@ -58,8 +58,8 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *ses
 	return nil
 }
 
-// invalidField returns the field that failed validation.
-func invalidField(err error) string {
+// invalidFieldName returns the field that failed validation.
+func invalidFieldName(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -100,9 +100,9 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 		return session.ErrVersionMismatch("limits")
 	}
 	next := s.limits
-	mergeCount(&next.MaxSessions, c.MaxSessions)
+	setIntIfPresent(&next.MaxSessions, c.MaxSessions)
 	onLimits.decodeInto(&next.OnLimit, c.OnLimit) // Validate rejects an unknown one
-	if field := invalidField(next.Validate()); field != "" {
+	if field := invalidFieldName(next.Validate()); field != "" {
 		return errInvalid(field)
 	}
 	next.Version = s.nextVersion()
@@ -122,7 +122,7 @@ const previewScanLimit = 4096
 type PolicyEffect struct {
 	Sessions  int // all active sessions
 	EndNow    int // those that would expire immediately
-	EndSooner int // those that would expire earlier, but not immediately
+	EndSooner int // number of sessions that would expire earlier, but not immediately
 }
 
 // PreviewPolicy predicts the effect of updating the policy named p.Name to p at nowMS, or at the replicated clock if
@@ -130,7 +130,7 @@ type PolicyEffect struct {
 // consistent snapshot. It calls proceed before each batch and returns partial counts if that is false. It returns the
 // error with which PutPolicy would be rejected.
 func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, proceed func() bool) (e PolicyEffect, err error) {
-	after, last := uint64(0), m.LastSeq()
+	after, last := uint64(0), m.LastSessionSeq()
 	for done := false; !done && proceed(); {
 		rejected := withReadLock(m, func(s *state) *session.Error {
 			index, now := s.policies.find(p.Name)
@@ -138,8 +138,8 @@ func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, proceed func() bo
 				return session.ErrNoSuchPolicy()
 			}
 			next := *now // change does not write to shared memory
-			if !next.updateTimers(p, max(s.clock, nowMS)) {
-				return errTooManyLifetimeSteps()
+			if !next.updateTimeouts(p, max(s.clock, nowMS)) {
+				return errTooManyLifetimeChanges()
 			}
 			v := policyPreview{s: s, index: index, current: now, next: &next, clock: max(s.clock, nowMS), effect: &e}
 			after, done = v.scan(after, last)

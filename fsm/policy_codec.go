@@ -14,14 +14,16 @@ import (
 func PatchPolicyCommand(name string, ch session.PolicyChange) *fsmpb.PutPolicy {
 	put := &fsmpb.PutPolicy{
 		Name: name, Mode: fsmpb.PutPolicy_MODE_MERGE,
-		IdleMs: encodeDuration(ch.IdleTimeout), AbsoluteMs: encodeDuration(ch.AbsoluteLifetime),
-		TouchWindowMs: encodeDuration(ch.TouchWindow), InactivityMs: encodeDuration(ch.InactivityTimeout),
-		RotateGraceMs: encodeDuration(ch.RotateGrace), AttributesWrite: attributesWriters.encode(ch.AttributesWrite),
+		IdleMs: optionalDurationToProto(ch.IdleTimeout), AbsoluteMs: optionalDurationToProto(ch.AbsoluteLifetime),
+		TouchWindowMs: optionalDurationToProto(ch.TouchWindow), InactivityMs: optionalDurationToProto(ch.InactivityTimeout),
+		RotateGraceMs: optionalDurationToProto(ch.RotateGrace), AttributesWrite: attributesWriters.encode(ch.AttributesWrite),
 		BindAddress: addressBindings.encode(ch.BindAddress), DeviceBound: deviceBindings.encode(ch.DeviceBound),
 		KeyFormat: keyFormats.encode(ch.KeyFormat), OnLimit: onLimits.encode(ch.OnLimit),
 		NoTickle: ch.NoTickle, PermanentAllowed: ch.PermanentAllowed, LongerIdleAllowed: ch.LongerIdleAllowed,
-		MaxSessionsPerUser: encodeCount(ch.MaxSessionsPerUser), MaxSessionsPerAddress: encodeCount(ch.MaxSessionsPerAddress),
-		MaxSessions: encodeCount(ch.MaxSessions), SingleSession: ch.SingleSession, PermanentCounted: ch.PermanentCounted,
+		MaxSessionsPerUser: optionalIntToProto(ch.MaxSessionsPerUser), MaxSessionsPerAddress: optionalIntToProto(
+			ch.MaxSessionsPerAddress),
+		MaxSessions: optionalIntToProto(ch.MaxSessions), SingleSession: ch.SingleSession,
+		PermanentCounted: ch.PermanentCounted,
 	}
 	if ch.TouchWindow != nil && *ch.TouchWindow == session.TouchWindowAuto {
 		*put.TouchWindowMs = -1
@@ -52,17 +54,17 @@ func ReplacePolicyCommand(p session.Policy) *fsmpb.PutPolicy {
 
 // PatchLimitsCommand returns the command that changes the cluster's limits. nil leaves a field unchanged.
 func PatchLimitsCommand(maxSessions *int, onLimit *session.OnLimit) *fsmpb.PutLimits {
-	return &fsmpb.PutLimits{MaxSessions: encodeCount(maxSessions), OnLimit: onLimits.encode(onLimit)}
+	return &fsmpb.PutLimits{MaxSessions: optionalIntToProto(maxSessions), OnLimit: onLimits.encode(onLimit)}
 }
 
-func encodeDuration(d *time.Duration) *int64 {
+func optionalDurationToProto(d *time.Duration) *int64 {
 	if d == nil {
 		return nil
 	}
 	return new(d.Milliseconds())
 }
 
-func encodeCount(n *int) *uint32 {
+func optionalIntToProto(n *int) *uint32 {
 	if n == nil {
 		return nil
 	}
@@ -118,24 +120,24 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 	if c.AttributesLocal != nil || p.Attributes == "" {
 		p.Attributes = attributesLocation(c.GetAttributesLocal())
 	}
-	mergeFlag(&p.NoTickle, c.NoTickle)
-	mergeFlag(&p.PermanentAllowed, c.PermanentAllowed)
-	mergeFlag(&p.LongerIdleAllowed, c.LongerIdleAllowed)
-	mergeFlag(&p.SingleSession, c.SingleSession)
-	mergeFlag(&p.PermanentCounted, c.PermanentCounted)
-	mergeCount(&p.MaxSessionsPerUser, c.MaxSessionsPerUser)
-	mergeCount(&p.MaxSessionsPerAddress, c.MaxSessionsPerAddress)
-	mergeCount(&p.MaxSessions, c.MaxSessions)
-	return p, invalidField(p.Validate())
+	setBoolIfPresent(&p.NoTickle, c.NoTickle)
+	setBoolIfPresent(&p.PermanentAllowed, c.PermanentAllowed)
+	setBoolIfPresent(&p.LongerIdleAllowed, c.LongerIdleAllowed)
+	setBoolIfPresent(&p.SingleSession, c.SingleSession)
+	setBoolIfPresent(&p.PermanentCounted, c.PermanentCounted)
+	setIntIfPresent(&p.MaxSessionsPerUser, c.MaxSessionsPerUser)
+	setIntIfPresent(&p.MaxSessionsPerAddress, c.MaxSessionsPerAddress)
+	setIntIfPresent(&p.MaxSessions, c.MaxSessions)
+	return p, invalidFieldName(p.Validate())
 }
 
-func mergeFlag(to, from *bool) {
+func setBoolIfPresent(to, from *bool) {
 	if from != nil {
 		*to = *from
 	}
 }
 
-func mergeCount(to *int, from *uint32) {
+func setIntIfPresent(to *int, from *uint32) {
 	if from != nil {
 		*to = int(*from)
 	}
@@ -151,21 +153,21 @@ func (s *state) decodePolicies(c *fsmpb.BeginImport) (policies []*policy, err *s
 		put := m.GetPolicy()
 		if put.GetMode() != fsmpb.PutPolicy_MODE_PUT || put.Caller != nil || put.ExpectedVersion != nil ||
 			m.Version > c.Version || names[put.Name] {
-			return nil, errInvalidRecord("policies")
+			return nil, errInvalidStoredRecord("policies")
 		}
 		p, field := parsePolicy(put, session.Policy{Version: m.Version})
 		if field != "" {
-			return nil, errInvalidRecord(field)
+			return nil, errInvalidStoredRecord(field)
 		}
 		policies, names[p.Name] = append(policies, newPolicy(p, &s.sessions)), true
 	}
 	if !names[session.DefaultPolicyName] {
-		return nil, errInvalidRecord("policies")
+		return nil, errInvalidStoredRecord("policies")
 	}
 	return policies, nil
 }
 
-func (p *policy) encodeRevisions() *fsmpb.StoredRevisions {
+func (p *policy) encodeLifetimeHistory() *fsmpb.StoredRevisions {
 	m := &fsmpb.StoredRevisions{Policy: p.Name}
 	for _, step := range p.steps {
 		m.Lifetimes = append(m.Lifetimes, &fsmpb.StoredLifetime{UntilMs: step.throughMS, LifetimeMs: step.lifetime})
@@ -173,39 +175,43 @@ func (p *policy) encodeRevisions() *fsmpb.StoredRevisions {
 	return m
 }
 
-// maxStoredLifetimes bounds the lifetimes of one policy in a record, which may include some that have no effect.
+// maxStoredLifetimes bounds the number of earlier absolute lifetimes in a policy's stored record, which may include
+// some that no longer affect any session.
 const maxStoredLifetimes = 4 * maxLifetimeSteps
 
-// decodeRevisions validates a policy's earlier lifetimes and returns their steps.
-func (s *state) decodeRevisions(m *fsmpb.StoredRevisions, b decodeLimits) (*policy, []lifetimeStep, *session.Error) {
+// decodeLifetimeHistory validates a policy's earlier lifetimes and returns their steps.
+func (s *state) decodeLifetimeHistory(
+	m *fsmpb.StoredRevisions, b recordDecodeLimits,
+) (*policy, []pastLifetimeLimit, *session.Error) {
 	_, p := s.policies.find(m.GetPolicy())
 	if p == nil {
-		return nil, nil, errInvalidRecord("revisions")
+		return nil, nil, errInvalidStoredRecord("revisions")
 	}
 	if len(m.Lifetimes) > maxStoredLifetimes {
 		return nil, nil, errClusterLimit("revisions")
 	}
-	var history []lifetimeStep
+	var history []pastLifetimeLimit
 	for _, l := range m.Lifetimes {
 		switch {
 		case l.UntilMs < 0 || l.LifetimeMs < 0 || l.LifetimeMs > session.MaxTimeout.Milliseconds():
-			return nil, nil, errInvalidRecord("revisions")
+			return nil, nil, errInvalidStoredRecord("revisions")
 		case l.UntilMs > b.createdMS:
-			return nil, nil, errInvalidRecord("until_ms")
+			return nil, nil, errInvalidStoredRecord("until_ms")
 		case l.LifetimeMs > 0:
-			history = append(history, lifetimeStep{throughMS: l.UntilMs, lifetime: l.LifetimeMs})
+			history = append(history, pastLifetimeLimit{throughMS: l.UntilMs, lifetime: l.LifetimeMs})
 		}
 	}
-	steps := effectiveLifetimeSteps(history, p.lifetime)
+	steps := effectivePastLifetimeLimits(history, p.lifetime)
 	if len(steps) > maxLifetimeSteps {
 		return nil, nil, errClusterLimit("revisions")
 	}
 	return p, steps, nil
 }
 
-// effectiveLifetimeSteps returns the steps that give each session the shortest lifetime that applies to it.
-func effectiveLifetimeSteps(history []lifetimeStep, lifetime int64) (steps []lifetimeStep) {
-	slices.SortFunc(history, func(a, b lifetimeStep) int {
+// effectivePastLifetimeLimits reduces a policy's history of absolute lifetimes to the entries that still matter, given
+// that each session gets the shortest lifetime that applies to it.
+func effectivePastLifetimeLimits(history []pastLifetimeLimit, lifetime int64) (steps []pastLifetimeLimit) {
+	slices.SortFunc(history, func(a, b pastLifetimeLimit) int {
 		return cmp.Or(cmp.Compare(b.throughMS, a.throughMS), cmp.Compare(a.lifetime, b.lifetime))
 	})
 	for _, step := range history { // newest first: a limit on later sessions also applies to earlier ones
@@ -217,16 +223,16 @@ func effectiveLifetimeSteps(history []lifetimeStep, lifetime int64) (steps []lif
 	return steps
 }
 
-func (t *slidingTimer) encodeExpiredCutoff() *fsmpb.Lapse {
+func (t *slidingTimeout) encodeExpiredCutoff() *fsmpb.Lapse {
 	if t.lapsed == noLapse {
 		return nil
 	}
 	return &fsmpb.Lapse{UntilMs: t.lapsed, SpanMs: t.lapsedSpan}
 }
 
-// restoreExpiredCutoff reports whether m is valid. The sessions that it covers must have expired, or it would end
-// active ones.
-func (t *slidingTimer) restoreExpiredCutoff(m *fsmpb.Lapse, clock int64) bool {
+// restoreExpiredCutoff restores the cutoff up to which sessions stay expired after a timeout was lengthened, and
+// reports whether m is valid. The cutoff must cover only expired sessions, or it would end active ones.
+func (t *slidingTimeout) restoreExpiredCutoff(m *fsmpb.Lapse, clock int64) bool {
 	if m == nil {
 		return true
 	}

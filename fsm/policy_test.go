@@ -304,7 +304,7 @@ func deadlines(m *fsm.Machine, policy string) map[session.ID]int64 {
 	out := map[session.ID]int64{}
 	for _, permanent := range []bool{false, true} {
 		for after, done := uint64(0), false; !done; {
-			var part []fsm.Record
+			var part []fsm.SessionRecord
 			part, after, done = m.ListClusterSessions(
 				session.Filter{Policy: policy, Permanent: permanent}, after, 0, session.MaxPageSize, fsm.MaxScan)
 			for _, r := range part {

@@ -8,27 +8,29 @@ import (
 )
 
 const (
-	// spareRemovalFactor times the entry's removal budget is how many removals its logins share, beyond the first for each
-	// limit. They are needed when a limit was lowered below the current session count.
+	// spareRemovalFactor limits the extra evictions in one log entry. A login may always remove one session per limit;
+	// beyond that, the entry's logins share this factor times the entry's removal budget. Extra evictions are needed after
+	// a limit was lowered below the current session count.
 	spareRemovalFactor = 4
-	// deadScanLimit bounds how many sessions the logins of one entry examine to find dead ones: a few milliseconds of
-	// work. It suffices for the largest owner that is within its limit.
+	// deadScanLimit bounds how many sessions the logins of one log entry examine to find expired or revoked ones: a few
+	// milliseconds of work. It is enough for any user or address that is within its session limit.
 	deadScanLimit = 4 * session.MaxSessionsPerOwner
 )
 
-// evictionBudget is the current entry's remaining budget for enforcing session limits.
-type evictionBudget struct {
+// perEntryEvictionBudget is the current entry's remaining budget for enforcing session limits.
+type perEntryEvictionBudget struct {
 	backlog bool // expired sessions may await removal
 	spare   int  // removals
 	scans   int
 }
 
-func newEvictionBudget(backlog bool, endsPerEntry int) evictionBudget {
-	return evictionBudget{backlog: backlog, spare: spareRemovalFactor * endsPerEntry, scans: deadScanLimit}
+func newEvictionBudget(backlog bool, endsPerEntry int) perEntryEvictionBudget {
+	return perEntryEvictionBudget{backlog: backlog, spare: spareRemovalFactor * endsPerEntry, scans: deadScanLimit}
 }
 
-// allowRemoval allows the first removal for a limit, and further ones while the entry has spare budget.
-func (w *evictionBudget) allowRemoval(done int) bool {
+// allowRemoval reports whether a login that has removed done sessions for a limit may remove another. The first is
+// always allowed; further ones use the log entry's shared budget.
+func (w *perEntryEvictionBudget) allowRemoval(done int) bool {
 	if done == 0 {
 		return true
 	}
@@ -44,31 +46,35 @@ type sessionLimit struct {
 	field            string
 	limit            int
 	onLimit          session.OnLimit
-	cause            EndCause // of evicted sessions
+	cause            SessionEndCause // of evicted sessions
 	scope            quotaScope
-	removed          int // sessions in scope that the login removes anyway: see login.removes
+	removed          int // sessions counted by this limit that the login removes anyway: see loginRequest.removesSession
 	removedPermanent int // the permanent ones among those
 }
 
 // excess returns how many more sessions must be removed for the new one to fit; it fits if the result is not positive.
 func (l sessionLimit) excess() int { return l.scope.count() - l.removed - l.limit + 1 }
 
-// isFullOfPermanent reports whether permanent sessions, which are never evicted, fill the limit by themselves.
-func (l sessionLimit) isFullOfPermanent() bool {
+// isFilledByPermanentSessions reports whether permanent sessions, which are never evicted, fill the limit by
+// themselves.
+func (l sessionLimit) isFilledByPermanentSessions() bool {
 	return l.scope.permanentCount()-l.removedPermanent >= l.limit
 }
 
 // rejectsWhenFull reports whether a login fails when the limit is reached.
-func (l sessionLimit) rejectsWhenFull() bool { return !l.onLimit.Evicts() || l.isFullOfPermanent() }
+func (l sessionLimit) rejectsWhenFull() bool {
+	return !l.onLimit.Evicts() || l.isFilledByPermanentSessions()
+}
 
-// quotaScope is the set of sessions that a limit counts: an owner's under one policy, or all of some policies.
+// quotaScope is the set of sessions that a limit counts: those of one user or address under one policy, or all sessions
+// of certain policies.
 type quotaScope interface {
 	has(r *sessionRec) bool
-	count() int          // stored and not revoked; for an address, revoked ones too
+	count() int          // number of stored, unrevoked sessions; an address's count includes revoked ones
 	permanentCount() int // the permanent ones among them
-	// findDead returns a dead session that awaits removal, or 0. known is false if the search would take too long. If o
-	// does not evict, only sessions that count need to be found.
-	findDead(o session.OnLimit) (slot uint32, known bool)
+	// findEndedSession returns an expired or revoked session that has not been removed yet, or 0. known is false if the
+	// search would take too long. If o does not evict, only sessions included in count need to be found.
+	findEndedSession(o session.OnLimit) (slot uint32, known bool)
 	evictionVictim(o session.OnLimit) uint32 // the next to evict; 0 = none, all are permanent
 }
 
@@ -83,15 +89,15 @@ func (s *state) enforceQuotas(c *fsmpb.CreateSession, l *loginRequest) *session.
 	if len(limits) == 0 && l.old == 0 && l.revokes == 0 {
 		return nil
 	}
-	s.pinned = l.user // keep the user's numbering even if its last session is removed here
+	s.pinned = l.user // keep the user's record, and so its session counter, even if its last session is removed here
 	err := s.checkLimits(limits, l)
 	if err == nil {
 		s.setLoginActor(c, l.id)
 		if l.old != 0 {
-			s.removeAndReport(l.old, CauseReplaced)
+			s.removeSessionAndReportEnded(l.old, CauseReplaced)
 		}
 		if l.revokes != 0 {
-			s.removeAndReport(l.revokes, CauseReplaced)
+			s.removeSessionAndReportEnded(l.revokes, CauseReplaced)
 		}
 		for _, limit := range limits {
 			s.evict(limit)
@@ -111,42 +117,43 @@ func (s *state) limitsForLogin(l *loginRequest) (limits []sessionLimit) {
 	if permanent && !p.PermanentCounted {
 		return nil
 	}
-	add := func(field string, limit int, o session.OnLimit, c EndCause, scope quotaScope) {
+	add := func(field string, limit int, o session.OnLimit, c SessionEndCause, scope quotaScope) {
 		if limit > 0 {
-			leaving, freed := s.countRemovedByLogin(l, scope)
+			leaving, freed := s.countSessionsRemovedByLogin(l, scope)
 			limits = append(limits, sessionLimit{field, limit, o, c, scope, leaving, freed})
 		}
 	}
-	user := ownerQuotaScope{s: s, kind: ofUser, user: l.user, policy: l.policy}
+	user := userOrAddressQuotaScope{s: s, kind: ofUser, user: l.user, policy: l.policy}
 	single := l.user != 0 && p.SingleSession && !permanent
-	if single { // never applies to permanent sessions, even if they are counted
+	if single { // single_session never applies to permanent sessions, even if other limits count them
 		add("single_session", 1, session.OnLimitOldest, CauseReplaced, user)
 	}
 	if user.countPermanent = p.PermanentCounted; l.user != 0 && (!single || user.countPermanent) {
 		add("max_sessions_per_user", p.MaxSessionsPerUser, p.OnLimit, CauseEvicted, user)
 	}
 	if l.address != ([16]byte{}) {
-		address := ownerQuotaScope{s: s, kind: ofAddress, address: l.address, policy: l.policy}
+		address := userOrAddressQuotaScope{s: s, kind: ofAddress, address: l.address, policy: l.policy}
 		address.countPermanent = p.PermanentCounted
 		add("max_sessions_per_address", p.MaxSessionsPerAddress, p.OnLimit, CauseEvicted, address)
 	}
 	all := policyQuotaScope{s: s, policy: l.policy, countPermanent: p.PermanentCounted}
-	add("max_sessions", p.MaxSessions, p.OnLimit, CauseEvicted, anonymousFirstScope{all, s})
+	add("max_sessions", p.MaxSessions, p.OnLimit, CauseEvicted, evictAnonymousFirstScope{all, s})
 	if !permanent {
-		add("cluster", s.limits.MaxSessions, s.limits.OnLimit, CauseEvicted, anonymousFirstScope{clusterQuotaScope{s: s}, s})
+		add("cluster", s.limits.MaxSessions, s.limits.OnLimit, CauseEvicted,
+			evictAnonymousFirstScope{clusterQuotaScope{s: s}, s})
 	}
 	return limits
 }
 
-// countRemovedByLogin returns how many sessions in scope the login removes regardless of limits, and how many of those
-// are permanent.
-func (s *state) countRemovedByLogin(l *loginRequest, scope quotaScope) (leaving, permanent int) {
+// countSessionsRemovedByLogin returns how many sessions in scope the login removes regardless of limits, and how many
+// of those are permanent.
+func (s *state) countSessionsRemovedByLogin(l *loginRequest, scope quotaScope) (leaving, permanent int) {
 	for _, slot := range [...]uint32{l.old, l.revokes} {
 		if slot == 0 || s.sessions.recs.At(slot).isDelegated() || !scope.has(s.sessions.recs.At(slot)) {
 			continue // limits do not count delegated sessions, so removing one frees nothing
 		}
 		leaving++
-		permanent += sessionListIndex(s.sessions.recs.At(slot).isPermanent())
+		permanent += listIndexForPermanence(s.sessions.recs.At(slot).isPermanent())
 	}
 	return leaving, permanent
 }
@@ -154,39 +161,40 @@ func (s *state) countRemovedByLogin(l *loginRequest, scope quotaScope) (leaving,
 // checkLimits removes dead sessions where a limit is reached, and returns an error unless all limits admit the login.
 func (s *state) checkLimits(limits []sessionLimit, l *loginRequest) *session.Error {
 	for _, limit := range limits {
-		if !s.removeDeadForLimit(limit) {
-			return errRemovalPending(limit.field)
+		if !s.removeEndedSessionsToFitLimit(limit) {
+			return errLimitFilledByEndedSessions(limit.field)
 		}
 	}
-	freed := 0 // certain evictions that also count for the following limits
+	freed := 0 // evictions that earlier limits will make, which also free capacity under later limits
 	freedAnonymous := 0
 	for _, limit := range limits {
 		over := limit.excess() - freed
-		if o, ok := limit.scope.(ownerQuotaScope); ok && o.kind == ofAddress {
-			over = limit.excess() - s.countEvictedAtAddress(limits[0], freed, l)
+		if o, ok := limit.scope.(userOrAddressQuotaScope); ok && o.kind == ofAddress {
+			over = limit.excess() - s.countUserEvictionsAtLoginAddress(limits[0], freed, l)
 		}
 		if over <= 0 {
 			continue
 		}
-		if limit.rejectsWhenFull() && over > limit.anonymousCount()-freedAnonymous {
+		if limit.rejectsWhenFull() && over > limit.anonymousSessionCount()-freedAnonymous {
 			return session.ErrSessionLimit(limit.field)
 		}
 		freed = max(freed, min(over, 1+s.quota.spare))
-		freedAnonymous = min(over, limit.anonymousCount())
+		freedAnonymous = min(over, limit.anonymousSessionCount())
 	}
 	return nil
 }
 
-// countEvictedAtAddress returns how many sessions that the user's limit evicts are from the login's address. This
-// matters only if the address limit rejects while the user's evicts, which means single_session. Then all the user's
-// sessions are evicted, unless they exceed the entry's budget.
-func (s *state) countEvictedAtAddress(limit sessionLimit, freed int, l *loginRequest) (n int) {
-	user, ok := limit.scope.(ownerQuotaScope)
+// countUserEvictionsAtLoginAddress returns how many of the sessions that the per-user limit will evict came from the
+// login's address. This matters only if the per-address limit rejects logins while the per-user limit evicts, which
+// happens only with single_session. In that case all of the user's sessions are evicted, as far as the log entry's
+// removal budget allows.
+func (s *state) countUserEvictionsAtLoginAddress(limit sessionLimit, freed int, l *loginRequest) (n int) {
+	user, ok := limit.scope.(userOrAddressQuotaScope)
 	if !ok || freed == 0 || freed != user.count()-limit.removed {
 		return 0
 	}
 	tree, root := user.tree(false)
-	tree.walkRange(root, newTreeRangeKey(user.policy, false), func(slot uint32) bool {
+	tree.walkRange(root, newPolicyRangeKey(user.policy, false), func(slot uint32) bool {
 		if !l.removesSession(slot) && sameClientNetwork(s.sessions.recs.At(slot).address, l.address) {
 			n++
 		}
@@ -195,18 +203,18 @@ func (s *state) countEvictedAtAddress(limit sessionLimit, freed int, l *loginReq
 	return n
 }
 
-// removeDeadForLimit removes dead sessions until the limit has capacity or none are left. It returns false if the
-// entry's budget runs out.
-func (s *state) removeDeadForLimit(limit sessionLimit) bool {
+// removeEndedSessionsToFitLimit removes dead sessions until the limit has capacity or none are left. It returns false
+// if the entry's budget runs out.
+func (s *state) removeEndedSessionsToFitLimit(limit sessionLimit) bool {
 	for n := 0; limit.excess() > 0; n++ {
-		slot, known := limit.scope.findDead(limit.onLimit)
+		slot, known := limit.scope.findEndedSession(limit.onLimit)
 		if slot == 0 || !known {
 			return known
 		}
 		if !s.quota.allowRemoval(n) {
 			return false
 		}
-		s.removeDead(slot)
+		s.removeEndedSession(slot)
 	}
 	return true
 }
@@ -220,20 +228,20 @@ func (s *state) evict(limit sessionLimit) {
 			return
 		}
 		if !s.isActive(slot) {
-			s.removeDead(slot)
+			s.removeEndedSession(slot)
 			continue
 		}
-		s.removeAndReport(slot, limit.cause)
+		s.removeSessionAndReportEnded(slot, limit.cause)
 	}
 }
 
-// removeDead removes an expired or revoked session ahead of the background removal.
-func (s *state) removeDead(slot uint32) {
-	s.withoutActor(func() { s.removeAndReport(slot, s.endCauseOf(s.sessions.recs.At(slot))) })
+// removeEndedSession removes an expired or revoked session ahead of the background removal.
+func (s *state) removeEndedSession(slot uint32) {
+	s.withoutActor(func() { s.removeSessionAndReportEnded(slot, s.endCauseOf(s.sessions.recs.At(slot))) })
 }
 
 // endCauseOf returns why a stored session is no longer active.
-func (s *state) endCauseOf(r *sessionRec) EndCause {
+func (s *state) endCauseOf(r *sessionRec) SessionEndCause {
 	if ends := s.expiriesOf(r); ends.earliest() <= s.clock {
 		return ends.cause()
 	}

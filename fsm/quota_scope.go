@@ -6,8 +6,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ownerQuotaScope are a user's or an address's sessions under one policy.
-type ownerQuotaScope struct {
+// userOrAddressQuotaScope is the set of sessions of one user or one address under one policy.
+type userOrAddressQuotaScope struct {
 	s              *state
 	kind           int
 	user           uint32
@@ -16,56 +16,58 @@ type ownerQuotaScope struct {
 	countPermanent bool // include permanent sessions
 }
 
-func (o ownerQuotaScope) tree(permanent bool) (ownerTree, uint32) {
+func (o userOrAddressQuotaScope) tree(permanent bool) (sessionTreap, uint32) {
 	if o.kind == ofUser {
-		return o.s.sessions.treeForKind(ofUser), *o.s.users.links.At(o.user).treeRoot(permanent)
+		return o.s.sessions.sessionTreapForIndex(ofUser), *o.s.users.links.At(o.user).treeRoot(permanent)
 	}
-	return o.s.sessions.treeForKind(ofAddress), o.s.addressTreeRoot(o.address)
+	return o.s.sessions.sessionTreapForIndex(ofAddress), o.s.addressTreeRoot(o.address)
 }
 
-func (o ownerQuotaScope) policyRange(permanent bool) rangeSummary {
+func (o userOrAddressQuotaScope) summarizePolicySessions(permanent bool) sessionRangeSummary {
 	tree, root := o.tree(permanent)
-	return tree.rangeSummary(root, newTreeRangeKey(o.policy, permanent))
+	return tree.rangeSummary(root, newPolicyRangeKey(o.policy, permanent))
 }
 
-func (o ownerQuotaScope) count() int { return int(o.policyRange(false).count) + o.permanentCount() }
+func (o userOrAddressQuotaScope) count() int {
+	return int(o.summarizePolicySessions(false).count) + o.permanentCount()
+}
 
-func (o ownerQuotaScope) permanentCount() int {
+func (o userOrAddressQuotaScope) permanentCount() int {
 	if !o.countPermanent {
 		return 0
 	}
-	return int(o.policyRange(true).count)
+	return int(o.summarizePolicySessions(true).count)
 }
 
-func (o ownerQuotaScope) has(r *sessionRec) bool {
+func (o userOrAddressQuotaScope) has(r *sessionRec) bool {
 	return r.policy == o.policy && (o.countPermanent || !r.isPermanent()) &&
 		(o.kind == ofUser && r.user == o.user || o.kind == ofAddress && sameClientNetwork(r.address, o.address))
 }
 
-func (o ownerQuotaScope) evictionVictim(on session.OnLimit) uint32 {
-	if on == session.OnLimitIdle {
-		return o.policyRange(false).idle
+func (o userOrAddressQuotaScope) evictionVictim(onLimit session.OnLimit) uint32 {
+	if onLimit == session.OnLimitIdle {
+		return o.summarizePolicySessions(false).idle
 	}
-	return o.policyRange(false).first
+	return o.summarizePolicySessions(false).first
 }
 
-// findDead scans the sessions unless all are known to be active. Permanent sessions never expire.
-func (o ownerQuotaScope) findDead(session.OnLimit) (slot uint32, known bool) {
+// findEndedSession scans the sessions unless all are known to be active. Permanent sessions never expire.
+func (o userOrAddressQuotaScope) findEndedSession(session.OnLimit) (slot uint32, known bool) {
 	if o.s.quota.backlog || o.kind == ofAddress && o.s.sessions.revoked > 0 {
-		if slot, known = o.scanForDead(false); slot != 0 || !known {
+		if slot, known = o.scanForEndedSession(false); slot != 0 || !known {
 			return slot, known
 		}
 	}
 	if o.countPermanent && o.kind == ofAddress && o.s.sessions.permanentRevoked > 0 {
-		return o.scanForDead(true)
+		return o.scanForEndedSession(true)
 	}
 	return 0, true
 }
 
-func (o ownerQuotaScope) scanForDead(permanent bool) (slot uint32, known bool) {
+func (o userOrAddressQuotaScope) scanForEndedSession(permanent bool) (slot uint32, known bool) {
 	work := &o.s.quota
 	tree, root := o.tree(permanent)
-	known = tree.walkRange(root, newTreeRangeKey(o.policy, permanent), func(at uint32) bool {
+	known = tree.walkRange(root, newPolicyRangeKey(o.policy, permanent), func(at uint32) bool {
 		if work.scans--; work.scans < 0 {
 			return false
 		}
@@ -105,8 +107,8 @@ func (p policyQuotaScope) evictionVictim(o session.OnLimit) uint32 {
 	return p.s.evictionCandidate(p.policies(), o)
 }
 
-func (p policyQuotaScope) findDead(o session.OnLimit) (uint32, bool) {
-	return p.s.findDead(p.policies(), o), true
+func (p policyQuotaScope) findEndedSession(o session.OnLimit) (uint32, bool) {
+	return p.s.findEndedSession(p.policies(), o), true
 }
 
 // clusterQuotaScope are all non-permanent sessions of the cluster.
@@ -122,13 +124,13 @@ func (a clusterQuotaScope) evictionVictim(o session.OnLimit) uint32 {
 	return a.s.evictionCandidate(a.s.policies.all(), o)
 }
 
-func (a clusterQuotaScope) findDead(o session.OnLimit) (uint32, bool) {
-	return a.s.findDead(a.s.policies.all(), o), true
+func (a clusterQuotaScope) findEndedSession(o session.OnLimit) (uint32, bool) {
+	return a.s.findEndedSession(a.s.policies.all(), o), true
 }
 
-// findDead returns the first expired session of the given policies or, if o evicts, a dead session that is next in
-// eviction order.
-func (s *state) findDead(candidates []*policy, o session.OnLimit) uint32 {
+// findEndedSession returns the first expired session of the given policies or, if o evicts, a dead session that is next
+// in eviction order.
+func (s *state) findEndedSession(candidates []*policy, o session.OnLimit) uint32 {
 	if s.quota.backlog {
 		if d, ok := earliestDeadline(candidates); ok && d.deadline <= s.clock {
 			return d.slot
@@ -178,45 +180,46 @@ func (s *state) enforceAppQuotas(app *application, user uint32, policy uint8, ha
 	s.pinned = user
 	for _, limit := range s.limitsForLogin(&l) {
 		limit.onLimit = session.OnLimitOldest
-		s.removeDeadForLimit(limit) // as far as the entry's budget allows
-		if shared, ok := limit.scope.(anonymousFirstScope); ok {
-			limit.scope = appEvictionScope{anonymousFirstScope: shared, app: app, hasUser: hasUser, limit: limit.limit}
+		s.removeEndedSessionsToFitLimit(limit) // as far as the entry's budget allows
+		if shared, ok := limit.scope.(evictAnonymousFirstScope); ok {
+			limit.scope = appEvictionScope{evictAnonymousFirstScope: shared, app: app, hasUser: hasUser, limit: limit.limit}
 		}
 		s.evict(limit)
 	}
 	s.pinned = 0
 }
 
-// anonymousFirstScope is the sessions of a policy or of the cluster. A login evicts the anonymous sessions of
-// applications before it is rejected or evicts a user.
-type anonymousFirstScope struct {
+// evictAnonymousFirstScope is the set of sessions of a policy or of the cluster. At the limit, a login first evicts
+// applications' anonymous sessions; only then is it rejected, or evicts a user's session.
+type evictAnonymousFirstScope struct {
 	quotaScope
 	s *state
 }
 
-func (v anonymousFirstScope) evictionVictim(o session.OnLimit) uint32 {
-	if _, oldest := v.countAnonymous(); oldest != 0 || !o.Evicts() {
+func (v evictAnonymousFirstScope) evictionVictim(o session.OnLimit) uint32 {
+	if _, oldest := v.countAnonymousSessions(); oldest != 0 || !o.Evicts() {
 		return oldest
 	}
 	return v.quotaScope.evictionVictim(o)
 }
 
-// countAnonymous counts the anonymous sessions in the set and returns the oldest.
-func (v anonymousFirstScope) countAnonymous() (count int, oldest uint32) {
+// countAnonymousSessions counts the anonymous sessions in the set and returns the oldest.
+func (v evictAnonymousFirstScope) countAnonymousSessions() (count int, oldest uint32) {
 	for _, a := range v.s.users.applications {
-		n, first := v.countAppAnonymous(a)
+		n, first := v.countAnonymousSessionsOfApp(a)
 		count, oldest = count+n, v.s.olderSession(oldest, first)
 	}
 	return count, oldest
 }
 
-func (v anonymousFirstScope) countAppAnonymous(a *application) (count int, oldest uint32) {
+func (v evictAnonymousFirstScope) countAnonymousSessionsOfApp(a *application) (count int, oldest uint32) {
 	owner := v.s.findUser(a.anonymousOwner)
 	for index, p := range v.s.policies.all() {
 		if p == nil || owner == 0 {
 			continue
 		}
-		found := ownerQuotaScope{s: v.s, kind: ofUser, user: owner, policy: uint8(index)}.policyRange(false)
+		found := userOrAddressQuotaScope{s: v.s, kind: ofUser, user: owner, policy: uint8(index)}.summarizePolicySessions(
+			false)
 		if found.first != 0 && v.has(v.s.sessions.recs.At(found.first)) {
 			count, oldest = count+int(found.count), v.s.olderSession(oldest, found.first)
 		}
@@ -224,33 +227,33 @@ func (v anonymousFirstScope) countAppAnonymous(a *application) (count int, oldes
 	return count, oldest
 }
 
-// anonymousCount returns how many sessions a login may evict even if the limit's rule is to reject.
-func (l sessionLimit) anonymousCount() (count int) {
-	if shared, ok := l.scope.(anonymousFirstScope); ok {
-		count, _ = shared.countAnonymous()
+// anonymousSessionCount returns how many sessions a login may evict even if the limit's rule is to reject.
+func (l sessionLimit) anonymousSessionCount() (count int) {
+	if shared, ok := l.scope.(evictAnonymousFirstScope); ok {
+		count, _ = shared.countAnonymousSessions()
 	}
 	return count
 }
 
-// appEvictionScope restricts eviction to one application. Anonymous sessions, its own or those of others, never cost
-// it the session of a user.
+// appEvictionScope restricts eviction to one application's sessions. A session with a user is never evicted because
+// anonymous sessions, of this or any other application, fill the limit.
 type appEvictionScope struct {
-	anonymousFirstScope
+	evictAnonymousFirstScope
 	app     *application
 	hasUser bool // the new session belongs to a user
 	limit   int
 }
 
 func (v appEvictionScope) evictionVictim(session.OnLimit) (oldest uint32) {
-	if _, oldest = v.countAppAnonymous(v.app); oldest != 0 || !v.hasUser {
+	if _, oldest = v.countAnonymousSessionsOfApp(v.app); oldest != 0 || !v.hasUser {
 		return oldest
 	}
-	if others, _ := v.countAnonymous(); v.count()-others < v.limit {
+	if others, _ := v.countAnonymousSessions(); v.count()-others < v.limit {
 		return 0
 	}
 	s := v.s
 	for _, i := range v.app.spaces {
-		// The bound is for each space, because their order differs between nodes.
+		// Limit the search per prefix group, not in total: the groups' order differs between nodes, and the result must not.
 		skipped := 0
 		s.sessions.spaces[i].sessions.Ascend(func(seq uint64) bool {
 			if slot := s.sessions.order.Find(seq); v.has(s.sessions.recs.At(slot)) {

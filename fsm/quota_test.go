@@ -74,7 +74,7 @@ func (h *history) crowdLogin() *fsmpb.CreateSession {
 func census(m *fsm.Machine, f session.Filter) (n int) {
 	after, done := uint64(0), false
 	for !done {
-		var items []fsm.Record
+		var items []fsm.SessionRecord
 		items, after, done = m.ListSessions(f, after, 0, session.MaxPageSize, fsm.MaxScan)
 		n += len(items)
 	}

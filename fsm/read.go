@@ -21,14 +21,14 @@ func (m *Machine) FormatLevel() uint32 {
 	return withReadLock(m, func(s *state) uint32 { return s.level })
 }
 
-// HistoryNumber returns the history number, which starts at 1 and increases with each restore.
-func (m *Machine) HistoryNumber() uint64 {
+// RestoreGeneration returns the history number, which starts at 1 and increases with each restore.
+func (m *Machine) RestoreGeneration() uint64 {
 	return withReadLock(m, func(s *state) uint64 { return s.history })
 }
 
-// LastSeq returns the Seq of the newest session. As maxSeq, it limits a list to the sessions that existed when it
-// began.
-func (m *Machine) LastSeq() uint64 {
+// LastSessionSeq returns the sequence number of the newest session. Passing it to ListSessions as maxSeq limits a paged
+// listing to the sessions that existed when it began.
+func (m *Machine) LastSessionSeq() uint64 {
 	return withReadLock(m, func(s *state) uint64 { return s.sessions.lastSeq })
 }
 
@@ -41,16 +41,16 @@ func (m *Machine) NextDeadlineMS() (int64, bool) {
 }
 
 // SessionByKey finds an active session by its current key, or by a rotated key in its grace period.
-func (m *Machine) SessionByKey(h session.KeyHash) (Record, bool) {
+func (m *Machine) SessionByKey(h session.KeyHash) (SessionRecord, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	slot, state := m.state.findValidKey(h, m.self())
 	if slot == 0 {
-		return Record{}, false
+		return SessionRecord{}, false
 	}
 	r := m.state.sessionRecord(slot)
 	if state == keyInGrace {
-		r.Rotate, r.KeyExpiryMS = !m.state.sessions.recs.At(slot).needsDevice(), 0
+		r.Rotate, r.KeyExpiryMS = !m.state.sessions.recs.At(slot).requiresDeviceBinding(), 0
 	}
 	return r, true
 }
@@ -63,13 +63,13 @@ func (m *Machine) KeyExpiry(h session.KeyHash) (ms int64, rotated bool) {
 	slot := m.state.findByRetiredKey(h)
 	if slot == 0 {
 		slot = m.state.findByKeyHash(h)
-		if slot == 0 || !m.state.isServedBy(m.self(), slot) {
+		if slot == 0 || !m.state.isSessionServedByNode(m.self(), slot) {
 			return 0, false
 		}
 		ms = m.state.keyExpiry(slot)
 		return ms, ms != 0
 	}
-	if !m.state.isServedBy(m.self(), slot) {
+	if !m.state.isSessionServedByNode(m.self(), slot) {
 		return 0, false
 	}
 	p := m.state.keyHistoryOf(slot)
@@ -79,23 +79,23 @@ func (m *Machine) KeyExpiry(h session.KeyHash) (ms int64, rotated bool) {
 // SessionBySupersededKey finds the active session of a rotated key whose grace period is over. Such a key is invalid,
 // and any command that presents it revokes the session unless that is device-bound. A bound session is found by any of
 // its keys, because the caller's time is more recent than the replicated clock.
-func (m *Machine) SessionBySupersededKey(h session.KeyHash) (Record, bool) {
+func (m *Machine) SessionBySupersededKey(h session.KeyHash) (SessionRecord, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot, state := m.state.classifyKey(h, m.self())
+	slot, state := m.state.findSessionAndKeyState(h, m.self())
 	if state != keySuperseded && (state == keyUnknown || m.state.keyExpiry(slot) == 0) {
-		return Record{}, false
+		return SessionRecord{}, false
 	}
 	return m.state.sessionRecord(slot), true
 }
 
 // SessionByID finds an active session.
-func (m *Machine) SessionByID(id session.ID) (Record, bool) {
+func (m *Machine) SessionByID(id session.ID) (SessionRecord, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot := m.state.findServedSession(m.self(), id)
+	slot := m.state.findSessionServedByNode(m.self(), id)
 	if slot == 0 {
-		return Record{}, false
+		return SessionRecord{}, false
 	}
 	return m.state.sessionRecord(slot), true
 }
@@ -103,7 +103,7 @@ func (m *Machine) SessionByID(id session.ID) (Record, bool) {
 // userRecord returns a user, without counting other nodes' local sessions.
 func (m *Machine) userRecord(slot uint32) UserRecord {
 	u := m.state.userRecord(slot)
-	u.Sessions -= m.state.countOnOtherNodes(m.self(), slot)
+	u.Sessions -= m.state.countSessionsOnOtherNodes(m.self(), slot)
 	return u
 }
 
@@ -123,7 +123,7 @@ func (m *Machine) User(name string) (UserRecord, bool) {
 func (m *Machine) ListUsers(after string, limit int) []UserRecord {
 	limit = min(limit, session.MaxPageSize+1)
 	return withReadLock(m, func(s *state) (out []UserRecord) {
-		s.users.accounts.AscendGreaterOrEqual(accountKey{probe: []byte(after)}, func(k accountKey) bool {
+		s.users.accounts.AscendGreaterOrEqual(accountIndexKey{probe: []byte(after)}, func(k accountIndexKey) bool {
 			if len(out) >= limit {
 				return false
 			}
@@ -191,7 +191,8 @@ type Stats struct {
 func (m *Machine) Stats() Stats {
 	return withReadLock(m, func(s *state) Stats {
 		return Stats{
-			Sessions: s.sessions.n - s.countOnOtherNodes(m.self(), 0), Users: s.users.accounts.Len(), ShellUsers: s.users.shells,
+			Sessions: s.sessions.n - s.countSessionsOnOtherNodes(m.self(),
+				0), Users: s.users.accounts.Len(), ShellUsers: s.users.shells,
 			Addresses: s.sessions.byAddress.Len, Policies: s.policies.n, BlobBytes: s.arena.Bytes,
 			IdempotencyRecords: s.idem.Len(), AttemptCounters: s.attempts.Len(), KnownNetworks: s.knownNetworks.Len(),
 			UsedChallenges: s.usedChallenges.Len(), PendingPurges: s.users.purges,

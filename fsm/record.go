@@ -7,16 +7,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Record is a copy of an active session at the replicated clock. The caller owns its slices, except Roles and Methods,
-// which are shared and must not be modified.
-type Record struct {
-	ID               session.ID
-	Seq              uint64 // cluster-wide creation order, never reused; the cursor of lists
-	Number           uint64 // order of creation for this user
-	User             string
-	Roles            []session.Role // effective roles, sorted
-	Rotate           bool           // should be rotated: the user's roles changed, or the key has a successor
-	AuthMS           int64          // when the user last authenticated
+// SessionRecord is a copy of an active session at the replicated clock. The caller owns its slices, except Roles and
+// Methods, which are shared and must not be modified.
+type SessionRecord struct {
+	ID     session.ID
+	Seq    uint64 // cluster-wide creation order, never reused; the cursor of lists
+	Number uint64 // order of creation for this user
+	User   string
+	Roles  []session.Role // effective roles, sorted
+	// the client should rotate its key: the user's roles changed, or the presented key was already replaced
+	Rotate           bool
+	AuthMS           int64 // when the user last authenticated
 	Methods          []session.Method
 	Policy           string
 	CreatedMS        int64
@@ -45,7 +46,7 @@ type Record struct {
 	Label  string     // the user's name for the session
 	Parent session.ID // of a delegated session; zero = none
 
-	Application string // that stores the session; "" = a native session
+	Application string // the application that stores the session; "" = not an application's session
 	Anonymous   bool   // an application session without a user; User is empty
 }
 
@@ -56,21 +57,22 @@ type Attribute struct {
 }
 
 // sessionRecord returns a copy of a session.
-func (s *state) sessionRecord(slot uint32) Record { return s.sessionRecordWithUser(slot, "") }
+func (s *state) sessionRecord(slot uint32) SessionRecord { return s.sessionRecordWithUser(slot, "") }
 
-// sessionRecordWithUser is record for a caller that may already have the user's name, which saves an allocation.
-func (s *state) sessionRecordWithUser(slot uint32, user string) Record {
+// sessionRecordWithUser returns a copy of a session as a Record. A caller that already has the user's name passes it as
+// user, which saves an allocation.
+func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 	r := s.sessions.recs.At(slot)
-	p, e, related := s.policies.byIndex[r.policy], s.publicExpiries(r), s.relationsOf(r)
+	p, e, related := s.policies.byIndex[r.policy], s.clientVisibleExpiries(r), s.relationsOf(r)
 	if user == "" {
 		user = string(s.userName(r.user))
 	}
-	out := Record{
+	out := SessionRecord{
 		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
 		Roles: roleSets.domain[s.effectiveRoles(r)], Methods: methodSets.domain[r.methods], AuthMS: s.lastAuthMS(r),
-		Rotate:    r.roles != s.rolesAfterRotation(r) && !r.needsDevice(), // a device rotates its session by itself
+		Rotate:    r.roles != s.rolesAfterRotation(r) && !r.requiresDeviceBinding(), // a device rotates its session by itself
 		CreatedMS: r.createdMS, LastUseMS: r.lastUseMS, LastActivityMS: r.lastActivity(s.optionalFieldsOf(r)),
-		AbsoluteExpiryMS: foreverToZero(e.absolute), DeadlineMS: foreverToZero(e.earliest()),
+		AbsoluteExpiryMS: zeroIfNeverExpires(e.absolute), DeadlineMS: zeroIfNeverExpires(e.earliest()),
 		IdleMS: s.idleTimeoutMS(r), WindowMS: s.touchWindowMS(r), InactivityMS: s.inactivityTimeoutMS(r),
 		NoTickle:  p.NoTickle,
 		Permanent: r.isPermanent(), BindAddress: s.addressBinding(r), DeviceBound: s.isDeviceBound(slot),
@@ -89,8 +91,8 @@ func (s *state) sessionRecordWithUser(slot uint32, user string) Record {
 	return out
 }
 
-// sessionPayload is the payload of a result in one allocation.
-type sessionPayload struct {
+// sessionResultPayload is the payload of a result in one allocation.
+type sessionResultPayload struct {
 	payload fsmpb.Result_Session
 	state   fsmpb.SessionState
 	id      session.ID
@@ -103,7 +105,7 @@ func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
 		return
 	}
 	r := s.sessionRecordWithUser(slot, user)
-	p := &sessionPayload{id: r.ID, address: r.Address.As16(), state: fsmpb.SessionState{
+	p := &sessionResultPayload{id: r.ID, address: r.Address.As16(), state: fsmpb.SessionState{
 		Seq: r.Seq, Number: r.Number, User: r.User, Policy: r.Policy,
 		Roles: roleSets.encode(r.Roles), Methods: methodSets.encode(r.Methods), AuthMs: r.AuthMS, Rotate: r.Rotate,
 		CreatedMs: r.CreatedMS, LastUseMs: r.LastUseMS, LastActivityMs: r.LastActivityMS,
@@ -122,11 +124,11 @@ func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
 	out.Payload = &p.payload
 }
 
-// RecordFromResult returns the session in a result, which must have one. Results do not carry ApplicationKey, and are
-// never about the session keys of applications.
-func RecordFromResult(result *fsmpb.Result) Record {
+// SessionRecordFromResult returns the session in a result, which must have one. Results do not carry ApplicationKey,
+// and are never about the session keys of applications.
+func SessionRecordFromResult(result *fsmpb.Result) SessionRecord {
 	m := result.GetSession()
-	r := Record{
+	r := SessionRecord{
 		Seq: m.Seq, Number: m.Number, User: m.User, Policy: m.Policy,
 		Roles: roleSets.decode(m.Roles), Methods: methodSets.decode(m.Methods), AuthMS: m.AuthMs, Rotate: m.Rotate,
 		CreatedMS: m.CreatedMs, LastUseMS: m.LastUseMs, LastActivityMS: m.LastActivityMs,

@@ -12,26 +12,26 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// sessionRelations are a session's optional parent, identity and label. They are one immutable blob, referenced by
-// extras.
+// sessionRelations are a session's optional parent session, identity at an identity provider, and label. They are
+// stored as one immutable blob, referenced from optionalSessionFields.
 type sessionRelations struct {
 	parent session.ID // of a delegated session; zero = none
 	// subject and sid identify the user and the session at an identity provider; zero = none.
-	subject, sid session.IdentityHash
-	label        string // the user's name for the session; "" = none
+	subject, sid session.ProviderIdentityHash
+	label        string // the label that the user gave the session; "" = none
 }
 
-const relationsHead = session.IDBytes + 2*len(session.IdentityHash{})
+const relationsHead = session.IDBytes + 2*len(session.ProviderIdentityHash{})
 
-// relationsMessage is a login or a stored session.
-type relationsMessage interface {
+// labelAndIdentityMessage is a protobuf message that carries sessionRelations: a login command or a stored session.
+type labelAndIdentityMessage interface {
 	GetLabel() string
 	GetSubjectHash() []byte
 	GetSidHash() []byte
 }
 
 // parseRelations validates all relations but the parent. field names the invalid one.
-func parseRelations(m relationsMessage) (x sessionRelations, field string) {
+func parseRelations(m labelAndIdentityMessage) (x sessionRelations, field string) {
 	var ok bool
 	if x.subject, ok = parseIdentityHash(m.GetSubjectHash()); !ok {
 		return x, "subject_hash"
@@ -45,7 +45,7 @@ func parseRelations(m relationsMessage) (x sessionRelations, field string) {
 	return x, ""
 }
 
-// encode returns nil for a session that has none.
+// encode serializes x. It returns nil if the session has no parent, provider identity or label.
 func (x *sessionRelations) encode() []byte {
 	if *x == (sessionRelations{}) {
 		return nil
@@ -82,14 +82,15 @@ func (s *state) isParentAlive(r *sessionRec) bool {
 	return !r.isDelegated() || s.isActive(s.parentOf(r))
 }
 
-// identityEntry indexes a session by provider identity. A session has one entry for its subject and one for its SID.
-type identityEntry struct {
-	hash session.IdentityHash
+// providerIdentityIndexEntry indexes a session by provider identity. A session has one entry for its subject and one
+// for its SID.
+type providerIdentityIndexEntry struct {
+	hash session.ProviderIdentityHash
 	seq  uint64
 }
 
-func newIdentityIndex() *btree.BTreeG[identityEntry] {
-	return btree.NewG(accountsDegree, func(a, b identityEntry) bool {
+func newProviderIdentityIndex() *btree.BTreeG[providerIdentityIndexEntry] {
+	return btree.NewG(accountsDegree, func(a, b providerIdentityIndexEntry) bool {
 		if a.hash == b.hash {
 			return a.seq < b.seq
 		}
@@ -112,19 +113,19 @@ func (s *state) indexRelations(slot uint32) {
 		}
 		s.sessions.delegated[parent] = append(s.sessions.delegated[parent], slot)
 	}
-	for _, hash := range [...]session.IdentityHash{x.subject, x.sid} {
-		if hash != (session.IdentityHash{}) {
-			s.sessions.identities.ReplaceOrInsert(identityEntry{hash, rec.seq})
+	for _, hash := range [...]session.ProviderIdentityHash{x.subject, x.sid} {
+		if hash != (session.ProviderIdentityHash{}) {
+			s.sessions.identities.ReplaceOrInsert(providerIdentityIndexEntry{hash, rec.seq})
 		}
 	}
 }
 
-// removeDelegated removes the delegated sessions of a parent.
-func (s *state) removeDelegated(slot uint32) {
+// removeDelegatedSessions removes the delegated sessions of a parent.
+func (s *state) removeDelegatedSessions(slot uint32) {
 	if children := s.sessions.delegated[slot]; children != nil {
 		delete(s.sessions.delegated, slot)
 		for _, child := range children {
-			s.removeAndReport(child, CauseParent)
+			s.removeSessionAndReportEnded(child, CauseParent)
 		}
 	}
 }
@@ -132,7 +133,7 @@ func (s *state) removeDelegated(slot uint32) {
 // unindexRelations undoes indexRelations before a session is removed. It removes the session's delegated sessions
 // first.
 func (s *state) unindexRelations(slot uint32) {
-	s.removeDelegated(slot)
+	s.removeDelegatedSessions(slot)
 	rec := s.sessions.recs.At(slot)
 	if rec.flags&sessionRelated == 0 {
 		return
@@ -147,26 +148,27 @@ func (s *state) unindexRelations(slot uint32) {
 		}
 	}
 	x := s.relationsOf(rec)
-	for _, hash := range [...]session.IdentityHash{x.subject, x.sid} {
-		if hash != (session.IdentityHash{}) {
-			s.sessions.identities.Delete(identityEntry{hash, rec.seq})
+	for _, hash := range [...]session.ProviderIdentityHash{x.subject, x.sid} {
+		if hash != (session.ProviderIdentityHash{}) {
+			s.sessions.identities.Delete(providerIdentityIndexEntry{hash, rec.seq})
 		}
 	}
 }
 
-// findByIdentity returns the oldest session with an identity hash, or 0.
-func (s *state) findByIdentity(hash session.IdentityHash) (slot uint32) {
-	s.sessions.identities.AscendGreaterOrEqual(identityEntry{hash: hash}, func(i identityEntry) bool {
-		if i.hash == hash {
-			slot = s.sessions.order.Find(i.seq)
-		}
-		return false
-	})
+// findSessionByProviderIdentity returns the oldest session with an identity hash, or 0.
+func (s *state) findSessionByProviderIdentity(hash session.ProviderIdentityHash) (slot uint32) {
+	s.sessions.identities.AscendGreaterOrEqual(providerIdentityIndexEntry{hash: hash},
+		func(i providerIdentityIndexEntry) bool {
+			if i.hash == hash {
+				slot = s.sessions.order.Find(i.seq)
+			}
+			return false
+		})
 	return slot
 }
 
 // parseIdentityHash converts bytes to a hash; empty input is the zero hash. It returns false if the length is wrong.
-func parseIdentityHash(b []byte) (h session.IdentityHash, ok bool) {
+func parseIdentityHash(b []byte) (h session.ProviderIdentityHash, ok bool) {
 	return h, len(b) == 0 || len(b) == copy(h[:], b) && len(b) == len(h)
 }
 
@@ -183,7 +185,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	key, isKey := parseKeyHash(c.NewKeyHash)
 	id, isID := parseSessionID(c.Id)
 	if !isKey || !isID {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	if c.Label == "" || session.ValidateLabel(c.Label) != nil {
 		return errInvalid("label")
@@ -205,7 +207,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	if c.Caller == nil {
 		s.setSessionActor(presented.slot, c.Address)
 	}
-	slot := s.createDelegated(c, presented.slot, key, id)
+	slot := s.createDelegatedSession(c, presented.slot, key, id)
 	s.recordTouch(presented.slot, false)
 	s.setSessionResult(slot, "", r)
 	return nil
@@ -219,16 +221,16 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *sessio
 		return session.ErrNestedDelegation()
 	case s.users.applications[rec.user] != nil:
 		return errMissingRole() // an application key grants only keyspace access
-	case rec.needsDevice():
+	case rec.requiresDeviceBinding():
 		return session.ErrDeviceProofRequired() // a stolen cookie would yield a key that needs no device
 	case len(s.sessions.delegated[parent]) >= session.MaxDelegatedSessions:
-		return session.ErrTooManyDelegated()
+		return session.ErrTooManyDelegatedSessions()
 	case s.sessions.n >= maxSessions:
 		return errClusterLimit("sessions")
 	case c.IdleMs == nil:
 		return nil
 	case rec.isPermanent():
-		return errIdleOnPermanent()
+		return errPermanentSessionIdleTimeout()
 	}
 	if _, isValid := parseIdleOverride(*c.IdleMs); !isValid {
 		return errInvalid("idle_timeout_s")
@@ -236,15 +238,17 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *sessio
 	return nil
 }
 
-// createDelegated stores a delegated session. The command has been validated.
-func (s *state) createDelegated(c *fsmpb.DelegateSession, parent uint32, key session.KeyHash, id session.ID) uint32 {
+// createDelegatedSession stores a delegated session. The command has been validated.
+func (s *state) createDelegatedSession(
+	c *fsmpb.DelegateSession, parent uint32, key session.KeyHash, id session.ID,
+) uint32 {
 	parentRec := *s.sessions.recs.At(parent)
 	rec := s.newSession(parentRec.user, parentRec.policy)
 	rec.key, rec.id, rec.agent = key, id, s.arena.Put([]byte(c.UserAgent))
 	rec.roles, rec.methods = s.effectiveRoles(&parentRec), methodDelegation
 	rec.flags = sessionRelated | parentRec.flags&(sessionPermanent|sessionAddressBound|sessionNodeLocal)
 	copy(rec.address[:], c.Address)
-	x := optionalFields{node: s.optionalFieldsOf(&parentRec).node}
+	x := optionalSessionFields{node: s.optionalFieldsOf(&parentRec).node}
 	if !parentRec.isPermanent() {
 		rec.flags |= sessionIdleOverride // 0 = none
 		if idle, _ := parseIdleOverride(c.GetIdleMs()); idle != 0 {
@@ -255,25 +259,26 @@ func (s *state) createDelegated(c *fsmpb.DelegateSession, parent uint32, key ses
 	x.related = s.arena.Put(related.encode())
 	s.setOptionalFields(&rec, x)
 	slot := s.storeSession(rec)
-	s.activity.currentStep().logins++
+	s.activity.currentInterval().logins++
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method, e.UserAgent = "delegation", c.UserAgent })
 	}
 	return slot
 }
 
-// MaxIdentityRevocations is how many sessions one RevokeIdentity ends, and then those that end with the last of them.
+// MaxIdentityRevocations is the maximum number of sessions that one RevokeIdentity command revokes. Sessions that end
+// together with the last of them may exceed it.
 const MaxIdentityRevocations = 512
 
-// logoutIdentity revokes the sessions of a user who logged out at an identity provider. Only the command that revokes
-// the last session consumes the logout token, so the provider can resend it if the node fails earlier.
-func (s *state) logoutIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.Error {
+// logoutProviderIdentity revokes the sessions of a user who logged out at an identity provider. Only the command that
+// revokes the last session consumes the logout token, so the provider can resend it if the node fails earlier.
+func (s *state) logoutProviderIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.Error {
 	subject, isSubject := parseIdentityHash(c.SubjectHash)
 	sid, isSID := parseIdentityHash(c.SidHash)
 	token, isToken := parseIdentityHash(c.TokenHash)
 	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > session.MaxIdentityRealms ||
-		(token == session.IdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
-		return errMalformed()
+		(token == session.ProviderIdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
+		return errMalformedCommand()
 	}
 	by, err := s.authorize(c.Caller, 0)
 	if err == nil && !by.mayActForOthers() {
@@ -286,15 +291,16 @@ func (s *state) logoutIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 		return err
 	}
 	hash := subject
-	if sid != (session.IdentityHash{}) {
+	if sid != (session.ProviderIdentityHash{}) {
 		hash = sid
 	}
-	count, more := s.revokeByIdentity(hash)
+	count, more := s.revokeByProviderIdentity(hash)
 	for _, name := range c.RealmUsers {
 		count += s.revokeAppUser(name)
 	}
 	if c.TokenExpiryMs != 0 && !more {
-		s.logouts.Put(ttlmap.Entry[struct{}]{Key: paddedKey(token), ExpiryMS: c.TokenExpiryMs}, session.MaxLogoutTokens)
+		s.logouts.Put(ttlmap.Entry[struct{}]{Key: padHashToTTLMapKey(token), ExpiryMS: c.TokenExpiryMs},
+			session.MaxLogoutTokens)
 	}
 	setResultCount(r, count)
 	r.More = more
@@ -304,7 +310,7 @@ func (s *state) logoutIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *sessio
 // revokeAppUser revokes the sessions of an application user and returns their number.
 func (s *state) revokeAppUser(name string) (revokedCount uint64) {
 	if appUser := s.findUser(name); appUser != 0 {
-		revokedCount = s.markRevoked(appUser, false, 0)
+		revokedCount = s.markUserSessionsRevoked(appUser, false, 0)
 	}
 	if s.events != nil && revokedCount > 0 {
 		s.events.add(Event{Kind: EventUserSessionsRevoked, User: name, Count: revokedCount, Cause: CauseProvider})
@@ -313,11 +319,11 @@ func (s *state) revokeAppUser(name string) (revokedCount uint64) {
 }
 
 // checkLogoutToken rejects a token that is expired, valid for too long, or already used.
-func (s *state) checkLogoutToken(token session.IdentityHash, endMS int64) *session.Error {
+func (s *state) checkLogoutToken(token session.ProviderIdentityHash, endMS int64) *session.Error {
 	switch {
 	case endMS <= s.clock || endMS > s.clock+session.MaxLogoutTokenLifetime.Milliseconds():
 		return errInvalid("token")
-	case s.logouts.Get(paddedKey(token), s.clock) != nil:
+	case s.logouts.Get(padHashToTTLMapKey(token), s.clock) != nil:
 		return session.ErrLogoutTokenReused()
 	case s.logouts.Len() >= session.MaxLogoutTokens:
 		return errClusterLimit("tokens")
@@ -325,29 +331,29 @@ func (s *state) checkLogoutToken(token session.IdentityHash, endMS int64) *sessi
 	return nil
 }
 
-// revokeByIdentity revokes the active sessions with an identity hash. more reports that some remain.
-func (s *state) revokeByIdentity(hash session.IdentityHash) (count uint64, more bool) {
-	if hash == (session.IdentityHash{}) {
+// revokeByProviderIdentity revokes the active sessions with an identity hash. more reports that some remain.
+func (s *state) revokeByProviderIdentity(hash session.ProviderIdentityHash) (count uint64, more bool) {
+	if hash == (session.ProviderIdentityHash{}) {
 		return 0, false
 	}
 	first := s.sessions.n
 	for first-s.sessions.n < MaxIdentityRevocations {
-		slot := s.findByIdentity(hash)
+		slot := s.findSessionByProviderIdentity(hash)
 		if slot == 0 {
 			return count, false
 		}
 		if !s.isActive(slot) {
-			s.removeDead(slot)
+			s.removeEndedSession(slot)
 			continue
 		}
 		before := s.sessions.n
 		s.removeSession(slot, CauseProvider)
 		count += uint64(before - s.sessions.n)
 	}
-	return count, s.findByIdentity(hash) != 0
+	return count, s.findSessionByProviderIdentity(hash) != 0
 }
 
-func paddedKey(hash [16]byte) (key ttlmap.Key) {
+func padHashToTTLMapKey(hash [16]byte) (key ttlmap.Key) {
 	copy(key[:], hash[:])
 	return key
 }

@@ -17,7 +17,7 @@ import (
 // Restore replaces the state with a snapshot, which it reads exactly to its end. It builds the new state first, with
 // bounded extra memory, so the old state is kept on error.
 func (m *Machine) Restore(r io.Reader) error {
-	b := &stateBuilder{state: emptyState(m.seed)}
+	b := &snapshotRestorer{state: emptyState(m.seed)}
 	if err := b.readSnapshot(r); err != nil {
 		return fmt.Errorf("restore state: %w", err)
 	}
@@ -26,24 +26,26 @@ func (m *Machine) Restore(r io.Reader) error {
 		m.state = b.state
 		m.phase.Store(uint32(b.migration.phase))
 		m.restores++
-		m.listeners.reportGap()
+		m.listeners.notifyMissedEvents()
 	})
 	return nil
 }
 
-// stateBuilder builds a state from a snapshot. Checksums detect corruption, but it validates every record all the same,
-// and rejects a state that no log can produce.
-type stateBuilder struct {
+// snapshotRestorer builds a state from a snapshot. Checksums detect corruption, but it validates every record all the
+// same, and rejects a state that no log can produce.
+type snapshotRestorer struct {
 	*state
-	lastSeq        uint64   // from the header; sessions.lastSeq is that of the last restored session until the end
+	// from the snapshot header; kept separately because sessions.lastSeq tracks the last restored session until the
+	// restore ends
+	lastSeq        uint64
 	lastUserSerial uint64   // of the last restored user
 	purges         []uint32 // the users whose revoked sessions await removal
 	records        recordDecoder
 }
 
-func (b *stateBuilder) readSnapshot(r io.Reader) error {
+func (b *snapshotRestorer) readSnapshot(r io.Reader) error {
 	count := 0
-	err := block.Read(r, func(kind block.Kind, record []byte) error {
+	err := block.Read(r, func(kind block.RecordKind, record []byte) error {
 		if count++; (kind == block.Header) != (count == 1) || !b.restoreRecord(kind, record) {
 			return fmt.Errorf("snapshot is corrupt: record %d, of kind %d, is invalid", count, kind)
 		}
@@ -56,12 +58,12 @@ func (b *stateBuilder) readSnapshot(r io.Reader) error {
 }
 
 // restoreRecord reports whether a record is valid, as do the methods that it calls. After false the state is unusable.
-func (b *stateBuilder) restoreRecord(kind block.Kind, record []byte) bool {
+func (b *snapshotRestorer) restoreRecord(kind block.RecordKind, record []byte) bool {
 	switch kind {
 	case block.Header:
 		return unmarshalInto(record, b.restoreHeader)
 	case block.Chunks:
-		return unmarshalInto(record, b.restoreChunk)
+		return unmarshalInto(record, b.restoreCommandChunk)
 	case block.Users:
 		m, ok := b.records.decodeUser(record)
 		return ok && b.restoreUser(m)
@@ -73,14 +75,14 @@ func (b *stateBuilder) restoreRecord(kind block.Kind, record []byte) bool {
 	case block.Tombstones:
 		return unmarshalInto(record, b.restoreTombstone)
 	}
-	return unmarshalInto(record, func(m *fsmpb.ExpiringRecord) bool { return b.restoreExpiringRecord(kind, m) })
+	return unmarshalInto(record, func(m *fsmpb.ExpiringRecord) bool { return b.restoreTTLMapRecord(kind, m) })
 }
 
 func allValid[T any](all []T, valid func(T) bool) bool {
 	return !slices.ContainsFunc(all, func(v T) bool { return !valid(v) })
 }
 
-func (b *stateBuilder) restoreHeader(h *fsmpb.SnapshotHeader) bool {
+func (b *snapshotRestorer) restoreHeader(h *fsmpb.SnapshotHeader) bool {
 	cluster, err := b.decodeClusterConfig(h.Cluster, snapshotBounds)
 	switch {
 	case err != nil || !validTime(h.ClockMs) || h.FormatLevel == 0 || h.FormatLevel > SupportedFormatLevel,
@@ -93,14 +95,14 @@ func (b *stateBuilder) restoreHeader(h *fsmpb.SnapshotHeader) bool {
 	b.smallest = NodeMemory{Node: h.SmallestNode, Bytes: h.SmallestNodeBytes}
 	b.installClusterConfig(h.Cluster, cluster)
 	return (b.smallest == NodeMemory{} || b.smallest.valid()) && b.restoreMigration(h.Migration) &&
-		allValid(h.PolicyStates, b.restorePolicyState) && allValid(h.Leases, b.restoreLease) &&
-		allValid(h.Activity, b.restoreActivity) &&
-		allValid(h.SealHolders, b.putSealHolder) && len(b.seals.holders) == len(h.SealHolders) &&
+		allValid(h.PolicyStates, b.restorePolicyState) && allValid(h.Leases, b.restoreTaskLease) &&
+		allValid(h.Activity, b.restoreActivityInterval) &&
+		allValid(h.SealHolders, b.putNodeSealKeyReport) && len(b.seals.holders) == len(h.SealHolders) &&
 		allValid(h.ChallengeSecrets, b.restoreChallengeSecret)
 }
 
-func (b *stateBuilder) restorePolicyState(m *fsmpb.PolicyState) bool {
-	p, steps, err := b.decodeRevisions(m.Revisions, snapshotBounds)
+func (b *snapshotRestorer) restorePolicyState(m *fsmpb.PolicyState) bool {
+	p, steps, err := b.decodeLifetimeHistory(m.Revisions, snapshotBounds)
 	if err != nil || m.LatestCreationMs < 0 || m.LatestCreationMs > snapshotBounds.createdMS {
 		return false
 	}
@@ -108,14 +110,14 @@ func (b *stateBuilder) restorePolicyState(m *fsmpb.PolicyState) bool {
 	return p.uses.restoreExpiredCutoff(m.Idle, b.clock) && p.activities.restoreExpiredCutoff(m.Inactivity, b.clock)
 }
 
-func (b *stateBuilder) restoreChallengeSecret(m *fsmpb.PutChallengeSecret) bool {
-	_, duplicate := b.challengeSecret(m.HourMs)
+func (b *snapshotRestorer) restoreChallengeSecret(m *fsmpb.PutChallengeSecret) bool {
+	_, duplicate := b.challengeSecretForHour(m.HourMs)
 	secret, err := b.parseChallengeSecret(m)
 	b.addChallengeSecret(secret)
 	return err == nil && !duplicate
 }
 
-func (b *stateBuilder) restoreUser(m *fsmpb.SnapshotUser) bool {
+func (b *snapshotRestorer) restoreUser(m *fsmpb.SnapshotUser) bool {
 	u, err := b.decodeUser(m.User, snapshotBounds)
 	switch {
 	case err != nil || b.findUser(u.name) != 0 || b.checkUserCapacity(1, int(boolToByte(u.application != nil))) != nil,
@@ -134,7 +136,7 @@ func (b *stateBuilder) restoreUser(m *fsmpb.SnapshotUser) bool {
 	return true
 }
 
-func (b *stateBuilder) restoreSession(m *fsmpb.SnapshotSession) bool {
+func (b *snapshotRestorer) restoreSession(m *fsmpb.SnapshotSession) bool {
 	if m.Seq <= b.sessions.lastSeq || m.Seq > b.lastSeq {
 		return false
 	}
@@ -146,25 +148,25 @@ func (b *stateBuilder) restoreSession(m *fsmpb.SnapshotSession) bool {
 	r := b.sessions.recs.At(b.insertSession(&n, m.Seq))
 	u := b.users.recs.At(r.user)
 	if b.isBulkRevoked(u, r) {
-		return b.isPurgePending(u)
+		return b.hasRevokedSessionsToPurge(u)
 	}
 	return !u.isDisabled()
 }
 
-func (b *stateBuilder) restoreKey(m *fsmpb.StoredKey) bool {
+func (b *snapshotRestorer) restoreKey(m *fsmpb.StoredKey) bool {
 	k, ok := b.parseImportedKey(m, importedKey{})
 	if ok = ok && !k.duplicate; ok {
-		b.putItem(k.app, k.db, k.item)
+		b.putPlainKey(k.app, k.db, k.item)
 	}
 	return ok
 }
 
-func (b *stateBuilder) restoreTombstone(m *fsmpb.Tombstone) bool {
+func (b *snapshotRestorer) restoreTombstone(m *fsmpb.Tombstone) bool {
 	t, ok := decodeTombstone(m)
-	return ok && m.Seq <= b.lastSeq && restoreEntry(b.tombstoneTableFor(t), t, session.MaxTombstones)
+	return ok && m.Seq <= b.lastSeq && restoreTTLMapEntry(b.tombstoneTableFor(t), t, session.MaxTombstones)
 }
 
-func (b *stateBuilder) restoreExpiringRecord(kind block.Kind, m *fsmpb.ExpiringRecord) bool {
+func (b *snapshotRestorer) restoreTTLMapRecord(kind block.RecordKind, m *fsmpb.ExpiringRecord) bool {
 	key, ok := parseKeyHash(m.Key)
 	if !ok || m.ExpiryMs < 0 {
 		return false
@@ -175,35 +177,37 @@ func (b *stateBuilder) restoreExpiringRecord(kind block.Kind, m *fsmpb.ExpiringR
 	switch kind {
 	case block.Idempotency:
 		body, ok := parseKeyHash(m.Digest)
-		e := ttlmap.Entry[idempotentLogin]{Key: key, ExpiryMS: m.ExpiryMs, Value: idempotentLogin{body, m.Number}}
+		e := ttlmap.Entry[loginIdempotencyRecord]{
+			Key: key, ExpiryMS: m.ExpiryMs, Value: loginIdempotencyRecord{body, m.Number},
+		}
 		return ok && m.Number <= b.lastSeq && within(session.IdempotencyLifetime) &&
-			restoreEntry(b.idem, e, session.MaxIdempotencyRecords)
+			restoreTTLMapEntry(b.idem, e, session.MaxIdempotencyRecords)
 	case block.Attempts:
 		e := ttlmap.Entry[uint64]{Key: key, ExpiryMS: m.ExpiryMs, Value: m.Number}
 		return validCounter && m.Number > 0 && m.Number <= b.attemptSerial && within(session.MaxAttemptWindow) &&
-			restoreEntry(b.attempts, e, session.MaxAttemptCounters)
+			restoreTTLMapEntry(b.attempts, e, session.MaxAttemptCounters)
 	case block.KnownNetworks:
 		return validCounter && counter.user&attemptBySubnet == 0 && within(session.KnownNetworkLifetime) &&
-			restoreEntry(b.knownNetworks, keyOnly, session.MaxKnownNetworks)
+			restoreTTLMapEntry(b.knownNetworks, keyOnly, session.MaxKnownNetworks)
 	case block.UsedChallenges:
 		return within(time.Hour+session.ChallengeLifetime) &&
-			restoreEntry(b.usedChallenges, keyOnly, session.MaxUsedChallenges)
+			restoreTTLMapEntry(b.usedChallenges, keyOnly, session.MaxUsedChallenges)
 	case block.LogoutTokens:
-		return within(session.MaxLogoutTokenLifetime) && restoreEntry(b.logouts, keyOnly, session.MaxLogoutTokens)
+		return within(session.MaxLogoutTokenLifetime) && restoreTTLMapEntry(b.logouts, keyOnly, session.MaxLogoutTokens)
 	}
 	return false
 }
 
-// restoreEntry inserts an entry, and reports whether that neither replaced nor evicted another one.
-func restoreEntry[V any](table *ttlmap.Map[V], e ttlmap.Entry[V], maxLen int) bool {
+// restoreTTLMapEntry inserts an entry, and reports whether that neither replaced nor evicted another one.
+func restoreTTLMapEntry[V any](table *ttlmap.Map[V], e ttlmap.Entry[V], maxLen int) bool {
 	before := table.Len()
 	table.Put(e, maxLen)
 	return table.Len() > before
 }
 
-// finish validates what only the whole state shows. It queues the users whose sessions await removal, and those that an
-// import has left without a session.
-func (b *stateBuilder) finish() error {
+// finish runs the checks that need the complete restored state. It also queues for cleanup the users with revoked
+// sessions that await removal, and imported users without a session.
+func (b *snapshotRestorer) finish() error {
 	if b.level == 0 {
 		return errors.New("snapshot is corrupt: it has no header")
 	}
@@ -213,10 +217,11 @@ func (b *stateBuilder) finish() error {
 		if i > 0 && turn(slot) == turn(b.purges[i-1]) {
 			return errors.New("snapshot is corrupt: two users have the same position in the purge queue")
 		}
-		b.queuePurge(slot)
+		b.queueRevokedSessionPurge(slot)
 	}
 	for slot := uint32(1); slot < b.users.recs.Len; slot++ {
-		if u := b.users.recs.At(slot); u.hasAccount() || b.isPurgePending(u) || b.users.links.At(slot).hasSessions() {
+		if u := b.users.recs.At(slot); u.hasAccount() || b.hasRevokedSessionsToPurge(u) ||
+			b.users.links.At(slot).hasSessions() {
 			continue
 		}
 		if b.migration.origin == "" {

@@ -20,11 +20,11 @@ const (
 	SealCheckBytes = 16
 )
 
-// SealHeader returns the header of a value sealed with key id. The nonce and ciphertext follow it.
-func SealHeader(id uint32) []byte { return binary.BigEndian.AppendUint32([]byte{sealMark}, id) }
+// SealedValueHeader returns the header of a value sealed with key id. The nonce and ciphertext follow it.
+func SealedValueHeader(id uint32) []byte { return binary.BigEndian.AppendUint32([]byte{sealMark}, id) }
 
-// CutSealed splits a sealed value into its key id and its nonce and ciphertext. ok is false if it is not sealed.
-func CutSealed(value []byte) (id uint32, sealed []byte, ok bool) {
+// SplitSealedValue splits a sealed value into its key id and its nonce and ciphertext. ok is false if it is not sealed.
+func SplitSealedValue(value []byte) (id uint32, sealed []byte, ok bool) {
 	if len(value) <= session.SealOverheadBytes || value[0] != sealMark {
 		return 0, nil, false
 	}
@@ -42,8 +42,8 @@ type SealKey struct {
 	Uses        int // values that are sealed with it
 }
 
-// SealKeyHolder is a node and the keys that it can derive.
-type SealKeyHolder struct {
+// NodeSealKeyReport is a node and the keys that it can derive.
+type NodeSealKeyReport struct {
 	Node string
 	IDs  []uint32
 }
@@ -52,7 +52,7 @@ type SealKeyHolder struct {
 type sealKeyState struct {
 	keys    []SealKey // sorted by id
 	last    uint32    // the highest id ever assigned
-	holders []SealKeyHolder
+	holders []NodeSealKeyReport
 }
 
 func (s *sealKeyState) find(id uint32) int {
@@ -62,36 +62,36 @@ func (s *sealKeyState) find(id uint32) int {
 // countSealKeyUses adds n (1 or -1) to the use count of the key of each sealed value in a blob.
 func (s *state) countSealKeyUses(blob []byte, delta int) {
 	for _, value := range eachAttribute(blob) {
-		s.countSealedValue(value, delta)
+		s.adjustSealKeyUseCount(value, delta)
 	}
 }
 
-func (s *state) countSealedValue(value []byte, delta int) {
-	if id, _, ok := CutSealed(value); ok {
+func (s *state) adjustSealKeyUseCount(value []byte, delta int) {
+	if id, _, ok := SplitSealedValue(value); ok {
 		s.seals.keys[s.seals.find(id)].Uses += delta
 	}
 }
 
-// isStorableValue reports whether a value is unsealed, or well formed and sealed with a known key.
-func (s *state) isStorableValue(value []byte) bool {
+// isUnsealedOrHasKnownKey reports whether a value is unsealed, or well formed and sealed with a known key.
+func (s *state) isUnsealedOrHasKnownKey(value []byte) bool {
 	if isUnsealed(value) {
 		return true
 	}
-	id, _, ok := CutSealed(value)
+	id, _, ok := SplitSealedValue(value)
 	return ok && s.seals.find(id) >= 0
 }
 
 func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) *session.Error {
 	k, ok := sealKeyFromProto(c)
 	if !ok {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	if c.After != s.seals.last {
 		return errConcurrentChange("after")
 	}
 	keys := slices.Clone(s.seals.keys)
 	if len(keys) >= session.MaxSealKeys {
-		unused := slices.IndexFunc(keys, func(k SealKey) bool { return k.Uses == 0 && !s.isNeededByRestore(k) })
+		unused := slices.IndexFunc(keys, func(k SealKey) bool { return k.Uses == 0 && !s.isSealKeyNeededByRestore(k) })
 		if unused < 0 {
 			return errClusterLimit("seal_keys")
 		}
@@ -105,8 +105,8 @@ func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) *session.Error 
 	return nil
 }
 
-// isNeededByRestore reports whether the restore in progress may still import values sealed with k.
-func (s *state) isNeededByRestore(k SealKey) bool {
+// isSealKeyNeededByRestore reports whether the restore in progress may still import values sealed with k.
+func (s *state) isSealKeyNeededByRestore(k SealKey) bool {
 	return s.migration.phase == PhaseRestoring && k.ID > s.migration.sealOffset && k.ID <= s.migration.sealLast
 }
 
@@ -123,18 +123,18 @@ func sealKeyFromProto(c *fsmpb.PutSealKey) (k SealKey, ok bool) {
 	return k, true
 }
 
-// putSealHolder records which keys a node holds, and reports whether c is valid. If there are too many nodes, it evicts
-// the one with the oldest report, which has left the cluster.
-func (s *state) putSealHolder(c *fsmpb.HoldSealKeys) bool {
+// putNodeSealKeyReport records which keys a node holds, and reports whether c is valid. If there are too many nodes, it
+// evicts the one with the oldest report, which has left the cluster.
+func (s *state) putNodeSealKeyReport(c *fsmpb.HoldSealKeys) bool {
 	if !isValidNodeID(c.Node) || len(c.Ids) > session.MaxSealKeys || !isAscending(c.Ids) {
 		return false
 	}
 	s.seals.holders = slices.DeleteFunc(slices.Clone(s.seals.holders),
-		func(h SealKeyHolder) bool { return h.Node == c.Node })
+		func(h NodeSealKeyReport) bool { return h.Node == c.Node })
 	if len(s.seals.holders) >= session.MaxSealHolders {
 		s.seals.holders = s.seals.holders[1:]
 	}
-	s.seals.holders = append(s.seals.holders, SealKeyHolder{Node: c.Node, IDs: slices.Clone(c.Ids)})
+	s.seals.holders = append(s.seals.holders, NodeSealKeyReport{Node: c.Node, IDs: slices.Clone(c.Ids)})
 	return true
 }
 
@@ -147,19 +147,19 @@ func isAscending(ids []uint32) bool {
 	return true
 }
 
-func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
+func (s *state) replaceSealedValues(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.Error {
 	if c.User != "" {
-		return s.replaceMD5Verifier(c, r)
+		return s.resealMD5PasswordHash(c, r)
 	}
 	id, ok := parseSessionID(c.Id)
 	if !ok || len(c.Changes) > session.MaxAttributes {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	slot := s.findByID(id)
 	if slot == 0 || !s.isActive(slot) {
 		return session.ErrNoSuchSession()
 	}
-	changes, err := s.filterSealedChanges(s.arena.Get(s.sessions.recs.At(slot).attributes), c.Changes)
+	changes, err := s.filterCurrentSealedValueChanges(s.arena.Get(s.sessions.recs.At(slot).attributes), c.Changes)
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -174,15 +174,16 @@ func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.
 	return nil
 }
 
-// filterSealedChanges validates changes to sealed values, and keeps those whose old value is still in the blob.
-func (s *state) filterSealedChanges(
+// filterCurrentSealedValueChanges validates changes to sealed values, and keeps those whose old value is still in the
+// blob.
+func (s *state) filterCurrentSealedValueChanges(
 	blob []byte, changes []*fsmpb.SealedChange,
 ) ([]*fsmpb.AttributeChange, *session.Error) {
 	all := make([]*fsmpb.AttributeChange, len(changes))
 	old := make(map[string]string, len(changes))
 	for i, c := range changes {
-		if _, _, sealed := CutSealed(c.New); !sealed || !s.isStorableValue(c.New) {
-			return nil, errMalformed()
+		if _, _, sealed := SplitSealedValue(c.New); !sealed || !s.isUnsealedOrHasKnownKey(c.New) {
+			return nil, errMalformedCommand()
 		}
 		all[i] = &fsmpb.AttributeChange{Name: c.Name, Value: c.New}
 		old[c.Name] = string(c.Old)
@@ -197,7 +198,7 @@ func (s *state) filterSealedChanges(
 	}
 	return slices.DeleteFunc(all, func(c *fsmpb.AttributeChange) bool {
 		was, there := present[c.Name]
-		_, _, sealed := CutSealed([]byte(was))
+		_, _, sealed := SplitSealedValue([]byte(was))
 		return !there || !sealed || was != old[c.Name]
 	}), nil
 }
@@ -209,9 +210,9 @@ func (m *Machine) SealKeys() (keys []SealKey, last uint32) {
 	return slices.Clone(m.state.seals.keys), m.state.seals.last
 }
 
-// SealHolders returns the keys that each node has reported. The result is shared and must not be modified.
-func (m *Machine) SealHolders() []SealKeyHolder {
-	return withReadLock(m, func(s *state) []SealKeyHolder { return s.seals.holders })
+// NodeSealKeyReports returns the keys that each node has reported. The result is shared and must not be modified.
+func (m *Machine) NodeSealKeyReports() []NodeSealKeyReport {
+	return withReadLock(m, func(s *state) []NodeSealKeyReport { return s.seals.holders })
 }
 
 // SealKeyQuery asks every node whether its passphrases can derive some keys, which need not be known to the cluster.
@@ -246,12 +247,12 @@ func (a SealKeyReply) Command() *fsmpb.Command {
 func (s *state) querySealKeys(c *fsmpb.QuerySealKeys) *session.Error {
 	q := SealKeyQuery{ID: c.QueryId, AtMS: s.clock}
 	if len(c.Keys) > session.MaxSealKeys {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	for _, m := range c.Keys {
 		k, ok := decodeSealKey(m)
 		if !ok {
-			return errMalformed()
+			return errMalformedCommand()
 		}
 		q.Keys = append(q.Keys, k)
 	}

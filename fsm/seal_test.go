@@ -112,7 +112,7 @@ func TestSealKeys_CountIsBounded(t *testing.T) {
 	for i := range session.MaxSealHolders + 3 {
 		l.must(holdSealKeys(fmt.Sprint("node-", i), 1, 2))
 	}
-	if h := l.m.SealHolders(); len(h) != session.MaxSealHolders || h[0].Node != "node-3" {
+	if h := l.m.NodeSealKeyReports(); len(h) != session.MaxSealHolders || h[0].Node != "node-3" {
 		t.Fatalf("%d holders from %s", len(h), h[0].Node)
 	}
 }
@@ -141,7 +141,7 @@ func TestSealKeys_RejectMalformed(t *testing.T) {
 		"keys twice":    holdSealKeys("a", 1, 1),
 		"in the clear":  replace(&fsmpb.SealedChange{Name: "a0", Old: sealedValue(1, 'x'), New: []byte("1")}),
 		"unknown key":   replace(&fsmpb.SealedChange{Name: "a0", Old: sealedValue(1, 'x'), New: sealedValue(7, 'x')}),
-		"nothing in it": replace(&fsmpb.SealedChange{Name: "a0", Old: sealedValue(1, 'x'), New: fsm.SealHeader(1)}),
+		"nothing in it": replace(&fsmpb.SealedChange{Name: "a0", Old: sealedValue(1, 'x'), New: fsm.SealedValueHeader(1)}),
 		"no id":         replaceSealed(&fsmpb.ReplaceSealed{}),
 	} {
 		if r := l.do(c); codeOf(r) != codeInvalid {

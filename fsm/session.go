@@ -33,32 +33,33 @@ type sessionRec struct {
 	keyHistory mem.Ref // earlier keys
 	policy     uint8
 	flags      uint8
-	roles      uint8 // as given; see rolesOf for the effective roles
+	roles      uint8 // as granted to the session; see effectiveRoles for those that currently apply
 	methods    uint8 // how its user authenticated
 }
 
 // sessionIndexPositions are derived from the records, so they are not part of a snapshot.
 type sessionIndexPositions struct {
-	heapPos  [4]uint32          // in idle or overridden, absolute, inactive, recent
-	siblings [ownerKinds]uint32 // indexes of its ownerIndexNode by owner kind; 0 = no siblings
+	heapPos [4]uint32 // in idle or overridden, absolute, inactive, recent
+	// indexes of its ownerIndexNodes for its user and its address; 0 = that user or address has no other session
+	siblings [ownerKinds]uint32
 }
 
 // sessionTable holds the stored sessions and all their indexes.
 type sessionTable struct {
 	recs             mem.Pool[sessionRec]
 	links            mem.Array[sessionIndexPositions]
-	siblings         mem.Pool[ownerIndexNode]
+	siblings         mem.Pool[sessionIndexNode]
 	byKey            mem.Table
 	byRetired        mem.Table // one entry per retired key
 	byID             mem.Table
-	byAddress        mem.Table // the root of each client's tree, by the network
-	order            mem.SeqLog
-	nodes            ownerNodeTable // that own sessions
-	spaces           []*prefixGroup
+	byAddress        mem.Table // maps a client network to the root of the tree of its sessions
+	order            mem.SeqToSlotIndex
+	nodes            sessionOwnerNodeTable // that own sessions
+	spaces           []*sessionPrefixGroup
 	spaceIndexes     map[prefixGroupKey]uint32
 	delegated        map[uint32][]uint32 // delegated sessions by parent slot, in creation order
-	identities       *btree.BTreeG[identityEntry]
-	graces           *btree.BTreeG[graceExpiry]
+	identities       *btree.BTreeG[providerIdentityIndexEntry]
+	graces           *btree.BTreeG[gracePeriodExpiry]
 	lastSeq          uint64
 	n                int
 	live             int // neither permanent nor revoked
@@ -69,7 +70,7 @@ type sessionTable struct {
 // initSessions discards all sessions, tombstones and used logout tokens. Sequence numbers continue.
 func (s *state) initSessions() {
 	s.sessions = sessionTable{
-		lastSeq: s.sessions.lastSeq, graces: newGraceQueue(), identities: newIdentityIndex(),
+		lastSeq: s.sessions.lastSeq, graces: newGraceQueue(), identities: newProviderIdentityIndex(),
 		spaceIndexes: map[prefixGroupKey]uint32{},
 	}
 	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
@@ -82,23 +83,25 @@ func (s *state) newSession(user uint32, policy uint8) sessionRec {
 	u.lastNumber++
 	return sessionRec{
 		seq: s.sessions.lastSeq + 1, number: u.lastNumber, user: user, policy: policy, attributesVersion: s.index,
-		createdMS: s.policies.byIndex[policy].creationTime(s.clock), lastUseMS: s.clock,
+		createdMS: s.policies.byIndex[policy].newSessionCreationMS(s.clock), lastUseMS: s.clock,
 	}
 }
 
-// treeForKind returns the accessor for the trees of one kind of owner.
-func (ss *sessionTable) treeForKind(kind int) ownerTree { return ownerTree{sessions: ss, kind: kind} }
+// sessionTreapForIndex returns the accessor for the per-user or the per-address session trees, as selected by kind.
+func (ss *sessionTable) sessionTreapForIndex(kind int) sessionTreap {
+	return sessionTreap{sessions: ss, kind: kind}
+}
 
 func (s *state) findByKeyHash(h session.KeyHash) uint32 {
 	return s.sessions.byKey.Find(
-		s.hasher.HashRandom(h[:]),
+		s.hasher.HashRandomBytes(h[:]),
 		func(slot uint32) bool { return s.sessions.recs.At(slot).key.Equal(h) },
 	)
 }
 
 func (s *state) findByID(id session.ID) uint32 {
 	return s.sessions.byID.Find(
-		s.hasher.HashRandom(id[:]),
+		s.hasher.HashRandomBytes(id[:]),
 		func(slot uint32) bool { return s.sessions.recs.At(slot).id == id },
 	)
 }
@@ -112,7 +115,7 @@ func (s *state) addressTreeRoot(address [16]byte) uint32 {
 
 // findOldestByAddress returns the oldest session of an address's client network, or 0.
 func (s *state) findOldestByAddress(address [16]byte) uint32 {
-	return s.sessions.treeForKind(ofAddress).oldest(s.addressTreeRoot(address))
+	return s.sessions.sessionTreapForIndex(ofAddress).oldest(s.addressTreeRoot(address))
 }
 
 func (s *state) mutableSession(slot uint32) *sessionRec {
@@ -124,17 +127,17 @@ func (s *state) mutableSession(slot uint32) *sessionRec {
 func (s *state) isActive(slot uint32) bool {
 	r := s.sessions.recs.At(slot)
 	u := s.users.recs.At(r.user)
-	return !u.isDisabled() && !s.isBulkRevoked(u, r) && s.clock < s.deadline(r) && s.isParentAlive(r)
+	return !u.isDisabled() && !s.isBulkRevoked(u, r) && s.clock < s.sessionDeadlineMS(r) && s.isParentAlive(r)
 }
 
 // storeSession inserts and indexes a record with a higher sequence number than all others.
 func (s *state) storeSession(rec sessionRec) uint32 {
 	ss := &s.sessions
 	slot := ss.recs.Alloc(s.shared)
-	ss.links.Ensure(slot)
+	ss.links.EnsureAllocated(slot)
 	*s.mutableSession(slot) = rec
-	ss.byKey.Insert(s.hasher.HashRandom(rec.key[:]), slot)
-	ss.byID.Insert(s.hasher.HashRandom(rec.id[:]), slot)
+	ss.byKey.Insert(s.hasher.HashRandomBytes(rec.key[:]), slot)
+	ss.byID.Insert(s.hasher.HashRandomBytes(rec.id[:]), slot)
 	ss.order.Append(rec.seq, slot)
 	s.addToUserIndex(slot, &rec)
 	s.addToAddressIndex(slot, rec.address)
@@ -142,20 +145,20 @@ func (s *state) storeSession(rec sessionRec) uint32 {
 	s.indexKeyHistory(slot)
 	s.addToPrefixGroup(&rec)
 	s.indexRelations(slot)
-	s.scheduleBindDeadline(slot)
+	s.scheduleDeviceBindingDeadline(slot)
 	ss.lastSeq = rec.seq
 	ss.n++
 	s.adjustSessionCounts(&rec, 1)
 	return slot
 }
 
-// removeSession removes a session from all indexes, and its user if that is a shell without other sessions. Every
-// removal goes through here and is reported with its cause.
-func (s *state) removeSession(slot uint32, cause EndCause) {
+// removeSession removes a session from all indexes. It also removes the user if the user has no account and no other
+// session. Every removal goes through here and is reported with its cause.
+func (s *state) removeSession(slot uint32, cause SessionEndCause) {
 	ss := &s.sessions
 	rec := *ss.recs.At(slot)
 	if !s.isAnonymous(&rec) {
-		s.activity.currentStep().ends[cause]++
+		s.activity.currentInterval().ends[cause]++
 		if s.events != nil {
 			s.emitSessionEvent(EventSessionEnded, slot, func(e *Event) { e.Cause = cause })
 		}
@@ -163,33 +166,33 @@ func (s *state) removeSession(slot uint32, cause EndCause) {
 	if s.removed != nil {
 		s.removed(rec.id, cause)
 	}
-	s.storeTombstoneAndBan(&rec, cause)
+	s.storeTombstoneAndRevocationMarker(&rec, cause)
 	s.notifySessionRemoval(&rec, cause)
 	s.unindexRelations(slot)
 	s.removeFromPrefixGroup(&rec)
-	s.dropDevice(slot)
+	s.freeDeviceBinding(slot)
 	s.adjustSessionCounts(&rec, -1)
 	s.unscheduleExpiry(slot)
 	s.removeFromAddressIndex(slot, rec.address)
 	s.removeFromUserIndex(slot, &rec)
 	ss.order.Remove(rec.seq)
-	ss.byID.Remove(s.hasher.HashRandom(rec.id[:]), slot)
-	ss.byKey.Remove(s.hasher.HashRandom(rec.key[:]), slot)
+	ss.byID.Remove(s.hasher.HashRandomBytes(rec.id[:]), slot)
+	ss.byKey.Remove(s.hasher.HashRandomBytes(rec.key[:]), slot)
 	s.dropKeyHistory(slot)
 	s.countSealKeyUses(s.arena.Get(rec.attributes), -1)
 	s.arena.Free(rec.attributes, s.shared)
 	s.arena.Free(rec.agent, s.shared)
-	if rec.inApplication() {
+	if rec.belongsToApplication() {
 		s.arena.Free(s.optionalFieldsOf(&rec).value, s.shared)
 	}
 	if rec.flags&sessionRelated != 0 {
 		s.arena.Free(s.optionalFieldsOf(&rec).related, s.shared)
 	}
 	s.arena.Free(rec.extras, s.shared)
-	ss.freeIndexNodes(slot)
+	ss.freeSessionIndexNodes(slot)
 	*s.mutableSession(slot), *ss.links.At(slot) = sessionRec{}, sessionIndexPositions{}
 	if ss.recs.Release(slot) {
-		ss.links.Discard(slot)
+		ss.links.FreeChunkContaining(slot)
 	}
 	ss.n--
 	s.dropUserIfUnused(rec.user)
@@ -198,7 +201,7 @@ func (s *state) removeSession(slot uint32, cause EndCause) {
 // adjustSessionCounts adds n (1 or -1) to the counters that limits use.
 func (s *state) adjustSessionCounts(rec *sessionRec, delta int) {
 	revoked := s.isBulkRevoked(s.users.recs.At(rec.user), rec)
-	s.adjustNodeCounts(rec, delta, !revoked)
+	s.adjustOwnerNodeSessionCounts(rec, delta, !revoked)
 	switch {
 	case rec.isDelegated(): // limits do not count it
 	case revoked:
@@ -215,12 +218,12 @@ func (s *state) adjustSessionCounts(rec *sessionRec, delta int) {
 	}
 }
 
-// rekey replaces a session's key. The old key becomes unknown.
-func (s *state) rekey(slot uint32, key session.KeyHash) {
+// replaceSessionKey replaces a session's key. The old key becomes unknown.
+func (s *state) replaceSessionKey(slot uint32, key session.KeyHash) {
 	rec := s.mutableSession(slot)
-	s.sessions.byKey.Remove(s.hasher.HashRandom(rec.key[:]), slot)
+	s.sessions.byKey.Remove(s.hasher.HashRandomBytes(rec.key[:]), slot)
 	rec.key = key
-	s.sessions.byKey.Insert(s.hasher.HashRandom(key[:]), slot)
+	s.sessions.byKey.Insert(s.hasher.HashRandomBytes(key[:]), slot)
 }
 
 // sessionsInOrder iterates over all stored sessions in the order of their creation. The caller may remove them.
@@ -243,20 +246,21 @@ func (s *state) sessionsInOrder() iter.Seq2[uint32, *sessionRec] {
 // maxNodeBytes bounds the id of a node.
 const maxNodeBytes = 128
 
-// ownerNodeTable lists the nodes that own sessions. Records refer to them by index, which differs between servers.
-type ownerNodeTable struct {
-	all     []*ownerNode
+// sessionOwnerNodeTable lists the nodes that own sessions. Records refer to them by index, which differs between
+// servers.
+type sessionOwnerNodeTable struct {
+	all     []*sessionOwnerNode
 	indexes map[string]uint32 // by id
 }
 
-type ownerNode struct {
+type sessionOwnerNode struct {
 	id       string
 	recorded int
-	active   map[userListKey]int // sessions that are not revoked
+	active   map[userSessionListKey]int // sessions that are not revoked
 }
 
-// userListKey identifies one of a user's two session lists.
-type userListKey struct {
+// userSessionListKey identifies one of a user's two session lists: permanent or non-permanent.
+type userSessionListKey struct {
 	user      uint32
 	permanent bool
 }
@@ -266,8 +270,8 @@ func isValidNodeID(id string) bool {
 	return id != "" && len(id) <= maxNodeBytes && utf8.ValidString(id)
 }
 
-// ensureNodeIndex returns the index of a node, adding it if needed.
-func (s *state) ensureNodeIndex(id string) uint32 {
+// ensureOwnerNodeIndex returns the index of a node, adding it if needed.
+func (s *state) ensureOwnerNodeIndex(id string) uint32 {
 	n := &s.sessions.nodes
 	if index, known := n.indexes[id]; known {
 		return index
@@ -276,7 +280,7 @@ func (s *state) ensureNodeIndex(id string) uint32 {
 		n.indexes = map[string]uint32{}
 	}
 	index := uint32(len(n.all))
-	n.all, n.indexes[id] = append(n.all, &ownerNode{id: id, active: map[userListKey]int{}}), index
+	n.all, n.indexes[id] = append(n.all, &sessionOwnerNode{id: id, active: map[userSessionListKey]int{}}), index
 	return index
 }
 
@@ -288,16 +292,16 @@ func (s *state) ownerNodeID(r *sessionRec) string {
 	return s.sessions.nodes.all[s.optionalFieldsOf(r).node].id
 }
 
-// isServedBy reports whether a node serves a session.
-func (s *state) isServedBy(node string, slot uint32) bool {
+// isSessionServedByNode reports whether a node serves a session.
+func (s *state) isSessionServedByNode(node string, slot uint32) bool {
 	r := s.sessions.recs.At(slot)
 	return r.flags&sessionNodeLocal == 0 || s.ownerNodeID(r) == node
 }
 
-// findServedSession returns the active session with an id if node serves it, or 0.
-func (s *state) findServedSession(node string, id session.ID) uint32 {
+// findSessionServedByNode returns the active session with an id if node serves it, or 0.
+func (s *state) findSessionServedByNode(node string, id session.ID) uint32 {
 	slot := s.findByID(id)
-	if slot == 0 || !s.isActive(slot) || !s.isServedBy(node, slot) {
+	if slot == 0 || !s.isActive(slot) || !s.isSessionServedByNode(node, slot) {
 		return 0
 	}
 	return slot
@@ -306,18 +310,18 @@ func (s *state) findServedSession(node string, id session.ID) uint32 {
 // setOwnerNode makes an active session local to the command's node, or shared if owned is 0.
 func (s *state) setOwnerNode(slot uint32, owned uint8) {
 	rec := s.mutableSession(slot)
-	s.adjustNodeCounts(rec, -1, true)
+	s.adjustOwnerNodeSessionCounts(rec, -1, true)
 	x := s.optionalFieldsOf(rec)
 	rec.flags, x.node = rec.flags&^sessionNodeLocal|owned, 0
 	if owned != 0 {
-		x.node = s.ensureNodeIndex(s.origin)
+		x.node = s.ensureOwnerNodeIndex(s.origin)
 	}
 	s.setOptionalFields(rec, x)
-	s.adjustNodeCounts(rec, 1, true)
+	s.adjustOwnerNodeSessionCounts(rec, 1, true)
 }
 
-// adjustNodeCounts adds n (1 or -1) to the counts of the node that owns a session.
-func (s *state) adjustNodeCounts(rec *sessionRec, delta int, active bool) {
+// adjustOwnerNodeSessionCounts adds n (1 or -1) to the counts of the node that owns a session.
+func (s *state) adjustOwnerNodeSessionCounts(rec *sessionRec, delta int, active bool) {
 	if rec.flags&sessionNodeLocal == 0 {
 		return
 	}
@@ -326,16 +330,16 @@ func (s *state) adjustNodeCounts(rec *sessionRec, delta int, active bool) {
 	if !active {
 		return
 	}
-	key := userListKey{rec.user, rec.isPermanent()}
+	key := userSessionListKey{rec.user, rec.isPermanent()}
 	if owner.active[key] += delta; owner.active[key] == 0 {
 		delete(owner.active, key)
 	}
 }
 
-// uncountFromNodes removes a user's permanent or non-permanent sessions from the per-node counts, except survivor (0 =
-// none).
-func (s *state) uncountFromNodes(user uint32, permanent bool, survivor uint32) {
-	key := userListKey{user, permanent}
+// subtractUserFromNodeSessionCounts removes a user's permanent or non-permanent sessions from the per-node counts,
+// except survivor (0 = none).
+func (s *state) subtractUserFromNodeSessionCounts(user uint32, permanent bool, survivor uint32) {
+	key := userSessionListKey{user, permanent}
 	for _, n := range s.sessions.nodes.all {
 		delete(n.active, key)
 	}
@@ -347,16 +351,16 @@ func (s *state) uncountFromNodes(user uint32, permanent bool, survivor uint32) {
 	}
 }
 
-// countOnOtherNodes counts a user's active sessions that other nodes own. For user 0 it counts all their stored
+// countSessionsOnOtherNodes counts a user's active sessions that other nodes own. For user 0 it counts all their stored
 // sessions.
-func (s *state) countOnOtherNodes(node string, user uint32) (count int) {
+func (s *state) countSessionsOnOtherNodes(node string, user uint32) (count int) {
 	for _, n := range s.sessions.nodes.all {
 		switch {
 		case n.id == node:
 		case user == 0:
 			count += n.recorded
 		default:
-			count += n.active[userListKey{user, false}] + n.active[userListKey{user, true}]
+			count += n.active[userSessionListKey{user, false}] + n.active[userSessionListKey{user, true}]
 		}
 	}
 	return count

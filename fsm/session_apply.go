@@ -19,7 +19,7 @@ func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Er
 		at = min(at, c.UsedMs)
 	}
 	s.recordTouchAt(presented.slot, c.Tickle, at)
-	s.setPresentedResult(presented, r)
+	s.setResultFromPresentedKey(presented, r)
 	return nil
 }
 
@@ -31,25 +31,25 @@ type presentedKey struct {
 	by    caller
 }
 
-// keyCommand is a command that presents a session key from an address.
-type keyCommand interface {
+// commandWithSessionKey is a command that presents a session key from an address.
+type commandWithSessionKey interface {
 	GetKeyHash() []byte
 	GetAddress() []byte
 	GetValidated() bool
 }
 
 // resolvePresentedKey finds the active session whose key a command presents, itself or through a service.
-func (s *state) resolvePresentedKey(c keyCommand, a *fsmpb.Caller) (p presentedKey, err *session.Error) {
+func (s *state) resolvePresentedKey(c commandWithSessionKey, a *fsmpb.Caller) (p presentedKey, err *session.Error) {
 	var ok bool
 	if p.key, ok = parseKeyHash(c.GetKeyHash()); !ok || !validAddress(c.GetAddress()) {
-		return p, errMalformed()
+		return p, errMalformedCommand()
 	}
 	if a != nil {
 		if p.by, err = s.authorize(a, 0); err != nil {
 			return p, err
 		}
 	}
-	if p.slot, p.state = s.resolveKey(p.key, c.GetAddress(), c.GetValidated()); p.slot == 0 {
+	if p.slot, p.state = s.resolveSessionKey(p.key, c.GetAddress(), c.GetValidated()); p.slot == 0 {
 		return p, session.ErrUnauthenticated()
 	}
 	if a == nil {
@@ -59,11 +59,11 @@ func (s *state) resolvePresentedKey(c keyCommand, a *fsmpb.Caller) (p presentedK
 	return p, nil
 }
 
-// setPresentedResult sets the session as the result. It sets Rotate if the presented key is in its grace period.
-func (s *state) setPresentedResult(presented presentedKey, r *fsmpb.Result) {
+// setResultFromPresentedKey sets the session as the result. It sets Rotate if the presented key is in its grace period.
+func (s *state) setResultFromPresentedKey(presented presentedKey, r *fsmpb.Result) {
 	s.setSessionResult(presented.slot, "", r)
 	if result := r.GetSession(); result != nil && presented.state == keyInGrace &&
-		!s.sessions.recs.At(presented.slot).needsDevice() {
+		!s.sessions.recs.At(presented.slot).requiresDeviceBinding() {
 		result.Rotate = true
 	}
 }
@@ -89,20 +89,21 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 		return session.ErrVersionMismatch("attributes")
 	}
 	old := s.arena.Get(rec.attributes)
-	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attributeSizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}
 	if string(blob) != string(old) {
-		s.setAttributes(slot, blob)
+		s.storeAttributesWithNewVersion(slot, blob)
 	}
 	s.recordTouch(slot, false)
-	s.setPresentedResult(presented, r)
+	s.setResultFromPresentedKey(presented, r)
 	return nil
 }
 
-// setAttributes stores attributes under a new version, which is unique even for two patches in one entry.
-func (s *state) setAttributes(slot uint32, blob []byte) {
+// storeAttributesWithNewVersion stores attributes under a new version, which is unique even for two patches in one
+// entry.
+func (s *state) storeAttributesWithNewVersion(slot uint32, blob []byte) {
 	s.storeAttributes(slot, blob)
 	rec := s.mutableSession(slot)
 	rec.attributesVersion = max(s.index, rec.attributesVersion+1)
@@ -118,7 +119,7 @@ func (s *state) storeAttributes(slot uint32, blob []byte) {
 }
 
 func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Error {
-	changes, err := s.checkReservedChanges(c.Changes)
+	changes, err := s.checkReservedAttributeChanges(c.Changes)
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -137,12 +138,12 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	switch {
 	case c.IdleMs == nil:
 	case rec.isPermanent():
-		return errIdleOnPermanent()
+		return errPermanentSessionIdleTimeout()
 	case !presented.by.maySetIdleTimeout(idle, &s.policies.byIndex[rec.policy].Policy):
 		return session.ErrIdleTimeoutForbidden()
 	}
 	old := s.arena.Get(rec.attributes)
-	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attributeSizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -151,24 +152,27 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	}
 	s.recordTouch(presented.slot, false)
 	if c.IdleMs != nil {
-		s.setSessionIdle(presented.slot, idle)
+		s.setSessionIdleTimeout(presented.slot, idle)
 	}
-	s.setPresentedResult(presented, r)
+	s.setResultFromPresentedKey(presented, r)
 	return nil
 }
 
-// checkReservedChanges is checkChanges for reserved attributes, which only protocol handlers may write.
-func (s *state) checkReservedChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
+// checkReservedAttributeChanges is checkAttributeChanges for reserved attributes, which only protocol handlers may
+// write.
+func (s *state) checkReservedAttributeChanges(
+	changes []*fsmpb.AttributeChange,
+) ([]*fsmpb.AttributeChange, *session.Error) {
 	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool {
 		return !strings.HasPrefix(c.Name, session.ReservedAttributePrefix)
 	}) {
-		return nil, errMalformed()
+		return nil, errMalformedCommand()
 	}
-	return s.checkUnsealedChanges(changes)
+	return s.checkUnsealedAttributeChanges(changes)
 }
 
-// setSessionIdle sets a per-session idle timeout. The session was just used, so this cannot make it expire.
-func (s *state) setSessionIdle(slot uint32, idle time.Duration) {
+// setSessionIdleTimeout sets a per-session idle timeout. The session was just used, so this cannot make it expire.
+func (s *state) setSessionIdleTimeout(slot uint32, idle time.Duration) {
 	s.unscheduleExpiry(slot)
 	rec := s.mutableSession(slot)
 	x := s.optionalFieldsOf(rec)

@@ -10,8 +10,8 @@ import (
 )
 
 // encodeSession overwrites m, so that a snapshot can use one message for all sessions.
-func (e *recordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.StoredSession {
-	x := parseOptionalFields(e.blob(r.extras))
+func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fsmpb.StoredSession {
+	x := parseOptionalSessionFields(e.blob(r.extras))
 	related, history := decodeRelations(e.blob(x.related)), decodeKeyHistory(e.blob(r.keyHistory))
 	*m = fsmpb.StoredSession{
 		KeyHash: r.key[:], Id: r.id[:], User: e.userName(r.user), Policy: e.policies[r.policy], Number: r.number,
@@ -30,13 +30,13 @@ func (e *recordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fs
 	if r.flags&sessionNodeLocal != 0 {
 		m.Node = e.owners[x.node].id
 	}
-	if r.inApplication() {
+	if r.belongsToApplication() {
 		in := e.spaces[x.space]
 		m.Value = &fsmpb.StoredValue{
 			Application: e.userName(in.app.user), Database: uint32(in.database), Prefix: in.prefix, Value: e.blob(x.value),
 		}
 	}
-	if r.needsDevice() {
+	if r.requiresDeviceBinding() {
 		m.Device = &fsmpb.StoredDevice{
 			KeyExpiryMs: x.device.keyExpiryMS, KeyMs: x.device.keyLifetimeMS, Reported: x.device.reported,
 		}
@@ -55,8 +55,8 @@ func (e *recordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSession) *fs
 
 // decodedSession is a valid stored session that is not inserted yet.
 type decodedSession struct {
-	rec         sessionRec     // without the sequence number and references
-	extras      optionalFields // without references
+	rec         sessionRec            // without the sequence number and references
+	extras      optionalSessionFields // without references
 	related     sessionRelations
 	history     keyHistory
 	agent, node string
@@ -67,24 +67,27 @@ type decodedSession struct {
 }
 
 // decodeSession validates a session by itself. sessionImportBatch.check validates it against other sessions.
-func (s *state) decodeSession(m *fsmpb.StoredSession, b decodeLimits) (n decodedSession, err *session.Error) {
-	if field := cmp.Or(n.decodeIdentity(s, m, b), n.decodeTimers(m, s.clock, b), n.decodeKeys(m, s.clock)); field != "" {
-		return n, errInvalidRecord(field)
+func (s *state) decodeSession(m *fsmpb.StoredSession, b recordDecodeLimits) (n decodedSession, err *session.Error) {
+	if field := cmp.Or(n.decodeIdentifiers(s, m, b), n.decodeTimers(m, s.clock, b),
+		n.decodeKeyRotationHistory(m, s.clock)); field != "" {
+		return n, errInvalidStoredRecord(field)
 	}
-	if n.attributes, err = s.initialAttributes(nil, m.Attributes, session.MaxAttributesBytes); err != nil {
+	if n.attributes, err = s.buildInitialAttributeBlob(nil, m.Attributes, session.MaxAttributesBytes); err != nil {
 		return n, withField("attributes", err)
 	}
 	if n.agent = m.UserAgent; len(n.agent) > session.MaxUserAgentBytes {
 		return n, errClusterLimit("user_agent")
 	}
-	if field := cmp.Or(n.decodeNodeAndRelations(m), n.decodeValue(s, m), n.decodeDevice(m.Device, s.clock)); field != "" {
-		return n, errInvalidRecord(field)
+	if field := cmp.Or(n.decodeOwnerNodeAndRelations(m), n.decodeValue(s, m),
+		n.decodeDevice(m.Device, s.clock)); field != "" {
+		return n, errInvalidStoredRecord(field)
 	}
 	return n, nil
 }
 
-// decodeIdentity returns the name of an invalid field, or "". So do the methods that follow.
-func (n *decodedSession) decodeIdentity(s *state, m *fsmpb.StoredSession, b decodeLimits) (field string) {
+// decodeIdentifiers decodes the fields that identify a stored session. Like the decode methods below, it returns the
+// name of an invalid field, or "".
+func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b recordDecodeLimits) (field string) {
 	rec := &n.rec
 	var ok bool
 	if rec.key, ok = parseKeyHash(m.KeyHash); !ok {
@@ -118,7 +121,7 @@ func (n *decodedSession) decodeIdentity(s *state, m *fsmpb.StoredSession, b deco
 	return ""
 }
 
-func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b decodeLimits) (field string) {
+func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b recordDecodeLimits) (field string) {
 	rec, idle := &n.rec, m.GetIdleMs()
 	_, validIdle := parseIdleOverride(idle)
 	validIdle = validIdle || m.Value != nil && idle <= session.MaxTimeout.Milliseconds() // TTLs have no minimum
@@ -144,7 +147,7 @@ func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b dec
 	return ""
 }
 
-func (n *decodedSession) decodeKeys(m *fsmpb.StoredSession, clock int64) (field string) {
+func (n *decodedSession) decodeKeyRotationHistory(m *fsmpb.StoredSession, clock int64) (field string) {
 	if m.AuthMs != m.CreatedMs {
 		if n.history.authMS = m.AuthMs; m.AuthMs <= 0 || m.AuthMs > clock {
 			return "auth_ms"
@@ -169,8 +172,8 @@ func (n *decodedSession) decodeKeys(m *fsmpb.StoredSession, clock int64) (field 
 	return ""
 }
 
-// decodeNodeAndRelations decodes the owning node and the relations.
-func (n *decodedSession) decodeNodeAndRelations(m *fsmpb.StoredSession) (field string) {
+// decodeOwnerNodeAndRelations decodes the owning node and the relations.
+func (n *decodedSession) decodeOwnerNodeAndRelations(m *fsmpb.StoredSession) (field string) {
 	if n.node = m.Node; n.node != "" && !isValidNodeID(n.node) {
 		return "node"
 	}
@@ -194,7 +197,7 @@ func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) (field st
 		return "application"
 	case v.Database >= keyspace.Databases || len(v.Prefix) > session.MaxPrefixBytes:
 		return "prefix"
-	case !validValue(v.Value) || m.AttributesVersion > s.version,
+	case !isValidValueBlob(v.Value) || m.AttributesVersion > s.version,
 		n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0:
 		return "value"
 	case a.tables[v.Database].Get(n.rec.key) != nil:
@@ -215,17 +218,17 @@ func (n *decodedSession) decodeDevice(d *fsmpb.StoredDevice, clock int64) (field
 		valid = len(d.Secret) == 0 && d.KeyMs == 0 && !d.Reported &&
 			d.KeyExpiryMs <= clock+session.DeviceRegistrationTime.Milliseconds()
 	}
-	if !valid || d.KeyExpiryMs <= 0 || n.rec.isPermanent() || n.rec.inApplication() {
+	if !valid || d.KeyExpiryMs <= 0 || n.rec.isPermanent() || n.rec.belongsToApplication() {
 		return "device"
 	}
 	n.deviceKeys = slices.Concat(d.Secret, d.PublicKey)
-	n.extras.device = deviceFields{keyExpiryMS: d.KeyExpiryMs, keyLifetimeMS: d.KeyMs, reported: d.Reported}
+	n.extras.device = deviceBindingFields{keyExpiryMS: d.KeyExpiryMs, keyLifetimeMS: d.KeyMs, reported: d.Reported}
 	n.rec.flags |= sessionNeedsDevice
 	return ""
 }
 
-// sessionImportBatch holds the sessions that an import has validated and will insert together. A restore inserts each
-// session at once, so its batch stays empty.
+// sessionImportBatch holds the sessions that an import command has validated and will insert together. Loading a
+// snapshot inserts each session immediately, so there the batch stays empty.
 type sessionImportBatch struct {
 	sessions  []*decodedSession
 	byID      map[session.ID]*sessionRec
@@ -254,11 +257,11 @@ func (b *sessionImportBatch) add(n *decodedSession) {
 func (b *sessionImportBatch) check(s *state, n *decodedSession) *session.Error {
 	switch {
 	case b.byID[n.rec.id] != nil:
-		return errInvalidRecord("id")
-	case n.rec.number <= max(b.numbers[n.rec.user], s.maxSessionNumber(n.rec.user)):
-		return errInvalidRecord("number")
+		return errInvalidStoredRecord("id")
+	case n.rec.number <= max(b.numbers[n.rec.user], s.highestSessionNumberOfUser(n.rec.user)):
+		return errInvalidStoredRecord("number")
 	case !b.validParent(s, n):
-		return errInvalidRecord("parent")
+		return errInvalidStoredRecord("parent")
 	case s.sessions.n+len(b.sessions) >= maxSessions:
 		return errClusterLimit("sessions")
 	}
@@ -268,10 +271,10 @@ func (b *sessionImportBatch) check(s *state, n *decodedSession) *session.Error {
 			key = n.history.retired[i].hash
 		}
 		if first := n.history.find(key); b.keys[key] || first >= 0 && first < i {
-			return errInvalidRecord("key_hash")
+			return errInvalidStoredRecord("key_hash")
 		}
 		if s.isKeyTaken(key) {
-			return errRecordDiffers("key_hash")
+			return errImportedRecordConflict("key_hash")
 		}
 	}
 	return nil
@@ -286,17 +289,18 @@ func (b *sessionImportBatch) validParent(s *state, n *decodedSession) bool {
 	if slot := s.findByID(id); slot != 0 {
 		parent, siblings = s.sessions.recs.At(slot), siblings+len(s.sessions.delegated[slot])
 	}
-	return parent != nil && !parent.isDelegated() && !parent.inApplication() && siblings < session.MaxDelegatedSessions &&
+	return parent != nil && !parent.isDelegated() && !parent.belongsToApplication() &&
+		siblings < session.MaxDelegatedSessions &&
 		parent.user == r.user && parent.policy == r.policy && parent.isPermanent() == r.isPermanent() &&
-		r.isDelegated() && r.hasIdleOverride() != r.isPermanent() && !r.lastUseWasTickle() &&
-		n.related.label != "" && n.related.subject == session.IdentityHash{}
+		r.isDelegated() && r.hasIdleOverride() != r.isPermanent() && !r.lastUseWasKeepAlive() &&
+		n.related.label != "" && n.related.subject == session.ProviderIdentityHash{}
 }
 
-// maxSessionNumber returns the highest number of a user's stored sessions.
-func (s *state) maxSessionNumber(user uint32) (highest uint64) {
+// highestSessionNumberOfUser returns the highest number of a user's stored sessions.
+func (s *state) highestSessionNumberOfUser(user uint32) (highest uint64) {
 	for _, head := range s.users.links.At(user).heads {
 		if head != 0 {
-			newest := s.sessions.prevInRing(head, ofUser)
+			newest := s.sessions.prevInCircularList(head, ofUser)
 			highest = max(highest, s.sessions.recs.At(newest).number)
 		}
 	}
@@ -309,11 +313,11 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	rec.seq, rec.agent, rec.attributes = seq, s.arena.Put([]byte(n.agent)), s.arena.Put(n.attributes)
 	rec.keyHistory = s.arena.Put(n.history.encode())
 	x.related, x.value, x.device.keys = s.arena.Put(n.related.encode()), s.arena.Put(n.value), s.arena.Put(n.deviceKeys)
-	if rec.inApplication() {
+	if rec.belongsToApplication() {
 		x.space = s.ensurePrefixGroup(s.users.applications[n.space.user], n.space.database, n.space.prefix)
 	}
 	if n.node != "" {
-		x.node = s.ensureNodeIndex(n.node)
+		x.node = s.ensureOwnerNodeIndex(n.node)
 	}
 	s.setOptionalFields(&rec, x)
 	p := s.policies.byIndex[rec.policy]

@@ -26,7 +26,7 @@ func (s *state) findByRetiredKey(h session.KeyHash) uint32 {
 	if s.sessions.byRetired.Len == 0 {
 		return 0
 	}
-	return s.sessions.byRetired.Find(s.hasher.HashRandom(h[:]), func(slot uint32) bool {
+	return s.sessions.byRetired.Find(s.hasher.HashRandomBytes(h[:]), func(slot uint32) bool {
 		p := s.keyHistoryOf(slot)
 		return p.find(h) >= 0
 	})
@@ -37,8 +37,8 @@ func (s *state) isKeyTaken(h session.KeyHash) bool {
 	return s.findByKeyHash(h) != 0 || s.findByRetiredKey(h) != 0
 }
 
-// classifyKey returns the session and the current state of a key presented at node.
-func (s *state) classifyKey(h session.KeyHash, node string) (uint32, keyState) {
+// findSessionAndKeyState returns the session and the current state of a key presented at node.
+func (s *state) findSessionAndKeyState(h session.KeyHash, node string) (uint32, keyState) {
 	slot, state := s.findByKeyHash(h), keyCurrent
 	if slot == 0 {
 		if slot = s.findByRetiredKey(h); slot == 0 {
@@ -51,7 +51,7 @@ func (s *state) classifyKey(h session.KeyHash, node string) (uint32, keyState) {
 	} else if end := s.keyExpiry(slot); end != 0 && s.clock >= end {
 		state = keySuperseded
 	}
-	if s.sessions.recs.At(slot).inApplication() || !s.isActive(slot) || !s.isServedBy(node, slot) {
+	if s.sessions.recs.At(slot).belongsToApplication() || !s.isActive(slot) || !s.isSessionServedByNode(node, slot) {
 		return 0, keyUnknown
 	}
 	return slot, state
@@ -59,15 +59,15 @@ func (s *state) classifyKey(h session.KeyHash, node string) (uint32, keyState) {
 
 // findValidKey returns the session for which a key is currently valid at node, or 0.
 func (s *state) findValidKey(h session.KeyHash, node string) (uint32, keyState) {
-	slot, state := s.classifyKey(h, node)
+	slot, state := s.findSessionAndKeyState(h, node)
 	if state == keySuperseded {
 		return 0, keyUnknown
 	}
 	return slot, state
 }
 
-// resolveKey is findValidKey for a key in a command. It also enforces the session's address binding.
-func (s *state) resolveKey(h session.KeyHash, address []byte, validated bool) (uint32, keyState) {
+// resolveSessionKey is findValidKey for a key in a command. It also enforces the session's address binding.
+func (s *state) resolveSessionKey(h session.KeyHash, address []byte, validated bool) (uint32, keyState) {
 	slot, state := s.resolveKeyAnyAddress(h, address, validated)
 	if slot == 0 || !s.allowsAddress(slot, address) {
 		return 0, keyUnknown
@@ -79,24 +79,24 @@ func (s *state) resolveKey(h session.KeyHash, address []byte, validated bool) (u
 // address and the command's outcome, unless it was valid when the request arrived (validated). For a device-bound
 // session it is only reported, because the user can prove possession of the device and a thief cannot.
 func (s *state) resolveKeyAnyAddress(h session.KeyHash, address []byte, validated bool) (uint32, keyState) {
-	slot, state := s.classifyKey(h, s.origin)
+	slot, state := s.findSessionAndKeyState(h, s.origin)
 	if state != keySuperseded {
 		return slot, state
 	}
 	if !validated {
 		s.events.setUnauthenticatedActor(address)
-		if s.sessions.recs.At(slot).needsDevice() {
-			s.reportSupersededKey(slot)
+		if s.sessions.recs.At(slot).requiresDeviceBinding() {
+			s.reportSupersededKeyUse(slot)
 		} else {
-			s.removeAndReport(slot, CauseReused)
+			s.removeSessionAndReportEnded(slot, CauseReused)
 		}
 	}
 	return 0, keyUnknown
 }
 
-// removeAndReport removes a session as a side effect of a command, and adds it to Applied.Ended.
-func (s *state) removeAndReport(slot uint32, cause EndCause) {
-	deadline := s.deadline(s.sessions.recs.At(slot))
+// removeSessionAndReportEnded removes a session as a side effect of a command, and adds it to Applied.Ended.
+func (s *state) removeSessionAndReportEnded(slot uint32, cause SessionEndCause) {
+	deadline := s.sessionDeadlineMS(s.sessions.recs.At(slot))
 	s.endedByCommands = append(s.endedByCommands, s.newEndedSession(slot, deadline, cause))
 	s.removeSession(slot, cause)
 }
@@ -125,10 +125,10 @@ func (p *keyHistory) encode() []byte {
 	if p.authMS == 0 && len(p.retired) == 0 {
 		return nil
 	}
-	out := appendUints(nil, uint64(p.authMS))
+	out := appendUint64s(nil, uint64(p.authMS))
 	for i := range p.retired {
 		k := &p.retired[i]
-		out = appendUints(append(out, k.hash[:]...), uint64(k.graceMS))
+		out = appendUint64s(append(out, k.hash[:]...), uint64(k.graceMS))
 		if k.graceMS != 0 {
 			out = append(out, k.sealed[:]...)
 		}
@@ -137,11 +137,11 @@ func (p *keyHistory) encode() []byte {
 }
 
 func decodeKeyHistory(blob []byte) (p keyHistory) {
-	p.authMS = int64(readUint(blob, 0))
+	p.authMS = int64(readUint64At(blob, 0))
 	for blob = blob[min(8, len(blob)):]; len(blob) > 0; {
 		var k retiredKey
 		blob = blob[copy(k.hash[:], blob):]
-		if k.graceMS, blob = int64(readUint(blob, 0)), blob[8:]; k.graceMS != 0 {
+		if k.graceMS, blob = int64(readUint64At(blob, 0)), blob[8:]; k.graceMS != 0 {
 			blob = blob[copy(k.sealed[:], blob):]
 		}
 		p.retired = append(p.retired, k)
@@ -159,7 +159,8 @@ func (p *keyHistory) earliestGraceEnd() int64 {
 	return 0
 }
 
-// capGracePeriods limits all grace periods to end, and erases the sealed successors of expired ones.
+// capGracePeriods makes the grace periods of all rotated keys end no later than end. For keys whose grace period is
+// over, it erases the encrypted copy of the replacement key.
 func (p *keyHistory) capGracePeriods(end, clock int64) {
 	for i := range p.retired {
 		k := &p.retired[i]
@@ -169,16 +170,16 @@ func (p *keyHistory) capGracePeriods(end, clock int64) {
 	}
 }
 
-// dropKeysInGrace removes the rotated keys that are still valid. They become unknown rather than superseded, because
-// presenting one is no sign of theft and must not revoke the session. Keys that are already superseded stay so.
-func (s *state) dropKeysInGrace(slot uint32) {
+// dropKeysInGracePeriod removes the rotated keys that are still valid. They become unknown rather than superseded,
+// because presenting one is no sign of theft and must not revoke the session. Keys that are already superseded stay so.
+func (s *state) dropKeysInGracePeriod(slot uint32) {
 	p := s.keyHistoryOf(slot)
 	first := slices.IndexFunc(p.retired, func(k retiredKey) bool { return s.clock < k.graceMS })
 	if first < 0 {
 		return
 	}
 	for _, k := range p.retired[first:] { // grace deadlines never decrease, so all later keys are valid too
-		s.sessions.byRetired.Remove(s.hasher.HashRandom(k.hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.HashRandomBytes(k.hash[:]), slot)
 	}
 	p.retired = p.retired[:first]
 	s.setKeyHistory(slot, &p)
@@ -202,7 +203,8 @@ func (s *state) keyHistoryOf(slot uint32) keyHistory {
 func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 	s.cancelGraceExpiry(slot)
 	rec := s.mutableSession(slot)
-	if p.authMS == rec.createdMS { // as decodeSession has it, so that restored replicas account the same bytes
+	if p.authMS == rec.createdMS {
+		// normalize as decodeSession does, so that a replica restored from a snapshot counts the same memory
 		p.authMS = 0
 	}
 	s.arena.Free(rec.keyHistory, s.shared)
@@ -210,40 +212,41 @@ func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 	s.scheduleGraceExpiry(slot, p)
 }
 
-// graceExpiry is the end of a session's earliest grace period, or its deadline for binding a device.
-type graceExpiry struct {
+// gracePeriodExpiry is the end of a session's earliest grace period, or its deadline for binding a device.
+type gracePeriodExpiry struct {
 	ms   int64
 	seq  uint64
 	slot uint32
 }
 
-func newGraceQueue() *btree.BTreeG[graceExpiry] {
-	return btree.NewG(gracesDegree, func(a, b graceExpiry) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq })
+func newGraceQueue() *btree.BTreeG[gracePeriodExpiry] {
+	return btree.NewG(gracesDegree,
+		func(a, b gracePeriodExpiry) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq })
 }
 
 func (s *state) scheduleGraceExpiry(slot uint32, p *keyHistory) {
 	if ms := p.earliestGraceEnd(); ms != 0 {
-		s.sessions.graces.ReplaceOrInsert(graceExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
+		s.sessions.graces.ReplaceOrInsert(gracePeriodExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
 	}
 }
 
 func (s *state) cancelGraceExpiry(slot uint32) {
 	p := s.keyHistoryOf(slot)
 	if ms := p.earliestGraceEnd(); ms != 0 {
-		s.sessions.graces.Delete(graceExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq})
+		s.sessions.graces.Delete(gracePeriodExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq})
 	}
 }
 
-// expireGracePeriods erases the successors of keys whose grace period is over, and removes sessions that were not bound
-// to a device in time.
+// expireGracePeriods erases the encrypted replacement keys that are stored with rotated keys whose grace period is
+// over. It also removes sessions that were not bound to a device in time.
 func (s *state) expireGracePeriods() {
 	for range gracesPerEntry {
 		first, ok := s.sessions.graces.Min()
 		if !ok || first.ms > s.clock {
 			return
 		}
-		if s.awaitsDevice(first.slot) {
-			s.removeAndReport(first.slot, CauseUnbound)
+		if s.awaitsDeviceBinding(first.slot) {
+			s.removeSessionAndReportEnded(first.slot, CauseUnbound)
 			continue
 		}
 		p := s.keyHistoryOf(first.slot)
@@ -259,7 +262,7 @@ func (s *state) indexKeyHistory(slot uint32) {
 	}
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.Insert(s.hasher.HashRandom(p.retired[i].hash[:]), slot)
+		s.sessions.byRetired.Insert(s.hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
 	}
 	s.scheduleGraceExpiry(slot, &p)
 }
@@ -271,7 +274,7 @@ func (s *state) dropKeyHistory(slot uint32) {
 	}
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.Remove(s.hasher.HashRandom(p.retired[i].hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
 	}
 	s.setKeyHistory(slot, &keyHistory{})
 }
@@ -281,7 +284,7 @@ func (s *state) lastAuthMS(r *sessionRec) int64 {
 	if r.isDelegated() {
 		r = s.sessions.recs.At(s.parentOf(r))
 	}
-	return cmp.Or(int64(readUint(s.arena.Get(r.keyHistory), 0)), r.createdMS)
+	return cmp.Or(int64(readUint64At(s.arena.Get(r.keyHistory), 0)), r.createdMS)
 }
 
 // rotationRequest is a validated RotateSession.
@@ -296,7 +299,7 @@ type rotationRequest struct {
 func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.Error {
 	var rot rotationRequest
 	if !rot.parse(c) {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
@@ -316,7 +319,7 @@ func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.
 	s.recordTouch(slot, false)
 	s.setSessionResult(slot, "", r)
 	if presented.state == keyInGrace {
-		r.Successors = s.successorKeys(slot, presented.key)
+		r.Successors = s.successorsOfRotatedKey(slot, presented.key)
 	}
 	return nil
 }
@@ -336,7 +339,7 @@ func (rot *rotationRequest) parse(c *fsmpb.RotateSession) bool {
 	case !a.Trusted:
 		rot.methods = passwordAuthMethod(a.External)
 		if a.External {
-			rot.externalRoles, ok = parseExternalRoles(a.Roles)
+			rot.externalRoles, ok = parseExternalAuthRoles(a.Roles)
 			return ok
 		}
 	case c.Caller == nil || a.UserVersion != 0 || a.External:
@@ -349,12 +352,13 @@ func (rot *rotationRequest) parse(c *fsmpb.RotateSession) bool {
 
 // checkRotation performs the remaining checks for rotating an active session.
 func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, presented presentedKey) *session.Error {
-	if rot.methods == 0 && s.sessions.recs.At(presented.slot).needsDevice() {
+	if rot.methods == 0 && s.sessions.recs.At(presented.slot).requiresDeviceBinding() {
 		return session.ErrDeviceProofRequired()
 	}
 	if presented.state == keyInGrace {
 		if rot.methods != 0 {
-			return session.ErrKeyRotated() // it would lock out the holder of the successor
+			// reauthenticating with an old key would lock out the client that holds the current one
+			return session.ErrKeyRotated()
 		}
 		return nil
 	}
@@ -380,14 +384,14 @@ func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented prese
 	user := s.sessions.recs.At(presented.slot).user
 	switch {
 	case s.sessions.recs.At(presented.slot).isDelegated():
-		return session.ErrDelegatedReauthentication()
+		return session.ErrCannotReauthenticateDelegatedSession()
 	case !a.Trusted:
 		_, err := s.authorizePasswordLogin(user, a.UserVersion, a.External)
 		return err
 	case !presented.by.mayActForOthers():
 		return errMissingRole()
 	case s.users.recs.At(user).roles&(roleService|roleAdmin) != 0:
-		return session.ErrTrustedLoginPrivileged()
+		return session.ErrTrustedLoginOfPrivilegedUser()
 	}
 	return nil
 }
@@ -409,22 +413,23 @@ func (s *state) rotationGraceMS(slot uint32, rot *rotationRequest) int64 {
 func (s *state) rotateKey(slot uint32, rot *rotationRequest) {
 	grace := s.rotationGraceMS(slot, rot)
 	p := s.keyHistoryOf(slot)
-	p.capGracePeriods(s.clock+grace, s.clock) // a key reveals its successor, so it must not outlive it
+	// an old key can decrypt the key that replaced it, so it must not stay valid longer than that key
+	p.capGracePeriods(s.clock+grace, s.clock)
 	old := retiredKey{hash: s.sessions.recs.At(slot).key}
 	if grace > 0 {
 		old.graceMS, old.sealed = s.clock+grace, rot.sealed
 	}
 	if len(p.retired) == session.MaxRetiredKeys {
-		s.sessions.byRetired.Remove(s.hasher.HashRandom(p.retired[0].hash[:]), slot)
+		s.sessions.byRetired.Remove(s.hasher.HashRandomBytes(p.retired[0].hash[:]), slot)
 		p.retired = p.retired[1:]
 	}
 	p.retired = append(p.retired, old)
 	if rot.methods != 0 {
 		p.authMS = s.clock
 	}
-	s.rekey(slot, rot.successor)
+	s.replaceSessionKey(slot, rot.successor)
 	s.setKeyHistory(slot, &p)
-	s.sessions.byRetired.Insert(s.hasher.HashRandom(old.hash[:]), slot)
+	s.sessions.byRetired.Insert(s.hasher.HashRandomBytes(old.hash[:]), slot)
 	rec := s.mutableSession(slot)
 	rec.methods |= rot.methods
 	if rec.roles = s.rolesAfterRotation(rec); rot.externalRoles != 0 && !s.hasAccount(rec.user) {
@@ -433,8 +438,8 @@ func (s *state) rotateKey(slot uint32, rot *rotationRequest) {
 	s.renewKeyExpiry(slot)
 }
 
-// successorKeys returns the keys that followed a key in its grace period, up to the current one.
-func (s *state) successorKeys(slot uint32, key session.KeyHash) (out []*fsmpb.Successor) {
+// successorsOfRotatedKey returns the keys that followed a key in its grace period, up to the current one.
+func (s *state) successorsOfRotatedKey(slot uint32, key session.KeyHash) (out []*fsmpb.Successor) {
 	p := s.keyHistoryOf(slot)
 	for i := p.find(key); i < len(p.retired); i++ {
 		next := s.sessions.recs.At(slot).key

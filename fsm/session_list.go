@@ -18,38 +18,39 @@ func (m *Machine) ListSessions(
 	f session.Filter,
 	afterSeq, maxSeq uint64,
 	limit, scanBudget int,
-) (items []Record, nextSeq uint64, done bool) {
+) (items []SessionRecord, nextSeq uint64, done bool) {
 	return m.runListing(f, sessionListing{
-		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.localSessionFilter(),
+		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.servedByThisNodeFilter(),
 	})
 }
 
 // NewestSessions is ListSessions in reverse order, for sessions with Seq < beforeSeq (0 = no bound).
 func (m *Machine) NewestSessions(
 	f session.Filter, beforeSeq, maxSeq uint64, limit, scanBudget int,
-) (items []Record, nextSeq uint64, done bool) {
+) (items []SessionRecord, nextSeq uint64, done bool) {
 	return m.runListing(f, sessionListing{
-		newest: true, nextSeq: beforeSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: m.localSessionFilter(),
+		newest: true, nextSeq: beforeSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget,
+		visible: m.servedByThisNodeFilter(),
 	})
 }
 
-// localSessionFilter returns a predicate for the sessions that this node serves.
-func (m *Machine) localSessionFilter() func(slot uint32) bool {
+// servedByThisNodeFilter returns a predicate for the sessions that this node serves.
+func (m *Machine) servedByThisNodeFilter() func(slot uint32) bool {
 	self := m.self()
-	return func(slot uint32) bool { return m.state.isServedBy(self, slot) }
+	return func(slot uint32) bool { return m.state.isSessionServedByNode(self, slot) }
 }
 
 // ListClusterSessions is ListSessions for internal use. It includes the node-local sessions of other nodes.
 func (m *Machine) ListClusterSessions(
 	f session.Filter, afterSeq, maxSeq uint64, limit, scanBudget int,
-) (items []Record, nextSeq uint64, done bool) {
+) (items []SessionRecord, nextSeq uint64, done bool) {
 	return m.runListing(f, sessionListing{
 		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: func(uint32) bool { return true },
 	})
 }
 
 // runListing runs a listing on the current state.
-func (m *Machine) runListing(f session.Filter, l sessionListing) (items []Record, nextSeq uint64, done bool) {
+func (m *Machine) runListing(f session.Filter, l sessionListing) (items []SessionRecord, nextSeq uint64, done bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	l.s = m.state
@@ -67,14 +68,15 @@ func (m *Machine) runListing(f session.Filter, l sessionListing) (items []Record
 		l.budget = searchScanLimit // most steps are only a cheap test against the user set
 	}
 	l.limit = max(1, min(l.limit, session.MaxPageSize))
-	if l.done = !l.resolveFilter(f); !l.done && (l.head != 0 || l.users == nil || !l.walkUsers(f.Permanent)) {
+	if l.done = !l.resolveFilter(f); !l.done &&
+		(l.head != 0 || l.users == nil || !l.walkSessionsOfMatchingUsers(f.Permanent)) {
 		l.run()
 	}
 	return l.items, l.nextSeq, l.done
 }
 
-// sessionListing is the state of one ListSessions call. It walks the ring of the filter's user or address if there is
-// one, otherwise all sessions.
+// sessionListing is the state of one ListSessions call. If the filter names a user or address, it walks the circular
+// list (ring) of that user's or address's sessions; otherwise it walks all sessions.
 type sessionListing struct {
 	s       *state
 	visible func(slot uint32) bool
@@ -89,7 +91,7 @@ type sessionListing struct {
 	kind   int                    // of the ring
 	member func(*sessionRec) bool // of the ring
 
-	items   []Record
+	items   []SessionRecord
 	nextSeq uint64 // of the last session examined
 	done    bool
 }
@@ -142,10 +144,10 @@ func (l *sessionListing) resolveFilter(f session.Filter) bool {
 	}
 	if f.User != "" {
 		user := s.findUser(f.User)
-		if user == 0 || *s.users.links.At(user).ringHead(f.Permanent) == 0 {
+		if user == 0 || *s.users.links.At(user).circularListHead(f.Permanent) == 0 {
 			return false
 		}
-		l.head, l.kind = *s.users.links.At(user).ringHead(f.Permanent), ofUser
+		l.head, l.kind = *s.users.links.At(user).circularListHead(f.Permanent), ofUser
 		l.member = func(r *sessionRec) bool { return r.user == user && r.isPermanent() == f.Permanent }
 		l.matches = append(l.matches, l.member)
 	}
@@ -157,67 +159,69 @@ func (l *sessionListing) run() {
 		l.walkAll(func(uint32) bool { return false })
 		return
 	}
-	if slot := l.startInRing(); slot != 0 || l.done {
-		l.walkRing(slot)
+	if slot := l.firstIndexedSessionAfterCursor(); slot != 0 || l.done {
+		l.walkIndexedSessions(slot)
 		return
 	}
-	// The cursor's session is gone and the ring is long: scan all sessions for the ring's next member.
+	// The session at the cursor has been removed, and this user or address has many sessions. Scan all sessions to find
+	// its next one.
 	l.walkAll(func(slot uint32) bool {
 		if !l.member(l.s.sessions.recs.At(slot)) {
 			return false
 		}
-		l.walkRing(slot)
+		l.walkIndexedSessions(slot)
 		return true
 	})
 }
 
-// startInRing finds the ring's first session after the cursor, starting from the cursor's session or else from the
-// head, with half the budget. It returns 0 if it finds none, and sets done if none exists.
-func (l *sessionListing) startInRing() uint32 {
+// firstIndexedSessionAfterCursor finds the first session after the cursor in the user's or address's circular list. It
+// searches from the cursor's session, or from the head if that session is gone, using at most half the scan budget. It
+// returns 0 if it finds none, and sets done if none exists.
+func (l *sessionListing) firstIndexedSessionAfterCursor() uint32 {
 	ss := &l.s.sessions
 	slot := l.head
 	if l.newest {
-		slot = ss.prevInRing(l.head, l.kind)
+		slot = ss.prevInCircularList(l.head, l.kind)
 	}
 	if at := ss.order.Find(l.nextSeq); at != 0 && l.member(ss.recs.At(at)) {
-		slot = l.nextInRing(at)
+		slot = l.nextIndexedSession(at)
 	}
 	for n := l.budget / 2; n > 0 && slot != 0; n-- {
 		if l.isPastCursor(ss.recs.At(slot).seq) {
 			return slot
 		}
 		l.budget--
-		slot = l.nextInRing(slot)
+		slot = l.nextIndexedSession(slot)
 	}
 	l.done = slot == 0
 	return 0
 }
 
-// nextInRing returns the next session in the ring, or 0 after the last.
-func (l *sessionListing) nextInRing(slot uint32) uint32 {
+// nextIndexedSession returns the next session in the ring, or 0 after the last.
+func (l *sessionListing) nextIndexedSession(slot uint32) uint32 {
 	if l.newest {
 		if slot == l.head {
 			return 0
 		}
-		return l.s.sessions.prevInRing(slot, l.kind)
+		return l.s.sessions.prevInCircularList(slot, l.kind)
 	}
-	if next := l.s.sessions.nextInRing(slot, l.kind); next != l.head {
+	if next := l.s.sessions.nextInCircularList(slot, l.kind); next != l.head {
 		return next
 	}
 	return 0
 }
 
-func (l *sessionListing) walkRing(slot uint32) {
+func (l *sessionListing) walkIndexedSessions(slot uint32) {
 	for slot != 0 {
 		if !l.visit(slot) {
 			return
 		}
-		slot = l.nextInRing(slot)
+		slot = l.nextIndexedSession(slot)
 	}
 	l.done = true
 }
 
-// walkAll visits all sessions after the cursor, until instead returns true.
+// walkAll visits all sessions after the cursor, until stopAt returns true.
 func (l *sessionListing) walkAll(stopAt func(slot uint32) bool) {
 	order := &l.s.sessions.order
 	c, step := order.Seek(l.nextSeq+1), order.Next
@@ -288,7 +292,7 @@ func (u *userSet) has(slot uint32) bool {
 // the user names only once. Users added later have no sessions within the maxSeq of a list that has begun.
 func (m *Machine) UserPrefixLister(prefix string, newest bool) func(
 	f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int,
-) (items []Record, nextSeq uint64, done bool) {
+) (items []SessionRecord, nextSeq uint64, done bool) {
 	found := &userSet{}
 	text := []byte(prefix)
 	began := withReadLock(m, func(*state) uint64 { return m.restores })
@@ -310,16 +314,17 @@ func (m *Machine) UserPrefixLister(prefix string, newest bool) func(
 	if found.restores != began {
 		found = nil
 	}
-	return func(f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int) ([]Record, uint64, bool) {
+	return func(f session.Filter, fromSeq, maxSeq uint64, limit, scanBudget int) ([]SessionRecord, uint64, bool) {
 		return m.runListing(f, sessionListing{
 			newest: newest, nextSeq: fromSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, users: found,
-			visible: m.localSessionFilter(),
+			visible: m.servedByThisNodeFilter(),
 		})
 	}
 }
 
-// walkUsers visits the sessions of the matching users in list order. It returns false if there are too many.
-func (l *sessionListing) walkUsers(permanent bool) bool {
+// walkSessionsOfMatchingUsers visits the sessions of the matching users in list order. It returns false if there are
+// too many.
+func (l *sessionListing) walkSessionsOfMatchingUsers(permanent bool) bool {
 	links, sessions := &l.s.users.links, &l.s.sessions
 	var found []uint32
 	var seen int
@@ -327,7 +332,7 @@ func (l *sessionListing) walkUsers(permanent bool) bool {
 		if seen++; user >= links.Len { // an import has cleared the state
 			return false
 		}
-		head := *links.At(user).ringHead(permanent)
+		head := *links.At(user).circularListHead(permanent)
 		for slot := head; slot != 0; {
 			if seen++; seen > maxSortedSessions {
 				return false
@@ -335,7 +340,7 @@ func (l *sessionListing) walkUsers(permanent bool) bool {
 			if l.isPastCursor(sessions.recs.At(slot).seq) {
 				found = append(found, slot)
 			}
-			if slot = sessions.nextInRing(slot, ofUser); slot == head {
+			if slot = sessions.nextInCircularList(slot, ofUser); slot == head {
 				break
 			}
 		}

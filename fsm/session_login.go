@@ -15,7 +15,7 @@ import (
 type loginRequest struct {
 	key           session.KeyHash
 	id            session.ID
-	user          uint32 // slot; 0 = a shell must be created
+	user          uint32 // the user's slot; 0 = a user record without an account must be created
 	policy        uint8
 	roles         uint8
 	externalRoles uint8 // from an external authenticator
@@ -24,7 +24,7 @@ type loginRequest struct {
 	idem          *idempotencyKey
 	writer        bool   // may set attributes regardless of the policy
 	blob          []byte // attributes
-	extras        optionalFields
+	extras        optionalSessionFields
 	related       sessionRelations
 	replaces      *session.KeyHash // key of the session that the login replaces
 
@@ -33,30 +33,30 @@ type loginRequest struct {
 	address [16]byte // zero = unknown
 }
 
-// isByAdmin reports whether no limit may reject the login: an admin must be able to free memory and sessions. API keys
-// are not exempt.
+// isByAdmin reports whether this is an admin's login, which no limit may reject: an admin must be able to log in to
+// free memory and sessions. Logins that create a permanent session (API key) are not exempt.
 func (l *loginRequest) isByAdmin() bool {
 	return l.roles&roleAdmin != 0 && l.flags&sessionPermanent == 0
 }
 
 type idempotencyKey struct{ scope, body [32]byte }
 
-// idempotentLogin records which session a request created, so that a repeat creates no second one.
-type idempotentLogin struct {
+// loginIdempotencyRecord records which session a request created, so that a repeat creates no second one.
+type loginIdempotencyRecord struct {
 	body [32]byte
 	seq  uint64
 }
 
 func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 	var l loginRequest
-	if !l.parse(c) || c.Attempt != nil && !s.validAttempt(c.Attempt) || c.NodeOnly && !isValidNodeID(s.origin) {
-		return errMalformed()
+	if !l.parse(c) || c.Attempt != nil && !s.isValidLoginAttempt(c.Attempt) || c.NodeOnly && !isValidNodeID(s.origin) {
+		return errMalformedCommand()
 	}
 	s.findSessionToReplace(c, &l) // early, because a superseded key revokes its session even if the login fails
 	if len(c.UserAgent) > session.MaxUserAgentBytes {
 		return errClusterLimit("user_agent")
 	}
-	blob, err := s.initialAttributes(nil, c.Attributes, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.buildInitialAttributeBlob(nil, c.Attributes, attributeSizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -66,13 +66,13 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		err = s.choosePolicy(c, by, &l)
 	}
 	if err == nil {
-		err = s.chooseTimers(c, by, &l)
+		err = s.chooseSessionTimeoutsAndBinding(c, by, &l)
 	}
 	if err == nil && !l.writer && len(c.SubjectHash) > 0 {
-		err = session.ErrIdentityForbidden()
+		err = session.ErrProviderIdentityForbidden()
 	}
 	if err == nil {
-		err = s.checkLoginParams(c, &l)
+		err = s.checkLoginPolicyUnchanged(c, &l)
 	}
 	if err == nil && (s.isKeyTaken(l.key) || s.findByID(l.id) != 0) {
 		err = errConcurrentChange("key_hash")
@@ -92,7 +92,7 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 	if s.sessions.n >= maxSessions {
 		return errClusterLimit("sessions")
 	}
-	if s.forbidsAttributes(c, &l) {
+	if s.loginSetsForbiddenAttributes(c, &l) {
 		return session.ErrAttributesForbidden()
 	}
 	if s.findSessionToReplace(c, &l); l.old != 0 {
@@ -129,7 +129,7 @@ func (l *loginRequest) parse(c *fsmpb.CreateSession) bool {
 		return false
 	}
 	var known bool
-	if l.externalRoles, known = parseExternalRoles(c.External.GetRoles()); !known {
+	if l.externalRoles, known = parseExternalAuthRoles(c.External.GetRoles()); !known {
 		return false
 	}
 	if len(c.Replaces) > 0 {
@@ -138,7 +138,7 @@ func (l *loginRequest) parse(c *fsmpb.CreateSession) bool {
 			return false
 		}
 	}
-	if n := len(c.CarriedDigest); n != 0 && n != sha256.Size || !isValidExceptID(c.RevokeId) {
+	if n := len(c.CarriedDigest); n != 0 && n != sha256.Size || !isEmptyOrValidSessionID(c.RevokeId) {
 		return false
 	}
 	var invalid string
@@ -190,7 +190,7 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	case u.isDisabled():
 		return by, session.ErrUserDisabled()
 	case u.roles&(roleService|roleAdmin) != 0:
-		return by, session.ErrTrustedLoginPrivileged()
+		return by, session.ErrTrustedLoginOfPrivilegedUser()
 	}
 	return by, nil
 }
@@ -243,8 +243,10 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginR
 	return nil
 }
 
-// chooseTimers validates the requested permanence, idle timeout and address binding.
-func (s *state) chooseTimers(c *fsmpb.CreateSession, requester caller, l *loginRequest) *session.Error {
+// chooseSessionTimeoutsAndBinding validates the requested permanence, idle timeout and address binding.
+func (s *state) chooseSessionTimeoutsAndBinding(
+	c *fsmpb.CreateSession, requester caller, l *loginRequest,
+) *session.Error {
 	p := s.policies.byIndex[l.policy]
 	switch {
 	case p.BindAddress == session.BindStrict && len(c.Address) == 0, c.BindAddress && l.address == ([16]byte{}):
@@ -252,7 +254,7 @@ func (s *state) chooseTimers(c *fsmpb.CreateSession, requester caller, l *loginR
 	case c.Permanent && c.IdleMs != nil:
 		return errInvalid("idle_timeout_s")
 	case c.Permanent && !p.PermanentAllowed:
-		return session.ErrPermanentForbidden()
+		return session.ErrPermanentSessionForbidden()
 	case c.Permanent:
 		l.flags |= sessionPermanent
 	}
@@ -270,7 +272,7 @@ func (s *state) chooseTimers(c *fsmpb.CreateSession, requester caller, l *loginR
 		return session.ErrIdleTimeoutForbidden()
 	}
 	l.flags |= sessionIdleOverride
-	l.extras = optionalFields{idleMS: *c.IdleMs, windowMS: p.SessionTouchWindow(idle).Milliseconds()}
+	l.extras = optionalSessionFields{idleMS: *c.IdleMs, windowMS: p.SessionTouchWindow(idle).Milliseconds()}
 	return nil
 }
 
@@ -297,11 +299,12 @@ func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *s
 	if !s.allowsAddress(slot, address) {
 		// Otherwise the new key would be invalid at the caller's address, the first key would be lost, and the session would
 		// record a use from a wrong address.
-		return session.ErrRetryAddressMismatch()
+		return session.ErrLoginRetryFromOtherAddress()
 	}
-	s.rekey(slot, l.key)
+	s.replaceSessionKey(slot, l.key)
 	s.setOwnerNode(slot, l.flags&sessionNodeLocal) // the new key must be valid at the node that issues it
-	s.dropKeysInGrace(slot)                        // they led to the key that was just replaced
+	// rotated keys in their grace period would resolve to the key that was just replaced
+	s.dropKeysInGracePeriod(slot)
 	s.renewKeyExpiry(slot)
 	if l.method == methodDirectory && !s.hasAccount(l.user) {
 		s.mutableSession(slot).roles = l.roles // the user's groups may have changed
@@ -322,7 +325,7 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint
 	rec.roles, rec.methods, rec.flags = l.roles, l.method, l.flags
 	rec.attributes, rec.agent = s.arena.Put(l.blob), s.arena.Put([]byte(c.UserAgent))
 	if l.flags&sessionNodeLocal != 0 {
-		l.extras.node = s.ensureNodeIndex(s.origin)
+		l.extras.node = s.ensureOwnerNodeIndex(s.origin)
 	}
 	l.extras.related = s.arena.Put(l.related.encode())
 	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.isPermanent() {
@@ -331,7 +334,7 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint
 	}
 	s.setOptionalFields(&rec, l.extras)
 	slot := s.storeSession(rec)
-	s.activity.currentStep().logins++
+	s.activity.currentInterval().logins++
 	s.countSealKeyUses(l.blob, 1)
 	if l.idem != nil {
 		s.storeIdempotencyRecord(l.idem, rec.seq)
@@ -342,11 +345,13 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint
 // storeIdempotencyRecord stores the idempotency record for retries. A reused record keeps its age.
 func (s *state) storeIdempotencyRecord(key *idempotencyKey, seq uint64) {
 	if s.idem.Get(key.scope, s.clock) != nil {
-		s.idem.Update(key.scope).Value.seq = seq
+		s.idem.GetForUpdate(key.scope).Value.seq = seq
 		return
 	}
-	s.idem.Put(ttlmap.Entry[idempotentLogin]{
-		Key: key.scope, Value: idempotentLogin{key.body, seq}, ExpiryMS: s.clock + session.IdempotencyLifetime.Milliseconds(),
+	s.idem.Put(ttlmap.Entry[loginIdempotencyRecord]{
+		Key: key.scope, Value: loginIdempotencyRecord{
+			key.body, seq,
+		}, ExpiryMS: s.clock + session.IdempotencyLifetime.Milliseconds(),
 	}, session.MaxIdempotencyRecords)
 }
 
@@ -356,7 +361,7 @@ func (s *state) findSessionToReplace(c *fsmpb.CreateSession, l *loginRequest) {
 	if l.replaces == nil {
 		return
 	}
-	l.old, _ = s.resolveKey(*l.replaces, c.Address, c.ReplacesValidated)
+	l.old, _ = s.resolveSessionKey(*l.replaces, c.Address, c.ReplacesValidated)
 	if c.Permanent || l.old != 0 && s.sessions.recs.At(l.old).isPermanent() {
 		l.old = 0
 	}
@@ -368,7 +373,7 @@ func (s *state) findSessionToRevoke(c *fsmpb.CreateSession, l *loginRequest) {
 	if !ok {
 		return
 	}
-	slot := s.findServedSession(s.origin, id)
+	slot := s.findSessionServedByNode(s.origin, id)
 	if slot == 0 || slot == l.old || s.sessions.recs.At(slot).user != l.user {
 		return
 	}
@@ -388,60 +393,60 @@ func (l *loginRequest) removesSession(slot uint32) bool {
 // with the login.
 func (s *state) inheritAttributes(c *fsmpb.CreateSession, l *loginRequest, old uint32) ([]byte, *session.Error) {
 	rec := s.sessions.recs.At(old)
-	if !session.InheritsAttributes(c.User, string(s.userName(rec.user))) {
+	if !session.LoginInheritsAttributesFrom(c.User, string(s.userName(rec.user))) {
 		return l.blob, nil
 	}
 	all, first := s.arena.Get(rec.attributes), c.Attributes
 	keep := func(_ string, value []byte) bool { return isUnsealed(value) }
 	from, to := s.policies.byIndex[rec.policy], s.policies.byIndex[l.policy]
 	switch carries := LoginInheritsAttributes(from.AttributesWrite, to.AttributesWrite); {
-	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != inheritedBlobDigest(all):
+	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != digestInheritedAttributeBlob(all):
 		return nil, errStaleState(OutdatedCarried) // otherwise an acknowledged patch would be lost
 	case !carries || from.Attributes == session.AttributesLocal || to.Attributes == session.AttributesLocal:
 		keep = func(name string, value []byte) bool { return isUnsealed(value) && isReservedAttribute(name) }
 	default:
 		first = slices.Concat(c.Carried, c.Attributes)
 	}
-	blob, err := s.initialAttributes(filterAttributes(all, keep), first, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.buildInitialAttributeBlob(filterAttributes(all, keep), first, attributeSizeLimit(c.MaxAttributesBytes))
 	return blob, withField("attributes", err)
 }
 
-// LoginParams are the policy settings that a node needs to propose a login. The command repeats them, and Apply rejects
-// it if the policy has changed since, so stale values are harmless.
-type LoginParams struct {
+// LoginPolicySettings are the policy settings that a node needs to propose a login. The command repeats them, and Apply
+// rejects it if the policy has changed since, so stale values are harmless.
+type LoginPolicySettings struct {
 	Policy          string // its name
 	KeyFormat       session.KeyFormat
 	Attributes      session.AttributesLocation
 	AttributesWrite session.AttributesWriter // for node-local attributes
 }
 
-// LoginParams returns the parameters for a user's login under the named policy; "" = the user's first policy.
-func (m *Machine) LoginParams(user, policy string) LoginParams {
-	return withReadLock(m, func(s *state) LoginParams {
+// LoginPolicySettings returns the parameters for a user's login under the named policy; "" = the user's first policy.
+func (m *Machine) LoginPolicySettings(user, policy string) LoginPolicySettings {
+	return withReadLock(m, func(s *state) LoginPolicySettings {
 		if policy == "" {
 			if slot := s.findUser(user); slot != 0 {
 				if userPolicies := s.arena.Get(s.users.recs.At(slot).policies); len(userPolicies) > 0 {
-					return loginParamsOf(s.policies.byIndex[userPolicies[0]].Policy)
+					return loginPolicySettingsOf(s.policies.byIndex[userPolicies[0]].Policy)
 				}
 			}
 			policy = session.DefaultPolicyName
 		}
 		if _, p := s.policies.find(policy); p != nil {
-			return loginParamsOf(p.Policy)
+			return loginPolicySettingsOf(p.Policy)
 		}
-		return loginParamsOf(session.DefaultPolicy())
+		return loginPolicySettingsOf(session.DefaultPolicy())
 	})
 }
 
-func loginParamsOf(p session.Policy) LoginParams {
-	return LoginParams{
+func loginPolicySettingsOf(p session.Policy) LoginPolicySettings {
+	return LoginPolicySettings{
 		Policy: p.Name, KeyFormat: p.KeyFormat, Attributes: p.Attributes, AttributesWrite: p.AttributesWrite,
 	}
 }
 
-// checkLoginParams rejects a login that was prepared with stale LoginParams. The node retries it, so the client sees no
-// error.
-func (s *state) checkLoginParams(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
+// checkLoginPolicyUnchanged rejects a login that was prepared with stale LoginParams. The node retries it, so the
+// client sees no error.
+func (s *state) checkLoginPolicyUnchanged(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
 	p := s.policies.byIndex[l.policy]
 	local := p.Attributes == session.AttributesLocal
 	switch {

@@ -18,9 +18,9 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 	}
 	id, ok := parseSessionID(c.Id)
 	if !ok || len(c.KeyHash) != 0 {
-		return errMalformed()
+		return errMalformedCommand()
 	}
-	slot, owner := s.findServedSession(s.origin, id), uint32(0)
+	slot, owner := s.findSessionServedByNode(s.origin, id), uint32(0)
 	if slot != 0 {
 		owner = s.sessions.recs.At(slot).user
 	}
@@ -42,7 +42,7 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
 	key, ok := parseKeyHash(c.KeyHash)
 	if !ok || !validAddress(c.Address) {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	if c.Caller != nil {
 		if _, err := s.authorize(c.Caller, 0); err != nil {
@@ -74,7 +74,7 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 	by, err := s.authorize(c.Caller, 0)
 	ownOnly := isForbidden(err) && c.Caller.OrOwner
 	if ownOnly {
-		by, err = s.authorizeOwner(c.Caller)
+		by, err = s.authorizeForOwnSessions(c.Caller)
 	}
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 	count := uint64(0)
 	for _, b := range c.Ids {
 		id, _ := parseSessionID(b)
-		slot := s.findServedSession(s.origin, id)
+		slot := s.findSessionServedByNode(s.origin, id)
 		if slot == 0 || ownOnly && s.sessions.recs.At(slot).user != by.user {
 			continue
 		}
@@ -94,14 +94,14 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 	return nil
 }
 
-// authorizeOwner authorizes a caller that acts only on its own user's sessions.
-func (s *state) authorizeOwner(a *fsmpb.Caller) (caller, *session.Error) {
+// authorizeForOwnSessions authorizes a caller that acts only on its own user's sessions.
+func (s *state) authorizeForOwnSessions(a *fsmpb.Caller) (caller, *session.Error) {
 	return s.authorize(&fsmpb.Caller{KeyHash: a.KeyHash, Verified: a.Verified, Address: a.Address}, 0)
 }
 
 func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) *session.Error {
-	if !validUserName(c.User) || !isValidExceptID(c.ExceptId) {
-		return errMalformed()
+	if !validUserName(c.User) || !isEmptyOrValidSessionID(c.ExceptId) {
+		return errMalformedCommand()
 	}
 	user := s.findUser(c.User)
 	if _, err := s.authorize(c.Caller, user); err != nil {
@@ -112,7 +112,7 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 		return nil
 	}
 	exempt := s.exemptSessionSeq(user, c.ExceptId)
-	revokedCount := s.markRevoked(user, c.Permanent, exempt)
+	revokedCount := s.markUserSessionsRevoked(user, c.Permanent, exempt)
 	setResultCount(r, revokedCount)
 	if s.events != nil {
 		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: revokedCount, Permanent: c.Permanent}
@@ -124,7 +124,7 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 	return nil
 }
 
-func isValidExceptID(exceptID []byte) bool {
+func isEmptyOrValidSessionID(exceptID []byte) bool {
 	_, ok := parseSessionID(exceptID)
 	return ok || len(exceptID) == 0
 }
@@ -135,7 +135,7 @@ func (s *state) exemptSessionSeq(user uint32, exceptID []byte) uint64 {
 	if !ok {
 		return 0
 	}
-	slot := s.findServedSession(s.origin, id)
+	slot := s.findSessionServedByNode(s.origin, id)
 	if slot == 0 || s.sessions.recs.At(slot).user != user {
 		return 0
 	}
@@ -147,8 +147,8 @@ type bulkRevocation struct{ notBefore, exempt uint64 }
 
 func (c bulkRevocation) covers(seq uint64) bool { return seq < c.notBefore && seq != c.exempt }
 
-// userRevocations holds a user's bulk revocations and position in the purge queue. Few users have any, so it is a
-// separate blob.
+// userRevocations holds a user's bulk revocations, and the user's position in the queue for removing revoked sessions.
+// Few users have any, so it is a separate blob.
 type userRevocations struct {
 	sessions, permanent bulkRevocation
 	purgeTurn           uint64 // 0 = no session awaits removal
@@ -164,7 +164,7 @@ func parseRevocations(b []byte) (c userRevocations) {
 	return userRevocations{bulkRevocation{at(0), at(1)}, bulkRevocation{at(2), at(3)}, at(4)}
 }
 
-func (c userRevocations) forList(permanent bool) bulkRevocation {
+func (c userRevocations) forSessionList(permanent bool) bulkRevocation {
 	if permanent {
 		return c.permanent
 	}
@@ -183,22 +183,23 @@ func (s *state) setRevocations(u *userRec, c userRevocations) {
 	u.revoked = 0
 	if c != (userRevocations{}) {
 		u.revoked = s.arena.Put(
-			appendUints(nil, c.sessions.notBefore, c.sessions.exempt, c.permanent.notBefore, c.permanent.exempt, c.purgeTurn),
+			appendUint64s(nil, c.sessions.notBefore, c.sessions.exempt, c.permanent.notBefore, c.permanent.exempt, c.purgeTurn),
 		)
 	}
 }
 
-// isPurgePending reports whether a user's revoked sessions await removal.
-func (s *state) isPurgePending(u *userRec) bool { return s.revocationsOf(u).purgeTurn != 0 }
+// hasRevokedSessionsToPurge reports whether a user's revoked sessions await removal.
+func (s *state) hasRevokedSessionsToPurge(u *userRec) bool { return s.revocationsOf(u).purgeTurn != 0 }
 
 // isBulkRevoked reports whether a bulk revocation of its user covers a session.
 func (s *state) isBulkRevoked(u *userRec, r *sessionRec) bool {
-	return u.revoked != 0 && s.revocationsOf(u).forList(r.isPermanent()).covers(r.seq)
+	return u.revoked != 0 && s.revocationsOf(u).forSessionList(r.isPermanent()).covers(r.seq)
 }
 
-// markRevoked revokes all of a user's permanent or non-permanent sessions at once and queues their removal. It spares
-// the session with sequence number exempt (0 = none), if that is of the same kind. It returns the number revoked.
-func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
+// markUserSessionsRevoked revokes all of a user's permanent or non-permanent sessions at once and queues their removal.
+// It spares the session with sequence number exempt (0 = none), if that is of the same kind. It returns the number
+// revoked.
+func (s *state) markUserSessionsRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
 	if at := s.sessions.order.Find(exempt); at == 0 || s.sessions.recs.At(at).isPermanent() != permanent {
 		exempt = 0
 	}
@@ -206,11 +207,11 @@ func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
 	if exempt != 0 {
 		survivors = 1
 	}
-	revokedCount := s.sessions.treeForKind(ofUser).size(*s.users.links.At(slot).treeRoot(permanent)) - survivors
+	revokedCount := s.sessions.sessionTreapForIndex(ofUser).size(*s.users.links.At(slot).treeRoot(permanent)) - survivors
 	if revokedCount == 0 {
 		return 0
 	}
-	s.uncountRevoked(slot, permanent, exempt)
+	s.subtractRevokedFromLimitCounts(slot, permanent, exempt)
 	rec := s.mutableUser(slot)
 	c := s.revocationsOf(rec)
 	if permanent {
@@ -221,16 +222,16 @@ func (s *state) markRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
 	if c.purgeTurn == 0 {
 		s.users.purgeTurn++
 		c.purgeTurn = s.users.purgeTurn
-		s.queuePurge(slot)
+		s.queueRevokedSessionPurge(slot)
 	}
 	s.setRevocations(rec, c)
 	return uint64(revokedCount)
 }
 
-// uncountRevoked removes a user's permanent or non-permanent sessions, except exempt, from the limit counters. It takes
-// one step per policy.
-func (s *state) uncountRevoked(slot uint32, permanent bool, exempt uint64) {
-	tree, root := s.sessions.treeForKind(ofUser), s.users.links.At(slot).treeRoot(permanent)
+// subtractRevokedFromLimitCounts removes a user's permanent or non-permanent sessions, except exempt, from the limit
+// counters. It takes one step per policy.
+func (s *state) subtractRevokedFromLimitCounts(slot uint32, permanent bool, exempt uint64) {
+	tree, root := s.sessions.sessionTreapForIndex(ofUser), s.users.links.At(slot).treeRoot(permanent)
 	take := func(p *policy, n int) {
 		if permanent {
 			p.livePermanent -= n
@@ -243,26 +244,26 @@ func (s *state) uncountRevoked(slot uint32, permanent bool, exempt uint64) {
 	}
 	for i, p := range s.policies.all() {
 		if p != nil {
-			take(p, int(tree.rangeSummary(*root, newTreeRangeKey(uint8(i), permanent)).count))
+			take(p, int(tree.rangeSummary(*root, newPolicyRangeKey(uint8(i), permanent)).count))
 		}
 	}
 	*root = 0
 	survivor := s.sessions.order.Find(exempt)
-	s.uncountFromNodes(slot, permanent, survivor)
+	s.subtractUserFromNodeSessionCounts(slot, permanent, survivor)
 	if survivor != 0 {
 		*root = tree.insert(0, survivor)
 		take(s.policies.byIndex[s.sessions.recs.At(survivor).policy], -1)
 	}
 }
 
-// markAllRevoked revokes all of a user's sessions.
-func (s *state) markAllRevoked(slot uint32) {
-	s.markRevoked(slot, false, 0)
-	s.markRevoked(slot, true, 0)
+// markAllUserSessionsRevoked revokes all of a user's sessions.
+func (s *state) markAllUserSessionsRevoked(slot uint32) {
+	s.markUserSessionsRevoked(slot, false, 0)
+	s.markUserSessionsRevoked(slot, true, 0)
 }
 
-// queuePurge appends a user to the purge queue.
-func (s *state) queuePurge(slot uint32) {
+// queueRevokedSessionPurge appends a user to the purge queue.
+func (s *state) queueRevokedSessionPurge(slot uint32) {
 	u := &s.users
 	if u.purgeHead == 0 {
 		u.purgeHead = slot
@@ -284,7 +285,7 @@ func (s *state) purgeNextRevoked(ended []EndedSession) ([]EndedSession, bool) {
 	links := s.users.links.At(slot)
 	for _, permanent := range [...]bool{false, true} {
 		if victim := s.firstRevokedSession(slot, permanent); victim != 0 {
-			ended = append(ended, s.newEndedSession(victim, s.deadline(s.sessions.recs.At(victim)), CauseUser))
+			ended = append(ended, s.newEndedSession(victim, s.sessionDeadlineMS(s.sessions.recs.At(victim)), CauseUser))
 			s.removeSession(victim, CauseUser)
 			return ended, true
 		}
@@ -303,13 +304,14 @@ func (s *state) purgeNextRevoked(ended []EndedSession) ([]EndedSession, bool) {
 	return ended, true
 }
 
-// firstRevokedSession finds the first revoked session in one of the user's rings, 0 when there is none.
+// firstRevokedSession returns the first revoked session in the user's list of permanent or non-permanent sessions, or 0
+// if there is none.
 func (s *state) firstRevokedSession(user uint32, permanent bool) uint32 {
-	slot := *s.users.links.At(user).ringHead(permanent)
-	revoked := s.revocationsOf(s.users.recs.At(user)).forList(permanent)
+	slot := *s.users.links.At(user).circularListHead(permanent)
+	revoked := s.revocationsOf(s.users.recs.At(user)).forSessionList(permanent)
 	if slot != 0 && !revoked.covers(s.sessions.recs.At(slot).seq) {
 		// At most one session, the exempt one, precedes the revoked sessions.
-		slot = s.sessions.nextInRing(slot, ofUser)
+		slot = s.sessions.nextInCircularList(slot, ofUser)
 	}
 	if slot == 0 || !revoked.covers(s.sessions.recs.At(slot).seq) {
 		return 0

@@ -145,12 +145,12 @@ func TestSearch_MatchesFullList(t *testing.T) {
 	}
 }
 
-type listFunc = func(f session.Filter, after, last uint64, limit, budget int) ([]fsm.Record, uint64, bool)
+type listFunc = func(f session.Filter, after, last uint64, limit, budget int) ([]fsm.SessionRecord, uint64, bool)
 
 // collect goes through a list, and calls between after the first page.
 func collect(list listFunc, f session.Filter, limit int, between func()) (seqs []uint64, calls int) {
 	for after, done := uint64(0), false; !done; calls++ {
-		var part []fsm.Record
+		var part []fsm.SessionRecord
 		part, after, done = list(f, after, 0, limit, fsm.MaxScan)
 		for _, r := range part {
 			seqs = append(seqs, r.Seq)

@@ -7,7 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// clientNetwork is session.Network in the log's form. The result can be zero for a known address.
+// clientNetwork applies session.ClientNetwork to an address in 16-byte form. The result can be all zeros even for a
+// known address.
 func clientNetwork(address [16]byte) [16]byte {
 	return session.ClientNetwork(netip.AddrFrom16(address)).As16()
 }
@@ -26,12 +27,12 @@ func (s *state) addToUserIndex(slot uint32, rec *sessionRec) {
 	s.removeFromOrphans(rec.user)
 	if !s.isBulkRevoked(s.users.recs.At(rec.user), rec) {
 		root := u.treeRoot(rec.isPermanent())
-		*root = s.sessions.treeForKind(ofUser).append(*root, slot)
+		*root = s.sessions.sessionTreapForIndex(ofUser).append(*root, slot)
 	}
-	if first := u.ringHead(rec.isPermanent()); *first == 0 {
+	if first := u.circularListHead(rec.isPermanent()); *first == 0 {
 		*first = slot
 	} else {
-		s.sessions.joinRing(*first, slot, ofUser)
+		s.sessions.appendToCircularList(*first, slot, ofUser)
 	}
 }
 
@@ -39,10 +40,10 @@ func (s *state) removeFromUserIndex(slot uint32, rec *sessionRec) {
 	u := s.users.links.At(rec.user)
 	if !s.isBulkRevoked(s.users.recs.At(rec.user), rec) {
 		root := u.treeRoot(rec.isPermanent())
-		*root = s.sessions.treeForKind(ofUser).remove(*root, slot)
+		*root = s.sessions.sessionTreapForIndex(ofUser).remove(*root, slot)
 	}
-	next := s.sessions.leaveRing(slot, ofUser)
-	if first := u.ringHead(rec.isPermanent()); *first == slot {
+	next := s.sessions.removeFromCircularList(slot, ofUser)
+	if first := u.circularListHead(rec.isPermanent()); *first == slot {
 		*first = next
 	}
 }
@@ -51,12 +52,12 @@ func (s *state) addToAddressIndex(slot uint32, address [16]byte) {
 	if address == ([16]byte{}) {
 		return
 	}
-	tree, root := s.sessions.treeForKind(ofAddress), s.addressTreeRoot(address)
+	tree, root := s.sessions.sessionTreapForIndex(ofAddress), s.addressTreeRoot(address)
 	if root == 0 {
 		s.sessions.byAddress.Insert(s.hashClientNetwork(address), tree.insert(0, slot))
 		return
 	}
-	s.sessions.joinRing(tree.oldest(root), slot, ofAddress)
+	s.sessions.appendToCircularList(tree.oldest(root), slot, ofAddress)
 	s.setAddressTreeRoot(address, root, tree.append(root, slot))
 }
 
@@ -64,12 +65,12 @@ func (s *state) removeFromAddressIndex(slot uint32, address [16]byte) {
 	if address == ([16]byte{}) {
 		return
 	}
-	if s.sessions.leaveRing(slot, ofAddress) == 0 {
+	if s.sessions.removeFromCircularList(slot, ofAddress) == 0 {
 		s.sessions.byAddress.Remove(s.hashClientNetwork(address), slot)
 		return
 	}
 	root := s.addressTreeRoot(address)
-	s.setAddressTreeRoot(address, root, s.sessions.treeForKind(ofAddress).remove(root, slot))
+	s.setAddressTreeRoot(address, root, s.sessions.sessionTreapForIndex(ofAddress).remove(root, slot))
 }
 
 func (s *state) hashClientNetwork(address [16]byte) uint64 {
@@ -84,15 +85,16 @@ func (s *state) setAddressTreeRoot(address [16]byte, from, to uint32) {
 	}
 }
 
-// setLastUse sets the last use of an active session and repositions it in its owners' trees.
+// setLastUse sets the last use of an active session and repositions it in the session trees of its user and its client
+// network.
 func (s *state) setLastUse(slot uint32, timestamp int64) {
 	rec := s.mutableSession(slot)
-	users, addresses := s.sessions.treeForKind(ofUser), s.sessions.treeForKind(ofAddress)
+	users, addresses := s.sessions.sessionTreapForIndex(ofUser), s.sessions.sessionTreapForIndex(ofAddress)
 	userRoot, root := s.users.links.At(rec.user).treeRoot(rec.isPermanent()), uint32(0)
 	if rec.address != ([16]byte{}) {
 		root = s.addressTreeRoot(rec.address)
 	}
-	// Most owners have one session, which needs no repositioning.
+	// Most users and addresses have only one session, whose tree needs no reordering.
 	shared, rest := addresses.size(root) > 1, root
 	userHasOthers := users.size(*userRoot) > 1
 	if userHasOthers {
@@ -110,62 +112,66 @@ func (s *state) setLastUse(slot uint32, timestamp int64) {
 	}
 }
 
-// ownerIndexNode link a session into the ring and the tree of one owner. An owner's only session has none: that is the
-// common case, and they would be a third of its memory.
-type ownerIndexNode struct {
+// sessionIndexNode links a session into the circular list and the tree of one owner (a user or client network). An
+// owner's only session has no node: that is the common case, and the nodes would take a third of the session's memory.
+type sessionIndexNode struct {
 	prev, next uint32 // in the ring, in the order of creation
-	ownerTreeNode
+	sessionTreapNode
 }
 
-// ensureIndexNode returns a session's links for one kind of owner, allocating them if needed.
-func (ss *sessionTable) ensureIndexNode(slot uint32, kind int) *ownerIndexNode {
+// ensureSessionIndexNode returns the node that links a session to the others of its user or client network, as selected
+// by kind. It allocates the node if needed.
+func (ss *sessionTable) ensureSessionIndexNode(slot uint32, kind int) *sessionIndexNode {
 	at := &ss.links.At(slot).siblings[kind]
 	if *at == 0 {
 		*at = ss.siblings.Alloc(0)
-		*ss.siblings.At(*at) = ownerIndexNode{prev: slot, next: slot, ownerTreeNode: ownerTreeNode{size: 1, oldest: slot}}
+		*ss.siblings.At(*at) = sessionIndexNode{
+			prev: slot, next: slot, sessionTreapNode: sessionTreapNode{size: 1, oldest: slot},
+		}
 	}
 	return ss.siblings.At(*at)
 }
 
-// nextInRing returns the following session in the owner's ring, or slot itself if it has no siblings.
-func (ss *sessionTable) nextInRing(slot uint32, kind int) uint32 {
+// nextInCircularList returns the next session in the circular list of the same user or client network, or slot itself
+// if it is the only one.
+func (ss *sessionTable) nextInCircularList(slot uint32, kind int) uint32 {
 	if at := ss.links.At(slot).siblings[kind]; at != 0 {
 		return ss.siblings.At(at).next
 	}
 	return slot
 }
 
-func (ss *sessionTable) prevInRing(slot uint32, kind int) uint32 {
+func (ss *sessionTable) prevInCircularList(slot uint32, kind int) uint32 {
 	if at := ss.links.At(slot).siblings[kind]; at != 0 {
 		return ss.siblings.At(at).prev
 	}
 	return slot
 }
 
-// joinRing appends a session to the ring that starts at first.
-func (ss *sessionTable) joinRing(first, slot uint32, kind int) {
-	head, link := ss.ensureIndexNode(first, kind), ss.ensureIndexNode(slot, kind)
+// appendToCircularList appends a session to the ring that starts at first.
+func (ss *sessionTable) appendToCircularList(first, slot uint32, kind int) {
+	head, link := ss.ensureSessionIndexNode(first, kind), ss.ensureSessionIndexNode(slot, kind)
 	link.prev, link.next = head.prev, first
-	ss.ensureIndexNode(head.prev, kind).next = slot
+	ss.ensureSessionIndexNode(head.prev, kind).next = slot
 	head.prev = slot
 }
 
-// leaveRing removes a session from a ring and returns its successor, or 0 if it had no siblings.
-func (ss *sessionTable) leaveRing(slot uint32, kind int) (next uint32) {
-	if next = ss.nextInRing(slot, kind); next == slot {
+// removeFromCircularList removes a session from a ring and returns its successor, or 0 if it had no siblings.
+func (ss *sessionTable) removeFromCircularList(slot uint32, kind int) (next uint32) {
+	if next = ss.nextInCircularList(slot, kind); next == slot {
 		return 0
 	}
-	link := ss.ensureIndexNode(slot, kind)
-	ss.ensureIndexNode(link.prev, kind).next = link.next
-	ss.ensureIndexNode(link.next, kind).prev = link.prev
+	link := ss.ensureSessionIndexNode(slot, kind)
+	ss.ensureSessionIndexNode(link.prev, kind).next = link.next
+	ss.ensureSessionIndexNode(link.next, kind).prev = link.prev
 	return next
 }
 
-// freeIndexNodes frees the links of a session that is being removed.
-func (ss *sessionTable) freeIndexNodes(slot uint32) {
+// freeSessionIndexNodes frees the links of a session that is being removed.
+func (ss *sessionTable) freeSessionIndexNodes(slot uint32) {
 	for _, at := range ss.links.At(slot).siblings {
 		if at != 0 {
-			*ss.siblings.At(at) = ownerIndexNode{}
+			*ss.siblings.At(at) = sessionIndexNode{}
 			ss.siblings.Release(at)
 		}
 	}
@@ -178,49 +184,49 @@ const (
 	ownerKinds
 )
 
-// ownerTreeNode is a session's node in the tree of one owner.
-type ownerTreeNode struct {
+// sessionTreapNode is a session's node in the session tree of one user or client network.
+type sessionTreapNode struct {
 	left, right uint32
 	size        uint32 // of the subtree
 	oldest      uint32 // the session with the lowest sequence number in the subtree
 }
 
-// ownerTree holds one owner's sessions ordered by (policy, class, last use, sequence number). The sessions of one
+// sessionTreap holds one owner's sessions ordered by (policy, class, last use, sequence number). The sessions of one
 // policy and class form a range whose size, least recently used session and oldest session are found in O(log n). It is
 // a treap with priorities taken from the random session ids, so its shape depends only on its content. A tree is
 // identified by its root's slot; 0 = empty.
-type ownerTree struct {
+type sessionTreap struct {
 	sessions *sessionTable
 	kind     int
 }
 
 // mutableNode returns a session's tree node for writing.
-func (t ownerTree) mutableNode(slot uint32) *ownerTreeNode {
-	return &t.sessions.ensureIndexNode(slot, t.kind).ownerTreeNode
+func (t sessionTreap) mutableNode(slot uint32) *sessionTreapNode {
+	return &t.sessions.ensureSessionIndexNode(slot, t.kind).sessionTreapNode
 }
 
 // nodeCopy returns a copy of a session's tree node, without allocating one for a session that has no siblings.
-func (t ownerTree) nodeCopy(slot uint32) ownerTreeNode {
+func (t sessionTreap) nodeCopy(slot uint32) sessionTreapNode {
 	if at := t.sessions.links.At(slot).siblings[t.kind]; at != 0 {
-		return t.sessions.siblings.At(at).ownerTreeNode
+		return t.sessions.siblings.At(at).sessionTreapNode
 	}
-	return ownerTreeNode{size: 1, oldest: slot}
+	return sessionTreapNode{size: 1, oldest: slot}
 }
 
-func (t ownerTree) size(root uint32) uint32 {
+func (t sessionTreap) size(root uint32) uint32 {
 	if root == 0 {
 		return 0
 	}
 	return t.nodeCopy(root).size
 }
 
-func (t ownerTree) less(a, b uint32) bool {
+func (t sessionTreap) less(a, b uint32) bool {
 	x, y := t.sessions.recs.At(a), t.sessions.recs.At(b)
 	switch {
 	case x.policy != y.policy:
 		return x.policy < y.policy
-	case x.treeClass() != y.treeClass():
-		return x.treeClass() < y.treeClass()
+	case x.treapSortClass() != y.treapSortClass():
+		return x.treapSortClass() < y.treapSortClass()
 	case x.lastUseMS != y.lastUseMS:
 		return x.lastUseMS < y.lastUseMS
 	}
@@ -228,7 +234,7 @@ func (t ownerTree) less(a, b uint32) bool {
 }
 
 // hasHigherPriority reports whether a has a higher treap priority than b.
-func (t ownerTree) hasHigherPriority(a, b uint32) bool {
+func (t sessionTreap) hasHigherPriority(a, b uint32) bool {
 	x, y := t.sessions.recs.At(a), t.sessions.recs.At(b)
 	p, q := binary.LittleEndian.Uint32(x.id[8:]), binary.LittleEndian.Uint32(y.id[8:])
 	if p != q {
@@ -238,14 +244,14 @@ func (t ownerTree) hasHigherPriority(a, b uint32) bool {
 }
 
 // older returns the session with the lower sequence number; 0 means none.
-func (t ownerTree) older(a, b uint32) uint32 {
+func (t sessionTreap) older(a, b uint32) uint32 {
 	if a == 0 || b != 0 && t.sessions.recs.At(b).seq < t.sessions.recs.At(a).seq {
 		return b
 	}
 	return a
 }
 
-func (t ownerTree) oldest(root uint32) uint32 {
+func (t sessionTreap) oldest(root uint32) uint32 {
 	if root == 0 {
 		return 0
 	}
@@ -253,7 +259,7 @@ func (t ownerTree) oldest(root uint32) uint32 {
 }
 
 // updateAggregates recomputes the subtree aggregates of node n.
-func (t ownerTree) updateAggregates(n uint32) uint32 {
+func (t sessionTreap) updateAggregates(n uint32) uint32 {
 	k := t.mutableNode(n)
 	k.size = 1 + t.size(k.left) + t.size(k.right)
 	k.oldest = t.older(n, t.older(t.oldest(k.left), t.oldest(k.right)))
@@ -261,7 +267,7 @@ func (t ownerTree) updateAggregates(n uint32) uint32 {
 }
 
 // insert adds a session that is not in the tree and returns the new root.
-func (t ownerTree) insert(root, slot uint32) uint32 {
+func (t sessionTreap) insert(root, slot uint32) uint32 {
 	if root == 0 && t.sessions.links.At(slot).siblings[t.kind] == 0 {
 		return slot // no siblings
 	}
@@ -278,9 +284,9 @@ func (t ownerTree) insert(root, slot uint32) uint32 {
 	return t.updateAggregates(root)
 }
 
-// append inserts the newest session. Every login calls it, so it reads only the nodes on its path: each subtree grows
-// by one and keeps its oldest session.
-func (t ownerTree) append(root, slot uint32) uint32 {
+// append inserts the newest session into the tree. It runs for every login, so it avoids recomputing aggregates from
+// child nodes: each subtree on the path just grows by one and keeps its oldest session.
+func (t sessionTreap) append(root, slot uint32) uint32 {
 	if root == 0 || t.hasHigherPriority(slot, root) {
 		return t.insert(root, slot)
 	}
@@ -295,7 +301,7 @@ func (t ownerTree) append(root, slot uint32) uint32 {
 }
 
 // split divides a tree into the sessions ordered before and after at.
-func (t ownerTree) split(root, at uint32) (before, after uint32) {
+func (t sessionTreap) split(root, at uint32) (before, after uint32) {
 	if root == 0 {
 		return 0, 0
 	}
@@ -309,7 +315,7 @@ func (t ownerTree) split(root, at uint32) (before, after uint32) {
 }
 
 // remove deletes a session that is in the tree and returns the new root.
-func (t ownerTree) remove(root, slot uint32) uint32 {
+func (t sessionTreap) remove(root, slot uint32) uint32 {
 	if root == slot {
 		k := t.nodeCopy(root)
 		return t.merge(k.left, k.right)
@@ -323,7 +329,7 @@ func (t ownerTree) remove(root, slot uint32) uint32 {
 }
 
 // merge joins two trees, all of a before all of b.
-func (t ownerTree) merge(a, b uint32) uint32 {
+func (t sessionTreap) merge(a, b uint32) uint32 {
 	switch {
 	case a == 0:
 		return b
@@ -339,41 +345,42 @@ func (t ownerTree) merge(a, b uint32) uint32 {
 	return t.updateAggregates(b)
 }
 
-// rangeSummary summarizes an owner's sessions of one policy and class.
-type rangeSummary struct {
+// sessionRangeSummary summarizes a user's or client network's sessions of one policy and class (normal, permanent or
+// delegated).
+type sessionRangeSummary struct {
 	count uint32
 	idle  uint32 // least recently used; 0 = the range is empty
 	first uint32 // oldest
 }
 
-// treeRangeKey identifies a range of a tree: one policy and class. Within a policy, normal sessions come first, then
+// policyRangeKey identifies a range of a tree: one policy and class. Within a policy, normal sessions come first, then
 // permanent ones, then delegated ones, which no limit counts.
-type treeRangeKey uint
+type policyRangeKey uint
 
-// The session classes in a tree. Classes 0 and 1 are the values of sessionListIndex.
+// The session classes in a tree. Classes 0 and 1 are the values of listIndexForPermanence.
 const (
 	classDelegated = 2
 	classes        = 3
 )
 
-func (r *sessionRec) treeClass() int {
+func (r *sessionRec) treapSortClass() int {
 	if r.isDelegated() {
 		return classDelegated
 	}
-	return sessionListIndex(r.isPermanent())
+	return listIndexForPermanence(r.isPermanent())
 }
 
-func newTreeRangeKey(policy uint8, permanent bool) treeRangeKey {
-	return treeRangeKey(classes*uint(policy) + uint(sessionListIndex(permanent)))
+func newPolicyRangeKey(policy uint8, permanent bool) policyRangeKey {
+	return policyRangeKey(classes*uint(policy) + uint(listIndexForPermanence(permanent)))
 }
 
-func (t ownerTree) rangeKey(n uint32) treeRangeKey {
+func (t sessionTreap) rangeKey(n uint32) policyRangeKey {
 	r := t.sessions.recs.At(n)
-	return treeRangeKey(classes*uint(r.policy) + uint(r.treeClass()))
+	return policyRangeKey(classes*uint(r.policy) + uint(r.treapSortClass()))
 }
 
-// rangeSummary returns the summary of the range with an indexKey.
-func (t ownerTree) rangeSummary(root uint32, key treeRangeKey) (r rangeSummary) {
+// rangeSummary summarizes the tree's sessions of the policy and session class that key identifies.
+func (t sessionTreap) rangeSummary(root uint32, key policyRangeKey) (r sessionRangeSummary) {
 	at := t.rangeKey
 	for root != 0 && at(root) != key {
 		if at(root) < key {
@@ -385,7 +392,7 @@ func (t ownerTree) rangeSummary(root uint32, key treeRangeKey) (r rangeSummary) 
 	if root == 0 {
 		return r
 	}
-	r = rangeSummary{count: 1, idle: root, first: root}
+	r = sessionRangeSummary{count: 1, idle: root, first: root}
 	take := func(n, subtree uint32) {
 		r.count += 1 + t.size(subtree)
 		r.first = t.older(r.first, t.older(n, t.oldest(subtree)))
@@ -412,7 +419,7 @@ func (t ownerTree) rangeSummary(root uint32, key treeRangeKey) (r rangeSummary) 
 }
 
 // walkRange visits the sessions of a range in order. It stops and returns false when visit does.
-func (t ownerTree) walkRange(root uint32, key treeRangeKey, visit func(slot uint32) bool) bool {
+func (t sessionTreap) walkRange(root uint32, key policyRangeKey, visit func(slot uint32) bool) bool {
 	if root == 0 {
 		return true
 	}

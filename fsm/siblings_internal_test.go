@@ -12,11 +12,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// treeFixture is an ownerTree and a reference slice with the same sessions.
+// treeFixture is an sessionTreap and a reference slice with the same sessions.
 type treeFixture struct {
 	t      *testing.T
 	random *rand.Rand
-	tree   ownerTree
+	tree   sessionTreap
 	root   uint32
 	in     []uint32
 	out    []uint32
@@ -29,7 +29,7 @@ func newTreeFixture(t *testing.T, seed uint64, priorities uint32) *treeFixture {
 	g := &treeFixture{
 		t:      t,
 		random: rand.New(rand.NewPCG(seed, 77)),
-		tree:   ownerTree{sessions: &sessionTable{}, kind: int(seed % ownerKinds)},
+		tree:   sessionTreap{sessions: &sessionTable{}, kind: int(seed % ownerKinds)},
 	}
 	for range 60 {
 		slot := g.tree.sessions.recs.Grow(0)
@@ -79,7 +79,7 @@ func (g *treeFixture) step() {
 }
 
 // under returns the expected range and order of a policy's permanent or other sessions.
-func (g *treeFixture) under(of treeRangeKey) (want rangeSummary, order []uint32) {
+func (g *treeFixture) under(of policyRangeKey) (want sessionRangeSummary, order []uint32) {
 	for _, slot := range g.in {
 		if g.tree.rangeKey(slot) == of {
 			order = append(order, slot)
@@ -90,7 +90,7 @@ func (g *treeFixture) under(of treeRangeKey) (want rangeSummary, order []uint32)
 		return cmp.Or(cmp.Compare(x.lastUseMS, y.lastUseMS), cmp.Compare(x.seq, y.seq))
 	})
 	if len(order) > 0 {
-		want = rangeSummary{count: uint32(len(order)), idle: order[0], first: g.oldest(order)}
+		want = sessionRangeSummary{count: uint32(len(order)), idle: order[0], first: g.oldest(order)}
 	}
 	return want, order
 }
@@ -137,7 +137,7 @@ func (g *treeFixture) check(step string) {
 			g.oldest(g.in),
 		)
 	}
-	for of := range newTreeRangeKey(4, false) {
+	for of := range newPolicyRangeKey(4, false) {
 		want, order := g.under(of)
 		if got := g.tree.rangeSummary(g.root, of); got != want {
 			g.t.Fatalf("%s: of indexKey %d got %+v, want %+v", step, of, got, want)
@@ -219,26 +219,26 @@ func trap(m *Machine, user string, first int) {
 	s := m.state
 	links := s.users.links.At(s.findUser(user))
 	edge := map[uint32]bool{}
-	for n := *links.treeRoot(false); n != 0; n = s.sessions.treeForKind(ofUser).mutableNode(n).left {
+	for n := *links.treeRoot(false); n != 0; n = s.sessions.sessionTreapForIndex(ofUser).mutableNode(n).left {
 		edge[n] = true
 	}
-	for n := *links.treeRoot(false); n != 0; n = s.sessions.treeForKind(ofUser).mutableNode(n).right {
+	for n := *links.treeRoot(false); n != 0; n = s.sessions.sessionTreapForIndex(ofUser).mutableNode(n).right {
 		edge[n] = true
 	}
 	for n := uint32(1); n < s.sessions.recs.Len; n++ {
-		if k := s.sessions.treeForKind(ofUser).mutableNode(n); !edge[n] {
+		if k := s.sessions.sessionTreapForIndex(ofUser).mutableNode(n); !edge[n] {
 			k.left, k.right = invalidSlot, invalidSlot
 		}
 	}
-	at := *links.ringHead(false)
+	at := *links.circularListHead(false)
 	for range first {
-		at = s.sessions.nextInRing(at, ofUser)
+		at = s.sessions.nextInCircularList(at, ofUser)
 	}
-	s.sessions.ensureIndexNode(at, ofUser).next = invalidSlot
+	s.sessions.ensureSessionIndexNode(at, ofUser).next = invalidSlot
 }
 
 // touched counts the chunks of session records that were written since a snapshot began.
-func touched(m *Machine) int { return m.state.sessions.recs.CopiedChunks(m.state.shared) }
+func touched(m *Machine) int { return m.state.sessions.recs.CountChunksCopiedSince(m.state.shared) }
 
 // The revoking entry reads few sessions and writes none. Each later entry reads only those it removes.
 func TestRevokeUser_DoesBoundedWork(t *testing.T) {

@@ -18,13 +18,13 @@ import (
 type Snapshot struct {
 	header   *fsmpb.SnapshotHeader
 	chunks   []*fsmpb.StagedChunk
-	encoder  *recordEncoder
+	encoder  *storedRecordEncoder
 	users    mem.FrozenArray[userRec]
 	sessions mem.FrozenArray[sessionRec]
-	tables   []frozenTable
+	tables   []databaseSnapshot
 
 	tombstones, bans                       iter.Seq[*tombstoneEntry]
-	idem                                   iter.Seq[*ttlmap.Entry[idempotentLogin]]
+	idem                                   iter.Seq[*ttlmap.Entry[loginIdempotencyRecord]]
 	attempts                               iter.Seq[*ttlmap.Entry[uint64]]
 	knownNetworks, usedChallenges, logouts iter.Seq[*ttlmap.Entry[struct{}]]
 
@@ -40,8 +40,8 @@ type Snapshot struct {
 func (m *Machine) Snapshot() *Snapshot {
 	s := m.state
 	snap := &Snapshot{
-		header: s.encodeHeader(), chunks: s.staging.encode(), encoder: s.newRecordEncoder(),
-		users: s.users.recs.Freeze(), sessions: s.sessions.recs.Freeze(), tables: s.freezeTables(),
+		header: s.encodeHeader(), chunks: s.staging.encode(), encoder: s.newStoredRecordEncoder(),
+		users: s.users.recs.Freeze(), sessions: s.sessions.recs.Freeze(), tables: s.snapshotDatabases(),
 		tombstones: s.tombstones.Freeze(), bans: s.bans.Freeze(), idem: s.idem.Freeze(), attempts: s.attempts.Freeze(),
 		knownNetworks: s.knownNetworks.Freeze(), usedChallenges: s.usedChallenges.Freeze(), logouts: s.logouts.Freeze(),
 		accounts: s.users.accounts.Len(), recorded: s.sessions.n,
@@ -52,7 +52,8 @@ func (m *Machine) Snapshot() *Snapshot {
 	return snap
 }
 
-// encodeHeader shares only immutable memory with the state.
+// encodeHeader builds the snapshot header. The result shares only immutable memory with the state, so later entries
+// cannot change it.
 func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	h := &fsmpb.SnapshotHeader{
 		Index: s.index, ClockMs: s.clock, FormatLevel: s.level, History: s.history, LastSeq: s.sessions.lastSeq,
@@ -62,7 +63,8 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	}
 	for _, p := range s.policies.sorted() {
 		h.PolicyStates = append(h.PolicyStates, &fsmpb.PolicyState{
-			Revisions: p.encodeRevisions(), Idle: p.uses.encodeExpiredCutoff(), Inactivity: p.activities.encodeExpiredCutoff(),
+			Revisions: p.encodeLifetimeHistory(), Idle: p.uses.encodeExpiredCutoff(),
+			Inactivity:       p.activities.encodeExpiredCutoff(),
 			LatestCreationMs: p.latestCreationMS,
 		})
 	}
@@ -100,8 +102,8 @@ func (s *Snapshot) AccountCount() int { return s.accounts }
 // SessionCount returns how many sessions the snapshot holds, including expired ones.
 func (s *Snapshot) SessionCount() int { return s.recorded }
 
-// WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory a
-// session for their order.
+// WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory per
+// session to sort the sessions.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	if s.released.Load() {
 		return 0, errors.New("write snapshot: it has been released")
@@ -116,7 +118,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	writeAll(b, block.Keys, s.Keys(), func(k *fsmpb.StoredKey) *fsmpb.StoredKey { return k })
 	writeAll(b, block.Tombstones, s.tombstones, encodeTombstone)
 	writeAll(b, block.Tombstones, s.bans, encodeTombstone)
-	writeAll(b, block.Idempotency, s.idem, func(e *ttlmap.Entry[idempotentLogin]) *fsmpb.ExpiringRecord {
+	writeAll(b, block.Idempotency, s.idem, func(e *ttlmap.Entry[loginIdempotencyRecord]) *fsmpb.ExpiringRecord {
 		return &fsmpb.ExpiringRecord{Key: e.Key[:], ExpiryMs: e.ExpiryMS, Number: e.Value.seq, Digest: e.Value.body[:]}
 	})
 	writeAll(b, block.Attempts, s.attempts, func(e *ttlmap.Entry[uint64]) *fsmpb.ExpiringRecord {
@@ -132,7 +134,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 }
 
 // writeAll stops at the first error, which the writer keeps.
-func writeAll[T any, R block.Record](b *block.Writer, kind block.Kind, all iter.Seq[T], encode func(T) R) {
+func writeAll[T any, R block.Record](b *block.Writer, kind block.RecordKind, all iter.Seq[T], encode func(T) R) {
 	for v := range all {
 		if !b.Write(kind, encode(v)) {
 			return
@@ -185,15 +187,16 @@ func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint
 func (s *Snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
 	u := s.users.At(r.user)
 	if u.isDisabled() ||
-		u.revoked != 0 && parseRevocations(s.encoder.blob(u.revoked)).forList(r.isPermanent()).covers(r.seq) {
+		u.revoked != 0 && parseRevocations(s.encoder.blob(u.revoked)).forSessionList(r.isPermanent()).covers(r.seq) {
 		return e, false
 	}
 	e = Event{
 		User: string(s.encoder.blob(u.name)), Session: r.id, Number: r.number, Address: parseAddress(r.address[:]),
 		UserAgent: string(s.encoder.blob(r.agent)), Permanent: r.isPermanent(), Policy: s.encoder.policies[r.policy],
 	}
-	if r.inApplication() {
-		e.Application = s.encoder.userName(s.encoder.spaces[parseOptionalFields(s.encoder.blob(r.extras)).space].app.user)
+	if r.belongsToApplication() {
+		e.Application = s.encoder.userName(
+			s.encoder.spaces[parseOptionalSessionFields(s.encoder.blob(r.extras)).space].app.user)
 	}
 	return e, e.Application == "" || e.User != e.Application+session.RealmSeparator
 }

@@ -104,7 +104,7 @@ func sample(t testing.TB) []byte {
 	permanent, _, _ := l.m.ListSessions(session.Filter{Permanent: true}, 0, 0, 1, fsm.MaxScan)
 	st := l.m.Stats()
 	keys, _ := l.m.SealKeys()
-	seals := slices.ContainsFunc(keys, func(k fsm.SealKey) bool { return k.Uses > 0 }) && len(l.m.SealHolders()) > 0
+	seals := slices.ContainsFunc(keys, func(k fsm.SealKey) bool { return k.Uses > 0 }) && len(l.m.NodeSealKeyReports()) > 0
 	if len(permanent) == 0 || !seals || st.PendingPurges == 0 || st.AttemptCounters == 0 || st.IdempotencyRecords == 0 ||
 		st.GraceSessions == 0 ||
 		st.RetiredKeys == 0 {
@@ -418,11 +418,11 @@ func forge[M any, P interface {
 	*M
 	block.Record
 	UnmarshalVT([]byte) error
-}](t testing.TB, snapshot []byte, kind block.Kind, change func(P)) []byte {
+}](t testing.TB, snapshot []byte, kind block.RecordKind, change func(P)) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	w := block.NewWriter(&out)
-	err := block.Read(bytes.NewReader(snapshot), func(k block.Kind, record []byte) error {
+	err := block.Read(bytes.NewReader(snapshot), func(k block.RecordKind, record []byte) error {
 		if k != kind {
 			w.Write(k, rawRecord(record))
 			return nil

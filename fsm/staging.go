@@ -16,19 +16,21 @@ const (
 	// MaxChunkBytes bounds the data of one chunk.
 	MaxChunkBytes = 192 << 10
 
-	// Three nodes never wait for each other, and one owner always leaves space for another's command.
+	// Limits on buffered chunks of large commands. Each sender (Chunk.Owner) can have three maximum-size commands
+	// buffered, so three nodes never wait for each other. The total leaves space for one more command from another sender.
 	maxStagedOwnerBytes = 3 * MaxCommandBytes
 	maxStagedBytes      = maxStagedOwnerBytes + MaxCommandBytes
-	// stagingTimeoutMS is how long chunks wait for the next one.
+	// stagingTimeoutMS is how long the chunks of an incomplete large command are kept while its next chunk has not
+	// arrived.
 	stagingTimeoutMS   = 30_000
 	maxChunkOwnerBytes = len(session.KeyHash{})
 )
 
-// chunkStaging holds the chunks of large commands until their last chunk arrives. It has at most one command of each
-// node.
-type chunkStaging []stagedCommand
+// commandChunkBuffer holds the chunks of large commands until their last chunk arrives. It has at most one command of
+// each node.
+type commandChunkBuffer []partialCommand
 
-type stagedCommand struct {
+type partialCommand struct {
 	node, owner     string
 	id              uint64
 	total, received int
@@ -36,7 +38,7 @@ type stagedCommand struct {
 	parts           [][]byte // append-only, so snapshots share them
 }
 
-func validChunk(c *fsmpb.Chunk) bool {
+func isValidCommandChunk(c *fsmpb.Chunk) bool {
 	n := len(c.Data)
 	return n > 0 && n <= MaxChunkBytes && len(c.Owner) <= maxChunkOwnerBytes && c.Total <= MaxCommandBytes &&
 		n < int(c.Total) && c.Offset <= c.Total-uint32(n)
@@ -44,8 +46,8 @@ func validChunk(c *fsmpb.Chunk) bool {
 
 func isLastChunk(c *fsmpb.Chunk) bool { return int(c.Offset)+len(c.Data) == int(c.Total) }
 
-// findStagedCommand returns the command whose next chunk is c, or nil.
-func (g *chunkStaging) findStagedCommand(node string, c *fsmpb.Chunk) *stagedCommand {
+// findPartialCommand returns the command whose next chunk is c, or nil.
+func (g *commandChunkBuffer) findPartialCommand(node string, c *fsmpb.Chunk) *partialCommand {
 	for i, s := range *g {
 		if s.node == node && s.id == c.Id && s.total == int(c.Total) && s.received == int(c.Offset) {
 			return &(*g)[i]
@@ -54,24 +56,24 @@ func (g *chunkStaging) findStagedCommand(node string, c *fsmpb.Chunk) *stagedCom
 	return nil
 }
 
-// add stages a valid chunk that is not the last, and reports whether it could. The first chunk reserves the space of
-// the whole command, so that commands cannot block each other halfway.
-func (g *chunkStaging) add(node string, c *fsmpb.Chunk, expiryMS int64) bool {
+// add buffers a valid, non-final chunk of a large command, and reports whether it succeeded. The first chunk reserves
+// space for the whole command, so that half-received commands cannot block each other.
+func (g *commandChunkBuffer) add(node string, c *fsmpb.Chunk, expiryMS int64) bool {
 	if c.Offset == 0 {
 		if !g.hasCapacityFor(node, c) {
 			return false
 		}
 		g.drop(node)
-		*g = append(*g, stagedCommand{node: node, owner: string(c.Owner), id: c.Id, total: int(c.Total)})
+		*g = append(*g, partialCommand{node: node, owner: string(c.Owner), id: c.Id, total: int(c.Total)})
 	}
-	s := g.findStagedCommand(node, c)
+	s := g.findPartialCommand(node, c)
 	if s != nil {
 		s.parts, s.received, s.expiryMS = append(s.parts, c.Data), s.received+len(c.Data), expiryMS
 	}
 	return s != nil
 }
 
-func (g *chunkStaging) hasCapacityFor(node string, c *fsmpb.Chunk) bool {
+func (g *commandChunkBuffer) hasCapacityFor(node string, c *fsmpb.Chunk) bool {
 	all, owned := int(c.Total), int(c.Total)
 	for _, s := range *g {
 		if s.node == node {
@@ -85,17 +87,17 @@ func (g *chunkStaging) hasCapacityFor(node string, c *fsmpb.Chunk) bool {
 	return all <= maxStagedBytes && owned <= maxStagedOwnerBytes
 }
 
-func (g *chunkStaging) drop(node string) {
-	*g = slices.DeleteFunc(*g, func(s stagedCommand) bool { return s.node == node })
+func (g *commandChunkBuffer) drop(node string) {
+	*g = slices.DeleteFunc(*g, func(s partialCommand) bool { return s.node == node })
 }
 
-func (g *chunkStaging) expire(clockMS int64) {
-	*g = slices.DeleteFunc(*g, func(s stagedCommand) bool { return s.expiryMS <= clockMS })
+func (g *commandChunkBuffer) expire(clockMS int64) {
+	*g = slices.DeleteFunc(*g, func(s partialCommand) bool { return s.expiryMS <= clockMS })
 }
 
-// assemble decodes the commands that an entry completes, by their last chunks. It changes nothing. As with decodeEntry,
-// the node must stop after an error.
-func (g *chunkStaging) assemble(entry *fsmpb.Entry) (map[*fsmpb.Chunk]*fsmpb.Command, error) {
+// assemble joins and decodes the large commands whose final chunk is in entry, and returns them keyed by that chunk. It
+// changes nothing. As with decodeEntry, the node must stop after an error.
+func (g *commandChunkBuffer) assemble(entry *fsmpb.Entry) (map[*fsmpb.Chunk]*fsmpb.Command, error) {
 	if len(*g) == 0 {
 		return nil, nil
 	}
@@ -103,10 +105,10 @@ func (g *chunkStaging) assemble(entry *fsmpb.Entry) (map[*fsmpb.Chunk]*fsmpb.Com
 	for _, b := range entry.Batches {
 		for _, command := range b.Commands {
 			c := command.GetChunk()
-			if c == nil || !validChunk(c) || !isLastChunk(c) {
+			if c == nil || !isValidCommandChunk(c) || !isLastChunk(c) {
 				continue
 			}
-			if s := g.findStagedCommand(b.OriginNode, c); s != nil {
+			if s := g.findPartialCommand(b.OriginNode, c); s != nil {
 				var err error
 				if assembled[c], err = decodeChunks(append(slices.Clip(s.parts), c.Data)); err != nil {
 					return nil, err
@@ -125,26 +127,27 @@ func decodeChunks(parts [][]byte) (*fsmpb.Command, error) {
 	case c.GetChunk() != nil:
 		return nil, errors.New("decode chunks: they contain another chunk")
 	}
-	return c, checkCommand(c)
+	return c, validateCommandEncoding(c)
 }
 
-func (s *state) applyChunk(c *fsmpb.Chunk, r *fsmpb.Result) *session.Error {
+func (s *state) applyCommandChunk(c *fsmpb.Chunk, r *fsmpb.Result) *session.Error {
 	whole := s.assembled[c]
 	delete(s.assembled, c)
 	switch {
-	case !validChunk(c) || !isValidNodeID(s.origin):
-		return errMalformed()
-	case whole != nil && s.staging.findStagedCommand(s.origin, c) != nil:
+	case !isValidCommandChunk(c) || !isValidNodeID(s.origin):
+		return errMalformedCommand()
+	case whole != nil && s.staging.findPartialCommand(s.origin, c) != nil:
 		s.staging.drop(s.origin)
 		return s.apply(whole, r)
 	case isLastChunk(c) || !s.staging.add(s.origin, c, s.clock+stagingTimeoutMS):
-		return ErrStagingBusy()
+		return ErrCommandChunkBufferBusy()
 	}
 	return nil
 }
 
-// ErrStagingBusy rejects a large command without effect. Its cause is OutdatedStaging.
-func ErrStagingBusy() *session.Error {
+// ErrCommandChunkBufferBusy rejects a large command whose chunks could not be buffered; the command has no effect. The
+// error's cause is OutdatedStaging.
+func ErrCommandChunkBufferBusy() *session.Error {
 	return &session.Error{
 		Code: session.CodeOverloaded, RetryAfter: time.Second, Err: OutdatedStaging,
 		Message: "a large write was not replicated within limits.request_timeout; nothing was done",
@@ -152,7 +155,7 @@ func ErrStagingBusy() *session.Error {
 }
 
 // encode returns one record for each staged chunk. The records share the chunks' data.
-func (g *chunkStaging) encode() (all []*fsmpb.StagedChunk) {
+func (g *commandChunkBuffer) encode() (all []*fsmpb.StagedChunk) {
 	for _, s := range *g {
 		offset := 0
 		for _, part := range s.parts {
@@ -165,7 +168,7 @@ func (g *chunkStaging) encode() (all []*fsmpb.StagedChunk) {
 	return all
 }
 
-func (s *state) restoreChunk(m *fsmpb.StagedChunk) bool {
-	return m.Chunk != nil && validChunk(m.Chunk) && !isLastChunk(m.Chunk) && isValidNodeID(m.Node) &&
+func (s *state) restoreCommandChunk(m *fsmpb.StagedChunk) bool {
+	return m.Chunk != nil && isValidCommandChunk(m.Chunk) && !isLastChunk(m.Chunk) && isValidNodeID(m.Node) &&
 		m.ExpiryMs <= s.clock+stagingTimeoutMS && s.staging.add(m.Node, m.Chunk, m.ExpiryMs)
 }

@@ -13,8 +13,9 @@ import (
 
 // throttleKey identifies a throttle counter.
 type throttleKey struct {
-	network [16]byte // session.Network, or session.Subnet with attemptBySubnet; zero = unknown
-	// user is attemptByUser plus 16 bits of the user's hash, or 0 for all users. It also holds attemptBySubnet.
+	network [16]byte // the client network, or its subnet if user has the flag attemptBySubnet; zero = unknown
+	// user holds 16 bits of the user name's hash and the flag attemptByUser; both are 0 in a counter for all users. It
+	// also holds the flag attemptBySubnet.
 	user uint32
 }
 
@@ -32,19 +33,20 @@ func decodeThrottleKey(key ttlmap.Key) throttleKey {
 	return throttleKey{network: [16]byte(key[:]), user: binary.LittleEndian.Uint32(key[16:])}
 }
 
-// counterDelayMS returns the milliseconds until a counter has capacity for one more attempt.
-func (s *state) counterDelayMS(k throttleKey, limit leakyBucketLimit, clock int64) int64 {
+// throttleCounterDelayMS returns the milliseconds until a counter has capacity for one more attempt.
+func (s *state) throttleCounterDelayMS(k throttleKey, limit leakyBucketLimit, clock int64) int64 {
 	if counter := s.attempts.Get(k.encode(), clock); counter != nil && limit.shareMS != 0 {
 		return max(0, counter.ExpiryMS-clock+limit.shareMS-limit.windowMS)
 	}
 	return 0
 }
 
-// countAttempt adds an attempt to a counter and returns its run: the serial of the first attempt since it was empty.
+// countLoginAttempt adds a login attempt to a throttle counter. It returns the counter's run ID: the serial number of
+// the first attempt since the counter was last empty.
 //
-// A counter is a leaky bucket whose capacity is the window. Each attempt adds its share, and the bucket drains in real
-// time, so the entry's expiry is its whole level. The entry's value is the run.
-func (s *state) countAttempt(k throttleKey, l leakyBucketLimit) (run uint64) {
+// A counter is a leaky bucket, stored as a map entry that expires when the bucket has drained. Each attempt postpones
+// the expiry by l.shareMS, and the bucket's capacity is l.windowMS. The entry's value is the run ID.
+func (s *state) countLoginAttempt(k throttleKey, l leakyBucketLimit) (firstAttemptSerial uint64) {
 	s.attemptSerial++
 	counter := ttlmap.Entry[uint64]{Key: k.encode(), Value: s.attemptSerial, ExpiryMS: s.clock}
 	if old := s.attempts.Get(counter.Key, s.clock); old != nil {
@@ -55,9 +57,10 @@ func (s *state) countAttempt(k throttleKey, l leakyBucketLimit) (run uint64) {
 	return counter.Value
 }
 
-// uncountAttempt takes a share back, unless the counter has drained and started another run since.
-func (s *state) uncountAttempt(k throttleKey, run uint64, shareMS int64) {
-	if counter := s.attempts.Update(k.encode()); counter != nil && counter.Value == run {
+// uncountLoginAttempt refunds one login attempt, worth shareMS, to a throttle counter. It does nothing if the counter
+// has drained since the attempt, which shows in a different run ID.
+func (s *state) uncountLoginAttempt(k throttleKey, firstAttemptSerial uint64, shareMS int64) {
+	if counter := s.attempts.GetForUpdate(k.encode()); counter != nil && counter.Value == firstAttemptSerial {
 		counter.ExpiryMS = max(0, counter.ExpiryMS-shareMS)
 	}
 }
@@ -109,7 +112,8 @@ func subnetAttemptCost(shareMS int64) int64 {
 	return max(1, shareMS/session.SubnetAttemptsFactor)
 }
 
-// throttleKeys are the counters that an attempt is charged to. An unknown address has no address or subnet counter.
+// throttleKeys identifies the throttle counters that a login attempt counts against. An unknown address has no address
+// or subnet counter.
 type throttleKeys struct {
 	user, address, subnetUser, subnet throttleKey
 	unknown                           bool // the address is unknown
@@ -122,7 +126,7 @@ func newThrottleKeys(address []byte, userHash uint32) (k throttleKeys, ok bool) 
 	if !validAddress(address) || userHash >= attemptByUser {
 		return k, false
 	}
-	network, subnet := attemptNetwork(address), attemptSubnet(address)
+	network, subnet := throttleNetworkOf(address), throttleSubnetOf(address)
 	return throttleKeys{
 		user: throttleKey{network, attemptByUser | userHash}, address: throttleKey{network: network},
 		subnetUser: throttleKey{
@@ -145,21 +149,22 @@ func (k throttleKey) valid() bool {
 		return false
 	}
 	if k.user&attemptBySubnet != 0 {
-		return attemptSubnet(k.network[:]) == k.network
+		return throttleSubnetOf(k.network[:]) == k.network
 	}
-	return attemptNetwork(k.network[:]) == k.network
+	return throttleNetworkOf(k.network[:]) == k.network
 }
 
-// attemptNetwork is session.Network in the log's form: 16 bytes, all zero for an unknown address.
-func attemptNetwork(address []byte) (n [16]byte) {
+// throttleNetworkOf returns the client network (session.ClientNetwork) of a login attempt's address as 16 bytes, all
+// zero if the address is unknown.
+func throttleNetworkOf(address []byte) (n [16]byte) {
 	if len(address) == len(n) {
 		n = clientNetwork([16]byte(address))
 	}
 	return n
 }
 
-// attemptSubnet is session.Subnet in the log's form.
-func attemptSubnet(address []byte) (n [16]byte) {
+// throttleSubnetOf is session.Subnet in the log's form.
+func throttleSubnetOf(address []byte) (n [16]byte) {
 	if len(address) == len(n) {
 		n = session.Subnet(netip.AddrFrom16([16]byte(address))).As16()
 	}
@@ -171,7 +176,7 @@ func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *sessi
 	perUser, okUser := newLeakyBucketLimit(c.PerUser)
 	perAddress, okAddress := newLeakyBucketLimit(c.PerAddress)
 	if !ok || !okUser || !okAddress {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	if keys.unknown {
 		perAddress = leakyBucketLimit{}
@@ -186,16 +191,16 @@ func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *sessi
 		AddressShareMs: perAddress.shareMS,
 	}
 	if perUser.shareMS != 0 {
-		taken.UserRun = s.countAttempt(keys.user, perUser)
+		taken.UserRun = s.countLoginAttempt(keys.user, perUser)
 	}
 	if perAddress.shareMS != 0 {
-		taken.AddressRun = s.countAttempt(keys.address, perAddress)
+		taken.AddressRun = s.countLoginAttempt(keys.address, perAddress)
 	}
 	if perUser.shareMS != 0 && keys.bySubnet {
-		taken.SubnetUserRun = s.countAttempt(keys.subnetUser, perUser.subnetLimit())
+		taken.SubnetUserRun = s.countLoginAttempt(keys.subnetUser, perUser.subnetLimit())
 	}
 	if perAddress.shareMS != 0 && keys.bySubnet {
-		taken.SubnetRun = s.countAttempt(keys.subnet, perAddress.subnetLimit())
+		taken.SubnetRun = s.countLoginAttempt(keys.subnet, perAddress.subnetLimit())
 	}
 	s.activity.countFailedLogin()
 	r.Payload = &fsmpb.Result_Attempt{Attempt: taken}
@@ -207,14 +212,14 @@ func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *sessi
 func (s *state) throttleDelayMS(
 	k throttleKeys, perUser, perAddress leakyBucketLimit, clock int64,
 ) (ms int64, field string) {
-	ms = s.counterDelayMS(k.user, perUser, clock)
+	ms = s.throttleCounterDelayMS(k.user, perUser, clock)
 	if k.unknown {
 		return ms, "user"
 	}
-	byAddress := s.counterDelayMS(k.address, perAddress, clock)
+	byAddress := s.throttleCounterDelayMS(k.address, perAddress, clock)
 	if k.bySubnet {
-		ms = max(ms, s.counterDelayMS(k.subnetUser, perUser.subnetLimit(), clock))
-		byAddress = max(byAddress, s.counterDelayMS(k.subnet, perAddress.subnetLimit(), clock))
+		ms = max(ms, s.throttleCounterDelayMS(k.subnetUser, perUser.subnetLimit(), clock))
+		byAddress = max(byAddress, s.throttleCounterDelayMS(k.subnet, perAddress.subnetLimit(), clock))
 	}
 	if byAddress > ms {
 		return byAddress, "address"
@@ -222,14 +227,14 @@ func (s *state) throttleDelayMS(
 	return ms, "user"
 }
 
-func (s *state) refundAttempt(c *fsmpb.RefundAttempt) *session.Error {
-	if c.Attempt == nil || !s.validAttempt(c.Attempt) {
-		return errMalformed()
+func (s *state) refundLoginAttempt(c *fsmpb.RefundAttempt) *session.Error {
+	if c.Attempt == nil || !s.isValidLoginAttempt(c.Attempt) {
+		return errMalformedCommand()
 	}
-	s.refundCounters(c.Attempt)
+	s.refundThrottleCounters(c.Attempt)
 	if c.Correct {
-		s.recordLoginNetwork(c.Attempt.Address)
-		s.recordUserNetwork(c.Attempt)
+		s.recordRecentLoginFromNetwork(c.Attempt.Address)
+		s.recordRecentUserLoginFromNetwork(c.Attempt)
 	}
 	return nil
 }
@@ -239,7 +244,7 @@ func (s *state) resetLoginThrottle(c *fsmpb.ResetAttempts, r *fsmpb.Result) *ses
 	byUser := c.User != ""
 	if byUser == (len(c.Address) != 0) || byUser && !validUserName(c.User) || !validAddress(c.Address) ||
 		c.UserHash >= attemptByUser || !byUser && c.UserHash != 0 {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
@@ -263,7 +268,7 @@ func matchUserCounters(hash uint32) func(throttleKey) bool {
 
 // matchAddressCounters matches the counters of an address's network and subnet, for all users.
 func matchAddressCounters(address []byte) func(throttleKey) bool {
-	network, subnet := attemptNetwork(address), attemptSubnet(address)
+	network, subnet := throttleNetworkOf(address), throttleSubnetOf(address)
 	return func(k throttleKey) bool {
 		if k.user&attemptBySubnet != 0 {
 			return k.network == subnet
@@ -272,8 +277,8 @@ func matchAddressCounters(address []byte) func(throttleKey) bool {
 	}
 }
 
-// validAttempt reports whether a could have been returned by takeAttempt.
-func (s *state) validAttempt(a *fsmpb.Attempt) bool {
+// isValidLoginAttempt reports whether a could have been returned by takeAttempt.
+func (s *state) isValidLoginAttempt(a *fsmpb.Attempt) bool {
 	_, ok := newThrottleKeys(a.Address, a.UserHash)
 	known := len(a.Address) != 0
 	share := func(run, subnetRun uint64, ms int64) bool {
@@ -285,17 +290,17 @@ func (s *state) validAttempt(a *fsmpb.Attempt) bool {
 	return ok && share(a.UserRun, a.SubnetUserRun, a.UserShareMs) && share(a.AddressRun, a.SubnetRun, a.AddressShareMs)
 }
 
-// refundCounters removes a valid attempt from its counters.
-func (s *state) refundCounters(a *fsmpb.Attempt) {
+// refundThrottleCounters removes a valid attempt from its counters.
+func (s *state) refundThrottleCounters(a *fsmpb.Attempt) {
 	if a == nil {
 		return
 	}
 	s.activity.uncountFailedLogin()
 	keys, _ := newThrottleKeys(a.Address, a.UserHash)
-	s.uncountAttempt(keys.user, a.UserRun, a.UserShareMs)
-	s.uncountAttempt(keys.address, a.AddressRun, a.AddressShareMs)
-	s.uncountAttempt(keys.subnetUser, a.SubnetUserRun, subnetAttemptCost(a.UserShareMs))
-	s.uncountAttempt(keys.subnet, a.SubnetRun, subnetAttemptCost(a.AddressShareMs))
+	s.uncountLoginAttempt(keys.user, a.UserRun, a.UserShareMs)
+	s.uncountLoginAttempt(keys.address, a.AddressRun, a.AddressShareMs)
+	s.uncountLoginAttempt(keys.subnetUser, a.SubnetUserRun, subnetAttemptCost(a.UserShareMs))
+	s.uncountLoginAttempt(keys.subnet, a.SubnetRun, subnetAttemptCost(a.AddressShareMs))
 }
 
 // LoginThrottleDelay returns how long an attempt must wait at the given replicated time, according to this node; 0 = it
@@ -330,16 +335,16 @@ func (l AttemptLimit) Proto() *fsmpb.AttemptLimit {
 	return &fsmpb.AttemptLimit{Attempts: uint32(l.Attempts), WindowMs: l.Window.Milliseconds()}
 }
 
-// recordLoginNetwork records a successful password login from an address, if the address is known.
-func (s *state) recordLoginNetwork(address []byte) {
+// recordRecentLoginFromNetwork records a successful password login from an address, if the address is known.
+func (s *state) recordRecentLoginFromNetwork(address []byte) {
 	if len(address) != 0 {
-		s.recordRecentLogin(throttleKey{network: attemptNetwork(address)})
+		s.recordRecentLogin(throttleKey{network: throttleNetworkOf(address)})
 	}
 }
 
-// recordUserNetwork records the user (as a 16-bit hash) and network of a successful attempt. Only the login throttle
-// uses this: see attemptKeys.bySubnet.
-func (s *state) recordUserNetwork(a *fsmpb.Attempt) {
+// recordRecentUserLoginFromNetwork remembers that a user (as a 16-bit hash) has logged in from a network. The login
+// throttle then exempts that user and network from the subnet counters: see throttleKeys.bySubnet.
+func (s *state) recordRecentUserLoginFromNetwork(a *fsmpb.Attempt) {
 	if keys, ok := newThrottleKeys(a.Address, a.UserHash); ok && !keys.unknown {
 		s.recordRecentLogin(keys.user)
 	}
@@ -355,14 +360,15 @@ func (s *state) recordRecentLogin(k throttleKey) {
 // recordPasswordSuccess refunds a login's attempt and remembers its network. A trusted login checks no password, so its
 // network is not remembered.
 func (s *state) recordPasswordSuccess(c *fsmpb.CreateSession) {
-	s.refundCounters(c.Attempt)
+	s.refundThrottleCounters(c.Attempt)
 	switch {
 	case c.Trusted:
 	case c.Attempt != nil:
-		s.recordLoginNetwork(c.Attempt.Address) // the service's address, if it specifies no client
-		s.recordUserNetwork(c.Attempt)
+		// the client's address, or the calling service's if it did not pass one
+		s.recordRecentLoginFromNetwork(c.Attempt.Address)
+		s.recordRecentUserLoginFromNetwork(c.Attempt)
 	default:
-		s.recordLoginNetwork(c.Address) // throttling is off
+		s.recordRecentLoginFromNetwork(c.Address) // throttling is off
 	}
 }
 
@@ -376,7 +382,7 @@ func (m *Machine) HasRecentLoginFrom(address netip.Addr) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	raw := address.As16()
-	return m.state.hasRecentLogin(throttleKey{network: attemptNetwork(raw[:])})
+	return m.state.hasRecentLogin(throttleKey{network: throttleNetworkOf(raw[:])})
 }
 
 func (s *state) hasRecentLogin(k throttleKey) bool {

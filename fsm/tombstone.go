@@ -12,16 +12,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// A tombstone records that a user's session under a key has ended. It suppresses one thing: an unconditional write that
-// would restore that user's session, as a request does that loaded it before the logout. Since libraries may store the
-// next login under the same key, the application can lift a tombstone by reading the key.
+// A tombstone records that a user's session under a Redis key has ended. It suppresses only stale writes: unconditional
+// writes that would restore that user's session, typically from a request that loaded it before the logout. Libraries
+// may store the next login under the same key, so reading the key after the logout lifts the tombstone.
 //
-// A revocation also leaves a ban on the pair of key and user. Nothing lifts it, and it lasts for the session's TTL.
+// A revocation also leaves a ban, which blocks that user from that key for the session's TTL and cannot be lifted.
 type tombstone struct {
-	user       userDigest // the user of the session
-	number     uint64     // the sequence number of the session
-	isBan      bool
-	reads      uint8 // of the key by the application since the logout, less those that countSave has paired
+	user   userDigest // the user of the session
+	number uint64     // the sequence number of the session
+	isBan  bool
+	// reads of the key since the logout, minus those followed by a save of an anonymous session (see
+	// countAnonymousSessionSave)
+	reads      uint8
 	pairsReads bool
 	superseded bool // another user has logged in under the key
 }
@@ -39,15 +41,17 @@ func digestUser(user []byte) userDigest {
 // returnWindow is how soon after a revocation a new session of the user raises EventLoginAfterRevoke.
 const returnWindow = 5 * time.Minute
 
-// leavesTombstone reports whether the removal of a session is final. After an idle timeout the key may be used again.
-func (s *state) leavesTombstone(r *sessionRec, cause EndCause) bool {
-	return r.inApplication() && (!s.isAnonymous(r) || s.hasUnreadableValue(r)) && cause != CauseIdle &&
+// needsTombstone reports whether removing a session for this cause must leave a tombstone against stale writes. An
+// idle timeout leaves none, because the key may be used again.
+func (s *state) needsTombstone(r *sessionRec, cause SessionEndCause) bool {
+	return r.belongsToApplication() && (!s.isAnonymous(r) || s.hasUnparsableSessionValue(r)) && cause != CauseIdle &&
 		cause != CauseInactive
 }
 
-// leavesBan reports whether a session was revoked, even if it has expired while it awaited removal.
-func (s *state) leavesBan(r *sessionRec, cause EndCause) bool {
-	return r.inApplication() && !s.isAnonymous(r) &&
+// needsRevocationMarker reports whether removing a session must ban its user from storing a session under the same key
+// again. That is so if the session was revoked, even if it has since expired.
+func (s *state) needsRevocationMarker(r *sessionRec, cause SessionEndCause) bool {
+	return r.belongsToApplication() && !s.isAnonymous(r) &&
 		(cause == CauseUser || cause == CauseRevoked || cause == CauseProvider || s.isBulkRevoked(s.users.recs.At(r.user), r))
 }
 
@@ -58,34 +62,37 @@ func (s *state) newTombstone(r *sessionRec) tombstoneEntry {
 	}
 }
 
-// banKey combines a key and a user. The zero key denotes the user's last revocation.
-func banKey(key session.KeyHash, user userDigest) session.KeyHash {
+// revocationMarkerKey returns the table key of the record that bans a user from a session key. With a zero session key,
+// it identifies the record of the user's last revocation.
+func revocationMarkerKey(key session.KeyHash, user userDigest) session.KeyHash {
 	subtle.XORBytes(key[:], key[:], user[:])
 	return key
 }
 
-func (s *state) newBan(r *sessionRec) tombstoneEntry {
-	ttl := min(s.deadline(r)-r.lastUseMS, session.MaxTimeout.Milliseconds())
-	return s.newUserBan(r.key, r.user, max(ttl, session.TombstoneLifetime.Milliseconds()))
+func (s *state) newSessionRevocationMarker(r *sessionRec) tombstoneEntry {
+	ttl := min(s.sessionDeadlineMS(r)-r.lastUseMS, session.MaxTimeout.Milliseconds())
+	return s.newRevocationMarker(r.key, r.user, max(ttl, session.TombstoneLifetime.Milliseconds()))
 }
 
-func (s *state) newUserBan(key session.KeyHash, user uint32, ttlMS int64) tombstoneEntry {
-	name := banKey(key, digestUser(s.userName(user)))
+func (s *state) newRevocationMarker(key session.KeyHash, user uint32, ttlMS int64) tombstoneEntry {
+	name := revocationMarkerKey(key, digestUser(s.userName(user)))
 	return tombstoneEntry{Key: name, Value: tombstone{isBan: true}, ExpiryMS: s.clock + ttlMS}
 }
 
-// storeTombstoneAndBan stores the tombstone and the ban that a removal calls for.
-func (s *state) storeTombstoneAndBan(r *sessionRec, cause EndCause) {
-	if s.leavesTombstone(r, cause) {
+// storeTombstoneAndRevocationMarker records a removed session so that a stale write cannot restore it: with a tombstone
+// and, after a revocation, a ban on its user and key. cause determines which are needed.
+func (s *state) storeTombstoneAndRevocationMarker(r *sessionRec, cause SessionEndCause) {
+	if s.needsTombstone(r, cause) {
 		s.putTombstone(s.newTombstone(r))
 	}
-	if s.leavesBan(r, cause) {
-		s.putTombstone(s.newBan(r))
-		s.putTombstone(s.newUserBan(session.KeyHash{}, r.user, returnWindow.Milliseconds()))
+	if s.needsRevocationMarker(r, cause) {
+		s.putTombstone(s.newSessionRevocationMarker(r))
+		s.putTombstone(s.newRevocationMarker(session.KeyHash{}, r.user, returnWindow.Milliseconds()))
 	}
 }
 
-// tombstoneTableFor keeps bans apart, so that long bans and short tombstones do not displace each other.
+// tombstoneTableFor returns the table in which t is stored. Bans (left by revocations) have their own table, so that
+// long-lived bans and short-lived tombstones do not evict each other.
 func (s *state) tombstoneTableFor(t tombstoneEntry) *ttlmap.Map[tombstone] {
 	if t.Value.isBan {
 		return s.bans
@@ -93,9 +100,10 @@ func (s *state) tombstoneTableFor(t tombstoneEntry) *ttlmap.Map[tombstone] {
 	return s.tombstones
 }
 
-// maxTombstones bounds each table, with about 128 bytes a record, to an eighth of the applications' memory.
+// maxTombstones returns the capacity of each tombstone table: as many records, at about 128 bytes each, as fit into an
+// eighth of the applications' memory budget.
 func (s *state) maxTombstones() int {
-	if pool := s.applicationBudget(); pool != 0 {
+	if pool := s.totalApplicationMemoryBudget(); pool != 0 {
 		return int(min(pool/8/128, session.MaxTombstones))
 	}
 	return session.MaxTombstones
@@ -113,20 +121,21 @@ func (s *state) findTombstone(key session.KeyHash) *tombstone {
 
 func (s *state) updateTombstone(key session.KeyHash, update func(*tombstone)) {
 	if s.tombstones.Get(key, s.clock) != nil {
-		update(&s.tombstones.Update(key).Value)
+		update(&s.tombstones.GetForUpdate(key).Value)
 	}
 }
 
-func (s *state) hasBan(key session.KeyHash, user string) bool {
-	return user != "" && s.bans.Len() > 0 && s.bans.Get(banKey(key, digestUser([]byte(user))), s.clock) != nil
+func (s *state) hasRevocationMarker(key session.KeyHash, user string) bool {
+	return user != "" && s.bans.Len() > 0 && s.bans.Get(revocationMarkerKey(key, digestUser([]byte(user))), s.clock) != nil
 }
 
-func (o *txOverlay) isBanned(c *txKey, user string) bool {
-	return user != "" && c.revokedOwner == user || o.s.hasBan(c.hash, user)
+func (o *txOverlay) isKeyRevokedForUser(c *txKeyEntry, user string) bool {
+	return user != "" && c.revokedOwner == user || o.s.hasRevocationMarker(c.hash, user)
 }
 
-// nextOwnerHint returns the running operation's next hint for a key, or nil. MSET can name a key twice.
-func (o *txOverlay) nextOwnerHint(key string) *fsmpb.OwnerHint {
+// nextSessionOwnerHint returns the current operation's next unused OwnerHint for key, or nil. A hint names the user
+// that the node parsed from the written value. A key can have several, because MSET can repeat it.
+func (o *txOverlay) nextSessionOwnerHint(key string) *fsmpb.OwnerHint {
 	i := slices.IndexFunc(o.hints, func(h *fsmpb.OwnerHint) bool {
 		return int(h.Arg) < len(o.args) && o.args[h.Arg] == key
 	})
@@ -139,20 +148,21 @@ func (o *txOverlay) nextOwnerHint(key string) *fsmpb.OwnerHint {
 	return hint
 }
 
-// isStaleWrite reports whether the running operation is a stale write.
-func (o *txOverlay) isStaleWrite(c *txKey, hint *fsmpb.OwnerHint) bool {
+// isStaleWriteAfterLogout reports whether the current operation would restore a session that was logged out or revoked.
+func (o *txOverlay) isStaleWriteAfterLogout(c *txKeyEntry, hint *fsmpb.OwnerHint) bool {
 	t, freshIDs := c.tombstone, hint.FreshIds || o.tx.Imported
 	switch {
 	case !o.tx.Imported &&
 		(o.op.InScript || len(o.tx.Watches) > 0 || o.command.Unconditional == nil || !o.command.Unconditional(o.args)):
 		return false
-	case o.isBanned(c, hint.Owner):
+	case o.isKeyRevokedForUser(c, hint.Owner):
 		return true
 	case t == nil:
 		return false
-	case hint.Unreadable && c.owner == "" && o.s.bans.Get(banKey(c.hash, t.user), o.s.clock) != nil:
+	case hint.Unreadable && c.owner == "" && o.s.bans.Get(revocationMarkerKey(c.hash, t.user), o.s.clock) != nil:
 		return true
-	case hint.Unreadable || hint.Partial: // it may be anonymous, unless the library would have taken another id for that
+	case hint.Unreadable || hint.Partial:
+		// user unknown: this may be a new anonymous session, unless the library always gives those a new ID
 		return c.session == nil && freshIDs
 	case t.user != digestUser([]byte(hint.Owner)):
 		return false
@@ -164,19 +174,21 @@ func (o *txOverlay) isStaleWrite(c *txKey, hint *fsmpb.OwnerHint) bool {
 	return c.session.owner != hint.Owner && (t.reads == 0 || t.superseded)
 }
 
-// observesTombstone reports whether a read changes the tombstone. Usually only the first one does.
-func (c *txKey) observesTombstone() bool {
+// readUpdatesTombstone reports whether this read of a logged-out key must be recorded in its tombstone. Usually only
+// the first read is.
+func (c *txKeyEntry) readUpdatesTombstone() bool {
 	return c.read && c.tombstone != nil && (c.tombstone.reads == 0 || c.tombstone.pairsReads)
 }
 
-func (t *tombstone) countRead() { t.reads = min(t.reads, math.MaxUint8-1) + 1 }
+func (t *tombstone) countReadAfterLogout() { t.reads = min(t.reads, math.MaxUint8-1) + 1 }
 
-// countSave notes that a request has saved the anonymous session that it read, so it will not log in. Once all reads
-// since the logout are paired with such saves, a write of the user can only be stale.
-func (t *tombstone) countSave() { t.pairsReads, t.reads = true, max(t.reads, 1)-1 }
+// countAnonymousSessionSave cancels one recorded read of the logged-out key: the request that read it has saved an
+// anonymous session, so it is not logging in. Once all reads since the logout are canceled, a write of the old user's
+// session must be stale.
+func (t *tombstone) countAnonymousSessionSave() { t.pairsReads, t.reads = true, max(t.reads, 1)-1 }
 
-// recordLogin records a new session of a user. If the tombstone is another user's, a stale write would hand that user's
-// session to the new one, so the tombstone is in force again.
+// recordLogin updates the tombstone when user logs in under its key. If the tombstone is for a different user, it takes
+// effect again, because a stale write would give the new user the old user's session.
 func (t *tombstone) recordLogin(user string) {
 	t.superseded, t.pairsReads = t.user != digestUser([]byte(user)), false
 }
@@ -184,36 +196,38 @@ func (t *tombstone) recordLogin(user string) {
 // reportLoginAfterRevoke raises an event for the first session of a user who was just revoked.
 func (o *txOverlay) reportLoginAfterRevoke(slot uint32, user string) {
 	s := o.s
-	if s.hasBan(session.KeyHash{}, user) {
-		s.bans.Delete(banKey(session.KeyHash{}, digestUser([]byte(user))))
-		s.countIncident(o.app, session.IncidentLoginAfterRevoke, "", 1)
+	if s.hasRevocationMarker(session.KeyHash{}, user) {
+		s.bans.Delete(revocationMarkerKey(session.KeyHash{}, digestUser([]byte(user))))
+		s.countApplicationFailure(o.app, session.IncidentLoginAfterRevoke, "", 1)
 		if s.events != nil {
 			s.emitSessionEvent(EventLoginAfterRevoke, slot, func(*Event) {})
 		}
 	}
 }
 
-// pendingBans returns the bans of sessions that are revoked and await removal.
-func (s *state) pendingBans() (bans []tombstoneEntry) {
+// pendingRevocationMarkers returns the bans (records that block a user from reusing a session key) for revoked sessions
+// that have not been removed yet.
+func (s *state) pendingRevocationMarkers() (bans []tombstoneEntry) {
 	if s.sessions.revoked == 0 {
 		return nil
 	}
 	for slot, r := range s.sessionsInOrder() {
-		if r.inApplication() && !s.isActive(slot) && s.leavesBan(r, s.endCauseOf(r)) {
-			bans = append(bans, s.newBan(r))
+		if r.belongsToApplication() && !s.isActive(slot) && s.needsRevocationMarker(r, s.endCauseOf(r)) {
+			bans = append(bans, s.newSessionRevocationMarker(r))
 		}
 	}
 	return bans
 }
 
-// removeBanned ends the sessions that a restore has brought back although this cluster had revoked them.
-func (s *state) removeBanned() {
+// removeRestoredRevokedSessions ends the sessions that a restore has brought back although this cluster had revoked
+// them.
+func (s *state) removeRestoredRevokedSessions() {
 	if s.bans.Len() == 0 {
 		return
 	}
 	for slot, r := range s.sessionsInOrder() {
-		if r.inApplication() && s.hasBan(r.key, string(s.userName(r.user))) {
-			s.removeAndReport(slot, CauseRevoked)
+		if r.belongsToApplication() && s.hasRevocationMarker(r.key, string(s.userName(r.user))) {
+			s.removeSessionAndReportEnded(slot, CauseRevoked)
 		}
 	}
 }

@@ -11,12 +11,12 @@ const MaxBatchTouches = 512
 
 func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 	if len(c.Touches) > MaxBatchTouches || !allValid(c.Touches, validTouch) {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	for _, t := range c.Touches {
 		if slot := s.findTouched(t); slot != 0 {
-			isTickle := t.Tickle && !s.sessions.recs.At(slot).inApplication() // session keys store no separate activity
-			s.advanceTimers(slot, isTickle, min(t.UsedMs, s.clock))           // the node has checked NoTickle
+			isTickle := t.Tickle && !s.sessions.recs.At(slot).belongsToApplication() // session keys store no separate activity
+			s.advanceTimers(slot, isTickle, min(t.UsedMs, s.clock))                  // the node has checked NoTickle
 		}
 	}
 	return nil
@@ -38,11 +38,13 @@ func (s *state) findTouched(t *fsmpb.Touch) uint32 {
 	if slot == 0 || !s.isActive(slot) {
 		return 0
 	}
-	if r := s.sessions.recs.At(slot); r.inApplication() && s.optionalFieldsOf(r).idleMS != t.TtlMs {
+	if r := s.sessions.recs.At(slot); r.belongsToApplication() && s.optionalFieldsOf(r).idleMS != t.TtlMs {
 		return 0
 	}
 	return slot
 }
 
 // inheritedTimer reports whether a session key still runs on the TTL of the session that it replaced.
-func (r *sessionRec) inheritedTimer() bool { return r.inApplication() && r.lastUseMS < r.createdMS }
+func (r *sessionRec) inheritedTimer() bool {
+	return r.belongsToApplication() && r.lastUseMS < r.createdMS
+}

@@ -19,7 +19,7 @@ const (
 const (
 	userStored   = 1 << iota // an account; otherwise a shell
 	userDisabled             // none of its sessions is valid
-	userMD5                  // MD5 logins are accepted once there is a verifier
+	userMD5                  // MD5 logins are enabled; they work once the password's encrypted MD5 hash is stored
 )
 
 // userRec is a user as snapshots see it: plain data.
@@ -43,26 +43,28 @@ func (u *userRec) hasAccount() bool     { return u.flags&userStored != 0 }
 func (u *userRec) isDisabled() bool     { return u.flags&userDisabled != 0 }
 func (u *userRec) allowsMD5Login() bool { return u.flags&userMD5 != 0 }
 
-// userSessionIndex are derived from the session and user records, so they are not part of a snapshot.
+// userSessionIndex locates a user's sessions. It is derived from the session and user records, so it is not part of a
+// snapshot.
 type userSessionIndex struct {
-	// heads are the oldest sessions of the user's rings, indexed by sessionListIndex.
+	// heads are the oldest sessions in the user's two circular lists (non-permanent and permanent), indexed by
+	// listIndexForPermanence.
 	heads     [2]uint32
-	roots     [2]uint32 // of the trees of unrevoked sessions, indexed by sessionListIndex
+	roots     [2]uint32 // roots of the user's trees of unrevoked sessions, indexed by listIndexForPermanence
 	nextPurge uint32
 }
 
-func (l *userSessionIndex) ringHead(permanent bool) *uint32 {
-	return &l.heads[sessionListIndex(permanent)]
+func (l *userSessionIndex) circularListHead(permanent bool) *uint32 {
+	return &l.heads[listIndexForPermanence(permanent)]
 }
 func (l *userSessionIndex) treeRoot(permanent bool) *uint32 {
-	return &l.roots[sessionListIndex(permanent)]
+	return &l.roots[listIndexForPermanence(permanent)]
 }
 
 // hasSessions reports whether the user has a stored session.
 func (l *userSessionIndex) hasSessions() bool { return l.heads != [2]uint32{} }
 
-// sessionListIndex returns the index of a user's session list: 1 for permanent sessions, otherwise 0.
-func sessionListIndex(permanent bool) int {
+// listIndexForPermanence returns the index of a user's session list: 1 for permanent sessions, otherwise 0.
+func listIndexForPermanence(permanent bool) int {
 	if permanent {
 		return 1
 	}
@@ -74,7 +76,7 @@ type userTable struct {
 	recs     mem.Pool[userRec]
 	links    mem.Array[userSessionIndex]
 	byName   mem.Table
-	accounts *btree.BTreeG[accountKey] // sorted by name
+	accounts *btree.BTreeG[accountIndexKey] // sorted by name
 	admins   int
 	enabled  int // admins that are not disabled
 	shells   int
@@ -82,10 +84,11 @@ type userTable struct {
 
 	orphans *btree.BTreeG[orphanUser]
 
-	applications map[uint32]*application    // by the slots of their accounts
-	expiries     *btree.BTreeG[tableExpiry] // of their plain keys
+	applications map[uint32]*application           // by the slots of their accounts
+	expiries     *btree.BTreeG[databaseNextExpiry] // of their plain keys
 
-	// floor is where session numbers start for new records. It is at least the highest number of any removed user.
+	// floor is where session numbering starts for a new user record. It is at least the highest session number of any
+	// removed user, so numbers are never reused.
 	floor uint64
 
 	purgeHead, purgeTail uint32
@@ -93,8 +96,8 @@ type userTable struct {
 	purges               int
 }
 
-// accountKey is an account's slot, or a name to search for.
-type accountKey struct {
+// accountIndexKey is an account's slot, or a name to search for.
+type accountIndexKey struct {
 	slot  uint32
 	probe []byte // if slot is 0
 }
@@ -102,8 +105,8 @@ type accountKey struct {
 const accountsDegree = 32
 
 func (s *state) initUsers() {
-	s.users.expiries = btree.NewG(accountsDegree, tableExpiry.less)
-	name := func(k accountKey) []byte {
+	s.users.expiries = btree.NewG(accountsDegree, databaseNextExpiry.less)
+	name := func(k accountIndexKey) []byte {
 		if k.slot == 0 {
 			return k.probe
 		}
@@ -113,7 +116,7 @@ func (s *state) initUsers() {
 	s.users.applications = map[uint32]*application{}
 	s.users.accounts = btree.NewG(
 		accountsDegree,
-		func(a, b accountKey) bool { return bytes.Compare(name(a), name(b)) < 0 },
+		func(a, b accountIndexKey) bool { return bytes.Compare(name(a), name(b)) < 0 },
 	)
 }
 
@@ -127,12 +130,12 @@ func (s *state) findUser(name string) uint32 {
 	)
 }
 
-// hasAccount reports whether slot is an account, as opposed to a shell or 0.
+// hasAccount reports whether the user in slot has an account. It returns false for slot 0.
 func (s *state) hasAccount(slot uint32) bool { return slot != 0 && s.users.recs.At(slot).hasAccount() }
 
 func (s *state) mutableUser(slot uint32) *userRec { return s.users.recs.Mutable(slot, s.shared) }
 
-// addUser creates a shell record with role user.
+// addUser creates a user record with the role user and without an account.
 func (s *state) addUser(name string) uint32 {
 	u := &s.users
 	u.serial++
@@ -143,7 +146,7 @@ func (s *state) addUser(name string) uint32 {
 func (s *state) storeUser(rec userRec, name []byte) uint32 {
 	u := &s.users
 	slot := u.recs.Alloc(s.shared)
-	u.links.Ensure(slot)
+	u.links.EnsureAllocated(slot)
 	rec.name = s.arena.Put(name)
 	*s.mutableUser(slot) = rec
 	u.byName.Insert(s.hasher.HashUntrusted(name), slot)
@@ -165,9 +168,9 @@ func (s *state) adjustUserCounts(slot uint32, delta int) {
 		}
 	}
 	if delta > 0 {
-		s.users.accounts.ReplaceOrInsert(accountKey{slot: slot})
+		s.users.accounts.ReplaceOrInsert(accountIndexKey{slot: slot})
 	} else {
-		s.users.accounts.Delete(accountKey{slot: slot})
+		s.users.accounts.Delete(accountIndexKey{slot: slot})
 	}
 	for _, index := range s.arena.Get(rec.policies) {
 		s.policies.byIndex[index].users += delta
@@ -180,10 +183,10 @@ func (s *state) isLastAdmin(slot uint32) bool {
 	return u.hasAccount() && !u.isDisabled() && u.roles&roleAdmin != 0 && s.users.enabled == 1
 }
 
-// dropUserIfUnused removes a shell without sessions. Its session numbers are never reused.
+// dropUserIfUnused removes a user that has neither an account nor sessions. Its session numbers are never reused.
 func (s *state) dropUserIfUnused(slot uint32) {
 	rec, u := s.users.recs.At(slot), &s.users
-	if rec.hasAccount() || s.isPurgePending(rec) || slot == s.pinned || u.links.At(slot).hasSessions() {
+	if rec.hasAccount() || s.hasRevokedSessionsToPurge(rec) || slot == s.pinned || u.links.At(slot).hasSessions() {
 		return
 	}
 	s.removeFromOrphans(slot)
@@ -195,13 +198,13 @@ func (s *state) dropUserIfUnused(slot uint32) {
 	s.arena.Free(rec.preferences, s.shared)
 	*s.mutableUser(slot), *u.links.At(slot) = userRec{}, userSessionIndex{}
 	if u.recs.Release(slot) {
-		u.links.Discard(slot)
+		u.links.FreeChunkContaining(slot)
 	}
 }
 
 // userRecord returns a copy of a user.
 func (s *state) userRecord(slot uint32) UserRecord {
-	u, roots, tree := s.users.recs.At(slot), s.users.links.At(slot).roots, s.sessions.treeForKind(ofUser)
+	u, roots, tree := s.users.recs.At(slot), s.users.links.At(slot).roots, s.sessions.sessionTreapForIndex(ofUser)
 	out := UserRecord{
 		User: session.User{
 			Name:  string(s.arena.Get(u.name)),
@@ -247,15 +250,16 @@ func (s *state) addOrphanUser(slot uint32) {
 	s.users.orphans.ReplaceOrInsert(orphanUser{serial: s.users.recs.At(slot).serial, slot: slot})
 }
 
-// removeFromOrphans records that a user is no longer an orphan.
+// removeFromOrphans takes a user off the cleanup list of users that have neither an account nor a session.
 func (s *state) removeFromOrphans(slot uint32) {
 	if s.users.orphans.Len() > 0 {
 		s.users.orphans.Delete(orphanUser{serial: s.users.recs.At(slot).serial})
 	}
 }
 
-// dropOrphanUser removes the first orphan; false when there is none.
-func (s *state) dropOrphanUser() bool {
+// dropOldestOrphanUser removes the first user that has neither an account nor a session. It returns false if there is
+// none.
+func (s *state) dropOldestOrphanUser() bool {
 	first, ok := s.users.orphans.Min()
 	if ok {
 		s.dropUserIfUnused(first.slot)

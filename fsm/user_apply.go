@@ -42,7 +42,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	stored := slot != 0 && s.users.recs.At(slot).hasAccount()
 	switch {
 	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored &&
-		!(by.isAdmin() && (s.hasActiveSession(slot) || s.hasApplicationRealm(c.Name))):
+		!(by.isAdmin() && (s.hasActiveSession(slot) || s.isInApplicationRealm(c.Name))):
 		return session.ErrNoSuchUser()
 	case c.Mode == fsmpb.PutUser_MODE_CREATE && stored,
 		c.Mode == fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN && (stored || s.users.admins > 0):
@@ -50,12 +50,12 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
 		return session.ErrVersionMismatch("user")
 	case session.IsAppUser(c.Name) && !onlyTogglesDisabled(c) || session.IsAppUser(change.name):
-		return errAppUserName()
+		return errNameReservedForAppUsers()
 	case change.name != "" && s.users.applications[slot] != nil:
 		return session.ErrAppAccountProtected()
 	case change.name != "" && s.findUser(change.name) != 0:
 		return s.errNameInUse(change.name)
-	case !s.mayKeepVerifier(slot, &change):
+	case !s.isMD5HashValidOrUnused(slot, &change):
 		return errSealKeyGone(verifierField)
 	case stored && s.isLastAdmin(slot) && change.removesAdmin():
 		return session.ErrLastAdmin()
@@ -63,14 +63,14 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	if slot == 0 {
 		slot = s.addUser(c.Name)
 	}
-	before := s.accountForEvent(slot)
+	before := s.copyAccountForEvent(slot)
 	s.changeUser(slot, change, c.ExceptId)
 	if c.ResetAttempts != nil {
 		s.resetAttempts(matchUserCounters(*c.ResetAttempts))
 	}
 	version := s.users.recs.At(slot).version
 	setResultVersion(r, version)
-	s.emitUserEvent(before, s.accountForEvent(slot), version)
+	s.emitUserEvent(before, s.copyAccountForEvent(slot), version)
 	return nil
 }
 
@@ -93,7 +93,7 @@ func (s *state) hasActiveSession(slot uint32) bool {
 			if s.isActive(at) {
 				return true
 			}
-			if at = s.sessions.nextInRing(at, ofUser); at == head {
+			if at = s.sessions.nextInCircularList(at, ofUser); at == head {
 				break
 			}
 		}
@@ -120,8 +120,9 @@ func (c caller) mayChangeUser(slot uint32, put *fsmpb.PutUser) bool {
 // upgradePassword replaces a password hash with a new hash of the same password.
 func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *session.Error {
 	switch {
-	case !validUserName(c.User) || c.PasswordHash == "" && len(c.Md5Verifier) == 0 || !isWellFormedVerifier(c.Md5Verifier):
-		return errMalformed()
+	case !validUserName(c.User) || c.PasswordHash == "" && len(c.Md5Verifier) == 0 ||
+		!isWellFormedSealedMD5Hash(c.Md5Verifier):
+		return errMalformedCommand()
 	case len(c.PasswordHash) > MaxPasswordHashBytes:
 		return errClusterLimit("password_hash")
 	}
@@ -130,7 +131,7 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *sess
 		s.users.recs.At(slot).password == 0 {
 		return session.ErrUserChanged()
 	}
-	if !s.isValidMD5Verifier(c.Md5Verifier) {
+	if !s.isValidSealedMD5Hash(c.Md5Verifier) {
 		return errSealKeyGone(verifierField)
 	}
 	u := s.mutableUser(slot)
@@ -139,7 +140,7 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *sess
 		u.password = s.arena.Put([]byte(c.PasswordHash))
 	}
 	if len(c.Md5Verifier) > 0 && u.allowsMD5Login() {
-		s.setMD5Verifier(u, c.Md5Verifier)
+		s.setMD5PasswordHash(u, c.Md5Verifier)
 	}
 	setResultVersion(r, u.version)
 	return nil
@@ -149,10 +150,10 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *sess
 func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 	roles, known := roleSets.toBitmask(c.Roles.GetRoles())
 	switch {
-	case !validUserName(c.Name) || !isValidExceptID(c.ExceptId) || !known || c.GetResetAttempts() >= attemptByUser,
-		!isWellFormedVerifier(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",
+	case !validUserName(c.Name) || !isEmptyOrValidSessionID(c.ExceptId) || !known || c.GetResetAttempts() >= attemptByUser,
+		!isWellFormedSealedMD5Hash(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",
 		c.NewName != "" && (!validUserName(c.NewName) || c.NewName == c.Name || c.Mode != fsmpb.PutUser_MODE_UPDATE):
-		return u, errMalformed()
+		return u, errMalformedCommand()
 	case c.Mode < fsmpb.PutUser_MODE_CREATE || c.Mode > fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN:
 		return u, errInvalid("mode")
 	case len(c.GetPasswordHash()) > MaxPasswordHashBytes:
@@ -194,8 +195,8 @@ func (s *state) policyIndexes(names []string) ([]byte, *session.Error) {
 	return indexes, nil
 }
 
-// changeUser updates an account, or turns a shell into one. Disabling the user or changing the password revokes its
-// sessions. Permanent sessions survive a password change unless the command says otherwise.
+// changeUser updates an account, or creates one for a user that has none. Disabling the user or changing the password
+// revokes the user's sessions. Permanent sessions survive a password change unless the command specifies otherwise.
 func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	s.adjustUserCounts(slot, -1)
 	u := s.mutableUser(slot)
@@ -205,17 +206,17 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	}
 	revokeAll, revokeOthers := false, false
 	if c.roles != nil {
-		u.roles = *c.roles // sessions lose roles at once, and gain them only by rotation: see rolesOf
+		u.roles = *c.roles // sessions lose roles at once, and gain them only by key rotation: see effectiveRoles
 	}
 	if c.password != nil && *c.password != string(s.arena.Get(u.password)) {
 		revokeOthers = true
 		s.arena.Free(u.password, s.shared)
 		u.password = s.arena.Put([]byte(*c.password))
-		s.setMD5Verifier(u, nil)
+		s.setMD5PasswordHash(u, nil)
 	}
 	if c.name != "" {
 		s.renameUser(slot, u, c.name)
-		s.setMD5Verifier(u, nil) // it is bound to the old name
+		s.setMD5PasswordHash(u, nil) // it is bound to the old name
 	}
 	s.applyMD5LoginChange(u, c)
 	if c.policies != nil {
@@ -226,7 +227,7 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	if c.disabled != nil && *c.disabled {
 		revokeAll = true
 	}
-	exempt := s.exemptSeqUnlessAll(revokeAll, slot, exceptID)
+	exempt := s.exemptSessionSeqUnlessRevokingAll(revokeAll, slot, exceptID)
 	if c.disabled != nil {
 		u.flags &^= userDisabled
 		if *c.disabled {
@@ -236,14 +237,15 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	u.version = s.nextVersion()
 	s.adjustUserCounts(slot, 1)
 	if revokeAll || revokeOthers {
-		s.markRevoked(slot, false, exempt)
+		s.markUserSessionsRevoked(slot, false, exempt)
 	}
 	if revokeAll || revokeOthers && c.revokePermanent {
-		s.markRevoked(slot, true, exempt)
+		s.markUserSessionsRevoked(slot, true, exempt)
 	}
 }
 
-// renameUser gives a user an unused name. The caller must have removed the user with adjustUserCounts.
+// renameUser gives a user an unused name. The caller must first remove the user from the counters and the account list
+// with adjustUserCounts.
 func (s *state) renameUser(slot uint32, u *userRec, name string) {
 	s.users.byName.Remove(s.hasher.HashUntrusted(s.arena.Get(u.name)), slot)
 	s.arena.Free(u.name, s.shared)
@@ -251,7 +253,7 @@ func (s *state) renameUser(slot uint32, u *userRec, name string) {
 	s.users.byName.Insert(s.hasher.HashUntrusted([]byte(name)), slot)
 }
 
-func (s *state) exemptSeqUnlessAll(all bool, slot uint32, exceptID []byte) uint64 {
+func (s *state) exemptSessionSeqUnlessRevokingAll(all bool, slot uint32, exceptID []byte) uint64 {
 	if all {
 		return 0
 	}
@@ -260,7 +262,7 @@ func (s *state) exemptSeqUnlessAll(all bool, slot uint32, exceptID []byte) uint6
 
 func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error {
 	if !validUserName(c.Name) {
-		return errMalformed()
+		return errMalformedCommand()
 	}
 	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
@@ -278,7 +280,7 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 	if s.users.applications[slot] != nil {
 		return session.ErrAppAccountProtected()
 	}
-	before := s.accountForEvent(slot)
+	before := s.copyAccountForEvent(slot)
 	version := s.nextVersion()
 	s.deleteAccount(slot)
 	setResultVersion(r, version)
@@ -286,18 +288,19 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 	return nil
 }
 
-// deleteAccount turns an account into a shell and revokes its sessions. The shell is removed with the last of them.
+// deleteAccount deletes a user's account and revokes its sessions. The user record remains until the last of them is
+// removed.
 func (s *state) deleteAccount(slot uint32) {
 	s.adjustUserCounts(slot, -1)
 	u := s.mutableUser(slot)
 	s.arena.Free(u.password, s.shared)
 	s.arena.Free(u.policies, s.shared)
-	s.setMD5Verifier(u, nil)
+	s.setMD5PasswordHash(u, nil)
 	s.arena.Free(u.preferences, s.shared)
 	s.arena.Free(u.application, s.shared)
 	u.password, u.policies, u.preferences, u.application, u.roles, u.flags, u.version = 0, 0, 0, 0, roleUser, 0, 0
 	s.adjustUserCounts(slot, 1)
-	s.markAllRevoked(slot)
+	s.markAllUserSessionsRevoked(slot)
 	s.dropUserIfUnused(slot)
 }
 
@@ -305,7 +308,7 @@ func (s *state) deleteAccount(slot uint32) {
 // concurrent login does not fail.
 
 func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *session.Error {
-	changes, err := s.checkUnsealedChanges(c.Changes)
+	changes, err := s.checkUnsealedAttributeChanges(c.Changes)
 	if err != nil {
 		return withField("preferences", err)
 	}
@@ -315,7 +318,7 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 	}
 	user := s.sessions.recs.At(presented.slot).user
 	old := s.arena.Get(s.users.recs.At(user).preferences)
-	blob, err := s.mergeWithinBudget(old, changes, attributeQuota(c.MaxAttributesBytes))
+	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attributeSizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("preferences", err)
 	}
@@ -325,14 +328,16 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 		u.preferences = s.arena.Put(blob)
 	}
 	s.recordTouch(presented.slot, true)
-	s.setPresentedResult(presented, r)
+	s.setResultFromPresentedKey(presented, r)
 	return nil
 }
 
-// checkUnsealedChanges is checkChanges that also rejects sealed values.
-func (s *state) checkUnsealedChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
+// checkUnsealedAttributeChanges is checkAttributeChanges that also rejects sealed (encrypted) values.
+func (s *state) checkUnsealedAttributeChanges(
+	changes []*fsmpb.AttributeChange,
+) ([]*fsmpb.AttributeChange, *session.Error) {
 	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !isUnsealed(c.Value) }) {
-		return nil, errMalformed()
+		return nil, errMalformedCommand()
 	}
 	return s.checkAttributeChanges(changes)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // encodeUser overwrites m, so that a snapshot can use one message for all users.
-func (e *recordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.StoredUser {
+func (e *storedRecordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.StoredUser {
 	*m = fsmpb.StoredUser{
 		Name: string(e.blob(u.name)), LastNumber: u.lastNumber,
 		Preferences: attributeBlobToProto(e.blob(u.preferences)),
@@ -33,7 +33,7 @@ func (e *recordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.Store
 // encode returns a marshalled fsmpb.StoredApplication.
 func (a *application) encode() []byte {
 	out, _ := (&fsmpb.StoredApplication{
-		Settings: SettingsToProto(a.Application), Salt: a.salt[:], CreatedMs: a.CreatedAt.UnixMilli(),
+		Settings: AppSettingsToProto(a.Application), Salt: a.salt[:], CreatedMs: a.CreatedAt.UnixMilli(),
 		Generation: a.generation, Reclassifying: a.reclassifying,
 	}).MarshalVT() // fails only for a wrong buffer size
 	return out
@@ -47,17 +47,17 @@ type decodedUser struct {
 	application              *application // may be nil
 }
 
-func (s *state) decodeUser(m *fsmpb.StoredUser, b decodeLimits) (u decodedUser, err *session.Error) {
+func (s *state) decodeUser(m *fsmpb.StoredUser, b recordDecodeLimits) (u decodedUser, err *session.Error) {
 	switch {
 	case !validUserName(m.Name):
-		return u, errInvalidRecord("user")
+		return u, errInvalidStoredRecord("user")
 	case m.LastNumber > b.counter:
-		return u, errInvalidRecord("last_number")
+		return u, errInvalidStoredRecord("last_number")
 	case slices.ContainsFunc(m.Preferences, func(a *fsmpb.Attribute) bool { return !isUnsealed(a.Value) }):
-		return u, errInvalidRecord("preferences")
+		return u, errInvalidStoredRecord("preferences")
 	}
 	u = decodedUser{name: m.Name, rec: userRec{lastNumber: m.LastNumber, createdMS: s.clock, roles: roleUser}}
-	if u.preferences, err = s.initialAttributes(nil, m.Preferences, session.MaxAttributesBytes); err != nil {
+	if u.preferences, err = s.buildInitialAttributeBlob(nil, m.Preferences, session.MaxAttributesBytes); err != nil {
 		return u, withField("preferences", err)
 	}
 	if m.Account != nil {
@@ -70,20 +70,20 @@ func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) (err *sess
 	roles, known := roleSets.toBitmask(m.Roles)
 	switch {
 	case !known || roles == 0:
-		return errInvalidRecord("roles")
+		return errInvalidStoredRecord("roles")
 	case m.Version == 0 || m.Version > s.version:
-		return errInvalidRecord("version")
+		return errInvalidStoredRecord("version")
 	case !validTime(m.CreatedMs):
-		return errInvalidRecord("created_ms")
+		return errInvalidStoredRecord("created_ms")
 	case len(m.PasswordHash) > MaxPasswordHashBytes:
 		return errClusterLimit("password_hash")
 	case len(m.Policies) > session.MaxPoliciesPerUser:
 		return errClusterLimit("policies")
-	case len(m.Md5Verifier) > 0 && (!m.Md5Login || m.PasswordHash == ""), !s.isValidMD5Verifier(m.Md5Verifier):
-		return errInvalidRecord(verifierField)
+	case len(m.Md5Verifier) > 0 && (!m.Md5Login || m.PasswordHash == ""), !s.isValidSealedMD5Hash(m.Md5Verifier):
+		return errInvalidStoredRecord(verifierField)
 	}
 	if u.policies, err = s.policyIndexes(m.Policies); err != nil {
-		return errInvalidRecord("policies")
+		return errInvalidStoredRecord("policies")
 	}
 	u.rec.roles, u.rec.createdMS, u.rec.version = roles, m.CreatedMs, m.Version
 	u.rec.flags = userStored | userDisabled*boolToByte(m.Disabled) | userMD5*boolToByte(m.Md5Login)
@@ -98,7 +98,7 @@ func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*app
 	a := newApplication(name, m.Settings, m.CreatedMs)
 	if _, p := s.policies.find(a.Policy); p == nil || len(m.Salt) != len(a.salt) || !validTime(m.CreatedMs) ||
 		session.ValidateApplication(a.Application) != nil {
-		return nil, errInvalidRecord("application")
+		return nil, errInvalidStoredRecord("application")
 	}
 	a.salt, a.generation, a.reclassifying = [32]byte(m.Salt), max(m.Generation, 1), m.Reclassifying
 	return a, nil
@@ -110,7 +110,7 @@ func (s *state) checkUserCapacity(users, applications int) *session.Error {
 	case s.users.accounts.Len()+s.users.shells+users > maxSessions:
 		return errClusterLimit("users")
 	case len(s.users.applications)+applications > session.MaxApplications:
-		return errInvalidRecord("application")
+		return errInvalidStoredRecord("application")
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (s *state) insertUser(u *decodedUser, serial uint64) (slot uint32) {
 	rec := u.rec
 	rec.serial, rec.password, rec.verifier = serial, s.arena.Put([]byte(u.password)), s.arena.Put([]byte(u.verifier))
 	rec.policies, rec.preferences = s.arena.Put(u.policies), s.arena.Put(u.preferences)
-	s.countSealedValue([]byte(u.verifier), 1)
+	s.adjustSealKeyUseCount([]byte(u.verifier), 1)
 	if slot = s.storeUser(rec, []byte(u.name)); u.application != nil {
 		u.application.user = slot
 		s.storeApplication(u.application)

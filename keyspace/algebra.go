@@ -7,24 +7,24 @@ import (
 	"slices"
 )
 
-// algebraCommands compute unions, intersections and differences of sets and sorted sets.
-func algebraCommands() []Command {
+// setAlgebraCommands compute unions, intersections and differences of sets and sorted sets.
+func setAlgebraCommands() []Command {
 	counted, stored := KeySpec{NumKeys: 1}, KeySpec{First: 1, Last: 1, Step: 1, NumKeys: 2}
 	return []Command{
-		{Name: "sdiff", Arity: -2, Keys: allKeys, Run: bindVariant(combineSets, difference)},
-		{Name: "sdiffstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindVariant(storeSets, difference)},
-		{Name: "sinter", Arity: -2, Keys: allKeys, Run: bindVariant(combineSets, intersection)},
+		{Name: "sdiff", Arity: -2, Keys: allKeys, Run: bindFirstArgument(combineSets, difference)},
+		{Name: "sdiffstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindFirstArgument(storeSets, difference)},
+		{Name: "sinter", Arity: -2, Keys: allKeys, Run: bindFirstArgument(combineSets, intersection)},
 		{Name: "sintercard", Arity: -3, Keys: counted, Run: sintercard},
-		{Name: "sinterstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindVariant(storeSets, intersection)},
-		{Name: "sunion", Arity: -2, Keys: allKeys, Run: bindVariant(combineSets, union)},
-		{Name: "sunionstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindVariant(storeSets, union)},
-		{Name: "zdiff", Arity: -3, Keys: counted, Run: bindVariant(combineSortedSets, difference)},
-		{Name: "zdiffstore", Arity: -4, Flags: Write, Keys: stored, Run: bindVariant(storeSortedSets, difference)},
-		{Name: "zinter", Arity: -3, Keys: counted, Run: bindVariant(combineSortedSets, intersection)},
+		{Name: "sinterstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindFirstArgument(storeSets, intersection)},
+		{Name: "sunion", Arity: -2, Keys: allKeys, Run: bindFirstArgument(combineSets, union)},
+		{Name: "sunionstore", Arity: -3, Flags: Write, Keys: allKeys, Run: bindFirstArgument(storeSets, union)},
+		{Name: "zdiff", Arity: -3, Keys: counted, Run: bindFirstArgument(combineSortedSets, difference)},
+		{Name: "zdiffstore", Arity: -4, Flags: Write, Keys: stored, Run: bindFirstArgument(storeSortedSets, difference)},
+		{Name: "zinter", Arity: -3, Keys: counted, Run: bindFirstArgument(combineSortedSets, intersection)},
 		{Name: "zintercard", Arity: -3, Keys: counted, Run: zintercard},
-		{Name: "zinterstore", Arity: -4, Flags: Write, Keys: stored, Run: bindVariant(storeSortedSets, intersection)},
-		{Name: "zunion", Arity: -3, Keys: counted, Run: bindVariant(combineSortedSets, union)},
-		{Name: "zunionstore", Arity: -4, Flags: Write, Keys: stored, Run: bindVariant(storeSortedSets, union)},
+		{Name: "zinterstore", Arity: -4, Flags: Write, Keys: stored, Run: bindFirstArgument(storeSortedSets, intersection)},
+		{Name: "zunion", Arity: -3, Keys: counted, Run: bindFirstArgument(combineSortedSets, union)},
+		{Name: "zunionstore", Arity: -4, Flags: Write, Keys: stored, Run: bindFirstArgument(storeSortedSets, union)},
 	}
 }
 
@@ -54,8 +54,8 @@ func (s set) scoredMembers() iter.Seq[scoredMember] {
 	}
 }
 
-// charge accounts for a lookup or insertion of the member.
-func (m scoredMember) charge(tx Tx) error { return tx.Charge(ElementCost + len(m.name)) }
+// chargeAccessCost counts one lookup or insertion of the member against the transaction's work limit.
+func (m scoredMember) chargeAccessCost(tx Tx) error { return tx.Charge(ElementCost + len(m.name)) }
 
 type setOperand struct {
 	scoredSet
@@ -76,7 +76,7 @@ func loadOperands[V scoredSet](tx Tx, keys []string) ([]setOperand, error) {
 	return operands, nil
 }
 
-// setOperation is a parsed command of this file.
+// setOperation is a parsed union, intersection or difference command, such as SINTERSTORE or ZUNION.
 type setOperation struct {
 	op         setOperator
 	suffix     string // of the command's name: "", "store" or "card"
@@ -150,7 +150,7 @@ func (c *setOperation) evaluate(tx Tx) (result []scoredMember, err error) {
 		return c.computeUnion(tx)
 	}
 	for m := range c.operands[0].scoredMembers() {
-		keep, err := c.keepMember(tx, &m)
+		keep, err := c.belongsToResult(tx, &m)
 		if err != nil {
 			return nil, err
 		}
@@ -164,12 +164,12 @@ func (c *setOperation) evaluate(tx Tx) (result []scoredMember, err error) {
 	return result, nil
 }
 
-// keepMember reports whether a member of the first operand belongs to the intersection or difference, and sets its
+// belongsToResult reports whether a member of the first operand belongs to the intersection or difference, and sets its
 // score.
-func (c *setOperation) keepMember(tx Tx, m *scoredMember) (bool, error) {
+func (c *setOperation) belongsToResult(tx Tx, m *scoredMember) (bool, error) {
 	m.score = zeroIfNaN(c.weightedScore(c.operands[0], m.score))
 	for _, o := range c.operands[1:] {
-		if err := m.charge(tx); err != nil {
+		if err := m.chargeAccessCost(tx); err != nil {
 			return false, err
 		}
 		score, found := o.score(m.name)
@@ -180,14 +180,14 @@ func (c *setOperation) keepMember(tx Tx, m *scoredMember) (bool, error) {
 			m.score = c.aggregateScores(m.score, c.weightedScore(o, score))
 		}
 	}
-	return true, m.charge(tx)
+	return true, m.chargeAccessCost(tx)
 }
 
 func (c *setOperation) computeUnion(tx Tx) (result []scoredMember, err error) {
 	indexes := map[string]int{}
 	for _, o := range c.operands {
 		for m := range o.scoredMembers() {
-			if err := m.charge(tx); err != nil {
+			if err := m.chargeAccessCost(tx); err != nil {
 				return nil, err
 			}
 			m.score = zeroIfNaN(c.weightedScore(o, m.score))
@@ -202,7 +202,7 @@ func (c *setOperation) computeUnion(tx Tx) (result []scoredMember, err error) {
 	return result, nil
 }
 
-func (c *setOperation) evaluateSets(tx Tx, keys []string) (_ []scoredMember, err error) {
+func (c *setOperation) evaluateUnsortedSets(tx Tx, keys []string) (_ []scoredMember, err error) {
 	if c.operands, err = loadOperands[set](tx, keys); err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ func (c *setOperation) evaluateSets(tx Tx, keys []string) (_ []scoredMember, err
 }
 
 func (op setOperator) computeSet(tx Tx, keys []string) (result set, err error) {
-	members, err := (&setOperation{op: op}).evaluateSets(tx, keys)
+	members, err := (&setOperation{op: op}).evaluateUnsortedSets(tx, keys)
 	for _, m := range members {
 		result = result.add(m.name)
 	}
@@ -230,7 +230,7 @@ func storeSets(op setOperator, tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	return storeResult(tx, args[0], result, "s"+string(op)+"store"), nil
+	return storeCollectionAtKey(tx, args[0], result, "s"+string(op)+"store"), nil
 }
 
 func sintercard(tx Tx, args []string) (Reply, error) {
@@ -245,7 +245,7 @@ func sintercard(tx Tx, args []string) (Reply, error) {
 	if err := c.parseOptions(args[1+n:]); err != nil {
 		return Reply{}, err
 	}
-	members, err := c.evaluateSets(tx, args[1:1+n])
+	members, err := c.evaluateUnsortedSets(tx, args[1:1+n])
 	return Int(len(members)), err
 }
 

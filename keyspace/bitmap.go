@@ -53,7 +53,7 @@ func setbit(tx Tx, args []string) (Reply, error) {
 		updated |= mask
 	}
 	if updated != old || index >= len(s.value) {
-		_, err = overwriteAt(s, string([]byte{updated}), int64(index), "setbit")
+		_, err = overwriteStringAt(s, string([]byte{updated}), int64(index), "setbit")
 	}
 	return boolAsIntReply(old&mask != 0), err
 }

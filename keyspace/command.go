@@ -51,7 +51,7 @@ var (
 var commandTable = indexByName(
 	serverCommands(), genericCommands(), expiryCommands(), stringCommands(), counterCommands(), bitmapCommands(),
 	hashCommands(), listCommands(), popCommands(), setCommands(), sortedSetCommands(), rangeCommands(),
-	algebraCommands(), pubsubCommands(),
+	setAlgebraCommands(), pubsubCommands(),
 )
 
 func indexByName(groups ...[]Command) map[string]*Command {
@@ -68,16 +68,16 @@ const maxKeyword = 32
 // Lookup returns the command with a name in any case, or nil. It does not allocate.
 func Lookup(name string) *Command {
 	var buffer [maxKeyword]byte
-	return commandTable[string(appendKeyword(buffer[:0], name))]
+	return commandTable[string(appendLowerASCII(buffer[:0], name))]
 }
 
 // normalizeKeyword returns an argument in the form in which it is compared with the names of options.
 func normalizeKeyword(arg string) string {
-	return string(appendKeyword(make([]byte, 0, maxKeyword), arg))
+	return string(appendLowerASCII(make([]byte, 0, maxKeyword), arg))
 }
 
-// appendKeyword lowers ASCII letters only. Unicode's case folding would accept spellings that Redis rejects.
-func appendKeyword(buffer []byte, s string) []byte {
+// appendLowerASCII lowers ASCII letters only. Unicode's case folding would accept spellings that Redis rejects.
+func appendLowerASCII(buffer []byte, s string) []byte {
 	for i := range min(len(s), maxKeyword) {
 		c := s[i]
 		if 'A' <= c && c <= 'Z' {
@@ -129,9 +129,9 @@ func (c *Command) KeyRange() (first, last, step int) { return c.Keys.First, c.Ke
 
 type runFunc = func(tx Tx, args []string) (Reply, error)
 
-// withTypedKey adapts a command that starts by loading its key; run gets the arguments after the key. Commands for
-// which Redis reports invalid arguments before WRONGTYPE call load themselves.
-func withTypedKey[V Value](run func(s typedKey[V], args []string) (Reply, error)) runFunc {
+// withTypedKey wraps a command so that its first argument is loaded as a key of type V; run gets the remaining
+// arguments. Commands that must report invalid arguments before WRONGTYPE, as in Redis, call loadKey directly instead.
+func withTypedKey[V Value](run func(s keyWithValue[V], args []string) (Reply, error)) runFunc {
 	return func(tx Tx, args []string) (Reply, error) {
 		s, err := loadKey[V](tx, args[0])
 		if err != nil {
@@ -141,8 +141,8 @@ func withTypedKey[V Value](run func(s typedKey[V], args []string) (Reply, error)
 	}
 }
 
-// bindVariant binds the first parameter of a function that implements several commands.
-func bindVariant[T any](run func(T, Tx, []string) (Reply, error), variant T) runFunc {
+// bindFirstArgument binds the first parameter of a function that implements several commands.
+func bindFirstArgument[T any](run func(T, Tx, []string) (Reply, error), variant T) runFunc {
 	return func(tx Tx, args []string) (Reply, error) { return run(variant, tx, args) }
 }
 
@@ -156,12 +156,15 @@ func unsupportedOptionError(name string) error {
 	return Error(CodeUnsupported + " option '" + strings.ToUpper(name) + "' is not supported")
 }
 
-// charge is Tx.Charge for amounts that a client controls. It rejects those that could overflow the Tx's sum.
-func charge(tx Tx, bytes int64) error {
+// chargeUntrustedSize calls Tx.Charge with a client-controlled amount. It rejects amounts that could overflow the
+// transaction's running total.
+func chargeUntrustedSize(tx Tx, bytes int64) error {
 	if bytes >= 1<<30 {
 		return Error(CodeTooLarge + " the command would process too much data")
 	}
 	return tx.Charge(int(bytes))
 }
 
-func chargeElements(tx Tx, n int64) error { return charge(tx, min(n, math.MaxInt32)*ElementCost) }
+func chargeElementCost(tx Tx, n int64) error {
+	return chargeUntrustedSize(tx, min(n, math.MaxInt32)*ElementCost)
+}

@@ -7,16 +7,16 @@ import (
 
 func counterCommands() []Command {
 	return []Command{
-		{Name: "decr", Arity: 2, Flags: Write, Keys: oneKey, Run: bindVariant(increment, -1)},
-		{Name: "decrby", Arity: 3, Flags: Write, Keys: oneKey, Run: bindVariant(incrby, -1)},
-		{Name: "incr", Arity: 2, Flags: Write, Keys: oneKey, Run: bindVariant(increment, 1)},
-		{Name: "incrby", Arity: 3, Flags: Write, Keys: oneKey, Run: bindVariant(incrby, 1)},
+		{Name: "decr", Arity: 2, Flags: Write, Keys: oneKey, Run: bindFirstArgument(increment, -1)},
+		{Name: "decrby", Arity: 3, Flags: Write, Keys: oneKey, Run: bindFirstArgument(incrby, -1)},
+		{Name: "incr", Arity: 2, Flags: Write, Keys: oneKey, Run: bindFirstArgument(increment, 1)},
+		{Name: "incrby", Arity: 3, Flags: Write, Keys: oneKey, Run: bindFirstArgument(incrby, 1)},
 		{Name: "incrbyfloat", Arity: 3, Flags: Write, Keys: oneKey, Run: withTypedKey(incrbyfloat)},
 	}
 }
 
-// counterOrZero returns the value of a counter, which starts at zero.
-func counterOrZero[S ~string](value S, exists bool) string {
+// valueOrZeroString returns the value of a counter, which starts at zero.
+func valueOrZeroString[S ~string](value S, exists bool) string {
 	if !exists {
 		return "0"
 	}
@@ -39,7 +39,7 @@ func increment(delta int64, tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	n, err := ParseInt(counterOrZero(s.value, s.exists))
+	n, err := ParseInt(valueOrZeroString(s.value, s.exists))
 	if err != nil {
 		return Reply{}, err
 	}
@@ -50,8 +50,8 @@ func increment(delta int64, tx Tx, args []string) (Reply, error) {
 	return Int(n), nil
 }
 
-func incrbyfloat(s typedKey[String], args []string) (Reply, error) {
-	current, err := parseLongDouble(counterOrZero(s.value, s.exists))
+func incrbyfloat(s keyWithValue[String], args []string) (Reply, error) {
+	current, err := parseLongDouble(valueOrZeroString(s.value, s.exists))
 	if err != nil {
 		return Reply{}, err
 	}

@@ -94,7 +94,7 @@ func (d dict[V]) remove(i int) dict[V] {
 	return dict[V]{entries: d.entries.remove(i), nameBytes: d.nameBytes - allocSize(d.entries.at(i).name)}
 }
 
-// readAll charges for all entries and returns them.
+// readAll returns all entries, and counts them against the transaction's work limit.
 func (d dict[V]) readAll(tx Tx) ([]dictEntry[V], error) {
 	return d.entries.readSpan(tx, indexSpan{0, d.len()})
 }

@@ -11,11 +11,11 @@ func expiryCommands() []Command {
 		expireCommand("expireat", atSeconds),
 		expireCommand("pexpire", inMillis),
 		expireCommand("pexpireat", atMillis),
-		{Name: "expiretime", Arity: 2, Keys: oneKey, Run: bindVariant(ttl, atSeconds)},
+		{Name: "expiretime", Arity: 2, Keys: oneKey, Run: bindFirstArgument(ttl, atSeconds)},
 		{Name: "persist", Arity: 2, Flags: Write, Keys: oneKey, Run: persist},
-		{Name: "pexpiretime", Arity: 2, Keys: oneKey, Run: bindVariant(ttl, atMillis)},
-		{Name: "pttl", Arity: 2, Keys: oneKey, Run: bindVariant(ttl, inMillis)},
-		{Name: "ttl", Arity: 2, Keys: oneKey, Run: bindVariant(ttl, inSeconds)},
+		{Name: "pexpiretime", Arity: 2, Keys: oneKey, Run: bindFirstArgument(ttl, atMillis)},
+		{Name: "pttl", Arity: 2, Keys: oneKey, Run: bindFirstArgument(ttl, inMillis)},
+		{Name: "ttl", Arity: 2, Keys: oneKey, Run: bindFirstArgument(ttl, inSeconds)},
 	}
 }
 
@@ -29,8 +29,9 @@ const (
 	atMillis  expiryFormat = "pxat"
 )
 
-// originAndUnit returns the format's origin and unit in milliseconds.
-func (f expiryFormat) originAndUnit(tx Tx) (origin, unit int64) {
+// timeOriginAndUnitMS returns the time from which the expiry format counts (now or the Unix epoch) and the length of
+// its unit, both in milliseconds.
+func (f expiryFormat) timeOriginAndUnitMS(tx Tx) (origin, unit int64) {
 	if f == inSeconds || f == inMillis {
 		origin = tx.Now()
 	}
@@ -46,7 +47,7 @@ func (f expiryFormat) parse(tx Tx, arg string, minimum int64, command string) (i
 	if err != nil {
 		return 0, err
 	}
-	origin, unit := f.originAndUnit(tx)
+	origin, unit := f.timeOriginAndUnitMS(tx)
 	if n < max(minimum, math.MinInt64/unit) || n > (math.MaxInt64-origin)/unit {
 		return 0, Error("ERR invalid expire time in '" + command + "' command")
 	}
@@ -81,11 +82,11 @@ func setExpiry(tx Tx, key string, v Value, at int64) {
 	tx.Notify(ClassGeneric, "expire", key)
 }
 
-// updateCondition holds the options that EXPIRE and ZADD share.
-type updateCondition struct{ nx, xx, gt, lt bool }
+// conditionalUpdateFlags holds the options that EXPIRE and ZADD share.
+type conditionalUpdateFlags struct{ nx, xx, gt, lt bool }
 
-// parseOption reports whether the option is a condition.
-func (c *updateCondition) parseOption(option string) bool {
+// parseOption records option in c if it is NX, XX, GT or LT, and reports whether it was.
+func (c *conditionalUpdateFlags) parseOption(option string) bool {
 	switch option {
 	case "nx":
 		c.nx = true
@@ -101,7 +102,7 @@ func (c *updateCondition) parseOption(option string) bool {
 	return true
 }
 
-func parseExpireCondition(args []string) (c updateCondition, err error) {
+func parseExpireCondition(args []string) (c conditionalUpdateFlags, err error) {
 	for _, arg := range args {
 		if !c.parseOption(normalizeKeyword(arg)) {
 			return c, Error("ERR Unsupported option " + sanitizeArg(arg))
@@ -122,7 +123,7 @@ func sanitizeArg(arg string) string {
 	return strings.NewReplacer("\r", " ", "\n", " ").Replace(arg)
 }
 
-func (c updateCondition) allowsExpiry(current, next int64) bool {
+func (c conditionalUpdateFlags) allowsExpiry(current, next int64) bool {
 	if current == 0 {
 		return !c.xx && !c.gt
 	}
@@ -151,7 +152,7 @@ func ttl(format expiryFormat, tx Tx, args []string) (Reply, error) {
 	case e.ExpireAt == 0:
 		return Int(-1), nil
 	}
-	origin, unit := format.originAndUnit(tx)
+	origin, unit := format.timeOriginAndUnitMS(tx)
 	millis := max(e.ExpireAt-origin, 0)
 	return Int(millis/unit + millis%unit*2/unit), nil // rounds without overflow
 }

@@ -36,7 +36,7 @@ func deleteKey(tx Tx, key string) bool {
 	return true
 }
 
-func countKeys(tx Tx, keys []string, f func(Tx, string) bool) Reply {
+func countKeysWhere(tx Tx, keys []string, f func(Tx, string) bool) Reply {
 	n := 0
 	for _, key := range keys {
 		if f(tx, key) {
@@ -46,9 +46,9 @@ func countKeys(tx Tx, keys []string, f func(Tx, string) bool) Reply {
 	return Int(n)
 }
 
-func del(tx Tx, args []string) (Reply, error) { return countKeys(tx, args, deleteKey), nil }
+func del(tx Tx, args []string) (Reply, error) { return countKeysWhere(tx, args, deleteKey), nil }
 
-func exists(tx Tx, args []string) (Reply, error) { return countKeys(tx, args, hasKey), nil }
+func exists(tx Tx, args []string) (Reply, error) { return countKeysWhere(tx, args, hasKey), nil }
 
 func keyType(tx Tx, args []string) (Reply, error) {
 	if v := tx.Get(args[0]).Value; v != nil {
@@ -112,7 +112,7 @@ func copyKey(tx Tx, args []string) (_ Reply, err error) {
 		return Int(0), nil
 	}
 	if hasKey(target, to) {
-		target.Put(to, Entry{}) // as in Redis, the copy is notified as a new key
+		target.Put(to, Entry{}) // delete first, so that the copy triggers a "new key" notification, as in Redis
 	}
 	target.Put(to, e)
 	target.Notify(ClassGeneric, "copy_to", to)

@@ -19,9 +19,14 @@ func hashCommands() []Command {
 		{Name: "hlen", Arity: 2, Keys: oneKey, Run: withTypedKey(collectionLength[Hash])},
 		{Name: "hmget", Arity: -3, Keys: oneKey, Run: withTypedKey(hmget)},
 		{Name: "hmset", Arity: -4, Flags: Write, Keys: oneKey, Run: hmset, Unconditional: alwaysTrue},
-		{Name: "hrandfield", Arity: -2, Flags: Random, Keys: oneKey, Run: bindVariant(randomMembers[Hash], "withvalues")},
+		{
+			Name: "hrandfield", Arity: -2, Flags: Random, Keys: oneKey, Run: bindFirstArgument(randomMembers[Hash],
+				"withvalues"),
+		},
 		{Name: "hscan", Arity: -3, Keys: oneKey, Run: scanCollection[Hash]},
-		{Name: "hset", Arity: -4, Flags: Write, Keys: oneKey, Run: bindVariant(hset, "hset"), Unconditional: alwaysTrue},
+		{
+			Name: "hset", Arity: -4, Flags: Write, Keys: oneKey, Run: bindFirstArgument(hset, "hset"), Unconditional: alwaysTrue,
+		},
 		{Name: "hsetnx", Arity: 4, Flags: Write, Keys: oneKey, Run: withTypedKey(hsetnx)},
 		{Name: "hstrlen", Arity: 3, Keys: oneKey, Run: withTypedKey(hstrlen)},
 		{Name: "hvals", Arity: 2, Keys: oneKey, Run: withTypedKey(hvals)},
@@ -68,8 +73,8 @@ func (h Hash) scanPage(o scanOptions) (iter.Seq2[string, string], uint64) {
 	return h.fields.scanPage(o, func(value string) string { return value })
 }
 
-func (h Hash) nameAt(i int) Reply  { return entryName(h.fields.entries.at(i)) }
-func (h Hash) valueAt(i int) Reply { return entryValue(h.fields.entries.at(i)) }
+func (h Hash) nameReplyAt(i int) Reply  { return entryName(h.fields.entries.at(i)) }
+func (h Hash) valueReplyAt(i int) Reply { return entryValue(h.fields.entries.at(i)) }
 
 func entryName[V any](e dictEntry[V]) Reply { return Bulk(e.name) }
 func entryValue(e dictEntry[string]) Reply  { return Bulk(e.value) }
@@ -97,7 +102,7 @@ func (h Hash) remove(field string) Hash {
 	return h
 }
 
-func (h Hash) extend(pairs []string) (Value, error) {
+func (h Hash) appendUniquePairs(pairs []string) (Value, error) {
 	extended := h.put(pairs...)
 	if extended.Len() != h.Len()+len(pairs)/2 {
 		return nil, errDuplicate
@@ -105,35 +110,35 @@ func (h Hash) extend(pairs []string) (Value, error) {
 	return extended, nil
 }
 
-func hget(s typedKey[Hash], args []string) (Reply, error) {
+func hget(s keyWithValue[Hash], args []string) (Reply, error) {
 	return bulkOrNull(s.value.Get(args[0])), nil
 }
 
-func hmget(s typedKey[Hash], args []string) (Reply, error) {
+func hmget(s keyWithValue[Hash], args []string) (Reply, error) {
 	return arrayOf(args, func(field string) Reply { return bulkOrNull(s.value.Get(field)) }), nil
 }
 
-func hexists(s typedKey[Hash], args []string) (Reply, error) {
+func hexists(s keyWithValue[Hash], args []string) (Reply, error) {
 	_, found := s.value.Get(args[0])
 	return boolAsIntReply(found), nil
 }
 
-func hstrlen(s typedKey[Hash], args []string) (Reply, error) {
+func hstrlen(s keyWithValue[Hash], args []string) (Reply, error) {
 	value, _ := s.value.Get(args[0])
 	return Int(len(value)), nil
 }
 
-func hgetall(s typedKey[Hash], _ []string) (Reply, error) {
+func hgetall(s keyWithValue[Hash], _ []string) (Reply, error) {
 	entries, err := s.value.fields.readAll(s.tx)
-	return pairsOf(entries, entryName, entryValue).withKind(KindMap), err
+	return pairsReply(entries, entryName, entryValue).withKind(KindMap), err
 }
 
-func hkeys(s typedKey[Hash], _ []string) (Reply, error) {
+func hkeys(s keyWithValue[Hash], _ []string) (Reply, error) {
 	entries, err := s.value.fields.readAll(s.tx)
 	return arrayOf(entries, entryName), err
 }
 
-func hvals(s typedKey[Hash], _ []string) (Reply, error) {
+func hvals(s keyWithValue[Hash], _ []string) (Reply, error) {
 	entries, err := s.value.fields.readAll(s.tx)
 	return arrayOf(entries, entryValue), err
 }
@@ -156,7 +161,7 @@ func hmset(tx Tx, args []string) (Reply, error) {
 	return OK(), err
 }
 
-func hsetnx(s typedKey[Hash], args []string) (Reply, error) {
+func hsetnx(s keyWithValue[Hash], args []string) (Reply, error) {
 	_, found := s.value.Get(args[0])
 	if !found {
 		s.storeValue(s.value.put(args...), "hset")
@@ -173,7 +178,7 @@ func hincrby(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	n, err := ParseInt(counterOrZero(s.value.Get(args[1])))
+	n, err := ParseInt(valueOrZeroString(s.value.Get(args[1])))
 	if err != nil {
 		return Reply{}, Error("ERR hash value is not an integer")
 	}
@@ -196,7 +201,7 @@ func hincrbyfloat(tx Tx, args []string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	current, err := parseLongDouble(counterOrZero(s.value.Get(args[1])))
+	current, err := parseLongDouble(valueOrZeroString(s.value.Get(args[1])))
 	if err != nil {
 		return Reply{}, Error("ERR hash value is not a float")
 	}

@@ -12,14 +12,14 @@ func listCommands() []Command {
 		{Name: "linsert", Arity: 5, Flags: Write, Keys: oneKey, Run: linsert},
 		{Name: "llen", Arity: 2, Keys: oneKey, Run: withTypedKey(collectionLength[list])},
 		{Name: "lpos", Arity: -3, Keys: oneKey, Run: lpos},
-		{Name: "lpush", Arity: -3, Flags: Write, Keys: oneKey, Run: bindVariant(listPush, head)},
-		{Name: "lpushx", Arity: -3, Flags: Write, Keys: oneKey, Run: bindVariant(listPushIfExists, head)},
+		{Name: "lpush", Arity: -3, Flags: Write, Keys: oneKey, Run: bindFirstArgument(listPush, head)},
+		{Name: "lpushx", Arity: -3, Flags: Write, Keys: oneKey, Run: bindFirstArgument(listPushIfExists, head)},
 		{Name: "lrange", Arity: 4, Keys: oneKey, Run: lrange},
 		{Name: "lrem", Arity: 4, Flags: Write, Keys: oneKey, Run: lrem},
 		{Name: "lset", Arity: 4, Flags: Write, Keys: oneKey, Run: withTypedKey(lset)},
 		{Name: "ltrim", Arity: 4, Flags: Write, Keys: oneKey, Run: ltrim},
-		{Name: "rpush", Arity: -3, Flags: Write, Keys: oneKey, Run: bindVariant(listPush, tail)},
-		{Name: "rpushx", Arity: -3, Flags: Write, Keys: oneKey, Run: bindVariant(listPushIfExists, tail)},
+		{Name: "rpush", Arity: -3, Flags: Write, Keys: oneKey, Run: bindFirstArgument(listPush, tail)},
+		{Name: "rpushx", Arity: -3, Flags: Write, Keys: oneKey, Run: bindFirstArgument(listPushIfExists, tail)},
 	}
 }
 
@@ -65,14 +65,15 @@ func (l list) removeSpan(s indexSpan) list {
 	return l
 }
 
-// trim keeps a span. It visits the kept or the removed elements, whichever are fewer.
+// trim returns the list reduced to the index range keep. It visits the kept or the removed elements, whichever are
+// fewer.
 func (l list) trim(tx Tx, keep indexSpan) (list, error) {
 	removed := l.Len() - keep.len()
 	if keep.len() < removed {
 		kept, err := l.items.readSpan(tx, keep)
 		return list{}.insert(0, kept...), err
 	}
-	if err := chargeElements(tx, int64(removed)); err != nil {
+	if err := chargeElementCost(tx, int64(removed)); err != nil {
 		return l, err
 	}
 	return l.removeSpan(indexSpan{keep.end, l.Len()}).removeSpan(indexSpan{0, keep.start}), nil
@@ -96,7 +97,7 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 	for step := 0; step < n && (q.count == 0 || int64(len(indexes)) < q.count); step++ {
 		i := indexSpan{step, step + 1}.relativeToHead(q.from, l.Len()).start
 		element := l.items.at(i)
-		// Comparing a byte is far cheaper than allocating one.
+		// Bytes are charged at 1/16 of the usual cost, because comparing is far cheaper than allocating.
 		if err := tx.Charge(ElementCost + min(len(element), len(q.element))/16); err != nil {
 			return nil, err
 		}
@@ -133,7 +134,7 @@ func (l list) parseIndex(arg string) (index int, inRange bool, err error) {
 	return int(i), 0 <= i && i < int64(l.Len()), err
 }
 
-func lindex(s typedKey[list], args []string) (Reply, error) {
+func lindex(s keyWithValue[list], args []string) (Reply, error) {
 	if !s.exists {
 		return Reply{}, nil
 	}
@@ -144,7 +145,7 @@ func lindex(s typedKey[list], args []string) (Reply, error) {
 	return Bulk(s.value.items.at(i)), nil
 }
 
-func lset(s typedKey[list], args []string) (Reply, error) {
+func lset(s keyWithValue[list], args []string) (Reply, error) {
 	i, inRange, err := s.value.parseIndex(args[0])
 	switch {
 	case !s.exists:
@@ -176,10 +177,10 @@ func linsert(tx Tx, args []string) (Reply, error) {
 }
 
 // loadListSpan evaluates "key start stop".
-func loadListSpan(tx Tx, args []string) (typedKey[list], indexSpan, error) {
+func loadListSpan(tx Tx, args []string) (keyWithValue[list], indexSpan, error) {
 	r, err := parseIndexRange(args[1], args[2])
 	if err != nil {
-		return typedKey[list]{}, indexSpan{}, err
+		return keyWithValue[list]{}, indexSpan{}, err
 	}
 	s, err := loadKey[list](tx, args[0])
 	return s, r.resolve(s.value.Len()), err

@@ -155,7 +155,7 @@ func addLongDoubles(a, b *big.Float) (string, error) {
 	switch exp := sum.MantExp(nil); {
 	case exp > longDoubleMaxExp:
 		return "", errNotFinite
-	case exp < -64: // rounds to zero, which would take quadratic time to find out
+	case exp < -64: // the sum rounds to zero, and formatting it would take quadratic time
 		return "0", nil
 	}
 	text := strings.TrimSuffix(strings.TrimRight(sum.Text('f', 17), "0"), ".")

@@ -26,7 +26,7 @@ func Match(pattern, s string) bool {
 	return p == len(pattern) && (s != "" || len(pattern) <= 1)
 }
 
-// MatchCost returns the amount for [Tx.Charge] that covers the worst case of [Match]. It is at most 1<<30.
+// MatchCost returns the worst-case cost of [Match], for use with [Tx.Charge]. It is at most 1<<30.
 func MatchCost(pattern, s string) int {
 	const stepsPerByte = 16
 	return int(min(int64(len(pattern))*int64(len(s)+1)/stepsPerByte, 1<<30))

@@ -15,31 +15,31 @@ func popCommands() []Command {
 		{Name: "blmove", Arity: 6, Flags: Write, Keys: twoKeys, Run: lmove, Timeout: parseTrailingTimeout},
 		{Name: "blmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: blmpop, Timeout: parseLeadingTimeout},
 		{
-			Name: "blpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindVariant(blockingListPop,
+			Name: "blpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(blockingListPop,
 				head), Timeout: parseTrailingTimeout,
 		},
 		{
-			Name: "brpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindVariant(blockingListPop,
+			Name: "brpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(blockingListPop,
 				tail), Timeout: parseTrailingTimeout,
 		},
 		{Name: "brpoplpush", Arity: 4, Flags: Write, Keys: twoKeys, Run: rpoplpush, Timeout: parseTrailingTimeout},
 		{Name: "bzmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: bzmpop, Timeout: parseLeadingTimeout},
 		{
-			Name: "bzpopmax", Arity: -3, Flags: Write, Keys: allButLast, Run: bindVariant(bzpop,
+			Name: "bzpopmax", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(bzpop,
 				tail), Timeout: parseTrailingTimeout,
 		},
 		{
-			Name: "bzpopmin", Arity: -3, Flags: Write, Keys: allButLast, Run: bindVariant(bzpop,
+			Name: "bzpopmin", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(bzpop,
 				head), Timeout: parseTrailingTimeout,
 		},
 		{Name: "lmove", Arity: 5, Flags: Write, Keys: twoKeys, Run: lmove},
-		{Name: "lmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: bindVariant(lmpop, "0")},
-		{Name: "lpop", Arity: -2, Flags: Write, Keys: oneKey, Run: bindVariant(listPop, head)},
-		{Name: "rpop", Arity: -2, Flags: Write, Keys: oneKey, Run: bindVariant(listPop, tail)},
+		{Name: "lmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: bindFirstArgument(lmpop, "0")},
+		{Name: "lpop", Arity: -2, Flags: Write, Keys: oneKey, Run: bindFirstArgument(listPop, head)},
+		{Name: "rpop", Arity: -2, Flags: Write, Keys: oneKey, Run: bindFirstArgument(listPop, tail)},
 		{Name: "rpoplpush", Arity: 3, Flags: Write, Keys: twoKeys, Run: rpoplpush},
-		{Name: "zmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: bindVariant(zmpop, "0")},
-		{Name: "zpopmax", Arity: -2, Flags: Write, Keys: oneKey, Run: bindVariant(zpop, tail)},
-		{Name: "zpopmin", Arity: -2, Flags: Write, Keys: oneKey, Run: bindVariant(zpop, head)},
+		{Name: "zmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: bindFirstArgument(zmpop, "0")},
+		{Name: "zpopmax", Arity: -2, Flags: Write, Keys: oneKey, Run: bindFirstArgument(zpop, tail)},
+		{Name: "zpopmin", Arity: -2, Flags: Write, Keys: oneKey, Run: bindFirstArgument(zpop, head)},
 	}
 }
 
@@ -78,7 +78,7 @@ func parsePopCount(args []string) (int64, error) {
 	return 0, ErrSyntax
 }
 
-func parseSide(t Type, arg string) (headOrTail, error) {
+func parseHeadOrTail(t Type, arg string) (headOrTail, error) {
 	names := []string{"left", "right"}
 	if t == TypeSortedSet {
 		names = []string{"min", "max"}
@@ -90,7 +90,7 @@ func parseSide(t Type, arg string) (headOrTail, error) {
 	return i == 1, nil
 }
 
-// popRequest pops from the first of several keys that exists.
+// popRequest is a parsed pop command. It pops from the first of its keys that exists.
 type popRequest struct {
 	keys  []string
 	end   headOrTail
@@ -107,7 +107,7 @@ func parseMultiPop(t Type, timeout string, args []string) (r popRequest, err err
 		return r, ErrSyntax
 	}
 	r = popRequest{keys: args[1 : 1+n], count: 1}
-	if r.end, err = parseSide(t, args[1+n]); err != nil {
+	if r.end, err = parseHeadOrTail(t, args[1+n]); err != nil {
 		return r, err
 	}
 	options := args[2+n:]
@@ -129,8 +129,8 @@ func (r popRequest) indexSpan(n int) indexSpan {
 	return indexSpan{0, clampCount(r.count, n)}.relativeToHead(r.end, n)
 }
 
-// popFromList returns the key as it was before, and the popped elements.
-func (r popRequest) popFromList(tx Tx) (typedKey[list], []string, error) {
+// popFromList pops from a list. It returns the key with its value before the pop, and the popped elements.
+func (r popRequest) popFromList(tx Tx) (keyWithValue[list], []string, error) {
 	s, err := loadFirstExisting[list](tx, r.keys)
 	if err != nil {
 		return s, nil, err
@@ -143,12 +143,12 @@ func (r popRequest) popFromList(tx Tx) (typedKey[list], []string, error) {
 	return s, reverseIfTail(r.end, elements), err
 }
 
-func (r popRequest) popFromSortedSet(tx Tx) (typedKey[sortedSet], []scoredMember, error) {
+func (r popRequest) popFromSortedSet(tx Tx) (keyWithValue[sortedSet], []scoredMember, error) {
 	s, err := loadFirstExisting[sortedSet](tx, r.keys)
 	if err != nil {
 		return s, nil, err
 	}
-	members, err := removeRanks(tx, s, r.indexSpan(s.value.Len()), r.end.pick("zpopmin", "zpopmax"))
+	members, err := removeMembersByRank(tx, s, r.indexSpan(s.value.Len()), r.end.pick("zpopmin", "zpopmax"))
 	return s, reverseIfTail(r.end, members), err
 }
 
@@ -211,8 +211,8 @@ func rpoplpush(tx Tx, args []string) (Reply, error) {
 
 // lmove implements "source destination from to [timeout]".
 func lmove(tx Tx, args []string) (Reply, error) {
-	from, fromErr := parseSide(TypeList, args[2])
-	to, toErr := parseSide(TypeList, args[3])
+	from, fromErr := parseHeadOrTail(TypeList, args[2])
+	to, toErr := parseHeadOrTail(TypeList, args[3])
 	err := cmp.Or(fromErr, toErr)
 	if err == nil && len(args) > 4 {
 		_, err = parseTrailingTimeout(args)

@@ -24,11 +24,11 @@ func pubsubCommands() []Command {
 // subscriberCounts has one hash for each server.
 type subscriberCounts []Hash
 
-func loadSubscriptions(tx Tx, prefix string) (all subscriberCounts) {
+func loadSubscriberCounts(tx Tx, prefix string) (all subscriberCounts) {
 	system := tx.Select(SystemDatabase)
-	servers := slices.Collect(orEmpty[sortedSet](system.Get(PubSubServers).Value).Elements())
+	servers := slices.Collect(castValueOrEmpty[sortedSet](system.Get(PubSubServers).Value).Elements())
 	for server := range slices.Chunk(servers, 2) {
-		all = append(all, orEmpty[Hash](system.Get(prefix+server[0]).Value))
+		all = append(all, castValueOrEmpty[Hash](system.Get(prefix+server[0]).Value))
 	}
 	return all
 }
@@ -43,12 +43,13 @@ func (s subscriberCounts) count(name string) (sum int64) {
 	return sum
 }
 
-// names returns the distinct names in ascending order. It charges for matching each with the operand.
+// names returns the distinct subscribed channels or patterns, sorted. It charges the transaction for a glob match of
+// each against operand.
 func (s subscriberCounts) names(tx Tx, operand string) ([]string, error) {
 	names := map[string]bool{}
 	for _, counts := range s {
 		for name := range counts.All() {
-			if err := charge(tx, ElementCost+int64(MatchCost(name, operand))); err != nil {
+			if err := chargeUntrustedSize(tx, ElementCost+int64(MatchCost(name, operand))); err != nil {
 				return nil, err
 			}
 			names[name] = true
@@ -58,12 +59,12 @@ func (s subscriberCounts) names(tx Tx, operand string) ([]string, error) {
 }
 
 func publish(tx Tx, args []string) (Reply, error) {
-	channel, patterns := args[0], loadSubscriptions(tx, PubSubPatterns)
+	channel, patterns := args[0], loadSubscriberCounts(tx, PubSubPatterns)
 	names, err := patterns.names(tx, channel)
 	if err != nil {
 		return Reply{}, err
 	}
-	receivers := loadSubscriptions(tx, PubSubChannels).count(channel)
+	receivers := loadSubscriberCounts(tx, PubSubChannels).count(channel)
 	for _, pattern := range names {
 		if MatchChannel(pattern, channel) {
 			receivers += patterns.count(pattern)
@@ -84,14 +85,14 @@ func pubsub(tx Tx, args []string) (Reply, error) {
 		if len(rest) > 1 {
 			return Reply{}, Error("ERR unknown subcommand or wrong number of arguments for '" + args[0] + "'. Try PUBSUB HELP.")
 		}
-		names, err := loadSubscriptions(tx, PubSubChannels).names(tx, strings.Join(rest, ""))
+		names, err := loadSubscriberCounts(tx, PubSubChannels).names(tx, strings.Join(rest, ""))
 		names = slices.DeleteFunc(names, func(name string) bool { return len(rest) == 1 && !MatchChannel(rest[0], name) })
 		return arrayOf(names, Bulk), err
 	case "numsub":
-		channels := loadSubscriptions(tx, PubSubChannels)
-		return pairsOf(rest, Bulk, func(name string) Reply { return Int(channels.count(name)) }).withKind(KindArray), nil
+		channels := loadSubscriberCounts(tx, PubSubChannels)
+		return pairsReply(rest, Bulk, func(name string) Reply { return Int(channels.count(name)) }).withKind(KindArray), nil
 	case "numpat":
-		names, err := loadSubscriptions(tx, PubSubPatterns).names(tx, "")
+		names, err := loadSubscriberCounts(tx, PubSubPatterns).names(tx, "")
 		return Int(len(names)), err
 	default:
 		return Reply{}, unsupportedOptionError(name)

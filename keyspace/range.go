@@ -9,18 +9,21 @@ import (
 // rangeCommands select members of a sorted set by rank, score or name.
 func rangeCommands() []Command {
 	return []Command{
-		{Name: "zcount", Arity: 4, Keys: oneKey, Run: bindVariant(zcount, byScore)},
-		{Name: "zlexcount", Arity: 4, Keys: oneKey, Run: bindVariant(zcount, byLex)},
-		{Name: "zrange", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{})},
-		{Name: "zrangebylex", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byLex})},
-		{Name: "zrangebyscore", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byScore})},
+		{Name: "zcount", Arity: 4, Keys: oneKey, Run: bindFirstArgument(zcount, byScore)},
+		{Name: "zlexcount", Arity: 4, Keys: oneKey, Run: bindFirstArgument(zcount, byLex)},
+		{Name: "zrange", Arity: -4, Keys: oneKey, Run: bindFirstArgument(zrange, rangeQuery{})},
+		{Name: "zrangebylex", Arity: -4, Keys: oneKey, Run: bindFirstArgument(zrange, rangeQuery{by: byLex})},
+		{Name: "zrangebyscore", Arity: -4, Keys: oneKey, Run: bindFirstArgument(zrange, rangeQuery{by: byScore})},
 		{Name: "zrangestore", Arity: -5, Flags: Write, Keys: twoKeys, Run: zrangestore},
-		{Name: "zremrangebylex", Arity: 4, Flags: Write, Keys: oneKey, Run: bindVariant(zremrange, byLex)},
-		{Name: "zremrangebyrank", Arity: 4, Flags: Write, Keys: oneKey, Run: bindVariant(zremrange, byRank)},
-		{Name: "zremrangebyscore", Arity: 4, Flags: Write, Keys: oneKey, Run: bindVariant(zremrange, byScore)},
-		{Name: "zrevrange", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byRank, from: tail})},
-		{Name: "zrevrangebylex", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byLex, from: tail})},
-		{Name: "zrevrangebyscore", Arity: -4, Keys: oneKey, Run: bindVariant(zrange, rangeQuery{by: byScore, from: tail})},
+		{Name: "zremrangebylex", Arity: 4, Flags: Write, Keys: oneKey, Run: bindFirstArgument(zremrange, byLex)},
+		{Name: "zremrangebyrank", Arity: 4, Flags: Write, Keys: oneKey, Run: bindFirstArgument(zremrange, byRank)},
+		{Name: "zremrangebyscore", Arity: 4, Flags: Write, Keys: oneKey, Run: bindFirstArgument(zremrange, byScore)},
+		{Name: "zrevrange", Arity: -4, Keys: oneKey, Run: bindFirstArgument(zrange, rangeQuery{by: byRank, from: tail})},
+		{Name: "zrevrangebylex", Arity: -4, Keys: oneKey, Run: bindFirstArgument(zrange, rangeQuery{by: byLex, from: tail})},
+		{
+			Name: "zrevrangebyscore", Arity: -4, Keys: oneKey, Run: bindFirstArgument(zrange,
+				rangeQuery{by: byScore, from: tail}),
+		},
 	}
 }
 
@@ -56,8 +59,8 @@ func parseLexBound(arg string, end headOrTail) (rangeBound, error) {
 	return func(m scoredMember) bool { return m.name > arg[1:] || equalIsAfter && m.name == arg[1:] }, nil
 }
 
-// loadRankSpan evaluates "key min max" to a span of ranks.
-func (by rangeKind) loadRankSpan(tx Tx, args []string) (typedKey[sortedSet], indexSpan, error) {
+// resolveRangeToRanks evaluates "key min max" to a span of ranks.
+func (by rangeKind) resolveRangeToRanks(tx Tx, args []string) (keyWithValue[sortedSet], indexSpan, error) {
 	s, typeErr := loadKey[sortedSet](tx, args[0])
 	parse := parseScoreBound
 	switch by {
@@ -72,8 +75,8 @@ func (by rangeKind) loadRankSpan(tx Tx, args []string) (typedKey[sortedSet], ind
 	if err := cmp.Or(lowerErr, upperErr, typeErr); err != nil {
 		return s, indexSpan{}, err
 	}
-	// Names are not sorted if the scores differ. Redis leaves the result unspecified, but replicas must agree on it, and
-	// that of tree.search would depend on the shape of the tree.
+	// If the scores differ, the members are not sorted by name. Redis leaves the result unspecified, but replicas must
+	// agree on it. tree.search is avoided because its result would depend on the tree's shape.
 	search := func(after rangeBound) int {
 		return sort.Search(s.value.Len(), func(i int) bool { return after(s.value.ranks.at(i)) })
 	}
@@ -82,20 +85,20 @@ func (by rangeKind) loadRankSpan(tx Tx, args []string) (typedKey[sortedSet], ind
 }
 
 func zcount(by rangeKind, tx Tx, args []string) (Reply, error) {
-	_, ranks, err := by.loadRankSpan(tx, args)
+	_, ranks, err := by.resolveRangeToRanks(tx, args)
 	return Int(ranks.len()), err
 }
 
 func zremrange(by rangeKind, tx Tx, args []string) (Reply, error) {
-	s, ranks, err := by.loadRankSpan(tx, args)
+	s, ranks, err := by.resolveRangeToRanks(tx, args)
 	if err != nil {
 		return Reply{}, err
 	}
-	removed, err := removeRanks(tx, s, ranks, "zremrange"+string(by))
+	removed, err := removeMembersByRank(tx, s, ranks, "zremrange"+string(by))
 	return Int(len(removed)), err
 }
 
-func removeRanks(tx Tx, s typedKey[sortedSet], ranks indexSpan, event string) ([]scoredMember, error) {
+func removeMembersByRank(tx Tx, s keyWithValue[sortedSet], ranks indexSpan, event string) ([]scoredMember, error) {
 	z := s.value
 	members, err := z.ranks.readSpan(tx, ranks)
 	if len(members) == 0 {
@@ -108,7 +111,8 @@ func removeRanks(tx Tx, s typedKey[sortedSet], ranks indexSpan, event string) ([
 	return members, nil
 }
 
-// rangeQuery holds the options of ZRANGE. Its older variants preset by and from, and have no options for them.
+// rangeQuery holds the options of ZRANGE. Older commands such as ZREVRANGEBYSCORE preset the fields by and from instead
+// of taking options for them.
 type rangeQuery struct {
 	by                rangeKind
 	from              headOrTail
@@ -147,7 +151,8 @@ func (q *rangeQuery) parse(args []string) error {
 	return nil
 }
 
-// applyLimit applies the direction and LIMIT to the span that load found among n members.
+// applyLimit narrows ranks, a range within a sorted set of n members, according to the query's direction and LIMIT
+// option.
 func (q *rangeQuery) applyLimit(ranks indexSpan, n int) indexSpan {
 	if q.by == byRank {
 		return ranks.relativeToHead(q.from, n)
@@ -171,7 +176,7 @@ func (q *rangeQuery) run(tx Tx, args []string) ([]scoredMember, error) {
 	if q.from == tail && q.by != byRank {
 		args = []string{args[0], args[2], args[1]}
 	}
-	s, ranks, err := q.by.loadRankSpan(tx, args)
+	s, ranks, err := q.by.resolveRangeToRanks(tx, args)
 	if err != nil {
 		return nil, err
 	}
@@ -196,10 +201,10 @@ func zrangestore(tx Tx, args []string) (Reply, error) {
 func storeSortedSet(tx Tx, key string, members []scoredMember, event string) (Reply, error) {
 	var z sortedSet
 	for _, m := range members {
-		if err := m.charge(tx); err != nil {
+		if err := m.chargeAccessCost(tx); err != nil {
 			return Reply{}, err
 		}
 		z = z.put(m)
 	}
-	return storeResult(tx, key, z, event), nil
+	return storeCollectionAtKey(tx, key, z, event), nil
 }

@@ -11,16 +11,17 @@ const (
 	KindError                 // Str, which starts with a code such as ERR
 	KindInt                   // Int
 	KindBulk                  // Str
-	KindKey                   // Str is a key as the Tx knows it; the client gets its name as a bulk string
-	KindDouble                // Str is the formatted number. RESP2: bulk string
-	KindBool                  // Int is 0 or 1. RESP2: integer
-	KindBigNumber             // Str. RESP2: bulk string
-	KindVerbatim              // Str starts with a format such as "txt:". RESP2: bulk string without it
-	KindArray                 // Elems
-	KindSet                   // Elems. RESP2: array
-	KindMap                   // Elems alternate between key and value. RESP2: flat array
-	KindPairs                 // Elems alternate as in a map. RESP3: array of two-element arrays. RESP2: flat array
-	KindPush                  // Elems. RESP2: array
+	// Str is a key in the Tx's internal encoding; the client gets the key's name as a bulk string
+	KindKey
+	KindDouble    // Str is the formatted number. RESP2: bulk string
+	KindBool      // Int is 0 or 1. RESP2: integer
+	KindBigNumber // Str. RESP2: bulk string
+	KindVerbatim  // Str starts with a format such as "txt:". RESP2: bulk string without it
+	KindArray     // Elems
+	KindSet       // Elems. RESP2: array
+	KindMap       // Elems alternate between key and value. RESP2: flat array
+	KindPairs     // Elems alternate as in a map. RESP3: array of two-element arrays. RESP2: flat array
+	KindPush      // Elems. RESP2: array
 )
 
 // Reply is the result of a command, independent of the protocol version. The zero Reply is null.
@@ -116,8 +117,8 @@ func arrayOf[T any](items []T, reply func(T) Reply) Reply {
 	return Array(elems...)
 }
 
-// pairsOf returns a reply with two elements for each item.
-func pairsOf[T any](items []T, first, second func(T) Reply) Reply {
+// pairsReply returns a reply with two elements for each item.
+func pairsReply[T any](items []T, first, second func(T) Reply) Reply {
 	elems := make([]Reply, 0, 2*len(items))
 	for _, item := range items {
 		elems = append(elems, first(item), second(item))

@@ -2,15 +2,15 @@ package keyspace
 
 import "math"
 
-// samplable is a collection for HRANDFIELD, SRANDMEMBER and ZRANDMEMBER.
-type samplable interface {
+// randomSampleSource is a collection for HRANDFIELD, SRANDMEMBER and ZRANDMEMBER.
+type randomSampleSource interface {
 	collection
-	nameAt(i int) Reply
-	valueAt(i int) Reply
+	nameReplyAt(i int) Reply
+	valueReplyAt(i int) Reply
 }
 
 // randomMembers implements "key [count [option]]", where the option asks for values; "" means that there is none.
-func randomMembers[V samplable](option string, tx Tx, args []string) (Reply, error) {
+func randomMembers[V randomSampleSource](option string, tx Tx, args []string) (Reply, error) {
 	count, err := parseSampleCount(option, args[1:])
 	if err != nil {
 		return Reply{}, err
@@ -24,11 +24,11 @@ func randomMembers[V samplable](option string, tx Tx, args []string) (Reply, err
 	case err != nil:
 		return Reply{}, err
 	case len(args) == 1:
-		return s.value.nameAt(indexes[0]), nil
+		return s.value.nameReplyAt(indexes[0]), nil
 	case len(args) == 2:
-		return arrayOf(indexes, s.value.nameAt), nil
+		return arrayOf(indexes, s.value.nameReplyAt), nil
 	}
-	return pairsOf(indexes, s.value.nameAt, s.value.valueAt), nil
+	return pairsReply(indexes, s.value.nameReplyAt, s.value.valueReplyAt), nil
 }
 
 func parseSampleCount(option string, args []string) (int64, error) {
@@ -55,7 +55,7 @@ func sampleIndexes(tx Tx, n int, count int64) ([]int, error) {
 		return nil, nil
 	}
 	size := max(-count, min(count, int64(n)))
-	if err := chargeElements(tx, size); err != nil {
+	if err := chargeElementCost(tx, size); err != nil {
 		return nil, err
 	}
 	indexes := make([]int, size)

@@ -111,7 +111,7 @@ func scanPage(tx Tx, c scannable, o scanOptions) (Reply, error) {
 	}
 	var page []Reply
 	for name, value := range entries {
-		if err := charge(tx, int64(2*ElementCost+MatchCost(o.pattern, name))); err != nil {
+		if err := chargeUntrustedSize(tx, int64(2*ElementCost+MatchCost(o.pattern, name))); err != nil {
 			return Reply{}, err
 		}
 		if !Match(o.pattern, name) {

@@ -15,13 +15,13 @@ func setCommands() []Command {
 		{Name: "smismember", Arity: -3, Keys: oneKey, Run: withTypedKey(smismember)},
 		{Name: "smove", Arity: 4, Flags: Write, Keys: twoKeys, Run: withTypedKey(smove)},
 		{Name: "spop", Arity: -2, Flags: Write | Random, Keys: oneKey, Run: spop},
-		{Name: "srandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: bindVariant(randomMembers[set], "")},
+		{Name: "srandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: bindFirstArgument(randomMembers[set], "")},
 		{Name: "srem", Arity: -3, Flags: Write, Keys: oneKey, Run: withTypedKey(removeMembers[set]("srem"))},
 		{Name: "sscan", Arity: -3, Keys: oneKey, Run: scanCollection[set]},
 	}
 }
 
-// set is a set of strings. The commands that it shares with hashes see members without values.
+// set is a Redis set of strings. Commands that are shared with hashes treat its members as fields without values.
 type set struct{ members dict[struct{}] }
 
 func (set) Type() Type  { return TypeSet }
@@ -44,8 +44,8 @@ func (s set) scanPage(o scanOptions) (iter.Seq2[string, string], uint64) {
 	return s.members.scanPage(o, func(struct{}) string { return "" })
 }
 
-func (s set) nameAt(i int) Reply { return entryName(s.members.entries.at(i)) }
-func (set) valueAt(int) Reply    { return Reply{} }
+func (s set) nameReplyAt(i int) Reply { return entryName(s.members.entries.at(i)) }
+func (set) valueReplyAt(int) Reply    { return Reply{} }
 
 func (s set) has(member string) bool {
 	_, found := s.members.find(member)
@@ -89,8 +89,8 @@ func (s set) remove(member string) set {
 	return s
 }
 
-// extend keeps the order of the members, which add would not.
-func (s set) extend(members []string) (Value, error) {
+// appendUniqueMembers appends members in the given order. Unlike add, it does not sort integers.
+func (s set) appendUniqueMembers(members []string) (Value, error) {
 	for _, member := range members {
 		i, found := s.members.find(member)
 		if found {
@@ -101,7 +101,7 @@ func (s set) extend(members []string) (Value, error) {
 	return s, nil
 }
 
-func sadd(s typedKey[set], members []string) (Reply, error) {
+func sadd(s keyWithValue[set], members []string) (Reply, error) {
 	v := s.value
 	for _, member := range members {
 		v = v.add(member)
@@ -112,20 +112,20 @@ func sadd(s typedKey[set], members []string) (Reply, error) {
 	return Int(v.Len() - s.value.Len()), nil
 }
 
-func sismember(s typedKey[set], args []string) (Reply, error) {
+func sismember(s keyWithValue[set], args []string) (Reply, error) {
 	return boolAsIntReply(s.value.has(args[0])), nil
 }
 
-func smismember(s typedKey[set], members []string) (Reply, error) {
+func smismember(s keyWithValue[set], members []string) (Reply, error) {
 	return arrayOf(members, func(member string) Reply { return boolAsIntReply(s.value.has(member)) }), nil
 }
 
-func smembers(s typedKey[set], _ []string) (Reply, error) {
+func smembers(s keyWithValue[set], _ []string) (Reply, error) {
 	entries, err := s.value.members.readAll(s.tx)
 	return arrayOf(entries, entryName).withKind(KindSet), err
 }
 
-func smove(source typedKey[set], args []string) (Reply, error) {
+func smove(source keyWithValue[set], args []string) (Reply, error) {
 	if !source.exists {
 		return Int(0), nil
 	}

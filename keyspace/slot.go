@@ -1,7 +1,7 @@
 package keyspace
 
-// typedKey is a key whose value has the type V. The value of a missing key is the zero V, which is empty.
-type typedKey[V Value] struct {
+// keyWithValue is a key whose value has the type V. The value of a missing key is the zero V, which is empty.
+type keyWithValue[V Value] struct {
 	tx       Tx
 	key      string
 	value    V
@@ -10,27 +10,27 @@ type typedKey[V Value] struct {
 }
 
 // loadKey reads a key. It returns ErrWrongType if the key holds another type.
-func loadKey[V Value](tx Tx, key string) (typedKey[V], error) {
+func loadKey[V Value](tx Tx, key string) (keyWithValue[V], error) {
 	e := tx.Get(key)
 	v, ok := e.Value.(V)
 	if !ok && e.Value != nil {
-		return typedKey[V]{}, ErrWrongType
+		return keyWithValue[V]{}, ErrWrongType
 	}
-	return typedKey[V]{tx: tx, key: key, value: v, expireAt: e.ExpireAt, exists: ok}, nil
+	return keyWithValue[V]{tx: tx, key: key, value: v, expireAt: e.ExpireAt, exists: ok}, nil
 }
 
 // loadFirstExisting reads the first of the keys that exists.
-func loadFirstExisting[V Value](tx Tx, keys []string) (typedKey[V], error) {
+func loadFirstExisting[V Value](tx Tx, keys []string) (keyWithValue[V], error) {
 	for _, key := range keys {
 		if s, err := loadKey[V](tx, key); err != nil || s.exists {
 			return s, err
 		}
 	}
-	return typedKey[V]{}, nil
+	return keyWithValue[V]{}, nil
 }
 
 // storeValue replaces the value, keeps the expiry and emits the event. An empty collection deletes the key.
-func (s typedKey[V]) storeValue(v Value, event string) {
+func (s keyWithValue[V]) storeValue(v Value, event string) {
 	if c, ok := v.(collection); ok && c.Len() == 0 {
 		s.tx.Notify(v.Type().notifyClass(), event, s.key)
 		deleteKey(s.tx, s.key)
@@ -50,29 +50,30 @@ type collection interface {
 	Len() int
 }
 
-// storeResult overwrites a key of any type with the result of a command such as SUNIONSTORE, and returns its length.
-func storeResult(tx Tx, key string, c collection, event string) Reply {
+// storeCollectionAtKey overwrites a key of any type with the result of a command such as SUNIONSTORE, and returns its
+// length.
+func storeCollectionAtKey(tx Tx, key string, c collection, event string) Reply {
 	if c.Len() == 0 {
 		deleteKey(tx, key)
 	} else {
-		typedKey[Value]{tx: tx, key: key}.storeValue(c, event)
+		keyWithValue[Value]{tx: tx, key: key}.storeValue(c, event)
 	}
 	return Int(c.Len())
 }
 
 // collectionLength implements HLEN, LLEN, SCARD and ZCARD.
-func collectionLength[V collection](s typedKey[V], _ []string) (Reply, error) {
+func collectionLength[V collection](s keyWithValue[V], _ []string) (Reply, error) {
 	return Int(s.value.Len()), nil
 }
 
-type memberRemover[V any] interface {
+type removableCollection[V any] interface {
 	collection
 	remove(name string) V
 }
 
 // removeMembers implements HDEL, SREM and ZREM.
-func removeMembers[V memberRemover[V]](event string) func(typedKey[V], []string) (Reply, error) {
-	return func(s typedKey[V], names []string) (Reply, error) {
+func removeMembers[V removableCollection[V]](event string) func(keyWithValue[V], []string) (Reply, error) {
+	return func(s keyWithValue[V], names []string) (Reply, error) {
 		v := s.value
 		for _, name := range names {
 			v = v.remove(name)

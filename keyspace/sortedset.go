@@ -10,17 +10,17 @@ import (
 
 func sortedSetCommands() []Command {
 	return []Command{
-		{Name: "zadd", Arity: -4, Flags: Write, Keys: oneKey, Run: bindVariant(zadd, zaddOptions{})},
+		{Name: "zadd", Arity: -4, Flags: Write, Keys: oneKey, Run: bindFirstArgument(zadd, zaddOptions{})},
 		{Name: "zcard", Arity: 2, Keys: oneKey, Run: withTypedKey(collectionLength[sortedSet])},
-		{Name: "zincrby", Arity: 4, Flags: Write, Keys: oneKey, Run: bindVariant(zadd, zaddOptions{incr: true})},
+		{Name: "zincrby", Arity: 4, Flags: Write, Keys: oneKey, Run: bindFirstArgument(zadd, zaddOptions{incr: true})},
 		{Name: "zmscore", Arity: -3, Keys: oneKey, Run: withTypedKey(zmscore)},
 		{
-			Name: "zrandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: bindVariant(randomMembers[sortedSet],
+			Name: "zrandmember", Arity: -2, Flags: Random, Keys: oneKey, Run: bindFirstArgument(randomMembers[sortedSet],
 				"withscores"),
 		},
-		{Name: "zrank", Arity: -3, Keys: oneKey, Run: bindVariant(zrank, head)},
+		{Name: "zrank", Arity: -3, Keys: oneKey, Run: bindFirstArgument(zrank, head)},
 		{Name: "zrem", Arity: -3, Flags: Write, Keys: oneKey, Run: withTypedKey(removeMembers[sortedSet]("zrem"))},
-		{Name: "zrevrank", Arity: -3, Keys: oneKey, Run: bindVariant(zrank, tail)},
+		{Name: "zrevrank", Arity: -3, Keys: oneKey, Run: bindFirstArgument(zrank, tail)},
 		{Name: "zscan", Arity: -3, Keys: oneKey, Run: scanCollection[sortedSet]},
 		{Name: "zscore", Arity: 3, Keys: oneKey, Run: withTypedKey(zscore)},
 	}
@@ -44,21 +44,21 @@ func (m scoredMember) scoreReply() Reply { return doubleReply(m.score) }
 
 func membersReply(members []scoredMember, withScores bool) Reply {
 	if withScores {
-		return pairsOf(members, scoredMember.nameReply, scoredMember.scoreReply)
+		return pairsReply(members, scoredMember.nameReply, scoredMember.scoreReply)
 	}
 	return arrayOf(members, scoredMember.nameReply)
 }
 
 type sortedSet struct {
-	scores dict[float64] // snapshots do not keep its insertion order, so no command may expose that
+	scores dict[float64] // snapshots do not preserve this dict's insertion order, so no command may depend on it
 	ranks  *tree[scoredMember]
 }
 
 func (sortedSet) Type() Type                   { return TypeSortedSet }
 func (z sortedSet) Len() int                   { return z.ranks.len() }
 func (z sortedSet) Elements() iter.Seq[string] { return flattenPairs(z.All()) }
-func (z sortedSet) nameAt(i int) Reply         { return z.ranks.at(i).nameReply() }
-func (z sortedSet) valueAt(i int) Reply        { return z.ranks.at(i).scoreReply() }
+func (z sortedSet) nameReplyAt(i int) Reply    { return z.ranks.at(i).nameReply() }
+func (z sortedSet) valueReplyAt(i int) Reply   { return z.ranks.at(i).scoreReply() }
 
 func (z sortedSet) Size() int {
 	return 2*treeOverhead + z.Len()*scoredMemberOverhead + z.scores.nameBytes
@@ -81,7 +81,7 @@ func (z sortedSet) rank(m scoredMember) int {
 // put takes ownership of the name.
 func (z sortedSet) put(m scoredMember) sortedSet {
 	if m.score == 0 {
-		m.score = 0 // drops the sign, as a listpack in Redis does
+		m.score = 0 // turns -0 into 0, as a listpack in Redis does
 	}
 	if i, found := z.scores.find(m.name); found {
 		old := z.scores.entries.at(i)
@@ -102,7 +102,7 @@ func (z sortedSet) remove(name string) sortedSet {
 	return z
 }
 
-func (z sortedSet) extend(pairs []string) (Value, error) {
+func (z sortedSet) appendUniquePairs(pairs []string) (Value, error) {
 	want := z.Len() + len(pairs)/2
 	for pair := range slices.Chunk(pairs, 2) {
 		score, err := parseFloat(pair[1])
@@ -118,7 +118,7 @@ func (z sortedSet) extend(pairs []string) (Value, error) {
 }
 
 type zaddOptions struct {
-	updateCondition
+	conditionalUpdateFlags
 	ch, incr bool
 }
 
@@ -154,8 +154,9 @@ func (o *zaddOptions) parse(args []string) ([]scoredMember, error) {
 	return members, nil
 }
 
-// allowsScore accepts NaN, so that the caller reports it.
-func (c updateCondition) allowsScore(current float64, exists bool, next float64) bool {
+// allowsScore reports whether ZADD's NX, XX, GT and LT options allow the score next. It allows NaN, so that the caller
+// can report that error.
+func (c conditionalUpdateFlags) allowsScore(current float64, exists bool, next float64) bool {
 	if !exists {
 		return !c.xx
 	}
@@ -172,7 +173,7 @@ func zadd(opts zaddOptions, tx Tx, args []string) (Reply, error) {
 		return Reply{}, err
 	}
 	if opts.incr {
-		return incrementScore(s, members[0], opts.updateCondition)
+		return incrementScore(s, members[0], opts.conditionalUpdateFlags)
 	}
 	z, changed := s.value, 0
 	for _, m := range members {
@@ -190,7 +191,7 @@ func zadd(opts zaddOptions, tx Tx, args []string) (Reply, error) {
 	return Int(z.Len() - s.value.Len()), nil
 }
 
-func incrementScore(s typedKey[sortedSet], m scoredMember, c updateCondition) (Reply, error) {
+func incrementScore(s keyWithValue[sortedSet], m scoredMember, c conditionalUpdateFlags) (Reply, error) {
 	old, found := s.value.scores.get(m.name)
 	if found {
 		m.score += old
@@ -213,11 +214,11 @@ func (z sortedSet) scoreOrNull(name string) Reply {
 	return Reply{}
 }
 
-func zscore(s typedKey[sortedSet], args []string) (Reply, error) {
+func zscore(s keyWithValue[sortedSet], args []string) (Reply, error) {
 	return s.value.scoreOrNull(args[0]), nil
 }
 
-func zmscore(s typedKey[sortedSet], args []string) (Reply, error) {
+func zmscore(s keyWithValue[sortedSet], args []string) (Reply, error) {
 	return arrayOf(args, s.value.scoreOrNull), nil
 }
 

@@ -20,7 +20,8 @@ func (s headOrTail) pick(ifHead, ifTail string) string {
 	return ifHead
 }
 
-// relativeToHead converts a span that is counted from a side of n elements to one that is counted from the head.
+// relativeToHead converts an index range counted from the given end of a sequence of n elements into one counted from
+// the head.
 func (s indexSpan) relativeToHead(end headOrTail, n int) indexSpan {
 	if end == tail {
 		return indexSpan{n - s.end, n - s.start}

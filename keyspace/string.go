@@ -29,15 +29,17 @@ func stringCommands() []Command {
 	}
 }
 
-func get(s typedKey[String], _ []string) (Reply, error) { return bulkOrNull(s.value, s.exists), nil }
+func get(s keyWithValue[String], _ []string) (Reply, error) {
+	return bulkOrNull(s.value, s.exists), nil
+}
 
-func strlen(s typedKey[String], _ []string) (Reply, error) { return Int(len(s.value)), nil }
+func strlen(s keyWithValue[String], _ []string) (Reply, error) { return Int(len(s.value)), nil }
 
-func getdel(s typedKey[String], _ []string) (Reply, error) {
+func getdel(s keyWithValue[String], _ []string) (Reply, error) {
 	return bulkOrNull(s.value, deleteKey(s.tx, s.key)), nil
 }
 
-func getset(s typedKey[String], args []string) (Reply, error) {
+func getset(s keyWithValue[String], args []string) (Reply, error) {
 	putString(s.tx, s.key, args[0], 0)
 	return bulkOrNull(s.value, s.exists), nil
 }
@@ -64,7 +66,7 @@ func putString(tx Tx, key, value string, expireAt int64) {
 
 // stringOptions are the options of SET and GETEX. Options that share a field exclude each other.
 type stringOptions struct {
-	existence          string // nx or xx; Redis 8.8 accepts it after a condition, but not before one
+	existence          string // nx or xx; Redis 8.8 accepts these after IFEQ or IFNE, but not before
 	condition, operand string // ifeq or ifne
 	expiry, time       string // a expiryFormat, keepttl or persist
 	get                bool
@@ -154,7 +156,7 @@ func setString(tx Tx, args []string) (Reply, error) {
 		return old, err
 	}
 	if o.expiry == "keepttl" {
-		typedKey[String]{tx: tx, key: key, expireAt: tx.Get(key).ExpireAt}.storeValue(newString(value), "set")
+		keyWithValue[String]{tx: tx, key: key, expireAt: tx.Get(key).ExpireAt}.storeValue(newString(value), "set")
 	} else {
 		putString(tx, key, value, expireAt)
 	}
@@ -239,7 +241,7 @@ func delex(tx Tx, args []string) (Reply, error) {
 }
 
 // delifeq is Valkey's form of DELEX IFEQ.
-func delifeq(s typedKey[String], args []string) (Reply, error) {
+func delifeq(s keyWithValue[String], args []string) (Reply, error) {
 	return boolAsIntReply(string(s.value) == args[0] && deleteKey(s.tx, s.key)), nil
 }
 
@@ -253,8 +255,8 @@ func getrange(tx Tx, args []string) (Reply, error) {
 	return Bulk(string(s.value[part.start:part.end])), err
 }
 
-func appendString(s typedKey[String], args []string) (Reply, error) {
-	return overwriteAt(s, args[0], int64(len(s.value)), "append")
+func appendString(s keyWithValue[String], args []string) (Reply, error) {
+	return overwriteStringAt(s, args[0], int64(len(s.value)), "append")
 }
 
 func setrange(tx Tx, args []string) (Reply, error) {
@@ -269,11 +271,11 @@ func setrange(tx Tx, args []string) (Reply, error) {
 	if err != nil || args[2] == "" {
 		return Int(len(s.value)), err
 	}
-	return overwriteAt(s, args[2], offset, "setrange")
+	return overwriteStringAt(s, args[2], offset, "setrange")
 }
 
-// overwriteAt stores data at an offset, pads the string with zeros as needed, and replies with the new length.
-func overwriteAt(s typedKey[String], data string, offset int64, event string) (Reply, error) {
+// overwriteStringAt stores data at an offset, pads the string with zeros as needed, and replies with the new length.
+func overwriteStringAt(s keyWithValue[String], data string, offset int64, event string) (Reply, error) {
 	if offset > int64(maxStringBytes-len(data)) {
 		return Reply{}, Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 	}

@@ -99,9 +99,9 @@ func (t *tree[T]) walk(skip int, yield func(T) bool) bool {
 	return true
 }
 
-// readSpan charges for the items of a span and returns them in a new slice.
+// readSpan returns the items of an index range in a new slice, and counts them against the transaction's work limit.
 func (t *tree[T]) readSpan(tx Tx, s indexSpan) ([]T, error) {
-	if err := chargeElements(tx, int64(s.len())); err != nil {
+	if err := chargeElementCost(tx, int64(s.len())); err != nil {
 		return nil, err
 	}
 	items := make([]T, 0, s.len())
@@ -125,7 +125,8 @@ func (t *tree[T]) replace(i int, item T) *tree[T] { return t.splice(i, 1, []T{it
 
 func (t *tree[T]) remove(i int) *tree[T] { return t.splice(i, 1, nil).normalizeRoot() }
 
-// splice replaces zero or one items at index i. The caller repairs the width of the returned node.
+// splice returns the tree with removed (0 or 1) items at index i replaced by items. The returned node may have too many
+// or too few entries; the caller must rebalance it.
 func (t *tree[T]) splice(i, removed int, items []T) *tree[T] {
 	if len(t.children) == 0 {
 		return newNode(slices.Concat(t.items[:i], items, t.items[i+removed:]), nil)

@@ -4,7 +4,8 @@ package keyspace
 const Databases = 16
 
 // SystemDatabase holds the server's own replicated data about an application, such as subscriptions. Clients cannot
-// select it, FLUSHALL omits it, and it emits no notifications. Its keys are not opaque.
+// select it, FLUSHALL omits it, and it emits no notifications. Its keys are plain names, without the encoding used in
+// other databases.
 const SystemDatabase = Databases
 
 // NotifySetting is the key in SystemDatabase whose string is the value of the Redis setting of the same name.

@@ -34,8 +34,8 @@ type Value interface {
 	Type() Type
 	// Size estimates the bytes of heap that the value occupies. It takes constant time and depends on the content alone.
 	Size() int
-	// Elements serializes the value for [Extend]: a string itself, the elements of a list or set, the alternating fields
-	// and values of a hash, or the alternating members and scores of a sorted set.
+	// Elements serializes the value for [AppendElements]: a string itself, the elements of a list or set, the alternating
+	// fields and values of a hash, or the alternating members and scores of a sorted set.
 	Elements() iter.Seq[string]
 }
 
@@ -46,8 +46,8 @@ var (
 
 // AppendElements is the inverse of [Value.Elements]: no command can distinguish its result from the original. The
 // caller starts with a nil Value and passes consecutive chunks, all but the last of even length. The elements are
-// copied. They may be untrusted: Extend rejects an unknown type, an empty value, incomplete pairs, duplicates and
-// invalid scores.
+// copied. They may be untrusted: AppendElements rejects an unknown type, an empty value, incomplete pairs, duplicates
+// and invalid scores.
 func AppendElements(v Value, t Type, elements []string) (Value, error) {
 	v, err := appendElements(v, t, elements)
 	if err != nil {
@@ -72,18 +72,18 @@ func appendElements(v Value, t Type, elements []string) (Value, error) {
 		}
 		return newString(elements[0]), nil
 	case TypeHash:
-		return orEmpty[Hash](v).extend(elements)
+		return castValueOrEmpty[Hash](v).appendUniquePairs(elements)
 	case TypeList:
-		return orEmpty[list](v).push(tail, elements...), nil
+		return castValueOrEmpty[list](v).push(tail, elements...), nil
 	case TypeSet:
-		return orEmpty[set](v).extend(elements)
+		return castValueOrEmpty[set](v).appendUniqueMembers(elements)
 	case TypeSortedSet:
-		return orEmpty[sortedSet](v).extend(elements)
+		return castValueOrEmpty[sortedSet](v).appendUniquePairs(elements)
 	}
 	return nil, fmt.Errorf("invalid type %d", t)
 }
 
-func orEmpty[V Value](v Value) V {
+func castValueOrEmpty[V Value](v Value) V {
 	typed, _ := v.(V)
 	return typed
 }

@@ -43,11 +43,11 @@ func (n *Node) ReopenAudit(ctx context.Context) error {
 }
 
 // queryHistory queries the audit log. Existing lines stay readable even if writes are failing.
-func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (session.History, error) {
+func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (session.EventHistoryPage, error) {
 	waiting, cancel := context.WithTimeout(ctx, auditWaitTimeout)
 	defer cancel()
 	if err := n.audit.WaitWritten(waiting); err != nil && ctx.Err() != nil {
-		return session.History{}, ctx.Err()
+		return session.EventHistoryPage{}, ctx.Err()
 	}
 	return audit.ReadHistory(ctx, n.config.Audit.File, q)
 }

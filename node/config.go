@@ -61,8 +61,8 @@ type Config struct {
 	// quorum losses, at the cost of accepting keys revoked meanwhile. Default 5 s.
 	MaxStale time.Duration
 
-	// DeviceCookie is the cookie lifetime of a device-bound session. A shorter one limits a stolen cookie, but browsers
-	// sign only about six times in nine minutes. Default 5 min.
+	// DeviceCookie is the cookie lifetime of a device-bound session. A shorter one limits the use of a stolen cookie, but
+	// each refresh needs a signature, and browsers sign only about six times in nine minutes. Default 5 min.
 	DeviceCookie time.Duration
 
 	// MemoryBytes is the memory that this node may use. The smallest node determines the cluster's budget. Default 0:
@@ -93,7 +93,7 @@ type Config struct {
 	// be equal on all nodes. Default: every node serves all sessions.
 	SessionsAtNode bool
 
-	// Audit configures the audit log. New sets its Mark, Node and Logger. Default: none.
+	// Audit configures the audit log. New sets its CheckpointFile, Node and Logger. Default: none.
 	Audit audit.Config
 
 	// Webhook configures the receiver of events. It must be equal on all nodes. Default: none.
@@ -127,7 +127,7 @@ type Limits struct {
 	WaitingReads    int // reads waiting for one read index before more are rejected; default 65,536
 	BatchCommands   int // commands in one batch and in one log entry; default 1,024
 	BatchBytes      int // bytes in one batch and in one log entry; default 256 KiB
-	BatchesInFlight int // of this node; default 1: the next batch fills meanwhile
+	BatchesInFlight int // this node's pending batches; default 1, during which the next batch fills
 	// The leader's log entries in flight; default 1, because more resulted in smaller entries and more fsyncs.
 	EntriesInFlight int
 	InboxBatches    int // batches waiting at the leader; default 1,024
@@ -214,13 +214,13 @@ func (c Config) withDefaults() Config {
 		c.Limits.BatchBytes = min(c.Limits.BatchBytes, storelog.MaxBatchBytes)
 	}
 	if c.Sealing.Params == (auth.Argon2Params{}) {
-		c.Sealing.Params = auth.DefaultSealParams()
+		c.Sealing.Params = auth.DefaultSealKeyArgon2Params()
 	}
 	if !hasPolicy(c.Policies, session.DefaultPolicyName) {
 		c.Policies = append([]session.Policy{session.DefaultPolicy()}, c.Policies...)
 	}
 	c.Cluster.FormatLevel = fsm.SupportedFormatLevel
-	c.Cluster.SharedSettings = c.sharedSettings()
+	c.Cluster.SharedSettings = c.formatClusterWideSettings()
 	c.Cluster.Fatal = c.Fatal
 	c.Cluster.Logger = c.Logger
 	return c

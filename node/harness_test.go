@@ -84,7 +84,7 @@ func (c *testCluster) start(i int) {
 	config.Cluster.BootstrapExpect = len(c.addrs)
 	config.Cluster.ElectionTimeout = electionTimeout
 	config.Cluster.WriteTimeout = 10 * waitTimeout // a slow disk fails no test
-	config.Cluster.Faults = &cluster.Faults{Dial: c.nets.dialer(i, c.addrs)}
+	config.Cluster.Faults = &cluster.FaultInjectionHooks{Dial: c.nets.dialer(i, c.addrs)}
 	config.AdminPassword = adminPassword
 	config.Hashing = cheapHashing
 	config.Clock = c.clocks[i]

@@ -14,18 +14,18 @@ func (n *Node) raftLogHooks() raftlog.Hooks {
 		Applied: func(a *fsm.ApplyResult) {
 			n.service.OnApply(a)
 			if n.audit != nil {
-				n.audit.RecordEntry(a.Index, a.ClockMS, a.Events)
+				n.audit.RecordAppliedEntry(a.Index, a.ClockMS, a.Events)
 			}
 		},
 		Restored: func() {
 			n.service.OnRestore()
 			if n.audit != nil {
-				n.audit.RecordRestore(n.fsm.Index(), n.fsm.ClockMS())
+				n.audit.RecordSnapshotRestore(n.fsm.Index(), n.fsm.ClockMS())
 			}
 		},
 		Established: func(self bool) {
 			if n.audit != nil {
-				n.audit.SetLeader(self)
+				n.audit.RecordLeaderChange(self)
 			}
 		},
 		Leading:  func(ctx context.Context) { n.service.SeedDefaults(ctx) },

@@ -38,8 +38,8 @@ type replicatedLog interface {
 	Close(context.Context) error
 }
 
-// openLog opens the configured log.
-func (n *Node) openLog() error {
+// openReplicatedLog opens the configured log.
+func (n *Node) openReplicatedLog() error {
 	if n.config.Store != nil {
 		if err := os.MkdirAll(n.config.Cluster.Dir, 0o700); err != nil {
 			return fmt.Errorf("create the data directory: %w", err)
@@ -50,7 +50,7 @@ func (n *Node) openLog() error {
 		}
 		c := n.config.storeLogConfig()
 		c.ID = id
-		n.log = storeBackedLog{storelog.New(c, n.fsm, n.storeLogHooks()), n.config.Store}
+		n.log = externalStoreLog{storelog.New(c, n.fsm, n.storeLogHooks()), n.config.Store}
 		return nil
 	}
 	n.raft = raftlog.New(n.config.raftLogConfig())
@@ -73,20 +73,20 @@ func loadServerID(dir string) (string, error) {
 	return id, os.WriteFile(path, []byte(id+"\n"), 0o600)
 }
 
-// storeBackedLog is a storelog.Log that owns its store.
-type storeBackedLog struct {
+// externalStoreLog is a storelog.Log that owns its store.
+type externalStoreLog struct {
 	*storelog.Log
 	store storelog.Store
 }
 
 // PeerAddress returns "": servers that share a store do not connect to each other.
-func (storeBackedLog) PeerAddress() string { return "" }
+func (externalStoreLog) PeerAddress() string { return "" }
 
 // Term returns 0: there is no leader.
-func (storeBackedLog) Term() uint64 { return 0 }
+func (externalStoreLog) Term() uint64 { return 0 }
 
 // Close closes the store, too.
-func (s storeBackedLog) Close(ctx context.Context) error {
+func (s externalStoreLog) Close(ctx context.Context) error {
 	err := s.Log.Close(ctx)
 	if c, ok := s.store.(io.Closer); ok {
 		err = errors.Join(err, c.Close())
@@ -98,7 +98,7 @@ func (s storeBackedLog) Close(ctx context.Context) error {
 func (c Config) storeLogConfig() storelog.Config {
 	s := storelog.DefaultConfig()
 	s.Store, s.Name, s.APIAddress, s.Version = c.Store, c.Cluster.Name, c.Cluster.APIAddress, c.Version
-	s.SharedSettings, s.Keys = c.sharedSettings(), c.Cluster.EncryptionKeys
+	s.SharedSettings, s.Keys = c.formatClusterWideSettings(), c.Cluster.EncryptionKeys
 	s.Limits, s.WaitingReads, s.RequestTimeout = c.raftLogConfig().Limits.Limits, c.Limits.WaitingReads, c.RequestTimeout
 	s.Monotonic, s.Logger, s.Fatal = c.Clock.Monotonic, c.Logger, c.Fatal
 	s.Sweep = cmp.Or(c.StoreSweep, s.Sweep)
@@ -108,7 +108,8 @@ func (c Config) storeLogConfig() storelog.Config {
 	return s
 }
 
-// storeLogHooks returns the hooks of a store-backed log. There is no leader, so every server runs Seed.
+// storeLogHooks returns the hooks for a log in an external store. Such a log has no leader, so every server runs the
+// Seed hook, which creates the initial policies and admin.
 func (n *Node) storeLogHooks() storelog.Hooks {
 	h := n.raftLogHooks()
 	return storelog.Hooks{Applied: h.Applied, Restored: h.Restored, Seed: h.Leading, Snapshot: h.Snapshot}

@@ -84,7 +84,7 @@ func sealedBackup(t *testing.T, costs auth.Argon2Params, passwords ...string) (f
 		if i > 0 {
 			continue
 		}
-		if sealed, err = seal.Seal(fsm.SealHeader(1), rand.Reader, id[:], "token", []byte(`"one"`)); err != nil {
+		if sealed, err = seal.Seal(fsm.SealedValueHeader(1), rand.Reader, id[:], "token", []byte(`"one"`)); err != nil {
 			t.Fatal(err)
 		}
 	}

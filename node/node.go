@@ -40,7 +40,7 @@ type Node struct {
 	draining atomic.Bool
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
-	// The webhook sender stops before the log does, so that another node can take over at once.
+	// stopWebhook stops the webhook sender. It is called before the log stops, so that another node can take over at once.
 	stopWebhook context.CancelFunc
 	sending     sync.WaitGroup
 }
@@ -66,9 +66,9 @@ func New(c Config) (*Node, error) {
 			return n.log.NeedsResults(term, origin, incarnation)
 		},
 		Self:    func() string { return n.log.NodeID() },
-		Removed: func(id session.ID, why fsm.EndCause) { n.service.OnRemove(id, why) },
+		Removed: func(id session.ID, why fsm.SessionEndCause) { n.service.OnRemove(id, why) },
 	})
-	if err := n.openLog(); err != nil {
+	if err := n.openReplicatedLog(); err != nil {
 		return nil, err
 	}
 	n.logger = n.logger.With(slog.String("node", n.NodeID()))
@@ -121,9 +121,9 @@ func (n *Node) Start(ctx context.Context) error {
 	running, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
 	n.work.Go(func() { n.sealing.Run(running) })
-	n.work.Go(func() { n.watchSharedSettings(running) })
+	n.work.Go(func() { n.warnOnSettingsMismatchLoop(running) })
 	if bytes := n.config.MemoryBytes; bytes > 0 {
-		n.work.Go(func() { n.service.ReportMemory(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
+		n.work.Go(func() { n.service.ReportMemoryLimitLoop(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
 	}
 	if n.webhook != nil {
 		sending, stop := context.WithCancel(running)
@@ -143,16 +143,16 @@ func (n *Node) PeerAddress() string { return n.log.PeerAddress() }
 func (n *Node) Term() uint64 { return n.log.Term() }
 
 // Ready is Service.Ready, and also fails while the node drains.
-func (n *Node) Ready(local bool) error {
+func (n *Node) Ready(forLocalReads bool) error {
 	if n.draining.Load() {
 		return session.ErrStopping()
 	}
-	if !local {
+	if !forLocalReads {
 		if err := n.log.Ready(); err != nil {
 			return err
 		}
 	}
-	return n.service.Ready(local)
+	return n.service.Ready(forLocalReads)
 }
 
 // Drain makes Ready fail so that load balancers stop routing here. Requests are still served.

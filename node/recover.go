@@ -14,7 +14,7 @@ import (
 // RecoveredState is the cluster state found in the data directory of a stopped node.
 type RecoveredState struct {
 	Dir      string
-	Time     time.Time // of the last entry, by the cluster's clock
+	Time     time.Time // time of the last log entry, by the cluster's clock
 	Index    uint64    // of the last entry
 	Users    int       // with an account
 	Sessions int
@@ -32,7 +32,7 @@ func Recover(dir string, keys encryption.Keyring) (*RecoveredState, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the data directory %s: %w", dir, err)
 	}
-	if m.Phase() == fsm.PhaseRestoring {
+	if m.MigrationPhase() == fsm.PhaseRestoring {
 		return nil, fmt.Errorf(
 			"%s holds an unfinished migration or restore; repeat that instead",
 			dir,

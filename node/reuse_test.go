@@ -66,7 +66,7 @@ func TestRotate_InFlightRequestsAreNotReuse(t *testing.T) {
 	}
 	c.isolate((lead + 1) % 3)
 	c.advance(3 * time.Second)
-	later = c.trustedLogin(app, lead, "").Meta.Index
+	later = c.trustedLogin(app, lead, "").ResponseMeta.Index
 	var all []*pendingRequest
 	for name, request := range requests {
 		served := app
@@ -118,7 +118,7 @@ func TestKeyReuse_ReportsFailedRevocation(t *testing.T) {
 	// This read needs no quorum while the node's data is fresh, and the clock is frozen.
 	read := func(k session.Key) session.Call {
 		call := with(k)
-		call.MinIndex = issued.Meta.Index
+		call.MinIndex = issued.ResponseMeta.Index
 		return call
 	}
 	c.freeze()
@@ -188,7 +188,7 @@ func TestKeyReuse_SlowBodyIsNotReuse(t *testing.T) {
 			call = app
 			call.Subject = &session.PresentedKey{Key: old}
 		}
-		request := session.WithArrivalTracking(t.Context())
+		request := session.WithSupersededKeyCache(t.Context())
 		if _, err := n.Identify(request, call); err != nil {
 			t.Fatal(err)
 		}

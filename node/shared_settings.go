@@ -11,15 +11,15 @@ import (
 // settingsCheckInterval is how often a node compares its shared settings with those of the other nodes.
 const settingsCheckInterval = 3 * time.Second
 
-// sharedSettings returns the settings that must be equal on all nodes, in configuration syntax. A node with different
-// ones cannot join.
-func (c Config) sharedSettings() string {
+// formatClusterWideSettings returns the settings that must be equal on all nodes, in configuration syntax. A node with
+// different ones cannot join.
+func (c Config) formatClusterWideSettings() string {
 	return fmt.Sprintf("storage.shared_sessions: %t", !c.SessionsAtNode)
 }
 
-// watchSharedSettings warns when other nodes run with different shared settings, as during a rolling change. Each
-// session keeps the setting that it was created with.
-func (n *Node) watchSharedSettings(ctx context.Context) {
+// warnOnSettingsMismatchLoop warns when other nodes run with different shared settings, as during a rolling change.
+// Each session keeps the setting that it was created with.
+func (n *Node) warnOnSettingsMismatchLoop(ctx context.Context) {
 	ticker := time.NewTicker(settingsCheckInterval)
 	defer ticker.Stop()
 	var before, warned []string
@@ -31,11 +31,11 @@ func (n *Node) watchSharedSettings(ctx context.Context) {
 		}
 		others := n.log.SettingsMismatches()
 		if slices.Equal(others, before) && !slices.Equal(others, warned) {
-			// seen twice, since an announcement may be in flight
+			// Warn only after two identical checks, since a node's new settings may not have arrived yet.
 			if warned = others; len(others) > 0 {
 				n.logger.Warn(
 					"other nodes have a different value for this setting; set the same value on all nodes and restart them",
-					slog.String("here", n.config.sharedSettings()), slog.Any("nodes", others))
+					slog.String("here", n.config.formatClusterWideSettings()), slog.Any("nodes", others))
 			}
 		}
 		before = others

@@ -108,20 +108,24 @@ func TestThrottle_ResetByPasswordChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.wantTry(2, "ada", "ada-password-2", "192.0.2.7", "")
-	for _, which := range []session.UnlockRequest{{User: "ADA"}, {ClientAddress: netip.MustParseAddr("192.0.2.7")}} {
+	for _, which := range []session.LoginThrottleResetRequest{
+		{User: "ADA"}, {ClientAddress: netip.MustParseAddr("192.0.2.7")},
+	} {
 		lockOut()
 		if got, err := c.nodes[2].Unlock(t.Context(), operator, which); err != nil || got.Count == 0 {
 			t.Errorf("unlock %+v: %+v, %v", which, got, err)
 		}
 		c.wantTry(0, "ada", "ada-password-2", "192.0.2.7", "")
 	}
-	for _, which := range []session.UnlockRequest{{}, {User: "ada", ClientAddress: netip.MustParseAddr("192.0.2.7")}} {
+	for _, which := range []session.LoginThrottleResetRequest{
+		{}, {User: "ada", ClientAddress: netip.MustParseAddr("192.0.2.7")},
+	} {
 		if _, err := c.nodes[0].Unlock(t.Context(), operator, which); session.CodeOf(err) != session.CodeInvalid {
 			t.Errorf("unlock %+v: %v, want invalid_request", which, err)
 		}
 	}
 	user := c.login(0, "ada", "ada-password-2")
-	if _, err := c.nodes[0].Unlock(t.Context(), user, session.UnlockRequest{User: "ada"}); session.CodeOf(
+	if _, err := c.nodes[0].Unlock(t.Context(), user, session.LoginThrottleResetRequest{User: "ada"}); session.CodeOf(
 		err,
 	) != session.CodeForbidden {
 		t.Errorf("a user unlocks: %v, want forbidden", err)

@@ -28,18 +28,18 @@ type fakeDirectory struct {
 func (o *fakeDirectory) Name() string { return "office" }
 func (o *fakeDirectory) Close()       {}
 
-func (o *fakeDirectory) Authenticate(_ context.Context, user, password string) (auth.Grant, error) {
+func (o *fakeDirectory) Authenticate(_ context.Context, user, password string) (auth.GrantedPermissions, error) {
 	o.calls.Add(1)
 	switch {
 	case o.down.Load():
-		return auth.Grant{}, errors.New("the directory is down")
+		return auth.GrantedPermissions{}, errors.New("the directory is down")
 	case password != "office "+user:
-		return auth.Grant{}, auth.ErrRejected
+		return auth.GrantedPermissions{}, auth.ErrRejected
 	}
 	if o.duringLogin != nil {
 		o.duringLogin(user)
 	}
-	return auth.Grant{Policies: o.policies, Roles: o.roles}, nil
+	return auth.GrantedPermissions{Policies: o.policies, Roles: o.roles}, nil
 }
 
 func startWithDirectory(t *testing.T, n int, o *fakeDirectory) *testCluster {

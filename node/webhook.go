@@ -8,10 +8,12 @@ import (
 	"github.com/hydrastore/hydrastore/node/webhook"
 )
 
-// nodeLeases acquires the webhook sender's lease under this node's id.
-type nodeLeases struct{ *Node }
+// webhookLeaseAdapter acquires the webhook sender's lease under this node's id.
+type webhookLeaseAdapter struct{ *Node }
 
-func (l nodeLeases) AcquireLease(ctx context.Context, name string, d time.Duration, note []byte) (bool, []byte, error) {
+func (l webhookLeaseAdapter) AcquireLease(
+	ctx context.Context, name string, d time.Duration, note []byte,
+) (bool, []byte, error) {
 	return l.service.AcquireLease(ctx, l.NodeID(), name, d, note)
 }
 
@@ -19,7 +21,7 @@ func (l nodeLeases) AcquireLease(ctx context.Context, name string, d time.Durati
 func (n *Node) openWebhook() {
 	if c := n.config.Webhook; c.URL != "" {
 		c.Logger = n.logger
-		n.webhook = webhook.New(c, nodeLeases{n})
+		n.webhook = webhook.New(c, webhookLeaseAdapter{n})
 	}
 }
 

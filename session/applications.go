@@ -28,7 +28,8 @@ const (
 	MaxQuotaBytes = 1 << 50
 	// MaxPrefixBytes bounds the non-secret prefix of a session's Redis key.
 	MaxPrefixBytes = 64
-	// MaxPrefixes bounds an application's distinct prefixes per database. Further sessions have no prefix.
+	// MaxPrefixes bounds an application's distinct session key prefixes per database. A session with a further prefix is
+	// stored without one.
 	MaxPrefixes = 64
 	// MaxUserFieldBytes bounds Application.UserField.
 	MaxUserFieldBytes = 256
@@ -106,10 +107,11 @@ type Applications interface {
 
 	// CreateApplication creates the service account and its first key. It and the methods below require role admin.
 	CreateApplication(ctx context.Context, c Call, a Application) (ApplicationWithKey, error)
-	ListApplications(ctx context.Context, c Call) ([]Application, Meta, error)
-	GetApplication(ctx context.Context, c Call, name string) (Application, Meta, error)
-	// UpdateApplication replaces all but the name, and reclassifies the stored keys: in the background if they are many.
-	UpdateApplication(ctx context.Context, c Call, a Application) (Application, Meta, error)
+	ListApplications(ctx context.Context, c Call) ([]Application, ResponseMeta, error)
+	GetApplication(ctx context.Context, c Call, name string) (Application, ResponseMeta, error)
+	// UpdateApplication replaces all settings of an application except its name. It then reclassifies the stored keys as
+	// sessions or plain keys, in the background if there are many.
+	UpdateApplication(ctx context.Context, c Call, a Application) (Application, ResponseMeta, error)
 	// IssueApplicationKey issues an additional key. Earlier keys stay valid until they are revoked.
 	IssueApplicationKey(ctx context.Context, c Call, name string) (ApplicationWithKey, error)
 	// DeleteApplication revokes all sessions of an application and deletes it.
@@ -123,5 +125,5 @@ type ApplicationWithKey struct {
 	// Address is the URL for the application's session library, including the key: redis://shop:KEY@HOST:8703. It is empty
 	// if the responding node does not serve the Redis protocol.
 	Address string
-	Meta
+	ResponseMeta
 }

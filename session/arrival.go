@@ -5,45 +5,45 @@ import (
 	"sync"
 )
 
-// arrivalContext is a request context that records which of the request's keys were already superseded when it arrived.
-// A request can call a Service several times and its body can arrive late, so a rotation in the meantime must not be
-// mistaken for theft.
-type arrivalContext struct {
+// supersededKeyCacheContext is a request context that records which of the request's keys were already superseded when
+// it arrived. A request can call a Service several times and its body can arrive late, so a rotation in the meantime
+// must not be mistaken for theft.
+type supersededKeyCacheContext struct {
 	context.Context
 	mu    sync.Mutex
-	keys  []keyAtArrival
-	first [1]keyAtArrival // backs keys; nearly always enough
+	keys  []cachedKeyStatus
+	first [1]cachedKeyStatus // backs keys; nearly always enough
 }
 
-type keyAtArrival struct {
+type cachedKeyStatus struct {
 	key        KeyHash
 	superseded bool
 }
 
-type arrivalContextKey struct{}
+type supersededKeyCacheContextKey struct{}
 
 // Value implements context.Context.
-func (a *arrivalContext) Value(key any) any {
-	if key == (arrivalContextKey{}) {
+func (a *supersededKeyCacheContext) Value(key any) any {
+	if key == (supersededKeyCacheContextKey{}) {
 		return a
 	}
 	return a.Context.Value(key)
 }
 
-// WithArrivalTracking returns the context for one request, which may call a Service several times.
-func WithArrivalTracking(ctx context.Context) context.Context {
-	if _, found := ctx.Value(arrivalContextKey{}).(*arrivalContext); found {
+// WithSupersededKeyCache returns the context for one request, which may call a Service several times.
+func WithSupersededKeyCache(ctx context.Context) context.Context {
+	if _, found := ctx.Value(supersededKeyCacheContextKey{}).(*supersededKeyCacheContext); found {
 		return ctx
 	}
-	a := &arrivalContext{Context: ctx}
+	a := &supersededKeyCacheContext{Context: ctx}
 	a.keys = a.first[:0]
 	return a
 }
 
-// SupersededAtArrival reports whether k was superseded when the request of ctx arrived. The first result of now is
-// cached for the whole request.
-func SupersededAtArrival(ctx context.Context, k KeyHash, isSuperseded func(KeyHash) bool) bool {
-	a, found := ctx.Value(arrivalContextKey{}).(*arrivalContext)
+// WasSupersededAtRequestStart reports whether k was a rotated key past its grace period when the request of ctx
+// arrived. It calls isSuperseded the first time and caches the result for the whole request.
+func WasSupersededAtRequestStart(ctx context.Context, k KeyHash, isSuperseded func(KeyHash) bool) bool {
+	a, found := ctx.Value(supersededKeyCacheContextKey{}).(*supersededKeyCacheContext)
 	if !found {
 		return isSuperseded(k)
 	}
@@ -55,6 +55,6 @@ func SupersededAtArrival(ctx context.Context, k KeyHash, isSuperseded func(KeyHa
 		}
 	}
 	superseded := isSuperseded(k)
-	a.keys = append(a.keys, keyAtArrival{k, superseded})
+	a.keys = append(a.keys, cachedKeyStatus{k, superseded})
 	return superseded
 }

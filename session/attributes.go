@@ -34,11 +34,11 @@ func (l AttributeLimits) Validate() error {
 // MaxSealedBytes returns the maximum length of a value that can be sealed.
 func (l AttributeLimits) MaxSealedBytes() int { return l.Bytes - SealOverheadBytes }
 
-// CheckSealed validates the lengths of values that are to be sealed.
-func (l AttributeLimits) CheckSealed(values Attributes) error {
+// CheckSealedValueSizes validates the lengths of values that are to be sealed.
+func (l AttributeLimits) CheckSealedValueSizes(values Attributes) error {
 	for _, value := range values {
 		if len(value) > l.MaxSealedBytes() {
-			return ErrSealedTooLarge(len(value), l.MaxSealedBytes())
+			return ErrSealedValueTooLarge(len(value), l.MaxSealedBytes())
 		}
 	}
 	return nil

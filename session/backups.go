@@ -52,20 +52,23 @@ type RestoreResult struct {
 	Users    int       // with an account
 	Sessions int
 	TimedOut int // sessions skipped because they expired since the backup
-	// Regained has the first MaxRegained of RegainedTotal entries. It is empty for a migration.
-	Regained      []RegainedAccess
+	// Regained lists the accounts and application keys to which the restore gave back access: at most MaxRegained of
+	// RegainedTotal. It is empty for a migration.
+	Regained      []AccessRegainedByRestore
 	RegainedTotal int
-	// Origin and RestoreNumber are passed to MigrationFinish after MigrationRestore.
+	// Origin names the source of the restored data, and RestoreNumber identifies this restore. A migration passes both to
+	// the MigrationFinish step.
 	Origin        string
 	RestoreNumber uint64
-	Meta
+	ResponseMeta
 }
 
-// MaxRegained bounds Restored.Regained. The node logs all entries.
+// MaxRegained bounds RestoreResult.Regained, the list of accounts and keys that regain access by a restore. The node
+// logs the full list.
 const MaxRegained = 1000
 
-// RegainedAccess is an account or an application key that has more access after a restore than before it.
-type RegainedAccess struct {
+// AccessRegainedByRestore is an account or an application key that has more access after a restore than before it.
+type AccessRegainedByRestore struct {
 	User      string   `json:"user"`
 	SessionID string   `json:"session_id,omitempty"` // of the application key; "" for an account
 	Reasons   []string `json:"reasons"`

@@ -21,8 +21,8 @@ func (ch PolicyChange) ApplyTo(p Policy) Policy {
 	return p
 }
 
-// NormalizePolicyNames validates the policies that a user may log in under. An empty list means the open policies: see
-// IsPolicyOpenToAll.
+// NormalizePolicyNames validates the policies that a user may log in under. An empty list allows the policies that are
+// open to all users: see IsPolicyOpenToAll.
 func NormalizePolicyNames(names []string) ([]string, error) {
 	if len(names) > MaxPoliciesPerUser {
 		return nil, TooLarge("policies", "a user has at most %d policies", MaxPoliciesPerUser)

@@ -26,14 +26,14 @@ type Challenge struct {
 	Text      string
 	IssuedAt  time.Time // of the replicated clock, in whole seconds
 	ExpiresAt time.Time // the first time at which it is invalid
-	Meta
+	ResponseMeta
 }
 
 // IdentifyResult is the result of Identify.
 type IdentifyResult struct {
 	User  string
 	Roles []Role
-	Meta
+	ResponseMeta
 }
 
 // Normalize validates c and returns it in canonical form.
@@ -42,11 +42,11 @@ func (c Credentials) Normalize() (Credentials, error) {
 	if c.User, err = FoldUserName(c.User); err != nil {
 		return c, err
 	}
-	return c, validateSecrets(c.Password, c.Digest)
+	return c, validatePasswordAndDigestSizes(c.Password, c.Digest)
 }
 
-// validateSecrets bounds the size of a password and a digest.
-func validateSecrets(password string, d *PasswordDigest) error {
+// validatePasswordAndDigestSizes bounds the size of a password and a digest.
+func validatePasswordAndDigestSizes(password string, d *PasswordDigest) error {
 	if len(password) > MaxPasswordBytes {
 		return TooLarge("password", "a password has at most %d bytes", MaxPasswordBytes)
 	}

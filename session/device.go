@@ -25,8 +25,9 @@ const (
 )
 
 const (
-	// DefaultDeviceCookie is the cookie lifetime of a bound session. Chromium signs about six times in nine minutes per
-	// site and starts two minutes before the cookie expires, so a shorter lifetime can exhaust that quota.
+	// DefaultDeviceCookie is the default cookie lifetime of a device-bound session. Chromium limits each site to about six
+	// device signatures in nine minutes, and starts refreshing two minutes before the cookie expires. A shorter lifetime
+	// can exhaust that quota.
 	DefaultDeviceCookie = 5 * time.Minute
 	MinDeviceCookie     = time.Second
 	MaxDeviceCookie     = 30 * time.Minute
@@ -64,11 +65,11 @@ type DeviceResponse struct {
 	Challenge string // the device signs it and retries; "" = the key was issued
 }
 
-// SealRegistration returns the challenge with which a device binds the session of k. The challenge contains k,
-// encrypted under a key derived from its hash, which all nodes know. It therefore needs no write, and cannot be forged
-// from a stolen disk, which holds only hashes.
-func (k Key) SealRegistration(id ID, at time.Time) (string, error) {
-	aead, err := registrationCipher(k.Hash())
+// SealDeviceRegistrationChallenge returns the challenge that a device signs to bind the session of k. The challenge
+// contains k, encrypted under a key derived from k's hash, which all nodes know. Issuing it therefore needs no write.
+// It cannot be forged from a stolen disk, which holds only key hashes and not k.
+func (k Key) SealDeviceRegistrationChallenge(id ID, at time.Time) (string, error) {
+	aead, err := deviceRegistrationCipher(k.Hash())
 	if err != nil {
 		return "", fmt.Errorf("seal registration: %w", err)
 	}
@@ -80,21 +81,21 @@ func (k Key) SealRegistration(id ID, at time.Time) (string, error) {
 	return challengeEncoding.EncodeToString(aead.Seal(append(id[:], nonce...), nonce, plain, id[:])), nil
 }
 
-// RegistrationSessionID returns the session that a SealRegistration challenge is for, or false if it is malformed. The
-// result is not authenticated until OpenRegistration succeeds.
-func RegistrationSessionID(challenge string) (id ID, ok bool) {
+// DeviceRegistrationSessionID returns the session that a SealDeviceRegistrationChallenge challenge is for, or false if
+// it is malformed. The result is not authenticated until OpenDeviceRegistrationChallenge succeeds.
+func DeviceRegistrationSessionID(challenge string) (id ID, ok bool) {
 	raw, err := challengeEncoding.DecodeString(challenge)
 	return id, err == nil && copy(id[:], raw) == len(id) && len(raw) > len(id)
 }
 
-// OpenRegistration returns the key in a challenge. It returns ErrUnauthenticated if the key does not match hash or the
-// challenge has expired.
-func OpenRegistration(challenge string, hash KeyHash, now time.Time) (Key, error) {
+// OpenDeviceRegistrationChallenge returns the key in a challenge. It returns ErrUnauthenticated if the key does not
+// match hash or the challenge has expired.
+func OpenDeviceRegistrationChallenge(challenge string, hash KeyHash, now time.Time) (Key, error) {
 	raw, err := challengeEncoding.DecodeString(challenge)
 	if err != nil {
 		return Key{}, ErrUnauthenticated()
 	}
-	aead, err := registrationCipher(hash)
+	aead, err := deviceRegistrationCipher(hash)
 	if err != nil {
 		return Key{}, ErrInternal("open registration", err)
 	}
@@ -103,7 +104,7 @@ func OpenRegistration(challenge string, hash KeyHash, now time.Time) (Key, error
 	}
 	id, rest := raw[:IDBytes], raw[IDBytes:]
 	plain, err := aead.Open(nil, rest[:aead.NonceSize()], rest[aead.NonceSize():], id)
-	if err != nil || len(plain) < timestampBytes || isExpiredChallenge(plain, now) {
+	if err != nil || len(plain) < timestampBytes || isExpiredDeviceChallenge(plain, now) {
 		return Key{}, ErrUnauthenticated()
 	}
 	key, err := ParseKey(string(plain[timestampBytes:]))
@@ -113,7 +114,7 @@ func OpenRegistration(challenge string, hash KeyHash, now time.Time) (Key, error
 	return key, nil
 }
 
-func registrationCipher(hash KeyHash) (cipher.AEAD, error) {
+func deviceRegistrationCipher(hash KeyHash) (cipher.AEAD, error) {
 	derived, err := hkdf.Key(sha256.New, hash[:], nil, registrationLabel, sha256.Size)
 	if err != nil {
 		return nil, err
@@ -136,7 +137,7 @@ func DeviceChallenge(secret []byte, id ID, current KeyHash, at time.Time) string
 // key.
 func IsDeviceChallenge(challenge string, secret []byte, id ID, current KeyHash, now time.Time) bool {
 	raw, err := challengeEncoding.DecodeString(challenge)
-	if err != nil || len(raw) != timestampBytes+sha256.Size || isExpiredChallenge(raw, now) {
+	if err != nil || len(raw) != timestampBytes+sha256.Size || isExpiredDeviceChallenge(raw, now) {
 		return false
 	}
 	return hmac.Equal(raw[timestampBytes:], deviceMAC(secret, id, current, raw[:timestampBytes]))
@@ -150,9 +151,9 @@ func deviceMAC(secret []byte, id ID, current KeyHash, timestamp []byte) []byte {
 	return mac.Sum(nil)
 }
 
-// isExpiredChallenge checks the timestamp at the start of b. Node clocks differ by a fraction of a second, so a
+// isExpiredDeviceChallenge checks the timestamp at the start of b. Node clocks differ by a fraction of a second, so a
 // timestamp slightly in the future is accepted.
-func isExpiredChallenge(b []byte, now time.Time) bool {
+func isExpiredDeviceChallenge(b []byte, now time.Time) bool {
 	at := time.UnixMilli(int64(binary.BigEndian.Uint64(b)))
 	return now.Sub(at).Abs() >= DeviceChallengeLifetime
 }

@@ -32,7 +32,8 @@ const (
 	CodeConflict Code = "conflict"
 	// CodeVersionMismatch: If-Match does not match the current version.
 	CodeVersionMismatch Code = "version_mismatch"
-	// CodeHistoryMismatch: the index token is from another history (before a restore) or another cluster.
+	// CodeHistoryMismatch: the log position in the request was issued before the cluster was restored, or by another
+	// cluster.
 	CodeHistoryMismatch Code = "history_mismatch"
 	// CodeIdempotencyMismatch: the Idempotency-Key was already used for a different request.
 	CodeIdempotencyMismatch Code = "idempotency_mismatch"

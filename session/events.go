@@ -12,8 +12,9 @@ type EventKind string
 
 // State changes applied from the log.
 const (
-	EventLogin         EventKind = "login"
-	EventLoginRepeated EventKind = "login_repeated" // the same session with a new key; the first key is invalid
+	EventLogin EventKind = "login"
+	// a retried login: the same session gets a new key, and the first key is invalid
+	EventLoginRepeated EventKind = "login_repeated"
 	EventKeyRotated    EventKind = "key_rotated"
 	// EventLoginAfterRevoke follows the login of an application's user within five minutes of a revocation. It often means
 	// that a remember-me cookie has undone the revocation.
@@ -34,7 +35,7 @@ const (
 	EventReset EventKind = "reset"
 	// EventSession is one session of the current state.
 	EventSession EventKind = "session"
-	// EventReady: the current state is complete, if there was a reset. Changes follow.
+	// EventReady marks the end of the initial state, if one was sent after EventReset. Live changes follow.
 	EventReady EventKind = "ready"
 )
 
@@ -45,8 +46,9 @@ const (
 	ResetHistory   = "history"   // the cluster was restored, or was the target of a migration
 )
 
-// EventID is the position of an event in the log: "<history>:<index>:<position>". An LogPosition is a valid EventID
-// that denotes the end of its entry. IDs increase within a history and are the same on every server.
+// EventID is the position of an event in the log: "<history>:<index>:<position>", where history is a counter that each
+// restore increments. A LogPosition is a valid EventID that denotes the end of its entry. Between restores, IDs
+// increase and are the same on every server.
 type EventID string
 
 // Event is a change to a session or user, or a control event of the stream. It never contains a key. The API and
@@ -64,7 +66,7 @@ type Event struct {
 	Except  ID     `json:"except_session_id,omitzero"`
 	Number  uint64 `json:"number,omitempty"`
 	Policy  string `json:"policy,omitempty"`
-	// Application is the application that stores the session; "" = a native session.
+	// Application is the application that stores the session over the Redis protocol; "" = none.
 	Application   string     `json:"application,omitempty"`
 	ClientAddress netip.Addr `json:"client_ip,omitzero"`
 	UserAgent     string     `json:"user_agent,omitempty"`
@@ -95,7 +97,8 @@ type SubscribeOptions struct {
 // EventBatch is a group of events delivered together.
 type EventBatch struct {
 	Events []Event // in log order; may be empty
-	// At, unless zero, guarantees that all writes acknowledged by any node before it have been delivered.
+	// At, unless zero, is a watermark: the events of all writes that any node acknowledged before this time have been
+	// delivered.
 	At time.Time
 	// Through is the position up to which events have been delivered. It is set together with At.
 	Through EventID
@@ -119,8 +122,9 @@ const EventHeartbeat = 2 * time.Second
 // EventStreamTimeout is how long a subscriber waits for data before it must consider the stream broken.
 const EventStreamTimeout = 3 * EventHeartbeat
 
-// Events is for services and admins. A service receives events for the sessions that it may check: native sessions, and
-// those it stores over the Redis protocol. Only admins receive addresses, user agents and account events.
+// Events provides the event stream to services and admins. A service receives events for the sessions that it may
+// check: those that belong to no application, and those it stores itself over the Redis protocol. Only admins receive
+// addresses, user agents and account events.
 type Events interface {
 	// Subscribe opens a stream. This counts as a use of the key, as does every minute that the stream stays open. It
 	// returns CodeOverloaded if the server has reached its subscriber limit.

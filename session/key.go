@@ -39,7 +39,7 @@ type Key struct {
 func newKey(text string) Key {
 	k := Key{text: text}
 	var buf [128]byte // fits all common keys
-	k.hash = sha256.Sum256(append(buf[:0], k.textWithoutNumber()...))
+	k.hash = sha256.Sum256(append(buf[:0], k.textWithoutSessionNumber()...))
 	return k
 }
 
@@ -60,8 +60,8 @@ func NewKeyFor(user string, format KeyFormat, random io.Reader) (Key, error) {
 	return format.encode(user, secret)
 }
 
-// NewSuccessor generates the key that replaces k on rotation. It keeps the format, which the client expects.
-func (k Key) NewSuccessor(random io.Reader) (Key, error) {
+// NewSuccessorKey generates the key that replaces k on rotation. It keeps the format, which the client expects.
+func (k Key) NewSuccessorKey(random io.Reader) (Key, error) {
 	return NewKeyFor(k.user(), k.Format(), random)
 }
 
@@ -86,13 +86,13 @@ func (k Key) Hash() KeyHash {
 	return k.hash
 }
 
-// textWithoutNumber returns the key's text without the session number, which is public and assigned later. It is
-// unique.
-func (k Key) textWithoutNumber() string {
+// textWithoutSessionNumber returns the key's text without the session number, which is public and assigned only after
+// the key is generated. The remaining text is still unique.
+func (k Key) textWithoutSessionNumber() string {
 	if !k.HasSessionNumber() {
 		return k.text
 	}
-	p := splitWSKey(k.text)
+	p := splitWSPrefixedKey(k.text)
 	return wsPrefix + p.user + ":" + p.auth
 }
 

@@ -137,7 +137,7 @@ func FuzzParseKey(f *testing.F) {
 		if err != nil {
 			return
 		}
-		next, err := k.NewSuccessor(rand.Reader)
+		next, err := k.NewSuccessorKey(rand.Reader)
 		if err != nil || k.Reveal() != text || next.Format() != k.Format() || len(text) > session.MaxKeyBytes {
 			t.Errorf("%q parses to another key, or has no successor: %v", text, err)
 		}

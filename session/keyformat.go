@@ -25,8 +25,8 @@ const (
 	KeyHex64 KeyFormat = "hex64"
 	// KeyAlnum25 is 25 letters and digits: 148 bits.
 	KeyAlnum25 KeyFormat = "alnum25"
-	// KeyWS is ws:<user>:<number>:<auth>: the user's name, escaped as in a query; the session's number; 22 letters and
-	// digits: 130 bits.
+	// KeyWS is the format ws:<user>:<number>:<auth>. user is the URL-escaped user name, number is the session number, and
+	// auth is 22 random letters and digits (130 bits).
 	KeyWS KeyFormat = "ws"
 )
 
@@ -60,7 +60,7 @@ type keySecret [KeySecretBytes]byte
 func (f KeyFormat) encode(user string, secret keySecret) (Key, error) {
 	switch f {
 	case KeyNative:
-		return newKey(encodeNative(secret)), nil
+		return newKey(encodeNativeKey(secret)), nil
 	case KeyHex32:
 		return newKey(hex.EncodeToString(secret[:hex32Bytes])), nil
 	case KeyHex64:
@@ -68,7 +68,7 @@ func (f KeyFormat) encode(user string, secret keySecret) (Key, error) {
 	case KeyAlnum25:
 		return newKey(encodeBase62(secret, alnum25Chars)), nil
 	case KeyWS:
-		return newKey(wsKeyParts{url.QueryEscape(user), noNumber, encodeBase62(secret, wsAuthChars)}.text()), nil
+		return newKey(wsPrefixedKeyParts{url.QueryEscape(user), noNumber, encodeBase62(secret, wsAuthChars)}.text()), nil
 	}
 	return Key{}, f.validate()
 }
@@ -77,11 +77,11 @@ func (f KeyFormat) encode(user string, secret keySecret) (Key, error) {
 func detectKeyFormat(text string) KeyFormat {
 	switch {
 	case strings.HasPrefix(text, KeyPrefix):
-		if isWellFormedNative(text) {
+		if isWellFormedNativeKey(text) {
 			return KeyNative
 		}
 	case strings.HasPrefix(text, wsPrefix):
-		if _, wellFormed := parseWSKey(text); wellFormed {
+		if _, wellFormed := parseWSPrefixedKey(text); wellFormed {
 			return KeyWS
 		}
 	case len(text) == 2*hex32Bytes && isHex(text):
@@ -107,7 +107,7 @@ func (k Key) user() string {
 	if !k.HasSessionNumber() {
 		return ""
 	}
-	name, _ := url.QueryUnescape(splitWSKey(k.text).user)
+	name, _ := url.QueryUnescape(splitWSPrefixedKey(k.text).user)
 	return name
 }
 
@@ -116,7 +116,7 @@ func (k Key) WithSessionNumber(number uint64) Key {
 	if !k.HasSessionNumber() {
 		return k
 	}
-	parts := splitWSKey(k.text)
+	parts := splitWSPrefixedKey(k.text)
 	parts.number = strconv.FormatUint(number, 10)
 	return newKey(parts.text())
 }
@@ -125,7 +125,7 @@ func (k Key) WithSessionNumber(number uint64) Key {
 // formats without one. The number is not part of the hash, because it is known only after the login is applied, so
 // every lookup must call this.
 func (k Key) MatchesSessionNumber(number uint64) bool {
-	return !k.HasSessionNumber() || number > 0 && splitWSKey(k.text).number == strconv.FormatUint(number, 10)
+	return !k.HasSessionNumber() || number > 0 && splitWSPrefixedKey(k.text).number == strconv.FormatUint(number, 10)
 }
 
 // HasSessionNumber reports whether the key's format includes a session number, which MatchesSessionNumber must check.
@@ -148,21 +148,21 @@ func (k Key) secret() (s keySecret, err error) {
 	case KeyAlnum25:
 		decodeBase62(k.text).FillBytes(s[:])
 	case KeyWS:
-		decodeBase62(splitWSKey(k.text).auth).FillBytes(s[:])
+		decodeBase62(splitWSPrefixedKey(k.text).auth).FillBytes(s[:])
 	default:
 		return s, malformed
 	}
 	return s, nil
 }
 
-func encodeNative(secret keySecret) string {
+func encodeNativeKey(secret keySecret) string {
 	var raw [KeySecretBytes + keyChecksumBytes]byte
 	copy(raw[:], secret[:])
 	binary.BigEndian.PutUint32(raw[KeySecretBytes:], keyChecksum(secret[:]))
 	return KeyPrefix + keyEncoding.EncodeToString(raw[:])
 }
 
-func isWellFormedNative(text string) bool {
+func isWellFormedNativeKey(text string) bool {
 	if len(text) != keyTextBytes {
 		return false
 	}
@@ -175,25 +175,25 @@ func isWellFormedNative(text string) bool {
 	return binary.BigEndian.Uint32(raw[KeySecretBytes:]) == keyChecksum(raw[:KeySecretBytes])
 }
 
-// wsKeyParts are the colon-separated fields of a KeyWS key.
-type wsKeyParts struct{ user, number, auth string }
+// wsPrefixedKeyParts are the colon-separated fields of a KeyWS key.
+type wsPrefixedKeyParts struct{ user, number, auth string }
 
-func (p wsKeyParts) text() string { return wsPrefix + p.user + ":" + p.number + ":" + p.auth }
+func (p wsPrefixedKeyParts) text() string { return wsPrefix + p.user + ":" + p.number + ":" + p.auth }
 
-// splitWSKey splits a KeyWS key that is known to be well formed, except possibly for its number.
-func splitWSKey(text string) (p wsKeyParts) {
+// splitWSPrefixedKey splits a KeyWS key that is known to be well formed, except possibly for its number.
+func splitWSPrefixedKey(text string) (p wsPrefixedKeyParts) {
 	rest := text[len(wsPrefix):]
 	p.user, rest, _ = strings.Cut(rest, ":")
 	p.number, p.auth, _ = strings.Cut(rest, ":")
 	return p
 }
 
-// parseWSKey accepts only the canonical encoding of a KeyWS key.
-func parseWSKey(text string) (wsKeyParts, bool) {
+// parseWSPrefixedKey accepts only the canonical encoding of a KeyWS key.
+func parseWSPrefixedKey(text string) (wsPrefixedKeyParts, bool) {
 	if len(text) > MaxKeyBytes {
-		return wsKeyParts{}, false
+		return wsPrefixedKeyParts{}, false
 	}
-	p := splitWSKey(text)
+	p := splitWSPrefixedKey(text)
 	name, err := url.QueryUnescape(p.user)
 	if err != nil || url.QueryEscape(name) != p.user || len(p.auth) != wsAuthChars || !isBase62(p.auth) {
 		return p, false

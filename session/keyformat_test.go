@@ -196,33 +196,33 @@ func TestSuccessor_KeepsFormat(t *testing.T) {
 	t.Parallel()
 	for _, format := range session.KeyFormats() {
 		old := keyIn(t, format)
-		next, err := old.NewSuccessor(rand.Reader)
+		next, err := old.NewSuccessorKey(rand.Reader)
 		if err != nil || next.Format() != format {
 			t.Fatalf("%s: %v, %v", format, next, err)
 		}
-		sealed, err := old.SealSuccessor(next)
+		sealed, err := old.SealSuccessorKey(next)
 		if err != nil || len(sealed) != session.SealedKeyBytes {
 			t.Fatalf("%s: sealed %d bytes, %v", format, len(sealed), err)
 		}
 		for _, opener := range []session.Key{old, old.WithSessionNumber(8)} {
-			if got, err := opener.OpenSuccessor(sealed, next.Hash()); err != nil || got != next {
+			if got, err := opener.OpenSuccessorKey(sealed, next.Hash()); err != nil || got != next {
 				t.Errorf("%s: opened %v, %v", format, got, err)
 			}
 		}
-		third, err := next.NewSuccessor(rand.Reader)
+		third, err := next.NewSuccessorKey(rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
-		again, err := next.SealSuccessor(third)
+		again, err := next.SealSuccessorKey(third)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := next.WithSessionNumber(7).OpenSuccessor(again, third.Hash()); err != nil ||
+		if got, err := next.WithSessionNumber(7).OpenSuccessorKey(again, third.Hash()); err != nil ||
 			got.WithSessionNumber(7) != third.WithSessionNumber(7) {
 			t.Errorf("%s: the third key is %v, %v", format, got, err)
 		}
 		for _, other := range session.KeyFormats() {
-			if got, err := keyIn(t, other).OpenSuccessor(sealed, next.Hash()); err == nil || !got.IsZero() {
+			if got, err := keyIn(t, other).OpenSuccessorKey(sealed, next.Hash()); err == nil || !got.IsZero() {
 				t.Errorf("%s: opened under another key of format %s", format, other)
 			}
 		}

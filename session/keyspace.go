@@ -11,7 +11,7 @@ import (
 // Keyspace is one client connection's access to the keys of an application. Exec and Watch belong to one goroutine at a
 // time; the other methods are safe for concurrent use. It holds no resources and needs no closing.
 type Keyspace interface {
-	// Application returns the settings and usage that this node knows, without a read index.
+	// Application returns the application's settings and usage from this node's local state, which may be stale.
 	Application() Application
 	// Authorized reports whether the key is still valid for the application, as far as this node knows.
 	Authorized() bool
@@ -28,13 +28,13 @@ type Keyspace interface {
 	// Listen calls f for each event of the application that this node applies, in log order, until stop returns. f runs
 	// with the state machine locked: it must not block or call the service.
 	Listen(f func(KeyspaceEvent)) (stop func())
-	// Report counts an incident that the protocol layer detected. detail must be no secret and is truncated to
-	// MaxIncidentDetailBytes. Exec reports its own incidents. Report does not block.
+	// Report counts a failure that the protocol layer detected in the application's incident statistics. detail must not
+	// contain secrets and is truncated to MaxIncidentDetailBytes. Exec reports its own incidents. Report does not block.
 	Report(kind IncidentKind, detail string)
 }
 
-// Command is a Redis command: one for which [keyspace.Lookup] has a row, or EVAL, EVAL_RO, EVALSHA, EVALSHA_RO or
-// SCRIPT. Exec validates the number of arguments.
+// Command is a Redis command: one that [keyspace.Lookup] finds, or EVAL, EVAL_RO, EVALSHA, EVALSHA_RO or SCRIPT. Exec
+// validates the number of arguments.
 type Command struct {
 	DB   int      // below keyspace.Databases, or keyspace.SystemDatabase
 	Name string   // lower case
@@ -45,7 +45,8 @@ type Command struct {
 type Transaction struct {
 	Commands []Command
 	Watches  []WatchedKey
-	// Imported marks data that is older than every tombstone. A write of a logged-out user's session fails to store it.
+	// Imported marks a transaction of a data import. Its data counts as older than every logout, so it cannot restore a
+	// logged-out user's session.
 	Imported bool
 }
 
@@ -64,8 +65,9 @@ const WatchTimeout = 10 * time.Minute
 type TransactionResult struct {
 	Replies []keyspace.Reply // one for each command, unless Aborted or Err is set; never of KindKey
 	Aborted bool             // a watched key was modified, and nothing was done
-	// Err rejects the whole transaction. It is a keyspace.Error (OOM, TOOLARGE, NOPERM, SCRIPTLIMIT) or an *Error. Nothing
-	// was done unless its code is CodeOutcomeUnknown. CodeUnauthenticated: the key no longer opens the application.
+	// Err is the error of the whole transaction: a keyspace.Error (OOM, TOOLARGE, NOPERM, SCRIPTLIMIT) or an *Error. The
+	// transaction had no effect unless the code is CodeOutcomeUnknown. CodeUnauthenticated means that the key is no longer
+	// valid for the application.
 	Err error
 }
 
@@ -75,7 +77,8 @@ type KeyspaceEvent struct {
 	Channel, Message string // of KeyspaceMessage
 	DB               int    // of KeyspaceReady
 	Key              string // of KeyspaceReady
-	AnyKey           bool   // of KeyspaceReady: the key is a session key, whose name is unknown
+	// for KeyspaceReady: the event is about a session key, whose name is unknown because only its hash is stored
+	AnyKey bool
 }
 
 // KeyspaceEventKind is the kind of a KeyspaceEvent.
@@ -91,30 +94,31 @@ const (
 // Eviction selects the keys that an application loses when it reaches its memory quota.
 type Eviction string
 
-// The eviction policies. None of them evicts the session of a recognised user, or an unreadable one.
+// The eviction policies. None of them evicts a session that has a user, or whose value could not be parsed.
 const (
-	EvictAnonymous   Eviction = "anonymous"    // anonymous sessions, oldest first; the default
-	EvictVolatileTTL Eviction = "volatile-ttl" // those, then plain keys with a TTL, nearest expiry first
+	EvictAnonymous Eviction = "anonymous" // anonymous sessions, oldest first; the default
+	// evicts anonymous sessions first, then plain keys with a TTL, nearest expiry first
+	EvictVolatileTTL Eviction = "volatile-ttl"
 	EvictNothing     Eviction = "noeviction"
 )
 
 // ApplicationUsage is what an application stores. The counts include expired keys that await removal.
 type ApplicationUsage struct {
 	UserSessions       int // with a recognised user
-	UnreadableSessions int // whose last value could not be parsed, with or without a user
+	UnreadableSessions int // sessions whose latest value could not be parsed, with or without a user
 	PlainKeys          int
 	MemoryBytes        int64 // accounted bytes of sessions, plain keys, scripts and subscriptions
-	QuotaBytes         int64 // the limit in force; 0 = the cluster has no budget yet
+	QuotaBytes         int64 // the effective memory quota; 0 = none, because the cluster's memory budget is not known yet
 	Databases          [keyspace.Databases]DatabaseUsage
-	Incidents          []IncidentCount // at most MaxIncidents, sorted by kind and detail
+	Incidents          []AppFailureCount // at most MaxIncidents, sorted by kind and detail
 }
 
-// DatabaseUsage counts the keys of both classes in a database.
+// DatabaseUsage counts the keys of a database, both sessions and plain keys.
 type DatabaseUsage struct{ Keys, Expiring int }
 
-// IncidentCount counts the occurrences of one failure of an application in the whole cluster. Client libraries often
+// AppFailureCount counts the occurrences of one failure of an application in the whole cluster. Client libraries often
 // hide such failures. Nodes replicate their counts within about a second.
-type IncidentCount struct {
+type AppFailureCount struct {
 	Kind   IncidentKind
 	Detail string // a command's name, a session prefix or a key class; never a key or value
 	Count  int64
@@ -126,34 +130,36 @@ type IncidentKind string
 
 // The kinds of incidents.
 const (
-	IncidentUnsupported   IncidentKind = "unsupported_command"
-	IncidentTooLarge      IncidentKind = "too_large"
-	IncidentStaleWrite    IncidentKind = "stale_write" // suppressed by a tombstone
-	IncidentOutOfMemory   IncidentKind = "out_of_memory"
-	IncidentEvicted       IncidentKind = "evicted"
-	IncidentScriptLimit   IncidentKind = "script_limit"
-	IncidentHiddenPattern IncidentKind = "hidden_pattern" // KEYS or SCAN matched against the hashed part of session keys
+	IncidentUnsupported IncidentKind = "unsupported_command"
+	IncidentTooLarge    IncidentKind = "too_large"
+	IncidentStaleWrite  IncidentKind = "stale_write" // suppressed by a tombstone
+	IncidentOutOfMemory IncidentKind = "out_of_memory"
+	IncidentEvicted     IncidentKind = "evicted"
+	IncidentScriptLimit IncidentKind = "script_limit"
+	// a KEYS or SCAN pattern depended on the part of session keys that is stored only as a hash
+	IncidentHiddenPattern IncidentKind = "hidden_pattern"
 
 	IncidentLoginAfterRevoke IncidentKind = "login_after_revoke" // see EventLoginAfterRevoke
 )
 
-// IncidentKinds returns all kinds of incidents.
-func IncidentKinds() []IncidentKind {
+// AppFailureKinds returns all kinds of incidents.
+func AppFailureKinds() []IncidentKind {
 	return []IncidentKind{
 		IncidentUnsupported, IncidentTooLarge, IncidentStaleWrite, IncidentOutOfMemory, IncidentEvicted,
 		IncidentScriptLimit, IncidentHiddenPattern, IncidentLoginAfterRevoke,
 	}
 }
 
-// Bounds of an application's incidents. Further details of a kind are counted as OtherIncidents.
+// Limits on the failure counters (incidents) of an application. Once the limit is reached, incidents with a new detail
+// are counted under OtherIncidents.
 const (
 	MaxIncidents           = 64
 	MaxIncidentDetailBytes = 64
 	OtherIncidents         = "other"
 )
 
-// SanitizeIncidentDetail truncates a detail and replaces all but printable ASCII, since it reaches terminals.
-func SanitizeIncidentDetail(detail string) string {
+// SanitizeAppFailureDetail truncates a detail and replaces all but printable ASCII, since it reaches terminals.
+func SanitizeAppFailureDetail(detail string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {
 			return '?'

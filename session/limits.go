@@ -20,7 +20,7 @@ const (
 	MaxAttributeDepth      = 32
 	SealOverheadBytes      = 33 // added by sealing: marker, key id, nonce, tag
 	MinPassphraseBytes     = 12
-	MaxSealKeys            = 16 // keys known at once, and passphrases per node
+	MaxSealKeys            = 16 // maximum number of encryption keys in the cluster, and of passphrases per node
 	MaxSealHolders         = 64 // nodes whose seal keys are known
 	MaxIdempotencyKeyBytes = 255
 	MaxIdempotencyRecords  = 1_000_000
@@ -28,18 +28,20 @@ const (
 	MaxAttemptCounters     = 100_000          // of the login throttle, in the cluster
 	MaxAttempts            = 1_000_000        // highest configurable limit of one counter
 	MaxAttemptWindow       = 24 * time.Hour
-	SubnetAttemptsFactor   = 3                   // a Subnet is allowed this many times the attempts of a Network
-	MaxKnownNetworks       = 1_000_000           // networks with a successful login, in the cluster
-	KnownNetworkLifetime   = 30 * 24 * time.Hour // after the last login, in replicated time
-	ChallengeLifetime      = time.Minute         // of a login challenge, in replicated time
-	MaxUsedChallenges      = 100_000             // remembered at once, in the cluster
-	MaxSessionNumbers      = 10_000              // revoked by one request
-	DefaultPageSize        = 100
-	MaxPageSize            = 1000
-	MaxSessions            = 1 << 26                   // per cluster; also the highest configurable session limit
-	MaxSessionsPerOwner    = 10_000                    // the highest limit on one user's or one address's sessions
-	MaxTimeout             = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
-	MinIdleTimeout         = time.Second
-	MaxRetiredKeys         = 16        // earlier keys remembered per session
-	MaxRotateGrace         = time.Hour // upper bound of a policy's rotate_grace_s
+	// a subnet is allowed this many times as many failed logins as a single client address
+	SubnetAttemptsFactor = 3
+	// maximum number of client networks remembered as having had a successful login
+	MaxKnownNetworks     = 1_000_000
+	KnownNetworkLifetime = 30 * 24 * time.Hour // after the last login, in replicated time
+	ChallengeLifetime    = time.Minute         // of a login challenge, in replicated time
+	MaxUsedChallenges    = 100_000             // remembered at once, in the cluster
+	MaxSessionNumbers    = 10_000              // revoked by one request
+	DefaultPageSize      = 100
+	MaxPageSize          = 1000
+	MaxSessions          = 1 << 26                   // per cluster; also the highest configurable session limit
+	MaxSessionsPerOwner  = 10_000                    // the highest limit on one user's or one address's sessions
+	MaxTimeout           = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
+	MinIdleTimeout       = time.Second
+	MaxRetiredKeys       = 16        // earlier keys remembered per session
+	MaxRotateGrace       = time.Hour // upper bound of a policy's rotate_grace_s
 )

@@ -26,7 +26,7 @@ func (l Login) Normalize(limits AttributeLimits) (Login, error) {
 		return l, err
 	}
 	if l.Sealed, err = l.Sealed.Canonical(limits); err != nil {
-		return l, WithSealedField(err)
+		return l, PrefixErrorFieldWithSealed(err)
 	}
 	if l.Reserved, err = l.Reserved.Canonical(limits); err != nil {
 		return l, err
@@ -41,18 +41,18 @@ func (l Login) Normalize(limits AttributeLimits) (Login, error) {
 			return l, err
 		}
 	}
-	if err := l.validateTimers(); err != nil {
+	if err := l.validateTimeouts(); err != nil {
 		return l, err
 	}
-	if err := l.validateRelations(); err != nil {
+	if err := l.validateLabelAndIdentity(); err != nil {
 		return l, err
 	}
 	l.ClientAddress, l.UserAgent = l.ClientAddress.Unmap().WithZone(""), TruncateUserAgent(l.UserAgent)
 	return l, l.validateSizes()
 }
 
-// validateTimers validates the per-session overrides of the policy's timers.
-func (l Login) validateTimers() error {
+// validateTimeouts validates the per-session overrides of the policy's timers.
+func (l Login) validateTimeouts() error {
 	switch {
 	case l.IdleTimeout == nil:
 		return nil
@@ -62,7 +62,7 @@ func (l Login) validateTimers() error {
 	return ValidateSessionIdleTimeout(*l.IdleTimeout)
 }
 
-func (l Login) validateRelations() error {
+func (l Login) validateLabelAndIdentity() error {
 	if err := ValidateLabel(l.Label); err != nil || l.Identity == nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (l Login) validateRelations() error {
 }
 
 func (l Login) validateSizes() error {
-	if err := validateSecrets(l.Password, l.Digest); err != nil {
+	if err := validatePasswordAndDigestSizes(l.Password, l.Digest); err != nil {
 		return err
 	}
 	if len(l.IdempotencyKey) > MaxIdempotencyKeyBytes {
@@ -79,8 +79,9 @@ func (l Login) validateSizes() error {
 	return nil
 }
 
-// WithSealedField prefixes the Field of an attribute error with "sealed_", as requests name sealed attributes.
-func WithSealedField(err error) error {
+// PrefixErrorFieldWithSealed prefixes the Field of an attribute error with "sealed_", as requests name sealed
+// attributes.
+func PrefixErrorFieldWithSealed(err error) error {
 	var e *Error
 	if errors.As(err, &e) {
 		named := *e

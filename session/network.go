@@ -3,8 +3,8 @@ package session
 import "net/netip"
 
 const (
-	// callerPrefixBits is the IPv6 prefix length that identifies a caller: a subscriber gets at least a /64 (RFC 6177) and
-	// chooses the remaining bits.
+	// callerPrefixBits is the IPv6 prefix length that identifies a caller: an ISP's customer gets at least a /64 (RFC
+	// 6177) and chooses the remaining bits.
 	callerPrefixBits = 64
 	// subnetPrefixBits6 and subnetPrefixBits4 cover what one customer of an ISP may control: an IPv6 /48 (RFC 6177), or an
 	// IPv4 /24, the smallest prefix routed on the internet.

@@ -11,12 +11,12 @@ type AdminReports interface {
 	// Activity returns statistics for the last day.
 	Activity(ctx context.Context, c Call) (Activity, error)
 	// History returns the events of a user or session, newest first, from this node's audit log.
-	History(ctx context.Context, c Call, q HistoryQuery) (History, error)
+	History(ctx context.Context, c Call, q HistoryQuery) (EventHistoryPage, error)
 	// PreviewPolicy reports the effect of a PatchPolicy without applying it. It returns the same errors.
 	PreviewPolicy(ctx context.Context, c Call, name string, ch PolicyChange) (PolicyPreview, error)
 }
 
-// The length and maximum number of an Activity's steps, which together cover one day.
+// The length and maximum number of the time intervals in Activity, which together cover one day.
 const (
 	ActivityStepLength = 10 * time.Minute
 	ActivitySteps      = 144
@@ -24,18 +24,18 @@ const (
 
 // Activity holds cluster-wide statistics for the last day, or since the cluster was created or restored.
 type Activity struct {
-	Step  time.Duration  // the length of one step: ActivityStepLength
-	Steps []ActivityStep // consecutive, oldest first; the last one is still in progress
-	Meta
+	Step  time.Duration      // the length of one step: ActivityStepLength
+	Steps []ActivityInterval // consecutive, oldest first; the last one is still in progress
+	ResponseMeta
 }
 
-// ActivityStep holds the statistics of one interval.
-type ActivityStep struct {
+// ActivityInterval holds the statistics of one interval.
+type ActivityInterval struct {
 	Begin    time.Time
 	Logins   int            // sessions created, including delegated ones
 	Rejected int            // wrong passwords
 	Ends     map[string]int // ended sessions by Event.Cause; absent causes are 0
-	Sessions int            // session count at the end of the step
+	Sessions int            // session count at the end of the time interval
 }
 
 // HistoryQuery selects the history of a user, of a session, or of both together.
@@ -46,8 +46,8 @@ type HistoryQuery struct {
 	Limit   int    // 0 = DefaultPageSize
 }
 
-// History is one page of the events of a user or session.
-type History struct {
+// EventHistoryPage is one page of the events of a user or session.
+type EventHistoryPage struct {
 	Off    bool // this node has no readable audit log
 	Events []HistoryEvent
 	// Next is the HistoryQuery.Before for older events; "" = there are none. It can be set even if Events is short or
@@ -73,14 +73,14 @@ type HistoryEvent struct {
 	Cause         string // why a session ended
 	Reason        string // why a login was rejected
 
-	Actor        string // "" = the user's own session, the cluster, or a timeout
+	Actor        string // who caused the event; "" = the user's own session, the cluster, or a timeout
 	ActorAddress netip.Addr
 }
 
 // PolicyPreview is the predicted effect of a policy change.
 type PolicyPreview struct {
-	Policy    PolicyResult // after the change, but with the current Version
+	Policy    PolicyResult // the policy as it would be after the change, but with its current Version
 	Sessions  int          // live sessions of the policy
 	EndNow    int          // those that would expire immediately
-	EndSooner int          // those that would expire earlier, but not immediately
+	EndSooner int          // number of sessions that would expire earlier, but not immediately
 }

@@ -46,9 +46,11 @@ const (
 type AddressBinding string
 
 const (
-	BindOff    AddressBinding = "off"    // the default: no restriction
-	BindLog    AddressBinding = "log"    // uses from another Network are counted and logged
-	BindStrict AddressBinding = "strict" // uses from another Network are rejected and extend nothing
+	BindOff AddressBinding = "off" // the default: no restriction
+	// uses from an address other than the login's (IPv6: another /64) are counted and logged
+	BindLog AddressBinding = "log"
+	// uses from an address other than the login's (IPv6: another /64) are rejected and extend no timeout
+	BindStrict AddressBinding = "strict"
 )
 
 // Policy is a named, replicated set of timers and rules. All durations are whole milliseconds.
@@ -85,20 +87,21 @@ func DefaultPolicy() Policy {
 	}
 }
 
-// EffectiveTouchWindow returns the touch window, resolving TouchWindowAuto to a fraction of the shorter sliding timer.
+// EffectiveTouchWindow returns the touch window. TouchWindowAuto becomes a fraction of the idle or inactivity timeout,
+// whichever is shorter.
 func (p Policy) EffectiveTouchWindow() time.Duration {
 	if p.TouchWindow != TouchWindowAuto {
 		return p.TouchWindow
 	}
-	return defaultTouchWindow(p.shortestTimer())
+	return defaultTouchWindow(p.shortestSlidingTimeout())
 }
 
 func defaultTouchWindow(timer time.Duration) time.Duration {
 	return min(timer/TouchWindowFraction, MaxTouchWindow).Truncate(time.Millisecond)
 }
 
-// shortestTimer is the shorter of idle and inactivity timeout, 0 when there is neither.
-func (p Policy) shortestTimer() time.Duration {
+// shortestSlidingTimeout is the shorter of idle and inactivity timeout, 0 when there is neither.
+func (p Policy) shortestSlidingTimeout() time.Duration {
 	if p.IdleTimeout == 0 || p.InactivityTimeout > 0 && p.InactivityTimeout < p.IdleTimeout {
 		return p.InactivityTimeout
 	}
@@ -156,7 +159,7 @@ func (p Policy) Validate() error {
 		)
 	case p.TouchWindow != TouchWindowAuto && p.TouchWindow < 0:
 		return Invalid("touch_window_s", "must be 0 (every use is written) or more")
-	case p.TouchWindow > p.shortestTimer():
+	case p.TouchWindow > p.shortestSlidingTimeout():
 		return Invalid("touch_window_s", "must not exceed the idle timeout, nor the inactivity timeout")
 	case p.Attributes != AttributesShared && p.Attributes != AttributesLocal:
 		return Invalid("attributes", "must be %q or %q", AttributesShared, AttributesLocal)

@@ -22,31 +22,32 @@ const (
 // windows are at most a second, because their clients count in whole seconds (docs/adr/0011).
 func Presets() []Policy {
 	presets := []Policy{
-		compatPreset(PresetNetX, Policy{
+		compatibilityPreset(PresetNetX, Policy{
 			IdleTimeout:       30 * time.Minute,
 			InactivityTimeout: time.Hour,
 			TouchWindow:       time.Second,
 			KeyFormat:         KeyAlnum25,
 			Attributes:        AttributesLocal,
 		}),
-		compatPreset(PresetFlowTraq, Policy{
+		compatibilityPreset(PresetFlowTraq, Policy{
 			IdleTimeout: 2 * time.Minute, TouchWindow: time.Second, BindAddress: BindStrict, KeyFormat: KeyHex32,
 		}),
-		compatPreset(PresetFairCom, Policy{IdleTimeout: time.Hour, LongerIdleAllowed: true, KeyFormat: KeyHex64,
+		compatibilityPreset(PresetFairCom, Policy{IdleTimeout: time.Hour, LongerIdleAllowed: true, KeyFormat: KeyHex64,
 			PolicyLimits: PolicyLimits{
 				MaxSessions:           1024,
 				MaxSessionsPerAddress: 50,
 				MaxSessionsPerUser:    50,
 				PermanentCounted:      true,
 			}}),
-		compatPreset(PresetTokenizer, Policy{
+		compatibilityPreset(PresetTokenizer, Policy{
 			IdleTimeout:  20 * time.Minute,
 			TouchWindow:  time.Second,
 			KeyFormat:    KeyHex64,
 			PolicyLimits: PolicyLimits{SingleSession: true},
 		}),
-		compatPreset(PresetLiveJournalShort, Policy{IdleTimeout: 24 * time.Hour, TouchWindow: time.Second, KeyFormat: KeyWS}),
-		compatPreset(PresetLiveJournalLong,
+		compatibilityPreset(PresetLiveJournalShort,
+			Policy{IdleTimeout: 24 * time.Hour, TouchWindow: time.Second, KeyFormat: KeyWS}),
+		compatibilityPreset(PresetLiveJournalLong,
 			Policy{IdleTimeout: 30 * 24 * time.Hour, TouchWindow: time.Second, KeyFormat: KeyWS}),
 		applicationPreset(),
 		// OWASP's session management cheat sheet: 2 to 5 minutes for applications of high value, 15 to 30 for those of low
@@ -58,8 +59,9 @@ func Presets() []Policy {
 	return presets
 }
 
-// compatPreset completes the preset of another system: no absolute lifetime, and only the touch window set in p.
-func compatPreset(name string, p Policy) Policy {
+// compatibilityPreset builds a preset that mirrors another system's defaults from p. It has no absolute lifetime, and
+// no touch window unless p sets one.
+func compatibilityPreset(name string, p Policy) Policy {
 	preset := DefaultPolicy()
 	preset.Name, preset.IdleTimeout, preset.InactivityTimeout, preset.AbsoluteLifetime, preset.TouchWindow = name,
 		p.IdleTimeout, p.InactivityTimeout, 0, p.TouchWindow
@@ -76,7 +78,8 @@ func compatPreset(name string, p Policy) Policy {
 	return preset
 }
 
-// applicationPreset evicts instead of rejecting, because session libraries silently lose a rejected write.
+// applicationPreset returns the preset policy for applications' sessions. At a limit it evicts instead of rejecting,
+// because session libraries silently lose a rejected write.
 func applicationPreset() Policy {
 	p := DefaultPolicy()
 	p.Name, p.AbsoluteLifetime, p.OnLimit = PresetApplication, 0, OnLimitOldest
@@ -124,7 +127,7 @@ func PresetNames() []string {
 	return names
 }
 
-// AsChange returns the change that gives any policy the rules of p.
+// AsChange returns a PolicyChange that sets all of a policy's rules to those of p.
 func (p Policy) AsChange() PolicyChange {
 	return PolicyChange{
 		IdleTimeout: &p.IdleTimeout, AbsoluteLifetime: &p.AbsoluteLifetime, TouchWindow: &p.TouchWindow,

@@ -12,9 +12,10 @@ import (
 // RealmSeparator separates the realm from the id in an application user's name. Account names never contain it.
 const RealmSeparator = "/"
 
-// FoldOwnerName returns the canonical name of a session owner: an account name, as FoldUserName does, or an application
-// user such as "shop/42". The id after the slash is not folded. "shop/" denotes the application's anonymous sessions.
-func FoldOwnerName(name string) (string, error) {
+// CanonicalSessionOwnerName returns the canonical name of a session owner: an account name, as FoldUserName does, or an
+// application user such as "shop/42". The id after the slash is not folded. "shop/" denotes the application's anonymous
+// sessions.
+func CanonicalSessionOwnerName(name string) (string, error) {
 	realm, id, found := strings.Cut(name, RealmSeparator)
 	if !found {
 		return FoldUserName(name)
@@ -29,7 +30,7 @@ func FoldOwnerName(name string) (string, error) {
 // FoldUserPrefix returns the canonical form of a name prefix. As a prefix, "shop/" matches all users of the
 // application.
 func FoldUserPrefix(prefix string) (string, error) {
-	folded, err := FoldOwnerName(prefix)
+	folded, err := CanonicalSessionOwnerName(prefix)
 	var e *Error
 	if errors.As(err, &e) {
 		about := *e
@@ -52,21 +53,23 @@ func appUserName(realm, id string) string {
 	return realm + RealmSeparator + id
 }
 
-// IsAppUser reports whether owner is an application user, or an application's anonymous group.
+// IsAppUser reports whether owner is an application user such as "shop/42", or the shared owner of an application's
+// anonymous sessions, such as "shop/".
 func IsAppUser(owner string) bool { return strings.Contains(owner, RealmSeparator) }
 
-// IsAnonymousGroup reports whether owner is the shared owner of an application's anonymous sessions, such as "shop/".
-func IsAnonymousGroup(owner string) bool {
+// IsSharedAnonymousOwner reports whether owner is the shared owner of an application's anonymous sessions, such as
+// "shop/".
+func IsSharedAnonymousOwner(owner string) bool {
 	_, id, found := strings.Cut(owner, RealmSeparator)
 	return found && id == ""
 }
 
-// anonymousMarker starts the id of the owner of an anonymous session that a service created.
+// anonymousMarker follows the service's name in the generated user name of an anonymous session that a service created.
 const anonymousMarker = RealmSeparator + "anonymous:"
 
-// AnonymousName returns the owner name for a service's new anonymous session. Each session gets its own owner, because
-// a session's key grants all rights of its owner.
-func AnonymousName(service string, id ID) (string, error) {
+// AnonymousOwnerName returns the owner name for a service's new anonymous session. Each session gets its own owner,
+// because a session's key grants all rights of its owner.
+func AnonymousOwnerName(service string, id ID) (string, error) {
 	name := service + anonymousMarker + id.String()
 	if service == "" || len(name) > MaxUserNameBytes {
 		return "", Invalid("anonymous", "needs a service with an account, whose name has at most %d bytes",
@@ -75,8 +78,8 @@ func AnonymousName(service string, id ID) (string, error) {
 	return name, nil
 }
 
-// IsAnonymous reports whether owner was returned by AnonymousName.
-func IsAnonymous(owner string) bool {
+// IsAnonymousOwner reports whether owner was returned by AnonymousOwnerName.
+func IsAnonymousOwner(owner string) bool {
 	_, id, found := strings.Cut(owner, anonymousMarker)
 	if !found {
 		return false
@@ -85,8 +88,11 @@ func IsAnonymous(owner string) bool {
 	return err == nil
 }
 
-// InheritsAttributes reports whether a login by user inherits the attributes of the session of owner that it replaces.
-func InheritsAttributes(user, owner string) bool { return user == owner || IsAnonymous(owner) }
+// LoginInheritsAttributesFrom reports whether a login by user inherits the attributes of the session that it replaces.
+// owner is the user of that session.
+func LoginInheritsAttributesFrom(user, owner string) bool {
+	return user == owner || IsAnonymousOwner(owner)
+}
 
 // AppUser returns the owner name of the application's user with this id, or "" if the id is invalid.
 func (a *Application) AppUser(id string) string {

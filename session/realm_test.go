@@ -13,18 +13,18 @@ func TestFoldOwner(t *testing.T) {
 	for in, want := range map[string]string{
 		"Ada": "ada", "Shop/Ada": "shop/Ada", "SHOP/": "shop/", "shop/a/B": "shop/a/B", "Shop/jose\u0301": "shop/jose\u0301",
 	} {
-		if got, err := session.FoldOwnerName(in); err != nil || got != want {
+		if got, err := session.CanonicalSessionOwnerName(in); err != nil || got != want {
 			t.Errorf("FoldOwner(%q) = %q, %v; want %q", in, got, err, want)
 		}
 	}
 	for _, in := range []string{"", "/", "/42"} {
-		if got, err := session.FoldOwnerName(in); err == nil {
+		if got, err := session.CanonicalSessionOwnerName(in); err == nil {
 			t.Errorf("FoldOwner(%q) = %q; want an error", in, got)
 		}
 	}
 }
 
-// FoldOwnerName leaves an application user's name unchanged, so every listed name can be queried.
+// CanonicalSessionOwnerName leaves an application user's name unchanged, so every listed name can be queried.
 func TestAppUser_NameIsFolded(t *testing.T) {
 	t.Parallel()
 	own, shared := session.Application{Name: "shop"}, session.Application{Name: "shop", Realm: "customers"}
@@ -43,7 +43,7 @@ func TestAppUser_NameIsFolded(t *testing.T) {
 		if got != c.want {
 			t.Errorf("AppUser(%q) of %+v = %q; want %q", c.id, c.application, got, c.want)
 		}
-		if folded, err := session.FoldOwnerName(got); got != "" && (err != nil || folded != got) {
+		if folded, err := session.CanonicalSessionOwnerName(got); got != "" && (err != nil || folded != got) {
 			t.Errorf("FoldOwner(%q) = %q, %v", got, folded, err)
 		}
 	}
@@ -96,7 +96,8 @@ func TestAppUser_LongID(t *testing.T) {
 	id := strings.Repeat("uid=ann,", 30)
 	for _, realm := range []string{"shop", strings.Repeat("p", session.MaxApplicationNameBytes)} {
 		appUser := (&session.Application{Name: "shop", Realm: realm}).AppUser(id)
-		if found, err := session.FoldOwnerName(realm + "/" + id); err != nil || found != appUser || appUser == "" ||
+		if found, err := session.CanonicalSessionOwnerName(realm + "/" + id); err != nil || found != appUser ||
+			appUser == "" ||
 			len(appUser) > session.MaxUserNameBytes {
 			t.Errorf("%s is %q, and FoldOwner finds %q, %v", id, appUser, found, err)
 		}

@@ -20,8 +20,8 @@ func ErrPresentedKeyInvalid() *Error {
 	return e
 }
 
-// ErrTrustedLoginPrivileged rejects a service's trusted login for a user with role service or admin.
-func ErrTrustedLoginPrivileged() *Error {
+// ErrTrustedLoginOfPrivilegedUser rejects a service's trusted login for a user with role service or admin.
+func ErrTrustedLoginOfPrivilegedUser() *Error {
 	return &Error{
 		Code:    CodeForbidden,
 		Field:   "user",
@@ -34,9 +34,9 @@ func ErrUserDisabled() *Error {
 	return &Error{Code: CodeForbidden, Field: "user", Message: "this user is disabled; an admin can enable it"}
 }
 
-// ErrThrottled rejects a login without checking its password, after attempts failures within window. of is "user" for
-// the counter of a user at an address, or "address" for that of the address. A subnet is allowed SubnetAttemptsFactor
-// times as many.
+// ErrThrottled rejects a login without checking its password, after attempts failures within window. counterKind is
+// "user" for the counter of a user at an address, or "address" for that of the address. A subnet is allowed
+// SubnetAttemptsFactor times as many.
 func ErrThrottled(counterKind string, attempts int, window, wait time.Duration) *Error {
 	tries, field := "logins from this address", ""
 	if counterKind == "user" {
@@ -47,16 +47,17 @@ func ErrThrottled(counterKind string, attempts int, window, wait time.Duration) 
 		attempts, tries, SubnetAttemptsFactor*attempts, window)}
 }
 
-// ErrPresentKeyForbidden rejects a regular user that presents a second key.
-func ErrPresentKeyForbidden() *Error {
+// ErrCheckOtherKeyForbidden rejects a regular user who presents another session's key in addition to their own, which
+// only services and admins may do.
+func ErrCheckOtherKeyForbidden() *Error {
 	return Invalid(
 		"Hydrastore-Session",
 		"only services and admins may present another key: send a service's key in Authorization",
 	)
 }
 
-// ErrClientInfoForbidden rejects a regular user that specifies the client's address or user agent.
-func ErrClientInfoForbidden() *Error {
+// ErrClientInfoOverrideForbidden rejects a regular user that specifies the client's address or user agent.
+func ErrClientInfoOverrideForbidden() *Error {
 	return Invalid(
 		"client_ip",
 		"only services and admins may set client_ip and user_agent: send a service's key in Authorization, or omit them",
@@ -147,8 +148,8 @@ func ErrLoginPolicyForbidden() *Error {
 	return &Error{Code: CodeForbidden, Field: "policy", Message: "the user may not log in under this policy"}
 }
 
-// ErrPermanentForbidden rejects a permanent session that the policy does not allow.
-func ErrPermanentForbidden() *Error {
+// ErrPermanentSessionForbidden rejects a permanent session that the policy does not allow.
+func ErrPermanentSessionForbidden() *Error {
 	return &Error{
 		Code:    CodeForbidden,
 		Field:   "permanent",
@@ -180,8 +181,8 @@ func ErrIdempotencyKeyReused() *Error {
 	}
 }
 
-// ErrRetryAddressMismatch rejects a retried login whose session is bound to another address.
-func ErrRetryAddressMismatch() *Error {
+// ErrLoginRetryFromOtherAddress rejects a retried login whose session is bound to another address.
+func ErrLoginRetryFromOtherAddress() *Error {
 	return &Error{
 		Code:    CodeIdempotencyMismatch,
 		Field:   "Idempotency-Key",
@@ -234,7 +235,7 @@ func ErrReauthenticationRequired() *Error {
 		Message: "the user must authenticate again: POST /v1/session/reauthenticate"}
 }
 
-// ErrPasswordRequired rejects a reauthentication without a password by the session's own bearer.
+// ErrPasswordRequired rejects a reauthentication in which the session's own client sends no password.
 func ErrPasswordRequired() *Error {
 	return Invalid("password", "is required; only a service that presents its user's key may omit it")
 }
@@ -251,14 +252,14 @@ func ErrTooManyAttributes() *Error {
 	return TooLarge("attributes", "at most %d attributes at once", MaxAttributes)
 }
 
-// ErrAttributesFull reports that a session's attributes would exceed their limit.
-func ErrAttributesFull(maxBytes int) *Error {
+// ErrAttributeQuotaExceeded reports that a session's attributes would exceed their limit.
+func ErrAttributeQuotaExceeded(maxBytes int) *Error {
 	return TooLarge("attributes", "a session has at most %d attributes with %d bytes in all; delete some first, or raise "+
 		"limits.attributes_kib", MaxAttributes, maxBytes)
 }
 
-// ErrSealedTooLarge rejects a value that is too long to be sealed.
-func ErrSealedTooLarge(bytes, maxSize int) *Error {
+// ErrSealedValueTooLarge rejects a value that is too long to be sealed.
+func ErrSealedValueTooLarge(bytes, maxSize int) *Error {
 	return TooLarge(
 		"sealed_attributes", "a sealed value has at most %d bytes, this has %d; limits.attribute_kib raises that",
 		maxSize, bytes,
@@ -267,12 +268,12 @@ func ErrSealedTooLarge(bytes, maxSize int) *Error {
 
 // ErrPartlyRevoked reports that a bulk revocation failed with err after revoking some sessions.
 func ErrPartlyRevoked(err error, revoked int) error {
-	return ErrPartlyDone(err, revoked, "some of the sessions were ended")
+	return ErrRequestPartlyApplied(err, revoked, "some of the sessions were ended")
 }
 
-// ErrPartlyDone wraps the error of a request that consists of several writes. If done writes succeeded, it returns
-// CodeOutcomeUnknown with what as their description. If done is 0, it returns err.
-func ErrPartlyDone(err error, done int, action string) error {
+// ErrRequestPartlyApplied wraps the error of a request that consists of several writes, of which done have succeeded.
+// If done is 0, it returns err. Otherwise it returns CodeOutcomeUnknown, with action describing the successful writes.
+func ErrRequestPartlyApplied(err error, done int, action string) error {
 	var e *Error
 	if !errors.As(err, &e) || done == 0 {
 		return err
@@ -292,8 +293,9 @@ func ErrListOthersForbidden() *Error {
 	}
 }
 
-// ErrExceptCurrentInvalid rejects exempting the current session if it belongs to another user.
-func ErrExceptCurrentInvalid() *Error {
+// ErrExemptSessionOfOtherUser rejects a request to revoke all of a user's sessions except the current one, if the
+// current one belongs to another user.
+func ErrExemptSessionOfOtherUser() *Error {
 	return Invalid("except", "the current session is not one of this user's")
 }
 
@@ -327,19 +329,19 @@ func ErrNestedDelegation() *Error {
 	return Errorf(CodeForbidden, "a delegated session cannot create delegated sessions; use the user's own session")
 }
 
-// ErrDelegatedReauthentication rejects reauthenticating a delegated session.
-func ErrDelegatedReauthentication() *Error {
+// ErrCannotReauthenticateDelegatedSession rejects reauthenticating a delegated session.
+func ErrCannotReauthenticateDelegatedSession() *Error {
 	return Errorf(CodeForbidden, "a delegated session cannot be reauthenticated; use the user's own session")
 }
 
-// ErrTooManyDelegated rejects a delegation beyond MaxDelegatedSessions.
-func ErrTooManyDelegated() *Error {
+// ErrTooManyDelegatedSessions rejects a delegation beyond MaxDelegatedSessions.
+func ErrTooManyDelegatedSessions() *Error {
 	return &Error{Code: CodeSessionLimit, Field: "label", Message: fmt.Sprintf(
 		"a session has at most %d delegated sessions; revoke one of them first", MaxDelegatedSessions)}
 }
 
-// ErrIdentityForbidden rejects a regular user that specifies an Identity.
-func ErrIdentityForbidden() *Error {
+// ErrProviderIdentityForbidden rejects a regular user that specifies an Identity.
+func ErrProviderIdentityForbidden() *Error {
 	return &Error{Code: CodeForbidden, Field: "identity",
 		Message: "only services and admins may specify a user's identity at an identity provider"}
 }

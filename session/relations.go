@@ -37,7 +37,7 @@ func isNonPrinting(r rune) bool {
 	return unicode.IsControl(r) || unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
-// DelegationRequest requests a delegated session, for a program that acts on behalf of the called session's user.
+// DelegationRequest requests a delegated session, for a program that acts on behalf of the parent session's user.
 type DelegationRequest struct {
 	Label       string         // the user's name for the program; required
 	IdleTimeout *time.Duration // nil or 0 = the session ends only with its parent
@@ -61,15 +61,15 @@ func (d DelegationRequest) Normalize() (DelegationRequest, error) {
 	return d, nil
 }
 
-// Identity identifies a user at an identity provider. Sessions store only hashes of it.
-type Identity struct {
+// ProviderIdentity identifies a user at an identity provider. Sessions store only hashes of it.
+type ProviderIdentity struct {
 	Issuer  string // as it appears in the provider's tokens
 	Subject string // the claim "sub"
 	SID     string // the claim "sid", the provider's session id; "" = none
 }
 
 // Validate validates the identity of a login, which needs an issuer and a subject.
-func (i Identity) Validate() error {
+func (i ProviderIdentity) Validate() error {
 	switch {
 	case i.Issuer == "" || i.Subject == "":
 		return Invalid("identity", "needs an issuer and a subject, as they appear in the provider's ID token")
@@ -78,14 +78,14 @@ func (i Identity) Validate() error {
 }
 
 // ValidateLogout validates the identity of a logout, which needs an issuer, and a subject or a SID.
-func (i Identity) ValidateLogout() error {
+func (i ProviderIdentity) ValidateLogout() error {
 	if i.Issuer == "" || i.Subject == "" && i.SID == "" {
 		return Invalid("identity", "needs an issuer, and a subject or a sid")
 	}
 	return i.validateParts()
 }
 
-func (i Identity) validateParts() error {
+func (i ProviderIdentity) validateParts() error {
 	for _, part := range []string{i.Issuer, i.Subject, i.SID} {
 		if len(part) > MaxIdentityBytes {
 			return TooLarge("identity", "each part has at most %d bytes", MaxIdentityBytes)
@@ -97,16 +97,16 @@ func (i Identity) validateParts() error {
 	return nil
 }
 
-// IdentityHash identifies a subject or a session of an identity provider. The zero value means none.
-type IdentityHash [16]byte
+// ProviderIdentityHash identifies a subject or a session of an identity provider. The zero value means none.
+type ProviderIdentityHash [16]byte
 
 // SubjectHash returns the stored hash of issuer and subject, or zero without a subject.
-func (i Identity) SubjectHash() IdentityHash { return i.hash("sub", i.Subject) }
+func (i ProviderIdentity) SubjectHash() ProviderIdentityHash { return i.hash("sub", i.Subject) }
 
 // SIDHash returns the stored hash of issuer and SID, or zero without a SID.
-func (i Identity) SIDHash() IdentityHash { return i.hash("sid", i.SID) }
+func (i ProviderIdentity) SIDHash() ProviderIdentityHash { return i.hash("sid", i.SID) }
 
-func (i Identity) hash(claim, value string) (out IdentityHash) {
+func (i ProviderIdentity) hash(claim, value string) (out ProviderIdentityHash) {
 	if value == "" {
 		return out
 	}
@@ -116,15 +116,16 @@ func (i Identity) hash(claim, value string) (out IdentityHash) {
 	return out
 }
 
-// IdentityLogout selects the sessions to revoke after a logout at an identity provider.
-type IdentityLogout struct {
-	// Identity with a SID selects the sessions created in that provider session, otherwise all sessions of the subject.
-	Identity
+// ProviderLogout selects the sessions to revoke after a logout at an identity provider.
+type ProviderLogout struct {
+	// Identity selects the sessions to revoke: with a SID, those created in that provider session; without one, all
+	// sessions of the subject.
+	ProviderIdentity
 	// Realms are the realms (Application.Realm) that hold the provider's users, at most MaxIdentityRealms. All application
 	// sessions of the subject in them are revoked, because they have no SID.
 	Realms []string
 	// Token is the hash of the logout token's id, which is accepted once; zero = no token. It expires at TokenExpiry, at
 	// most MaxLogoutTokenLifetime from now.
-	Token       IdentityHash
+	Token       ProviderIdentityHash
 	TokenExpiry time.Time
 }

@@ -2,18 +2,19 @@ package session
 
 import "slices"
 
-// CredentialsAttribute is the attribute in which QueryCommander stores its user's database credentials.
+// CredentialsAttribute is the session attribute in which QueryCommander (docs/protocols/querycommander.md) stores its
+// user's database credentials.
 const CredentialsAttribute = "credentials"
 
-// SealsCredentials reports whether a session always seals its CredentialsAttribute: under PresetTokenizer, after a
-// login with a locally stored password. Directory and trusted logins have no local password that the attribute could
-// contain.
-func SealsCredentials(policy string, methods []Method) bool {
+// MustSealCredentialsAttribute reports whether a session always encrypts its CredentialsAttribute. That is so under the
+// policy PresetTokenizer after a login with a locally stored password, which the attribute might contain. Directory and
+// trusted logins have no such password.
+func MustSealCredentialsAttribute(policy string, methods []Method) bool {
 	return policy == PresetTokenizer && slices.Contains(methods, MethodPassword)
 }
 
-// CheckCredentials validates the size of a CredentialsAttribute that is to be sealed.
-func CheckCredentials(value []byte, l AttributeLimits) error {
+// CheckCredentialsAttributeSize validates the size of a CredentialsAttribute that is to be sealed.
+func CheckCredentialsAttributeSize(value []byte, l AttributeLimits) error {
 	if len(value) > l.MaxSealedBytes() {
 		return TooLarge(
 			"attributes",
@@ -31,8 +32,8 @@ func ErrCredentialsNeedSealKey() *Error {
 			`set the same encryption.passphrase on all nodes, or store it unencrypted with encryption.seal_credentials: false`}
 }
 
-// ErrCredentialsNodeLocal rejects a CredentialsAttribute under a policy with node-local attributes.
-func ErrCredentialsNodeLocal() *Error {
+// ErrCredentialsAttributeNodeLocal rejects a CredentialsAttribute under a policy with node-local attributes.
+func ErrCredentialsAttributeNodeLocal() *Error {
 	return Invalid(
 		"attributes",
 		`"credentials" is kept sealed under the policy "tokenizer", and attributes: local cannot seal values: `+

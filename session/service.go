@@ -16,7 +16,8 @@ const (
 	Local Consistency = "local"
 )
 
-// LogPosition identifies a log position: "<history>:<index>". "" means none. Restoring a backup starts a new history.
+// LogPosition identifies a position in the log as "<history>:<index>", where history is a counter that each restore of
+// a backup increments. "" means none.
 type LogPosition string
 
 // Call holds the caller's credentials and address, and the required consistency. Every service method takes a Call and
@@ -45,10 +46,10 @@ type PresentedKey struct {
 	UserAgent string
 }
 
-// Meta is part of every response.
-type Meta struct {
-	Index LogPosition   // of the write, or a lower bound of what the read saw
-	Age   time.Duration // of local reads: the time since this node's data was known to be current; -1 otherwise
+// ResponseMeta is part of every response.
+type ResponseMeta struct {
+	Index LogPosition   // log position of the write; for a read, a position that its data includes
+	Age   time.Duration // for a local read, the time since this node's data was last known to be current; otherwise -1
 	// Node is set if the response, including lists and counts, covers only that node's sessions; "" = the whole cluster.
 	Node string
 }
@@ -78,15 +79,15 @@ type Login struct {
 	// Revokes is another session of the user that is revoked atomically if the login succeeds, to free a slot under a
 	// limit; zero = none. It is ignored if it has already ended or belongs to another user.
 	Revokes ID
-	// Services and admins only. An invalid ClientAddress means Call.Address for password logins, and unknown for trusted
-	// logins.
+	// ClientAddress is the end user's address. Only services and admins may set it. If it is unset, a password login uses
+	// Call.Address, and a trusted login has an unknown address.
 	ClientAddress  netip.Addr
 	UserAgent      string
 	IdempotencyKey string // "" = none
 	Label          string // shown in session lists, such as "phone"; see ValidateLabel
 	// Identity is the user's identity at an identity provider, which lets the provider revoke the session; nil = none.
 	// Services and admins only.
-	Identity *Identity
+	Identity *ProviderIdentity
 }
 
 // SessionChange changes per-session settings. Only protocol handlers use it; users cannot request it directly.
@@ -106,19 +107,21 @@ type IssuedSession struct {
 	CookieLifetime time.Duration
 	Attributes     Attributes
 	Sealed         Attributes // may be nil
-	Meta
+	ResponseMeta
 }
 
 // CheckResult is the result of checking a valid key.
 type CheckResult struct {
 	Session
 	Roles []Role // effective roles: those given to the session that its user still has
-	// Rotate reports that a rotation would yield different roles, or a newer key than the one presented.
+	// Rotate reports that the client should rotate its key: the session's roles would change, or the presented key has
+	// already been replaced.
 	Rotate     bool
 	Attributes Attributes
-	Sealed     Attributes // decrypted, for the bearer and services; nil = none, or not visible
-	At         time.Time  // replicated time, as known to the responding node
-	Meta
+	// decrypted sealed attributes, visible to the key's holder and to services; nil = none, or not visible
+	Sealed Attributes
+	At     time.Time // replicated time, as known to the responding node
+	ResponseMeta
 }
 
 // ReauthCredentials holds the credentials for a reauthentication.
@@ -150,8 +153,8 @@ type UserSessionFilter struct {
 	Numbers []uint64
 }
 
-// NumberSet validates the selection and returns Numbers as a set.
-func (w UserSessionFilter) NumberSet() (map[uint64]bool, error) {
+// SessionNumberSet validates the selection and returns Numbers as a set.
+func (w UserSessionFilter) SessionNumberSet() (map[uint64]bool, error) {
 	switch {
 	case w.Permanent || w.ExceptCurrent:
 		return nil, Invalid("numbers", "cannot be combined with other selections")
@@ -168,7 +171,7 @@ func (w UserSessionFilter) NumberSet() (map[uint64]bool, error) {
 // Preferences of one user.
 type Preferences struct {
 	Values Attributes
-	Meta
+	ResponseMeta
 }
 
 // PageRequest requests one page of a list. Cursor "" = from the start; Limit 0 = DefaultPageSize.
@@ -182,13 +185,13 @@ type PageRequest struct {
 type SessionList struct {
 	Items      []Session
 	NextCursor string
-	Meta
+	ResponseMeta
 }
 
 // RevokeResult is the result of a bulk revocation.
 type RevokeResult struct {
 	Count int // active sessions that were revoked
-	Meta
+	ResponseMeta
 }
 
 // NewUser describes a user to create. An empty Password allows only trusted logins.
@@ -220,36 +223,36 @@ type UserChange struct {
 	RevokePermanent bool
 }
 
-// UnlockRequest selects the failed-login counters to reset: a user's at all addresses, or those of an address and its
-// networks for all users. One of the two fields is required.
-type UnlockRequest struct {
+// LoginThrottleResetRequest selects the failed-login counters to reset: a user's at all addresses, or those of an
+// address and its networks for all users. One of the two fields is required.
+type LoginThrottleResetRequest struct {
 	User          string // need not have an account, such as a directory user
 	ClientAddress netip.Addr
 }
 
-// UnlockResult is the result of Unlock.
-type UnlockResult struct {
+// LoginThrottleResetResult is the result of Unlock.
+type LoginThrottleResetResult struct {
 	Count int // address and network counters that were reset
-	Meta
+	ResponseMeta
 }
 
 // UserResult is one user.
 type UserResult struct {
 	User
-	Meta
+	ResponseMeta
 }
 
 // UserList is one page of users in the order of their names.
 type UserList struct {
 	Items      []User
 	NextCursor string
-	Meta
+	ResponseMeta
 }
 
 // PolicyResult is one policy.
 type PolicyResult struct {
 	Policy
-	Meta
+	ResponseMeta
 }
 
 // PolicyChange is a merge patch of a policy. Nil fields are unchanged, or take the default in a new policy.
@@ -274,7 +277,7 @@ type PolicyChange struct {
 // PolicyList has all policies in the order of their names; there are at most MaxPolicies.
 type PolicyList struct {
 	Items []Policy
-	Meta
+	ResponseMeta
 }
 
 // Sessions creates, checks and revokes sessions.
@@ -307,7 +310,7 @@ type Sessions interface {
 	Delegate(ctx context.Context, c Call, d DelegationRequest) (IssuedSession, error)
 	// RevokeIdentity revokes the sessions of a user whom an identity provider has logged out. It is for services and
 	// admins. CodeExists: the token was already used, and nothing is revoked.
-	RevokeIdentity(ctx context.Context, c Call, e IdentityLogout) (RevokeResult, error)
+	RevokeIdentity(ctx context.Context, c Call, e ProviderLogout) (RevokeResult, error)
 	// PatchAttributes changes attributes and counts as a use. ifMatch nil = unconditionally.
 	PatchAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (CheckResult, error)
 	// SealAttributes is PatchAttributes for values that are stored encrypted. Only the session's bearer and services can
@@ -315,7 +318,7 @@ type Sessions interface {
 	// seal key.
 	SealAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (CheckResult, error)
 	// Logout revokes the target session. It is idempotent: an invalid key is not an error.
-	Logout(ctx context.Context, c Call) (Meta, error)
+	Logout(ctx context.Context, c Call) (ResponseMeta, error)
 	// ListSessions lists active sessions. A caller without role admin must filter by their own user.
 	ListSessions(ctx context.Context, c Call, f Filter, p PageRequest) (SessionList, error)
 	// RevokeSessions revokes exactly the sessions that ListSessions would have returned at one point in time, and returns
@@ -323,16 +326,17 @@ type Sessions interface {
 	RevokeSessions(ctx context.Context, c Call, f Filter) (RevokeResult, error)
 	// GetSession and RevokeSession are for the session's user and admins; for others the session does not exist.
 	GetSession(ctx context.Context, c Call, id ID) (CheckResult, error)
-	RevokeSession(ctx context.Context, c Call, id ID) (Meta, error)
+	RevokeSession(ctx context.Context, c Call, id ID) (ResponseMeta, error)
 	// RevokeUserSessions revokes a user's sessions in one log entry: all of them, the permanent ones, or the listed ones.
 	RevokeUserSessions(ctx context.Context, c Call, user string, which UserSessionFilter) (RevokeResult, error)
 }
 
-// Devices binds sessions to their users' devices: Device Bound Session Credentials (docs/device-bound.md). The caller
-// needs no key, because the device's signature authenticates it.
-type Devices interface {
-	// BindDevice binds the session that the proof's challenge names, which was Issued.Registration, and issues its next
-	// key. Errors: CodeUnauthenticated, CodeConflict (ErrDeviceNotBindable).
+// DeviceBinder binds sessions to their users' devices: Device Bound Session Credentials (docs/device-bound.md). The
+// caller needs no key, because the device's signature authenticates it.
+type DeviceBinder interface {
+	// BindDevice binds a session to a device and issues its next key. The proof must sign the challenge from
+	// IssuedSession.Registration, which identifies the session. Errors: CodeUnauthenticated, CodeConflict
+	// (ErrDeviceNotBindable).
 	BindDevice(ctx context.Context, c Call, p DeviceProof) (IssuedSession, error)
 	// RefreshDevice issues the next key of a bound session, or a challenge if the proof signs no valid one. The current
 	// key stays valid until it expires. CodeUnauthenticated: the session has ended or is not bound, or the proof is from
@@ -348,16 +352,16 @@ type ChallengeAuth interface {
 	Identify(ctx context.Context, c Call) (IdentifyResult, error)
 }
 
-// Users is for admins. UpdateUser is also for users who change their own password; CodeForbidden when the current one
-// is wrong.
+// Users manages user accounts and requires the admin role. As an exception, users may call UpdateUser to change their
+// own password; it returns CodeForbidden if the current password is wrong.
 type Users interface {
 	CreateUser(ctx context.Context, c Call, u NewUser) (UserResult, error)
 	GetUser(ctx context.Context, c Call, name string) (UserResult, error)
 	ListUsers(ctx context.Context, c Call, p PageRequest) (UserList, error)
 	UpdateUser(ctx context.Context, c Call, name string, ch UserChange) (UserResult, error)
-	DeleteUser(ctx context.Context, c Call, name string) (Meta, error)
+	DeleteUser(ctx context.Context, c Call, name string) (ResponseMeta, error)
 	// Unlock resets the counters of wrong passwords, so that throttled logins are accepted again at once.
-	Unlock(ctx context.Context, c Call, w UnlockRequest) (UnlockResult, error)
+	Unlock(ctx context.Context, c Call, w LoginThrottleResetRequest) (LoginThrottleResetResult, error)
 }
 
 // Policies is for admins.
@@ -367,27 +371,27 @@ type Policies interface {
 	// PutPolicy creates or replaces (absent fields take their default), PatchPolicy merges into an existing one.
 	PutPolicy(ctx context.Context, c Call, name string, ch PolicyChange) (PolicyResult, error)
 	PatchPolicy(ctx context.Context, c Call, name string, ch PolicyChange) (PolicyResult, error)
-	DeletePolicy(ctx context.Context, c Call, name string) (Meta, error)
+	DeletePolicy(ctx context.Context, c Call, name string) (ResponseMeta, error)
 	// GetLimits and PatchLimits read and update the cluster-wide limits. nil fields of a change are left unchanged.
 	GetLimits(ctx context.Context, c Call) (ClusterLimitsResult, error)
 	PatchLimits(ctx context.Context, c Call, ch ClusterLimitsChange) (ClusterLimitsResult, error)
 }
 
-// Cluster is for admins; every method works at every node.
+// Cluster manages the cluster. It requires the admin role, and every method works on any node.
 type Cluster interface {
 	ClusterStatus(ctx context.Context, c Call) (ClusterStatus, error)
 	// AddMember invites the node that waits at peerAddress (host:port of its peer port) into this cluster.
-	AddMember(ctx context.Context, c Call, peerAddress string) (Meta, error)
-	RemoveMember(ctx context.Context, c Call, nodeID string) (Meta, error)
+	AddMember(ctx context.Context, c Call, peerAddress string) (ResponseMeta, error)
+	RemoveMember(ctx context.Context, c Call, nodeID string) (ResponseMeta, error)
 	// Reseal re-encrypts, under the current passphrase, the values that earlier passphrases sealed. It processes one page
 	// of the sessions after cursor.
 	Reseal(ctx context.Context, c Call, cursor string) (ResealResult, error)
 	// TransferLeadership makes nodeID the leader; "" = the most up-to-date voter.
-	TransferLeadership(ctx context.Context, c Call, nodeID string) (Meta, error)
+	TransferLeadership(ctx context.Context, c Call, nodeID string) (ResponseMeta, error)
 }
 
-// LeftUnknown in Resealed.Left means that the count is not tracked. Resealing is then complete after a full pass that
-// finds nothing, once all servers have the current passphrase.
+// LeftUnknown in ResealResult.Left means that the number of values still to be re-encrypted is not tracked.
+// Re-encryption is then complete after a full pass that finds nothing, once all servers have the current passphrase.
 const LeftUnknown = -1
 
 // ResealResult is the result of Reseal. NextCursor is empty on the last page.
@@ -395,7 +399,7 @@ type ResealResult struct {
 	Count      int // values resealed
 	Left       int // values still sealed under earlier passphrases, cluster-wide, or LeftUnknown
 	NextCursor string
-	Meta
+	ResponseMeta
 }
 
 // ClusterStatus is one node's view of the cluster.
@@ -416,7 +420,8 @@ type ClusterStatus struct {
 	Phase      MigrationPhase
 	PhaseSince time.Time
 	Members    []Member
-	// MemoryBytes are the accounted bytes of the replicated data. MemoryBudgetBytes is their limit; 0 = none yet.
+	// MemoryBytes is the size of the replicated data, as counted for memory limits. MemoryBudgetBytes is its limit; 0 =
+	// not determined yet.
 	MemoryBytes, MemoryBudgetBytes int64
 }
 
@@ -438,11 +443,12 @@ type Member struct {
 	GossipAddress string
 	Role          string // leader, follower, NonVoter or Peer
 	Healthy       bool
-	State         string        // Alive if it responds to the leader (without one, to this node); otherwise unreachable
-	Applied       uint64        // last known; 0 = unknown
-	Lag           uint64        // entries behind the commit index; 0 when Applied is unknown
-	LastContact   time.Duration // since its last response to the leader; -1 = unknown or the leader itself
-	DiskFree      *uint64       // free bytes on the disk of its data directory; nil = unknown or no disk
-	Version       string
-	FormatLevel   uint32
+	// Alive if it responds to the leader, or to this node when there is no leader; otherwise unreachable
+	State       string
+	Applied     uint64        // last known; 0 = unknown
+	Lag         uint64        // entries behind the commit index; 0 when Applied is unknown
+	LastContact time.Duration // since its last response to the leader; -1 = unknown or the leader itself
+	DiskFree    *uint64       // free bytes on the disk of its data directory; nil = unknown or no disk
+	Version     string
+	FormatLevel uint32
 }

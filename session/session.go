@@ -24,10 +24,11 @@ type Session struct {
 	AttributesVersion uint64    // log index of the last change of the attributes
 	AuthTime          time.Time // when the user last authenticated
 	Methods           []Method  // authentication methods, sorted
-	// Application is the application that stores the session in its own, otherwise hidden format; "" = none.
+	// Application is the application that stores the session over the Redis protocol; "" = none. The session's value is in
+	// the application's own format and is not exposed here.
 	Application string
 	Anonymous   bool // no user has logged in yet; User is empty
-	// Label is the user's name for the session; "" = none.
+	// Label is a name that the user gave the session; "" = none.
 	Label string
 	// Parent is the session that this delegated session acts for and ends with; zero = none.
 	Parent      ID

@@ -23,7 +23,7 @@ func (o OnLimit) validate() error {
 // does not revoke sessions.
 type PolicyLimits struct {
 	MaxSessionsPerUser    int // at most MaxSessionsPerOwner
-	MaxSessionsPerAddress int // likewise, by Network; sessions without a client address are not counted
+	MaxSessionsPerAddress int // limit per client address (IPv6: per /64); sessions without an address are not counted
 	MaxSessions           int // at most MaxSessions
 	OnLimit               OnLimit
 	SingleSession         bool // a login revokes the user's other sessions under this policy
@@ -110,5 +110,5 @@ func (ch ClusterLimitsChange) ApplyTo(l ClusterLimits) ClusterLimits {
 // ClusterLimitsResult is the response that carries the cluster's limits.
 type ClusterLimitsResult struct {
 	ClusterLimits
-	Meta
+	ResponseMeta
 }

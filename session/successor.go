@@ -17,26 +17,27 @@ const successorLabel = "hydrastore session key successor v1"
 
 var errNotSealed = errors.New("open successor: it was not sealed under this key")
 
-// SealSuccessor encrypts the successor of k so that only the holder of k can decrypt it; the disk and the log are not
-// enough.
+// SealSuccessorKey encrypts the key that replaces k in a rotation, so that only the holder of k can decrypt it; the
+// disk and the log are not enough.
 //
 // The cipher key is HKDF-SHA256(k) salted with the successor's hash. It encrypts a single plaintext, so the nonce can
 // be zero. Only the successor's secret is sealed, so the successor must have the same format as k.
-func (k Key) SealSuccessor(successor Key) ([]byte, error) {
+func (k Key) SealSuccessorKey(successor Key) ([]byte, error) {
 	secret, err := successor.secret()
 	if err != nil {
 		return nil, fmt.Errorf("seal successor: %w", err)
 	}
-	aead, err := k.successorCipher(successor.Hash())
+	aead, err := k.successorKeyCipher(successor.Hash())
 	if err != nil {
 		return nil, fmt.Errorf("seal successor: %w", err)
 	}
 	return aead.Seal(nil, make([]byte, aead.NonceSize()), secret[:], nil), nil
 }
 
-// OpenSuccessor decrypts the key with that hash, which was sealed under k.
-func (k Key) OpenSuccessor(sealed []byte, hash KeyHash) (Key, error) {
-	aead, err := k.successorCipher(hash)
+// OpenSuccessorKey decrypts the replacement key that SealSuccessorKey encrypted under k. hash is the replacement key's
+// hash.
+func (k Key) OpenSuccessorKey(sealed []byte, hash KeyHash) (Key, error) {
+	aead, err := k.successorKeyCipher(hash)
 	if err != nil {
 		return Key{}, fmt.Errorf("open successor: %w", err)
 	}
@@ -51,8 +52,8 @@ func (k Key) OpenSuccessor(sealed []byte, hash KeyHash) (Key, error) {
 	return successor, nil
 }
 
-func (k Key) successorCipher(successor KeyHash) (cipher.AEAD, error) {
-	derived, err := hkdf.Key(sha256.New, []byte(k.textWithoutNumber()), successor[:], successorLabel, sha256.Size)
+func (k Key) successorKeyCipher(successor KeyHash) (cipher.AEAD, error) {
+	derived, err := hkdf.Key(sha256.New, []byte(k.textWithoutSessionNumber()), successor[:], successorLabel, sha256.Size)
 	if err != nil {
 		return nil, err
 	}

@@ -11,25 +11,25 @@ import (
 func TestSuccessor_OpensOnlyUnderPredecessor(t *testing.T) {
 	t.Parallel()
 	old, next, other := newKey(t), newKey(t), newKey(t)
-	sealed, err := old.SealSuccessor(next)
+	sealed, err := old.SealSuccessorKey(next)
 	if err != nil || len(sealed) != session.SealedKeyBytes {
 		t.Fatalf("sealed %d bytes, %v", len(sealed), err)
 	}
-	if got, err := old.OpenSuccessor(sealed, next.Hash()); err != nil || got != next {
+	if got, err := old.OpenSuccessorKey(sealed, next.Hash()); err != nil || got != next {
 		t.Fatalf("opened %v, %v", got, err)
 	}
 	changed := bytes.Clone(sealed)
 	changed[3] ^= 1
 	for name, open := range map[string]func() (session.Key, error){
-		"another key":    func() (session.Key, error) { return other.OpenSuccessor(sealed, next.Hash()) },
-		"itself":         func() (session.Key, error) { return next.OpenSuccessor(sealed, next.Hash()) },
-		"no key":         func() (session.Key, error) { return session.Key{}.OpenSuccessor(sealed, next.Hash()) },
-		"another hash":   func() (session.Key, error) { return old.OpenSuccessor(sealed, other.Hash()) },
-		"a changed byte": func() (session.Key, error) { return old.OpenSuccessor(changed, next.Hash()) },
-		"a byte too few": func() (session.Key, error) { return old.OpenSuccessor(sealed[1:], next.Hash()) },
-		"nothing at all": func() (session.Key, error) { return old.OpenSuccessor(nil, next.Hash()) },
+		"another key":    func() (session.Key, error) { return other.OpenSuccessorKey(sealed, next.Hash()) },
+		"itself":         func() (session.Key, error) { return next.OpenSuccessorKey(sealed, next.Hash()) },
+		"no key":         func() (session.Key, error) { return session.Key{}.OpenSuccessorKey(sealed, next.Hash()) },
+		"another hash":   func() (session.Key, error) { return old.OpenSuccessorKey(sealed, other.Hash()) },
+		"a changed byte": func() (session.Key, error) { return old.OpenSuccessorKey(changed, next.Hash()) },
+		"a byte too few": func() (session.Key, error) { return old.OpenSuccessorKey(sealed[1:], next.Hash()) },
+		"nothing at all": func() (session.Key, error) { return old.OpenSuccessorKey(nil, next.Hash()) },
 		"a byte too many": func() (session.Key, error) {
-			return old.OpenSuccessor(append(bytes.Clone(sealed), 0),
+			return old.OpenSuccessorKey(append(bytes.Clone(sealed), 0),
 				next.Hash())
 		},
 	} {
@@ -37,7 +37,7 @@ func TestSuccessor_OpensOnlyUnderPredecessor(t *testing.T) {
 			t.Errorf("%s opened %v, %v", name, got, err)
 		}
 	}
-	if _, err := old.SealSuccessor(session.Key{}); err == nil {
+	if _, err := old.SealSuccessorKey(session.Key{}); err == nil {
 		t.Error("sealed no key")
 	}
 }
@@ -46,11 +46,11 @@ func TestSuccessor_OpensOnlyUnderPredecessor(t *testing.T) {
 func TestSuccessor_UsesDistinctKeyStreams(t *testing.T) {
 	t.Parallel()
 	old, a, b := newKey(t), newKey(t), newKey(t)
-	one, err := old.SealSuccessor(a)
+	one, err := old.SealSuccessorKey(a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	two, err := old.SealSuccessor(b)
+	two, err := old.SealSuccessorKey(b)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,11 +59,11 @@ func TestSuccessor_UsesDistinctKeyStreams(t *testing.T) {
 	for i := range difference {
 		difference[i] = one[i] ^ two[i]
 	}
-	again, err := newKey(t).SealSuccessor(a)
+	again, err := newKey(t).SealSuccessorKey(a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	third, err := newKey(t).SealSuccessor(b)
+	third, err := newKey(t).SealSuccessorKey(b)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,8 @@ import (
 )
 
 // FoldUserName trims, validates and folds a login name. Names that fold to the same string are one user: folding
-// applies NFKC and ignores case. A slash is not allowed, because it marks application users; see FoldOwnerName.
+// applies NFKC and ignores case. A slash is not allowed, because it marks application users; see
+// CanonicalSessionOwnerName.
 //
 // Folding happens before the log, with pinned tables (fold_table.go), so that nodes built with different Go versions
 // agree. Unicode never changes the composition of assigned characters, so unassigned ones are rejected.
@@ -22,7 +23,7 @@ func FoldUserName(name string) (string, error) {
 		if r == utf8.RuneError {
 			return "", Invalid("user", "a user name must not contain U+FFFD, which replaces invalid UTF-8")
 		}
-		if !isAssigned(r) {
+		if !isAssignedCodePoint(r) {
 			return "", Invalid("user", "a user name must not contain %U, which this release does not know", r)
 		}
 	}
@@ -56,8 +57,8 @@ func foldRune(r rune) rune {
 	return r
 }
 
-// isAssigned reports whether r is assigned in the pinned Unicode version.
-func isAssigned(r rune) bool {
+// isAssignedCodePoint reports whether r is assigned in the pinned Unicode version.
+func isAssignedCodePoint(r rune) bool {
 	i, found := searchRune(assignedTable, r)
 	return found || i > 0 && r <= assignedTable[i-1][1]
 }

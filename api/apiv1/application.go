@@ -18,7 +18,7 @@ func FromApplication(a session.Application) Application {
 		Usage: ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions,
-			Incidents: mapSlice(u.Incidents, func(i session.IncidentCount) Incident {
+			Incidents: mapSlice(u.Incidents, func(i session.AppFailureCount) Incident {
 				return Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: Timestamp(i.LastAt)}
 			}),
 		},
@@ -35,8 +35,8 @@ func (m Application) ToDomain() session.Application {
 		Usage: session.ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions,
-			Incidents: mapSlice(u.Incidents, func(i Incident) session.IncidentCount {
-				return session.IncidentCount{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
+			Incidents: mapSlice(u.Incidents, func(i Incident) session.AppFailureCount {
+				return session.AppFailureCount{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
 			}),
 		},
 	}
@@ -58,13 +58,15 @@ func FromIssuedApplication(a session.ApplicationWithKey) IssuedApplication {
 }
 
 // ToDomain is the inverse of FromIssuedApplication. A malformed key becomes the zero Key.
-func (m IssuedApplication) ToDomain(meta session.Meta) session.ApplicationWithKey {
+func (m IssuedApplication) ToDomain(meta session.ResponseMeta) session.ApplicationWithKey {
 	key, _ := session.ParseKey(m.Key)
-	return session.ApplicationWithKey{Application: m.Application.ToDomain(), Key: key, Address: m.Address, Meta: meta}
+	return session.ApplicationWithKey{
+		Application: m.Application.ToDomain(), Key: key, Address: m.Address, ResponseMeta: meta,
+	}
 }
 
-// FromApplicationSettings returns a merge patch that sets every setting of an application.
-func FromApplicationSettings(a session.Application) ApplicationChange {
+// FullApplicationChange returns a merge patch that sets every setting of an application.
+func FullApplicationChange(a session.Application) ApplicationChange {
 	m := FromApplication(a)
 	return ApplicationChange{
 		Policy: &m.Policy, UserField: &m.UserField, Realm: &m.Realm, Framework: &m.Framework, Profile: &m.Profile,
@@ -72,7 +74,7 @@ func FromApplicationSettings(a session.Application) ApplicationChange {
 	}
 }
 
-// Apply returns a with the settings that the patch contains.
+// Apply applies the patch to the settings of application a and returns the result.
 func (m ApplicationChange) Apply(a session.Application) session.Application {
 	a.Policy = valueOr(m.Policy, a.Policy)
 	a.UserField = valueOr(m.UserField, a.UserField)
@@ -88,7 +90,7 @@ func (m ApplicationChange) Apply(a session.Application) session.Application {
 
 // FromNewApplication returns the request body that creates an application.
 func FromNewApplication(a session.Application) NewApplication {
-	c := FromApplicationSettings(a)
+	c := FullApplicationChange(a)
 	return NewApplication{
 		Name: a.Name, Policy: c.Policy, UserField: c.UserField, Realm: c.Realm, Framework: c.Framework, Profile: c.Profile,
 		SessionPatterns: c.SessionPatterns, MaxMemoryBytes: c.MaxMemoryBytes, Eviction: c.Eviction, Scripts: c.Scripts,

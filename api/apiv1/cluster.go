@@ -52,7 +52,7 @@ func (m Member) toDomain() session.Member {
 	}
 }
 
-// FromResealResult returns the model of one page of a reseal.
+// FromResealResult returns the JSON model of the result of re-encrypting one page of sessions.
 func FromResealResult(r session.ResealResult) Resealed {
 	m := Resealed{Resealed: r.Count, NextCursor: nilIfZero(r.NextCursor)}
 	if r.Left != session.LeftUnknown {
@@ -62,8 +62,9 @@ func FromResealResult(r session.ResealResult) Resealed {
 }
 
 // ToDomain is the inverse of FromResealResult.
-func (m Resealed) ToDomain(meta session.Meta) session.ResealResult {
+func (m Resealed) ToDomain(meta session.ResponseMeta) session.ResealResult {
 	return session.ResealResult{
-		Count: m.Resealed, Left: valueOr(m.Left, session.LeftUnknown), NextCursor: valueOr(m.NextCursor, ""), Meta: meta,
+		Count: m.Resealed, Left: valueOr(m.Left, session.LeftUnknown), NextCursor: valueOr(m.NextCursor,
+			""), ResponseMeta: meta,
 	}
 }

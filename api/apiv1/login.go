@@ -9,13 +9,15 @@ import (
 // FromLogin returns the request body of a login. The idempotency key travels in a header.
 func FromLogin(l session.Login) LoginRequest {
 	m := LoginRequest{
-		User: l.User, Password: FromProof(session.ReauthCredentials{Password: l.Password, Trusted: l.Trusted}).Password,
+		User: l.User, Password: FromReauthCredentials(session.ReauthCredentials{
+			Password: l.Password, Trusted: l.Trusted,
+		}).Password,
 		Anonymous: l.Anonymous, Policy: l.Policy, Permanent: l.Permanent, IdleTimeoutS: (*Seconds)(l.IdleTimeout),
 		RevokeSessionID: l.Revokes, Attributes: l.Attributes, SealedAttributes: l.Sealed,
 		ClientIP: l.ClientAddress, UserAgent: l.UserAgent, Label: l.Label,
 	}
 	if i := l.Identity; i != nil {
-		m.Identity = new(Identity(FromIdentity(*i)))
+		m.Identity = new(Identity(IdentityLogoutFor(*i)))
 	}
 	return m
 }
@@ -34,35 +36,36 @@ func (m LoginRequest) ToDomain() session.Login {
 	return l
 }
 
-// FromProof returns the request body of a reauthentication.
-func FromProof(p session.ReauthCredentials) Credentials {
+// FromReauthCredentials returns the request body of a reauthentication.
+func FromReauthCredentials(p session.ReauthCredentials) Credentials {
 	if p.Trusted {
 		return Credentials{}
 	}
 	return Credentials{Password: &p.Password}
 }
 
-// ToDomain is the inverse of FromProof.
+// ToDomain is the inverse of FromReauthCredentials.
 func (m Credentials) ToDomain() session.ReauthCredentials {
 	return session.ReauthCredentials{Password: valueOr(m.Password, ""), Trusted: m.Password == nil}
 }
 
-// FromDelegation returns the request body that creates a delegated session.
-func FromDelegation(d session.DelegationRequest) Delegation {
+// FromDelegationRequest returns the request body that creates a delegated session.
+func FromDelegationRequest(d session.DelegationRequest) Delegation {
 	return Delegation{Label: d.Label, IdleTimeoutS: (*Seconds)(d.IdleTimeout), UserAgent: d.UserAgent}
 }
 
-// ToDomain is the inverse of FromDelegation.
+// ToDomain is the inverse of FromDelegationRequest.
 func (m Delegation) ToDomain() session.DelegationRequest {
 	return session.DelegationRequest{Label: m.Label, IdleTimeout: (*time.Duration)(m.IdleTimeoutS), UserAgent: m.UserAgent}
 }
 
-// FromIdentity returns the request body that revokes the sessions of an identity.
-func FromIdentity(i session.Identity) IdentityLogout {
+// IdentityLogoutFor returns the request body that revokes the sessions of a user or login at an OpenID Connect
+// provider.
+func IdentityLogoutFor(i session.ProviderIdentity) IdentityLogout {
 	return IdentityLogout{Issuer: i.Issuer, Subject: i.Subject, SID: i.SID}
 }
 
-// ToDomain is the inverse of FromIdentity.
-func (m IdentityLogout) ToDomain() session.Identity {
-	return session.Identity{Issuer: m.Issuer, Subject: m.Subject, SID: m.SID}
+// ToDomain is the inverse of IdentityLogoutFor.
+func (m IdentityLogout) ToDomain() session.ProviderIdentity {
+	return session.ProviderIdentity{Issuer: m.Issuer, Subject: m.Subject, SID: m.SID}
 }

@@ -20,7 +20,7 @@ func fill(v reflect.Value, n *int) {
 	case *apiv1.Timestamp:
 		*p = apiv1.Timestamp(time.UnixMilli(int64(*n)).UTC())
 	case *apiv1.Seconds:
-		*p = apiv1.RoundSeconds(float64(*n) + 0.25)
+		*p = apiv1.SecondsFromFloat(float64(*n) + 0.25)
 	case *session.ID:
 		*p = session.ID{byte(*n)}
 	case *netip.Addr:
@@ -72,15 +72,15 @@ func roundTrip[M, D any](t *testing.T, to func(M) D, from func(D) M, adjust ...f
 	}
 }
 
-func withoutMeta[M, D any](to func(M, session.Meta) D) func(M) D {
-	return func(m M) D { return to(m, session.Meta{}) }
+func withoutMeta[M, D any](to func(M, session.ResponseMeta) D) func(M) D {
+	return func(m M) D { return to(m, session.ResponseMeta{}) }
 }
 
 // TestMappings_KeepEveryField fails when a mapping lacks a field of openapi.yaml.
 func TestMappings_KeepEveryField(t *testing.T) {
 	t.Parallel()
 	roundTrip(t, withoutMeta(apiv1.CheckedSession.ToDomain), apiv1.FromCheckResult,
-		func(m *apiv1.CheckedSession) { m.IdleTimeoutS = apiv1.RoundSeconds(-1) })
+		func(m *apiv1.CheckedSession) { m.IdleTimeoutS = apiv1.SecondsFromFloat(-1) })
 	roundTrip(t, withoutMeta(apiv1.IssuedSession.ToDomain), apiv1.FromIssuedSession,
 		func(m *apiv1.IssuedSession) { m.Permanent = false })
 	roundTrip(t, withoutMeta(apiv1.SessionPage.ToDomain), apiv1.FromSessionList,
@@ -93,13 +93,13 @@ func TestMappings_KeepEveryField(t *testing.T) {
 	roundTrip(t, withoutMeta(apiv1.User.ToDomain), apiv1.FromUserResult)
 	roundTrip(t, withoutMeta(apiv1.IssuedApplication.ToDomain), apiv1.FromIssuedApplication)
 	roundTrip(t, withoutMeta(apiv1.Resealed.ToDomain), apiv1.FromResealResult)
-	roundTrip(t, withoutMeta(apiv1.Migration.ToDomain), apiv1.FromMigration)
+	roundTrip(t, withoutMeta(apiv1.Migration.ToDomain), apiv1.FromMigrationStatus)
 	roundTrip(t, withoutMeta(apiv1.Restored.ToDomain), apiv1.FromRestoreResult)
 	roundTrip(t, withoutMeta(apiv1.Activity.ToDomain), apiv1.FromActivity)
 	roundTrip(t, apiv1.LoginRequest.ToDomain, apiv1.FromLogin)
-	roundTrip(t, apiv1.Credentials.ToDomain, apiv1.FromProof)
-	roundTrip(t, apiv1.Delegation.ToDomain, apiv1.FromDelegation)
-	roundTrip(t, apiv1.IdentityLogout.ToDomain, apiv1.FromIdentity)
+	roundTrip(t, apiv1.Credentials.ToDomain, apiv1.FromReauthCredentials)
+	roundTrip(t, apiv1.Delegation.ToDomain, apiv1.FromDelegationRequest)
+	roundTrip(t, apiv1.IdentityLogout.ToDomain, apiv1.IdentityLogoutFor)
 	roundTrip(t, apiv1.NewUser.ToDomain, apiv1.FromNewUser)
 	roundTrip(t, apiv1.UserChange.ToDomain, apiv1.FromUserChange)
 	roundTrip(t, apiv1.PolicySettings.ToDomain, apiv1.FromPolicyChange)

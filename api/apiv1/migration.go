@@ -6,19 +6,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// FromMigration returns the model of a migration's state.
-func FromMigration(s session.MigrationStatus) Migration {
+// FromMigrationStatus returns the model of a migration's state.
+func FromMigrationStatus(s session.MigrationStatus) Migration {
 	return Migration{
 		Phase: s.Phase, Origin: nilIfZero(s.Origin), Target: nilIfZero(s.Target), Number: nilIfZero(s.Number),
 		At: Timestamp(s.At), Users: s.Users, Sessions: s.Sessions,
 	}
 }
 
-// ToDomain is the inverse of FromMigration.
-func (m Migration) ToDomain(meta session.Meta) session.MigrationStatus {
+// ToDomain is the inverse of FromMigrationStatus.
+func (m Migration) ToDomain(meta session.ResponseMeta) session.MigrationStatus {
 	return session.MigrationStatus{
 		Phase: m.Phase, Origin: valueOr(m.Origin, ""), Target: valueOr(m.Target, ""), Number: valueOr(m.Number, 0),
-		At: time.Time(m.At), Users: m.Users, Sessions: m.Sessions, Meta: meta,
+		At: time.Time(m.At), Users: m.Users, Sessions: m.Sessions, ResponseMeta: meta,
 	}
 }
 
@@ -43,19 +43,19 @@ func FromRestoreResult(r session.RestoreResult) Restored {
 	return Restored{
 		Time: Timestamp(r.Time), Users: r.Users, Sessions: r.Sessions, TimedOut: r.TimedOut, Origin: r.Origin,
 		Number: r.RestoreNumber, RegainedTotal: r.RegainedTotal,
-		Regained: mapSlice(r.Regained, func(a session.RegainedAccess) RegainedAccess {
+		Regained: mapSlice(r.Regained, func(a session.AccessRegainedByRestore) RegainedAccess {
 			return RegainedAccess{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
 		}),
 	}
 }
 
 // ToDomain is the inverse of FromRestoreResult.
-func (m Restored) ToDomain(meta session.Meta) session.RestoreResult {
+func (m Restored) ToDomain(meta session.ResponseMeta) session.RestoreResult {
 	return session.RestoreResult{
 		Time: time.Time(m.Time), Users: m.Users, Sessions: m.Sessions, TimedOut: m.TimedOut, Origin: m.Origin,
-		RestoreNumber: m.Number, RegainedTotal: m.RegainedTotal, Meta: meta,
-		Regained: mapSlice(m.Regained, func(a RegainedAccess) session.RegainedAccess {
-			return session.RegainedAccess{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
+		RestoreNumber: m.Number, RegainedTotal: m.RegainedTotal, ResponseMeta: meta,
+		Regained: mapSlice(m.Regained, func(a RegainedAccess) session.AccessRegainedByRestore {
+			return session.AccessRegainedByRestore{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
 		}),
 	}
 }

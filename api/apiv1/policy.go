@@ -21,8 +21,8 @@ func FromPolicy(p session.Policy) Policy {
 }
 
 // ToDomain is the inverse of FromPolicy.
-func (m Policy) ToDomain(meta session.Meta) session.PolicyResult {
-	return session.PolicyResult{Policy: m.toDomain(), Meta: meta}
+func (m Policy) ToDomain(meta session.ResponseMeta) session.PolicyResult {
+	return session.PolicyResult{Policy: m.toDomain(), ResponseMeta: meta}
 }
 
 func (m Policy) toDomain() session.Policy {
@@ -59,8 +59,8 @@ func FromPolicies(all []session.Policy) PolicyPage {
 }
 
 // ToDomain is the inverse of FromPolicies.
-func (m PolicyPage) ToDomain(meta session.Meta) session.PolicyList {
-	return session.PolicyList{Items: mapSlice(m.Items, Policy.toDomain), Meta: meta}
+func (m PolicyPage) ToDomain(meta session.ResponseMeta) session.PolicyList {
+	return session.PolicyList{Items: mapSlice(m.Items, Policy.toDomain), ResponseMeta: meta}
 }
 
 // FromPolicyChange returns the request body that sets or patches a policy. IfMatch travels in a header.
@@ -106,7 +106,7 @@ func FromPolicyPreview(p session.PolicyPreview) PolicyPreview {
 }
 
 // ToDomain is the inverse of FromPolicyPreview.
-func (m PolicyPreview) ToDomain(meta session.Meta) session.PolicyPreview {
+func (m PolicyPreview) ToDomain(meta session.ResponseMeta) session.PolicyPreview {
 	return session.PolicyPreview{
 		Policy: m.Policy.ToDomain(meta), Sessions: m.Sessions, EndNow: m.ExpireNow, EndSooner: m.ExpireSooner,
 	}
@@ -116,8 +116,8 @@ func (m PolicyPreview) ToDomain(meta session.Meta) session.PolicyPreview {
 func FromLimits(l session.ClusterLimits) Limits { return Limits(l) }
 
 // ToDomain is the inverse of FromLimits.
-func (m Limits) ToDomain(meta session.Meta) session.ClusterLimitsResult {
-	return session.ClusterLimitsResult{ClusterLimits: session.ClusterLimits(m), Meta: meta}
+func (m Limits) ToDomain(meta session.ResponseMeta) session.ClusterLimitsResult {
+	return session.ClusterLimitsResult{ClusterLimits: session.ClusterLimits(m), ResponseMeta: meta}
 }
 
 // FromLimitsChange returns the merge patch of the cluster-wide limits. IfMatch travels in a header.

@@ -11,14 +11,14 @@ func FromSession(s session.Session) Session {
 	return Session{
 		ID: s.ID, Number: s.Number, User: s.User, Policy: s.Policy, Methods: nonNilSlice(s.Methods),
 		CreatedAt: Timestamp(s.CreatedAt), LastUsedAt: Timestamp(s.LastUsedAt), ExpiresAt: Timestamp(s.ExpiresAt),
-		AuthTime: Timestamp(s.AuthTime), IdleTimeoutS: IdleTimeoutOf(&s), Permanent: s.Permanent, Prompt: s.Prompt,
+		AuthTime: Timestamp(s.AuthTime), IdleTimeoutS: IdleTimeoutSeconds(&s), Permanent: s.Permanent, Prompt: s.Prompt,
 		ClientIP: s.ClientAddress, UserAgent: s.UserAgent, AttributesVersion: s.AttributesVersion,
 		Application: s.Application, Anonymous: s.Anonymous, Label: s.Label, ParentID: s.Parent, DeviceBound: s.DeviceBound,
 	}
 }
 
-// IdleTimeoutOf returns a session's idle_timeout_s: -1 if the session is permanent.
-func IdleTimeoutOf(s *session.Session) Seconds {
+// IdleTimeoutSeconds returns a session's idle_timeout_s: -1 if the session is permanent.
+func IdleTimeoutSeconds(s *session.Session) Seconds {
 	if s.Permanent {
 		return minusOne
 	}
@@ -44,10 +44,10 @@ func FromCheckResult(c session.CheckResult) CheckedSession {
 }
 
 // ToDomain is the inverse of FromCheckResult.
-func (m CheckedSession) ToDomain(meta session.Meta) session.CheckResult {
+func (m CheckedSession) ToDomain(meta session.ResponseMeta) session.CheckResult {
 	return session.CheckResult{
 		Session: m.toDomain(), Roles: m.Roles, Rotate: m.Rotate, Attributes: m.Attributes, Sealed: m.SealedAttributes,
-		Meta: meta,
+		ResponseMeta: meta,
 	}
 }
 
@@ -60,10 +60,10 @@ func FromIssuedSession(i session.IssuedSession) IssuedSession {
 }
 
 // ToDomain is the inverse of FromIssuedSession. A malformed key becomes the zero Key.
-func (m IssuedSession) ToDomain(meta session.Meta) session.IssuedSession {
+func (m IssuedSession) ToDomain(meta session.ResponseMeta) session.IssuedSession {
 	key, _ := session.ParseKey(m.Key)
 	return session.IssuedSession{
-		Session: m.toDomain(), Key: key, Registration: m.DeviceRegistration, Meta: meta,
+		Session: m.toDomain(), Key: key, Registration: m.DeviceRegistration, ResponseMeta: meta,
 		CookieLifetime: time.Duration(m.CookieMaxAgeS) * time.Second, Attributes: m.Attributes, Sealed: m.SealedAttributes,
 	}
 }
@@ -74,10 +74,10 @@ func FromSessionList(l session.SessionList) SessionPage {
 }
 
 // ToDomain is the inverse of FromSessionList.
-func (m SessionPage) ToDomain(meta session.Meta) session.SessionList {
+func (m SessionPage) ToDomain(meta session.ResponseMeta) session.SessionList {
 	meta.Node = m.SessionsNode
 	return session.SessionList{
-		Items: mapSlice(m.Items, Session.toDomain), NextCursor: valueOr(m.NextCursor, ""), Meta: meta,
+		Items: mapSlice(m.Items, Session.toDomain), NextCursor: valueOr(m.NextCursor, ""), ResponseMeta: meta,
 	}
 }
 
@@ -87,7 +87,7 @@ func FromRevokeResult(r session.RevokeResult) Revoked {
 }
 
 // ToDomain is the inverse of FromRevokeResult.
-func (m Revoked) ToDomain(meta session.Meta) session.RevokeResult {
+func (m Revoked) ToDomain(meta session.ResponseMeta) session.RevokeResult {
 	meta.Node = m.SessionsNode
-	return session.RevokeResult{Count: m.Revoked, Meta: meta}
+	return session.RevokeResult{Count: m.Revoked, ResponseMeta: meta}
 }

@@ -14,9 +14,9 @@ func FromUserResult(u session.UserResult) User {
 }
 
 // ToDomain is the inverse of FromUserResult.
-func (m User) ToDomain(meta session.Meta) session.UserResult {
+func (m User) ToDomain(meta session.ResponseMeta) session.UserResult {
 	meta.Node = m.SessionsNode
-	return session.UserResult{User: m.toDomain(), Meta: meta}
+	return session.UserResult{User: m.toDomain(), ResponseMeta: meta}
 }
 
 func fromUser(u session.User) User {
@@ -40,9 +40,11 @@ func FromUserList(l session.UserList) UserPage {
 }
 
 // ToDomain is the inverse of FromUserList.
-func (m UserPage) ToDomain(meta session.Meta) session.UserList {
+func (m UserPage) ToDomain(meta session.ResponseMeta) session.UserList {
 	meta.Node = m.SessionsNode
-	return session.UserList{Items: mapSlice(m.Items, User.toDomain), NextCursor: valueOr(m.NextCursor, ""), Meta: meta}
+	return session.UserList{
+		Items: mapSlice(m.Items, User.toDomain), NextCursor: valueOr(m.NextCursor, ""), ResponseMeta: meta,
+	}
 }
 
 // FromNewUser returns the request body that creates a user.
@@ -79,7 +81,7 @@ func (m UserChange) ToDomain() session.UserChange {
 	}
 }
 
-// ToDomain returns the result of a throttle reset.
-func (m Unlocked) ToDomain(meta session.Meta) session.UnlockResult {
-	return session.UnlockResult{Count: m.Counters, Meta: meta}
+// ToDomain converts the response to a reset of login throttling into a session.LoginThrottleResetResult.
+func (m Unlocked) ToDomain(meta session.ResponseMeta) session.LoginThrottleResetResult {
+	return session.LoginThrottleResetResult{Count: m.Counters, ResponseMeta: meta}
 }

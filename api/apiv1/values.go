@@ -36,11 +36,12 @@ func (t *Timestamp) UnmarshalJSON(data []byte) error {
 // Seconds is a duration in JSON and in query parameters: a number of seconds, rounded to the millisecond.
 type Seconds time.Duration
 
-// minusOne is the idle timeout of a permanent session, and the touch window session.TouchWindowAuto.
+// minusOne is the API's sentinel duration. As an idle timeout it marks a permanent session; as a touch window it means
+// session.TouchWindowAuto.
 const minusOne = Seconds(-time.Second)
 
-// RoundSeconds converts a number of seconds. It clamps values beyond 146 years, half the range of time.Duration.
-func RoundSeconds(seconds float64) Seconds {
+// SecondsFromFloat converts a number of seconds. It clamps values beyond 146 years, half the range of time.Duration.
+func SecondsFromFloat(seconds float64) Seconds {
 	const limit = math.MaxInt64 / float64(time.Second) / 2
 	return Seconds(time.Duration(math.Round(max(-limit, min(seconds, limit))*1000)) * time.Millisecond)
 }
@@ -60,7 +61,7 @@ func (s Seconds) MarshalJSON() ([]byte, error) { return s.AppendTo(nil), nil }
 func (s *Seconds) UnmarshalJSON(data []byte) error {
 	var seconds float64
 	err := json.Unmarshal(data, &seconds)
-	*s = RoundSeconds(seconds)
+	*s = SecondsFromFloat(seconds)
 	return err
 }
 

@@ -32,19 +32,19 @@ const (
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	RevokeIdentity(context.Context, session.Call, session.IdentityLogout) (session.RevokeResult, error)
+	RevokeIdentity(context.Context, session.Call, session.ProviderLogout) (session.RevokeResult, error)
 }
 
 // handler serves one node.
 type handler struct {
 	service   Service
-	providers []*provider
+	providers []*identityProvider
 	logger    *slog.Logger
 }
 
 // New returns the protocol backed by service. c must be valid.
 func New(c Config, service Service) protocol.Protocol {
-	h := &handler{service: service, providers: newProviders(c), logger: c.Logger}
+	h := &handler{service: service, providers: newIdentityProviders(c), logger: c.Logger}
 	if h.logger == nil {
 		h.logger = slog.Default()
 	}
@@ -63,7 +63,7 @@ func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Resp
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	at := slices.IndexFunc(h.providers, func(p *provider) bool { return p.issuer == issuer })
+	at := slices.IndexFunc(h.providers, func(p *identityProvider) bool { return p.issuer == issuer })
 	if at < 0 {
 		return protocol.Response{}, errInvalidToken("the token's issuer is not among oidc.issuers")
 	}

@@ -22,8 +22,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// provider is a fake identity provider with rotatable keys.
-type provider struct {
+// identityProvider is a fake identity provider with rotatable keys.
+type identityProvider struct {
 	t           *testing.T
 	server      *httptest.Server
 	key         atomic.Pointer[ecdsa.PrivateKey]
@@ -32,9 +32,9 @@ type provider struct {
 	broken      atomic.Bool
 }
 
-func newProvider(t *testing.T) *provider {
+func newProvider(t *testing.T) *identityProvider {
 	t.Helper()
-	p := &provider{t: t}
+	p := &identityProvider{t: t}
 	p.rotate("first")
 	p.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var resp any = map[string]any{
@@ -59,7 +59,7 @@ func newProvider(t *testing.T) *provider {
 	return p
 }
 
-func (p *provider) rotate(id string) {
+func (p *identityProvider) rotate(id string) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		p.t.Fatal(err)
@@ -70,7 +70,7 @@ func (p *provider) rotate(id string) {
 
 func encoded(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-func (p *provider) token(now time.Time, header, claims map[string]any) string {
+func (p *identityProvider) token(now time.Time, header, claims map[string]any) string {
 	p.t.Helper()
 	all := map[string]any{
 		"iss": p.server.URL, "aud": "web", "sub": "ada", "iat": now.Unix(), "exp": now.Add(2 * time.Minute).Unix(),
@@ -97,11 +97,11 @@ func (p *provider) token(now time.Time, header, claims map[string]any) string {
 // service records the logouts that it receives.
 type service struct {
 	session.Sessions
-	ended []session.IdentityLogout
+	ended []session.ProviderLogout
 }
 
 func (s *service) RevokeIdentity(
-	_ context.Context, c session.Call, e session.IdentityLogout,
+	_ context.Context, c session.Call, e session.ProviderLogout,
 ) (session.RevokeResult, error) {
 	if !c.Operator {
 		return session.RevokeResult{}, errors.New("the call has no caller")

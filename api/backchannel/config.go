@@ -43,7 +43,7 @@ func (i Issuer) Validate() error {
 	case i.URL == "" || err != nil || at.Host == "" || at.RawQuery != "" || at.Fragment != "" || at.User != nil ||
 		len(i.URL) > session.MaxIdentityBytes:
 		return errors.New("issuer: an address such as https://id.example.org is needed, as in the provider's tokens")
-	case !isSecureURL(at):
+	case !isHTTPSOrLoopback(at):
 		return errors.New("issuer: the address must begin with https://, unless the provider is on a loopback address")
 	case i.ClientID == "":
 		return errors.New("client_id: required; use the application's client ID at the provider")
@@ -60,8 +60,8 @@ func (i Issuer) Validate() error {
 	return nil
 }
 
-// isSecureURL reports whether the URL uses HTTPS or a loopback host.
-func isSecureURL(u *url.URL) bool {
+// isHTTPSOrLoopback reports whether the URL uses HTTPS or a loopback host.
+func isHTTPSOrLoopback(u *url.URL) bool {
 	if u.Scheme == "https" {
 		return true
 	}

@@ -51,8 +51,8 @@ func (t *cachingTransport) httpClient() *http.Client {
 	return &http.Client{Transport: t, Timeout: t.timeout}
 }
 
-// lastError returns the error of the last fetch, or nil.
-func (t *cachingTransport) lastError() error {
+// lastFetchError returns the error of the last fetch, or nil.
+func (t *cachingTransport) lastFetchError() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lastErr
@@ -60,7 +60,7 @@ func (t *cachingTransport) lastError() error {
 
 // RoundTrip implements http.RoundTripper.
 func (t *cachingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !isSecureURL(r.URL) {
+	if !isHTTPSOrLoopback(r.URL) {
 		return nil, fmt.Errorf("%s was not fetched, because it is not protected by TLS", r.URL.Redacted())
 	}
 	at := r.URL.String()

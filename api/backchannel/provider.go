@@ -14,8 +14,8 @@ import (
 // an unknown key.
 const discoveryTTL = time.Hour
 
-// provider is one identity provider and its configured clients.
-type provider struct {
+// identityProvider is one identity provider and its configured clients.
+type identityProvider struct {
 	issuer  string
 	clients []Issuer
 	fetcher *cachingTransport
@@ -26,15 +26,15 @@ type provider struct {
 	discoveredAt time.Time
 }
 
-func newProviders(c Config) (all []*provider) {
+func newIdentityProviders(c Config) (all []*identityProvider) {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	known := map[string]*provider{}
+	known := map[string]*identityProvider{}
 	for _, i := range c.Issuers {
 		p := known[i.URL]
 		if p == nil {
-			p = &provider{issuer: i.URL, fetcher: newCachingTransport(c), now: c.Now}
+			p = &identityProvider{issuer: i.URL, fetcher: newCachingTransport(c), now: c.Now}
 			known[i.URL], all = p, append(all, p)
 		}
 		p.clients = append(p.clients, i)
@@ -42,9 +42,9 @@ func newProviders(c Config) (all []*provider) {
 	return all
 }
 
-// currentVerifier returns the verifier, repeating discovery when the cache has expired. If that fails, it keeps the
+// cachedTokenVerifier returns the verifier, repeating discovery when the cache has expired. If that fails, it keeps the
 // stale one.
-func (p *provider) currentVerifier(ctx context.Context) (*oidc.IDTokenVerifier, error) {
+func (p *identityProvider) cachedTokenVerifier(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.verifier != nil && p.now().Sub(p.discoveredAt) < discoveryTTL {
@@ -55,15 +55,16 @@ func (p *provider) currentVerifier(ctx context.Context) (*oidc.IDTokenVerifier, 
 		if p.verifier != nil {
 			return p.verifier, nil
 		}
-		return nil, p.unreachableError(err)
+		return nil, p.keysUnavailableError(err)
 	}
-	// verify checks the audience, because a provider may have several clients.
+	// The library's audience check accepts only one client ID, but a provider may have several. verifyLogoutToken checks
+	// the audience instead.
 	p.verifier = description.Verifier(&oidc.Config{SkipClientIDCheck: true, Now: p.now})
 	p.discoveredAt = p.now()
 	return p.verifier, nil
 }
 
-func (p *provider) unreachableError(err error) error {
+func (p *identityProvider) keysUnavailableError(err error) error {
 	return &session.Error{
 		Code:    session.CodeUnavailable,
 		Message: "the identity provider's keys cannot be read, so the token cannot be verified; send it again later",

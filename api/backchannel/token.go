@@ -25,12 +25,12 @@ const (
 )
 
 // decodeJWTPart decodes part n of a JWT without verifying the signature.
-func decodeJWTPart(token string, n int, to any) error {
+func decodeJWTPart(token string, partIndex int, to any) error {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
 		return errInvalidToken("logout_token is not a signed token (JWT)")
 	}
-	raw, err := base64.RawURLEncoding.DecodeString(parts[n])
+	raw, err := base64.RawURLEncoding.DecodeString(parts[partIndex])
 	if err != nil || json.Unmarshal(raw, to) != nil {
 		return errInvalidToken("logout_token is not a signed token (JWT)")
 	}
@@ -47,23 +47,23 @@ func unverifiedIssuer(token string) (string, error) {
 
 // verifyLogoutToken validates a token according to section 2.6 of the specification. go-oidc checks the signature,
 // algorithm, iss, exp, jti, events, nonce, sub and sid. This function adds typ, the event's value, iat and aud.
-func (p *provider) verifyLogoutToken(ctx context.Context, text string) (*session.IdentityLogout, error) {
+func (p *identityProvider) verifyLogoutToken(ctx context.Context, rawToken string) (*session.ProviderLogout, error) {
 	var header struct {
 		Type string `json:"typ"`
 	}
-	if err := decodeJWTPart(text, 0, &header); err != nil {
+	if err := decodeJWTPart(rawToken, 0, &header); err != nil {
 		return nil, err
 	}
 	if !slices.Contains([]string{"", "jwt", "logout+jwt", "application/logout+jwt"}, strings.ToLower(header.Type)) {
 		return nil, errInvalidToken("the token is of another kind (typ)")
 	}
-	verifier, err := p.currentVerifier(ctx)
+	verifier, err := p.cachedTokenVerifier(ctx)
 	if err != nil {
 		return nil, err
 	}
-	token, err := verifier.VerifyLogout(ctx, text)
+	token, err := verifier.VerifyLogout(ctx, rawToken)
 	if err != nil {
-		return nil, p.verificationError(err)
+		return nil, p.sanitizeVerificationError(err)
 	}
 	var claims struct {
 		Events map[string]map[string]any `json:"events"`
@@ -78,10 +78,10 @@ func (p *provider) verifyLogoutToken(ctx context.Context, text string) (*session
 	case now.Sub(token.IssuedAt) >= maxTokenAge:
 		return nil, errInvalidToken("the token is too old (iat)")
 	}
-	end := &session.IdentityLogout{
-		Identity: session.Identity{Issuer: token.Issuer, Subject: token.Subject, SID: token.SessionID},
-		// Hashed like a subject, but in a separate namespace.
-		Token:       session.Identity{Issuer: token.Issuer + " jti", Subject: token.TokenID}.SubjectHash(),
+	end := &session.ProviderLogout{
+		ProviderIdentity: session.ProviderIdentity{Issuer: token.Issuer, Subject: token.Subject, SID: token.SessionID},
+		// The token ID is hashed like a subject. The issuer suffix keeps the two kinds of hash from colliding.
+		Token:       session.ProviderIdentity{Issuer: token.Issuer + " jti", Subject: token.TokenID}.SubjectHash(),
 		TokenExpiry: minTime(token.Expiry, token.IssuedAt.Add(maxTokenAge)),
 	}
 	known := false
@@ -106,14 +106,15 @@ func minTime(a, b time.Time) time.Time {
 	return b
 }
 
-// verificationError explains why a token was rejected. The library's message contains claims and must not be exposed.
-func (p *provider) verificationError(err error) error {
+// sanitizeVerificationError explains why a token was rejected. The library's message contains claims and must not be
+// exposed.
+func (p *identityProvider) sanitizeVerificationError(err error) error {
 	var expired *oidc.TokenExpiredError
 	if errors.As(err, &expired) {
 		return errInvalidToken("the token has expired (exp)")
 	}
-	if failed := p.fetcher.lastError(); failed != nil {
-		return p.unreachableError(failed)
+	if failed := p.fetcher.lastFetchError(); failed != nil {
+		return p.keysUnavailableError(failed)
 	}
 	return errInvalidToken("the token is not valid: its signature, or one of iss, jti, exp, events, nonce, sub and sid, " +
 		"does not conform to OpenID Connect Back-Channel Logout 1.0")

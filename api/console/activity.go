@@ -14,19 +14,19 @@ type activityView struct {
 	Logins   int
 	Rejected int
 	Ended    int
-	Reasons  []endReasonCount // why sessions ended, most frequent first
+	Reasons  []sessionEndReasonCount // why sessions ended, most frequent first
 	Charts   struct{ Sessions, Logins, Ends chart }
 }
 
-// endReasonCount is one cause of session ends, with its count.
-type endReasonCount struct {
+// sessionEndReasonCount is one reason why sessions ended, with the number of such sessions.
+type sessionEndReasonCount struct {
 	Kind  int // chart color, from 1
 	Text  string
 	Count int
 }
 
-// endReasonLabels maps each Event.Cause to its display text. Causes of the same kind share a color.
-func endReasonLabels() []struct {
+// sessionEndReasonLabels maps each Event.Cause to its display text. Causes of the same kind share a color.
+func sessionEndReasonLabels() []struct {
 	cause string
 	kind  int
 	text  string
@@ -51,7 +51,7 @@ func endReasonLabels() []struct {
 	}
 }
 
-// Kinds of session ends, in the order in which the chart stacks and colors them.
+// Categories of reasons why sessions ended, in the order in which the chart stacks and colors them.
 const (
 	kindLogout = iota + 1
 	kindTimeout
@@ -66,27 +66,27 @@ func (c *console) showActivity(ctx context.Context, req *adminRequest) (any, err
 		return nil, err
 	}
 	view := activityView{Sessions: latestSessionCount(activity)}
-	steps := padToDay(activity.Steps)
+	steps := padStepsToFullDay(activity.Steps)
 	for _, s := range steps {
 		view.Logins += s.Logins
 		view.Rejected += s.Rejected
 	}
-	for _, r := range endReasonLabels() {
+	for _, r := range sessionEndReasonLabels() {
 		count := 0
 		for _, s := range steps {
 			count += s.Ends[r.cause]
 		}
 		if view.Ended += count; count > 0 {
-			view.Reasons = append(view.Reasons, endReasonCount{r.kind, r.text, count})
+			view.Reasons = append(view.Reasons, sessionEndReasonCount{r.kind, r.text, count})
 		}
 	}
-	slices.SortStableFunc(view.Reasons, func(a, b endReasonCount) int { return b.Count - a.Count })
+	slices.SortStableFunc(view.Reasons, func(a, b sessionEndReasonCount) int { return b.Count - a.Count })
 	view.Charts.Sessions = sessionsChart(steps)
-	view.Charts.Logins = barChart(steps, []string{"logins", "wrong passwords"}, func(s session.ActivityStep) []int {
+	view.Charts.Logins = barChart(steps, []string{"logins", "wrong passwords"}, func(s session.ActivityInterval) []int {
 		return []int{s.Logins, s.Rejected}
 	})
 	kinds := []string{"logged out", "timed out", "revoked or evicted", "with a stolen key"}
-	view.Charts.Ends = barChart(steps, kinds, sessionEndsByKind)
+	view.Charts.Ends = barChart(steps, kinds, endedSessionsByCategory)
 	return view, nil
 }
 
@@ -97,21 +97,22 @@ func latestSessionCount(a session.Activity) int {
 	return a.Steps[len(a.Steps)-1].Sessions
 }
 
-func sessionEndsByKind(s session.ActivityStep) []int {
+func endedSessionsByCategory(s session.ActivityInterval) []int {
 	counts := make([]int, numKinds)
-	for _, r := range endReasonLabels() {
+	for _, r := range sessionEndReasonLabels() {
 		counts[r.kind-1] += s.Ends[r.cause]
 	}
 	return counts
 }
 
-// padToDay prepends empty steps if the cluster is younger than a day, so that charts keep their scale.
-func padToDay(steps []session.ActivityStep) []session.ActivityStep {
+// padStepsToFullDay prepends empty time intervals if the cluster is younger than a day, so that charts always span a
+// full day.
+func padStepsToFullDay(steps []session.ActivityInterval) []session.ActivityInterval {
 	if len(steps) == 0 {
 		return nil
 	}
 	missing := max(0, session.ActivitySteps-len(steps))
-	day := make([]session.ActivityStep, missing, missing+len(steps))
+	day := make([]session.ActivityInterval, missing, missing+len(steps))
 	for i := range day {
 		day[i].Begin = steps[0].Begin.Add(-time.Duration(missing-i) * session.ActivityStepLength)
 	}

@@ -9,10 +9,10 @@ import (
 // applicationsView is the template data for the list of applications.
 type applicationsView struct {
 	Rows      []applicationRow
-	Incidents []appIncidentRow
+	Incidents []applicationIncidentRow
 }
 
-type appIncidentRow struct {
+type applicationIncidentRow struct {
 	Application, Kind, Detail string
 	Count                     uint64
 	Last                      displayTime
@@ -29,7 +29,7 @@ func (c *console) showApplications(ctx context.Context, req *adminRequest) (any,
 	for _, a := range all {
 		view.Rows = append(view.Rows, applicationRow{a, displayTime{a.CreatedAt, req.admin.At}})
 		for _, in := range a.Usage.Incidents {
-			view.Incidents = append(view.Incidents, appIncidentRow{
+			view.Incidents = append(view.Incidents, applicationIncidentRow{
 				Application: a.Name, Kind: string(in.Kind), Detail: in.Detail, Count: uint64(in.Count),
 				Last: displayTime{in.LastAt, req.admin.At},
 			})

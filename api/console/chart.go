@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// chart is an SVG chart of one day. Each step is one unit wide; the page scales it to fit.
+// chart is an SVG chart of one day. Each time interval is one SVG unit wide; the page scales the chart to fit.
 type chart struct {
 	Width int
 	Top   int // value at the top edge
@@ -28,7 +28,7 @@ type barSegment struct {
 	Y, Height float64
 }
 
-// tooltip is the hover text for one step of a chart.
+// tooltip is the hover text for one time interval of a chart.
 type tooltip struct {
 	X    int
 	Text string
@@ -40,7 +40,7 @@ const (
 )
 
 // sessionsChart plots the session count.
-func sessionsChart(steps []session.ActivityStep) chart {
+func sessionsChart(steps []session.ActivityInterval) chart {
 	peak := 0
 	for _, s := range steps {
 		peak = max(peak, s.Sessions)
@@ -51,15 +51,16 @@ func sessionsChart(steps []session.ActivityStep) chart {
 	for i, s := range steps {
 		y := c.scaleToHeight(s.Sessions)
 		fmt.Fprintf(&path, "L%d %.1fL%d %.1f", i, chartHeight-y, i+1, chartHeight-y)
-		c.Steps = append(c.Steps, tooltip{i, formatClock(s.Begin) + ", sessions: " + formatNumber(s.Sessions)})
+		c.Steps = append(c.Steps, tooltip{i, formatTimeOfDay(s.Begin) + ", sessions: " + formatNumber(s.Sessions)})
 	}
 	fmt.Fprintf(&path, "L%d %dZ", len(steps), chartHeight)
 	c.Area = path.String()
 	return c
 }
 
-// barChart stacks the counts of each step. names labels the counts.
-func barChart(steps []session.ActivityStep, names []string, counts func(session.ActivityStep) []int) chart {
+// barChart returns a chart with one stacked column per time interval. counts returns the segments of a column, and
+// names labels them.
+func barChart(steps []session.ActivityInterval, names []string, counts func(session.ActivityInterval) []int) chart {
 	peak := 0
 	for _, s := range steps {
 		sum := 0
@@ -81,13 +82,13 @@ func barChart(steps []session.ActivityStep, names []string, counts func(session.
 			labels = append(labels, names[kind]+": "+formatNumber(n))
 		}
 		if len(labels) > 0 {
-			c.Steps = append(c.Steps, tooltip{i, formatClock(s.Begin) + ", " + strings.Join(labels, ", ")})
+			c.Steps = append(c.Steps, tooltip{i, formatTimeOfDay(s.Begin) + ", " + strings.Join(labels, ", ")})
 		}
 	}
 	return c
 }
 
-func newChart(steps []session.ActivityStep, peak int) chart {
+func newChart(steps []session.ActivityInterval, peak int) chart {
 	c := chart{Width: max(1, len(steps)), Top: roundUpAxisMax(peak)}
 	for i := 0; i < len(steps); i += max(1, len(steps)/chartHours) {
 		c.Hours = append(c.Hours, displayTime{Time: steps[i].Begin})
@@ -109,4 +110,4 @@ func roundUpAxisMax(n int) int {
 	return n
 }
 
-func formatClock(t time.Time) string { return t.UTC().Format("15:04 UTC") }
+func formatTimeOfDay(t time.Time) string { return t.UTC().Format("15:04 UTC") }

@@ -15,14 +15,14 @@ import (
 // clusterView is the template data for the cluster page.
 type clusterView struct {
 	session.ClusterStatus
-	Servers []server // leader first
+	Servers []memberView // leader first
 	Picture topologyDiagram
 	Clock   displayTime
 	Away    []string // names of unreachable servers
 }
 
-// server is a cluster member formatted for display.
-type server struct {
+// memberView is a cluster member formatted for display.
+type memberView struct {
 	session.Member
 	Condition string // health, as display text
 	Level     string // levelWarn or levelBad; "" = healthy
@@ -38,14 +38,15 @@ const (
 	levelBad  = "bad"
 )
 
-// lowDiskBytes is the free space below which a warning appears: a log and two snapshots of a small cluster.
+// lowDiskBytes is the free disk space below which a warning appears. It is enough for the log and two snapshots of a
+// small cluster.
 const lowDiskBytes = 1 << 30
 
 // Alive reports whether the server is reachable.
-func (s server) Alive() bool { return s.State == session.Alive }
+func (s memberView) Alive() bool { return s.State == session.Alive }
 
 // Leads reports whether the server is the leader.
-func (s server) Leads() bool { return s.Role == roleLeader }
+func (s memberView) Leads() bool { return s.Role == roleLeader }
 
 // Voters returns the number of voting servers.
 func (v clusterView) Voters() (n int) {
@@ -69,7 +70,7 @@ type healthSummary struct{ Level, Text, More string }
 
 // Verdict summarizes the cluster's health.
 func (v clusterView) Verdict() healthSummary {
-	if why := v.closedReason(); why != "" {
+	if why := v.notServingReason(); why != "" {
 		return healthSummary{levelBad, "The cluster is closed, and users cannot log in.", why}
 	}
 	switch {
@@ -83,24 +84,26 @@ func (v clusterView) Verdict() healthSummary {
 			levelBad, "The cluster has no leader.", "Users cannot log in until a majority of the servers is reachable.",
 		}
 	case v.Failures == 1:
-		return healthSummary{v.severity(), "The cluster keeps working if 1 more server fails.", ""}
+		return healthSummary{v.healthSeverityLevel(), "The cluster keeps working if 1 more server fails.", ""}
 	case v.Failures > 1:
-		return healthSummary{v.severity(), fmt.Sprintf("The cluster keeps working if %d more servers fail.", v.Failures), ""}
+		return healthSummary{
+			v.healthSeverityLevel(), fmt.Sprintf("The cluster keeps working if %d more servers fail.", v.Failures), "",
+		}
 	case v.Voters() == 1:
-		return healthSummary{v.severity(), "This is the only server.", "Users cannot log in while it is down."}
+		return healthSummary{v.healthSeverityLevel(), "This is the only server.", "Users cannot log in while it is down."}
 	}
 	return healthSummary{levelWarn, "If one more server fails, users cannot log in.", ""}
 }
 
-func (v clusterView) severity() string {
+func (v clusterView) healthSeverityLevel() string {
 	if !v.Healthy {
 		return levelWarn
 	}
 	return ""
 }
 
-// closedReason explains why a healthy cluster serves no requests. It returns "" if the cluster is open.
-func (v clusterView) closedReason() string {
+// notServingReason explains why a healthy cluster is not serving clients. It returns "" if the cluster is serving them.
+func (v clusterView) notServingReason() string {
 	switch v.Phase {
 	case session.PhaseRestoring:
 		return "A backup, or another cluster's sessions, are being restored into it. If the restore has stalled, repeat " +
@@ -140,7 +143,7 @@ func (c *console) showCluster(ctx context.Context, req *adminRequest) (any, erro
 	}
 	view := clusterView{ClusterStatus: status, Clock: displayTime{status.Time, status.Time}}
 	for _, m := range status.Members {
-		s := server{Member: m, Here: m.ID == status.NodeID}
+		s := memberView{Member: m, Here: m.ID == status.NodeID}
 		s.Name = cmp.Or(m.Name, m.ID)
 		s.Condition, s.Level = memberHealth(m, status)
 		if m.LastContact >= 0 && !s.Leads() {
@@ -154,13 +157,13 @@ func (c *console) showCluster(ctx context.Context, req *adminRequest) (any, erro
 			view.Away = append(view.Away, s.Name)
 		}
 	}
-	slices.SortStableFunc(view.Servers, func(a, b server) int {
+	slices.SortStableFunc(view.Servers, func(a, b memberView) int {
 		if a.Leads() != b.Leads() {
 			return map[bool]int{true: -1, false: 1}[a.Leads()]
 		}
 		return cmp.Compare(a.Name, b.Name)
 	})
-	view.Picture = layoutDiagram(view.Servers, view.Shared())
+	view.Picture = layoutTopologyDiagram(view.Servers, view.Shared())
 	return view, nil
 }
 

@@ -28,20 +28,20 @@ const (
 // Service is the part of the session service that the console uses.
 type Service interface {
 	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Logout(context.Context, session.Call) (session.Meta, error)
+	Logout(context.Context, session.Call) (session.ResponseMeta, error)
 	Peek(context.Context, session.Call) (session.CheckResult, error)
 	Identify(context.Context, session.Call) (session.IdentifyResult, error)
 	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
 	GetSession(context.Context, session.Call, session.ID) (session.CheckResult, error)
-	RevokeSession(context.Context, session.Call, session.ID) (session.Meta, error)
+	RevokeSession(context.Context, session.Call, session.ID) (session.ResponseMeta, error)
 	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
 	GetUser(context.Context, session.Call, string) (session.UserResult, error)
-	History(context.Context, session.Call, session.HistoryQuery) (session.History, error)
+	History(context.Context, session.Call, session.HistoryQuery) (session.EventHistoryPage, error)
 	ListPolicies(context.Context, session.Call) (session.PolicyList, error)
 	GetPolicy(context.Context, session.Call, string) (session.PolicyResult, error)
 	PatchPolicy(context.Context, session.Call, string, session.PolicyChange) (session.PolicyResult, error)
 	PreviewPolicy(context.Context, session.Call, string, session.PolicyChange) (session.PolicyPreview, error)
-	ListApplications(context.Context, session.Call) ([]session.Application, session.Meta, error)
+	ListApplications(context.Context, session.Call) ([]session.Application, session.ResponseMeta, error)
 	Activity(context.Context, session.Call) (session.Activity, error)
 	ClusterStatus(context.Context, session.Call) (session.ClusterStatus, error)
 	Ready(local bool) error
@@ -56,7 +56,7 @@ type console struct {
 // adminRequest is one parsed console request.
 type adminRequest struct {
 	session.Call
-	form    url.Values // from the body, or else from the query
+	form    url.Values // form values from the body, or else from the query string
 	partial bool       // only the dynamic part is requested
 	pageURL string     // for forms that return to this page; "" on a POST
 	admin   session.CheckResult
@@ -70,7 +70,8 @@ type pageSpec struct {
 	show func(ctx context.Context, v *adminRequest) (any, error)
 	// submit processes a form and returns the redirect path. It is nil if the page has no form.
 	submit func(ctx context.Context, v *adminRequest) (to string, err error)
-	// noQuorum pages work without a quorum, so the console cannot authenticate first. The service authorizes the request.
+	// noQuorum marks a page that must work without a quorum, so the console cannot require authentication to succeed
+	// first. The service authorizes the request.
 	noQuorum bool
 }
 
@@ -80,7 +81,7 @@ func New(service Service) (protocol.Protocol, error) {
 	pages := []pageSpec{
 		{name: "sessions", path: Path, show: c.showSessions},
 		{name: "user", path: Path + "/user", show: c.showUser},
-		{name: "end", path: Path + "/end", show: c.confirmRevoke, submit: c.revokeSessions},
+		{name: "end", path: Path + "/end", show: c.showRevokeConfirmation, submit: c.revokeSessions},
 		{name: "applications", path: Path + "/applications", show: c.showApplications},
 		{name: "policies", path: Path + "/policies", show: c.showPolicies},
 		{name: "policy", path: Path + "/policy", show: c.showPolicy, submit: c.savePolicy},
@@ -128,7 +129,7 @@ func (c *console) pageHandler(p pageSpec) handlerFunc {
 			}
 		}
 		if err == nil {
-			err = c.authenticate(ctx, v, p.noQuorum)
+			err = c.authenticateAdmin(ctx, v, p.noQuorum)
 		}
 		var resp protocol.Response
 		if err == nil {
@@ -138,9 +139,10 @@ func (c *console) pageHandler(p pageSpec) handlerFunc {
 		case err == nil:
 			return resp, nil
 		case session.CodeOf(err) != session.CodeUnauthenticated:
-			return protocol.Response{}, &requestError{request: v, err: err}
+			return protocol.Response{}, &errorWithRequest{request: v, err: err}
 		case v.partial:
-			return protocol.Response{}, err // the script reloads the page, which leads to the login
+			// the browser's script then reloads the whole page, which redirects to the login page
+			return protocol.Response{}, err
 		}
 		return redirect(p.name, loginPath+"?"+url.Values{"return_to": {p.returnURL(r, v)}}.Encode()), nil
 	}
@@ -194,19 +196,20 @@ func parseRequest(r *protocol.Request) (*adminRequest, error) {
 	return v, nil
 }
 
-// authenticate identifies the caller and requires the admin role, although other APIs let users list their sessions.
-func (c *console) authenticate(ctx context.Context, req *adminRequest, open bool) error {
+// authenticateAdmin identifies the caller and requires the admin role. The console is for admins only, even where other
+// APIs would let users list their own sessions.
+func (c *console) authenticateAdmin(ctx context.Context, req *adminRequest, worksWithoutQuorum bool) error {
 	if req.Key.IsZero() {
 		return session.ErrUnauthenticated()
 	}
 	caller := req.Call
-	if open {
+	if worksWithoutQuorum {
 		caller.Consistency = session.Local
 	}
 	var err error
 	req.admin, err = c.service.Peek(ctx, caller)
 	switch {
-	case open && err != nil && session.CodeOf(err) != session.CodeUnauthenticated:
+	case worksWithoutQuorum && err != nil && session.CodeOf(err) != session.CodeUnauthenticated:
 		return nil
 	case err != nil:
 		return err
@@ -222,9 +225,11 @@ func errCrossOrigin() *session.Error {
 }
 
 // redirect returns a redirect to another console page.
-func redirect(operation, to string) protocol.Response {
+func redirect(operation, location string) protocol.Response {
 	return protocol.Response{
-		Status: http.StatusSeeOther, Header: http.Header{"Location": {to}}, ContentType: contentType, Operation: operation,
+		Status: http.StatusSeeOther, Header: http.Header{
+			"Location": {location},
+		}, ContentType: contentType, Operation: operation,
 	}
 }
 

@@ -12,15 +12,15 @@ import (
 // pageProblem is the error page.
 const pageProblem = "problem"
 
-// requestError is an error together with the request that caused it.
-type requestError struct {
+// errorWithRequest is an error together with the request that caused it.
+type errorWithRequest struct {
 	request *adminRequest
 	login   *loginView // the login form to render again; nil for other pages
 	err     error
 }
 
-func (f *requestError) Error() string { return f.err.Error() }
-func (f *requestError) Unwrap() error { return f.err }
+func (f *errorWithRequest) Error() string { return f.err.Error() }
+func (f *errorWithRequest) Unwrap() error { return f.err }
 
 // errorView is the template data for the error page.
 type errorView struct {
@@ -47,7 +47,7 @@ func newErrorView(f protocol.Failure, req *adminRequest) errorView {
 
 // errorResponse renders an error.
 func (c *console) errorResponse(f protocol.Failure) protocol.Response {
-	failed := &requestError{request: &adminRequest{}}
+	failed := &errorWithRequest{request: &adminRequest{}}
 	errors.As(f.Err, &failed)
 	var resp protocol.Response
 	if failed.login != nil {
@@ -92,5 +92,5 @@ func errorText(e *session.Error) string {
 			return "The console requires the admin role, which this user does not have."
 		}
 	}
-	return toSentence(e.Message)
+	return capitalizeAndAddPeriod(e.Message)
 }

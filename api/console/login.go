@@ -31,13 +31,13 @@ type loginView struct {
 func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 	v, err := parseRequest(r)
 	if err != nil {
-		return protocol.Response{}, &requestError{request: v, err: err}
+		return protocol.Response{}, &errorWithRequest{request: v, err: err}
 	}
 	to := formReturnPath(v.form)
 	view := loginView{User: v.form.Get("user"), ReturnTo: to}
 	if r.Method != http.MethodPost {
 		if err := c.service.Ready(false); err != nil { // fail before the user types a password
-			return protocol.Response{}, &requestError{request: v, login: &view, err: err}
+			return protocol.Response{}, &errorWithRequest{request: v, login: &view, err: err}
 		}
 		return c.templates.render(http.StatusOK, v.templateData(pageLogin, view), false), nil
 	}
@@ -47,15 +47,15 @@ func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protoco
 		if session.CodeOf(err) == session.CodeOutcomeUnknown {
 			view.Attempt = attempt
 		}
-		return protocol.Response{}, &requestError{request: v, login: &view, err: err}
+		return protocol.Response{}, &errorWithRequest{request: v, login: &view, err: err}
 	}
 	resp := redirect(pageLogin, to)
 	setCookie(resp.Header, issued.Key.Reveal())
 	return resp, nil
 }
 
-// logInAdmin logs an admin in. Other users get no session, so a limit evicts none of theirs either. Repeating an
-// attempt does not create a second session.
+// logInAdmin logs an admin in. For a non-admin it creates no session, so a session limit cannot evict that user's
+// existing sessions. Repeating an attempt does not create a second session.
 func (c *console) logInAdmin(
 	ctx context.Context, req *adminRequest, given session.Credentials, attempt string,
 ) (session.IssuedSession, error) {
@@ -75,15 +75,15 @@ func (c *console) logInAdmin(
 		return issued, err
 	}
 	req.Key = issued.Key
-	return issued, c.rejectDeviceBoundLogin(ctx, req, issued.Policy)
+	return issued, c.revokeIfDeviceBindingRequired(ctx, req, issued.Policy)
 }
 
-// rejectDeviceBoundLogin revokes the new session if its policy requires device binding. The console does not support
-// it, so the session would expire within a minute.
+// revokeIfDeviceBindingRequired revokes the new session if its policy requires device binding. The console does not
+// support it, so the session would expire within a minute.
 //
 // Other errors are ignored so that the browser still gets the key; otherwise the session would be orphaned. If the
 // quorum was lost after the login, the next page reports that.
-func (c *console) rejectDeviceBoundLogin(ctx context.Context, req *adminRequest, name string) error {
+func (c *console) revokeIfDeviceBindingRequired(ctx context.Context, req *adminRequest, name string) error {
 	local := req.Call
 	local.Consistency = session.Local
 	policy, err := c.service.GetPolicy(ctx, local, name)
@@ -105,7 +105,7 @@ func (c *console) logOut(ctx context.Context, r *protocol.Request) (protocol.Res
 		_, err = c.service.Logout(ctx, v.Call)
 	}
 	if err != nil {
-		return protocol.Response{}, &requestError{request: v, err: err}
+		return protocol.Response{}, &errorWithRequest{request: v, err: err}
 	}
 	resp := redirect(pageLogout, loginPath)
 	setCookie(resp.Header, "")

@@ -18,19 +18,19 @@ import (
 type policyView struct {
 	session.Policy
 	Fields  []formField
-	OnLimit []onLimitOption
+	OnLimit []sessionLimitActionOption
 	Single  bool
 	Saved   bool
 	Change  url.Values             // the changed fields, to submit on Save; empty = no change
 	Preview *session.PolicyPreview // nil if there is no change or it is invalid
 	Problem string                 // why the change is invalid
-	Seen    string                 // the version that the form is based on
+	Seen    string                 // the policy's version when the form was loaded
 }
 
 // formField is a text input of the policy form.
 type formField struct{ Name, Label, Value, Hint string }
 
-type onLimitOption struct {
+type sessionLimitActionOption struct {
 	Value  session.OnLimit
 	Chosen bool
 }
@@ -52,7 +52,7 @@ func (c *console) showPolicy(ctx context.Context, req *adminRequest) (any, error
 		}
 	}
 	view.fillFromForm(wanted)
-	if view.Seen != version { // the form's other fields would undo a concurrent change
+	if view.Seen != version { // saving a stale form would undo a concurrent change to the policy
 		view.Problem = "The policy has changed since you opened this page. Select Reset to load the current values."
 		return view, nil
 	}
@@ -122,13 +122,13 @@ func (p *policyView) fillFromForm(form url.Values) {
 		p.Fields = append(p.Fields, f)
 	}
 	for _, value := range []session.OnLimit{session.OnLimitReject, session.OnLimitOldest, session.OnLimitIdle} {
-		p.OnLimit = append(p.OnLimit, onLimitOption{value, form.Get(fieldOnLimit) == string(value)})
+		p.OnLimit = append(p.OnLimit, sessionLimitActionOption{value, form.Get(fieldOnLimit) == string(value)})
 	}
 	p.Single = form.Get(fieldSingle) != ""
 }
 
 // savePolicy handles POST policy.
-func (c *console) savePolicy(ctx context.Context, req *adminRequest) (to string, err error) {
+func (c *console) savePolicy(ctx context.Context, req *adminRequest) (redirectPath string, err error) {
 	change, err := parsePolicyForm(req.form)
 	if err != nil {
 		return "", err
@@ -149,7 +149,7 @@ func parsePolicyForm(form url.Values) (ch session.PolicyChange, err error) {
 		fieldIdle: &ch.IdleTimeout, fieldAbsolute: &ch.AbsoluteLifetime, fieldInactivity: &ch.InactivityTimeout,
 	} {
 		if form.Has(name) {
-			value, bad := parseTimeout(name, form.Get(name))
+			value, bad := parseTimeoutField(name, form.Get(name))
 			*to, err = &value, errors.Join(err, bad)
 		}
 	}
@@ -157,7 +157,7 @@ func parsePolicyForm(form url.Values) (ch session.PolicyChange, err error) {
 		fieldPerUser: &ch.MaxSessionsPerUser, fieldPerAddress: &ch.MaxSessionsPerAddress, fieldAll: &ch.MaxSessions,
 	} {
 		if form.Has(name) {
-			value, bad := parseLimit(name, form.Get(name))
+			value, bad := parseSessionLimitField(name, form.Get(name))
 			*to, err = &value, errors.Join(err, bad)
 		}
 	}
@@ -177,8 +177,8 @@ const noLimit = "none"
 
 var timeoutPart = regexp.MustCompile(`^(\d{1,9})\s*(ms|min|m|s|h|d)[a-z]*\s*`)
 
-// parseTimeout parses the output of formatTimeout, such as "1 h 30 min".
-func parseTimeout(name, text string) (sum time.Duration, err error) {
+// parseTimeoutField parses the output of formatTimeout, such as "1 h 30 min".
+func parseTimeoutField(name, text string) (sum time.Duration, err error) {
 	rest := strings.ToLower(strings.TrimSpace(text))
 	if rest == noLimit || rest == "0" {
 		return 0, nil
@@ -203,7 +203,7 @@ func parseTimeout(name, text string) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-func parseLimit(name, text string) (int, error) {
+func parseSessionLimitField(name, text string) (int, error) {
 	text = strings.ReplaceAll(strings.TrimSpace(text), ",", "")
 	if strings.EqualFold(text, noLimit) {
 		return 0, nil
@@ -219,11 +219,11 @@ func parseLimit(name, text string) (int, error) {
 func fieldErrorText(err error) string {
 	var coded *session.Error
 	if !errors.As(err, &coded) {
-		return toSentence(err.Error())
+		return capitalizeAndAddPeriod(err.Error())
 	}
 	name := strings.TrimSuffix(coded.Field, "_s")
 	if name == "" {
-		return toSentence(coded.Message)
+		return capitalizeAndAddPeriod(coded.Message)
 	}
-	return toSentence(fmt.Sprintf("%s: %s", strings.ReplaceAll(name, "_", " "), coded.Message))
+	return capitalizeAndAddPeriod(fmt.Sprintf("%s: %s", strings.ReplaceAll(name, "_", " "), coded.Message))
 }

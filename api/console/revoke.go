@@ -10,20 +10,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// revokeView is the template data for the revocation confirmation.
-type revokeView struct {
+// revokeConfirmationView is the template data for the revocation confirmation.
+type revokeConfirmationView struct {
 	Session  *sessionRow // the session to revoke; nil = all of User's
 	User     string      // "" = anonymous
 	Sessions int         // number of User's sessions
 	More     bool        // the count is truncated
 	Keys     int         // User's permanent sessions, revoked only on request
 	Node     string      // the only server whose sessions are counted; "" = all
-	Self     bool        // User is the calling admin, whose console session is kept
+	Self     bool        // User is the logged-in admin, whose console session is not revoked
 	ReturnTo string
 }
 
 // Disable returns the command that disables the user, or "" for an application user.
-func (e revokeView) Disable() string {
+func (e revokeConfirmationView) Disable() string {
 	if session.IsAppUser(e.User) {
 		return ""
 	}
@@ -44,9 +44,9 @@ func shellQuote(name string) string {
 	return quoted
 }
 
-// confirmRevoke handles GET end.
-func (c *console) confirmRevoke(ctx context.Context, req *adminRequest) (any, error) {
-	view := revokeView{ReturnTo: formReturnPath(req.form)}
+// showRevokeConfirmation handles GET end.
+func (c *console) showRevokeConfirmation(ctx context.Context, req *adminRequest) (any, error) {
+	view := revokeConfirmationView{ReturnTo: formReturnPath(req.form)}
 	if text := req.form.Get("session"); text != "" {
 		id, err := session.ParseID(text)
 		if err != nil {
@@ -60,7 +60,7 @@ func (c *console) confirmRevoke(ctx context.Context, req *adminRequest) (any, er
 		view.Session, view.User = &one, one.User
 		return view, nil
 	}
-	name, err := session.FoldOwnerName(req.form.Get("user"))
+	name, err := session.CanonicalSessionOwnerName(req.form.Get("user"))
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +72,8 @@ func (c *console) confirmRevoke(ctx context.Context, req *adminRequest) (any, er
 	return view, err
 }
 
-// revokeSessions handles POST end. It revokes one session, or all of a user's.
-func (c *console) revokeSessions(ctx context.Context, req *adminRequest) (to string, err error) {
+// revokeSessions handles the form that is posted to the "end" page. It revokes one session, or all sessions of a user.
+func (c *console) revokeSessions(ctx context.Context, req *adminRequest) (redirectPath string, err error) {
 	count := 0
 	if text := req.form.Get("session"); text != "" {
 		var id session.ID
@@ -87,11 +87,11 @@ func (c *console) revokeSessions(ctx context.Context, req *adminRequest) (to str
 	} else {
 		count, err = c.revokeUserSessions(ctx, req)
 	}
-	return withRevokedCount(formReturnPath(req.form), count), err
+	return addRevokedCountParam(formReturnPath(req.form), count), err
 }
 
 func (c *console) revokeUserSessions(ctx context.Context, req *adminRequest) (count int, err error) {
-	name, err := session.FoldOwnerName(req.form.Get("user"))
+	name, err := session.CanonicalSessionOwnerName(req.form.Get("user"))
 	if err != nil {
 		return 0, err
 	}
@@ -104,9 +104,9 @@ func (c *console) revokeUserSessions(ctx context.Context, req *adminRequest) (co
 	return count + revoked.Count, err
 }
 
-// withRevokedCount adds the number of revoked sessions to a return path, so that the page can report it.
-func withRevokedCount(to string, count int) string {
-	path, query, _ := strings.Cut(to, "?")
+// addRevokedCountParam adds the number of revoked sessions to a return path, so that the page can report it.
+func addRevokedCountParam(returnPath string, count int) string {
+	path, query, _ := strings.Cut(returnPath, "?")
 	form, err := url.ParseQuery(query)
 	if err != nil {
 		return path

@@ -60,7 +60,7 @@ func (c *console) searchSessions(
 		if session.CodeOf(err) == session.CodeNotFound {
 			return list, nil
 		}
-		return session.SessionList{Items: []session.Session{found.Session}, Meta: found.Meta}, err
+		return session.SessionList{Items: []session.Session{found.Session}, ResponseMeta: found.ResponseMeta}, err
 	}
 	if address, err := netip.ParseAddr(text); err == nil {
 		filter.ClientAddress = address

@@ -38,7 +38,7 @@ func parseTemplates(names []string) (*templates, error) {
 		"style":  func() template.CSS { return template.CSS(style) },
 		"script": func() template.JS { return template.JS(script) },
 		"count":  formatNumber[int], "number": formatNumber[uint64], "timeout": formatTimeout, "span": formatDuration,
-		"pieces": splitMessage,
+		"pieces": splitBacktickedCommands,
 		"size":   func(bytes int64) string { return humanize.IBytes(uint64(bytes)) },
 	}).ParseFS(files, "templates/frame.html", "templates/parts.html")
 	if err != nil {

@@ -3,13 +3,13 @@ package console
 // topologyDiagram is the cluster diagram: the leader or shared store on top, connected by lines to the servers below.
 type topologyDiagram struct {
 	Width, Height, Middle int
-	Hub                   *server // the leader; nil without a leader or with a shared store
+	Hub                   *memberView // the leader; nil without a leader or with a shared store
 	Spokes                []diagramNode
 }
 
 // diagramNode is a non-leader server and its position.
 type diagramNode struct {
-	server
+	memberView
 	X int
 }
 
@@ -20,13 +20,13 @@ const (
 	spokeWidth    = 100 // fits a name
 )
 
-func layoutDiagram(servers []server, shared bool) topologyDiagram {
+func layoutTopologyDiagram(servers []memberView, hasSharedStore bool) topologyDiagram {
 	p := topologyDiagram{Height: pictureHeight}
 	for i := range servers {
-		if servers[i].Leads() && !shared && p.Hub == nil {
+		if servers[i].Leads() && !hasSharedStore && p.Hub == nil {
 			p.Hub = &servers[i]
 		} else {
-			p.Spokes = append(p.Spokes, diagramNode{server: servers[i]})
+			p.Spokes = append(p.Spokes, diagramNode{memberView: servers[i]})
 		}
 	}
 	p.Width = max(pictureWidth, spokeWidth*len(p.Spokes))

@@ -13,17 +13,17 @@ type userView struct {
 	Account *session.User // nil for application and directory users
 	Created displayTime
 	Ended   int
-	userSessions
+	userSessionRows
 
-	History session.History
+	History session.EventHistoryPage
 	Unread  bool // the audit log cannot be read
 	Events  []historyRow
 	Older   string      // URL of the page with earlier events; "" = none
-	Back    displayTime // how far back the audit log was read
+	Back    displayTime // the earliest time to which the audit log was searched
 }
 
-// userSessions holds one user's sessions.
-type userSessions struct {
+// userSessionRows holds one user's sessions.
+type userSessionRows struct {
 	Sessions []sessionRow
 	Keys     []sessionRow // permanent sessions
 	More     bool         // the list is truncated
@@ -41,17 +41,17 @@ type historyRow struct {
 const historySize = 50
 
 func (c *console) showUser(ctx context.Context, req *adminRequest) (any, error) {
-	name, err := session.FoldOwnerName(req.form.Get("name"))
+	name, err := session.CanonicalSessionOwnerName(req.form.Get("name"))
 	if err != nil {
 		return nil, err
 	}
 	view := userView{Name: name}
 	view.Ended, _ = strconv.Atoi(req.form.Get("ended"))
-	if view.userSessions, err = c.loadUserSessions(ctx, req, name); err != nil {
+	if view.userSessionRows, err = c.loadUserSessions(ctx, req, name); err != nil {
 		return nil, err
 	}
 	if !req.partial { // the history is not refreshed
-		if err := c.loadHistory(ctx, req, &view); err != nil {
+		if err := c.loadUserHistory(ctx, req, &view); err != nil {
 			return nil, err
 		}
 	}
@@ -66,8 +66,8 @@ func (c *console) showUser(ctx context.Context, req *adminRequest) (any, error) 
 	return view, err
 }
 
-// loadHistory loads the user's history into the view.
-func (c *console) loadHistory(ctx context.Context, req *adminRequest, view *userView) error {
+// loadUserHistory loads the user's history into the view.
+func (c *console) loadUserHistory(ctx context.Context, req *adminRequest, view *userView) error {
 	query := session.HistoryQuery{User: view.Name, Before: req.form.Get("before"), Limit: historySize}
 	history, err := c.service.History(ctx, req.Call, query)
 	if session.CodeOf(err) == session.CodeInternal { // sessions can still be revoked
@@ -88,12 +88,14 @@ func (c *console) loadHistory(ctx context.Context, req *adminRequest, view *user
 }
 
 // loadUserSessions lists a user's regular and permanent sessions separately.
-func (c *console) loadUserSessions(ctx context.Context, req *adminRequest, name string) (all userSessions, err error) {
+func (c *console) loadUserSessions(
+	ctx context.Context, req *adminRequest, name string,
+) (all userSessionRows, err error) {
 	for _, permanent := range []bool{false, true} {
 		list, err := c.service.ListSessions(ctx, req.Call, session.Filter{User: name, Permanent: permanent},
 			session.PageRequest{Limit: session.MaxPageSize, Newest: true})
 		if err != nil {
-			return userSessions{}, err
+			return userSessionRows{}, err
 		}
 		if list.Node != "" && all.Node == "" {
 			all.Node = c.serverName(ctx, req, list.Node)

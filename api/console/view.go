@@ -22,13 +22,14 @@ func (v *adminRequest) templateData(page string, data any) templateData {
 	return templateData{Page: page, Admin: v.admin.User, Here: v.pageURL, Data: data}
 }
 
-// displayTime formats a time for display, mainly relative to now. The script converts it to the browser's time zone.
+// displayTime formats a time for display, mainly relative to now. The console's JavaScript converts it to the browser's
+// time zone.
 type displayTime struct {
 	time.Time
 	now time.Time
 }
 
-// ISO returns the time in RFC 3339 format, for the script.
+// ISO returns the time in RFC 3339 format, for the console's JavaScript.
 func (m displayTime) ISO() string { return m.UTC().Format(time.RFC3339) }
 
 // Full returns the date and time in UTC.
@@ -100,8 +101,8 @@ func formatNumber[T int | uint64](n T) string {
 	return text
 }
 
-// toSentence capitalizes an error message and adds a period.
-func toSentence(text string) string {
+// capitalizeAndAddPeriod capitalizes an error message and adds a period.
+func capitalizeAndAddPeriod(text string) string {
 	first, size := utf8.DecodeRuneInString(text)
 	text = string(unicode.ToUpper(first)) + text[size:]
 	if !strings.HasSuffix(text, ".") {
@@ -110,15 +111,15 @@ func toSentence(text string) string {
 	return text
 }
 
-// messagePart is a part of a message: plain text, or a command that was enclosed in backticks.
-type messagePart struct {
+// textOrCommandSpan is a part of a message: plain text, or a command that was enclosed in backticks.
+type textOrCommandSpan struct {
 	Text    string
 	Command bool
 }
 
-func splitMessage(text string) (all []messagePart) {
+func splitBacktickedCommands(text string) (all []textOrCommandSpan) {
 	for i, part := range strings.Split(text, "`") {
-		all = append(all, messagePart{part, i%2 == 1})
+		all = append(all, textOrCommandSpan{part, i%2 == 1})
 	}
 	return all
 }

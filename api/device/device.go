@@ -33,14 +33,15 @@ const (
 	operationRefresh  = "refresh"
 )
 
-// DefaultPrefix is the default prefix of Paths. Proxies of protected sites forward everything below it.
+// DefaultPrefix is the default path prefix of the device binding endpoints. A protected site's reverse proxy forwards
+// everything below it.
 const DefaultPrefix = protocol.BrowsersPrefix
 
 // EndpointPaths are the endpoints at which browsers bind a session and refresh its cookie.
 type EndpointPaths struct{ Register, Refresh string }
 
-// PathsWithPrefix returns the paths below prefix, which must end in a slash.
-func PathsWithPrefix(prefix string) EndpointPaths {
+// EndpointPathsWithPrefix returns the paths below prefix, which must end in a slash.
+func EndpointPathsWithPrefix(prefix string) EndpointPaths {
 	return EndpointPaths{Register: prefix + "device/register", Refresh: prefix + "device/refresh"}
 }
 
@@ -81,11 +82,11 @@ func (h *handler) registerDevice(ctx context.Context, r *protocol.Request) (prot
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	return h.cookieResponse(&issued, bindingName(r.Header.Get("Origin")), operationRegister)
+	return h.boundCookieResponse(&issued, bindingIDForOrigin(r.Header.Get("Origin")), operationRegister)
 }
 
-// refreshCookie takes the session ID from the refresh URL: the cookie may have expired, and all sessions of an origin
-// share one binding name.
+// refreshCookie handles a browser's request for a new cookie. It reads the session ID from the URL, because the cookie
+// may have expired and the binding name is the same for all sessions of an origin.
 func (h *handler) refreshCookie(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 	query, err := url.ParseQuery(r.Query)
 	if err != nil {
@@ -95,7 +96,7 @@ func (h *handler) refreshCookie(ctx context.Context, r *protocol.Request) (proto
 	if err != nil {
 		return protocol.Response{}, session.ErrUnauthenticated()
 	}
-	name := bindingName(r.Header.Get("Origin"))
+	name := bindingIDForOrigin(r.Header.Get("Origin"))
 	result, err := h.service.RefreshDevice(ctx, r.Call, session.DeviceProof{Session: id, Token: r.Header.Get(headerProof)})
 	if err != nil {
 		return protocol.Response{}, err
@@ -106,41 +107,43 @@ func (h *handler) refreshCookie(ctx context.Context, r *protocol.Request) (proto
 			Header: http.Header{HeaderChallenge: {`"` + result.Challenge + `";id="` + name + `"`}},
 		}, nil
 	}
-	return h.cookieResponse(&result.IssuedSession, name, operationRefresh)
+	return h.boundCookieResponse(&result.IssuedSession, name, operationRefresh)
 }
 
-// bindingName returns the browser's name for the binding. There is one per origin, so that a new login replaces the
-// previous binding; otherwise the browser could restore the previous user's cookie. Origins need distinct names,
+// bindingIDForOrigin returns the browser's name for the binding. There is one per origin, so that a new login replaces
+// the previous binding; otherwise the browser could restore the previous user's cookie. Origins need distinct names,
 // because a browser stores the bindings of all hosts of a site together.
-func bindingName(origin string) string {
+func bindingIDForOrigin(origin string) string {
 	sum := sha256.Sum256([]byte(strings.ToLower(origin)))
 	return "hydrastore-" + hex.EncodeToString(sum[:8])
 }
 
-// bindingInstructions tell the browser which cookie to refresh, and how.
-type bindingInstructions struct {
-	Name        string             `json:"session_identifier"`
-	RefreshURL  string             `json:"refresh_url"`
-	Scope       bindingScope       `json:"scope"`
-	Credentials []cookieCredential `json:"credentials"`
+// cookieRefreshInstructions tell the browser which cookie to refresh, and how.
+type cookieRefreshInstructions struct {
+	Name        string                  `json:"session_identifier"`
+	RefreshURL  string                  `json:"refresh_url"`
+	Scope       deviceBindingScope      `json:"scope"`
+	Credentials []deviceBoundCookieSpec `json:"credentials"`
 }
 
-type bindingScope struct {
+type deviceBindingScope struct {
 	IncludeSite bool `json:"include_site"`
 }
 
-type cookieCredential struct {
+type deviceBoundCookieSpec struct {
 	Type       string `json:"type"`
 	Name       string `json:"name"`
 	Attributes string `json:"attributes"`
 }
 
-// cookieResponse returns the new cookie and the binding instructions.
-func (h *handler) cookieResponse(issued *session.IssuedSession, name, operation string) (protocol.Response, error) {
+// boundCookieResponse returns the new cookie and the binding instructions.
+func (h *handler) boundCookieResponse(
+	issued *session.IssuedSession, bindingID, operation string,
+) (protocol.Response, error) {
 	cookie := h.cookie(issued.Key.Reveal(), int(issued.CookieLifetime.Seconds()))
-	body, err := json.Marshal(bindingInstructions{
-		Name: name, RefreshURL: h.paths.Refresh + "?session=" + issued.ID.String(),
-		Credentials: []cookieCredential{{Type: "cookie", Name: cookie.Name, Attributes: cookieAttributes(*cookie)}},
+	body, err := json.Marshal(cookieRefreshInstructions{
+		Name: bindingID, RefreshURL: h.paths.Refresh + "?session=" + issued.ID.String(),
+		Credentials: []deviceBoundCookieSpec{{Type: "cookie", Name: cookie.Name, Attributes: cookieAttributes(*cookie)}},
 	})
 	if err != nil {
 		return protocol.Response{}, session.ErrInternal("encode device instructions", err)

@@ -42,8 +42,8 @@ type Service interface {
 type Handler struct {
 	Service   Service
 	Addresses httpx.AddressResolver
-	Cookies   httpx.CookieManager
-	LoginPage string // default of the parameter login; "" = none
+	Cookies   httpx.SessionCookieManager
+	LoginPage string // redirect target if the query parameter "login" is absent; "" = none
 }
 
 // Serve authorizes one request. The caller writes a returned error with WriteError.
@@ -52,14 +52,14 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	if err := validateRequest(c.Request(), p); err != nil {
 		return err
 	}
-	call := h.callFromHeaders(c.Request())
+	call := h.sessionCallFromHeaders(c.Request())
 	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
 	checked, err := h.Service.Check(c.Request().Context(), call)
 	if err == nil && checked.Anonymous {
 		err = session.ErrUnauthenticated()
 	}
 	if err != nil {
-		if location, wanted := h.loginLocation(c.Request(), p, session.CodeOf(err)); wanted {
+		if location, wanted := h.loginRedirectURL(c.Request(), p, session.CodeOf(err)); wanted {
 			c.Response().Header().Set(echo.HeaderLocation, location)
 			return c.NoContent(http.StatusFound)
 		}
@@ -73,7 +73,8 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	header.Set(headerRemoteUser, url.PathEscape(checked.User))
 	header.Set(headerRemoteGroups, joinRoles(checked.Roles))
 	if c.Request().Header.Get(headerFilterCookies) != "" {
-		header.Set("Cookie", h.Cookies.OtherCookies(c.Request())) // even if empty: it must replace the original
+		// set even if empty, so that the proxy replaces the original Cookie header
+		header.Set("Cookie", h.Cookies.HeaderWithoutSessionCookie(c.Request()))
 	}
 	if p.Status == apiv1.N200 {
 		return c.NoContent(http.StatusOK)
@@ -93,23 +94,23 @@ func validateRequest(r *http.Request, p apiv1.ForwardAuthParams) error {
 			"pages are off: they need api.cookie.name and api.pages.prefix")
 	case p.Login != "" && (!protocol.IsLocalPath(p.Login) || strings.ContainsAny(p.Login, "?#")):
 		return session.Invalid("login", "must be a path of the protected site, such as /login")
-	case p.Redirect && uriMatchesPage(r.Header.Get("X-Forwarded-Uri"), p.Login):
+	case p.Redirect && uriHasPath(r.Header.Get("X-Forwarded-Uri"), p.Login):
 		return session.Invalid("login",
 			"the login page itself is protected: the proxy must allow unauthenticated access to %s", p.Login)
 	}
 	return nil
 }
 
-// uriMatchesPage reports whether a URI, ignoring its query, refers to the page.
-func uriMatchesPage(uri, page string) bool {
+// uriHasPath reports whether a URI, ignoring its query, refers to the page.
+func uriHasPath(uri, wantPath string) bool {
 	path, _, _ := strings.Cut(uri, "?")
-	return path == page
+	return path == wantPath
 }
 
-// callFromHeaders extracts the session key from the headers of a proxied request. Authorization may hold credentials
-// for the protected site, so only a session key counts. Cookies need no origin check, because the request changes
-// nothing.
-func (h *Handler) callFromHeaders(r *http.Request) session.Call {
+// sessionCallFromHeaders extracts the session key from the headers of a proxied request. Authorization may hold
+// credentials for the protected site, so only a session key counts. Cookies need no origin check, because the request
+// changes nothing.
+func (h *Handler) sessionCallFromHeaders(r *http.Request) session.Call {
 	call := session.Call{Address: h.Addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent())}
 	if text, presented, err := httpx.BearerToken(r.Header); presented && err == nil {
 		if key, err := session.ParseKey(text); err == nil {
@@ -121,13 +122,13 @@ func (h *Handler) callFromHeaders(r *http.Request) session.Call {
 	return call
 }
 
-// loginLocation returns the redirect target for a browser navigation that requires a login.
-func (h *Handler) loginLocation(r *http.Request, p apiv1.ForwardAuthParams, code session.Code) (string, bool) {
+// loginRedirectURL returns the redirect target for a browser navigation that requires a login.
+func (h *Handler) loginRedirectURL(r *http.Request, p apiv1.ForwardAuthParams, code session.Code) (string, bool) {
 	if !p.Redirect || code != session.CodeUnauthenticated && code != session.CodeReauthenticate {
 		return "", false
 	}
 	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" && mode != "navigate" {
-		return "", false // a script would mistake the login page for its data
+		return "", false // no redirect for a script's request: it would mistake the login page for the requested data
 	}
 	query := url.Values{}
 	if code == session.CodeReauthenticate {
@@ -185,17 +186,18 @@ func SkipRequestBody(c echo.Context) {
 
 // WriteError responds to a proxy, which reads only the status. Any result other than allow or deny is 503, so that the
 // proxy retries on another node and does not treat the user as logged out.
-func WriteError(c echo.Context, status int, public *session.Error) error {
+func WriteError(c echo.Context, status int, publicErr *session.Error) error {
 	header := c.Response().Header()
 	switch status {
 	case http.StatusUnauthorized:
-		header.Set(echo.HeaderWWWAuthenticate, httpx.AuthChallenge(public.Code))
+		header.Set(echo.HeaderWWWAuthenticate, httpx.WWWAuthenticateValue(publicErr.Code))
 	case http.StatusBadRequest:
-		header.Set(headerProblem, url.PathEscape(httpx.RedactKeys(public.Field))+": "+httpx.RedactKeys(public.Message))
+		header.Set(headerProblem,
+			url.PathEscape(httpx.RedactSessionKeys(publicErr.Field))+": "+httpx.RedactSessionKeys(publicErr.Message))
 	case http.StatusForbidden, http.StatusInternalServerError:
 	default:
 		status = http.StatusServiceUnavailable
-		header.Set(echo.HeaderRetryAfter, strconv.Itoa(apiv1.CeilSeconds(max(public.RetryAfter, time.Second))))
+		header.Set(echo.HeaderRetryAfter, strconv.Itoa(apiv1.CeilSeconds(max(publicErr.RetryAfter, time.Second))))
 	}
 	return c.NoContent(status)
 }

@@ -17,7 +17,7 @@ import (
 const maxListed = 200
 
 // requireLogin wraps a page that needs a session. Other requests are redirected to the login page and back.
-func (p *pages) requireLogin(
+func (p *pageHandler) requireLogin(
 	show func(
 		ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
 	) (protocol.Response, error),
@@ -26,7 +26,7 @@ func (p *pages) requireLogin(
 		current, found, err := p.currentSession(ctx, r)
 		var resp protocol.Response
 		if found {
-			resp, err = show(ctx, callFromCookie(r), current, form)
+			resp, err = show(ctx, callWithCookieSessionKey(r), current, form)
 		}
 		if session.CodeOf(err) == session.CodeUnauthenticated || err == nil && !found {
 			to := p.paths.Login + "?" + url.Values{"return_to": {p.paths.Devices}}.Encode()
@@ -36,8 +36,8 @@ func (p *pages) requireLogin(
 	}
 }
 
-// showDevices handles GET devices.
-func (p *pages) showDevices(
+// showDevicesPage handles GET devices.
+func (p *pageHandler) showDevicesPage(
 	ctx context.Context, c session.Call, current session.CheckResult, query url.Values,
 ) (protocol.Response, error) {
 	v := p.newView(pageDevices)
@@ -49,7 +49,9 @@ func (p *pages) showDevices(
 }
 
 // loadSessions adds the sessions of the caller's user to the view.
-func (p *pages) loadSessions(ctx context.Context, c session.Call, current session.CheckResult, v *pageView) error {
+func (p *pageHandler) loadSessions(
+	ctx context.Context, c session.Call, current session.CheckResult, v *pageView,
+) error {
 	for _, permanent := range []bool{false, true} {
 		list, err := p.service.ListSessions(
 			ctx, c, session.Filter{User: current.User, Permanent: permanent}, session.PageRequest{Limit: maxListed},
@@ -67,13 +69,13 @@ func (p *pages) loadSessions(ctx context.Context, c session.Call, current sessio
 		}
 		v.More = v.More || list.NextCursor != ""
 	}
-	sortDevices(v.Devices)
-	sortDevices(v.Programs)
+	sortDevicesByLastUse(v.Devices)
+	sortDevicesByLastUse(v.Programs)
 	return nil
 }
 
-// sortDevices puts the current session first, then the most recently used.
-func sortDevices(all []deviceRow) {
+// sortDevicesByLastUse puts the current session first, then the most recently used.
+func sortDevicesByLastUse(all []deviceRow) {
 	slices.SortStableFunc(all, func(a, b deviceRow) int {
 		if a.Current != b.Current {
 			return map[bool]int{true: -1, false: 1}[a.Current]
@@ -82,8 +84,8 @@ func sortDevices(all []deviceRow) {
 	})
 }
 
-// revokeDevices handles POST devices. It revokes one of the user's sessions, or all but the current one.
-func (p *pages) revokeDevices(
+// revokeDeviceSessions handles POST devices. It revokes one of the user's sessions, or all but the current one.
+func (p *pageHandler) revokeDeviceSessions(
 	ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error) {
 	var err error
@@ -106,7 +108,7 @@ type deviceRow struct {
 	ID      string
 	Current bool   // the session viewing the page
 	Program bool   // a permanent or delegated session
-	Label   string // the user's name for it; "" = none
+	Label   string // the label that the user gave the session; "" = none
 	// Browser and System are names such as Firefox and Linux; "" = unknown. Agent names a non-browser client.
 	Browser, System, Agent string
 	Application            string          // the application that owns it; "" = none

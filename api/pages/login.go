@@ -13,7 +13,7 @@ import (
 )
 
 // showLogin handles GET login. A logged-in user need not log in again unless the page requires recent authentication.
-func (p *pages) showLogin(ctx context.Context, r *protocol.Request, query url.Values) (protocol.Response, error) {
+func (p *pageHandler) showLogin(ctx context.Context, r *protocol.Request, query url.Values) (protocol.Response, error) {
 	v, err := p.loginView(ctx, r, query)
 	if err != nil {
 		v.Page = pageMessage
@@ -22,7 +22,7 @@ func (p *pages) showLogin(ctx context.Context, r *protocol.Request, query url.Va
 	return p.templates.render(http.StatusOK, v), nil
 }
 
-func (p *pages) loginView(ctx context.Context, r *protocol.Request, form url.Values) (pageView, error) {
+func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form url.Values) (pageView, error) {
 	v := p.newView(pageLogin)
 	v.ReturnTo, v.Again = safeReturnPath(form), form.Has("max_auth_age")
 	if err := p.service.Ready(false); err != nil {
@@ -37,7 +37,7 @@ func (p *pages) loginView(ctx context.Context, r *protocol.Request, form url.Val
 }
 
 // logIn handles POST login.
-func (p *pages) logIn(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
+func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
 	if !form.Has("return_to") {
 		form.Set("return_to", p.refererPath(r))
 	}
@@ -49,25 +49,29 @@ func (p *pages) logIn(ctx context.Context, r *protocol.Request, form url.Values)
 	if id, err := session.ParseID(form.Get("end")); err == nil {
 		login.Revokes = id
 	}
-	issued, err := p.service.Login(ctx, callFromCookie(r), login)
+	issued, err := p.service.Login(ctx, callWithCookieSessionKey(r), login)
 	if err != nil {
 		v := p.newView(pageLogin)
 		v.ReturnTo, v.User = safeReturnPath(form), given.User
 		if session.CodeOf(err) == session.CodeSessionLimit {
-			v.Devices = p.revocableSessions(ctx, r, given)
+			v.Devices = p.listSessionsForLimitPrompt(ctx, r, given)
 		}
 		return protocol.Response{}, &pageError{view: v, err: err}
 	}
-	p.revokeReplacedSession(ctx, r)
+	p.revokePreviousCookieSession(ctx, r)
 	return p.completeLogin(&issued, form), nil
 }
 
-// revocableSessions lists the sessions that the user can revoke to get below a session limit. It authenticates with the
-// password that was just verified. The page cannot store it, so the user enters it again with the choice.
-func (p *pages) revocableSessions(ctx context.Context, r *protocol.Request, given session.Credentials) []deviceRow {
+// listSessionsForLimitPrompt lists the sessions that the user can revoke to get below a session limit. It authenticates
+// with the password that was just verified. The page cannot store the password, so the user must enter it again when
+// choosing a session.
+func (p *pageHandler) listSessionsForLimitPrompt(
+	ctx context.Context, r *protocol.Request, credentials session.Credentials,
+) []deviceRow {
 	c := r.Call
-	c.Credentials = &given
-	list, err := p.service.ListSessions(ctx, c, session.Filter{User: given.User}, session.PageRequest{Limit: maxListed})
+	c.Credentials = &credentials
+	list, err := p.service.ListSessions(ctx, c, session.Filter{User: credentials.User},
+		session.PageRequest{Limit: maxListed})
 	if err != nil {
 		return nil // the page has a fallback message
 	}
@@ -77,27 +81,30 @@ func (p *pages) revocableSessions(ctx context.Context, r *protocol.Request, give
 			devices = append(devices, newDeviceRow(s, time.Now()))
 		}
 	}
-	sortDevices(devices)
+	sortDevicesByLastUse(devices)
 	return devices
 }
 
-// revokeReplacedSession revokes the session whose cookie the login has just replaced. The login usually does that
-// itself, but not for an admin, whose key may also identify the caller. If this fails, the session expires normally.
-func (p *pages) revokeReplacedSession(ctx context.Context, r *protocol.Request) {
-	before := callFromCookie(r)
+// revokePreviousCookieSession revokes the session whose cookie a login has just replaced. The login normally revokes
+// it, but not if it is an admin's session, because an admin's key may have been sent to authorize the login. If
+// revocation fails, the session expires normally.
+func (p *pageHandler) revokePreviousCookieSession(ctx context.Context, r *protocol.Request) {
+	before := callWithCookieSessionKey(r)
 	before.Consistency = session.Local
 	if before.Key.IsZero() {
 		return
 	}
 	if _, err := p.service.Peek(ctx, before); err == nil {
-		_, _ = p.service.Logout(ctx, callFromCookie(r))
+		_, _ = p.service.Logout(ctx, callWithCookieSessionKey(r))
 	}
 }
 
 // reauthenticate verifies the password of the current session's user again. The session is kept.
-func (p *pages) reauthenticate(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
+func (p *pageHandler) reauthenticate(
+	ctx context.Context, r *protocol.Request, form url.Values,
+) (protocol.Response, error) {
 	proof := session.ReauthCredentials{Password: form.Get("password")}
-	c := callFromCookie(r)
+	c := callWithCookieSessionKey(r)
 	issued, err := p.service.Reauthenticate(ctx, c, proof)
 	if errors.Is(err, session.ErrKeyRotated()) { // the site rotated the key, and the new cookie is in flight
 		var next session.IssuedSession
@@ -120,7 +127,7 @@ func (p *pages) reauthenticate(ctx context.Context, r *protocol.Request, form ur
 }
 
 // completeLogin sets the cookie and redirects to the requested page.
-func (p *pages) completeLogin(issued *session.IssuedSession, form url.Values) protocol.Response {
+func (p *pageHandler) completeLogin(issued *session.IssuedSession, form url.Values) protocol.Response {
 	to := safeReturnPath(form)
 	if to == "" {
 		to = "/"
@@ -130,9 +137,10 @@ func (p *pages) completeLogin(issued *session.IssuedSession, form url.Values) pr
 	return resp
 }
 
-// refererPath returns the page for which the proxy substituted the login page, as nginx does with error_page. The
-// browser keeps that URL and sends it as Referer. The form is same-origin, so the page is too.
-func (p *pages) refererPath(r *protocol.Request) string {
+// refererPath returns the path of the page that the user originally requested, if a proxy served the login page under
+// that page's URL, as nginx does with error_page. The browser sends that URL as Referer. The form is same-origin, so
+// the page is too.
+func (p *pageHandler) refererPath(r *protocol.Request) string {
 	from, err := url.Parse(r.Header.Get("Referer"))
 	if err != nil || strings.HasPrefix(from.Path, strings.TrimSuffix(p.paths.Login, "login")) {
 		return ""

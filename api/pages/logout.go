@@ -10,7 +10,7 @@ import (
 )
 
 // showLogout handles GET logout. It only asks for confirmation, so a cross-site link or image cannot log a user out.
-func (p *pages) showLogout(ctx context.Context, r *protocol.Request, _ url.Values) (protocol.Response, error) {
+func (p *pageHandler) showLogout(ctx context.Context, r *protocol.Request, _ url.Values) (protocol.Response, error) {
 	checked, found, err := p.currentSession(ctx, r)
 	if err != nil {
 		return protocol.Response{}, err
@@ -21,9 +21,9 @@ func (p *pages) showLogout(ctx context.Context, r *protocol.Request, _ url.Value
 }
 
 // logOut handles POST logout.
-func (p *pages) logOut(ctx context.Context, r *protocol.Request, _ url.Values) (protocol.Response, error) {
+func (p *pageHandler) logOut(ctx context.Context, r *protocol.Request, _ url.Values) (protocol.Response, error) {
 	if !r.Cookie.IsZero() {
-		if _, err := p.service.Logout(ctx, callFromCookie(r)); err != nil {
+		if _, err := p.service.Logout(ctx, callWithCookieSessionKey(r)); err != nil {
 			return protocol.Response{}, err
 		}
 	}

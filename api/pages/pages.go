@@ -28,18 +28,18 @@ type Config struct {
 // Service is the part of the session service that the pages use.
 type Service interface {
 	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Logout(context.Context, session.Call) (session.Meta, error)
+	Logout(context.Context, session.Call) (session.ResponseMeta, error)
 	Peek(context.Context, session.Call) (session.CheckResult, error)
 	Reauthenticate(context.Context, session.Call, session.ReauthCredentials) (session.IssuedSession, error)
 	Rotate(context.Context, session.Call) (session.IssuedSession, error)
 	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
-	RevokeSession(context.Context, session.Call, session.ID) (session.Meta, error)
+	RevokeSession(context.Context, session.Call, session.ID) (session.ResponseMeta, error)
 	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
 	Ready(local bool) error
 }
 
-// pages serves one node. It is immutable after New.
-type pages struct {
+// pageHandler serves the login, logout and device pages of one node. It is immutable after New.
+type pageHandler struct {
 	service   Service
 	paths     pagePaths
 	templates *templates
@@ -70,7 +70,7 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 	if err != nil {
 		return protocol.Protocol{}, err
 	}
-	p := &pages{service: service, paths: pathsWithPrefix(c.Prefix), templates: t}
+	p := &pageHandler{service: service, paths: pathsWithPrefix(c.Prefix), templates: t}
 	route := func(path string, get, post formHandler) protocol.Route {
 		return protocol.Route{
 			Path: path, Methods: []string{
@@ -83,7 +83,7 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		Routes: []protocol.Route{
 			route(p.paths.Login, p.showLogin, p.logIn),
 			route(p.paths.Logout, p.showLogout, p.logOut),
-			route(p.paths.Devices, p.requireLogin(p.showDevices), p.requireLogin(p.revokeDevices)),
+			route(p.paths.Devices, p.requireLogin(p.showDevicesPage), p.requireLogin(p.revokeDeviceSessions)),
 		},
 	}, nil
 }
@@ -120,19 +120,19 @@ func errCrossOrigin() *session.Error {
 		Message: "the form must be sent by a page of this host, over HTTPS: neither Sec-Fetch-Site nor Origin confirms that"}
 }
 
-// callFromCookie returns the request's call with the key from its cookie.
-func callFromCookie(r *protocol.Request) session.Call {
+// callWithCookieSessionKey returns the request's call with the key from its cookie.
+func callWithCookieSessionKey(r *protocol.Request) session.Call {
 	c := r.Call
 	c.Key = r.Cookie
 	return c
 }
 
 // currentSession looks up the session of the request's cookie. It returns false if no user is logged in.
-func (p *pages) currentSession(ctx context.Context, r *protocol.Request) (session.CheckResult, bool, error) {
+func (p *pageHandler) currentSession(ctx context.Context, r *protocol.Request) (session.CheckResult, bool, error) {
 	if r.Cookie.IsZero() {
 		return session.CheckResult{}, false, nil
 	}
-	checked, err := p.service.Peek(ctx, callFromCookie(r))
+	checked, err := p.service.Peek(ctx, callWithCookieSessionKey(r))
 	if session.CodeOf(err) == session.CodeUnauthenticated || err == nil && checked.Anonymous {
 		return session.CheckResult{}, false, nil
 	}
@@ -140,9 +140,11 @@ func (p *pages) currentSession(ctx context.Context, r *protocol.Request) (sessio
 }
 
 // redirect returns a 303 redirect to a path on this host.
-func redirect(operation, to string) protocol.Response {
+func redirect(operation, location string) protocol.Response {
 	return protocol.Response{
-		Status: http.StatusSeeOther, Header: http.Header{"Location": {to}}, ContentType: contentType, Operation: operation,
+		Status: http.StatusSeeOther, Header: http.Header{
+			"Location": {location},
+		}, ContentType: contentType, Operation: operation,
 	}
 }
 

@@ -2,8 +2,8 @@ package pages
 
 import "github.com/hydrastore/hydrastore/session"
 
-// sampleViews returns views that exercise every part of every template.
-func sampleViews() (all []pageView) {
+// templateValidationViews returns views that exercise every part of every template.
+func templateValidationViews() (all []pageView) {
 	browserSession := deviceRow{
 		ID: "id", Current: true, Browser: "Firefox", System: "Linux", Address: "192.0.2.7", Used: roundedDuration{Days: 1},
 	}

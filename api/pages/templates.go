@@ -66,12 +66,12 @@ func loadTemplates(dir string) (*templates, error) {
 			_, err = t.set.New(name).Parse(text)
 		}
 		if err != nil {
-			return nil, withTemplateDir(dir, err)
+			return nil, prefixErrorWithTemplateDir(dir, err)
 		}
 	}
-	for _, v := range sampleViews() {
+	for _, v := range templateValidationViews() {
 		if err := t.set.ExecuteTemplate(io.Discard, v.Page+".html", v); err != nil {
-			return nil, withTemplateDir(dir, err)
+			return nil, prefixErrorWithTemplateDir(dir, err)
 		}
 	}
 	return t, nil
@@ -112,8 +112,8 @@ func readTemplate(files fs.FS, dir, name string) (string, error) {
 	return string(text), err
 }
 
-// withTemplateDir prefixes the operator's directory to the file, line and column that html/template reports.
-func withTemplateDir(dir string, err error) error {
+// prefixErrorWithTemplateDir prefixes the operator's directory to the file, line and column that html/template reports.
+func prefixErrorWithTemplateDir(dir string, err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		return err

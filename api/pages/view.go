@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Page names, which are also template names. Requestable pages are also operations in metrics.
+// Page names, which are also template names. For pages that have a URL, they are also the operation label in metrics.
 const (
 	pageLogin   = "login"
 	pageLogout  = "logout"
@@ -33,7 +33,7 @@ type pageView struct {
 	Ended             bool // a session was just revoked
 }
 
-func (p *pages) newView(page string) pageView { return pageView{Page: page, Paths: p.paths} }
+func (p *pageHandler) newView(page string) pageView { return pageView{Page: page, Paths: p.paths} }
 
 // errorView is an error as the templates see it.
 type errorView struct {
@@ -43,19 +43,19 @@ type errorView struct {
 
 // Problem kinds group error codes that users need not distinguish.
 const (
-	problemWrong       = "wrong"       // name or password; which one is never revealed
+	problemWrong       = "wrong"       // wrong user name or password; the page never reveals which
 	problemCrossOrigin = "other_site"  // the form may be cross-origin
 	problemUnavailable = "unavailable" // temporary failure; nothing was changed
 	problemUnknown     = "unknown"     // the outcome is unknown
 	problemRejected    = "rejected"    // the user cannot fix it
 )
 
-func newErrorView(public *session.Error) *errorView {
-	p := &errorView{Wait: roundDuration(public.RetryAfter)}
-	if public.RetryAfter > time.Minute { // round up
-		p.Wait = roundDuration(public.RetryAfter + time.Minute - 1)
+func newErrorView(publicErr *session.Error) *errorView {
+	p := &errorView{Wait: roundDuration(publicErr.RetryAfter)}
+	if publicErr.RetryAfter > time.Minute { // round up
+		p.Wait = roundDuration(publicErr.RetryAfter + time.Minute - 1)
 	}
-	switch public.Code {
+	switch publicErr.Code {
 	case session.CodeUnauthenticated:
 		p.Code = problemWrong
 	case session.CodeNoQuorum, session.CodeUnavailable, session.CodeOverloaded, session.CodeTooStale,
@@ -64,13 +64,13 @@ func newErrorView(public *session.Error) *errorView {
 	case session.CodeOutcomeUnknown, session.CodeIndexTimeout, session.CodeInternal:
 		p.Code = problemUnknown
 	case session.CodeThrottled, session.CodeSessionLimit, session.CodeConflict:
-		p.Code = string(public.Code)
+		p.Code = string(publicErr.Code)
 	default:
 		p.Code = problemRejected
-		if public.Field == fieldOrigin {
+		if publicErr.Field == fieldOrigin {
 			p.Code = problemCrossOrigin
 		}
-		if public.Field == "user" || public.Field == "password" { // not a valid name or password
+		if publicErr.Field == "user" || publicErr.Field == "password" { // not a valid name or password
 			p.Code = problemWrong
 		}
 	}
@@ -90,7 +90,7 @@ func (f *pageError) Unwrap() error { return f.err }
 const defaultRetryAfter = "2"
 
 // errorResponse renders an error, on the originating page if it is known.
-func (p *pages) errorResponse(f protocol.Failure) protocol.Response {
+func (p *pageHandler) errorResponse(f protocol.Failure) protocol.Response {
 	v := p.newView(pageMessage)
 	var failed *pageError
 	if errors.As(f.Err, &failed) {

@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// appState is the state that the connections of one application share at this node.
-type appState struct {
+// sharedApplicationState is the state that the connections of one application share at this node.
+type sharedApplicationState struct {
 	name      string
 	createdAt time.Time
 	held      int64 // guarded by budget.mu
@@ -22,28 +22,29 @@ type appState struct {
 
 	mu    sync.Mutex
 	conns map[*conn]struct{}
-	hub   *eventHub // from the first subscription or blocking command until the last connection leaves
+	// created by the first subscription or blocking command; kept until the application's last connection closes
+	hub *keyspaceEventHub
 }
 
-func (s *Server) appStateFor(a session.Application) *appState {
+func (s *Server) getOrCreateApplicationState(a session.Application) *sharedApplicationState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	app := s.applications[a.Name]
 	if app == nil || !app.createdAt.Equal(a.CreatedAt) {
-		app = &appState{name: a.Name, createdAt: a.CreatedAt, conns: map[*conn]struct{}{}}
+		app = &sharedApplicationState{name: a.Name, createdAt: a.CreatedAt, conns: map[*conn]struct{}{}}
 		s.applications[a.Name] = app
 	}
 	return app
 }
 
-func (a *appState) addConn(c *conn) {
+func (a *sharedApplicationState) addConn(c *conn) {
 	a.logins.Add(1)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.conns[c] = struct{}{}
 }
 
-func (a *appState) removeConn(c *conn) {
+func (a *sharedApplicationState) removeConn(c *conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if delete(a.conns, c); len(a.conns) == 0 && a.hub != nil {
@@ -53,23 +54,23 @@ func (a *appState) removeConn(c *conn) {
 }
 
 // connections returns the connections, oldest first.
-func (a *appState) connections() []*conn {
+func (a *sharedApplicationState) connections() []*conn {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(a.conns), func(x, y *conn) int { return cmp.Compare(x.id, y.id) })
 }
 
-func (a *appState) connectionCount() int {
+func (a *sharedApplicationState) connectionCount() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.conns)
 }
 
-func (c *conn) ensureHub() *eventHub {
+func (c *conn) ensureKeyspaceEventHub() *keyspaceEventHub {
 	c.app.mu.Lock()
 	defer c.app.mu.Unlock()
 	if c.app.hub == nil {
-		c.app.hub = startEventHub(c.server, c.app, c.keyspace)
+		c.app.hub = startKeyspaceEventHub(c.server, c.app, c.keyspace)
 	}
 	return c.app.hub
 }

@@ -23,32 +23,32 @@ const maxReplyDelay = 100 * time.Millisecond
 
 // pipelineBatch is the part of a pipeline that awaits execution.
 type pipelineBatch struct {
-	jobs         []replyJob
+	jobs         []pendingReply
 	transactions []session.Transaction // one for each remote job
 	held         int
 }
 
 func (b *pipelineBatch) isFull() bool { return len(b.jobs) >= maxBatchJobs || b.held >= maxBatchBytes }
 
-// replyJob produces one reply.
-type replyJob struct {
+// pendingReply produces one reply.
+type pendingReply struct {
 	request
-	kind   jobKind
+	kind   pendingReplyKind
 	remote bool
 	reply  keyspace.Reply // of jobReply
 	err    error
 	queued []request // of jobExec
 }
 
-type jobKind uint8
+type pendingReplyKind uint8
 
 const (
-	jobReply jobKind = iota // the reply or error is known
+	jobReply pendingReplyKind = iota // the reply or error is known
 	jobCommand
 	jobExec
 )
 
-func (c *conn) addJob(j replyJob, t session.Transaction) {
+func (c *conn) addPendingReply(j pendingReply, t session.Transaction) {
 	if j.remote = len(t.Commands)+len(t.Watches) > 0; j.remote {
 		t.Imported = c.client.name == ImportName
 		c.batch.transactions = append(c.batch.transactions, t)
@@ -57,22 +57,22 @@ func (c *conn) addJob(j replyJob, t session.Transaction) {
 	c.batch.held += j.held
 }
 
-// respondInOrder sends a reply or an error after the replies to all earlier commands.
-func (c *conn) respondInOrder(r request, reply keyspace.Reply, err error) {
-	c.addJob(replyJob{request: r, reply: reply, err: err}, session.Transaction{})
+// enqueueReadyReply sends a reply or an error after the replies to all earlier commands.
+func (c *conn) enqueueReadyReply(r request, reply keyspace.Reply, err error) {
+	c.addPendingReply(pendingReply{request: r, reply: reply, err: err}, session.Transaction{})
 }
 
 // enqueueCommand adds a command outside MULTI.
 func (c *conn) enqueueCommand(r request) {
-	commands := r.appendCommands(nil, c.client.db)
-	c.addJob(replyJob{request: r, kind: jobCommand}, session.Transaction{Commands: commands})
-	if r.command.run != nil { // it may change how the next command is parsed and executed
+	commands := r.appendKeyspaceCommands(nil, c.client.db)
+	c.addPendingReply(pendingReply{request: r, kind: jobCommand}, session.Transaction{Commands: commands})
+	if r.command.run != nil { // a connection command may change how the next command is parsed and executed
 		c.executeBatch()
 	}
 }
 
-// appendCommands appends the commands that the service executes for r, and sets r.count.
-func (r *request) appendCommands(commands []session.Command, db int) []session.Command {
+// appendKeyspaceCommands appends the commands that the service executes for r, and sets r.count.
+func (r *request) appendKeyspaceCommands(commands []session.Command, db int) []session.Command {
 	before := len(commands)
 	if r.command.run == nil {
 		commands = append(commands, session.Command{DB: db, Name: r.command.name, Args: r.args})
@@ -88,14 +88,14 @@ func (c *conn) executeBatch() {
 		return
 	}
 	start, b := time.Now(), c.batch
-	for jobs, transactions := b.jobs, b.transactions; len(jobs) > 0 && c.isActive(); {
-		results := c.execLeadingTransactions(transactions)
+	for jobs, transactions := b.jobs, b.transactions; len(jobs) > 0 && c.canSendReplies(); {
+		results := c.execFirstTransactions(transactions)
 		transactions = transactions[len(results):]
 		size := 0
 		for _, result := range results {
 			size += keyspace.Array(result.Replies...).Size()
 		}
-		c.withOutputReserved(size, func() { jobs = c.finishJobs(jobs, results) })
+		c.withReplyMemoryReserved(size, func() { jobs = c.sendPendingReplies(jobs, results) })
 		if len(jobs) > 0 && time.Since(start) > maxReplyDelay {
 			c.out.Flush()
 		}
@@ -105,7 +105,8 @@ func (c *conn) executeBatch() {
 	c.server.metrics.duration.Observe(time.Since(start).Seconds())
 }
 
-// resetSlice empties a slice, and keeps its memory only if an idle connection can afford that.
+// resetSlice empties a slice. It keeps the backing array only if it is small, so that idle connections hold little
+// memory.
 func resetSlice[T any](s []T) []T {
 	if cap(s) > 20 {
 		return nil
@@ -114,22 +115,24 @@ func resetSlice[T any](s []T) []T {
 	return s[:0]
 }
 
-// execLeadingTransactions returns the results of a prefix of the transactions.
-func (c *conn) execLeadingTransactions(transactions []session.Transaction) []session.TransactionResult {
+// execFirstTransactions executes the transactions, or only the first few of them, and returns the results of those
+// executed.
+func (c *conn) execFirstTransactions(transactions []session.Transaction) []session.TransactionResult {
 	if len(transactions) == 0 || c.keyspace == nil {
 		return slices.Repeat([]session.TransactionResult{{Err: errNoAuth}}, len(transactions))
 	}
 	results := c.keyspace.Exec(c.requestContext(), transactions)
 	if last := results[len(results)-1:]; session.CodeOf(last[0].Err) == session.CodeNoQuorum {
-		// Each of the others would wait for its own timeout.
+		// Without a quorum, fail the remaining transactions too. Otherwise each would wait for its own timeout.
 		return append(results, slices.Repeat(last, len(transactions)-len(results))...)
 	}
 	return results
 }
 
-// withOutputReserved charges for replies while send writes them. Their commands cannot be rejected any more, so a
-// client that exceeds the budget gets a tenth of the write timeout to read them all.
-func (c *conn) withOutputReserved(size int, send func()) {
+// withReplyMemoryReserved charges size bytes of replies to the connection's memory budget while send writes them. The
+// commands have already run and cannot be rejected, so if the budget is exceeded, the client instead gets only a tenth
+// of the write timeout to read all replies.
+func (c *conn) withReplyMemoryReserved(size int, send func()) {
 	if c.account.reserve(size, buffering) {
 		defer c.account.release(size)
 	} else if t := &c.transport; t.writeBy.IsZero() {
@@ -139,9 +142,10 @@ func (c *conn) withOutputReserved(size int, send func()) {
 	send()
 }
 
-// finishJobs sends replies until it runs out of results, and returns the remaining jobs.
-func (c *conn) finishJobs(jobs []replyJob, results []session.TransactionResult) []replyJob {
-	for ; len(jobs) > 0 && c.isActive(); jobs = jobs[1:] {
+// sendPendingReplies sends the replies of the batched commands (jobs) for which there are results, and returns the
+// remaining jobs.
+func (c *conn) sendPendingReplies(jobs []pendingReply, results []session.TransactionResult) []pendingReply {
+	for ; len(jobs) > 0 && c.canSendReplies(); jobs = jobs[1:] {
 		j := &jobs[0]
 		result := session.TransactionResult{Err: j.err}
 		if j.remote {
@@ -156,12 +160,12 @@ func (c *conn) finishJobs(jobs []replyJob, results []session.TransactionResult) 
 		case result.Aborted:
 			c.sendReply(j.command, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
 		case j.kind == jobCommand:
-			c.finishRequest(j.request, result.Replies)
+			c.sendReplyFromResults(j.request, result.Replies)
 		default:
 			c.countCommand(j.command, "ok")
 			c.out.WriteArrayHeader(len(j.queued))
 			for _, r := range j.queued {
-				c.finishRequest(r, result.Replies[:r.count])
+				c.sendReplyFromResults(r, result.Replies[:r.count])
 				result.Replies = result.Replies[r.count:]
 			}
 		}
@@ -169,7 +173,7 @@ func (c *conn) finishJobs(jobs []replyJob, results []session.TransactionResult) 
 	return jobs
 }
 
-func (c *conn) finishRequest(r request, replies []keyspace.Reply) {
+func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {
 	switch err := firstError(replies); {
 	case r.command.run == nil:
 		c.sendReply(r.command, replies[0], nil)
@@ -180,7 +184,7 @@ func (c *conn) finishRequest(r request, replies []keyspace.Reply) {
 	default:
 		r.prepared = replies
 		reply, err := r.command.run(c, r)
-		c.withOutputReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
+		c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
 	}
 }
 
@@ -223,6 +227,6 @@ func firstError(replies []keyspace.Reply) error {
 	return nil
 }
 
-func systemCommand(name string, args ...string) session.Command {
+func systemDBCommand(name string, args ...string) session.Command {
 	return session.Command{DB: keyspace.SystemDatabase, Name: name, Args: args}
 }

@@ -18,7 +18,8 @@ const (
 	probeTimeout = 200 * time.Microsecond
 )
 
-// errRequeue makes a RESP3 subscriber leave the queues while it writes messages, so that it cannot stall other waiters.
+// errRequeue makes a blocked RESP3 client leave the wait queues while its pub/sub messages are written, so that it
+// cannot stall other blocked clients.
 var errRequeue = errors.New("messages are pending")
 
 // blockingPop implements BLPOP and its relatives outside MULTI.
@@ -37,25 +38,25 @@ func (c *conn) blockingPop(r request) {
 		return
 	}
 	defer c.account.release(r.held + len(keys)*waitOverhead)
-	w := c.newWaiter(r.command.name, keys, timeout)
+	w := c.newPopWaiter(r.command.name, keys, timeout)
 	var reply keyspace.Reply
 	for err = errRequeue; errors.Is(err, errRequeue); {
-		if c.flush(); !c.isActive() {
+		if c.flush(); !c.canSendReplies() {
 			return
 		}
 		reply, err = c.awaitPop(session.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w)
 	}
-	c.withOutputReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
+	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
 }
 
-func (c *conn) newWaiter(command string, keys []string, timeout time.Duration) *popWaiter {
+func (c *conn) newPopWaiter(command string, keys []string, timeout time.Duration) *popWaiter {
 	w, valueType := &popWaiter{transport: &c.transport}, keyspace.TypeList
 	if strings.HasPrefix(command, "bz") {
 		valueType = keyspace.TypeSortedSet
 	}
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
-		w.keys = append(w.keys, waitKey{c.client.db, key, valueType})
+		w.keys = append(w.keys, blockingPopKey{c.client.db, key, valueType})
 	}
 	if timeout > 0 {
 		w.deadline = time.Now().Add(timeout)
@@ -65,16 +66,17 @@ func (c *conn) newWaiter(command string, keys []string, timeout time.Duration) *
 
 // awaitPop tries the pop at the start, after each signal and at the deadline.
 func (c *conn) awaitPop(pop session.Command, w *popWaiter) (keyspace.Reply, error) {
-	queues := &c.ensureHub().waiters
+	queues := &c.ensureKeyspaceEventHub().waiters
 	queues.addWaiter(w)
 	defer queues.removeWaiter(w)
 	defer c.setBlocked(false)
-	if queues.isBehindParkedWaiter(w) { // a follower may not have applied the push that is due to the earlier client
-		if err := c.ensureHub().registry.readBarrier(c.requestContext(), c.keyspace); err != nil {
+	if queues.isBehindBlockedWaiter(w) {
+		// catch up first: this node may not have applied a push that should go to a client that blocked earlier
+		if err := c.ensureKeyspaceEventHub().registry.readBarrier(c.requestContext(), c.keyspace); err != nil {
 			return keyspace.Reply{}, err
 		}
 	}
-	queues.awaitTurn(c.requestContext(), w)
+	queues.waitForEarlierWaiters(c.requestContext(), w)
 	for {
 		w.signaled.Store(false)
 		last := deadlinePassed(w.deadline)
@@ -83,23 +85,23 @@ func (c *conn) awaitPop(pop session.Command, w *popWaiter) (keyspace.Reply, erro
 			return replies[0], nil
 		}
 		if c.client.blocked && errors.Is(err, keyspace.ErrWrongType) {
-			err = c.recheckWrongType(w)
+			err = c.wrongTypeErrorIfUnblocked(w)
 		}
 		if err != nil || last {
 			return keyspace.Reply{Kind: keyspace.KindNullArray}, err
 		}
-		queues.parkWaiter(w)
+		queues.markWaiterBlocked(w)
 		c.setBlocked(true)
-		if err := c.awaitSignal(w); err != nil {
+		if err := c.awaitPopRetrySignal(w); err != nil {
 			return keyspace.Reply{}, err
 		}
 	}
 }
 
-// recheckWrongType decides whether a blocked client receives a WRONGTYPE error or keeps waiting (nil). As in Redis,
-// only a key of the awaited type unblocks the client; the error then concerns another key, such as BLMOVE's
+// wrongTypeErrorIfUnblocked decides whether a blocked client receives a WRONGTYPE error or keeps waiting (nil). As in
+// Redis, only a key of the awaited type unblocks the client; the error then concerns another key, such as BLMOVE's
 // destination.
-func (c *conn) recheckWrongType(w *popWaiter) error {
+func (c *conn) wrongTypeErrorIfUnblocked(w *popWaiter) error {
 	var commands []session.Command
 	for _, key := range w.keys {
 		commands = append(commands, session.Command{DB: key.db, Name: "type", Args: []string{key.name}})
@@ -112,10 +114,11 @@ func (c *conn) recheckWrongType(w *popWaiter) error {
 	return err
 }
 
-// awaitSignal reads ahead until the pop is due again. A disconnect shows only after all earlier input has been read.
-func (c *conn) awaitSignal(w *popWaiter) error {
+// awaitPopRetrySignal blocks until a key may have changed or the deadline has passed. Meanwhile it buffers the client's
+// input, because a disconnect can be detected only after all earlier input has been read.
+func (c *conn) awaitPopRetrySignal(w *popWaiter) error {
 	t, scratch := &c.transport, make([]byte, smallChunk)
-	for !c.isInterrupted() {
+	for !c.shouldStopBlocking() {
 		deadline, due := w.deadline, w.signaled.Load() || deadlinePassed(w.deadline)
 		if due {
 			t.woken.Store(false)
@@ -127,7 +130,7 @@ func (c *conn) awaitSignal(w *popWaiter) error {
 		if !t.readAhead(scratch, deadline) {
 			return resp.ErrBuffersFull
 		}
-		if due && len(t.ahead) == chunks && !c.isInterrupted() {
+		if due && len(t.ahead) == chunks && !c.shouldStopBlocking() {
 			return nil
 		}
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// topicKind distinguishes channels from patterns.
-type topicKind int
+// subscriptionKind distinguishes channels from patterns.
+type subscriptionKind int
 
 const (
-	channelTopic topicKind = iota
+	channelTopic subscriptionKind = iota
 	patternTopic
 	topicKinds
 )
@@ -31,7 +31,8 @@ const (
 	closedNoQuorum = "no_quorum"
 )
 
-// pubsubMessage is charged once, however many subscribers have yet to read it.
+// pubsubMessage is a published message. Its size counts once against the memory budget, however many subscribers have
+// yet to read it.
 type pubsubMessage struct {
 	channel, payload string
 	references       atomic.Int32
@@ -44,7 +45,7 @@ func (m *pubsubMessage) size() int { return messageOverhead + len(m.channel) + l
 
 type messageDelivery struct {
 	*pubsubMessage
-	kind  topicKind
+	kind  subscriptionKind
 	topic string
 }
 
@@ -55,7 +56,7 @@ type pubsubBroker struct {
 	arrived chan struct{}
 	inUse   atomic.Bool // there are subscribers
 
-	inboxMu sync.Mutex // the state machine waits for it, so patterns are not matched under it
+	inboxMu sync.Mutex // the state machine blocks on this lock, so pattern matching must happen outside it
 	inbox   []*pubsubMessage
 	lost    string // the reason why the inbox is incomplete
 
@@ -64,7 +65,7 @@ type pubsubBroker struct {
 	topics      [topicKinds]map[string]map[*subscriber]bool
 }
 
-func newPubsubBroker(s *Server, app *appState) *pubsubBroker {
+func newPubsubBroker(s *Server, app *sharedApplicationState) *pubsubBroker {
 	return &pubsubBroker{
 		account: memoryAccount{
 			budget: &s.budget, app: app,
@@ -78,20 +79,20 @@ func (b *pubsubBroker) publish(channel, payload string) {
 	if !b.inUse.Load() {
 		return
 	}
-	// they may be parts of a log entry
+	// Copy the strings, which may point into a log entry.
 	m := &pubsubMessage{channel: strings.Clone(channel), payload: strings.Clone(payload)}
 	if !b.account.reserve(m.size(), essential) {
 		b.disconnectAll(closedOverflow)
 		return
 	}
 	m.references.Store(1)
-	b.updateInbox(func() { b.inbox = append(b.inbox, m) })
+	b.updateInboxAndWake(func() { b.inbox = append(b.inbox, m) })
 }
 
 // disconnectAll disconnects all subscribers. It does not block.
-func (b *pubsubBroker) disconnectAll(reason string) { b.updateInbox(func() { b.lost = reason }) }
+func (b *pubsubBroker) disconnectAll(reason string) { b.updateInboxAndWake(func() { b.lost = reason }) }
 
-func (b *pubsubBroker) updateInbox(update func()) {
+func (b *pubsubBroker) updateInboxAndWake(update func()) {
 	b.inboxMu.Lock()
 	defer b.inboxMu.Unlock()
 	update()
@@ -101,7 +102,7 @@ func (b *pubsubBroker) updateInbox(update func()) {
 	}
 }
 
-func (b *pubsubBroker) releaseMessage(m *pubsubMessage) {
+func (b *pubsubBroker) unrefMessage(m *pubsubMessage) {
 	if m.references.Add(-1) == 0 {
 		b.account.release(m.size())
 	}
@@ -111,15 +112,16 @@ func (b *pubsubBroker) run(ctx context.Context) {
 	for {
 		select {
 		case <-b.arrived:
-			b.routePending()
+			b.fanOutPendingMessages()
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// routePending returns when all messages that this node has applied are in the mailboxes.
-func (b *pubsubBroker) routePending() {
+// fanOutPendingMessages moves all published messages that this node has applied into the subscribers' mailboxes before
+// it returns.
+func (b *pubsubBroker) fanOutPendingMessages() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.inboxMu.Lock()
@@ -138,10 +140,10 @@ func (b *pubsubBroker) routePending() {
 				b.fanOut(messageDelivery{m, patternTopic, pattern})
 			}
 		}
-		b.releaseMessage(m)
+		b.unrefMessage(m)
 	}
 	if len(inbox) > 0 && len(b.subscribers) > 0 && int64(b.account.usedBytes()) > b.account.budget.perAppLimit()/2 {
-		b.disconnectSlowest()
+		b.disconnectSlowestSubscribers()
 	}
 }
 
@@ -153,9 +155,10 @@ func (b *pubsubBroker) fanOut(d messageDelivery) {
 	}
 }
 
-// disconnectSlowest frees memory before a lack of it affects all subscribers. Subscribers that are about equally far
-// behind probably hold the same messages, so they are disconnected together.
-func (b *pubsubBroker) disconnectSlowest() {
+// disconnectSlowestSubscribers disconnects the subscribers with the largest backlog, to free memory before a shortage
+// affects all subscribers. Those with a similar backlog probably hold the same messages, so they are disconnected
+// together.
+func (b *pubsubBroker) disconnectSlowestSubscribers() {
 	longest := slices.MaxFunc(slices.Collect(maps.Keys(b.subscribers)), func(x, y *subscriber) int {
 		return cmp.Compare(x.backlog.Load(), y.backlog.Load())
 	}).backlog.Load()
@@ -172,9 +175,10 @@ func (b *pubsubBroker) allSubscribers() []*subscriber {
 	return slices.Collect(maps.Keys(b.subscribers))
 }
 
-// addSubscriptions starts subscriptions after the messages that this node has applied so far.
-func (b *pubsubBroker) addSubscriptions(s *subscriber, kind topicKind, names []string) {
-	b.routePending()
+// addSubscriptions subscribes s to the named channels or patterns. It first routes pending messages, so s receives none
+// that this node applied earlier.
+func (b *pubsubBroker) addSubscriptions(s *subscriber, kind subscriptionKind, names []string) {
+	b.fanOutPendingMessages()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range names {
@@ -186,9 +190,10 @@ func (b *pubsubBroker) addSubscriptions(s *subscriber, kind topicKind, names []s
 	}
 }
 
-// removeSubscriptions ends subscriptions after the messages that this node has applied so far.
-func (b *pubsubBroker) removeSubscriptions(s *subscriber, kind topicKind, names []string) {
-	b.routePending()
+// removeSubscriptions unsubscribes s from the named channels or patterns. It first routes pending messages, so s
+// receives all that this node applied earlier.
+func (b *pubsubBroker) removeSubscriptions(s *subscriber, kind subscriptionKind, names []string) {
+	b.fanOutPendingMessages()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range names {

@@ -2,7 +2,8 @@ package redis
 
 import "sync"
 
-// freeBytes of each account are not charged, so that small commands work while the budget is exhausted.
+// freeBytes is how much memory each connection may use outside the shared budget, so that small commands work while the
+// budget is exhausted.
 const freeBytes = 8 << 10
 
 // memoryBudget enforces Config.MaxHeldBytes.
@@ -22,30 +23,31 @@ func (b *memoryBudget) usedBytes() int64 {
 	return b.held
 }
 
-// reservePriority is the percentage of the limits that a reservation may fill.
-type reservePriority int64
+// memoryLimitPercent is the percentage of the limits that a reservation may fill.
+type memoryLimitPercent int64
 
 const (
-	essential reservePriority = 100
-	buffering reservePriority = 75 // clients that do not read leave capacity for the commands of others
+	essential memoryLimitPercent = 100
+	// for buffered data: clients that do not read their replies must leave memory for other clients' commands
+	buffering memoryLimitPercent = 75
 )
 
-// memoryAccount is the memory of one connection or hub. It is safe for concurrent use.
+// memoryAccount tracks the memory used by one connection or keyspaceEventHub. It is safe for concurrent use.
 type memoryAccount struct {
 	budget *memoryBudget
 
 	mu   sync.Mutex
-	app  *appState // nil before the first AUTH, when only freeBytes are available
+	app  *sharedApplicationState // nil before the first AUTH, when only freeBytes are available
 	held int
 }
 
-func chargeableBytes(held int) int64 { return int64(max(held-freeBytes, 0)) }
+func bytesOverFreeAllowance(heldBytes int) int64 { return int64(max(heldBytes-freeBytes, 0)) }
 
 // reserve charges n bytes, unless that would exceed a limit.
-func (a *memoryAccount) reserve(n int, p reservePriority) bool {
+func (a *memoryAccount) reserve(n int, p memoryLimitPercent) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if delta := chargeableBytes(a.held+n) - chargeableBytes(a.held); delta != 0 {
+	if delta := bytesOverFreeAllowance(a.held+n) - bytesOverFreeAllowance(a.held); delta != 0 {
 		b := a.budget
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -68,11 +70,11 @@ func (a *memoryAccount) usedBytes() int {
 	return a.held
 }
 
-// assignToApp moves the account to the share of an application.
-func (a *memoryAccount) assignToApp(app *appState) {
+// assignToApp makes the account's memory count against the given application's share of the budget.
+func (a *memoryAccount) assignToApp(app *sharedApplicationState) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if n := chargeableBytes(a.held); n > 0 {
+	if n := bytesOverFreeAllowance(a.held); n > 0 {
 		a.budget.mu.Lock()
 		defer a.budget.mu.Unlock()
 		a.app.held -= n

@@ -39,34 +39,34 @@ func (c *conn) updateClientInfo(update func(*clientInfo)) {
 
 const maxLabelBytes = 512
 
-func validateLabel(subject, label string) error {
-	if len(label) > maxLabelBytes {
-		return keyspace.Error(fmt.Sprintf("%s %s cannot exceed %d bytes", keyspace.CodeTooLarge, subject, maxLabelBytes))
+func validateClientInfoField(fieldName, value string) error {
+	if len(value) > maxLabelBytes {
+		return keyspace.Error(fmt.Sprintf("%s %s cannot exceed %d bytes", keyspace.CodeTooLarge, fieldName, maxLabelBytes))
 	}
-	if strings.ContainsFunc(label, func(r rune) bool { return r < '!' || r > '~' }) {
-		return keyspace.Error("ERR " + subject + " cannot contain spaces, newlines or special characters.")
+	if strings.ContainsFunc(value, func(r rune) bool { return r < '!' || r > '~' }) {
+		return keyspace.Error("ERR " + fieldName + " cannot contain spaces, newlines or special characters.")
 	}
 	return nil
 }
 
-func (c *conn) setLabel(field *string, subject, label string) (keyspace.Reply, error) {
-	err := validateLabel(subject, label)
+func (c *conn) setClientInfoField(field *string, fieldName, value string) (keyspace.Reply, error) {
+	err := validateClientInfoField(fieldName, value)
 	if err == nil {
-		c.updateClientInfo(func(*clientInfo) { *field = label })
+		c.updateClientInfo(func(*clientInfo) { *field = value })
 	}
 	return keyspace.OK(), err
 }
 
 func (c *conn) clientSetName(r request) (keyspace.Reply, error) {
-	return c.setLabel(&c.client.name, "Client names", r.args[0])
+	return c.setClientInfoField(&c.client.name, "Client names", r.args[0])
 }
 
 func (c *conn) clientSetInfo(r request) (keyspace.Reply, error) {
 	switch lowerASCII(r.args[0]) {
 	case "lib-name":
-		return c.setLabel(&c.client.library, r.args[0], r.args[1])
+		return c.setClientInfoField(&c.client.library, r.args[0], r.args[1])
 	case "lib-ver":
-		return c.setLabel(&c.client.libraryVersion, r.args[0], r.args[1])
+		return c.setClientInfoField(&c.client.libraryVersion, r.args[0], r.args[1])
 	}
 	return keyspace.Reply{}, keyspace.Error("ERR Unrecognized option '" + truncate(r.args[0], maxEchoBytes) + "'")
 }
@@ -80,7 +80,8 @@ func (c *conn) clientGetName(request) (keyspace.Reply, error) {
 
 func (c *conn) clientID(request) (keyspace.Reply, error) { return keyspace.Int(c.id), nil }
 
-// clientNoopToggle accepts exemptions from mechanisms that do not exist here: maxmemory-clients and LRU statistics.
+// clientNoopToggle accepts switches such as CLIENT NO-EVICT and ignores them: Hydrastore has neither maxmemory-clients
+// nor LRU statistics.
 func (c *conn) clientNoopToggle(r request) (keyspace.Reply, error) {
 	if value := lowerASCII(r.args[0]); value != "on" && value != "off" {
 		return keyspace.Reply{}, keyspace.ErrSyntax

@@ -10,7 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// commandSpec is a row of the command table. Without run and handle, the service executes it.
+// commandSpec describes one Redis command. If both run and handle are nil, the command is passed to the session
+// service.
 type commandSpec struct {
 	name  string // lower case; "client|id" for a subcommand
 	arity int    // see keyspace.Command
@@ -19,9 +20,11 @@ type commandSpec struct {
 
 	// run returns the reply of a connection command. Inside MULTI, it is called after the transaction has committed.
 	run func(*conn, request) (keyspace.Reply, error)
-	// prepare returns data commands whose replies run needs. They are part of the surrounding transaction.
+	// prepare returns the data commands that must be executed first, because run needs their replies. They become part of
+	// the surrounding transaction.
 	prepare func(args []string) []session.Command
-	// handle replaces run for a command that sends its own replies. It releases request.held.
+	// handle is used instead of run for a command that writes its own replies. It must release the memory reserved for the
+	// request (request.held).
 	handle func(*conn, request)
 
 	subcommands map[string]*commandSpec
@@ -34,7 +37,7 @@ const (
 	whileSubscribed              // allowed for a RESP2 subscriber
 	notQueued                    // runs at once inside MULTI
 	notInMulti
-	batched // does not depend on the outcome of earlier commands
+	batched // can join a pipeline batch, because it does not depend on the outcome of earlier commands
 )
 
 // request is a call of a command.
@@ -60,7 +63,7 @@ func newCommandTable() commandTable {
 	}
 	for _, c := range slices.Concat(
 		[]commandSpec{{name: "script", arity: -2}}, handshakeCommands(), clientCommands(), transactionCommands(),
-		subscriptionCommands(), settingCommands(), infoCommands(), introspectionCommands(),
+		subscriptionCommands(), configCommands(), infoCommands(), introspectionCommands(),
 	) {
 		c.data = &keyspace.Command{Name: c.name, Arity: c.arity}
 		if parent, name, ok := strings.Cut(c.name, "|"); ok {
@@ -124,7 +127,7 @@ func (c *conn) dispatch(f resp.Frame) {
 		}
 	}
 	switch err = c.validateRequest(r, f.Rejected, err); {
-	case !c.isActive():
+	case !c.canSendReplies():
 	case err != nil:
 		c.rejectCommand(r, err)
 	case queued:

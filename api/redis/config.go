@@ -64,16 +64,16 @@ func DefaultConfig() Config {
 // Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	err := errors.Join(
-		validateMin("max connections", int64(c.MaxConnections), 1),
-		validateMin("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
-		validateMin("max command bytes", int64(c.MaxCommandBytes), resp.BufferSize),
-		validateMin("max held bytes", c.MaxHeldBytes, 2*int64(c.MaxCommandBytes)),
-		validateMin("login timeout", int64(c.LoginTimeout), 1),
-		validateMin("read timeout", int64(c.ReadTimeout), 1),
-		validateMin("write timeout", int64(c.WriteTimeout), 1),
-		validateMin("request timeout", int64(c.RequestTimeout), 1),
-		validateMin("idle timeout", int64(c.IdleTimeout), 0),
-		validateMin("drain delay", int64(c.DrainDelay), 0),
+		validateSettingAtLeast("max connections", int64(c.MaxConnections), 1),
+		validateSettingAtLeast("max connections per network", int64(c.MaxConnectionsPerNetwork), 0),
+		validateSettingAtLeast("max command bytes", int64(c.MaxCommandBytes), resp.BufferSize),
+		validateSettingAtLeast("max held bytes", c.MaxHeldBytes, 2*int64(c.MaxCommandBytes)),
+		validateSettingAtLeast("login timeout", int64(c.LoginTimeout), 1),
+		validateSettingAtLeast("read timeout", int64(c.ReadTimeout), 1),
+		validateSettingAtLeast("write timeout", int64(c.WriteTimeout), 1),
+		validateSettingAtLeast("request timeout", int64(c.RequestTimeout), 1),
+		validateSettingAtLeast("idle timeout", int64(c.IdleTimeout), 0),
+		validateSettingAtLeast("drain delay", int64(c.DrainDelay), 0),
 	)
 	if (c.TLSCertFile == "") != (c.TLSKeyFile == "") {
 		err = errors.Join(err, errors.New("redis protocol: TLS needs both a certificate file and a key file"))
@@ -81,7 +81,7 @@ func (c Config) Validate() error {
 	return err
 }
 
-func validateMin(name string, value, minimum int64) error {
+func validateSettingAtLeast(name string, value, minimum int64) error {
 	if value < minimum {
 		return fmt.Errorf("redis protocol: %s is %d, must be at least %d", name, value, minimum)
 	}
@@ -111,7 +111,7 @@ func (c Config) loadTLS() (*tls.Config, error) {
 	return config, nil
 }
 
-func (c Config) isTrusted(address netip.Addr) bool {
+func (c Config) isTrustedProxy(address netip.Addr) bool {
 	for _, p := range c.TrustedProxies {
 		if p.Contains(address) {
 			return true

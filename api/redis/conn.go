@@ -35,8 +35,8 @@ type conn struct {
 	loginBy, commandBy time.Time
 	closing            bool // no further command is executed
 
-	keyspace     session.Keyspace // nil before AUTH
-	app          *appState        // nil before AUTH
+	keyspace     session.Keyspace        // nil before AUTH
+	app          *sharedApplicationState // nil before AUTH
 	credentials  credentials
 	failedLogins int
 
@@ -46,7 +46,7 @@ type conn struct {
 	subscribing subscriptionBatch
 	subscriber  *subscriber // nil without subscriptions
 
-	mu     sync.Mutex // held to write client, and by other goroutines to read it
+	mu     sync.Mutex // guards client; the connection's own goroutine may read it without the lock
 	client clientInfo
 }
 
@@ -72,7 +72,7 @@ func newConn(s *Server, raw *connlimit.Conn) *conn {
 
 func (c *conn) serve() {
 	defer c.close()
-	for c.isActive() {
+	for c.canSendReplies() {
 		f, err := c.in.Next()
 		if err != nil {
 			if _, malformed := errors.AsType[resp.ProtocolError](err); malformed {
@@ -102,11 +102,11 @@ func (c *conn) close() {
 	c.transport.socket.Close()
 }
 
-func (c *conn) isActive() bool { return !c.closing && c.transport.writeErr == nil }
+func (c *conn) canSendReplies() bool { return !c.closing && c.transport.writeErr == nil }
 
-// isInterrupted reports whether the connection must close instead of waiting.
-func (c *conn) isInterrupted() bool {
-	return !c.isActive() || c.transport.readErr != nil || c.server.draining.Load()
+// shouldStopBlocking reports whether the connection must close instead of waiting.
+func (c *conn) shouldStopBlocking() bool {
+	return !c.canSendReplies() || c.transport.readErr != nil || c.server.draining.Load()
 }
 
 // flush executes the batch, and sends all replies and messages.
@@ -117,13 +117,13 @@ func (c *conn) flush() {
 	c.out.Flush()
 }
 
-// Read is the reader's source. It replies to all complete commands before it waits for input.
+// Read implements io.Reader for the RESP parser. It replies to all complete commands before it waits for more input.
 func (c *conn) Read(p []byte) (int, error) {
-	if n := c.transport.takeBuffered(p); n > 0 {
+	if n := c.transport.consumeReadAheadBuffer(p); n > 0 {
 		return n, nil
 	}
 	c.flush()
-	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.isInterrupted(); c.flush() {
+	for deadline := c.readDeadline(); len(c.transport.ahead) > 0 || !c.shouldStopBlocking(); c.flush() {
 		if n := c.transport.read(p, deadline); n > 0 {
 			return n, nil
 		}
@@ -153,7 +153,8 @@ func (c *conn) readDeadline() time.Time {
 	return time.Time{}
 }
 
-// reserveCommandBytes charges a part of a command. If necessary it frees memory by executing the batch.
+// reserveCommandBytes reserves memory for a part of an incoming command. If necessary it first frees memory by
+// executing the pending batch.
 func (c *conn) reserveCommandBytes(bytes int) bool {
 	if c.account.reserve(bytes, essential) {
 		return true
@@ -162,7 +163,8 @@ func (c *conn) reserveCommandBytes(bytes int) bool {
 	return c.account.reserve(bytes, essential)
 }
 
-// requestContext bounds a call of the service. Consecutive calls share a context, which saves a timer for each.
+// requestContext returns a context with the timeout for a service call. Consecutive calls share a context, to avoid one
+// timer per call.
 func (c *conn) requestContext() context.Context {
 	timeout := c.server.config.RequestTimeout
 	if deadline, ok := c.ctx.Deadline(); !ok || time.Until(deadline) < timeout*9/10 {

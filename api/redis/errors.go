@@ -14,7 +14,8 @@ const (
 	errWrongPass keyspace.Error = "WRONGPASS invalid username-password pair or user is disabled."
 )
 
-// sendError writes an error reply, and reports the incidents of the connection layer.
+// sendError writes an error reply. It also records connection-level problems, such as an unsupported command, as
+// incidents of the application.
 func (c *conn) sendError(err error) {
 	feature, unsupported := errors.AsType[unsupportedError](err)
 	_, isReply := errors.AsType[keyspace.Error](err)

@@ -22,10 +22,12 @@ func handshakeCommands() []commandSpec {
 	}
 }
 
-// redisVersion is the version by which libraries choose commands. 7.4 would promise the expiry of hash fields.
+// redisVersion is the Redis version reported to clients, whose libraries use it to choose commands. Reporting 7.4 would
+// imply support for hash field expiry.
 const redisVersion = "7.2.0"
 
-// maxLoginAttempts closes a connection. Keys cannot be guessed; the limit raises the cost of a flood.
+// maxLoginAttempts is the number of failed logins after which a connection is closed. Keys cannot be guessed; the limit
+// only raises the cost of a flood.
 const maxLoginAttempts = 3
 
 const errHelloAuth keyspace.Error = "NOAUTH HELLO must be called with the client already authenticated, otherwise " +
@@ -54,7 +56,7 @@ func (c *conn) handleHello(r request) (_ keyspace.Reply, err error) {
 		case option == "auth" && len(args) >= 3:
 			login, args = args[1:3], args[3:]
 		case option == "setname" && len(args) >= 2:
-			name, args, err = args[1], args[2:], validateLabel("Client names", args[1])
+			name, args, err = args[1], args[2:], validateClientInfoField("Client names", args[1])
 		default:
 			err = keyspace.Error("ERR Syntax error in HELLO option '" + truncate(args[0], 20) + "'")
 		}
@@ -105,7 +107,7 @@ func (c *conn) login(user, password string) error {
 		c.forceLogout()
 		c.watches.failed = watching
 		c.keyspace, c.credentials, c.failedLogins = opened, credentials{user, key}, 0
-		c.app = c.server.appStateFor(opened.Application())
+		c.app = c.server.getOrCreateApplicationState(opened.Application())
 		c.app.addConn(c)
 		c.account.assignToApp(c.app)
 		c.in.Authenticated = true
@@ -123,13 +125,14 @@ func (c *conn) login(user, password string) error {
 	return err
 }
 
-// forceLogout is a logout that the client does not expect. A subscriber would not notice it, so its connection closes.
+// forceLogout deauthenticates the connection without a request from the client. A subscriber would not notice that, so
+// its connection is closed.
 func (c *conn) forceLogout() {
 	c.closing = c.closing || c.subscriber != nil
 	c.logout()
 }
 
-// logout releases all state that belongs to the application.
+// logout deauthenticates the connection and releases all its state that is tied to the application.
 func (c *conn) logout() {
 	if c.keyspace == nil {
 		return

@@ -97,7 +97,7 @@ func (h *fixture) advance(d time.Duration) {
 	}
 }
 
-func (h *fixture) incidents() []session.IncidentCount {
+func (h *fixture) incidents() []session.AppFailureCount {
 	a, _, err := h.node.GetApplication(h.t.Context(), operator, "shop")
 	if err != nil {
 		h.t.Fatal(err)
@@ -108,7 +108,7 @@ func (h *fixture) incidents() []session.IncidentCount {
 func (h *fixture) awaitIncident(kind session.IncidentKind, detail string) {
 	h.t.Helper()
 	testutil.Eventually(h.t, "the incident "+detail, func() bool {
-		return slices.ContainsFunc(h.incidents(), func(i session.IncidentCount) bool {
+		return slices.ContainsFunc(h.incidents(), func(i session.AppFailureCount) bool {
 			return i.Kind == kind && i.Detail == detail
 		})
 	})

@@ -7,22 +7,22 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// eventHub passes the events of one application to its subscribers and blocked clients at this node.
-type eventHub struct {
+// keyspaceEventHub passes the events of one application to its subscribers and blocked clients at this node.
+type keyspaceEventHub struct {
 	broker   *pubsubBroker
-	registry *subscriptionRegistry
-	waiters  waitQueues
+	registry *subscriptionCountReplicator
+	waiters  popWaiterQueues
 	stop     context.CancelFunc
 }
 
-// checkInterval is how often idle subscribers are checked for a revoked key.
+// checkInterval is how often the node checks whether the application key of an idle subscriber has been revoked.
 const checkInterval = time.Second
 
-func startEventHub(s *Server, app *appState, k session.Keyspace) *eventHub {
+func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k session.Keyspace) *keyspaceEventHub {
 	ctx, cancel := context.WithCancel(context.Background())
-	h := &eventHub{
-		broker: newPubsubBroker(s, app), registry: newSubscriptionRegistry(), waiters: waitQueues{
-			queues: map[waitKey][]*popWaiter{},
+	h := &keyspaceEventHub{
+		broker: newPubsubBroker(s, app), registry: newSubscriptionCountReplicator(), waiters: popWaiterQueues{
+			queues: map[blockingPopKey][]*popWaiter{},
 		},
 		stop: cancel,
 	}
@@ -30,30 +30,30 @@ func startEventHub(s *Server, app *appState, k session.Keyspace) *eventHub {
 	s.running.Go(func() {
 		h.broker.run(ctx)
 		stopListening()
-		h.broker.routePending() // releases the memory of the last messages
+		h.broker.fanOutPendingMessages() // releases the memory of the last messages
 	})
-	s.running.Go(func() { h.runMaintenance(ctx, s.config.RequestTimeout) })
+	s.running.Go(func() { h.runPeriodicMaintenance(ctx, s.config.RequestTimeout) })
 	return h
 }
 
 // handleEvent runs with the state machine locked.
-func (h *eventHub) handleEvent(e session.KeyspaceEvent) {
+func (h *keyspaceEventHub) handleEvent(e session.KeyspaceEvent) {
 	switch e.Kind {
 	case session.KeyspaceMessage:
 		h.broker.publish(e.Channel, e.Message)
 	case session.KeyspaceReady:
 		if e.AnyKey {
-			h.waiters.signalAll()
+			h.waiters.wakeFirstWaiterOfAllKeys()
 		} else {
-			h.waiters.signalKey(e.DB, e.Key)
+			h.waiters.wakeFirstWaiterOfKey(e.DB, e.Key)
 		}
 	case session.KeyspaceGap:
 		h.broker.disconnectAll(closedGap)
-		h.waiters.signalAll()
+		h.waiters.wakeFirstWaiterOfAllKeys()
 	}
 }
 
-func (h *eventHub) runMaintenance(ctx context.Context, timeout time.Duration) {
+func (h *keyspaceEventHub) runPeriodicMaintenance(ctx context.Context, timeout time.Duration) {
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for tick := time.Duration(1); ; tick++ {
@@ -71,7 +71,8 @@ func (h *eventHub) runMaintenance(ctx context.Context, timeout time.Duration) {
 			}
 		}
 		if tick%(renewInterval/checkInterval) == 0 {
-			h.waiters.signalAll() // a retry detects a revoked key or a lost quorum
+			// make blocked clients retry, so that they detect a revoked key or a lost quorum
+			h.waiters.wakeFirstWaiterOfAllKeys()
 		}
 		if authorized != nil {
 			attempt, cancel := context.WithTimeout(ctx, timeout)

@@ -40,7 +40,7 @@ func infoCommands() []commandSpec {
 	}
 }
 
-// handleWait never blocks: a quorum has every acknowledged write already.
+// handleWait implements WAIT. It never blocks, because every acknowledged write is already replicated to a quorum.
 func (c *conn) handleWait(r request) (keyspace.Reply, error) {
 	_, replicasErr := keyspace.ParseInt(r.args[0])
 	timeout, err := keyspace.ParseInt(r.args[1])
@@ -75,7 +75,8 @@ func (c *conn) handleInfo(r request) (keyspace.Reply, error) {
 	return verbatimReply(strings.Join(sections, "\r\n")), nil
 }
 
-// infoSections has the application's memory and keys in the cluster, and its clients and commands at this node.
+// infoSections returns the sections of INFO: the application's cluster-wide memory and key counts, and its clients and
+// commands at this node.
 func (c *conn) infoSections() []infoSection {
 	app := c.keyspace.Application()
 	uptime := int64(time.Since(c.server.startedAt).Seconds())

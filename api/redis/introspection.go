@@ -60,7 +60,8 @@ func (c *conn) commandInfo(r request) (keyspace.Reply, error) {
 	return keyspace.Array(infos...), nil
 }
 
-// describeCommand leaves ACL categories, tips, key specifications and subcommands empty.
+// describeCommand returns a command's entry in the reply to COMMAND. ACL categories, tips, key specifications and
+// subcommands are left empty.
 func describeCommand(c *keyspace.Command) keyspace.Reply {
 	empty := keyspace.Reply{Kind: keyspace.KindSet}
 	properties := empty

@@ -17,50 +17,53 @@ const (
 	// subscriptionLease is how long the cluster still counts the subscribers of a failed node.
 	subscriptionLease = 15 * time.Second
 	renewInterval     = subscriptionLease / 3
-	// serverRetention is how long the id of a failed node stays in keyspace.PubSubServers.
+	// serverRetention is how long a failed node's ID stays in the cluster's set of nodes with subscribers
+	// (keyspace.PubSubServers).
 	serverRetention = 4 * subscriptionLease
 	// maxUpdateBytes bounds one transaction of the registry.
 	maxUpdateBytes = 256 << 10
 )
 
-type topic struct {
-	kind topicKind
+type channelOrPattern struct {
+	kind subscriptionKind
 	name string
 }
 
-// subscriptionRegistry replicates the subscription counts of a hub for PUBLISH and PUBSUB; see
-// [keyspace.PubSubServers]. It writes absolute counts, so a write with an unknown outcome can be repeated.
-type subscriptionRegistry struct {
+// subscriptionCountReplicator replicates this node's subscriber counts for one application, so that PUBLISH and PUBSUB
+// can report cluster-wide totals; see [keyspace.PubSubServers]. It writes absolute counts, so a write with an unknown
+// outcome can be repeated.
+type subscriptionCountReplicator struct {
 	id          string
 	keys        [topicKinds]string
 	clusterTime atomic.Int64 // Unix seconds, as last seen
 
-	storing chan struct{} // a lock for store and rewrite; concurrent changes share a write
-	rewrite bool          // the stored hashes are wrong
+	// a semaphore that serializes writes of the counts and guards rewrite; concurrent changes share one write
+	storing chan struct{}
+	rewrite bool // the stored hashes are wrong
 
 	mu        sync.Mutex
 	counts    [topicKinds]map[string]int
-	dirty     map[topic]bool
+	dirty     map[channelOrPattern]bool
 	contactAt time.Time // when the cluster last responded to a write
 }
 
-func newSubscriptionRegistry() *subscriptionRegistry {
+func newSubscriptionCountReplicator() *subscriptionCountReplicator {
 	id := rand.Text()
-	return &subscriptionRegistry{
+	return &subscriptionCountReplicator{
 		id: id, keys: [...]string{keyspace.PubSubChannels + id, keyspace.PubSubPatterns + id},
 		storing: make(chan struct{}, 1),
-		counts:  [topicKinds]map[string]int{{}, {}}, dirty: map[topic]bool{},
+		counts:  [topicKinds]map[string]int{{}, {}}, dirty: map[channelOrPattern]bool{},
 	}
 }
 
-func (r *subscriptionRegistry) adjustCounts(kind topicKind, names []string, delta int) {
+func (r *subscriptionCountReplicator) adjustCounts(kind subscriptionKind, names []string, delta int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.counts[channelTopic])+len(r.counts[patternTopic]) == 0 {
 		r.contactAt = time.Now() // a new lease starts
 	}
 	for _, name := range names {
-		r.dirty[topic{kind, name}] = true
+		r.dirty[channelOrPattern{kind, name}] = true
 		if r.counts[kind][name] += delta; r.counts[kind][name] == 0 {
 			delete(r.counts[kind], name)
 		}
@@ -69,16 +72,16 @@ func (r *subscriptionRegistry) adjustCounts(kind topicKind, names []string, delt
 
 // readBarrier is a linearizable read: afterwards this node has applied all writes that were acknowledged before the
 // call.
-func (r *subscriptionRegistry) readBarrier(ctx context.Context, k session.Keyspace) error {
-	_, err := r.transact(ctx, k, systemCommand("exists", keyspace.PubSubServers))
+func (r *subscriptionCountReplicator) readBarrier(ctx context.Context, k session.Keyspace) error {
+	_, err := r.runTransactionAndUpdateTime(ctx, k, systemDBCommand("exists", keyspace.PubSubServers))
 	return err
 }
 
-// transact also updates clusterTime.
-func (r *subscriptionRegistry) transact(
+// runTransactionAndUpdateTime also updates clusterTime.
+func (r *subscriptionCountReplicator) runTransactionAndUpdateTime(
 	ctx context.Context, k session.Keyspace, c ...session.Command,
 ) ([]keyspace.Reply, error) {
-	replies, err := runTransaction(ctx, k, append(c, systemCommand("time"))...)
+	replies, err := runTransaction(ctx, k, append(c, systemDBCommand("time"))...)
 	if err != nil {
 		return nil, err
 	}
@@ -87,22 +90,23 @@ func (r *subscriptionRegistry) transact(
 	return replies, err
 }
 
-// renewLease extends the lease if that is due, and reports whether it still holds.
-func (r *subscriptionRegistry) renewLease(ctx context.Context, k session.Keyspace) bool {
-	if r.sinceLastContact() >= renewInterval {
+// renewLease refreshes the TTL of this node's replicated subscriber counts if that is due, and reports whether they
+// have not yet expired.
+func (r *subscriptionCountReplicator) renewLease(ctx context.Context, k session.Keyspace) bool {
+	if r.timeSinceLeaseRenewal() >= renewInterval {
 		_ = r.flushCounts(ctx, k) // retried at the next call
 	}
-	return r.sinceLastContact() < subscriptionLease
+	return r.timeSinceLeaseRenewal() < subscriptionLease
 }
 
-func (r *subscriptionRegistry) sinceLastContact() time.Duration {
+func (r *subscriptionCountReplicator) timeSinceLeaseRenewal() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Since(r.contactAt)
 }
 
-// flushCounts returns when the cluster has all earlier adjustments.
-func (r *subscriptionRegistry) flushCounts(ctx context.Context, k session.Keyspace) error {
+// flushCounts blocks until all earlier changes to the subscriber counts have been written to the cluster.
+func (r *subscriptionCountReplicator) flushCounts(ctx context.Context, k session.Keyspace) error {
 	select {
 	case r.storing <- struct{}{}:
 		defer func() { <-r.storing }()
@@ -110,17 +114,18 @@ func (r *subscriptionRegistry) flushCounts(ctx context.Context, k session.Keyspa
 		return session.ErrNoQuorum()
 	}
 	for {
-		changes, lengths := r.takeChanges()
-		if len(changes) == 0 && r.sinceLastContact() < renewInterval {
+		changes, lengths := r.takePendingCountUpdates()
+		if len(changes) == 0 && r.timeSinceLeaseRenewal() < renewInterval {
 			return nil
 		}
-		stored, err := r.writeChanges(ctx, k, changes, lengths == [topicKinds]int{})
+		stored, err := r.writeCountUpdates(ctx, k, changes, lengths == [topicKinds]int{})
 		if _, rejected := errors.AsType[keyspace.Error](err); err == nil || rejected {
 			r.mu.Lock()
 			r.contactAt = time.Now()
 			r.mu.Unlock()
 		}
-		// The lengths differ after the lease has expired or a backup was restored.
+		// The stored hashes have unexpected lengths if their TTL has expired or a backup was restored. They are then
+		// rewritten in full.
 		rewritten := r.rewrite
 		if r.rewrite = err != nil || stored != lengths; err != nil || !r.rewrite || rewritten {
 			return err
@@ -128,40 +133,43 @@ func (r *subscriptionRegistry) flushCounts(ctx context.Context, k session.Keyspa
 	}
 }
 
-// takeChanges returns the commands that update the hashes, and the lengths that these have afterwards.
-func (r *subscriptionRegistry) takeChanges() (changes []session.Command, lengths [topicKinds]int) {
+// takePendingCountUpdates returns the commands that write the pending subscriber counts to this node's Redis hashes,
+// and the expected length of each hash afterwards.
+func (r *subscriptionCountReplicator) takePendingCountUpdates() (changes []session.Command, lengths [topicKinds]int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.rewrite {
-		changes = append(changes, systemCommand("del", r.keys[:]...))
+		changes = append(changes, systemDBCommand("del", r.keys[:]...))
 		clear(r.dirty)
 		for kind := range topicKinds {
 			for name := range r.counts[kind] {
-				r.dirty[topic{kind, name}] = true
+				r.dirty[channelOrPattern{kind, name}] = true
 			}
 		}
 	}
 	for t := range r.dirty {
 		if n := r.counts[t.kind][t.name]; n > 0 {
-			changes = append(changes, systemCommand("hset", r.keys[t.kind], t.name, strconv.Itoa(n)))
+			changes = append(changes, systemDBCommand("hset", r.keys[t.kind], t.name, strconv.Itoa(n)))
 		} else {
-			changes = append(changes, systemCommand("hdel", r.keys[t.kind], t.name))
+			changes = append(changes, systemDBCommand("hdel", r.keys[t.kind], t.name))
 		}
 	}
-	r.dirty = map[topic]bool{}
+	r.dirty = map[channelOrPattern]bool{}
 	return changes, [...]int{len(r.counts[channelTopic]), len(r.counts[patternTopic])}
 }
 
-// writeChanges executes the changes in transactions that each extend the lease, and returns the lengths of the hashes.
-func (r *subscriptionRegistry) writeChanges(
-	ctx context.Context, k session.Keyspace, changes []session.Command, empty bool,
+// writeCountUpdates writes subscriber counts to this node's Redis hashes, in transactions that each refresh the TTL. It
+// returns the resulting length of each hash.
+func (r *subscriptionCountReplicator) writeCountUpdates(
+	ctx context.Context, k session.Keyspace, changes []session.Command, noSubscriptions bool,
 ) ([topicKinds]int, error) {
 	for {
 		n := 0
 		for size := 0; n < len(changes) && size < maxUpdateBytes; n++ {
 			size += subscriptionOverhead + len(changes[n].Args[1])
 		}
-		replies, err := r.transact(ctx, k, append(changes[:n:n], r.leaseCommands(empty)...)...)
+		replies, err := r.runTransactionAndUpdateTime(ctx, k,
+			append(changes[:n:n], r.leaseRenewalCommands(noSubscriptions)...)...)
 		if err != nil {
 			return [topicKinds]int{}, err
 		}
@@ -171,17 +179,17 @@ func (r *subscriptionRegistry) writeChanges(
 	}
 }
 
-func (r *subscriptionRegistry) leaseCommands(empty bool) []session.Command {
+func (r *subscriptionCountReplicator) leaseRenewalCommands(noSubscriptions bool) []session.Command {
 	now, lease := r.clusterTime.Load(), strconv.FormatInt(subscriptionLease.Milliseconds(), 10)
 	stale := strconv.FormatInt(now-int64(serverRetention.Seconds()), 10)
-	membership := systemCommand("zadd", keyspace.PubSubServers, strconv.FormatInt(now, 10), r.id)
-	if empty {
-		membership = systemCommand("zrem", keyspace.PubSubServers, r.id)
+	membership := systemDBCommand("zadd", keyspace.PubSubServers, strconv.FormatInt(now, 10), r.id)
+	if noSubscriptions {
+		membership = systemDBCommand("zrem", keyspace.PubSubServers, r.id)
 	}
 	return []session.Command{
-		systemCommand("hlen", r.keys[channelTopic]), systemCommand("hlen", r.keys[patternTopic]),
-		systemCommand("pexpire", r.keys[channelTopic], lease), systemCommand("pexpire", r.keys[patternTopic], lease),
-		membership, systemCommand("zremrangebyscore", keyspace.PubSubServers, "-inf", stale),
-		systemCommand("pexpire", keyspace.PubSubServers, lease),
+		systemDBCommand("hlen", r.keys[channelTopic]), systemDBCommand("hlen", r.keys[patternTopic]),
+		systemDBCommand("pexpire", r.keys[channelTopic], lease), systemDBCommand("pexpire", r.keys[patternTopic], lease),
+		membership, systemDBCommand("zremrangebyscore", keyspace.PubSubServers, "-inf", stale),
+		systemDBCommand("pexpire", keyspace.PubSubServers, lease),
 	}
 }

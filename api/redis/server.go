@@ -41,7 +41,7 @@ type Server struct {
 	mu           sync.Mutex
 	listeners    []net.Listener
 	conns        map[*conn]struct{}
-	applications map[string]*appState
+	applications map[string]*sharedApplicationState
 }
 
 // New returns a server. It does not listen or start goroutines.
@@ -51,7 +51,9 @@ func New(config Config, service Service) (*Server, error) {
 	}
 	s := &Server{
 		config: config.withDefaults(), service: service, commands: newCommandTable(), startedAt: time.Now(),
-		conns: map[*conn]struct{}{}, applications: map[string]*appState{}, budget: memoryBudget{max: config.MaxHeldBytes},
+		conns: map[*conn]struct{}{}, applications: map[string]*sharedApplicationState{}, budget: memoryBudget{
+			max: config.MaxHeldBytes,
+		},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	var err error
@@ -59,7 +61,7 @@ func New(config Config, service Service) (*Server, error) {
 		return nil, err
 	}
 	s.connections = connlimit.New(connlimit.Limits{
-		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrusted,
+		Total: s.config.MaxConnections, PerSubnet: s.config.MaxConnectionsPerNetwork, Trusted: s.config.isTrustedProxy,
 	})
 	if s.metrics, err = newMetrics(s.config.Registerer, s.connections, &s.budget); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)

@@ -9,26 +9,26 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func settingCommands() []commandSpec {
+func configCommands() []commandSpec {
 	return []commandSpec{
 		{name: "config", arity: -2},
-		{name: "config|get", arity: -3, prepare: prepareConfigGet, run: (*conn).configGet},
-		{name: "config|set", arity: -4, prepare: prepareConfigSet, run: (*conn).configSet},
+		{name: "config|get", arity: -3, prepare: keyspaceCommandsForConfigGet, run: (*conn).configGet},
+		{name: "config|set", arity: -4, prepare: keyspaceCommandsForConfigSet, run: (*conn).configSet},
 	}
 }
 
-func matchesSetting(patterns []string, name string) bool {
+func anyPatternMatchesSetting(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return keyspace.Match(strings.ToLower(p), name) })
 }
 
-func prepareConfigGet(patterns []string) []session.Command {
-	if !matchesSetting(patterns, keyspace.NotifySetting) {
+func keyspaceCommandsForConfigGet(patterns []string) []session.Command {
+	if !anyPatternMatchesSetting(patterns, keyspace.NotifySetting) {
 		return nil
 	}
-	return []session.Command{systemCommand("get", keyspace.NotifySetting)}
+	return []session.Command{systemDBCommand("get", keyspace.NotifySetting)}
 }
 
-// configGet has the settings of Redis that have an equivalent here.
+// configGet implements CONFIG GET for the Redis settings that have an equivalent in Hydrastore.
 func (c *conn) configGet(r request) (keyspace.Reply, error) {
 	app, config := c.keyspace.Application(), &c.server.config
 	var pairs []string
@@ -41,7 +41,7 @@ func (c *conn) configGet(r request) (keyspace.Reply, error) {
 		{"maxmemory-policy", maxmemoryPolicy(app)}, {"slowlog-log-slower-than", -1},
 		{"timeout", int64(config.IdleTimeout.Seconds())},
 	} {
-		if matchesSetting(r.args, setting.name) {
+		if anyPatternMatchesSetting(r.args, setting.name) {
 			pairs = append(pairs, setting.name, fmt.Sprint(setting.value))
 		}
 	}
@@ -51,14 +51,14 @@ func (c *conn) configGet(r request) (keyspace.Reply, error) {
 	return keyspace.Map(bulkReplies(pairs...)...), nil
 }
 
-func prepareConfigSet(args []string) []session.Command {
+func keyspaceCommandsForConfigSet(args []string) []session.Command {
 	switch classes, err := parseConfigSet(args); {
 	case err != nil:
 		return nil
 	case classes == "":
-		return []session.Command{systemCommand("del", keyspace.NotifySetting)}
+		return []session.Command{systemDBCommand("del", keyspace.NotifySetting)}
 	default:
-		return []session.Command{systemCommand("set", keyspace.NotifySetting, classes)}
+		return []session.Command{systemDBCommand("set", keyspace.NotifySetting, classes)}
 	}
 }
 
@@ -69,7 +69,8 @@ func (c *conn) configSet(r request) (keyspace.Reply, error) {
 
 // parseConfigSet returns the canonical value of notify-keyspace-events, the only setting that clients can change.
 func parseConfigSet(args []string) (string, error) {
-	const all, others, unsupported = "g$lshzxetda", "nKE", "mocSTIV" // in the order in which Redis prints them
+	// event class flags, in the order in which Redis prints them
+	const all, others, unsupported = "g$lshzxetda", "nKE", "mocSTIV"
 	switch {
 	case len(args)%2 != 0:
 		return "", keyspace.ErrSyntax

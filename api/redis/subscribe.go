@@ -12,22 +12,23 @@ import (
 func subscriptionCommands() []commandSpec {
 	const mode = whileSubscribed | notInMulti
 	return []commandSpec{
-		{name: "subscribe", arity: -2, flags: mode, handle: batchSubscriptions(channelTopic.subscribe)},
-		{name: "psubscribe", arity: -2, flags: mode, handle: batchSubscriptions(patternTopic.subscribe)},
-		{name: "unsubscribe", arity: -1, flags: mode, handle: batchSubscriptions(channelTopic.unsubscribe)},
-		{name: "punsubscribe", arity: -1, flags: mode, handle: batchSubscriptions(patternTopic.unsubscribe)},
+		{name: "subscribe", arity: -2, flags: mode, handle: batchingSubscriptionHandler(channelTopic.subscribe)},
+		{name: "psubscribe", arity: -2, flags: mode, handle: batchingSubscriptionHandler(patternTopic.subscribe)},
+		{name: "unsubscribe", arity: -1, flags: mode, handle: batchingSubscriptionHandler(channelTopic.unsubscribe)},
+		{name: "punsubscribe", arity: -1, flags: mode, handle: batchingSubscriptionHandler(patternTopic.unsubscribe)},
 	}
 }
 
-// subscriptionBatch is a sequence of equal subscription commands that run as one, with one write to the log. Celery
-// sends a SUBSCRIBE for each task without waiting for the reply, and misses results if the connection falls behind.
+// subscriptionBatch merges consecutive subscription commands of the same type, so that they need only one write to the
+// log. Celery sends a SUBSCRIBE for each task without waiting for the reply, and misses results if the connection falls
+// behind.
 type subscriptionBatch struct {
 	request  // with the arguments of all
 	requests int
 	execute  func(*conn, subscriptionBatch)
 }
 
-func batchSubscriptions(execute func(*conn, subscriptionBatch)) func(*conn, request) {
+func batchingSubscriptionHandler(execute func(*conn, subscriptionBatch)) func(*conn, request) {
 	return func(c *conn, r request) {
 		run := &c.subscribing
 		run.command, run.execute, run.args = r.command, execute, append(run.args, r.args...)
@@ -39,7 +40,7 @@ func batchSubscriptions(execute func(*conn, subscriptionBatch)) func(*conn, requ
 
 func (run *subscriptionBatch) canAppend(r request) bool {
 	return r.command == run.command && len(r.args) > 0 && len(run.args) < maxBatchJobs &&
-		subscriptionBytes(r.args) <= maxTopicBytes
+		subscriptionMemoryBytes(r.args) <= maxTopicBytes
 }
 
 func (c *conn) flushSubscriptionBatch() {
@@ -57,19 +58,22 @@ const (
 	errTopicTooLarge keyspace.Error = keyspace.CodeTooLarge + " a channel or pattern cannot exceed 16 KiB"
 )
 
-func subscriptionBytes(names []string) (size int) {
+func subscriptionMemoryBytes(names []string) (size int) {
 	for _, name := range names {
 		size += subscriptionOverhead + len(name)
 	}
 	return size
 }
 
-// subscriptionChanges returns the distinct names whose subscription a command adds (delta 1) or removes (delta -1), and
-// the number of subscriptions after each argument.
-func (c *conn) subscriptionChanges(kind topicKind, names []string, delta int) (changed []string, counts []int) {
+// planSubscriptionChanges returns the distinct names whose subscription a command adds (delta 1) or removes (delta -1),
+// and the number of subscriptions after each argument.
+func (c *conn) planSubscriptionChanges(
+	kind subscriptionKind, names []string, delta int,
+) (changed []string, counts []int) {
 	if c.subscriber == nil {
 		c.subscriber = &subscriber{
-			eventHub: c.ensureHub(), keyspace: c.keyspace, transport: &c.transport, topics: [topicKinds]map[string]bool{{}, {}},
+			keyspaceEventHub: c.ensureKeyspaceEventHub(), keyspace: c.keyspace, transport: &c.transport,
+			topics: [topicKinds]map[string]bool{{}, {}},
 		}
 	}
 	seen := map[string]bool{}
@@ -82,11 +86,11 @@ func (c *conn) subscriptionChanges(kind topicKind, names []string, delta int) (c
 	return changed, counts
 }
 
-func (kind topicKind) subscribe(c *conn, r subscriptionBatch) {
-	added, counts := c.subscriptionChanges(kind, r.args, 1)
+func (kind subscriptionKind) subscribe(c *conn, r subscriptionBatch) {
+	added, counts := c.planSubscriptionChanges(kind, r.args, 1)
 	if err := c.addSubscriptions(kind, added); err != nil {
 		for range r.requests {
-			c.respondInOrder(r.request, keyspace.Reply{}, err)
+			c.enqueueReadyReply(r.request, keyspace.Reply{}, err)
 			r.held = 0
 		}
 	} else {
@@ -95,12 +99,10 @@ func (kind topicKind) subscribe(c *conn, r subscriptionBatch) {
 	c.onSubscriptionsChanged()
 }
 
-// addSubscriptions takes three steps, so that each subscriber that PUBLISH counts receives the message:
-//
-//  1. This node applies all acknowledged messages, which the subscriber must not receive.
-//  2. The mailbox starts to fill.
-//  3. The cluster counts the subscriptions.
-func (c *conn) addSubscriptions(kind topicKind, names []string) error {
+// addSubscriptions subscribes the connection in three steps, so that every subscriber counted by PUBLISH receives the
+// message. First this node applies all acknowledged messages, which the subscriber must not receive. Then it starts
+// queuing new messages for the subscriber. Finally it adds the subscriptions to the cluster-wide counts.
+func (c *conn) addSubscriptions(kind subscriptionKind, names []string) error {
 	s := c.subscriber
 	if slices.ContainsFunc(names, func(name string) bool { return len(name) > maxTopicBytes }) {
 		c.keyspace.Report(session.IncidentTooLarge, "SUBSCRIBE")
@@ -109,7 +111,7 @@ func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 	if err := s.registry.readBarrier(c.requestContext(), c.keyspace); err != nil {
 		return err
 	}
-	if !c.account.reserve(subscriptionBytes(names), essential) {
+	if !c.account.reserve(subscriptionMemoryBytes(names), essential) {
 		return resp.ErrBuffersFull
 	}
 	s.broker.addSubscriptions(s, kind, names)
@@ -127,14 +129,14 @@ func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 	return err
 }
 
-// unsubscribe reverses the steps of addSubscriptions. It succeeds without a quorum, too: the registry is then corrected
-// by its next renewal or expires.
-func (kind topicKind) unsubscribe(c *conn, r subscriptionBatch) {
+// unsubscribe reverses the steps of addSubscriptions. It succeeds even without a quorum: the cluster-wide subscriber
+// counts are then corrected at their next periodic write, or expire.
+func (kind subscriptionKind) unsubscribe(c *conn, r subscriptionBatch) {
 	names := r.args
 	if len(names) == 0 && c.subscriber != nil {
 		names = slices.Sorted(maps.Keys(c.subscriber.topics[kind]))
 	}
-	removed, counts := c.subscriptionChanges(kind, names, -1)
+	removed, counts := c.planSubscriptionChanges(kind, names, -1)
 	if s := c.subscriber; len(removed) > 0 {
 		s.registry.adjustCounts(kind, removed, -1)
 		if s.registry.flushCounts(c.requestContext(), c.keyspace) == nil {
@@ -151,9 +153,9 @@ func (kind topicKind) unsubscribe(c *conn, r subscriptionBatch) {
 	c.onSubscriptionsChanged()
 }
 
-func (c *conn) removeSubscriptions(kind topicKind, names []string) {
+func (c *conn) removeSubscriptions(kind subscriptionKind, names []string) {
 	c.subscriber.broker.removeSubscriptions(c.subscriber, kind, names)
-	c.account.release(subscriptionBytes(names))
+	c.account.release(subscriptionMemoryBytes(names))
 }
 
 // dropSubscriptions ends all subscriptions without replies.
@@ -192,13 +194,14 @@ func (c *conn) confirmSubscriptions(r subscriptionBatch, names []keyspace.Reply,
 	c.account.release(r.held)
 }
 
-// deliverMessages writes the messages that this node has applied.
+// deliverMessages sends the client its pending pub/sub messages, up to the last one that this node has applied.
 func (c *conn) deliverMessages() {
-	if s := c.subscriber; s != nil && c.isActive() {
-		s.broker.routePending()
+	if s := c.subscriber; s != nil && c.canSendReplies() {
+		s.broker.fanOutPendingMessages()
 		checked := false
 		s.drain(func(d messageDelivery) {
-			if !checked && !c.keyspace.Authorized() { // after taking the messages, so that none follows the revocation
+			if !checked && !c.keyspace.Authorized() {
+				// checked after dequeuing, so that no message published after the key's revocation is delivered
 				s.disconnect(closedRevoked)
 			}
 			checked = true

@@ -9,7 +9,7 @@ import (
 
 // subscriber is the mailbox of a connection.
 type subscriber struct {
-	*eventHub
+	*keyspaceEventHub
 	keyspace  session.Keyspace
 	transport *transport
 	topics    [topicKinds]map[string]bool // belongs to the connection's goroutine
@@ -48,7 +48,7 @@ func (s *subscriber) drain(consume func(messageDelivery)) {
 		consume(d)
 		mailbox[i] = messageDelivery{}
 		s.broker.account.release(messageOverhead)
-		s.broker.releaseMessage(d.pubsubMessage)
+		s.broker.unrefMessage(d.pubsubMessage)
 		s.backlog.Add(-int64(d.size()))
 	}
 }

@@ -25,23 +25,23 @@ type multiState struct {
 	failed bool // a command was rejected
 }
 
-// watchedKeys are the conditions of the next EXEC.
+// watchedKeys holds the keys that the client has passed to WATCH, which the next EXEC checks.
 type watchedKeys struct {
 	keys   []session.WatchedKey
 	held   int
-	failed bool // EXEC must not run without a condition that the client requested
+	failed bool // a WATCH failed, so the next EXEC must not run
 }
 
-// watchOverhead covers a session.Watch with a hashed key.
+// watchOverhead is the memory charged per watched key: the size of its record, including a key hash.
 const watchOverhead = 128
 
 func (c *conn) beginMulti(r request) {
 	if c.multi != nil {
-		c.respondInOrder(r, keyspace.Reply{}, keyspace.Error("ERR MULTI calls can not be nested"))
+		c.enqueueReadyReply(r, keyspace.Reply{}, keyspace.Error("ERR MULTI calls can not be nested"))
 		return
 	}
 	c.multi = &multiState{}
-	c.respondInOrder(r, keyspace.OK(), nil)
+	c.enqueueReadyReply(r, keyspace.OK(), nil)
 }
 
 func (c *conn) queueInMulti(r request) {
@@ -55,11 +55,11 @@ func (c *conn) queueInMulti(r request) {
 		c.multi.queued = append(c.multi.queued, r)
 		c.multi.held += r.held
 	}
-	c.respondInOrder(request{}, keyspace.Status("QUEUED"), nil)
+	c.enqueueReadyReply(request{}, keyspace.Status("QUEUED"), nil)
 }
 
-// rejectCommand responds to a command that was neither executed nor queued, and fails the transaction that it belongs
-// to.
+// rejectCommand sends the error for a command that was neither executed nor queued. Inside MULTI, it also makes the
+// transaction fail.
 func (c *conn) rejectCommand(r request, err error) {
 	switch {
 	case c.keyspace == nil:
@@ -72,17 +72,18 @@ func (c *conn) rejectCommand(r request, err error) {
 	case r.command != nil && r.command.name == "watch" && !strings.HasPrefix(err.Error(), "ERR "):
 		c.watches.failed = true
 	}
-	c.respondInOrder(r, keyspace.Reply{}, err)
+	c.enqueueReadyReply(r, keyspace.Reply{}, err)
 }
 
 func (c *conn) handleExec(r request) {
 	if c.multi == nil {
-		c.respondInOrder(r, keyspace.Reply{}, keyspace.Error("ERR EXEC without MULTI"))
+		c.enqueueReadyReply(r, keyspace.Reply{}, keyspace.Error("ERR EXEC without MULTI"))
 		return
 	}
 	if c.multi.failed || c.watches.failed {
 		c.endTransaction()
-		c.respondInOrder(r, keyspace.Reply{}, keyspace.Error("EXECABORT Transaction discarded because of previous errors."))
+		c.enqueueReadyReply(r, keyspace.Reply{},
+			keyspace.Error("EXECABORT Transaction discarded because of previous errors."))
 		return
 	}
 	queued, t := c.multi.queued, session.Transaction{Watches: c.watches.keys}
@@ -91,7 +92,7 @@ func (c *conn) handleExec(r request) {
 	db, local := c.client.db, false
 	for i := range queued {
 		q := &queued[i]
-		t.Commands = q.appendCommands(t.Commands, db)
+		t.Commands = q.appendKeyspaceCommands(t.Commands, db)
 		local = local || q.command.run != nil
 		if q.command.name == "select" {
 			if selected, err := parseDatabase(q.args[0]); err == nil {
@@ -99,7 +100,7 @@ func (c *conn) handleExec(r request) {
 			}
 		}
 	}
-	c.addJob(replyJob{request: r, kind: jobExec, queued: queued}, t)
+	c.addPendingReply(pendingReply{request: r, kind: jobExec, queued: queued}, t)
 	if local {
 		c.executeBatch()
 	}

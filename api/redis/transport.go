@@ -41,7 +41,7 @@ type transport struct {
 	readErr, writeErr error
 	woken             atomic.Bool
 
-	stall     *time.Timer // runs readWhileWriting
+	stall     *time.Timer // runs readAheadWhileWriteBlocks
 	writing   atomic.Bool
 	stallDone chan struct{}
 }
@@ -54,10 +54,12 @@ func (t *transport) interruptRead() {
 
 func (t *transport) abort() { _ = t.raw.Close() }
 
-// readSocket reads from the socket once. It returns 0 after the deadline, a wake or an error.
+// readSocket reads from the socket once. It returns 0 if the deadline passes, another goroutine interrupts the read, or
+// an error occurs.
 func (t *transport) readSocket(p []byte, deadline time.Time) int {
 	t.raw.SetReadDeadline(deadline)
-	if t.readErr != nil || t.woken.Swap(false) { // checked after setting the deadline, which undoes that of wake
+	if t.readErr != nil || t.woken.Swap(false) {
+		// checked after SetReadDeadline, which may have overwritten the deadline set by a concurrent interrupt
 		return 0
 	}
 	n, err := t.socket.Read(p)
@@ -68,7 +70,8 @@ func (t *transport) readSocket(p []byte, deadline time.Time) int {
 	return n
 }
 
-// readAhead receives once and keeps the data for take. It returns false if the budget does not allow that.
+// readAhead reads from the socket once and buffers the data for consumeReadAheadBuffer. It returns false if the memory
+// budget is exhausted.
 func (t *transport) readAhead(scratch []byte, deadline time.Time) bool {
 	unused := len(scratch) + chunkOverhead
 	if !t.account.reserve(unused, buffering) {
@@ -82,14 +85,14 @@ func (t *transport) readAhead(scratch []byte, deadline time.Time) bool {
 	return true
 }
 
-func (t *transport) readLargeChunk(deadline time.Time) bool {
+func (t *transport) readAheadLargeChunk(deadline time.Time) bool {
 	scratch := largeChunks.Get().(*[largeChunk]byte)
 	defer largeChunks.Put(scratch)
 	return t.readAhead(scratch[:], deadline)
 }
 
-// takeBuffered moves data that was read ahead to p.
-func (t *transport) takeBuffered(p []byte) int {
+// consumeReadAheadBuffer moves data that was read ahead to p.
+func (t *transport) consumeReadAheadBuffer(p []byte) int {
 	if len(t.ahead) == 0 {
 		t.ahead = nil
 		return 0
@@ -103,10 +106,11 @@ func (t *transport) takeBuffered(p []byte) int {
 	return n
 }
 
-// read returns the next input, or 0 as receive does.
+// read returns the next input, from the read-ahead buffer or the socket. Like readSocket, it returns 0 after the
+// deadline, an interrupt or an error.
 func (t *transport) read(p []byte, deadline time.Time) int {
-	if len(t.ahead) > 0 || t.streaming && t.readLargeChunk(deadline) {
-		return t.takeBuffered(p)
+	if len(t.ahead) > 0 || t.streaming && t.readAheadLargeChunk(deadline) {
+		return t.consumeReadAheadBuffer(p)
 	}
 	return t.readSocket(p, deadline)
 }
@@ -124,7 +128,7 @@ func (t *transport) Write(p []byte) (n int, _ error) {
 	t.writing.Store(true)
 	if t.stall == nil {
 		t.stallDone = make(chan struct{})
-		t.stall = time.AfterFunc(stallDelay, t.readWhileWriting)
+		t.stall = time.AfterFunc(stallDelay, t.readAheadWhileWriteBlocks)
 	} else {
 		t.stall.Reset(stallDelay)
 	}
@@ -133,14 +137,14 @@ func (t *transport) Write(p []byte) (n int, _ error) {
 	if !t.stall.Stop() {
 		t.interruptRead()
 		<-t.stallDone
-		t.interruptRead() // in case the read-ahead consumed another goroutine's wake
+		t.interruptRead() // repeated in case the read-ahead consumed an interrupt from another goroutine
 	}
 	return n, t.writeErr
 }
 
-func (t *transport) readWhileWriting() {
+func (t *transport) readAheadWhileWriteBlocks() {
 	for ok := true; ok && t.writing.Load() && t.readErr == nil; {
-		ok = t.readLargeChunk(time.Time{})
+		ok = t.readAheadLargeChunk(time.Time{})
 	}
 	t.stallDone <- struct{}{}
 }

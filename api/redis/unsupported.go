@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// unsupportedError names a feature of Redis that is out of scope. The name becomes the detail of an incident, so it
-// must come from a fixed list: arbitrary text from a client may be a secret.
+// unsupportedError names a Redis feature that Hydrastore does not support. The name is stored in the application's
+// incident counters, so it must come from a fixed list: arbitrary text from a client may be a secret.
 type unsupportedError string
 
 func (e unsupportedError) Error() string {

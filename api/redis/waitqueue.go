@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-type waitKey struct {
+type blockingPopKey struct {
 	db        int
 	name      string
 	valueType keyspace.Type
@@ -19,23 +19,23 @@ type waitKey struct {
 // popWaiter is a client in a blocking pop.
 type popWaiter struct {
 	transport *transport
-	keys      []waitKey
+	keys      []blockingPopKey
 	deadline  time.Time   // zero = none
 	signaled  atomic.Bool // a key may have changed since the last attempt began
 
-	// Guarded by waitQueues.mu.
+	// Guarded by popWaiterQueues.mu.
 	parked bool          // an attempt has found nothing
-	retry  chan struct{} // set while a parked waiter has its turn; closed afterwards
+	retry  chan struct{} // non-nil while this blocked client is due to retry its pop; closed after the retry
 }
 
-// waitQueues serves blocked clients in order of arrival. A write signals the first waiter of the key, and a waiter that
-// leaves signals the next.
-type waitQueues struct {
+// popWaiterQueues serves blocked clients in order of arrival. A write signals the first waiter of the key, and a waiter
+// that leaves signals the next.
+type popWaiterQueues struct {
 	mu     sync.Mutex
-	queues map[waitKey][]*popWaiter
+	queues map[blockingPopKey][]*popWaiter
 }
 
-func (q *waitQueues) addWaiter(w *popWaiter) {
+func (q *popWaiterQueues) addWaiter(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	w.parked = false
@@ -44,18 +44,19 @@ func (q *waitQueues) addWaiter(w *popWaiter) {
 	}
 }
 
-// isBehindParkedWaiter reports whether a parked waiter is first in one of w's queues.
-func (q *waitQueues) isBehindParkedWaiter(w *popWaiter) bool {
+// isBehindBlockedWaiter reports whether one of w's queues is headed by a client that has already tried to pop and found
+// nothing.
+func (q *popWaiterQueues) isBehindBlockedWaiter(w *popWaiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return slices.ContainsFunc(w.keys, func(key waitKey) bool { return q.queues[key][0].parked })
+	return slices.ContainsFunc(w.keys, func(key blockingPopKey) bool { return q.queues[key][0].parked })
 }
 
-// awaitTurn delays a new waiter while earlier ones have their turn. Clients that have not found a list empty do not
-// wait for each other, so pops from a long list run concurrently.
-func (q *waitQueues) awaitTurn(ctx context.Context, w *popWaiter) {
+// waitForEarlierWaiters delays a new client's pop while clients that blocked earlier on the same keys retry theirs.
+// Clients that have not found a list empty do not wait for each other, so pops from a long list run concurrently.
+func (q *popWaiterQueues) waitForEarlierWaiters(ctx context.Context, w *popWaiter) {
 	for _, key := range w.keys {
-		for retry := q.headRetrySignal(key); retry != nil; retry = q.headRetrySignal(key) {
+		for retry := q.firstWaiterRetryChan(key); retry != nil; retry = q.firstWaiterRetryChan(key) {
 			select {
 			case <-retry:
 			case <-ctx.Done():
@@ -65,14 +66,14 @@ func (q *waitQueues) awaitTurn(ctx context.Context, w *popWaiter) {
 	}
 }
 
-func (q *waitQueues) headRetrySignal(key waitKey) <-chan struct{} {
+func (q *popWaiterQueues) firstWaiterRetryChan(key blockingPopKey) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.queues[key][0].retry
 }
 
-// parkWaiter records an attempt that found nothing.
-func (q *waitQueues) parkWaiter(w *popWaiter) {
+// markWaiterBlocked records an attempt that found nothing.
+func (q *popWaiterQueues) markWaiterBlocked(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if w.parked = true; !w.signaled.Load() {
@@ -87,7 +88,7 @@ func (w *popWaiter) finishPopAttempt() {
 	}
 }
 
-func (q *waitQueues) removeWaiter(w *popWaiter) {
+func (q *popWaiterQueues) removeWaiter(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	w.finishPopAttempt()
@@ -96,12 +97,12 @@ func (q *waitQueues) removeWaiter(w *popWaiter) {
 		if q.queues[key] = slices.Delete(q.queues[key], i, i+1); len(q.queues[key]) == 0 {
 			delete(q.queues, key)
 		} else if i == 0 {
-			q.queues[key][0].signal()
+			q.queues[key][0].wakeToRetryPop()
 		}
 	}
 }
 
-func (w *popWaiter) signal() {
+func (w *popWaiter) wakeToRetryPop() {
 	if w.parked && w.retry == nil {
 		w.retry = make(chan struct{})
 	}
@@ -110,20 +111,20 @@ func (w *popWaiter) signal() {
 	}
 }
 
-func (q *waitQueues) signalKey(db int, name string) {
+func (q *popWaiterQueues) wakeFirstWaiterOfKey(db int, name string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, valueType := range []keyspace.Type{keyspace.TypeList, keyspace.TypeSortedSet} {
-		if queue := q.queues[waitKey{db, name, valueType}]; len(queue) > 0 {
-			queue[0].signal()
+		if queue := q.queues[blockingPopKey{db, name, valueType}]; len(queue) > 0 {
+			queue[0].wakeToRetryPop()
 		}
 	}
 }
 
-func (q *waitQueues) signalAll() {
+func (q *popWaiterQueues) wakeFirstWaiterOfAllKeys() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, queue := range q.queues {
-		queue[0].signal()
+		queue[0].wakeToRetryPop()
 	}
 }

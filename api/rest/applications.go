@@ -62,7 +62,7 @@ func (h *Handler) deleteApplication(c echo.Context, call session.Call, name stri
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, revoked.Meta, apiv1.FromRevokeResult(revoked))
+	return h.writeOK(c, &call, revoked.ResponseMeta, apiv1.FromRevokeResult(revoked))
 }
 
 func (h *Handler) issueApplicationKey(c echo.Context, call session.Call, name string) error {
@@ -74,7 +74,7 @@ func (h *Handler) issueApplicationKey(c echo.Context, call session.Call, name st
 }
 
 func (h *Handler) writeIssuedApplication(c echo.Context, call *session.Call, a session.ApplicationWithKey) error {
-	setMetaHeaders(c, call, a.Meta)
+	setMetaHeaders(c, call, a.ResponseMeta)
 	a.Address = h.redisURL(c, a)
 	return h.writeJSON(c, http.StatusCreated, apiv1.FromIssuedApplication(a))
 }

@@ -44,14 +44,14 @@ type deadlineWriter struct {
 }
 
 func (p *deadlineWriter) Write(b []byte) (int, error) {
-	if err := extendDeadline(p.control.SetWriteDeadline, p.timeout); err != nil {
+	if err := extendIODeadline(p.control.SetWriteDeadline, p.timeout); err != nil {
 		return 0, err
 	}
 	return p.w.Write(b)
 }
 
-// extendDeadline moves a deadline to now plus by. It ignores writers without deadlines, such as those in tests.
-func extendDeadline(set func(time.Time) error, by time.Duration) error {
+// extendIODeadline moves a deadline to now plus by. It ignores writers without deadlines, such as those in tests.
+func extendIODeadline(set func(time.Time) error, by time.Duration) error {
 	if err := set(time.Now().Add(by)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return fmt.Errorf("extend request deadline: %w", err)
 	}
@@ -73,14 +73,14 @@ func (h *Handler) restore(c echo.Context, call session.Call, p apiv1.RestorePara
 	control := http.NewResponseController(c.Response())
 	file := &deadlineReader{c.Request().Body, control, h.ReadTimeout}
 	restored, err := h.Service.Restore(c.Request().Context(), call, file, options)
-	if late := extendDeadline(control.SetWriteDeadline, h.WriteTimeout); late != nil {
+	if late := extendIODeadline(control.SetWriteDeadline, h.WriteTimeout); late != nil {
 		return late
 	}
 	if err != nil {
 		_, _ = io.Copy(io.Discard, file) // a client that is still sending would miss the response
 		return err
 	}
-	return h.writeOK(c, &call, restored.Meta, apiv1.FromRestoreResult(restored))
+	return h.writeOK(c, &call, restored.ResponseMeta, apiv1.FromRestoreResult(restored))
 }
 
 // deadlineReader extends the read deadline before each read.
@@ -91,7 +91,7 @@ type deadlineReader struct {
 }
 
 func (p *deadlineReader) Read(b []byte) (int, error) {
-	if err := extendDeadline(p.control.SetReadDeadline, p.timeout); err != nil {
+	if err := extendIODeadline(p.control.SetReadDeadline, p.timeout); err != nil {
 		return 0, err
 	}
 	n, err := p.r.Read(b)

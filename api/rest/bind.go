@@ -18,13 +18,13 @@ import (
 type paramBinder struct {
 	request *http.Request
 	context echo.Context
-	query   []parameter
+	query   []queryParameter
 	err     error
 	// unknownIgnored skips query parameters that the operation does not know.
 	unknownIgnored bool
 }
 
-type parameter struct{ name, value string }
+type queryParameter struct{ name, value string }
 
 // bind rejects unknown, duplicate and empty query parameters. An ignored misspelled filter would select everything.
 func bind(c echo.Context, knownParams ...string) paramBinder {
@@ -71,7 +71,7 @@ func (b *paramBinder) addQueryPair(pair string, known []string) {
 			b.recordError(session.Invalid(name, "given more than once"))
 		}
 	}
-	b.query = append(b.query, parameter{name, value})
+	b.query = append(b.query, queryParameter{name, value})
 }
 
 func checkQueryParameter(name, value string, known []string) *session.Error {
@@ -154,7 +154,7 @@ func (b *paramBinder) querySeconds(name string, minimum, maximum float64) apiv1.
 	if err != nil || !plain || seconds < minimum || seconds > maximum {
 		b.recordError(session.Invalid(name, "must be a number of seconds between %g and %.0f", minimum, maximum))
 	}
-	return apiv1.RoundSeconds(seconds)
+	return apiv1.SecondsFromFloat(seconds)
 }
 
 func (b *paramBinder) lookupQuery(name string) (string, bool) {

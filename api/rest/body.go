@@ -22,8 +22,8 @@ func readJSON[M any](h *Handler, c echo.Context, call session.Call) (model M, er
 	return model, err
 }
 
-// readLogin decodes the body of a login, which needs no key unless the body exceeds MaxKeylessBodyBytes.
-func (h *Handler) readLogin(c echo.Context, call session.Call) (model apiv1.LoginRequest, err error) {
+// readLoginBody decodes the body of a login, which needs no key unless the body exceeds MaxKeylessBodyBytes.
+func (h *Handler) readLoginBody(c echo.Context, call session.Call) (model apiv1.LoginRequest, err error) {
 	limit, length := h.MaxKeylessBodyBytes, c.Request().ContentLength
 	if (call.Operator || !call.Key.IsZero()) && (length < 0 || length > limit) {
 		if err = h.authenticate(c.Request().Context(), call); err == nil {
@@ -60,7 +60,7 @@ func (h *Handler) readBody(c echo.Context, limit int64, model any) error {
 	if err := httpx.ReadBody(c.Request(), buffer, limit); err != nil {
 		return err
 	}
-	return decodeModel(*buffer, model)
+	return decodeRequestModel(*buffer, model)
 }
 
 // checkMediaType requires uncompressed JSON in UTF-8. This also blocks cross-site HTML forms.

@@ -20,42 +20,44 @@ const (
 	headerUserAgent = "Hydrastore-User-Agent"
 )
 
-// subjectHeaders lists the subject headers in canonical form.
+// subjectHeaders lists, in canonical form, the headers with which a service passes on its user's session key, IP
+// address and user agent.
 var subjectHeaders = [...]string{"Hydrastore-Session", "Hydrastore-Client-Ip", "Hydrastore-User-Agent"}
 
-// call returns the caller's key and address, for routes that do not accept subject headers.
+// call returns the caller's key and address, for routes on which a service cannot act on behalf of a user.
 func (h *Handler) call(c echo.Context) (session.Call, error) {
 	for _, name := range subjectHeaders {
-		if err := rejectSubjectHeader(c, name); err != nil {
+		if err := rejectOnBehalfOfHeader(c, name); err != nil {
 			return session.Call{}, err
 		}
 	}
-	return h.parseCallerKey(c)
+	return h.callFromBearerOrCookie(c)
 }
 
-// rejectSubjectHeader returns an error if the request carries the named subject header.
-func rejectSubjectHeader(c echo.Context, name string) error {
+// rejectOnBehalfOfHeader returns an error if the request has the named header, one of those with which a service acts
+// on behalf of a user.
+func rejectOnBehalfOfHeader(c echo.Context, name string) error {
 	if _, given := c.Request().Header[name]; given {
 		return session.Invalid(strings.Replace(name, "-Ip", "-IP", 1), "is accepted only on the /v1/session routes")
 	}
 	return nil
 }
 
-// subject holds the subject headers of the /v1/session routes.
+// subject holds the headers that describe the user on whose behalf a service calls a /v1/session route.
 type subject struct{ session, clientIP, userAgent *string }
 
-// subjectCall is call for the /v1/session routes, where a service may act on behalf of its user.
+// subjectCall builds the session.Call for the /v1/session routes, where a service may act on behalf of its user.
 func (h *Handler) subjectCall(c echo.Context, s subject) (session.Call, error) {
-	call, err := h.parseCallerKey(c)
+	call, err := h.callFromBearerOrCookie(c)
 	if err != nil {
 		return call, err
 	}
-	call.Subject, err = s.toPresented()
+	call.Subject, err = s.toPresentedKey()
 	return call, err
 }
 
-// callerCall reads the caller's key from the Authorization header or, failing that, from the cookie.
-func (h *Handler) parseCallerKey(c echo.Context) (session.Call, error) {
+// callFromBearerOrCookie reads the caller's key from the Authorization header or, failing that, from the cookie.
+func (h *Handler) callFromBearerOrCookie(c echo.Context) (session.Call, error) {
 	r := c.Request()
 	call := session.Call{Operator: h.Operator, UserAgent: session.TruncateUserAgent(r.UserAgent())}
 	call.Address = h.Addresses.ClientAddr(r)
@@ -72,7 +74,7 @@ func (h *Handler) parseCallerKey(c echo.Context) (session.Call, error) {
 		}
 	}
 	if call.Key, err = session.ParseKey(text); err != nil {
-		return call, errMalformedKey(echo.HeaderAuthorization)
+		return call, errMalformedSessionKey(echo.HeaderAuthorization)
 	}
 	return call, nil
 }
@@ -83,12 +85,13 @@ func (h *Handler) ClassifyAuthError(c echo.Context, err error) error {
 	if session.CodeOf(err) != session.CodeUnauthenticated {
 		return err
 	}
-	call, failure := h.parseCallerKey(c)
+	call, failure := h.callFromBearerOrCookie(c)
 	if failure == nil && !call.Operator {
 		call.Consistency = session.Local
 		_, failure = h.Service.Identify(c.Request().Context(), call)
 		if m := c.Request().Method; failure == nil && m != http.MethodGet && m != http.MethodHead {
-			// A write is rejected by the log, which this node may lag behind. A read has already caught up.
+			// A write is authenticated when it is applied, and this node may not have reached that entry, so check again with a
+			// linearizable read. For a read, the node has already caught up.
 			call.Consistency = session.Linearizable
 			_, failure = h.Service.Identify(c.Request().Context(), call)
 		}
@@ -105,20 +108,20 @@ func (h *Handler) ClassifyAuthError(c echo.Context, err error) error {
 	return failure // cannot tell which credential failed
 }
 
-// malformedKeyError reports a syntactically invalid key. The caller sees the same 401 as for any invalid key.
-type malformedKeyError struct{ coded *session.Error }
+// malformedSessionKeyError reports a syntactically invalid key. The caller sees the same 401 as for any invalid key.
+type malformedSessionKeyError struct{ coded *session.Error }
 
-func (e *malformedKeyError) Error() string { return e.coded.Error() }
-func (e *malformedKeyError) Unwrap() error { return e.coded }
+func (e *malformedSessionKeyError) Error() string { return e.coded.Error() }
+func (e *malformedSessionKeyError) Unwrap() error { return e.coded }
 
-// errMalformedKey names the header that held the key, so that a service can tell its key from its user's.
-func errMalformedKey(field string) error {
+// errMalformedSessionKey names the header that held the key, so that a service can tell its key from its user's.
+func errMalformedSessionKey(field string) error {
 	err := session.ErrUnauthenticated()
 	err.Field = field
-	return &malformedKeyError{err}
+	return &malformedSessionKeyError{err}
 }
 
-func (s subject) toPresented() (*session.PresentedKey, error) {
+func (s subject) toPresentedKey() (*session.PresentedKey, error) {
 	if s.session == nil {
 		switch {
 		case s.clientIP != nil:
@@ -141,15 +144,15 @@ func (s subject) toPresented() (*session.PresentedKey, error) {
 	}
 	key, err := session.ParseKey(*s.session)
 	if err != nil {
-		return presented, errMalformedKey(HeaderSession)
+		return presented, errMalformedSessionKey(HeaderSession)
 	}
 	presented.Key = key
 	return presented, nil
 }
 
-// randomKey returns a well-formed key that matches no session. It replaces a malformed key when the service must still
-// authorize the caller.
-func randomKey() (session.Key, error) { return session.NewKey(rand.Reader) }
+// randomSessionKey returns a well-formed key that matches no session. It replaces a malformed key when the service must
+// still authorize the caller.
+func randomSessionKey() (session.Key, error) { return session.NewKey(rand.Reader) }
 
 // parseOptionalAddress parses a query parameter; "" gives the zero Addr.
 func parseOptionalAddress(field, text string) (netip.Addr, error) {
@@ -172,14 +175,14 @@ func setConsistency(call *session.Call, consistency apiv1.Consistency, minIndex 
 	if consistency == apiv1.ConsistencyLocal {
 		call.Consistency = session.Local
 	}
-	if minIndex != "" && !isIndexToken(minIndex) {
+	if minIndex != "" && !isLogPositionToken(minIndex) {
 		return session.Invalid("min_index", "must be the value of a Hydrastore-Index header: <history>:<index>")
 	}
 	call.MinIndex = session.LogPosition(minIndex)
 	return nil
 }
 
-func isIndexToken(text string) bool {
+func isLogPositionToken(text string) bool {
 	const maxLen = 128
 	history, index, found := strings.Cut(text, ":")
 	return found && len(text) <= maxLen && history != "" && index != "" &&

@@ -22,7 +22,7 @@ func (h *Handler) activity(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, activity.Meta, apiv1.FromActivity(activity))
+	return h.writeOK(c, &call, activity.ResponseMeta, apiv1.FromActivity(activity))
 }
 
 func (h *Handler) addMember(c echo.Context, call session.Call) error {
@@ -64,7 +64,7 @@ func (h *Handler) reseal(c echo.Context, call session.Call, p apiv1.ResealParams
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, resealed.Meta, apiv1.FromResealResult(resealed))
+	return h.writeOK(c, &call, resealed.ResponseMeta, apiv1.FromResealResult(resealed))
 }
 
 func (h *Handler) getMigration(c echo.Context, call session.Call) error {
@@ -72,7 +72,7 @@ func (h *Handler) getMigration(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, migration.Meta, apiv1.FromMigration(migration))
+	return h.writeOK(c, &call, migration.ResponseMeta, apiv1.FromMigrationStatus(migration))
 }
 
 func (h *Handler) stepMigration(c echo.Context, call session.Call) error {
@@ -84,5 +84,5 @@ func (h *Handler) stepMigration(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, migration.Meta, apiv1.FromMigration(migration))
+	return h.writeOK(c, &call, migration.ResponseMeta, apiv1.FromMigrationStatus(migration))
 }

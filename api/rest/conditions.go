@@ -45,8 +45,8 @@ func parseIdempotencyKey(header *string) (string, error) {
 	return key, nil
 }
 
-// readConditionalJSON is readJSON for a change with an If-Match header. version is nil if the change is unconditional.
-func readConditionalJSON[M any](
+// readJSONAndIfMatch is readJSON for a change with an If-Match header. version is nil if the change is unconditional.
+func readJSONAndIfMatch[M any](
 	h *Handler, c echo.Context, call session.Call, ifMatch *string,
 ) (model M, version *uint64, err error) {
 	if model, err = readJSON[M](h, c, call); err == nil {

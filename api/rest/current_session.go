@@ -45,7 +45,7 @@ func (h *Handler) rotate(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeRotatedKey(c, &call, &issued)
+	return h.writeRotatedSessionKey(c, &call, &issued)
 }
 
 func (h *Handler) reauthenticate(c echo.Context, call session.Call) error {
@@ -57,18 +57,19 @@ func (h *Handler) reauthenticate(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeRotatedKey(c, &call, &issued)
+	return h.writeRotatedSessionKey(c, &call, &issued)
 }
 
-// writeRotatedKey writes a session's new key. If the old key came in a cookie, it also replaces the cookie.
-func (h *Handler) writeRotatedKey(c echo.Context, call *session.Call, issued *session.IssuedSession) error {
+// writeRotatedSessionKey writes a session's new key. If the old key came in a cookie, it also replaces the cookie.
+func (h *Handler) writeRotatedSessionKey(c echo.Context, call *session.Call, issued *session.IssuedSession) error {
 	if _, asHeader := c.Request().Header[echo.HeaderAuthorization]; !asHeader && call.Subject == nil {
-		h.Cookies.Issue(c.Response().Header(), c.Request(), issued)
+		h.Cookies.SetIfSameOrigin(c.Response().Header(), c.Request(), issued)
 	}
 	return h.writeIssuedSession(c, call, http.StatusOK, issued)
 }
 
-// delegate sets no cookie: the key is for a program, and the browser keeps its own.
+// delegate creates a delegated session. It sets no cookie, because the new key is for a script or agent, and the
+// browser keeps its own session.
 func (h *Handler) delegate(c echo.Context, call session.Call) error {
 	body, err := readJSON[apiv1.Delegation](h, c, call)
 	if err != nil {
@@ -97,7 +98,7 @@ type attributePatchFunc func(
 func (h *Handler) applyAttributePatch(
 	c echo.Context, call session.Call, ifMatch *string, change attributePatchFunc,
 ) error {
-	patch, version, err := readConditionalJSON[session.AttributePatch](h, c, call, ifMatch)
+	patch, version, err := readJSONAndIfMatch[session.AttributePatch](h, c, call, ifMatch)
 	if err != nil {
 		return err
 	}
@@ -111,11 +112,11 @@ func (h *Handler) applyAttributePatch(
 // logout returns 204 for an unknown or malformed key, too.
 func (h *Handler) logout(c echo.Context, p apiv1.LogoutParams) error {
 	call, err := h.subjectCall(c, subject{p.HydrastoreSession, p.HydrastoreClientIP, p.HydrastoreUserAgent})
-	var bad *malformedKeyError
+	var bad *malformedSessionKeyError
 	switch {
 	case errors.As(err, &bad) && bad.coded.Field == HeaderSession:
 		// The service must still authorize the caller, so it gets a key that matches no session.
-		if call.Subject.Key, err = randomKey(); err != nil {
+		if call.Subject.Key, err = randomSessionKey(); err != nil {
 			return err
 		}
 	case errors.As(err, &bad) && p.HydrastoreSession == nil:

@@ -18,16 +18,16 @@ import (
 // maxListElements bounds every array of a request body, before the service validates it.
 const maxListElements = 64
 
-// decodeModel reads a JSON object into a request model of package apiv1, to which model points. It rejects unknown and
-// repeated members, null, and a missing required member. It checks types only: the service validates the values. The
-// model keeps no reference to body. Errors have session.CodeInvalid or CodeTooLarge, and name the member.
-func decodeModel(body []byte, model any) error {
+// decodeRequestModel reads a JSON object into a request model of package apiv1, to which model points. It rejects
+// unknown and repeated members, null, and a missing required member. It checks types only: the service validates the
+// values. The model keeps no reference to body. Errors have session.CodeInvalid or CodeTooLarge, and name the member.
+func decodeRequestModel(body []byte, model any) error {
 	if patch, ok := model.(*session.AttributePatch); ok {
 		*patch = session.AttributePatch{}
-		return jsonbody.ReadObject(body, attributeCollector(*patch))
+		return jsonbody.ReadObject(body, collectAttributesInto(*patch))
 	}
 	target := reflect.ValueOf(model).Elem()
-	fields := fieldsOf(target.Type())
+	fields := jsonFieldNamesOf(target.Type())
 	missing := slices.Clone(fields.required)
 	err := jsonbody.ReadObject(body, func(name string, v *jsonbody.Value) error {
 		missing = slices.DeleteFunc(missing, func(required string) bool { return required == name })
@@ -39,17 +39,17 @@ func decodeModel(body []byte, model any) error {
 	return err
 }
 
-// modelFields holds the JSON names of a model's fields: all of them in field order, and the required ones.
-type modelFields struct{ names, required []string }
+// jsonFieldNames holds the JSON names of a model's fields: all of them in field order, and the required ones.
+type jsonFieldNames struct{ names, required []string }
 
-// fieldCache maps the reflect.Type of a model to its *modelFields.
+// fieldCache maps the reflect.Type of a model to its *jsonFieldNames.
 var fieldCache = new(sync.Map)
 
-func fieldsOf(t reflect.Type) *modelFields {
+func jsonFieldNamesOf(t reflect.Type) *jsonFieldNames {
 	if cached, ok := fieldCache.Load(t); ok {
-		return cached.(*modelFields)
+		return cached.(*jsonFieldNames)
 	}
-	fields := &modelFields{}
+	fields := &jsonFieldNames{}
 	for field := range t.Fields() {
 		name, _, optional := strings.Cut(field.Tag.Get("json"), ",omitempty")
 		if fields.names = append(fields.names, name); !optional {
@@ -60,7 +60,7 @@ func fieldsOf(t reflect.Type) *modelFields {
 	return fields
 }
 
-func (f *modelFields) decodeField(model reflect.Value, name string, v *jsonbody.Value) error {
+func (f *jsonFieldNames) decodeField(model reflect.Value, name string, v *jsonbody.Value) error {
 	i := slices.Index(f.names, name)
 	if i < 0 {
 		return v.Errorf("unknown member; this body takes %s", strings.Join(f.names, ", "))
@@ -86,7 +86,7 @@ func decodeValue(target reflect.Value, v *jsonbody.Value) (err error) {
 		*(*time.Duration)(to), err = v.Seconds()
 	case *session.Attributes:
 		*to = session.Attributes{}
-		err = v.ForEachMember(attributeCollector(*to))
+		err = v.ForEachMember(collectAttributesInto(*to))
 	case *netip.Addr:
 		*to, err = parseString(v, parseAddress)
 	case *session.ID:
@@ -114,7 +114,7 @@ func decodeByKind(target reflect.Value, v *jsonbody.Value) error {
 		target.Set(reflect.New(target.Type().Elem()))
 		return decodeValue(target.Elem(), v)
 	case reflect.Struct:
-		fields := fieldsOf(target.Type())
+		fields := jsonFieldNamesOf(target.Type())
 		return v.ForEachMember(func(name string, v *jsonbody.Value) error { return fields.decodeField(target, name, v) })
 	}
 	return fmt.Errorf("decode %s: unsupported type %s", v.Field, target.Type())
@@ -136,8 +136,8 @@ func parseID(field, text string) (session.ID, error) {
 	return id, nil
 }
 
-// attributeCollector stores attributes one by one. It stops reading at session.MaxAttributes.
-func attributeCollector(all map[string]json.RawMessage) func(string, *jsonbody.Value) error {
+// collectAttributesInto stores attributes one by one. It stops reading at session.MaxAttributes.
+func collectAttributesInto(all map[string]json.RawMessage) func(string, *jsonbody.Value) error {
 	return func(name string, v *jsonbody.Value) (err error) {
 		if len(all) == session.MaxAttributes {
 			return session.ErrTooManyAttributes()

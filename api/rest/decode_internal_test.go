@@ -12,7 +12,7 @@ import (
 )
 
 func decoded[M any](body []byte) (model M, err error) {
-	err = decodeModel(body, &model)
+	err = decodeRequestModel(body, &model)
 	return model, err
 }
 
@@ -24,8 +24,8 @@ func TestDecode_SupportsEveryField(t *testing.T) {
 		&apiv1.NewUser{}, &apiv1.UserChange{}, &apiv1.NewApplication{}, &apiv1.ApplicationChange{}, &apiv1.PolicySettings{},
 		&apiv1.LimitsChange{}, &apiv1.NewMember{}, &apiv1.LeaderTransfer{}, &apiv1.MigrationStep{},
 	} {
-		for _, name := range fieldsOf(reflect.TypeOf(model).Elem()).names {
-			err := decodeModel([]byte(`{"`+name+`":null}`), model)
+		for _, name := range jsonFieldNamesOf(reflect.TypeOf(model).Elem()).names {
+			err := decodeRequestModel([]byte(`{"`+name+`":null}`), model)
 			if e, ok := errors.AsType[*session.Error](err); !ok || e.Code != session.CodeInvalid || e.Field != name {
 				t.Errorf("%T: null for %s: got %v, want an invalid field", model, name, err)
 			}

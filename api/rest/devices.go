@@ -10,7 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// bindDevice and refreshDevice set no cookie: the calling application has its own.
+// bindDevice binds a session to a device. Like refreshDevice, it sets no cookie, because the calling application
+// manages its own.
 func (h *Handler) bindDevice(c echo.Context, call session.Call, p apiv1.BindDeviceParams) error {
 	issued, err := h.Service.BindDevice(c.Request().Context(), call, session.DeviceProof{Token: p.SecureSessionResponse})
 	if err != nil {

@@ -31,7 +31,7 @@ func appendSession(b []byte, s *session.Session) []byte {
 	b = append(b, `,"expires_at":`...)
 	b = apiv1.Timestamp(s.ExpiresAt).AppendTo(b)
 	b = append(b, `,"idle_timeout_s":`...)
-	b = apiv1.IdleTimeoutOf(s).AppendTo(b)
+	b = apiv1.IdleTimeoutSeconds(s).AppendTo(b)
 	b = append(b, `,"permanent":`...)
 	b = strconv.AppendBool(b, s.Permanent)
 	b = append(b, `,"prompt":`...)

@@ -24,8 +24,8 @@ const (
 	StreamKey = "stream"
 )
 
-// events serves GET /v1/events until the client disconnects, the service ends the stream, or the listeners close. By
-// then, load balancers send the subscriber to another node.
+// events serves GET /v1/events until the client disconnects, the service ends the stream, or the server closes its
+// listeners at shutdown. In the last case, load balancers already route the reconnecting subscriber to another node.
 func (h *Handler) events(c echo.Context, call session.Call, p apiv1.EventsParams) error {
 	subscription := session.SubscribeOptions{State: p.State, After: session.EventID(p.LastEventID)}
 	ctx, cancel := context.WithCancel(c.Request().Context())
@@ -67,7 +67,7 @@ func (h *Handler) endEventStream(to *eventWriter, err error) {
 	if h.Stopping.Err() != nil {
 		err = session.ErrStopping()
 	}
-	status, public := httpx.ProblemOf(err)
+	status, public := httpx.StatusAndPublicError(err)
 	to.writeEvent("", "end", httpx.ProblemDocument(to.requestID, status, public))
 	_ = to.send() // the client may be gone
 }

@@ -16,7 +16,7 @@ import (
 // Service is the part of the session service that the REST API exposes.
 type Service interface {
 	session.Sessions
-	session.Devices
+	session.DeviceBinder
 	session.Users
 	session.Policies
 	session.Applications
@@ -34,10 +34,10 @@ type Service interface {
 // comment are described in api.Config.
 type Handler struct {
 	Service   Service
-	Operator  bool                  // the listener is the operator socket, whose callers are admins without a key
-	Addresses httpx.AddressResolver // resolves client addresses
-	Cookies   httpx.CookieManager   // the session cookie
-	Budget    *httpx.BodyBudget     // memory for request and response bodies
+	Operator  bool                       // the listener is the operator socket, whose callers are admins without a key
+	Addresses httpx.AddressResolver      // resolves client addresses
+	Cookies   httpx.SessionCookieManager // the session cookie
+	Budget    *httpx.BodyMemoryBudget    // memory for request and response bodies
 
 	MaxBodyBytes, MaxKeylessBodyBytes int64
 	ReadTimeout, WriteTimeout         time.Duration
@@ -59,7 +59,7 @@ func (h *Handler) Register(e *echo.Echo) {
 	// HAProxy's `option httpchk` uses OPTIONS.
 	e.OPTIONS(PathLivez, h.serveLivez)
 	e.OPTIONS(PathReadyz, h.serveReadyz)
-	// Some proxies use the method of the request that they authorize.
+	// Accept every method: some proxies call forward auth with the method of the original request.
 	e.RouteNotFound(forwardauth.Path, h.serveForwardAuth)
 }
 

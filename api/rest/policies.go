@@ -14,7 +14,7 @@ func (h *Handler) listPolicies(c echo.Context, call session.Call) error {
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, list.Meta, apiv1.FromPolicies(list.Items))
+	return h.writeOK(c, &call, list.ResponseMeta, apiv1.FromPolicies(list.Items))
 }
 
 func (h *Handler) getPolicy(c echo.Context, call session.Call, name string) error {
@@ -23,7 +23,7 @@ func (h *Handler) getPolicy(c echo.Context, call session.Call, name string) erro
 		return err
 	}
 	setETag(c, policy.Version)
-	return h.writeOK(c, &call, policy.Meta, apiv1.FromPolicy(policy.Policy))
+	return h.writeOK(c, &call, policy.ResponseMeta, apiv1.FromPolicy(policy.Policy))
 }
 
 func (h *Handler) putPolicy(c echo.Context, call session.Call, name string, p apiv1.PutPolicyParams) error {
@@ -48,7 +48,7 @@ func (h *Handler) changePolicy(
 		return err
 	}
 	setETag(c, policy.Version)
-	return h.writeOK(c, &call, policy.Meta, apiv1.FromPolicy(policy.Policy))
+	return h.writeOK(c, &call, policy.ResponseMeta, apiv1.FromPolicy(policy.Policy))
 }
 
 func (h *Handler) previewPolicy(c echo.Context, call session.Call, name string, p apiv1.PreviewPolicyParams) error {
@@ -60,11 +60,11 @@ func (h *Handler) previewPolicy(c echo.Context, call session.Call, name string, 
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, preview.Policy.Meta, apiv1.FromPolicyPreview(preview))
+	return h.writeOK(c, &call, preview.Policy.ResponseMeta, apiv1.FromPolicyPreview(preview))
 }
 
 func (h *Handler) readPolicyChange(c echo.Context, call session.Call, ifMatch *string) (session.PolicyChange, error) {
-	body, version, err := readConditionalJSON[apiv1.PolicySettings](h, c, call, ifMatch)
+	body, version, err := readJSONAndIfMatch[apiv1.PolicySettings](h, c, call, ifMatch)
 	change := body.ToDomain()
 	change.IfMatch = version
 	return change, err
@@ -84,11 +84,11 @@ func (h *Handler) getLimits(c echo.Context, call session.Call) error {
 		return err
 	}
 	setETag(c, limits.Version)
-	return h.writeOK(c, &call, limits.Meta, apiv1.FromLimits(limits.ClusterLimits))
+	return h.writeOK(c, &call, limits.ResponseMeta, apiv1.FromLimits(limits.ClusterLimits))
 }
 
 func (h *Handler) patchLimits(c echo.Context, call session.Call, p apiv1.PatchLimitsParams) error {
-	body, version, err := readConditionalJSON[apiv1.LimitsChange](h, c, call, p.IfMatch)
+	body, version, err := readJSONAndIfMatch[apiv1.LimitsChange](h, c, call, p.IfMatch)
 	if err != nil {
 		return err
 	}
@@ -99,5 +99,5 @@ func (h *Handler) patchLimits(c echo.Context, call session.Call, p apiv1.PatchLi
 		return err
 	}
 	setETag(c, limits.Version)
-	return h.writeOK(c, &call, limits.Meta, apiv1.FromLimits(limits.ClusterLimits))
+	return h.writeOK(c, &call, limits.ResponseMeta, apiv1.FromLimits(limits.ClusterLimits))
 }

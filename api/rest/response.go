@@ -17,7 +17,7 @@ import (
 var valueJSON = []string{httpx.JSONType}
 
 // setMetaHeaders sets the log index of a response and, for a read that did not contact the leader, the age of its data.
-func setMetaHeaders(c echo.Context, call *session.Call, m session.Meta) {
+func setMetaHeaders(c echo.Context, call *session.Call, m session.ResponseMeta) {
 	header := c.Response().Header()
 	if m.Index != "" {
 		header["Hydrastore-Index"] = []string{string(m.Index)}
@@ -36,13 +36,13 @@ func setETag(c echo.Context, version uint64) {
 }
 
 // writeOK writes a 200 response with a model of package apiv1.
-func (h *Handler) writeOK(c echo.Context, call *session.Call, meta session.Meta, model any) error {
+func (h *Handler) writeOK(c echo.Context, call *session.Call, meta session.ResponseMeta, model any) error {
 	setMetaHeaders(c, call, meta)
 	return h.writeJSON(c, http.StatusOK, model)
 }
 
 // writeNoContent writes the 204 response to a change that has no result.
-func writeNoContent(c echo.Context, call *session.Call, meta session.Meta) error {
+func writeNoContent(c echo.Context, call *session.Call, meta session.ResponseMeta) error {
 	setMetaHeaders(c, call, meta)
 	return c.NoContent(http.StatusNoContent)
 }
@@ -64,7 +64,7 @@ func (h *Handler) writeBuffer(c echo.Context, status int, buffer *[]byte) error 
 }
 
 func (h *Handler) writeCheckResult(c echo.Context, call *session.Call, checked *session.CheckResult) error {
-	setMetaHeaders(c, call, checked.Meta)
+	setMetaHeaders(c, call, checked.ResponseMeta)
 	setETag(c, checked.AttributesVersion)
 	buffer := h.Budget.GetBuffer()
 	*buffer = appendCheckResult(*buffer, checked)
@@ -75,7 +75,7 @@ func (h *Handler) writeCheckResult(c echo.Context, call *session.Call, checked *
 func (h *Handler) writeIssuedSession(
 	c echo.Context, call *session.Call, status int, issued *session.IssuedSession,
 ) error {
-	setMetaHeaders(c, call, issued.Meta)
+	setMetaHeaders(c, call, issued.ResponseMeta)
 	setETag(c, issued.AttributesVersion)
 	if status == http.StatusCreated {
 		c.Response().Header()[echo.HeaderLocation] = []string{"/v1/sessions/" + issued.ID.String()}

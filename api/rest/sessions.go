@@ -11,15 +11,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// login ignores a malformed key beside a password, like an expired one. Otherwise a browser with such a cookie, which
-// no page can remove, could never log in again.
+// login creates a session. If the request has a password, a malformed session key is ignored, as an expired one is.
+// Otherwise a browser with a malformed cookie, which no page can remove, could never log in again.
 func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
-	call, err := h.parseLoginCall(c, p)
-	var bad *malformedKeyError
+	call, err := h.callFromLoginHeaders(c, p)
+	var bad *malformedSessionKeyError
 	if err != nil && !errors.As(err, &bad) {
 		return err
 	}
-	body, err := h.readLogin(c, call)
+	body, err := h.readLoginBody(c, call)
 	if err != nil {
 		return err
 	}
@@ -37,24 +37,24 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 		}
 		return err
 	}
-	if !login.Trusted && !login.Permanent { // a permanent key is for a program: the browser keeps its own
-		h.Cookies.Issue(c.Response().Header(), c.Request(), &issued)
+	if !login.Trusted && !login.Permanent { // a permanent key is an API key, so it must not replace the browser's cookie
+		h.Cookies.SetIfSameOrigin(c.Response().Header(), c.Request(), &issued)
 	}
 	return h.writeIssuedSession(c, &call, http.StatusCreated, &issued)
 }
 
-// parseLoginCall is call for a login, which may carry the key of a session that it replaces. A malformed key replaces
-// nothing, like an expired one.
-func (h *Handler) parseLoginCall(c echo.Context, p apiv1.LoginParams) (session.Call, error) {
+// callFromLoginHeaders builds the session.Call for a login, which may carry the key of a session to replace. A
+// malformed key, like an expired one, replaces nothing.
+func (h *Handler) callFromLoginHeaders(c echo.Context, p apiv1.LoginParams) (session.Call, error) {
 	for _, name := range subjectHeaders[1:] {
-		if err := rejectSubjectHeader(c, name); err != nil {
+		if err := rejectOnBehalfOfHeader(c, name); err != nil {
 			return session.Call{}, err
 		}
 	}
 	call, err := h.subjectCall(c, subject{session: p.HydrastoreSession})
-	var bad *malformedKeyError
+	var bad *malformedSessionKeyError
 	if errors.As(err, &bad) && bad.coded.Field == HeaderSession {
-		call.Subject.Key, err = randomKey()
+		call.Subject.Key, err = randomSessionKey()
 	}
 	return call, err
 }
@@ -69,7 +69,7 @@ func (h *Handler) listSessions(c echo.Context, call session.Call, p apiv1.ListSe
 	if err != nil {
 		return err
 	}
-	setMetaHeaders(c, &call, list.Meta)
+	setMetaHeaders(c, &call, list.ResponseMeta)
 	buffer := h.Budget.GetBuffer()
 	*buffer = appendSessionList(*buffer, &list)
 	return h.writeBuffer(c, http.StatusOK, buffer)
@@ -103,13 +103,13 @@ func (h *Handler) revokeSessions(c echo.Context, call session.Call, p apiv1.Revo
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, revoked.Meta, apiv1.FromRevokeResult(revoked))
+	return h.writeOK(c, &call, revoked.ResponseMeta, apiv1.FromRevokeResult(revoked))
 }
 
 func (h *Handler) revokeUserSessions(
 	c echo.Context, call session.Call, user string, p apiv1.RevokeUserSessionsParams,
 ) error {
-	user, err := session.FoldOwnerName(user)
+	user, err := session.CanonicalSessionOwnerName(user)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (h *Handler) revokeUserSessions(
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, revoked.Meta, apiv1.FromRevokeResult(revoked))
+	return h.writeOK(c, &call, revoked.ResponseMeta, apiv1.FromRevokeResult(revoked))
 }
 
 func (h *Handler) logoutIdentity(c echo.Context, call session.Call) error {
@@ -127,11 +127,11 @@ func (h *Handler) logoutIdentity(c echo.Context, call session.Call) error {
 		return err
 	}
 	revoked, err := h.Service.RevokeIdentity(c.Request().Context(), call,
-		session.IdentityLogout{Identity: body.ToDomain()})
+		session.ProviderLogout{ProviderIdentity: body.ToDomain()})
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, revoked.Meta, apiv1.FromRevokeResult(revoked))
+	return h.writeOK(c, &call, revoked.ResponseMeta, apiv1.FromRevokeResult(revoked))
 }
 
 func (h *Handler) getSession(c echo.Context, call session.Call, rawID string) error {
@@ -158,12 +158,13 @@ func (h *Handler) revokeSession(c echo.Context, call session.Call, rawID string)
 	return writeNoContent(c, &call, meta)
 }
 
-// sessionFilter normalizes names here: a name that normalizes to "" must not become a filter that selects everything.
+// sessionFilter converts query parameters to a session filter. It normalizes names itself, because a name that
+// normalizes to "" must not become a filter that selects everything.
 func sessionFilter(p apiv1.ListSessionsParams) (f session.Filter, err error) {
 	f = session.Filter{Policy: p.Policy, Permanent: p.Permanent, IdleLongerThan: time.Duration(p.IdleLongerThan)}
 	f.ClientAddress, err = parseOptionalAddress("client_ip", p.ClientIP)
 	if err == nil && p.User != "" {
-		f.User, err = session.FoldOwnerName(p.User)
+		f.User, err = session.CanonicalSessionOwnerName(p.User)
 	}
 	if err == nil && p.UserPrefix != "" {
 		f.UserPrefix, err = session.FoldUserPrefix(p.UserPrefix)

@@ -15,7 +15,7 @@ func (h *Handler) listUsers(c echo.Context, call session.Call, p apiv1.ListUsers
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, list.Meta, apiv1.FromUserList(list))
+	return h.writeOK(c, &call, list.ResponseMeta, apiv1.FromUserList(list))
 }
 
 func (h *Handler) createUser(c echo.Context, call session.Call) error {
@@ -40,7 +40,7 @@ func (h *Handler) getUser(c echo.Context, call session.Call, name string) error 
 }
 
 func (h *Handler) updateUser(c echo.Context, call session.Call, name string, p apiv1.UpdateUserParams) error {
-	body, version, err := readConditionalJSON[apiv1.UserChange](h, c, call, p.IfMatch)
+	body, version, err := readJSONAndIfMatch[apiv1.UserChange](h, c, call, p.IfMatch)
 	if err != nil {
 		return err
 	}
@@ -66,17 +66,17 @@ func (h *Handler) unlock(c echo.Context, call session.Call, p apiv1.UnlockParams
 	if err != nil {
 		return err
 	}
-	which := session.UnlockRequest{User: p.User, ClientAddress: address}
+	which := session.LoginThrottleResetRequest{User: p.User, ClientAddress: address}
 	unlocked, err := h.Service.Unlock(c.Request().Context(), call, which)
 	if err != nil {
 		return err
 	}
-	return h.writeOK(c, &call, unlocked.Meta, apiv1.Unlocked{Counters: unlocked.Count})
+	return h.writeOK(c, &call, unlocked.ResponseMeta, apiv1.Unlocked{Counters: unlocked.Count})
 }
 
 func (h *Handler) userHistory(c echo.Context, call session.Call, user string, p apiv1.UserHistoryParams) (err error) {
 	query := session.HistoryQuery{Limit: p.Limit, Before: p.Cursor}
-	if query.User, err = session.FoldOwnerName(user); err == nil && p.SessionID != "" {
+	if query.User, err = session.CanonicalSessionOwnerName(user); err == nil && p.SessionID != "" {
 		query.Session, err = session.ParseID(p.SessionID)
 	}
 	if err != nil {
@@ -90,7 +90,7 @@ func (h *Handler) userHistory(c echo.Context, call session.Call, user string, p 
 }
 
 func (h *Handler) writeUser(c echo.Context, call *session.Call, status int, user session.UserResult) error {
-	setMetaHeaders(c, call, user.Meta)
+	setMetaHeaders(c, call, user.ResponseMeta)
 	setETag(c, user.Version)
 	return h.writeJSON(c, status, apiv1.FromUserResult(user))
 }

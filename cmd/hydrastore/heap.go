@@ -12,9 +12,9 @@ import (
 // pointers, so collections are cheap and a node can afford more of them.
 const (
 	smallHeap        = 32 << 20 // a heap up to this size may double
-	growthDivisor    = 16       // a larger one may grow by smallHeap plus 1/16
+	growthDivisor    = 16       // a larger heap may grow by smallHeap plus 1/16 of its size between collections
 	heapPollInterval = time.Second
-	minHeapDrop      = 64 << 20 // smallest drop of the live heap that releases memory
+	minHeapDrop      = 64 << 20 // the live heap must shrink by this much before memory is returned to the OS
 )
 
 // tuneGC lowers the GC percentage as the live heap grows, until ctx is done. It returns memory to the OS after many
@@ -26,7 +26,7 @@ func tuneGC(ctx context.Context) {
 	ticker := time.NewTicker(heapPollInterval)
 	defer ticker.Stop()
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	var h heapTracker
+	var h peakHeapTracker
 	for current := 0; ; {
 		select {
 		case <-ticker.C:
@@ -47,18 +47,18 @@ func tuneGC(ctx context.Context) {
 
 // setMemoryLimit sets Go's soft memory limit to 7/8 of the node's memory. The rest is for code and socket buffers. It
 // does nothing if GOMEMLIMIT is set.
-func setMemoryLimit(nodeBytes int64) {
+func setMemoryLimit(nodeMemoryBytes int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(nodeBytes - nodeBytes/8)
+		debug.SetMemoryLimit(nodeMemoryBytes - nodeMemoryBytes/8)
 	}
 }
 
-// heapTracker records the peak live heap since memory was last released.
-type heapTracker struct{ peak uint64 }
+// peakHeapTracker records the peak live heap since memory was last released.
+type peakHeapTracker struct{ peak uint64 }
 
 // observeLiveHeap takes the live bytes after the last collection. It returns the GOGC value to use, and whether the
 // live heap has shrunk by a third.
-func (h *heapTracker) observeLiveHeap(liveBytes uint64) (gcPercent int, shrunk bool) {
+func (h *peakHeapTracker) observeLiveHeap(liveBytes uint64) (gcPercent int, shrunk bool) {
 	h.peak = max(h.peak, liveBytes)
 	if shrunk = h.peak-liveBytes > max(minHeapDrop, h.peak/3); shrunk {
 		h.peak = liveBytes

@@ -5,7 +5,7 @@ import "testing"
 func TestHeapTracker_LowersGCPercent(t *testing.T) {
 	t.Parallel()
 	for liveMiB, want := range map[uint64]int{0: 100, 10: 100, 32: 100, 64: 56, 400: 14, 4096: 7} {
-		var h heapTracker
+		var h peakHeapTracker
 		if got, shrunk := h.observeLiveHeap(liveMiB << 20); got != want || shrunk {
 			t.Errorf("%d MiB: GOGC %d, fallen %v, want %d", liveMiB, got, shrunk, want)
 		}
@@ -14,7 +14,7 @@ func TestHeapTracker_LowersGCPercent(t *testing.T) {
 
 func TestHeapTracker_ReleasesOncePerDrop(t *testing.T) {
 	t.Parallel()
-	var h heapTracker
+	var h peakHeapTracker
 	for i, ticker := range []struct {
 		liveMiB uint64
 		shrunk  bool

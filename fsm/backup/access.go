@@ -7,28 +7,28 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// RegainedAccess lists the application keys, then the accounts, that have access in the backup which they lack in the
-// current state. A state without accounts has no lockout to undo, so its list is empty.
-func (c *Importer) RegainedAccess(current *fsm.Machine) []session.RegainedAccess {
+// AccessRegainedByRestore lists the application keys, then the accounts, that would regain access if the backup
+// replaced the current state. The list is empty if the current state has no accounts.
+func (c *Importer) AccessRegainedByRestore(current *fsm.Machine) []session.AccessRegainedByRestore {
 	if len(current.ListUsers("", 1)) == 0 {
 		return nil
 	}
-	all := c.regainedAppKeys(current)
+	all := c.appKeysRevivedByRestore(current)
 	for after := ""; ; {
 		page := c.source.ListUsers(after, session.MaxPageSize)
 		if len(page) == 0 {
 			return all
 		}
 		for _, u := range page {
-			if reasons := regainedAccessReasons(u, current); len(reasons) > 0 {
-				all = append(all, session.RegainedAccess{User: u.Name, Reasons: reasons})
+			if reasons := reasonsRestoreRegrantsAccess(u, current); len(reasons) > 0 {
+				all = append(all, session.AccessRegainedByRestore{User: u.Name, Reasons: reasons})
 			}
 			after = u.Name
 		}
 	}
 }
 
-func regainedAccessReasons(restored fsm.UserRecord, current *fsm.Machine) (reasons []string) {
+func reasonsRestoreRegrantsAccess(restored fsm.UserRecord, current *fsm.Machine) (reasons []string) {
 	now, exists := current.User(restored.Name)
 	switch {
 	case restored.Disabled:
@@ -38,7 +38,8 @@ func regainedAccessReasons(restored fsm.UserRecord, current *fsm.Machine) (reaso
 	case now.Disabled:
 		reasons = append(reasons, session.RegainEnabled)
 	}
-	if restored.PasswordHash != now.PasswordHash { // also without one: a directory then verifies the password
+	if restored.PasswordHash != now.PasswordHash {
+		// also if the backup has no hash: the user directory would then verify the password
 		reasons = append(reasons, session.RegainOlderPassword)
 	}
 	if slices.ContainsFunc(restored.Roles, func(r session.Role) bool { return !now.HasRole(r) }) {
@@ -47,13 +48,13 @@ func regainedAccessReasons(restored fsm.UserRecord, current *fsm.Machine) (reaso
 	return reasons
 }
 
-func (c *Importer) regainedAppKeys(current *fsm.Machine) (all []session.RegainedAccess) {
+func (c *Importer) appKeysRevivedByRestore(current *fsm.Machine) (all []session.AccessRegainedByRestore) {
 	if len(c.source.Applications()) == 0 {
 		return nil
 	}
 	for s := range c.source.ExportSessions() {
 		if c.isApplicationKey(s) && current.AppSettingsByKey(session.KeyHash(s.KeyHash)) == nil {
-			all = append(all, session.RegainedAccess{
+			all = append(all, session.AccessRegainedByRestore{
 				User: s.User, SessionID: session.ID(s.Id).String(), Reasons: []string{session.RegainApplicationKey},
 			})
 		}

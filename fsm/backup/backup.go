@@ -127,12 +127,12 @@ func NewReader(r io.Reader) (*Reader, error) {
 // package encryption report a missing key or a forged file.
 func (b *Reader) Restore(m *fsm.Machine, keys encryption.Keyring) error {
 	if err := b.restore(m, keys); err != nil {
-		if checked := b.finish(); checked != nil { // corruption is the root cause of err
+		if checked := b.drainAndVerifyChecksum(); checked != nil { // corruption is the root cause of err
 			return checked
 		}
 		return err
 	}
-	return b.finish()
+	return b.drainAndVerifyChecksum()
 }
 
 func (b *Reader) restore(m *fsm.Machine, keys encryption.Keyring) error {
@@ -156,8 +156,8 @@ func (b *Reader) restore(m *fsm.Machine, keys encryption.Keyring) error {
 	return nil
 }
 
-// finish reads to the end and compares the checksum.
-func (b *Reader) finish() error {
+// drainAndVerifyChecksum reads to the end and compares the checksum.
+func (b *Reader) drainAndVerifyChecksum() error {
 	if _, err := io.Copy(io.Discard, &b.body); err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func Copy(w io.Writer, r io.Reader) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return copied.Info, copied.finish()
+	return copied.Info, copied.drainAndVerifyChecksum()
 }
 
 // checksumReader reads and hashes everything except the trailing checksum.

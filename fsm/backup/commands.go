@@ -25,7 +25,8 @@ type Options struct {
 	Restart bool
 	// Extend adds the time since the backup to all session timestamps. Otherwise it counts as idle time.
 	Extend bool
-	// Owner maps the owner of a node-local session to its new node; nil = the same node.
+	// Owner maps the node that owns a node-local session in the backup to a node of the target cluster; nil = keep the
+	// node.
 	Owner func(node string) string
 }
 
@@ -60,15 +61,16 @@ func (c *Importer) SealKeys() []fsm.SealKey {
 	}
 	needed := map[uint32]bool{}
 	for u := range c.source.ExportUsers() {
-		if id, _, sealed := fsm.CutSealed(u.GetAccount().GetMd5Verifier()); sealed {
+		if id, _, sealed := fsm.SplitSealedValue(u.GetAccount().GetMd5Verifier()); sealed {
 			needed[id] = true
 		}
 	}
 	return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return !needed[k.ID] })
 }
 
-// BeginCommand returns the first command. It is valid only for the cluster's current history: see fsm.Machine.History.
-func (c *Importer) BeginCommand(history uint64) *fsmpb.Command {
+// BeginImportCommand returns the command that starts the restore. history must be the cluster's current restore
+// counter: see fsm.Machine.RestoreGeneration.
+func (c *Importer) BeginImportCommand(history uint64) *fsmpb.Command {
 	begin := c.source.ExportClusterConfig()
 	begin.Origin, begin.Restart, begin.History = c.options.Origin, c.options.Restart, history
 	return &fsmpb.Command{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}}
@@ -154,8 +156,8 @@ func (c *Importer) sessions(yield func(*fsmpb.StoredSession) bool) {
 	}
 }
 
-// keys omits what belongs to the connections of the old cluster. Scripts and the notification setting stay, because
-// applications send them only when they start.
+// keys iterates over the plain keys to restore, omitting bookkeeping about the old cluster's connections. Scripts and
+// the keyspace notification setting are kept, because applications send them only when they start.
 func (c *Importer) keys(yield func(*fsmpb.StoredKey) bool) {
 	snapshot := c.source.Snapshot()
 	defer snapshot.Release()
@@ -179,8 +181,8 @@ func (c *Importer) tombstones(yield func(*fsmpb.Tombstone) bool) {
 	}
 }
 
-// FinishCommand returns the last command. The cluster rejects it if its counts differ from what Import sent.
-func (c *Importer) FinishCommand() *fsmpb.Command {
+// FinishImportCommand returns the last command. The cluster rejects it if its counts differ from what Import sent.
+func (c *Importer) FinishImportCommand() *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_FinishImport{FinishImport: &fsmpb.FinishImport{
 		Origin: c.options.Origin, ImportId: c.target.RestoreNumber, Users: uint64(c.Accounts), Sessions: uint64(c.Sessions),
 	}}}
@@ -203,11 +205,11 @@ func (c *Importer) shiftTimestamps(s *fsmpb.StoredSession) {
 
 // remapSealKey rewrites a sealed value's key id to its id in the target cluster. Other values are returned unchanged.
 func (c *Importer) remapSealKey(value []byte) []byte {
-	key, sealed, ok := fsm.CutSealed(value)
+	key, sealed, ok := fsm.SplitSealedValue(value)
 	if !ok {
 		return value
 	}
-	return slices.Concat(fsm.SealHeader(key+c.target.SealOffset), sealed)
+	return slices.Concat(fsm.SealedValueHeader(key+c.target.SealOffset), sealed)
 }
 
 // commandSender sends commands until the first error.

@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Grant holds the permissions that an external authenticator assigns to an authenticated user.
-type Grant struct {
+// GrantedPermissions holds the permissions that an external authenticator assigns to an authenticated user.
+type GrantedPermissions struct {
 	// Policies that the user may log in under; the first is the default. nil means unspecified.
 	Policies []string
 	// Roles of the session, sorted, if the user has no account. nil means the role user.
@@ -22,7 +22,7 @@ type Authenticator interface {
 	// Authenticate checks a case-folded user name and a non-empty password. It returns soon after ctx is done. It returns
 	// ErrRejected if the user is unknown or not allowed, or the password is wrong. Any other error means that the check
 	// could not be completed.
-	Authenticate(ctx context.Context, user, password string) (Grant, error)
+	Authenticate(ctx context.Context, user, password string) (GrantedPermissions, error)
 	// Close releases idle resources. Calls in progress run to completion.
 	Close()
 }
@@ -32,23 +32,23 @@ var ErrRejected = errors.New("user or password rejected")
 
 // Result is the result of Chain.Authenticate.
 type Result struct {
-	Grant
-	// Checked is true if the password was actually checked, so that the response can help guess it. It is also valid with
-	// an error.
+	GrantedPermissions
+	// Checked is true if the password was actually verified, so that the response tells an attacker whether a guess was
+	// right. It is valid even if an error is returned.
 	Checked bool
 	// External is true if an external authenticator accepted the login.
 	External bool
-	// Outdated is true if the stored hash should be recomputed; see Match.
+	// Outdated is true if the stored hash should be recomputed; see VerifyResult.
 	Outdated bool
 }
 
-// Outcome is the result of one authenticator, for metrics.
-type Outcome string
+// AuthenticatorOutcome is the result of one authenticator, for metrics.
+type AuthenticatorOutcome string
 
 const (
-	OutcomeAccepted    Outcome = "accepted"
-	OutcomeRejected    Outcome = "rejected"
-	OutcomeUnavailable Outcome = "unavailable"
+	OutcomeAccepted    AuthenticatorOutcome = "accepted"
+	OutcomeRejected    AuthenticatorOutcome = "rejected"
+	OutcomeUnavailable AuthenticatorOutcome = "unavailable"
 )
 
 // localName is the authenticator name of the cluster's own passwords.
@@ -60,10 +60,11 @@ const localName = "local"
 type AuthenticatorChain struct {
 	hasher   *Hasher
 	external []Authenticator
-	observe  func(authenticator string, o Outcome, err error)
+	observe  func(authenticator string, o AuthenticatorOutcome, err error)
 }
 
-// AuthenticatorNames returns the authenticator names that a Chain reports: the local one, then the external ones.
+// AuthenticatorNames returns the authenticator names that an AuthenticatorChain reports: the local one, then the
+// external ones.
 func AuthenticatorNames(external []Authenticator) []string {
 	names := []string{localName}
 	for _, a := range external {
@@ -72,12 +73,12 @@ func AuthenticatorNames(external []Authenticator) []string {
 	return names
 }
 
-// NewAuthenticatorChain returns a Chain that owns and closes the authenticators. observe is called with each
-// authenticator's outcome, and with the cause if it was unavailable. It must not block.
+// NewAuthenticatorChain returns a chain that owns and closes the authenticators. observe is called with each
+// authenticator's outcome, and with the cause if it was unavailable. observe must not block.
 func NewAuthenticatorChain(
 	hasher *Hasher,
 	external []Authenticator,
-	observe func(authenticator string, o Outcome, err error),
+	observe func(authenticator string, o AuthenticatorOutcome, err error),
 ) *AuthenticatorChain {
 	return &AuthenticatorChain{hasher: hasher, external: external, observe: observe}
 }
@@ -97,7 +98,7 @@ func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash,
 		return c.authenticateLocal(ctx, storedHash, password)
 	}
 	if password == "" {
-		return Result{}, session.ErrWrongCredentials() // LDAP would accept it as an anonymous bind
+		return Result{}, session.ErrWrongCredentials() // LDAP would accept an empty password as an anonymous bind
 	}
 	var unavailable error
 	checked := false
@@ -106,7 +107,7 @@ func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash,
 		switch {
 		case err == nil:
 			c.observe(a.Name(), OutcomeAccepted, nil)
-			return Result{Grant: grant, Checked: true, External: true}, nil
+			return Result{GrantedPermissions: grant, Checked: true, External: true}, nil
 		case errors.Is(err, ErrRejected):
 			c.observe(a.Name(), OutcomeRejected, nil)
 			checked = true

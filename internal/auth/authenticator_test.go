@@ -21,9 +21,9 @@ type fakeAuthenticator struct {
 
 func (k *fakeAuthenticator) Name() string { return k.name }
 func (k *fakeAuthenticator) Close()       { k.closed = true }
-func (k *fakeAuthenticator) Authenticate(context.Context, string, string) (auth.Grant, error) {
+func (k *fakeAuthenticator) Authenticate(context.Context, string, string) (auth.GrantedPermissions, error) {
 	k.calls++
-	return auth.Grant{Policies: []string{k.name}}, k.err
+	return auth.GrantedPermissions{Policies: []string{k.name}}, k.err
 }
 
 func TestChain(t *testing.T) {
@@ -56,9 +56,10 @@ func TestChain(t *testing.T) {
 	} {
 		var calls []string
 		one, two := &fakeAuthenticator{name: "one", err: c.first}, &fakeAuthenticator{name: "two", err: c.second}
-		chain := auth.NewAuthenticatorChain(h, []auth.Authenticator{one, two}, func(name string, o auth.Outcome, _ error) {
-			calls = append(calls, fmt.Sprintf("%s %s", name, o))
-		})
+		chain := auth.NewAuthenticatorChain(h, []auth.Authenticator{one, two},
+			func(name string, o auth.AuthenticatorOutcome, _ error) {
+				calls = append(calls, fmt.Sprintf("%s %s", name, o))
+			})
 		v, err := chain.Authenticate(t.Context(), "ada", c.stored, c.password)
 		if session.CodeOf(err) != c.want || strings.Join(calls, ", ") != c.calls {
 			t.Errorf("%s: got %v after %q, want %q after %q", c.name, err, calls, c.want, c.calls)
@@ -93,7 +94,7 @@ func TestChain_HashesForUnknownUser(t *testing.T) {
 	chain := auth.NewAuthenticatorChain(
 		newHasher(t, auth.HasherConfig{Params: cheap}),
 		nil,
-		func(name string, o auth.Outcome, _ error) { calls = name + " " + string(o) },
+		func(name string, o auth.AuthenticatorOutcome, _ error) { calls = name + " " + string(o) },
 	)
 	if _, err := chain.Authenticate(t.Context(), "unknown", "", "p"); session.CodeOf(err) != session.CodeUnauthenticated ||
 		calls != "local rejected" {

@@ -28,7 +28,7 @@ const (
 
 	// MaxChallengeBytes is the maximum length of a challenge.
 	MaxChallengeBytes = 128
-	// ChallengeSecretBytes is the length of an hour's secret.
+	// ChallengeSecretBytes is the length of the secret that signs login challenges. Each hour has its own secret.
 	ChallengeSecretBytes = 32
 )
 
@@ -41,8 +41,8 @@ type Challenge struct {
 	unsigned, signature string
 }
 
-// ChallengeHour returns the start of the hour whose secret signs challenges issued at the given time.
-func ChallengeHour(at time.Time) time.Time {
+// ChallengeSecretHour returns the start of the hour whose secret signs challenges issued at the given time.
+func ChallengeSecretHour(at time.Time) time.Time {
 	return time.Unix(at.Unix()-at.Unix()%challengeHour, 0).UTC()
 }
 
@@ -52,7 +52,7 @@ func NewChallenge(random io.Reader, secret []byte, at time.Time, lifetime time.D
 	if err != nil {
 		return Challenge{}, fmt.Errorf("generate challenge: %w", err)
 	}
-	hour := ChallengeHour(at)
+	hour := ChallengeSecretHour(at)
 	bare := fmt.Sprintf(
 		"%s:%d:%d:%d:%s",
 		challengeVersion,

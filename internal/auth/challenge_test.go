@@ -111,7 +111,7 @@ func TestNewChallenge(t *testing.T) {
 		t.Error("a challenge without randomness")
 	}
 	for at, hour := range map[int64]int64{3600: 3600, 7199: 3600, 7200: 7200} {
-		if got := auth.ChallengeHour(time.Unix(at, 0)).Unix(); got != hour {
+		if got := auth.ChallengeSecretHour(time.Unix(at, 0)).Unix(); got != hour {
 			t.Errorf("hour of %d is %d", at, got)
 		}
 	}

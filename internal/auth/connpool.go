@@ -32,8 +32,8 @@ type ldapServer struct {
 
 func (s ldapServer) address() string { return net.JoinHostPort(s.host, s.port) }
 
-// directoryConn is a pool slot, which connects when it is used: only the caller knows which server to try, and for
-// how long. Every user binds first, which resets the previous authorization: a successful bind replaces the
+// directoryConn is a slot of the LDAP connection pool. It connects only when used, because only the caller knows which
+// server to try, and for how long. Reuse is safe because every login starts with a bind: a successful bind replaces the
 // connection's identity and a failed one makes it anonymous (RFC 4511 4.2.1).
 type directoryConn struct {
 	raw  net.Conn   // closing it interrupts every wait
@@ -56,7 +56,7 @@ type connPool struct {
 	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 
 	slots      *puddle.Pool[*directoryConn]
-	callers    atomic.Int64 // that hold a slot or wait for one
+	callers    atomic.Int64 // number of callers that hold a slot or wait for one
 	maxCallers int64
 }
 
@@ -93,7 +93,7 @@ func (p *connPool) withConn(ctx context.Context, f func(*ldap.Conn) error) error
 	defer slot.Release()
 	c := slot.Value()
 	if c.ldap != nil && !c.ldap.IsClosing() && slot.IdleDuration() < maxIdleTime {
-		attemptCtx, cancel := splitTimeout(ctx, len(p.servers))
+		attemptCtx, cancel := withShareOfTimeout(ctx, len(p.servers))
 		err := c.run(attemptCtx, f)
 		cancel()
 		if !errors.Is(err, errNoResponse) || ctx.Err() != nil {
@@ -111,7 +111,7 @@ func (p *connPool) withNewConn(ctx context.Context, c *directoryConn, f func(*ld
 	begin := int(p.preferred.Load())
 	for i := range p.servers {
 		at := (begin + i) % len(p.servers)
-		attemptCtx, cancel := splitTimeout(ctx, len(p.servers)-i)
+		attemptCtx, cancel := withShareOfTimeout(ctx, len(p.servers)-i)
 		err := p.withServerConn(attemptCtx, p.servers[at], c, f)
 		cancel()
 		if !errors.Is(err, errNoResponse) {
@@ -134,7 +134,8 @@ func (p *connPool) withServerConn(ctx context.Context, s ldapServer, c *director
 	return c.run(ctx, f)
 }
 
-// errNoResponse marks a failure that is not the directory's decision, so another server should be tried.
+// errNoResponse means that an LDAP server was unreachable or unavailable, rather than rejecting the login, so another
+// server should be tried.
 var errNoResponse = errors.New("the directory is not responding")
 
 // run calls f, and closes the connection if it is no longer usable.
@@ -163,13 +164,13 @@ func isUnavailable(err error) bool {
 		response.ResultCode == ldap.LDAPResultBusy || response.ResultCode == ldap.LDAPResultUnavailable)
 }
 
-// splitTimeout returns a context with 1/n of the time that ctx has left.
-func splitTimeout(ctx context.Context, n int) (context.Context, context.CancelFunc) {
+// withShareOfTimeout returns a context with 1/n of the time that ctx has left.
+func withShareOfTimeout(ctx context.Context, shares int) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
-	if !ok || n == 1 {
+	if !ok || shares == 1 {
 		return context.WithCancel(ctx)
 	}
-	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
+	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(shares))
 }
 
 // connectToServer connects to a server and sets up TLS before any other operation.

@@ -24,8 +24,8 @@ const (
 
 var errInvalidDeviceProof = errors.New("verify a device's proof: invalid key, format or signature")
 
-// VerifyDeviceRegistration verifies the proof with which a device binds a session. The proof contains the public key
-// that verifies it. NewDevice returns that key as PKIX DER, and the signed challenge.
+// VerifyDeviceRegistration verifies the JWT with which a browser binds a session to its device. The JWT contains the
+// public key that verifies it. It returns that key as PKIX DER, and the signed challenge.
 func VerifyDeviceRegistration(token string) (publicKey []byte, challenge string, err error) {
 	signed, err := parseDeviceToken(token)
 	if err != nil {
@@ -38,7 +38,7 @@ func VerifyDeviceRegistration(token string) (publicKey []byte, challenge string,
 	if publicKey, err = x509.MarshalPKIXPublicKey(key.Key); err != nil || len(publicKey) > session.MaxDeviceKeyBytes {
 		return nil, "", errInvalidDeviceProof
 	}
-	challenge, err = verifiedChallenge(signed, key.Key)
+	challenge, err = verifyAndExtractChallenge(signed, key.Key)
 	return publicKey, challenge, err
 }
 
@@ -52,7 +52,7 @@ func VerifyDeviceProof(publicKey []byte, token string) (challenge string, err er
 	if err != nil {
 		return "", err
 	}
-	return verifiedChallenge(signed, key)
+	return verifyAndExtractChallenge(signed, key)
 }
 
 // parseDeviceToken parses, but does not verify, a token that uses one of the two algorithms that browsers support.
@@ -81,7 +81,7 @@ func isValidDeviceKey(key any) bool {
 	return false
 }
 
-func verifiedChallenge(signed *jose.JSONWebSignature, key any) (string, error) {
+func verifyAndExtractChallenge(signed *jose.JSONWebSignature, key any) (string, error) {
 	payload, err := signed.Verify(key)
 	if err != nil {
 		return "", errInvalidDeviceProof

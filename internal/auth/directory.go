@@ -80,8 +80,8 @@ const retryAfter = time.Second
 // service account.
 type Directory struct {
 	config DirectoryConfig
-	names  nameMapper
-	rules  groupRules
+	names  directoryNameMapper
+	rules  groupPermissionRules
 	pool   *connPool
 }
 
@@ -96,11 +96,11 @@ func NewDirectory(c DirectoryConfig) (*Directory, error) {
 	if c.NestedGroups && c.Kind != Microsoft {
 		return nil, session.Invalid("nested_groups", "only Active Directory resolves nested groups")
 	}
-	names, err := newNameMapper(c)
+	names, err := newDirectoryNameMapper(c)
 	if err != nil {
 		return nil, err
 	}
-	rules, err := newGroupRules(c)
+	rules, err := newGroupPermissionRules(c)
 	if err != nil {
 		return nil, err
 	}
@@ -150,10 +150,10 @@ func (d *Directory) Name() string { return string(d.config.Kind) }
 func (d *Directory) Close() { d.pool.slots.Close() }
 
 // Authenticate implements Authenticator.
-func (d *Directory) Authenticate(ctx context.Context, user, password string) (Grant, error) {
+func (d *Directory) Authenticate(ctx context.Context, user, password string) (GrantedPermissions, error) {
 	who, err := d.names.mapUser(user)
 	if err != nil {
-		return Grant{}, err
+		return GrantedPermissions{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.config.Timeout)
 	defer cancel()
@@ -164,7 +164,7 @@ func (d *Directory) Authenticate(ctx context.Context, user, password string) (Gr
 		return err
 	})
 	if err != nil {
-		return Grant{}, err
+		return GrantedPermissions{}, err
 	}
 	return d.rules.grantFor(groups)
 }

@@ -55,7 +55,7 @@ func (d *Directory) searchActiveDirectory(c *ldap.Conn, who directoryUser) ([]di
 	if _, err := d.names.canonicalLogin(who, entry); err != nil {
 		return nil, err
 	}
-	if err := d.verifyBoundEntry(c, who, entry); err != nil {
+	if err := d.checkBindMatchesEntry(c, who, entry); err != nil {
 		return nil, err
 	}
 	names := entry.GetEqualFoldAttributeValues("memberOf")
@@ -94,10 +94,10 @@ func parseGroups(names []string) ([]directoryGroup, error) {
 	return groups, nil
 }
 
-// verifyBoundEntry checks that the bind authenticated entry. A bind name that is not derived from the account name may
-// belong to another user: a user whose principal name or DN matches another user's account name could otherwise log in
-// as that user.
-func (d *Directory) verifyBoundEntry(c *ldap.Conn, who directoryUser, entry *ldap.Entry) error {
+// checkBindMatchesEntry checks that the bind authenticated entry. A bind name that is not derived from the account name
+// may belong to another user: a user whose principal name or DN matches another user's account name could otherwise log
+// in as that user.
+func (d *Directory) checkBindMatchesEntry(c *ldap.Conn, who directoryUser, entry *ldap.Entry) error {
 	switch {
 	case d.names.byAccount:
 		return nil

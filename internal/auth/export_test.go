@@ -1,8 +1,8 @@
 package auth
 
-// NewFairQueueWith is NewFairQueue with a custom source of random numbers from 0 to n-1.
-func NewFairQueueWith(concurrent, waiting int, random func(n int) int) *FairQueue {
-	q := NewFairQueue(concurrent, waiting)
+// NewFairQueueWith is NewPasswordCheckQueue with a custom source of random numbers from 0 to n-1.
+func NewFairQueueWith(concurrent, waiting int, random func(n int) int) *PasswordCheckQueue {
+	q := NewPasswordCheckQueue(concurrent, waiting)
 	q.random = random
 	return q
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// reservedShare sets the fraction (1/4) of the slots reserved for known networks and, while those are waiting, for
-// unknown ones.
+// reservedShare is the divisor for reserving slots: 1/4 for callers from networks with an earlier successful login, and
+// 1/4 for all other callers even while the former are waiting.
 const reservedShare = 4
 
-// FairQueue limits concurrent and waiting password checks. It schedules callers by origin, so that a flood of wrong
-// passwords delays only itself:
+// PasswordCheckQueue limits concurrent and waiting password checks. It schedules callers by origin, so that a flood of
+// wrong passwords delays only itself:
 //
 //  1. Callers from known networks go first. A quarter of the slots is reserved for them, and a quarter for the others
 //     even when many known callers are waiting.
@@ -26,19 +26,19 @@ const reservedShare = 4
 //  4. When the queue is full, a new caller evicts a random waiter of the largest group.
 //
 // Only one check per user and subnet runs at a time: a pending attempt is not known to be wrong, so it must not use up
-// the login throttle's allowance. FairQueue is safe for concurrent use.
-type FairQueue struct {
+// the login throttle's allowance. PasswordCheckQueue is safe for concurrent use.
+type PasswordCheckQueue struct {
 	random          func(n int) int // 0 to n-1
 	maxUnknown      int             // limit of unknown
-	reservedUnknown int             // limit of unknown while known callers are waiting
+	reservedUnknown int             // limit on running checks from unknown networks while known ones are waiting
 
 	mu         sync.Mutex
 	free       int // unused slots
 	unknown    int // running checks from unknown networks
 	maxWaiting int
-	waiting    waitQueue
-	busy       map[userSubnet]struct{} // with a running check
-	recent     recentSubnets           // subnets of recently served unknown callers
+	waiting    hierarchicalWaitQueue
+	busy       map[userAndSubnet]struct{} // with a running check
+	recent     recentLoginSubnets         // subnets of recently served unknown callers
 }
 
 // Caller identifies the client of a password check.
@@ -50,19 +50,19 @@ type Caller struct {
 	Known bool
 }
 
-// userSubnet is a user and the subnet from which its password is checked.
-type userSubnet struct {
+// userAndSubnet is a user and the subnet from which its password is checked.
+type userAndSubnet struct {
 	subnet netip.Addr
 	user   string
 }
 
-func userSubnetOf(address netip.Addr, user string) userSubnet {
-	return userSubnet{session.Subnet(address), user}
+func userAndSubnetOf(address netip.Addr, user string) userAndSubnet {
+	return userAndSubnet{session.Subnet(address), user}
 }
 
 // waiter is a caller that has no slot yet.
 type waiter struct {
-	userSubnet
+	userAndSubnet
 	known    bool
 	network  netip.Addr
 	path     []any     // keys of its nested queues, outermost first
@@ -71,26 +71,27 @@ type waiter struct {
 
 func newWaiter(c Caller) *waiter {
 	return &waiter{
-		userSubnet: userSubnetOf(c.Address, c.User),
-		known:      c.Known,
-		network:    session.ClientNetwork(c.Address),
-		admitted:   make(chan bool, 1),
+		userAndSubnet: userAndSubnetOf(c.Address, c.User),
+		known:         c.Known,
+		network:       session.ClientNetwork(c.Address),
+		admitted:      make(chan bool, 1),
 	}
 }
 
-// NewFairQueue returns a FairQueue with the given numbers of concurrent and waiting checks, each at least 1.
-func NewFairQueue(concurrent, waiting int) *FairQueue {
+// NewPasswordCheckQueue returns a PasswordCheckQueue with the given numbers of concurrent and waiting checks, each at
+// least 1.
+func NewPasswordCheckQueue(concurrent, waiting int) *PasswordCheckQueue {
 	concurrent = max(1, concurrent)
-	return &FairQueue{
+	return &PasswordCheckQueue{
 		random: rand.IntN, maxUnknown: concurrent - concurrent/reservedShare, reservedUnknown: max(1,
 			concurrent/reservedShare),
-		free: concurrent, maxWaiting: max(1, waiting), busy: map[userSubnet]struct{}{},
+		free: concurrent, maxWaiting: max(1, waiting), busy: map[userAndSubnet]struct{}{},
 	}
 }
 
 // Acquire blocks until c's password may be checked. The caller must call done afterward. Errors: session.CodeOverloaded
 // if the queue is full, or ctx's error.
-func (q *FairQueue) Acquire(ctx context.Context, c Caller) (done func(), err error) {
+func (q *PasswordCheckQueue) Acquire(ctx context.Context, c Caller) (done func(), err error) {
 	w := newWaiter(c)
 	q.enqueue(w)
 	select {
@@ -107,16 +108,16 @@ func (q *FairQueue) Acquire(ctx context.Context, c Caller) (done func(), err err
 	}
 }
 
-// IsChecking reports whether a check for user from the subnet of address is running.
-func (q *FairQueue) IsChecking(address netip.Addr, user string) bool {
+// HasRunningCheck reports whether a check for user from the subnet of address is running.
+func (q *PasswordCheckQueue) HasRunningCheck(address netip.Addr, user string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	_, busy := q.busy[userSubnetOf(address, user)]
+	_, busy := q.busy[userAndSubnetOf(address, user)]
 	return busy
 }
 
 // WaiterCount returns the number of waiting callers.
-func (q *FairQueue) WaiterCount() int {
+func (q *PasswordCheckQueue) WaiterCount() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.waiting.n
@@ -131,7 +132,7 @@ func errQueueFull() error {
 }
 
 // enqueue admits or queues w. If the queue is full, it evicts another waiter.
-func (q *FairQueue) enqueue(w *waiter) {
+func (q *PasswordCheckQueue) enqueue(w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.canRunLocked(w) {
@@ -140,51 +141,51 @@ func (q *FairQueue) enqueue(w *waiter) {
 	}
 	w.path = []any{w.known, !w.known && q.recent.has(w.subnet), w.subnet, w.network}
 	if q.waiting.n >= q.maxWaiting {
-		evicted := q.waiting.pickVictim(w.path, q.random)
+		evicted := q.waiting.pickWaiterToEvict(w.path, q.random)
 		q.waiting.remove(evicted, evicted.path)
 		evicted.admitted <- false
 	}
 	q.waiting.add(w, w.path)
 }
 
-func (q *FairQueue) canRunLocked(w *waiter) bool {
-	_, busy := q.busy[w.userSubnet]
+func (q *PasswordCheckQueue) canRunLocked(w *waiter) bool {
+	_, busy := q.busy[w.userAndSubnet]
 	return !busy && q.free > 0 && (w.known || q.unknown < q.maxUnknown)
 }
 
-func (q *FairQueue) admitLocked(w *waiter) {
+func (q *PasswordCheckQueue) admitLocked(w *waiter) {
 	q.free--
 	if !w.known {
 		q.unknown++
 		q.recent.add(w.subnet)
 	}
-	q.busy[w.userSubnet] = struct{}{}
+	q.busy[w.userAndSubnet] = struct{}{}
 	w.admitted <- true
 }
 
 // dequeue removes w. It returns false if w is no longer waiting.
-func (q *FairQueue) dequeue(w *waiter) bool {
+func (q *PasswordCheckQueue) dequeue(w *waiter) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.waiting.remove(w, w.path)
 }
 
 // release frees w's slot and admits the next waiters.
-func (q *FairQueue) release(w *waiter) {
+func (q *PasswordCheckQueue) release(w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.free++
 	if !w.known {
 		q.unknown--
 	}
-	delete(q.busy, w.userSubnet)
+	delete(q.busy, w.userAndSubnet)
 	for next := q.popRunnableLocked(); next != nil; next = q.popRunnableLocked() {
 		q.admitLocked(next)
 	}
 }
 
 // popRunnableLocked removes and returns the next waiter that can run, or nil.
-func (q *FairQueue) popRunnableLocked() *waiter {
+func (q *PasswordCheckQueue) popRunnableLocked() *waiter {
 	if q.free == 0 {
 		return nil
 	}

@@ -95,7 +95,7 @@ func TestFairQueue_RoundRobin(t *testing.T) {
 func TestFairQueue_ReservesSlotsForKnownNetworks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		queue := auth.NewFairQueue(8, 100)
+		queue := auth.NewPasswordCheckQueue(8, 100)
 		var going atomic.Int64
 		ctx, stop := context.WithCancel(t.Context())
 		for i := range 300 {
@@ -133,7 +133,7 @@ func TestFairQueue_FloodDoesNotStarveNewSubnet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const checkTime, subnets = 100 * time.Millisecond, 200
-		queue := auth.NewFairQueue(4, 64)
+		queue := auth.NewPasswordCheckQueue(4, 64)
 		ctx, stop := context.WithCancel(t.Context())
 		for i := range subnets {
 			go func() {
@@ -174,7 +174,7 @@ func TestFairQueue_ReservesSlotsForUnknownNetworks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const checkTime, checks = time.Second, 80
-		queue := auth.NewFairQueue(4, 1000)
+		queue := auth.NewPasswordCheckQueue(4, 1000)
 		var served [2]atomic.Int64
 		for i := range 400 {
 			go func() {
@@ -248,7 +248,7 @@ func TestFairQueue_EvictsRandomWaiter(t *testing.T) {
 func TestFairQueue_CanceledWaiterTakesNoSlot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		queue := auth.NewFairQueue(1, 10)
+		queue := auth.NewPasswordCheckQueue(1, 10)
 		first, err := queue.Acquire(t.Context(), auth.Caller{Address: netip.Addr{}, User: "ann"})
 		if err != nil {
 			t.Fatal(err)
@@ -275,7 +275,7 @@ func TestFairQueue_CanceledWaiterTakesNoSlot(t *testing.T) {
 func TestFairQueue_ConservesSlots(t *testing.T) {
 	t.Parallel()
 	const places = 3
-	queue := auth.NewFairQueue(places, 20)
+	queue := auth.NewPasswordCheckQueue(places, 20)
 	slots := make(chan struct{}, places)
 	var work sync.WaitGroup
 	for i := range 40 {
@@ -314,7 +314,7 @@ func TestFairQueue_ConservesSlots(t *testing.T) {
 func TestFairQueue_SerializesUserPerSubnet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		queue := auth.NewFairQueue(4, 10)
+		queue := auth.NewPasswordCheckQueue(4, 10)
 		wait := func(address, user string) func() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -344,18 +344,18 @@ func TestFairQueue_SerializesUserPerSubnet(t *testing.T) {
 // A user is busy for the duration of a check, and only in its subnet.
 func TestFairQueue_Busy(t *testing.T) {
 	t.Parallel()
-	queue := auth.NewFairQueue(2, 2)
+	queue := auth.NewPasswordCheckQueue(2, 2)
 	here, near, away := at("2001:db8::1"), at("2001:db8:0:1::1"), at("2001:db8:1::1")
 	done, err := queue.Acquire(t.Context(), auth.Caller{Address: here, User: "ada"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !queue.IsChecking(near, "ada") || queue.IsChecking(away, "ada") || queue.IsChecking(here, "bob") {
+	if !queue.HasRunningCheck(near, "ada") || queue.HasRunningCheck(away, "ada") || queue.HasRunningCheck(here, "bob") {
 		t.Error("another's check goes on, or not this one")
 	}
 	done()
 	done()
-	if queue.IsChecking(here, "ada") {
+	if queue.HasRunningCheck(here, "ada") {
 		t.Error("the check goes on after its end")
 	}
 }

@@ -22,7 +22,7 @@ type GroupRole struct {
 	Role  session.Role
 }
 
-// directoryGroup is one that a user belongs to.
+// directoryGroup is an LDAP group that a user belongs to.
 type directoryGroup struct {
 	name string // common name
 	dn   *ldap.DN
@@ -71,25 +71,25 @@ func (n groupName) matchesAny(groups []directoryGroup) bool {
 	return slices.ContainsFunc(groups, n.matches)
 }
 
-// groupRules map a user's groups to permissions.
-type groupRules struct {
+// groupPermissionRules map a user's groups to permissions.
+type groupPermissionRules struct {
 	allowed  []groupName
-	policies []policyRule
-	roles    []roleRule
+	policies []groupToPolicyRule
+	roles    []groupToRoleRule
 }
 
-type policyRule struct {
+type groupToPolicyRule struct {
 	group  groupName
 	policy string
 }
 
-type roleRule struct {
+type groupToRoleRule struct {
 	group groupName
 	role  session.Role
 }
 
-func newGroupRules(c DirectoryConfig) (groupRules, error) {
-	var rules groupRules
+func newGroupPermissionRules(c DirectoryConfig) (groupPermissionRules, error) {
+	var rules groupPermissionRules
 	for _, text := range c.AllowedGroups {
 		name, err := parseGroupName("allowed_groups", text)
 		if err != nil {
@@ -105,7 +105,7 @@ func newGroupRules(c DirectoryConfig) (groupRules, error) {
 		if err := session.ValidatePolicyName(p.Policy); err != nil {
 			return rules, session.Invalid("group_policies", "%q is not a valid policy name", p.Policy)
 		}
-		rules.policies = append(rules.policies, policyRule{name, p.Policy})
+		rules.policies = append(rules.policies, groupToPolicyRule{name, p.Policy})
 	}
 	for _, r := range c.GroupRoles {
 		name, err := parseGroupName("group_roles", r.Group)
@@ -115,21 +115,23 @@ func newGroupRules(c DirectoryConfig) (groupRules, error) {
 		if !slices.Contains(session.Roles(), r.Role) {
 			return rules, session.Invalid("group_roles", "%q is not a role: use user, service or admin", r.Role)
 		}
-		rules.roles = append(rules.roles, roleRule{name, r.Role})
+		rules.roles = append(rules.roles, groupToRoleRule{name, r.Role})
 	}
 	return rules, nil
 }
 
 // needsGroups reports whether any rule depends on the user's groups.
-func (r groupRules) needsGroups() bool { return len(r.allowed)+len(r.policies)+len(r.roles) > 0 }
+func (r groupPermissionRules) needsGroups() bool {
+	return len(r.allowed)+len(r.policies)+len(r.roles) > 0
+}
 
 // grantFor returns the grant for a member of groups, or ErrRejected.
-func (r groupRules) grantFor(groups []directoryGroup) (Grant, error) {
+func (r groupPermissionRules) grantFor(groups []directoryGroup) (GrantedPermissions, error) {
 	in := func(n groupName) bool { return n.matchesAny(groups) }
 	if len(r.allowed) > 0 && !slices.ContainsFunc(r.allowed, in) {
-		return Grant{}, ErrRejected
+		return GrantedPermissions{}, ErrRejected
 	}
-	var g Grant
+	var g GrantedPermissions
 	for _, rule := range r.policies {
 		if in(rule.group) && !slices.Contains(g.Policies, rule.policy) {
 			g.Policies = append(g.Policies, rule.policy)

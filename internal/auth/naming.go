@@ -10,20 +10,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// directoryUser is a user as a directory names it.
+// directoryUser holds the names that identify a user in an LDAP directory.
 type directoryUser struct {
 	bind  string // name to bind with
 	login string // the user part of the login name, case-folded
 }
 
-// nameMapper maps user names to directory names.
-type nameMapper struct {
+// directoryNameMapper maps user names to directory names.
+type directoryNameMapper struct {
 	kind      DirectoryKind
 	pattern   string // contains {user}; {domain} is already substituted
 	isDN      bool
 	domain    string // case-folded
 	byAccount bool   // the bind name is derived from the account name, so it cannot be another user's
-	attribute string // that holds the login in the user's entry
+	attribute string // LDAP attribute that holds the login name in the user's entry
 }
 
 // Active Directory's limits for a NetBIOS name and a legacy sAMAccountName, and the characters they must not contain.
@@ -39,8 +39,8 @@ const accountPattern = `{domain}\{user}`
 // leadingRDNPattern matches a pattern whose first RDN is exactly the login name.
 var leadingRDNPattern = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9-]*)=\{user\},`)
 
-func newNameMapper(c DirectoryConfig) (nameMapper, error) {
-	n := nameMapper{kind: c.Kind, pattern: strings.ReplaceAll(c.UserPattern, "%s", "{user}")}
+func newDirectoryNameMapper(c DirectoryConfig) (directoryNameMapper, error) {
+	n := directoryNameMapper{kind: c.Kind, pattern: strings.ReplaceAll(c.UserPattern, "%s", "{user}")}
 	if strings.Count(n.pattern, "{user}") != 1 {
 		return n, session.Invalid("user_pattern", "must contain {user} exactly once, got %q", c.UserPattern)
 	}
@@ -86,7 +86,7 @@ func newNameMapper(c DirectoryConfig) (nameMapper, error) {
 }
 
 // mapUser returns the user's directory identity, or ErrRejected if the name cannot exist there.
-func (n nameMapper) mapUser(user string) (directoryUser, error) {
+func (n directoryNameMapper) mapUser(user string) (directoryUser, error) {
 	login := user
 	if n.kind == Microsoft {
 		domain, account, found := strings.Cut(user, `\`)
@@ -106,7 +106,7 @@ func (n nameMapper) mapUser(user string) (directoryUser, error) {
 // canonicalLogin returns the login name as the directory spells it. A directory treats more spellings as equal than the
 // cluster does (full-width letters, repeated spaces, accents). Each would be a separate user here, with its own limits
 // and unaffected by disabling the original. Only the directory's own spelling is therefore accepted, ignoring case.
-func (n nameMapper) canonicalLogin(who directoryUser, e *ldap.Entry) (string, error) {
+func (n directoryNameMapper) canonicalLogin(who directoryUser, e *ldap.Entry) (string, error) {
 	for _, value := range e.GetEqualFoldAttributeValues(n.attribute) {
 		if folded, err := session.FoldUserName(value); err == nil && folded == who.login {
 			return value, nil

@@ -118,7 +118,8 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 // VerifyResult is the result of verifying a password.
 type VerifyResult struct {
 	OK bool
-	// Outdated means that the hash should be recomputed: it is cheaper than a new one, or is of the unnormalized password.
+	// Outdated means that the hash should be recomputed, because it has lower argon2id costs than a new one or was
+	// computed from the unnormalized password.
 	Outdated bool
 }
 
@@ -170,8 +171,9 @@ func (h *Hasher) NeedsRehash(storedHash string) bool {
 // blockCount is how many blocks of 1 KiB are computed.
 func (p Argon2Params) blockCount() uint64 { return uint64(p.MemoryKiB) * uint64(p.Iterations) }
 
-// paddingCost returns the extra work after a hash with costs p that brings the total up to the cost of a new hash.
-func (h *Hasher) paddingCost(p Argon2Params) Argon2Params {
+// timingEqualizationCost returns the costs of a dummy hash to compute after a hash with costs p, so that the two
+// together take as much work as a new hash.
+func (h *Hasher) timingEqualizationCost(p Argon2Params) Argon2Params {
 	rest := h.params
 	if p.blockCount() >= h.params.blockCount() {
 		rest.MemoryKiB = 0
@@ -199,7 +201,7 @@ func (h *Hasher) compute(ctx context.Context, password string, salt []byte, p Ar
 	}
 	defer func() { <-h.slots }()
 	sum := h.derive([]byte(password), salt, p.Iterations, p.MemoryKiB, p.Parallelism, hashBytes)
-	if rest := h.paddingCost(p); rest.MemoryKiB > 0 {
+	if rest := h.timingEqualizationCost(p); rest.MemoryKiB > 0 {
 		h.derive([]byte(password), salt, rest.Iterations, rest.MemoryKiB, rest.Parallelism, hashBytes)
 	}
 	return sum, nil

@@ -12,26 +12,26 @@ const (
 	maxRecentSubnets = 1 << 14
 )
 
-// recentSubnets is the set of subnets with a recent password check, in two generations. When the newer one is full or
-// old, the older one is dropped. The zero value is empty.
-type recentSubnets struct {
+// recentLoginSubnets is the set of subnets with a recent password check, in two generations. When the newer one is full
+// or old, the older one is dropped. The zero value is empty.
+type recentLoginSubnets struct {
 	newer, older map[netip.Addr]struct{}
 	rotatedAt    time.Time // when newer was created
 }
 
-func (s *recentSubnets) add(subnet netip.Addr) {
-	s.rotate()
+func (s *recentLoginSubnets) add(subnet netip.Addr) {
+	s.dropOlderGeneration()
 	s.newer[subnet] = struct{}{}
 }
 
-func (s *recentSubnets) has(subnet netip.Addr) bool {
-	s.rotate()
+func (s *recentLoginSubnets) has(subnet netip.Addr) bool {
+	s.dropOlderGeneration()
 	_, newer := s.newer[subnet]
 	_, older := s.older[subnet]
 	return newer || older
 }
 
-func (s *recentSubnets) rotate() {
+func (s *recentLoginSubnets) dropOlderGeneration() {
 	age := time.Since(s.rotatedAt)
 	if age < recentWindow && len(s.newer) < maxRecentSubnets {
 		return

@@ -21,14 +21,14 @@ const (
 	sealNonceBytes = 12
 )
 
-// DefaultSealParams returns the costs of deriving a seal key, which happens once at start. They are the second
-// recommendation of RFC 9106.
-func DefaultSealParams() Argon2Params {
+// DefaultSealKeyArgon2Params returns the argon2id costs for deriving the key that encrypts attributes, which happens
+// once at startup. They are the second recommended option of RFC 9106.
+func DefaultSealKeyArgon2Params() Argon2Params {
 	return Argon2Params{MemoryKiB: 64 << 10, Iterations: 3, Parallelism: 4}
 }
 
-// SealKeyParams holds the parameters for deriving a seal key from a password. It is not secret: it only allows
-// guessing, at the cost of Params per guess.
+// SealKeyParams holds the parameters for deriving a SealKey from a password. They are not secret: an attacker must
+// still guess the password, at the argon2id cost in Params per guess.
 type SealKeyParams struct {
 	Salt   [sealSaltBytes]byte
 	Params Argon2Params
@@ -44,7 +44,8 @@ func (k *SealKey) String() string { return "seal key" }
 // GoString keeps the secret out of %#v.
 func (k *SealKey) GoString() string { return "auth.SealKey{}" }
 
-// NewSealKey derives a key from password with a new salt, and returns the recipe with which other nodes derive it.
+// NewSealKey derives an encryption key from password with a new salt. It also returns the parameters with which other
+// nodes derive the same key.
 func NewSealKey(random io.Reader, password string, p Argon2Params) (*SealKey, SealKeyParams, error) {
 	if random == nil {
 		random = rand.Reader

@@ -9,15 +9,15 @@ import (
 
 // SealingConfig configures the encryption of sealed attributes.
 type SealingConfig struct {
-	// Password derives the key that seals new values, once all nodes have it. It must be the same on all nodes. If it is
-	// empty, this node seals nothing.
+	// Password is the passphrase from which the key for encrypting new values is derived. The key is used once all nodes
+	// have it. Password must be the same on all nodes. If it is empty, this node encrypts nothing.
 	Password string
-	// Previous are earlier passwords, whose values can still be opened.
+	// Previous lists earlier passwords, so that values encrypted with them can still be decrypted.
 	Previous []string
 	// PlainCredentials treats session.CredentialsAttribute as an ordinary attribute. By default it is sealed where
-	// session.SealsCredentials requires it.
+	// session.MustSealCredentialsAttribute requires it.
 	PlainCredentials bool
-	// Params are the costs of deriving a new key. Default DefaultSealParams.
+	// Params are the costs of deriving a new key. Default DefaultSealKeyArgon2Params.
 	Params Argon2Params
 }
 
@@ -42,22 +42,23 @@ func (s SealingConfig) Passwords() []string {
 	return append([]string{s.Password}, s.Previous...)
 }
 
-// Names for sealing values that are not session attributes. Their owner is a hash, which is longer than a session id,
-// so they cannot collide with attributes.
+// The name arguments of SealKey.Seal for values that are not session attributes. Their owner argument is a hash, which
+// is longer than a session id, so they cannot collide with attributes.
 const (
 	SealedMD5    = "md5"
 	SealedSecret = "challenge secret"
 )
 
-// VerifierSealOwner returns the owner for sealing the MD5 of a user's password.
-func VerifierSealOwner(user string) []byte {
+// PasswordMD5AssociatedData returns the owner argument of SealKey.Seal for encrypting the MD5 of a user's password.
+func PasswordMD5AssociatedData(user string) []byte {
 	h := sha256.New()
 	session.WriteLengthPrefixed(h, "user", user)
 	return h.Sum(nil)
 }
 
-// ChallengeSealOwner returns the owner for sealing an hour's challenge secret.
-func ChallengeSealOwner(hour time.Time) []byte {
+// ChallengeSecretAssociatedData returns the owner argument of SealKey.Seal for encrypting the secret that signs the
+// given hour's login challenges.
+func ChallengeSecretAssociatedData(hour time.Time) []byte {
 	h := sha256.New()
 	session.WriteLengthPrefixed(h, "hour", hour.UTC().Format(time.RFC3339))
 	return h.Sum(nil)

@@ -66,15 +66,16 @@ func (t LoginThrottle) ThrottledError(byUser bool, wait time.Duration) *session.
 	return session.ErrThrottled("address", t.PerAddress, t.Window, wait)
 }
 
-// checksPerHash is the number of running checks per concurrent hash. It lets the next attempts be written to the log
-// while the CPUs hash the current ones.
+// checksPerHash is how many password checks may run per concurrent hash computation. Running more checks than hashes
+// lets the next attempts be written to the log while the CPUs hash the current ones.
 const checksPerHash = 4
 
 // directoryChecks is the number of concurrent directory logins. They wait rather than compute, and have their own queue
 // so that a slow directory does not delay other logins.
 const directoryChecks = 64
 
-// NewQueues returns the queues for local password checks and for directory checks.
-func (t LoginThrottle) NewQueues(h *Hasher) (local, remote *FairQueue) {
-	return NewFairQueue(checksPerHash*h.MaxConcurrency(), t.PerNode), NewFairQueue(directoryChecks, t.PerNode)
+// NewPasswordCheckQueues returns the queues for local password checks and for directory checks.
+func (t LoginThrottle) NewPasswordCheckQueues(h *Hasher) (local, remote *PasswordCheckQueue) {
+	return NewPasswordCheckQueue(checksPerHash*h.MaxConcurrency(), t.PerNode), NewPasswordCheckQueue(directoryChecks,
+		t.PerNode)
 }

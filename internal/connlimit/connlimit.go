@@ -33,7 +33,7 @@ type Limiter struct {
 
 	mu      sync.Mutex
 	open    int
-	all     list.List // of *Conn from untrusted addresses, longest idle first
+	all     list.List // the *Conn values from untrusted addresses, longest idle first
 	subnets map[subnetKey]*list.List
 }
 
@@ -85,20 +85,20 @@ func (l listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Conn is a connection in a Set. It is idle until SetInUse(true).
+// Conn is a connection that a Limiter tracks. It is idle until SetInUse(true).
 type Conn struct {
 	net.Conn
 	set   *Limiter
 	key   subnetKey
 	inUse atomic.Bool
 
-	inAll, inSubnet *list.Element // guarded by set.mu; inSubnet is nil after removal from the Set
+	inAll, inSubnet *list.Element // guarded by set.mu; inSubnet is nil after removal from the Limiter
 
 	once     sync.Once
 	closeErr error
 }
 
-// Add adds raw to the Set. If a limit is reached and no connection can be evicted, it closes raw and returns nil.
+// Add starts tracking raw. If a limit is reached and no connection can be evicted, it closes raw and returns nil.
 func (s *Limiter) Add(raw net.Conn) *Conn {
 	c := &Conn{Conn: raw, set: s, key: s.subnetKeyOf(raw.RemoteAddr())}
 	victim, ok := s.admit(c)

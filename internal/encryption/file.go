@@ -12,7 +12,7 @@ import (
 
 const maxFileBytes = 64 << 10
 
-// ReadKeyFile reads a key file. See Parse for its format.
+// ReadKeyFile reads a key file. See ParseKeyring for its format.
 func ReadKeyFile(path string) (Keyring, error) {
 	r, _, err := readKeyFile(path)
 	return r, err
@@ -49,8 +49,8 @@ func CreateKeyFile(path string, allowPlaintext bool) (Keyring, error) {
 	if err != nil {
 		return Keyring{}, fmt.Errorf("create key file: %w", err)
 	}
-	r, err := writeKeys(file, previous)
-	if err = errors.Join(err, file.Close(), syncParent(path)); err != nil {
+	r, err := writeNewAndPreviousKeys(file, previous)
+	if err = errors.Join(err, file.Close(), syncParentDir(path)); err != nil {
 		return Keyring{}, fmt.Errorf("create key file: %w", errors.Join(err, os.Remove(path)))
 	}
 	return r, nil
@@ -62,7 +62,7 @@ func RotateKeyFile(path string) (Keyring, error) {
 	if err != nil {
 		return Keyring{}, fmt.Errorf("read key file: %w", err)
 	}
-	// The fixed name is a lock: of two concurrent rotations, one would lose its key.
+	// Creating this fixed name exclusively acts as a lock. Without it, one of two concurrent rotations would lose its key.
 	file, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return Keyring{}, fmt.Errorf("rotate key: %w", err)
@@ -74,7 +74,7 @@ func RotateKeyFile(path string) (Keyring, error) {
 	if err != nil {
 		return Keyring{}, fmt.Errorf("rotate key: %w", errors.Join(err, os.Remove(file.Name())))
 	}
-	return r, syncParent(path)
+	return r, syncParentDir(path)
 }
 
 func writeRotatedKeys(file *os.File, path string) (Keyring, error) {
@@ -89,11 +89,11 @@ func writeRotatedKeys(file *os.File, path string) (Keyring, error) {
 	if err := errors.Join(copyOwner(file, info), file.Chmod(info.Mode())); err != nil {
 		return Keyring{}, err
 	}
-	return writeKeys(file, previous)
+	return writeNewAndPreviousKeys(file, previous)
 }
 
-// writeKeys writes a new key, followed by the previous content of the file.
-func writeKeys(file *os.File, previous string) (Keyring, error) {
+// writeNewAndPreviousKeys writes a new key, followed by the previous content of the file.
+func writeNewAndPreviousKeys(file *os.File, previous string) (Keyring, error) {
 	text := NewKey() + "\n" + previous
 	r, err := ParseKeyring(strings.Split(text, "\n")...)
 	if err != nil {
@@ -103,7 +103,7 @@ func writeKeys(file *os.File, previous string) (Keyring, error) {
 	return r, errors.Join(err, file.Sync())
 }
 
-func syncParent(path string) error {
+func syncParentDir(path string) error {
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err

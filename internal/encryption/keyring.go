@@ -32,7 +32,8 @@ const (
 // Errors of decryption. Test with errors.Is.
 var (
 	ErrKey = errors.New("wrong or missing encryption key")
-	// ErrUnencrypted protects against forgery, because writing unencrypted data needs no key.
+	// ErrUnencrypted means that the data is unencrypted and the keyring does not list None. Such data is rejected because
+	// it can be forged without a key.
 	ErrUnencrypted = errors.New(`the data is not encrypted: if you trust it, add the line "` + None +
 		`" at the end of encryption.keys_file and restart the node`)
 	ErrCorrupt = errors.New("the encrypted data is corrupt, truncated or forged")
@@ -42,7 +43,7 @@ var (
 // A Keyring is immutable and safe for concurrent use.
 type Keyring struct{ keys []*key }
 
-// key is None if it is the zero value.
+// key is one encryption key. The zero value stands for None (no encryption).
 type key struct {
 	id   [idBytes]byte
 	text string

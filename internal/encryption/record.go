@@ -21,9 +21,9 @@ const (
 	Overhead = nonceEnd + chacha20poly1305.Overhead
 )
 
-// Seal encrypts a record with the current key. Open succeeds only with the same position, so a record cannot be moved.
-// Without encryption the result may alias plaintext.
-func (r Keyring) Seal(plaintext []byte, position string) []byte {
+// Seal encrypts a record with the current key. position names where the record is stored and is authenticated: Open
+// needs the same string, so a record cannot be moved. Without encryption the result may alias plaintext.
+func (r Keyring) Seal(plaintext []byte, associatedData string) []byte {
 	if !r.Enabled() {
 		if bytes.HasPrefix(plaintext, []byte(magic)) {
 			return slices.Concat([]byte(magic), make([]byte, idBytes), plaintext)
@@ -34,12 +34,12 @@ func (r Keyring) Seal(plaintext []byte, position string) []byte {
 	record := make([]byte, nonceEnd, len(plaintext)+Overhead)
 	copy(record[copy(record, magic):], k.id[:])
 	_, _ = rand.Read(record[headerBytes:]) // never fails
-	return k.aead.Seal(record, record[headerBytes:], plaintext, []byte(position))
+	return k.aead.Seal(record, record[headerBytes:], plaintext, []byte(associatedData))
 }
 
 // Open authenticates and decrypts a record. The result may alias an unencrypted record. Errors: ErrKey,
 // ErrUnencrypted, ErrCorrupt.
-func (r Keyring) Open(record []byte, position string) ([]byte, error) {
+func (r Keyring) Open(record []byte, associatedData string) ([]byte, error) {
 	id, body := cutHeader(record)
 	i := slices.IndexFunc(r.keys, func(k *key) bool { return k.id == id && k.aead != nil })
 	if i < 0 {
@@ -51,7 +51,7 @@ func (r Keyring) Open(record []byte, position string) ([]byte, error) {
 	if len(record) < Overhead {
 		return nil, ErrCorrupt
 	}
-	plaintext, err := r.keys[i].aead.Open(nil, record[headerBytes:nonceEnd], record[nonceEnd:], []byte(position))
+	plaintext, err := r.keys[i].aead.Open(nil, record[headerBytes:nonceEnd], record[nonceEnd:], []byte(associatedData))
 	if err != nil {
 		return nil, ErrCorrupt
 	}

@@ -17,8 +17,8 @@ const (
 	workFactor = 10
 )
 
-// Encrypt returns a writer that encrypts to w with the current key. The position precedes the plaintext, and Decrypt
-// verifies it. Close completes the stream and leaves w open.
+// Encrypt returns a writer that encrypts to w with the current key. position names where the stream is stored; it is
+// written before the plaintext, and Decrypt verifies it. Close completes the stream and leaves w open.
 func (r Keyring) Encrypt(w io.Writer, position string) (io.WriteCloser, error) {
 	if !r.Enabled() {
 		return nopCloser{w}, nil
@@ -66,7 +66,7 @@ func (r Keyring) Decrypt(source io.Reader, position string) (io.Reader, error) {
 	if _, err := io.ReadFull(stream, found); err != nil || string(found) != position {
 		return nil, ErrCorrupt
 	}
-	return streamReader{stream}, nil
+	return decryptingReader{stream}, nil
 }
 
 // ageIdentity is an age.Identity that tries each key.
@@ -89,9 +89,9 @@ func (r ageIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	return nil, ErrKey
 }
 
-type streamReader struct{ stream io.Reader }
+type decryptingReader struct{ stream io.Reader }
 
-func (s streamReader) Read(p []byte) (int, error) {
+func (s decryptingReader) Read(p []byte) (int, error) {
 	n, err := s.stream.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)

@@ -24,24 +24,25 @@ const maxCreated = 1024
 type worker struct {
 	load    *Generator
 	store   Store
-	user    int // of the next session; callers have different ones
+	user    int // user number for the next session; differs between workers
 	step    int
 	random  *rand.Rand
 	created []session.Key // this caller's active sessions
 	stats   map[string]*OpStats
 }
 
-func newWorker(l *Generator, number, callers int) *worker {
+func newWorker(l *Generator, number, workerCount int) *worker {
 	return &worker{
-		load: l, store: l.Stores[(l.First+number)%len(l.Stores)], user: number, step: callers, stats: map[string]*OpStats{},
+		load: l, store: l.Stores[(l.First+number)%len(l.Stores)], user: number, step: workerCount,
+		stats:  map[string]*OpStats{},
 		random: rand.New(rand.NewPCG(uint64(number), l.Responses.all.Load())),
 	}
 }
 
-// run runs until running is done. A request in flight at that point completes under ctx and is counted, because
-// dropping it would hide the slowest ones.
-func (c *worker) run(ctx, running context.Context) {
-	for running.Err() == nil {
+// run sends requests until the context running is done. A request in flight at that point completes under ctx and is
+// counted, because dropping it would hide the slowest ones.
+func (c *worker) run(ctx, runCtx context.Context) {
+	for runCtx.Err() == nil {
 		name, do := c.nextOperation()
 		begin := time.Now()
 		err := do(ctx)
@@ -51,7 +52,7 @@ func (c *worker) run(ctx, running context.Context) {
 		}
 		c.recordResult(name, took, err)
 		if err != nil {
-			pauseAfterError(running)
+			pauseAfterError(runCtx)
 		}
 	}
 }
@@ -101,10 +102,10 @@ func (c *worker) recordResult(name string, took time.Duration, err error) {
 }
 
 // pauseAfterError keeps a caller from spinning when its requests fail immediately.
-func pauseAfterError(running context.Context) {
+func pauseAfterError(runCtx context.Context) {
 	const afterError = 10 * time.Millisecond
 	select {
-	case <-running.Done():
+	case <-runCtx.Done():
 	case <-time.After(afterError):
 	}
 }

@@ -39,7 +39,7 @@ type Generator struct {
 
 // CreateSessions creates the sessions that checks choose from, using the given number of concurrent callers. A workload
 // without checks needs none.
-func (l *Generator) CreateSessions(ctx context.Context, callers int) error {
+func (l *Generator) CreateSessions(ctx context.Context, workerCount int) error {
 	if l.Workload == Create {
 		return nil
 	}
@@ -47,9 +47,9 @@ func (l *Generator) CreateSessions(ctx context.Context, callers int) error {
 	defer cancel(nil)
 	l.keys = make([]session.Key, l.Sessions)
 	var wait sync.WaitGroup
-	for c := range callers {
+	for c := range workerCount {
 		wait.Go(func() {
-			for i := c; i < len(l.keys) && ctx.Err() == nil; i += callers {
+			for i := c; i < len(l.keys) && ctx.Err() == nil; i += workerCount {
 				key, err := l.Stores[i%len(l.Stores)].Create(ctx, userForSession(i), l.Policy)
 				if err != nil {
 					cancel(fmt.Errorf("create a session to check: %w", err))
@@ -65,14 +65,14 @@ func (l *Generator) CreateSessions(ctx context.Context, callers int) error {
 }
 
 // Run runs the callers for duration, or until ctx is done.
-func (l *Generator) Run(ctx context.Context, callers int, duration time.Duration) Result {
+func (l *Generator) Run(ctx context.Context, workerCount int, duration time.Duration) Result {
 	begin := time.Now() // before the deadline is set, so that Elapsed is at least duration
 	running, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
-	all := make([]*worker, callers)
+	all := make([]*worker, workerCount)
 	var wait sync.WaitGroup
 	for i := range all {
-		all[i] = newWorker(l, i, callers)
+		all[i] = newWorker(l, i, workerCount)
 		wait.Go(func() { all[i].run(ctx, running) })
 	}
 	wait.Wait()

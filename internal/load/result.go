@@ -106,5 +106,5 @@ func (c *ResponseCounter) add(err error) {
 	}
 }
 
-// Read returns the number of responses, and how many of them were errors.
-func (c *ResponseCounter) Read() (all, failed uint64) { return c.all.Load(), c.failed.Load() }
+// Counts returns the number of responses, and how many of them were errors.
+func (c *ResponseCounter) Counts() (all, failed uint64) { return c.all.Load(), c.failed.Load() }

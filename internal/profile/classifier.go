@@ -8,51 +8,52 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// None is the Options.UserField of an application whose values are never parsed.
+// None is the Options.UserField value that disables parsing of an application's session values.
 const None = "none"
 
 // Options are an application's settings. All are optional.
 type Options struct {
-	Framework string   // the name of a built-in profile; with Source, empty or the name in it
+	Framework string   // name of a built-in profile; if Source is set, empty or the name declared there
 	Source    string   // the text of the application's own profile
-	UserField string   // a path that replaces those of the profile, or None
-	Patterns  []string // of session keys, in addition to those of the profile
+	UserField string   // path of the user id in a session value, overriding the profile's; or None
+	Patterns  []string // session key patterns, in addition to those of the profile
 }
 
-// OwnerKind is the result of parsing a session.
-type OwnerKind uint8
+// SessionOwnerKind classifies what a session's value reveals about its user.
+type SessionOwnerKind uint8
 
 const (
-	Unchanged  OwnerKind = iota // a write to a hash that does not concern the user
-	Anonymous                   // no user is logged in
-	User                        // Owner.ID is logged in
-	Unreadable                  // the value does not tell; the session keeps its owner
+	Unchanged  SessionOwnerKind = iota // a write to a hash that does not affect the user field
+	Anonymous                          // no user is logged in
+	User                               // Owner.ID is logged in
+	Unreadable                         // the user cannot be read from the value; the session keeps its owner
 )
 
 // SessionOwner is the user of a session.
 type SessionOwner struct {
-	Kind OwnerKind
-	ID   string // only for User: not empty, of any length and any bytes; a number is in decimal
+	Kind SessionOwnerKind
+	ID   string // user id, set only for kind User: non-empty, arbitrary bytes; numbers in decimal
 }
 
-// Classifier applies an application's settings to its keys. It is immutable and safe for concurrent use.
-type Classifier struct {
+// SessionKeyClassifier decides which of an application's Redis keys are sessions and which user owns each. It is
+// immutable and safe for concurrent use.
+type SessionKeyClassifier struct {
 	profile   *Profile
-	rules     *parsingRules // nil if values are not parsed
+	rules     *sessionParsingRules // nil if values are not parsed
 	own, keys keyPatterns
 	userField string
 
-	candidates []*parsingRules // for detection
+	candidates []*sessionParsingRules // for detection
 }
 
 // New returns a classifier. The error is a *session.Error with CodeInvalid for the field "framework", "profile",
 // "user_field" or "session_patterns".
-func New(o Options) (*Classifier, error) {
+func New(o Options) (*SessionKeyClassifier, error) {
 	p, err := o.resolveProfile()
 	if err != nil {
 		return nil, err
 	}
-	c := &Classifier{profile: p, userField: o.UserField}
+	c := &SessionKeyClassifier{profile: p, userField: o.UserField}
 	if c.own, err = parseAll(o.Patterns, parsePattern); err != nil {
 		return nil, session.Invalid("session_patterns", "%v", err)
 	}
@@ -63,7 +64,7 @@ func New(o Options) (*Classifier, error) {
 		c.keys = c.keys.union(builtin().distinctive)
 	}
 	c.keys = c.keys.union(c.own)
-	if err := c.addRules(); err != nil {
+	if err := c.initParsingRules(); err != nil {
 		return nil, session.Invalid("user_field", "%v", err)
 	}
 	return c, nil
@@ -87,16 +88,16 @@ func (o Options) resolveProfile() (*Profile, error) {
 	return nil, session.Invalid("framework", "must be one of %s", strings.Join(names, ", "))
 }
 
-func (c *Classifier) addRules() (err error) {
+func (c *SessionKeyClassifier) initParsingRules() (err error) {
 	if c.userField == None {
 		return nil
 	}
 	if c.profile != nil {
-		c.rules, err = c.rulesFor(c.profile)
+		c.rules, err = c.parsingRulesFor(c.profile)
 		return err
 	}
 	for _, p := range builtin().profiles {
-		r, err := c.rulesFor(p)
+		r, err := c.parsingRulesFor(p)
 		if err != nil {
 			return err
 		}
@@ -107,24 +108,25 @@ func (c *Classifier) addRules() (err error) {
 	return nil
 }
 
-func (c *Classifier) rulesFor(p *Profile) (*parsingRules, error) {
+func (c *SessionKeyClassifier) parsingRulesFor(p *Profile) (*sessionParsingRules, error) {
 	if c.userField == "" {
 		return p.rules, nil
 	}
-	return newRules(p, []string{c.userField})
+	return newSessionParsingRules(p, []string{c.userField})
 }
 
 // Profile returns the profile that the options chose, or nil.
-func (c *Classifier) Profile() *Profile { return c.profile }
+func (c *SessionKeyClassifier) Profile() *Profile { return c.profile }
 
 // MatchSessionKey reports whether a key is a session key. prefix is the part of its name before the id, which is no
 // secret. Without a profile, the application's patterns and the distinctive ones of all built-in profiles apply.
-func (c *Classifier) MatchSessionKey(name string) (prefix string, isSession bool) {
+func (c *SessionKeyClassifier) MatchSessionKey(name string) (prefix string, isSession bool) {
 	return c.keys.match(name)
 }
 
-// ExtractOwner returns the user according to the content of a session key. Without a profile, that is Anonymous.
-func (c *Classifier) ExtractOwner(content KeyContent) SessionOwner {
+// ExtractOwner parses the value of a session key and returns the user that it names. Without a framework profile, the
+// result is Anonymous.
+func (c *SessionKeyClassifier) ExtractOwner(content RedisKeyContent) SessionOwner {
 	if c.rules == nil {
 		return SessionOwner{Kind: Anonymous}
 	}
@@ -134,27 +136,31 @@ func (c *Classifier) ExtractOwner(content KeyContent) SessionOwner {
 	return SessionOwner{Kind: Unreadable}
 }
 
-// DetectProfile returns the built-in profile of the framework that wrote a key. It returns nil in doubt, if the
-// classifier has a profile, and for None. It parses the content only if the name fits a profile.
-func (c *Classifier) DetectProfile(name string, content KeyContent) *Profile {
-	return c.bestProfile(content, func(all keyPatterns) bool {
+// DetectProfile returns the built-in profile of the framework that wrote a key. It returns nil if the framework is
+// uncertain, the classifier already has a profile, or Options.UserField is None. It parses the content only if the name
+// matches a profile.
+func (c *SessionKeyClassifier) DetectProfile(name string, content RedisKeyContent) *Profile {
+	return c.bestMatchingProfile(content, func(all keyPatterns) bool {
 		_, ok := all.match(name)
 		return ok
 	})
 }
 
-// DetectProfileByPrefix is Detect for a session key of which only the prefix from Match is known.
-func (c *Classifier) DetectProfileByPrefix(prefix string, content KeyContent) *Profile {
-	return c.bestProfile(content, func(all keyPatterns) bool { return all.matchesPrefix(prefix) })
+// DetectProfileByPrefix is like DetectProfile, for a session key of which only the prefix returned by MatchSessionKey
+// is known.
+func (c *SessionKeyClassifier) DetectProfileByPrefix(prefix string, content RedisKeyContent) *Profile {
+	return c.bestMatchingProfile(content, func(all keyPatterns) bool { return all.matchesPrefix(prefix) })
 }
 
-func (c *Classifier) bestProfile(content KeyContent, matches func(keyPatterns) bool) (best *Profile) {
+func (c *SessionKeyClassifier) bestMatchingProfile(
+	content RedisKeyContent, matches func(keyPatterns) bool,
+) (best *Profile) {
 	if c.candidates == nil || !matches(builtin().keys) && !matches(c.own) {
 		return nil
 	}
 	var top int
 	for _, r := range c.candidates {
-		switch rank := c.matchSpecificity(r, matches); {
+		switch rank := c.profileMatchScore(r, matches); {
 		case rank == 0 || rank < top || !r.matchesContent(content):
 		case rank == top:
 			best = nil
@@ -165,28 +171,33 @@ func (c *Classifier) bestProfile(content KeyContent, matches func(keyPatterns) b
 	return best
 }
 
-// matchSpecificity returns how specific a candidate is for a key, or 0 if the key rules it out. Markers count most.
-func (c *Classifier) matchSpecificity(r *parsingRules, matches func(keyPatterns) bool) int {
-	// Without markers or its own path of the user, only a distinctive name identifies a framework.
+// profileMatchScore scores how closely the candidate profile r matches a key, or returns 0 if the key's name rules it
+// out. The number of markers (fields that identify the framework) has the most weight.
+func (c *SessionKeyClassifier) profileMatchScore(r *sessionParsingRules, matches func(keyPatterns) bool) int {
+	// The content identifies a framework only through marker fields or the profile's own user id path. Otherwise the key
+	// name must be distinctive.
 	byContent := len(r.markers) > 0 || c.userField == "" && r.profile.file.Detect == detectUser
 	switch {
 	case r.profile.file.Detect == detectFallback && matches(c.keys):
 		return 1
 	case matches(r.profile.distinctive), byContent && matches(r.profile.keys):
 		return 3 + 2*len(r.markers)
-	case byContent && matches(c.own) && !r.isValueUserID():
+	case byContent && matches(c.own) && !r.isWholeValueUserID():
 		return 2 + 2*len(r.markers)
 	}
 	return 0
 }
 
-// isValueUserID reports whether the value itself is the user's id, so that any content would be recognised.
-func (r *parsingRules) isValueUserID() bool { return len(r.user) > 0 && len(r.user[0]) == 0 }
+// isWholeValueUserID reports whether the whole value is the user's id, in which case any content would match the
+// profile.
+func (r *sessionParsingRules) isWholeValueUserID() bool {
+	return len(r.user) > 0 && len(r.user[0]) == 0
+}
 
-func (r *parsingRules) matchesContent(content KeyContent) bool {
+func (r *sessionParsingRules) matchesContent(content RedisKeyContent) bool {
 	d, ok := r.decodeContent(content)
 	if !ok || payload.IsEmpty(d.root) || slices.ContainsFunc(r.markers,
-		func(c pathCondition) bool { return !d.satisfies(c) }) {
+		func(c fieldPathCondition) bool { return !d.satisfies(c) }) {
 		return false
 	}
 	return r.profile.file.Detect == detectMarkers || d.owner().Kind == User

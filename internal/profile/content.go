@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// KeyContent is the value of a key, or the part of it that a command writes.
-type KeyContent struct {
+// RedisKeyContent is the value of a key, or the part of it that a command writes.
+type RedisKeyContent struct {
 	kind    keyspace.Type
 	text    string
 	stored  keyspace.Value // a whole hash
@@ -18,29 +18,29 @@ type KeyContent struct {
 
 // ContentFromCommand returns what a command stores under a key. command is lower case, and args start at that key. ok
 // is false for commands that neither replace a string nor set or delete fields of a hash. The result refers to args.
-func ContentFromCommand(command string, args []string) (content KeyContent, ok bool) {
+func ContentFromCommand(command string, args []string) (content RedisKeyContent, ok bool) {
 	if len(args) < 2 {
-		return KeyContent{}, false
+		return RedisKeyContent{}, false
 	}
 	switch command {
 	case "set", "setnx", "getset", "mset", "msetnx":
-		return KeyContent{kind: keyspace.TypeString, text: args[1]}, true
+		return RedisKeyContent{kind: keyspace.TypeString, text: args[1]}, true
 	case "setex", "psetex":
 		return ContentFromCommand("set", args[1:])
 	case "hset", "hmset", "hsetnx":
-		return KeyContent{kind: keyspace.TypeHash, written: args[1:]}, true
+		return RedisKeyContent{kind: keyspace.TypeHash, written: args[1:]}, true
 	case "hdel":
-		return KeyContent{kind: keyspace.TypeHash, deleted: args[1:]}, true
+		return RedisKeyContent{kind: keyspace.TypeHash, deleted: args[1:]}, true
 	}
-	return KeyContent{}, false
+	return RedisKeyContent{}, false
 }
 
 // ContentFromValue returns the content of a whole value, which may be nil.
-func ContentFromValue(v keyspace.Value) KeyContent {
+func ContentFromValue(v keyspace.Value) RedisKeyContent {
 	if v == nil {
-		return KeyContent{}
+		return RedisKeyContent{}
 	}
-	c := KeyContent{kind: v.Type(), stored: v}
+	c := RedisKeyContent{kind: v.Type(), stored: v}
 	if c.kind == keyspace.TypeString {
 		for part := range v.Elements() {
 			c.text += part
@@ -49,10 +49,12 @@ func ContentFromValue(v keyspace.Value) KeyContent {
 	return c
 }
 
-func (c KeyContent) isPartial() bool { return c.kind == keyspace.TypeHash && c.stored == nil }
+func (c RedisKeyContent) isPartialHashWrite() bool {
+	return c.kind == keyspace.TypeHash && c.stored == nil
+}
 
-func (c KeyContent) fields() iter.Seq[string] {
-	if c.isPartial() {
+func (c RedisKeyContent) fields() iter.Seq[string] {
+	if c.isPartialHashWrite() {
 		return slices.Values(c.written)
 	}
 	return c.stored.Elements()

@@ -28,7 +28,7 @@ func TestDetect_Frameworks(t *testing.T) {
 	v := sampleValues(t)
 	for want, test := range map[string]struct {
 		key, path string
-		content   profile.KeyContent
+		content   profile.RedisKeyContent
 	}{
 		"express":        {"sess:" + mixed(32), "", set(v["express-passport"])},
 		"fastify":        {"sess:" + mixed(32), "", set(v["fastify-passport"])},

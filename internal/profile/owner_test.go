@@ -22,17 +22,17 @@ const anonymous, unreadable, unchanged = "", "(unreadable)", "(unchanged)"
 const springContext = "sessionAttr:SPRING_SECURITY_CONTEXT"
 
 func describe(o profile.SessionOwner) string {
-	return map[profile.OwnerKind]string{profile.Unreadable: unreadable, profile.Unchanged: unchanged}[o.Kind] + o.ID
+	return map[profile.SessionOwnerKind]string{profile.Unreadable: unreadable, profile.Unchanged: unchanged}[o.Kind] + o.ID
 }
 
-func written(command string, args ...string) profile.KeyContent {
+func written(command string, args ...string) profile.RedisKeyContent {
 	content, _ := profile.ContentFromCommand(command, append([]string{"key"}, args...))
 	return content
 }
 
-func set(value string) profile.KeyContent { return written("set", value) }
+func set(value string) profile.RedisKeyContent { return written("set", value) }
 
-func hset(pairs ...string) profile.KeyContent { return written("hset", pairs...) }
+func hset(pairs ...string) profile.RedisKeyContent { return written("hset", pairs...) }
 
 func php(text string) string { return fmt.Sprintf(`s:%d:"%s";`, len(text), text) }
 
@@ -127,7 +127,7 @@ func TestOwner_Rules(t *testing.T) {
 	long := strings.Repeat("x", 999)
 	for i, test := range []struct {
 		framework, path string
-		content         profile.KeyContent
+		content         profile.RedisKeyContent
 		want            string
 	}{
 		{"", "", set(v["express-passport"]), anonymous},
@@ -257,7 +257,7 @@ func FuzzOwner(f *testing.F) {
 		f.Add(s.value)
 	}
 	f.Add(astroSession)
-	var all []*profile.Classifier
+	var all []*profile.SessionKeyClassifier
 	for _, p := range profile.BuiltinProfiles() {
 		o := profile.Options{Framework: p.Name}
 		if p.NeedsUserField {
@@ -270,7 +270,7 @@ func FuzzOwner(f *testing.F) {
 			if prefix, _ := c.MatchSessionKey(value); !strings.HasPrefix(value, prefix) {
 				t.Errorf("%s: prefix %q", c.Profile().Name, prefix)
 			}
-			for _, content := range []profile.KeyContent{set(value), hset("data", value, springContext, value)} {
+			for _, content := range []profile.RedisKeyContent{set(value), hset("data", value, springContext, value)} {
 				if o := c.ExtractOwner(content); (o.Kind == profile.User) != (o.ID != "") {
 					t.Errorf("%s: %+v", c.Profile().Name, o)
 				}

@@ -94,7 +94,7 @@ func (p *keyPattern) matchesID(id string) bool {
 	case "uuid":
 		return !beyondHex && punctuation == 4 && id[8] == '-' && id[13] == '-' && id[18] == '-' && id[23] == '-'
 	}
-	return !strings.HasSuffix(id, "_LOCK") // as phpredis names the lock of a session
+	return !strings.HasSuffix(id, "_LOCK") // phpredis names a session's lock key with this suffix
 }
 
 type keyPatterns []keyPattern

@@ -77,7 +77,7 @@ func TestMatch_Alphabets(t *testing.T) {
 	}
 }
 
-func classifier(t testing.TB, o profile.Options) *profile.Classifier {
+func classifier(t testing.TB, o profile.Options) *profile.SessionKeyClassifier {
 	t.Helper()
 	c, err := profile.New(o)
 	if err != nil {

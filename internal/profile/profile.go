@@ -39,13 +39,14 @@ type Profile struct {
 	Opaque bool
 	// NeedsUserField: each application chooses where it stores the user, so Options.UserField must name the path.
 	NeedsUserField bool
-	// Caveats say where a revocation does not log the user out, and the framework's remedy. Each is one sentence.
+	// Caveats describe cases in which a revocation does not log the user out, and how to fix that in the framework. Each
+	// is one sentence.
 	Caveats []string
 
 	source            string
 	file              profileYAML
 	distinctive, keys keyPatterns // keys includes distinctive
-	rules             *parsingRules
+	rules             *sessionParsingRules
 }
 
 // profileYAML is the YAML form of a profile.
@@ -117,7 +118,7 @@ func parse(source string) (*Profile, error) {
 	}
 	p.distinctive = slices.DeleteFunc(slices.Clone(p.keys[:len(f.Keys)]),
 		func(p keyPattern) bool { return p.prefix == "" })
-	p.rules, err = newRules(p, f.User)
+	p.rules, err = newSessionParsingRules(p, f.User)
 	return p, err
 }
 

@@ -13,32 +13,32 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// parsingRules are the parsed paths and encodings of a profile, with an application's own path of the user if it has
-// one.
-type parsingRules struct {
+// sessionParsingRules holds the parsed paths and encodings of a profile. If the application sets its own path to the
+// user id (Options.UserField), that path is used.
+type sessionParsingRules struct {
 	profile            *Profile
-	encoding           payload.Encoding
-	nested             []payload.Path // the last step of each has the encoding
+	encoding           payload.DecoderChains
+	nested             []payload.Path // paths to members that are themselves serialized; the last step holds the encoding
 	user               []payload.Path
-	markers, loggedOut []pathCondition
+	markers, loggedOut []fieldPathCondition
 	filter             *payload.MemberFilter
 }
 
-// pathCondition holds if a path exists and, unless glob is empty, has a value that matches.
-type pathCondition struct {
+// fieldPathCondition holds if a path exists and, unless glob is empty, has a value that matches.
+type fieldPathCondition struct {
 	path payload.Path
 	glob string
 }
 
-// idFields continues a path of the user that ends at a container.
+// idFields lists the member names to try for the user id when the user path selects a container rather than a scalar.
 var idFields = payload.Path{{Names: []string{"id", "_id", "ID", "userId", "user_id", "sub", "username", "email"}}}
 
-func newRules(p *Profile, userPaths []string) (r *parsingRules, err error) {
-	r = &parsingRules{profile: p}
-	if r.encoding, err = payload.ParseEncoding(p.file.Encodings); err != nil {
+func newSessionParsingRules(p *Profile, userPaths []string) (r *sessionParsingRules, err error) {
+	r = &sessionParsingRules{profile: p}
+	if r.encoding, err = payload.ParseDecoderChains(p.file.Encodings); err != nil {
 		return nil, err
 	}
-	if r.nested, err = parseAll(slices.Sorted(maps.Keys(p.file.Nested)), r.parseNestedPath); err != nil {
+	if r.nested, err = parseAll(slices.Sorted(maps.Keys(p.file.Nested)), r.parseEncodedFieldPath); err != nil {
 		return nil, err
 	}
 	if r.user, err = parseAll(userPaths, r.parsePath); err != nil {
@@ -57,23 +57,23 @@ func newRules(p *Profile, userPaths []string) (r *parsingRules, err error) {
 	return r, nil
 }
 
-func (r *parsingRules) parseNestedPath(text string) (payload.Path, error) {
+func (r *sessionParsingRules) parseEncodedFieldPath(text string) (payload.Path, error) {
 	path, err := payload.ParsePath(text)
 	if len(path) == 0 {
 		return nil, cmp.Or(err, errors.New("must name a field"))
 	}
-	if path[len(path)-1].Encoding, err = payload.ParseEncoding(r.profile.file.Nested[text]); err != nil {
+	if path[len(path)-1].Encoding, err = payload.ParseDecoderChains(r.profile.file.Nested[text]); err != nil {
 		return nil, fmt.Errorf("in nested: %w", err)
 	}
 	return path, nil
 }
 
 // parsePath parses a path and gives its steps the encodings that the profile declares for them.
-func (r *parsingRules) parsePath(text string) (payload.Path, error) {
+func (r *sessionParsingRules) parsePath(text string) (payload.Path, error) {
 	path, err := payload.ParsePath(text)
 	encoded := path
 	if r.profile.file.Detect == detectFallback && len(path) > 0 {
-		encoded = path[:len(path)-1] // only a path that continues shows that a field of an unknown framework is encoded
+		encoded = path[:len(path)-1] // unknown framework: treat a field as encoded only if the path goes into it
 	}
 	covers := func(a, b payload.PathStep) bool { return slices.ContainsFunc(b.Names, a.Matches) }
 	for _, nested := range r.nested {
@@ -84,26 +84,26 @@ func (r *parsingRules) parsePath(text string) (payload.Path, error) {
 	return path, err
 }
 
-func (r *parsingRules) parseCondition(text string) (c pathCondition, err error) {
+func (r *sessionParsingRules) parseCondition(text string) (c fieldPathCondition, err error) {
 	text, c.glob, _ = strings.Cut(text, "=")
 	c.path, err = r.parsePath(text)
 	return c, err
 }
 
-// decodedSession is content that was decoded by the rules.
+// decodedSession is a session value decoded according to a profile's sessionParsingRules.
 type decodedSession struct {
-	*parsingRules
-	content KeyContent
+	*sessionParsingRules
+	content RedisKeyContent
 	reader  *payload.Reader
 	root    any
 }
 
 // decodeContent reports false if the content does not have the profile's type and encoding.
-func (r *parsingRules) decodeContent(content KeyContent) (decodedSession, bool) {
+func (r *sessionParsingRules) decodeContent(content RedisKeyContent) (decodedSession, bool) {
 	if content.kind.String() != r.profile.file.Type {
 		return decodedSession{}, false
 	}
-	d := decodedSession{parsingRules: r, content: content, reader: payload.NewReader(r.filter)}
+	d := decodedSession{sessionParsingRules: r, content: content, reader: payload.NewReader(r.filter)}
 	if content.kind == keyspace.TypeHash {
 		d.root = d.reader.DecodeHash(content.fields())
 	} else {
@@ -112,7 +112,7 @@ func (r *parsingRules) decodeContent(content KeyContent) (decodedSession, bool) 
 	return d, d.root != payload.UnreadableValue{}
 }
 
-func (d decodedSession) satisfies(c pathCondition) bool {
+func (d decodedSession) satisfies(c fieldPathCondition) bool {
 	return slices.ContainsFunc(d.reader.Find(d.root, c.path), func(value any) bool {
 		if b, ok := value.(bool); ok {
 			value = strconv.FormatBool(b)
@@ -128,7 +128,7 @@ func (d decodedSession) owner() SessionOwner {
 		return SessionOwner{Kind: Unreadable}
 	case slices.ContainsFunc(d.loggedOut, d.satisfies):
 		return SessionOwner{Kind: Anonymous}
-	case d.content.isPartial() && !slices.ContainsFunc(d.user, d.writesPath):
+	case d.content.isPartialHashWrite() && !slices.ContainsFunc(d.user, d.modifiesRootFieldOf):
 		return SessionOwner{Kind: Unchanged}
 	}
 	result := SessionOwner{Kind: Anonymous}
@@ -137,7 +137,7 @@ func (d decodedSession) owner() SessionOwner {
 			result.Kind = Unreadable
 		}
 		for _, value := range d.reader.Find(d.root, path) {
-			switch owner := d.ownerFromValue(value); owner.Kind {
+			switch owner := d.ownerFromUserField(value); owner.Kind {
 			case User:
 				return owner
 			case Unreadable:
@@ -148,15 +148,15 @@ func (d decodedSession) owner() SessionOwner {
 	return result
 }
 
-// writesPath reports whether a partial write sets or deletes the field at which a path starts.
-func (d decodedSession) writesPath(path payload.Path) bool {
+// modifiesRootFieldOf reports whether a partial write sets or deletes the field at which a path starts.
+func (d decodedSession) modifiesRootFieldOf(path payload.Path) bool {
 	return len(path) > 0 &&
 		(slices.ContainsFunc(d.content.deleted, path[0].Matches) || len(d.reader.Find(d.root, path[:1])) > 0)
 }
 
-func (d decodedSession) ownerFromValue(value any) SessionOwner {
+func (d decodedSession) ownerFromUserField(value any) SessionOwner {
 	if payload.IsContainer(value) {
-		// An id that is present but unreadable gives way to the next field; null ones alone mean anonymous.
+		// If an id field is present but unreadable, try the next one. The session is anonymous if all id fields are null.
 		for _, field := range slices.Backward(d.reader.Find(value, idFields)) {
 			_, found := value.(string)
 			if id, _ := field.(string); id != "" || !found {

@@ -71,7 +71,7 @@ func NewWriter(l *slog.Logger) *Writer {
 // Write logs a request that has just finished. The line may be buffered.
 func (w *Writer) Write(l Line) {
 	now := time.Now()
-	w.out.buffer(func(b []byte) []byte {
+	w.out.addLine(func(b []byte) []byte {
 		b = now.AppendFormat(append(b, `{"time":"`...), time.RFC3339Nano)
 		b = append(append(b, `",`...), w.prefix...)
 		return append(l.appendJSON(b), "}\n"...)

@@ -21,7 +21,7 @@ type lineBuffer struct {
 	to    io.Writer
 	timer *time.Timer // flushes buf
 
-	writing sync.Mutex // held while writing to to; acquired before mu
+	writing sync.Mutex // held during writes to the underlying writer; acquired before mu
 	spare   []byte     // guarded by writing: the buffer that was written last
 
 	mu  sync.Mutex
@@ -35,8 +35,8 @@ func newLineBuffer(to io.Writer) *lineBuffer {
 	return o
 }
 
-// buffer appends a line for a later flush.
-func (o *lineBuffer) buffer(appendLine func([]byte) []byte) {
+// addLine appends a line for a later flush.
+func (o *lineBuffer) addLine(appendLine func([]byte) []byte) {
 	o.mu.Lock()
 	first := len(o.buf) == 0
 	o.buf = appendLine(o.buf)

@@ -8,12 +8,12 @@ import (
 )
 
 // Read reads once from a non-blocking socket. It returns EAGAIN if no data is available.
-func Read(fd int, b []byte) (int, error) { return transfer(syscall.SYS_READ, fd, b) }
+func Read(fd int, b []byte) (int, error) { return readOrWrite(syscall.SYS_READ, fd, b) }
 
 // Write writes once to a non-blocking socket. It returns EAGAIN if the socket's buffer is full.
-func Write(fd int, b []byte) (int, error) { return transfer(syscall.SYS_WRITE, fd, b) }
+func Write(fd int, b []byte) (int, error) { return readOrWrite(syscall.SYS_WRITE, fd, b) }
 
-func transfer(number uintptr, fd int, b []byte) (int, error) {
+func readOrWrite(number uintptr, fd int, b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}

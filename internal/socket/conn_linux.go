@@ -16,20 +16,20 @@ func New(conn net.Conn) net.Conn {
 		return conn
 	}
 	raw, err := tcp.SyscallConn()
-	if err != nil { // closed; the next call on conn reports it
+	if err != nil { // conn is closed; the next call on it returns the error
 		return conn
 	}
 	c := &rawConn{TCPConn: tcp}
 	c.in.conn, c.out.conn = tcp, tcp
-	c.in.prepare("read", raw.Read, Read)
-	c.out.prepare("write", raw.Write, Write)
+	c.in.setSyscall("read", raw.Read, Read)
+	c.out.setSyscall("write", raw.Write, Write)
 	return c
 }
 
 // rawConn is a TCP connection that uses raw system calls.
 type rawConn struct {
 	*net.TCPConn
-	in, out halfConn
+	in, out connDirection
 }
 
 // Read implements net.Conn.
@@ -37,7 +37,7 @@ func (c *rawConn) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	n, err := c.in.transferOnce(b)
+	n, err := c.in.readOrWriteOnce(b)
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
@@ -50,14 +50,14 @@ func (c *rawConn) Write(b []byte) (n int, err error) {
 	defer c.out.writeMu.Unlock()
 	for n < len(b) && err == nil {
 		var written int
-		written, err = c.out.transferOnce(b[n:])
+		written, err = c.out.readOrWriteOnce(b[n:])
 		n += written
 	}
 	return n, err
 }
 
-// halfConn is the read or the write side of a connection.
-type halfConn struct {
+// connDirection is the read or the write side of a connection.
+type connDirection struct {
 	writeMu sync.Mutex // held across the system calls of one Write
 	mu      sync.Mutex // guards the rest
 
@@ -70,7 +70,9 @@ type halfConn struct {
 	err   error
 }
 
-func (d *halfConn) prepare(name string, await func(func(uintptr) bool) error, call func(int, []byte) (int, error)) {
+func (d *connDirection) setSyscall(
+	name string, await func(func(uintptr) bool) error, call func(int, []byte) (int, error),
+) {
 	d.name, d.await = name, await
 	d.try = func(fd uintptr) bool {
 		d.n, d.err = call(int(fd), d.b)
@@ -78,8 +80,8 @@ func (d *halfConn) prepare(name string, await func(func(uintptr) bool) error, ca
 	}
 }
 
-// transferOnce reads or writes a part of b.
-func (d *halfConn) transferOnce(b []byte) (int, error) {
+// readOrWriteOnce reads or writes a part of b.
+func (d *connDirection) readOrWriteOnce(b []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.b, d.n, d.err = b, 0, nil
@@ -95,6 +97,6 @@ func (d *halfConn) transferOnce(b []byte) (int, error) {
 }
 
 // opError builds the error that a TCPConn would return. Callers recognize a connection failure by its type.
-func (d *halfConn) opError(cause error) error {
+func (d *connDirection) opError(cause error) error {
 	return &net.OpError{Op: d.name, Net: "tcp", Source: d.conn.LocalAddr(), Addr: d.conn.RemoteAddr(), Err: cause}
 }

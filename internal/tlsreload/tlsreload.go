@@ -23,7 +23,7 @@ type Reloader[T any] struct {
 
 	mu       sync.Mutex
 	versions []fileVersion // at the last attempt
-	failedAt time.Time     // of the last attempt; zero if it succeeded
+	failedAt time.Time     // time of the last reload if it failed; zero if it succeeded
 	value    T             // from the last successful attempt
 }
 

@@ -100,7 +100,8 @@ func basePCall(c luaCall) int {
 	if thrown == nil {
 		return c.GetTop()
 	}
-	if message, ok := stringField(thrown, "err"); ok { // as Redis 7 does, for scripts written for Redis 6
+	if message, ok := stringField(thrown, "err"); ok {
+		// return the error table's message as a string, as Redis 7 does for scripts written for Redis 6
 		thrown = lua.LString(message)
 	}
 	return c.pushResults(lua.LFalse, thrown)

@@ -26,24 +26,26 @@ func bitLibrary() functionTable {
 	}
 }
 
-// bitsArg rounds to an integer modulo 2^32: the addition moves that integer into the low bits of the mantissa.
-func (c luaCall) bitsArg(i int) uint32 {
+// uint32Arg rounds to an integer modulo 2^32: the addition moves that integer into the low bits of the mantissa.
+func (c luaCall) uint32Arg(i int) uint32 {
 	return uint32(math.Float64bits(c.numberArg(i) + (1<<52 + 1<<51)))
 }
 
 func bitUnary(op func(uint32) uint32) goFunction {
-	return func(c luaCall) int { return c.pushResults(lua.LNumber(int32(op(c.bitsArg(1))))) }
+	return func(c luaCall) int { return c.pushResults(lua.LNumber(int32(op(c.uint32Arg(1))))) }
 }
 
 func bitShift(op func(uint32, int) uint32) goFunction {
-	return func(c luaCall) int { return c.pushResults(lua.LNumber(int32(op(c.bitsArg(1), int(c.bitsArg(2)%32))))) }
+	return func(c luaCall) int {
+		return c.pushResults(lua.LNumber(int32(op(c.uint32Arg(1), int(c.uint32Arg(2)%32)))))
+	}
 }
 
 func bitFold(op func(a, b uint32) uint32) goFunction {
 	return func(c luaCall) int {
-		result := c.bitsArg(1)
+		result := c.uint32Arg(1)
 		for i := 2; i <= c.GetTop(); i++ {
-			result = op(result, c.bitsArg(i))
+			result = op(result, c.uint32Arg(i))
 		}
 		return c.pushResults(lua.LNumber(int32(result)))
 	}
@@ -55,5 +57,5 @@ func bitToHex(c luaCall) int {
 		format, digits = "%08X", -digits
 	}
 	c.chargeMemory(8)
-	return c.pushResults(lua.LString(fmt.Sprintf(format, c.bitsArg(1))[8-digits:]))
+	return c.pushResults(lua.LString(fmt.Sprintf(format, c.uint32Arg(1))[8-digits:]))
 }

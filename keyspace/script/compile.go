@@ -36,7 +36,7 @@ type Script struct {
 
 // SHA1 returns the name of a script for EVALSHA: 40 lowercase hexadecimal digits.
 func SHA1(source string) string {
-	sum := sha1.Sum(readOnlyBytes(source))
+	sum := sha1.Sum(unsafeStringBytes(source))
 	return hex.EncodeToString(sum[:])
 }
 
@@ -101,7 +101,7 @@ func (s *Script) compile(body string) (err error) {
 			err = fmt.Errorf("%v", cause)
 		}
 	}()
-	if err := checkLength(body); err != nil {
+	if err := checkSourceSizeLimits(body); err != nil {
 		return err
 	}
 	chunk, err := parse.Parse(strings.NewReader(body), chunkName)
@@ -111,11 +111,11 @@ func (s *Script) compile(body string) (err error) {
 	if s.proto, err = lua.Compile(new(astRewriter).rewriteBlock(chunk), chunkName); err != nil {
 		return err
 	}
-	s.finalizeProto(s.proto)
+	s.validateAndCompactPrototype(s.proto)
 	return nil
 }
 
-func checkLength(body string) error {
+func checkSourceSizeLimits(body string) error {
 	if len(body) > maxSourceBytes {
 		return fmt.Errorf("script is longer than %d bytes", maxSourceBytes)
 	}
@@ -128,20 +128,21 @@ func checkLength(body string) error {
 	return fmt.Errorf("script has more than %d tokens", maxTokens)
 }
 
-// finalizeProto validates a function and those in it, releases the compiler's spare capacity, and adds up their size.
-func (s *Script) finalizeProto(p *lua.FunctionProto) {
+// validateAndCompactPrototype validates a function and those in it, releases the compiler's spare capacity, and adds up
+// their size.
+func (s *Script) validateAndCompactPrototype(p *lua.FunctionProto) {
 	if len(p.DbgUpvalues) > maxUpvalues {
 		abortCompile(p.LineDefined, fmt.Sprintf("function has more than %d upvalues", maxUpvalues))
 	}
 	if len(p.Code) > maxInstructions {
 		abortCompile(p.LineDefined, "function is too long")
 	}
-	p.IsVarArg &^= lua.VarArgNeedsArg // the interpreter would allocate the arg table free of charge
+	p.IsVarArg &^= lua.VarArgNeedsArg // disable Lua's implicit arg table, whose allocation would bypass the memory limit
 	p.Code, p.DbgSourcePositions = slices.Clone(p.Code), slices.Clone(p.DbgSourcePositions)
 	p.DbgCalls, p.DbgLocals = slices.Clone(p.DbgCalls), nil
 	s.size += 2048 + 16*len(p.Code) + 64*len(p.Constants) + 32*len(p.DbgCalls)
 	for _, inner := range p.FunctionPrototypes {
-		s.finalizeProto(inner)
+		s.validateAndCompactPrototype(inner)
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 
 // environment holds the globals and libraries. It never changes after construction.
 type environment struct {
-	scope           *lua.LTable // where code looks up global names: the fields of _G and the intrinsics
+	// table for global name lookups: the fields of _G, plus the Go helpers (intrinsics) that rewritten scripts call
+	scope           *lua.LTable
 	stringMetatable *lua.LTable
 	scalarMetatable *lua.LTable
 	null            *lua.LUserData // cjson.null
@@ -19,7 +20,7 @@ type environment struct {
 
 var sharedEnvironment = sync.OnceValue(newEnvironment)
 
-type fieldTable map[string]lua.LValue
+type luaValuesByName map[string]lua.LValue
 
 func newEnvironment() *environment {
 	e := &environment{null: &lua.LUserData{}, readOnly: map[*lua.LTable]bool{}}
@@ -29,7 +30,7 @@ func newEnvironment() *environment {
 	lua.OpenMath(stock)
 
 	redis := e.newReadOnlyTable(redisLibrary(), redisConstants())
-	names := fieldTable{
+	names := luaValuesByName{
 		"_VERSION": lua.LString(lua.LuaVersion),
 		"redis":    redis,
 		"server":   redis,
@@ -38,7 +39,7 @@ func newEnvironment() *environment {
 		"math":     e.newReadOnlyTable(mathLibrary(stock.GetGlobal("math").(*lua.LTable)), mathConstants()),
 		"bit":      e.newReadOnlyTable(bitLibrary(), nil),
 		"struct":   e.newReadOnlyTable(structLibrary(), nil),
-		"cjson":    e.newReadOnlyTable(jsonLibrary(), fieldTable{"null": e.null}),
+		"cjson":    e.newReadOnlyTable(jsonLibrary(), luaValuesByName{"null": e.null}),
 		"cmsgpack": e.newReadOnlyTable(msgpackLibrary(), nil),
 	}
 	for _, name := range []string{"ipairs", "rawequal", "rawget", "type"} {
@@ -48,17 +49,17 @@ func newEnvironment() *environment {
 	globals.RawSetString("_G", globals)
 	globals.Metatable = e.newReadOnlyTable(functionTable{"__index": lookUpGlobal}, nil)
 
-	e.scope = e.newReadOnlyTable(intrinsics(), nil)
+	e.scope = e.newReadOnlyTable(intrinsicFunctions(), nil)
 	globals.ForEach(e.scope.RawSet)
 	e.scope.Metatable = globals.Metatable
 	e.scalarMetatable = e.newReadOnlyTable(scalarMetamethods(), nil)
 	e.null.Metatable = e.scalarMetatable
-	e.stringMetatable = e.newReadOnlyTable(scalarMetamethods(), fieldTable{"__index": names["string"]})
+	e.stringMetatable = e.newReadOnlyTable(scalarMetamethods(), luaValuesByName{"__index": names["string"]})
 	return e
 }
 
 // newReadOnlyTable returns a read-only table.
-func (e *environment) newReadOnlyTable(library functionTable, values fieldTable) *lua.LTable {
+func (e *environment) newReadOnlyTable(library functionTable, values luaValuesByName) *lua.LTable {
 	t := &lua.LTable{Metatable: lua.LNil}
 	for _, name := range slices.Sorted(maps.Keys(library)) {
 		t.RawSetString(name, newFunction(name, library[name]))
@@ -70,7 +71,7 @@ func (e *environment) newReadOnlyTable(library functionTable, values fieldTable)
 	return t
 }
 
-// lookUpGlobal resolves the names that are not shared between runs.
+// lookUpGlobal resolves the Lua globals that differ between script runs, such as KEYS and ARGV.
 func lookUpGlobal(c luaCall) int {
 	switch name := c.stringArg(2); name {
 	case "KEYS":

@@ -13,7 +13,7 @@ type formatDirective struct {
 }
 
 func stringFormat(c luaCall) int {
-	format, out := c.stringArg(1), meteredBuffer{c: c}
+	format, out := c.stringArg(1), memoryLimitedBuffer{c: c}
 	for arg := 2; ; {
 		text, rest, found := strings.Cut(format, "%")
 		if out.write(text); !found {
@@ -100,7 +100,7 @@ func (d formatDirective) pad(s string) string {
 }
 
 // quote writes s in double quotes. escape returns "" for a byte that stands for itself.
-func (b *meteredBuffer) quote(s string, escape func(byte) string) {
+func (b *memoryLimitedBuffer) quote(s string, escape func(byte) string) {
 	b.write(`"`)
 	copied := 0
 	for i := range len(s) {

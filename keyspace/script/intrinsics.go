@@ -8,7 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// Names of the intrinsics that the rewriter calls.
+// Names of the intrinsics: Go functions that compiled scripts call in place of Lua operations that allocate or write to
+// tables.
 const (
 	opSet       = "(set)"
 	opSetGlobal = "(set global)"
@@ -19,18 +20,19 @@ const (
 	opLoopBound = "(loop bound)"
 )
 
-// The first argument of opTable has one of these letters per field. Arguments beyond it are items.
+// Letters in the first argument of opTable, the table constructor helper. Each describes one field of the table.
+// Arguments that no letter describes are array items.
 const (
 	shapeItem = 'i' // a value for the next index
 	shapePair = 'p' // a key and a value
-	shapeMore = '+' // at the end: return a function that takes further fields
+	shapeMore = '+' // last letter only: the constructor is split, so return a function that takes the remaining fields
 )
 
-func intrinsics() functionTable {
+func intrinsicFunctions() functionTable {
 	return functionTable{
 		opSet:       intrinsicAssign,
 		opSetGlobal: func(c luaCall) int { return c.throwf(readOnlyMessage) },
-		opTable:     func(c luaCall) int { return fillTable(c, c.newTable(), 1) },
+		opTable:     func(c luaCall) int { return setTableConstructorFields(c, c.newTable(), 1) },
 		opConcat:    intrinsicConcat,
 		opModulo:    arithmeticMetamethod("__mod", func(a, b float64) float64 { return a - float64(math.Floor(a/b)*b) }),
 		opClosure: func(c luaCall) int {
@@ -73,8 +75,8 @@ func intrinsicAssign(c luaCall) int {
 	return c.throwf("loop in settable")
 }
 
-// fillTable adds fields to t. index is that of the next item.
-func fillTable(c luaCall, t *lua.LTable, index int) int {
+// setTableConstructorFields adds fields to t. index is that of the next item.
+func setTableConstructorFields(c luaCall, t *lua.LTable, index int) int {
 	shape := c.stringArg(1)
 	for field, arg := 0, 2; arg <= c.GetTop(); field, arg = field+1, arg+1 {
 		if field < len(shape) && shape[field] == shapePair {
@@ -86,7 +88,7 @@ func fillTable(c luaCall, t *lua.LTable, index int) int {
 		}
 	}
 	if next := index; strings.HasSuffix(shape, string(shapeMore)) {
-		return c.pushResults(newFunction(opTable, func(c luaCall) int { return fillTable(c, t, next) }))
+		return c.pushResults(newFunction(opTable, func(c luaCall) int { return setTableConstructorFields(c, t, next) }))
 	}
 	return c.pushResults(t)
 }

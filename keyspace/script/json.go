@@ -69,11 +69,11 @@ func (c luaCall) updateBoolSetting(setting *bool) int {
 	return c.pushResults(lua.LBool(*setting))
 }
 
-type jsonEncoder struct{ meteredBuffer }
+type jsonEncoder struct{ memoryLimitedBuffer }
 
 func jsonEncode(c luaCall) int {
 	c.checkArg(c.GetTop() == 1, 1, "expected 1 argument")
-	e := jsonEncoder{meteredBuffer{c: c}}
+	e := jsonEncoder{memoryLimitedBuffer{c: c}}
 	e.encode(c.Get(1), 1)
 	return c.pushResults(e.value())
 }
@@ -111,7 +111,7 @@ func (e *jsonEncoder) formatNumber(n lua.LNumber) string {
 
 // arrayLength is positive if t is encoded as an array.
 func (e *jsonEncoder) arrayLength(t *lua.LTable) int {
-	count, highest := e.c.arrayShape(t)
+	count, highest := e.c.entryCountAndMaxIndex(t)
 	settings := &e.c.json
 	if settings.sparseRatio == 0 || highest <= max(count*settings.sparseRatio, settings.sparseSafe) {
 		return highest
@@ -160,7 +160,7 @@ func escapeJSON(b byte) string {
 	if i := strings.IndexByte(jsonEscaped, b); i >= 0 {
 		return `\` + jsonEscapeLetters[i:i+1]
 	}
-	if inClass(b, 'c') {
+	if matchesCharacterClass(b, 'c') {
 		return fmt.Sprintf(`\u%04x`, b)
 	}
 	return ""

@@ -107,7 +107,7 @@ func (d *jsonDecoder) scanNumber() string {
 }
 
 func (d *jsonDecoder) scanString() string {
-	out := meteredBuffer{c: d.c}
+	out := memoryLimitedBuffer{c: d.c}
 	for {
 		i := strings.IndexAny(d.rest, `"\`)
 		if i < 0 {

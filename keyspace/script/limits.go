@@ -43,7 +43,7 @@ const (
 	slotCost    = 32  // an array element and its boxed value
 	entryCost   = 128 // any other table entry, which gopher-lua keeps in two maps and a slice
 	closureCost = 128
-	upvalueCost = 256 // a number in it retains a block of gopher-lua's allocator
+	upvalueCost = 256 // a captured number keeps a whole block of gopher-lua's number allocator alive
 	replyCost   = 64
 	stateCost   = 4 << 20 // full stacks
 )
@@ -54,18 +54,20 @@ func limitError(format string, args ...any) error {
 	return keyspace.Error(CodeLimit + " script " + singleLine(fmt.Sprintf(format, args...)))
 }
 
-// checkInterrupt unwinds the run if it must end. Each loop that can take longer than one pass over a value calls it.
+// checkInterrupt aborts the script if it has been canceled or has exceeded a limit. Every loop that can take longer
+// than one pass over a value must call it.
 func (c luaCall) checkInterrupt() {
 	if c.aborted != nil || c.Err() != nil {
 		c.throw(lua.LNil)
 	}
 }
 
-// chargeMemory accounts for bytes that are about to be allocated, and polls.
-func (c luaCall) chargeMemory(bytes int) { c.chargeEach(1, bytes) }
+// chargeMemory counts bytes that are about to be allocated against the script's memory limit, and checks whether the
+// script must abort.
+func (c luaCall) chargeMemory(bytes int) { c.chargeMemoryForItems(1, bytes) }
 
-// chargeEach charges count times size bytes without overflow.
-func (c luaCall) chargeEach(count, size int) {
+// chargeMemoryForItems charges count times size bytes without overflow.
+func (c luaCall) chargeMemoryForItems(count, size int) {
 	if c.aborted == nil && float64(count)*float64(size) > float64(c.in.Limits.MaxBytes-c.allocated) {
 		c.aborted = limitError("exceeded the memory limit of %d bytes", c.in.Limits.MaxBytes)
 	}
@@ -75,10 +77,11 @@ func (c luaCall) chargeEach(count, size int) {
 
 func (c luaCall) newTable() *lua.LTable {
 	c.chargeMemory(tableCost)
-	return c.CreateTable(1, 1) // with 0, the first write would allocate 32 entries
+	return c.CreateTable(1, 1) // with capacity 0, gopher-lua would allocate 32 entries on the first write
 }
 
-// requireWritable returns t, unless runs share it. Every change of a table passes through it.
+// requireWritable returns t, or raises a Lua error if t is a read-only table shared by all script runs. Every table
+// write must call it.
 func (c luaCall) requireWritable(t *lua.LTable) *lua.LTable {
 	if c.env.readOnly[t] {
 		c.throw(lua.LString(readOnlyMessage))
@@ -98,48 +101,51 @@ func (c luaCall) rawSet(t *lua.LTable, key, value lua.LValue) {
 		c.throwf("table index is NaN")
 	case t.RawGet(key) != lua.LNil:
 		if value == lua.LNil && i > 0 && i == t.Len() {
-			t.Remove(i) // Len scans trailing nils, which would make popping a stack quadratic
+			// shrink the array instead of storing nil: Len scans trailing nils, which would make popping a stack quadratic
+			t.Remove(i)
 			return
 		}
 	case value == lua.LNil:
 		return
 	case i > 0: // gopher-lua fills the array up to the index
-		c.chargeEach(max(i-t.Len(), 0), slotCost)
+		c.chargeMemoryForItems(max(i-t.Len(), 0), slotCost)
 	default:
 		c.chargeMemory(entryCost)
-		key = copyNumber(key)
+		key = reallocateIfNumber(key)
 	}
-	t.RawSet(key, copyNumber(value))
+	t.RawSet(key, reallocateIfNumber(value))
 }
 
-func isIndex(n lua.LNumber) bool { return n >= 1 && float64(n) == math.Floor(float64(n)) }
+func isPositiveInteger(n lua.LNumber) bool { return n >= 1 && float64(n) == math.Floor(float64(n)) }
 
 // arrayIndex returns key if gopher-lua stores it in a table's array, and otherwise 0.
 func arrayIndex(key lua.LValue) int {
-	if n, _ := key.(lua.LNumber); isIndex(n) && n < lua.LNumber(lua.MaxArrayIndex) {
+	if n, _ := key.(lua.LNumber); isPositiveInteger(n) && n < lua.LNumber(lua.MaxArrayIndex) {
 		return int(n)
 	}
 	return 0
 }
 
-// copyNumber copies a number out of the block in which gopher-lua allocated it, so that the block can be collected.
-func copyNumber(v lua.LValue) lua.LValue {
+// reallocateIfNumber copies a number out of the block in which gopher-lua allocated it, so that the block can be
+// collected.
+func reallocateIfNumber(v lua.LValue) lua.LValue {
 	if n, ok := v.(lua.LNumber); ok {
 		return n
 	}
 	return v
 }
 
-// readOnlyBytes avoids a copy of s, which would have to be charged. The caller must not change the result.
-func readOnlyBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+// unsafeStringBytes returns the bytes of s without a copy, which would count against the script's memory limit. The
+// caller must not change the result.
+func unsafeStringBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// meteredBuffer builds a string and charges for it.
-type meteredBuffer struct {
+// memoryLimitedBuffer builds a string and counts its bytes against the script's memory limit.
+type memoryLimitedBuffer struct {
 	c    luaCall
 	text strings.Builder
 }
 
-func (b *meteredBuffer) write(parts ...string) {
+func (b *memoryLimitedBuffer) write(parts ...string) {
 	for _, part := range parts {
 		b.c.chargeMemory(len(part))
 		b.text.Grow(len(part)) // doubles, which leaves less garbage than append
@@ -147,4 +153,4 @@ func (b *meteredBuffer) write(parts ...string) {
 	}
 }
 
-func (b *meteredBuffer) value() lua.LValue { return lua.LString(b.text.String()) }
+func (b *memoryLimitedBuffer) value() lua.LValue { return lua.LString(b.text.String()) }

@@ -7,11 +7,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-func mathConstants() fieldTable {
-	return fieldTable{"pi": lua.LNumber(math.Pi), "huge": lua.LNumber(math.Inf(1))}
+func mathConstants() luaValuesByName {
+	return luaValuesByName{"pi": lua.LNumber(math.Pi), "huge": lua.LNumber(math.Inf(1))}
 }
 
-// mathLibrary is that of gopher-lua, with Lua's conversion of strings and a random generator per run.
+// mathLibrary returns gopher-lua's math library, adapted to convert string arguments as Lua does and to use a separate
+// random generator for each script run.
 func mathLibrary(stock *lua.LTable) functionTable {
 	library := functionTable{}
 	stock.ForEach(func(name, value lua.LValue) {

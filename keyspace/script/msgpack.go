@@ -21,13 +21,13 @@ func msgpackLibrary() functionTable {
 }
 
 type msgpackEncoder struct {
-	meteredBuffer
+	memoryLimitedBuffer
 	scratch []byte
 }
 
 func msgpackPack(c luaCall) int {
 	c.checkArg(c.GetTop() > 0, 0, "MessagePack pack needs input.")
-	e := msgpackEncoder{meteredBuffer: meteredBuffer{c: c}}
+	e := msgpackEncoder{memoryLimitedBuffer: memoryLimitedBuffer{c: c}}
 	for i := range c.GetTop() {
 		e.encode(c.Get(i+1), 0)
 	}
@@ -69,7 +69,7 @@ func appendNumber(b []byte, n float64) []byte {
 }
 
 func (e *msgpackEncoder) encodeTable(t *lua.LTable, depth int) {
-	count, highest := e.c.arrayShape(t)
+	count, highest := e.c.entryCountAndMaxIndex(t)
 	isMap := count != highest
 	if isMap {
 		e.emit(msgp.AppendMapHeader(e.scratch, uint32(count)))
@@ -103,7 +103,7 @@ func msgpackUnpack(c luaCall, limit, offset int) int {
 	if all {
 		limit = math.MaxInt
 	}
-	d := msgpackDecoder{c: c, rest: readOnlyBytes(input)[offset:]}
+	d := msgpackDecoder{c: c, rest: unsafeStringBytes(input)[offset:]}
 	for c.SetTop(0); len(d.rest) > 0 && c.GetTop() < limit; {
 		c.Push(d.decode(0))
 	}

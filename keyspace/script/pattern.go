@@ -187,7 +187,7 @@ func (m *patternMatcher) matchFrontier(i int, p string) (rest string, ok bool) {
 		m.c.throwf("missing '[' after '%%f' in pattern")
 	}
 	set, rest := m.cutClass(p)
-	return rest, !inSet(byteAt(m.subject, i-1), set) && inSet(byteAt(m.subject, i), set)
+	return rest, !matchesBracketSet(byteAt(m.subject, i-1), set) && matchesBracketSet(byteAt(m.subject, i), set)
 }
 
 func (m *patternMatcher) matchBackReference(i, n int) (end int, ok bool) {
@@ -225,21 +225,21 @@ func (m *patternMatcher) matchesClass(i int, class string) bool {
 	case i >= len(m.subject):
 		return false
 	case class[0] == '%':
-		return inClass(m.subject[i], class[1])
+		return matchesCharacterClass(m.subject[i], class[1])
 	case class[0] == '[':
-		return inSet(m.subject[i], class)
+		return matchesBracketSet(m.subject[i], class)
 	}
 	return class == "." || class[0] == m.subject[i]
 }
 
-// inSet reports whether b is in a set such as [^%d_a-f].
-func inSet(b byte, set string) bool {
+// matchesBracketSet reports whether b is in a set such as [^%d_a-f].
+func matchesBracketSet(b byte, set string) bool {
 	set, negated := strings.CutPrefix(set[1:len(set)-1], "^")
 	found := false
 	for set != "" && !found {
 		switch {
 		case len(set) > 1 && set[0] == '%':
-			found, set = inClass(b, set[1]), set[2:]
+			found, set = matchesCharacterClass(b, set[1]), set[2:]
 		case len(set) > 2 && set[1] == '-':
 			found, set = set[0] <= b && b <= set[2], set[3:]
 		default:
@@ -249,8 +249,8 @@ func inSet(b byte, set string) bool {
 	return found != negated
 }
 
-// inClass reports whether b matches % followed by name, in the C locale.
-func inClass(b, name byte) bool {
+// matchesCharacterClass reports whether b matches % followed by name, in the C locale.
+func matchesCharacterClass(b, name byte) bool {
 	const lowercase = 'a' - 'A'
 	letter := 'a' <= b|lowercase && b|lowercase <= 'z'
 	var found bool

@@ -8,8 +8,8 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-func redisConstants() fieldTable {
-	return fieldTable{
+func redisConstants() luaValuesByName {
+	return luaValuesByName{
 		"REDIS_VERSION":     lua.LString("7.2.0"),
 		"REDIS_VERSION_NUM": lua.LNumber(0x070200),
 		"LOG_DEBUG":         lua.LNumber(0),
@@ -28,8 +28,8 @@ func redisLibrary() functionTable {
 	return functionTable{
 		"call":        redisCall,
 		"pcall":       func(c luaCall) int { return c.pushResults(c.replyToLua(c.runCommand())) },
-		"error_reply": replyConstructor(luaCall.errorTable),
-		"status_reply": replyConstructor(func(c luaCall, s string) lua.LValue {
+		"error_reply": newReplyTableFunction(luaCall.errorTable),
+		"status_reply": newReplyTableFunction(func(c luaCall, s string) lua.LValue {
 			return c.singleFieldTable("ok", lua.LString(s))
 		}),
 		"sha1hex":            redisSHA1,
@@ -53,14 +53,14 @@ func (c luaCall) runCommand() keyspace.Reply {
 	if c.GetTop() == 0 {
 		return keyspace.ErrorReply(keyspace.Error("ERR Please specify at least one argument for this redis lib call"))
 	}
-	c.chargeEach(c.GetTop(), slotCost)
+	c.chargeMemoryForItems(c.GetTop(), slotCost)
 	args := make([]string, c.GetTop())
 	for i := range args {
 		switch v := c.Get(i + 1).(type) {
 		case lua.LNumber:
 			args[i] = formatDouble(float64(v))
 		case lua.LString:
-			args[i] = c.copyOutString(string(v))
+			args[i] = c.cloneStringToOutliveRun(string(v))
 		default:
 			return keyspace.ErrorReply(keyspace.Error("ERR Lua redis lib command arguments must be strings or integers"))
 		}
@@ -68,8 +68,9 @@ func (c luaCall) runCommand() keyspace.Reply {
 	return c.in.Call(args)
 }
 
-// copyOutString copies a string that outlives the run. It may be a small part of a large one.
-func (c luaCall) copyOutString(s string) string {
+// cloneStringToOutliveRun copies a string that must outlive the script run. Otherwise a small substring could keep a
+// large string alive.
+func (c luaCall) cloneStringToOutliveRun(s string) string {
 	c.chargeMemory(len(s))
 	return strings.Clone(s)
 }
@@ -90,7 +91,7 @@ func (c luaCall) throwUnless(ok bool, message string) {
 	}
 }
 
-func replyConstructor(build func(luaCall, string) lua.LValue) goFunction {
+func newReplyTableFunction(build func(luaCall, string) lua.LValue) goFunction {
 	return func(c luaCall) int {
 		if s, ok := c.Get(1).(lua.LString); ok && c.GetTop() == 1 {
 			return c.pushResults(build(c, string(s)))

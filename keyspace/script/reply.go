@@ -78,7 +78,7 @@ func (c luaCall) luaToReply(value lua.LValue, depth int) keyspace.Reply {
 	c.chargeMemory(replyCost)
 	switch v := value.(type) {
 	case lua.LString:
-		return keyspace.Bulk(c.copyOutString(string(v)))
+		return keyspace.Bulk(c.cloneStringToOutliveRun(string(v)))
 	case lua.LNumber:
 		return keyspace.Int(toInt64(float64(v)))
 	case lua.LBool:
@@ -94,16 +94,16 @@ func (c luaCall) luaToReply(value lua.LValue, depth int) keyspace.Reply {
 		if depth == maxNesting {
 			return keyspace.ErrorReply(keyspace.Error("ERR reached lua stack limit"))
 		}
-		if kind, text := scalarReply(v); kind != keyspace.KindNull {
-			return keyspace.Reply{Kind: kind, Str: c.copyOutString(text)}
+		if kind, text := scalarReplyFromTable(v); kind != keyspace.KindNull {
+			return keyspace.Reply{Kind: kind, Str: c.cloneStringToOutliveRun(text)}
 		}
-		return c.aggregateReply(v, depth+1)
+		return c.aggregateReplyFromTable(v, depth+1)
 	}
 	return keyspace.Reply{}
 }
 
-// scalarReply recognizes tables such as {ok = "OK"}. It returns KindNull for others.
-func scalarReply(t *lua.LTable) (keyspace.Kind, string) {
+// scalarReplyFromTable recognizes tables such as {ok = "OK"}. It returns KindNull for others.
+func scalarReplyFromTable(t *lua.LTable) (keyspace.Kind, string) {
 	if s, ok := stringField(t, "err"); ok {
 		return keyspace.KindError, sanitizeReplyLine(strings.TrimRight(s, "\r\n"))
 	}
@@ -125,7 +125,7 @@ func scalarReply(t *lua.LTable) (keyspace.Kind, string) {
 	return keyspace.KindNull, ""
 }
 
-func (c luaCall) aggregateReply(t *lua.LTable, depth int) keyspace.Reply {
+func (c luaCall) aggregateReplyFromTable(t *lua.LTable, depth int) keyspace.Reply {
 	var elems []keyspace.Reply
 	if entries, ok := t.RawGetString("map").(*lua.LTable); ok {
 		for key, value := range c.tableEntries(entries) {

@@ -40,7 +40,8 @@ func (w *astRewriter) closeScope(outer int) { w.locals = w.locals[:outer] }
 func (w *astRewriter) rewriteStmts(stmts []ast.Stmt) []ast.Stmt {
 	var out []ast.Stmt
 	for _, stmt := range stmts {
-		// The parser sets the last line of "local function f", where f is in scope at once, but not of "local f =".
+		// Detect "local function f", where f is in scope inside its own body. The parser sets LastLine for that form, but not
+		// for "local f =".
 		if s, ok := stmt.(*ast.LocalAssignStmt); ok && s.LastLine() != 0 {
 			out = append(out, w.rewriteStmt(localDeclaration(s.Names)))
 			stmt = withLine(s.Line(), &ast.AssignStmt{Lhs: identExprs(s.Names...), Rhs: s.Exprs})

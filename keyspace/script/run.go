@@ -16,7 +16,8 @@ import (
 type Invocation struct {
 	Keys, Args []string // KEYS and ARGV
 
-	// RESP3 is the client's protocol. The result does not depend on it: each kind of reply has a RESP2 form.
+	// RESP3 is set if the client uses RESP3. The script's result does not depend on it, because each kind of reply has a
+	// RESP2 form.
 	RESP3 bool
 
 	// Call executes a command for redis.call, on the goroutine of Run. args starts with the command's name and may be
@@ -85,7 +86,7 @@ func (r *runState) runProtected(body func(luaCall)) lua.LValue {
 	state := r.states[r.level]
 	r.level++
 	state.Push(newFunction("?", func(c luaCall) int {
-		defer c.annotatePanic()
+		defer c.recordErrorLineOrAbort()
 		body(c)
 		return 0
 	}))
@@ -97,8 +98,8 @@ func (r *runState) runProtected(body func(luaCall)) lua.LValue {
 	return nil
 }
 
-// annotatePanic records the line of a Lua error, and makes any other panic abort the run.
-func (c luaCall) annotatePanic() {
+// recordErrorLineOrAbort records the line of a Lua error, and makes any other panic abort the run.
+func (c luaCall) recordErrorLineOrAbort() {
 	cause := recover()
 	if cause == nil {
 		return
@@ -110,7 +111,7 @@ func (c luaCall) annotatePanic() {
 		c.aborted = limitError("failed with an internal error: %v", cause)
 		thrown = &lua.ApiError{Object: lua.LNil}
 	}
-	thrown.StackTrace = "omitted" // or PCall builds one, at a cost that no limit covers
+	thrown.StackTrace = "omitted" // if empty, PCall would build a stack trace, whose cost no script limit covers
 	panic(thrown)
 }
 

@@ -18,8 +18,8 @@ func stringLibrary() functionTable {
 		"gmatch":  stringGMatch,
 		"gfind":   stringGMatch,
 		"gsub":    stringGSub,
-		"lower":   stringTransformer(flipCase('A', 'Z')),
-		"upper":   stringTransformer(flipCase('a', 'z')),
+		"lower":   stringTransformer(flipCaseInRange('A', 'Z')),
+		"upper":   stringTransformer(flipCaseInRange('a', 'z')),
 		"reverse": stringTransformer(slices.Reverse[[]byte]),
 		"len":     func(c luaCall) int { return c.pushResults(lua.LNumber(len(c.stringArg(1)))) },
 		"sub": func(c luaCall) int {
@@ -51,7 +51,7 @@ func stringTransformer(change func([]byte)) goFunction {
 	}
 }
 
-func flipCase(first, last byte) func([]byte) {
+func flipCaseInRange(first, last byte) func([]byte) {
 	return func(s []byte) {
 		for i, b := range s {
 			if first <= b && b <= last {
@@ -86,18 +86,18 @@ func stringChar(c luaCall) int {
 
 func stringRep(c luaCall) int {
 	s, count := c.stringArg(1), max(c.intArg(2), 0)
-	c.chargeEach(count, len(s))
+	c.chargeMemoryForItems(count, len(s))
 	return c.pushResults(lua.LString(strings.Repeat(s, count)))
 }
 
-// startArg returns the offset at which find and match start.
-func (c luaCall) startArg(s string) int {
+// searchStartArg returns the offset at which find and match start.
+func (c luaCall) searchStartArg(s string) int {
 	return min(max(absolutePosition(s, c.intArgOr(3, 1))-1, 0), len(s))
 }
 
 func stringFind(c luaCall) int {
 	m := newPatternMatcher(c)
-	from := c.startArg(m.subject)
+	from := c.searchStartArg(m.subject)
 	if c.ToBool(4) || !strings.ContainsAny(m.pattern, "^$*+?.([%-") {
 		if i := c.indexSubstring(m.subject, m.pattern, from); i >= 0 {
 			return c.pushResults(lua.LNumber(i+1), lua.LNumber(i+len(m.pattern)))
@@ -109,8 +109,8 @@ func stringFind(c luaCall) int {
 	return c.pushResults(lua.LNil)
 }
 
-// indexSubstring finds needle in s at or after from. It gives strings.Index, which cannot be interrupted, only a short
-// prefix.
+// indexSubstring returns the index of needle in s at or after from. Because strings.Index cannot be interrupted, it is
+// given only a short prefix of needle.
 func (c luaCall) indexSubstring(s, needle string, from int) int {
 	for ; ; from++ {
 		c.checkInterrupt()
@@ -125,7 +125,7 @@ func (c luaCall) indexSubstring(s, needle string, from int) int {
 }
 
 func stringMatch(c luaCall) int {
-	if m := newPatternMatcher(c); m.search(c.startArg(m.subject)) {
+	if m := newPatternMatcher(c); m.search(c.searchStartArg(m.subject)) {
 		return c.pushResults(m.captureValues()...)
 	}
 	return c.pushResults(lua.LNil)
@@ -145,7 +145,7 @@ func stringGMatch(c luaCall) int {
 }
 
 func stringGSub(c luaCall) int {
-	m, with, out := newPatternMatcher(c), c.Get(3), meteredBuffer{c: c}
+	m, with, out := newPatternMatcher(c), c.Get(3), memoryLimitedBuffer{c: c}
 	valid := lua.LVCanConvToString(with) || with.Type() == lua.LTTable || with.Type() == lua.LTFunction
 	c.checkArg(valid, 3, "string/function/table expected")
 	limit := c.intArgOr(4, len(m.subject)+1)
@@ -163,7 +163,7 @@ func stringGSub(c luaCall) int {
 }
 
 // writeReplacement writes the replacement of the current match.
-func (m *patternMatcher) writeReplacement(out *meteredBuffer, with lua.LValue) {
+func (m *patternMatcher) writeReplacement(out *memoryLimitedBuffer, with lua.LValue) {
 	var v lua.LValue
 	switch with.Type() {
 	case lua.LTFunction:
@@ -183,7 +183,7 @@ func (m *patternMatcher) writeReplacement(out *meteredBuffer, with lua.LValue) {
 	out.write(s)
 }
 
-func (m *patternMatcher) expandTemplate(out *meteredBuffer, template string) {
+func (m *patternMatcher) expandTemplate(out *memoryLimitedBuffer, template string) {
 	for {
 		text, rest, found := strings.Cut(template, "%")
 		if out.write(text); !found {

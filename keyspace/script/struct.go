@@ -91,8 +91,8 @@ func (l *structLayout) padding(offset int) int {
 	return (unit - offset&(unit-1)) & (unit - 1)
 }
 
-// byteShift returns the position in bits of byte i of the current field.
-func (l *structLayout) byteShift(i int) int {
+// bitOffsetOfByte returns the position in bits of byte i of the current field.
+func (l *structLayout) bitOffsetOfByte(i int) int {
 	if l.bigEndian {
 		return 8 * (l.size - 1 - i)
 	}
@@ -109,7 +109,7 @@ func (l *structLayout) encode(n float64) string {
 	}
 	b := make([]byte, l.size)
 	for i := range b {
-		b[i] = byte(word >> l.byteShift(i))
+		b[i] = byte(word >> l.bitOffsetOfByte(i))
 	}
 	return string(b)
 }
@@ -117,7 +117,7 @@ func (l *structLayout) encode(n float64) string {
 func (l *structLayout) decode(data string) lua.LNumber {
 	var word uint64
 	for i := range l.size {
-		word |= uint64(data[i]) << l.byteShift(i)
+		word |= uint64(data[i]) << l.bitOffsetOfByte(i)
 	}
 	switch l.option {
 	case 'f':
@@ -132,7 +132,7 @@ func (l *structLayout) decode(data string) lua.LNumber {
 }
 
 func structPack(c luaCall) int {
-	out, arg := meteredBuffer{c: c}, 2
+	out, arg := memoryLimitedBuffer{c: c}, 2
 	for l := newStructLayout(c); l.nextField(); {
 		out.write(strings.Repeat("\x00", l.padding(out.text.Len())))
 		switch l.option {

@@ -20,7 +20,7 @@ func tableLibrary() functionTable {
 	}
 }
 
-// nextEntry is t.Next, which by itself skips an entry if the array has shrunk below key.
+// nextEntry wraps t.Next, and works around it skipping an entry if the table's array part has shrunk below key.
 func nextEntry(t *lua.LTable, key lua.LValue) (lua.LValue, lua.LValue) {
 	if i := arrayIndex(key); i > 0 && t.RawGetInt(i) == lua.LNil {
 		if key = lua.LNumber(min(i, t.Len())); key == lua.LNumber(0) {
@@ -39,11 +39,12 @@ func (c luaCall) tableEntries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	}
 }
 
-// arrayShape returns the number of entries of t and its highest index, which is -1 unless all keys are indexes.
-func (c luaCall) arrayShape(t *lua.LTable) (count, highest int) {
+// entryCountAndMaxIndex returns the number of entries of t and its highest index, which is -1 unless all keys are
+// indexes.
+func (c luaCall) entryCountAndMaxIndex(t *lua.LTable) (count, highest int) {
 	for key := range c.tableEntries(t) {
 		count++
-		if n, _ := key.(lua.LNumber); isIndex(n) && highest >= 0 {
+		if n, _ := key.(lua.LNumber); isPositiveInteger(n) && highest >= 0 {
 			highest = max(highest, int(min(n, 1<<30)))
 		} else {
 			highest = -1
@@ -53,7 +54,7 @@ func (c luaCall) arrayShape(t *lua.LTable) (count, highest int) {
 }
 
 func tableConcat(c luaCall) int {
-	t, separator, out := c.tableArg(), c.stringArgOr(2, ""), meteredBuffer{c: c}
+	t, separator, out := c.tableArg(), c.stringArgOr(2, ""), memoryLimitedBuffer{c: c}
 	for i, last := c.intArgOr(3, 1), c.intArgOr(4, t.Len()); i <= last; i++ {
 		v := t.RawGet(lua.LNumber(i))
 		s, ok := toString(v)
@@ -78,7 +79,7 @@ func tableInsert(c luaCall) int {
 	}
 	if 1 <= index && index <= length {
 		c.chargeMemory(slotCost)
-		c.requireWritable(t).Insert(index, copyNumber(c.Get(-1)))
+		c.requireWritable(t).Insert(index, reallocateIfNumber(c.Get(-1)))
 	} else {
 		c.rawSet(t, lua.LNumber(index), c.Get(-1))
 	}
@@ -98,7 +99,7 @@ func tableRemove(c luaCall) int {
 func tableSort(c luaCall) int {
 	t, less := c.tableArg(), c.Get(2)
 	c.checkType(less == lua.LNil || less.Type() == lua.LTFunction, 2, "function")
-	c.chargeEach(t.Len(), slotCost)
+	c.chargeMemoryForItems(t.Len(), slotCost)
 	values := make([]lua.LValue, t.Len())
 	for i := range values {
 		values[i] = t.RawGetInt(i + 1)

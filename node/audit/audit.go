@@ -3,7 +3,7 @@
 //
 // A Log never blocks the apply goroutine: entries go into a bounded queue, and one goroutine writes the lines. A
 // durable checkpoint in the data directory records the last written entry, so that a restart, which replays the end of
-// the log, neither repeats nor loses a line. Missing lines are reported by a gap line.
+// the log, neither repeats nor loses a line. If lines are lost anyway, a "gap" line in the output reports them.
 package audit
 
 import (
@@ -38,8 +38,8 @@ type Config struct {
 	// MaxBytes approximately limits the total size of the file and its rotated files; the oldest lines are deleted.
 	// Default 0: no limit.
 	MaxBytes int64
-	// QueueLines bounds the lines waiting to be written. Further lines are dropped and reported by a gap line. Default
-	// 65,536.
+	// QueueLines bounds the lines waiting to be written. Further lines are dropped, and a "gap" line in the output reports
+	// the loss. Default 65,536.
 	QueueLines int
 
 	// The remaining fields are set by the node.
@@ -76,24 +76,24 @@ const (
 	closeTimeout = time.Second
 )
 
-// Log is one node's audit log. Entry, SetLeader and Restored must be called from the apply goroutine; the other methods
-// are safe for concurrent use.
+// Log is one node's audit log. RecordAppliedEntry, RecordLeaderChange and RecordSnapshotRestore must be called from the
+// apply goroutine; the other methods are safe for concurrent use.
 type Log struct {
 	config     Config
 	queue      *queue
 	sink       sink
-	checkpoint checkpoint // of the written lines; the writer goroutine owns the fields from here to gapLine
+	checkpoint checkpoint // position written so far; the writer goroutine owns the fields from here to gapLine
 	stored     uint64     // the index of the checkpoint on disk
 	dirty      bool       // lines were written since
 
 	clockMS       int64        // of the last line
 	unsyncedIndex uint64       // the last index written when a sync failed; 0 = none failed
-	gapLine       bytes.Buffer // the unwritten rest of the gap line for that failure
+	gapLine       bytes.Buffer // unwritten part of the line that reports the failed sync
 	requests      chan writerRequest
 	cancel        context.CancelFunc
 	done          chan struct{}
 
-	leading bool // this node leads the current epoch; owned by the apply goroutine
+	leading bool // this node is the current leader; owned by the apply goroutine
 	metrics metrics
 }
 
@@ -128,41 +128,44 @@ func Open(c Config) (*Log, error) {
 	return t, nil
 }
 
-// SetLeader records that a new leader was established, and whether it is this node.
-func (t *Log) SetLeader(self bool) { t.leading = self }
+// RecordLeaderChange is called on each leader change. self is true if this node is the new leader.
+func (t *Log) RecordLeaderChange(isLeader bool) { t.leading = isLeader }
 
-// RecordEntry queues the events of an applied entry and takes ownership of them. It never blocks.
-func (t *Log) RecordEntry(index uint64, clockMS int64, events []fsm.Event) {
+// RecordAppliedEntry queues the events of an applied entry and takes ownership of them. It never blocks.
+func (t *Log) RecordAppliedEntry(index uint64, clockMS int64, events []fsm.Event) {
 	if t.config.Nodes == LeaderOnly && !t.leading {
 		events = nil
 	}
 	t.queue.addEntry(index, clockMS, events)
 }
 
-// RecordRestore records that a snapshot has replaced all entries up to index.
-func (t *Log) RecordRestore(index uint64, clockMS int64) { t.queue.addRestoreGap(index, clockMS) }
+// RecordSnapshotRestore records that a snapshot has replaced all entries up to index.
+func (t *Log) RecordSnapshotRestore(index uint64, clockMS int64) {
+	t.queue.recordEntriesSkippedBySnapshot(index, clockMS)
+}
 
 // Flush waits until the lines up to index are synced and checkpointed. It gives up after 10 seconds, because an
-// unwritable audit log must not block log compaction; the lines then stay in memory, and a restart writes a gap.
+// unwritable audit log must not block log compaction. The lines then stay in memory; if the node restarts before
+// writing them, a "gap" line reports the loss.
 func (t *Log) Flush(index uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
-	return t.sendRequest(ctx, writerRequest{kind: requestFlush, index: index})
+	return t.sendWriterRequest(ctx, writerRequest{kind: requestFlush, index: index})
 }
 
 // WaitWritten waits until the lines of all entries queued before the call can be read.
 func (t *Log) WaitWritten(ctx context.Context) error {
-	return t.sendRequest(ctx, writerRequest{kind: requestWrite})
+	return t.sendWriterRequest(ctx, writerRequest{kind: requestWrite})
 }
 
 // Reopen closes the file and opens it again by name, for log rotation. It has no effect on standard output.
 func (t *Log) Reopen(ctx context.Context) error {
-	return t.sendRequest(ctx, writerRequest{kind: requestReopen})
+	return t.sendWriterRequest(ctx, writerRequest{kind: requestReopen})
 }
 
 // Close writes the queued lines until ctx is done and closes the file. No entry may be added afterwards.
 func (t *Log) Close(ctx context.Context) error {
-	err := t.sendRequest(ctx, writerRequest{kind: requestFlush})
+	err := t.sendWriterRequest(ctx, writerRequest{kind: requestFlush})
 	t.cancel()
 	select {
 	case <-t.done:

@@ -125,7 +125,7 @@ func TestLine_StableFormat(t *testing.T) {
 	after.MaxSessionsPerUser = 5
 	after.IdleTimeout, after.TouchWindow, after.AttributesWrite = 90*time.Second, 1500*time.Millisecond,
 		session.WriteByBearer
-	auditLog.RecordEntry(7, start, []fsm.Event{
+	auditLog.RecordAppliedEntry(7, start, []fsm.Event{
 		{
 			Kind:      fsm.EventLogin,
 			User:      "ada",
@@ -157,7 +157,7 @@ func TestLine_StableFormat(t *testing.T) {
 			}},
 		{Kind: fsm.EventLoginFailed, Reason: "unreported", Count: 12, Method: "password"},
 	})
-	auditLog.RecordRestore(20, start+1)
+	auditLog.RecordSnapshotRestore(20, start+1)
 	closeLog(t, auditLog)
 	want := strings.Join([]string{
 		`{"time":"2023-11-14T22:13:20.000Z","event":"login","index":7,"position":0,"user":"ada","session_id":"` + id.String() + `","number":3,"policy":"default","client_ip":"192.0.2.1","user_agent":"a\n\"b\"<","method":"trusted","actor":"app","actor_session_id":"` + actor.String() + `","actor_ip":"2001:db8::1"}`,
@@ -217,10 +217,10 @@ func TestLog_CrashesNeitherRepeatNorLoseLines(t *testing.T) {
 func runAndCrash(t *testing.T, r *rand.Rand, dir string, sizes []int, from, to uint64, gracefully bool) string {
 	t.Helper()
 	auditLog := open(t, testConfig(dir))
-	auditLog.RecordRestore(from, start)
+	auditLog.RecordSnapshotRestore(from, start)
 	var settled uint64
 	for index := from + 1; index <= to; index++ {
-		auditLog.RecordEntry(index, start, events(index, sizes[index-1]))
+		auditLog.RecordAppliedEntry(index, start, events(index, sizes[index-1]))
 		if r.IntN(25) == 0 {
 			if err := auditLog.Flush(index); err != nil {
 				t.Fatal(err)
@@ -284,11 +284,11 @@ func TestRecover_KeepsLineWithoutLineFeed(t *testing.T) {
 	t.Parallel()
 	c := testConfig(t.TempDir())
 	auditLog := open(t, c)
-	auditLog.RecordEntry(1, start, events(1, 1))
+	auditLog.RecordAppliedEntry(1, start, events(1, 1))
 	closeLog(t, auditLog)
 	mark := readFile(t, c.CheckpointFile)
 	auditLog = open(t, c)
-	auditLog.RecordEntry(2, start, events(2, 2))
+	auditLog.RecordAppliedEntry(2, start, events(2, 2))
 	closeLog(t, auditLog)
 	if err := errors.Join(
 		os.WriteFile(c.CheckpointFile, mark, 0o600),
@@ -297,8 +297,8 @@ func TestRecover_KeepsLineWithoutLineFeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	auditLog = open(t, c)
-	auditLog.RecordEntry(2, start, events(2, 2))
-	auditLog.RecordEntry(3, start, events(3, 1))
+	auditLog.RecordAppliedEntry(2, start, events(2, 2))
+	auditLog.RecordAppliedEntry(3, start, events(3, 1))
 	closeLog(t, auditLog)
 	wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{1, 0}, {2, 0}, {2, 1}, {3, 0}})
 }
@@ -379,7 +379,7 @@ func TestQueue_CountsOverflowInGap(t *testing.T) {
 	c.File, c.Output, c.QueueLines = audit.Stdout, v, limit
 	auditLog := open(t, c)
 	for index := range uint64(entries) {
-		auditLog.RecordEntry(index+1, start, events(index+1, 2))
+		auditLog.RecordAppliedEntry(index+1, start, events(index+1, 2))
 	}
 	if w := auditLog.Metrics().Waiting; w > limit {
 		t.Errorf("%d lines wait, at most %d may", w, limit)
@@ -390,7 +390,7 @@ func TestQueue_CountsOverflowInGap(t *testing.T) {
 		"the gap",
 		func() bool { return bytes.Contains(v.bytes(), []byte(`"gap"`)) && auditLog.Metrics().Waiting == 0 },
 	)
-	auditLog.RecordEntry(entries+1, start, events(entries+1, 1)) // a gap ends
+	auditLog.RecordAppliedEntry(entries+1, start, events(entries+1, 1)) // a gap ends
 	closeLog(t, auditLog)
 	next, lost := uint64(1), uint64(0)
 	for _, l := range linesOf(t, v.bytes()) {
@@ -420,7 +420,7 @@ func TestLog_RetriesFailedWrite(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.File, c.Output = audit.Stdout, v
 	auditLog := open(t, c)
-	auditLog.RecordEntry(1, start, events(1, 3))
+	auditLog.RecordAppliedEntry(1, start, events(1, 3))
 	testutil.Eventually(t, "the lines", func() bool { return auditLog.Metrics().Written == 3 })
 	closeLog(t, auditLog)
 	wantPositions(t, linesOf(t, v.bytes()), []logPosition{{1, 0}, {1, 1}, {1, 2}})
@@ -434,18 +434,18 @@ func TestRestored_WritesGap(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	auditLog := open(t, testConfig(dir))
-	auditLog.RecordEntry(1, start, events(1, 1))
-	auditLog.RecordEntry(2, start, nil)
-	auditLog.RecordRestore(9, start)
-	auditLog.RecordEntry(10, start, events(10, 1))
+	auditLog.RecordAppliedEntry(1, start, events(1, 1))
+	auditLog.RecordAppliedEntry(2, start, nil)
+	auditLog.RecordSnapshotRestore(9, start)
+	auditLog.RecordAppliedEntry(10, start, events(10, 1))
 	closeLog(t, auditLog)
 	auditLog = open(t, testConfig(dir)) // the node's own snapshot skips nothing
-	auditLog.RecordRestore(10, start)
-	auditLog.RecordEntry(11, start, events(11, 1))
+	auditLog.RecordSnapshotRestore(10, start)
+	auditLog.RecordAppliedEntry(11, start, events(11, 1))
 	closeLog(t, auditLog)
 	auditLog = open(t, testConfig(dir))
-	auditLog.RecordRestore(15, start)
-	auditLog.RecordRestore(18, start)
+	auditLog.RecordSnapshotRestore(15, start)
+	auditLog.RecordSnapshotRestore(18, start)
 	closeLog(t, auditLog)
 	lines := linesOf(t, readFile(t, filepath.Join(dir, "audit.log")))
 	wantPositions(t, lines, []logPosition{{1, 0}, {9, -1}, {10, 0}, {11, 0}, {15, -1}, {18, -1}})
@@ -466,7 +466,7 @@ func TestStdout_NoRepeatsAfterRestart(t *testing.T) {
 	for run := range uint64(4) {
 		auditLog := open(t, c)
 		for index := uint64(1); index <= 5*(run+1); index++ {
-			auditLog.RecordEntry(index, start, events(index, 1))
+			auditLog.RecordAppliedEntry(index, start, events(index, 1))
 		}
 		for index := 5*run + 1; index <= 5*(run+1); index++ {
 			want = append(want, logPosition{index, 0})
@@ -485,19 +485,19 @@ func TestReopen_ReleasesRenamedFile(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	auditLog := open(t, c)
-	auditLog.RecordEntry(1, start, events(1, 2))
+	auditLog.RecordAppliedEntry(1, start, events(1, 2))
 	old := filepath.Join(dir, "audit.log.1")
 	testutil.Eventually(t, "the first lines", func() bool { return auditLog.Metrics().Written == 2 })
 	if err := os.Rename(c.File, old); err != nil {
 		t.Fatal(err)
 	}
-	auditLog.RecordEntry(2, start, events(2, 1))
+	auditLog.RecordAppliedEntry(2, start, events(2, 1))
 	if err := auditLog.Reopen(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	again := open(t, c) // the first one was killed
 	for index := range uint64(3) {
-		again.RecordEntry(index+1, start, events(index+1, 1))
+		again.RecordAppliedEntry(index+1, start, events(index+1, 1))
 	}
 	closeLog(t, again)
 	closeLog(t, auditLog)
@@ -521,7 +521,7 @@ func TestReopen_KeepsOldFileOnFailure(t *testing.T) {
 	if err := auditLog.Reopen(t.Context()); err == nil {
 		t.Error("reopened in a deleted directory")
 	}
-	auditLog.RecordEntry(1, start, events(1, 1))
+	auditLog.RecordAppliedEntry(1, start, events(1, 1))
 	closeLog(t, auditLog)
 	wantPositions(t, linesOf(t, readFile(t, filepath.Join(moved, "audit.log"))), []logPosition{{1, 0}})
 }
@@ -532,11 +532,11 @@ func TestOpen_IgnoresLinesOfAnotherLog(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
 	auditLog := open(t, c)
-	auditLog.RecordEntry(500, start, events(500, 1))
+	auditLog.RecordAppliedEntry(500, start, events(500, 1))
 	closeLog(t, auditLog)
 	c.CheckpointFile = filepath.Join(t.TempDir(), "audit.mark")
 	auditLog = open(t, c)
-	auditLog.RecordEntry(3, start, events(3, 1))
+	auditLog.RecordAppliedEntry(3, start, events(3, 1))
 	closeLog(t, auditLog)
 	wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{500, 0}, {3, 0}})
 }
@@ -552,7 +552,7 @@ func TestOpen_CorruptCheckpointRepeatsLines(t *testing.T) {
 		var log bytes.Buffer
 		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		auditLog := open(t, c)
-		auditLog.RecordEntry(1, start, events(1, 1))
+		auditLog.RecordAppliedEntry(1, start, events(1, 1))
 		closeLog(t, auditLog)
 		wantPositions(t, linesOf(t, readFile(t, c.File)), []logPosition{{1, 0}})
 		if !strings.Contains(log.String(), "corrupt") {
@@ -568,8 +568,8 @@ func TestLog_LeaderOnly(t *testing.T) {
 	c.Nodes = audit.LeaderOnly
 	auditLog := open(t, c)
 	for index, leads := range []bool{false, true, true, false, true} {
-		auditLog.SetLeader(leads)
-		auditLog.RecordEntry(uint64(index+1), start, events(uint64(index+1), 1))
+		auditLog.RecordLeaderChange(leads)
+		auditLog.RecordAppliedEntry(uint64(index+1), start, events(uint64(index+1), 1))
 	}
 	if err := auditLog.Flush(5); err != nil {
 		t.Fatal(err)
@@ -607,7 +607,7 @@ func TestClose_TimesOut(t *testing.T) {
 	c.File, c.Output = audit.Stdout, v
 	auditLog := open(t, c)
 	v.set(true)
-	auditLog.RecordEntry(1, start, events(1, 1))
+	auditLog.RecordAppliedEntry(1, start, events(1, 1))
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := auditLog.Close(ctx); err == nil {

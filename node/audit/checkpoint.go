@@ -27,7 +27,7 @@ func (m checkpoint) position() logPosition {
 	return logPosition{index: m.Index, whole: true}
 }
 
-// advance records a position found in the output.
+// advance moves the checkpoint forward to p, a position that the output has reached.
 func (m *checkpoint) advance(p logPosition) {
 	if p.whole {
 		m.Index = max(m.Index, p.index)

@@ -15,7 +15,7 @@ import (
 func (l MatchedLine) Description() string {
 	switch fsm.EventKind(l.Event) {
 	case fsm.EventLogin:
-		return "logged in" + describeMethod(l.Line)
+		return "logged in" + describeLoginMethod(l.Line)
 	case fsm.EventLoginRepeated:
 		return "repeated a login and got a new key"
 	case fsm.EventLoginFailed:
@@ -30,7 +30,7 @@ func (l MatchedLine) Description() string {
 		return "is still logged in, but a client at " + cmp.Or(l.ActorIP, "an unknown address") +
 			" used an old key of the device-bound session, and may have stolen its cookie"
 	case fsm.EventReauthenticated:
-		return "reauthenticated" + describeMethod(l.Line)
+		return "reauthenticated" + describeLoginMethod(l.Line)
 	case fsm.EventSessionEnded:
 		return describeSessionEnd(l)
 	case fsm.EventUserSessionsRevoked:
@@ -68,7 +68,7 @@ func describeActor(l Line) string {
 	return ""
 }
 
-func describeMethod(l Line) string {
+func describeLoginMethod(l Line) string {
 	switch l.Method {
 	case "password":
 		return " with a password"
@@ -116,7 +116,8 @@ func describeSessionEnd(l MatchedLine) string {
 	return "logged out: " + l.Cause
 }
 
-// describeUserChange describes the user change that ended a session. l is nil if the audit log does not have it.
+// describeUserChange describes the change to a user account that ended a session. l is that change's line, or nil if
+// the audit log lacks it.
 func describeUserChange(l *Line) string {
 	if l == nil {
 		return "the user was disabled or deleted, got another password, or had all sessions revoked"

@@ -37,53 +37,53 @@ const (
 // ReadHistory returns the events of a user or a session from an audit file and its rotated files, newest first. It
 // reads backwards, so recent events are found quickly however long the log is. Lines that are still queued are not
 // included: see Log.WaitWritten.
-func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (session.History, error) {
-	before, err := parseLineKey(q.Before)
+func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (session.EventHistoryPage, error) {
+	before, err := parseLineSortKey(q.Before)
 	if err != nil {
-		return session.History{}, err
+		return session.EventHistoryPage{}, err
 	}
-	r := &reverseReader{
+	r := &reverseLogReader{
 		query: Query{User: q.User, Session: formatID(q.Session)}, before: before, limit: q.Limit,
 		deadline: time.Now().Add(historyTimeBudget), buffer: make([]byte, historyBlock),
 	}
 	r.needles = r.query.searchTerms()
 	files, err := r.listFiles(file)
 	if err != nil {
-		return session.History{}, err
+		return session.EventHistoryPage{}, err
 	}
 	for _, f := range files {
 		switch err := r.scanFile(ctx, f.name); {
 		case errors.Is(err, errUnreadable):
 			return r.result(false), nil
 		case err != nil:
-			return session.History{}, err
+			return session.EventHistoryPage{}, err
 		case r.shouldStop():
 			return r.result(true), nil
 		}
 	}
 	if len(r.matches) < r.limit {
-		r.scannedTo = lineKey{}
+		r.scannedTo = lineSortKey{}
 	}
 	return r.result(false), nil
 }
 
-// errUnreadable stops a history at a file that cannot be read, or not in time.
+// errUnreadable ends a history query at a file that is unreadable or takes too long to read.
 var errUnreadable = errors.New("the audit log cannot be read any further")
 
-// reverseReader reads audit files backwards.
-type reverseReader struct {
+// reverseLogReader reads audit files backwards.
+type reverseLogReader struct {
 	query    Query
 	limit    int
 	deadline time.Time
 	needles  [][]byte // every matching line contains one of them
 	buffer   []byte
 
-	before    lineKey // only earlier lines count
-	scannedTo lineKey // the earliest scanned line
+	before    lineSortKey // only earlier lines count
+	scannedTo lineSortKey // the earliest scanned line
 	matches   []MatchedLine
 }
 
-// searchTerms returns byte strings of which every matching line contains one.
+// searchTerms returns byte strings for prefiltering lines: every line that matches q contains at least one of them.
 func (q Query) searchTerms() [][]byte {
 	text := `"event":`
 	switch {
@@ -102,30 +102,30 @@ func (q Query) searchTerms() [][]byte {
 }
 
 // shouldStop reports whether this call should stop. Each call advances by at least one block.
-func (r *reverseReader) shouldStop() bool {
-	return len(r.matches) >= r.limit || r.scannedTo != (lineKey{}) && time.Now().After(r.deadline)
+func (r *reverseLogReader) shouldStop() bool {
+	return len(r.matches) >= r.limit || r.scannedTo != (lineSortKey{}) && time.Now().After(r.deadline)
 }
 
-// logFile is an audit file with the key of its first line.
+// logFile is an audit file and the sort key of its first line.
 type logFile struct {
 	name  string
-	first lineKey
+	first lineSortKey
 }
 
 // listFiles lists the files to scan, newest first. It orders them by content, because compressing or copying a file may
 // change its modification time.
-func (r *reverseReader) listFiles(file string) (files []logFile, err error) {
+func (r *reverseLogReader) listFiles(file string) (files []logFile, err error) {
 	names, err := ListLogFiles(file)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		first, err := r.firstKeyIn(name)
+		first, err := r.readFirstLineSortKey(name)
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // it was renamed or deleted just now
 		case err != nil && name == filepath.Clean(file):
 			return nil, err
-		case err != nil || first != (lineKey{}) && first.before(r.before):
+		case err != nil || first != (lineSortKey{}) && first.before(r.before):
 			files = append(files, logFile{name, first}) // an unreadable file sorts last
 		}
 	}
@@ -133,8 +133,8 @@ func (r *reverseReader) listFiles(file string) (files []logFile, err error) {
 	return files, nil
 }
 
-// firstKeyIn returns the key of a file's first line, or zero if it has none.
-func (r *reverseReader) firstKeyIn(name string) (first lineKey, err error) {
+// readFirstLineSortKey returns the key of a file's first line, or zero if it has none.
+func (r *reverseLogReader) readFirstLineSortKey(name string) (first lineSortKey, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return first, err
@@ -148,11 +148,11 @@ func (r *reverseReader) firstKeyIn(name string) (first lineKey, err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = nil
 	}
-	first, _ = firstLineKey(r.buffer[:n], true)
+	first, _ = firstLineSortKey(r.buffer[:n], true)
 	return first, err
 }
 
-func (r *reverseReader) scanFile(ctx context.Context, name string) error {
+func (r *reverseLogReader) scanFile(ctx context.Context, name string) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUnreadable, err)
@@ -173,39 +173,40 @@ func (r *reverseReader) scanFile(ctx context.Context, name string) error {
 }
 
 // endOffset returns the offset at which the lines before r.before end, or one slightly after it.
-func (r *reverseReader) endOffset(f *os.File) (int64, error) {
+func (r *reverseLogReader) endOffset(f *os.File) (int64, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
 	}
-	if r.before == (lineKey{}) {
+	if r.before == (lineSortKey{}) {
 		return info.Size(), nil
 	}
 	steps := int((info.Size() + searchStep - 1) / searchStep)
-	// Find the first step whose first complete line is too late. A step without a complete line counts as early.
+	// Binary-search for the first searchStep-sized block whose first complete line is at or after r.before. A block
+	// without a complete line counts as earlier.
 	late := sort.Search(steps, func(i int) bool {
 		n, _ := f.ReadAt(r.buffer[:searchStep], int64(i)*searchStep)
-		first, found := firstLineKey(r.buffer[:n], i == 0)
+		first, found := firstLineSortKey(r.buffer[:n], i == 0)
 		return found && !first.before(r.before)
 	})
 	return min(info.Size(), int64(late+1)*searchStep), nil
 }
 
-// firstLineKey returns the key of the first valid line. Unless whole is set, text starts in the middle of a line.
-func firstLineKey(text []byte, whole bool) (lineKey, bool) {
+// firstLineSortKey returns the key of the first valid line. Unless whole is set, text starts in the middle of a line.
+func firstLineSortKey(text []byte, startsAtLineStart bool) (lineSortKey, bool) {
 	for len(text) > 0 {
 		line, rest, _ := bytes.Cut(text, []byte{'\n'})
 		var l Line
-		if whole && json.Unmarshal(line, &l) == nil && l.Time != "" {
-			return lineKeyOf(&l), true
+		if startsAtLineStart && json.Unmarshal(line, &l) == nil && l.Time != "" {
+			return lineSortKeyOf(&l), true
 		}
-		text, whole = rest, true
+		text, startsAtLineStart = rest, true
 	}
-	return lineKey{}, false
+	return lineSortKey{}, false
 }
 
 // scanBlock scans the block of lines that ends at end and returns the offset of its first line.
-func (r *reverseReader) scanBlock(f *os.File, end int64) (begin int64, err error) {
+func (r *reverseLogReader) scanBlock(f *os.File, end int64) (begin int64, err error) {
 	begin = max(0, end-historyBlock)
 	text := r.buffer[:end-begin]
 	if _, err := f.ReadAt(text, begin); err != nil {
@@ -216,19 +217,19 @@ func (r *reverseReader) scanBlock(f *os.File, end int64) (begin int64, err error
 			begin, text = begin+int64(feed)+1, text[feed+1:]
 		}
 	}
-	for _, at := range slices.Backward(r.candidateOffsets(text)) {
-		if r.addIfMatch(text, at); len(r.matches) >= r.limit {
+	for _, at := range slices.Backward(r.candidateLineOffsets(text)) {
+		if r.addLineIfMatchesQuery(text, at); len(r.matches) >= r.limit {
 			return begin, nil
 		}
 	}
-	if first, found := firstLineKey(text, true); found && first.before(r.before) {
+	if first, found := firstLineSortKey(text, true); found && first.before(r.before) {
 		r.scannedTo = first
 	}
 	return begin, nil
 }
 
-// candidateOffsets returns the sorted start offsets of the lines that may match.
-func (r *reverseReader) candidateOffsets(text []byte) (begins []int) {
+// candidateLineOffsets returns the sorted start offsets of the lines that may match.
+func (r *reverseLogReader) candidateLineOffsets(text []byte) (begins []int) {
 	for _, needle := range r.needles {
 		for at := 0; ; {
 			found := bytes.Index(text[at:], needle)
@@ -252,15 +253,15 @@ func parseLineAt(text []byte, at int) (l Line, ok bool) {
 	return l, json.Unmarshal(line, &l) == nil && l.Event != "" && l.Time != ""
 }
 
-// addIfMatch adds a line if it matches. Lines repeated after a crash are added once, because each must be earlier than
-// the last.
-func (r *reverseReader) addIfMatch(text []byte, at int) {
+// addLineIfMatchesQuery adds a line if it matches. Lines repeated after a crash are added once, because each must be
+// earlier than the last.
+func (r *reverseLogReader) addLineIfMatchesQuery(text []byte, at int) {
 	l, ok := parseLineAt(text, at)
-	if !ok || !lineKeyOf(&l).before(r.before) || !r.query.matches(l) {
+	if !ok || !lineSortKeyOf(&l).before(r.before) || !r.query.matches(l) {
 		return
 	}
-	r.before = lineKeyOf(&l)
-	if endsSessions(l) { // it may explain session ends already found in a later block or file
+	r.before = lineSortKeyOf(&l)
+	if endsSessions(l) { // this account change may be the cause of session ends that were already collected
 		for i, m := range r.matches {
 			if m.Cause == fsm.CauseUser.String() && m.UserChange == nil && m.User == l.User {
 				r.matches[i].UserChange = &l
@@ -269,13 +270,14 @@ func (r *reverseReader) addIfMatch(text []byte, at int) {
 	}
 	m := MatchedLine{Line: l}
 	if l.Cause == fsm.CauseUser.String() {
-		m.UserChange = findUserChange(text[:at], l.User)
+		m.UserChange = findSessionEndingUserChange(text[:at], l.User)
 	}
 	r.matches = append(r.matches, m)
 }
 
-// findUserChange returns the last change of a user that ends sessions. It shortly precedes the lines of those sessions.
-func findUserChange(text []byte, user string) *Line {
+// findSessionEndingUserChange returns the last line in text that records a change to user's account that ends sessions.
+// Such a line comes shortly before the lines of the ended sessions.
+func findSessionEndingUserChange(text []byte, user string) *Line {
 	needle := Query{User: user}.searchTerms()[0]
 	for range maxCauseLookback {
 		found := bytes.LastIndex(text, needle)
@@ -292,7 +294,7 @@ func findUserChange(text []byte, user string) *Line {
 }
 
 // readCompressed adds the matches of a compressed file, if it can be read in time.
-func (r *reverseReader) readCompressed(ctx context.Context, text io.Reader) error {
+func (r *reverseLogReader) readCompressed(ctx context.Context, text io.Reader) error {
 	ctx, cancel := context.WithTimeout(ctx, decompressTimeout)
 	defer cancel()
 	q := r.query
@@ -303,20 +305,20 @@ func (r *reverseReader) readCompressed(ctx context.Context, text io.Reader) erro
 		return fmt.Errorf("%w: %w", errUnreadable, err)
 	}
 	for _, m := range slices.Backward(forward.Result().Lines) {
-		r.matches, r.before = append(r.matches, m), lineKeyOf(&m.Line)
+		r.matches, r.before = append(r.matches, m), lineSortKeyOf(&m.Line)
 	}
-	if forward.oldest != (lineKey{}) {
+	if forward.oldest != (lineSortKey{}) {
 		r.scannedTo = forward.oldest
 	}
 	return nil
 }
 
 // result returns the matches and, if more is set, the cursor for the next call.
-func (r *reverseReader) result(more bool) session.History {
+func (r *reverseLogReader) result(more bool) session.EventHistoryPage {
 	if len(r.matches) >= r.limit {
 		r.scannedTo = r.before
 	}
-	h := session.History{Events: make([]session.HistoryEvent, len(r.matches))}
+	h := session.EventHistoryPage{Events: make([]session.HistoryEvent, len(r.matches))}
 	if more {
 		h.Next = r.scannedTo.cursor()
 	}

@@ -44,7 +44,7 @@ func TestHistory_MatchesReaderInReverse(t *testing.T) {
 	index := uint64(0)
 	entry := func(events ...fsm.Event) {
 		index++
-		auditLog.RecordEntry(index, start+int64(index/3)*1000, events) // several entries have the same time
+		auditLog.RecordAppliedEntry(index, start+int64(index/3)*1000, events) // several entries have the same time
 	}
 	rename := func(name string) {
 		t.Helper()

@@ -59,7 +59,8 @@ type fieldChange struct {
 	To   any `json:"to"`
 }
 
-// gapEvent is the only kind of line that is not an event of the replicated log.
+// gapEvent is the event name of a line that reports missing audit lines. It is the only kind of line that does not come
+// from the replicated log.
 const gapEvent = "gap"
 
 // appendLines appends the lines of an item.
@@ -146,9 +147,9 @@ func diffFields(out map[string]fieldChange, a, b reflect.Value, first bool) {
 			continue
 		}
 		name := a.Type().Field(i).Name
-		from, to := apiValue(a.Field(i)), apiValue(b.Field(i))
+		from, to := toAPIFieldValue(a.Field(i)), toAPIFieldValue(b.Field(i))
 		switch {
-		case isDerivedField(name) || !first && reflect.DeepEqual(from, to):
+		case isFieldOmittedFromDiff(name) || !first && reflect.DeepEqual(from, to):
 		case first:
 			out[apiFieldName(name, a.Field(i))] = fieldChange{To: to}
 		default:
@@ -157,8 +158,8 @@ func diffFields(out map[string]fieldChange, a, b reflect.Value, first bool) {
 	}
 }
 
-// isDerivedField reports whether a field is derived from others or already part of the line.
-func isDerivedField(name string) bool {
+// isFieldOmittedFromDiff reports whether a field is derived from others or already part of the line.
+func isFieldOmittedFromDiff(name string) bool {
 	switch name {
 	case "Name", "Version", "Sessions", "CreatedAt", "HasPassword":
 		return true
@@ -166,8 +167,8 @@ func isDerivedField(name string) bool {
 	return false
 }
 
-// apiValue returns a field's value as the API shows it, with durations in seconds.
-func apiValue(v reflect.Value) any {
+// toAPIFieldValue returns a field's value as the API shows it, with durations in seconds.
+func toAPIFieldValue(v reflect.Value) any {
 	switch value := v.Interface().(type) {
 	case time.Duration:
 		if value < 0 {

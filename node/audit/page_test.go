@@ -60,7 +60,7 @@ func TestDocs_CoverAllEventsAndFields(t *testing.T) {
 	}
 	causes := constants(t, "../../fsm/event.go", "Cause")
 	names := map[string]bool{}
-	for c := range fsm.EndCause(len(causes)) {
+	for c := range fsm.SessionEndCause(len(causes)) {
 		name := (c + 1).String()
 		if name == "unknown" || names[name] {
 			t.Errorf("the cause of number %d is called %q: give it a name in causeNames", c+1, name)

@@ -9,36 +9,38 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// lineKey orders the lines of an audit log. Time comes first, because indexes restart in a new cluster.
-type lineKey struct {
+// lineSortKey orders the lines of an audit log. Time comes first, because indexes restart in a new cluster.
+type lineSortKey struct {
 	time     string
 	index    uint64
 	position int
 }
 
-func lineKeyOf(l *Line) lineKey { return lineKey{l.Time, l.Index, l.Position} }
+func lineSortKeyOf(l *Line) lineSortKey { return lineSortKey{l.Time, l.Index, l.Position} }
 
-func (m lineKey) compare(other lineKey) int {
+func (m lineSortKey) compare(other lineSortKey) int {
 	return cmp.Or(
 		cmp.Compare(m.time, other.time), cmp.Compare(m.index, other.index), cmp.Compare(m.position, other.position),
 	)
 }
 
 // before reports whether m is earlier than end. The zero key is later than all lines.
-func (m lineKey) before(end lineKey) bool { return end == (lineKey{}) || m.compare(end) < 0 }
+func (m lineSortKey) before(end lineSortKey) bool {
+	return end == (lineSortKey{}) || m.compare(end) < 0
+}
 
 const lineKeyParts = 3
 
 // cursor encodes the key. It is opaque to clients.
-func (m lineKey) cursor() string {
-	if m == (lineKey{}) {
+func (m lineSortKey) cursor() string {
+	if m == (lineSortKey{}) {
 		return ""
 	}
 	text := m.time + " " + strconv.FormatUint(m.index, 10) + " " + strconv.Itoa(m.position)
 	return base64.RawURLEncoding.EncodeToString([]byte(text))
 }
 
-func parseLineKey(cursor string) (m lineKey, err error) {
+func parseLineSortKey(cursor string) (m lineSortKey, err error) {
 	if cursor == "" {
 		return m, nil
 	}
@@ -52,7 +54,7 @@ func parseLineKey(cursor string) (m lineKey, err error) {
 		m.position, err = strconv.Atoi(parts[2])
 	}
 	if err != nil {
-		return lineKey{}, session.ErrInvalidCursor()
+		return lineSortKey{}, session.ErrInvalidCursor()
 	}
 	return m, nil
 }

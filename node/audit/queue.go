@@ -6,17 +6,17 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// queueItem is a queued unit of output: the events of an entry, or a gap.
+// queueItem is a queued unit of output: the events of a log entry, or a notice of missing lines (a gap).
 type queueItem struct {
 	index   uint64
 	clockMS int64
 	events  []fsm.Event
 	skip    int // the number of leading events already written
-	gap     *indexGap
+	gap     *missingEntryRange
 }
 
-// indexGap is a range of entries whose lines are missing.
-type indexGap struct {
+// missingEntryRange is a range of entries whose lines are missing.
+type missingEntryRange struct {
 	from, to uint64
 	lines    uint64 // how many are missing; 0 = not known
 	reason   string
@@ -28,24 +28,25 @@ const (
 	gapDisk     = "disk"       // a sync failed, so it is unknown which lines are on disk
 )
 
-// logPosition is how much has been written: the whole entry index, or its events up to position.
+// logPosition marks how far the audit log has been written: through the entry at index if whole is set, otherwise
+// through that entry's event number position.
 type logPosition struct {
 	index    uint64
 	position int
 	whole    bool
 }
 
-// queue holds the items waiting to be written. When it is full, lines are dropped and counted in one gap, which ends
-// when the writer empties the queue.
+// queue holds the items waiting to be written. When it is full, further lines are dropped and counted in a single
+// missingEntryRange, until the writer empties the queue.
 type queue struct {
 	maxLines int
-	written  logPosition // at startup; entries up to here are skipped
+	written  logPosition // position already written at startup; entries up to it are skipped
 	metrics  *metrics
 
 	mu      sync.Mutex
 	items   []queueItem
 	lines   int
-	openGap *queueItem // a growing gap that absorbs all later entries
+	openGap *queueItem // counts dropped lines; while it is set, all new entries are dropped too
 	seen    uint64     // the last entry, with or without lines
 	wake    chan struct{}
 }
@@ -84,7 +85,7 @@ func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) {
 		q.openGap = &queueItem{
 			index:   index,
 			clockMS: clockMS,
-			gap:     &indexGap{from: index, to: index, lines: uint64(lines), reason: gapFull},
+			gap:     &missingEntryRange{from: index, to: index, lines: uint64(lines), reason: gapFull},
 		}
 		q.metrics.lost.Add(uint64(lines))
 	default:
@@ -94,8 +95,9 @@ func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) {
 	q.wakeLocked()
 }
 
-// addRestoreGap adds a gap if a snapshot skips entries that the queue has not seen.
-func (q *queue) addRestoreGap(index uint64, clockMS int64) {
+// recordEntriesSkippedBySnapshot queues a notice of missing lines if a restored snapshot skips entries that the queue
+// has not seen.
+func (q *queue) recordEntriesSkippedBySnapshot(index uint64, clockMS int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if index <= q.seen {
@@ -108,7 +110,7 @@ func (q *queue) addRestoreGap(index uint64, clockMS int64) {
 		return
 	}
 	q.items = append(q.items,
-		queueItem{index: index, clockMS: clockMS, gap: &indexGap{from: from, to: index, reason: gapSnapshot}})
+		queueItem{index: index, clockMS: clockMS, gap: &missingEntryRange{from: from, to: index, reason: gapSnapshot}})
 	q.lines++
 	q.wakeLocked()
 }

@@ -21,12 +21,12 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 )
 
-// Query selects audit lines. Zero fields match everything. Gap lines in the time range always match, because the
-// missing lines might have.
+// Query selects audit lines. Zero fields match everything. Lines that report missing lines (gaps) always match within
+// the time range, because the missing lines might have matched.
 type Query struct {
 	User    string     // folded, as in the audit log
 	Session string     // the log's id
-	Address netip.Addr // of the session's client or of the actor
+	Address netip.Addr // matches the address of the session's client or of the actor
 	From    time.Time  // inclusive
 	Until   time.Time  // exclusive
 	Limit   int        // keep only this many of the newest lines
@@ -36,7 +36,7 @@ type Query struct {
 type MatchedLine struct {
 	Line
 	Text json.RawMessage // as it was written
-	// UserChange is the change of a user that ended this session; nil if there is none in the audit log.
+	// UserChange is the line of the account change that ended this session; nil if the audit log has none.
 	UserChange *Line
 }
 
@@ -89,8 +89,8 @@ type Reader struct {
 	matches        []MatchedLine
 	result         QueryResult
 	skipped        bool             // a file was skipped as too old
-	before         lineKey          // only earlier lines count
-	oldest         lineKey          // the oldest line read
+	before         lineSortKey      // only earlier lines count
+	oldest         lineSortKey      // the oldest line read
 	lastUserChange map[string]*Line // per user, the last change that ends sessions
 }
 
@@ -151,19 +151,19 @@ func (r *Reader) Read(ctx context.Context, text io.Reader) error {
 		if json.Unmarshal(lines.Bytes(), &l) != nil || l.Event == "" || l.Time == "" {
 			continue
 		}
-		if lineKeyOf(&l).before(r.oldest) {
-			r.oldest = lineKeyOf(&l)
+		if lineSortKeyOf(&l).before(r.oldest) {
+			r.oldest = lineSortKeyOf(&l)
 		}
-		r.addIfMatch(l, lines.Bytes())
+		r.addLineIfMatchesQuery(l, lines.Bytes())
 	}
 	return lines.Err()
 }
 
-func (r *Reader) addIfMatch(l Line, text []byte) {
+func (r *Reader) addLineIfMatchesQuery(l Line, text []byte) {
 	if endsSessions(l) {
 		r.lastUserChange[l.User] = &l
 	}
-	if !lineKeyOf(&l).before(r.before) || !r.query.matches(l) {
+	if !lineSortKeyOf(&l).before(r.before) || !r.query.matches(l) {
 		return
 	}
 	f := MatchedLine{Line: l, Text: bytes.Clone(text)}
@@ -190,7 +190,7 @@ func (r *Reader) Result() QueryResult {
 // sortAndLimit sorts the matches, removes duplicates from several files and applies the limit.
 func (r *Reader) sortAndLimit() {
 	slices.SortStableFunc(r.matches, func(a, b MatchedLine) int {
-		return lineKeyOf(&a.Line).compare(lineKeyOf(&b.Line))
+		return lineSortKeyOf(&a.Line).compare(lineSortKeyOf(&b.Line))
 	})
 	r.matches = slices.CompactFunc(r.matches, func(a, b MatchedLine) bool { return bytes.Equal(a.Text, b.Text) })
 	if over := len(r.matches) - r.query.Limit; r.query.Limit > 0 && over > 0 {
@@ -211,7 +211,8 @@ func (q Query) matches(l Line) bool {
 		(!q.Address.IsValid() || l.ClientIP == from || l.ActorIP == from)
 }
 
-// endsSessions reports whether a line records a user change that ends the user's sessions. Their lines follow it.
+// endsSessions reports whether a line records an account change that ends the user's sessions. The lines for those
+// sessions follow it.
 func endsSessions(l Line) bool {
 	switch fsm.EventKind(l.Event) {
 	case fsm.EventUserDeleted, fsm.EventUserSessionsRevoked:

@@ -76,7 +76,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 	}
 	phone, laptop, root := session.ID{1}, session.ID{2}, fsm.Actor{User: "root"}
 	home := netip.MustParseAddr("192.0.2.7")
-	auditLog.RecordEntry(1, start, []fsm.Event{
+	auditLog.RecordAppliedEntry(1, start, []fsm.Event{
 		{Kind: fsm.EventLogin, User: "ada", Session: phone, Method: "trusted", Address: home, Actor: fsm.Actor{User: "shop"}},
 		{Kind: fsm.EventLogin, User: "bob", Session: session.ID{3}, Method: "password"},
 		{Kind: fsm.EventLogin, User: "ada", Session: laptop, Method: "password"},
@@ -86,7 +86,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 	}
 	rotate("audit.log.2")
 	compress(t, filepath.Join(dir, "audit.log.2"))
-	auditLog.RecordEntry(2, start+60_000, []fsm.Event{
+	auditLog.RecordAppliedEntry(2, start+60_000, []fsm.Event{
 		{Kind: fsm.EventSessionEnded, User: "ada", Session: phone, Cause: fsm.CauseIdle, Address: home},
 		{Kind: fsm.EventUserChanged, User: "ada", PasswordChanged: true, Actor: root},
 	})
@@ -94,7 +94,7 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	rotate("audit.log-20260301")
-	auditLog.RecordEntry(
+	auditLog.RecordAppliedEntry(
 		3,
 		start+120_000,
 		[]fsm.Event{{Kind: fsm.EventSessionEnded, User: "ada", Session: laptop, Cause: fsm.CauseUser}},
@@ -147,7 +147,7 @@ func TestReader_DeduplicatesAcrossNodes(t *testing.T) {
 func TestDescription_CoversEveryCause(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
-	for _, c := range fsm.EndCauses() {
+	for _, c := range fsm.SessionEndCauses() {
 		l := audit.MatchedLine{Line: audit.Line{Event: string(fsm.EventSessionEnded), Cause: c.String()}}
 		text := l.Description()
 		if !strings.HasPrefix(text, "logged out") || strings.HasSuffix(text, ": "+c.String()) || seen[text] {
@@ -165,7 +165,7 @@ func TestRotate_DropsOldestLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		auditLog := open(t, c)
 		for index := range uint64(200) {
-			auditLog.RecordEntry(index+1, start+int64(index), events(index+1, 5))
+			auditLog.RecordAppliedEntry(index+1, start+int64(index), events(index+1, 5))
 			time.Sleep(time.Second) // fake clock; each sync checks the size
 		}
 		closeLog(t, auditLog)

@@ -15,13 +15,15 @@ type sink interface {
 	io.Writer
 	// flush makes the written data durable and records its end offset in m.
 	flush(m *checkpoint) error
-	// checkpointEveryWrite reports that the output cannot be read back, so the checkpoint must follow every write.
+	// checkpointEveryWrite reports whether the checkpoint must be saved after every write, because the output cannot be
+	// read back.
 	checkpointEveryWrite() bool
 	reopen() error
 	close()
 }
 
-// openSink opens the output. It advances m if the output holds lines beyond it.
+// openSink opens the audit log's output. If the output already holds lines beyond the checkpoint m, it advances m past
+// them.
 func openSink(c Config, m *checkpoint) (sink, error) {
 	if c.File == Stdout {
 		m.File, m.Offset = "", 0
@@ -111,7 +113,7 @@ func (s *fileSink) recoverCheckpoint(m *checkpoint) error {
 		return err
 	}
 	if m.File == s.path && m.Offset <= size {
-		if err := s.scanTail(m); err != nil {
+		if err := s.advanceCheckpointOverTail(m); err != nil {
 			return err
 		}
 	}
@@ -129,8 +131,9 @@ func (s *fileSink) recoverCheckpoint(m *checkpoint) error {
 // maxLineBytes is far above the longest line.
 const maxLineBytes = 1 << 20
 
-// scanTail advances m over the valid, consecutive lines after its offset. The last one may lack its line feed.
-func (s *fileSink) scanTail(m *checkpoint) error {
+// advanceCheckpointOverTail advances m over the valid, consecutive lines after its offset. The last one may lack its
+// line feed.
+func (s *fileSink) advanceCheckpointOverTail(m *checkpoint) error {
 	lines := bufio.NewReaderSize(io.NewSectionReader(s.f, m.Offset, 1<<62), maxLineBytes)
 	for {
 		text, err := lines.ReadSlice('\n')

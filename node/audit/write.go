@@ -47,7 +47,7 @@ const (
 
 var errClosed = errors.New("the audit log is closed")
 
-func (t *Log) sendRequest(ctx context.Context, r writerRequest) error {
+func (t *Log) sendWriterRequest(ctx context.Context, r writerRequest) error {
 	r.done = make(chan error, 1)
 	select {
 	case t.requests <- r:
@@ -83,13 +83,13 @@ func (t *Log) run(ctx context.Context) {
 			}
 		case r := <-t.requests:
 			t.drainQueue(ctx)
-			r.done <- t.handleRequest(ctx, r)
+			r.done <- t.handleWriterRequest(ctx, r)
 		}
 	}
 }
 
-// handleRequest executes a request.
-func (t *Log) handleRequest(ctx context.Context, r writerRequest) error {
+// handleWriterRequest executes a request.
+func (t *Log) handleWriterRequest(ctx context.Context, r writerRequest) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
@@ -114,7 +114,7 @@ func (t *Log) flush() error {
 		return err
 	}
 	if t.unsyncedIndex != 0 {
-		if err := t.writeSyncFailureGap(); err != nil {
+		if err := t.writeFsyncFailureMarker(); err != nil {
 			return err
 		}
 	}
@@ -125,12 +125,12 @@ func (t *Log) flush() error {
 	return nil
 }
 
-// writeSyncFailureGap writes a gap line for the lines written before a failed sync. The kernel may have dropped them
-// and still report success for the next sync.
-func (t *Log) writeSyncFailureGap() error {
+// writeFsyncFailureMarker writes a "gap" line, which reports that the lines written before a failed sync may be
+// missing. The kernel may have dropped them and still report success for the next sync.
+func (t *Log) writeFsyncFailureMarker() error {
 	if t.gapLine.Len() == 0 {
 		t.appendLines(&t.gapLine,
-			queueItem{clockMS: t.clockMS, gap: &indexGap{from: t.stored + 1, to: t.unsyncedIndex, reason: gapDisk}})
+			queueItem{clockMS: t.clockMS, gap: &missingEntryRange{from: t.stored + 1, to: t.unsyncedIndex, reason: gapDisk}})
 	}
 	if err := t.write(&t.gapLine); err != nil {
 		return err

@@ -33,8 +33,8 @@ func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, e
 	if err != nil {
 		return nil, err
 	}
-	if m.fsm.Phase() == fsm.PhaseRestoring {
-		return nil, m.core.CheckClusterOpen()
+	if m.fsm.MigrationPhase() == fsm.PhaseRestoring {
+		return nil, m.core.CheckNotMigrating()
 	}
 	if err := m.core.FlushTouches(ctx); err != nil {
 		return nil, err
@@ -80,9 +80,9 @@ func (b *backupSnapshot) Release() {
 	b.releaseSlot()
 }
 
-// ownerAfterRestore returns the owner of a restored session: its original node if that is a member of this cluster,
+// ownerNodeAfterRestore returns the owner of a restored session: its original node if that is a member of this cluster,
 // otherwise this node, or "" if all nodes share their sessions.
-func (m *Manager) ownerAfterRestore(node string) string {
+func (m *Manager) ownerNodeAfterRestore(node string) string {
 	if slices.ContainsFunc(m.config.Members(), func(member session.Member) bool { return member.ID == node }) {
 		return node
 	}
@@ -101,7 +101,7 @@ func (m *Manager) Restore(
 	if _, err := m.requireOperator(requestCtx, c); err != nil {
 		return session.RestoreResult{}, err
 	}
-	history := m.fsm.HistoryNumber()
+	history := m.fsm.RestoreGeneration()
 	if o.Sessions != session.KeepSessions && o.Sessions != session.DropSessions {
 		return session.RestoreResult{}, session.Invalid("sessions",
 			"must be %q or %q: a backup can contain sessions that have since been revoked", session.KeepSessions,
@@ -120,32 +120,32 @@ func (m *Manager) Restore(
 	if err := read.Restore(from, m.config.Keys); err != nil {
 		return session.RestoreResult{}, session.Invalid("body", "%v", err)
 	}
-	if from.Phase() == fsm.PhaseRestoring {
+	if from.MigrationPhase() == fsm.PhaseRestoring {
 		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken during an unfinished migration or restore and is incomplete")
 	}
-	if o.Migration == session.MigrationRestore && from.Phase() == fsm.PhaseOpen {
+	if o.Migration == session.MigrationRestore && from.MigrationPhase() == fsm.PhaseOpen {
 		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken before its cluster was closed for the migration")
 	}
-	m.awaitLogTime(ctx, from.ClockMS())
+	m.awaitLeaderTime(ctx, from.ClockMS())
 	if now := m.log.NowMS(); now != 0 && from.ClockMS() > now {
 		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken at %s, which is in the future by this cluster's clock",
 			time.UnixMilli(from.ClockMS()).UTC().Format(time.RFC3339))
 	}
-	r := &restorer{
+	r := &backupRestorer{
 		manager: m, migration: o.Migration, history: history,
-		origin: fsm.RestoreOrigin + rand.Text(), // unique, so that no other restore continues this one
+		origin: fsm.RestoreOrigin + rand.Text(), // random ID, so that no other restore can resume this one
 	}
 	restart := true
 	if o.Migration != "" {
-		r.origin = migrationOrigin(read.Info.Cluster, from.MigrationStatus())
+		r.origin = migrationSourceID(read.Info.Cluster, from.MigrationStatus())
 		restart = o.Replace || isSameMigration(m.fsm.MigrationStatus(), r.origin)
 	}
 	r.content = backup.NewImporter(from, backup.Options{
 		Origin: r.origin, Restart: restart, DropSessions: o.Sessions == session.DropSessions, Extend: o.Extend,
-		Owner: m.ownerAfterRestore,
+		Owner: m.ownerNodeAfterRestore,
 	})
 	r.seals = r.content.SealKeys()
 	if err := r.run(ctx); err != nil {
@@ -154,7 +154,7 @@ func (m *Manager) Restore(
 	restored := session.RestoreResult{
 		Time: read.Info.Time, Users: r.content.Accounts, Sessions: r.content.Sessions, TimedOut: r.content.TimedOut,
 		Regained: r.regained[:min(len(r.regained), session.MaxRegained)], RegainedTotal: len(r.regained),
-		Meta: m.core.WriteMeta(m.log.AppliedIndex()),
+		ResponseMeta: m.core.ResponseMetaForWrite(m.log.AppliedIndex()),
 	}
 	if o.Migration == session.MigrationRestore {
 		restored.Origin, restored.RestoreNumber = r.origin, history+1
@@ -162,8 +162,8 @@ func (m *Manager) Restore(
 	return restored, nil
 }
 
-// awaitLogTime waits up to maxClockLead for the log's time to reach timeMS.
-func (m *Manager) awaitLogTime(ctx context.Context, timeMS int64) {
+// awaitLeaderTime waits up to maxClockLead for the log's time to reach timeMS.
+func (m *Manager) awaitLeaderTime(ctx context.Context, timeMS int64) {
 	ctx, cancel := context.WithTimeout(ctx, maxClockLead)
 	defer cancel()
 	for now := m.log.NowMS(); now != 0 && now < timeMS && timeMS-now <= maxClockLead.Milliseconds(); now = m.log.NowMS() {

@@ -23,7 +23,8 @@ type Config struct {
 	CommandBytes int                // size of the largest command that fits into one log entry
 	Owner        string             // this node's id if sessions are node-local; otherwise ""
 
-	// Authorize admits the operator, also during a migration, and admins. It returns the caller as the log records it.
+	// Authorize accepts admins and callers on the operator socket, the latter even during a migration. It returns the
+	// caller's identity for log commands.
 	Authorize func(context.Context, session.Call) (*fsmpb.Caller, error)
 	Members   func() []session.Member
 	Sealing   *sealing.Keyring
@@ -42,7 +43,7 @@ type Manager struct {
 	backups chan struct{} // semaphore of the backups being written
 }
 
-// New returns a Manager over the state machine and the log of requests.
+// New returns a Manager that reads from m, and uses requests and l to access the replicated log.
 func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Manager {
 	return &Manager{config: c, core: requests, fsm: m, log: l, backups: make(chan struct{}, maxBackups)}
 }

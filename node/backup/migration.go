@@ -22,7 +22,7 @@ func (m *Manager) requireOperator(ctx context.Context, c session.Call) (core.Rea
 		}
 		return core.ReadPoint{}, session.ErrOperatorOnly()
 	}
-	point, err := m.core.AwaitMigrationRead(ctx, session.Call{})
+	point, err := m.core.AwaitReadAllowingMigration(ctx, session.Call{})
 	return point, session.AsError("read", err)
 }
 
@@ -35,13 +35,13 @@ func (m *Manager) MigrationStatus(ctx context.Context, c session.Call) (session.
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	return m.localMigrationStatus(m.core.WriteMeta(point.Index)), nil
+	return m.localMigrationStatus(m.core.ResponseMetaForWrite(point.Index)), nil
 }
 
-func (m *Manager) localMigrationStatus(meta session.Meta) session.MigrationStatus {
+func (m *Manager) localMigrationStatus(meta session.ResponseMeta) session.MigrationStatus {
 	state := m.fsm.MigrationStatus()
 	out := session.MigrationStatus{
-		Origin: state.Origin, Target: state.Target, Users: state.Accounts, Sessions: state.Sessions, Meta: meta,
+		Origin: state.Origin, Target: state.Target, Users: state.Accounts, Sessions: state.Sessions, ResponseMeta: meta,
 	}
 	out.Phase, out.At = MigrationPhaseOf(state)
 	switch state.Phase {
@@ -74,9 +74,10 @@ func (m *Manager) Migrate(
 	}
 	switch s.Kind {
 	case session.MigrationClose:
-		return m.closeCluster(ctx)
+		return m.closeClusterForMigration(ctx)
 	case session.MigrationReopen:
-		closing := cmp.Or(s.Number, m.fsm.MigrationStatus().CloseNumber) // a delayed reopen must not undo a later close
+		// name the close being undone, so that a delayed reopen cannot undo a later one
+		closing := cmp.Or(s.Number, m.fsm.MigrationStatus().CloseNumber)
 		open := &fsmpb.OpenCluster{CloseId: closing, Force: s.Force}
 		return m.submitMigrationStep(ctx, &fsmpb.Command{Kind: &fsmpb.Command_OpenCluster{OpenCluster: open}})
 	case session.MigrationLeave:
@@ -92,8 +93,9 @@ func (m *Manager) Migrate(
 		session.MigrationClose, session.MigrationReopen, session.MigrationLeave, session.MigrationFinish)
 }
 
-// closeCluster returns the number of this close operation, even if another one has followed.
-func (m *Manager) closeCluster(ctx context.Context) (session.MigrationStatus, error) {
+// closeClusterForMigration stops the cluster from serving, for a migration. The returned status has the sequence number
+// of this close operation, even if a later close has been applied since.
+func (m *Manager) closeClusterForMigration(ctx context.Context) (session.MigrationStatus, error) {
 	if err := m.core.FlushTouches(ctx); err != nil {
 		return session.MigrationStatus{}, err
 	}
@@ -102,7 +104,7 @@ func (m *Manager) closeCluster(ctx context.Context) (session.MigrationStatus, er
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	closed := m.localMigrationStatus(m.core.WriteMeta(index))
+	closed := m.localMigrationStatus(m.core.ResponseMetaForWrite(index))
 	closed.Number = result.GetCloseId()
 	return closed, nil
 }
@@ -113,10 +115,11 @@ func (m *Manager) submitMigrationStep(ctx context.Context, c *fsmpb.Command) (se
 	if err != nil {
 		return session.MigrationStatus{}, err
 	}
-	return m.localMigrationStatus(m.core.WriteMeta(index)), nil
+	return m.localMigrationStatus(m.core.ResponseMetaForWrite(index)), nil
 }
 
-// submitAndApply submits a command and waits until this node has applied it, so that local state explains a rejection.
+// submitAndApply submits a command and waits until this node has applied it, so that the caller can look up the reason
+// for a rejection in local state.
 func (m *Manager) submitAndApply(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := m.core.Submit(ctx, c)
 	if m.log.WaitApplied(ctx, index) != nil && err == nil {
@@ -125,13 +128,13 @@ func (m *Manager) submitAndApply(ctx context.Context, c *fsmpb.Command) (*fsmpb.
 	return result, index, err
 }
 
-// sealKeysPoll is how often awaitSealKeys rechecks the members.
+// sealKeysPoll is how often awaitSealKeysOnAllNodes rechecks the members.
 const sealKeysPoll = 100 * time.Millisecond
 
-// awaitSealKeys waits until every member can open the restored sealed values.
-func (m *Manager) awaitSealKeys(ctx context.Context) error {
+// awaitSealKeysOnAllNodes waits until every member can open the restored sealed values.
+func (m *Manager) awaitSealKeysOnAllNodes(ctx context.Context) error {
 	for {
-		err := m.checkSealKeys()
+		err := m.checkSealKeysOnAllNodes()
 		if err == nil {
 			return nil
 		}
@@ -143,8 +146,8 @@ func (m *Manager) awaitSealKeys(ctx context.Context) error {
 	}
 }
 
-// checkSealKeys returns an error if a member lacks a seal key that is in use.
-func (m *Manager) checkSealKeys() error {
+// checkSealKeysOnAllNodes returns an error if a member lacks a seal key that is in use.
+func (m *Manager) checkSealKeysOnAllNodes() error {
 	known, _ := m.fsm.SealKeys()
 	held := m.config.Sealing.KeysByNode()
 	for _, k := range known {
@@ -163,11 +166,13 @@ func (m *Manager) checkSealKeys() error {
 	return nil
 }
 
-// originSeparator separates the cluster id from the close time in a migration's origin.
+// originSeparator separates the source cluster's id from the time at which it stopped serving, in the string that
+// identifies a migration; see migrationSourceID.
 const originSeparator = " at "
 
-// migrationOrigin identifies one close of a cluster, so that its sessions are migrated only once.
-func migrationOrigin(cluster string, m fsm.MigrationStatus) string {
+// migrationSourceID returns the string that identifies a migration: the source cluster's id and the time at which it
+// stopped serving. It ensures that the sessions are migrated only once.
+func migrationSourceID(cluster string, m fsm.MigrationStatus) string {
 	return cluster + originSeparator + time.UnixMilli(m.AtMS).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
 

@@ -20,36 +20,36 @@ const (
 	restorePrefetch = 2
 )
 
-// restorer loads a backup into the cluster:
+// backupRestorer loads a backup into the cluster:
 //
 //  1. It enters the restoring phase. The state machine drops its state and the cluster rejects requests.
 //  2. It sends policies, users and sessions through the log, in entries of bounded size.
-//  3. It leaves the phase, and the cluster serves again under a new history. A migration does this in a separate step.
+//  3. It leaves the phase, and the cluster serves again under a new history ID. A migration does this separately.
 //
 // If a restore fails between 1 and 3, the cluster keeps rejecting requests. The next restore starts over.
-type restorer struct {
+type backupRestorer struct {
 	manager   *Manager
 	content   *backup.Importer
 	seals     []fsm.SealKey
 	migration session.MigrationMode
 	origin    string
-	// history is the history in which the restore was requested. If another one starts or finishes meanwhile, this restore
-	// is rejected so that it cannot undo later writes.
+	// history is the cluster's restore counter at the time of the request. If another restore starts or finishes
+	// meanwhile, this one is rejected so that it cannot undo later writes.
 	history uint64
 
-	regained []session.RegainedAccess // set by run
+	regained []session.AccessRegainedByRestore // set by run
 }
 
-func (r *restorer) run(ctx context.Context) error {
+func (r *backupRestorer) run(ctx context.Context) error {
 	if r.migration == "" {
-		r.regained = r.content.RegainedAccess(r.manager.fsm)
+		r.regained = r.content.AccessRegainedByRestore(r.manager.fsm)
 	}
 	into, err := r.begin(ctx)
 	if err != nil || r.migration == session.MigrationCheck {
 		return err
 	}
 	r.manager.config.Logger.Info("restoring a backup; the cluster rejects requests until it is done")
-	for _, a := range r.regained { // log now: a repeated restore has nothing to compare with
+	for _, a := range r.regained { // warn now: a retry would lack the old accounts to compare with
 		r.manager.config.Logger.Warn("an account regains access by the restore",
 			"user", a.User, "reasons", a.Reasons, "session_id", a.SessionID)
 	}
@@ -66,7 +66,7 @@ func (r *restorer) run(ctx context.Context) error {
 }
 
 // abortedError describes the state that a failed restore leaves behind.
-func (r *restorer) abortedError(err error) error {
+func (r *backupRestorer) abortedError(err error) error {
 	if session.CodeOf(err) == session.CodeConflict && !r.inProgress() {
 		return session.Errorf(session.CodeConflict, "restore aborted: another migration or restore has begun since, the "+
 			"cluster was reopened, or the backend lost restored data")
@@ -82,16 +82,16 @@ func (r *restorer) abortedError(err error) error {
 
 // begin checks that all nodes can open the backup's sealed values, then enters the restoring phase and returns its
 // state.
-func (r *restorer) begin(ctx context.Context) (fsm.MigrationStatus, error) {
+func (r *backupRestorer) begin(ctx context.Context) (fsm.MigrationStatus, error) {
 	m := r.manager
 	err := r.retry(ctx, func(ctx context.Context) error {
 		if err := m.config.Sealing.CheckKeysOnNodes(ctx, r.seals); err != nil {
 			return err
 		}
-		if _, err := m.core.AwaitMigrationRead(ctx, session.Call{}); err != nil {
+		if _, err := m.core.AwaitReadAllowingMigration(ctx, session.Call{}); err != nil {
 			return err
 		}
-		begin := r.content.BeginCommand(r.history)
+		begin := r.content.BeginImportCommand(r.history)
 		switch {
 		case r.migration == session.MigrationCheck:
 			return m.fsm.CheckImport(begin.GetBeginImport())
@@ -107,19 +107,19 @@ func (r *restorer) begin(ctx context.Context) (fsm.MigrationStatus, error) {
 }
 
 // inProgress reports whether the cluster is in the restoring phase of this restore.
-func (r *restorer) inProgress() bool {
+func (r *backupRestorer) inProgress() bool {
 	now := r.manager.fsm.MigrationStatus()
 	return now.Phase == fsm.PhaseRestoring && now.Origin == r.origin && now.RestoreNumber == r.history+1
 }
 
 // sendRecords submits the commands one at a time, because sessions must arrive in order, and prepares the next ones
 // meanwhile. Records that already exist are skipped.
-func (r *restorer) sendRecords(ctx context.Context, into fsm.MigrationStatus) error {
+func (r *backupRestorer) sendRecords(ctx context.Context, into fsm.MigrationStatus) error {
 	producerCtx, stop := context.WithCancel(ctx)
 	commands, produced := make(chan *fsmpb.Command, restorePrefetch), make(chan error, 1)
 	go func() {
 		defer close(commands)
-		// The margin keeps commands of small records within one entry.
+		// Fill commands to only 2/3 of the limit, so that those with many small records still fit in one log entry.
 		produced <- r.content.Import(into, r.manager.config.CommandBytes/3*2, func(c *fsmpb.Command) error {
 			select {
 			case commands <- c:
@@ -134,7 +134,7 @@ func (r *restorer) sendRecords(ctx context.Context, into fsm.MigrationStatus) er
 		if err != nil {
 			continue
 		}
-		if err = r.submitStep(ctx, c); err != nil {
+		if err = r.submitCommandWithRetry(ctx, c); err != nil {
 			stop()
 		}
 	}
@@ -143,21 +143,21 @@ func (r *restorer) sendRecords(ctx context.Context, into fsm.MigrationStatus) er
 }
 
 // finish waits until every member can open the sealed values, then reopens the cluster.
-func (r *restorer) finish(ctx context.Context) error {
+func (r *backupRestorer) finish(ctx context.Context) error {
 	waiting, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
-	if err := r.manager.awaitSealKeys(waiting); err != nil || r.migration != "" {
+	if err := r.manager.awaitSealKeysOnAllNodes(waiting); err != nil || r.migration != "" {
 		// a migration's finish step does the rest
 		return err
 	}
-	err := r.submitStep(ctx, r.content.FinishCommand())
+	err := r.submitCommandWithRetry(ctx, r.content.FinishImportCommand())
 	if session.CodeOf(err) == session.CodeExists {
 		return nil // an earlier attempt succeeded but its response was lost
 	}
 	return err
 }
 
-func (r *restorer) submitStep(ctx context.Context, c *fsmpb.Command) error {
+func (r *backupRestorer) submitCommandWithRetry(ctx context.Context, c *fsmpb.Command) error {
 	return r.retry(ctx, func(ctx context.Context) error {
 		_, _, err := r.manager.submitAndApply(ctx, c)
 		return err
@@ -165,7 +165,7 @@ func (r *restorer) submitStep(ctx context.Context, c *fsmpb.Command) error {
 }
 
 // retry repeats try after transient errors, for up to restoreTimeout.
-func (r *restorer) retry(ctx context.Context, try func(context.Context) error) error {
+func (r *backupRestorer) retry(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
 	defer cancel()
 	for {

@@ -15,7 +15,8 @@ func (b *Batch) HasWaiters() bool {
 	return false
 }
 
-// QueuedCommands returns the commands whose callers are still waiting. They can be withdrawn until Begin is called.
+// QueuedCommands returns the commands whose callers are still waiting. Callers can withdraw them until MarkSent is
+// called.
 func (b *Batch) QueuedCommands() Commands {
 	queued := make(Commands, 0, len(b.commands))
 	for _, p := range b.commands {

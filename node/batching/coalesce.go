@@ -9,9 +9,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Coalescer serves all waiting callers with one query. A caller that arrives during a query joins the next one, because
-// a query must start after its callers' calls. Under load a query waits for more callers; see Linger.
-type Coalescer[T any] struct {
+// QueryCoalescer serves all waiting callers with one query. A caller that arrives during a query joins the next one,
+// because a query must start after every call that it serves. Under load a query is delayed to collect more callers;
+// see LingerPolicy.
+type QueryCoalescer[T any] struct {
 	maxWaiting int
 	query      func(callers int) (T, error)
 	try        func(ctx context.Context) (T, error) // may be nil
@@ -28,7 +29,7 @@ type Coalescer[T any] struct {
 
 	linger      LingerPolicy
 	gathering   bool          // the next query is waiting for more callers
-	enough      chan struct{} // signaled when it has enough; gathering is then false
+	enough      chan struct{} // signaled when the next query has enough callers; gathering is then false
 	lingerTimer *time.Timer   // limits gathering; created on first use
 }
 
@@ -45,7 +46,7 @@ const (
 
 type queryWaiter[T any] struct {
 	done     chan<- queryResult[T]
-	notified bool // that the query is slow; guarded by Coalescer.mu
+	notified bool // the caller was notified that the query is slow; guarded by Coalescer.mu
 }
 
 type queryResult[T any] struct {
@@ -54,37 +55,37 @@ type queryResult[T any] struct {
 	slow   bool // no result yet: the caller must also select on its context
 }
 
-// notifySlow is called with Coalescer.mu held.
-func (c *queryWaiter[T]) notifySlow() {
+// notifyQueryIsSlow is called with Coalescer.mu held.
+func (c *queryWaiter[T]) notifyQueryIsSlow() {
 	if !c.notified {
 		c.notified = true
 		c.done <- queryResult[T]{slow: true}
 	}
 }
 
-// NewCoalescer returns a Coalescer for up to maxWaiting waiting callers. query is called on a separate goroutine with
-// the number of callers it serves, and must enforce its own timeout.
-func NewCoalescer[T any](maxWaiting int, query func(callers int) (T, error)) *Coalescer[T] {
-	return &Coalescer[T]{
+// NewQueryCoalescer returns a Coalescer for up to maxWaiting waiting callers. query is called on a separate goroutine
+// with the number of callers it serves, and must enforce its own timeout.
+func NewQueryCoalescer[T any](maxWaiting int, query func(callers int) (T, error)) *QueryCoalescer[T] {
+	return &QueryCoalescer[T]{
 		maxWaiting: maxWaiting, query: query, enough: make(chan struct{}, 1),
 		linger: LingerPolicy{ExtendBelow: math.MaxInt},
 	}
 }
 
-// SetFastPath lets an uncontended caller run try on its own goroutine, which saves two goroutine switches. try makes
+// SetDirectQuery lets an uncontended caller run try on its own goroutine, which saves two goroutine switches. try makes
 // one attempt and must return when ctx is done. After an error, the caller waits for a regular query.
-func (r *Coalescer[T]) SetFastPath(try func(ctx context.Context) (T, error)) { r.try = try }
+func (r *QueryCoalescer[T]) SetDirectQuery(try func(ctx context.Context) (T, error)) { r.try = try }
 
 // Wait returns the result of a query that started after the call. Besides the query's errors, it returns
 // CodeOverloaded, or CodeNoQuorum within 100 ms after ctx is done.
-func (r *Coalescer[T]) Wait(ctx context.Context) (T, error) {
+func (r *QueryCoalescer[T]) Wait(ctx context.Context) (T, error) {
 	if ctx.Err() != nil {
 		var none T
 		return none, session.ErrNoQuorum()
 	}
-	if r.try != nil && r.beginFastPath() {
+	if r.try != nil && r.tryBeginDirectQuery() {
 		result, err := r.try(ctx)
-		r.endFastPath()
+		r.endDirectQuery()
 		if err == nil {
 			return result, nil
 		}
@@ -111,8 +112,9 @@ func (r *Coalescer[T]) Wait(ctx context.Context) (T, error) {
 	}
 }
 
-// beginFastPath reports whether the caller may query directly: no query is running and no other callers are expected.
-func (r *Coalescer[T]) beginFastPath() bool {
+// tryBeginDirectQuery reports whether the caller may query directly: no query is running and no other callers are
+// expected.
+func (r *QueryCoalescer[T]) tryBeginDirectQuery() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running || r.linger.TargetSize() > 1 {
@@ -123,8 +125,8 @@ func (r *Coalescer[T]) beginFastPath() bool {
 	return true
 }
 
-// endFastPath starts a query for the callers that arrived after begin.
-func (r *Coalescer[T]) endFastPath() {
+// endDirectQuery starts a query for the callers that arrived since tryBeginDirectQuery.
+func (r *QueryCoalescer[T]) endDirectQuery() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.running = len(r.waiting) > 0; r.running {
@@ -132,7 +134,7 @@ func (r *Coalescer[T]) endFastPath() {
 	}
 }
 
-func (r *Coalescer[T]) addWaiter(done chan<- queryResult[T]) bool {
+func (r *QueryCoalescer[T]) addWaiter(done chan<- queryResult[T]) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.waiting) >= r.maxWaiting {
@@ -140,10 +142,10 @@ func (r *Coalescer[T]) addWaiter(done chan<- queryResult[T]) bool {
 	}
 	c := queryWaiter[T]{done: done}
 	if r.slow {
-		c.notifySlow()
+		c.notifyQueryIsSlow()
 	}
 	r.waiting = append(r.waiting, c)
-	if r.gathering && r.hasEnoughCallers() {
+	if r.gathering && r.hasTargetBatchSizeLocked() {
 		r.gathering = false
 		r.enough <- struct{}{}
 	}
@@ -155,9 +157,9 @@ func (r *Coalescer[T]) addWaiter(done chan<- queryResult[T]) bool {
 }
 
 // run runs queries while callers are waiting.
-func (r *Coalescer[T]) run() {
+func (r *QueryCoalescer[T]) run() {
 	for {
-		r.lingerForCallers()
+		r.waitForMoreCallers()
 		round := r.startRound()
 		if len(round) == 0 {
 			return
@@ -171,9 +173,9 @@ func (r *Coalescer[T]) run() {
 	}
 }
 
-// lingerForCallers waits until the next query has enough callers or has lingered long enough.
-func (r *Coalescer[T]) lingerForCallers() {
-	if !r.beginLinger() {
+// waitForMoreCallers waits until the next query has enough callers or has lingered long enough.
+func (r *QueryCoalescer[T]) waitForMoreCallers() {
+	if !r.tryBeginWaitForCallers() {
 		return
 	}
 	select {
@@ -190,10 +192,10 @@ func (r *Coalescer[T]) lingerForCallers() {
 	r.gathering = false
 }
 
-func (r *Coalescer[T]) beginLinger() bool {
+func (r *QueryCoalescer[T]) tryBeginWaitForCallers() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.waiting) == 0 || r.hasEnoughCallers() {
+	if len(r.waiting) == 0 || r.hasTargetBatchSizeLocked() {
 		return false
 	}
 	if r.lingerTimer == nil {
@@ -205,12 +207,13 @@ func (r *Coalescer[T]) beginLinger() bool {
 	return true
 }
 
-// hasEnoughCallers is called with Coalescer.mu held. No more than maxWaiting callers can wait.
-func (r *Coalescer[T]) hasEnoughCallers() bool {
+// hasTargetBatchSizeLocked reports whether enough callers are waiting to start the next query; maxWaiting callers are
+// always enough. The caller holds Coalescer.mu.
+func (r *QueryCoalescer[T]) hasTargetBatchSizeLocked() bool {
 	return len(r.waiting) >= min(r.linger.TargetSize(), r.maxWaiting)
 }
 
-func (r *Coalescer[T]) recordRound(callers int, took time.Duration) {
+func (r *QueryCoalescer[T]) recordRound(callers int, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.linger.RecordBatch(callers, len(r.waiting), took)
@@ -218,7 +221,7 @@ func (r *Coalescer[T]) recordRound(callers int, took time.Duration) {
 }
 
 // startRound begins a round, and returns its callers.
-func (r *Coalescer[T]) startRound() []queryWaiter[T] {
+func (r *QueryCoalescer[T]) startRound() []queryWaiter[T] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.inFlight, r.waiting = r.waiting, nil
@@ -229,7 +232,7 @@ func (r *Coalescer[T]) startRound() []queryWaiter[T] {
 }
 
 // beginQueryLocked records the start of a query and arms the slow-query timer.
-func (r *Coalescer[T]) beginQueryLocked() {
+func (r *QueryCoalescer[T]) beginQueryLocked() {
 	r.number++
 	r.slow = false
 	if !r.watching {
@@ -238,7 +241,7 @@ func (r *Coalescer[T]) beginQueryLocked() {
 	}
 }
 
-func (r *Coalescer[T]) armSlowQueryTimer() {
+func (r *QueryCoalescer[T]) armSlowQueryTimer() {
 	if r.timer == nil {
 		r.timer = time.AfterFunc(slowRoundThreshold, r.checkSlowQuery)
 	} else {
@@ -247,7 +250,7 @@ func (r *Coalescer[T]) armSlowQueryTimer() {
 }
 
 // checkSlowQuery notifies all callers if the same query was already running when the timer last fired.
-func (r *Coalescer[T]) checkSlowQuery() {
+func (r *QueryCoalescer[T]) checkSlowQuery() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.watching = r.running; !r.running {
@@ -256,10 +259,10 @@ func (r *Coalescer[T]) checkSlowQuery() {
 	if r.number == r.watched && !r.slow {
 		r.slow = true
 		for i := range r.inFlight {
-			r.inFlight[i].notifySlow()
+			r.inFlight[i].notifyQueryIsSlow()
 		}
 		for i := range r.waiting {
-			r.waiting[i].notifySlow()
+			r.waiting[i].notifyQueryIsSlow()
 		}
 	}
 	r.watched = r.number

@@ -18,7 +18,7 @@ func TestCoalescer_LoneCallerQueriesImmediately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const way = time.Millisecond
-		r := batching.NewCoalescer(10, func(int) (time.Time, error) {
+		r := batching.NewQueryCoalescer(10, func(int) (time.Time, error) {
 			startedAt := time.Now()
 			time.Sleep(way)
 			return startedAt, nil
@@ -38,7 +38,7 @@ func TestCoalescer_LoneCallerQueriesImmediately(t *testing.T) {
 func TestCoalescer_QueryStartsAfterCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := batching.NewCoalescer(1000, func(int) (time.Time, error) {
+		r := batching.NewQueryCoalescer(1000, func(int) (time.Time, error) {
 			startedAt := time.Now()
 			time.Sleep(time.Millisecond)
 			return startedAt, nil
@@ -68,7 +68,7 @@ func TestCoalescer_QueryStartsAfterCall(t *testing.T) {
 func TestCoalescer_CallerTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := batching.NewCoalescer(10, func(int) (int, error) {
+		r := batching.NewQueryCoalescer(10, func(int) (int, error) {
 			time.Sleep(time.Second)
 			return 7, nil
 		})
@@ -103,7 +103,7 @@ func TestCoalescer_SharesQueriesUnderLoad(t *testing.T) {
 			way   = time.Millisecond
 		)
 		queries, results := 0, 0
-		r := batching.NewCoalescer(1000, func(callers int) (int, error) {
+		r := batching.NewQueryCoalescer(1000, func(callers int) (int, error) {
 			queries++
 			results += callers
 			time.Sleep(way)
@@ -146,7 +146,7 @@ func TestCoalescer_FullQueueDoesNotLinger(t *testing.T) {
 			way   = time.Millisecond
 		)
 		var began []time.Time
-		r := batching.NewCoalescer(limit, func(int) (int, error) {
+		r := batching.NewQueryCoalescer(limit, func(int) (int, error) {
 			began = append(began, time.Now())
 			time.Sleep(way)
 			return 0, nil
@@ -202,10 +202,10 @@ func runBursts(t *testing.T, limit int, random *rand.Rand) {
 		}
 		return q, nil
 	}
-	r := batching.NewCoalescer(limit, func(int) (queryTimes, error) {
+	r := batching.NewQueryCoalescer(limit, func(int) (queryTimes, error) {
 		return query(time.Duration(below(3)) * time.Millisecond)
 	})
-	r.SetFastPath(func(context.Context) (queryTimes, error) { return query(time.Millisecond) })
+	r.SetDirectQuery(func(context.Context) (queryTimes, error) { return query(time.Millisecond) })
 	call := func() {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(below(1000))*time.Millisecond)
 		defer cancel()

@@ -1,7 +1,7 @@
 package batching
 
-// MaxCommandBytes returns the maximum size of a command: three quarters of a batch. The largest command needed is a
-// login with the maximum of attributes, or such a session sealed again.
+// MaxCommandBytes returns the maximum size of a command: three quarters of a batch. The largest commands that must fit
+// are a login with maximum-size attributes and the re-encryption of such a session.
 func (l Limits) MaxCommandBytes() int { return l.BatchBytes / 4 * 3 }
 
 // Limits bounds what an Outbox queues and sends. All numbers must be positive.

@@ -15,23 +15,25 @@ const (
 // alternating batches of half the possible size. A batch therefore waits for most of the expected callers: those in the
 // last batch and those queued behind it. It waits at most half a batch's latency, and a lone caller never waits.
 type LingerPolicy struct {
-	// ExtendBelow is the number of callers below which a batch waits for the full latency of the last one; see
-	// Limits.ExtendedLinger. As long as the callers do return, it waits even longer, and one batch in probeEvery tests
-	// whether they would. With more callers the extra wait does not pay, because they already share the entry's cost.
+	// ExtendBelow is the number of callers below which a batch waits longer; see Limits.ExtendedLinger. Such a batch waits
+	// for the previous batch's full latency, or up to Max if that batch reached its target size. Every probeEvery-th batch
+	// waits up to Max regardless. With more callers the extra wait does not pay, because they already share the log
+	// entry's cost.
 	ExtendBelow int
 	// Max limits how long a batch waits. 0 means 10 ms.
 	Max time.Duration
 
-	callers       int           // in the last batch and queued behind it when it was done
+	callers       int           // commands in the last batch plus those queued when it completed
 	took          time.Duration // latency of the last batch
 	reachedTarget bool          // by the last batch
 	batches       int
 }
 
-// probeEvery is how often an extended batch waits the maximum time although the previous one missed its target size.
+// probeEvery is the interval, in batches, at which an extended wait (see ExtendBelow) uses the maximum delay even
+// though the previous batch missed its target size.
 const probeEvery = 8
 
-// minLingerCallers is the number of callers from which waiting can pay off.
+// minLingerCallers is the minimum number of concurrent callers for which delaying a batch pays off.
 const minLingerCallers = 4
 
 // RecordBatch records the last batch's size, the commands queued behind it when it completed, and its latency.
@@ -46,7 +48,7 @@ func (l *LingerPolicy) TargetSize() int {
 	if l.callers < minLingerCallers {
 		return 1
 	}
-	if l.isExtended() {
+	if l.usesExtendedDelay() {
 		return l.callers * 31 / 32
 	}
 	return l.callers * 7 / 8
@@ -59,7 +61,7 @@ func (l *LingerPolicy) MaxDelay() time.Duration {
 		limit = l.Max
 	}
 	switch {
-	case !l.isExtended():
+	case !l.usesExtendedDelay():
 		return min(l.took/2, maxLinger, limit)
 	case l.reachedTarget, l.batches%probeEvery == 0:
 		return limit
@@ -68,4 +70,4 @@ func (l *LingerPolicy) MaxDelay() time.Duration {
 	}
 }
 
-func (l *LingerPolicy) isExtended() bool { return l.callers < l.ExtendBelow }
+func (l *LingerPolicy) usesExtendedDelay() bool { return l.callers < l.ExtendBelow }

@@ -15,7 +15,7 @@ import (
 
 // The stages of a pending command. Only a queued command can be withdrawn as definitely not executed.
 const (
-	stageQueued    int32 = iota // in no batch that a leader may have
+	stageQueued    int32 = iota // not in any batch that a leader may have received
 	stageSent                   // in a batch that may be in the log
 	stageWithdrawn              // the caller gave up while it was queued
 	stageAbandoned              // the caller gave up after it was sent, with an unknown outcome
@@ -47,12 +47,12 @@ type commandResult struct {
 	err    error
 }
 
-// Outbox groups this node's commands into batches and drives each batch to completion.
+// CommandOutbox groups this node's commands into batches and drives each batch to completion.
 //
 // While BatchesInFlight batches are pending, the next one fills.
-type Outbox struct {
+type CommandOutbox struct {
 	deliver   func(*Batch) // completes one batch; runs on its own goroutine
-	slowTimer coarseTimer
+	slowTimer sharedCoarseTimer
 
 	mu       sync.Mutex
 	queue    []*pendingCommand
@@ -73,8 +73,8 @@ const extendBelow = 40
 
 // New returns an Outbox. deliver is called on its own goroutine for each batch, and must return once every command has
 // completed or was withdrawn by its caller.
-func New(l Limits, deliver func(*Batch)) *Outbox {
-	o := &Outbox{deliver: deliver, limits: l}
+func New(l Limits, deliver func(*Batch)) *CommandOutbox {
+	o := &CommandOutbox{deliver: deliver, limits: l}
 	o.sizes = o.metrics.SizeHistogram("batch_commands", "Commands in a batch that this node sent to the leader.")
 	o.rejected = o.metrics.Counter("writes_rejected_total", "Writes rejected because the queue was full.")
 	if l.ExtendedLinger {
@@ -85,12 +85,12 @@ func New(l Limits, deliver func(*Batch)) *Outbox {
 }
 
 // Collectors returns the outbox's metrics.
-func (o *Outbox) Collectors() []prometheus.Collector { return o.metrics }
+func (o *CommandOutbox) Collectors() []prometheus.Collector { return o.metrics }
 
 // Submit appends one command to the log and returns its result and the index of its entry. After CodeOverloaded,
 // CodeNoQuorum, CodeUnavailable or CodeTooLarge the command was definitely not executed; after CodeOutcomeUnknown it
 // may have been. Submit notices that ctx is done within 100 ms.
-func (o *Outbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+func (o *CommandOutbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	encoded, err := c.MarshalVT()
 	if err != nil {
 		return nil, 0, session.ErrInternal("encode command", err)
@@ -113,13 +113,13 @@ func (o *Outbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, u
 	case out := <-p.done:
 		return out.result, out.index, out.err
 	case <-ctx.Done():
-		return p.abandon()
+		return p.resultAfterCancel()
 	}
 }
 
-// abandon returns the result for a caller whose context is done. It waits briefly, because an in-flight command may
-// turn out not to have reached the leader, which turns "unknown" into "not executed".
-func (p *pendingCommand) abandon() (*fsmpb.Result, uint64, error) {
+// resultAfterCancel returns the result for a caller whose context is done. It waits briefly, because an in-flight
+// command may turn out not to have reached the leader, which turns "unknown" into "not executed".
+func (p *pendingCommand) resultAfterCancel() (*fsmpb.Result, uint64, error) {
 	poll := time.NewTicker(abandonGrace / 10)
 	defer poll.Stop()
 	for end := time.Now().Add(abandonGrace); ; {
@@ -140,13 +140,13 @@ func (p *pendingCommand) abandon() (*fsmpb.Result, uint64, error) {
 // abandonGrace is how long a timed-out caller still waits for the outcome of an in-flight command.
 const abandonGrace = 50 * time.Millisecond
 
-func (o *Outbox) enqueue(p *pendingCommand) error {
+func (o *CommandOutbox) enqueue(p *pendingCommand) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
 	case o.closed:
 		return session.ErrStopping()
-	case o.isFullLocked(p) && !o.dropWithdrawnLocked(p):
+	case o.isFullLocked(p) && !o.dropCanceledCommandsLocked(p):
 		o.rejected.Inc()
 		return &session.Error{Code: session.CodeOverloaded, Message: "the queue of writes is full", RetryAfter: time.Second}
 	}
@@ -156,13 +156,13 @@ func (o *Outbox) enqueue(p *pendingCommand) error {
 	return nil
 }
 
-func (o *Outbox) isFullLocked(p *pendingCommand) bool {
+func (o *CommandOutbox) isFullLocked(p *pendingCommand) bool {
 	return len(o.queue) >= o.limits.QueueCommands || o.bytes+len(p.encoded) > o.limits.QueueBytes
 }
 
-// dropWithdrawnLocked drops withdrawn commands and reports whether p fits now. Without it, a long loss of quorum would
-// fill the queue with withdrawn commands.
-func (o *Outbox) dropWithdrawnLocked(p *pendingCommand) bool {
+// dropCanceledCommandsLocked drops withdrawn commands and reports whether p fits now. Without it, a long loss of quorum
+// would fill the queue with withdrawn commands.
+func (o *CommandOutbox) dropCanceledCommandsLocked(p *pendingCommand) bool {
 	kept := o.queue[:0]
 	o.bytes = 0
 	for _, q := range o.queue {
@@ -177,8 +177,8 @@ func (o *Outbox) dropWithdrawnLocked(p *pendingCommand) bool {
 }
 
 // startBatchesLocked starts batches while there are commands and free capacity. A small batch may be delayed; see
-// Linger.
-func (o *Outbox) startBatchesLocked() {
+// LingerPolicy.
+func (o *CommandOutbox) startBatchesLocked() {
 	for o.active < o.limits.BatchesInFlight && len(o.queue) > 0 {
 		if len(o.queue) < o.linger.TargetSize() {
 			if o.timer == nil {
@@ -191,7 +191,7 @@ func (o *Outbox) startBatchesLocked() {
 }
 
 // onLingerTimeout starts the batch that has been lingering.
-func (o *Outbox) onLingerTimeout() {
+func (o *CommandOutbox) onLingerTimeout() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.timer = nil
@@ -201,7 +201,7 @@ func (o *Outbox) onLingerTimeout() {
 	o.startBatchesLocked()
 }
 
-func (o *Outbox) startBatchLocked() {
+func (o *CommandOutbox) startBatchLocked() {
 	if o.timer != nil {
 		o.timer.Stop()
 		o.timer = nil
@@ -216,7 +216,7 @@ func (o *Outbox) startBatchLocked() {
 }
 
 // takeBatchLocked moves the head of the queue into a batch, within the limits on commands and bytes.
-func (o *Outbox) takeBatchLocked() *Batch {
+func (o *CommandOutbox) takeBatchLocked() *Batch {
 	b := &Batch{}
 	n, bytes := 0, 0
 	for n < len(o.queue) && len(b.commands) < o.limits.BatchCommands {
@@ -239,7 +239,7 @@ func (o *Outbox) takeBatchLocked() *Batch {
 	return b
 }
 
-func (o *Outbox) runBatch(b *Batch) {
+func (o *CommandOutbox) runBatch(b *Batch) {
 	size, started := len(b.commands), time.Now()
 	o.sizes.Observe(float64(size))
 	o.deliver(b)
@@ -252,16 +252,16 @@ func (o *Outbox) runBatch(b *Batch) {
 }
 
 // Backlog returns the number of batches in flight and of queued commands.
-func (o *Outbox) Backlog() (batches, commands int) {
+func (o *CommandOutbox) Backlog() (batches, commands int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.active, len(o.queue)
 }
 
 // Close rejects new commands and waits for the pending ones. It returns false if ctx is done first.
-func (o *Outbox) Close(ctx context.Context) (finished bool) {
+func (o *CommandOutbox) Close(ctx context.Context) (finished bool) {
 	stop := context.AfterFunc(ctx, func() {
-		o.mu.Lock() // or the wakeup could be lost between the ctx check and the wait
+		o.mu.Lock() // hold mu, or the wakeup could be lost between the ctx check and the wait
 		defer o.mu.Unlock()
 		o.idle.Broadcast()
 	})

@@ -2,9 +2,9 @@ package batching
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// Field numbers of fsmpb.Entry and fsmpb.Batch. Batches stay encoded from their origin to the entry: the leader only
-// concatenates them and never decodes other nodes' commands. wire_test.go checks these numbers against the generated
-// code.
+// Field numbers of fsmpb.Entry and fsmpb.Batch. Batches stay encoded from the submitting node to the log entry: the
+// leader only concatenates them and never decodes other nodes' commands. wire_test.go checks these numbers against the
+// generated code.
 const (
 	entryFormatLevel = 1
 	entryClockMS     = 2
@@ -18,10 +18,10 @@ const (
 	batchCommands    = 4
 )
 
-// AppendBatch appends an encoded fsmpb.Batch of encoded commands.
-func AppendBatch(dst []byte, origin string, incarnation, number uint64, commands [][]byte) []byte {
+// AppendEncodedBatch appends an encoded fsmpb.Batch of encoded commands.
+func AppendEncodedBatch(dst []byte, originNodeID string, incarnation, number uint64, commands [][]byte) []byte {
 	dst = protowire.AppendTag(dst, batchOrigin, protowire.BytesType)
-	dst = protowire.AppendString(dst, origin)
+	dst = protowire.AppendString(dst, originNodeID)
 	dst = appendUint(dst, batchIncarnation, incarnation)
 	dst = appendUint(dst, batchNumber, number)
 	for _, c := range commands {
@@ -31,9 +31,9 @@ func AppendBatch(dst []byte, origin string, incarnation, number uint64, commands
 	return dst
 }
 
-// AppendEntry appends an encoded fsmpb.Entry of encoded batches.
-func AppendEntry(dst []byte, level uint32, clockMS int64, epoch uint64, batches [][]byte) []byte {
-	dst = appendUint(dst, entryFormatLevel, uint64(level))
+// AppendEncodedEntry appends an encoded fsmpb.Entry of encoded batches.
+func AppendEncodedEntry(dst []byte, formatLevel uint32, clockMS int64, epoch uint64, batches [][]byte) []byte {
+	dst = appendUint(dst, entryFormatLevel, uint64(formatLevel))
 	dst = appendUint(dst, entryClockMS, uint64(clockMS))
 	dst = appendUint(dst, entryEpoch, epoch)
 	for _, b := range batches {
@@ -43,10 +43,10 @@ func AppendEntry(dst []byte, level uint32, clockMS int64, epoch uint64, batches 
 	return dst
 }
 
-// AppendExpiryEntry appends an encoded fsmpb.Entry that only removes up to maxSessions expired sessions. clockMS should
-// be the current replicated clock, so that time does not advance.
-func AppendExpiryEntry(dst []byte, level uint32, clockMS int64, epoch uint64, maxSessions int) []byte {
-	return appendUint(AppendEntry(dst, level, clockMS, epoch, nil), entryEnds, uint64(maxSessions))
+// AppendEncodedExpiryEntry appends an encoded fsmpb.Entry that only removes up to maxSessions expired sessions. clockMS
+// should be the current replicated clock, so that time does not advance.
+func AppendEncodedExpiryEntry(dst []byte, formatLevel uint32, clockMS int64, epoch uint64, maxSessions int) []byte {
+	return appendUint(AppendEncodedEntry(dst, formatLevel, clockMS, epoch, nil), entryEnds, uint64(maxSessions))
 }
 
 func appendUint(dst []byte, field protowire.Number, value uint64) []byte {

@@ -28,18 +28,18 @@ func TestAppendEntry_MatchesGeneratedCode(t *testing.T) {
 		return b
 	}
 	batches := [][]byte{
-		batching.AppendBatch(nil, "a", 2, 3, [][]byte{encode(touch), encode(noop)}),
-		batching.AppendBatch(nil, "b", 1, 9, [][]byte{encode(noop)}),
+		batching.AppendEncodedBatch(nil, "a", 2, 3, [][]byte{encode(touch), encode(noop)}),
+		batching.AppendEncodedBatch(nil, "b", 1, 9, [][]byte{encode(noop)}),
 	}
 	got := new(fsmpb.Entry)
-	if err := proto.Unmarshal(batching.AppendEntry(nil, 1, 1_700_000_000_123, 7, batches), got); err != nil {
+	if err := proto.Unmarshal(batching.AppendEncodedEntry(nil, 1, 1_700_000_000_123, 7, batches), got); err != nil {
 		t.Fatal(err)
 	}
 	if !proto.Equal(got, want) {
 		t.Errorf("entry reads as %v, want %v", got, want)
 	}
 	got, want = new(fsmpb.Entry), &fsmpb.Entry{FormatLevel: 1, ClockMs: 1_700_000_000_123, Epoch: 7, MaxRemovals: 512}
-	if err := proto.Unmarshal(batching.AppendExpiryEntry(nil, 1, 1_700_000_000_123, 7, 512), got); err != nil {
+	if err := proto.Unmarshal(batching.AppendEncodedExpiryEntry(nil, 1, 1_700_000_000_123, 7, 512), got); err != nil {
 		t.Fatal(err)
 	}
 	if !proto.Equal(got, want) {

@@ -25,13 +25,13 @@ const (
 	maxBlockBytes = 64 << 10
 )
 
-// Buffer keeps the most recent events. Entry and Restart must be called from the apply goroutine; the other methods are
-// safe for concurrent use.
+// Buffer keeps the most recent events. AppendEntry and Reset must be called from the apply goroutine; the other methods
+// are safe for concurrent use.
 type Buffer struct {
 	limit, blockBytes int
 
 	mu       sync.Mutex
-	blocks   []recordBlock
+	blocks   []encodedEventBlock
 	first    uint64        // number of blocks[0]
 	since    Offset        // all events after this offset are buffered
 	last     uint64        // the newest entry
@@ -39,8 +39,8 @@ type Buffer struct {
 	wake     chan struct{} // closed at the next event; nil if no reader waits
 }
 
-// recordBlock holds consecutive records. Written bytes never change, so readers decode them without a lock.
-type recordBlock struct {
+// encodedEventBlock holds consecutive records. Written bytes never change, so readers decode them without a lock.
+type encodedEventBlock struct {
 	data []byte
 	last Offset
 }
@@ -59,9 +59,9 @@ func (b *Buffer) AppendEntry(index uint64, clockMS int64, events []fsm.Event) {
 	added := false
 	var scratch [16]byte
 	for i := range events {
-		if kind := slices.Index(publishedKinds(), events[i].Kind); kind >= 0 {
+		if kind := slices.Index(subscribableEventKinds(), events[i].Kind); kind >= 0 {
 			e := ToPublicEvent(&events[i])
-			record := newRecord(kind, events[i].Cause, Offset{index, uint32(i)}, clockMS, &e, scratch[:])
+			record := newEventRecord(kind, events[i].Cause, Offset{index, uint32(i)}, clockMS, &e, scratch[:])
 			b.add(&record)
 			added = true
 		}
@@ -92,11 +92,11 @@ func (b *Buffer) addBlock(size int) {
 		b.blocks = slices.Delete(b.blocks, 0, 1)
 		b.first++
 	}
-	b.blocks = append(b.blocks, recordBlock{data: make([]byte, 0, size)})
+	b.blocks = append(b.blocks, encodedEventBlock{data: make([]byte, 0, size)})
 }
 
-// Reset drops all events, because the entries up to index were replaced by a snapshot or belong to another history.
-// Existing readers get Lost.
+// Reset drops all events, because the log entries up to index were replaced by a snapshot or a restore. Existing
+// readers get a Batch with Lost set.
 func (b *Buffer) Reset(index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -109,8 +109,8 @@ func (b *Buffer) Reset(index uint64) {
 	}
 }
 
-// Usage returns the buffer's size in bytes and the entry after which it has all events.
-func (b *Buffer) Usage() (bytes int, since uint64) {
+// Usage returns the buffer's size in bytes, and the log index after which the buffer holds every event.
+func (b *Buffer) Usage() (bytes int, completeAfterIndex uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, k := range b.blocks {

@@ -197,13 +197,13 @@ func TestBuffer_RoundTrip(t *testing.T) {
 func TestParseID(t *testing.T) {
 	t.Parallel()
 	for _, p := range []events.Offset{{0, 0}, {7, 3}, {7, events.EndOfEntry}, {1 << 63, 1}} {
-		history, got, err := events.ParseID(p.EventID("1a2b-1"))
+		history, got, err := events.ParseEventID(p.EventID("1a2b-1"))
 		if err != nil || got != p || history != "1a2b-1" {
 			t.Errorf("%v: got %q %v, %v", p, history, got, err)
 		}
 	}
 	for _, id := range []session.EventID{"", "x", "x:", ":1", "x:-1", "x:1:", "x:1:y", "x:1:2:3", "x:1:99999999999"} {
-		if _, _, err := events.ParseID(id); err == nil {
+		if _, _, err := events.ParseEventID(id); err == nil {
 			t.Errorf("%q is taken", id)
 		}
 	}

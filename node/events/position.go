@@ -16,16 +16,17 @@ const EndOfEntry = math.MaxUint32
 // Offset locates an event in the log.
 type Offset struct {
 	Index    uint64
-	Position uint32 // among all events of the entry, as in audit lines
+	Position uint32 // position among all events of the log entry, as in the audit log
 }
 
 func (p Offset) compare(o Offset) int {
 	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(p.Position, o.Position))
 }
 
-// EventID returns the event id of an offset in a history.
-func (p Offset) EventID(history string) session.EventID {
-	id := history + ":" + strconv.FormatUint(p.Index, 10)
+// EventID returns the public event id for p. history identifies the log that p refers to, since log indexes restart
+// after a restore.
+func (p Offset) EventID(historyID string) session.EventID {
+	id := historyID + ":" + strconv.FormatUint(p.Index, 10)
 	if p.Position != EndOfEntry {
 		id += ":" + strconv.FormatUint(uint64(p.Position), 10)
 	}
@@ -34,12 +35,12 @@ func (p Offset) EventID(history string) session.EventID {
 
 var errID = errors.New("must be the id of an event: <history>:<index>:<position>")
 
-// ParseID is the inverse of Offset.ID.
-func ParseID(id session.EventID) (history string, p Offset, err error) {
-	history, rest, _ := strings.Cut(string(id), ":")
+// ParseEventID is the inverse of Offset.ID.
+func ParseEventID(id session.EventID) (historyID string, p Offset, err error) {
+	historyID, rest, _ := strings.Cut(string(id), ":")
 	index, position, positioned := strings.Cut(rest, ":")
 	p.Position = EndOfEntry
-	if p.Index, err = strconv.ParseUint(index, 10, 64); err != nil || history == "" {
+	if p.Index, err = strconv.ParseUint(index, 10, 64); err != nil || historyID == "" {
 		return "", p, errID
 	}
 	if positioned {
@@ -49,5 +50,5 @@ func ParseID(id session.EventID) (history string, p Offset, err error) {
 		}
 		p.Position = uint32(n)
 	}
-	return history, p, nil
+	return historyID, p, nil
 }

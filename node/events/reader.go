@@ -34,7 +34,7 @@ func (b *Buffer) ReaderAfter(p Offset) (*Reader, bool) {
 	if p.compare(b.since) < 0 || p.Index > b.last {
 		return nil, false
 	}
-	at, _ := slices.BinarySearchFunc(b.blocks, p, func(k recordBlock, p Offset) int {
+	at, _ := slices.BinarySearchFunc(b.blocks, p, func(k encodedEventBlock, p Offset) int {
 		if k.last.compare(p) <= 0 {
 			return -1
 		}
@@ -49,7 +49,7 @@ func (b *Buffer) ReaderAfter(p Offset) (*Reader, bool) {
 		return r, true
 	}
 	for data := b.blocks[at].data; ; {
-		_, next, rest := decodeRecord(data)
+		_, next, rest := decodeEventRecord(data)
 		if next.compare(p) > 0 {
 			return r, true
 		}
@@ -63,8 +63,8 @@ type Batch struct {
 	Offsets []Offset
 	// Lost reports that unread events were dropped or the buffer was restarted. The reader is then unusable.
 	Lost bool
-	// Through and More are set only if there was nothing to read. Through is the newest entry, and More is closed when
-	// there are new events.
+	// Through and More are set only if there was nothing to read. Through is the index of the newest log entry, and More
+	// is closed when new events arrive.
 	Through uint64
 	More    <-chan struct{}
 }
@@ -72,18 +72,18 @@ type Batch struct {
 // Next reads up to the end of a block. It never blocks.
 func (r *Reader) Next() (out Batch) {
 	var data []byte
-	if data, out = r.takeRecords(); len(data) == 0 {
+	if data, out = r.takeEncodedEvents(); len(data) == 0 {
 		return out
 	}
 	for len(data) > 0 {
-		e, at, rest := decodeRecord(data)
+		e, at, rest := decodeEventRecord(data)
 		out.Events, out.Offsets, data = append(out.Events, e), append(out.Offsets, at), rest
 	}
 	return out
 }
 
-// takeRecords returns the next records or, if there are none, the reader's status.
-func (r *Reader) takeRecords() ([]byte, Batch) {
+// takeEncodedEvents returns the next records or, if there are none, the reader's status.
+func (r *Reader) takeEncodedEvents() ([]byte, Batch) {
 	b := r.buffer
 	b.mu.Lock()
 	defer b.mu.Unlock()

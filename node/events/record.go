@@ -11,9 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// publishedKinds lists the events that subscribers receive. Records store the index into this list; they are never
-// persisted.
-func publishedKinds() []fsm.EventKind {
+// subscribableEventKinds lists the events that subscribers receive. Records store the index into this list; they are
+// never persisted.
+func subscribableEventKinds() []fsm.EventKind {
 	return []fsm.EventKind{
 		fsm.EventLogin, fsm.EventLoginRepeated, fsm.EventKeyRotated, fsm.EventReauthenticated, fsm.EventSessionEnded,
 		fsm.EventUserSessionsRevoked, fsm.EventUserCreated, fsm.EventUserChanged, fsm.EventUserDeleted,
@@ -21,9 +21,11 @@ func publishedKinds() []fsm.EventKind {
 	}
 }
 
-// newRecord returns the form in which a Buffer stores e: about 60 bytes, or 150 with a user agent. The record refers to
-// the ids in e and to scratch, so that the goroutine that applies the log does not allocate.
-func newRecord(kind int, cause fsm.EndCause, p Offset, timeMS int64, e *session.Event, scratch []byte) nodepb.Event {
+// newEventRecord returns the form in which a Buffer stores e: about 60 bytes, or 150 with a user agent. The record
+// refers to the ids in e and to scratch, so that the goroutine that applies the log does not allocate.
+func newEventRecord(
+	kind int, cause fsm.SessionEndCause, p Offset, timeMS int64, e *session.Event, scratch []byte,
+) nodepb.Event {
 	address, _ := e.ClientAddress.Unmap().AppendBinary(scratch[:0]) // cannot fail
 	return nodepb.Event{
 		Index: p.Index, Position: p.Position, Kind: uint32(kind), Cause: uint32(cause), TimeMs: timeMS,
@@ -40,13 +42,13 @@ func idBytes(id *session.ID) []byte {
 	return id[:]
 }
 
-// decodeRecord reads the first length-prefixed record of a block and returns the bytes that follow it.
-func decodeRecord(data []byte) (e session.Event, at Offset, rest []byte) {
+// decodeEventRecord reads the first length-prefixed record of a block and returns the bytes that follow it.
+func decodeEventRecord(data []byte) (e session.Event, at Offset, rest []byte) {
 	encoded, n := protowire.ConsumeBytes(data)
 	var r nodepb.Event
 	_ = r.UnmarshalVT(encoded) // cannot fail: Buffer.add wrote it
 	e = session.Event{
-		Kind: session.EventKind(publishedKinds()[r.Kind]), Time: time.UnixMilli(r.TimeMs).UTC(), User: r.User,
+		Kind: session.EventKind(subscribableEventKinds()[r.Kind]), Time: time.UnixMilli(r.TimeMs).UTC(), User: r.User,
 		FormerUser: r.FormerUser, Number: r.Number, Policy: r.Policy, Application: r.Application, UserAgent: r.UserAgent,
 		Method: r.Method, Permanent: r.Permanent, Disabled: r.Disabled,
 	}
@@ -54,7 +56,7 @@ func decodeRecord(data []byte) (e session.Event, at Offset, rest []byte) {
 	copy(e.Except[:], r.ExceptSessionId)
 	e.ClientAddress, _ = netip.AddrFromSlice(r.Address)
 	if r.Cause != 0 {
-		e.Cause = fsm.EndCause(r.Cause).String()
+		e.Cause = fsm.SessionEndCause(r.Cause).String()
 	}
 	return e, Offset{r.Index, r.Position}, data[n:]
 }

@@ -11,38 +11,38 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// applicationKey is an authenticated key of an application. It is immutable.
-type applicationKey struct {
+// authenticatedApp is an authenticated key of an application. It is immutable.
+type authenticatedApp struct {
 	service *Service
 	name    string // of the application
 	salt    [32]byte
 	call    session.Call
 	hash    session.KeyHash
-	address []byte // of the client, as the log encodes it
+	address []byte // the client's IP address, encoded as in log commands
 }
 
 // Application implements session.Keyspace.
-func (k *applicationKey) Application() session.Application {
+func (k *authenticatedApp) Application() session.Application {
 	a, _ := k.service.fsm.Application(k.name)
 	a.Name = k.name
 	return a
 }
 
 // Authorized implements session.Keyspace.
-func (k *applicationKey) Authorized() bool { return k.service.fsm.AppSettingsByKey(k.hash) != nil }
+func (k *authenticatedApp) Authorized() bool { return k.service.fsm.AppSettingsByKey(k.hash) != nil }
 
 // Listen implements session.Keyspace.
-func (k *applicationKey) Listen(f func(session.KeyspaceEvent)) (stop func()) {
-	return k.service.fsm.Listen(k.name, fsm.KeyspaceListener{Receive: f, KeyName: k.clientKeyName})
+func (k *authenticatedApp) Listen(f func(session.KeyspaceEvent)) (stop func()) {
+	return k.service.fsm.AddKeyspaceListener(k.name, fsm.KeyspaceListener{Receive: f, KeyName: k.decodeKeyForClient})
 }
 
-func (k *applicationKey) fsmAccess(nowMS int64) fsm.KeyspaceAccess {
-	return fsm.KeyspaceAccess{Key: k.hash, NowMS: nowMS, MaxValueBytes: uint32(k.service.config.ApplicationValueBytes)}
+func (k *authenticatedApp) fsmKeyspaceAccess(nowMS int64) fsm.LocalRunOptions {
+	return fsm.LocalRunOptions{Key: k.hash, NowMS: nowMS, MaxValueBytes: uint32(k.service.config.ApplicationValueBytes)}
 }
 
-// transactCommand completes a Transact. The key was valid at AUTH, so a connection that outlives its rotation is no key
-// reuse.
-func (k *applicationKey) transactCommand(t *fsmpb.Transact) *fsmpb.Command {
+// transactCommand wraps t in a log command and sets the caller and the value size limit. It marks the application key
+// as validated (at AUTH), so that a connection that outlives a key rotation is not treated as reuse of a stolen key.
+func (k *authenticatedApp) transactCommand(t *fsmpb.Transact) *fsmpb.Command {
 	t.Caller = &fsmpb.Caller{KeyHash: k.hash[:], Address: k.address, Validated: true}
 	t.MaxValueBytes = uint32(k.service.config.ApplicationValueBytes)
 	return &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: t}}
@@ -56,10 +56,10 @@ func (s *Service) newRandomSeed() ([]byte, error) {
 	return seed, nil
 }
 
-// confirmRead waits for a read index and returns the log's time. It periodically touches the key.
-func (k *applicationKey) confirmRead(ctx context.Context) (nowMS int64, err error) {
+// awaitLinearizableRead waits for a read index and returns the log's time. It periodically touches the key.
+func (k *authenticatedApp) awaitLinearizableRead(ctx context.Context) (nowMS int64, err error) {
 	s := k.service
-	point, err := s.core.AwaitRead(ctx, session.Call{})
+	point, err := s.core.AwaitReadConsistency(ctx, session.Call{})
 	if err != nil {
 		return 0, session.AsError("read", err)
 	}
@@ -76,22 +76,22 @@ func (k *applicationKey) confirmRead(ctx context.Context) (nowMS int64, err erro
 	return point.TimeMS, s.config.TouchKey(ctx, k.call, point, record)
 }
 
-// keyTouchSchedule records when to check next whether an application key needs a touch. The zero value is ready.
-type keyTouchSchedule struct {
+// appKeyTouchSchedule records when to check next whether an application key needs a touch. The zero value is ready.
+type appKeyTouchSchedule struct {
 	mu          sync.RWMutex
 	nextCheckMS map[session.KeyHash]int64 // Unix milliseconds
 }
 
-// maxScheduledKeys bounds keyTouchSchedule, which is cleared when full.
+// maxScheduledKeys bounds appKeyTouchSchedule, which is cleared when full.
 const maxScheduledKeys = 1 << 10
 
-func (k *keyTouchSchedule) isDue(key session.KeyHash, nowMS int64) bool {
+func (k *appKeyTouchSchedule) isDue(key session.KeyHash, nowMS int64) bool {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return nowMS >= k.nextCheckMS[key]
 }
 
-func (k *keyTouchSchedule) postpone(key session.KeyHash, nowMS int64) {
+func (k *appKeyTouchSchedule) postpone(key session.KeyHash, nowMS int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.nextCheckMS == nil || len(k.nextCheckMS) >= maxScheduledKeys {

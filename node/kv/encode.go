@@ -18,22 +18,22 @@ const errTransactionTooLarge keyspace.Error = keyspace.CodeTooLarge + " the comm
 // commandEncoder turns commands into operations of the log. It hashes the names of session keys, so that they never
 // leave this node, and parses their values, so that no parser is part of the log format.
 type commandEncoder struct {
-	*applicationKey
-	*appClassifier
+	*authenticatedApp
+	*sessionKeyClassifier
 	loaded []*fsmpb.LoadedSession
 	bytes  int // encoded so far
 }
 
-func (k *applicationKey) newEncoder(loaded []*fsmpb.LoadedSession) (commandEncoder, error) {
+func (k *authenticatedApp) newEncoder(loaded []*fsmpb.LoadedSession) (commandEncoder, error) {
 	settings := k.service.fsm.AppSettingsByKey(k.hash)
-	if err := k.service.core.CheckClusterOpen(); err != nil {
+	if err := k.service.core.CheckNotMigrating(); err != nil {
 		return commandEncoder{}, err
 	}
 	if settings == nil {
 		return commandEncoder{}, session.ErrUnauthenticated()
 	}
 	c, err := k.service.classifierOf(settings)
-	return commandEncoder{applicationKey: k, appClassifier: c, loaded: loaded}, err
+	return commandEncoder{authenticatedApp: k, sessionKeyClassifier: c, loaded: loaded}, err
 }
 
 // encodeKey encodes the name of a key.
@@ -48,8 +48,8 @@ func (e *commandEncoder) encodeKey(name string) (key string, isSession bool) {
 	return fsm.EncodeSessionKey(fsm.HashKeyName(&e.settings.Salt, name), prefix), true
 }
 
-// encodeHeader returns a transaction without its operations.
-func (e *commandEncoder) encodeHeader(t session.Transaction) (tx *fsmpb.Transaction, err error) {
+// encodeTransactionHeader returns a transaction without its operations.
+func (e *commandEncoder) encodeTransactionHeader(t session.Transaction) (tx *fsmpb.Transaction, err error) {
 	tx = &fsmpb.Transaction{Imported: t.Imported, Generation: e.settings.Generation}
 	for _, w := range t.Watches {
 		tx.Watches = append(tx.Watches,
@@ -66,7 +66,7 @@ func (e *commandEncoder) encodeHeader(t session.Transaction) (tx *fsmpb.Transact
 }
 
 func (e *commandEncoder) encodeTransaction(t session.Transaction) (*fsmpb.Transaction, error) {
-	tx, err := e.encodeHeader(t)
+	tx, err := e.encodeTransactionHeader(t)
 	tx.Operations = make([]*fsmpb.Operation, len(t.Commands))
 	for i := 0; i < len(t.Commands) && err == nil; i++ {
 		tx.Operations[i], err = e.encodeOperation(t.Commands[i])
@@ -116,15 +116,15 @@ func (e *commandEncoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Comma
 		if !written || !isSession {
 			continue
 		}
-		hint := e.ownerHint(content)
+		hint := e.parseSessionOwner(content)
 		if hint.Arg, op.Hints = uint32(i), append(op.Hints, hint); p != nil && p.OwnConnection {
-			hint.LoadedSeq = e.loadedSessionSeq(op.Db, key)
+			hint.LoadedSeq = e.seqOfPreviouslyReadSession(op.Db, key)
 		}
 	}
 	return nil
 }
 
-func (e *commandEncoder) loadedSessionSeq(db uint32, key string) uint64 {
+func (e *commandEncoder) seqOfPreviouslyReadSession(db uint32, key string) uint64 {
 	_, hash, _ := fsm.ParseKey(key)
 	for _, l := range e.loaded {
 		if l.Db == db && l.Fingerprint == fsm.KeyFingerprint(hash) {

@@ -10,17 +10,18 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The cluster does not know the id in a session key, so SCAN and notifications show a handle after the prefix: a mark,
-// the key's hash, and a MAC under the application's key, without which a stolen disk yields no handle. It has only
-// letters and digits, because applications filter listed names.
+// The cluster stores only a hash of a session key's name, so SCAN and notifications show the name's prefix followed by
+// a handle: a marker, the hash, and a MAC under the application's key. The MAC keeps an attacker with a stolen disk
+// from building handles. A handle has only letters and digits, because applications filter the listed names.
 const (
 	handleMarker   = "handle"
 	handleMACBytes = 16
 	handleLength   = len(handleMarker) + 2*(len(session.KeyHash{})+handleMACBytes)
 )
 
-// clientKeyName returns the name of an encoded key for the client.
-func (k *applicationKey) clientKeyName(key string) string {
+// decodeKeyForClient converts a stored key to the name that the Redis client sees. For a session key, that is its
+// prefix plus a handle in place of the secret id.
+func (k *authenticatedApp) decodeKeyForClient(key string) string {
 	name, hash, isSession := fsm.ParseKey(key)
 	if !isSession {
 		return name
@@ -31,8 +32,8 @@ func (k *applicationKey) clientKeyName(key string) string {
 	return name + handleMarker + hex.EncodeToString(mac.Sum(hash[:])[:len(hash)+handleMACBytes])
 }
 
-// parseSessionHandle is the inverse of clientKeyName for session keys.
-func (k *applicationKey) parseSessionHandle(name string) (key string, ok bool) {
+// parseSessionHandle is the inverse of decodeKeyForClient for session keys.
+func (k *authenticatedApp) parseSessionHandle(name string) (key string, ok bool) {
 	start := len(name) - handleLength
 	if start < 0 || name[start:start+len(handleMarker)] != handleMarker {
 		return "", false
@@ -42,20 +43,20 @@ func (k *applicationKey) parseSessionHandle(name string) (key string, ok bool) {
 		return "", false
 	}
 	key = fsm.EncodeSessionKey(session.KeyHash(raw), name[:start])
-	return key, hmac.Equal([]byte(k.clientKeyName(key)), []byte(name))
+	return key, hmac.Equal([]byte(k.decodeKeyForClient(key)), []byte(name))
 }
 
-// decodeReplyKeys replaces the encoded keys in the reply to a command. A key that the command names, as BLPOP does,
-// keeps its name.
-func (k *applicationKey) decodeReplyKeys(r *keyspace.Reply, c session.Command) {
+// decodeKeyNamesInReply converts the stored keys in the reply to c into names for the client. A session key that is
+// among c's arguments, as with BLPOP, gets its original name rather than a handle.
+func (k *authenticatedApp) decodeKeyNamesInReply(r *keyspace.Reply, c session.Command) {
 	for i := range r.Elems {
-		k.decodeReplyKeys(&r.Elems[i], c)
+		k.decodeKeyNamesInReply(&r.Elems[i], c)
 	}
 	if r.Kind != keyspace.KindKey {
 		return
 	}
 	_, hash, isSession := fsm.ParseKey(r.Str)
-	*r = keyspace.Bulk(k.clientKeyName(r.Str))
+	*r = keyspace.Bulk(k.decodeKeyForClient(r.Str))
 	for _, i := range keyspace.Lookup(c.Name).KeyIndexes(c.Args) {
 		if isSession && fsm.HashKeyName(&k.salt, c.Args[i]) == hash {
 			r.Str = c.Args[i]

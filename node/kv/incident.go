@@ -15,17 +15,19 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// incidentDelay is how long a node collects incidents before it replicates them in one command.
+// incidentDelay is how long a node counts incidents (Redis compatibility problems, such as unsupported commands) before
+// it replicates the counts in one command.
 const incidentDelay = 500 * time.Millisecond
 
-// pendingIncidents are the counts that this node has not replicated yet, by application key. The zero value is ready.
-type pendingIncidents struct {
+// unreplicatedIncidentCounts holds, by application key, the counts of Redis compatibility problems that this node has
+// not replicated yet. The zero value is ready to use.
+type unreplicatedIncidentCounts struct {
 	mu    sync.Mutex
 	byKey map[session.KeyHash][]*fsmpb.Incident
 }
 
 // Report implements session.Keyspace.
-func (k *applicationKey) Report(kind session.IncidentKind, detail string) {
+func (k *authenticatedApp) Report(kind session.IncidentKind, detail string) {
 	p := &k.service.incidents
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -36,7 +38,7 @@ func (k *applicationKey) Report(kind session.IncidentKind, detail string) {
 	if len(counts) == 0 {
 		time.AfterFunc(incidentDelay, k.replicateIncidents)
 	}
-	if detail = session.SanitizeIncidentDetail(detail); len(counts) >= session.MaxIncidents {
+	if detail = session.SanitizeAppFailureDetail(detail); len(counts) >= session.MaxIncidents {
 		detail = session.OtherIncidents
 	}
 	i := slices.IndexFunc(counts, func(c *fsmpb.Incident) bool { return c.Kind == string(kind) && c.Detail == detail })
@@ -47,8 +49,9 @@ func (k *applicationKey) Report(kind session.IncidentKind, detail string) {
 	}
 }
 
-// replicateIncidents does not retry: without a quorum, clients have a more visible problem.
-func (k *applicationKey) replicateIncidents() {
+// replicateIncidents writes the key's pending counts of Redis compatibility problems to the log. It does not retry:
+// without a quorum, clients have a more visible problem anyway.
+func (k *authenticatedApp) replicateIncidents() {
 	s := k.service
 	s.incidents.mu.Lock()
 	counts := s.incidents.byKey[k.hash]
@@ -59,8 +62,9 @@ func (k *applicationKey) replicateIncidents() {
 	_, _, _ = s.core.Submit(ctx, k.transactCommand(&fsmpb.Transact{Incidents: counts}))
 }
 
-// reportOutcomeIncidents counts the failures of a transaction that Redis would not have had.
-func (k *applicationKey) reportOutcomeIncidents(t session.Transaction, out fsm.TxOutcome) {
+// reportTransactionIncidents counts a transaction's failures that would not have occurred in Redis, such as an
+// unsupported command or an exceeded size limit.
+func (k *authenticatedApp) reportTransactionIncidents(t session.Transaction, out fsm.TxOutcome) {
 	name := "exec"
 	if len(t.Commands) == 1 {
 		name = t.Commands[0].Name
@@ -78,7 +82,7 @@ func (k *applicationKey) reportOutcomeIncidents(t session.Transaction, out fsm.T
 	}
 }
 
-func (k *applicationKey) reportErrorIncident(message, command string) {
+func (k *authenticatedApp) reportErrorIncident(message, command string) {
 	switch code, _, _ := strings.Cut(message, " "); code {
 	case keyspace.CodeUnsupported:
 		k.Report(session.IncidentUnsupported, command)

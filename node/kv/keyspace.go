@@ -12,7 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// A log command takes further transactions of a pipeline up to these bounds.
+// Limits on how many pipelined transactions, and how many bytes, are combined into one log command.
 const (
 	maxBatchTransactions = 128
 	maxBatchBytes        = 64 << 10
@@ -20,13 +20,13 @@ const (
 
 // connKeyspace implements session.Keyspace.
 type connKeyspace struct {
-	*applicationKey
-	loaded []*fsmpb.LoadedSession // the session keys that it read last, newest first
+	*authenticatedApp
+	loaded []*fsmpb.LoadedSession // the sessions that this connection read most recently, newest first
 }
 
 // Clone implements session.Keyspace.
 func (c *connKeyspace) Clone() session.Keyspace {
-	return &connKeyspace{applicationKey: c.applicationKey}
+	return &connKeyspace{authenticatedApp: c.authenticatedApp}
 }
 
 // Exec implements session.Keyspace.
@@ -36,17 +36,17 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []session.Transaction)
 	}
 	ctx, cancel := core.WithLazyTimeout(ctx, c.service.config.RequestTimeout)
 	defer cancel()
-	outcomes := c.execWithProfileRetry(ctx, pipeline)
+	outcomes := c.execRetryingOnProfileChange(ctx, pipeline)
 	results := make([]session.TransactionResult, len(outcomes))
 	for i, out := range outcomes {
-		if errors.Is(out.Err, fsm.ErrFlushTooLarge) && isFlush(pipeline[i]) {
-			out = c.flushInSteps(context.WithoutCancel(ctx), pipeline[i])
+		if errors.Is(out.Err, fsm.ErrFlushTooLarge) && isFlushDBOrFlushAll(pipeline[i]) {
+			out = c.flushDBInBatches(context.WithoutCancel(ctx), pipeline[i])
 		}
 		for j := range out.Replies {
-			c.decodeReplyKeys(&out.Replies[j], pipeline[i].Commands[j])
+			c.decodeKeyNamesInReply(&out.Replies[j], pipeline[i].Commands[j])
 		}
-		c.rememberLoadedSessions(out.Loaded)
-		c.reportOutcomeIncidents(pipeline[i], out)
+		c.rememberSessionsRead(out.Loaded)
+		c.reportTransactionIncidents(pipeline[i], out)
 		results[i] = out.TransactionResult
 	}
 	return results
@@ -56,14 +56,16 @@ func failedOutcomes(err error, n int) []fsm.TxOutcome {
 	return slices.Repeat([]fsm.TxOutcome{{TransactionResult: session.TransactionResult{Err: err}}}, n)
 }
 
-// execWithProfileRetry repeats exec while the application's profile changes.
-func (c *connKeyspace) execWithProfileRetry(ctx context.Context, pipeline []session.Transaction) []fsm.TxOutcome {
+// execRetryingOnProfileChange repeats exec while the application's profile changes.
+func (c *connKeyspace) execRetryingOnProfileChange(
+	ctx context.Context, pipeline []session.Transaction,
+) []fsm.TxOutcome {
 	for {
 		outcomes := c.exec(ctx, pipeline)
 		outdated := slices.IndexFunc(outcomes, func(o fsm.TxOutcome) bool { return errors.Is(o.Err, fsm.ErrOldGeneration) })
 		switch detected, ok := errors.AsType[frameworkDetectedError](outcomes[0].Err); {
 		case ok:
-			if err := c.service.submitClassification(ctx, detected.settings, detected.framework); err != nil {
+			if err := c.service.submitFrameworkClassification(ctx, detected.settings, detected.framework); err != nil {
 				return failedOutcomes(err, 1)
 			}
 		case outdated < 0 || ctx.Err() != nil:
@@ -93,7 +95,7 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []session.Transaction)
 		} else if err != nil {
 			break
 		}
-		if batch = append(batch, tx); e.bytes > maxBatchBytes || isFlush(t) {
+		if batch = append(batch, tx); e.bytes > maxBatchBytes || isFlushDBOrFlushAll(t) {
 			break
 		}
 	}
@@ -102,13 +104,13 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []session.Transaction)
 
 // runTransactions executes a non-empty prefix of transactions without scripts: locally as far as they change nothing,
 // then through the log.
-func (k *applicationKey) runTransactions(ctx context.Context, batch []*fsmpb.Transaction) []fsm.TxOutcome {
+func (k *authenticatedApp) runTransactions(ctx context.Context, batch []*fsmpb.Transaction) []fsm.TxOutcome {
 	outcomes, next := k.runUnconfirmed(batch)
 	if next == stepReturn {
 		return outcomes
 	}
 	if rest := batch[len(outcomes):]; next == stepConfirm {
-		nowMS, err := k.confirmRead(ctx)
+		nowMS, err := k.awaitLinearizableRead(ctx)
 		if err != nil {
 			return append(outcomes, failedOutcomes(err, len(rest))...)
 		}
@@ -137,14 +139,14 @@ const (
 
 // runUnconfirmed runs the leading pure touches that can rest on a recent read, and saves a write the read index. The
 // state may be stale: taking a transaction for a write, or not, costs time only.
-func (k *applicationKey) runUnconfirmed(batch []*fsmpb.Transaction) (outcomes []fsm.TxOutcome, next step) {
+func (k *authenticatedApp) runUnconfirmed(batch []*fsmpb.Transaction) (outcomes []fsm.TxOutcome, next step) {
 	s, work := k.service, 0
 	for _, tx := range batch {
 		if !mayWrite(tx) {
 			return outcomes, stepConfirm
 		}
 		hasOwnWrites := s.log.AppliedIndex() >= s.lastWrite.Load() // before the state is read
-		d := s.fsm.DryRun(k.fsmAccess(s.log.NowMS()), tx)
+		d := s.fsm.DryRun(k.fsmKeyspaceAccess(s.log.NowMS()), tx)
 		switch {
 		case s.needsReplication(d):
 			return outcomes, stepSubmit
@@ -169,10 +171,10 @@ func mayWrite(tx *fsmpb.Transaction) bool {
 
 // runLocally runs transactions on a state that was confirmed at nowMS. done is false if it stopped at one that needs
 // the log.
-func (k *applicationKey) runLocally(batch []*fsmpb.Transaction, nowMS int64) (outcomes []fsm.TxOutcome, done bool) {
+func (k *authenticatedApp) runLocally(batch []*fsmpb.Transaction, nowMS int64) (outcomes []fsm.TxOutcome, done bool) {
 	s, work := k.service, 0
 	for _, tx := range batch {
-		d := s.fsm.DryRun(k.fsmAccess(nowMS), tx)
+		d := s.fsm.DryRun(k.fsmKeyspaceAccess(nowMS), tx)
 		if s.needsReplication(d) || !s.queueTouches(d) {
 			return outcomes, false
 		}
@@ -184,9 +186,10 @@ func (k *applicationKey) runLocally(batch []*fsmpb.Transaction, nowMS int64) (ou
 	return outcomes, true
 }
 
-// submitTransactions sends transactions through the log and returns the outcomes of those that ran. If the next one has
-// a conflict, submit waits for its turn and returns the ticket for the retry.
-func (k *applicationKey) submitTransactions(
+// submitTransactions sends transactions through the log and returns the outcomes of those that ran. If one conflicts
+// with a concurrent write, the state machine reserves its keys under a ticket. submitTransactions then waits until no
+// earlier reservation blocks that ticket, and returns it for the retry.
+func (k *authenticatedApp) submitTransactions(
 	ctx context.Context, batch []*fsmpb.Transaction, ticket uint64,
 ) (outcomes []fsm.TxOutcome, next uint64) {
 	s := k.service
@@ -201,20 +204,20 @@ func (k *applicationKey) submitTransactions(
 	next = result.GetTransact().GetTicket()
 	for waiting := next != 0; waiting; index++ {
 		if s.log.WaitApplied(ctx, index) != nil {
-			return append(outcomes, failedOutcomes(errContended(), 1)...), 0
+			return append(outcomes, failedOutcomes(errScriptQueueTimeout(), 1)...), 0
 		}
 		index = s.log.AppliedIndex()
-		waiting = s.fsm.IsTicketBlocked(k.name, next)
+		waiting = s.fsm.IsKeyReservationBlocked(k.name, next)
 	}
 	return outcomes, next
 }
 
-func errContended() error {
+func errScriptQueueTimeout() error {
 	return session.Errorf(session.CodeOverloaded, "timed out waiting for other scripts; the command was not run")
 }
 
-// runOperations runs one transaction of the server's own operations.
-func (k *applicationKey) runOperations(ctx context.Context, ops ...*fsmpb.Operation) fsm.TxOutcome {
+// runOperations runs operations generated by the server, rather than by a client, as one transaction.
+func (k *authenticatedApp) runOperations(ctx context.Context, ops ...*fsmpb.Operation) fsm.TxOutcome {
 	ctx, cancel := k.service.core.WithTimeout(ctx)
 	defer cancel()
 	seed, err := k.service.newRandomSeed()
@@ -237,7 +240,8 @@ func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]sess
 		ops[i] = &fsmpb.Operation{Db: uint32(db), Name: fsm.OpWatch, Args: [][]byte{[]byte(key)}}
 	}
 	out := c.runOperations(ctx, ops...)
-	if c.reportOutcomeIncidents(session.Transaction{Commands: []session.Command{{Name: "watch"}}}, out); out.Err != nil {
+	if c.reportTransactionIncidents(session.Transaction{Commands: []session.Command{{Name: "watch"}}},
+		out); out.Err != nil {
 		return nil, out.Err
 	}
 	for i, reply := range out.Replies {
@@ -246,13 +250,14 @@ func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]sess
 	return watches, nil
 }
 
-func isFlush(t session.Transaction) bool {
+func isFlushDBOrFlushAll(t session.Transaction) bool {
 	return len(t.Commands) == 1 && len(t.Watches) == 0 &&
 		(t.Commands[0].Name == "flushdb" || t.Commands[0].Name == "flushall")
 }
 
-// flushInSteps deletes sessions until the rest fits into one transaction. Each step has its own timeout.
-func (k *applicationKey) flushInSteps(ctx context.Context, t session.Transaction) (out fsm.TxOutcome) {
+// flushDBInBatches runs FLUSHDB or FLUSHALL by deleting sessions in steps, until the rest fits into one transaction.
+// Each step has its own timeout.
+func (k *authenticatedApp) flushDBInBatches(ctx context.Context, t session.Transaction) (out fsm.TxOutcome) {
 	flush := t.Commands[0]
 	for db, usage := range k.Application().Usage.Databases {
 		// The bound ends the loop if sessions arrive as fast as they are deleted.
@@ -271,10 +276,11 @@ func (k *applicationKey) flushInSteps(ctx context.Context, t session.Transaction
 	return out
 }
 
-// maxRemembered bounds connection.loaded. A request reads one session, or two when it regenerates the id.
+// maxRemembered limits how many recently read sessions a connection tracks (connKeyspace.loaded). A web request reads
+// one session, or two when it regenerates the id.
 const maxRemembered = 4
 
-func (c *connKeyspace) rememberLoadedSessions(loaded []*fsmpb.LoadedSession) {
+func (c *connKeyspace) rememberSessionsRead(loaded []*fsmpb.LoadedSession) {
 	for _, l := range loaded {
 		c.loaded = slices.Insert(c.loaded[:min(len(c.loaded), maxRemembered-1)], 0, l)
 	}

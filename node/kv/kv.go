@@ -20,8 +20,8 @@ type Config struct {
 	RequestTimeout        time.Duration
 	ApplicationValueBytes int // maximum size of one value
 
-	// TouchKey records a use of the application key of call, whose session is record as of the read point.
-	TouchKey func(ctx context.Context, call session.Call, point core.ReadPoint, record fsm.Record) error
+	// TouchKey records a use of the application key in call. record is that key's session, as read at point.
+	TouchKey func(ctx context.Context, call session.Call, point core.ReadPoint, record fsm.SessionRecord) error
 
 	Monotonic func() time.Duration // time since a fixed moment
 	Random    io.Reader
@@ -36,26 +36,28 @@ type Service struct {
 	log    core.Log
 
 	classifiers     sync.Map // application name → *classifier
-	applicationKeys keyTouchSchedule
-	incidents       pendingIncidents
+	applicationKeys appKeyTouchSchedule
+	incidents       unreplicatedIncidentCounts
 	scriptQueues    scriptQueues
 	compiled        scriptCache
 	recentReads     recentReads
 	lastWrite       atomic.Uint64 // highest index of the transactions that this node has acknowledged
 }
 
-// New returns a Service over the state machine and the log of requests.
+// New returns a Service that reads from m, and uses requests and l to access the replicated log.
 func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 	return &Service{
 		config: c, core: requests, fsm: m, log: l,
-		scriptQueues: scriptQueues{slots: make(chan struct{}, maxRunningScripts), byKey: map[session.KeyHash]*appKeyQueues{}},
+		scriptQueues: scriptQueues{
+			slots: make(chan struct{}, maxRunningScripts), byKey: map[session.KeyHash]*perAppKeyScriptQueues{},
+		},
 	}
 }
 
 // OpenKeyspace returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
 // client's address as the log encodes it.
 func (s *Service) OpenKeyspace(application *fsm.AppSettings, call session.Call, address []byte) session.Keyspace {
-	return &connKeyspace{applicationKey: &applicationKey{
+	return &connKeyspace{authenticatedApp: &authenticatedApp{
 		service: s, name: application.Name, salt: application.Salt, call: call, hash: call.Key.Hash(), address: address,
 	}}
 }

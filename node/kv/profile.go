@@ -14,46 +14,49 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// reclassifyBackoff is the pause after a reclassification that could not finish, as at a full quota.
+// reclassifyBackoff is the delay before a failed pass that re-applies an application's profile to its stored keys is
+// retried, for example after the memory quota was full.
 const reclassifyBackoff = 10 * time.Second
 
-// appClassifier is one version of an application's settings with its compiled profile.
-type appClassifier struct {
-	*profile.Classifier
+// sessionKeyClassifier is one version of an application's settings with its compiled profile.
+type sessionKeyClassifier struct {
+	*profile.SessionKeyClassifier
 	settings *fsm.AppSettings
 
 	mu      sync.Mutex
-	running chan struct{} // closed when this node's reclassification ends; nil = none runs
+	running chan struct{} // closed when this node finishes reclassifying the stored keys; nil = not running
 	retryAt time.Duration // monotonic
 }
 
 // CompileProfile returns the classifier for an application's keys, or an error if its profile settings are invalid.
-func CompileProfile(a session.Application) (*profile.Classifier, error) {
+func CompileProfile(a session.Application) (*profile.SessionKeyClassifier, error) {
 	return profile.New(profile.Options{
 		Framework: a.Framework, Source: a.Profile, UserField: a.UserField, Patterns: a.SessionPatterns,
 	})
 }
 
-// classifierOf also resumes a reclassification, whose first node may have failed.
-func (s *Service) classifierOf(settings *fsm.AppSettings) (*appClassifier, error) {
+// classifierOf returns the cached key classifier for settings, compiling it if necessary. It also resumes an unfinished
+// reclassification of the stored keys, because the node that started it may have failed.
+func (s *Service) classifierOf(settings *fsm.AppSettings) (*sessionKeyClassifier, error) {
 	cached, _ := s.classifiers.Load(settings.Name)
-	c, _ := cached.(*appClassifier)
+	c, _ := cached.(*sessionKeyClassifier)
 	if c == nil || c.settings != settings {
 		compiled, err := CompileProfile(settings.Application)
 		if err != nil {
 			return nil, err
 		}
-		c = &appClassifier{Classifier: compiled, settings: settings}
+		c = &sessionKeyClassifier{SessionKeyClassifier: compiled, settings: settings}
 		s.classifiers.Store(settings.Name, c)
 	}
 	if settings.Reclassifying {
-		s.startReclassification(c)
+		s.startKeyReclassification(c)
 	}
 	return c, nil
 }
 
-// ownerHint parses the content of a session key.
-func (c *appClassifier) ownerHint(content profile.KeyContent) *fsmpb.OwnerHint {
+// parseSessionOwner parses a session's value and returns the user that it names, plus the framework's traits, for the
+// state machine.
+func (c *sessionKeyClassifier) parseSessionOwner(content profile.RedisKeyContent) *fsmpb.OwnerHint {
 	owner, hint := c.ExtractOwner(content), &fsmpb.OwnerHint{}
 	switch owner.Kind {
 	case profile.Unchanged:
@@ -68,7 +71,8 @@ func (c *appClassifier) ownerHint(content profile.KeyContent) *fsmpb.OwnerHint {
 	return hint
 }
 
-// frameworkDetectedError interrupts the encoding of a transaction, which continues once the profile is pinned.
+// frameworkDetectedError aborts the encoding of a transaction because a value revealed the application's web framework.
+// Encoding is retried once that framework is stored in the application's settings.
 type frameworkDetectedError struct {
 	settings  *fsm.AppSettings
 	framework string
@@ -76,11 +80,14 @@ type frameworkDetectedError struct {
 
 func (e frameworkDetectedError) Error() string { return "detected the framework " + e.framework }
 
-// Unwrap marks the transaction as one to prepare again.
+// Unwrap returns fsm.ErrOldGeneration, so that the caller encodes the transaction again with the new settings.
 func (frameworkDetectedError) Unwrap() error { return fsm.ErrOldGeneration }
 
-// submitClassification pins a detected framework or, with "", ends a reclassification.
-func (s *Service) submitClassification(ctx context.Context, settings *fsm.AppSettings, framework string) error {
+// submitFrameworkClassification stores a detected framework in the application's settings. If framework is "", it
+// instead records that the reclassification of the stored keys has finished.
+func (s *Service) submitFrameworkClassification(
+	ctx context.Context, settings *fsm.AppSettings, framework string,
+) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Classify{Classify: &fsmpb.Classify{
@@ -89,8 +96,9 @@ func (s *Service) submitClassification(ctx context.Context, settings *fsm.AppSet
 	return err
 }
 
-// startReclassification returns a channel that is closed at its end, or nil during the backoff.
-func (s *Service) startReclassification(c *appClassifier) <-chan struct{} {
+// startKeyReclassification runs reclassify in the background, unless it is already running. It returns a channel that
+// is closed when the run ends, or nil if the last run ended less than reclassifyBackoff ago.
+func (s *Service) startKeyReclassification(c *sessionKeyClassifier) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running != nil || s.config.Monotonic() < c.retryAt {
@@ -98,7 +106,7 @@ func (s *Service) startReclassification(c *appClassifier) <-chan struct{} {
 	}
 	c.running = make(chan struct{})
 	go func() {
-		if err := s.reclassify(c); err != nil && !errors.Is(err, fsm.ErrOldGeneration) {
+		if err := s.reclassifyStoredKeys(c); err != nil && !errors.Is(err, fsm.ErrOldGeneration) {
 			s.config.Logger.Warn("reclassifying keys failed and will be retried", "application", c.settings.Name, "error", err)
 		}
 		c.mu.Lock()
@@ -109,7 +117,8 @@ func (s *Service) startReclassification(c *appClassifier) <-chan struct{} {
 	return c.running
 }
 
-// AwaitReclassification waits briefly, so that a change of a small application is complete when its command returns.
+// AwaitReclassification waits briefly for the application's stored keys to be reclassified, so that for a small
+// application a settings change is complete when its request returns.
 func (s *Service) AwaitReclassification(ctx context.Context, application string) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.RequestTimeout/2)
 	defer cancel()
@@ -122,7 +131,7 @@ func (s *Service) AwaitReclassification(ctx context.Context, application string)
 		if err != nil {
 			return
 		}
-		if done := s.startReclassification(c); done != nil {
+		if done := s.startKeyReclassification(c); done != nil {
 			select {
 			case <-done:
 			case <-ctx.Done():
@@ -133,19 +142,19 @@ func (s *Service) AwaitReclassification(ctx context.Context, application string)
 	}
 }
 
-// reclassify brings the stored keys in line with the profile. Without one, it detects it from them. Several nodes may
-// do this at once.
-func (s *Service) reclassify(c *appClassifier) (err error) {
+// reclassifyStoredKeys updates which stored keys are sessions, and who owns them, according to the application's
+// framework profile. If there is no profile, it tries to detect one from the keys. Several nodes may run it at once.
+func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
 	var batch []*fsmpb.Transaction
 	var detected string
 	var incomplete error
 	flush := func() {
-		err, batch = s.submitReclassified(c.settings.Name, batch, &incomplete), nil
+		err, batch = s.submitReclassificationBatch(c.settings.Name, batch, &incomplete), nil
 	}
 	s.fsm.WalkKeys(c.settings.Name, func(k fsm.KeyInfo) bool {
 		if p := c.detectProfile(k); p != nil {
 			detected = p.Name
-		} else if op := c.reclassifyOperation(k); op != nil {
+		} else if op := c.operationToReclassifyKey(k); op != nil {
 			tx := &fsmpb.Transaction{Operations: []*fsmpb.Operation{op}, Generation: c.settings.Generation}
 			tx.Seed, err = s.newRandomSeed()
 			if batch = append(batch, tx); len(batch) == maxBatchTransactions && err == nil {
@@ -161,10 +170,10 @@ func (s *Service) reclassify(c *appClassifier) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.submitClassification(context.Background(), c.settings, detected)
+	return s.submitFrameworkClassification(context.Background(), c.settings, detected)
 }
 
-func (c *appClassifier) detectProfile(k fsm.KeyInfo) *profile.Profile {
+func (c *sessionKeyClassifier) detectProfile(k fsm.KeyInfo) *profile.Profile {
 	name, _, isSession := fsm.ParseKey(k.Key)
 	switch {
 	case c.Profile() != nil:
@@ -175,12 +184,13 @@ func (c *appClassifier) detectProfile(k fsm.KeyInfo) *profile.Profile {
 	return c.DetectProfile(name, profile.ContentFromValue(k.Value))
 }
 
-// reclassifyOperation returns nil for a key that needs no change. A session stays one, because its name is unknown.
-func (c *appClassifier) reclassifyOperation(k fsm.KeyInfo) *fsmpb.Operation {
+// operationToReclassifyKey returns the operation that updates a key's session status and owner for the current profile,
+// or nil if nothing changes. A session never becomes a plain key, because only a hash of its name is stored.
+func (c *sessionKeyClassifier) operationToReclassifyKey(k fsm.KeyInfo) *fsmpb.Operation {
 	key := k.Key
 	name, _, wasSession := fsm.ParseKey(key)
 	if wasSession && c.Profile() == nil && c.settings.UserField != session.NoUserField {
-		return nil // the owner stays until there is a profile again
+		return nil // keep the session's owner until the application has a profile again
 	}
 	if !wasSession {
 		prefix, isSession := c.MatchSessionKey(name)
@@ -189,15 +199,16 @@ func (c *appClassifier) reclassifyOperation(k fsm.KeyInfo) *fsmpb.Operation {
 		}
 		key = fsm.EncodeSessionKey(fsm.HashKeyName(&c.settings.Salt, name), prefix)
 	}
-	hint := c.ownerHint(profile.ContentFromValue(k.Value))
+	hint := c.parseSessionOwner(profile.ContentFromValue(k.Value))
 	if wasSession && hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner) {
 		return nil
 	}
-	return k.Reclassify(key, hint)
+	return k.ConvertToSessionOperation(key, hint)
 }
 
-// submitReclassified sets incomplete if a key needs another pass.
-func (s *Service) submitReclassified(application string, batch []*fsmpb.Transaction, incomplete *error) error {
+// submitReclassificationBatch submits a batch of reclassification operations. It sets *incomplete if a key could not be
+// updated and needs another pass.
+func (s *Service) submitReclassificationBatch(application string, batch []*fsmpb.Transaction, incomplete *error) error {
 	ctx, cancel := s.core.WithTimeout(context.Background())
 	defer cancel()
 	for ticket := uint64(0); len(batch) > 0; {
@@ -223,8 +234,8 @@ func (s *Service) submitReclassified(application string, batch []*fsmpb.Transact
 	return nil
 }
 
-// WithWarnings lists the reasons why revoking a user of an application may not log that user out.
-func (s *Service) WithWarnings(a session.Application) session.Application {
+// WithRevocationWarnings returns a with warnings that explain why revoking one of its users may not log that user out.
+func (s *Service) WithRevocationWarnings(a session.Application) session.Application {
 	settings := s.fsm.AppSettings(a.Name)
 	if settings == nil {
 		return a

@@ -26,21 +26,22 @@ func isScriptCommand(c session.Command) bool {
 
 func hasScript(t session.Transaction) bool { return slices.ContainsFunc(t.Commands, isScriptCommand) }
 
-// scriptRun runs a transaction with scripts on a draft.
-type scriptRun struct {
+// scriptExecution runs a transaction that contains Lua scripts on an fsm.SpeculativeTx, which records their commands
+// without committing them.
+type scriptExecution struct {
 	commandEncoder
-	draft   *fsm.TxDraft
+	draft   *fsm.SpeculativeTx
 	replies []keyspace.Reply // valid once the transaction has committed
 	err     error            // rejects the whole transaction
 }
 
-func (r *scriptRun) draftTransaction(ctx context.Context, t session.Transaction) (tx *fsmpb.Transaction) {
+func (r *scriptExecution) executeSpeculatively(ctx context.Context, t session.Transaction) (tx *fsmpb.Transaction) {
 	if r.settings.ScriptsDisabled {
 		r.Report(session.IncidentUnsupported, "scripts (disabled)")
 		r.err = keyspace.Error("NOPERM scripts are disabled for this application")
 		return nil
 	}
-	tx, r.err = r.encodeHeader(t)
+	tx, r.err = r.encodeTransactionHeader(t)
 	r.draft.Begin(tx)
 	replyBytes := 0
 	for i := 0; i < len(t.Commands) && r.err == nil; i++ {
@@ -53,7 +54,7 @@ func (r *scriptRun) draftTransaction(ctx context.Context, t session.Transaction)
 	return tx
 }
 
-func (r *scriptRun) dispatch(ctx context.Context, c session.Command) keyspace.Reply {
+func (r *scriptExecution) dispatch(ctx context.Context, c session.Command) keyspace.Reply {
 	switch {
 	case !isScriptCommand(c):
 		return r.runDataCommand(c, r.draft.Run)
@@ -71,8 +72,8 @@ func wrongArityReply(name string) keyspace.Reply {
 	return errorReply("ERR wrong number of arguments for '" + name + "' command")
 }
 
-// runDataCommand runs a data command with Draft.Run or Draft.Peek.
-func (r *scriptRun) runDataCommand(
+// runDataCommand runs a Redis data command through SpeculativeTx.Run or SpeculativeTx.Peek.
+func (r *scriptExecution) runDataCommand(
 	c session.Command, run func(*fsmpb.Operation) (keyspace.Reply, error),
 ) (reply keyspace.Reply) {
 	var op *fsmpb.Operation
@@ -86,11 +87,11 @@ func (r *scriptRun) runDataCommand(
 	if r.err != nil {
 		return keyspace.ErrorReply(r.err)
 	}
-	r.decodeReplyKeys(&reply, c)
+	r.decodeKeyNamesInReply(&reply, c)
 	return reply
 }
 
-func (r *scriptRun) eval(ctx context.Context, c session.Command) keyspace.Reply {
+func (r *scriptExecution) eval(ctx context.Context, c session.Command) keyspace.Reply {
 	keys, err := keyspace.ParseInt(c.Args[1])
 	switch {
 	case err != nil:
@@ -108,7 +109,7 @@ func (r *scriptRun) eval(ctx context.Context, c session.Command) keyspace.Reply 
 	if err != nil {
 		return keyspace.ErrorReply(err)
 	}
-	host := scriptHost{scriptRun: r, db: c.DB, readOnly: strings.HasSuffix(c.Name, "_ro") || compiled.ReadOnly()}
+	host := scriptHost{scriptExecution: r, db: c.DB, readOnly: strings.HasSuffix(c.Name, "_ro") || compiled.ReadOnly()}
 	reply, err := compiled.Run(ctx, script.Invocation{
 		Keys: c.Args[2 : 2+keys], Args: c.Args[2+keys:], Call: host.redisCall,
 		Limits: script.Limits{Timeout: scriptTimeout, MaxBytes: maxScriptBytes},
@@ -121,7 +122,7 @@ func (r *scriptRun) eval(ctx context.Context, c session.Command) keyspace.Reply 
 
 // scriptHost serves redis.call for one script.
 type scriptHost struct {
-	*scriptRun
+	*scriptExecution
 	db       int
 	readOnly bool
 }
@@ -161,7 +162,8 @@ func (h *scriptHost) selectDatabase(arg string) keyspace.Reply {
 	return keyspace.OK()
 }
 
-// redactCommandName hides a word that is too long or too varied for a command, and so may be a misplaced secret.
+// redactCommandName hides a word that is too long or has unusual characters for a command name, because it may be a
+// misplaced secret.
 func redactCommandName(word string) string {
 	if len(word) > 14 || strings.Trim(strings.ToLower(word), "abcdefghijklmnopqrstuvwxyz._") != "" {
 		return session.OtherIncidents

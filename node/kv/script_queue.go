@@ -11,26 +11,27 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Bounds of the scripts that run at once on a node, each with up to maxScriptBytes.
+// Limits on how many Lua scripts run concurrently on a node. Each may use up to maxScriptBytes.
 const (
 	maxRunningScripts = 3
-	maxRunningPerKey  = 2 // of one application key, so that a slot stays free for others
+	maxRunningPerKey  = 2 // per application key, so that a slot stays free for other keys
 )
 
-// maxDraftTime is the time after which a draft takes no further script, so that its reservation does not expire.
+// maxDraftTime limits how long further scripts are added to one uncommitted batch (fsm.SpeculativeTx), so that the
+// batch commits before its key reservation expires.
 const maxDraftTime = 20 * time.Millisecond
 
-// scriptQueues groups the scripts of a node by their first key. Those of one queue run in turn on one draft and share a
-// log command, so they do not conflict with each other.
+// scriptQueues groups a node's Lua scripts by their first Redis key. The scripts of one queue run in turn on one
+// uncommitted view of the data (fsm.SpeculativeTx) and share a log command, so they do not conflict with each other.
 type scriptQueues struct {
 	slots chan struct{}
 
 	mu    sync.Mutex
-	byKey map[session.KeyHash]*appKeyQueues
+	byKey map[session.KeyHash]*perAppKeyScriptQueues
 }
 
-// appKeyQueues are the queues of one application key. A queue exists while its goroutine runs.
-type appKeyQueues struct {
+// perAppKeyScriptQueues holds the script queues of one application key. A queue exists while its goroutine runs.
+type perAppKeyScriptQueues struct {
 	slots   chan struct{}
 	waiting map[string][]*scriptJob
 }
@@ -40,13 +41,14 @@ type scriptJob struct {
 	ctx      context.Context
 	encoder  commandEncoder
 	tx       session.Transaction
-	draft    scriptRun          // the latest
-	outcome  chan fsm.TxOutcome // closed if the job is left to the next call
-	progress *bool              // shared by the jobs of a pipeline: one of them has finished
+	draft    scriptExecution    // the latest
+	outcome  chan fsm.TxOutcome // closed without a value if the job is deferred to the next runScripts call
+	progress *bool              // shared by the jobs of a pipeline; true once any of them has finished
 }
 
-// runScripts executes a non-empty prefix of a pipeline whose first transaction has scripts.
-func (k *applicationKey) runScripts(
+// runScripts executes one or more leading transactions of a pipeline and returns their outcomes. The first transaction
+// must contain a Lua script.
+func (k *authenticatedApp) runScripts(
 	ctx context.Context, e commandEncoder, pipeline []session.Transaction,
 ) (outcomes []fsm.TxOutcome) {
 	var jobs []*scriptJob
@@ -57,7 +59,7 @@ func (k *applicationKey) runScripts(
 		}
 		jobs = append(jobs, &scriptJob{ctx: ctx, encoder: e, tx: t, outcome: make(chan fsm.TxOutcome, 1), progress: progress})
 	}
-	k.enqueueScripts(queueName(pipeline[0]), jobs)
+	k.enqueueScripts(scriptQueueName(pipeline[0]), jobs)
 	for _, job := range jobs {
 		if out, ok := <-job.outcome; ok {
 			outcomes = append(outcomes, out)
@@ -66,12 +68,12 @@ func (k *applicationKey) runScripts(
 	return outcomes
 }
 
-func (k *applicationKey) enqueueScripts(name string, jobs []*scriptJob) {
+func (k *authenticatedApp) enqueueScripts(name string, jobs []*scriptJob) {
 	all := &k.service.scriptQueues
 	all.mu.Lock()
 	queues := all.byKey[k.hash]
 	if queues == nil {
-		queues = &appKeyQueues{slots: make(chan struct{}, maxRunningPerKey), waiting: map[string][]*scriptJob{}}
+		queues = &perAppKeyScriptQueues{slots: make(chan struct{}, maxRunningPerKey), waiting: map[string][]*scriptJob{}}
 		all.byKey[k.hash] = queues
 	}
 	waiting, running := queues.waiting[name]
@@ -81,7 +83,7 @@ func (k *applicationKey) enqueueScripts(name string, jobs []*scriptJob) {
 	all.mu.Unlock()
 }
 
-func queueName(t session.Transaction) string {
+func scriptQueueName(t session.Transaction) string {
 	if args := t.Commands[slices.IndexFunc(t.Commands, isScriptCommand)].Args; len(args) > 2 && args[1] != "0" {
 		return args[2]
 	}
@@ -89,7 +91,7 @@ func queueName(t session.Transaction) string {
 }
 
 // drainScriptQueue runs the jobs of a queue until it is empty.
-func (k *applicationKey) drainScriptQueue(queues *appKeyQueues, name string) {
+func (k *authenticatedApp) drainScriptQueue(queues *perAppKeyScriptQueues, name string) {
 	all := &k.service.scriptQueues
 	var jobs []*scriptJob
 	for ticket := uint64(0); ; {
@@ -103,7 +105,7 @@ func (k *applicationKey) drainScriptQueue(queues *appKeyQueues, name string) {
 		}
 		all.mu.Unlock()
 		var outcomes []fsm.TxOutcome
-		outcomes, ticket = k.tryScriptJobs(jobs, queues.slots, ticket)
+		outcomes, ticket = k.executeAndCommitScriptJobs(jobs, queues.slots, ticket)
 		for i, out := range outcomes {
 			if out.Err == nil && !out.Aborted {
 				out.Replies = jobs[i].draft.replies
@@ -111,7 +113,8 @@ func (k *applicationKey) drainScriptQueue(queues *appKeyQueues, name string) {
 			*jobs[i].progress = true
 			jobs[i].outcome <- out
 		}
-		// A pipeline returns after its first results, which bounds their memory, unless it holds a reservation.
+		// Once a pipeline has results, defer its remaining jobs to the next call, which bounds the memory held by results.
+		// Keep them if keys are reserved for a retry (ticket != 0).
 		jobs = slices.DeleteFunc(slices.Delete(jobs, 0, len(outcomes)), func(job *scriptJob) bool {
 			leave := *job.progress && (ticket == 0 || len(outcomes) > 0 && outcomes[len(outcomes)-1].Err != nil)
 			if leave {
@@ -122,28 +125,28 @@ func (k *applicationKey) drainScriptQueue(queues *appKeyQueues, name string) {
 	}
 }
 
-// tryScriptJobs drafts and commits the first jobs. It returns the outcomes of those that have finished, which may be
-// none.
-func (k *applicationKey) tryScriptJobs(
+// executeAndCommitScriptJobs runs the scripts of the leading jobs and tries to commit their writes. It returns the
+// outcomes of the jobs that finished, which may be none.
+func (k *authenticatedApp) executeAndCommitScriptJobs(
 	jobs []*scriptJob, slots chan struct{}, ticket uint64,
 ) ([]fsm.TxOutcome, uint64) {
 	if err := jobs[0].draft.err; err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
-	nowMS, err := k.confirmRead(jobs[0].ctx)
+	nowMS, err := k.awaitLinearizableRead(jobs[0].ctx)
 	if err != nil {
 		return failedOutcomes(err, 1), ticket
 	}
 	release, ok := acquireSemaphores(jobs[0].ctx, slots, k.service.scriptQueues.slots)
 	defer release()
 	if !ok {
-		return failedOutcomes(errContended(), 1), ticket
+		return failedOutcomes(errScriptQueueTimeout(), 1), ticket
 	}
-	batch, bytes := draftJobs(k.service.fsm.NewDraft(k.fsmAccess(nowMS)), jobs)
+	batch, bytes := executeScriptsSpeculatively(k.service.fsm.NewSpeculativeTx(k.fsmKeyspaceAccess(nowMS)), jobs)
 	if len(batch) == 0 {
 		return nil, ticket
 	}
-	if bytes <= 2*maxBatchBytes { // a larger draft keeps its slot, which bounds the memory of drafts
+	if bytes <= 2*maxBatchBytes { // a larger batch holds its semaphore slots until committed, to bound memory
 		release()
 	}
 	var outcomes []fsm.TxOutcome
@@ -152,13 +155,15 @@ func (k *applicationKey) tryScriptJobs(
 			return outcomes, 0
 		}
 	}
-	ctx, cancel := k.service.core.WithTimeout(context.Background()) // shared, so no single client may cancel it
+	// the batch serves several clients, so no single one may cancel it
+	ctx, cancel := k.service.core.WithTimeout(context.Background())
 	defer cancel()
 	more, ticket := k.submitTransactions(ctx, batch[len(outcomes):], ticket)
 	return append(outcomes, more...), ticket
 }
 
-// acquireSemaphores takes a slot of each semaphore. The caller calls release in any case, and may do so twice.
+// acquireSemaphores acquires one slot of each semaphore. The caller must call release even if ok is false; calling it
+// twice is safe.
 func acquireSemaphores(ctx context.Context, semaphores ...chan struct{}) (release func(), ok bool) {
 	held := 0
 	release = func() {
@@ -176,12 +181,13 @@ func acquireSemaphores(ctx context.Context, semaphores ...chan struct{}) (releas
 	return release, held == len(semaphores)
 }
 
-// draftJobs stops before a job that fails, since its writes are in the draft.
-func draftJobs(d *fsm.TxDraft, jobs []*scriptJob) (batch []*fsmpb.Transaction, bytes int) {
+// executeScriptsSpeculatively runs the jobs' scripts on d and returns the transactions to commit and their size. It
+// stops at the first job that fails, because that job's partial writes remain in d.
+func executeScriptsSpeculatively(d *fsm.SpeculativeTx, jobs []*scriptJob) (batch []*fsmpb.Transaction, bytes int) {
 	start := time.Now()
 	for _, job := range jobs[:min(len(jobs), maxBatchTransactions)] {
-		job.draft = scriptRun{commandEncoder: job.encoder, draft: d}
-		tx := job.draft.draftTransaction(job.ctx, job.tx)
+		job.draft = scriptExecution{commandEncoder: job.encoder, draft: d}
+		tx := job.draft.executeSpeculatively(job.ctx, job.tx)
 		if job.draft.err != nil {
 			break
 		}

@@ -11,62 +11,64 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Sources are replicated, because the next EVALSHA of a connection pool may reach another node.
+// Script sources are stored in the replicated state, because a client's connection pool may send the next EVALSHA to
+// another node.
 const (
-	evalScripts    = "EVAL" // the list of scripts that came with EVAL; upper case, unlike any SHA
+	evalScripts    = "EVAL" // key of the list of scripts stored by EVAL; upper case, so it cannot be a SHA
 	maxEvalScripts = 500    // as in Redis 7.4
 )
 
-func scriptStoreCommand(name string, args ...string) session.Command {
+func newScriptDatabaseCommand(name string, args ...string) session.Command {
 	return session.Command{DB: fsm.ScriptDatabase, Name: name, Args: args}
 }
 
-func (r *scriptRun) runStoreCommand(name string, args ...string) keyspace.Reply {
-	return r.runDataCommand(scriptStoreCommand(name, args...), r.draft.Run)
+func (r *scriptExecution) runInScriptDatabase(name string, args ...string) keyspace.Reply {
+	return r.runDataCommand(newScriptDatabaseCommand(name, args...), r.draft.Run)
 }
 
-// loadSource returns a stored script, or null. The draft follows a read index, so the lookup needs no validation.
-func (r *scriptRun) loadSource(sha string) keyspace.Reply {
-	return r.runDataCommand(scriptStoreCommand("get", strings.ToLower(sha)), r.draft.Peek)
+// loadScriptSource returns the source of a stored script, or a null reply. The script runs after a read index, so this
+// lookup need not be validated again at commit.
+func (r *scriptExecution) loadScriptSource(sha string) keyspace.Reply {
+	return r.runDataCommand(newScriptDatabaseCommand("get", strings.ToLower(sha)), r.draft.RunUnrecorded)
 }
 
-func (r *scriptRun) compileBySHA(sha string) (*script.Script, error) {
-	source := r.loadSource(sha)
+func (r *scriptExecution) compileBySHA(sha string) (*script.Script, error) {
+	source := r.loadScriptSource(sha)
 	if source.Kind != keyspace.KindBulk {
 		return nil, keyspace.Error("NOSCRIPT No matching script. Please use EVAL.")
 	}
 	return r.service.compiled.getOrCompile(source.Str)
 }
 
-func (r *scriptRun) compileSource(source string) (*script.Script, error) {
+func (r *scriptExecution) compileSource(source string) (*script.Script, error) {
 	compiled, err := r.service.compiled.getOrCompile(source)
-	if sha := script.SHA1(source); err == nil && r.loadSource(sha).IsNull() {
-		if r.runStoreCommand("set", sha, source); r.runStoreCommand("rpush", evalScripts, sha).Int > maxEvalScripts {
-			r.runStoreCommand("del", r.runStoreCommand("lpop", evalScripts).Str)
+	if sha := script.SHA1(source); err == nil && r.loadScriptSource(sha).IsNull() {
+		if r.runInScriptDatabase("set", sha, source); r.runInScriptDatabase("rpush", evalScripts, sha).Int > maxEvalScripts {
+			r.runInScriptDatabase("del", r.runInScriptDatabase("lpop", evalScripts).Str)
 		}
 	}
 	return compiled, err
 }
 
 // scriptCommand implements SCRIPT.
-func (r *scriptRun) scriptCommand(name string, args []string) keyspace.Reply {
+func (r *scriptExecution) scriptCommand(name string, args []string) keyspace.Reply {
 	switch {
 	case name == "load" && len(args) == 1:
 		if _, err := r.service.compiled.getOrCompile(args[0]); err != nil {
 			return keyspace.ErrorReply(err)
 		}
 		sha := script.SHA1(args[0])
-		r.runStoreCommand("setnx", sha, args[0])
-		r.runStoreCommand("lrem", evalScripts, "0", sha)
+		r.runInScriptDatabase("setnx", sha, args[0])
+		r.runInScriptDatabase("lrem", evalScripts, "0", sha)
 		return keyspace.Bulk(sha)
 	case name == "exists" && len(args) > 0:
 		replies := make([]keyspace.Reply, len(args))
 		for i, sha := range args {
-			replies[i] = r.runStoreCommand("exists", strings.ToLower(sha))
+			replies[i] = r.runInScriptDatabase("exists", strings.ToLower(sha))
 		}
 		return keyspace.Array(replies...)
 	case name == "flush":
-		if r.runStoreCommand("flushdb", args...).Kind == keyspace.KindError {
+		if r.runInScriptDatabase("flushdb", args...).Kind == keyspace.KindError {
 			return errorReply("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 		}
 		return keyspace.OK()

@@ -34,18 +34,18 @@ func openAuditLog(t T, file string, logger *slog.Logger) *auditLog {
 
 func (l *auditLog) entry(a *fsm.ApplyResult) {
 	if l != nil {
-		l.RecordEntry(a.Index, a.ClockMS, a.Events)
+		l.RecordAppliedEntry(a.Index, a.ClockMS, a.Events)
 	}
 }
 
 // history returns a function that queries the audit log as a node does.
-func (l *auditLog) history() func(context.Context, session.HistoryQuery) (session.History, error) {
+func (l *auditLog) history() func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error) {
 	if l == nil {
 		return nil
 	}
-	return func(ctx context.Context, q session.HistoryQuery) (session.History, error) {
+	return func(ctx context.Context, q session.HistoryQuery) (session.EventHistoryPage, error) {
 		if err := l.WaitWritten(ctx); err != nil {
-			return session.History{}, err
+			return session.EventHistoryPage{}, err
 		}
 		return audit.ReadHistory(ctx, l.file, q)
 	}

@@ -29,8 +29,8 @@ func (s *Server) Populate(t T, n int) {
 		if commands = append(commands, command); len(commands) < populateBatchSize && i < n-1 {
 			continue
 		}
-		batch := batching.AppendBatch(nil, "crowd", 1, uint64(i), commands)
-		entry := batching.AppendEntry(nil, s.Log.machine.FormatLevel(), s.Log.NowMS(), term, [][]byte{batch})
+		batch := batching.AppendEncodedBatch(nil, "crowd", 1, uint64(i), commands)
+		entry := batching.AppendEncodedEntry(nil, s.Log.machine.FormatLevel(), s.Log.NowMS(), term, [][]byte{batch})
 		if _, err := s.Log.apply(entry); err != nil {
 			t.Fatalf("create sessions: %v", err)
 		}

@@ -93,7 +93,7 @@ func (s *Server) Delegate(
 
 // RevokeIdentity implements Service.
 func (s *Server) RevokeIdentity(
-	ctx context.Context, c session.Call, e session.IdentityLogout,
+	ctx context.Context, c session.Call, e session.ProviderLogout,
 ) (r session.RevokeResult, err error) {
 	if err = s.before(ctx, "RevokeIdentity", c); err == nil {
 		r, err = s.Service.RevokeIdentity(ctx, c, e)
@@ -130,7 +130,7 @@ func (s *Server) PatchPreferences(
 }
 
 // Logout implements Service.
-func (s *Server) Logout(ctx context.Context, c session.Call) (r session.Meta, err error) {
+func (s *Server) Logout(ctx context.Context, c session.Call) (r session.ResponseMeta, err error) {
 	if err = s.before(ctx, "Logout", c); err == nil {
 		r, err = s.Service.Logout(ctx, c)
 	}

@@ -23,7 +23,7 @@ const (
 type Log struct {
 	machine   *fsm.Machine
 	hook      func(*fsm.ApplyResult)
-	outbox    *batching.Outbox
+	outbox    *batching.CommandOutbox
 	age       time.Duration
 	nowMS     atomic.Int64
 	delayMS   atomic.Int64 // added to the time of each entry
@@ -76,11 +76,11 @@ func (l *Log) deliver(b *batching.Batch) {
 		commands.Fail(session.ErrOutcomeUnknown())
 		return
 	}
-	batch := batching.AppendBatch(nil, nodeID, 1, 1, commands.Encoded())
+	batch := batching.AppendEncodedBatch(nil, nodeID, 1, 1, commands.Encoded())
 	l.entry.Lock()
 	defer l.entry.Unlock()
 	applied, err := l.apply(
-		batching.AppendEntry(nil, l.machine.FormatLevel(), l.NowMS()+l.delayMS.Load(), term, [][]byte{batch}),
+		batching.AppendEncodedEntry(nil, l.machine.FormatLevel(), l.NowMS()+l.delayMS.Load(), term, [][]byte{batch}),
 	)
 	if err != nil {
 		commands.Fail(err)
@@ -114,7 +114,7 @@ func (l *Log) Advance(d time.Duration) error {
 		if !found || deadline > now {
 			return nil
 		}
-		if _, err := l.apply(batching.AppendEntry(nil, l.machine.FormatLevel(), now, term, nil)); err != nil {
+		if _, err := l.apply(batching.AppendEncodedEntry(nil, l.machine.FormatLevel(), now, term, nil)); err != nil {
 			return err
 		}
 	}

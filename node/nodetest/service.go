@@ -9,7 +9,7 @@ import (
 // Service is the whole session service, for tests that run against several implementations or wrap one.
 type Service interface {
 	session.Sessions
-	session.Devices
+	session.DeviceBinder
 	session.ChallengeAuth
 	session.Users
 	session.Policies

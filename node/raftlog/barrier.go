@@ -8,27 +8,27 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// barrierQueue holds functions to run on the apply goroutine between two entries.
-type barrierQueue struct {
+// betweenEntriesTaskQueue holds functions to run on the apply goroutine between two entries.
+type betweenEntriesTaskQueue struct {
 	mu      sync.Mutex
-	waiting []*barrierTask
+	waiting []*betweenEntriesTask
 }
 
-type barrierTask struct {
+type betweenEntriesTask struct {
 	run  func()
 	done chan struct{} // closed when run has returned
 }
 
-func (b *barrierQueue) add(f func()) *barrierTask {
+func (b *betweenEntriesTaskQueue) add(f func()) *betweenEntriesTask {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p := &barrierTask{run: f, done: make(chan struct{})}
+	p := &betweenEntriesTask{run: f, done: make(chan struct{})}
 	b.waiting = append(b.waiting, p)
 	return p
 }
 
 // withdraw removes p from the queue. It returns false if p has already started.
-func (b *barrierQueue) withdraw(p *barrierTask) bool {
+func (b *betweenEntriesTaskQueue) withdraw(p *betweenEntriesTask) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	i := slices.Index(b.waiting, p)
@@ -39,7 +39,7 @@ func (b *barrierQueue) withdraw(p *barrierTask) bool {
 }
 
 // run runs the queued functions. The apply goroutine calls it after each entry.
-func (b *barrierQueue) run() {
+func (b *betweenEntriesTaskQueue) run() {
 	b.mu.Lock()
 	waiting := b.waiting
 	b.waiting = nil

@@ -30,16 +30,16 @@ type clockReport struct {
 	wall       int64
 }
 
-// syncClock returns a new leader's start time: the highest extrapolated leader time among a majority of voters, or the
-// median of their wall clocks if none has had leader contact since it started.
+// syncClock returns the time at which a new leader starts the cluster clock (leader time): the highest estimate among a
+// majority of voters, or the median of their wall clocks if none has had leader contact since it started.
 func (l *leader) syncClock(ctx context.Context, epoch uint64) (us int64, err error) {
 	started := time.Now()
 	for {
 		voters, reports := l.queryClocks(ctx)
 		majority := len(reports) > voters/2
-		keepWaiting := len(reports) < voters && !anyClockSynced(reports) && time.Since(started) < wallClockWait
+		keepWaiting := len(reports) < voters && !anyReportHasLeaderTime(reports) && time.Since(started) < wallClockWait
 		if majority && !keepWaiting {
-			return max(l.chooseStartTime(reports), l.log.machine.ClockMS()*1000), nil
+			return max(l.chooseInitialLeaderTime(reports), l.log.machine.ClockMS()*1000), nil
 		}
 		if current, ok := l.log.cluster.LeaderEpoch(); !ok || current != epoch {
 			return 0, cluster.ErrNotLeader
@@ -52,13 +52,13 @@ func (l *leader) syncClock(ctx context.Context, epoch uint64) (us int64, err err
 	}
 }
 
-func anyClockSynced(reports []clockReport) bool {
+func anyReportHasLeaderTime(reports []clockReport) bool {
 	return slices.ContainsFunc(reports, func(t clockReport) bool { return t.synced })
 }
 
-// chooseStartTime picks the highest leader time among the reports of the newest epoch. A voter that was partitioned for
-// days reports an older epoch, plus its own clock drift since then.
-func (l *leader) chooseStartTime(reports []clockReport) int64 {
+// chooseInitialLeaderTime returns the highest leader time among the reports with the newest Raft term. It ignores older
+// terms, because a voter that was partitioned for days has accumulated its own clock drift.
+func (l *leader) chooseInitialLeaderTime(reports []clockReport) int64 {
 	var newest clockReport
 	walls := make([]int64, 0, len(reports))
 	for _, a := range reports {
@@ -105,7 +105,7 @@ func (l *leader) queryClocks(ctx context.Context) (voters int, reports []clockRe
 	for range pending {
 		if t := <-got; t != nil {
 			reports = append(reports, *t)
-			if len(reports) > voters/2 && anyClockSynced(reports) {
+			if len(reports) > voters/2 && anyReportHasLeaderTime(reports) {
 				cancel() // a majority with a leader time is enough
 			}
 		}

@@ -11,20 +11,20 @@ import (
 // Internals exported for the external tests.
 
 // Timekeeper exposes the estimate of leader time.
-type Timekeeper = timekeeper
+type Timekeeper = leaderTimeClock
 
-// NewTimekeeper exposes newTimekeeper.
-var NewTimekeeper = newTimekeeper
+// NewTimekeeper exposes newLeaderTimeClock.
+var NewTimekeeper = newLeaderTimeClock
 
 // Observe, Estimate, Lead, Now and Slew expose its methods.
-func (t *timekeeper) Observe(epoch uint64, us int64) { t.observeLeaderTime(epoch, us) }
-func (t *timekeeper) Estimate() (int64, bool) {
+func (t *leaderTimeClock) Observe(epoch uint64, us int64) { t.observeLeaderTime(epoch, us) }
+func (t *leaderTimeClock) Estimate() (int64, bool) {
 	us, _, ok := t.estimate()
 	return us, ok
 }
-func (t *timekeeper) Lead(epoch uint64, us int64)    { t.beginEpoch(epoch, us) }
-func (t *timekeeper) Now(epoch uint64) (int64, bool) { return t.now(epoch) }
-func (t *timekeeper) Slew(epoch uint64, offset int64, interval time.Duration) {
+func (t *leaderTimeClock) Lead(epoch uint64, us int64)    { t.beginEpoch(epoch, us) }
+func (t *leaderTimeClock) Now(epoch uint64) (int64, bool) { return t.now(epoch) }
+func (t *leaderTimeClock) Slew(epoch uint64, offset int64, interval time.Duration) {
 	t.slew(epoch, offset, interval)
 }
 
@@ -38,8 +38,10 @@ type Freshness = stalenessTracker
 var NewFreshness = newStalenessTracker
 
 // Confirm and Age expose its methods.
-func (f *stalenessTracker) Confirm(at time.Duration, commit uint64) { f.recordConfirmation(at, commit) }
-func (f *stalenessTracker) Staleness() (time.Duration, bool)        { return f.staleness() }
+func (f *stalenessTracker) Confirm(at time.Duration, commit uint64) {
+	f.recordLeaderCommitIndex(at, commit)
+}
+func (f *stalenessTracker) Staleness() (time.Duration, bool) { return f.staleness() }
 
 // Inbox exposes the leader's side of batches.
 type Inbox = leaderInbox
@@ -56,7 +58,7 @@ func (b *leaderInbox) Close()            { b.closeEpoch() }
 func (b *leaderInbox) Submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
 	return b.submit(from, r)
 }
-func (b *leaderInbox) Take() []*batchSubmission { return b.takeForEntry() }
+func (b *leaderInbox) Take() []*batchSubmission { return b.takeBatchesForNextEntry() }
 func (b *leaderInbox) Applied(epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result) {
 	b.onBatchApplied(epoch, from, incarnation, number, index, results)
 }
@@ -72,10 +74,10 @@ func (i *batchSubmission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 }
 
 // Tracker exposes the tracking of this node's batches.
-type Tracker = attemptTracker
+type Tracker = batchAttemptTracker
 
-// NewTracker exposes newAttemptTracker.
-var NewTracker = newAttemptTracker
+// NewTracker exposes newBatchAttemptTracker.
+var NewTracker = newBatchAttemptTracker
 
 // The outcomes of an attempt.
 const (
@@ -84,32 +86,34 @@ const (
 )
 
 // Begin starts an attempt and returns its number, 0 for none, and a function that waits for its outcome.
-func (t *attemptTracker) Begin(b *batching.Batch, epoch uint64) (number uint64, decided func() attemptOutcome) {
+func (t *batchAttemptTracker) Begin(
+	b *batching.Batch, epoch uint64,
+) (number uint64, decided func() batchAttemptOutcome) {
 	a := t.begin(b, epoch)
 	if a == nil {
 		return 0, nil
 	}
-	return a.number, func() attemptOutcome { <-a.decided; return a.outcome }
+	return a.number, func() batchAttemptOutcome { <-a.decided; return a.outcome }
 }
 
 // Applied, Established, Restored and Oldest expose its methods.
-func (t *attemptTracker) Applied(number, index uint64, results []*fsmpb.Result) {
+func (t *batchAttemptTracker) Applied(number, index uint64, results []*fsmpb.Result) {
 	t.onBatchApplied(number, index, results)
 }
-func (t *attemptTracker) Established(epoch uint64) { t.onNewEpoch(epoch) }
-func (t *attemptTracker) Restored()                { t.onRestore() }
-func (t *attemptTracker) Oldest() uint64           { return t.oldestPendingNumber() }
+func (t *batchAttemptTracker) Established(epoch uint64) { t.onNewEpoch(epoch) }
+func (t *batchAttemptTracker) Restored()                { t.onRestore() }
+func (t *batchAttemptTracker) Oldest() uint64           { return t.oldestPendingBatchNumber() }
 
 // Pacer exposes the pacing of removals.
-type Pacer = removalPacer
+type Pacer = expiredSessionRemovalPacer
 
 // MaxPause exposes maxPause.
 const MaxPause = maxPause
 
 // NextPause exposes nextPause.
-func (p *removalPacer) NextPause(took time.Duration, contended bool) time.Duration {
+func (p *expiredSessionRemovalPacer) NextPause(took time.Duration, contended bool) time.Duration {
 	return p.nextPause(took, contended)
 }
 
 // BatchSize exposes batchSize.
-func (p *removalPacer) BatchSize(now time.Time) int { return p.batchSize(now) }
+func (p *expiredSessionRemovalPacer) BatchSize(now time.Time) int { return p.batchSize(now) }

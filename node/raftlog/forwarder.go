@@ -26,7 +26,7 @@ const (
 // lost, and sends it to the next leader once the previous attempt is known to have had no effect.
 type batchForwarder struct {
 	log     *Log
-	tracker *attemptTracker
+	tracker *batchAttemptTracker
 }
 
 // deliver returns when every command of b has completed or was withdrawn by its caller.
@@ -58,13 +58,13 @@ func (f *batchForwarder) deliver(b *batching.Batch) {
 }
 
 // attemptDelivery makes one attempt with one leader and returns its outcome.
-func (f *batchForwarder) attemptDelivery(a *batchAttempt, lead cluster.Leadership) attemptOutcome {
+func (f *batchForwarder) attemptDelivery(a *batchSubmitAttempt, lead cluster.Leadership) batchAttemptOutcome {
 	request := f.buildRequest(a)
 	uncertain := false
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		switch f.submit(lead, a, request) {
 		case statusUnknown:
-			uncertain = true // it may be in the log; only the log or the same leader can decide now
+			uncertain = true // the batch may be in the log; only the log or the same leader can now tell
 		case statusUnsent, statusRejected:
 			if !uncertain {
 				decided, _ := f.tracker.setOutcome(a, outcomeNoEffect)
@@ -82,18 +82,20 @@ func (f *batchForwarder) attemptDelivery(a *batchAttempt, lead cluster.Leadershi
 	}
 }
 
-type submitStatus int
+type batchSubmitStatus int
 
 const (
-	statusUnsent   submitStatus = iota // it did not reach the leader
-	statusRejected                     // the leader did not append it in this request
-	statusUnknown                      // it may be in the log
-	statusApplied                      // the commands have completed
+	statusUnsent   batchSubmitStatus = iota // it did not reach the leader
+	statusRejected                          // this request did not append the batch
+	statusUnknown                           // it may be in the log
+	statusApplied                           // the commands have completed
 )
 
 // submit sends a to the leader once.
-func (f *batchForwarder) submit(lead cluster.Leadership, a *batchAttempt, request *nodepb.SubmitRequest) submitStatus {
-	request.OldestPending = f.tracker.oldestPendingNumber()
+func (f *batchForwarder) submit(
+	lead cluster.Leadership, a *batchSubmitAttempt, request *nodepb.SubmitRequest,
+) batchSubmitStatus {
+	request.OldestPending = f.tracker.oldestPendingBatchNumber()
 	if lead.Self {
 		return f.submitLocal(a, request)
 	}
@@ -125,7 +127,7 @@ func (f *batchForwarder) submit(lead cluster.Leadership, a *batchAttempt, reques
 	return f.handleResponse(a, &response)
 }
 
-func (f *batchForwarder) handleResponse(a *batchAttempt, r *nodepb.SubmitResponse) submitStatus {
+func (f *batchForwarder) handleResponse(a *batchSubmitAttempt, r *nodepb.SubmitResponse) batchSubmitStatus {
 	switch r.Outcome {
 	case nodepb.SubmitResponse_OUTCOME_REJECTED:
 		return statusRejected
@@ -148,7 +150,7 @@ func (f *batchForwarder) handleResponse(a *batchAttempt, r *nodepb.SubmitRespons
 }
 
 // submitLocal is submit for the leader's own batches, without an RPC.
-func (f *batchForwarder) submitLocal(a *batchAttempt, request *nodepb.SubmitRequest) submitStatus {
+func (f *batchForwarder) submitLocal(a *batchSubmitAttempt, request *nodepb.SubmitRequest) batchSubmitStatus {
 	item := f.log.inbox.submit(f.log.cluster.NodeID(), request)
 	select {
 	case <-item.done:
@@ -169,10 +171,10 @@ func (f *batchForwarder) submitLocal(a *batchAttempt, request *nodepb.SubmitRequ
 }
 
 // buildRequest encodes an attempt.
-func (f *batchForwarder) buildRequest(a *batchAttempt) *nodepb.SubmitRequest {
+func (f *batchForwarder) buildRequest(a *batchSubmitAttempt) *nodepb.SubmitRequest {
 	self, incarnation := f.log.cluster.NodeID(), f.log.cluster.Incarnation()
 	return &nodepb.SubmitRequest{
 		Epoch: a.epoch, Incarnation: incarnation, Number: a.number, Commands: uint32(len(a.commands)),
-		Batch: batching.AppendBatch(nil, self, incarnation, a.number, a.commands.Encoded()),
+		Batch: batching.AppendEncodedBatch(nil, self, incarnation, a.number, a.commands.Encoded()),
 	}
 }

@@ -15,7 +15,7 @@ type stalenessTracker struct {
 	applied func() uint64
 
 	mu     sync.Mutex
-	points []commitObservation // ascending in both fields; only the first can be applied
+	points []commitObservation // ascending in time and index; at most the first one is already applied
 	valid  bool                // points[0] is applied
 }
 
@@ -29,8 +29,8 @@ func newStalenessTracker(c Clock, applied func() uint64) *stalenessTracker {
 	return &stalenessTracker{clock: c, applied: applied}
 }
 
-// recordConfirmation records that a confirmed leader had commit index commit at the given local monotonic time.
-func (f *stalenessTracker) recordConfirmation(at time.Duration, commit uint64) {
+// recordLeaderCommitIndex records that a confirmed leader had commit index commit at the given local monotonic time.
+func (f *stalenessTracker) recordLeaderCommitIndex(at time.Duration, commit uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if n := len(f.points); n > 0 && at <= f.points[n-1].at {
@@ -40,7 +40,7 @@ func (f *stalenessTracker) recordConfirmation(at time.Duration, commit uint64) {
 		f.points = f.points[:maxPoints-1]
 	}
 	f.points = append(f.points, commitObservation{at, commit})
-	f.advanceLocked()
+	f.pruneAppliedObservationsLocked()
 }
 
 // staleness returns the maximum staleness of this node's data, or false if there has been no confirmation since the
@@ -48,14 +48,14 @@ func (f *stalenessTracker) recordConfirmation(at time.Duration, commit uint64) {
 func (f *stalenessTracker) staleness() (time.Duration, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.advanceLocked()
+	f.pruneAppliedObservationsLocked()
 	if !f.valid {
 		return 0, false
 	}
 	return max(0, f.clock.Monotonic()-f.points[0].at), true
 }
 
-func (f *stalenessTracker) advanceLocked() {
+func (f *stalenessTracker) pruneAppliedObservationsLocked() {
 	applied := f.applied()
 	for i := len(f.points) - 1; i >= 0; i-- {
 		if f.points[i].commit <= applied {

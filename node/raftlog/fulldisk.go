@@ -13,7 +13,7 @@ const fullDiskRetryAfter = 10 * time.Second
 
 // checkDiskSpace rejects a command that adds data while the disk is full.
 func (l *Log) checkDiskSpace(c *fsmpb.Command) error {
-	if !growsData(c) {
+	if !canGrowStoredData(c) {
 		return nil
 	}
 	full := l.cluster.CheckDiskSpace()
@@ -27,9 +27,9 @@ func (l *Log) checkDiskSpace(c *fsmpb.Command) error {
 	}
 }
 
-// growsData reports whether a command can grow the data significantly. Accounts and policies are exempt: they are few,
-// and operators must be able to change them.
-func growsData(c *fsmpb.Command) bool {
+// canGrowStoredData reports whether a command can grow the data significantly. Accounts and policies are exempt: they
+// are few, and operators must be able to change them.
+func canGrowStoredData(c *fsmpb.Command) bool {
 	switch c.Kind.(type) {
 	case *fsmpb.Command_CreateSession, *fsmpb.Command_PatchAttributes, *fsmpb.Command_AlterSession,
 		*fsmpb.Command_PatchPreferences, *fsmpb.Command_BeginImport, *fsmpb.Command_ImportUsers,

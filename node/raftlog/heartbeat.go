@@ -35,8 +35,8 @@ type heartbeatSender struct {
 	skewed map[string]bool // voters already warned about; used only by run's goroutine
 }
 
-// leadershipConfirmation records a time at which this node was the leader, the commit index then, and the other nodes'
-// clock readings from before it.
+// leadershipConfirmation records a time at which this node was known to be the leader, the commit index at that time,
+// and the other nodes' clock readings taken before that time.
 type leadershipConfirmation struct {
 	at     time.Duration // local monotonic clock
 	commit uint64
@@ -180,7 +180,7 @@ func (b *heartbeatSender) countAckLocked(r *heartbeatRound, epoch uint64, m clus
 	}
 	if leads, ok := b.log.cluster.LeaderEpoch(); ok && leads == epoch && (!b.confirmed.ok || r.at > b.confirmed.at) {
 		b.confirmed = r.leadershipConfirmation
-		b.log.freshness.recordConfirmation(r.at, r.commit)
+		b.log.freshness.recordLeaderCommitIndex(r.at, r.commit)
 	}
 }
 
@@ -234,7 +234,7 @@ func (l *Log) handleHeartbeat(heartbeat *nodepb.Heartbeat) *nodepb.HeartbeatResp
 	l.time.observeLeaderTime(heartbeat.Epoch, heartbeat.TimeMs*1000)
 	l.liveness.update(int(heartbeat.MembersAlive), int(heartbeat.FailuresTolerated))
 	if heartbeat.Confirmed && heartbeat.Incarnation == l.cluster.Incarnation() {
-		l.freshness.recordConfirmation(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
+		l.freshness.recordLeaderCommitIndex(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
 	}
 	return &nodepb.HeartbeatResponse{
 		Term: l.cluster.Term(), WallUs: l.config.Clock.Wall().UnixMicro(), AppliedIndex: l.cluster.AppliedIndex(),

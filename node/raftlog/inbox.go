@@ -39,41 +39,42 @@ func (i *batchSubmission) isRejected() bool {
 	}
 }
 
-// originDedupState is the leader's per-epoch record of one node's batches, for deduplicating retries.
-type originDedupState struct {
+// nodeBatchDedupState is the leader's record of one node's batches in the current Raft term, for deduplicating retries.
+type nodeBatchDedupState struct {
 	incarnation uint64
 	oldest      uint64 // lower numbers are finished at the origin
 	items       map[uint64]*batchSubmission
 }
 
-// leaderInbox receives all nodes' batches on the leader, including its own. It serves one epoch at a time.
+// leaderInbox receives all nodes' batches on the leader, including its own. It serves one Raft term (epoch) at a time.
 type leaderInbox struct {
 	limits  Limits
 	mu      sync.Mutex
 	epoch   uint64 // current, or the last one while closed
 	closed  bool
 	queue   []*batchSubmission
-	origins map[string]*originDedupState
+	origins map[string]*nodeBatchDedupState
 	ready   chan struct{} // capacity 1: signals new batches
 }
 
 func newLeaderInbox(l Limits) *leaderInbox {
-	return &leaderInbox{limits: l, closed: true, origins: map[string]*originDedupState{}, ready: make(chan struct{}, 1)}
+	return &leaderInbox{limits: l, closed: true, origins: map[string]*nodeBatchDedupState{}, ready: make(chan struct{}, 1)}
 }
 
-// openEpoch starts an epoch. Reopening the same epoch keeps its deduplication state.
+// openEpoch starts accepting batches for the Raft term epoch. Reopening the same term keeps its deduplication state.
 func (b *leaderInbox) openEpoch(epoch uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.rejectQueueLocked()
 	if epoch != b.epoch {
-		b.epoch, b.origins = epoch, map[string]*originDedupState{}
+		b.epoch, b.origins = epoch, map[string]*nodeBatchDedupState{}
 	}
 	b.closed = false
 }
 
-// closeEpoch ends the epoch and rejects the queued batches, which are in no entry. Proposed batches still complete when
-// applied, because entries committed just before leadership was lost are applied afterward.
+// closeEpoch stops accepting batches for the current Raft term and rejects the queued ones, which are not in any log
+// entry. Proposed batches still complete when applied, because entries committed just before leadership was lost are
+// applied afterward.
 func (b *leaderInbox) closeEpoch() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -102,11 +103,11 @@ func (b *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmiss
 	}
 	o := b.origins[from]
 	if o == nil || o.incarnation < r.Incarnation {
-		o = &originDedupState{incarnation: r.Incarnation, items: map[uint64]*batchSubmission{}}
+		o = &nodeBatchDedupState{incarnation: r.Incarnation, items: map[uint64]*batchSubmission{}}
 		b.origins[from] = o
 	}
 	if o.incarnation > r.Incarnation {
-		return rejectSubmission(fresh) // from before the origin's restart; no caller is waiting
+		return rejectSubmission(fresh) // sent before the submitting node restarted; no caller is waiting
 	}
 	if known := o.items[r.Number]; known != nil && !known.isRejected() {
 		return known
@@ -129,20 +130,21 @@ func rejectSubmission(i *batchSubmission) *batchSubmission {
 	return i
 }
 
-func (o *originDedupState) pruneBelow(oldest uint64) {
-	if oldest <= o.oldest {
+func (o *nodeBatchDedupState) pruneBelow(oldestBatchNumber uint64) {
+	if oldestBatchNumber <= o.oldest {
 		return
 	}
-	o.oldest = oldest
+	o.oldest = oldestBatchNumber
 	for number := range o.items {
-		if number < oldest {
+		if number < oldestBatchNumber {
 			delete(o.items, number)
 		}
 	}
 }
 
-// hasEpoch reports whether this inbox received the batches of epoch.
-func (b *leaderInbox) hasEpoch(epoch uint64) bool {
+// receivedBatchesOfEpoch reports whether this inbox received the batches of the Raft term epoch, that is, whether this
+// node led that term.
+func (b *leaderInbox) receivedBatchesOfEpoch(epoch uint64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.epoch == epoch
@@ -158,9 +160,9 @@ func (b *leaderInbox) backlog() (batches, commands int) {
 	return len(b.queue), commands
 }
 
-// countOrigins returns the number of distinct nodes with a batch in items or in the queue. A node whose batch has just
-// completed may be in both.
-func (b *leaderInbox) countOrigins(items []*batchSubmission) int {
+// countSubmittingNodes returns the number of distinct nodes with a batch in items or in the queue. A node whose batch
+// has just completed may be in both.
+func (b *leaderInbox) countSubmittingNodes(items []*batchSubmission) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	nodes := make(map[string]bool, len(items))
@@ -173,8 +175,8 @@ func (b *leaderInbox) countOrigins(items []*batchSubmission) int {
 	return len(nodes)
 }
 
-// takeForEntry removes the head of the queue, within the limits of one entry.
-func (b *leaderInbox) takeForEntry() (items []*batchSubmission) {
+// takeBatchesForNextEntry removes and returns as many batches from the front of the queue as fit into one log entry.
+func (b *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n, commands, bytes := 0, 0, 0
@@ -193,7 +195,8 @@ func (b *leaderInbox) takeForEntry() (items []*batchSubmission) {
 	return items
 }
 
-// onBatchApplied is called by the state machine for every batch of an entry of the inbox's epoch.
+// onBatchApplied is called by the state machine for every batch that it applies from the Raft term (epoch) that this
+// inbox serves.
 func (b *leaderInbox) onBatchApplied(
 	epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result,
 ) {

@@ -13,27 +13,28 @@ import (
 	"github.com/hydrastore/hydrastore/node/nodepb"
 )
 
-// leader runs a node's leader duties: it keeps time, turns batches into log entries, ticks, and sends heartbeats. Every
-// step names its epoch, so a leader that was deposed without noticing does no harm.
+// leader runs a node's leader duties: it keeps the cluster clock, turns batches into log entries, writes entries that
+// only advance time, and sends heartbeats. Every step carries its Raft term (epoch), so a leader that was deposed
+// without noticing does no harm.
 type leader struct {
 	log *Log
 
-	epoch    atomic.Uint64 // in which this node leads and keeps time; 0 = not the leader
+	epoch    atomic.Uint64 // Raft term in which this node leads and keeps the cluster clock; 0 = not the leader
 	inFlight chan struct{} // semaphore for entries in flight
-	kick     chan struct{} // capacity 1: requests a tick for an overdue deadline
+	kick     chan struct{} // capacity 1: requests an entry that advances time past an overdue deadline
 
 	heartbeats *heartbeatSender
-	pacer      removalPacer  // of removals; used only by tick
-	requests   atomic.Uint64 // count of read index requests and write entries
+	pacer      expiredSessionRemovalPacer // of removals; used only by tick
+	requests   atomic.Uint64              // count of read index requests and write entries
 
 	mu          sync.Mutex
-	entryLinger entryLinger
+	entryLinger entryBatchingPolicy
 }
 
 func newLeader(log *Log) *leader {
 	return &leader{
 		log: log, inFlight: make(chan struct{}, log.config.Limits.EntriesInFlight), kick: make(chan struct{}, 1),
-		heartbeats: newHeartbeatSender(log), entryLinger: newEntryLinger(log.config.Limits.ExtendedLinger),
+		heartbeats: newHeartbeatSender(log), entryLinger: newEntryBatchingPolicy(log.config.Limits.ExtendedLinger),
 	}
 }
 
@@ -51,7 +52,7 @@ func (l *leader) run(ctx context.Context) {
 	}
 }
 
-// leadEpoch runs the leader's duties for one epoch, until leadership changes.
+// leadEpoch runs the leader's duties for one Raft term (epoch), until leadership changes.
 func (l *leader) leadEpoch(ctx context.Context, epoch uint64, changed <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -67,7 +68,7 @@ func (l *leader) leadEpoch(ctx context.Context, epoch uint64, changed <-chan str
 		return
 	}
 	l.log.time.beginEpoch(epoch, start)
-	if !l.commitStartTime(ctx, epoch) {
+	if !l.commitInitialLeaderTime(ctx, epoch) {
 		return
 	}
 	l.log.inbox.openEpoch(epoch)
@@ -80,17 +81,18 @@ func (l *leader) leadEpoch(ctx context.Context, epoch uint64, changed <-chan str
 
 	var work sync.WaitGroup
 	work.Go(func() { l.proposeLoop(ctx, epoch) })
-	work.Go(func() { l.tickLoop(ctx, epoch) })
+	work.Go(func() { l.expiryTickLoop(ctx, epoch) })
 	work.Go(func() { l.heartbeats.run(ctx, epoch) })
 	work.Go(func() { l.log.hooks.Leading(ctx) })
 	work.Wait()
 }
 
-// commitStartTime commits the epoch's time before any read or write is served. After a long loss of quorum the
-// replicated clock is stale, and readers would see sessions that have expired since.
-func (l *leader) commitStartTime(ctx context.Context, epoch uint64) bool {
+// commitInitialLeaderTime commits an entry with the new leader's time before any read or write is served. After a long
+// loss of quorum the replicated clock is stale, and readers would otherwise see sessions that expired during the
+// outage.
+func (l *leader) commitInitialLeaderTime(ctx context.Context, epoch uint64) bool {
 	for ctx.Err() == nil {
-		if l.tickOnce(ctx, epoch) {
+		if l.commitLeaderTime(ctx, epoch) {
 			return true
 		}
 		select {
@@ -115,8 +117,8 @@ func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 			case <-ctx.Done():
 				return
 			}
-			l.awaitBatches(ctx)
-			items := l.log.inbox.takeForEntry()
+			l.waitForMoreBatches(ctx)
+			items := l.log.inbox.takeBatchesForNextEntry()
 			if len(items) == 0 {
 				<-l.inFlight
 				break
@@ -126,8 +128,8 @@ func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
 	}
 }
 
-// awaitBatches delays an entry briefly for the other nodes' batches; see entryLinger.
-func (l *leader) awaitBatches(ctx context.Context) {
+// waitForMoreBatches delays an entry briefly for the other nodes' batches; see entryLinger.
+func (l *leader) waitForMoreBatches(ctx context.Context) {
 	l.mu.Lock()
 	linger := l.entryLinger
 	l.mu.Unlock()
@@ -156,10 +158,10 @@ func (l *leader) proposeEntry(epoch uint64, items []*batchSubmission) {
 		it.encoded = nil // the entry holds the data; the submission stays for deduplication
 		commands += it.commands
 	}
-	proposal, ok := l.proposeWithTime(epoch, batches)
+	proposal, ok := l.proposeWithLeaderTime(epoch, batches)
 	if !ok {
 		<-l.inFlight
-		rejectAll(items)
+		rejectSubmissions(items)
 		return
 	}
 	l.requests.Add(1)
@@ -173,7 +175,7 @@ func (l *leader) proposeEntry(epoch uint64, items []*batchSubmission) {
 		took := time.Since(started)
 		l.mu.Lock()
 		_, behind := l.log.inbox.backlog()
-		l.entryLinger.recordEntry(l.log.inbox.countOrigins(items), commands, behind, took)
+		l.entryLinger.recordEntry(l.log.inbox.countSubmittingNodes(items), commands, behind, took)
 		l.mu.Unlock()
 		<-l.inFlight
 		l.log.metrics.commitSeconds.Observe(took.Seconds())
@@ -183,7 +185,7 @@ func (l *leader) proposeEntry(epoch uint64, items []*batchSubmission) {
 
 // finishSubmissions completes the batches that the state machine has not completed when their proposal finishes. They
 // are rejected only if the entry is definitely not in the log, because a rejected batch is resent under a new number.
-// If the entry was ignored or its results were not delivered, the origin learns the outcome from the log.
+// If the entry was ignored or its results were not delivered, the submitting node learns the outcome from the log.
 func finishSubmissions(items []*batchSubmission, err error) {
 	outcome := nodepb.SubmitResponse_OUTCOME_UNKNOWN
 	if errors.Is(err, cluster.ErrNotLeader) {
@@ -194,23 +196,25 @@ func finishSubmissions(items []*batchSubmission, err error) {
 	}
 }
 
-// proposeWithTime proposes an entry stamped with leader time. It returns false if this node is not the leader of epoch.
-func (l *leader) proposeWithTime(epoch uint64, batches [][]byte) (*cluster.Proposal, bool) {
+// proposeWithLeaderTime proposes an entry stamped with leader time. It returns false if this node is not the leader in
+// the Raft term epoch.
+func (l *leader) proposeWithLeaderTime(epoch uint64, batches [][]byte) (*cluster.Proposal, bool) {
 	now, ok := l.leaderTimeMS(epoch)
 	if !ok {
 		return nil, false
 	}
-	return l.log.cluster.Propose(batching.AppendEntry(nil, l.log.machine.FormatLevel(), now, epoch, batches)), true
+	return l.log.cluster.Propose(batching.AppendEncodedEntry(nil, l.log.machine.FormatLevel(), now, epoch, batches)), true
 }
 
-// leaderTimeMS returns leader time, or false if this node is not the leader of epoch.
+// leaderTimeMS returns the leader's clock in Unix milliseconds, or false if this node is not the leader in the Raft
+// term epoch.
 func (l *leader) leaderTimeMS(epoch uint64) (ms int64, ok bool) {
 	now, ok := l.log.time.now(epoch)
 	current, leads := l.log.cluster.LeaderEpoch()
 	return now, ok && leads && current == epoch
 }
 
-func rejectAll(items []*batchSubmission) {
+func rejectSubmissions(items []*batchSubmission) {
 	for _, it := range items {
 		rejectSubmission(it)
 	}

@@ -7,7 +7,7 @@ import (
 
 func TestEntryLinger_WaitsForRecentWriters(t *testing.T) {
 	t.Parallel()
-	c := newEntryLinger(true)
+	c := newEntryBatchingPolicy(true)
 	if !c.isEntryFull(1, 1) {
 		t.Error("the first entry waits")
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 )
 
-// livenessReport holds the leader's last report of how many members are alive and how many more may fail.
-type livenessReport struct {
+// memberLivenessCounts holds the leader's last report of how many members are alive and how many more may fail.
+type memberLivenessCounts struct {
 	clock Clock
 
 	mu        sync.Mutex
@@ -17,25 +17,25 @@ type livenessReport struct {
 	at        time.Duration // by the node's monotonic clock
 }
 
-func (a *livenessReport) update(n, tolerated int) {
+func (a *memberLivenessCounts) update(n, tolerated int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.n, a.tolerated, a.at = n, tolerated, a.clock.Monotonic()
 }
 
 // aliveCount returns the number of live members, or 1 without a recent report.
-func (a *livenessReport) aliveCount() int {
+func (a *memberLivenessCounts) aliveCount() int {
 	n, _ := a.last()
 	return n
 }
 
 // failuresTolerated returns how many more servers may fail, or 0 without a recent report.
-func (a *livenessReport) failuresTolerated() int {
+func (a *memberLivenessCounts) failuresTolerated() int {
 	_, tolerated := a.last()
 	return tolerated
 }
 
-func (a *livenessReport) last() (n, tolerated int) {
+func (a *memberLivenessCounts) last() (n, tolerated int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.n == 0 || a.clock.Monotonic()-a.at >= livenessWindow {
@@ -55,8 +55,8 @@ func failuresTolerated(members []cluster.Member) int {
 			}
 		}
 	}
-	return spareVoters(voters, healthy)
+	return healthyVotersBeyondQuorum(voters, healthy)
 }
 
-// spareVoters returns the number of healthy voters beyond a majority.
-func spareVoters(voters, healthy int) int { return max(0, healthy-(voters/2+1)) }
+// healthyVotersBeyondQuorum returns the number of healthy voters beyond a majority.
+func healthyVotersBeyondQuorum(voters, healthy int) int { return max(0, healthy-(voters/2+1)) }

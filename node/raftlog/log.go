@@ -29,7 +29,7 @@ type Config struct {
 
 // Limits bounds the queues of a Log. All values must be positive.
 type Limits struct {
-	batching.Limits     // an entry has the limits of a batch
+	batching.Limits     // a log entry has the same size limits as a batch
 	WaitingReads    int // reads waiting for a read index; further reads are rejected
 	EntriesInFlight int // concurrent proposals of the leader
 	InboxBatches    int // batches queued at the leader
@@ -59,16 +59,16 @@ type Log struct {
 	machine *fsm.Machine
 	cluster *cluster.Cluster
 
-	time      *timekeeper
+	time      *leaderTimeClock
 	freshness *stalenessTracker
-	tracker   *attemptTracker
-	outbox    *batching.Outbox
+	tracker   *batchAttemptTracker
+	outbox    *batching.CommandOutbox
 	inbox     *leaderInbox
 	leader    *leader
 	reads     *readGate
 	peers     *peerTracker
-	liveness  *livenessReport
-	barriers  barrierQueue
+	liveness  *memberLivenessCounts
+	barriers  betweenEntriesTaskQueue
 
 	stopped  chan struct{} // closed at shutdown to release all waiters
 	stopOnce sync.Once
@@ -76,12 +76,14 @@ type Log struct {
 	work     sync.WaitGroup
 }
 
-// New returns an unopened log. Opening is separate because the state machine needs Awaits first.
+// New returns an unopened log. Opening is a separate step because the state machine, which Open takes, must be created
+// with the log's NeedsResults method.
 func New(c Config) *Log {
 	l := &Log{
 		config: c, logger: c.Logger, metrics: newMetrics(), stopped: make(chan struct{}),
-		time: newTimekeeper(c.Clock), tracker: newAttemptTracker(), inbox: newLeaderInbox(c.Limits), peers: newPeerTracker(),
-		liveness: &livenessReport{clock: c.Clock},
+		time: newLeaderTimeClock(c.Clock), tracker: newBatchAttemptTracker(), inbox: newLeaderInbox(c.Limits),
+		peers:    newPeerTracker(),
+		liveness: &memberLivenessCounts{clock: c.Clock},
 	}
 	l.outbox = batching.New(c.Limits.Limits, (&batchForwarder{log: l, tracker: l.tracker}).deliver)
 	l.reads = newReadGate(l)
@@ -131,7 +133,7 @@ func (l *Log) Close(ctx context.Context) error {
 }
 
 // Submit appends one command to the log and returns its result and the index of its entry. For errors, see
-// batching.Outbox.Submit. CodeUnavailable is also returned for a hung or full disk.
+// batching.CommandOutbox.Submit. CodeUnavailable is also returned for a hung or full disk.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	if err := l.checkHungDisk(); err != nil {
 		return nil, 0, err
@@ -141,7 +143,7 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 	}
 	result, index, err := l.outbox.Submit(ctx, c)
 	if err != nil {
-		err = l.annotateHungDisk(err)
+		err = l.annotateErrorIfDiskHung(err)
 	}
 	return result, index, err
 }
@@ -157,7 +159,7 @@ func (l *Log) ConfirmRead(ctx context.Context) (index uint64, timeMS int64, err 
 	}
 	point, err := l.reads.wait(ctx)
 	if err != nil {
-		err = l.annotateHungDisk(err)
+		err = l.annotateErrorIfDiskHung(err)
 	}
 	return point.index, point.timeMS, err
 }
@@ -165,7 +167,8 @@ func (l *Log) ConfirmRead(ctx context.Context) (index uint64, timeMS int64, err 
 // Backlog returns the number of this node's batches in flight and of its queued commands.
 func (l *Log) Backlog() (batches, commands int) { return l.outbox.Backlog() }
 
-// Staleness returns the maximum staleness of this node's data, or false if it is unknown since the start.
+// Staleness returns the maximum staleness of this node's data, or false if no leader has confirmed the data since this
+// node started.
 func (l *Log) Staleness() (time.Duration, bool) { return l.freshness.staleness() }
 
 // AppliedIndex returns the index of the last entry that this node has applied.

@@ -30,18 +30,18 @@ func (m *clusterFSM) Apply(entries []cluster.Entry) error {
 	return nil
 }
 
-// NeedsResults reports whether this node needs a batch's results, as its origin or as the leader that proposed it. The
-// state machine calls it.
+// NeedsResults reports whether this node needs a batch's results, because it submitted the batch or proposed it as the
+// leader. The state machine calls it.
 func (l *Log) NeedsResults(term uint64, origin string, incarnation uint64) bool {
-	return l.inbox.hasEpoch(term) || origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
+	return l.inbox.receivedBatchesOfEpoch(term) || origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
 }
 
 func (m *clusterFSM) deliverResults(e cluster.Entry, applied *fsm.ApplyResult) {
 	if applied.Ignored {
-		return // stamped with another epoch; the origins resend its batches
+		return // the entry is stamped with another Raft term; the submitting nodes resend its batches
 	}
 	commands := 0
-	defer func() { m.log.cluster.CountAppliedCommands(commands) }()
+	defer func() { m.log.cluster.CountCommandsTowardSnapshot(commands) }()
 	self, incarnation := m.log.cluster.NodeID(), m.log.cluster.Incarnation()
 	for _, b := range applied.Batches {
 		commands += len(b.Results)
@@ -58,16 +58,16 @@ func (m *clusterFSM) Established(l cluster.Leadership) {
 }
 
 func (m *clusterFSM) Snapshot() (cluster.Snapshot, error) {
-	return hookedSnapshot{Snapshot: m.fsm.Snapshot(), before: m.log.hooks.Snapshot}, nil
+	return snapshotWithPreWriteHook{Snapshot: m.fsm.Snapshot(), before: m.log.hooks.Snapshot}, nil
 }
 
-// hookedSnapshot calls the Snapshot hook before it is written.
-type hookedSnapshot struct {
+// snapshotWithPreWriteHook calls the Snapshot hook before it is written.
+type snapshotWithPreWriteHook struct {
 	*fsm.Snapshot
 	before func(index uint64)
 }
 
-func (s hookedSnapshot) WriteTo(w io.Writer) (int64, error) {
+func (s snapshotWithPreWriteHook) WriteTo(w io.Writer) (int64, error) {
 	s.before(s.Index())
 	return s.Snapshot.WriteTo(w)
 }

@@ -32,7 +32,7 @@ func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 		Applied: s.AppliedIndex,
 	}
 	voters, healthy := 0, 0
-	reports, hasLeader := l.peerReports(ctx, s)
+	reports, hasLeader := l.gatherPeerStatuses(ctx, s)
 	for _, m := range s.Members {
 		report := reports[m.ID]
 		// Without a leader no member is replicating, so none is healthy. Alive still shows which ones respond.
@@ -47,7 +47,7 @@ func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 		}
 	}
 	if hasLeader {
-		status.Failures = spareVoters(voters, healthy)
+		status.Failures = healthyVotersBeyondQuorum(voters, healthy)
 		status.Healthy = healthy == voters && voters > 0
 	}
 	return status
@@ -84,15 +84,16 @@ func (l *Log) SettingsMismatches() (names []string) {
 	return names
 }
 
-// peerReports returns the leader's view of the members, querying it if necessary, and whether a leader provided it.
-// Without a leader it returns each member's own report, so that the status shows missing nodes even without a quorum.
-func (l *Log) peerReports(
+// gatherPeerStatuses returns the leader's view of the members, querying it if necessary, and whether a leader provided
+// it. Without a leader it returns each member's own report, so that the status shows missing nodes even without a
+// quorum.
+func (l *Log) gatherPeerStatuses(
 	ctx context.Context,
 	s cluster.Status,
 ) (reports map[string]*nodepb.PeersResponse_Peer, hasLeader bool) {
 	reports = map[string]*nodepb.PeersResponse_Peer{}
 	if s.LeaderID == s.NodeID {
-		for _, p := range l.reportPeers().Peers {
+		for _, p := range l.localPeerStatuses().Peers {
 			reports[p.Id] = p
 		}
 		return reports, true
@@ -100,7 +101,7 @@ func (l *Log) peerReports(
 	if s.LeaderID != "" {
 		queryCtx, cancel := context.WithTimeout(ctx, peerReportTimeout)
 		defer cancel()
-		if reply := l.queryPeers(queryCtx, s.LeaderID); reply != nil {
+		if reply := l.queryPeerStatusesFrom(queryCtx, s.LeaderID); reply != nil {
 			for _, p := range reply.Peers {
 				reports[p.Id] = p
 			}
@@ -124,7 +125,7 @@ func (l *Log) queryMemberReports(ctx context.Context, s cluster.Status) []*nodep
 			continue
 		}
 		wg.Go(func() {
-			for _, p := range l.queryPeers(ctx, m.ID).GetPeers() {
+			for _, p := range l.queryPeerStatusesFrom(ctx, m.ID).GetPeers() {
 				if p.Id == m.ID {
 					reports[i] = &nodepb.PeersResponse_Peer{
 						Id: p.Id, AppliedIndex: p.AppliedIndex, Version: p.Version, LastContactUs: -1, DiskFree: p.DiskFree,
@@ -137,8 +138,8 @@ func (l *Log) queryMemberReports(ctx context.Context, s cluster.Status) []*nodep
 	return slices.DeleteFunc(reports, func(p *nodepb.PeersResponse_Peer) bool { return p == nil })
 }
 
-// queryPeers returns node id's report on the members, or nil on failure.
-func (l *Log) queryPeers(ctx context.Context, id string) *nodepb.PeersResponse {
+// queryPeerStatusesFrom returns node id's report on the members, or nil on failure.
+func (l *Log) queryPeerStatusesFrom(ctx context.Context, id string) *nodepb.PeersResponse {
 	reply := &nodepb.PeersResponse{}
 	if payload, err := l.cluster.Call(ctx, id, methodPeers, nil); err != nil || proto.Unmarshal(payload, reply) != nil {
 		return nil
@@ -146,8 +147,8 @@ func (l *Log) queryPeers(ctx context.Context, id string) *nodepb.PeersResponse {
 	return reply
 }
 
-// reportPeers returns this node's report on itself and, as leader, on all other nodes.
-func (l *Log) reportPeers() *nodepb.PeersResponse {
+// localPeerStatuses returns this node's report on itself and, as leader, on all other nodes.
+func (l *Log) localPeerStatuses() *nodepb.PeersResponse {
 	reply := l.peers.report(l.config.Clock.Monotonic())
 	reply.Peers = append(reply.Peers, &nodepb.PeersResponse_Peer{
 		Id: l.cluster.NodeID(), AppliedIndex: l.cluster.AppliedIndex(), Version: l.config.Version,

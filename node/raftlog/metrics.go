@@ -78,7 +78,7 @@ func (l *Log) collectPeerMetrics(out metric.SampleWriter) {
 		calls    = "Calls between nodes: sent by this node, served by it."
 		failures = "Calls of this node that failed: unreachable (certainly not executed) or unknown."
 	)
-	peer, gossip := l.cluster.LinkStats(), l.cluster.GossipStats()
+	peer, gossip := l.cluster.PeerConnectionStats(), l.cluster.GossipStats()
 	out.Counter("peer_bytes_total", bytes, float64(peer.BytesRead), "direction", "in")
 	out.Counter("peer_bytes_total", bytes, float64(peer.BytesWritten), "direction", "out")
 	out.Counter("peer_calls_total", calls, float64(peer.CallsSent), "side", "sent")

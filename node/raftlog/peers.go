@@ -18,7 +18,7 @@ type peerState struct {
 	applied uint64
 	version string
 	free    *uint64
-	at      time.Duration // of the reply, by the leader's monotonic clock
+	at      time.Duration // time of the reply, by the leader's monotonic clock
 }
 
 func newPeerTracker() *peerTracker { return &peerTracker{last: map[string]peerState{}} }

@@ -22,19 +22,19 @@ type readPoint struct {
 // readGate obtains read indexes for linearizable reads. One request to the leader serves all waiting reads.
 type readGate struct {
 	log       *Log
-	coalescer *batching.Coalescer[readPoint]
-	queryCtx  sharedQueryContext // needs no lock, because rounds are sequential
+	coalescer *batching.QueryCoalescer[readPoint]
+	queryCtx  sharedReadIndexContext // needs no lock, because rounds are sequential
 }
 
 func newReadGate(l *Log) *readGate {
-	g := &readGate{log: l, queryCtx: sharedQueryContext{stopped: l.stopped}}
-	g.coalescer = batching.NewCoalescer(l.config.Limits.WaitingReads, func(reads int) (readPoint, error) {
+	g := &readGate{log: l, queryCtx: sharedReadIndexContext{stopped: l.stopped}}
+	g.coalescer = batching.NewQueryCoalescer(l.config.Limits.WaitingReads, func(reads int) (readPoint, error) {
 		l.metrics.readsPerRound.Observe(float64(reads))
 		return g.fetchReadPoint()
 	})
-	g.coalescer.SetFastPath(func(ctx context.Context) (readPoint, error) {
+	g.coalescer.SetDirectQuery(func(ctx context.Context) (readPoint, error) {
 		l.metrics.readsPerRound.Observe(1)
-		point, _, err := g.queryLeader(ctx)
+		point, _, err := g.queryLeaderForReadIndex(ctx)
 		return point, err
 	})
 	return g
@@ -56,7 +56,7 @@ func (g *readGate) wait(ctx context.Context) (readPoint, error) {
 // all reads of the round began earlier and have timed out by then.
 func (g *readGate) fetchReadPoint() (readPoint, error) {
 	began := time.Now()
-	point, changed, err := g.queryLeader(context.Background())
+	point, changed, err := g.queryLeaderForReadIndex(context.Background())
 	if err == nil { // the common case, which needs no timer
 		return point, nil
 	}
@@ -73,14 +73,15 @@ func (g *readGate) fetchReadPoint() (readPoint, error) {
 		case <-g.log.stopped:
 			return readPoint{}, session.ErrStopping()
 		}
-		if point, changed, err = g.queryLeader(ctx); err == nil {
+		if point, changed, err = g.queryLeaderForReadIndex(ctx); err == nil {
 			return point, nil
 		}
 	}
 }
 
-// queryLeader queries the current leader, at most until ctx's deadline. changed is closed when the leader changes.
-func (g *readGate) queryLeader(ctx context.Context) (point readPoint, changed <-chan struct{}, err error) {
+// queryLeaderForReadIndex queries the current leader, at most until ctx's deadline. changed is closed when the leader
+// changes.
+func (g *readGate) queryLeaderForReadIndex(ctx context.Context) (point readPoint, changed <-chan struct{}, err error) {
 	lead, changed := g.log.cluster.Leadership()
 	if lead.NodeID == "" {
 		return readPoint{}, changed, errNotLeading
@@ -89,12 +90,13 @@ func (g *readGate) queryLeader(ctx context.Context) (point readPoint, changed <-
 	if by, ok := ctx.Deadline(); ok && by.Before(g.queryCtx.deadline) {
 		limited = ctx
 	}
-	point, err = g.query(limited, lead)
+	point, err = g.queryReadIndex(limited, lead)
 	return point, changed, err
 }
 
-// query queries the leader once. A follower includes its current term, read after its reads began, as its vote.
-func (g *readGate) query(ctx context.Context, lead cluster.Leadership) (readPoint, error) {
+// queryReadIndex queries the leader once. A follower includes its current term, read after its reads began, as its
+// vote.
+func (g *readGate) queryReadIndex(ctx context.Context, lead cluster.Leadership) (readPoint, error) {
 	g.log.metrics.readRounds.Inc()
 	if lead.Self {
 		response, err := g.log.leaderReadIndex(ctx)
@@ -119,13 +121,13 @@ func (g *readGate) query(ctx context.Context, lead cluster.Leadership) (readPoin
 	return readPoint{index: response.Index, timeMS: response.TimeMs}, nil
 }
 
-// attemptsPerRequest is how many timed-out queries fit into the request timeout.
+// attemptsPerRequest is how many read index queries can time out within one request timeout.
 const attemptsPerRequest = 5
 
-// sharedQueryContext provides the context for queries. It expires after a fraction of the request timeout or on a
+// sharedReadIndexContext provides the context for queries. It expires after a fraction of the request timeout or on a
 // leader change, so a hung leader is abandoned as soon as another is elected. Many queries share one context, because
 // its timer and goroutine cost more than a query.
-type sharedQueryContext struct {
+type sharedReadIndexContext struct {
 	ctx      context.Context
 	changed  <-chan struct{} // cancels ctx, as does stopped
 	stopped  <-chan struct{}
@@ -133,7 +135,7 @@ type sharedQueryContext struct {
 }
 
 // get returns a context that is canceled by changed, and expires after between 3/4 of limit and limit.
-func (a *sharedQueryContext) get(changed <-chan struct{}, limit time.Duration) context.Context {
+func (a *sharedReadIndexContext) get(changed <-chan struct{}, limit time.Duration) context.Context {
 	now := time.Now()
 	if a.changed == changed && a.deadline.Sub(now) > limit*3/4 {
 		return a.ctx

@@ -34,9 +34,9 @@ func errHungDisk(hung error) *session.Error {
 	}
 }
 
-// annotateHungDisk adds the disk's state to an error that a hung disk may have caused. The code is unchanged, because
-// it describes the outcome.
-func (l *Log) annotateHungDisk(err error) error {
+// annotateErrorIfDiskHung adds the disk's state to an error that a hung disk may have caused. The code is unchanged,
+// because it describes the outcome.
+func (l *Log) annotateErrorIfDiskHung(err error) error {
 	code := session.CodeOf(err)
 	if code != session.CodeNoQuorum && code != session.CodeOutcomeUnknown {
 		return err

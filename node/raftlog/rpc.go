@@ -23,21 +23,22 @@ const (
 const codeNotLeading = "not_leading"
 
 func (l *Log) registerHandlers() {
-	l.cluster.Handle(methodSubmit, l.handleSubmit)
-	l.cluster.Handle(methodReadIndex, l.handleReadIndex)
-	l.cluster.HandleInline(methodReadIndex, l.handleReadIndexInline)
-	l.cluster.Handle(methodHeartbeat, func(_ context.Context, _ cluster.Identity, payload []byte) ([]byte, error) {
-		var heartbeat nodepb.Heartbeat
-		if err := proto.Unmarshal(payload, &heartbeat); err != nil {
-			return nil, err
-		}
-		return proto.Marshal(l.handleHeartbeat(&heartbeat))
-	})
-	l.cluster.Handle(methodTime, func(context.Context, cluster.Identity, []byte) ([]byte, error) {
+	l.cluster.RegisterRPCHandler(methodSubmit, l.handleSubmit)
+	l.cluster.RegisterRPCHandler(methodReadIndex, l.handleReadIndex)
+	l.cluster.RegisterNonBlockingRPCHandler(methodReadIndex, l.handleReadIndexInline)
+	l.cluster.RegisterRPCHandler(methodHeartbeat,
+		func(_ context.Context, _ cluster.Identity, payload []byte) ([]byte, error) {
+			var heartbeat nodepb.Heartbeat
+			if err := proto.Unmarshal(payload, &heartbeat); err != nil {
+				return nil, err
+			}
+			return proto.Marshal(l.handleHeartbeat(&heartbeat))
+		})
+	l.cluster.RegisterRPCHandler(methodTime, func(context.Context, cluster.Identity, []byte) ([]byte, error) {
 		return proto.Marshal(l.handleClockQuery())
 	})
-	l.cluster.Handle(methodPeers, func(context.Context, cluster.Identity, []byte) ([]byte, error) {
-		return proto.Marshal(l.reportPeers())
+	l.cluster.RegisterRPCHandler(methodPeers, func(context.Context, cluster.Identity, []byte) ([]byte, error) {
+		return proto.Marshal(l.localPeerStatuses())
 	})
 }
 

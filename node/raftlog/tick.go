@@ -10,18 +10,19 @@ import (
 const (
 	// tickInterval is the minimum interval between entries that only advance time.
 	tickInterval = 100 * time.Millisecond
-	// backlogTickInterval replaces tickInterval during a removal backlog. It is longer, because readers wait for these
-	// entries.
+	// backlogTickInterval replaces tickInterval while expired sessions are waiting to be removed. It is longer, because
+	// readers must wait for each entry that advances time.
 	backlogTickInterval = 3 * tickInterval
-	// maxOverdue is how far leader time may pass a deadline before a reader waits for the replicated clock to catch up. It
-	// stays below the one second that G4 allows. It exceeds backlogTickInterval by enough to commit an entry on a busy
-	// disk; otherwise every reader would wait during a removal backlog.
+	// maxOverdue is how far leader time may pass a session's deadline before a reader waits for the replicated clock to
+	// catch up. It stays below the one second of late expiry that docs/guarantees.md (G4) allows. It exceeds
+	// backlogTickInterval by enough to commit an entry on a busy disk; otherwise every reader would wait during a mass
+	// expiry.
 	maxOverdue = 600 * time.Millisecond
 )
 
-// tickLoop writes an entry that advances time whenever a deadline is due and no other entry has passed it, and then
-// removes the remaining expired sessions.
-func (l *leader) tickLoop(ctx context.Context, epoch uint64) {
+// expiryTickLoop writes an entry that advances time whenever a deadline is due and no other entry has passed it, and
+// then removes the remaining expired sessions.
+func (l *leader) expiryTickLoop(ctx context.Context, epoch uint64) {
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
 	for {
@@ -31,8 +32,8 @@ func (l *leader) tickLoop(ctx context.Context, epoch uint64) {
 		case <-ctx.Done():
 			return
 		}
-		if l.isExpiryDue(epoch) && l.tickOnce(ctx, epoch) {
-			l.removeExpired(ctx, epoch)
+		if l.isExpiryDue(epoch) && l.commitLeaderTime(ctx, epoch) {
+			l.removeExpiredSessions(ctx, epoch)
 		}
 	}
 }
@@ -44,9 +45,9 @@ func (l *leader) isExpiryDue(epoch uint64) bool {
 	return ok && exists && deadline <= now
 }
 
-// tickOnce commits leader time to the log.
-func (l *leader) tickOnce(ctx context.Context, epoch uint64) bool {
-	proposal, ok := l.proposeWithTime(epoch, nil)
+// commitLeaderTime commits leader time to the log.
+func (l *leader) commitLeaderTime(ctx context.Context, epoch uint64) bool {
+	proposal, ok := l.proposeWithLeaderTime(epoch, nil)
 	if !ok {
 		return false
 	}
@@ -63,8 +64,9 @@ func awaitProposal(ctx context.Context, proposal *cluster.Proposal) bool {
 	}
 }
 
-// awaitOverdueExpiries waits until the replicated clock has passed every deadline that is overdue by more than
-// maxOverdue, for example after an election. No reader then sees a session for longer than G4 allows.
+// awaitOverdueExpiries waits until the replicated clock has passed every session deadline that is overdue by more than
+// maxOverdue, for example after an election. Readers then never see an expired session for longer than
+// docs/guarantees.md (G4) allows.
 func (l *leader) awaitOverdueExpiries(ctx context.Context, nowMS int64) error {
 	limit := nowMS - maxOverdue.Milliseconds()
 	if l.log.machine.ClockMS() < limit { // committed but unapplied entries may hold past deadlines
@@ -73,7 +75,7 @@ func (l *leader) awaitOverdueExpiries(ctx context.Context, nowMS int64) error {
 		}
 	}
 	for {
-		if l.noDeadlineBefore(limit) {
+		if l.hasPassedAllExpiriesUpTo(limit) {
 			return nil
 		}
 		select {
@@ -88,14 +90,14 @@ func (l *leader) awaitOverdueExpiries(ctx context.Context, nowMS int64) error {
 	}
 }
 
-// isExpiryCaughtUp reports whether catchUp has nothing to wait for.
+// isExpiryCaughtUp reports whether awaitOverdueExpiries would return without waiting.
 func (l *leader) isExpiryCaughtUp(nowMS int64) bool {
 	limit, commit := nowMS-maxOverdue.Milliseconds(), l.log.cluster.CommitIndex()
-	return l.log.machine.ClockMS() >= limit || l.log.cluster.AppliedIndex() >= commit && l.noDeadlineBefore(limit)
+	return l.log.machine.ClockMS() >= limit || l.log.cluster.AppliedIndex() >= commit && l.hasPassedAllExpiriesUpTo(limit)
 }
 
-// noDeadlineBefore reports whether the replicated clock has passed every deadline up to limit.
-func (l *leader) noDeadlineBefore(limit int64) bool {
+// hasPassedAllExpiriesUpTo reports whether the replicated clock has passed every deadline up to limit.
+func (l *leader) hasPassedAllExpiriesUpTo(timeMS int64) bool {
 	deadline, exists := l.log.machine.NextDeadlineMS()
-	return !exists || deadline > limit || l.log.machine.ClockMS() >= limit
+	return !exists || deadline > timeMS || l.log.machine.ClockMS() >= timeMS
 }

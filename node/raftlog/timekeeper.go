@@ -9,11 +9,11 @@ import (
 // little to affect any deadline noticeably.
 const maxSlewPPM = 500
 
-// maxStepBack limits how far one message can set the estimate back, in µs. It far exceeds the drift between two
-// heartbeats, but keeps a delayed message harmless.
+// maxStepBack limits how far one message from the leader can move this node's estimate of leader time backward, in µs.
+// It far exceeds the drift between two heartbeats, but keeps a delayed message harmless.
 const maxStepBack = 1_000
 
-// timekeeper carries leader time across leader changes.
+// leaderTimeClock carries leader time across leader changes.
 //
 // An election does not read the wall clock again. Each node estimates leader time as the latest value it received plus
 // the monotonic time since, and a new leader continues from the highest estimate of a majority. A leader with a wrong
@@ -21,12 +21,12 @@ const maxStepBack = 1_000
 //
 // Only heartbeats and read index responses update the estimate. Log entries do not: a restarted node replays old ones,
 // which would set time back by the length of its downtime.
-type timekeeper struct {
+type leaderTimeClock struct {
 	clock Clock
 
 	mu      sync.Mutex
 	synced  bool
-	epoch   uint64        // of the last observed leader, or of this node's leadership
+	epoch   uint64        // Raft term of the last observed leader, which may be this node
 	base    int64         // µs since the Unix epoch at monotonic time baseAt
 	baseAt  time.Duration // local monotonic clock
 	leading bool
@@ -34,10 +34,11 @@ type timekeeper struct {
 	slewFor time.Duration // duration of the slew, from baseAt
 }
 
-func newTimekeeper(clock Clock) *timekeeper { return &timekeeper{clock: clock} }
+func newLeaderTimeClock(clock Clock) *leaderTimeClock { return &leaderTimeClock{clock: clock} }
 
-// observeLeaderTime adopts the time of the leader of epoch, unless a newer leader is known or this node is that leader.
-func (t *timekeeper) observeLeaderTime(epoch uint64, us int64) {
+// observeLeaderTime adopts the time us reported by the leader of the Raft term epoch, unless a newer leader is known or
+// this node is that leader.
+func (t *leaderTimeClock) observeLeaderTime(epoch uint64, us int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if epoch < t.epoch || (t.leading && epoch == t.epoch) {
@@ -50,16 +51,16 @@ func (t *timekeeper) observeLeaderTime(epoch uint64, us int64) {
 	t.epoch, t.base, t.baseAt = epoch, us, t.clock.Monotonic()
 }
 
-// estimate returns the latest observed leader time plus the monotonic time since, and that leader's epoch. It returns
-// false if none was observed since the start.
-func (t *timekeeper) estimate() (us int64, epoch uint64, ok bool) {
+// estimate returns the last observed leader time plus the monotonic time elapsed since that observation, and that
+// leader's Raft term. It returns false if this node has observed no leader time since it started.
+func (t *leaderTimeClock) estimate() (us int64, epoch uint64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.nowLocked(), t.epoch, t.synced
 }
 
-// beginEpoch begins this node's leadership of epoch at the given time.
-func (t *timekeeper) beginEpoch(epoch uint64, us int64) {
+// beginEpoch starts this node's clock as leader of the Raft term epoch, at us microseconds since 1970.
+func (t *leaderTimeClock) beginEpoch(epoch uint64, us int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if epoch < t.epoch {
@@ -72,8 +73,8 @@ func (t *timekeeper) beginEpoch(epoch uint64, us int64) {
 	t.epoch, t.base, t.baseAt = epoch, us, t.clock.Monotonic()
 }
 
-// now returns leader time in milliseconds, and whether this node is the timekeeper of epoch.
-func (t *timekeeper) now(epoch uint64) (ms int64, ok bool) {
+// now returns leader time in milliseconds, and whether this node keeps that clock as the leader of the Raft term epoch.
+func (t *leaderTimeClock) now(epoch uint64) (ms int64, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.nowLocked() / 1000, t.leading && t.epoch == epoch
@@ -81,7 +82,7 @@ func (t *timekeeper) now(epoch uint64) (ms int64, ok bool) {
 
 // slew adjusts leader time toward the voters' median wall clock, which is offset µs ahead, during the next interval.
 // The adjustment then stops, because continuing would overshoot by about a second per hour.
-func (t *timekeeper) slew(epoch uint64, offset int64, interval time.Duration) {
+func (t *leaderTimeClock) slew(epoch uint64, offset int64, interval time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.leading || t.epoch != epoch {
@@ -93,7 +94,7 @@ func (t *timekeeper) slew(epoch uint64, offset int64, interval time.Duration) {
 	t.slewFor = interval
 }
 
-func (t *timekeeper) nowLocked() int64 {
+func (t *leaderTimeClock) nowLocked() int64 {
 	elapsed := t.clock.Monotonic() - t.baseAt
 	return t.base + elapsed.Microseconds() + min(elapsed, t.slewFor).Microseconds()*t.slewPPM/1_000_000
 }

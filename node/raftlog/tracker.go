@@ -8,41 +8,45 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// batchAttempt is one submission of a batch, under one number and in one epoch. Only the last three fields change.
-type batchAttempt struct {
+// batchSubmitAttempt is one submission of a batch, with one sequence number and to the leader of one Raft term (epoch).
+// Only the last three fields change.
+type batchSubmitAttempt struct {
 	number   uint64
 	epoch    uint64
 	commands batching.Commands
 
-	unverifiable bool           // a snapshot skipped part of the log, which may have included it
-	outcome      attemptOutcome // set before decided is closed, once
-	decided      chan struct{}  // closed when the outcome is known
+	unverifiable bool                // a snapshot skipped log entries that may have held this batch
+	outcome      batchAttemptOutcome // set before decided is closed, once
+	decided      chan struct{}       // closed when the outcome is known
 }
 
-// attemptOutcome is the result of an attempt.
-type attemptOutcome int
+// batchAttemptOutcome is the result of an attempt.
+type batchAttemptOutcome int
 
 const (
-	outcomePending   attemptOutcome = iota
-	outcomeCompleted                // the commands have their results or errors
-	outcomeNoEffect                 // it definitely has no effect, so the batch may be resent
+	outcomePending   batchAttemptOutcome = iota
+	outcomeCompleted                     // the commands have their results or errors
+	outcomeNoEffect                      // the attempt definitely has no effect, so the batch may be resent
 )
 
-// attemptTracker tracks this node's batches that may be in the log, and learns their outcome from the log itself.
+// batchAttemptTracker tracks this node's batches that may be in the log, and learns their outcome from the log itself.
 //
-// Terms never decrease along the log. Once this node applies the established entry of a later epoch, any earlier batch
-// that it has not seen applied never will be, and may be resent.
-type attemptTracker struct {
+// Raft terms never decrease along the log. Once this node applies the first entry of a later term's leader, any earlier
+// batch that it has not seen applied never will be, and may be resent.
+type batchAttemptTracker struct {
 	mu         sync.Mutex
 	epoch      uint64 // newest established epoch applied by this node
 	lastNumber uint64 // last number assigned
-	waiting    map[uint64]*batchAttempt
+	waiting    map[uint64]*batchSubmitAttempt
 }
 
-func newAttemptTracker() *attemptTracker { return &attemptTracker{waiting: map[uint64]*batchAttempt{}} }
+func newBatchAttemptTracker() *batchAttemptTracker {
+	return &batchAttemptTracker{waiting: map[uint64]*batchSubmitAttempt{}}
+}
 
-// begin starts an attempt for b in epoch. It returns nil if a later epoch is known or all callers have withdrawn.
-func (t *attemptTracker) begin(b *batching.Batch, epoch uint64) *batchAttempt {
+// begin starts an attempt to submit b to the leader of the Raft term epoch. It returns nil if a later term is known or
+// all callers have withdrawn their commands.
+func (t *batchAttemptTracker) begin(b *batching.Batch, epoch uint64) *batchSubmitAttempt {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if epoch < t.epoch {
@@ -53,19 +57,23 @@ func (t *attemptTracker) begin(b *batching.Batch, epoch uint64) *batchAttempt {
 		return nil
 	}
 	t.lastNumber++
-	a := &batchAttempt{number: t.lastNumber, epoch: epoch, commands: commands, decided: make(chan struct{})}
+	a := &batchSubmitAttempt{number: t.lastNumber, epoch: epoch, commands: commands, decided: make(chan struct{})}
 	t.waiting[a.number] = a
 	return a
 }
 
 // setOutcome sets the outcome of a unless it is already set, and returns the effective outcome.
-func (t *attemptTracker) setOutcome(a *batchAttempt, f attemptOutcome) (decided attemptOutcome, first bool) {
+func (t *batchAttemptTracker) setOutcome(
+	a *batchSubmitAttempt, f batchAttemptOutcome,
+) (decided batchAttemptOutcome, first bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.setOutcomeLocked(a, f)
 }
 
-func (t *attemptTracker) setOutcomeLocked(a *batchAttempt, f attemptOutcome) (decided attemptOutcome, first bool) {
+func (t *batchAttemptTracker) setOutcomeLocked(
+	a *batchSubmitAttempt, f batchAttemptOutcome,
+) (decided batchAttemptOutcome, first bool) {
 	if a.outcome != outcomePending {
 		return a.outcome, false
 	}
@@ -76,21 +84,22 @@ func (t *attemptTracker) setOutcomeLocked(a *batchAttempt, f attemptOutcome) (de
 }
 
 // resolve completes the commands of a with their results.
-func (t *attemptTracker) resolve(a *batchAttempt, index uint64, results []*fsmpb.Result) {
+func (t *batchAttemptTracker) resolve(a *batchSubmitAttempt, index uint64, results []*fsmpb.Result) {
 	if _, first := t.setOutcome(a, outcomeCompleted); first {
 		a.commands.Complete(index, results)
 	}
 }
 
 // fail completes the commands of a with err.
-func (t *attemptTracker) fail(a *batchAttempt, err error) {
+func (t *batchAttemptTracker) fail(a *batchSubmitAttempt, err error) {
 	if _, first := t.setOutcome(a, outcomeCompleted); first {
 		a.commands.Fail(err)
 	}
 }
 
-// oldestPendingNumber returns the lowest pending number. The leader may prune all below it.
-func (t *attemptTracker) oldestPendingNumber() uint64 {
+// oldestPendingBatchNumber returns the lowest sequence number of this node's pending batches. The leader may drop its
+// deduplication records below it.
+func (t *batchAttemptTracker) oldestPendingBatchNumber() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	oldest := t.lastNumber + 1
@@ -100,8 +109,8 @@ func (t *attemptTracker) oldestPendingNumber() uint64 {
 	return oldest
 }
 
-// onBatchApplied is called by the state machine for each batch of this node and incarnation.
-func (t *attemptTracker) onBatchApplied(number, index uint64, results []*fsmpb.Result) {
+// onBatchApplied is called by the state machine for each applied batch that this node submitted since it last started.
+func (t *batchAttemptTracker) onBatchApplied(number, index uint64, results []*fsmpb.Result) {
 	t.mu.Lock()
 	a := t.waiting[number]
 	t.mu.Unlock()
@@ -110,8 +119,8 @@ func (t *attemptTracker) onBatchApplied(number, index uint64, results []*fsmpb.R
 	}
 }
 
-// onNewEpoch is called by the state machine when the log has reached a later epoch.
-func (t *attemptTracker) onNewEpoch(epoch uint64) {
+// onNewEpoch is called by the state machine when the log reaches a later Raft term (epoch).
+func (t *batchAttemptTracker) onNewEpoch(epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.epoch = max(t.epoch, epoch)
@@ -128,7 +137,7 @@ func (t *attemptTracker) onNewEpoch(epoch uint64) {
 }
 
 // onRestore is called by the state machine before a snapshot replaces part of the log.
-func (t *attemptTracker) onRestore() {
+func (t *batchAttemptTracker) onRestore() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, a := range t.waiting {

@@ -7,12 +7,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxDerivations bounds the cache: the cluster's keys plus those of a cluster that is being migrated into it.
+// maxDerivations bounds the cache of derived encryption keys. It must hold the cluster's keys plus those of a cluster
+// that is being migrated into it.
 const maxDerivations = 4 * session.MaxSealKeys
 
-// keyDeriver derives seal keys from the node's passphrases. It caches the results, because a repeated migration
+// sealKeyDeriver derives seal keys from the node's passphrases. It caches the results, because a repeated migration
 // supplies the same keys again.
-type keyDeriver struct {
+type sealKeyDeriver struct {
 	passwords  []string
 	hasCurrent bool // the first passphrase is the current one
 
@@ -26,8 +27,8 @@ type derivedKey struct {
 	current bool
 }
 
-// derive is slow unless the result is cached.
-func (t *keyDeriver) derive(r auth.SealKeyParams) derivedKey {
+// derive returns the encryption key for r from the node's passphrases. It is slow unless the result is cached.
+func (t *sealKeyDeriver) derive(r auth.SealKeyParams) derivedKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if known, done := t.cache[r]; done {

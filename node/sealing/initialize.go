@@ -22,13 +22,14 @@ func (m *passphraseMismatchError) Error() string { return m.message }
 
 const (
 	initRetryDelay = 100 * time.Millisecond
-	// keyCheckInterval is how often a node checks for new keys and that its own announcement is still recorded.
+	// keyCheckInterval is how often a node checks for new encryption keys, and that the cluster still records which keys
+	// this node has.
 	keyCheckInterval = time.Second
 )
 
-// Run initializes the ring and then keeps it up to date until ctx is done. The cluster records the keys of a bounded
-// number of nodes and evicts the oldest announcement, which may be that of a long-running node, so Run repeats it when
-// needed.
+// Run initializes the keyring and keeps it up to date until ctx is done. Each node announces in the log which keys it
+// has. The cluster keeps a bounded number of these announcements and evicts the oldest, which may be a running node's,
+// so Run announces again when needed.
 func (s *Keyring) Run(ctx context.Context) {
 	s.initializeWithRetry(ctx)
 	if !s.ready.Load() {
@@ -38,9 +39,9 @@ func (s *Keyring) Run(ctx context.Context) {
 		select {
 		case <-ticker.C:
 			s.deriveNewKeys(ctx)
-			s.announceIfMissing(ctx)
+			s.announceKeyIDsIfUnrecorded(ctx)
 		case q := <-s.probes:
-			s.respondToProbe(ctx, q)
+			s.respondToSealKeyQuery(ctx, q)
 		case <-ctx.Done():
 			ticker.Stop()
 			return
@@ -48,8 +49,8 @@ func (s *Keyring) Run(ctx context.Context) {
 	}
 }
 
-// deriveNewKeys derives the keys that the cluster has gained since the last check. If it cannot, the node logs an error
-// and keeps running; other nodes must serve those values.
+// deriveNewKeys derives the encryption keys added to the cluster since the last check. If it cannot, it logs an error
+// and the node keeps running; other nodes must serve the values encrypted with those keys.
 func (s *Keyring) deriveNewKeys(ctx context.Context) {
 	now := s.keySetFingerprint()
 	if now == s.checkedKeySet {
@@ -73,17 +74,18 @@ func (s *Keyring) keySetFingerprint() string {
 	for i, k := range known {
 		ids[i] = k.ID
 	}
-	return fmt.Sprint(s.machine.HistoryNumber(), ids)
+	return fmt.Sprint(s.machine.RestoreGeneration(), ids)
 }
 
-// announceIfMissing announces this node's keys if the cluster has no record of them. The next tick retries a failure.
-func (s *Keyring) announceIfMissing(ctx context.Context) {
+// announceKeyIDsIfUnrecorded announces this node's keys if the cluster has no record of them. The next tick retries a
+// failure.
+func (s *Keyring) announceKeyIDsIfUnrecorded(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	_ = s.announceKeys(ctx)
+	_ = s.announceKeyIDsToCluster(ctx)
 }
 
-// initializeWithRetry initializes the ring, retrying until the cluster can be read. A passphrase mismatch is fatal.
+// initializeWithRetry calls Initialize until the cluster's state can be read. A passphrase mismatch is fatal.
 func (s *Keyring) initializeWithRetry(ctx context.Context) {
 	for {
 		err := s.Initialize(ctx)
@@ -114,19 +116,19 @@ func (s *Keyring) Initialize(ctx context.Context) error {
 	}
 	now := s.keySetFingerprint()
 	known, last := s.machine.SealKeys()
-	current, err := s.deriveKnownKeys(ctx, known)
+	current, err := s.deriveRegisteredKeys(ctx, known)
 	if err != nil {
 		return err
 	}
 	s.checkedKeySet = now
-	if s.config.Sealing.Password != "" && !current && s.machine.Phase() == fsm.PhaseOpen {
-		if err := s.registerKey(ctx, last); err != nil {
+	if s.config.Sealing.Password != "" && !current && s.machine.MigrationPhase() == fsm.PhaseOpen {
+		if err := s.registerCurrentPassphraseKey(ctx, last); err != nil {
 			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	return s.announceKeys(ctx)
+	return s.announceKeyIDsToCluster(ctx)
 }
 
 // awaitReadIndex waits for a read index.
@@ -137,10 +139,10 @@ func (s *Keyring) awaitReadIndex(ctx context.Context) error {
 	return err
 }
 
-// deriveKnownKeys derives the keys that match the node's passphrases and reports whether one belongs to the current
-// passphrase. Keys that predate a migration into this cluster do not count: the newest key is used for sealing, and it
-// must be the current passphrase's rather than one of the source cluster.
-func (s *Keyring) deriveKnownKeys(ctx context.Context, known []fsm.SealKey) (current bool, err error) {
+// deriveRegisteredKeys derives the keys that match the node's passphrases and reports whether one belongs to the
+// current passphrase. Keys that predate a migration into this cluster do not count: the newest key is used for sealing,
+// and it must be the current passphrase's rather than one of the source cluster.
+func (s *Keyring) deriveRegisteredKeys(ctx context.Context, known []fsm.SealKey) (hasCurrentKey bool, err error) {
 	passwords, before := s.config.Sealing.Passwords(), s.machine.MigrationStatus().SealOffset
 	s.pruneKeys(known)
 	for _, k := range known {
@@ -152,7 +154,7 @@ func (s *Keyring) deriveKnownKeys(ctx context.Context, known []fsm.SealKey) (cur
 				s.putKey(k.ID, t.key, t.current)
 			}
 		}
-		current = current || s.isCurrentKey(k.ID) && k.ID > before
+		hasCurrentKey = hasCurrentKey || s.isCurrentKey(k.ID) && k.ID > before
 	}
 	missing := slices.IndexFunc(known, func(k fsm.SealKey) bool { return k.Uses > 0 && !s.hasKey(k.ID) })
 	switch {
@@ -170,7 +172,7 @@ func (s *Keyring) deriveKnownKeys(ctx context.Context, known []fsm.SealKey) (cur
 			),
 		}
 	}
-	return current, nil
+	return hasCurrentKey, nil
 }
 
 func keyParamsOf(k fsm.SealKey) auth.SealKeyParams {
@@ -180,8 +182,9 @@ func keyParamsOf(k fsm.SealKey) auth.SealKeyParams {
 	}
 }
 
-// registerKey registers a key for the current passphrase. It fails if another node was faster; the caller then retries.
-func (s *Keyring) registerKey(ctx context.Context, last uint32) error {
+// registerCurrentPassphraseKey registers a key for the current passphrase. It fails if another node was faster; the
+// caller then retries.
+func (s *Keyring) registerCurrentPassphraseKey(ctx context.Context, lastKeyID uint32) error {
 	c := s.config
 	key, r, err := auth.NewSealKey(c.Random, c.Sealing.Password, c.Sealing.Params)
 	if err != nil {
@@ -190,7 +193,7 @@ func (s *Keyring) registerKey(ctx context.Context, last uint32) error {
 	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
 	result, _, err := s.log.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutSealKey{PutSealKey: &fsmpb.PutSealKey{
-		After: last, Salt: r.Salt[:], Check: r.Check[:],
+		After: lastKeyID, Salt: r.Salt[:], Check: r.Check[:],
 		MemoryKib: r.Params.MemoryKiB, Iterations: r.Params.Iterations, Parallelism: uint32(r.Params.Parallelism),
 	}}})
 	if err != nil {
@@ -217,8 +220,8 @@ func (s *Keyring) registerKey(ctx context.Context, last uint32) error {
 	return nil
 }
 
-// announceKeys records this node's keys in the log, unless they are already recorded.
-func (s *Keyring) announceKeys(ctx context.Context) error {
+// announceKeyIDsToCluster records this node's keys in the log, unless they are already recorded.
+func (s *Keyring) announceKeyIDsToCluster(ctx context.Context) error {
 	s.mu.RLock()
 	ids := slices.Sorted(maps.Keys(s.keys))
 	s.mu.RUnlock()
@@ -242,7 +245,7 @@ func (s *Keyring) announceKeys(ctx context.Context) error {
 // KeysByNode returns the key ids that each node has announced, by node id.
 func (s *Keyring) KeysByNode() map[string][]uint32 {
 	held := map[string][]uint32{}
-	for _, h := range s.machine.SealHolders() {
+	for _, h := range s.machine.NodeSealKeyReports() {
 		held[h.Node] = h.IDs
 	}
 	return held

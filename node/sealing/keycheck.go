@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// maxProbeAge is the age after which a probe is ignored. A starting node replays old ones.
+	// maxProbeAge is the age after which a probe (a log command that queries which keys each node can derive) is ignored,
+	// because a starting node replays old ones.
 	maxProbeAge = 30 * time.Second
-	// maxQueuedProbes bounds the probes waiting at this node. The sender repeats a probe that was dropped.
+	// maxQueuedProbes bounds the queries from CheckKeysOnNodes that wait for this node's response. The sender repeats a
+	// query that was dropped.
 	maxQueuedProbes = 4
 )
 
@@ -43,7 +45,7 @@ func (s *Keyring) CheckKeysOnNodes(ctx context.Context, keys []fsm.SealKey) erro
 		members := s.nodes.Members()
 		i := slices.IndexFunc(members, func(m session.Member) bool { return !responded[m.ID] })
 		if i < 0 {
-			return errCannotOpen(cannot)
+			return errNodesLackSealKeys(cannot)
 		}
 		select {
 		case a := <-responses:
@@ -51,7 +53,7 @@ func (s *Keyring) CheckKeysOnNodes(ctx context.Context, keys []fsm.SealKey) erro
 				cannot = append(cannot, memberName(members, a.Node))
 			}
 		case <-ctx.Done():
-			return cmp.Or(errCannotOpen(cannot), errNoResponse(members[i]))
+			return cmp.Or(errNodesLackSealKeys(cannot), errKeyCheckUnanswered(members[i]))
 		}
 	}
 }
@@ -63,8 +65,8 @@ func memberName(members []session.Member, id string) string {
 	return id
 }
 
-// errCannotOpen returns nil if nodes is empty.
-func errCannotOpen(nodes []string) error {
+// errNodesLackSealKeys returns nil if nodes is empty.
+func errNodesLackSealKeys(nodes []string) error {
 	if len(nodes) == 0 {
 		return nil
 	}
@@ -77,7 +79,7 @@ func errCannotOpen(nodes []string) error {
 	)
 }
 
-func errNoResponse(m session.Member) error {
+func errKeyCheckUnanswered(m session.Member) error {
 	if m.State != session.Alive {
 		return session.Errorf(
 			session.CodeConflict,
@@ -111,8 +113,9 @@ func (s *Keyring) OnApply(a *fsm.ApplyResult) {
 	}
 }
 
-// respondToProbe derives the keys of a probe and submits the result. If that fails, the sender repeats the probe.
-func (s *Keyring) respondToProbe(ctx context.Context, q fsm.SealKeyQuery) {
+// respondToSealKeyQuery tries to derive the encryption keys that q lists and writes the result to the log. If that
+// fails, the sender repeats the query.
+func (s *Keyring) respondToSealKeyQuery(ctx context.Context, q fsm.SealKeyQuery) {
 	if s.machine.ClockMS()-q.AtMS > maxProbeAge.Milliseconds() {
 		return
 	}

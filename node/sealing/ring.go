@@ -17,7 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Config configures a Ring. All fields are required.
+// Config configures a Keyring. All fields are required.
 type Config struct {
 	Sealing auth.SealingConfig
 	Random  io.Reader
@@ -26,7 +26,7 @@ type Config struct {
 	Fatal   func(error) // called if the node's passphrases do not match the cluster's keys
 }
 
-// Log is the part of service.Log that a Ring uses.
+// Log is the part of service.Log that a Keyring uses.
 type Log interface {
 	Submit(context.Context, *fsmpb.Command) (*fsmpb.Result, uint64, error)
 	ConfirmRead(context.Context) (index uint64, timeMS int64, err error)
@@ -52,7 +52,7 @@ type Keyring struct {
 	currentID uint32 // the key of the current passphrase; 0 = not known yet
 
 	checkedKeySet string // keySetFingerprint at the last check; owned by Run
-	derivations   keyDeriver
+	derivations   sealKeyDeriver
 
 	probes        chan fsm.SealKeyQuery // that this node must respond to
 	pendingProbes sync.Map              // id of a probe sent by this node → chan fsm.SealKeyReply
@@ -66,7 +66,7 @@ func New(c Config, m *fsm.Machine, l Log, n NodeLister) *Keyring {
 		log:     l,
 		nodes:   n,
 		keys:    map[uint32]*auth.SealKey{},
-		derivations: keyDeriver{
+		derivations: sealKeyDeriver{
 			passwords: c.Sealing.Passwords(), hasCurrent: c.Sealing.Password != "", cache: map[auth.SealKeyParams]derivedKey{},
 		},
 		probes: make(chan fsm.SealKeyQuery, maxQueuedProbes),
@@ -116,7 +116,7 @@ func (s *Keyring) KeyCount() int {
 	return len(s.keys)
 }
 
-// Key is a seal key that every node had when Active returned it.
+// Key is an encryption key that every node had when ActiveKey returned it.
 type Key struct {
 	ID   uint32
 	key  *auth.SealKey
@@ -144,7 +144,8 @@ func (s *Keyring) ActiveKey() (Key, error) {
 	}
 }
 
-// SealAttributes encrypts values as sealed attributes of a session, sorted by name. Its errors include those of Active.
+// SealAttributes encrypts values as sealed attributes of a session, sorted by name. Its errors include those of
+// ActiveKey.
 func (s *Keyring) SealAttributes(id session.ID, values session.Attributes) ([]*fsmpb.Attribute, error) {
 	if len(values) == 0 {
 		return nil, nil
@@ -165,7 +166,7 @@ func (s *Keyring) SealAttributes(id session.ID, values session.Attributes) ([]*f
 }
 
 func (k Key) sealAttribute(id session.ID, name string, value []byte) ([]byte, error) {
-	sealed, err := k.key.Seal(fsm.SealHeader(k.ID), k.ring.config.Random, id[:], name, value)
+	sealed, err := k.key.Seal(fsm.SealedValueHeader(k.ID), k.ring.config.Random, id[:], name, value)
 	if err != nil {
 		return nil, session.ErrInternal("seal attribute", err)
 	}
@@ -177,7 +178,7 @@ func (k Key) sealAttribute(id session.ID, name string, value []byte) ([]byte, er
 func (s *Keyring) OpenAttributes(id session.ID, list []fsm.Attribute) (session.Attributes, error) {
 	var out session.Attributes
 	for _, a := range list {
-		key, _, isSealed := fsm.CutSealed(a.Value)
+		key, _, isSealed := fsm.SplitSealedValue(a.Value)
 		if !isSealed {
 			continue
 		}
@@ -203,7 +204,7 @@ func (s *Keyring) openAttribute(key uint32, id session.ID, a fsm.Attribute) (jso
 			RetryAfter: session.ElectionRetryAfter,
 		}
 	}
-	_, sealed, _ := fsm.CutSealed(a.Value)
+	_, sealed, _ := fsm.SplitSealedValue(a.Value)
 	value, err := k.Open(sealed, id[:], a.Name)
 	if err != nil {
 		return nil, session.ErrInternal("open sealed attribute", err)

@@ -18,7 +18,7 @@ func (s *Keyring) sealValue(owner []byte, name string, value []byte) ([]byte, er
 }
 
 func (k Key) sealValue(owner []byte, name string, value []byte) ([]byte, error) {
-	sealed, err := k.key.Seal(fsm.SealHeader(k.ID), k.ring.config.Random, owner, name, value)
+	sealed, err := k.key.Seal(fsm.SealedValueHeader(k.ID), k.ring.config.Random, owner, name, value)
 	if err != nil {
 		return nil, session.ErrInternal("seal "+name, err)
 	}
@@ -27,7 +27,7 @@ func (k Key) sealValue(owner []byte, name string, value []byte) ([]byte, error) 
 
 // openValue is the inverse of sealValue.
 func (s *Keyring) openValue(owner []byte, name string, value []byte) ([]byte, error) {
-	key, sealed, _ := fsm.CutSealed(value)
+	key, sealed, _ := fsm.SplitSealedValue(value)
 	k := s.key(key)
 	if k == nil {
 		return nil, &session.Error{
@@ -45,49 +45,51 @@ func (s *Keyring) openValue(owner []byte, name string, value []byte) ([]byte, er
 
 // SealChallengeSecret seals the secret that signs an hour's challenges.
 func (s *Keyring) SealChallengeSecret(hour time.Time, secret []byte) ([]byte, error) {
-	return s.sealValue(auth.ChallengeSealOwner(hour), auth.SealedSecret, secret)
+	return s.sealValue(auth.ChallengeSecretAssociatedData(hour), auth.SealedSecret, secret)
 }
 
 // OpenChallengeSecret is the inverse of SealChallengeSecret. CodeUnavailable: this node lacks the key.
 func (s *Keyring) OpenChallengeSecret(hour time.Time, sealed []byte) ([]byte, error) {
-	return s.openValue(auth.ChallengeSealOwner(hour), auth.SealedSecret, sealed)
+	return s.openValue(auth.ChallengeSecretAssociatedData(hour), auth.SealedSecret, sealed)
 }
 
-// SealMD5Verifier seals the MD5 of a password, for MD5 logins.
-func (s *Keyring) SealMD5Verifier(user, password string) ([]byte, error) {
-	return s.sealValue(auth.VerifierSealOwner(user), auth.SealedMD5, auth.PasswordMD5(password))
+// SealPasswordMD5 seals the MD5 of a password, for MD5 logins.
+func (s *Keyring) SealPasswordMD5(user, password string) ([]byte, error) {
+	return s.sealValue(auth.PasswordMD5AssociatedData(user), auth.SealedMD5, auth.PasswordMD5(password))
 }
 
-// OpenMD5Verifier returns the MD5 that SealMD5Verifier sealed. CodeUnavailable: this node lacks the key.
-func (s *Keyring) OpenMD5Verifier(user string, sealed []byte) ([]byte, error) {
-	return s.openValue(auth.VerifierSealOwner(user), auth.SealedMD5, sealed)
+// OpenPasswordMD5 returns the MD5 that SealPasswordMD5 sealed. CodeUnavailable: this node lacks the key.
+func (s *Keyring) OpenPasswordMD5(user string, sealed []byte) ([]byte, error) {
+	return s.openValue(auth.PasswordMD5AssociatedData(user), auth.SealedMD5, sealed)
 }
 
-// ResealRenamedVerifier reseals a verifier for a user's new name.
-func (s *Keyring) ResealRenamedVerifier(from, to string, sealed []byte) ([]byte, error) {
-	value, err := s.OpenMD5Verifier(from, sealed)
+// ResealPasswordMD5ForRename re-encrypts a user's stored password MD5 when the user is renamed, because the ciphertext
+// is bound to the user name.
+func (s *Keyring) ResealPasswordMD5ForRename(oldUser, newUser string, sealed []byte) ([]byte, error) {
+	value, err := s.OpenPasswordMD5(oldUser, sealed)
 	if err != nil {
 		return nil, err
 	}
-	return s.sealValue(auth.VerifierSealOwner(to), auth.SealedMD5, value)
+	return s.sealValue(auth.PasswordMD5AssociatedData(newUser), auth.SealedMD5, value)
 }
 
-// ResealVerifier re-encrypts a verifier with k. It returns nil if there is none or it is already sealed with k.
-func (k Key) ResealVerifier(user string, verifier []byte) ([]byte, error) {
-	if with, _, isSealed := fsm.CutSealed(verifier); !isSealed || with == k.ID {
+// ResealPasswordMD5 re-encrypts a user's stored password MD5 (the verifier) with k. It returns nil if there is none or
+// it is already encrypted with k.
+func (k Key) ResealPasswordMD5(user string, sealedMD5 []byte) ([]byte, error) {
+	if with, _, isSealed := fsm.SplitSealedValue(sealedMD5); !isSealed || with == k.ID {
 		return nil, nil
 	}
-	value, err := k.ring.OpenMD5Verifier(user, verifier)
+	value, err := k.ring.OpenPasswordMD5(user, sealedMD5)
 	if err != nil {
 		return nil, err
 	}
-	return k.sealValue(auth.VerifierSealOwner(user), auth.SealedMD5, value)
+	return k.sealValue(auth.PasswordMD5AssociatedData(user), auth.SealedMD5, value)
 }
 
 // ResealAttribute re-encrypts a session's attribute with k. It returns nil if the attribute is not sealed or already
 // sealed with k.
 func (k Key) ResealAttribute(id session.ID, a fsm.Attribute) ([]byte, error) {
-	with, _, isSealed := fsm.CutSealed(a.Value)
+	with, _, isSealed := fsm.SplitSealedValue(a.Value)
 	if !isSealed || with == k.ID {
 		return nil, nil
 	}

@@ -21,7 +21,7 @@ func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	point, err := s.core.AwaitRead(ctx, c)
+	point, err := s.core.AwaitReadConsistency(ctx, c)
 	if err != nil {
 		return nil, session.AsError("read", err)
 	}
@@ -36,15 +36,17 @@ func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 			return nil, session.ErrNoApplicationKey()
 		}
 	}
-	if err := s.touchCaller(ctx, p); err != nil {
+	if err := s.touchCallerSession(ctx, p); err != nil {
 		return nil, err
 	}
 	return s.kv.OpenKeyspace(application, c, addressBytes(c.Address)), nil
 }
 
 // touchApplicationKey implements kv.Config.TouchKey.
-func (s *Service) touchApplicationKey(ctx context.Context, c session.Call, point core.ReadPoint, r fsm.Record) error {
-	return s.touchCaller(ctx, &principal{call: c, point: point, record: r, hash: c.Key.Hash()})
+func (s *Service) touchApplicationKey(
+	ctx context.Context, c session.Call, point core.ReadPoint, r fsm.SessionRecord,
+) error {
+	return s.touchCallerSession(ctx, &principal{call: c, point: point, record: r, hash: c.Key.Hash()})
 }
 
 // CreateApplication creates an application, its account and its first key in one log entry. The key is returned only
@@ -60,7 +62,7 @@ func (s *Service) CreateApplication(
 	if created.Key, put.Key, err = s.newApplicationKey(); err != nil {
 		return created, err
 	}
-	created.Application, created.Meta, err = s.putApplication(ctx, c, a, put)
+	created.Application, created.ResponseMeta, err = s.putApplication(ctx, c, a, put)
 	return created, err
 }
 
@@ -81,7 +83,7 @@ func (s *Service) newApplicationKey() (key session.Key, create *fsmpb.CreateSess
 // background if there are many. It requires role admin.
 func (s *Service) UpdateApplication(
 	ctx context.Context, c session.Call, a session.Application,
-) (session.Application, session.Meta, error) {
+) (session.Application, session.ResponseMeta, error) {
 	return s.putApplication(ctx, c, a, &fsmpb.PutApplication{})
 }
 
@@ -98,44 +100,44 @@ func (s *Service) IssueApplicationKey(
 	if issued.Key, put.Key, err = s.newApplicationKey(); err != nil {
 		return issued, err
 	}
-	issued.Application, issued.Meta, err = s.putApplication(ctx, c, a, put)
+	issued.Application, issued.ResponseMeta, err = s.putApplication(ctx, c, a, put)
 	return issued, err
 }
 
 // putApplication validates the settings, adds them to put and submits it.
 func (s *Service) putApplication(
 	ctx context.Context, c session.Call, a session.Application, put *fsmpb.PutApplication,
-) (session.Application, session.Meta, error) {
+) (session.Application, session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	a, err := a.Normalize()
 	if err != nil {
-		return a, session.Meta{}, err
+		return a, session.ResponseMeta{}, err
 	}
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
-		return a, session.Meta{}, err
+		return a, session.ResponseMeta{}, err
 	}
 	if _, err := kv.CompileProfile(a); err != nil {
-		return a, session.Meta{}, err
+		return a, session.ResponseMeta{}, err
 	}
 	if a.Policy == session.PresetApplication {
 		if err := s.ensureApplicationPolicy(ctx, p); err != nil {
-			return a, session.Meta{}, err
+			return a, session.ResponseMeta{}, err
 		}
 	}
-	put.Name, put.Settings = a.Name, fsm.SettingsToProto(a)
-	put.Caller = p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
+	put.Name, put.Settings = a.Name, fsm.AppSettingsToProto(a)
+	put.Caller = p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
 	if err != nil {
-		return a, session.Meta{}, err
+		return a, session.ResponseMeta{}, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return a, session.Meta{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
+		return a, session.ResponseMeta{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	s.kv.AwaitReclassification(ctx, a.Name)
 	a, err = s.currentApplication(a.Name)
-	return a, s.core.WriteMeta(index), err
+	return a, s.core.ResponseMetaForWrite(index), err
 }
 
 // ensureApplicationPolicy creates the default policy for applications if it does not exist.
@@ -145,7 +147,7 @@ func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 	}
 	policy, _ := session.Preset(session.PresetApplication)
 	put := fsm.ReplacePolicyCommand(policy)
-	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
+	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if session.CodeOf(err) == session.CodeExists {
 		return nil
@@ -154,37 +156,39 @@ func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 }
 
 // ListApplications returns all applications with their usage and warnings. It requires role admin.
-func (s *Service) ListApplications(ctx context.Context, c session.Call) ([]session.Application, session.Meta, error) {
+func (s *Service) ListApplications(
+	ctx context.Context, c session.Call,
+) ([]session.Application, session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
-		return nil, session.Meta{}, err
+		return nil, session.ResponseMeta{}, err
 	}
 	all := s.fsm.Applications()
 	for i := range all {
-		all[i] = s.kv.WithWarnings(all[i])
+		all[i] = s.kv.WithRevocationWarnings(all[i])
 	}
-	return all, s.core.ReadMeta(c, p.point), nil
+	return all, s.core.ResponseMetaForRead(c, p.point), nil
 }
 
 // GetApplication returns an application with its usage and warnings. It requires role admin. An unknown name is
 // session.ErrNoSuchApplication.
 func (s *Service) GetApplication(
 	ctx context.Context, c session.Call, name string,
-) (session.Application, session.Meta, error) {
+) (session.Application, session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	folded, err := session.FoldUserName(name)
 	if err != nil {
-		return session.Application{}, session.Meta{}, err
+		return session.Application{}, session.ResponseMeta{}, err
 	}
 	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
 	if err != nil {
-		return session.Application{}, session.Meta{}, err
+		return session.Application{}, session.ResponseMeta{}, err
 	}
 	a, err := s.currentApplication(folded)
-	return a, s.core.ReadMeta(c, p.point), err
+	return a, s.core.ResponseMetaForRead(c, p.point), err
 }
 
 func (s *Service) currentApplication(name string) (session.Application, error) {
@@ -192,7 +196,7 @@ func (s *Service) currentApplication(name string) (session.Application, error) {
 	if !ok {
 		return session.Application{}, session.ErrNoSuchApplication()
 	}
-	return s.kv.WithWarnings(a), nil
+	return s.kv.WithRevocationWarnings(a), nil
 }
 
 // DeleteApplication revokes an application's keys, then its sessions, and deletes it. The keys go first so that it
@@ -214,7 +218,7 @@ func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name st
 	for _, permanent := range []bool{true, false} {
 		if _, err := s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
 			RevokeUserSessions: &fsmpb.RevokeUserSessions{
-				User: folded, Permanent: permanent, Caller: p.commandCaller(false, fsmpb.Role_ROLE_ADMIN),
+				User: folded, Permanent: permanent, Caller: p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN),
 			},
 		}}); err != nil {
 			return session.RevokeResult{}, err
@@ -229,21 +233,21 @@ func (s *Service) purgeApplication(
 	ctx context.Context, p *principal, name string,
 ) (revoked session.RevokeResult, err error) {
 	remove := &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: &fsmpb.DeleteApplication{
-		Name: name, Caller: p.commandCaller(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN),
 	}}}
 	for range maxDeleteAttempts {
 		ids, _, err := s.selectSessionIDs(
-			ctx, session.Filter{Application: name}, session.ID{}, func(fsm.Record) bool { return true },
+			ctx, session.Filter{Application: name}, session.ID{}, func(fsm.SessionRecord) bool { return true },
 		)
 		if err != nil {
 			return session.RevokeResult{}, session.ErrPartlyRevoked(err, revoked.Count)
 		}
-		part, err := s.revokeByIDs(ctx, p, ids, false, session.Meta{})
+		part, err := s.revokeByIDs(ctx, p, ids, false, session.ResponseMeta{})
 		if err != nil {
 			return session.RevokeResult{}, session.ErrPartlyRevoked(err, revoked.Count)
 		}
 		revoked.Count += part.Count
-		if revoked.Meta, err = s.submitCommand(ctx, remove); session.CodeOf(err) != session.CodeConflict {
+		if revoked.ResponseMeta, err = s.submitCommand(ctx, remove); session.CodeOf(err) != session.CodeConflict {
 			return revoked, err
 		}
 	}

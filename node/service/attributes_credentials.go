@@ -9,9 +9,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// shouldSealCredentials reports whether the session that a login creates stores its credentials sealed. The user's
-// default policy is the one at the time of the password check; otherwise the state machine rejects the login.
-func (s *Service) shouldSealCredentials(create *fsmpb.CreateSession, params fsm.LoginParams) bool {
+// loginSealsCredentialsAttribute reports whether the session that a login creates must store its credentials attribute
+// encrypted. It uses the user's default policy as of the password check; if that has changed since, the state machine
+// rejects the login.
+func (s *Service) loginSealsCredentialsAttribute(create *fsmpb.CreateSession, params fsm.LoginPolicySettings) bool {
 	method := session.MethodPassword
 	switch {
 	case create.Trusted:
@@ -19,16 +20,17 @@ func (s *Service) shouldSealCredentials(create *fsmpb.CreateSession, params fsm.
 	case create.External != nil:
 		method = session.MethodDirectory
 	}
-	return !s.config.PlainCredentials && session.SealsCredentials(params.Policy, []session.Method{method})
+	return !s.config.PlainCredentials && session.MustSealCredentialsAttribute(params.Policy, []session.Method{method})
 }
 
-// keepsCredentialsSealed is shouldSealCredentials for an existing session.
-func (s *Service) keepsCredentialsSealed(r fsm.Record) bool {
-	return !s.config.PlainCredentials && session.SealsCredentials(r.Policy, r.Methods)
+// sessionSealsCredentialsAttribute is loginSealsCredentialsAttribute for an existing session.
+func (s *Service) sessionSealsCredentialsAttribute(r fsm.SessionRecord) bool {
+	return !s.config.PlainCredentials && session.MustSealCredentialsAttribute(r.Policy, r.Methods)
 }
 
-// sealCredentials seals the credentials in a patch before they reach the log, if the target session stores them sealed.
-func (s *Service) sealCredentials(ctx context.Context, c session.Call, command *fsmpb.PatchAttributes) error {
+// sealCredentialsInPatch seals the credentials in a patch before they reach the log, if the target session stores them
+// sealed.
+func (s *Service) sealCredentialsInPatch(ctx context.Context, c session.Call, command *fsmpb.PatchAttributes) error {
 	i := slices.IndexFunc(
 		command.Changes,
 		func(a *fsmpb.AttributeChange) bool { return a.Name == session.CredentialsAttribute && !a.Delete },
@@ -37,11 +39,11 @@ func (s *Service) sealCredentials(ctx context.Context, c session.Call, command *
 		return nil
 	}
 	change := command.Changes[i]
-	if _, _, sealed := fsm.CutSealed(change.Value); sealed {
+	if _, _, sealed := fsm.SplitSealedValue(change.Value); sealed {
 		return nil
 	}
-	r, err := s.targetForPolicy(ctx, c, session.PresetTokenizer)
-	if err != nil || !s.keepsCredentialsSealed(r) {
+	r, err := s.findSessionForPolicyCheck(ctx, c, session.PresetTokenizer)
+	if err != nil || !s.sessionSealsCredentialsAttribute(r) {
 		return err
 	}
 	if err := s.validateCredentials(change.Value); err != nil {
@@ -60,25 +62,28 @@ func (s *Service) validateCredentials(value []byte) error {
 	if _, err := s.sealing.ActiveKey(); err != nil {
 		return session.ErrCredentialsNeedSealKey()
 	}
-	return session.CheckCredentials(value, s.config.Attributes)
+	return session.CheckCredentialsAttributeSize(value, s.config.Attributes)
 }
 
-// targetForPolicy finds the target session. Local state suffices if the session has another policy, which never
-// changes, or already seals its credentials. Otherwise it waits for a read index.
-func (s *Service) targetForPolicy(ctx context.Context, c session.Call, policy string) (fsm.Record, error) {
+// findSessionForPolicyCheck looks up the session that the call acts on. Local state suffices if the session's policy,
+// which never changes, is not the given one, or if its credentials are already encrypted. Otherwise it waits for a read
+// index.
+func (s *Service) findSessionForPolicyCheck(
+	ctx context.Context, c session.Call, policy string,
+) (fsm.SessionRecord, error) {
 	key, unknown := c.Key, session.ErrUnauthenticated()
 	if c.Subject != nil {
 		key, unknown = c.Subject.Key, session.ErrPresentedKeyInvalid()
 	}
-	if r, ok := s.sessionByKey(key); ok && (r.Policy != policy || s.keepsCredentialsSealed(r)) {
+	if r, ok := s.sessionByKey(key); ok && (r.Policy != policy || s.sessionSealsCredentialsAttribute(r)) {
 		return r, nil
 	}
-	if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
-		return fsm.Record{}, session.AsError("read", err)
+	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
+		return fsm.SessionRecord{}, session.AsError("read", err)
 	}
 	r, ok := s.sessionByKey(key)
 	if !ok {
-		return fsm.Record{}, unknown
+		return fsm.SessionRecord{}, unknown
 	}
 	return r, nil
 }

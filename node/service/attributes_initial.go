@@ -15,7 +15,7 @@ type initialAttributes struct {
 	plain, reserved    session.Attributes
 	sealed             session.Attributes // supplied by the login
 	carriedSealed      session.Attributes // sealed attributes of the replaced session
-	carriedCredentials json.RawMessage    // plaintext credentials of the replaced session; nil = none
+	carriedCredentials json.RawMessage    // plaintext credentials of the session that the login replaces; nil = none
 
 	wantsSealed      bool // the login supplies sealed attributes
 	implicitSeal     bool // the credentials are sealed although the caller did not request it
@@ -26,9 +26,9 @@ type initialAttributes struct {
 // storeInitialAttributes puts a new session's attributes into the command or, if the policy makes them node-local, into
 // this node's memory, merged with those of the replaced session.
 func (s *Service) storeInitialAttributes(
-	id session.ID, create *fsmpb.CreateSession, params fsm.LoginParams, initial initialAttributes,
+	id session.ID, create *fsmpb.CreateSession, params fsm.LoginPolicySettings, initial initialAttributes,
 ) error {
-	seals := s.shouldSealCredentials(create, params)
+	seals := s.loginSealsCredentialsAttribute(create, params)
 	if seals {
 		initial = initial.withCredentialsSealed()
 	}
@@ -40,14 +40,14 @@ func (s *Service) storeInitialAttributes(
 	case !create.AttributesLocal:
 		return s.sealInitialAttributes(id, create, initial)
 	case initial.wantsSealed:
-		return errCannotSealLocal()
+		return errCannotSealNodeLocalAttributes()
 	case initial.newCredentials:
-		return session.ErrCredentialsNodeLocal()
+		return session.ErrCredentialsAttributeNodeLocal()
 	}
 	all := session.Attributes{}
-	if replacesSession(create) {
+	if loginReplacesSession(create) {
 		if old, ok := s.fsm.SessionByKey(session.KeyHash(create.Replaces)); ok && old.AttributesLocal &&
-			inheritsAttributes(
+			loginInheritsAttributes(
 				old,
 				create.User,
 				addressFromBytes(create.Address),
@@ -62,7 +62,8 @@ func (s *Service) storeInitialAttributes(
 	return s.local.patch(id, session.AttributePatch(all))
 }
 
-// withCredentialsSealed moves the supplied or carried-over credentials to the sealed attributes.
+// withCredentialsSealed returns f with the credentials attribute, whether supplied or inherited from the replaced
+// session, moved to the attributes to encrypt.
 func (f initialAttributes) withCredentialsSealed() initialAttributes {
 	value, own := f.plain[session.CredentialsAttribute]
 	if !own {
@@ -99,7 +100,7 @@ func (s *Service) sealInitialAttributes(id session.ID, create *fsmpb.CreateSessi
 			return err
 		}
 	}
-	if err := s.config.Attributes.CheckSealed(initial.sealed); err != nil {
+	if err := s.config.Attributes.CheckSealedValueSizes(initial.sealed); err != nil {
 		return err
 	}
 	sealed, err := s.sealing.SealAttributes(id, initial.sealed)

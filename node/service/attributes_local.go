@@ -13,13 +13,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// localAttributes stores the node-local attributes of sessions whose policy has session.AttributesLocal. They are
-// dropped when the session is removed and lost when the node stops.
-type localAttributes struct {
+// nodeLocalAttributeStore stores the node-local attributes of sessions whose policy has session.AttributesLocal. They
+// are dropped when the session is removed and lost when the node stops.
+type nodeLocalAttributeStore struct {
 	maxBytes        int // for all sessions
 	maxSessionBytes int
 
-	count     atomic.Int64 // of sessions; lets drop skip the lock when there are none
+	count     atomic.Int64 // number of sessions; lets drop skip the lock when there are none
 	mu        sync.Mutex
 	used      int
 	bySession map[session.ID]session.Attributes // the inner maps are immutable
@@ -28,20 +28,20 @@ type localAttributes struct {
 // localOverheadBytes approximates the memory overhead per session and per attribute.
 const localOverheadBytes = 128
 
-func newLocalAttributes(limit, maxSessionBytes int) *localAttributes {
-	return &localAttributes{
+func newNodeLocalAttributeStore(limit, maxSessionBytes int) *nodeLocalAttributeStore {
+	return &nodeLocalAttributeStore{
 		maxBytes: limit, maxSessionBytes: maxSessionBytes, bySession: map[session.ID]session.Attributes{},
 	}
 }
 
 // get returns a session's attributes; never nil.
-func (l *localAttributes) get(id session.ID) session.Attributes {
+func (l *nodeLocalAttributeStore) get(id session.ID) session.Attributes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.getLocked(id))
 }
 
-func (l *localAttributes) getLocked(id session.ID) session.Attributes {
+func (l *nodeLocalAttributeStore) getLocked(id session.ID) session.Attributes {
 	if a, found := l.bySession[id]; found {
 		return a
 	}
@@ -49,7 +49,7 @@ func (l *localAttributes) getLocked(id session.ID) session.Attributes {
 }
 
 // patch merges a canonical patch into a session's attributes. After CodeTooLarge or CodeOverloaded nothing has changed.
-func (l *localAttributes) patch(id session.ID, patch session.AttributePatch) error {
+func (l *nodeLocalAttributeStore) patch(id session.ID, patch session.AttributePatch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := l.getLocked(id)
@@ -79,9 +79,9 @@ func (l *localAttributes) patch(id session.ID, patch session.AttributePatch) err
 }
 
 // checkLimits applies the limits of replicated attributes.
-func (l *localAttributes) checkLimits(before, after session.Attributes) error {
+func (l *nodeLocalAttributeStore) checkLimits(before, after session.Attributes) error {
 	if len(after) > session.MaxAttributes || payloadBytes(after) > max(l.maxSessionBytes, payloadBytes(before)) {
-		return session.ErrAttributesFull(l.maxSessionBytes)
+		return session.ErrAttributeQuotaExceeded(l.maxSessionBytes)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func localMemoryBytes(a session.Attributes) (n int) {
 }
 
 // drop deletes a session's attributes.
-func (l *localAttributes) drop(id session.ID) {
+func (l *nodeLocalAttributeStore) drop(id session.ID) {
 	if l.count.Load() == 0 {
 		return
 	}
@@ -117,7 +117,7 @@ func (l *localAttributes) drop(id session.ID) {
 }
 
 // retain deletes the attributes of all sessions that no longer exist.
-func (l *localAttributes) retain(alive func(session.ID) bool) {
+func (l *nodeLocalAttributeStore) retain(alive func(session.ID) bool) {
 	l.mu.Lock()
 	ids := make([]session.ID, 0, len(l.bySession))
 	for id := range l.bySession {
@@ -132,7 +132,7 @@ func (l *localAttributes) retain(alive func(session.ID) bool) {
 }
 
 // usage returns the number of sessions with local attributes and their size in bytes.
-func (l *localAttributes) usage() (sessions, bytes int) {
+func (l *nodeLocalAttributeStore) usage() (sessions, bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.bySession), l.used
@@ -144,7 +144,7 @@ func (s *Service) sessionExists(id session.ID) bool {
 }
 
 // attributesOf returns a session's attributes, local or replicated, except sealed and reserved ones.
-func (s *Service) attributesOf(r fsm.Record) session.Attributes {
+func (s *Service) attributesOf(r fsm.SessionRecord) session.Attributes {
 	if r.AttributesLocal {
 		return s.local.get(r.ID)
 	}
@@ -160,7 +160,7 @@ func (s *Service) patchLocalAttributes(
 	ifMatch *uint64,
 ) (session.CheckResult, error) {
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.resolveTarget(ctx, c)
+	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
@@ -168,26 +168,26 @@ func (s *Service) patchLocalAttributes(
 	case !t.record.AttributesLocal:
 		return session.CheckResult{}, errWrongStorage
 	case ifMatch != nil:
-		return session.CheckResult{}, errLocalVersionsUnsupported()
+		return session.CheckResult{}, errNodeLocalAttributesUnversioned()
 	}
 	if !t.byService && !t.record.MayWriteAttributes(t.principal.record.Roles) {
 		return session.CheckResult{}, session.ErrAttributesForbidden()
 	}
 	if value, found := p[session.CredentialsAttribute]; found && !session.IsDeletion(value) &&
-		s.keepsCredentialsSealed(*t.record) {
-		return session.CheckResult{}, session.ErrCredentialsNodeLocal()
+		s.sessionSealsCredentialsAttribute(*t.record) {
+		return session.CheckResult{}, session.ErrCredentialsAttributeNodeLocal()
 	}
-	r, index, err := s.touchTarget(ctx, t, false)
+	r, index, err := s.touchTargetSession(ctx, t, false)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
 	if err := s.local.patch(r.ID, p); err != nil {
 		return session.CheckResult{}, err
 	}
-	if !s.sessionExists(r.ID) { // it was removed concurrently, possibly before the patch was stored
+	if !s.sessionExists(r.ID) { // the session was removed concurrently, possibly before the patch was stored
 		s.local.drop(r.ID)
 	}
-	return s.renderWithSealed(r, s.core.WriteMeta(index), t.maySeeSealed())
+	return s.toCheckResultWithSealedAttributes(r, s.core.ResponseMetaForWrite(index), t.mayReadSealedAttributes())
 }
 
 // hasLocalAttributes reports whether the target session's attributes are node-local. For an unknown session it first
@@ -200,7 +200,7 @@ func (s *Service) hasLocalAttributes(ctx context.Context, c session.Call) (bool,
 	}
 	r, known := s.sessionByKey(key)
 	if !known {
-		if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
+		if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
 			return false, session.AsError("read", err)
 		}
 		r, known = s.sessionByKey(key)
@@ -208,13 +208,13 @@ func (s *Service) hasLocalAttributes(ctx context.Context, c session.Call) (bool,
 	return known && r.AttributesLocal, nil
 }
 
-// awaitPolicy waits for a read index if this node does not know the login's policy. Otherwise it could send node-local
-// attributes to the log (see isLocal).
-func (s *Service) awaitPolicy(ctx context.Context, create *fsmpb.CreateSession) error {
-	if create.Policy == "" || s.fsm.LoginParams(create.User, create.Policy).Policy == create.Policy {
+// catchUpIfPolicyUnknown waits for a read index if this node does not know the login's policy. Otherwise it could send
+// attributes to the log that the policy keeps node-local.
+func (s *Service) catchUpIfPolicyUnknown(ctx context.Context, create *fsmpb.CreateSession) error {
+	if create.Policy == "" || s.fsm.LoginPolicySettings(create.User, create.Policy).Policy == create.Policy {
 		return nil
 	}
-	if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
+	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
 		return session.AsError("read policy", err)
 	}
 	return nil
@@ -232,14 +232,14 @@ func errAttributeStorageChanging() error {
 	}
 }
 
-func errLocalVersionsUnsupported() error {
+func errNodeLocalAttributesUnversioned() error {
 	return session.Invalid(
 		"If-Match",
 		"this session's attributes are node-local (attributes: local) and have no version to compare",
 	)
 }
 
-func errCannotSealLocal() error {
+func errCannotSealNodeLocalAttributes() error {
 	return session.Invalid(
 		"sealed_attributes",
 		"the policy keeps attributes in node memory (attributes: local), so they cannot be sealed",

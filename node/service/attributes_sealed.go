@@ -26,7 +26,7 @@ func (s *Service) SealAttributes(
 	defer cancel()
 	patch, err := p.Canonical(s.config.Attributes)
 	if err != nil {
-		return session.CheckResult{}, session.WithSealedField(err)
+		return session.CheckResult{}, session.PrefixErrorFieldWithSealed(err)
 	}
 	id, err := s.targetSessionID(ctx, c)
 	if err != nil {
@@ -35,7 +35,7 @@ func (s *Service) SealAttributes(
 	command := &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: attributeChanges(patch)}
 	values := maps.Clone(session.Attributes(patch))
 	maps.DeleteFunc(values, func(_ string, value json.RawMessage) bool { return session.IsDeletion(value) })
-	if err := s.config.Attributes.CheckSealed(values); err != nil {
+	if err := s.config.Attributes.CheckSealedValueSizes(values); err != nil {
 		return session.CheckResult{}, err
 	}
 	sealed, err := s.sealing.SealAttributes(id, values)
@@ -49,7 +49,7 @@ func (s *Service) SealAttributes(
 	}
 	checked, err := s.submitAttributePatch(ctx, c, command)
 	if errors.Is(err, errWrongStorage) {
-		return session.CheckResult{}, errCannotSealLocal()
+		return session.CheckResult{}, errCannotSealNodeLocalAttributes()
 	}
 	return checked, err
 }
@@ -64,18 +64,18 @@ func (s *Service) inheritSealedAttributes(
 	initial initialAttributes,
 ) (initialAttributes, error) {
 	create.CarriedDigest = nil
-	if !replacesSession(create) || s.sealing.KeyCount() == 0 && s.config.PlainCredentials {
+	if !loginReplacesSession(create) || s.sealing.KeyCount() == 0 && s.config.PlainCredentials {
 		return initial, nil
 	}
 	hash := session.KeyHash(create.Replaces)
 	old, ok := s.fsm.SessionByKey(hash)
-	if !ok { // it may just have been created on another node
-		if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
+	if !ok { // the old session may just have been created on another node
+		if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
 			return initial, session.AsError("read", err)
 		}
 		old, ok = s.fsm.SessionByKey(hash)
 	}
-	if !ok || !inheritsAttributes(old, create.User, addressFromBytes(create.Address)) {
+	if !ok || !loginInheritsAttributes(old, create.User, addressFromBytes(create.Address)) {
 		return initial, nil
 	}
 	digest := fsm.InheritedAttributesDigest(old.Attributes)
@@ -96,20 +96,21 @@ func (s *Service) inheritSealedAttributes(
 	return initial, nil
 }
 
-// replacesSession reports whether a login may replace a session. A permanent session replaces none.
-func replacesSession(create *fsmpb.CreateSession) bool {
+// loginReplacesSession reports whether a login may replace a session. A permanent session replaces none.
+func loginReplacesSession(create *fsmpb.CreateSession) bool {
 	return len(create.Replaces) > 0 && !create.Permanent
 }
 
-// inheritsAttributes reports whether a login inherits the attributes of the session that it replaces. It mirrors the
-// state machine's rule.
-func inheritsAttributes(old fsm.Record, user string, address netip.Addr) bool {
-	return session.InheritsAttributes(user, old.User) && !old.Permanent &&
+// loginInheritsAttributes reports whether a login inherits the attributes of the session that it replaces. It mirrors
+// the state machine's rule.
+func loginInheritsAttributes(old fsm.SessionRecord, user string, address netip.Addr) bool {
+	return session.LoginInheritsAttributesFrom(user, old.User) && !old.Permanent &&
 		(old.BindAddress != session.BindStrict || !isAddressMismatch(old, address))
 }
 
-// targetSessionID returns the id of the target session, to which sealed values are bound. A key unknown to this node
-// may just have been issued on another one, or be superseded, in which case this counts as reuse.
+// targetSessionID returns the id of the session that the call acts on; encrypted attributes are bound to that id. A key
+// unknown to this node may just have been issued on another one. If it was instead superseded by a rotation, the call
+// counts as reuse of a stolen key.
 func (s *Service) targetSessionID(ctx context.Context, c session.Call) (session.ID, error) {
 	key := c.Key
 	if c.Subject != nil {
@@ -119,7 +120,7 @@ func (s *Service) targetSessionID(ctx context.Context, c session.Call) (session.
 		return record.ID, nil
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.resolveTarget(ctx, c)
+	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.ID{}, err
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// principal is a caller authenticated at one read point. Its commands carry its identity, so that the state machine
-// authorizes it again at the entry's time.
+// principal is a caller as authenticated at one log position. Its commands carry its identity, so that the state
+// machine authorizes it again when it applies them.
 type principal struct {
 	call       session.Call
 	point      core.ReadPoint
-	record     fsm.Record // the caller's session; zero for the operator; only user and roles if verified is set
+	record     fsm.SessionRecord // the caller's session; zero for the operator; only user and roles if verified is set
 	hash       session.KeyHash
-	superseded supersededKeyFlags // as of the request's arrival
+	superseded keysSupersededAtArrival // as of the request's arrival
 	// verified is set if the caller authenticated with a password, and nil if it used a key.
 	verified *fsmpb.VerifiedUser
 }
@@ -32,7 +32,7 @@ func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 		return nil, session.ErrKeyMissing()
 	}
 	superseded := s.checkSupersededKeys(ctx, c)
-	point, err := s.core.AwaitRead(ctx, c)
+	point, err := s.core.AwaitReadConsistency(ctx, c)
 	if err != nil {
 		return nil, session.AsError("read", err)
 	}
@@ -48,7 +48,7 @@ func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 	if !ok {
 		return nil, session.ErrUnauthenticated()
 	}
-	p.record, p.superseded.caller = record, false // the key is valid, regardless of this node's clock
+	p.record, p.superseded.caller = record, false // the key is valid, even if it looked superseded by this node's clock
 	return p, nil
 }
 
@@ -67,7 +67,7 @@ func (s *Service) authorizeRead(ctx context.Context, c session.Call, roles ...se
 	if !p.hasAnyRole(roles...) {
 		return nil, session.ErrNeedsRole(roles[len(roles)-1])
 	}
-	if err := s.touchCallerIfUsed(ctx, p); err != nil {
+	if err := s.touchCallerUnlessLocalRead(ctx, p); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -100,13 +100,14 @@ func (p *principal) hasAnyRole(roles ...session.Role) bool {
 // isService reports whether the caller has role service. Role admin does not imply it.
 func (p *principal) isService() bool { return slices.Contains(p.record.Roles, session.RoleService) }
 
-// touchesSession reports whether the call counts as a use. Local and min_index reads do not.
-func (p *principal) touchesSession() bool {
+// callCountsAsSessionUse reports whether the call counts as a use of the caller's session, extending its idle timeout.
+// Local and min_index reads do not.
+func (p *principal) callCountsAsSessionUse() bool {
 	return p.call.Consistency == session.Linearizable && p.call.MinIndex == ""
 }
 
-// commandCaller returns the caller's identity and required roles for a command.
-func (p *principal) commandCaller(allowOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
+// toCallerProto returns the caller's identity and required roles for a command.
+func (p *principal) toCallerProto(allowOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
 	if p.call.Operator {
 		return &fsmpb.Caller{System: true}
 	}
@@ -125,13 +126,14 @@ func (p *principal) commandCaller(allowOwner bool, anyOf ...fsmpb.Role) *fsmpb.C
 // targetSession is the session that a call acts on: the caller's own, or the one that a service presents.
 type targetSession struct {
 	principal *principal
-	record    *fsm.Record // read-only: it may alias the principal's
+	record    *fsm.SessionRecord // read-only: it may alias the principal's
 	presented session.PresentedKey
 	byService bool
 }
 
-// resolveTarget finds the target session. It touches a presenting service's own session unless the read is local.
-func (s *Service) resolveTarget(ctx context.Context, c session.Call) (*targetSession, error) {
+// resolveTargetSession finds the session that the call acts on. If a service presents a user's key, it also touches the
+// service's own session, unless the read is local.
+func (s *Service) resolveTargetSession(ctx context.Context, c session.Call) (*targetSession, error) {
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
@@ -147,7 +149,7 @@ func (s *Service) resolveTarget(ctx context.Context, c session.Call) (*targetSes
 		return &targetSession{principal: p, record: &p.record, presented: own}, nil
 	}
 	if !p.hasAnyRole(session.RoleService, session.RoleAdmin) {
-		return nil, session.ErrPresentKeyForbidden()
+		return nil, session.ErrCheckOtherKeyForbidden()
 	}
 	record, ok, err := s.resolveKey(ctx, c, *c.Subject, p.superseded.subject)
 	if err != nil {
@@ -156,23 +158,27 @@ func (s *Service) resolveTarget(ctx context.Context, c session.Call) (*targetSes
 	if !ok {
 		return nil, session.ErrPresentedKeyInvalid()
 	}
-	if p.touchesSession() {
-		if err := s.touchCaller(ctx, p); err != nil {
+	if p.callCountsAsSessionUse() {
+		if err := s.touchCallerSession(ctx, p); err != nil {
 			return nil, err
 		}
 	}
 	return &targetSession{principal: p, record: &record, presented: *c.Subject, byService: true}, nil
 }
 
-// maySeeSealed reports whether the caller may read sealed attributes. Only the session's bearer and services may.
-func (t *targetSession) maySeeSealed() bool { return !t.byService || t.principal.isService() }
+// mayReadSealedAttributes reports whether the caller may read sealed attributes. Only the session's bearer and services
+// may.
+func (t *targetSession) mayReadSealedAttributes() bool {
+	return !t.byService || t.principal.isService()
+}
 
-// commandCaller returns the identity of the service that presents the key, or nil if the bearer is the caller.
-func (t *targetSession) commandCaller() *fsmpb.Caller {
+// serviceCallerProto returns the identity of the service that presents a user's key, or nil if the caller acts on its
+// own session.
+func (t *targetSession) serviceCallerProto() *fsmpb.Caller {
 	if !t.byService {
 		return nil
 	}
-	return t.principal.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	return t.principal.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 }
 
 // addressBytes returns the log form of an address: 16 bytes, or nil for an invalid or unspecified one.

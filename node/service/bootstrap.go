@@ -15,16 +15,16 @@ import (
 const firstAdmin = "admin"
 
 // SeedDefaults runs on a new leader until ctx is done. It creates what the cluster lacks: the initial policies, the
-// first admin, and the format level that all members support. Existing records are never overwritten. It seeds again
-// when a migration or restore starts a new history.
+// first admin, and the format level that all members support. Existing records are never overwritten. It runs these
+// steps again after a migration or restore.
 func (s *Service) SeedDefaults(ctx context.Context) {
 	isOpen, warn := true, time.Duration(0)
 	for seeded := uint64(0); ctx.Err() == nil; {
-		if rejection := s.core.CheckClusterOpen(); (rejection == nil) != isOpen {
+		if rejection := s.core.CheckNotMigrating(); (rejection == nil) != isOpen {
 			isOpen = rejection == nil
-			s.logPhaseChange(rejection)
+			s.logServingStateChange(rejection)
 		}
-		if history := s.fsm.HistoryNumber(); history != seeded && s.core.CheckClusterOpen() == nil {
+		if history := s.fsm.RestoreGeneration(); history != seeded && s.core.CheckNotMigrating() == nil {
 			err := s.trySeedDefaults(ctx)
 			if err == nil && s.fsm.FormatLevel() >= fsm.SupportedFormatLevel {
 				seeded = history
@@ -34,7 +34,7 @@ func (s *Service) SeedDefaults(ctx context.Context) {
 					slog.Any("error", err))
 			}
 		}
-		if seeded != 0 && seeded == s.fsm.HistoryNumber() {
+		if seeded != 0 && seeded == s.fsm.RestoreGeneration() {
 			warn = s.warnIfNoAdmin(warn)
 		}
 		select {
@@ -44,16 +44,16 @@ func (s *Service) SeedDefaults(ctx context.Context) {
 	}
 }
 
-// trySeedDefaults writes the policy "default" last. Ready treats it as the sign that seeding is complete, so a ready
-// node always has its admin.
+// trySeedDefaults creates the initial policies and the first admin if they are missing. It writes the policy "default"
+// last, because Ready treats that as the sign of completion; a ready node thus always has its admin.
 func (s *Service) trySeedDefaults(ctx context.Context) error {
 	if err := s.seedAdmin(ctx); err != nil {
 		return err
 	}
-	if err := s.raiseFormatLevel(ctx); err != nil {
+	if err := s.upgradeLogFormatLevel(ctx); err != nil {
 		return err
 	}
-	for _, p := range sortDefaultLast(s.config.Policies) {
+	for _, p := range sortDefaultPolicyLast(s.config.Policies) {
 		if _, known := s.fsm.Policy(p.Name); known {
 			continue
 		}
@@ -66,7 +66,7 @@ func (s *Service) trySeedDefaults(ctx context.Context) error {
 	return nil
 }
 
-func sortDefaultLast(policies []session.Policy) []session.Policy {
+func sortDefaultPolicyLast(policies []session.Policy) []session.Policy {
 	return slices.SortedStableFunc(slices.Values(policies), func(a, b session.Policy) int {
 		return policySortRank(a) - policySortRank(b)
 	})
@@ -79,8 +79,8 @@ func policySortRank(p session.Policy) int {
 	return 0
 }
 
-// logPhaseChange logs that the cluster has stopped or resumed serving.
-func (s *Service) logPhaseChange(rejection error) {
+// logServingStateChange logs that the cluster has stopped or resumed serving.
+func (s *Service) logServingStateChange(rejection error) {
 	if rejection == nil {
 		s.logger.Info("the cluster serves its sessions again")
 		return
@@ -102,9 +102,9 @@ func (s *Service) seedAdmin(ctx context.Context) error {
 	}}})
 }
 
-// raiseFormatLevel raises the format level to the lowest one that the members have announced, so that an old node never
-// receives an entry that it cannot apply.
-func (s *Service) raiseFormatLevel(ctx context.Context) error {
+// upgradeLogFormatLevel raises the format level to the lowest one that the members have announced, so that an old node
+// never receives an entry that it cannot apply.
+func (s *Service) upgradeLogFormatLevel(ctx context.Context) error {
 	level := uint32(fsm.SupportedFormatLevel)
 	for _, m := range s.cluster.Members() {
 		if m.FormatLevel == 0 {

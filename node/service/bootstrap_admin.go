@@ -9,7 +9,7 @@ import (
 const noAdminWarnInterval = 10 * time.Minute
 
 // warnIfNoAdmin logs that the cluster has no admin and how to create one. It returns the monotonic time of the next
-// check. It is silent if a directory is configured, because that can grant the role.
+// check. It logs nothing if an LDAP directory is configured, because its groups can grant the admin role.
 func (s *Service) warnIfNoAdmin(next time.Duration) time.Duration {
 	now := s.config.Monotonic()
 	if now < next || s.fsm.HasAdmin() || len(s.config.Authenticators) > 0 {

@@ -27,7 +27,7 @@ type Cluster interface {
 // ClusterStatus returns this node's view of the cluster: members, leader, indexes, phase and memory. It requires role
 // admin. It waits only briefly for other nodes, so it also works without a quorum.
 func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
-	if err := s.authorizeStatus(ctx, c); err != nil {
+	if err := s.authorizeClusterStatusRead(ctx, c); err != nil {
 		return session.ClusterStatus{}, err
 	}
 	if err := s.core.CheckLogAvailable(); err != nil {
@@ -36,14 +36,15 @@ func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.Cl
 	status := s.cluster.Status(ctx)
 	status.FormatLevel, status.Time, status.Sessions = s.fsm.FormatLevel(), timeFromMS(s.fsm.ClockMS()),
 		s.fsm.Stats().Sessions
-	status.MemoryBytes, status.MemoryBudgetBytes = s.fsm.MemoryBytes(), s.fsm.MinMemoryNode().Budget()
+	status.MemoryBytes, status.MemoryBudgetBytes = s.fsm.MemoryBytes(), s.fsm.MinMemoryNode().BudgetBytes()
 	status.SessionsOf = s.config.Owner
 	status.Phase, status.PhaseSince = backup.MigrationPhaseOf(s.fsm.MigrationStatus())
 	return status, nil
 }
 
-// authorizeStatus authorizes an admin from this node's local state, so that the status is available without a quorum.
-func (s *Service) authorizeStatus(ctx context.Context, c session.Call) error {
+// authorizeClusterStatusRead authorizes an admin from this node's local state, so that the status is available without
+// a quorum.
+func (s *Service) authorizeClusterStatusRead(ctx context.Context, c session.Call) error {
 	if c.Operator {
 		return nil
 	}
@@ -58,8 +59,8 @@ func (s *Service) authorizeStatus(ctx context.Context, c session.Call) error {
 	record, ok, _ := s.resolveKey(
 		ctx, c, session.PresentedKey{Key: c.Key, Address: c.Address}, superseded,
 	) // a local read waits for no write
-	if !ok && s.fsm.Phase() == fsm.PhaseRestoring {
-		return s.core.CheckClusterOpen() // the key may not have been restored yet
+	if !ok && s.fsm.MigrationPhase() == fsm.PhaseRestoring {
+		return s.core.CheckNotMigrating() // the key may not have been restored yet
 	}
 	if !ok {
 		return session.ErrUnauthenticated()
@@ -72,10 +73,10 @@ func (s *Service) authorizeStatus(ctx context.Context, c session.Call) error {
 
 // AddMember adds the node that waits at peerAddress (host:port of its peer port) to the cluster. It requires role admin
 // and works on every node. A malformed address is CodeInvalid.
-func (s *Service) AddMember(ctx context.Context, c session.Call, peerAddress string) (session.Meta, error) {
+func (s *Service) AddMember(ctx context.Context, c session.Call, peerAddress string) (session.ResponseMeta, error) {
 	host, port, err := net.SplitHostPort(peerAddress)
 	if number, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" || number == 0 {
-		return session.Meta{}, session.Invalid(
+		return session.ResponseMeta{}, session.Invalid(
 			"peer_address",
 			"must be the host:port of the joining node's peer listener",
 		)
@@ -84,13 +85,13 @@ func (s *Service) AddMember(ctx context.Context, c session.Call, peerAddress str
 }
 
 // RemoveMember removes a node from the cluster. It requires role admin and works on every node.
-func (s *Service) RemoveMember(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
+func (s *Service) RemoveMember(ctx context.Context, c session.Call, nodeID string) (session.ResponseMeta, error) {
 	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.RemoveMember(ctx, nodeID) })
 }
 
 // TransferLeadership makes nodeID the leader; "" selects the most up-to-date voter. It requires role admin and works on
 // every node.
-func (s *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID string) (session.Meta, error) {
+func (s *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID string) (session.ResponseMeta, error) {
 	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.TransferLeadership(ctx, nodeID) })
 }
 
@@ -98,23 +99,24 @@ func (s *Service) changeMembership(
 	ctx context.Context,
 	c session.Call,
 	change func(context.Context) error,
-) (session.Meta, error) {
+) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := s.authorizeClusterChange(ctx, c); err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
 	if err := change(ctx); err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
-	return s.core.WriteMeta(s.log.AppliedIndex()), nil
+	return s.core.ResponseMetaForWrite(s.log.AppliedIndex()), nil
 }
 
-// authorizeClusterChange admits operators during a migration too. No other caller could replace a lost member then, and
-// sealed values are not served until every member can open them.
+// authorizeClusterChange authorizes a membership change. It accepts the operator socket even during a migration: no
+// other caller could replace a lost member then, and encrypted values are not served until every member can decrypt
+// them.
 func (s *Service) authorizeClusterChange(ctx context.Context, c session.Call) error {
 	if c.Operator {
-		_, err := s.core.AwaitMigrationRead(ctx, session.Call{})
+		_, err := s.core.AwaitReadAllowingMigration(ctx, session.Call{})
 		return session.AsError("read", err)
 	}
 	_, err := s.authenticateAs(ctx, c, session.RoleAdmin)
@@ -122,19 +124,20 @@ func (s *Service) authorizeClusterChange(ctx context.Context, c session.Call) er
 }
 
 // Ready returns nil if a linearizable request, or with local a local read, would be served. It never blocks.
-func (s *Service) Ready(local bool) error {
+func (s *Service) Ready(forLocalReads bool) error {
 	if err := s.core.CheckLogAvailable(); err != nil {
 		return err
 	}
 	limit := s.config.RequestTimeout // requests wait out a shorter leader loss
-	if local {
+	if forLocalReads {
 		limit = s.config.MaxStale
 	}
 	age, known := s.log.Staleness()
 	if !known {
 		return session.ErrStarting("it has not caught up with the cluster yet")
 	}
-	if err := s.core.CheckClusterOpen(); err != nil { // first: seeding and the key check pause during a migration
+	if err := s.core.CheckNotMigrating(); err != nil {
+		// check this first: a migration pauses the creation of defaults and the passphrase check
 		return err
 	}
 	if _, seeded := s.fsm.Policy(session.DefaultPolicyName); !seeded {
@@ -162,5 +165,5 @@ func (s *Service) authorizeBackup(ctx context.Context, c session.Call) (*fsmpb.C
 	if err != nil {
 		return nil, err
 	}
-	return p.commandCaller(false, fsmpb.Role_ROLE_ADMIN), nil
+	return p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN), nil
 }

@@ -11,23 +11,23 @@ import (
 )
 
 // toSession converts a record to its public form at nowMS.
-func toSession(r fsm.Record, nowMS int64) session.Session {
-	if r.Application == "" && session.IsAnonymous(r.User) {
+func toSession(r fsm.SessionRecord, nowMS int64) session.Session {
+	if r.Application == "" && session.IsAnonymousOwner(r.User) {
 		r.User, r.Anonymous = "", true
 	}
 	return session.Session{
 		ID: r.ID, Number: r.Number, User: r.User, Policy: r.Policy,
 		CreatedAt: timeFromMS(r.CreatedMS), LastUsedAt: timeFromMS(r.LastUseMS), ExpiresAt: expiresAt(r),
-		IdleTimeout: milliseconds(r.IdleMS), Permanent: r.Permanent, Prompt: inInactivityPrompt(r, nowMS),
+		IdleTimeout: milliseconds(r.IdleMS), Permanent: r.Permanent, Prompt: isInInactivityWarningPeriod(r, nowMS),
 		ClientAddress: r.Address, UserAgent: r.UserAgent, AttributesVersion: r.AttributesVersion,
-		AuthTime: timeFromMS(r.AuthMS), Methods: slices.Clone(r.Methods), Reserved: reservedAttributes(r.Attributes),
+		AuthTime: timeFromMS(r.AuthMS), Methods: slices.Clone(r.Methods), Reserved: protocolReservedAttributes(r.Attributes),
 		Application: r.Application, Anonymous: r.Anonymous, Label: r.Label, Parent: r.Parent,
 		DeviceBound: r.DeviceBound,
 	}
 }
 
-// reservedAttributes returns the attributes reserved for protocols, or nil.
-func reservedAttributes(list []fsm.Attribute) (out session.Attributes) {
+// protocolReservedAttributes returns the attributes reserved for protocols, or nil.
+func protocolReservedAttributes(list []fsm.Attribute) (out session.Attributes) {
 	for _, a := range list {
 		if name, is := strings.CutPrefix(a.Name, session.ReservedAttributePrefix); is {
 			if out == nil {
@@ -39,20 +39,24 @@ func reservedAttributes(list []fsm.Attribute) (out session.Attributes) {
 	return out
 }
 
-// renderSession converts a record to its public form with roles and attributes.
-func (s *Service) renderSession(r fsm.Record, m session.Meta) session.CheckResult {
+// toCheckResult converts a record to its public form with roles and attributes.
+func (s *Service) toCheckResult(r fsm.SessionRecord, m session.ResponseMeta) session.CheckResult {
 	now := s.core.NowMS()
 	return session.CheckResult{
 		Session: toSession(
 			r,
 			now,
-		), At: timeFromMS(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: s.attributesOf(r), Meta: m,
+		), At: timeFromMS(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: s.attributesOf(r),
+		ResponseMeta: m,
 	}
 }
 
-// renderWithSealed is render plus, if openSealed is set, the decrypted sealed attributes.
-func (s *Service) renderWithSealed(r fsm.Record, m session.Meta, openSealed bool) (session.CheckResult, error) {
-	c := s.renderSession(r, m)
+// toCheckResultWithSealedAttributes is like toCheckResult, but adds the decrypted sealed attributes if openSealed is
+// set.
+func (s *Service) toCheckResultWithSealedAttributes(
+	r fsm.SessionRecord, m session.ResponseMeta, openSealed bool,
+) (session.CheckResult, error) {
+	c := s.toCheckResult(r, m)
 	if !openSealed || r.AttributesLocal || len(c.Attributes) == len(r.Attributes) {
 		return c, nil
 	}
@@ -65,7 +69,8 @@ func (s *Service) renderWithSealed(r fsm.Record, m session.Meta, openSealed bool
 func plainAttributes(list []fsm.Attribute) session.Attributes {
 	out := make(session.Attributes, len(list))
 	for _, a := range list {
-		if _, _, sealed := fsm.CutSealed(a.Value); !sealed && !strings.HasPrefix(a.Name, session.ReservedAttributePrefix) {
+		if _, _, sealed := fsm.SplitSealedValue(a.Value); !sealed && !strings.HasPrefix(a.Name,
+			session.ReservedAttributePrefix) {
 			out[a.Name] = a.Value
 		}
 	}

@@ -8,5 +8,5 @@ import (
 
 // RevokeListed revokes the given sessions, as a revocation by filter does after listing them.
 func (s *Service) RevokeListed(ctx context.Context, ids []session.ID) (session.RevokeResult, error) {
-	return s.revokeByIDs(ctx, &principal{call: session.Call{Operator: true}}, ids, false, session.Meta{})
+	return s.revokeByIDs(ctx, &principal{call: session.Call{Operator: true}}, ids, false, session.ResponseMeta{})
 }

@@ -16,7 +16,9 @@ func (s *Service) GetLimits(ctx context.Context, c session.Call) (session.Cluste
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	return session.ClusterLimitsResult{ClusterLimits: s.fsm.Limits(), Meta: s.core.ReadMeta(c, p.point)}, nil
+	return session.ClusterLimitsResult{
+		ClusterLimits: s.fsm.Limits(), ResponseMeta: s.core.ResponseMetaForRead(c, p.point),
+	}, nil
 }
 
 // PatchLimits changes the cluster-wide session limits; nil fields are left unchanged. It requires role admin. Errors:
@@ -36,7 +38,7 @@ func (s *Service) PatchLimits(
 		return session.ClusterLimitsResult{}, err
 	}
 	put := fsm.PatchLimitsCommand(ch.MaxSessions, ch.OnLimit)
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
@@ -44,5 +46,7 @@ func (s *Service) PatchLimits(
 	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return session.ClusterLimitsResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
-	return session.ClusterLimitsResult{ClusterLimits: s.fsm.Limits(), Meta: s.core.WriteMeta(index)}, nil
+	return session.ClusterLimitsResult{
+		ClusterLimits: s.fsm.Limits(), ResponseMeta: s.core.ResponseMetaForWrite(index),
+	}, nil
 }

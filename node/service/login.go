@@ -29,14 +29,14 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	original := l // without the connection's address: a retry may come from another one
+	original := l // copy before the connection's address is added: a retry may come from another one
 	create := &fsmpb.CreateSession{
 		User: l.User, Policy: l.Policy, UserAgent: l.UserAgent, Permanent: l.Permanent,
 		BindAddress: l.BindAddress, MaxAttributesBytes: s.attributeQuota(), NodeOnly: s.config.Owner != "",
 		Label: l.Label,
 	}
 	if i := l.Identity; i != nil {
-		create.SubjectHash, create.SidHash = hashOrNil(i.SubjectHash()), hashOrNil(i.SIDHash())
+		create.SubjectHash, create.SidHash = identityHashBytesOrNil(i.SubjectHash()), identityHashBytesOrNil(i.SIDHash())
 	}
 	if !l.Revokes.IsZero() {
 		create.RevokeId = l.Revokes[:]
@@ -51,18 +51,18 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 	initial := initialAttributes{
 		plain: l.Attributes, reserved: l.Reserved, sealed: l.Sealed, wantsSealed: len(l.Sealed) > 0,
 	}
-	// a service may supply these even if the user may not
+	// A service may supply attributes or an identity even if the user may not.
 	imports := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil
-	if create.Replaces, err = s.replacedKeyHash(ctx, c, l); err == nil && !l.Trusted && imports {
-		create.Caller, initial.invalidCallerKey, err = s.attributesCaller(ctx, c, l.User)
+	if create.Replaces, err = s.keyHashOfReplacedSession(ctx, c, l); err == nil && !l.Trusted && imports {
+		create.Caller, initial.invalidCallerKey, err = s.serviceSupplyingLoginAttributes(ctx, c, l.User)
 	}
 	if err != nil {
-		s.releaseAttempt(ctx, create.Attempt)
+		s.refundUnusedLoginAttempt(ctx, create.Attempt)
 		return session.IssuedSession{}, err
 	}
 	create.ReplacesValidated = len(create.Replaces) > 0 && !superseded.isTargetSuperseded(c)
 	create.Address = addressBytes(l.ClientAddress)
-	create.Idempotency = encodeIdempotency(proof.subject, original)
+	create.Idempotency = encodeIdempotencyKey(proof.subject, original)
 	issued, err := s.createSession(ctx, create, initial)
 	if err == nil && !l.Trusted && l.Digest == nil {
 		s.rehashIfNeeded(ctx, l.Password, proof.checked)
@@ -85,7 +85,7 @@ func (s *Service) authenticateLogin(
 		return proof, err
 	}
 	if c.Subject != nil || l.ClientAddress.IsValid() || l.UserAgent != "" {
-		if err := s.authorizeClientInfo(ctx, c); err != nil {
+		if err := s.authorizeActingForClient(ctx, c); err != nil {
 			return loginAuthResult{}, err
 		}
 	} else {
@@ -105,7 +105,7 @@ func (s *Service) authorizeTrustedLogin(
 	if err != nil {
 		return loginAuthResult{}, err
 	}
-	create.Trusted, create.Caller = true, p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	create.Trusted, create.Caller = true, p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	return loginAuthResult{subject: "service " + p.record.User, service: p.record.User}, nil
 }
 
@@ -119,15 +119,15 @@ func (s *Service) newAnonymousUser(service string, l session.Login) (string, err
 	if h, repeatable := l.RequestHash("service " + service); repeatable {
 		copy(id[:], h.Scope[:])
 	}
-	return session.AnonymousName(service, id)
+	return session.AnonymousOwnerName(service, id)
 }
 
-// authorizeClientInfo checks that the caller may supply the client's key, address or user agent. Only services and
+// authorizeActingForClient checks that the caller may supply the client's key, address or user agent. Only services and
 // admins may.
-func (s *Service) authorizeClientInfo(ctx context.Context, c session.Call) error {
-	forbidden := session.ErrClientInfoForbidden()
+func (s *Service) authorizeActingForClient(ctx context.Context, c session.Call) error {
+	forbidden := session.ErrClientInfoOverrideForbidden()
 	if c.Subject != nil {
-		forbidden = session.ErrPresentKeyForbidden()
+		forbidden = session.ErrCheckOtherKeyForbidden()
 	}
 	if c.Key.IsZero() && !c.Operator {
 		return forbidden
@@ -139,9 +139,9 @@ func (s *Service) authorizeClientInfo(ctx context.Context, c session.Call) error
 	return err
 }
 
-// replacedKeyHash returns the key hash of the session that a login replaces, or nil. The state machine validates it. A
-// service's own key only authenticates the service and replaces nothing.
-func (s *Service) replacedKeyHash(ctx context.Context, c session.Call, l session.Login) ([]byte, error) {
+// keyHashOfReplacedSession returns the key hash of the session that a login replaces, or nil. The state machine
+// validates it. A service's own key only authenticates the service and replaces nothing.
+func (s *Service) keyHashOfReplacedSession(ctx context.Context, c session.Call, l session.Login) ([]byte, error) {
 	key := c.Key
 	switch {
 	case c.Subject != nil:
@@ -162,10 +162,10 @@ func (s *Service) replacedKeyHash(ctx context.Context, c session.Call, l session
 	return hash[:], nil
 }
 
-// attributesCaller returns the identity of a service that logs a user in with the user's password and supplies
-// attributes. It returns nil if there is no such service; the state machine then applies the user's own permissions.
-// invalidKey reports that the caller's key is invalid: it may be the user's previous key or a service's.
-func (s *Service) attributesCaller(
+// serviceSupplyingLoginAttributes returns the identity of a service that logs a user in with the user's password and
+// supplies attributes. It returns nil if there is no such service; the state machine then applies the user's own
+// permissions. invalidKey reports that the caller's key is invalid: it may be the user's previous key or a service's.
+func (s *Service) serviceSupplyingLoginAttributes(
 	ctx context.Context,
 	c session.Call,
 	user string,
@@ -186,13 +186,14 @@ func (s *Service) attributesCaller(
 	if p.record.User == user { // the user's own permissions apply
 		return nil, false, nil
 	}
-	return p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN), false, nil
+	return p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN), false, nil
 }
 
 const (
 	// maxPolicyAttempts bounds the attempts of a write while the policy's parameters keep changing.
 	maxPolicyAttempts = 3
-	// maxCarryAttempts bounds the attempts of a login while the sealed attributes that it carries over keep changing.
+	// maxCarryAttempts bounds the attempts of a login while the encrypted attributes that it copies from the replaced
+	// session keep changing.
 	maxCarryAttempts = 32
 )
 
@@ -213,9 +214,9 @@ func (s *Service) createSession(
 		return session.IssuedSession{}, err
 	}
 	if result.Repeated {
-		s.local.drop(id) // the first request created the session under another id
+		s.local.drop(id) // this is a retry; the original request created the session under another id
 	}
-	r := fsm.RecordFromResult(result)
+	r := fsm.SessionRecordFromResult(result)
 	issued, err := s.issuedKeyResponse(key, r, index)
 	if err != nil {
 		return session.IssuedSession{}, err
@@ -234,20 +235,20 @@ func (s *Service) submitCreateSession(
 	create *fsmpb.CreateSession,
 	initial initialAttributes,
 ) (key session.Key, result *fsmpb.Result, index uint64, err error) {
-	if err := s.awaitPolicy(ctx, create); err != nil {
-		s.releaseAttempt(ctx, create.Attempt)
+	if err := s.catchUpIfPolicyUnknown(ctx, create); err != nil {
+		s.refundUnusedLoginAttempt(ctx, create.Attempt)
 		return key, nil, 0, err
 	}
 	var rejection error
 	for params, carries := 0, 0; params < maxPolicyAttempts && carries < maxCarryAttempts; {
 		all, err := s.inheritSealedAttributes(ctx, create, initial)
 		if err != nil {
-			s.releaseAttempt(ctx, create.Attempt)
+			s.refundUnusedLoginAttempt(ctx, create.Attempt)
 			return key, nil, 0, err
 		}
-		known := s.fsm.LoginParams(create.User, create.Policy)
+		known := s.fsm.LoginPolicySettings(create.User, create.Policy)
 		if err := s.storeInitialAttributes(id, create, known, all); err != nil {
-			s.releaseAttempt(ctx, create.Attempt)
+			s.refundUnusedLoginAttempt(ctx, create.Attempt)
 			return key, nil, 0, err
 		}
 		if key, err = session.NewKeyFor(create.User, known.KeyFormat, s.config.Random); err != nil {
@@ -266,7 +267,7 @@ func (s *Service) submitCreateSession(
 			carries++
 		default:
 			if err != nil && result != nil { // rejected by the state machine
-				s.releaseAttempt(ctx, create.Attempt)
+				s.refundUnusedLoginAttempt(ctx, create.Attempt)
 			}
 			if initial.invalidCallerKey && errors.Is(err, session.ErrAttributesForbidden()) {
 				err = session.ErrCallerUnauthenticated() // a service must learn that its session is gone, not that it lacks a role
@@ -278,12 +279,12 @@ func (s *Service) submitCreateSession(
 			return key, nil, 0, session.AsError("read policy", err)
 		}
 	}
-	s.releaseAttempt(ctx, create.Attempt)
+	s.refundUnusedLoginAttempt(ctx, create.Attempt)
 	return key, nil, 0, rejection
 }
 
-// encodeIdempotency returns the log form of an Idempotency-Key.
-func encodeIdempotency(subject string, l session.Login) *fsmpb.Idempotency {
+// encodeIdempotencyKey returns the log form of an Idempotency-Key.
+func encodeIdempotencyKey(subject string, l session.Login) *fsmpb.Idempotency {
 	h, ok := l.RequestHash(subject)
 	if !ok {
 		return nil

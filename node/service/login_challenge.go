@@ -20,12 +20,12 @@ import (
 func (s *Service) IssueChallenge(ctx context.Context, _ session.Call) (session.Challenge, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	point, err := s.core.AwaitRead(ctx, session.Call{})
+	point, err := s.core.AwaitReadConsistency(ctx, session.Call{})
 	if err != nil {
 		return session.Challenge{}, session.AsError("read", err)
 	}
 	now := time.UnixMilli(max(point.TimeMS, s.fsm.ClockMS())).UTC()
-	secret, err := s.challengeSecret(ctx, auth.ChallengeHour(now))
+	secret, err := s.challengeSecret(ctx, auth.ChallengeSecretHour(now))
 	if err != nil {
 		return session.Challenge{}, err
 	}
@@ -34,15 +34,15 @@ func (s *Service) IssueChallenge(ctx context.Context, _ session.Call) (session.C
 		return session.Challenge{}, session.ErrInternal("issue challenge", err)
 	}
 	return session.Challenge{
-		Text:      c.Text,
-		IssuedAt:  now.Truncate(time.Second),
-		ExpiresAt: c.ExpiresAt,
-		Meta:      s.core.ReadMeta(session.Call{}, point),
+		Text:         c.Text,
+		IssuedAt:     now.Truncate(time.Second),
+		ExpiresAt:    c.ExpiresAt,
+		ResponseMeta: s.core.ResponseMetaForRead(session.Call{}, point),
 	}, nil
 }
 
-// challengeSecret returns the current hour's secret. It generates one if the cluster has none or this node cannot open
-// it: after a passphrase change, possibly no node can.
+// challengeSecret returns the secret that signs the given hour's login challenges. It generates a new one if the
+// cluster has none or this node cannot decrypt it, since after a passphrase change possibly no node can.
 func (s *Service) challengeSecret(ctx context.Context, hour time.Time) ([]byte, error) {
 	secret, err := s.openChallengeSecret(hour)
 	if lost := session.CodeOf(err) == session.CodeUnavailable; secret != nil || err != nil && !lost {
@@ -80,9 +80,9 @@ func (s *Service) openChallengeSecret(hour time.Time) ([]byte, error) {
 	return s.sealing.OpenChallengeSecret(hour, sealed)
 }
 
-// checkDigest is verifyPassword for a digest login. It validates a challenge before it writes anything, and consumes
-// the challenge before it compares the response.
-func (s *Service) checkDigest(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
+// verifyPasswordDigest is verifyPassword for a digest login. It validates a challenge before it writes anything, and
+// consumes the challenge before it compares the response.
+func (s *Service) verifyPasswordDigest(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
 	byChallenge := c.digest.MD5 == ""
 	var challenge auth.Challenge
 	if byChallenge {
@@ -92,7 +92,7 @@ func (s *Service) checkDigest(ctx context.Context, c passwordCheck) (passwordChe
 			return passwordCheckResult{}, err
 		}
 	}
-	attempt, err := s.chargeAttempt(ctx, c)
+	attempt, err := s.countLoginAttempt(ctx, c)
 	if err != nil {
 		return passwordCheckResult{}, err
 	}
@@ -103,10 +103,10 @@ func (s *Service) checkDigest(ctx context.Context, c passwordCheck) (passwordChe
 		}
 	}
 	user, _ := s.lookupAccount(c.user)
-	correct, err := s.digestMatches(user, c.digest)
+	correct, err := s.passwordDigestMatches(user, c.digest)
 	switch {
 	case err != nil:
-		s.releaseAttempt(ctx, attempt) // the digest was not compared
+		s.refundUnusedLoginAttempt(ctx, attempt) // the digest was not compared
 		return passwordCheckResult{}, err
 	case !correct || user.Disabled:
 		s.failures.report(user.Name, c.address, digestFailureReason(user, correct))
@@ -141,7 +141,7 @@ func (s *Service) validateChallenge(ctx context.Context, text string) (auth.Chal
 	if !ok {
 		return c, session.ErrWrongCredentials()
 	}
-	point, err := s.core.AwaitRead(ctx, session.Call{})
+	point, err := s.core.AwaitReadConsistency(ctx, session.Call{})
 	if err != nil {
 		return c, session.AsError("read", err)
 	}
@@ -157,8 +157,8 @@ func (s *Service) validateChallenge(ctx context.Context, text string) (auth.Chal
 	return c, nil
 }
 
-// consumeChallenge marks a challenge as used. The attempt is refunded if the challenge merely expired, but counts if it
-// was replayed.
+// consumeChallenge marks a login challenge as used. If the challenge has merely expired, the attempt does not count
+// toward the login throttle; if it was replayed, it does.
 func (s *Service) consumeChallenge(ctx context.Context, c auth.Challenge, attempt *fsmpb.Attempt) error {
 	hash := sha256.Sum256([]byte(c.Text))
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_UseChallenge{UseChallenge: &fsmpb.UseChallenge{
@@ -166,9 +166,9 @@ func (s *Service) consumeChallenge(ctx context.Context, c auth.Challenge, attemp
 	}}})
 	switch {
 	case errors.Is(err, session.ErrChallengeExpired()):
-		s.releaseAttempt(ctx, attempt)
+		s.refundUnusedLoginAttempt(ctx, attempt)
 	case session.CodeOf(err) == session.CodeTooLarge:
-		s.releaseAttempt(ctx, attempt)
+		s.refundUnusedLoginAttempt(ctx, attempt)
 		s.logger.Warn("too many used challenges: logins by challenge are rejected until older ones expire; look for a " +
 			"client that logs in continuously")
 		return session.ErrWrongCredentials()

@@ -28,7 +28,7 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 	if err != nil {
 		return nil, err
 	}
-	s.confirmAttempt(ctx, checked.attempt)
+	s.refundSuccessfulLoginAttempt(ctx, checked.attempt)
 	if given.Digest == nil {
 		s.rehashIfNeeded(ctx, given.Password, checked)
 	}
@@ -38,7 +38,7 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 	}
 	return &principal{
 		call: c, point: core.ReadPoint{Index: s.log.AppliedIndex(), TimeMS: s.core.NowMS()},
-		record:   fsm.Record{User: given.User, Roles: roles},
+		record:   fsm.SessionRecord{User: given.User, Roles: roles},
 		verified: &fsmpb.VerifiedUser{User: given.User, UserVersion: checked.account.Version, External: checked.External},
 	}, nil
 }
@@ -55,16 +55,16 @@ func (s *Service) Identify(ctx context.Context, c session.Call) (session.Identif
 	if c.Operator {
 		return session.IdentifyResult{}, session.Invalid("Credentials", "the operator is not a user")
 	}
-	if err := s.touchCallerIfUsed(ctx, p); err != nil {
+	if err := s.touchCallerUnlessLocalRead(ctx, p); err != nil {
 		return session.IdentifyResult{}, err
 	}
-	meta := s.core.ReadMeta(c, p.point)
-	return session.IdentifyResult{User: p.record.User, Roles: slices.Clone(p.record.Roles), Meta: meta}, nil
+	meta := s.core.ResponseMetaForRead(c, p.point)
+	return session.IdentifyResult{User: p.record.User, Roles: slices.Clone(p.record.Roles), ResponseMeta: meta}, nil
 }
 
-// isExternalWithoutRecord reports whether the caller authenticated by password as name, a user who has no record in the
-// cluster and therefore no session.
-func (s *Service) isExternalWithoutRecord(p *principal, name string) bool {
+// isExternalUserWithoutRecord reports whether the caller authenticated by password as the user name, and that user has
+// no account in the cluster and therefore no session.
+func (s *Service) isExternalUserWithoutRecord(p *principal, name string) bool {
 	if p.verified == nil || p.record.User != name {
 		return false
 	}

@@ -27,7 +27,7 @@ type loginFailureReporter struct {
 	refilledAt time.Duration
 	unreported uint64
 	timer      *time.Timer    // set while unreported > 0
-	closed     bool           // the node is stopping and waits for sending
+	closed     bool           // the node is stopping and waits for the pending reports
 	sending    sync.WaitGroup // reports in flight
 }
 
@@ -54,13 +54,13 @@ func (f *loginFailureReporter) report(user string, from netip.Addr, reason fsmpb
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.takeTokenLocked() {
+	if f.takeRateLimitTokenLocked() {
 		f.sendAsyncLocked(&fsmpb.LoginFailed{User: user, Address: addressBytes(from), Reason: reason})
 		return
 	}
 	f.unreported++
 	if f.timer == nil {
-		f.timer = time.AfterFunc(time.Second, f.reportSuppressed)
+		f.timer = time.AfterFunc(time.Second, f.reportRateLimitedCount)
 	}
 }
 
@@ -74,8 +74,8 @@ func (f *loginFailureReporter) sendAsyncLocked(c *fsmpb.LoginFailed) {
 	f.sending.Go(send)
 }
 
-// takeTokenLocked takes a token from the bucket.
-func (f *loginFailureReporter) takeTokenLocked() bool {
+// takeRateLimitTokenLocked takes a token from the bucket.
+func (f *loginFailureReporter) takeRateLimitTokenLocked() bool {
 	now := f.now()
 	f.tokens = min(LoginFailuresBurst, f.tokens+(now-f.refilledAt).Seconds()*LoginFailuresPerSecond)
 	f.refilledAt = now
@@ -86,14 +86,14 @@ func (f *loginFailureReporter) takeTokenLocked() bool {
 	return true
 }
 
-// reportSuppressed reports the rate-limited failures as one count, at most once per second.
-func (f *loginFailureReporter) reportSuppressed() {
+// reportRateLimitedCount reports the rate-limited failures as one count, at most once per second.
+func (f *loginFailureReporter) reportRateLimitedCount() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.reportSuppressedLocked()
+	f.reportRateLimitedCountLocked()
 }
 
-func (f *loginFailureReporter) reportSuppressedLocked() {
+func (f *loginFailureReporter) reportRateLimitedCountLocked() {
 	if f.timer != nil {
 		f.timer.Stop()
 	}
@@ -110,7 +110,7 @@ func (f *loginFailureReporter) close(ctx context.Context) {
 		return
 	}
 	f.mu.Lock()
-	f.reportSuppressedLocked()
+	f.reportRateLimitedCountLocked()
 	f.closed = true
 	f.mu.Unlock()
 	ended := make(chan struct{})

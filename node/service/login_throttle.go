@@ -22,7 +22,7 @@ func addressAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
 }
 
 // passwordQueueFor predicts from local state whether this node or a directory will check the password.
-func (s *Service) passwordQueueFor(c passwordCheck) *auth.FairQueue {
+func (s *Service) passwordQueueFor(c passwordCheck) *auth.PasswordCheckQueue {
 	account, _ := s.lookupAccount(c.user)
 	if account.HasPassword || c.digest != nil || len(s.config.Authenticators) == 0 {
 		return s.localChecks
@@ -38,9 +38,9 @@ type passwordCheck struct {
 	address  netip.Addr              // invalid = unknown
 }
 
-// attemptAddress returns the address that a password attempt is counted for: the client that a service names, or else
-// the caller. All users of a service that names no client share one counter.
-func attemptAddress(c session.Call, client netip.Addr) netip.Addr {
+// addressForLoginThrottle returns the address that a password attempt is counted for: the client that a service names,
+// or else the caller. All users of a service that names no client share one counter.
+func addressForLoginThrottle(c session.Call, client netip.Addr) netip.Addr {
 	if client.IsValid() {
 		return client
 	}
@@ -50,16 +50,16 @@ func attemptAddress(c session.Call, client netip.Addr) netip.Addr {
 // passwordCheckResult is the result of a successful password check.
 type passwordCheckResult struct {
 	auth.Result
-	account fsm.UserRecord // the record it was checked against; zero = none
-	attempt *fsmpb.Attempt // to be refunded; nil = none was counted
+	account fsm.UserRecord // the user record that the password was checked against; zero = none
+	attempt *fsmpb.Attempt // login throttle charge to refund; nil = none was counted
 }
 
-// checkPassword counts the attempt in the log, reads the user, and compares the password or passes it to a directory.
-// ctx must end with the request. On success the attempt is returned, to be refunded by the next command or by
-// releaseAttempt. Unknown and disabled users take the same time as others. Errors: CodeUnauthenticated; CodeThrottled
-// and CodeOverloaded, for which nothing was compared.
+// checkPassword charges the attempt to the login throttle through the log, reads the user, and compares the password or
+// passes it to an LDAP directory. ctx must end with the request. On success the charge is returned, to be refunded by
+// the next command or by refundUnusedLoginAttempt. Unknown and disabled users take the same time as others. Errors:
+// CodeUnauthenticated; CodeThrottled and CodeOverloaded, for which nothing was compared.
 func (s *Service) checkPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
-	checked, err := s.tryPassword(ctx, c)
+	checked, err := s.queueAndVerifyPassword(ctx, c)
 	s.metrics.countPasswordAttempt(err)
 	if session.CodeOf(err) == session.CodeThrottled {
 		known, _ := s.lookupAccount(c.user)
@@ -68,9 +68,10 @@ func (s *Service) checkPassword(ctx context.Context, c passwordCheck) (passwordC
 	return checked, err
 }
 
-func (s *Service) tryPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
+func (s *Service) queueAndVerifyPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
 	queue := s.passwordQueueFor(c)
-	if !queue.IsChecking(c.address, c.user) { // otherwise the running check is still counted and may succeed
+	if !queue.HasRunningCheck(c.address, c.user) {
+		// a running check counts toward the throttle for now, but may yet succeed
 		if err := s.checkThrottle(ctx, c); err != nil {
 			return passwordCheckResult{}, err
 		}
@@ -85,21 +86,21 @@ func (s *Service) tryPassword(ctx context.Context, c passwordCheck) (passwordChe
 		done()
 		return passwordCheckResult{}, err
 	}
-	// A successful attempt counts until the request refunds it. Hold the queue slot until then, or the next check would be
-	// counted on top of it.
+	// A successful attempt counts toward the login throttle until the request refunds it. Hold the queue slot until then,
+	// or the next check would be counted on top of it.
 	context.AfterFunc(ctx, done)
 	return checked, nil
 }
 
-// verifyPassword is the part of tryPassword that runs while holding the queue slot.
+// verifyPassword is the part of queueAndVerifyPassword that runs while holding the queue slot.
 func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
 	if err := s.checkThrottle(ctx, c); err != nil { // again, for attempts made while queued
 		return passwordCheckResult{}, err
 	}
 	if c.digest != nil {
-		return s.checkDigest(ctx, c)
+		return s.verifyPasswordDigest(ctx, c)
 	}
-	attempt, err := s.chargeAttempt(ctx, c)
+	attempt, err := s.countLoginAttempt(ctx, c)
 	if err != nil {
 		return passwordCheckResult{}, err
 	}
@@ -114,7 +115,7 @@ func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (password
 		session.CodeOf(err) == session.CodeOverloaded):
 		// The password was not checked. If one directory rejected it and another is down, the attempt still counts; otherwise
 		// an attacker could guess against the first without limit.
-		s.releaseAttempt(ctx, attempt)
+		s.refundUnusedLoginAttempt(ctx, attempt)
 	}
 	if err != nil {
 		return passwordCheckResult{}, session.AsError("verify password", err)
@@ -122,14 +123,15 @@ func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (password
 	return passwordCheckResult{Result: verdict, account: user, attempt: attempt}, nil
 }
 
-// checkThrottle rejects what the state machine would reject, so that a flood writes nothing. Local state may miss a
-// refund made on another node, so it waits for a read index before it rejects.
+// checkThrottle rejects a password attempt that the state machine would throttle, so that a flood causes no writes.
+// Local state may still count an attempt that another node has refunded, so it waits for a read index before it
+// rejects.
 func (s *Service) checkThrottle(ctx context.Context, c passwordCheck) error {
 	rejection := s.checkThrottleLocally(c)
 	if rejection == nil {
 		return nil
 	}
-	if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
+	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
 		return rejection
 	}
 	return s.checkThrottleLocally(c)
@@ -142,7 +144,7 @@ func (s *Service) checkThrottleLocally(c passwordCheck) error {
 		return nil
 	}
 	t := s.config.Throttle
-	wait, field := s.fsm.LoginThrottleDelay(c.address, s.throttleUserHash(c.user), userAttemptLimit(t),
+	wait, field := s.fsm.LoginThrottleDelay(c.address, s.hashUserForLoginThrottle(c.user), userAttemptLimit(t),
 		addressAttemptLimit(t), now)
 	if wait == 0 {
 		return nil
@@ -150,19 +152,19 @@ func (s *Service) checkThrottleLocally(c passwordCheck) error {
 	return s.errThrottled(field, wait)
 }
 
-// chargeAttempt counts the attempt. Afterwards this node has applied everything acknowledged before the request.
-// Without limits it only waits for a read index.
-func (s *Service) chargeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Attempt, error) {
+// countLoginAttempt counts a password attempt toward the login throttle. On return, this node has applied everything
+// acknowledged before the request. If throttling is disabled, it only waits for a read index.
+func (s *Service) countLoginAttempt(ctx context.Context, c passwordCheck) (*fsmpb.Attempt, error) {
 	if err := s.core.CheckLogAvailable(); err != nil {
 		return nil, err
 	}
 	t := s.config.Throttle
 	if t.PerUser == 0 && t.PerAddress == 0 {
-		_, err := s.core.AwaitRead(ctx, session.Call{})
+		_, err := s.core.AwaitReadConsistency(ctx, session.Call{})
 		return nil, session.AsError("read user", err)
 	}
 	take := &fsmpb.TakeAttempt{
-		Address: addressBytes(c.address), UserHash: uint32(s.throttleUserHash(c.user)),
+		Address: addressBytes(c.address), UserHash: uint32(s.hashUserForLoginThrottle(c.user)),
 		PerUser: userAttemptLimit(t).Proto(), PerAddress: addressAttemptLimit(t).Proto(),
 	}
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}})
@@ -175,26 +177,27 @@ func (s *Service) chargeAttempt(ctx context.Context, c passwordCheck) (*fsmpb.At
 	return result.GetAttempt(), nil
 }
 
-// releaseAttempt refunds the attempt of a password that was not checked, or that was correct but could not be used. If
-// that fails, the attempt expires over time.
-func (s *Service) releaseAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
-	s.refundAttempt(ctx, &fsmpb.RefundAttempt{Attempt: attempt})
+// refundUnusedLoginAttempt removes an attempt from the login throttle's count, because the password was not checked, or
+// was correct but could not be used. If that fails, the attempt expires over time.
+func (s *Service) refundUnusedLoginAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
+	s.submitLoginAttemptRefund(ctx, &fsmpb.RefundAttempt{Attempt: attempt})
 }
 
-// confirmAttempt is releaseAttempt for a successful authentication. It also marks the client's network as known.
-func (s *Service) confirmAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
-	s.refundAttempt(ctx, &fsmpb.RefundAttempt{Attempt: attempt, Correct: true})
+// refundSuccessfulLoginAttempt is like refundUnusedLoginAttempt, for a successful authentication. It also marks the
+// client's network as known, which gives its later password checks priority.
+func (s *Service) refundSuccessfulLoginAttempt(ctx context.Context, attempt *fsmpb.Attempt) {
+	s.submitLoginAttemptRefund(ctx, &fsmpb.RefundAttempt{Attempt: attempt, Correct: true})
 }
 
-func (s *Service) refundAttempt(ctx context.Context, c *fsmpb.RefundAttempt) {
+func (s *Service) submitLoginAttemptRefund(ctx context.Context, c *fsmpb.RefundAttempt) {
 	if c.Attempt != nil {
 		_, _, _ = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: c}})
 	}
 }
 
-// throttleUserHash returns the log form of a user name. Users sometimes type their password into the name field, so the
-// hash is just long enough to distinguish the users of one address and too short to recover a password.
-func (s *Service) throttleUserHash(user string) uint16 {
+// hashUserForLoginThrottle returns the log form of a user name. Users sometimes type their password into the name
+// field, so the hash is just long enough to distinguish the users of one address and too short to recover a password.
+func (s *Service) hashUserForLoginThrottle(user string) uint16 {
 	h := sha256.New()
 	session.WriteLengthPrefixed(h, "attempt", s.log.ID(), user)
 	return binary.BigEndian.Uint16(h.Sum(nil))

@@ -15,7 +15,7 @@ import (
 // loginAuthResult is the result of authenticating a login.
 type loginAuthResult struct {
 	subject string              // identifies the caller
-	service string              // the service of a trusted login; "" = none, or the operator
+	service string              // name of the service that requested a trusted login; "" = none, or the operator
 	checked passwordCheckResult // zero for a trusted login
 }
 
@@ -29,7 +29,9 @@ func (s *Service) verifyLoginPassword(
 ) (loginAuthResult, error) {
 	checked, err := s.checkPassword(
 		ctx,
-		passwordCheck{user: l.User, password: l.Password, digest: l.Digest, address: attemptAddress(c, l.ClientAddress)},
+		passwordCheck{
+			user: l.User, password: l.Password, digest: l.Digest, address: addressForLoginThrottle(c, l.ClientAddress),
+		},
 	)
 	if err != nil {
 		return loginAuthResult{}, err
@@ -50,8 +52,8 @@ func grantedRoles(v auth.Result) *fsmpb.RoleList {
 	return fsm.RolesToProto(v.Roles)
 }
 
-// selectGrantedPolicy selects one of the policies that directory groups grant: the requested one, or else the first. If
-// there are none, the account decides.
+// selectGrantedPolicy selects one of the policies that LDAP groups grant: the requested one, or else the first. If they
+// grant none, the policies of the user's account apply.
 func selectGrantedPolicy(granted []string, create *fsmpb.CreateSession) {
 	if create.Policy == "" && len(granted) > 0 {
 		create.Policy = granted[0]
@@ -63,7 +65,7 @@ func selectGrantedPolicy(granted []string, create *fsmpb.CreateSession) {
 }
 
 // recordAuthentication counts an authenticator's outcome and logs why it was unavailable.
-func (s *Service) recordAuthentication(authenticator string, o auth.Outcome, err error) {
+func (s *Service) recordAuthentication(authenticator string, o auth.AuthenticatorOutcome, err error) {
 	s.metrics.authenticated.WithLabelValues(authenticator, string(o)).Inc()
 	if o == auth.OutcomeUnavailable && session.CodeOf(err) != session.CodeOverloaded && !errors.Is(err, context.Canceled) {
 		s.logger.Warn(

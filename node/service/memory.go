@@ -14,14 +14,14 @@ import (
 
 const (
 	memoryPollInterval = 250 * time.Millisecond
-	// departureDelay keeps the budget through a restart of the smallest node. Over a store, a node that stops leaves
-	// the list of members.
+	// departureDelay is how long the node with the least memory still limits the cluster's memory budget after it leaves
+	// the member list. With an external store, a node leaves that list whenever it restarts.
 	departureDelay = time.Minute
 )
 
-// ReportMemory keeps the cluster's budget within the memory of this node until ctx ends. It writes to the log only if
-// the smallest node changes.
-func (s *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
+// ReportMemoryLimitLoop keeps the cluster's memory budget within this node's memory, until ctx is done. It writes to
+// the log only if the node with the least memory changes.
+func (s *Service) ReportMemoryLimitLoop(ctx context.Context, self fsm.NodeMemory) {
 	ticker := time.NewTicker(memoryPollInterval)
 	defer ticker.Stop()
 	lastSeen := s.config.Monotonic()
@@ -32,7 +32,7 @@ func (s *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
 		} else if s.config.Monotonic()-lastSeen >= departureDelay {
 			departed = smallest.Node
 		}
-		if s.log.ID() != "" && self.ReplacesSmallest(smallest, departed) {
+		if s.log.ID() != "" && self.BecomesMinMemoryNode(smallest, departed) {
 			s.submitMemoryReport(ctx, self, departed)
 		}
 		select {
@@ -47,7 +47,7 @@ func (s *Service) ReportMemory(ctx context.Context, self fsm.NodeMemory) {
 func (s *Service) submitMemoryReport(ctx context.Context, self fsm.NodeMemory, departed string) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if _, _, err := s.log.ConfirmRead(ctx); err != nil || !self.ReplacesSmallest(s.fsm.MinMemoryNode(), departed) {
+	if _, _, err := s.log.ConfirmRead(ctx); err != nil || !self.BecomesMinMemoryNode(s.fsm.MinMemoryNode(), departed) {
 		return
 	}
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ReportMemory{
@@ -55,14 +55,14 @@ func (s *Service) submitMemoryReport(ctx context.Context, self fsm.NodeMemory, d
 	}})
 	if err == nil && s.fsm.MinMemoryNode() == self {
 		s.logger.Info("the memory of this node determines the cluster's budget",
-			slog.Int64("memory_bytes", self.Bytes), slog.Int64("budget_bytes", self.Budget()))
+			slog.Int64("memory_bytes", self.Bytes), slog.Int64("budget_bytes", self.BudgetBytes()))
 	}
 }
 
 // collectMemoryMetrics reports the budget and the usage of applications. All nodes report the same values.
 func (s *Service) collectMemoryMetrics(out metric.SampleWriter) {
 	out.Gauge("memory_budget_bytes", "The cluster's memory budget, derived from its smallest node; 0 = none yet.",
-		float64(s.fsm.MinMemoryNode().Budget()))
+		float64(s.fsm.MinMemoryNode().BudgetBytes()))
 	out.Gauge("memory_used_bytes", "Accounted bytes of the replicated data, which count against the budget.",
 		float64(s.fsm.MemoryBytes()))
 	for _, a := range s.fsm.Applications() {
@@ -79,7 +79,7 @@ func (s *Service) collectMemoryMetrics(out metric.SampleWriter) {
 		}
 		// Every series starts at zero, so that an alert on its increase sees the first incident.
 		counts := map[session.IncidentKind]int64{}
-		for _, kind := range session.IncidentKinds() {
+		for _, kind := range session.AppFailureKinds() {
 			counts[kind] = 0
 		}
 		for _, in := range u.Incidents {

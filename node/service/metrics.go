@@ -45,11 +45,11 @@ func newMetrics(external []auth.Authenticator) *metrics {
 	initSeries(m.logins, outcomeCreated, outcomeRejected, outcomeFailed)
 	initSeries(m.passwords, "success", "invalid", "throttled", "failed")
 	initSeries(m.addressMismatches, string(session.BindLog), string(session.BindStrict))
-	for _, cause := range fsm.EndCauses() {
+	for _, cause := range fsm.SessionEndCauses() {
 		initSeries(m.expired, cause.String())
 	}
 	for _, name := range auth.AuthenticatorNames(external) {
-		for _, o := range []auth.Outcome{auth.OutcomeAccepted, auth.OutcomeRejected, auth.OutcomeUnavailable} {
+		for _, o := range []auth.AuthenticatorOutcome{auth.OutcomeAccepted, auth.OutcomeRejected, auth.OutcomeUnavailable} {
 			m.authenticated.WithLabelValues(name, string(o))
 		}
 	}

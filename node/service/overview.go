@@ -15,33 +15,36 @@ func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activit
 		return session.Activity{}, err
 	}
 	return session.Activity{
-		Step: session.ActivityStepLength, Steps: s.fsm.Activity(s.core.NowMS()), Meta: s.core.ReadMeta(c, p.point),
+		Step: session.ActivityStepLength, Steps: s.fsm.Activity(s.core.NowMS()), ResponseMeta: s.core.ResponseMetaForRead(c,
+			p.point),
 	}, nil
 }
 
 // History returns the events of a user or a session from this node's audit log, newest first. Off is set if the node
 // has no readable audit log. It requires role admin.
-func (s *Service) History(ctx context.Context, c session.Call, q session.HistoryQuery) (session.History, error) {
+func (s *Service) History(
+	ctx context.Context, c session.Call, q session.HistoryQuery,
+) (session.EventHistoryPage, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	var err error
 	if q.Limit, err = (session.PageRequest{Limit: q.Limit}).Size(); err != nil {
-		return session.History{}, err
+		return session.EventHistoryPage{}, err
 	}
 	if q.User != "" {
-		if q.User, err = session.FoldOwnerName(q.User); err != nil {
-			return session.History{}, err
+		if q.User, err = session.CanonicalSessionOwnerName(q.User); err != nil {
+			return session.EventHistoryPage{}, err
 		}
 	}
 	if _, err := s.authorizeRead(ctx, c, session.RoleAdmin); err != nil {
-		return session.History{}, err
+		return session.EventHistoryPage{}, err
 	}
 	if s.config.History == nil {
-		return session.History{Off: true}, nil
+		return session.EventHistoryPage{Off: true}, nil
 	}
 	done, err := s.acquireQuerySlot(ctx)
 	if err != nil {
-		return session.History{}, err
+		return session.EventHistoryPage{}, err
 	}
 	defer done()
 	history, err := s.config.History(ctx, q)

@@ -16,7 +16,7 @@ func (s *Service) ListPolicies(ctx context.Context, c session.Call) (session.Pol
 	if err != nil {
 		return session.PolicyList{}, err
 	}
-	return session.PolicyList{Items: s.fsm.Policies(), Meta: s.core.ReadMeta(c, p.point)}, nil
+	return session.PolicyList{Items: s.fsm.Policies(), ResponseMeta: s.core.ResponseMetaForRead(c, p.point)}, nil
 }
 
 // GetPolicy returns a policy. It requires role admin. An unknown name is session.ErrNoSuchPolicy.
@@ -30,15 +30,15 @@ func (s *Service) GetPolicy(ctx context.Context, c session.Call, name string) (s
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
-	return s.currentPolicy(name, s.core.ReadMeta(c, p.point))
+	return s.currentPolicy(name, s.core.ResponseMetaForRead(c, p.point))
 }
 
-func (s *Service) currentPolicy(name string, m session.Meta) (session.PolicyResult, error) {
+func (s *Service) currentPolicy(name string, m session.ResponseMeta) (session.PolicyResult, error) {
 	policy, ok := s.fsm.Policy(name)
 	if !ok {
 		return session.PolicyResult{}, session.ErrNoSuchPolicy()
 	}
-	return session.PolicyResult{Policy: policy, Meta: m}, nil
+	return session.PolicyResult{Policy: policy, ResponseMeta: m}, nil
 }
 
 // PutPolicy creates or replaces a policy; nil fields of ch take their defaults. It requires role admin. Errors:
@@ -84,7 +84,7 @@ func (s *Service) changePolicy(
 		return session.PolicyResult{}, err
 	}
 	if mode == fsmpb.PutPolicy_MODE_MERGE {
-		current, err := s.currentPolicy(base.Name, session.Meta{})
+		current, err := s.currentPolicy(base.Name, session.ResponseMeta{})
 		if err != nil {
 			return session.PolicyResult{}, err
 		}
@@ -100,7 +100,7 @@ func (s *Service) changePolicy(
 	} else {
 		put = fsm.ReplacePolicyCommand(whole)
 	}
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
 	if err := s.core.FlushTouches(ctx); err != nil { // a shorter timeout counts from the recorded uses
 		return session.PolicyResult{}, err
 	}
@@ -111,23 +111,23 @@ func (s *Service) changePolicy(
 	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return session.PolicyResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
-	return s.currentPolicy(base.Name, s.core.WriteMeta(index))
+	return s.currentPolicy(base.Name, s.core.ResponseMetaForWrite(index))
 }
 
 func ptr[T any](v T) *T { return &v }
 
 // DeletePolicy deletes a policy. It requires role admin.
-func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string) (session.Meta, error) {
+func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := session.ValidatePolicyName(name); err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
 	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
-		Name: name, Caller: p.commandCaller(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }

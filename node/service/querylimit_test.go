@@ -15,10 +15,10 @@ func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 	t.Parallel()
 	entered, release := make(chan struct{}, 100), make(chan struct{})
 	s := nodetest.New(t, nodetest.Options{
-		History: func(context.Context, session.HistoryQuery) (session.History, error) {
+		History: func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error) {
 			entered <- struct{}{}
 			<-release
-			return session.History{}, nil
+			return session.EventHistoryPage{}, nil
 		},
 	})
 	operator, slots := session.Call{Operator: true}, max(1, runtime.GOMAXPROCS(0)/2)

@@ -18,30 +18,30 @@ func TestLocalRead_ReportsAge(t *testing.T) {
 	if err := s.Log.Advance(time.Minute); err != nil { // past the touch window
 		t.Fatal(err)
 	}
-	for name, read := range map[string]func(session.Call) (session.Meta, error){
-		"a user": func(c session.Call) (session.Meta, error) {
+	for name, read := range map[string]func(session.Call) (session.ResponseMeta, error){
+		"a user": func(c session.Call) (session.ResponseMeta, error) {
 			r, err := s.GetUser(ctx, c, "root")
-			return r.Meta, err
+			return r.ResponseMeta, err
 		},
-		"users": func(c session.Call) (session.Meta, error) {
+		"users": func(c session.Call) (session.ResponseMeta, error) {
 			r, err := s.ListUsers(ctx, c, session.PageRequest{})
-			return r.Meta, err
+			return r.ResponseMeta, err
 		},
-		"a policy": func(c session.Call) (session.Meta, error) {
+		"a policy": func(c session.Call) (session.ResponseMeta, error) {
 			r, err := s.GetPolicy(ctx, c, session.DefaultPolicyName)
-			return r.Meta, err
+			return r.ResponseMeta, err
 		},
-		"policies": func(c session.Call) (session.Meta, error) {
+		"policies": func(c session.Call) (session.ResponseMeta, error) {
 			r, err := s.ListPolicies(ctx, c)
-			return r.Meta, err
+			return r.ResponseMeta, err
 		},
-		"limits": func(c session.Call) (session.Meta, error) {
+		"limits": func(c session.Call) (session.ResponseMeta, error) {
 			r, err := s.GetLimits(ctx, c)
-			return r.Meta, err
+			return r.ResponseMeta, err
 		},
-		"sessions": func(c session.Call) (session.Meta, error) {
+		"sessions": func(c session.Call) (session.ResponseMeta, error) {
 			r, err := s.ListSessions(ctx, c, session.Filter{}, session.PageRequest{})
-			return r.Meta, err
+			return r.ResponseMeta, err
 		},
 	} {
 		if got, err := read(session.Call{Key: admin, Consistency: session.Local}); err != nil || got.Age != age {

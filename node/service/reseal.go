@@ -10,16 +10,16 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxConcurrentReseals commands are in flight at once, so that they share log entries.
+// maxConcurrentReseals is how many re-encryption commands are in flight at once, so that they share log entries.
 const maxConcurrentReseals = 64
 
 // Reseal re-encrypts with the active seal key the values that older keys have sealed, for one page of sessions or
 // users. Start with from "" and pass NextCursor until it is empty. A concurrent write to a value wins. It requires role
 // admin and works on every node.
-func (s *Service) Reseal(ctx context.Context, c session.Call, from string) (session.ResealResult, error) {
+func (s *Service) Reseal(ctx context.Context, c session.Call, cursor string) (session.ResealResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	at, err := parseResealCursor(from)
+	at, err := parseResealCursor(cursor)
 	if err != nil {
 		return session.ResealResult{}, err
 	}
@@ -30,54 +30,54 @@ func (s *Service) Reseal(ctx context.Context, c session.Call, from string) (sess
 	if err != nil {
 		return session.ResealResult{}, err
 	}
-	commands, next, err := s.resealPage(ctx, key, at)
+	commands, next, err := s.buildResealCommandsForPage(ctx, key, at)
 	if err != nil {
 		return session.ResealResult{}, err
 	}
 	out := session.ResealResult{}
-	if out.Count, err = s.resealAll(ctx, commands); err != nil {
-		return session.ResealResult{}, session.ErrPartlyDone(err, out.Count, "some of the values were resealed")
+	if out.Count, err = s.submitResealCommands(ctx, commands); err != nil {
+		return session.ResealResult{}, session.ErrRequestPartlyApplied(err, out.Count, "some of the values were resealed")
 	}
-	if out = s.finishResealResult(key, out); out.Left > 0 || next.stage == at.stage {
+	if out = s.addRemainingResealCount(key, out); out.Left > 0 || next.stage == at.stage {
 		out.NextCursor = next.String()
 	}
 	return out, nil
 }
 
-// resealPage returns the commands for one page and the cursor of the next.
-func (s *Service) resealPage(
+// buildResealCommandsForPage returns the commands for one page and the cursor of the next.
+func (s *Service) buildResealCommandsForPage(
 	ctx context.Context,
 	key sealing.Key,
 	at resealCursor,
 ) ([]*fsmpb.Command, resealCursor, error) {
 	if at.stage == resealUsers {
-		return resealVerifierCommands(key, s.fsm.ListUsers(at.name, session.MaxPageSize))
+		return buildPasswordMD5ResealCommands(key, s.fsm.ListUsers(at.name, session.MaxPageSize))
 	}
 	filter := session.Filter{Permanent: at.stage == resealPermanent}
-	records, after, done := scanSessions(ctx, s.fsm.ListClusterSessions, filter, at.seq, s.fsm.LastSeq(),
+	records, after, done := scanSessions(ctx, s.fsm.ListClusterSessions, filter, at.seq, s.fsm.LastSessionSeq(),
 		session.MaxPageSize)
 	next := resealCursor{stage: at.stage, seq: after}
 	if done {
 		next = resealCursor{stage: at.stage + 1}
 	}
-	commands, err := resealCommands(key, records)
+	commands, err := buildSessionResealCommands(key, records)
 	return commands, next, err
 }
 
-// finishResealResult adds the remaining count and the metadata.
-func (s *Service) finishResealResult(key sealing.Key, out session.ResealResult) session.ResealResult {
+// addRemainingResealCount adds to out the response metadata and the count of what still needs re-encryption with key.
+func (s *Service) addRemainingResealCount(key sealing.Key, out session.ResealResult) session.ResealResult {
 	known, _ := s.fsm.SealKeys()
 	for _, k := range known {
 		if k.ID != key.ID {
 			out.Left += k.Uses
 		}
 	}
-	out.Meta = s.core.WriteMeta(s.log.AppliedIndex())
+	out.ResponseMeta = s.core.ResponseMetaForWrite(s.log.AppliedIndex())
 	return out
 }
 
-// resealCommands returns the commands for the sessions that need resealing.
-func resealCommands(key sealing.Key, records []fsm.Record) (commands []*fsmpb.Command, err error) {
+// buildSessionResealCommands returns the commands for the sessions that need resealing.
+func buildSessionResealCommands(key sealing.Key, records []fsm.SessionRecord) (commands []*fsmpb.Command, err error) {
 	for _, r := range records {
 		found, err := resealSession(key, r)
 		if err != nil {
@@ -88,8 +88,8 @@ func resealCommands(key sealing.Key, records []fsm.Record) (commands []*fsmpb.Co
 	return commands, nil
 }
 
-// resealAll submits the commands concurrently. It returns the number of replaced values and the worst error.
-func (s *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (count int, err error) {
+// submitResealCommands submits the commands concurrently. It returns the number of replaced values and the worst error.
+func (s *Service) submitResealCommands(ctx context.Context, commands []*fsmpb.Command) (count int, err error) {
 	var mu sync.Mutex
 	var work sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentReseals)
@@ -116,12 +116,12 @@ func (s *Service) resealAll(ctx context.Context, commands []*fsmpb.Command) (cou
 	return count, err
 }
 
-// resealBytes is the size at which a session's values continue in another command. A command holds each value twice,
-// under the old and the new key.
+// resealBytes is the size at which the re-encryption of a session's attributes is split into another command. A command
+// holds each value twice, under the old and the new key.
 const resealBytes = 64 << 10
 
 // resealSession returns the commands, if any, that reseal a session's attributes.
-func resealSession(key sealing.Key, r fsm.Record) (commands []*fsmpb.Command, err error) {
+func resealSession(key sealing.Key, r fsm.SessionRecord) (commands []*fsmpb.Command, err error) {
 	var replace *fsmpb.ReplaceSealed
 	size := 0
 	for _, a := range r.Attributes {

@@ -9,7 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// resealStage is the kind of record that a reseal page covers.
+// resealStage is the kind of record that one page of Reseal re-encrypts: sessions, permanent sessions or users.
 type resealStage int
 
 const (
@@ -19,10 +19,11 @@ const (
 	resealDone
 )
 
-// resealPrefixes start the cursors of each stage. No list cursor starts with a non-empty one.
+// resealPrefixes holds the cursor prefix of each resealStage. The non-empty prefixes never occur at the start of an
+// ordinary list cursor.
 var resealPrefixes = [...]string{resealSessions: "", resealPermanent: "p.", resealUsers: "u."}
 
-// resealCursor is the start of a reseal page.
+// resealCursor is the position at which the next page of Reseal starts.
 type resealCursor struct {
 	stage resealStage
 	seq   uint64 // continue after this session
@@ -58,13 +59,13 @@ func parseResealCursor(text string) (c resealCursor, err error) {
 	return c, err
 }
 
-// resealVerifierCommands returns the commands that reseal the verifiers of one page of users.
-func resealVerifierCommands(
+// buildPasswordMD5ResealCommands returns the commands that re-encrypt the stored password MD5s of one page of users.
+func buildPasswordMD5ResealCommands(
 	key sealing.Key,
 	records []fsm.UserRecord,
 ) (commands []*fsmpb.Command, next resealCursor, err error) {
 	for _, u := range records {
-		resealed, err := key.ResealVerifier(u.Name, u.Verifier)
+		resealed, err := key.ResealPasswordMD5(u.Name, u.Verifier)
 		if err != nil {
 			return nil, next, err
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Log is the replicated log of commands that a Service runs over.
+// Log is the replicated command log that a Service submits its writes to.
 type Log = core.Log
 
 // Config configures a Service. New copies it. Fields are required unless their comment gives a default.
@@ -41,7 +41,7 @@ type Config struct {
 	Attributes session.AttributeLimits // per session, and per user's preferences
 
 	Policies      []session.Policy // created if missing; must include "default"
-	AdminPassword string           // of the first user "admin"; "" = do not create it
+	AdminPassword string           // password of the first user, "admin"; "" = do not create it
 	Socket        string           // path of the operator socket, for hints in the log
 
 	Hasher           *auth.Hasher
@@ -55,7 +55,7 @@ type Config struct {
 
 	// History queries this node's audit log for a user or a session, both in canonical form. The result covers everything
 	// applied so far. nil = this node has no readable audit log.
-	History func(context.Context, session.HistoryQuery) (session.History, error)
+	History func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error)
 
 	Monotonic func() time.Duration // time since an arbitrary fixed point
 	Random    io.Reader
@@ -72,22 +72,22 @@ type Service struct {
 	logger       *slog.Logger
 	metrics      *metrics
 	chain        *auth.AuthenticatorChain
-	localChecks  *auth.FairQueue // passwords that this node checks
-	remoteChecks *auth.FairQueue // passwords that directories check
+	localChecks  *auth.PasswordCheckQueue // passwords that this node checks
+	remoteChecks *auth.PasswordCheckQueue // passwords that directories check
 
 	fsm               *fsm.Machine
 	log               Log
 	cluster           Cluster
 	sealing           *sealing.Keyring
 	reuseDetector     *keyReuseDetector
-	local             *localAttributes
+	local             *nodeLocalAttributeStore
 	failures          *loginFailureReporter // nil = not reported
 	addressMismatches addressMismatchCounter
 	querySlots        chan struct{} // semaphore for searches, histories and previews
-	subscriptions     eventHub
+	subscriptions     sessionEventHub
 }
 
-// New returns a service over a state machine, the log that feeds it and the servers that share the log. The code that
+// New returns a Service that reads from m and writes through l. servers are the nodes that share the log. The code that
 // applies the log must call OnApply, OnRestore and OnRemove.
 func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Keyring) *Service {
 	if c.DeviceCookie == 0 {
@@ -96,7 +96,7 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Keyring
 	c.ApplicationValueBytes = cmp.Or(c.ApplicationValueBytes, session.DefaultApplicationValueBytes)
 	s := &Service{
 		config: c, logger: c.Logger, metrics: newMetrics(c.Authenticators), fsm: m, log: l, cluster: servers, sealing: ring,
-		local:      newLocalAttributes(c.LocalAttributeBytes, c.Attributes.TotalBytes),
+		local:      newNodeLocalAttributeStore(c.LocalAttributeBytes, c.Attributes.TotalBytes),
 		querySlots: newQuerySlots(),
 	}
 	s.core = core.New(core.Config{
@@ -111,8 +111,8 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Keyring
 		Keys: c.BackupKeys, CommandBytes: c.CommandBytes, Owner: c.Owner, Authorize: s.authorizeBackup,
 		Members: servers.Members, Sealing: ring, Pause: s.metrics.backupPause, Monotonic: c.Monotonic, Logger: c.Logger,
 	}, s.core, m, l)
-	s.subscriptions = newEventHub(c, m)
-	s.localChecks, s.remoteChecks = c.Throttle.NewQueues(c.Hasher)
+	s.subscriptions = newSessionEventHub(c, m)
+	s.localChecks, s.remoteChecks = c.Throttle.NewPasswordCheckQueues(c.Hasher)
 	s.chain = auth.NewAuthenticatorChain(c.Hasher, c.Authenticators, s.recordAuthentication)
 	s.reuseDetector = newKeyReuseDetector(s)
 	s.addressMismatches.service = s
@@ -125,7 +125,7 @@ func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Keyring
 // OnApply must be called for each entry that the state machine has applied. It does not block.
 func (s *Service) OnApply(a *fsm.ApplyResult) {
 	s.sealing.OnApply(a)
-	s.subscriptions.onApply(a, s.fsm.HistoryNumber())
+	s.subscriptions.onApply(a, s.fsm.RestoreGeneration())
 	if a.Emptied {
 		s.local.retain(s.sessionExists)
 	}
@@ -133,12 +133,12 @@ func (s *Service) OnApply(a *fsm.ApplyResult) {
 
 // OnRestore must be called after a snapshot has replaced the state.
 func (s *Service) OnRestore() {
-	s.subscriptions.onRestore(s.fsm.Index(), s.fsm.HistoryNumber())
+	s.subscriptions.onRestore(s.fsm.Index(), s.fsm.RestoreGeneration())
 	s.local.retain(s.sessionExists)
 }
 
 // OnRemove must be called for each session that the state machine removes.
-func (s *Service) OnRemove(id session.ID, cause fsm.EndCause) {
+func (s *Service) OnRemove(id session.ID, cause fsm.SessionEndCause) {
 	s.metrics.countSessionEnd(cause.String())
 	s.local.drop(id)
 }

@@ -24,40 +24,44 @@ func (s *Service) Peek(ctx context.Context, c session.Call) (session.CheckResult
 func (s *Service) checkSession(ctx context.Context, c session.Call, touch bool) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	t, err := s.resolveTarget(ctx, c)
+	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
 	if err := s.checkAuthAge(c, t); err != nil {
 		return session.CheckResult{}, err
 	}
-	meta := s.core.ReadMeta(c, t.principal.point)
-	if !touch || !t.principal.touchesSession() {
-		return s.renderWithSealed(*t.record, meta, t.maySeeSealed())
+	meta := s.core.ResponseMetaForRead(c, t.principal.point)
+	if !touch || !t.principal.callCountsAsSessionUse() {
+		return s.toCheckResultWithSealedAttributes(*t.record, meta, t.mayReadSealedAttributes())
 	}
-	return s.touchAndRender(ctx, t, false)
+	return s.touchAndReturnSession(ctx, t, false)
 }
 
-// Touch is a tickle: it resets the target session's idle timer but is not user activity, so the inactivity timer keeps
-// running. It has no effect under a policy with NoTickle. It is always linearizable and returns the same as Check.
+// Touch is a keep-alive (a tickle): it resets the target session's idle timer but is not user activity, so the
+// inactivity timer keeps running. It has no effect under a policy with NoTickle. It is always linearizable and returns
+// the same as Check.
 func (s *Service) Touch(ctx context.Context, c session.Call) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.resolveTarget(ctx, c)
+	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.touchAndRender(ctx, t, true)
+	return s.touchAndReturnSession(ctx, t, true)
 }
 
-// touchAndRender counts a use or a tickle and returns the resulting state.
-func (s *Service) touchAndRender(ctx context.Context, t *targetSession, tickle bool) (session.CheckResult, error) {
-	r, index, err := s.touchTarget(ctx, t, tickle)
+// touchAndReturnSession records a use of the session, or a keep-alive if tickle is set, and returns the updated session
+// in its public form.
+func (s *Service) touchAndReturnSession(
+	ctx context.Context, t *targetSession, tickle bool,
+) (session.CheckResult, error) {
+	r, index, err := s.touchTargetSession(ctx, t, tickle)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.renderWithSealed(r, s.core.WriteMeta(index), t.maySeeSealed())
+	return s.toCheckResultWithSealedAttributes(r, s.core.ResponseMetaForWrite(index), t.mayReadSealedAttributes())
 }
 
 // PatchAttributes merges p into the target session's attributes and counts as a use. If ifMatch is not nil, it must
@@ -108,12 +112,12 @@ func (s *Service) attributeQuota() uint32 {
 func (s *Service) submitAttributePatch(
 	ctx context.Context, c session.Call, command *fsmpb.PatchAttributes,
 ) (session.CheckResult, error) {
-	openSealed, err := s.setPatchTarget(ctx, c, command)
+	openSealed, err := s.setPatchSessionAndCaller(ctx, c, command)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
 	command.MaxAttributesBytes = s.attributeQuota()
-	if err := s.sealCredentials(ctx, c, command); err != nil {
+	if err := s.sealCredentialsInPatch(ctx, c, command); err != nil {
 		return session.CheckResult{}, err
 	}
 	kind := &fsmpb.Command_PatchAttributes{PatchAttributes: command}
@@ -124,31 +128,32 @@ func (s *Service) submitAttributePatch(
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.renderWithSealed(fsm.RecordFromResult(result), s.core.WriteMeta(index), openSealed)
+	return s.toCheckResultWithSealedAttributes(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
+		openSealed)
 }
 
-// setPatchTarget sets the target session and the caller in a patch, and reports whether the caller may read sealed
-// attributes.
-func (s *Service) setPatchTarget(
+// setPatchSessionAndCaller sets the target session and the caller in a patch, and reports whether the caller may read
+// sealed attributes.
+func (s *Service) setPatchSessionAndCaller(
 	ctx context.Context,
 	c session.Call,
 	command *fsmpb.PatchAttributes,
 ) (openSealed bool, err error) {
-	to, err := s.resolveWriteTarget(ctx, c)
+	to, err := s.resolveWriteTargetSession(ctx, c)
 	command.KeyHash, command.Address, command.Caller, command.Validated = to.keyHash, to.address, to.caller, to.validated
 	return to.openSealed, err
 }
 
-// writeTarget is the target session of a write, in the form that commands use.
-type writeTarget struct {
+// writeTargetSession is the target session of a write, in the form that commands use.
+type writeTargetSession struct {
 	keyHash, address []byte
 	caller           *fsmpb.Caller // nil = the bearer itself
 	validated        bool          // the key was valid on arrival, as far as this node knew
 	openSealed       bool          // the caller may read the sealed attributes
 }
 
-// resolveWriteTarget determines the target session and the caller of a write. The state machine validates both.
-func (s *Service) resolveWriteTarget(ctx context.Context, c session.Call) (to writeTarget, err error) {
+// resolveWriteTargetSession determines the target session and the caller of a write. The state machine validates both.
+func (s *Service) resolveWriteTargetSession(ctx context.Context, c session.Call) (to writeTargetSession, err error) {
 	presented := c.Subject
 	if presented == nil {
 		if c.Key.IsZero() {
@@ -168,13 +173,13 @@ func (s *Service) resolveWriteTarget(ctx context.Context, c session.Call) (to wr
 	to.validated = !p.superseded.isTargetSuperseded(c)
 	switch {
 	case p.hasAnyRole(session.RoleService, session.RoleAdmin): // also for a service's own session
-		to.caller = p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+		to.caller = p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	case c.Subject != nil:
-		return to, session.ErrPresentKeyForbidden()
+		return to, session.ErrCheckOtherKeyForbidden()
 	}
 	known, err := s.keyMatchesSession(ctx, presented.Key)
 	if err == nil && !known {
-		err = session.ErrUnauthenticated() // the state machine's error for an unknown key
+		err = session.ErrUnauthenticated() // same error as the state machine returns for an unknown key
 	}
 	to.openSealed = c.Subject == nil || p.isService()
 	return to, err
@@ -194,7 +199,7 @@ func attributeChanges(patch session.AttributePatch) []*fsmpb.AttributeChange {
 
 // Logout revokes the target session. Once it returns, no node accepts the key. It is idempotent: an unknown or expired
 // key is not an error.
-func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, error) {
+func (s *Service) Logout(ctx context.Context, c session.Call) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	revoke := &fsmpb.RevokeSession{}
@@ -202,18 +207,18 @@ func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, err
 	if c.Subject != nil {
 		p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
 		if session.CodeOf(err) == session.CodeForbidden {
-			return session.Meta{}, session.ErrPresentKeyForbidden()
+			return session.ResponseMeta{}, session.ErrCheckOtherKeyForbidden()
 		}
 		if err != nil {
-			return session.Meta{}, err
+			return session.ResponseMeta{}, err
 		}
-		key, revoke.Caller = c.Subject.Key, p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+		key, revoke.Caller = c.Subject.Key, p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
 	}
 	if key.IsZero() {
-		return session.Meta{}, session.ErrKeyMissing()
+		return session.ResponseMeta{}, session.ErrKeyMissing()
 	}
 	if known, err := s.keyMatchesSession(ctx, key); err != nil || !known {
-		return s.core.WriteMeta(s.fsm.Index()), err
+		return s.core.ResponseMetaForWrite(s.fsm.Index()), err
 	}
 	hash := key.Hash()
 	revoke.KeyHash = hash[:]
@@ -224,12 +229,12 @@ func (s *Service) Logout(ctx context.Context, c session.Call) (session.Meta, err
 }
 
 // submitCommand submits a command that has no result other than success.
-func (s *Service) submitCommand(ctx context.Context, c *fsmpb.Command) (session.Meta, error) {
+func (s *Service) submitCommand(ctx context.Context, c *fsmpb.Command) (session.ResponseMeta, error) {
 	_, index, err := s.core.Submit(ctx, c)
 	if err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
-	return s.core.WriteMeta(index), nil
+	return s.core.ResponseMetaForWrite(index), nil
 }
 
 // GetSession returns a session by id, without its sealed attributes. It is for the session's user and admins; other
@@ -241,21 +246,21 @@ func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	if err := s.touchCallerIfUsed(ctx, p); err != nil {
+	if err := s.touchCallerUnlessLocalRead(ctx, p); err != nil {
 		return session.CheckResult{}, err
 	}
 	r, ok := s.fsm.SessionByID(id)
 	if !ok || (r.User != p.record.User && !p.hasAnyRole(session.RoleAdmin)) {
 		return session.CheckResult{}, session.ErrNoSuchSession()
 	}
-	return s.renderSession(r, s.core.ReadMeta(c, p.point)), nil
+	return s.toCheckResult(r, s.core.ResponseMetaForRead(c, p.point)), nil
 }
 
-func (s *Service) touchCallerIfUsed(ctx context.Context, p *principal) error {
-	if !p.touchesSession() {
+func (s *Service) touchCallerUnlessLocalRead(ctx context.Context, p *principal) error {
+	if !p.callCountsAsSessionUse() {
 		return nil
 	}
-	return s.touchCaller(ctx, p)
+	return s.touchCallerSession(ctx, p)
 }
 
 // authorizeFilter returns an error unless p may list the sessions that f selects.

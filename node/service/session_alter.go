@@ -27,7 +27,7 @@ func (s *Service) Alter(ctx context.Context, c session.Call, a session.SessionCh
 	for _, change := range command.Changes {
 		change.Name = session.ReservedAttributePrefix + change.Name
 	}
-	to, err := s.resolveWriteTarget(ctx, c)
+	to, err := s.resolveWriteTargetSession(ctx, c)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
@@ -36,7 +36,8 @@ func (s *Service) Alter(ctx context.Context, c session.Call, a session.SessionCh
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.renderWithSealed(fsm.RecordFromResult(result), s.core.WriteMeta(index), to.openSealed)
+	return s.toCheckResultWithSealedAttributes(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
+		to.openSealed)
 }
 
 // encodeReservedAttributes converts reserved attributes to their log form, with the reserved prefix.

@@ -26,16 +26,16 @@ type addressMismatchCounter struct {
 
 // findByPresentedKey looks up the active session of a presented key and enforces its address binding. Under a strict
 // policy a mismatch looks like an unknown key.
-func (s *Service) findByPresentedKey(p session.PresentedKey) (fsm.Record, bool) {
+func (s *Service) findByPresentedKey(p session.PresentedKey) (fsm.SessionRecord, bool) {
 	record, ok := s.sessionByKey(p.Key)
 	if !ok || !s.allowsAddress(record, p.Address) {
-		return fsm.Record{}, false
+		return fsm.SessionRecord{}, false
 	}
 	return record, true
 }
 
 // allowsAddress reports whether the session may be used from the address, and counts a mismatch.
-func (s *Service) allowsAddress(r fsm.Record, address netip.Addr) bool {
+func (s *Service) allowsAddress(r fsm.SessionRecord, address netip.Addr) bool {
 	if !isAddressMismatch(r, address) {
 		return true
 	}
@@ -45,12 +45,12 @@ func (s *Service) allowsAddress(r fsm.Record, address netip.Addr) bool {
 
 // isAddressMismatch reports whether an address-bound session is presented from another network or an unknown address. A
 // session without a login address is not bound.
-func isAddressMismatch(r fsm.Record, address netip.Addr) bool {
+func isAddressMismatch(r fsm.SessionRecord, address netip.Addr) bool {
 	return r.BindAddress != session.BindOff && r.Address.IsValid() &&
 		session.ClientNetwork(r.Address) != session.ClientNetwork(address)
 }
 
-func (m *addressMismatchCounter) count(r fsm.Record, address netip.Addr) {
+func (m *addressMismatchCounter) count(r fsm.SessionRecord, address netip.Addr) {
 	m.service.metrics.addressMismatches.WithLabelValues(string(r.BindAddress)).Inc()
 	now := m.service.config.Monotonic()
 	m.mu.Lock()

@@ -22,7 +22,7 @@ func (s *Service) Delegate(
 		return session.IssuedSession{}, err
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.resolveTarget(ctx, c)
+	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
@@ -36,7 +36,7 @@ func (s *Service) Delegate(
 	}
 	parent, hash := t.presented.Key.Hash(), key.Hash()
 	delegate := &fsmpb.DelegateSession{
-		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Caller: t.commandCaller(), Validated: true,
+		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Caller: t.serviceCallerProto(), Validated: true,
 		NewKeyHash: hash[:], Id: id[:], Label: d.Label, UserAgent: d.UserAgent,
 	}
 	if delegate.UserAgent == "" {
@@ -52,19 +52,19 @@ func (s *Service) Delegate(
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	r := fsm.RecordFromResult(result)
+	r := fsm.SessionRecordFromResult(result)
 	return session.IssuedSession{
-		Key:        key.WithSessionNumber(r.Number),
-		Session:    toSession(r, s.core.NowMS()),
-		Attributes: s.attributesOf(r),
-		Meta:       s.core.WriteMeta(index),
+		Key:          key.WithSessionNumber(r.Number),
+		Session:      toSession(r, s.core.NowMS()),
+		Attributes:   s.attributesOf(r),
+		ResponseMeta: s.core.ResponseMetaForWrite(index),
 	}, nil
 }
 
 // RevokeIdentity revokes the sessions of a user whom an identity provider has logged out, and returns their count. It
 // requires role service or admin. CodeExists: the logout token was used before, and nothing was revoked.
 func (s *Service) RevokeIdentity(
-	ctx context.Context, c session.Call, e session.IdentityLogout,
+	ctx context.Context, c session.Call, e session.ProviderLogout,
 ) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -77,10 +77,11 @@ func (s *Service) RevokeIdentity(
 	}
 	subject, sid := e.SubjectHash(), e.SIDHash()
 	end := &fsmpb.RevokeIdentity{
-		Caller:      p.commandCaller(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
-		SubjectHash: hashOrNil(subject), SidHash: hashOrNil(sid), TokenHash: hashOrNil(e.Token),
+		Caller:      p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
+		SubjectHash: identityHashBytesOrNil(subject), SidHash: identityHashBytesOrNil(sid), TokenHash: identityHashBytesOrNil(
+			e.Token),
 	}
-	if e.Token != (session.IdentityHash{}) {
+	if e.Token != (session.ProviderIdentityHash{}) {
 		end.TokenExpiryMs = e.TokenExpiry.UnixMilli()
 	}
 	for _, realm := range e.Realms {
@@ -96,14 +97,14 @@ func (s *Service) RevokeIdentity(
 			return session.RevokeResult{}, session.ErrPartlyRevoked(err, done.Count)
 		}
 		done.Count += int(result.GetCount())
-		if done.Meta = s.core.WriteMeta(index); !result.More {
+		if done.ResponseMeta = s.core.ResponseMetaForWrite(index); !result.More {
 			return done, nil
 		}
 	}
 }
 
-func hashOrNil(h session.IdentityHash) []byte {
-	if h == (session.IdentityHash{}) {
+func identityHashBytesOrNil(h session.ProviderIdentityHash) []byte {
+	if h == (session.ProviderIdentityHash{}) {
 		return nil
 	}
 	return h[:]

@@ -11,9 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BindDevice binds a session to a device (Device Bound Session Credentials, docs/device-bound.md) and issues its next
-// key. The challenge in the proof, taken from Issued.Registration, identifies the session; no key is needed. Errors:
-// CodeUnauthenticated, CodeConflict (the session cannot be bound).
+// BindDevice binds a session to a device (Device Bound Session Credentials, docs/device-bound.md) and issues a new
+// session key. The challenge in the device's proof, taken from IssuedSession.Registration, identifies the session; no
+// key is needed. Errors: CodeUnauthenticated, CodeConflict (the session cannot be bound).
 func (s *Service) BindDevice(
 	ctx context.Context, c session.Call, p session.DeviceProof,
 ) (session.IssuedSession, error) {
@@ -23,7 +23,7 @@ func (s *Service) BindDevice(
 	if err != nil {
 		return session.IssuedSession{}, session.ErrUnauthenticated()
 	}
-	id, ok := session.RegistrationSessionID(challenge)
+	id, ok := session.DeviceRegistrationSessionID(challenge)
 	if !ok {
 		return session.IssuedSession{}, session.ErrUnauthenticated()
 	}
@@ -31,11 +31,11 @@ func (s *Service) BindDevice(
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	key, err := session.OpenRegistration(challenge, device.Key, timeFromMS(s.core.NowMS()))
+	key, err := session.OpenDeviceRegistrationChallenge(challenge, device.Key, timeFromMS(s.core.NowMS()))
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	successor, err := key.NewSuccessor(s.config.Random)
+	successor, err := key.NewSuccessorKey(s.config.Random)
 	if err != nil {
 		return session.IssuedSession{}, session.ErrInternal("bind device", err)
 	}
@@ -69,16 +69,16 @@ func (s *Service) RefreshDevice(
 		return session.DeviceResponse{}, session.ErrUnauthenticated()
 	}
 	if p.Token == "" {
-		return s.challengeDevice(device), nil
+		return s.newDeviceChallengeResponse(device), nil
 	}
 	challenge, err := auth.VerifyDeviceProof(device.PublicKey, p.Token)
 	if err != nil {
 		return session.DeviceResponse{}, session.ErrUnauthenticated()
 	}
 	if !session.IsDeviceChallenge(challenge, device.Secret, device.ID, device.Key, timeFromMS(s.core.NowMS())) {
-		return s.challengeDevice(device), nil // the previous response may have been lost
+		return s.newDeviceChallengeResponse(device), nil // the previous response may have been lost
 	}
-	format := s.fsm.LoginParams(device.User, device.Policy).KeyFormat
+	format := s.fsm.LoginPolicySettings(device.User, device.Policy).KeyFormat
 	successor, err := session.NewKeyFor(device.User, format, s.config.Random)
 	if err != nil {
 		return session.DeviceResponse{}, session.ErrInternal("refresh device", err)
@@ -96,27 +96,29 @@ func (s *Service) RefreshDevice(
 	if device, err = s.findDeviceSession(ctx, p.Session); err != nil { // two concurrent refreshes
 		return session.DeviceResponse{}, err
 	}
-	return s.challengeDevice(device), nil
+	return s.newDeviceChallengeResponse(device), nil
 }
 
 // findDeviceSession finds the active session that a device names. It reads linearizably, because the session may just
 // have been created or revoked on another node and a browser treats the response as final.
-func (s *Service) findDeviceSession(ctx context.Context, id session.ID) (fsm.DeviceSession, error) {
-	if _, err := s.core.AwaitRead(ctx, session.Call{}); err != nil {
-		return fsm.DeviceSession{}, session.AsError("read", err)
+func (s *Service) findDeviceSession(ctx context.Context, id session.ID) (fsm.DeviceBoundSession, error) {
+	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
+		return fsm.DeviceBoundSession{}, session.AsError("read", err)
 	}
-	device, found := s.fsm.DeviceSession(id)
+	device, found := s.fsm.DeviceBoundSessionByID(id)
 	if !found {
-		return fsm.DeviceSession{}, session.ErrUnauthenticated()
+		return fsm.DeviceBoundSession{}, session.ErrUnauthenticated()
 	}
 	return device, nil
 }
 
-func (s *Service) challengeDevice(d fsm.DeviceSession) session.DeviceResponse {
+func (s *Service) newDeviceChallengeResponse(d fsm.DeviceBoundSession) session.DeviceResponse {
 	now := s.core.NowMS()
 	return session.DeviceResponse{
-		IssuedSession: session.IssuedSession{Session: toSession(d.Record, now), Meta: s.core.WriteMeta(s.fsm.Index())},
-		Challenge:     session.DeviceChallenge(d.Secret, d.ID, d.Key, timeFromMS(now)),
+		IssuedSession: session.IssuedSession{
+			Session: toSession(d.SessionRecord, now), ResponseMeta: s.core.ResponseMetaForWrite(s.fsm.Index()),
+		},
+		Challenge: session.DeviceChallenge(d.Secret, d.ID, d.Key, timeFromMS(now)),
 	}
 }
 
@@ -128,7 +130,7 @@ func (s *Service) issueDeviceKey(
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	r := fsm.RecordFromResult(result)
+	r := fsm.SessionRecordFromResult(result)
 	issued, err := s.issuedKeyResponse(key, r, index)
 	if err != nil {
 		return session.IssuedSession{}, err

@@ -39,7 +39,7 @@ func (s *Service) ListSessions(
 	if err != nil {
 		return session.SessionList{}, err
 	}
-	if err := s.touchCallerIfUsed(ctx, caller); err != nil {
+	if err := s.touchCallerUnlessLocalRead(ctx, caller); err != nil {
 		return session.SessionList{}, err
 	}
 	if f.UserPrefix != "" {
@@ -49,9 +49,11 @@ func (s *Service) ListSessions(
 		}
 		defer free()
 	}
-	last := s.fsm.LastSeq()
-	records, next, done := scanSessions(ctx, s.selectListFunc(f, p.Newest), f, after, last, limit)
-	list := session.SessionList{Items: make([]session.Session, len(records)), Meta: s.core.ReadMeta(c, caller.point)}
+	last := s.fsm.LastSessionSeq()
+	records, next, done := scanSessions(ctx, s.selectSessionListFunc(f, p.Newest), f, after, last, limit)
+	list := session.SessionList{
+		Items: make([]session.Session, len(records)), ResponseMeta: s.core.ResponseMetaForRead(c, caller.point),
+	}
 	list.Node = s.config.Owner
 	now := s.core.NowMS()
 	for i, r := range records {
@@ -67,7 +69,7 @@ func (s *Service) ListSessions(
 func (s *Service) authorizeList(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
 	var err error
 	if f.User != "" {
-		if f.User, err = session.FoldOwnerName(f.User); err != nil {
+		if f.User, err = session.CanonicalSessionOwnerName(f.User); err != nil {
 			return nil, err
 		}
 	}
@@ -95,30 +97,31 @@ func (s *Service) authorizeList(ctx context.Context, c session.Call, f *session.
 // sessionListFunc is one of the state machine's list methods.
 type sessionListFunc func(
 	f session.Filter, from, last uint64, limit, budget int,
-) (part []fsm.Record, next uint64, done bool)
+) (part []fsm.SessionRecord, next uint64, done bool)
 
-// selectListFunc returns the most efficient lister for a filter.
-func (s *Service) selectListFunc(f session.Filter, newest bool) sessionListFunc {
+// selectSessionListFunc returns the most efficient lister for a filter.
+func (s *Service) selectSessionListFunc(f session.Filter, newestFirst bool) sessionListFunc {
 	if f.UserPrefix != "" && f.User == "" && !f.ClientAddress.IsValid() {
-		return s.fsm.UserPrefixLister(f.UserPrefix, newest)
+		return s.fsm.UserPrefixLister(f.UserPrefix, newestFirst)
 	}
-	if newest {
+	if newestFirst {
 		return s.fsm.NewestSessions
 	}
 	return s.fsm.ListSessions
 }
 
-// scanSessions collects up to limit sessions after the position after, with seq ≤ last, in bounded steps.
+// scanSessions collects up to limit sessions whose sequence number is beyond after and at most last. It scans in
+// bounded steps.
 func scanSessions(
 	ctx context.Context,
 	list sessionListFunc,
 	f session.Filter,
 	after, last uint64,
 	limit int,
-) (found []fsm.Record, next uint64, done bool) {
+) (found []fsm.SessionRecord, next uint64, done bool) {
 	next = after
 	for !done && len(found) < limit && ctx.Err() == nil {
-		var part []fsm.Record
+		var part []fsm.SessionRecord
 		part, next, done = list(f, next, last, limit-len(found), scanBudget)
 		found = append(found, part...)
 	}
@@ -128,10 +131,10 @@ func scanSessions(
 // cursorOwnerSeparator precedes the node id in a cursor over node-local sessions.
 const cursorOwnerSeparator = "."
 
-// listCursor encodes the session after which a list continues. Newest-first lists store the complement of its seq, so
-// that cursors of the two orders cannot be confused.
-func (s *Service) listCursor(seq uint64, newest bool) string {
-	if newest {
+// listCursor returns the cursor that continues a list after the session with sequence number seq. Newest-first lists
+// store the bitwise complement of seq, so that cursors of the two orders cannot be confused.
+func (s *Service) listCursor(seq uint64, newestFirst bool) string {
+	if newestFirst {
 		seq = ^seq
 	}
 	return strings.TrimSuffix(encodeCursor(seq)+cursorOwnerSeparator+s.config.Owner, cursorOwnerSeparator)
@@ -175,8 +178,8 @@ func parseCursor(text string) (uint64, error) {
 	return binary.BigEndian.Uint64(raw), nil
 }
 
-// markNodeLocal marks a list or count as covering only this node's sessions, if sessions are node-local.
-func (s *Service) markNodeLocal(m session.Meta) session.Meta {
+// flagResultAsNodeLocal marks a list or count as covering only this node's sessions, if sessions are node-local.
+func (s *Service) flagResultAsNodeLocal(m session.ResponseMeta) session.ResponseMeta {
 	m.Node = s.config.Owner
 	return m
 }

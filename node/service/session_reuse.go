@@ -10,24 +10,26 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// supersededKeyFlags records which keys of a call this node knew to be superseded when the call arrived. A request that
-// was already in flight when its key was superseded is harmless, since the user may have rotated the key. It is
-// rejected but does not revoke the session.
-type supersededKeyFlags struct{ caller, subject bool }
+// keysSupersededAtArrival records which keys of a call this node knew to be superseded (rotated, and past the grace
+// period) when the call arrived. Only those count as stolen. A request that was already in flight when its key was
+// superseded may be the user's own, so it is rejected but does not revoke the session.
+type keysSupersededAtArrival struct{ caller, subject bool }
 
-// isTargetSuperseded returns the flag for the key of the call's target session.
-func (s supersededKeyFlags) isTargetSuperseded(c session.Call) bool {
+// isTargetSuperseded reports whether the key of the session that c acts on was already superseded by a rotation when c
+// arrived.
+func (s keysSupersededAtArrival) isTargetSuperseded(c session.Call) bool {
 	if c.Subject != nil {
 		return s.subject
 	}
 	return s.caller
 }
 
-// checkSupersededKeys must be called before the request waits for anything. Later calls for the same request return the
-// same result.
-func (s *Service) checkSupersededKeys(ctx context.Context, c session.Call) (superseded supersededKeyFlags) {
-	superseded.caller = session.SupersededAtArrival(ctx, c.Key.Hash(), s.isKeySuperseded)
-	superseded.subject = c.Subject != nil && session.SupersededAtArrival(ctx, c.Subject.Key.Hash(), s.isKeySuperseded)
+// checkSupersededKeys determines which of the call's keys were rotated and are past their grace period. It must be
+// called before the request waits for anything. Later calls for the same request return the same result.
+func (s *Service) checkSupersededKeys(ctx context.Context, c session.Call) (superseded keysSupersededAtArrival) {
+	superseded.caller = session.WasSupersededAtRequestStart(ctx, c.Key.Hash(), s.isKeySuperseded)
+	superseded.subject = c.Subject != nil && session.WasSupersededAtRequestStart(ctx, c.Subject.Key.Hash(),
+		s.isKeySuperseded)
 	return superseded
 }
 
@@ -44,29 +46,29 @@ func (s *Service) isKeySuperseded(k session.KeyHash) bool {
 // log.
 func (s *Service) resolveKey(
 	ctx context.Context, c session.Call, p session.PresentedKey, superseded bool,
-) (fsm.Record, bool, error) {
+) (fsm.SessionRecord, bool, error) {
 	if record, ok := s.findByPresentedKey(p); ok || !superseded {
 		return record, ok, nil
 	}
 	rotated, ok := s.sessionBySupersededKey(p.Key)
 	if !ok {
-		return fsm.Record{}, false, nil
+		return fsm.SessionRecord{}, false, nil
 	}
 	if rotated.KeyExpiryMS != 0 { // device-bound
 		s.metrics.rejectedKeys.Inc()
 		if s.fsm.IsKeyReuseReported(rotated.ID) {
-			return fsm.Record{}, false, nil
+			return fsm.SessionRecord{}, false, nil
 		}
 	}
 	report := s.reuseDetector.revoke(rotated, p)
 	if c.Consistency == session.Local {
-		return fsm.Record{}, false, nil
+		return fsm.SessionRecord{}, false, nil
 	}
 	select {
 	case <-report.done:
-		return fsm.Record{}, false, report.err
+		return fsm.SessionRecord{}, false, report.err
 	case <-ctx.Done():
-		return fsm.Record{}, false, session.ErrOutcomeUnknown()
+		return fsm.SessionRecord{}, false, session.ErrOutcomeUnknown()
 	}
 }
 
@@ -92,9 +94,9 @@ func newKeyReuseDetector(s *Service) *keyReuseDetector {
 	return &keyReuseDetector{service: s, inFlight: map[session.ID]*keyReuseReport{}}
 }
 
-// revoke submits a command that presents the key. If too many are in flight it reports CodeOverloaded instead; the next
-// use of the key retries.
-func (r *keyReuseDetector) revoke(s fsm.Record, p session.PresentedKey) *keyReuseReport {
+// revoke submits a command with the superseded key p, which makes the state machine revoke the session. If too many
+// such commands are in flight, it reports CodeOverloaded instead; the next use of the key retries.
+func (r *keyReuseDetector) revoke(s fsm.SessionRecord, p session.PresentedKey) *keyReuseReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if busy := r.inFlight[s.ID]; busy != nil {
@@ -124,8 +126,9 @@ func (r *keyReuseDetector) revoke(s fsm.Record, p session.PresentedKey) *keyReus
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), r.service.config.RequestTimeout)
 		defer cancel()
-		_, _, err := r.service.core.Submit(ctx, presentKeyCommand(p))
-		if session.CodeOf(err) != session.CodeUnauthenticated { // the expected result once the session is revoked
+		_, _, err := r.service.core.Submit(ctx, keyReuseReportCommand(p))
+		if session.CodeOf(err) != session.CodeUnauthenticated {
+			// CodeUnauthenticated is the expected result once the session is revoked
 			one.err = err
 		}
 		if one.err != nil {
@@ -142,9 +145,9 @@ func (r *keyReuseDetector) revoke(s fsm.Record, p session.PresentedKey) *keyReus
 	return one
 }
 
-// presentKeyCommand presents a key to the state machine. Any command would do; this one names no caller, so
-// authorization cannot reject it first.
-func presentKeyCommand(p session.PresentedKey) *fsmpb.Command {
+// keyReuseReportCommand returns a command whose only purpose is to make the state machine validate the key p and detect
+// its reuse. Any command would do; this one names no caller, so authorization cannot reject it first.
+func keyReuseReportCommand(p session.PresentedKey) *fsmpb.Command {
 	hash := p.Key.Hash()
 	return &fsmpb.Command{
 		Kind: &fsmpb.Command_TouchSession{

@@ -30,14 +30,14 @@ func (s *Service) RevokeSessions(ctx context.Context, c session.Call, f session.
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	if err := s.touchCaller(ctx, p); err != nil {
+	if err := s.touchCallerSession(ctx, p); err != nil {
 		return session.RevokeResult{}, err
 	}
-	ids, own, err := s.selectSessionIDs(ctx, f, p.record.ID, func(fsm.Record) bool { return true })
+	ids, own, err := s.selectSessionIDs(ctx, f, p.record.ID, func(fsm.SessionRecord) bool { return true })
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	return s.revokeByIDs(ctx, p, ids, own, s.core.ReadMeta(c, p.point))
+	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForRead(c, p.point))
 }
 
 // revokeByIDs revokes sessions in batches, the caller's own last.
@@ -46,10 +46,10 @@ func (s *Service) revokeByIDs(
 	p *principal,
 	ids []session.ID,
 	own bool,
-	meta session.Meta,
+	meta session.ResponseMeta,
 ) (session.RevokeResult, error) {
 	r := &bulkRevocation{
-		service: s, caller: p.commandCaller(true, fsmpb.Role_ROLE_ADMIN), done: session.RevokeResult{Meta: meta},
+		service: s, caller: p.toCallerProto(true, fsmpb.Role_ROLE_ADMIN), done: session.RevokeResult{ResponseMeta: meta},
 	}
 	for part := range slices.Chunk(ids, revokeBatch) {
 		r.startBatch(ctx, part)
@@ -67,14 +67,14 @@ func (s *Service) revokeByIDs(
 	return r.done, nil
 }
 
-// revokeByNumbers revokes a user's sessions by number, permanent or not.
-func (s *Service) revokeByNumbers(
+// revokeBySessionNumbers revokes a user's sessions by number, permanent or not.
+func (s *Service) revokeBySessionNumbers(
 	ctx context.Context,
 	p *principal,
 	user string,
 	which session.UserSessionFilter,
 ) (session.RevokeResult, error) {
-	named, err := which.NumberSet()
+	named, err := which.SessionNumberSet()
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
@@ -86,26 +86,26 @@ func (s *Service) revokeByNumbers(
 	for _, permanent := range []bool{false, true} {
 		part, ownPart, err := s.selectSessionIDs(
 			ctx, session.Filter{User: user, Permanent: permanent}, p.record.ID,
-			func(r fsm.Record) bool { return named[r.Number] },
+			func(r fsm.SessionRecord) bool { return named[r.Number] },
 		)
 		if err != nil {
 			return session.RevokeResult{}, err
 		}
 		ids, own = append(ids, part...), own || ownPart
 	}
-	return s.revokeByIDs(ctx, p, ids, own, s.core.WriteMeta(p.point.Index))
+	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForWrite(p.point.Index))
 }
 
-// selectSessionIDs returns the existing sessions that satisfy f and match. The caller's own session is reported
-// separately.
+// selectSessionIDs returns the ids of the existing sessions that pass both the filter f and the function match. The
+// caller's own session is returned separately.
 func (s *Service) selectSessionIDs(
 	ctx context.Context,
 	f session.Filter,
 	caller session.ID,
-	match func(fsm.Record) bool,
+	match func(fsm.SessionRecord) bool,
 ) (ids []session.ID, own bool, err error) {
-	last, after, done := s.fsm.LastSeq(), uint64(0), false
-	list := s.selectListFunc(f, false)
+	last, after, done := s.fsm.LastSessionSeq(), uint64(0), false
+	list := s.selectSessionListFunc(f, false)
 	for !done {
 		if ctx.Err() != nil {
 			return nil, false, &session.Error{
@@ -113,7 +113,7 @@ func (s *Service) selectSessionIDs(
 				Message: "listing the sessions exceeded the request timeout; nothing was revoked; use a narrower filter",
 			}
 		}
-		var part []fsm.Record
+		var part []fsm.SessionRecord
 		part, after, done = list(f, after, last, revokePageSize, scanBudget)
 		for _, r := range part {
 			if !match(r) {
@@ -178,7 +178,7 @@ func (r *bulkRevocation) revokeBatch(ctx context.Context, batch []session.ID) {
 	}
 	r.done.Count += int(result.GetCount())
 	if index > r.index {
-		r.index, r.done.Meta = index, r.service.core.WriteMeta(index)
+		r.index, r.done.ResponseMeta = index, r.service.core.ResponseMetaForWrite(index)
 	}
 }
 
@@ -192,15 +192,15 @@ func (r *bulkRevocation) wait() error {
 
 // RevokeSession revokes a session by id. It is for the session's user and admins; for other callers the session does
 // not exist (CodeNotFound).
-func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.ID) (session.Meta, error) {
+func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.ID) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := s.authenticateAs(ctx, c, session.Roles()...)
 	if err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
 	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
-		Id: id[:], Caller: p.commandCaller(true, fsmpb.Role_ROLE_ADMIN),
+		Id: id[:], Caller: p.toCallerProto(true, fsmpb.Role_ROLE_ADMIN),
 	}}})
 }
 
@@ -214,7 +214,7 @@ func (s *Service) RevokeUserSessions(
 ) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	name, err := session.FoldOwnerName(user)
+	name, err := session.CanonicalSessionOwnerName(user)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
@@ -223,14 +223,14 @@ func (s *Service) RevokeUserSessions(
 		return session.RevokeResult{}, err
 	}
 	if len(which.Numbers) > 0 {
-		return s.revokeByNumbers(ctx, p, name, which)
+		return s.revokeBySessionNumbers(ctx, p, name, which)
 	}
-	if s.isExternalWithoutRecord(p, name) {
-		return session.RevokeResult{Meta: s.core.WriteMeta(p.point.Index)}, nil
+	if s.isExternalUserWithoutRecord(p, name) {
+		return session.RevokeResult{ResponseMeta: s.core.ResponseMetaForWrite(p.point.Index)}, nil
 	}
 	revoke := &fsmpb.RevokeUserSessions{
 		User:      name,
-		Caller:    p.commandCaller(true, fsmpb.Role_ROLE_ADMIN),
+		Caller:    p.toCallerProto(true, fsmpb.Role_ROLE_ADMIN),
 		Permanent: which.Permanent,
 	}
 	if which.ExceptCurrent {
@@ -245,7 +245,7 @@ func (s *Service) RevokeUserSessions(
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	return session.RevokeResult{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
+	return session.RevokeResult{Count: int(result.GetCount()), ResponseMeta: s.core.ResponseMetaForWrite(index)}, nil
 }
 
 // currentSessionID returns the session that "except=current" refers to: the caller's own, or the one that it presents.
@@ -253,7 +253,7 @@ func (s *Service) currentSessionID(ctx context.Context, p *principal, user strin
 	current := p.record
 	if subject := p.call.Subject; subject != nil {
 		if !p.hasAnyRole(session.RoleService, session.RoleAdmin) {
-			return nil, session.ErrPresentKeyForbidden()
+			return nil, session.ErrCheckOtherKeyForbidden()
 		}
 		record, ok, err := s.resolveKey(ctx, p.call, *subject, p.superseded.subject)
 		if err != nil {
@@ -265,7 +265,7 @@ func (s *Service) currentSessionID(ctx context.Context, p *principal, user strin
 		current = record
 	}
 	if current.ID.IsZero() || current.User != user {
-		return nil, session.ErrExceptCurrentInvalid()
+		return nil, session.ErrExemptSessionOfOtherUser()
 	}
 	return slices.Clone(current.ID[:]), nil
 }

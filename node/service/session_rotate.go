@@ -18,7 +18,7 @@ func (s *Service) Rotate(ctx context.Context, c session.Call) (session.IssuedSes
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.resolveTarget(ctx, c)
+	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
@@ -38,7 +38,7 @@ func (s *Service) Reauthenticate(
 			session.MaxPasswordBytes)
 	}
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	t, err := s.resolveTarget(ctx, c)
+	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
@@ -50,28 +50,28 @@ func (s *Service) Reauthenticate(
 	}
 	checked, err := s.checkPassword(
 		ctx,
-		passwordCheck{user: t.record.User, password: p.Password, address: attemptAddress(c, t.presented.Address)},
+		passwordCheck{user: t.record.User, password: p.Password, address: addressForLoginThrottle(c, t.presented.Address)},
 	)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	defer s.confirmAttempt(ctx, checked.attempt)
+	defer s.refundSuccessfulLoginAttempt(ctx, checked.attempt)
 	return s.rotateKey(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.account.Version, External: checked.External, Roles: grantedRoles(checked.Result),
 	})
 }
 
-// rotateKey generates a successor and proposes it. Among concurrent rotations the first in the log wins; the others
-// receive its key, sealed under the key that they presented.
+// rotateKey generates a new key for a session and submits it to the log. Among concurrent rotations the first in the
+// log wins; the other callers receive the winner's key, encrypted under the key that they presented.
 func (s *Service) rotateKey(
 	ctx context.Context, t *targetSession, proof *fsmpb.Reauthentication,
 ) (session.IssuedSession, error) {
 	old := t.presented.Key
-	successor, err := old.NewSuccessor(s.config.Random)
+	successor, err := old.NewSuccessorKey(s.config.Random)
 	if err != nil {
 		return session.IssuedSession{}, session.ErrInternal("rotate key", err)
 	}
-	sealed, err := old.SealSuccessor(successor)
+	sealed, err := old.SealSuccessorKey(successor)
 	if err != nil {
 		return session.IssuedSession{}, session.ErrInternal("rotate key", err)
 	}
@@ -79,7 +79,7 @@ func (s *Service) rotateKey(
 	result, index, err := s.core.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_RotateSession{RotateSession: &fsmpb.RotateSession{
-			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.commandCaller(),
+			KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.serviceCallerProto(),
 			SuccessorHash: next[:], SealedSuccessor: sealed, Reauthentication: proof, Validated: true,
 		}}},
 	)
@@ -87,16 +87,16 @@ func (s *Service) rotateKey(
 		return session.IssuedSession{}, err
 	}
 	if len(result.Successors) > 0 {
-		if successor, err = decryptSuccessorKeys(old, result.Successors); err != nil {
+		if successor, err = currentKeyFromRotationChain(old, result.Successors); err != nil {
 			return session.IssuedSession{}, session.ErrInternal("rotate key", err)
 		}
 	}
-	r := fsm.RecordFromResult(result)
+	r := fsm.SessionRecordFromResult(result)
 	issued, err := s.issuedKeyResponse(successor, r, index)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	if t.maySeeSealed() {
+	if t.mayReadSealedAttributes() {
 		if issued.Sealed, err = s.sealing.OpenAttributes(r.ID, r.Attributes); err != nil {
 			// This is the only chance to return the new key, so return it without the sealed attributes.
 			s.logger.Warn("rotated a session without returning its sealed attributes, because this node cannot open them",
@@ -107,11 +107,11 @@ func (s *Service) rotateKey(
 }
 
 // issuedKeyResponse builds the response that reveals a key.
-func (s *Service) issuedKeyResponse(key session.Key, r fsm.Record, index uint64) (session.IssuedSession, error) {
+func (s *Service) issuedKeyResponse(key session.Key, r fsm.SessionRecord, index uint64) (session.IssuedSession, error) {
 	now := s.core.NowMS()
 	key = key.WithSessionNumber(r.Number)
 	issued := session.IssuedSession{
-		Key: key, Session: toSession(r, now), Attributes: s.attributesOf(r), Meta: s.core.WriteMeta(index),
+		Key: key, Session: toSession(r, now), Attributes: s.attributesOf(r), ResponseMeta: s.core.ResponseMetaForWrite(index),
 	}
 	if r.DeviceBound {
 		issued.CookieLifetime = s.config.DeviceCookie
@@ -121,22 +121,23 @@ func (s *Service) issuedKeyResponse(key session.Key, r fsm.Record, index uint64)
 		return issued, nil
 	}
 	var err error
-	issued.Registration, err = key.SealRegistration(r.ID, timeFromMS(now))
+	issued.Registration, err = key.SealDeviceRegistrationChallenge(r.ID, timeFromMS(now))
 	if err != nil {
 		return session.IssuedSession{}, session.ErrInternal("issue key", err)
 	}
 	return issued, nil
 }
 
-// decryptSuccessorKeys decrypts the chain of successors and returns the current key.
-func decryptSuccessorKeys(k session.Key, successors []*fsmpb.Successor) (session.Key, error) {
+// currentKeyFromRotationChain follows the rotations since key k, each new key being encrypted under the previous one,
+// and returns the current key.
+func currentKeyFromRotationChain(k session.Key, successors []*fsmpb.Successor) (session.Key, error) {
 	for _, s := range successors {
 		var hash session.KeyHash
 		if copy(hash[:], s.Hash) != len(hash) {
 			return session.Key{}, fmt.Errorf("open successor: its hash has %d bytes", len(s.Hash))
 		}
 		var err error
-		if k, err = k.OpenSuccessor(s.Sealed, hash); err != nil {
+		if k, err = k.OpenSuccessorKey(s.Sealed, hash); err != nil {
 			return session.Key{}, err
 		}
 	}
@@ -146,7 +147,7 @@ func decryptSuccessorKeys(k session.Key, successors []*fsmpb.Successor) (session
 // checkAuthAge enforces Call.MaxAuthAge at the time of the read.
 func (s *Service) checkAuthAge(c session.Call, t *targetSession) error {
 	now := max(t.principal.point.TimeMS, s.fsm.ClockMS())
-	recent := !session.IsAnonymous(t.record.User) && milliseconds(now-t.record.AuthMS) <= c.MaxAuthAge
+	recent := !session.IsAnonymousOwner(t.record.User) && milliseconds(now-t.record.AuthMS) <= c.MaxAuthAge
 	if c.MaxAuthAge <= 0 || recent {
 		return nil
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// touchCommand records a use that a read has validated. If the key is rotated before the command is applied, even on
-// another node, that is not key reuse. The use counts from the time of the read, so the session expires when the client
-// was told it would.
+// touchCommand returns the command that records a use of the session, whose key a read has already validated. If the
+// key is rotated before the command is applied, even on another node, the command does not count as reuse of the old
+// key. The use is dated at the read, so the session expires when the client was told it would.
 func (t *targetSession) touchCommand(tickle bool) *fsmpb.Command {
 	hash := t.presented.Key.Hash()
 	return &fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{
-		KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.commandCaller(), Tickle: tickle,
+		KeyHash: hash[:], Address: addressBytes(t.presented.Address), Caller: t.serviceCallerProto(), Tickle: tickle,
 		Validated: true,
 		UsedMs:    t.principal.point.TimeMS,
 	}}}
@@ -28,18 +28,21 @@ func (t *targetSession) pendingTouch(tickle bool) *fsmpb.Touch {
 	return &fsmpb.Touch{Id: id[:], UsedMs: t.principal.point.TimeMS, Tickle: tickle}
 }
 
-// touchCaller counts a use of the caller's own session, for a request about something else.
-func (s *Service) touchCaller(ctx context.Context, p *principal) error {
+// touchCallerSession counts a use of the caller's own session, for a request about something else.
+func (s *Service) touchCallerSession(ctx context.Context, p *principal) error {
 	if p.call.Operator || p.verified != nil {
 		return nil
 	}
 	own := session.PresentedKey{Key: p.call.Key, Address: p.call.Address, UserAgent: p.call.UserAgent}
-	_, _, err := s.touchTarget(ctx, &targetSession{principal: p, record: &p.record, presented: own}, false)
+	_, _, err := s.touchTargetSession(ctx, &targetSession{principal: p, record: &p.record, presented: own}, false)
 	return err
 }
 
-// touchTarget counts a use or a tickle of the target session and returns the resulting state.
-func (s *Service) touchTarget(ctx context.Context, t *targetSession, tickle bool) (fsm.Record, uint64, error) {
+// touchTargetSession records a use of the target session, or a keep-alive if tickle is set, and returns the updated
+// session.
+func (s *Service) touchTargetSession(
+	ctx context.Context, t *targetSession, tickle bool,
+) (fsm.SessionRecord, uint64, error) {
 	point := t.principal.point
 	mode := core.RequiredTouchMode(*t.record, point.TimeMS, tickle)
 	if mode == core.TouchAsync && !s.core.QueueTouch(t.pendingTouch(tickle)) {
@@ -50,9 +53,9 @@ func (s *Service) touchTarget(ctx context.Context, t *targetSession, tickle bool
 	}
 	result, index, err := s.core.Submit(ctx, t.touchCommand(tickle))
 	if err != nil {
-		return fsm.Record{}, 0, err
+		return fsm.SessionRecord{}, 0, err
 	}
-	r := fsm.RecordFromResult(result)
+	r := fsm.SessionRecordFromResult(result)
 	r.ApplicationKey = t.record.ApplicationKey
 	return r, index, nil
 }
@@ -62,7 +65,7 @@ func (s *Service) touchTarget(ctx context.Context, t *targetSession, tickle bool
 func (s *Service) FlushTouches(ctx context.Context) error { return s.core.FlushTouches(ctx) }
 
 // applyTouch returns r after a use that is pending, or that the recorded deadlines already cover.
-func applyTouch(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
+func applyTouch(r fsm.SessionRecord, nowMS int64, tickle bool) fsm.SessionRecord {
 	if r.IdleMS == 0 && r.InactivityMS == 0 || tickle && r.NoTickle {
 		return r
 	}
@@ -74,7 +77,7 @@ func applyTouch(r fsm.Record, nowMS int64, tickle bool) fsm.Record {
 }
 
 // expiresAt returns the earliest guaranteed expiry of r, or the zero time if it has none.
-func expiresAt(r fsm.Record) time.Time {
+func expiresAt(r fsm.SessionRecord) time.Time {
 	end := r.AbsoluteExpiryMS
 	sooner := func(at int64) {
 		if end == 0 || at < end {
@@ -93,7 +96,7 @@ func expiresAt(r fsm.Record) time.Time {
 	return time.UnixMilli(end).UTC()
 }
 
-// inInactivityPrompt reports whether a session is in the last PromptPeriod before its inactivity timeout.
-func inInactivityPrompt(r fsm.Record, nowMS int64) bool {
+// isInInactivityWarningPeriod reports whether a session is in the last PromptPeriod before its inactivity timeout.
+func isInInactivityWarningPeriod(r fsm.SessionRecord, nowMS int64) bool {
 	return r.InactivityMS != 0 && nowMS >= r.LastActivityMS+r.InactivityMS+r.WindowMS
 }

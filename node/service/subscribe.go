@@ -23,25 +23,25 @@ const (
 	streamTouchInterval = time.Minute
 )
 
-// eventHub is the state shared by all event subscribers.
-type eventHub struct {
+// sessionEventHub is the state shared by all event subscribers.
+type sessionEventHub struct {
 	buffer        *events.Buffer
-	history       uint64        // the state machine's; owned by the apply goroutine
+	history       uint64        // the state machine's restore counter; owned by the apply goroutine
 	slots         chan struct{} // semaphore for subscribers
 	snapshotSlots chan struct{} // semaphore for subscribers that are receiving a snapshot
 }
 
-func newEventHub(c Config, m *fsm.Machine) eventHub {
-	f := eventHub{
+func newSessionEventHub(c Config, m *fsm.Machine) sessionEventHub {
+	f := sessionEventHub{
 		buffer: events.New(c.EventBytes), slots: make(chan struct{}, c.MaxSubscribers), snapshotSlots: make(chan struct{},
 			maxSnapshotStreams),
 	}
-	f.onRestore(m.Index(), m.HistoryNumber())
+	f.onRestore(m.Index(), m.RestoreGeneration())
 	return f
 }
 
-// onApply publishes an entry's events. A new history resets the buffer.
-func (f *eventHub) onApply(a *fsm.ApplyResult, history uint64) {
+// onApply publishes a log entry's events. It resets the buffer if history, the restore counter, has changed.
+func (f *sessionEventHub) onApply(a *fsm.ApplyResult, history uint64) {
 	if history != f.history {
 		f.history = history
 		f.buffer.Reset(a.Index)
@@ -50,7 +50,7 @@ func (f *eventHub) onApply(a *fsm.ApplyResult, history uint64) {
 	f.buffer.AppendEntry(a.Index, a.ClockMS, a.Events)
 }
 
-func (f *eventHub) onRestore(index, history uint64) {
+func (f *sessionEventHub) onRestore(index, history uint64) {
 	f.history = history
 	f.buffer.Reset(index)
 }
@@ -95,7 +95,7 @@ func (s *Service) Subscribe(
 	default:
 		return nil, errTooManySubscribers()
 	}
-	f := &subscriber{service: s, caller: p, history: s.core.HistoryID(), lastTouch: time.Now()}
+	f := &subscriber{service: s, caller: p, history: s.core.LogHistoryID(), lastTouch: time.Now()}
 	if err := f.start(ctx, o); err != nil {
 		<-s.subscriptions.slots
 		return nil, err
@@ -108,8 +108,8 @@ func errTooManySubscribers() error {
 		Message: "this node has too many event subscribers; retry on another one"}
 }
 
-// start positions the stream. The node has applied everything acknowledged before the request, so it knows every event
-// that any other node has sent.
+// start sets the position at which the event stream begins. This node has applied everything acknowledged before the
+// request, so it has every event that any other node may have sent to the client.
 func (f *subscriber) start(ctx context.Context, o session.SubscribeOptions) error {
 	if o.After == "" {
 		if o.State {
@@ -120,7 +120,7 @@ func (f *subscriber) start(ctx context.Context, o session.SubscribeOptions) erro
 		f.begin = events.Offset{Index: last, Position: events.EndOfEntry}
 		return nil
 	}
-	history, position, err := events.ParseID(o.After)
+	history, position, err := events.ParseEventID(o.After)
 	switch {
 	case err != nil:
 		return session.Invalid("Last-Event-ID", "%v", err)
@@ -148,7 +148,7 @@ func (f *subscriber) startWithSnapshot(ctx context.Context, reason string) error
 		var last uint64
 		f.state = s.fsm.Snapshot()
 		f.reader, last = s.subscriptions.buffer.ReaderAtEnd()
-		f.begin, f.history = events.Offset{Index: last, Position: events.EndOfEntry}, s.core.HistoryID()
+		f.begin, f.history = events.Offset{Index: last, Position: events.EndOfEntry}, s.core.LogHistoryID()
 	})
 	if err != nil {
 		<-s.subscriptions.snapshotSlots
@@ -182,7 +182,7 @@ func (f *subscriber) Next(ctx context.Context) (session.EventBatch, error) {
 			return f.nextSnapshotBatch()
 		}
 		if !f.readySent {
-			return f.readyEvent(), nil
+			return f.streamReadyEvent(), nil
 		}
 		batch, more, err := f.readEvents()
 		if err != nil || len(batch.Events) > 0 || !batch.At.IsZero() {
@@ -215,12 +215,12 @@ func (f *subscriber) awaitEvents(ctx context.Context, more <-chan struct{}) erro
 func (f *subscriber) readEvents() (batch session.EventBatch, more <-chan struct{}, err error) {
 	var at time.Time
 	if !time.Now().Before(f.nextHeartbeat) {
-		if at, err = f.upToDateAsOf(); err != nil {
+		if at, err = f.lastUpToDateTime(); err != nil {
 			return batch, nil, err
 		}
 	}
 	found := f.reader.Next()
-	if f.history != f.service.core.HistoryID() {
+	if f.history != f.service.core.LogHistoryID() {
 		return batch, nil, &session.Error{Code: session.CodeHistoryMismatch,
 			Message: "the cluster was restored or migrated; subscribe again with a snapshot"}
 	}
@@ -241,9 +241,9 @@ func (f *subscriber) readEvents() (batch session.EventBatch, more <-chan struct{
 	return batch, found.More, nil
 }
 
-// upToDateAsOf returns a time before which every acknowledged write is applied here, or zero if the data is too old for
-// a heartbeat. On a partitioned node it fails, which closes the stream so that the subscriber reconnects elsewhere.
-func (f *subscriber) upToDateAsOf() (time.Time, error) {
+// lastUpToDateTime returns a time before which every acknowledged write is applied here, or zero if the data is too old
+// for a heartbeat. On a partitioned node it fails, which closes the stream so that the subscriber reconnects elsewhere.
+func (f *subscriber) lastUpToDateTime() (time.Time, error) {
 	point, err := f.service.core.LocalReadPoint()
 	if err != nil || point.Age > core.MinIndexFreshness {
 		return time.Time{}, err
@@ -251,11 +251,11 @@ func (f *subscriber) upToDateAsOf() (time.Time, error) {
 	return timeFromMS(f.service.core.NowMS()).Add(-point.Age), nil
 }
 
-// authorize applies the request rules to the open stream: the key must be valid and the cluster open. It periodically
-// touches the key.
+// authorize repeats, for an open stream, the checks of a normal request: the key must be valid and the cluster must be
+// serving. It periodically touches the key.
 func (f *subscriber) authorize(ctx context.Context) error {
 	s, p := f.service, f.caller
-	if err := s.core.CheckClusterOpen(); err != nil {
+	if err := s.core.CheckNotMigrating(); err != nil {
 		return err
 	}
 	if p.call.Operator {
@@ -275,14 +275,14 @@ func (f *subscriber) authorize(ctx context.Context) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p.point.TimeMS = s.core.NowMS()
-	if err := s.touchCaller(ctx, p); session.CodeOf(err) == session.CodeUnauthenticated {
+	if err := s.touchCallerSession(ctx, p); session.CodeOf(err) == session.CodeUnauthenticated {
 		return err
 	}
-	return nil // a later touch succeeds, or the key expires
+	return nil // ignore other errors: a later touch succeeds, or the key expires
 }
 
-// readyEvent returns the event that reports where the stream starts.
-func (f *subscriber) readyEvent() session.EventBatch {
+// streamReadyEvent returns the event that reports where the stream starts.
+func (f *subscriber) streamReadyEvent() session.EventBatch {
 	f.readySent = true
 	return session.EventBatch{Events: []session.Event{
 		{Kind: session.EventReady, ID: f.begin.EventID(f.history), Time: timeFromMS(f.service.core.NowMS())},
@@ -316,14 +316,14 @@ func (f *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
 
 // filterEvent returns the part of an event that the caller may see. A service sees only the sessions that it may check.
 func (p *principal) filterEvent(e session.Event) (session.Event, bool) {
-	if e.Application == "" && session.IsAnonymous(e.User) {
+	if e.Application == "" && session.IsAnonymousOwner(e.User) {
 		e.User = ""
 	}
 	if p.hasAnyRole(session.RoleAdmin) {
 		return e, true
 	}
 	application := e.Application
-	if application == "" && session.IsAppUser(e.User) { // it concerns all sessions of an application user
+	if application == "" && session.IsAppUser(e.User) { // the event concerns all sessions of an application user
 		application, _, _ = strings.Cut(e.User, session.RealmSeparator)
 	}
 	if application != "" && application != p.record.User {

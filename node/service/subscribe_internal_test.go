@@ -10,8 +10,8 @@ import (
 // A service does not see the users of other applications.
 func TestFilterEvent_HidesOtherApplications(t *testing.T) {
 	t.Parallel()
-	service := &principal{record: fsm.Record{User: "shop", Roles: []session.Role{session.RoleService}}}
-	admin := &principal{record: fsm.Record{User: "root", Roles: []session.Role{session.RoleAdmin}}}
+	service := &principal{record: fsm.SessionRecord{User: "shop", Roles: []session.Role{session.RoleService}}}
+	admin := &principal{record: fsm.SessionRecord{User: "root", Roles: []session.Role{session.RoleAdmin}}}
 	for _, test := range []struct {
 		event session.Event
 		want  bool

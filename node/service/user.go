@@ -64,8 +64,8 @@ func (s *Service) putUser(
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	put.Caller = p.commandCaller(true, fsmpb.Role_ROLE_ADMIN)
-	if err := s.setMD5Verifier(ch, put); err != nil {
+	put.Caller = p.toCallerProto(true, fsmpb.Role_ROLE_ADMIN)
+	if err := s.setSealedPasswordMD5(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
 	if ch.Password != nil {
@@ -74,7 +74,7 @@ func (s *Service) putUser(
 			return session.UserResult{}, session.AsError("hash password", err)
 		}
 		put.PasswordHash = &hash
-		put.ResetAttempts = ptr(uint32(s.throttleUserHash(folded)))
+		put.ResetAttempts = ptr(uint32(s.hashUserForLoginThrottle(folded)))
 		if p.record.User == folded {
 			put.ExceptId = slices.Clone(p.record.ID[:])
 		}
@@ -89,25 +89,26 @@ func (s *Service) putUser(
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	return s.readUserAfter(ctx, nameAfterChange(put), index)
+	return s.readUserOnceApplied(ctx, userNameAfterChange(put), index)
 }
 
 // canonicalUserName folds the name of the user to change. An application user has no account here and can only be
 // disabled or enabled.
 func canonicalUserName(name string, ch session.UserChange, put *fsmpb.PutUser) (string, error) {
-	owner, err := session.FoldOwnerName(name)
+	owner, err := session.CanonicalSessionOwnerName(name)
 	if err != nil || !session.IsAppUser(owner) {
 		return owner, err
 	}
 	disabled := session.UserChange{Disabled: ch.Disabled, IfMatch: ch.IfMatch}
-	if put.Mode != fsmpb.PutUser_MODE_UPDATE || ch.Disabled == nil || ch != disabled || session.IsAnonymousGroup(owner) {
+	if put.Mode != fsmpb.PutUser_MODE_UPDATE || ch.Disabled == nil || ch != disabled ||
+		session.IsSharedAnonymousOwner(owner) {
 		return session.FoldUserName(name) // returns the validation error
 	}
 	return owner, nil
 }
 
-// nameAfterChange returns the user's name after the change.
-func nameAfterChange(put *fsmpb.PutUser) string {
+// userNameAfterChange returns the user's name after the change.
+func userNameAfterChange(put *fsmpb.PutUser) string {
 	if put.NewName != "" {
 		return put.NewName
 	}
@@ -126,7 +127,7 @@ func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 		}
 	}
 	if ch.Password != nil {
-		if err := session.ValidateNewPassword(nameAfterChange(put), *ch.Password); err != nil {
+		if err := session.ValidateNewPassword(userNameAfterChange(put), *ch.Password); err != nil {
 			return err
 		}
 	}
@@ -147,8 +148,8 @@ func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 	return nil
 }
 
-// readUserAfter returns the user once this node has applied the write at index.
-func (s *Service) readUserAfter(ctx context.Context, name string, index uint64) (session.UserResult, error) {
+// readUserOnceApplied returns the user once this node has applied the write at index.
+func (s *Service) readUserOnceApplied(ctx context.Context, name string, index uint64) (session.UserResult, error) {
 	if err := s.log.WaitApplied(ctx, index); err != nil {
 		return session.UserResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
@@ -156,7 +157,9 @@ func (s *Service) readUserAfter(ctx context.Context, name string, index uint64) 
 	if !ok {
 		return session.UserResult{}, session.ErrNoSuchUser()
 	}
-	return session.UserResult{User: record.User, Meta: s.markNodeLocal(s.core.WriteMeta(index))}, nil
+	return session.UserResult{
+		User: record.User, ResponseMeta: s.flagResultAsNodeLocal(s.core.ResponseMetaForWrite(index)),
+	}, nil
 }
 
 // lookupAccount returns a stored user, or the zero record.
@@ -172,7 +175,7 @@ func (s *Service) lookupAccount(name string) (fsm.UserRecord, bool) {
 func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.FoldOwnerName(name)
+	folded, err := session.CanonicalSessionOwnerName(name)
 	if err != nil {
 		return session.UserResult{}, err
 	}
@@ -184,7 +187,9 @@ func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (ses
 	if !ok {
 		return session.UserResult{}, session.ErrNoSuchUser()
 	}
-	return session.UserResult{User: record.User, Meta: s.markNodeLocal(s.core.ReadMeta(c, p.point))}, nil
+	return session.UserResult{
+		User: record.User, ResponseMeta: s.flagResultAsNodeLocal(s.core.ResponseMetaForRead(c, p.point)),
+	}, nil
 }
 
 // ListUsers returns one page of users sorted by name. It requires role admin.
@@ -204,7 +209,7 @@ func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.PageR
 		return session.UserList{}, err
 	}
 	records := s.fsm.ListUsers(string(after), limit+1)
-	list := session.UserList{Meta: s.markNodeLocal(s.core.ReadMeta(c, caller.point))}
+	list := session.UserList{ResponseMeta: s.flagResultAsNodeLocal(s.core.ResponseMetaForRead(c, caller.point))}
 	if len(records) > limit {
 		records = records[:limit]
 		list.NextCursor = base64.RawURLEncoding.EncodeToString([]byte(records[limit-1].Name))
@@ -216,49 +221,53 @@ func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.PageR
 }
 
 // DeleteUser deletes a user and revokes the user's sessions. It requires role admin.
-func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (session.Meta, error) {
+func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.FoldOwnerName(name)
+	folded, err := session.CanonicalSessionOwnerName(name)
 	if err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{
-		Name: folded, Caller: p.commandCaller(false, fsmpb.Role_ROLE_ADMIN),
+		Name: folded, Caller: p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN),
 	}}})
 	if err != nil {
-		return session.Meta{}, err
+		return session.ResponseMeta{}, err
 	}
-	return s.core.WriteMeta(index), nil
+	return s.core.ResponseMetaForWrite(index), nil
 }
 
 // Unlock resets the failed password attempts of a user or of a client address, so that throttled logins are accepted
 // again at once. w must name exactly one of the two (otherwise CodeInvalid). It returns the number of counters reset
 // and requires role admin.
-func (s *Service) Unlock(ctx context.Context, c session.Call, w session.UnlockRequest) (session.UnlockResult, error) {
+func (s *Service) Unlock(
+	ctx context.Context, c session.Call, w session.LoginThrottleResetRequest,
+) (session.LoginThrottleResetResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	reset, err := s.unlockCommand(w)
+	reset, err := s.resetLoginAttemptsCommand(w)
 	if err != nil {
-		return session.UnlockResult{}, err
+		return session.LoginThrottleResetResult{}, err
 	}
 	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
 	if err != nil {
-		return session.UnlockResult{}, err
+		return session.LoginThrottleResetResult{}, err
 	}
-	reset.Caller = p.commandCaller(false, fsmpb.Role_ROLE_ADMIN)
+	reset.Caller = p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: reset}})
 	if err != nil {
-		return session.UnlockResult{}, err
+		return session.LoginThrottleResetResult{}, err
 	}
-	return session.UnlockResult{Count: int(result.GetCount()), Meta: s.core.WriteMeta(index)}, nil
+	return session.LoginThrottleResetResult{
+		Count: int(result.GetCount()), ResponseMeta: s.core.ResponseMetaForWrite(index),
+	}, nil
 }
 
-func (s *Service) unlockCommand(w session.UnlockRequest) (*fsmpb.ResetAttempts, error) {
+func (s *Service) resetLoginAttemptsCommand(w session.LoginThrottleResetRequest) (*fsmpb.ResetAttempts, error) {
 	if (w.User == "") != w.ClientAddress.IsValid() {
 		return nil, session.Invalid("user", "specify either a user or a client_ip")
 	}
@@ -269,5 +278,5 @@ func (s *Service) unlockCommand(w session.UnlockRequest) (*fsmpb.ResetAttempts, 
 	if err != nil {
 		return nil, err
 	}
-	return &fsmpb.ResetAttempts{User: name, UserHash: uint32(s.throttleUserHash(name))}, nil
+	return &fsmpb.ResetAttempts{User: name, UserHash: uint32(s.hashUserForLoginThrottle(name))}, nil
 }

@@ -33,7 +33,7 @@ func (s *Service) authorizeUserChange(
 			"is accepted only together with a new password for the caller's own user",
 		)
 	}
-	if err := s.touchCaller(ctx, p); err != nil {
+	if err := s.touchCallerSession(ctx, p); err != nil {
 		return nil, err
 	}
 	if !own || ch.Password == nil {
@@ -72,7 +72,7 @@ func (s *Service) verifyCurrentPassword(
 	if err != nil {
 		return err
 	}
-	s.confirmAttempt(ctx, checked.attempt)
+	s.refundSuccessfulLoginAttempt(ctx, checked.attempt)
 	if put.ExpectedVersion == nil {
 		put.ExpectedVersion = &checked.account.Version
 	}

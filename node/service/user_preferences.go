@@ -12,23 +12,24 @@ import (
 func (s *Service) Preferences(ctx context.Context, c session.Call) (session.Preferences, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	t, err := s.resolveTarget(ctx, c)
+	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.Preferences{}, err
 	}
-	meta := s.core.ReadMeta(c, t.principal.point)
+	meta := s.core.ResponseMetaForRead(c, t.principal.point)
 	values := plainAttributes(s.fsm.Preferences(t.record.User))
-	if t.principal.touchesSession() {
-		_, index, err := s.touchTarget(ctx, t, false)
+	if t.principal.callCountsAsSessionUse() {
+		_, index, err := s.touchTargetSession(ctx, t, false)
 		if err != nil {
 			return session.Preferences{}, err
 		}
-		meta = s.core.WriteMeta(index)
+		meta = s.core.ResponseMetaForWrite(index)
 	}
-	return session.Preferences{Values: values, Meta: meta}, nil
+	return session.Preferences{Values: values, ResponseMeta: meta}, nil
 }
 
-// PatchPreferences implements netx.Service. Only the bearer may call it: a service cannot set a user's preferences.
+// PatchPreferences implements netx.Service. Only the holder of the session may call it: a service cannot set a user's
+// preferences.
 func (s *Service) PatchPreferences(
 	ctx context.Context,
 	c session.Call,
@@ -42,9 +43,9 @@ func (s *Service) PatchPreferences(
 		return session.CheckResult{}, err
 	}
 	if c.Subject != nil {
-		return session.CheckResult{}, session.ErrPresentKeyForbidden()
+		return session.CheckResult{}, session.ErrCheckOtherKeyForbidden()
 	}
-	t, err := s.resolveTarget(ctx, c) // read first, so that guessed keys cause no writes
+	t, err := s.resolveTargetSession(ctx, c) // read first, so that guessed keys cause no writes
 	if err != nil {
 		return session.CheckResult{}, err
 	}
@@ -59,5 +60,6 @@ func (s *Service) PatchPreferences(
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	return s.renderWithSealed(fsm.RecordFromResult(result), s.core.WriteMeta(index), t.maySeeSealed())
+	return s.toCheckResultWithSealedAttributes(fsm.SessionRecordFromResult(result), s.core.ResponseMetaForWrite(index),
+		t.mayReadSealedAttributes())
 }

@@ -10,18 +10,20 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// digestMatches reports whether a digest matches the user's verifier. It takes the same time for a user without one.
-func (s *Service) digestMatches(user fsm.UserRecord, d *session.PasswordDigest) (bool, error) {
+// passwordDigestMatches reports whether a login digest matches the user's stored password MD5. It takes the same time
+// for a user without one.
+func (s *Service) passwordDigestMatches(user fsm.UserRecord, d *session.PasswordDigest) (bool, error) {
 	known := len(user.Verifier) > 0
 	stored := make([]byte, 16)
 	if known {
 		var err error
-		if stored, err = s.sealing.OpenMD5Verifier(user.Name, user.Verifier); err != nil {
+		if stored, err = s.sealing.OpenPasswordMD5(user.Name, user.Verifier); err != nil {
 			return false, err
 		}
 	} else if key, err := s.sealing.ActiveKey(); err == nil {
-		decoy := append(fsm.SealHeader(key.ID), make([]byte, fsm.MaxVerifierBytes-len(fsm.SealHeader(key.ID)))...)
-		_, _ = s.sealing.OpenMD5Verifier(user.Name, decoy)
+		decoy := append(fsm.SealedValueHeader(key.ID),
+			make([]byte, fsm.MaxVerifierBytes-len(fsm.SealedValueHeader(key.ID)))...)
+		_, _ = s.sealing.OpenPasswordMD5(user.Name, decoy)
 	}
 	if d.MD5 != "" {
 		return auth.MatchesPasswordMD5(stored, d.MD5) && known, nil
@@ -29,10 +31,10 @@ func (s *Service) digestMatches(user fsm.UserRecord, d *session.PasswordDigest) 
 	return auth.VerifyChallengeResponse(stored, d.Challenge, d.Response) && known, nil
 }
 
-// setMD5Verifier sets the MD5 login fields of a user change. Enabling MD5 logins requires a seal key, and a new
-// password needs a new verifier. If that cannot be sealed now, the password still changes and the next password login
-// creates the verifier.
-func (s *Service) setMD5Verifier(ch session.UserChange, put *fsmpb.PutUser) error {
+// setSealedPasswordMD5 sets the MD5 login fields of a user change. Enabling MD5 logins requires an encryption key, and
+// a new password needs a new stored MD5 (the verifier). If that cannot be encrypted now, the password still changes and
+// the next password login creates the verifier.
+func (s *Service) setSealedPasswordMD5(ch session.UserChange, put *fsmpb.PutUser) error {
 	put.Md5Login = ch.MD5Login
 	wanted := ch.MD5Login != nil && *ch.MD5Login
 	if wanted {
@@ -46,7 +48,7 @@ func (s *Service) setMD5Verifier(ch session.UserChange, put *fsmpb.PutUser) erro
 	if !wanted || ch.Password == nil && put.NewName == "" {
 		return nil
 	}
-	sealed, err := s.sealUpdatedVerifier(ch, put)
+	sealed, err := s.sealUpdatedPasswordMD5(ch, put)
 	if err != nil {
 		s.logger.Warn(
 			"MD5 logins are unavailable for this user until the next password login",
@@ -59,11 +61,12 @@ func (s *Service) setMD5Verifier(ch session.UserChange, put *fsmpb.PutUser) erro
 	return nil
 }
 
-// sealUpdatedVerifier seals the MD5 of a user's password after a change of password or name; nil if there is none.
-// Renaming a verifier makes the change conditional on the user version that it was read from.
-func (s *Service) sealUpdatedVerifier(ch session.UserChange, put *fsmpb.PutUser) ([]byte, error) {
+// sealUpdatedPasswordMD5 returns the encrypted MD5 of a user's password after a change of password or name, or nil if
+// there is none. A rename re-encrypts the stored MD5, and makes the change conditional on the user version that it was
+// read from.
+func (s *Service) sealUpdatedPasswordMD5(ch session.UserChange, put *fsmpb.PutUser) ([]byte, error) {
 	if ch.Password != nil {
-		return s.sealing.SealMD5Verifier(nameAfterChange(put), *ch.Password)
+		return s.sealing.SealPasswordMD5(userNameAfterChange(put), *ch.Password)
 	}
 	user, _ := s.lookupAccount(put.Name)
 	if len(user.Verifier) == 0 {
@@ -72,7 +75,7 @@ func (s *Service) sealUpdatedVerifier(ch session.UserChange, put *fsmpb.PutUser)
 	if put.ExpectedVersion == nil {
 		put.ExpectedVersion = &user.Version
 	}
-	return s.sealing.ResealRenamedVerifier(put.Name, put.NewName, user.Verifier)
+	return s.sealing.ResealPasswordMD5ForRename(put.Name, put.NewName, user.Verifier)
 }
 
 // rehashIfNeeded upgrades what is stored for a just-verified password: an outdated hash, or a missing MD5 verifier. It
@@ -84,7 +87,7 @@ func (s *Service) rehashIfNeeded(ctx context.Context, password string, checked p
 		upgrade.PasswordHash, err = s.config.Hasher.Hash(ctx, password)
 	}
 	if err == nil && checked.account.MD5Login && len(checked.account.Verifier) == 0 && !checked.External {
-		upgrade.Md5Verifier, err = s.sealing.SealMD5Verifier(checked.account.Name, password)
+		upgrade.Md5Verifier, err = s.sealing.SealPasswordMD5(checked.account.Name, password)
 	}
 	if upgrade.PasswordHash != "" || len(upgrade.Md5Verifier) > 0 {
 		_, _, err = s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_UpgradePassword{UpgradePassword: upgrade}})

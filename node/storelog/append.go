@@ -64,12 +64,12 @@ func (l *Log) sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// appendBatch writes a batch to the log and applies it. Without a batch it appends a tick, which advances the clock and
-// expires the given number of sessions; a tick yields to any other entry. After an error the entry is definitely not in
-// the log. Otherwise all commands have their results.
+// appendBatch writes a batch to the log and applies it. If b is nil, it appends a tick: an entry that only advances the
+// clock and expires up to maxExpiries sessions. A tick is dropped if another entry is appended first. After an error
+// the entry is definitely not in the log. Otherwise all commands have their results.
 //
-// Callers can withdraw their commands until the first swap of the head, so neither waiting for another write of this
-// server nor writing the entry record makes an outcome unknown.
+// Callers can withdraw their commands until the first compare-and-set of the head record, so neither waiting for
+// another write of this server nor writing the entry record makes an outcome unknown.
 func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -89,26 +89,27 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 	}
 	defer func() { l.waiting.Delete(w.id) }()
 	if b != nil && len(b.MarkSent()) < len(commands) {
-		l.deleteUncommitted(w)
+		l.deleteUncommittedEntry(w)
 		return errWithdrawn
 	}
-	for uncertain := false; ; { // uncertain: a swap whose response was lost may have succeeded, or still may
+	for uncertain := false; ; {
+		// uncertain: a compare-and-set of the head got no response and may have succeeded, or still may
 		next := h.cloneForUpdate()
 		next.appendEntryID(w.id)
-		next.refreshServer(l.self, l.clock.nowMS())
+		next.refreshServerRegistration(l.self, l.clock.nowMS())
 		err := l.putHead(l.ctx, next, h.version)
 		if err == nil {
-			l.applyThrough(w, next)
+			l.applyUpToOwnWrite(w, next)
 			return nil
 		}
 		uncertain = uncertain || !errors.Is(err, ErrChanged) && !isDefiniteFailure(err)
 		if !uncertain && !errors.Is(err, ErrChanged) {
-			return err // the store is unavailable; the entry record is swept later
+			return err // the store is unavailable; the orphaned entry record is deleted later
 		}
 		if errors.Is(err, ErrChanged) {
 			l.metrics.conflicts.Inc()
 		}
-		now, err := l.resolveHeadSwap(w, h.Number+1, uncertain)
+		now, err := l.resolveHeadCASOutcome(w, h.Number+1, uncertain)
 		switch {
 		case errors.Is(err, errOutcomeLost):
 			commands.Fail(session.ErrOutcomeUnknown())
@@ -116,22 +117,22 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 		case err != nil:
 			return err
 		case now.committed:
-			l.applyThrough(w, now.head)
+			l.applyUpToOwnWrite(w, now.head)
 			return nil
 		case now.head.version == h.version:
-			l.sleep(l.ctx, retryMin) // repeat the same swap: only one of the two can succeed
+			l.sleep(l.ctx, retryMin) // repeat the same compare-and-set: at most one attempt can succeed
 			continue
 		}
-		uncertain = false // the head has changed, so an earlier swap can no longer succeed
+		uncertain = false // the head has changed, so an earlier compare-and-set can no longer succeed
 		if len(commands) == 0 {
-			l.deleteUncommitted(w)
+			l.deleteUncommittedEntry(w)
 			return errLostRace
 		}
-		if h, err = l.headForAppend(now.head); err != nil {
+		if h, err = l.catchUpHeadForAppend(now.head); err != nil {
 			return err
 		}
 		if h.History != w.history || h.Number-w.after > maxInterleaved {
-			l.deleteUncommitted(w)
+			l.deleteUncommittedEntry(w)
 			l.waiting.Delete(w.id)
 			fresh, err := l.writeEntryRecord(h, commands, maxExpiries)
 			if err != nil {
@@ -148,17 +149,18 @@ func isDefiniteFailure(err error) bool {
 	return code == session.CodeUnavailable || code == session.CodeOverloaded || code == session.CodeTooLarge
 }
 
-// writeEntryRecord writes the entry record, which has no effect until the head refers to it.
+// writeEntryRecord writes a log entry to the store. The entry is not committed until the log's head record refers to
+// it.
 func (l *Log) writeEntryRecord(h *logHead, commands batching.Commands, maxExpiries int) (*pendingWrite, error) {
 	w := &pendingWrite{id: newID(), history: h.History, commands: commands}
 	w.after, w.recent, w.clockMS = h.Number, h.Recent, l.clock.nowMS()
 	level := l.machine.FormatLevel()
 	if len(commands) > 0 {
 		l.number++
-		batch := batching.AppendBatch(nil, l.self.ID, 1, l.number, commands.Encoded())
-		w.data = batching.AppendEntry(nil, level, w.clockMS, term, [][]byte{batch})
+		batch := batching.AppendEncodedBatch(nil, l.self.ID, 1, l.number, commands.Encoded())
+		w.data = batching.AppendEncodedEntry(nil, level, w.clockMS, term, [][]byte{batch})
 	} else {
-		w.data = batching.AppendExpiryEntry(nil, level, w.clockMS, term, maxExpiries)
+		w.data = batching.AppendEncodedExpiryEntry(nil, level, w.clockMS, term, maxExpiries)
 	}
 	version, err := l.store.Put(l.ctx, entryRecordName(w.id), w.encode(), "")
 	if err != nil {
@@ -169,47 +171,48 @@ func (l *Log) writeEntryRecord(h *logHead, commands batching.Commands, maxExpiri
 	return w, nil
 }
 
-// deleteUncommitted deletes an entry that will not be committed. If that fails, the sweep deletes it.
-func (l *Log) deleteUncommitted(w *pendingWrite) {
+// deleteUncommittedEntry deletes an entry that will not be committed. If that fails, sweepOrphanRecords deletes it
+// later.
+func (l *Log) deleteUncommittedEntry(w *pendingWrite) {
 	_ = l.store.Delete(l.ctx, entryRecordName(w.id), w.version)
 }
 
 // errOutcomeLost means that it can no longer be determined whether an entry was committed.
 var errOutcomeLost = errors.New("the entry's position in the log was compacted, or this server is stopping")
 
-// headSwapResult is the result of a swap of the head.
-type headSwapResult struct {
+// headCASResult is the result of a compare-and-set on the log's head record.
+type headCASResult struct {
 	head      *logHead
 	committed bool
 }
 
-// resolveHeadSwap determines whether an entry was committed at number. If that is uncertain, it retries until the store
-// responds.
-func (l *Log) resolveHeadSwap(w *pendingWrite, number uint64, uncertain bool) (headSwapResult, error) {
+// resolveHeadCASOutcome determines whether the entry w was committed at log position number. If uncertain is set, it
+// retries until the store responds.
+func (l *Log) resolveHeadCASOutcome(w *pendingWrite, number uint64, uncertain bool) (headCASResult, error) {
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		h, err := l.readHead(l.ctx)
 		if err == nil && (!uncertain || h.Number < number) {
-			return headSwapResult{head: h}, nil
+			return headCASResult{head: h}, nil
 		}
 		if err == nil {
 			var ids []string
 			if ids, err = l.entryIDsFrom(l.ctx, h, number); err == nil {
-				return headSwapResult{h, ids[0] == w.id}, nil
+				return headCASResult{h, ids[0] == w.id}, nil
 			}
 		}
 		switch {
 		case !uncertain:
-			return headSwapResult{}, err
+			return headCASResult{}, err
 		case errors.Is(err, errMissingRecord), l.ctx.Err() != nil:
-			return headSwapResult{}, errOutcomeLost
+			return headCASResult{}, errOutcomeLost
 		}
 		l.sleep(l.ctx, pause)
 	}
 }
 
-// headForAppend returns a head to append to. If h continues what this server has applied, it is returned without
-// applying the entries in between. Otherwise the server catches up first.
-func (l *Log) headForAppend(h *logHead) (*logHead, error) {
+// catchUpHeadForAppend returns the head record on which to base an append. If h extends the log that this server has
+// applied, it returns h without applying the entries in between. Otherwise the server catches up first.
+func (l *Log) catchUpHeadForAppend(h *logHead) (*logHead, error) {
 	known := l.known.Load()
 	last, _ := known.entryIDAt(known.Number)
 	if id, found := h.entryIDAt(known.Number); found && id == last && h.History == known.History {
@@ -221,15 +224,15 @@ func (l *Log) headForAppend(h *logHead) (*logHead, error) {
 	return l.known.Load(), nil
 }
 
-// applyThrough applies the log up to a committed entry.
-func (l *Log) applyThrough(w *pendingWrite, h *logHead) {
+// applyUpToOwnWrite applies the log up to a committed entry.
+func (l *Log) applyUpToOwnWrite(w *pendingWrite, h *logHead) {
 	for pause := retryMin; l.ctx.Err() == nil && !w.resolved.Load(); pause = min(2*pause, retryMax) {
 		if l.catchUp(l.ctx, h) == nil {
 			break
 		}
 		l.sleep(l.ctx, pause)
 	}
-	if !w.resolved.Load() { // a snapshot skipped it, or this server is stopping
+	if !w.resolved.Load() { // a snapshot skipped the entry, or this server is stopping
 		w.commands.Fail(session.ErrOutcomeUnknown())
 	}
 }

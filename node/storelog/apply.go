@@ -16,7 +16,8 @@ const (
 	term = 1
 	// entriesPerRead is the number of entries per read request: at most 4 MiB.
 	entriesPerRead = 16
-	// maxMissingRetries is how often a missing entry is assumed to be concurrently compacted before it counts as lost.
+	// maxMissingRetries is how many times a missing log entry is attributed to a concurrent compaction before it counts as
+	// lost.
 	maxMissingRetries = 3
 )
 
@@ -36,8 +37,8 @@ type appliedEntry struct {
 	id, version string
 }
 
-// trim removes and returns the entries up to a number.
-func (p *appliedPosition) trim(upTo uint64) []appliedEntry {
+// removeEntriesUpTo removes and returns the entries up to a number.
+func (p *appliedPosition) removeEntriesUpTo(upTo uint64) []appliedEntry {
 	n := 0
 	for n < len(p.entries) && p.entries[n].number <= upTo {
 		n++
@@ -113,7 +114,8 @@ func (l *Log) catchUpLocked(ctx context.Context, h *logHead) (err error) {
 	if known != nil && h.version == known.version {
 		return nil
 	}
-	// Heads can arrive here out of order. A head read from now on is at least as new as the applied state.
+	// Head records can arrive here out of order. If h is not newer than the known one, reread it from the store: a fresh
+	// read is at least as new as the applied state.
 	latest := known != nil && h.Change <= known.Change
 	if latest {
 		if h, err = l.readHead(ctx); err != nil {
@@ -157,8 +159,8 @@ func (l *Log) recordAppliedHead(h *logHead) {
 		return
 	}
 	l.snapshots.bytes.Store(0)
-	if !l.snapshots.writing.Load() { // otherwise this server may have to delete them
-		l.position.trim(h.Previous.Number)
+	if !l.snapshots.writing.Load() { // a snapshot in progress needs the entry ids, to delete those entries
+		l.position.removeEntriesUpTo(h.Previous.Number)
 	}
 }
 
@@ -193,7 +195,7 @@ func (l *Log) applyUpToHead(ctx context.Context, h *logHead) error {
 }
 
 // reloadFromSnapshot discards the applied state, part of which the store has lost, and reloads from the store's
-// snapshot. Index tokens of the old history become invalid on all servers.
+// snapshot. Log positions that clients received before the loss become invalid on all servers.
 func (l *Log) reloadFromSnapshot(ctx context.Context, h *logHead) error {
 	if h.History == l.ID() {
 		next := h.cloneForUpdate()

@@ -26,8 +26,8 @@ func (c *storeClock) observe(now time.Time) {
 	c.now, c.observedAt = now, c.monotonic()
 }
 
-// firstResponseMS returns the timestamp of the first response.
-func (c *storeClock) firstResponseMS() int64 {
+// firstObservedTimeMS returns the timestamp of the first response.
+func (c *storeClock) firstObservedTimeMS() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.first.UnixMilli()

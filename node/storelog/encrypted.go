@@ -45,7 +45,8 @@ func (s encryptedStore) Put(ctx context.Context, name string, value []byte, expe
 	return s.Store.Put(ctx, name, s.keys.Seal(value, name), expectedVersion)
 }
 
-// Scan implements Store. A record that cannot be decrypted has no value, so that it does not block the sweep.
+// Scan implements Store. A record that cannot be decrypted is returned without its value, so that it does not block the
+// cleanup of orphaned records.
 func (s encryptedStore) Scan(ctx context.Context, after string, limit int) ([]Record, string, error) {
 	page, next, err := s.Store.Scan(ctx, after, limit)
 	for i, r := range page {
@@ -68,7 +69,8 @@ func (l *Log) onDecryptionFailure(err error) {
 	}
 }
 
-// reencryptIfDue finishes a key rotation when all servers have the same current key. The first server does the work.
+// reencryptIfDue re-encrypts the store after a key rotation, once all servers have the same current key. The first
+// server in the member list does the work.
 func (l *Log) reencryptIfDue() {
 	h := l.known.Load()
 	if h.KeyChange == 0 || h.Key != l.self.Key || len(h.Servers) == 0 || h.Servers[0].ID != l.self.ID ||
@@ -77,16 +79,16 @@ func (l *Log) reencryptIfDue() {
 	}
 	l.background.Go(func() {
 		defer l.reencrypting.Store(false)
-		if err := l.reencrypt(l.ctx, h.KeyChange); err != nil && l.ctx.Err() == nil {
+		if err := l.reencryptOldKeyRecords(l.ctx, h.KeyChange); err != nil && l.ctx.Err() == nil {
 			l.logger.Warn("re-encryption failed and will be retried: keep the previous keys", "error", err)
 			l.sleep(l.ctx, reencryptRetry)
 		}
 	})
 }
 
-// reencrypt rewrites all records that use a previous key. It then clears the head's KeyChange, unless a server has
-// written with another key meanwhile.
-func (l *Log) reencrypt(ctx context.Context, keyChange uint64) error {
+// reencryptOldKeyRecords rewrites all records that use a previous key. It then clears the head's KeyChange, unless a
+// server has written with another key meanwhile.
+func (l *Log) reencryptOldKeyRecords(ctx context.Context, keyChange uint64) error {
 	for after, more := "", true; more; more = after != "" {
 		page, next, err := l.config.Store.Scan(ctx, after, sweepPage)
 		if err != nil {
@@ -107,7 +109,8 @@ func (l *Log) reencrypt(ctx context.Context, keyChange uint64) error {
 	return err
 }
 
-// reencryptRecord changes the record's version, so compaction leaves a rewritten entry to the sweep.
+// reencryptRecord rewrites a log entry or snapshot part with the current key. That changes the record's version, so
+// compaction's conditional delete misses a rewritten entry, and sweepOrphanRecords deletes it instead.
 func (l *Log) reencryptRecord(ctx context.Context, r Record) error {
 	if kind, _, _ := strings.Cut(r.Name, "/"); kind != "entry" && kind != "part" ||
 		encryption.KeyID(r.Value) == l.config.Keys.ID() {

@@ -16,7 +16,7 @@ var errMissingRecord = errors.New("a record of the log is missing")
 
 // entry is one record of the log. It holds the ids of its predecessors, so that a server can walk the log backwards.
 type entry struct {
-	after   uint64 // the newest entry when it was written; others may be committed in between
+	after   uint64 // number of the newest entry when this one was written; others may commit first
 	recent  string // ids of the entries up to after
 	clockMS int64
 	data    []byte // the payload for the state machine
@@ -75,8 +75,8 @@ func (l *Log) entryIDsFrom(ctx context.Context, h *logHead, first uint64) ([]str
 		if first >= lowest {
 			return ids[first-lowest:], nil
 		}
-		// At most maxInterleaved entries were committed between writing and committing that entry, so it lists the
-		// predecessor of lowest.
+		// The entry ids[maxInterleaved] lists the predecessor of lowest, because at most maxInterleaved other entries were
+		// committed between its write and its commit.
 		back, err := l.readEntries(ctx, ids[maxInterleaved:maxInterleaved+1])
 		if err != nil {
 			return nil, err

@@ -16,36 +16,37 @@ const (
 	headFormat = 1
 	// idBytes is the length of an entry's random id.
 	idBytes = 16
-	// recentIDs is the number of entry ids in the head and in each entry. More make each write larger and catching up
-	// faster.
+	// recentIDs is how many ids of preceding entries the head record and each entry hold. A higher value makes each write
+	// larger but catching up faster.
 	recentIDs = 64
-	// maxInterleaved is how many entries may be committed between writing an entry and committing it.
+	// maxInterleaved is how many other entries may be committed between the write of an entry's record and its commit.
 	maxInterleaved = recentIDs / 2
 	// maxServers bounds the servers listed in the head.
 	maxServers = 256
 )
 
-// logHead is the one record that defines the log. A shared head is immutable: use next for a copy to modify.
+// logHead is the store record that defines which entries and snapshots make up the log. A logHead is immutable once
+// shared: use cloneForUpdate for a copy to modify.
 type logHead struct {
 	Format  int    `json:"format"`
-	History string `json:"history"` // random; replaced when the store has lost entries
+	History string `json:"history"` // random id of the log; replaced when the store has lost entries
 	Change  uint64 `json:"change"`  // how often the head was written
 	Number  uint64 `json:"number"`  // of the newest entry; 0 = none
 	Recent  string `json:"recent"`  // ids of the newest entries, the newest last
 
-	Snapshot snapshotRef   `json:"snapshot"` // the newest
-	Previous snapshotRef   `json:"previous"` // the one before: entries up to it are gone, or soon will be
-	Writing  snapshotClaim `json:"writing"`  // the server that is writing the next snapshot
-	SweptMS  int64         `json:"swept_ms"` // time of the last sweep
+	Snapshot snapshotRef         `json:"snapshot"` // the newest
+	Previous snapshotRef         `json:"previous"` // the previous snapshot; entries up to it are deleted, or soon will be
+	Writing  snapshotWriterLease `json:"writing"`  // the server that is writing the next snapshot
+	SweptMS  int64               `json:"swept_ms"` // time of the last sweep
 
-	// Key is the encryption key ID of the last writer; "" = none. KeyChange is the Change at which Key last changed, and
-	// 0 once all records use Key.
+	// Key is the encryption key ID of the last writer; "" = none. KeyChange is the value of the update counter Change when
+	// Key last changed, and 0 once all records use Key.
 	Key       string `json:"key,omitempty"`
 	KeyChange uint64 `json:"key_change,omitempty"`
 
 	Servers []serverRecord `json:"servers"`
 
-	version string // of the record; "" = not written yet
+	version string // store version of the head record; "" = not written yet
 }
 
 // snapshotRef identifies a snapshot. The zero value is the empty state before the first entry.
@@ -57,8 +58,9 @@ type snapshotRef struct {
 	Bytes  int64  `json:"bytes,omitempty"`
 }
 
-// snapshotClaim records that a server is writing a snapshot with an id.
-type snapshotClaim struct {
+// snapshotWriterLease records which server is writing the next snapshot, and the snapshot's id, so that other servers
+// do not start one.
+type snapshotWriterLease struct {
 	ID      string `json:"id,omitempty"`
 	Server  string `json:"server,omitempty"`
 	SinceMS int64  `json:"since_ms,omitempty"`
@@ -130,7 +132,8 @@ func (h *logHead) entryIDAt(number uint64) (string, bool) {
 	return findEntryID(h.Recent, h.Number, number)
 }
 
-// findEntryID finds the id of an entry in concatenated ids that end with the entry last.
+// findEntryID returns the id of the entry at position number. ids is a concatenation of consecutive entry ids that ends
+// with the entry at position last.
 func findEntryID(ids string, last, number uint64) (string, bool) {
 	n := uint64(len(ids) / idBytes)
 	if number > last || number+n <= last {
@@ -141,14 +144,15 @@ func findEntryID(ids string, last, number uint64) (string, bool) {
 }
 
 const (
-	// heartbeatInterval is how often a server refreshes its entry in the head. After serverExpiry without that, the others
-	// remove it.
+	// heartbeatInterval is how often a server refreshes its serverRecord in the log's head record. Other servers remove a
+	// record that was not refreshed for serverExpiry.
 	heartbeatInterval = 20 * time.Second
 	serverExpiry      = time.Minute
 )
 
-// refreshServer adds or refreshes self if that is due, removes expired servers, and reports whether anything changed.
-func (h *logHead) refreshServer(self serverRecord, nowMS int64) bool {
+// refreshServerRegistration adds or refreshes self if that is due, removes expired servers, and reports whether
+// anything changed.
+func (h *logHead) refreshServerRegistration(self serverRecord, nowMS int64) bool {
 	before := len(h.Servers)
 	h.Servers = slices.DeleteFunc(
 		h.Servers,

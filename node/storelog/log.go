@@ -23,7 +23,7 @@ type Config struct {
 	Store Store
 	Keys  encryption.Keyring // encrypt all records; the zero value = no encryption
 
-	ID             string // of this server; "" = random at each start
+	ID             string // id of this server; "" = random at each start
 	Name           string // of this server, for operators
 	APIAddress     string // of this server, for operators; optional
 	Version        string // of the software, for operators
@@ -78,7 +78,8 @@ type Hooks struct {
 	Applied func(*fsm.ApplyResult)
 	// Restored is called after a snapshot has replaced the state.
 	Restored func()
-	// Seed runs until ctx is done. It is restarted when the store has lost entries.
+	// Seed creates the initial data, such as default policies, and runs until ctx is done. It is restarted when the store
+	// has lost entries.
 	Seed func(ctx context.Context)
 	// Snapshot is called before the state up to index is written as a snapshot. It may block.
 	Snapshot func(index uint64)
@@ -94,8 +95,8 @@ type Log struct {
 	self    serverRecord
 	machine *fsm.Machine
 	clock   *storeClock
-	outbox  *batching.Outbox
-	rounds  *batching.Coalescer[uint64]
+	outbox  *batching.CommandOutbox
+	rounds  *batching.QueryCoalescer[uint64]
 
 	writing sync.Mutex // held while changing the head; lock before applying
 	number  uint64     // of the last batch; guarded by writing
@@ -104,7 +105,7 @@ type Log struct {
 	position   appliedPosition // guarded by applying
 	applied    appliedIndex
 	known      atomic.Pointer[logHead] // the newest fully applied head; nil = none yet
-	history    atomic.Pointer[string]  // of the applied entries; nil = none yet
+	history    atomic.Pointer[string]  // logHead.History of the applied entries; nil = none yet
 	fresh      atomic.Int64            // monotonic time at which the state was last known to be current; -1 = never
 	catchUpErr atomic.Pointer[error]   // the result of the last catchUp; nil = success
 
@@ -112,7 +113,7 @@ type Log struct {
 	reencrypting atomic.Bool
 
 	waiting    sync.Map // entry id → *pendingWrite
-	snapshots  snapshotState
+	snapshots  localSnapshotState
 	reseed     chan struct{}
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -141,14 +142,14 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	l.fresh.Store(-1)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.outbox = batching.New(c.Limits, l.deliverBatch)
-	l.rounds = batching.NewCoalescer(c.WaitingReads, l.catchUpForReads)
+	l.rounds = batching.NewQueryCoalescer(c.WaitingReads, l.catchUpForLinearizableReads)
 	return l
 }
 
 // Start starts applying the log in the background. It does not wait for the store.
 func (l *Log) Start(context.Context) error {
 	l.background.Go(l.pollLoop)
-	l.background.Go(l.runSeedHook)
+	l.background.Go(l.runSeedDefaultsHook)
 	return nil
 }
 
@@ -169,8 +170,8 @@ func (l *Log) Close(ctx context.Context) error {
 	return nil
 }
 
-// Submit appends a command and waits for its result and the index of its entry. Errors: see batching.Outbox, with
-// CodeUnavailable instead of CodeNoQuorum.
+// Submit appends a command and waits for its result and the index of its entry. Errors: see batching.CommandOutbox,
+// with CodeUnavailable instead of CodeNoQuorum.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := l.outbox.Submit(ctx, c)
 	return result, index, l.asStoreError(err)
@@ -231,7 +232,7 @@ func (l *Log) NowMS() int64 {
 	return max(now, l.machine.ClockMS())
 }
 
-// ID identifies the log's history; "" until this server has read it. It changes when the store has lost entries.
+// ID returns the log's random id, or "" until this server has read it. The id changes when the store has lost entries.
 func (l *Log) ID() string {
 	if history := l.history.Load(); history != nil {
 		return *history

@@ -19,15 +19,16 @@ const (
 	snapshotClaimTimeout = 10 * time.Minute
 	// partsPerRead is the number of snapshot parts per read request.
 	partsPerRead = 8
-	// maxEntriesFactor times SnapshotEntries entries trigger a snapshot even below SnapshotBytes.
+	// maxEntriesFactor forces a snapshot after maxEntriesFactor * SnapshotEntries entries, even if they total less than
+	// SnapshotBytes.
 	maxEntriesFactor = 8
 )
 
-// snapshotState is this server's snapshot state.
-type snapshotState struct {
+// localSnapshotState is this server's snapshot state.
+type localSnapshotState struct {
 	writing atomic.Bool
-	claim   atomic.Pointer[string] // this server's last claim since startup; nil = none
-	bytes   atomic.Int64           // of the entries applied since the newest snapshot
+	claim   atomic.Pointer[string] // id of the last snapshot that this server started; nil = none since startup
+	bytes   atomic.Int64           // size of the entries applied since the newest snapshot
 }
 
 func snapshotPartName(snapshot string, part int) string {
@@ -132,7 +133,8 @@ func (l *Log) compactIfDue() {
 	entries := h.Number - h.Snapshot.Number
 	enough := l.snapshots.bytes.Load() >= max(l.config.SnapshotBytes, h.Snapshot.Bytes) ||
 		entries >= maxEntriesFactor*l.config.SnapshotEntries
-	if entries < l.config.SnapshotEntries || !enough || l.isSnapshotClaimed(h) || l.snapshots.writing.Swap(true) {
+	if entries < l.config.SnapshotEntries || !enough || l.isOtherServerWritingSnapshot(h) ||
+		l.snapshots.writing.Swap(true) {
 		return
 	}
 	l.background.Go(func() {
@@ -146,13 +148,13 @@ func (l *Log) compactIfDue() {
 	})
 }
 
-// isSnapshotClaimed reports whether another server is writing a snapshot. The claim of a server that has left or given
-// up does not count.
-func (l *Log) isSnapshotClaimed(h *logHead) bool {
+// isOtherServerWritingSnapshot reports whether another server is writing a snapshot. The claim of a server that has
+// left or given up does not count.
+func (l *Log) isOtherServerWritingSnapshot(h *logHead) bool {
 	w := h.Writing
 	last := l.snapshots.claim.Load()
 	switch {
-	case w.ID == "", last != nil && *last == w.ID, w.Server == l.self.ID && w.SinceMS < l.clock.firstResponseMS():
+	case w.ID == "", last != nil && *last == w.ID, w.Server == l.self.ID && w.SinceMS < l.clock.firstObservedTimeMS():
 		return false
 	case len(h.Servers) < maxServers && !slices.ContainsFunc(h.Servers,
 		func(s serverRecord) bool { return s.ID == w.Server }):
@@ -171,10 +173,10 @@ func (l *Log) isSnapshotClaimed(h *logHead) bool {
 func (l *Log) compact(ctx context.Context) error {
 	id := newID()
 	claimed, err := l.updateHead(ctx, func(next *logHead) bool {
-		if l.isSnapshotClaimed(next) {
+		if l.isOtherServerWritingSnapshot(next) {
 			return false
 		}
-		next.Writing = snapshotClaim{ID: id, Server: l.self.ID, SinceMS: l.clock.nowMS()}
+		next.Writing = snapshotWriterLease{ID: id, Server: l.self.ID, SinceMS: l.clock.nowMS()}
 		return true
 	})
 	l.snapshots.claim.Store(&id)
@@ -194,7 +196,7 @@ func (l *Log) compact(ctx context.Context) error {
 			return false
 		}
 		old, upTo = next.Previous, next.Snapshot.Number
-		next.Previous, next.Snapshot, next.Writing = next.Snapshot, ref, snapshotClaim{}
+		next.Previous, next.Snapshot, next.Writing = next.Snapshot, ref, snapshotWriterLease{}
 		return true
 	})
 	if !published {
@@ -203,7 +205,7 @@ func (l *Log) compact(ctx context.Context) error {
 	l.metrics.snapshots.Inc()
 	l.deleteEntries(ctx, upTo)
 	l.deleteSnapshotParts(ctx, old)
-	return l.sweepIfDue(ctx)
+	return l.sweepOrphanRecordsIfDue(ctx)
 }
 
 // writeSnapshot writes the current state as parts.

@@ -11,7 +11,7 @@ const sweepPage = 16
 // deleteEntries deletes the applied entries up to a number. A server that lags behind them reloads from a snapshot.
 func (l *Log) deleteEntries(ctx context.Context, upTo uint64) {
 	l.applying.Lock()
-	old := l.position.trim(upTo)
+	old := l.position.removeEntriesUpTo(upTo)
 	l.applying.Unlock()
 	for _, s := range old {
 		if ctx.Err() != nil {
@@ -34,8 +34,8 @@ func (l *Log) deleteSnapshotParts(ctx context.Context, ref snapshotRef) {
 	}
 }
 
-// sweepIfDue sweeps if no server has done so within Config.Sweep.
-func (l *Log) sweepIfDue(ctx context.Context) error {
+// sweepOrphanRecordsIfDue deletes orphaned records if no server has done so within the interval Config.Sweep.
+func (l *Log) sweepOrphanRecordsIfDue(ctx context.Context) error {
 	now := l.clock.nowMS()
 	due, err := l.updateHead(ctx, func(next *logHead) bool {
 		if now-next.SweptMS < l.config.Sweep.Milliseconds() {
@@ -47,23 +47,23 @@ func (l *Log) sweepIfDue(ctx context.Context) error {
 	if !due {
 		return err
 	}
-	return l.sweepOrphans(ctx)
+	return l.sweepOrphanRecords(ctx)
 }
 
-// sweepOrphans deletes orphaned records: uncommitted entries and snapshot parts of servers that stopped midway.
-func (l *Log) sweepOrphans(ctx context.Context) error {
+// sweepOrphanRecords deletes orphaned records: uncommitted entries and snapshot parts of servers that stopped midway.
+func (l *Log) sweepOrphanRecords(ctx context.Context) error {
 	for after := ""; ; {
 		page, next, err := l.store.Scan(ctx, after, sweepPage)
 		if err != nil {
 			return err
 		}
-		// Read the head after the records: a snapshot's claim is in the head before its first part exists.
+		// Read the head after the records: a snapshot in progress is registered in the head before its first part exists.
 		h, err := l.readHead(ctx)
 		if err != nil {
 			return err
 		}
 		for _, r := range page {
-			if isOrphan(h, r) {
+			if isOrphanRecord(h, r) {
 				l.metrics.swept.Inc()
 				_ = l.store.Delete(ctx, r.Name, r.Version) // the next sweep retries
 			}
@@ -74,8 +74,8 @@ func (l *Log) sweepOrphans(ctx context.Context) error {
 	}
 }
 
-// isOrphan reports whether a record is unused according to a head that was read after it.
-func isOrphan(h *logHead, r Record) bool {
+// isOrphanRecord reports whether a record is unused according to a head that was read after it.
+func isOrphanRecord(h *logHead, r Record) bool {
 	if rest, found := strings.CutPrefix(r.Name, "part/"); found {
 		id, _, _ := strings.Cut(rest, "/")
 		return id != h.Snapshot.ID && id != h.Previous.ID && id != h.Writing.ID

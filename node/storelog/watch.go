@@ -10,19 +10,20 @@ import (
 )
 
 const (
-	// expiriesPerTick is the maximum number of sessions that one tick expires.
+	// expiriesPerTick is the maximum number of sessions expired by one tick, a log entry that only advances the clock.
 	expiriesPerTick = 512
-	// maxExpiryLag is how far the store's time may be past a deadline before a reader appends a tick itself. It is well
-	// below the second that G4 allows.
+	// maxExpiryLag is how far the store's time may be past a session's deadline before a reader itself appends an entry
+	// that advances the clock. It is well below the one second of late expiry that docs/guarantees.md (G4) allows.
 	maxExpiryLag = 400 * time.Millisecond
-	// tickStagger is how much longer each server waits with a tick than its predecessor in the head's list, so that only
-	// one appends it.
+	// tickStagger spaces out the servers' attempts to append an entry that advances the clock, so that only one does. Each
+	// server waits this much longer than the previous one in the member list.
 	tickStagger = 150 * time.Millisecond
 )
 
-// catchUpForReads catches up with everything acknowledged before the call. It retries until the request timeout.
-func (l *Log) catchUpForReads(reads int) (uint64, error) {
-	l.metrics.readsPerRound.Observe(float64(reads))
+// catchUpForLinearizableReads catches up with everything acknowledged before the call. It retries until the request
+// timeout.
+func (l *Log) catchUpForLinearizableReads(waitingReads int) (uint64, error) {
+	l.metrics.readsPerRound.Observe(float64(waitingReads))
 	ctx, cancel := context.WithTimeout(l.ctx, l.config.RequestTimeout)
 	defer cancel()
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
@@ -73,7 +74,7 @@ func (l *Log) pollLoop() {
 	for {
 		if _, err := l.rounds.Wait(l.ctx); err == nil {
 			l.heartbeat()
-			l.appendExpiryTicks()
+			l.appendSessionExpiryEntries()
 			l.reencryptIfDue()
 			l.compactIfDue()
 		}
@@ -88,9 +89,9 @@ func (l *Log) pollLoop() {
 // heartbeat refreshes this server's entry in the head if that is due.
 func (l *Log) heartbeat() {
 	now := l.clock.nowMS()
-	if l.known.Load().cloneForUpdate().refreshServer(l.self, now) {
+	if l.known.Load().cloneForUpdate().refreshServerRegistration(l.self, now) {
 		// the next poll retries
-		_, _ = l.updateHead(l.ctx, func(next *logHead) bool { return next.refreshServer(l.self, now) })
+		_, _ = l.updateHead(l.ctx, func(next *logHead) bool { return next.refreshServerRegistration(l.self, now) })
 	}
 }
 
@@ -106,8 +107,9 @@ func (l *Log) deregisterServer(ctx context.Context) {
 	})
 }
 
-// appendExpiryTicks appends a tick when a session is due, and more while the last one left overdue sessions.
-func (l *Log) appendExpiryTicks() {
+// appendSessionExpiryEntries appends an entry that advances the clock when a session is due to expire, and repeats
+// while overdue sessions remain.
+func (l *Log) appendSessionExpiryEntries() {
 	turn := slices.IndexFunc(l.known.Load().Servers, func(s serverRecord) bool { return s.ID == l.self.ID })
 	late := time.Duration(min(max(turn, 0), 2)) * tickStagger
 	deadline, found := l.machine.NextDeadlineMS()
@@ -122,8 +124,8 @@ func (l *Log) appendExpiryTicks() {
 	}
 }
 
-// runSeedHook runs the Seed hook, restarting it whenever the store has lost entries.
-func (l *Log) runSeedHook() {
+// runSeedDefaultsHook runs the Seed hook, restarting it whenever the store has lost entries.
+func (l *Log) runSeedDefaultsHook() {
 	for l.ctx.Err() == nil {
 		ctx, cancel := context.WithCancel(l.ctx)
 		done := make(chan struct{})

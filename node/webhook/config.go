@@ -31,7 +31,8 @@ type Config struct {
 	// Secrets each sign every request. The receiver needs only one of them, so they can be rotated without downtime. They
 	// are never printed.
 	Secrets [][]byte
-	// Events are the kinds to send; nil = AllEventKinds. A reset is always sent.
+	// Events are the kinds of events to send; nil = AllEventKinds. A reset event, which reports that events were missed,
+	// is always sent.
 	Events []session.EventKind
 
 	// The remaining fields are set by the node.

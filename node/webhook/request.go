@@ -20,7 +20,7 @@ import (
 const (
 	// requestTimeout is how long a receiver may take for one event.
 	requestTimeout = 10 * time.Second
-	// maxResponseBytes of a response body are drained so that the connection can be reused.
+	// maxResponseBytes is how much of a response body is read and discarded so that the connection can be reused.
 	maxResponseBytes = 64 << 10
 )
 

@@ -64,15 +64,16 @@ func (s *Sender) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		requested := time.Now()
 		if held, position, err := s.service.AcquireLease(ctx, leaseName, leaseDuration, nil); err == nil && held {
-			s.setPosition(session.EventID(position), false)
+			s.setStreamPosition(session.EventID(position), false)
 			s.runWithLease(ctx, requested)
 		}
 		sleep(ctx, renewInterval)
 	}
 }
 
-// setPosition records the receiver's position, and whether a delivery advanced it.
-func (s *Sender) setPosition(position session.EventID, delivered bool) {
+// setStreamPosition records the event id after which sending resumes. delivered is true if the position advanced
+// because an event was delivered.
+func (s *Sender) setStreamPosition(position session.EventID, delivered bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.position = position; delivered {
@@ -80,20 +81,20 @@ func (s *Sender) setPosition(position session.EventID, delivered bool) {
 	}
 }
 
-func (s *Sender) getPosition() (position session.EventID, advances uint64) {
+func (s *Sender) streamPosition() (position session.EventID, deliveryCount uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.position, s.advances
 }
 
-// resumeID returns where the next stream starts.
-func (s *Sender) resumeID() session.EventID {
-	position, _ := s.getPosition()
+// resumeEventID returns where the next stream starts.
+func (s *Sender) resumeEventID() session.EventID {
+	position, _ := s.streamPosition()
 	return position
 }
 
-// runWithLease sends events while it renews the lease, which was acquired at since. It returns before another server
-// can acquire it.
+// runWithLease sends events and keeps renewing the lease, which was acquired at acquiredAt. It returns before another
+// server can acquire the lease.
 func (s *Sender) runWithLease(ctx context.Context, acquiredAt time.Time) {
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
@@ -112,15 +113,15 @@ func (s *Sender) runWithLease(ctx context.Context, acquiredAt time.Time) {
 	}
 	releaseCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseMargin)
 	defer cancel()
-	// otherwise the next sender waits for the expiry
-	_, _, _ = s.service.AcquireLease(releaseCtx, leaseName, 0, []byte(s.resumeID()))
+	// release the lease, or the next sender must wait for it to expire
+	_, _, _ = s.service.AcquireLease(releaseCtx, leaseName, 0, []byte(s.resumeEventID()))
 }
 
 // renewLease renews the lease and stores the position with it. It returns when the lease is lost or about to expire.
 func (s *Sender) renewLease(ctx context.Context, acquiredAt time.Time) {
-	_, stored := s.getPosition()
+	_, stored := s.streamPosition()
 	for sleep(ctx, checkpointInterval); ctx.Err() == nil; sleep(ctx, checkpointInterval) {
-		position, advances := s.getPosition()
+		position, advances := s.streamPosition()
 		now := time.Now()
 		if advances == stored && now.Sub(acquiredAt) < renewInterval {
 			continue
@@ -139,7 +140,8 @@ func (s *Sender) renewLease(ctx context.Context, acquiredAt time.Time) {
 
 // streamEvents delivers the events of one subscription until it fails.
 func (s *Sender) streamEvents(ctx context.Context) {
-	events, err := s.service.Subscribe(ctx, session.Call{Operator: true}, session.SubscribeOptions{After: s.resumeID()})
+	events, err := s.service.Subscribe(ctx, session.Call{Operator: true},
+		session.SubscribeOptions{After: s.resumeEventID()})
 	if err != nil {
 		return
 	}
@@ -151,31 +153,31 @@ func (s *Sender) streamEvents(ctx context.Context) {
 		}
 		for i := range batch.Events {
 			e := &batch.Events[i]
-			if e.Kind == session.EventReady && !s.saveStartPosition(ctx, e.ID) || !s.deliverWithRetry(ctx, e) {
+			if e.Kind == session.EventReady && !s.saveInitialStreamPosition(ctx, e.ID) || !s.deliverWithRetry(ctx, e) {
 				return
 			}
 			if e.ID != "" {
-				s.setPosition(e.ID, e.Kind == session.EventReady || s.shouldSend(e))
+				s.setStreamPosition(e.ID, e.Kind == session.EventReady || s.shouldSend(e))
 			}
 		}
 		if batch.Through != "" {
-			s.setPosition(batch.Through, false)
+			s.setStreamPosition(batch.Through, false)
 		}
 	}
 }
 
-// saveStartPosition stores the start position of the very first sender before it sends anything, so that its successor
-// does not start later.
-func (s *Sender) saveStartPosition(ctx context.Context, position session.EventID) bool {
-	if s.resumeID() != "" {
+// saveInitialStreamPosition stores the event position with the lease before the cluster's first sender sends anything,
+// so that a successor does not skip events.
+func (s *Sender) saveInitialStreamPosition(ctx context.Context, position session.EventID) bool {
+	if s.resumeEventID() != "" {
 		return true
 	}
 	held, _, err := s.service.AcquireLease(ctx, leaseName, leaseDuration, []byte(position))
 	return err == nil && held
 }
 
-// shouldSend reports whether to send an event. The snapshot that follows a reset is not sent; the receiver can query
-// it.
+// shouldSend reports whether to send an event to the receiver. The snapshot of active sessions that follows a reset
+// event is not sent; the receiver can query the sessions itself.
 func (s *Sender) shouldSend(e *session.Event) bool {
 	switch e.Kind {
 	case session.EventReset:
@@ -192,8 +194,8 @@ func (s *Sender) deliverWithRetry(ctx context.Context, e *session.Event) bool {
 		return true
 	}
 	id := string(e.ID)
-	if e.Kind == session.EventReset { // it has no id, but needs a stable one for retries
-		id = "reset:" + string(s.resumeID())
+	if e.Kind == session.EventReset { // a reset event has no id, but retries need a stable one
+		id = "reset:" + string(s.resumeEventID())
 	}
 	var warned time.Time
 	for wait := minRetryDelay; ; wait = min(2*wait, maxRetryDelay) {

@@ -80,7 +80,7 @@ func alterSession(c *actionCall) (any, error) {
 	if err := c.envelope.parseParams(fields, joinFieldNames(s.fieldParsers())); err != nil {
 		return nil, err
 	}
-	current, err := c.peekSession()
+	current, err := c.authenticateWithoutTouch()
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func deleteSession(c *actionCall) (any, error) {
 	if c.envelope.authToken == nil {
 		return nil, errTokenRequired()
 	}
-	checked, err := c.peekSession()
+	checked, err := c.authenticateWithoutTouch()
 	unknown := session.CodeOf(err) == session.CodeUnauthenticated
 	if err != nil && !unknown {
 		return nil, err
@@ -132,7 +132,8 @@ func deleteSession(c *actionCall) (any, error) {
 		if c.Key.IsZero() || checked.Policy != "" { // no token, or another protocol's
 			return emptyResult{}, nil
 		}
-		// The token may have failed only because of its address binding. A logout must take effect from any address.
+		// The token may have been rejected only because its session is bound to another IP address. A logout must take effect
+		// from any address.
 	}
 	_, err = c.service.Logout(c.ctx, c.Call)
 	return emptyResult{}, err
@@ -145,7 +146,7 @@ func pingSession(c *actionCall) (any, error) {
 	if c.envelope.authToken == nil {
 		return emptyResult{}, c.service.Ready(false)
 	}
-	_, err := c.checkAndTouch()
+	_, err := c.authenticateAndTouchSession()
 	return emptyResult{}, err
 }
 
@@ -153,15 +154,17 @@ func (c *actionCall) requireNoParams() error {
 	return c.envelope.parseParams(nil, "none")
 }
 
-// checkAndTouch authenticates the request's token and touches the session.
-func (c *actionCall) checkAndTouch() (session.CheckResult, error) {
-	return c.checkToken(c.service.Check)
+// authenticateAndTouchSession authenticates the request's token and touches the session.
+func (c *actionCall) authenticateAndTouchSession() (session.CheckResult, error) {
+	return c.authenticateToken(c.service.Check)
 }
 
-// peekSession authenticates the request's token without touching the session.
-func (c *actionCall) peekSession() (session.CheckResult, error) { return c.checkToken(c.service.Peek) }
+// authenticateWithoutTouch authenticates the request's token without touching the session.
+func (c *actionCall) authenticateWithoutTouch() (session.CheckResult, error) {
+	return c.authenticateToken(c.service.Peek)
+}
 
-func (c *actionCall) checkToken(
+func (c *actionCall) authenticateToken(
 	lookup func(context.Context, session.Call) (session.CheckResult, error),
 ) (session.CheckResult, error) {
 	if c.envelope.authToken == nil {
@@ -172,11 +175,12 @@ func (c *actionCall) checkToken(
 		return session.CheckResult{}, err
 	}
 	c.Key = key
-	return requireFairComPolicy(lookup(c.ctx, c.Call))
+	return rejectNonFairComSession(lookup(c.ctx, c.Call))
 }
 
-// requireFairComPolicy treats other protocols' sessions as unauthenticated, but still returns them with the error.
-func requireFairComPolicy(checked session.CheckResult, err error) (session.CheckResult, error) {
+// rejectNonFairComSession passes a check's result through, but adds an "unauthenticated" error if the session does not
+// have the FairCom policy.
+func rejectNonFairComSession(checked session.CheckResult, err error) (session.CheckResult, error) {
 	if err == nil && checked.Policy != session.PresetFairCom {
 		err = session.ErrUnauthenticated()
 	}

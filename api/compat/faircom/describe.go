@@ -58,7 +58,7 @@ func (r *handler) describeSession(s session.Session, token string) sessionDescri
 		if byDefault == nil {
 			return nil
 		}
-		text, _ := json.Marshal(byDefault) // a string, a number, or a struct of strings
+		text, _ := json.Marshal(byDefault) // cannot fail: the value is a string, a number, or a struct of strings
 		return text
 	}
 	idle := int64(s.IdleTimeout / time.Second)
@@ -91,7 +91,7 @@ func (r *handler) describeSession(s session.Session, token string) sessionDescri
 	}
 }
 
-// upperUserName upper-cases a name as FairCom does, unless the result would fold to another user's name.
+// upperUserName upper-cases a user name as FairCom does, unless the result would normalize to a different user name.
 func upperUserName(name string) string {
 	upperName := strings.ToUpper(name)
 	if folded, err := session.FoldUserName(upperName); err != nil || folded != name {
@@ -100,7 +100,7 @@ func upperUserName(name string) string {
 	return upperName
 }
 
-type sessionsResult struct {
+type sessionListResult struct {
 	Sessions []sessionDescription `json:"sessions"`
 }
 
@@ -118,12 +118,12 @@ func describeSessions(c *actionCall) (any, error) {
 	if err := c.envelope.parseParams(fields, joinFieldNames(fields)); err != nil {
 		return nil, err
 	}
-	caller, err := c.checkAndTouch()
+	caller, err := c.authenticateAndTouchSession()
 	if err != nil {
 		return nil, err
 	}
 	if listed {
-		return c.describeTokens(caller, tokens)
+		return c.describeSessionsByToken(caller, tokens)
 	}
 	return c.describeAllSessions(caller)
 }
@@ -132,16 +132,16 @@ func listSessions(c *actionCall) (any, error) {
 	if err := c.requireNoParams(); err != nil {
 		return nil, err
 	}
-	caller, err := c.checkAndTouch()
+	caller, err := c.authenticateAndTouchSession()
 	if err != nil {
 		return nil, err
 	}
 	return c.describeAllSessions(caller)
 }
 
-// describeTokens returns the sessions of the valid tokens that the caller may see.
-func (c *actionCall) describeTokens(caller session.CheckResult, tokens []string) (any, error) {
-	all := sessionsResult{Sessions: []sessionDescription{}}
+// describeSessionsByToken returns the sessions of the valid tokens that the caller may see.
+func (c *actionCall) describeSessionsByToken(caller session.CheckResult, tokens []string) (any, error) {
+	all := sessionListResult{Sessions: []sessionDescription{}}
 	for i, token := range tokens {
 		if slices.Contains(tokens[:i], token) {
 			continue
@@ -152,7 +152,7 @@ func (c *actionCall) describeTokens(caller session.CheckResult, tokens []string)
 		}
 		other := c.Call
 		other.Key = key
-		checked, err := requireFairComPolicy(c.service.Peek(c.ctx, other))
+		checked, err := rejectNonFairComSession(c.service.Peek(c.ctx, other))
 		switch {
 		case session.CodeOf(err) == session.CodeUnauthenticated:
 		case err != nil:
@@ -167,20 +167,22 @@ func (c *actionCall) describeTokens(caller session.CheckResult, tokens []string)
 // describeAllSessions returns all sessions for an admin, and the caller's sessions otherwise. Temporary sessions come
 // first.
 func (c *actionCall) describeAllSessions(caller session.CheckResult) (any, error) {
-	all := sessionsResult{Sessions: []sessionDescription{}}
+	all := sessionListResult{Sessions: []sessionDescription{}}
 	for _, permanent := range []bool{false, true} {
 		filter := session.Filter{Policy: session.PresetFairCom, Permanent: permanent}
 		if !isAdmin(caller) {
 			filter.User = caller.User
 		}
-		if err := c.appendSessions(caller, filter, &all); err != nil {
+		if err := c.appendMatchingSessions(caller, filter, &all); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
-func (c *actionCall) appendSessions(caller session.CheckResult, filter session.Filter, all *sessionsResult) error {
+func (c *actionCall) appendMatchingSessions(
+	caller session.CheckResult, filter session.Filter, all *sessionListResult,
+) error {
 	page := session.PageRequest{Limit: session.MaxPageSize}
 	for {
 		list, err := c.service.ListSessions(c.ctx, c.Call, filter, page)

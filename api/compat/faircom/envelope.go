@@ -27,7 +27,7 @@ func apiVersions() []string { return []string{"1.0"} }
 // the request.
 func parseEnvelope(body []byte) (*requestEnvelope, error) {
 	e := &requestEnvelope{echo: map[string]json.RawMessage{}}
-	err := jsonbody.ReadObject(body, e.parseMember)
+	err := jsonbody.ReadObject(body, e.parseTopLevelField)
 	switch {
 	case err != nil:
 		return e, err
@@ -37,7 +37,7 @@ func parseEnvelope(body []byte) (*requestEnvelope, error) {
 	return e, nil
 }
 
-func (e *requestEnvelope) parseMember(name string, v *jsonbody.Value) (err error) {
+func (e *requestEnvelope) parseTopLevelField(name string, v *jsonbody.Value) (err error) {
 	if name != "params" && v.Kind() == jsontext.KindNull {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (e *requestEnvelope) parseMember(name string, v *jsonbody.Value) (err error
 	case "responseOptions":
 		err = v.ForEachMember(
 			func(string, *jsonbody.Value) error { return nil },
-		) // ignored: it formats query results, and there are none
+		) // ignored: these options format query results, which no supported action returns
 	case "params":
 		if v.Kind() != jsontext.KindBeginObject {
 			return v.Errorf("must be an object")
@@ -127,17 +127,17 @@ func parseBool(v *jsonbody.Value) (bool, error) {
 	return false, v.Errorf("must be true or false")
 }
 
-// parseParams passes each member of the optional params object to its handler in known. The error for an unknown member
-// lists names.
-func (e *requestEnvelope) parseParams(known map[string]func(*jsonbody.Value) error, names string) error {
+// parseParams passes each member of the optional params object to its handler in known. An unknown member is an error,
+// whose message quotes names as the list of valid members.
+func (e *requestEnvelope) parseParams(parsers map[string]func(*jsonbody.Value) error, allowedNames string) error {
 	if e.params == nil {
 		return nil
 	}
 	echoed := map[string]json.RawMessage{}
 	err := e.params.ForEachMember(func(name string, v *jsonbody.Value) error {
-		take, found := known[name]
+		take, found := parsers[name]
 		if !found {
-			return v.Errorf("unknown member; this action takes %s", names)
+			return v.Errorf("unknown member; this action takes %s", allowedNames)
 		}
 		if name != "password" {
 			raw, err := v.Raw()

@@ -75,13 +75,13 @@ const (
 // Service is the part of the session service that the protocol uses.
 type Service interface {
 	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Logout(context.Context, session.Call) (session.Meta, error)
+	Logout(context.Context, session.Call) (session.ResponseMeta, error)
 	Check(context.Context, session.Call) (session.CheckResult, error)
 	Peek(context.Context, session.Call) (session.CheckResult, error)
 	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
 	Ready(local bool) error
-	// Alter changes the caller's per-session settings and touches the session. Errors: CodeConflict (a permanent session
-	// has no idle timeout), CodeForbidden (a longer one than the policy allows).
+	// Alter changes the caller's per-session settings and touches the session. Setting an idle timeout fails with
+	// CodeConflict if the session is permanent, and with CodeForbidden if it exceeds the policy's limit.
 	Alter(context.Context, session.Call, session.SessionChange) (session.CheckResult, error)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// codeNoSession and its messages are defined by FairCom.
+// FairCom's error code and messages for a token that matches no session.
 const (
 	codeNoSession      = 12031
 	textNoSessionShort = "'authToken' does not match any existing session. Use a valid 'authToken'."
@@ -71,11 +71,11 @@ type responseWarning struct {
 }
 
 func (e *requestEnvelope) successResponse(result any, c *actionCall) protocol.Response {
-	resp := responseBody{Result: result, AuthToken: e.echoedToken()}
+	resp := responseBody{Result: result, AuthToken: e.authTokenForResponse()}
 	if c.issued != "" {
 		resp.AuthToken = &c.issued
 	}
-	return e.respond(resp, c.warnings)
+	return e.encodeResponse(resp, c.warnings)
 }
 
 // errorResponse renders an error. f.Err carries the request if it was parsed.
@@ -86,7 +86,8 @@ func errorResponse(f protocol.Failure) protocol.Response {
 		e = known.envelope
 	}
 	code, text := e.errorCodeOf(f)
-	response := e.respond(responseBody{ErrorCode: code, ErrorMessage: text, AuthToken: e.echoedToken()}, nil)
+	response := e.encodeResponse(responseBody{ErrorCode: code, ErrorMessage: text, AuthToken: e.authTokenForResponse()},
+		nil)
 	if f.Status == http.StatusMethodNotAllowed || f.Status == http.StatusRequestEntityTooLarge ||
 		f.Status == http.StatusUnsupportedMediaType {
 		response.Status = f.Status
@@ -106,15 +107,15 @@ func (e *requestEnvelope) errorCodeOf(f protocol.Failure) (int, string) {
 	return customCodeBase + f.Status, text
 }
 
-// echoedToken returns the request's token, or nil if it is too long to be one.
-func (e *requestEnvelope) echoedToken() *string {
+// authTokenForResponse returns the request's token, or nil if it is too long to be one.
+func (e *requestEnvelope) authTokenForResponse() *string {
 	if e.authToken == nil || len(*e.authToken) > maxTokenBytes {
 		return nil
 	}
 	return e.authToken
 }
 
-func (e *requestEnvelope) respond(resp responseBody, warnings []responseWarning) protocol.Response {
+func (e *requestEnvelope) encodeResponse(resp responseBody, warnings []responseWarning) protocol.Response {
 	resp.RequestID = e.requestID
 	if e.debug {
 		resp.DebugInfo = &debugInfo{Request: e.echo, Warnings: append([]responseWarning{}, warnings...)}

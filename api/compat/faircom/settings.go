@@ -24,7 +24,7 @@ const (
 
 // sessionSettings holds the session parameters of createSession and alterSession.
 type sessionSettings struct {
-	stored map[string]json.RawMessage // by FairCom's name; null = use the default
+	stored map[string]json.RawMessage // keyed by FairCom's setting name; null = use the default
 	// idle is the session's idle timeout, or nil if unspecified. neverIdle is set if the request gave -1, which permanent
 	// sessions report.
 	idle      *time.Duration
@@ -36,15 +36,15 @@ type sessionSettings struct {
 func (s *sessionSettings) fieldParsers() map[string]func(*jsonbody.Value) error {
 	s.stored = map[string]json.RawMessage{}
 	fields := map[string]func(*jsonbody.Value) error{
-		settingDescription:             s.storingParser(settingDescription, stringValidator(MaxDescriptionBytes)),
-		settingResponseOptions:         s.storingParser(settingResponseOptions, checkResponseOptions),
-		settingCursorTimeout:           s.storingParser(settingCursorTimeout, checkSeconds),
+		settingDescription:             s.validateAndStoreParser(settingDescription, stringValidator(MaxDescriptionBytes)),
+		settingResponseOptions:         s.validateAndStoreParser(settingResponseOptions, checkResponseOptions),
+		settingCursorTimeout:           s.validateAndStoreParser(settingCursorTimeout, validateNonNegativeSeconds),
 		"idleConnectionTimeoutSeconds": s.parseIdleTimeout,
-		"permanentSession":             s.parsePermanent,
+		"permanentSession":             s.parsePermanentSessionFlag,
 	}
 	for _, name := range []string{"defaultApi", "defaultDebug", "defaultDatabaseName", "defaultOwnerName",
 		"defaultBinaryFormat", "defaultVariantFormat"} {
-		fields[name] = s.storingParser(name, stringValidator(MaxSettingBytes))
+		fields[name] = s.validateAndStoreParser(name, stringValidator(MaxSettingBytes))
 	}
 	return fields
 }
@@ -53,8 +53,10 @@ func joinFieldNames(fields map[string]func(*jsonbody.Value) error) string {
 	return strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
 }
 
-// storingParser returns a parser that validates a value with check and stores it. null restores the default.
-func (s *sessionSettings) storingParser(name string, check func(*jsonbody.Value) error) func(*jsonbody.Value) error {
+// validateAndStoreParser returns a parser that validates a value with check and stores it. null restores the default.
+func (s *sessionSettings) validateAndStoreParser(
+	name string, check func(*jsonbody.Value) error,
+) func(*jsonbody.Value) error {
 	return func(v *jsonbody.Value) (err error) {
 		if v.Kind() != jsontext.KindNull {
 			err = check(v)
@@ -66,14 +68,14 @@ func (s *sessionSettings) storingParser(name string, check func(*jsonbody.Value)
 	}
 }
 
-func stringValidator(limit int) func(*jsonbody.Value) error {
+func stringValidator(maxBytes int) func(*jsonbody.Value) error {
 	return func(v *jsonbody.Value) error {
-		_, err := parseBoundedString(v, limit)
+		_, err := parseBoundedString(v, maxBytes)
 		return err
 	}
 }
 
-func checkSeconds(v *jsonbody.Value) error {
+func validateNonNegativeSeconds(v *jsonbody.Value) error {
 	n, err := v.Int()
 	if err == nil && n < 0 {
 		err = v.Errorf("must not be negative")
@@ -117,7 +119,7 @@ func (s *sessionSettings) parseIdleTimeout(v *jsonbody.Value) error {
 	return nil
 }
 
-func (s *sessionSettings) parsePermanent(v *jsonbody.Value) error {
+func (s *sessionSettings) parsePermanentSessionFlag(v *jsonbody.Value) error {
 	if v.Kind() == jsontext.KindNull {
 		return nil
 	}

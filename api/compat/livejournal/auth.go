@@ -8,7 +8,8 @@ import (
 )
 
 const (
-	// cookieHeader with cookieValue must be sent with a cookie. A cross-site page cannot send it.
+	// A client that authenticates by cookie must also send the header cookieHeader with the value cookieValue. A
+	// cross-site page cannot send it, which prevents CSRF.
 	cookieHeader = "X-Lj-Auth"
 	cookieValue  = "cookie"
 
@@ -21,8 +22,8 @@ var cookieNames = [...]string{"ljmastersession", "ljsession"}
 
 func (r *request) usesCookieAuth() bool { return r.args["auth_method"] == "cookie" }
 
-// credentialsCall returns a call with the request's clear-text password, MD5 hash or challenge response.
-func (r *request) credentialsCall() (session.Call, error) {
+// callWithCredentials returns a call with the request's clear-text password, MD5 hash or challenge response.
+func (r *request) callWithCredentials() (session.Call, error) {
 	given := &session.Credentials{User: r.user, Password: r.args["password"]}
 	switch r.args["auth_method"] {
 	case "", "clear":
@@ -52,7 +53,7 @@ func (h *handler) authenticateCookie(ctx context.Context, r *request) (session.K
 	if r.headers.Get(cookieHeader) != cookieValue {
 		return session.Key{}, nil, wrong
 	}
-	keys, names := r.cookieKeys()
+	keys, names := r.sessionKeysFromCookies()
 	for _, key := range keys {
 		call := r.call
 		call.Key = key
@@ -82,7 +83,7 @@ func (h *handler) renewSession(ctx context.Context, call session.Call, checked s
 	return err
 }
 
-func (r *request) cookieKeys() (keys []session.Key, names []string) {
+func (r *request) sessionKeysFromCookies() (keys []session.Key, names []string) {
 	jar := &http.Request{Header: http.Header{"Cookie": r.headers["Cookie"]}}
 	for _, name := range cookieNames {
 		for _, cookie := range jar.CookiesNamed(name) {

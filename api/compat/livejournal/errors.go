@@ -60,7 +60,7 @@ func newFault(code int, detail string) fault {
 	return fault{code, prefix + faultTexts[code] + detail}
 }
 
-// validationError is an error raised before the service was called.
+// validationError is a request error that this package detects itself, before it calls the session service.
 type validationError struct {
 	fault
 	coded *session.Error // for metrics and the log
@@ -71,27 +71,27 @@ func (r *validationError) Unwrap() error { return r.coded }
 
 // newValidationError returns a rejection with a LiveJournal error code.
 func newValidationError(code int, detail string) *validationError {
-	return validationErrorFault(newFault(code, detail))
+	return validationErrorFromFault(newFault(code, detail))
 }
 
-// validationErrorText returns a rejection whose message has no error code of its own.
-func validationErrorText(text string) *validationError {
-	return validationErrorFault(fault{codeArguments, "Client error: " + text})
+// validationErrorFromText returns a validation error with a message for which LiveJournal has no specific error code.
+func validationErrorFromText(text string) *validationError {
+	return validationErrorFromFault(fault{codeArguments, "Client error: " + text})
 }
 
-func validationErrorFault(f fault) *validationError {
+func validationErrorFromFault(f fault) *validationError {
 	return &validationError{f, session.Invalid("", "%s", f.text)}
 }
 
-// requestError is an error with the request details needed to render it.
-type requestError struct {
+// errorWithRequest is an error with the request details needed to render it.
+type errorWithRequest struct {
 	err       error
 	mode      string
 	urlEncode bool
 }
 
-func (a *requestError) Error() string { return a.err.Error() }
-func (a *requestError) Unwrap() error { return a.err }
+func (a *errorWithRequest) Error() string { return a.err.Error() }
+func (a *errorWithRequest) Unwrap() error { return a.err }
 
 // faultOf converts a failure to a LiveJournal fault.
 func faultOf(f protocol.Failure) fault {
@@ -109,7 +109,7 @@ func faultOf(f protocol.Failure) fault {
 	case session.CodeThrottled:
 		return newFault(codeBanned, "")
 	case session.CodeConflict:
-		return conflictFault(e)
+		return faultForConflictError(e)
 	case session.CodeInvalid, session.CodeTooLarge, session.CodeForbidden, session.CodeNotFound, session.CodeSessionLimit:
 		return newFault(codeArguments, e.Message)
 	case session.CodeNoQuorum,
@@ -125,14 +125,15 @@ func faultOf(f protocol.Failure) fault {
 	return newFault(codeInternal, "")
 }
 
-func conflictFault(e *session.Error) fault {
+func faultForConflictError(e *session.Error) fault {
 	if e.Field == "md5_login" {
 		return newFault(codeInternal, "challenge logins are not configured on this server")
 	}
 	return newFault(codeLock, "try again") // the user was modified concurrently
 }
 
-// httpStatus returns 200, because clients inspect the body, unless HTTP prescribes another status.
+// httpStatus returns the HTTP status for a failure. It is 200, because clients read the error from the body, unless
+// HTTP prescribes another status.
 func httpStatus(f protocol.Failure) int {
 	switch f.Status {
 	case http.StatusMethodNotAllowed, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType:

@@ -15,8 +15,8 @@ import (
 
 const expirePrefix = "expire_id_"
 
-// serveFlat handles one request of the flat protocol.
-func (h *handler) serveFlat(ctx context.Context, in *protocol.Request) (protocol.Response, error) {
+// serveFlatProtocol handles one request of the flat protocol.
+func (h *handler) serveFlatProtocol(ctx context.Context, in *protocol.Request) (protocol.Response, error) {
 	var body []byte
 	if in.Method == http.MethodPost {
 		body = in.Body
@@ -27,9 +27,9 @@ func (h *handler) serveFlat(ctx context.Context, in *protocol.Request) (protocol
 	}
 	r := &request{mode: args["mode"], args: args, call: in.Call, headers: in.Header}
 	encode := args["responseenc"] == "urlenc"
-	out, err := h.dispatchFlat(ctx, r)
+	out, err := h.dispatchFlatProtocol(ctx, r)
 	if err != nil {
-		return protocol.Response{}, &requestError{err, r.mode, encode}
+		return protocol.Response{}, &errorWithRequest{err, r.mode, encode}
 	}
 	pairs := map[string]string{"success": "OK"}
 	maps.Copy(pairs, out.strings)
@@ -37,25 +37,26 @@ func (h *handler) serveFlat(ctx context.Context, in *protocol.Request) (protocol
 		pairs[name] = strconv.FormatInt(n, 10)
 	}
 	return protocol.Response{
-		Status: http.StatusOK, ContentType: "text/plain", Body: encodeFlat(pairs, encode), Header: out.httpHeader(),
+		Status: http.StatusOK, ContentType: "text/plain", Body: encodeFlatProtocolBody(pairs,
+			encode), Header: out.httpHeader(),
 		Operation: r.mode,
 	}, nil
 }
 
-// dispatchFlat validates and dispatches a request in the same order as LiveJournal's servers.
-func (h *handler) dispatchFlat(ctx context.Context, r *request) (reply, error) {
+// dispatchFlatProtocol validates and dispatches a request in the same order as LiveJournal's servers.
+func (h *handler) dispatchFlatProtocol(ctx context.Context, r *request) (reply, error) {
 	switch r.mode {
 	case "":
-		return reply{}, validationErrorText("No mode specified.")
+		return reply{}, validationErrorFromText("No mode specified.")
 	case modeChallenge:
 		return h.dispatch(ctx, r)
 	}
 	var ok bool
-	if r.user, ok = h.config.canonicalUser(r.args["user"]); !ok {
-		return reply{}, validationErrorText("No username sent.")
+	if r.user, ok = h.config.canonicalUserName(r.args["user"]); !ok {
+		return reply{}, validationErrorFromText("No username sent.")
 	}
-	if !slices.Contains(supportedModes(), r.mode) {
-		return reply{}, validationErrorText("Unknown mode (" + r.mode + ")")
+	if !slices.Contains(supportedRequestModes(), r.mode) {
+		return reply{}, validationErrorFromText("Unknown mode (" + r.mode + ")")
 	}
 	for name, value := range r.args {
 		if id, found := strings.CutPrefix(name, expirePrefix); found && isPerlTrue(value) {
@@ -118,26 +119,27 @@ func isHex(c byte) bool {
 	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
 }
 
-// flatErrorResponse renders an error in the flat protocol.
-func flatErrorResponse(f protocol.Failure) protocol.Response {
-	var a *requestError
+// flatProtocolErrorResponse renders an error in the flat protocol.
+func flatProtocolErrorResponse(f protocol.Failure) protocol.Response {
+	var a *errorWithRequest
 	if !errors.As(f.Err, &a) {
-		a = &requestError{}
+		a = &errorWithRequest{}
 	}
 	pairs := map[string]string{"success": "FAIL", "errmsg": faultOf(f).text}
 	return protocol.Response{
 		Status:      httpStatus(f),
 		ContentType: "text/plain",
-		Body:        encodeFlat(pairs, a.urlEncode),
+		Body:        encodeFlatProtocolBody(pairs, a.urlEncode),
 		Operation:   a.mode,
 	}
 }
 
-// encodeFlat writes the pairs sorted by name: each name and value on its own line, or URL-encoded with a trailing "&".
-func encodeFlat(pairs map[string]string, encode bool) []byte {
+// encodeFlatProtocolBody writes the pairs sorted by name: each name and value on its own line, or URL-encoded with a
+// trailing "&".
+func encodeFlatProtocolBody(pairs map[string]string, urlEncode bool) []byte {
 	var out strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(pairs)) {
-		if encode {
+		if urlEncode {
 			out.WriteString(url.QueryEscape(name) + "=" + url.QueryEscape(pairs[name]) + "&")
 		} else {
 			out.WriteString(toSingleLine(name) + "\n" + toSingleLine(pairs[name]) + "\n")

@@ -31,7 +31,7 @@ func TestCanonicalUser(t *testing.T) {
 		"test": "test", " TeSt\t\n": "test", "a-b_C9": "a_b_c9", "0123456789abcde": "0123456789abcde",
 		"0123456789abcdef": "", "": "", " ": "", "a b": "", "a.b": "", "ä": "", "a\x00": "",
 	} {
-		if got, ok := c.canonicalUser(name); got != want || ok != (want != "") {
+		if got, ok := c.canonicalUserName(name); got != want || ok != (want != "") {
 			t.Errorf("%q is %q, %v", name, got, ok)
 		}
 	}
@@ -53,8 +53,8 @@ func FuzzParseForm(f *testing.F) {
 		if len(args) > MaxArguments || size > len(body) {
 			t.Fatalf("%d arguments of %d bytes out of %d", len(args), size, len(body))
 		}
-		encodeFlat(args, true)
-		if lines := strings.Count(string(encodeFlat(args, false)), "\n"); lines != 2*len(args) {
+		encodeFlatProtocolBody(args, true)
+		if lines := strings.Count(string(encodeFlatProtocolBody(args, false)), "\n"); lines != 2*len(args) {
 			t.Fatalf("%d lines for %d pairs", lines, len(args))
 		}
 	})

@@ -22,8 +22,8 @@ const DefaultMaxUserName = 15
 
 // Config configures the protocol. Start from DefaultConfig.
 type Config struct {
-	// Short and Long name the policies for sessions with that expiration. Users must be allowed these policies. Default:
-	// the presets of the same names.
+	// Short and Long name the policies for sessions that a client requests with the expiration "short" or "long". Users
+	// must be allowed these policies. Default: the presets of the same names.
 	Short, Long string
 	// MaxUserName is the maximum user name length, in bytes. Raise it if the cluster has longer names; old clients may not
 	// support them. Default 15.
@@ -56,16 +56,16 @@ func (c Config) Validate() error {
 func New(c Config, service Service) protocol.Protocol {
 	h := &handler{config: c, service: service}
 	flat := func(path string) protocol.Route {
-		// GET is accepted and returns the error that no mode was specified.
+		// GET is routed too, and gets LiveJournal's error that no mode (operation) was specified.
 		return protocol.Route{
 			Path:    path,
 			Methods: []string{http.MethodPost, http.MethodGet},
-			Serve:   h.serveFlat,
-			Fail:    flatErrorResponse,
+			Serve:   h.serveFlatProtocol,
+			Fail:    flatProtocolErrorResponse,
 		}
 	}
 	return protocol.Protocol{
-		Name: "livejournal", Operations: supportedModes(),
+		Name: "livejournal", Operations: supportedRequestModes(),
 		Routes: []protocol.Route{
 			flat(FlatPath), flat(OldFlatPath),
 			{Path: XMLRPCPath, Methods: []string{http.MethodPost}, Serve: h.serveXMLRPC, Fail: xmlrpcErrorResponse},
@@ -98,7 +98,7 @@ const (
 	modeCheck     = "checksession"
 )
 
-func supportedModes() []string {
+func supportedRequestModes() []string {
 	return []string{modeChallenge, modeLogin, modeGenerate, modeExpire, modeCheck}
 }
 
@@ -106,7 +106,7 @@ func supportedModes() []string {
 func (h *handler) dispatch(ctx context.Context, r *request) (reply, error) {
 	switch r.mode {
 	case modeChallenge:
-		return h.getChallenge(ctx, r)
+		return h.issueLoginChallenge(ctx, r)
 	case modeLogin:
 		return h.login(ctx, r)
 	case modeGenerate:

@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (h *handler) getChallenge(ctx context.Context, r *request) (reply, error) {
+func (h *handler) issueLoginChallenge(ctx context.Context, r *request) (reply, error) {
 	c, err := h.service.IssueChallenge(ctx, r.call)
 	if err != nil {
 		return reply{}, err
@@ -36,7 +36,7 @@ func (h *handler) authenticate(ctx context.Context, r *request) error {
 		_, _, err := h.authenticateCookie(ctx, r)
 		return err
 	}
-	call, err := r.credentialsCall()
+	call, err := r.callWithCredentials()
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (h *handler) generateSession(ctx context.Context, r *request) (reply, error
 		return reply{}, newValidationError(codeArguments,
 			"a session cannot create another session: send a password or a challenge response")
 	}
-	call, err := r.credentialsCall()
+	call, err := r.callWithCredentials()
 	if err != nil {
 		return reply{}, err
 	}
@@ -86,11 +86,11 @@ func (h *handler) expireSessions(ctx context.Context, r *request) (reply, error)
 		}
 	} else {
 		var err error
-		if call, err = r.credentialsCall(); err != nil {
+		if call, err = r.callWithCredentials(); err != nil {
 			return reply{}, err
 		}
 	}
-	numbers := parseSessionNumbers(r.ids)
+	numbers := parseNumericSessionIDs(r.ids)
 	switch {
 	case r.boolArg("expireall"):
 		return out, h.expireAllSessions(ctx, call, r.user)
@@ -111,8 +111,8 @@ func (h *handler) expireAllSessions(ctx context.Context, call session.Call, user
 	return err
 }
 
-// parseSessionNumbers parses session numbers and skips invalid ones: expiring a nonexistent session is not an error.
-func parseSessionNumbers(ids []string) []uint64 {
+// parseNumericSessionIDs parses session numbers and skips invalid ones: expiring a nonexistent session is not an error.
+func parseNumericSessionIDs(ids []string) []uint64 {
 	var numbers []uint64
 	for _, id := range ids {
 		if n, err := strconv.ParseUint(id, 10, 64); err == nil {

@@ -28,8 +28,8 @@ func isPerlTrue(text string) bool { return text != "" && text != "0" }
 
 var userName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
-// canonicalUser trims and folds a name as LiveJournal does. It returns false if the name is invalid.
-func (c Config) canonicalUser(name string) (string, bool) {
+// canonicalUserName trims and folds a name as LiveJournal does. It returns false if the name is invalid.
+func (c Config) canonicalUserName(name string) (string, bool) {
 	name = strings.Trim(name, " \t\r\n\v\f")
 	if len(name) > c.MaxUserName || !userName.MatchString(name) {
 		return "", false
@@ -41,7 +41,7 @@ func (c Config) canonicalUser(name string) (string, bool) {
 type reply struct {
 	strings map[string]string
 	numbers map[string]int64
-	lists   []string // names of lists that a journal would fill; always empty
+	lists   []string // names of list fields about journal content, which are always sent empty
 	cookies []string // cookies to clear
 }
 

@@ -20,13 +20,13 @@ func (h *handler) serveXMLRPC(ctx context.Context, in *protocol.Request) (protoc
 		return protocol.Response{}, newValidationError(codeArguments, err.Error())
 	}
 	mode, known := strings.CutPrefix(call.Method, methodPrefix)
-	if !known || !slices.Contains(supportedModes(), mode) {
+	if !known || !slices.Contains(supportedRequestModes(), mode) {
 		return protocol.Response{}, newValidationError(codeMethod, "")
 	}
 	r := &request{mode: mode, call: in.Call, headers: in.Header}
 	out, err := h.dispatchXMLRPC(ctx, r, call.Params)
 	if err != nil {
-		return protocol.Response{}, &requestError{err: err, mode: mode}
+		return protocol.Response{}, &errorWithRequest{err: err, mode: mode}
 	}
 	return protocol.Response{
 		Status: http.StatusOK, ContentType: "text/xml", Body: xmlrpc.EncodeResponse(out.toXMLRPC()), Header: out.httpHeader(),
@@ -34,7 +34,7 @@ func (h *handler) serveXMLRPC(ctx context.Context, in *protocol.Request) (protoc
 	}, nil
 }
 
-// dispatchXMLRPC parses the single parameter and dispatches the request.
+// dispatchXMLRPC reads the arguments from the XML-RPC call's single parameter and executes the request.
 func (h *handler) dispatchXMLRPC(ctx context.Context, r *request, params []xmlrpc.Value) (reply, error) {
 	if err := r.parseParams(params); err != nil {
 		return reply{}, err
@@ -47,7 +47,7 @@ func (h *handler) dispatchXMLRPC(ctx context.Context, r *request, params []xmlrp
 		return reply{}, newValidationError(codeMissing, "")
 	}
 	var ok bool
-	if r.user, ok = h.config.canonicalUser(name); !ok {
+	if r.user, ok = h.config.canonicalUserName(name); !ok {
 		return reply{}, newValidationError(codeUserName, "")
 	}
 	out, err := h.dispatch(ctx, r)
@@ -55,7 +55,8 @@ func (h *handler) dispatchXMLRPC(ctx context.Context, r *request, params []xmlrp
 	return out, err
 }
 
-// parseParams extracts the arguments from the parameter. It ignores nested structs, which no supported mode uses.
+// parseParams copies the members of the XML-RPC call's struct parameter into the request's arguments. It ignores nested
+// structs, which no supported operation uses.
 func (r *request) parseParams(params []xmlrpc.Value) error {
 	r.args = map[string]string{}
 	switch {
@@ -100,9 +101,9 @@ func (r reply) toXMLRPC() xmlrpc.ResponseStruct {
 }
 
 func xmlrpcErrorResponse(f protocol.Failure) protocol.Response {
-	var a *requestError
+	var a *errorWithRequest
 	if !errors.As(f.Err, &a) {
-		a = &requestError{}
+		a = &errorWithRequest{}
 	}
 	result := faultOf(f)
 	return protocol.Response{

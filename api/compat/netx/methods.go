@@ -26,13 +26,13 @@ type rpcCall struct {
 	session.Call
 	request *request
 
-	args    []string       // the string parameters, in order
-	bean    labelValueBean // the last parameter of a method that takes one
-	softErr error          // a failure reported through the result
+	args    []string        // the string parameters, in order
+	bean    labelValueParam // the final, non-string parameter, if the method has one
+	softErr error           // a failure reported through the result
 }
 
-// labelValueBean is NetX's LabelValueBean.
-type labelValueBean struct{ label, value string }
+// labelValueParam is NetX's LabelValueBean.
+type labelValueParam struct{ label, value string }
 
 // rpcMethod describes a JSON-RPC method.
 type rpcMethod struct {
@@ -75,7 +75,7 @@ func (c *rpcCall) bindParams(m rpcMethod) error {
 		if cause != nil {
 			text += ": " + cause.Error()
 		}
-		return &rpcError{codeParams, errInvalid(text)}
+		return &rpcError{codeParams, errInvalidArgument(text)}
 	}
 	params := c.request.params
 	want := m.numStrings
@@ -100,7 +100,7 @@ func (c *rpcCall) bindParams(m rpcMethod) error {
 	return nil
 }
 
-func (b *labelValueBean) parse(v *jsonbody.Value) error {
+func (b *labelValueParam) parse(v *jsonbody.Value) error {
 	labelled := false
 	err := v.ForEachMember(func(name string, v *jsonbody.Value) (err error) {
 		switch name {
@@ -137,9 +137,10 @@ func authenticate(c *rpcCall) (any, error) {
 	return key, nil
 }
 
-// setUserPreference tickles the session for any preference: it resets the idle timeout, never the inactivity timeout.
+// setUserPreference also acts as a keep-alive, whichever preference is set: it resets the session's idle timeout, but
+// never its inactivity timeout.
 func setUserPreference(c *rpcCall) (any, error) {
-	_, err := c.peekSession()
+	_, err := c.lookUpSessionWithoutTouch()
 	if err == nil && c.bean.label == tickleTime {
 		_, err = c.service.Touch(c.ctx, c.Call)
 	} else if err == nil {
@@ -156,7 +157,7 @@ type preferenceResult struct {
 }
 
 func getUserPreference(c *rpcCall) (any, error) {
-	if _, err := c.peekSession(); err != nil {
+	if _, err := c.lookUpSessionWithoutTouch(); err != nil {
 		return nil, err
 	}
 	preferences, err := c.service.Preferences(c.ctx, c.Call)
@@ -174,7 +175,7 @@ func getUserPreference(c *rpcCall) (any, error) {
 }
 
 func validateSession(c *rpcCall) (any, error) {
-	_, err := c.peekSession()
+	_, err := c.lookUpSessionWithoutTouch()
 	if err == nil {
 		_, err = c.service.Check(c.ctx, c.Call)
 	}
@@ -185,19 +186,19 @@ func validateSession(c *rpcCall) (any, error) {
 	return true, err
 }
 
-// sessionState is the result of getSessionState, which does not touch the session.
-type sessionState struct {
+// sessionStateResult is the result of getSessionState, which does not touch the session.
+type sessionStateResult struct {
 	User      string `json:"user"`
 	Prompt    bool   `json:"prompt"`    // the client should prompt the user to stay logged in
 	ExpiresAt string `json:"expiresAt"` // RFC 3339
 }
 
 func getSessionState(c *rpcCall) (any, error) {
-	checked, err := c.peekSession()
+	checked, err := c.lookUpSessionWithoutTouch()
 	if err != nil {
 		return nil, err
 	}
-	return sessionState{
+	return sessionStateResult{
 		User: checked.User, Prompt: checked.Prompt, ExpiresAt: checked.ExpiresAt.UTC().Format(time.RFC3339),
 	}, nil
 }
@@ -205,7 +206,7 @@ func getSessionState(c *rpcCall) (any, error) {
 // closeSession revokes the session even if the key fails its address binding: a logout must take effect from any
 // address.
 func closeSession(c *rpcCall) (any, error) {
-	checked, err := c.peekSession()
+	checked, err := c.lookUpSessionWithoutTouch()
 	unknown := session.CodeOf(err) == session.CodeUnauthenticated
 	if err != nil && !unknown {
 		return nil, err
@@ -217,9 +218,9 @@ func closeSession(c *rpcCall) (any, error) {
 	return true, err
 }
 
-// peekSession looks up the session of the first parameter without touching it. Other protocols' sessions count as
-// unauthenticated, but are returned with the error.
-func (c *rpcCall) peekSession() (session.CheckResult, error) {
+// lookUpSessionWithoutTouch looks up the session whose key is the call's first parameter, without touching it. A
+// session of another protocol is returned together with an "unauthenticated" error.
+func (c *rpcCall) lookUpSessionWithoutTouch() (session.CheckResult, error) {
 	key, err := session.ParseKey(c.args[0])
 	if err != nil {
 		return session.CheckResult{}, err

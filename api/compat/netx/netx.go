@@ -23,14 +23,14 @@ const (
 // Service is the part of the session service that the protocol uses.
 type Service interface {
 	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Logout(context.Context, session.Call) (session.Meta, error)
+	Logout(context.Context, session.Call) (session.ResponseMeta, error)
 	Check(context.Context, session.Call) (session.CheckResult, error)
 	Peek(context.Context, session.Call) (session.CheckResult, error)
 	Touch(context.Context, session.Call) (session.CheckResult, error)
 	// Preferences returns the preferences of the caller's user, which all its sessions share. It touches the session.
 	Preferences(context.Context, session.Call) (session.Preferences, error)
-	// PatchPreferences changes them and counts as a tickle. They have the limits of attributes, and are deleted with the
-	// user.
+	// PatchPreferences changes the preferences of the caller's user and counts as a keep-alive (tickle). Preferences have
+	// the same limits as attributes, and are deleted with the user.
 	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.CheckResult, error)
 }
 
@@ -49,7 +49,7 @@ func New(path string, service Service) protocol.Protocol {
 func (r *handler) serve(ctx context.Context, hr *protocol.Request) (protocol.Response, error) {
 	request, err := parseRequest(hr.Body)
 	if err != nil {
-		return protocol.Response{}, &requestError{request: request, err: err}
+		return protocol.Response{}, &errorWithRequest{request: request, err: err}
 	}
 	m, known := methodTable()[request.method]
 	switch {
@@ -66,5 +66,5 @@ func (r *handler) serve(ctx context.Context, hr *protocol.Request) (protocol.Res
 			}
 		}
 	}
-	return protocol.Response{}, &requestError{request: request, err: err}
+	return protocol.Response{}, &errorWithRequest{request: request, err: err}
 }

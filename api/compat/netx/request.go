@@ -102,7 +102,7 @@ func (r *request) parseID(v *jsonbody.Value) error {
 
 func (r *request) parseParams(v *jsonbody.Value) error {
 	if v.Kind() == jsontext.KindBeginObject {
-		return &rpcError{codeParams, errInvalid("parameters go by their position, in an array")}
+		return &rpcError{codeParams, errInvalidArgument("parameters go by their position, in an array")}
 	}
 	if v.Kind() != jsontext.KindBeginArray {
 		return errInvalidRequest("params must be an array")

@@ -28,20 +28,22 @@ const (
 	codeUnknown     = -32005 // may have been applied
 )
 
-// requestError is an error together with the request that caused it.
-type requestError struct {
+// errorWithRequest is an error together with the request that caused it.
+type errorWithRequest struct {
 	request *request
 	err     error
 }
 
-func (f *requestError) Error() string { return f.err.Error() }
-func (f *requestError) Unwrap() error { return f.err }
+func (f *errorWithRequest) Error() string { return f.err.Error() }
+func (f *errorWithRequest) Unwrap() error { return f.err }
 
-func errInvalid(message string) error {
+func errInvalidArgument(message string) error {
 	return &session.Error{Code: session.CodeInvalid, Message: message}
 }
 
-func errInvalidRequest(message string) error { return &rpcError{codeRequest, errInvalid(message)} }
+func errInvalidRequest(message string) error {
+	return &rpcError{codeRequest, errInvalidArgument(message)}
+}
 
 func errMethodNotFound() error {
 	return &rpcError{codeMethod, &session.Error{Code: session.CodeNotFound, Message: "there is no such method here"}}
@@ -51,38 +53,38 @@ func errMethodNotFound() error {
 type responseBody struct {
 	ID      json.RawMessage `json:"id"`
 	Result  json.RawMessage `json:"result,omitempty"`
-	Error   *errorObject    `json:"error,omitempty"`
+	Error   *rpcErrorObject `json:"error,omitempty"`
 	JSONRPC string          `json:"jsonrpc"`
 }
 
-type errorObject struct {
-	Code    int       `json:"code"`
-	Message string    `json:"message"`
-	Data    errorData `json:"data"`
+type rpcErrorObject struct {
+	Code    int          `json:"code"`
+	Message string       `json:"message"`
+	Data    rpcErrorData `json:"data"`
 }
 
-// errorData carries the REST error code.
-type errorData struct {
+// rpcErrorData carries the REST error code.
+type rpcErrorData struct {
 	Code session.Code `json:"code"`
 }
 
 // successResponse responds with a result. softErr is a failure that NetX reports through the result instead of an
 // error.
-func (r *request) successResponse(result any, softErr error) protocol.Response {
+func (r *request) successResponse(result any, errReportedInResult error) protocol.Response {
 	var response protocol.Response
 	if r.notification {
 		response = protocol.Response{Status: http.StatusNoContent, Operation: r.method}
 	} else {
-		response = r.respond(responseBody{Result: mustEncode(result)})
+		response = r.encodeResponse(responseBody{Result: mustEncode(result)})
 	}
-	response.Err = softErr
+	response.Err = errReportedInResult
 	return response
 }
 
 // errorResponse renders an error. f.Err carries the request if it was parsed.
 func errorResponse(f protocol.Failure) protocol.Response {
 	r := &request{id: json.RawMessage("null")}
-	var known *requestError
+	var known *errorWithRequest
 	if errors.As(f.Err, &known) {
 		r = known.request
 	}
@@ -94,7 +96,9 @@ func errorResponse(f protocol.Failure) protocol.Response {
 	if f.Public.Field != "" {
 		text = f.Public.Field + ": " + text
 	}
-	response := r.respond(responseBody{Error: &errorObject{Code: code, Message: text, Data: errorData{f.Public.Code}}})
+	response := r.encodeResponse(responseBody{
+		Error: &rpcErrorObject{Code: code, Message: text, Data: rpcErrorData{f.Public.Code}},
+	})
 	if f.Status == http.StatusMethodNotAllowed || f.Status == http.StatusRequestEntityTooLarge ||
 		f.Status == http.StatusUnsupportedMediaType {
 		response.Status = f.Status
@@ -125,7 +129,7 @@ func rpcErrorCode(f protocol.Failure) int {
 	return codeRequest
 }
 
-func (r *request) respond(resp responseBody) protocol.Response {
+func (r *request) encodeResponse(resp responseBody) protocol.Response {
 	resp.ID, resp.JSONRPC = r.id, "2.0"
 	return protocol.Response{
 		Status:      http.StatusOK,

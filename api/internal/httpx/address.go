@@ -46,7 +46,7 @@ func (a AddressResolver) ClientAddr(r *http.Request) netip.Addr {
 			}
 			before, err := parseForwardedEntry(strings.TrimSpace(entry))
 			if err != nil {
-				return client // the last address reported by a trusted proxy
+				return client // malformed entry: fall back to the last valid address reported by a trusted proxy
 			}
 			if client = before; !a.IsTrustedProxy(client) {
 				return client
@@ -56,7 +56,7 @@ func (a AddressResolver) ClientAddr(r *http.Request) netip.Addr {
 	return client
 }
 
-// ExtractIP is Client in the form of Echo's IPExtractor.
+// ExtractIP adapts ClientAddr to Echo's IPExtractor.
 func (a AddressResolver) ExtractIP(r *http.Request) string {
 	if client := a.ClientAddr(r); client.IsValid() {
 		return client.String()

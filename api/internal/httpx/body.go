@@ -20,7 +20,7 @@ const (
 )
 
 // GetBuffer returns an empty pooled buffer for a request or response body.
-func (b *BodyBudget) GetBuffer() *[]byte {
+func (b *BodyMemoryBudget) GetBuffer() *[]byte {
 	if buffer, ok := b.buffers.Get().(*[]byte); ok {
 		return buffer
 	}
@@ -29,7 +29,7 @@ func (b *BodyBudget) GetBuffer() *[]byte {
 }
 
 // PutBuffer returns a buffer to the pool. The caller must not keep references to its bytes.
-func (b *BodyBudget) PutBuffer(buffer *[]byte) {
+func (b *BodyMemoryBudget) PutBuffer(buffer *[]byte) {
 	if cap(*buffer) <= maxPooledBytes {
 		*buffer = (*buffer)[:0]
 		b.buffers.Put(buffer)
@@ -54,22 +54,22 @@ func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 	if r.ContentLength > limit {
 		return errBodyTooLarge(limit)
 	}
-	held, counted := r.Body.(*BodyReservation)
+	held, counted := r.Body.(*BodyMemoryReservation)
 	if !counted { // no body
 		return nil
 	}
-	held.beginClientWait(false)
-	defer held.endClientWait()
+	held.beginWaitingForClient(false)
+	defer held.endWaitingForClient()
 	b := (*buffer)[:0]
-	if !held.grow(estimateHeaderBytes(r) + int64(cap(b))) {
-		return errBudgetExhausted()
+	if !held.tryGrow(estimateHeaderBytes(r) + int64(cap(b))) {
+		return errBodyMemoryExhausted()
 	}
 	for {
 		if len(b) == cap(b) {
 			before := cap(b)
 			b = append(b, 0)[:len(b)]
-			if !held.grow(int64(cap(b) - before)) {
-				return errBudgetExhausted()
+			if !held.tryGrow(int64(cap(b) - before)) {
+				return errBodyMemoryExhausted()
 			}
 		}
 		n, err := r.Body.Read(b[len(b):cap(b)])
@@ -78,8 +78,8 @@ func ReadBody(r *http.Request, buffer *[]byte, limit int64) error {
 		switch {
 		case int64(len(b)) > limit:
 			return errBodyTooLarge(limit)
-		case err != nil && !held.endClientWait():
-			return errBudgetExhausted()
+		case err != nil && !held.endWaitingForClient():
+			return errBodyMemoryExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
 			return nil
@@ -100,21 +100,21 @@ func errBodyTooLarge(limit int64) error {
 
 // RequireNoBody returns an error if the request has a body. Routes that take no body call it.
 func RequireNoBody(r *http.Request) error {
-	held, counted := r.Body.(*BodyReservation)
+	held, counted := r.Body.(*BodyMemoryReservation)
 	if !counted {
 		return nil
 	}
 	if r.ContentLength < 0 { // it may be empty
-		held.beginClientWait(false)
-		defer held.endClientWait()
-		if !held.grow(estimateHeaderBytes(r)) {
-			return errBudgetExhausted()
+		held.beginWaitingForClient(false)
+		defer held.endWaitingForClient()
+		if !held.tryGrow(estimateHeaderBytes(r)) {
+			return errBodyMemoryExhausted()
 		}
 		var one [1]byte
 		n, err := io.ReadFull(r.Body, one[:])
 		switch {
-		case !held.endClientWait():
-			return errBudgetExhausted()
+		case !held.endWaitingForClient():
+			return errBodyMemoryExhausted()
 		case errors.Is(err, io.EOF):
 			held.Drained = true
 			return nil

@@ -12,25 +12,25 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// BodyBudget limits the total bytes of the bodies that one router holds: request bodies being read or processed, and
-// responses being written.
+// BodyMemoryBudget limits the total bytes of the bodies that one router holds: request bodies being read or processed,
+// and responses being written.
 //
 // A client that stops sending its body or reading its response stalls its request. When the budget is exhausted, the
 // longest-stalled request is evicted, so slow clients cannot lock out others. A new body is rejected only if all bytes
 // belong to requests that are being processed.
-type BodyBudget struct {
+type BodyMemoryBudget struct {
 	Limit   int64 // in bytes
 	buffers sync.Pool
 
 	mu      sync.Mutex
 	held    int64
-	waiting list.List // of *Reservation that wait for their client, longest first
+	waiting list.List // reservations blocked on client I/O, longest wait first
 }
 
-// BodyReservation is one request's share of the budget. It replaces the request's body.
-type BodyReservation struct {
+// BodyMemoryReservation is one request's share of the budget. It replaces the request's body.
+type BodyMemoryReservation struct {
 	io.ReadCloser
-	budget *BodyBudget
+	budget *BodyMemoryBudget
 	writer http.ResponseWriter
 
 	// Guarded by budget.mu.
@@ -43,42 +43,43 @@ type BodyReservation struct {
 }
 
 // Reserve starts a request's reservation. The caller must call Release.
-func (b *BodyBudget) Reserve(c echo.Context) *BodyReservation {
+func (b *BodyMemoryBudget) Reserve(c echo.Context) *BodyMemoryReservation {
 	r := c.Request()
-	h := &BodyReservation{ReadCloser: r.Body, budget: b, writer: c.Response().Writer}
+	h := &BodyMemoryReservation{ReadCloser: r.Body, budget: b, writer: c.Response().Writer}
 	r.Body = h
 	return h
 }
 
 // Release returns the reserved bytes to the budget and restores the request's body.
-func (h *BodyReservation) Release(r *http.Request) {
+func (h *BodyMemoryReservation) Release(r *http.Request) {
 	r.Body = h.ReadCloser // net/http inspects it once more
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
-	h.budget.removeWaiting(h)
+	h.budget.removeFromWaitingList(h)
 	h.budget.held -= h.bytes
 	h.bytes = 0
 }
 
-// beginClientWait marks the request as waiting for the client to send its body or, if writing, to read the response.
-func (h *BodyReservation) beginClientWait(writing bool) {
+// beginWaitingForClient marks the request as waiting for the client to send its body or, if writing, to read the
+// response.
+func (h *BodyMemoryReservation) beginWaitingForClient(writing bool) {
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
-	h.budget.removeWaiting(h)
+	h.budget.removeFromWaitingList(h)
 	h.writing, h.element = writing, h.budget.waiting.PushBack(h)
 }
 
-// endClientWait ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
-func (h *BodyReservation) endClientWait() bool {
+// endWaitingForClient ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
+func (h *BodyMemoryReservation) endWaitingForClient() bool {
 	h.budget.mu.Lock()
 	defer h.budget.mu.Unlock()
-	h.budget.removeWaiting(h)
+	h.budget.removeFromWaitingList(h)
 	return !h.evicted
 }
 
-// grow reserves more bytes, evicting stalled clients if needed. It returns false if the budget is exhausted or this
+// tryGrow reserves more bytes, evicting stalled clients if needed. It returns false if the budget is exhausted or this
 // request was evicted.
-func (h *BodyReservation) grow(bytes int64) bool {
+func (h *BodyMemoryReservation) tryGrow(bytes int64) bool {
 	b := h.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,11 +91,11 @@ func (h *BodyReservation) grow(bytes int64) bool {
 	return true
 }
 
-// reserveAndWrite reserves a response's bytes while write delivers them. A response is never rejected, because the
+// reserveWhileWriting reserves a response's bytes while write delivers them. A response is never rejected, because the
 // operation has already taken effect.
-func (h *BodyReservation) reserveAndWrite(bytes int64, write func() error) error {
-	h.beginClientWait(true)
-	defer h.endClientWait()
+func (h *BodyMemoryReservation) reserveWhileWriting(bytes int64, write func() error) error {
+	h.beginWaitingForClient(true)
+	defer h.endWaitingForClient()
 	b := h.budget
 	b.mu.Lock()
 	b.evictSlowClients(h, bytes)
@@ -107,7 +108,7 @@ func (h *BodyReservation) reserveAndWrite(bytes int64, write func() error) error
 }
 
 // evictSlowClients evicts the slowest clients other than the requester until the given number of bytes is free.
-func (b *BodyBudget) evictSlowClients(requester *BodyReservation, bytes int64) bool {
+func (b *BodyMemoryBudget) evictSlowClients(requester *BodyMemoryReservation, bytes int64) bool {
 	for b.held+bytes > b.Limit {
 		slowest := b.waiting.Front()
 		if slowest != nil && slowest.Value == requester {
@@ -116,14 +117,14 @@ func (b *BodyBudget) evictSlowClients(requester *BodyReservation, bytes int64) b
 		if slowest == nil {
 			return false
 		}
-		slowest.Value.(*BodyReservation).evict()
+		slowest.Value.(*BodyMemoryReservation).abortSlowRequest()
 	}
 	return true
 }
 
-// evict aborts the wait for a client, which fails its request. Its bytes count as free immediately.
-func (h *BodyReservation) evict() {
-	h.budget.removeWaiting(h)
+// abortSlowRequest aborts the wait for a client, which fails its request. Its bytes count as free immediately.
+func (h *BodyMemoryReservation) abortSlowRequest() {
+	h.budget.removeFromWaitingList(h)
 	h.budget.held -= h.bytes
 	h.bytes, h.evicted = 0, true
 	controller := http.NewResponseController(h.writer)
@@ -135,14 +136,14 @@ func (h *BodyReservation) evict() {
 	}
 }
 
-func (b *BodyBudget) removeWaiting(h *BodyReservation) {
+func (b *BodyMemoryBudget) removeFromWaitingList(h *BodyMemoryReservation) {
 	if h.element != nil {
 		b.waiting.Remove(h.element)
 		h.element = nil
 	}
 }
 
-func errBudgetExhausted() error {
+func errBodyMemoryExhausted() error {
 	return &session.Error{Code: session.CodeOverloaded, RetryAfter: time.Second,
 		Message: "request memory limit reached; the request was not processed"}
 }

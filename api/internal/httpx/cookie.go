@@ -17,33 +17,33 @@ import (
 const (
 	// CookiePrefix makes browsers require Secure, Path=/ and no Domain, so that a sibling host cannot set the cookie.
 	CookiePrefix = "__Host-"
-	// TokenAlphabet holds the characters of cookie names, keys and index tokens.
+	// TokenAlphabet holds the characters allowed in cookie names, session keys and encoded log positions.
 	TokenAlphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 )
 
-// CookieManager is the session cookie of one server; the zero value is off.
-type CookieManager struct {
+// SessionCookieManager reads and writes a server's session cookie. The zero value disables cookies.
+type SessionCookieManager struct {
 	name    string
 	Devices device.EndpointPaths // device binding endpoints
 }
 
-// NewCookieManager names the cookie "__Host-"+name; an empty name turns cookies off. prefix is that of the device
-// routes.
-func NewCookieManager(name, prefix string) CookieManager {
+// NewSessionCookieManager returns a manager for the cookie "__Host-"+name; an empty name disables cookies. prefix is
+// the path prefix of the device binding endpoints.
+func NewSessionCookieManager(name, prefix string) SessionCookieManager {
 	if name == "" {
-		return CookieManager{}
+		return SessionCookieManager{}
 	}
-	return CookieManager{
-		name: CookiePrefix + strings.TrimPrefix(name, CookiePrefix), Devices: device.PathsWithPrefix(prefix),
+	return SessionCookieManager{
+		name: CookiePrefix + strings.TrimPrefix(name, CookiePrefix), Devices: device.EndpointPathsWithPrefix(prefix),
 	}
 }
 
 // Enabled reports whether the server uses a session cookie.
-func (k CookieManager) Enabled() bool { return k.name != "" }
+func (k SessionCookieManager) Enabled() bool { return k.name != "" }
 
 // Value returns the value of the session cookie, and whether it was sent. Duplicate cookies yield an empty value,
 // because no browser sends them.
-func (k CookieManager) Value(r *http.Request) (string, bool) {
+func (k SessionCookieManager) Value(r *http.Request) (string, bool) {
 	if !k.Enabled() {
 		return "", false
 	}
@@ -58,7 +58,7 @@ func (k CookieManager) Value(r *http.Request) (string, bool) {
 }
 
 // SessionKey returns the key in the session cookie, or the zero Key if it is missing or malformed.
-func (k CookieManager) SessionKey(r *http.Request) session.Key {
+func (k SessionCookieManager) SessionKey(r *http.Request) session.Key {
 	text, presented := k.Value(r)
 	if !presented {
 		return session.Key{}
@@ -70,17 +70,17 @@ func (k CookieManager) SessionKey(r *http.Request) session.Key {
 	return key
 }
 
-// Set issues a key, or with a zero key clears the cookie.
-func (k CookieManager) Set(header http.Header, r *http.Request, issued *session.IssuedSession) {
+// SetOrClear stores the issued key in the session cookie, or clears the cookie if the key is zero.
+func (k SessionCookieManager) SetOrClear(header http.Header, r *http.Request, issued *session.IssuedSession) {
 	if issued.Key.IsZero() {
 		k.Clear(header, r)
 		return
 	}
-	k.Issue(header, r, issued)
+	k.SetIfSameOrigin(header, r, issued)
 }
 
 // CheckOrigin rejects a write that may be cross-origin, because browsers attach the cookie to those too.
-func (k CookieManager) CheckOrigin(r *http.Request) error {
+func (k SessionCookieManager) CheckOrigin(r *http.Request) error {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || IsSameOrigin(r) {
 		return nil
 	}
@@ -88,9 +88,9 @@ func (k CookieManager) CheckOrigin(r *http.Request) error {
 		"a write with a session cookie must come from the same origin: neither Sec-Fetch-Site nor Origin confirms that")
 }
 
-// Issue sets the cookie for a same-origin browser login, and requests device binding if the policy offers it. Clients
-// that send no Origin get no cookie.
-func (k CookieManager) Issue(header http.Header, r *http.Request, issued *session.IssuedSession) {
+// SetIfSameOrigin sets the cookie for a same-origin browser login, and requests device binding if the policy offers it.
+// Clients that send no Origin get no cookie.
+func (k SessionCookieManager) SetIfSameOrigin(header http.Header, r *http.Request, issued *session.IssuedSession) {
 	if !k.Enabled() || !IsSameOrigin(r) {
 		return
 	}
@@ -101,14 +101,14 @@ func (k CookieManager) Issue(header http.Header, r *http.Request, issued *sessio
 }
 
 // Clear expires the cookie if the request has one.
-func (k CookieManager) Clear(header http.Header, r *http.Request) {
+func (k SessionCookieManager) Clear(header http.Header, r *http.Request) {
 	if _, presented := k.Value(r); presented {
 		header.Add("Set-Cookie", k.NewCookie("", -1).String())
 	}
 }
 
 // NewCookie returns the session cookie. maxAge is in seconds, as in http.Cookie.
-func (k CookieManager) NewCookie(value string, maxAge int) *http.Cookie {
+func (k SessionCookieManager) NewCookie(value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
 		Name:     k.name,
 		Value:    value,
@@ -142,9 +142,9 @@ func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
 }
 
-// OtherCookies returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids
+// HeaderWithoutSessionCookie returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids
 // Request.Cookies, which drops values that browsers send and sites accept, such as JSON.
-func (k CookieManager) OtherCookies(r *http.Request) string {
+func (k SessionCookieManager) HeaderWithoutSessionCookie(r *http.Request) string {
 	var kept []string
 	for _, line := range r.Header["Cookie"] {
 		for pair := range strings.SplitSeq(line, ";") {

@@ -55,16 +55,16 @@ type StatusError struct {
 func (e *StatusError) Error() string { return e.Coded.Error() }
 func (e *StatusError) Unwrap() error { return e.Coded }
 
-// ProblemOf returns the status and the public error for err. An error without a code is internal, and its text is
-// hidden.
-func ProblemOf(err error) (status int, public *session.Error) {
+// StatusAndPublicError returns the status and the public error for err. An error without a code is internal, and its
+// text is hidden.
+func StatusAndPublicError(err error) (status int, publicErr *session.Error) {
 	var withStatus *StatusError
 	if errors.As(err, &withStatus) {
 		return withStatus.Status, withStatus.Coded
 	}
 	var echoErr *echo.HTTPError
 	if errors.As(err, &echoErr) {
-		return routerProblem(echoErr)
+		return translateEchoError(echoErr)
 	}
 	var coded *session.Error
 	if !errors.As(err, &coded) || coded.Code == session.CodeInternal {
@@ -85,8 +85,8 @@ func internalError(err error) *session.Error {
 	}
 }
 
-// routerProblem translates errors raised by Echo's router and net/http.
-func routerProblem(err *echo.HTTPError) (int, *session.Error) {
+// translateEchoError translates errors raised by Echo's router and net/http.
+func translateEchoError(err *echo.HTTPError) (int, *session.Error) {
 	switch err.Code {
 	case http.StatusNotFound:
 		return err.Code, session.Errorf(session.CodeNotFound, "there is no such route; /openapi.yaml lists them")
@@ -100,12 +100,12 @@ func routerProblem(err *echo.HTTPError) (int, *session.Error) {
 }
 
 // WriteProblem responds with a problem document, which exposes only the code, message and field of the error.
-func WriteProblem(c echo.Context, requestID string, status int, public *session.Error) error {
-	problem := ProblemDocument(requestID, status, public)
-	SetRetryAfter(c, public)
+func WriteProblem(c echo.Context, requestID string, status int, publicErr *session.Error) error {
+	problem := ProblemDocument(requestID, status, publicErr)
+	SetRetryAfter(c, publicErr)
 	header := c.Response().Header()
 	if status == http.StatusUnauthorized {
-		header.Set(echo.HeaderWWWAuthenticate, AuthChallenge(public.Code))
+		header.Set(echo.HeaderWWWAuthenticate, WWWAuthenticateValue(publicErr.Code))
 	}
 	body, err := json.Marshal(problem)
 	if err != nil {
@@ -121,19 +121,20 @@ func SetRetryAfter(c echo.Context, e *session.Error) {
 	}
 }
 
-// AuthChallenge returns the WWW-Authenticate value of a 401. RFC 9470 defines the error for reauthentication.
-func AuthChallenge(code session.Code) string {
+// WWWAuthenticateValue returns the WWW-Authenticate value of a 401. RFC 9470 defines the error for reauthentication.
+func WWWAuthenticateValue(code session.Code) string {
 	if code == session.CodeReauthenticate {
 		return `Bearer realm="hydrastore", error="insufficient_user_authentication"`
 	}
 	return `Bearer realm="hydrastore"`
 }
 
-// ProblemDocument returns the problem document (RFC 9457) of an error that ProblemOf has returned, with keys redacted.
-func ProblemDocument(requestID string, status int, public *session.Error) apiv1.Problem {
+// ProblemDocument returns the problem document (RFC 9457) of an error that StatusAndPublicError has returned, with keys
+// redacted.
+func ProblemDocument(requestID string, status int, publicErr *session.Error) apiv1.Problem {
 	return apiv1.Problem{
-		Type: typePrefix + string(public.Code), Title: problemKinds[public.Code].title, Status: status,
-		Detail: RedactKeys(public.Message), Code: apiv1.ProblemCode(public.Code), RequestID: requestID,
-		Field: RedactKeys(public.Field), RetryAfterS: apiv1.Seconds(max(0, public.RetryAfter)),
+		Type: typePrefix + string(publicErr.Code), Title: problemKinds[publicErr.Code].title, Status: status,
+		Detail: RedactSessionKeys(publicErr.Message), Code: apiv1.ProblemCode(publicErr.Code), RequestID: requestID,
+		Field: RedactSessionKeys(publicErr.Field), RetryAfterS: apiv1.Seconds(max(0, publicErr.RetryAfter)),
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// keyPattern matches keys in the ws format, and alphanumeric runs long enough to be an unprefixed key.
+// keyPattern matches session keys with the "ws:" prefix, and alphanumeric runs long enough to be an unprefixed key.
 var keyPattern = regexp.MustCompile(`ws:[^\s:]*:[^\s:]*:[A-Za-z0-9]*|[A-Za-z0-9]{25,}`)
 
-// RedactKeys removes anything that resembles a session key from a string that is returned or logged. Messages quote
-// client input, which may contain a misplaced key. Prefixed keys are found anywhere; unprefixed keys only if no
+// RedactSessionKeys removes anything that resembles a session key from a string that is returned or logged. Messages
+// quote client input, which may contain a misplaced key. Prefixed keys are found anywhere; unprefixed keys only if no
 // alphanumeric character adjoins them.
-func RedactKeys(text string) string {
-	return keyPattern.ReplaceAllStringFunc(redactPrefixedKeys(text), func(found string) string {
+func RedactSessionKeys(text string) string {
+	return keyPattern.ReplaceAllStringFunc(redactPrefixedSessionKeys(text), func(found string) string {
 		switch {
 		case strings.HasPrefix(found, "ws:"):
 			return "ws:[redacted]"
@@ -32,7 +32,7 @@ func IsSessionKey(text string) bool {
 	return err == nil
 }
 
-func redactPrefixedKeys(text string) string {
+func redactPrefixedSessionKeys(text string) string {
 	if !strings.Contains(text, session.KeyPrefix) {
 		return text
 	}

@@ -19,7 +19,7 @@ func TestRedact(t *testing.T) {
 		"3megksdyo5wthsjek6uegl7ypy":                            "3megksdyo5wthsjek6uegl7ypy", // a node ID
 		strings.Repeat("a", 24) + "_" + strings.Repeat("b", 26): strings.Repeat("a", 24) + "_" + strings.Repeat("b", 26),
 	} {
-		if got := RedactKeys(text); got != want {
+		if got := RedactSessionKeys(text); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // HeaderRequestID identifies a request in responses and in the log.
 const HeaderRequestID = "X-Request-Id"
 
-// autoLengthLimit is the body size below which net/http sets Content-Length itself. The header is omitted there: a
-// ninth entry makes the header map outgrow its small representation, which costs more than building the response.
+// autoLengthLimit is the body size below which net/http sets Content-Length itself. Smaller responses do not set the
+// header explicitly: a ninth entry would make Go grow the header map, which costs more than building the response.
 const autoLengthLimit = 2048
 
 // WriteBlob writes a complete response in one write.
@@ -33,15 +33,15 @@ func writeBody(c echo.Context, status int, body []byte) error {
 }
 
 // WriteResponse writes a response body that may be large. Its bytes count against the budget until they are written.
-func (b *BodyBudget) WriteResponse(c echo.Context, status int, body []byte) error {
+func (b *BodyMemoryBudget) WriteResponse(c echo.Context, status int, body []byte) error {
 	write := func() error { return writeBody(c, status, body) }
 	if len(body) < autoLengthLimit {
 		return write()
 	}
-	held, reserved := c.Request().Body.(*BodyReservation)
+	held, reserved := c.Request().Body.(*BodyMemoryReservation)
 	if !reserved {
 		held = b.Reserve(c)
 		defer held.Release(c.Request())
 	}
-	return held.reserveAndWrite(int64(len(body)), write)
+	return held.reserveWhileWriting(int64(len(body)), write)
 }

@@ -30,7 +30,7 @@ const (
 func ReadObject(body []byte, member func(name string, v *Value) error) error {
 	d := newParser(body, 0, "")
 	if d.PeekKind() != jsontext.KindBeginObject {
-		at, empty := d.offsetSkipping(space), ""
+		at, empty := d.offsetAfterSkipping(space), ""
 		if at == len(body) {
 			empty = "the body is empty; "
 		}
@@ -39,7 +39,7 @@ func ReadObject(body []byte, member func(name string, v *Value) error) error {
 	if err := d.readMembers("", member); err != nil {
 		return err
 	}
-	if at := d.offsetSkipping(space); at < len(body) {
+	if at := d.offsetAfterSkipping(space); at < len(body) {
 		return d.errorf("", at, "more text follows the JSON object")
 	}
 	return nil
@@ -54,8 +54,8 @@ type parser struct {
 	path   string // of the value being read
 }
 
-func newParser(body []byte, from int, path string) *parser {
-	d := &parser{source: *bytes.NewBuffer(body[from:]), body: body, start: from, path: path}
+func newParser(body []byte, startOffset int, path string) *parser {
+	d := &parser{source: *bytes.NewBuffer(body[startOffset:]), body: body, start: startOffset, path: path}
 	d.Reset(&d.source)
 	return d
 }
@@ -65,17 +65,17 @@ func (d *parser) offset() int { return d.start + int(d.InputOffset()) }
 
 const space = " \t\r\n"
 
-// offsetSkipping returns the first offset after the last token whose byte is not in cutset.
-func (d *parser) offsetSkipping(cutset string) int {
+// offsetAfterSkipping returns the first offset after the last token whose byte is not in cutset.
+func (d *parser) offsetAfterSkipping(cutset string) int {
 	return len(d.body) - len(bytes.TrimLeft(d.body[d.offset():], cutset))
 }
 
-// nextOffset returns the start of the next token.
-func (d *parser) nextOffset() int { return d.offsetSkipping(space + ":,") }
+// nextTokenOffset returns the start of the next token.
+func (d *parser) nextTokenOffset() int { return d.offsetAfterSkipping(space + ":,") }
 
 // nextValue returns the next value, unread.
 func (d *parser) nextValue(field string) *Value {
-	return &Value{Field: field, document: d, start: d.nextOffset(), outerDepth: d.StackDepth()}
+	return &Value{Field: field, document: d, start: d.nextTokenOffset(), outerDepth: d.StackDepth()}
 }
 
 // readMembers reads an object, consuming whatever the member callback leaves unread.
@@ -89,7 +89,7 @@ func (d *parser) readMembers(path string, member func(name string, v *Value) err
 			return d.syntaxError(err)
 		}
 		name := token.String()
-		v := d.nextValue(joinPath(path, name))
+		v := d.nextValue(joinFieldPath(path, name))
 		if err := member(name, v); err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (d *parser) syntaxError(err error) error {
 	names := 0
 	for name := range found.JSONPointer.Tokens() {
 		if names++; names <= maxPathNames {
-			field = joinPath(field, name)
+			field = joinFieldPath(field, name)
 		}
 	}
 	switch rest := d.body[min(at, len(d.body)):]; {
@@ -141,8 +141,8 @@ func (d *parser) syntaxError(err error) error {
 		return d.errorf(field, at, "given twice in one object")
 	case errors.Is(err, io.ErrUnexpectedEOF) || len(rest) == 0:
 		return d.errorf(field, at, "the text ends too early")
-	case d.isMissingName(at):
-		return d.errorf(field, d.nextOffset(), "a name in double quotes should be here")
+	case d.isMemberNameMissingAt(at):
+		return d.errorf(field, d.nextTokenOffset(), "a name in double quotes should be here")
 	case !startsWithValidUTF8(rest):
 		return d.errorf(field, at, "not valid UTF-8")
 	case rest[0] == '\\': // jsontext would quote the following text, which may be a secret
@@ -151,10 +151,12 @@ func (d *parser) syntaxError(err error) error {
 	return d.errorf(field, at, "%v", found.Err)
 }
 
-// isMissingName reports whether the error at an offset is a missing name, at the start of an object or after a comma.
-func (d *parser) isMissingName(at int) bool {
+// isMemberNameMissingAt reports whether the error at an offset is a missing name, at the start of an object or after a
+// comma.
+func (d *parser) isMemberNameMissingAt(errOffset int) bool {
 	kind, read := d.StackIndex(d.StackDepth()) // names and values
-	return kind == jsontext.KindBeginObject && read%2 == 0 && (d.body[at] == ',' || read == 0 && at == d.nextOffset())
+	return kind == jsontext.KindBeginObject && read%2 == 0 &&
+		(d.body[errOffset] == ',' || read == 0 && errOffset == d.nextTokenOffset())
 }
 
 // errorf returns an error with the line and column of an offset.
@@ -173,8 +175,8 @@ func startsWithValidUTF8(text []byte) bool {
 	return r != utf8.RuneError || size > 1
 }
 
-// joinPath appends a client-supplied name to a path, truncated to fit in an error message.
-func joinPath(path, name string) string {
+// joinFieldPath appends a client-supplied name to a path, truncated to fit in an error message.
+func joinFieldPath(path, name string) string {
 	const limit = 64
 	if len(name) > limit {
 		cut := limit

@@ -180,13 +180,13 @@ func (v *Value) ForEachElement(limit int, element func(*Value) error) error {
 	})
 }
 
-// readIncrementally reads the value incrementally. The first pass uses the body's decoder, so that an error stops
-// parsing there.
-func (v *Value) readIncrementally(parts func(*parser) error) error {
+// readIncrementally calls parts with a parser positioned at the value. The first read uses the parser of the whole
+// body, so that an error stops parsing immediately. Later reads use a new parser.
+func (v *Value) readIncrementally(readContents func(*parser) error) error {
 	if v.end != 0 {
-		return parts(newParser(v.document.body, v.start, v.Field))
+		return readContents(newParser(v.document.body, v.start, v.Field))
 	}
-	err := parts(v.document)
+	err := readContents(v.document)
 	if err == nil {
 		v.end = v.document.offset()
 	}

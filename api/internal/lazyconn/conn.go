@@ -19,11 +19,11 @@ import (
 const ReadDelay = 100 * time.Millisecond
 
 // WrapListener wraps l so that it returns connections of type *Conn.
-func WrapListener(l net.Listener) net.Listener { return &listener{l, newReadSweeper()} }
+func WrapListener(l net.Listener) net.Listener { return &listener{l, newDelayedReadReleaser()} }
 
 type listener struct {
 	net.Listener
-	sweeper *readSweeper
+	sweeper *delayedReadReleaser
 }
 
 // Accept implements net.Listener.
@@ -39,15 +39,16 @@ func (l *listener) Accept() (net.Conn, error) {
 type Conn struct {
 	net.Conn
 	reads, writes lazyDeadline
-	sweeper       *readSweeper
+	sweeper       *delayedReadReleaser
 
-	// One-byte reads are numbered from 1; those after resumed wait. Guarded by reads.mu.
+	// Sequence numbers of the latest delayed one-byte read and of the latest one allowed to proceed, counted from 1.
+	// Guarded by reads.mu.
 	lastRead, resumed uint64
 	resume            sync.Cond
 	closed            bool
 }
 
-func newConn(inner net.Conn, s *readSweeper) *Conn {
+func newConn(inner net.Conn, s *delayedReadReleaser) *Conn {
 	c := &Conn{Conn: inner, sweeper: s}
 	c.reads.set, c.writes.set = inner.SetReadDeadline, inner.SetWriteDeadline
 	c.resume.L = &c.reads.mu
@@ -60,21 +61,21 @@ func (c *Conn) NetConn() net.Conn { return c.Conn }
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
 	if len(b) == 1 {
-		c.delayRead()
+		c.delayOneByteRead()
 	}
 	for {
-		if err := c.reads.beforeIO(); err != nil {
+		if err := c.reads.beginIO(); err != nil {
 			return 0, err
 		}
 		n, err := c.Conn.Read(b)
-		if retry := c.reads.afterIO(err); !retry || n > 0 {
+		if retry := c.reads.endIO(err); !retry || n > 0 {
 			return n, err
 		}
 	}
 }
 
-// delayRead returns after ReadDelay, or as soon as a read deadline is set or the connection is closed.
-func (c *Conn) delayRead() {
+// delayOneByteRead returns after ReadDelay, or as soon as a read deadline is set or the connection is closed.
+func (c *Conn) delayOneByteRead() {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	if c.closed || !c.reads.wanted.IsZero() {
@@ -82,14 +83,14 @@ func (c *Conn) delayRead() {
 	}
 	c.lastRead++
 	number := c.lastRead
-	c.sweeper.add(c, number)
+	c.sweeper.scheduleRelease(c, number)
 	for c.resumed < number {
 		c.resume.Wait()
 	}
 }
 
-// resumeReadsLocked releases the one-byte reads up to the given number.
-func (c *Conn) resumeReadsLocked(readSeq uint64) {
+// releaseDelayedReadsLocked unblocks the delayed one-byte reads with sequence numbers up to readSeq.
+func (c *Conn) releaseDelayedReadsLocked(readSeq uint64) {
 	if c.resumed < readSeq {
 		c.resumed = readSeq
 		c.resume.Broadcast()
@@ -99,12 +100,12 @@ func (c *Conn) resumeReadsLocked(readSeq uint64) {
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (written int, err error) {
 	for {
-		if err := c.writes.beforeIO(); err != nil {
+		if err := c.writes.beginIO(); err != nil {
 			return written, err
 		}
 		n, err := c.Conn.Write(b[written:])
 		written += n
-		if retry := c.writes.afterIO(err); !retry {
+		if retry := c.writes.endIO(err); !retry {
 			return written, err
 		}
 	}
@@ -115,7 +116,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	if !t.IsZero() {
-		c.resumeReadsLocked(c.lastRead)
+		c.releaseDelayedReadsLocked(c.lastRead)
 	}
 	return c.reads.update(t)
 }
@@ -141,6 +142,6 @@ func (c *Conn) Close() error {
 	c.reads.mu.Lock()
 	defer c.reads.mu.Unlock()
 	c.closed = true
-	c.resumeReadsLocked(c.lastRead)
+	c.releaseDelayedReadsLocked(c.lastRead)
 	return err
 }

@@ -5,49 +5,49 @@ import (
 	"time"
 )
 
-// readSweeper releases delayed one-byte reads. All connections of a listener share one sweeper and its timer.
+// delayedReadReleaser releases delayed one-byte reads. All connections of a listener share one sweeper and its timer.
 //
 // Nearly all of these reads are canceled earlier, so entries are not removed individually: each sweep visits those
 // added before the previous sweep, and most need no action.
-type readSweeper struct {
+type delayedReadReleaser struct {
 	timer *time.Timer
 
 	mu         sync.Mutex
-	young, old []delayedRead // added since the last sweep, and before it
-	running    bool          // the timer is set
+	young, old []delayedOneByteRead // young holds the reads added since the last sweep, old those added before it
+	running    bool                 // the timer is set
 }
 
-// delayedRead identifies a one-byte read.
-type delayedRead struct {
+// delayedOneByteRead identifies a one-byte read.
+type delayedOneByteRead struct {
 	conn   *Conn
 	number uint64
 }
 
-func newReadSweeper() *readSweeper {
-	s := &readSweeper{}
-	s.timer = time.AfterFunc(time.Hour, s.releaseReads)
+func newDelayedReadReleaser() *delayedReadReleaser {
+	s := &delayedReadReleaser{}
+	s.timer = time.AfterFunc(time.Hour, s.releaseDueReads)
 	s.timer.Stop()
 	return s
 }
 
-func (s *readSweeper) add(c *Conn, readSeq uint64) {
+func (s *delayedReadReleaser) scheduleRelease(c *Conn, readSeq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.young = append(s.young, delayedRead{c, readSeq})
+	s.young = append(s.young, delayedOneByteRead{c, readSeq})
 	if !s.running {
 		s.running = true
 		s.timer.Reset(ReadDelay)
 	}
 }
 
-func (s *readSweeper) releaseReads() {
+func (s *delayedReadReleaser) releaseDueReads() {
 	s.mu.Lock()
 	due := s.old
 	s.old, s.young = s.young, nil
 	s.mu.Unlock()
 	for _, read := range due {
 		read.conn.reads.mu.Lock()
-		read.conn.resumeReadsLocked(read.number)
+		read.conn.releaseDelayedReadsLocked(read.number)
 		read.conn.reads.mu.Unlock()
 	}
 	clear(due) // do not retain closed connections

@@ -26,7 +26,7 @@ const (
 	commandOverhead = 192 // a command's entries in a batch
 )
 
-// ErrBuffersFull rejects a command for which Reader.Reserve has no memory.
+// ErrBuffersFull is the error for a command for which Reader.Reserve could not reserve memory.
 const ErrBuffersFull keyspace.Error = "OOM the connection buffers of this application are full; " +
 	"retry later or send less"
 
@@ -93,7 +93,7 @@ func (r *Reader) readBulk(f *Frame) error {
 		return invalid
 	case !r.Authenticated && f.Held+size > BufferSize:
 		return ProtocolError("unauthenticated bulk length")
-	case r.reserveArgument(f, size):
+	case r.reserveArgumentMemory(f, size):
 		var word string
 		word, err = r.readString(size)
 		f.Words = append(f.Words, word)
@@ -110,8 +110,8 @@ func (r *Reader) readBulk(f *Frame) error {
 	return err
 }
 
-// reserveArgument reserves memory for the next word, or rejects the frame.
-func (r *Reader) reserveArgument(f *Frame, size int) bool {
+// reserveArgumentMemory reserves memory for the next word, or rejects the frame.
+func (r *Reader) reserveArgumentMemory(f *Frame, size int) bool {
 	if size += argumentCost; f.Held == 0 {
 		size += commandOverhead
 	}
@@ -120,7 +120,7 @@ func (r *Reader) reserveArgument(f *Frame, size int) bool {
 	case f.Held+size > r.MaxBytes:
 		f.Rejected = keyspace.Error(fmt.Sprintf("%s the command exceeds %d bytes", keyspace.CodeTooLarge, r.MaxBytes))
 	case len(f.Words) == 0 && size <= commandOverhead+argumentCost+MaxCommandName:
-		// The name is always read, so that EXEC, DISCARD and UNSUBSCRIBE can free an exhausted account.
+		// The command name is read even without memory, so that EXEC, DISCARD and UNSUBSCRIBE can still run and free some.
 		if r.Reserve(size) {
 			f.Held = size
 		}
@@ -187,13 +187,13 @@ func (r *Reader) readInline(f *Frame) error {
 	}
 	for rest := strings.TrimLeft(string(line), spaces); rest != ""; rest = strings.TrimLeft(rest, spaces) {
 		var word string
-		if word, rest, err = cutWord(rest); err != nil {
+		if word, rest, err = cutInlineArgument(rest); err != nil {
 			return err
 		}
 		if len(f.Words) == 0 && (strings.EqualFold(word, "post") || strings.EqualFold(word, "host:")) {
 			return ProtocolError("this port does not serve HTTP")
 		}
-		if r.reserveArgument(f, len(word)) {
+		if r.reserveArgumentMemory(f, len(word)) {
 			f.Words = append(f.Words, strings.Clone(word))
 		}
 	}
@@ -202,8 +202,8 @@ func (r *Reader) readInline(f *Frame) error {
 
 const spaces = " \t\r\v\f"
 
-// cutWord splits off the first word of an inline command, with the quoting rules of redis-cli.
-func cutWord(line string) (word, rest string, err error) {
+// cutInlineArgument splits off the first word of an inline command, with the quoting rules of redis-cli.
+func cutInlineArgument(line string) (word, rest string, err error) {
 	i := strings.IndexAny(line, spaces+`"'`)
 	if i < 0 {
 		return line, "", nil

@@ -18,7 +18,8 @@ var (
 	lineBreaks   = strings.NewReplacer("\r", " ", "\n", " ")
 )
 
-// Writer encodes replies. It has a buffer only between a reply and the next flush. The destination keeps write errors.
+// Writer encodes replies. It holds a buffer only from a reply until the next flush. It ignores write errors, which the
+// underlying writer must record.
 type Writer struct {
 	To     io.Writer
 	RESP3  bool
@@ -66,7 +67,7 @@ func (w *Writer) writeAggregate(prefix string, n int, elems []keyspace.Reply) {
 	}
 }
 
-// WriteArrayHeader begins an array. The caller writes its n elements with Reply.
+// WriteArrayHeader begins an array. The caller writes its n elements with WriteReply.
 func (w *Writer) WriteArrayHeader(n int) { w.writeInt("*", int64(n)) }
 
 // WriteReply buffers one reply in the protocol version of the connection.

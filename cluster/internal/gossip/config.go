@@ -15,7 +15,8 @@ import (
 // TimingProfile is a set of gossip timers.
 type TimingProfile string
 
-// The profiles. In a three-node pool a failure is detected after about 4 s (LAN), 30 s (WAN) or 2 s (Loopback).
+// Timing profiles for failure detection. With three nodes, a failure is detected after about 4 s (LAN), 30 s (WAN) or 2
+// s (Loopback).
 const (
 	LAN      TimingProfile = "lan"      // one data center; the default
 	WAN      TimingProfile = "wan"      // several data centers: slower, fewer false positives

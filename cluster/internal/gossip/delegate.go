@@ -12,7 +12,7 @@ import (
 // Node.State is never set (nodeState.State shadows it, v0.6.0).
 const leavingMeta = "\x00leaving\x00\xb5\x1f\x8e\x9c\x4a\xd3"
 
-func isLeaving(meta []byte) bool { return string(meta) == leavingMeta }
+func hasLeavingFlag(meta []byte) bool { return string(meta) == leavingMeta }
 
 // memberlistDelegate receives memberlist's callbacks.
 type memberlistDelegate struct {
@@ -29,7 +29,7 @@ func (d *memberlistDelegate) NotifyUpdate(n *memberlist.Node) { d.table.set(n, A
 
 // NotifyLeave implements memberlist.EventDelegate.
 func (d *memberlistDelegate) NotifyLeave(n *memberlist.Node) {
-	if isLeaving(n.Meta) {
+	if hasLeavingFlag(n.Meta) {
 		d.table.set(n, Left)
 		return
 	}

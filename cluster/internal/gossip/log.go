@@ -15,7 +15,7 @@ const maxLineBytes = 1 << 10
 // newLogger adapts an slog.Logger for memberlist, which logs no keys. suspected is called for members that fail a
 // probe. memberlist has no event for that, so its log line is parsed.
 func newLogger(to *slog.Logger, suspected func(name string)) *log.Logger {
-	return log.New(&lineWriter{to: to, suspected: suspected}, "", 0)
+	return log.New(&memberlistLogWriter{to: to, suspected: suspected}, "", 0)
 }
 
 // The text that memberlist v0.6.0 logs around the name of a member that failed direct and indirect probes.
@@ -24,15 +24,15 @@ const (
 	suspectSuffix = " has failed, no acks received"
 )
 
-// lineWriter forwards each memberlist line to slog at the line's level.
-type lineWriter struct {
+// memberlistLogWriter forwards each memberlist line to slog at the line's level.
+type memberlistLogWriter struct {
 	to        *slog.Logger
 	suspected func(name string)
 	limit     loglimit.Limiter
 }
 
 // Write implements io.Writer for one line.
-func (w *lineWriter) Write(line []byte) (int, error) {
+func (w *memberlistLogWriter) Write(line []byte) (int, error) {
 	text := string(bytes.TrimSpace(line[:min(len(line), maxLineBytes)]))
 	level, text := cutLogLevel(text)
 	text = strings.TrimPrefix(text, "memberlist: ")
@@ -41,13 +41,13 @@ func (w *lineWriter) Write(line []byte) (int, error) {
 			w.suspected(name)
 		}
 	}
-	w.limit.Log(w.to, level, rateLimitKey(level, text), text, "part", "gossip")
+	w.limit.Log(w.to, level, logRateLimitKey(level, text), text, "part", "gossip")
 	return len(line), nil
 }
 
-// rateLimitKey returns a line's rate-limit key: the prefix that peers cannot control, up to a number, a quote or an
+// logRateLimitKey returns a line's rate-limit key: the prefix that peers cannot control, up to a number, a quote or an
 // error text. Lines about membership changes are their own key, so all of them are logged.
-func rateLimitKey(level slog.Level, text string) string {
+func logRateLimitKey(level slog.Level, text string) string {
 	if level < slog.LevelWarn && !strings.Contains(text, "from=") {
 		return text
 	}

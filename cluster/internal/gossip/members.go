@@ -67,7 +67,7 @@ func (t *memberTable) set(n *memberlist.Node, state MemberState) {
 	}
 	e.suspect = false
 	e.Addr = n.Address()
-	if !isLeaving(n.Meta) && !bytes.Equal(e.Meta, n.Meta) {
+	if !hasLeavingFlag(n.Meta) && !bytes.Equal(e.Meta, n.Meta) {
 		e.Meta = bytes.Clone(n.Meta)
 	}
 	t.pruneDeparted()

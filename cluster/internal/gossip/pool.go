@@ -26,7 +26,7 @@ type Pool struct {
 	ringMu   sync.Mutex
 	ring     *memberlist.Keyring
 
-	work sync.WaitGroup // Leave and SetMeta in progress; added to under mu while not down
+	work sync.WaitGroup // tracks running Leave and SetMeta calls; Add only under mu, before Shutdown
 	mu   sync.Mutex
 	down bool
 }
@@ -72,7 +72,8 @@ func (p *Pool) Addr() string { return p.addr }
 // the network.
 func (p *Pool) Members() []Member { return p.table.list() }
 
-// Events receives after one or more changes of Members. There is one channel for all readers.
+// Events returns a channel that receives a value after one or more changes to the member list. All callers share one
+// channel.
 func (p *Pool) Events() <-chan struct{} { return p.table.events }
 
 // Join contacts the addresses (host:port; names are resolved) in sequence and exchanges member lists with each. It
@@ -126,7 +127,7 @@ func (p *Pool) SetMeta(ctx context.Context, meta []byte) error {
 	if len(meta) > MaxMetaBytes {
 		return fmt.Errorf("gossip: the node's meta data has %d bytes, at most %d are possible", len(meta), MaxMetaBytes)
 	}
-	if isLeaving(meta) {
+	if hasLeavingFlag(meta) {
 		return errors.New("gossip: this metadata value is reserved for leaving")
 	}
 	return p.runIfOpen(func() error {
@@ -182,9 +183,9 @@ func (p *Pool) Stats() Stats {
 	return s
 }
 
-// runIfOpen runs f unless the pool is down, and keeps Shutdown waiting for it.
+// runIfOpen runs f unless the pool is shut down. Shutdown waits for f to return.
 func (p *Pool) runIfOpen(f func() error) error {
-	if err := p.beginOperation(); err != nil {
+	if err := p.registerInFlightOperation(); err != nil {
 		return err
 	}
 	defer p.work.Done()
@@ -194,7 +195,7 @@ func (p *Pool) runIfOpen(f func() error) error {
 	return nil
 }
 
-func (p *Pool) beginOperation() error {
+func (p *Pool) registerInFlightOperation() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.down {

@@ -20,8 +20,8 @@ const (
 	maxStreamBytes      = 1 << 20
 )
 
-// limitedTransport is memberlist's transport with limits on inbound streams.
-type limitedTransport struct {
+// streamLimitingTransport is memberlist's transport with limits on inbound streams.
+type streamLimitingTransport struct {
 	*memberlist.NetTransport
 	limits  *connlimit.Limiter
 	bounded chan net.Conn
@@ -33,7 +33,7 @@ type limitedTransport struct {
 const bindTries = 10
 
 // listen binds the sockets. For port 0 it picks a free port and stores it in mc.
-func listen(mc *memberlist.Config, logger *log.Logger) (*limitedTransport, error) {
+func listen(mc *memberlist.Config, logger *log.Logger) (*streamLimitingTransport, error) {
 	tries := 1
 	if mc.BindPort == 0 {
 		tries = bindTries
@@ -57,19 +57,19 @@ func listen(mc *memberlist.Config, logger *log.Logger) (*limitedTransport, error
 		mc.BindPort = inner.GetAutoBindPort()
 		mc.AdvertisePort = mc.BindPort
 	}
-	t := &limitedTransport{
+	t := &streamLimitingTransport{
 		NetTransport: inner, bounded: make(chan net.Conn), done: make(chan struct{}),
 		limits: connlimit.New(connlimit.Limits{Total: maxStreams, PerSubnet: maxStreamsPerSubnet}),
 	}
-	t.work.Go(t.limitStreams)
+	t.work.Go(t.forwardInboundStreams)
 	return t, nil
 }
 
 // StreamCh implements memberlist.Transport.
-func (t *limitedTransport) StreamCh() <-chan net.Conn { return t.bounded }
+func (t *streamLimitingTransport) StreamCh() <-chan net.Conn { return t.bounded }
 
-// limitStreams forwards inbound streams, with limits applied, until Shutdown.
-func (t *limitedTransport) limitStreams() {
+// forwardInboundStreams forwards inbound streams, with limits applied, until Shutdown.
+func (t *streamLimitingTransport) forwardInboundStreams() {
 	for {
 		select {
 		case raw := <-t.NetTransport.StreamCh():
@@ -78,7 +78,7 @@ func (t *limitedTransport) limitStreams() {
 				continue
 			}
 			select {
-			case t.bounded <- &limitedConn{Conn: conn, left: maxStreamBytes}:
+			case t.bounded <- &readLimitedConn{Conn: conn, left: maxStreamBytes}:
 			case <-t.done:
 				_ = conn.Close()
 				return
@@ -90,7 +90,7 @@ func (t *limitedTransport) limitStreams() {
 }
 
 // Shutdown implements memberlist.Transport.
-func (t *limitedTransport) Shutdown() error {
+func (t *streamLimitingTransport) Shutdown() error {
 	err := t.NetTransport.Shutdown() // blocks until its last stream is received
 	close(t.done)
 	t.work.Wait()
@@ -100,14 +100,14 @@ func (t *limitedTransport) Shutdown() error {
 // errStreamTooLong means that a stream exceeds the size of any valid message.
 var errStreamTooLong = errors.New("the stream exceeds the maximum size of a cluster's state")
 
-// limitedConn is a connection with a read limit.
-type limitedConn struct {
+// readLimitedConn is a connection with a read limit.
+type readLimitedConn struct {
 	net.Conn
 	left int
 }
 
 // Read implements io.Reader.
-func (s *limitedConn) Read(b []byte) (int, error) {
+func (s *readLimitedConn) Read(b []byte) (int, error) {
 	if s.left == 0 {
 		return 0, errStreamTooLong
 	}
@@ -117,6 +117,6 @@ func (s *limitedConn) Read(b []byte) (int, error) {
 }
 
 var (
-	_ memberlist.NodeAwareTransport = (*limitedTransport)(nil)
-	_ io.Reader                     = (*limitedConn)(nil)
+	_ memberlist.NodeAwareTransport = (*streamLimitingTransport)(nil)
+	_ io.Reader                     = (*readLimitedConn)(nil)
 )

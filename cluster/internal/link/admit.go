@@ -5,24 +5,24 @@ import (
 	"fmt"
 )
 
-// rejectReason is why one side aborts the handshake. It is sent as a number, and each side formats its own message, so
-// that no peer-controlled text reaches a log.
-type rejectReason byte
+// handshakeRejectReason is why one side aborts the handshake. It is sent as a number, and each side formats its own
+// message, so that no peer-controlled text reaches a log.
+type handshakeRejectReason byte
 
 const (
-	admitted         rejectReason = 0
-	rejectVersion    rejectReason = 1
-	rejectAuthMethod rejectReason = 2
-	rejectProof      rejectReason = 3
-	rejectCluster    rejectReason = 4
-	rejectNotJoined  rejectReason = 5
-	rejectSameNode   rejectReason = 6
-	rejectWrongNode  rejectReason = 7
+	admitted         handshakeRejectReason = 0
+	rejectVersion    handshakeRejectReason = 1
+	rejectAuthMethod handshakeRejectReason = 2
+	rejectProof      handshakeRejectReason = 3
+	rejectCluster    handshakeRejectReason = 4
+	rejectNotJoined  handshakeRejectReason = 5
+	rejectSameNode   handshakeRejectReason = 6
+	rejectWrongNode  handshakeRejectReason = 7
 )
 
-// authorizePeer checks the remote hello. dialer is true on the dialing side. expect is the required node id, or "" for
-// any.
-func (l *Link) authorizePeer(local, remote helloMessage, isDialer bool, wantNodeID string) rejectReason {
+// authorizePeer checks the peer's hello message and returns the reason to reject it, if any. isDialer is true on the
+// dialing side. wantNodeID is the required node id, or "" for any.
+func (l *Link) authorizePeer(local, remote helloMessage, isDialer bool, wantNodeID string) handshakeRejectReason {
 	switch {
 	case remote.proof != local.proof:
 		return rejectAuthMethod
@@ -33,11 +33,11 @@ func (l *Link) authorizePeer(local, remote helloMessage, isDialer bool, wantNode
 	case local.purpose == PurposeBootstrap:
 		return admitted
 	}
-	return l.authorizeCluster(local, remote, isDialer)
+	return l.checkSameCluster(local, remote, isDialer)
 }
 
-// authorizeCluster compares the cluster ids, for purposes that require a common cluster.
-func (l *Link) authorizeCluster(local, remote helloMessage, isDialer bool) rejectReason {
+// checkSameCluster compares the two sides' cluster ids, for connections that require both to be in the same cluster.
+func (l *Link) checkSameCluster(local, remote helloMessage, isDialer bool) handshakeRejectReason {
 	mine, theirs := local.id.ClusterID, remote.id.ClusterID
 	switch {
 	case mine != "" && theirs != "":
@@ -51,14 +51,15 @@ func (l *Link) authorizeCluster(local, remote helloMessage, isDialer bool) rejec
 		}
 		return rejectNotJoined
 	case isDialer:
-		// The peer has no cluster id yet, so its AllowBeforeJoin decides.
+		// The peer has no cluster id yet, so the peer decides, through its Config.AllowBeforeJoin.
 		return admitted
 	}
 	return rejectNotJoined
 }
 
-// message tells the local operator what is wrong and how to fix it. keysFrom is Config.KeysFrom.
-func (r rejectReason) message(local, remote helloMessage, wantNodeID, keySource string) string {
+// message tells the local operator what is wrong and how to fix it. keySource names the file or setting that holds the
+// gossip keys.
+func (r handshakeRejectReason) message(local, remote helloMessage, wantNodeID, keySource string) string {
 	switch r {
 	case rejectVersion:
 		return "the peers use different protocol versions: run releases that are at most one apart"
@@ -90,20 +91,20 @@ func (r rejectReason) message(local, remote helloMessage, wantNodeID, keySource 
 	return fmt.Sprintf("rejected by node %s for a reason that this release does not know (%d)", remote.id.NodeID, byte(r))
 }
 
-// rejectedError is a rejected handshake. It matches ErrRejected, and also ErrWrongNode if that is the reason.
-type rejectedError struct {
-	reason rejectReason
+// handshakeRejectedError is a rejected handshake. It matches ErrRejected, and also ErrWrongNode if that is the reason.
+type handshakeRejectedError struct {
+	reason handshakeRejectReason
 	text   string
 }
 
-func (e *rejectedError) Error() string { return ErrRejected.Error() + ": " + e.text }
+func (e *handshakeRejectedError) Error() string { return ErrRejected.Error() + ": " + e.text }
 
-func (e *rejectedError) Unwrap() []error {
+func (e *handshakeRejectedError) Unwrap() []error {
 	if e.reason == rejectWrongNode {
 		return []error{ErrRejected, ErrWrongNode}
 	}
 	return []error{ErrRejected}
 }
 
-// isRejection distinguishes a rejected handshake from a lost connection.
-func isRejection(err error) bool { return errors.Is(err, ErrRejected) }
+// isHandshakeRejection distinguishes a rejected handshake from a lost connection.
+func isHandshakeRejection(err error) bool { return errors.Is(err, ErrRejected) }

@@ -29,7 +29,7 @@ func BenchmarkCalls(b *testing.B) {
 
 func benchmarkCalls(b *testing.B, callers, bytes int) {
 	server := open(b, link.Config{Identity: as("b", "c1")})
-	server.Handle("echo", link.PurposeRPC, echo)
+	server.RegisterRPCHandler("echo", link.PurposeRPC, echo)
 	server.Serve()
 	client := open(b, link.Config{Identity: as("a", "c1")})
 	payload := make([]byte, bytes)

@@ -20,7 +20,7 @@ func newCallPair(t *testing.T, server, client link.Config, methods map[string]li
 	server.Identity, client.Identity = as("b", "c1"), as("a", "c1")
 	s, c = open(t, server), open(t, client)
 	for method, h := range methods {
-		s.Handle(method, link.PurposeRPC, h)
+		s.RegisterRPCHandler(method, link.PurposeRPC, h)
 	}
 	s.Serve()
 	return s, c
@@ -269,18 +269,18 @@ func TestCall_CanceledContextSendsNothing(t *testing.T) {
 func TestHandle_PanicsOnMisuse(t *testing.T) {
 	t.Parallel()
 	l := open(t, link.Config{Identity: as("a", "c1")})
-	l.Handle("m", link.PurposeRPC, echo)
+	l.RegisterRPCHandler("m", link.PurposeRPC, echo)
 	for name, f := range map[string]func(){
-		"twice":      func() { l.Handle("m", link.PurposeRPC, echo) },
-		"raft":       func() { l.Handle("m", link.PurposeRaft, echo) },
-		"empty name": func() { l.Handle("", link.PurposeRPC, echo) },
+		"twice":      func() { l.RegisterRPCHandler("m", link.PurposeRPC, echo) },
+		"raft":       func() { l.RegisterRPCHandler("m", link.PurposeRaft, echo) },
+		"empty name": func() { l.RegisterRPCHandler("", link.PurposeRPC, echo) },
 	} {
 		if !panics(f) {
 			t.Errorf("%s: no panic", name)
 		}
 	}
 	l.Serve()
-	if !panics(func() { l.Handle("late", link.PurposeRPC, echo) }) {
+	if !panics(func() { l.RegisterRPCHandler("late", link.PurposeRPC, echo) }) {
 		t.Error("after Serve: no panic")
 	}
 }

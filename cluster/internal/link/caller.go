@@ -19,7 +19,7 @@ type clientConn struct {
 
 	// Guarded by wire.mu.
 	pending     map[uint64]*pendingCall // by call id
-	ackedOffset uint64                  // offset in wire.queued up to which responses prove receipt
+	ackedOffset uint64                  // bytes of the outgoing stream that the peer has read, as its responses show
 	nextID      uint64
 	lastID      uint64 // nextID one interval ago
 	unused      int    // intervals without a call
@@ -29,7 +29,7 @@ type clientConn struct {
 // pendingCall is a call that awaits its response. Instances are pooled, and done is empty while one is in the pool.
 type pendingCall struct {
 	done      chan struct{} // receives once when response and err are set
-	endOffset uint64        // wire.queued after the request; once sent reaches it, the call may execute
+	endOffset uint64        // stream offset of the request's end; once that much is sent, the call may execute
 	response  []byte
 	err       error
 }
@@ -40,14 +40,16 @@ func newClientConn(l *Link, w *framedConn, remote Identity) *clientConn {
 	return &clientConn{framedConn: w, link: l, remote: remote, pending: make(map[uint64]*pendingCall)}
 }
 
-// start starts the connection's goroutines. ended is called when the connection has failed.
+// start starts the connection's goroutines. onClosed is called when the connection has failed.
 func (c *clientConn) start(onClosed func()) {
 	c.link.wg.Go(c.writeLoop)
-	c.link.wg.Go(func() { c.watchLiveness(c.link.cfg.PingInterval, clientSilentIntervals, true, c.retireIfIdle) })
+	c.link.wg.Go(func() {
+		c.watchLiveness(c.link.cfg.PingInterval, clientSilentIntervals, true, c.stopAcceptingCallsIfIdle)
+	})
 	c.link.wg.Go(func() {
 		c.closeWithError(c.readLoop())
 		onClosed()
-		<-c.written // sent is final only after the writer has exited
+		<-c.written // the count of sent bytes is final only after the writer has exited
 		c.failPendingCalls()
 	})
 }
@@ -139,7 +141,7 @@ func (c *clientConn) call(ctx context.Context, method string, payload []byte) ([
 func (c *clientConn) send(ctx context.Context, p *pendingCall, method string, payload []byte) (id uint64, err error) {
 	c.mu.Lock()
 	for !c.closed && !c.retired && (c.isBufferFull() || len(c.pending) >= c.link.cfg.MaxInFlight) {
-		space := c.bufferSpaceChan()
+		space := c.bufferSpaceAvailable()
 		c.mu.Unlock()
 		select {
 		case <-space:
@@ -163,7 +165,7 @@ func (c *clientConn) send(ctx context.Context, p *pendingCall, method string, pa
 	c.buf = appendRequest(c.buf, id, remaining, method, payload)
 	p.endOffset = c.queued + uint64(len(c.buf)-before)
 	c.pending[id] = p
-	c.scheduleWrite(before, direct)
+	c.writeOrWakeWriter(before, direct)
 	return id, nil
 }
 
@@ -200,9 +202,9 @@ func (c *clientConn) cancelCall(id uint64, cause error) bool {
 // default). This releases connections to removed members.
 const idleIntervals = 300
 
-// retireIfIdle reports whether the connection has been idle for idleIntervals, after which it accepts no calls. It is
-// called once per interval.
-func (c *clientConn) retireIfIdle() bool {
+// stopAcceptingCallsIfIdle reports whether the connection has been idle for idleIntervals, after which it accepts no
+// calls. It is called once per interval.
+func (c *clientConn) stopAcceptingCallsIfIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.nextID != c.lastID || len(c.pending) > 0 {

@@ -29,7 +29,7 @@ type tlsProvider interface {
 // openTLSProvider loads the operator's certificates, or generates a self-signed one.
 func openTLSProvider(cfg Config) (tlsProvider, error) {
 	if cfg.TLS != nil {
-		return loadFileTLS(*cfg.TLS, cfg.ClusterName, cfg.Logger)
+		return loadCertFileTLSProvider(*cfg.TLS, cfg.ClusterName, cfg.Logger)
 	}
 	return newSelfSignedTLS()
 }
@@ -75,7 +75,8 @@ func newSelfSignedTLS() (*selfSignedTLS, error) {
 	return &selfSignedTLS{&tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{cert},
-		// Only a peer with operator certificates requests this, and uses it to report the mismatch.
+		// Only a peer with CA-signed certificates requests a client certificate. Receiving this self-signed one lets it
+		// report that the two nodes' TLS settings differ.
 		GetClientCertificate:        func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
 		InsecureSkipVerify:          true, // the inner handshake authenticates the peer, see handshake.go
 		SessionTicketsDisabled:      true, // connections are long-lived
@@ -105,14 +106,14 @@ func isSelfSigned(certs []*x509.Certificate) bool {
 	return len(certs) > 0 && certs[0].Subject.CommonName == selfSignedName
 }
 
-// tlsMismatchHint is the fix when only one of two nodes has certificates.
+// tlsMismatchHint is the advice in the error message when only one of two nodes has certificates configured.
 const tlsMismatchHint = "set peer.tls on all nodes of a cluster, or on none"
 
 // errPeerHasCertificates and errPeerHasNoCertificates report the same misconfiguration from either side.
 var (
-	errPeerHasCertificates = &rejectedError{reason: rejectAuthMethod,
+	errPeerHasCertificates = &handshakeRejectedError{reason: rejectAuthMethod,
 		text: "the peer authenticates with certificates, this node with the gossip key: " + tlsMismatchHint}
-	errPeerHasNoCertificates = &rejectedError{reason: rejectAuthMethod,
+	errPeerHasNoCertificates = &handshakeRejectedError{reason: rejectAuthMethod,
 		text: "the peer authenticates with the gossip key, this node with certificates: " + tlsMismatchHint}
 )
 
@@ -123,10 +124,10 @@ func explainNonTLSError(err error) error {
 	case !errors.As(err, &record):
 		return err
 	case string(record.RecordHeader[:len(magic)]) == magic:
-		return &rejectedError{reason: rejectVersion,
+		return &handshakeRejectedError{reason: rejectVersion,
 			text: "the peer runs an older release, which does not encrypt: " +
 				"stop all nodes of the cluster and start them with this release"}
 	}
-	return &rejectedError{reason: rejectAuthMethod,
+	return &handshakeRejectedError{reason: rejectAuthMethod,
 		text: "the peer does not use TLS: check that the address is a peer port"}
 }

@@ -7,18 +7,18 @@ import (
 	"sync/atomic"
 )
 
-// trackedConn is a TCP connection that counts bytes and is closed with its Link, regardless of its current owner.
-type trackedConn struct {
+// byteCountingConn is a TCP connection that counts bytes and is closed with its Link, regardless of its current owner.
+type byteCountingConn struct {
 	net.Conn
 	set      *connSet
-	counters *counters
+	counters *statsCounters
 	received atomic.Uint64 // bytes read, for detecting a silent connection
 	once     sync.Once
 	closeErr error
 }
 
 // Read implements net.Conn.
-func (c *trackedConn) Read(b []byte) (int, error) {
+func (c *byteCountingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.received.Add(uint64(n))
 	c.counters.bytesRead.Add(uint64(n))
@@ -26,14 +26,14 @@ func (c *trackedConn) Read(b []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *trackedConn) Write(b []byte) (int, error) {
+func (c *byteCountingConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	c.counters.bytesWritten.Add(uint64(n))
 	return n, err
 }
 
 // Close implements net.Conn. Only the first call closes; the others return its error.
-func (c *trackedConn) Close() error {
+func (c *byteCountingConn) Close() error {
 	c.once.Do(func() {
 		c.closeErr = c.Conn.Close()
 		c.set.remove(c)
@@ -47,24 +47,24 @@ var errTooManyConns = errors.New("too many connections")
 // connSet holds every open connection of a Link, so that Close also closes those that Raft owns.
 type connSet struct {
 	mu     sync.Mutex
-	conns  map[*trackedConn]struct{}
+	conns  map[*byteCountingConn]struct{}
 	closed bool
 }
 
 // add starts tracking conn. On error the caller must close conn.
-func (s *connSet) add(conn net.Conn, n *counters) (*trackedConn, error) {
+func (s *connSet) add(conn net.Conn, n *statsCounters) (*byteCountingConn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return nil, ErrClosed
 	}
-	t := &trackedConn{Conn: conn, set: s, counters: n}
+	t := &byteCountingConn{Conn: conn, set: s, counters: n}
 	s.conns[t] = struct{}{}
 	n.connections.Add(1)
 	return t, nil
 }
 
-func (s *connSet) remove(t *trackedConn) {
+func (s *connSet) remove(t *byteCountingConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, t)
@@ -75,7 +75,7 @@ func (s *connSet) remove(t *trackedConn) {
 func (s *connSet) closeAll() {
 	s.mu.Lock()
 	s.closed = true
-	open := make([]*trackedConn, 0, len(s.conns))
+	open := make([]*byteCountingConn, 0, len(s.conns))
 	for t := range s.conns {
 		open = append(open, t)
 	}

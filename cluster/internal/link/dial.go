@@ -24,7 +24,7 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 // authenticatedConn is a connection after its handshake.
 type authenticatedConn struct {
 	conn    net.Conn
-	tracked *trackedConn
+	tracked *byteCountingConn
 	remote  Identity
 }
 
@@ -35,7 +35,7 @@ func (l *Link) connect(ctx context.Context, to Peer, p ConnPurpose, timeout time
 	c, err := l.tryConnect(ctx, to, p, timeout)
 	if err != nil {
 		l.counters.dialErrors.Add(1)
-		if isRejection(err) {
+		if isHandshakeRejection(err) {
 			l.logOutboundRejection(to.Addr, p, err)
 		}
 		err = fmt.Errorf("dial %s: %w", to.Addr, err)
@@ -66,7 +66,7 @@ func (l *Link) tryConnect(
 
 // clientHandshake runs TLS and the dialer's side of the handshake.
 func (l *Link) clientHandshake(
-	ctx context.Context, tracked *trackedConn, to Peer, p ConnPurpose,
+	ctx context.Context, tracked *byteCountingConn, to Peer, p ConnPurpose,
 ) (authenticatedConn, error) {
 	conn, err := l.tlsHandshake(ctx, tracked, true)
 	if err != nil {

@@ -45,12 +45,12 @@ func ConnectForCalls(l *Link, addr string) (net.Conn, error) {
 // ReadMessage reads one handshake message and returns its body and what is left.
 func ReadMessage(b []byte) (body, rest []byte, err error) {
 	r := bytes.NewReader(b)
-	body, err = readMessage(r)
+	body, err = readHandshakeMessage(r)
 	return body, b[len(b)-r.Len():], err
 }
 
 // AppendMessage appends a handshake message.
-func AppendMessage(b, body []byte) []byte { return appendMessage(b, body) }
+func AppendMessage(b, body []byte) []byte { return appendHandshakeMessage(b, body) }
 
 // ReadFrames reads frames until the bytes end and decodes each by its kind.
 func ReadFrames(b []byte, max int) (frames int, err error) {
@@ -92,7 +92,7 @@ func EncodeProof(proof []byte) []byte {
 
 // DecodeVerdict decodes the body of a verdict.
 func DecodeVerdict(body []byte) (admits bool, proof []byte, err error) {
-	v, err := decodeVerdict(body)
+	v, err := decodeHandshakeVerdict(body)
 	return v.reason == admitted, v.proof[:], err
 }
 
@@ -100,14 +100,14 @@ func DecodeVerdict(body []byte) (admits bool, proof []byte, err error) {
 func RetiresAfter() (intervals int, rejects bool) {
 	near, far := net.Pipe()
 	defer far.Close()
-	set := connSet{conns: make(map[*trackedConn]struct{})}
-	tracked, err := set.add(near, &counters{})
+	set := connSet{conns: make(map[*byteCountingConn]struct{})}
+	tracked, err := set.add(near, &statsCounters{})
 	if err != nil {
 		return 0, false
 	}
 	defer tracked.Close()
 	c := newClientConn(&Link{cfg: Config{}.withDefaults()}, newFramedConn(tracked, tracked), Identity{})
-	for intervals = 1; !c.retireIfIdle(); intervals++ {
+	for intervals = 1; !c.stopAcceptingCallsIfIdle(); intervals++ {
 	}
 	_, err = c.send(context.Background(), &pendingCall{}, "m", nil)
 	return intervals, errors.Is(err, errNotSent) && !c.isAlive()

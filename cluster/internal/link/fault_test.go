@@ -84,7 +84,7 @@ func TestCall_AfterServerRestart(t *testing.T) {
 		t.Errorf("error while the server is down = %v, want ErrUnreachable", err)
 	}
 	again := open(t, link.Config{Listen: addr, Identity: as("b", "c1")})
-	again.Handle("echo", link.PurposeRPC, echo)
+	again.RegisterRPCHandler("echo", link.PurposeRPC, echo)
 	again.Serve()
 	testutil.Eventually(t, "calls reach the restarted server", func() bool {
 		_, err := c.Call(bounded(t), addr, link.PurposeRPC, "echo", nil)

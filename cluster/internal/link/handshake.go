@@ -76,47 +76,48 @@ func (g *handshake) prepareKeyAuth(keys [][]byte) error {
 	return nil
 }
 
-// runAsDialer runs the dialer's side. It returns a rejectedError if either side rejects the other.
+// runAsDialer runs the dialer's side. It returns a handshakeRejectedError if either side rejects the other.
 func (g *handshake) runAsDialer(p ConnPurpose, wantNodeID string) (Identity, error) {
 	g.local.purpose, g.expect = p, wantNodeID
 	mine := g.local.encode()
-	if _, err := g.conn.Write(appendMessage(nil, mine)); err != nil {
+	if _, err := g.conn.Write(appendHandshakeMessage(nil, mine)); err != nil {
 		return Identity{}, err
 	}
-	theirs, err := readMessage(g.conn)
+	theirs, err := readHandshakeMessage(g.conn)
 	if err != nil {
 		return Identity{}, err
 	}
 	if g.remote, err = decodeHello(theirs); err != nil {
-		return Identity{}, toVersionRejection(err)
+		return Identity{}, versionErrorToRejection(err)
 	}
 	if g.remote.purpose != p {
 		return Identity{}, errNotHandshake
 	}
 	g.transcript = append(append(g.transcript, mine...), theirs...)
-	response, err := g.readVerdict()
+	response, err := g.readAcceptOrReject()
 	if err != nil {
 		return g.remote.id, err
 	}
-	return g.remote.id, g.finishDial(response)
+	return g.remote.id, g.finishAsDialer(response)
 }
 
-// finishDial verifies the acceptor, sends this side's proof and waits for the final verdict.
-func (g *handshake) finishDial(response handshakeVerdict) error {
+// finishAsDialer verifies the acceptor, sends the dialer's HMAC proof and waits for the acceptor to accept or reject
+// it.
+func (g *handshake) finishAsDialer(response handshakeVerdict) error {
 	v := handshakeVerdict{reason: g.link.authorizePeer(g.local, g.remote, true, g.expect)}
-	if v.reason == admitted && !g.verifyProof(response.proof, acceptorRole) {
+	if v.reason == admitted && !g.verifyKeyProof(response.proof, acceptorRole) {
 		v.reason = rejectProof
 	}
 	if v.reason == admitted {
-		v.proof = g.computeProof(dialerRole)
+		v.proof = g.computeKeyProof(dialerRole)
 	}
-	if _, err := g.conn.Write(appendMessage(nil, v.encode())); err != nil {
+	if _, err := g.conn.Write(appendHandshakeMessage(nil, v.encode())); err != nil {
 		return err
 	}
 	if v.reason != admitted {
 		return g.rejectionError(v.reason)
 	}
-	if _, err := g.readVerdict(); err != nil {
+	if _, err := g.readAcceptOrReject(); err != nil {
 		return err
 	}
 	return g.conn.SetDeadline(time.Time{})
@@ -124,7 +125,7 @@ func (g *handshake) finishDial(response handshakeVerdict) error {
 
 // runAsAcceptor runs the acceptor's side and returns the peer's identity and purpose.
 func (g *handshake) runAsAcceptor() (Identity, ConnPurpose, error) {
-	theirs, err := readMessage(g.conn)
+	theirs, err := readHandshakeMessage(g.conn)
 	if err != nil {
 		return Identity{}, 0, err
 	}
@@ -136,7 +137,7 @@ func (g *handshake) runAsAcceptor() (Identity, ConnPurpose, error) {
 	g.transcript = append(append(g.transcript, theirs...), mine...)
 	v := handshakeVerdict{reason: g.link.authorizePeer(g.local, g.remote, false, "")}
 	if v.reason == admitted {
-		v.proof = g.computeProof(acceptorRole)
+		v.proof = g.computeKeyProof(acceptorRole)
 	}
 	if err := g.sendHello(v); err != nil {
 		return g.remote.id, g.remote.purpose, err
@@ -144,20 +145,20 @@ func (g *handshake) runAsAcceptor() (Identity, ConnPurpose, error) {
 	if v.reason != admitted {
 		return g.remote.id, g.remote.purpose, g.rejectionError(v.reason)
 	}
-	return g.remote.id, g.remote.purpose, g.finishAccept()
+	return g.remote.id, g.remote.purpose, g.finishAsAcceptor()
 }
 
-// finishAccept verifies the dialer's proof and sends the final verdict.
-func (g *handshake) finishAccept() error {
-	response, err := g.readVerdict()
+// finishAsAcceptor verifies the dialer's HMAC proof and sends the final accept or reject message.
+func (g *handshake) finishAsAcceptor() error {
+	response, err := g.readAcceptOrReject()
 	if err != nil {
 		return err
 	}
 	var last handshakeVerdict
-	if !g.verifyProof(response.proof, dialerRole) {
+	if !g.verifyKeyProof(response.proof, dialerRole) {
 		last.reason = rejectProof
 	}
-	if _, err := g.conn.Write(appendMessage(nil, last.encode())); err != nil {
+	if _, err := g.conn.Write(appendHandshakeMessage(nil, last.encode())); err != nil {
 		return err
 	}
 	if last.reason != admitted {
@@ -168,35 +169,36 @@ func (g *handshake) finishAccept() error {
 
 // sendHello sends the acceptor's hello and verdict in one write.
 func (g *handshake) sendHello(v handshakeVerdict) error {
-	b := appendMessage(nil, g.local.encode())
-	_, err := g.conn.Write(appendMessage(b, v.encode()))
+	b := appendHandshakeMessage(nil, g.local.encode())
+	_, err := g.conn.Write(appendHandshakeMessage(b, v.encode()))
 	return err
 }
 
-// readVerdict reads the peer's verdict. A rejection is returned as an error.
-func (g *handshake) readVerdict() (handshakeVerdict, error) {
-	body, err := readMessage(g.conn)
+// readAcceptOrReject reads the peer's verdict. A rejection is returned as an error.
+func (g *handshake) readAcceptOrReject() (handshakeVerdict, error) {
+	body, err := readHandshakeMessage(g.conn)
 	if err != nil {
 		return handshakeVerdict{}, err
 	}
-	v, err := decodeVerdict(body)
+	v, err := decodeHandshakeVerdict(body)
 	if err == nil && v.reason != admitted {
 		err = g.rejectionError(v.reason)
 	}
 	return v, err
 }
 
-// computeProof returns this side's proof, made with the first key, or zeros if certificates are used.
-func (g *handshake) computeProof(role string) (p [proofBytes]byte) {
+// computeKeyProof returns the HMAC that authenticates this side, computed with the first gossip key, or zeros if
+// certificates are used.
+func (g *handshake) computeKeyProof(role string) (p [proofBytes]byte) {
 	if g.local.proof == proofKey {
 		copy(p[:], g.hmac(g.keys[0], role))
 	}
 	return p
 }
 
-// verifyProof reports whether p was made with any key of the keyring. During a rotation the two sides' first keys may
-// differ.
-func (g *handshake) verifyProof(p [proofBytes]byte, role string) bool {
+// verifyKeyProof reports whether the peer's HMAC p matches any of the gossip keys. During a key rotation the two sides
+// may use different keys.
+func (g *handshake) verifyKeyProof(p [proofBytes]byte, role string) bool {
 	if g.local.proof != proofKey {
 		return true
 	}
@@ -216,15 +218,15 @@ func (g *handshake) hmac(key []byte, role string) []byte {
 	return m.Sum(nil)
 }
 
-func (g *handshake) rejectionError(r rejectReason) error {
-	return &rejectedError{reason: r, text: r.message(g.local, g.remote, g.expect, g.link.cfg.KeysFrom)}
+func (g *handshake) rejectionError(r handshakeRejectReason) error {
+	return &handshakeRejectedError{reason: r, text: r.message(g.local, g.remote, g.expect, g.link.cfg.KeysFrom)}
 }
 
 // rejectHello handles a hello that cannot be decoded. It sends a version rejection to a peer of another version, and
 // nothing otherwise.
 func (g *handshake) rejectHello(err error) error {
-	rejected := toVersionRejection(err)
-	if isRejection(rejected) {
+	rejected := versionErrorToRejection(err)
+	if isHandshakeRejection(rejected) {
 		if err := g.sendHello(handshakeVerdict{reason: rejectVersion}); err != nil {
 			return err
 		}
@@ -232,11 +234,11 @@ func (g *handshake) rejectHello(err error) error {
 	return rejected
 }
 
-// toVersionRejection converts a versionError to a rejection and returns other errors unchanged.
-func toVersionRejection(err error) error {
-	var v versionError
+// versionErrorToRejection converts a unsupportedVersionError to a rejection and returns other errors unchanged.
+func versionErrorToRejection(err error) error {
+	var v unsupportedVersionError
 	if errors.As(err, &v) {
-		return &rejectedError{reason: rejectVersion, text: v.Error()}
+		return &handshakeRejectedError{reason: rejectVersion, text: v.Error()}
 	}
 	return err
 }

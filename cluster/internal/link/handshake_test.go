@@ -35,8 +35,8 @@ func openPair(t *testing.T, server, client link.Config) pair {
 	p := pair{serverLog: &logBuffer{}, clientLog: &logBuffer{}}
 	server.Logger, client.Logger = p.serverLog.logger(), p.clientLog.logger()
 	p.server, p.client = open(t, server), open(t, client)
-	p.server.Handle("echo", link.PurposeRPC, echo)
-	p.server.Handle("echo", link.PurposeBootstrap, echo)
+	p.server.RegisterRPCHandler("echo", link.PurposeRPC, echo)
+	p.server.RegisterRPCHandler("echo", link.PurposeBootstrap, echo)
 	p.server.Serve()
 	return p
 }

@@ -24,10 +24,10 @@ const (
 // errNotHandshake means that the data is not a handshake of this protocol.
 var errNotHandshake = errors.New("not a Hydrastore peer handshake: check that the address is a peer port")
 
-// versionError is the peer's unsupported handshake version.
-type versionError uint16
+// unsupportedVersionError is the peer's unsupported handshake version.
+type unsupportedVersionError uint16
 
-func (v versionError) Error() string {
+func (v unsupportedVersionError) Error() string {
 	return fmt.Sprintf("the peer uses protocol version %d, this node %d: run releases that are at most one apart",
 		uint16(v), protocolVersion)
 }
@@ -71,14 +71,14 @@ func (h *helloMessage) encode() []byte {
 	return append(b, h.id.ClusterID...)
 }
 
-// decodeHello decodes an untrusted hello. It returns a versionError for another version.
+// decodeHello decodes an untrusted hello. It returns a unsupportedVersionError for another version.
 func decodeHello(body []byte) (helloMessage, error) {
 	var h helloMessage
 	if len(body) < 3 || body[0] != kindHello {
 		return h, errNotHandshake
 	}
 	if v := binary.BigEndian.Uint16(body[1:]); v != protocolVersion {
-		return h, versionError(v)
+		return h, unsupportedVersionError(v)
 	}
 	body = body[3:]
 	if len(body) < 2+nonceBytes {
@@ -111,7 +111,7 @@ func cutLengthPrefixed(b []byte) (s string, rest []byte, ok bool) {
 
 // handshakeVerdict accepts or rejects the peer. With key authentication it carries the sender's proof.
 type handshakeVerdict struct {
-	reason rejectReason
+	reason handshakeRejectReason
 	proof  [proofBytes]byte
 }
 
@@ -119,25 +119,25 @@ func (v *handshakeVerdict) encode() []byte {
 	return append([]byte{kindVerdict, byte(v.reason)}, v.proof[:]...)
 }
 
-func decodeVerdict(body []byte) (handshakeVerdict, error) {
+func decodeHandshakeVerdict(body []byte) (handshakeVerdict, error) {
 	var v handshakeVerdict
 	if len(body) != 2+proofBytes || body[0] != kindVerdict {
 		return v, errNotHandshake
 	}
-	v.reason = rejectReason(body[1])
+	v.reason = handshakeRejectReason(body[1])
 	copy(v.proof[:], body[2:])
 	return v, nil
 }
 
-// appendMessage appends body with its prefix to b.
-func appendMessage(b, body []byte) []byte {
+// appendHandshakeMessage appends body with its prefix to b.
+func appendHandshakeMessage(b, body []byte) []byte {
 	b = append(b, magic...)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(body)))
 	return append(b, body...)
 }
 
-// readMessage reads exactly one message, because the bytes after it belong to Raft or RPC.
-func readMessage(r io.Reader) ([]byte, error) {
+// readHandshakeMessage reads exactly one message, because the bytes after it belong to Raft or RPC.
+func readHandshakeMessage(r io.Reader) ([]byte, error) {
 	var prefix [prefixBytes]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
 		return nil, err

@@ -11,20 +11,20 @@ import (
 // behind a large batch.
 const bulkBytes = 16 << 10
 
-// maxLanes is the number of lanes at which unconnected ones are dropped.
+// maxLanes is the number of pooledPeerConn entries at which those without an open connection are dropped.
 const maxLanes = 1024
 
-// sharedConnKey identifies a shared connection. Calls that expect different nodes never share one.
-type sharedConnKey struct {
+// pooledPeerConnKey identifies a shared connection. Calls that expect different nodes never share one.
+type pooledPeerConnKey struct {
 	to      Peer
 	purpose ConnPurpose
 	bulk    bool
 }
 
-// sharedConn holds at most one connection and runs at most one dial at a time.
-type sharedConn struct {
+// pooledPeerConn holds at most one connection and runs at most one dial at a time.
+type pooledPeerConn struct {
 	link *Link
-	key  sharedConnKey
+	key  pooledPeerConnKey
 
 	mu       sync.Mutex
 	conn     *clientConn
@@ -33,15 +33,15 @@ type sharedConn struct {
 	failedAt time.Time    // zero unless the last attempt failed
 }
 
-// dialAttempt is one dial, shared by all callers of a lane.
+// dialAttempt is one dial, shared by all callers that wait for the same pooledPeerConn.
 type dialAttempt struct {
 	done chan struct{} // closed when conn and err are set
 	conn *clientConn
 	err  error
 }
 
-// sharedConnFor returns the lane for key, creating it if necessary.
-func (l *Link) sharedConnFor(key sharedConnKey) *sharedConn {
+// pooledPeerConnFor returns the pooledPeerConn for key, creating it if necessary.
+func (l *Link) pooledPeerConnFor(key pooledPeerConnKey) *pooledPeerConn {
 	l.lanesMu.Lock()
 	defer l.lanesMu.Unlock()
 	if n := l.lanes[key]; n != nil {
@@ -50,12 +50,12 @@ func (l *Link) sharedConnFor(key sharedConnKey) *sharedConn {
 	if len(l.lanes) >= maxLanes {
 		l.dropUnusedConns()
 	}
-	n := &sharedConn{link: l, key: key}
+	n := &pooledPeerConn{link: l, key: key}
 	l.lanes[key] = n
 	return n
 }
 
-// dropUnusedConns drops the lanes without a connection. The caller holds lanesMu.
+// dropUnusedConns drops the pooledPeerConn entries that have no open connection. The caller holds lanesMu.
 func (l *Link) dropUnusedConns() {
 	for key, n := range l.lanes {
 		if n.isUnused() {
@@ -64,7 +64,7 @@ func (l *Link) dropUnusedConns() {
 	}
 }
 
-func (n *sharedConn) isUnused() bool {
+func (n *pooledPeerConn) isUnused() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.conn == nil && n.attempt == nil
@@ -72,7 +72,7 @@ func (n *sharedConn) isUnused() bool {
 
 // getOrDial returns a live connection, dialing if necessary. Within DialBackoff of a failed dial it returns that error
 // immediately.
-func (n *sharedConn) getOrDial(ctx context.Context) (*clientConn, error) {
+func (n *pooledPeerConn) getOrDial(ctx context.Context) (*clientConn, error) {
 	n.mu.Lock()
 	if n.conn != nil && n.conn.isAlive() {
 		defer n.mu.Unlock()
@@ -84,7 +84,7 @@ func (n *sharedConn) getOrDial(ctx context.Context) (*clientConn, error) {
 			return nil, n.failure
 		}
 		n.attempt = &dialAttempt{done: make(chan struct{})}
-		if err := n.link.spawn(n.dial); err != nil {
+		if err := n.link.goBackground(n.dial); err != nil {
 			n.attempt = nil
 			n.mu.Unlock()
 			return nil, err
@@ -100,9 +100,9 @@ func (n *sharedConn) getOrDial(ctx context.Context) (*clientConn, error) {
 	}
 }
 
-// dial opens the lane's connection. It uses the Link's context, because the caller that started it may cancel before
-// the others.
-func (n *sharedConn) dial() {
+// dial opens the shared connection. It uses the Link's context, because the caller that started the dial may cancel
+// while others still wait.
+func (n *pooledPeerConn) dial() {
 	conn, err := n.link.dialClientConn(n.link.ctx, n.key)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -119,8 +119,8 @@ func (n *sharedConn) dial() {
 	close(a.done)
 }
 
-// drop removes a closed connection from the lane.
-func (n *sharedConn) drop(conn *clientConn) {
+// drop clears n's reference to conn, which has closed.
+func (n *pooledPeerConn) drop(conn *clientConn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.conn == conn {
@@ -129,7 +129,7 @@ func (n *sharedConn) drop(conn *clientConn) {
 }
 
 // dialClientConn connects, runs the handshake and prepares the connection for calls.
-func (l *Link) dialClientConn(ctx context.Context, key sharedConnKey) (*clientConn, error) {
+func (l *Link) dialClientConn(ctx context.Context, key pooledPeerConnKey) (*clientConn, error) {
 	c, err := l.connect(ctx, key.to, key.purpose, l.cfg.DialTimeout)
 	if err != nil {
 		return nil, err

@@ -184,7 +184,7 @@ func TestClose_ReportsStuckHandlers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Handle("block", link.PurposeRPC, block)
+	s.RegisterRPCHandler("block", link.PurposeRPC, block)
 	s.Serve()
 	c := open(t, link.Config{Identity: as("a", "c1")})
 	results := occupy(t, s, c, 1)

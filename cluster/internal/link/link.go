@@ -14,13 +14,13 @@ import (
 
 // Handler serves one call. It runs on its own goroutine and owns payload; the returned bytes are copied before the
 // goroutine exits. from is the peer's authenticated identity. ctx is done when the caller's deadline passes, the caller
-// cancels, the connection is lost, or the Link closes. Return the result of Error to send a stable code. A panic
+// cancels, the connection is lost, or the Link closes. Return an error from NewCallError to send a stable code. A panic
 // crashes the process.
 type Handler func(ctx context.Context, from Identity, payload []byte) ([]byte, error)
 
-// InlineHandler serves a call from memory. It runs on the connection's reader goroutine, so it must not block. It must
-// not retain payload and cannot return an error: if ok is false, the method's Handler serves the call.
-type InlineHandler func(from Identity, payload []byte) (response []byte, ok bool)
+// NonBlockingHandler serves a call from memory. It runs on the connection's reader goroutine, so it must not block. It
+// must not retain payload and cannot return an error: if ok is false, the method's Handler serves the call.
+type NonBlockingHandler func(from Identity, payload []byte) (response []byte, ok bool)
 
 // closeGrace is how long Close waits for handlers to respond after canceling their contexts.
 const closeGrace = time.Second
@@ -33,8 +33,8 @@ type Link struct {
 	certs    tlsProvider
 	streams  *raftStreamLayer
 	methods  map[ConnPurpose]map[string]Handler // read-only once serving
-	inline   map[string]InlineHandler           // of PurposeRPC; read-only once serving
-	counters counters
+	inline   map[string]NonBlockingHandler      // of PurposeRPC; read-only once serving
+	counters statsCounters
 	logLimit loglimit.Limiter
 	accepted *connlimit.Limiter // evicts unauthenticated connections when full
 	conns    connSet
@@ -43,10 +43,10 @@ type Link struct {
 	cancel    context.CancelFunc
 	grace     time.Duration  // closeGrace; longer in tests
 	abandoned chan struct{}  // closed when Close stops waiting for handlers
-	wg        sync.WaitGroup // all goroutines except handlers; added to under mu while not closed
+	wg        sync.WaitGroup // tracks all goroutines except handlers; Add only under mu, before Close
 
 	lanesMu sync.Mutex // lock order: lanesMu, lane.mu, mu
-	lanes   map[sharedConnKey]*sharedConn
+	lanes   map[pooledPeerConnKey]*pooledPeerConn
 
 	mu      sync.Mutex
 	serving bool
@@ -62,13 +62,13 @@ func Open(cfg Config) (*Link, error) {
 	l := &Link{
 		cfg:       cfg.withDefaults(),
 		methods:   map[ConnPurpose]map[string]Handler{PurposeRPC: {}, PurposeBootstrap: {}},
-		inline:    map[string]InlineHandler{},
+		inline:    map[string]NonBlockingHandler{},
 		grace:     closeGrace,
 		abandoned: make(chan struct{}),
-		lanes:     make(map[sharedConnKey]*sharedConn),
+		lanes:     make(map[pooledPeerConnKey]*pooledPeerConn),
 		servers:   make(map[*serverConn]struct{}),
 	}
-	l.conns = connSet{conns: make(map[*trackedConn]struct{})}
+	l.conns = connSet{conns: make(map[*byteCountingConn]struct{})}
 	l.accepted = connlimit.New(connlimit.Limits{Total: l.cfg.MaxConns})
 	l.streams = &raftStreamLayer{link: l, arrived: make(chan net.Conn, raftBacklog), closed: newOnceChan()}
 	var err error
@@ -86,9 +86,9 @@ func Open(cfg Config) (*Link, error) {
 // Addr returns the advertised host:port, or "" if no port is open.
 func (l *Link) Addr() string { return l.addr }
 
-// Handle registers h for calls of method on connections of purpose p. It must be called before Serve. It panics on a
-// duplicate registration, and for PurposeRaft, which carries no calls.
-func (l *Link) Handle(method string, p ConnPurpose, h Handler) {
+// RegisterRPCHandler registers h for calls of method on connections of purpose p. It must be called before Serve. It
+// panics on a duplicate registration, and for PurposeRaft, which carries no calls.
+func (l *Link) RegisterRPCHandler(method string, p ConnPurpose, h Handler) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	methods := l.methods[p]
@@ -105,8 +105,9 @@ func (l *Link) Handle(method string, p ConnPurpose, h Handler) {
 	methods[method] = h
 }
 
-// HandleInline registers h to be tried before the Handler of an RPC method. It must be called before Serve.
-func (l *Link) HandleInline(method string, h InlineHandler) {
+// RegisterNonBlockingRPCHandler registers h to be tried before the Handler of an RPC method. It must be called before
+// Serve.
+func (l *Link) RegisterNonBlockingRPCHandler(method string, h NonBlockingHandler) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.serving {
@@ -128,8 +129,8 @@ func (l *Link) Serve() {
 	}
 }
 
-// spawn runs f as a goroutine that Close waits for.
-func (l *Link) spawn(f func()) error {
+// goBackground runs f as a goroutine that Close waits for.
+func (l *Link) goBackground(f func()) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -167,14 +168,14 @@ func (l *Link) Close() error {
 	l.mu.Unlock()
 
 	l.cancel()
-	err := errors.Join(l.stopListening(), l.streams.Close(), l.drainServers(servers))
+	err := errors.Join(l.stopListening(), l.streams.Close(), l.drainInboundConns(servers))
 	l.conns.closeAll()
 	l.wg.Wait()
 	return err
 }
 
-// drainServers cancels running handlers and gives them l.grace to respond.
-func (l *Link) drainServers(servers []*serverConn) error {
+// drainInboundConns cancels running handlers and gives them l.grace to respond.
+func (l *Link) drainInboundConns(servers []*serverConn) error {
 	defer close(l.abandoned)
 	for _, s := range servers {
 		s.cancelAll()
@@ -201,7 +202,7 @@ func (l *Link) drainServers(servers []*serverConn) error {
 	return nil
 }
 
-// onceChan is a channel that may be closed more than once.
+// onceChan wraps a channel so that closing it repeatedly is safe.
 type onceChan struct {
 	ch   chan struct{}
 	once sync.Once

@@ -61,12 +61,13 @@ func (l *Link) acceptLoop() {
 			}
 			continue
 		}
-		l.admitConn(raw)
+		l.startInboundHandshake(raw)
 	}
 }
 
-// admitConn starts the handshake of an accepted connection. At the limit, it evicts an unauthenticated connection.
-func (l *Link) admitConn(raw net.Conn) {
+// startInboundHandshake starts the handshake of an accepted connection. At the limit, it evicts an unauthenticated
+// connection.
+func (l *Link) startInboundHandshake(raw net.Conn) {
 	limited := l.accepted.Add(socket.New(raw))
 	if limited == nil {
 		l.counters.handshakesRejected.Add(1)
@@ -78,13 +79,13 @@ func (l *Link) admitConn(raw net.Conn) {
 		limited.Close()
 		return
 	}
-	if err := l.spawn(func() { l.serveConn(limited, tracked) }); err != nil {
+	if err := l.goBackground(func() { l.serveConn(limited, tracked) }); err != nil {
 		tracked.Close()
 	}
 }
 
 // serveConn runs the handshake and then serves the connection according to its purpose.
-func (l *Link) serveConn(limited *connlimit.Conn, tracked *trackedConn) {
+func (l *Link) serveConn(limited *connlimit.Conn, tracked *byteCountingConn) {
 	conn, from, purpose, err := l.serverHandshake(tracked)
 	if err != nil {
 		tracked.Close() // err takes precedence
@@ -104,7 +105,7 @@ func (l *Link) serveConn(limited *connlimit.Conn, tracked *trackedConn) {
 }
 
 // serverHandshake runs TLS and the acceptor's side of the handshake.
-func (l *Link) serverHandshake(tracked *trackedConn) (net.Conn, Identity, ConnPurpose, error) {
+func (l *Link) serverHandshake(tracked *byteCountingConn) (net.Conn, Identity, ConnPurpose, error) {
 	conn, err := l.tlsHandshake(l.ctx, tracked, false)
 	if err != nil {
 		return nil, Identity{}, 0, err
@@ -150,7 +151,7 @@ func (l *Link) logInboundRejection(remote net.Addr, from Identity, err error) {
 	if l.ctx.Err() != nil || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed) {
 		return
 	}
-	var rejected *rejectedError
+	var rejected *handshakeRejectedError
 	if errors.As(err, &rejected) && rejected.reason == rejectNotJoined {
 		l.logLimit.Log(l.cfg.Logger, slog.LevelInfo, "accepted: "+handshakeErrorKind(err),
 			"a node connected before both were in the same cluster, which is normal during a join",
@@ -172,7 +173,7 @@ func (l *Link) logOutboundRejection(addr string, p ConnPurpose, err error) {
 // handshakeErrorKind classifies a handshake error for rate limiting. It omits the error text, which the peer can
 // influence.
 func handshakeErrorKind(err error) string {
-	var rejected *rejectedError
+	var rejected *handshakeRejectedError
 	if errors.As(err, &rejected) {
 		return fmt.Sprint("rejection ", rejected.reason)
 	}

@@ -12,10 +12,11 @@ import (
 func TestInlineHandler_FallsBackToHandler(t *testing.T) {
 	t.Parallel()
 	server := open(t, link.Config{Identity: as("b", "c1")})
-	server.Handle("query", link.PurposeRPC, func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) {
-		return append([]byte("slow "), payload...), nil
-	})
-	server.HandleInline("query", func(from link.Identity, payload []byte) ([]byte, bool) {
+	server.RegisterRPCHandler("query", link.PurposeRPC,
+		func(_ context.Context, _ link.Identity, payload []byte) ([]byte, error) {
+			return append([]byte("slow "), payload...), nil
+		})
+	server.RegisterNonBlockingRPCHandler("query", func(from link.Identity, payload []byte) ([]byte, bool) {
 		return append([]byte("quick "), payload...), from.NodeID == "a" && payload[0]%2 == 0
 	})
 	server.Serve()

@@ -13,7 +13,7 @@ type serverConn struct {
 	link    *Link
 	from    Identity
 	methods map[string]Handler // of the connection's purpose; read-only
-	inline  map[string]InlineHandler
+	inline  map[string]NonBlockingHandler
 
 	// Guarded by wire.mu.
 	running map[uint64]*callContext // by call id
@@ -88,7 +88,7 @@ func (s *serverConn) handleRequest(f frame) error {
 		s.rejectCall(f.id, CodeNoMethod, "unknown method; the peer may run another release")
 		return nil
 	}
-	if s.serveInline(f.id, string(method), payload) {
+	if s.tryServeNonBlocking(f.id, string(method), payload) {
 		return nil
 	}
 	call := &callContext{}
@@ -107,8 +107,8 @@ func (s *serverConn) handleRequest(f frame) error {
 	return nil
 }
 
-// serveInline tries to serve a call on the reader goroutine and reports whether it did.
-func (s *serverConn) serveInline(id uint64, method string, payload []byte) bool {
+// tryServeNonBlocking tries to serve a call on the reader goroutine and reports whether it did.
+func (s *serverConn) tryServeNonBlocking(id uint64, method string, payload []byte) bool {
 	h := s.inline[method]
 	if h == nil {
 		return false
@@ -123,15 +123,15 @@ func (s *serverConn) serveInline(id uint64, method string, payload []byte) bool 
 		return false // the regular path handles these cases
 	}
 	s.link.counters.callsServed.Add(1)
-	s.appendResponse(id, response, len(s.running) == 0 && s.reader.Buffered() == 0)
+	s.queueResponseLocked(id, response, len(s.running) == 0 && s.reader.Buffered() == 0)
 	return true
 }
 
-// appendResponse queues a response. The caller holds mu.
-func (s *serverConn) appendResponse(id uint64, response []byte, direct bool) {
+// queueResponseLocked queues a response. The caller holds mu.
+func (s *serverConn) queueResponseLocked(id uint64, response []byte, writeDirectly bool) {
 	before := len(s.buf)
 	s.buf = append(appendFrameHeader(s.buf, frameResponse, id, len(response)), response...)
-	s.scheduleWrite(before, direct)
+	s.writeOrWakeWriter(before, writeDirectly)
 }
 
 // registerCall registers a call. A non-empty code is the reason for rejecting it.
@@ -174,24 +174,24 @@ func (s *serverConn) reply(id uint64, response []byte, err error) {
 	}
 	direct := len(s.running) <= 1
 	if err == nil {
-		s.appendResponse(id, response, direct)
+		s.queueResponseLocked(id, response, direct)
 		return
 	}
 	before := len(s.buf)
 	s.buf = appendError(s.buf, frameFailure, id, toCallError(err))
-	s.scheduleWrite(before, direct)
+	s.writeOrWakeWriter(before, direct)
 }
 
 // removeCall removes a finished call. The caller holds mu.
 func (s *serverConn) removeCall(id uint64) {
 	delete(s.running, id)
 	if s.closing && len(s.running) == 0 {
-		s.signalIdle()
+		s.signalNoActiveCalls()
 	}
 }
 
-// signalIdle closes idle once. The caller holds mu.
-func (s *serverConn) signalIdle() {
+// signalNoActiveCalls closes idle once. The caller holds mu.
+func (s *serverConn) signalNoActiveCalls() {
 	select {
 	case <-s.idle:
 	default:
@@ -203,7 +203,7 @@ func (s *serverConn) signalIdle() {
 // caller holds mu, which is released while waiting.
 func (s *serverConn) awaitBufferSpace() bool {
 	for !s.closed && s.isBufferFull() {
-		space := s.bufferSpaceChan()
+		space := s.bufferSpaceAvailable()
 		s.mu.Unlock()
 		<-space
 		s.mu.Lock()
@@ -211,8 +211,8 @@ func (s *serverConn) awaitBufferSpace() bool {
 	return !s.closed
 }
 
-// rejectCall responds that a call was not executed. It blocks the reader if the dialer exceeds its limit and reads no
-// responses.
+// rejectCall responds that a call was not executed. It blocks the reading goroutine if the peer sends too many calls
+// and does not read the responses.
 func (s *serverConn) rejectCall(id uint64, code, message string) {
 	s.link.counters.callsRejected.Add(1)
 	s.mu.Lock()
@@ -222,7 +222,7 @@ func (s *serverConn) rejectCall(id uint64, code, message string) {
 	}
 	before := len(s.buf)
 	s.buf = appendError(s.buf, frameRejection, id, &CallError{Code: code, Message: message})
-	s.scheduleWrite(before, false)
+	s.writeOrWakeWriter(before, false)
 }
 
 // cancelCall cancels the context of an abandoned call. An unknown id means that the call has already finished.
@@ -244,7 +244,7 @@ func (s *serverConn) cancelAll() {
 		calls = append(calls, call)
 	}
 	if len(calls) == 0 {
-		s.signalIdle()
+		s.signalNoActiveCalls()
 	}
 	s.mu.Unlock()
 	for _, call := range calls {

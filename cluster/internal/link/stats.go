@@ -17,8 +17,8 @@ type Stats struct {
 	HandlersRunning         int64  // handlers currently running
 }
 
-// counters backs Stats.
-type counters struct {
+// statsCounters backs Stats.
+type statsCounters struct {
 	bytesRead, bytesWritten                    atomic.Uint64
 	callsSent, callsUnreachable, callsUnknown  atomic.Uint64
 	callsServed, callsRejected                 atomic.Uint64

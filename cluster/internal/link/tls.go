@@ -15,25 +15,25 @@ import (
 // sanPrefix followed by the cluster name is the SAN that every node's certificate must have.
 const sanPrefix = "node."
 
-// fileTLS holds the operator's certificates and reloads them when a file changes.
-type fileTLS struct {
+// certFileTLSProvider holds the operator's certificates and reloads them when a file changes.
+type certFileTLSProvider struct {
 	files  TLSFiles
 	san    string
 	config *tlsreload.Reloader[*tls.Config] // serves both sides
 }
 
-// loadFileTLS reads the files for the first time.
-func loadFileTLS(files TLSFiles, clusterName string, logger *slog.Logger) (*fileTLS, error) {
-	c := &fileTLS{files: files, san: sanPrefix + clusterName}
+// loadCertFileTLSProvider reads the files for the first time.
+func loadCertFileTLSProvider(files TLSFiles, clusterName string, logger *slog.Logger) (*certFileTLSProvider, error) {
+	c := &certFileTLSProvider{files: files, san: sanPrefix + clusterName}
 	var err error
 	c.config, err = tlsreload.New([]string{files.CA, files.Cert, files.Key}, c.load, logger)
 	return c, err
 }
 
-func (c *fileTLS) tlsConfig() *tls.Config { return c.config.Current() }
+func (c *certFileTLSProvider) tlsConfig() *tls.Config { return c.config.Current() }
 
 // load builds the client and server TLS configuration from the files.
-func (c *fileTLS) load() (*tls.Config, error) {
+func (c *certFileTLSProvider) load() (*tls.Config, error) {
 	pem, err := os.ReadFile(c.files.CA)
 	if err != nil {
 		return nil, fmt.Errorf("read peer CA: %w", err)
@@ -63,7 +63,7 @@ func (c *fileTLS) load() (*tls.Config, error) {
 }
 
 // verifySAN checks the cluster name in the peer's certificate, on both sides. The chain is already verified.
-func (c *fileTLS) verifySAN(s tls.ConnectionState) error {
+func (c *certFileTLSProvider) verifySAN(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return errors.New("the peer presented no certificate")
 	}
@@ -74,9 +74,9 @@ func (c *fileTLS) verifySAN(s tls.ConnectionState) error {
 const alertOp = "remote error"
 
 // verifyPeer does nothing, because TLS has already verified the chain and the SAN.
-func (c *fileTLS) verifyPeer(tls.ConnectionState) error { return nil }
+func (c *certFileTLSProvider) verifyPeer(tls.ConnectionState) error { return nil }
 
-func (c *fileTLS) explainError(err error) error {
+func (c *certFileTLSProvider) explainError(err error) error {
 	var (
 		remote *net.OpError
 		cert   *tls.CertificateVerificationError
@@ -86,7 +86,7 @@ func (c *fileTLS) explainError(err error) error {
 	case errors.As(err, &cert) && isSelfSigned(cert.UnverifiedCertificates):
 		return errPeerHasNoCertificates
 	case errors.As(err, &cert), errors.As(err, &name), errors.As(err, &remote) && remote.Op == alertOp:
-		return &rejectedError{reason: rejectProof,
+		return &handshakeRejectedError{reason: rejectProof,
 			text: fmt.Sprintf("both nodes need a certificate that names %s, signed by the CA in %s: %v", c.san, c.files.CA, err)}
 	}
 	return explainNonTLSError(err)

@@ -20,8 +20,8 @@ const (
 	coalesceBytes = 16 << 10
 	// writeTimeout limits one write. A peer that reads nothing for that long is considered dead.
 	writeTimeout = 30 * time.Second
-	// clientSilentIntervals and serverSilentIntervals are the ping intervals without received data after which a
-	// connection is closed. Only the dialer sends pings, one per interval.
+	// clientSilentIntervals and serverSilentIntervals are how many ping intervals may pass without received data before
+	// that side closes the connection. Only the client sends pings, one per interval.
 	clientSilentIntervals = 4
 	serverSilentIntervals = 30
 )
@@ -31,29 +31,29 @@ var errPeerTimeout = errors.New("the peer stopped responding: connection closed"
 
 // framedConn is a connection that carries frames. Senders append to a buffer under mu and one goroutine writes it, so
 // that under load many frames share one system call. A lone sender writes directly, which avoids waking that goroutine.
-// The owner of the wire does the reading.
+// Reading is left to the clientConn or serverConn that owns it.
 type framedConn struct {
 	conn    net.Conn
-	tracked *trackedConn // underlies conn and counts its bytes
+	tracked *byteCountingConn // underlies conn and counts its bytes
 	reader  *bufio.Reader
 	stopped chan struct{} // closed by the first fail
 	written chan struct{} // closed when the writer has exited
 
 	mu            sync.Mutex
-	work          sync.Cond     // on mu: signals data in buf, flushing or closed
+	work          sync.Cond     // uses mu; wakes the writer when buf has data, or on flush or close
 	buf           []byte        // frames not yet given to the writer
 	queued        uint64        // total bytes appended
 	sent          uint64        // total bytes accepted by the kernel
 	spaceFreed    chan struct{} // created by the first waiter, closed when space is available
 	writing       bool          // a goroutine is writing to conn without holding mu
 	spare         []byte        // replaces buf during a write
-	writeDeadline time.Time     // of conn; owned by the goroutine that is writing
+	writeDeadline time.Time     // current write deadline of conn; owned by the goroutine that is writing
 	flushing      bool          // the writer exits when buf is empty
 	closed        bool
 	err           error // why it closed
 }
 
-func newFramedConn(conn net.Conn, tracked *trackedConn) *framedConn {
+func newFramedConn(conn net.Conn, tracked *byteCountingConn) *framedConn {
 	w := &framedConn{
 		conn:    conn,
 		tracked: tracked,
@@ -65,7 +65,7 @@ func newFramedConn(conn net.Conn, tracked *trackedConn) *framedConn {
 	return w
 }
 
-// closeWithError closes the wire with err. Only the first call has an effect.
+// closeWithError closes the connection and records err as the cause. Only the first call has an effect.
 func (w *framedConn) closeWithError(err error) {
 	w.mu.Lock()
 	if w.closed {
@@ -80,7 +80,7 @@ func (w *framedConn) closeWithError(err error) {
 	w.tracked.Close() // interrupts pending I/O; no TLS close_notify is needed
 }
 
-// flushAndClose lets the writer write what is queued and then close the wire.
+// flushAndClose makes the writer goroutine send the queued frames and then close the connection.
 func (w *framedConn) flushAndClose() {
 	w.mu.Lock()
 	w.flushing = true
@@ -88,8 +88,8 @@ func (w *framedConn) flushAndClose() {
 	w.mu.Unlock()
 }
 
-// bufferSpaceChan returns a channel that is closed when space is available. The caller holds mu.
-func (w *framedConn) bufferSpaceChan() <-chan struct{} {
+// bufferSpaceAvailable returns a channel that is closed when space is available. The caller holds mu.
+func (w *framedConn) bufferSpaceAvailable() <-chan struct{} {
 	if w.spaceFreed == nil {
 		w.spaceFreed = make(chan struct{})
 	}
@@ -107,14 +107,14 @@ func (w *framedConn) signalBufferSpace() {
 // isBufferFull reports whether senders must wait. The caller holds mu.
 func (w *framedConn) isBufferFull() bool { return len(w.buf) >= maxQueuedBytes }
 
-// scheduleWrite accounts for frames just appended to buf and gets them written. before is the previous len(buf). If
-// direct is true, no other sender is expected and the caller may block on the socket, so it writes the frames itself.
-// The caller holds mu, which is released while writing.
-func (w *framedConn) scheduleWrite(prevLen int, direct bool) {
+// writeOrWakeWriter counts the frames just appended to buf and wakes the writer goroutine. prevLen is len(buf) before
+// the append. If direct is true, it writes the frames itself instead: no other sender is expected and the caller may
+// block on the socket. The caller holds mu, which is released while writing.
+func (w *framedConn) writeOrWakeWriter(prevLen int, writeDirectly bool) {
 	w.queued += uint64(len(w.buf) - prevLen)
 	switch {
 	case prevLen > 0: // the writer was already signaled
-	case direct && !w.writing && !w.closed:
+	case writeDirectly && !w.writing && !w.closed:
 		if err := w.writeQueued(); err != nil {
 			w.mu.Unlock()
 			w.closeWithError(err)
@@ -144,7 +144,8 @@ func (w *framedConn) writeQueued() error {
 	return err
 }
 
-// write extends the deadline only occasionally, because that costs as much as copying a frame.
+// write writes b to the connection. It extends the write deadline only occasionally, because setting it costs as much
+// as copying a frame.
 func (w *framedConn) write(b []byte) (int, error) {
 	if now := time.Now(); w.writeDeadline.Sub(now) < writeTimeout/2 {
 		w.writeDeadline = now.Add(writeTimeout)
@@ -165,14 +166,15 @@ func (w *framedConn) sendControlFrame(kind byte, id uint64) {
 	}
 	before := len(w.buf)
 	w.buf = appendFrameHeader(w.buf, kind, id, 0)
-	w.scheduleWrite(before, false)
+	w.writeOrWakeWriter(before, false)
 }
 
-// writeLoop writes queued frames until the wire is closed or flushed. Nothing is written after it returns.
+// writeLoop writes queued frames until the connection is closed or flushAndClose has drained the queue. Nothing is
+// written after it returns.
 func (w *framedConn) writeLoop() {
 	defer close(w.written)
 	w.mu.Lock()
-	for w.awaitFrames() {
+	for w.awaitFramesToWrite() {
 		if err := w.writeQueued(); err != nil {
 			w.mu.Unlock()
 			w.closeWithError(err)
@@ -183,9 +185,9 @@ func (w *framedConn) writeLoop() {
 	w.closeWithError(ErrClosed)
 }
 
-// awaitFrames waits until there is data and no write is in progress. It returns false if the writer should exit. The
-// caller holds mu, which is released while waiting.
-func (w *framedConn) awaitFrames() bool {
+// awaitFramesToWrite waits until there is data and no write is in progress. It returns false if the writer should exit.
+// The caller holds mu, which is released while waiting.
+func (w *framedConn) awaitFramesToWrite() bool {
 	for w.writing || len(w.buf) == 0 && !w.closed && !w.flushing {
 		w.work.Wait()
 	}
@@ -200,10 +202,13 @@ func (w *framedConn) awaitFrames() bool {
 	return !w.closed && len(w.buf) > 0
 }
 
-// watchLiveness closes the wire after silence intervals without received data. If probe is set, it pings the peer in
-// each of them. It counts intervals rather than time, so a process that was suspended for a minute sees only one silent
-// interval. retire is called once per interval and reports whether to close the wire as idle.
-func (w *framedConn) watchLiveness(interval time.Duration, silence int, probe bool, retire func() bool) {
+// watchLiveness closes the connection when no data has arrived for the number of intervals given by silence. If probe
+// is set, it pings the peer in each silent interval. It counts intervals rather than time, so a process that was
+// suspended for a minute sees only one silent interval. retire is called once per interval and reports whether to close
+// the connection as idle.
+func (w *framedConn) watchLiveness(
+	interval time.Duration, maxSilentIntervals int, sendPings bool, closeIfIdle func() bool,
+) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	last, silent := w.tracked.received.Load(), 0
@@ -213,7 +218,7 @@ func (w *framedConn) watchLiveness(interval time.Duration, silence int, probe bo
 			return
 		case <-ticker.C:
 		}
-		if retire() {
+		if closeIfIdle() {
 			w.closeWithError(errIdle)
 			return
 		}
@@ -221,11 +226,11 @@ func (w *framedConn) watchLiveness(interval time.Duration, silence int, probe bo
 			last, silent = now, 0
 			continue
 		}
-		if silent++; silent >= silence {
+		if silent++; silent >= maxSilentIntervals {
 			w.closeWithError(errPeerTimeout)
 			return
 		}
-		if probe {
+		if sendPings {
 			w.sendControlFrame(framePing, 0)
 		}
 	}

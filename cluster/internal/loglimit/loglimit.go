@@ -18,10 +18,10 @@ const (
 // Limiter allows one line of each kind per Interval. The zero value is ready to use. It is safe for concurrent use.
 type Limiter struct {
 	mu    sync.Mutex
-	kinds map[string]kindState
+	kinds map[string]messageKindState
 }
 
-type kindState struct {
+type messageKindState struct {
 	written    time.Time
 	suppressed int // lines dropped since written
 }
@@ -39,26 +39,26 @@ func (l *Limiter) Log(to *slog.Logger, level slog.Level, kind, message string, a
 	to.Log(context.Background(), level, message, args...)
 }
 
-func (l *Limiter) allow(name string) (suppressed int, ok bool) {
+func (l *Limiter) allow(kind string) (suppressed int, ok bool) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.kinds == nil {
-		l.kinds = map[string]kindState{}
+		l.kinds = map[string]messageKindState{}
 	}
-	if _, known := l.kinds[name]; !known && len(l.kinds) >= maxKinds {
+	if _, known := l.kinds[kind]; !known && len(l.kinds) >= maxKinds {
 		l.prune(now)
 		if len(l.kinds) >= maxKinds {
-			name = ""
+			kind = ""
 		}
 	}
-	k, known := l.kinds[name]
+	k, known := l.kinds[kind]
 	if known && now.Sub(k.written) < Interval {
 		k.suppressed++
-		l.kinds[name] = k
+		l.kinds[kind] = k
 		return 0, false
 	}
-	l.kinds[name] = kindState{written: now}
+	l.kinds[kind] = messageKindState{written: now}
 	return k.suppressed, true
 }
 

@@ -59,15 +59,15 @@ type TermVote struct {
 type LeadershipConfirmer struct {
 	Self      string                         // id of this node
 	Timeout   time.Duration                  // of one QueryTerm
-	Leading   func() (epoch uint64, ok bool) // this node's established epoch; false if it is not the leader
+	Leading   func() (epoch uint64, ok bool) // the Raft term in which this node leads; false if it is not the leader
 	Commit    func() uint64                  // the index that a read must wait for
 	Voters    func() []string                // ids in Raft's latest configuration
 	QueryTerm func(ctx context.Context, id string) (term uint64, err error)
 
 	mu       sync.Mutex
 	current  *quorumRound    // in progress, or nil
-	next     *quorumRound    // starts after current; nil if there are no waiters
-	querying map[string]bool // voters with a running queryLoop
+	next     *quorumRound    // the round that starts after the current one; nil if no caller waits for it
+	querying map[string]bool // voters with a running voterQueryLoop
 
 	lastQuorum  map[string]bool // voters that confirmed the last successful round
 	watching    bool            // the hedge timer is running
@@ -88,10 +88,10 @@ type quorumRound struct {
 	waiters   int             // waiting callers; guarded by Confirmer.mu
 }
 
-// Confirm returns a read index and its epoch. votes are terms that the caller has obtained itself. The error is
-// ErrNotLeader or the cause of ctx.
+// Confirm confirms leadership with a majority of the voters and returns a read index and the leader's Raft term
+// (epoch). votes are voters' terms that the caller has already obtained. The error is ErrNotLeader or the cause of ctx.
 func (c *LeadershipConfirmer) Confirm(ctx context.Context, votes []TermVote) (index, epoch uint64, err error) {
-	epoch, own, err := c.countVotes(votes)
+	epoch, own, err := c.collectConfirmingNodes(votes)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -103,7 +103,7 @@ func (c *LeadershipConfirmer) Confirm(ctx context.Context, votes []TermVote) (in
 
 // TryConfirm is Confirm without querying any voter. It returns false if votes are not a majority.
 func (c *LeadershipConfirmer) TryConfirm(votes []TermVote) (index, epoch uint64, ok bool) {
-	epoch, own, err := c.countVotes(votes)
+	epoch, own, err := c.collectConfirmingNodes(votes)
 	if err != nil {
 		return 0, 0, false
 	}
@@ -126,8 +126,11 @@ func (c *LeadershipConfirmer) WaiterCount() (n int) {
 	return n
 }
 
-// countVotes returns this leader's epoch and the nodes that confirm it: this node and the matching votes.
-func (c *LeadershipConfirmer) countVotes(votes []TermVote) (epoch uint64, confirmed map[string]bool, err error) {
+// collectConfirmingNodes returns this leader's Raft term (epoch) and the nodes that confirm it: this node and the
+// voters that reported the same term.
+func (c *LeadershipConfirmer) collectConfirmingNodes(
+	votes []TermVote,
+) (epoch uint64, confirmed map[string]bool, err error) {
 	epoch, ok := c.Leading()
 	if !ok {
 		return 0, nil, ErrNotLeader
@@ -144,7 +147,8 @@ func (c *LeadershipConfirmer) countVotes(votes []TermVote) (epoch uint64, confir
 	return epoch, confirmed, nil
 }
 
-// recheckLeadership rechecks that this node is the leader in epoch, which is its own vote.
+// recheckLeadership verifies that this node is still the leader in the Raft term epoch. This check counts as its own
+// vote toward the majority.
 func (c *LeadershipConfirmer) recheckLeadership(index, epoch uint64) (uint64, uint64, error) {
 	if now, ok := c.Leading(); !ok || now != epoch {
 		return 0, 0, ErrNotLeader
@@ -152,7 +156,8 @@ func (c *LeadershipConfirmer) recheckLeadership(index, epoch uint64) (uint64, ui
 	return index, epoch, nil
 }
 
-// awaitQuorum waits until the next round, together with confirmed, has a majority.
+// awaitQuorum waits until the voters that respond in the next query round, plus those already in confirmed, form a
+// majority.
 func (c *LeadershipConfirmer) awaitQuorum(
 	ctx context.Context, epoch uint64, confirmed map[string]bool,
 ) (uint64, uint64, error) {
@@ -167,7 +172,7 @@ func (c *LeadershipConfirmer) awaitQuorum(
 		return 0, 0, ErrNotLeader
 	}
 	for {
-		won, lost, changed := c.tallyVotes(r, confirmed)
+		won, lost, changed := c.checkRoundQuorum(r, confirmed)
 		switch {
 		case won:
 			return c.recheckLeadership(r.index, epoch)
@@ -215,7 +220,7 @@ func (c *LeadershipConfirmer) startRound() {
 	c.current, c.next = r, nil
 	epoch, ok := c.Leading()
 	if !ok {
-		epoch = 0 // matches no waiter, so all of them fail
+		epoch = 0 // no waiting caller has term 0, so all of them fail
 	}
 	r.epoch, r.index = epoch, c.Commit()
 	close(r.started)
@@ -235,12 +240,12 @@ func (c *LeadershipConfirmer) startRound() {
 	}
 	if !c.watching {
 		c.watching, c.lastWatched = true, r
-		time.AfterFunc(hedgeDelay, c.watchSlowRound)
+		time.AfterFunc(hedgeDelay, c.queryAllVotersIfSlow)
 	}
 }
 
-// watchSlowRound queries all voters if a round is slow. One timer serves many rounds.
-func (c *LeadershipConfirmer) watchSlowRound() {
+// queryAllVotersIfSlow queries all voters if a round is slow. One timer serves many rounds.
+func (c *LeadershipConfirmer) queryAllVotersIfSlow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.current != nil && c.current == c.lastWatched {
@@ -248,7 +253,7 @@ func (c *LeadershipConfirmer) watchSlowRound() {
 	}
 	c.lastWatched, c.watching = c.current, c.current != nil
 	if c.watching {
-		time.AfterFunc(hedgeDelay, c.watchSlowRound)
+		time.AfterFunc(hedgeDelay, c.queryAllVotersIfSlow)
 	}
 }
 
@@ -276,9 +281,9 @@ func (c *LeadershipConfirmer) finishRound(r *quorumRound) {
 	}
 }
 
-// tallyVotes reports whether confirmed and the responses so far form a majority, or the round is lost. changed is
-// closed on the next response.
-func (c *LeadershipConfirmer) tallyVotes(
+// checkRoundQuorum reports whether the voters in confirmed and those that have responded in the round form a majority,
+// or whether the round has failed. changed is closed on the next response.
+func (c *LeadershipConfirmer) checkRoundQuorum(
 	r *quorumRound, confirmed map[string]bool,
 ) (won, lost bool, changed <-chan struct{}) {
 	voters := c.Voters()
@@ -301,38 +306,38 @@ func (c *LeadershipConfirmer) queryVoter(id string) {
 			c.querying = map[string]bool{}
 		}
 		c.querying[id] = true
-		go c.queryLoop(id)
+		go c.voterQueryLoop(id)
 	}
 }
 
-// queryLoop queries id as long as the current round has not queried it yet.
-func (c *LeadershipConfirmer) queryLoop(id string) {
+// voterQueryLoop queries voter id for its term once per round, and exits when no round needs its response.
+func (c *LeadershipConfirmer) voterQueryLoop(voterID string) {
 	for {
-		r := c.pendingRound(id)
+		r := c.roundAwaitingVoter(voterID)
 		if r == nil {
 			return
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), c.Timeout)
-		term, err := c.QueryTerm(ctx, id)
+		term, err := c.QueryTerm(ctx, voterID)
 		cancel()
 		if err != nil || term < r.epoch {
 			time.Sleep(queryBackoff)
 		}
-		c.recordResponse(r, id, term, err)
+		c.recordResponse(r, voterID, term, err)
 	}
 }
 
-// pendingRound returns the current round if id still has to be queried in it. Otherwise it returns nil and the caller
-// must exit.
-func (c *LeadershipConfirmer) pendingRound(id string) *quorumRound {
+// roundAwaitingVoter returns the current round if id still has to be queried in it. Otherwise it returns nil and the
+// caller must exit.
+func (c *LeadershipConfirmer) roundAwaitingVoter(voterID string) *quorumRound {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.current
-	if r == nil || r.finished || r.queried[id] {
-		delete(c.querying, id)
+	if r == nil || r.finished || r.queried[voterID] {
+		delete(c.querying, voterID)
 		return nil
 	}
-	r.queried[id] = true
+	r.queried[voterID] = true
 	return r
 }
 
@@ -341,7 +346,7 @@ func (c *LeadershipConfirmer) recordResponse(r *quorumRound, id string, term uin
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case err != nil || term < r.epoch: // it may be about to adopt the leader's term
+	case err != nil || term < r.epoch: // the voter may be about to adopt the leader's term
 		delete(r.queried, id) // retry while the round has waiters
 		if r == c.current {
 			c.queryAllVoters()
@@ -351,8 +356,8 @@ func (c *LeadershipConfirmer) recordResponse(r *quorumRound, id string, term uin
 	case term > r.epoch:
 		r.rejected = true
 	}
-	// A won round stays won, even if a configuration change enlarges the majority before a waiter checks: no more queries
-	// would be sent.
+	// Once a round has a majority, keep that result even if a configuration change raises the quorum before a waiter
+	// checks it, because the round sends no more queries.
 	r.won = r.won || isMajority(c.Voters(), r.confirmed, map[string]bool{c.Self: true})
 	if !r.finished && (r.rejected || r.won) {
 		c.lastQuorum = r.confirmed

@@ -29,7 +29,7 @@ func TestConfirmer_WonRoundStaysWon(t *testing.T) {
 		t.Fatal("two of three voters do not decide the round")
 	}
 	voters = []string{"a", "b", "c", "d"}
-	if won, lost, _ := c.tallyVotes(r, map[string]bool{"a": true}); !won || lost {
+	if won, lost, _ := c.checkRoundQuorum(r, map[string]bool{"a": true}); !won || lost {
 		t.Errorf("tally = %v, %v; no more queries will be sent, so the round must be won", won, lost)
 	}
 }

@@ -42,17 +42,17 @@ func (s *boltStore) StoreLogs(logs []*raft.Log) error {
 		bytes += entryBytes(log)
 	}
 	if s.appended.Add(int64(bytes)) >= releaseEveryBytes {
-		s.releasePages()
+		s.releaseMappedMemory()
 	}
 	return nil
 }
 
-// DeleteRange implements raft.LogStore. It reads the pages of all that it deletes.
+// DeleteRange implements raft.LogStore. Bolt reads the pages of every entry that it deletes, which makes them resident.
 func (s *boltStore) DeleteRange(first, last uint64) error {
 	if err := s.write(func() error { return s.BoltStore.DeleteRange(first, last) }); err != nil {
 		return err
 	}
-	s.releasePages()
+	s.releaseMappedMemory()
 	return nil
 }
 
@@ -72,9 +72,9 @@ func (s *boltStore) write(do func() error) error {
 	return do()
 }
 
-// releasePages releases the mapped pages. It excludes writes, because after a remap the address range could hold
+// releaseMappedMemory releases the mapped pages. It excludes writes, because after a remap the address range could hold
 // something else.
-func (s *boltStore) releasePages() {
+func (s *boltStore) releaseMappedMemory() {
 	s.mapping.Lock()
 	defer s.mapping.Unlock()
 	s.appended.Store(0)

@@ -14,9 +14,9 @@ const (
 	cacheBytes   = 16 << 20
 )
 
-// logCache is a raft.LogStore that serves the newest entries from memory. It relies on snapshotAlignedLog's guarantee
-// that entries are appended only at the end and deleted only from either end. Entries are shared with raft and
-// immutable.
+// logCache is a raft.LogStore that serves the newest entries from memory. It relies on snapshotConsistentLog's
+// guarantee that entries are appended only at the end and deleted only from either end. Entries are shared with raft
+// and immutable.
 type logCache struct {
 	raft.LogStore
 
@@ -41,7 +41,7 @@ func (c *logCache) GetLog(index uint64, log *raft.Log) error {
 	return c.LogStore.GetLog(index, log)
 }
 
-// LastIndex implements raft.LogStore. snapshotAlignedLog calls it before each append.
+// LastIndex implements raft.LogStore. snapshotConsistentLog calls it before each append.
 func (c *logCache) LastIndex() (uint64, error) {
 	c.mu.RLock()
 	last, known := c.last, c.first <= c.last

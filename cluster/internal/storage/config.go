@@ -24,7 +24,7 @@ type Config struct {
 	LogStore string
 	// Keys encrypt the log and the snapshots; default: no encryption. Open re-encrypts data that uses a previous key.
 	Keys encryption.Keyring
-	// KeepKey prevents that re-encryption. The caller must not write.
+	// KeepKey stops Open from re-encrypting data that uses a previous key. The caller must not write to the store.
 	KeepKey bool
 	// WriteTimeout is how long a log or vote write may take before the disk counts as failed. Higher values keep a leader
 	// with a hung disk longer; lower values stop nodes whose disks are merely slow. Default 10 s.
@@ -46,7 +46,7 @@ type Config struct {
 	// Logger receives the messages of the underlying libraries. Default: discard.
 	Logger *slog.Logger
 	// Faults is for tests; default: none.
-	Faults Faults
+	Faults FaultInjector
 }
 
 // withDefaults fills in the defaults and checks the rest.

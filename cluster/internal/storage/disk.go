@@ -19,20 +19,20 @@ var (
 	ErrClosed = errors.New("storage is closed")
 )
 
-// diskGuard runs every write and enforces the rule that hashicorp/raft#503 (also #614, #666) calls for: a log or vote
-// write that fails or times out stops the node. Raft itself would continue. Its heartbeats run on other goroutines, so
-// a leader with a hung disk would stay leader forever. And after a failed fsync the kernel may have dropped the dirty
-// pages, so a retry can falsely succeed. The first failure is therefore latched: fatal is called once, and all pending
-// and later writes are rejected.
-type diskGuard struct {
+// diskWriteWatchdog runs every write and enforces the rule that hashicorp/raft#503 (also #614, #666) calls for: a log
+// or vote write that fails or times out stops the node. Raft itself would continue. Its heartbeats run on other
+// goroutines, so a leader with a hung disk would stay leader forever. And after a failed fsync the kernel may have
+// dropped the dirty pages, so a retry can falsely succeed. The first failure is therefore latched: fatal is called
+// once, and all pending and later writes are rejected.
+type diskWriteWatchdog struct {
 	timeout time.Duration
 	fatal   func(error)
-	faults  Faults
+	faults  FaultInjector
 
 	mu       sync.Mutex
 	closed   bool
 	failure  error           // the first failure, or nil
-	inFlight sync.WaitGroup  // incremented under mu, so that Close can wait for all writes
+	inFlight sync.WaitGroup  // counts running writes; incremented under mu, so that Close can wait for all
 	waiting  []*PendingWrite // log and vote writes, oldest first
 
 	failed chan struct{} // closed when failure is set
@@ -44,13 +44,13 @@ type PendingWrite struct {
 	Since time.Time
 }
 
-func newDiskGuard(timeout time.Duration, fatal func(error), faults Faults) *diskGuard {
-	return &diskGuard{timeout: timeout, fatal: fatal, faults: faults, failed: make(chan struct{})}
+func newDiskWriteWatchdog(timeout time.Duration, fatal func(error), faults FaultInjector) *diskWriteWatchdog {
+	return &diskWriteWatchdog{timeout: timeout, fatal: fatal, faults: faults, failed: make(chan struct{})}
 }
 
 // write runs do on a separate goroutine, so that the caller returns within the timeout even if the disk hangs. A failed
 // do must not be retried. On failure, fatal is called before write returns.
-func (d *diskGuard) write(op WriteOp, do func() error) error {
+func (d *diskWriteWatchdog) write(op WriteOp, do func() error) error {
 	if err := d.beginWrite(); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (d *diskGuard) write(op WriteOp, do func() error) error {
 	go func() {
 		defer d.inFlight.Done()
 		defer ended()
-		done <- d.writeWithFaults(op, do)
+		done <- d.writeWithFaultInjection(op, do)
 	}()
 
 	timer := time.NewTimer(d.timeout)
@@ -77,10 +77,10 @@ func (d *diskGuard) write(op WriteOp, do func() error) error {
 	}
 }
 
-// writeRetryable runs do on the caller's goroutine. An error is returned and is not fatal. It is for snapshots, which
-// are written to new temporary files, so a full disk fails only this attempt. A hang is fatal, because it cannot be
-// retried and Raft has only one snapshot goroutine.
-func (d *diskGuard) writeRetryable(op WriteOp, timeout time.Duration, do func() error) error {
+// writeAllowingFailure runs do on the caller's goroutine. An error is returned and is not fatal. It is for snapshots,
+// which are written to new temporary files, so a full disk fails only this attempt. A hang is fatal, because it cannot
+// be retried and Raft has only one snapshot goroutine.
+func (d *diskWriteWatchdog) writeAllowingFailure(op WriteOp, timeout time.Duration, do func() error) error {
 	if err := d.beginWrite(); err != nil {
 		return err
 	}
@@ -89,11 +89,11 @@ func (d *diskGuard) writeRetryable(op WriteOp, timeout time.Duration, do func() 
 		_ = d.recordFailure(op, fmt.Errorf("%w: no result after %v", ErrWriteTimeout, timeout))
 	})
 	defer watchdog.Stop()
-	return d.writeWithFaults(op, do)
+	return d.writeWithFaultInjection(op, do)
 }
 
 // trackWrite records the start of a write. The caller calls ended when it has finished.
-func (d *diskGuard) trackWrite(op WriteOp) (ended func()) {
+func (d *diskWriteWatchdog) trackWrite(op WriteOp) (ended func()) {
 	w := &PendingWrite{Op: op, Since: time.Now()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,7 +107,7 @@ func (d *diskGuard) trackWrite(op WriteOp) (ended func()) {
 }
 
 // oldestPendingWrite returns the oldest pending write, or false if there is none.
-func (d *diskGuard) oldestPendingWrite() (PendingWrite, bool) {
+func (d *diskWriteWatchdog) oldestPendingWrite() (PendingWrite, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.waiting) == 0 {
@@ -116,12 +116,12 @@ func (d *diskGuard) oldestPendingWrite() (PendingWrite, bool) {
 	return *d.waiting[0], true
 }
 
-func (d *diskGuard) writeWithFaults(op WriteOp, do func() error) error {
+func (d *diskWriteWatchdog) writeWithFaultInjection(op WriteOp, do func() error) error {
 	if err := d.faults.BeforeWrite(op); err != nil {
 		return err
 	}
 	if err := d.firstFailure(); err != nil {
-		return err // abandoned while waiting, so it must not reach the disk
+		return err // the write was abandoned while it waited, so it must not reach the disk
 	}
 	if err := do(); err != nil {
 		return err
@@ -129,7 +129,7 @@ func (d *diskGuard) writeWithFaults(op WriteOp, do func() error) error {
 	return d.faults.AfterWrite(op)
 }
 
-func (d *diskGuard) beginWrite() error {
+func (d *diskWriteWatchdog) beginWrite() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.failure != nil {
@@ -144,7 +144,7 @@ func (d *diskGuard) beginWrite() error {
 
 // recordFailure latches and reports the first failure, and returns it for all later ones. After close, a failure is
 // only returned to the caller.
-func (d *diskGuard) recordFailure(op WriteOp, cause error) error {
+func (d *diskWriteWatchdog) recordFailure(op WriteOp, cause error) error {
 	d.mu.Lock()
 	if d.failure != nil || d.closed {
 		defer d.mu.Unlock()
@@ -162,7 +162,7 @@ func (d *diskGuard) recordFailure(op WriteOp, cause error) error {
 	return failure
 }
 
-func (d *diskGuard) firstFailure() error {
+func (d *diskWriteWatchdog) firstFailure() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.failure
@@ -170,7 +170,7 @@ func (d *diskGuard) firstFailure() error {
 
 // close rejects further writes. The returned channel is closed when no write is in progress and the files can be
 // closed, which may never happen on a failed disk.
-func (d *diskGuard) close() (idle <-chan struct{}) {
+func (d *diskWriteWatchdog) close() (idle <-chan struct{}) {
 	d.mu.Lock()
 	d.closed = true
 	d.mu.Unlock()

@@ -6,19 +6,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// guardedLogStore is a raft.LogStore whose writes go through a disk. Reads are forwarded directly.
-type guardedLogStore struct {
+// watchdogLogStore is a raft.LogStore whose writes go through diskWriteWatchdog, which stops the node if one fails or
+// hangs. Reads are forwarded directly.
+type watchdogLogStore struct {
 	raft.LogStore
-	disk  *diskGuard
+	disk  *diskWriteWatchdog
 	stats *statsRecorder
 }
 
 // StoreLog implements raft.LogStore.
-func (l *guardedLogStore) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
+func (l *watchdogLogStore) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore. The entries must stay unchanged even after an error: a hung write still reads
 // them.
-func (l *guardedLogStore) StoreLogs(logs []*raft.Log) error {
+func (l *watchdogLogStore) StoreLogs(logs []*raft.Log) error {
 	start := time.Now()
 	if err := l.disk.write(OpAppend, func() error { return l.LogStore.StoreLogs(logs) }); err != nil {
 		return err
@@ -28,22 +29,23 @@ func (l *guardedLogStore) StoreLogs(logs []*raft.Log) error {
 }
 
 // DeleteRange implements raft.LogStore.
-func (l *guardedLogStore) DeleteRange(first, last uint64) error {
+func (l *watchdogLogStore) DeleteRange(first, last uint64) error {
 	return l.disk.write(OpDelete, func() error { return l.LogStore.DeleteRange(first, last) })
 }
 
-// guardedStableStore is a raft.StableStore whose writes go through a disk. Reads are forwarded directly.
-type guardedStableStore struct {
+// watchdogStableStore is a raft.StableStore whose writes go through diskWriteWatchdog, which stops the node if one
+// fails or hangs. Reads are forwarded directly.
+type watchdogStableStore struct {
 	raft.StableStore
-	disk *diskGuard
+	disk *diskWriteWatchdog
 }
 
 // Set implements raft.StableStore.
-func (s *guardedStableStore) Set(key, value []byte) error {
+func (s *watchdogStableStore) Set(key, value []byte) error {
 	return s.disk.write(OpState, func() error { return s.StableStore.Set(key, value) })
 }
 
 // SetUint64 implements raft.StableStore.
-func (s *guardedStableStore) SetUint64(key []byte, value uint64) error {
+func (s *watchdogStableStore) SetUint64(key []byte, value uint64) error {
 	return s.disk.write(OpState, func() error { return s.StableStore.SetUint64(key, value) })
 }

@@ -25,7 +25,7 @@ func (l encryptedLog) GetLog(index uint64, log *raft.Log) (err error) {
 	if err := l.LogStore.GetLog(index, log); err != nil {
 		return err
 	}
-	log.Index = index // the stored index moves with a misplaced entry
+	log.Index = index // authenticate the requested index: a misplaced entry carries its old one
 	log.Data, err = l.keys.Open(log.Data, entryAssociatedData(log))
 	return err
 }
@@ -51,7 +51,7 @@ type encryptedSnapshots struct {
 }
 
 func openSnapshotFiles(cfg Config) (raft.SnapshotStore, error) {
-	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, cfg.SnapshotRetain, libraryLogger(cfg.Logger))
+	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, cfg.SnapshotRetain, newHCLogAdapter(cfg.Logger))
 	if err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}

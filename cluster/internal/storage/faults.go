@@ -12,9 +12,9 @@ const (
 	OpSnapshotSync  WriteOp = "finish a snapshot"
 )
 
-// Faults lets a test intercept disk writes. Both methods run as part of the write, so they can block (a hung disk) or
-// sleep (a slow one). They are called concurrently.
-type Faults interface {
+// FaultInjector lets a test intercept disk writes. Both methods run as part of the write, so they can block (a hung
+// disk) or sleep (a slow one). They are called concurrently.
+type FaultInjector interface {
 	// BeforeWrite is called before a write. An error fails the write and nothing of it reaches the disk.
 	BeforeWrite(op WriteOp) error
 	// AfterWrite is called after the write has reached the disk. An error fails the write anyway, like a failed fsync that

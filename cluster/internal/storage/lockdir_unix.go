@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// lockDir excludes other calls of Open. The lock on raft.db is not enough, because re-encryption replaces that file.
-// On a file system that cannot lock directories, only the lock on raft.db applies.
+// lockDir locks the data directory against concurrent calls of Open. The lock on raft.db is not enough, because
+// re-encryption replaces that file. On a file system that cannot lock directories, only the lock on raft.db applies.
 func lockDir(path string) (unlock func(), err error) {
 	dir, err := os.Open(path)
 	if err != nil {
@@ -19,7 +19,7 @@ func lockDir(path string) (unlock func(), err error) {
 		return nil, errors.Join(dirInUseError(path), dir.Close())
 	}
 	return func() {
-		_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_UN) // a forked child may still share the descriptor
+		_ = syscall.Flock(int(dir.Fd()), syscall.LOCK_UN) // unlock explicitly: a forked child may still share the descriptor
 		_ = dir.Close()
 	}, nil
 }

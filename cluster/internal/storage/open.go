@@ -45,7 +45,7 @@ var (
 	ErrLogKindMismatch = errors.New("the data directory holds a log of another kind")
 )
 
-// backendStores are the library stores below the decorators.
+// backendStores holds the underlying HashiCorp stores, before this package wraps them.
 type backendStores struct {
 	log    raft.LogStore
 	stable raft.StableStore
@@ -78,7 +78,7 @@ func openBackendStores(cfg Config) (_ *backendStores, err error) {
 	if last, err := bolt.LastIndex(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", boltFile, err)
 	} else if last > 0 {
-		return nil, wrongLogStoreError(cfg, LogStoreBoltDB)
+		return nil, logStoreKindMismatchError(cfg, LogStoreBoltDB)
 	}
 	log, err := openWAL(cfg)
 	if err != nil {
@@ -98,7 +98,7 @@ func openBolt(cfg Config) (*boltStore, error) {
 		MsgpackUseNewTimeFormat: true,
 		BoltOptions: &bbolt.Options{
 			Timeout:         lockTimeout,
-			NoFreelistSync:  true, // rebuilt at start instead of written on each append
+			NoFreelistSync:  true, // rebuild the freelist at start instead of writing it on each append
 			FreelistType:    bbolt.FreelistMapType,
 			InitialMmapSize: initialMmapBytes,
 		},
@@ -124,7 +124,7 @@ func openWAL(cfg Config) (*wal.WAL, error) {
 	if err := repairWAL(path); err != nil {
 		return nil, fmt.Errorf("repair log in %s: %w", path, err)
 	}
-	log, err := wal.Open(path, wal.WithLogger(libraryLogger(cfg.Logger)), wal.WithSegmentSize(cfg.SegmentBytes))
+	log, err := wal.Open(path, wal.WithLogger(newHCLogAdapter(cfg.Logger)), wal.WithSegmentSize(cfg.SegmentBytes))
 	if err != nil {
 		return nil, fmt.Errorf("open log in %s: %w", path, err)
 	}
@@ -148,12 +148,12 @@ func checkNoWAL(cfg Config) error {
 		return fmt.Errorf("inspect the log of another kind: %w", err)
 	}
 	if last > 0 {
-		return wrongLogStoreError(cfg, LogStoreWAL)
+		return logStoreKindMismatchError(cfg, LogStoreWAL)
 	}
 	return nil
 }
 
-func wrongLogStoreError(cfg Config, found string) error {
+func logStoreKindMismatchError(cfg Config, found string) error {
 	return fmt.Errorf(
 		"open log in %s as %s: %w (%s): set the log store to %s, or let the node rejoin with an empty directory",
 		cfg.Dir,
@@ -178,8 +178,8 @@ func prepareDir(dir string) error {
 	return nil
 }
 
-// libraryLogger forwards the warnings of a HashiCorp library to logger.
-func libraryLogger(logger *slog.Logger) hclog.Logger {
+// newHCLogAdapter forwards the warnings of a HashiCorp library to logger.
+func newHCLogAdapter(logger *slog.Logger) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, DisableTime: true, Output: logLineWriter{logger}})
 }
 

@@ -32,17 +32,17 @@ const (
 //  3. It moves each file into place. After a crash, the next start continues here.
 func reencryptIfNeeded(cfg Config) error {
 	staging := filepath.Join(cfg.Dir, stagingDir)
-	id, err := readKeyID(staging, cfg.Dir)
+	id, err := readEncryptionKeyID(staging, cfg.Dir)
 	if err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(cfg.Dir, boltFile)); errors.Is(err, fs.ErrNotExist) && id == encryption.None {
-		return writeKeyID(cfg) // a new directory
+		return writeEncryptionKeyID(cfg) // a new directory
 	}
 	if err := cfg.Keys.RequireKey(id); err != nil {
 		return fmt.Errorf("%s cannot be read, and nothing was changed: %w", cfg.Dir, err)
 	}
-	if err := errors.Join(installStagedFiles(cfg.Dir), os.RemoveAll(staging+tmpSuffix)); err != nil {
+	if err := errors.Join(installReencryptedFiles(cfg.Dir), os.RemoveAll(staging+tmpSuffix)); err != nil {
 		return fmt.Errorf("resume re-encryption: %w", err)
 	}
 	if id == cfg.Keys.ID() || cfg.KeepKey {
@@ -55,8 +55,8 @@ func reencryptIfNeeded(cfg Config) error {
 	return nil
 }
 
-// readKeyID reads the keyIDFile of the first directory that has one.
-func readKeyID(dirs ...string) (string, error) {
+// readEncryptionKeyID reads the keyIDFile of the first directory that has one.
+func readEncryptionKeyID(dirs ...string) (string, error) {
 	for _, dir := range dirs {
 		if text, err := os.ReadFile(filepath.Join(dir, keyIDFile)); !errors.Is(err, fs.ErrNotExist) {
 			return strings.TrimSpace(string(text)), err
@@ -65,7 +65,7 @@ func readKeyID(dirs ...string) (string, error) {
 	return encryption.None, nil
 }
 
-func writeKeyID(cfg Config) error {
+func writeEncryptionKeyID(cfg Config) error {
 	path := filepath.Join(cfg.Dir, keyIDFile)
 	file, err := os.OpenFile(path+tmpSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -101,18 +101,18 @@ func reencrypt(cfg Config, staging string) (err error) {
 		return err
 	}
 	err = errors.Join(copyLog(encryptedLog{to.log, cfg.Keys}, encryptedLog{from.log, cfg.Keys}),
-		copyVote(to.stable, from.stable), to.Close(), copySnapshots(target, cfg), writeKeyID(target))
+		copyTermAndVote(to.stable, from.stable), to.Close(), copySnapshots(target, cfg), writeEncryptionKeyID(target))
 	if err != nil {
 		return err
 	}
 	if err := renameDurably(target.Dir, staging); err != nil {
 		return err
 	}
-	return installStagedFiles(cfg.Dir)
+	return installReencryptedFiles(cfg.Dir)
 }
 
-// installStagedFiles moves the content of stagingDir, if there is one, into the data directory.
-func installStagedFiles(dir string) error {
+// installReencryptedFiles moves the content of stagingDir, if there is one, into the data directory.
+func installReencryptedFiles(dir string) error {
 	staging := filepath.Join(dir, stagingDir)
 	files, err := os.ReadDir(staging)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -150,7 +150,7 @@ func copyLog(to, from raft.LogStore) error {
 	return err
 }
 
-func copyVote(to, from raft.StableStore) error {
+func copyTermAndVote(to, from raft.StableStore) error {
 	for _, key := range []string{keyElection, keyCurrentTerm, keyLastVoteTerm, keyLastVoteCand} {
 		value, err := from.Get([]byte(key))
 		if err == nil {

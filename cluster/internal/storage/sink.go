@@ -24,7 +24,7 @@ type snapshotSink struct {
 // Write implements raft.SnapshotSink. After an error the snapshot must be cancelled; the next attempt writes a new
 // file.
 func (s *snapshotSink) Write(data []byte) (n int, err error) {
-	err = s.store.disk.writeRetryable(OpSnapshotWrite, s.store.disk.timeout, func() (err error) {
+	err = s.store.disk.writeAllowingFailure(OpSnapshotWrite, s.store.disk.timeout, func() (err error) {
 		n, err = s.SnapshotSink.Write(data)
 		return err
 	})
@@ -36,8 +36,8 @@ func (s *snapshotSink) Write(data []byte) (n int, err error) {
 func (s *snapshotSink) Close() error {
 	if !s.ended {
 		s.ended = true
-		defer s.store.markWritten(s.ID())
-		s.err = s.finish()
+		defer s.store.markWriteFinished(s.ID())
+		s.err = s.commitIfNewest()
 	}
 	return s.err
 }
@@ -48,12 +48,12 @@ func (s *snapshotSink) Cancel() error {
 		return nil
 	}
 	s.ended = true
-	defer s.store.markWritten(s.ID())
+	defer s.store.markWriteFinished(s.ID())
 	s.err = errors.New("snapshot was cancelled")
 	return s.discard()
 }
 
-func (s *snapshotSink) finish() error {
+func (s *snapshotSink) commitIfNewest() error {
 	s.store.finishing.Lock()
 	defer s.store.finishing.Unlock()
 	if newest := s.store.log.snapshotPos(); s.at.index < newest.index {
@@ -63,7 +63,7 @@ func (s *snapshotSink) finish() error {
 		)
 	}
 	timeout := snapshotSyncTimeouts * s.store.disk.timeout
-	err := s.store.disk.writeRetryable(OpSnapshotSync, timeout, func() error {
+	err := s.store.disk.writeAllowingFailure(OpSnapshotSync, timeout, func() error {
 		if err := s.SnapshotSink.Close(); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 // logPosition is the log position that a snapshot covers.
 type logPosition struct{ index, term uint64 }
 
-// snapshotAlignedLog is a raft.LogStore that is consistent with the latest snapshot. Raft checks incoming entries
+// snapshotConsistentLog is a raft.LogStore that is consistent with the latest snapshot. Raft checks incoming entries
 // against its log and largely ignores the snapshot, which has left followers permanently stuck (hashicorp/raft#697).
 // Three rules prevent that, and keep entries that the snapshot replaced from being read again:
 //
@@ -25,7 +25,7 @@ type logPosition struct{ index, term uint64 }
 // With these rules raft needs no monotonic store. IsMonotonic returns false, and an append that would leave a gap
 // deletes all older entries, so the underlying log never has one. It is safe for concurrent use; appends come from one
 // goroutine.
-type snapshotAlignedLog struct {
+type snapshotConsistentLog struct {
 	raft.LogStore
 	batch uint64 // entries deleted per compaction step, to limit append latency; 0 = no limit
 
@@ -37,7 +37,7 @@ type snapshotAlignedLog struct {
 }
 
 // GetLog implements raft.LogStore.
-func (l *snapshotAlignedLog) GetLog(index uint64, log *raft.Log) error {
+func (l *snapshotConsistentLog) GetLog(index uint64, log *raft.Log) error {
 	err := l.LogStore.GetLog(index, log)
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -53,14 +53,14 @@ func (l *snapshotAlignedLog) GetLog(index uint64, log *raft.Log) error {
 
 // IsMonotonic implements raft.MonotonicLogStore. It always returns false, because raft's handling of monotonic stores
 // contradicts the rules above.
-func (l *snapshotAlignedLog) IsMonotonic() bool { return false }
+func (l *snapshotConsistentLog) IsMonotonic() bool { return false }
 
 // StoreLog implements raft.LogStore.
-func (l *snapshotAlignedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
+func (l *snapshotConsistentLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore. The entries become the end of the log. Existing entries from their first index on
 // are deleted. If they would leave a gap, all older entries are deleted.
-func (l *snapshotAlignedLog) StoreLogs(logs []*raft.Log) error {
+func (l *snapshotConsistentLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (l *snapshotAlignedLog) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore. The range is inclusive, must include one end of the log, and is clamped to the
 // log's bounds.
-func (l *snapshotAlignedLog) DeleteRange(first, last uint64) error {
+func (l *snapshotConsistentLog) DeleteRange(first, last uint64) error {
 	if p := l.snapshotPos(); last == p.index {
 		var kept raft.Log
 		if err := l.LogStore.GetLog(p.index, &kept); err == nil && kept.Term == p.term {
@@ -94,17 +94,17 @@ func (l *snapshotAlignedLog) DeleteRange(first, last uint64) error {
 	return l.delete(first, last)
 }
 
-func (l *snapshotAlignedLog) delete(first, last uint64) error {
+func (l *snapshotConsistentLog) delete(first, last uint64) error {
 	for {
-		done, err := l.deleteChunk(first, last)
+		done, err := l.deletePartOfRange(first, last)
 		if done || err != nil {
 			return err
 		}
 	}
 }
 
-// deleteChunk deletes the oldest entries of a range at the head of the log, or all of a range at its tail.
-func (l *snapshotAlignedLog) deleteChunk(first, last uint64) (done bool, err error) {
+// deletePartOfRange deletes the oldest entries of a range at the head of the log, or all of a range at its tail.
+func (l *snapshotConsistentLog) deletePartOfRange(first, last uint64) (done bool, err error) {
 	l.deleting.Lock()
 	defer l.deleting.Unlock()
 	head, tail, err := logBounds(l.LogStore)
@@ -131,7 +131,7 @@ func (l *snapshotAlignedLog) deleteChunk(first, last uint64) (done bool, err err
 
 // alignToSnapshot makes the log consistent with a snapshot that is complete on disk. It is called for each finished
 // snapshot, and at start for the latest one, to redo work that a crash interrupted.
-func (l *snapshotAlignedLog) alignToSnapshot(p logPosition) error {
+func (l *snapshotConsistentLog) alignToSnapshot(p logPosition) error {
 	var log raft.Log
 	err := l.LogStore.GetLog(p.index, &log)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
@@ -143,8 +143,8 @@ func (l *snapshotAlignedLog) alignToSnapshot(p logPosition) error {
 		l.mu.Unlock()
 		return nil
 	}
-	// Index 1 is never masked, because raft reads it without reading its predecessor. It needs no mask: it is the initial
-	// configuration, which is the same on all members.
+	// Never substitute a no-op for index 1, because raft reads it without reading its predecessor. Nor is that needed: it
+	// holds the initial configuration, which is the same on all members.
 	l.newest, l.masked = p, !known && p.index > 1
 	l.mu.Unlock()
 	if known {
@@ -154,7 +154,7 @@ func (l *snapshotAlignedLog) alignToSnapshot(p logPosition) error {
 }
 
 // snapshotPos returns the position of the latest snapshot.
-func (l *snapshotAlignedLog) snapshotPos() logPosition {
+func (l *snapshotConsistentLog) snapshotPos() logPosition {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.newest

@@ -143,7 +143,7 @@ func TestSnapshotLog_NeverMasksFirstEntry(t *testing.T) {
 	wantEntry(t, s, 1, 0, 0)
 }
 
-// Raft may leave gaps (see snapshotAlignedLog.IsMonotonic), but the underlying log has none.
+// Raft may leave gaps (see snapshotConsistentLog.IsMonotonic), but the underlying log has none.
 func TestSnapshotLog_GapDropsOlderEntries(t *testing.T) {
 	t.Parallel()
 	eachKind(t, func(t *testing.T, kind string) {

@@ -23,12 +23,12 @@ const snapshotSyncTimeouts = 6
 const tmpSuffix = ".tmp"
 
 // snapshotStore wraps raft.FileSnapshotStore. It removes the files of failed attempts, since the likely cause is a full
-// disk. Errors are not fatal, but hangs are; see disk.writeRetryable.
+// disk. Errors are not fatal, but hangs are; see diskWriteWatchdog.writeAllowingFailure.
 type snapshotStore struct {
 	raft.SnapshotStore
 	dir     string // holds one subdirectory per snapshot
-	disk    *diskGuard
-	log     *snapshotAlignedLog
+	disk    *diskWriteWatchdog
+	log     *snapshotConsistentLog
 	trigger *SnapshotTrigger
 	stats   *statsRecorder
 
@@ -50,11 +50,11 @@ func openSnapshotStore(cfg Config, owner *Storage) (*snapshotStore, error) {
 		disk: owner.disk, log: owner.log, trigger: owner.trigger, stats: owner.stats,
 		writing: make(map[string]bool),
 	}
-	return s, errors.Join(s.removeUnfinished(), s.alignLogToNewest())
+	return s, errors.Join(s.removeIncompleteSnapshots(), s.alignLogToLatestSnapshot())
 }
 
-// removeUnfinished deletes abandoned snapshots left by a crash or a failed Create.
-func (s *snapshotStore) removeUnfinished() error {
+// removeIncompleteSnapshots deletes abandoned snapshots left by a crash or a failed Create.
+func (s *snapshotStore) removeIncompleteSnapshots() error {
 	dirs, err := os.ReadDir(s.dir)
 	if err != nil {
 		return fmt.Errorf("list unfinished snapshots: %w", err)
@@ -73,8 +73,8 @@ func (s *snapshotStore) removeUnfinished() error {
 	return nil
 }
 
-// alignLogToNewest makes the log and statistics consistent with the latest snapshot on disk.
-func (s *snapshotStore) alignLogToNewest() error {
+// alignLogToLatestSnapshot makes the log and statistics consistent with the latest snapshot on disk.
+func (s *snapshotStore) alignLogToLatestSnapshot() error {
 	list, err := s.List()
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
@@ -93,9 +93,9 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if newest := s.log.snapshotPos(); index < newest.index {
 		return nil, fmt.Errorf("create snapshot of index %d: %w: %d", index, ErrOlderSnapshot, newest.index)
 	}
-	mark := s.trigger.currentGrowth() // taken first: later appends are not in the snapshot
+	mark := s.trigger.currentLogGrowth() // measure log growth first: later appends are not in the snapshot
 	var inner raft.SnapshotSink
-	err := s.disk.writeRetryable(OpSnapshotWrite, s.disk.timeout, func() (err error) {
+	err := s.disk.writeAllowingFailure(OpSnapshotWrite, s.disk.timeout, func() (err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		// raft.FileSnapshotStore names snapshots by the millisecond, so a second one with the same index would replace the
@@ -111,15 +111,15 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if err != nil {
 		if inner != nil {
 			_ = inner.Cancel()
-			s.markWritten(inner.ID())
+			s.markWriteFinished(inner.ID())
 		}
-		return nil, errors.Join(fmt.Errorf("create snapshot of index %d: %w", index, err), s.removeUnfinished())
+		return nil, errors.Join(fmt.Errorf("create snapshot of index %d: %w", index, err), s.removeIncompleteSnapshots())
 	}
 	return &snapshotSink{SnapshotSink: inner, store: s, at: logPosition{index, term}, covered: mark}, nil
 }
 
-// markWritten records that the snapshot is no longer being written.
-func (s *snapshotStore) markWritten(id string) {
+// markWriteFinished records that the snapshot is no longer being written.
+func (s *snapshotStore) markWriteFinished(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.writing, id)

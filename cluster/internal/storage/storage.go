@@ -12,9 +12,9 @@ import (
 
 // Storage is a node's open data directory. It is safe for concurrent use and must outlive the raft.Raft that uses it.
 type Storage struct {
-	disk      *diskGuard
+	disk      *diskWriteWatchdog
 	backends  *backendStores
-	log       *snapshotAlignedLog
+	log       *snapshotConsistentLog
 	stable    *voteStore
 	snapshots *snapshotStore
 	trigger   *SnapshotTrigger
@@ -43,26 +43,27 @@ func Open(cfg Config) (*Storage, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
-	s, err := wrapBackends(cfg, backends)
+	s, err := newStorageFromBackends(cfg, backends)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open storage: %w", err), backends.Close())
 	}
 	return s, nil
 }
 
-// wrapBackends wraps the stores in the decorators. From raft downward: snapshotAlignedLog, cache, diskLog,
-// encryptedLog, library.
-func wrapBackends(cfg Config, stores *backendStores) (*Storage, error) {
+// newStorageFromBackends wraps the library's stores in this package's decorators. From raft downward, the log passes
+// through snapshotConsistentLog, logCache, watchdogLogStore and encryptedLog.
+func newStorageFromBackends(cfg Config, stores *backendStores) (*Storage, error) {
 	s := &Storage{
-		backends: stores, disk: newDiskGuard(cfg.WriteTimeout, cfg.Fatal, cfg.Faults), trigger: newSnapshotTrigger(cfg),
+		backends: stores, disk: newDiskWriteWatchdog(cfg.WriteTimeout, cfg.Fatal,
+			cfg.Faults), trigger: newSnapshotTrigger(cfg),
 	}
 	s.stats = &statsRecorder{trigger: s.trigger}
-	s.log = &snapshotAlignedLog{
-		LogStore: newLogCache(&guardedLogStore{LogStore: encryptedLog{stores.log, cfg.Keys}, disk: s.disk, stats: s.stats}),
+	s.log = &snapshotConsistentLog{
+		LogStore: newLogCache(&watchdogLogStore{LogStore: encryptedLog{stores.log, cfg.Keys}, disk: s.disk, stats: s.stats}),
 		batch:    stores.batch,
 	}
 	var err error
-	if s.stable, err = openVoteStore(&guardedStableStore{StableStore: stores.stable, disk: s.disk}); err != nil {
+	if s.stable, err = openVoteStore(&watchdogStableStore{StableStore: stores.stable, disk: s.disk}); err != nil {
 		return nil, err
 	}
 	if s.snapshots, err = openSnapshotStore(cfg, s); err != nil {

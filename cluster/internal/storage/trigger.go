@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Limits of the trailing log, in entries: at least one full raft request (MaxAppendEntries 64), at most what compaction
-// deletes in a second or two.
+// Bounds on how many entries are retained before a snapshot. The minimum fills one AppendEntries request (64 entries);
+// the maximum is what compaction can delete in a second or two.
 const (
 	minTrailing = 64
 	maxTrailing = 1 << 20
@@ -35,9 +35,9 @@ func newSnapshotTrigger(cfg Config) *SnapshotTrigger {
 	}
 }
 
-// CountAppliedCommands counts applied commands. The state machine calls it, since only it knows how many an entry
-// holds.
-func (t *SnapshotTrigger) CountAppliedCommands(n int) {
+// CountCommandsTowardSnapshot counts applied commands. The state machine calls it, since only it knows how many an
+// entry holds.
+func (t *SnapshotTrigger) CountCommandsTowardSnapshot(n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.since.commands += uint64(n)
@@ -82,8 +82,9 @@ func (t *SnapshotTrigger) recordAppend(entries, bytes int) {
 	t.since.bytes += uint64(bytes)
 }
 
-// measureExistingLog counts the log after the latest snapshot at start. It stops reading once a snapshot is due.
-func (t *SnapshotTrigger) measureExistingLog(log *snapshotAlignedLog) error {
+// measureExistingLog measures, at startup, how much log follows the latest snapshot. It stops reading once that is
+// enough to trigger a snapshot.
+func (t *SnapshotTrigger) measureExistingLog(log *snapshotConsistentLog) error {
 	first, last, err := logBounds(log)
 	if err != nil {
 		return err
@@ -98,8 +99,9 @@ func (t *SnapshotTrigger) measureExistingLog(log *snapshotAlignedLog) error {
 	return nil
 }
 
-// currentGrowth returns the growth so far, which a snapshot started now would cover.
-func (t *SnapshotTrigger) currentGrowth() logGrowth {
+// currentLogGrowth returns how much the log has grown since the latest snapshot. A snapshot started now would cover
+// that much.
+func (t *SnapshotTrigger) currentLogGrowth() logGrowth {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.since

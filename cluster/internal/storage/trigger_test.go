@@ -105,7 +105,7 @@ func TestTrigger_DueByCommands(t *testing.T) {
 	cfg.SnapshotCommands = 1000
 	s := open(t, cfg)
 	defer closeStore(t, s)
-	s.SnapshotTrigger().CountAppliedCommands(2000)
+	s.SnapshotTrigger().CountCommandsTowardSnapshot(2000)
 	if s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("due with an empty log")
 	}
@@ -115,11 +115,11 @@ func TestTrigger_DueByCommands(t *testing.T) {
 	}
 	snapshot(t, s, 5, 1)
 	store(t, s, entries(6, 6, 1))
-	s.SnapshotTrigger().CountAppliedCommands(999)
+	s.SnapshotTrigger().CountCommandsTowardSnapshot(999)
 	if s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("due after 999 commands")
 	}
-	s.SnapshotTrigger().CountAppliedCommands(1)
+	s.SnapshotTrigger().CountCommandsTowardSnapshot(1)
 	if !s.SnapshotTrigger().ShouldSnapshot() {
 		t.Error("not due after 1,000 commands")
 	}

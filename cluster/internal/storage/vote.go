@@ -41,11 +41,11 @@ type electionState struct {
 // is behind. Here the vote's term is held in memory until the candidate arrives, and both are written together with the
 // current term. Other keys pass through. It is safe for concurrent use.
 type voteStore struct {
-	raft.StableStore // other keys; every write goes through a disk
+	raft.StableStore // stores all other keys; its writes go through diskWriteWatchdog
 
 	mu       sync.Mutex
 	saved    electionState // the record on disk
-	voteTerm uint64        // set by raft, waiting for its candidate; 0 = none
+	voteTerm uint64        // term of a vote whose candidate raft has not set yet; 0 = none
 }
 
 // openVoteStore reads the record from store.

@@ -6,7 +6,7 @@ import (
 )
 
 // walLog is a raft-wal log that hides entries deleted from its head. raft-wal v0.4.1 still returns them from the tail
-// segment (state.go, getLog), but entries replaced by a snapshot must not be read again; see snapshotAlignedLog.
+// segment (state.go, getLog), but entries replaced by a snapshot must not be read again; see snapshotConsistentLog.
 type walLog struct{ *wal.WAL }
 
 // GetLog implements raft.LogStore.

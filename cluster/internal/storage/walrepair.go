@@ -40,7 +40,7 @@ func repairWAL(dir string) (err error) {
 		return err
 	}
 	if !complete {
-		return eraseIndexBlock(dir, tail, sealed.indexStart)
+		return eraseTornSegmentIndex(dir, tail, sealed.indexStart)
 	}
 	return meta.CommitState(rotateSegment(state, sealed))
 }
@@ -76,15 +76,15 @@ func inspectLastSegment(dir string, tail types.SegmentInfo) (s segmentSealState,
 	}
 	defer func() { err = errors.Join(err, reader.Close()) }()
 	for index := tail.MinIndex; index <= s.last; index++ {
-		if !sameEntry(writer, reader, index) {
+		if !readersAgreeOnEntry(writer, reader, index) {
 			return s, false, nil
 		}
 	}
 	return s, true, nil
 }
 
-// sameEntry compares an entry found by scanning the file with the one that the index block points to.
-func sameEntry(scanned, indexed types.SegmentReader, index uint64) bool {
+// readersAgreeOnEntry compares an entry found by scanning the file with the one that the index block points to.
+func readersAgreeOnEntry(scanned, indexed types.SegmentReader, index uint64) bool {
 	want, err := scanned.GetLog(index)
 	if err != nil {
 		return false
@@ -116,8 +116,9 @@ func rotateSegment(state types.PersistentState, sealed segmentSealState) types.P
 	return state
 }
 
-// eraseIndexBlock zeroes the header of an index block from an incomplete append, so that recovery stops before it.
-func eraseIndexBlock(dir string, tail types.SegmentInfo, indexStart uint64) error {
+// eraseTornSegmentIndex zeroes the header of an index block from an incomplete append, so that recovery stops before
+// it.
+func eraseTornSegmentIndex(dir string, tail types.SegmentInfo, indexStart uint64) error {
 	path := filepath.Join(dir, segment.FileName(tail))
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

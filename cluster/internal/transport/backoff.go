@@ -9,7 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// waitPollInterval is how often a message that waits for its follower checks whether it is still needed.
+// waitPollInterval is how often a send that is blocked on an unreachable follower checks whether its message is still
+// needed.
 const waitPollInterval = 50 * time.Millisecond
 
 var (
@@ -18,18 +19,18 @@ var (
 	errStaleSnapshot = errors.New("the follower is reachable again: send it the latest snapshot")
 )
 
-// ReplicatesToFunc reports whether this node is the leader in term and id is its follower. It is called concurrently
+// IsLeaderOfPeerFunc reports whether this node is the leader in term and id is its follower. It is called concurrently
 // and must not block.
-type ReplicatesToFunc func(id raft.ServerID, term uint64) bool
+type IsLeaderOfPeerFunc func(id raft.ServerID, term uint64) bool
 
-// unreachableSet holds the followers that did not respond to the last append or snapshot.
+// unreachableFollowers holds the followers that did not respond to the last append or snapshot.
 //
 // Raft backs off exponentially after each failure, up to 10.24 s (replicateTo, failureWait and maxFailureScale), so a
 // recovered follower could get no entries for that long. Instead, the next message to an unreachable follower waits
 // here for any response from it, typically to a heartbeat. Raft sees one failure per outage, and its backoff stays at
 // 10 ms.
-type unreachableSet struct {
-	needed ReplicatesToFunc // nil disables waiting
+type unreachableFollowers struct {
+	needed IsLeaderOfPeerFunc // nil disables waiting
 	closed chan struct{}
 	once   sync.Once
 
@@ -38,16 +39,16 @@ type unreachableSet struct {
 }
 
 type unreachablePeer struct {
-	term      uint64        // in which it failed; a new term retries immediately
+	term      uint64        // Raft term in which the send failed; a new term retries immediately
 	responded chan struct{} // closed on the next response
 }
 
-func newUnreachableSet() *unreachableSet {
-	return &unreachableSet{closed: make(chan struct{}), peers: map[raft.ServerID]unreachablePeer{}}
+func newUnreachableFollowers() *unreachableFollowers {
+	return &unreachableFollowers{closed: make(chan struct{}), peers: map[raft.ServerID]unreachablePeer{}}
 }
 
 // markUnreachable records that a message to id failed in term.
-func (s *unreachableSet) markUnreachable(id raft.ServerID, term uint64) {
+func (s *unreachableFollowers) markUnreachable(id raft.ServerID, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p, down := s.peers[id]
@@ -59,7 +60,7 @@ func (s *unreachableSet) markUnreachable(id raft.ServerID, term uint64) {
 }
 
 // markReachable records a response from id and releases the messages waiting for it.
-func (s *unreachableSet) markReachable(id raft.ServerID) {
+func (s *unreachableFollowers) markReachable(id raft.ServerID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p, down := s.peers[id]; down {
@@ -69,7 +70,7 @@ func (s *unreachableSet) markReachable(id raft.ServerID) {
 }
 
 // has reports whether id is unreachable in term.
-func (s *unreachableSet) has(id raft.ServerID, term uint64) bool {
+func (s *unreachableFollowers) has(id raft.ServerID, term uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p, down := s.peers[id]
@@ -78,7 +79,7 @@ func (s *unreachableSet) has(id raft.ServerID, term uint64) bool {
 
 // awaitReachable blocks until a message of term may be sent to id, and reports whether it had to wait. It fails when
 // the transport closes, and soon after the message is no longer needed, so that raft can stop the sending goroutine.
-func (s *unreachableSet) awaitReachable(id raft.ServerID, term uint64) (waited bool, err error) {
+func (s *unreachableFollowers) awaitReachable(id raft.ServerID, term uint64) (waited bool, err error) {
 	s.mu.Lock()
 	p, down := s.peers[id]
 	s.mu.Unlock()
@@ -103,7 +104,7 @@ func (s *unreachableSet) awaitReachable(id raft.ServerID, term uint64) (waited b
 
 // EnableFollowerBackoff makes messages to an unreachable follower wait for its next response, as long as replicates
 // returns true. Otherwise they fail immediately. Call it before passing the transport to raft.
-func (t *Transport) EnableFollowerBackoff(replicates ReplicatesToFunc) {
+func (t *Transport) EnableFollowerBackoff(replicates IsLeaderOfPeerFunc) {
 	t.unreachable.needed = replicates
 }
 

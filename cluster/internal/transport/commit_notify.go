@@ -55,7 +55,7 @@ func (c *commitNotifier) recordAck(id raft.ServerID, addr raft.ServerAddress, ar
 		p.last.PrevLogEntry, p.last.PrevLogTerm = args.Entries[n-1].Index, args.Entries[n-1].Term
 	}
 	p.commit = max(p.commit, args.LeaderCommitIndex)
-	c.startLocked(id, p) // these entries may have been committed without this follower
+	c.startNotifyLoopLocked(id, p) // these entries may have been committed without this follower
 }
 
 // resetFollower clears a follower's acknowledged position after a rejected append. Its disk may have been wiped or
@@ -78,15 +78,16 @@ func (c *commitNotifier) lastAcked(id raft.ServerID, term uint64) (index uint64,
 	return 0, time.Time{}
 }
 
-// appendTarget is a follower and the request that continues its log.
-type appendTarget struct {
+// followerAppendRequest is a follower and the request that continues its log.
+type followerAppendRequest struct {
 	id      raft.ServerID
 	addr    raft.ServerAddress
 	request raft.AppendEntriesRequest
 }
 
-// followersAt returns the followers whose log is known to match that of the leader of term and to end at index.
-func (c *commitNotifier) followersAt(index, term uint64) (all []appendTarget) {
+// followersWithLastIndex returns the followers whose log is known to match that of the leader of term and to end at
+// index.
+func (c *commitNotifier) followersWithLastIndex(index, term uint64) (all []followerAppendRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, p := range c.peers {
@@ -97,12 +98,13 @@ func (c *commitNotifier) followersAt(index, term uint64) (all []appendTarget) {
 		if c.term == term {
 			request.LeaderCommitIndex = max(request.LeaderCommitIndex, c.commit)
 		}
-		all = append(all, appendTarget{id, p.addr, request})
+		all = append(all, followerAppendRequest{id, p.addr, request})
 	}
 	return all
 }
 
-// notify sends commit, known in term, to every follower that has not received it. It does not block.
+// notify sends the commit index to every follower that has not received it. term is the leader's Raft term. It does not
+// block.
 func (c *commitNotifier) notify(term, commit uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,13 +113,13 @@ func (c *commitNotifier) notify(term, commit uint64) {
 	}
 	c.term, c.commit = term, max(c.commit, commit)
 	for id, p := range c.peers {
-		c.startLocked(id, p)
+		c.startNotifyLoopLocked(id, p)
 	}
 }
 
-// nextCommitLocked returns the commit index to send to p, capped at its acknowledged index, or 0 if there is nothing to
-// send.
-func (c *commitNotifier) nextCommitLocked(p *followerProgress) uint64 {
+// commitIndexToSendLocked returns the commit index to send to p, capped at its acknowledged index, or 0 if there is
+// nothing to send.
+func (c *commitNotifier) commitIndexToSendLocked(p *followerProgress) uint64 {
 	next := min(c.commit, p.last.PrevLogEntry)
 	if p.last.Term != c.term || next <= p.commit {
 		return 0
@@ -125,8 +127,8 @@ func (c *commitNotifier) nextCommitLocked(p *followerProgress) uint64 {
 	return next
 }
 
-func (c *commitNotifier) startLocked(id raft.ServerID, p *followerProgress) {
-	if !p.busy && c.nextCommitLocked(p) > 0 {
+func (c *commitNotifier) startNotifyLoopLocked(id raft.ServerID, p *followerProgress) {
+	if !p.busy && c.commitIndexToSendLocked(p) > 0 {
 		p.busy = true
 		go c.notifyLoop(id, p)
 	}
@@ -136,14 +138,14 @@ func (c *commitNotifier) startLocked(id raft.ServerID, p *followerProgress) {
 func (c *commitNotifier) notifyLoop(id raft.ServerID, p *followerProgress) {
 	for {
 		c.mu.Lock()
-		commit := c.nextCommitLocked(p)
+		commit := c.commitIndexToSendLocked(p)
 		if commit == 0 {
 			p.busy = false
 			c.mu.Unlock()
 			return
 		}
 		request, addr := p.last, p.addr
-		p.commit = commit // no retry: Raft's own messages will repeat it
+		p.commit = commit // count it as sent without retrying: Raft's own messages repeat the commit index
 		c.mu.Unlock()
 		request.LeaderCommitIndex = commit
 		var response raft.AppendEntriesResponse

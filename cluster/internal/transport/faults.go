@@ -22,9 +22,9 @@ type Message struct {
 	ToID     raft.ServerID
 }
 
-// Faults lets a test drop and delay messages. Its methods are called concurrently, on the sending goroutines. They
-// block to delay a message. They return an error to drop it, and raft receives that error instead of a response.
-type Faults interface {
+// FaultInjector lets a test drop and delay messages. Its methods are called concurrently, on the sending goroutines.
+// They block to delay a message. They return an error to drop it, and raft receives that error instead of a response.
+type FaultInjector interface {
 	// Request is called before a request is sent. After an error the peer never sees it.
 	Request(Message) error
 	// Response is called after the peer has responded. An error hides the response from the sender.

@@ -38,9 +38,9 @@ func (n *LeadershipNotifier) Channel() chan<- bool { return n.notifyCh }
 // never closed.
 func (n *LeadershipNotifier) Changed() <-chan struct{} { return n.changed }
 
-// Leading returns the latest notification and the number of notifications. The count reveals a leadership lost and
+// IsLeader returns the latest notification and the number of notifications. The count reveals a leadership lost and
 // regained between two calls.
-func (n *LeadershipNotifier) Leading() (leading bool, count uint64) {
+func (n *LeadershipNotifier) IsLeader() (leading bool, changeCount uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.leading, n.count

@@ -27,7 +27,7 @@ func TestNotifications_NeverBlockRaft(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if leading, count := notifications.Leading(); leading || count != 1000 {
+		if leading, count := notifications.IsLeader(); leading || count != 1000 {
 			t.Errorf("leading %v after %d reports, want false after 1000", leading, count)
 		}
 	})
@@ -52,11 +52,11 @@ func TestNotifications_CountAllChanges(t *testing.T) {
 			network.Isolate("a")
 			testutil.Eventually(t, "the leader steps down", func() bool { return observed.State() != raft.Leader })
 			network.Heal()
-			testutil.Eventually(t, "the reports", func() bool { _, count := notifications.Leading(); return count >= 2*i+2 })
+			testutil.Eventually(t, "the reports", func() bool { _, count := notifications.IsLeader(); return count >= 2*i+2 })
 		}
 		leader(t, observed)
 		synctest.Wait()
-		if leading, count := notifications.Leading(); !leading || count != 2*changes+1 {
+		if leading, count := notifications.IsLeader(); !leading || count != 2*changes+1 {
 			t.Errorf("leading %v after %d reports, want true after %d", leading, count, 2*changes+1)
 		}
 		<-notifications.Changed()

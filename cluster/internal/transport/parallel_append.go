@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxAckAge is the maximum age of a cached follower response, because raft treats the response as a sign of liveness.
+// maxAckAge is how old a cached follower response may be and still be returned to raft, which treats it as a sign that
+// the follower is alive.
 const maxAckAge = 100 * time.Millisecond
 
 // WithParallelAppend wraps the log of a raft instance that uses this transport, so that followers write new entries
@@ -28,35 +29,36 @@ type parallelAppendLog struct {
 
 // StoreLogs implements raft.LogStore.
 func (l *parallelAppendLog) StoreLogs(logs []*raft.Log) error {
-	l.transport.sendEarlyAppend(logs)
+	l.transport.replicateBeforeLocalWrite(logs)
 	return l.LogStore.StoreLogs(logs)
 }
 
-// earlyAppends holds the latest append that each follower was sent ahead of raft.
-type earlyAppends struct {
+// parallelAppendTracker holds, per follower, the latest AppendEntries request that was sent early, in parallel with the
+// leader's own disk write.
+type parallelAppendTracker struct {
 	mu    sync.Mutex
-	peers map[raft.ServerID]*earlyAppend
+	peers map[raft.ServerID]*parallelAppendRPC
 }
 
-type earlyAppend struct {
+type parallelAppendRPC struct {
 	term, last uint64        // of the newest entry
 	done       chan struct{} // closed when the RPC has finished
 	err        error         // valid once done is closed
 }
 
-func (e *earlyAppends) set(id raft.ServerID, sent *earlyAppend) {
+func (e *parallelAppendTracker) set(id raft.ServerID, sent *parallelAppendRPC) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.peers[id] = sent
 }
 
-func (e *earlyAppends) get(id raft.ServerID) *earlyAppend {
+func (e *parallelAppendTracker) get(id raft.ServerID) *parallelAppendRPC {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.peers[id]
 }
 
-func (e *earlyAppends) remove(id raft.ServerID, sent *earlyAppend) {
+func (e *parallelAppendTracker) remove(id raft.ServerID, sent *parallelAppendRPC) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.peers[id] == sent {
@@ -64,17 +66,17 @@ func (e *earlyAppends) remove(id raft.ServerID, sent *earlyAppend) {
 	}
 }
 
-// sendEarlyAppend sends new entries to the followers without blocking. Raft calls it on its main loop, as leader and as
-// follower.
+// replicateBeforeLocalWrite sends new entries to the followers without blocking. Raft calls it on its main loop, as
+// leader and as follower.
 //
 // Configuration changes are not sent early: for a moment after its own write, raft counts acknowledgments against the
 // old configuration, and the followers' responses could arrive by then.
-func (t *Transport) sendEarlyAppend(logs []*raft.Log) {
+func (t *Transport) replicateBeforeLocalWrite(logs []*raft.Log) {
 	if len(logs) == 0 || t.unreachable.needed == nil || logs[0].Type == raft.LogConfiguration {
 		return
 	}
 	first, newest := logs[0], logs[len(logs)-1]
-	for _, f := range t.commits.followersAt(first.Index-1, newest.Term) {
+	for _, f := range t.commits.followersWithLastIndex(first.Index-1, newest.Term) {
 		if !t.unreachable.needed(f.id, newest.Term) || t.IsUnreachable(f.id, newest.Term) {
 			continue
 		}
@@ -83,7 +85,7 @@ func (t *Transport) sendEarlyAppend(logs []*raft.Log) {
 			entry := *log // copy: an in-memory transport would share the pointer
 			f.request.Entries[i] = &entry
 		}
-		sent := &earlyAppend{term: newest.Term, last: newest.Index, done: make(chan struct{})}
+		sent := &parallelAppendRPC{term: newest.Term, last: newest.Index, done: make(chan struct{})}
 		t.early.set(f.id, sent)
 		go func() {
 			defer close(sent.done)
@@ -96,13 +98,13 @@ func (t *Transport) sendEarlyAppend(logs []*raft.Log) {
 	}
 }
 
-// resolveEarlyAppend waits for the response to entries that were sent early, and returns the request that remains to be
-// sent:
+// skipEntriesSentInParallel waits for the response to entries that were sent early, and returns the request that
+// remains to be sent:
 //
 //   - args, if these entries were not sent early or the follower did not accept them
 //   - a request without entries, if the response is too old
 //   - nil otherwise, with resp filled in
-func (t *Transport) resolveEarlyAppend(
+func (t *Transport) skipEntriesSentInParallel(
 	id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) (*raft.AppendEntriesRequest, error) {
 	if len(args.Entries) == 0 {
@@ -111,7 +113,7 @@ func (t *Transport) resolveEarlyAppend(
 	newest := args.Entries[len(args.Entries)-1]
 	index, at := t.commits.lastAcked(id, args.Term)
 	if index < newest.Index { // otherwise newer entries may already be in flight
-		if err := t.awaitEarlyAppend(id, args.Term, newest.Index); err != nil {
+		if err := t.awaitParallelAppendResponse(id, args.Term, newest.Index); err != nil {
 			return nil, err
 		}
 		index, at = t.commits.lastAcked(id, args.Term)
@@ -128,8 +130,9 @@ func (t *Transport) resolveEarlyAppend(
 	return nil, nil
 }
 
-// awaitEarlyAppend waits for the response to a follower's early append, if it includes index.
-func (t *Transport) awaitEarlyAppend(id raft.ServerID, term, index uint64) error {
+// awaitParallelAppendResponse waits for follower id's response to the entries that were sent in parallel with the
+// leader's disk write, if they include index.
+func (t *Transport) awaitParallelAppendResponse(id raft.ServerID, term, index uint64) error {
 	sent := t.early.get(id)
 	if sent == nil || sent.term != term || sent.last < index {
 		return nil

@@ -22,15 +22,15 @@ type StreamConfig struct {
 	Timeout time.Duration
 	// Replicates makes messages wait for an unreachable follower; see EnableFollowerBackoff. Default: they fail
 	// immediately.
-	Replicates ReplicatesToFunc
+	Replicates IsLeaderOfPeerFunc
 	// Logger is for the library; default: nothing is logged.
 	Logger hclog.Logger
 	// Faults is for tests; default: none.
-	Faults Faults
+	Faults FaultInjector
 }
 
-// NewStreamTransport returns a guarded raft.NetworkTransport. It starts a goroutine that accepts connections until
-// Close.
+// NewStreamTransport returns a Transport that wraps a new raft.NetworkTransport. It starts a goroutine that accepts
+// connections until Close.
 func NewStreamTransport(cfg StreamConfig) (*Transport, error) {
 	if cfg.Streams == nil {
 		return nil, errors.New("transport.StreamConfig.Streams is required")

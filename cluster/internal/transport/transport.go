@@ -4,8 +4,8 @@ package transport
 
 import "github.com/hashicorp/raft"
 
-// InnerTransport is a transport that can be guarded: *raft.NetworkTransport or *raft.InmemTransport. Pre-vote is
-// required, because raft otherwise disables it with only a log line.
+// InnerTransport is what a Transport wraps: *raft.NetworkTransport or *raft.InmemTransport. It must support pre-vote,
+// because raft otherwise disables pre-vote with only a log line.
 type InnerTransport interface {
 	raft.Transport
 	raft.WithPreVote
@@ -23,10 +23,10 @@ type InnerTransport interface {
 // It is safe for concurrent use if the inner transport is.
 type Transport struct {
 	InnerTransport
-	faults      Faults
+	faults      FaultInjector
 	commits     commitNotifier
-	early       earlyAppends
-	unreachable *unreachableSet
+	early       parallelAppendTracker
+	unreachable *unreachableFollowers
 }
 
 var (
@@ -36,13 +36,13 @@ var (
 )
 
 // New wraps inner and takes ownership of it. faults may be nil.
-func New(inner InnerTransport, faults Faults) *Transport {
+func New(inner InnerTransport, faults FaultInjector) *Transport {
 	if faults == nil {
 		faults = noFaults{}
 	}
-	t := &Transport{InnerTransport: inner, faults: faults, unreachable: newUnreachableSet()}
+	t := &Transport{InnerTransport: inner, faults: faults, unreachable: newUnreachableFollowers()}
 	t.commits = commitNotifier{send: t.sendAppend, peers: map[raft.ServerID]*followerProgress{}}
-	t.early.peers = map[raft.ServerID]*earlyAppend{}
+	t.early.peers = map[raft.ServerID]*parallelAppendRPC{}
 	return t
 }
 
@@ -78,7 +78,7 @@ func (t *Transport) AppendEntries(
 	if _, err := t.unreachable.awaitReachable(id, term); err != nil {
 		return err
 	}
-	args, err := t.resolveEarlyAppend(id, args, resp)
+	args, err := t.skipEntriesSentInParallel(id, args, resp)
 	if err == nil && args == nil {
 		return nil
 	}
@@ -98,7 +98,8 @@ func (t *Transport) AppendEntries(
 // waiting for the next append. It does not block. See commitNotifier.
 func (t *Transport) NotifyCommit(term, commit uint64) { t.commits.notify(term, commit) }
 
-// sendAppend sends one request, with its commit index capped at the entries it verifies.
+// sendAppend sends one AppendEntries request. It caps the commit index at the last entry that the request carries or
+// checks against the follower's log.
 func (t *Transport) sendAppend(
 	id raft.ServerID,
 	addr raft.ServerAddress,

@@ -96,22 +96,22 @@ func Run(ctx context.Context, nodes []load.Store, admin ClusterAdmin, o Options)
 		Workload: work.Workload, Stores: nodes, Policy: work.policy, Consistency: o.Consistency, Sessions: o.Sessions,
 	}
 	defer func() {
-		err = errors.Join(err, cleanUp(context.WithoutCancel(ctx), admin, work.policy))
+		err = errors.Join(err, deletePolicyAndItsSessions(context.WithoutCancel(ctx), admin, work.policy))
 	}()
-	if err := admin.PutPolicy(ctx, work.policy, workloadPolicy(work.policy)); err != nil {
+	if err := admin.PutPolicy(ctx, work.policy, benchmarkPolicySettings(work.policy)); err != nil {
 		return Report{}, fmt.Errorf("create policy %s: %w", work.policy, err)
 	}
-	stop := o.reportProgress(Progress{Preparing: true, Of: o.Sessions}, &l.Responses)
+	stop := o.startProgressReports(Progress{Preparing: true, Of: o.Sessions}, &l.Responses)
 	err = l.CreateSessions(ctx, o.Clients)
 	stop()
 	if err != nil {
 		return Report{}, err
 	}
-	defer o.reportProgress(Progress{}, &l.Responses)()
+	defer o.startProgressReports(Progress{}, &l.Responses)()
 	return summarize(o, len(nodes), l.Run(ctx, o.Clients, o.Duration)), nil
 }
 
-func workloadPolicy(name string) session.PolicyChange {
+func benchmarkPolicySettings(name string) session.PolicyChange {
 	if name != policyEveryUse {
 		return session.PolicyChange{}
 	}
@@ -119,8 +119,8 @@ func workloadPolicy(name string) session.PolicyChange {
 	return session.PolicyChange{TouchWindow: &every}
 }
 
-// cleanUp revokes the run's sessions and deletes its policy, even after a failed preparation.
-func cleanUp(ctx context.Context, admin ClusterAdmin, policy string) error {
+// deletePolicyAndItsSessions revokes the run's sessions and deletes its policy, even after a failed preparation.
+func deletePolicyAndItsSessions(ctx context.Context, admin ClusterAdmin, policy string) error {
 	const timeout = 2 * time.Minute
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -133,15 +133,15 @@ func cleanUp(ctx context.Context, admin ClusterAdmin, policy string) error {
 	return nil
 }
 
-// reportProgress calls o.Progress every second until stop is called. stop waits for the last call to return.
-func (o Options) reportProgress(first Progress, completed *load.ResponseCounter) (stop func()) {
+// startProgressReports calls o.Progress every second until stop is called. stop waits for the last call to return.
+func (o Options) startProgressReports(initial Progress, completed *load.ResponseCounter) (stop func()) {
 	if o.Progress == nil {
 		return func() {}
 	}
 	quit := make(chan struct{})
 	var wait sync.WaitGroup
 	begin := time.Now()
-	before, failedBefore := completed.Read()
+	before, failedBefore := completed.Counts()
 	wait.Go(func() {
 		every := time.NewTicker(time.Second)
 		defer every.Stop()
@@ -151,8 +151,8 @@ func (o Options) reportProgress(first Progress, completed *load.ResponseCounter)
 			case <-quit:
 				return
 			case now := <-every.C:
-				count, failed := completed.Read()
-				p := first
+				count, failed := completed.Counts()
+				p := initial
 				p.Done, p.Errors, p.Elapsed = int(count-before), failed-failedBefore, now.Sub(begin)
 				p.Rate = float64(count-last) / now.Sub(at).Seconds()
 				o.Progress(p)

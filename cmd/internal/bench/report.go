@@ -49,13 +49,14 @@ func (r Report) FailedRequests() uint64 {
 	return n
 }
 
-func summarize(o Options, nodes int, result load.Result) Report {
+func summarize(o Options, nodeCount int, result load.Result) Report {
 	consistency := "linearizable"
 	if o.Consistency == session.Local {
 		consistency = "local"
 	}
 	r := Report{
-		Workload: o.Workload, Consistency: consistency, Nodes: nodes, Clients: o.Clients, Seconds: result.Elapsed.Seconds(),
+		Workload: o.Workload, Consistency: consistency, Nodes: nodeCount, Clients: o.Clients,
+		Seconds:    result.Elapsed.Seconds(),
 		Operations: []OperationStats{},
 	}
 	for _, name := range slices.Sorted(maps.Keys(result.Operations)) {

@@ -24,7 +24,7 @@ const (
 	renewalDivisor = 3
 
 	caName     = "ca"
-	nodePrefix = "node." // plus the cluster name: the name that peers require
+	nodePrefix = "node." // nodePrefix + cluster name is the certificate name that peers require
 )
 
 // Store is a directory of certificates (NAME.pem) and their private keys (NAME.key).
@@ -40,35 +40,35 @@ type NodeSubject struct {
 	Hosts   []string // additional host names and IP addresses
 }
 
-// IssueOutcome reports what was done with a certificate.
-type IssueOutcome int
+// IssuanceStatus reports what was done with a certificate.
+type IssuanceStatus int
 
-// A certificate that is not due for renewal is Kept.
+// Outcomes of issuing a certificate. Kept means that it was not yet due for renewal.
 const (
-	Created IssueOutcome = iota
+	Created IssuanceStatus = iota
 	Renewed
 	Kept
 )
 
-// IssueResult describes a certificate.
-type IssueResult struct {
-	Outcome           IssueOutcome
+// IssuedCertificate describes a certificate.
+type IssuedCertificate struct {
+	Outcome           IssuanceStatus
 	CertFile, KeyFile string
 	Names             []string
 	NotAfter          time.Time
 }
 
 // EnsureCA creates the CA, or renews its certificate when due. Renewal keeps the key, so node certificates stay valid.
-func (f Store) EnsureCA() (IssueResult, error) {
+func (f Store) EnsureCA() (IssuedCertificate, error) {
 	found, err := f.readKeyPair(caName)
 	if err != nil {
-		return IssueResult{}, err
+		return IssuedCertificate{}, err
 	}
 	if found.cert != nil && !found.cert.IsCA {
-		return IssueResult{}, fmt.Errorf("%s is not a CA certificate: use another directory", found.certFile)
+		return IssuedCertificate{}, fmt.Errorf("%s is not a CA certificate: use another directory", found.certFile)
 	}
 	if found.cert != nil && !f.isRenewalDue(found.cert) {
-		return found.issueResult(Kept), nil
+		return found.toIssuedCertificate(Kept), nil
 	}
 	return f.signCertificate(found, nil, &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "Hydrastore CA"},
@@ -80,42 +80,44 @@ func (f Store) EnsureCA() (IssueResult, error) {
 	})
 }
 
-// Issue creates a node certificate, or renews it if it is due or lacks a name. The CA must be in the directory.
-func (f Store) Issue(n NodeSubject) (IssueResult, error) {
+// IssueNodeCertificate creates a node certificate, or renews it if it is due or lacks a name. The CA must be in the
+// directory.
+func (f Store) IssueNodeCertificate(n NodeSubject) (IssuedCertificate, error) {
 	if err := n.validate(); err != nil {
-		return IssueResult{}, err
+		return IssuedCertificate{}, err
 	}
 	ca, err := f.readKeyPair(caName)
 	if err != nil {
-		return IssueResult{}, err
+		return IssuedCertificate{}, err
 	}
 	if ca.cert == nil {
-		return IssueResult{}, fmt.Errorf("no CA in directory %s: create one with hydrastore cert ca", f.Dir)
+		return IssuedCertificate{}, fmt.Errorf("no CA in directory %s: create one with hydrastore cert ca", f.Dir)
 	}
 	found, err := f.readKeyPair(n.Name)
 	if err != nil {
-		return IssueResult{}, err
+		return IssuedCertificate{}, err
 	}
 	names := append([]string{nodePrefix + n.Cluster, n.Name}, n.Hosts...)
 	if found.cert != nil {
 		if err := found.cert.CheckSignatureFrom(ca.cert); err != nil {
-			return IssueResult{}, fmt.Errorf("%s was not signed by the CA in this directory: move it away first", found.certFile)
+			return IssuedCertificate{}, fmt.Errorf("%s was not signed by the CA in this directory: move it away first",
+				found.certFile)
 		}
-		if !f.isRenewalDue(found.cert) && coversNames(found.cert, names) {
-			return found.issueResult(Kept), nil
+		if !f.isRenewalDue(found.cert) && hasAllSubjectAltNames(found.cert, names) {
+			return found.toIssuedCertificate(Kept), nil
 		}
 		names = append(names, subjectAltNames(found.cert)...) // a renewal keeps all names
 	}
 	notAfter := f.now().Add(nodeLifetime)
 	if notAfter.After(ca.cert.NotAfter) {
-		return IssueResult{}, fmt.Errorf("the CA expires on %s: renew it first with hydrastore cert ca",
+		return IssuedCertificate{}, fmt.Errorf("the CA expires on %s: renew it first with hydrastore cert ca",
 			ca.cert.NotAfter.Format(time.DateOnly))
 	}
-	return f.signCertificate(found, ca, nodeTemplate(n.Name, notAfter, names))
+	return f.signCertificate(found, ca, nodeCertificateTemplate(n.Name, notAfter, names))
 }
 
-// nodeTemplate describes a certificate that serves the API and the peers alike.
-func nodeTemplate(name string, notAfter time.Time, names []string) *x509.Certificate {
+// nodeCertificateTemplate returns the template of a node certificate, which is used for both the API and the peer port.
+func nodeCertificateTemplate(name string, notAfter time.Time, names []string) *x509.Certificate {
 	c := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: name},
 		NotAfter:    notAfter,
@@ -156,8 +158,8 @@ func (f Store) now() time.Time {
 
 func (f Store) path(name, extension string) string { return filepath.Join(f.Dir, name+extension) }
 
-// coversNames reports whether a certificate has all these names.
-func coversNames(c *x509.Certificate, names []string) bool {
+// hasAllSubjectAltNames reports whether a certificate has all these names.
+func hasAllSubjectAltNames(c *x509.Certificate, names []string) bool {
 	has := subjectAltNames(c)
 	return !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(has, canonicalHostName(name)) })
 }

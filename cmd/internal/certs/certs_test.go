@@ -32,7 +32,7 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-func (f *fixture) ca(want certs.IssueOutcome) certs.IssueResult {
+func (f *fixture) ca(want certs.IssuanceStatus) certs.IssuedCertificate {
 	f.t.Helper()
 	r, err := f.EnsureCA()
 	if err != nil || r.Outcome != want {
@@ -41,9 +41,9 @@ func (f *fixture) ca(want certs.IssueOutcome) certs.IssueResult {
 	return r
 }
 
-func (f *fixture) node(want certs.IssueOutcome, hosts ...string) certs.IssueResult {
+func (f *fixture) node(want certs.IssuanceStatus, hosts ...string) certs.IssuedCertificate {
 	f.t.Helper()
-	r, err := f.Issue(certs.NodeSubject{Name: "node1.example", Cluster: "blue", Hosts: hosts})
+	r, err := f.IssueNodeCertificate(certs.NodeSubject{Name: "node1.example", Cluster: "blue", Hosts: hosts})
 	if err != nil || r.Outcome != want {
 		f.t.Fatalf("the node: %+v, %v; want outcome %d", r, err, want)
 	}
@@ -160,7 +160,7 @@ func TestIssue_KeepsUnrelatedFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		_, err := f.Issue(certs.NodeSubject{Name: "node1.example", Cluster: "blue"})
+		_, err := f.IssueNodeCertificate(certs.NodeSubject{Name: "node1.example", Cluster: "blue"})
 		if err == nil || !strings.Contains(err.Error(), "node1.example.") {
 			t.Errorf("%s: %v, want an error that names the file", name, err)
 		}
@@ -202,7 +202,7 @@ func TestIssue_ValidatesNames(t *testing.T) {
 		{Name: "node1", Cluster: "blue", Hosts: []string{"node1:8700"}},
 		{Name: "node1", Cluster: "blue", Hosts: []string{"https://node1"}},
 	} {
-		if r, err := f.Issue(n); err == nil {
+		if r, err := f.IssueNodeCertificate(n); err == nil {
 			t.Errorf("%+v: got %+v, want an error", n, r)
 		}
 	}
@@ -214,7 +214,7 @@ func TestIssue_ValidatesNames(t *testing.T) {
 
 func TestIssue_RequiresCA(t *testing.T) {
 	t.Parallel()
-	_, err := certs.Store{Dir: t.TempDir()}.Issue(certs.NodeSubject{Name: "node1", Cluster: "blue"})
+	_, err := certs.Store{Dir: t.TempDir()}.IssueNodeCertificate(certs.NodeSubject{Name: "node1", Cluster: "blue"})
 	if err == nil || !strings.Contains(err.Error(), "hydrastore cert ca") {
 		t.Errorf("got %v, want an error that names the command", err)
 	}

@@ -28,8 +28,8 @@ type keyPair struct {
 	key               *ecdsa.PrivateKey
 }
 
-func (p *keyPair) issueResult(o IssueOutcome) IssueResult {
-	return IssueResult{
+func (p *keyPair) toIssuedCertificate(o IssuanceStatus) IssuedCertificate {
+	return IssuedCertificate{
 		Outcome: o, CertFile: p.certFile, KeyFile: p.keyFile, Names: subjectAltNames(p.cert), NotAfter: p.cert.NotAfter,
 	}
 }
@@ -87,14 +87,14 @@ func readPEMBlock(file, kind string) ([]byte, error) {
 }
 
 // signCertificate signs a certificate for p's key, generating the key if needed. With a nil signer it is self-signed.
-func (f Store) signCertificate(p, signer *keyPair, template *x509.Certificate) (IssueResult, error) {
+func (f Store) signCertificate(p, signer *keyPair, template *x509.Certificate) (IssuedCertificate, error) {
 	outcome := Created
 	if p.cert != nil {
 		outcome = Renewed
 	}
 	if p.key == nil {
 		if err := p.generateKey(); err != nil {
-			return IssueResult{}, err
+			return IssuedCertificate{}, err
 		}
 	}
 	template.NotBefore = f.now().Add(-clockSkew)
@@ -106,15 +106,15 @@ func (f Store) signCertificate(p, signer *keyPair, template *x509.Certificate) (
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, p.key.Public(), signer.key)
 	if err != nil {
-		return IssueResult{}, fmt.Errorf("sign the certificate: %w", err)
+		return IssuedCertificate{}, fmt.Errorf("sign the certificate: %w", err)
 	}
 	if p.cert, err = x509.ParseCertificate(der); err != nil {
-		return IssueResult{}, fmt.Errorf("read the new certificate: %w", err)
+		return IssuedCertificate{}, fmt.Errorf("read the new certificate: %w", err)
 	}
 	if err := writeAtomically(p.certFile, pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: der})); err != nil {
-		return IssueResult{}, fmt.Errorf("write %s: %w", p.certFile, err)
+		return IssuedCertificate{}, fmt.Errorf("write %s: %w", p.certFile, err)
 	}
-	return p.issueResult(outcome), nil
+	return p.toIssuedCertificate(outcome), nil
 }
 
 // generateKey generates a key and writes it to a new file. All browsers and libraries support P-256.

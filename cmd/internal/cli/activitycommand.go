@@ -19,7 +19,7 @@ func (p *Program) clusterActivityCommand() *cobra.Command {
 		Use: "activity", Short: "Show login, failed login and logout counts for the last 24 hours", Args: cobra.NoArgs,
 		Long: "Prints one row per hour. With -o json, each item covers ten minutes.",
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		activity, err := r.Activity(ctx)
 		if err != nil {
 			return err
@@ -29,10 +29,10 @@ func (p *Program) clusterActivityCommand() *cobra.Command {
 }
 
 // activityTable sums the steps by hour.
-func activityTable(steps []session.ActivityStep) *table {
+func activityTable(steps []session.ActivityInterval) *table {
 	t := &table{header: []string{"from", "logins", "failed logins", "open sessions", "ended"}}
 	for len(steps) > 0 {
-		hour := session.ActivityStep{Begin: steps[0].Begin, Ends: map[string]int{}}
+		hour := session.ActivityInterval{Begin: steps[0].Begin, Ends: map[string]int{}}
 		for len(steps) > 0 && steps[0].Begin.Truncate(time.Hour).Equal(hour.Begin.Truncate(time.Hour)) {
 			hour.Logins, hour.Rejected = hour.Logins+steps[0].Logins, hour.Rejected+steps[0].Rejected
 			hour.Sessions = steps[0].Sessions

@@ -25,17 +25,17 @@ func (p *Program) appCheckCommand() *cobra.Command {
 			"no key, value or password.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" || maxKeys < 1 {
-				return usagef("app check: --from-file is required, and --sample must be positive")
+				return usageErrorf("app check: --from-file is required, and --sample must be positive")
 			}
 			from, err := readRedisURLs(file)
 			if err != nil {
 				return err
 			}
-			report, err := importer.Check(c.Context(), from, o, maxKeys)
+			report, err := importer.CheckCompatibility(c.Context(), from, o, maxKeys)
 			if err != nil {
 				return err
 			}
-			printCheckReport(p.Stdout, &report)
+			printRedisCompatibilityReport(p.Stdout, &report)
 			_, err = fmt.Fprintf(p.Stdout, "\n%s\n", suggestAppAddCommand(report.Profile, o))
 			return err
 		},
@@ -48,7 +48,7 @@ func (p *Program) appCheckCommand() *cobra.Command {
 	return c
 }
 
-func printCheckReport(w io.Writer, r *importer.CheckReport) {
+func printRedisCompatibilityReport(w io.Writer, r *importer.CompatibilityReport) {
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(w, "%-12s %s\n", name, fmt.Sprintf(format, args...))
 	}
@@ -68,7 +68,7 @@ func printCheckReport(w io.Writer, r *importer.CheckReport) {
 	}
 	row("memory", "about %s of quota", humanize.IBytes(uint64(r.MemoryBytes)))
 	row("unsupported", "%s", formatUnsupportedCommands(r.Unsupported))
-	for _, warning := range checkReportWarnings(r) {
+	for _, warning := range redisCompatibilityWarnings(r) {
 		row("warning", "%s", warning)
 	}
 }
@@ -87,7 +87,7 @@ func formatUnsupportedCommands(calls map[string]int64) string {
 	return strings.Join(all, ", ") + ", by any client of the server"
 }
 
-func checkReportWarnings(r *importer.CheckReport) (all []string) {
+func redisCompatibilityWarnings(r *importer.CompatibilityReport) (all []string) {
 	if r.TooLarge+r.OtherTypes > 0 {
 		all = append(all, fmt.Sprintf("An import would omit keys: %d too large, %d of an unsupported type such as stream.",
 			r.TooLarge, r.OtherTypes))

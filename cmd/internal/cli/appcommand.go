@@ -19,7 +19,8 @@ func (p *Program) appCommand() *cobra.Command {
 		Use: "app", Short: "Manage applications that store sessions through a Redis client library",
 	})
 	c.AddCommand(
-		p.appAddCommand(), p.appSetCommand(), p.appListCommand(), p.appShowCommand(), p.appKeyCommand(), p.appDeleteCommand(),
+		p.appAddCommand(), p.appSetCommand(), p.appListCommand(), p.appShowCommand(), p.appIssueKeyCommand(),
+		p.appDeleteCommand(),
 		p.appCheckCommand(),
 	)
 	return c
@@ -93,17 +94,17 @@ func (p *Program) appAddCommand() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	flags.register(c)
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		created, err := r.CreateApplication(ctx, flags.applyTo(c, session.Application{Name: args[0]}))
 		if err != nil {
-			return r.explainAddError(ctx, args[0], err)
+			return r.addHintIfApplicationExists(ctx, args[0], err)
 		}
-		return r.printAppURL(created)
+		return r.printApplicationRedisURL(created)
 	})
 }
 
-// explainAddError adds a hint on how to get a URL if the application already exists.
-func (r *remoteClient) explainAddError(ctx context.Context, name string, err error) error {
+// addHintIfApplicationExists adds a hint on how to get a URL if the application already exists.
+func (r *clusterClient) addHintIfApplicationExists(ctx context.Context, name string, err error) error {
 	if session.CodeOf(err) != session.CodeExists {
 		return err
 	}
@@ -114,8 +115,8 @@ func (r *remoteClient) explainAddError(ctx context.Context, name string, err err
 		"application %s already exists: hydrastore app key %s prints its URL with a new key", name, name)}
 }
 
-// printAppURL prints only the URL on standard output, so that scripts can capture it.
-func (r *remoteClient) printAppURL(a session.ApplicationWithKey) error {
+// printApplicationRedisURL prints only the URL on standard output, so that scripts can capture it.
+func (r *clusterClient) printApplicationRedisURL(a session.ApplicationWithKey) error {
 	text := a.Address
 	advice := fmt.Sprintf("Configure %s with this URL instead of its Redis URL (often REDIS_URL). It contains a key "+
 		"that is shown only once.", a.Name)
@@ -138,7 +139,7 @@ func (p *Program) appSetCommand() *cobra.Command {
 		Long: "Updates the given settings. Changing the profile, patterns or realm reclassifies the stored keys.",
 	}
 	flags.register(c)
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		a, _, err := r.GetApplication(ctx, args[0])
 		if err != nil {
 			return err
@@ -152,7 +153,7 @@ func (p *Program) appSetCommand() *cobra.Command {
 
 func (p *Program) appListCommand() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List applications", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		all, _, err := r.ListApplications(ctx)
 		if err != nil {
 			return err
@@ -165,7 +166,7 @@ func (p *Program) appShowCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "show NAME", Short: "Show an application's settings, memory and incidents", Args: cobra.ExactArgs(1),
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		a, _, err := r.GetApplication(ctx, args[0])
 		if err != nil {
 			return err
@@ -174,19 +175,19 @@ func (p *Program) appShowCommand() *cobra.Command {
 	})
 }
 
-func (p *Program) appKeyCommand() *cobra.Command {
+func (p *Program) appIssueKeyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "key NAME", Short: "Issue a new key for an application and print its URL", Args: cobra.ExactArgs(1),
 		Long: "Issues a new key for an application and prints the URL that contains it. Existing keys stay valid. Keys are " +
 			"sessions:\nlist them with \"hydrastore session list --permanent --of-user NAME\" and revoke one with " +
 			"\"hydrastore session revoke ID\".",
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		issued, err := r.IssueApplicationKey(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return r.printAppURL(issued)
+		return r.printApplicationRedisURL(issued)
 	})
 }
 
@@ -194,7 +195,7 @@ func (p *Program) appDeleteCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME", Short: "Delete an application with its keys and sessions", Args: cobra.ExactArgs(1),
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		revoked, err := r.DeleteApplication(ctx, args[0])
 		var coded *session.Error
 		if errors.As(err, &coded) && coded.Code == session.CodeOutcomeUnknown {

@@ -34,7 +34,7 @@ func appDetailsTable(a session.Application) *table {
 	t.addRow("name", a.Name)
 	t.addRow("created", formatTime(a.CreatedAt))
 	t.addRow("policy", a.Policy)
-	t.addRow("framework", formatFramework(a))
+	t.addRow("framework", formatWebFrameworkName(a))
 	t.addRow("session patterns", strings.Join(a.SessionPatterns, " "))
 	t.addRow("user field", a.UserField)
 	t.addRow("realm", a.Realm)
@@ -58,7 +58,7 @@ func appDetailsTable(a session.Application) *table {
 	return t
 }
 
-func formatFramework(a session.Application) string {
+func formatWebFrameworkName(a session.Application) string {
 	if a.Profile != "" {
 		return "custom profile (-o json shows it)"
 	}

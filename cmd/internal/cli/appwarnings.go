@@ -9,10 +9,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// revocationWarnings returns the warnings of the applications in which a revocation may leave users logged in. It is
-// called before the revocation, which changes the counts.
-func (r *remoteClient) revocationWarnings(ctx context.Context, f session.Filter) (warnings []string) {
-	user, _ := session.FoldOwnerName(f.User)
+// incompleteRevocationWarnings returns warnings that revoking the sessions selected by f may leave users of an
+// application logged in. Call it before the revocation, which changes the session counts behind the warnings.
+func (r *clusterClient) incompleteRevocationWarnings(ctx context.Context, f session.Filter) (warnings []string) {
+	user, _ := session.CanonicalSessionOwnerName(f.User)
 	realm, _, ofApplication := strings.Cut(user, session.RealmSeparator)
 	if !ofApplication && f.Application == "" {
 		return nil
@@ -36,7 +36,7 @@ func (r *remoteClient) revocationWarnings(ctx context.Context, f session.Filter)
 	return warnings
 }
 
-func (r *remoteClient) printWarnings(warnings []string) {
+func (r *clusterClient) printWarnings(warnings []string) {
 	for _, warning := range warnings {
 		fmt.Fprintln(r.program.Stderr, "warning:", warning)
 	}

@@ -7,11 +7,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// rewriteFlowTraqFlags translates FlowTraq's -un, -up and -us options to long flags before parsing.
+// expandFlowTraqCompatFlags translates FlowTraq's -un, -up and -us options to long flags before parsing.
 //
 // -us takes a session key as its value. If a user or password is also given, it takes no value and requests a new key
 // under the FlowTraq policy, printed on standard error. Arguments after "--" are not changed.
-func rewriteFlowTraqFlags(args []string) []string {
+func expandFlowTraqCompatFlags(args []string) []string {
 	end := slices.Index(args, "--")
 	if end < 0 {
 		end = len(args)
@@ -38,7 +38,7 @@ func rewriteFlowTraqFlags(args []string) []string {
 			out = append(out, long) // the parser reports the missing value
 		default:
 			i++
-			out = append(out, long+"="+flags[i]) // joined, so that a value may begin with a dash
+			out = append(out, long+"="+flags[i]) // use --flag=value, so that the value may begin with a dash
 		}
 	}
 	return append(out, args[end:]...)

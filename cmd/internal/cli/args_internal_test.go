@@ -29,7 +29,7 @@ func TestRewriteShortLogin(t *testing.T) {
 		{"bench -unknown -use", "bench -unknown -use"},
 	}
 	for _, c := range cases {
-		if got := rewriteFlowTraqFlags(strings.Fields(c.in)); !slices.Equal(got, strings.Fields(c.want)) {
+		if got := expandFlowTraqCompatFlags(strings.Fields(c.in)); !slices.Equal(got, strings.Fields(c.want)) {
 			t.Errorf("%q: got %q, want %q", c.in, got, strings.Fields(c.want))
 		}
 	}

@@ -46,7 +46,7 @@ as arguments; - is standard input. With audit.nodes: leader, pass the files of a
 					return err
 				}
 			}
-			result, err := p.readAudit(c.Context(), files, query)
+			result, err := p.queryAuditLogFiles(c.Context(), files, query)
 			if err != nil {
 				return err
 			}
@@ -73,25 +73,25 @@ func (f auditFlags) toQuery() (audit.Query, error) {
 	q := audit.Query{From: f.since.at, Until: f.until.at, Limit: f.limit}
 	var err error
 	if f.user != "" {
-		if q.User, err = session.FoldOwnerName(f.user); err != nil {
-			return q, usagef("--of-user: %s", errorMessage(err))
+		if q.User, err = session.CanonicalSessionOwnerName(f.user); err != nil {
+			return q, usageErrorf("--of-user: %s", errorMessage(err))
 		}
 	}
 	if f.session != "" {
 		id, err := session.ParseID(f.session)
 		if err != nil {
-			return q, usagef("--session: %s", errorMessage(err))
+			return q, usageErrorf("--session: %s", errorMessage(err))
 		}
 		q.Session = id.String()
 	}
 	if f.clientIP != "" {
 		if q.Address, err = netip.ParseAddr(f.clientIP); err != nil {
-			return q, usagef("--client-ip: %q is not an IP address", f.clientIP)
+			return q, usageErrorf("--client-ip: %q is not an IP address", f.clientIP)
 		}
 		q.Address = q.Address.Unmap()
 	}
 	if f.limit < 0 {
-		return q, usagef("--limit must not be negative")
+		return q, usageErrorf("--limit must not be negative")
 	}
 	return q, nil
 }
@@ -107,17 +107,18 @@ func (p *Program) auditFiles(file string) ([]string, error) {
 	}
 	switch {
 	case c.Audit.File == "":
-		return nil, usagef("the audit log is disabled: the configuration has no audit.file. For another node, pass its " +
-			"configuration with --config, or its audit log files")
+		return nil, usageErrorf(
+			"the audit log is disabled: the configuration has no audit.file. For another node, pass its " +
+				"configuration with --config, or its audit log files")
 	case !c.Audit.WritesToFile():
-		return nil, usagef(
+		return nil, usageErrorf(
 			"the node writes its audit log to standard output. Pipe the collected output to: hydrastore audit -")
 	}
 	files, err := audit.ListLogFiles(c.Audit.File)
 	return files, explainAuditError(err)
 }
 
-func (p *Program) readAudit(ctx context.Context, files []string, q audit.Query) (audit.QueryResult, error) {
+func (p *Program) queryAuditLogFiles(ctx context.Context, files []string, q audit.Query) (audit.QueryResult, error) {
 	r := audit.NewReader(q)
 	for _, name := range files {
 		var err error

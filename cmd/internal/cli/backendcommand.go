@@ -16,11 +16,11 @@ const createTableTimeout = 5 * time.Minute
 
 func (p *Program) backendCommand() *cobra.Command {
 	c := requireSubcommand(&cobra.Command{Use: "backend", Short: "Set up an external storage backend"})
-	c.AddCommand(p.createTableCommand())
+	c.AddCommand(p.createDynamoDBTableCommand())
 	return c
 }
 
-func (p *Program) createTableCommand() *cobra.Command {
+func (p *Program) createDynamoDBTableCommand() *cobra.Command {
 	var flags *config.Flags
 	c := &cobra.Command{
 		Use:   "create-table",
@@ -35,7 +35,8 @@ Required permissions: ` + dynamodb.TablePermissions + `.`,
 				return err
 			}
 			if settings.DynamoDB.Table == "" {
-				return usagef("backend create-table: storage.type is not dynamodb: pass the node's configuration with --config")
+				return usageErrorf(
+					"backend create-table: storage.type is not dynamodb: pass the node's configuration with --config")
 			}
 			ctx, cancel := context.WithTimeoutCause(
 				c.Context(),

@@ -41,7 +41,8 @@ hydrastore restore FILE`,
 	c.Flags().StringVar(&s.dir, "dir", "", "with --every: directory for the files")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		save := func(ctx context.Context, name string) error {
-			return f.withLogin(ctx, func(ctx context.Context, r *remoteClient) error { return r.backUp(ctx, name) })
+			return f.withAuthenticatedClient(ctx,
+				func(ctx context.Context, r *clusterClient) error { return r.backUp(ctx, name) })
 		}
 		switch {
 		case !c.Flags().Changed("every") && len(args) == 1 && s.dir == "" && !c.Flags().Changed("keep"):
@@ -50,13 +51,13 @@ hydrastore restore FILE`,
 			s.save, s.logf = save, func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
 			return s.run(c.Context())
 		}
-		return usagef("backup: specify either FILE, or --dir with positive values for --every and --keep")
+		return usageErrorf("backup: specify either FILE, or --dir with positive values for --every and --keep")
 	}
 	return c
 }
 
 // backUp writes one backup to a file, or to standard output.
-func (r *remoteClient) backUp(ctx context.Context, path string) error {
+func (r *clusterClient) backUp(ctx context.Context, path string) error {
 	file, err := r.Backup(ctx)
 	if err != nil {
 		return err
@@ -66,7 +67,7 @@ func (r *remoteClient) backUp(ctx context.Context, path string) error {
 	start := time.Now()
 	var info backup.Info
 	if path == standardOutput {
-		if err := restrictToOwner(r.program.Stdout); err != nil {
+		if err := restrictFileModeToOwner(r.program.Stdout); err != nil {
 			return err
 		}
 		info, err = backup.Copy(r.program.Stdout, from)

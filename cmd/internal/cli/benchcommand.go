@@ -44,10 +44,10 @@ afterwards.`,
 			case "local":
 				o.Consistency = session.Local
 			default:
-				return usagef("--consistency: use linearizable or local, got %q", consistency)
+				return usageErrorf("--consistency: use linearizable or local, got %q", consistency)
 			}
 			if err := o.Validate(); err != nil {
-				return usagef("%v", err)
+				return usageErrorf("%v", err)
 			}
 			if !quiet {
 				o.Progress = func(progress bench.Progress) { showProgress(p.Stderr, progress) }
@@ -65,7 +65,7 @@ afterwards.`,
 }
 
 func (f *connectionFlags) runBench(ctx context.Context, o bench.Options) error {
-	return f.withLogin(ctx, func(ctx context.Context, r *remoteClient) error {
+	return f.withAuthenticatedClient(ctx, func(ctx context.Context, r *clusterClient) error {
 		nodes, err := f.newBenchClients(r, o.Clients)
 		if err != nil {
 			return err
@@ -90,9 +90,9 @@ func (f *connectionFlags) runBench(ctx context.Context, o bench.Options) error {
 }
 
 // newBenchClients creates one client per address, so that load is spread evenly and failover cannot hide errors.
-func (f *connectionFlags) newBenchClients(r *remoteClient, clients int) ([]load.Store, error) {
+func (f *connectionFlags) newBenchClients(r *clusterClient, clientCount int) ([]load.Store, error) {
 	if f.socket != "" {
-		return nil, usagef("bench measures the public API: use --address, not --socket")
+		return nil, usageErrorf("bench measures the public API: use --address, not --socket")
 	}
 	trust, err := loadTLSConfig(r.caFile)
 	if err != nil {
@@ -101,11 +101,11 @@ func (f *connectionFlags) newBenchClients(r *remoteClient, clients int) ([]load.
 	var nodes []load.Store
 	for _, address := range r.addresses {
 		c, err := client.New(client.Config{
-			Addresses: []string{address}, Key: r.key, TLS: trust, Timeout: f.timeout, Rounds: 1, Connections: clients,
+			Addresses: []string{address}, Key: r.key, TLS: trust, Timeout: f.timeout, Rounds: 1, Connections: clientCount,
 			NoIdempotencyKeys: true, UserAgent: "hydrastore-bench",
 		})
 		if err != nil {
-			return nil, usagef("%v", err)
+			return nil, usageErrorf("%v", err)
 		}
 		nodes = append(nodes, load.NodeStore{Client: c})
 	}
@@ -113,15 +113,15 @@ func (f *connectionFlags) newBenchClients(r *remoteClient, clients int) ([]load.
 }
 
 // benchAdmin sets up and cleans up a benchmark run.
-type benchAdmin struct{ *remoteClient }
+type benchAdmin struct{ *clusterClient }
 
 func (a benchAdmin) PutPolicy(ctx context.Context, name string, change session.PolicyChange) error {
-	_, err := a.remoteClient.PutPolicy(ctx, name, change)
+	_, err := a.clusterClient.PutPolicy(ctx, name, change)
 	return err
 }
 
 func (a benchAdmin) DeletePolicy(ctx context.Context, name string) error {
-	_, err := a.remoteClient.DeletePolicy(ctx, name)
+	_, err := a.clusterClient.DeletePolicy(ctx, name)
 	return err
 }
 

@@ -71,13 +71,13 @@ the old one: the node reloads it without a restart.`,
 	dir := certDirFlag(c)
 	c.RunE = func(_ *cobra.Command, args []string) error {
 		node.Name = args[0]
-		created, err := certs.Store{Dir: *dir}.Issue(node)
+		created, err := certs.Store{Dir: *dir}.IssueNodeCertificate(node)
 		if err != nil {
 			return certUsageError(err)
 		}
 		p.printCert(created)
 		if created.Outcome == certs.Created {
-			p.printCertSettings(created, node.Cluster)
+			p.printCertInstallInstructions(created, node.Cluster)
 		}
 		return nil
 	}
@@ -87,8 +87,8 @@ the old one: the node reloads it without a restart.`,
 // certUsageError reports invalid names, or invalid files in the directory, as a usage error.
 func certUsageError(err error) error { return &usageError{text: err.Error()} }
 
-func (p *Program) printCert(r certs.IssueResult) {
-	what := map[certs.IssueOutcome]string{
+func (p *Program) printCert(r certs.IssuedCertificate) {
+	what := map[certs.IssuanceStatus]string{
 		certs.Created: "created", certs.Renewed: "renewed", certs.Kept: "still valid, unchanged",
 	}
 	fmt.Fprintf(p.Stdout, "%s: %s; expires on %s", r.CertFile, what[r.Outcome], r.NotAfter.UTC().Format(time.DateOnly))
@@ -98,8 +98,8 @@ func (p *Program) printCert(r certs.IssueResult) {
 	fmt.Fprintln(p.Stdout)
 }
 
-// printCertSettings prints the files to copy and the settings that the node needs.
-func (p *Program) printCertSettings(r certs.IssueResult, cluster string) {
+// printCertInstallInstructions prints the files to copy and the settings that the node needs.
+func (p *Program) printCertInstallInstructions(r certs.IssuedCertificate, cluster string) {
 	caFile := filepath.Join(filepath.Dir(r.CertFile), "ca.pem")
 	cert, key := certDir+filepath.Base(r.CertFile), certDir+filepath.Base(r.KeyFile)
 	fmt.Fprintf(p.Stdout, `

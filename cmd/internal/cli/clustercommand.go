@@ -21,12 +21,12 @@ func (p *Program) clusterCommand() *cobra.Command {
 	c.AddCommand(
 		p.clusterMembersCommand(),
 		p.clusterActivityCommand(),
-		p.clusterKeyCommand(),
-		p.clusterAddCommand(),
-		p.clusterRemoveCommand(),
-		p.clusterTransferCommand(),
+		p.generateClusterKeyCommand(),
+		p.clusterAddMemberCommand(),
+		p.clusterRemoveMemberCommand(),
+		p.transferLeadershipCommand(),
 		p.clusterResealCommand(),
-		p.clusterOpenCommand(),
+		p.reopenClusterCommand(),
 	)
 	return c
 }
@@ -38,7 +38,7 @@ func (p *Program) clusterMembersCommand() *cobra.Command {
 		}, Short: "Show members, the leader, replication lag and cluster health", Args: cobra.NoArgs,
 		Long: `Shows the cluster as the contacted node sees it. With --socket, this also works without quorum and during a migration.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		status, err := r.ClusterStatus(ctx)
 		if err != nil {
 			return err
@@ -50,7 +50,7 @@ func (p *Program) clusterMembersCommand() *cobra.Command {
 	})
 }
 
-func (p *Program) clusterKeyCommand() *cobra.Command {
+func (p *Program) generateClusterKeyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "key", Short: "Generate the shared key for a new cluster", Args: cobra.NoArgs,
 		Long: `Prints a new random key. Works offline. All nodes of a cluster need the same key: write it to a file, copy the file to
@@ -61,7 +61,7 @@ each node, and set gossip.keys_file. If the output is redirected to a file, its 
 A node that was started standalone has already generated a key, in the file gossip.keys in its data directory. Copy
 that file to the nodes that will join it.`,
 		RunE: func(*cobra.Command, []string) error {
-			if err := restrictToOwner(p.Stdout); err != nil {
+			if err := restrictFileModeToOwner(p.Stdout); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintln(p.Stdout, node.NewGossipKey())
@@ -70,8 +70,9 @@ that file to the nodes that will join it.`,
 	}
 }
 
-// restrictToOwner sets the mode of out to 0600 before a secret is written. Terminals and pipes are left unchanged.
-func restrictToOwner(out io.Writer) error {
+// restrictFileModeToOwner sets the mode of out to 0600 before a secret is written. Terminals and pipes are left
+// unchanged.
+func restrictFileModeToOwner(out io.Writer) error {
 	file, ok := out.(*os.File)
 	if !ok {
 		return nil
@@ -86,13 +87,13 @@ func restrictToOwner(out io.Writer) error {
 	return nil
 }
 
-func (p *Program) clusterAddCommand() *cobra.Command {
+func (p *Program) clusterAddMemberCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "add HOST:PORT", Short: "Add the node at this peer address to the cluster", Args: cobra.ExactArgs(1),
 		Long: `Adds a node that was started with an empty data directory and cluster.bootstrap_expect: 0. It becomes a voter when it
 has caught up. If its cluster.join lists a member, the node joins without this command.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		if _, err := r.AddMember(ctx, args[0]); err != nil {
 			return err
 		}
@@ -100,12 +101,12 @@ has caught up. If its cluster.join lists a member, the node joins without this c
 	})
 }
 
-func (p *Program) clusterRemoveCommand() *cobra.Command {
+func (p *Program) clusterRemoveMemberCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove ID|NAME", Short: "Remove a member permanently", Args: cobra.ExactArgs(1),
 		Long: `Removes a member permanently. Stop it first. It cannot rejoin with its old data directory.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		id, err := resolveMemberID(ctx, r, args[0])
 		if err != nil {
 			return err
@@ -117,12 +118,12 @@ func (p *Program) clusterRemoveCommand() *cobra.Command {
 	})
 }
 
-func (p *Program) clusterTransferCommand() *cobra.Command {
+func (p *Program) transferLeadershipCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "transfer [ID|NAME]", Short: "Transfer leadership to another member", Args: cobra.MaximumNArgs(1),
 		Long: `Transfers leadership to the given member, or to the most up-to-date one. Requests wait briefly; none fails.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		id, to := "", "another server"
 		if len(args) == 1 {
 			var err error
@@ -147,7 +148,7 @@ Progress is printed on standard error.
 When no values remain under an old passphrase, remove it from encryption.previous_passphrases on all nodes. With an
 external storage backend, none remain when this command reports 0 values.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		var all apiv1.Resealed // the sum of all pages
 		for cursor := ""; ; {
 			page, err := r.Reseal(ctx, cursor)
@@ -172,7 +173,7 @@ external storage backend, none remain when this command reports 0 values.`,
 	})
 }
 
-func (p *Program) clusterOpenCommand() *cobra.Command {
+func (p *Program) reopenClusterCommand() *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use: "open", Short: "Abort a migration and resume serving", Args: cobra.NoArgs,
@@ -184,7 +185,7 @@ serves again, because this cluster lacks its changes. If a migration or restore 
 --force deletes the partial data and the cluster starts empty.`,
 	}
 	c.Flags().BoolVar(&force, "force", false, "also open a cluster that was already migrated or is partially restored")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		state, err := r.Migrate(ctx, session.MigrationStep{Kind: session.MigrationReopen, Force: force})
 		if err != nil {
 			return err
@@ -206,7 +207,7 @@ func formatResealResult(v apiv1.Resealed) string {
 }
 
 // resolveMemberID resolves a member's ID or unique name to its ID.
-func resolveMemberID(ctx context.Context, r *remoteClient, text string) (string, error) {
+func resolveMemberID(ctx context.Context, r *clusterClient, text string) (string, error) {
 	status, err := r.ClusterStatus(ctx)
 	if err != nil {
 		return "", err
@@ -230,5 +231,5 @@ func resolveMemberID(ctx context.Context, r *remoteClient, text string) (string,
 			text,
 		)
 	}
-	return "", usagef("%d members are named %q: use the ID", len(named), text)
+	return "", usageErrorf("%d members are named %q: use the ID", len(named), text)
 }

@@ -34,8 +34,9 @@ func clusterTable(s session.ClusterStatus) *table {
 	return t
 }
 
-// migrationSummary explains why and since when the cluster is closed and how to reopen it, or returns "" if it is
-// serving. This may be the only trace of a killed command.
+// migrationSummary explains why and since when a migration has stopped the cluster from serving, and how to reopen it.
+// It returns "" if the cluster is serving. If the migrate command was killed, this may be the operator's only sign of
+// it.
 func migrationSummary(s session.ClusterStatus) string {
 	since := " since " + formatTime(s.PhaseSince)
 	switch s.Phase {

@@ -28,7 +28,7 @@ Nothing is started or changed. The exit code is 2 if there are errors. Warnings 
 			in := flags.Sources(p.Environ, p.getenv)
 			if len(args) == 1 {
 				if in.File = args[0]; in.File == "" {
-					return usagef("config check: the name of a file is needed")
+					return usageErrorf("config check: the name of a file is needed")
 				}
 			}
 			settings, err := config.Load(in)
@@ -58,8 +58,8 @@ Nothing is started or changed. The exit code is 2 if there are errors. Warnings 
 	return c
 }
 
-// trustedProxiesHint returns a reminder about api.trusted_proxies if the API accepts remote connections. A load
-// balancer cannot be detected.
+// trustedProxiesHint returns a reminder to set api.trusted_proxies if the API accepts remote connections, because the
+// command cannot detect whether a load balancer is in use.
 func trustedProxiesHint(a config.API) string {
 	host, _, _ := net.SplitHostPort(a.Listen) // validated by Load
 	address, err := netip.ParseAddr(host)

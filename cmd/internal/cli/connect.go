@@ -31,14 +31,14 @@ type connectionFlags struct {
 	password     string
 	passwordFile string
 	key          string
-	issueKey     issueKeyFlag
+	issueKey     issueSessionKeyFlag
 	rounds       int // attempts per node; 0 = the client's default
 	timeout      time.Duration
 	output       outputFlag
 }
 
-// remoteClient is a command's connection to a cluster, with its credentials.
-type remoteClient struct {
+// clusterClient is a command's connection to a cluster, with its credentials.
+type clusterClient struct {
 	*client.Client
 	program   *Program
 	output    *outputFlag
@@ -48,18 +48,19 @@ type remoteClient struct {
 }
 
 // print writes a result in the format selected by -o.
-func (r *remoteClient) print(value any, toTable func() *table) error {
+func (r *clusterClient) print(value any, toTable func() *table) error {
 	return r.output.print(r.program.Stdout, value, toTable)
 }
 
-// printSession omits sealed attributes, which are secrets such as database credentials.
-func (r *remoteClient) printSession(checked session.CheckResult) error {
+// printSession prints a session without its sealed (encrypted) attributes, which hold secrets such as database
+// credentials.
+func (r *clusterClient) printSession(checked session.CheckResult) error {
 	checked.Sealed = nil
 	return r.print(apiv1.FromCheckResult(checked), func() *table { return sessionDetailsTable(checked) })
 }
 
 // printMessage writes a formatted message, or value if the output format is JSON.
-func (r *remoteClient) printMessage(value any, format string, args ...any) error {
+func (r *clusterClient) printMessage(value any, format string, args ...any) error {
 	if r.output.format == "json" {
 		return writeJSON(r.program.Stdout, value)
 	}
@@ -72,15 +73,16 @@ type emptyResultJSON struct {
 	Done bool `json:"done"`
 }
 
-// remoteCommand adds the connection flags to c and makes it call run with an authenticated client.
-func (p *Program) remoteCommand(
+// commandWithClusterClient adds the connection flags to c and makes it call run with an authenticated client.
+func (p *Program) commandWithClusterClient(
 	c *cobra.Command,
-	run func(ctx context.Context, r *remoteClient, args []string) error,
+	run func(ctx context.Context, r *clusterClient, args []string) error,
 ) *cobra.Command {
 	f := &connectionFlags{program: p}
 	f.register(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		err := f.withLogin(c.Context(), func(ctx context.Context, r *remoteClient) error { return run(ctx, r, args) })
+		err := f.withAuthenticatedClient(c.Context(),
+			func(ctx context.Context, r *clusterClient) error { return run(ctx, r, args) })
 		if err != nil && f.socket != "" {
 			return &operatorSocketError{err}
 		}
@@ -135,8 +137,11 @@ func (f *connectionFlags) register(c *cobra.Command) {
 	f.output.register(c)
 }
 
-// withLogin connects, authenticates and calls run. It logs out a session that was created only for this command.
-func (f *connectionFlags) withLogin(ctx context.Context, run func(context.Context, *remoteClient) error) error {
+// withAuthenticatedClient connects, authenticates and calls run. It logs out a session that was created only for this
+// command.
+func (f *connectionFlags) withAuthenticatedClient(
+	ctx context.Context, run func(context.Context, *clusterClient) error,
+) error {
 	r, err := f.connect()
 	if err != nil {
 		return err
@@ -159,20 +164,20 @@ func (f *connectionFlags) withLogin(ctx context.Context, run func(context.Contex
 }
 
 // connect creates an unauthenticated client.
-func (f *connectionFlags) connect() (*remoteClient, error) {
+func (f *connectionFlags) connect() (*clusterClient, error) {
 	p := f.program
 	config := client.Config{Timeout: f.timeout, Rounds: f.rounds, UserAgent: "hydrastore-cli"}
 	if f.timeout <= 0 {
-		return nil, usagef("--timeout must be positive, got %v", f.timeout)
+		return nil, usageErrorf("--timeout must be positive, got %v", f.timeout)
 	}
-	r := &remoteClient{program: p, output: &f.output, addresses: f.addresses}
+	r := &clusterClient{program: p, output: &f.output, addresses: f.addresses}
 	r.caFile = cmp.Or(f.caFile, p.getenv("HYDRASTORE_CA_FILE"))
 	if f.socket == "" && len(f.addresses) == 0 {
 		f.socket = p.getenv("HYDRASTORE_SOCKET")
 	}
 	switch {
 	case f.socket != "" && len(f.addresses) > 0:
-		return nil, usagef("use --address or --socket, not both")
+		return nil, usageErrorf("use --address or --socket, not both")
 	case f.socket != "":
 		config.Socket = f.socket
 	default:
@@ -186,14 +191,14 @@ func (f *connectionFlags) connect() (*remoteClient, error) {
 		return nil, err
 	}
 	if r.Client, err = client.New(config); err != nil {
-		return nil, usagef("%s", strings.TrimPrefix(err.Error(), "client: "))
+		return nil, usageErrorf("%s", strings.TrimPrefix(err.Error(), "client: "))
 	}
 	return r, nil
 }
 
 // resolveAddresses takes the addresses from the flag, the environment, the saved login or the default, in that order.
 // Saved addresses come with their saved CA file.
-func (f *connectionFlags) resolveAddresses(r *remoteClient) error {
+func (f *connectionFlags) resolveAddresses(r *clusterClient) error {
 	if len(r.addresses) > 0 {
 		return nil
 	}
@@ -218,18 +223,18 @@ func loadTLSConfig(file string) (*tls.Config, error) {
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return nil, usagef("--ca-file: %v", err)
+		return nil, usageErrorf("--ca-file: %v", err)
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, usagef("--ca-file: %s contains no PEM certificate", file)
+		return nil, usageErrorf("--ca-file: %s contains no PEM certificate", file)
 	}
 	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
 }
 
-// authenticate gives r a key from the flag, a new login, the environment or the saved login. temporary reports that the
-// session must be logged out after the command.
-func (f *connectionFlags) authenticate(ctx context.Context, r *remoteClient) (temporary bool, err error) {
+// authenticate sets r's session key, taken from the flag, a new login, the environment or the saved login. temporary is
+// true if the session must be logged out after the command.
+func (f *connectionFlags) authenticate(ctx context.Context, r *clusterClient) (temporary bool, err error) {
 	p := f.program
 	user, envKey := f.user, p.getenv("HYDRASTORE_SESSION_KEY")
 	if user == "" && envKey == "" {
@@ -239,36 +244,36 @@ func (f *connectionFlags) authenticate(ctx context.Context, r *remoteClient) (te
 	switch {
 	case f.socket != "":
 		if f.user != "" || f.key != "" || password {
-			return false, usagef("--socket needs no login: omit --user, --password and --session-key")
+			return false, usageErrorf("--socket needs no login: omit --user, --password and --session-key")
 		}
 		return false, nil
 	case f.key != "" && f.user != "":
-		return false, usagef("use --user or --session-key, not both")
+		return false, usageErrorf("use --user or --session-key, not both")
 	case password && (f.key != "" || user == ""):
 		return false, &usageError{
 			text: "a password requires --user",
 			hint: "To set a new password, use --new-password-file FILE or HYDRASTORE_NEW_PASSWORD.",
 		} // do not fall back to other credentials
 	case f.key != "":
-		return false, r.parseAndSetKey(f.key)
+		return false, r.parseAndSetSessionKey(f.key)
 	case user != "":
-		return f.logInForCommand(ctx, r, user)
+		return f.logInForSingleCommand(ctx, r, user)
 	case f.issueKey.requested:
-		return false, usagef("--issue-key requires --user")
+		return false, usageErrorf("--issue-key requires --user")
 	case envKey != "":
-		return false, r.parseAndSetKey(envKey)
+		return false, r.parseAndSetSessionKey(envKey)
 	}
-	return false, r.useSavedKey()
+	return false, r.useSavedSessionKey()
 }
 
-func (f *connectionFlags) logInForCommand(
-	ctx context.Context, r *remoteClient, user string,
+func (f *connectionFlags) logInForSingleCommand(
+	ctx context.Context, r *clusterClient, user string,
 ) (temporary bool, err error) {
 	issued, err := f.logIn(ctx, r, session.Login{User: user, Policy: f.issueKey.policy})
 	if err != nil {
 		return false, err
 	}
-	r.setKey(issued.Key)
+	r.setSessionKey(issued.Key)
 	if f.issueKey.requested {
 		fmt.Fprintln(f.program.Stderr, issued.Key.Reveal())
 	}
@@ -277,7 +282,7 @@ func (f *connectionFlags) logInForCommand(
 
 // logIn creates a session, prompting for the password if none was given.
 func (f *connectionFlags) logIn(
-	ctx context.Context, r *remoteClient, login session.Login,
+	ctx context.Context, r *clusterClient, login session.Login,
 ) (session.IssuedSession, error) {
 	password, err := f.program.readSecret(secretSource{
 		flag: f.password, file: f.passwordFile, env: "HYDRASTORE_PASSWORD", prompt: "Password for " + login.User,
@@ -288,26 +293,26 @@ func (f *connectionFlags) logIn(
 	login.Password = password
 	issued, err := r.Login(ctx, login)
 	if session.CodeOf(err) == session.CodeUnauthenticated {
-		err = &noHintError{err}
+		err = &hintSuppressingError{err}
 	}
 	return issued, f.issueKey.explainPolicyError(login.User, err)
 }
 
-func (r *remoteClient) setKey(key session.Key) {
+func (r *clusterClient) setSessionKey(key session.Key) {
 	r.key = key
 	r.Client = r.With(key)
 }
 
-func (r *remoteClient) parseAndSetKey(text string) error {
+func (r *clusterClient) parseAndSetSessionKey(text string) error {
 	key, err := session.ParseKey(text)
 	if err != nil {
 		return err
 	}
-	r.setKey(key)
+	r.setSessionKey(key)
 	return nil
 }
 
-func (r *remoteClient) useSavedKey() error {
+func (r *clusterClient) useSavedSessionKey() error {
 	saved, found, err := r.program.loadLogin()
 	if err != nil {
 		return err
@@ -315,8 +320,8 @@ func (r *remoteClient) useSavedKey() error {
 	if !found {
 		return &session.Error{Code: session.CodeUnauthenticated, Message: "you are not logged in"}
 	}
-	if err := r.parseAndSetKey(saved.Key); err != nil {
-		return errors.Join(usagef("the saved login is corrupt: log in again"), err)
+	if err := r.parseAndSetSessionKey(saved.Key); err != nil {
+		return errors.Join(usageErrorf("the saved login is corrupt: log in again"), err)
 	}
 	return nil
 }

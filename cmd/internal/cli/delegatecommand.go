@@ -27,16 +27,17 @@ It has your permissions and ends with your current session. To revoke it earlier
 	c.Flags().Var(&idle, "idle-timeout", "idle timeout of the delegated session, such as 1h")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.user != "" {
-			return usagef("a --user session ends with this command, and so would the delegated session: run hydrastore login " +
-				"first and omit --user")
+			return usageErrorf(
+				"a --user session ends with this command, and so would the delegated session: run hydrastore login " +
+					"first and omit --user")
 		}
 		if d.Label == "" {
-			return usagef("--label is required")
+			return usageErrorf("--label is required")
 		}
 		d.IdleTimeout = idle.value
-		return f.withLogin(c.Context(), func(ctx context.Context, r *remoteClient) error {
+		return f.withAuthenticatedClient(c.Context(), func(ctx context.Context, r *clusterClient) error {
 			if r.key.IsZero() {
-				return usagef("--socket has no session to delegate")
+				return usageErrorf("--socket has no session to delegate")
 			}
 			issued, err := r.Delegate(ctx, d)
 			if err != nil {

@@ -24,7 +24,7 @@ then logs in on one node, checks the session on the others, logs out, and prints
 It runs until Ctrl-C. With --once it exits after the checks. The exit code is 1 if a check fails.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := o.Validate(); err != nil {
-				return usagef("%v", err)
+				return usageErrorf("%v", err)
 			}
 			var err error
 			if o.AdminPassword, err = p.adminPassword(); err != nil {

@@ -28,7 +28,7 @@ when the nodes have logged "re-encryption finished".`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			keys, err := encryption.CreateKeyFile(args[0], existing)
 			if err == nil {
-				p.printNewKeyNotice(args[0], keys)
+				p.printNewEncryptionKeyNotice(args[0], keys)
 			}
 			return err
 		},
@@ -48,14 +48,14 @@ To avoid that, first restart all of them with the new key moved to the end of th
 		RunE: func(_ *cobra.Command, args []string) error {
 			keys, err := encryption.RotateKeyFile(args[0])
 			if err == nil {
-				p.printNewKeyNotice(args[0], keys)
+				p.printNewEncryptionKeyNotice(args[0], keys)
 			}
 			return err
 		},
 	}
 }
 
-func (p *Program) printNewKeyNotice(file string, keys encryption.Keyring) {
+func (p *Program) printNewEncryptionKeyNotice(file string, keys encryption.Keyring) {
 	fmt.Fprintf(p.Stdout, "%s has the new key %s. Keep a copy in a safe place: data and backups are lost without it.\n",
 		file, keys.ID())
 }

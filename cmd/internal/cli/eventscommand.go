@@ -21,7 +21,7 @@ With -o json, each event is one line. For past events, use hydrastore audit.`,
 	}
 	c.Flags().BoolVar(&state, "state", false, "start with a snapshot of the active sessions")
 	c.Flags().StringVar(&after, "after", "", "resume after this event ID, if the later events are still retained")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		events := r.Subscribe(session.SubscribeOptions{State: state, After: session.EventID(after)})
 		defer events.Close()
 		for ctx.Err() == nil { // Ctrl-C is not an error
@@ -39,7 +39,7 @@ With -o json, each event is one line. For past events, use hydrastore audit.`,
 	})
 }
 
-func (r *remoteClient) printEvent(e *session.Event) error {
+func (r *clusterClient) printEvent(e *session.Event) error {
 	if r.output.format == "json" {
 		return json.NewEncoder(r.program.Stdout).Encode(e)
 	}

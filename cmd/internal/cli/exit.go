@@ -34,15 +34,17 @@ type usageError struct {
 
 func (e *usageError) Error() string { return e.text }
 
-func usagef(format string, args ...any) error { return &usageError{text: fmt.Sprintf(format, args...)} }
+func usageErrorf(format string, args ...any) error {
+	return &usageError{text: fmt.Sprintf(format, args...)}
+}
 
 // errAlreadyReported makes a command exit with code 1 after it has printed the reason itself.
 var errAlreadyReported = errors.New("see above")
 
-// noHintError suppresses the usual hint. For example, a failed login should not suggest logging in.
-type noHintError struct{ error }
+// hintSuppressingError suppresses the usual hint. For example, a failed login should not suggest logging in.
+type hintSuppressingError struct{ error }
 
-func (e *noHintError) Unwrap() error { return e.error }
+func (e *hintSuppressingError) Unwrap() error { return e.error }
 
 // operatorSocketError wraps an error of a command that used --socket, where trying another address does not help.
 type operatorSocketError struct{ error }
@@ -90,7 +92,7 @@ func printError(w io.Writer, err error) {
 	var usage *usageError
 	var problems config.Problems
 	var coded *session.Error
-	var plain *noHintError
+	var plain *hintSuppressingError
 	var migration *migrationError
 	switch {
 	case errors.As(err, &migration):

@@ -41,9 +41,9 @@ type fake struct {
 
 func newFake() *fake { return &fake{sessions: map[session.KeyHash]session.Session{}} }
 
-func (f *fake) record(format string, args ...any) session.Meta {
+func (f *fake) record(format string, args ...any) session.ResponseMeta {
 	f.calls = append(f.calls, fmt.Sprintf(format, args...))
-	return session.Meta{Index: "1:7"}
+	return session.ResponseMeta{Index: "1:7"}
 }
 
 func (f *fake) changes() string {
@@ -123,7 +123,9 @@ func (f *fake) Login(_ context.Context, _ session.Call, l session.Login) (sessio
 	key, err := session.NewKeyFor(l.User, format, rand.Reader)
 	s := someSession(uint64(len(f.sessions)+1), l.User)
 	f.sessions[key.Hash()] = s
-	return session.IssuedSession{Key: key, Session: s, Meta: f.record("login %s %s", l.User, l.Policy+timersText(l))}, err
+	return session.IssuedSession{
+		Key: key, Session: s, ResponseMeta: f.record("login %s %s", l.User, l.Policy+timersText(l)),
+	}, err
 }
 
 func (f *fake) Peek(ctx context.Context, c session.Call) (session.CheckResult, error) {
@@ -144,7 +146,7 @@ func (f *fake) Check(_ context.Context, c session.Call) (session.CheckResult, er
 	}, err
 }
 
-func (f *fake) Logout(_ context.Context, c session.Call) (session.Meta, error) {
+func (f *fake) Logout(_ context.Context, c session.Call) (session.ResponseMeta, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.sessions, c.Key.Hash())
@@ -161,7 +163,7 @@ func (f *fake) Rotate(_ context.Context, c session.Call) (session.IssuedSession,
 	key, err := session.NewKey(rand.Reader)
 	delete(f.sessions, c.Key.Hash())
 	f.sessions[key.Hash()] = s
-	return session.IssuedSession{Key: key, Session: s, Meta: f.record("rotate")}, err
+	return session.IssuedSession{Key: key, Session: s, ResponseMeta: f.record("rotate")}, err
 }
 
 func (f *fake) Delegate(_ context.Context, c session.Call, d session.DelegationRequest) (session.IssuedSession, error) {
@@ -176,7 +178,7 @@ func (f *fake) Delegate(_ context.Context, c session.Call, d session.DelegationR
 	if d.IdleTimeout != nil {
 		idle = fmt.Sprintf(" idle=%v", *d.IdleTimeout)
 	}
-	return session.IssuedSession{Key: key, Session: s, Meta: f.record("delegate %s%s", d.Label, idle)}, err
+	return session.IssuedSession{Key: key, Session: s, ResponseMeta: f.record("delegate %s%s", d.Label, idle)}, err
 }
 
 func (f *fake) Reauthenticate(
@@ -214,7 +216,7 @@ func (f *fake) GetSession(_ context.Context, c session.Call, id session.ID) (ses
 	return session.CheckResult{Session: someSession(1, "ada")}, err
 }
 
-func (f *fake) RevokeSession(_ context.Context, c session.Call, id session.ID) (session.Meta, error) {
+func (f *fake) RevokeSession(_ context.Context, c session.Call, id session.ID) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("revoke %s", id), err
@@ -224,7 +226,7 @@ func (f *fake) RevokeSessions(_ context.Context, c session.Call, filter session.
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return session.RevokeResult{
-		Count: 3, Meta: f.record("revoke where user=%s policy=%s", filter.User, filter.Policy),
+		Count: 3, ResponseMeta: f.record("revoke where user=%s policy=%s", filter.User, filter.Policy),
 	}, err
 }
 
@@ -236,8 +238,8 @@ func (f *fake) CreateUser(_ context.Context, c session.Call, u session.NewUser) 
 		md5 = " md5_login"
 	}
 	return session.UserResult{
-		User: session.User{Name: u.Name, Roles: u.Roles},
-		Meta: f.record("add %s %v %v password=%q%s", u.Name, u.Roles, u.Policies, u.Password, md5),
+		User:         session.User{Name: u.Name, Roles: u.Roles},
+		ResponseMeta: f.record("add %s %v %v password=%q%s", u.Name, u.Roles, u.Policies, u.Password, md5),
 	}, err
 }
 
@@ -296,19 +298,23 @@ func (f *fake) UpdateUser(
 	if ch.RevokePermanent {
 		what += " revoke_permanent"
 	}
-	return session.UserResult{User: session.User{Name: name}, Meta: f.record("update %s%s", name, what)}, err
+	return session.UserResult{User: session.User{Name: name}, ResponseMeta: f.record("update %s%s", name, what)}, err
 }
 
-func (f *fake) DeleteUser(_ context.Context, c session.Call, name string) (session.Meta, error) {
+func (f *fake) DeleteUser(_ context.Context, c session.Call, name string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("delete %s", name), err
 }
 
-func (f *fake) Unlock(_ context.Context, c session.Call, w session.UnlockRequest) (session.UnlockResult, error) {
+func (f *fake) Unlock(
+	_ context.Context, c session.Call, w session.LoginThrottleResetRequest,
+) (session.LoginThrottleResetResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.UnlockResult{Count: len(w.User), Meta: f.record("unlock %s%v", w.User, w.ClientAddress)}, err
+	return session.LoginThrottleResetResult{
+		Count: len(w.User), ResponseMeta: f.record("unlock %s%v", w.User, w.ClientAddress),
+	}, err
 }
 
 func (f *fake) ListPolicies(_ context.Context, c session.Call) (session.PolicyList, error) {
@@ -337,7 +343,9 @@ func (f *fake) PatchPolicy(
 		return session.PolicyResult{}, firstError(err, session.Errorf(session.CodeNotFound, "no such policy"))
 	}
 	defer f.mu.Unlock()
-	return session.PolicyResult{Policy: session.DefaultPolicy(), Meta: f.record("patch %s %s", name, describe(ch))}, nil
+	return session.PolicyResult{
+		Policy: session.DefaultPolicy(), ResponseMeta: f.record("patch %s %s", name, describe(ch)),
+	}, nil
 }
 
 func (f *fake) PutPolicy(
@@ -350,7 +358,7 @@ func (f *fake) PutPolicy(
 	defer f.mu.Unlock()
 	policy := session.DefaultPolicy()
 	policy.Name = name
-	return session.PolicyResult{Policy: policy, Meta: f.record("put %s %s", name, describe(ch))}, err
+	return session.PolicyResult{Policy: policy, ResponseMeta: f.record("put %s %s", name, describe(ch))}, err
 }
 
 func someApplication() session.Application {
@@ -358,7 +366,7 @@ func someApplication() session.Application {
 		Name: "shop", SessionPatterns: []string{"s:{id}"}, Policy: session.PresetApplication, Sessions: 2,
 		MaxMemoryBytes: 64 << 20, Eviction: session.EvictNothing, ScriptsDisabled: true,
 		Usage: session.ApplicationUsage{
-			MemoryBytes: 3 << 20, QuotaBytes: 48 << 20, PlainKeys: 7, Incidents: []session.IncidentCount{
+			MemoryBytes: 3 << 20, QuotaBytes: 48 << 20, PlainKeys: 7, Incidents: []session.AppFailureCount{
 				{Kind: session.IncidentUnsupported, Detail: "xadd", Count: 5, LastAt: time.Unix(1_700_000_000, 0)},
 			},
 		},
@@ -367,7 +375,7 @@ func someApplication() session.Application {
 
 func (f *fake) putApplication(
 	c session.Call, how string, a session.Application,
-) (session.Application, session.Meta, error) {
+) (session.Application, session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return a, f.record("%s {%s %v %s %s %s} %d %s scripts=%t", how, a.Name, a.SessionPatterns, a.Policy, a.UserField,
@@ -379,27 +387,29 @@ func (f *fake) CreateApplication(
 ) (session.ApplicationWithKey, error) {
 	a, meta, err := f.putApplication(c, "make", a)
 	key, failed := session.NewKey(rand.Reader)
-	return session.ApplicationWithKey{Application: a, Key: key, Meta: meta}, errors.Join(err, failed)
+	return session.ApplicationWithKey{Application: a, Key: key, ResponseMeta: meta}, errors.Join(err, failed)
 }
 
 func (f *fake) UpdateApplication(
 	_ context.Context, c session.Call, a session.Application,
-) (session.Application, session.Meta, error) {
+) (session.Application, session.ResponseMeta, error) {
 	return f.putApplication(c, "change", a)
 }
 
 func (f *fake) GetApplication(
 	_ context.Context, c session.Call, _ string,
-) (session.Application, session.Meta, error) {
+) (session.Application, session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return someApplication(), session.Meta{}, err
+	return someApplication(), session.ResponseMeta{}, err
 }
 
-func (f *fake) ListApplications(_ context.Context, c session.Call) ([]session.Application, session.Meta, error) {
+func (f *fake) ListApplications(
+	_ context.Context, c session.Call,
+) ([]session.Application, session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return []session.Application{someApplication()}, session.Meta{}, err
+	return []session.Application{someApplication()}, session.ResponseMeta{}, err
 }
 
 func (f *fake) IssueApplicationKey(
@@ -409,7 +419,7 @@ func (f *fake) IssueApplicationKey(
 	defer f.mu.Unlock()
 	key, failed := session.NewKey(rand.Reader)
 	created := session.ApplicationWithKey{
-		Application: someApplication(), Key: key, Meta: f.record("another key for %s", name),
+		Application: someApplication(), Key: key, ResponseMeta: f.record("another key for %s", name),
 	}
 	return created, errors.Join(err, failed)
 }
@@ -417,10 +427,10 @@ func (f *fake) IssueApplicationKey(
 func (f *fake) DeleteApplication(_ context.Context, c session.Call, name string) (session.RevokeResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.RevokeResult{Count: 2, Meta: f.record("remove %s", name)}, err
+	return session.RevokeResult{Count: 2, ResponseMeta: f.record("remove %s", name)}, err
 }
 
-func (f *fake) DeletePolicy(_ context.Context, c session.Call, name string) (session.Meta, error) {
+func (f *fake) DeletePolicy(_ context.Context, c session.Call, name string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("delete policy %s", name), err
@@ -442,7 +452,7 @@ func (f *fake) PatchLimits(
 	limits := ch.ApplyTo(session.ClusterLimits{OnLimit: session.OnLimitReject, Version: 9})
 	return session.ClusterLimitsResult{
 		ClusterLimits: limits,
-		Meta:          f.record("limits max=%d on_limit=%s", limits.MaxSessions, limits.OnLimit),
+		ResponseMeta:  f.record("limits max=%d on_limit=%s", limits.MaxSessions, limits.OnLimit),
 	}, err
 }
 
@@ -477,19 +487,19 @@ func (f *fake) ClusterStatus(_ context.Context, c session.Call) (session.Cluster
 	}, err
 }
 
-func (f *fake) AddMember(_ context.Context, c session.Call, address string) (session.Meta, error) {
+func (f *fake) AddMember(_ context.Context, c session.Call, address string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("add member %s", address), err
 }
 
-func (f *fake) RemoveMember(_ context.Context, c session.Call, id string) (session.Meta, error) {
+func (f *fake) RemoveMember(_ context.Context, c session.Call, id string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("remove %s", id), err
 }
 
-func (f *fake) TransferLeadership(_ context.Context, c session.Call, id string) (session.Meta, error) {
+func (f *fake) TransferLeadership(_ context.Context, c session.Call, id string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("transfer to %q", id), err
@@ -504,12 +514,12 @@ func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session
 		if f.resealed {
 			count = 0
 		}
-		return session.ResealResult{Count: count, Left: session.LeftUnknown, Meta: meta}, err
+		return session.ResealResult{Count: count, Left: session.LeftUnknown, ResponseMeta: meta}, err
 	}
 	if cursor == "" {
-		return session.ResealResult{Count: 3, Left: 2, NextCursor: "c1", Meta: meta}, err
+		return session.ResealResult{Count: 3, Left: 2, NextCursor: "c1", ResponseMeta: meta}, err
 	}
-	return session.ResealResult{Count: 2, Meta: meta}, err
+	return session.ResealResult{Count: 2, ResponseMeta: meta}, err
 }
 
 func (f *fake) Migrate(_ context.Context, c session.Call, step session.MigrationStep) (session.MigrationStatus, error) {
@@ -519,7 +529,7 @@ func (f *fake) Migrate(_ context.Context, c session.Call, step session.Migration
 		err = session.ErrOperatorOnly()
 	}
 	return session.MigrationStatus{
-		Phase: session.PhaseOpen, Users: 3, Sessions: 4, Meta: f.record("migration: %s", step.Kind),
+		Phase: session.PhaseOpen, Users: 3, Sessions: 4, ResponseMeta: f.record("migration: %s", step.Kind),
 	}, err
 }
 

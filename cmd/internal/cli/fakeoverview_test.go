@@ -7,28 +7,28 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Activity implements session.Overview: two steps of one hour.
+// Activity implements session.AdminReports: two steps of one hour.
 func (f *fake) Activity(_ context.Context, c session.Call) (session.Activity, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	begin := time.Date(2026, 3, 1, 9, 40, 0, 0, time.UTC)
-	return session.Activity{Step: session.ActivityStepLength, Steps: []session.ActivityStep{
+	return session.Activity{Step: session.ActivityStepLength, Steps: []session.ActivityInterval{
 		{Begin: begin, Logins: 3, Rejected: 1, Sessions: 8, Ends: map[string]int{"idle": 1}},
 		{Begin: begin.Add(session.ActivityStepLength), Logins: 4, Sessions: 9, Ends: map[string]int{"idle": 1, "logout": 2}},
 	}}, err
 }
 
-// History implements session.Overview: an audit log with one event, on the second page.
-func (f *fake) History(_ context.Context, c session.Call, q session.HistoryQuery) (session.History, error) {
+// History implements session.AdminReports: an audit log with one event, on the second page.
+func (f *fake) History(_ context.Context, c session.Call, q session.HistoryQuery) (session.EventHistoryPage, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	switch {
 	case q.User == "unknown":
-		return session.History{Off: true}, err
+		return session.EventHistoryPage{Off: true}, err
 	case q.Before == "":
-		return session.History{Next: "further"}, err
+		return session.EventHistoryPage{Next: "further"}, err
 	}
-	return session.History{Events: []session.HistoryEvent{{
+	return session.EventHistoryPage{Events: []session.HistoryEvent{{
 		Time: time.Unix(1_800_000_000, 0), Kind: session.EventLogin, Description: "logged in", User: q.User,
 	}}}, err
 }

@@ -32,7 +32,7 @@ func (f *connectionFlags) checkHealth(ctx context.Context, local bool) error {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	if err := r.Ready(ctx, local); err != nil {
-		return &noHintError{fmt.Errorf("not ready: %w", err)}
+		return &hintSuppressingError{fmt.Errorf("not ready: %w", err)}
 	}
 	return r.printMessage(map[string]string{"status": "ready"}, "ready")
 }

@@ -12,9 +12,9 @@ const (
 	minUsageWidth = 50 // of flag descriptions next to long names
 )
 
-// wrapHelp makes --help wrap flag descriptions. A template would make the binary 50% larger, because the linker then
-// keeps every method.
-func wrapHelp(root *cobra.Command) {
+// enableHelpLineWrapping makes --help wrap flag descriptions. A template would make the binary 50% larger, because the
+// linker then keeps every method.
+func enableHelpLineWrapping(root *cobra.Command) {
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		names := 0

@@ -21,9 +21,9 @@ func (p *Program) userHistoryCommand() *cobra.Command {
 With audit.nodes: leader, each node has only part of the log. hydrastore audit offers more filters.`,
 	}
 	c.Flags().IntVar(&limit, "limit", 20, "maximum number of events")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		if limit < 1 || limit > session.MaxPageSize {
-			return usagef("--limit must be between 1 and %d", session.MaxPageSize)
+			return usageErrorf("--limit must be between 1 and %d", session.MaxPageSize)
 		}
 		events, last, err := r.fetchHistory(ctx, session.HistoryQuery{User: args[0], Limit: limit})
 		if err != nil {
@@ -39,9 +39,9 @@ With audit.nodes: leader, each node has only part of the log. hydrastore audit o
 }
 
 // fetchHistory reads audit log pages until it has q.Limit events or reaches the end.
-func (r *remoteClient) fetchHistory(
+func (r *clusterClient) fetchHistory(
 	ctx context.Context, q session.HistoryQuery,
-) (events []session.HistoryEvent, last session.History, err error) {
+) (events []session.HistoryEvent, last session.EventHistoryPage, err error) {
 	for range maxHistoryPages {
 		if last, err = r.History(ctx, q); err != nil {
 			return nil, last, err
@@ -55,14 +55,14 @@ func (r *remoteClient) fetchHistory(
 	return events, last, nil
 }
 
-func historyTable(events []session.HistoryEvent, last session.History) *table {
+func historyTable(events []session.HistoryEvent, lastPage session.EventHistoryPage) *table {
 	t := &table{header: []string{"time", "session", "client", "description"}}
 	for _, e := range events {
 		t.addRow(formatTime(e.Time), idOrNone(e.Session), addressOrNone(e.ClientAddress), e.Description)
 	}
 	switch {
-	case !last.ReadBackTo.IsZero():
-		t.footer = fmt.Sprintf("Searched the audit log back to %s.", formatTime(last.ReadBackTo))
+	case !lastPage.ReadBackTo.IsZero():
+		t.footer = fmt.Sprintf("Searched the audit log back to %s.", formatTime(lastPage.ReadBackTo))
 	case len(events) == 0:
 		t.footer = "No records found in the audit log."
 	}

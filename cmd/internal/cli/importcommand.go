@@ -43,7 +43,7 @@ imported again. A session that ended in Redis between two runs is deleted from H
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" || to == "" {
-				return usagef("import: --from-file and --to-file are required")
+				return usageErrorf("import: --from-file and --to-file are required")
 			}
 			var err error
 			if o.From, err = readRedisURLs(from); err != nil {
@@ -54,10 +54,10 @@ imported again. A session that ended in Redis between two runs is deleted from H
 				return err
 			}
 			if o.To = targets[0]; len(targets) > 1 || o.To.Password == "" {
-				return usagef("import: %s must contain one URL with a key, as printed by \"hydrastore app add\"", to)
+				return usageErrorf("import: %s must contain one URL with a key, as printed by \"hydrastore app add\"", to)
 			}
 			if slices.ContainsFunc(o.From, func(f *goredis.Options) bool { return f.Addr == o.To.Addr }) {
-				return usagef("import: %s and %s name the same server", from, to)
+				return usageErrorf("import: %s and %s name the same server", from, to)
 			}
 			if o.CheckpointFile == "" {
 				o.CheckpointFile = from + ".checkpoint"
@@ -90,7 +90,7 @@ imported again. A session that ended in Redis between two runs is deleted from H
 func readRedisURLs(path string) ([]*goredis.Options, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, usagef("%s cannot be read: %v", path, errors.Unwrap(err))
+		return nil, usageErrorf("%s cannot be read: %v", path, errors.Unwrap(err))
 	}
 	defer file.Close()
 	var all []*goredis.Options
@@ -102,7 +102,7 @@ func readRedisURLs(path string) ([]*goredis.Options, error) {
 		}
 		o, err := goredis.ParseURL(line)
 		if err != nil {
-			return nil, usagef("line %d of %s is not a URL like redis://NAME:PASSWORD@HOST:PORT/DATABASE. In a password, "+
+			return nil, usageErrorf("line %d of %s is not a URL like redis://NAME:PASSWORD@HOST:PORT/DATABASE. In a password, "+
 				"escape characters such as / and @ as %%2F and %%40", n, path)
 		}
 		all = append(all, o)
@@ -111,7 +111,7 @@ func readRedisURLs(path string) ([]*goredis.Options, error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if len(all) == 0 {
-		return nil, usagef("no URL in %s", path)
+		return nil, usageErrorf("no URL in %s", path)
 	}
 	return all, nil
 }

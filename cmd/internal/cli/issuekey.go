@@ -8,14 +8,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// issueKeyFlag is --issue-key[=POLICY], which creates a session that outlives the command and prints its key.
-type issueKeyFlag struct {
+// issueSessionKeyFlag is --issue-key[=POLICY], which creates a session that outlives the command and prints its key.
+type issueSessionKeyFlag struct {
 	requested bool
 	policy    string // "" = the user's first policy
 }
 
 // Set implements pflag.Value.
-func (f *issueKeyFlag) Set(text string) error {
+func (f *issueSessionKeyFlag) Set(text string) error {
 	f.policy = ""
 	enabled, err := strconv.ParseBool(text)
 	if f.requested = enabled; err == nil {
@@ -25,14 +25,14 @@ func (f *issueKeyFlag) Set(text string) error {
 	return session.ValidatePolicyName(text)
 }
 
-func (f *issueKeyFlag) String() string { return f.policy }
+func (f *issueSessionKeyFlag) String() string { return f.policy }
 
 // Type implements pflag.Value.
-func (f *issueKeyFlag) Type() string { return "policy" }
+func (f *issueSessionKeyFlag) Type() string { return "policy" }
 
 // explainPolicyError rewrites a policy error to say why no key was issued and how to fix it. It returns other errors
 // unchanged.
-func (f *issueKeyFlag) explainPolicyError(user string, err error) error {
+func (f *issueSessionKeyFlag) explainPolicyError(user string, err error) error {
 	var coded *session.Error
 	if f.policy == "" || !errors.As(err, &coded) || coded.Field != "policy" {
 		return err
@@ -54,5 +54,5 @@ func (f *issueKeyFlag) explainPolicyError(user string, err error) error {
 			f.policy,
 		)
 	}
-	return &noHintError{&session.Error{Code: session.CodeForbidden, Message: text}}
+	return &hintSuppressingError{&session.Error{Code: session.CodeForbidden, Message: text}}
 }

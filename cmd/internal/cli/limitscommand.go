@@ -17,7 +17,7 @@ func (p *Program) limitsCommand() *cobra.Command {
 
 func (p *Program) limitsShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show", Short: "Show the limits", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		result, err := r.GetLimits(ctx)
 		if err != nil {
 			return err
@@ -37,7 +37,7 @@ For limits per user, address or policy, use hydrastore policy set.`,
 		"maximum sessions in the cluster, across all policies: a number, or none")
 	c.Flags().StringVar(&onLimit, "on-limit", "",
 		"action when a login would exceed the limit: reject, evict_oldest or evict_idle")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		var change session.ClusterLimitsChange
 		if err := parseLimitFlag(&change.MaxSessions, "--max-sessions", maxSessions); err != nil {
 			return err
@@ -51,7 +51,7 @@ For limits per user, address or policy, use hydrastore policy set.`,
 	})
 }
 
-func (r *remoteClient) printLimits(l session.ClusterLimits, footer string) error {
+func (r *clusterClient) printLimits(l session.ClusterLimits, footer string) error {
 	return r.print(apiv1.FromLimits(l), func() *table {
 		t := limitsTable(l)
 		t.footer = footer

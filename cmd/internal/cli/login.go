@@ -26,7 +26,7 @@ is printed on standard error instead.`,
 			user := f.user
 			if len(args) == 1 {
 				if user != "" && user != args[0] {
-					return usagef("conflicting user names: %s and %s", user, args[0])
+					return usageErrorf("conflicting user names: %s and %s", user, args[0])
 				}
 				user = args[0]
 			}
@@ -48,16 +48,16 @@ is printed on standard error instead.`,
 func (f *connectionFlags) loginAndSave(ctx context.Context, login session.Login) error {
 	switch {
 	case f.socket != "" || f.key != "":
-		return usagef("log in with a user name and a password, not with --socket or --session-key")
+		return usageErrorf("log in with a user name and a password, not with --socket or --session-key")
 	case login.User == "":
-		return usagef("a user name is required: hydrastore login USER")
+		return usageErrorf("a user name is required: hydrastore login USER")
 	}
 	r, err := f.connect()
 	if err != nil {
 		return err
 	}
 	if f.socket != "" { // from the environment
-		return usagef("cannot log in over a socket: unset HYDRASTORE_SOCKET or use --address")
+		return usageErrorf("cannot log in over a socket: unset HYDRASTORE_SOCKET or use --address")
 	}
 	defer r.Close()
 	if login.Policy == "" {
@@ -97,9 +97,9 @@ func formatExpiry(s session.Session) string {
 
 func (p *Program) whoamiCommand() *cobra.Command {
 	c := &cobra.Command{Use: "whoami", Short: "Show the current session", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		if r.key.IsZero() {
-			return usagef("over --socket you are the operator and have no session")
+			return usageErrorf("over --socket you are the operator and have no session")
 		}
 		checked, err := r.Check(ctx)
 		if err != nil {
@@ -115,9 +115,9 @@ func (p *Program) logoutCommand() *cobra.Command {
 		Short: "Log out and delete the saved key",
 		Args:  cobra.NoArgs,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		if r.key.IsZero() {
-			return usagef("--socket has no session to log out")
+			return usageErrorf("--socket has no session to log out")
 		}
 		if _, err := r.Logout(ctx); err != nil {
 			return err

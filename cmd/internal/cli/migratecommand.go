@@ -43,7 +43,7 @@ The new cluster's encryption.keys_file must contain the old cluster's current ke
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" || to == "" {
-				return usagef("migrate: --from and --to are required")
+				return usageErrorf("migrate: --from and --to are required")
 			}
 			var err error
 			if m.from, err = newMigrationEndpoint(from); err != nil {
@@ -86,7 +86,7 @@ func newMigrationEndpoint(name string) (*migrationEndpoint, error) {
 	socket := name
 	switch info, err := os.Stat(name); {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, usagef(
+		return nil, usageErrorf(
 			"migrate: %s does not exist: pass a server's configuration file, or the socket of a running server", name)
 	case err != nil:
 		return nil, fmt.Errorf("migrate: %w", err)

@@ -57,10 +57,10 @@ func (m *migration) run(ctx context.Context) error {
 		return &migrationError{err, "Nothing was changed."}
 	}
 	m.logf("closing the old cluster. If this command is killed, run it again, or abort the migration: %s",
-		clusterOpenCommandLine(m.from, ""))
+		formatReopenClusterCommand(m.from, ""))
 	closed, err := m.from.Migrate(ctx, session.MigrationStep{Kind: session.MigrationClose})
 	if err == nil {
-		err = m.loadTarget(ctx)
+		err = m.copyDataToTargetCluster(ctx)
 	}
 	if session.CodeOf(err) == session.CodeExists && now.Phase == session.PhaseMigrated {
 		return nil // an earlier run completed but was killed before it exited
@@ -70,41 +70,41 @@ func (m *migration) run(ctx context.Context) error {
 			session.MigrationStep{Kind: session.MigrationLeave, Number: closed.Number, Target: m.target})
 	}
 	if err != nil {
-		if committed, failure := m.abort(ctx, closed.Number, err); !committed {
+		if committed, failure := m.abortAndReopenSource(ctx, closed.Number, err); !committed {
 			return failure
 		}
 	}
-	return m.openTarget(ctx)
+	return m.openTargetClusterToClients(ctx)
 }
 
 // checkPreconditions checks the preconditions of the migration without changing anything.
-func (m *migration) checkPreconditions(ctx context.Context) (now session.MigrationStatus, err error) {
+func (m *migration) checkPreconditions(ctx context.Context) (status session.MigrationStatus, err error) {
 	source, err := m.from.clusterID(ctx)
 	if err != nil {
-		return now, err
+		return status, err
 	}
 	if m.target, err = m.to.clusterID(ctx); err != nil {
-		return now, err
+		return status, err
 	}
 	if source == m.target {
-		return now, usagef("migrate: --from and --to are servers of the same cluster")
+		return status, usageErrorf("migrate: --from and --to are servers of the same cluster")
 	}
-	if now, err = m.from.MigrationStatus(ctx); err != nil {
-		return now, err
+	if status, err = m.from.MigrationStatus(ctx); err != nil {
+		return status, err
 	}
 	switch {
-	case now.Phase == session.PhaseMigrated && now.Target != m.target:
-		return now, fmt.Errorf("the old cluster was migrated to cluster %s, but --to is cluster %s",
-			now.Target, m.target)
-	case now.Phase == session.PhaseRestoring:
-		return now, errors.New("a migration or restore into the old cluster is in progress")
-	case now.Phase == session.PhaseOpen:
+	case status.Phase == session.PhaseMigrated && status.Target != m.target:
+		return status, fmt.Errorf("the old cluster was migrated to cluster %s, but --to is cluster %s",
+			status.Target, m.target)
+	case status.Phase == session.PhaseRestoring:
+		return status, errors.New("a migration or restore into the old cluster is in progress")
+	case status.Phase == session.PhaseOpen:
 		_, err = m.restore(ctx, session.MigrationCheck)
 	}
-	return now, err
+	return status, err
 }
 
-func (m *migration) loadTarget(ctx context.Context) (err error) {
+func (m *migration) copyDataToTargetCluster(ctx context.Context) (err error) {
 	watching, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	watch.Go(func() { m.reportProgress(watching) })
@@ -113,15 +113,15 @@ func (m *migration) loadTarget(ctx context.Context) (err error) {
 	m.loadStarted = true
 	for range maxRestoreAttempts {
 		m.restored, err = m.restore(ctx, session.MigrationRestore)
-		if !isRestorePreempted(err) {
+		if !isConcurrentRestoreError(err) {
 			break
 		}
 	}
 	return err
 }
 
-// isRestorePreempted reports whether another restore started before this one.
-func isRestorePreempted(err error) bool {
+// isConcurrentRestoreError reports whether another restore started before this one.
+func isConcurrentRestoreError(err error) bool {
 	var coded *session.Error
 	return errors.As(err, &coded) && coded.Code == session.CodeConflict && coded.Field == "history"
 }
@@ -170,21 +170,24 @@ func (m *migration) reportProgress(ctx context.Context) {
 	}
 }
 
-// abort reopens the old cluster after a failure. If the migration turns out to be committed, it reports that instead.
-func (m *migration) abort(ctx context.Context, closing uint64, cause error) (committed bool, err error) {
+// abortAndReopenSource lets the old cluster serve again after a failed migration. If the migration turns out to be
+// committed already, it returns committed=true instead.
+func (m *migration) abortAndReopenSource(
+	ctx context.Context, migrationNumber uint64, cause error,
+) (committed bool, err error) {
 	if ctx.Err() != nil {
 		cause = errors.New("interrupted")
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenTimeout)
 	defer cancel()
-	_, failed := m.from.Migrate(ctx, session.MigrationStep{Kind: session.MigrationReopen, Number: closing})
+	_, failed := m.from.Migrate(ctx, session.MigrationStep{Kind: session.MigrationReopen, Number: migrationNumber})
 	var coded *session.Error
 	text := "The old cluster is serving again."
 	switch {
 	case failed == nil:
 	case errors.As(failed, &coded) && coded.Code == session.CodeConflict && coded.Field == string(session.PhaseMigrated):
 		if m.restored.RestoreNumber != 0 {
-			return true, nil // the response to the leave step was lost
+			return true, nil // the commit succeeded; only its response was lost
 		}
 		return false, &migrationError{
 			cause, "The migration is committed, but neither cluster is serving yet. Run this command again.",
@@ -193,24 +196,25 @@ func (m *migration) abort(ctx context.Context, closing uint64, cause error) (com
 		text = "Another migration has closed the old cluster in the meantime, so it stays closed."
 	default:
 		text = fmt.Sprintf("The old cluster may still be closed (%v). Run this command again, or abort the migration: %s",
-			failed, clusterOpenCommandLine(m.from, ""))
+			failed, formatReopenClusterCommand(m.from, ""))
 	}
 	if m.loadStarted {
 		now, failed := m.to.MigrationStatus(ctx)
 		if failed != nil || now.Phase == session.PhaseRestoring {
 			text += "\nThe new cluster is incomplete and not serving. Run this command again, or reset it to empty: " +
-				clusterOpenCommandLine(m.to, " --force")
+				formatReopenClusterCommand(m.to, " --force")
 		}
 	}
 	return false, &migrationError{cause, text}
 }
 
-func clusterOpenCommandLine(s *migrationEndpoint, force string) string {
-	return "hydrastore cluster open --socket " + s.socket + force
+func formatReopenClusterCommand(s *migrationEndpoint, forceFlag string) string {
+	return "hydrastore cluster open --socket " + s.socket + forceFlag
 }
 
-// openTarget opens the new cluster. The migration is already committed, so finish retries transient errors.
-func (m *migration) openTarget(ctx context.Context) error {
+// openTargetClusterToClients makes the new cluster start serving. The migration is already committed, so it retries
+// transient errors.
+func (m *migration) openTargetClusterToClients(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, finishTimeout)
 	defer cancel()
 	for {

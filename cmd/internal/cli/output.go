@@ -138,7 +138,7 @@ func (o *outputFlag) String() string { return o.format }
 // Set accepts "json" or "table".
 func (o *outputFlag) Set(format string) error {
 	if format != "json" && format != "table" {
-		return usagef("use json or table")
+		return usageErrorf("use json or table")
 	}
 	o.format = format
 	return nil

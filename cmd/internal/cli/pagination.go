@@ -17,7 +17,7 @@ type pagedList[T any] struct {
 // collectPages fetches pages until it has limit items; 0 = all.
 func collectPages[T any](
 	limit int,
-	page func(session.PageRequest) (items []T, cursor string, m session.Meta, err error),
+	page func(session.PageRequest) (items []T, cursor string, m session.ResponseMeta, err error),
 ) (out pagedList[T], err error) {
 	for next := (session.PageRequest{Limit: session.MaxPageSize}); ; {
 		items, cursor, meta, err := page(next)
@@ -38,8 +38,9 @@ func collectPages[T any](
 	}
 }
 
-// nodeLocalNote returns a note that a result covers only the sessions of the given nodes, or "" if it is cluster-wide.
-func nodeLocalNote(what string, nodes ...string) string {
+// nodeLocalSessionsNotice returns a note that a result covers only the sessions of the given nodes, or "" if it is
+// cluster-wide.
+func nodeLocalSessionsNotice(what string, nodes ...string) string {
 	nodes = slices.DeleteFunc(nodes, func(node string) bool { return node == "" })
 	switch len(nodes) {
 	case 0:
@@ -55,7 +56,8 @@ func joinLines(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(line string) bool { return line == "" }), "\n")
 }
 
-// mergedMeta names all nodes whose sessions the pages cover, separated by commas.
-func (g pagedList[T]) mergedMeta() session.Meta {
-	return session.Meta{Node: strings.Join(g.nodes, ",")}
+// metaWithAllNodeNames returns response metadata that lists, separated by commas, all nodes whose sessions the fetched
+// pages cover.
+func (g pagedList[T]) metaWithAllNodeNames() session.ResponseMeta {
+	return session.ResponseMeta{Node: strings.Join(g.nodes, ",")}
 }

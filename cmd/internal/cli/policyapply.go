@@ -40,9 +40,9 @@ HYDRASTORE_… variables apply as they do for hydrastore server.`,
 	}
 	c.Flags().StringVar(&file, "from-config", "", "the configuration file")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show the differences")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		if file == "" {
-			return usagef("--from-config FILE is required")
+			return usageErrorf("--from-config FILE is required")
 		}
 		settings, err := config.Load(config.Sources{File: file, Environ: p.Environ})
 		if err != nil {
@@ -65,7 +65,7 @@ HYDRASTORE_… variables apply as they do for hydrastore server.`,
 }
 
 // applyPolicy updates one policy to match wanted and returns the differences.
-func (r *remoteClient) applyPolicy(
+func (r *clusterClient) applyPolicy(
 	ctx context.Context, wanted session.Policy, dryRun bool,
 ) ([]policyDifference, error) {
 	change := wanted.AsChange()
@@ -91,13 +91,13 @@ func (r *remoteClient) applyPolicy(
 
 // policyDifferences compares two policies by their JSON fields. before is nil if the policy does not exist.
 func policyDifferences(before *session.Policy, after session.Policy) ([]policyDifference, error) {
-	to, err := policyFields(after)
+	to, err := policyFieldsByName(after)
 	if err != nil {
 		return nil, err
 	}
 	from := map[string]any{}
 	if before != nil {
-		if from, err = policyFields(*before); err != nil {
+		if from, err = policyFieldsByName(*before); err != nil {
 			return nil, err
 		}
 	}
@@ -110,8 +110,8 @@ func policyDifferences(before *session.Policy, after session.Policy) ([]policyDi
 	return found, nil
 }
 
-// policyFields returns a policy's settings by JSON field name.
-func policyFields(p session.Policy) (map[string]any, error) {
+// policyFieldsByName returns a policy's settings by JSON field name.
+func policyFieldsByName(p session.Policy) (map[string]any, error) {
 	text, err := json.Marshal(apiv1.FromPolicy(p))
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func policyFields(p session.Policy) (map[string]any, error) {
 	return fields, nil
 }
 
-func policyDiffTable(view policyApplyResult, policies int) *table {
+func policyDiffTable(view policyApplyResult, policyCount int) *table {
 	t := &table{header: []string{"policy", "field", "cluster", "file"}}
 	for _, d := range view.Differences {
 		from := "none"
@@ -136,12 +136,12 @@ func policyDiffTable(view policyApplyResult, policies int) *table {
 		t.addRow(d.Policy, d.Field, from, fmt.Sprint(d.To))
 	}
 	switch {
-	case policies == 0:
+	case policyCount == 0:
 		return &table{footer: "the cluster's policies match the file"}
 	case view.Applied:
-		t.footer = pluralize(policies, "policy change") + " made"
+		t.footer = pluralize(policyCount, "policy change") + " made"
 	default:
-		t.footer = pluralize(policies, "policy change") + " pending; run without --dry-run to apply"
+		t.footer = pluralize(policyCount, "policy change") + " pending; run without --dry-run to apply"
 	}
 	return t
 }

@@ -29,7 +29,7 @@ func (p *Program) policyCommand() *cobra.Command {
 
 func (p *Program) policyListCommand() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List policies", Args: cobra.NoArgs}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		list, err := r.ListPolicies(ctx)
 		if err != nil {
 			return err
@@ -40,7 +40,7 @@ func (p *Program) policyListCommand() *cobra.Command {
 
 func (p *Program) policyShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show NAME", Short: "Show a policy", Args: cobra.ExactArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		policy, err := r.GetPolicy(ctx, args[0])
 		if err != nil {
 			return err
@@ -98,7 +98,7 @@ func (f *policyFlags) toPolicyChange() (session.PolicyChange, error) {
 	if f.preset != "" {
 		preset, found := session.Preset(f.preset)
 		if !found {
-			return change, usagef("--preset: use one of %s; got %q", strings.Join(session.PresetNames(), ", "), f.preset)
+			return change, usageErrorf("--preset: use one of %s; got %q", strings.Join(session.PresetNames(), ", "), f.preset)
 		}
 		change = preset.AsChange()
 	}
@@ -144,13 +144,13 @@ func parseLimitFlag(field **int, flag, text string) error {
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 {
-		return usagef("%s: use a number, or none; got %q", flag, text)
+		return usageErrorf("%s: use a number, or none; got %q", flag, text)
 	}
 	*field = &n
 	return nil
 }
 
-// parseDurationFlag parses a duration into field. The keyword word selects the value special.
+// parseDurationFlag parses text as a duration and stores it in field. If text equals keyword, it stores keywordValue.
 func parseDurationFlag(field **time.Duration, flag, text, keyword string, keywordValue time.Duration) error {
 	switch text {
 	case "":
@@ -161,7 +161,7 @@ func parseDurationFlag(field **time.Duration, flag, text, keyword string, keywor
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return usagef("%s: use a duration such as 90s or 12h, or %s; got %q", flag, keyword, text)
+		return usageErrorf("%s: use a duration such as 90s or 12h, or %s; got %q", flag, keyword, text)
 	}
 	*field = &d
 	return nil
@@ -195,7 +195,7 @@ Expired sessions stay expired. The absolute lifetime of an existing session can 
 	c.Flags().BoolVar(&create, "create", false, "create the policy if it does not exist")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect on sessions without changing anything")
 	c.MarkFlagsMutuallyExclusive("create", "dry-run")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		change, err := flags.toPolicyChange()
 		if err != nil {
 			return err
@@ -223,7 +223,7 @@ Expired sessions stay expired. The absolute lifetime of an existing session can 
 	})
 }
 
-func previewPolicy(ctx context.Context, r *remoteClient, name string, change session.PolicyChange) error {
+func previewPolicy(ctx context.Context, r *clusterClient, name string, change session.PolicyChange) error {
 	preview, err := r.PreviewPolicy(ctx, name, change)
 	if session.CodeOf(err) == session.CodeNotFound {
 		return policyNotFoundError(ctx, r, name)
@@ -241,7 +241,7 @@ func previewPolicy(ctx context.Context, r *remoteClient, name string, change ses
 }
 
 // policyNotFoundError returns a not-found error that lists the existing policies, in case of a typo.
-func policyNotFoundError(ctx context.Context, r *remoteClient, name string) error {
+func policyNotFoundError(ctx context.Context, r *clusterClient, name string) error {
 	list, err := r.ListPolicies(ctx)
 	if err != nil {
 		return err
@@ -264,7 +264,7 @@ func (p *Program) policyDeleteCommand() *cobra.Command {
 		Short: "Delete a policy that no session or user refers to",
 		Args:  cobra.ExactArgs(1),
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		if _, err := r.DeletePolicy(ctx, args[0]); err != nil {
 			return err
 		}

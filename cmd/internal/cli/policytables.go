@@ -52,7 +52,7 @@ func policyDetailsTable(p session.Policy) *table {
 	t.addRow("attributes", string(p.Attributes))
 	t.addRow("attributes written by", string(p.AttributesWrite))
 	t.addRow("keys", string(p.KeyFormat))
-	t.addRow("rotation grace", formatRotateGrace(p))
+	t.addRow("rotation grace", formatKeyRotationGracePeriod(p))
 	t.addRow("sessions per user", formatPerUserLimit(p))
 	t.addRow("sessions per address", formatLimit(p.MaxSessionsPerAddress))
 	t.addRow("max sessions", formatLimit(p.MaxSessions))
@@ -60,7 +60,7 @@ func policyDetailsTable(p session.Policy) *table {
 	return t
 }
 
-func formatRotateGrace(p session.Policy) string {
+func formatKeyRotationGracePeriod(p session.Policy) string {
 	if p.RotateGrace > 0 {
 		return formatDuration(p.RotateGrace)
 	}

@@ -33,7 +33,7 @@ type Program struct {
 // aborts a client command.
 func (p *Program) Run(ctx context.Context) int {
 	root := p.rootCommand()
-	root.SetArgs(rewriteFlowTraqFlags(p.Args))
+	root.SetArgs(expandFlowTraqCompatFlags(p.Args))
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)
@@ -55,7 +55,7 @@ Exit codes: 0 success, 1 rejected or failed, 2 invalid usage or configuration, 3
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	wrapHelp(root)
+	enableHelpLineWrapping(root)
 	root.AddGroup(&cobra.Group{ID: groupNode, Title: "Server commands:"},
 		&cobra.Group{ID: groupClient, Title: "Client commands:"})
 	root.AddCommand(

@@ -33,9 +33,9 @@ Use this only if a majority of the cluster's disks is lost. Writes that this nod
 command fails if the node is running or another member is reachable. It does not modify the data directory.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if dir == "" {
-				return usagef("recover: --data-dir is required: the node.data_dir of a surviving node")
+				return usageErrorf("recover: --data-dir is required: the node.data_dir of a surviving node")
 			}
-			keys, err := p.recoveryKeys(keysFile)
+			keys, err := p.loadKeyringForRecovery(keysFile)
 			if err != nil {
 				return err
 			}
@@ -54,15 +54,15 @@ command fails if the node is running or another member is reachable. It does not
 	return c
 }
 
-// recoveryKeys reads the keys from a file, or from the environment as a server does.
-func (p *Program) recoveryKeys(file string) (encryption.Keyring, error) {
+// loadKeyringForRecovery reads the keys from a file, or from the environment as a server does.
+func (p *Program) loadKeyringForRecovery(file string) (encryption.Keyring, error) {
 	if file = cmp.Or(file, p.getenv("HYDRASTORE_ENCRYPTION_KEYS_FILE")); file != "" {
 		return encryption.ReadKeyFile(file)
 	}
 	keys, err := encryption.ParseKeyring(
 		strings.Split(cmp.Or(p.getenv("HYDRASTORE_ENCRYPTION_KEYS"), encryption.None), ",")...)
 	if err != nil {
-		return keys, usagef("HYDRASTORE_ENCRYPTION_KEYS: %v", err)
+		return keys, usageErrorf("HYDRASTORE_ENCRYPTION_KEYS: %v", err)
 	}
 	return keys, nil
 }

@@ -45,17 +45,17 @@ the cluster that made the backup.`,
 			hint: "FILE is operator.sock in the node's data directory, such as /var/lib/hydrastore/operator.sock.",
 		}
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		o.Sessions = session.RestoredSessions(sessions)
 		if o.Sessions != session.KeepSessions && o.Sessions != session.DropSessions {
-			return usagef(
+			return usageErrorf(
 				"restore: choose --sessions=keep or --sessions=drop: the backup can contain sessions that were revoked later")
 		}
 		return r.restore(ctx, args[0], o)
 	})
 }
 
-func (r *remoteClient) restore(ctx context.Context, name string, o session.RestoreOptions) error {
+func (r *clusterClient) restore(ctx context.Context, name string, o session.RestoreOptions) error {
 	file := r.program.Stdin
 	if name != "-" {
 		opened, err := os.Open(name)
@@ -77,10 +77,10 @@ func (r *remoteClient) restore(ctx context.Context, name string, o session.Resto
 	return r.printMessage(apiv1.FromRestoreResult(restored),
 		"restored as of %s: %s, %s; skipped as expired: %d. The cluster is serving again%s",
 		restored.Time.Format(time.RFC3339), pluralize(restored.Users, "account"), pluralize(restored.Sessions, "session"),
-		restored.TimedOut, formatRegainedAccess(restored))
+		restored.TimedOut, formatAccountsRegainingAccess(restored))
 }
 
-func formatRegainedAccess(r session.RestoreResult) string {
+func formatAccountsRegainingAccess(r session.RestoreResult) string {
 	if r.RegainedTotal == 0 {
 		return ""
 	}

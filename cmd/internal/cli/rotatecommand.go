@@ -16,15 +16,15 @@ func (p *Program) sessionRotateCommand() *cobra.Command {
 		Long: `Issues a new key for the session. If login saved the old key, the new one replaces it; otherwise it is printed on
 standard error. The old key stays valid for the policy's rotation grace period, unless you have gained a role.`,
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		if r.key.IsZero() {
-			return usagef("--socket has no session to rotate")
+			return usageErrorf("--socket has no session to rotate")
 		}
 		issued, err := r.Rotate(ctx)
 		if err != nil {
 			return err
 		}
-		return r.switchToNewKey(issued, "rotated")
+		return r.adoptRotatedSessionKey(issued, "rotated")
 	})
 }
 
@@ -38,15 +38,15 @@ The session gets a new key, and the old key becomes invalid immediately.`,
 	f.register(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.user != "" {
-			return usagef(
+			return usageErrorf(
 				"a --user session is already freshly authenticated: omit --user to re-authenticate the current session",
 			)
 		}
 		source := secretSource{flag: f.password, file: f.passwordFile, env: "HYDRASTORE_PASSWORD", prompt: "Password"}
 		f.password, f.passwordFile = "", ""
-		return f.withLogin(c.Context(), func(ctx context.Context, r *remoteClient) error {
+		return f.withAuthenticatedClient(c.Context(), func(ctx context.Context, r *clusterClient) error {
 			if r.key.IsZero() {
-				return usagef("--socket has no session to re-authenticate")
+				return usageErrorf("--socket has no session to re-authenticate")
 			}
 			password, err := p.readSecret(source)
 			if err != nil {
@@ -54,21 +54,22 @@ The session gets a new key, and the old key becomes invalid immediately.`,
 			}
 			issued, err := r.Reauthenticate(ctx, session.ReauthCredentials{Password: password})
 			if session.CodeOf(err) == session.CodeUnauthenticated {
-				return &noHintError{err}
+				return &hintSuppressingError{err}
 			}
 			if err != nil {
 				return err
 			}
-			return r.switchToNewKey(issued, "re-authenticated")
+			return r.adoptRotatedSessionKey(issued, "re-authenticated")
 		})
 	}
 	return c
 }
 
-// switchToNewKey switches to a session's new key. It saves the key if the old one was saved, and prints it otherwise.
-func (r *remoteClient) switchToNewKey(issued session.IssuedSession, verb string) error {
+// adoptRotatedSessionKey makes the client use a session's new key. It updates the saved login if that held the old key,
+// and prints the new key otherwise.
+func (r *clusterClient) adoptRotatedSessionKey(issued session.IssuedSession, pastTenseVerb string) error {
 	old := r.key
-	r.setKey(issued.Key)
+	r.setSessionKey(issued.Key)
 	saved, found, err := r.program.loadLogin()
 	if err != nil {
 		return err
@@ -84,6 +85,7 @@ func (r *remoteClient) switchToNewKey(issued session.IssuedSession, verb string)
 	} else {
 		fmt.Fprintln(r.program.Stderr, issued.Key.Reveal())
 	}
-	return r.printMessage(apiv1.FromSession(issued.Session), "%s: session %s of %s; %s", verb, issued.ID, issued.User,
+	return r.printMessage(apiv1.FromSession(issued.Session), "%s: session %s of %s; %s", pastTenseVerb, issued.ID,
+		issued.User,
 		keyLocation)
 }

@@ -19,9 +19,9 @@ type savedLogin struct {
 	Key       string   `json:"key"`
 }
 
-// loginFile returns HYDRASTORE_LOGIN_FILE, or hydrastore/login.json in the user's configuration directory, or "" if
-// there is no home directory.
-func (p *Program) loginFile() string {
+// savedLoginPath returns HYDRASTORE_LOGIN_FILE, or hydrastore/login.json in the user's configuration directory, or ""
+// if there is no home directory.
+func (p *Program) savedLoginPath() string {
 	if path := p.getenv("HYDRASTORE_LOGIN_FILE"); path != "" {
 		return path
 	}
@@ -37,7 +37,7 @@ func (p *Program) loginFile() string {
 
 // loadLogin returns the saved login. found is false if there is none.
 func (p *Program) loadLogin() (saved savedLogin, found bool, err error) {
-	path := p.loginFile()
+	path := p.savedLoginPath()
 	if path == "" {
 		return saved, false, nil
 	}
@@ -48,7 +48,7 @@ func (p *Program) loadLogin() (saved savedLogin, found bool, err error) {
 	case err != nil:
 		return saved, false, fmt.Errorf("read saved login: %w", err)
 	case info.Mode().Perm()&0o077 != 0:
-		return saved, false, usagef(
+		return saved, false, usageErrorf(
 			"others can read %s, which holds a session key: run chmod 600 %s, or log in again",
 			path,
 			path,
@@ -59,16 +59,16 @@ func (p *Program) loadLogin() (saved savedLogin, found bool, err error) {
 		return saved, false, fmt.Errorf("read saved login: %w", err)
 	}
 	if err := json.Unmarshal(text, &saved); err != nil {
-		return saved, false, usagef("%s is corrupt: remove it and log in again", path)
+		return saved, false, usageErrorf("%s is corrupt: remove it and log in again", path)
 	}
 	return saved, true, nil
 }
 
 // saveLogin atomically replaces the login file, which is never readable by other users.
 func (p *Program) saveLogin(saved savedLogin) (path string, err error) {
-	path = p.loginFile()
+	path = p.savedLoginPath()
 	if path == "" {
-		return "", usagef("no home directory to save the login in: set HYDRASTORE_LOGIN_FILE, or use --issue-key")
+		return "", usageErrorf("no home directory to save the login in: set HYDRASTORE_LOGIN_FILE, or use --issue-key")
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", fmt.Errorf("save login: %w", err)
@@ -94,7 +94,7 @@ func (p *Program) deleteSavedLogin(key session.Key) error {
 	if err != nil || !found || saved.Key != key.Reveal() {
 		return err
 	}
-	if err := os.Remove(p.loginFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(p.savedLoginPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("delete saved login: %w", err)
 	}
 	return nil

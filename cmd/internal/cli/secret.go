@@ -29,7 +29,7 @@ type secretSource struct {
 func (p *Program) readSecret(s secretSource) (string, error) {
 	switch {
 	case s.flag != "" && s.file != "":
-		return "", usagef("use a password or a password file, not both")
+		return "", usageErrorf("use a password or a password file, not both")
 	case s.flag != "":
 		return s.flag, nil
 	case s.file != "":
@@ -52,7 +52,7 @@ func (p *Program) readSecret(s secretSource) (string, error) {
 	}
 	second, err := p.promptPassword(terminal, s.prompt+", again: ")
 	if err == nil && first != second {
-		return "", usagef("the passwords do not match")
+		return "", usageErrorf("the passwords do not match")
 	}
 	return first, err
 }
@@ -79,7 +79,7 @@ func (p *Program) secretFromFile(path string) (string, error) {
 	if path != "-" {
 		f, err := os.Open(path)
 		if err != nil {
-			return "", usagef("the password file %s cannot be read: %v", path, errors.Unwrap(err))
+			return "", usageErrorf("the password file %s cannot be read: %v", path, errors.Unwrap(err))
 		}
 		defer f.Close()
 		in = f
@@ -90,7 +90,7 @@ func (p *Program) secretFromFile(path string) (string, error) {
 	}
 	line = strings.TrimRight(line, "\r\n")
 	if line == "" {
-		return "", usagef("there is no password in the first line of %s", path)
+		return "", usageErrorf("there is no password in the first line of %s", path)
 	}
 	return line, nil
 }

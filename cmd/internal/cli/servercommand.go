@@ -47,7 +47,7 @@ func (p *Program) adminPassword() (string, error) {
 	password, file := p.getenv("HYDRASTORE_ADMIN_PASSWORD"), p.getenv("HYDRASTORE_ADMIN_PASSWORD_FILE")
 	switch {
 	case password != "" && file != "":
-		return "", usagef("set HYDRASTORE_ADMIN_PASSWORD or HYDRASTORE_ADMIN_PASSWORD_FILE, not both")
+		return "", usageErrorf("set HYDRASTORE_ADMIN_PASSWORD or HYDRASTORE_ADMIN_PASSWORD_FILE, not both")
 	case file != "":
 		var err error
 		if password, err = p.secretFromFile(file); err != nil {
@@ -58,7 +58,7 @@ func (p *Program) adminPassword() (string, error) {
 		return "", nil
 	}
 	if err := session.ValidatePassword(password); err != nil {
-		return "", usagef("HYDRASTORE_ADMIN_PASSWORD: %s", errorMessage(err))
+		return "", usageErrorf("HYDRASTORE_ADMIN_PASSWORD: %s", errorMessage(err))
 	}
 	return password, nil
 }

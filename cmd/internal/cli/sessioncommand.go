@@ -37,7 +37,7 @@ func (f *sessionFilterFlags) register(c *cobra.Command) {
 func (f *sessionFilterFlags) toFilter() (session.Filter, error) {
 	for _, name := range []string{"of-user", "search", "client-ip", "policy", "application"} {
 		if given := f.flags.Lookup(name); given.Changed && given.Value.String() == "" { // such as an unset shell variable
-			return session.Filter{}, usagef("--%s is empty. Omit it to match all sessions", name)
+			return session.Filter{}, usageErrorf("--%s is empty. Omit it to match all sessions", name)
 		}
 	}
 	filter := session.Filter{
@@ -47,12 +47,12 @@ func (f *sessionFilterFlags) toFilter() (session.Filter, error) {
 	if f.clientIP != "" {
 		address, err := netip.ParseAddr(f.clientIP)
 		if err != nil {
-			return filter, usagef("--client-ip: %q is not an IP address", f.clientIP)
+			return filter, usageErrorf("--client-ip: %q is not an IP address", f.clientIP)
 		}
 		filter.ClientAddress = address
 	}
 	if f.idleLongerThan < 0 {
-		return filter, usagef("--idle-longer-than must not be negative")
+		return filter, usageErrorf("--idle-longer-than must not be negative")
 	}
 	return filter, nil
 }
@@ -82,48 +82,49 @@ func (p *Program) sessionListCommand() *cobra.Command {
 	flags.register(c)
 	c.Flags().IntVar(&limit, "limit", 1000, "maximum number of sessions, 0 for all")
 	c.Flags().BoolVar(&newest, "newest", false, "list the newest first")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
 		filter, err := flags.toFilter()
 		if err != nil {
 			return err
 		}
 		if limit < 0 {
-			return usagef("--limit must not be negative")
+			return usageErrorf("--limit must not be negative")
 		}
-		list, err := collectPages(limit, func(p session.PageRequest) ([]session.Session, string, session.Meta, error) {
-			p.Newest = newest
-			page, err := r.ListSessions(ctx, filter, p)
-			if session.CodeOf(err) == session.CodeForbidden && filter.User == "" {
-				if filter.User, err = r.currentUser(ctx); err == nil {
-					page, err = r.ListSessions(ctx, filter, p)
+		list, err := collectPages(limit,
+			func(p session.PageRequest) ([]session.Session, string, session.ResponseMeta, error) {
+				p.Newest = newest
+				page, err := r.ListSessions(ctx, filter, p)
+				if session.CodeOf(err) == session.CodeForbidden && filter.User == "" {
+					if filter.User, err = r.currentUser(ctx); err == nil {
+						page, err = r.ListSessions(ctx, filter, p)
+					}
 				}
-			}
-			return page.Items, page.NextCursor, page.Meta, err
-		})
+				return page.Items, page.NextCursor, page.ResponseMeta, err
+			})
 		if err != nil {
 			return err
 		}
-		view := apiv1.FromSessionList(session.SessionList{Items: list.items, Meta: list.mergedMeta()})
+		view := apiv1.FromSessionList(session.SessionList{Items: list.items, ResponseMeta: list.metaWithAllNodeNames()})
 		return r.print(view, func() *table {
 			t, cut := sessionTable(list.items), ""
 			if list.more {
 				cut = fmt.Sprintf("only the first %d; --limit 0 shows all", limit)
 			}
-			t.footer = joinLines(cut, nodeLocalNote("these are the sessions", list.nodes...))
+			t.footer = joinLines(cut, nodeLocalSessionsNotice("these are the sessions", list.nodes...))
 			return t
 		})
 	})
 }
 
 // currentUser returns the name of the logged-in user.
-func (r *remoteClient) currentUser(ctx context.Context) (string, error) {
+func (r *clusterClient) currentUser(ctx context.Context) (string, error) {
 	current, err := r.Check(ctx, client.Peek())
 	return current.User, err
 }
 
 func (p *Program) sessionShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show ID", Short: "Show a session and its attributes", Args: cobra.ExactArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		id, err := session.ParseID(args[0])
 		if err != nil {
 			return err
@@ -147,13 +148,13 @@ func (p *Program) sessionRevokeCommand() *cobra.Command {
 	}
 	flags.register(c)
 	c.Flags().BoolVar(&all, "all", false, "revoke every non-permanent session in the cluster")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		filter, err := flags.toFilter()
 		if err != nil {
 			return err
 		}
-		warnings := r.revocationWarnings(ctx, filter)
-		revoked, err := revokeSelected(ctx, r, args, filter, all)
+		warnings := r.incompleteRevocationWarnings(ctx, filter)
+		revoked, err := revokeSelectedSessions(ctx, r, args, filter, all)
 		if err != nil {
 			return err
 		}
@@ -164,14 +165,15 @@ func (p *Program) sessionRevokeCommand() *cobra.Command {
 		return r.printMessage(
 			apiv1.FromRevokeResult(revoked),
 			"%s",
-			joinLines(pluralize(revoked.Count, "session")+" revoked", nodeLocalNote("they were sessions", revoked.Node)),
+			joinLines(pluralize(revoked.Count, "session")+" revoked",
+				nodeLocalSessionsNotice("they were sessions", revoked.Node)),
 		)
 	})
 }
 
-// revokeSelected revokes the sessions selected by exactly one of ids, filter and all.
-func revokeSelected(
-	ctx context.Context, r *remoteClient, ids []string, filter session.Filter, all bool,
+// revokeSelectedSessions revokes the sessions selected by exactly one of ids, filter and all.
+func revokeSelectedSessions(
+	ctx context.Context, r *clusterClient, ids []string, filter session.Filter, all bool,
 ) (session.RevokeResult, error) {
 	ways := 0
 	for _, given := range []bool{len(ids) > 0, !filter.IsZero(), all} {
@@ -180,7 +182,7 @@ func revokeSelected(
 		}
 	}
 	if ways != 1 {
-		return session.RevokeResult{}, usagef(
+		return session.RevokeResult{}, usageErrorf(
 			"specify exactly one of: session IDs, filters (--of-user, --search, --client-ip, --policy, --idle-longer-than, " +
 				"--permanent, --application), or --all",
 		)

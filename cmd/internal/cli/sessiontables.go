@@ -53,7 +53,7 @@ func sessionDetailsTable(c session.CheckResult) *table {
 	t.addRow("policy", c.Policy)
 	t.addRow("created", formatTime(c.CreatedAt))
 	t.addRow("last used", formatTime(c.LastUsedAt))
-	t.addRow("auth time", formatAuthentication(c.Session))
+	t.addRow("auth time", formatAuthTimeAndMethods(c.Session))
 	t.addRow("expires", formatTime(c.ExpiresAt))
 	t.addRow("idle timeout", formatIdleTimeout(c.Session))
 	t.addRow("client", addressOrNone(c.ClientAddress))
@@ -80,8 +80,8 @@ func formatIdleTimeout(s session.Session) string {
 	return formatDuration(s.IdleTimeout)
 }
 
-// formatAuthentication formats when and how the session's user authenticated.
-func formatAuthentication(s session.Session) string {
+// formatAuthTimeAndMethods formats when and how the session's user authenticated.
+func formatAuthTimeAndMethods(s session.Session) string {
 	if len(s.Methods) == 0 {
 		return formatTime(s.AuthTime)
 	}

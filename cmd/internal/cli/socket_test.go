@@ -28,12 +28,12 @@ func TestOperatorSocket(t *testing.T) {
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	socket := filepath.Join(dir, "s")
-	listener, err := api.ListenOperator(socket)
+	listener, err := api.ListenOperatorSocket(socket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- server.ServeOperator(listener) }()
+	go func() { ended <- server.ServeOperatorSocket(listener) }()
 	t.Cleanup(func() {
 		if err := server.Shutdown(t.Context()); err != nil {
 			t.Log(err) // the test's context is done; the listener is closed anyway

@@ -79,12 +79,12 @@ func serveOperator(t *testing.T, n nodetest.Service, socket string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener, err := api.ListenOperator(socket)
+	listener, err := api.ListenOperatorSocket(socket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- server.ServeOperator(listener) }()
+	go func() { ended <- server.ServeOperatorSocket(listener) }()
 	t.Cleanup(func() {
 		if err := server.Shutdown(context.Background()); err != nil {
 			t.Error(err)
@@ -200,7 +200,8 @@ func verifySessions(t *testing.T, where string, s nodetest.Service, all []wantSe
 			continue
 		}
 		want := k.CheckResult
-		got.Meta, want.Meta, got.At, want.At = session.Meta{}, session.Meta{}, time.Time{}, time.Time{}
+		got.ResponseMeta, got.At = session.ResponseMeta{}, time.Time{}
+		want.ResponseMeta, want.At = session.ResponseMeta{}, time.Time{}
 		if fmt.Sprintf("%+v", got) != fmt.Sprintf("%+v", want) {
 			t.Errorf("%s: session %d:\ngot  %+v\nwant %+v", where, i, got, want)
 		}

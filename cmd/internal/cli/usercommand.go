@@ -67,7 +67,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 	c.Flags().BoolVar(&disabled, "disabled", false, "create the user disabled")
 	c.Flags().BoolVar(&none, "no-password", false, "create the user without a password; only services can log the user in")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp)
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		user := session.NewUser{Name: args[0], Roles: toRoles(roles), Policies: policies, Disabled: disabled, MD5Login: md5}
 		if !none {
 			var err error
@@ -91,14 +91,14 @@ func (p *Program) userSetCommand() *cobra.Command {
 	var roles, policies []string
 	var md5 bool
 	c := &cobra.Command{
-		Use: "set NAME", Short: "Update a user's roles, policies and login methods", Args: requireUserChange,
+		Use: "set NAME", Short: "Update a user's roles, policies and login methods", Args: requireUserChangeFlag,
 		Long: "Updates only the given fields. A removed role is removed from the user's sessions immediately.",
 	}
 	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: user, service or admin")
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp+"; --md5-login=false removes it")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		var change session.UserChange
 		if c.Flags().Changed("role") {
 			given := toRoles(roles)
@@ -118,13 +118,13 @@ func (p *Program) userSetCommand() *cobra.Command {
 	})
 }
 
-func requireUserChange(c *cobra.Command, args []string) error {
+func requireUserChangeFlag(c *cobra.Command, args []string) error {
 	for _, flag := range []string{"role", "policy", "md5-login"} {
 		if c.Flags().Changed(flag) {
 			return cobra.ExactArgs(1)(c, args)
 		}
 	}
-	return usagef("nothing to change: use --role, --policy or --md5-login")
+	return usageErrorf("nothing to change: use --role, --policy or --md5-login")
 }
 
 func (p *Program) userPasswdCommand() *cobra.Command {
@@ -142,12 +142,12 @@ func (p *Program) userPasswdCommand() *cobra.Command {
 		"read your current password from the first line of this file, - for standard input "+
 			"(HYDRASTORE_PASSWORD; default: prompt)")
 	c.Flags().BoolVar(&revokePermanent, "revoke-permanent", false, "also revoke permanent sessions")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		if len(args) == 0 {
 			return p.changeOwnPassword(ctx, r, passwordChangeOptions{currentFile, &password, revokePermanent})
 		}
 		if currentFile != "" {
-			return usagef("--current-password-file applies only to your own password: omit NAME")
+			return usageErrorf("--current-password-file applies only to your own password: omit NAME")
 		}
 		text, err := password.read(p, args[0])
 		if err != nil {
@@ -174,9 +174,9 @@ type passwordChangeOptions struct {
 }
 
 // changeOwnPassword changes the caller's password.
-func (p *Program) changeOwnPassword(ctx context.Context, r *remoteClient, o passwordChangeOptions) error {
+func (p *Program) changeOwnPassword(ctx context.Context, r *clusterClient, o passwordChangeOptions) error {
 	if r.key.IsZero() {
-		return usagef("--socket has no current user: specify NAME")
+		return usageErrorf("--socket has no current user: specify NAME")
 	}
 	caller, err := r.Check(ctx, client.Peek())
 	if err != nil {
@@ -209,22 +209,22 @@ func (p *Program) userListCommand() *cobra.Command {
 		Long: "Lists the cluster's accounts. For the users of an application, run: hydrastore session list --application " +
 			"NAME",
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, _ []string) error {
-		list, err := collectPages(0, func(p session.PageRequest) ([]session.User, string, session.Meta, error) {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
+		list, err := collectPages(0, func(p session.PageRequest) ([]session.User, string, session.ResponseMeta, error) {
 			page, err := r.ListUsers(ctx, p)
-			return page.Items, page.NextCursor, page.Meta, err
+			return page.Items, page.NextCursor, page.ResponseMeta, err
 		})
 		if err != nil {
 			return err
 		}
-		view := apiv1.FromUserList(session.UserList{Items: list.items, Meta: list.mergedMeta()})
+		view := apiv1.FromUserList(session.UserList{Items: list.items, ResponseMeta: list.metaWithAllNodeNames()})
 		return r.print(view, func() *table { return userTable(list.items, list.nodes...) })
 	})
 }
 
 func (p *Program) userShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show NAME", Short: "Show a user", Args: cobra.ExactArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		user, err := r.GetUser(ctx, args[0])
 		if err != nil {
 			return err
@@ -233,10 +233,10 @@ func (p *Program) userShowCommand() *cobra.Command {
 	})
 }
 
-func (p *Program) userEnableDisableCommand(verb string, disabled bool, short string) *cobra.Command {
-	c := &cobra.Command{Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
-		warnings := r.revocationWarnings(ctx, session.Filter{User: args[0]})
+func (p *Program) userEnableDisableCommand(verb string, disabled bool, shortHelp string) *cobra.Command {
+	c := &cobra.Command{Use: verb + " NAME", Short: shortHelp, Args: cobra.ExactArgs(1)}
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
+		warnings := r.incompleteRevocationWarnings(ctx, session.Filter{User: args[0]})
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Disabled: &disabled})
 		if err != nil {
 			return err
@@ -253,7 +253,7 @@ func (p *Program) userRenameCommand() *cobra.Command {
 		Use: "rename NAME NEW-NAME", Short: "Rename a user", Args: cobra.ExactArgs(2),
 		Long: "Renames a user. Sessions, API keys, roles and the password are kept.",
 	}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Name: &args[1]})
 		if err != nil {
 			return err
@@ -270,16 +270,16 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 			"user passwd also resets the user's count.",
 	}
 	c.Flags().StringVar(&address, "client-ip", "", "unlock this client address instead of a user")
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
-		var which session.UnlockRequest
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
+		var which session.LoginThrottleResetRequest
 		what := address
 		switch {
 		case (len(args) == 0) == (address == ""):
-			return usagef("specify either a user or --client-ip")
+			return usageErrorf("specify either a user or --client-ip")
 		case address != "":
 			var err error
 			if which.ClientAddress, err = netip.ParseAddr(address); err != nil {
-				return usagef("--client-ip: %q is not an IP address", address)
+				return usageErrorf("--client-ip: %q is not an IP address", address)
 			}
 		default:
 			which.User, what = args[0], args[0]
@@ -297,7 +297,7 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 
 func (p *Program) userDeleteCommand() *cobra.Command {
 	c := &cobra.Command{Use: "delete NAME…", Short: "Delete users and revoke their sessions", Args: cobra.MinimumNArgs(1)}
-	return p.remoteCommand(c, func(ctx context.Context, r *remoteClient, args []string) error {
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		for i, name := range args {
 			if _, err := r.DeleteUser(ctx, name); err != nil {
 				if i > 0 {

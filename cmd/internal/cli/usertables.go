@@ -10,7 +10,7 @@ import (
 func userTable(items []session.User, nodes ...string) *table {
 	t := &table{
 		header: []string{"user", "roles", "policies", "state", "password", "sessions", "created"},
-		footer: nodeLocalNote("these are the session counts", nodes...),
+		footer: nodeLocalSessionsNotice("these are the session counts", nodes...),
 	}
 	for _, u := range items {
 		state, password := "enabled", "none"

@@ -15,13 +15,14 @@ func (l *loader) authenticatorSettings() []Setting {
 		{Key: "authenticator.order", Default: "local", value: stringListParser().bindTo(&l.authenticators),
 			Help: "Authenticators that verify passwords, in this order: `local` (the cluster's users; always first), " +
 				"`openldap`, `microsoft` (or `ldap`). Must be the same on all nodes."},
-		// The minimum is that of OWASP's Password Storage Cheat Sheet: 7 MiB, with five iterations.
+		// The lower bound of 7 MiB is the minimum in OWASP's Password Storage Cheat Sheet, which pairs it with five
+		// iterations.
 		{Key: "authenticator.local.argon2_memory_kib", Default: "19456",
-			value: bindScaled(intRangeParser(7<<10, 1<<20), 1, &hashing.MemoryKiB),
+			value: bindIntTimesUnit(intRangeParser(7<<10, 1<<20), 1, &hashing.MemoryKiB),
 			Help: "Memory cost of a new password hash, in KiB. More makes offline guessing and each login more expensive. " +
 				"Weaker hashes are upgraded at the next login."},
 		{Key: "authenticator.local.argon2_iterations", Default: "2",
-			value: bindScaled(intRangeParser(1, 64), 1, &hashing.Iterations),
+			value: bindIntTimesUnit(intRangeParser(1, 64), 1, &hashing.Iterations),
 			Help:  "Time cost of a new password hash: the number of passes over that memory."},
 
 		{Key: "authenticator.openldap.user_pattern", value: stringParser().bindTo(&l.openldap.UserPattern),
@@ -29,7 +30,7 @@ func (l *loader) authenticatorSettings() []Setting {
 				"`uid={user},ou=users,dc=example,dc=org`. Required."},
 		{Key: "authenticator.openldap.base_dn", value: stringParser().bindTo(&l.openldap.BaseDN),
 			Help: "Base DN of the search for groups by `memberUid`, `member` and `uniqueMember`. Required."},
-	}, directorySettings(&l.openldap), []Setting{
+	}, commonLDAPSettings(&l.openldap), []Setting{
 		{Key: "authenticator.microsoft.domain", value: stringParser().bindTo(&l.microsoft.Domain),
 			Help: "NetBIOS name of the domain: users bind as `DOMAIN\\user`. Required."},
 		{Key: "authenticator.microsoft.user_pattern", Default: `{domain}\{user}`,
@@ -40,20 +41,20 @@ func (l *loader) authenticatorSettings() []Setting {
 		{Key: "authenticator.microsoft.nested_groups", Default: "false",
 			value: boolParser().bindTo(&l.microsoft.NestedGroups),
 			Help:  "Include nested groups under `base_dn`, at any depth. Costs one more search per login."},
-	}, directorySettings(&l.microsoft))
+	}, commonLDAPSettings(&l.microsoft))
 }
 
-func directoryKeyPrefix(d *auth.DirectoryConfig) string {
+func ldapSettingKeyPrefix(d *auth.DirectoryConfig) string {
 	return "authenticator." + string(d.Kind) + "."
 }
 
-// directorySettings are the settings that all kinds of directories have.
-func directorySettings(d *auth.DirectoryConfig) []Setting {
-	section := directoryKeyPrefix(d)
-	policies := groupMappingParser("POLICY", func(group, policy string) auth.GroupPolicy {
+// commonLDAPSettings returns the settings common to all kinds of LDAP directory.
+func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
+	section := ldapSettingKeyPrefix(d)
+	policies := ldapGroupMappingParser("POLICY", func(group, policy string) auth.GroupPolicy {
 		return auth.GroupPolicy{Group: group, Policy: policy}
 	})
-	roles := groupMappingParser("ROLE", func(group, role string) auth.GroupRole {
+	roles := ldapGroupMappingParser("ROLE", func(group, role string) auth.GroupRole {
 		return auth.GroupRole{Group: group, Role: session.Role(role)}
 	})
 	return []Setting{
@@ -79,14 +80,15 @@ func directorySettings(d *auth.DirectoryConfig) []Setting {
 	}
 }
 
-// groupMappingParser accepts a list of GROUP=VALUE. It splits at the last equals sign, because a DN contains others.
-func groupMappingParser[T any](placeholder string, pair func(group, value string) T) valueParser[[]T] {
+// ldapGroupMappingParser accepts a list of GROUP=VALUE. It splits at the last equals sign, because a DN contains
+// others.
+func ldapGroupMappingParser[T any](placeholder string, newMapping func(group, value string) T) valueParser[[]T] {
 	return listParser(func(s string) (zero T, _ error) {
 		i := strings.LastIndexByte(s, '=')
 		if i < 1 {
 			return zero, valueError{"GROUP=" + placeholder + " is needed here,", s}
 		}
-		return pair(strings.TrimSpace(s[:i]), strings.TrimSpace(s[i+1:])), nil
+		return newMapping(strings.TrimSpace(s[:i]), strings.TrimSpace(s[i+1:])), nil
 	})
 }
 
@@ -107,22 +109,22 @@ func (l *loader) validateAuthenticators() {
 			l.addProblem("authenticator.order", "%s is named twice", d.Kind)
 		default:
 			used = append(used, d)
-			l.addDirectory(d)
+			l.validateAndAddLDAPDirectory(d)
 		}
 	}
 	for _, d := range []*auth.DirectoryConfig{&l.openldap, &l.microsoft} {
 		if len(d.Servers) > 0 && !slices.Contains(used, d) {
-			l.addProblem(directoryKeyPrefix(d)+"servers", "has no effect while %s is not in authenticator.order", d.Kind)
+			l.addProblem(ldapSettingKeyPrefix(d)+"servers", "has no effect while %s is not in authenticator.order", d.Kind)
 		}
 	}
 }
 
-func (l *loader) addDirectory(d *auth.DirectoryConfig) {
+func (l *loader) validateAndAddLDAPDirectory(d *auth.DirectoryConfig) {
 	if limit := l.config.RequestTimeout; d.Timeout >= limit {
-		l.addProblem(directoryKeyPrefix(d)+"timeout",
+		l.addProblem(ldapSettingKeyPrefix(d)+"timeout",
 			"%v must be below limits.request_timeout (%v), or requests time out first", d.Timeout, limit)
 	}
 	_, err := auth.NewDirectory(*d) // validates without connecting
-	l.addFieldError(directoryKeyPrefix(d), err)
+	l.addFieldError(ldapSettingKeyPrefix(d), err)
 	l.config.Directories = append(l.config.Directories, *d)
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// compatSettings are settings of the compatible systems, under their original names and in their original units. Most
-// are another way to write one field of policies.NAME, based on the preset of that name.
-func (l *loader) compatSettings() []Setting {
+// compatProtocolSettings returns the settings of the products that Hydrastore is compatible with, under their original
+// names and in their original units. Most are aliases for one field of policies.NAME, where NAME is the built-in policy
+// preset for that product.
+func (l *loader) compatProtocolSettings() []Setting {
 	preset := func(name string) *session.Policy { p, _ := session.Preset(name); return &p }
 	tokenizer, netx := preset(session.PresetTokenizer), preset(session.PresetNetX)
 	short, long := preset(session.PresetLiveJournalShort), preset(session.PresetLiveJournalLong)
@@ -54,7 +55,8 @@ func (l *loader) compatSettings() []Setting {
 
 const fairComSection = "jsonActionApiDefaults."
 
-// fairComDefaultSettings are the settings that FairCom's API only reports.
+// fairComDefaultSettings returns the settings that the FairCom-compatible API reports to clients but that have no other
+// effect.
 func (l *loader) fairComDefaultSettings() []Setting {
 	d := &l.config.Protocols.FairComDefaults
 	reported := func(name, value string, b settingBinding) Setting {
@@ -80,17 +82,18 @@ func (l *loader) fairComDefaultSettings() []Setting {
 // timeoutParser accepts a whole number of units. It clamps the number, so that an invalid one stays invalid and cannot
 // overflow; Policy.Validate rejects it.
 func timeoutParser(unit time.Duration) valueParser[time.Duration] {
-	return mapParser(intParser(), func(n int) (time.Duration, error) {
+	return transformParser(intParser(), func(n int) (time.Duration, error) {
 		return time.Duration(max(-1, min(n, int(session.MaxTimeout/unit)+1))) * unit, nil
 	})
 }
 
-// addCompatPolicies adds each policy that at least one of the compatSettings was given for.
-func (l *loader) addCompatPolicies() {
+// addCompatProtocolPolicies adds a policy to the configuration if the operator set at least one of its fields through
+// compatProtocolSettings.
+func (l *loader) addCompatProtocolPolicies() {
 	var seen []*session.Policy
 	for _, s := range l.settings {
 		p := s.policy
-		if p == nil || !l.isSpecified(s.Key) {
+		if p == nil || !l.isExplicitlySet(s.Key) {
 			continue
 		}
 		if l.given[s.Key].raw == nil { // an empty value must not enable a policy

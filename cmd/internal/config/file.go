@@ -25,7 +25,7 @@ var (
 
 // readFile adds the settings of the file to l.given.
 func (l *loader) readFile() {
-	text, err := readBounded(l.in.File, MaxFileBytes)
+	text, err := readFileWithSizeLimit(l.in.File, MaxFileBytes)
 	if err != nil {
 		l.problems = append(l.problems, Problem{Source: SourceLocation{File: l.in.File}, Text: err.Error()})
 		return
@@ -45,12 +45,13 @@ func (l *loader) readFile() {
 	case !errors.Is(decoder.Decode(&second), io.EOF):
 		l.addFileProblem("", &yaml.Node{}, "the file holds more than one YAML document; only one is read")
 	default:
-		l.readSection("", root.Content[0], values)
+		l.readYAMLSection("", root.Content[0], values)
 	}
 }
 
-// readBounded reads a regular file of at most limit bytes. Its error reads well after the file name.
-func readBounded(path string, limit int64) ([]byte, error) {
+// readFileWithSizeLimit reads a regular file of at most limit bytes. Its error text is worded to follow the file name
+// in a message.
+func readFileWithSizeLimit(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, errors.New("cannot be read by this user: permission denied; chown it to the user that runs the node")
@@ -115,8 +116,9 @@ func yamlHint(parserMessage string) string {
 	return ""
 }
 
-// readSection reads the settings below path ("" = the whole file). n has their lines, and values their values.
-func (l *loader) readSection(path string, n *yaml.Node, values any) {
+// readYAMLSection reads the settings under the key prefix path ("" = the whole file). n is the section's YAML node,
+// which supplies line numbers; values is its decoded content.
+func (l *loader) readYAMLSection(path string, n *yaml.Node, values any) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
@@ -140,21 +142,21 @@ func (l *loader) readYAMLEntry(path string, name, n *yaml.Node, values any) {
 	section, _ := asStringMap(values)
 	switch known := slices.Contains(l.names, key); {
 	case name.Tag == "!!merge":
-		l.readSection(path, n, values)
+		l.readYAMLSection(path, n, values)
 	case known && strings.Contains(name.Value, "."):
 		l.addFileProblem(key, name,
 			"write it as a section: what is before the last dot, a colon, and the rest below it, indented")
 	case known:
 		l.given[key] = rawSetting{key, section[name.Value], SourceLocation{File: l.in.File, Line: name.Line}}
 		l.recordLineNumbers(key, n)
-	case name.Value != "" && len(l.namesInSection(key)) > 0:
-		l.readSection(key, n, section[name.Value])
+	case name.Value != "" && len(l.settingNamesInSection(key)) > 0:
+		l.readYAMLSection(key, n, section[name.Value])
 	case path == "":
-		l.addFileProblem(key, name, unknownNameMessage(key, slices.Concat(l.names, l.namesInSection(""))))
+		l.addFileProblem(key, name, unknownNameMessage(key, slices.Concat(l.names, l.settingNamesInSection(""))))
 	default:
 		text := unknownNameMessage(key, l.names)
 		if text == noSuchSetting {
-			text += " (" + path + " has " + strings.Join(l.namesInSection(path), ", ") + ")"
+			text += " (" + path + " has " + strings.Join(l.settingNamesInSection(path), ", ") + ")"
 		}
 		l.addFileProblem(key, name, text)
 	}
@@ -173,8 +175,8 @@ func (l *loader) addFileProblem(key string, n *yaml.Node, text string) {
 	l.problems = append(l.problems, Problem{Source: SourceLocation{File: l.in.File, Line: n.Line}, Key: key, Text: text})
 }
 
-// namesInSection returns the sorted names of the settings and subsections of a section ("" = the whole file).
-func (l *loader) namesInSection(section string) []string {
+// settingNamesInSection returns the sorted names of the settings and subsections of a section ("" = the whole file).
+func (l *loader) settingNamesInSection(section string) []string {
 	var names []string
 	for _, key := range l.names {
 		if rest, below := strings.CutPrefix(key, section+"."); below || section == "" {

@@ -42,13 +42,13 @@ type loader struct {
 	in       Sources
 	settings []Setting             // bound to the fields below
 	names    []string              // all keys and aliases
-	given    map[string]rawSetting // by key or alias; also has the lines of the fields of policies
+	given    map[string]rawSetting // the operator's values by key or alias, plus the line numbers of policy fields
 	parsed   map[string]any        // by key, including defaults
 	problems Problems
 
 	config Config
 
-	// Targets of the settings that validate moves into config.
+	// Parsed settings are stored in these fields until validate moves them into config.
 	peerTLS             node.PeerTLS
 	storage             backendSettings
 	authenticators      []string
@@ -79,14 +79,14 @@ func newLoader(in Sources) *loader {
 	return l
 }
 
-// isSpecified reports whether the operator gave the setting, with any value.
-func (l *loader) isSpecified(key string) bool {
+// isExplicitlySet reports whether the operator gave the setting, with any value.
+func (l *loader) isExplicitlySet(key string) bool {
 	_, given := l.given[key]
 	return given
 }
 
-// isNonZero reports whether the setting has a value other than false, 0, "" or the empty list.
-func (l *loader) isNonZero(key string) bool {
+// hasNonZeroSetting reports whether the setting has a value other than false, 0, "" or the empty list.
+func (l *loader) hasNonZeroSetting(key string) bool {
 	v := reflect.ValueOf(l.parsed[key])
 	return v.IsValid() && !v.IsZero() && (v.Kind() != reflect.Slice || v.Len() > 0)
 }
@@ -95,7 +95,7 @@ func (l *loader) isNonZero(key string) bool {
 // is reported at the nearest section that has one.
 func (l *loader) addProblem(key, format string, args ...any) {
 	section := key
-	for !l.isSpecified(section) && strings.Contains(section, ".") {
+	for !l.isExplicitlySet(section) && strings.Contains(section, ".") {
 		section = section[:strings.LastIndexByte(section, '.')]
 	}
 	l.problems = append(l.problems, Problem{
@@ -147,8 +147,8 @@ func (l *loader) readSources() {
 	}
 }
 
-// parseSettings stores every setting in its target. For a setting that has no effect, it reports that and not a bad
-// value.
+// parseSettings parses every setting and stores it in its target field. If a setting is both invalid and without effect
+// in this configuration, only the latter is reported.
 func (l *loader) parseSettings() {
 	errs := make([]error, len(l.settings))
 	for i, s := range l.settings {
@@ -158,7 +158,7 @@ func (l *loader) parseSettings() {
 		if e, ok := errors.AsType[valueError](errs[i]); ok && s.Secret {
 			errs[i] = errors.New(strings.TrimRight(e.want, ",;") + ": put it in quotes")
 		}
-		l.addError(s.Key, cmp.Or(l.checkApplicable(s), errs[i]))
+		l.addError(s.Key, cmp.Or(l.rejectInapplicableSetting(s), errs[i]))
 	}
 }
 
@@ -170,9 +170,9 @@ func (l *loader) parseSetting(s Setting) (err error) {
 	raw := l.given[s.Key].raw
 	switch {
 	case raw != nil:
-	case l.isSpecified(s.Key) && s.Secret:
+	case l.isExplicitlySet(s.Key) && s.Secret:
 		raw = ""
-	case l.in.Dev && s.DevDefault != "" && !l.isSpecified(s.Key):
+	case l.in.Dev && s.DevDefault != "" && !l.isExplicitlySet(s.Key):
 		raw = s.DevDefault
 	case s.Default != "":
 		raw = s.Default
@@ -188,11 +188,11 @@ func (l *loader) parseSetting(s Setting) (err error) {
 	return nil
 }
 
-// checkApplicable rejects a given setting that the node would ignore.
-func (l *loader) checkApplicable(s Setting) error {
+// rejectInapplicableSetting rejects a given setting that the node would ignore.
+func (l *loader) rejectInapplicableSetting(s Setting) error {
 	backend := l.config.Backend
 	switch {
-	case !l.isSpecified(s.Key):
+	case !l.isExplicitlySet(s.Key):
 	case s.backends != nil && !slices.Contains(s.backends, backend):
 		if backend == BackendLocal && strings.HasPrefix(s.Key, "cluster.") {
 			return errors.New("storage.type local is for one server. Remove this, or let the nodes share sessions with " +
@@ -200,9 +200,9 @@ func (l *loader) checkApplicable(s Setting) error {
 		}
 		return fmt.Errorf("has no effect while storage.type is %s: remove it", cmp.Or(backend, "invalid"))
 	case l.given[s.Key].raw == "":
-	case s.requires != "" && !l.isNonZero(s.requires):
+	case s.requires != "" && !l.hasNonZeroSetting(s.requires):
 		return fmt.Errorf("has no effect without %s: set that too, or remove this", s.requires)
-	case l.isNonZero(s.excludes):
+	case l.hasNonZeroSetting(s.excludes):
 		return fmt.Errorf("%s is set too: use one of them", s.excludes)
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/hydrastore/hydrastore/api/backchannel"
 )
 
-// issuersParser accepts a list of OpenID Connect providers.
-func issuersParser() valueParser[[]backchannel.Issuer] {
+// oidcIssuersParser accepts a list of OpenID Connect providers.
+func oidcIssuersParser() valueParser[[]backchannel.Issuer] {
 	return valueParser[[]backchannel.Issuer]{"providers", func(raw any) (all []backchannel.Issuer, _ error) {
 		items, ok := raw.([]any)
 		if s, isString := raw.(string); isString { // from a variable or a flag
@@ -47,7 +47,7 @@ func parseIssuer(raw any) (i backchannel.Issuer, _ error) {
 		"realm": stringParser().bindTo(&i.Realm),
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if err := setField(fields, name, values[name]); err != nil {
+		if err := setSectionField(fields, name, values[name]); err != nil {
 			return i, fmt.Errorf("%s: %w", name, err)
 		}
 	}

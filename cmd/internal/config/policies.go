@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// policyBindings binds the fields of a policy. Their names are those of the REST API.
-func policyBindings(p *session.Policy) map[string]settingBinding {
+// policyFieldSetters binds the fields of a policy. Their names are those of the REST API.
+func policyFieldSetters(p *session.Policy) map[string]settingBinding {
 	touchWindow := valueParser[time.Duration]{parse: func(raw any) (time.Duration, error) {
 		if raw == -1 {
 			return session.TouchWindowAuto, nil
@@ -29,7 +29,7 @@ func policyBindings(p *session.Policy) map[string]settingBinding {
 		return stringParser().parse(raw)
 	}}
 	return map[string]settingBinding{
-		"preset":                   presetParser().bindTo(p),
+		"preset":                   policyPresetParser().bindTo(p),
 		"idle_timeout_s":           secondsParser().bindTo(&p.IdleTimeout),
 		"absolute_lifetime_s":      secondsParser().bindTo(&p.AbsoluteLifetime),
 		"inactivity_timeout_s":     secondsParser().bindTo(&p.InactivityTimeout),
@@ -52,8 +52,8 @@ func policyBindings(p *session.Policy) map[string]settingBinding {
 	}
 }
 
-// setField sets one field of a nested section, or suggests the nearest name if there is no such field.
-func setField(fields map[string]settingBinding, name string, raw any) error {
+// setSectionField sets one field of a nested section, or suggests the nearest name if there is no such field.
+func setSectionField(fields map[string]settingBinding, name string, raw any) error {
 	field, known := fields[name]
 	if !known {
 		return errors.New(unknownNameMessage(name, slices.Sorted(maps.Keys(fields))))
@@ -79,7 +79,7 @@ func secondsParser() valueParser[time.Duration] {
 	}}
 }
 
-func presetParser() valueParser[session.Policy] {
+func policyPresetParser() valueParser[session.Policy] {
 	return valueParser[session.Policy]{parse: func(raw any) (session.Policy, error) {
 		p, found := session.Preset(fmt.Sprint(raw))
 		if !found {
@@ -115,13 +115,13 @@ func (l *loader) parsePolicy(name string, raw any) session.Policy {
 	if !ok && raw != nil {
 		l.addError(key, valueError{"the fields of a policy are needed here,", raw})
 	}
-	fields := policyBindings(&p)
+	fields := policyFieldSetters(&p)
 	if preset, given := values["preset"]; given { // first, because it overwrites all fields
-		l.addError(key+".preset", setField(fields, "preset", preset))
+		l.addError(key+".preset", setSectionField(fields, "preset", preset))
 	}
 	for _, field := range slices.Sorted(maps.Keys(values)) {
 		if field != "preset" {
-			l.addError(key+"."+field, setField(fields, field, values[field]))
+			l.addError(key+"."+field, setSectionField(fields, field, values[field]))
 		}
 	}
 	p.Name = name
@@ -139,8 +139,9 @@ func (l *loader) hasPolicy(name string) bool {
 	return slices.ContainsFunc(l.config.Policies, func(p session.Policy) bool { return p.Name == name })
 }
 
-// addImpliedPolicies adds the policy "default" and those of the enabled protocols, unless they are configured.
-func (l *loader) addImpliedPolicies() {
+// addDefaultAndProtocolPolicies adds the policy "default" and those of the enabled protocols, unless they are
+// configured.
+func (l *loader) addDefaultAndProtocolPolicies() {
 	c := &l.config
 	imply := func(p session.Policy) {
 		if !l.hasPolicy(p.Name) {

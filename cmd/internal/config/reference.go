@@ -27,7 +27,7 @@ func MarkdownReference() string {
 	return out.String()
 }
 
-// link is one of Markdown, from a page in docs with the text $1 to the file $2.
+// link matches a Markdown link. It captures the link text as $1 and the target file, relative to docs, as $2.
 var link = regexp.MustCompile(`\[([^]]*)\]\(([^)#]*)[^)]*\)`)
 
 func (s Setting) fullHelp() string {

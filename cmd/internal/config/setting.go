@@ -10,11 +10,11 @@ import (
 // EnvPrefix is the prefix of Hydrastore's environment variables.
 const EnvPrefix = "HYDRASTORE_"
 
-// Setting is the declaration of one setting. To add a setting, add one to a group that loader.declare lists.
+// Setting declares one configuration setting. To add a setting, add it to a group that loader.declareSettings lists.
 type Setting struct {
 	Key        string // as in the file: section.name
-	Alias      string // the key in a compatible system, also valid in the file, the environment and flags
-	Default    string // as the operator would write it; "" = none, or derived as Help describes
+	Alias      string // the setting's name in a compatible product; valid in the file, environment and flags
+	Default    string // default in configuration syntax; "" = none, or derived as Help describes
 	DevDefault string // replaces Default in `hydrastore dev`
 	Help       string // Markdown: meaning, unit and cost
 
@@ -25,7 +25,7 @@ type Setting struct {
 	backends []string        // the storage backends that it applies to; nil = all
 	requires string          // a setting without which it has no effect
 	excludes string          // a setting that it replaces
-	policy   *session.Policy // the preset that its target belongs to; setting it creates that policy
+	policy   *session.Policy // the policy preset whose field this sets; giving the setting creates that policy
 }
 
 // Settings returns all settings, in the order of the reference.
@@ -34,13 +34,14 @@ func Settings() []Setting { return newLoader(Sources{}).settings }
 func (l *loader) declareSettings() []Setting {
 	return slices.Concat(
 		l.nodeSettings(), l.storageSettings(), l.encryptionSettings(), l.apiSettings(), l.clusterSettings(),
-		l.authenticatorSettings(), l.throttleSettings(), l.limitSettings(), l.outputSettings(), l.protocolSettings(),
-		l.compatSettings(),
+		l.authenticatorSettings(), l.loginThrottleSettings(), l.limitSettings(), l.logAndEventSettings(),
+		l.protocolSettings(),
+		l.compatProtocolSettings(),
 	)
 }
 
-// restrictToBackends restricts settings to the given storage backends.
-func restrictToBackends(backends []string, settings []Setting) []Setting {
+// restrictToStorageBackends restricts settings to the given storage backends.
+func restrictToStorageBackends(backends []string, settings []Setting) []Setting {
 	for i := range settings {
 		settings[i].backends = backends
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	maxMembers      = 9        // servers in the join list, and in a new cluster
+	maxMembers      = 9        // maximum number of servers in the join list and in a new cluster
 	maxKeysFile     = 64 << 10 // bytes
 	maxPasswordFile = 4 << 10  // bytes
 	maxGossipKeys   = 16
@@ -42,8 +42,9 @@ func (l *loader) nodeSettings() []Setting {
 			backends: []string{BackendRaft, BackendLocal},
 			Help: "Storage engine of the Raft log. `wal` uses segment files and fewer fsync calls, but is less mature. " +
 				"It cannot be changed for an existing data directory."},
-		{Key: "cluster.name", Default: "hydrastore", value: stringParser().withValidation(checkName).bindTo(&c.ClusterName),
-			Help: "Name of the cluster, which the peer certificates must contain. Must be the same on all nodes."},
+		{Key: "cluster.name", Default: "hydrastore",
+			value: stringParser().withValidation(validateNodeOrClusterName).bindTo(&c.ClusterName),
+			Help:  "Name of the cluster, which the peer certificates must contain. Must be the same on all nodes."},
 		{Key: "policies", value: settingBinding{"policies", l.parsePolicies},
 			Help: "Initial policies, by name; one YAML or JSON string in a variable or flag. After the first start, " +
 				"policies are replicated and changed with `hydrastore policy set`. See below."},
@@ -60,7 +61,7 @@ func (l *loader) encryptionSettings() []Setting {
 			Help: "Keys that encrypt the log, snapshots, Redis or DynamoDB records, and backups: each is 32 random bytes " +
 				"in base64. The first key encrypts; all decrypt. Default: no encryption, and a warning at startup."},
 		{Key: "encryption.keys_file", SecretFile: true, excludes: "encryption.keys",
-			value: stringParser().bindFunc(skipIfEmpty(readKeys)),
+			value: stringParser().bindFunc(skipEmptyString(readKeys)),
 			Help: "File with the encryption keys, instead of `encryption.keys`; `hydrastore encryption init` generates it. " +
 				"It must be outside the data directory."},
 		{Key: "encryption.passphrase", Alias: "tokenizer.safe_password", Secret: true,
@@ -68,10 +69,10 @@ func (l *loader) encryptionSettings() []Setting {
 			Help: "Passphrase from which the key for sealed attributes is derived: at least 12 bytes, the same on all nodes. " +
 				"It is not stored: if it is lost, sealed values cannot be recovered. Default: none, which disables sealing."},
 		{Key: "encryption.previous_passphrases", Alias: "tokenizer.safe_password_previous", Secret: true,
-			value: passphrases.withValidation(maxItems(session.MaxSealKeys - 1)).bindTo(&sealing.Previous),
+			value: passphrases.withValidation(maxItemsValidator(session.MaxSealKeys - 1)).bindTo(&sealing.Previous),
 			Help:  "Previous passphrases, which keep values readable until `hydrastore cluster reseal` has re-encrypted them."},
 		{Key: "encryption.seal_credentials", Alias: "tokenizer.seal_credentials", Default: "true",
-			value: bindNegated(&sealing.PlainCredentials),
+			value: bindInvertedBool(&sealing.PlainCredentials),
 			Help: "Always seal the attribute `credentials` in sessions of local users under the policy `tokenizer`, and " +
 				"reject it if `encryption.passphrase` is not set. Must be the same on all nodes. " +
 				"See [QueryCommander](protocols/querycommander.md)."},
@@ -85,7 +86,7 @@ func (l *loader) apiSettings() []Setting {
 			value: stringParser().withValidation(checkListenAddress).bindTo(&a.Listen),
 			Help:  "Listen address of the HTTP API."},
 		{Key: "api.advertise",
-			value: stringParser().withValidation(skipIfEmpty(checkDialAddress)).bindTo(&c.Cluster.APIAddress),
+			value: stringParser().withValidation(skipEmptyString(checkDialAddress)).bindTo(&c.Cluster.APIAddress),
 			Help: "host:port at which clients reach this node's API; `cluster members` shows it. Default: `api.listen`, " +
 				"with the host of `peer.advertise` if it listens on all addresses."},
 		{Key: "api.socket", value: stringParser().bindTo(&c.Socket),
@@ -113,14 +114,14 @@ func (l *loader) apiSettings() []Setting {
 			Help: "Maximum number of connections from one subnet (IPv4 /24, IPv6 /48). `api.trusted_proxies` are exempt. " +
 				"0: unlimited."},
 		{Key: "api.cookie.name", DevDefault: "session",
-			value: stringParser().withValidation(skipIfEmpty(checkCookieName)).bindTo(&a.CookieName),
+			value: stringParser().withValidation(skipEmptyString(checkCookieName)).bindTo(&a.CookieName),
 			Help:  "Also accept session keys from the cookie with this name, prefixed with `__Host-`. Default: no cookies."},
 		{Key: "api.cookie.device_max_age", Default: "5m",
 			value: durationRangeParser(session.MinDeviceCookie, session.MaxDeviceCookie).bindTo(&c.DeviceCookie),
 			Help: "Lifetime of the cookie of a device-bound session; the browser then signs a challenge to renew it. " +
 				"Browsers allow about six signatures in nine minutes, so less than 5m can log users out."},
 		{Key: "api.pages.prefix", Default: pages.DefaultPrefix,
-			value: stringParser().withValidation(skipIfEmpty(pages.ValidatePrefix)).bindTo(&a.Pages.Prefix),
+			value: stringParser().withValidation(skipEmptyString(pages.ValidatePrefix)).bindTo(&a.Pages.Prefix),
 			Help: "URL prefix of the `login`, `logout` and `devices` pages, which require `api.cookie.name`. Empty: " +
 				"disabled. See [protect a site](protect-a-site.md)."},
 		{Key: "api.pages.dir", value: stringParser().bindTo(&a.Pages.Dir),
@@ -134,8 +135,8 @@ func (l *loader) apiSettings() []Setting {
 func (l *loader) clusterSettings() []Setting {
 	c := &l.config.Cluster
 	listen, advertise := stringParser().withValidation(checkListenAddress), stringParser().withValidation(
-		skipIfEmpty(checkDialAddress))
-	return restrictToBackends([]string{BackendRaft}, []Setting{
+		skipEmptyString(checkDialAddress))
+	return restrictToStorageBackends([]string{BackendRaft}, []Setting{
 		{Key: "peer.listen", Default: "127.0.0.1:8701", value: listen.bindTo(&c.PeerListen),
 			Help: "Listen address for Raft and RPC between nodes (TCP)."},
 		{Key: "peer.advertise", value: advertise.bindTo(&c.PeerAdvertise),
@@ -158,15 +159,15 @@ func (l *loader) clusterSettings() []Setting {
 				"gossip; all decrypt. Without `peer.tls`, the first key also authenticates peers. Default: the file " +
 				"`gossip.keys` in the data directory, which a single node generates."},
 		{Key: "gossip.keys_file", SecretFile: true, excludes: "gossip.keys",
-			value: stringParser().bindFunc(skipIfEmpty(l.readGossipKeys)),
+			value: stringParser().bindFunc(skipEmptyString(l.readGossipKeys)),
 			Help:  "File with the gossip keys, one per line, instead of `gossip.keys`."},
-		{Key: "cluster.join", value: dialAddressesParser().withValidation(maxItems(maxMembers)).bindTo(&c.Join),
+		{Key: "cluster.join", value: dialAddressesParser().withValidation(maxItemsValidator(maxMembers)).bindTo(&c.Join),
 			Help: "Peer addresses (host:port) of some or all of the other nodes. May include this node's address."},
 		{Key: "cluster.bootstrap_expect", value: intRangeParser(0, maxMembers).bindTo(&c.BootstrapExpect),
 			Help: "Number of servers that bootstrap a new cluster; must be the same on all of them. 0: only join an " +
 				"existing cluster. Required with `cluster.join`; otherwise the default is 1."},
 		{Key: "cluster.dead_after", Default: "72h",
-			value: allowZero(durationRangeParser(time.Minute, 10*365*24*time.Hour)).bindTo(&c.DeadAfter),
+			value: parserAllowingZero(durationRangeParser(time.Minute, 10*365*24*time.Hour)).bindTo(&c.DeadAfter),
 			Help:  "Remove a server that has been unreachable for this long, if a quorum remains. 0: never."},
 		{Key: "cluster.heartbeat_timeout", Default: "500ms",
 			value: durationRangeParser(50*time.Millisecond, 30*time.Second).bindTo(&c.ElectionTimeout),
@@ -176,7 +177,7 @@ func (l *loader) clusterSettings() []Setting {
 	})
 }
 
-func (l *loader) throttleSettings() []Setting {
+func (l *loader) loginThrottleSettings() []Setting {
 	t := &l.config.Throttle
 	return []Setting{
 		{Key: "throttle.window", Default: "5m",
@@ -198,7 +199,7 @@ func (l *loader) throttleSettings() []Setting {
 func (l *loader) limitSettings() []Setting {
 	c := &l.config
 	kib := func(lo, hi int, target *int) settingBinding {
-		return bindScaled(intRangeParser(lo>>10, hi>>10), 1<<10, target)
+		return bindIntTimesUnit(intRangeParser(lo>>10, hi>>10), 1<<10, target)
 	}
 	return []Setting{
 		{Key: "limits.request_timeout", Default: "5s",
@@ -218,14 +219,15 @@ func (l *loader) limitSettings() []Setting {
 		{Key: "limits.application_value", Default: "4MiB",
 			value: sizeRangeParser(1<<10, session.MaxApplicationValueBytes).bindTo(&c.ApplicationValueBytes),
 			Help:  "Maximum size of a value written over the Redis protocol. Must be the same on all nodes."},
-		{Key: "limits.memory", Default: "0", value: allowZero(sizeRangeParser(256<<20, maxMemory)).bindTo(&c.MemoryBytes),
+		{Key: "limits.memory", Default: "0",
+			value: parserAllowingZero(sizeRangeParser(256<<20, maxMemory)).bindTo(&c.MemoryBytes),
 			Help: "Memory that this node may use, such as `2GiB`. 0: the cgroup limit, or else the physical memory. The " +
 				"cluster's budget for data is at most a third of the smallest node's memory."},
 	}
 }
 
-// outputSettings configure the log, the audit log and events.
-func (l *loader) outputSettings() []Setting {
+// logAndEventSettings configure the log, the audit log and events.
+func (l *loader) logAndEventSettings() []Setting {
 	c := &l.config
 	setLevel := func(name string) error { return c.Log.Level.UnmarshalText([]byte(name)) }
 	setSecrets := func(content string) (err error) { c.Webhook.Secrets, err = webhook.ParseSecrets(content); return err }
@@ -244,13 +246,15 @@ func (l *loader) outputSettings() []Setting {
 			value: enumParser("all", "leader").bindTo(&c.Audit.Nodes),
 			Help: "`all`: every node with an `audit.file` writes every record. `leader`: each record is written once, by " +
 				"the node that was the leader at the time of the change."},
-		{Key: "audit.max_mib", Default: "0", value: bindScaled(intRangeParser(0, 1<<30), 1<<20, &c.Audit.MaxBytes),
+		{Key: "audit.max_mib", Default: "0", value: bindIntTimesUnit(intRangeParser(0, 1<<30), 1<<20, &c.Audit.MaxBytes),
 			Help: "Approximate maximum size of the audit log, in MiB. The node rotates the file and keeps 8 files. " +
 				"0: unlimited; rotate the file externally."},
-		{Key: "events.memory_mib", Default: "16", value: bindScaled(intRangeParser(1, 4096), 1<<20, &c.Limits.EventBytes),
+		{Key: "events.memory_mib", Default: "16",
+			value: bindIntTimesUnit(intRangeParser(1, 4096), 1<<20, &c.Limits.EventBytes),
 			Help: "Size of the buffer of recent [events](events.md), in MiB; 16 MiB hold about 100,000 events. A larger " +
 				"buffer lets subscribers resume after a longer disconnection."},
-		{Key: "webhook.url", value: stringParser().withValidation(skipIfEmpty(webhook.ValidateURL)).bindTo(&c.Webhook.URL),
+		{Key: "webhook.url",
+			value: stringParser().withValidation(skipEmptyString(webhook.ValidateURL)).bindTo(&c.Webhook.URL),
 			Help: "URL that receives [events](events.md#webhooks): https, or http on a loopback address. Must be the same " +
 				"on all nodes; one node sends at a time. Default: no webhook."},
 		{Key: "webhook.secret_file", SecretFile: true, requires: "webhook.url",
@@ -266,7 +270,7 @@ func (l *loader) protocolSettings() []Setting {
 	p, oidc := &l.config.Protocols, &l.config.OIDC
 	return []Setting{
 		{Key: "protocols.redis.listen", DevDefault: "127.0.0.1:" + strconv.Itoa(RedisPort),
-			value: stringParser().withValidation(skipIfEmpty(checkListenAddress)).bindTo(&p.RedisListen),
+			value: stringParser().withValidation(skipEmptyString(checkListenAddress)).bindTo(&p.RedisListen),
 			Help: "Listen address of the Redis protocol, such as `:8703`, for [applications](applications.md) whose session " +
 				"library uses Redis. It uses TLS if `api.tls` is set. Default: disabled."},
 		{Key: "protocols.faircom", Default: "false", DevDefault: "true", value: boolParser().bindTo(&p.FairCom),
@@ -280,7 +284,7 @@ func (l *loader) protocolSettings() []Setting {
 		{Key: "protocols.netx_path", Default: "/x7/json",
 			value: stringParser().withValidation(protocol.ValidatePath).bindTo(&p.NetXPath),
 			Help:  "URL path that the NetX clients are configured to use."},
-		{Key: "oidc.issuers", value: issuersParser().bindTo(&oidc.Issuers),
+		{Key: "oidc.issuers", value: oidcIssuersParser().bindTo(&oidc.Issuers),
 			Help: "OpenID Connect providers that may log users out at `POST /backchannel-logout`. Each item has `issuer`, " +
 				"`client_id` and, for applications that use the Redis protocol, `realm`; one YAML or JSON string in a " +
 				"variable or flag. Must be the same on all nodes. " +
@@ -290,7 +294,7 @@ func (l *loader) protocolSettings() []Setting {
 	}
 }
 
-func checkName(name string) error {
+func validateNodeOrClusterName(name string) error {
 	if !namePattern.MatchString(name) {
 		return valueError{"a name has 1 to 63 letters, digits, '.', '_' and '-',", name}
 	}
@@ -320,14 +324,14 @@ func parseEventKind(name string) (session.EventKind, error) {
 }
 
 func (l *loader) setGossipKeys(keys []string) (err error) {
-	if err = maxItems(maxGossipKeys)(keys); err == nil {
+	if err = maxItemsValidator(maxGossipKeys)(keys); err == nil {
 		l.config.Cluster.GossipKeys, err = node.ParseGossipKeys(keys)
 	}
 	return err
 }
 
 func (l *loader) readGossipKeys(path string) error {
-	content, err := readBounded(path, maxKeysFile)
+	content, err := readFileWithSizeLimit(path, maxKeysFile)
 	keys := strings.Fields(string(content))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -34,7 +34,8 @@ type backendSettings struct {
 	maxConnections int
 }
 
-// storageSettings returns the section storage. QueryCommander calls that section tokenizer, hence the aliases.
+// storageSettings returns the settings of the "storage" section. Their aliases are for compatibility with
+// QueryCommander, which calls that section "tokenizer".
 func (l *loader) storageSettings() []Setting {
 	c, s := &l.config, &l.storage
 	external := []string{BackendRedis, BackendDynamoDB}
@@ -57,7 +58,7 @@ func (l *loader) storageSettings() []Setting {
 		settings[i].Alias = strings.Replace(settings[i].Key, "storage.", "tokenizer.", 1)
 	}
 	return append(settings, Setting{
-		Key: "storage.shared_sessions", Alias: "user.sessionPersistence", Default: "true", value: bindNegated(
+		Key: "storage.shared_sessions", Alias: "user.sessionPersistence", Default: "true", value: bindInvertedBool(
 			&c.SessionsAtNode),
 		Help: "`true`: every node accepts every session key. `false`: only the node that created a session accepts and " +
 			"lists it. Must be the same on all nodes. See [backends](backends.md#node-local-sessions).",
@@ -72,7 +73,7 @@ func (s *backendSettings) redisSettings() []Setting {
 		}
 		return nil
 	}
-	return restrictToBackends([]string{BackendRedis}, []Setting{
+	return restrictToStorageBackends([]string{BackendRedis}, []Setting{
 		{Key: "storage.host", Default: "localhost", value: stringParser().withValidation(checkHost).bindTo(&s.host),
 			Help: "Redis: host name or address, without the port."},
 		{Key: "storage.port", Default: "6379", value: intRangeParser(1, 65535).bindTo(&s.port),
@@ -103,7 +104,7 @@ func (s *backendSettings) redisSettings() []Setting {
 		{Key: "storage.options.ssl_ca_file", requires: "storage.options.ssl", value: bindCAFile(&s.tls.RootCAs),
 			Help: "Redis: PEM certificates of the trusted CAs. Default: the system's CAs."},
 		{Key: "storage.options.ssl_verify", Default: "true", requires: "storage.options.ssl",
-			value: bindNegated(&s.tls.InsecureSkipVerify),
+			value: bindInvertedBool(&s.tls.InsecureSkipVerify),
 			Help: "Redis: verify the certificate. With `false`, an attacker on the network can read and modify every " +
 				"session; the node logs a warning at startup."},
 		{Key: "storage.wait_replicas", Default: "0", value: intParser().bindTo(&r.WaitReplicas),
@@ -118,7 +119,7 @@ func (s *backendSettings) redisSettings() []Setting {
 
 func (s *backendSettings) dynamodbSettings() []Setting {
 	d := &s.dynamodb
-	return restrictToBackends([]string{BackendDynamoDB}, []Setting{
+	return restrictToStorageBackends([]string{BackendDynamoDB}, []Setting{
 		{Key: "storage.table", Default: "tokens", value: stringParser().bindTo(&d.Table),
 			Help: "DynamoDB: table name; `hydrastore backend create-table` creates the table. Its only key is the " +
 				"partition key `username`, a string."},
@@ -170,12 +171,12 @@ func (l *loader) validateStorage() {
 // redisAddress returns the address of a single Redis server, or "" with Redis Cluster or Sentinel.
 func (l *loader) redisAddress() string {
 	alternatives := []string{"storage.cluster", "storage.sentinel.master", "storage.sentinel.addresses"}
-	i := slices.IndexFunc(alternatives, l.isNonZero)
+	i := slices.IndexFunc(alternatives, l.hasNonZeroSetting)
 	if i < 0 {
 		return net.JoinHostPort(l.storage.host, strconv.Itoa(l.storage.port))
 	}
 	for _, key := range []string{"storage.host", "storage.port"} {
-		if l.isSpecified(key) {
+		if l.isExplicitlySet(key) {
 			l.addProblem(key, "has no effect with %s: remove one of them", alternatives[i])
 		}
 	}

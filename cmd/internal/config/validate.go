@@ -31,8 +31,8 @@ func (l *loader) validate() {
 	l.validateProtocols()
 	l.validateAuthenticators()
 	l.validateStorage()
-	l.addCompatPolicies()
-	l.addImpliedPolicies()
+	l.addCompatProtocolPolicies()
+	l.addDefaultAndProtocolPolicies()
 	l.warnOfReadableSecrets()
 }
 
@@ -50,7 +50,7 @@ func (l *loader) validateNodeName() {
 		}
 		c.Name, _, _ = strings.Cut(name, ".")
 	}
-	l.addError("node.name", checkName(c.Name))
+	l.addError("node.name", validateNodeOrClusterName(c.Name))
 }
 
 func (l *loader) validatePaths() {
@@ -184,7 +184,7 @@ func (l *loader) validateAPI() {
 	default:
 		l.addError("api.pages.dir", pages.ValidateTemplateDir(a.Pages.Dir))
 	}
-	if l.isNonZero("webhook.url") && !l.isNonZero("webhook.secret_file") {
+	if l.hasNonZeroSetting("webhook.url") && !l.hasNonZeroSetting("webhook.secret_file") {
 		l.addProblem("webhook.secret_file", "is required with webhook.url: the receiver uses it to authenticate events")
 	}
 }
@@ -199,7 +199,7 @@ func (l *loader) validateProtocols() {
 		l.addProblem("protocols.netx_path", "%s is a path of protocols.livejournal", p.NetXPath)
 	}
 	if l.config.SessionsAtNode && p.RedisListen != "" {
-		if l.isSpecified("protocols.redis.listen") {
+		if l.isExplicitlySet("protocols.redis.listen") {
 			l.addProblem("protocols.redis.listen",
 				"the Redis protocol needs sessions that all nodes serve, because a client may "+
 					"use another node for each request. Remove %s: false, or this setting", l.given["storage.shared_sessions"].name)

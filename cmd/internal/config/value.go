@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// A parser converts and validates a raw value: a decoded YAML node, or the string of a variable or flag.
+// A valueParser converts and validates a raw value: a decoded YAML node, or the string of a variable or flag.
 type valueParser[T any] struct {
-	kind  string // the type and range, as the reference shows them
+	kind  string // the type and range, as shown in docs/configuration.md
 	parse func(raw any) (T, error)
 }
 
-// A binding is a parser together with its target. set also returns the parsed value.
+// A settingBinding pairs a parser with the variable that receives its result. set also returns the parsed value.
 type settingBinding struct {
 	kind string
 	set  func(raw any) (any, error)
@@ -25,7 +25,7 @@ type settingBinding struct {
 
 // withValidation returns a parser that also rejects the values that validate rejects.
 func (p valueParser[T]) withValidation(validate func(T) error) valueParser[T] {
-	return mapParser(p, func(v T) (T, error) { return v, validate(v) })
+	return transformParser(p, func(v T) (T, error) { return v, validate(v) })
 }
 
 // bindFunc binds the parser to a function that stores the value or rejects it.
@@ -44,8 +44,8 @@ func (p valueParser[T]) bindTo(target *T) settingBinding {
 	return p.bindFunc(func(v T) error { *target = v; return nil })
 }
 
-// mapParser returns a parser that passes the result of p through f.
-func mapParser[T, U any](p valueParser[T], f func(T) (U, error)) valueParser[U] {
+// transformParser returns a parser that passes the result of p through f.
+func transformParser[T, U any](p valueParser[T], f func(T) (U, error)) valueParser[U] {
 	return valueParser[U]{p.kind, func(raw any) (zero U, _ error) {
 		v, err := p.parse(raw)
 		if err != nil {
@@ -55,9 +55,10 @@ func mapParser[T, U any](p valueParser[T], f func(T) (U, error)) valueParser[U] 
 	}}
 }
 
-// valueError reports a value of the wrong type or out of range. The loader leaves got out if the setting is a secret.
+// valueError reports a value of the wrong type or out of range. If the setting is a secret, the loader omits the value
+// (got) from the message.
 type valueError struct {
-	want string // ends with the punctuation that precedes the value
+	want string // describes the expected value; ends with punctuation, as the actual value follows
 	got  any
 }
 
@@ -75,8 +76,8 @@ func stringParser() valueParser[string] {
 	}}
 }
 
-// skipIfEmpty calls f only for a non-empty string, so that an empty variable or flag unsets a setting of the file.
-func skipIfEmpty(f func(string) error) func(string) error {
+// skipEmptyString calls f only for a non-empty string, so that an empty variable or flag unsets a setting of the file.
+func skipEmptyString(f func(string) error) func(string) error {
 	return func(s string) error {
 		if s == "" {
 			return nil
@@ -108,8 +109,8 @@ func boolParser() valueParser[bool] {
 	}}
 }
 
-// bindNegated binds a boolean to a variable with the opposite meaning.
-func bindNegated(target *bool) settingBinding {
+// bindInvertedBool binds a boolean to a variable with the opposite meaning.
+func bindInvertedBool(target *bool) settingBinding {
 	return boolParser().bindFunc(func(v bool) error { *target = !v; return nil })
 }
 
@@ -126,11 +127,11 @@ func intParser() valueParser[int] {
 
 // intRangeParser accepts an integer from lo to hi, inclusive.
 func intRangeParser(lo, hi int) valueParser[int] {
-	return withRange(intParser(), "a number", lo, hi, strconv.Itoa)
+	return withRangeCheck(intParser(), "a number", lo, hi, strconv.Itoa)
 }
 
-// bindScaled binds an integer to a variable with a smaller unit: it stores n × unit.
-func bindScaled[T ~int | ~int64 | ~uint32](p valueParser[int], unit T, target *T) settingBinding {
+// bindIntTimesUnit binds an integer to a variable with a smaller unit: it stores n × unit.
+func bindIntTimesUnit[T ~int | ~int64 | ~uint32](p valueParser[int], unit T, target *T) settingBinding {
 	return p.bindFunc(func(n int) error { *target = T(n) * unit; return nil })
 }
 
@@ -147,10 +148,10 @@ func durationParser() valueParser[time.Duration] {
 
 // durationRangeParser accepts a duration from lo to hi, inclusive.
 func durationRangeParser(lo, hi time.Duration) valueParser[time.Duration] {
-	return withRange(durationParser(), "a duration", lo, hi, time.Duration.String)
+	return withRangeCheck(durationParser(), "a duration", lo, hi, time.Duration.String)
 }
 
-// sizeRangeParser accepts a Size from lo to hi, inclusive, and returns bytes.
+// sizeRangeParser accepts a ByteSize from lo to hi, inclusive, and returns bytes.
 func sizeRangeParser[T int | int64](lo, hi T) valueParser[T] {
 	p := valueParser[T]{"size", func(raw any) (T, error) {
 		var s ByteSize
@@ -159,22 +160,24 @@ func sizeRangeParser[T int | int64](lo, hi T) valueParser[T] {
 		}
 		return T(s), nil
 	}}
-	return withRange(p, "a size", lo, hi, func(n T) string { return new(ByteSize(n)).String() })
+	return withRangeCheck(p, "a size", lo, hi, func(n T) string { return new(ByteSize(n)).String() })
 }
 
-func withRange[T ~int | ~int64](p valueParser[T], noun string, lo, hi T, format func(T) string) valueParser[T] {
+func withRangeCheck[T ~int | ~int64](
+	p valueParser[T], valueDescription string, lo, hi T, format func(T) string,
+) valueParser[T] {
 	bounds := format(lo) + " to " + format(hi)
 	p.kind += ", " + bounds
 	return p.withValidation(func(v T) error {
 		if v < lo || v > hi {
-			return fmt.Errorf("%s from %s is needed here, this is %s", noun, bounds, format(v))
+			return fmt.Errorf("%s from %s is needed here, this is %s", valueDescription, bounds, format(v))
 		}
 		return nil
 	})
 }
 
-// allowZero also accepts 0, with or without a unit.
-func allowZero[T ~int64](p valueParser[T]) valueParser[T] {
+// parserAllowingZero also accepts 0, with or without a unit.
+func parserAllowingZero[T ~int64](p valueParser[T]) valueParser[T] {
 	return valueParser[T]{p.kind + ", or 0", func(raw any) (T, error) {
 		if d, err := time.ParseDuration(strings.TrimSpace(fmt.Sprint(raw))); err == nil && d == 0 {
 			return 0, nil
@@ -209,7 +212,7 @@ func stringListParser() valueParser[[]string] {
 
 // listParser accepts a list and converts each item.
 func listParser[T any](item func(string) (T, error)) valueParser[[]T] {
-	return mapParser(stringListParser(), func(items []string) (all []T, _ error) {
+	return transformParser(stringListParser(), func(items []string) (all []T, _ error) {
 		for _, s := range items {
 			v, err := item(s)
 			if err != nil {
@@ -221,8 +224,8 @@ func listParser[T any](item func(string) (T, error)) valueParser[[]T] {
 	})
 }
 
-// maxItems rejects a list with more than n items.
-func maxItems(n int) func([]string) error {
+// maxItemsValidator rejects a list with more than n items.
+func maxItemsValidator(n int) func([]string) error {
 	return func(items []string) error {
 		if len(items) > n {
 			return fmt.Errorf("at most %d, these are %d", n, len(items))
@@ -233,8 +236,8 @@ func maxItems(n int) func([]string) error {
 
 // bindFileContent binds a path to a function that receives the file's content. The file may have at most limit bytes.
 func bindFileContent(limit int64, store func(content string) error) settingBinding {
-	return stringParser().bindFunc(skipIfEmpty(func(path string) error {
-		content, err := readBounded(path, limit)
+	return stringParser().bindFunc(skipEmptyString(func(path string) error {
+		content, err := readFileWithSizeLimit(path, limit)
 		if err == nil {
 			err = store(string(content))
 		}
@@ -247,14 +250,14 @@ func bindFileContent(limit int64, store func(content string) error) settingBindi
 
 // bindCAFile binds the path of a PEM file to a pool of CA certificates.
 func bindCAFile(target **x509.CertPool) settingBinding {
-	return stringParser().bindFunc(skipIfEmpty(func(path string) (err error) {
+	return stringParser().bindFunc(skipEmptyString(func(path string) (err error) {
 		*target, err = readCAs(path)
 		return err
 	}))
 }
 
 func readCAs(path string) (*x509.CertPool, error) {
-	pem, err := readBounded(path, MaxFileBytes)
+	pem, err := readFileWithSizeLimit(path, MaxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-func (c *cluster) socketPath(i int) string {
-	return filepath.Join(c.layouts[i].dir, "operator.sock")
+func (c *cluster) operatorSocketPath(nodeIndex int) string {
+	return filepath.Join(c.layouts[nodeIndex].dir, "operator.sock")
 }
 
 // ensureUsers creates the admin and demo users with the printed passwords. In a reused data directory it resets them
@@ -24,7 +24,7 @@ func (c *cluster) ensureUsers(ctx context.Context, adminPassword string) error {
 	}
 	// Enable the legacy login methods, too. They need one password login first, which the checks perform.
 	_, err := c.operatorClient().
-		doExpecting(ctx, http.MethodPatch, "/v1/users/"+demoUser, "", map[string]any{"md5_login": true}, http.StatusOK)
+		doExpectingStatus(ctx, http.MethodPatch, "/v1/users/"+demoUser, "", map[string]any{"md5_login": true}, http.StatusOK)
 	return err
 }
 
@@ -32,10 +32,11 @@ func (c *cluster) ensureUsers(ctx context.Context, adminPassword string) error {
 func (c *cluster) ensureApplication(ctx context.Context) (string, error) {
 	const path = "/v1/applications"
 	a, err := c.operatorClient().
-		doExpecting(ctx, http.MethodPost, path, "", map[string]string{"name": demoApp}, http.StatusCreated,
+		doExpectingStatus(ctx, http.MethodPost, path, "", map[string]string{"name": demoApp}, http.StatusCreated,
 			http.StatusConflict)
 	if err == nil && a.status == http.StatusConflict {
-		a, err = c.operatorClient().doExpecting(ctx, http.MethodPost, path+"/"+demoApp+"/keys", "", nil, http.StatusCreated)
+		a, err = c.operatorClient().doExpectingStatus(ctx, http.MethodPost, path+"/"+demoApp+"/keys", "", nil,
+			http.StatusCreated)
 	}
 	return a.Address, err
 }
@@ -47,21 +48,21 @@ func (c *cluster) ensureUser(ctx context.Context, name, password, role string, p
 		return err
 	}
 	if a.status == http.StatusCreated { // the user exists with this password
-		_, err := c.nodeClient(0).doExpecting(ctx, http.MethodDelete, "/v1/session", a.Key, nil, http.StatusNoContent)
+		_, err := c.nodeClient(0).doExpectingStatus(ctx, http.MethodDelete, "/v1/session", a.Key, nil, http.StatusNoContent)
 		return err
 	}
 	user := fields{"user": name, "password": password, "roles": []string{role}}
 	if len(policies) > 0 {
 		user["policies"] = policies
 	}
-	a, err = c.operatorClient().doExpecting(ctx, http.MethodPost, "/v1/users", "", user, http.StatusCreated,
+	a, err = c.operatorClient().doExpectingStatus(ctx, http.MethodPost, "/v1/users", "", user, http.StatusCreated,
 		http.StatusConflict)
 	if err != nil || a.status == http.StatusCreated {
 		return err
 	}
 	delete(user, "user")
 	user["disabled"] = false
-	_, err = c.operatorClient().doExpecting(ctx, http.MethodPatch, "/v1/users/"+name, "", user, http.StatusOK)
+	_, err = c.operatorClient().doExpectingStatus(ctx, http.MethodPatch, "/v1/users/"+name, "", user, http.StatusOK)
 	return err
 }
 
@@ -95,19 +96,19 @@ func (c *cluster) runDemoChecks(ctx context.Context, out *printer) error {
 		step("check", 2, http.MethodGet, "/v1/session", key, nil, http.StatusUnauthorized, unknown)
 		step("log out", 0, http.MethodDelete, "/v1/session", key, nil, http.StatusNoContent, nothing)
 		step("check", 0, http.MethodGet, "/v1/session", key, nil, http.StatusUnauthorized, rejected)
-		return failedChecksError(failed)
+		return errorIfDemoChecksFailed(failed)
 	}
 	step("check", 1, http.MethodGet, "/v1/session", key, nil, http.StatusOK, known)
 	step("check", 2, http.MethodGet, "/v1/session", key, nil, http.StatusOK, known)
 	step("log out", 1, http.MethodDelete, "/v1/session", key, nil, http.StatusNoContent, nothing)
 	step("check", 0, http.MethodGet, "/v1/session", key, nil, http.StatusUnauthorized, rejected)
 	step("check", 2, http.MethodGet, "/v1/session", key, nil, http.StatusUnauthorized, rejected)
-	return failedChecksError(failed)
+	return errorIfDemoChecksFailed(failed)
 }
 
-func failedChecksError(failed int) error {
-	if failed > 0 {
-		return fmt.Errorf("%d of the checks failed", failed)
+func errorIfDemoChecksFailed(failedCount int) error {
+	if failedCount > 0 {
+		return fmt.Errorf("%d of the checks failed", failedCount)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 
 // cluster is the set of running nodes.
 type cluster struct {
-	layouts []nodeLayout
+	layouts []nodeAddressesAndDir
 	servers []*server.Server
 	failed  chan error // buffered for one failure per node
 	// policies are the demo user's policies: all configured ones, so that every protocol accepts the user.
@@ -31,28 +31,28 @@ type cluster struct {
 	audit         string // the first node's audit log
 }
 
-// nodeLayout holds a node's addresses and data directory.
-type nodeLayout struct {
+// nodeAddressesAndDir holds a node's addresses and data directory.
+type nodeAddressesAndDir struct {
 	name              string
 	api, peer, gossip string // host:port
 	redis             string // host:port of the Redis protocol
 	dir               string
 }
 
-func (p nodeLayout) url() string { return "http://" + p.api }
+func (p nodeAddressesAndDir) url() string { return "http://" + p.api }
 
 // startCluster starts all nodes, or none. With free ports, it retries if another program takes one first.
 func startCluster(ctx context.Context, o Options, dir string) (*cluster, error) {
 	const attempts = 5
 	for i := 1; ; i++ {
-		layouts, err := layoutNodes(ctx, o.PortBase, dir)
+		layouts, err := assignNodePortsAndDirs(ctx, o.PortBase, dir)
 		if err != nil {
 			return nil, err
 		}
 		c := &cluster{
 			layouts:       layouts,
 			failed:        make(chan error, nodes),
-			policies:      demoPolicies(o.Base.Policies),
+			policies:      demoUserPolicyNames(o.Base.Policies),
 			hasPassphrase: o.Base.Sealing.Password != "",
 			localSessions: o.Base.SessionsAtNode,
 			redis:         o.Base.Protocols.RedisListen != "",
@@ -63,12 +63,12 @@ func startCluster(ctx context.Context, o Options, dir string) (*cluster, error) 
 		}
 		err = errors.Join(err, c.stop())
 		if o.PortBase != 0 || i == attempts || !errors.Is(err, syscall.EADDRINUSE) {
-			return nil, withPortHint(o.PortBase, err)
+			return nil, addPortInUseHint(o.PortBase, err)
 		}
 	}
 }
 
-func withPortHint(basePort int, err error) error {
+func addPortInUseHint(basePort int, err error) error {
 	if basePort != 0 && errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf(
 			"%w\nIs another dev cluster running? Use --port-base 9700 for other ports, or --port-base 0 for free ones",
@@ -93,8 +93,8 @@ func (c *cluster) start(ctx context.Context, o Options) error {
 	return nil
 }
 
-// demoPolicies returns the demo user's policies, the default first, up to the per-user limit.
-func demoPolicies(policies []session.Policy) []string {
+// demoUserPolicyNames returns the demo user's policies, the default first, up to the per-user limit.
+func demoUserPolicyNames(policies []session.Policy) []string {
 	names := []string{session.DefaultPolicyName}
 	for _, p := range policies {
 		if p.Name != session.DefaultPolicyName && len(names) < session.MaxPoliciesPerUser {
@@ -105,8 +105,8 @@ func demoPolicies(policies []session.Policy) []string {
 }
 
 // nodeConfig returns the user's configuration with the addresses and directory of node i.
-func (c *cluster) nodeConfig(base config.Config, i int) config.Config {
-	p := c.layouts[i]
+func (c *cluster) nodeConfig(base config.Config, nodeIndex int) config.Config {
+	p := c.layouts[nodeIndex]
 	base.Cluster.Name, base.Cluster.Dir, base.LocalPath = p.name, p.dir, ""
 	base.API.Listen, base.Cluster.APIAddress = p.api, p.api
 	base.Socket = filepath.Join(p.dir, "operator.sock")
@@ -198,11 +198,11 @@ func (c *cluster) stop() error {
 	return errors.Join(errs...)
 }
 
-// layoutNodes assigns ports: base, base+10 and base+20 for the APIs, +1 for peers, +2 for gossip and +3 for the Redis
-// protocol.
-func layoutNodes(ctx context.Context, basePort int, dir string) ([]nodeLayout, error) {
+// assignNodePortsAndDirs assigns ports: base, base+10 and base+20 for the APIs, +1 for peers, +2 for gossip and +3 for
+// the Redis protocol.
+func assignNodePortsAndDirs(ctx context.Context, basePort int, dir string) ([]nodeAddressesAndDir, error) {
 	const each = 4
-	layouts := make([]nodeLayout, nodes)
+	layouts := make([]nodeAddressesAndDir, nodes)
 	var free []int // allocated together, so none repeats
 	if basePort == 0 {
 		var err error
@@ -216,7 +216,7 @@ func layoutNodes(ctx context.Context, basePort int, dir string) ([]nodeLayout, e
 			ports = free[each*i : each*(i+1)]
 		}
 		name := "node" + strconv.Itoa(i+1)
-		layouts[i] = nodeLayout{
+		layouts[i] = nodeAddressesAndDir{
 			name:   name,
 			api:    loopbackAddress(ports[0]),
 			peer:   loopbackAddress(ports[1]),

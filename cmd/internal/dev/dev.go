@@ -77,7 +77,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	if o.Base.Protocols.LiveJournal && o.Data == "" && o.Base.Sealing.Password == "" &&
 		len(o.Base.Sealing.Previous) == 0 {
-		// For challenges. Nothing that is sealed with this passphrase outlives the process.
+		// LiveJournal login challenges need an encryption passphrase. A random one is enough, because the data does not
+		// outlive the process.
 		o.Base.Sealing.Password = rand.Text()
 		o.Base.Sealing.Params = auth.Argon2Params{MemoryKiB: 8, Iterations: 1, Parallelism: 1}
 	}
@@ -110,7 +111,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if o.Base.API.Console {
 		out.printConsoleURL(c.layouts[0].url() + console.Path)
 	}
-	out.printUsers(o.AdminPassword, printed)
+	out.printDemoCredentials(o.AdminPassword, printed)
 	checked := c.runDemoChecks(ctx, out)
 	if o.Once || ctx.Err() != nil {
 		return out.printSummary(checked)
@@ -120,10 +121,10 @@ func Run(ctx context.Context, o Options) (err error) {
 		if err != nil {
 			return fmt.Errorf("create application: %w", err)
 		}
-		out.printApplicationURL(address)
+		out.printDemoRedisURL(address)
 	}
 	if o.Base.API.ServesLoginPages() {
-		out.printPagesURL(c.layouts[0].url() + pages.DevicesPath(o.Base.API.Pages.Prefix))
+		out.printLoginPagesURL(c.layouts[0].url() + pages.DevicesPath(o.Base.API.Pages.Prefix))
 	}
 	out.printCurlExamples(c, o.Data, dir)
 	select {
@@ -145,7 +146,8 @@ func loadOrCreateKeyring(dir string) (encryption.Keyring, error) {
 	return keys, err
 }
 
-// createDataDir creates the data directory. remove does nothing if the user named it.
+// createDataDir creates the data directory, a temporary one if path is empty. remove deletes the directory only if it
+// is temporary.
 func createDataDir(path string) (dir string, remove func(), err error) {
 	if path != "" {
 		if err := os.MkdirAll(path, 0o700); err != nil {

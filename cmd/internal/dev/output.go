@@ -28,21 +28,21 @@ func (s *printer) printConsoleURL(address string) {
 	s.printLine("  console      %s  (log in as %s)", address, adminUser)
 }
 
-func (s *printer) printUsers(adminPassword string, printed bool) {
+func (s *printer) printDemoCredentials(adminPassword string, showAdminPassword bool) {
 	password := "as in HYDRASTORE_ADMIN_PASSWORD"
-	if printed {
+	if showAdminPassword {
 		password = adminPassword
 	}
 	s.printLine("  user %-6s  password %s", adminUser, password)
 	s.printLine("  user %-6s  password %s\n", demoUser, demoPassword)
 }
 
-func (s *printer) printApplicationURL(address string) {
+func (s *printer) printDemoRedisURL(address string) {
 	s.printLine("\nFor an application that keeps sessions in Redis, replace its Redis URL with:\n")
 	s.printLine("  REDIS_URL=%s", address)
 }
 
-func (s *printer) printPagesURL(address string) {
+func (s *printer) printLoginPagesURL(address string) {
 	s.printLine("\nIn a browser, as the user %s: %s", demoUser, address)
 }
 
@@ -85,7 +85,7 @@ func (s *printer) printCurlExamples(c *cluster, dataFlag, dir string) {
 		fmt.Sprintf(`curl -s %s/v1/session -H "Authorization: Bearer $KEY"`, one),
 		"",
 		"# list the members through a node's operator socket, without a password",
-		"hydrastore cluster members --socket " + c.socketPath(0),
+		"hydrastore cluster members --socket " + c.operatorSocketPath(0),
 	}
 	if c.audit != "-" {
 		lines = append(

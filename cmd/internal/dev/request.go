@@ -41,13 +41,13 @@ type apiResponse struct {
 }
 
 // nodeClient returns a client for the public API of node i.
-func (c *cluster) nodeClient(i int) apiClient {
-	return apiClient{base: c.layouts[i].url(), client: http.DefaultClient}
+func (c *cluster) nodeClient(nodeIndex int) apiClient {
+	return apiClient{base: c.layouts[nodeIndex].url(), client: http.DefaultClient}
 }
 
 // operatorClient returns a client for the first node's operator socket.
 func (c *cluster) operatorClient() apiClient {
-	socket := c.socketPath(0)
+	socket := c.operatorSocketPath(0)
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}
@@ -98,8 +98,8 @@ func (c apiClient) do(ctx context.Context, method, path, key string, body any) (
 	return a, nil
 }
 
-// doExpecting is like do, but returns an error unless the status is one of wanted.
-func (c apiClient) doExpecting(
+// doExpectingStatus is like do, but returns an error unless the status is one of wanted.
+func (c apiClient) doExpectingStatus(
 	ctx context.Context, method, path, key string, body any, wantStatuses ...int,
 ) (apiResponse, error) {
 	a, err := c.do(ctx, method, path, key, body)

@@ -16,17 +16,17 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// CheckReport describes an existing Redis. It contains no value, user id or key name.
-type CheckReport struct {
-	Keys, Sampled int              // in the given databases; the counts below are of the sample
+// CompatibilityReport describes an existing Redis. It contains no value, user id or key name.
+type CompatibilityReport struct {
+	Keys, Sampled int              // keys in the given databases, and keys sampled; the counts below cover the sample
 	Profile       *profile.Profile // the given or best-matching profile; nil = none
 	OtherProfiles []string         // profiles that match other keys
 
 	Sessions, WithUser, Unreadable int
 	TooLarge, OtherTypes           int // keys that an import would omit
 
-	Largest     []KeySize // at most three, descending
-	MemoryBytes int64     // an estimate of the quota that all keys need
+	Largest     []SampledKeySize // at most three, descending
+	MemoryBytes int64            // an estimate of the quota that all keys need
 
 	// Unsupported counts the calls of commands that Hydrastore lacks, by any client since the server started. It is nil if
 	// a server does not report its statistics.
@@ -34,22 +34,24 @@ type CheckReport struct {
 	OtherDatabases []string // non-empty databases that were not given, as "HOST:PORT/N"
 }
 
-// KeySize is the size of one value.
-type KeySize struct {
+// SampledKeySize is the size of one value.
+type SampledKeySize struct {
 	Type      keyspace.Type
 	IsSession bool
 	Bytes     int
 }
 
-// Check reads about maxKeys keys of each database, twice: to detect the framework, and to apply it. SCAN's order is
-// that of a hash table, so they are a random sample.
-func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxKeys int) (CheckReport, error) {
-	report, votes := CheckReport{Unsupported: map[string]int64{}}, map[string]int{}
+// CheckCompatibility samples about maxKeys keys of each database and reads them twice: first to detect the web
+// framework, then to classify them with its profile. SCAN returns keys in hash table order, so the sample is random.
+func CheckCompatibility(
+	ctx context.Context, sources []*goredis.Options, o profile.Options, maxKeys int,
+) (CompatibilityReport, error) {
+	report, votes := CompatibilityReport{Unsupported: map[string]int64{}}, map[string]int{}
 	classifier, err := profile.New(o)
 	if err != nil {
 		return report, err
 	}
-	if _, err := sampleKeys(ctx, from, maxKeys, func(b *importKey, v keyspace.Value) {
+	if _, err := sampleKeys(ctx, sources, maxKeys, func(b *keyToImport, v keyspace.Value) {
 		if p := classifier.DetectProfile(b.name, profile.ContentFromValue(v)); p != nil {
 			votes[p.Name]++
 		}
@@ -64,19 +66,19 @@ func Check(ctx context.Context, from []*goredis.Options, o profile.Options, maxK
 	if classifier, err = profile.New(o); err != nil {
 		return report, err
 	}
-	omitted, err := sampleKeys(ctx, from, maxKeys,
-		func(b *importKey, v keyspace.Value) { report.addKey(classifier, b, v) })
+	omitted, err := sampleKeys(ctx, sources, maxKeys,
+		func(b *keyToImport, v keyspace.Value) { report.addSampledKey(classifier, b, v) })
 	report.Profile, report.TooLarge, report.OtherTypes = classifier.Profile(), omitted.TooLarge, omitted.OtherTypes
 	report.Sampled += omitted.TooLarge + omitted.OtherTypes
-	for i := 0; i < len(from) && err == nil; i++ {
-		err = report.addServerStats(ctx, from, i)
+	for i := 0; i < len(sources) && err == nil; i++ {
+		err = report.addServerStats(ctx, sources, i)
 	}
 	report.MemoryBytes = int64(float64(report.MemoryBytes) * float64(report.Keys) / float64(max(report.Sampled, 1)))
 	return report, err
 }
 
 func sampleKeys(
-	ctx context.Context, from []*goredis.Options, maxKeys int, visit func(*importKey, keyspace.Value),
+	ctx context.Context, from []*goredis.Options, maxKeys int, visit func(*keyToImport, keyspace.Value),
 ) (Summary, error) {
 	var r importRun
 	for _, o := range from {
@@ -89,7 +91,7 @@ func sampleKeys(
 	return r.summary, nil
 }
 
-func (r *importRun) sampleDatabase(ctx context.Context, maxKeys int, visit func(*importKey, keyspace.Value)) error {
+func (r *importRun) sampleDatabase(ctx context.Context, maxKeys int, visit func(*keyToImport, keyspace.Value)) error {
 	for cursor, more := uint64(0), true; more; more = cursor != 0 && maxKeys > 0 {
 		names, next, err := r.from.Scan(ctx, cursor, "", int64(min(maxKeys, batchSize))).Result()
 		if err != nil {
@@ -111,18 +113,18 @@ func (r *importRun) sampleDatabase(ctx context.Context, maxKeys int, visit func(
 	return nil
 }
 
-// The memory that a node accounts for in addition to a value. TestAppCheck_ReportsWithoutSecrets compares the estimate
+// Bytes that a node charges per key in addition to the value. TestAppCheck_ReportsWithoutSecrets compares the estimate
 // with an import.
 const (
 	plainKeyOverhead = 128
 	sessionOverhead  = 512
 )
 
-func (r *CheckReport) addKey(c *profile.Classifier, b *importKey, v keyspace.Value) {
+func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *keyToImport, v keyspace.Value) {
 	_, isSession := c.MatchSessionKey(b.name)
 	r.Sampled++
-	r.Largest = append(r.Largest, KeySize{v.Type(), isSession, b.value.size()})
-	slices.SortStableFunc(r.Largest, func(a, b KeySize) int { return b.Bytes - a.Bytes })
+	r.Largest = append(r.Largest, SampledKeySize{v.Type(), isSession, b.value.size()})
+	slices.SortStableFunc(r.Largest, func(a, b SampledKeySize) int { return b.Bytes - a.Bytes })
 	if r.Largest = r.Largest[:min(3, len(r.Largest))]; !isSession {
 		r.MemoryBytes += int64(plainKeyOverhead + len(b.name) + v.Size())
 		return
@@ -137,14 +139,15 @@ func (r *CheckReport) addKey(c *profile.Classifier, b *importKey, v keyspace.Val
 	}
 }
 
-// addServerStats adds the size of from[i], and the statistics of its server unless an earlier database has the same
-// one.
-func (r *CheckReport) addServerStats(ctx context.Context, from []*goredis.Options, i int) error {
-	client, address := newSourceClient(from[i]), from[i].Addr
+// addServerStats adds the key count of database from[i] to the report. It also adds the statistics of that database's
+// server, unless an earlier database is on the same server.
+func (r *CompatibilityReport) addServerStats(ctx context.Context, sources []*goredis.Options, sourceIndex int) error {
+	client, address := newSourceClient(sources[sourceIndex]), sources[sourceIndex].Addr
 	defer client.Close()
 	keys, err := client.DBSize(ctx).Result()
 	r.Keys += int(keys)
-	if err != nil || slices.ContainsFunc(from[:i], func(o *goredis.Options) bool { return o.Addr == address }) {
+	if err != nil || slices.ContainsFunc(sources[:sourceIndex],
+		func(o *goredis.Options) bool { return o.Addr == address }) {
 		return err
 	}
 	info := client.InfoMap(ctx, "all").Val() // hosted services may forbid it
@@ -161,7 +164,7 @@ func (r *CheckReport) addServerStats(ctx context.Context, from []*goredis.Option
 	}
 	for _, field := range slices.Sorted(maps.Keys(info["Keyspace"])) {
 		db, _ := strconv.Atoi(strings.TrimPrefix(field, "db"))
-		if !slices.ContainsFunc(from, func(o *goredis.Options) bool { return o.Addr == address && o.DB == db }) {
+		if !slices.ContainsFunc(sources, func(o *goredis.Options) bool { return o.Addr == address && o.DB == db }) {
 			r.OtherDatabases = append(r.OtherDatabases, fmt.Sprintf("%s/%d", address, db))
 		}
 	}

@@ -31,26 +31,26 @@ type checkpoint struct {
 	aead cipher.AEAD
 
 	mu     sync.Mutex
-	byName map[keyHash]indexEntry
+	byName map[keyHash]checkpointIndexEntry
 	size   int64
 }
 
 type keyHash [16]byte
 
-// indexEntry is the in-memory form of a checkpointEntry. The key's name is only in the file.
-type indexEntry struct {
+// checkpointIndexEntry is the in-memory form of a checkpointEntry. The key's name is only in the file.
+type checkpointIndexEntry struct {
 	digest uint64
 	offset int64  // of its frame in the file
 	expiry uint32 // Unix time; 0 = none
-	state  syncState
+	state  targetKeyState
 	kind   keyspace.Type
 	seen   bool // in this run
 }
 
 // checkpointEntry records an imported key and its state in the target.
 type checkpointEntry struct {
-	value keyValue // without elements
-	state syncState
+	value redisValue // without elements
+	state targetKeyState
 }
 
 func hashKey(name string) keyHash {
@@ -58,9 +58,9 @@ func hashKey(name string) keyHash {
 	return keyHash(sum[:])
 }
 
-func openCheckpoint(path string, to *goredis.Options) (*checkpoint, error) {
-	purpose := "hydrastore: notes of an import " + strconv.Itoa(to.DB)
-	secret, err := hkdf.Key(sha256.New, []byte(to.Password), nil, purpose, 32)
+func openCheckpoint(path string, target *goredis.Options) (*checkpoint, error) {
+	purpose := "hydrastore: notes of an import " + strconv.Itoa(target.DB)
+	secret, err := hkdf.Key(sha256.New, []byte(target.Password), nil, purpose, 32)
 	if err != nil {
 		return nil, fmt.Errorf("derive the key of %s: %w", path, err)
 	}
@@ -76,7 +76,7 @@ func openCheckpoint(path string, to *goredis.Options) (*checkpoint, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open checkpoint file: %w", err)
 	}
-	n := &checkpoint{file: file, aead: aead, byName: map[keyHash]indexEntry{}}
+	n := &checkpoint{file: file, aead: aead, byName: map[keyHash]checkpointIndexEntry{}}
 	if err := n.load(); err != nil {
 		file.Close()
 		return nil, fmt.Errorf("read checkpoint file %s: %w", path, err)
@@ -88,7 +88,8 @@ func openCheckpoint(path string, to *goredis.Options) (*checkpoint, error) {
 var errOtherKey = errors.New("it was written for another application, database or key. Choose another file with " +
 	"--checkpoint-file; the import then ignores earlier runs")
 
-// checkpointHeader keeps the import from truncating an unrelated file.
+// checkpointHeader is the first line of a checkpoint file. Checking it keeps the import from truncating an unrelated
+// file.
 const checkpointHeader = "notes of hydrastore import, 1\n"
 
 var errNotCheckpoint = errors.New("not a checkpoint file")
@@ -107,14 +108,14 @@ func (c *checkpoint) load() error {
 	}
 	c.size = int64(len(checkpointHeader))
 	for {
-		name, v, err := c.readFrame(in)
+		name, v, err := c.readEncryptedEntry(in)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
 		if err != nil {
 			return err
 		}
-		c.indexFrame(name, v)
+		c.addEntryToIndex(name, v)
 	}
 	if err := c.file.Truncate(c.size); err != nil {
 		return err
@@ -123,8 +124,8 @@ func (c *checkpoint) load() error {
 	return err
 }
 
-// readFrame reads and decrypts one frame.
-func (c *checkpoint) readFrame(in io.Reader) (name string, v checkpointEntry, err error) {
+// readEncryptedEntry reads and decrypts one frame.
+func (c *checkpoint) readEncryptedEntry(in io.Reader) (name string, v checkpointEntry, err error) {
 	var length [2]byte
 	if _, err := io.ReadFull(in, length[:]); err != nil {
 		return "", v, err
@@ -137,7 +138,7 @@ func (c *checkpoint) readFrame(in io.Reader) (name string, v checkpointEntry, er
 	if err != nil || len(plain) < entryBytes {
 		return "", v, errOtherKey
 	}
-	v.state, v.value.kind = syncState(plain[0]), keyspace.Type(plain[1])
+	v.state, v.value.kind = targetKeyState(plain[0]), keyspace.Type(plain[1])
 	v.value.digest = binary.BigEndian.Uint64(plain[2:])
 	if end := binary.BigEndian.Uint32(plain[10:]); end != 0 {
 		v.value.expiry = time.Unix(int64(end), 0)
@@ -152,10 +153,10 @@ const (
 	maxKeyBytes = 1 << 12
 )
 
-// indexFrame adds the file's next frame to the in-memory index.
-func (c *checkpoint) indexFrame(name string, v checkpointEntry) {
+// addEntryToIndex adds the file's next frame to the in-memory index.
+func (c *checkpoint) addEntryToIndex(name string, v checkpointEntry) {
 	key := hashKey(name)
-	c.byName[key] = indexEntry{
+	c.byName[key] = checkpointIndexEntry{
 		digest: v.value.digest, offset: c.size, expiry: unixSeconds(v.value.expiry), state: v.state, kind: v.value.kind,
 		seen: c.byName[key].seen,
 	}
@@ -169,8 +170,8 @@ func unixSeconds(t time.Time) uint32 {
 	return uint32(min(t.Unix(), 1<<32-1))
 }
 
-// findAndMarkSeen returns the entry of a key and marks the key as still present in Redis.
-func (c *checkpoint) findAndMarkSeen(name string) (v checkpointEntry, known bool) {
+// findAndMarkPresentInSource returns the entry of a key and marks the key as still present in Redis.
+func (c *checkpoint) findAndMarkPresentInSource(name string) (v checkpointEntry, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := hashKey(name)
@@ -180,15 +181,15 @@ func (c *checkpoint) findAndMarkSeen(name string) (v checkpointEntry, known bool
 	}
 	e.seen = true
 	c.byName[key] = e
-	v = checkpointEntry{state: e.state, value: keyValue{kind: e.kind, digest: e.digest}}
+	v = checkpointEntry{state: e.state, value: redisValue{kind: e.kind, digest: e.digest}}
 	if e.expiry != 0 {
 		v.value.expiry = time.Unix(int64(e.expiry), 0)
 	}
 	return v, true
 }
 
-// appendOutcomes appends the outcome of each key.
-func (c *checkpoint) appendOutcomes(keys []*importKey) error {
+// appendImportOutcomes appends the outcome of each key.
+func (c *checkpoint) appendImportOutcomes(keys []*keyToImport) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var frames []byte
@@ -200,7 +201,7 @@ func (c *checkpoint) appendOutcomes(keys []*importKey) error {
 		plain = append(plain, b.name...)
 		frames = binary.BigEndian.AppendUint16(frames, uint16(frameBytes-2+len(b.name)))
 		frames = c.aead.Seal(frames, nil, plain, nil)
-		c.indexFrame(b.name, checkpointEntry{value: b.value, state: b.state})
+		c.addEntryToIndex(b.name, checkpointEntry{value: b.value, state: b.state})
 		key := hashKey(b.name)
 		e := c.byName[key]
 		e.seen = true
@@ -214,20 +215,20 @@ func (c *checkpoint) appendOutcomes(keys []*importKey) error {
 
 // keysDeletedInSource returns the keys that are unchanged in Hydrastore and have disappeared from Redis before their
 // expiry.
-func (c *checkpoint) keysDeletedInSource(now time.Time) ([]*importKey, error) {
+func (c *checkpoint) keysDeletedInSource(now time.Time) ([]*keyToImport, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var gone []*importKey
+	var gone []*keyToImport
 	for _, e := range c.byName {
 		if e.seen || e.state != inSync || e.expiry != 0 && now.Unix() >= int64(e.expiry)-1 {
 			continue
 		}
-		name, v, err := c.readFrame(io.NewSectionReader(c.file, e.offset, c.size-e.offset))
+		name, v, err := c.readEncryptedEntry(io.NewSectionReader(c.file, e.offset, c.size-e.offset))
 		if err != nil {
 			return nil, fmt.Errorf("read checkpoint: %w", err)
 		}
 		gone = append(gone,
-			&importKey{name: name, previous: v, hasPrevious: true, deleted: true, value: keyValue{kind: v.value.kind}})
+			&keyToImport{name: name, previous: v, hasPrevious: true, deleted: true, value: redisValue{kind: v.value.kind}})
 	}
 	return gone, nil
 }

@@ -92,8 +92,8 @@ func Run(ctx context.Context, o Options) (Summary, error) {
 			return r.summary, err
 		}
 	}
-	if r.summary.SessionCount() > 0 { // an empty Redis was flushed; its users did not log out
-		err = r.deleteLoggedOut(ctx)
+	if r.summary.SessionCount() > 0 { // if Redis is empty, assume a flush rather than a logout of all users
+		err = r.deleteSessionsEndedInSource(ctx)
 	}
 	return r.summary, err
 }
@@ -138,7 +138,7 @@ func (r *importRun) scanKeys(ctx context.Context, batches chan<- []string) error
 		if err != nil {
 			return err
 		}
-		for batch := range slices.Chunk(r.filterKeys(names), batchSize) {
+		for batch := range slices.Chunk(r.selectKeysToImport(names), batchSize) {
 			select {
 			case batches <- batch:
 			case <-ctx.Done():
@@ -156,13 +156,13 @@ func escapePattern(text string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(text)
 }
 
-// filterKeys returns the keys to import.
-func (r *importRun) filterKeys(names []string) []string {
+// selectKeysToImport returns the keys to import.
+func (r *importRun) selectKeysToImport(names []string) []string {
 	chosen := names[:0]
 	locks, others := 0, 0
 	for _, name := range names {
 		switch {
-		case isLockKey(name):
+		case looksLikeRedisLockKey(name):
 			locks++
 		case r.shouldImport(name):
 			chosen = append(chosen, name)
@@ -179,9 +179,9 @@ func (r *importRun) shouldImport(name string) bool {
 		slices.ContainsFunc(r.options.Prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
-// isLockKey recognises the locks of phpredis, oauth2-proxy, CodeIgniter and hand-written code. A lock's holder releases
-// it in Redis only, so a copy would block requests until it expires.
-func isLockKey(name string) bool {
+// looksLikeRedisLockKey recognises the locks of phpredis, oauth2-proxy, CodeIgniter and hand-written code. A lock's
+// holder releases it in Redis only, so a copy would block requests until it expires.
+func looksLikeRedisLockKey(name string) bool {
 	return strings.HasSuffix(name, "_LOCK") || strings.HasSuffix(name, ".lock") || strings.HasSuffix(name, ":lock") ||
 		strings.HasPrefix(name, "lock:")
 }
@@ -201,11 +201,11 @@ func (r *importRun) importBatch(ctx context.Context, names []string) error {
 	if err != nil {
 		return fmt.Errorf("read sessions from Redis: %w", err)
 	}
-	var pending []*importKey
+	var pending []*keyToImport
 	unchanged, changed, ended := 0, 0, 0
 	for i := range found {
 		b := &found[i]
-		b.previous, b.hasPrevious = r.checkpoint.findAndMarkSeen(b.name)
+		b.previous, b.hasPrevious = r.checkpoint.findAndMarkPresentInSource(b.name)
 		switch {
 		case b.hasPrevious && b.previous.state == endedInTarget:
 			ended++
@@ -220,17 +220,17 @@ func (r *importRun) importBatch(ctx context.Context, names []string) error {
 	}
 	r.updateSummary(func(s *Summary) { s.Unchanged += unchanged; s.Changed += changed; s.Ended += ended })
 	for part := range chunkBySize(pending) {
-		if err := r.writeBatch(ctx, part); err != nil {
+		if err := r.writeAndCheckpointBatch(ctx, part); err != nil {
 			return fmt.Errorf("write sessions to Hydrastore: %w", err)
 		}
 	}
 	return nil
 }
 
-const transactionBytes = 256 << 10 // of values, unless a single one is larger
+const transactionBytes = 256 << 10 // limit on the values in one transaction; a single value may exceed it
 
-func chunkBySize(keys []*importKey) func(yield func([]*importKey) bool) {
-	return func(yield func([]*importKey) bool) {
+func chunkBySize(keys []*keyToImport) func(yield func([]*keyToImport) bool) {
+	return func(yield func([]*keyToImport) bool) {
 		for len(keys) > 0 {
 			n, bytes := 0, 0
 			for n < len(keys) {
@@ -248,7 +248,7 @@ func chunkBySize(keys []*importKey) func(yield func([]*importKey) bool) {
 }
 
 func sameExpiry(a, b time.Time) bool {
-	const slack = 2 * time.Second // two clocks, and the checkpoint stores whole seconds
+	const slack = 2 * time.Second // allows for clock skew, and for the checkpoint's whole seconds
 	return a.IsZero() == b.IsZero() && a.Sub(b).Abs() <= slack
 }
 

@@ -13,32 +13,32 @@ import (
 // newSourceClient returns a client for the source Redis.
 func newSourceClient(o *goredis.Options) *goredis.Client {
 	from := *o
-	from.DisableIdentity, from.MaintNotificationsConfig = true, noMaintNotifications()
+	from.DisableIdentity, from.MaintNotificationsConfig = true, disabledMaintenanceNotifications()
 	return goredis.NewClient(&from)
 }
 
-// noMaintNotifications disables maintenance notifications, which only one vendor's servers support.
-func noMaintNotifications() *maintnotifications.Config {
+// disabledMaintenanceNotifications disables maintenance notifications, which only one vendor's servers support.
+func disabledMaintenanceNotifications() *maintnotifications.Config {
 	return &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 }
 
-// importKey is a key being imported.
-type importKey struct {
+// keyToImport is a key being imported.
+type keyToImport struct {
 	name        string
-	value       keyValue
+	value       redisValue
 	previous    checkpointEntry // from an earlier run
 	hasPrevious bool
 	deleted     bool // no longer in Redis
-	state       syncState
+	state       targetKeyState
 
 	rejection  error
 	rejections int
 }
 
 // readSourceKeys returns the keys that exist and fit into one transaction. It counts the others.
-func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found []importKey, err error) {
+func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found []keyToImport, err error) {
 	types, lengths := make([]*goredis.StatusCmd, len(names)), make([]*goredis.Cmd, len(names))
-	reads, p := make([]func() (keyValue, error), len(names)), r.from.Pipeline()
+	reads, p := make([]func() (redisValue, error), len(names)), r.from.Pipeline()
 	others, large := 0, 0
 	for i, name := range names {
 		types[i] = p.Type(ctx, name)
@@ -47,7 +47,7 @@ func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found [
 		return nil, err
 	}
 	for i, name := range names {
-		lengths[i] = queueLengthRead(ctx, p, parseType(types[i].Val()), name)
+		lengths[i] = pipelineReadLength(ctx, p, parseType(types[i].Val()), name)
 	}
 	if _, err := p.Exec(ctx); isTransportError(err) {
 		return nil, err
@@ -60,10 +60,10 @@ func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found [
 		case length > maxValueBytes || t != keyspace.TypeString && length > maxElements || len(name) > maxKeyBytes:
 			large++
 		default:
-			reads[i] = queueRead(ctx, p, max(t, keyspace.TypeString), name)
+			reads[i] = pipelineReadValueAndTTL(ctx, p, max(t, keyspace.TypeString), name)
 			continue
 		}
-		r.preserveInTarget(name)
+		r.protectTargetCopyFromDeletion(name)
 	}
 	if _, err := p.Exec(ctx); isTransportError(err) {
 		return nil, err
@@ -79,23 +79,25 @@ func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found [
 			others++
 		case v.size() > maxValueBytes:
 			large++
-			r.preserveInTarget(names[i])
+			r.protectTargetCopyFromDeletion(names[i])
 		case v.kind != keyspace.TypeNone:
-			found = append(found, importKey{name: names[i], value: v})
+			found = append(found, keyToImport{name: names[i], value: v})
 		}
 	}
 	r.updateSummary(func(s *Summary) { s.OtherTypes += others; s.TooLarge += large })
 	return found, nil
 }
 
-// preserveInTarget prevents the copy of an omitted key from being deleted as if Redis had lost it.
-func (r *importRun) preserveInTarget(name string) {
+// protectTargetCopyFromDeletion marks a skipped key as still present in Redis, so that the import does not delete its
+// copy in Hydrastore.
+func (r *importRun) protectTargetCopyFromDeletion(name string) {
 	if r.checkpoint != nil {
-		r.checkpoint.findAndMarkSeen(name)
+		r.checkpoint.findAndMarkPresentInSource(name)
 	}
 }
 
-// isTransportError reports whether a pipeline got no response. Error replies belong to their commands.
+// isTransportError reports whether err means that a pipeline got no response, as opposed to an error reply to one of
+// its commands.
 func isTransportError(err error) bool {
 	var reply goredis.Error
 	return err != nil && !errors.As(err, &reply)

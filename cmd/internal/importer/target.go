@@ -15,20 +15,20 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// syncState is the state of a source key in Hydrastore.
-type syncState uint8
+// targetKeyState is the state of a source key in Hydrastore.
+type targetKeyState uint8
 
 const (
-	inSync          syncState = iota // Hydrastore has the Redis value
-	changedInTarget                  // the Redis value is stale
-	endedInTarget                    // must not be imported again
+	inSync          targetKeyState = iota // Hydrastore has the Redis value
+	changedInTarget                       // the Redis value is stale
+	endedInTarget                         // must not be imported again
 )
 
-// syncAction is what a transaction does to a session.
-type syncAction uint8
+// targetKeyAction is what a transaction does to a session.
+type targetKeyAction uint8
 
 const (
-	actionNone syncAction = iota
+	actionNone targetKeyAction = iota
 	actionCreate
 	actionUpdate
 	actionDelete
@@ -36,19 +36,20 @@ const (
 
 func newTargetClient(o *goredis.Options) *goredis.Client {
 	to := *o
-	to.ClientName, to.DisableIdentity, to.MaintNotificationsConfig = redis.ImportName, true, noMaintNotifications()
+	to.ClientName, to.DisableIdentity = redis.ImportName, true
+	to.MaintNotificationsConfig = disabledMaintenanceNotifications()
 	return goredis.NewClient(&to)
 }
 
-// decideAction compares a key in Redis with its state in Hydrastore. A missing string or hash without a TTL may be a
-// session that the policy has expired; a missing list, set or sorted set is a drained queue.
-func decideAction(key *importKey, target *keyValue, now time.Time) (syncAction, syncState) {
+// decideImportAction compares a key in Redis with its state in Hydrastore. A missing string or hash without a TTL may
+// be a session that the policy has expired; a missing list, set or sorted set is a drained queue.
+func decideImportAction(key *keyToImport, target *redisValue, now time.Time) (targetKeyAction, targetKeyState) {
 	switch {
 	case target.kind == keyspace.TypeNone && key.hasPrevious && now.Before(key.previous.value.expiry),
 		target.kind == keyspace.TypeNone && key.hasPrevious && key.previous.value.expiry.IsZero() &&
 			key.value.kind > keyspace.TypeHash:
 		return actionNone, endedInTarget
-	case target.kind == keyspace.TypeNone: // new, or expired here while still in use in Redis
+	case target.kind == keyspace.TypeNone: // a new key, or one that expired in Hydrastore while still in use in Redis
 		return actionCreate, inSync
 	case target.digest != key.value.digest && !(key.hasPrevious && target.digest == key.previous.value.digest):
 		return actionNone, changedInTarget
@@ -63,8 +64,9 @@ func expiresLater(a, b time.Time) bool {
 	return !sameExpiry(a, b) && !b.IsZero() && (a.IsZero() || a.After(b))
 }
 
-// decideDelete handles a session that has ended in Redis. A user who has used it in Hydrastore since stays logged in.
-func decideDelete(key *importKey, target *keyValue) (syncAction, syncState) {
+// decideActionForDeletedKey decides whether to delete an imported session that no longer exists in Redis. It keeps a
+// session that has been used in Hydrastore since the import.
+func decideActionForDeletedKey(key *keyToImport, target *redisValue) (targetKeyAction, targetKeyState) {
 	switch {
 	case target.kind == keyspace.TypeNone:
 		return actionNone, endedInTarget
@@ -78,17 +80,17 @@ const (
 	maxAttempts   = 12 // per transaction; with backoff, outlasts an election
 	minBackoff    = 50 * time.Millisecond
 	maxBackoff    = 5 * time.Second
-	maxRejections = 2 // retries of a single key, whose outcome may only have been unknown
+	maxRejections = 2 // retries of a rejected key, since the error may only have meant an unknown outcome
 )
 
-// writeBatch writes a batch to Hydrastore and records the outcomes in the checkpoint.
-func (r *importRun) writeBatch(ctx context.Context, keys []*importKey) error {
+// writeAndCheckpointBatch writes a batch to Hydrastore and records the outcomes in the checkpoint.
+func (r *importRun) writeAndCheckpointBatch(ctx context.Context, keys []*keyToImport) error {
 	results, err := r.transactWithRetry(ctx, keys)
 	if err != nil {
 		return err
 	}
-	var done, rejected []*importKey
-	var actions []syncAction
+	var done, rejected []*keyToImport
+	var actions []targetKeyAction
 	for i, b := range keys {
 		if b.rejection = results[i].err; b.rejection != nil {
 			rejected = append(rejected, b)
@@ -96,7 +98,7 @@ func (r *importRun) writeBatch(ctx context.Context, keys []*importKey) error {
 		}
 		done, actions = append(done, b), append(actions, results[i].action)
 	}
-	if err := r.checkpoint.appendOutcomes(done); err != nil {
+	if err := r.checkpoint.appendImportOutcomes(done); err != nil {
 		return err
 	}
 	r.updateSummary(func(s *Summary) {
@@ -108,10 +110,10 @@ func (r *importRun) writeBatch(ctx context.Context, keys []*importKey) error {
 }
 
 // transactWithRetry retries a transaction, which fails on a concurrent change and while the cluster has no leader.
-func (r *importRun) transactWithRetry(ctx context.Context, keys []*importKey) ([]keyResult, error) {
+func (r *importRun) transactWithRetry(ctx context.Context, keys []*keyToImport) ([]keyImportResult, error) {
 	pause := minBackoff
 	for attempt := 1; ; attempt++ {
-		results, err := r.applyBatch(ctx, keys)
+		results, err := r.writeBatchTransaction(ctx, keys)
 		if err == nil || attempt == maxAttempts || isPermanentError(err) {
 			return results, err
 		}
@@ -125,13 +127,13 @@ func (r *importRun) transactWithRetry(ctx context.Context, keys []*importKey) ([
 }
 
 // writeIndividually retries rejected keys one by one, because the whole transaction may have been rejected.
-func (r *importRun) writeIndividually(ctx context.Context, rejected []*importKey) error {
+func (r *importRun) writeIndividually(ctx context.Context, rejected []*keyToImport) error {
 	for _, b := range rejected {
 		if b.rejections++; b.rejections > maxRejections {
 			r.updateSummary(func(s *Summary) { s.Rejected[strings.TrimPrefix(b.rejection.Error(), "ERR ")]++ })
 			continue
 		}
-		if err := r.writeBatch(ctx, []*importKey{b}); err != nil {
+		if err := r.writeAndCheckpointBatch(ctx, []*keyToImport{b}); err != nil {
 			return err
 		}
 	}
@@ -158,18 +160,18 @@ func hasErrorCode(err error, codes ...string) bool {
 	return slices.Contains(codes, code)
 }
 
-type keyResult struct {
-	action syncAction
+type keyImportResult struct {
+	action targetKeyAction
 	err    error // of this key only
 }
 
-// applyBatch applies a batch atomically, unless one of its keys changes concurrently.
-func (r *importRun) applyBatch(ctx context.Context, keys []*importKey) ([]keyResult, error) {
+// writeBatchTransaction applies a batch atomically, unless one of its keys changes concurrently.
+func (r *importRun) writeBatchTransaction(ctx context.Context, keys []*keyToImport) ([]keyImportResult, error) {
 	names := make([]string, len(keys))
 	for i, b := range keys {
 		names[i] = b.name
 	}
-	results := make([]keyResult, len(keys))
+	results := make([]keyImportResult, len(keys))
 	err := r.to.Watch(ctx, func(tx *goredis.Tx) error {
 		target, err := readTargetValues(ctx, tx, keys)
 		if err != nil {
@@ -181,11 +183,11 @@ func (r *importRun) applyBatch(ctx context.Context, keys []*importKey) ([]keyRes
 		_, err = tx.TxPipelined(ctx, func(p goredis.Pipeliner) error {
 			for i, b := range keys {
 				if b.deleted {
-					results[i].action, b.state = decideDelete(b, &target[i])
+					results[i].action, b.state = decideActionForDeletedKey(b, &target[i])
 				} else {
-					results[i].action, b.state = decideAction(b, &target[i], now)
+					results[i].action, b.state = decideImportAction(b, &target[i], now)
 				}
-				commands[i] = b.queueAction(ctx, p, results[i].action, &target[i], now)
+				commands[i] = b.pipelineActionCommands(ctx, p, results[i].action, &target[i], now)
 				some = some || len(commands[i]) > 0
 			}
 			return nil
@@ -202,7 +204,8 @@ func (r *importRun) applyBatch(ctx context.Context, keys []*importKey) ([]keyRes
 			}
 			if exists, ok := lastCommand(commands[i]).(*goredis.IntCmd); ok && results[i].action == actionCreate &&
 				exists.Val() == 0 {
-				results[i].action, b.state = actionNone, endedInTarget // Hydrastore has a tombstone that the checkpoint lacked
+				// Hydrastore ignored the write: the session has already ended there
+				results[i].action, b.state = actionNone, endedInTarget
 			}
 		}
 		return nil
@@ -217,9 +220,9 @@ func lastCommand(commands []goredis.Cmder) goredis.Cmder {
 	return commands[len(commands)-1]
 }
 
-// queueAction adds the commands for an action. After a create, the last command checks that the key exists.
-func (key *importKey) queueAction(
-	ctx context.Context, p goredis.Pipeliner, a syncAction, target *keyValue, now time.Time,
+// pipelineActionCommands adds the commands for an action. After a create, the last command checks that the key exists.
+func (key *keyToImport) pipelineActionCommands(
+	ctx context.Context, p goredis.Pipeliner, a targetKeyAction, target *redisValue, now time.Time,
 ) (commands []goredis.Cmder) {
 	if a == actionDelete {
 		return []goredis.Cmder{p.Del(ctx, key.name)}
@@ -231,7 +234,7 @@ func (key *importKey) queueAction(
 	if a == actionUpdate && expiresLater(target.expiry, expiry) { // touched in Hydrastore since
 		expiry = target.expiry
 	}
-	commands = append(commands, p.Del(ctx, key.name), p.Do(ctx, key.value.writeCommand(key.name)...))
+	commands = append(commands, p.Del(ctx, key.name), p.Do(ctx, key.value.createKeyCommand(key.name)...))
 	if !expiry.IsZero() {
 		commands = append(commands, p.PExpire(ctx, key.name, max(expiry.Sub(now), time.Millisecond)))
 	}
@@ -242,10 +245,10 @@ func (key *importKey) queueAction(
 }
 
 // readTargetValues reads the keys' current values from Hydrastore.
-func readTargetValues(ctx context.Context, tx *goredis.Tx, keys []*importKey) ([]keyValue, error) {
-	target, reads, p := make([]keyValue, len(keys)), make([]func() (keyValue, error), len(keys)), tx.Pipeline()
+func readTargetValues(ctx context.Context, tx *goredis.Tx, keys []*keyToImport) ([]redisValue, error) {
+	target, reads, p := make([]redisValue, len(keys)), make([]func() (redisValue, error), len(keys)), tx.Pipeline()
 	for i, b := range keys {
-		reads[i] = queueRead(ctx, p, b.value.kind, b.name)
+		reads[i] = pipelineReadValueAndTTL(ctx, p, b.value.kind, b.name)
 	}
 	_, err := p.Exec(ctx)
 	if isTransportError(err) {
@@ -259,7 +262,7 @@ func readTargetValues(ctx context.Context, tx *goredis.Tx, keys []*importKey) ([
 	return target, nil
 }
 
-func (s *Summary) countOutcome(a syncAction, state syncState) {
+func (s *Summary) countOutcome(a targetKeyAction, state targetKeyState) {
 	switch {
 	case a == actionCreate:
 		s.Imported++
@@ -276,15 +279,15 @@ func (s *Summary) countOutcome(a syncAction, state syncState) {
 	}
 }
 
-// deleteLoggedOut deletes previously imported sessions that have since ended in Redis.
-func (r *importRun) deleteLoggedOut(ctx context.Context) error {
+// deleteSessionsEndedInSource deletes previously imported sessions that have since ended in Redis.
+func (r *importRun) deleteSessionsEndedInSource(ctx context.Context) error {
 	gone, err := r.checkpoint.keysDeletedInSource(time.Now())
 	if err != nil {
 		return err
 	}
 	for len(gone) > 0 {
 		n := min(len(gone), batchSize)
-		if err := r.writeBatch(ctx, gone[:n]); err != nil {
+		if err := r.writeAndCheckpointBatch(ctx, gone[:n]); err != nil {
 			return fmt.Errorf("delete sessions that have ended in Redis: %w", err)
 		}
 		gone = gone[n:]

@@ -14,8 +14,8 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// keyValue is the content of a key on either side.
-type keyValue struct {
+// redisValue is the content of a key, in the source Redis or in Hydrastore.
+type redisValue struct {
 	kind     keyspace.Type
 	elements []string  // as in keyspace.Value, but hashes and sets are sorted
 	expiry   time.Time // the zero time = no expiry
@@ -32,14 +32,14 @@ func parseType(name string) (t keyspace.Type) {
 	return t
 }
 
-func (v *keyValue) size() (bytes int) {
+func (v *redisValue) size() (bytes int) {
 	for _, e := range v.elements {
 		bytes += len(e)
 	}
 	return bytes
 }
 
-func digestOf(v *keyValue) uint64 {
+func digestOf(v *redisValue) uint64 {
 	h := sha256.New()
 	h.Write([]byte{byte(v.kind)})
 	for _, e := range v.elements {
@@ -48,28 +48,32 @@ func digestOf(v *keyValue) uint64 {
 	return binary.BigEndian.Uint64(h.Sum(nil))
 }
 
-// queueLengthRead queues the command for the bytes of a string or the elements of a collection.
-func queueLengthRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) *goredis.Cmd {
+// pipelineReadLength adds to the pipeline the command that returns a string's length in bytes or a collection's element
+// count.
+func pipelineReadLength(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) *goredis.Cmd {
 	return p.Do(ctx, [...]string{"exists", "strlen", "hlen", "llen", "scard", "zcard", "exists"}[t], name)
 }
 
-// queueRead queues the commands that read a key of a type. The result may be called after the pipeline has run.
-func queueRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) func() (keyValue, error) {
-	content := queueContentRead(ctx, p, t, name)
-	ttl := p.PTTL(ctx, name) // last: it shows whether the key still existed
-	return func() (keyValue, error) {
+// pipelineReadValueAndTTL adds to the pipeline the commands that read the key name of type t. Call the returned
+// function after the pipeline has run to get the value.
+func pipelineReadValueAndTTL(
+	ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string,
+) func() (redisValue, error) {
+	content := pipelineReadContent(ctx, p, t, name)
+	ttl := p.PTTL(ctx, name) // queued last, so that it shows whether the key still existed after the read
+	return func() (redisValue, error) {
 		const noKey time.Duration = -2 // go-redis does not scale it
 		left, err := ttl.Result()
-		v := keyValue{kind: t, elements: elementsOf(t, content)}
+		v := redisValue{kind: t, elements: elementsOf(t, content)}
 		switch {
 		case err != nil || left == noKey:
-			return keyValue{}, err
+			return redisValue{}, err
 		case hasErrorCode(content.Err(), "WRONGTYPE", "TOOLARGE"):
 			v.kind = otherType
 		case errors.Is(content.Err(), goredis.Nil):
-			return keyValue{}, nil
+			return redisValue{}, nil
 		case content.Err() != nil || len(v.elements) == 0:
-			return keyValue{}, content.Err()
+			return redisValue{}, content.Err()
 		}
 		if v.digest = digestOf(&v); left >= 0 {
 			v.expiry = time.Now().Add(left)
@@ -78,7 +82,7 @@ func queueRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name s
 	}
 }
 
-func queueContentRead(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) goredis.Cmder {
+func pipelineReadContent(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) goredis.Cmder {
 	switch t {
 	case keyspace.TypeHash:
 		return p.HGetAll(ctx, name)
@@ -113,8 +117,8 @@ func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
 	return elements
 }
 
-// writeCommand returns the command that stores the value under a missing key.
-func (v *keyValue) writeCommand(name string) []any {
+// createKeyCommand returns the Redis command that stores v under the key name, which must not exist yet.
+func (v *redisValue) createKeyCommand(name string) []any {
 	command := []any{[...]string{"", "set", "hset", "rpush", "sadd", "zadd"}[v.kind], name}
 	for i := range v.elements {
 		if v.kind == keyspace.TypeSortedSet {

@@ -10,26 +10,27 @@ import (
 	"github.com/hydrastore/hydrastore/node"
 )
 
-// nodeMemory is a node's memory in bytes. On a small node it lowers the limits of buffers outside the cluster's budget.
-// docs/operations.md lists the fractions.
-type nodeMemory int64
+// nodeMemoryBytes is a node's memory in bytes. On a small node, its methods lower the limits of the buffers that the
+// cluster's memory budget for stored data does not cover. docs/operations.md lists each buffer's share.
+type nodeMemoryBytes int64
 
-func (m nodeMemory) applyNodeLimits(c *node.Config) {
+func (m nodeMemoryBytes) applyNodeLimits(c *node.Config) {
 	c.MemoryBytes = int64(m)
-	c.Limits.QueueBytes = int(min(nodeMemory(c.Limits.QueueBytes), m/16))
-	c.Limits.LocalAttributeBytes = int(min(nodeMemory(c.Limits.LocalAttributeBytes), m/32))
-	hashBytes := nodeMemory(cmp.Or(c.Hashing.Params, auth.DefaultArgon2Params()).MemoryKiB) << 10
+	c.Limits.QueueBytes = int(min(nodeMemoryBytes(c.Limits.QueueBytes), m/16))
+	c.Limits.LocalAttributeBytes = int(min(nodeMemoryBytes(c.Limits.LocalAttributeBytes), m/32))
+	hashBytes := nodeMemoryBytes(cmp.Or(c.Hashing.Params, auth.DefaultArgon2Params()).MemoryKiB) << 10
 	c.Hashing.Concurrent = max(1, min(runtime.GOMAXPROCS(0), int(m/16/hashBytes)))
 }
 
-func (m nodeMemory) applyAPILimits(c *api.Config) {
+func (m nodeMemoryBytes) applyAPILimits(c *api.Config) {
 	c.MaxHeldBytes = min(c.MaxHeldBytes, max(int64(m)/32, 4*c.MaxOperatorBodyBytes))
 }
 
-// applyRedisLimits leaves each application enough for two commands of the largest size.
-func (m nodeMemory) applyRedisLimits(c *redis.Config) {
+// applyRedisLimits scales the Redis port's buffer limits to the node's memory, but leaves each application space for
+// two commands of the maximum size.
+func (m nodeMemoryBytes) applyRedisLimits(c *redis.Config) {
 	c.MaxHeldBytes = min(c.MaxHeldBytes, max(int64(m)/16, 4*int64(c.MaxCommandBytes)))
 }
 
 // connectionLimit returns the limit of each client port.
-func (m nodeMemory) connectionLimit() int { return int(m / (256 << 10)) }
+func (m nodeMemoryBytes) connectionLimit() int { return int(m / (256 << 10)) }

@@ -11,9 +11,9 @@ import (
 // stores. Client connections must not use them up.
 const reservedFiles = 1024
 
-// capConnectionsByFiles returns the client connection limit for a given open file limit. If that is low, clients get
-// half.
-func capConnectionsByFiles(wanted, fileLimit int) int {
+// capConnectionsToOpenFileLimit returns the client connection limit for a given open file limit. If the file limit is
+// low, client connections get half of it.
+func capConnectionsToOpenFileLimit(wanted, fileLimit int) int {
 	return min(wanted, max(fileLimit-reservedFiles, fileLimit/2))
 }
 
@@ -32,7 +32,7 @@ func (s *Server) maxConnections(c config.Config) int {
 	if !known {
 		return wanted
 	}
-	limit := capConnectionsByFiles(wanted, files/ports)
+	limit := capConnectionsToOpenFileLimit(wanted, files/ports)
 	if limit < wanted {
 		s.log.Warn(fmt.Sprintf("api.max_connections is %d, but only %d are accepted because the open file limit is %d: "+
 			"raise it to %d (ulimit -n, or LimitNOFILE in systemd)", wanted, limit, files, ports*(wanted+reservedFiles)),

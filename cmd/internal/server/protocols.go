@@ -21,7 +21,7 @@ func (s *Server) enabledProtocols(o Options) ([]protocol.Protocol, error) {
 	p := o.Config.Protocols
 	if p.FairCom {
 		c := faircom.DefaultConfig()
-		c.Defaults, c.Host, c.Version = p.FairComDefaults, s.fairComHost(o), o.Version
+		c.Defaults, c.Host, c.Version = p.FairComDefaults, s.fairComHostInfo(o), o.Version
 		on = append(on, faircom.New(c, s.node))
 	}
 	if p.LiveJournal {
@@ -53,10 +53,10 @@ func (s *Server) enabledProtocols(o Options) ([]protocol.Protocol, error) {
 	return on, nil
 }
 
-// fairComHost describes the node to FairCom clients. It reveals nothing that cluster members do not already see.
-func (s *Server) fairComHost(o Options) faircom.HostInfo {
+// fairComHostInfo describes the node to FairCom clients. It reveals nothing that cluster members do not already see.
+func (s *Server) fairComHostInfo(o Options) faircom.HostInfo {
 	c := o.Config.Cluster
-	h := faircom.HostInfo{Name: c.Name, UUID: uuidOf(s.node.NodeID()), ServerNamePort: c.ClusterName}
+	h := faircom.HostInfo{Name: c.Name, UUID: deriveUUIDFromID(s.node.NodeID()), ServerNamePort: c.ClusterName}
 	host, _, _ := net.SplitHostPort(c.APIAddress)
 	if _, err := netip.ParseAddr(host); err == nil {
 		h.Addresses = []string{host}
@@ -64,8 +64,8 @@ func (s *Server) fairComHost(o Options) faircom.HostInfo {
 	return h
 }
 
-// uuidOf derives a version 8 UUID from an ID, because FairCom clients may parse the field.
-func uuidOf(id string) string {
+// deriveUUIDFromID derives a version 8 UUID from an ID, because FairCom clients may parse the field.
+func deriveUUIDFromID(id string) string {
 	b := sha256.Sum256([]byte(id))
 	b[6], b[8] = b[6]&0x0f|0x80, b[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])

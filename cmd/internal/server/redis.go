@@ -38,8 +38,8 @@ func (s *Server) newRedisServer(o Options, registry *prometheus.Registry) (*redi
 	return redis.New(c, s.node)
 }
 
-// advertiseRedis gives the API the Redis address, from which it builds application URLs.
-func (s *Server) advertiseRedis(o Options, c *api.Config) {
+// setAdvertisedRedisAddress gives the API the Redis address, from which it builds application URLs.
+func (s *Server) setAdvertisedRedisAddress(o Options, c *api.Config) {
 	address, err := net.ResolveTCPAddr("tcp", s.redisAddress)
 	if s.redisAddress == "" || err != nil {
 		return

@@ -40,7 +40,7 @@ type Server struct {
 	redis    *redis.Server // nil if the Redis protocol is disabled
 	address  string
 	log      *slog.Logger
-	memory   nodeMemory
+	memory   nodeMemoryBytes
 	drain    time.Duration
 	fatal    func(error)
 	failed   sync.Once
@@ -57,7 +57,7 @@ type Server struct {
 func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	o.Logger = o.Logger.With("name", o.Config.Cluster.Name) // lower layers add the node ID
 	s := &Server{log: o.Logger, drain: o.Config.API.DrainDelay, fatal: o.Fatal}
-	s.memory = nodeMemory(o.Config.MemoryLimit())
+	s.memory = nodeMemoryBytes(o.Config.MemoryLimit())
 	for _, w := range o.Config.Warnings {
 		o.Logger.Warn(w.String())
 	}
@@ -100,7 +100,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 			_ = s.node.Shutdown(cancelledContext()) // err is the relevant error
 		}
 	}()
-	operator, err := api.ListenOperator(o.Config.Socket)
+	operator, err := api.ListenOperatorSocket(o.Config.Socket)
 	if err != nil {
 		return nil, fmt.Errorf("open the operator socket (api.socket): %w", err)
 	}
@@ -128,11 +128,11 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		s.serving.Go(func() { s.reportFatal(s.redis.Serve(redis)) })
 	}
 	s.serving.Go(func() { s.reportFatal(s.api.Serve(public)) })
-	s.serving.Go(func() { s.reportFatal(s.api.ServeOperator(operator)) })
+	s.serving.Go(func() { s.reportFatal(s.api.ServeOperatorSocket(operator)) })
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.unwatch = cancel
 	s.serving.Go(func() { s.warnOnPolicyDrift(watching, o.Config.ConfiguredPolicies()) })
-	warnUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
+	warnIfStorageUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
 		"peers", s.node.PeerAddress(), "data", o.Config.Cluster.Dir, "sessions", o.Config.Backend,
 		"memory_bytes", int64(s.memory))
@@ -157,7 +157,7 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	c.Node = s.node.NodeID()
 	c.Term = s.node.Term
 	c.MaxConnections = s.maxConnections(o.Config)
-	c.MaxBodyBytes = api.MaxBodyBytesFor(o.Config.Attributes)
+	c.MaxBodyBytes = api.MaxBodyBytesForAttributes(o.Config.Attributes)
 	c.WriteTimeout = max(c.WriteTimeout, 2*o.Config.RequestTimeout)
 	c.Logger = o.Logger
 	if !o.Config.Log.Requests {
@@ -168,7 +168,7 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 		c.LoginPage, c.DevicePrefix = pages.LoginPath(o.Config.API.Pages.Prefix), o.Config.API.Pages.Prefix
 	}
 	s.memory.applyAPILimits(&c)
-	s.advertiseRedis(o, &c)
+	s.setAdvertisedRedisAddress(o, &c)
 	var err error
 	c.Protocols, err = s.enabledProtocols(o)
 	return c, err

@@ -32,7 +32,7 @@ func NewLogger(w io.Writer, c config.Log) *slog.Logger {
 	return slog.New(requestlog.NewHandler(w, options))
 }
 
-func warnUnencrypted(log *slog.Logger, keys encryption.Keyring) {
+func warnIfStorageUnencrypted(log *slog.Logger, keys encryption.Keyring) {
 	switch {
 	case !keys.Enabled():
 		log.Warn("stored data and backups are not encrypted, and can contain valid session IDs: " +

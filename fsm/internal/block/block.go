@@ -30,23 +30,23 @@ const (
 	sumBytes    = 4
 )
 
-// Kind is the type of the records in a block.
-type Kind uint8
+// RecordKind is the type of the records in a block.
+type RecordKind uint8
 
 // The kinds in the order of a snapshot, with their messages in package fsmpb.
 const (
-	Header      Kind = iota + 1 // SnapshotHeader
-	Chunks                      // StagedChunk
-	Users                       // SnapshotUser
-	Sessions                    // SnapshotSession
-	Keys                        // StoredKey
-	Tombstones                  // Tombstone
-	Idempotency                 // ExpiringRecord, as are the rest
+	Header      RecordKind = iota + 1 // SnapshotHeader
+	Chunks                            // StagedChunk
+	Users                             // SnapshotUser
+	Sessions                          // SnapshotSession
+	Keys                              // StoredKey
+	Tombstones                        // Tombstone
+	Idempotency                       // ExpiringRecord, as are the rest
 	Attempts
 	KnownNetworks
 	UsedChallenges
 	LogoutTokens
-	trailer Kind = 255
+	trailer RecordKind = 255
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -63,7 +63,7 @@ type Writer struct {
 	written int64
 	sum     uint32 // of the blocks' checksums
 	err     error
-	kind    Kind
+	kind    RecordKind
 	buf     []byte
 }
 
@@ -84,7 +84,7 @@ func (b *Writer) write(p []byte) {
 
 // Write adds a record and does not retain it. Kinds must not descend. It returns false after an error, which Close
 // reports.
-func (b *Writer) Write(kind Kind, r Record) bool {
+func (b *Writer) Write(kind RecordKind, r Record) bool {
 	if kind != b.kind || len(b.buf) >= targetBytes {
 		b.flush()
 		b.kind = kind
@@ -121,7 +121,7 @@ func (b *Writer) Close() (int64, error) {
 // Read calls visit for each record of a snapshot, and stops at the first error. A record is valid during the call only.
 // Read consumes no byte after the trailer, and holds one block in memory. Records are visited before the trailer is
 // verified, so the caller must discard them after an error.
-func Read(r io.Reader, visit func(kind Kind, record []byte) error) error {
+func Read(r io.Reader, visit func(kind RecordKind, record []byte) error) error {
 	b := reader{r: r}
 	if err := b.readHeader(); err != nil {
 		return err
@@ -146,13 +146,13 @@ func Read(r io.Reader, visit func(kind Kind, record []byte) error) error {
 
 type reader struct {
 	r    io.Reader
-	sum  uint32 // of the blocks' checksums
-	kind Kind   // of the block in buf
+	sum  uint32     // of the blocks' checksums
+	kind RecordKind // of the block in buf
 	buf  []byte
 }
 
-// fill appends n bytes to buf. It reads in steps, so that a corrupt length allocates little.
-func (b *reader) fill(n int) error {
+// readIntoBuffer appends n bytes to buf. It reads in steps, so that a corrupt length allocates little.
+func (b *reader) readIntoBuffer(n int) error {
 	for n > 0 {
 		step := min(n, 2*targetBytes)
 		b.buf = slices.Grow(b.buf, step)[:len(b.buf)+step]
@@ -168,7 +168,7 @@ func (b *reader) fill(n int) error {
 }
 
 func (b *reader) readHeader() error {
-	if err := b.fill(len(magic) + 4); err != nil {
+	if err := b.readIntoBuffer(len(magic) + 4); err != nil {
 		return err
 	}
 	if string(b.buf[:len(magic)]) != magic {
@@ -183,14 +183,14 @@ func (b *reader) readHeader() error {
 // readBlock reads and verifies a block. The payload is valid until the following call.
 func (b *reader) readBlock() (payload []byte, err error) {
 	b.buf = b.buf[:0]
-	if err := b.fill(headBytes); err != nil {
+	if err := b.readIntoBuffer(headBytes); err != nil {
 		return nil, err
 	}
-	kind, n := Kind(b.buf[0]), binary.LittleEndian.Uint32(b.buf[1:])
+	kind, n := RecordKind(b.buf[0]), binary.LittleEndian.Uint32(b.buf[1:])
 	if kind < b.kind || n == 0 || n > maxBytes {
 		return nil, fmt.Errorf("snapshot is corrupt: a block of kind %d and %d bytes follows kind %d", kind, n, b.kind)
 	}
-	if err := b.fill(int(n) + sumBytes); err != nil {
+	if err := b.readIntoBuffer(int(n) + sumBytes); err != nil {
 		return nil, err
 	}
 	body, sum := b.buf[:headBytes+n], b.buf[headBytes+n:]

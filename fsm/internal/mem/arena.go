@@ -10,10 +10,11 @@ import (
 type Ref uint32
 
 const (
-	blobIndexBits  = 27
-	blobHeader     = 2 // holds the cell's unused bytes, because a length would not fit
+	blobIndexBits = 27
+	// stores the number of unused bytes in the blob's cell, because the blob's length would not fit in two bytes
+	blobHeader     = 2
 	deferredPage   = 1000
-	deferredEffort = 4096 // deferred blobs recycled per entry; bounds the work after a snapshot
+	deferredEffort = 4096 // maximum number of freed blobs recycled per log entry; bounds the work after a snapshot ends
 )
 
 // blobSizes are the sizes of a blob with its header. Larger blobs have largeClass.
@@ -21,8 +22,8 @@ var blobSizes = [...]int{
 	16, 24, 32, 48, 64, 96, 128, 192, 256, 384, 512, 768, 1024, 1536, 2048, 3072, 4096, 6144, 8192, 12288, 17408,
 }
 
-// largeClass has one allocation for each blob. Go's own size classes waste at most a quarter there, and a freed blob
-// pins no slab.
+// largeClass is the size class of blobs that are allocated individually instead of in slabs. At those sizes Go's
+// allocator wastes at most a quarter, and a freed blob keeps no slab alive.
 const largeClass = len(blobSizes)
 
 // BlobSize returns an upper bound on the bytes that a blob of the given length occupies.
@@ -49,14 +50,16 @@ type Arena struct {
 	Bytes     int64            // occupied, headers and slack included
 	deferred  []*deferredFrees // freed while a snapshot ran, oldest first
 
-	// A snapshot must not pin blobs that are younger than it is, or a slow backup would hold all that clients write
-	// meanwhile.
-	oldest, newest uint64         // running snapshots; 0 = none
-	born           map[Ref]uint64 // the newest snapshot at the time of put, if one ran
-	young          []snapshotPinnedBlob
+	// A running snapshot must not delay the reuse of blobs created after it started. Otherwise a slow backup would retain
+	// everything that clients write meanwhile.
+	oldest, newest uint64 // running snapshots; 0 = none
+	// per blob: the generation of the newest snapshot that was running when it was stored, if any
+	born  map[Ref]uint64
+	young []snapshotPinnedBlob
 }
 
-// snapshotPinnedBlob is a freed blob that snapshots in the range (born, freed] may read.
+// snapshotPinnedBlob is a freed blob that cannot be reused yet, because snapshots with a generation in (born, freed]
+// may still read it.
 type snapshotPinnedBlob struct {
 	ref         Ref
 	born, freed uint64
@@ -64,12 +67,12 @@ type snapshotPinnedBlob struct {
 
 type sizeClass struct {
 	slabs [][]byte // nil = released
-	cells []freeCells
+	cells []slabFreeList
 	slots slotAllocator
 }
 
-// freeCells tracks a slab's free cells: a list of freed ones, then the never-used tail.
-type freeCells struct {
+// slabFreeList tracks a slab's free cells: a list of freed ones, then the never-used tail.
+type slabFreeList struct {
 	first uint16 // first freed cell + 1; each freed cell links to the next
 	next  uint16 // first never-used cell
 }
@@ -80,8 +83,8 @@ type deferredFrees struct {
 	refs   [deferredPage]Ref
 }
 
-// slabLen is the number of blobs in a slab, a power of two: slabs of 16 to 272 KiB.
-func slabLen(class int) uint32 {
+// cellsPerSlab is the number of blobs in a slab, a power of two: slabs of 16 to 272 KiB.
+func cellsPerSlab(class int) uint32 {
 	switch size := blobSizes[class]; {
 	case size <= 64:
 		return 1024
@@ -98,7 +101,7 @@ func (a *Arena) cell(class int, index uint32) []byte {
 }
 
 func slabCell(slabs [][]byte, class int, index uint32) []byte {
-	n, size := slabLen(class), blobSizes[class]
+	n, size := cellsPerSlab(class), blobSizes[class]
 	at := int(index%n) * size
 	return slabs[index/n][at : at+size : at+size]
 }
@@ -136,14 +139,14 @@ func (a *Arena) putLarge(b []byte) Ref {
 }
 
 func (a *Arena) allocCell(class int) uint32 {
-	c, n := &a.classes[class], slabLen(class)
+	c, n := &a.classes[class], cellsPerSlab(class)
 	slab, fresh := c.slots.alloc(uint16(n))
 	if int(slab) == len(c.slabs) {
-		c.slabs, c.cells = append(c.slabs, nil), append(c.cells, freeCells{})
+		c.slabs, c.cells = append(c.slabs, nil), append(c.cells, slabFreeList{})
 	}
 	free := &c.cells[slab]
 	if fresh {
-		c.slabs[slab], *free = make([]byte, int(n)*blobSizes[class]), freeCells{}
+		c.slabs[slab], *free = make([]byte, int(n)*blobSizes[class]), slabFreeList{}
 	}
 	if free.first != 0 {
 		index := slab*n + uint32(free.first) - 1
@@ -176,7 +179,7 @@ func blobBytes(cell []byte) []byte {
 func (r Ref) class() int    { return int(r >> blobIndexBits) }
 func (r Ref) index() uint32 { return uint32(r) & (1<<blobIndexBits - 1) }
 
-// Free frees a blob. shared is the newest running snapshot; 0 = none.
+// Free frees a blob. snapshotGen is the generation of the newest running snapshot; 0 = none.
 func (a *Arena) Free(ref Ref, snapshotGen uint64) {
 	if ref == 0 {
 		return
@@ -209,7 +212,7 @@ func (a *Arena) Free(ref Ref, snapshotGen uint64) {
 }
 
 func (a *Arena) recycle(ref Ref) {
-	c, n := &a.classes[ref.class()], slabLen(ref.class())
+	c, n := &a.classes[ref.class()], cellsPerSlab(ref.class())
 	slab, cell := ref.index()/n, ref.index()%n
 	binary.LittleEndian.PutUint16(a.cell(ref.class(), ref.index()), c.cells[slab].first)
 	c.cells[slab].first = uint16(cell) + 1
@@ -218,8 +221,9 @@ func (a *Arena) recycle(ref Ref) {
 	}
 }
 
-// SetSnapshots records the running snapshots, and recycles the young blobs that none of them reads.
-func (a *Arena) SetSnapshots(oldest, newest uint64) {
+// SetActiveSnapshotRange records the generations of the oldest and newest running snapshots. It recycles the blobs that
+// were created and freed during snapshots, once no running snapshot can read them.
+func (a *Arena) SetActiveSnapshotRange(oldest, newest uint64) {
 	if oldest == a.oldest && newest == a.newest {
 		return
 	}

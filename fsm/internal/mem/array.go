@@ -14,20 +14,20 @@ const (
 	chunkLen = 1 << chunkBits
 )
 
-// Array is a chunked array that grows without copying its records. Freeze copies only its directory. Index 0 is unused,
-// so that 0 can mean "none".
+// Array is a chunked array that grows without copying its records. Freeze copies only the list of chunk pointers. Index
+// 0 is unused, so that 0 can mean "none".
 //
-// Arrays that a snapshot reads must be written through Mut. Others may be written through At.
+// Arrays that a snapshot reads must be written through Mutable. Others may be written through At.
 type Array[T any] struct {
 	chunks []*[chunkLen]T
-	gens   []uint64 // per chunk: the newest snapshot that does not share it
+	gens   []uint64 // per chunk: the newest snapshot generation for which it has already been copied or newly allocated
 	Len    uint32   // indexes allocated, including index 0
 }
 
-// At returns a record for reading. The pointer is valid until the next Mut.
+// At returns a record for reading. The pointer is valid until the next call of Mutable.
 func (c *Array[T]) At(i uint32) *T { return &c.chunks[i>>chunkBits][i%chunkLen] }
 
-// Mutable returns a record for writing. shared is the newest running snapshot; 0 = none.
+// Mutable returns a record for writing. snapshotGen is the generation of the newest running snapshot; 0 = none.
 func (c *Array[T]) Mutable(i uint32, snapshotGen uint64) *T {
 	chunk := i >> chunkBits
 	if c.gens[chunk] < snapshotGen {
@@ -52,7 +52,8 @@ func (c *Array[T]) Grow(snapshotGen uint64) uint32 {
 	return i
 }
 
-// Freeze returns an immutable view of the array. Every later write must pass a newer snapshot as shared.
+// Freeze returns an immutable view of the array. Every later write must pass a newer snapshot generation, so that it
+// copies the chunks shared with the view.
 func (c *Array[T]) Freeze() FrozenArray[T] {
 	return FrozenArray[T]{chunks: slices.Clone(c.chunks), Len: c.Len}
 }
@@ -66,8 +67,9 @@ type FrozenArray[T any] struct {
 // At returns a record for reading; i must be below Len.
 func (f FrozenArray[T]) At(i uint32) *T { return &f.chunks[i>>chunkBits][i%chunkLen] }
 
-// CopiedChunks counts the chunks that were allocated or copied while shared was the newest snapshot.
-func (c *Array[T]) CopiedChunks(snapshotGen uint64) (chunks int) {
+// CountChunksCopiedSince counts the chunks that were allocated or copied while snapshotGen was the generation of the
+// newest running snapshot.
+func (c *Array[T]) CountChunksCopiedSince(snapshotGen uint64) (chunks int) {
 	for _, generation := range c.gens {
 		if generation == snapshotGen {
 			chunks++
@@ -83,7 +85,8 @@ func (f FrozenArray[T]) Sorted(rank func(*T) uint64) iter.Seq[*T] {
 		slot uint32
 	}
 	return func(yield func(*T) bool) {
-		all := make([]ranked, 0, f.Len) // growing would cost concurrent applies more than the unused capacity
+		// allocate the full capacity: growing the slice would slow concurrent Apply calls more than unused capacity does
+		all := make([]ranked, 0, f.Len)
 		for i := uint32(1); i < f.Len; i++ {
 			if r := rank(f.At(i)); r != 0 {
 				all = append(all, ranked{r, i})

@@ -31,8 +31,8 @@ func (s *SnapshotTracker) End(generation uint64) {
 	}
 }
 
-// Bounds returns the oldest and the newest running snapshot, or 0 and 0 if there is none.
-func (s *SnapshotTracker) Bounds() (oldest, newest uint64) {
+// ActiveGenerationRange returns the oldest and the newest running snapshot, or 0 and 0 if there is none.
+func (s *SnapshotTracker) ActiveGenerationRange() (oldest, newest uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.running) == 0 {

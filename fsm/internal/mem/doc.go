@@ -1,7 +1,8 @@
-// Package mem has the containers of the replicated state. They hold no pointers per record, so the garbage collector
-// does not scan them, and they name records by uint32 slots, where 0 means none.
+// Package mem provides the containers of the replicated state. They hold no pointers per record, so the garbage
+// collector does not scan them, and they identify records by uint32 slots, where 0 means none.
 //
-// A snapshot freezes a container by copying its directory. Methods that write take shared, the generation of the newest
-// running snapshot (0 = none), and copy or retain the memory that a snapshot may still read. One goroutine writes;
-// readers need the caller's lock, except on frozen copies. The zero value of each container is empty.
+// A snapshot freezes a container by copying its list of chunk pointers. Methods that write take snapshotGen, the
+// generation of the newest running snapshot (0 = none), and copy or retain the memory that a snapshot may still read.
+// One goroutine writes; readers need the caller's lock, except on frozen copies. The zero value of each container is
+// empty.
 package mem

@@ -15,24 +15,24 @@ const (
 	hashMul2 = 0x6a09e667f3bcc909
 )
 
-func mix(a, b uint64) uint64 {
+func multiplyMix(a, b uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	return hi ^ lo
 }
 
-// HashRandom hashes a value that is already random, such as a key hash or an id. Eight bytes suffice.
-func (h Hasher) HashRandom(b []byte) uint64 {
-	return mix(binary.LittleEndian.Uint64(b)^uint64(h), hashMul1)
+// HashRandomBytes hashes a value that is already random, such as a key hash or an id. Eight bytes suffice.
+func (h Hasher) HashRandomBytes(b []byte) uint64 {
+	return multiplyMix(binary.LittleEndian.Uint64(b)^uint64(h), hashMul1)
 }
 
 // HashUntrusted hashes a value that a client may choose.
 func (h Hasher) HashUntrusted(b []byte) uint64 {
-	sum := mix(uint64(h)^hashMul2, uint64(len(b))^hashMul1)
+	sum := multiplyMix(uint64(h)^hashMul2, uint64(len(b))^hashMul1)
 	for len(b) >= 8 {
-		sum = mix(binary.LittleEndian.Uint64(b)^uint64(h)^hashMul1, sum^hashMul2)
+		sum = multiplyMix(binary.LittleEndian.Uint64(b)^uint64(h)^hashMul1, sum^hashMul2)
 		b = b[8:]
 	}
 	var tail [8]byte
 	copy(tail[:], b)
-	return mix(binary.LittleEndian.Uint64(tail[:])^uint64(h)^hashMul1, sum^hashMul2)
+	return multiplyMix(binary.LittleEndian.Uint64(tail[:])^uint64(h)^hashMul1, sum^hashMul2)
 }

@@ -43,7 +43,7 @@ func TestTable_MatchesMap(t *testing.T) {
 func TestSeqLog_MatchesSortedList(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(3, 4))
-	var log SeqLog
+	var log SeqToSlotIndex
 	var want []uint64
 	last, jumps := uint64(0), 0
 	check := func() {
@@ -109,7 +109,7 @@ func TestArena_KeepsBlobsForSnapshots(t *testing.T) {
 	var running []snapshot
 	now := map[Ref][]byte{}
 	for step := range 6000 {
-		oldest, newest := sharing.Bounds()
+		oldest, newest := sharing.ActiveGenerationRange()
 		a.Reclaim(oldest)
 		for range random.IntN(8) {
 			b := bytes.Repeat([]byte{byte(step)}, random.IntN(1+(128<<10)>>random.IntN(14)))
@@ -186,7 +186,7 @@ func TestRecords_MatchesMap(t *testing.T) {
 		// It grows to thousands and shrinks to few, again and again.
 		if grows := step/10_000%2 == 0; random.IntN(10) < 7 == grows || len(want) == 0 {
 			i := r.Alloc(shared)
-			beside.Ensure(i)
+			beside.EnsureAllocated(i)
 			if _, used := want[i]; used || i == 0 || *r.At(i) != 0 || *beside.At(i) != 0 {
 				t.Fatalf("step %d: place %d is not free", step, i)
 			}
@@ -200,7 +200,7 @@ func TestRecords_MatchesMap(t *testing.T) {
 			}
 			*r.Mutable(i, shared), *beside.At(i) = 0, 0
 			if r.Release(i) {
-				beside.Discard(i)
+				beside.FreeChunkContaining(i)
 			}
 			delete(want, i)
 			break
@@ -284,7 +284,7 @@ func TestArena_SnapshotsPinOnlyBlobsThatTheyRead(t *testing.T) {
 	first := a.Put(value(0))
 	slow, ref := a.Freeze(), first
 	overwrite := func(newest, n uint64) {
-		a.SetSnapshots(1, newest)
+		a.SetActiveSnapshotRange(1, newest)
 		a.Reclaim(1)
 		a.Free(ref, newest)
 		ref = a.Put(value(n))

@@ -41,8 +41,8 @@ func (r *Pool[T]) Release(i uint32) (gone bool) {
 	return gone
 }
 
-// Ensure allocates a slot in an array that is parallel to a Pool.
-func (c *Array[T]) Ensure(i uint32) {
+// EnsureAllocated allocates the memory for index i, in an array that is indexed by the slots of a Pool.
+func (c *Array[T]) EnsureAllocated(i uint32) {
 	chunk := int(i >> chunkBits)
 	for len(c.chunks) <= chunk {
 		c.chunks = append(c.chunks, nil)
@@ -52,5 +52,5 @@ func (c *Array[T]) Ensure(i uint32) {
 	}
 }
 
-// Discard frees a chunk of an array that is parallel to a Pool.
-func (c *Array[T]) Discard(i uint32) { c.chunks[i>>chunkBits] = nil }
+// FreeChunkContaining frees the chunk that contains index i, in an array that is indexed by the slots of a Pool.
+func (c *Array[T]) FreeChunkContaining(i uint32) { c.chunks[i>>chunkBits] = nil }

@@ -7,29 +7,29 @@ import (
 
 const seqRun = 512
 
-// SeqLog lists the stored sessions in the order of their creation. Sequence numbers only grow, so it is an append-only
-// sorted list of runs. Empty runs are dropped and sparse neighbours are merged. It takes 8 bytes per session, at worst
-// 32.
-type SeqLog struct {
-	runs []seqRange
+// SeqToSlotIndex lists the stored sessions in the order of their creation. Sequence numbers only grow, so it is an
+// append-only sorted list of runs. Empty runs are dropped and sparse neighbours are merged. It takes 8 bytes per
+// session, at worst 32.
+type SeqToSlotIndex struct {
+	runs []seqRunHeader
 }
 
-type seqRange struct {
+type seqRunHeader struct {
 	base uint64 // the run's deltas are relative to this sequence number
-	run  *seqRunData
+	run  *seqRunEntries
 }
 
-type seqRunData struct {
+type seqRunEntries struct {
 	n      int
 	deltas [seqRun]uint32
 	slots  [seqRun]uint32
 }
 
 // Append adds a session whose number is greater than all earlier ones.
-func (l *SeqLog) Append(seq uint64, slot uint32) {
+func (l *SeqToSlotIndex) Append(seq uint64, slot uint32) {
 	last := len(l.runs) - 1
 	if last < 0 || l.runs[last].run.n == seqRun || seq-l.runs[last].base > 1<<32-1 {
-		l.runs = append(l.runs, seqRange{base: seq, run: &seqRunData{}})
+		l.runs = append(l.runs, seqRunHeader{base: seq, run: &seqRunEntries{}})
 		last++
 	}
 	r := l.runs[last]
@@ -42,7 +42,7 @@ func (l *SeqLog) Append(seq uint64, slot uint32) {
 type SeqCursor struct{ run, at int }
 
 // Seek returns the position of the first session with at least this number.
-func (l *SeqLog) Seek(seq uint64) SeqCursor {
+func (l *SeqToSlotIndex) Seek(seq uint64) SeqCursor {
 	i := sort.Search(len(l.runs), func(i int) bool { return l.runs[i].base > seq }) - 1
 	if i < 0 {
 		return SeqCursor{}
@@ -55,7 +55,7 @@ func (l *SeqLog) Seek(seq uint64) SeqCursor {
 	return l.normalizeCursor(SeqCursor{run: i, at: at})
 }
 
-func (l *SeqLog) normalizeCursor(c SeqCursor) SeqCursor {
+func (l *SeqToSlotIndex) normalizeCursor(c SeqCursor) SeqCursor {
 	if c.run < len(l.runs) && c.at == l.runs[c.run].run.n {
 		return SeqCursor{run: c.run + 1}
 	}
@@ -63,12 +63,12 @@ func (l *SeqLog) normalizeCursor(c SeqCursor) SeqCursor {
 }
 
 // Next returns the position after c, which must not be the end.
-func (l *SeqLog) Next(c SeqCursor) SeqCursor {
+func (l *SeqToSlotIndex) Next(c SeqCursor) SeqCursor {
 	return l.normalizeCursor(SeqCursor{run: c.run, at: c.at + 1})
 }
 
 // Prev returns the position before c, which may be the end.
-func (l *SeqLog) Prev(c SeqCursor) SeqCursor {
+func (l *SeqToSlotIndex) Prev(c SeqCursor) SeqCursor {
 	if c.at > 0 {
 		return SeqCursor{run: c.run, at: c.at - 1}
 	}
@@ -79,7 +79,7 @@ func (l *SeqLog) Prev(c SeqCursor) SeqCursor {
 }
 
 // Get returns the session at a position, or false if the position is out of range.
-func (l *SeqLog) Get(c SeqCursor) (seq uint64, slot uint32, ok bool) {
+func (l *SeqToSlotIndex) Get(c SeqCursor) (seq uint64, slot uint32, ok bool) {
 	if c.run < 0 || c.run >= len(l.runs) {
 		return 0, 0, false
 	}
@@ -88,7 +88,7 @@ func (l *SeqLog) Get(c SeqCursor) (seq uint64, slot uint32, ok bool) {
 }
 
 // Find returns the slot of a recorded session, or 0.
-func (l *SeqLog) Find(seq uint64) uint32 {
+func (l *SeqToSlotIndex) Find(seq uint64) uint32 {
 	at, slot, ok := l.Get(l.Seek(seq))
 	if !ok || at != seq {
 		return 0
@@ -97,7 +97,7 @@ func (l *SeqLog) Find(seq uint64) uint32 {
 }
 
 // Remove deletes a session, which must be present.
-func (l *SeqLog) Remove(seq uint64) {
+func (l *SeqToSlotIndex) Remove(seq uint64) {
 	c := l.Seek(seq)
 	r := l.runs[c.run].run
 	copy(r.deltas[c.at:r.n], r.deltas[c.at+1:r.n])
@@ -107,15 +107,15 @@ func (l *SeqLog) Remove(seq uint64) {
 	case r.n == 0:
 		l.runs = slices.Delete(l.runs, c.run, c.run+1)
 	case r.n <= seqRun/4:
-		l.mergeNext(c.run)
+		l.mergeWithNextRun(c.run)
 		if c.run > 0 {
-			l.mergeNext(c.run - 1)
+			l.mergeWithNextRun(c.run - 1)
 		}
 	}
 }
 
-// mergeNext merges the next run into run i if the result is at most three quarters full.
-func (l *SeqLog) mergeNext(i int) {
+// mergeWithNextRun merges the next run into run i if the result is at most three quarters full.
+func (l *SeqToSlotIndex) mergeWithNextRun(i int) {
 	if i+1 >= len(l.runs) {
 		return
 	}

@@ -5,7 +5,7 @@ package mem
 // allocate.
 type slotAllocator struct {
 	used     []uint16 // slots in use per block, or unbacked
-	partial  []uint32 // blocks with a free slot; unbacked and full ones among them are skipped
+	partial  []uint32 // candidate blocks for allocation; those that are full or have no memory are skipped
 	unbacked []uint32
 	empty    int // blocks with memory but no record
 }
@@ -33,7 +33,7 @@ func (p *slotAllocator) alloc(length uint16) (block uint32, fresh bool) {
 	return block, fresh
 }
 
-// newBlock reuses an unbacked block, or adds one.
+// newBlock reuses the index of a block whose memory was released, or adds a new block.
 func (p *slotAllocator) newBlock() (block uint32) {
 	if n := len(p.unbacked); n > 0 {
 		block, p.unbacked = p.unbacked[n-1], p.unbacked[:n-1]

@@ -24,8 +24,9 @@ type tableShard struct {
 
 func (t *Table) shard(hash uint64) *tableShard { return &t.shards[hash>>56] }
 
-// idealIndex maps the low half of the hash to the start of its probe sequence. The size need not be a power of two.
-func (s *tableShard) idealIndex(tag uint32) int {
+// probeStartIndex maps the low half of the hash to the start of its probe sequence. The size need not be a power of
+// two.
+func (s *tableShard) probeStartIndex(tag uint32) int {
 	return int(uint64(tag) * uint64(len(s.entries)) >> 32)
 }
 
@@ -36,7 +37,7 @@ func (t *Table) Find(hash uint64, match func(slot uint32) bool) uint32 {
 		return 0
 	}
 	tag := uint32(hash)
-	for i := s.idealIndex(tag); ; {
+	for i := s.probeStartIndex(tag); ; {
 		e := s.entries[i]
 		if e == 0 {
 			return 0
@@ -62,7 +63,7 @@ func (t *Table) Insert(hash uint64, slot uint32) {
 }
 
 func (s *tableShard) insert(entry uint64) {
-	i := s.idealIndex(uint32(entry >> 32))
+	i := s.probeStartIndex(uint32(entry >> 32))
 	for s.entries[i] != 0 {
 		if i++; i == len(s.entries) {
 			i = 0
@@ -86,7 +87,7 @@ func (s *tableShard) resize(size int) {
 // locate returns the position of a slot, which must be present.
 func (s *tableShard) locate(hash uint64, slot uint32) int {
 	entry := uint64(uint32(hash))<<32 | uint64(slot)
-	i := s.idealIndex(uint32(hash))
+	i := s.probeStartIndex(uint32(hash))
 	for s.entries[i] != entry {
 		if i++; i == len(s.entries) {
 			i = 0
@@ -115,7 +116,7 @@ func (t *Table) Remove(hash uint64, slot uint32) {
 			break
 		}
 		// e may fill the gap unless its ideal index lies between the gap and i.
-		ideal := s.idealIndex(uint32(e >> 32))
+		ideal := s.probeStartIndex(uint32(e >> 32))
 		if (i-ideal+size)%size >= (i-gap+size)%size {
 			s.entries[gap] = e
 			gap = i

@@ -44,7 +44,7 @@ type Map[V any] struct {
 	serial    uint64
 }
 
-// New returns an empty map. Each write reads the generation of the newest running snapshot from shared.
+// New returns an empty map. Each write reads the generation of the newest running snapshot from *snapshotGen.
 func New[V any](order EvictionOrder, hasher mem.Hasher, snapshotGen *uint64) *Map[V] {
 	return &Map[V]{order: order, hasher: hasher, shared: snapshotGen}
 }
@@ -70,9 +70,9 @@ func (m *Map[V]) Get(key Key, nowMS int64) *Entry[V] {
 	return nil
 }
 
-// Update returns an entry for writing, even an expired one, or nil. The entry keeps its position. The caller must not
-// change Key, nor ExpiryMS in a map that is ordered ByExpiry.
-func (m *Map[V]) Update(key Key) *Entry[V] {
+// GetForUpdate returns an entry for writing, even an expired one, or nil. The entry keeps its position. The caller must
+// not change Key, nor ExpiryMS in a map that is ordered ByExpiry.
+func (m *Map[V]) GetForUpdate(key Key) *Entry[V] {
 	if slot := m.find(key); slot != 0 {
 		return m.entries.Mutable(slot, *m.shared)
 	}
@@ -87,13 +87,13 @@ func (m *Map[V]) Put(e Entry[V], maxLen int) {
 		m.remove(m.heap[0])
 	}
 	slot := m.entries.Alloc(*m.shared)
-	m.positions.Ensure(slot)
+	m.positions.EnsureAllocated(slot)
 	m.serial++
 	e.serial = m.serial
 	*m.entries.Mutable(slot, *m.shared) = e
 	m.byKey.Insert(m.hasher.HashUntrusted(e.Key[:]), slot)
 	m.heap = append(m.heap, 0)
-	m.sift(len(m.heap)-1, slot)
+	m.siftHeapEntry(len(m.heap)-1, slot)
 }
 
 // Delete removes a key's entry, if it has one.
@@ -119,8 +119,8 @@ func (m *Map[V]) Expire(nowMS int64) {
 	}
 }
 
-// Freeze returns the current entries in the order of their insertion. Putting them into an empty map restores this one.
-// Later writes must see a newer generation in shared.
+// Freeze returns the current entries in insertion order. Putting them into an empty map restores this one. The caller
+// must advance the snapshot generation before the next write.
 func (m *Map[V]) Freeze() iter.Seq[*Entry[V]] {
 	return m.entries.Freeze().Sorted(func(e *Entry[V]) uint64 { return e.serial })
 }
@@ -128,12 +128,12 @@ func (m *Map[V]) Freeze() iter.Seq[*Entry[V]] {
 func (m *Map[V]) remove(slot uint32) {
 	position, last := int(*m.positions.At(slot)), m.heap[len(m.heap)-1]
 	if m.heap = m.heap[:len(m.heap)-1]; last != slot {
-		m.sift(position, last)
+		m.siftHeapEntry(position, last)
 	}
 	e := m.entries.Mutable(slot, *m.shared)
 	m.byKey.Remove(m.hasher.HashUntrusted(e.Key[:]), slot)
 	if *e = (Entry[V]{}); m.entries.Release(slot) {
-		m.positions.Discard(slot)
+		m.positions.FreeChunkContaining(slot)
 	}
 }
 
@@ -145,8 +145,8 @@ func (m *Map[V]) evictsBefore(a, b uint32) bool {
 	return x.serial < y.serial
 }
 
-// sift moves a hole in the heap up or down to where slot belongs, and stores slot there.
-func (m *Map[V]) sift(hole int, slot uint32) {
+// siftHeapEntry moves a hole in the heap up or down to where slot belongs, and stores slot there.
+func (m *Map[V]) siftHeapEntry(hole int, slot uint32) {
 	index := func(slot uint32) { m.heap[hole], *m.positions.At(slot) = slot, uint32(hole) }
 	for ; hole > 0 && m.evictsBefore(slot, m.heap[(hole-1)/2]); hole = (hole - 1) / 2 {
 		index(m.heap[(hole-1)/2])

@@ -48,7 +48,7 @@ func TestMap_MatchesSliceModel(t *testing.T) {
 				want = append(want, entry{Key: key, Value: step, ExpiryMS: now + random.Int64N(30)})
 				m.Put(want[len(want)-1], maxLen)
 			case n < 80 && i >= 0:
-				m.Update(key).Value, want[i].Value = step, step
+				m.GetForUpdate(key).Value, want[i].Value = step, step
 			case n < 90 && i >= 0:
 				m.Delete(key)
 				drop(i)

@@ -10,31 +10,32 @@ import (
 	"strings"
 )
 
-// Encoding is a list of alternatives. Each is a chain of decoders, outermost first.
-type Encoding [][]decoder
+// DecoderChains lists the alternative ways in which a value may be encoded. Each is a chain of decoders, outermost
+// first.
+type DecoderChains [][]decoder
 
 // decoder must consume its whole source.
-type decoder func(*cursor) any
+type decoder func(*inputCursor) any
 
 var decoders = map[string]decoder{
-	"json": decodeJSON, "devalue": decodeDevalue, "msgpack": decodeMsgpack, "pickle": decodePickle, "java": decodeJava,
-	"gob": decodeGob, "scs": decodeSCS,
+	"json": decodeJSON, "devalue": decodeDevalueJSON, "msgpack": decodeMsgpack, "pickle": decodePickle, "java": decodeJava,
+	"gob": decodeGob, "scs": decodeAlexedwardsSCSSession,
 	"php": decodePHPValue, "php-session": decodePHPSession, "igbinary": decodeIgbinary, "marshal": decodeRubyMarshal,
 	"rails-cache": decodeRailsCache,
-	"text":        decodeText, "base64": decodeBase64, "zlib": decodeZlib, "gzip": decodeGzip,
+	"text":        decodePlainText, "base64": decodeBase64, "zlib": decodeZlib, "gzip": decodeGzip,
 	"django-signed": decodeDjangoSigned,
 	"storable":      decodeStorable,
 }
 
-// ParseEncoding parses alternatives such as "base64 zlib json". docs/profiles.md lists the decoders.
-func ParseEncoding(alternatives []string) (Encoding, error) {
-	var encoding Encoding
+// ParseDecoderChains parses alternatives such as "base64 zlib json". docs/profiles.md lists the decoders.
+func ParseDecoderChains(alternatives []string) (DecoderChains, error) {
+	var encoding DecoderChains
 	for _, names := range alternatives {
 		var chain []decoder
 		for name := range strings.FieldsSeq(names) {
 			next := decoders[name]
 			if prefix, ok := strings.CutPrefix(name, "prefix="); ok {
-				next = func(s *cursor) any {
+				next = func(s *inputCursor) any {
 					s.expect(prefix)
 					return s.takeRest()
 				}
@@ -53,7 +54,7 @@ func ParseEncoding(alternatives []string) (Encoding, error) {
 }
 
 // decode returns the result of the first alternative that succeeds. Libraries store "" for a session without data.
-func (r *Reader) decode(text string, encoding Encoding) any {
+func (r *Reader) decode(text string, encoding DecoderChains) any {
 	if text == "" {
 		return nil
 	}
@@ -68,10 +69,10 @@ func (r *Reader) decode(text string, encoding Encoding) any {
 func (r *Reader) runDecoders(value any, chain ...decoder) any {
 	for _, decode := range chain {
 		text, ok := value.(string)
-		if !ok || !r.chargeWork(len(text)) {
+		if !ok || !r.spendDecodingBudget(len(text)) {
 			return UnreadableValue{}
 		}
-		s := &cursor{Reader: r, rest: text}
+		s := &inputCursor{Reader: r, rest: text}
 		if value = decode(s); s.failed || s.rest != "" {
 			return UnreadableValue{}
 		}
@@ -79,24 +80,28 @@ func (r *Reader) runDecoders(value any, chain ...decoder) any {
 	return value
 }
 
-func decodeText(s *cursor) any { return s.takeRest() }
+func decodePlainText(s *inputCursor) any { return s.takeRest() }
 
 // decodeBase64 accepts both alphabets, with or without padding.
-func decodeBase64(s *cursor) any {
+func decodeBase64(s *inputCursor) any {
 	encoding := base64.RawStdEncoding
 	if strings.ContainsAny(s.rest, "-_") {
 		encoding = base64.RawURLEncoding
 	}
 	plain, err := encoding.DecodeString(strings.TrimRight(s.takeRest(), "=\r\n"))
 	if err != nil {
-		s.markFailed()
+		s.markDecodingFailed()
 	}
 	return string(plain)
 }
 
-func decodeZlib(s *cursor) any { return s.inflate(zlib.NewReader(strings.NewReader(s.takeRest()))) }
+func decodeZlib(s *inputCursor) any {
+	return s.inflate(zlib.NewReader(strings.NewReader(s.takeRest())))
+}
 
-func decodeGzip(s *cursor) any { return s.inflate(gzip.NewReader(strings.NewReader(s.takeRest()))) }
+func decodeGzip(s *inputCursor) any {
+	return s.inflate(gzip.NewReader(strings.NewReader(s.takeRest())))
+}
 
 func (r *Reader) inflate(in io.Reader, err error) any {
 	if err != nil {
@@ -112,7 +117,7 @@ func (r *Reader) inflate(in io.Reader, err error) any {
 }
 
 // decodeDjangoSigned reads "base64:time:signature". A leading dot means zlib (django.core.signing.dumps).
-func decodeDjangoSigned(s *cursor) any {
+func decodeDjangoSigned(s *inputCursor) any {
 	body, compressed := strings.CutPrefix(s.takeUntil(':'), ".")
 	s.takeUntil(':')
 	s.takeRest()

@@ -9,12 +9,12 @@ import (
 // gobReader reads the format that the documentation of encoding/gob describes. That package itself rejects a value
 // that holds a type which only the application has registered.
 type gobReader struct {
-	*cursor
+	*inputCursor
 	types map[int64]*gobType
 }
 
 type gobType struct {
-	kind      uint64 // the field of gob's wireType, from 1; those after gobMap are marshalers
+	kind      uint64 // 1-based field number in gob's wireType; those after gobMap are marshaler types
 	key, elem int64
 	fields    []gobField
 }
@@ -26,14 +26,15 @@ type gobField struct {
 
 const gobArray, gobSlice, gobStruct, gobMap = 1, 2, 3, 4
 
-func decodeGob(s *cursor) any {
-	r := &gobReader{cursor: s, types: map[int64]*gobType{}}
+func decodeGob(s *inputCursor) any {
+	r := &gobReader{inputCursor: s, types: map[int64]*gobType{}}
 	r.readUint() // the length of the message
-	return r.readMessage(r.readTypeID(), 0)
+	return r.readTopLevelValue(r.readTypeID(), 0)
 }
 
-// decodeSCS reads the values of a session of alexedwards/scs (codec.go).
-func decodeSCS(s *cursor) any {
+// decodeAlexedwardsSCSSession decodes the values of a session stored by the Go library alexedwards/scs (see its
+// codec.go).
+func decodeAlexedwardsSCSSession(s *inputCursor) any {
 	if o, ok := decodeGob(s).(*object); ok && o.get("Values") != nil {
 		return o.get("Values")
 	}
@@ -81,10 +82,10 @@ func (r *gobReader) readTypeDefinition(kind uint64) *gobType {
 	for field := range r.fieldNumbers() {
 		switch {
 		case field == 1:
-			r.readNameAndID()
+			r.readNameAndTypeID()
 		case kind == gobStruct:
 			for n := r.readUint(); n > 0 && !r.failed; n-- {
-				t.fields = append(t.fields, r.readNameAndID())
+				t.fields = append(t.fields, r.readNameAndTypeID())
 			}
 		case kind == gobMap && field == 2:
 			t.key = r.readInt()
@@ -97,7 +98,7 @@ func (r *gobReader) readTypeDefinition(kind uint64) *gobType {
 	return t
 }
 
-func (r *gobReader) readNameAndID() (f gobField) {
+func (r *gobReader) readNameAndTypeID() (f gobField) {
 	for field := range r.fieldNumbers() {
 		if field == 1 {
 			f.name = r.takeString(r.readUint())
@@ -108,15 +109,15 @@ func (r *gobReader) readNameAndID() (f gobField) {
 	return f
 }
 
-func (r *gobReader) readMessage(id int64, depth int) any {
-	if t := r.types[id]; t == nil || t.kind != gobStruct {
+func (r *gobReader) readTopLevelValue(typeID int64, depth int) any {
+	if t := r.types[typeID]; t == nil || t.kind != gobStruct {
 		r.expect("\x00")
 	}
-	return r.readValue(id, depth)
+	return r.readValue(typeID, depth)
 }
 
 func (r *gobReader) readValue(id int64, depth int) any {
-	if !r.countValue(depth) {
+	if !r.enforceDecodingLimits(depth) {
 		return nil
 	}
 	switch id {
@@ -137,7 +138,7 @@ func (r *gobReader) readValue(id int64, depth int) any {
 		if name := r.takeString(r.readUint()); name != "" {
 			id = r.readTypeID()
 			r.readUint() // the length
-			return r.readMessage(id, depth+1)
+			return r.readTopLevelValue(id, depth+1)
 		}
 	default:
 		return r.readComposite(r.types[id], depth+1)
@@ -147,7 +148,7 @@ func (r *gobReader) readValue(id int64, depth int) any {
 
 func (r *gobReader) readComposite(t *gobType, depth int) any {
 	if t == nil {
-		r.markFailed()
+		r.markDecodingFailed()
 		return nil
 	}
 	o := &object{}
@@ -163,7 +164,7 @@ func (r *gobReader) readComposite(t *gobType, depth int) any {
 	case gobStruct:
 		for field := range r.fieldNumbers() {
 			if field-1 >= uint64(len(t.fields)) {
-				r.markFailed()
+				r.markDecodingFailed()
 				break
 			}
 			r.putMember(o, t.fields[field-1].name, r.readValue(t.fields[field-1].id, depth))

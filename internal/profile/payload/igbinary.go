@@ -5,23 +5,23 @@ import (
 	"strings"
 )
 
-// igbinaryReader reads the format of PHP's extension igbinary 3 (its source: igbinary.c, enum igbinary_type). Each
-// text is written once; later it is a number. So are arrays and objects.
+// igbinaryReader reads the format of the PHP extension igbinary 3 (see igbinary.c, enum igbinary_type). Each string,
+// array and object is written once; later occurrences refer to it by index.
 type igbinaryReader struct {
-	*cursor
+	*inputCursor
 	texts []string
 	seen  []any
 }
 
-func decodeIgbinary(s *cursor) any {
+func decodeIgbinary(s *inputCursor) any {
 	if version := s.takeBigEndian(4); version != 1 && version != 2 {
-		s.markFailed()
+		s.markDecodingFailed()
 	}
-	return (&igbinaryReader{cursor: s}).readValue(0)
+	return (&igbinaryReader{inputCursor: s}).readValue(0)
 }
 
 func (r *igbinaryReader) readValue(depth int) any {
-	if !r.countValue(depth) {
+	if !r.enforceDecodingLimits(depth) {
 		return nil
 	}
 	kind := r.takeByte()
@@ -42,50 +42,50 @@ func (r *igbinaryReader) readValue(depth int) any {
 	case 0x14, 0x15, 0x16:
 		return r.readFields(kind, depth)
 	case 0x17, 0x18, 0x19:
-		r.readNewString(1 << (kind - 0x17))
+		r.readAndInternString(1 << (kind - 0x17))
 		return r.readObject(depth)
 	case 0x1a, 0x1b, 0x1c:
-		r.readStringRef(1 << (kind - 0x1a))
+		r.readInternedStringRef(1 << (kind - 0x1a))
 		return r.readObject(depth)
 	}
 	return r.readScalar(kind)
 }
 
-// readScalar reads a text or a whole number: all that can also be a name.
+// readScalar reads a string or an integer, the types that can also be a member's name.
 func (r *igbinaryReader) readScalar(kind byte) any {
 	switch kind {
 	case 0x06, 0x08, 0x0a, 0x20:
-		return strconv.FormatUint(r.takeBigEndian(numberSize(kind)), 10)
+		return strconv.FormatUint(r.takeBigEndian(igbinaryOperandBytes(kind)), 10)
 	case 0x07, 0x09, 0x0b, 0x21:
-		return "-" + strconv.FormatUint(r.takeBigEndian(numberSize(kind)), 10)
+		return "-" + strconv.FormatUint(r.takeBigEndian(igbinaryOperandBytes(kind)), 10)
 	case 0x0d:
 		return ""
 	case 0x0e, 0x0f, 0x10:
-		return r.readStringRef(1 << (kind - 0x0e))
+		return r.readInternedStringRef(1 << (kind - 0x0e))
 	case 0x11, 0x12, 0x13:
-		return r.readNewString(1 << (kind - 0x11))
+		return r.readAndInternString(1 << (kind - 0x11))
 	}
-	r.markFailed()
+	r.markDecodingFailed()
 	return nil
 }
 
-func numberSize(kind byte) int {
-	if kind >= 0x20 {
+func igbinaryOperandBytes(typeTag byte) int {
+	if typeTag >= 0x20 {
 		return 8
 	}
-	return 1 << ((kind - 0x06) / 2)
+	return 1 << ((typeTag - 0x06) / 2)
 }
 
-func (r *igbinaryReader) readNewString(size int) string {
-	text := r.takeString(r.takeBigEndian(size))
+func (r *igbinaryReader) readAndInternString(lengthPrefixBytes int) string {
+	text := r.takeString(r.takeBigEndian(lengthPrefixBytes))
 	r.texts = append(r.texts, text)
 	return text
 }
 
-func (r *igbinaryReader) readStringRef(size int) string {
-	n := r.takeBigEndian(size)
+func (r *igbinaryReader) readInternedStringRef(indexBytes int) string {
+	n := r.takeBigEndian(indexBytes)
 	if n >= uint64(len(r.texts)) {
-		r.markFailed()
+		r.markDecodingFailed()
 		return ""
 	}
 	return r.texts[n]
@@ -93,14 +93,14 @@ func (r *igbinaryReader) readStringRef(size int) string {
 
 func (r *igbinaryReader) resolveBackref(n uint64) any {
 	if n >= uint64(len(r.seen)) {
-		r.markFailed()
+		r.markDecodingFailed()
 		return nil
 	}
 	return r.seen[n]
 }
 
-// readPHPReference reads a variable that has several names. Texts and numbers only have a number here; arrays and
-// objects always do.
+// readPHPReference reads a PHP reference (&$x). A scalar gets a back-reference index only when it is wrapped in one;
+// arrays and objects always get one.
 func (r *igbinaryReader) readPHPReference(depth int) any {
 	const plain = "\x00\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10\x11\x12\x13\x20\x21"
 	if len(r.rest) == 0 || strings.IndexByte(plain, r.rest[0]) < 0 {
@@ -113,13 +113,13 @@ func (r *igbinaryReader) readPHPReference(depth int) any {
 	return value
 }
 
-// readObject reads an object's fields; its class has been read.
+// readObject reads an object's fields. The caller has already read its class name.
 func (r *igbinaryReader) readObject(depth int) any {
 	kind := r.takeByte()
 	switch kind {
 	case 0x14, 0x15, 0x16:
 		return r.readFields(kind, depth)
-	case 0x1d, 0x1e, 0x1f: // a class with a format of its own
+	case 0x1d, 0x1e, 0x1f: // an object with custom serialization
 		r.seen = append(r.seen, nil)
 		r.takeString(r.takeBigEndian(1 << (kind - 0x1d)))
 		return UnreadableValue{}
@@ -128,7 +128,7 @@ func (r *igbinaryReader) readObject(depth int) any {
 		r.readScalar(r.takeByte())
 		return nil
 	}
-	r.markFailed()
+	r.markDecodingFailed()
 	return nil
 }
 

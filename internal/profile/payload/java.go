@@ -9,7 +9,7 @@ import (
 // javaReader reads Java's object serialization (Java Object Serialization Specification, chapter 6). The objects that a
 // writeObject method adds become the entries of a map, or else the elements "0", "1" and so on.
 type javaReader struct {
-	*cursor
+	*inputCursor
 	seen []any // by handle
 }
 
@@ -26,16 +26,16 @@ type javaField struct {
 	name string
 }
 
-// Tags of what a writeObject method adds: primitive data, and the end.
+// Stream tags in the output of a writeObject method: short and long blocks of primitive data, and the end marker.
 const javaBlock, javaLongBlock, javaEnd = 0x77, 0x7a, 0x78
 
-func decodeJava(s *cursor) any {
+func decodeJava(s *inputCursor) any {
 	s.expect("\xac\xed\x00\x05")
-	return (&javaReader{cursor: s}).readContent(0)
+	return (&javaReader{inputCursor: s}).readContent(0)
 }
 
 func (r *javaReader) readContent(depth int) any {
-	if !r.countValue(depth) {
+	if !r.enforceDecodingLimits(depth) {
 		return nil
 	}
 	switch kind := r.takeByte(); kind {
@@ -63,7 +63,7 @@ func (r *javaReader) readContent(depth int) any {
 		r.seen[place] = name
 		return name
 	default:
-		r.markFailed()
+		r.markDecodingFailed()
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (r *javaReader) readBackref() any {
 	const firstHandle = 0x7e0000
 	n := int(r.takeBigEndian(4)) - firstHandle
 	if n < 0 || n >= len(r.seen) {
-		r.markFailed()
+		r.markDecodingFailed()
 		return nil
 	}
 	return r.seen[n]
@@ -110,7 +110,7 @@ func (r *javaReader) readNewClassDesc(kind byte, depth int) any {
 		r.assignHandle(class)
 		class.flags = r.takeByte()
 		for range r.takeBigEndian(2) {
-			if !r.countValue(depth) {
+			if !r.enforceDecodingLimits(depth) {
 				return nil
 			}
 			field := javaField{kind: r.takeByte(), name: r.takeString(r.takeBigEndian(2))}
@@ -120,13 +120,13 @@ func (r *javaReader) readNewClassDesc(kind byte, depth int) any {
 			class.fields = append(class.fields, field)
 		}
 	}
-	r.readAnnotation(&object{}, false, depth)
+	r.readWriteObjectData(&object{}, false, depth)
 	class.super = r.readClassDesc(depth)
 	return class
 }
 
-// readAnnotation reads what a class writes after its fields.
-func (r *javaReader) readAnnotation(o *object, isMap bool, depth int) {
+// readWriteObjectData reads what a class writes after its fields.
+func (r *javaReader) readWriteObjectData(o *object, isMap bool, depth int) {
 	for !r.failed && r.peek() != javaEnd {
 		switch {
 		case r.peek() == javaBlock:
@@ -156,7 +156,7 @@ func (r *javaReader) readObject(depth int) any {
 	class := r.readClassDesc(depth)
 	place := r.reserveHandle()
 	if class == nil {
-		r.markFailed()
+		r.markDecodingFailed()
 		return nil
 	}
 	o := &object{}
@@ -171,10 +171,10 @@ func (r *javaReader) readObject(depth int) any {
 	return r.seen[place]
 }
 
-// readFields reads the fields of a class behind those of the classes that it extends.
+// readFields reads an object's fields for class, after first reading those of its superclasses.
 func (r *javaReader) readFields(class *javaClass, o *object, depth int) {
 	const written, serializable, external, blocks = 0x01, 0x02, 0x04, 0x08
-	if class == nil || !r.countValue(depth) {
+	if class == nil || !r.enforceDecodingLimits(depth) {
 		return
 	}
 	r.readFields(class.super, o, depth+1)
@@ -189,9 +189,9 @@ func (r *javaReader) readFields(class *javaClass, o *object, depth int) {
 	}
 	switch {
 	case class.flags&(serializable|written) == serializable|written, class.flags&(external|blocks) == external|blocks:
-		r.readAnnotation(o, class.isMap(), depth)
+		r.readWriteObjectData(o, class.isMap(), depth)
 	case class.flags&external != 0:
-		r.markFailed() // nothing says where it ends
+		r.markDecodingFailed() // nothing says where it ends
 	}
 }
 
@@ -216,7 +216,7 @@ func (r *javaReader) readField(kind byte, depth int) any {
 	case 'D':
 		r.take(8)
 	default:
-		r.markFailed()
+		r.markDecodingFailed()
 	}
 	return nil
 }
@@ -226,7 +226,7 @@ func (r *javaReader) readArray(depth int) any {
 	o := &object{}
 	r.assignHandle(o)
 	if class == nil || len(class.name) < 2 {
-		r.markFailed()
+		r.markDecodingFailed()
 		return nil
 	}
 	count := r.takeBigEndian(4)
@@ -235,7 +235,7 @@ func (r *javaReader) readArray(depth int) any {
 		return o
 	}
 	for range count {
-		if !r.countValue(depth) {
+		if !r.enforceDecodingLimits(depth) {
 			return nil
 		}
 		r.appendElement(o, r.readField(class.name[1], depth))

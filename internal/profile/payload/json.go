@@ -10,22 +10,22 @@ import (
 
 const jsonSpace = " \t\r\n"
 
-// decodeJSON decodes one level. It finds the ends of members itself, because jsontext stops at a depth of 10,000, which
-// a user of the application can exceed.
-func decodeJSON(s *cursor) any {
+// decodeJSON decodes the top level of a JSON value and leaves nested values undecoded. It finds the end of each member
+// itself, because jsontext stops at a nesting depth of 10,000, which user-supplied data can exceed.
+func decodeJSON(s *inputCursor) any {
 	s.rest = strings.Trim(s.rest, jsonSpace)
 	if s.peek() != '{' && s.peek() != '[' {
 		return parseJSONScalar(s.takeRest())
 	}
 	o := &object{}
 	for name, raw := range jsonMembers(s) {
-		s.putLazyMember(o, name, raw, decodeJSON)
+		s.addUndecodedMember(o, name, raw, decodeJSON)
 	}
 	return o
 }
 
-// putLazyMember adds an undecoded member, or an element if name is nil.
-func (r *Reader) putLazyMember(o *object, name any, raw string, decode decoder) {
+// addUndecodedMember adds an undecoded member, or an element if name is nil.
+func (r *Reader) addUndecodedMember(o *object, name any, raw string, decode decoder) {
 	o.nonEmpty = true
 	if name == nil && o.elements < maxIndex {
 		name = strconv.Itoa(int(o.elements))
@@ -37,7 +37,7 @@ func (r *Reader) putLazyMember(o *object, name any, raw string, decode decoder) 
 }
 
 // jsonMembers yields the names and undecoded values of an object, or nil and the elements of an array.
-func jsonMembers(s *cursor) iter.Seq2[any, string] {
+func jsonMembers(s *inputCursor) iter.Seq2[any, string] {
 	return func(yield func(any, string) bool) {
 		end := s.takeByte() + 2 // in ASCII, for both kinds of brackets
 		s.rest = strings.TrimLeft(s.rest, jsonSpace)
@@ -58,8 +58,8 @@ func jsonMembers(s *cursor) iter.Seq2[any, string] {
 	}
 }
 
-// takeRawJSON takes one value of a container without validating it.
-func takeRawJSON(s *cursor) string {
+// takeRawJSON consumes and returns one JSON value inside an object or array, without validating it.
+func takeRawJSON(s *inputCursor) string {
 	depth, quoted := 0, false
 	for i := 0; i < len(s.rest); i++ {
 		switch c := s.rest[i]; {
@@ -76,7 +76,7 @@ func takeRawJSON(s *cursor) string {
 			depth--
 		}
 	}
-	s.markFailed()
+	s.markDecodingFailed()
 	return ""
 }
 
@@ -106,22 +106,22 @@ func integerOrNil(text string) any {
 	return text
 }
 
-// devalueTable is the format of the npm package devalue: an array of values, in which containers hold the indexes of
-// their members. The first value is the root.
-type devalueTable []string
+// devalueFlatArray is the format of the npm package devalue: an array of values, in which containers hold the indexes
+// of their members. The first value is the root.
+type devalueFlatArray []string
 
-func decodeDevalue(s *cursor) any {
+func decodeDevalueJSON(s *inputCursor) any {
 	if !strings.HasPrefix(s.rest, "[") {
 		return UnreadableValue{}
 	}
-	var table devalueTable
+	var table devalueFlatArray
 	for _, raw := range jsonMembers(s) {
 		table = append(table, raw)
 	}
-	return s.runDecoders("0", table.decodeByIndex, table.decodeValue)
+	return s.runDecoders("0", table.decodeIndexReference, table.decodeValue)
 }
 
-func (t devalueTable) decodeByIndex(s *cursor) any {
+func (t devalueFlatArray) decodeIndexReference(s *inputCursor) any {
 	switch i, err := strconv.Atoi(s.takeRest()); {
 	case err != nil || i >= len(t):
 		return UnreadableValue{}
@@ -132,21 +132,21 @@ func (t devalueTable) decodeByIndex(s *cursor) any {
 	}
 }
 
-func (t devalueTable) decodeValue(s *cursor) any {
+func (t devalueFlatArray) decodeValue(s *inputCursor) any {
 	if s.peek() != '{' && s.peek() != '[' {
 		return parseJSONScalar(s.takeRest())
 	}
-	follow := func(s *cursor) any { return s.runDecoders(s.takeRest(), t.decodeByIndex, t.decodeValue) }
+	follow := func(s *inputCursor) any { return s.runDecoders(s.takeRest(), t.decodeIndexReference, t.decodeValue) }
 	o, isMap, i := &object{}, strings.HasPrefix(s.rest, `["Map"`), 0
 	var key any
 	for name, raw := range jsonMembers(s) {
 		switch {
 		case !isMap:
-			s.putLazyMember(o, name, raw, follow)
+			s.addUndecodedMember(o, name, raw, follow)
 		case i%2 == 1:
-			key = s.runDecoders(raw, t.decodeByIndex, decodeJSON)
+			key = s.runDecoders(raw, t.decodeIndexReference, decodeJSON)
 		case i > 0:
-			s.putLazyMember(o, key, raw, follow)
+			s.addUndecodedMember(o, key, raw, follow)
 		}
 		i++
 	}

@@ -7,22 +7,22 @@ import (
 	"strings"
 )
 
-// rubyReader reads Ruby's Marshal 4.8 (ruby/doc/marshal.rdoc). Symbols and other values are numbered apart, in the
-// order in which Ruby's marshal.c makes them; later parts name them by these numbers.
+// rubyReader reads Ruby's Marshal 4.8 format (ruby/doc/marshal.rdoc). Back-references use two separate indexes, one for
+// symbols and one for other values, assigned in the order in which Ruby's marshal.c creates them.
 type rubyReader struct {
-	*cursor
+	*inputCursor
 	symbols []string
 	seen    []any
 }
 
-func decodeRubyMarshal(s *cursor) any {
+func decodeRubyMarshal(s *inputCursor) any {
 	s.expect("\x04\x08")
-	return (&rubyReader{cursor: s}).readValue(0)
+	return (&rubyReader{inputCursor: s}).readValue(0)
 }
 
 // decodeRailsCache reads Marshal, bare or in a cache entry (activesupport/lib/active_support/cache/coder.rb and
 // serializer_with_fallback.rb).
-func decodeRailsCache(s *cursor) any {
+func decodeRailsCache(s *inputCursor) any {
 	rest := func(compressed bool) any {
 		if compressed {
 			return s.runDecoders(s.takeRest(), decodeZlib, decodeRubyMarshal)
@@ -30,13 +30,13 @@ func decodeRailsCache(s *cursor) any {
 		return decodeRubyMarshal(s)
 	}
 	switch {
-	case strings.HasPrefix(s.rest, "\x00\x11"): // 7.1: signature, type, expiry, length of the version, version
+	case strings.HasPrefix(s.rest, "\x00\x11"): // Rails 7.1 format: signature, type, expiry, version length, version
 		s.take(2)
 		kind := s.takeByte()
 		s.take(8)
 		s.take(max(0, int(int32(s.takeLittleEndian(4)))))
 		return rest(kind&0x80 != 0)
-	case s.peek() <= 1: // 7.0: a list that starts with the value
+	case s.peek() <= 1: // Rails 7.0 format: an array whose first element is the value
 		if entry, ok := rest(s.takeByte() == 1).(*object); ok {
 			return entry.get("0")
 		}
@@ -55,7 +55,7 @@ func decodeRailsCache(s *cursor) any {
 }
 
 func (r *rubyReader) readValue(depth int) any {
-	if !r.countValue(depth) {
+	if !r.enforceDecodingLimits(depth) {
 		return nil
 	}
 	kind := r.takeByte()
@@ -77,17 +77,17 @@ func (r *rubyReader) readValue(depth int) any {
 	case 'I':
 		return r.readWithInstanceVars(depth)
 	case 'u':
-		r.skipUserDump(depth)
+		r.skipCustomDumpedObject(depth)
 		return r.registerBackref(UnreadableValue{})
-	case 'C', 'e': // a subclass of a list, map or text; a value with a module
+	case 'C', 'e': // a subclass of Array, Hash or String, or a value extended with a module
 		r.readValue(depth + 1)
 		return r.readValue(depth + 1)
 	}
-	return r.readLinkableValue(kind, depth)
+	return r.readBackrefTarget(kind, depth)
 }
 
-// readLinkableValue reads a value that gets its number before its parts.
-func (r *rubyReader) readLinkableValue(kind byte, depth int) any {
+// readBackrefTarget reads a value that back-references can point to. The value gets its index before its members do.
+func (r *rubyReader) readBackrefTarget(kind byte, depth int) any {
 	switch kind {
 	case '"', 'c', 'm', 'M':
 		return r.registerBackref(r.take(r.readLong()))
@@ -103,7 +103,7 @@ func (r *rubyReader) readLinkableValue(kind byte, depth int) any {
 	case '[':
 		o := &object{}
 		r.registerBackref(o)
-		for range r.readCount() {
+		for range r.readElementCount() {
 			if r.failed {
 				return nil
 			}
@@ -124,7 +124,7 @@ func (r *rubyReader) readLinkableValue(kind byte, depth int) any {
 		r.readValue(depth + 1) // the class
 		r.readPairs(o, depth)
 		return o
-	case 'U', 'd': // an instance that its class makes from a value
+	case 'U', 'd': // an object that its class rebuilds from one dumped value
 		place := len(r.seen)
 		r.registerBackref(nil)
 		r.readValue(depth + 1)
@@ -134,16 +134,16 @@ func (r *rubyReader) readLinkableValue(kind byte, depth int) any {
 		}
 		return value
 	}
-	r.markFailed()
+	r.markDecodingFailed()
 	return nil
 }
 
-// readWithInstanceVars reads a value that has variables, such as a text's encoding. What a class dumped by itself gets
-// its number after its variables.
+// readWithInstanceVars reads a value followed by instance variables, such as a string's encoding. An object with a
+// custom dump format gets its back-reference index after those variables.
 func (r *rubyReader) readWithInstanceVars(depth int) any {
 	if strings.HasPrefix(r.rest, "u") {
 		r.take(1)
-		r.skipUserDump(depth)
+		r.skipCustomDumpedObject(depth)
 		r.readPairs(&object{}, depth)
 		return r.registerBackref(UnreadableValue{})
 	}
@@ -152,13 +152,13 @@ func (r *rubyReader) readWithInstanceVars(depth int) any {
 	return value
 }
 
-func (r *rubyReader) skipUserDump(depth int) {
+func (r *rubyReader) skipCustomDumpedObject(depth int) {
 	r.readValue(depth + 1) // the class
 	r.take(r.readLong())
 }
 
 func (r *rubyReader) readPairs(o *object, depth int) {
-	for range r.readCount() {
+	for range r.readElementCount() {
 		if r.failed {
 			return
 		}
@@ -175,16 +175,16 @@ func (r *rubyReader) registerBackref(value any) any {
 func readBackref[T any](r *rubyReader, table []T) any {
 	n := r.readLong()
 	if n < 0 || n >= len(table) {
-		r.markFailed()
+		r.markDecodingFailed()
 		return nil
 	}
 	return table[n]
 }
 
-func (r *rubyReader) readCount() int { return max(0, r.readLong()) }
+func (r *rubyReader) readElementCount() int { return max(0, r.readLong()) }
 
-// readLong reads a number as marshal.c's r_long does: small ones in the first byte, others in up to four bytes behind
-// it.
+// readLong reads an integer as r_long in Ruby's marshal.c does: small values fit in the first byte, and others follow
+// it in up to four bytes.
 func (r *rubyReader) readLong() int {
 	first := int(int8(r.takeByte()))
 	switch {
@@ -203,7 +203,7 @@ func (r *rubyReader) readLong() int {
 func (r *rubyReader) readBignum() any {
 	const longestID = 32
 	sign := r.takeByte()
-	digits := []byte(r.take(2 * r.readCount()))
+	digits := []byte(r.take(2 * r.readElementCount()))
 	if len(digits) > longestID {
 		return nil
 	}

@@ -2,10 +2,11 @@ package payload
 
 import "strconv"
 
-// decodeMsgpack decodes one level of MessagePack (github.com/msgpack/msgpack, spec.md).
-func decodeMsgpack(s *cursor) any {
+// decodeMsgpack decodes the top level of a MessagePack value and leaves nested values undecoded
+// (github.com/msgpack/msgpack, spec.md).
+func decodeMsgpack(s *inputCursor) any {
 	kind, data, parts := readMsgpackToken(s)
-	number := cursor{rest: data}
+	number := inputCursor{rest: data}
 	switch {
 	case kind <= 0x7f, kind >= 0xe0:
 		return strconv.Itoa(int(int8(kind)))
@@ -26,25 +27,25 @@ func decodeMsgpack(s *cursor) any {
 	return UnreadableValue{}
 }
 
-func decodeMsgpackContainer(s *cursor, parts uint64, isMap bool) any {
+func decodeMsgpackContainer(s *inputCursor, childCount uint64, isMap bool) any {
 	o := &object{}
-	for ; parts > 0 && !s.failed; parts-- {
+	for ; childCount > 0 && !s.failed; childCount-- {
 		var name any
 		if isMap {
-			parts--
+			childCount--
 			name = UnreadableValue{}
 			raw := takeRawMsgpack(s)
-			if _, _, nested := readMsgpackToken(&cursor{rest: raw}); nested == 0 {
+			if _, _, nested := readMsgpackToken(&inputCursor{rest: raw}); nested == 0 {
 				name = s.runDecoders(raw, decodeMsgpack)
 			}
 		}
-		s.putLazyMember(o, name, takeRawMsgpack(s), decodeMsgpack)
+		s.addUndecodedMember(o, name, takeRawMsgpack(s), decodeMsgpack)
 	}
 	return o
 }
 
-// takeRawMsgpack takes one value. It does not recurse, so it has no depth limit.
-func takeRawMsgpack(s *cursor) string {
+// takeRawMsgpack consumes and returns one undecoded MessagePack value. It does not recurse, so it has no depth limit.
+func takeRawMsgpack(s *inputCursor) string {
 	start := s.rest
 	for pending := uint64(1); pending > 0 && !s.failed; pending-- {
 		_, _, parts := readMsgpackToken(s)
@@ -54,13 +55,13 @@ func takeRawMsgpack(s *cursor) string {
 }
 
 // readMsgpackToken takes a scalar with its data, or the header of a container with the number of values that follow.
-func readMsgpackToken(s *cursor) (kind byte, data string, parts uint64) {
+func readMsgpackToken(s *inputCursor) (kind byte, data string, childCount uint64) {
 	switch kind = s.takeByte(); {
 	case kind <= 0x7f, kind >= 0xe0:
 	case kind <= 0x8f:
-		parts = 2 * uint64(kind&0x0f)
+		childCount = 2 * uint64(kind&0x0f)
 	case kind <= 0x9f:
-		parts = uint64(kind & 0x0f)
+		childCount = uint64(kind & 0x0f)
 	case kind <= 0xbf:
 		data = s.take(int(kind & 0x1f))
 	case kind <= 0xc3:
@@ -75,9 +76,9 @@ func readMsgpackToken(s *cursor) (kind byte, data string, parts uint64) {
 	case kind <= 0xdb: // str
 		data = s.takeString(s.takeBigEndian(1 << (kind - 0xd9)))
 	case kind <= 0xdd:
-		parts = s.takeBigEndian(2 << (kind - 0xdc))
+		childCount = s.takeBigEndian(2 << (kind - 0xdc))
 	default:
-		parts = 2 * s.takeBigEndian(2<<(kind-0xde))
+		childCount = 2 * s.takeBigEndian(2<<(kind-0xde))
 	}
-	return kind, data, parts
+	return kind, data, childCount
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
-// Path leads from a value to some of its parts. The empty path leads to the value itself.
+// Path selects members nested inside a decoded value. The empty path selects the value itself.
 type Path []PathStep
 
 // PathStep selects members of a container.
 type PathStep struct {
-	Names    []string // globs, in order of preference
-	Encoding Encoding // if set, the members are strings that hold a serialized value
+	Names    []string      // globs, in order of preference
+	Encoding DecoderChains // if set, the members are strings that hold a serialized value
 }
 
 // ParsePath parses steps separated by dots, as in "user.id|name" or "[warden.user.*.key].0". "." is the empty path.

@@ -5,17 +5,18 @@ import (
 	"strings"
 )
 
-// phpReader reads what PHP's serialize writes. Each value has a number, by which later parts may name it again.
+// phpReader reads the output of PHP's serialize. Values are numbered in order, so that later back-references can point
+// to them.
 type phpReader struct {
-	*cursor
+	*inputCursor
 	seen []any
 }
 
-func decodePHPValue(s *cursor) any { return (&phpReader{cursor: s}).readValue(0) }
+func decodePHPValue(s *inputCursor) any { return (&phpReader{inputCursor: s}).readValue(0) }
 
 // decodePHPSession reads the format of session.serialize_handler=php: each variable's name, a "|", and its value.
-func decodePHPSession(s *cursor) any {
-	p := &phpReader{cursor: s}
+func decodePHPSession(s *inputCursor) any {
+	p := &phpReader{inputCursor: s}
 	variables := &object{}
 	for len(p.rest) > 0 {
 		name := p.takeUntil('|')
@@ -25,7 +26,7 @@ func decodePHPSession(s *cursor) any {
 }
 
 func (p *phpReader) readValue(depth int) any {
-	if !p.countValue(depth) {
+	if !p.enforceDecodingLimits(depth) {
 		return nil
 	}
 	kind := p.takeByte()
@@ -58,12 +59,12 @@ func (p *phpReader) readValue(depth int) any {
 		return p.readFields(depth)
 	case 'C':
 		return p.readCustomObject(depth)
-	case 'R': // the same variable; it has no number of its own
+	case 'R': // a variable reference; unlike 'r', it gets no back-reference index itself
 		return p.readBackref()
 	case 'r': // the same object
 		return p.registerBackref(p.readBackref())
 	}
-	p.markFailed()
+	p.markDecodingFailed()
 	return nil
 }
 
@@ -75,7 +76,7 @@ func (p *phpReader) readCustomObject(depth int) any {
 	p.expect("{")
 	place := len(p.seen)
 	p.registerBackref(UnreadableValue{})
-	inner := phpReader{&cursor{Reader: p.Reader, rest: p.take(length)}, p.seen}
+	inner := phpReader{&inputCursor{Reader: p.Reader, rest: p.take(length)}, p.seen}
 	p.expect("}")
 	if value := inner.readValue(depth + 1); !inner.failed && IsContainer(value) {
 		inner.seen[place] = value
@@ -92,7 +93,7 @@ func (p *phpReader) registerBackref(value any) any {
 func (p *phpReader) readBackref() any {
 	n := p.readInt(';')
 	if n < 1 || n > len(p.seen) {
-		return UnreadableValue{} // a class with its own format may have numbered values
+		return UnreadableValue{} // the target may be inside an object with custom serialization
 	}
 	return p.seen[n-1]
 }
@@ -100,7 +101,7 @@ func (p *phpReader) readBackref() any {
 func (p *phpReader) readInt(delimiter byte) int {
 	n, err := strconv.Atoi(p.takeUntil(delimiter))
 	if err != nil || n < 0 {
-		p.markFailed()
+		p.markDecodingFailed()
 	}
 	return n
 }
@@ -131,7 +132,7 @@ func (p *phpReader) readFields(depth int) any {
 			name = p.readQuotedString()
 			p.expect(";")
 		default:
-			p.markFailed()
+			p.markDecodingFailed()
 		}
 		p.putMember(fields, phpPropertyName(name), p.readValue(depth+1))
 	}

@@ -6,23 +6,23 @@ import (
 	"strconv"
 )
 
-// pickleReader runs the stack machine of Python's pickle, protocols 2 to 5 (CPython, Lib/pickletools.py). A class and
-// what is called to make an instance stay an empty object: nothing is looked up.
+// pickleReader runs the stack machine of Python's pickle, protocols 2 to 5 (CPython, Lib/pickletools.py). Classes and
+// constructor functions are represented by placeholder objects and are never looked up or called.
 type pickleReader struct {
-	*cursor
+	*inputCursor
 	stack []any
 	memo  []any
 }
 
-// stackMark is where a list of arguments begins on the stack.
-type stackMark struct{}
+// pickleStackMark is where a list of arguments begins on the stack.
+type pickleStackMark struct{}
 
-func decodePickle(s *cursor) any {
-	p := &pickleReader{cursor: s}
+func decodePickle(s *inputCursor) any {
+	p := &pickleReader{inputCursor: s}
 	if s.peek() != 0x80 {
-		s.markFailed()
+		s.markDecodingFailed()
 	}
-	for p.countValue(0) {
+	for p.enforceDecodingLimits(0) {
 		op := p.takeByte()
 		if op == '.' {
 			return p.pop()
@@ -39,7 +39,7 @@ func (p *pickleReader) execOpcode(op byte) {
 	case 0x95: // a frame
 		p.take(8)
 	case '(':
-		p.push(stackMark{})
+		p.push(pickleStackMark{})
 	case '0':
 		p.pop()
 	case '1':
@@ -60,7 +60,7 @@ func (p *pickleReader) execOpcode(op byte) {
 		p.pushMemoized(p.takeLittleEndian(4))
 	default:
 		if !p.execScalarOp(op) && !p.execContainerOp(op) && !p.execInstanceOp(op) {
-			p.markFailed()
+			p.markDecodingFailed()
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (p *pickleReader) execScalarOp(op byte) bool {
 	return true
 }
 
-// readLong reads a whole number of any length, least byte first, negative if the highest bit is set.
+// readLong reads a little-endian, two's complement integer of any length.
 func (p *pickleReader) readLong(length uint64) any {
 	const longestID = 32
 	digits := []byte(p.takeString(length))
@@ -158,7 +158,7 @@ func (p *pickleReader) execInstanceOp(op byte) bool {
 		p.takeUntil('\n')
 		p.takeUntil('\n')
 		p.push(&object{nonEmpty: true})
-	case 0x93: // the same, with both names on the stack
+	case 0x93: // a class or function whose module and name are on the stack
 		p.popN(2)
 		p.push(&object{nonEmpty: true})
 	case 'R', 0x81: // callable, arguments
@@ -194,28 +194,28 @@ func (p *pickleReader) putPairs(o *object, pairs []any) {
 
 func (p *pickleReader) push(value any) { p.stack = append(p.stack, value) }
 
-// memoize numbers the top of the stack. Python 3 counts from 0, Python 2 from 1.
-func (p *pickleReader) memoize(n uint64) {
-	if n == 1 && p.memo == nil {
+// memoize stores the top of the stack in the memo at index n. Python 3 counts from 0, Python 2 from 1.
+func (p *pickleReader) memoize(memoIndex uint64) {
+	if memoIndex == 1 && p.memo == nil {
 		p.memo = []any{nil}
 	}
-	if n != uint64(len(p.memo)) {
-		p.markFailed()
+	if memoIndex != uint64(len(p.memo)) {
+		p.markDecodingFailed()
 	}
 	p.memo = append(p.memo, p.top())
 }
 
-func (p *pickleReader) pushMemoized(n uint64) {
-	if n >= uint64(len(p.memo)) {
-		p.markFailed()
+func (p *pickleReader) pushMemoized(memoIndex uint64) {
+	if memoIndex >= uint64(len(p.memo)) {
+		p.markDecodingFailed()
 		return
 	}
-	p.push(p.memo[n])
+	p.push(p.memo[memoIndex])
 }
 
 func (p *pickleReader) top() any {
 	if len(p.stack) == 0 {
-		p.markFailed()
+		p.markDecodingFailed()
 		return nil
 	}
 	return p.stack[len(p.stack)-1]
@@ -229,10 +229,10 @@ func (p *pickleReader) pop() any {
 	return items[0]
 }
 
-// popN returns the n highest values, the highest last. They are void after the next push.
+// popN pops the top n values and returns them with the topmost last. The slice is invalid after the next push.
 func (p *pickleReader) popN(n int) []any {
 	if n > len(p.stack) {
-		p.markFailed()
+		p.markDecodingFailed()
 		return nil
 	}
 	items := p.stack[len(p.stack)-n:]
@@ -240,15 +240,16 @@ func (p *pickleReader) popN(n int) []any {
 	return items
 }
 
-// popToMark returns all values above the last mark and drops the mark. They are void after the next push.
+// popToMark pops and returns all values above the last mark, and drops the mark. The slice is invalid after the next
+// push.
 func (p *pickleReader) popToMark() []any {
 	for i := len(p.stack) - 1; i >= 0; i-- {
-		if p.stack[i] == any(stackMark{}) {
+		if p.stack[i] == any(pickleStackMark{}) {
 			items := p.stack[i+1:]
 			p.stack = p.stack[:i]
 			return items
 		}
 	}
-	p.markFailed()
+	p.markDecodingFailed()
 	return nil
 }

@@ -15,7 +15,8 @@ const (
 	maxInflatedBytes = 8 << 20
 	// maxIndex bounds the elements of a list that a path can select.
 	maxIndex = 100
-	// workPerByte stops values whose back-references would cause more than linear work.
+	// workPerByte is the decoding work allowed per input byte. It keeps back-references from causing more than linear
+	// work.
 	workPerByte = 32
 	minWork     = 4096
 )
@@ -73,7 +74,7 @@ type Reader struct {
 func NewReader(filter *MemberFilter) *Reader { return &Reader{filter: filter, work: minWork} }
 
 // DecodeString decodes a Redis string.
-func (r *Reader) DecodeString(text string, encoding Encoding) any {
+func (r *Reader) DecodeString(text string, encoding DecoderChains) any {
 	r.work += workPerByte * len(text)
 	return r.decode(text, encoding)
 }
@@ -91,8 +92,8 @@ func (r *Reader) DecodeHash(elements iter.Seq[string]) any {
 	return o
 }
 
-// Find returns the values at a path, with [Unreadable] for each branch that cannot be followed. Members that match one
-// glob are ordered by name; of members with the same name, the last counts.
+// Find returns the values at a path, with [UnreadableValue] for each branch that cannot be followed. Members that match
+// one glob are ordered by name; of members with the same name, the last one wins.
 func (r *Reader) Find(value any, path Path) []any {
 	if len(path) == 0 || value == (UnreadableValue{}) {
 		return []any{value}
@@ -104,7 +105,7 @@ func (r *Reader) Find(value any, path Path) []any {
 	var found []any
 	for _, glob := range path[0].Names {
 		for _, m := range r.matchingMembers(o, glob) {
-			// One result decides, so a limit keeps shared containers from multiplying them.
+			// Limit the results, which containers referenced many times could multiply. Callers need only one.
 			if len(found) < maxIndex {
 				found = append(found, r.Find(r.decodeMember(m, path[0].Encoding), path[1:])...)
 			}
@@ -118,7 +119,7 @@ func (r *Reader) Find(value any, path Path) []any {
 
 func (r *Reader) matchingMembers(o *object, glob string) []*member {
 	var all []*member
-	for m := o.last; m != nil && r.chargeWork(1+len(m.name)); m = m.previous {
+	for m := o.last; m != nil && r.spendDecodingBudget(1+len(m.name)); m = m.previous {
 		if matchGlob(glob, m.name) {
 			all = append(all, m)
 		}
@@ -127,7 +128,7 @@ func (r *Reader) matchingMembers(o *object, glob string) []*member {
 	return slices.CompactFunc(all, func(a, b *member) bool { return a.name == b.name })
 }
 
-func (r *Reader) decodeMember(m *member, encoding Encoding) any {
+func (r *Reader) decodeMember(m *member, encoding DecoderChains) any {
 	if decode, ok := m.value.(lazyValue); ok {
 		m.value = decode()
 	}
@@ -144,12 +145,12 @@ func (r *Reader) decodeMember(m *member, encoding Encoding) any {
 	return r.nested[m]
 }
 
-func (r *Reader) chargeWork(work int) bool {
+func (r *Reader) spendDecodingBudget(work int) bool {
 	r.work -= work
 	return r.work >= 0
 }
 
-// putMember sets a member, unless its name is no string or is off all paths.
+// putMember sets a member of o, unless its name is not a string or no path can select it.
 func (r *Reader) putMember(o *object, name, value any) {
 	o.nonEmpty = true
 	if name, ok := name.(string); ok && len(name) <= maxNameBytes && r.filter.allows(name) {

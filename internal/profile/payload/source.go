@@ -2,29 +2,30 @@ package payload
 
 import "strings"
 
-// A source is the unread rest of a value. After the first failure it is empty, and every later read fails, too. So a
-// reader has to look at failed only where it loops.
-type cursor struct {
+// A cursor holds the unread remainder of a serialized value. After the first failure it is empty and every later read
+// also fails, so decoders need to check failed only in loops.
+type inputCursor struct {
 	*Reader
 	rest   string
 	failed bool
 }
 
-func (s *cursor) markFailed() {
+func (s *inputCursor) markDecodingFailed() {
 	s.rest, s.failed = "", true
 }
 
-// countValue counts one more value. It reports whether the reader may go on.
-func (s *cursor) countValue(depth int) bool {
-	if !s.chargeWork(1) || depth > maxDepth {
-		s.markFailed()
+// enforceDecodingLimits charges one value to the decoding work limit and checks the nesting depth. It reports whether
+// decoding may continue.
+func (s *inputCursor) enforceDecodingLimits(depth int) bool {
+	if !s.spendDecodingBudget(1) || depth > maxDepth {
+		s.markDecodingFailed()
 	}
 	return !s.failed
 }
 
-func (s *cursor) take(n int) string {
+func (s *inputCursor) take(n int) string {
 	if n < 0 || n > len(s.rest) {
-		s.markFailed()
+		s.markDecodingFailed()
 		return ""
 	}
 	taken := s.rest[:n]
@@ -32,28 +33,28 @@ func (s *cursor) take(n int) string {
 	return taken
 }
 
-func (s *cursor) takeRest() string { return s.take(len(s.rest)) }
+func (s *inputCursor) takeRest() string { return s.take(len(s.rest)) }
 
 // peek returns the next byte without taking it, or 0 at the end.
-func (s *cursor) peek() byte {
+func (s *inputCursor) peek() byte {
 	if s.rest == "" {
 		return 0
 	}
 	return s.rest[0]
 }
 
-func (s *cursor) takeByte() byte {
+func (s *inputCursor) takeByte() byte {
 	if taken := s.take(1); taken != "" {
 		return taken[0]
 	}
 	return 0
 }
 
-// takeUntil takes the text before the next end, and end itself.
-func (s *cursor) takeUntil(delimiter byte) string {
+// takeUntil returns the text before the next delimiter, and consumes both.
+func (s *inputCursor) takeUntil(delimiter byte) string {
 	i := strings.IndexByte(s.rest, delimiter)
 	if i < 0 {
-		s.markFailed()
+		s.markDecodingFailed()
 		return ""
 	}
 	taken := s.rest[:i]
@@ -61,14 +62,14 @@ func (s *cursor) takeUntil(delimiter byte) string {
 	return taken
 }
 
-func (s *cursor) expect(text string) {
+func (s *inputCursor) expect(text string) {
 	if s.take(len(text)) != text {
-		s.markFailed()
+		s.markDecodingFailed()
 	}
 }
 
-// takeBigEndian and little read an unsigned number of n bytes, at most 8.
-func (s *cursor) takeBigEndian(n int) uint64 {
+// takeBigEndian reads a big-endian unsigned integer of n bytes, at most 8.
+func (s *inputCursor) takeBigEndian(n int) uint64 {
 	var value uint64
 	for _, b := range []byte(s.take(n)) {
 		value = value<<8 | uint64(b)
@@ -76,7 +77,7 @@ func (s *cursor) takeBigEndian(n int) uint64 {
 	return value
 }
 
-func (s *cursor) takeLittleEndian(n int) uint64 {
+func (s *inputCursor) takeLittleEndian(n int) uint64 {
 	var value uint64
 	for i, b := range []byte(s.take(n)) {
 		value |= uint64(b) << (8 * i)
@@ -84,10 +85,10 @@ func (s *cursor) takeLittleEndian(n int) uint64 {
 	return value
 }
 
-// takeString is take for a length from the input.
-func (s *cursor) takeString(length uint64) string {
+// takeString consumes and returns length bytes. length comes from untrusted input and may exceed what is left.
+func (s *inputCursor) takeString(length uint64) string {
 	if length > uint64(len(s.rest)) {
-		s.markFailed()
+		s.markDecodingFailed()
 		return ""
 	}
 	return s.take(int(length))

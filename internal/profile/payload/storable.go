@@ -5,18 +5,18 @@ import "strconv"
 // storableReader reads what Perl's Storable::nfreeze writes (Storable.xs, the SX_ constants). Tied variables, code and
 // regular expressions are not supported.
 type storableReader struct {
-	*cursor
-	seen []any // every value has a number; a container is nil until it is complete
+	*inputCursor
+	seen []any // back-reference targets by index; a container is nil until fully read
 }
 
-func decodeStorable(s *cursor) any {
+func decodeStorable(s *inputCursor) any {
 	s.expect("\x05") // major version 2 in network byte order
 	s.takeByte()
-	return (&storableReader{cursor: s}).readValue(0)
+	return (&storableReader{inputCursor: s}).readValue(0)
 }
 
 func (r *storableReader) readValue(depth int) any {
-	if !r.countValue(depth) {
+	if !r.enforceDecodingLimits(depth) {
 		return nil
 	}
 	kind := r.takeByte()
@@ -25,7 +25,7 @@ func (r *storableReader) readValue(depth int) any {
 		if n := r.takeBigEndian(4); n < uint64(len(r.seen)) {
 			return r.seen[n]
 		}
-		r.markFailed()
+		r.markDecodingFailed()
 		return nil
 	case 17, 18: // BLESS with the name of a class, IX_BLESS with its number
 		n := r.takeBigEndian(1)
@@ -39,12 +39,12 @@ func (r *storableReader) readValue(depth int) any {
 	}
 	number := len(r.seen)
 	r.seen = append(r.seen, nil)
-	value := r.readNewValue(kind, depth+1)
+	value := r.readNonBackrefValue(kind, depth+1)
 	r.seen[number] = value
 	return value
 }
 
-func (r *storableReader) readNewValue(kind byte, depth int) any {
+func (r *storableReader) readNonBackrefValue(kind byte, depth int) any {
 	switch kind {
 	case 1, 24: // LSCALAR, LUTF8STR
 		return r.takeString(r.takeBigEndian(4))
@@ -71,10 +71,10 @@ func (r *storableReader) readNewValue(kind byte, depth int) any {
 	case 25: // FLAG_HASH
 		return r.readHash(1, depth)
 	case 19: // HOOK
-		r.skipHookedObject(depth)
+		r.skipCustomSerializedObject(depth)
 		return UnreadableValue{}
 	}
-	r.markFailed()
+	r.markDecodingFailed()
 	return nil
 }
 
@@ -89,12 +89,12 @@ func (r *storableReader) readHash(flagBytes, depth int) any {
 	return fields
 }
 
-// skipHookedObject skips an instance of a class that has its own format, such as DateTime.
-func (r *storableReader) skipHookedObject(depth int) {
+// skipCustomSerializedObject skips an instance of a class that has its own format, such as DateTime.
+func (r *storableReader) skipCustomSerializedObject(depth int) {
 	const tied, longClass, longText, longList, knownClass, recurse, hasList = 3, 4, 8, 0x10, 0x20, 0x40, 0x80
 	flags := r.takeByte()
 	if flags&tied == tied {
-		r.markFailed()
+		r.markDecodingFailed()
 	}
 	for ; flags&recurse != 0; flags = r.takeByte() {
 		r.readValue(depth)

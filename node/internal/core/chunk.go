@@ -14,19 +14,21 @@ import (
 )
 
 const (
-	chunkOverheadBytes = 80 // of an encoded chunk command without its data
+	chunkOverheadBytes = 80 // size of an encoded chunk command, excluding its data
 	stagingRetryDelay  = 50 * time.Millisecond
 )
 
-// submitLarge is Submit for a command that exceeds a log entry. A node sends one at a time: an entry holds only one
-// chunk, and leaves space for small commands.
-func (c *Core) submitLarge(ctx context.Context, command *fsmpb.Command, size int) (*fsmpb.Result, uint64, error) {
+// submitOversizedCommand is like Submit for a command too large for one log entry, which it sends in chunks. A node
+// sends one such command at a time, so that each entry holds only one chunk and has space left for small commands.
+func (c *Core) submitOversizedCommand(
+	ctx context.Context, command *fsmpb.Command, size int,
+) (*fsmpb.Result, uint64, error) {
 	if size > fsm.MaxCommandBytes {
 		return nil, 0, session.TooLarge("", "the write has %d bytes, at most %d are allowed", size, fsm.MaxCommandBytes)
 	}
-	owner := commandOwner(command)
+	owner := authorizingKeyHash(command)
 	if !c.largeCommands.lock(ctx, string(owner)) {
-		return nil, 0, fsm.ErrStagingBusy()
+		return nil, 0, fsm.ErrCommandChunkBufferBusy()
 	}
 	defer c.largeCommands.unlock()
 	encoded, err := command.MarshalVT()
@@ -34,7 +36,7 @@ func (c *Core) submitLarge(ctx context.Context, command *fsmpb.Command, size int
 		return nil, 0, session.ErrInternal("encode command", err)
 	}
 	for {
-		result, index, err := c.submitChunks(ctx, owner, encoded)
+		result, index, err := c.submitCommandInChunks(ctx, owner, encoded)
 		if !errors.Is(err, fsm.OutdatedStaging) {
 			return result, index, err
 		}
@@ -46,11 +48,11 @@ func (c *Core) submitLarge(ctx context.Context, command *fsmpb.Command, size int
 	}
 }
 
-func (c *Core) submitChunks(ctx context.Context, owner, encoded []byte) (*fsmpb.Result, uint64, error) {
+func (c *Core) submitCommandInChunks(ctx context.Context, owner, encoded []byte) (*fsmpb.Result, uint64, error) {
 	id, step := rand.Uint64(), min(c.config.CommandBytes-chunkOverheadBytes, fsm.MaxChunkBytes)
 	for offset := 0; ctx.Err() == nil; offset += step {
 		end := min(offset+step, len(encoded))
-		result, index, err := c.submitDirect(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Chunk{Chunk: &fsmpb.Chunk{
+		result, index, err := c.submitUnchunked(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Chunk{Chunk: &fsmpb.Chunk{
 			Id: id, Offset: uint32(offset), Total: uint32(len(encoded)), Owner: owner, Data: encoded[offset:end],
 		}}})
 		if end < len(encoded) && session.CodeOf(err) == session.CodeOutcomeUnknown {
@@ -60,11 +62,11 @@ func (c *Core) submitChunks(ctx context.Context, owner, encoded []byte) (*fsmpb.
 			return result, index, err
 		}
 	}
-	return nil, 0, fsm.ErrStagingBusy()
+	return nil, 0, fsm.ErrCommandChunkBufferBusy()
 }
 
-// commandOwner returns the hash of the key that authorizes a command, or nil.
-func commandOwner(c *fsmpb.Command) []byte {
+// authorizingKeyHash returns the hash of the key that authorizes a command, or nil.
+func authorizingKeyHash(c *fsmpb.Command) []byte {
 	m := c.ProtoReflect()
 	kind := m.Get(m.WhichOneof(m.Descriptor().Oneofs().ByName("kind"))).Message().Interface()
 	if authorized, ok := kind.(interface{ GetCaller() *fsmpb.Caller }); ok {
@@ -76,7 +78,7 @@ func commandOwner(c *fsmpb.Command) []byte {
 // fairLock is a mutex that serves owners round-robin, and the callers of one owner in order.
 type fairLock struct {
 	mu    sync.Mutex
-	queue []*lockRequest // sorted by round; the first holds the lock
+	queue []*lockRequest // sorted by round-robin turn; the first request holds the lock
 }
 
 type lockRequest struct {

@@ -41,10 +41,13 @@ func TestFairLock_AlternatesOwnersAndSkipsCancelledCallers(t *testing.T) {
 func TestCommandOwner_IsCallersKeyHash(t *testing.T) {
 	t.Parallel()
 	transact := &fsmpb.Transact{Caller: &fsmpb.Caller{KeyHash: []byte("hash")}}
-	if got := commandOwner(&fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: transact}}); string(got) != "hash" {
+	if got := authorizingKeyHash(&fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: transact}}); string(
+		got) != "hash" {
 		t.Errorf("got owner %q, want the caller's key hash", got)
 	}
-	if got := commandOwner(&fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{}}}); got != nil {
+	if got := authorizingKeyHash(&fsmpb.Command{
+		Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{}},
+	}); got != nil {
 		t.Errorf("got owner %q for a command without a caller", got)
 	}
 }

@@ -44,12 +44,12 @@ func (c *Core) Collectors() []prometheus.Collector { return c.touches.metrics }
 
 // WithTimeout bounds a request by the request timeout, and records its arrival time.
 func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return WithLazyTimeout(session.WithArrivalTracking(ctx), c.config.RequestTimeout)
+	return WithLazyTimeout(session.WithSupersededKeyCache(ctx), c.config.RequestTimeout)
 }
 
-// CheckClusterOpen returns an error unless the cluster is open.
-func (c *Core) CheckClusterOpen() error {
-	if c.fsm.Phase() == fsm.PhaseOpen {
+// CheckNotMigrating returns an error unless the cluster is open.
+func (c *Core) CheckNotMigrating() error {
+	if c.fsm.MigrationPhase() == fsm.PhaseOpen {
 		return nil
 	}
 	if m := c.fsm.MigrationStatus(); m.Phase != fsm.PhaseOpen {

@@ -56,12 +56,12 @@ func (c *Core) CheckLogAvailable() error {
 // index. The command may have up to fsm.MaxCommandBytes.
 func (c *Core) Submit(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	if size := command.SizeVT(); size > c.config.CommandBytes {
-		return c.submitLarge(ctx, command, size)
+		return c.submitOversizedCommand(ctx, command, size)
 	}
-	return c.submitDirect(ctx, command)
+	return c.submitUnchunked(ctx, command)
 }
 
-func (c *Core) submitDirect(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+func (c *Core) submitUnchunked(ctx context.Context, command *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := c.log.Submit(ctx, command)
 	if err == nil {
 		err = fsm.ResultError(result)

@@ -12,24 +12,25 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// MinIndexFreshness is the maximum staleness of a min_index read. Such reads guarantee G3 and the upper bound of G4,
-// which allows one second in total.
+// MinIndexFreshness is the maximum staleness of a min_index read. Such reads must honor logouts and expiry (G3 and G4
+// in docs/guarantees.md), and expiry may be at most one second late in total.
 const MinIndexFreshness = 800 * time.Millisecond
 
 // FreshnessPoll is how often a min_index read rechecks the staleness.
 const FreshnessPoll = 25 * time.Millisecond
 
-// AwaitRead waits until this node may serve the call at the consistency that it requests. It fails during a migration.
-func (c *Core) AwaitRead(ctx context.Context, call session.Call) (ReadPoint, error) {
-	point, err := c.AwaitMigrationRead(ctx, call)
+// AwaitReadConsistency waits until this node may serve the call at the consistency that it requests. It fails during a
+// migration.
+func (c *Core) AwaitReadConsistency(ctx context.Context, call session.Call) (ReadPoint, error) {
+	point, err := c.AwaitReadAllowingMigration(ctx, call)
 	if err == nil {
-		err = c.CheckClusterOpen()
+		err = c.CheckNotMigrating()
 	}
 	return point, err
 }
 
-// AwaitMigrationRead is Read for the requests that are also served during a migration.
-func (c *Core) AwaitMigrationRead(ctx context.Context, call session.Call) (ReadPoint, error) {
+// AwaitReadAllowingMigration is like AwaitReadConsistency, but also succeeds during a migration.
+func (c *Core) AwaitReadAllowingMigration(ctx context.Context, call session.Call) (ReadPoint, error) {
 	if err := c.CheckLogAvailable(); err != nil {
 		return ReadPoint{}, err
 	}
@@ -73,14 +74,15 @@ func (c *Core) LocalReadPoint() (ReadPoint, error) {
 	return ReadPoint{Index: c.log.AppliedIndex(), Age: age}, nil
 }
 
-// readMinIndex waits until an index of this history is applied and the node's data is fresh.
+// readMinIndex waits until this node has applied the log index in token and its data is fresh enough (see
+// MinIndexFreshness).
 func (c *Core) readMinIndex(ctx context.Context, token session.LogPosition) (ReadPoint, error) {
 	index, err := c.parseIndexToken(token)
 	if err != nil {
 		return ReadPoint{}, err
 	}
 	if err := c.log.WaitApplied(ctx, index); err != nil {
-		return ReadPoint{}, errIndexTimeout()
+		return ReadPoint{}, errMinIndexTimeout()
 	}
 	for {
 		if age, known := c.log.Staleness(); known && age <= MinIndexFreshness && !c.isExpiryLagging() {
@@ -89,7 +91,7 @@ func (c *Core) readMinIndex(ctx context.Context, token session.LogPosition) (Rea
 		select {
 		case <-time.After(FreshnessPoll):
 		case <-ctx.Done():
-			return ReadPoint{}, errIndexTimeout()
+			return ReadPoint{}, errMinIndexTimeout()
 		}
 	}
 }
@@ -106,16 +108,17 @@ func (c *Core) isExpiryLagging() bool {
 	return found && deadline <= limit
 }
 
-func errIndexTimeout() *session.Error {
+func errMinIndexTimeout() *session.Error {
 	return &session.Error{
 		Code: session.CodeIndexTimeout, Field: "min_index", RetryAfter: session.ElectionRetryAfter,
 		Message: "this node did not reach that index within the request timeout; retry on another node or omit min_index",
 	}
 }
 
-// HistoryID identifies the current history: the cluster and its number of restores. It changes when indexes restart.
-func (c *Core) HistoryID() string {
-	number, log := c.fsm.HistoryNumber(), c.log.ID()
+// LogHistoryID identifies the current sequence of log indexes, by the cluster and its number of restores. It changes
+// when indexes restart.
+func (c *Core) LogHistoryID() string {
+	number, log := c.fsm.RestoreGeneration(), c.log.ID()
 	if known := c.historyName.Load(); known != nil && known.number == number && known.log == log {
 		return known.name
 	}
@@ -127,17 +130,17 @@ func (c *Core) HistoryID() string {
 	return name
 }
 
-// historyIDCache caches the name of a history, which every response carries.
+// historyIDCache caches the result of LogHistoryID, which every response carries.
 type historyIDCache struct {
 	number uint64
 	log    string // the log's id
 	name   string
 }
 
-// encodeIndexToken returns the token for an index of the current history. It caches the last one, because all responses
-// between two writes share it.
+// encodeIndexToken encodes a log index and the current LogHistoryID as a token for clients. It caches the last token,
+// because all responses between two writes share it.
 func (c *Core) encodeIndexToken(index uint64) session.LogPosition {
-	history := c.HistoryID()
+	history := c.LogHistoryID()
 	if last := c.lastToken.Load(); last != nil && last.index == index && last.history == history {
 		return last.token
 	}
@@ -158,7 +161,7 @@ func (c *Core) parseIndexToken(token session.LogPosition) (uint64, error) {
 	if !found || err != nil {
 		return 0, session.Invalid("min_index", "must be the value of a Hydrastore-Index header")
 	}
-	if history != c.HistoryID() {
+	if history != c.LogHistoryID() {
 		return 0, &session.Error{
 			Code: session.CodeHistoryMismatch, Field: "min_index",
 			Message: "that index belongs to another cluster or predates a restore",
@@ -167,16 +170,16 @@ func (c *Core) parseIndexToken(token session.LogPosition) (uint64, error) {
 	return index, nil
 }
 
-// ReadMeta returns the response metadata of a read.
-func (c *Core) ReadMeta(call session.Call, p ReadPoint) session.Meta {
-	m := session.Meta{Index: c.encodeIndexToken(p.Index), Age: -1}
+// ResponseMetaForRead returns the response metadata of a read.
+func (c *Core) ResponseMetaForRead(call session.Call, p ReadPoint) session.ResponseMeta {
+	m := session.ResponseMeta{Index: c.encodeIndexToken(p.Index), Age: -1}
 	if call.Consistency == session.Local || call.MinIndex != "" {
 		m.Age = p.Age
 	}
 	return m
 }
 
-// WriteMeta returns the response metadata of a write.
-func (c *Core) WriteMeta(index uint64) session.Meta {
-	return session.Meta{Index: c.encodeIndexToken(index), Age: -1}
+// ResponseMetaForWrite returns the response metadata of a write.
+func (c *Core) ResponseMetaForWrite(index uint64) session.ResponseMeta {
+	return session.ResponseMeta{Index: c.encodeIndexToken(index), Age: -1}
 }

@@ -27,7 +27,7 @@ const minTouchMargin = 10 * time.Second
 // recorded use or activity + timeout + window. So a use within the window needs no write: a session never expires
 // early, and at most one window late. A later use must be written, but the response waits for that only if a timer is
 // running out.
-func RequiredTouchMode(r fsm.Record, nowMS int64, tickle bool) TouchMode {
+func RequiredTouchMode(r fsm.SessionRecord, nowMS int64, tickle bool) TouchMode {
 	recorded := r.LastActivityMS // never later than the last use
 	timed := r.IdleMS != 0 || r.InactivityMS != 0
 	if tickle {

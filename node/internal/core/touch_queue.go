@@ -100,7 +100,7 @@ func (c *Core) FlushTouches(ctx context.Context) error {
 	touches := slices.Collect(maps.Values(q.pending))
 	q.mu.Unlock()
 	for batch := range slices.Chunk(touches, fsm.MaxBatchTouches) {
-		if c.fsm.Phase() != fsm.PhaseOpen {
+		if c.fsm.MigrationPhase() != fsm.PhaseOpen {
 			return nil
 		}
 		if ctx.Err() != nil {

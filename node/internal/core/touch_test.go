@@ -9,28 +9,32 @@ import (
 
 func TestTouchModeOf(t *testing.T) {
 	t.Parallel()
-	used := fsm.Record{LastUseMS: 1000, LastActivityMS: 1000, IdleMS: 3200, WindowMS: 100}
-	written := fsm.Record{LastUseMS: 1000, LastActivityMS: 1000, IdleMS: 3200}
-	tickled := fsm.Record{LastUseMS: 5000, LastActivityMS: 1000, IdleMS: 3200, InactivityMS: 9000, WindowMS: 100}
+	used := fsm.SessionRecord{LastUseMS: 1000, LastActivityMS: 1000, IdleMS: 3200, WindowMS: 100}
+	written := fsm.SessionRecord{LastUseMS: 1000, LastActivityMS: 1000, IdleMS: 3200}
+	tickled := fsm.SessionRecord{LastUseMS: 5000, LastActivityMS: 1000, IdleMS: 3200, InactivityMS: 9000, WindowMS: 100}
 	quiet := tickled
 	quiet.IdleMS = 0
 	deaf := tickled
 	deaf.NoTickle = true
 	off := tickled
 	off.InactivityMS = 0
-	long := fsm.Record{LastUseMS: 1000, LastActivityMS: 1000, IdleMS: 60_000, WindowMS: 100}
+	long := fsm.SessionRecord{LastUseMS: 1000, LastActivityMS: 1000, IdleMS: 60_000, WindowMS: 100}
 	exact := long
 	exact.WindowMS = 0
 	brief := long
 	brief.IdleMS = 12_000
 	wide := long
 	wide.WindowMS = 50_000
-	inactive := fsm.Record{LastUseMS: 40_000, LastActivityMS: 1000, IdleMS: 60_000, InactivityMS: 90_000, WindowMS: 100}
-	still := fsm.Record{LastUseMS: 1000, LastActivityMS: 1000}
-	permanent := fsm.Record{LastUseMS: 1000, LastActivityMS: 1000, WindowMS: 90_000, Permanent: true, NoTickle: true}
+	inactive := fsm.SessionRecord{
+		LastUseMS: 40_000, LastActivityMS: 1000, IdleMS: 60_000, InactivityMS: 90_000, WindowMS: 100,
+	}
+	still := fsm.SessionRecord{LastUseMS: 1000, LastActivityMS: 1000}
+	permanent := fsm.SessionRecord{
+		LastUseMS: 1000, LastActivityMS: 1000, WindowMS: 90_000, Permanent: true, NoTickle: true,
+	}
 	for _, c := range []struct {
 		name   string
-		r      fsm.Record
+		r      fsm.SessionRecord
 		now    int64
 		tickle bool
 		want   any

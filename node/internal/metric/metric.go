@@ -52,7 +52,7 @@ func (CollectorFunc) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (f CollectorFunc) Collect(out chan<- prometheus.Metric) { f(out) }
 
-// SampleWriter receives the samples of a Func. Its methods take labels as alternating names and values.
+// SampleWriter receives the samples of a CollectorFunc. Its methods take labels as alternating names and values.
 type SampleWriter chan<- prometheus.Metric
 
 // Gauge reports one sample of a gauge.

@@ -20,7 +20,7 @@ import (
 
 const (
 	maxAttempts    = 6
-	initialBackoff = 25 * time.Millisecond // maximum before the second attempt; doubles each time
+	initialBackoff = 25 * time.Millisecond // maximum delay before the second attempt; doubles with each retry
 )
 
 // retryPolicy returns the retry policy: exponential backoff with full jitter, so that throttled callers do not retry
@@ -40,7 +40,7 @@ func (s *Store) writeWithRetry(
 	try func(context.Context) error,
 	done func(context.Context) (bool, error),
 ) error {
-	if err := s.checkUsable(ctx); err != nil {
+	if err := s.checkContextAndClockSkew(ctx); err != nil {
 		return err
 	}
 	return retryPolicy().Write(ctx, func() error {
@@ -80,7 +80,7 @@ func (s *Store) sendOnce(ctx context.Context, request func(context.Context) erro
 	return wrote.Load(), err
 }
 
-// classifyError converts the error of a request to a Fault.
+// classifyError converts the error of a DynamoDB request to an attempt.StoreError.
 func classifyError(err error, sent bool) *attempt.StoreError {
 	var coded *session.Error
 	if errors.As(err, &coded) {

@@ -31,5 +31,6 @@ func (c *clockSkewMonitor) observe(sent, received time.Time, date string) {
 	}
 }
 
-// skew returns the minimum by which DynamoDB's clock is ahead (negative: behind), or 0 if it may be within MaxSkew.
+// skew returns a lower bound on how far DynamoDB's clock is ahead of the local one (negative: behind), or 0 if the
+// difference may be within MaxSkew.
 func (c *clockSkewMonitor) skew() time.Duration { return time.Duration(c.offset.Load()) }

@@ -32,7 +32,7 @@ const (
 type Config struct {
 	Table   string
 	Region  string // "" = from the environment or the profile
-	Profile string // of the shared files; "" = the default
+	Profile string // profile in the AWS shared configuration files; "" = the default
 	// AccessKey and SecretKey must be set together. SecretKey is a secret.
 	AccessKey, SecretKey string
 	// Endpoint is the URL of a DynamoDB-compatible server; "" = the region's endpoint.
@@ -117,7 +117,7 @@ func (c Config) newClient(
 	if built, ok := loaded.HTTPClient.(*awshttp.BuildableClient); ok {
 		transport = built.GetTransport()
 	}
-	watched := dateCheckingClient{clock: clock, client: &http.Client{
+	watched := clockSkewHTTPClient{clock: clock, client: &http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
@@ -129,14 +129,14 @@ func (c Config) newClient(
 	}), transport.CloseIdleConnections, nil
 }
 
-// dateCheckingClient passes the Date header of every response to the clockSkewMonitor.
-type dateCheckingClient struct {
+// clockSkewHTTPClient passes the Date header of every response to the clockSkewMonitor.
+type clockSkewHTTPClient struct {
 	client *http.Client
 	clock  *clockSkewMonitor
 }
 
 // Do implements the SDK's HTTP client.
-func (w dateCheckingClient) Do(r *http.Request) (*http.Response, error) {
+func (w clockSkewHTTPClient) Do(r *http.Request) (*http.Response, error) {
 	sent := time.Now()
 	response, err := w.client.Do(r)
 	if err == nil {

@@ -17,7 +17,7 @@ func (s *Store) Ready() error {
 	if e := s.health.state.Load(); e != nil {
 		return e
 	}
-	return s.checkUsable(context.Background())
+	return s.checkContextAndClockSkew(context.Background())
 }
 
 func (s *Store) watchHealth(ctx context.Context) {
@@ -37,7 +37,7 @@ func (s *Store) watchHealth(ctx context.Context) {
 func (s *Store) checkHealth(ctx context.Context) {
 	_, err := s.getOne(ctx, "health")
 	if err == nil && s.clock.skew() != 0 {
-		err = s.checkUsable(ctx)
+		err = s.checkContextAndClockSkew(ctx)
 	}
 	before := s.health.state.Load()
 	var e *session.Error

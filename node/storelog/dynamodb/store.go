@@ -89,7 +89,7 @@ func newVersion() string {
 // Get implements storelog.Store. DynamoDB has no precise clock to read, so it returns the local time, provided that is
 // within MaxSkew.
 func (s *Store) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
-	if err := s.checkUsable(ctx); err != nil {
+	if err := s.checkContextAndClockSkew(ctx); err != nil {
 		return nil, time.Time{}, err
 	}
 	records, errs := make([]storelog.Record, len(names)), make([]error, len(names))
@@ -108,7 +108,7 @@ func (s *Store) Get(ctx context.Context, names ...string) ([]storelog.Record, ti
 			return nil, time.Time{}, err
 		}
 	}
-	return records, time.Now(), s.checkUsable(ctx)
+	return records, time.Now(), s.checkContextAndClockSkew(ctx)
 }
 
 func (s *Store) getOne(ctx context.Context, name string) (storelog.Record, error) {
@@ -191,7 +191,7 @@ func (s *Store) Delete(ctx context.Context, name, expectedVersion string) error 
 
 // Scan implements storelog.Store. It reads limit items of any kind, so a page may have fewer records.
 func (s *Store) Scan(ctx context.Context, after string, limit int) (page []storelog.Record, next string, err error) {
-	if err := s.checkUsable(ctx); err != nil {
+	if err := s.checkContextAndClockSkew(ctx); err != nil {
 		return nil, "", err
 	}
 	in := &dynamodb.ScanInput{
@@ -224,8 +224,8 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 	return page, next, err
 }
 
-// checkUsable returns an error if ctx is done or the local clock is skewed.
-func (s *Store) checkUsable(ctx context.Context) error {
+// checkContextAndClockSkew returns an error if ctx is done or the local clock is skewed.
+func (s *Store) checkContextAndClockSkew(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return (&attempt.StoreError{
 			Code: session.CodeUnavailable, Message: "the request has ended", Cause: err,

@@ -29,8 +29,8 @@ func retryPolicy() attempt.RetryPolicy {
 	}
 }
 
-// runWriteScript runs a script that returns replyDone or replyChanged, after the commands that before queues. It
-// retries if the outcome is unknown; the scripts recognize their own earlier writes.
+// runWriteScript runs a Lua script that returns replyDone or replyChanged. The function before queues commands to run
+// ahead of it. It retries if the outcome is unknown; the scripts recognize their own earlier writes.
 func (s *Store) runWriteScript(
 	ctx context.Context,
 	program luaScript,
@@ -61,13 +61,13 @@ func (s *Store) evalScript(
 	before func(goredis.Pipeliner),
 	args []any,
 ) (int64, error) {
-	reply, err := s.sendAndWait(
+	reply, err := s.sendAndWaitForReplicas(
 		ctx,
 		before,
 		func(pipe goredis.Pipeliner) *goredis.Cmd { return pipe.EvalSha(ctx, program.hash, keys, args...) },
 	)
 	if goredis.HasErrorPrefix(err, "NOSCRIPT") {
-		reply, err = s.sendAndWait(
+		reply, err = s.sendAndWaitForReplicas(
 			ctx,
 			before,
 			func(pipe goredis.Pipeliner) *goredis.Cmd { return pipe.Eval(ctx, program.text, keys, args...) },
@@ -76,8 +76,9 @@ func (s *Store) evalScript(
 	return reply, err
 }
 
-// sendAndWait waits for the replicas after any reply, because the caller also acts on replyChanged.
-func (s *Store) sendAndWait(
+// sendAndWaitForReplicas runs a write script and then waits for the Redis replicas. It waits even if the script changed
+// nothing, because the caller also acts on replyChanged.
+func (s *Store) sendAndWaitForReplicas(
 	ctx context.Context,
 	before func(goredis.Pipeliner),
 	eval func(goredis.Pipeliner) *goredis.Cmd,
@@ -97,7 +98,7 @@ func (s *Store) sendAndWait(
 	return reply, err
 }
 
-// classifyError converts a Redis or network error to a Fault.
+// classifyError converts a Redis or network error to an attempt.StoreError.
 func classifyError(err error) *attempt.StoreError {
 	var dial *dialError
 	var reply goredis.Error

@@ -24,7 +24,7 @@ type serverHealth struct {
 	warned       map[string]bool
 }
 
-func (h *serverHealth) unsafeError() error {
+func (h *serverHealth) unsafeConfigError() error {
 	if e := h.unsafeReason.Load(); e != nil {
 		return e
 	}
@@ -33,7 +33,7 @@ func (h *serverHealth) unsafeError() error {
 
 // Ready implements storelog.Store.
 func (s *Store) Ready() error {
-	if err := s.health.unsafeError(); err != nil {
+	if err := s.health.unsafeConfigError(); err != nil {
 		return err
 	}
 	if e := s.health.state.Load(); e != nil {
@@ -61,9 +61,9 @@ func (s *Store) watchHealth(ctx context.Context) {
 func (s *Store) checkHealth(ctx context.Context) {
 	h := &s.health
 	err := s.ping(ctx)
-	// Probe an unsafe server every time: it may be fixed and restarted between two checks.
+	// Recheck a server with unsafe settings every time: it may be fixed and restarted between two checks.
 	if err == nil && (h.unsafeReason.Load() != nil || time.Since(h.lastProbe) > probeInterval) {
-		if err = s.probeCapabilities(ctx); err != nil && classifyError(err).Code == session.CodeOverloaded {
+		if err = s.probeServerCapabilities(ctx); err != nil && classifyError(err).Code == session.CodeOverloaded {
 			s.config.Logger.Warn("Redis is not accepting new records", "err", err)
 			err = nil // existing records are still readable
 		}
@@ -90,21 +90,21 @@ func (s *Store) checkHealth(ctx context.Context) {
 
 // ping checks that the log's server responds and has enough replicas.
 func (s *Store) ping(ctx context.Context) error {
-	return s.runPipeline(ctx, func(pipe goredis.Pipeliner) { s.appendTime(ctx, pipe) })
+	return s.runPipeline(ctx, func(pipe goredis.Pipeliner) { s.queueTimeCommand(ctx, pipe) })
 }
 
-// probeCapabilities checks that a server supports the store's scripts, writes and permissions, and that it does not
-// evict keys.
-func (s *Store) probeCapabilities(ctx context.Context) error {
+// probeServerCapabilities checks that a server supports the store's scripts, writes and permissions, and that it does
+// not evict keys.
+func (s *Store) probeServerCapabilities(ctx context.Context) error {
 	err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
-		pipe.Eval(ctx, probeScript, []string{s.indexKey() + "try"})
+		pipe.Eval(ctx, probeScript, []string{s.recordNameSetKey() + "try"})
 	})
 	if err != nil {
 		return fmt.Errorf("try to write and delete: %w", err)
 	}
 	server := goredis.Cmdable(s.client)
 	if cluster, ok := s.client.(*goredis.ClusterClient); ok {
-		if server, err = cluster.MasterForKey(ctx, s.indexKey()); err != nil {
+		if server, err = cluster.MasterForKey(ctx, s.recordNameSetKey()); err != nil {
 			return err
 		}
 	}

@@ -9,20 +9,20 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// runPipeline sends the commands that add queues over one connection. If it returns nil, each command has its own reply
-// or error, and Config.WaitReplicas replicas have all data that the pipeline read or wrote.
+// runPipeline calls add to queue commands and sends them over one connection. If it returns nil, each command has its
+// own reply or error, and Config.WaitReplicas replicas have all data that the pipeline read or wrote.
 func (s *Store) runPipeline(ctx context.Context, add func(goredis.Pipeliner)) error {
 	pipe := s.client.Pipeline()
 	cluster, isCluster := s.client.(*goredis.ClusterClient)
 	if isCluster && s.config.WaitReplicas > 0 { // WAIT covers only its own connection's writes
-		master, err := cluster.MasterForKey(ctx, s.indexKey())
+		master, err := cluster.MasterForKey(ctx, s.recordNameSetKey())
 		if err != nil {
 			return &dialError{err}
 		}
 		pipe = master.Pipeline()
 	}
 	add(pipe)
-	replicated := s.appendWait(ctx, pipe)
+	replicated := s.queueWaitCommand(ctx, pipe)
 	err := execPipeline(ctx, pipe)
 	if err == nil {
 		err = replicated()
@@ -33,15 +33,15 @@ func (s *Store) runPipeline(ctx context.Context, add func(goredis.Pipeliner)) er
 	return err
 }
 
-// appendWait appends WAIT, which blocks until the replicas have all data that the pipeline read or wrote. It first
-// writes a dummy key, because WAIT covers only the connection's own writes. Call the returned function after the
+// queueWaitCommand appends WAIT, which blocks until the replicas have all data that the pipeline read or wrote. It
+// first writes a dummy key, because WAIT covers only the connection's own writes. Call the returned function after the
 // pipeline has run.
-func (s *Store) appendWait(ctx context.Context, pipe goredis.Pipeliner) func() error {
+func (s *Store) queueWaitCommand(ctx context.Context, pipe goredis.Pipeliner) func() error {
 	want := int64(s.config.WaitReplicas)
 	if want == 0 {
 		return func() error { return nil }
 	}
-	written := pipe.Eval(ctx, waitScript, []string{s.indexKey() + "wait"}, waitKeyTTL.Milliseconds())
+	written := pipe.Eval(ctx, waitScript, []string{s.recordNameSetKey() + "wait"}, waitKeyTTL.Milliseconds())
 	waited := pipe.Do(ctx, "wait", want, s.config.Timeout.Milliseconds())
 	return func() error {
 		if err := written.Err(); err != nil {
@@ -55,7 +55,7 @@ func (s *Store) appendWait(ctx context.Context, pipe goredis.Pipeliner) func() e
 	}
 }
 
-// waitKeyTTL is the TTL of the wait key. Each use resets it.
+// waitKeyTTL is the TTL of the dummy key that is written before each WAIT. Each write resets it.
 const waitKeyTTL = 7 * 24 * time.Hour
 
 // execPipeline runs a pipeline. If it returns nil, each command has its own reply or error; without a connection they

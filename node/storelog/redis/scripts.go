@@ -22,7 +22,8 @@ const (
 	replyDone    = 1
 )
 
-// putScript: KEYS a record; ARGV its expected version or "", the new version, the value.
+// putScript writes a record if it has the expected version. KEYS: the record. ARGV: the expected version or "", the new
+// version, the value.
 const putScript = `
 local have = redis.call('GETRANGE', KEYS[1], 0, 21)
 if have == ARGV[2] then return 1 end
@@ -30,14 +31,15 @@ if have ~= ARGV[1] then return 0 end
 redis.call('SET', KEYS[1], ARGV[2] .. ARGV[3])
 return 1`
 
-// deleteScript: KEYS a record, the index; ARGV the record's expected version, its name.
+// deleteScript deletes a record if it has the expected version. KEYS: the record, the set of record names. ARGV: the
+// expected version, the record's name.
 const deleteScript = `
 if redis.call('GETRANGE', KEYS[1], 0, 21) ~= ARGV[1] then return 0 end
 redis.call('DEL', KEYS[1])
 redis.call('ZREM', KEYS[2], ARGV[2])
 return 1`
 
-// probeScript runs every command that the store needs and leaves no data: KEYS an otherwise unused key.
+// probeScript runs every command that the store needs and leaves no data behind. KEYS: an otherwise unused key.
 const probeScript = `
 redis.call('SET', KEYS[1], '')
 redis.call('GETRANGE', KEYS[1], 0, 21)
@@ -47,14 +49,16 @@ redis.call('ZRANGEBYLEX', KEYS[1], '-', '+')
 redis.call('ZREM', KEYS[1], '')
 return 1`
 
-// waitScript: KEYS the wait key; ARGV its TTL in ms. It always writes, even on a full Redis if the key exists. The
-// write goes only to replicas, so it does not wait for the master's append-only file.
+// waitScript writes the dummy key that precedes WAIT. KEYS: that key. ARGV: its TTL in ms. It always writes, even on a
+// full Redis if the key exists. The write is propagated only to replicas, so it does not wait for the master's
+// append-only file.
 const waitScript = `
 redis.set_repl(redis.REPL_REPLICA)
 if redis.call('PEXPIRE', KEYS[1], ARGV[1]) == 0 then redis.call('SET', KEYS[1], '', 'PX', ARGV[1]) end
 return 1`
 
-// clockScript: KEYS the index. A bare TIME has no key to route it to the log's server in a cluster.
+// clockScript returns the Redis server's time. KEYS: the set of record names, only to route the script to the log's
+// server in a Redis Cluster; a bare TIME has no key.
 const clockScript = `return redis.call('TIME')`
 
 // luaScript is a Lua script. Redis caches it by its hash until it restarts.

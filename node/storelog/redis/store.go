@@ -56,10 +56,10 @@ func (s *Store) Close() error {
 	return s.closeErr
 }
 
-// indexKey returns the key of the set of record names. It is also the prefix of the records' keys.
-func (s *Store) indexKey() string { return s.config.Prefix + ":{log}" }
+// recordNameSetKey returns the key of the set of record names. It is also the prefix of the records' keys.
+func (s *Store) recordNameSetKey() string { return s.config.Prefix + ":{log}" }
 
-func (s *Store) recordKey(name string) string { return s.indexKey() + ":" + name }
+func (s *Store) recordKey(name string) string { return s.recordNameSetKey() + ":" + name }
 
 // Get implements storelog.Store.
 func (s *Store) Get(ctx context.Context, names ...string) (records []storelog.Record, now time.Time, err error) {
@@ -79,7 +79,7 @@ func (s *Store) get(ctx context.Context, names []string) ([]storelog.Record, tim
 	var clock func() (time.Time, error)
 	values := make([]*goredis.StringCmd, len(names))
 	err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
-		clock = s.appendTime(ctx, pipe)
+		clock = s.queueTimeCommand(ctx, pipe)
 		for i, name := range names {
 			values[i] = pipe.Get(ctx, s.recordKey(name))
 		}
@@ -110,12 +110,12 @@ func recordFromReply(name string, value *goredis.StringCmd) (storelog.Record, er
 	return storelog.Record{Name: name, Version: text[:versionBytes], Value: []byte(text[versionBytes:])}, nil
 }
 
-// appendTime appends a request for the server's time. Call the returned function after the pipeline has run.
-func (s *Store) appendTime(ctx context.Context, pipe goredis.Pipeliner) func() (time.Time, error) {
+// queueTimeCommand appends a request for the server's time. Call the returned function after the pipeline has run.
+func (s *Store) queueTimeCommand(ctx context.Context, pipe goredis.Pipeliner) func() (time.Time, error) {
 	if len(s.config.Cluster) == 0 {
 		return pipe.Time(ctx).Result
 	}
-	cmd := pipe.Eval(ctx, clockScript, []string{s.indexKey()})
+	cmd := pipe.Eval(ctx, clockScript, []string{s.recordNameSetKey()})
 	return func() (time.Time, error) {
 		parts, err := cmd.Int64Slice()
 		if err != nil || len(parts) != 2 {
@@ -130,7 +130,7 @@ func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVers
 	version := newVersion()
 	add := func(goredis.Pipeliner) {}
 	if expectedVersion == "" {
-		add = func(pipe goredis.Pipeliner) { pipe.ZAdd(ctx, s.indexKey(), goredis.Z{Member: name}) }
+		add = func(pipe goredis.Pipeliner) { pipe.ZAdd(ctx, s.recordNameSetKey(), goredis.Z{Member: name}) }
 	}
 	if err := s.runWriteScript(ctx, s.put, []string{s.recordKey(name)}, add, expectedVersion, version, value); err != nil {
 		return "", err
@@ -140,7 +140,7 @@ func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVers
 
 // Delete implements storelog.Store.
 func (s *Store) Delete(ctx context.Context, name, expectedVersion string) error {
-	return s.runWriteScript(ctx, s.delete, []string{s.recordKey(name), s.indexKey()}, func(goredis.Pipeliner) {},
+	return s.runWriteScript(ctx, s.delete, []string{s.recordKey(name), s.recordNameSetKey()}, func(goredis.Pipeliner) {},
 		expectedVersion, name)
 }
 
@@ -157,7 +157,7 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 	err = retryPolicy().Read(ctx, func() error {
 		var found *goredis.StringSliceCmd
 		err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
-			found = pipe.ZRangeByLex(ctx, s.indexKey(), &goredis.ZRangeBy{Min: from, Max: "+", Count: int64(limit)})
+			found = pipe.ZRangeByLex(ctx, s.recordNameSetKey(), &goredis.ZRangeBy{Min: from, Max: "+", Count: int64(limit)})
 		})
 		if names = found.Val(); err != nil {
 			return classifyError(err)
@@ -183,7 +183,7 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 		}
 	}
 	if len(gone) > 0 { // the next Scan retries
-		_ = s.runPipeline(ctx, func(pipe goredis.Pipeliner) { pipe.ZRem(ctx, s.indexKey(), gone...) })
+		_ = s.runPipeline(ctx, func(pipe goredis.Pipeliner) { pipe.ZRem(ctx, s.recordNameSetKey(), gone...) })
 	}
 	return page, next, nil
 }
@@ -195,5 +195,5 @@ func (s *Store) checkUsable(ctx context.Context) error {
 			Code: session.CodeUnavailable, Message: "the request has ended", Cause: err,
 		}).NotAppliedError()
 	}
-	return s.health.unsafeError()
+	return s.health.unsafeConfigError()
 }

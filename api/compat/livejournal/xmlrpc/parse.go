@@ -52,7 +52,7 @@ func Parse(body []byte, l ParseLimits) (MethodCall, error) {
 	p.d.CharsetReader = p.charsetReader
 	c, err := p.parseCall()
 	if err != nil {
-		return MethodCall{}, p.withPosition(err)
+		return MethodCall{}, p.errorWithPosition(err)
 	}
 	return c, nil
 }
@@ -98,8 +98,8 @@ type parser struct {
 	declared  bool // a non-UTF-8 encoding was declared
 }
 
-// withPosition adds the position to an error and avoids quoting the input, which may contain a password.
-func (p *parser) withPosition(err error) error {
+// errorWithPosition adds the position to an error and avoids quoting the input, which may contain a password.
+func (p *parser) errorWithPosition(err error) error {
 	line, column := p.d.InputPos()
 	var syntax *xml.SyntaxError
 	switch {
@@ -111,8 +111,8 @@ func (p *parser) withPosition(err error) error {
 	return fmt.Errorf("line %d, column %d: %w", line, column, err)
 }
 
-// nextElement returns the next start or end element. It skips comments and blank text, and rejects anything else.
-func (p *parser) nextElement() (xml.Token, error) {
+// nextStartOrEndTag returns the next start or end element. It skips comments and blank text, and rejects anything else.
+func (p *parser) nextStartOrEndTag() (xml.Token, error) {
 	for {
 		token, err := p.d.Token()
 		if err != nil {
@@ -149,9 +149,9 @@ func (p *parser) enterElement(e xml.StartElement) error {
 	return nil
 }
 
-// nextStartName returns the name of the next start element, or "" if the enclosing element ends instead.
-func (p *parser) nextStartName() (string, error) {
-	token, err := p.nextElement()
+// nextStartTagName returns the name of the next start element, or "" if the enclosing element ends instead.
+func (p *parser) nextStartTagName() (string, error) {
+	token, err := p.nextStartOrEndTag()
 	if err != nil {
 		return "", err
 	}
@@ -161,18 +161,18 @@ func (p *parser) nextStartName() (string, error) {
 	return "", nil
 }
 
-// expectStart consumes the start of the named element.
-func (p *parser) expectStart(name string) error {
-	got, err := p.nextStartName()
+// expectStartTag consumes the start of the named element.
+func (p *parser) expectStartTag(name string) error {
+	got, err := p.nextStartTagName()
 	if err == nil && got != name {
 		err = fmt.Errorf("the element %s is expected", name)
 	}
 	return err
 }
 
-// expectEnd consumes the end of the current element.
-func (p *parser) expectEnd() error {
-	got, err := p.nextStartName()
+// expectEndTag consumes the end of the current element.
+func (p *parser) expectEndTag() error {
+	got, err := p.nextStartTagName()
 	if err == nil && got != "" {
 		err = errors.New("an element is expected to end")
 	}
@@ -201,30 +201,30 @@ func (p *parser) readText() (string, error) {
 }
 
 func (p *parser) parseCall() (c MethodCall, err error) {
-	if err := p.expectStart("methodCall"); err != nil {
+	if err := p.expectStartTag("methodCall"); err != nil {
 		return c, err
 	}
-	if err := p.expectStart("methodName"); err != nil {
+	if err := p.expectStartTag("methodName"); err != nil {
 		return c, err
 	}
 	if c.Method, err = p.readText(); err != nil {
 		return c, err
 	}
 	c.Method = strings.TrimSpace(c.Method)
-	switch name, err := p.nextStartName(); {
+	switch name, err := p.nextStartTagName(); {
 	case err != nil:
 		return c, err
 	case name == "params":
 		if c.Params, err = p.parseParams(); err != nil {
 			return c, err
 		}
-		if err := p.expectEnd(); err != nil {
+		if err := p.expectEndTag(); err != nil {
 			return c, err
 		}
 	case name != "":
 		return c, errors.New("the element params is expected")
 	}
-	if _, err := p.nextElement(); !errors.Is(err, io.EOF) {
+	if _, err := p.nextStartOrEndTag(); !errors.Is(err, io.EOF) {
 		return c, errors.New("something follows the call")
 	}
 	return c, nil
@@ -232,7 +232,7 @@ func (p *parser) parseCall() (c MethodCall, err error) {
 
 func (p *parser) parseParams() (out []Value, err error) {
 	for {
-		name, err := p.nextStartName()
+		name, err := p.nextStartTagName()
 		switch {
 		case err != nil:
 			return nil, err
@@ -241,7 +241,7 @@ func (p *parser) parseParams() (out []Value, err error) {
 		case name != "param":
 			return nil, errors.New("the element param is expected")
 		}
-		if err := p.expectStart("value"); err != nil {
+		if err := p.expectStartTag("value"); err != nil {
 			return nil, err
 		}
 		v, err := p.parseValue()
@@ -249,7 +249,7 @@ func (p *parser) parseParams() (out []Value, err error) {
 			return nil, err
 		}
 		out = append(out, v)
-		if err := p.expectEnd(); err != nil {
+		if err := p.expectEndTag(); err != nil {
 			return nil, err
 		}
 	}
@@ -284,7 +284,7 @@ func (p *parser) parseValue() (Value, error) {
 			if err != nil {
 				return Value{}, err
 			}
-			return v, p.expectEnd()
+			return v, p.expectEndTag()
 		default:
 			return Value{}, errors.New("a value is expected")
 		}
@@ -340,16 +340,16 @@ func normalizeScalar(typeName, text string) (string, error) {
 
 func (p *parser) parseArray() (Value, error) {
 	out := Value{Kind: Array}
-	if err := p.expectStart("data"); err != nil {
+	if err := p.expectStartTag("data"); err != nil {
 		return out, err
 	}
 	for {
-		name, err := p.nextStartName()
+		name, err := p.nextStartTagName()
 		switch {
 		case err != nil:
 			return out, err
 		case name == "":
-			return out, p.expectEnd()
+			return out, p.expectEndTag()
 		case name != "value":
 			return out, errors.New("the element value is expected")
 		}
@@ -364,7 +364,7 @@ func (p *parser) parseArray() (Value, error) {
 func (p *parser) parseStruct() (Value, error) {
 	out := Value{Kind: Struct, Members: map[string]Value{}}
 	for {
-		element, err := p.nextStartName()
+		element, err := p.nextStartTagName()
 		switch {
 		case err != nil:
 			return out, err
@@ -380,7 +380,7 @@ func (p *parser) parseStruct() (Value, error) {
 }
 
 func (p *parser) parseMember(members map[string]Value) error {
-	if err := p.expectStart("name"); err != nil {
+	if err := p.expectStartTag("name"); err != nil {
 		return err
 	}
 	name, err := p.readText()
@@ -390,7 +390,7 @@ func (p *parser) parseMember(members map[string]Value) error {
 	if _, twice := members[name]; twice {
 		return errors.New("a member is given twice")
 	}
-	if err := p.expectStart("value"); err != nil {
+	if err := p.expectStartTag("value"); err != nil {
 		return err
 	}
 	v, err := p.parseValue()
@@ -398,5 +398,5 @@ func (p *parser) parseMember(members map[string]Value) error {
 		return err
 	}
 	members[name] = v
-	return p.expectEnd()
+	return p.expectEndTag()
 }

@@ -19,7 +19,7 @@ const retryAfter = time.Second
 type RetryPolicy struct {
 	Store   string // the store's name in errors
 	Max     int
-	Backoff func(attempt int) time.Duration // the delay after an attempt; the first is 1
+	Backoff func(attempt int) time.Duration // returns the delay after an attempt; attempts are numbered from 1
 }
 
 // StoreError is a classified store or network error.
@@ -47,14 +47,15 @@ func (f *StoreError) NotAppliedError() error {
 	return e
 }
 
-// Read runs an idempotent request with retries. request returns nil or a *Fault.
+// Read runs an idempotent request with retries. request returns nil or a *StoreError.
 func (a RetryPolicy) Read(ctx context.Context, request func() error) error {
 	return a.retry(ctx, request, func(f *StoreError) error { return f.NotAppliedError() })
 }
 
-// Write runs a conditional write with retries. try returns nil, storelog.ErrChanged or a *Fault. If the condition fails
-// after a lost response, appliedByUs reports whether an earlier try caused that; it is nil if try detects this itself.
-// A write that succeeded and was then overwritten looks like one that failed, so its outcome is CodeOutcomeUnknown.
+// Write runs a conditional write with retries. try returns nil, storelog.ErrChanged or a *StoreError. If the condition
+// fails after a lost response, appliedByUs reports whether an earlier try caused that; it is nil if try detects this
+// itself. A write that succeeded and was then overwritten looks like one that failed, so its outcome is
+// CodeOutcomeUnknown.
 func (a RetryPolicy) Write(ctx context.Context, try func() error, appliedByUs func() (bool, error)) error {
 	unknown := false // an earlier try may have succeeded
 	return a.retry(ctx, func() error {
@@ -77,8 +78,8 @@ func (a RetryPolicy) Write(ctx context.Context, try func() error, appliedByUs fu
 	})
 }
 
-// retry repeats request until it returns no Fault or retrying cannot help. classify is called for each fault; its last
-// result is returned.
+// retry repeats request until it returns no *StoreError or retrying cannot help. classify is called for each such
+// error; its last result is returned.
 func (a RetryPolicy) retry(ctx context.Context, request func() error, classify func(f *StoreError) error) error {
 	for n := 1; ; n++ {
 		err := request()
