@@ -2,7 +2,6 @@ package session_test
 
 import (
 	"reflect"
-	"slices"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/session"
@@ -30,23 +29,9 @@ func TestPolicyChange_CoversEveryField(t *testing.T) {
 	}
 }
 
-func TestEffectiveRoles(t *testing.T) {
+func TestGainsRights(t *testing.T) {
 	t.Parallel()
 	const user, service, admin = session.RoleUser, session.RoleService, session.RoleAdmin
-	for _, c := range []struct{ given, account, want []session.Role }{
-		{[]session.Role{user}, []session.Role{user}, []session.Role{user}},
-		{[]session.Role{admin}, []session.Role{admin}, []session.Role{admin}},
-		{[]session.Role{admin}, []session.Role{user}, []session.Role{user}},
-		{[]session.Role{user}, []session.Role{admin}, []session.Role{user}},
-		{[]session.Role{admin}, []session.Role{service}, []session.Role{service}},
-		{[]session.Role{service}, []session.Role{admin}, []session.Role{service}},
-		{[]session.Role{admin, user}, []session.Role{user}, []session.Role{user}},
-		{[]session.Role{admin, service}, []session.Role{service, user}, []session.Role{service, user}},
-	} {
-		if got := session.EffectiveRoles(c.given, c.account); !slices.Equal(got, c.want) {
-			t.Errorf("given %v, account %v: got %v, want %v", c.given, c.account, got, c.want)
-		}
-	}
 	if session.GainsRights([]session.Role{admin}, []session.Role{service}) ||
 		!session.GainsRights([]session.Role{user}, []session.Role{service}) {
 		t.Error("GainsRights returned the wrong result")

@@ -133,11 +133,6 @@ func ErrUserChanged() *Error {
 	return &Error{Code: CodeConflict, Field: "user", Message: "the user was changed concurrently; try again"}
 }
 
-// ErrLoginUserChanged is ErrUserChanged for a login.
-func ErrLoginUserChanged() *Error {
-	return &Error{Code: CodeConflict, Field: "user", Message: "the user was changed or disabled meanwhile; log in again"}
-}
-
 // ErrLoginPolicyUnknown rejects a login under an unknown policy.
 func ErrLoginPolicyUnknown() *Error {
 	return Invalid("policy", "there is no policy of this name")

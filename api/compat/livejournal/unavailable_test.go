@@ -29,7 +29,7 @@ func TestErrors_FromService(t *testing.T) {
 			"policy"},
 		{&session.Error{Code: session.CodeThrottled, Message: "x"}, 402,
 			"Client error: Your IP address is temporarily banned for exceeding the login failure rate."},
-		{session.ErrLoginUserChanged(), 503, "Server error: Error obtaining necessary database lock: try again"},
+		{session.ErrUserChanged(), 503, "Server error: Error obtaining necessary database lock: try again"},
 		{&session.Error{Code: session.CodeNoQuorum, Message: "x"}, 502, "Server error: Database temporarily unavailable"},
 		{&session.Error{Code: session.CodeOutcomeUnknown, Message: "x"}, 501,
 			"Server error: Database error: the outcome is unknown"},

@@ -23,8 +23,6 @@ type Pool struct {
 	table    *memberTable
 	delegate *memberlistDelegate
 	addr     string
-	ringMu   sync.Mutex
-	ring     *memberlist.Keyring
 
 	work sync.WaitGroup // tracks running Leave and SetMeta calls; Add only under mu, before Shutdown
 	mu   sync.Mutex
@@ -42,7 +40,7 @@ func Start(ctx context.Context, cfg Config) (*Pool, error) {
 		return nil, err
 	}
 	p := &Pool{table: newMemberTable()}
-	if p.ring, err = newKeyring(cfg.Keyring); err != nil {
+	if mc.Keyring, err = newKeyring(cfg.Keyring); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	p.delegate = &memberlistDelegate{table: p.table}
@@ -52,7 +50,7 @@ func Start(ctx context.Context, cfg Config) (*Pool, error) {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	mc.Logger = newLogger(logger, p.table.markSuspect)
-	mc.Keyring, mc.Delegate, mc.Events, mc.Ping = p.ring, p.delegate, p.delegate, p.delegate
+	mc.Delegate, mc.Events, mc.Ping = p.delegate, p.delegate, p.delegate
 	sockets, err := listen(mc, mc.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: start at %s: %w", cfg.BindAddr, err)

@@ -260,36 +260,20 @@ func noKeys(t *testing.T, text string) {
 	}
 }
 
+// A rotation restarts each node with the next keyring, so consecutive keyrings must work together.
 func TestPool_KeyRotation(t *testing.T) {
 	t.Parallel()
-	a := start(t, gossip.Config{Name: "a", Keyring: [][]byte{key1}})
-	b := start(t, gossip.Config{Name: "b", Keyring: [][]byte{key1}})
-	join(t, b, a)
-	both := []*gossip.Pool{a, b}
-	if err := a.UseKey(key2); !errors.Is(err, gossip.ErrUnknownKey) {
-		t.Errorf("use before install: %v, want ErrUnknownKey", err)
-	}
-	for _, step := range []func(*gossip.Pool) error{
-		func(p *gossip.Pool) error { return p.InstallKey(key2) },
-		func(p *gossip.Pool) error { return p.UseKey(key2) },
-		func(p *gossip.Pool) error { return p.RemoveKey(key1) },
-	} {
-		for _, p := range both {
-			if err := step(p); err != nil {
-				t.Fatal(err)
-			}
-			join(t, a, b) // works between the steps too
+	var previous *gossip.Pool
+	for i, keyring := range [][][]byte{{key1}, {key1, key2}, {key2, key1}, {key2}} {
+		next := start(t, gossip.Config{Name: fmt.Sprint("step", i), Keyring: keyring})
+		if previous != nil {
+			join(t, next, previous)
 		}
-	}
-	if err := a.RemoveKey(key2); !errors.Is(err, gossip.ErrKeyInUse) {
-		t.Errorf("remove the key in use: %v, want ErrKeyInUse", err)
-	}
-	if keys := a.Keys(); len(keys) != 1 || string(keys[0]) != string(key2) {
-		t.Errorf("%d keys left, want the second alone", len(keys))
+		previous = next
 	}
 	old := start(t, gossip.Config{Name: "old", Keyring: [][]byte{key1}})
-	if _, err := old.Join(bounded(t), []string{a.Addr()}); err == nil {
-		t.Error("the removed key still opens the door")
+	if _, err := old.Join(bounded(t), []string{previous.Addr()}); err == nil {
+		t.Error("a node joined with the removed key")
 	}
 }
 
