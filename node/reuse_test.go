@@ -72,7 +72,7 @@ func TestRotate_InFlightRequestsAreNotReuse(t *testing.T) {
 		served := app
 		served.Subject = &session.PresentedKey{Key: keys[name]}
 		h := sendAsync(t.Context(), name, func(ctx context.Context) error { return request(ctx, with(keys[name]), served) })
-		h.awaitIn(t, "raftlog.(*readGate).wait", "core.(*Core).readMinIndex", "batching.(*Outbox).Submit")
+		h.awaitIn(t, "raftlog.(*readGate).wait", "core.(*Core).readMinIndex", "batching.(*CommandOutbox).Submit")
 		all = append(all, h)
 	}
 	next := map[string]session.Key{}
