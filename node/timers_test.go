@@ -430,6 +430,8 @@ func TestPendingTouch_SurvivesLeaderChange(t *testing.T) {
 	if _, err := c.nodes[other].Peek(t.Context(), with(s.Key)); err != nil { // waits for the election
 		t.Fatal(err)
 	}
+	// The election takes no time on frozen clocks, and apply caps a use at the new leader's time.
+	advanceTogether(c.clocks, time.Second)
 	c.heal()
 	testutil.Eventually(t, "the touch to be written", func() bool { return c.nodes[old].TouchesWaiting() == 0 })
 	c.wantExpiry(other, s, promised)
