@@ -7,12 +7,15 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -54,6 +57,8 @@ func TestForwardAuth_FindsKey(t *testing.T) {
 		{"both", map[string]string{"Authorization": bearer, "Cookie": cookie}, "root"},
 		{"the site's password", map[string]string{"Authorization": "Basic YTpi", "Cookie": cookie}, "ada"},
 		{"the site's token", map[string]string{"Authorization": "Bearer a.b.c", "Cookie": cookie}, "ada"},
+		{"the site's token in the format of a key",
+			map[string]string{"Authorization": "Bearer " + strings.Repeat("a1", 16), "Cookie": cookie}, "ada"},
 		{"the site's password alone", map[string]string{"Authorization": "Basic YTpi"}, ""},
 		{"an ended key", map[string]string{"Authorization": "Bearer " + unknownKey(t).Reveal(), "Cookie": cookie}, ""},
 		{"two cookies", map[string]string{"Cookie": cookie + "; " + cookie}, ""},
@@ -149,6 +154,12 @@ func TestForwardAuth_Redirects(t *testing.T) {
 		{"another host", site("X-Forwarded-Uri", "//evil.example"), "https://site.example/login"},
 		{"another host, for browsers", site("X-Forwarded-Uri", `/\evil.example`), "https://site.example/login"},
 		{"form", site("X-Forwarded-Uri", "/a", "X-Forwarded-Method", "POST"), "https://site.example/login"},
+		{"form on this site", site("X-Forwarded-Method", "POST", "Referer", "https://site.example/edit",
+			"Sec-Fetch-Site", "same-origin"), "https://site.example/login?return_to=%2Fedit"},
+		{"form on another site", site("X-Forwarded-Method", "POST", "Referer", "https://evil.example/delete",
+			"Sec-Fetch-Site", "cross-site"), "https://site.example/login"},
+		{"punctuation", site("X-Forwarded-Uri", "/(a:%28)"), "https://site.example/login?return_to=%2F(a:%2528)"},
+		{"long query", site("X-Forwarded-Uri", "/a?"+strings.Repeat("(", 5000)), "https://site.example/login?return_to=%2Fa"},
 		{"script", site("Sec-Fetch-Mode", "cors"), ""},
 		{"browser", site("Sec-Fetch-Mode", "navigate"), "https://site.example/login"},
 		{"no host", site("X-Forwarded-Host", "a/b"), "/login"},
@@ -246,5 +257,50 @@ func TestForwardAuth_ReturnsSiteCookiesOnlyOnRequest(t *testing.T) {
 	headers["Sec-Hydrastore-Filter-Cookies"] = "1"
 	if got, want := h.forward("GET", "", headers).Header.Get("Cookie"), `a={"b":1}; __Host-sid2=c`; got != want {
 		t.Errorf("got cookies %q, want %q", got, want)
+	}
+}
+
+func TestForwardAuth_OptionalLogin(t *testing.T) {
+	t.Parallel()
+	h := newForwardAuthFixture(t)
+	for uri, want := range map[string]int{
+		"/open/a%20b.c?d=../%": 204, "/open/.well-known/": 204, "": 401, "/open/../a": 401, "/open/..;/a": 401,
+		"/open/%2E%2e/a": 401, "/open/%252e%252e/a": 401, "/open%2Fa": 401, "//open/a": 401, "/./open/": 401,
+		`/open/a\..\..`: 401, "/open/.%09./a": 401, "/open/%": 401,
+	} {
+		r := h.forward("GET", "?optional=true", map[string]string{"X-Forwarded-Uri": uri})
+		if r.StatusCode != want || want == 204 && !slices.Equal(r.Header["Remote-User"], []string{""}) {
+			t.Errorf("%q: got %d for %q, want %d", uri, r.StatusCode, r.Header["Remote-User"], want)
+		}
+	}
+	headers := map[string]string{"X-Forwarded-Uri": "/open/", "Cookie": "__Host-sid=" + h.user.Reveal()}
+	if got := h.forward("GET", "?optional=true", headers).Header.Get("Remote-User"); got != "ada" {
+		t.Errorf("with a session: got the user %q", got)
+	}
+	for _, restriction := range []string{"role=admin", "policy=staff", "max_auth_age=60"} {
+		if r := h.forward("GET", "?optional=true&"+restriction, headers); r.StatusCode != http.StatusBadRequest {
+			t.Errorf("with %s: got %d, want 400", restriction, r.StatusCode)
+		}
+	}
+}
+
+// In Envoy's path_prefix form, the query belongs to the site.
+func TestForwardAuth_PathPrefix(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t, func(c *api.Config) { c.CookieName, c.LoginPage = "sid", "/login" })
+	check := func(method, uri, header, value string) *http.Response {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(method, forwardAuth+uri, nil)
+		r.Header.Set(header, value)
+		forwardauth.AcceptPathPrefix(h.server.Handler(false)).ServeHTTP(w, r)
+		return w.Result()
+	}
+	r := check("GET", "/a?optional=true", "X-Forwarded-Uri", "/forged")
+	const want = "/login?return_to=%2Fa%3Foptional%3Dtrue"
+	if got := r.Header.Get("Location"); r.StatusCode != http.StatusFound || got != want {
+		t.Errorf("without a session: got %d to %q", r.StatusCode, got)
+	}
+	r = check("POST", "/a?role=admin&b", "Cookie", "__Host-sid="+h.user.Reveal())
+	if got := r.Header.Get("Remote-User"); r.StatusCode != http.StatusOK || got != "ada" {
+		t.Errorf("with a session: got %d for %q", r.StatusCode, got)
 	}
 }

@@ -86,7 +86,7 @@ func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 		Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
 		ID:     c.Response().Header().Get(httpx.HeaderRequestID),
 		Call:   session.Call{Address: h.addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent())},
-		Cookie: h.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r),
+		Cookie: h.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r), SetupError: h.server.setupError(r),
 	})
 	if err != nil {
 		return err

@@ -232,8 +232,11 @@ paths:
         site. `deploy/forward-auth` has a configuration for each of them.
 
         The proxy forwards the request's headers. The key is read from `Authorization: Bearer` or from the session
-        cookie. An `Authorization` value that is not a session key is ignored. An anonymous session returns 401. The
-        request counts as a use, like `GET /v1/session`.
+        cookie. An `Authorization` value that is not a session key is ignored, and only a native key takes precedence
+        over the cookie. An anonymous session returns 401. The request counts as a use, like `GET /v1/session`.
+
+        For Envoy's `path_prefix`, the original path and query may follow this path. Such a request takes no
+        parameters and behaves like `status=200&redirect=true`.
 
         All methods are equivalent. The request body is not read, and no response has a body. A 400 response describes
         the invalid parameter in the header `Hydrastore-Problem`.
@@ -264,6 +267,13 @@ paths:
             Path of the login page on the protected site. Default: Hydrastore's page (`api.pages.prefix`). The page
             receives the requested address as `return_to`, and `max_auth_age` if that caused the redirect.
           schema: {type: string}
+        - name: optional
+          in: query
+          description: |
+            `true` also authorizes requests without a session, with empty identity headers. This requires an
+            `X-Forwarded-Uri` whose path has no dot segment, empty segment, encoded slash, backslash, control character
+            or double encoding. It cannot be combined with a parameter that restricts access.
+          schema: {type: boolean}
         - name: status
           in: query
           description: Status of a successful response. Envoy accepts only 200.
@@ -293,6 +303,7 @@ paths:
           description: The user is not logged in, or the authentication is older than `max_auth_age`.
           headers:
             WWW-Authenticate: {description: "`Bearer`.", schema: {type: string}}
+            Location: {description: "The login page, if `redirect=true` would redirect to it.", schema: {type: string}}
         "403": {description: The session lacks the required role or policy.}
         "503":
           description: The node cannot validate the session now. Retry at another node.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/device"
+	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/internal/lazyconn"
 	"github.com/hydrastore/hydrastore/api/rest"
@@ -102,7 +103,7 @@ func (s *Server) checkReady(local bool) error {
 func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	c := s.config
 	return &http.Server{
-		Handler: routeOptionsProbesToReadyz(handler), DisableGeneralOptionsHandler: true,
+		Handler: routeOptionsProbesToReadyz(forwardauth.AcceptPathPrefix(handler)), DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout: c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: trackConnState,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),

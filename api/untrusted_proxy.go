@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/api/protocol"
 )
 
 // untrustedProxyWarnInterval is the minimum time between two warnings about an untrusted proxy.
@@ -19,13 +20,29 @@ type untrustedProxyWarning struct {
 	next    atomic.Int64 // earliest next warning, relative to started
 }
 
-// warnUntrustedProxy counts a request whose X-Forwarded-For is ignored and logs a rate-limited warning.
-func (s *Server) warnUntrustedProxy(r *http.Request) {
+// isFromUntrustedProxy reports whether the request has an X-Forwarded-For that is ignored.
+func (s *Server) isFromUntrustedProxy(r *http.Request) bool {
 	if r.Header["X-Forwarded-For"] == nil || s.config.ProxyProtocol {
-		return
+		return false
 	}
 	sender := httpx.PeerAddr(r.RemoteAddr)
-	if !sender.IsValid() || s.addresses.IsTrustedProxy(sender) {
+	return sender.IsValid() && !s.addresses.IsTrustedProxy(sender)
+}
+
+// setupError returns the deployment error that the request reveals, or "".
+func (s *Server) setupError(r *http.Request) protocol.SetupError {
+	switch {
+	case s.isFromUntrustedProxy(r):
+		return protocol.UntrustedProxy
+	case httpx.IsInsecureNavigation(r):
+		return protocol.PlainHTTP
+	}
+	return ""
+}
+
+// warnUntrustedProxy counts a request whose X-Forwarded-For is ignored and logs a rate-limited warning.
+func (s *Server) warnUntrustedProxy(r *http.Request) {
+	if !s.isFromUntrustedProxy(r) {
 		return
 	}
 	s.metrics.untrustedForwarded.Inc()
@@ -35,5 +52,6 @@ func (s *Server) warnUntrustedProxy(r *http.Request) {
 	}
 	s.config.Logger.Warn("X-Forwarded-For was ignored, because its sender is not in api.trusted_proxies. "+
 		"If the sender is your load balancer, add it there: else all of its clients count as one, "+
-		"and wrong passwords of one lock out all", slog.String("sender", sender.String()))
+		"wrong passwords of one lock out all, and the login pages show an error",
+		slog.String("sender", httpx.PeerAddr(r.RemoteAddr).String()))
 }

@@ -76,8 +76,8 @@ func (b *browser) logIn(user, password string) {
 	)
 }
 
-// Behind Debian's proxies, users reach the requested page after login, and the login page on the first click after a
-// logout elsewhere.
+// Behind Debian's proxies, users reach the requested page and fragment after login, and the login page on the first
+// click after a logout elsewhere.
 func TestPages_BrowserLogin(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withCookie)
@@ -89,16 +89,16 @@ func TestPages_BrowserLogin(t *testing.T) {
 			t.Parallel()
 			host := "http://" + startProxy(t, c, p, behind).address
 			b := startBrowser(t)
-			const login = loginPage + "?return_to=%2Fsecret%3Fa%3Db"
-			b.do(chromedp.Navigate(host + "/secret?a=b"))
+			const page, login = "/secret?a=b#/panel/7", loginPage + "?return_to=%2Fsecret%3Fa%3Db#/panel/7"
+			b.do(chromedp.Navigate(host + page))
 			b.wantPage(host+login, "Log in")
 			b.logIn(user, "wrong")
-			b.wantPage(host+loginPage, "The name or password is incorrect.")
+			b.wantPage(host+login, "The name or password is incorrect.")
 			b.do(chromedp.SendKeys(chromedp.CSS("#password"), servicePassword), chromedp.Click(chromedp.CSS("button")))
-			b.wantPage(host+"/secret?a=b", `users ["`+user+`"]`)
+			b.wantPage(host+page, `users ["`+user+`"]`)
 			c.must(1, http.StatusOK, request{method: http.MethodDelete, path: "/v1/users/" + user + "/sessions", key: admin})
-			b.do(chromedp.Navigate(host + "/secret?a=b"))
-			b.wantPage(host+login, "Log in")
+			b.do(chromedp.Navigate(host + "/other"))
+			b.wantPage(host+loginPage+"?return_to=%2Fother", "Log in")
 		})
 	}
 }
@@ -121,7 +121,7 @@ func TestPages_Readable(t *testing.T) {
 	b.do(chromedp.Navigate(host + "/.hydrastore/devices"))
 	b.wantReadable("pages-login")
 	b.logIn("ann", "wrong")
-	b.wantPage(host+loginPage, "is incorrect")
+	b.wantPage(host+loginPage+"?return_to=%2F.hydrastore%2Fdevices", "is incorrect")
 	b.wantReadable("pages-wrong")
 	b.do(chromedp.SendKeys(chromedp.CSS("#password"), servicePassword), chromedp.Click(chromedp.CSS("button")))
 	b.wantPage(host+"/.hydrastore/devices", "Safari on iPhone")

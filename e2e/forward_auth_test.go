@@ -8,10 +8,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-
-	"github.com/chromedp/chromedp"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
@@ -21,6 +20,9 @@ type proxy struct {
 	name    string
 	program func(*testing.T) string
 	args    []string
+	// rewrite, if set, replaces the text of the named file.
+	file    string
+	rewrite func(t *testing.T, shipped string) string
 }
 
 // loginPage is Hydrastore's built-in login page.
@@ -34,13 +36,13 @@ func proxies() []proxy {
 		return func(t *testing.T) string { t.Helper(); return testutil.RequireProgram(t, program) }
 	}
 	return []proxy{
-		{"nginx", of("nginx"), []string{"-p", ".", "-c", "nginx.conf", "-g", nginxSingleProcess}},
-		{"caddy", of("caddy"), []string{"run", "--config", "Caddyfile"}},
-		{"haproxy", of("haproxy"), []string{"-db", "-f", "haproxy.cfg"}},
-		{"traefik", packaged("bin/traefik"), []string{"--configFile=traefik.yaml"}},
+		{name: "nginx", program: of("nginx"), args: []string{"-p", ".", "-c", "nginx.conf", "-g", nginxSingleProcess}},
+		{name: "caddy", program: of("caddy"), args: []string{"run", "--config", "Caddyfile"}},
+		{name: "haproxy", program: of("haproxy"), args: []string{"-db", "-f", "haproxy.cfg"}},
+		{name: "traefik", program: packaged("bin/traefik"), args: []string{"--configFile=traefik.yaml"}},
 		{
-			"envoy", packaged("lib/python3*/site-packages/envoy/_bin/envoy"),
-			[]string{"-c", "envoy.yaml", "--use-dynamic-base-id"}, // others may run on this machine
+			name: "envoy", program: packaged("lib/python3*/site-packages/envoy/_bin/envoy"),
+			args: []string{"-c", "envoy.yaml", "--use-dynamic-base-id"}, // others may run on this machine
 		},
 	}
 }
@@ -67,7 +69,7 @@ func site(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	echo := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		cgi := http.Header{} // CGI does not distinguish underscores from hyphens
 		for name, values := range r.Header {
@@ -77,7 +79,8 @@ func site(t *testing.T) string {
 		}
 		fmt.Fprintf(w, "%s %s %q %v, users %q, groups %q, cookies: %s", r.Method, r.URL.Path, body, err,
 			cgi["Remote-User"], cgi["Remote-Groups"], strings.Join(cgi["Cookie"], "; "))
-	})}
+	})
+	server := &http.Server{Handler: applicationRoutes(echo)}
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(func() { server.Close() })
 	return listener.Addr().String()
@@ -87,8 +90,10 @@ func site(t *testing.T) string {
 func startProxy(t *testing.T, c *cluster, p proxy, behind string) *httpConn {
 	t.Helper()
 	program, dir, address := p.program(t), t.TempDir(), freeAddress(t)
-	ports := map[string]string{"8700": c.nodes[0].api, "8710": c.nodes[1].api, "8720": c.nodes[2].api,
-		"8000": behind, "8080": address, "8081": freeAddress(t)}
+	ports := map[string]string{"8000": behind, "8080": address, "8081": freeAddress(t)}
+	for i, port := range []string{"8700", "8710", "8720"} {
+		ports[port] = c.nodes[i%len(c.nodes)].api
+	}
 	var changes []string
 	for port, to := range ports {
 		_, other, err := net.SplitHostPort(to)
@@ -108,11 +113,11 @@ func startProxy(t *testing.T, c *cluster, p proxy, behind string) *httpConn {
 	}
 	for _, f := range files {
 		path := filepath.Join(dir, f.Name())
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
+		text := mustReadText(t, path)
+		if f.Name() == p.file {
+			text = p.rewrite(t, text)
 		}
-		if err := os.WriteFile(path, []byte(strings.NewReplacer(changes...).Replace(string(text))), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(strings.NewReplacer(changes...).Replace(text)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -124,7 +129,8 @@ func startProxy(t *testing.T, c *cluster, p proxy, behind string) *httpConn {
 			t.Fatalf("%s ended: %v", p.name, process.cmd.ProcessState)
 		}
 		a, err := l.do(request{method: http.MethodGet, path: loginPage})
-		if err == nil && a.status != http.StatusOK && a.status != http.StatusServiceUnavailable {
+		routed := []int{http.StatusOK, http.StatusForbidden, http.StatusServiceUnavailable}
+		if err == nil && !slices.Contains(routed, a.status) {
 			err = fmt.Errorf("status %d", a.status) // its routes are not loaded yet
 		}
 		return err
@@ -145,7 +151,7 @@ func TestForwardAuth_Proxies(t *testing.T) {
 	admin, behind := c.admin(), site(t)
 	c.must(0, http.StatusCreated, newUser(admin, "łukasz", servicePassword, "user"))
 	t.Run("served", func(t *testing.T) {
-		for _, p := range proxies() {
+		for _, p := range append(proxies(), proxyVariants()...) {
 			t.Run(p.name, func(t *testing.T) {
 				t.Parallel()
 				l := startProxy(t, c, p, behind)
@@ -161,6 +167,10 @@ func TestForwardAuth_Proxies(t *testing.T) {
 				cookie := wantLogin(t, l)
 				wantKnown(t, l, cookie)
 				wantCookiesFiltered(t, l, cookie)
+				wantApplicationTraffic(t, l, cookie)
+				if p.rewrite == nil {
+					wantExampleRules(t, l, cookie)
+				}
 				_, key, _ := strings.Cut(cookie, "=")
 				c.must(2, http.StatusNoContent, logOut(key)) // on another node
 				wantLoginPage(t, l, cookie)
@@ -285,48 +295,6 @@ func wantCookiesFiltered(t *testing.T, l *httpConn, cookie string) {
 	if _, err := l.expect(http.StatusOK, devices); err != nil {
 		t.Error(err)
 	}
-}
-
-// The nginx configuration in docs/protect-a-site.md works as written.
-func TestForwardAuth_DocumentedNginx(t *testing.T) {
-	t.Parallel()
-	nginx := testutil.RequireProgram(t, "nginx")
-	page, err := os.ReadFile("../docs/protect-a-site.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var lines strings.Builder
-	for _, block := range strings.Split(string(page), "```nginx\n")[1:] {
-		text, _, _ := strings.Cut(block, "```")
-		lines.WriteString(text)
-	}
-	c := startCluster(t, 1, withCookie)
-	c.must(0, http.StatusCreated, newUser(c.admin(), "łukasz", servicePassword, "user"))
-	dir, address := t.TempDir(), freeAddress(t)
-	copied := strings.NewReplacer("127.0.0.1:8700", c.nodes[0].api, "127.0.0.1:8000", site(t)).Replace(lines.String())
-	config := fmt.Sprintf("events {}\nhttp { access_log off; server { listen %s;\n%s} }", address, copied)
-	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	startProcess(t, dir, "nginx", environment(), nginx, "-p", ".", "-c", "nginx.conf", "-g", nginxSingleProcess)
-	l := newHTTPConn(address)
-	defer l.close()
-	testutil.Eventually(t, "the login page", func() error {
-		a, err := l.expect(http.StatusUnauthorized,
-			request{method: http.MethodGet, path: "/secret", headers: spoofedHeaders()})
-		if err == nil && !strings.Contains(string(a.text), "<h1>Log in</h1>") {
-			err = fmt.Errorf("got %q", a.text)
-		}
-		return err
-	})
-	cookie := wantLogin(t, l)
-	wantKnown(t, l, cookie)
-	wantCookiesFiltered(t, l, cookie)
-	b, wanted := startBrowser(t), "http://"+address+"/secret?a=b"
-	b.do(chromedp.Navigate(wanted))
-	b.wantPage(wanted, "Log in") // served in place: the URL does not change
-	b.logIn("łukasz", servicePassword)
-	b.wantPage(wanted, `users ["%C5%82ukasz"]`)
 }
 
 func withCookie(_ int, settings fields) {

@@ -1450,6 +1450,11 @@ type ForwardAuthParams struct {
 	// receives the requested address as `return_to`, and `max_auth_age` if that caused the redirect.
 	Login string `form:"login,omitempty" json:"login,omitempty,omitzero"`
 
+	// Optional `true` also authorizes requests without a session, with empty identity headers. This requires an
+	// `X-Forwarded-Uri` whose path has no dot segment, empty segment, encoded slash, backslash, control character
+	// or double encoding. It cannot be combined with a parameter that restricts access.
+	Optional bool `form:"optional,omitempty" json:"optional,omitempty,omitzero"`
+
 	// Status Status of a successful response. Envoy accepts only 200.
 	Status ForwardAuthParamsStatus `form:"status,omitempty" json:"status,omitempty,omitzero"`
 }

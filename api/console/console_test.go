@@ -244,3 +244,16 @@ func TestLogin_RejectsDeviceBoundPolicy(t *testing.T) {
 		t.Error("a session was left over")
 	}
 }
+
+func TestLogin_ReportsSetupErrors(t *testing.T) {
+	t.Parallel()
+	b := &browser{fixture: newFixture(t, nodetest.Options{})}
+	for header, want := range map[string]string{
+		"Upgrade-Insecure-Requests": "over plain HTTP", "X-Forwarded-For": "api.trusted_proxies",
+	} {
+		r := httptest.NewRequest(http.MethodGet, loginPage, nil)
+		r.RemoteAddr = "203.0.113.9:1234"
+		r.Header.Set(header, "1")
+		b.do(r).want(t, http.StatusOK, want)
+	}
+}

@@ -39,6 +39,7 @@ func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protoco
 		if err := c.service.Ready(false); err != nil { // fail before the user types a password
 			return protocol.Response{}, &errorWithRequest{request: v, login: &view, err: err}
 		}
+		view.Problem = setupErrorText(r.SetupError)
 		return c.templates.render(http.StatusOK, v.templateData(pageLogin, view), false), nil
 	}
 	attempt := cmp.Or(v.form.Get("attempt"), rand.Text())
@@ -52,6 +53,17 @@ func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protoco
 	resp := redirect(pageLogin, to)
 	setCookie(resp.Header, issued.Key.Reveal())
 	return resp, nil
+}
+
+// setupErrorText describes a setup error. The form stays, because an admin may need the console during the repair.
+func setupErrorText(setup protocol.SetupError) string {
+	switch setup {
+	case protocol.PlainHTTP:
+		return "Browsers cannot log in over plain HTTP. Open the console with https:// or on localhost."
+	case protocol.UntrustedProxy:
+		return "The proxy in front of the console is missing from api.trusted_proxies. The node's log has its address."
+	}
+	return ""
 }
 
 // logInAdmin logs an admin in. For a non-admin it creates no session, so a session limit cannot evict that user's

@@ -30,6 +30,7 @@ const (
 
 	headerRemoteUser   = "Remote-User"
 	headerRemoteGroups = "Remote-Groups"
+	headerRemoteEmail  = "Remote-Email"
 	headerProblem      = "Hydrastore-Problem"
 )
 
@@ -59,9 +60,14 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 		err = session.ErrUnauthenticated()
 	}
 	if err != nil {
+		if allowsAnonymous(c.Request(), p, session.CodeOf(err)) {
+			return h.allow(c, p, &session.CheckResult{})
+		}
 		if location, wanted := h.loginRedirectURL(c.Request(), p, session.CodeOf(err)); wanted {
-			c.Response().Header().Set(echo.HeaderLocation, location)
-			return c.NoContent(http.StatusFound)
+			c.Response().Header().Set(echo.HeaderLocation, location) // nginx builds the redirect from a 401
+			if p.Redirect {
+				return c.NoContent(http.StatusFound)
+			}
 		}
 		return err
 	}
@@ -69,7 +75,13 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 		p.Policy != "" && checked.Policy != p.Policy {
 		return session.Errorf(session.CodeForbidden, "this user may not access the page")
 	}
+	return h.allow(c, p, &checked)
+}
+
+// allow admits a request. It sets every identity header, even if empty, so that proxies overwrite the client's.
+func (h *Handler) allow(c echo.Context, p apiv1.ForwardAuthParams, checked *session.CheckResult) error {
 	header := c.Response().Header()
+	header.Set(headerRemoteEmail, "")
 	header.Set(headerRemoteUser, url.PathEscape(checked.User))
 	header.Set(headerRemoteGroups, joinRoles(checked.Roles))
 	if c.Request().Header.Get(headerFilterCookies) != "" {
@@ -89,6 +101,8 @@ func validateRequest(r *http.Request, p apiv1.ForwardAuthParams) error {
 		}
 	}
 	switch {
+	case p.Optional && (p.Role != "" || p.Policy != "" || p.MaxAuthAge != 0):
+		return session.Invalid("optional", "admits everyone, so it cannot be combined with a restriction")
 	case p.Redirect && p.Login == "":
 		return session.Invalid("login", "is needed with redirect=true: the path of the login page. Hydrastore's built-in "+
 			"pages are off: they need api.cookie.name and api.pages.prefix")
@@ -108,23 +122,23 @@ func uriHasPath(uri, wantPath string) bool {
 }
 
 // sessionCallFromHeaders extracts the session key from the headers of a proxied request. Authorization may hold
-// credentials for the protected site, so only a session key counts. Cookies need no origin check, because the request
-// changes nothing.
+// credentials for the protected site, so only a session key counts, and only a native key takes precedence over the
+// cookie: a site's tokens can look like the other formats. Cookies need no origin check, because the request changes
+// nothing.
 func (h *Handler) sessionCallFromHeaders(r *http.Request) session.Call {
 	call := session.Call{Address: h.Addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent())}
+	call.Key = h.Cookies.SessionKey(r)
 	if text, presented, err := httpx.BearerToken(r.Header); presented && err == nil {
-		if key, err := session.ParseKey(text); err == nil {
+		if key, err := session.ParseKey(text); err == nil && (call.Key.IsZero() || key.Format() == session.KeyNative) {
 			call.Key = key
-			return call
 		}
 	}
-	call.Key = h.Cookies.SessionKey(r)
 	return call
 }
 
 // loginRedirectURL returns the redirect target for a browser navigation that requires a login.
 func (h *Handler) loginRedirectURL(r *http.Request, p apiv1.ForwardAuthParams, code session.Code) (string, bool) {
-	if !p.Redirect || code != session.CodeUnauthenticated && code != session.CodeReauthenticate {
+	if p.Login == "" || code != session.CodeUnauthenticated && code != session.CodeReauthenticate {
 		return "", false
 	}
 	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" && mode != "navigate" {
@@ -134,23 +148,14 @@ func (h *Handler) loginRedirectURL(r *http.Request, p apiv1.ForwardAuthParams, c
 	if code == session.CodeReauthenticate {
 		query.Set("max_auth_age", p.MaxAuthAge.String())
 	}
-	if back := protocol.SafeReturnPath(r.Header.Get("X-Forwarded-Uri")); back != "" && isSafeMethod(r) {
+	if back := returnPath(r); back != "" {
 		query.Set("return_to", back)
 	}
 	location := h.forwardedOrigin(r) + (&url.URL{Path: p.Login}).EscapedPath()
 	if len(query) > 0 {
-		location += "?" + query.Encode()
+		location += "?" + protocol.CompactQuery(query.Encode())
 	}
 	return location, true
-}
-
-// isSafeMethod reports whether the proxied request is a GET or HEAD and can be repeated after login.
-func isSafeMethod(r *http.Request) bool {
-	method := r.Header.Get("X-Forwarded-Method")
-	if method == "" {
-		method = r.Method
-	}
-	return method == http.MethodGet || method == http.MethodHead
 }
 
 // forwardedOrigin returns the protected site's scheme and host as reported by a trusted proxy. Traefik needs them, or

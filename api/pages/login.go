@@ -14,6 +14,14 @@ import (
 
 // showLogin handles GET login. A logged-in user need not log in again unless the page requires recent authentication.
 func (p *pageHandler) showLogin(ctx context.Context, r *protocol.Request, query url.Values) (protocol.Response, error) {
+	if r.SetupError != "" {
+		v := p.newView(pageMessage)
+		v.Problem = &errorView{Code: string(r.SetupError)}
+		return p.templates.render(http.StatusForbidden, v), nil
+	}
+	if target, err := url.Parse(query.Get("rd")); err == nil && query.Has("rd") {
+		query.Set("return_to", target.RequestURI()) // ingress-nginx sends an absolute URL; its host is ignored
+	}
 	v, err := p.loginView(ctx, r, query)
 	if err != nil {
 		v.Page = pageMessage
@@ -25,6 +33,7 @@ func (p *pageHandler) showLogin(ctx context.Context, r *protocol.Request, query 
 func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form url.Values) (pageView, error) {
 	v := p.newView(pageLogin)
 	v.ReturnTo, v.Again = safeReturnPath(form), form.Has("max_auth_age")
+	v.AtLoginURL = r.Query != ""
 	if err := p.service.Ready(false); err != nil {
 		return v, err // fail before the user types a password
 	}
@@ -52,7 +61,7 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 	issued, err := p.service.Login(ctx, callWithCookieSessionKey(r), login)
 	if err != nil {
 		v := p.newView(pageLogin)
-		v.ReturnTo, v.User = safeReturnPath(form), given.User
+		v.ReturnTo, v.User, v.AtLoginURL = safeReturnPath(form), given.User, r.Query != ""
 		if session.CodeOf(err) == session.CodeSessionLimit {
 			v.Devices = p.listSessionsForLimitPrompt(ctx, r, given)
 		}

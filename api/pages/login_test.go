@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/net/html"
+
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,7 +26,7 @@ func TestLogin_RedirectsBack(t *testing.T) {
 		"/\t/evil.example":                  "/",
 		"javascript:alert(1)":               "/",
 		"/a\r\nSet-Cookie: x=y":             "/",
-		"/" + strings.Repeat("a", 2048):     "/",
+		"/" + strings.Repeat("a", 7000):     "/",
 		"/.hydrastore/devices":              "/.hydrastore/devices",
 		"/%5cevil.example/..//other/%2f%2f": "/%5cevil.example/..//other/%2f%2f",
 	} {
@@ -245,5 +247,51 @@ func TestPages_NoQuorum(t *testing.T) {
 	check(b.post(loginPage, login("ada", password)))
 	if b.cookie == "" {
 		t.Error("the browser has lost its cookie")
+	}
+}
+
+// ingress-nginx passes the requested page as an absolute URL in rd.
+func TestLogin_AcceptsRedirectParameterOfIngressNginx(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t, "").browser()
+	for rd, want := range map[string]string{
+		"https://site.example/secret?a=b":     "/secret?a=b",
+		"https://evil.example/":               "/",
+		"https://site.example//evil.example/": "",
+		"javascript:alert(1)":                 "",
+		"::":                                  "",
+	} {
+		got := ""
+		for _, input := range b.get(loginPage+"?rd="+url.QueryEscape(rd)).elements(t, func(n *html.Node) bool {
+			return attribute(n, "name") == "return_to"
+		}) {
+			got = attribute(input, "value")
+		}
+		if got != want {
+			t.Errorf("%s: the form returns to %q, want %q", rd, got, want)
+		}
+	}
+}
+
+func TestLogin_ReportsSetupErrorsBeforePassword(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t, "").browser()
+	const form, plainHTTP = `type="password"`, "over plain HTTP"
+	for _, test := range []struct{ origin, header, value, want string }{
+		{"http://site.example", "Accept", "text/html", plainHTTP},
+		{"https://site.example", "X-Forwarded-Proto", "http", plainHTTP},
+		{"https://site.example", "X-Forwarded-For", "198.51.100.7", "api.trusted_proxies"},
+		{"https://site.example", "Accept", "text/html", form},
+		{"http://site.example", "X-Forwarded-Proto", "https", form},
+		{"http://site.example", "Sec-Fetch-Site", "none", form},
+		{"http://localhost:8080", "Accept", "text/html", form},
+	} {
+		r := httptest.NewRequest(http.MethodGet, test.origin+loginPage, nil)
+		r.Header.Set("Upgrade-Insecure-Requests", "1")
+		r.Header.Set(test.header, test.value)
+		if p := b.do(r); !strings.Contains(p.text, test.want) || strings.Contains(p.text, form) != (test.want == form) {
+			_, shown, _ := strings.Cut(p.text, "</style>")
+			t.Errorf("%+v: got %s", test, shown)
+		}
 	}
 }

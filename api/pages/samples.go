@@ -1,6 +1,9 @@
 package pages
 
-import "github.com/hydrastore/hydrastore/session"
+import (
+	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
+)
 
 // templateValidationViews returns views that exercise every part of every template.
 func templateValidationViews() (all []pageView) {
@@ -11,6 +14,7 @@ func templateValidationViews() (all []pageView) {
 	codes := []string{
 		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
+		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}
 	for _, page := range []string{pageLogin, pageLogout, pageDevices, pageMessage} {
 		for _, code := range codes {

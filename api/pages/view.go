@@ -27,6 +27,9 @@ type pageView struct {
 	LoggedIn bool
 	Again    bool   // the user must reauthenticate
 	ReturnTo string // redirect target after login; "" = the site's home page
+	// AtLoginURL is true if a redirect led the browser to the login page. The form then has no action, so that the
+	// browser keeps the fragment of the requested URL, which the server never sees.
+	AtLoginURL bool
 
 	Devices, Programs []deviceRow
 	More              bool // the lists are truncated

@@ -63,7 +63,18 @@ type Request struct {
 	Cookie session.Key
 	// SameOrigin is true if a page of the same host sent the request. If false, the request may be cross-origin.
 	SameOrigin bool
+	// SetupError is a deployment error that a login page must report instead of asking for a password; "" = none.
+	SetupError SetupError
 }
+
+// SetupError is a deployment error that is visible in a request.
+type SetupError string
+
+// The setup errors.
+const (
+	PlainHTTP      SetupError = "plain_http"      // the browser would reject the session cookie
+	UntrustedProxy SetupError = "untrusted_proxy" // the sender is a proxy that is missing from api.trusted_proxies
+)
 
 // Failure is an error to be rendered for the client.
 type Failure struct {

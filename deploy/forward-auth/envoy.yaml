@@ -15,8 +15,13 @@ static_resources:
                 "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
                 stat_prefix: site
                 use_remote_address: true
+                # Routes match the normalized path, so that /x/../admin-example/ cannot avoid its restriction.
+                normalize_path: true
+                merge_slashes: true
                 # Many applications treat Remote_User as Remote-User.
                 common_http_protocol_options: {headers_with_underscores_action: DROP_HEADER}
+                upgrade_configs: [{upgrade_type: websocket}]
+                stream_idle_timeout: 3600s
                 http_filters:
                   # Remove identity headers sent by the client.
                   - name: envoy.filters.http.header_mutation
@@ -26,6 +31,7 @@ static_resources:
                         request_mutations:
                           - remove: remote-user
                           - remove: remote-groups
+                          - remove: remote-email
                           - append:
                               header: {key: x-forwarded-method, value: "%REQ(:method)%"}
                               append_action: OVERWRITE_IF_EXISTS_OR_ADD
@@ -35,6 +41,21 @@ static_resources:
                           - append:
                               header: {key: x-forwarded-uri, value: "%REQ(:path)%"}
                               append_action: OVERWRITE_IF_EXISTS_OR_ADD
+                  # Join repeated Cookie headers, which the check would not receive intact.
+                  - name: envoy.filters.http.lua
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+                      default_source_code:
+                        inline_string: |
+                          function envoy_on_request(request)
+                            local headers, cookies = request:headers(), {}
+                            for i = 1, headers:getNumValues("cookie") do
+                              cookies[i] = headers:getAtIndex("cookie", i - 1)
+                            end
+                            if #cookies > 1 then
+                              headers:replace("cookie", table.concat(cookies, "; "))
+                            end
+                          end
                   - name: envoy.filters.http.ext_authz
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthz
@@ -42,20 +63,21 @@ static_resources:
                       status_on_error: {code: ServiceUnavailable}
                       allowed_headers:
                         patterns:
+                          - exact: accept
                           - exact: cookie
+                          - exact: referer
                           - exact: user-agent
-                          - exact: sec-fetch-mode
+                          - prefix: sec-fetch-
                           - prefix: x-forwarded-
                       http_service:
-                        server_uri: {uri: "http://hydrastore", cluster: hydrastore, timeout: 15s}
+                        server_uri: &nodes {uri: "http://hydrastore", cluster: hydrastore, timeout: 15s}
                         path_override: /v1/forward-auth?status=200&redirect=true
                         # Hydrastore returns the request's cookies without its own. The site receives only those.
-                        authorization_request:
+                        authorization_request: &request
                           headers_to_add: [{key: sec-hydrastore-filter-cookies, value: "1"}]
-                        authorization_response:
+                        authorization_response: &response
                           allowed_upstream_headers:
-                            patterns: [{exact: remote-user}, {exact: remote-groups}, {exact: cookie}]
-                          allowed_client_headers: {patterns: [{exact: location}, {exact: www-authenticate}]}
+                            patterns: [{exact: remote-user}, {exact: remote-groups}, {exact: remote-email}, {exact: cookie}]
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
@@ -64,15 +86,58 @@ static_resources:
                     - name: site
                       domains: ["*"]
                       routes:
-                        # The login and logout pages are public.
+                        # Hydrastore's pages, such as the login page.
                         - match: {prefix: /.hydrastore/}
                           route: {cluster: hydrastore}
-                          typed_per_filter_config:
+                          typed_per_filter_config: &unchecked
                             envoy.filters.http.ext_authz:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                               disabled: true
+                        # A CORS preflight has no cookies. Envoy responds itself, because a site may treat OPTIONS like GET.
+                        - match:
+                            prefix: /
+                            headers:
+                              - {name: ":method", string_match: {exact: OPTIONS}}
+                              - {name: access-control-request-method, present_match: true}
+                              - {name: origin, string_match: {exact: "https://app.example"}}
+                          direct_response: {status: 204}
+                          response_headers_to_add:
+                            - header: {key: access-control-allow-origin, value: "%REQ(origin)%"}
+                            - header: {key: access-control-allow-credentials, value: "true"}
+                            - header: {key: access-control-allow-methods, value: "GET,POST,PUT,PATCH,DELETE"}
+                            - header: {key: access-control-allow-headers, value: "Authorization,Content-Type"}
+                          typed_per_filter_config: *unchecked
+                        # Public without a check, so the site gets no cookies and no user.
+                        - match: {path: /robots.txt}
+                          route: &site {cluster: site, timeout: 0s} # the default aborts responses after 15 s
+                          request_headers_to_remove: [cookie]
+                          typed_per_filter_config: *unchecked
+                        # Only for admins.
+                        - match: {prefix: /admin-example/}
+                          route: *site
+                          typed_per_filter_config:
+                            envoy.filters.http.ext_authz:
+                              "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
+                              check_settings:
+                                http_service:
+                                  path_override: /v1/forward-auth?status=200&redirect=true&role=admin
+                                  server_uri: *nodes
+                                  authorization_request: *request
+                                  authorization_response: *response
+                        # Public. The site still learns who is logged in.
+                        - match: {prefix: /public-example/}
+                          route: *site
+                          typed_per_filter_config:
+                            envoy.filters.http.ext_authz:
+                              "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
+                              check_settings:
+                                http_service:
+                                  path_override: /v1/forward-auth?status=200&redirect=true&optional=true
+                                  server_uri: *nodes
+                                  authorization_request: *request
+                                  authorization_response: *response
                         - match: {prefix: /}
-                          route: {cluster: site}
+                          route: *site
   clusters:
     - name: site
       connect_timeout: 1s

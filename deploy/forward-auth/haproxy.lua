@@ -1,9 +1,17 @@
--- Authenticates a request with Hydrastore and stores the result in transaction variables.
+-- Authenticates a request with Hydrastore. Either sets the identity headers and txn.hydrastore_allowed, or passes
+-- Hydrastore's rejection to the client. txn.hydrastore_query holds additional parameters of the check.
 
-local check = "http://127.0.0.1:8081/v1/forward-auth?redirect=true"
+local check = "http://127.0.0.1:8081/v1/forward-auth?redirect=true&"
 
 -- The headers that Hydrastore reads. HAProxy's header lists start at 0, but httpclient expects them to start at 1.
-local forwarded = { "authorization", "cookie", "user-agent", "sec-fetch-mode", "x-forwarded-for", "x-forwarded-proto" }
+local forwarded = {
+    "accept", "authorization", "cookie", "referer", "user-agent", "sec-fetch-mode", "sec-fetch-site",
+    "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto",
+}
+-- Hydrastore returns the request's cookies without its own. The site receives only those.
+local to_site = { "remote-user", "remote-groups", "remote-email", "cookie" }
+local to_client = { "location", "www-authenticate", "content-type", "content-security-policy", "cache-control" }
+local rejections = { [302] = true, [401] = true, [403] = true, [431] = true }
 
 core.register_action("hydrastore", { "http-req" }, function(txn)
     local headers, sent = {}, txn.http:req_get_headers()
@@ -16,19 +24,31 @@ core.register_action("hydrastore", { "http-req" }, function(txn)
             end
         end
     end
-    headers["x-forwarded-host"] = { txn.f:req_hdr("host") }
     headers["x-forwarded-method"] = { txn.f:method() }
     headers["x-forwarded-uri"] = { txn.f:pathq() }
     headers["sec-hydrastore-filter-cookies"] = { "1" }
 
-    local response = core.httpclient():get({ url = check, headers = headers, timeout = 15000 })
+    local url = check .. (txn:get_var("txn.hydrastore_query") or "")
+    local response = core.httpclient():get({ url = url, headers = headers, timeout = 15000 })
     local function header(name)
         local values = response.headers and response.headers[name]
         return values and values[0] or ""
     end
-    txn:set_var("txn.hydrastore_status", response.status or 0)
-    txn:set_var("txn.hydrastore_location", header("location"))
-    txn:set_var("txn.hydrastore_user", header("remote-user"))
-    txn:set_var("txn.hydrastore_groups", header("remote-groups"))
-    txn:set_var("txn.hydrastore_cookies", header("cookie"))
+    if response.status == 204 then
+        for _, name in ipairs(to_site) do
+            txn.http:req_del_header(name)
+            if header(name) ~= "" then
+                txn.http:req_add_header(name, header(name))
+            end
+        end
+        txn:set_var("txn.hydrastore_allowed", true)
+    elseif rejections[response.status] then
+        local reply = txn:reply({ status = response.status, body = response.body })
+        for _, name in ipairs(to_client) do
+            if header(name) ~= "" then
+                reply:add_header(name, header(name))
+            end
+        end
+        txn:done(reply)
+    end
 end, 0)

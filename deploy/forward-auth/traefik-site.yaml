@@ -7,7 +7,31 @@ http:
       priority: 1 # the lowest, so that other routers win regardless of rule length
       middlewares: [strip-identity, hydrastore]
       service: site
-    # The login and logout pages are public.
+    # Only for admins.
+    admin:
+      entryPoints: [site]
+      rule: PathPrefix(`/admin-example/`)
+      middlewares: [strip-identity, hydrastore-admin]
+      service: site
+    # Public. The site still learns who is logged in.
+    public:
+      entryPoints: [site]
+      rule: PathPrefix(`/public-example/`)
+      middlewares: [strip-identity, hydrastore-optional]
+      service: site
+    # Public without a check, so the site gets no cookies and no user.
+    unchecked:
+      entryPoints: [site]
+      rule: Path(`/robots.txt`)
+      middlewares: [strip-identity, strip-cookies]
+      service: site
+    # A CORS preflight has no cookies. Traefik responds itself, because a site may treat OPTIONS like GET.
+    preflight:
+      entryPoints: [site]
+      rule: Method(`OPTIONS`) && HeaderRegexp(`Access-Control-Request-Method`, `.`) && Header(`Origin`, `https://app.example`)
+      middlewares: [preflight]
+      service: noop@internal
+    # Hydrastore's pages, such as the login page.
     pages:
       entryPoints: [site]
       rule: PathPrefix(`/.hydrastore/`)
@@ -23,7 +47,17 @@ http:
     # Remove identity headers sent by the client, with hyphens or underscores.
     strip-identity:
       headers:
-        customRequestHeaders: {Remote-User: "", Remote-Groups: "", Remote_User: "", Remote_Groups: ""}
+        customRequestHeaders:
+          {Remote-User: "", Remote-Groups: "", Remote-Email: "", Remote_User: "", Remote_Groups: "", Remote_Email: ""}
+    strip-cookies:
+      headers:
+        customRequestHeaders: {Cookie: ""}
+    preflight:
+      headers:
+        accessControlAllowOriginList: ["https://app.example"]
+        accessControlAllowCredentials: true
+        accessControlAllowMethods: [GET, POST, PUT, PATCH, DELETE]
+        accessControlAllowHeaders: [Authorization, Content-Type]
     # Try the next node if one is unreachable. A request that reached a node is never retried.
     retry-next-node:
       retry: {attempts: 3}
@@ -32,9 +66,18 @@ http:
       headers:
         customRequestHeaders: {Sec-Hydrastore-Filter-Cookies: "1"}
     hydrastore:
-      forwardAuth:
+      forwardAuth: &check
         address: http://127.0.0.1:8081/v1/forward-auth?redirect=true
-        authResponseHeaders: [Remote-User, Remote-Groups, Cookie]
+        authResponseHeaders: [Remote-User, Remote-Groups, Remote-Email, Cookie]
+        preserveLocationHeader: true # otherwise a relative redirect leads to the address above
+    hydrastore-admin:
+      forwardAuth:
+        <<: *check
+        address: http://127.0.0.1:8081/v1/forward-auth?redirect=true&role=admin
+    hydrastore-optional:
+      forwardAuth:
+        <<: *check
+        address: http://127.0.0.1:8081/v1/forward-auth?redirect=true&optional=true
 
   services:
     site:

@@ -1,4 +1,4 @@
-# Traefik 3 in front of a site that requires a Hydrastore login.
+# Traefik 3.3 or newer in front of a site that requires a Hydrastore login.
 #
 #   cd deploy/forward-auth && traefik --configFile=traefik.yaml
 #
@@ -7,6 +7,7 @@
 entryPoints:
   site:
     address: 127.0.0.1:8080
+    transport: {respondingTimeouts: {readTimeout: 1h}} # the default aborts uploads after a minute
   # Balances the checks over the ready nodes, because forwardAuth takes a single address.
   checks:
     address: 127.0.0.1:8081

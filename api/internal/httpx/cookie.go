@@ -1,6 +1,7 @@
 package httpx
 
 import (
+	"cmp"
 	"net"
 	"net/http"
 	"net/url"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/device"
-	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -150,12 +150,34 @@ func (k SessionCookieManager) HeaderWithoutSessionCookie(r *http.Request) string
 		for pair := range strings.SplitSeq(line, ";") {
 			pair = strings.Trim(pair, " \t")
 			name, _, _ := strings.Cut(pair, "=")
-			if name = strings.Trim(name, " \t"); pair != "" && name != k.name && name != protocol.ConsoleCookie {
+			if name = strings.Trim(name, " \t"); pair != "" && name != k.name && !isReservedCookie(name) {
 				kept = append(kept, pair)
 			}
 		}
 	}
 	return strings.Join(kept, "; ")
+}
+
+// isReservedCookie reports whether a cookie name is reserved for Hydrastore. Every cookie that Hydrastore sets, except
+// the session cookie, must have such a name, or protected sites receive it.
+func isReservedCookie(name string) bool {
+	return strings.HasPrefix(name, CookiePrefix+"hydrastore") || strings.HasPrefix(name, "__Secure-hydrastore")
+}
+
+// IsInsecureNavigation reports whether a browser opened a page over plain HTTP, where it rejects Secure cookies.
+// Browsers send Upgrade-Insecure-Requests with every navigation, and Sec-Fetch-Site only to origins that they consider
+// secure. The remaining conditions exempt older browsers, which never send Sec-Fetch-Site.
+func IsInsecureNavigation(r *http.Request) bool {
+	return r.Header["Upgrade-Insecure-Requests"] != nil && r.Header["Sec-Fetch-Site"] == nil &&
+		cmp.Or(r.Header.Get("X-Forwarded-Proto"), connectionScheme(r)) == "http" &&
+		!isLoopback((&url.URL{Host: r.Host}).Hostname())
+}
+
+func connectionScheme(r *http.Request) string {
+	if r.TLS != nil {
+		return "https"
+	}
+	return "http"
 }
 
 // BearerToken returns the token of the Authorization header. presented is false if there is no such header.

@@ -1,0 +1,57 @@
+package forwardauth
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strings"
+	"unicode"
+
+	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// AcceptPathPrefix lets next serve checks in the form of Envoy's path_prefix, where the original path and query follow
+// Path. It converts them to the usual form. The client wrote the query and Envoy may pass its X-Forwarded headers, so
+// the parameters are fixed and those headers are replaced.
+func AcceptPathPrefix(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.RequestURI, Path+"/") {
+			r.Header.Set("X-Forwarded-Uri", strings.TrimPrefix(r.RequestURI, Path))
+			r.Header.Set("X-Forwarded-Host", r.Host)
+			r.Header.Set("X-Forwarded-Method", r.Method)
+			r.URL = &url.URL{Path: Path, RawQuery: "status=200&redirect=true"}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// allowsAnonymous reports whether a request whose check failed with code may reach a public page without a user.
+func allowsAnonymous(r *http.Request, p apiv1.ForwardAuthParams, code session.Code) bool {
+	return p.Optional && code == session.CodeUnauthenticated && hasUnambiguousPath(r.Header.Get("X-Forwarded-Uri"))
+}
+
+// hasUnambiguousPath reports whether a proxy and a site agree on the directory that a URI is in. They may not for
+// "/public/..;/secret", "/secret/../public/" or "//public/secret", because each normalizes paths in its own way.
+func hasUnambiguousPath(uri string) bool {
+	escaped, _, _ := strings.Cut(uri, "?")
+	path, err := url.PathUnescape(escaped)
+	return err == nil && strings.HasPrefix(path, "/") && strings.Count(path, "/") == strings.Count(escaped, "/") &&
+		!strings.Contains(path, "//") && !strings.Contains(path, "/..") && !strings.Contains(path, "/./") &&
+		!strings.ContainsAny(path, `\%`) && !strings.ContainsFunc(path, unicode.IsControl)
+}
+
+// returnPath returns the page to show after the login, or "" if there is none. A redirect can repeat only GET and HEAD,
+// so other requests return to the page that sent them, if it is on the same site.
+func returnPath(r *http.Request) string {
+	if method := cmp.Or(r.Header.Get("X-Forwarded-Method"), r.Method); method == http.MethodGet ||
+		method == http.MethodHead {
+		return protocol.SafeReturnPath(r.Header.Get("X-Forwarded-Uri"))
+	}
+	form, err := url.Parse(r.Referer())
+	if err != nil || form.Host == "" || r.Header.Get("Sec-Fetch-Site") != "same-origin" {
+		return ""
+	}
+	return protocol.SafeReturnPath(form.RequestURI())
+}
