@@ -183,22 +183,6 @@ func (c *Cluster) RegisterRPCHandler(method string, h link.Handler) {
 	c.link.RegisterRPCHandler(method, link.PurposeRPC, c.delayUntilRaftStarts(h))
 }
 
-// RegisterNonBlockingRPCHandler registers a non-blocking fast path for a method; see link.NonBlockingHandler. Calls
-// that it declines go to the handler registered with Handle.
-func (c *Cluster) RegisterNonBlockingRPCHandler(method string, h link.NonBlockingHandler) {
-	c.link.RegisterNonBlockingRPCHandler(method, func(from link.Identity, payload []byte) ([]byte, bool) {
-		select {
-		case <-c.ready:
-		default:
-			return nil, false
-		}
-		if c.ident.get().Removed || from.ClusterID != c.ClusterID() {
-			return nil, false
-		}
-		return h(from, payload)
-	})
-}
-
 // Start begins serving peers. A node that belongs to a cluster starts Raft and gossip. Any other node probes for peers
 // in the background until it forms or joins a cluster (see Ready). Start returns once the background work is running,
 // which includes restoring the snapshot. ctx applies to Start only. Start must be called at most once.
@@ -304,7 +288,7 @@ func (c *Cluster) isLeaderInEpoch(epoch uint64) bool {
 
 // ReadIndex returns an index that covers every write acknowledged on any node before the call began, and the Raft term
 // (epoch) in which leadership was confirmed. It succeeds only on the leader, which queries the voters for their terms.
-// Concurrent calls share a round of queries.
+// Each call sends its own queries, so callers should share one call among concurrent reads.
 //
 // votes are voters' terms that the caller already has. A follower that requests a read index sends its Term, read after
 // the last of its reads began, and the leader passes it here under the follower's authenticated id. Votes of non-voters
@@ -316,11 +300,6 @@ func (c *Cluster) ReadIndex(ctx context.Context, votes ...Vote) (index, epoch ui
 		err = ErrNotLeader
 	}
 	return index, epoch, err
-}
-
-// TryReadIndex is a non-blocking ReadIndex. It returns false unless votes and this node form a majority.
-func (c *Cluster) TryReadIndex(votes ...Vote) (index, epoch uint64, ok bool) {
-	return c.confirmer.TryConfirm(votes)
 }
 
 // Term returns the current Raft term, or 0 before bootstrap. A term is durable before this node votes in it. Term never

@@ -106,6 +106,7 @@ func TestReadIndex_DeposedLeader(t *testing.T) {
 		return err == nil && got >= index
 	})
 
+	queries := cluster.CountTermQueries(old.Cluster)
 	net.hold(old)
 	net.oneWay(rest, old)
 	early := make(chan error, 1)
@@ -115,7 +116,7 @@ func TestReadIndex_DeposedLeader(t *testing.T) {
 		_, _, err := old.ReadIndex(ctx)
 		early <- err
 	}()
-	testutil.Eventually(t, "the early read is waiting", func() bool { return cluster.WaitingReads(old.Cluster) == 1 })
+	testutil.Eventually(t, "the early read to query both voters", func() bool { return queries.Load() >= 2 })
 	write(t, 2, rest...)
 	if s := old.Status(); s.State != cluster.StateLeader {
 		t.Fatalf("the old leader is %s: the test shows nothing", s.State)
@@ -127,8 +128,7 @@ func TestReadIndex_DeposedLeader(t *testing.T) {
 		_, _, err := old.ReadIndex(ctx)
 		late <- err
 	}()
-	testutil.Eventually(t, "the late read waits for the next round",
-		func() bool { return cluster.WaitingReads(old.Cluster) == 2 })
+	testutil.Eventually(t, "the late read to query both voters", func() bool { return queries.Load() >= 4 })
 	net.release(old)
 	time.AfterFunc(2*electionTimeout, cancel)
 	if err := <-late; err == nil {

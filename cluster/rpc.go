@@ -25,10 +25,6 @@ const (
 // registerHandlers registers the handlers of the internal methods with the link.
 func (c *Cluster) registerHandlers() {
 	c.RegisterRPCHandler(methodConfirm, c.serveTermQuery)
-	c.RegisterNonBlockingRPCHandler(methodConfirm, func(from link.Identity, _ []byte) ([]byte, bool) {
-		term, err := c.serveTermQuery(c.ctx, from, nil)
-		return term, err == nil
-	})
 	c.RegisterRPCHandler(methodStats, protoHandler(c.serveRaftStats))
 	c.RegisterRPCHandler(methodAnnounce, protoHandler(c.serveAnnounce))
 	c.RegisterRPCHandler(methodChange, protoHandler(c.serveMembershipChange))

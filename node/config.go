@@ -127,9 +127,7 @@ type Limits struct {
 	WaitingReads    int // reads waiting for one read index before more are rejected; default 65,536
 	BatchCommands   int // commands in one batch and in one log entry; default 1,024
 	BatchBytes      int // bytes in one batch and in one log entry; default 256 KiB
-	BatchesInFlight int // this node's pending batches; default 1, during which the next batch fills
-	// The leader's log entries in flight; default 1, because more resulted in smaller entries and more fsyncs.
-	EntriesInFlight int
+	BatchesInFlight int // this node's pending batches, beyond which commands join the next batch; default 8
 	InboxBatches    int // batches waiting at the leader; default 1,024
 
 	// Touches that are acknowledged but not yet replicated, before more are written synchronously; default 16,384.
@@ -157,8 +155,7 @@ func DefaultConfig() Config {
 func DefaultLimits() Limits {
 	return Limits{
 		QueueCommands: 65_536, QueueBytes: 256 << 20, WaitingReads: 65_536, BatchCommands: 1_024, BatchBytes: 256 << 10,
-		BatchesInFlight: 1, EntriesInFlight: 1,
-		InboxBatches: 1_024, PendingTouches: 16_384, TouchInterval: 250 * time.Millisecond,
+		BatchesInFlight: 8, InboxBatches: 1_024, PendingTouches: 16_384, TouchInterval: 250 * time.Millisecond,
 		LocalAttributeBytes: 64 << 20, EventBytes: events.DefaultBytes, Subscribers: 256,
 	}
 }
@@ -191,9 +188,9 @@ func (c Config) raftLogConfig() raftlog.Config {
 		Limits: raftlog.Limits{
 			Limits: batching.Limits{
 				QueueCommands: l.QueueCommands, QueueBytes: l.QueueBytes, BatchCommands: l.BatchCommands, BatchBytes: l.BatchBytes,
-				BatchesInFlight: l.BatchesInFlight, ExtendedLinger: true,
+				BatchesInFlight: l.BatchesInFlight,
 			},
-			WaitingReads: l.WaitingReads, EntriesInFlight: l.EntriesInFlight, InboxBatches: l.InboxBatches,
+			WaitingReads: l.WaitingReads, InboxBatches: l.InboxBatches,
 		},
 	}
 }
@@ -240,7 +237,7 @@ func (l Limits) withDefaults() Limits {
 	for _, f := range []struct{ value, fallback *int }{
 		{&l.QueueCommands, &d.QueueCommands}, {&l.QueueBytes, &d.QueueBytes}, {&l.WaitingReads, &d.WaitingReads},
 		{&l.BatchCommands, &d.BatchCommands}, {&l.BatchBytes, &d.BatchBytes},
-		{&l.BatchesInFlight, &d.BatchesInFlight}, {&l.EntriesInFlight, &d.EntriesInFlight},
+		{&l.BatchesInFlight, &d.BatchesInFlight},
 		{&l.InboxBatches, &d.InboxBatches}, {&l.PendingTouches, &d.PendingTouches}, {&l.LocalAttributeBytes,
 			&d.LocalAttributeBytes}, {&l.EventBytes, &d.EventBytes}, {&l.Subscribers, &d.Subscribers},
 	} {

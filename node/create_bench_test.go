@@ -15,13 +15,12 @@ import (
 )
 
 // BenchmarkCreate256 compares batched creates with one command per entry on the same stack: three nodes on raft-boltdb
-// with an fsync per entry, and 256 callers at the leader or spread over all nodes. One command per entry still benefits
-// from Raft's group commit of up to 64 entries.
+// with an fsync per entry, and 256 callers at the leader or spread over all nodes.
 //
 //	go test ./node -run '^$' -bench Create256 -benchtime 5s
 func BenchmarkCreate256(b *testing.B) {
 	single := node.DefaultLimits()
-	single.BatchCommands, single.BatchesInFlight, single.EntriesInFlight = 1, 256, 256
+	single.BatchCommands, single.BatchesInFlight = 1, 256
 	for _, where := range []string{"at_the_leader", "over_all_nodes"} {
 		b.Run(where+"/batched", func(b *testing.B) { benchmarkCreate(b, node.DefaultLimits(), where) })
 		b.Run(where+"/one_command_an_entry", func(b *testing.B) { benchmarkCreate(b, single, where) })

@@ -2,9 +2,8 @@ package batching_test
 
 import (
 	"context"
-	"errors"
-	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,12 +12,17 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
+func newCoalescer[T any](maxWaiting, maxInFlight int, query func(int) (T, error)) *batching.QueryCoalescer[T] {
+	return batching.NewQueryCoalescer(
+		batching.CoalescerConfig[T]{MaxWaiting: maxWaiting, MaxInFlight: maxInFlight, Query: query})
+}
+
 // The query must start after the call.
 func TestCoalescer_LoneCallerQueriesImmediately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const way = time.Millisecond
-		r := batching.NewQueryCoalescer(10, func(int) (time.Time, error) {
+		r := newCoalescer(10, 4, func(int) (time.Time, error) {
 			startedAt := time.Now()
 			time.Sleep(way)
 			return startedAt, nil
@@ -38,7 +42,7 @@ func TestCoalescer_LoneCallerQueriesImmediately(t *testing.T) {
 func TestCoalescer_QueryStartsAfterCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := batching.NewQueryCoalescer(1000, func(int) (time.Time, error) {
+		r := newCoalescer(1000, 4, func(int) (time.Time, error) {
 			startedAt := time.Now()
 			time.Sleep(time.Millisecond)
 			return startedAt, nil
@@ -68,12 +72,12 @@ func TestCoalescer_QueryStartsAfterCall(t *testing.T) {
 func TestCoalescer_CallerTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := batching.NewQueryCoalescer(10, func(int) (int, error) {
+		r := newCoalescer(10, 1, func(int) (int, error) {
 			time.Sleep(time.Second)
 			return 7, nil
 		})
 		var all sync.WaitGroup
-		for i := range 4 { // the first begins a round, two wait for the next, the last comes when it is known to be slow
+		for i := range 4 { // the first starts a query, and the others wait for the next
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 				defer cancel()
@@ -94,147 +98,76 @@ func TestCoalescer_CallerTimeout(t *testing.T) {
 	})
 }
 
-// Concurrent callers share queries although they return one by one. A later lone caller lingers once, briefly.
-func TestCoalescer_SharesQueriesUnderLoad(t *testing.T) {
+// Callers arrive at a fixed interval while queries take roundTrip.
+func TestCoalescer_OverlapsOnlySlowQueries(t *testing.T) {
+	t.Parallel()
+	const callers, overlap = 100, batching.OverlapAfter
+	for name, test := range map[string]struct {
+		interval, roundTrip       time.Duration
+		maxInFlight               int
+		wantInFlight, wantQueries int64         // the most at once; the most in all
+		wantMaxLag                time.Duration // of a query's start behind a call
+	}{
+		"short round trip": {overlap / 10, overlap / 2, 8, 1, callers/5 + 2, overlap / 2},
+		"long round trip":  {overlap, 3*overlap + 1, 8, 4, callers, 0},
+		"many callers":     {overlap / 10, 3*overlap + 1, 8, 4, callers/10 + 1, overlap},
+		"at the limit":     {overlap, 10 * overlap, 2, 2, callers/5 + 2, 10 * overlap},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				var inFlight, mostInFlight, queries, served atomic.Int64
+				c := newCoalescer(callers, test.maxInFlight, func(n int) (time.Time, error) {
+					started := time.Now()
+					queries.Add(1)
+					served.Add(int64(n))
+					mostInFlight.Store(max(inFlight.Add(1), mostInFlight.Load()))
+					defer inFlight.Add(-1)
+					time.Sleep(test.roundTrip)
+					return started, nil
+				})
+				var all sync.WaitGroup
+				for range callers {
+					all.Go(func() {
+						called := time.Now()
+						if started, err := c.Wait(t.Context()); err != nil || started.Sub(called) > test.wantMaxLag {
+							t.Errorf("the query started after %v, %v; want at most %v", started.Sub(called), err, test.wantMaxLag)
+						}
+					})
+					time.Sleep(test.interval)
+				}
+				all.Wait()
+				if mostInFlight.Load() != test.wantInFlight || queries.Load() > test.wantQueries || served.Load() != callers {
+					t.Errorf("%d queries served %d callers, %d at once; want at most %d for %d, %d at once",
+						queries.Load(), served.Load(), mostInFlight.Load(), test.wantQueries, callers, test.wantInFlight)
+				}
+			})
+		})
+	}
+}
+
+func TestCoalescer_RejectsCallersBeyondLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const (
-			crowd = 20
-			way   = time.Millisecond
-		)
-		queries, results := 0, 0
-		r := batching.NewQueryCoalescer(1000, func(callers int) (int, error) {
-			queries++
-			results += callers
-			time.Sleep(way)
+		const limit = 8
+		release := make(chan struct{})
+		c := newCoalescer(limit, 1, func(int) (int, error) {
+			<-release
 			return 0, nil
 		})
-		wait := func() time.Duration {
-			began := time.Now()
-			if _, err := r.Wait(t.Context()); err != nil {
-				t.Error(err)
-			}
-			return time.Since(began)
-		}
 		var all sync.WaitGroup
-		for i := range crowd {
+		for range 1 + limit { // the first is served by the query in flight
 			all.Go(func() {
-				for began := time.Now(); time.Since(began) < 100*way; time.Sleep(time.Duration(i) * way / crowd) {
-					wait()
+				if _, err := c.Wait(t.Context()); err != nil {
+					t.Error(err)
 				}
 			})
 		}
+		synctest.Wait()
+		if _, err := c.Wait(t.Context()); session.CodeOf(err) != session.CodeOverloaded {
+			t.Errorf("got %v, want overloaded", err)
+		}
+		close(release)
 		all.Wait()
-		if results < queries*crowd*3/4 {
-			t.Errorf("%d queries for %d calls of a crowd of %d", queries, results, crowd)
-		}
-		for _, limit := range []time.Duration{5 * way, way, way} {
-			time.Sleep(time.Second)
-			if took := wait(); took > limit {
-				t.Errorf("a lone caller waited %v, want at most %v", took, limit)
-			}
-		}
 	})
-}
-
-// With a full queue, new callers are rejected until the next query starts.
-func TestCoalescer_FullQueueDoesNotLinger(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const (
-			limit = 8
-			way   = time.Millisecond
-		)
-		var began []time.Time
-		r := batching.NewQueryCoalescer(limit, func(int) (int, error) {
-			began = append(began, time.Now())
-			time.Sleep(way)
-			return 0, nil
-		})
-		var all sync.WaitGroup
-		for end := time.Now().Add(20 * way); time.Now().Before(end); time.Sleep(way / 10) {
-			for range limit {
-				all.Go(func() { _, _ = r.Wait(t.Context()) })
-			}
-		}
-		all.Wait()
-		for i := range began[1:] {
-			if pause := began[i+1].Sub(began[i]) - way; pause != 0 {
-				t.Errorf("query %d waited %v for callers that were rejected", i+1, pause)
-			}
-		}
-	})
-}
-
-// If a caller is waiting, a query starts at most 4 ms after the previous one has finished.
-func TestCoalescer_LimitsLinger(t *testing.T) {
-	t.Parallel()
-	for _, limit := range []int{5, 1000} {
-		for seed := range uint64(5) {
-			synctest.Test(t, func(t *testing.T) { runBursts(t, limit, rand.New(rand.NewPCG(seed, 0))) })
-		}
-	}
-}
-
-// queryTimes records when a query started and when the previous one finished.
-type queryTimes struct{ before, started time.Time }
-
-func runBursts(t *testing.T, limit int, random *rand.Rand) {
-	var (
-		mu    sync.Mutex
-		ended time.Time
-	)
-	below := func(n int) int {
-		mu.Lock()
-		defer mu.Unlock()
-		return random.IntN(n)
-	}
-	query := func(way time.Duration) (queryTimes, error) {
-		mu.Lock()
-		q := queryTimes{ended, time.Now()}
-		mu.Unlock()
-		time.Sleep(way)
-		mu.Lock()
-		defer mu.Unlock()
-		ended = time.Now()
-		if random.IntN(10) == 0 {
-			return q, errors.New("no response")
-		}
-		return q, nil
-	}
-	r := batching.NewQueryCoalescer(limit, func(int) (queryTimes, error) {
-		return query(time.Duration(below(3)) * time.Millisecond)
-	})
-	r.SetDirectQuery(func(context.Context) (queryTimes, error) { return query(time.Millisecond) })
-	call := func() {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(below(1000))*time.Millisecond)
-		defer cancel()
-		called := time.Now()
-		q, err := r.Wait(ctx)
-		if err != nil {
-			return
-		}
-		free := called
-		if q.before.After(called) {
-			free = q.before
-		}
-		if waited := q.started.Sub(free); waited < 0 || waited > 4*time.Millisecond {
-			t.Errorf("a query began %v after it could", waited)
-		}
-	}
-	var all sync.WaitGroup
-	for range 10 { // bursts of callers that arrive, stay a while and leave
-		calls := below(20)
-		for range below(40) {
-			all.Go(func() {
-				for range calls {
-					call()
-				}
-			})
-		}
-		time.Sleep(time.Duration(below(20)) * time.Millisecond)
-	}
-	all.Wait()
-	call() // alone
-	synctest.Wait()
 }

@@ -11,8 +11,4 @@ type Limits struct {
 	BatchCommands   int // commands in one batch
 	BatchBytes      int // bytes in one batch; a single command has at most MaxCommandBytes
 	BatchesInFlight int // concurrent batches; the next one fills meanwhile
-
-	// ExtendedLinger makes batches wait longer for more commands. It is for logs with a high fixed cost per entry: on a
-	// three-node Raft cluster, an entry takes as much CPU time as ten to twenty commands.
-	ExtendedLinger bool
 }

@@ -49,27 +49,21 @@ type commandResult struct {
 
 // CommandOutbox groups this node's commands into batches and drives each batch to completion.
 //
-// While BatchesInFlight batches are pending, the next one fills.
+// A command is sent at once unless BatchesInFlight batches are pending. It then joins the next batch.
 type CommandOutbox struct {
-	deliver   func(*Batch) // completes one batch; runs on its own goroutine
-	slowTimer sharedCoarseTimer
+	deliver func(*Batch) // completes one batch; runs on its own goroutine
 
 	mu       sync.Mutex
 	queue    []*pendingCommand
 	bytes    int // of the commands in the queue
 	active   int // batches in flight
 	closed   bool
-	linger   LingerPolicy
-	timer    *time.Timer // non-nil while a batch lingers
-	idle     *sync.Cond  // signaled when active decreases
+	idle     *sync.Cond // signaled when active decreases
 	limits   Limits
 	metrics  metric.Set
 	sizes    prometheus.Histogram
 	rejected prometheus.Counter
 }
-
-// extendBelow is Linger.ExtendBelow for one node.
-const extendBelow = 40
 
 // New returns an Outbox. deliver is called on its own goroutine for each batch, and must return once every command has
 // completed or was withdrawn by its caller.
@@ -77,9 +71,6 @@ func New(l Limits, deliver func(*Batch)) *CommandOutbox {
 	o := &CommandOutbox{deliver: deliver, limits: l}
 	o.sizes = o.metrics.SizeHistogram("batch_commands", "Commands in a batch that this node sent to the leader.")
 	o.rejected = o.metrics.Counter("writes_rejected_total", "Writes rejected because the queue was full.")
-	if l.ExtendedLinger {
-		o.linger.ExtendBelow = extendBelow
-	}
 	o.idle = sync.NewCond(&o.mu)
 	return o
 }
@@ -89,7 +80,7 @@ func (o *CommandOutbox) Collectors() []prometheus.Collector { return o.metrics }
 
 // Submit appends one command to the log and returns its result and the index of its entry. After CodeOverloaded,
 // CodeNoQuorum, CodeUnavailable or CodeTooLarge the command was definitely not executed; after CodeOutcomeUnknown it
-// may have been. Submit notices that ctx is done within 100 ms.
+// may have been.
 func (o *CommandOutbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	encoded, err := c.MarshalVT()
 	if err != nil {
@@ -103,11 +94,6 @@ func (o *CommandOutbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Re
 	p := newPendingCommand(encoded)
 	if err := o.enqueue(p); err != nil {
 		return nil, 0, err
-	}
-	select {
-	case out := <-p.done:
-		return out.result, out.index, out.err
-	case <-o.slowTimer.after():
 	}
 	select {
 	case out := <-p.done:
@@ -176,43 +162,14 @@ func (o *CommandOutbox) dropCanceledCommandsLocked(p *pendingCommand) bool {
 	return !o.isFullLocked(p)
 }
 
-// startBatchesLocked starts batches while there are commands and free capacity. A small batch may be delayed; see
-// LingerPolicy.
+// startBatchesLocked starts batches while there are commands and free capacity.
 func (o *CommandOutbox) startBatchesLocked() {
 	for o.active < o.limits.BatchesInFlight && len(o.queue) > 0 {
-		if len(o.queue) < o.linger.TargetSize() {
-			if o.timer == nil {
-				o.timer = time.AfterFunc(o.linger.MaxDelay(), o.onLingerTimeout)
-			}
-			return
+		if b := o.takeBatchLocked(); len(b.commands) > 0 { // otherwise all were withdrawn
+			o.active++
+			go o.runBatch(b)
 		}
-		o.startBatchLocked()
 	}
-}
-
-// onLingerTimeout starts the batch that has been lingering.
-func (o *CommandOutbox) onLingerTimeout() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.timer = nil
-	if o.active < o.limits.BatchesInFlight && len(o.queue) > 0 {
-		o.startBatchLocked()
-	}
-	o.startBatchesLocked()
-}
-
-func (o *CommandOutbox) startBatchLocked() {
-	if o.timer != nil {
-		o.timer.Stop()
-		o.timer = nil
-	}
-	b := o.takeBatchLocked()
-	if len(b.commands) == 0 {
-		o.idle.Broadcast() // all of them were withdrawn
-		return
-	}
-	o.active++
-	go o.runBatch(b)
 }
 
 // takeBatchLocked moves the head of the queue into a batch, within the limits on commands and bytes.
@@ -240,12 +197,10 @@ func (o *CommandOutbox) takeBatchLocked() *Batch {
 }
 
 func (o *CommandOutbox) runBatch(b *Batch) {
-	size, started := len(b.commands), time.Now()
-	o.sizes.Observe(float64(size))
+	o.sizes.Observe(float64(len(b.commands)))
 	o.deliver(b)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.linger.RecordBatch(size, len(o.queue), time.Since(started))
 	o.active--
 	o.startBatchesLocked()
 	o.idle.Broadcast()

@@ -8,7 +8,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -34,7 +33,7 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []session.Transaction)
 	if len(pipeline) == 0 {
 		return nil
 	}
-	ctx, cancel := core.WithLazyTimeout(ctx, c.service.config.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.service.config.RequestTimeout)
 	defer cancel()
 	outcomes := c.execRetryingOnProfileChange(ctx, pipeline)
 	results := make([]session.TransactionResult, len(outcomes))

@@ -150,31 +150,6 @@ func (b *leaderInbox) receivedBatchesOfEpoch(epoch uint64) bool {
 	return b.epoch == epoch
 }
 
-// backlog returns the number of queued batches and of their commands.
-func (b *leaderInbox) backlog() (batches, commands int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, i := range b.queue {
-		commands += i.commands
-	}
-	return len(b.queue), commands
-}
-
-// countSubmittingNodes returns the number of distinct nodes with a batch in items or in the queue. A node whose batch
-// has just completed may be in both.
-func (b *leaderInbox) countSubmittingNodes(items []*batchSubmission) int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	nodes := make(map[string]bool, len(items))
-	for _, i := range items {
-		nodes[i.origin] = true
-	}
-	for _, i := range b.queue {
-		nodes[i.origin] = true
-	}
-	return len(nodes)
-}
-
 // takeBatchesForNextEntry removes and returns as many batches from the front of the queue as fit into one log entry.
 func (b *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 	b.mu.Lock()

@@ -19,23 +19,16 @@ import (
 type leader struct {
 	log *Log
 
-	epoch    atomic.Uint64 // Raft term in which this node leads and keeps the cluster clock; 0 = not the leader
-	inFlight chan struct{} // semaphore for entries in flight
-	kick     chan struct{} // capacity 1: requests an entry that advances time past an overdue deadline
+	epoch atomic.Uint64 // Raft term in which this node leads and keeps the cluster clock; 0 = not the leader
+	kick  chan struct{} // capacity 1: requests an entry that advances time past an overdue deadline
 
 	heartbeats *heartbeatSender
 	pacer      expiredSessionRemovalPacer // of removals; used only by tick
 	requests   atomic.Uint64              // count of read index requests and write entries
-
-	mu          sync.Mutex
-	entryLinger entryBatchingPolicy
 }
 
 func newLeader(log *Log) *leader {
-	return &leader{
-		log: log, inFlight: make(chan struct{}, log.config.Limits.EntriesInFlight), kick: make(chan struct{}, 1),
-		heartbeats: newHeartbeatSender(log), entryLinger: newEntryBatchingPolicy(log.config.Limits.ExtendedLinger),
-	}
+	return &leader{log: log, kick: make(chan struct{}, 1), heartbeats: newHeartbeatSender(log)}
 }
 
 // run follows leadership changes until ctx is done.
@@ -103,54 +96,24 @@ func (l *leader) commitInitialLeaderTime(ctx context.Context, epoch uint64) bool
 	return false
 }
 
-// proposeLoop turns queued batches into entries. While EntriesInFlight entries are pending, the next one fills.
+// proposeLoop is group commit: the batches that arrive while one entry is being committed form the next. A second entry
+// in flight would gain nothing, because Raft sends a follower one message at a time.
 func (l *leader) proposeLoop(ctx context.Context, epoch uint64) {
-	for {
+	for ctx.Err() == nil {
+		if items := l.log.inbox.takeBatchesForNextEntry(); len(items) > 0 {
+			l.commitEntry(ctx, epoch, items)
+			continue
+		}
 		select {
 		case <-l.log.inbox.ready:
 		case <-ctx.Done():
-			return
-		}
-		for {
-			select {
-			case l.inFlight <- struct{}{}:
-			case <-ctx.Done():
-				return
-			}
-			l.waitForMoreBatches(ctx)
-			items := l.log.inbox.takeBatchesForNextEntry()
-			if len(items) == 0 {
-				<-l.inFlight
-				break
-			}
-			l.proposeEntry(epoch, items)
 		}
 	}
 }
 
-// waitForMoreBatches delays an entry briefly for the other nodes' batches; see entryLinger.
-func (l *leader) waitForMoreBatches(ctx context.Context) {
-	l.mu.Lock()
-	linger := l.entryLinger
-	l.mu.Unlock()
-	if batches, commands := l.log.inbox.backlog(); batches == 0 || linger.isEntryFull(batches, commands) {
-		return
-	}
-	timer := time.NewTimer(linger.linger.MaxDelay())
-	defer timer.Stop()
-	for !linger.isEntryFull(l.log.inbox.backlog()) {
-		select {
-		case <-l.log.inbox.ready:
-		case <-timer.C:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// proposeEntry proposes one entry and completes its batches once the outcome is known.
-func (l *leader) proposeEntry(epoch uint64, items []*batchSubmission) {
+// commitEntry proposes one entry and waits for its outcome or for ctx. It completes the batches in either case, once
+// the outcome is known.
+func (l *leader) commitEntry(ctx context.Context, epoch uint64, items []*batchSubmission) {
 	batches := make([][]byte, len(items))
 	commands := 0
 	for i, it := range items {
@@ -160,27 +123,25 @@ func (l *leader) proposeEntry(epoch uint64, items []*batchSubmission) {
 	}
 	proposal, ok := l.proposeWithLeaderTime(epoch, batches)
 	if !ok {
-		<-l.inFlight
 		rejectSubmissions(items)
 		return
 	}
 	l.requests.Add(1)
 	l.log.metrics.entryCommands.Observe(float64(commands))
-	go func() {
-		started := time.Now()
-		select {
-		case <-proposal.Done():
-		case <-l.log.stopped: // Raft may have stopped without resolving its queue
-		}
-		took := time.Since(started)
-		l.mu.Lock()
-		_, behind := l.log.inbox.backlog()
-		l.entryLinger.recordEntry(l.log.inbox.countSubmittingNodes(items), commands, behind, took)
-		l.mu.Unlock()
-		<-l.inFlight
-		l.log.metrics.commitSeconds.Observe(took.Seconds())
+	started := time.Now()
+	select {
+	case <-proposal.Done():
+		l.log.metrics.commitSeconds.Observe(time.Since(started).Seconds())
 		finishSubmissions(items, proposal.Err())
-	}()
+	case <-ctx.Done():
+		go func() {
+			select {
+			case <-proposal.Done():
+			case <-l.log.stopped: // Raft may have stopped without resolving its queue
+			}
+			finishSubmissions(items, proposal.Err())
+		}()
+	}
 }
 
 // finishSubmissions completes the batches that the state machine has not completed when their proposal finishes. They

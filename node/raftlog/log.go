@@ -31,7 +31,6 @@ type Config struct {
 type Limits struct {
 	batching.Limits     // a log entry has the same size limits as a batch
 	WaitingReads    int // reads waiting for a read index; further reads are rejected
-	EntriesInFlight int // concurrent proposals of the leader
 	InboxBatches    int // batches queued at the leader
 }
 

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -23,19 +24,21 @@ type readPoint struct {
 type readGate struct {
 	log       *Log
 	coalescer *batching.QueryCoalescer[readPoint]
-	queryCtx  sharedReadIndexContext // needs no lock, because rounds are sequential
+	queryCtx  sharedReadIndexContext
 }
+
+// maxReadIndexQueries limits a node's concurrent read index queries. With batching.OverlapAfter between their starts,
+// that covers a round trip of 8 ms.
+const maxReadIndexQueries = 16
 
 func newReadGate(l *Log) *readGate {
 	g := &readGate{log: l, queryCtx: sharedReadIndexContext{stopped: l.stopped}}
-	g.coalescer = batching.NewQueryCoalescer(l.config.Limits.WaitingReads, func(reads int) (readPoint, error) {
-		l.metrics.readsPerRound.Observe(float64(reads))
-		return g.fetchReadPoint()
-	})
-	g.coalescer.SetDirectQuery(func(ctx context.Context) (readPoint, error) {
-		l.metrics.readsPerRound.Observe(1)
-		point, _, err := g.queryLeaderForReadIndex(ctx)
-		return point, err
+	g.coalescer = batching.NewQueryCoalescer(batching.CoalescerConfig[readPoint]{
+		MaxWaiting: l.config.Limits.WaitingReads, MaxInFlight: maxReadIndexQueries,
+		Query: func(reads int) (readPoint, error) {
+			l.metrics.readsPerRound.Observe(float64(reads))
+			return g.fetchReadPoint()
+		},
 	})
 	return g
 }
@@ -56,7 +59,7 @@ func (g *readGate) wait(ctx context.Context) (readPoint, error) {
 // all reads of the round began earlier and have timed out by then.
 func (g *readGate) fetchReadPoint() (readPoint, error) {
 	began := time.Now()
-	point, changed, err := g.queryLeaderForReadIndex(context.Background())
+	point, changed, err := g.queryLeaderForReadIndex()
 	if err == nil { // the common case, which needs no timer
 		return point, nil
 	}
@@ -73,23 +76,19 @@ func (g *readGate) fetchReadPoint() (readPoint, error) {
 		case <-g.log.stopped:
 			return readPoint{}, session.ErrStopping()
 		}
-		if point, changed, err = g.queryLeaderForReadIndex(ctx); err == nil {
+		if point, changed, err = g.queryLeaderForReadIndex(); err == nil {
 			return point, nil
 		}
 	}
 }
 
-// queryLeaderForReadIndex queries the current leader, at most until ctx's deadline. changed is closed when the leader
-// changes.
-func (g *readGate) queryLeaderForReadIndex(ctx context.Context) (point readPoint, changed <-chan struct{}, err error) {
+// queryLeaderForReadIndex makes one attempt with the current leader. changed is closed when the leader changes.
+func (g *readGate) queryLeaderForReadIndex() (point readPoint, changed <-chan struct{}, err error) {
 	lead, changed := g.log.cluster.Leadership()
 	if lead.NodeID == "" {
 		return readPoint{}, changed, errNotLeading
 	}
 	limited := g.queryCtx.get(changed, g.log.config.RequestTimeout/attemptsPerRequest)
-	if by, ok := ctx.Deadline(); ok && by.Before(g.queryCtx.deadline) {
-		limited = ctx
-	}
 	point, err = g.queryReadIndex(limited, lead)
 	return point, changed, err
 }
@@ -128,6 +127,7 @@ const attemptsPerRequest = 5
 // leader change, so a hung leader is abandoned as soon as another is elected. Many queries share one context, because
 // its timer and goroutine cost more than a query.
 type sharedReadIndexContext struct {
+	mu       sync.Mutex
 	ctx      context.Context
 	changed  <-chan struct{} // cancels ctx, as does stopped
 	stopped  <-chan struct{}
@@ -136,6 +136,8 @@ type sharedReadIndexContext struct {
 
 // get returns a context that is canceled by changed, and expires after between 3/4 of limit and limit.
 func (a *sharedReadIndexContext) get(changed <-chan struct{}, limit time.Duration) context.Context {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	now := time.Now()
 	if a.changed == changed && a.deadline.Sub(now) > limit*3/4 {
 		return a.ctx
@@ -154,21 +156,6 @@ func (a *sharedReadIndexContext) get(changed <-chan struct{}, limit time.Duratio
 }
 
 var errNotLeading = errors.New("this node is not the leader")
-
-// tryReadIndex is a non-blocking leaderReadIndex. It returns nil if it would have to wait.
-func (l *Log) tryReadIndex(votes ...cluster.Vote) *nodepb.ReadIndexResponse {
-	epoch := l.leader.epoch.Load()
-	nowMS, ok := l.time.now(epoch)
-	if epoch == 0 || !ok || !l.leader.isExpiryCaughtUp(nowMS) {
-		return nil
-	}
-	index, confirmed, ok := l.cluster.TryReadIndex(votes...)
-	if !ok || confirmed != epoch {
-		return nil
-	}
-	l.leader.requests.Add(1)
-	return &nodepb.ReadIndexResponse{Index: index, Epoch: epoch, TimeMs: nowMS}
-}
 
 // leaderReadIndex serves a local or remote read index request on the leader.
 func (l *Log) leaderReadIndex(ctx context.Context, votes ...cluster.Vote) (*nodepb.ReadIndexResponse, error) {

@@ -25,7 +25,6 @@ const codeNotLeading = "not_leading"
 func (l *Log) registerHandlers() {
 	l.cluster.RegisterRPCHandler(methodSubmit, l.handleSubmit)
 	l.cluster.RegisterRPCHandler(methodReadIndex, l.handleReadIndex)
-	l.cluster.RegisterNonBlockingRPCHandler(methodReadIndex, l.handleReadIndexInline)
 	l.cluster.RegisterRPCHandler(methodHeartbeat,
 		func(_ context.Context, _ cluster.Identity, payload []byte) ([]byte, error) {
 			var heartbeat nodepb.Heartbeat
@@ -79,19 +78,4 @@ func (l *Log) handleReadIndex(ctx context.Context, from cluster.Identity, payloa
 		return nil, err
 	}
 	return proto.Marshal(response)
-}
-
-// handleReadIndexInline is the non-blocking path of handleReadIndex, for when the follower's vote completes the
-// majority.
-func (l *Log) handleReadIndexInline(from cluster.Identity, payload []byte) ([]byte, bool) {
-	var request nodepb.ReadIndexRequest
-	if err := proto.Unmarshal(payload, &request); err != nil {
-		return nil, false
-	}
-	response := l.tryReadIndex(cluster.Vote{NodeID: from.NodeID, Term: request.Term})
-	if response == nil {
-		return nil, false
-	}
-	encoded, err := proto.Marshal(response)
-	return encoded, err == nil
 }

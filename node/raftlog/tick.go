@@ -90,12 +90,6 @@ func (l *leader) awaitOverdueExpiries(ctx context.Context, nowMS int64) error {
 	}
 }
 
-// isExpiryCaughtUp reports whether awaitOverdueExpiries would return without waiting.
-func (l *leader) isExpiryCaughtUp(nowMS int64) bool {
-	limit, commit := nowMS-maxOverdue.Milliseconds(), l.log.cluster.CommitIndex()
-	return l.log.machine.ClockMS() >= limit || l.log.cluster.AppliedIndex() >= commit && l.hasPassedAllExpiriesUpTo(limit)
-}
-
 // hasPassedAllExpiriesUpTo reports whether the replicated clock has passed every deadline up to limit.
 func (l *leader) hasPassedAllExpiriesUpTo(timeMS int64) bool {
 	deadline, exists := l.log.machine.NextDeadlineMS()

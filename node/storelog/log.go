@@ -142,7 +142,9 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	l.fresh.Store(-1)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.outbox = batching.New(c.Limits, l.deliverBatch)
-	l.rounds = batching.NewQueryCoalescer(c.WaitingReads, l.catchUpForLinearizableReads)
+	l.rounds = batching.NewQueryCoalescer(batching.CoalescerConfig[uint64]{
+		MaxWaiting: c.WaitingReads, MaxInFlight: 1, Query: l.catchUpForLinearizableReads,
+	})
 	return l
 }
 

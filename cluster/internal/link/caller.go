@@ -18,12 +18,11 @@ type clientConn struct {
 	remote Identity
 
 	// Guarded by wire.mu.
-	pending     map[uint64]*pendingCall // by call id
-	ackedOffset uint64                  // bytes of the outgoing stream that the peer has read, as its responses show
-	nextID      uint64
-	lastID      uint64 // nextID one interval ago
-	unused      int    // intervals without a call
-	retired     bool   // closing after the idle timeout; accepts no calls
+	pending map[uint64]*pendingCall // by call id
+	nextID  uint64
+	lastID  uint64 // nextID one interval ago
+	unused  int    // intervals without a call
+	retired bool   // closing after the idle timeout; accepts no calls
 }
 
 // pendingCall is a call that awaits its response. Instances are pooled, and done is empty while one is in the pool.
@@ -87,7 +86,6 @@ func (c *clientConn) completeCall(id uint64, response []byte, err error) {
 	p := c.pending[id]
 	if p != nil {
 		delete(c.pending, id)
-		c.ackedOffset = max(c.ackedOffset, p.endOffset)
 		c.signalBufferSpace()
 	}
 	c.mu.Unlock()
@@ -158,14 +156,12 @@ func (c *clientConn) send(ctx context.Context, p *pendingCall, method string, pa
 	if err != nil {
 		return 0, err
 	}
-	// If the peer has read everything so far, the socket has space and the write will not block.
-	direct := c.ackedOffset == c.queued && len(payload) <= bulkBytes
 	c.nextID++
 	id, before := c.nextID, len(c.buf)
 	c.buf = appendRequest(c.buf, id, remaining, method, payload)
 	p.endOffset = c.queued + uint64(len(c.buf)-before)
 	c.pending[id] = p
-	c.writeOrWakeWriter(before, direct)
+	c.wakeWriter(before)
 	return id, nil
 }
 

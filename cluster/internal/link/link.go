@@ -18,10 +18,6 @@ import (
 // crashes the process.
 type Handler func(ctx context.Context, from Identity, payload []byte) ([]byte, error)
 
-// NonBlockingHandler serves a call from memory. It runs on the connection's reader goroutine, so it must not block. It
-// must not retain payload and cannot return an error: if ok is false, the method's Handler serves the call.
-type NonBlockingHandler func(from Identity, payload []byte) (response []byte, ok bool)
-
 // closeGrace is how long Close waits for handlers to respond after canceling their contexts.
 const closeGrace = time.Second
 
@@ -33,7 +29,6 @@ type Link struct {
 	certs    tlsProvider
 	streams  *raftStreamLayer
 	methods  map[ConnPurpose]map[string]Handler // read-only once serving
-	inline   map[string]NonBlockingHandler      // of PurposeRPC; read-only once serving
 	counters statsCounters
 	logLimit loglimit.Limiter
 	accepted *connlimit.Limiter // evicts unauthenticated connections when full
@@ -62,7 +57,6 @@ func Open(cfg Config) (*Link, error) {
 	l := &Link{
 		cfg:       cfg.withDefaults(),
 		methods:   map[ConnPurpose]map[string]Handler{PurposeRPC: {}, PurposeBootstrap: {}},
-		inline:    map[string]NonBlockingHandler{},
 		grace:     closeGrace,
 		abandoned: make(chan struct{}),
 		lanes:     make(map[pooledPeerConnKey]*pooledPeerConn),
@@ -103,17 +97,6 @@ func (l *Link) RegisterRPCHandler(method string, p ConnPurpose, h Handler) {
 		panic("link: a method's name has 1 to 255 bytes: " + method)
 	}
 	methods[method] = h
-}
-
-// RegisterNonBlockingRPCHandler registers h to be tried before the Handler of an RPC method. It must be called before
-// Serve.
-func (l *Link) RegisterNonBlockingRPCHandler(method string, h NonBlockingHandler) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.serving {
-		panic("link: HandleInline after Serve: " + method)
-	}
-	l.inline[method] = h
 }
 
 // Serve starts accepting and returns at once. Further calls, and calls after Close, do nothing.

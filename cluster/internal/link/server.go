@@ -13,27 +13,22 @@ type serverConn struct {
 	link    *Link
 	from    Identity
 	methods map[string]Handler // of the connection's purpose; read-only
-	inline  map[string]NonBlockingHandler
 
 	// Guarded by wire.mu.
-	running map[uint64]*callContext // by call id
-	closing bool                    // new calls are rejected
-	idle    chan struct{}           // closed once closing is set and no handler runs
+	running map[uint64]context.CancelFunc // by call id
+	closing bool                          // new calls are rejected
+	idle    chan struct{}                 // closed once closing is set and no handler runs
 }
 
 func newServerConn(l *Link, w *framedConn, from Identity, p ConnPurpose) *serverConn {
-	s := &serverConn{
+	return &serverConn{
 		framedConn: w,
 		link:       l,
 		from:       from,
 		methods:    l.methods[p],
-		running:    make(map[uint64]*callContext),
+		running:    make(map[uint64]context.CancelFunc),
 		idle:       make(chan struct{}),
 	}
-	if p == PurposeRPC {
-		s.inline = l.inline
-	}
-	return s
 }
 
 // serve reads requests until the connection closes. It then cancels its handlers and waits for them, but no longer than
@@ -88,54 +83,28 @@ func (s *serverConn) handleRequest(f frame) error {
 		s.rejectCall(f.id, CodeNoMethod, "unknown method; the peer may run another release")
 		return nil
 	}
-	if s.tryServeNonBlocking(f.id, string(method), payload) {
+	ctx, cancel := handlerContext(remaining)
+	code, err := s.registerCall(f.id, cancel)
+	if err == nil && code == "" {
+		go s.runHandler(ctx, f.id, h, payload)
 		return nil
 	}
-	call := &callContext{}
-	if remaining > 0 {
-		call.deadline = time.Now().Add(remaining)
-	}
-	code, err := s.registerCall(f.id, call)
-	switch {
-	case err != nil:
-		return err
-	case code != "":
+	if cancel(); err == nil {
 		s.rejectCall(f.id, code, "")
-		return nil
 	}
-	go s.runHandler(f.id, call, h, payload)
-	return nil
+	return err
 }
 
-// tryServeNonBlocking tries to serve a call on the reader goroutine and reports whether it did.
-func (s *serverConn) tryServeNonBlocking(id uint64, method string, payload []byte) bool {
-	h := s.inline[method]
-	if h == nil {
-		return false
+// handlerContext returns the context of a call whose caller waits for timeout more, or without limit if that is 0.
+func handlerContext(timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout > 0 {
+		return context.WithTimeout(context.Background(), timeout)
 	}
-	response, ok := h(s.from, payload)
-	if !ok {
-		return false
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closing || s.running[id] != nil || !s.awaitBufferSpace() {
-		return false // the regular path handles these cases
-	}
-	s.link.counters.callsServed.Add(1)
-	s.queueResponseLocked(id, response, len(s.running) == 0 && s.reader.Buffered() == 0)
-	return true
-}
-
-// queueResponseLocked queues a response. The caller holds mu.
-func (s *serverConn) queueResponseLocked(id uint64, response []byte, writeDirectly bool) {
-	before := len(s.buf)
-	s.buf = append(appendFrameHeader(s.buf, frameResponse, id, len(response)), response...)
-	s.writeOrWakeWriter(before, writeDirectly)
+	return context.WithCancel(context.Background())
 }
 
 // registerCall registers a call. A non-empty code is the reason for rejecting it.
-func (s *serverConn) registerCall(id uint64, call *callContext) (code string, err error) {
+func (s *serverConn) registerCall(id uint64, cancel context.CancelFunc) (code string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -146,18 +115,18 @@ func (s *serverConn) registerCall(id uint64, call *callContext) (code string, er
 	case s.running[id] != nil:
 		return "", fmt.Errorf("%w: call id %d twice", errFrame, id)
 	}
-	s.running[id] = call
+	s.running[id] = cancel
 	return "", nil
 }
 
 // runHandler executes one handler and queues its response.
-func (s *serverConn) runHandler(id uint64, call *callContext, h Handler, payload []byte) {
+func (s *serverConn) runHandler(ctx context.Context, id uint64, h Handler, payload []byte) {
 	n := &s.link.counters
 	n.callsServed.Add(1)
 	n.handlersActive.Add(1)
-	response, err := h(call, s.from, payload)
+	response, err := h(ctx, s.from, payload)
 	n.handlersActive.Add(-1)
-	call.cancel(context.Canceled)
+	s.cancelCall(id)
 	s.reply(id, response, err)
 }
 
@@ -172,14 +141,13 @@ func (s *serverConn) reply(id uint64, response []byte, err error) {
 	if !s.awaitBufferSpace() {
 		return
 	}
-	direct := len(s.running) <= 1
-	if err == nil {
-		s.queueResponseLocked(id, response, direct)
-		return
-	}
 	before := len(s.buf)
-	s.buf = appendError(s.buf, frameFailure, id, toCallError(err))
-	s.writeOrWakeWriter(before, direct)
+	if err == nil {
+		s.buf = append(appendFrameHeader(s.buf, frameResponse, id, len(response)), response...)
+	} else {
+		s.buf = appendError(s.buf, frameFailure, id, toCallError(err))
+	}
+	s.wakeWriter(before)
 }
 
 // removeCall removes a finished call. The caller holds mu.
@@ -222,33 +190,28 @@ func (s *serverConn) rejectCall(id uint64, code, message string) {
 	}
 	before := len(s.buf)
 	s.buf = appendError(s.buf, frameRejection, id, &CallError{Code: code, Message: message})
-	s.writeOrWakeWriter(before, false)
+	s.wakeWriter(before)
 }
 
-// cancelCall cancels the context of an abandoned call. An unknown id means that the call has already finished.
+// cancelCall cancels the context of a call. An unknown id means that the call has already finished.
 func (s *serverConn) cancelCall(id uint64) {
 	s.mu.Lock()
-	call := s.running[id]
-	s.mu.Unlock()
-	if call != nil {
-		call.cancel(context.Canceled)
+	defer s.mu.Unlock()
+	if cancel := s.running[id]; cancel != nil {
+		cancel()
 	}
 }
 
 // cancelAll cancels all running handlers and prevents new ones from starting.
 func (s *serverConn) cancelAll() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.closing = true
-	calls := make([]*callContext, 0, len(s.running))
-	for _, call := range s.running {
-		calls = append(calls, call)
+	for _, cancel := range s.running {
+		cancel()
 	}
-	if len(calls) == 0 {
+	if len(s.running) == 0 {
 		s.signalNoActiveCalls()
-	}
-	s.mu.Unlock()
-	for _, call := range calls {
-		call.cancel(context.Canceled)
 	}
 }
 

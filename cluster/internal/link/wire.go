@@ -30,8 +30,7 @@ const (
 var errPeerTimeout = errors.New("the peer stopped responding: connection closed")
 
 // framedConn is a connection that carries frames. Senders append to a buffer under mu and one goroutine writes it, so
-// that under load many frames share one system call. A lone sender writes directly, which avoids waking that goroutine.
-// Reading is left to the clientConn or serverConn that owns it.
+// that under load many frames share one system call. Reading is left to the clientConn or serverConn that owns it.
 type framedConn struct {
 	conn    net.Conn
 	tracked *byteCountingConn // underlies conn and counts its bytes
@@ -45,9 +44,8 @@ type framedConn struct {
 	queued        uint64        // total bytes appended
 	sent          uint64        // total bytes accepted by the kernel
 	spaceFreed    chan struct{} // created by the first waiter, closed when space is available
-	writing       bool          // a goroutine is writing to conn without holding mu
 	spare         []byte        // replaces buf during a write
-	writeDeadline time.Time     // current write deadline of conn; owned by the goroutine that is writing
+	writeDeadline time.Time     // current write deadline of conn; owned by the writer
 	flushing      bool          // the writer exits when buf is empty
 	closed        bool
 	err           error // why it closed
@@ -107,37 +105,22 @@ func (w *framedConn) signalBufferSpace() {
 // isBufferFull reports whether senders must wait. The caller holds mu.
 func (w *framedConn) isBufferFull() bool { return len(w.buf) >= maxQueuedBytes }
 
-// writeOrWakeWriter counts the frames just appended to buf and wakes the writer goroutine. prevLen is len(buf) before
-// the append. If direct is true, it writes the frames itself instead: no other sender is expected and the caller may
-// block on the socket. The caller holds mu, which is released while writing.
-func (w *framedConn) writeOrWakeWriter(prevLen int, writeDirectly bool) {
+// wakeWriter counts the frames just appended to buf and wakes the writer goroutine. prevLen is len(buf) before the
+// append. The caller holds mu.
+func (w *framedConn) wakeWriter(prevLen int) {
 	w.queued += uint64(len(w.buf) - prevLen)
-	switch {
-	case prevLen > 0: // the writer was already signaled
-	case writeDirectly && !w.writing && !w.closed:
-		if err := w.writeQueued(); err != nil {
-			w.mu.Unlock()
-			w.closeWithError(err)
-			w.mu.Lock()
-		}
-		if len(w.buf) > 0 || w.closed || w.flushing { // work that the writer deferred meanwhile
-			w.work.Broadcast()
-		}
-	default:
-		w.work.Broadcast()
-	}
+	w.work.Signal()
 }
 
 // writeQueued writes buf. The caller holds mu, which is released while writing.
 func (w *framedConn) writeQueued() error {
 	batch := w.buf
-	w.buf, w.spare, w.writing = w.spare, nil, true
+	w.buf, w.spare = w.spare, nil
 	w.signalBufferSpace()
 	w.mu.Unlock()
 	n, err := w.write(batch)
 	w.mu.Lock()
 	w.sent += uint64(n)
-	w.writing = false
 	if cap(batch) <= maxReusedBufferBytes {
 		w.spare = batch[:0]
 	}
@@ -166,7 +149,7 @@ func (w *framedConn) sendControlFrame(kind byte, id uint64) {
 	}
 	before := len(w.buf)
 	w.buf = appendFrameHeader(w.buf, kind, id, 0)
-	w.writeOrWakeWriter(before, false)
+	w.wakeWriter(before)
 }
 
 // writeLoop writes queued frames until the connection is closed or flushAndClose has drained the queue. Nothing is
@@ -185,19 +168,17 @@ func (w *framedConn) writeLoop() {
 	w.closeWithError(ErrClosed)
 }
 
-// awaitFramesToWrite waits until there is data and no write is in progress. It returns false if the writer should exit.
+// awaitFramesToWrite waits until there is data. It returns false if the writer should exit.
 // The caller holds mu, which is released while waiting.
 func (w *framedConn) awaitFramesToWrite() bool {
-	for w.writing || len(w.buf) == 0 && !w.closed && !w.flushing {
+	for len(w.buf) == 0 && !w.closed && !w.flushing {
 		w.work.Wait()
 	}
 	if !w.closed && len(w.buf) < coalesceBytes {
 		// Let runnable senders join this write. A yield is far cheaper than a system call.
-		w.writing = true
 		w.mu.Unlock()
 		runtime.Gosched()
 		w.mu.Lock()
-		w.writing = false
 	}
 	return !w.closed && len(w.buf) > 0
 }

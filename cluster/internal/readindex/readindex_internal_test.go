@@ -3,78 +3,98 @@ package readindex
 import (
 	"context"
 	"errors"
-	"runtime"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// A voter is added between the response that decides a round and the moment its callers check.
-func TestConfirmer_WonRoundStaysWon(t *testing.T) {
-	t.Parallel()
-	voters := []string{"a", "b", "c"}
-	c := &LeadershipConfirmer{
-		Self: "a", Timeout: time.Second,
-		Leading:   func() (uint64, bool) { return 7, true },
-		Commit:    func() uint64 { return 42 },
-		Voters:    func() []string { return voters },
-		QueryTerm: func(context.Context, string) (uint64, error) { return 7, nil },
-	}
-	r := newQuorumRound()
-	r.epoch, r.index, r.waiters = 7, 42, 1
-	c.current = r
-	c.recordResponse(r, "b", 7, nil)
-	if !r.finished {
-		t.Fatal("two of three voters do not decide the round")
-	}
-	voters = []string{"a", "b", "c", "d"}
-	if won, lost, _ := c.checkRoundQuorum(r, map[string]bool{"a": true}); !won || lost {
-		t.Errorf("tally = %v, %v; no more queries will be sent, so the round must be won", won, lost)
+// newConfirmer returns the confirmer of leader "a" in term 7, with the other voters "b" and "c".
+func newConfirmer(queryTerm func(ctx context.Context, id string) (uint64, error)) *LeadershipConfirmer {
+	return &LeadershipConfirmer{
+		Self: "a", Timeout: time.Second, QueryTerm: queryTerm,
+		Leading: func() (uint64, bool) { return 7, true },
+		Commit:  func() uint64 { return 42 },
+		Voters:  func() []string { return []string{"a", "b", "c"} },
 	}
 }
 
-// The round fails for all waiters. The fields they read are written before they are woken.
-func TestConfirmer_RoundWithoutLeadershipFails(t *testing.T) {
+func TestConfirmer_QueriesVotersAddedDuringCall(t *testing.T) {
 	t.Parallel()
-	for range 200 {
-		var leads atomic.Bool
-		leads.Store(true)
-		c := &LeadershipConfirmer{
-			Self: "a", Timeout: time.Second,
-			Leading: func() (uint64, bool) { return 7, leads.Load() },
-			Commit:  func() uint64 { return 42 },
-			Voters:  func() []string { return []string{"a", "b", "c"} },
-			QueryTerm: func(context.Context, string) (uint64, error) {
-				t.Error("a non-leader sent a query")
-				return 0, nil
-			},
-		}
-		first := newQuorumRound()
-		first.waiters = 1
-		c.current = first
-		waiting := make(chan error, 8)
-		for range cap(waiting) {
-			go func() {
-				_, _, err := c.awaitQuorum(t.Context(), 7, map[string]bool{"a": true})
-				waiting <- err
-			}()
-		}
-		for members := 0; members < cap(waiting); runtime.Gosched() {
-			c.mu.Lock()
-			if c.next != nil {
-				members = c.next.waiters
+	synctest.Test(t, func(t *testing.T) {
+		var grown, queriedNewVoter atomic.Bool
+		c := newConfirmer(func(ctx context.Context, id string) (uint64, error) {
+			if grown.Store(true); id == "c" {
+				<-ctx.Done()
+				return 0, ctx.Err()
 			}
-			c.mu.Unlock()
-		}
-		leads.Store(false)
-		c.leaveRound(first)
-		for range cap(waiting) {
-			if err := <-waiting; !errors.Is(err, ErrNotLeader) {
-				t.Fatalf("got %v, want %v", err, ErrNotLeader)
+			queriedNewVoter.CompareAndSwap(false, id == "d")
+			return 7, nil
+		})
+		c.Voters = func() []string {
+			if grown.Load() {
+				return []string{"a", "b", "c", "d"}
 			}
+			return []string{"a", "b", "c"}
 		}
+		if _, _, err := c.Confirm(t.Context(), nil); err != nil || !queriedNewVoter.Load() {
+			t.Errorf("got %v, queried the new voter: %t; want a majority of four", err, queriedNewVoter.Load())
+		}
+	})
+}
+
+func TestConfirmer_FailsWithoutLeadership(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		term      uint64 // of the other voters; 0 if they hang
+		stepsDown bool   // when the first query is sent
+	}{
+		"later term":               {term: 8},
+		"steps down while waiting": {stepsDown: true},
+		"steps down with majority": {term: 7, stepsDown: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				var steppedDown atomic.Bool
+				c := newConfirmer(func(ctx context.Context, _ string) (uint64, error) {
+					if steppedDown.Store(test.stepsDown); test.term == 0 {
+						<-ctx.Done()
+					}
+					return test.term, ctx.Err()
+				})
+				c.Leading = func() (uint64, bool) { return 7, !steppedDown.Load() }
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if _, _, err := c.Confirm(ctx, nil); !errors.Is(err, ErrNotLeader) {
+					t.Errorf("got %v, want %v", err, ErrNotLeader)
+				}
+			})
+		})
 	}
+}
+
+func TestConfirmer_CallsOverlap(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 2 * time.Millisecond
+		c := newConfirmer(func(context.Context, string) (uint64, error) {
+			time.Sleep(roundTrip)
+			return 7, nil
+		})
+		var all sync.WaitGroup
+		for range 10 {
+			all.Go(func() {
+				began := time.Now()
+				if _, _, err := c.Confirm(t.Context(), nil); err != nil || time.Since(began) != roundTrip {
+					t.Errorf("got %v after %v, want a confirmation after its own round trip", err, time.Since(began))
+				}
+			})
+			time.Sleep(roundTrip / 4)
+		}
+		all.Wait()
+	})
 }
 
 // One of the two other voters is down, and the other learns the leader's term slightly late.

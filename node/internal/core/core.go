@@ -44,7 +44,7 @@ func (c *Core) Collectors() []prometheus.Collector { return c.touches.metrics }
 
 // WithTimeout bounds a request by the request timeout, and records its arrival time.
 func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return WithLazyTimeout(session.WithSupersededKeyCache(ctx), c.config.RequestTimeout)
+	return context.WithTimeout(session.WithSupersededKeyCache(ctx), c.config.RequestTimeout)
 }
 
 // CheckNotMigrating returns an error unless the cluster is open.
