@@ -160,6 +160,8 @@ func TestForwardAuth_Redirects(t *testing.T) {
 			"Sec-Fetch-Site", "cross-site"), "https://site.example/login"},
 		{"punctuation", site("X-Forwarded-Uri", "/(a:%28)"), "https://site.example/login?return_to=%2F(a:%2528)"},
 		{"long query", site("X-Forwarded-Uri", "/a?"+strings.Repeat("(", 5000)), "https://site.example/login?return_to=%2Fa"},
+		{"program", site("Accept", "*/*"), ""},
+		{"browser without Sec-Fetch-Mode", site("Accept", "text/html,*/*;q=0.8"), "https://site.example/login"},
 		{"script", site("Sec-Fetch-Mode", "cors"), ""},
 		{"browser", site("Sec-Fetch-Mode", "navigate"), "https://site.example/login"},
 		{"no host", site("X-Forwarded-Host", "a/b"), "/login"},

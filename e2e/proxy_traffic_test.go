@@ -205,7 +205,7 @@ func wantStreamedUploads(t *testing.T, l *httpConn, cookie string) {
 			t.Errorf("%s: got %d %.200s, want %s", framing, a.status, a.text, want)
 		}
 	}
-	a := mustReceive(t, rawRequest(t, l, "PUT /upload", "Sec-Fetch-Mode: cors", "Content-Length: 1000000000"))
+	a := mustReceive(t, rawRequest(t, l, "PUT /upload", "Accept: */*", "Content-Length: 1000000000"))
 	if a.status != http.StatusUnauthorized {
 		t.Errorf("an upload without a session: got %d, want 401 before the body", a.status)
 	}

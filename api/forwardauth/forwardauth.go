@@ -141,7 +141,7 @@ func (h *Handler) loginRedirectURL(r *http.Request, p apiv1.ForwardAuthParams, c
 	if p.Login == "" || code != session.CodeUnauthenticated && code != session.CodeReauthenticate {
 		return "", false
 	}
-	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" && mode != "navigate" {
+	if !isNavigation(r) {
 		return "", false // no redirect for a script's request: it would mistake the login page for the requested data
 	}
 	query := url.Values{}

@@ -42,6 +42,16 @@ func hasUnambiguousPath(uri string) bool {
 		!strings.ContainsAny(path, `\%`) && !strings.ContainsFunc(path, unicode.IsControl)
 }
 
+// isNavigation reports whether the client would display a page. Without Sec-Fetch-Mode, Accept distinguishes browsers
+// from programs such as Git.
+func isNavigation(r *http.Request) bool {
+	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" {
+		return mode == "navigate"
+	}
+	accept := r.Header.Get("Accept")
+	return accept == "" || strings.Contains(accept, "text/html")
+}
+
 // returnPath returns the page to show after the login, or "" if there is none. A redirect can repeat only GET and HEAD,
 // so other requests return to the page that sent them, if it is on the same site.
 func returnPath(r *http.Request) string {

@@ -24,6 +24,7 @@ core.register_action("hydrastore", { "http-req" }, function(txn)
             end
         end
     end
+    headers["accept"] = headers["accept"] or { "text/html" } -- httpclient would add */*, which prevents the redirect
     headers["x-forwarded-method"] = { txn.f:method() }
     headers["x-forwarded-uri"] = { txn.f:pathq() }
     headers["sec-hydrastore-filter-cookies"] = { "1" }
