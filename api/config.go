@@ -36,6 +36,8 @@ type Config struct {
 	CookieName string
 	// LoginPage is the default redirect target of GET /v1/forward-auth: a path served by one of Protocols. "" = none.
 	LoginPage string
+	// ForbiddenPage is its redirect target for a user who lacks permission, likewise. "" = none.
+	ForbiddenPage string
 	// DevicePrefix is the path prefix of the endpoints at which browsers bind sessions to devices. It ends in a slash.
 	// Default: device.DefaultPrefix.
 	DevicePrefix string

@@ -92,8 +92,8 @@ func TestForwardAuth_UserHeaders(t *testing.T) {
 		if got := r.Header.Get("Remote-User"); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
-		if got, want := r.Header.Get("Remote-Groups"), "service,user"; got != want {
-			t.Errorf("%s: got the groups %q, want %q", name, got, want)
+		if got := r.Header.Get("Remote-Groups"); got != "" {
+			t.Errorf("%s: got the groups %q, but roles are not groups", name, got)
 		}
 	}
 }

@@ -245,6 +245,10 @@ paths:
           in: query
           description: Return 403 unless the session has the permissions of this role.
           schema: {type: string, enum: [user, service, admin]}
+        - name: group
+          in: query
+          description: Return 403 unless the user is in one of these groups, which are separated by commas.
+          schema: {type: string}
         - name: policy
           in: query
           description: Return 403 unless the session has this policy.
@@ -258,8 +262,9 @@ paths:
         - name: redirect
           in: query
           description: |
-            `true` redirects browsers to the `login` page instead of returning 401. Requests from scripts still get 401.
-            Do not use it with nginx, which turns a redirect into a 500.
+            `true` redirects browsers to the `login` page instead of returning 401. Without `login`, it also redirects
+            them to Hydrastore's page "Access denied" instead of returning 403. Requests from scripts are never
+            redirected. Do not use it with nginx, which turns a redirect into a 500.
           schema: {type: boolean}
         - name: login
           in: query
@@ -288,23 +293,33 @@ paths:
               description: |
                 The user name in percent-encoded UTF-8. ASCII letters, digits and `-_.~$&+:=@` are not encoded.
               schema: {type: string}
-            Remote-Groups: {description: "The session's effective roles, separated by commas.", schema: {type: string}}
+            Remote-Groups:
+              description: The user's groups, each encoded like `Remote-User`, separated by commas; possibly empty.
+              schema: {type: string}
+            Remote-Email:
+              description: The user's e-mail address, encoded like `Remote-User`; possibly empty.
+              schema: {type: string}
             Cookie:
               description: |
                 The request's cookies without those of Hydrastore; possibly empty. Present only if the request has
                 `Sec-Hydrastore-Filter-Cookies: 1`. The proxy sends it to the site instead of the original header.
               schema: {type: string}
         "302":
-          description: The user is not logged in, and `redirect=true` is set.
+          description: The user is not logged in or lacks permission, and `redirect=true` is set.
           headers:
-            Location: {description: The login page., schema: {type: string}}
+            Location: {description: The login page or the page "Access denied"., schema: {type: string}}
         "400": {description: The proxy's configuration uses an invalid parameter.}
         "401":
-          description: The user is not logged in, or the authentication is older than `max_auth_age`.
+          description: |
+            The user is not logged in, the authentication is older than `max_auth_age`, or the groups from a directory
+            have expired.
           headers:
             WWW-Authenticate: {description: "`Bearer`.", schema: {type: string}}
             Location: {description: "The login page, if `redirect=true` would redirect to it.", schema: {type: string}}
-        "403": {description: The session lacks the required role or policy.}
+        "403":
+          description: The session lacks the required group, role or policy.
+          headers:
+            Location: {description: "The page that `redirect=true` would redirect to.", schema: {type: string}}
         "503":
           description: The node cannot validate the session now. Retry at another node.
           headers:
@@ -2093,6 +2108,11 @@ components:
               type: array
               items: {$ref: "#/components/schemas/Role"}
               description: "The effective roles: those granted to the session that its user still has."
+            email: {$ref: "#/components/schemas/Email"}
+            groups: {$ref: "#/components/schemas/Groups"}
+            groups_expired:
+              type: boolean
+              description: The groups from a directory have expired. `groups` is omitted until the user reauthenticates.
             rotate:
               type: boolean
               description: |
@@ -2217,7 +2237,7 @@ components:
         session_id: {type: string, description: The id of the application key.}
         reasons:
           type: array
-          description: "`recreated`, `enabled`, `older_password`, `more_roles` or `application_key`."
+          description: "`recreated`, `enabled`, `older_password`, `more_roles`, `more_groups` or `application_key`."
           items: {type: string}
     MigrationStep:
       type: object
@@ -2251,6 +2271,15 @@ components:
       type: object
       description: Null deletes an attribute. Any other value replaces it.
       additionalProperties: {nullable: true}
+    Email:
+      type: string
+      description: The user's e-mail address, at most 254 bytes. Empty or omitted means none.
+    Groups:
+      type: array
+      items: {type: string}
+      description: |
+        The user's groups, which grant no permission in Hydrastore itself. A name is case-sensitive, contains no comma
+        and has at most 128 bytes. The groups of an account have at most 2,048 bytes, including one between each two.
     Role:
       type: string
       enum: [user, service, admin]
@@ -2271,6 +2300,8 @@ components:
           description: |
             The policies that the user may log in with. The first is the default. Empty means `default` and the policies
             of all protocols.
+        email: {$ref: "#/components/schemas/Email"}
+        groups: {$ref: "#/components/schemas/Groups"}
         disabled: {type: boolean}
         has_password: {type: boolean}
         md5_login: {type: boolean, description: Whether logins with the password's MD5 are accepted. See UserChange.}
@@ -2305,6 +2336,8 @@ components:
           type: array
           items: {type: string}
           description: At most 16. If omitted or empty, `default` and the policies of all protocols.
+        email: {$ref: "#/components/schemas/Email"}
+        groups: {$ref: "#/components/schemas/Groups"}
         disabled: {type: boolean}
         md5_login: {type: boolean, description: See UserChange.}
     UserChange:
@@ -2325,6 +2358,11 @@ components:
         policies:
           type: array
           items: {type: string}
+        email: {type: string, description: Replaces the e-mail address. An empty string removes it.}
+        groups:
+          type: array
+          items: {type: string}
+          description: Replaces the groups. The change applies to the user's sessions immediately.
         disabled: {type: boolean}
         md5_login:
           type: boolean

@@ -29,7 +29,10 @@ func newRouter(s *Server, forOperatorSocket bool) *echo.Echo {
 		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
 	}
 	h.addresses.Unix = forOperatorSocket
-	forward := &forwardauth.Handler{Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage}
+	forward := &forwardauth.Handler{
+		Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage,
+		ForbiddenPage: c.ForbiddenPage,
+	}
 	h.rest = &rest.Handler{
 		Service: s.service, Operator: forOperatorSocket, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,
 		MaxBodyBytes: c.MaxBodyBytes, MaxKeylessBodyBytes: c.MaxKeylessBodyBytes,

@@ -126,6 +126,8 @@ func TestPages_Readable(t *testing.T) {
 	b.do(chromedp.SendKeys(chromedp.CSS("#password"), servicePassword), chromedp.Click(chromedp.CSS("button")))
 	b.wantPage(host+"/.hydrastore/devices", "Safari on iPhone")
 	b.wantReadable("pages-devices")
+	b.do(chromedp.Navigate(host + "/.hydrastore/forbidden?return_to=/"))
+	b.wantReadable("pages-forbidden")
 	b.do(chromedp.Navigate(host + "/.hydrastore/logout"))
 	b.wantReadable("pages-logout")
 }

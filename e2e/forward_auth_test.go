@@ -74,11 +74,13 @@ func site(t *testing.T) string {
 		cgi := http.Header{} // CGI does not distinguish underscores from hyphens
 		for name, values := range r.Header {
 			for _, value := range values {
-				cgi.Add(strings.ReplaceAll(name, "_", "-"), value)
+				if value != "" { // some proxies send an empty header, others none
+					cgi.Add(strings.ReplaceAll(name, "_", "-"), value)
+				}
 			}
 		}
-		fmt.Fprintf(w, "%s %s %q %v, users %q, groups %q, cookies: %s", r.Method, r.URL.Path, body, err,
-			cgi["Remote-User"], cgi["Remote-Groups"], strings.Join(cgi["Cookie"], "; "))
+		fmt.Fprintf(w, "%s %s %q %v, users %q, groups %q, emails %q, cookies: %s", r.Method, r.URL.Path, body, err,
+			cgi["Remote-User"], cgi["Remote-Groups"], cgi["Remote-Email"], strings.Join(cgi["Cookie"], "; "))
 	})
 	server := &http.Server{Handler: applicationRoutes(echo)}
 	go func() { _ = server.Serve(listener) }()
@@ -150,6 +152,9 @@ func TestForwardAuth_Proxies(t *testing.T) {
 	c := startCluster(t, 3, withCookie)
 	admin, behind := c.admin(), site(t)
 	c.must(0, http.StatusCreated, newUser(admin, "łukasz", servicePassword, "user"))
+	c.must(0, http.StatusCreated, request{method: http.MethodPost, path: "/v1/users", key: admin, body: fields{
+		"user": "ann", "password": servicePassword, "groups": []string{"site-admins", "hr"}, "email": "ann@example.org",
+	}})
 	t.Run("served", func(t *testing.T) {
 		for _, p := range append(proxies(), proxyVariants()...) {
 			t.Run(p.name, func(t *testing.T) {
@@ -170,6 +175,7 @@ func TestForwardAuth_Proxies(t *testing.T) {
 				wantApplicationTraffic(t, l, cookie)
 				if p.rewrite == nil {
 					wantExampleRules(t, l, cookie)
+					wantGroupRule(t, l, cookie)
 				}
 				_, key, _ := strings.Cut(cookie, "=")
 				c.must(2, http.StatusNoContent, logOut(key)) // on another node
@@ -202,6 +208,7 @@ func TestForwardAuth_Proxies(t *testing.T) {
 func spoofedHeaders(more ...string) map[string]string {
 	headers := map[string]string{
 		"Remote-User": "admin", "Remote_User": "admin", "Remote-Groups": "admin", "Remote_Groups": "admin",
+		"Remote-Email": "admin@example.org", "Remote_Email": "admin@example.org",
 	}
 	for i := 0; i < len(more); i += 2 {
 		headers[more[i]] = more[i+1]
@@ -239,9 +246,14 @@ func wantLoginPage(t *testing.T, l *httpConn, cookie string) {
 // wantLogin submits the login form and returns the cookie.
 func wantLogin(t *testing.T, l *httpConn) string {
 	t.Helper()
+	return wantLoginAs(t, l, "łukasz")
+}
+
+func wantLoginAs(t *testing.T, l *httpConn, user string) string {
+	t.Helper()
 	a, err := l.expect(http.StatusSeeOther, request{
 		method: http.MethodPost, path: loginPage, headers: map[string]string{"Sec-Fetch-Site": "same-origin"},
-		body: url.Values{"user": {"łukasz"}, "password": {servicePassword}, "return_to": {"/secret?a=b"}},
+		body: url.Values{"user": {user}, "password": {servicePassword}, "return_to": {"/secret?a=b"}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -267,10 +279,32 @@ func wantKnown(t *testing.T, l *httpConn, cookie string) {
 		if r.body != nil {
 			body = `\"1234567\"`
 		}
-		want := fmt.Sprintf(`%s /secret "%s" <nil>, users ["%%C5%%82ukasz"], groups ["user"], cookies: `, r.method, body)
+		want := fmt.Sprintf(`%s /secret "%s" <nil>, users ["%%C5%%82ukasz"], groups [], emails [], cookies: `, r.method, body)
 		if a, err := l.expect(http.StatusOK, r); err != nil || string(a.text) != want {
 			t.Errorf("%s with a session: got %s, %v, want %s", r.method, a.text, err, want)
 		}
+	}
+}
+
+// wantGroupRule checks that only members of a group reach /admin-example/, and that other users get the page for 403.
+func wantGroupRule(t *testing.T, l *httpConn, otherCookie string) {
+	t.Helper()
+	navigate := func(path, cookie string) request {
+		headers := spoofedHeaders("Cookie", cookie, "Sec-Fetch-Mode", "navigate", "Remote-Groups", "site-admins")
+		return request{method: http.MethodGet, path: path, headers: headers}
+	}
+	const want = `users ["ann"], groups ["hr,site-admins"], emails ["ann@example.org"]`
+	a, err := l.expect(http.StatusOK, navigate("/admin-example/", wantLoginAs(t, l, "ann")))
+	if err != nil || !strings.Contains(string(a.text), want) {
+		t.Errorf("as a member: got %s, %v, want %s", a.text, err, want)
+	}
+	if a, err = l.expect(http.StatusFound, navigate("/admin-example/", otherCookie)); err != nil {
+		t.Fatal(err)
+	}
+	page := strings.TrimPrefix(a.header.Get("Location"), "http://"+l.address)
+	if a, err = l.expect(http.StatusForbidden, navigate(page, otherCookie)); err != nil ||
+		!strings.Contains(string(a.text), "<b>łukasz</b>") {
+		t.Errorf("%s: got %s, %v", page, a.text, err)
 	}
 }
 

@@ -164,8 +164,8 @@ func (s *state) storeApplication(a *application) {
 		a.anonymous = btree.NewOrderedG[uint64](accountsDegree)
 	}
 	u := s.mutableUser(a.user)
-	s.arena.Free(u.application, s.shared)
-	u.application = s.arena.Put(a.encode())
+	s.arena.Free(u.details, s.shared)
+	u.details = s.arena.Put(a.encode())
 	s.users.applications[a.user] = a
 }
 

@@ -22,6 +22,7 @@ func goldenMigration() []goldenStep {
 		PasswordHash: "$argon2id$ann", Md5Verifier: sealedMD5(1+3, 'm'), Md5Login: true,
 		Roles:    []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_SERVICE},
 		Policies: []string{"web", "default"}, CreatedMs: start - 9_000_000, Version: 400,
+		Email: "ann@example.org", Groups: []string{"finance", "ops"},
 	}
 	first := &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(1)),
@@ -57,6 +58,7 @@ func goldenMigration() []goldenStep {
 		LastActivityMs: start - 1000,
 		AuthMs:         start - 1000, Permanent: true, Node: "node-b", Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_DIRECTORY},
+		Claims:  &fsmpb.Claims{Email: "zoe@example.org", Groups: []string{"hr"}, ExpiryMs: start},
 	}
 	ofShop := &fsmpb.StoredSession{
 		KeyHash: bytesOf(hashOf(1)), Id: bytesOf(idOf(5)), User: "members/42", Policy: "web", Number: 3,

@@ -40,6 +40,7 @@ func goldenHistories() []goldenHistory {
 func goldenSteps() []goldenStep {
 	admin := account("ann", "$argon2id$ann", fsmpb.Role_ROLE_ADMIN, fsmpb.Role_ROLE_USER)
 	admin.Mode = fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN
+	admin.Email, admin.Groups = ptr("ann@example.org"), &fsmpb.NameList{Names: []string{"finance", "ops"}}
 	policy := timers("web", 1_800_000, 43_200_000, -1)
 	policy.AttributesWrite = fsmpb.AttributesWriter_ATTRIBUTES_WRITER_BEARER
 	policy.MaxSessionsPerUser, policy.MaxSessionsPerAddress = ptr(uint32(5)), ptr(uint32(50))
@@ -113,6 +114,7 @@ func goldenSteps() []goldenStep {
 	external.Address, external.Reauthentication = goldenAddress(5), &fsmpb.Reauthentication{
 		External: true, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_ADMIN}},
 	}
+	external.Reauthentication.Claims = &fsmpb.Claims{Email: "xan@example.org", Groups: []string{"hr"}, ExpiryMs: start}
 	withPassword.Address, withPassword.Reauthentication = goldenAddress(1), &fsmpb.Reauthentication{UserVersion: 11}
 	over := trustedLogin(30, "zoë")
 	over.Replaces, over.Address = bytesOf(keyOf(43)), goldenAddress(2)
@@ -222,6 +224,7 @@ func goldenSteps() []goldenStep {
 			KeyHash: bytesOf(keyOf(50)), Id: bytesOf(idOf(50)), User: "xan", Policy: "web", Address: goldenAddress(5),
 			External: &fsmpb.ExternalLogin{
 				GrantsPolicy: true,
+				Claims:       &fsmpb.Claims{Email: "x@example.org", Groups: []string{"finance", "ops"}, ExpiryMs: start},
 				Roles:        &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_SERVICE}},
 			}})},
 		{"rotate_session_external", rotate(external)},

@@ -46,6 +46,9 @@ type SessionRecord struct {
 	Label  string     // the user's name for the session
 	Parent session.ID // of a delegated session; zero = none
 
+	Info           session.UserInfo // of the account and the session's claims, whether or not those have expired
+	GroupsExpiryMS int64            // when the groups of the claims expire; 0 = there are none
+
 	Application string // the application that stores the session; "" = not an application's session
 	Anonymous   bool   // an application session without a user; User is empty
 }
@@ -82,6 +85,7 @@ func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 		Address: parseAddress(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
 		Label: related.label, Parent: related.parent, ApplicationKey: s.users.applications[r.user] != nil,
 	}
+	out.Info, out.GroupsExpiryMS = s.effectiveUserInfo(r, related.claims)
 	if a := s.applicationOf(r); a != nil {
 		out.Application = a.Name
 		if out.Anonymous = out.User == a.anonymousOwner; out.Anonymous {
@@ -116,6 +120,7 @@ func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
 		AttributesWrite: attributesWriters.encode(&r.AttributesWrite), AttributesLocal: r.AttributesLocal,
 		Attributes: encodeAttributes(r.Attributes), AttributesVersion: r.AttributesVersion,
 		UserAgent: r.UserAgent, Label: r.Label, Parent: identityHashBytes(r.Parent),
+		Email: r.Info.Email, Groups: r.Info.Groups, GroupsExpiryMs: r.GroupsExpiryMS,
 	}}
 	if p.state.Id = p.id[:]; r.Address.IsValid() {
 		p.state.Address = p.address[:]
@@ -138,6 +143,7 @@ func SessionRecordFromResult(result *fsmpb.Result) SessionRecord {
 		DeviceBound: m.DeviceBound, KeyExpiryMS: m.KeyExpiryMs,
 		AttributesWrite: attributesWriters.decode(m.AttributesWrite), AttributesLocal: m.AttributesLocal,
 		AttributesVersion: m.AttributesVersion, Address: parseAddress(m.Address), UserAgent: m.UserAgent, Label: m.Label,
+		Info: session.UserInfo{Email: m.Email, Groups: m.Groups}, GroupsExpiryMS: m.GroupsExpiryMs,
 	}
 	copy(r.ID[:], m.Id)
 	copy(r.Parent[:], m.Parent)

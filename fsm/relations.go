@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -12,13 +13,57 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// sessionRelations are a session's optional parent session, identity at an identity provider, and label. They are
-// stored as one immutable blob, referenced from optionalSessionFields.
+// sessionRelations are a session's optional parent session, identity at an identity provider, label and claims.
+// They are stored as one immutable blob, referenced from optionalSessionFields.
 type sessionRelations struct {
 	parent session.ID // of a delegated session; zero = none
 	// subject and sid identify the user and the session at an identity provider; zero = none.
 	subject, sid session.ProviderIdentityHash
 	label        string // the label that the user gave the session; "" = none
+	claims       sessionClaims
+}
+
+// sessionClaims are what an external authenticator stated about a session's user. The zero value means none.
+type sessionClaims struct {
+	info     encodedUserInfo
+	expiryMS int64
+}
+
+// claimsMark separates a label, which has no control characters, from the claims that follow it.
+const claimsMark = "\x00"
+
+// parseClaims validates claims; m may be nil.
+func parseClaims(m *fsmpb.Claims) (c sessionClaims, ok bool) {
+	if m == nil {
+		return c, true
+	}
+	c.expiryMS = m.ExpiryMs
+	c.info, ok = encodeUserInfo(m.Email, m.Groups)
+	return c, ok && m.ExpiryMs > 0 && validTime(m.ExpiryMs)
+}
+
+// toProto is the inverse of parseClaims.
+func (c sessionClaims) toProto() *fsmpb.Claims {
+	if c == (sessionClaims{}) {
+		return nil
+	}
+	info := c.info.decode()
+	return &fsmpb.Claims{Email: info.Email, Groups: info.Groups, ExpiryMs: c.expiryMS}
+}
+
+// setClaims replaces the claims of a stored session.
+func (s *state) setClaims(slot uint32, claims sessionClaims) {
+	related := s.relationsOf(s.sessions.recs.At(slot))
+	if related.claims == claims {
+		return
+	}
+	related.claims = claims
+	rec := s.mutableSession(slot)
+	x := s.optionalFieldsOf(rec)
+	s.arena.Free(x.related, s.shared)
+	x.related = s.arena.Put(related.encode())
+	rec.flags = rec.flags&^sessionRelated | sessionRelated*boolToByte(x.related != 0)
+	s.setOptionalFields(rec, x)
 }
 
 const relationsHead = session.IDBytes + 2*len(session.ProviderIdentityHash{})
@@ -30,7 +75,7 @@ type labelAndIdentityMessage interface {
 	GetSidHash() []byte
 }
 
-// parseRelations validates all relations but the parent. field names the invalid one.
+// parseRelations validates all relations but the parent and the claims. field names the invalid one.
 func parseRelations(m labelAndIdentityMessage) (x sessionRelations, field string) {
 	var ok bool
 	if x.subject, ok = parseIdentityHash(m.GetSubjectHash()); !ok {
@@ -45,20 +90,27 @@ func parseRelations(m labelAndIdentityMessage) (x sessionRelations, field string
 	return x, ""
 }
 
-// encode serializes x. It returns nil if the session has no parent, provider identity or label.
+// encode serializes x. It returns nil if the session has no relations.
 func (x *sessionRelations) encode() []byte {
 	if *x == (sessionRelations{}) {
 		return nil
 	}
 	out := make([]byte, 0, relationsHead+len(x.label))
 	out = append(append(append(out, x.parent[:]...), x.subject[:]...), x.sid[:]...)
-	return append(out, x.label...)
+	out = append(out, x.label...)
+	if x.claims == (sessionClaims{}) {
+		return out
+	}
+	return append(appendUint64s(append(out, claimsMark...), uint64(x.claims.expiryMS)), x.claims.info...)
 }
 
 func decodeRelations(b []byte) (x sessionRelations) {
 	b = b[copy(x.parent[:], b):]
 	b = b[copy(x.subject[:], b):]
-	x.label = string(b[copy(x.sid[:], b):])
+	label, claims, found := bytes.Cut(b[copy(x.sid[:], b):], []byte(claimsMark))
+	if x.label = string(label); found {
+		x.claims = sessionClaims{expiryMS: int64(readUint64At(claims, 0)), info: encodedUserInfo(claims[8:])}
+	}
 	return x
 }
 

@@ -23,6 +23,7 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 		Attributes: attributeBlobToProto(e.blob(r.attributes)), AttributesVersion: r.attributesVersion,
 		Label: related.label, Parent: identityHashBytes(related.parent),
 		SubjectHash: identityHashBytes(related.subject), SidHash: identityHashBytes(related.sid),
+		Claims: related.claims.toProto(),
 	}
 	if r.hasIdleOverride() {
 		m.IdleMs, m.WindowMs = new(x.idleMS), x.windowMS
@@ -181,6 +182,9 @@ func (n *decodedSession) decodeOwnerNodeAndRelations(m *fsmpb.StoredSession) (fi
 	var ok bool
 	if n.related.parent, ok = parseSessionID(m.Parent); !ok && len(m.Parent) > 0 {
 		return "parent"
+	}
+	if n.related.claims, ok = parseClaims(m.Claims); !ok || m.Claims != nil && len(m.Parent) > 0 {
+		return "claims"
 	}
 	n.rec.flags |= sessionNodeLocal*boolToByte(n.node != "") | sessionRelated*boolToByte(n.related != sessionRelations{})
 	return field

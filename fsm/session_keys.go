@@ -291,9 +291,10 @@ func (s *state) lastAuthMS(r *sessionRec) int64 {
 type rotationRequest struct {
 	successor     session.KeyHash
 	sealed        [session.SealedKeyBytes]byte
-	device        bool  // requested by the session's device
-	externalRoles uint8 // from an external authenticator; 0 = none was used
-	methods       uint8 // of the reauthentication; 0 = plain rotation
+	device        bool          // requested by the session's device
+	externalRoles uint8         // from an external authenticator; 0 = none was used
+	methods       uint8         // of the reauthentication; 0 = plain rotation
+	claims        sessionClaims // from an external authenticator
 }
 
 func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.Error {
@@ -334,13 +335,15 @@ func (rot *rotationRequest) parse(c *fsmpb.RotateSession) bool {
 	}
 	switch a := c.Reauthentication; {
 	case a == nil:
-	case !a.External && a.Roles != nil:
+	case !a.External && (a.Roles != nil || a.Claims != nil):
 		return false
 	case !a.Trusted:
 		rot.methods = passwordAuthMethod(a.External)
 		if a.External {
-			rot.externalRoles, ok = parseExternalAuthRoles(a.Roles)
-			return ok
+			var known bool
+			rot.externalRoles, known = parseExternalAuthRoles(a.Roles)
+			rot.claims, ok = parseClaims(a.Claims)
+			return known && ok
 		}
 	case c.Caller == nil || a.UserVersion != 0 || a.External:
 		return false
@@ -434,6 +437,9 @@ func (s *state) rotateKey(slot uint32, rot *rotationRequest) {
 	rec.methods |= rot.methods
 	if rec.roles = s.rolesAfterRotation(rec); rot.externalRoles != 0 && !s.hasAccount(rec.user) {
 		rec.roles = rot.externalRoles
+	}
+	if rot.methods&(methodPassword|methodDirectory) != 0 {
+		s.setClaims(slot, rot.claims)
 	}
 	s.renewKeyExpiry(slot)
 }

@@ -145,6 +145,9 @@ func (l *loginRequest) parse(c *fsmpb.CreateSession) bool {
 	if l.related, invalid = parseRelations(c); invalid != "" {
 		return false
 	}
+	if l.related.claims, known = parseClaims(c.External.GetClaims()); !known {
+		return false
+	}
 	l.flags |= sessionRelated * boolToByte(l.related != sessionRelations{})
 	copy(l.address[:], c.Address)
 	if c.NodeOnly {
@@ -309,6 +312,7 @@ func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *s
 	if l.method == methodDirectory && !s.hasAccount(l.user) {
 		s.mutableSession(slot).roles = l.roles // the user's groups may have changed
 	}
+	s.setClaims(slot, l.related.claims)
 	s.recordTouch(slot, false)
 	s.setSessionResult(slot, "", r)
 	r.Repeated = true

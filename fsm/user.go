@@ -2,6 +2,9 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/btree"
@@ -20,6 +23,7 @@ const (
 	userStored   = 1 << iota // an account; otherwise a shell
 	userDisabled             // none of its sessions is valid
 	userMD5                  // MD5 logins are enabled; they work once the password's encrypted MD5 hash is stored
+	userHasInfo              // details holds the account's e-mail address and groups
 )
 
 // userRec is a user as snapshots see it: plain data.
@@ -34,7 +38,7 @@ type userRec struct {
 	policies    mem.Ref // their indexes
 	preferences mem.Ref // in the format of attributes
 	revoked     mem.Ref // revocations
-	application mem.Ref // settings, if this is an application's service account
+	details     mem.Ref // with userHasInfo, an encodedUserInfo; otherwise the settings of an application's account
 	roles       uint8
 	flags       uint8
 }
@@ -42,6 +46,63 @@ type userRec struct {
 func (u *userRec) hasAccount() bool     { return u.flags&userStored != 0 }
 func (u *userRec) isDisabled() bool     { return u.flags&userDisabled != 0 }
 func (u *userRec) allowsMD5Login() bool { return u.flags&userMD5 != 0 }
+
+// encodedUserInfo is a session.UserInfo as stored: the e-mail address, a line feed, and the groups joined by
+// session.GroupSeparator. It is empty for the zero value.
+type encodedUserInfo string
+
+// encodeUserInfo validates and encodes an e-mail address and groups.
+func encodeUserInfo(email string, groups []string) (encodedUserInfo, bool) {
+	if email == "" && len(groups) == 0 {
+		return "", true
+	}
+	info, err := session.UserInfo{Email: email, Groups: groups}.Normalize()
+	return encodedUserInfo(info.Email + "\n" + strings.Join(info.Groups, session.GroupSeparator)), err == nil
+}
+
+func (e encodedUserInfo) decode() session.UserInfo {
+	email, groups, _ := strings.Cut(string(e), "\n")
+	if groups == "" {
+		return session.UserInfo{Email: email}
+	}
+	return session.UserInfo{Email: email, Groups: strings.Split(groups, session.GroupSeparator)}
+}
+
+func (s *state) accountInfo(u *userRec) encodedUserInfo {
+	if u.flags&userHasInfo == 0 {
+		return ""
+	}
+	return encodedUserInfo(s.arena.Get(u.details))
+}
+
+// setAccountInfo stores the e-mail address and groups of an account that does not belong to an application.
+func (s *state) setAccountInfo(u *userRec, info encodedUserInfo) {
+	s.arena.Free(u.details, s.shared)
+	u.details = s.arena.Put([]byte(info))
+	u.flags = u.flags&^userHasInfo | userHasInfo*boolToByte(info != "")
+}
+
+// effectiveUserInfo returns the groups of a session's account and of its claims, and the first e-mail address among
+// them. groupsExpiryMS is when the groups of the claims expire; 0 = there are none.
+func (s *state) effectiveUserInfo(r *sessionRec, claims sessionClaims) (info session.UserInfo, groupsExpiryMS int64) {
+	if r.isDelegated() {
+		claims = s.relationsOf(s.sessions.recs.At(s.parentOf(r))).claims
+	}
+	info = claims.info.decode()
+	if len(info.Groups) > 0 {
+		groupsExpiryMS = claims.expiryMS
+	}
+	account := s.accountInfo(s.users.recs.At(r.user)).decode()
+	if len(info.Groups) == 0 {
+		info.Groups = account.Groups
+	} else if len(account.Groups) > 0 {
+		info.Groups = append(info.Groups, account.Groups...)
+		slices.Sort(info.Groups)
+		info.Groups = slices.Compact(info.Groups)
+	}
+	info.Email = cmp.Or(account.Email, info.Email)
+	return info, groupsExpiryMS
+}
 
 // userSessionIndex locates a user's sessions. It is derived from the session and user records, so it is not part of a
 // snapshot.
@@ -209,7 +270,7 @@ func (s *state) userRecord(slot uint32) UserRecord {
 		User: session.User{
 			Name:  string(s.arena.Get(u.name)),
 			Roles: roleSets.domain[u.roles], Disabled: u.isDisabled(), HasPassword: u.password != 0,
-			MD5Login:  u.allowsMD5Login(),
+			MD5Login: u.allowsMD5Login(), UserInfo: s.accountInfo(u).decode(),
 			Sessions:  int(tree.size(roots[0]) + tree.size(roots[1])),
 			CreatedAt: time.UnixMilli(u.createdMS).UTC(), Version: u.version,
 		},

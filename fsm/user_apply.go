@@ -22,6 +22,7 @@ type userChange struct {
 	md5      *bool
 	verifier []byte // only with a new password or name
 	name     string // "" = unchanged
+	info     *encodedUserInfo
 
 	revokePermanent bool // when the password changes
 }
@@ -49,9 +50,9 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 		return errExists("user")
 	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
 		return session.ErrVersionMismatch("user")
-	case session.IsAppUser(c.Name) && !onlyTogglesDisabled(c) || session.IsAppUser(change.name):
+	case session.IsAppUser(c.Name) && (!onlyTogglesDisabled(c) || changesUserInfo(c)) || session.IsAppUser(change.name):
 		return errNameReservedForAppUsers()
-	case change.name != "" && s.users.applications[slot] != nil:
+	case (change.name != "" || change.info != nil) && s.users.applications[slot] != nil:
 		return session.ErrAppAccountProtected()
 	case change.name != "" && s.findUser(change.name) != 0:
 		return s.errNameInUse(change.name)
@@ -114,7 +115,7 @@ func (c caller) mayChangeUser(slot uint32, put *fsmpb.PutUser) bool {
 		return true
 	}
 	return c.user == slot && put.Mode == fsmpb.PutUser_MODE_UPDATE && put.GetPasswordHash() != "" && put.NewName == "" &&
-		put.Roles == nil && put.Policies == nil && put.Disabled == nil && put.Md5Login == nil
+		put.Roles == nil && put.Policies == nil && put.Disabled == nil && put.Md5Login == nil && !changesUserInfo(put)
 }
 
 // upgradePassword replaces a password hash with a new hash of the same password.
@@ -146,7 +147,7 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *sess
 	return nil
 }
 
-// parseUser validates a PutUser. Only the policy list depends on the state.
+// parseUser validates a PutUser. Only the policy list and the user info depend on the state.
 func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 	roles, known := roleSets.toBitmask(c.Roles.GetRoles())
 	switch {
@@ -172,12 +173,36 @@ func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 	if roles != 0 {
 		u.roles = &roles
 	}
-	if c.Policies == nil {
-		return u, nil
+	if u.info, err = s.mergeUserInfo(c); err != nil || c.Policies == nil {
+		return u, err
 	}
 	indexes, err := s.policyIndexes(c.Policies.Names)
 	u.policies = &indexes
 	return u, err
+}
+
+func changesUserInfo(c *fsmpb.PutUser) bool { return c.Email != nil || c.Groups != nil }
+
+// mergeUserInfo returns the account's e-mail address and groups after c, or nil if c names neither.
+func (s *state) mergeUserInfo(c *fsmpb.PutUser) (*encodedUserInfo, *session.Error) {
+	if !changesUserInfo(c) {
+		return nil, nil
+	}
+	var info session.UserInfo
+	if slot := s.findUser(c.Name); slot != 0 {
+		info = s.accountInfo(s.users.recs.At(slot)).decode()
+	}
+	if c.Email != nil {
+		info.Email = *c.Email
+	}
+	if c.Groups != nil {
+		info.Groups = c.Groups.Names
+	}
+	encoded, ok := encodeUserInfo(info.Email, info.Groups)
+	if !ok {
+		return nil, errMalformedCommand()
+	}
+	return &encoded, nil
 }
 
 func (s *state) policyIndexes(names []string) ([]byte, *session.Error) {
@@ -222,6 +247,9 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	if c.policies != nil {
 		s.arena.Free(u.policies, s.shared)
 		u.policies = s.arena.Put(*c.policies)
+	}
+	if c.info != nil {
+		s.setAccountInfo(u, *c.info)
 	}
 	u.flags |= userStored
 	if c.disabled != nil && *c.disabled {
@@ -297,8 +325,8 @@ func (s *state) deleteAccount(slot uint32) {
 	s.arena.Free(u.policies, s.shared)
 	s.setMD5PasswordHash(u, nil)
 	s.arena.Free(u.preferences, s.shared)
-	s.arena.Free(u.application, s.shared)
-	u.password, u.policies, u.preferences, u.application, u.roles, u.flags, u.version = 0, 0, 0, 0, roleUser, 0, 0
+	s.arena.Free(u.details, s.shared)
+	u.password, u.policies, u.preferences, u.details, u.roles, u.flags, u.version = 0, 0, 0, 0, roleUser, 0, 0
 	s.adjustUserCounts(slot, 1)
 	s.markAllUserSessionsRevoked(slot)
 	s.dropUserIfUnused(slot)

@@ -23,9 +23,12 @@ func (e *storedRecordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb
 	for _, index := range e.blob(u.policies) {
 		m.Account.Policies = append(m.Account.Policies, e.policies[index])
 	}
-	if u.application != 0 {
+	if u.flags&userHasInfo != 0 {
+		info := encodedUserInfo(e.blob(u.details)).decode()
+		m.Account.Email, m.Account.Groups = info.Email, info.Groups
+	} else if u.details != 0 {
 		m.Account.Application = &fsmpb.StoredApplication{}
-		_ = m.Account.Application.UnmarshalVT(e.blob(u.application)) // application.encode wrote it
+		_ = m.Account.Application.UnmarshalVT(e.blob(u.details)) // application.encode wrote it
 	}
 	return m
 }
@@ -44,6 +47,7 @@ type decodedUser struct {
 	rec                      userRec // without the serial and references
 	name, password, verifier string
 	policies, preferences    []byte
+	info                     encodedUserInfo
 	application              *application // may be nil
 }
 
@@ -85,6 +89,10 @@ func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) (err *sess
 	if u.policies, err = s.policyIndexes(m.Policies); err != nil {
 		return errInvalidStoredRecord("policies")
 	}
+	var valid bool
+	if u.info, valid = encodeUserInfo(m.Email, m.Groups); !valid || u.info != "" && m.Application != nil {
+		return errInvalidStoredRecord("groups")
+	}
 	u.rec.roles, u.rec.createdMS, u.rec.version = roles, m.CreatedMs, m.Version
 	u.rec.flags = userStored | userDisabled*boolToByte(m.Disabled) | userMD5*boolToByte(m.Md5Login)
 	u.password, u.verifier = m.PasswordHash, string(m.Md5Verifier)
@@ -120,6 +128,7 @@ func (s *state) insertUser(u *decodedUser, serial uint64) (slot uint32) {
 	rec := u.rec
 	rec.serial, rec.password, rec.verifier = serial, s.arena.Put([]byte(u.password)), s.arena.Put([]byte(u.verifier))
 	rec.policies, rec.preferences = s.arena.Put(u.policies), s.arena.Put(u.preferences)
+	s.setAccountInfo(&rec, u.info)
 	s.adjustSealKeyUseCount([]byte(u.verifier), 1)
 	if slot = s.storeUser(rec, []byte(u.name)); u.application != nil {
 		u.application.user = slot

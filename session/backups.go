@@ -80,6 +80,7 @@ const (
 	RegainEnabled        = "enabled"
 	RegainOlderPassword  = "older_password" // the hash differs, which rehashing also causes
 	RegainMoreRoles      = "more_roles"
+	RegainMoreGroups     = "more_groups"
 	RegainApplicationKey = "application_key"
 )
 

@@ -2,7 +2,6 @@ package session
 
 import (
 	"crypto/sha256"
-	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -26,7 +25,7 @@ func ValidateLabel(label string) error {
 	switch {
 	case len(label) > MaxLabelBytes:
 		return TooLarge("label", "a label has at most %d bytes", MaxLabelBytes)
-	case !utf8.ValidString(label) || strings.ContainsFunc(label, isNonPrinting) || strings.TrimSpace(label) != label:
+	case !isTrimmedLine(label):
 		return Invalid("label", "a label is one line of text, without spaces around it")
 	}
 	return nil

@@ -114,6 +114,11 @@ type IssuedSession struct {
 type CheckResult struct {
 	Session
 	Roles []Role // effective roles: those given to the session that its user still has
+	// UserInfo combines the current values of the user's account with those that a directory gave the session. A
+	// delegated session has its parent's.
+	UserInfo
+	// GroupsExpired reports that the groups from a directory have expired. Groups is empty until the user reauthenticates.
+	GroupsExpired bool
 	// Rotate reports that the client should rotate its key: the session's roles would change, or the presented key has
 	// already been replaced.
 	Rotate     bool
@@ -200,6 +205,7 @@ type NewUser struct {
 	Password string
 	Roles    []Role
 	Policies []string
+	UserInfo
 	Disabled bool
 	MD5Login bool // see UserChange
 }
@@ -215,6 +221,9 @@ type UserChange struct {
 	Roles           *[]Role
 	Policies        *[]string
 	Disabled        *bool
+	// Email and Groups replace those of the account, and apply to its sessions at once.
+	Email  *string
+	Groups *[]string
 	// MD5Login allows logins by password MD5 or challenge-response, which some protocols need. The cluster then stores the
 	// sealed MD5 from the user's next login or password change. CodeConflict: the cluster has no seal key.
 	MD5Login *bool

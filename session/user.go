@@ -30,9 +30,10 @@ func Roles() []Role { return []Role{RoleUser, RoleService, RoleAdmin} }
 
 // User is the public part of a user's record: it never holds the password or its hash.
 type User struct {
-	Name        string // folded: see FoldUserName
-	Roles       []Role // sorted, without repeats, never empty
-	Policies    []string
+	Name     string // folded: see FoldUserName
+	Roles    []Role // sorted, without repeats, never empty
+	Policies []string
+	UserInfo
 	Disabled    bool
 	HasPassword bool
 	MD5Login    bool      // MD5 logins are accepted; see UserChange

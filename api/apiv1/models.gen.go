@@ -331,6 +331,16 @@ type CheckedSession struct {
 	// value takes 33 more bytes. Names with the prefix `hydrastore.` are reserved.
 	Attributes Attributes `json:"attributes"`
 
+	// Email The user's e-mail address, at most 254 bytes. Empty or omitted means none.
+	Email Email `json:"email,omitempty,omitzero"`
+
+	// Groups The user's groups, which grant no permission in Hydrastore itself. A name is case-sensitive, contains no comma
+	// and has at most 128 bytes. The groups of an account have at most 2,048 bytes, including one between each two.
+	Groups Groups `json:"groups,omitempty,omitzero"`
+
+	// GroupsExpired The groups from a directory have expired. `groups` is omitted until the user reauthenticates.
+	GroupsExpired bool `json:"groups_expired,omitempty,omitzero"`
+
 	// Roles The effective roles: those granted to the session that its user still has.
 	Roles []Role `json:"roles"`
 
@@ -413,6 +423,9 @@ type Delegation struct {
 // a minute. Permanent sessions are never bound.
 type DeviceBinding = session.DeviceBinding
 
+// Email The user's e-mail address, at most 254 bytes. Empty or omitted means none.
+type Email = string
+
 // Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
 // first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 // fail with `OOM`.
@@ -421,6 +434,10 @@ type Eviction = session.Eviction
 // Framework The name of a built-in profile. If it and `profile` are empty, the framework is detected at the first login. A
 // change reclassifies stored keys.
 type Framework = string
+
+// Groups The user's groups, which grant no permission in Hydrastore itself. A name is case-sensitive, contains no comma
+// and has at most 128 bytes. The groups of an account have at most 2,048 bytes, including one between each two.
+type Groups = []string
 
 // Health defines model for Health.
 type Health struct {
@@ -780,6 +797,13 @@ type NewMember struct {
 type NewUser struct {
 	Disabled bool `json:"disabled,omitempty,omitzero"`
 
+	// Email The user's e-mail address, at most 254 bytes. Empty or omitted means none.
+	Email Email `json:"email,omitempty,omitzero"`
+
+	// Groups The user's groups, which grant no permission in Hydrastore itself. A name is case-sensitive, contains no comma
+	// and has at most 128 bytes. The groups of an account have at most 2,048 bytes, including one between each two.
+	Groups Groups `json:"groups,omitempty,omitzero"`
+
 	// MD5Login See UserChange.
 	MD5Login bool `json:"md5_login,omitempty,omitzero"`
 
@@ -988,7 +1012,7 @@ type Profile = string
 
 // RegainedAccess defines model for RegainedAccess.
 type RegainedAccess struct {
-	// Reasons `recreated`, `enabled`, `older_password`, `more_roles` or `application_key`.
+	// Reasons `recreated`, `enabled`, `older_password`, `more_roles`, `more_groups` or `application_key`.
 	Reasons []string `json:"reasons"`
 
 	// SessionID The id of the application key.
@@ -1145,9 +1169,16 @@ type Unlocked struct {
 
 // User defines model for User.
 type User struct {
-	CreatedAt   Timestamp `json:"created_at"`
-	Disabled    bool      `json:"disabled"`
-	HasPassword bool      `json:"has_password"`
+	CreatedAt Timestamp `json:"created_at"`
+	Disabled  bool      `json:"disabled"`
+
+	// Email The user's e-mail address, at most 254 bytes. Empty or omitted means none.
+	Email Email `json:"email,omitempty,omitzero"`
+
+	// Groups The user's groups, which grant no permission in Hydrastore itself. A name is case-sensitive, contains no comma
+	// and has at most 128 bytes. The groups of an account have at most 2,048 bytes, including one between each two.
+	Groups      Groups `json:"groups,omitempty,omitzero"`
+	HasPassword bool   `json:"has_password"`
 
 	// MD5Login Whether logins with the password's MD5 are accepted. See UserChange.
 	MD5Login bool `json:"md5_login"`
@@ -1172,6 +1203,12 @@ type UserChange struct {
 	// CurrentPassword Required when users, including admins, change their own password. Rejected in any other change.
 	CurrentPassword *string `json:"current_password,omitempty"`
 	Disabled        *bool   `json:"disabled,omitempty"`
+
+	// Email Replaces the e-mail address. An empty string removes it.
+	Email *string `json:"email,omitempty"`
+
+	// Groups Replaces the groups. The change applies to the user's sessions immediately.
+	Groups *[]string `json:"groups,omitempty"`
 
 	// MD5Login Allow logins with the password's MD5 or with a challenge response, in compatibility protocols that support
 	// them. The cluster stores the MD5 at the next password login or password change, encrypted with
@@ -1435,6 +1472,9 @@ type ForwardAuthParams struct {
 	// Role Return 403 unless the session has the permissions of this role.
 	Role ForwardAuthParamsRole `form:"role,omitempty" json:"role,omitempty,omitzero"`
 
+	// Group Return 403 unless the user is in one of these groups, which are separated by commas.
+	Group string `form:"group,omitempty" json:"group,omitempty,omitzero"`
+
 	// Policy Return 403 unless the session has this policy.
 	Policy string `form:"policy,omitempty" json:"policy,omitempty,omitzero"`
 
@@ -1442,8 +1482,9 @@ type ForwardAuthParams struct {
 	// in.
 	MaxAuthAge Seconds `form:"max_auth_age,omitempty" json:"max_auth_age,omitempty,omitzero"`
 
-	// Redirect `true` redirects browsers to the `login` page instead of returning 401. Requests from scripts still get 401.
-	// Do not use it with nginx, which turns a redirect into a 500.
+	// Redirect `true` redirects browsers to the `login` page instead of returning 401. Without `login`, it also redirects
+	// them to Hydrastore's page "Access denied" instead of returning 403. Requests from scripts are never
+	// redirected. Do not use it with nginx, which turns a redirect into a 500.
 	Redirect bool `form:"redirect,omitempty" json:"redirect,omitempty,omitzero"`
 
 	// Login Path of the login page on the protected site. Default: Hydrastore's page (`api.pages.prefix`). The page

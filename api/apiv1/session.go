@@ -40,6 +40,7 @@ func FromCheckResult(c session.CheckResult) CheckedSession {
 	return CheckedSession{
 		Session: FromSession(c.Session), Roles: nonNilSlice(c.Roles), Rotate: c.Rotate,
 		Attributes: nonNilMap(c.Attributes), SealedAttributes: c.Sealed,
+		Email: c.Email, Groups: c.Groups, GroupsExpired: c.GroupsExpired,
 	}
 }
 
@@ -47,7 +48,7 @@ func FromCheckResult(c session.CheckResult) CheckedSession {
 func (m CheckedSession) ToDomain(meta session.ResponseMeta) session.CheckResult {
 	return session.CheckResult{
 		Session: m.toDomain(), Roles: m.Roles, Rotate: m.Rotate, Attributes: m.Attributes, Sealed: m.SealedAttributes,
-		ResponseMeta: meta,
+		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups}, GroupsExpired: m.GroupsExpired, ResponseMeta: meta,
 	}
 }
 

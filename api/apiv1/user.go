@@ -22,7 +22,7 @@ func (m User) ToDomain(meta session.ResponseMeta) session.UserResult {
 func fromUser(u session.User) User {
 	return User{
 		User: u.Name, Roles: nonNilSlice(u.Roles), Policies: nonNilSlice(u.Policies), Disabled: u.Disabled,
-		MD5Login:    u.MD5Login,
+		MD5Login: u.MD5Login, Email: u.Email, Groups: u.Groups,
 		HasPassword: u.HasPassword, Sessions: u.Sessions, CreatedAt: Timestamp(u.CreatedAt), Version: u.Version,
 	}
 }
@@ -31,6 +31,7 @@ func (m User) toDomain() session.User {
 	return session.User{
 		Name: m.User, Roles: m.Roles, Policies: m.Policies, Disabled: m.Disabled, MD5Login: m.MD5Login,
 		HasPassword: m.HasPassword, Sessions: m.Sessions, CreatedAt: time.Time(m.CreatedAt), Version: m.Version,
+		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups},
 	}
 }
 
@@ -51,6 +52,7 @@ func (m UserPage) ToDomain(meta session.ResponseMeta) session.UserList {
 func FromNewUser(u session.NewUser) NewUser {
 	return NewUser{
 		User: u.Name, Password: u.Password, Roles: u.Roles, Policies: u.Policies, Disabled: u.Disabled, MD5Login: u.MD5Login,
+		Email: u.Email, Groups: u.Groups,
 	}
 }
 
@@ -58,6 +60,7 @@ func FromNewUser(u session.NewUser) NewUser {
 func (m NewUser) ToDomain() session.NewUser {
 	return session.NewUser{
 		Name: m.User, Password: m.Password, Roles: m.Roles, Policies: m.Policies, Disabled: m.Disabled, MD5Login: m.MD5Login,
+		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups},
 	}
 }
 
@@ -65,7 +68,10 @@ func (m NewUser) ToDomain() session.NewUser {
 func FromUserChange(c session.UserChange) UserChange {
 	m := UserChange{
 		User: c.Name, Password: c.Password, CurrentPassword: c.CurrentPassword, Policies: c.Policies,
-		Disabled: c.Disabled, MD5Login: c.MD5Login, RevokePermanent: nilIfZero(c.RevokePermanent),
+		Disabled: c.Disabled, MD5Login: c.MD5Login, RevokePermanent: nilIfZero(c.RevokePermanent), Email: c.Email,
+	}
+	if c.Groups != nil {
+		m.Groups = new(nonNilSlice(*c.Groups))
 	}
 	if c.Roles != nil {
 		m.Roles = new(nonNilSlice(*c.Roles))
@@ -78,6 +84,7 @@ func (m UserChange) ToDomain() session.UserChange {
 	return session.UserChange{
 		Name: m.User, Password: m.Password, CurrentPassword: m.CurrentPassword, Roles: m.Roles, Policies: m.Policies,
 		Disabled: m.Disabled, MD5Login: m.MD5Login, RevokePermanent: valueOr(m.RevokePermanent, false),
+		Email: m.Email, Groups: m.Groups,
 	}
 }
 

@@ -3,7 +3,6 @@
 package forwardauth
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -45,35 +44,36 @@ type Handler struct {
 	Addresses httpx.AddressResolver
 	Cookies   httpx.SessionCookieManager
 	LoginPage string // redirect target if the query parameter "login" is absent; "" = none
+	// ForbiddenPage is the redirect target for a user who lacks permission, if "login" is absent; "" = none.
+	ForbiddenPage string
 }
 
 // Serve authorizes one request. The caller writes a returned error with WriteError.
 func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
-	p.Login = cmp.Or(p.Login, h.LoginPage)
+	forbiddenPage := ""
+	if p.Login == "" { // a site with its own login page may not route the built-in pages
+		p.Login, forbiddenPage = h.LoginPage, h.ForbiddenPage
+	}
 	if err := validateRequest(c.Request(), p); err != nil {
 		return err
 	}
 	call := h.sessionCallFromHeaders(c.Request())
 	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
 	checked, err := h.Service.Check(c.Request().Context(), call)
-	if err == nil && checked.Anonymous {
-		err = session.ErrUnauthenticated()
+	if err == nil {
+		err = authorize(&checked, p)
 	}
 	if err != nil {
 		if allowsAnonymous(c.Request(), p, session.CodeOf(err)) {
 			return h.allow(c, p, &session.CheckResult{})
 		}
-		if location, wanted := h.loginRedirectURL(c.Request(), p, session.CodeOf(err)); wanted {
-			c.Response().Header().Set(echo.HeaderLocation, location) // nginx builds the redirect from a 401
+		if location, wanted := h.redirectURL(c.Request(), p, session.CodeOf(err), forbiddenPage); wanted {
+			c.Response().Header().Set(echo.HeaderLocation, location) // nginx builds the redirect from a 401 or 403
 			if p.Redirect {
 				return c.NoContent(http.StatusFound)
 			}
 		}
 		return err
-	}
-	if p.Role != "" && session.GainsRights(checked.Roles, []session.Role{session.Role(p.Role)}) ||
-		p.Policy != "" && checked.Policy != p.Policy {
-		return session.Errorf(session.CodeForbidden, "this user may not access the page")
 	}
 	return h.allow(c, p, &checked)
 }
@@ -81,9 +81,9 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 // allow admits a request. It sets every identity header, even if empty, so that proxies overwrite the client's.
 func (h *Handler) allow(c echo.Context, p apiv1.ForwardAuthParams, checked *session.CheckResult) error {
 	header := c.Response().Header()
-	header.Set(headerRemoteEmail, "")
-	header.Set(headerRemoteUser, url.PathEscape(checked.User))
-	header.Set(headerRemoteGroups, joinRoles(checked.Roles))
+	values := []string{url.PathEscape(checked.User), joinGroups(checked.Groups), url.PathEscape(checked.Email)}
+	header[headerRemoteUser], header[headerRemoteGroups] = values[:1:1], values[1:2:2]
+	header[headerRemoteEmail] = values[2:]
 	if c.Request().Header.Get(headerFilterCookies) != "" {
 		// set even if empty, so that the proxy replaces the original Cookie header
 		header.Set("Cookie", h.Cookies.HeaderWithoutSessionCookie(c.Request()))
@@ -94,14 +94,44 @@ func (h *Handler) allow(c echo.Context, p apiv1.ForwardAuthParams, checked *sess
 	return c.NoContent(http.StatusNoContent)
 }
 
+// authorize returns an error unless a valid session meets all conditions of p.
+func authorize(checked *session.CheckResult, p apiv1.ForwardAuthParams) error {
+	switch {
+	case checked.Anonymous:
+		return session.ErrUnauthenticated()
+	case checked.GroupsExpired: // also without p.Group, because the site may rely on Remote-Groups
+		return session.ErrReauthenticationRequired()
+	case p.Role != "" && session.GainsRights(checked.Roles, []session.Role{session.Role(p.Role)}),
+		p.Policy != "" && checked.Policy != p.Policy,
+		p.Group != "" && !containsAnyGroup(checked.Groups, p.Group):
+		return session.Errorf(session.CodeForbidden, "this user may not access the page")
+	}
+	return nil
+}
+
+// containsAnyGroup reports whether groups contains one of the names in a comma-separated list.
+func containsAnyGroup(groups []string, list string) bool {
+	for name := range strings.SplitSeq(list, session.GroupSeparator) {
+		if slices.Contains(groups, name) {
+			return true
+		}
+	}
+	return false
+}
+
 func validateRequest(r *http.Request, p apiv1.ForwardAuthParams) error {
+	for name := range strings.SplitSeq(p.Group, session.GroupSeparator) {
+		if p.Group != "" && session.ValidateGroupName(name) != nil {
+			return session.Invalid("group", "must be the names of groups, separated by commas without spaces")
+		}
+	}
 	if p.Policy != "" {
 		if err := session.ValidatePolicyName(p.Policy); err != nil {
 			return err
 		}
 	}
 	switch {
-	case p.Optional && (p.Role != "" || p.Policy != "" || p.MaxAuthAge != 0):
+	case p.Optional && (p.Group != "" || p.Role != "" || p.Policy != "" || p.MaxAuthAge != 0):
 		return session.Invalid("optional", "admits everyone, so it cannot be combined with a restriction")
 	case p.Redirect && p.Login == "":
 		return session.Invalid("login", "is needed with redirect=true: the path of the login page. Hydrastore's built-in "+
@@ -136,22 +166,31 @@ func (h *Handler) sessionCallFromHeaders(r *http.Request) session.Call {
 	return call
 }
 
-// loginRedirectURL returns the redirect target for a browser navigation that requires a login.
-func (h *Handler) loginRedirectURL(r *http.Request, p apiv1.ForwardAuthParams, code session.Code) (string, bool) {
-	if p.Login == "" || code != session.CodeUnauthenticated && code != session.CodeReauthenticate {
+// redirectURL returns the redirect target for a browser navigation that requires a login or is forbidden.
+func (h *Handler) redirectURL(
+	r *http.Request, p apiv1.ForwardAuthParams, code session.Code, forbiddenPage string,
+) (string, bool) {
+	page := ""
+	switch code {
+	case session.CodeUnauthenticated, session.CodeReauthenticate:
+		page = p.Login
+	case session.CodeForbidden:
+		page = forbiddenPage
+	}
+	if page == "" {
 		return "", false
 	}
 	if !isNavigation(r) {
 		return "", false // no redirect for a script's request: it would mistake the login page for the requested data
 	}
 	query := url.Values{}
-	if code == session.CodeReauthenticate {
+	if code == session.CodeReauthenticate && p.MaxAuthAge != 0 {
 		query.Set("max_auth_age", p.MaxAuthAge.String())
 	}
 	if back := returnPath(r); back != "" {
 		query.Set("return_to", back)
 	}
-	location := h.forwardedOrigin(r) + (&url.URL{Path: p.Login}).EscapedPath()
+	location := h.forwardedOrigin(r) + (&url.URL{Path: page}).EscapedPath()
 	if len(query) > 0 {
 		location += "?" + protocol.CompactQuery(query.Encode())
 	}
@@ -172,13 +211,12 @@ func (h *Handler) forwardedOrigin(r *http.Request) string {
 	return scheme + "://" + host
 }
 
-func joinRoles(roles []session.Role) string {
-	names := make([]string, len(roles))
-	for i, r := range roles {
-		names[i] = string(r)
+// joinGroups returns the value of Remote-Groups. It overwrites groups.
+func joinGroups(groups []string) string {
+	for i, name := range groups {
+		groups[i] = url.PathEscape(name)
 	}
-	slices.Sort(names)
-	return strings.Join(names, ",")
+	return strings.Join(groups, session.GroupSeparator)
 }
 
 // SkipRequestBody lets the server respond without reading the body. Proxies announce the body of the original request,

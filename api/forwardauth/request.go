@@ -29,7 +29,8 @@ func AcceptPathPrefix(next http.Handler) http.Handler {
 
 // allowsAnonymous reports whether a request whose check failed with code may reach a public page without a user.
 func allowsAnonymous(r *http.Request, p apiv1.ForwardAuthParams, code session.Code) bool {
-	return p.Optional && code == session.CodeUnauthenticated && hasUnambiguousPath(r.Header.Get("X-Forwarded-Uri"))
+	return p.Optional && (code == session.CodeUnauthenticated || code == session.CodeReauthenticate) &&
+		hasUnambiguousPath(r.Header.Get("X-Forwarded-Uri"))
 }
 
 // hasUnambiguousPath reports whether a proxy and a site agree on the directory that a URI is in. They may not for

@@ -40,7 +40,12 @@ type fixture struct {
 
 func newFixture(t *testing.T, dir string) *fixture {
 	t.Helper()
-	h := &fixture{t: t, service: nodetest.New(t, nodetest.Options{})}
+	return newFixtureFor(t, dir, nodetest.New(t, nodetest.Options{}))
+}
+
+func newFixtureFor(t *testing.T, dir string, service *nodetest.Server) *fixture {
+	t.Helper()
+	h := &fixture{t: t, service: service}
 	shown, err := pages.New(pages.Config{Prefix: pages.DefaultPrefix, Dir: dir}, h.service)
 	if err != nil {
 		t.Fatal(err)

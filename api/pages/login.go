@@ -38,7 +38,7 @@ func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form u
 		return v, err // fail before the user types a password
 	}
 	checked, found, err := p.currentSession(ctx, r)
-	if v.Again = v.Again && found; found {
+	if v.Again = (v.Again || checked.GroupsExpired) && found; found {
 		v.User = checked.User
 	}
 	v.LoggedIn = found && !v.Again

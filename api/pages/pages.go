@@ -46,15 +46,20 @@ type pageHandler struct {
 }
 
 // pagePaths holds the URL paths of the pages.
-type pagePaths struct{ Login, Logout, Devices string }
+type pagePaths struct{ Login, Logout, Devices, Forbidden string }
 
 func pathsWithPrefix(prefix string) pagePaths {
 	prefix = strings.TrimSuffix(prefix, "/")
-	return pagePaths{Login: prefix + "/login", Logout: prefix + "/logout", Devices: prefix + "/devices"}
+	return pagePaths{
+		Login: prefix + "/login", Logout: prefix + "/logout", Devices: prefix + "/devices", Forbidden: prefix + "/forbidden",
+	}
 }
 
 // LoginPath returns the path of the login page.
 func LoginPath(prefix string) string { return pathsWithPrefix(prefix).Login }
+
+// ForbiddenPath returns the path of the page for a user who lacks permission.
+func ForbiddenPath(prefix string) string { return pathsWithPrefix(prefix).Forbidden }
 
 // DevicesPath returns the path of the page that lists a user's sessions.
 func DevicesPath(prefix string) string { return pathsWithPrefix(prefix).Devices }
@@ -79,11 +84,12 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		}
 	}
 	return protocol.Protocol{
-		Name: Name, Operations: []string{pageLogin, pageLogout, pageDevices},
+		Name: Name, Operations: []string{pageLogin, pageLogout, pageDevices, pageForbidden},
 		Routes: []protocol.Route{
 			route(p.paths.Login, p.showLogin, p.logIn),
 			route(p.paths.Logout, p.showLogout, p.logOut),
 			route(p.paths.Devices, p.requireLogin(p.showDevicesPage), p.requireLogin(p.revokeDeviceSessions)),
+			route(p.paths.Forbidden, p.showForbidden, p.showForbidden),
 		},
 	}, nil
 }

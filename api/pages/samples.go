@@ -16,7 +16,7 @@ func templateValidationViews() (all []pageView) {
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}
-	for _, page := range []string{pageLogin, pageLogout, pageDevices, pageMessage} {
+	for _, page := range []string{pageLogin, pageLogout, pageDevices, pageForbidden, pageMessage} {
 		for _, code := range codes {
 			for _, loggedIn := range []bool{false, true} {
 				v := pageView{Page: page, User: "ann", LoggedIn: loggedIn, Again: !loggedIn, ReturnTo: "/", More: loggedIn}

@@ -11,10 +11,11 @@ import (
 
 // Page names, which are also template names. For pages that have a URL, they are also the operation label in metrics.
 const (
-	pageLogin   = "login"
-	pageLogout  = "logout"
-	pageDevices = "devices"
-	pageMessage = "message" // the error page
+	pageLogin     = "login"
+	pageLogout    = "logout"
+	pageDevices   = "devices"
+	pageForbidden = "forbidden"
+	pageMessage   = "message" // the error page
 )
 
 // pageView is the data passed to the templates.

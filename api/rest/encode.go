@@ -72,6 +72,15 @@ func appendCheckResult(b []byte, s *session.CheckResult) []byte {
 	b = append(b, '{')
 	b = appendSession(b, &s.Session)
 	b = appendStrings(append(b, `,"roles":`...), s.Roles)
+	if s.Email != "" {
+		b = appendString(append(b, `,"email":`...), s.Email)
+	}
+	if len(s.Groups) > 0 {
+		b = appendStrings(append(b, `,"groups":`...), s.Groups)
+	}
+	if s.GroupsExpired {
+		b = append(b, `,"groups_expired":true`...)
+	}
 	b = append(b, `,"rotate":`...)
 	b = strconv.AppendBool(b, s.Rotate)
 	b = append(b, `,"attributes":`...)

@@ -35,6 +35,10 @@ func TestEncoder_MatchesModels(t *testing.T) {
 		checked := session.CheckResult{
 			Session: s, Roles: session.Roles(), Rotate: random.IntN(2) == 0, Attributes: attributes, Sealed: sealed,
 		}
+		checked.Email, checked.GroupsExpired = randomText(random), random.IntN(2) == 0
+		if random.IntN(2) == 0 {
+			checked.Groups = []string{randomText(random), "ops"}
+		}
 		wantSameJSON(t, seed, appendCheckResult(nil, &checked), apiv1.FromCheckResult(checked))
 		issued := session.IssuedSession{
 			Key: key, Session: s, Attributes: attributes, Sealed: sealed, Registration: randomText(random),

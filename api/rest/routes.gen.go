@@ -341,9 +341,10 @@ func (h *Handler) serveEvents(c echo.Context) error {
 
 // serveForwardAuth binds the parameters of GET /v1/forward-auth and calls its handler.
 func (h *Handler) serveForwardAuth(c echo.Context) error {
-	b := bind(c, "role", "policy", "max_auth_age", "redirect", "login", "optional", "status")
+	b := bind(c, "role", "group", "policy", "max_auth_age", "redirect", "login", "optional", "status")
 	var p apiv1.ForwardAuthParams
 	queryString(&b, &p.Role, "role", "user", "service", "admin")
+	queryString(&b, &p.Group, "group")
 	queryString(&b, &p.Policy, "policy")
 	p.MaxAuthAge = b.querySeconds("max_auth_age", 0.001, 3.1536e+08)
 	p.Redirect = b.queryBoolean("redirect")

@@ -112,7 +112,7 @@ static_resources:
                           route: &site {cluster: site, timeout: 0s} # the default aborts responses after 15 s
                           request_headers_to_remove: [cookie]
                           typed_per_filter_config: *unchecked
-                        # Only for admins.
+                        # Only for the group site-admins.
                         - match: {prefix: /admin-example/}
                           route: *site
                           typed_per_filter_config:
@@ -120,7 +120,7 @@ static_resources:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                               check_settings:
                                 http_service:
-                                  path_override: /v1/forward-auth?status=200&redirect=true&role=admin
+                                  path_override: /v1/forward-auth?status=200&redirect=true&group=site-admins
                                   server_uri: *nodes
                                   authorization_request: *request
                                   authorization_response: *response

@@ -7,7 +7,7 @@ http:
       priority: 1 # the lowest, so that other routers win regardless of rule length
       middlewares: [strip-identity, hydrastore]
       service: site
-    # Only for admins.
+    # Only for the group site-admins.
     admin:
       entryPoints: [site]
       rule: PathPrefix(`/admin-example/`)
@@ -73,7 +73,7 @@ http:
     hydrastore-admin:
       forwardAuth:
         <<: *check
-        address: http://127.0.0.1:8081/v1/forward-auth?redirect=true&role=admin
+        address: http://127.0.0.1:8081/v1/forward-auth?redirect=true&group=site-admins
     hydrastore-optional:
       forwardAuth:
         <<: *check

@@ -45,6 +45,9 @@ func reasonsRestoreRegrantsAccess(restored fsm.UserRecord, current *fsm.Machine)
 	if slices.ContainsFunc(restored.Roles, func(r session.Role) bool { return !now.HasRole(r) }) {
 		reasons = append(reasons, session.RegainMoreRoles)
 	}
+	if slices.ContainsFunc(restored.Groups, func(g string) bool { return !slices.Contains(now.Groups, g) }) {
+		reasons = append(reasons, session.RegainMoreGroups)
+	}
 	return reasons
 }
 

@@ -508,7 +508,7 @@ func (x PutUser_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutUser_Mode.Descriptor instead.
 func (PutUser_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{29, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type PutPolicy_Mode int32
@@ -560,7 +560,7 @@ func (x PutPolicy_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutPolicy_Mode.Descriptor instead.
 func (PutPolicy_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{32, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{33, 0}
 }
 
 type LoginFailed_Reason int32
@@ -630,7 +630,7 @@ func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoginFailed_Reason.Descriptor instead.
 func (LoginFailed_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{89, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{90, 0}
 }
 
 // Entry is the payload of one log entry. An entry without batches is a tick, which only advances the clock.
@@ -2521,6 +2521,7 @@ type ExternalLogin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	GrantsPolicy  bool                   `protobuf:"varint,1,opt,name=grants_policy,json=grantsPolicy,proto3" json:"grants_policy,omitempty"` // the user may have the named policy regardless of the account; requires a policy
 	Roles         *RoleList              `protobuf:"bytes,2,opt,name=roles,proto3" json:"roles,omitempty"`                                    // of the session, if the user has no account; absent = role user
+	Claims        *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`                                // optional
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2569,6 +2570,74 @@ func (x *ExternalLogin) GetRoles() *RoleList {
 	return nil
 }
 
+func (x *ExternalLogin) GetClaims() *Claims {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+// Claims are what an external authenticator states about the user of one session. See session.UserInfo for the limits.
+type Claims struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Email         string                 `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
+	Groups        []string               `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	ExpiryMs      int64                  `protobuf:"varint,3,opt,name=expiry_ms,json=expiryMs,proto3" json:"expiry_ms,omitempty"` // when the groups expire; positive
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Claims) Reset() {
+	*x = Claims{}
+	mi := &file_fsm_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Claims) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Claims) ProtoMessage() {}
+
+func (x *Claims) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Claims.ProtoReflect.Descriptor instead.
+func (*Claims) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Claims) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *Claims) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Claims) GetExpiryMs() int64 {
+	if x != nil {
+		return x.ExpiryMs
+	}
+	return 0
+}
+
 // TouchSession records a use of a session. unauthenticated if the session has ended or is bound to another address.
 type TouchSession struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2588,7 +2657,7 @@ type TouchSession struct {
 
 func (x *TouchSession) Reset() {
 	*x = TouchSession{}
-	mi := &file_fsm_proto_msgTypes[13]
+	mi := &file_fsm_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +2669,7 @@ func (x *TouchSession) String() string {
 func (*TouchSession) ProtoMessage() {}
 
 func (x *TouchSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[13]
+	mi := &file_fsm_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2682,7 @@ func (x *TouchSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchSession.ProtoReflect.Descriptor instead.
 func (*TouchSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{13}
+	return file_fsm_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TouchSession) GetKeyHash() []byte {
@@ -2669,7 +2738,7 @@ type TouchBatch struct {
 
 func (x *TouchBatch) Reset() {
 	*x = TouchBatch{}
-	mi := &file_fsm_proto_msgTypes[14]
+	mi := &file_fsm_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2681,7 +2750,7 @@ func (x *TouchBatch) String() string {
 func (*TouchBatch) ProtoMessage() {}
 
 func (x *TouchBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[14]
+	mi := &file_fsm_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2694,7 +2763,7 @@ func (x *TouchBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TouchBatch.ProtoReflect.Descriptor instead.
 func (*TouchBatch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{14}
+	return file_fsm_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TouchBatch) GetTouches() []*Touch {
@@ -2720,7 +2789,7 @@ type Touch struct {
 
 func (x *Touch) Reset() {
 	*x = Touch{}
-	mi := &file_fsm_proto_msgTypes[15]
+	mi := &file_fsm_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2732,7 +2801,7 @@ func (x *Touch) String() string {
 func (*Touch) ProtoMessage() {}
 
 func (x *Touch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[15]
+	mi := &file_fsm_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2745,7 +2814,7 @@ func (x *Touch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Touch.ProtoReflect.Descriptor instead.
 func (*Touch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{15}
+	return file_fsm_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Touch) GetId() []byte {
@@ -2794,7 +2863,7 @@ type AttributeChange struct {
 
 func (x *AttributeChange) Reset() {
 	*x = AttributeChange{}
-	mi := &file_fsm_proto_msgTypes[16]
+	mi := &file_fsm_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +2875,7 @@ func (x *AttributeChange) String() string {
 func (*AttributeChange) ProtoMessage() {}
 
 func (x *AttributeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[16]
+	mi := &file_fsm_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +2888,7 @@ func (x *AttributeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttributeChange.ProtoReflect.Descriptor instead.
 func (*AttributeChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{16}
+	return file_fsm_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AttributeChange) GetName() string {
@@ -2860,7 +2929,7 @@ type PatchAttributes struct {
 
 func (x *PatchAttributes) Reset() {
 	*x = PatchAttributes{}
-	mi := &file_fsm_proto_msgTypes[17]
+	mi := &file_fsm_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +2941,7 @@ func (x *PatchAttributes) String() string {
 func (*PatchAttributes) ProtoMessage() {}
 
 func (x *PatchAttributes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[17]
+	mi := &file_fsm_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +2954,7 @@ func (x *PatchAttributes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchAttributes.ProtoReflect.Descriptor instead.
 func (*PatchAttributes) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{17}
+	return file_fsm_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PatchAttributes) GetKeyHash() []byte {
@@ -2955,7 +3024,7 @@ type AlterSession struct {
 
 func (x *AlterSession) Reset() {
 	*x = AlterSession{}
-	mi := &file_fsm_proto_msgTypes[18]
+	mi := &file_fsm_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3036,7 @@ func (x *AlterSession) String() string {
 func (*AlterSession) ProtoMessage() {}
 
 func (x *AlterSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[18]
+	mi := &file_fsm_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3049,7 @@ func (x *AlterSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterSession.ProtoReflect.Descriptor instead.
 func (*AlterSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{18}
+	return file_fsm_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AlterSession) GetKeyHash() []byte {
@@ -3047,7 +3116,7 @@ type PatchPreferences struct {
 
 func (x *PatchPreferences) Reset() {
 	*x = PatchPreferences{}
-	mi := &file_fsm_proto_msgTypes[19]
+	mi := &file_fsm_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3059,7 +3128,7 @@ func (x *PatchPreferences) String() string {
 func (*PatchPreferences) ProtoMessage() {}
 
 func (x *PatchPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[19]
+	mi := &file_fsm_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3072,7 +3141,7 @@ func (x *PatchPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchPreferences.ProtoReflect.Descriptor instead.
 func (*PatchPreferences) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{19}
+	return file_fsm_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PatchPreferences) GetKeyHash() []byte {
@@ -3127,7 +3196,7 @@ type RotateSession struct {
 
 func (x *RotateSession) Reset() {
 	*x = RotateSession{}
-	mi := &file_fsm_proto_msgTypes[20]
+	mi := &file_fsm_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3139,7 +3208,7 @@ func (x *RotateSession) String() string {
 func (*RotateSession) ProtoMessage() {}
 
 func (x *RotateSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[20]
+	mi := &file_fsm_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3152,7 +3221,7 @@ func (x *RotateSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSession.ProtoReflect.Descriptor instead.
 func (*RotateSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{20}
+	return file_fsm_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RotateSession) GetKeyHash() []byte {
@@ -3212,13 +3281,14 @@ type Reauthentication struct {
 	UserVersion   uint64                 `protobuf:"varint,2,opt,name=user_version,json=userVersion,proto3" json:"user_version,omitempty"` // 0 if trusted, or if the user has no account
 	External      bool                   `protobuf:"varint,3,opt,name=external,proto3" json:"external,omitempty"`                          // see ExternalLogin
 	Roles         *RoleList              `protobuf:"bytes,50,opt,name=roles,proto3" json:"roles,omitempty"`                                // if external: the session's new roles, if the user has no account; absent = role user
+	Claims        *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`                             // if external: the session's new claims; absent = none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reauthentication) Reset() {
 	*x = Reauthentication{}
-	mi := &file_fsm_proto_msgTypes[21]
+	mi := &file_fsm_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3300,7 @@ func (x *Reauthentication) String() string {
 func (*Reauthentication) ProtoMessage() {}
 
 func (x *Reauthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[21]
+	mi := &file_fsm_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3313,7 @@ func (x *Reauthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reauthentication.ProtoReflect.Descriptor instead.
 func (*Reauthentication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{21}
+	return file_fsm_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Reauthentication) GetTrusted() bool {
@@ -3274,6 +3344,13 @@ func (x *Reauthentication) GetRoles() *RoleList {
 	return nil
 }
 
+func (x *Reauthentication) GetClaims() *Claims {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
 // RevokeSession revokes one session. By key it never fails, and the count reports whether the session was active. By id
 // it requires a caller, and gives not_found for a session that has ended, is unknown or belongs to another user.
 type RevokeSession struct {
@@ -3288,7 +3365,7 @@ type RevokeSession struct {
 
 func (x *RevokeSession) Reset() {
 	*x = RevokeSession{}
-	mi := &file_fsm_proto_msgTypes[22]
+	mi := &file_fsm_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3377,7 @@ func (x *RevokeSession) String() string {
 func (*RevokeSession) ProtoMessage() {}
 
 func (x *RevokeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[22]
+	mi := &file_fsm_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3390,7 @@ func (x *RevokeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSession.ProtoReflect.Descriptor instead.
 func (*RevokeSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{22}
+	return file_fsm_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RevokeSession) GetKeyHash() []byte {
@@ -3356,7 +3433,7 @@ type RevokeSessions struct {
 
 func (x *RevokeSessions) Reset() {
 	*x = RevokeSessions{}
-	mi := &file_fsm_proto_msgTypes[23]
+	mi := &file_fsm_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3368,7 +3445,7 @@ func (x *RevokeSessions) String() string {
 func (*RevokeSessions) ProtoMessage() {}
 
 func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[23]
+	mi := &file_fsm_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3381,7 +3458,7 @@ func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
 func (*RevokeSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{23}
+	return file_fsm_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RevokeSessions) GetIds() [][]byte {
@@ -3411,7 +3488,7 @@ type RevokeUserSessions struct {
 
 func (x *RevokeUserSessions) Reset() {
 	*x = RevokeUserSessions{}
-	mi := &file_fsm_proto_msgTypes[24]
+	mi := &file_fsm_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3423,7 +3500,7 @@ func (x *RevokeUserSessions) String() string {
 func (*RevokeUserSessions) ProtoMessage() {}
 
 func (x *RevokeUserSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[24]
+	mi := &file_fsm_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3436,7 +3513,7 @@ func (x *RevokeUserSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeUserSessions.ProtoReflect.Descriptor instead.
 func (*RevokeUserSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{24}
+	return file_fsm_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RevokeUserSessions) GetUser() string {
@@ -3484,7 +3561,7 @@ type BindDevice struct {
 
 func (x *BindDevice) Reset() {
 	*x = BindDevice{}
-	mi := &file_fsm_proto_msgTypes[25]
+	mi := &file_fsm_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3573,7 @@ func (x *BindDevice) String() string {
 func (*BindDevice) ProtoMessage() {}
 
 func (x *BindDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[25]
+	mi := &file_fsm_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3586,7 @@ func (x *BindDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BindDevice.ProtoReflect.Descriptor instead.
 func (*BindDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{25}
+	return file_fsm_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BindDevice) GetKeyHash() []byte {
@@ -3569,7 +3646,7 @@ type RotateByDevice struct {
 
 func (x *RotateByDevice) Reset() {
 	*x = RotateByDevice{}
-	mi := &file_fsm_proto_msgTypes[26]
+	mi := &file_fsm_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3581,7 +3658,7 @@ func (x *RotateByDevice) String() string {
 func (*RotateByDevice) ProtoMessage() {}
 
 func (x *RotateByDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[26]
+	mi := &file_fsm_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3594,7 +3671,7 @@ func (x *RotateByDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateByDevice.ProtoReflect.Descriptor instead.
 func (*RotateByDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{26}
+	return file_fsm_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RotateByDevice) GetId() []byte {
@@ -3641,7 +3718,7 @@ type RoleList struct {
 
 func (x *RoleList) Reset() {
 	*x = RoleList{}
-	mi := &file_fsm_proto_msgTypes[27]
+	mi := &file_fsm_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3653,7 +3730,7 @@ func (x *RoleList) String() string {
 func (*RoleList) ProtoMessage() {}
 
 func (x *RoleList) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[27]
+	mi := &file_fsm_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3666,7 +3743,7 @@ func (x *RoleList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleList.ProtoReflect.Descriptor instead.
 func (*RoleList) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{27}
+	return file_fsm_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RoleList) GetRoles() []Role {
@@ -3685,7 +3762,7 @@ type NameList struct {
 
 func (x *NameList) Reset() {
 	*x = NameList{}
-	mi := &file_fsm_proto_msgTypes[28]
+	mi := &file_fsm_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3697,7 +3774,7 @@ func (x *NameList) String() string {
 func (*NameList) ProtoMessage() {}
 
 func (x *NameList) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[28]
+	mi := &file_fsm_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3710,7 +3787,7 @@ func (x *NameList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameList.ProtoReflect.Descriptor instead.
 func (*NameList) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{28}
+	return file_fsm_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NameList) GetNames() []string {
@@ -3741,15 +3818,17 @@ type PutUser struct {
 	Md5Verifier []byte `protobuf:"bytes,91,opt,name=md5_verifier,json=md5Verifier,proto3" json:"md5_verifier,omitempty"`
 	// Renames the user, who keeps all sessions; "" = unchanged. md5_verifier must then be sealed for the new name; if it
 	// is absent, the next login supplies it. already_exists if the name is taken.
-	NewName       string  `protobuf:"bytes,92,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`
-	ResetAttempts *uint32 `protobuf:"varint,93,opt,name=reset_attempts,json=resetAttempts,proto3,oneof" json:"reset_attempts,omitempty"` // the user_hash whose throttle counters are reset; optional
+	NewName       string    `protobuf:"bytes,92,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`
+	ResetAttempts *uint32   `protobuf:"varint,93,opt,name=reset_attempts,json=resetAttempts,proto3,oneof" json:"reset_attempts,omitempty"` // the user_hash whose throttle counters are reset; optional
+	Email         *string   `protobuf:"bytes,170,opt,name=email,proto3,oneof" json:"email,omitempty"`                                      // "" = none
+	Groups        *NameList `protobuf:"bytes,171,opt,name=groups,proto3" json:"groups,omitempty"`                                          // see session.UserInfo
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_fsm_proto_msgTypes[29]
+	mi := &file_fsm_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3840,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[29]
+	mi := &file_fsm_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3853,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{29}
+	return file_fsm_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PutUser) GetName() string {
@@ -3875,6 +3954,20 @@ func (x *PutUser) GetResetAttempts() uint32 {
 	return 0
 }
 
+func (x *PutUser) GetEmail() string {
+	if x != nil && x.Email != nil {
+		return *x.Email
+	}
+	return ""
+}
+
+func (x *PutUser) GetGroups() *NameList {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 // UpgradePassword stores a new hash of an unchanged password, computed at a login after the cost parameters were
 // raised. The user's version and sessions do not change. conflict if the user has changed since the login.
 type UpgradePassword struct {
@@ -3889,7 +3982,7 @@ type UpgradePassword struct {
 
 func (x *UpgradePassword) Reset() {
 	*x = UpgradePassword{}
-	mi := &file_fsm_proto_msgTypes[30]
+	mi := &file_fsm_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3901,7 +3994,7 @@ func (x *UpgradePassword) String() string {
 func (*UpgradePassword) ProtoMessage() {}
 
 func (x *UpgradePassword) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[30]
+	mi := &file_fsm_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3914,7 +4007,7 @@ func (x *UpgradePassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradePassword.ProtoReflect.Descriptor instead.
 func (*UpgradePassword) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{30}
+	return file_fsm_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UpgradePassword) GetUser() string {
@@ -3957,7 +4050,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_fsm_proto_msgTypes[31]
+	mi := &file_fsm_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3969,7 +4062,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[31]
+	mi := &file_fsm_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3982,7 +4075,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{31}
+	return file_fsm_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -4040,7 +4133,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_fsm_proto_msgTypes[32]
+	mi := &file_fsm_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4052,7 +4145,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[32]
+	mi := &file_fsm_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4065,7 +4158,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{32}
+	return file_fsm_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PutPolicy) GetName() string {
@@ -4242,7 +4335,7 @@ type PutLimits struct {
 
 func (x *PutLimits) Reset() {
 	*x = PutLimits{}
-	mi := &file_fsm_proto_msgTypes[33]
+	mi := &file_fsm_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4254,7 +4347,7 @@ func (x *PutLimits) String() string {
 func (*PutLimits) ProtoMessage() {}
 
 func (x *PutLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[33]
+	mi := &file_fsm_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4267,7 +4360,7 @@ func (x *PutLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLimits.ProtoReflect.Descriptor instead.
 func (*PutLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{33}
+	return file_fsm_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PutLimits) GetMaxSessions() uint32 {
@@ -4310,7 +4403,7 @@ type DeletePolicy struct {
 
 func (x *DeletePolicy) Reset() {
 	*x = DeletePolicy{}
-	mi := &file_fsm_proto_msgTypes[34]
+	mi := &file_fsm_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4415,7 @@ func (x *DeletePolicy) String() string {
 func (*DeletePolicy) ProtoMessage() {}
 
 func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[34]
+	mi := &file_fsm_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4428,7 @@ func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicy.ProtoReflect.Descriptor instead.
 func (*DeletePolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{34}
+	return file_fsm_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DeletePolicy) GetName() string {
@@ -4370,7 +4463,7 @@ type AttemptLimit struct {
 
 func (x *AttemptLimit) Reset() {
 	*x = AttemptLimit{}
-	mi := &file_fsm_proto_msgTypes[35]
+	mi := &file_fsm_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4382,7 +4475,7 @@ func (x *AttemptLimit) String() string {
 func (*AttemptLimit) ProtoMessage() {}
 
 func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[35]
+	mi := &file_fsm_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4395,7 +4488,7 @@ func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttemptLimit.ProtoReflect.Descriptor instead.
 func (*AttemptLimit) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{35}
+	return file_fsm_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AttemptLimit) GetAttempts() uint32 {
@@ -4428,7 +4521,7 @@ type TakeAttempt struct {
 
 func (x *TakeAttempt) Reset() {
 	*x = TakeAttempt{}
-	mi := &file_fsm_proto_msgTypes[36]
+	mi := &file_fsm_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4440,7 +4533,7 @@ func (x *TakeAttempt) String() string {
 func (*TakeAttempt) ProtoMessage() {}
 
 func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[36]
+	mi := &file_fsm_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4453,7 +4546,7 @@ func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeAttempt.ProtoReflect.Descriptor instead.
 func (*TakeAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{36}
+	return file_fsm_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *TakeAttempt) GetAddress() []byte {
@@ -4502,7 +4595,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4514,7 +4607,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4527,7 +4620,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{37}
+	return file_fsm_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Attempt) GetAddress() []byte {
@@ -4597,7 +4690,7 @@ type RefundAttempt struct {
 
 func (x *RefundAttempt) Reset() {
 	*x = RefundAttempt{}
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4609,7 +4702,7 @@ func (x *RefundAttempt) String() string {
 func (*RefundAttempt) ProtoMessage() {}
 
 func (x *RefundAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4622,7 +4715,7 @@ func (x *RefundAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefundAttempt.ProtoReflect.Descriptor instead.
 func (*RefundAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{38}
+	return file_fsm_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RefundAttempt) GetAttempt() *Attempt {
@@ -4653,7 +4746,7 @@ type ResetAttempts struct {
 
 func (x *ResetAttempts) Reset() {
 	*x = ResetAttempts{}
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4665,7 +4758,7 @@ func (x *ResetAttempts) String() string {
 func (*ResetAttempts) ProtoMessage() {}
 
 func (x *ResetAttempts) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4678,7 +4771,7 @@ func (x *ResetAttempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAttempts.ProtoReflect.Descriptor instead.
 func (*ResetAttempts) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{39}
+	return file_fsm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ResetAttempts) GetUser() string {
@@ -4725,7 +4818,7 @@ type PutSealKey struct {
 
 func (x *PutSealKey) Reset() {
 	*x = PutSealKey{}
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +4830,7 @@ func (x *PutSealKey) String() string {
 func (*PutSealKey) ProtoMessage() {}
 
 func (x *PutSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +4843,7 @@ func (x *PutSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSealKey.ProtoReflect.Descriptor instead.
 func (*PutSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{40}
+	return file_fsm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutSealKey) GetAfter() uint32 {
@@ -4806,7 +4899,7 @@ type HoldSealKeys struct {
 
 func (x *HoldSealKeys) Reset() {
 	*x = HoldSealKeys{}
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +4911,7 @@ func (x *HoldSealKeys) String() string {
 func (*HoldSealKeys) ProtoMessage() {}
 
 func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +4924,7 @@ func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSealKeys.ProtoReflect.Descriptor instead.
 func (*HoldSealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{41}
+	return file_fsm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HoldSealKeys) GetNode() string {
@@ -4860,7 +4953,7 @@ type QuerySealKeys struct {
 
 func (x *QuerySealKeys) Reset() {
 	*x = QuerySealKeys{}
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +4965,7 @@ func (x *QuerySealKeys) String() string {
 func (*QuerySealKeys) ProtoMessage() {}
 
 func (x *QuerySealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +4978,7 @@ func (x *QuerySealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySealKeys.ProtoReflect.Descriptor instead.
 func (*QuerySealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{42}
+	return file_fsm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *QuerySealKeys) GetQueryId() uint64 {
@@ -4914,7 +5007,7 @@ type ReplySealKeys struct {
 
 func (x *ReplySealKeys) Reset() {
 	*x = ReplySealKeys{}
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4926,7 +5019,7 @@ func (x *ReplySealKeys) String() string {
 func (*ReplySealKeys) ProtoMessage() {}
 
 func (x *ReplySealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4939,7 +5032,7 @@ func (x *ReplySealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplySealKeys.ProtoReflect.Descriptor instead.
 func (*ReplySealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{43}
+	return file_fsm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReplySealKeys) GetQueryId() uint64 {
@@ -4974,7 +5067,7 @@ type SealedChange struct {
 
 func (x *SealedChange) Reset() {
 	*x = SealedChange{}
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4986,7 +5079,7 @@ func (x *SealedChange) String() string {
 func (*SealedChange) ProtoMessage() {}
 
 func (x *SealedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4999,7 +5092,7 @@ func (x *SealedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedChange.ProtoReflect.Descriptor instead.
 func (*SealedChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{44}
+	return file_fsm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SealedChange) GetName() string {
@@ -5036,7 +5129,7 @@ type ReplaceSealed struct {
 
 func (x *ReplaceSealed) Reset() {
 	*x = ReplaceSealed{}
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5048,7 +5141,7 @@ func (x *ReplaceSealed) String() string {
 func (*ReplaceSealed) ProtoMessage() {}
 
 func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5061,7 +5154,7 @@ func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceSealed.ProtoReflect.Descriptor instead.
 func (*ReplaceSealed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{45}
+	return file_fsm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReplaceSealed) GetId() []byte {
@@ -5098,7 +5191,7 @@ type PutChallengeSecret struct {
 
 func (x *PutChallengeSecret) Reset() {
 	*x = PutChallengeSecret{}
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5110,7 +5203,7 @@ func (x *PutChallengeSecret) String() string {
 func (*PutChallengeSecret) ProtoMessage() {}
 
 func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5123,7 +5216,7 @@ func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChallengeSecret.ProtoReflect.Descriptor instead.
 func (*PutChallengeSecret) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{46}
+	return file_fsm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PutChallengeSecret) GetHourMs() int64 {
@@ -5154,7 +5247,7 @@ type UseChallenge struct {
 
 func (x *UseChallenge) Reset() {
 	*x = UseChallenge{}
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5259,7 @@ func (x *UseChallenge) String() string {
 func (*UseChallenge) ProtoMessage() {}
 
 func (x *UseChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5272,7 @@ func (x *UseChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseChallenge.ProtoReflect.Descriptor instead.
 func (*UseChallenge) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{47}
+	return file_fsm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *UseChallenge) GetHash() []byte {
@@ -5216,7 +5309,7 @@ type HoldLease struct {
 
 func (x *HoldLease) Reset() {
 	*x = HoldLease{}
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5228,7 +5321,7 @@ func (x *HoldLease) String() string {
 func (*HoldLease) ProtoMessage() {}
 
 func (x *HoldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5241,7 +5334,7 @@ func (x *HoldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldLease.ProtoReflect.Descriptor instead.
 func (*HoldLease) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{48}
+	return file_fsm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *HoldLease) GetName() string {
@@ -5295,7 +5388,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5307,7 +5400,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5320,7 +5413,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{49}
+	return file_fsm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *BeginImport) GetOrigin() string {
@@ -5401,7 +5494,7 @@ type ImportRevisions struct {
 
 func (x *ImportRevisions) Reset() {
 	*x = ImportRevisions{}
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5413,7 +5506,7 @@ func (x *ImportRevisions) String() string {
 func (*ImportRevisions) ProtoMessage() {}
 
 func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5426,7 +5519,7 @@ func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRevisions.ProtoReflect.Descriptor instead.
 func (*ImportRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{50}
+	return file_fsm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ImportRevisions) GetOrigin() string {
@@ -5463,7 +5556,7 @@ type ImportUsers struct {
 
 func (x *ImportUsers) Reset() {
 	*x = ImportUsers{}
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5475,7 +5568,7 @@ func (x *ImportUsers) String() string {
 func (*ImportUsers) ProtoMessage() {}
 
 func (x *ImportUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5488,7 +5581,7 @@ func (x *ImportUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsers.ProtoReflect.Descriptor instead.
 func (*ImportUsers) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{51}
+	return file_fsm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ImportUsers) GetOrigin() string {
@@ -5527,7 +5620,7 @@ type ImportSessions struct {
 
 func (x *ImportSessions) Reset() {
 	*x = ImportSessions{}
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5539,7 +5632,7 @@ func (x *ImportSessions) String() string {
 func (*ImportSessions) ProtoMessage() {}
 
 func (x *ImportSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5552,7 +5645,7 @@ func (x *ImportSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSessions.ProtoReflect.Descriptor instead.
 func (*ImportSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{52}
+	return file_fsm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ImportSessions) GetOrigin() string {
@@ -5591,7 +5684,7 @@ type FinishImport struct {
 
 func (x *FinishImport) Reset() {
 	*x = FinishImport{}
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5603,7 +5696,7 @@ func (x *FinishImport) String() string {
 func (*FinishImport) ProtoMessage() {}
 
 func (x *FinishImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5616,7 +5709,7 @@ func (x *FinishImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishImport.ProtoReflect.Descriptor instead.
 func (*FinishImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{53}
+	return file_fsm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *FinishImport) GetOrigin() string {
@@ -5657,7 +5750,7 @@ type CloseCluster struct {
 
 func (x *CloseCluster) Reset() {
 	*x = CloseCluster{}
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5669,7 +5762,7 @@ func (x *CloseCluster) String() string {
 func (*CloseCluster) ProtoMessage() {}
 
 func (x *CloseCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5682,7 +5775,7 @@ func (x *CloseCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseCluster.ProtoReflect.Descriptor instead.
 func (*CloseCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{54}
+	return file_fsm_proto_rawDescGZIP(), []int{55}
 }
 
 // LeaveCluster records that the target serves a closed cluster's sessions from now on. It is idempotent. conflict with
@@ -5697,7 +5790,7 @@ type LeaveCluster struct {
 
 func (x *LeaveCluster) Reset() {
 	*x = LeaveCluster{}
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5709,7 +5802,7 @@ func (x *LeaveCluster) String() string {
 func (*LeaveCluster) ProtoMessage() {}
 
 func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5722,7 +5815,7 @@ func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCluster.ProtoReflect.Descriptor instead.
 func (*LeaveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{55}
+	return file_fsm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LeaveCluster) GetCloseId() uint64 {
@@ -5752,7 +5845,7 @@ type OpenCluster struct {
 
 func (x *OpenCluster) Reset() {
 	*x = OpenCluster{}
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +5857,7 @@ func (x *OpenCluster) String() string {
 func (*OpenCluster) ProtoMessage() {}
 
 func (x *OpenCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +5870,7 @@ func (x *OpenCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenCluster.ProtoReflect.Descriptor instead.
 func (*OpenCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{56}
+	return file_fsm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *OpenCluster) GetCloseId() uint64 {
@@ -5804,7 +5897,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5816,7 +5909,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5829,7 +5922,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{57}
+	return file_fsm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *StoredPolicy) GetPolicy() *PutPolicy {
@@ -5857,7 +5950,7 @@ type StoredRevisions struct {
 
 func (x *StoredRevisions) Reset() {
 	*x = StoredRevisions{}
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5869,7 +5962,7 @@ func (x *StoredRevisions) String() string {
 func (*StoredRevisions) ProtoMessage() {}
 
 func (x *StoredRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5882,7 +5975,7 @@ func (x *StoredRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevisions.ProtoReflect.Descriptor instead.
 func (*StoredRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{58}
+	return file_fsm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *StoredRevisions) GetPolicy() string {
@@ -5910,7 +6003,7 @@ type StoredLifetime struct {
 
 func (x *StoredLifetime) Reset() {
 	*x = StoredLifetime{}
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5922,7 +6015,7 @@ func (x *StoredLifetime) String() string {
 func (*StoredLifetime) ProtoMessage() {}
 
 func (x *StoredLifetime) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5935,7 +6028,7 @@ func (x *StoredLifetime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLifetime.ProtoReflect.Descriptor instead.
 func (*StoredLifetime) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{59}
+	return file_fsm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *StoredLifetime) GetUntilMs() int64 {
@@ -5967,7 +6060,7 @@ type StoredSealKey struct {
 
 func (x *StoredSealKey) Reset() {
 	*x = StoredSealKey{}
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5979,7 +6072,7 @@ func (x *StoredSealKey) String() string {
 func (*StoredSealKey) ProtoMessage() {}
 
 func (x *StoredSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5992,7 +6085,7 @@ func (x *StoredSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSealKey.ProtoReflect.Descriptor instead.
 func (*StoredSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{60}
+	return file_fsm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StoredSealKey) GetId() uint32 {
@@ -6048,7 +6141,7 @@ type StoredLimits struct {
 
 func (x *StoredLimits) Reset() {
 	*x = StoredLimits{}
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6060,7 +6153,7 @@ func (x *StoredLimits) String() string {
 func (*StoredLimits) ProtoMessage() {}
 
 func (x *StoredLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6073,7 +6166,7 @@ func (x *StoredLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLimits.ProtoReflect.Descriptor instead.
 func (*StoredLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{61}
+	return file_fsm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StoredLimits) GetMaxSessions() uint32 {
@@ -6111,7 +6204,7 @@ type StoredUser struct {
 
 func (x *StoredUser) Reset() {
 	*x = StoredUser{}
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6123,7 +6216,7 @@ func (x *StoredUser) String() string {
 func (*StoredUser) ProtoMessage() {}
 
 func (x *StoredUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6136,7 +6229,7 @@ func (x *StoredUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredUser.ProtoReflect.Descriptor instead.
 func (*StoredUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{62}
+	return file_fsm_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *StoredUser) GetName() string {
@@ -6178,13 +6271,15 @@ type StoredAccount struct {
 	CreatedMs     int64                  `protobuf:"varint,7,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
 	Version       uint64                 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`
 	Application   *StoredApplication     `protobuf:"bytes,9,opt,name=application,proto3" json:"application,omitempty"` // if this is the service account of one
+	Email         string                 `protobuf:"bytes,170,opt,name=email,proto3" json:"email,omitempty"`           // empty in the account of an application
+	Groups        []string               `protobuf:"bytes,171,rep,name=groups,proto3" json:"groups,omitempty"`         // the same
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredAccount) Reset() {
 	*x = StoredAccount{}
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6196,7 +6291,7 @@ func (x *StoredAccount) String() string {
 func (*StoredAccount) ProtoMessage() {}
 
 func (x *StoredAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6209,7 +6304,7 @@ func (x *StoredAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAccount.ProtoReflect.Descriptor instead.
 func (*StoredAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{63}
+	return file_fsm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *StoredAccount) GetPasswordHash() string {
@@ -6275,6 +6370,20 @@ func (x *StoredAccount) GetApplication() *StoredApplication {
 	return nil
 }
 
+func (x *StoredAccount) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *StoredAccount) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 // StoredApplication: see PutApplication and Classify.
 type StoredApplication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6289,7 +6398,7 @@ type StoredApplication struct {
 
 func (x *StoredApplication) Reset() {
 	*x = StoredApplication{}
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6301,7 +6410,7 @@ func (x *StoredApplication) String() string {
 func (*StoredApplication) ProtoMessage() {}
 
 func (x *StoredApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6314,7 +6423,7 @@ func (x *StoredApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApplication.ProtoReflect.Descriptor instead.
 func (*StoredApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{64}
+	return file_fsm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StoredApplication) GetSettings() *ApplicationSettings {
@@ -6381,13 +6490,14 @@ type StoredSession struct {
 	SidHash           []byte                 `protobuf:"bytes,132,opt,name=sid_hash,json=sidHash,proto3" json:"sid_hash,omitempty"`
 	Parent            []byte                 `protobuf:"bytes,133,opt,name=parent,proto3" json:"parent,omitempty"` // the id of a delegated session's parent, which precedes it
 	Device            *StoredDevice          `protobuf:"bytes,140,opt,name=device,proto3" json:"device,omitempty"` // if the session is bound to a device, or must be
+	Claims            *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"` // optional; never in a delegated session
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StoredSession) Reset() {
 	*x = StoredSession{}
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6509,7 @@ func (x *StoredSession) String() string {
 func (*StoredSession) ProtoMessage() {}
 
 func (x *StoredSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6522,7 @@ func (x *StoredSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSession.ProtoReflect.Descriptor instead.
 func (*StoredSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{65}
+	return file_fsm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StoredSession) GetKeyHash() []byte {
@@ -6604,6 +6714,13 @@ func (x *StoredSession) GetDevice() *StoredDevice {
 	return nil
 }
 
+func (x *StoredSession) GetClaims() *Claims {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
 // StoredDevice: see BindDevice.
 type StoredDevice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6618,7 +6735,7 @@ type StoredDevice struct {
 
 func (x *StoredDevice) Reset() {
 	*x = StoredDevice{}
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6630,7 +6747,7 @@ func (x *StoredDevice) String() string {
 func (*StoredDevice) ProtoMessage() {}
 
 func (x *StoredDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6643,7 +6760,7 @@ func (x *StoredDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDevice.ProtoReflect.Descriptor instead.
 func (*StoredDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{66}
+	return file_fsm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StoredDevice) GetPublicKey() []byte {
@@ -6694,7 +6811,7 @@ type StoredValue struct {
 
 func (x *StoredValue) Reset() {
 	*x = StoredValue{}
-	mi := &file_fsm_proto_msgTypes[67]
+	mi := &file_fsm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6706,7 +6823,7 @@ func (x *StoredValue) String() string {
 func (*StoredValue) ProtoMessage() {}
 
 func (x *StoredValue) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[67]
+	mi := &file_fsm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6719,7 +6836,7 @@ func (x *StoredValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredValue.ProtoReflect.Descriptor instead.
 func (*StoredValue) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{67}
+	return file_fsm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StoredValue) GetApplication() string {
@@ -6762,7 +6879,7 @@ type RetiredKey struct {
 
 func (x *RetiredKey) Reset() {
 	*x = RetiredKey{}
-	mi := &file_fsm_proto_msgTypes[68]
+	mi := &file_fsm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6774,7 +6891,7 @@ func (x *RetiredKey) String() string {
 func (*RetiredKey) ProtoMessage() {}
 
 func (x *RetiredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[68]
+	mi := &file_fsm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6787,7 +6904,7 @@ func (x *RetiredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetiredKey.ProtoReflect.Descriptor instead.
 func (*RetiredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{68}
+	return file_fsm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RetiredKey) GetHash() []byte {
@@ -6827,7 +6944,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_fsm_proto_msgTypes[69]
+	mi := &file_fsm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6839,7 +6956,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[69]
+	mi := &file_fsm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6852,7 +6969,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{69}
+	return file_fsm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StoredKey) GetApplication() string {
@@ -6921,7 +7038,7 @@ type Tombstone struct {
 
 func (x *Tombstone) Reset() {
 	*x = Tombstone{}
-	mi := &file_fsm_proto_msgTypes[70]
+	mi := &file_fsm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6933,7 +7050,7 @@ func (x *Tombstone) String() string {
 func (*Tombstone) ProtoMessage() {}
 
 func (x *Tombstone) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[70]
+	mi := &file_fsm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6946,7 +7063,7 @@ func (x *Tombstone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tombstone.ProtoReflect.Descriptor instead.
 func (*Tombstone) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{70}
+	return file_fsm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Tombstone) GetName() []byte {
@@ -7018,7 +7135,7 @@ type ImportKeys struct {
 
 func (x *ImportKeys) Reset() {
 	*x = ImportKeys{}
-	mi := &file_fsm_proto_msgTypes[71]
+	mi := &file_fsm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7030,7 +7147,7 @@ func (x *ImportKeys) String() string {
 func (*ImportKeys) ProtoMessage() {}
 
 func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[71]
+	mi := &file_fsm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7043,7 +7160,7 @@ func (x *ImportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
 func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{71}
+	return file_fsm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ImportKeys) GetOrigin() string {
@@ -7092,7 +7209,7 @@ type ApplicationSettings struct {
 
 func (x *ApplicationSettings) Reset() {
 	*x = ApplicationSettings{}
-	mi := &file_fsm_proto_msgTypes[72]
+	mi := &file_fsm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7104,7 +7221,7 @@ func (x *ApplicationSettings) String() string {
 func (*ApplicationSettings) ProtoMessage() {}
 
 func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[72]
+	mi := &file_fsm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7117,7 +7234,7 @@ func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationSettings.ProtoReflect.Descriptor instead.
 func (*ApplicationSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{72}
+	return file_fsm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ApplicationSettings) GetPolicy() string {
@@ -7202,7 +7319,7 @@ type PutApplication struct {
 
 func (x *PutApplication) Reset() {
 	*x = PutApplication{}
-	mi := &file_fsm_proto_msgTypes[73]
+	mi := &file_fsm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7214,7 +7331,7 @@ func (x *PutApplication) String() string {
 func (*PutApplication) ProtoMessage() {}
 
 func (x *PutApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[73]
+	mi := &file_fsm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7227,7 +7344,7 @@ func (x *PutApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutApplication.ProtoReflect.Descriptor instead.
 func (*PutApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{73}
+	return file_fsm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PutApplication) GetName() string {
@@ -7283,7 +7400,7 @@ type DeleteApplication struct {
 
 func (x *DeleteApplication) Reset() {
 	*x = DeleteApplication{}
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7295,7 +7412,7 @@ func (x *DeleteApplication) String() string {
 func (*DeleteApplication) ProtoMessage() {}
 
 func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7308,7 +7425,7 @@ func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteApplication.ProtoReflect.Descriptor instead.
 func (*DeleteApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DeleteApplication) GetName() string {
@@ -7341,7 +7458,7 @@ type Transact struct {
 
 func (x *Transact) Reset() {
 	*x = Transact{}
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7353,7 +7470,7 @@ func (x *Transact) String() string {
 func (*Transact) ProtoMessage() {}
 
 func (x *Transact) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7366,7 +7483,7 @@ func (x *Transact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transact.ProtoReflect.Descriptor instead.
 func (*Transact) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Transact) GetCaller() *Caller {
@@ -7427,7 +7544,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7439,7 +7556,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7452,7 +7569,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Transaction) GetOperations() []*Operation {
@@ -7519,7 +7636,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7531,7 +7648,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7544,7 +7661,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Operation) GetDb() uint32 {
@@ -7599,7 +7716,7 @@ type OwnerHint struct {
 
 func (x *OwnerHint) Reset() {
 	*x = OwnerHint{}
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7611,7 +7728,7 @@ func (x *OwnerHint) String() string {
 func (*OwnerHint) ProtoMessage() {}
 
 func (x *OwnerHint) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7624,7 +7741,7 @@ func (x *OwnerHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerHint.ProtoReflect.Descriptor instead.
 func (*OwnerHint) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *OwnerHint) GetArg() uint32 {
@@ -7696,7 +7813,7 @@ type Classify struct {
 
 func (x *Classify) Reset() {
 	*x = Classify{}
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7708,7 +7825,7 @@ func (x *Classify) String() string {
 func (*Classify) ProtoMessage() {}
 
 func (x *Classify) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7721,7 +7838,7 @@ func (x *Classify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Classify.ProtoReflect.Descriptor instead.
 func (*Classify) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Classify) GetApplication() string {
@@ -7757,7 +7874,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7769,7 +7886,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7782,7 +7899,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Watch) GetDb() uint32 {
@@ -7825,7 +7942,7 @@ type Incident struct {
 
 func (x *Incident) Reset() {
 	*x = Incident{}
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7837,7 +7954,7 @@ func (x *Incident) String() string {
 func (*Incident) ProtoMessage() {}
 
 func (x *Incident) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7850,7 +7967,7 @@ func (x *Incident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incident.ProtoReflect.Descriptor instead.
 func (*Incident) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{81}
+	return file_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Incident) GetKind() string {
@@ -7884,7 +8001,7 @@ type TransactResult struct {
 
 func (x *TransactResult) Reset() {
 	*x = TransactResult{}
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7896,7 +8013,7 @@ func (x *TransactResult) String() string {
 func (*TransactResult) ProtoMessage() {}
 
 func (x *TransactResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7909,7 +8026,7 @@ func (x *TransactResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResult.ProtoReflect.Descriptor instead.
 func (*TransactResult) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{82}
+	return file_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *TransactResult) GetOutcomes() []*Outcome {
@@ -7940,7 +8057,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7952,7 +8069,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7965,7 +8082,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{83}
+	return file_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Outcome) GetReplies() []*Reply {
@@ -8015,7 +8132,7 @@ type LoadedSession struct {
 
 func (x *LoadedSession) Reset() {
 	*x = LoadedSession{}
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8027,7 +8144,7 @@ func (x *LoadedSession) String() string {
 func (*LoadedSession) ProtoMessage() {}
 
 func (x *LoadedSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8040,7 +8157,7 @@ func (x *LoadedSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadedSession.ProtoReflect.Descriptor instead.
 func (*LoadedSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *LoadedSession) GetDb() uint32 {
@@ -8077,7 +8194,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8089,7 +8206,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8102,7 +8219,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Reply) GetKind() uint32 {
@@ -8143,7 +8260,7 @@ type SetFormatLevel struct {
 
 func (x *SetFormatLevel) Reset() {
 	*x = SetFormatLevel{}
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8155,7 +8272,7 @@ func (x *SetFormatLevel) String() string {
 func (*SetFormatLevel) ProtoMessage() {}
 
 func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8168,7 +8285,7 @@ func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFormatLevel.ProtoReflect.Descriptor instead.
 func (*SetFormatLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetFormatLevel) GetLevel() uint32 {
@@ -8186,7 +8303,7 @@ type NoOp struct {
 
 func (x *NoOp) Reset() {
 	*x = NoOp{}
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8198,7 +8315,7 @@ func (x *NoOp) String() string {
 func (*NoOp) ProtoMessage() {}
 
 func (x *NoOp) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8211,7 +8328,7 @@ func (x *NoOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoOp.ProtoReflect.Descriptor instead.
 func (*NoOp) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 // ReportBackup records in the audit log that an admin or an operator starts a backup.
@@ -8224,7 +8341,7 @@ type ReportBackup struct {
 
 func (x *ReportBackup) Reset() {
 	*x = ReportBackup{}
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8236,7 +8353,7 @@ func (x *ReportBackup) String() string {
 func (*ReportBackup) ProtoMessage() {}
 
 func (x *ReportBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8249,7 +8366,7 @@ func (x *ReportBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBackup.ProtoReflect.Descriptor instead.
 func (*ReportBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReportBackup) GetCaller() *Caller {
@@ -8272,7 +8389,7 @@ type LoginFailed struct {
 
 func (x *LoginFailed) Reset() {
 	*x = LoginFailed{}
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8284,7 +8401,7 @@ func (x *LoginFailed) String() string {
 func (*LoginFailed) ProtoMessage() {}
 
 func (x *LoginFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8297,7 +8414,7 @@ func (x *LoginFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginFailed.ProtoReflect.Descriptor instead.
 func (*LoginFailed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *LoginFailed) GetUser() string {
@@ -8342,7 +8459,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8354,7 +8471,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8367,7 +8484,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Rejection) GetCode() string {
@@ -8416,7 +8533,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_fsm_proto_msgTypes[91]
+	mi := &file_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8428,7 +8545,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[91]
+	mi := &file_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8441,7 +8558,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Successor) GetHash() []byte {
@@ -8481,7 +8598,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_fsm_proto_msgTypes[92]
+	mi := &file_fsm_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8493,7 +8610,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[92]
+	mi := &file_fsm_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8506,7 +8623,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{92}
+	return file_fsm_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Result) GetRejection() *Rejection {
@@ -8686,13 +8803,16 @@ type SessionState struct {
 	Parent            []byte                 `protobuf:"bytes,131,opt,name=parent,proto3" json:"parent,omitempty"`
 	DeviceBound       bool                   `protobuf:"varint,140,opt,name=device_bound,json=deviceBound,proto3" json:"device_bound,omitempty"`
 	KeyExpiryMs       int64                  `protobuf:"varint,141,opt,name=key_expiry_ms,json=keyExpiryMs,proto3" json:"key_expiry_ms,omitempty"`
+	Email             string                 `protobuf:"bytes,170,opt,name=email,proto3" json:"email,omitempty"`
+	Groups            []string               `protobuf:"bytes,171,rep,name=groups,proto3" json:"groups,omitempty"`
+	GroupsExpiryMs    int64                  `protobuf:"varint,172,opt,name=groups_expiry_ms,json=groupsExpiryMs,proto3" json:"groups_expiry_ms,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_fsm_proto_msgTypes[93]
+	mi := &file_fsm_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8704,7 +8824,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[93]
+	mi := &file_fsm_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8717,7 +8837,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{93}
+	return file_fsm_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SessionState) GetId() []byte {
@@ -8930,6 +9050,27 @@ func (x *SessionState) GetKeyExpiryMs() int64 {
 	return 0
 }
 
+func (x *SessionState) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *SessionState) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *SessionState) GetGroupsExpiryMs() int64 {
+	if x != nil {
+		return x.GroupsExpiryMs
+	}
+	return 0
+}
+
 var File_fsm_proto protoreflect.FileDescriptor
 
 const file_fsm_proto_rawDesc = "" +
@@ -9096,10 +9237,15 @@ const file_fsm_proto_rawDesc = "" +
 	"realmUsers\x12\x1d\n" +
 	"\n" +
 	"token_hash\x18\x05 \x01(\fR\ttokenHash\x12&\n" +
-	"\x0ftoken_expiry_ms\x18\x06 \x01(\x03R\rtokenExpiryMs\"g\n" +
+	"\x0ftoken_expiry_ms\x18\x06 \x01(\x03R\rtokenExpiryMs\"\x9b\x01\n" +
 	"\rExternalLogin\x12#\n" +
 	"\rgrants_policy\x18\x01 \x01(\bR\fgrantsPolicy\x121\n" +
-	"\x05roles\x18\x02 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\"\xc5\x01\n" +
+	"\x05roles\x18\x02 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\x122\n" +
+	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\"S\n" +
+	"\x06Claims\x12\x14\n" +
+	"\x05email\x18\x01 \x01(\tR\x05email\x12\x16\n" +
+	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x1b\n" +
+	"\texpiry_ms\x18\x03 \x01(\x03R\bexpiryMs\"\xc5\x01\n" +
 	"\fTouchSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x121\n" +
@@ -9153,12 +9299,13 @@ const file_fsm_proto_rawDesc = "" +
 	"\x0esuccessor_hash\x18\x04 \x01(\fR\rsuccessorHash\x12)\n" +
 	"\x10sealed_successor\x18\x05 \x01(\fR\x0fsealedSuccessor\x12O\n" +
 	"\x10reauthentication\x18\x06 \x01(\v2#.hydrastore.fsm.v1.ReauthenticationR\x10reauthentication\x12\x1c\n" +
-	"\tvalidated\x18Z \x01(\bR\tvalidated\"\x9e\x01\n" +
+	"\tvalidated\x18Z \x01(\bR\tvalidated\"\xd2\x01\n" +
 	"\x10Reauthentication\x12\x18\n" +
 	"\atrusted\x18\x01 \x01(\bR\atrusted\x12!\n" +
 	"\fuser_version\x18\x02 \x01(\x04R\vuserVersion\x12\x1a\n" +
 	"\bexternal\x18\x03 \x01(\bR\bexternal\x121\n" +
-	"\x05roles\x182 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\"\x87\x01\n" +
+	"\x05roles\x182 \x01(\v2\x1b.hydrastore.fsm.v1.RoleListR\x05roles\x122\n" +
+	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\"\x87\x01\n" +
 	"\rRevokeSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x121\n" +
@@ -9190,7 +9337,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\bRoleList\x12-\n" +
 	"\x05roles\x18\x01 \x03(\x0e2\x17.hydrastore.fsm.v1.RoleR\x05roles\" \n" +
 	"\bNameList\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\xef\x05\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xcb\x06\n" +
 	"\aPutUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x1f.hydrastore.fsm.v1.PutUser.ModeR\x04mode\x12(\n" +
@@ -9205,7 +9352,9 @@ const file_fsm_proto_rawDesc = "" +
 	"\tmd5_login\x18Z \x01(\bH\x03R\bmd5Login\x88\x01\x01\x12!\n" +
 	"\fmd5_verifier\x18[ \x01(\fR\vmd5Verifier\x12\x19\n" +
 	"\bnew_name\x18\\ \x01(\tR\anewName\x12*\n" +
-	"\x0ereset_attempts\x18] \x01(\rH\x04R\rresetAttempts\x88\x01\x01\"X\n" +
+	"\x0ereset_attempts\x18] \x01(\rH\x04R\rresetAttempts\x88\x01\x01\x12\x1a\n" +
+	"\x05email\x18\xaa\x01 \x01(\tH\x05R\x05email\x88\x01\x01\x124\n" +
+	"\x06groups\x18\xab\x01 \x01(\v2\x1b.hydrastore.fsm.v1.NameListR\x06groups\"X\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vMODE_CREATE\x10\x01\x12\x0f\n" +
@@ -9216,7 +9365,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x11_expected_versionB\f\n" +
 	"\n" +
 	"_md5_loginB\x11\n" +
-	"\x0f_reset_attempts\"\x98\x01\n" +
+	"\x0f_reset_attemptsB\b\n" +
+	"\x06_email\"\x98\x01\n" +
 	"\x0fUpgradePassword\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\x04R\x0fexpectedVersion\x12#\n" +
@@ -9425,7 +9575,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\vlast_number\x18\x02 \x01(\x04R\n" +
 	"lastNumber\x12>\n" +
 	"\vpreferences\x18\x03 \x03(\v2\x1c.hydrastore.fsm.v1.AttributeR\vpreferences\x12:\n" +
-	"\aaccount\x18\x04 \x01(\v2 .hydrastore.fsm.v1.StoredAccountR\aaccount\"\xdc\x02\n" +
+	"\aaccount\x18\x04 \x01(\v2 .hydrastore.fsm.v1.StoredAccountR\aaccount\"\x8c\x03\n" +
 	"\rStoredAccount\x12#\n" +
 	"\rpassword_hash\x18\x01 \x01(\tR\fpasswordHash\x12!\n" +
 	"\fmd5_verifier\x18\x02 \x01(\fR\vmd5Verifier\x12\x1b\n" +
@@ -9436,7 +9586,9 @@ const file_fsm_proto_rawDesc = "" +
 	"\n" +
 	"created_ms\x18\a \x01(\x03R\tcreatedMs\x12\x18\n" +
 	"\aversion\x18\b \x01(\x04R\aversion\x12F\n" +
-	"\vapplication\x18\t \x01(\v2$.hydrastore.fsm.v1.StoredApplicationR\vapplication\"\xd0\x01\n" +
+	"\vapplication\x18\t \x01(\v2$.hydrastore.fsm.v1.StoredApplicationR\vapplication\x12\x15\n" +
+	"\x05email\x18\xaa\x01 \x01(\tR\x05email\x12\x17\n" +
+	"\x06groups\x18\xab\x01 \x03(\tR\x06groups\"\xd0\x01\n" +
 	"\x11StoredApplication\x12B\n" +
 	"\bsettings\x18\x01 \x01(\v2&.hydrastore.fsm.v1.ApplicationSettingsR\bsettings\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12\x1d\n" +
@@ -9445,7 +9597,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
 	"generation\x12$\n" +
-	"\rreclassifying\x18\b \x01(\bR\rreclassifying\"\xbf\a\n" +
+	"\rreclassifying\x18\b \x01(\bR\rreclassifying\"\xf3\a\n" +
 	"\rStoredSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -9478,7 +9630,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\fsubject_hash\x18\x83\x01 \x01(\fR\vsubjectHash\x12\x1a\n" +
 	"\bsid_hash\x18\x84\x01 \x01(\fR\asidHash\x12\x17\n" +
 	"\x06parent\x18\x85\x01 \x01(\fR\x06parent\x128\n" +
-	"\x06device\x18\x8c\x01 \x01(\v2\x1f.hydrastore.fsm.v1.StoredDeviceR\x06deviceB\n" +
+	"\x06device\x18\x8c\x01 \x01(\v2\x1f.hydrastore.fsm.v1.StoredDeviceR\x06device\x122\n" +
+	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claimsB\n" +
 	"\n" +
 	"\b_idle_ms\"\x9c\x01\n" +
 	"\fStoredDevice\x12\x1d\n" +
@@ -9661,7 +9814,7 @@ const file_fsm_proto_rawDesc = "" +
 	"successors\x18( \x03(\v2\x1c.hydrastore.fsm.v1.SuccessorR\n" +
 	"successors\x12\x13\n" +
 	"\x04more\x18\x82\x01 \x01(\bR\x04moreB\t\n" +
-	"\apayload\"\xb7\b\n" +
+	"\apayload\"\x92\t\n" +
 	"\fSessionState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x10\n" +
@@ -9698,7 +9851,10 @@ const file_fsm_proto_rawDesc = "" +
 	"\x05label\x18\x82\x01 \x01(\tR\x05label\x12\x17\n" +
 	"\x06parent\x18\x83\x01 \x01(\fR\x06parent\x12\"\n" +
 	"\fdevice_bound\x18\x8c\x01 \x01(\bR\vdeviceBound\x12#\n" +
-	"\rkey_expiry_ms\x18\x8d\x01 \x01(\x03R\vkeyExpiryMs*M\n" +
+	"\rkey_expiry_ms\x18\x8d\x01 \x01(\x03R\vkeyExpiryMs\x12\x15\n" +
+	"\x05email\x18\xaa\x01 \x01(\tR\x05email\x12\x17\n" +
+	"\x06groups\x18\xab\x01 \x03(\tR\x06groups\x12)\n" +
+	"\x10groups_expiry_ms\x18\xac\x01 \x01(\x03R\x0egroupsExpiryMs*M\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tROLE_USER\x10\x01\x12\x10\n" +
@@ -9757,7 +9913,7 @@ func file_fsm_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_fsm_proto_goTypes = []any{
 	(Role)(0),                   // 0: hydrastore.fsm.v1.Role
 	(AttributesWriter)(0),       // 1: hydrastore.fsm.v1.AttributesWriter
@@ -9783,139 +9939,140 @@ var file_fsm_proto_goTypes = []any{
 	(*DelegateSession)(nil),     // 21: hydrastore.fsm.v1.DelegateSession
 	(*RevokeIdentity)(nil),      // 22: hydrastore.fsm.v1.RevokeIdentity
 	(*ExternalLogin)(nil),       // 23: hydrastore.fsm.v1.ExternalLogin
-	(*TouchSession)(nil),        // 24: hydrastore.fsm.v1.TouchSession
-	(*TouchBatch)(nil),          // 25: hydrastore.fsm.v1.TouchBatch
-	(*Touch)(nil),               // 26: hydrastore.fsm.v1.Touch
-	(*AttributeChange)(nil),     // 27: hydrastore.fsm.v1.AttributeChange
-	(*PatchAttributes)(nil),     // 28: hydrastore.fsm.v1.PatchAttributes
-	(*AlterSession)(nil),        // 29: hydrastore.fsm.v1.AlterSession
-	(*PatchPreferences)(nil),    // 30: hydrastore.fsm.v1.PatchPreferences
-	(*RotateSession)(nil),       // 31: hydrastore.fsm.v1.RotateSession
-	(*Reauthentication)(nil),    // 32: hydrastore.fsm.v1.Reauthentication
-	(*RevokeSession)(nil),       // 33: hydrastore.fsm.v1.RevokeSession
-	(*RevokeSessions)(nil),      // 34: hydrastore.fsm.v1.RevokeSessions
-	(*RevokeUserSessions)(nil),  // 35: hydrastore.fsm.v1.RevokeUserSessions
-	(*BindDevice)(nil),          // 36: hydrastore.fsm.v1.BindDevice
-	(*RotateByDevice)(nil),      // 37: hydrastore.fsm.v1.RotateByDevice
-	(*RoleList)(nil),            // 38: hydrastore.fsm.v1.RoleList
-	(*NameList)(nil),            // 39: hydrastore.fsm.v1.NameList
-	(*PutUser)(nil),             // 40: hydrastore.fsm.v1.PutUser
-	(*UpgradePassword)(nil),     // 41: hydrastore.fsm.v1.UpgradePassword
-	(*DeleteUser)(nil),          // 42: hydrastore.fsm.v1.DeleteUser
-	(*PutPolicy)(nil),           // 43: hydrastore.fsm.v1.PutPolicy
-	(*PutLimits)(nil),           // 44: hydrastore.fsm.v1.PutLimits
-	(*DeletePolicy)(nil),        // 45: hydrastore.fsm.v1.DeletePolicy
-	(*AttemptLimit)(nil),        // 46: hydrastore.fsm.v1.AttemptLimit
-	(*TakeAttempt)(nil),         // 47: hydrastore.fsm.v1.TakeAttempt
-	(*Attempt)(nil),             // 48: hydrastore.fsm.v1.Attempt
-	(*RefundAttempt)(nil),       // 49: hydrastore.fsm.v1.RefundAttempt
-	(*ResetAttempts)(nil),       // 50: hydrastore.fsm.v1.ResetAttempts
-	(*PutSealKey)(nil),          // 51: hydrastore.fsm.v1.PutSealKey
-	(*HoldSealKeys)(nil),        // 52: hydrastore.fsm.v1.HoldSealKeys
-	(*QuerySealKeys)(nil),       // 53: hydrastore.fsm.v1.QuerySealKeys
-	(*ReplySealKeys)(nil),       // 54: hydrastore.fsm.v1.ReplySealKeys
-	(*SealedChange)(nil),        // 55: hydrastore.fsm.v1.SealedChange
-	(*ReplaceSealed)(nil),       // 56: hydrastore.fsm.v1.ReplaceSealed
-	(*PutChallengeSecret)(nil),  // 57: hydrastore.fsm.v1.PutChallengeSecret
-	(*UseChallenge)(nil),        // 58: hydrastore.fsm.v1.UseChallenge
-	(*HoldLease)(nil),           // 59: hydrastore.fsm.v1.HoldLease
-	(*BeginImport)(nil),         // 60: hydrastore.fsm.v1.BeginImport
-	(*ImportRevisions)(nil),     // 61: hydrastore.fsm.v1.ImportRevisions
-	(*ImportUsers)(nil),         // 62: hydrastore.fsm.v1.ImportUsers
-	(*ImportSessions)(nil),      // 63: hydrastore.fsm.v1.ImportSessions
-	(*FinishImport)(nil),        // 64: hydrastore.fsm.v1.FinishImport
-	(*CloseCluster)(nil),        // 65: hydrastore.fsm.v1.CloseCluster
-	(*LeaveCluster)(nil),        // 66: hydrastore.fsm.v1.LeaveCluster
-	(*OpenCluster)(nil),         // 67: hydrastore.fsm.v1.OpenCluster
-	(*StoredPolicy)(nil),        // 68: hydrastore.fsm.v1.StoredPolicy
-	(*StoredRevisions)(nil),     // 69: hydrastore.fsm.v1.StoredRevisions
-	(*StoredLifetime)(nil),      // 70: hydrastore.fsm.v1.StoredLifetime
-	(*StoredSealKey)(nil),       // 71: hydrastore.fsm.v1.StoredSealKey
-	(*StoredLimits)(nil),        // 72: hydrastore.fsm.v1.StoredLimits
-	(*StoredUser)(nil),          // 73: hydrastore.fsm.v1.StoredUser
-	(*StoredAccount)(nil),       // 74: hydrastore.fsm.v1.StoredAccount
-	(*StoredApplication)(nil),   // 75: hydrastore.fsm.v1.StoredApplication
-	(*StoredSession)(nil),       // 76: hydrastore.fsm.v1.StoredSession
-	(*StoredDevice)(nil),        // 77: hydrastore.fsm.v1.StoredDevice
-	(*StoredValue)(nil),         // 78: hydrastore.fsm.v1.StoredValue
-	(*RetiredKey)(nil),          // 79: hydrastore.fsm.v1.RetiredKey
-	(*StoredKey)(nil),           // 80: hydrastore.fsm.v1.StoredKey
-	(*Tombstone)(nil),           // 81: hydrastore.fsm.v1.Tombstone
-	(*ImportKeys)(nil),          // 82: hydrastore.fsm.v1.ImportKeys
-	(*ApplicationSettings)(nil), // 83: hydrastore.fsm.v1.ApplicationSettings
-	(*PutApplication)(nil),      // 84: hydrastore.fsm.v1.PutApplication
-	(*DeleteApplication)(nil),   // 85: hydrastore.fsm.v1.DeleteApplication
-	(*Transact)(nil),            // 86: hydrastore.fsm.v1.Transact
-	(*Transaction)(nil),         // 87: hydrastore.fsm.v1.Transaction
-	(*Operation)(nil),           // 88: hydrastore.fsm.v1.Operation
-	(*OwnerHint)(nil),           // 89: hydrastore.fsm.v1.OwnerHint
-	(*Classify)(nil),            // 90: hydrastore.fsm.v1.Classify
-	(*Watch)(nil),               // 91: hydrastore.fsm.v1.Watch
-	(*Incident)(nil),            // 92: hydrastore.fsm.v1.Incident
-	(*TransactResult)(nil),      // 93: hydrastore.fsm.v1.TransactResult
-	(*Outcome)(nil),             // 94: hydrastore.fsm.v1.Outcome
-	(*LoadedSession)(nil),       // 95: hydrastore.fsm.v1.LoadedSession
-	(*Reply)(nil),               // 96: hydrastore.fsm.v1.Reply
-	(*SetFormatLevel)(nil),      // 97: hydrastore.fsm.v1.SetFormatLevel
-	(*NoOp)(nil),                // 98: hydrastore.fsm.v1.NoOp
-	(*ReportBackup)(nil),        // 99: hydrastore.fsm.v1.ReportBackup
-	(*LoginFailed)(nil),         // 100: hydrastore.fsm.v1.LoginFailed
-	(*Rejection)(nil),           // 101: hydrastore.fsm.v1.Rejection
-	(*Successor)(nil),           // 102: hydrastore.fsm.v1.Successor
-	(*Result)(nil),              // 103: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),        // 104: hydrastore.fsm.v1.SessionState
+	(*Claims)(nil),              // 24: hydrastore.fsm.v1.Claims
+	(*TouchSession)(nil),        // 25: hydrastore.fsm.v1.TouchSession
+	(*TouchBatch)(nil),          // 26: hydrastore.fsm.v1.TouchBatch
+	(*Touch)(nil),               // 27: hydrastore.fsm.v1.Touch
+	(*AttributeChange)(nil),     // 28: hydrastore.fsm.v1.AttributeChange
+	(*PatchAttributes)(nil),     // 29: hydrastore.fsm.v1.PatchAttributes
+	(*AlterSession)(nil),        // 30: hydrastore.fsm.v1.AlterSession
+	(*PatchPreferences)(nil),    // 31: hydrastore.fsm.v1.PatchPreferences
+	(*RotateSession)(nil),       // 32: hydrastore.fsm.v1.RotateSession
+	(*Reauthentication)(nil),    // 33: hydrastore.fsm.v1.Reauthentication
+	(*RevokeSession)(nil),       // 34: hydrastore.fsm.v1.RevokeSession
+	(*RevokeSessions)(nil),      // 35: hydrastore.fsm.v1.RevokeSessions
+	(*RevokeUserSessions)(nil),  // 36: hydrastore.fsm.v1.RevokeUserSessions
+	(*BindDevice)(nil),          // 37: hydrastore.fsm.v1.BindDevice
+	(*RotateByDevice)(nil),      // 38: hydrastore.fsm.v1.RotateByDevice
+	(*RoleList)(nil),            // 39: hydrastore.fsm.v1.RoleList
+	(*NameList)(nil),            // 40: hydrastore.fsm.v1.NameList
+	(*PutUser)(nil),             // 41: hydrastore.fsm.v1.PutUser
+	(*UpgradePassword)(nil),     // 42: hydrastore.fsm.v1.UpgradePassword
+	(*DeleteUser)(nil),          // 43: hydrastore.fsm.v1.DeleteUser
+	(*PutPolicy)(nil),           // 44: hydrastore.fsm.v1.PutPolicy
+	(*PutLimits)(nil),           // 45: hydrastore.fsm.v1.PutLimits
+	(*DeletePolicy)(nil),        // 46: hydrastore.fsm.v1.DeletePolicy
+	(*AttemptLimit)(nil),        // 47: hydrastore.fsm.v1.AttemptLimit
+	(*TakeAttempt)(nil),         // 48: hydrastore.fsm.v1.TakeAttempt
+	(*Attempt)(nil),             // 49: hydrastore.fsm.v1.Attempt
+	(*RefundAttempt)(nil),       // 50: hydrastore.fsm.v1.RefundAttempt
+	(*ResetAttempts)(nil),       // 51: hydrastore.fsm.v1.ResetAttempts
+	(*PutSealKey)(nil),          // 52: hydrastore.fsm.v1.PutSealKey
+	(*HoldSealKeys)(nil),        // 53: hydrastore.fsm.v1.HoldSealKeys
+	(*QuerySealKeys)(nil),       // 54: hydrastore.fsm.v1.QuerySealKeys
+	(*ReplySealKeys)(nil),       // 55: hydrastore.fsm.v1.ReplySealKeys
+	(*SealedChange)(nil),        // 56: hydrastore.fsm.v1.SealedChange
+	(*ReplaceSealed)(nil),       // 57: hydrastore.fsm.v1.ReplaceSealed
+	(*PutChallengeSecret)(nil),  // 58: hydrastore.fsm.v1.PutChallengeSecret
+	(*UseChallenge)(nil),        // 59: hydrastore.fsm.v1.UseChallenge
+	(*HoldLease)(nil),           // 60: hydrastore.fsm.v1.HoldLease
+	(*BeginImport)(nil),         // 61: hydrastore.fsm.v1.BeginImport
+	(*ImportRevisions)(nil),     // 62: hydrastore.fsm.v1.ImportRevisions
+	(*ImportUsers)(nil),         // 63: hydrastore.fsm.v1.ImportUsers
+	(*ImportSessions)(nil),      // 64: hydrastore.fsm.v1.ImportSessions
+	(*FinishImport)(nil),        // 65: hydrastore.fsm.v1.FinishImport
+	(*CloseCluster)(nil),        // 66: hydrastore.fsm.v1.CloseCluster
+	(*LeaveCluster)(nil),        // 67: hydrastore.fsm.v1.LeaveCluster
+	(*OpenCluster)(nil),         // 68: hydrastore.fsm.v1.OpenCluster
+	(*StoredPolicy)(nil),        // 69: hydrastore.fsm.v1.StoredPolicy
+	(*StoredRevisions)(nil),     // 70: hydrastore.fsm.v1.StoredRevisions
+	(*StoredLifetime)(nil),      // 71: hydrastore.fsm.v1.StoredLifetime
+	(*StoredSealKey)(nil),       // 72: hydrastore.fsm.v1.StoredSealKey
+	(*StoredLimits)(nil),        // 73: hydrastore.fsm.v1.StoredLimits
+	(*StoredUser)(nil),          // 74: hydrastore.fsm.v1.StoredUser
+	(*StoredAccount)(nil),       // 75: hydrastore.fsm.v1.StoredAccount
+	(*StoredApplication)(nil),   // 76: hydrastore.fsm.v1.StoredApplication
+	(*StoredSession)(nil),       // 77: hydrastore.fsm.v1.StoredSession
+	(*StoredDevice)(nil),        // 78: hydrastore.fsm.v1.StoredDevice
+	(*StoredValue)(nil),         // 79: hydrastore.fsm.v1.StoredValue
+	(*RetiredKey)(nil),          // 80: hydrastore.fsm.v1.RetiredKey
+	(*StoredKey)(nil),           // 81: hydrastore.fsm.v1.StoredKey
+	(*Tombstone)(nil),           // 82: hydrastore.fsm.v1.Tombstone
+	(*ImportKeys)(nil),          // 83: hydrastore.fsm.v1.ImportKeys
+	(*ApplicationSettings)(nil), // 84: hydrastore.fsm.v1.ApplicationSettings
+	(*PutApplication)(nil),      // 85: hydrastore.fsm.v1.PutApplication
+	(*DeleteApplication)(nil),   // 86: hydrastore.fsm.v1.DeleteApplication
+	(*Transact)(nil),            // 87: hydrastore.fsm.v1.Transact
+	(*Transaction)(nil),         // 88: hydrastore.fsm.v1.Transaction
+	(*Operation)(nil),           // 89: hydrastore.fsm.v1.Operation
+	(*OwnerHint)(nil),           // 90: hydrastore.fsm.v1.OwnerHint
+	(*Classify)(nil),            // 91: hydrastore.fsm.v1.Classify
+	(*Watch)(nil),               // 92: hydrastore.fsm.v1.Watch
+	(*Incident)(nil),            // 93: hydrastore.fsm.v1.Incident
+	(*TransactResult)(nil),      // 94: hydrastore.fsm.v1.TransactResult
+	(*Outcome)(nil),             // 95: hydrastore.fsm.v1.Outcome
+	(*LoadedSession)(nil),       // 96: hydrastore.fsm.v1.LoadedSession
+	(*Reply)(nil),               // 97: hydrastore.fsm.v1.Reply
+	(*SetFormatLevel)(nil),      // 98: hydrastore.fsm.v1.SetFormatLevel
+	(*NoOp)(nil),                // 99: hydrastore.fsm.v1.NoOp
+	(*ReportBackup)(nil),        // 100: hydrastore.fsm.v1.ReportBackup
+	(*LoginFailed)(nil),         // 101: hydrastore.fsm.v1.LoginFailed
+	(*Rejection)(nil),           // 102: hydrastore.fsm.v1.Rejection
+	(*Successor)(nil),           // 103: hydrastore.fsm.v1.Successor
+	(*Result)(nil),              // 104: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),        // 105: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
 	12,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
 	13,  // 1: hydrastore.fsm.v1.Batch.commands:type_name -> hydrastore.fsm.v1.Command
 	20,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
-	24,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
-	28,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
-	33,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
-	34,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
-	35,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
-	40,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
-	42,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
-	43,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	45,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
-	97,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
-	98,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
-	25,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
-	44,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
-	31,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
-	41,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
-	47,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
-	49,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
-	50,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
-	51,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
-	52,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
-	56,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
-	53,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
-	54,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
-	100, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
-	99,  // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
-	57,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
-	58,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
-	29,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
-	30,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
-	60,  // 32: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
-	62,  // 33: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
-	63,  // 34: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
-	64,  // 35: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
-	65,  // 36: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
-	67,  // 37: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
-	61,  // 38: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
-	66,  // 39: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
-	84,  // 40: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
-	85,  // 41: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
-	86,  // 42: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
-	82,  // 43: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
-	90,  // 44: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
+	25,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
+	29,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
+	34,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
+	35,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
+	36,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
+	41,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
+	43,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
+	44,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	46,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
+	98,  // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
+	99,  // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
+	26,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
+	45,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
+	32,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
+	42,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
+	48,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
+	50,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
+	51,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
+	52,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
+	53,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
+	57,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
+	54,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
+	55,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
+	101, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	100, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
+	58,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
+	59,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
+	30,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
+	31,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
+	61,  // 32: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
+	63,  // 33: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
+	64,  // 34: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
+	65,  // 35: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
+	66,  // 36: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
+	68,  // 37: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
+	62,  // 38: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
+	67,  // 39: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
+	85,  // 40: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
+	86,  // 41: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
+	87,  // 42: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
+	83,  // 43: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
+	91,  // 44: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
 	21,  // 45: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
 	22,  // 46: hydrastore.fsm.v1.Command.revoke_identity:type_name -> hydrastore.fsm.v1.RevokeIdentity
-	36,  // 47: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
-	37,  // 48: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
-	59,  // 49: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
+	37,  // 47: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
+	38,  // 48: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
+	60,  // 49: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
 	14,  // 50: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
 	15,  // 51: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
 	0,   // 52: hydrastore.fsm.v1.Caller.any_of:type_name -> hydrastore.fsm.v1.Role
@@ -9926,99 +10083,103 @@ var file_fsm_proto_depIdxs = []int32{
 	3,   // 57: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
 	23,  // 58: hydrastore.fsm.v1.CreateSession.external:type_name -> hydrastore.fsm.v1.ExternalLogin
 	18,  // 59: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
-	48,  // 60: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	49,  // 60: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
 	16,  // 61: hydrastore.fsm.v1.DelegateSession.caller:type_name -> hydrastore.fsm.v1.Caller
 	16,  // 62: hydrastore.fsm.v1.RevokeIdentity.caller:type_name -> hydrastore.fsm.v1.Caller
-	38,  // 63: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 64: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	26,  // 65: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
-	27,  // 66: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 67: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 68: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	27,  // 69: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	27,  // 70: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 71: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	32,  // 72: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
-	38,  // 73: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 74: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 75: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 76: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 77: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
-	8,   // 78: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
-	38,  // 79: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
-	39,  // 80: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
-	16,  // 81: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 82: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	9,   // 83: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 84: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	16,  // 85: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	2,   // 86: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 87: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 88: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 89: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 90: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	16,  // 91: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 92: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	46,  // 93: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	46,  // 94: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	48,  // 95: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 96: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
-	71,  // 97: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	55,  // 98: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	68,  // 99: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
-	71,  // 100: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	72,  // 101: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
-	69,  // 102: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
-	73,  // 103: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
-	76,  // 104: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
-	43,  // 105: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	70,  // 106: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
-	5,   // 107: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	18,  // 108: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	74,  // 109: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
-	0,   // 110: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	75,  // 111: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
-	83,  // 112: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	0,   // 113: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 114: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
-	18,  // 115: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	79,  // 116: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
-	78,  // 117: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
-	77,  // 118: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
-	80,  // 119: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
-	81,  // 120: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
-	83,  // 121: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	20,  // 122: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	16,  // 123: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 124: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 125: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
-	87,  // 126: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	92,  // 127: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	88,  // 128: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	91,  // 129: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	89,  // 130: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	94,  // 131: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	96,  // 132: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	95,  // 133: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	96,  // 134: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	16,  // 135: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
-	10,  // 136: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 137: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	101, // 138: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
-	104, // 139: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	48,  // 140: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	93,  // 141: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	102, // 142: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 143: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	18,  // 144: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 145: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 146: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 147: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	148, // [148:148] is the sub-list for method output_type
-	148, // [148:148] is the sub-list for method input_type
-	148, // [148:148] is the sub-list for extension type_name
-	148, // [148:148] is the sub-list for extension extendee
-	0,   // [0:148] is the sub-list for field type_name
+	39,  // 63: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
+	24,  // 64: hydrastore.fsm.v1.ExternalLogin.claims:type_name -> hydrastore.fsm.v1.Claims
+	16,  // 65: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	27,  // 66: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
+	28,  // 67: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 68: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 69: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	28,  // 70: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	28,  // 71: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	16,  // 72: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	33,  // 73: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
+	39,  // 74: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
+	24,  // 75: hydrastore.fsm.v1.Reauthentication.claims:type_name -> hydrastore.fsm.v1.Claims
+	16,  // 76: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 77: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 78: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 79: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
+	8,   // 80: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
+	39,  // 81: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
+	40,  // 82: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
+	16,  // 83: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	40,  // 84: hydrastore.fsm.v1.PutUser.groups:type_name -> hydrastore.fsm.v1.NameList
+	16,  // 85: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	9,   // 86: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 87: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	16,  // 88: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	2,   // 89: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 90: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 91: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 92: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 93: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	16,  // 94: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 95: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	47,  // 96: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	47,  // 97: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	49,  // 98: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	16,  // 99: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
+	72,  // 100: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	56,  // 101: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	69,  // 102: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
+	72,  // 103: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	73,  // 104: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
+	70,  // 105: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
+	74,  // 106: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
+	77,  // 107: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
+	44,  // 108: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	71,  // 109: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
+	5,   // 110: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	18,  // 111: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	75,  // 112: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
+	0,   // 113: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	76,  // 114: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
+	84,  // 115: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	0,   // 116: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 117: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
+	18,  // 118: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	80,  // 119: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
+	79,  // 120: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
+	78,  // 121: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
+	24,  // 122: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
+	81,  // 123: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	82,  // 124: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
+	84,  // 125: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	20,  // 126: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	16,  // 127: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 128: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	16,  // 129: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
+	88,  // 130: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	93,  // 131: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	89,  // 132: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	92,  // 133: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	90,  // 134: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	95,  // 135: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	97,  // 136: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	96,  // 137: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	97,  // 138: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	16,  // 139: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
+	10,  // 140: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 141: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	102, // 142: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
+	105, // 143: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	49,  // 144: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	94,  // 145: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	103, // 146: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 147: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	18,  // 148: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 149: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 150: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 151: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	152, // [152:152] is the sub-list for method output_type
+	152, // [152:152] is the sub-list for method input_type
+	152, // [152:152] is the sub-list for extension type_name
+	152, // [152:152] is the sub-list for extension extendee
+	0,   // [0:152] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -10080,16 +10241,16 @@ func file_fsm_proto_init() {
 	}
 	file_fsm_proto_msgTypes[9].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[10].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[17].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[18].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[29].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[31].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[19].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[30].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[32].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[33].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[34].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[48].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[65].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[92].OneofWrappers = []any{
+	file_fsm_proto_msgTypes[35].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[49].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[66].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[93].OneofWrappers = []any{
 		(*Result_Session)(nil),
 		(*Result_Count)(nil),
 		(*Result_Version)(nil),
@@ -10104,7 +10265,7 @@ func file_fsm_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   94,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -13,6 +14,9 @@ type GrantedPermissions struct {
 	Policies []string
 	// Roles of the session, sorted, if the user has no account. nil means the role user.
 	Roles []session.Role
+	// Info is the user's e-mail address and groups, in canonical form. The groups are valid for GroupsLifetime.
+	Info           session.UserInfo
+	GroupsLifetime time.Duration
 }
 
 // Authenticator checks passwords against an external system. Its methods are safe for concurrent use.

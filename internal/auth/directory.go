@@ -55,6 +55,14 @@ type DirectoryConfig struct {
 	// GroupRoles maps groups to roles.
 	GroupRoles []GroupRole
 
+	// SiteGroups selects the groups whose common names are stored in a member's sessions; AllGroups selects all. Default:
+	// none.
+	SiteGroups []string
+	// GroupsLifetime is how long those are valid after the password was verified. Default 8 h.
+	GroupsLifetime time.Duration
+	// EmailAttribute is the attribute of the user's entry that holds the e-mail address. Default: none is read.
+	EmailAttribute string
+
 	// Timeout limits one login across all servers: queueing, connecting, binding and searching. Default 3 s.
 	Timeout time.Duration
 	// MaxConnections limits open connections, and thus concurrent logins; others wait. As many are kept idle. Default 8.
@@ -66,7 +74,7 @@ type DirectoryConfig struct {
 
 // DefaultDirectoryConfig returns the defaults documented in DirectoryConfig.
 func DefaultDirectoryConfig(k DirectoryKind) DirectoryConfig {
-	c := DirectoryConfig{Kind: k, Timeout: 3 * time.Second, MaxConnections: 8}
+	c := DirectoryConfig{Kind: k, Timeout: 3 * time.Second, MaxConnections: 8, GroupsLifetime: 8 * time.Hour}
 	if k == Microsoft {
 		c.UserPattern = accountPattern
 	}
@@ -157,28 +165,46 @@ func (d *Directory) Authenticate(ctx context.Context, user, password string) (Gr
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.config.Timeout)
 	defer cancel()
-	var groups []directoryGroup
+	var found directoryEntry
 	err = d.pool.withConn(ctx, func(c *ldap.Conn) error {
 		var err error
-		groups, err = d.bindAndSearch(c, who, password)
+		found, err = d.bindAndSearch(c, who, password)
 		return err
 	})
 	if err != nil {
 		return GrantedPermissions{}, err
 	}
-	return d.rules.grantFor(groups)
+	granted, err := d.rules.grantFor(found.groups)
+	if err != nil {
+		return GrantedPermissions{}, err
+	}
+	granted.GroupsLifetime = d.config.GroupsLifetime
+	granted.Info, err = session.ExternalUserInfo(found.email, d.rules.siteGroupNames(found.groups))
+	return granted, err
 }
 
 // bindAndSearch binds as the user, which verifies the password, and then reads the user's groups with the user's
 // rights.
-func (d *Directory) bindAndSearch(c *ldap.Conn, who directoryUser, password string) ([]directoryGroup, error) {
+func (d *Directory) bindAndSearch(c *ldap.Conn, who directoryUser, password string) (directoryEntry, error) {
 	if err := c.Bind(who.bind, password); err != nil {
-		return nil, classifyBindError(err)
+		return directoryEntry{}, classifyBindError(err)
 	}
+	readEntry, readGroups := d.readOpenLDAPEntry, d.readOpenLDAPGroups
 	if d.config.Kind == Microsoft {
-		return d.searchActiveDirectory(c, who)
+		readEntry, readGroups = d.readActiveDirectoryEntry, d.readActiveDirectoryGroups
 	}
-	return d.searchOpenLDAP(c, who)
+	entry, err := readEntry(c, who)
+	if err != nil {
+		return directoryEntry{}, err
+	}
+	groups, err := readGroups(c, who, entry)
+	return directoryEntry{email: entry.GetEqualFoldAttributeValue(d.config.EmailAttribute), groups: groups}, err
+}
+
+// directoryEntry is what a login reads about its user.
+type directoryEntry struct {
+	email  string
+	groups []directoryGroup
 }
 
 // classifyBindError distinguishes a rejected user from a directory failure. Directories differ in the codes they return

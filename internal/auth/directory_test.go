@@ -199,6 +199,27 @@ func TestDirectory_GroupRules(t *testing.T) {
 	want("o,neil", "in", "night")
 }
 
+func TestDirectory_SiteGroupsAndEmail(t *testing.T) {
+	t.Parallel()
+	s := startSlapd(t)
+	for _, test := range []struct {
+		selected, want   []string
+		attribute, email string
+	}{
+		{},
+		{[]string{auth.AllGroups}, []string{"ops", "staff"}, "mail", "ada@example.org"},
+		{[]string{"OPS", "named", "cn=staff,ou=users," + slapdtest.BaseDN}, []string{"ops"}, "uid", ""},
+	} {
+		c := openLDAP(t, s)
+		c.SiteGroups, c.EmailAttribute = test.selected, test.attribute
+		g, err := newDirectory(t, c).Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
+		if err != nil || !slices.Equal(g.Info.Groups, test.want) || g.Info.Email != test.email ||
+			g.GroupsLifetime != c.GroupsLifetime {
+			t.Errorf("%q: got %+v, %v", test, g, err)
+		}
+	}
+}
+
 // After a restart, logins succeed immediately, although all pooled connections are dead.
 func TestDirectory_OutageIsNotRejection(t *testing.T) {
 	t.Parallel()

@@ -15,14 +15,22 @@ import (
 // matters.
 const maxGroups = 1000
 
-// searchOpenLDAP reads the user's entry and the groups that list it.
-func (d *Directory) searchOpenLDAP(c *ldap.Conn, who directoryUser) ([]directoryGroup, error) {
-	entry, err := d.searchOne(c, &ldap.SearchRequest{
-		BaseDN: who.bind, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{d.names.attribute},
-	})
-	if err != nil {
-		return nil, err
+// entryAttributes returns the attributes to read from a user's entry.
+func (d *Directory) entryAttributes() []string {
+	if d.config.EmailAttribute == "" {
+		return []string{d.names.attribute}
 	}
+	return []string{d.names.attribute, d.config.EmailAttribute}
+}
+
+func (d *Directory) readOpenLDAPEntry(c *ldap.Conn, who directoryUser) (*ldap.Entry, error) {
+	return d.searchOne(c, &ldap.SearchRequest{
+		BaseDN: who.bind, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: d.entryAttributes(),
+	})
+}
+
+// readOpenLDAPGroups checks that entry is the user's, and finds the groups that list it.
+func (d *Directory) readOpenLDAPGroups(c *ldap.Conn, who directoryUser, entry *ldap.Entry) ([]directoryGroup, error) {
 	login, err := d.names.canonicalLogin(who, entry)
 	if err != nil || !d.rules.needsGroups() {
 		return nil, err
@@ -42,16 +50,19 @@ func (d *Directory) searchOpenLDAP(c *ldap.Conn, who directoryUser) ([]directory
 // matchingRuleInChain is Active Directory's LDAP_MATCHING_RULE_IN_CHAIN, which follows nested membership.
 const matchingRuleInChain = "1.2.840.113556.1.4.1941"
 
-// searchActiveDirectory finds the user's entry, which lists its groups. Active Directory omits the primary group.
-func (d *Directory) searchActiveDirectory(c *ldap.Conn, who directoryUser) ([]directoryGroup, error) {
-	entry, err := d.searchOne(c, &ldap.SearchRequest{
+func (d *Directory) readActiveDirectoryEntry(c *ldap.Conn, who directoryUser) (*ldap.Entry, error) {
+	return d.searchOne(c, &ldap.SearchRequest{
 		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, SizeLimit: 2,
 		Filter:     fmt.Sprintf("(%s=%s)", d.names.attribute, ldap.EscapeFilter(who.login)),
-		Attributes: []string{d.names.attribute, "memberOf"},
+		Attributes: append(d.entryAttributes(), "memberOf"),
 	})
-	if err != nil {
-		return nil, err
-	}
+}
+
+// readActiveDirectoryGroups checks that entry is the user's, and returns the groups that it lists. Active Directory
+// omits the primary group.
+func (d *Directory) readActiveDirectoryGroups(
+	c *ldap.Conn, who directoryUser, entry *ldap.Entry,
+) ([]directoryGroup, error) {
 	if _, err := d.names.canonicalLogin(who, entry); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
+// AllGroups in DirectoryConfig.SiteGroups selects every group of a user.
+const AllGroups = "*"
+
 // GroupPolicy lets the members of a group log in under a policy.
 type GroupPolicy struct {
 	Group  string // a common name, or a whole distinguished name
@@ -76,6 +79,7 @@ type groupPermissionRules struct {
 	allowed  []groupName
 	policies []groupToPolicyRule
 	roles    []groupToRoleRule
+	sites    []groupName // DirectoryConfig.SiteGroups
 }
 
 type groupToPolicyRule struct {
@@ -117,12 +121,29 @@ func newGroupPermissionRules(c DirectoryConfig) (groupPermissionRules, error) {
 		}
 		rules.roles = append(rules.roles, groupToRoleRule{name, r.Role})
 	}
+	for _, text := range c.SiteGroups {
+		name, err := parseGroupName("site_groups", text)
+		if err != nil {
+			return rules, err
+		}
+		rules.sites = append(rules.sites, name)
+	}
 	return rules, nil
 }
 
 // needsGroups reports whether any rule depends on the user's groups.
 func (r groupPermissionRules) needsGroups() bool {
-	return len(r.allowed)+len(r.policies)+len(r.roles) > 0
+	return len(r.allowed)+len(r.policies)+len(r.roles)+len(r.sites) > 0
+}
+
+// siteGroupNames returns the common names of the groups that DirectoryConfig.SiteGroups selects.
+func (r groupPermissionRules) siteGroupNames(groups []directoryGroup) (names []string) {
+	for _, g := range groups {
+		if slices.ContainsFunc(r.sites, func(n groupName) bool { return n.name == AllGroups || n.matches(g) }) {
+			names = append(names, g.name)
+		}
+	}
+	return names
 }
 
 // grantFor returns the grant for a member of groups, or ErrRejected.

@@ -40,9 +40,10 @@ type Options struct {
 	AdminPassword       string           // of the user "admin"; "" = there is none
 	Policies            []session.Policy // in addition to "default"
 	Others              []session.Member
-	Age                 time.Duration // the data age that local reads report
-	NodeLocalSessions   bool          // it serves no sessions but its own, as with storage.shared_sessions: false
-	PendingTouches      int           // maximum; 0 = 1,024
+	Age                 time.Duration        // the data age that local reads report
+	NodeLocalSessions   bool                 // it serves no sessions but its own, as with storage.shared_sessions: false
+	PendingTouches      int                  // maximum; 0 = 1,024
+	Authenticators      []auth.Authenticator // for users without a local password
 	// Before is a server to stop and whose log to continue; nil = a new log.
 	Before *Server
 	// AuditFile is the path of the audit log that History reads; "" = none.
@@ -108,7 +109,7 @@ func New(t T, o Options) *Server {
 		EventBytes:          events.MinBytes, MaxSubscribers: 4,
 		Attributes: session.DefaultAttributeLimits(),
 		Policies:   append([]session.Policy{session.DefaultPolicy()}, o.Policies...), AdminPassword: o.AdminPassword,
-		Hasher: hasher, Throttle: auth.DefaultLoginThrottle(),
+		Hasher: hasher, Authenticators: o.Authenticators, Throttle: auth.DefaultLoginThrottle(),
 		History:   o.History,
 		Monotonic: func() time.Duration { return s.Now().Sub(Start()) }, Random: rand.Reader, Logger: logger,
 	}, s.Log.machine, s.Log, s.Log, ring)

@@ -42,11 +42,13 @@ func protocolReservedAttributes(list []fsm.Attribute) (out session.Attributes) {
 // toCheckResult converts a record to its public form with roles and attributes.
 func (s *Service) toCheckResult(r fsm.SessionRecord, m session.ResponseMeta) session.CheckResult {
 	now := s.core.NowMS()
+	expired := r.GroupsExpiryMS != 0 && now >= r.GroupsExpiryMS
+	if expired {
+		r.Info.Groups = nil
+	}
 	return session.CheckResult{
-		Session: toSession(
-			r,
-			now,
-		), At: timeFromMS(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: s.attributesOf(r),
+		Session: toSession(r, now), UserInfo: r.Info, GroupsExpired: expired,
+		At: timeFromMS(now), Roles: slices.Clone(r.Roles), Rotate: r.Rotate, Attributes: s.attributesOf(r),
 		ResponseMeta: m,
 	}
 }

@@ -38,7 +38,7 @@ func (s *Service) verifyLoginPassword(
 	}
 	create.UserVersion, create.Attempt = checked.account.Version, checked.attempt
 	if checked.External {
-		create.External = &fsmpb.ExternalLogin{Roles: grantedRoles(checked.Result)}
+		create.External = &fsmpb.ExternalLogin{Roles: grantedRoles(checked.Result), Claims: s.grantedClaims(checked.Result)}
 		selectGrantedPolicy(checked.Policies, create)
 	}
 	return loginAuthResult{subject: "user " + l.User, checked: checked}, nil
@@ -50,6 +50,16 @@ func grantedRoles(v auth.Result) *fsmpb.RoleList {
 		return nil
 	}
 	return fsm.RolesToProto(v.Roles)
+}
+
+// grantedClaims returns the e-mail address and groups that a directory has just reported, or nil.
+func (s *Service) grantedClaims(v auth.Result) *fsmpb.Claims {
+	if v.Info.IsZero() {
+		return nil
+	}
+	return &fsmpb.Claims{
+		Email: v.Info.Email, Groups: v.Info.Groups, ExpiryMs: s.core.NowMS() + v.GroupsLifetime.Milliseconds(),
+	}
 }
 
 // selectGrantedPolicy selects one of the policies that LDAP groups grant: the requested one, or else the first. If they

@@ -58,6 +58,7 @@ func (s *Service) Reauthenticate(
 	defer s.refundSuccessfulLoginAttempt(ctx, checked.attempt)
 	return s.rotateKey(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.account.Version, External: checked.External, Roles: grantedRoles(checked.Result),
+		Claims: s.grantedClaims(checked.Result),
 	})
 }
 

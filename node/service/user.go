@@ -17,6 +17,9 @@ func (s *Service) CreateUser(ctx context.Context, c session.Call, u session.NewU
 	defer cancel()
 	put := &fsmpb.PutUser{Mode: fsmpb.PutUser_MODE_CREATE, Disabled: &u.Disabled}
 	change := session.UserChange{Roles: &u.Roles, Policies: &u.Policies, MD5Login: &u.MD5Login}
+	if !u.UserInfo.IsZero() {
+		change.Email, change.Groups = &u.Email, &u.Groups
+	}
 	if u.Password != "" {
 		change.Password = &u.Password
 	}
@@ -144,6 +147,16 @@ func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 			return err
 		}
 		put.Policies = &fsmpb.NameList{Names: policies}
+	}
+	if ch.Groups != nil {
+		info, err := session.UserInfo{Groups: *ch.Groups}.Normalize()
+		if err != nil {
+			return err
+		}
+		put.Groups = &fsmpb.NameList{Names: info.Groups}
+	}
+	if put.Email = ch.Email; ch.Email != nil {
+		return session.ValidateEmail(*ch.Email)
 	}
 	return nil
 }

@@ -132,6 +132,9 @@ func TestCommands(t *testing.T) {
 			out:   []string{"user eve updated"},
 			calls: "update eve roles=[user] policies=[web default] md5_login=true",
 		},
+		{line: "user add eve --no-password --group a,b --email e@x", calls: `add eve [user] [] password="" {e@x [a b]}`},
+		{line: "user set eve --group a,b", calls: "update eve groups=[a b]"},
+		{line: "user set eve --group= --email=", calls: "update eve groups=[] email="},
 		{line: "user set eve --md5-login=false", calls: "update eve md5_login=false"},
 		{line: "session list --search ad", calls: "list {User: UserPrefix:ad ClientAddress:invalid IP Policy: " +
 			"IdleLongerThan:0s Permanent:false Application:}"},

@@ -237,9 +237,13 @@ func (f *fake) CreateUser(_ context.Context, c session.Call, u session.NewUser) 
 	if u.MD5Login {
 		md5 = " md5_login"
 	}
+	info := ""
+	if !u.IsZero() {
+		info = fmt.Sprintf(" %v", u.UserInfo)
+	}
 	return session.UserResult{
 		User:         session.User{Name: u.Name, Roles: u.Roles},
-		ResponseMeta: f.record("add %s %v %v password=%q%s", u.Name, u.Roles, u.Policies, u.Password, md5),
+		ResponseMeta: f.record("add %s %v %v password=%q%s", u.Name, u.Roles, u.Policies, u.Password, md5+info),
 	}, err
 }
 
@@ -285,6 +289,12 @@ func (f *fake) UpdateUser(
 	}
 	if ch.Roles != nil {
 		what += fmt.Sprintf(" roles=%v", *ch.Roles)
+	}
+	if ch.Groups != nil {
+		what += fmt.Sprintf(" groups=%v", *ch.Groups)
+	}
+	if ch.Email != nil {
+		what += " email=" + *ch.Email
 	}
 	if ch.Policies != nil {
 		what += fmt.Sprintf(" policies=%v", *ch.Policies)

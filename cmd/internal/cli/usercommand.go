@@ -59,16 +59,19 @@ func (p *Program) userAddCommand() *cobra.Command {
 	var password newPasswordFlags
 	var roles, policies []string
 	var disabled, none, md5 bool
+	var info session.UserInfo
 	c := &cobra.Command{Use: "add NAME", Short: "Create a user", Args: cobra.ExactArgs(1)}
 	password.register(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: user, service or admin")
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
+	registerUserInfoFlags(c, &info)
 	c.Flags().BoolVar(&disabled, "disabled", false, "create the user disabled")
 	c.Flags().BoolVar(&none, "no-password", false, "create the user without a password; only services can log the user in")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp)
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		user := session.NewUser{Name: args[0], Roles: toRoles(roles), Policies: policies, Disabled: disabled, MD5Login: md5}
+		user.UserInfo = info
 		if !none {
 			var err error
 			if user.Password, err = password.read(p, user.Name); err != nil {
@@ -84,16 +87,24 @@ func (p *Program) userAddCommand() *cobra.Command {
 	})
 }
 
+func registerUserInfoFlags(c *cobra.Command, info *session.UserInfo) {
+	c.Flags().StringSliceVar(&info.Groups, "group", nil, "comma-separated groups, for protected sites")
+	c.Flags().StringVar(&info.Email, "email", "", "e-mail address, for protected sites")
+}
+
 const md5LoginHelp = "allow MD5 and challenge-response logins; the cluster stores the password's MD5, " +
 	"sealed with encryption.passphrase"
 
 func (p *Program) userSetCommand() *cobra.Command {
 	var roles, policies []string
 	var md5 bool
+	var info session.UserInfo
 	c := &cobra.Command{
-		Use: "set NAME", Short: "Update a user's roles, policies and login methods", Args: requireUserChangeFlag,
-		Long: "Updates only the given fields. A removed role is removed from the user's sessions immediately.",
+		Use: "set NAME", Short: "Update a user's roles, groups, policies and other fields", Args: requireUserChangeFlag,
+		Long: "Updates only the given fields. A removed role or group is removed from the user's sessions immediately.\n" +
+			"--group replaces all groups; --group '' and --email '' remove the values.",
 	}
+	registerUserInfoFlags(c, &info)
 	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: user, service or admin")
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default")
@@ -107,6 +118,12 @@ func (p *Program) userSetCommand() *cobra.Command {
 		if c.Flags().Changed("policy") {
 			change.Policies = &policies
 		}
+		if c.Flags().Changed("group") {
+			change.Groups = &info.Groups
+		}
+		if c.Flags().Changed("email") {
+			change.Email = &info.Email
+		}
 		if c.Flags().Changed("md5-login") {
 			change.MD5Login = &md5
 		}
@@ -119,12 +136,12 @@ func (p *Program) userSetCommand() *cobra.Command {
 }
 
 func requireUserChangeFlag(c *cobra.Command, args []string) error {
-	for _, flag := range []string{"role", "policy", "md5-login"} {
+	for _, flag := range []string{"role", "policy", "group", "email", "md5-login"} {
 		if c.Flags().Changed(flag) {
 			return cobra.ExactArgs(1)(c, args)
 		}
 	}
-	return usageErrorf("nothing to change: use --role, --policy or --md5-login")
+	return usageErrorf("nothing to change: use --role, --policy, --group, --email or --md5-login")
 }
 
 func (p *Program) userPasswdCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 
 func userTable(items []session.User, nodes ...string) *table {
 	t := &table{
-		header: []string{"user", "roles", "policies", "state", "password", "sessions", "created"},
+		header: []string{"user", "roles", "policies", "state", "password", "sessions", "created", "groups", "email"},
 		footer: nodeLocalSessionsNotice("these are the session counts", nodes...),
 	}
 	for _, u := range items {
@@ -31,6 +31,8 @@ func userTable(items []session.User, nodes ...string) *table {
 			password,
 			strconv.Itoa(u.Sessions),
 			formatTime(u.CreatedAt),
+			strings.Join(u.Groups, ","),
+			u.Email,
 		)
 	}
 	return t

@@ -72,6 +72,14 @@ func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
 		{Key: section + "group_roles", value: roles.bindTo(&d.GroupRoles),
 			Help: "`GROUP=ROLE`: the role (`user`, `service` or `admin`) of a group's members who have no local account. " +
 				"Default: `user`."},
+		{Key: section + "site_groups", value: stringListParser().bindTo(&d.SiteGroups),
+			Help: "Groups that [protected sites](protect-a-site.md#groups) can require and see, by common name or DN; `*` " +
+				"for all. Default: none."},
+		{Key: section + "groups_lifetime", Default: "8h",
+			value: durationRangeParser(time.Minute, 30*24*time.Hour).bindTo(&d.GroupsLifetime),
+			Help:  "How long `site_groups` are valid. Protected sites then ask their members for the password again."},
+		{Key: section + "email_attribute", value: stringParser().bindTo(&d.EmailAttribute),
+			Help: "Attribute with the user's e-mail address, usually `mail`. Default: no address is read."},
 		{Key: section + "timeout", Default: "3s",
 			value: durationRangeParser(100*time.Millisecond, time.Minute).bindTo(&d.Timeout),
 			Help:  "Total time that one login may wait for the directory. Must be less than `limits.request_timeout`."},

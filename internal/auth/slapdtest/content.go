@@ -50,7 +50,8 @@ func content() string {
 		name := strings.ReplaceAll(user, `\`, "")
 		fmt.Fprintf(
 			&out,
-			"dn: uid=%s,ou=users,%s\nobjectClass: inetOrgPerson\nuid: %s\ncn: %s\nsn: %s\nuserPassword: %s%s\n\n",
+			"dn: uid=%s,ou=users,%s\nobjectClass: inetOrgPerson\nuid: %s\ncn: %s\nsn: %s\nuserPassword: %s%s\n"+
+				"mail: %[3]s@example.org\n\n",
 			user,
 			BaseDN,
 			name,

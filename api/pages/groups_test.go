@@ -1,0 +1,77 @@
+package pages_test
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func TestForbidden_NamesUserAndOffersLogout(t *testing.T) {
+	t.Parallel()
+	const forbiddenPage = "/.hydrastore/forbidden"
+	b := newFixture(t, "").browser()
+	b.get(forbiddenPage).want(t, http.StatusForbidden, "You are not logged in")
+	b.logIn("ada")
+	b.get(forbiddenPage+"?return_to=/books").want(t, http.StatusForbidden,
+		"<b>ada</b>", `action="`+logoutPage+`"`, `href="/books"`)
+}
+
+func (h *fixture) advance(d time.Duration) {
+	h.t.Helper()
+	if err := h.service.Log.Advance(d); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+// fakeDirectory accepts every login, and reports its groups for ten minutes.
+type fakeDirectory struct{ groups []string }
+
+func (*fakeDirectory) Name() string { return "office" }
+func (*fakeDirectory) Close()       {}
+
+func (d *fakeDirectory) Authenticate(context.Context, string, string) (auth.GrantedPermissions, error) {
+	info := session.UserInfo{Email: "zoe@example.org", Groups: d.groups}
+	return auth.GrantedPermissions{Info: info, GroupsLifetime: 10 * time.Minute}, nil
+}
+
+func TestDirectory_GroupsExpire(t *testing.T) {
+	t.Parallel()
+	directory := &fakeDirectory{groups: []string{"finance", "ops"}}
+	h := newFixtureFor(t, "", nodetest.New(t, nodetest.Options{Authenticators: []auth.Authenticator{directory}}))
+	account := session.NewUser{Name: "zoe", UserInfo: session.UserInfo{Groups: []string{"local", "ops"}}}
+	if _, err := h.service.CreateUser(t.Context(), operator, account); err != nil {
+		t.Fatal(err)
+	}
+	b := h.browser()
+	b.logIn("zoe")
+	delegated, err := h.service.Delegate(t.Context(), session.Call{Key: b.key()}, session.DelegationRequest{Label: "job"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantGroups := func(status int, want ...string) {
+		t.Helper()
+		b.get("/v1/forward-auth").want(t, status)
+		for _, key := range []session.Key{b.key(), delegated.Key} {
+			got, err := h.service.Check(t.Context(), session.Call{Key: key})
+			if err != nil || !slices.Equal(got.Groups, want) || got.GroupsExpired != (want == nil) ||
+				got.Email != "zoe@example.org" {
+				t.Errorf("got %q, expired %t, %v, want %q", got.UserInfo, got.GroupsExpired, err, want)
+			}
+		}
+	}
+	directory.groups = []string{"hr"}
+	h.advance(10*time.Minute - time.Millisecond)
+	wantGroups(http.StatusNoContent, "finance", "local", "ops")
+	h.advance(time.Millisecond)
+	wantGroups(http.StatusUnauthorized)
+	b.get(loginPage).want(t, http.StatusOK, "Log in again", `name="max_auth_age"`)
+	b.post(loginPage, url.Values{"password": {password}, "max_auth_age": {""}}).wantRedirect(t, "/")
+	wantGroups(http.StatusNoContent, "hr", "local", "ops")
+}

@@ -1,0 +1,85 @@
+package session
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	// MaxGroupNameBytes bounds the name of one group.
+	MaxGroupNameBytes = 128
+	// MaxGroupsBytes bounds the groups that one source gives a user, joined by GroupSeparator. Proxies pass the groups in
+	// one header, which web servers commonly limit to 8 KiB.
+	MaxGroupsBytes = 2048
+	// MaxEmailBytes bounds an e-mail address (RFC 5321, section 4.5.3.1.3).
+	MaxEmailBytes = 254
+	// GroupSeparator separates the names in a list of groups. No name contains it.
+	GroupSeparator = ","
+)
+
+// UserInfo is what protected sites learn about a user besides the name. Groups grant no permission in Hydrastore
+// itself; only a Role does.
+type UserInfo struct {
+	Email  string   // "" = unknown
+	Groups []string // case-sensitive, sorted, without repeats; nil = none
+}
+
+// IsZero reports whether i has neither an e-mail address nor a group.
+func (i UserInfo) IsZero() bool { return i.Email == "" && len(i.Groups) == 0 }
+
+// Normalize validates i and returns it in canonical form. Errors: CodeInvalid, CodeTooLarge.
+func (i UserInfo) Normalize() (UserInfo, error) {
+	if err := ValidateEmail(i.Email); err != nil {
+		return i, err
+	}
+	for _, name := range i.Groups {
+		if err := ValidateGroupName(name); err != nil {
+			return i, err
+		}
+	}
+	i.Groups = slices.Compact(slices.Sorted(slices.Values(i.Groups)))
+	if size := len(strings.Join(i.Groups, GroupSeparator)); size > MaxGroupsBytes {
+		return i, TooLarge("groups", "the groups of a user have at most %d bytes, these have %d", MaxGroupsBytes, size)
+	}
+	return i, nil
+}
+
+// ExternalUserInfo is Normalize for the values of a directory or an identity provider. It omits an invalid address or
+// group name, which no access rule could name. Too many groups are still CodeTooLarge, because truncation could drop
+// the group that matters.
+func ExternalUserInfo(email string, groups []string) (UserInfo, error) {
+	if ValidateEmail(email) != nil {
+		email = ""
+	}
+	groups = slices.DeleteFunc(slices.Clone(groups), func(name string) bool { return ValidateGroupName(name) != nil })
+	return UserInfo{Email: email, Groups: groups}.Normalize()
+}
+
+// ValidateGroupName validates a group's name: one line of printable text without a comma.
+func ValidateGroupName(name string) error {
+	switch {
+	case len(name) > MaxGroupNameBytes:
+		return TooLarge("groups", "a group's name has at most %d bytes", MaxGroupNameBytes)
+	case name == "" || !isTrimmedLine(name) || strings.Contains(name, GroupSeparator):
+		return Invalid("groups", "a group's name is one line of text, without commas or spaces around it")
+	}
+	return nil
+}
+
+// ValidateEmail checks that address is empty or has the form NAME@DOMAIN.
+func ValidateEmail(address string) error {
+	at := strings.LastIndexByte(address, '@')
+	switch {
+	case len(address) > MaxEmailBytes:
+		return TooLarge("email", "an e-mail address has at most %d bytes", MaxEmailBytes)
+	case address != "" && (at < 1 || at == len(address)-1 || !isTrimmedLine(address) || strings.Contains(address, " ")):
+		return Invalid("email", "an e-mail address such as ann@example.org is needed")
+	}
+	return nil
+}
+
+// isTrimmedLine reports whether text is one line of printable UTF-8 without spaces around it.
+func isTrimmedLine(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, isNonPrinting) && strings.TrimSpace(text) == text
+}
