@@ -8,10 +8,10 @@ import (
 
 // The newest entries are cached, because the leader's replicators and a follower's apply loop read each entry right
 // after it is written. The cache is limited in entries and in bytes: with entries of 256 KiB, raft's LogCache of 512
-// would pin up to 128 MiB.
+// would pin up to 128 MiB. Older entries are read from the store.
 const (
 	cacheEntries = 1024
-	cacheBytes   = 16 << 20
+	cacheBytes   = 4 << 20
 )
 
 // logCache is a raft.LogStore that serves the newest entries from memory. It relies on snapshotConsistentLog's
