@@ -101,6 +101,7 @@ func allowedModuleDirs() map[string][]string {
 		"github.com/creachadair/jrpc2":        {"api"},
 		"github.com/coreos/go-oidc":           {"api"},
 		"github.com/go-json-experiment/json":  {"api", "internal/profile"},
+		"github.com/klauspost/compress":       {"fsm/internal/compress"},
 		"github.com/tinylib/msgp":             {"keyspace"},
 		"github.com/yuin/gopher-lua":          {"keyspace"},
 		"github.com/KimMachineGun":            {"cmd"},

@@ -2611,7 +2611,7 @@ components:
         max_sessions:
           type: integer
           minimum: 0
-          maximum: 67108864
+          maximum: 33554432
           description: Maximum active sessions under this policy. 0 (default) = unlimited.
         on_limit: {$ref: "#/components/schemas/OnLimit"}
         single_session:
@@ -2636,7 +2636,7 @@ components:
         max_sessions:
           type: integer
           minimum: 0
-          maximum: 67108864
+          maximum: 33554432
           description: Maximum active sessions in the cluster. 0 = unlimited.
         on_limit: {$ref: "#/components/schemas/OnLimit"}
     Limits:

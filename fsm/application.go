@@ -129,7 +129,7 @@ func (s *state) updatePrefixGroup(r *sessionRec, sign int, update func(*btree.BT
 	sp.app.unreadable += sign * int(boolToByte(s.hasUnparsableSessionValue(r)))
 	sp.expiring += sign * int(boolToByte(x.idleMS != 0))
 	sp.app.sessions += sign
-	sp.app.sessionBytes += int64(sign) * sessionSize(s.arena.Get(x.value))
+	sp.app.sessionBytes += int64(sign) * sessionSize(s.storedValue(r).OriginalLen())
 }
 
 // applicationOf returns the application that a session belongs to, or nil for a native session.

@@ -7,23 +7,52 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/compress"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// The value of a session key is one blob in the arena: a byte with the keyspace.Type, then the string, or the elements,
-// each after its length as a varint.
+// The value of a session key is one blob: a byte with the keyspace.Type, then the string, or the elements, each after
+// its length as a varint. Snapshots have the blob itself, and the arena has it as a compress.Value.
 const maxValueBlob = 1 + session.MaxApplicationValueBytes
 
 // unreadableBit in the first byte of a blob marks a session value that the application's framework profile could not
 // parse.
 const unreadableBit = 0x80
 
-func blobValueType(blob []byte) keyspace.Type { return keyspace.Type(blob[0] &^ unreadableBit) }
+func blobValueType(firstByte byte) keyspace.Type { return keyspace.Type(firstByte &^ unreadableBit) }
+
+// storedValue returns the value of an application's session. It is valid until the value is freed.
+func (s *state) storedValue(r *sessionRec) compress.Value {
+	return s.arena.Get(s.optionalFieldsOf(r).value)
+}
+
+// putValue stores a value's blob. The arena accounts for the uncompressed size, which is the same on all nodes and
+// reveals nothing about the content.
+func (s *state) putValue(blob []byte) mem.Ref {
+	v := compress.Encode(blob)
+	s.arena.Bytes += compressionSaving(v)
+	return s.arena.Put(v)
+}
+
+// freeValue frees the value of a session, if it has one.
+func (s *state) freeValue(r *sessionRec) {
+	if ref := s.optionalFieldsOf(r).value; ref != 0 {
+		s.arena.Bytes -= compressionSaving(s.arena.Get(ref))
+		s.arena.Free(ref, s.shared)
+	}
+}
+
+// uncompressedSize returns the bytes that a blob of the given length occupies in the arena if it does not compress.
+func uncompressedSize(length int) int64 { return mem.BlobSize(length + compress.MaxGrowth) }
+
+func compressionSaving(v compress.Value) int64 {
+	return uncompressedSize(v.OriginalLen()) - mem.BlobSize(len(v))
+}
 
 func (s *state) hasUnparsableSessionValue(r *sessionRec) bool {
-	return s.arena.Get(s.optionalFieldsOf(r).value)[0]&unreadableBit != 0
+	return s.storedValue(r).FirstByte()&unreadableBit != 0
 }
 
 func encodeValue(v keyspace.Value) []byte {
@@ -42,7 +71,7 @@ func decodeValue(blob []byte) keyspace.Value {
 	if len(blob) == 0 || len(blob) > maxValueBlob {
 		return nil
 	}
-	t, data := blobValueType(blob), string(blob[1:])
+	t, data := blobValueType(blob[0]), string(blob[1:])
 	if t == keyspace.TypeString {
 		return keyspace.String(data)
 	}
@@ -61,13 +90,13 @@ func decodeValue(blob []byte) keyspace.Value {
 // isValidValueBlob reports whether decodeValue accepts a blob.
 func isValidValueBlob(blob []byte) bool {
 	return len(blob) > 0 && len(blob) <= maxValueBlob &&
-		(blobValueType(blob) == keyspace.TypeString || decodeValue(blob) != nil)
+		(blobValueType(blob[0]) == keyspace.TypeString || decodeValue(blob) != nil)
 }
 
 // sessionOverhead is the accounted size of a session without its value: records, index entries and its user's record.
 const sessionOverhead = 512
 
-func sessionSize(blob []byte) int64 { return sessionOverhead + mem.BlobSize(len(blob)) }
+func sessionSize(blobLength int) int64 { return sessionOverhead + uncompressedSize(blobLength) }
 
 // sessionBeforeTx is a session as a transaction found it.
 type sessionBeforeTx struct {
@@ -111,9 +140,9 @@ func (o *txOverlay) loadSession(c *txKeyEntry) {
 		return
 	}
 	x := s.optionalFieldsOf(r)
-	blob := s.arena.Get(x.value)
+	stored := s.storedValue(r)
 	if c.Value = keyspace.String(""); !o.flushed[c.db] && !o.onlyDeletes() {
-		c.Value = decodeValue(blob)
+		c.Value = decodeValue(stored.Decode())
 		_ = o.Charge(c.Value.Size()) // the error rejects the transaction
 	}
 	if x.idleMS != 0 {
@@ -123,7 +152,7 @@ func (o *txOverlay) loadSession(c *txKeyEntry) {
 		c.owner = string(s.userName(r.user))
 	}
 	c.session = &sessionBeforeTx{
-		slot: slot, seq: r.seq, owner: c.owner, value: c.Value, size: sessionSize(blob),
+		slot: slot, seq: r.seq, owner: c.owner, value: c.Value, size: sessionSize(stored.OriginalLen()),
 		sessionTTL: sessionTTL{r.lastUseMS, x.idleMS, x.windowMS},
 	}
 	c.decodedRedisKey, c.continues, c.unreadable = s.redisKeyOf(r), c.session, s.hasUnparsableSessionValue(r)
@@ -157,12 +186,12 @@ func (o *txOverlay) sessionKeyTTL(c *txKeyEntry, p *policy) sessionTTL {
 // setSessionValueAndTTL copies the value and prefix of a transaction's key, and the TTL t, into a session record.
 func (o *txOverlay) setSessionValueAndTTL(r *sessionRec, c *txKeyEntry, t sessionTTL) {
 	s := o.s
-	s.arena.Free(s.optionalFieldsOf(r).value, s.shared)
+	s.freeValue(r)
 	if r.flags &^= sessionIdleOverride; t.ttl != 0 {
 		r.flags |= sessionIdleOverride
 	}
 	s.setOptionalFields(r, optionalSessionFields{
-		value: s.arena.Put(c.blob), space: s.ensurePrefixGroup(o.app, uint8(c.db), c.name), idleMS: t.ttl, windowMS: t.window,
+		value: s.putValue(c.blob), space: s.ensurePrefixGroup(o.app, uint8(c.db), c.name), idleMS: t.ttl, windowMS: t.window,
 	})
 }
 

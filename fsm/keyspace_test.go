@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"bytes"
+	"encoding/base64"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -67,6 +68,38 @@ func TestKeyspace_ReplicasAgree(t *testing.T) {
 	a.done(operation("flushall"))
 	if usage := a.m.Applications()[0].Usage; usage.MemoryBytes != 0 || usage.Incidents[0].Kind != session.IncidentEvicted {
 		t.Errorf("want evictions, and no bytes after FLUSHALL: %+v", usage)
+	}
+}
+
+// The compressed size depends on the compression library, and would tell a client about secrets in the value.
+func TestSessionKey_CompressionIsNotObservable(t *testing.T) {
+	t.Parallel()
+	const size = 5000
+	noise := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
+	type observed struct{ total, application, snapshot, afterDelete int64 }
+	observe := func(text string) (o observed) {
+		a := newShop(t, fsm.Options{})
+		a.done(setText(1, strings.Repeat("y", 2*size), "shop/1"))
+		a.done(setText(1, text, "shop/1"))
+		a.wantText(1, text)
+		snapshot := snapshotOf(t, a.m)
+		if !bytes.Contains(snapshot, []byte(text)) {
+			t.Errorf("the snapshot lacks the uncompressed value %.10q", text)
+		}
+		if got, want := restored(t, snapshot, fsm.Options{}).MemoryBytes(), a.m.MemoryBytes(); got != want {
+			t.Errorf("%.10q: got %d bytes after a restore, want %d", text, got, want)
+		}
+		o = observed{a.m.MemoryBytes(), a.m.Applications()[0].Usage.MemoryBytes, int64(len(snapshot)), 0}
+		a.done(operation("del", sessionKey(1)))
+		o.afterDelete = a.m.MemoryBytes()
+		return o
+	}
+	want := observe(string(noise))
+	for _, text := range []string{strings.Repeat("x", size), base64.StdEncoding.EncodeToString(noise)[:size]} {
+		if got := observe(text); got != want {
+			t.Errorf("%.10q: got %+v, want %+v as for random bytes", text, got, want)
+		}
 	}
 }
 

@@ -343,7 +343,7 @@ func (sc *keyScan) scanSessions(fromSeq uint64) (next uint64) {
 		}
 		if slot := sc.s.sessions.order.Find(seq); sc.s.isActive(slot) {
 			r := sc.s.sessions.recs.At(slot)
-			sc.visit(sc.s.redisKeyOf(r), blobValueType(sc.s.arena.Get(sc.s.optionalFieldsOf(r).value)))
+			sc.visit(sc.s.redisKeyOf(r), blobValueType(sc.s.storedValue(r).FirstByte()))
 		}
 	}
 	return 0

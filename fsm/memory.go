@@ -170,7 +170,7 @@ func (o *txOverlay) memoryGrowth() (data, total int64) {
 		case !c.dirty:
 			continue
 		case c.Value != nil && c.isSession:
-			bytes[c.db] += sessionSize(c.blob)
+			bytes[c.db] += sessionSize(len(c.blob))
 		case c.Value != nil:
 			bytes[c.db] += (&kvstore.Item{Name: c.name, Entry: c.Entry}).Size()
 		}

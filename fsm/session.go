@@ -11,8 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// maxSessions is far below what slots and blob references can address.
-const maxSessions = 1 << 26
+// maxSessions is half the number of blobs that a size class of the arena can address.
+const maxSessions = session.MaxSessions
 
 // sessionRec is a session as snapshots see it: plain data, 128 bytes.
 type sessionRec struct {
@@ -182,9 +182,7 @@ func (s *state) removeSession(slot uint32, cause SessionEndCause) {
 	s.countSealKeyUses(s.arena.Get(rec.attributes), -1)
 	s.arena.Free(rec.attributes, s.shared)
 	s.arena.Free(rec.agent, s.shared)
-	if rec.belongsToApplication() {
-		s.arena.Free(s.optionalFieldsOf(&rec).value, s.shared)
-	}
+	s.freeValue(&rec)
 	if rec.flags&sessionRelated != 0 {
 		s.arena.Free(s.optionalFieldsOf(&rec).related, s.shared)
 	}

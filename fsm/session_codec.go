@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/compress"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -34,7 +35,8 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 	if r.belongsToApplication() {
 		in := e.spaces[x.space]
 		m.Value = &fsmpb.StoredValue{
-			Application: e.userName(in.app.user), Database: uint32(in.database), Prefix: in.prefix, Value: e.blob(x.value),
+			Application: e.userName(in.app.user), Database: uint32(in.database), Prefix: in.prefix,
+			Value: compress.Value(e.blob(x.value)).Decode(),
 		}
 	}
 	if r.requiresDeviceBinding() {
@@ -316,8 +318,9 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	rec, x := n.rec, n.extras
 	rec.seq, rec.agent, rec.attributes = seq, s.arena.Put([]byte(n.agent)), s.arena.Put(n.attributes)
 	rec.keyHistory = s.arena.Put(n.history.encode())
-	x.related, x.value, x.device.keys = s.arena.Put(n.related.encode()), s.arena.Put(n.value), s.arena.Put(n.deviceKeys)
+	x.related, x.device.keys = s.arena.Put(n.related.encode()), s.arena.Put(n.deviceKeys)
 	if rec.belongsToApplication() {
+		x.value = s.putValue(n.value)
 		x.space = s.ensurePrefixGroup(s.users.applications[n.space.user], n.space.database, n.space.prefix)
 	}
 	if n.node != "" {

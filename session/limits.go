@@ -38,7 +38,7 @@ const (
 	MaxSessionNumbers    = 10_000              // revoked by one request
 	DefaultPageSize      = 100
 	MaxPageSize          = 1000
-	MaxSessions          = 1 << 26                   // per cluster; also the highest configurable session limit
+	MaxSessions          = 1 << 25                   // per cluster; also the highest configurable session limit
 	MaxSessionsPerOwner  = 10_000                    // the highest limit on one user's or one address's sessions
 	MaxTimeout           = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
 	MinIdleTimeout       = time.Second

@@ -130,7 +130,7 @@ func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *
 		return
 	}
 	r.Sessions++
-	r.MemoryBytes += int64(sessionOverhead + b.value.size()*5/4) // size classes waste up to a half
+	r.MemoryBytes += int64(sessionOverhead + b.value.size()*17/16) // size classes waste up to an eighth
 	switch c.ExtractOwner(profile.ContentFromValue(v)).Kind {
 	case profile.User:
 		r.WithUser++

@@ -5,21 +5,28 @@ import (
 	"slices"
 )
 
-// Ref identifies a blob in an arena: the size class in the upper 5 bits, the index in the lower 27. 0 = no blob, or an
+// Ref identifies a blob in an arena: the size class in the upper 6 bits, the index in the lower 26. 0 = no blob, or an
 // empty one.
 type Ref uint32
 
 const (
-	blobIndexBits = 27
+	blobIndexBits = 26
 	// stores the number of unused bytes in the blob's cell, because the blob's length would not fit in two bytes
 	blobHeader     = 2
 	deferredPage   = 1000
 	deferredEffort = 4096 // maximum number of freed blobs recycled per log entry; bounds the work after a snapshot ends
 )
 
-// blobSizes are the sizes of a blob with its header. Larger blobs have largeClass.
+// blobSizes are the sizes of a blob with its header. From 256 bytes on, a blob wastes at most an eighth of its size.
+// Larger blobs have largeClass.
 var blobSizes = [...]int{
-	16, 24, 32, 48, 64, 96, 128, 192, 256, 384, 512, 768, 1024, 1536, 2048, 3072, 4096, 6144, 8192, 12288, 17408,
+	16, 24, 32, 48, 64, 80, 96, 112, 128, 160, 192, 224, 256,
+	288, 320, 352, 384, 416, 448, 480, 512,
+	576, 640, 704, 768, 832, 896, 960, 1024,
+	1152, 1280, 1408, 1536, 1664, 1792, 1920, 2048,
+	2304, 2560, 2816, 3072, 3328, 3584, 3840, 4096,
+	4608, 5120, 5632, 6144, 6656, 7168, 7680, 8192,
+	9216, 10240, 11264, 12288, 13312, 14336, 15360, 16384, 17408,
 }
 
 // largeClass is the size class of blobs that are allocated individually instead of in slabs. At those sizes Go's
@@ -47,7 +54,7 @@ type Arena struct {
 	classes   [len(blobSizes)]sizeClass
 	large     [][]byte
 	freeLarge []uint32         // indexes of large
-	Bytes     int64            // occupied, headers and slack included
+	Bytes     int64            // occupied, headers and slack included; the caller may add what it accounts beyond that
 	deferred  []*deferredFrees // freed while a snapshot ran, oldest first
 
 	// A running snapshot must not delay the reuse of blobs created after it started. Otherwise a slow backup would retain
@@ -83,15 +90,22 @@ type deferredFrees struct {
 	refs   [deferredPage]Ref
 }
 
-// cellsPerSlab is the number of blobs in a slab, a power of two: slabs of 16 to 272 KiB.
+// cellsPerSlab is the number of blobs in a slab, a power of two. Slabs have 16 to 272 KiB, and fill whole pages of Go's
+// allocator.
 func cellsPerSlab(class int) uint32 {
 	switch size := blobSizes[class]; {
 	case size <= 64:
 		return 1024
-	case size <= 256:
+	case size <= 128:
+		return 512
+	case size <= 512:
 		return 256
 	case size <= 1024:
+		return 128
+	case size <= 2048:
 		return 64
+	case size <= 4096:
+		return 32
 	}
 	return 16
 }

@@ -163,6 +163,23 @@ func TestArena_KeepsBlobsForSnapshots(t *testing.T) {
 	}
 }
 
+func TestArena_SizeClassesWasteLittle(t *testing.T) {
+	t.Parallel()
+	if got := Ref(largeClass << blobIndexBits).class(); got != largeClass {
+		t.Errorf("a Ref of class %d has class %d", largeClass, got)
+	}
+	for length := 256; length <= 16<<10; length++ {
+		if size := int(BlobSize(length)) - blobHeader; size < length || size > length+length/8 {
+			t.Fatalf("a blob of %d bytes has a cell for %d", length, size)
+		}
+	}
+	for class, size := range blobSizes {
+		if slab := size * int(cellsPerSlab(class)); slab%(8<<10) != 0 {
+			t.Errorf("a slab of %d-byte cells has %d bytes, which leaves part of a page unused", size, slab)
+		}
+	}
+}
+
 // Slots are never allocated twice, snapshots are stable, and empty chunks are released.
 func TestRecords_MatchesMap(t *testing.T) {
 	t.Parallel()
