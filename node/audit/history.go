@@ -261,7 +261,8 @@ func (r *reverseLogReader) addLineIfMatchesQuery(text []byte, at int) {
 		return
 	}
 	r.before = lineSortKeyOf(&l)
-	if endsSessions(l) { // this account change may be the cause of session ends that were already collected
+	r.scannedTo = r.before // a later cursor would return the line again
+	if endsSessions(l) {   // this account change may be the cause of session ends that were already collected
 		for i, m := range r.matches {
 			if m.Cause == fsm.CauseUser.String() && m.UserChange == nil && m.User == l.User {
 				r.matches[i].UserChange = &l

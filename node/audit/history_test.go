@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -112,7 +114,7 @@ func TestHistory_MatchesReaderInReverse(t *testing.T) {
 func TestHistory_PagesThroughLongLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	writeLog(t, filepath.Join(dir, "audit.log"), 60<<20)
+	writeLog(t, filepath.Join(dir, "audit.log"), testutil.Count(8, 60)<<20)
 	for _, user := range []string{"first", "last"} {
 		if got := historyDescriptions(t, dir, session.HistoryQuery{User: user, Limit: 10}); len(got) != 1 {
 			t.Errorf("%s: %q", user, got)
@@ -124,6 +126,37 @@ func TestHistory_PagesThroughLongLog(t *testing.T) {
 	if err == nil {
 		t.Error("it went on after the end of its context")
 	}
+}
+
+// slowContext delays each check for cancellation, which a history query makes once per block.
+type slowContext struct {
+	context.Context
+	delay time.Duration
+}
+
+func (c slowContext) Err() error {
+	time.Sleep(c.delay)
+	return c.Context.Err()
+}
+
+// The time budget runs out in the second and last block, whose first line matches.
+func TestHistory_DoesNotRepeatLineAtTimeBudget(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "audit.log")
+	writeLog(t, file, 3<<19)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, q, events := slowContext{t.Context(), 200 * time.Millisecond}, session.HistoryQuery{User: "first", Limit: 9}, 0
+		for more := true; more; more = q.Before != "" {
+			page, err := audit.ReadHistory(ctx, file, q)
+			if err != nil {
+				t.Fatal(err)
+			}
+			events, q.Before = events+len(page.Events), page.Next
+		}
+		if events != 1 {
+			t.Errorf("got %d events, want 1", events)
+		}
+	})
 }
 
 // writeLog writes an audit log that starts with one event of "first" and ends with one of "last".
