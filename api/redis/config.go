@@ -44,6 +44,9 @@ type Config struct {
 	IdleTimeout time.Duration
 	// DrainDelay is how long Shutdown keeps serving, so that load balancers notice first. Default 2 s.
 	DrainDelay time.Duration
+	// SubscriptionLease is how long the cluster still counts the subscribers of a failed node, and how long a node
+	// without a quorum keeps them. It must be equal on all nodes. At least 3 s; default 15 s.
+	SubscriptionLease time.Duration
 
 	// Logger receives warnings and errors. Default slog.Default().
 	Logger *slog.Logger
@@ -57,7 +60,7 @@ func DefaultConfig() Config {
 		MaxConnections: 16384, MaxConnectionsPerNetwork: 4096,
 		MaxCommandBytes: 8 << 20, MaxHeldBytes: 64 << 20,
 		LoginTimeout: 10 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,
-		RequestTimeout: 5 * time.Second, DrainDelay: 2 * time.Second,
+		RequestTimeout: 5 * time.Second, DrainDelay: 2 * time.Second, SubscriptionLease: 15 * time.Second,
 	}
 }
 
@@ -74,6 +77,7 @@ func (c Config) Validate() error {
 		validateSettingAtLeast("request timeout", int64(c.RequestTimeout), 1),
 		validateSettingAtLeast("idle timeout", int64(c.IdleTimeout), 0),
 		validateSettingAtLeast("drain delay", int64(c.DrainDelay), 0),
+		validateSettingAtLeast("subscription lease", int64(c.SubscriptionLease), int64(renewalsPerLease*checkInterval)),
 	)
 	if (c.TLSCertFile == "") != (c.TLSKeyFile == "") {
 		err = errors.Join(err, errors.New("redis protocol: TLS needs both a certificate file and a key file"))

@@ -21,10 +21,9 @@ const checkInterval = time.Second
 func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k session.Keyspace) *keyspaceEventHub {
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &keyspaceEventHub{
-		broker: newPubsubBroker(s, app), registry: newSubscriptionCountReplicator(), waiters: popWaiterQueues{
-			queues: map[blockingPopKey][]*popWaiter{},
-		},
-		stop: cancel,
+		broker: newPubsubBroker(s, app), registry: newSubscriptionCountReplicator(s.config.SubscriptionLease),
+		waiters: popWaiterQueues{queues: map[blockingPopKey][]*popWaiter{}},
+		stop:    cancel,
 	}
 	stopListening := k.Listen(h.handleEvent)
 	s.running.Go(func() {
@@ -70,7 +69,7 @@ func (h *keyspaceEventHub) runPeriodicMaintenance(ctx context.Context, timeout t
 				s.disconnect(closedRevoked)
 			}
 		}
-		if tick%(renewInterval/checkInterval) == 0 {
+		if tick%(h.registry.renewInterval()/checkInterval) == 0 {
 			// make blocked clients retry, so that they detect a revoked key or a lost quorum
 			h.waiters.wakeFirstWaiterOfAllKeys()
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -83,7 +84,11 @@ func TestSubscriber_IsClosedInsteadOfMissingMessages(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := start(t)
+			h := start(t, func(c *redis.Config) {
+				if name == "no quorum" { // the only fault that takes a whole lease to show
+					c.SubscriptionLease = 3 * time.Second
+				}
+			})
 			w := h.open()
 			w.play(`["subscribe" "news" :1]`, "SUBSCRIBE news")
 			fault(h)

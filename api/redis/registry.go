@@ -14,12 +14,11 @@ import (
 )
 
 const (
-	// subscriptionLease is how long the cluster still counts the subscribers of a failed node.
-	subscriptionLease = 15 * time.Second
-	renewInterval     = subscriptionLease / 3
-	// serverRetention is how long a failed node's ID stays in the cluster's set of nodes with subscribers
-	// (keyspace.PubSubServers).
-	serverRetention = 4 * subscriptionLease
+	// renewalsPerLease is how often a node renews its subscriber counts within Config.SubscriptionLease.
+	renewalsPerLease = 3
+	// serverRetentionLeases is for how many leases a failed node's ID stays in the cluster's set of nodes with
+	// subscribers (keyspace.PubSubServers).
+	serverRetentionLeases = 4
 	// maxUpdateBytes bounds one transaction of the registry.
 	maxUpdateBytes = 256 << 10
 )
@@ -34,6 +33,7 @@ type channelOrPattern struct {
 // outcome can be repeated.
 type subscriptionCountReplicator struct {
 	id          string
+	lease       time.Duration
 	keys        [topicKinds]string
 	clusterTime atomic.Int64 // Unix seconds, as last seen
 
@@ -47,10 +47,10 @@ type subscriptionCountReplicator struct {
 	contactAt time.Time // when the cluster last responded to a write
 }
 
-func newSubscriptionCountReplicator() *subscriptionCountReplicator {
+func newSubscriptionCountReplicator(lease time.Duration) *subscriptionCountReplicator {
 	id := rand.Text()
 	return &subscriptionCountReplicator{
-		id: id, keys: [...]string{keyspace.PubSubChannels + id, keyspace.PubSubPatterns + id},
+		id: id, lease: lease, keys: [...]string{keyspace.PubSubChannels + id, keyspace.PubSubPatterns + id},
 		storing: make(chan struct{}, 1),
 		counts:  [topicKinds]map[string]int{{}, {}}, dirty: map[channelOrPattern]bool{},
 	}
@@ -93,10 +93,14 @@ func (r *subscriptionCountReplicator) runTransactionAndUpdateTime(
 // renewLease refreshes the TTL of this node's replicated subscriber counts if that is due, and reports whether they
 // have not yet expired.
 func (r *subscriptionCountReplicator) renewLease(ctx context.Context, k session.Keyspace) bool {
-	if r.timeSinceLeaseRenewal() >= renewInterval {
+	if r.timeSinceLeaseRenewal() >= r.renewInterval() {
 		_ = r.flushCounts(ctx, k) // retried at the next call
 	}
-	return r.timeSinceLeaseRenewal() < subscriptionLease
+	return r.timeSinceLeaseRenewal() < r.lease
+}
+
+func (r *subscriptionCountReplicator) renewInterval() time.Duration {
+	return r.lease / renewalsPerLease
 }
 
 func (r *subscriptionCountReplicator) timeSinceLeaseRenewal() time.Duration {
@@ -115,7 +119,7 @@ func (r *subscriptionCountReplicator) flushCounts(ctx context.Context, k session
 	}
 	for {
 		changes, lengths := r.takePendingCountUpdates()
-		if len(changes) == 0 && r.timeSinceLeaseRenewal() < renewInterval {
+		if len(changes) == 0 && r.timeSinceLeaseRenewal() < r.renewInterval() {
 			return nil
 		}
 		stored, err := r.writeCountUpdates(ctx, k, changes, lengths == [topicKinds]int{})
@@ -180,8 +184,8 @@ func (r *subscriptionCountReplicator) writeCountUpdates(
 }
 
 func (r *subscriptionCountReplicator) leaseRenewalCommands(noSubscriptions bool) []session.Command {
-	now, lease := r.clusterTime.Load(), strconv.FormatInt(subscriptionLease.Milliseconds(), 10)
-	stale := strconv.FormatInt(now-int64(serverRetention.Seconds()), 10)
+	now, lease := r.clusterTime.Load(), strconv.FormatInt(r.lease.Milliseconds(), 10)
+	stale := strconv.FormatInt(now-int64(serverRetentionLeases*r.lease.Seconds()), 10)
 	membership := systemDBCommand("zadd", keyspace.PubSubServers, strconv.FormatInt(now, 10), r.id)
 	if noSubscriptions {
 		membership = systemDBCommand("zrem", keyspace.PubSubServers, r.id)
