@@ -16,6 +16,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testutil.PreferMemoryTempDir()
 	testutil.SetParallel(4)
 	os.Exit(testutil.VerifyNoLeaks(m))
 }

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,11 +25,15 @@ func consistent(t *testing.T, v uint64, nodes ...*node) {
 		}
 		return true
 	})
-	for _, n := range nodes[1:] {
-		if got, want := n.sm.len(), nodes[0].sm.len(); got != want {
-			t.Errorf("node %s has %d values, %s has %d", n.NodeID(), got, nodes[0].NodeID(), want)
+	// A write that was retried can be in the log twice, and a node may have applied only the first.
+	testutil.Eventually(t, "equally many values", func() error {
+		for _, n := range nodes[1:] {
+			if got, want := n.sm.len(), nodes[0].sm.len(); got != want {
+				return fmt.Errorf("node %s has %d values, %s has %d", n.NodeID(), got, nodes[0].NodeID(), want)
+			}
 		}
-	}
+		return nil
+	})
 }
 
 func TestCluster_FullRestart(t *testing.T) {

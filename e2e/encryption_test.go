@@ -40,6 +40,9 @@ func TestEncryption_PlantedSecretsAreFoundNowhere(t *testing.T) {
 	for _, name := range []string{"boltdb", "wal", "local", "redis", "dynamodb"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			if name != "boltdb" && !testutil.Integration {
+				t.Skip("repeats the test for another storage: run it with -tags integration")
+			}
 			x := newTheft(t, name)
 			x.control()
 			keys := filepath.Join(t.TempDir(), "keys")

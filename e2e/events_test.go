@@ -24,7 +24,7 @@ import (
 // drops duplicates.
 func TestEvents_SurviveFailovers(t *testing.T) {
 	t.Parallel()
-	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 3, 10)
+	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 2, 10)
 	announced := &eventRecorder{t: t}
 	receiver := httptest.NewServer(announced)
 	t.Cleanup(receiver.Close)

@@ -27,7 +27,7 @@ func failoverLimit() time.Duration {
 // twice, and the two surviving nodes fail no request.
 func TestFailover_UnderLoad(t *testing.T) {
 	timingTest(t)
-	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 6, 20)
+	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 2, 20)
 	c := startCluster(t, 3, nil)
 	admin := c.admin()
 	service := c.service(admin)
@@ -176,7 +176,7 @@ func TestRestart_AllNodesKilled(t *testing.T) {
 		t,
 		loadOptions{service: service, targets: c.apis(), clients: 32, pause: 10 * time.Millisecond, down: down},
 	)
-	for range 2 {
+	for range testutil.Count(1, 2) {
 		l.await(1000)
 		for i := range c.nodes {
 			down.begin(i)

@@ -103,7 +103,7 @@ func (c *localClient) verify(t *testing.T, l *httpConn, s *localSession) {
 // session returns. HYDRASTORE_E2E_KILLS sets the number of kills.
 func TestLocalStorage_SurvivesKills(t *testing.T) {
 	t.Parallel()
-	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 10, 40)
+	kills := testutil.CountFromEnv(t, "HYDRASTORE_E2E_KILLS", 3, 40)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 1))

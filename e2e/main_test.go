@@ -30,6 +30,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	testutil.PreferMemoryTempDir() // not for the binary: such file systems often forbid execution
 	code := m.Run()
 	os.RemoveAll(buildDir)
 	os.Exit(code)

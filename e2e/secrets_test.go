@@ -434,6 +434,8 @@ func (s *secretScanner) scanOutput(where string, text []byte) {
 func (s *secretScanner) scan(where string, text []byte) {
 	s.searched += len(text)
 	s.foundRoute = s.foundRoute || bytes.Contains(text, []byte(`"route":"/v1/sessions"`))
+	// Preallocated files end in megabytes of zeros. Enough of them stay for a secret that ends in zeros.
+	text = text[:min(len(text), len(bytes.TrimRight(text, "\x00"))+1024)]
 	for what, secret := range s.secrets {
 		for form, value := range encodings(secret) {
 			if bytes.Contains(text, value) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -126,7 +127,7 @@ func restored(t testing.TB, snapshot []byte, o fsm.Options) *fsm.Machine {
 func TestReplay_IsDeterministicFromAnySnapshot(t *testing.T) {
 	t.Parallel()
 	const entries = 120
-	for seed := range uint64(6) {
+	for seed := range uint64(testutil.Count(2, 6)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			whole := newLog(t, fsm.Options{EndsPerEntry: 2, HashSeed: 1})
@@ -225,7 +226,7 @@ func TestAwaited_AffectsOnlyPayload(t *testing.T) {
 // Options.Removed is called for every removed session, whatever the cause, and for no other.
 func TestRemoved_ReportsEveryRemoval(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(10) {
+	for seed := range uint64(testutil.Count(3, 10)) {
 		recorded, causes := map[session.ID]bool{}, map[fsm.SessionEndCause]int{}
 		l, h := newLog(t,
 			fsm.Options{EndsPerEntry: 2, Self: firstNode, Removed: func(id session.ID, cause fsm.SessionEndCause) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -199,7 +200,7 @@ func compareRecorded(t *testing.T, got map[session.ID]bool, m *model) {
 // A history gives the same results and snapshots with and without events, and the same events from any snapshot on.
 func TestEvents_DoNotAffectState(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(5) {
+	for seed := range uint64(testutil.Count(2, 5)) {
 		h := newHistory(2000 + seed)
 		silent, telling := newLog(t, fsm.Options{HashSeed: 1}), newLog(t, fsm.Options{HashSeed: 2, Events: true})
 		replayed := newLog(t, fsm.Options{HashSeed: 3, Events: true})

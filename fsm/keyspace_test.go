@@ -14,6 +14,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -45,7 +46,7 @@ func TestKeyspace_ReplicasAgree(t *testing.T) {
 	a, put := &shop{log: newLog(t, fsm.Options{})}, application("shop", 0)
 	put.Settings.MaxMemoryBytes, put.Settings.Eviction = session.MinQuotaBytes, string(session.EvictVolatileTTL)
 	a.must(putApplication(put))
-	for round := range 60 {
+	for round := range testutil.Count(20, 60) {
 		replica := *a.log
 		replica.m = restored(t, snapshotOf(t, a.m), fsm.Options{HashSeed: g.Uint64(), Events: true})
 		for step := range 50 {
@@ -206,7 +207,7 @@ func TestReportMemory_KeepsTheSmallestNode(t *testing.T) {
 // A replica that counted other bytes after a restore would reject other commands.
 func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range uint64(testutil.Count(3, 20)) {
 		l, h := newLog(t, fsm.Options{}), newHistory(seed)
 		for range 20 {
 			for range 50 {

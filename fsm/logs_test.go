@@ -42,7 +42,7 @@ func TestLogs_AgreeOnOneHistory(t *testing.T) {
 func sameThroughAll(t *testing.T, seed uint64) bool {
 	clock, h := &manualClock{}, newHistory(seed)
 	logs, limit := startLogs(t, clock), 0
-	for step := range 300 {
+	for step := range testutil.Count(100, 300) {
 		clock.passed.Add(max(0, h.advance()))
 		alignLogs(t, logs)
 		c := h.command()

@@ -13,18 +13,14 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-var modelSeeds = flag.Uint64("model.seeds", 25, "how many random histories are compared with the model")
+var modelSeeds = flag.Int("model.seeds", testutil.Count(6, 25), "how many random histories are compared with the model")
 
-// seeds returns how many random histories a test runs. With -short, a few serve as a smoke test.
-func seeds() uint64 {
-	if testing.Short() {
-		return min(*modelSeeds, 5)
-	}
-	return *modelSeeds
-}
+// seeds returns how many random histories a test runs.
+func seeds() uint64 { return uint64(*modelSeeds) }
 
 // respond sets the session payload of a result.
 func (m *model) respond(s *modelSession, r *fsmpb.Result) {

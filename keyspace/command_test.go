@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
 )
@@ -124,7 +125,7 @@ func TestCommands_ChargeForUnboundedWork(t *testing.T) {
 // FuzzCommands runs generated commands, some with an argument from the fuzzer, and checks what the state machine
 // relies on. A replica that restores the command's keys from a snapshot must behave identically.
 func FuzzCommands(f *testing.F) {
-	for seed := range uint64(400) {
+	for seed := range uint64(testutil.Count(100, 400)) {
 		f.Add(seed, "1")
 	}
 	commands := keyspace.Commands()

@@ -180,7 +180,7 @@ func TestChallenge_SurvivesLeaderChanges(t *testing.T) {
 // The same response sent to two nodes concurrently is accepted once.
 func TestChallenge_ConcurrentUseAcceptedOnce(t *testing.T) {
 	t.Parallel()
-	rounds := testutil.Count(200, 1000)
+	rounds := testutil.Count(50, 1000)
 	if electionTimeout > time.Second { // under the race detector
 		rounds = 100
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -183,7 +184,7 @@ func TestKeyFormats_ChangeAppliesToNextLogin(t *testing.T) {
 	c.policy(0, "web", session.PolicyChange{IdleTimeout: ptr(time.Hour)})
 	first := c.trustedLogin(app, 1, "web")
 	formats := session.KeyFormats()
-	for round := range 30 {
+	for round := range testutil.Count(9, 30) {
 		format := formats[round%len(formats)]
 		if _, err := c.nodes[round%3].PatchPolicy(t.Context(), session.Call{Operator: true}, "web",
 			session.PolicyChange{KeyFormat: &format}); err != nil {

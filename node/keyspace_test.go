@@ -22,7 +22,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-var keyspaceFaults = flag.Int("keyspace.faults", 4, "leader failures in TestKeyspace_Linearizable")
+var keyspaceFaults = flag.Int("keyspace.faults", testutil.Count(2, 4), "leader failures in TestKeyspace_Linearizable")
 
 const (
 	addScript    = "local n = (redis.call('get', KEYS[1]) or 0) + ARGV[1] redis.call('set', KEYS[1], n) return n"
@@ -221,7 +221,7 @@ func TestScript_HotCounterDoesNotStarve(t *testing.T) {
 		client(leader, []string{"incr", "add"}[i%2], func(int) bool { return finished.Load() < 2 })
 	}
 	for follower := range 2 {
-		client(leader+1+follower, "add", func(done int) bool { return done < 30 })
+		client(leader+1+follower, "add", func(done int) bool { return done < testutil.Count(10, 30) })
 	}
 	clients.Wait()
 	if n, err := (keyOperation{key: "n", kind: "get"}).run(t.Context(), connect(0)); err != nil || n != total.Load() {

@@ -79,7 +79,8 @@ func sessionModel() porcupine.Model {
 // G2 and G3: random checks, patches and logouts on all nodes are linearizable while leaders are partitioned and healed.
 func TestSessions_Linearizable(t *testing.T) {
 	t.Parallel()
-	const sessions, clients, rounds = 24, 9, 4
+	const sessions, clients = 24, 9
+	rounds := testutil.Count(2, 4)
 	c := startCluster(t, 3, func(_ int, config *node.Config) {
 		p := session.DefaultPolicy()
 		p.Name, p.AttributesWrite = "register", session.WriteByBearer
@@ -140,7 +141,7 @@ func TestSessions_Linearizable(t *testing.T) {
 		})
 	}
 	// A slow machine needs more rounds for the same number of operations.
-	for round := 0; round < rounds || round < 20*rounds && !enough(); round++ {
+	for round := 0; round < rounds || round < 80 && !enough(); round++ {
 		leader := c.leader()
 		c.isolate(leader)
 		testutil.Eventually(t, "another leader", func() error {
@@ -234,7 +235,7 @@ func TestLogout_FinalUnderConcurrentUse(t *testing.T) {
 		config.Policies = append(config.Policies, p)
 	})
 	app := c.service(0)
-	for round := range 20 {
+	for round := range testutil.Count(6, 20) {
 		key := c.trustedLogin(app, round%3, "busy").Key
 		var users sync.WaitGroup
 		stop := make(chan struct{})

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,7 +15,7 @@ func TestPatchPolicy_AppliesOnEveryNode(t *testing.T) {
 	app := c.service(0)
 	c.policy(0, "web", session.PolicyChange{IdleTimeout: ptr(time.Hour), TouchWindow: ptr(time.Duration(0))})
 	active := c.trustedLogin(app, 1, "web")
-	for round := range 30 {
+	for round := range testutil.Count(9, 30) {
 		idle := time.Duration(round+1) * time.Minute
 		if _, err := c.nodes[round%3].PatchPolicy(t.Context(), session.Call{Operator: true}, "web",
 			session.PolicyChange{IdleTimeout: &idle}); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/faircom"
 	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -446,7 +447,7 @@ func TestNetX_WithoutInactivityTimeout(t *testing.T) {
 		},
 	)
 	key := c.authenticate(0)
-	for n := range 300 {
+	for n := range testutil.Count(30, 300) {
 		c.advance(10 * time.Minute)
 		if got := c.rpc(n%3, "setUserPreference", key, tickle("x")); got != true {
 			t.Fatalf("after %d minutes: got %v", 10*(n+1), got)

@@ -436,7 +436,7 @@ func TestThrottle_ReservesSlotsForKnownNetworks(t *testing.T) {
 func TestLogin_RacesWithDisable(t *testing.T) {
 	t.Parallel()
 	const workers = 20
-	tries := testutil.Count(200, 1000)
+	tries := testutil.Count(60, 1000)
 	c := startCluster(t, 3, nil)
 	var work sync.WaitGroup
 	var in, out atomic.Int64

@@ -8,6 +8,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testutil.SetParallel(testutil.Count(16, 8))
+	testutil.SetParallel(8)
 	os.Exit(testutil.VerifyNoLeaks(m))
 }

@@ -192,7 +192,7 @@ func history(r *rand.Rand, entries uint64) (sizes []int, want []logPosition) {
 // order.
 func TestLog_CrashesNeitherRepeatNorLoseLines(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
+	for seed := range uint64(testutil.Count(8, 30)) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(seed, 9))

@@ -27,6 +27,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
+	testutil.PreferMemoryTempDir()
 	redis.SetClientLogger(slog.New(slog.DiscardHandler))
 	// they wait for the disk most of the time, but not under CI's race detector
 	testutil.SetParallel(testutil.Count(16, 8))
@@ -37,8 +38,27 @@ func TestMain(m *testing.M) {
 type starter func(t *testing.T, changes ...func(*node.Config)) servers
 
 // runAll runs all cases, each over its own log.
-func runAll(t *testing.T, start starter) {
-	for _, c := range cases() {
+func runAll(t *testing.T, start starter) { runCases(t, cases(), start) }
+
+// sampleInterval is the distance between the cases of a sample.
+const sampleInterval = 8
+
+// runSample is runAll in an integration run. Otherwise it runs the cases at offset, offset + sampleInterval and so on,
+// because each starts nodes and waits for an election. TestMemory always runs all cases.
+func runSample(t *testing.T, offset int, start starter) {
+	all := cases()
+	var sample []testCase
+	for i, c := range all {
+		if testutil.Integration || i%sampleInterval == offset {
+			sample = append(sample, c)
+		}
+	}
+	t.Logf("running %d of %d cases; -tags integration runs all", len(sample), len(all))
+	runCases(t, sample, start)
+}
+
+func runCases(t *testing.T, cases []testCase, start starter) {
+	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			c.run(newEnv(t, start(t)))
@@ -48,13 +68,13 @@ func runAll(t *testing.T, start starter) {
 
 func TestRaft(t *testing.T) {
 	t.Parallel()
-	runAll(t, raft(1))
+	runSample(t, 1, raft(1))
 }
 
 // TestLocal runs the suite on a single node that opens no port: storage.type local.
 func TestLocal(t *testing.T) {
 	t.Parallel()
-	runAll(t, func(t *testing.T, changes ...func(*node.Config)) servers {
+	runSample(t, 2, func(t *testing.T, changes ...func(*node.Config)) servers {
 		alone := func(c *node.Config) { c.Cluster.Standalone, c.Cluster.Join = true, nil }
 		return raft(1)(t, append(changes, alone)...)
 	})
@@ -62,10 +82,10 @@ func TestLocal(t *testing.T) {
 
 func TestRaft_ThreeNodes(t *testing.T) {
 	if testing.Short() {
-		t.Skip("seventy clusters of three nodes")
+		t.Skip("starts clusters of three nodes: run it without -short")
 	}
 	t.Parallel()
-	runAll(t, raft(3))
+	runSample(t, 0, raft(3))
 }
 
 func TestMemory(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // model is the expected log after a sequence of calls.
@@ -96,7 +97,7 @@ func TestStorage_RandomHistories(t *testing.T) {
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	for _, kind := range kinds {
-		for i := range uint64(4) {
+		for i := range uint64(testutil.Count(1, 4)) {
 			t.Run(fmt.Sprintf("%s, seed %d", kind, seed+i), func(t *testing.T) {
 				t.Parallel()
 				h := &history{T: t, rand: rand.New(rand.NewPCG(seed+i, 0)), cfg: config(t, kind)}

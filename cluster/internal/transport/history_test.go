@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", 16, "how many random histories are tried")
+	histories = flag.Int("histories", testutil.Count(4, 16), "how many random histories are tried")
 	firstSeed = flag.Uint64("seed", rand.Uint64N(1<<32), "of the first random history")
 )
 

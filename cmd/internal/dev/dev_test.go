@@ -17,6 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/dev"
 	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 )
 
 func options(t *testing.T, out io.Writer) dev.Options {
@@ -26,6 +27,7 @@ func options(t *testing.T, out io.Writer) dev.Options {
 		t.Fatal(err)
 	}
 	relaxTimeouts(&base)
+	base.Hashing.Params = nodetest.CheapParams()
 	return dev.Options{Base: base, Out: out, Version: "test", Logger: slog.New(slog.DiscardHandler), Once: true}
 }
 

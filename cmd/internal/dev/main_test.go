@@ -8,6 +8,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testutil.PreferMemoryTempDir()
 	testutil.SetParallel(8)
 	os.Exit(m.Run())
 }

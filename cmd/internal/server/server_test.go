@@ -21,6 +21,7 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
 	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -43,12 +44,17 @@ func newDataDir(t *testing.T) string {
 	return dir
 }
 
+// withCheapHashing lowers the costs of password hashes and of the key that seals attributes.
+func withCheapHashing(c config.Config) config.Config {
+	c.Hashing.Params, c.Sealing.Params = nodetest.CheapParams(), nodetest.CheapParams()
+	return c
+}
+
 func settingsIn(t *testing.T, dir string, more map[string]string) config.Config {
 	t.Helper()
 	flags := map[string]string{
 		"node.data_dir": dir, "node.name": "alone", "api.listen": "127.0.0.1:0", "peer.listen": "127.0.0.1:0",
-		"gossip.listen": "127.0.0.1:0",
-		// password hashing is slow on a busy machine
+		"gossip.listen":   "127.0.0.1:0",
 		"api.drain_delay": "100ms", "limits.request_timeout": "60s",
 	}
 	maps.Copy(flags, more)
@@ -57,7 +63,7 @@ func settingsIn(t *testing.T, dir string, more map[string]string) config.Config 
 		t.Fatal(err)
 	}
 	c.Cluster.GossipKeys = [][]byte{[]byte("the key of tests")} // for tests that start a second node
-	return c
+	return withCheapHashing(c)
 }
 
 // fatal fails the test on a fatal node error.

@@ -38,7 +38,7 @@ func localSettings(t *testing.T, dir string) config.Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return c
+	return withCheapHashing(c)
 }
 
 func startLocal(t *testing.T, c config.Config) *server.Server {
