@@ -159,7 +159,7 @@ func isValidWithoutReflection(c *fsmpb.Command) bool {
 			isWellFormedCaller(k.TouchSession.Caller)
 	case *fsmpb.Command_TouchBatch:
 		return hasKnownFieldsAndValidUTF8(c) && hasKnownFieldsAndValidUTF8(k.TouchBatch) &&
-			allValid(k.TouchBatch.Touches, func(t *fsmpb.Touch) bool { return hasKnownFieldsAndValidUTF8(t) })
+			allValid(k.TouchBatch.Touches, isWellFormedTouch)
 	case *fsmpb.Command_Transact:
 		m := k.Transact
 		return hasKnownFieldsAndValidUTF8(c) && hasKnownFieldsAndValidUTF8(m, m.Application) &&
@@ -167,6 +167,12 @@ func isValidWithoutReflection(c *fsmpb.Command) bool {
 			allValid(m.Transactions, isWellFormedTransaction)
 	}
 	return false
+}
+
+func isWellFormedTouch(t *fsmpb.Touch) bool {
+	u := t.Timestamps
+	return hasKnownFieldsAndValidUTF8(t) && (u == nil || hasKnownFieldsAndValidUTF8(u) &&
+		allValid(u.Changes, func(c *fsmpb.TimestampChange) bool { return hasKnownFieldsAndValidUTF8(c) }))
 }
 
 // hasKnownFieldsAndValidUTF8 reports whether a message has no unknown fields of its own, and the given strings are

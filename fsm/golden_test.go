@@ -358,7 +358,10 @@ func goldenSteps() []goldenStep {
 		}}},
 		{"touch_batch", touchBatch(
 			&fsmpb.Touch{Id: bytesOf(idOf(190)), UsedMs: start + 600_000, Tickle: true},
-			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, TtlMs: 60_000, KeyHash: bytesOf(hashOf(4))})},
+			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, TtlMs: 60_000, KeyHash: bytesOf(hashOf(4))},
+			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, Timestamps: &fsmpb.TimestampUpdate{
+				Field: []byte("at"), Digest: bytesOf(hashOf(5)), Changes: timestampUpdate("at 2", 3, "1").Changes,
+			}})},
 	}
 }
 

@@ -147,6 +147,10 @@ func (h *history) touchBatch() *fsmpb.Command {
 				t.Id = r.ID[:]
 			}
 		}
+		if h.chance(60) { // the values of session keys are single digits
+			old := h.IntN(2)
+			t.Timestamps = timestampUpdate(fmt.Sprint(old+1+h.IntN(2-old)), 0, fmt.Sprint(old))
+		}
 		if h.chance(2) {
 			t.Id = t.Id[1:]
 		}

@@ -24,21 +24,43 @@ type DryRunResult struct {
 	// must go through the log.
 	NeedsLog bool
 	Touches  []SessionTouch
-	Work     int // bytes; see MaxPipelineWork
+	// Rewrite is set if the transaction needs the log only for this change. See DeferRewrite.
+	Rewrite *SessionRewrite
+	Work    int // bytes; see MaxPipelineWork
 }
 
-// SessionTouch is a use of a session that changes nothing but its deadline.
+// SessionRewrite is an unconditional command that replaces the string of a session key, or one field of its hash, by
+// text of the same length. The session keeps its owner and TTL.
+type SessionRewrite struct {
+	Field    string // of a hash
+	Old, New string
+	touch    SessionTouch
+}
+
+// DeferRewrite turns the Rewrite into a touch, so that the transaction no longer needs the log. changes must turn its
+// old text into the new one. It does nothing if they are empty or exceed the bounds of a TimestampUpdate.
+func (d *DryRunResult) DeferRewrite(changes []*fsmpb.TimestampChange) {
+	digest, touch := sha256.Sum256([]byte(d.Rewrite.New)), d.Rewrite.touch
+	touch.Timestamps = &fsmpb.TimestampUpdate{Field: []byte(d.Rewrite.Field), Digest: digest[:], Changes: changes}
+	if validTimestampUpdate(touch.Timestamps) {
+		d.NeedsLog, d.Touches = false, []SessionTouch{touch}
+	}
+}
+
+// SessionTouch is a use of a session that changes nothing but its deadline and the timestamps in its value.
 type SessionTouch struct {
-	Timers SessionRecord // ID, Seq, LastUseMS, LastActivityMS, IdleMS, InactivityMS and WindowMS
-	AtMS   int64
-	key    session.KeyHash
-	ttlMS  int64
+	Timers     SessionRecord // ID, Seq, LastUseMS, LastActivityMS, IdleMS, InactivityMS and WindowMS
+	AtMS       int64
+	Timestamps *fsmpb.TimestampUpdate // nil = the value is unchanged
+	usedMS     int64                  // AtMS, or the recorded use if the command does not renew the TTL
+	key        session.KeyHash
+	ttlMS      int64
 }
 
 // Proto returns the touch for a TouchBatch.
 func (t SessionTouch) Proto() *fsmpb.Touch {
 	id, key := t.Timers.ID, t.key
-	return &fsmpb.Touch{Id: id[:], UsedMs: t.AtMS, TtlMs: t.ttlMS, KeyHash: key[:]}
+	return &fsmpb.Touch{Id: id[:], UsedMs: t.usedMS, TtlMs: t.ttlMS, KeyHash: key[:], Timestamps: t.Timestamps}
 }
 
 // applicationByKey returns the application that a key belongs to, or nil. The caller holds the lock.
@@ -67,36 +89,78 @@ func (m *Machine) DryRun(access LocalRunOptions, tx *fsmpb.Transaction) (out Dry
 	for _, c := range o.cells {
 		switch {
 		case c.suppressed || c.readUpdatesTombstone() || c.endsRequest && c.tombstone != nil ||
-			c.dirty && !o.writeLeavesSessionUnchanged(c):
+			c.dirty && !o.writeKeepsOwnerAndTTL(c):
 			out.NeedsLog = true
-		case c.readExtendsSessionExpiry() || c.dirty && c.ExpireAt == 0:
-			out.Touches = append(out.Touches, o.newSessionTouch(c, o.now))
-		case c.dirty && c.renewed:
-			out.Touches = append(out.Touches, o.newSessionTouch(c, c.ExpireAt-c.session.ttl))
+		case c.dirty && !c.hasStoredValue():
+			if !out.NeedsLog {
+				out.Rewrite = o.newSessionRewrite(c)
+			}
+			out.NeedsLog = true
+		case c.renewsSession():
+			out.Touches = append(out.Touches, o.newSessionTouch(c))
 		}
 	}
 	return out
 }
 
-// writeLeavesSessionUnchanged reports whether a write leaves the value, owner and TTL of a session as they are. TTLs of
-// a minute or more are equal if they differ by less than a second, because libraries derive them from their own clocks.
-func (o *txOverlay) writeLeavesSessionUnchanged(c *txKeyEntry) bool {
+// writeKeepsOwnerAndTTL reports whether a write leaves the owner and TTL of a session as they are. TTLs of a minute or
+// more are equal if they differ by less than a second, because libraries derive them from their own clocks.
+func (o *txOverlay) writeKeepsOwnerAndTTL(c *txKeyEntry) bool {
 	old := c.session
 	if !c.keepsExistingSession() || c.continues != old || (c.ExpireAt == 0) != (old.ttl == 0) || o.isWatched(c) {
 		return false
 	}
-	if d := c.ExpireAt - o.now - old.ttl; c.renewed && old.ttl != 0 && d != 0 && (old.ttl < 60_000 || max(d, -d) >= 1000) {
-		return false
-	}
+	d := c.ExpireAt - o.now - old.ttl
+	return !c.renewed || old.ttl == 0 || d == 0 || old.ttl >= 60_000 && max(d, -d) < 1000
+}
+
+// hasStoredValue reports whether a session key has the value that it had before the transaction.
+func (c *txKeyEntry) hasStoredValue() bool {
+	old := c.session
 	if s, ok := c.Value.(keyspace.String); ok {
 		return old.value == keyspace.Value(s)
 	}
 	return c.Value.Size() == old.value.Size() && slices.Equal(encodeValue(c.Value), encodeValue(old.value))
 }
 
-func (o *txOverlay) newSessionTouch(c *txKeyEntry, at int64) SessionTouch {
+// renewsSession reports whether the transaction restarts the timer of a session key.
+func (c *txKeyEntry) renewsSession() bool {
+	return c.readExtendsSessionExpiry() || c.dirty && (c.ExpireAt == 0 || c.renewed)
+}
+
+// maxRewriteBytes bounds the value of a SessionRewrite, so that a TouchBatch processes no more than a transaction.
+const maxRewriteBytes = maxWorkBytes / MaxBatchTouches
+
+// newSessionRewrite returns nil unless the whole transaction is a SessionRewrite of c.
+func (o *txOverlay) newSessionRewrite(c *txKeyEntry) *SessionRewrite {
+	if len(o.tx.Operations) != 1 || len(o.tx.Watches) > 0 || len(o.cells) != 1 || o.op.InScript || o.command == nil ||
+		o.command.Unconditional == nil || !o.command.Unconditional(o.args) ||
+		c.Value.Type() != c.session.value.Type() || c.Value.Size() > maxRewriteBytes {
+		return nil
+	}
+	var field string
+	if c.Value.Type() == keyspace.TypeHash {
+		if len(o.args) != 3 { // key, field and value
+			return nil
+		}
+		field = o.args[1]
+	}
+	before, after := stringOrField(c.session.value, field), stringOrField(c.Value, field)
+	if len(before) != len(after) {
+		return nil
+	}
+	return &SessionRewrite{Field: field, Old: before, New: after, touch: o.newSessionTouch(c)}
+}
+
+func (o *txOverlay) newSessionTouch(c *txKeyEntry) SessionTouch {
 	s, r := o.s, o.s.sessions.recs.At(c.session.slot)
-	return SessionTouch{AtMS: at, key: r.key, ttlMS: c.session.ttl, Timers: SessionRecord{
+	at, used := o.now, o.now
+	if !c.renewsSession() {
+		used = r.lastUseMS
+	} else if c.ExpireAt != 0 && !c.readExtendsSessionExpiry() {
+		at, used = c.ExpireAt-c.session.ttl, c.ExpireAt-c.session.ttl
+	}
+	return SessionTouch{AtMS: at, usedMS: used, key: r.key, ttlMS: c.session.ttl, Timers: SessionRecord{
 		ID: r.id, Seq: r.seq, LastUseMS: r.lastUseMS, LastActivityMS: r.lastUseMS,
 		IdleMS: s.idleTimeoutMS(r), InactivityMS: s.inactivityTimeoutMS(r), WindowMS: s.touchWindowMS(r),
 	}}

@@ -908,5 +908,11 @@ func (m *model) touchBatch(c *fsmpb.TouchBatch, r *fsmpb.Result) {
 		if s != nil && m.alive(s) && (s.value == nil || s.own == nil && t.TtlMs == 0 || s.own != nil && *s.own == t.TtlMs) {
 			s.advance(min(t.UsedMs, m.clock), t.Tickle && s.value == nil)
 		}
+		if s != nil && m.alive(s) && s.value != nil && t.Timestamps != nil { // whose one change is the whole value
+			c := t.Timestamps.Changes[0]
+			if text := s.value.text; len(text) == len(c.New) && string(c.Old) <= text && text <= string(c.New) {
+				s.value.text = string(c.New)
+			}
+		}
 	}
 }

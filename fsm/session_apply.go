@@ -1,11 +1,14 @@
 package fsm
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -182,7 +185,7 @@ func (s *state) setSessionIdleTimeout(slot uint32, idle time.Duration) {
 	s.scheduleExpiry(slot)
 }
 
-// MaxBatchTouches bounds the touches of a TouchBatch, which holds the state's lock and has at most 40 KiB. It is part
+// MaxBatchTouches bounds the touches of a TouchBatch, which holds the state's lock and has at most 176 KiB. It is part
 // of the log format.
 const MaxBatchTouches = 512
 
@@ -191,9 +194,19 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 		return errMalformedCommand()
 	}
 	for _, t := range c.Touches {
-		if slot := s.findTouched(t); slot != 0 {
-			isTickle := t.Tickle && !s.sessions.recs.At(slot).belongsToApplication() // session keys store no separate activity
-			s.advanceTimers(slot, isTickle, min(t.UsedMs, s.clock))                  // the node has checked NoTickle
+		slot := s.findTouched(t)
+		if slot == 0 {
+			continue
+		}
+		switch r := s.sessions.recs.At(slot); {
+		case !r.belongsToApplication():
+			s.advanceTimers(slot, t.Tickle, min(t.UsedMs, s.clock)) // the node has checked NoTickle
+			continue
+		case s.optionalFieldsOf(r).idleMS == t.TtlMs:
+			s.advanceTimers(slot, false, min(t.UsedMs, s.clock)) // session keys store no separate activity
+		}
+		if t.Timestamps != nil {
+			s.updateTimestamps(slot, t.Timestamps)
 		}
 	}
 	return nil
@@ -201,10 +214,11 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 
 func validTouch(t *fsmpb.Touch) bool {
 	_, isHash := parseKeyHash(t.KeyHash)
-	return len(t.Id) == session.IDBytes && t.UsedMs > 0 && (isHash || len(t.KeyHash) == 0)
+	return len(t.Id) == session.IDBytes && t.UsedMs > 0 && (isHash || len(t.KeyHash) == 0) &&
+		(t.Timestamps == nil || validTimestampUpdate(t.Timestamps))
 }
 
-// findTouched returns the active session whose timer a touch renewed, or 0 if that timer no longer exists.
+// findTouched returns the active session that a touch names or that has inherited its timer, or 0.
 func (s *state) findTouched(t *fsmpb.Touch) uint32 {
 	slot := s.findByID(session.ID(t.Id))
 	if hash, ok := parseKeyHash(t.KeyHash); slot == 0 && ok {
@@ -215,13 +229,77 @@ func (s *state) findTouched(t *fsmpb.Touch) uint32 {
 	if slot == 0 || !s.isActive(slot) {
 		return 0
 	}
-	if r := s.sessions.recs.At(slot); r.belongsToApplication() && s.optionalFieldsOf(r).idleMS != t.TtlMs {
-		return 0
-	}
 	return slot
 }
 
 // inheritedTimer reports whether a session key still runs on the TTL of the session that it replaced.
 func (r *sessionRec) inheritedTimer() bool {
 	return r.belongsToApplication() && r.lastUseMS < r.createdMS
+}
+
+// Bounds of a TimestampUpdate. They are part of the log format.
+const (
+	maxTimestampChanges    = 2
+	maxTimestampBytes      = 32
+	maxTimestampFieldBytes = 64
+)
+
+func validTimestampUpdate(u *fsmpb.TimestampUpdate) bool {
+	return len(u.Field) <= maxTimestampFieldBytes && len(u.Digest) == sha256.Size &&
+		len(u.Changes) > 0 && len(u.Changes) <= maxTimestampChanges &&
+		allValid(u.Changes, func(c *fsmpb.TimestampChange) bool {
+			return len(c.New) <= maxTimestampBytes && len(c.Old) == len(c.New) && bytes.Compare(c.Old, c.New) < 0
+		})
+}
+
+// updateTimestamps applies u to the session key in slot. It emits no notification and aborts no watching transaction,
+// because the save was acknowledged before any WATCH that is in effect.
+func (s *state) updateTimestamps(slot uint32, u *fsmpb.TimestampUpdate) {
+	r := s.sessions.recs.At(slot)
+	o := s.newOverlay(s.applicationOf(r), s.clock, 0)
+	o.tx = &fsmpb.Transaction{}
+	c := o.loadKey(s.redisKeyOf(r))
+	text, ok := advanceTimestamps(stringOrField(c.Value, string(u.Field)), u)
+	if !ok {
+		return
+	}
+	if hash, isHash := c.Value.(keyspace.Hash); isHash {
+		c.Value = hash.With(string(u.Field), text)
+	} else {
+		c.Value = keyspace.String(text)
+	}
+	if o.validateSession(c) != nil {
+		return
+	}
+	r = s.mutableSession(slot)
+	s.removeFromPrefixGroup(r)
+	o.setSessionValueAndTTL(r, c, c.session.sessionTTL)
+	s.addToPrefixGroup(r)
+}
+
+// stringOrField returns a string value or a field of a hash, and "" for other types and missing fields.
+func stringOrField(v keyspace.Value, field string) string {
+	if hash, ok := v.(keyspace.Hash); ok {
+		text, _ := hash.Get(field)
+		return text
+	}
+	text, _ := v.(keyspace.String)
+	return string(text)
+}
+
+// advanceTimestamps returns the text that u saved. ok is false if another write has changed other bytes of stored, or
+// has set a timestamp back or further ahead.
+func advanceTimestamps(stored string, u *fsmpb.TimestampUpdate) (saved string, ok bool) {
+	text := []byte(stored)
+	for _, c := range u.Changes {
+		if uint64(c.Offset)+uint64(len(c.New)) > uint64(len(text)) {
+			return "", false
+		}
+		timestamp := text[c.Offset:][:len(c.New)]
+		if bytes.Compare(timestamp, c.Old) < 0 || bytes.Compare(timestamp, c.New) > 0 {
+			return "", false
+		}
+		copy(timestamp, c.New)
+	}
+	return string(text), sha256.Sum256(text) == [sha256.Size]byte(u.Digest)
 }

@@ -2,8 +2,10 @@ package fsm_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -194,6 +196,18 @@ func touchAt(n int, usedMS int64) *fsmpb.Touch {
 	return &fsmpb.Touch{Id: bytesOf(idOf(n)), UsedMs: usedMS}
 }
 
+// timestampUpdate returns the update that saves the text by replacing old at an offset.
+func timestampUpdate(saved string, offset int, old string) *fsmpb.TimestampUpdate {
+	digest := sha256.Sum256([]byte(saved))
+	return &fsmpb.TimestampUpdate{Digest: digest[:], Changes: []*fsmpb.TimestampChange{
+		{Offset: uint32(offset), Old: []byte(old), New: []byte(saved[offset:][:len(old)])},
+	}}
+}
+
+func touchWith(u *fsmpb.TimestampUpdate) *fsmpb.Touch {
+	return &fsmpb.Touch{Id: bytesOf(idOf(1)), UsedMs: start, Timestamps: u}
+}
+
 func TestTouchBatch_AdvancesActiveSessionsOnly(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
@@ -245,6 +259,10 @@ func TestTouchBatch_RejectsMalformedBatchAsAWhole(t *testing.T) {
 		{{Id: []byte("short"), UsedMs: start}},
 		{touchAt(1, 0)},
 		{{Id: valid.Id, UsedMs: start, KeyHash: []byte("short")}},
+		{touchWith(&fsmpb.TimestampUpdate{Digest: make([]byte, sha256.Size)})},
+		{touchWith(&fsmpb.TimestampUpdate{Changes: timestampUpdate("2", 0, "1").Changes})},
+		{touchWith(timestampUpdate("1", 0, "2"))},
+		{touchWith(timestampUpdate(strings.Repeat("2", 33), 0, strings.Repeat("1", 33)))},
 		slices.Repeat([]*fsmpb.Touch{valid}, fsm.MaxBatchTouches),
 	} {
 		l.wantCode(touchBatch(append([]*fsmpb.Touch{valid}, rest...)...), session.CodeInvalid)
@@ -262,6 +280,39 @@ func TestTouchBatch_HasBoundedSize(t *testing.T) {
 	}
 	if size := touchBatch(slices.Repeat([]*fsmpb.Touch{largest}, fsm.MaxBatchTouches)...).SizeVT(); size > 40<<10 {
 		t.Errorf("a full batch has %d bytes", size)
+	}
+	u := timestampUpdate(strings.Repeat("2", 64<<10), 32<<10, strings.Repeat("1", 32))
+	u.Field, u.Changes, largest.Timestamps = make([]byte, 64), slices.Repeat(u.Changes, 2), u
+	if size := touchBatch(slices.Repeat([]*fsmpb.Touch{largest}, fsm.MaxBatchTouches)...).SizeVT(); size > 176<<10 {
+		t.Errorf("a full batch with timestamps has %d bytes", size)
+	}
+}
+
+// The save of "cart 5" over "cart 3" reaches the log twice, after another write.
+func TestTouchBatch_UpdatesTimestampOfOtherwiseUnchangedValue(t *testing.T) {
+	t.Parallel()
+	for stored, want := range map[string]string{
+		"cart 3": "cart 5", "cart 4": "cart 5", "cart 2": "cart 2", "cart 6": "cart 6", "card 3": "card 3",
+		"cart": "cart", "cart 33": "cart 33",
+	} {
+		a := newShop(t, fsm.Options{})
+		a.done(setText(1, "cart 3", "shop/ann"))
+		d := a.dryRun(setText(1, "cart 5", "shop/ann"))
+		if d.DeferRewrite(timestampUpdate("cart 5", 5, "3").Changes); d.NeedsLog {
+			t.Fatal("the save needs the log")
+		}
+		a.done(setText(1, stored, "shop/ann"))
+		a.must(touchBatch(d.Touches[0].Proto(), d.Touches[0].Proto()))
+		a.wantText(1, want)
+	}
+}
+
+func TestDryRun_LargeValueIsNoRewrite(t *testing.T) {
+	t.Parallel()
+	a, padding := newShop(t, fsm.Options{}), strings.Repeat("x", 64<<10)
+	a.done(setText(1, padding+"3", "shop/ann"))
+	if d := a.dryRun(setText(1, padding+"5", "shop/ann")); d.Err != nil || !d.NeedsLog || d.Rewrite != nil {
+		t.Errorf("error %v, needs the log: %v, is a rewrite: %v", d.Err, d.NeedsLog, d.Rewrite != nil)
 	}
 }
 

@@ -79,6 +79,9 @@ func (h Hash) valueReplyAt(i int) Reply { return entryValue(h.fields.entries.at(
 func entryName[V any](e dictEntry[V]) Reply { return Bulk(e.name) }
 func entryValue(e dictEntry[string]) Reply  { return Bulk(e.value) }
 
+// With returns a copy of the hash in which the field has the value.
+func (h Hash) With(field, value string) Hash { return h.put(field, value) }
+
 // put sets alternating fields and values.
 func (h Hash) put(pairs ...string) Hash {
 	for pair := range slices.Chunk(pairs, 2) {

@@ -17,7 +17,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hydrastore/hydrastore/internal/profile/payload"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -111,9 +110,6 @@ func parse(source string) (*Profile, error) {
 	}
 	var err error
 	if p.keys, err = parseAll(slices.Concat(f.Keys, f.AmbiguousKeys), parsePattern); err != nil {
-		return nil, err
-	}
-	if _, err = parseAll(f.Timestamps, payload.ParsePath); err != nil {
 		return nil, err
 	}
 	p.distinctive = slices.DeleteFunc(slices.Clone(p.keys[:len(f.Keys)]),

@@ -19,7 +19,7 @@ type sessionParsingRules struct {
 	profile            *Profile
 	encoding           payload.DecoderChains
 	nested             []payload.Path // paths to members that are themselves serialized; the last step holds the encoding
-	user               []payload.Path
+	user, timestamps   []payload.Path
 	markers, loggedOut []fieldPathCondition
 	filter             *payload.MemberFilter
 }
@@ -44,12 +44,15 @@ func newSessionParsingRules(p *Profile, userPaths []string) (r *sessionParsingRu
 	if r.user, err = parseAll(userPaths, r.parsePath); err != nil {
 		return nil, err
 	}
+	if r.timestamps, err = parseAll(p.file.Timestamps, r.parsePath); err != nil {
+		return nil, err
+	}
 	conditions, err := parseAll(slices.Concat(p.file.Markers, p.file.LoggedOut), r.parseCondition)
 	if err != nil {
 		return nil, err
 	}
 	r.markers, r.loggedOut = conditions[:len(p.file.Markers)], conditions[len(p.file.Markers):]
-	paths := append([]payload.Path{idFields}, r.user...)
+	paths := slices.Concat([]payload.Path{idFields}, r.user, r.timestamps)
 	for _, c := range conditions {
 		paths = append(paths, c.path)
 	}

@@ -145,7 +145,7 @@ func (k *authenticatedApp) runUnconfirmed(batch []*fsmpb.Transaction) (outcomes 
 			return outcomes, stepConfirm
 		}
 		hasOwnWrites := s.log.AppliedIndex() >= s.lastWrite.Load() // before the state is read
-		d := s.fsm.DryRun(k.fsmKeyspaceAccess(s.log.NowMS()), tx)
+		d := k.dryRun(tx, s.log.NowMS())
 		switch {
 		case s.needsReplication(d):
 			return outcomes, stepSubmit
@@ -173,7 +173,7 @@ func mayWrite(tx *fsmpb.Transaction) bool {
 func (k *authenticatedApp) runLocally(batch []*fsmpb.Transaction, nowMS int64) (outcomes []fsm.TxOutcome, done bool) {
 	s, work := k.service, 0
 	for _, tx := range batch {
-		d := s.fsm.DryRun(k.fsmKeyspaceAccess(nowMS), tx)
+		d := k.dryRun(tx, nowMS)
 		if s.needsReplication(d) || !s.queueTouches(d) {
 			return outcomes, false
 		}

@@ -11,7 +11,30 @@ import (
 )
 
 func touchMode(t fsm.SessionTouch) core.TouchMode {
+	if t.Timestamps != nil {
+		return core.RequiredTimestampMode(t.Timers, t.AtMS)
+	}
 	return core.RequiredTouchMode(t.Timers, t.AtMS, false)
+}
+
+// dryRun runs a transaction on this node's state. A save that only advances the profile's timestamps becomes a touch.
+func (k *authenticatedApp) dryRun(tx *fsmpb.Transaction, nowMS int64) fsm.DryRunResult {
+	d := k.service.fsm.DryRun(k.fsmKeyspaceAccess(nowMS), tx)
+	if d.Rewrite == nil {
+		return d
+	}
+	e, err := k.newEncoder(nil)
+	if err != nil {
+		return d // the log reports it
+	}
+	var changes []*fsmpb.TimestampChange
+	for _, c := range e.TimestampChanges(d.Rewrite.Field, d.Rewrite.Old, d.Rewrite.New) {
+		changes = append(changes, &fsmpb.TimestampChange{Offset: uint32(c.Offset), Old: []byte(c.Old), New: []byte(c.New)})
+	}
+	if changes != nil {
+		d.DeferRewrite(changes)
+	}
+	return d
 }
 
 // needsReplication reports whether a transaction changes data or has a synchronous touch.
@@ -38,7 +61,7 @@ func (s *Service) queueTouches(d fsm.DryRunResult) bool {
 	return true
 }
 
-// isPureTouch reports whether a transaction that does not need the log renews one session key and returns no data.
+// isPureTouch reports whether a transaction that does not need the log touches one session key and returns no data.
 func isPureTouch(tx *fsmpb.Transaction, d fsm.DryRunResult) bool {
 	if len(tx.Operations) != 1 || len(tx.Watches) > 0 || len(d.Touches) != 1 {
 		return false
@@ -48,6 +71,8 @@ func isPureTouch(tx *fsmpb.Transaction, d fsm.DryRunResult) bool {
 		return true
 	case "set", "setex", "psetex":
 		return d.Replies[0].Kind == keyspace.OK().Kind // not with the option GET
+	case "hset", "hmset":
+		return true
 	}
 	return false
 }

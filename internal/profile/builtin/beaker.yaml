@@ -8,4 +8,3 @@ saves_once_per_read: true
 caveats:
   - A login reuses the session id, so a revoked user stays logged out until the cookie changes; call regenerate_id at
     login.
-timestamps: [_accessed_time]

@@ -6,4 +6,3 @@ nested: {data: [json]}
 markers: [data, expiry]
 user: [data.passport, data.passport.user]
 fresh_ids: true
-timestamps: [expiry]

@@ -6,4 +6,3 @@ nested: {vars: [php, igbinary, php-session]}
 markers: [ip, vars]
 user: [vars.user_id]
 own_connection: true
-timestamps: [changed]

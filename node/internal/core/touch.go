@@ -56,6 +56,16 @@ func RequiredTouchMode(r fsm.SessionRecord, nowMS int64, tickle bool) TouchMode 
 	}
 }
 
+// RequiredTimestampMode returns how a save at leader time nowMS must be recorded if it only advances timestamps in the
+// value of a session key. It is never TouchNone: frameworks compute their own expiry from them, without a window.
+func RequiredTimestampMode(r fsm.SessionRecord, nowMS int64) TouchMode {
+	if nowMS == 0 || r.WindowMS == 0 || runsOut(r.IdleMS, nowMS-r.LastUseMS) ||
+		runsOut(r.InactivityMS, nowMS-r.LastActivityMS) {
+		return TouchSync
+	}
+	return TouchAsync
+}
+
 // runsOut reports whether too little of a timeout (0 = none) remains to acknowledge a touch before it is written.
 func runsOut(timeoutMS, elapsedMS int64) bool {
 	return timeoutMS != 0 && timeoutMS-elapsedMS <= max(timeoutMS/2, minTouchMargin.Milliseconds())
