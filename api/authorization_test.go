@@ -241,6 +241,7 @@ func TestOperator_NeedsNoKey(t *testing.T) {
 func TestCookie(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
+	h.user = h.siteKey("ada")
 	cookie := "__Host-sid=" + h.user.Reveal()
 	same := map[string]string{"Sec-Fetch-Site": "same-origin"}
 	tests := []struct {
@@ -306,7 +307,7 @@ func TestCookie(t *testing.T) {
 			"POST",
 			"/v1/session/touch",
 			cookie,
-			map[string]string{"Host": "localhost:8700", "Origin": "http://localhost:8700"},
+			map[string]string{"Host": "localhost:8700", "Origin": "http://localhost:8700", "X-Forwarded-Host": "example.com"},
 			200,
 			"",
 		},
@@ -403,6 +404,7 @@ func TestCookie_SetAndCleared(t *testing.T) {
 func TestCookie_KeptWhenCreatingAPIKey(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
+	h.user = h.siteKey("ada")
 	headers := map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal(), "Sec-Fetch-Site": "same-origin"}
 	h.do(request{method: "PATCH", target: "/v1/policies/default", body: `{"allow_permanent":true}`, key: h.admin})
 	r := h.do(

@@ -128,3 +128,22 @@ type discard struct{ header http.Header }
 func (d *discard) Header() http.Header         { return d.header }
 func (d *discard) Write(p []byte) (int, error) { return len(p), nil }
 func (d *discard) WriteHeader(int)             {}
+
+// BenchmarkForwardAuth measures a check of a browser's cookie by the real service, without the network and Raft.
+func BenchmarkForwardAuth(b *testing.B) {
+	h := newFixture(b, func(c *api.Config) { c.CookieName, c.Logger = "sid", slog.New(slog.DiscardHandler) })
+	login := h.do(request{
+		method: "POST", target: "/v1/sessions", body: `{"user":"ada","password":"` + password + `"}`,
+		headers: map[string]string{"Sec-Fetch-Site": "same-origin"},
+	})
+	r := httptest.NewRequest("GET", "/v1/forward-auth", nil)
+	r.AddCookie(login.Cookies()[0])
+	r.Header.Set("X-Forwarded-Host", "example.com")
+	b.ReportAllocs()
+	for b.Loop() {
+		w := httptest.NewRecorder()
+		if h.server.Handler(false).ServeHTTP(w, r); w.Code != http.StatusNoContent {
+			b.Fatalf("got %d", w.Code)
+		}
+	}
+}

@@ -78,8 +78,11 @@ type Config struct {
 	// Default 2 s.
 	DrainDelay time.Duration
 
-	// Protocols are served in addition to REST, on the public listener only. Default: none.
+	// Protocols are served in addition to REST, but not on the operator socket. Default: none.
 	Protocols []protocol.Protocol
+	// AdminListener moves the console and the requests that need session.AdminScopes from the public listener to that of
+	// Server.ServeAdmin. Default false.
+	AdminListener bool
 
 	// RedisPort is this node's Redis protocol port, for the Redis URLs that the API returns to applications. RedisTLS
 	// specifies that the port uses TLS. OperatorHost is the host name in those URLs if the request came over the operator

@@ -9,7 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 )
 
-// maxOperatorConnections limits open connections on the operator socket. It equals the Go client's pool size.
+// maxOperatorConnections limits open connections on the operator socket, and on the admin listener. It equals
+// the Go client's pool size.
 const maxOperatorConnections = 256
 
 // trackConnState tells the connection limiter which connections are idle. net/http reports a connection as active once

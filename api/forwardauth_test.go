@@ -24,9 +24,11 @@ const forwardAuth = "/v1/forward-auth"
 
 func newForwardAuthFixture(t *testing.T) *fixture {
 	t.Helper()
-	return newFixture(t, func(c *api.Config) {
+	h := newFixture(t, func(c *api.Config) {
 		c.CookieName, c.TrustedProxies = "sid", []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
 	})
+	h.user = h.siteKey("ada")
+	return h
 }
 
 // forward sends a request as a proxy does and expects an empty body.
@@ -42,9 +44,10 @@ func (h *fixture) forward(method, query string, headers map[string]string) *http
 func TestForwardAuth_FindsKey(t *testing.T) {
 	t.Parallel()
 	h := newForwardAuthFixture(t)
-	cookie, bearer := "__Host-sid="+h.user.Reveal(), "Bearer "+h.admin.Reveal()
+	cookie, bearer := "__Host-sid="+h.user.Reveal(), "Bearer "+h.siteKey("root").Reveal()
 	anonymous := read[sessionResponse](t, h.do(request{
-		method: "POST", target: "/v1/sessions", body: `{"anonymous":true}`, key: h.trusted}), http.StatusCreated).Key
+		method: "POST", target: "/v1/sessions", body: `{"anonymous":true,"site":"example.com"}`,
+		key: h.trusted}), http.StatusCreated).Key
 	tests := []struct {
 		name    string
 		headers map[string]string
@@ -54,13 +57,20 @@ func TestForwardAuth_FindsKey(t *testing.T) {
 		{"cookie", map[string]string{"Cookie": "theme=dark; " + cookie}, "ada"},
 		{"cookie in a request of another page", map[string]string{"Cookie": cookie, "Sec-Fetch-Site": "cross-site"}, "ada"},
 		{"key", map[string]string{"Authorization": bearer}, "root"},
-		{"both", map[string]string{"Authorization": bearer, "Cookie": cookie}, "root"},
+		{"both", map[string]string{"Authorization": bearer, "Cookie": cookie}, "ada"},
+		{"key and an ended cookie", map[string]string{
+			"Authorization": bearer, "Cookie": "__Host-sid=" + unknownKey(t).Reveal(),
+		}, "root"},
 		{"the site's password", map[string]string{"Authorization": "Basic YTpi", "Cookie": cookie}, "ada"},
 		{"the site's token", map[string]string{"Authorization": "Bearer a.b.c", "Cookie": cookie}, "ada"},
 		{"the site's token in the format of a key",
 			map[string]string{"Authorization": "Bearer " + strings.Repeat("a1", 16), "Cookie": cookie}, "ada"},
 		{"the site's password alone", map[string]string{"Authorization": "Basic YTpi"}, ""},
-		{"an ended key", map[string]string{"Authorization": "Bearer " + unknownKey(t).Reveal(), "Cookie": cookie}, ""},
+		{"an ended key", map[string]string{"Authorization": "Bearer " + unknownKey(t).Reveal(), "Cookie": cookie}, "ada"},
+		{"another host", map[string]string{"Cookie": cookie, "Host": "other.example"}, ""},
+		{"another forwarded host", map[string]string{"Cookie": cookie, "X-Forwarded-Host": "example.com, other.example"}, ""},
+		{"forwarded host",
+			map[string]string{"Cookie": cookie, "Host": "node", "X-Forwarded-Host": "EXAMPLE.com:8443"}, "ada"},
 		{"two cookies", map[string]string{"Cookie": cookie + "; " + cookie}, ""},
 		{"an anonymous session", map[string]string{"Authorization": "Bearer " + anonymous}, ""},
 		{"another's key", map[string]string{"Cookie": cookie, "Hydrastore-Session": h.admin.Reveal()}, "ada"},
@@ -87,7 +97,8 @@ func TestForwardAuth_UserHeaders(t *testing.T) {
 		"ann@example.com": "ann@example.com", "ann smith": "ann%20smith", "a,b;c%d": "a%2Cb%3Bc%25d",
 		"łukasz": "%C5%82ukasz", "山田": "%E5%B1%B1%E7%94%B0",
 	} {
-		key := h.service.AddUser(t, name, password, session.RoleService, session.RoleUser)
+		h.service.AddUser(t, name, password, session.RoleService, session.RoleUser)
+		key := h.siteKey(name)
 		r := h.forward("GET", "", map[string]string{"Authorization": "Bearer " + key.Reveal()})
 		if got := r.Header.Get("Remote-User"); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
@@ -212,7 +223,7 @@ func TestForwardAuth_DoesNotWaitForBody(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: site\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n",
+		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: example.com\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n",
 			forwardAuth, h.user.Reveal(), announced)
 		if err := conn.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
 			t.Fatal(err)
@@ -301,7 +312,7 @@ func TestForwardAuth_PathPrefix(t *testing.T) {
 	if got := r.Header.Get("Location"); r.StatusCode != http.StatusFound || got != want {
 		t.Errorf("without a session: got %d to %q", r.StatusCode, got)
 	}
-	r = check("POST", "/a?role=admin&b", "Cookie", "__Host-sid="+h.user.Reveal())
+	r = check("POST", "/a?role=admin&b", "Cookie", "__Host-sid="+h.siteKey("ada").Reveal())
 	if got := r.Header.Get("Remote-User"); r.StatusCode != http.StatusOK || got != "ada" {
 		t.Errorf("with a session: got %d for %q", r.StatusCode, got)
 	}

@@ -19,7 +19,9 @@ func (h *fixture) patchAda(key session.Key, body string, want int) {
 func TestGroups_FollowAccount(t *testing.T) {
 	t.Parallel()
 	h := newForwardAuthFixture(t)
-	delegated, err := h.service.Delegate(t.Context(), session.Call{Key: h.user}, session.DelegationRequest{Label: "job"})
+	delegated, err := h.service.Delegate(t.Context(),
+		session.Call{Key: h.user, Audience: session.SiteAudience("example.com")},
+		session.DelegationRequest{Label: "job"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +59,7 @@ func TestGroups_FollowAccount(t *testing.T) {
 
 func TestGroups_OnlyAdminsAssignThem(t *testing.T) {
 	t.Parallel()
-	h := newForwardAuthFixture(t)
+	h := newFixture(t)
 	h.patchAda(h.admin, `{"groups":["admin"]}`, http.StatusOK)
 	const ownPassword = `"password":"another long password","current_password":"` + password + `"`
 	for _, change := range []string{`"groups":["ops"]`, `"email":"root@example.org"`} {
@@ -79,7 +81,7 @@ func TestForwardAuth_RedirectsToForbiddenPage(t *testing.T) {
 		{"", "navigate", "/denied?return_to=%2Fbooks"}, // for nginx
 	} {
 		r := h.forward("GET", "?group=finance"+test.query, map[string]string{
-			"Cookie": "__Host-sid=" + h.user.Reveal(), "Sec-Fetch-Mode": test.mode, "X-Forwarded-Uri": "/books",
+			"Cookie": "__Host-sid=" + h.siteKey("ada").Reveal(), "Sec-Fetch-Mode": test.mode, "X-Forwarded-Uri": "/books",
 		})
 		status := http.StatusFound
 		if test.want == "" || test.query == "" {

@@ -58,6 +58,17 @@ func newFixture(t testing.TB, change ...func(*api.Config)) *fixture {
 	return h
 }
 
+// siteKey logs a user in for example.com, the default host of test requests.
+func (h *fixture) siteKey(user string) session.Key {
+	h.t.Helper()
+	issued, err := h.service.Login(h.t.Context(), session.Call{},
+		session.Login{User: user, Password: password, Site: "example.com"})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return issued.Key
+}
+
 // advance moves the clock forward.
 func (h *fixture) advance(d time.Duration) {
 	h.t.Helper()

@@ -31,7 +31,7 @@ func TestKeyFormats_AcceptedAndRedacted(t *testing.T) {
 			request{
 				method: "POST",
 				target: "/v1/sessions",
-				key:    h.trusted,
+				key:    h.admin,
 				body:   `{"user":"zoë: a?b","policy":"p-` + string(format) + `"}`,
 			},
 		)
@@ -40,10 +40,18 @@ func TestKeyFormats_AcceptedAndRedacted(t *testing.T) {
 		if key.Format() != format {
 			t.Errorf("%s: got a key of format %s", format, key.Format())
 		}
+		atSite := read[sessionResponse](t, h.do(request{
+			method: "POST", target: "/v1/sessions", key: h.admin,
+			body: `{"user":"zoë: a?b","site":"example.com","policy":"p-` + string(format) + `"}`,
+		}), http.StatusCreated)
+		cookie := map[string]string{"Cookie": "__Host-sid=" + atSite.Key, "Sec-Fetch-Site": "same-origin"}
+		r = h.do(request{method: "GET", target: "/v1/session", headers: cookie})
+		if read[sessionResponse](t, r, 200).ID != atSite.ID {
+			t.Errorf("%s in a cookie opens another session", format)
+		}
 		for what, requested := range map[string]request{
 			"Authorization":      {key: key},
-			"cookie":             {headers: map[string]string{"Cookie": "__Host-sid=" + s.Key}},
-			"Hydrastore-Session": {key: h.trusted, headers: map[string]string{"Hydrastore-Session": s.Key}},
+			"Hydrastore-Session": {key: h.admin, headers: map[string]string{"Hydrastore-Session": s.Key}},
 		} {
 			requested.method, requested.target = "GET", "/v1/session"
 			if got := read[sessionResponse](t, h.do(requested), 200); got.ID != s.ID {
@@ -59,13 +67,7 @@ func TestKeyFormats_AcceptedAndRedacted(t *testing.T) {
 			session.CodeUnauthenticated,
 		)
 		h.sendMisplacedKey(s.Key)
-		rotated := h.do(
-			request{
-				method:  "POST",
-				target:  "/v1/session/rotate",
-				headers: map[string]string{"Cookie": "__Host-sid=" + s.Key, "Sec-Fetch-Site": "same-origin"},
-			},
-		)
+		rotated := h.do(request{method: "POST", target: "/v1/session/rotate", headers: cookie})
 		next := read[issuedResponse](t, rotated, 200).Key
 		if cookie, _, _ := strings.Cut(rotated.Header.Get("Set-Cookie"), ";"); cookie != "__Host-sid="+next ||
 			keyOf(t, next).Format() != format {

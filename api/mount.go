@@ -19,6 +19,7 @@ import (
 type protocolRoute struct {
 	protocol.Route
 	name       string   // protocol name
+	perSite    bool     // see protocol.Protocol
 	operations []string // operations that have metric series
 }
 
@@ -51,7 +52,7 @@ func (h *router) mountProtocols(e *echo.Echo, protocols []protocol.Protocol) {
 			if slices.Contains(r.Methods, http.MethodGet) && !slices.Contains(r.Methods, http.MethodHead) {
 				r.Methods = append(slices.Clone(r.Methods), http.MethodHead)
 			}
-			m := &protocolRoute{Route: r, name: p.Name, operations: p.Operations}
+			m := &protocolRoute{Route: r, name: p.Name, perSite: p.PerSite, operations: p.Operations}
 			handler := func(c echo.Context) error { return h.serveProtocol(c, m) }
 			paths := []string{r.Path}
 			if r.Below {
@@ -82,11 +83,18 @@ func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 	if err := httpx.ReadBody(r, buffer, h.server.config.MaxKeylessBodyBytes); err != nil {
 		return err
 	}
+	call := session.Call{
+		Audience: session.Audience(route.name),
+		Address:  h.addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent()),
+	}
+	if route.perSite {
+		call.Audience = session.SiteAudience(httpx.SiteHost(r))
+	}
 	response, err := route.Serve(r.Context(), &protocol.Request{
 		Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
-		ID:     c.Response().Header().Get(httpx.HeaderRequestID),
-		Call:   session.Call{Address: h.addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent())},
-		Cookie: h.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r), SetupError: h.server.setupError(r),
+		ID:   c.Response().Header().Get(httpx.HeaderRequestID),
+		Call: call, Cookie: h.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r),
+		SetupError: h.server.setupError(r),
 	})
 	if err != nil {
 		return err
@@ -125,11 +133,15 @@ func (h *router) writeProtocolResponse(c echo.Context, route *protocolRoute, r p
 	}
 	c.Set(operationKey, operation)
 	header := c.Response().Header()
-	if r.Cookie != nil {
-		h.server.cookies.SetOrClear(header, c.Request(), r.Cookie)
-	}
 	for name, values := range r.Header {
 		header[http.CanonicalHeaderKey(name)] = values
+	}
+	switch {
+	case r.Cookie == nil:
+	case r.BrowserVerified:
+		h.server.cookies.Set(header, r.Cookie)
+	default:
+		h.server.cookies.SetOrClear(header, c.Request(), r.Cookie)
 	}
 	header.Set(echo.HeaderContentType, r.ContentType)
 	return h.bodies.WriteResponse(c, r.Status, r.Body)

@@ -38,13 +38,13 @@ tags:
   - name: sessions
     description: Sessions selected by id, user or filter.
   - name: users
-    description: Users and their roles. Requires role `admin`.
+    description: Users and their roles. Reads require role `readonly`, and changes role `admin`.
   - name: policies
-    description: Named sets of timeouts and rules for sessions. Requires role `admin`.
+    description: Named sets of timeouts and rules for sessions. Reads require role `readonly`, changes `admin`.
   - name: applications
-    description: Applications that store sessions over the Redis protocol. Requires role `admin`.
+    description: Applications that store sessions over the Redis protocol. Reads require `readonly`, changes `admin`.
   - name: cluster
-    description: Cluster membership, backup and migration. Requires role `admin`.
+    description: Membership, backup and migration. The status requires `readonly`, a backup `backup`, the rest `admin`.
   - name: service
     description: Health checks, metrics and this document. No key is required.
 
@@ -61,7 +61,7 @@ paths:
         A retry with the same `Idempotency-Key` creates no second session. It returns the first session *with a new key*
         and revokes the first key. Failed logins are counted across all nodes, by user and address and by address alone
         (IPv6: by /64). After too many, the response is 429 for some time. If cookies are enabled, a same-origin request
-        also gets the key in a cookie.
+        also gets the key in a cookie; that key is valid only as the cookie of this host.
 
         With `permanent` the login creates an API key. It replaces no session, inherits no attributes and sets no
         cookie.
@@ -118,7 +118,7 @@ paths:
       summary: List active sessions
       description: |
         Returns sessions in order of creation, or newest first with `newest=true`. Permanent sessions are listed
-        separately, with `permanent=true`. A caller without role `admin` must filter by its own user.
+        separately, with `permanent=true`. A caller without role `readonly` must filter by its own user.
       parameters:
         - $ref: "#/components/parameters/FilterUser"
         - $ref: "#/components/parameters/FilterUserPrefix"
@@ -231,9 +231,10 @@ paths:
         nginx (`auth_request`), Traefik, Caddy, HAProxy and Envoy call this route before each request to a protected
         site. `deploy/forward-auth` has a configuration for each of them.
 
-        The proxy forwards the request's headers. The key is read from `Authorization: Bearer` or from the session
-        cookie. An `Authorization` value that is not a session key is ignored, and only a native key takes precedence
-        over the cookie. An anonymous session returns 401. The request counts as a use, like `GET /v1/session`.
+        The proxy forwards the request's headers. The key is read from the session cookie or, if that holds no
+        valid key, from `Authorization: Bearer`. It must have been issued for the site whose host name is in
+        `X-Forwarded-Host` or, without that header, in `Host`. An anonymous session returns 401. The request counts as a
+        use, like `GET /v1/session`.
 
         For Envoy's `path_prefix`, the original path and query may follow this path. Such a request takes no
         parameters and behaves like `status=200&redirect=true`.
@@ -244,7 +245,7 @@ paths:
         - name: role
           in: query
           description: Return 403 unless the session has the permissions of this role.
-          schema: {type: string, enum: [user, service, admin]}
+          schema: {type: string, enum: [user, service, readonly, helpdesk, backup, admin]}
         - name: group
           in: query
           description: Return 403 unless the user is in one of these groups, which are separated by commas.
@@ -460,8 +461,9 @@ paths:
       description: |
         Creates a session for an agent or command-line tool that acts for the user. It has its own key and appears in
         lists under its `label`. It is revoked atomically with the current session, its `parent_id`. It has no role that
-        the parent lacks and starts without attributes. Delegated and device-bound sessions cannot delegate. Session
-        limits do not count delegated sessions; a parent has at most 64.
+        the parent lacks and starts without attributes. It inherits the parent's `audience` and current `auth_time`, but
+        no later reauthentication. Delegated and device-bound sessions cannot delegate. Session limits do not count
+        delegated sessions; a parent has at most 64.
       parameters:
         - $ref: "#/components/parameters/SubjectKey"
         - $ref: "#/components/parameters/SubjectClientIP"
@@ -842,8 +844,8 @@ paths:
       tags: [users]
       summary: Get a user's audit events
       description: |
-        Requires role `admin`. Returns events from the receiving node's audit log, newest first; `audit.file` must name
-        a file. One request scans a bounded part of the log, so a page may be short or empty and still have a
+        Requires role `readonly`. Returns events from the receiving node's audit log, newest first; `audit.file` must
+        name a file. One request scans a bounded part of the log, so a page may be short or empty and still have a
         `next_cursor`.
       parameters:
         - name: session_id
@@ -872,8 +874,8 @@ paths:
       tags: [cluster]
       summary: Get login and logout counts of the last day
       description: |
-        Requires role `admin`. Returns cluster-wide counts in ten-minute steps, at most since the cluster was created or
-        restored.
+        Requires role `readonly`. Returns cluster-wide counts in ten-minute steps, at most since the cluster was created
+        or restored.
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -900,7 +902,7 @@ paths:
       summary: Reset the login throttle of a user or an address
       description: |
         Resets the failed-login counters of `user` for all addresses, or those of `client_ip` and its subnet for all
-        users. Specify exactly one of them. Requires role `admin`. A new password also resets the user's counters.
+        users. Specify exactly one of them. Requires role `helpdesk`. A new password also resets the user's counters.
       parameters:
         - name: user
           in: query
@@ -1936,7 +1938,13 @@ components:
         policy:
           type: string
           description: |
-            One of the user's policies; services and admins may choose any. Default: the user's first policy.
+            One of the user's policies or, in a trusted login, of the service's; admins may choose any. Default: the
+            user's first policy.
+        site:
+          type: string
+          description: |
+            The host name of a protected site, in lower case and without a port. The key is then valid only for that
+            site: at forward auth, and as its cookie. Default: the key is valid for this API.
         permanent:
           type: boolean
           description: |
@@ -2000,6 +2008,10 @@ components:
         user_agent:
           type: string
           description: "The user agent of the delegate, truncated to 512 bytes. Default: that of the request."
+        roles:
+          type: array
+          items: {$ref: "#/components/schemas/Role"}
+          description: "The roles of the delegate, which the parent's must include. Default: the parent's."
     Event:
       type: object
       description: The data of an event of `GET /v1/events`. Members that do not apply are omitted.
@@ -2098,6 +2110,11 @@ components:
         device_bound:
           type: boolean
           description: True if the keys are short-lived and only the user's device can refresh them. Absent otherwise.
+        audience:
+          type: string
+          description: |
+            Where the key is valid: `site:HOST`, `console`, `redis`, `faircom`, `netx` or `livejournal`. Absent for a
+            key of this API.
     CheckedSession:
       allOf:
         - $ref: "#/components/schemas/Session"
@@ -2282,9 +2299,11 @@ components:
         and has at most 128 bytes. The groups of an account have at most 2,048 bytes, including one between each two.
     Role:
       type: string
-      enum: [user, service, admin]
+      enum: [user, service, readonly, helpdesk, backup, admin]
       description: |
-        `user` manages its own sessions, `service` creates and validates sessions for users, and `admin` has all
+        `user` manages its own sessions. `service` creates and validates sessions for users, under the service's own
+        policies. `readonly` reads sessions, users, policies, applications and the cluster's status. `helpdesk` includes
+        `readonly`, revokes any session and resets the login throttle. `backup` downloads backups. `admin` has all
         permissions.
     User:
       type: object

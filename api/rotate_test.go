@@ -105,7 +105,7 @@ func TestMaxAuthAge(t *testing.T) {
 func TestRotation_RenewsCookie(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, func(c *api.Config) { c.CookieName = "sid" })
-	headers := map[string]string{"Cookie": "__Host-sid=" + h.user.Reveal(), "Sec-Fetch-Site": "same-origin"}
+	headers := map[string]string{"Cookie": "__Host-sid=" + h.siteKey("ada").Reveal(), "Sec-Fetch-Site": "same-origin"}
 	r := h.do(request{method: "POST", target: "/v1/session/rotate", headers: headers})
 	next := read[issuedResponse](t, r, 200)
 	if got := r.Header.Get("Set-Cookie"); !strings.HasPrefix(got, "__Host-sid="+next.Key+";") {
@@ -115,7 +115,7 @@ func TestRotation_RenewsCookie(t *testing.T) {
 		request{
 			method:  "POST",
 			target:  "/v1/session/rotate",
-			key:     keyOf(t, next.Key),
+			key:     h.user,
 			headers: map[string]string{"Sec-Fetch-Site": "same-origin"},
 		},
 	)

@@ -3,16 +3,27 @@ package api
 import (
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/rest"
 )
 
-// router serves one listener: the public one, or the operator socket.
+// listenerKind names one of a node's HTTP listeners.
+type listenerKind uint8
+
+const (
+	publicListener listenerKind = iota
+	adminListener
+	operatorSocket
+)
+
+// router serves one listener.
 type router struct {
 	server    *Server
 	operator  bool // behind the operator socket
@@ -23,8 +34,8 @@ type router struct {
 	mounted   map[string]*protocolRoute // by path; immutable after newRouter
 }
 
-func newRouter(s *Server, forOperatorSocket bool) *echo.Echo {
-	c := &s.config
+func newRouter(s *Server, kind listenerKind) *echo.Echo {
+	c, forOperatorSocket := &s.config, kind == operatorSocket
 	h := &router{
 		server: s, operator: forOperatorSocket, addresses: s.addresses, bodies: httpx.BodyMemoryBudget{Limit: c.MaxHeldBytes},
 	}
@@ -35,7 +46,8 @@ func newRouter(s *Server, forOperatorSocket bool) *echo.Echo {
 	}
 	h.rest = &rest.Handler{
 		Service: s.service, Operator: forOperatorSocket, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,
-		MaxBodyBytes: c.MaxBodyBytes, MaxKeylessBodyBytes: c.MaxKeylessBodyBytes,
+		NoAdminScopes: c.AdminListener && kind == publicListener,
+		MaxBodyBytes:  c.MaxBodyBytes, MaxKeylessBodyBytes: c.MaxKeylessBodyBytes,
 		ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
 		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve, Document: document,
@@ -52,7 +64,9 @@ func newRouter(s *Server, forOperatorSocket bool) *echo.Echo {
 	if forOperatorSocket {
 		h.rest.MaxBodyBytes = c.MaxOperatorBodyBytes
 	} else {
-		h.mountProtocols(e, c.Protocols)
+		h.mountProtocols(e, slices.DeleteFunc(slices.Clone(c.Protocols), func(p protocol.Protocol) bool {
+			return c.AdminListener && (p.Name == protocol.ConsoleName) != (kind == adminListener)
+		}))
 	}
 	h.series = s.metrics.newRouteMetrics(e.Routes())
 	return e

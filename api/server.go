@@ -42,6 +42,7 @@ type Server struct {
 
 	public, operator             http.Handler
 	publicServer, operatorServer *http.Server
+	adminServer                  *http.Server // nil without Config.AdminListener
 }
 
 // New returns a server backed by service. It does not listen or start goroutines.
@@ -75,11 +76,14 @@ func New(config Config, service rest.Service) (*Server, error) {
 	}
 	var stop context.CancelFunc
 	s.stopping, stop = context.WithCancel(context.Background())
-	s.public, s.operator = newRouter(s, false), newRouter(s, true)
+	s.public, s.operator = newRouter(s, publicListener), newRouter(s, operatorSocket)
 	s.publicServer = s.newHTTPServer(s.public)
 	s.operatorServer = s.newHTTPServer(s.withProfiling(s.operator))
 	s.publicServer.RegisterOnShutdown(stop)
 	s.operatorServer.RegisterOnShutdown(stop)
+	if config.AdminListener {
+		s.adminServer = s.newHTTPServer(newRouter(s, adminListener))
+	}
 	return s, nil
 }
 
@@ -122,8 +126,16 @@ const (
 )
 
 // Serve serves the public API on l until Shutdown, then returns nil. It closes l.
-func (s *Server) Serve(l net.Listener) error {
-	l = s.connections.WrapListener(socket.Listener{Listener: l})
+func (s *Server) Serve(l net.Listener) error { return s.serveTCP(s.publicServer, s.connections, l) }
+
+// ServeAdmin is Serve for the console and the whole REST API. It requires Config.AdminListener. Its connections have a
+// separate limit, so that a flood at the public listener does not lock admins out.
+func (s *Server) ServeAdmin(l net.Listener) error {
+	return s.serveTCP(s.adminServer, connlimit.New(connlimit.Limits{Total: maxOperatorConnections}), l)
+}
+
+func (s *Server) serveTCP(server *http.Server, limiter *connlimit.Limiter, l net.Listener) error {
+	l = limiter.WrapListener(socket.Listener{Listener: l})
 	if s.config.ProxyProtocol {
 		l = withProxyProtocol(l, s.addresses, s.config.ReadHeaderTimeout)
 	}
@@ -132,7 +144,7 @@ func (s *Server) Serve(l net.Listener) error {
 	} else {
 		l = lazyconn.WrapListener(l)
 	}
-	return ignoreServerClosed(s.publicServer.Serve(l))
+	return ignoreServerClosed(server.Serve(l))
 }
 
 // ServeOperatorSocket serves the operator API on l until Shutdown, then returns nil. l must be a Unix socket with mode
@@ -163,7 +175,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-delay.C:
 	case <-ctx.Done():
 	}
-	return errors.Join(shutdownServer(ctx, s.publicServer), shutdownServer(ctx, s.operatorServer))
+	err := errors.Join(shutdownServer(ctx, s.publicServer), shutdownServer(ctx, s.operatorServer))
+	if s.adminServer != nil {
+		err = errors.Join(err, shutdownServer(ctx, s.adminServer))
+	}
+	return err
 }
 
 func shutdownServer(ctx context.Context, server *http.Server) error {

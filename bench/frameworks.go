@@ -20,6 +20,8 @@ type framework struct {
 	pages []page
 	// native is set if Hydrastore stores the sessions through the REST API. The commands are then for Redis only.
 	native bool
+	// forSite is set if the native sessions are for a protected site instead of the REST API.
+	forSite bool
 }
 
 // page is one kind of page view, and one table row for each target.
@@ -53,6 +55,8 @@ func frameworks() []framework {
 		savesEveryView("symfony", symfonySave),
 		{name: "rest", native: true, login: express("", 0).login, pages: []page{
 			{name: "check", commands: getex, path: "/v1/session"},
+		}},
+		{name: "site", native: true, forSite: true, login: express("", 0).login, pages: []page{
 			{name: "forward-auth", commands: getex, path: forwardauth.Path},
 		}},
 	}

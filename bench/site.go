@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -65,11 +67,17 @@ func (s *site) fill(ctx context.Context) error {
 // logIn creates the sessions of some users over the nth connection.
 func (s *site) logIn(ctx context.Context, nth int, users []int, batch int) (err error) {
 	if s.keys != nil {
-		store := s.target.stores[nth%len(s.target.stores)]
+		store, login := s.target.stores[nth%len(s.target.stores)].(load.NodeStore), session.Login{Trusted: true}
+		if s.framework.forSite {
+			login.Site, _, _ = net.SplitHostPort(s.target.apis[0])
+		}
 		for _, user := range users {
-			if s.keys[user], err = store.Create(ctx, visit{user: user}.userID(), session.DefaultPolicyName); err != nil {
+			login.User = visit{user: user}.userID()
+			issued, err := store.Login(ctx, login)
+			if err != nil {
 				return err
 			}
+			s.keys[user] = issued.Key
 		}
 		return nil
 	}

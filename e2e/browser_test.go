@@ -25,7 +25,7 @@ type browser struct {
 	window bool // screenshot the viewport, not the full page
 }
 
-func startBrowser(t *testing.T) *browser {
+func startBrowser(t *testing.T, more ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(testutil.RequireProgram(t, "chromium")), chromedp.NoSandbox, // required for root in a container
@@ -33,7 +33,7 @@ func startBrowser(t *testing.T) *browser {
 			"Safari/537.36")) // appears on the pages and in screenshots
 	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(stop)
-	ctx, stop = chromedp.NewExecAllocator(ctx, options...)
+	ctx, stop = chromedp.NewExecAllocator(ctx, append(options, more...)...)
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)
 	t.Cleanup(stop)
@@ -198,4 +198,51 @@ func (b *browser) screenshot(path string) {
 	if err != nil {
 		b.t.Error(err)
 	}
+}
+
+// One login opens three sites on two domains through nginx, which spreads the requests over three nodes. One logout
+// ends all of them.
+func TestPages_SingleSignOn(t *testing.T) {
+	t.Parallel()
+	nginx := proxies()[0]
+	nginx.program(t)
+	origin := func(host string) string { return "http://" + host + ".localhost" } // browsers treat these as secure
+	loginHost, sites := origin("login.one"), []string{origin("wiki.one"), origin("mail.one"), origin("shop.two")}
+	c := startCluster(t, 3, func(i int, settings fields) {
+		withCookie(i, settings)
+		settings["api"].(fields)["pages"] = fields{"login_host": loginHost, "sites": sites}
+	})
+	c.must(0, http.StatusCreated, newUser(c.admin(), "ann", servicePassword, "user"))
+	_, port, _ := strings.Cut(startProxy(t, c, nginx, site(t)).address, ":")
+	b := startBrowser(t, chromedp.Flag("host-resolver-rules", "MAP *.localhost 127.0.0.1:"+port))
+	wantLoginForm := func(site string) {
+		t.Helper()
+		b.do(chromedp.Navigate(site+"/secret?a=b"), chromedp.WaitVisible(chromedp.CSS("#password")))
+		if at, err := chromedp.Run(b.ctx, chromedp.Location()); err != nil || !strings.HasPrefix(at, loginHost+loginPage) {
+			t.Fatalf("%s led to %s, %v; want the login host", site, at, err)
+		}
+	}
+	wantLoginForm(sites[2])
+	b.logIn("ann", servicePassword)
+	b.wantPage(sites[2]+"/secret?a=b", `users ["ann"]`)
+	for _, site := range sites {
+		b.do(chromedp.Navigate(site + "/secret?a=b"))
+		b.wantPage(site+"/secret?a=b", `users ["ann"]`)
+		if shown, err := chromedp.Run(b.ctx, chromedp.Text(chromedp.CSS("body"))); err != nil ||
+			strings.Contains(shown, "__Host-") {
+			t.Errorf("%s received a cookie of Hydrastore: %s, %v", site, shown, err)
+		}
+	}
+	b.do(chromedp.Navigate(sites[0] + "/.hydrastore/devices"))
+	b.wantPage(loginHost+"/.hydrastore/devices", "This device")
+	b.wantReadable("pages-login-host-devices")
+
+	b.do(chromedp.Navigate(sites[1]+"/.hydrastore/logout"), chromedp.Click(chromedp.CSS("button")))
+	b.wantPage(sites[1]+"/.hydrastore/logout", "You are logged out")
+	for _, site := range sites {
+		wantLoginForm(site)
+	}
+	b.do(chromedp.Navigate(sites[0] + "/.hydrastore/redeem?code=used"))
+	b.wantPage(sites[0]+"/.hydrastore/redeem?code=used", "This login has expired")
+	b.wantReadable("pages-handoff-failed")
 }

@@ -128,7 +128,7 @@ func (d *consoleFixture) simulateDay() {
 	for name, role := range users {
 		user := session.NewUser{Name: name, Password: servicePassword, Roles: []session.Role{role}}
 		if role == session.RoleService {
-			user.Policies = []string{"services"}
+			user.Policies = []string{"services", "default", "staff", "kiosk"}
 		}
 		_, err := d.service.CreateUser(d.t.Context(), operator, user)
 		d.must(err)

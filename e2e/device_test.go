@@ -37,7 +37,7 @@ func TestDeviceBinding_Browser(t *testing.T) {
 		t.Fatalf("log in: %+v", a)
 	}
 	copied := b.awaitDevice(registerPath, http.StatusOK)
-	c.must(third, http.StatusOK, peek(copied)) // a stolen cookie works for a few seconds
+	c.must(third, http.StatusOK, presentedBy(admin, peek(copied))) // a stolen cookie works for a few seconds
 
 	b.to.Store(&c.nodes[other].api)
 	c.nodes[leader].kill()
@@ -46,7 +46,7 @@ func TestDeviceBinding_Browser(t *testing.T) {
 		t.Errorf("the refresh did not issue a new cookie")
 	}
 	testutil.Eventually(t, "the copied cookie to end", func() error {
-		a := c.send(third, peek(copied))
+		a := c.send(third, presentedBy(admin, peek(copied)))
 		if a.status != http.StatusUnauthorized {
 			return fmt.Errorf("status %d", a.status)
 		}

@@ -155,6 +155,7 @@ func TestForwardAuth_Proxies(t *testing.T) {
 	c.must(0, http.StatusCreated, request{method: http.MethodPost, path: "/v1/users", key: admin, body: fields{
 		"user": "ann", "password": servicePassword, "groups": []string{"site-admins", "hr"}, "email": "ann@example.org",
 	}})
+	otherSite := c.must(0, http.StatusCreated, trustedLogin(admin, "łukasz", fields{"site": "other.example"})).body.Key
 	t.Run("served", func(t *testing.T) {
 		for _, p := range append(proxies(), proxyVariants()...) {
 			t.Run(p.name, func(t *testing.T) {
@@ -172,13 +173,18 @@ func TestForwardAuth_Proxies(t *testing.T) {
 				cookie := wantLogin(t, l)
 				wantKnown(t, l, cookie)
 				wantCookiesFiltered(t, l, cookie)
+				forged := script("/secret")
+				forged.headers["Cookie"], forged.headers["X-Forwarded-Host"] = "__Host-session="+otherSite, "other.example"
+				if _, err := l.expect(http.StatusUnauthorized, forged); err != nil {
+					t.Errorf("with another site's cookie and name: %v", err)
+				}
 				wantApplicationTraffic(t, l, cookie)
 				if p.rewrite == nil {
 					wantExampleRules(t, l, cookie)
 					wantGroupRule(t, l, cookie)
 				}
 				_, key, _ := strings.Cut(cookie, "=")
-				c.must(2, http.StatusNoContent, logOut(key)) // on another node
+				c.must(2, http.StatusNoContent, presentedBy(admin, logOut(key))) // on another node
 				wantLoginPage(t, l, cookie)
 			})
 		}
@@ -316,7 +322,7 @@ func wantCookiesFiltered(t *testing.T, l *httpConn, cookie string) {
 		{cookie + "; a=1", "a=1"},
 		{"a=1; " + cookie, "a=1"},
 		{`a={"b":1,"c":2}; ` + cookie + "; session=2", `a={"b":1,"c":2}; session=2`},
-		{"__Secure-hydrastore-console=1; " + cookie + "; __Host-session2=3", "__Host-session2=3"},
+		{"__Host-hydrastore-console=1; " + cookie + "; __Host-session2=3", "__Host-session2=3"},
 		{large + "; " + cookie, large},
 	} {
 		a, err := l.expect(http.StatusOK,

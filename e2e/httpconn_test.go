@@ -255,4 +255,11 @@ func newUser(admin, name, password, role string) request {
 	}
 }
 
+// presentedBy turns a request with a user's key into one in which a service or admin presents that key. This works for
+// keys that are not valid at the REST API themselves.
+func presentedBy(service string, r request) request {
+	r.headers, r.key = map[string]string{"Hydrastore-Session": r.key}, service
+	return r
+}
+
 func ready() request { return request{method: http.MethodGet, path: "/readyz"} }

@@ -112,6 +112,7 @@ func byChallenge(mode, challenge string) string {
 func TestLiveJournal_Curl(t *testing.T) {
 	t.Parallel()
 	c := startLiveJournal(t)
+	admin := c.admin()
 	made := c.curl(0, "mode=sessiongenerate&user="+journalUser+"&password="+journalPassword+"&expiration=long")
 	if made["success"] != "OK" || !strings.HasPrefix(made["ljsession"], "ws:"+journalUser+":1:") {
 		t.Fatalf("sessiongenerate: %v", made)
@@ -122,7 +123,7 @@ func TestLiveJournal_Curl(t *testing.T) {
 			got["name"] != journalUser {
 			t.Errorf("login at node %d: %v", i+1, got)
 		}
-		if got := c.must(i, http.StatusOK, peek(made["ljsession"])).body; got.User != journalUser ||
+		if got := c.must(i, http.StatusOK, presentedBy(admin, peek(made["ljsession"]))).body; got.User != journalUser ||
 			got.Policy != "livejournal-long" {
 			t.Errorf("REST at node %d: %+v", i+1, got)
 		}

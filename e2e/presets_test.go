@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"sync"
@@ -55,11 +56,8 @@ func (c *cluster) runTimelineOnce(t *testing.T, service, name string, login fiel
 	defer closeAll(lines)
 	for i, s := range steps {
 		time.Sleep(time.Until(began.Add(s.at)))
-		r := s.build(key)
-		r.headers = map[string]string{"X-Forwarded-For": loginAddress}
-		if s.from != "" {
-			r.headers["X-Forwarded-For"] = s.from
-		}
+		r := presentedBy(service, s.build(key))
+		r.headers["Hydrastore-Client-IP"] = cmp.Or(s.from, loginAddress)
 		a, err := lines[i%len(lines)].do(r)
 		switch {
 		case time.Since(began) > s.at+maxStepDelay:
@@ -214,7 +212,7 @@ func TestPresets_RealTime(t *testing.T) {
 		n.start()
 	}
 	c.awaitReady()
-	a := c.must(2, http.StatusOK, check(permanent.Key))
+	a := c.must(2, http.StatusOK, presentedBy(service, check(permanent.Key)))
 	if !a.body.Permanent || a.body.Idle != -1 || !a.body.ExpiresAt.IsZero() {
 		t.Errorf("faircom, permanent, after the death of all nodes: %s", a.text)
 	}

@@ -123,8 +123,8 @@ func TestProtocols_ShareSessionsWithREST(t *testing.T) {
 	if ping() != 0 || valid() != true {
 		t.Errorf("at another node: ping %d, valid %v", ping(), valid())
 	}
-	c.must(2, http.StatusOK, check(key))
-	c.must(2, http.StatusOK, check(made.AuthToken))
+	c.must(2, http.StatusOK, presentedBy(admin, check(key)))
+	c.must(2, http.StatusOK, presentedBy(admin, check(made.AuthToken)))
 	list := request{method: http.MethodGet, path: "/v1/sessions?policy=faircom&permanent=true", key: admin}
 	if items := c.must(2, http.StatusOK, list).body.Items; len(items) != 1 || items[0].User != protocolUser {
 		t.Errorf("listed: %+v", items)

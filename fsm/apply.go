@@ -275,6 +275,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.importPlainKeys(k.ImportKeys)
 	case *fsmpb.Command_DelegateSession:
 		return s.delegateSession(k.DelegateSession, r)
+	case *fsmpb.Command_RedeemSiteCode:
+		return s.redeemSiteCode(k.RedeemSiteCode, r)
 	case *fsmpb.Command_RevokeIdentity:
 		return s.logoutProviderIdentity(k.RevokeIdentity, r)
 	case *fsmpb.Command_BindDevice:

@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -26,8 +29,45 @@ func (s *state) touchCaller() {
 	}
 }
 
-// mayActForOthers reports whether the caller may perform trusted logins, choose any policy, and write service-only
-// attributes.
+// sessionAsCaller returns the caller that presents a session's key. The roles of a site's session only inform the site.
+func (s *state) sessionAsCaller(r *sessionRec) caller {
+	if _, isSite := s.relationsOf(r).audience.Site(); isSite {
+		return caller{user: r.user, roles: roleUser}
+	}
+	return caller{user: r.user, roles: s.effectiveRoles(r)}
+}
+
+// policiesOf returns the indexes of the policies that a user's account lists. user may be 0.
+func (s *state) policiesOf(user uint32) []byte {
+	if user == 0 {
+		return nil
+	}
+	return s.arena.Get(s.users.recs.At(user).policies)
+}
+
+// listAllowsPolicy reports whether an account with this list of policies may use a policy: one of the list or, if that
+// is empty, one that is open to all.
+func (s *state) listAllowsPolicy(list []byte, policy uint8) bool {
+	return slices.Contains(list, policy) || len(list) == 0 && session.IsPolicyOpenToAll(s.policies.byIndex[policy].Name)
+}
+
+// mayActUnderPolicy reports whether a caller that acts for users may do so under a policy.
+func (s *state) mayActUnderPolicy(by caller, policy uint8) bool {
+	list := s.policiesOf(by.user)
+	return by.isAdmin() || len(list) == 0 || slices.Contains(list, policy)
+}
+
+// MayActUnderPolicy reports whether the service or admin with this key may act for the sessions of a policy: an admin
+// under all, a service under those that its account lists, or under all if it lists none.
+func (m *Machine) MayActUnderPolicy(key session.KeyHash, policy string) bool {
+	return withReadLock(m, func(s *state) bool {
+		slot, _ := s.findValidKey(key, m.self())
+		index, p := s.policies.find(policy)
+		return slot != 0 && p != nil && s.mayActUnderPolicy(s.sessionAsCaller(s.sessions.recs.At(slot)), index)
+	})
+}
+
+// mayActForOthers reports whether the caller may perform trusted logins and write service-only attributes.
 func (c caller) mayActForOthers() bool { return c.system || c.roles&(roleService|roleAdmin) != 0 }
 
 // authorize authenticates and authorizes a command's caller at the log entry's time. owner is the slot of the user that
@@ -56,7 +96,7 @@ func (s *state) authorize(a *fsmpb.Caller, ownerSlot uint32) (caller, *session.E
 		return caller{}, session.ErrUnauthenticated()
 	}
 	rec := s.sessions.recs.At(slot)
-	c := caller{user: rec.user, roles: s.effectiveRoles(rec)}
+	c := s.sessionAsCaller(rec)
 	if c.isAuthorized(a, anyOf, ownerSlot) {
 		s.callerSession = callerSessionRef{slot: slot, seq: rec.seq}
 		s.setSessionActor(slot, a.Address)
@@ -128,16 +168,19 @@ const (
 	methodDelegation // a delegated session; excludes all other methods
 )
 
-// impliedRoles returns the roles whose rights are included in roles: service includes user, and admin includes all.
+// impliedRoles returns the roles whose rights are included in roles, as session.ScopesOfRoles defines them.
 func impliedRoles(roles uint8) uint8 {
 	switch {
 	case roles&roleAdmin != 0:
-		return roleUser | roleService | roleAdmin
-	case roles&roleService != 0:
-		return roleUser | roleService
+		return roleUser | roleService | roleAdmin | roleReadOnly | roleHelpDesk | roleBackup
+	case roles&roleHelpDesk != 0:
+		return roles | roleUser | roleReadOnly
 	}
-	return roleUser
+	return roles | roleUser
 }
+
+// isPrivileged reports whether roles allow more than role user does.
+func isPrivileged(roles uint8) bool { return roles&^roleUser != 0 }
 
 // effectiveRoles returns a session's effective roles: those it was given that its user still has. A lost role takes
 // effect immediately, a gained one at the next rotation. Users without an account have only the session's roles.
@@ -164,7 +207,7 @@ func (s *state) sessionRolesStillHeldByUser(r *sessionRec) uint8 {
 }
 
 // commonRoles returns the roles that both sets allow.
-func commonRoles(a, b uint8) uint8 { return impliedRoles(a) & impliedRoles(b) & (a | b) }
+func commonRoles(a, b uint8) uint8 { return cmp.Or(impliedRoles(a)&impliedRoles(b)&(a|b), roleUser) }
 
 // applicationOfKey returns the application whose keyspace the session's key may access, or nil.
 func (s *state) applicationOfKey(r *sessionRec) *application {

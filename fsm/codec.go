@@ -200,8 +200,8 @@ func KeyFormatToProto(f session.KeyFormat) fsmpb.KeyFormat { return keyFormats.e
 // bitmaskCodec maps a bitmask to lists of domain values and of protobuf enums, both sorted by name. It caches the
 // lists, so that reads do not allocate. Callers must not modify them.
 type bitmaskCodec[D, P comparable] struct {
-	domain [16][]D
-	proto  [16][]P
+	domain [64][]D
+	proto  [64][]P
 }
 
 type enumBitMapping[D, P any] struct {
@@ -213,6 +213,9 @@ type enumBitMapping[D, P any] struct {
 var (
 	roleSets = newBitmaskCodec([]enumBitMapping[session.Role, fsmpb.Role]{
 		{roleAdmin, session.RoleAdmin, fsmpb.Role_ROLE_ADMIN},
+		{roleBackup, session.RoleBackup, fsmpb.Role_ROLE_BACKUP},
+		{roleHelpDesk, session.RoleHelpDesk, fsmpb.Role_ROLE_HELPDESK},
+		{roleReadOnly, session.RoleReadOnly, fsmpb.Role_ROLE_READONLY},
 		{roleService, session.RoleService, fsmpb.Role_ROLE_SERVICE},
 		{roleUser, session.RoleUser, fsmpb.Role_ROLE_USER},
 	})
@@ -238,7 +241,7 @@ func newBitmaskCodec[D, P comparable](values []enumBitMapping[D, P]) *bitmaskCod
 }
 
 // bitmaskOf returns the bits of the known values, and whether all values are known.
-func bitmaskOf[T comparable](lists *[16][]T, values []T) (bits uint8, known bool) {
+func bitmaskOf[T comparable](lists *[64][]T, values []T) (bits uint8, known bool) {
 	count := 0
 	for bit := uint8(1); int(bit) < len(lists); bit <<= 1 {
 		for _, v := range values {
@@ -262,6 +265,17 @@ func (f *bitmaskCodec[D, P]) encode(values []D) []P {
 func (f *bitmaskCodec[D, P]) decode(values []P) []D {
 	bits, _ := f.toBitmask(values)
 	return f.domain[bits]
+}
+
+// RolesWithScope returns the roles that grant all of needed, for a command's caller. The result must not be modified.
+func RolesWithScope(needed session.Scope) []fsmpb.Role {
+	var bits uint8
+	for bit := uint8(1); int(bit) < len(roleSets.domain); bit <<= 1 {
+		if session.ScopesOfRoles(roleSets.domain[bit]).Has(needed) {
+			bits |= bit
+		}
+	}
+	return roleSets.proto[bits]
 }
 
 // RolesToProto converts roles for a command. It omits unknown ones.

@@ -148,7 +148,8 @@ func isValidWithoutReflection(c *fsmpb.Command) bool {
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession:
 		m := k.CreateSession
-		return hasKnownFieldsAndValidUTF8(c) && hasKnownFieldsAndValidUTF8(m, m.User, m.Policy, m.UserAgent, m.Label) &&
+		return hasKnownFieldsAndValidUTF8(c) &&
+			hasKnownFieldsAndValidUTF8(m, m.User, m.Policy, m.UserAgent, m.Label, m.Audience) &&
 			isWellFormedCaller(m.Caller) &&
 			(m.Idempotency == nil || hasKnownFieldsAndValidUTF8(m.Idempotency)) &&
 			(m.Attempt == nil || hasKnownFieldsAndValidUTF8(m.Attempt)) &&

@@ -259,8 +259,12 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 }
 
 func (s *state) emitBackupStartedEvent(c *fsmpb.ReportBackup) *session.Error {
-	if err := s.requireAdmin(c.Caller); err != nil {
+	by, err := s.authorize(c.Caller, 0)
+	if err != nil {
 		return err
+	}
+	if !by.isAdmin() && by.roles&roleBackup == 0 {
+		return errMissingRole()
 	}
 	if s.events != nil {
 		s.events.add(Event{Kind: EventBackupStarted})

@@ -68,6 +68,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"classify":           {fsm.EventApplicationChanged},
 	"import_keys":        nil, // plain keys are not sessions
 	"delegate_session":   {fsm.EventLogin},
+	"redeem_site_code":   {fsm.EventSessionEnded}, // of the site's earlier session; the login was reported with the code
 	"revoke_identity":    {fsm.EventSessionEnded, fsm.EventUserSessionsRevoked},
 	"bind_device":        {fsm.EventDeviceBound},
 	"rotate_by_device":   nil, // it happens every few minutes

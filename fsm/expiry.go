@@ -261,6 +261,9 @@ func (s *state) advanceTimers(slot uint32, isTickle bool, at int64) {
 	}
 	if r.isDelegated() {
 		s.touchDelegatedSession(slot, max(r.lastUseMS, at))
+		if parent := s.browserSessionOf(slot); parent != slot {
+			s.advanceTimers(parent, isTickle, at)
+		}
 		return
 	}
 	if isTickle = isTickle && p.InactivityTimeout > 0; !isTickle {

@@ -70,8 +70,10 @@ func goldenMigration() []goldenStep {
 		},
 	}
 	first.Label, first.SubjectHash, first.SidHash = "laptop", identityOf(1), identityOf(2)
+	first.Audience = "site:wiki.example.com"
 	delegated := &fsmpb.StoredSession{
-		KeyHash: bytesOf(keyOf(6)), Id: bytesOf(idOf(6)), User: "ann", Policy: "web", Number: 5, Label: "backup script",
+		Audience: first.Audience,
+		KeyHash:  bytesOf(keyOf(6)), Id: bytesOf(idOf(6)), User: "ann", Policy: "web", Number: 5, Label: "backup script",
 		CreatedMs: start - 900, LastUseMs: start - 900, LastActivityMs: start - 900, AuthMs: start - 900,
 		IdleMs: ptr(int64(0)), Parent: bytesOf(idOf(1)), Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER},
 		Methods: []fsmpb.Method{fsmpb.Method_METHOD_DELEGATION},

@@ -165,7 +165,20 @@ func goldenSteps() []goldenStep {
 	known.Label, known.SubjectHash, known.SidHash = "phone", identityOf(1), identityOf(2)
 	other := trustedLogin(92, "yan")
 	other.SubjectHash, other.SidHash = identityOf(1), identityOf(3)
+	browser := trustedLogin(95, "zoe")
+	browser.Audience = "site:login.example.com"
+	issueCode := func(code int) *fsmpb.Command {
+		c := delegation(95, code)
+		c.Label, c.Site = "", "wiki.example.com"
+		return delegate(c)
+	}
+	redeemCode := func(code, key int) *fsmpb.Command {
+		return &fsmpb.Command{Kind: &fsmpb.Command_RedeemSiteCode{RedeemSiteCode: &fsmpb.RedeemSiteCode{
+			CodeHash: bytesOf(keyOf(code)), Address: goldenAddress(5), KeyHash: bytesOf(keyOf(key)),
+		}}}
+	}
 	script := delegation(90, 91)
+	script.Roles = []fsmpb.Role{fsmpb.Role_ROLE_USER}
 	script.Address, script.Caller, script.Validated = goldenAddress(5), system(), true
 	script.IdleMs, script.UserAgent = ptr(int64(60_000)), "backup/1"
 	ending := trustedLogin(66, "yan")
@@ -340,6 +353,11 @@ func goldenSteps() []goldenStep {
 		{"reply_seal_keys", fsm.SealKeyReply{QueryID: sealQuery().ID, Node: "node-a", Opens: true}.Command()},
 		{"create_session_identity", create(known)},
 		{"delegate_session", delegate(script)},
+		{"create_session_at_site", create(browser)},
+		{"issue_site_code", issueCode(96)},
+		{"redeem_site_code", redeemCode(96, 97)},
+		{"issue_site_code_again", issueCode(98)},
+		{"redeem_site_code_again", redeemCode(98, 94)},
 		{"create_session_identity_other", create(other)},
 		{"revoke_identity", endIdentity(&fsmpb.RevokeIdentity{
 			SubjectHash: identityOf(1), SidHash: identityOf(3), RealmUsers: []string{"members/42"}, TokenHash: identityOf(4),

@@ -134,7 +134,7 @@ func (m *model) authorize(a *fsmpb.Caller, ownerSlot *modelUser) (*modelSession,
 	if a == nil {
 		return nil, session.CodeUnauthenticated
 	}
-	badRole := slices.ContainsFunc(a.AnyOf, func(r fsmpb.Role) bool { return r < plain || r > admin })
+	badRole := slices.ContainsFunc(a.AnyOf, func(r fsmpb.Role) bool { return r < plain || r > fsmpb.Role_ROLE_BACKUP })
 	if badRole || !goodAddress(a.Address) || a.Verified != nil && (a.System || len(a.KeyHash) != 0) {
 		return nil, session.CodeInvalid
 	}
@@ -234,7 +234,8 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		set(r, session.CodeConflict, "attributes")
 		return
 	}
-	var free bool // to choose among all policies
+	var free bool            // to choose among all policies
+	var serviceList []string // the policies that limit a service
 	s := &modelSession{
 		lastUse:    m.clock,
 		activity:   m.clock,
@@ -254,6 +255,9 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		if !mayActForOthers(by) {
 			set(r, session.CodeForbidden, "caller")
 			return
+		}
+		if c.Trusted && by != nil && !slices.Contains(by.effectiveRoles(), admin) {
+			serviceList = by.user.policies
 		}
 	}
 	u := m.users[c.User]
@@ -277,11 +281,11 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 			s.roles = orPlain(c.External.GetRoles())
 		}
 		free, s.methods = privileged(s.roles), []fsmpb.Method{verifiedMethod(c.External != nil)}
+		if free && !slices.Contains(s.roles, admin) {
+			serviceList = by.policies
+		}
 	}
-	allowed := []string{"default", "netx", "faircom", "flowtraq", "tokenizer", "livejournal-short", "livejournal-long"}
-	if u != nil && len(u.policies) > 0 {
-		allowed = u.policies
-	}
+	allowed := u.allowedPolicies()
 	name := c.Policy
 	if name == "" {
 		name = allowed[0]
@@ -291,7 +295,8 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	case p == nil:
 		set(r, session.CodeInvalid, "policy")
 		return
-	case c.Policy != "" && !free && !c.External.GetGrantsPolicy() && !slices.Contains(allowed, name):
+	case c.Policy != "" && !free && !c.External.GetGrantsPolicy() && !slices.Contains(allowed, name),
+		len(serviceList) > 0 && !c.External.GetGrantsPolicy() && !slices.Contains(serviceList, name):
 		set(r, session.CodeForbidden, "policy")
 		return
 	case m.rejectsTimers(c, p, free, r):
@@ -771,6 +776,7 @@ func (m *model) changeUser(u *modelUser, c *fsmpb.PutUser, roles []fsmpb.Role) {
 	if all {
 		except = nil
 	}
+	former := u.allowedPolicies()
 	if c.Policies != nil {
 		u.policies = c.Policies.Names
 	}
@@ -785,6 +791,20 @@ func (m *model) changeUser(u *modelUser, c *fsmpb.PutUser, roles []fsmpb.Role) {
 	if all || others && c.RevokePermanent {
 		m.markRevoked(u, true, except)
 	}
+	for _, s := range m.of(func(s *modelSession) bool {
+		return s.user == u && u.app == nil && s.parent == nil && !s.revoked &&
+			slices.Contains(former, s.policy.name) && !slices.Contains(u.allowedPolicies(), s.policy.name)
+	}) {
+		m.remove(s)
+	}
+}
+
+// allowedPolicies returns the policies that a user may choose, the default first. u may be nil.
+func (u *modelUser) allowedPolicies() []string {
+	if u != nil && len(u.policies) > 0 {
+		return u.policies
+	}
+	return []string{"default", "netx", "faircom", "flowtraq", "tokenizer", "livejournal-short", "livejournal-long"}
 }
 
 func (m *model) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {

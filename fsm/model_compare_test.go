@@ -31,9 +31,12 @@ func (m *model) respond(s *modelSession, r *fsmpb.Result) {
 		NoTickle: s.policy.noTickle, Permanent: s.permanent, BindAddress: s.binding(), User: s.user.name,
 		Policy: s.policy.name,
 		Roles:  sortedRoles(s.effectiveRoles()),
-		Rotate: s.shouldRotate(), AuthMs: s.publicAuthTime(), Methods: sortedMethods(s.methods), AttributesVersion: s.version,
+		Rotate: s.shouldRotate(), AuthMs: s.auth, Methods: sortedMethods(s.methods), AttributesVersion: s.version,
 		UserAgent:       s.agent,
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, AttributesLocal: s.policy.local,
+	}
+	if st.Audience = string(session.PolicyAudience(s.policy.name)); s.user.app != nil {
+		st.Audience = "redis"
 	}
 	if s.address != "" {
 		st.Address = []byte(s.address)
@@ -80,6 +83,7 @@ func asResult(r fsm.SessionRecord) *fsmpb.SessionState {
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, AttributesLocal: r.AttributesLocal,
 		InactivityMs: r.InactivityMS, LastActivityMs: r.LastActivityMS, NoTickle: r.NoTickle, Permanent: r.Permanent,
 		BindAddress: map[session.AddressBinding]fsmpb.AddressBinding{"off": 1, "log": 2, "strict": 3}[r.BindAddress],
+		Audience:    string(r.Audience),
 	}
 	if r.AttributesWrite == session.WriteByBearer {
 		st.AttributesWrite = fsmpb.AttributesWriter_ATTRIBUTES_WRITER_BEARER

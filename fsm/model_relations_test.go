@@ -26,13 +26,6 @@ func (s *modelSession) publicAbsoluteExpiry() int64 {
 
 func (s *modelSession) publicDeadline() int64 { return min(s.deadline(), s.publicAbsoluteExpiry()) }
 
-func (s *modelSession) publicAuthTime() int64 {
-	if s.parent != nil {
-		return s.parent.auth
-	}
-	return s.auth
-}
-
 // removeDelegated removes a session's delegated sessions.
 func (m *model) removeDelegated(s *modelSession) {
 	for _, child := range m.of(func(o *modelSession) bool { return o.parent == s }) {
@@ -90,7 +83,7 @@ func (m *model) delegate(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 	copy(s.key[:], c.NewKeyHash)
 	copy(s.id[:], c.Id)
 	m.record(s.user.name, s)
-	s.absoluteEnd = never
+	s.absoluteEnd, s.auth = never, min(parent.auth, m.clock)
 	parent.use(m.clock, false)
 	m.respond(s, r)
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -32,7 +33,7 @@ type SessionRecord struct {
 	NoTickle       bool  // tickles extend no timer
 	Permanent      bool  // never expires
 	BindAddress    session.AddressBinding
-	ApplicationKey bool // the user is an application's account
+	Audience       session.Audience
 	DeviceBound    bool
 	KeyExpiryMS    int64 // when the current key expires; 0 = with the session
 
@@ -53,6 +54,9 @@ type SessionRecord struct {
 	Anonymous   bool   // an application session without a user; User is empty
 }
 
+// IsSiteSession is session.Session.IsSiteSession.
+func (r *SessionRecord) IsSiteSession() bool { return !r.Parent.IsZero() && r.Label == "" }
+
 // Attribute is one named value of a session: canonical JSON.
 type Attribute struct {
 	Name  string
@@ -66,24 +70,31 @@ func (s *state) sessionRecord(slot uint32) SessionRecord { return s.sessionRecor
 // user, which saves an allocation.
 func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 	r := s.sessions.recs.At(slot)
-	p, e, related := s.policies.byIndex[r.policy], s.clientVisibleExpiries(r), s.relationsOf(r)
+	login, related := r, s.relationsOf(r)
+	if r.isDelegated() && related.label == "" { // a site session has the timers and methods of its parent
+		login = s.sessions.recs.At(s.parentOf(r))
+	}
+	p, e := s.policies.byIndex[r.policy], s.clientVisibleExpiries(login)
 	if user == "" {
 		user = string(s.userName(r.user))
 	}
 	out := SessionRecord{
 		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
-		Roles: roleSets.domain[s.effectiveRoles(r)], Methods: methodSets.domain[r.methods], AuthMS: s.lastAuthMS(r),
+		Roles: roleSets.domain[s.effectiveRoles(r)], Methods: methodSets.domain[login.methods], AuthMS: s.lastAuthMS(r),
 		Rotate:    r.roles != s.rolesAfterRotation(r) && !r.requiresDeviceBinding(), // a device rotates its session by itself
-		CreatedMS: r.createdMS, LastUseMS: r.lastUseMS, LastActivityMS: r.lastActivity(s.optionalFieldsOf(r)),
+		CreatedMS: r.createdMS, LastUseMS: login.lastUseMS, LastActivityMS: login.lastActivity(s.optionalFieldsOf(login)),
 		AbsoluteExpiryMS: zeroIfNeverExpires(e.absolute), DeadlineMS: zeroIfNeverExpires(e.earliest()),
-		IdleMS: s.idleTimeoutMS(r), WindowMS: s.touchWindowMS(r), InactivityMS: s.inactivityTimeoutMS(r),
+		IdleMS: s.idleTimeoutMS(login), WindowMS: s.touchWindowMS(login), InactivityMS: s.inactivityTimeoutMS(login),
 		NoTickle:  p.NoTickle,
 		Permanent: r.isPermanent(), BindAddress: s.addressBinding(r), DeviceBound: s.isDeviceBound(slot),
 		KeyExpiryMS:     s.keyExpiry(slot),
 		AttributesWrite: p.AttributesWrite, AttributesLocal: p.Attributes == session.AttributesLocal,
 		Attributes: decodeAttributes(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
 		Address: parseAddress(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
-		Label: related.label, Parent: related.parent, ApplicationKey: s.users.applications[r.user] != nil,
+		Label: related.label, Parent: related.parent, Audience: cmp.Or(related.audience, session.PolicyAudience(p.Name)),
+	}
+	if s.users.applications[r.user] != nil {
+		out.Audience = session.AudienceRedis
 	}
 	out.Info, out.GroupsExpiryMS = s.effectiveUserInfo(r, related.claims)
 	if a := s.applicationOf(r); a != nil {
@@ -119,7 +130,7 @@ func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
 		DeviceBound: r.DeviceBound, KeyExpiryMs: r.KeyExpiryMS,
 		AttributesWrite: attributesWriters.encode(&r.AttributesWrite), AttributesLocal: r.AttributesLocal,
 		Attributes: encodeAttributes(r.Attributes), AttributesVersion: r.AttributesVersion,
-		UserAgent: r.UserAgent, Label: r.Label, Parent: identityHashBytes(r.Parent),
+		UserAgent: r.UserAgent, Label: r.Label, Parent: identityHashBytes(r.Parent), Audience: string(r.Audience),
 		Email: r.Info.Email, Groups: r.Info.Groups, GroupsExpiryMs: r.GroupsExpiryMS,
 	}}
 	if p.state.Id = p.id[:]; r.Address.IsValid() {
@@ -129,8 +140,8 @@ func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
 	out.Payload = &p.payload
 }
 
-// SessionRecordFromResult returns the session in a result, which must have one. Results do not carry ApplicationKey,
-// and are never about the session keys of applications.
+// SessionRecordFromResult returns the session in a result, which must have one. Results are never about the session
+// keys of applications.
 func SessionRecordFromResult(result *fsmpb.Result) SessionRecord {
 	m := result.GetSession()
 	r := SessionRecord{
@@ -144,6 +155,7 @@ func SessionRecordFromResult(result *fsmpb.Result) SessionRecord {
 		AttributesWrite: attributesWriters.decode(m.AttributesWrite), AttributesLocal: m.AttributesLocal,
 		AttributesVersion: m.AttributesVersion, Address: parseAddress(m.Address), UserAgent: m.UserAgent, Label: m.Label,
 		Info: session.UserInfo{Email: m.Email, Groups: m.Groups}, GroupsExpiryMS: m.GroupsExpiryMs,
+		Audience: session.Audience(m.Audience),
 	}
 	copy(r.ID[:], m.Id)
 	copy(r.Parent[:], m.Parent)

@@ -13,13 +13,14 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// sessionRelations are a session's optional parent session, identity at an identity provider, label and claims.
+// sessionRelations are a session's optional parent, identity at an identity provider, audience, label and claims.
 // They are stored as one immutable blob, referenced from optionalSessionFields.
 type sessionRelations struct {
 	parent session.ID // of a delegated session; zero = none
 	// subject and sid identify the user and the session at an identity provider; zero = none.
 	subject, sid session.ProviderIdentityHash
-	label        string // the label that the user gave the session; "" = none
+	audience     session.Audience // of a site or of the console; "" = that of the policy
+	label        string           // the label that the user gave the session; "" = none
 	claims       sessionClaims
 }
 
@@ -66,11 +67,12 @@ func (s *state) setClaims(slot uint32, claims sessionClaims) {
 	s.setOptionalFields(rec, x)
 }
 
-const relationsHead = session.IDBytes + 2*len(session.ProviderIdentityHash{})
+const relationsHead = session.IDBytes + 2*len(session.ProviderIdentityHash{}) + 1 // 1: the length of the audience
 
 // labelAndIdentityMessage is a protobuf message that carries sessionRelations: a login command or a stored session.
 type labelAndIdentityMessage interface {
 	GetLabel() string
+	GetAudience() string
 	GetSubjectHash() []byte
 	GetSidHash() []byte
 }
@@ -87,7 +89,15 @@ func parseRelations(m labelAndIdentityMessage) (x sessionRelations, field string
 	if x.label = m.GetLabel(); session.ValidateLabel(x.label) != nil {
 		return x, "label"
 	}
+	if x.audience = session.Audience(m.GetAudience()); x.audience != "" && !isValidBrowserAudience(x.audience) {
+		return x, "audience"
+	}
 	return x, ""
+}
+
+func isValidBrowserAudience(a session.Audience) bool {
+	host, _ := a.Site()
+	return a == session.AudienceConsole || session.ValidateSiteHost(host) == nil
 }
 
 // encode serializes x. It returns nil if the session has no relations.
@@ -95,8 +105,9 @@ func (x *sessionRelations) encode() []byte {
 	if *x == (sessionRelations{}) {
 		return nil
 	}
-	out := make([]byte, 0, relationsHead+len(x.label))
+	out := make([]byte, 0, relationsHead+len(x.audience)+len(x.label))
 	out = append(append(append(out, x.parent[:]...), x.subject[:]...), x.sid[:]...)
+	out = append(append(out, byte(len(x.audience))), x.audience...)
 	out = append(out, x.label...)
 	if x.claims == (sessionClaims{}) {
 		return out
@@ -105,9 +116,14 @@ func (x *sessionRelations) encode() []byte {
 }
 
 func decodeRelations(b []byte) (x sessionRelations) {
+	if len(b) == 0 {
+		return x
+	}
 	b = b[copy(x.parent[:], b):]
 	b = b[copy(x.subject[:], b):]
-	label, claims, found := bytes.Cut(b[copy(x.sid[:], b):], []byte(claimsMark))
+	b = b[copy(x.sid[:], b):]
+	x.audience, b = session.Audience(b[1:1+int(b[0])]), b[1+int(b[0]):]
+	label, claims, found := bytes.Cut(b, []byte(claimsMark))
 	if x.label = string(label); found {
 		x.claims = sessionClaims{expiryMS: int64(readUint64At(claims, 0)), info: encodedUserInfo(claims[8:])}
 	}
@@ -236,11 +252,14 @@ func identityHashBytes(h [16]byte) []byte {
 func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *session.Error {
 	key, isKey := parseKeyHash(c.NewKeyHash)
 	id, isID := parseSessionID(c.Id)
-	if !isKey || !isID {
+	if _, knownRoles := roleSets.toBitmask(c.Roles); !isKey || !isID || !knownRoles {
 		return errMalformedCommand()
 	}
-	if c.Label == "" || session.ValidateLabel(c.Label) != nil {
+	if (c.Label == "") == (c.Site == "") || session.ValidateLabel(c.Label) != nil {
 		return errInvalid("label")
+	}
+	if c.Site != "" && (session.ValidateSiteHost(c.Site) != nil || c.IdleMs != nil || len(c.Roles) > 0) {
+		return errInvalid("site")
 	}
 	if len(c.UserAgent) > session.MaxUserAgentBytes {
 		return errClusterLimit("user_agent")
@@ -259,6 +278,9 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	if c.Caller == nil {
 		s.setSessionActor(presented.slot, c.Address)
 	}
+	if len(s.sessions.delegated[presented.slot]) >= session.MaxDelegatedSessions {
+		s.removeSession(s.siteSessionToEvict(presented.slot), CauseReplaced)
+	}
 	slot := s.createDelegatedSession(c, presented.slot, key, id)
 	s.recordTouch(presented.slot, false)
 	s.setSessionResult(slot, "", r)
@@ -268,6 +290,8 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 // checkDelegation checks whether parent may have another delegated session.
 func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *session.Error {
 	rec := s.sessions.recs.At(parent)
+	roles, _ := roleSets.toBitmask(c.Roles)
+	_, isAtSite := s.relationsOf(rec).audience.Site()
 	switch {
 	case rec.isDelegated():
 		return session.ErrNestedDelegation()
@@ -275,7 +299,12 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *sessio
 		return errMissingRole() // an application key grants only keyspace access
 	case rec.requiresDeviceBinding():
 		return session.ErrDeviceProofRequired() // a stolen cookie would yield a key that needs no device
-	case len(s.sessions.delegated[parent]) >= session.MaxDelegatedSessions:
+	case roles&^impliedRoles(s.effectiveRoles(rec)) != 0:
+		return session.ErrDelegatedRoleNotHeld()
+	case c.Site != "" && (!isAtSite || rec.isPermanent()):
+		return session.ErrOutsideAudience()
+	case len(s.sessions.delegated[parent]) >= session.MaxDelegatedSessions &&
+		(c.Site == "" || s.siteSessionToEvict(parent) == 0):
 		return session.ErrTooManyDelegatedSessions()
 	case s.sessions.n >= maxSessions:
 		return errClusterLimit("sessions")
@@ -297,7 +326,8 @@ func (s *state) createDelegatedSession(
 	parentRec := *s.sessions.recs.At(parent)
 	rec := s.newSession(parentRec.user, parentRec.policy)
 	rec.key, rec.id, rec.agent = key, id, s.arena.Put([]byte(c.UserAgent))
-	rec.roles, rec.methods = s.effectiveRoles(&parentRec), methodDelegation
+	roles, _ := roleSets.toBitmask(c.Roles)
+	rec.roles, rec.methods = cmp.Or(roles, s.effectiveRoles(&parentRec)), methodDelegation
 	rec.flags = sessionRelated | parentRec.flags&(sessionPermanent|sessionAddressBound|sessionNodeLocal)
 	copy(rec.address[:], c.Address)
 	x := optionalSessionFields{node: s.optionalFieldsOf(&parentRec).node}
@@ -307,15 +337,82 @@ func (s *state) createDelegatedSession(
 			x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.byIndex[parentRec.policy].sessionTouchWindowMS(c.GetIdleMs())
 		}
 	}
-	related := sessionRelations{parent: parentRec.id, label: c.Label}
+	related := sessionRelations{parent: parentRec.id, audience: s.relationsOf(&parentRec).audience, label: c.Label}
+	if c.Site != "" {
+		related.audience, x.idleMS = session.SiteAudience(c.Site), session.SiteCodeLifetime.Milliseconds()
+	}
 	x.related = s.arena.Put(related.encode())
 	s.setOptionalFields(&rec, x)
 	slot := s.storeSession(rec)
+	// A copy, so that a thief who has delegated does not gain the user's later reauthentications.
+	s.setKeyHistory(slot, &keyHistory{authMS: min(s.lastAuthMS(&parentRec), s.clock)})
 	s.activity.currentInterval().logins++
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method, e.UserAgent = "delegation", c.UserAgent })
 	}
 	return slot
+}
+
+// isSiteSession reports whether a login host has handed the session to a site (docs/adr/0107). Only such a delegated
+// session has no label.
+func (s *state) isSiteSession(r *sessionRec) bool {
+	return r.isDelegated() && s.relationsOf(r).label == ""
+}
+
+// awaitsSiteCode reports whether the key of a site session is still its hand-off code, whose lifetime is the session's
+// idle timeout.
+func (s *state) awaitsSiteCode(r *sessionRec) bool {
+	return s.isSiteSession(r) && s.optionalFieldsOf(r).idleMS != 0
+}
+
+// browserSessionOf returns the parent of a site session, which has the timers and receives the logout of all sites. For
+// any other session it returns slot.
+func (s *state) browserSessionOf(slot uint32) uint32 {
+	if r := s.sessions.recs.At(slot); s.isSiteSession(r) {
+		return s.parentOf(r)
+	}
+	return slot
+}
+
+// siteSessionToEvict returns the oldest site session of a parent that awaits its code, or else its oldest site session,
+// or 0. The browser gets a new one without a password.
+func (s *state) siteSessionToEvict(parent uint32) uint32 {
+	children := s.sessions.delegated[parent]
+	for _, matches := range [...]func(*sessionRec) bool{s.awaitsSiteCode, s.isSiteSession} {
+		if i := slices.IndexFunc(children, func(c uint32) bool { return matches(s.sessions.recs.At(c)) }); i >= 0 {
+			return children[i]
+		}
+	}
+	return 0
+}
+
+func (s *state) redeemSiteCode(c *fsmpb.RedeemSiteCode, r *fsmpb.Result) *session.Error {
+	code, isCode := parseKeyHash(c.CodeHash)
+	key, isKey := parseKeyHash(c.KeyHash)
+	if !isCode || !isKey || !validAddress(c.Address) {
+		return errMalformedCommand()
+	}
+	slot, _ := s.resolveSessionKey(code, c.Address, true)
+	if slot == 0 || !s.awaitsSiteCode(s.sessions.recs.At(slot)) {
+		return session.ErrUnauthenticated()
+	}
+	if s.isKeyTaken(key) {
+		return errConcurrentChange("key_hash")
+	}
+	s.setSessionActor(slot, c.Address)
+	site := s.relationsOf(s.sessions.recs.At(slot)).audience
+	for _, sibling := range slices.Clone(s.sessions.delegated[s.browserSessionOf(slot)]) {
+		// Another tab may be about to redeem its code, so that session stays.
+		if rec := s.sessions.recs.At(sibling); s.isSiteSession(rec) && !s.awaitsSiteCode(rec) &&
+			s.relationsOf(rec).audience == site {
+			s.removeSession(sibling, CauseReplaced)
+		}
+	}
+	s.replaceSessionKey(slot, key)
+	s.setSessionIdleTimeout(slot, 0)
+	s.recordTouch(slot, false)
+	s.setSessionResult(slot, "", r)
+	return nil
 }
 
 // MaxIdentityRevocations is the maximum number of sessions that one RevokeIdentity command revokes. Sessions that end

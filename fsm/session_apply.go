@@ -56,8 +56,7 @@ func (s *state) resolvePresentedKey(c commandWithSessionKey, a *fsmpb.Caller) (p
 		return p, session.ErrUnauthenticated()
 	}
 	if a == nil {
-		rec := s.sessions.recs.At(p.slot)
-		p.by = caller{user: rec.user, roles: s.effectiveRoles(rec)}
+		p.by = s.sessionAsCaller(s.sessions.recs.At(p.slot))
 	}
 	return p, nil
 }

@@ -22,7 +22,7 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.methods],
 		Address: identityHashBytes(r.address), UserAgent: string(e.blob(r.agent)),
 		Attributes: attributeBlobToProto(e.blob(r.attributes)), AttributesVersion: r.attributesVersion,
-		Label: related.label, Parent: identityHashBytes(related.parent),
+		Audience: string(related.audience), Label: related.label, Parent: identityHashBytes(related.parent),
 		SubjectHash: identityHashBytes(related.subject), SidHash: identityHashBytes(related.sid),
 		Claims: related.claims.toProto(),
 	}
@@ -299,7 +299,7 @@ func (b *sessionImportBatch) validParent(s *state, n *decodedSession) bool {
 		siblings < session.MaxDelegatedSessions &&
 		parent.user == r.user && parent.policy == r.policy && parent.isPermanent() == r.isPermanent() &&
 		r.isDelegated() && r.hasIdleOverride() != r.isPermanent() && !r.lastUseWasKeepAlive() &&
-		n.related.label != "" && n.related.subject == session.ProviderIdentityHash{}
+		(n.related.label != "" || n.related.audience != "") && n.related.subject == session.ProviderIdentityHash{}
 }
 
 // highestSessionNumberOfUser returns the highest number of a user's stored sessions.

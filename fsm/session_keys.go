@@ -279,11 +279,8 @@ func (s *state) dropKeyHistory(slot uint32) {
 	s.setKeyHistory(slot, &keyHistory{})
 }
 
-// lastAuthMS returns when the user of a session last authenticated. A delegated session has its parent's time.
+// lastAuthMS returns when the user of a session last authenticated.
 func (s *state) lastAuthMS(r *sessionRec) int64 {
-	if r.isDelegated() {
-		r = s.sessions.recs.At(s.parentOf(r))
-	}
 	return cmp.Or(int64(readUint64At(s.arena.Get(r.keyHistory), 0)), r.createdMS)
 }
 
@@ -393,7 +390,7 @@ func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented prese
 		return err
 	case !presented.by.mayActForOthers():
 		return errMissingRole()
-	case s.users.recs.At(user).roles&(roleService|roleAdmin) != 0:
+	case isPrivileged(s.users.recs.At(user).roles | s.effectiveRoles(s.sessions.recs.At(presented.slot))):
 		return session.ErrTrustedLoginOfPrivilegedUser()
 	}
 	return nil

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"slices"
 	"strings"
@@ -192,7 +193,7 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	switch u := s.users.recs.At(l.user); {
 	case u.isDisabled():
 		return by, session.ErrUserDisabled()
-	case u.roles&(roleService|roleAdmin) != 0:
+	case isPrivileged(u.roles):
 		return by, session.ErrTrustedLoginOfPrivilegedUser()
 	}
 	return by, nil
@@ -216,31 +217,27 @@ func (s *state) authorizePasswordLogin(slot uint32, verified uint64, external bo
 	return by, nil
 }
 
-// choosePolicy selects the session's policy. Users choose among their own policies, services and admins among all.
+// choosePolicy selects the session's policy. Users choose among their own policies. For services and admins, see
+// mayActUnderPolicy.
 func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginRequest) *session.Error {
-	var userPolicies []byte
-	if l.user != 0 {
-		userPolicies = s.arena.Get(s.users.recs.At(l.user).policies)
-	}
-	name := c.Policy
-	if name == "" {
-		if len(userPolicies) > 0 {
-			l.policy = userPolicies[0]
-			return nil
-		}
-		name = session.DefaultPolicyName
-	}
-	index, p := s.policies.find(name)
-	if p == nil {
+	userPolicies := s.policiesOf(l.user)
+	if c.Policy == "" && len(userPolicies) > 0 {
+		l.policy = userPolicies[0]
+	} else if index, p := s.policies.find(cmp.Or(c.Policy, session.DefaultPolicyName)); p != nil {
+		l.policy = index
+	} else {
 		return session.ErrLoginPolicyUnknown()
 	}
-	l.policy = index
-	allowed := requester.mayActForOthers() || c.External.GetGrantsPolicy() ||
-		len(userPolicies) == 0 && session.IsPolicyOpenToAll(name)
-	for _, i := range userPolicies {
-		allowed = allowed || i == index
-	}
-	if !allowed {
+	name := s.policies.byIndex[l.policy].Name
+	switch {
+	case c.External.GetGrantsPolicy():
+	case requester.mayActForOthers():
+		if !s.mayActUnderPolicy(requester, l.policy) {
+			return session.ErrServicePolicyForbidden(name)
+		}
+	case !s.listAllowsPolicy(userPolicies, l.policy),
+		// A protocol's policy is open to all, so it must not replace the rules of the default policy at a site.
+		len(userPolicies) == 0 && c.Audience != "" && name != session.DefaultPolicyName:
 		return session.ErrLoginPolicyForbidden()
 	}
 	return nil

@@ -57,7 +57,7 @@ func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Er
 	if c.Caller == nil {
 		s.setSessionActor(slot, c.Address)
 	}
-	s.removeSession(slot, CauseLogout)
+	s.removeSession(s.browserSessionOf(slot), CauseLogout)
 	setResultCount(r, 1)
 	return nil
 }

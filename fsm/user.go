@@ -17,6 +17,9 @@ const (
 	roleUser = 1 << iota
 	roleService
 	roleAdmin
+	roleReadOnly
+	roleHelpDesk
+	roleBackup
 )
 
 const (

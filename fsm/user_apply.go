@@ -244,6 +244,7 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 		s.setMD5PasswordHash(u, nil) // it is bound to the old name
 	}
 	s.applyMD5LoginChange(u, c)
+	formerPolicies := slices.Clone(s.policiesOf(slot))
 	if c.policies != nil {
 		s.arena.Free(u.policies, s.shared)
 		u.policies = s.arena.Put(*c.policies)
@@ -269,6 +270,36 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	}
 	if revokeAll || revokeOthers && c.revokePermanent {
 		s.markUserSessionsRevoked(slot, true, exempt)
+	}
+	if c.policies != nil && s.users.applications[slot] == nil { // an application's keys have the application's policy
+		s.revokeSessionsOfLostPolicies(slot, formerPolicies)
+	}
+}
+
+// maxLostPolicyRevocations bounds the sessions of one policy that a PutUser removes one by one.
+const maxLostPolicyRevocations = 64
+
+// revokeSessionsOfLostPolicies revokes a user's sessions under the policies that the list former allowed and the
+// current list does not. If there are too many, it revokes all permanent or all other sessions of the user instead.
+func (s *state) revokeSessionsOfLostPolicies(user uint32, former []byte) {
+	tree := s.sessions.sessionTreapForIndex(ofUser)
+	for i, p := range s.policies.all() {
+		if p == nil || !s.listAllowsPolicy(former, uint8(i)) || s.listAllowsPolicy(s.policiesOf(user), uint8(i)) {
+			continue
+		}
+		for _, permanent := range [...]bool{false, true} {
+			for {
+				lost := tree.rangeSummary(*s.users.links.At(user).treeRoot(permanent), newPolicyRangeKey(uint8(i), permanent))
+				if lost.count == 0 {
+					break
+				}
+				if lost.count > maxLostPolicyRevocations {
+					s.markUserSessionsRevoked(user, permanent, 0)
+					break
+				}
+				s.removeSession(lost.first, CauseRevoked)
+			}
+		}
 	}
 }
 

@@ -401,3 +401,30 @@ func TestUsers_LastAdminRemains(t *testing.T) {
 		t.Errorf("no admin is left: %+v", users.Items)
 	}
 }
+
+func (o *fakeDirectory) GrantsRoles() bool { return len(o.roles) > 0 }
+
+// The directory reveals a user's roles only with the password, so any user without an account may be an admin.
+func TestDirectory_ServiceCannotLogInPossibleAdmin(t *testing.T) {
+	t.Parallel()
+	c := startWithDirectory(t, 1, &fakeDirectory{roles: []session.Role{session.RoleAdmin}})
+	n, operator := c.nodes[0], session.Call{Operator: true}
+	for _, u := range []session.NewUser{
+		{Name: "shop", Password: "service-password", Roles: []session.Role{session.RoleService}}, {Name: "bob"},
+	} {
+		if _, err := n.CreateUser(t.Context(), operator, u); err != nil {
+			t.Fatal(err)
+		}
+	}
+	shop, err := n.Login(t.Context(), session.Call{}, session.Login{User: "shop", Password: "service-password"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for user, want := range map[string]session.Code{"ada": session.CodeForbidden, "bob": "", "": ""} {
+		_, err := n.Login(t.Context(), session.Call{Key: shop.Key},
+			session.Login{User: user, Trusted: true, Anonymous: user == ""})
+		if session.CodeOf(err) != want {
+			t.Errorf("trusted login of %q: got %v, want the code %q", user, err, want)
+		}
+	}
+}

@@ -105,7 +105,7 @@ type Applications interface {
 	// CodeUnauthenticated if the key belongs to no application, or to a different one.
 	OpenKeyspace(ctx context.Context, c Call, name string) (Keyspace, error)
 
-	// CreateApplication creates the service account and its first key. It and the methods below require role admin.
+	// CreateApplication creates the service account and its first key. Changes require ScopeAdmin, reads ScopeRead.
 	CreateApplication(ctx context.Context, c Call, a Application) (ApplicationWithKey, error)
 	ListApplications(ctx context.Context, c Call) ([]Application, ResponseMeta, error)
 	GetApplication(ctx context.Context, c Call, name string) (Application, ResponseMeta, error)

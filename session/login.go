@@ -41,6 +41,11 @@ func (l Login) Normalize(limits AttributeLimits) (Login, error) {
 			return l, err
 		}
 	}
+	if l.Site != "" {
+		if err := ValidateSiteHost(l.Site); err != nil {
+			return l, err
+		}
+	}
 	if err := l.validateTimeouts(); err != nil {
 		return l, err
 	}
@@ -126,6 +131,9 @@ func (l Login) RequestHash(subject string) (h RequestHash, ok bool) {
 	}
 	if l.IdleTimeout != nil {
 		WriteLengthPrefixed(body, "idle", l.IdleTimeout.String())
+	}
+	if l.Site != "" {
+		WriteLengthPrefixed(body, "site", l.Site)
 	}
 	if l.Label != "" {
 		WriteLengthPrefixed(body, "label", l.Label)

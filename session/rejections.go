@@ -13,6 +13,35 @@ func ErrNeedsRole(needed Role) *Error {
 	return Errorf(CodeForbidden, "permission denied: requires role %s", needed)
 }
 
+// ErrOutsideAudience rejects a request that the caller's roles allow, but not with a key of this audience.
+func ErrOutsideAudience() *Error {
+	return Errorf(CodeForbidden, "permission denied: a key of a site, the console or a protocol cannot do this; "+
+		"log in at the REST API")
+}
+
+// ErrAdminListenerOnly rejects an administrative request at the public listener.
+func ErrAdminListenerOnly() *Error {
+	return Errorf(CodeForbidden, "permission denied: send administrative requests to the address api.admin_listen")
+}
+
+// ErrServicePolicyForbidden rejects a service that acts under a policy that its account does not list.
+func ErrServicePolicyForbidden(policy string) *Error {
+	return &Error{Code: CodeForbidden, Field: "policy",
+		Message: "this service may not act under the policy " + policy + ": add it to the service's policies"}
+}
+
+// ErrTrustedLoginWithoutAccount rejects a service's trusted login of a user who may be an admin in a directory.
+func ErrTrustedLoginWithoutAccount() *Error {
+	return &Error{Code: CodeForbidden, Field: "user",
+		Message: "a directory grants roles to users without an account, so a service cannot log them in without their " +
+			"password: create an account for this user"}
+}
+
+// ErrDelegatedRoleNotHeld rejects the delegation of a role that the parent session lacks.
+func ErrDelegatedRoleNotHeld() *Error {
+	return &Error{Code: CodeForbidden, Field: "roles", Message: "a session can delegate only roles that it has"}
+}
+
 // ErrPresentedKeyInvalid reports that the presented key, as opposed to the caller's own, is invalid.
 func ErrPresentedKeyInvalid() *Error {
 	e := ErrUnauthenticated()

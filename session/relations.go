@@ -41,6 +41,7 @@ type DelegationRequest struct {
 	Label       string         // the user's name for the program; required
 	IdleTimeout *time.Duration // nil or 0 = the session ends only with its parent
 	UserAgent   string         // of the program; "" = the call's
+	Roles       []Role         // that the program gets, which the parent's roles must include; none = the parent's
 }
 
 // Normalize validates d and returns it in canonical form.
@@ -57,7 +58,37 @@ func (d DelegationRequest) Normalize() (DelegationRequest, error) {
 		}
 	}
 	d.UserAgent = TruncateUserAgent(d.UserAgent)
-	return d, nil
+	var err error
+	if len(d.Roles) > 0 {
+		d.Roles, err = NormalizeRoles(d.Roles)
+	}
+	return d, err
+}
+
+// SiteCodeLifetime is how long a hand-off code is valid. A browser redeems it with its next request; RFC 6749, section
+// 4.1.2, allows an authorization code ten minutes.
+const SiteCodeLifetime = time.Minute
+
+// SiteChallenge returns the value that binds a hand-off code to a browser: the SHA-256, in base64url, of the secret
+// verifier in that browser's cookie at the site. This is the method S256 of RFC 7636.
+func SiteChallenge(verifier string) string {
+	sum := sha256.Sum256([]byte(verifier))
+	return keyEncoding.EncodeToString(sum[:])
+}
+
+// SiteHandoff names the site and the browser for which a login host issues a hand-off code.
+type SiteHandoff struct {
+	Site      string // see SiteAudience
+	Challenge string // see SiteChallenge
+}
+
+// CodeHash returns the hash under which a hand-off code is stored. Another site or browser yields another hash. No
+// session key has this hash, because the hashed bytes begin with a zero byte.
+func (h SiteHandoff) CodeHash(code string) (sum KeyHash) {
+	hash := sha256.New()
+	WriteLengthPrefixed(hash, "site code", h.Site, h.Challenge, code)
+	hash.Sum(sum[:0])
+	return sum
 }
 
 // ProviderIdentity identifies a user at an identity provider. Sessions store only hashes of it.

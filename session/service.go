@@ -26,6 +26,10 @@ type Call struct {
 	Key       Key        // the caller's own key; zero = none
 	Address   netip.Addr // the caller's address, behind trusted proxies only
 	UserAgent string
+	// Audience is where the request arrived. Key must have that audience.
+	Audience Audience
+	// NoAdminScopes withholds AdminScopes: the request arrived at the public listener of a node with an admin listener.
+	NoAdminScopes bool
 	// Credentials authenticate this call instead of Key; nil = none. They do not work for requests about the caller's own
 	// session.
 	Credentials *Credentials
@@ -69,6 +73,9 @@ type Login struct {
 	Anonymous bool
 	Policy    string // "" = the user's first policy
 	Permanent bool   // the session never expires; the policy must allow this
+	// Site is the host of the protected site at which the key is valid, instead of at the REST API; see SiteAudience.
+	// If it is "", a non-permanent login at a site or at the console gets the audience of its Call.
+	Site string
 	// BindAddress binds the session to its client's address, regardless of the policy.
 	BindAddress bool
 	// IdleTimeout overrides the policy's; 0 = none, nil = no override. Only services and admins may exceed the policy's.
@@ -328,12 +335,13 @@ type Sessions interface {
 	SealAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (CheckResult, error)
 	// Logout revokes the target session. It is idempotent: an invalid key is not an error.
 	Logout(ctx context.Context, c Call) (ResponseMeta, error)
-	// ListSessions lists active sessions. A caller without role admin must filter by their own user.
+	// ListSessions lists active sessions. A caller without ScopeRead must filter by their own user.
 	ListSessions(ctx context.Context, c Call, f Filter, p PageRequest) (SessionList, error)
 	// RevokeSessions revokes exactly the sessions that ListSessions would have returned at one point in time, and returns
 	// when all are revoked.
 	RevokeSessions(ctx context.Context, c Call, f Filter) (RevokeResult, error)
-	// GetSession and RevokeSession are for the session's user and admins; for others the session does not exist.
+	// GetSession and RevokeSession are for the session's user and callers with ScopeRead or ScopeRevoke, respectively.
+	// For others the session does not exist.
 	GetSession(ctx context.Context, c Call, id ID) (CheckResult, error)
 	RevokeSession(ctx context.Context, c Call, id ID) (ResponseMeta, error)
 	// RevokeUserSessions revokes a user's sessions in one log entry: all of them, the permanent ones, or the listed ones.
@@ -361,8 +369,8 @@ type ChallengeAuth interface {
 	Identify(ctx context.Context, c Call) (IdentifyResult, error)
 }
 
-// Users manages user accounts and requires the admin role. As an exception, users may call UpdateUser to change their
-// own password; it returns CodeForbidden if the current password is wrong.
+// Users manages user accounts. Reads require ScopeRead, Unlock ScopeRevoke, and changes ScopeAdmin. As an exception,
+// users may call UpdateUser to change their own password; it returns CodeForbidden if the current password is wrong.
 type Users interface {
 	CreateUser(ctx context.Context, c Call, u NewUser) (UserResult, error)
 	GetUser(ctx context.Context, c Call, name string) (UserResult, error)
@@ -373,7 +381,7 @@ type Users interface {
 	Unlock(ctx context.Context, c Call, w LoginThrottleResetRequest) (LoginThrottleResetResult, error)
 }
 
-// Policies is for admins.
+// Policies manages policies and limits. Reads require ScopeRead, and changes ScopeAdmin.
 type Policies interface {
 	ListPolicies(ctx context.Context, c Call) (PolicyList, error)
 	GetPolicy(ctx context.Context, c Call, name string) (PolicyResult, error)
@@ -386,7 +394,7 @@ type Policies interface {
 	PatchLimits(ctx context.Context, c Call, ch ClusterLimitsChange) (ClusterLimitsResult, error)
 }
 
-// Cluster manages the cluster. It requires the admin role, and every method works on any node.
+// Cluster manages the cluster. The status requires ScopeRead, and changes ScopeAdmin. Every method works on any node.
 type Cluster interface {
 	ClusterStatus(ctx context.Context, c Call) (ClusterStatus, error)
 	// AddMember invites the node that waits at peerAddress (host:port of its peer port) into this cluster.

@@ -12,6 +12,7 @@ type Session struct {
 	Number      uint64 // 1, 2, 3 … per user
 	User        string
 	Policy      string
+	Audience    Audience // where the key is valid
 	CreatedAt   time.Time
 	LastUsedAt  time.Time     // last recorded use, accurate to the touch window
 	ExpiresAt   time.Time     // guaranteed valid until then; zero = never expires
@@ -37,6 +38,10 @@ type Session struct {
 	// handlers read and write them. They count toward the attribute limits.
 	Reserved Attributes
 }
+
+// IsSiteSession reports whether a login host has handed the session to a site. It is a delegated session without a
+// label, and shares the timers of its parent. Logging it out ends the parent, and so the sessions of all sites.
+func (s Session) IsSiteSession() bool { return !s.Parent.IsZero() && s.Label == "" }
 
 // Attributes are a session's named values: canonical JSON, within the limits of this package.
 type Attributes map[string]json.RawMessage

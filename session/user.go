@@ -9,9 +9,12 @@ import (
 type Role string
 
 const (
-	RoleUser    Role = "user"    // own sessions
-	RoleService Role = "service" // create and check sessions for users
-	RoleAdmin   Role = "admin"   // everything
+	RoleUser     Role = "user"     // own sessions
+	RoleService  Role = "service"  // create and check sessions for users, under the service's policies
+	RoleReadOnly Role = "readonly" // read sessions, users, policies, applications and the cluster's status
+	RoleHelpDesk Role = "helpdesk" // as RoleReadOnly; also revoke sessions and reset the login throttle
+	RoleBackup   Role = "backup"   // download backups
+	RoleAdmin    Role = "admin"    // everything
 )
 
 // Method is a way in which a session's user authenticated.
@@ -25,8 +28,13 @@ const (
 	MethodService    Method = "service" // a trusted login by a service
 )
 
-// Roles lists the known roles.
-func Roles() []Role { return []Role{RoleUser, RoleService, RoleAdmin} }
+// RoleNames lists the known roles for help texts and errors.
+const RoleNames = "user, service, readonly, helpdesk, backup or admin"
+
+// Roles lists the known roles. Each precedes those that include it.
+func Roles() []Role {
+	return []Role{RoleUser, RoleService, RoleReadOnly, RoleHelpDesk, RoleBackup, RoleAdmin}
+}
 
 // User is the public part of a user's record: it never holds the password or its hash.
 type User struct {
@@ -52,7 +60,7 @@ func NormalizeRoles(roles []Role) ([]Role, error) {
 	}
 	for _, r := range roles {
 		if !slices.Contains(Roles(), r) {
-			return nil, Invalid("roles", "%q is not a role: use user, service or admin", truncateForError(string(r)))
+			return nil, Invalid("roles", "%q is not a role: use %s", truncateForError(string(r)), RoleNames)
 		}
 	}
 	sorted := slices.Clone(roles)

@@ -14,7 +14,7 @@ func FromLogin(l session.Login) LoginRequest {
 		}).Password,
 		Anonymous: l.Anonymous, Policy: l.Policy, Permanent: l.Permanent, IdleTimeoutS: (*Seconds)(l.IdleTimeout),
 		RevokeSessionID: l.Revokes, Attributes: l.Attributes, SealedAttributes: l.Sealed,
-		ClientIP: l.ClientAddress, UserAgent: l.UserAgent, Label: l.Label,
+		ClientIP: l.ClientAddress, UserAgent: l.UserAgent, Label: l.Label, Site: l.Site,
 	}
 	if i := l.Identity; i != nil {
 		m.Identity = new(Identity(IdentityLogoutFor(*i)))
@@ -28,7 +28,7 @@ func (m LoginRequest) ToDomain() session.Login {
 		User: m.User, Password: valueOr(m.Password, ""), Trusted: m.Password == nil,
 		Anonymous: m.Anonymous, Policy: m.Policy, Permanent: m.Permanent, IdleTimeout: (*time.Duration)(m.IdleTimeoutS),
 		Revokes: m.RevokeSessionID, Attributes: m.Attributes, Sealed: m.SealedAttributes,
-		ClientAddress: m.ClientIP, UserAgent: m.UserAgent, Label: m.Label,
+		ClientAddress: m.ClientIP, UserAgent: m.UserAgent, Label: m.Label, Site: m.Site,
 	}
 	if m.Identity != nil {
 		l.Identity = new(IdentityLogout(*m.Identity).ToDomain())
@@ -51,12 +51,14 @@ func (m Credentials) ToDomain() session.ReauthCredentials {
 
 // FromDelegationRequest returns the request body that creates a delegated session.
 func FromDelegationRequest(d session.DelegationRequest) Delegation {
-	return Delegation{Label: d.Label, IdleTimeoutS: (*Seconds)(d.IdleTimeout), UserAgent: d.UserAgent}
+	return Delegation{Label: d.Label, IdleTimeoutS: (*Seconds)(d.IdleTimeout), UserAgent: d.UserAgent, Roles: d.Roles}
 }
 
 // ToDomain is the inverse of FromDelegationRequest.
 func (m Delegation) ToDomain() session.DelegationRequest {
-	return session.DelegationRequest{Label: m.Label, IdleTimeout: (*time.Duration)(m.IdleTimeoutS), UserAgent: m.UserAgent}
+	return session.DelegationRequest{
+		Label: m.Label, IdleTimeout: (*time.Duration)(m.IdleTimeoutS), UserAgent: m.UserAgent, Roles: m.Roles,
+	}
 }
 
 // IdentityLogoutFor returns the request body that revokes the sessions of a user or login at an OpenID Connect

@@ -122,15 +122,24 @@ func (e ReadyzParamsFor) Valid() bool {
 
 // Defines values for ForwardAuthParamsRole.
 const (
-	ForwardAuthParamsRoleAdmin   ForwardAuthParamsRole = "admin"
-	ForwardAuthParamsRoleService ForwardAuthParamsRole = "service"
-	ForwardAuthParamsRoleUser    ForwardAuthParamsRole = "user"
+	ForwardAuthParamsRoleAdmin    ForwardAuthParamsRole = "admin"
+	ForwardAuthParamsRoleBackup   ForwardAuthParamsRole = "backup"
+	ForwardAuthParamsRoleHelpdesk ForwardAuthParamsRole = "helpdesk"
+	ForwardAuthParamsRoleReadonly ForwardAuthParamsRole = "readonly"
+	ForwardAuthParamsRoleService  ForwardAuthParamsRole = "service"
+	ForwardAuthParamsRoleUser     ForwardAuthParamsRole = "user"
 )
 
 // Valid indicates whether the value is a known member of the ForwardAuthParamsRole enum.
 func (e ForwardAuthParamsRole) Valid() bool {
 	switch e {
 	case ForwardAuthParamsRoleAdmin:
+		return true
+	case ForwardAuthParamsRoleBackup:
+		return true
+	case ForwardAuthParamsRoleHelpdesk:
+		return true
+	case ForwardAuthParamsRoleReadonly:
 		return true
 	case ForwardAuthParamsRoleService:
 		return true
@@ -414,6 +423,9 @@ type Delegation struct {
 	// Label A display name for the session, such as `phone`. One line of at most 64 bytes.
 	Label Label `json:"label"`
 
+	// Roles The roles of the delegate, which the parent's must include. Default: the parent's.
+	Roles []Role `json:"roles,omitempty,omitzero"`
+
 	// UserAgent The user agent of the delegate, truncated to 512 bytes. Default: that of the request.
 	UserAgent string `json:"user_agent,omitempty,omitzero"`
 }
@@ -638,7 +650,8 @@ type LoginRequest struct {
 	// Permanent The session never expires and replaces no other session. The policy must allow permanent sessions.
 	Permanent bool `json:"permanent,omitempty,omitzero"`
 
-	// Policy One of the user's policies; services and admins may choose any. Default: the user's first policy.
+	// Policy One of the user's policies or, in a trusted login, of the service's; admins may choose any. Default: the
+	// user's first policy.
 	Policy string `json:"policy,omitempty,omitzero"`
 
 	// RevokeSessionID The id of another session of the user, which is revoked atomically if the login succeeds. It lets the user
@@ -648,6 +661,10 @@ type LoginRequest struct {
 	// SealedAttributes Attributes that are stored encrypted. They count towards the limits of `attributes`. Only the holder of the
 	// session's key and services receive them. Absent if there are none or the caller may not read them.
 	SealedAttributes SealedAttributes `json:"sealed_attributes,omitempty,omitzero"`
+
+	// Site The host name of a protected site, in lower case and without a port. The key is then valid only for that
+	// site: at forward auth, and as its cookie. Default: the key is valid for this API.
+	Site string `json:"site,omitempty,omitzero"`
 
 	// User Case-insensitive. Required unless `anonymous` is set.
 	User string `json:"user,omitempty,omitzero"`
@@ -1074,7 +1091,9 @@ type Revoked struct {
 	SessionsNode SessionsNode `json:"sessions_node,omitempty,omitzero"`
 }
 
-// Role `user` manages its own sessions, `service` creates and validates sessions for users, and `admin` has all
+// Role `user` manages its own sessions. `service` creates and validates sessions for users, under the service's own
+// policies. `readonly` reads sessions, users, policies, applications and the cluster's status. `helpdesk` includes
+// `readonly`, revokes any session and resets the login throttle. `backup` downloads backups. `admin` has all
 // permissions.
 type Role = session.Role
 
@@ -1090,6 +1109,10 @@ type Session struct {
 	// Application The application that stores the session over the Redis protocol. Absent for other sessions.
 	Application       string `json:"application,omitempty,omitzero"`
 	AttributesVersion uint64 `json:"attributes_version"`
+
+	// Audience Where the key is valid: `site:HOST`, `console`, `redis`, `faircom`, `netx` or `livejournal`. Absent for a
+	// key of this API.
+	Audience string `json:"audience,omitempty,omitzero"`
 
 	// AuthTime When the user last authenticated.
 	AuthTime Timestamp `json:"auth_time"`

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
@@ -138,6 +137,9 @@ func (c *console) pageHandler(p pageSpec) handlerFunc {
 		switch {
 		case err == nil:
 			return resp, nil
+		case session.CodeOf(err) == session.CodeReauthenticate:
+			query := url.Values{"return_to": {p.returnURL(r, v)}, "user": {v.admin.User}, "again": {"1"}}
+			return redirect(p.name, loginPath+"?"+query.Encode()), nil
 		case session.CodeOf(err) != session.CodeUnauthenticated:
 			return protocol.Response{}, &errorWithRequest{request: v, err: err}
 		case v.partial:
@@ -196,8 +198,8 @@ func parseRequest(r *protocol.Request) (*adminRequest, error) {
 	return v, nil
 }
 
-// authenticateAdmin identifies the caller and requires the admin role. The console is for admins only, even where other
-// APIs would let users list their own sessions.
+// authenticateAdmin identifies the caller and applies requireConsoleRole, even where other APIs would let users list
+// their own sessions.
 func (c *console) authenticateAdmin(ctx context.Context, req *adminRequest, worksWithoutQuorum bool) error {
 	if req.Key.IsZero() {
 		return session.ErrUnauthenticated()
@@ -213,8 +215,15 @@ func (c *console) authenticateAdmin(ctx context.Context, req *adminRequest, work
 		return nil
 	case err != nil:
 		return err
-	case !slices.Contains(req.admin.Roles, session.RoleAdmin):
-		return session.ErrNeedsRole(session.RoleAdmin)
+	}
+	return requireConsoleRole(req.admin.Roles)
+}
+
+// requireConsoleRole returns CodeForbidden unless one of the roles may read what the console shows.
+func requireConsoleRole(roles []session.Role) error {
+	if !session.ScopesOfRoles(roles).Has(session.ScopeRead) {
+		return session.Errorf(session.CodeForbidden,
+			"the console requires the role admin, helpdesk or readonly, which this user does not have")
 	}
 	return nil
 }

@@ -31,16 +31,21 @@ func TestConsole_RequiresAdmin(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
 	loggedOut := &browser{fixture: h}
-	user := &browser{fixture: h, cookie: h.logIn(session.Login{User: "ada"}).Key.Reveal()}
+	issued, err := h.service.Login(t.Context(), session.Call{Audience: session.AudienceConsole},
+		session.Login{User: "ada", Password: password})
+	if err != nil {
+		t.Fatal(err)
+	}
+	user := &browser{fixture: h, cookie: issued.Key.Reveal()}
 	for _, view := range views() {
 		loggedOut.get(view).wantRedirect(t, loginPage+"?return_to="+url.QueryEscape(console.Path+view))
-		user.get(view).want(t, http.StatusForbidden, "requires the admin role")
+		user.get(view).want(t, http.StatusForbidden, "requires the role admin")
 		loggedOut.part(view, "refresh").want(t, http.StatusUnauthorized)
-		user.part(view, "refresh").want(t, http.StatusForbidden, "requires the admin role")
+		user.part(view, "refresh").want(t, http.StatusForbidden, "requires the role admin")
 	}
 	before := h.service.SessionCount()
 	loggedOut.post(loginPage, url.Values{"user": {"ada"}, "password": {password}}).
-		want(t, http.StatusForbidden, "requires the admin role")
+		want(t, http.StatusForbidden, "requires the role admin")
 	loggedOut.post(loginPage, url.Values{"user": {"root"}, "password": {"wrong"}}).
 		want(t, http.StatusUnauthorized, "The name or password is incorrect.", `value="root"`)
 	if h.service.SessionCount() != before || loggedOut.cookie != "" {

@@ -23,7 +23,7 @@ func keyFromCookie(header http.Header) session.Key {
 // setCookie sets the console cookie, or deletes it if key is "". The cookie expires when the browser closes.
 func setCookie(header http.Header, key string) {
 	cookie := http.Cookie{
-		Name: protocol.ConsoleCookie, Value: key, Path: Path,
+		Name: protocol.ConsoleCookie, Value: key, Path: "/",
 		Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 	}
 	if key == "" {

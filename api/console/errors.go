@@ -87,10 +87,6 @@ func errorText(e *session.Error) string {
 		return "The request timed out. The change may have been applied: check before you try again."
 	case session.CodeInternal:
 		return "Internal error. See the server log for the cause."
-	case session.CodeForbidden:
-		if e.Field == "" && e.Message == session.ErrNeedsRole(session.RoleAdmin).Message {
-			return "The console requires the admin role, which this user does not have."
-		}
 	}
 	return capitalizeAndAddPeriod(e.Message)
 }

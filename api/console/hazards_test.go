@@ -235,3 +235,27 @@ func TestCluster_Closed(t *testing.T) {
 	b.post(console.Path+"/end", url.Values{"session": {ada.ID.String()}}).want(t, http.StatusServiceUnavailable)
 	b.post(loginPage, url.Values{"user": {"root"}, "password": {password}}).want(t, http.StatusServiceUnavailable)
 }
+
+func TestConsole_ChangesNeedRecentLogin(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t, nodetest.Options{})
+	b, ada := h.admin(), h.logIn(session.Login{User: "ada"})
+	if err := h.service.Log.Advance(session.RecentLogin + time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	if p := b.get(""); p.StatusCode != http.StatusOK {
+		t.Errorf("a read: got %d", p.StatusCode)
+	}
+	revoke := url.Values{"session": {ada.ID.String()}}
+	to := b.post(console.Path+"/end", revoke).Header.Get("Location")
+	if !strings.HasPrefix(to, loginPage) || !h.service.HasSession(ada.Key) {
+		t.Fatalf("a revocation led to %q, want the login page and no change", to)
+	}
+	if p := b.get(strings.TrimPrefix(to, console.Path)); !strings.Contains(p.text, "require a recent login") {
+		t.Errorf("the login page gives no reason: %s", p.content())
+	}
+	b.post(loginPage, url.Values{"user": {"root"}, "password": {password}})
+	if b.post(console.Path+"/end", revoke); h.service.HasSession(ada.Key) {
+		t.Error("the revocation failed after a new login")
+	}
+}

@@ -20,7 +20,7 @@ import (
 
 const (
 	password   = "correct horse battery staple"
-	cookieName = "__Secure-hydrastore-console"
+	cookieName = "__Host-hydrastore-console"
 	loginPage  = console.Path + "/login"
 )
 
@@ -139,7 +139,7 @@ func (b *browser) do(r *http.Request) pageSpec {
 		if b.cookie = c.Value; c.MaxAge < 0 {
 			b.cookie = ""
 		}
-		if c.Name != cookieName || c.Path != console.Path || !c.HttpOnly || !c.Secure ||
+		if c.Name != cookieName || c.Path != "/" || !c.HttpOnly || !c.Secure ||
 			c.SameSite != http.SameSiteStrictMode {
 			b.t.Errorf("got the cookie %v", c)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"net/http"
-	"slices"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
@@ -39,7 +38,9 @@ func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protoco
 		if err := c.service.Ready(false); err != nil { // fail before the user types a password
 			return protocol.Response{}, &errorWithRequest{request: v, login: &view, err: err}
 		}
-		view.Problem = setupErrorText(r.SetupError)
+		if view.Problem = setupErrorText(r.SetupError); view.Problem == "" && v.form.Has("again") {
+			view.Problem = "Nothing was changed, because changes require a recent login. Log in, then repeat the change."
+		}
 		return c.templates.render(http.StatusOK, v.templateData(pageLogin, view), false), nil
 	}
 	attempt := cmp.Or(v.form.Get("attempt"), rand.Text())
@@ -77,8 +78,8 @@ func (c *console) logInAdmin(
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	if !slices.Contains(known.Roles, session.RoleAdmin) {
-		return session.IssuedSession{}, session.ErrNeedsRole(session.RoleAdmin)
+	if err := requireConsoleRole(known.Roles); err != nil {
+		return session.IssuedSession{}, err
 	}
 	issued, err := c.service.Login(ctx, req.Call, session.Login{
 		User: given.User, Password: given.Password, Label: sessionLabel, IdempotencyKey: attempt,

@@ -34,6 +34,9 @@ func newSessionRow(s session.Session, req *adminRequest, now time.Time) sessionR
 		Created: displayTime{s.CreatedAt, now}, Used: displayTime{s.LastUsedAt, now}, Permanent: s.Permanent,
 		Program: !s.Parent.IsZero(), Current: s.ID == req.admin.ID, userAgent: s.UserAgent, Back: req.pageURL,
 	}
+	if s.IsSiteSession() {
+		r.Label, _ = s.Audience.Site()
+	}
 	if s.Anonymous {
 		r.User = ""
 	}

@@ -69,7 +69,7 @@ func New(p EndpointPaths, cookie func(value string, maxAge int) *http.Cookie, se
 	h := &handler{paths: p, service: service, cookie: cookie}
 	post := []string{http.MethodPost}
 	return protocol.Protocol{
-		Name: Name, Operations: []string{operationRegister, operationRefresh},
+		Name: Name, PerSite: true, Operations: []string{operationRegister, operationRefresh},
 		Routes: []protocol.Route{
 			{Path: p.Register, Methods: post, Serve: h.registerDevice, Fail: errorResponse},
 			{Path: p.Refresh, Methods: post, Serve: h.refreshCookie, Fail: errorResponse},

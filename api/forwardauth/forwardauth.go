@@ -57,9 +57,7 @@ func (h *Handler) Serve(c echo.Context, p apiv1.ForwardAuthParams) error {
 	if err := validateRequest(c.Request(), p); err != nil {
 		return err
 	}
-	call := h.sessionCallFromHeaders(c.Request())
-	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
-	checked, err := h.Service.Check(c.Request().Context(), call)
+	checked, err := h.checkCookieOrBearer(c.Request(), time.Duration(p.MaxAuthAge))
 	if err == nil {
 		err = authorize(&checked, p)
 	}
@@ -151,19 +149,23 @@ func uriHasPath(uri, wantPath string) bool {
 	return path == wantPath
 }
 
-// sessionCallFromHeaders extracts the session key from the headers of a proxied request. Authorization may hold
-// credentials for the protected site, so only a session key counts, and only a native key takes precedence over the
-// cookie: a site's tokens can look like the other formats. Cookies need no origin check, because the request changes
-// nothing.
-func (h *Handler) sessionCallFromHeaders(r *http.Request) session.Call {
-	call := session.Call{Address: h.Addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent())}
-	call.Key = h.Cookies.SessionKey(r)
-	if text, presented, err := httpx.BearerToken(r.Header); presented && err == nil {
-		if key, err := session.ParseKey(text); err == nil && (call.Key.IsZero() || key.Format() == session.KeyNative) {
-			call.Key = key
-		}
+// checkCookieOrBearer checks the session of a proxied request. The cookie comes first, because Authorization may hold a
+// token of the protected site that has the form of a session key. Cookies need no origin check, because the request
+// changes nothing.
+func (h *Handler) checkCookieOrBearer(r *http.Request, maxAuthAge time.Duration) (session.CheckResult, error) {
+	call := session.Call{
+		Key: h.Cookies.SessionKey(r), Audience: session.SiteAudience(httpx.SiteHost(r)), MaxAuthAge: maxAuthAge,
+		Address: h.Addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent()),
 	}
-	return call
+	checked, err := h.Service.Check(r.Context(), call)
+	if session.CodeOf(err) != session.CodeUnauthenticated {
+		return checked, err
+	}
+	text, _, _ := httpx.BearerToken(r.Header)
+	if call.Key, _ = session.ParseKey(text); call.Key.IsZero() {
+		return checked, err
+	}
+	return h.Service.Check(r.Context(), call)
 }
 
 // redirectURL returns the redirect target for a browser navigation that requires a login or is forbidden.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/internal/agent"
@@ -42,6 +43,7 @@ func (p *pageHandler) showDevicesPage(
 ) (protocol.Response, error) {
 	v := p.newView(pageDevices)
 	v.User, v.Ended = current.User, query.Has("ended")
+	v.AtLoginHost = c.Audience == p.sites.loginAudience
 	if err := p.loadSessions(ctx, c, current, &v); err != nil {
 		return protocol.Response{}, err
 	}
@@ -60,6 +62,9 @@ func (p *pageHandler) loadSessions(
 			return err
 		}
 		for _, s := range list.Items {
+			if s.IsSiteSession() { // it is part of its parent's device
+				continue
+			}
 			d := newDeviceRow(s, current.At)
 			if d.Current = s.ID == current.ID; d.Program {
 				v.Programs = append(v.Programs, d)
@@ -96,6 +101,11 @@ func (p *pageHandler) revokeDeviceSessions(
 		if id, err = session.ParseID(form.Get("end")); err == nil {
 			_, err = p.service.RevokeSession(ctx, c, id)
 		}
+	}
+	if session.CodeOf(err) == session.CodeReauthenticate {
+		age := strconv.Itoa(int(session.RecentLogin.Seconds()))
+		query := url.Values{"return_to": {p.paths.Devices}, "max_auth_age": {age}}
+		return redirect(pageDevices, p.paths.Login+"?"+query.Encode()), nil
 	}
 	if err != nil && session.CodeOf(err) != session.CodeNotFound { // not found = already expired
 		return protocol.Response{}, err

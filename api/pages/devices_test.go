@@ -129,3 +129,23 @@ func TestDevices_ListsProgramsSeparately(t *testing.T) {
 		t.Errorf("got %q after ending the program's", names)
 	}
 }
+
+func TestDevices_RevocationNeedsRecentLogin(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t, "")
+	desk, phone := h.browser(), h.browser()
+	desk.logIn("ada")
+	phone.logIn("ada")
+	if err := h.service.Log.Advance(session.RecentLogin + time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	desk.post(devicesPage, url.Values{"others": {""}}).
+		wantRedirect(t, loginPage+"?max_auth_age=900&return_to="+url.QueryEscape(devicesPage))
+	if !h.service.HasSession(phone.key()) {
+		t.Fatal("the other session has ended")
+	}
+	desk.post(loginPage, url.Values{"max_auth_age": {""}, "password": {password}})
+	if desk.post(devicesPage, url.Values{"others": {""}}); h.service.HasSession(phone.key()) {
+		t.Error("the other session is active after the password was entered again")
+	}
+}

@@ -23,18 +23,12 @@ func TestForbidden_NamesUserAndOffersLogout(t *testing.T) {
 		"<b>ada</b>", `action="`+logoutPage+`"`, `href="/books"`)
 }
 
-func (h *fixture) advance(d time.Duration) {
-	h.t.Helper()
-	if err := h.service.Log.Advance(d); err != nil {
-		h.t.Fatal(err)
-	}
-}
-
 // fakeDirectory accepts every login, and reports its groups for ten minutes.
 type fakeDirectory struct{ groups []string }
 
-func (*fakeDirectory) Name() string { return "office" }
-func (*fakeDirectory) Close()       {}
+func (*fakeDirectory) Name() string      { return "office" }
+func (*fakeDirectory) Close()            {}
+func (*fakeDirectory) GrantsRoles() bool { return false }
 
 func (d *fakeDirectory) Authenticate(context.Context, string, string) (auth.GrantedPermissions, error) {
 	info := session.UserInfo{Email: "zoe@example.org", Groups: d.groups}
@@ -51,7 +45,7 @@ func TestDirectory_GroupsExpire(t *testing.T) {
 	}
 	b := h.browser()
 	b.logIn("zoe")
-	delegated, err := h.service.Delegate(t.Context(), session.Call{Key: b.key()}, session.DelegationRequest{Label: "job"})
+	delegated, err := h.service.Delegate(t.Context(), b.call(), session.DelegationRequest{Label: "job"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +53,7 @@ func TestDirectory_GroupsExpire(t *testing.T) {
 		t.Helper()
 		b.get("/v1/forward-auth").want(t, status)
 		for _, key := range []session.Key{b.key(), delegated.Key} {
-			got, err := h.service.Check(t.Context(), session.Call{Key: key})
+			got, err := h.service.Check(t.Context(), session.Call{Key: key, Audience: b.call().Audience})
 			if err != nil || !slices.Equal(got.Groups, want) || got.GroupsExpired != (want == nil) ||
 				got.Email != "zoe@example.org" {
 				t.Errorf("got %q, expired %t, %v, want %q", got.UserInfo, got.GroupsExpired, err, want)

@@ -141,6 +141,11 @@ func (b *browser) key() session.Key {
 	return key
 }
 
+// call returns a call with the key in the cookie, at the default host of test requests.
+func (b *browser) call() session.Call {
+	return session.Call{Key: b.key(), Audience: session.SiteAudience("example.com")}
+}
+
 func (p page) want(t *testing.T, status int, parts ...string) {
 	t.Helper()
 	if p.StatusCode != status {

@@ -25,7 +25,7 @@ func TestLogin_ChooseSessionAtLimit(t *testing.T) {
 	phone.logIn("ada")
 	desk.logIn("ada")
 	bob.logIn("bob")
-	if _, err := h.service.Delegate(t.Context(), session.Call{Key: phone.key()},
+	if _, err := h.service.Delegate(t.Context(), phone.call(),
 		session.DelegationRequest{Label: "backup script"}); err != nil {
 		// not counted by limits, so revoking it does not help
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestLogin_ChooseSessionAtLimit(t *testing.T) {
 // idOf returns the ID of a browser's session.
 func (h *fixture) idOf(b *browser) string {
 	h.t.Helper()
-	checked, err := h.service.Peek(h.t.Context(), session.Call{Key: b.key()})
+	checked, err := h.service.Peek(h.t.Context(), b.call())
 	if err != nil {
 		h.t.Fatal(err)
 	}

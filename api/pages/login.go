@@ -27,6 +27,10 @@ func (p *pageHandler) showLogin(ctx context.Context, r *protocol.Request, query 
 		v.Page = pageMessage
 		return protocol.Response{}, &pageError{view: v, err: err}
 	}
+	// A logged-in user gets a page, so that a proxy that sends the check with a wrong host causes no redirect loop.
+	if p.sites.isRegistered(r) && !v.LoggedIn {
+		return p.beginHandoff(r, v.ReturnTo, query.Get("max_auth_age")), nil
+	}
 	return p.templates.render(http.StatusOK, v), nil
 }
 
@@ -67,7 +71,6 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 		}
 		return protocol.Response{}, &pageError{view: v, err: err}
 	}
-	p.revokePreviousCookieSession(ctx, r)
 	return p.completeLogin(&issued, form), nil
 }
 
@@ -92,20 +95,6 @@ func (p *pageHandler) listSessionsForLimitPrompt(
 	}
 	sortDevicesByLastUse(devices)
 	return devices
-}
-
-// revokePreviousCookieSession revokes the session whose cookie a login has just replaced. The login normally revokes
-// it, but not if it is an admin's session, because an admin's key may have been sent to authorize the login. If
-// revocation fails, the session expires normally.
-func (p *pageHandler) revokePreviousCookieSession(ctx context.Context, r *protocol.Request) {
-	before := callWithCookieSessionKey(r)
-	before.Consistency = session.Local
-	if before.Key.IsZero() {
-		return
-	}
-	if _, err := p.service.Peek(ctx, before); err == nil {
-		_, _ = p.service.Logout(ctx, callWithCookieSessionKey(r))
-	}
 }
 
 // reauthenticate verifies the password of the current session's user again. The session is kept.
@@ -140,6 +129,12 @@ func (p *pageHandler) completeLogin(issued *session.IssuedSession, form url.Valu
 	to := safeReturnPath(form)
 	if to == "" {
 		to = "/"
+	}
+	if issued.Audience == p.sites.loginAudience {
+		issued.Registration = "" // a device-bound session cannot be handed to a site
+		if to == "/" {           // the login host has no home page
+			to = p.paths.Devices
+		}
 	}
 	resp := redirect(pageLogin, to)
 	resp.Cookie = issued

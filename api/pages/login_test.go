@@ -135,7 +135,7 @@ func TestReauthenticate(t *testing.T) {
 	h := newFixture(t, "")
 	b := h.browser()
 	b.logIn("ada")
-	before, err := h.service.Peek(t.Context(), session.Call{Key: b.key()})
+	before, err := h.service.Peek(t.Context(), b.call())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,12 +145,12 @@ func TestReauthenticate(t *testing.T) {
 	b.get(loginPage+"?max_auth_age=30&return_to=/safe").want(t, http.StatusOK, "Log in again", "ada", "/safe")
 	form := url.Values{"max_auth_age": {""}, "password": {"wrong"}, "return_to": {"/safe"}}
 	b.post(loginPage, form).want(t, http.StatusUnauthorized, "Log in again", "is incorrect", "/safe")
-	if _, err := h.service.Rotate(t.Context(), session.Call{Key: b.key()}); err != nil { // meanwhile, by the site
+	if _, err := h.service.Rotate(t.Context(), b.call()); err != nil { // meanwhile, by the site
 		t.Fatal(err)
 	}
 	form.Set("password", password)
 	b.post(loginPage, form).wantRedirect(t, "/safe")
-	after, err := h.service.Peek(t.Context(), session.Call{Key: b.key()})
+	after, err := h.service.Peek(t.Context(), b.call())
 	if err != nil || after.ID != before.ID || !after.AuthTime.After(before.AuthTime) {
 		t.Errorf("got the session %v, proved at %v, %v, want %v, proved after %v",
 			after.ID, after.AuthTime, err, before.ID, before.AuthTime)
@@ -163,7 +163,7 @@ func TestReauthenticate_WithoutSession(t *testing.T) {
 	h := newFixture(t, "")
 	b := h.browser()
 	b.logIn("ada")
-	if _, err := h.service.Logout(t.Context(), session.Call{Key: b.key()}); err != nil {
+	if _, err := h.service.Logout(t.Context(), b.call()); err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range []page{
@@ -182,12 +182,10 @@ func TestLogin_ReplacesSession(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, "")
 	h.addUser("root", session.RoleAdmin)
-	h.addUser("robot", session.RoleService)
 	h.addUser("bob")
-	robot := h.browser()
-	robot.logIn("robot")
 	anonymous, err := h.service.Login(
-		t.Context(), session.Call{Key: robot.key()}, session.Login{Anonymous: true, Trusted: true},
+		t.Context(), session.Call{Key: h.service.AddUser(t, "robot", password, session.RoleService)},
+		session.Login{Anonymous: true, Trusted: true, Site: "example.com"},
 	)
 	if err != nil {
 		t.Fatal(err)

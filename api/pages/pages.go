@@ -23,6 +23,10 @@ type Config struct {
 	Prefix string
 	// Dir contains files that override those of the same name in templates/. "" = no overrides.
 	Dir string
+	// LoginHost is the origin at which the users of Sites log in, such as https://login.example.com. "" = none.
+	LoginHost string
+	// Sites are the origins that get their sessions from LoginHost. Any other host has its own login page.
+	Sites []string
 }
 
 // Service is the part of the session service that the pages use.
@@ -35,6 +39,8 @@ type Service interface {
 	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
 	RevokeSession(context.Context, session.Call, session.ID) (session.ResponseMeta, error)
 	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
+	IssueSiteCode(context.Context, session.Call, session.SiteHandoff) (string, error)
+	RedeemSiteCode(ctx context.Context, c session.Call, code, verifier string) (session.IssuedSession, error)
 	Ready(local bool) error
 }
 
@@ -43,15 +49,17 @@ type pageHandler struct {
 	service   Service
 	paths     pagePaths
 	templates *templates
+	sites     siteRegistry
 }
 
 // pagePaths holds the URL paths of the pages.
-type pagePaths struct{ Login, Logout, Devices, Forbidden string }
+type pagePaths struct{ Login, Logout, Devices, Forbidden, Handoff, Redeem string }
 
 func pathsWithPrefix(prefix string) pagePaths {
 	prefix = strings.TrimSuffix(prefix, "/")
 	return pagePaths{
 		Login: prefix + "/login", Logout: prefix + "/logout", Devices: prefix + "/devices", Forbidden: prefix + "/forbidden",
+		Handoff: prefix + "/handoff", Redeem: prefix + "/redeem",
 	}
 }
 
@@ -76,19 +84,25 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		return protocol.Protocol{}, err
 	}
 	p := &pageHandler{service: service, paths: pathsWithPrefix(c.Prefix), templates: t}
+	if p.sites, err = newSiteRegistry(c); err != nil {
+		return protocol.Protocol{}, err
+	}
 	route := func(path string, get, post formHandler) protocol.Route {
-		return protocol.Route{
-			Path: path, Methods: []string{
-				http.MethodGet, http.MethodPost,
-			}, Serve: dispatchByMethod(get, post), Fail: p.errorResponse,
+		methods := []string{http.MethodGet}
+		if post != nil {
+			methods = append(methods, http.MethodPost)
 		}
+		return protocol.Route{Path: path, Methods: methods, Serve: dispatchByMethod(get, post), Fail: p.errorResponse}
 	}
 	return protocol.Protocol{
-		Name: Name, Operations: []string{pageLogin, pageLogout, pageDevices, pageForbidden},
+		Name: Name, PerSite: true, Operations: []string{pageLogin, pageLogout, pageDevices, pageForbidden, pageHandoff},
 		Routes: []protocol.Route{
-			route(p.paths.Login, p.showLogin, p.logIn),
+			route(p.paths.Login, p.showLogin, p.atRegisteredSite(p.showLogin, p.logIn)),
 			route(p.paths.Logout, p.showLogout, p.logOut),
-			route(p.paths.Devices, p.requireLogin(p.showDevicesPage), p.requireLogin(p.revokeDeviceSessions)),
+			route(p.paths.Devices, p.atRegisteredSite(p.redirectToDevicesOfLoginHost, p.requireLogin(p.showDevicesPage)),
+				p.requireLogin(p.revokeDeviceSessions)),
+			route(p.paths.Handoff, p.issueCode, nil),
+			route(p.paths.Redeem, p.redeemCode, nil),
 			route(p.paths.Forbidden, p.showForbidden, p.showForbidden),
 		},
 	}, nil
@@ -145,7 +159,7 @@ func (p *pageHandler) currentSession(ctx context.Context, r *protocol.Request) (
 	return checked, err == nil, err
 }
 
-// redirect returns a 303 redirect to a path on this host.
+// redirect returns a 303 redirect.
 func redirect(operation, location string) protocol.Response {
 	return protocol.Response{
 		Status: http.StatusSeeOther, Header: http.Header{

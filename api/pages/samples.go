@@ -13,6 +13,7 @@ func templateValidationViews() (all []pageView) {
 	program := deviceRow{ID: "id", Program: true, Agent: "curl", Application: "shop", Used: roundedDuration{Minutes: 2}}
 	codes := []string{
 		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
+		problemUnknownSite, problemHandoff,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}

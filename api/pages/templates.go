@@ -143,6 +143,9 @@ func (t *templates) render(status int, v pageView) protocol.Response {
 	}
 	return protocol.Response{
 		Status: status, ContentType: contentType, Body: page.Bytes(), Operation: v.Page, Err: err,
-		Header: http.Header{"Content-Security-Policy": {t.csp}, "Referrer-Policy": {"same-origin"}},
+		Header: http.Header{
+			"Content-Security-Policy": {t.csp}, "Referrer-Policy": {"same-origin"},
+			"Cross-Origin-Opener-Policy": {"same-origin"}, // a script of the site that opens a page cannot read it
+		},
 	}
 }

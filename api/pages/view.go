@@ -16,6 +16,7 @@ const (
 	pageDevices   = "devices"
 	pageForbidden = "forbidden"
 	pageMessage   = "message" // the error page
+	pageHandoff   = "handoff" // the redirects between a site and the login host; it has no template
 )
 
 // pageView is the data passed to the templates.
@@ -31,6 +32,8 @@ type pageView struct {
 	// AtLoginURL is true if a redirect led the browser to the login page. The form then has no action, so that the
 	// browser keeps the fragment of the requested URL, which the server never sees.
 	AtLoginURL bool
+
+	AtLoginHost bool // the host has no site behind it
 
 	Devices, Programs []deviceRow
 	More              bool // the lists are truncated
@@ -52,6 +55,9 @@ const (
 	problemUnavailable = "unavailable" // temporary failure; nothing was changed
 	problemUnknown     = "unknown"     // the outcome is unknown
 	problemRejected    = "rejected"    // the user cannot fix it
+	// These two are also the Field of their errors.
+	problemUnknownSite = "unknown_site" // the login host does not know the site
+	problemHandoff     = "handoff"      // the code from the login host is invalid in this browser
 )
 
 func newErrorView(publicErr *session.Error) *errorView {
@@ -73,6 +79,9 @@ func newErrorView(publicErr *session.Error) *errorView {
 		p.Code = problemRejected
 		if publicErr.Field == fieldOrigin {
 			p.Code = problemCrossOrigin
+		}
+		if publicErr.Field == problemUnknownSite || publicErr.Field == problemHandoff {
+			p.Code = publicErr.Field
 		}
 		if publicErr.Field == "user" || publicErr.Field == "password" { // not a valid name or password
 			p.Code = problemWrong

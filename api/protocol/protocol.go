@@ -30,6 +30,9 @@ type Protocol struct {
 	// Name is used as a metric label and log attribute. It consists of lower-case letters.
 	Name   string
 	Routes []Route
+	// PerSite gives the protocol's calls the audience of the requested site. Otherwise their audience is Name, for which
+	// session.Audience.Scopes must grant scopes if the protocol accepts keys.
+	PerSite bool
 	// Operations lists the valid values of Response.Operation. Others are counted as "other", so that clients cannot
 	// create metric series.
 	Operations []string
@@ -56,7 +59,7 @@ type Request struct {
 	Header http.Header
 	Body   []byte // complete, within the server's limit
 	ID     string // as in the log and in X-Request-Id
-	// Call holds the client's address and user agent. It has no key: the protocol extracts that.
+	// Call holds the client's address and user agent, and the audience. It has no key: the protocol extracts that.
 	Call session.Call
 	// Cookie is the key in the browser's session cookie, or zero if it is absent or malformed. Check SameOrigin before
 	// using it for a write.
@@ -95,6 +98,9 @@ type Response struct {
 	// Cookie holds the key to set in the session cookie. A zero key deletes the cookie; nil leaves it unchanged. The
 	// cookie is set only for same-origin requests.
 	Cookie *session.IssuedSession
+	// BrowserVerified also sets Cookie for a cross-origin request. The protocol must have verified that this browser began
+	// the login; otherwise another site could log it in as an attacker.
+	BrowserVerified bool
 	// Operation is the requested operation, if known, for metrics and logs.
 	Operation string
 	// Err is a failure that the protocol reported in this response itself, or nil. The server counts and logs it.
@@ -158,5 +164,8 @@ func ValidatePath(path string) error {
 }
 
 // ConsoleCookie is the name of the console's session cookie, which is separate from the cookie of protected sites. Its
-// prefix makes browsers require the Secure attribute.
-const ConsoleCookie = "__Secure-hydrastore-console"
+// prefix keeps sibling hosts from setting it.
+const ConsoleCookie = "__Host-hydrastore-console"
+
+// HandoffCookie is the name of the cookie that binds a hand-off from the login host to the browser that began it.
+const HandoffCookie = "__Host-hydrastore-handoff"

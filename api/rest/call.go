@@ -59,7 +59,9 @@ func (h *Handler) subjectCall(c echo.Context, s subject) (session.Call, error) {
 // callFromBearerOrCookie reads the caller's key from the Authorization header or, failing that, from the cookie.
 func (h *Handler) callFromBearerOrCookie(c echo.Context) (session.Call, error) {
 	r := c.Request()
-	call := session.Call{Operator: h.Operator, UserAgent: session.TruncateUserAgent(r.UserAgent())}
+	call := session.Call{
+		Operator: h.Operator, NoAdminScopes: h.NoAdminScopes, UserAgent: session.TruncateUserAgent(r.UserAgent()),
+	}
 	call.Address = h.Addresses.ClientAddr(r)
 	text, presented, err := httpx.BearerToken(r.Header)
 	if err != nil {
@@ -72,6 +74,7 @@ func (h *Handler) callFromBearerOrCookie(c echo.Context) (session.Call, error) {
 		if err := h.Cookies.CheckOrigin(r); err != nil {
 			return call, err
 		}
+		call.Audience = session.SiteAudience(httpx.SiteHost(r))
 	}
 	if call.Key, err = session.ParseKey(text); err != nil {
 		return call, errMalformedSessionKey(echo.HeaderAuthorization)

@@ -65,6 +65,9 @@ func appendSession(b []byte, s *session.Session) []byte {
 	if s.DeviceBound {
 		b = append(b, `,"device_bound":true`...)
 	}
+	if s.Audience != session.AudienceAPI {
+		b = appendString(append(b, `,"audience":`...), string(s.Audience))
+	}
 	return b
 }
 

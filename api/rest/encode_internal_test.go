@@ -89,6 +89,7 @@ func randomSession(random *rand.Rand) session.Session {
 	}
 	if random.IntN(2) == 0 {
 		s.Application, s.Label, s.Parent = randomText(random), randomText(random), session.ID{1}
+		s.Audience = session.Audience(randomText(random))
 		s.Anonymous, s.DeviceBound = random.IntN(2) == 0, random.IntN(2) == 0
 	}
 	if random.IntN(2) == 0 {

@@ -33,11 +33,12 @@ type Service interface {
 // Handler serves the REST API on one listener. Its fields must not change after the first request. Those without a
 // comment are described in api.Config.
 type Handler struct {
-	Service   Service
-	Operator  bool                       // the listener is the operator socket, whose callers are admins without a key
-	Addresses httpx.AddressResolver      // resolves client addresses
-	Cookies   httpx.SessionCookieManager // the session cookie
-	Budget    *httpx.BodyMemoryBudget    // memory for request and response bodies
+	Service       Service
+	Operator      bool                       // the listener is the operator socket, whose callers are admins without a key
+	NoAdminScopes bool                       // see session.Call
+	Addresses     httpx.AddressResolver      // resolves client addresses
+	Cookies       httpx.SessionCookieManager // the session cookie
+	Budget        *httpx.BodyMemoryBudget    // memory for request and response bodies
 
 	MaxBodyBytes, MaxKeylessBodyBytes int64
 	ReadTimeout, WriteTimeout         time.Duration

@@ -343,7 +343,7 @@ func (h *Handler) serveEvents(c echo.Context) error {
 func (h *Handler) serveForwardAuth(c echo.Context) error {
 	b := bind(c, "role", "group", "policy", "max_auth_age", "redirect", "login", "optional", "status")
 	var p apiv1.ForwardAuthParams
-	queryString(&b, &p.Role, "role", "user", "service", "admin")
+	queryString(&b, &p.Role, "role", "user", "service", "readonly", "helpdesk", "backup", "admin")
 	queryString(&b, &p.Group, "group")
 	queryString(&b, &p.Policy, "policy")
 	p.MaxAuthAge = b.querySeconds("max_auth_age", 0.001, 3.1536e+08)

@@ -8,6 +8,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -30,6 +31,12 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 	if login.IdempotencyKey, err = parseIdempotencyKey(p.IdempotencyKey); err != nil {
 		return err
 	}
+	// A permanent key is an API key, so it must not replace the browser's cookie.
+	setsCookie := !login.Trusted && !login.Permanent && login.Site == "" && h.Cookies.Enabled() &&
+		httpx.IsSameOrigin(c.Request())
+	if setsCookie {
+		login.Site = httpx.SiteHost(c.Request())
+	}
 	issued, err := h.Service.Login(c.Request().Context(), call, login)
 	if err != nil {
 		if !login.Trusted && (login.ClientAddress.IsValid() || login.UserAgent != "") { // only a service may set these
@@ -37,7 +44,7 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 		}
 		return err
 	}
-	if !login.Trusted && !login.Permanent { // a permanent key is an API key, so it must not replace the browser's cookie
+	if setsCookie {
 		h.Cookies.SetIfSameOrigin(c.Response().Header(), c.Request(), &issued)
 	}
 	return h.writeIssuedSession(c, &call, http.StatusCreated, &issued)

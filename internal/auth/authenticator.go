@@ -27,6 +27,8 @@ type Authenticator interface {
 	// ErrRejected if the user is unknown or not allowed, or the password is wrong. Any other error means that the check
 	// could not be completed.
 	Authenticate(ctx context.Context, user, password string) (GrantedPermissions, error)
+	// GrantsRoles reports whether Authenticate can grant a role other than session.RoleUser.
+	GrantsRoles() bool
 	// Close releases idle resources. Calls in progress run to completion.
 	Close()
 }

@@ -120,3 +120,5 @@ func TestHasher_Outdated(t *testing.T) {
 		}
 	}
 }
+
+func (*fakeAuthenticator) GrantsRoles() bool { return false }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -153,6 +154,11 @@ func parseServers(c DirectoryConfig) ([]ldapServer, error) {
 
 // Name implements Authenticator.
 func (d *Directory) Name() string { return string(d.config.Kind) }
+
+// GrantsRoles implements Authenticator.
+func (d *Directory) GrantsRoles() bool {
+	return slices.ContainsFunc(d.config.GroupRoles, func(r GroupRole) bool { return r.Role != session.RoleUser })
+}
 
 // Close implements Authenticator. It waits for the logins in progress, at most DirectoryConfig.Timeout.
 func (d *Directory) Close() { d.pool.slots.Close() }

@@ -117,7 +117,7 @@ func newGroupPermissionRules(c DirectoryConfig) (groupPermissionRules, error) {
 			return rules, err
 		}
 		if !slices.Contains(session.Roles(), r.Role) {
-			return rules, session.Invalid("group_roles", "%q is not a role: use user, service or admin", r.Role)
+			return rules, session.Invalid("group_roles", "%q is not a role: use %s", r.Role, session.RoleNames)
 		}
 		rules.roles = append(rules.roles, groupToRoleRule{name, r.Role})
 	}

@@ -28,7 +28,7 @@ func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 	p := &principal{call: c, point: point, hash: c.Key.Hash()}
 	p.record, _ = s.fsm.SessionByKey(p.hash)
 	application := s.fsm.AppSettingsByKey(p.hash)
-	if application == nil || !p.record.ApplicationKey || !s.allowsAddress(p.record, c.Address) {
+	if application == nil || p.record.Audience != session.AudienceRedis || !s.allowsAddress(p.record, c.Address) {
 		return nil, session.ErrNoApplicationKey()
 	}
 	if name != "" {
@@ -114,7 +114,7 @@ func (s *Service) putApplication(
 	if err != nil {
 		return a, session.ResponseMeta{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
 	if err != nil {
 		return a, session.ResponseMeta{}, err
 	}
@@ -127,7 +127,7 @@ func (s *Service) putApplication(
 		}
 	}
 	put.Name, put.Settings = a.Name, fsm.AppSettingsToProto(a)
-	put.Caller = p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
+	put.Caller = p.toCallerProto(session.ScopeAdmin)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
 	if err != nil {
 		return a, session.ResponseMeta{}, err
@@ -147,7 +147,7 @@ func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 	}
 	policy, _ := session.Preset(session.PresetApplication)
 	put := fsm.ReplacePolicyCommand(policy)
-	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
+	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.toCallerProto(session.ScopeAdmin)
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if session.CodeOf(err) == session.CodeExists {
 		return nil
@@ -155,13 +155,13 @@ func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 	return err
 }
 
-// ListApplications returns all applications with their usage and warnings. It requires role admin.
+// ListApplications returns all applications with their usage and warnings. It requires ScopeRead.
 func (s *Service) ListApplications(
 	ctx context.Context, c session.Call,
 ) ([]session.Application, session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
 	if err != nil {
 		return nil, session.ResponseMeta{}, err
 	}
@@ -172,7 +172,7 @@ func (s *Service) ListApplications(
 	return all, s.core.ResponseMetaForRead(c, p.point), nil
 }
 
-// GetApplication returns an application with its usage and warnings. It requires role admin. An unknown name is
+// GetApplication returns an application with its usage and warnings. It requires ScopeRead. An unknown name is
 // session.ErrNoSuchApplication.
 func (s *Service) GetApplication(
 	ctx context.Context, c session.Call, name string,
@@ -183,7 +183,7 @@ func (s *Service) GetApplication(
 	if err != nil {
 		return session.Application{}, session.ResponseMeta{}, err
 	}
-	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
 	if err != nil {
 		return session.Application{}, session.ResponseMeta{}, err
 	}
@@ -208,7 +208,7 @@ func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name st
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
@@ -218,7 +218,7 @@ func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name st
 	for _, permanent := range []bool{true, false} {
 		if _, err := s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
 			RevokeUserSessions: &fsmpb.RevokeUserSessions{
-				User: folded, Permanent: permanent, Caller: p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN),
+				User: folded, Permanent: permanent, Caller: p.toCallerProto(session.ScopeAdmin),
 			},
 		}}); err != nil {
 			return session.RevokeResult{}, err
@@ -233,7 +233,7 @@ func (s *Service) purgeApplication(
 	ctx context.Context, p *principal, name string,
 ) (revoked session.RevokeResult, err error) {
 	remove := &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: &fsmpb.DeleteApplication{
-		Name: name, Caller: p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.toCallerProto(session.ScopeAdmin),
 	}}}
 	for range maxDeleteAttempts {
 		ids, _, err := s.selectSessionIDs(

@@ -41,7 +41,7 @@ func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 		return p, nil
 	}
 	p.hash = c.Key.Hash()
-	record, ok, err := s.resolveKey(ctx, c, session.PresentedKey{Key: c.Key, Address: c.Address}, superseded.caller)
+	record, ok, err := s.resolveKey(ctx, c, callerKey, superseded.caller)
 	if err != nil {
 		return nil, err
 	}
@@ -52,20 +52,20 @@ func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 	return p, nil
 }
 
-// authenticateAs authenticates the caller with a linearizable read, requires one of the roles and touches its session.
-func (s *Service) authenticateAs(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
+// authenticateAs authenticates the caller with a linearizable read, requires a scope and touches its session.
+func (s *Service) authenticateAs(ctx context.Context, c session.Call, needed session.Scope) (*principal, error) {
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	return s.authorizeRead(ctx, c, roles...)
+	return s.authorizeRead(ctx, c, needed)
 }
 
 // authorizeRead is authenticateAs at the consistency of c, for read-only requests. A local read touches nothing.
-func (s *Service) authorizeRead(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
+func (s *Service) authorizeRead(ctx context.Context, c session.Call, needed session.Scope) (*principal, error) {
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if !p.hasAnyRole(roles...) {
-		return nil, session.ErrNeedsRole(roles[len(roles)-1])
+	if err := p.require(needed); err != nil {
+		return nil, err
 	}
 	if err := s.touchCallerUnlessLocalRead(ctx, p); err != nil {
 		return nil, err
@@ -75,26 +75,63 @@ func (s *Service) authorizeRead(ctx context.Context, c session.Call, roles ...se
 
 // authorizeWrite is authenticateAs for a request that consists of one command. The state machine authorizes the caller
 // at the entry's time and touches its session, so a caller known to this node needs no read index. It falls back to a
-// read if the caller is unknown or lacks the role here (it may just have changed on another node), or if its address
+// read if the caller is unknown or lacks the scope here (it may just have changed on another node), or if its address
 // differs from the login address.
-func (s *Service) authorizeWrite(ctx context.Context, c session.Call, roles ...session.Role) (*principal, error) {
+func (s *Service) authorizeWrite(ctx context.Context, c session.Call, needed session.Scope) (*principal, error) {
 	if c.Operator {
 		return &principal{call: c}, nil
 	}
-	if record, ok := s.sessionByKey(c.Key); ok && !isAddressMismatch(record, c.Address) {
+	if record, ok := s.sessionByKey(c.Key); ok && isValidAt(c, record) && !isAddressMismatch(record, c.Address) {
 		if p := (&principal{
 			call: c, record: record, hash: c.Key.Hash(), superseded: s.checkSupersededKeys(ctx, c),
-		}); p.hasAnyRole(roles...) {
+		}); p.has(needed) {
 			return p, nil
 		}
 	}
-	return s.authenticateAs(ctx, c, roles...)
+	return s.authenticateAs(ctx, c, needed)
 }
 
-// hasAnyRole reports whether the caller has one of the roles. The operator has all.
-func (p *principal) hasAnyRole(roles ...session.Role) bool {
-	return p.call.Operator ||
-		slices.ContainsFunc(roles, func(r session.Role) bool { return slices.Contains(p.record.Roles, r) })
+// has reports whether the caller has a scope. The operator has all. Any other caller has those that its roles, its
+// key's audience and the listener all allow. Every authorization in this package comes down to this method.
+func (p *principal) has(needed session.Scope) bool {
+	granted := session.ScopesOfRoles(p.record.Roles) & p.call.Audience.Scopes()
+	if p.record.IsSiteSession() { // the account is managed at the login host
+		granted &= session.ScopeSession
+	}
+	if p.call.NoAdminScopes {
+		granted &^= session.AdminScopes
+	}
+	return p.call.Operator || granted.Has(needed)
+}
+
+// require returns CodeForbidden unless the caller has a scope, and CodeReauthenticate if the scope is sensitive and a
+// browser's login is not recent.
+func (p *principal) require(needed session.Scope) error {
+	switch {
+	case p.has(needed):
+		isCookie := p.call.Audience.IsBrowser() && p.verified == nil && !p.call.Operator
+		if isCookie && needed&session.SensitiveScopes != 0 &&
+			milliseconds(p.point.TimeMS-p.record.AuthMS) > session.RecentLogin {
+			return session.ErrReauthenticationRequired()
+		}
+		return nil
+	case !session.ScopesOfRoles(p.record.Roles).Has(needed):
+		return session.ErrNeedsRole(needed.Roles()[0])
+	case p.call.NoAdminScopes && p.call.Audience.Scopes().Has(needed):
+		return session.ErrAdminListenerOnly()
+	}
+	return session.ErrOutsideAudience()
+}
+
+// requireForUser is require with the scope own if user is the caller's, and otherwise with the scope others.
+func (p *principal) requireForUser(user string, own, others session.Scope) error {
+	if user != "" && user == p.record.User {
+		return p.require(own)
+	}
+	if !session.ScopesOfRoles(p.record.Roles).Has(others) && !p.call.Operator {
+		return session.ErrListOthersForbidden()
+	}
+	return p.require(others)
 }
 
 // isService reports whether the caller has role service. Role admin does not imply it.
@@ -106,21 +143,25 @@ func (p *principal) callCountsAsSessionUse() bool {
 	return p.call.Consistency == session.Linearizable && p.call.MinIndex == ""
 }
 
-// toCallerProto returns the caller's identity and required roles for a command.
-func (p *principal) toCallerProto(allowOwner bool, anyOf ...fsmpb.Role) *fsmpb.Caller {
+// toCallerProto returns the caller's identity for a command, with the roles that grant the scope that it needs.
+func (p *principal) toCallerProto(needed session.Scope) *fsmpb.Caller {
 	if p.call.Operator {
 		return &fsmpb.Caller{System: true}
 	}
-	if p.verified != nil {
-		return &fsmpb.Caller{Verified: p.verified, Address: addressBytes(p.call.Address), AnyOf: anyOf, OrOwner: allowOwner}
+	c := &fsmpb.Caller{Address: addressBytes(p.call.Address), AnyOf: fsm.RolesWithScope(needed), Verified: p.verified}
+	if p.verified == nil {
+		c.KeyHash, c.Validated = p.hash[:], !p.superseded.caller
 	}
-	return &fsmpb.Caller{
-		KeyHash:   p.hash[:],
-		Address:   addressBytes(p.call.Address),
-		AnyOf:     anyOf,
-		OrOwner:   allowOwner,
-		Validated: !p.superseded.caller,
+	return c
+}
+
+// toCallerOrOwnerProto is toCallerProto for a command that needs the scope only to act on another user.
+func (p *principal) toCallerOrOwnerProto(needed session.Scope) *fsmpb.Caller {
+	c := p.toCallerProto(needed)
+	if c.OrOwner = !c.System; !p.has(needed) {
+		c.AnyOf = nil // the state machine knows the roles, but not the listener
 	}
+	return c
 }
 
 // targetSession is the session that a call acts on: the caller's own, or the one that a service presents.
@@ -148,10 +189,10 @@ func (s *Service) resolveTargetSession(ctx context.Context, c session.Call) (*ta
 		own := session.PresentedKey{Key: c.Key, Address: c.Address, UserAgent: c.UserAgent}
 		return &targetSession{principal: p, record: &p.record, presented: own}, nil
 	}
-	if !p.hasAnyRole(session.RoleService, session.RoleAdmin) {
+	if !p.has(session.ScopeActForUsers) {
 		return nil, session.ErrCheckOtherKeyForbidden()
 	}
-	record, ok, err := s.resolveKey(ctx, c, *c.Subject, p.superseded.subject)
+	record, ok, err := s.resolveKey(ctx, c, subjectKey, p.superseded.subject)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +219,7 @@ func (t *targetSession) serviceCallerProto() *fsmpb.Caller {
 	if !t.byService {
 		return nil
 	}
-	return t.principal.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	return t.principal.toCallerProto(session.ScopeActForUsers)
 }
 
 // addressBytes returns the log form of an address: 16 bytes, or nil for an invalid or unspecified one.

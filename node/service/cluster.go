@@ -24,8 +24,8 @@ type Cluster interface {
 	TransferLeadership(ctx context.Context, id string) error
 }
 
-// ClusterStatus returns this node's view of the cluster: members, leader, indexes, phase and memory. It requires role
-// admin. It waits only briefly for other nodes, so it also works without a quorum.
+// ClusterStatus returns this node's view of the cluster: members, leader, indexes, phase and memory. It requires
+// session.ScopeRead. It waits only briefly for other nodes, so it also works without a quorum.
 func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
 	if err := s.authorizeClusterStatusRead(ctx, c); err != nil {
 		return session.ClusterStatus{}, err
@@ -42,8 +42,8 @@ func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.Cl
 	return status, nil
 }
 
-// authorizeClusterStatusRead authorizes an admin from this node's local state, so that the status is available without
-// a quorum.
+// authorizeClusterStatusRead authorizes the caller from this node's local state, so that the status is available
+// without a quorum.
 func (s *Service) authorizeClusterStatusRead(ctx context.Context, c session.Call) error {
 	if c.Operator {
 		return nil
@@ -56,19 +56,14 @@ func (s *Service) authorizeClusterStatusRead(ctx context.Context, c session.Call
 	defer cancel()
 	_, _ = s.core.AwaitLinearizable(readable) // catch up if there is a quorum
 	c.Consistency = session.Local
-	record, ok, _ := s.resolveKey(
-		ctx, c, session.PresentedKey{Key: c.Key, Address: c.Address}, superseded,
-	) // a local read waits for no write
+	record, ok, _ := s.resolveKey(ctx, c, callerKey, superseded) // a local read waits for no write
 	if !ok && s.fsm.MigrationPhase() == fsm.PhaseRestoring {
 		return s.core.CheckNotMigrating() // the key may not have been restored yet
 	}
 	if !ok {
 		return session.ErrUnauthenticated()
 	}
-	if p := (&principal{call: c, record: record}); !p.hasAnyRole(session.RoleAdmin) {
-		return session.ErrNeedsRole(session.RoleAdmin)
-	}
-	return nil
+	return (&principal{call: c, record: record}).require(session.ScopeRead)
 }
 
 // AddMember adds the node that waits at peerAddress (host:port of its peer port) to the cluster. It requires role admin
@@ -119,7 +114,7 @@ func (s *Service) authorizeClusterChange(ctx context.Context, c session.Call) er
 		_, err := s.core.AwaitReadAllowingMigration(ctx, session.Call{})
 		return session.AsError("read", err)
 	}
-	_, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	_, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
 	return err
 }
 
@@ -161,9 +156,9 @@ func (s *Service) authorizeBackup(ctx context.Context, c session.Call) (*fsmpb.C
 	if c.Operator {
 		return &fsmpb.Caller{System: true}, s.authorizeClusterChange(ctx, c)
 	}
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.ScopeBackup)
 	if err != nil {
 		return nil, err
 	}
-	return p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN), nil
+	return p.toCallerProto(session.ScopeBackup), nil
 }

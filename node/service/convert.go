@@ -22,7 +22,7 @@ func toSession(r fsm.SessionRecord, nowMS int64) session.Session {
 		ClientAddress: r.Address, UserAgent: r.UserAgent, AttributesVersion: r.AttributesVersion,
 		AuthTime: timeFromMS(r.AuthMS), Methods: slices.Clone(r.Methods), Reserved: protocolReservedAttributes(r.Attributes),
 		Application: r.Application, Anonymous: r.Anonymous, Label: r.Label, Parent: r.Parent,
-		DeviceBound: r.DeviceBound,
+		DeviceBound: r.DeviceBound, Audience: r.Audience,
 	}
 }
 
@@ -39,10 +39,14 @@ func protocolReservedAttributes(list []fsm.Attribute) (out session.Attributes) {
 	return out
 }
 
+func groupsExpired(r fsm.SessionRecord, nowMS int64) bool {
+	return r.GroupsExpiryMS != 0 && nowMS >= r.GroupsExpiryMS
+}
+
 // toCheckResult converts a record to its public form with roles and attributes.
 func (s *Service) toCheckResult(r fsm.SessionRecord, m session.ResponseMeta) session.CheckResult {
 	now := s.core.NowMS()
-	expired := r.GroupsExpiryMS != 0 && now >= r.GroupsExpiryMS
+	expired := groupsExpired(r, now)
 	if expired {
 		r.Info.Groups = nil
 	}

@@ -8,11 +8,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// GetLimits returns the cluster-wide session limits. It requires role admin.
+// GetLimits returns the cluster-wide session limits. It requires ScopeRead.
 func (s *Service) GetLimits(ctx context.Context, c session.Call) (session.ClusterLimitsResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
@@ -30,7 +30,7 @@ func (s *Service) PatchLimits(
 ) (session.ClusterLimitsResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
@@ -38,7 +38,7 @@ func (s *Service) PatchLimits(
 		return session.ClusterLimitsResult{}, err
 	}
 	put := fsm.PatchLimitsCommand(ch.MaxSessions, ch.OnLimit)
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(session.ScopeAdmin)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err

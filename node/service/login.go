@@ -3,9 +3,11 @@ package service
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -33,7 +35,7 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 	create := &fsmpb.CreateSession{
 		User: l.User, Policy: l.Policy, UserAgent: l.UserAgent, Permanent: l.Permanent,
 		BindAddress: l.BindAddress, MaxAttributesBytes: s.attributeQuota(), NodeOnly: s.config.Owner != "",
-		Label: l.Label,
+		Label: l.Label, Audience: string(loginAudience(c, l)),
 	}
 	if i := l.Identity; i != nil {
 		create.SubjectHash, create.SidHash = identityHashBytesOrNil(i.SubjectHash()), identityHashBytesOrNil(i.SIDHash())
@@ -70,6 +72,18 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 	return issued, err
 }
 
+// loginAudience returns the audience of a site or of the console that a login gives its session, or "" if the policy
+// determines it.
+func loginAudience(c session.Call, l session.Login) session.Audience {
+	switch {
+	case l.Site != "":
+		return session.SiteAudience(l.Site)
+	case c.Audience.IsBrowser() && !l.Permanent:
+		return c.Audience
+	}
+	return ""
+}
+
 // authenticateLogin checks that the user may log in, records the result in create and returns it.
 func (s *Service) authenticateLogin(
 	ctx context.Context,
@@ -101,12 +115,32 @@ func (s *Service) authorizeTrustedLogin(
 	if c.Key.IsZero() && !c.Operator {
 		return loginAuthResult{}, session.ErrPasswordMissing()
 	}
-	p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.authorizeWrite(ctx, c, session.ScopeActForUsers)
 	if err != nil {
 		return loginAuthResult{}, err
 	}
-	create.Trusted, create.Caller = true, p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	if create.User != "" && !p.call.Operator && !slices.Contains(p.record.Roles, session.RoleAdmin) {
+		if err := s.requireNoDirectoryRoles(ctx, create.User); err != nil {
+			return loginAuthResult{}, err
+		}
+	}
+	create.Trusted, create.Caller = true, p.toCallerProto(session.ScopeActForUsers)
 	return loginAuthResult{subject: "service " + p.record.User, service: p.record.User}, nil
+}
+
+// requireNoDirectoryRoles rejects a user whose roles a directory determines. The directory reveals them only with the
+// user's password, so any such user may be an admin.
+func (s *Service) requireNoDirectoryRoles(ctx context.Context, user string) error {
+	if !slices.ContainsFunc(s.config.Authenticators, auth.Authenticator.GrantsRoles) {
+		return nil
+	}
+	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
+		return session.AsError("read", err)
+	}
+	if _, hasAccount := s.lookupAccount(user); !hasAccount {
+		return session.ErrTrustedLoginWithoutAccount()
+	}
+	return nil
 }
 
 // newAnonymousUser returns the internal user name for a service's anonymous session. A retried request gets the same
@@ -132,7 +166,7 @@ func (s *Service) authorizeActingForClient(ctx context.Context, c session.Call) 
 	if c.Key.IsZero() && !c.Operator {
 		return forbidden
 	}
-	_, err := s.authenticateAs(ctx, c, session.RoleAdmin, session.RoleService)
+	_, err := s.authenticateAs(ctx, c, session.ScopeActForUsers)
 	if session.CodeOf(err) == session.CodeForbidden {
 		return forbidden
 	}
@@ -151,11 +185,11 @@ func (s *Service) keyHashOfReplacedSession(ctx context.Context, c session.Call, 
 	default:
 		caller, ok := s.sessionByKey(key)
 		p := principal{call: c, record: caller}
-		if ok && caller.User != l.User && p.hasAnyRole(session.RoleService, session.RoleAdmin) {
+		if ok && caller.User != l.User && p.has(session.ScopeActForUsers) {
 			return nil, nil
 		}
 	}
-	if known, err := s.keyMatchesSession(ctx, key); err != nil || !known {
+	if known, err := s.admitTargetKey(ctx, c); err != nil || !known {
 		return nil, err
 	}
 	hash := key.Hash()
@@ -173,7 +207,7 @@ func (s *Service) serviceSupplyingLoginAttributes(
 	if c.Key.IsZero() && !c.Operator {
 		return nil, false, nil
 	}
-	p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.authorizeWrite(ctx, c, session.ScopeActForUsers)
 	switch session.CodeOf(err) {
 	case "":
 	case session.CodeUnauthenticated:
@@ -186,7 +220,7 @@ func (s *Service) serviceSupplyingLoginAttributes(
 	if p.record.User == user { // the user's own permissions apply
 		return nil, false, nil
 	}
-	return p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN), false, nil
+	return p.toCallerProto(session.ScopeActForUsers), false, nil
 }
 
 const (

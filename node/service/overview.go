@@ -6,11 +6,11 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Activity returns session statistics for the last day, in steps of session.ActivityStepLength. It requires role admin.
+// Activity returns session statistics for the last day, in steps of session.ActivityStepLength. It requires ScopeRead.
 func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activity, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
 	if err != nil {
 		return session.Activity{}, err
 	}
@@ -21,7 +21,7 @@ func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activit
 }
 
 // History returns the events of a user or a session from this node's audit log, newest first. Off is set if the node
-// has no readable audit log. It requires role admin.
+// has no readable audit log. It requires ScopeRead.
 func (s *Service) History(
 	ctx context.Context, c session.Call, q session.HistoryQuery,
 ) (session.EventHistoryPage, error) {
@@ -36,7 +36,7 @@ func (s *Service) History(
 			return session.EventHistoryPage{}, err
 		}
 	}
-	if _, err := s.authorizeRead(ctx, c, session.RoleAdmin); err != nil {
+	if _, err := s.authorizeRead(ctx, c, session.ScopeRead); err != nil {
 		return session.EventHistoryPage{}, err
 	}
 	if s.config.History == nil {

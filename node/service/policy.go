@@ -8,25 +8,25 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ListPolicies returns all policies sorted by name. It requires role admin.
+// ListPolicies returns all policies sorted by name. It requires ScopeRead.
 func (s *Service) ListPolicies(ctx context.Context, c session.Call) (session.PolicyList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
 	if err != nil {
 		return session.PolicyList{}, err
 	}
 	return session.PolicyList{Items: s.fsm.Policies(), ResponseMeta: s.core.ResponseMetaForRead(c, p.point)}, nil
 }
 
-// GetPolicy returns a policy. It requires role admin. An unknown name is session.ErrNoSuchPolicy.
+// GetPolicy returns a policy. It requires ScopeRead. An unknown name is session.ErrNoSuchPolicy.
 func (s *Service) GetPolicy(ctx context.Context, c session.Call, name string) (session.PolicyResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if err := session.ValidatePolicyName(name); err != nil {
 		return session.PolicyResult{}, err
 	}
-	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
@@ -79,7 +79,7 @@ func (s *Service) changePolicy(
 	if err := session.ValidatePolicyName(base.Name); err != nil {
 		return session.PolicyResult{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
@@ -100,7 +100,7 @@ func (s *Service) changePolicy(
 	} else {
 		put = fsm.ReplacePolicyCommand(whole)
 	}
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(session.ScopeAdmin)
 	if err := s.core.FlushTouches(ctx); err != nil { // a shorter timeout counts from the recorded uses
 		return session.PolicyResult{}, err
 	}
@@ -123,11 +123,11 @@ func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string)
 	if err := session.ValidatePolicyName(name); err != nil {
 		return session.ResponseMeta{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
 	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
-		Name: name, Caller: p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN),
+		Name: name, Caller: p.toCallerProto(session.ScopeAdmin),
 	}}})
 }

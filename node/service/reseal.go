@@ -23,7 +23,7 @@ func (s *Service) Reseal(ctx context.Context, c session.Call, cursor string) (se
 	if err != nil {
 		return session.ResealResult{}, err
 	}
-	if _, err := s.authenticateAs(ctx, c, session.RoleAdmin); err != nil {
+	if _, err := s.authenticateAs(ctx, c, session.ScopeAdmin); err != nil {
 		return session.ResealResult{}, err
 	}
 	key, err := s.sealing.ActiveKey()

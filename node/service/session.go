@@ -166,18 +166,18 @@ func (s *Service) resolveWriteTargetSession(ctx context.Context, c session.Call)
 	}
 	hash := presented.Key.Hash()
 	to.keyHash, to.address = hash[:], addressBytes(presented.Address)
-	p, err := s.authorizeWrite(ctx, c, session.Roles()...)
+	p, err := s.authorizeWrite(ctx, c, session.ScopeSession)
 	if err != nil {
 		return to, err
 	}
 	to.validated = !p.superseded.isTargetSuperseded(c)
 	switch {
-	case p.hasAnyRole(session.RoleService, session.RoleAdmin): // also for a service's own session
-		to.caller = p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+	case p.has(session.ScopeActForUsers): // also for a service's own session
+		to.caller = p.toCallerProto(session.ScopeActForUsers)
 	case c.Subject != nil:
 		return to, session.ErrCheckOtherKeyForbidden()
 	}
-	known, err := s.keyMatchesSession(ctx, presented.Key)
+	known, err := s.admitTargetKey(ctx, c)
 	if err == nil && !known {
 		err = session.ErrUnauthenticated() // same error as the state machine returns for an unknown key
 	}
@@ -205,19 +205,19 @@ func (s *Service) Logout(ctx context.Context, c session.Call) (session.ResponseM
 	revoke := &fsmpb.RevokeSession{}
 	key := c.Key
 	if c.Subject != nil {
-		p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
+		p, err := s.authorizeWrite(ctx, c, session.ScopeActForUsers)
 		if session.CodeOf(err) == session.CodeForbidden {
 			return session.ResponseMeta{}, session.ErrCheckOtherKeyForbidden()
 		}
 		if err != nil {
 			return session.ResponseMeta{}, err
 		}
-		key, revoke.Caller = c.Subject.Key, p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN)
+		key, revoke.Caller = c.Subject.Key, p.toCallerProto(session.ScopeActForUsers)
 	}
 	if key.IsZero() {
 		return session.ResponseMeta{}, session.ErrKeyMissing()
 	}
-	if known, err := s.keyMatchesSession(ctx, key); err != nil || !known {
+	if known, err := s.admitTargetKey(ctx, c); err != nil || !known {
 		return s.core.ResponseMetaForWrite(s.fsm.Index()), err
 	}
 	hash := key.Hash()
@@ -237,20 +237,17 @@ func (s *Service) submitCommand(ctx context.Context, c *fsmpb.Command) (session.
 	return s.core.ResponseMetaForWrite(index), nil
 }
 
-// GetSession returns a session by id, without its sealed attributes. It is for the session's user and admins; other
-// callers get session.ErrNoSuchSession.
+// GetSession returns a session by id, without its sealed attributes. It is for the session's user and callers with
+// session.ScopeRead; others get session.ErrNoSuchSession.
 func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authenticate(ctx, c)
+	p, err := s.authorizeRead(ctx, c, session.ScopeAccount)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
-	if err := s.touchCallerUnlessLocalRead(ctx, p); err != nil {
-		return session.CheckResult{}, err
-	}
 	r, ok := s.fsm.SessionByID(id)
-	if !ok || (r.User != p.record.User && !p.hasAnyRole(session.RoleAdmin)) {
+	if !ok || (r.User != p.record.User && !p.has(session.ScopeRead)) {
 		return session.CheckResult{}, session.ErrNoSuchSession()
 	}
 	return s.toCheckResult(r, s.core.ResponseMetaForRead(c, p.point)), nil
@@ -261,12 +258,4 @@ func (s *Service) touchCallerUnlessLocalRead(ctx context.Context, p *principal) 
 		return nil
 	}
 	return s.touchCallerSession(ctx, p)
-}
-
-// authorizeFilter returns an error unless p may list the sessions that f selects.
-func (p *principal) authorizeFilter(f session.Filter) error {
-	if p.hasAnyRole(session.RoleAdmin) || (f.User != "" && f.User == p.record.User) {
-		return nil
-	}
-	return session.ErrListOthersForbidden()
 }

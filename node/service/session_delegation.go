@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"crypto/rand"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -37,7 +38,7 @@ func (s *Service) Delegate(
 	parent, hash := t.presented.Key.Hash(), key.Hash()
 	delegate := &fsmpb.DelegateSession{
 		KeyHash: parent[:], Address: addressBytes(t.presented.Address), Caller: t.serviceCallerProto(), Validated: true,
-		NewKeyHash: hash[:], Id: id[:], Label: d.Label, UserAgent: d.UserAgent,
+		NewKeyHash: hash[:], Id: id[:], Label: d.Label, UserAgent: d.UserAgent, Roles: fsm.RolesToProto(d.Roles).Roles,
 	}
 	if delegate.UserAgent == "" {
 		delegate.UserAgent = session.TruncateUserAgent(t.presented.UserAgent)
@@ -61,6 +62,77 @@ func (s *Service) Delegate(
 	}, nil
 }
 
+// IssueSiteCode returns a code that gives one browser a site session, whose parent is the caller's session at the login
+// host. The code is valid once, for session.SiteCodeLifetime. The caller must have verified that the site is
+// registered. Errors: those of Check, CodeForbidden (the session is delegated, permanent or bound to a device).
+func (s *Service) IssueSiteCode(ctx context.Context, c session.Call, h session.SiteHandoff) (code string, err error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	c.Consistency, c.MinIndex, c.Subject = session.Linearizable, "", nil
+	t, err := s.resolveTargetSession(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	if session.IsAnonymousOwner(t.record.User) {
+		return "", session.ErrUnauthenticated()
+	}
+	if err := s.checkAuthAge(c, t); err != nil {
+		return "", err
+	}
+	if groupsExpired(*t.record, s.core.NowMS()) { // forward auth would reject the site session
+		return "", session.ErrReauthenticationRequired()
+	}
+	id, err := session.NewID(s.config.Random)
+	if err != nil {
+		return "", session.ErrInternal("issue site code", err)
+	}
+	code = rand.Text()
+	parent, hash := c.Key.Hash(), h.CodeHash(code)
+	_, err = s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DelegateSession{
+		DelegateSession: &fsmpb.DelegateSession{
+			KeyHash: parent[:], Address: addressBytes(c.Address), Validated: true, NewKeyHash: hash[:], Id: id[:],
+			Site: h.Site, UserAgent: session.TruncateUserAgent(c.UserAgent),
+		},
+	}})
+	if err != nil {
+		return "", err
+	}
+	return code, nil
+}
+
+// RedeemSiteCode exchanges a code of IssueSiteCode for the key of the site session. It needs no key. The call's
+// audience must be the code's site, and verifier the secret of its challenge. CodeUnauthenticated: they are not, or the
+// code is used or expired.
+func (s *Service) RedeemSiteCode(
+	ctx context.Context, c session.Call, code, verifier string,
+) (session.IssuedSession, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	site, _ := c.Audience.Site()
+	hash := session.SiteHandoff{Site: site, Challenge: session.SiteChallenge(verifier)}.CodeHash(code)
+	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil { // so that guessed codes cause no writes
+		return session.IssuedSession{}, session.AsError("read", err)
+	}
+	if _, found := s.fsm.SessionByKey(hash); !found {
+		return session.IssuedSession{}, session.ErrUnauthenticated()
+	}
+	key, err := session.NewKey(s.config.Random)
+	if err != nil {
+		return session.IssuedSession{}, session.ErrInternal("redeem site code", err)
+	}
+	keyHash := key.Hash()
+	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RedeemSiteCode{
+		RedeemSiteCode: &fsmpb.RedeemSiteCode{CodeHash: hash[:], Address: addressBytes(c.Address), KeyHash: keyHash[:]},
+	}})
+	if err != nil {
+		return session.IssuedSession{}, err
+	}
+	return session.IssuedSession{
+		Key: key, Session: toSession(fsm.SessionRecordFromResult(result), s.core.NowMS()),
+		ResponseMeta: s.core.ResponseMetaForWrite(index),
+	}, nil
+}
+
 // RevokeIdentity revokes the sessions of a user whom an identity provider has logged out, and returns their count. It
 // requires role service or admin. CodeExists: the logout token was used before, and nothing was revoked.
 func (s *Service) RevokeIdentity(
@@ -71,13 +143,13 @@ func (s *Service) RevokeIdentity(
 	if err := e.ValidateLogout(); err != nil {
 		return session.RevokeResult{}, err
 	}
-	p, err := s.authorizeWrite(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.authorizeWrite(ctx, c, session.ScopeActForUsers)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
 	subject, sid := e.SubjectHash(), e.SIDHash()
 	end := &fsmpb.RevokeIdentity{
-		Caller:      p.toCallerProto(false, fsmpb.Role_ROLE_SERVICE, fsmpb.Role_ROLE_ADMIN),
+		Caller:      p.toCallerProto(session.ScopeActForUsers),
 		SubjectHash: identityHashBytesOrNil(subject), SidHash: identityHashBytesOrNil(sid), TokenHash: identityHashBytesOrNil(
 			e.Token),
 	}

@@ -16,9 +16,9 @@ import (
 const scanBudget = 2_000
 
 // ListSessions returns one page of the active sessions that match f, in creation order or, with p.Newest, in reverse. A
-// caller without role admin must set f.User to its own user (otherwise CodeForbidden). A page may be short if the
-// request times out; only an empty NextCursor marks the last page. A cursor of the other order, or of another node's
-// local sessions, is CodeInvalid.
+// caller without session.ScopeRead must set f.User to its own user (otherwise CodeForbidden). A page may be short if
+// the request times out; only an empty NextCursor marks the last page. A cursor of the other order, or of another
+// node's local sessions, is CodeInvalid.
 func (s *Service) ListSessions(
 	ctx context.Context,
 	c session.Call,
@@ -35,7 +35,10 @@ func (s *Service) ListSessions(
 	if err != nil {
 		return session.SessionList{}, err
 	}
-	caller, err := s.authorizeList(ctx, c, &f)
+	caller, err := s.authenticateWithFilter(ctx, c, &f)
+	if err == nil {
+		err = caller.requireForUser(f.User, session.ScopeAccount, session.ScopeRead)
+	}
 	if err != nil {
 		return session.SessionList{}, err
 	}
@@ -65,8 +68,8 @@ func (s *Service) ListSessions(
 	return list, nil
 }
 
-// authorizeList canonicalizes the filter and authorizes the caller for it.
-func (s *Service) authorizeList(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
+// authenticateWithFilter canonicalizes the filter and authenticates the caller.
+func (s *Service) authenticateWithFilter(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
 	var err error
 	if f.User != "" {
 		if f.User, err = session.CanonicalSessionOwnerName(f.User); err != nil {
@@ -87,11 +90,7 @@ func (s *Service) authorizeList(ctx context.Context, c session.Call, f *session.
 	if f.IdleLongerThan < 0 {
 		return nil, session.Invalid("idle_longer_than", "must not be negative")
 	}
-	p, err := s.authenticate(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	return p, p.authorizeFilter(*f)
+	return s.authenticate(ctx, c)
 }
 
 // sessionListFunc is one of the state machine's list methods.

@@ -40,15 +40,20 @@ func (s *Service) isKeySuperseded(k session.KeyHash) bool {
 	return rotated && graceMS <= s.core.NowMS()
 }
 
-// resolveKey is findByPresentedKey with reuse detection. If the key was already superseded when the request arrived,
-// its use is written to the log, which revokes the session, before the caller gets the response for an unknown key. A
-// local read does not wait for that write, because there may be no quorum. After an error the use may not be in the
-// log.
+// resolveKey is findByPresentedKey with admitKey and reuse detection. If the key was already superseded when the
+// request arrived, its use is written to the log, which revokes the session, before the caller gets the response for an
+// unknown key. A local read does not wait for that write, because there may be no quorum. After an error the use may
+// not be in the log.
 func (s *Service) resolveKey(
-	ctx context.Context, c session.Call, p session.PresentedKey, superseded bool,
+	ctx context.Context, c session.Call, which keyOfCall, superseded bool,
 ) (fsm.SessionRecord, bool, error) {
-	if record, ok := s.findByPresentedKey(p); ok || !superseded {
-		return record, ok, nil
+	p := which.presentedIn(c)
+	if record, ok := s.findByPresentedKey(p); ok {
+		admitted, err := s.admitKey(c, which, record)
+		return record, admitted, err
+	}
+	if !superseded {
+		return fsm.SessionRecord{}, false, nil
 	}
 	rotated, ok := s.sessionBySupersededKey(p.Key)
 	if !ok {

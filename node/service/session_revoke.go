@@ -19,14 +19,17 @@ const (
 	revokePageSize = session.MaxPageSize
 )
 
-// RevokeSessions revokes exactly the sessions that ListSessions would return for f at one read index, with the same
-// permissions. It revokes in batches and returns their count when all are done. A failure after the first batch is
-// reported by session.ErrPartlyRevoked.
+// RevokeSessions revokes exactly the sessions that ListSessions would return for f at one read index. Those of other
+// users require session.ScopeRevoke. It revokes in batches and returns their count when all are done. A failure after
+// the first batch is reported by session.ErrPartlyRevoked.
 func (s *Service) RevokeSessions(ctx context.Context, c session.Call, f session.Filter) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	c.Consistency, c.MinIndex = session.Linearizable, ""
-	p, err := s.authorizeList(ctx, c, &f)
+	p, err := s.authenticateWithFilter(ctx, c, &f)
+	if err == nil {
+		err = p.requireForUser(f.User, session.ScopeRevokeOwn, session.ScopeRevoke)
+	}
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
@@ -49,7 +52,7 @@ func (s *Service) revokeByIDs(
 	meta session.ResponseMeta,
 ) (session.RevokeResult, error) {
 	r := &bulkRevocation{
-		service: s, caller: p.toCallerProto(true, fsmpb.Role_ROLE_ADMIN), done: session.RevokeResult{ResponseMeta: meta},
+		service: s, caller: p.toCallerOrOwnerProto(session.ScopeRevoke), done: session.RevokeResult{ResponseMeta: meta},
 	}
 	for part := range slices.Chunk(ids, revokeBatch) {
 		r.startBatch(ctx, part)
@@ -78,7 +81,7 @@ func (s *Service) revokeBySessionNumbers(
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	if err := p.authorizeFilter(session.Filter{User: user}); err != nil {
+	if err := p.requireForUser(user, session.ScopeRevokeOwn, session.ScopeRevoke); err != nil {
 		return session.RevokeResult{}, err
 	}
 	var ids []session.ID
@@ -190,22 +193,22 @@ func (r *bulkRevocation) wait() error {
 	return r.err
 }
 
-// RevokeSession revokes a session by id. It is for the session's user and admins; for other callers the session does
-// not exist (CodeNotFound).
+// RevokeSession revokes a session by id. It is for the session's user and callers with session.ScopeRevoke; for
+// others the session does not exist (CodeNotFound).
 func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.ID) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authenticateAs(ctx, c, session.Roles()...)
+	p, err := s.authenticateAs(ctx, c, session.ScopeRevokeOwn)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
 	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
-		Id: id[:], Caller: p.toCallerProto(true, fsmpb.Role_ROLE_ADMIN),
+		Id: id[:], Caller: p.toCallerOrOwnerProto(session.ScopeRevoke),
 	}}})
 }
 
 // RevokeUserSessions revokes all non-permanent or all permanent sessions of a user in one log entry, or the sessions in
-// which.Numbers. It returns their count. It is for that user and admins.
+// which.Numbers. It returns their count. It is for that user and callers with session.ScopeRevoke.
 func (s *Service) RevokeUserSessions(
 	ctx context.Context,
 	c session.Call,
@@ -218,7 +221,7 @@ func (s *Service) RevokeUserSessions(
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.Roles()...)
+	p, err := s.authenticateAs(ctx, c, session.ScopeRevokeOwn)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
@@ -230,7 +233,7 @@ func (s *Service) RevokeUserSessions(
 	}
 	revoke := &fsmpb.RevokeUserSessions{
 		User:      name,
-		Caller:    p.toCallerProto(true, fsmpb.Role_ROLE_ADMIN),
+		Caller:    p.toCallerOrOwnerProto(session.ScopeRevoke),
 		Permanent: which.Permanent,
 	}
 	if which.ExceptCurrent {
@@ -251,11 +254,11 @@ func (s *Service) RevokeUserSessions(
 // currentSessionID returns the session that "except=current" refers to: the caller's own, or the one that it presents.
 func (s *Service) currentSessionID(ctx context.Context, p *principal, user string) ([]byte, error) {
 	current := p.record
-	if subject := p.call.Subject; subject != nil {
-		if !p.hasAnyRole(session.RoleService, session.RoleAdmin) {
+	if p.call.Subject != nil {
+		if !p.has(session.ScopeActForUsers) {
 			return nil, session.ErrCheckOtherKeyForbidden()
 		}
-		record, ok, err := s.resolveKey(ctx, p.call, *subject, p.superseded.subject)
+		record, ok, err := s.resolveKey(ctx, p.call, subjectKey, p.superseded.subject)
 		if err != nil {
 			return nil, err
 		}

@@ -55,9 +55,7 @@ func (s *Service) touchTargetSession(
 	if err != nil {
 		return fsm.SessionRecord{}, 0, err
 	}
-	r := fsm.SessionRecordFromResult(result)
-	r.ApplicationKey = t.record.ApplicationKey
-	return r, index, nil
+	return fsm.SessionRecordFromResult(result), index, nil
 }
 
 // FlushTouches replicates the touches that this node has acknowledged, without waiting for their next batch. It does

@@ -75,7 +75,7 @@ type subscriber struct {
 
 // Subscribe opens an event stream, which the caller must close. The stream resumes after o.After, or starts with a
 // snapshot of the active sessions if o.State is set or that position is no longer available. It requires a key with
-// role admin or service; a service receives no client addresses, user agents or events of other applications. The call
+// ScopeRead or ScopeActForUsers; the latter hides client addresses, user agents and other policies. The call
 // counts as a use of the key, and so does every minute that the stream stays open. CodeOverloaded: this node has
 // Config.MaxSubscribers streams open.
 func (s *Service) Subscribe(
@@ -83,7 +83,10 @@ func (s *Service) Subscribe(
 ) (session.EventStream, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin, session.RoleService)
+	p, err := s.authenticateAs(ctx, c, session.ScopeSession)
+	if err == nil {
+		err = p.requireEventAccess()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -229,7 +232,7 @@ func (f *subscriber) readEvents() (batch session.EventBatch, more <-chan struct{
 			Message: "the subscriber was too slow and events were dropped; resume at another node or request a snapshot"}
 	}
 	for i := range found.Events {
-		if e, visible := f.caller.filterEvent(found.Events[i]); visible {
+		if e, visible := f.filterEvent(found.Events[i]); visible {
 			e.ID = found.Offsets[i].EventID(f.history)
 			batch.Events = append(batch.Events, e)
 		}
@@ -265,8 +268,9 @@ func (f *subscriber) authorize(ctx context.Context) error {
 	if !ok {
 		return session.ErrUnauthenticated()
 	}
-	if p.record = record; !p.hasAnyRole(session.RoleAdmin, session.RoleService) {
-		return session.ErrNeedsRole(session.RoleService)
+	p.record = record
+	if err := p.requireEventAccess(); err != nil {
+		return err
 	}
 	if time.Since(f.lastTouch) < streamTouchInterval {
 		return nil
@@ -303,7 +307,7 @@ func (f *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
 	found, last, done := f.state.ActiveSessions(f.slot, snapshotBatchSize)
 	f.slot = last
 	for i := range found {
-		if e, visible := f.caller.filterEvent(events.ToPublicEvent(&found[i])); visible {
+		if e, visible := f.filterEvent(events.ToPublicEvent(&found[i])); visible {
 			e.Kind, e.Time = session.EventSession, at
 			batch.Events = append(batch.Events, e)
 		}
@@ -314,13 +318,24 @@ func (f *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
 	return batch, nil
 }
 
+func (p *principal) requireEventAccess() error {
+	if p.has(session.ScopeRead) {
+		return nil
+	}
+	return p.require(session.ScopeActForUsers)
+}
+
 // filterEvent returns the part of an event that the caller may see. A service sees only the sessions that it may check.
-func (p *principal) filterEvent(e session.Event) (session.Event, bool) {
+func (f *subscriber) filterEvent(e session.Event) (session.Event, bool) {
+	p := f.caller
 	if e.Application == "" && session.IsAnonymousOwner(e.User) {
 		e.User = ""
 	}
-	if p.hasAnyRole(session.RoleAdmin) {
+	if p.has(session.ScopeRead) {
 		return e, true
+	}
+	if e.Policy != "" && !f.service.fsm.MayActUnderPolicy(p.hash, e.Policy) {
+		return e, false
 	}
 	application := e.Application
 	if application == "" && session.IsAppUser(e.User) { // the event concerns all sessions of an application user

@@ -10,8 +10,12 @@ import (
 // A service does not see the users of other applications.
 func TestFilterEvent_HidesOtherApplications(t *testing.T) {
 	t.Parallel()
-	service := &principal{record: fsm.SessionRecord{User: "shop", Roles: []session.Role{session.RoleService}}}
-	admin := &principal{record: fsm.SessionRecord{User: "root", Roles: []session.Role{session.RoleAdmin}}}
+	service := &subscriber{caller: &principal{
+		record: fsm.SessionRecord{User: "shop", Roles: []session.Role{session.RoleService}},
+	}}
+	admin := &subscriber{caller: &principal{
+		record: fsm.SessionRecord{User: "root", Roles: []session.Role{session.RoleAdmin}},
+	}}
 	for _, test := range []struct {
 		event session.Event
 		want  bool

@@ -67,7 +67,7 @@ func (s *Service) putUser(
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	put.Caller = p.toCallerProto(true, fsmpb.Role_ROLE_ADMIN)
+	put.Caller = p.toCallerOrOwnerProto(session.ScopeAdmin)
 	if err := s.setSealedPasswordMD5(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
@@ -184,7 +184,7 @@ func (s *Service) lookupAccount(name string) (fsm.UserRecord, bool) {
 	return record, true
 }
 
-// GetUser returns a user. It requires role admin. An unknown name is session.ErrNoSuchUser.
+// GetUser returns a user. It requires ScopeRead. An unknown name is session.ErrNoSuchUser.
 func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -192,7 +192,7 @@ func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (ses
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	p, err := s.authorizeRead(ctx, c, session.RoleAdmin)
+	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
 	if err != nil {
 		return session.UserResult{}, err
 	}
@@ -205,7 +205,7 @@ func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (ses
 	}, nil
 }
 
-// ListUsers returns one page of users sorted by name. It requires role admin.
+// ListUsers returns one page of users sorted by name. It requires ScopeRead.
 func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.PageRequest) (session.UserList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -217,7 +217,7 @@ func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.PageR
 	if err != nil || len(after) > session.MaxUserNameBytes {
 		return session.UserList{}, session.ErrInvalidCursor()
 	}
-	caller, err := s.authorizeRead(ctx, c, session.RoleAdmin)
+	caller, err := s.authorizeRead(ctx, c, session.ScopeRead)
 	if err != nil {
 		return session.UserList{}, err
 	}
@@ -241,12 +241,12 @@ func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{
-		Name: folded, Caller: p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN),
+		Name: folded, Caller: p.toCallerProto(session.ScopeAdmin),
 	}}})
 	if err != nil {
 		return session.ResponseMeta{}, err
@@ -256,7 +256,7 @@ func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (
 
 // Unlock resets the failed password attempts of a user or of a client address, so that throttled logins are accepted
 // again at once. w must name exactly one of the two (otherwise CodeInvalid). It returns the number of counters reset
-// and requires role admin.
+// and requires session.ScopeRevoke.
 func (s *Service) Unlock(
 	ctx context.Context, c session.Call, w session.LoginThrottleResetRequest,
 ) (session.LoginThrottleResetResult, error) {
@@ -266,11 +266,11 @@ func (s *Service) Unlock(
 	if err != nil {
 		return session.LoginThrottleResetResult{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.RoleAdmin)
+	p, err := s.authenticateAs(ctx, c, session.ScopeRevoke)
 	if err != nil {
 		return session.LoginThrottleResetResult{}, err
 	}
-	reset.Caller = p.toCallerProto(false, fsmpb.Role_ROLE_ADMIN)
+	reset.Caller = p.toCallerProto(session.ScopeRevoke)
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: reset}})
 	if err != nil {
 		return session.LoginThrottleResetResult{}, err

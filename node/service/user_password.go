@@ -23,8 +23,12 @@ func (s *Service) authorizeUserChange(
 	own := !c.Operator && p.record.User == put.Name && put.Mode == fsmpb.PutUser_MODE_UPDATE
 	onlyPassword := ch.Password != nil && put.Roles == nil && put.Policies == nil && put.Disabled == nil &&
 		ch.MD5Login == nil && ch.Name == nil && ch.Email == nil && ch.Groups == nil
-	if !p.hasAnyRole(session.RoleAdmin) && !(own && onlyPassword) {
-		return nil, session.ErrNeedsRole(session.RoleAdmin)
+	needed := session.ScopeAdmin
+	if own && onlyPassword {
+		needed = session.ScopeAccount
+	}
+	if err := p.require(needed); err != nil {
+		return nil, err
 	}
 	if ch.CurrentPassword != nil && !(own && ch.Password != nil) {
 		return nil, session.Invalid(

@@ -175,14 +175,5 @@ func (c *actionCall) authenticateToken(
 		return session.CheckResult{}, err
 	}
 	c.Key = key
-	return rejectNonFairComSession(lookup(c.ctx, c.Call))
-}
-
-// rejectNonFairComSession passes a check's result through, but adds an "unauthenticated" error if the session does not
-// have the FairCom policy.
-func rejectNonFairComSession(checked session.CheckResult, err error) (session.CheckResult, error) {
-	if err == nil && checked.Policy != session.PresetFairCom {
-		err = session.ErrUnauthenticated()
-	}
-	return checked, err
+	return lookup(c.ctx, c.Call)
 }

@@ -152,7 +152,7 @@ func (c *actionCall) describeSessionsByToken(caller session.CheckResult, tokens 
 		}
 		other := c.Call
 		other.Key = key
-		checked, err := rejectNonFairComSession(c.service.Peek(c.ctx, other))
+		checked, err := c.service.Peek(c.ctx, other)
 		switch {
 		case session.CodeOf(err) == session.CodeUnauthenticated:
 		case err != nil:

@@ -206,29 +206,19 @@ func getSessionState(c *rpcCall) (any, error) {
 // closeSession revokes the session even if the key fails its address binding: a logout must take effect from any
 // address.
 func closeSession(c *rpcCall) (any, error) {
-	checked, err := c.lookUpSessionWithoutTouch()
-	unknown := session.CodeOf(err) == session.CodeUnauthenticated
-	if err != nil && !unknown {
-		return nil, err
-	}
-	if unknown && (c.Key.IsZero() || checked.Policy != "") { // no key, or another protocol's
+	if c.Key, _ = session.ParseKey(c.args[0]); c.Key.IsZero() {
 		return true, nil
 	}
-	_, err = c.service.Logout(c.ctx, c.Call)
+	_, err := c.service.Logout(c.ctx, c.Call)
 	return true, err
 }
 
-// lookUpSessionWithoutTouch looks up the session whose key is the call's first parameter, without touching it. A
-// session of another protocol is returned together with an "unauthenticated" error.
+// lookUpSessionWithoutTouch looks up the session whose key is the call's first parameter, without touching it.
 func (c *rpcCall) lookUpSessionWithoutTouch() (session.CheckResult, error) {
 	key, err := session.ParseKey(c.args[0])
 	if err != nil {
 		return session.CheckResult{}, err
 	}
 	c.Key = key
-	checked, err := c.service.Peek(c.ctx, c.Call)
-	if err == nil && checked.Policy != session.PresetNetX {
-		err = session.ErrUnauthenticated()
-	}
-	return checked, err
+	return c.service.Peek(c.ctx, c.Call)
 }

@@ -3,6 +3,7 @@ package httpx
 import (
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strings"
 )
 
@@ -54,6 +55,18 @@ func (a AddressResolver) ClientAddr(r *http.Request) netip.Addr {
 		}
 	}
 	return client
+}
+
+// SiteHost returns the host name that the browser requested, in lower case and without a port: that in
+// X-Forwarded-Host, or else in Host. A client that reaches the node directly can choose either header, so the first
+// needs no trusted proxy. A site's proxy must overwrite it.
+func SiteHost(r *http.Request) string {
+	host := r.Host
+	if forwarded := r.Header["X-Forwarded-Host"]; len(forwarded) > 0 {
+		last := forwarded[len(forwarded)-1] // a proxy that appends to the client's value writes last
+		host = strings.TrimSpace(last[strings.LastIndexByte(last, ',')+1:])
+	}
+	return strings.ToLower((&url.URL{Host: host}).Hostname())
 }
 
 // ExtractIP adapts ClientAddr to Echo's IPExtractor.

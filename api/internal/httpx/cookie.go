@@ -91,9 +91,13 @@ func (k SessionCookieManager) CheckOrigin(r *http.Request) error {
 // SetIfSameOrigin sets the cookie for a same-origin browser login, and requests device binding if the policy offers it.
 // Clients that send no Origin get no cookie.
 func (k SessionCookieManager) SetIfSameOrigin(header http.Header, r *http.Request, issued *session.IssuedSession) {
-	if !k.Enabled() || !IsSameOrigin(r) {
-		return
+	if k.Enabled() && IsSameOrigin(r) {
+		k.Set(header, issued)
 	}
+}
+
+// Set is SetIfSameOrigin for a caller that has ruled out login CSRF by other means.
+func (k SessionCookieManager) Set(header http.Header, issued *session.IssuedSession) {
 	header.Add("Set-Cookie", k.NewCookie(issued.Key.Reveal(), apiv1.CeilSeconds(issued.CookieLifetime)).String())
 	if issued.Registration != "" {
 		header.Set(device.HeaderRegistration, k.Devices.RegistrationHeader(issued.Registration))

@@ -14,16 +14,18 @@ func (p *Program) sessionDelegateCommand() *cobra.Command {
 	f := &connectionFlags{program: p}
 	var d session.DelegationRequest
 	var idle durationFlag
+	var roles []string
 	c := &cobra.Command{
 		Use: "delegate --label TEXT", Short: "Create a delegated session and print its key",
 		Args: cobra.NoArgs,
 		Long: `Creates a delegated session for a script or agent and prints its key on standard output.
-It has your permissions and ends with your current session. To revoke it earlier:
-"hydrastore session revoke ID".`,
-		Example: `  hydrastore session delegate --label "backup script" > backup.key`,
+It has your roles, or those of --role, and ends with your current session. To revoke it
+earlier: "hydrastore session revoke ID".`,
+		Example: `  hydrastore session delegate --label "backup script" --role backup > backup.key`,
 	}
 	f.register(c)
 	c.Flags().StringVar(&d.Label, "label", "", "description shown in session lists")
+	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles, which yours must include (default: yours)")
 	c.Flags().Var(&idle, "idle-timeout", "idle timeout of the delegated session, such as 1h")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.user != "" {
@@ -34,7 +36,7 @@ It has your permissions and ends with your current session. To revoke it earlier
 		if d.Label == "" {
 			return usageErrorf("--label is required")
 		}
-		d.IdleTimeout = idle.value
+		d.IdleTimeout, d.Roles = idle.value, toRoles(roles)
 		return f.withAuthenticatedClient(c.Context(), func(ctx context.Context, r *clusterClient) error {
 			if r.key.IsZero() {
 				return usageErrorf("--socket has no session to delegate")

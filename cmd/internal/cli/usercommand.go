@@ -62,7 +62,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 	var info session.UserInfo
 	c := &cobra.Command{Use: "add NAME", Short: "Create a user", Args: cobra.ExactArgs(1)}
 	password.register(c)
-	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: user, service or admin")
+	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: "+session.RoleNames)
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
 	registerUserInfoFlags(c, &info)
@@ -102,10 +102,11 @@ func (p *Program) userSetCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "set NAME", Short: "Update a user's roles, groups, policies and other fields", Args: requireUserChangeFlag,
 		Long: "Updates only the given fields. A removed role or group is removed from the user's sessions immediately.\n" +
+			"The sessions under a removed policy are revoked.\n" +
 			"--group replaces all groups; --group '' and --email '' remove the values.",
 	}
 	registerUserInfoFlags(c, &info)
-	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: user, service or admin")
+	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: "+session.RoleNames)
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp+"; --md5-login=false removes it")

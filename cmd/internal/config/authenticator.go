@@ -70,7 +70,7 @@ func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
 		{Key: section + "group_policies", value: policies.bindTo(&d.GroupPolicies),
 			Help: "`GROUP=POLICY`: the policies that a group's members may use. The first match is the user's default."},
 		{Key: section + "group_roles", value: roles.bindTo(&d.GroupRoles),
-			Help: "`GROUP=ROLE`: the role (`user`, `service` or `admin`) of a group's members who have no local account. " +
+			Help: "`GROUP=ROLE`: the [role](security.md#roles) of a group's members who have no local account. " +
 				"Default: `user`."},
 		{Key: section + "site_groups", value: stringListParser().bindTo(&d.SiteGroups),
 			Help: "Groups that [protected sites](protect-a-site.md#groups) can require and see, by common name or DN; `*` " +

@@ -67,9 +67,10 @@ func (c Config) MemoryLimit() int64 {
 type API struct {
 	api.Config
 
-	Listen  string // host:port
-	Pages   pages.Config
-	Console bool
+	Listen      string // host:port
+	AdminListen string // host:port; "" = none
+	Pages       pages.Config
+	Console     bool
 }
 
 // ServesLoginPages reports whether the node serves the login pages.

@@ -85,6 +85,10 @@ func (l *loader) apiSettings() []Setting {
 		{Key: "api.listen", Default: "127.0.0.1:8700",
 			value: stringParser().withValidation(checkListenAddress).bindTo(&a.Listen),
 			Help:  "Listen address of the HTTP API."},
+		{Key: "api.admin_listen",
+			value: stringParser().withValidation(skipEmptyString(checkListenAddress)).bindTo(&a.AdminListen),
+			Help: "Listen address of the console and the [admin API](security.md#admin-listener), which `api.listen` " +
+				"then rejects. It shares the settings for TLS and proxies. Default: `api.listen` serves them."},
 		{Key: "api.advertise",
 			value: stringParser().withValidation(skipEmptyString(checkDialAddress)).bindTo(&c.Cluster.APIAddress),
 			Help: "host:port at which clients reach this node's API; `cluster members` shows it. Default: `api.listen`, " +
@@ -127,6 +131,12 @@ func (l *loader) apiSettings() []Setting {
 		{Key: "api.pages.dir", value: stringParser().bindTo(&a.Pages.Dir),
 			Help: "Directory with custom pages. Each file overrides the file of the same name in `api/pages/templates`; " +
 				"`style.css` is enough to change colours and fonts."},
+		{Key: "api.pages.login_host", value: stringParser().bindTo(&a.Pages.LoginHost),
+			Help: "Origin at which the users of `api.pages.sites` log in, such as `https://login.example.com`. See " +
+				"[single sign-on](protect-a-site.md#single-sign-on). Default: each site has its own login."},
+		{Key: "api.pages.sites", value: stringListParser().bindTo(&a.Pages.Sites),
+			Help: "Origins of the sites that get their sessions from `api.pages.login_host`, such as " +
+				"`https://wiki.example.com`."},
 		{Key: "api.console", Default: "false", DevDefault: "true", value: boolParser().bindTo(&a.Console),
 			Help: "Serve the admin [console](console.md) at `/console`. Any client of the API can then open its login page."},
 	}

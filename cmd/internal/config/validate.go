@@ -177,6 +177,10 @@ func (l *loader) validateAPI() {
 	if a.ProxyProtocol && len(a.TrustedProxies) == 0 {
 		l.addProblem("api.proxy_protocol", "requires api.trusted_proxies: PROXY headers are accepted only from them")
 	}
+	l.addError("api.pages.sites", a.Pages.ValidateSites())
+	if a.Pages.LoginHost != "" && !a.ServesLoginPages() {
+		l.addProblem("api.pages.login_host", "there are no pages: they need api.cookie.name and api.pages.prefix")
+	}
 	switch {
 	case a.Pages.Dir == "":
 	case !a.ServesLoginPages():

@@ -71,6 +71,17 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 			public.Close()
 		}
 	}()
+	var admin net.Listener
+	if address := o.Config.API.AdminListen; address != "" {
+		if admin, err = listen(ctx, "api.admin_listen", address); err != nil {
+			return nil, err
+		}
+		defer func() {
+			if err != nil {
+				admin.Close()
+			}
+		}()
+	}
 	redis, err := s.listenRedis(ctx, o)
 	if err != nil {
 		return nil, err
@@ -127,6 +138,9 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	if redis != nil {
 		s.serving.Go(func() { s.reportFatal(s.redis.Serve(redis)) })
 	}
+	if admin != nil {
+		s.serving.Go(func() { s.reportFatal(s.api.ServeAdmin(admin)) })
+	}
 	s.serving.Go(func() { s.reportFatal(s.api.Serve(public)) })
 	s.serving.Go(func() { s.reportFatal(s.api.ServeOperatorSocket(operator)) })
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -156,6 +170,7 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	c := o.Config.API.Config
 	c.Node = s.node.NodeID()
 	c.Term = s.node.Term
+	c.AdminListener = o.Config.API.AdminListen != ""
 	c.MaxConnections = s.maxConnections(o.Config)
 	c.MaxBodyBytes = api.MaxBodyBytesForAttributes(o.Config.Attributes)
 	c.WriteTimeout = max(c.WriteTimeout, 2*o.Config.RequestTimeout)

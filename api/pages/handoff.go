@@ -1,0 +1,202 @@
+package pages
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// A registered site gets its sessions from the login host (docs/adr/0107):
+//  1. The site's login page stores a random verifier in a cookie, and redirects to the login host with its hash.
+//  2. The login host logs the user in if necessary, and redirects to the site's registered origin with a code.
+//  3. The site redeems the code together with the verifier, and sets its own session cookie.
+
+// siteRegistry holds the origins of the login host and of the registered sites. The zero value has none.
+type siteRegistry struct {
+	loginOrigin   string
+	loginAudience session.Audience
+	origins       map[session.Audience]string // of the sites
+}
+
+// ValidateSites returns an error if c.LoginHost or c.Sites is invalid.
+func (c Config) ValidateSites() error {
+	_, err := newSiteRegistry(c)
+	return err
+}
+
+func newSiteRegistry(c Config) (sites siteRegistry, err error) {
+	if (c.LoginHost == "") != (len(c.Sites) == 0) {
+		return sites, errors.New("single sign-on needs both a login host and sites")
+	}
+	if c.LoginHost == "" {
+		return sites, nil
+	}
+	if sites.loginOrigin, sites.loginAudience, err = parseOrigin(c.LoginHost); err != nil {
+		return sites, err
+	}
+	sites.origins = map[session.Audience]string{}
+	for _, text := range c.Sites {
+		origin, audience, err := parseOrigin(text)
+		if err != nil {
+			return sites, err
+		}
+		if audience == sites.loginAudience || sites.origins[audience] != "" {
+			return sites, fmt.Errorf("%s: the login host and each site need a host name of their own, because browsers "+
+				"share cookies between ports", text)
+		}
+		sites.origins[audience] = origin
+	}
+	return sites, nil
+}
+
+// parseOrigin parses the origin of a host at which browsers accept a Secure cookie.
+func parseOrigin(text string) (origin string, audience session.Audience, err error) {
+	origin = strings.ToLower(strings.TrimSuffix(text, "/"))
+	u, err := url.Parse(origin)
+	if err != nil || u.Scheme+"://"+u.Host != origin || session.ValidateSiteHost(u.Hostname()) != nil {
+		return "", "", fmt.Errorf("%q is not an origin: write it as https://wiki.example.com, without a path", text)
+	}
+	if u.Scheme != "https" && (u.Scheme != "http" || !strings.HasSuffix("."+u.Hostname(), ".localhost")) {
+		return "", "", fmt.Errorf("%s: browsers accept the cookie only over HTTPS or from localhost", text)
+	}
+	return origin, session.SiteAudience(u.Hostname()), nil
+}
+
+func (s siteRegistry) isLoginHost(r *protocol.Request) bool {
+	return r.Call.Audience == s.loginAudience
+}
+
+func (s siteRegistry) isRegistered(r *protocol.Request) bool { return s.origins[r.Call.Audience] != "" }
+
+// atRegisteredSite returns a handler that calls registered for the requests of a registered site, and otherwise other.
+func (p *pageHandler) atRegisteredSite(registered, other formHandler) formHandler {
+	return func(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
+		if p.sites.isRegistered(r) {
+			return registered(ctx, r, form)
+		}
+		return other(ctx, r, form)
+	}
+}
+
+// redirectToDevicesOfLoginHost handles the devices page of a registered site.
+func (p *pageHandler) redirectToDevicesOfLoginHost(
+	context.Context, *protocol.Request, url.Values,
+) (protocol.Response, error) {
+	return redirect(pageDevices, p.sites.loginOrigin+p.paths.Devices), nil
+}
+
+// beginHandoff returns the redirect to the login host, which replaces the password form of a registered site.
+// maxAuthAge is in seconds; "" = no limit.
+func (p *pageHandler) beginHandoff(r *protocol.Request, returnTo, maxAuthAge string) protocol.Response {
+	verifier := cmp.Or(handoffVerifier(r), rand.Text()) // several tabs share one
+	site, _ := r.Call.Audience.Site()
+	query := url.Values{"site": {site}, "challenge": {session.SiteChallenge(verifier)}}
+	if maxAuthAge != "" {
+		query.Set("max_auth_age", maxAuthAge)
+	}
+	resp := redirect(pageHandoff, p.sites.loginOrigin+p.handoffPath(query, returnTo))
+	setHandoffCookie(resp.Header, verifier)
+	return resp
+}
+
+// handoffPath returns the path and query of a hand-off. It shortens returnTo until the result fits into the return
+// address of a login.
+func (p *pageHandler) handoffPath(query url.Values, returnTo string) (path string) {
+	withoutQuery, _, _ := strings.Cut(returnTo, "?")
+	for _, to := range []string{returnTo, withoutQuery, ""} {
+		query.Set("return_to", to)
+		if path = p.paths.Handoff + "?" + protocol.CompactQuery(query.Encode()); protocol.SafeReturnPath(path) == path {
+			break
+		}
+	}
+	return path
+}
+
+// issueCode handles GET handoff at the login host. Any page can make a browser send this request, but the code only
+// ever goes to a registered origin, in that same browser.
+func (p *pageHandler) issueCode(ctx context.Context, r *protocol.Request, query url.Values) (protocol.Response, error) {
+	h := session.SiteHandoff{Site: query.Get("site"), Challenge: query.Get("challenge")}
+	origin := p.sites.origins[session.SiteAudience(h.Site)]
+	if origin == "" || !p.sites.isLoginHost(r) || len(h.Challenge) != len(session.SiteChallenge("")) {
+		return protocol.Response{}, &session.Error{
+			Code: session.CodeForbidden, Field: problemUnknownSite, Message: "the site is not registered at this host",
+		}
+	}
+	c, age := callWithCookieSessionKey(r), query.Get("max_auth_age")
+	if seconds, err := strconv.ParseFloat(age, 64); err == nil && seconds > 0 {
+		c.MaxAuthAge = time.Duration(min(seconds, session.MaxTimeout.Seconds()) * float64(time.Second))
+	}
+	code, err := p.service.IssueSiteCode(ctx, c, h)
+	if err == nil {
+		back := url.Values{"code": {code}, "return_to": {safeReturnPath(query)}}
+		return redirect(pageHandoff, origin+p.paths.Redeem+"?"+protocol.CompactQuery(back.Encode())), nil
+	}
+	login := url.Values{
+		// without max_auth_age, which the site enforces, so that a very short one causes no loop here
+		"return_to": {p.handoffPath(url.Values{"site": {h.Site}, "challenge": {h.Challenge}}, safeReturnPath(query))},
+	}
+	switch session.CodeOf(err) {
+	case session.CodeReauthenticate:
+		login.Set("max_auth_age", age)
+	case session.CodeUnauthenticated:
+	default:
+		return protocol.Response{}, err
+	}
+	return redirect(pageHandoff, p.paths.Login+"?"+protocol.CompactQuery(login.Encode())), nil
+}
+
+// redeemCode handles GET redeem at a site.
+func (p *pageHandler) redeemCode(
+	ctx context.Context, r *protocol.Request, query url.Values,
+) (protocol.Response, error) {
+	resp := redirect(pageHandoff, cmp.Or(safeReturnPath(query), "/"))
+	var issued session.IssuedSession
+	var err error = session.ErrUnauthenticated()
+	if verifier := handoffVerifier(r); verifier != "" {
+		issued, err = p.service.RedeemSiteCode(ctx, r.Call, query.Get("code"), verifier)
+	}
+	if err == nil {
+		resp.Cookie, resp.BrowserVerified = &issued, true
+		setHandoffCookie(resp.Header, "")
+		return resp, nil
+	}
+	if session.CodeOf(err) == session.CodeUnauthenticated {
+		if _, found, _ := p.currentSession(ctx, r); found { // another tab was faster
+			return resp, nil
+		}
+		err = &session.Error{Code: session.CodeForbidden, Field: problemHandoff, Message: "the hand-off code is invalid"}
+	}
+	v := p.newView(pageMessage)
+	v.ReturnTo = safeReturnPath(query)
+	return protocol.Response{}, &pageError{view: v, err: err}
+}
+
+// handoffVerifier returns the value of the hand-off cookie, or "" if there is none.
+func handoffVerifier(r *protocol.Request) string {
+	if found := (&http.Request{Header: r.Header}).CookiesNamed(protocol.HandoffCookie); len(found) == 1 {
+		return found[0].Value
+	}
+	return ""
+}
+
+// setHandoffCookie sets the hand-off cookie, or deletes it if verifier is "".
+func setHandoffCookie(header http.Header, verifier string) {
+	cookie := http.Cookie{
+		Name: protocol.HandoffCookie, Value: verifier, Path: "/",
+		Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode,
+	}
+	if verifier == "" {
+		cookie.MaxAge = -1
+	}
+	header.Add("Set-Cookie", cookie.String())
+}
