@@ -113,8 +113,12 @@ func (b *leaderInbox) submit(from string, r *nodepb.SubmitRequest) *batchSubmiss
 		return known
 	}
 	o.pruneBelow(r.OldestPending)
-	if r.Number < o.oldest || len(o.items) >= b.limits.InboxBatches {
+	if r.Number < o.oldest {
 		return rejectSubmission(fresh) // a late duplicate of a finished request
+	}
+	// The oldest batch is exempt from the limit, because no record can be pruned until it has finished.
+	if r.Number > o.oldest && len(o.items) >= b.limits.InboxBatches {
+		return rejectSubmission(fresh)
 	}
 	o.items[r.Number] = fresh
 	b.queue = append(b.queue, fresh)

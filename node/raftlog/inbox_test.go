@@ -82,6 +82,27 @@ func TestInbox_Rejections(t *testing.T) {
 	}
 }
 
+// The request of batch 1 is lost, and later batches of its node fill the deduplication records before it is retried.
+func TestInbox_AcceptsOldestBatchAtRecordLimit(t *testing.T) {
+	t.Parallel()
+	b := raftlog.NewInbox(limits())
+	b.Open(5)
+	isAccepted := func(number, oldest uint64) bool {
+		b.Submit("a", request(5, 1, number, oldest))
+		return len(b.Take()) == 1
+	}
+	next := uint64(2)
+	for next < 10_000 && isAccepted(next, 1) {
+		next++
+	}
+	if records := int(next - 2); records != limits().InboxBatches {
+		t.Errorf("kept %d records, want %d", records, limits().InboxBatches)
+	}
+	if !isAccepted(1, 1) || !isAccepted(next+1, next+1) {
+		t.Error("the node cannot write any more")
+	}
+}
+
 // An entry committed just before leadership was lost is applied afterward. Its batches must not be rejected, or their
 // origins would resend them and they would be applied twice.
 func TestInbox_CloseKeepsProposedBatches(t *testing.T) {
