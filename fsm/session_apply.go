@@ -255,6 +255,9 @@ func validTimestampUpdate(u *fsmpb.TimestampUpdate) bool {
 // because the save was acknowledged before any WATCH that is in effect.
 func (s *state) updateTimestamps(slot uint32, u *fsmpb.TimestampUpdate) {
 	r := s.sessions.recs.At(slot)
+	if s.storedValue(r).OriginalLen() > maxRewriteBytes { // it has grown since the save
+		return
+	}
 	o := s.newOverlay(s.applicationOf(r), s.clock, 0)
 	o.tx = &fsmpb.Transaction{}
 	c := o.loadKey(s.redisKeyOf(r))

@@ -316,6 +316,18 @@ func TestDryRun_LargeValueIsNoRewrite(t *testing.T) {
 	}
 }
 
+// Otherwise a batch of touches could process far more bytes than a transaction may.
+func TestTouchBatch_SkipsTimestampsOfLargeValue(t *testing.T) {
+	t.Parallel()
+	a, padding := newShop(t, fsm.Options{}), strings.Repeat("x", 64<<10)
+	a.done(setText(1, "3", "shop/ann"))
+	touch := a.dryRun(setText(1, "3", "shop/ann")).Touches[0].Proto()
+	touch.Timestamps = timestampUpdate("5"+padding, 0, "3")
+	a.done(setText(1, "3"+padding, "shop/ann"))
+	a.must(touchBatch(touch))
+	a.wantText(1, "3"+padding)
+}
+
 // A key with a TTL of 60 s is touched after 10 s. Other commands reach the log before the touch does, 5 s later.
 func TestTouchBatch_SessionKeyChangedMeanwhile(t *testing.T) {
 	t.Parallel()
