@@ -154,8 +154,8 @@ func (s *state) findApplication(name string) *application {
 	return s.users.applications[s.findUser(name)]
 }
 
-// storeApplication writes the application's settings to its account record.
-func (s *state) storeApplication(a *application) {
+// writeApplicationToAccount writes the application's settings to its account record.
+func (s *state) writeApplicationToAccount(a *application) {
 	a.anonymousOwner = a.Name + session.RealmSeparator
 	a.settings = &AppSettings{
 		Application: a.Application, Salt: a.salt, Generation: a.generation, Reclassifying: a.reclassifying,
@@ -304,7 +304,7 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 	roles := uint8(roleService)
 	s.changeUser(a.user, userChange{roles: &roles}, nil)
 	version := s.users.recs.At(a.user).version
-	s.storeApplication(a)
+	s.writeApplicationToAccount(a)
 	setResultVersion(r, version)
 	s.emitUserEvent(nil, s.copyAccountForEvent(a.user), version)
 	s.emitApplicationEvent(nil, a, version)
@@ -318,7 +318,7 @@ func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application,
 		a.generation, a.reclassifying = a.generation+1, a.memoryBytes() > 0
 	}
 	a.Application = next.Application
-	s.storeApplication(a)
+	s.writeApplicationToAccount(a)
 	version := s.nextVersion()
 	s.mutableUser(a.user).version = version
 	setResultVersion(r, version)

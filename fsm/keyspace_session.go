@@ -294,7 +294,7 @@ func (s *state) applySessionDetectionResult(c *fsmpb.Classify, r *fsmpb.Result) 
 	case a == nil || a.generation != c.Generation:
 	case c.DetectedFramework == "":
 		a.reclassifying = false
-		s.storeApplication(a)
+		s.writeApplicationToAccount(a)
 	case a.Framework == "" && a.Profile == "" && len(c.DetectedFramework) <= session.MaxApplicationNameBytes:
 		next := &application{Application: a.Application}
 		next.Framework = c.DetectedFramework

@@ -132,7 +132,7 @@ func (s *state) insertUser(u *decodedUser, serial uint64) (slot uint32) {
 	s.adjustSealKeyUseCount([]byte(u.verifier), 1)
 	if slot = s.storeUser(rec, []byte(u.name)); u.application != nil {
 		u.application.user = slot
-		s.storeApplication(u.application)
+		s.writeApplicationToAccount(u.application)
 	}
 	return slot
 }

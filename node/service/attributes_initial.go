@@ -30,7 +30,7 @@ func (s *Service) storeInitialAttributes(
 ) error {
 	seals := s.loginSealsCredentialsAttribute(create, params)
 	if seals {
-		initial = initial.withCredentialsSealed()
+		initial = initial.withCredentialsMarkedForSealing()
 	}
 	create.AttributesLocal = params.Attributes == session.AttributesLocal
 	create.Attributes, create.Carried = encodeReservedAttributes(initial.reserved), nil
@@ -62,9 +62,9 @@ func (s *Service) storeInitialAttributes(
 	return s.local.patch(id, session.AttributePatch(all))
 }
 
-// withCredentialsSealed returns f with the credentials attribute, whether supplied or inherited from the replaced
-// session, moved to the attributes to encrypt.
-func (f initialAttributes) withCredentialsSealed() initialAttributes {
+// withCredentialsMarkedForSealing returns f with the credentials attribute, whether supplied or inherited from the
+// replaced session, moved to the attributes to encrypt.
+func (f initialAttributes) withCredentialsMarkedForSealing() initialAttributes {
 	value, own := f.plain[session.CredentialsAttribute]
 	if !own {
 		value = f.carriedCredentials

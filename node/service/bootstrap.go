@@ -59,7 +59,7 @@ func (s *Service) trySeedDefaults(ctx context.Context) error {
 		}
 		put := fsm.ReplacePolicyCommand(p)
 		put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, &fsmpb.Caller{System: true}
-		if err := s.submitSeedCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
+		if err := s.submitUnlessExists(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func (s *Service) seedAdmin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.submitSeedCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
+	return s.submitUnlessExists(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: &fsmpb.PutUser{
 		Name: firstAdmin, Mode: fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN, PasswordHash: &hash,
 		Caller: &fsmpb.Caller{System: true},
 	}}})
@@ -115,13 +115,13 @@ func (s *Service) upgradeLogFormatLevel(ctx context.Context) error {
 	if level <= s.fsm.FormatLevel() {
 		return nil
 	}
-	return s.submitSeedCommand(
+	return s.submitUnlessExists(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_SetFormatLevel{SetFormatLevel: &fsmpb.SetFormatLevel{Level: level}}},
 	)
 }
 
-func (s *Service) submitSeedCommand(ctx context.Context, c *fsmpb.Command) error {
+func (s *Service) submitUnlessExists(ctx context.Context, c *fsmpb.Command) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	if _, _, err := s.core.Submit(ctx, c); session.CodeOf(err) != session.CodeExists {

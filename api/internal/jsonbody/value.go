@@ -161,7 +161,7 @@ func (v *Value) ForEachMember(member func(name string, v *Value) error) error {
 	if err := v.expectKind(jsontext.KindBeginObject, "must be an object"); err != nil {
 		return err
 	}
-	return v.readIncrementally(func(d *parser) error { return d.readMembers(v.Field, member) })
+	return v.withParserAtValue(func(d *parser) error { return d.readMembers(v.Field, member) })
 }
 
 // ForEachElement calls element for each element of an array. More than limit elements is an error.
@@ -170,7 +170,7 @@ func (v *Value) ForEachElement(limit int, element func(*Value) error) error {
 		return err
 	}
 	n := 0
-	return v.readIncrementally(func(d *parser) error {
+	return v.withParserAtValue(func(d *parser) error {
 		return d.readElements(v.Field, func(e *Value) error {
 			if n++; n > limit {
 				return d.errorf(v.Field, e.start, "has at most %d elements", limit)
@@ -180,9 +180,9 @@ func (v *Value) ForEachElement(limit int, element func(*Value) error) error {
 	})
 }
 
-// readIncrementally calls parts with a parser positioned at the value. The first read uses the parser of the whole
-// body, so that an error stops parsing immediately. Later reads use a new parser.
-func (v *Value) readIncrementally(readContents func(*parser) error) error {
+// withParserAtValue calls readContents with a parser positioned at the value. The first read uses the parser of the
+// whole body, so that an error stops parsing immediately. Later reads use a new parser.
+func (v *Value) withParserAtValue(readContents func(*parser) error) error {
 	if v.end != 0 {
 		return readContents(newParser(v.document.body, v.start, v.Field))
 	}
