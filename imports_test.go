@@ -100,6 +100,7 @@ func allowedModuleDirs() map[string][]string {
 		"github.com/pires/go-proxyproto":      {"api"},
 		"github.com/creachadair/jrpc2":        {"api"},
 		"github.com/coreos/go-oidc":           {"api"},
+		"golang.org/x/oauth2":                 {"api"},
 		"github.com/go-json-experiment/json":  {"api", "internal/profile"},
 		"github.com/klauspost/compress":       {"fsm/internal/compress"},
 		"github.com/tinylib/msgp":             {"keyspace"},

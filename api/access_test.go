@@ -21,6 +21,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/livejournal"
 	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/api/console"
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/redis"
@@ -193,7 +194,7 @@ func newAccessFixture(t *testing.T, adminListener bool) *accessFixture {
 		must(pages.New(pages.Config{
 			Prefix: pages.DefaultPrefix, LoginHost: "https://example.com", Sites: []string{"https://other.example"},
 		}, f.service))(t),
-		must(console.New(f.service))(t), backchannel.New(backchannel.Config{}, f.service),
+		must(console.New(f.service))(t), backchannel.New(must(idp.New(t.Context(), idp.Config{}))(t), f.service),
 		faircom.New(faircom.DefaultConfig(), f.service), netx.New(netx.DefaultPath, f.service),
 		livejournal.New(livejournal.DefaultConfig(), f.service),
 	}

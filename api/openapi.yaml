@@ -292,7 +292,8 @@ paths:
           headers:
             Remote-User:
               description: |
-                The user name in percent-encoded UTF-8. ASCII letters, digits and `-_.~$&+:=@` are not encoded.
+                The user name in percent-encoded UTF-8. ASCII letters, digits and `-_.~$&+:=@` are not encoded. A user
+                of an identity provider is `PROVIDER/NAME`; no other name contains a slash.
               schema: {type: string}
             Remote-Groups:
               description: The user's groups, each encoded like `Remote-User`, separated by commas; possibly empty.
@@ -2038,7 +2039,7 @@ components:
         user_agent: {type: string, description: The user agent at login. For admins.}
         method:
           type: string
-          description: "The authentication method: `password`, `directory`, `trusted` (by a service) or `application`."
+          description: "The authentication method: `password`, `directory`, `oidc`, `trusted` (by a service) or `application`."
         cause:
           type: string
           description: "Why the session ended, as in the audit log: `logout`, `idle`, `absolute`, `revoked` and others."
@@ -2059,9 +2060,10 @@ components:
           description: A service omits it for a trusted reauthentication.
     Method:
       type: string
-      enum: [delegation, directory, password, service]
+      enum: [delegation, directory, oidc, password, service]
       description: |
-        `password`: the account's password was verified. `directory`: a directory verified the password. `service`: a
+        `password`: the account's password was verified. `directory`: a directory verified the password. `oidc`: the user
+        logged in through an identity provider, and `auth_time` is the one that it reported. `service`: a
         trusted login by a service. `delegation`: the session is delegated, and `auth_time` is that of its parent.
     Session:
       type: object

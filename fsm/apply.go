@@ -66,6 +66,7 @@ func (m *Machine) beginEntry(index uint64, clock int64) {
 		s.endedByCommands, s.emptied, s.sealQueries, s.sealReplies = nil, false, nil, nil
 		if s.isServing() {
 			s.expireGracePeriods()
+			s.removeUnconfirmedSessions()
 		}
 	})
 }
@@ -195,6 +196,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.touchBatch(k.TouchBatch)
 	case *fsmpb.Command_PatchAttributes:
 		return s.patchAttributes(k.PatchAttributes, r)
+	case *fsmpb.Command_RevalidateSession:
+		return s.revalidateSession(k.RevalidateSession)
 	case *fsmpb.Command_AlterSession:
 		return s.alterSession(k.AlterSession, r)
 	case *fsmpb.Command_PatchPreferences:

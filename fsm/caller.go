@@ -166,6 +166,7 @@ const (
 	methodService
 	methodDirectory
 	methodDelegation // a delegated session; excludes all other methods
+	methodOIDC       // a login through an identity provider; excludes all other methods
 )
 
 // impliedRoles returns the roles whose rights are included in roles, as session.ScopesOfRoles defines them.
@@ -200,7 +201,7 @@ func (s *state) sessionRolesStillHeldByUser(r *sessionRec) uint8 {
 		return commonRoles(r.roles, s.sessionRolesStillHeldByUser(s.sessions.recs.At(s.parentOf(r))))
 	}
 	u := s.users.recs.At(r.user)
-	if !u.hasAccount() {
+	if !u.hasAccount() || r.isFromProvider() {
 		return r.roles
 	}
 	return commonRoles(r.roles, u.roles)
@@ -221,7 +222,7 @@ func (s *state) applicationOfKey(r *sessionRec) *application {
 // logins gains none, so a service cannot obtain an admin session by logging a user in before a promotion.
 func (s *state) rolesAfterRotation(r *sessionRec) uint8 {
 	u := s.users.recs.At(r.user)
-	if !u.hasAccount() || r.methods == methodService || r.isDelegated() {
+	if !u.hasAccount() || r.methods == methodService || r.isDelegated() || r.isFromProvider() {
 		return r.roles
 	}
 	return u.roles

@@ -222,6 +222,7 @@ var (
 	methodSets = newBitmaskCodec([]enumBitMapping[session.Method, fsmpb.Method]{
 		{methodDelegation, session.MethodDelegation, fsmpb.Method_METHOD_DELEGATION},
 		{methodDirectory, session.MethodDirectory, fsmpb.Method_METHOD_DIRECTORY},
+		{methodOIDC, session.MethodOIDC, fsmpb.Method_METHOD_OIDC},
 		{methodPassword, session.MethodPassword, fsmpb.Method_METHOD_PASSWORD},
 		{methodService, session.MethodService, fsmpb.Method_METHOD_SERVICE},
 	})

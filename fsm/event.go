@@ -64,8 +64,8 @@ type Event struct {
 	UserAgent   string
 	Version     uint64 // the user's or policy's version after the change, or the new format level
 
-	// The authentication method of a login or reauthentication: "password", "directory", "trusted", "application" if an
-	// application's session value names the user, or "delegation" for a delegated session.
+	// The authentication method of a login or reauthentication: "password", "directory", "oidc", "trusted",
+	// "application" if an application's session value names the user, or "delegation" for a delegated session.
 	Method    string
 	Label     string          // the user's name for the session
 	Parent    session.ID      // of a delegated session
@@ -231,6 +231,8 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 	switch {
 	case c.Trusted:
 		e.Method = "trusted"
+	case c.External.GetProvider() != nil:
+		e.Method = "oidc"
 	case c.External != nil:
 		e.Method = "directory"
 	}
@@ -386,7 +388,7 @@ const (
 	CauseReplaced // replaced by a login that presented its key, or by a new login under single_session
 	CauseEvicted  // by a new session at a limit
 	CauseParent   // the parent of a delegated session ended
-	CauseProvider // the user logged out at an identity provider
+	CauseProvider // an identity provider logged the user out, or no longer confirms the session
 	CauseUnbound  // its policy has device_bound: require, and no device was bound to it in time
 )
 

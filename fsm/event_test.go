@@ -70,6 +70,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"delegate_session":   {fsm.EventLogin},
 	"redeem_site_code":   {fsm.EventSessionEnded}, // of the site's earlier session; the login was reported with the code
 	"revoke_identity":    {fsm.EventSessionEnded, fsm.EventUserSessionsRevoked},
+	"revalidate_session": {fsm.EventSessionEnded}, // a confirmation happens every few minutes
 	"bind_device":        {fsm.EventDeviceBound},
 	"rotate_by_device":   nil, // it happens every few minutes
 	"chunk":              nil, // the last one reports the events of its command

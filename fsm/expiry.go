@@ -138,6 +138,9 @@ func (s *state) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExpiries {
 	if r.hasIdleOverride() {
 		e.idle = x.idleExpiry(r.lastUseMS)
 	}
+	if r.isFromProvider() {
+		e.absolute = min(e.absolute, storedClaimsExpiryMS(s.arena.Get(x.related)))
+	}
 	return e
 }
 
@@ -414,6 +417,9 @@ func (s *state) nextDeadline() (at int64, ok bool) {
 		}
 		if grace, some := s.sessions.graces.Min(); some && (!ok || grace.ms < at) {
 			at, ok = grace.ms, true
+		}
+		if claims, some := s.sessions.unconfirmed.Min(); some && (!ok || claims.ms < at) {
+			at, ok = claims.ms, true
 		}
 	}
 	if secrets := s.challengeSecrets; len(secrets) > 0 && (!ok || secrets[0].expiryMS() < at) {

@@ -69,6 +69,13 @@ func goldenMigration() []goldenStep {
 			Application: "shop", Database: 3, Prefix: "sess:", Value: []byte("\x02\x04user\x0242"),
 		},
 	}
+	ofProvider := &fsmpb.StoredSession{
+		KeyHash: bytesOf(keyOf(170)), Id: bytesOf(idOf(170)), User: "members/42", Policy: "web", Number: 4,
+		CreatedMs: start - 700, LastUseMs: start - 700, LastActivityMs: start - 700, AuthMs: start - 9000,
+		Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}, Methods: []fsmpb.Method{fsmpb.Method_METHOD_OIDC},
+		SubjectHash: identityOf(170), Claims: &fsmpb.Claims{ExpiryMs: start + 3_600_000},
+		Provider: &fsmpb.ProviderSession{RefreshToken: []byte("sealed"), DueMs: start + 300_000},
+	}
 	first.Label, first.SubjectHash, first.SidHash = "laptop", identityOf(1), identityOf(2)
 	first.Audience = "site:wiki.example.com"
 	delegated := &fsmpb.StoredSession{
@@ -112,7 +119,7 @@ func goldenMigration() []goldenStep {
 				Preferences: []*fsmpb.Attribute{{Name: "colour", Value: []byte(`"green"`)}},
 				Account:     ann,
 			},
-			{Name: "zoë", LastNumber: 7}, {Name: "bare", LastNumber: 30}, {Name: "members/42", LastNumber: 3},
+			{Name: "zoë", LastNumber: 7}, {Name: "bare", LastNumber: 30}, {Name: "members/42", LastNumber: 4},
 			{
 				Name:       "shop",
 				LastNumber: 2,
@@ -140,14 +147,15 @@ func goldenMigration() []goldenStep {
 			"import_sessions",
 			importSessions(
 				&fsmpb.ImportSessions{
-					Origin: origin, ImportId: 3, Sessions: []*fsmpb.StoredSession{first, permanent, ofShop, delegated, onDevice},
+					Origin: origin, ImportId: 3,
+					Sessions: []*fsmpb.StoredSession{first, permanent, ofShop, delegated, onDevice, ofProvider},
 				},
 			),
 		},
 		{"import_keys", &fsmpb.Command{Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{
 			Origin: origin, ImportId: 3, Keys: []*fsmpb.StoredKey{goldenListPart(0), goldenListPart(2), goldenListPart(0)},
 			Tombstones: []*fsmpb.Tombstone{{Name: bytesOf(hashOf(7)), User: bytesOf(idOf(7)), ExpireAt: start + 600_000}}}}}},
-		{"finish_import", finishRestore(3, origin, 3, 5)},
+		{"finish_import", finishRestore(3, origin, 3, 6)},
 		{"close_cluster", closeCluster()},
 		{"open_cluster", openClosing(1)},
 		{"close_cluster_again", closeCluster()},

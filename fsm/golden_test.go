@@ -380,6 +380,12 @@ func goldenSteps() []goldenStep {
 			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, Timestamps: &fsmpb.TimestampUpdate{
 				Field: []byte("at"), Digest: bytesOf(hashOf(5)), Changes: timestampUpdate("at 2", 3, "1").Changes,
 			}})},
+		{"create_session_provider", create(providerLogin(170, "corp/ann"))},
+		{"revalidate_session", revalidate(&fsmpb.RevalidateSession{
+			Id: bytesOf(idOf(170)), DueMs: start + 300_000, Roles: &fsmpb.RoleList{Roles: []fsmpb.Role{fsmpb.Role_ROLE_USER}},
+			Provider: &fsmpb.ProviderSession{RefreshToken: []byte("second"), DueMs: start + 600_000},
+			Claims:   &fsmpb.Claims{Email: "a@example.org", Groups: []string{"hr"}, ExpiryMs: start + 7_200_000}})},
+		{"revalidate_session_revokes", revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(170)), DueMs: start + 600_000})},
 	}
 }
 

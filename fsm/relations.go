@@ -24,49 +24,6 @@ type sessionRelations struct {
 	claims       sessionClaims
 }
 
-// sessionClaims are what an external authenticator stated about a session's user. The zero value means none.
-type sessionClaims struct {
-	info     encodedUserInfo
-	expiryMS int64
-}
-
-// claimsMark separates a label, which has no control characters, from the claims that follow it.
-const claimsMark = "\x00"
-
-// parseClaims validates claims; m may be nil.
-func parseClaims(m *fsmpb.Claims) (c sessionClaims, ok bool) {
-	if m == nil {
-		return c, true
-	}
-	c.expiryMS = m.ExpiryMs
-	c.info, ok = encodeUserInfo(m.Email, m.Groups)
-	return c, ok && m.ExpiryMs > 0 && validTime(m.ExpiryMs)
-}
-
-// toProto is the inverse of parseClaims.
-func (c sessionClaims) toProto() *fsmpb.Claims {
-	if c == (sessionClaims{}) {
-		return nil
-	}
-	info := c.info.decode()
-	return &fsmpb.Claims{Email: info.Email, Groups: info.Groups, ExpiryMs: c.expiryMS}
-}
-
-// setClaims replaces the claims of a stored session.
-func (s *state) setClaims(slot uint32, claims sessionClaims) {
-	related := s.relationsOf(s.sessions.recs.At(slot))
-	if related.claims == claims {
-		return
-	}
-	related.claims = claims
-	rec := s.mutableSession(slot)
-	x := s.optionalFieldsOf(rec)
-	s.arena.Free(x.related, s.shared)
-	x.related = s.arena.Put(related.encode())
-	rec.flags = rec.flags&^sessionRelated | sessionRelated*boolToByte(x.related != 0)
-	s.setOptionalFields(rec, x)
-}
-
 const relationsHead = session.IDBytes + 2*len(session.ProviderIdentityHash{}) + 1 // 1: the length of the audience
 
 // labelAndIdentityMessage is a protobuf message that carries sessionRelations: a login command or a stored session.
@@ -112,7 +69,7 @@ func (x *sessionRelations) encode() []byte {
 	if x.claims == (sessionClaims{}) {
 		return out
 	}
-	return append(appendUint64s(append(out, claimsMark...), uint64(x.claims.expiryMS)), x.claims.info...)
+	return x.claims.appendTo(append(out, claimsMark...))
 }
 
 func decodeRelations(b []byte) (x sessionRelations) {
@@ -125,7 +82,7 @@ func decodeRelations(b []byte) (x sessionRelations) {
 	x.audience, b = session.Audience(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	label, claims, found := bytes.Cut(b, []byte(claimsMark))
 	if x.label = string(label); found {
-		x.claims = sessionClaims{expiryMS: int64(readUint64At(claims, 0)), info: encodedUserInfo(claims[8:])}
+		x.claims = decodeClaims(claims)
 	}
 	return x
 }
@@ -181,6 +138,7 @@ func (s *state) indexRelations(slot uint32) {
 		}
 		s.sessions.delegated[parent] = append(s.sessions.delegated[parent], slot)
 	}
+	s.scheduleRevalidation(slot, x.claims)
 	for _, hash := range [...]session.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (session.ProviderIdentityHash{}) {
 			s.sessions.identities.ReplaceOrInsert(providerIdentityIndexEntry{hash, rec.seq})
@@ -216,6 +174,7 @@ func (s *state) unindexRelations(slot uint32) {
 		}
 	}
 	x := s.relationsOf(rec)
+	s.releaseProviderSession(slot, x.claims)
 	for _, hash := range [...]session.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (session.ProviderIdentityHash{}) {
 			s.sessions.identities.Delete(providerIdentityIndexEntry{hash, rec.seq})

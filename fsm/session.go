@@ -46,20 +46,22 @@ type sessionIndexPositions struct {
 
 // sessionTable holds the stored sessions and all their indexes.
 type sessionTable struct {
-	recs             mem.Pool[sessionRec]
-	links            mem.Array[sessionIndexPositions]
-	siblings         mem.Pool[sessionIndexNode]
-	byKey            mem.Table
-	byRetired        mem.Table // one entry per retired key
-	byID             mem.Table
-	byAddress        mem.Table // maps a client network to the root of the tree of its sessions
-	order            mem.SeqToSlotIndex
-	nodes            sessionOwnerNodeTable // that own sessions
-	spaces           []*sessionPrefixGroup
-	spaceIndexes     map[prefixGroupKey]uint32
-	delegated        map[uint32][]uint32 // delegated sessions by parent slot, in creation order
-	identities       *btree.BTreeG[providerIdentityIndexEntry]
-	graces           *btree.BTreeG[gracePeriodExpiry]
+	recs         mem.Pool[sessionRec]
+	links        mem.Array[sessionIndexPositions]
+	siblings     mem.Pool[sessionIndexNode]
+	byKey        mem.Table
+	byRetired    mem.Table // one entry per retired key
+	byID         mem.Table
+	byAddress    mem.Table // maps a client network to the root of the tree of its sessions
+	order        mem.SeqToSlotIndex
+	nodes        sessionOwnerNodeTable // that own sessions
+	spaces       []*sessionPrefixGroup
+	spaceIndexes map[prefixGroupKey]uint32
+	delegated    map[uint32][]uint32 // delegated sessions by parent slot, in creation order
+	identities   *btree.BTreeG[providerIdentityIndexEntry]
+	graces       *btree.BTreeG[gracePeriodExpiry]
+	// the sessions from identity providers, by their next revalidation and by the expiry of their claims
+	due, unconfirmed *btree.BTreeG[gracePeriodExpiry]
 	lastSeq          uint64
 	n                int
 	live             int // neither permanent nor revoked
@@ -71,7 +73,7 @@ type sessionTable struct {
 func (s *state) initSessions() {
 	s.sessions = sessionTable{
 		lastSeq: s.sessions.lastSeq, graces: newGraceQueue(), identities: newProviderIdentityIndex(),
-		spaceIndexes: map[prefixGroupKey]uint32{},
+		due: newGraceQueue(), unconfirmed: newGraceQueue(), spaceIndexes: map[prefixGroupKey]uint32{},
 	}
 	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
 	s.logouts = ttlmap.New[struct{}](ttlmap.ByExpiry, s.hasher, &s.shared)

@@ -26,6 +26,9 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 		SubjectHash: identityHashBytes(related.subject), SidHash: identityHashBytes(related.sid),
 		Claims: related.claims.toProto(),
 	}
+	if r.isFromProvider() {
+		m.Provider = &fsmpb.ProviderSession{RefreshToken: e.blob(related.claims.refreshToken), DueMs: related.claims.dueMS}
+	}
 	if r.hasIdleOverride() {
 		m.IdleMs, m.WindowMs = new(x.idleMS), x.windowMS
 	}
@@ -61,6 +64,7 @@ type decodedSession struct {
 	rec         sessionRec            // without the sequence number and references
 	extras      optionalSessionFields // without references
 	related     sessionRelations
+	provider    *fsmpb.ProviderSession // nil = none
 	history     keyHistory
 	agent, node string
 	attributes  []byte
@@ -112,7 +116,8 @@ func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b r
 	if rec.roles, ok = roleSets.toBitmask(m.Roles); !ok || rec.roles == 0 {
 		return "roles"
 	}
-	if rec.methods, ok = methodSets.toBitmask(m.Methods); !ok || rec.methods == 0 || rec.methods > methodDelegation {
+	if rec.methods, ok = methodSets.toBitmask(m.Methods); !ok || rec.methods == 0 ||
+		rec.methods > methodDelegation && !rec.isFromProvider() {
 		return "methods"
 	}
 	if copy(rec.address[:], m.Address); !validAddress(m.Address) {
@@ -187,6 +192,10 @@ func (n *decodedSession) decodeOwnerNodeAndRelations(m *fsmpb.StoredSession) (fi
 	}
 	if n.related.claims, ok = parseClaims(m.Claims); !ok || m.Claims != nil && len(m.Parent) > 0 {
 		return "claims"
+	}
+	if n.provider = m.Provider; n.rec.isFromProvider() != (m.Provider != nil) ||
+		m.Provider != nil && (!isValidProviderSession(m.Provider) || m.Claims == nil || m.Permanent) {
+		return "provider"
 	}
 	n.rec.flags |= sessionNodeLocal*boolToByte(n.node != "") | sessionRelated*boolToByte(n.related != sessionRelations{})
 	return field
@@ -318,6 +327,7 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	rec, x := n.rec, n.extras
 	rec.seq, rec.agent, rec.attributes = seq, s.arena.Put([]byte(n.agent)), s.arena.Put(n.attributes)
 	rec.keyHistory = s.arena.Put(n.history.encode())
+	n.related.claims = s.withProviderSession(n.related.claims, n.provider)
 	x.related, x.device.keys = s.arena.Put(n.related.encode()), s.arena.Put(n.deviceKeys)
 	if rec.belongsToApplication() {
 		x.value = s.putValue(n.value)

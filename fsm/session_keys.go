@@ -385,6 +385,8 @@ func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented prese
 	switch {
 	case s.sessions.recs.At(presented.slot).isDelegated():
 		return session.ErrCannotReauthenticateDelegatedSession()
+	case s.sessions.recs.At(presented.slot).isFromProvider():
+		return session.ErrCannotReauthenticateProviderSession()
 	case !a.Trusted:
 		_, err := s.authorizePasswordLogin(user, a.UserVersion, a.External)
 		return err

@@ -69,7 +69,7 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 	if err == nil {
 		err = s.chooseSessionTimeoutsAndBinding(c, by, &l)
 	}
-	if err == nil && !l.writer && len(c.SubjectHash) > 0 {
+	if err == nil && !l.writer && l.method != methodOIDC && len(c.SubjectHash) > 0 {
 		err = session.ErrProviderIdentityForbidden()
 	}
 	if err == nil {
@@ -101,7 +101,8 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 			return err
 		}
 	}
-	if err := s.checkMemoryGrowth(sessionRecordBytes + len(l.blob) + len(c.UserAgent)); err != nil && !l.isByAdmin() {
+	bytes := sessionRecordBytes + len(l.blob) + len(c.UserAgent) + c.External.SizeVT()
+	if err := s.checkMemoryGrowth(bytes); err != nil && !l.isByAdmin() {
 		return err
 	}
 	s.findSessionToRevoke(c, &l)
@@ -149,6 +150,9 @@ func (l *loginRequest) parse(c *fsmpb.CreateSession) bool {
 	if l.related.claims, known = parseClaims(c.External.GetClaims()); !known {
 		return false
 	}
+	if c.External.GetProvider() != nil && !isValidProviderLogin(c) {
+		return false
+	}
 	l.flags |= sessionRelated * boolToByte(l.related != sessionRelations{})
 	copy(l.address[:], c.Address)
 	if c.NodeOnly {
@@ -164,7 +168,7 @@ func (l *loginRequest) parse(c *fsmpb.CreateSession) bool {
 		len(c.Idempotency.BodyHash) == 32
 }
 
-// authorizeLogin checks that the user may log in, by a trusted login or a verified password.
+// authorizeLogin checks that the user may log in, by a trusted login, an identity provider or a password.
 func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller, *session.Error) {
 	var by caller
 	if c.Caller != nil {
@@ -178,6 +182,12 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 		l.writer = true
 	}
 	l.user = s.findUser(c.User)
+	if c.External.GetProvider() != nil {
+		if l.roles, l.method = l.externalRoles, methodOIDC; l.user != 0 && s.users.recs.At(l.user).isDisabled() {
+			return by, session.ErrUserDisabled()
+		}
+		return caller{user: l.user, roles: roleUser}, nil
+	}
 	if !c.Trusted {
 		by, err := s.authorizePasswordLogin(l.user, c.UserVersion, c.External != nil)
 		if err == nil && !s.hasAccount(l.user) {
@@ -328,6 +338,7 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint
 	if l.flags&sessionNodeLocal != 0 {
 		l.extras.node = s.ensureOwnerNodeIndex(s.origin)
 	}
+	l.related.claims = s.withProviderSession(l.related.claims, c.External.GetProvider())
 	l.extras.related = s.arena.Put(l.related.encode())
 	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.isPermanent() {
 		rec.flags |= sessionNeedsDevice
@@ -335,6 +346,9 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint
 	}
 	s.setOptionalFields(&rec, l.extras)
 	slot := s.storeSession(rec)
+	if rec.isFromProvider() {
+		s.setKeyHistory(slot, &keyHistory{authMS: min(c.External.AuthMs, s.clock)})
+	}
 	s.activity.currentInterval().logins++
 	s.countSealKeyUses(l.blob, 1)
 	if l.idem != nil {

@@ -92,7 +92,7 @@ func (s *state) effectiveUserInfo(r *sessionRec, claims sessionClaims) (info ses
 		claims = s.relationsOf(s.sessions.recs.At(s.parentOf(r))).claims
 	}
 	info = claims.info.decode()
-	if len(info.Groups) > 0 {
+	if len(info.Groups) > 0 && claims.dueMS == 0 { // a session from an identity provider ends with its claims
 		groupsExpiryMS = claims.expiryMS
 	}
 	account := s.accountInfo(s.users.recs.At(r.user)).decode()

@@ -15,6 +15,10 @@ import (
 func (l Login) Normalize(limits AttributeLimits) (Login, error) {
 	var err error
 	switch {
+	case l.Provider != nil:
+		if err := l.validateProviderLogin(); err != nil {
+			return l, err
+		}
 	case l.Anonymous && (l.User != "" || !l.Trusted || l.Permanent):
 		return l, Invalid("anonymous", "requires a non-permanent session without user and password")
 	case !l.Anonymous:

@@ -353,6 +353,11 @@ func ErrNestedDelegation() *Error {
 	return Errorf(CodeForbidden, "a delegated session cannot create delegated sessions; use the user's own session")
 }
 
+// ErrCannotReauthenticateProviderSession rejects a password for a session from an identity provider.
+func ErrCannotReauthenticateProviderSession() *Error {
+	return Errorf(CodeForbidden, "this session comes from an identity provider: log in there again")
+}
+
 // ErrCannotReauthenticateDelegatedSession rejects reauthenticating a delegated session.
 func ErrCannotReauthenticateDelegatedSession() *Error {
 	return Errorf(CodeForbidden, "a delegated session cannot be reauthenticated; use the user's own session")

@@ -95,6 +95,9 @@ type Login struct {
 	// Identity is the user's identity at an identity provider, which lets the provider revoke the session; nil = none.
 	// Services and admins only.
 	Identity *ProviderIdentity
+	// Provider replaces the password: the node has verified the tokens of an identity provider. It needs an Identity and a
+	// User for which IsProviderUser holds. It must never be filled from a request; nil = none.
+	Provider *ProviderLogin
 }
 
 // SessionChange changes per-session settings. Only protocol handlers use it; users cannot request it directly.
@@ -121,8 +124,8 @@ type IssuedSession struct {
 type CheckResult struct {
 	Session
 	Roles []Role // effective roles: those given to the session that its user still has
-	// UserInfo combines the current values of the user's account with those that a directory gave the session. A
-	// delegated session has its parent's.
+	// UserInfo combines the current values of the user's account with those from a directory or an identity provider.
+	// A delegated session has its parent's.
 	UserInfo
 	// GroupsExpired reports that the groups from a directory have expired. Groups is empty until the user reauthenticates.
 	GroupsExpired bool

@@ -24,6 +24,7 @@ const (
 	MethodDirectory Method = "directory" // a password that a directory verified
 	// MethodDelegation marks a delegated session, created from another session without authentication.
 	MethodDelegation Method = "delegation"
+	MethodOIDC       Method = "oidc" // a login through an OpenID Connect provider
 	MethodPassword   Method = "password"
 	MethodService    Method = "service" // a trusted login by a service
 )

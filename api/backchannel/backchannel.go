@@ -1,21 +1,18 @@
 // Package backchannel revokes sessions when an identity provider logs their user out. It implements the receiving side
 // of OpenID Connect Back-Channel Logout 1.0 as a protocol of the API server.
 //
-// The provider sends a signed token; the signature authenticates it, so no key is needed. go-oidc verifies the
-// signature and most claims, and this package verifies the rest. The state machine finds the sessions and detects
-// replayed tokens. Only a token's issuer is ever logged.
+// The provider sends a signed token; the signature authenticates it, so no key is needed. Package idp verifies the
+// token. The state machine finds the sessions and detects replayed tokens. Only a token's issuer is ever logged.
 package backchannel
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"log/slog"
 	"mime"
 	"net/http"
 	"net/url"
-	"slices"
 
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -38,16 +35,12 @@ type Service interface {
 // handler serves one node.
 type handler struct {
 	service   Service
-	providers []*identityProvider
-	logger    *slog.Logger
+	providers *idp.Providers
 }
 
-// New returns the protocol backed by service. c must be valid.
-func New(c Config, service Service) protocol.Protocol {
-	h := &handler{service: service, providers: newIdentityProviders(c), logger: c.Logger}
-	if h.logger == nil {
-		h.logger = slog.Default()
-	}
+// New returns the protocol backed by service.
+func New(providers *idp.Providers, service Service) protocol.Protocol {
+	h := &handler{service: service, providers: providers}
 	return protocol.Protocol{
 		Name: Name, Operations: []string{operationLogout},
 		Routes: []protocol.Route{{Path: Path, Methods: []string{http.MethodPost}, Serve: h.serve, Fail: errorResponse}},
@@ -59,21 +52,8 @@ func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Resp
 	if err != nil {
 		return protocol.Response{}, err
 	}
-	issuer, err := unverifiedIssuer(text)
+	end, err := h.providers.VerifyLogoutToken(ctx, text)
 	if err != nil {
-		return protocol.Response{}, err
-	}
-	at := slices.IndexFunc(h.providers, func(p *identityProvider) bool { return p.issuer == issuer })
-	if at < 0 {
-		return protocol.Response{}, errInvalidToken("the token's issuer is not among oidc.issuers")
-	}
-	p := h.providers[at]
-	end, err := p.verifyLogoutToken(ctx, text)
-	if err != nil {
-		if session.CodeOf(err) == session.CodeUnavailable {
-			h.logger.Warn("cannot verify a back-channel logout: the identity provider's keys are unavailable",
-				slog.String("issuer", p.issuer), slog.Any("error", errors.Unwrap(err)))
-		}
 		return protocol.Response{}, err
 	}
 	// The signature has authenticated the provider, so no key is required.
@@ -88,17 +68,15 @@ func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Resp
 func parseLogoutForm(r *protocol.Request) (string, error) {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil ||
 		kind != "application/x-www-form-urlencoded" {
-		return "", errInvalidToken("send a form (application/x-www-form-urlencoded) with the field logout_token")
+		return "", session.Invalid("logout_token",
+			"send a form (application/x-www-form-urlencoded) with the field logout_token")
 	}
 	form, err := url.ParseQuery(string(r.Body))
 	if err != nil || len(form["logout_token"]) != 1 {
-		return "", errInvalidToken("the form needs the field logout_token, once")
+		return "", session.Invalid("logout_token", "the form needs the field logout_token, once")
 	}
 	return form.Get("logout_token"), nil
 }
-
-// errInvalidToken returns a validation error. The message must not contain any part of the token.
-func errInvalidToken(message string) error { return session.Invalid("logout_token", "%s", message) }
 
 // errorResponse responds as section 2.8 of the specification requires: 400 for every failure, unless HTTP prescribes
 // another status.

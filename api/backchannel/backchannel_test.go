@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/backchannel"
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -110,6 +111,34 @@ func (s *service) RevokeIdentity(
 	return session.RevokeResult{}, nil
 }
 
+func newProtocol(t *testing.T, c idp.Config, s *service) protocol.Protocol {
+	t.Helper()
+	providers, err := idp.New(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return backchannel.New(providers, s)
+}
+
+// A client that hangs up during discovery must not make the logouts of others fail.
+func TestProvider_CancellationIsNotCached(t *testing.T) {
+	t.Parallel()
+	p, now := newProvider(t), time.Now()
+	on := newProtocol(t, idp.Config{
+		Issuers: []idp.Issuer{{URL: p.server.URL, ClientID: "web"}}, Timeout: time.Minute,
+		Now: func() time.Time { return now },
+	}, &service{})
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, _ = on.Routes[0].Serve(cancelled, &protocol.Request{
+		Body:   []byte("logout_token=" + p.token(now, nil, nil)),
+		Header: http.Header{"Content-Type": {"application/x-www-form-urlencoded"}},
+	})
+	if status, body := postToken(t, on, p.token(now, nil, nil)); status != http.StatusOK {
+		t.Errorf("got %d %s", status, body)
+	}
+}
+
 // postToken passes a token to the protocol as the API server would.
 func postToken(t *testing.T, p protocol.Protocol, token string) (status int, body string) {
 	t.Helper()
@@ -136,8 +165,8 @@ func postToken(t *testing.T, p protocol.Protocol, token string) (status int, bod
 func TestProvider_KeyRotationAndOutage(t *testing.T) {
 	t.Parallel()
 	p, s, now := newProvider(t), &service{}, time.Now()
-	on := backchannel.New(backchannel.Config{
-		Issuers: []backchannel.Issuer{
+	on := newProtocol(t, idp.Config{
+		Issuers: []idp.Issuer{
 			{URL: p.server.URL, ClientID: "web", Realm: "customers"},
 			{URL: p.server.URL, ClientID: "mobile", Realm: "drivers"},
 		},
@@ -194,14 +223,14 @@ func TestProvider_RequiresTLS(t *testing.T) {
 		"http://localhost:8080": true, "http://[::1]": true, "http://id.example.org": false, "http://10.0.0.1": false,
 		"ftp://localhost": false, "https://": false, "id.example.org": false, "": false, "https://a@id.example.org": false,
 	} {
-		if err := (backchannel.Issuer{URL: at, ClientID: "web"}).Validate(); (err == nil) != safe {
+		if err := (idp.Issuer{URL: at, ClientID: "web"}).Validate(); (err == nil) != safe {
 			t.Errorf("%q: %v", at, err)
 		}
 	}
 	for realm, good := range map[string]bool{
 		"": true, "customers": true, "cluster": false, "Customers": false, "a/b": false,
 	} {
-		i := backchannel.Issuer{URL: "https://id.example.org", ClientID: "web", Realm: realm}
+		i := idp.Issuer{URL: "https://id.example.org", ClientID: "web", Realm: realm}
 		if err := i.Validate(); (err == nil) != good {
 			t.Errorf("realm %q: %v", realm, err)
 		}

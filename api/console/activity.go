@@ -37,7 +37,7 @@ func sessionEndReasonLabels() []struct {
 		text  string
 	}{
 		{"logout", kindLogout, "logged out"},
-		{"identity_provider", kindLogout, "logged out at their identity provider"},
+		{"identity_provider", kindLogout, "ended by their identity provider"},
 		{"parent", kindLogout, "delegated sessions whose parent ended"},
 		{"idle", kindTimeout, "idle timeout"},
 		{"inactive", kindTimeout, "inactivity timeout"},

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -50,6 +51,7 @@ type Service interface {
 type console struct {
 	service   Service
 	templates *templates
+	providers []*idp.Client
 }
 
 // adminRequest is one parsed console request.
@@ -74,9 +76,9 @@ type pageSpec struct {
 	noQuorum bool
 }
 
-// New returns the console as a protocol backed by service.
-func New(service Service) (protocol.Protocol, error) {
-	c := &console{service: service}
+// New returns the console as a protocol backed by service. Its login page offers the providers.
+func New(service Service, providers ...*idp.Client) (protocol.Protocol, error) {
+	c := &console{service: service, providers: providers}
 	pages := []pageSpec{
 		{name: "sessions", path: Path, show: c.showSessions},
 		{name: "user", path: Path + "/user", show: c.showUser},
@@ -88,7 +90,7 @@ func New(service Service) (protocol.Protocol, error) {
 		{name: "cluster", path: Path + "/cluster", show: c.showCluster, noQuorum: true},
 	}
 	p := protocol.Protocol{Name: protocol.ConsoleName, Operations: []string{pageLogin, pageLogout}}
-	names := []string{pageLogin, pageProblem}
+	names := []string{pageLogin, pageProblem, pageContinue}
 	for _, one := range pages {
 		names = append(names, one.name)
 		p.Operations = append(p.Operations, one.name)
@@ -101,6 +103,9 @@ func New(service Service) (protocol.Protocol, error) {
 		c.newRoute(loginPath, c.handleLogin, true),
 		c.newRoute(Path+"/logout", c.logOut, true),
 	)
+	for _, client := range providers {
+		p.Routes = append(p.Routes, c.newRoute(providerPath(client), c.providerHandler(client), true))
+	}
 	var err error
 	c.templates, err = parseTemplates(names)
 	return p, err

@@ -20,10 +20,12 @@ const (
 
 // loginView is the template data for the login page.
 type loginView struct {
-	User     string
-	ReturnTo string
-	Problem  string
-	Attempt  string // idempotency key of a login with an unknown outcome; "" = none
+	User      string
+	ReturnTo  string
+	Problem   string
+	Attempt   string // idempotency key of a login with an unknown outcome; "" = none
+	Again     bool   // a change requires a recent login
+	Providers []providerButton
 }
 
 // handleLogin handles the login page and its form.
@@ -33,12 +35,12 @@ func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protoco
 		return protocol.Response{}, &errorWithRequest{request: v, err: err}
 	}
 	to := formReturnPath(v.form)
-	view := loginView{User: v.form.Get("user"), ReturnTo: to}
+	view := loginView{User: v.form.Get("user"), ReturnTo: to, Again: v.form.Has("again"), Providers: c.providerButtons()}
 	if r.Method != http.MethodPost {
 		if err := c.service.Ready(false); err != nil { // fail before the user types a password
 			return protocol.Response{}, &errorWithRequest{request: v, login: &view, err: err}
 		}
-		if view.Problem = setupErrorText(r.SetupError); view.Problem == "" && v.form.Has("again") {
+		if view.Problem = setupErrorText(r.SetupError); view.Problem == "" && view.Again {
 			view.Problem = "Nothing was changed, because changes require a recent login. Log in, then repeat the change."
 		}
 		return c.templates.render(http.StatusOK, v.templateData(pageLogin, view), false), nil
@@ -81,9 +83,15 @@ func (c *console) logInAdmin(
 	if err := requireConsoleRole(known.Roles); err != nil {
 		return session.IssuedSession{}, err
 	}
-	issued, err := c.service.Login(ctx, req.Call, session.Login{
-		User: given.User, Password: given.Password, Label: sessionLabel, IdempotencyKey: attempt,
-	})
+	return c.createSession(ctx, req, session.Login{User: given.User, Password: given.Password, IdempotencyKey: attempt})
+}
+
+// createSession logs in a user whose roles admit them to the console, and stores the key in req.
+func (c *console) createSession(
+	ctx context.Context, req *adminRequest, login session.Login,
+) (session.IssuedSession, error) {
+	login.Label = sessionLabel
+	issued, err := c.service.Login(ctx, req.Call, login)
 	if err != nil {
 		return issued, err
 	}

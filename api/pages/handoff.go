@@ -111,11 +111,16 @@ func (p *pageHandler) beginHandoff(r *protocol.Request, returnTo, maxAuthAge str
 
 // handoffPath returns the path and query of a hand-off. It shortens returnTo until the result fits into the return
 // address of a login.
-func (p *pageHandler) handoffPath(query url.Values, returnTo string) (path string) {
+func (p *pageHandler) handoffPath(query url.Values, returnTo string) string {
+	return p.handoffPathIf(query, returnTo, func(path string) bool { return protocol.SafeReturnPath(path) == path })
+}
+
+// handoffPathIf is handoffPath with another limit: it shortens returnTo until fits accepts the result.
+func (p *pageHandler) handoffPathIf(query url.Values, returnTo string, fits func(string) bool) (path string) {
 	withoutQuery, _, _ := strings.Cut(returnTo, "?")
 	for _, to := range []string{returnTo, withoutQuery, ""} {
 		query.Set("return_to", to)
-		if path = p.paths.Handoff + "?" + protocol.CompactQuery(query.Encode()); protocol.SafeReturnPath(path) == path {
+		if path = p.paths.Handoff + "?" + protocol.CompactQuery(query.Encode()); fits(path) {
 			break
 		}
 	}

@@ -45,6 +45,9 @@ func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form u
 	if v.Again = (v.Again || checked.GroupsExpired) && found; found {
 		v.User = checked.User
 	}
+	if v.Again {
+		v.Providers, v.NoPassword = p.providerButtons(v.User), session.IsProviderUser(v.User)
+	}
 	v.LoggedIn = found && !v.Again
 	return v, err
 }
@@ -62,7 +65,7 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 	if id, err := session.ParseID(form.Get("end")); err == nil {
 		login.Revokes = id
 	}
-	issued, err := p.service.Login(ctx, callWithCookieSessionKey(r), login)
+	resp, err := p.createSession(ctx, r, login, form)
 	if err != nil {
 		v := p.newView(pageLogin)
 		v.ReturnTo, v.User, v.AtLoginURL = safeReturnPath(form), given.User, r.Query != ""
@@ -70,6 +73,17 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 			v.Devices = p.listSessionsForLimitPrompt(ctx, r, given)
 		}
 		return protocol.Response{}, &pageError{view: v, err: err}
+	}
+	return resp, nil
+}
+
+// createSession logs the browser in, by whatever method, and redirects it to the form's return_to.
+func (p *pageHandler) createSession(
+	ctx context.Context, r *protocol.Request, login session.Login, form url.Values,
+) (protocol.Response, error) {
+	issued, err := p.service.Login(ctx, callWithCookieSessionKey(r), login)
+	if err != nil {
+		return protocol.Response{}, err
 	}
 	return p.completeLogin(&issued, form), nil
 }

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -27,6 +28,8 @@ type Config struct {
 	LoginHost string
 	// Sites are the origins that get their sessions from LoginHost. Any other host has its own login page.
 	Sites []string
+	// Providers are the identity providers that the login page offers.
+	Providers []*idp.Client
 }
 
 // Service is the part of the session service that the pages use.
@@ -50,6 +53,7 @@ type pageHandler struct {
 	paths     pagePaths
 	templates *templates
 	sites     siteRegistry
+	providers []providerLogin
 }
 
 // pagePaths holds the URL paths of the pages.
@@ -94,7 +98,7 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		}
 		return protocol.Route{Path: path, Methods: methods, Serve: dispatchByMethod(get, post), Fail: p.errorResponse}
 	}
-	return protocol.Protocol{
+	pages := protocol.Protocol{
 		Name: Name, PerSite: true, Operations: []string{pageLogin, pageLogout, pageDevices, pageForbidden, pageHandoff},
 		Routes: []protocol.Route{
 			route(p.paths.Login, p.showLogin, p.atRegisteredSite(p.showLogin, p.logIn)),
@@ -105,7 +109,14 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 			route(p.paths.Redeem, p.redeemCode, nil),
 			route(p.paths.Forbidden, p.showForbidden, p.showForbidden),
 		},
-	}, nil
+	}
+	for _, client := range c.Providers {
+		l := providerLogin{pages: p, client: client, path: strings.TrimSuffix(c.Prefix, "/") + "/oidc/" + client.Name()}
+		p.providers = append(p.providers, l)
+		pages.Routes = append(pages.Routes,
+			route(l.path, p.atRegisteredSite(p.showLogin, l.finish), p.atRegisteredSite(p.showLogin, l.start)))
+	}
+	return pages, nil
 }
 
 // formHandler handles one request, given its form values (POST) or query values (GET).

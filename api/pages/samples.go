@@ -18,9 +18,10 @@ func templateValidationViews() (all []pageView) {
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}
 	for _, page := range []string{pageLogin, pageLogout, pageDevices, pageForbidden, pageMessage} {
-		for _, code := range codes {
+		for _, code := range append(providerProblems(), codes...) {
 			for _, loggedIn := range []bool{false, true} {
 				v := pageView{Page: page, User: "ann", LoggedIn: loggedIn, Again: !loggedIn, ReturnTo: "/", More: loggedIn}
+				v.Providers = []providerButton{{Title: "Example", Path: "/"}}
 				if code != "" {
 					v.Problem = &errorView{Code: code, Wait: roundedDuration{Seconds: 1}}
 				}

@@ -3,8 +3,10 @@ package pages
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -35,12 +37,17 @@ type pageView struct {
 
 	AtLoginHost bool // the host has no site behind it
 
+	Providers  []providerButton // the identity providers to offer
+	NoPassword bool             // the user must reauthenticate, and can do so only at an identity provider
+
 	Devices, Programs []deviceRow
 	More              bool // the lists are truncated
 	Ended             bool // a session was just revoked
 }
 
-func (p *pageHandler) newView(page string) pageView { return pageView{Page: page, Paths: p.paths} }
+func (p *pageHandler) newView(page string) pageView {
+	return pageView{Page: page, Paths: p.paths, Providers: p.providerButtons("")}
+}
 
 // errorView is an error as the templates see it.
 type errorView struct {
@@ -60,10 +67,19 @@ const (
 	problemHandoff     = "handoff"      // the code from the login host is invalid in this browser
 )
 
+// providerProblems returns the problem kinds of a login through an identity provider.
+func providerProblems() []string {
+	return []string{idp.FieldUnavailable, idp.FieldExpired, idp.FieldDenied}
+}
+
 func newErrorView(publicErr *session.Error) *errorView {
 	p := &errorView{Wait: roundDuration(publicErr.RetryAfter)}
 	if publicErr.RetryAfter > time.Minute { // round up
 		p.Wait = roundDuration(publicErr.RetryAfter + time.Minute - 1)
+	}
+	if slices.Contains(providerProblems(), publicErr.Field) {
+		p.Code = publicErr.Field
+		return p
 	}
 	switch publicErr.Code {
 	case session.CodeUnauthenticated:

@@ -74,6 +74,8 @@ func describeLoginMethod(l Line) string {
 		return " with a password"
 	case "directory":
 		return " with a directory password"
+	case "oidc":
+		return " through an identity provider"
 	case "trusted":
 		return " through the service " + l.Actor
 	case "application":

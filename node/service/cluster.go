@@ -13,6 +13,8 @@ import (
 
 // Cluster reports and changes the set of servers that share the log.
 type Cluster interface {
+	// NodeID returns the id of this server.
+	NodeID() string
 	// Members returns the servers that this one knows, without network access.
 	Members() []session.Member
 	// Status returns the state of the log and its servers. It may query them, but waits only briefly.

@@ -54,7 +54,7 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 		plain: l.Attributes, reserved: l.Reserved, sealed: l.Sealed, wantsSealed: len(l.Sealed) > 0,
 	}
 	// A service may supply attributes or an identity even if the user may not.
-	imports := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil
+	imports := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil && l.Provider == nil
 	if create.Replaces, err = s.keyHashOfReplacedSession(ctx, c, l); err == nil && !l.Trusted && imports {
 		create.Caller, initial.invalidCallerKey, err = s.serviceSupplyingLoginAttributes(ctx, c, l.User)
 	}
@@ -66,7 +66,7 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 	create.Address = addressBytes(l.ClientAddress)
 	create.Idempotency = encodeIdempotencyKey(proof.subject, original)
 	issued, err := s.createSession(ctx, create, initial)
-	if err == nil && !l.Trusted && l.Digest == nil {
+	if err == nil && !l.Trusted && l.Digest == nil && l.Provider == nil {
 		s.rehashIfNeeded(ctx, l.Password, proof.checked)
 	}
 	return issued, err
@@ -104,6 +104,10 @@ func (s *Service) authenticateLogin(
 		}
 	} else {
 		l.ClientAddress, create.UserAgent = c.Address, session.TruncateUserAgent(c.UserAgent)
+	}
+	if l.Provider != nil {
+		create.External = s.providerLogin(l)
+		return loginAuthResult{}, nil
 	}
 	return s.verifyLoginPassword(ctx, c, *l, create)
 }

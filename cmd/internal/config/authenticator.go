@@ -51,10 +51,10 @@ func ldapSettingKeyPrefix(d *auth.DirectoryConfig) string {
 // commonLDAPSettings returns the settings common to all kinds of LDAP directory.
 func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
 	section := ldapSettingKeyPrefix(d)
-	policies := ldapGroupMappingParser("POLICY", func(group, policy string) auth.GroupPolicy {
+	policies := groupMappingParser("POLICY", func(group, policy string) auth.GroupPolicy {
 		return auth.GroupPolicy{Group: group, Policy: policy}
 	})
-	roles := ldapGroupMappingParser("ROLE", func(group, role string) auth.GroupRole {
+	roles := groupMappingParser("ROLE", func(group, role string) auth.GroupRole {
 		return auth.GroupRole{Group: group, Role: session.Role(role)}
 	})
 	return []Setting{
@@ -88,9 +88,9 @@ func commonLDAPSettings(d *auth.DirectoryConfig) []Setting {
 	}
 }
 
-// ldapGroupMappingParser accepts a list of GROUP=VALUE. It splits at the last equals sign, because a DN contains
+// groupMappingParser accepts a list of GROUP=VALUE. It splits at the last equals sign, because a DN contains
 // others.
-func ldapGroupMappingParser[T any](placeholder string, newMapping func(group, value string) T) valueParser[[]T] {
+func groupMappingParser[T any](placeholder string, newMapping func(group, value string) T) valueParser[[]T] {
 	return listParser(func(s string) (zero T, _ error) {
 		i := strings.LastIndexByte(s, '=')
 		if i < 1 {

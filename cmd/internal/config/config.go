@@ -8,8 +8,8 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/hydrastore/hydrastore/api"
-	"github.com/hydrastore/hydrastore/api/backchannel"
 	"github.com/hydrastore/hydrastore/api/compat/faircom"
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node"
@@ -26,7 +26,7 @@ type Config struct {
 
 	API         API
 	Protocols   Protocols
-	OIDC        backchannel.Config
+	OIDC        idp.Config
 	Log         Log
 	Directories []auth.DirectoryConfig // LDAP directories, in the order in which they are queried
 

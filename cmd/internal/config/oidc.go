@@ -4,15 +4,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hydrastore/hydrastore/api/backchannel"
+	"github.com/hydrastore/hydrastore/api/idp"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // oidcIssuersParser accepts a list of OpenID Connect providers.
-func oidcIssuersParser() valueParser[[]backchannel.Issuer] {
-	return valueParser[[]backchannel.Issuer]{"providers", func(raw any) (all []backchannel.Issuer, _ error) {
+func oidcIssuersParser() valueParser[[]idp.Issuer] {
+	return valueParser[[]idp.Issuer]{"providers", func(raw any) (all []idp.Issuer, _ error) {
 		items, ok := raw.([]any)
 		if s, isString := raw.(string); isString { // from a variable or a flag
 			ok = yaml.Unmarshal([]byte(s), &items) == nil
@@ -20,8 +23,8 @@ func oidcIssuersParser() valueParser[[]backchannel.Issuer] {
 		if !ok {
 			return nil, valueError{"a list is needed here, of sections with issuer and client_id;", raw}
 		}
-		if len(items) > backchannel.MaxIssuers {
-			return nil, fmt.Errorf("there are at most %d, these are %d", backchannel.MaxIssuers, len(items))
+		if len(items) > idp.MaxIssuers {
+			return nil, fmt.Errorf("there are at most %d, these are %d", idp.MaxIssuers, len(items))
 		}
 		for n, item := range items {
 			i, err := parseIssuer(item)
@@ -31,13 +34,17 @@ func oidcIssuersParser() valueParser[[]backchannel.Issuer] {
 			if slices.Contains(all, i) {
 				return nil, fmt.Errorf("number %d is there twice", n+1)
 			}
+			hasSameName := func(other idp.Issuer) bool { return other.Login != nil && other.Login.Name == i.Login.Name }
+			if i.Login != nil && slices.ContainsFunc(all, hasSameName) {
+				return nil, fmt.Errorf("number %d: the name %s is there twice", n+1, i.Login.Name)
+			}
 			all = append(all, i)
 		}
 		return all, nil
 	}}
 }
 
-func parseIssuer(raw any) (i backchannel.Issuer, _ error) {
+func parseIssuer(raw any) (i idp.Issuer, _ error) {
 	values, ok := asStringMap(raw)
 	if !ok {
 		return i, valueError{"issuer and client_id are needed here,", raw}
@@ -46,10 +53,68 @@ func parseIssuer(raw any) (i backchannel.Issuer, _ error) {
 		"issuer": stringParser().bindTo(&i.URL), "client_id": stringParser().bindTo(&i.ClientID),
 		"realm": stringParser().bindTo(&i.Realm),
 	}
+	login := idp.DefaultLoginConfig()
+	loginFields := oidcLoginFields(&login)
+	maps.Copy(fields, loginFields)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if _, isLoginField := loginFields[name]; isLoginField {
+			i.Login = &login
+		}
 		if err := setSectionField(fields, name, values[name]); err != nil {
 			return i, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return i, i.Validate()
+}
+
+// oidcLoginFields returns the fields of an issuer that configure logins through it.
+func oidcLoginFields(c *idp.LoginConfig) map[string]settingBinding {
+	pairs := groupMappingParser("ROLE", func(group, role string) [2]string { return [2]string{group, role} })
+	return map[string]settingBinding{
+		"name": stringParser().bindTo(&c.Name), "title": stringParser().bindTo(&c.Title),
+		"scopes": stringListParser().bindTo(&c.Scopes), "allowed_groups": stringListParser().bindTo(&c.AllowedGroups),
+		"user_claim": stringParser().bindTo(&c.UserClaim), "groups_claim": stringParser().bindTo(&c.GroupsClaim),
+		"policy": stringParser().withValidation(session.ValidatePolicyName).bindTo(&c.Policy),
+		"client_secret_file": bindFileContent(maxPasswordFile, func(content string) error {
+			c.ClientSecret = func() string { return strings.TrimSpace(content) }
+			return nil
+		}),
+		"group_roles": pairs.bindFunc(func(all [][2]string) error {
+			c.GroupRoles = map[string][]session.Role{}
+			for _, pair := range all {
+				c.GroupRoles[pair[0]] = append(c.GroupRoles[pair[0]], session.Role(pair[1]))
+			}
+			return nil
+		}),
+	}
+}
+
+func (l *loader) oidcSettings() []Setting {
+	c := &l.config.OIDC
+	return []Setting{
+		{Key: "oidc.issuers", value: oidcIssuersParser().bindTo(&c.Issuers),
+			Help: "OpenID Connect providers through which users [log in](openid-connect.md#settings), or that only " +
+				"[log them out](applications.md#back-channel-logout). Each item has `issuer`, `client_id` and the fields " +
+				"of those pages; one YAML or JSON string in a variable or flag. Must be the same on all nodes."},
+		{Key: "oidc.ca_file", requires: "oidc.issuers", value: bindCAFile(&c.TLS.RootCAs),
+			Help: "PEM certificates of the CAs that sign the providers' certificates. Default: the system's CAs."},
+		{Key: "oidc.timeout", Default: "3s", requires: "oidc.issuers",
+			value: durationRangeParser(100*time.Millisecond, 10*time.Second).bindTo(&c.Timeout),
+			Help:  "Time that one request to a provider may take."},
+		{Key: "oidc.revalidation_interval", Default: "5m", requires: "oidc.issuers",
+			value: durationRangeParser(time.Second, 24*time.Hour).bindTo(&c.RevalidationInterval),
+			Help:  "How often a provider is asked to [confirm](openid-connect.md#revalidation) each of its sessions."},
+		{Key: "oidc.max_outage", Default: "4h", requires: "oidc.issuers",
+			value: durationRangeParser(time.Minute, 30*24*time.Hour).bindTo(&c.MaxOutage),
+			Help: "Longest time that a session lasts without a confirmation. Sessions end at random times in its second " +
+				"half. At least four times `oidc.revalidation_interval`."},
+	}
+}
+
+// validateOIDC checks that a session survives one failed revalidation, even if it ends after half of oidc.max_outage.
+func (l *loader) validateOIDC() {
+	if c := l.config.OIDC; c.MaxOutage < 4*c.RevalidationInterval {
+		l.addProblem("oidc.max_outage", "%v must be at least four times oidc.revalidation_interval (%v)", c.MaxOutage,
+			c.RevalidationInterval)
+	}
 }

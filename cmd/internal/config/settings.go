@@ -277,7 +277,7 @@ func (l *loader) logAndEventSettings() []Setting {
 }
 
 func (l *loader) protocolSettings() []Setting {
-	p, oidc := &l.config.Protocols, &l.config.OIDC
+	p := &l.config.Protocols
 	return []Setting{
 		{Key: "protocols.redis.listen", DevDefault: "127.0.0.1:" + strconv.Itoa(RedisPort),
 			value: stringParser().withValidation(skipEmptyString(checkListenAddress)).bindTo(&p.RedisListen),
@@ -294,13 +294,6 @@ func (l *loader) protocolSettings() []Setting {
 		{Key: "protocols.netx_path", Default: "/x7/json",
 			value: stringParser().withValidation(protocol.ValidatePath).bindTo(&p.NetXPath),
 			Help:  "URL path that the NetX clients are configured to use."},
-		{Key: "oidc.issuers", value: oidcIssuersParser().bindTo(&oidc.Issuers),
-			Help: "OpenID Connect providers that may log users out at `POST /backchannel-logout`. Each item has `issuer`, " +
-				"`client_id` and, for applications that use the Redis protocol, `realm`; one YAML or JSON string in a " +
-				"variable or flag. Must be the same on all nodes. " +
-				"See [applications](applications.md#back-channel-logout)."},
-		{Key: "oidc.ca_file", requires: "oidc.issuers", value: bindCAFile(&oidc.TLS.RootCAs),
-			Help: "PEM certificates of the CAs that sign the providers' certificates. Default: the system's CAs."},
 	}
 }
 

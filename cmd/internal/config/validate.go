@@ -30,6 +30,7 @@ func (l *loader) validate() {
 	l.validateAPI()
 	l.validateProtocols()
 	l.validateAuthenticators()
+	l.validateOIDC()
 	l.validateStorage()
 	l.addCompatProtocolPolicies()
 	l.addDefaultAndProtocolPolicies()

@@ -32,11 +32,11 @@ func (s *Server) enabledProtocols(o Options) ([]protocol.Protocol, error) {
 	if p.NetX {
 		on = append(on, netx.New(p.NetXPath, s.node))
 	}
-	if providers := o.Config.OIDC; len(providers.Issuers) > 0 {
-		providers.Logger = s.log
-		on = append(on, backchannel.New(providers, s.node))
+	if len(o.Config.OIDC.Issuers) > 0 {
+		on = append(on, backchannel.New(s.providers, s.node))
 	}
 	if o.Config.API.ServesLoginPages() {
+		o.Config.API.Pages.Providers = s.providers.Clients()
 		handler, err := pages.New(o.Config.API.Pages, s.node)
 		if err != nil {
 			return nil, fmt.Errorf("read the pages (api.pages.dir): %w", err)
@@ -44,7 +44,7 @@ func (s *Server) enabledProtocols(o Options) ([]protocol.Protocol, error) {
 		on = append(on, handler)
 	}
 	if o.Config.API.Console {
-		handler, err := console.New(s.node)
+		handler, err := console.New(s.node, s.providers.Clients()...)
 		if err != nil {
 			return nil, fmt.Errorf("create the console: %w", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
@@ -47,7 +48,10 @@ type Server struct {
 	serving  sync.WaitGroup
 	shutdown sync.Once
 	stopped  error
-	unwatch  context.CancelFunc // stops warnOnPolicyDrift
+	unwatch  context.CancelFunc // stops warnOnPolicyDrift and the work of providers
+
+	providers   *idp.Providers
+	revalidated chan struct{} // closed when providers.Run has returned
 
 	redisAddress string // with the bound port; "" = disabled
 }
@@ -120,6 +124,11 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 			operator.Close()
 		}
 	}()
+	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	s.unwatch, s.revalidated, o.Config.OIDC.Logger = cancel, make(chan struct{}), s.log
+	if s.providers, err = idp.New(watching, o.Config.OIDC); err != nil {
+		return nil, err
+	}
 	apiConfig, err := s.apiConfig(o, registry)
 	if err != nil {
 		return nil, err
@@ -143,8 +152,10 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	}
 	s.serving.Go(func() { s.reportFatal(s.api.Serve(public)) })
 	s.serving.Go(func() { s.reportFatal(s.api.ServeOperatorSocket(operator)) })
-	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	s.unwatch = cancel
+	s.serving.Go(func() {
+		defer close(s.revalidated)
+		s.providers.Run(watching, s.node)
+	})
 	s.serving.Go(func() { s.warnOnPolicyDrift(watching, o.Config.ConfiguredPolicies()) })
 	warnIfStorageUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
@@ -210,7 +221,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.shutdown.Do(func() {
 		s.unwatch()
 		s.node.Drain()
-		s.stopped = errors.Join(s.stopServing(ctx), s.node.Shutdown(ctx))
+		err := s.stopServing(ctx)
+		select {
+		case <-s.revalidated: // the last batch has stored its refresh tokens
+		case <-ctx.Done():
+		}
+		s.stopped = errors.Join(err, s.node.Shutdown(ctx))
 		s.serving.Wait()
 		requestlog.Flush(s.log)
 	})

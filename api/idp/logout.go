@@ -1,4 +1,4 @@
-package backchannel
+package idp
 
 import (
 	"context"
@@ -37,17 +37,28 @@ func decodeJWTPart(token string, partIndex int, to any) error {
 	return nil
 }
 
-// unverifiedIssuer returns the unverified issuer, which selects the keys that verify the token.
-func unverifiedIssuer(token string) (string, error) {
-	var claims struct {
-		Issuer string `json:"iss"`
+// errInvalidToken returns a validation error. The message must not contain any part of the token.
+func errInvalidToken(message string) error { return session.Invalid("logout_token", "%s", message) }
+
+// VerifyLogoutToken verifies a token of OpenID Connect Back-Channel Logout 1.0, and returns the sessions that it
+// selects. Errors: CodeInvalid, CodeUnavailable (the provider's keys cannot be read).
+func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*session.ProviderLogout, error) {
+	var unverified struct {
+		Issuer string `json:"iss"` // selects the keys that verify the token
 	}
-	return claims.Issuer, decodeJWTPart(token, 1, &claims)
+	if err := decodeJWTPart(token, 1, &unverified); err != nil {
+		return nil, err
+	}
+	p := ps.byIssuer(unverified.Issuer)
+	if p == nil {
+		return nil, errInvalidToken("the token's issuer is not among oidc.issuers")
+	}
+	return p.verifyLogoutToken(ctx, token)
 }
 
 // verifyLogoutToken validates a token according to section 2.6 of the specification. go-oidc checks the signature,
 // algorithm, iss, exp, jti, events, nonce, sub and sid. This function adds typ, the event's value, iat and aud.
-func (p *identityProvider) verifyLogoutToken(ctx context.Context, rawToken string) (*session.ProviderLogout, error) {
+func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*session.ProviderLogout, error) {
 	var header struct {
 		Type string `json:"typ"`
 	}
@@ -57,11 +68,12 @@ func (p *identityProvider) verifyLogoutToken(ctx context.Context, rawToken strin
 	if !slices.Contains([]string{"", "jwt", "logout+jwt", "application/logout+jwt"}, strings.ToLower(header.Type)) {
 		return nil, errInvalidToken("the token is of another kind (typ)")
 	}
-	verifier, err := p.cachedTokenVerifier(ctx)
+	metadata, err := p.cachedMetadata()
 	if err != nil {
-		return nil, err
+		return nil, p.reportKeysUnavailable(err)
 	}
-	token, err := verifier.VerifyLogout(ctx, rawToken)
+	// The library's audience check accepts only one client ID, but a provider may have several.
+	token, err := metadata.Verifier(&oidc.Config{SkipClientIDCheck: true, Now: p.config.Now}).VerifyLogout(ctx, rawToken)
 	if err != nil {
 		return nil, p.sanitizeVerificationError(err)
 	}
@@ -71,7 +83,7 @@ func (p *identityProvider) verifyLogoutToken(ctx context.Context, rawToken strin
 	if err := token.Claims(&claims); err != nil || claims.Events[logoutEvent] == nil {
 		return nil, errInvalidToken("the token has no logout event (events)")
 	}
-	now := p.now()
+	now := p.config.Now()
 	switch {
 	case token.IssuedAt.IsZero() || token.IssuedAt.After(now.Add(maxClockSkew)):
 		return nil, errInvalidToken("the token was not issued yet (iat): compare the clocks")
@@ -108,14 +120,21 @@ func minTime(a, b time.Time) time.Time {
 
 // sanitizeVerificationError explains why a token was rejected. The library's message contains claims and must not be
 // exposed.
-func (p *identityProvider) sanitizeVerificationError(err error) error {
+func (p *provider) sanitizeVerificationError(err error) error {
 	var expired *oidc.TokenExpiredError
 	if errors.As(err, &expired) {
 		return errInvalidToken("the token has expired (exp)")
 	}
-	if failed := p.fetcher.lastFetchError(); failed != nil {
-		return p.keysUnavailableError(failed)
+	if failed := p.documents.lastFetchError(); failed != nil {
+		return p.reportKeysUnavailable(failed)
 	}
 	return errInvalidToken("the token is not valid: its signature, or one of iss, jti, exp, events, nonce, sub and sid, " +
 		"does not conform to OpenID Connect Back-Channel Logout 1.0")
+}
+
+// reportKeysUnavailable logs the cause, and returns an error without it.
+func (p *provider) reportKeysUnavailable(cause error) error {
+	p.warn("cannot verify a back-channel logout: the identity provider's keys are unavailable", cause)
+	return session.Errorf(session.CodeUnavailable,
+		"the identity provider's keys cannot be read, so the token cannot be verified; send it again later")
 }

@@ -1,0 +1,208 @@
+package idp_test
+
+import (
+	"bytes"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/api/backchannel"
+	"github.com/hydrastore/hydrastore/api/console"
+	"github.com/hydrastore/hydrastore/api/idp"
+	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/api/pages"
+	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/node/nodetest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	site           = "https://login.example"
+	registeredSite = "https://tracker.example" // gets its sessions from site
+	sitePath       = "/.hydrastore/oidc/corp"
+	consolePath    = "/console/oidc/corp"
+	sessionCookie  = "__Host-sid"
+
+	interval  = time.Minute
+	maxOutage = 20 * time.Minute // below the default idle timeout
+)
+
+var operator = session.Call{Operator: true}
+
+// fixture is a provider and two nodes that share a service. Requests alternate between the nodes.
+type fixture struct {
+	*testing.T
+	provider  *idptest.Provider
+	service   *nodetest.Server
+	providers *idp.Providers // of the last node
+	nodes     []http.Handler
+	requests  int
+	ahead     atomic.Int64 // of the nodes' wall clock, in nanoseconds
+	log       bytes.Buffer
+}
+
+func newFixture(t *testing.T, changes ...func(*idp.LoginConfig)) *fixture {
+	t.Helper()
+	f := &fixture{T: t, provider: idptest.Start(t), service: nodetest.New(t, nodetest.Options{})}
+	login := idp.DefaultLoginConfig()
+	login.Name, login.Title, login.UserClaim = "corp", "Example Corp", "preferred_username"
+	login.ClientSecret = func() string { return idptest.ClientSecret }
+	login.GroupRoles = map[string][]session.Role{"operators": {session.RoleAdmin}}
+	for _, change := range changes {
+		change(&login)
+	}
+	config := idp.Config{
+		Issuers: []idp.Issuer{{URL: f.provider.URL, ClientID: idptest.ClientID, Login: &login}}, Timeout: time.Minute,
+		RevalidationInterval: interval, MaxOutage: maxOutage, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
+		Now: func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) },
+	}
+	f.nodes = []http.Handler{f.newNode(config), f.newNode(config)}
+	t.Cleanup(func() {
+		if text := f.log.String(); strings.Contains(text, idptest.RefreshTokenPrefix) || strings.Contains(text, "eyJ") {
+			t.Errorf("the log contains a token: %s", text)
+		}
+	})
+	return f
+}
+
+func (f *fixture) newNode(c idp.Config) http.Handler {
+	var err error
+	f.providers, err = idp.New(f.Context(), c)
+	f.must(err)
+	sitePages, err := pages.New(pages.Config{
+		Prefix: pages.DefaultPrefix, Providers: f.providers.Clients(), LoginHost: site, Sites: []string{registeredSite},
+	}, f.service)
+	f.must(err)
+	adminPages, err := console.New(f.service, f.providers.Clients()...)
+	f.must(err)
+	config := api.DefaultConfig()
+	config.Logger, config.CookieName = c.Logger, "sid"
+	config.Protocols = []protocol.Protocol{sitePages, adminPages, backchannel.New(f.providers, f.service)}
+	server, err := api.New(config, f.service)
+	f.must(err)
+	return server.Handler(false)
+}
+
+func (f *fixture) must(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f *fixture) setClaim(name string, value any) {
+	f.provider.Change(func(b *idptest.Behaviour) { b.Claims[name] = value })
+}
+
+func (f *fixture) setFailingPath(path string) {
+	f.provider.Change(func(b *idptest.Behaviour) { b.FailingPath = path })
+}
+
+// revalidateAfter advances the log's time, and revalidates the sessions that are then due.
+func (f *fixture) revalidateAfter(d time.Duration) (count int) {
+	f.Helper()
+	f.must(f.service.Log.Advance(d))
+	for {
+		n := f.providers.RevalidateDue(f.Context(), f.service)
+		if count += n; n == 0 {
+			return count
+		}
+	}
+}
+
+func (f *fixture) wantSessions(want int) {
+	f.Helper()
+	if got := f.service.SessionCount(); got != want {
+		f.Errorf("got %d sessions, want %d", got, want)
+	}
+}
+
+// browser keeps cookies by name.
+type browser struct {
+	*fixture
+	cookies map[string]string
+}
+
+func (f *fixture) browser() *browser { return &browser{f, map[string]string{}} }
+
+func (b *browser) clone() *browser { return &browser{b.fixture, maps.Clone(b.cookies)} }
+
+// get is a navigation that another site has caused.
+func (b *browser) get(address string) *httptest.ResponseRecorder {
+	r := httptest.NewRequestWithContext(b.Context(), http.MethodGet, address, nil)
+	r.Header.Set("Sec-Fetch-Site", "cross-site")
+	return b.do(r)
+}
+
+func (b *browser) post(path, form string) *httptest.ResponseRecorder {
+	r := httptest.NewRequestWithContext(b.Context(), http.MethodPost, site+path, strings.NewReader(form))
+	r.Header.Set("Origin", site)
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	return b.do(r)
+}
+
+func (b *browser) do(r *http.Request) *httptest.ResponseRecorder {
+	for name, value := range b.cookies {
+		r.AddCookie(&http.Cookie{Name: name, Value: value})
+	}
+	w := httptest.NewRecorder()
+	b.requests++
+	b.nodes[b.requests%len(b.nodes)].ServeHTTP(w, r)
+	for _, line := range w.Header()["Set-Cookie"] {
+		cookie, err := http.ParseSetCookie(line)
+		b.must(err)
+		if b.cookies[cookie.Name] = cookie.Value; cookie.MaxAge < 0 {
+			delete(b.cookies, cookie.Name)
+		}
+	}
+	return w
+}
+
+// start submits a login button, and returns the authorization request.
+func (b *browser) start(path, form string) url.Values {
+	b.Helper()
+	w := b.post(path, form)
+	to, err := url.Parse(w.Header().Get("Location") + strings.TrimPrefix(w.Header().Get("Refresh"), "0; url="))
+	if err != nil || !strings.HasPrefix(to.String(), b.provider.URL+"/authorize?") {
+		b.Fatalf("got %d to %q, %v", w.Code, to, err)
+	}
+	return to.Query()
+}
+
+func (b *browser) tryLogIn(path string) *httptest.ResponseRecorder {
+	b.Helper()
+	return b.get(b.provider.Authorize(b.start(path, "")))
+}
+
+func (b *browser) logIn() *browser {
+	b.Helper()
+	b.want(b.tryLogIn(sitePath), http.StatusSeeOther, "")
+	return b
+}
+
+func (b *browser) check(query string) *httptest.ResponseRecorder {
+	return b.get(site + "/v1/forward-auth?" + query)
+}
+
+func (f *fixture) want(w *httptest.ResponseRecorder, status int, text string) {
+	f.Helper()
+	if _, shown, _ := strings.Cut(w.Body.String(), "</style>"); w.Code != status || !strings.Contains(shown, text) {
+		f.Errorf("got %d %.900s, want %d and %q", w.Code, shown, status, text)
+	}
+}
+
+func (b *browser) wantHeaders(user, groups, email string) {
+	b.Helper()
+	h := b.check("").Header()
+	got := [3]string{h.Get("Remote-User"), h.Get("Remote-Groups"), h.Get("Remote-Email")}
+	if want := [3]string{user, groups, email}; got != want {
+		b.Errorf("got %q, want %q", got, want)
+	}
+}

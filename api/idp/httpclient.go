@@ -1,0 +1,116 @@
+package idp
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	// maxResponseBytes limits each response of a provider.
+	maxResponseBytes = 1 << 20
+	// maxConnections limits the connections to one host of a provider. Any client can cause a token request.
+	maxConnections = 2 * revalidationBatch
+	// responseTTL is how long a response is cached. Any client can send tokens with unknown key IDs, and each would
+	// otherwise cause a request to the provider.
+	responseTTL = 5 * time.Second
+)
+
+// bufferedResponse is a complete response of a provider, or the failure to get one.
+type bufferedResponse struct {
+	status int
+	header http.Header
+	body   []byte
+	err    error
+}
+
+func (b bufferedResponse) toHTTP(r *http.Request) (*http.Response, error) {
+	if b.err != nil {
+		return nil, b.err
+	}
+	return &http.Response{
+		Status: http.StatusText(b.status), StatusCode: b.status, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: b.header.Clone(), Body: io.NopCloser(bytes.NewReader(b.body)), ContentLength: int64(len(b.body)), Request: r,
+	}, nil
+}
+
+// boundedTransport is the HTTP transport for a provider. It requires TLS or loopback, limits the size of responses, and
+// turns a server error into a Go error.
+type boundedTransport struct{ *http.Transport }
+
+func newBoundedTransport(c Config) boundedTransport {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.TLSClientConfig = c.TLS.Clone()
+	transport.MaxConnsPerHost, transport.MaxIdleConnsPerHost = maxConnections, revalidationBatch
+	return boundedTransport{transport}
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t boundedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	return t.fetch(r).toHTTP(r)
+}
+
+func (t boundedTransport) fetch(r *http.Request) (b bufferedResponse) {
+	if !isHTTPSOrLoopback(r.URL) {
+		return bufferedResponse{err: fmt.Errorf("%s was not fetched, because it is not protected by TLS", r.URL.Redacted())}
+	}
+	response, err := t.Transport.RoundTrip(r)
+	if err != nil {
+		return bufferedResponse{err: err}
+	}
+	defer response.Body.Close()
+	b.status, b.header = response.StatusCode, response.Header
+	b.body, b.err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	if b.err == nil && len(b.body) > maxResponseBytes {
+		b.err = fmt.Errorf("%s returned more than %d bytes", r.URL.Redacted(), maxResponseBytes)
+	}
+	if b.err == nil && b.status >= http.StatusInternalServerError {
+		b.err = fmt.Errorf("%s returned status %d", r.URL.Redacted(), b.status)
+	}
+	return b
+}
+
+// cachingTransport caches a provider's public documents, and failures to fetch them. Requests must not carry the
+// context of a client, or its cancellation would be cached for all.
+type cachingTransport struct {
+	transport boundedTransport
+	now       func() time.Time
+
+	mu      sync.Mutex
+	cache   map[string]cachedResponse // by URL; two entries unless the provider changes its URLs
+	lastErr error                     // of the last fetch
+}
+
+type cachedResponse struct {
+	bufferedResponse
+	at time.Time
+}
+
+// lastFetchError returns the error of the last fetch, or nil.
+func (t *cachingTransport) lastFetchError() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.lastErr
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *cachingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	at := r.URL.String()
+	t.mu.Lock()
+	cached, known := t.cache[at]
+	t.mu.Unlock()
+	if !known || t.now().Sub(cached.at) >= responseTTL {
+		cached.bufferedResponse = t.transport.fetch(r)
+		cached.at = t.now()
+		t.mu.Lock()
+		if len(t.cache) > 8 { // the URLs have changed often
+			clear(t.cache)
+		}
+		t.cache[at], t.lastErr = cached, cached.err
+		t.mu.Unlock()
+	}
+	return cached.toHTTP(r)
+}

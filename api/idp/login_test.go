@@ -1,0 +1,249 @@
+package idp_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hydrastore/hydrastore/api/backchannel"
+	"github.com/hydrastore/hydrastore/api/idp"
+	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	expired     = "has expired, was already used"
+	denied      = "may not log in here"
+	unavailable = "provider is unavailable"
+)
+
+func TestLogin_OpensSiteUntilBackchannelLogout(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	b.must(b.service.Log.Advance(time.Since(b.service.Now()))) // the log checks the expiry of the logout token
+	b.want(b.get(site+"/.hydrastore/login"), http.StatusOK, "Log in with Example Corp")
+	request := b.start(sitePath, "return_to=%2Fpage%3Fa%3Db")
+	if got := request.Get("redirect_uri"); got != site+sitePath || request.Has("prompt") {
+		t.Errorf("got the request %v", request)
+	}
+	if got := b.get(b.provider.Authorize(request)).Header().Get("Location"); got != "/page?a=b" || len(b.cookies) != 1 {
+		t.Errorf("got a redirect to %q and %d cookies", got, len(b.cookies))
+	}
+	b.wantHeaders("corp/ann", "finance", "ann@example.org")
+	b.want(b.check("group=finance"), http.StatusNoContent, "")
+	b.want(b.check("role=admin"), http.StatusForbidden, "")
+	b.want(b.get(site+"/.hydrastore/devices"), http.StatusOK, "in use now")
+	b.logIn().wantSessions(1) // the second login replaces the first
+	b.want(b.browser().post(backchannel.Path, "logout_token="+b.provider.LogoutToken()), http.StatusOK, "")
+	b.want(b.check(""), http.StatusUnauthorized, "")
+}
+
+func TestLogin_NeverBecomesLocalUser(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	local := session.NewUser{Name: "ann", Roles: []session.Role{session.RoleAdmin}}
+	local.Groups = []string{"board"}
+	_, err := b.service.CreateUser(t.Context(), operator, local)
+	b.must(err)
+	b.logIn().wantHeaders("corp/ann", "finance", "ann@example.org")
+	b.want(b.check("role=admin"), http.StatusForbidden, "")
+
+	_, err = b.service.UpdateUser(t.Context(), operator, "corp/ann", session.UserChange{Disabled: new(true)})
+	b.must(err)
+	b.want(b.check(""), http.StatusUnauthorized, "")
+	b.want(b.tryLogIn(sitePath), http.StatusForbidden, denied)
+}
+
+func TestLogin_RejectsForeignCallbacks(t *testing.T) {
+	t.Parallel()
+	replace := func(old, text string) func(*browser, string) string {
+		return func(_ *browser, callback string) string { return strings.Replace(callback, old, text, 1) }
+	}
+	for name, tamper := range map[string]func(b *browser, callback string) string{
+		"wrong state":     replace("state=", "state=x"),
+		"no state":        replace("state=", "other="),
+		"wrong code":      replace("code=", "code=x"),
+		"another issuer":  replace("iss=", "iss=x"),
+		"at the console":  replace(sitePath, consolePath),
+		"at another site": replace(site, "https://shop.example"),
+		"another browser": func(b *browser, callback string) string { clear(b.cookies); return callback },
+		"too late": func(b *browser, callback string) string {
+			b.ahead.Store(int64(16 * time.Minute))
+			return callback
+		},
+		"stolen code": func(b *browser, callback string) string {
+			return strings.Replace(callback, "state=", "state="+b.start(sitePath, "").Get("state")+"&was=", 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := newFixture(t).browser()
+			b.want(b.get(tamper(b, b.provider.Authorize(b.start(sitePath, "")))), http.StatusBadRequest, expired)
+			b.wantSessions(0)
+		})
+	}
+}
+
+func TestLogin_RejectsReplayedCode(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	callback := b.provider.Authorize(b.start(sitePath, ""))
+	thief := b.clone()
+	b.want(b.get(callback), http.StatusSeeOther, "")
+	b.want(b.get(callback), http.StatusBadRequest, expired)
+	b.want(thief.get(callback), http.StatusBadRequest, expired)
+	b.want(thief.check(""), http.StatusUnauthorized, "")
+	b.wantSessions(1)
+}
+
+func TestLogin_RejectsBadResponsesOfProvider(t *testing.T) {
+	t.Parallel()
+	type change = func(*idptest.Behaviour)
+	inToken := func(name string, value any) change {
+		return func(b *idptest.Behaviour) { b.IDTokenClaims = map[string]any{name: value} }
+	}
+	claim := func(name string, value any) change { return func(b *idptest.Behaviour) { b.Claims[name] = value } }
+	many := []string{"finance"}
+	for i := range session.MaxGroupsBytes / 4 {
+		many = append(many, fmt.Sprintf("g%03d", i))
+	}
+	for text, changes := range map[string]map[string]change{
+		unavailable: {
+			"nonce": inToken("nonce", "x"), "aud": inToken("aud", "other"), "azp": inToken("azp", "other"),
+			"iss": inToken("iss", "https://id.example"), "exp": inToken("exp", 1), "sub": inToken("sub", "s-2"),
+			"signature":     func(b *idptest.Behaviour) { b.ForgeSignature = true },
+			"token down":    func(b *idptest.Behaviour) { b.FailingPath = "/token" },
+			"keys down":     func(b *idptest.Behaviour) { b.FailingPath = "/keys" },
+			"UserInfo down": func(b *idptest.Behaviour) { b.FailingPath = "/userinfo" },
+		},
+		denied: {
+			"disabled": func(b *idptest.Behaviour) { b.Disabled = true }, "not allowed": claim("groups", "hr"),
+			"no name": claim("preferred_username", nil), "two lines": claim("preferred_username", "a\nb"),
+			"too many groups": claim("groups", many),
+		},
+	} {
+		for name, change := range changes {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				b := newFixture(t, func(c *idp.LoginConfig) { c.AllowedGroups = []string{"finance"} }).browser()
+				b.provider.Change(change)
+				status := map[string]int{unavailable: http.StatusServiceUnavailable, denied: http.StatusForbidden}[text]
+				b.want(b.tryLogIn(sitePath), status, text)
+				b.wantSessions(0)
+			})
+		}
+	}
+}
+
+func TestLogin_StartFailures(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	for origin, status := range map[string]int{"https://evil.example": http.StatusForbidden, "": http.StatusForbidden} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, site+sitePath, nil)
+		r.Header.Set("Origin", origin)
+		b.want(b.do(r), status, "")
+	}
+	b.setFailingPath("/")
+	b.want(b.post(sitePath, ""), http.StatusServiceUnavailable, unavailable)
+	b.want(b.post(consolePath, ""), http.StatusServiceUnavailable, unavailable)
+	if len(b.cookies) != 0 || !strings.Contains(b.log.String(), "status 503") {
+		t.Errorf("got the cookies %v and the log %s", b.cookies, &b.log)
+	}
+	b.setFailingPath("")
+	b.ahead.Store(int64(time.Minute))
+	b.logIn()
+}
+
+func TestLogin_ReturnsOnlyToLocalPaths(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	longest := "/" + strings.Repeat("a", 2047)
+	for given, want := range map[string]string{
+		"//evil.example": "/.hydrastore/devices", longest: longest, "/page?" + longest: "/page",
+	} {
+		request := b.start(sitePath, "return_to="+url.QueryEscape(given))
+		for name, value := range b.cookies {
+			if size := len(name) + len(value); size > 4096 {
+				t.Errorf("the cookie %s has %d bytes", name, size)
+			}
+		}
+		if got := b.get(b.provider.Authorize(request)).Header().Get("Location"); got != want {
+			t.Errorf("%.20s: got %.20s, want %.20s", given, got, want)
+		}
+	}
+}
+
+func TestLogin_HandsSessionToRegisteredSite(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	atHost, atSite := f.browser(), f.browser()
+	location := func(w *httptest.ResponseRecorder) string { return w.Header().Get("Location") }
+	handoff := location(atSite.get(registeredSite + "/.hydrastore/login?return_to=/page%3F" + strings.Repeat("a", 3000)))
+	_, form, _ := strings.Cut(location(atHost.get(handoff)), "?")
+	handoff = location(atHost.get(f.provider.Authorize(atHost.start(sitePath, form))))
+	if got := location(atSite.get(location(atHost.get(site + handoff)))); got != "/page" {
+		t.Errorf("got a redirect to %.40q", got)
+	}
+	const check = registeredSite + "/v1/forward-auth?group=finance"
+	f.want(atSite.get(check), http.StatusNoContent, "")
+	f.setClaim("groups", []string{"hr"})
+	f.revalidateAfter(interval)
+	f.want(atSite.get(check), http.StatusForbidden, "")
+	f.provider.Change(func(b *idptest.Behaviour) { b.Disabled = true })
+	f.revalidateAfter(interval)
+	f.want(atSite.get(check), http.StatusUnauthorized, "")
+}
+
+func TestLogin_MapsClaims(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t, func(c *idp.LoginConfig) { c.UserClaim, c.GroupsClaim = "email", "realm_access.roles" }).browser()
+	b.setClaim("realm_access", map[string]any{"roles": []any{"b", 7, "x,admins", "a"}})
+	b.logIn().wantHeaders("corp/ann@example.org", "a,b", "ann@example.org")
+	b.setClaim("email_verified", false)
+	b.want(b.tryLogIn(sitePath), http.StatusForbidden, denied)
+
+	b = newFixture(t, func(c *idp.LoginConfig) { c.UserClaim = idp.DefaultLoginConfig().UserClaim }).browser()
+	b.setClaim("email_verified", false)
+	b.logIn().wantHeaders("corp/s-1", "finance", "")
+}
+
+// A login that the provider completes from its own session is not a recent authentication.
+func TestLogin_KeepsAuthTimeOfProvider(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	b.setClaim("auth_time", time.Now().Add(-2*time.Hour).Unix())
+	b.want(b.logIn().check("max_auth_age=3600"), http.StatusUnauthorized, "")
+	page := b.get(site + "/.hydrastore/login?max_auth_age=3600")
+	b.want(page, http.StatusOK, "Log in with Example Corp")
+	request := b.start(sitePath, "max_auth_age=")
+	if strings.Contains(page.Body.String(), `type="password"`) || request.Get("prompt") != "login" {
+		t.Errorf("the page asks for a password, or the request %v for none", request)
+	}
+	b.setClaim("auth_time", time.Now().Unix())
+	b.get(b.provider.Authorize(request))
+	b.want(b.check("max_auth_age=3600"), http.StatusNoContent, "")
+}
+
+func TestConsole_RequiresMappedRole(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	b.want(b.get(site+"/console/login"), http.StatusOK, "Log in with Example Corp")
+	b.setClaim("groups", []string{"admin"})
+	b.want(b.tryLogIn(consolePath), http.StatusForbidden, "requires")
+	b.wantSessions(0)
+
+	b.setClaim("groups", []string{"operators"})
+	done := b.get(b.provider.Authorize(b.start(consolePath, "return_to=/console/policies")))
+	if got := done.Header().Get("Refresh"); got != "0; url=/console/policies" || b.cookies[sessionCookie] != "" {
+		t.Errorf("got %d, Refresh %q and the cookies %v", done.Code, got, b.cookies)
+	}
+	b.want(b.get(site+"/console/policies"), http.StatusOK, "corp/ann")
+
+	b.setClaim("groups", []string{})
+	b.revalidateAfter(interval)
+	b.want(b.get(site+"/console/policies"), http.StatusForbidden, "requires")
+}

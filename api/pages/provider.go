@@ -1,0 +1,81 @@
+package pages
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/api/idp"
+	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// providerLogin serves the logins through one identity provider at one path: a POST starts a login, and the provider
+// redirects the browser to a GET. Each provider has its own path, so that one cannot pose as another (RFC 9700, section
+// 4.4.2).
+type providerLogin struct {
+	pages  *pageHandler
+	client *idp.Client
+	path   string
+}
+
+// providerButton is a provider as the templates see it.
+type providerButton struct{ Title, Path string }
+
+// providerButtons returns the providers to offer: all for a login, and the user's own for a reauthentication.
+func (p *pageHandler) providerButtons(reauthenticatingUser string) (buttons []providerButton) {
+	for _, l := range p.providers {
+		if reauthenticatingUser == "" || l.client.HasUser(reauthenticatingUser) {
+			buttons = append(buttons, providerButton{Title: l.client.Title(), Path: l.path})
+		}
+	}
+	return buttons
+}
+
+func (l providerLogin) start(_ context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
+	if !form.Has("return_to") {
+		form.Set("return_to", l.pages.refererPath(r))
+	}
+	attempt := idp.Attempt{CallbackPath: l.path, ReturnTo: safeReturnPath(form), Reauthenticate: form.Has("max_auth_age")}
+	if path, query, _ := strings.Cut(attempt.ReturnTo, "?"); path == l.pages.paths.Handoff {
+		handoff, _ := url.ParseQuery(query) // issueCode rejects a malformed one
+		attempt.ReturnTo = l.pages.handoffPathIf(handoff, safeReturnPath(handoff),
+			func(path string) bool { return len(path) <= idp.MaxReturnBytes })
+	}
+	resp := redirect(pageLogin, "")
+	location, err := l.client.Start(r, attempt, resp.Header)
+	if err != nil {
+		return protocol.Response{}, l.failure(attempt.ReturnTo, err)
+	}
+	resp.Header.Set("Location", location)
+	return resp, nil
+}
+
+func (l providerLogin) finish(ctx context.Context, r *protocol.Request, _ url.Values) (protocol.Response, error) {
+	if r.Method == http.MethodHead { // it must not use up the code
+		return redirect(pageLogin, l.pages.paths.Login), nil
+	}
+	login, returnTo, err := l.client.Finish(ctx, r, l.path)
+	if err != nil {
+		return protocol.Response{}, l.failure(returnTo, err)
+	}
+	resp, err := l.pages.createSession(ctx, r, login, url.Values{"return_to": {returnTo}})
+	if errors.Is(err, session.ErrUserDisabled()) {
+		err = idp.ErrDenied()
+	}
+	if err != nil {
+		return protocol.Response{}, l.failure(returnTo, err)
+	}
+	idp.EndAttempt(resp.Header)
+	resp.BrowserVerified = true
+	return resp, nil
+}
+
+// failure returns an error that is shown on the login page.
+func (l providerLogin) failure(returnTo string, err error) error {
+	v := l.pages.newView(pageLogin)
+	v.ReturnTo = returnTo
+	return &pageError{view: v, err: err}
+}

@@ -1,0 +1,47 @@
+package config_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestLoad_OIDCLogin(t *testing.T) {
+	t.Parallel()
+	const secret = "a-secret-of-the-client"
+	file, short := filepath.Join(t.TempDir(), "secret"), filepath.Join(t.TempDir(), "short")
+	for path, content := range map[string]string{file: secret + "\n", short: "secret"} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	issuers := func(items ...string) []string {
+		const head = "{issuer: 'https://id.example.org', client_id: web, "
+		return []string{"HYDRASTORE_OIDC_ISSUERS=[" + head + strings.Join(items, "}, "+head) + "}]"}
+	}
+	corp := "name: corp, client_secret_file: " + file
+	c, err := load(t, "", issuers(corp+", group_roles: [ops=admin]", "realm: shop"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	login := c.OIDC.Issuers[0].Login
+	if login.ClientSecret() != secret || login.UserClaim != "sub" || fmt.Sprint(login.GroupRoles) != "map[ops:[admin]]" ||
+		c.OIDC.Issuers[1].Login != nil {
+		t.Errorf("got %+v and %+v", login, c.OIDC.Issuers[1])
+	}
+	for want, environ := range map[string][]string{
+		"name: logins need":            issuers("client_secret_file: " + file),
+		"lower-case letters":           issuers("name: a/b, client_secret_file: " + file),
+		"client_secret_file: logins":   issuers("name: corp"),
+		"at least 16 bytes":            issuers("name: corp, client_secret_file: " + short),
+		"is not a role":                issuers(corp + ", group_roles: [ops=boss]"),
+		"the name corp is there twice": issuers(corp, corp),
+		"at least four times":          append(issuers(corp), "HYDRASTORE_OIDC_MAX_OUTAGE=19m"),
+	} {
+		if _, err := load(t, "", environ, nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", environ, err, want)
+		}
+	}
+}
