@@ -16,14 +16,14 @@ type bulkRow struct {
 	Peer     string  `json:"peer"`
 	Sessions int     `json:"sessions"`
 	Created  float64 `json:"created_per_s"`
-	// Bytes is one server's resident memory per session, above that of the empty server.
+	// Bytes is one server's resident memory divided by the sessions.
 	Bytes float64 `json:"bytes_a_session"`
 	// P99 latency of checks of other sessions, in milliseconds: before and during the mass expiry.
 	P99Before float64 `json:"p99_before_ms"`
 	P99Ending float64 `json:"p99_ending_ms,omitempty"` // 0: not measured
 	// Gone is the duration of the mass expiry in seconds.
 	Gone float64 `json:"gone_after_s,omitempty"`
-	// Left is the resident memory afterwards, above that of the empty server, in MiB.
+	// Left is the resident memory afterwards, in MiB.
 	Left float64 `json:"left_mib,omitempty"`
 }
 
@@ -33,10 +33,6 @@ const settleTime = 8 * time.Second
 // measureBulk creates sessions, one per user, measures their memory, and expires them all at once.
 func measureBulk(ctx context.Context, p *target, sessions int, fast bool, progress io.Writer) (bulkRow, error) {
 	r := bulkRow{Peer: p.name, Sessions: sessions}
-	empty, err := p.resident()
-	if err != nil {
-		return r, err
-	}
 	begin := time.Now()
 	logins := sessions
 	if fast && p.grow != nil {
@@ -57,12 +53,12 @@ func measureBulk(ctx context.Context, p *target, sessions int, fast bool, progre
 	if err != nil {
 		return r, err
 	}
-	r.Bytes = float64(full-empty) / float64(sessions)
+	r.Bytes = float64(full) / float64(sessions)
 	if err := r.measureExpiry(ctx, p, one, progress); err != nil || r.Gone == 0 {
 		return r, err
 	}
 	left, err := p.resident()
-	r.Left = float64(left-empty) / (1 << 20)
+	r.Left = float64(left) / (1 << 20)
 	return r, err
 }
 

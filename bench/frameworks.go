@@ -147,9 +147,11 @@ func laravelSave(v visit) command {
 	return write("SETEX", "laravel_database_laravel_cache:"+v.random(40, alphanumeric), ttlSeconds, phpString(value))
 }
 
+// symfonySave writes the token of Symfony 5.4 after a form login. InMemoryUser inherits its fields from User.
 func symfonySave(v visit) command {
 	const user = `Symfony\Component\Security\Core\User\InMemoryUser`
-	private := func(field string) string { return phpString("\x00" + user + "\x00" + field) }
+	const parent = `Symfony\Component\Security\Core\User\User`
+	private := func(field string) string { return phpString("\x00" + parent + "\x00" + field) }
 	fields := private("username") + phpString(v.userID()) +
 		private("password") + phpString("$2y$13$"+v.random(53, alphanumeric)) +
 		private("enabled") + "b:1;" + private("accountNonExpired") + "b:1;" +

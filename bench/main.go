@@ -25,12 +25,13 @@ func main() {
 	}
 }
 
-// report is the result of a run. It has one of Rows, Bulk and Views.
+// report is the result of a run. It has one of Rows, Bulk, Views and Sizing.
 type report struct {
-	Configurations []string  `json:"configurations"`
-	Rows           []row     `json:"rows,omitempty"`
-	Bulk           []bulkRow `json:"bulk,omitempty"`
-	Views          []viewRow `json:"page_views,omitempty"`
+	Configurations []string    `json:"configurations"`
+	Rows           []row       `json:"rows,omitempty"`
+	Bulk           []bulkRow   `json:"bulk,omitempty"`
+	Views          []viewRow   `json:"page_views,omitempty"`
+	Sizing         []sizingRow `json:"sizing,omitempty"`
 }
 
 // run starts, measures and stops the targets.
@@ -45,8 +46,12 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		return o.draw(ctx, l, progress)
 	}
 	var r report
-	if o.pageViews {
-		if err := o.measurePageViews(ctx, l, &r, progress); err != nil {
+	if o.pageViews || o.sizing {
+		measure := o.measurePageViews
+		if o.sizing {
+			measure = o.measureSizing
+		}
+		if err := measure(ctx, l, &r, progress); err != nil {
 			return err
 		}
 		return r.print(out, o.json)
@@ -104,6 +109,8 @@ func (r *report) print(out io.Writer, asJSON bool) error {
 		printBulk(out, r.Bulk)
 	case len(r.Views) > 0:
 		printViews(out, r.Views)
+	case len(r.Sizing) > 0:
+		printSizing(out, r.Sizing)
 	default:
 		printTable(out, r.Rows)
 	}

@@ -56,7 +56,8 @@ func TestParse(t *testing.T) {
 	for line, want := range map[string]string{
 		"-work nap": `unknown workload "nap"`, "-clients 0": `"0" is not a positive number`, "-o xml": "text or json", "-set wal": "NAME=VALUE",
 		"-tls": "require -page-views", "-page-views -frameworks cobol": `unknown framework "cobol"`,
-		"-page-views -sessions 10": "between 1 and -sessions", "-page-views -store local": "requires -store raft",
+		"-page-views -sessions 10": "between 1 and -sessions", "-page-views -store local": "require -store raft",
+		"-sizing -page-views": "excludes -page-views", "-sizing -sessions 0": "at least one session",
 	} {
 		var messages bytes.Buffer
 		if _, err := parse(strings.Fields(line), &messages); err == nil || !strings.Contains(messages.String(), want) {

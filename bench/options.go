@@ -28,6 +28,7 @@ type options struct {
 	json     bool
 
 	pageViews bool
+	sizing    bool
 	views     viewOptions
 }
 
@@ -64,7 +65,8 @@ func parse(args []string, messages io.Writer) (options, error) {
 func (o *options) defineViewFlags(flags *flag.FlagSet) *string {
 	v := &o.views
 	flags.BoolVar(&o.pageViews, "page-views", false, "instead of the table: measure page views with open-loop arrivals")
-	flags.IntVar(&v.sessions, "sessions", 300_000, "with -page-views: number of sessions")
+	flags.BoolVar(&o.sizing, "sizing", false, "instead of the table: measure the memory, disk and restart of one node")
+	flags.IntVar(&v.sessions, "sessions", 300_000, "with -page-views or -sizing: number of sessions")
 	flags.IntVar(&v.rate, "rate", 2000, "with -page-views: views per second")
 	flags.DurationVar(&v.duration, "duration", 5*time.Second, "with -page-views: length of each run")
 	flags.DurationVar(&v.thinkTime, "think-time", session.MaxTouchWindow+time.Second,
@@ -75,7 +77,7 @@ func (o *options) defineViewFlags(flags *flag.FlagSet) *string {
 	for _, f := range frameworks() {
 		names = append(names, f.name)
 	}
-	return flags.String("frameworks", strings.Join(names, ","), "with -page-views: frameworks")
+	return flags.String("frameworks", strings.Join(names, ","), "with -page-views or -sizing: frameworks")
 }
 
 // parseViewFlags parses -frameworks and validates the other flags of -page-views.
@@ -91,11 +93,13 @@ func (o *options) parseViewFlags(names string) error {
 	switch {
 	case !o.pageViews && (v.tls || v.rtt != 0):
 		return errors.New("-tls and -rtt require -page-views")
-	case o.pageViews && o.store != "raft":
-		return errors.New("-page-views requires -store raft")
+	case (o.pageViews || o.sizing) && o.store != "raft":
+		return errors.New("-page-views and -sizing require -store raft")
+	case o.sizing && (o.pageViews || v.sessions < 1):
+		return errors.New("-sizing excludes -page-views, and needs at least one session")
 	case v.rtt < 0 || v.thinkTime < 0:
 		return errors.New("-rtt and -think-time must not be negative")
-	case v.rate < 1 || v.viewsPerRun() < 1 || v.viewsPerRun() > v.sessions:
+	case o.pageViews && (v.rate < 1 || v.viewsPerRun() < 1 || v.viewsPerRun() > v.sessions):
 		return errors.New("-rate times -duration must be between 1 and -sessions")
 	}
 	return nil

@@ -35,7 +35,7 @@ type viewStats struct {
 	P99    float64 `json:"p99_ms"`
 	CPU    float64 `json:"cpu_us"`       // of all servers, per successful view
 	Disk   float64 `json:"disk_bytes"`   // written by all servers, per successful view
-	Memory float64 `json:"memory_bytes"` // anonymous RSS of one server per session, above that of the empty server
+	Memory float64 `json:"memory_bytes"` // anonymous RSS of one server divided by the sessions
 }
 
 // viewRow is one line of the table.
@@ -72,7 +72,7 @@ func (o options) measurePageViews(ctx context.Context, l *testbed, r *report, pr
 func (o options) measureFramework(ctx context.Context, l *testbed, f framework, r *report, progress io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx) // stops the relays
 	defer cancel()
-	sites, empty := make([]*site, len(o.peers)), make([]int64, len(o.peers))
+	sites := make([]*site, len(o.peers))
 	for i, name := range o.peers {
 		fmt.Fprintf(progress, "%s: starting %s and creating %d sessions\n", f.name, name, o.views.sessions)
 		p, err := l.start(ctx, name)
@@ -88,9 +88,6 @@ func (o options) measureFramework(ctx context.Context, l *testbed, f framework, 
 			p.description = "page views"
 			r.Configurations = append(r.Configurations, p.configuration(l.dir))
 		}
-		if empty[i], err = p.memory((*server).anonymous); err != nil {
-			return err
-		}
 		sites[i] = &site{viewOptions: o.views, framework: f, target: p}
 		if err := sites[i].fill(ctx); err != nil {
 			return fmt.Errorf("create sessions in %s: %w", name, err)
@@ -102,11 +99,11 @@ func (o options) measureFramework(ctx context.Context, l *testbed, f framework, 
 	}
 	memory := make([]float64, len(sites))
 	for i, s := range sites {
-		full, err := s.target.memory((*server).anonymous)
+		full, err := s.target.resident()
 		if err != nil {
 			return err
 		}
-		memory[i] = float64(full-empty[i]) / float64(s.sessions)
+		memory[i] = float64(full) / float64(s.sessions)
 	}
 	for _, p := range f.pages {
 		rows, err := measurePage(ctx, sites, p, memory, progress)

@@ -61,14 +61,8 @@ func (s *server) cpu() (time.Duration, error) {
 	return time.Duration(used.Nano()), nil
 }
 
-// resident returns the process's resident memory in bytes.
+// resident returns the process's resident memory in bytes, without mapped files such as the program and the Raft log.
 func (s *server) resident() (int64, error) {
-	kib, err := s.procValue("status", "VmRSS")
-	return kib << 10, err
-}
-
-// anonymous returns the process's resident memory in bytes, without mapped files such as the program and the Raft log.
-func (s *server) anonymous() (int64, error) {
 	kib, err := s.procValue("status", "RssAnon")
 	return kib << 10, err
 }
@@ -105,7 +99,11 @@ func sleep(ctx context.Context, d time.Duration) error {
 
 // await retries until try succeeds, a server exits, or a minute has passed.
 func await(ctx context.Context, servers []*server, try func(context.Context) error) error {
-	const timeout = time.Minute
+	return awaitFor(ctx, time.Minute, servers, try)
+}
+
+// awaitFor is await with another timeout.
+func awaitFor(ctx context.Context, timeout time.Duration, servers []*server, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {

@@ -56,11 +56,7 @@ func (s *site) fill(ctx context.Context) error {
 	}
 	// Keys that match no profile would be stored, too, but as plain keys.
 	return await(ctx, s.target.servers, func(ctx context.Context) error {
-		count, err := s.target.sessionCount(ctx)
-		if err == nil && count < s.sessions {
-			err = fmt.Errorf("%d of %d keys are sessions", count, s.sessions)
-		}
-		return err
+		return s.target.requireSessions(ctx, s.sessions)
 	})
 }
 

@@ -64,19 +64,29 @@ func (p *target) usage() (u usage, err error) {
 	return u, err
 }
 
-// resident returns the median resident memory of the servers in bytes.
-func (p *target) resident() (int64, error) { return p.memory((*server).resident) }
-
-// memory returns the median over the servers, because one may have done more work than the others.
-func (p *target) memory(read func(*server) (int64, error)) (int64, error) {
+// resident returns the median resident memory of the servers in bytes, because one may have done more work than the
+// others.
+//
+// Comparisons must not subtract the memory of the empty server. For two minutes after its start, a Go server can hold
+// 20 to 30 MiB of garbage, so the result would favour the target that is measured first.
+func (p *target) resident() (int64, error) {
 	all := make([]int64, len(p.servers))
 	for i, s := range p.servers {
 		var err error
-		if all[i], err = read(s); err != nil {
+		if all[i], err = s.resident(); err != nil {
 			return 0, err
 		}
 	}
 	return median(all), nil
+}
+
+// requireSessions returns an error if the target has fewer than n sessions.
+func (p *target) requireSessions(ctx context.Context, n int) error {
+	count, err := p.sessionCount(ctx)
+	if err == nil && count < n {
+		err = fmt.Errorf("%d of %d sessions exist", count, n)
+	}
+	return err
 }
 
 // stop stops all servers concurrently.
