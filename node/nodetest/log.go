@@ -30,6 +30,7 @@ type Log struct {
 	applied   atomic.Uint64
 	losses    atomic.Int64  // how often the log has lost entries
 	remaining atomic.Int64  // commands that still succeed
+	blocked   atomic.Int64  // commands that wait for release
 	release   chan struct{} // closed to fail the blocked commands
 
 	flushTouches func(context.Context) error
@@ -72,7 +73,9 @@ func newLog(o Options, applied func(*fsm.ApplyResult), before *Log) *Log {
 func (l *Log) deliver(b *batching.Batch) {
 	commands := b.MarkSent()
 	if l.remaining.Add(-1) < 0 {
+		l.blocked.Add(1)
 		<-l.release
+		l.blocked.Add(-1)
 		commands.Fail(session.ErrOutcomeUnknown())
 		return
 	}
@@ -136,8 +139,12 @@ func (l *Log) LoseCommands(allowed int) (release func()) {
 // LoseEntries changes the log's id, as if it had lost acknowledged entries.
 func (l *Log) LoseEntries() { l.losses.Add(1) }
 
-// Waiting returns the numbers of commands in flight and queued.
-func (l *Log) Waiting() (sent, queued int) { return l.outbox.Backlog() }
+// Waiting returns the numbers of commands that LoseCommands blocks, and that are queued behind them.
+func (l *Log) Waiting() (sent, queued int) {
+	sent = int(l.blocked.Load())
+	_, queued = l.outbox.Backlog()
+	return sent, queued
+}
 
 // Submit implements service.Log.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
