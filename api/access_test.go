@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -104,9 +105,10 @@ func accessRules() map[string]accessRule {
 
 		"GET /v1/users": read, "GET /v1/users/:user": read, "GET /v1/users/:user/history": read,
 		"POST /v1/users": adminWith(`{"user":"new"}`), "PATCH /v1/users/:user": adminWith(`{"roles":["user"]}`),
-		"DELETE /v1/users/:user":          admin,
-		"GET /v1/users/:user/sessions":    read,
-		"DELETE /v1/users/:user/sessions": {bearer: revokers},
+		"DELETE /v1/users/:user":                admin,
+		"DELETE /v1/users/:user/second_factors": admin,
+		"GET /v1/users/:user/sessions":          read,
+		"DELETE /v1/users/:user/sessions":       {bearer: revokers},
 
 		"GET /v1/policies": read, "GET /v1/policies/:name": read, "DELETE /v1/policies/:name": admin,
 		"PUT /v1/policies/:name": adminWith(`{}`), "PATCH /v1/policies/:name": adminWith(`{}`),
@@ -132,6 +134,13 @@ func accessRules() map[string]accessRule {
 		"POST /.hydrastore/logout":    {cookie: anySiteKey, admitted: keyEnded},
 		"GET /.hydrastore/devices":    {cookie: "site"},
 		"POST /.hydrastore/devices":   {cookie: "site", body: "others"},
+
+		"GET /.hydrastore/second-factors":  {cookie: "site"},
+		"POST /.hydrastore/second-factors": {cookie: "site", body: "recovery"},
+		"GET /.hydrastore/password":        {cookie: anySiteKey},
+		"POST /.hydrastore/password": {
+			cookie: "site", body: url.Values{"current": {password}, "password": {password}, "repeated": {password}}.Encode(),
+		},
 		"GET /.hydrastore/handoff": {
 			cookie: "site", target: "/.hydrastore/handoff?site=other.example&challenge=" + session.SiteChallenge("v"),
 		},

@@ -837,6 +837,26 @@ paths:
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
+  /v1/users/{user}/second_factors:
+    parameters:
+      - $ref: "#/components/parameters/UserName"
+    delete:
+      operationId: resetSecondFactors
+      tags: [users]
+      summary: Remove a user's second factors
+      description: |
+        Removes the TOTP secret, passkeys and recovery codes of a user who has lost them. The user may exist only in a
+        directory. Sessions are kept. Requires role `admin`. 404 if the user has no second factor.
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "503": {$ref: "#/components/responses/NotDone"}
+        "504": {$ref: "#/components/responses/Unknown"}
+        default: {$ref: "#/components/responses/AnyProblem"}
+
   /v1/users/{user}/history:
     parameters:
       - $ref: "#/components/parameters/UserName"
@@ -1936,6 +1956,12 @@ components:
           type: string
           format: password
           description: A service or admin omits it for a trusted login.
+        code:
+          type: string
+          format: password
+          description: |
+            A TOTP code or a recovery code; each is accepted once. Without it, a user who needs a second factor gets 401
+            with the field `code`.
         policy:
           type: string
           description: |
@@ -2058,6 +2084,12 @@ components:
           type: string
           format: password
           description: A service omits it for a trusted reauthentication.
+        code:
+          type: string
+          format: password
+          description: |
+            A TOTP code or a recovery code; each is accepted once. Without it, a user who needs a second factor gets 401
+            with the field `code`.
     Method:
       type: string
       enum: [delegation, directory, oidc, password, service]
@@ -2595,6 +2627,11 @@ components:
         no_tickle: {type: boolean, description: Touches reset no timeout. Default false.}
         bind_address: {$ref: "#/components/schemas/BindAddress"}
         allow_permanent: {type: boolean, description: Allow permanent sessions. Default false.}
+        require_second_factor:
+          type: boolean
+          description: |
+            Require a second factor at every password login of the users who may use this policy, under whichever policy
+            they log in. Default false. Existing sessions and trusted logins are not affected.
         allow_longer_idle:
           type: boolean
           description: |
@@ -2673,7 +2710,7 @@ components:
         [name, idle_timeout_s, absolute_lifetime_s, inactivity_timeout_s, no_tickle, touch_window_s,
          effective_touch_window_s,
          bind_address, attributes, attributes_write, allow_permanent, allow_longer_idle, rotate_grace_s, key_format,
-         device_bound, version, max_sessions_per_user, max_sessions_per_address,
+         device_bound, require_second_factor, version, max_sessions_per_user, max_sessions_per_address,
          max_sessions, on_limit, single_session, count_permanent]
       properties:
         name: {type: string}
@@ -2686,6 +2723,7 @@ components:
         bind_address: {$ref: "#/components/schemas/BindAddress"}
         allow_permanent: {type: boolean}
         allow_longer_idle: {type: boolean}
+        require_second_factor: {type: boolean}
         attributes: {$ref: "#/components/schemas/AttributesLocation"}
         attributes_write: {$ref: "#/components/schemas/AttributesWrite"}
         rotate_grace_s: {type: number, format: double}

@@ -35,6 +35,11 @@ func (c *Client) DeleteUser(ctx context.Context, name string, options ...Option)
 	return c.deleteResource(ctx, userPath(name), options)
 }
 
+// ResetSecondFactors removes a user's TOTP secret, passkeys and recovery codes. CodeNotFound: the user has none.
+func (c *Client) ResetSecondFactors(ctx context.Context, name string, options ...Option) (session.ResponseMeta, error) {
+	return c.deleteResource(ctx, userPath(name)+"/second_factors", options)
+}
+
 // Unlock clears the failed-login throttle of a user or an address.
 func (c *Client) Unlock(
 	ctx context.Context, target session.LoginThrottleResetRequest, options ...Option,

@@ -214,6 +214,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.putUser(k.PutUser, r)
 	case *fsmpb.Command_UpgradePassword:
 		return s.upgradePassword(k.UpgradePassword, r)
+	case *fsmpb.Command_PutSecondFactors:
+		return s.putSecondFactors(k.PutSecondFactors, r)
 	case *fsmpb.Command_DeleteUser:
 		return s.deleteUser(k.DeleteUser, r)
 	case *fsmpb.Command_PutPolicy:

@@ -27,6 +27,7 @@ const (
 	EventUserCreated         EventKind = "user_created"
 	EventUserChanged         EventKind = "user_changed"
 	EventUserDeleted         EventKind = "user_deleted"
+	EventSecondFactorChanged EventKind = "second_factor_changed" // see Reason
 	EventPolicyCreated       EventKind = "policy_created"
 	EventPolicyChanged       EventKind = "policy_changed"
 	EventPolicyDeleted       EventKind = "policy_deleted"
@@ -70,7 +71,7 @@ type Event struct {
 	Label     string          // the user's name for the session
 	Parent    session.ID      // of a delegated session
 	Cause     SessionEndCause // why the session or sessions ended
-	Reason    string          // why a login was rejected
+	Reason    string          // why a login was rejected, or how the second factors changed
 	Field     string          // the field that Reason refers to
 	Permanent bool            // the session, or the sessions revoked together, are permanent
 	// Count is the number of sessions revoked or migrated, or of failed logins reported together.
@@ -297,15 +298,16 @@ func (s *state) reportFailedLogin(c *fsmpb.LoginFailed) *session.Error {
 }
 
 var loginFailures = map[fsmpb.LoginFailed_Reason]string{
-	fsmpb.LoginFailed_REASON_UNKNOWN_USER: "unknown_user",
-	fsmpb.LoginFailed_REASON_NO_PASSWORD:  "no_password",
-	fsmpb.LoginFailed_REASON_DIRECTORY:    "directory",
-	fsmpb.LoginFailed_REASON_PASSWORD:     "wrong_password",
-	fsmpb.LoginFailed_REASON_DISABLED:     "user_disabled",
-	fsmpb.LoginFailed_REASON_UNREPORTED:   "unreported",
-	fsmpb.LoginFailed_REASON_THROTTLED:    "throttled",
-	fsmpb.LoginFailed_REASON_CHALLENGE:    "challenge",
-	fsmpb.LoginFailed_REASON_NO_VERIFIER:  "no_md5_login",
+	fsmpb.LoginFailed_REASON_UNKNOWN_USER:  "unknown_user",
+	fsmpb.LoginFailed_REASON_NO_PASSWORD:   "no_password",
+	fsmpb.LoginFailed_REASON_DIRECTORY:     "directory",
+	fsmpb.LoginFailed_REASON_PASSWORD:      "wrong_password",
+	fsmpb.LoginFailed_REASON_DISABLED:      "user_disabled",
+	fsmpb.LoginFailed_REASON_UNREPORTED:    "unreported",
+	fsmpb.LoginFailed_REASON_THROTTLED:     "throttled",
+	fsmpb.LoginFailed_REASON_CHALLENGE:     "challenge",
+	fsmpb.LoginFailed_REASON_NO_VERIFIER:   "no_md5_login",
+	fsmpb.LoginFailed_REASON_SECOND_FACTOR: "wrong_second_factor",
 }
 
 // copyAccountForEvent copies an account for an event. It returns nil if there is no account or events are disabled.

@@ -29,6 +29,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"put_user":             {fsm.EventUserCreated, fsm.EventUserChanged},
 	"upgrade_password":     nil, // the user and the password are unchanged
 	"delete_user":          {fsm.EventUserDeleted},
+	"put_second_factors":   {fsm.EventSecondFactorChanged},
 	"put_policy":           {fsm.EventPolicyCreated, fsm.EventPolicyChanged},
 	"delete_policy":        {fsm.EventPolicyDeleted},
 	"put_limits":           {fsm.EventLimitsChanged},

@@ -51,6 +51,7 @@ func goldenSteps() []goldenStep {
 	policy.InactivityMs, policy.NoTickle = ptr(int64(3_600_000)), ptr(false)
 	policy.BindAddress, policy.PermanentAllowed = fsmpb.AddressBinding_ADDRESS_BINDING_STRICT, ptr(true)
 	policy.LongerIdleAllowed = ptr(true)
+	policy.SecondFactorRequired = ptr(true)
 	single := &fsmpb.PutPolicy{
 		Name:          "web",
 		Mode:          fsmpb.PutPolicy_MODE_MERGE,
@@ -82,12 +83,13 @@ func goldenSteps() []goldenStep {
 		UserHash:   0xbeef,
 		PerUser:    limit,
 		PerAddress: &fsmpb.AttemptLimit{Attempts: 100, WindowMs: 300_000},
+		PerAccount: &fsmpb.AttemptLimit{Attempts: 100, WindowMs: 3_600_000},
 	}
 	taken := func(run uint64) *fsmpb.Attempt {
 		return &fsmpb.Attempt{
 			Address:  goldenAddress(3),
 			UserHash: 0xbeef, UserRun: run, UserShareMs: 30_000, AddressRun: run + 1, AddressShareMs: 3_000,
-			SubnetUserRun: run + 2, SubnetRun: run + 3}
+			SubnetUserRun: run + 2, SubnetRun: run + 3, AccountRun: run + 4, AccountShareMs: 36_000}
 	}
 	byPassword := &fsmpb.CreateSession{
 		KeyHash:     bytesOf(keyOf(5)),
@@ -159,6 +161,7 @@ func goldenSteps() []goldenStep {
 	carrying.Caller, carrying.Replaces, carrying.CarriedDigest = system(), bytesOf(
 		keyOf(5)), digestInheritedAttributeBlob()
 	carrying.ReplacesValidated = true
+	carrying.PasswordOnly = true
 	carrying.Attributes = []*fsmpb.Attribute{{Name: "cart", Value: []byte("[3]")}}
 	carrying.Carried = []*fsmpb.Attribute{{Name: "token", Value: sealedValue(2, 'c')}}
 	known := trustedLogin(90, "yan")
@@ -374,6 +377,15 @@ func goldenSteps() []goldenStep {
 		{"report_backup", &fsmpb.Command{Kind: &fsmpb.Command_ReportBackup{
 			ReportBackup: &fsmpb.ReportBackup{Caller: &fsmpb.Caller{System: true}},
 		}}},
+		{"put_second_factors", putSecondFactors(&fsmpb.PutSecondFactors{
+			User: "enrolled", ExpectedVersion: ptr(uint64(0)), Reason: fsmpb.PutSecondFactors_REASON_ENROLLED,
+			Caller: system(), ExceptId: bytesOf(idOf(1)), Factors: &fsmpb.SecondFactors{
+				Version: 1, Handle: bytesOf(idOf(2)), SealedTotpSecret: sealedValue(2, 't'), TotpStep: 7,
+				RecoveryHashes: [][]byte{bytesOf(keyOf(3))}, Passkeys: []*fsmpb.Passkey{{
+					Id: []byte("id"), PublicKey: []byte("key"), Host: "login.example.com", Label: "laptop", CreatedMs: start,
+					SignCount: 3, BackupEligible: true,
+				}},
+			}})},
 		{"touch_batch", touchBatch(
 			&fsmpb.Touch{Id: bytesOf(idOf(190)), UsedMs: start + 600_000, Tickle: true},
 			&fsmpb.Touch{Id: bytesOf(idOf(4)), UsedMs: start + 1000, TtlMs: 60_000, KeyHash: bytesOf(hashOf(4))},

@@ -171,6 +171,10 @@ func upgradePassword(c *fsmpb.UpgradePassword) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_UpgradePassword{UpgradePassword: c}}
 }
 
+func putSecondFactors(c *fsmpb.PutSecondFactors) *fsmpb.Command {
+	return &fsmpb.Command{Kind: &fsmpb.Command_PutSecondFactors{PutSecondFactors: c}}
+}
+
 func deleteUser(c *fsmpb.DeleteUser) *fsmpb.Command {
 	return &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: c}}
 }

@@ -188,7 +188,7 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 	for i := range users {
 		s.users.serial++
 		slot := s.insertUser(&users[i], s.users.serial)
-		if !s.hasAccount(slot) {
+		if !s.users.recs.At(slot).outlivesSessions() {
 			s.addOrphanUser(slot)
 		} else if u := s.copyAccountForEvent(slot); u != nil {
 			s.events.add(Event{

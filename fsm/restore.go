@@ -226,7 +226,7 @@ func (b *snapshotRestorer) finish() error {
 		b.queueRevokedSessionPurge(slot)
 	}
 	for slot := uint32(1); slot < b.users.recs.Len; slot++ {
-		if u := b.users.recs.At(slot); u.hasAccount() || b.hasRevokedSessionsToPurge(u) ||
+		if u := b.users.recs.At(slot); u.outlivesSessions() || b.hasRevokedSessionsToPurge(u) ||
 			b.users.links.At(slot).hasSessions() {
 			continue
 		}
@@ -280,7 +280,8 @@ func (d *recordDecoder) decodeUser(record []byte) (*fsmpb.SnapshotUser, bool) {
 	}
 	app := u.Account.GetApplication()
 	return m, utf8.ValidString(u.Name) && utf8.ValidString(u.Account.GetPasswordHash()) &&
-		allValid(u.Preferences, hasUTF8Name) && (app == nil || validateProtoMessage(app.ProtoReflect()) == nil)
+		allValid(u.Preferences, hasUTF8Name) && (app == nil || validateProtoMessage(app.ProtoReflect()) == nil) &&
+		(u.SecondFactors == nil || validateProtoMessage(u.SecondFactors.ProtoReflect()) == nil)
 }
 
 func (d *recordDecoder) decodeSession(record []byte) (*fsmpb.SnapshotSession, bool) {

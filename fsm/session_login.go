@@ -190,6 +190,9 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	}
 	if !c.Trusted {
 		by, err := s.authorizePasswordLogin(l.user, c.UserVersion, c.External != nil)
+		if c.PasswordOnly && l.user != 0 && s.users.recs.At(l.user).factors != 0 {
+			err = session.ErrUserChanged()
+		}
 		if err == nil && !s.hasAccount(l.user) {
 			by.roles = l.externalRoles
 		}

@@ -15,13 +15,15 @@ import (
 type throttleKey struct {
 	network [16]byte // the client network, or its subnet if user has the flag attemptBySubnet; zero = unknown
 	// user holds 16 bits of the user name's hash and the flag attemptByUser; both are 0 in a counter for all users. It
-	// also holds the flag attemptBySubnet.
+	// also holds the flags attemptBySubnet and attemptByAccount.
 	user uint32
 }
 
 const (
 	attemptByUser   = 1 << 16
 	attemptBySubnet = 1 << 17
+	// attemptByAccount marks a user's counter for all networks on which the user is not known. Its network is zero.
+	attemptByAccount = 1 << 18
 )
 
 func (k throttleKey) encode() (key ttlmap.Key) {
@@ -115,10 +117,11 @@ func subnetAttemptCost(shareMS int64) int64 {
 // throttleKeys identifies the throttle counters that a login attempt counts against. An unknown address has no address
 // or subnet counter.
 type throttleKeys struct {
-	user, address, subnetUser, subnet throttleKey
-	unknown                           bool // the address is unknown
-	// bySubnet reports whether the subnet's counters apply too. They do not for a user who has logged in from this network
-	// before, so a neighbour, even one with an account, cannot exhaust that user's attempts.
+	user, address, subnetUser, subnet, account throttleKey
+	unknown                                    bool // the address is unknown
+	// bySubnet reports whether the counters of the subnet and the account apply too. They do not for a user who has logged
+	// in from this network before, so an attacker elsewhere, even one with an account, cannot exhaust that user's
+	// attempts.
 	bySubnet bool
 }
 
@@ -132,6 +135,7 @@ func newThrottleKeys(address []byte, userHash uint32) (k throttleKeys, ok bool) 
 		subnetUser: throttleKey{
 			subnet, attemptBySubnet | attemptByUser | userHash,
 		}, subnet: throttleKey{subnet, attemptBySubnet},
+		account: throttleKey{user: attemptByAccount | attemptByUser | userHash},
 		unknown: len(address) == 0, bySubnet: len(address) != 0,
 	}, true
 }
@@ -145,6 +149,9 @@ func (s *state) throttleKeysFor(address []byte, userHash uint32) (k throttleKeys
 
 // valid reports whether k is a key that newThrottleKeys can produce.
 func (k throttleKey) valid() bool {
+	if k.user&attemptByAccount != 0 {
+		return k.network == [16]byte{} && k.user&^(attemptByUser-1) == attemptByAccount|attemptByUser
+	}
 	if k.user&attemptByUser == 0 && k.user&(attemptByUser-1) != 0 || k.user >= attemptBySubnet<<1 {
 		return false
 	}
@@ -175,7 +182,8 @@ func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *sessi
 	keys, ok := s.throttleKeysFor(c.Address, c.UserHash)
 	perUser, okUser := newLeakyBucketLimit(c.PerUser)
 	perAddress, okAddress := newLeakyBucketLimit(c.PerAddress)
-	if !ok || !okUser || !okAddress {
+	perAccount, okAccount := newLeakyBucketLimit(c.PerAccount)
+	if !ok || !okUser || !okAddress || !okAccount {
 		return errMalformedCommand()
 	}
 	if keys.unknown {
@@ -183,6 +191,9 @@ func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *sessi
 	}
 	if wait, field := s.throttleDelayMS(keys, perUser, perAddress, s.clock); wait > 0 {
 		return errThrottled(field, c.PerUser, c.PerAddress, wait)
+	}
+	if wait := s.accountDelayMS(keys, perAccount, s.clock); wait > 0 {
+		return session.ErrAccountThrottled(time.Duration(wait) * time.Millisecond)
 	}
 	taken := &fsmpb.Attempt{
 		Address:        bytes.Clone(c.Address),
@@ -201,6 +212,9 @@ func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *sessi
 	}
 	if perAddress.shareMS != 0 && keys.bySubnet {
 		taken.SubnetRun = s.countLoginAttempt(keys.subnet, perAddress.subnetLimit())
+	}
+	if perAccount.shareMS != 0 && keys.bySubnet {
+		taken.AccountRun, taken.AccountShareMs = s.countLoginAttempt(keys.account, perAccount), perAccount.shareMS
 	}
 	s.activity.countFailedLogin()
 	r.Payload = &fsmpb.Result_Attempt{Attempt: taken}
@@ -225,6 +239,14 @@ func (s *state) throttleDelayMS(
 		return byAddress, "address"
 	}
 	return ms, "user"
+}
+
+// accountDelayMS returns the time until the account's counter allows an attempt, or 0 if that counter does not apply.
+func (s *state) accountDelayMS(k throttleKeys, perAccount leakyBucketLimit, clock int64) int64 {
+	if !k.bySubnet {
+		return 0
+	}
+	return s.throttleCounterDelayMS(k.account, perAccount, clock)
 }
 
 func (s *state) refundLoginAttempt(c *fsmpb.RefundAttempt) *session.Error {
@@ -263,7 +285,7 @@ func (s *state) resetLoginThrottle(c *fsmpb.ResetAttempts, r *fsmpb.Result) *ses
 
 // matchUserCounters matches a user's counters at all addresses.
 func matchUserCounters(hash uint32) func(throttleKey) bool {
-	return func(k throttleKey) bool { return k.user&^attemptBySubnet == attemptByUser|hash }
+	return func(k throttleKey) bool { return k.user&^(attemptBySubnet|attemptByAccount) == attemptByUser|hash }
 }
 
 // matchAddressCounters matches the counters of an address's network and subnet, for all users.
@@ -273,7 +295,7 @@ func matchAddressCounters(address []byte) func(throttleKey) bool {
 		if k.user&attemptBySubnet != 0 {
 			return k.network == subnet
 		}
-		return k.network == network
+		return k.network == network && k.user&attemptByAccount == 0
 	}
 }
 
@@ -287,7 +309,8 @@ func (s *state) isValidLoginAttempt(a *fsmpb.Attempt) bool {
 			(run != 0) == (ms != 0) &&
 			(subnetRun == 0 || run != 0 && known)
 	}
-	return ok && share(a.UserRun, a.SubnetUserRun, a.UserShareMs) && share(a.AddressRun, a.SubnetRun, a.AddressShareMs)
+	return ok && share(a.UserRun, a.SubnetUserRun, a.UserShareMs) && share(a.AddressRun, a.SubnetRun, a.AddressShareMs) &&
+		share(a.AccountRun, 0, a.AccountShareMs)
 }
 
 // refundThrottleCounters removes a valid attempt from its counters.
@@ -301,6 +324,7 @@ func (s *state) refundThrottleCounters(a *fsmpb.Attempt) {
 	s.uncountLoginAttempt(keys.address, a.AddressRun, a.AddressShareMs)
 	s.uncountLoginAttempt(keys.subnetUser, a.SubnetUserRun, subnetAttemptCost(a.UserShareMs))
 	s.uncountLoginAttempt(keys.subnet, a.SubnetRun, subnetAttemptCost(a.AddressShareMs))
+	s.uncountLoginAttempt(keys.account, a.AccountRun, a.AccountShareMs)
 }
 
 // LoginThrottleDelay returns how long an attempt must wait at the given replicated time, according to this node; 0 = it
@@ -325,6 +349,22 @@ func (m *Machine) LoginThrottleDelay(
 	byAddress, _ := newLeakyBucketLimit(perAddress.Proto())
 	ms, field := m.state.throttleDelayMS(keys, user, byAddress, max(clockMS, m.state.clock))
 	return time.Duration(ms) * time.Millisecond, field
+}
+
+// AccountThrottleDelay is LoginThrottleDelay for the limit per account, which applies only to a valid address from
+// whose network the user has not logged in within session.KnownNetworkLifetime.
+func (m *Machine) AccountThrottleDelay(
+	address netip.Addr, userHash uint16, perAccount AttemptLimit, clockMS int64,
+) time.Duration {
+	if !address.IsValid() {
+		return 0
+	}
+	return withReadLock(m, func(s *state) time.Duration {
+		raw := address.As16()
+		keys, _ := s.throttleKeysFor(raw[:], uint32(userHash))
+		limit, _ := newLeakyBucketLimit(perAccount.Proto())
+		return time.Duration(s.accountDelayMS(keys, limit, max(clockMS, s.clock))) * time.Millisecond
+	})
 }
 
 // Proto converts the limit for a command. It returns nil for no limit.

@@ -41,6 +41,7 @@ type userRec struct {
 	policies    mem.Ref // their indexes
 	preferences mem.Ref // in the format of attributes
 	revoked     mem.Ref // revocations
+	factors     mem.Ref // a marshalled fsmpb.SecondFactors
 	details     mem.Ref // with userHasInfo, an encodedUserInfo; otherwise the settings of an application's account
 	roles       uint8
 	flags       uint8
@@ -49,6 +50,9 @@ type userRec struct {
 func (u *userRec) hasAccount() bool     { return u.flags&userStored != 0 }
 func (u *userRec) isDisabled() bool     { return u.flags&userDisabled != 0 }
 func (u *userRec) allowsMD5Login() bool { return u.flags&userMD5 != 0 }
+
+// outlivesSessions reports whether the record is kept when the user has no session.
+func (u *userRec) outlivesSessions() bool { return u.hasAccount() || u.factors != 0 }
 
 // encodedUserInfo is a session.UserInfo as stored: the e-mail address, a line feed, and the groups joined by
 // session.GroupSeparator. It is empty for the zero value.
@@ -141,6 +145,7 @@ type userTable struct {
 	links    mem.Array[userSessionIndex]
 	byName   mem.Table
 	accounts *btree.BTreeG[accountIndexKey] // sorted by name
+	enrolled *btree.BTreeG[accountIndexKey] // users with second factors, with or without an account; sorted by name
 	admins   int
 	enabled  int // admins that are not disabled
 	shells   int
@@ -178,10 +183,8 @@ func (s *state) initUsers() {
 	}
 	s.users.orphans = newOrphanIndex()
 	s.users.applications = map[uint32]*application{}
-	s.users.accounts = btree.NewG(
-		accountsDegree,
-		func(a, b accountIndexKey) bool { return bytes.Compare(name(a), name(b)) < 0 },
-	)
+	byName := func(a, b accountIndexKey) bool { return bytes.Compare(name(a), name(b)) < 0 }
+	s.users.accounts, s.users.enrolled = btree.NewG(accountsDegree, byName), btree.NewG(accountsDegree, byName)
 }
 
 func (s *state) userName(slot uint32) []byte { return s.arena.Get(s.users.recs.At(slot).name) }
@@ -221,6 +224,11 @@ func (s *state) storeUser(rec userRec, name []byte) uint32 {
 // adjustUserCounts adds a record to (n = 1) or removes it from (n = -1) the counters and the account list.
 func (s *state) adjustUserCounts(slot uint32, delta int) {
 	rec := s.users.recs.At(slot)
+	if rec.factors != 0 && delta > 0 {
+		s.users.enrolled.ReplaceOrInsert(accountIndexKey{slot: slot})
+	} else if rec.factors != 0 {
+		s.users.enrolled.Delete(accountIndexKey{slot: slot})
+	}
 	if !rec.hasAccount() {
 		s.users.shells += delta
 		return
@@ -247,10 +255,10 @@ func (s *state) isLastAdmin(slot uint32) bool {
 	return u.hasAccount() && !u.isDisabled() && u.roles&roleAdmin != 0 && s.users.enabled == 1
 }
 
-// dropUserIfUnused removes a user that has neither an account nor sessions. Its session numbers are never reused.
+// dropUserIfUnused removes a user without account, second factors and sessions. Its session numbers are never reused.
 func (s *state) dropUserIfUnused(slot uint32) {
 	rec, u := s.users.recs.At(slot), &s.users
-	if rec.hasAccount() || s.hasRevokedSessionsToPurge(rec) || slot == s.pinned || u.links.At(slot).hasSessions() {
+	if rec.outlivesSessions() || s.hasRevokedSessionsToPurge(rec) || slot == s.pinned || u.links.At(slot).hasSessions() {
 		return
 	}
 	s.removeFromOrphans(slot)
@@ -293,7 +301,7 @@ type UserRecord struct {
 	PasswordHash string // "" = none
 	Verifier     []byte // the sealed MD5 of the password; empty = none
 	// Shell marks a user without an account: one known only from trusted logins, or a deleted user whose sessions await
-	// removal. A shell has no password and is removed with its last session.
+	// removal. A shell has no password and is removed with its last session, unless it has second factors.
 	Shell bool
 }
 

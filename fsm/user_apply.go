@@ -355,6 +355,7 @@ func (s *state) deleteAccount(slot uint32) {
 	s.arena.Free(u.password, s.shared)
 	s.arena.Free(u.policies, s.shared)
 	s.setMD5PasswordHash(u, nil)
+	s.setSecondFactors(u, nil)
 	s.arena.Free(u.preferences, s.shared)
 	s.arena.Free(u.details, s.shared)
 	u.password, u.policies, u.preferences, u.details, u.roles, u.flags, u.version = 0, 0, 0, 0, roleUser, 0, 0
@@ -412,5 +413,146 @@ func (m *Machine) Preferences(user string) []Attribute {
 			return nil
 		}
 		return decodeAttributes(s.arena.Get(s.users.recs.At(slot).preferences))
+	})
+}
+
+// maxSecondFactorsBytes bounds a user's encoded second factors.
+const maxSecondFactorsBytes = 32 << 10
+
+// secondFactorReasons maps each reason to its name in the audit log; "" = it is not audited.
+var secondFactorReasons = map[fsmpb.PutSecondFactors_Reason]string{
+	fsmpb.PutSecondFactors_REASON_ENROLLED:                "enrolled",
+	fsmpb.PutSecondFactors_REASON_REMOVED:                 "removed",
+	fsmpb.PutSecondFactors_REASON_RESET:                   "reset",
+	fsmpb.PutSecondFactors_REASON_RECOVERY_CODES_REPLACED: "recovery_codes_replaced",
+	fsmpb.PutSecondFactors_REASON_RECOVERY_CODE_USED:      "recovery_code_used",
+	fsmpb.PutSecondFactors_REASON_USED:                    "",
+	fsmpb.PutSecondFactors_REASON_RESEALED:                "",
+}
+
+func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *session.Error {
+	reason, known := secondFactorReasons[c.Reason]
+	if !known || !validUserName(c.User) || !isEmptyOrValidSessionID(c.ExceptId) {
+		return errMalformedCommand()
+	}
+	if err := s.checkSecondFactors(c.Factors); err != nil {
+		return err
+	}
+	slot := s.findUser(c.User)
+	if err := s.authorizeSecondFactorChange(c, slot); err != nil {
+		return err
+	}
+	old := s.secondFactorsOf(slot)
+	if c.ExpectedVersion != nil && *c.ExpectedVersion != old.GetVersion() || old == nil && c.Factors == nil {
+		setResultCount(r, 0)
+		return nil
+	}
+	if c.Reason == fsmpb.PutSecondFactors_REASON_ENROLLED { // a full cluster must not block logins
+		if err := s.checkMemoryGrowth(c.Factors.SizeVT() - old.SizeVT()); err != nil {
+			return err
+		}
+	}
+	if slot == 0 {
+		slot = s.addUser(c.User)
+	}
+	s.replaceSecondFactors(slot, c.Factors)
+	if old == nil { // those sessions needed only the password, and could remove the factor
+		s.markUserSessionsRevoked(slot, false, s.exemptSessionSeq(slot, c.ExceptId))
+	}
+	if s.events != nil && reason != "" {
+		s.events.add(Event{Kind: EventSecondFactorChanged, User: c.User, Reason: reason})
+	}
+	s.dropUserIfUnused(slot)
+	setResultCount(r, 1)
+	return nil
+}
+
+// authorizeSecondFactorChange admits the user, by a session or during a login, and admins.
+func (s *state) authorizeSecondFactorChange(c *fsmpb.PutSecondFactors, slot uint32) *session.Error {
+	v := c.Caller.GetVerified()
+	if v == nil {
+		by, err := s.authorize(c.Caller, slot)
+		if err == nil && !by.isAdmin() && by.user != slot {
+			return errMissingRole()
+		}
+		return err
+	}
+	if v.User != c.User || !validAddress(c.Caller.Address) {
+		return errMalformedCommand()
+	}
+	s.setUserActor(v.User, c.Caller.Address)
+	_, err := s.authorizePasswordLogin(slot, v.UserVersion, v.External)
+	return err
+}
+
+// checkSecondFactors validates f, which may be nil.
+func (s *state) checkSecondFactors(f *fsmpb.SecondFactors) *session.Error {
+	const maxVersionBytes = 11 // of the field that apply adds
+	switch secret := f.GetSealedTotpSecret(); {
+	case f == nil:
+		return nil
+	case len(secret) == 0 && len(f.Passkeys) == 0, len(secret) > 0 && isUnsealed(secret):
+		return errMalformedCommand()
+	case f.SizeVT()+maxVersionBytes-(&fsmpb.SecondFactors{Version: f.Version}).SizeVT() > maxSecondFactorsBytes:
+		return errClusterLimit("second_factors")
+	case !s.isUnsealedOrHasKnownKey(secret):
+		return errSealKeyGone("second_factors")
+	}
+	return nil
+}
+
+// replaceSecondFactors stores f under a new version; nil removes the user's second factors.
+func (s *state) replaceSecondFactors(slot uint32, f *fsmpb.SecondFactors) {
+	if f != nil {
+		f.Version = s.nextVersion()
+	}
+	s.removeFromOrphans(slot)
+	s.adjustUserCounts(slot, -1)
+	s.setSecondFactors(s.mutableUser(slot), encodeSecondFactors(f))
+	s.adjustUserCounts(slot, 1)
+}
+
+// setSecondFactors replaces the encoded second factors of a record that adjustUserCounts does not count at present.
+func (s *state) setSecondFactors(u *userRec, encoded []byte) {
+	s.adjustSealKeyUseCount(decodeSecondFactors(s.arena.Get(u.factors)).GetSealedTotpSecret(), -1)
+	s.arena.Free(u.factors, s.shared)
+	u.factors = s.arena.Put(encoded)
+	s.adjustSealKeyUseCount(decodeSecondFactors(encoded).GetSealedTotpSecret(), 1)
+}
+
+func encodeSecondFactors(f *fsmpb.SecondFactors) []byte {
+	encoded, _ := f.MarshalVT() // fails only for a wrong buffer size
+	return encoded
+}
+
+func decodeSecondFactors(encoded []byte) *fsmpb.SecondFactors {
+	if len(encoded) == 0 {
+		return nil
+	}
+	f := &fsmpb.SecondFactors{}
+	_ = f.UnmarshalVT(encoded) // encodeSecondFactors wrote it
+	return f
+}
+
+func (s *state) secondFactorsOf(slot uint32) *fsmpb.SecondFactors {
+	if slot == 0 {
+		return nil
+	}
+	return decodeSecondFactors(s.arena.Get(s.users.recs.At(slot).factors))
+}
+
+// SecondFactors returns a copy of a user's second factors, or nil if the user has none.
+func (m *Machine) SecondFactors(user string) *fsmpb.SecondFactors {
+	return withReadLock(m, func(s *state) *fsmpb.SecondFactors { return s.secondFactorsOf(s.findUser(user)) })
+}
+
+// ListEnrolledUsers returns the names of up to limit users with second factors that sort after the given name.
+func (m *Machine) ListEnrolledUsers(after string, limit int) []string {
+	return withReadLock(m, func(s *state) (names []string) {
+		s.users.enrolled.AscendGreaterOrEqual(accountIndexKey{probe: []byte(after + "\x00")}, func(k accountIndexKey) bool {
+			names = append(names, string(s.userName(k.slot)))
+			return len(names) < limit
+		})
+		return names
 	})
 }

@@ -11,7 +11,8 @@ import (
 func (e *storedRecordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.StoredUser {
 	*m = fsmpb.StoredUser{
 		Name: string(e.blob(u.name)), LastNumber: u.lastNumber,
-		Preferences: attributeBlobToProto(e.blob(u.preferences)),
+		Preferences:   attributeBlobToProto(e.blob(u.preferences)),
+		SecondFactors: decodeSecondFactors(e.blob(u.factors)),
 	}
 	if !u.hasAccount() {
 		return m
@@ -47,6 +48,7 @@ type decodedUser struct {
 	rec                      userRec // without the serial and references
 	name, password, verifier string
 	policies, preferences    []byte
+	factors                  []byte
 	info                     encodedUserInfo
 	application              *application // may be nil
 }
@@ -64,6 +66,10 @@ func (s *state) decodeUser(m *fsmpb.StoredUser, b recordDecodeLimits) (u decoded
 	if u.preferences, err = s.buildInitialAttributeBlob(nil, m.Preferences, session.MaxAttributesBytes); err != nil {
 		return u, withField("preferences", err)
 	}
+	if f := m.SecondFactors; f != nil && (f.Version == 0 || f.Version > s.version || s.checkSecondFactors(f) != nil) {
+		return u, errInvalidStoredRecord("second_factors")
+	}
+	u.factors = encodeSecondFactors(m.SecondFactors)
 	if m.Account != nil {
 		err = u.decodeAccount(s, m.Account)
 	}
@@ -129,6 +135,7 @@ func (s *state) insertUser(u *decodedUser, serial uint64) (slot uint32) {
 	rec.serial, rec.password, rec.verifier = serial, s.arena.Put([]byte(u.password)), s.arena.Put([]byte(u.verifier))
 	rec.policies, rec.preferences = s.arena.Put(u.policies), s.arena.Put(u.preferences)
 	s.setAccountInfo(&rec, u.info)
+	s.setSecondFactors(&rec, u.factors)
 	s.adjustSealKeyUseCount([]byte(u.verifier), 1)
 	if slot = s.storeUser(rec, []byte(u.name)); u.application != nil {
 		u.application.user = slot

@@ -28,7 +28,7 @@ func withDigestLogins(_ int, c *node.Config) {
 		Password: "a safe password",
 		Params:   auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1},
 	}
-	c.Throttle.PerUser, c.Throttle.PerAddress = 0, 0
+	c.Throttle.PerUser, c.Throttle.PerAddress, c.Throttle.PerAccount = 0, 0, 0
 }
 
 func hexMD5(text string) string {

@@ -278,7 +278,9 @@ func TestThrottle_AllowsConcurrentCorrectPasswords(t *testing.T) {
 
 func TestThrottle_Disabled(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, func(_ int, c *node.Config) { c.Throttle.PerUser, c.Throttle.PerAddress = 0, 0 })
+	c := startCluster(t, 1, func(_ int, c *node.Config) {
+		c.Throttle.PerUser, c.Throttle.PerAddress, c.Throttle.PerAccount = 0, 0, 0
+	})
 	c.addUser("ada", "ada-password")
 	for range 120 {
 		c.wantTry(0, "ada", "wrong-password", "192.0.2.7", session.CodeUnauthenticated)

@@ -17,6 +17,7 @@ func (ch PolicyChange) ApplyTo(p Policy) Policy {
 	setIfPresent(&p.RotateGrace, ch.RotateGrace)
 	setIfPresent(&p.KeyFormat, ch.KeyFormat)
 	setIfPresent(&p.DeviceBound, ch.DeviceBound)
+	setIfPresent(&p.SecondFactorRequired, ch.SecondFactorRequired)
 	p.PolicyLimits = ch.LimitsChange.ApplyTo(p.PolicyLimits)
 	return p
 }

@@ -45,3 +45,6 @@ const (
 	MaxRetiredKeys       = 16        // earlier keys remembered per session
 	MaxRotateGrace       = time.Hour // upper bound of a policy's rotate_grace_s
 )
+
+// MaxCookieLifetime is the longest time for which browsers keep a cookie (RFC 6265bis, section 5.5).
+const MaxCookieLifetime = 400 * 24 * time.Hour

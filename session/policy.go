@@ -71,6 +71,9 @@ type Policy struct {
 	// KeyFormat applies to future logins. A rotation keeps the format of the old key.
 	KeyFormat   KeyFormat
 	DeviceBound DeviceBinding // applies to future sessions
+	// SecondFactorRequired makes every user who may use this policy present a second factor with the password, under
+	// whichever policy they log in. It applies to future logins.
+	SecondFactorRequired bool
 	PolicyLimits
 	Version uint64 // log index of its last change; 0 before it is stored
 }

@@ -133,12 +133,13 @@ func (p Policy) AsChange() PolicyChange {
 		IdleTimeout: &p.IdleTimeout, AbsoluteLifetime: &p.AbsoluteLifetime, TouchWindow: &p.TouchWindow,
 		Attributes: &p.Attributes, AttributesWrite: &p.AttributesWrite,
 		InactivityTimeout: &p.InactivityTimeout, NoTickle: &p.NoTickle, BindAddress: &p.BindAddress,
-		PermanentAllowed:  &p.PermanentAllowed,
-		LongerIdleAllowed: &p.LongerIdleAllowed,
-		RotateGrace:       &p.RotateGrace,
-		KeyFormat:         &p.KeyFormat,
-		DeviceBound:       &p.DeviceBound,
-		LimitsChange:      p.asChange(),
+		PermanentAllowed:     &p.PermanentAllowed,
+		LongerIdleAllowed:    &p.LongerIdleAllowed,
+		RotateGrace:          &p.RotateGrace,
+		KeyFormat:            &p.KeyFormat,
+		DeviceBound:          &p.DeviceBound,
+		SecondFactorRequired: &p.SecondFactorRequired,
+		LimitsChange:         p.asChange(),
 	}
 }
 

@@ -76,6 +76,14 @@ func ErrThrottled(counterKind string, attempts int, window, wait time.Duration) 
 		attempts, tries, SubnetAttemptsFactor*attempts, window)}
 }
 
+// ErrAccountThrottled rejects a login from a network that is new for the user, after too many failures from such
+// networks. wait is the time until the next attempt is allowed.
+func ErrAccountThrottled(wait time.Duration) *Error {
+	return &Error{Code: CodeThrottled, Field: "user", RetryAfter: wait,
+		Message: "too many logins of this user from new networks have failed; this one was not checked. Try again later, " +
+			"or from a network that the user has logged in from before"}
+}
+
 // ErrCheckOtherKeyForbidden rejects a regular user who presents another session's key in addition to their own, which
 // only services and admins may do.
 func ErrCheckOtherKeyForbidden() *Error {

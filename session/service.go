@@ -66,6 +66,8 @@ type Login struct {
 	User     string
 	Password string          // ignored if Trusted or Digest is set
 	Digest   *PasswordDigest // instead of the password; nil = none
+	// SecondFactor accompanies the password of a user who needs one; see ErrSecondFactorRequired.
+	SecondFactor SecondFactorProof
 	// Trusted skips the password check: the caller has role service or admin and has authenticated the user itself.
 	Trusted bool
 	// Anonymous creates a session without a User. The caller must have an account. Any login that replaces the session
@@ -80,9 +82,12 @@ type Login struct {
 	BindAddress bool
 	// IdleTimeout overrides the policy's; 0 = none, nil = no override. Only services and admins may exceed the policy's.
 	IdleTimeout *time.Duration
-	Attributes  Attributes
-	Sealed      Attributes // further attributes, kept encrypted
-	Reserved    Attributes // protocol-specific data; see Session.Reserved
+	// Remember asks for a cookie that outlives the browser, and for this idle timeout if it is longer than the policy's
+	// and the policy has LongerIdleAllowed; 0 = neither.
+	Remember   time.Duration
+	Attributes Attributes
+	Sealed     Attributes // further attributes, kept encrypted
+	Reserved   Attributes // protocol-specific data; see Session.Reserved
 	// Revokes is another session of the user that is revoked atomically if the login succeeds, to free a slot under a
 	// limit; zero = none. It is ignored if it has already ended or belongs to another user.
 	Revokes ID
@@ -113,10 +118,12 @@ type IssuedSession struct {
 	// Registration is the challenge with which a browser binds the session to its device; "" = the policy has
 	// device_bound: off, or the session is bound already or permanent.
 	Registration string
-	// CookieLifetime is the cookie lifetime of a bound session; 0 = a browser session cookie.
+	// CookieLifetime is the cookie lifetime of a bound or remembered session; 0 = a browser session cookie.
 	CookieLifetime time.Duration
-	Attributes     Attributes
-	Sealed         Attributes // may be nil
+	// RecoveryCodes are set if the call enrolled the user's first second factor. They cannot be read again.
+	RecoveryCodes []string
+	Attributes    Attributes
+	Sealed        Attributes // may be nil
 	ResponseMeta
 }
 
@@ -143,6 +150,8 @@ type CheckResult struct {
 type ReauthCredentials struct {
 	Password string // ignored if Trusted
 	Trusted  bool   // the service that presents the key has authenticated the user
+	// SecondFactor accompanies the password, as in a Login.
+	SecondFactor SecondFactorProof
 }
 
 // Filter selects sessions; the zero Filter selects all that are not permanent. Fields combine with "and".
@@ -276,19 +285,20 @@ type PolicyResult struct {
 
 // PolicyChange is a merge patch of a policy. Nil fields are unchanged, or take the default in a new policy.
 type PolicyChange struct {
-	IdleTimeout       *time.Duration
-	AbsoluteLifetime  *time.Duration
-	TouchWindow       *time.Duration // TouchWindowAuto = default
-	Attributes        *AttributesLocation
-	AttributesWrite   *AttributesWriter
-	InactivityTimeout *time.Duration
-	NoTickle          *bool
-	BindAddress       *AddressBinding
-	PermanentAllowed  *bool
-	LongerIdleAllowed *bool
-	RotateGrace       *time.Duration
-	KeyFormat         *KeyFormat
-	DeviceBound       *DeviceBinding
+	IdleTimeout          *time.Duration
+	AbsoluteLifetime     *time.Duration
+	TouchWindow          *time.Duration // TouchWindowAuto = default
+	Attributes           *AttributesLocation
+	AttributesWrite      *AttributesWriter
+	InactivityTimeout    *time.Duration
+	NoTickle             *bool
+	BindAddress          *AddressBinding
+	PermanentAllowed     *bool
+	LongerIdleAllowed    *bool
+	RotateGrace          *time.Duration
+	KeyFormat            *KeyFormat
+	DeviceBound          *DeviceBinding
+	SecondFactorRequired *bool
 	LimitsChange
 	IfMatch *uint64
 }
@@ -380,6 +390,8 @@ type Users interface {
 	ListUsers(ctx context.Context, c Call, p PageRequest) (UserList, error)
 	UpdateUser(ctx context.Context, c Call, name string, ch UserChange) (UserResult, error)
 	DeleteUser(ctx context.Context, c Call, name string) (ResponseMeta, error)
+	// ResetSecondFactors removes all second factors of a user. CodeNotFound: the user has none.
+	ResetSecondFactors(ctx context.Context, c Call, name string) (ResponseMeta, error)
 	// Unlock resets the counters of wrong passwords, so that throttled logins are accepted again at once.
 	Unlock(ctx context.Context, c Call, w LoginThrottleResetRequest) (LoginThrottleResetResult, error)
 }

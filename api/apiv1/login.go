@@ -11,7 +11,7 @@ func FromLogin(l session.Login) LoginRequest {
 	m := LoginRequest{
 		User: l.User, Password: FromReauthCredentials(session.ReauthCredentials{
 			Password: l.Password, Trusted: l.Trusted,
-		}).Password,
+		}).Password, Code: l.SecondFactor.Code,
 		Anonymous: l.Anonymous, Policy: l.Policy, Permanent: l.Permanent, IdleTimeoutS: (*Seconds)(l.IdleTimeout),
 		RevokeSessionID: l.Revokes, Attributes: l.Attributes, SealedAttributes: l.Sealed,
 		ClientIP: l.ClientAddress, UserAgent: l.UserAgent, Label: l.Label, Site: l.Site,
@@ -26,7 +26,8 @@ func FromLogin(l session.Login) LoginRequest {
 func (m LoginRequest) ToDomain() session.Login {
 	l := session.Login{
 		User: m.User, Password: valueOr(m.Password, ""), Trusted: m.Password == nil,
-		Anonymous: m.Anonymous, Policy: m.Policy, Permanent: m.Permanent, IdleTimeout: (*time.Duration)(m.IdleTimeoutS),
+		SecondFactor: session.SecondFactorProof{Code: m.Code},
+		Anonymous:    m.Anonymous, Policy: m.Policy, Permanent: m.Permanent, IdleTimeout: (*time.Duration)(m.IdleTimeoutS),
 		Revokes: m.RevokeSessionID, Attributes: m.Attributes, Sealed: m.SealedAttributes,
 		ClientAddress: m.ClientIP, UserAgent: m.UserAgent, Label: m.Label, Site: m.Site,
 	}
@@ -41,12 +42,14 @@ func FromReauthCredentials(p session.ReauthCredentials) Credentials {
 	if p.Trusted {
 		return Credentials{}
 	}
-	return Credentials{Password: &p.Password}
+	return Credentials{Password: &p.Password, Code: p.SecondFactor.Code}
 }
 
 // ToDomain is the inverse of FromReauthCredentials.
 func (m Credentials) ToDomain() session.ReauthCredentials {
-	return session.ReauthCredentials{Password: valueOr(m.Password, ""), Trusted: m.Password == nil}
+	return session.ReauthCredentials{
+		Password: valueOr(m.Password, ""), Trusted: m.Password == nil, SecondFactor: session.SecondFactorProof{Code: m.Code},
+	}
 }
 
 // FromDelegationRequest returns the request body that creates a delegated session.

@@ -411,6 +411,10 @@ type Consistency string
 
 // Credentials defines model for Credentials.
 type Credentials struct {
+	// Code A TOTP code or a recovery code; each is accepted once. Without it, a user who needs a second factor gets 401
+	// with the field `code`.
+	Code string `json:"code,omitempty,omitzero"`
+
 	// Password A service omits it for a trusted reauthentication.
 	Password *string `json:"password,omitempty"`
 }
@@ -632,6 +636,10 @@ type LoginRequest struct {
 
 	// ClientIP The address of the user's client. For services and admins only.
 	ClientIP netip.Addr `json:"client_ip,omitempty,omitzero"`
+
+	// Code A TOTP code or a recovery code; each is accepted once. Without it, a user who needs a second factor gets 401
+	// with the field `code`.
+	Code string `json:"code,omitempty,omitzero"`
 
 	// Identity The user's identity at an OpenID Connect provider, from the ID token. It lets the provider revoke the session,
 	// and is stored as hashes. For services and admins only.
@@ -891,9 +899,10 @@ type Policy struct {
 	// OnLimit The result of a login that would exceed a limit. `reject` (default): it fails with `session_limit`.
 	// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
 	// precision of the touch window.
-	OnLimit       OnLimit `json:"on_limit"`
-	RotateGraceS  Seconds `json:"rotate_grace_s"`
-	SingleSession bool    `json:"single_session"`
+	OnLimit             OnLimit `json:"on_limit"`
+	RequireSecondFactor bool    `json:"require_second_factor"`
+	RotateGraceS        Seconds `json:"rotate_grace_s"`
+	SingleSession       bool    `json:"single_session"`
 
 	// TouchWindowS The configured value; -1 = automatic.
 	TouchWindowS Seconds `json:"touch_window_s"`
@@ -989,6 +998,10 @@ type PolicySettings struct {
 	// `evict_oldest`: it evicts the oldest session. `evict_idle`: it evicts the least recently used session, with the
 	// precision of the touch window.
 	OnLimit *OnLimit `json:"on_limit,omitempty"`
+
+	// RequireSecondFactor Require a second factor at every password login of the users who may use this policy, under whichever policy
+	// they log in. Default false. Existing sessions and trusted logins are not affected.
+	RequireSecondFactor *bool `json:"require_second_factor,omitempty"`
 
 	// RotateGraceS How long a key stays valid after its rotation, at most 3600. 0 = no grace period. Default 30.
 	RotateGraceS *Seconds `json:"rotate_grace_s,omitempty"`

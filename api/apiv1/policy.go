@@ -15,7 +15,8 @@ func FromPolicy(p session.Policy) Policy {
 		TouchWindowS: fromTouchWindow(p.TouchWindow), EffectiveTouchWindowS: Seconds(p.EffectiveTouchWindow()),
 		Attributes: p.Attributes, AttributesWrite: p.AttributesWrite, BindAddress: p.BindAddress, KeyFormat: p.KeyFormat,
 		AllowPermanent: p.PermanentAllowed, AllowLongerIdle: p.LongerIdleAllowed, DeviceBound: p.DeviceBound,
-		MaxSessionsPerUser: p.MaxSessionsPerUser, MaxSessionsPerAddress: p.MaxSessionsPerAddress, MaxSessions: p.MaxSessions,
+		RequireSecondFactor: p.SecondFactorRequired,
+		MaxSessionsPerUser:  p.MaxSessionsPerUser, MaxSessionsPerAddress: p.MaxSessionsPerAddress, MaxSessions: p.MaxSessions,
 		OnLimit: p.OnLimit, SingleSession: p.SingleSession, CountPermanent: p.PermanentCounted,
 	}
 }
@@ -32,6 +33,7 @@ func (m Policy) toDomain() session.Policy {
 		InactivityTimeout: time.Duration(m.InactivityTimeoutS), RotateGrace: time.Duration(m.RotateGraceS),
 		Attributes: m.Attributes, AttributesWrite: m.AttributesWrite, BindAddress: m.BindAddress, KeyFormat: m.KeyFormat,
 		PermanentAllowed: m.AllowPermanent, LongerIdleAllowed: m.AllowLongerIdle, DeviceBound: m.DeviceBound,
+		SecondFactorRequired: m.RequireSecondFactor,
 		PolicyLimits: session.PolicyLimits{
 			MaxSessionsPerUser: m.MaxSessionsPerUser, MaxSessionsPerAddress: m.MaxSessionsPerAddress, MaxSessions: m.MaxSessions,
 			OnLimit: m.OnLimit, SingleSession: m.SingleSession, PermanentCounted: m.CountPermanent,
@@ -70,7 +72,8 @@ func FromPolicyChange(c session.PolicyChange) PolicySettings {
 		InactivityTimeoutS: (*Seconds)(c.InactivityTimeout), RotateGraceS: (*Seconds)(c.RotateGrace), NoTickle: c.NoTickle,
 		Attributes: c.Attributes, AttributesWrite: c.AttributesWrite, BindAddress: c.BindAddress, KeyFormat: c.KeyFormat,
 		AllowPermanent: c.PermanentAllowed, AllowLongerIdle: c.LongerIdleAllowed, DeviceBound: c.DeviceBound,
-		MaxSessionsPerUser: c.MaxSessionsPerUser, MaxSessionsPerAddress: c.MaxSessionsPerAddress, MaxSessions: c.MaxSessions,
+		RequireSecondFactor: c.SecondFactorRequired,
+		MaxSessionsPerUser:  c.MaxSessionsPerUser, MaxSessionsPerAddress: c.MaxSessionsPerAddress, MaxSessions: c.MaxSessions,
 		OnLimit: c.OnLimit, SingleSession: c.SingleSession, CountPermanent: c.PermanentCounted,
 	}
 	if c.TouchWindow != nil {
@@ -86,7 +89,8 @@ func (m PolicySettings) ToDomain() session.PolicyChange {
 		InactivityTimeout: (*time.Duration)(m.InactivityTimeoutS), RotateGrace: (*time.Duration)(m.RotateGraceS),
 		Attributes: m.Attributes, AttributesWrite: m.AttributesWrite, BindAddress: m.BindAddress, KeyFormat: m.KeyFormat,
 		PermanentAllowed: m.AllowPermanent, LongerIdleAllowed: m.AllowLongerIdle, DeviceBound: m.DeviceBound,
-		NoTickle: m.NoTickle,
+		SecondFactorRequired: m.RequireSecondFactor,
+		NoTickle:             m.NoTickle,
 		LimitsChange: session.LimitsChange{
 			MaxSessionsPerUser: m.MaxSessionsPerUser, MaxSessionsPerAddress: m.MaxSessionsPerAddress, MaxSessions: m.MaxSessions,
 			OnLimit: m.OnLimit, SingleSession: m.SingleSession, PermanentCounted: m.CountPermanent,

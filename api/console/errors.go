@@ -65,6 +65,14 @@ func (c *console) errorResponse(f protocol.Failure) protocol.Response {
 
 // loginErrorText is errorText for the login page, whose reader cannot open the cluster page yet.
 func loginErrorText(e *session.Error) string {
+	switch {
+	case errors.Is(e, session.ErrSecondFactorRequired()):
+		return "This account has a second factor. Enter the password again, together with a code."
+	case errors.Is(e, session.ErrWrongSecondFactor()):
+		return "The code is incorrect or was already used."
+	case errors.Is(e, session.ErrEnrollmentRequired()):
+		return capitalizeAndAddPeriod(e.Message)
+	}
 	switch e.Code {
 	case session.CodeNoQuorum:
 		return "Login is unavailable, because a majority of the servers is unreachable. To see which ones, run this on a server: `hydrastore cluster members --socket PATH`"

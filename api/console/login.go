@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
@@ -24,6 +25,7 @@ type loginView struct {
 	ReturnTo  string
 	Problem   string
 	Attempt   string // idempotency key of a login with an unknown outcome; "" = none
+	AskCode   bool   // the user needs a second factor
 	Again     bool   // a change requires a recent login
 	Providers []providerButton
 }
@@ -48,6 +50,7 @@ func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protoco
 	attempt := cmp.Or(v.form.Get("attempt"), rand.Text())
 	issued, err := c.logInAdmin(ctx, v, session.Credentials{User: view.User, Password: v.form.Get("password")}, attempt)
 	if err != nil {
+		view.AskCode = v.form.Has("code") || errors.Is(err, session.ErrSecondFactorRequired())
 		if session.CodeOf(err) == session.CodeOutcomeUnknown {
 			view.Attempt = attempt
 		}
@@ -77,13 +80,19 @@ func (c *console) logInAdmin(
 	caller := req.Call
 	caller.Key, caller.Credentials = session.Key{}, &given
 	known, err := c.service.Identify(ctx, caller)
+	if prompt, ok := errors.AsType[*session.SecondFactorPrompt](err); ok { // the login below verifies the code
+		known.Roles, err = prompt.Roles, nil
+	}
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
 	if err := requireConsoleRole(known.Roles); err != nil {
 		return session.IssuedSession{}, err
 	}
-	return c.createSession(ctx, req, session.Login{User: given.User, Password: given.Password, IdempotencyKey: attempt})
+	return c.createSession(ctx, req, session.Login{
+		User: given.User, Password: given.Password, IdempotencyKey: attempt,
+		SecondFactor: session.SecondFactorProof{Code: req.form.Get("code")},
+	})
 }
 
 // createSession logs in a user whose roles admit them to the console, and stores the key in req.

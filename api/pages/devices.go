@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/internal/agent"
@@ -16,26 +15,6 @@ import (
 
 // maxListed limits how many sessions of each kind a page lists.
 const maxListed = 200
-
-// requireLogin wraps a page that needs a session. Other requests are redirected to the login page and back.
-func (p *pageHandler) requireLogin(
-	show func(
-		ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
-	) (protocol.Response, error),
-) formHandler {
-	return func(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
-		current, found, err := p.currentSession(ctx, r)
-		var resp protocol.Response
-		if found {
-			resp, err = show(ctx, callWithCookieSessionKey(r), current, form)
-		}
-		if session.CodeOf(err) == session.CodeUnauthenticated || err == nil && !found {
-			to := p.paths.Login + "?" + url.Values{"return_to": {p.paths.Devices}}.Encode()
-			return redirect(pageDevices, to), nil
-		}
-		return resp, err
-	}
-}
 
 // showDevicesPage handles GET devices.
 func (p *pageHandler) showDevicesPage(
@@ -101,11 +80,6 @@ func (p *pageHandler) revokeDeviceSessions(
 		if id, err = session.ParseID(form.Get("end")); err == nil {
 			_, err = p.service.RevokeSession(ctx, c, id)
 		}
-	}
-	if session.CodeOf(err) == session.CodeReauthenticate {
-		age := strconv.Itoa(int(session.RecentLogin.Seconds()))
-		query := url.Values{"return_to": {p.paths.Devices}, "max_auth_age": {age}}
-		return redirect(pageDevices, p.paths.Login+"?"+query.Encode()), nil
 	}
 	if err != nil && session.CodeOf(err) != session.CodeNotFound { // not found = already expired
 		return protocol.Response{}, err

@@ -88,11 +88,11 @@ func (p *pageHandler) atRegisteredSite(registered, other formHandler) formHandle
 	}
 }
 
-// redirectToDevicesOfLoginHost handles the devices page of a registered site.
-func (p *pageHandler) redirectToDevicesOfLoginHost(
-	context.Context, *protocol.Request, url.Values,
-) (protocol.Response, error) {
-	return redirect(pageDevices, p.sites.loginOrigin+p.paths.Devices), nil
+// redirectToLoginHost returns the handler of a registered site for the account page at path.
+func (p *pageHandler) redirectToLoginHost(path string) formHandler {
+	return func(context.Context, *protocol.Request, url.Values) (protocol.Response, error) {
+		return redirect(pageHandoff, p.sites.loginOrigin+path), nil
+	}
 }
 
 // beginHandoff returns the redirect to the login host, which replaces the password form of a registered site.

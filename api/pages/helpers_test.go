@@ -45,8 +45,14 @@ func newFixture(t *testing.T, dir string) *fixture {
 
 func newFixtureFor(t *testing.T, dir string, service *nodetest.Server) *fixture {
 	t.Helper()
+	return newFixtureWith(t, pages.Config{Dir: dir}, service)
+}
+
+func newFixtureWith(t *testing.T, c pages.Config, service *nodetest.Server) *fixture {
+	t.Helper()
 	h := &fixture{t: t, service: service}
-	shown, err := pages.New(pages.Config{Prefix: pages.DefaultPrefix, Dir: dir}, h.service)
+	c.Prefix = pages.DefaultPrefix
+	shown, err := pages.New(c, h.service)
 	if err != nil {
 		t.Fatal(err)
 	}

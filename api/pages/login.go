@@ -61,7 +61,10 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 		return p.reauthenticate(ctx, r, form)
 	}
 	given := session.Credentials{User: form.Get("user"), Password: form.Get("password")}
-	login := session.Login{User: given.User, Password: given.Password}
+	login := session.Login{User: given.User, Password: given.Password, SecondFactor: secondFactorProof(form)}
+	if form.Has("remember") {
+		login.Remember = p.rememberMe
+	}
 	if id, err := session.ParseID(form.Get("end")); err == nil {
 		login.Revokes = id
 	}
@@ -69,10 +72,11 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 	if err != nil {
 		v := p.newView(pageLogin)
 		v.ReturnTo, v.User, v.AtLoginURL = safeReturnPath(form), given.User, r.Query != ""
-		if session.CodeOf(err) == session.CodeSessionLimit {
+		v.Remember = form.Has("remember")
+		if session.CodeOf(err) == session.CodeSessionLimit && login.SecondFactor.Token == "" {
 			v.Devices = p.listSessionsForLimitPrompt(ctx, r, given)
 		}
-		return protocol.Response{}, &pageError{view: v, err: err}
+		return p.promptOrFail(v, err)
 	}
 	return resp, nil
 }
@@ -115,7 +119,7 @@ func (p *pageHandler) listSessionsForLimitPrompt(
 func (p *pageHandler) reauthenticate(
 	ctx context.Context, r *protocol.Request, form url.Values,
 ) (protocol.Response, error) {
-	proof := session.ReauthCredentials{Password: form.Get("password")}
+	proof := session.ReauthCredentials{Password: form.Get("password"), SecondFactor: secondFactorProof(form)}
 	c := callWithCookieSessionKey(r)
 	issued, err := p.service.Reauthenticate(ctx, c, proof)
 	if errors.Is(err, session.ErrKeyRotated()) { // the site rotated the key, and the new cookie is in flight
@@ -135,7 +139,7 @@ func (p *pageHandler) reauthenticate(
 	case !v.Again: // the session ended meanwhile; the password was not wrong
 		return p.templates.render(http.StatusOK, v), nil
 	}
-	return protocol.Response{}, &pageError{view: v, err: err}
+	return p.promptOrFail(v, err)
 }
 
 // completeLogin sets the cookie and redirects to the requested page.
@@ -151,6 +155,9 @@ func (p *pageHandler) completeLogin(issued *session.IssuedSession, form url.Valu
 		}
 	}
 	resp := redirect(pageLogin, to)
+	if len(issued.RecoveryCodes) > 0 {
+		resp = p.showRecoveryCodes(issued.RecoveryCodes, to)
+	}
 	resp.Cookie = issued
 	return resp
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
@@ -30,6 +31,8 @@ type Config struct {
 	Sites []string
 	// Providers are the identity providers that the login page offers.
 	Providers []*idp.Client
+	// RememberMe makes the login page offer to keep the cookie: see session.Login.Remember. 0 = it does not.
+	RememberMe time.Duration
 }
 
 // Service is the part of the session service that the pages use.
@@ -44,6 +47,12 @@ type Service interface {
 	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
 	IssueSiteCode(context.Context, session.Call, session.SiteHandoff) (string, error)
 	RedeemSiteCode(ctx context.Context, c session.Call, code, verifier string) (session.IssuedSession, error)
+	UpdateUser(context.Context, session.Call, string, session.UserChange) (session.UserResult, error)
+	ListSecondFactors(context.Context, session.Call) (session.SecondFactorList, error)
+	BeginEnrollment(context.Context, session.Call) (*session.SecondFactorPrompt, error)
+	FinishEnrollment(context.Context, session.Call, session.SecondFactorProof) (recoveryCodes []string, err error)
+	RemoveSecondFactor(ctx context.Context, c session.Call, id string) error
+	ReplaceRecoveryCodes(context.Context, session.Call) ([]string, error)
 	Ready(local bool) error
 }
 
@@ -54,15 +63,18 @@ type pageHandler struct {
 	templates *templates
 	sites     siteRegistry
 	providers []providerLogin
+
+	rememberMe time.Duration
 }
 
 // pagePaths holds the URL paths of the pages.
-type pagePaths struct{ Login, Logout, Devices, Forbidden, Handoff, Redeem string }
+type pagePaths struct{ Login, Logout, Devices, Password, Factors, Forbidden, Handoff, Redeem string }
 
 func pathsWithPrefix(prefix string) pagePaths {
 	prefix = strings.TrimSuffix(prefix, "/")
 	return pagePaths{
 		Login: prefix + "/login", Logout: prefix + "/logout", Devices: prefix + "/devices", Forbidden: prefix + "/forbidden",
+		Password: prefix + "/password", Factors: prefix + "/second-factors",
 		Handoff: prefix + "/handoff", Redeem: prefix + "/redeem",
 	}
 }
@@ -87,7 +99,7 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 	if err != nil {
 		return protocol.Protocol{}, err
 	}
-	p := &pageHandler{service: service, paths: pathsWithPrefix(c.Prefix), templates: t}
+	p := &pageHandler{service: service, paths: pathsWithPrefix(c.Prefix), templates: t, rememberMe: c.RememberMe}
 	if p.sites, err = newSiteRegistry(c); err != nil {
 		return protocol.Protocol{}, err
 	}
@@ -98,13 +110,22 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		}
 		return protocol.Route{Path: path, Methods: methods, Serve: dispatchByMethod(get, post), Fail: p.errorResponse}
 	}
+	accountRoute := func(path string, get, post accountHandler) protocol.Route {
+		return route(path, p.atRegisteredSite(p.redirectToLoginHost(path), p.requireLogin(path, get)),
+			p.requireLogin(path, post))
+	}
 	pages := protocol.Protocol{
-		Name: Name, PerSite: true, Operations: []string{pageLogin, pageLogout, pageDevices, pageForbidden, pageHandoff},
+		Name: Name, PerSite: true,
+		Operations: []string{
+			pageLogin, pageLogout, pageDevices, pageForbidden, pagePassword, pageHandoff,
+			pageFactors, pagePrompt, pageRecoveryCodes,
+		},
 		Routes: []protocol.Route{
 			route(p.paths.Login, p.showLogin, p.atRegisteredSite(p.showLogin, p.logIn)),
 			route(p.paths.Logout, p.showLogout, p.logOut),
-			route(p.paths.Devices, p.atRegisteredSite(p.redirectToDevicesOfLoginHost, p.requireLogin(p.showDevicesPage)),
-				p.requireLogin(p.revokeDeviceSessions)),
+			accountRoute(p.paths.Devices, p.showDevicesPage, p.revokeDeviceSessions),
+			accountRoute(p.paths.Password, p.showPasswordPage, p.changePassword),
+			accountRoute(p.paths.Factors, p.showFactorsPage, p.changeFactors),
 			route(p.paths.Handoff, p.issueCode, nil),
 			route(p.paths.Redeem, p.redeemCode, nil),
 			route(p.paths.Forbidden, p.showForbidden, p.showForbidden),

@@ -33,6 +33,7 @@ func TestPages_Accessible(t *testing.T) {
 		"again":           known.get(loginPage + "?max_auth_age=1"),
 		"log out":         known.get(logoutPage),
 		"devices":         known.get(devicesPage),
+		"password":        known.get(passwordPage),
 		"logged out":      h.browser().post(logoutPage, nil),
 		"unreadable form": known.get(devicesPage + "?%zz"),
 	} {

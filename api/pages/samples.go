@@ -13,19 +13,27 @@ func templateValidationViews() (all []pageView) {
 	program := deviceRow{ID: "id", Program: true, Agent: "curl", Application: "shop", Used: roundedDuration{Minutes: 2}}
 	codes := []string{
 		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
-		problemUnknownSite, problemHandoff,
+		problemUnknownSite, problemHandoff, problemCurrentPassword, problemRepeatedPassword, problemNewPassword,
+		session.FieldCode, session.FieldPendingLogin, session.FieldSecondFactor,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}
-	for _, page := range []string{pageLogin, pageLogout, pageDevices, pageForbidden, pageMessage} {
+	factors := session.SecondFactorList{Items: []session.SecondFactor{{ID: session.FactorTOTP}, {ID: "id", Label: "key"}}}
+	for _, page := range []string{
+		pageLogin, pageLogout, pageDevices, pageForbidden, pageMessage,
+		pagePassword, pagePrompt, pageFactors, pageRecoveryCodes,
+	} {
 		for _, code := range append(providerProblems(), codes...) {
 			for _, loggedIn := range []bool{false, true} {
 				v := pageView{Page: page, User: "ann", LoggedIn: loggedIn, Again: !loggedIn, ReturnTo: "/", More: loggedIn}
 				v.Providers = []providerButton{{Title: "Example", Path: "/"}}
+				v.OfferRemember, v.Remember, v.HasPassword, v.Changed = true, true, loggedIn, code == ""
 				if code != "" {
 					v.Problem = &errorView{Code: code, Wait: roundedDuration{Seconds: 1}}
 				}
+				v.Prompt.Enroll, v.Prompt.LoggedIn, v.Prompt.HasTOTP, v.Prompt.PasskeyOptions = loggedIn, loggedIn, code == "", "{}"
 				if loggedIn {
+					v.Factors, v.RecoveryCodes = factors, []string{"code"}
 					v.Devices, v.Programs = []deviceRow{browserSession, program}, []deviceRow{program, browserSession}
 				}
 				all = append(all, v)

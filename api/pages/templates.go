@@ -23,6 +23,11 @@ import (
 //go:embed templates
 var builtIn embed.FS
 
+// passkeyScript is the only script. The Content-Security-Policy allows it on the page that asks for a second factor.
+//
+//go:embed passkey.js
+var passkeyScript string
+
 const (
 	styleFile   = "style.css"
 	contentType = "text/html; charset=utf-8"
@@ -59,7 +64,10 @@ func loadTemplates(dir string) (*templates, error) {
 		return nil, err
 	}
 	t := &templates{csp: contentSecurityPolicy(style)}
-	t.set = template.New("").Funcs(template.FuncMap{"style": func() template.CSS { return template.CSS(style) }})
+	t.set = template.New("").Funcs(template.FuncMap{
+		"style":         func() template.CSS { return template.CSS(style) },
+		"passkeyScript": func() template.JS { return template.JS(passkeyScript) },
+	})
 	for _, name := range names {
 		text, err := readTemplate(files, dir, name)
 		if err == nil && name != styleFile {
@@ -128,9 +136,14 @@ func prefixErrorWithTemplateDir(dir string, err error) error {
 // contentSecurityPolicy allows only this style, no scripts and no other hosts. It omits form-action, because Chromium
 // applies that to the redirects after a login, and the site may redirect to other hosts.
 func contentSecurityPolicy(style string) string {
-	sum := sha256.Sum256([]byte(style))
-	return "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) +
-		"'; img-src 'self' data:; font-src 'self' data:; base-uri 'none'; frame-ancestors 'none'"
+	return "default-src 'none'; style-src " + hashSource(style) +
+		"; img-src 'self' data:; font-src 'self' data:; base-uri 'none'; frame-ancestors 'none'"
+}
+
+// hashSource returns the Content-Security-Policy source that allows an inline style or script.
+func hashSource(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
 // render returns a response with the rendered page.
@@ -141,10 +154,14 @@ func (t *templates) render(status int, v pageView) protocol.Response {
 		status, err = http.StatusInternalServerError, session.ErrInternal("render a page", err)
 		page.Reset()
 	}
+	csp := t.csp
+	if v.Page == pagePrompt {
+		csp += "; script-src " + hashSource(passkeyScript)
+	}
 	return protocol.Response{
 		Status: status, ContentType: contentType, Body: page.Bytes(), Operation: v.Page, Err: err,
 		Header: http.Header{
-			"Content-Security-Policy": {t.csp}, "Referrer-Policy": {"same-origin"},
+			"Content-Security-Policy": {csp}, "Referrer-Policy": {"same-origin"},
 			"Cross-Origin-Opener-Policy": {"same-origin"}, // a script of the site that opens a page cannot read it
 		},
 	}

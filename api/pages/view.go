@@ -17,8 +17,13 @@ const (
 	pageLogout    = "logout"
 	pageDevices   = "devices"
 	pageForbidden = "forbidden"
+	pagePassword  = "password"
 	pageMessage   = "message" // the error page
 	pageHandoff   = "handoff" // the redirects between a site and the login host; it has no template
+
+	pageFactors       = "factors"
+	pagePrompt        = "prompt" // asks for an enrolled or a new second factor
+	pageRecoveryCodes = "recovery"
 )
 
 // pageView is the data passed to the templates.
@@ -37,8 +42,15 @@ type pageView struct {
 
 	AtLoginHost bool // the host has no site behind it
 
-	Providers  []providerButton // the identity providers to offer
-	NoPassword bool             // the user must reauthenticate, and can do so only at an identity provider
+	Providers               []providerButton // the identity providers to offer
+	NoPassword              bool             // the user must reauthenticate, and can do so only at an identity provider
+	OfferRemember, Remember bool             // "remember me" is offered, and checked
+	HasPassword             bool             // the user logged in with a password that the cluster stores
+	Changed                 bool             // the password was just changed
+
+	Prompt        promptView
+	Factors       session.SecondFactorList
+	RecoveryCodes []string
 
 	Devices, Programs []deviceRow
 	More              bool // the lists are truncated
@@ -46,13 +58,14 @@ type pageView struct {
 }
 
 func (p *pageHandler) newView(page string) pageView {
-	return pageView{Page: page, Paths: p.paths, Providers: p.providerButtons("")}
+	return pageView{Page: page, Paths: p.paths, Providers: p.providerButtons(""), OfferRemember: p.rememberMe > 0}
 }
 
 // errorView is an error as the templates see it.
 type errorView struct {
-	Code string          // a session.Code, or one of the kinds below
-	Wait roundedDuration // time until a retry can succeed
+	Code   string          // a session.Code, or one of the kinds below
+	Wait   roundedDuration // time until a retry can succeed
+	Detail string          // the service's explanation, for the codes that need one
 }
 
 // Problem kinds group error codes that users need not distinguish.
@@ -65,6 +78,10 @@ const (
 	// These two are also the Field of their errors.
 	problemUnknownSite = "unknown_site" // the login host does not know the site
 	problemHandoff     = "handoff"      // the code from the login host is invalid in this browser
+	// These concern a password change.
+	problemCurrentPassword  = "current_password"
+	problemRepeatedPassword = "repeated_password"
+	problemNewPassword      = "new_password"
 )
 
 // providerProblems returns the problem kinds of a login through an identity provider.
@@ -80,6 +97,10 @@ func newErrorView(publicErr *session.Error) *errorView {
 	if slices.Contains(providerProblems(), publicErr.Field) {
 		p.Code = publicErr.Field
 		return p
+	}
+	switch publicErr.Field {
+	case session.FieldCode, session.FieldPendingLogin, session.FieldSecondFactor:
+		return &errorView{Code: publicErr.Field, Detail: publicErr.Message}
 	}
 	switch publicErr.Code {
 	case session.CodeUnauthenticated:
@@ -125,7 +146,9 @@ func (p *pageHandler) errorResponse(f protocol.Failure) protocol.Response {
 	if errors.As(f.Err, &failed) {
 		v = failed.view
 	}
-	v.Problem = newErrorView(f.Public)
+	if v.Problem == nil {
+		v.Problem = newErrorView(f.Public)
+	}
 	r := p.templates.render(f.Status, v)
 	switch {
 	case f.Status == http.StatusUnauthorized:

@@ -861,6 +861,20 @@ func (h *Handler) serveUserHistory(c echo.Context) error {
 	return h.userHistory(c, call, user, p)
 }
 
+// serveResetSecondFactors binds the parameters of DELETE /v1/users/{user}/second_factors and calls its handler.
+func (h *Handler) serveResetSecondFactors(c echo.Context) error {
+	b := bind(c)
+	user := b.path("user")
+	if b.err != nil {
+		return b.err
+	}
+	call, err := h.call(c)
+	if err != nil {
+		return err
+	}
+	return h.resetSecondFactors(c, call, user)
+}
+
 // serveRevokeUserSessions binds the parameters of DELETE /v1/users/{user}/sessions and calls its handler.
 func (h *Handler) serveRevokeUserSessions(c echo.Context) error {
 	b := bind(c, "permanent", "except")
@@ -977,6 +991,7 @@ func (h *Handler) registerOperations(e *echo.Echo) {
 	e.PATCH("/v1/users/:user", h.serveUpdateUser)
 	e.HEAD("/v1/users/:user/history", h.serveUserHistory)
 	e.GET("/v1/users/:user/history", h.serveUserHistory)
+	e.DELETE("/v1/users/:user/second_factors", h.serveResetSecondFactors)
 	e.DELETE("/v1/users/:user/sessions", h.serveRevokeUserSessions)
 	e.HEAD("/v1/users/:user/sessions", h.serveListUserSessions)
 	e.GET("/v1/users/:user/sessions", h.serveListUserSessions)

@@ -61,6 +61,14 @@ func (h *Handler) deleteUser(c echo.Context, call session.Call, name string) err
 	return writeNoContent(c, &call, meta)
 }
 
+func (h *Handler) resetSecondFactors(c echo.Context, call session.Call, name string) error {
+	meta, err := h.Service.ResetSecondFactors(c.Request().Context(), call, name)
+	if err != nil {
+		return err
+	}
+	return writeNoContent(c, &call, meta)
+}
+
 func (h *Handler) unlock(c echo.Context, call session.Call, p apiv1.UnlockParams) error {
 	address, err := parseOptionalAddress("client_ip", p.ClientIP)
 	if err != nil {

@@ -61,8 +61,10 @@ func (c *Importer) SealKeys() []fsm.SealKey {
 	}
 	needed := map[uint32]bool{}
 	for u := range c.source.ExportUsers() {
-		if id, _, sealed := fsm.SplitSealedValue(u.GetAccount().GetMd5Verifier()); sealed {
-			needed[id] = true
+		for _, value := range [][]byte{u.GetAccount().GetMd5Verifier(), u.GetSecondFactors().GetSealedTotpSecret()} {
+			if id, _, sealed := fsm.SplitSealedValue(value); sealed {
+				needed[id] = true
+			}
 		}
 	}
 	return slices.DeleteFunc(keys, func(k fsm.SealKey) bool { return !needed[k.ID] })
@@ -123,6 +125,9 @@ func (c *Importer) users(yield func(*fsmpb.StoredUser) bool) {
 		if u.Account != nil {
 			c.Accounts++
 			u.Account.Md5Verifier = c.remapSealKey(u.Account.Md5Verifier)
+		}
+		if f := u.SecondFactors; f != nil {
+			f.SealedTotpSecret = c.remapSealKey(f.SealedTotpSecret)
 		}
 		if !yield(u) {
 			return

@@ -523,6 +523,70 @@ func (PutUser_Mode) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_proto_rawDescGZIP(), []int{35, 0}
 }
 
+type PutSecondFactors_Reason int32
+
+const (
+	PutSecondFactors_REASON_UNSPECIFIED             PutSecondFactors_Reason = 0
+	PutSecondFactors_REASON_ENROLLED                PutSecondFactors_Reason = 1
+	PutSecondFactors_REASON_REMOVED                 PutSecondFactors_Reason = 2
+	PutSecondFactors_REASON_RESET                   PutSecondFactors_Reason = 3 // by an admin
+	PutSecondFactors_REASON_RECOVERY_CODES_REPLACED PutSecondFactors_Reason = 4
+	PutSecondFactors_REASON_RECOVERY_CODE_USED      PutSecondFactors_Reason = 5
+	PutSecondFactors_REASON_USED                    PutSecondFactors_Reason = 6 // a TOTP code or a passkey; not audited
+	PutSecondFactors_REASON_RESEALED                PutSecondFactors_Reason = 7 // not audited
+)
+
+// Enum value maps for PutSecondFactors_Reason.
+var (
+	PutSecondFactors_Reason_name = map[int32]string{
+		0: "REASON_UNSPECIFIED",
+		1: "REASON_ENROLLED",
+		2: "REASON_REMOVED",
+		3: "REASON_RESET",
+		4: "REASON_RECOVERY_CODES_REPLACED",
+		5: "REASON_RECOVERY_CODE_USED",
+		6: "REASON_USED",
+		7: "REASON_RESEALED",
+	}
+	PutSecondFactors_Reason_value = map[string]int32{
+		"REASON_UNSPECIFIED":             0,
+		"REASON_ENROLLED":                1,
+		"REASON_REMOVED":                 2,
+		"REASON_RESET":                   3,
+		"REASON_RECOVERY_CODES_REPLACED": 4,
+		"REASON_RECOVERY_CODE_USED":      5,
+		"REASON_USED":                    6,
+		"REASON_RESEALED":                7,
+	}
+)
+
+func (x PutSecondFactors_Reason) Enum() *PutSecondFactors_Reason {
+	p := new(PutSecondFactors_Reason)
+	*p = x
+	return p
+}
+
+func (x PutSecondFactors_Reason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PutSecondFactors_Reason) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_proto_enumTypes[9].Descriptor()
+}
+
+func (PutSecondFactors_Reason) Type() protoreflect.EnumType {
+	return &file_fsm_proto_enumTypes[9]
+}
+
+func (x PutSecondFactors_Reason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PutSecondFactors_Reason.Descriptor instead.
+func (PutSecondFactors_Reason) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{39, 0}
+}
+
 type PutPolicy_Mode int32
 
 const (
@@ -559,11 +623,11 @@ func (x PutPolicy_Mode) String() string {
 }
 
 func (PutPolicy_Mode) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_proto_enumTypes[9].Descriptor()
+	return file_fsm_proto_enumTypes[10].Descriptor()
 }
 
 func (PutPolicy_Mode) Type() protoreflect.EnumType {
-	return &file_fsm_proto_enumTypes[9]
+	return &file_fsm_proto_enumTypes[10]
 }
 
 func (x PutPolicy_Mode) Number() protoreflect.EnumNumber {
@@ -572,22 +636,23 @@ func (x PutPolicy_Mode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PutPolicy_Mode.Descriptor instead.
 func (PutPolicy_Mode) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{38, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{41, 0}
 }
 
 type LoginFailed_Reason int32
 
 const (
-	LoginFailed_REASON_UNSPECIFIED  LoginFailed_Reason = 0
-	LoginFailed_REASON_UNKNOWN_USER LoginFailed_Reason = 1
-	LoginFailed_REASON_NO_PASSWORD  LoginFailed_Reason = 2  // the account has no password
-	LoginFailed_REASON_PASSWORD     LoginFailed_Reason = 3  // the password is wrong
-	LoginFailed_REASON_DISABLED     LoginFailed_Reason = 4  // the password is correct, but the user is disabled
-	LoginFailed_REASON_UNREPORTED   LoginFailed_Reason = 5  // several failures: see count
-	LoginFailed_REASON_DIRECTORY    LoginFailed_Reason = 50 // the user has no local password, and the directories rejected the login
-	LoginFailed_REASON_CHALLENGE    LoginFailed_Reason = 90 // the challenge is forged, used or expired; the response was not checked
-	LoginFailed_REASON_NO_VERIFIER  LoginFailed_Reason = 91 // an MD5 or challenge login for a user who has it disabled, or has no verifier yet
-	LoginFailed_REASON_THROTTLED    LoginFailed_Reason = 6  // too many attempts; the password was not checked
+	LoginFailed_REASON_UNSPECIFIED   LoginFailed_Reason = 0
+	LoginFailed_REASON_UNKNOWN_USER  LoginFailed_Reason = 1
+	LoginFailed_REASON_NO_PASSWORD   LoginFailed_Reason = 2  // the account has no password
+	LoginFailed_REASON_PASSWORD      LoginFailed_Reason = 3  // the password is wrong
+	LoginFailed_REASON_DISABLED      LoginFailed_Reason = 4  // the password is correct, but the user is disabled
+	LoginFailed_REASON_UNREPORTED    LoginFailed_Reason = 5  // several failures: see count
+	LoginFailed_REASON_DIRECTORY     LoginFailed_Reason = 50 // the user has no local password, and the directories rejected the login
+	LoginFailed_REASON_CHALLENGE     LoginFailed_Reason = 90 // the challenge is forged, used or expired; the response was not checked
+	LoginFailed_REASON_NO_VERIFIER   LoginFailed_Reason = 91 // an MD5 or challenge login for a user who has it disabled, or has no verifier yet
+	LoginFailed_REASON_THROTTLED     LoginFailed_Reason = 6  // too many attempts; the password was not checked
+	LoginFailed_REASON_SECOND_FACTOR LoginFailed_Reason = 92 // the password is correct, but the code or passkey is wrong
 )
 
 // Enum value maps for LoginFailed_Reason.
@@ -603,18 +668,20 @@ var (
 		90: "REASON_CHALLENGE",
 		91: "REASON_NO_VERIFIER",
 		6:  "REASON_THROTTLED",
+		92: "REASON_SECOND_FACTOR",
 	}
 	LoginFailed_Reason_value = map[string]int32{
-		"REASON_UNSPECIFIED":  0,
-		"REASON_UNKNOWN_USER": 1,
-		"REASON_NO_PASSWORD":  2,
-		"REASON_PASSWORD":     3,
-		"REASON_DISABLED":     4,
-		"REASON_UNREPORTED":   5,
-		"REASON_DIRECTORY":    50,
-		"REASON_CHALLENGE":    90,
-		"REASON_NO_VERIFIER":  91,
-		"REASON_THROTTLED":    6,
+		"REASON_UNSPECIFIED":   0,
+		"REASON_UNKNOWN_USER":  1,
+		"REASON_NO_PASSWORD":   2,
+		"REASON_PASSWORD":      3,
+		"REASON_DISABLED":      4,
+		"REASON_UNREPORTED":    5,
+		"REASON_DIRECTORY":     50,
+		"REASON_CHALLENGE":     90,
+		"REASON_NO_VERIFIER":   91,
+		"REASON_THROTTLED":     6,
+		"REASON_SECOND_FACTOR": 92,
 	}
 )
 
@@ -629,11 +696,11 @@ func (x LoginFailed_Reason) String() string {
 }
 
 func (LoginFailed_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_fsm_proto_enumTypes[10].Descriptor()
+	return file_fsm_proto_enumTypes[11].Descriptor()
 }
 
 func (LoginFailed_Reason) Type() protoreflect.EnumType {
-	return &file_fsm_proto_enumTypes[10]
+	return &file_fsm_proto_enumTypes[11]
 }
 
 func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
@@ -642,7 +709,7 @@ func (x LoginFailed_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LoginFailed_Reason.Descriptor instead.
 func (LoginFailed_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{95, 0}
+	return file_fsm_proto_rawDescGZIP(), []int{98, 0}
 }
 
 // Entry is the payload of one log entry. An entry without batches is a tick, which only advances the clock.
@@ -825,6 +892,7 @@ type Command struct {
 	//	*Command_UseChallenge
 	//	*Command_AlterSession
 	//	*Command_PatchPreferences
+	//	*Command_PutSecondFactors
 	//	*Command_BeginImport
 	//	*Command_ImportUsers
 	//	*Command_ImportSessions
@@ -1161,6 +1229,15 @@ func (x *Command) GetPatchPreferences() *PatchPreferences {
 	return nil
 }
 
+func (x *Command) GetPutSecondFactors() *PutSecondFactors {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_PutSecondFactors); ok {
+			return x.PutSecondFactors
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetBeginImport() *BeginImport {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_BeginImport); ok {
@@ -1490,6 +1567,10 @@ type Command_PatchPreferences struct {
 	PatchPreferences *PatchPreferences `protobuf:"bytes,96,opt,name=patch_preferences,json=patchPreferences,proto3,oneof"`
 }
 
+type Command_PutSecondFactors struct {
+	PutSecondFactors *PutSecondFactors `protobuf:"bytes,97,opt,name=put_second_factors,json=putSecondFactors,proto3,oneof"`
+}
+
 type Command_BeginImport struct {
 	BeginImport *BeginImport `protobuf:"bytes,110,opt,name=begin_import,json=beginImport,proto3,oneof"`
 }
@@ -1637,6 +1718,8 @@ func (*Command_UseChallenge) isCommand_Kind() {}
 func (*Command_AlterSession) isCommand_Kind() {}
 
 func (*Command_PatchPreferences) isCommand_Kind() {}
+
+func (*Command_PutSecondFactors) isCommand_Kind() {}
 
 func (*Command_BeginImport) isCommand_Kind() {}
 
@@ -2122,7 +2205,8 @@ type CreateSession struct {
 	SidHash            []byte       `protobuf:"bytes,132,opt,name=sid_hash,json=sidHash,proto3" json:"sid_hash,omitempty"`                                    // 16 bytes: the provider's session; optional
 	// Another session of the user that is revoked if the login succeeds, to stay within a limit; optional. It is ignored
 	// unless it is an active session of that user.
-	RevokeId []byte `protobuf:"bytes,160,opt,name=revoke_id,json=revokeId,proto3" json:"revoke_id,omitempty"`
+	RevokeId     []byte `protobuf:"bytes,160,opt,name=revoke_id,json=revokeId,proto3" json:"revoke_id,omitempty"`
+	PasswordOnly bool   `protobuf:"varint,185,opt,name=password_only,json=passwordOnly,proto3" json:"password_only,omitempty"` // the node found no second factors; conflict if the user has enrolled one since
 	// The session.Audience of a site or of the console; "" = that of the policy.
 	Audience      string `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2360,6 +2444,13 @@ func (x *CreateSession) GetRevokeId() []byte {
 		return x.RevokeId
 	}
 	return nil
+}
+
+func (x *CreateSession) GetPasswordOnly() bool {
+	if x != nil {
+		return x.PasswordOnly
+	}
+	return false
 }
 
 func (x *CreateSession) GetAudience() string {
@@ -4454,6 +4545,271 @@ func (x *UpgradePassword) GetMd5Verifier() []byte {
 	return nil
 }
 
+// SecondFactors holds what a user has enrolled: a TOTP secret, passkeys, or both. Encoded, it has at most 32 KiB.
+type SecondFactors struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Version          uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                                            // assigned by apply with every change and use
+	Handle           []byte                 `protobuf:"bytes,2,opt,name=handle,proto3" json:"handle,omitempty"`                                               // random: the WebAuthn user handle, to which sealed_totp_secret is also bound
+	SealedTotpSecret []byte                 `protobuf:"bytes,3,opt,name=sealed_totp_secret,json=sealedTotpSecret,proto3" json:"sealed_totp_secret,omitempty"` // optional
+	TotpStep         int64                  `protobuf:"varint,4,opt,name=totp_step,json=totpStep,proto3" json:"totp_step,omitempty"`                          // the time step of the last accepted code; later codes must have a higher one
+	RecoveryHashes   [][]byte               `protobuf:"bytes,5,rep,name=recovery_hashes,json=recoveryHashes,proto3" json:"recovery_hashes,omitempty"`         // SHA-256 of the unused recovery codes
+	Passkeys         []*Passkey             `protobuf:"bytes,6,rep,name=passkeys,proto3" json:"passkeys,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *SecondFactors) Reset() {
+	*x = SecondFactors{}
+	mi := &file_fsm_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecondFactors) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecondFactors) ProtoMessage() {}
+
+func (x *SecondFactors) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecondFactors.ProtoReflect.Descriptor instead.
+func (*SecondFactors) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *SecondFactors) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *SecondFactors) GetHandle() []byte {
+	if x != nil {
+		return x.Handle
+	}
+	return nil
+}
+
+func (x *SecondFactors) GetSealedTotpSecret() []byte {
+	if x != nil {
+		return x.SealedTotpSecret
+	}
+	return nil
+}
+
+func (x *SecondFactors) GetTotpStep() int64 {
+	if x != nil {
+		return x.TotpStep
+	}
+	return 0
+}
+
+func (x *SecondFactors) GetRecoveryHashes() [][]byte {
+	if x != nil {
+		return x.RecoveryHashes
+	}
+	return nil
+}
+
+func (x *SecondFactors) GetPasskeys() []*Passkey {
+	if x != nil {
+		return x.Passkeys
+	}
+	return nil
+}
+
+// Passkey is a WebAuthn credential record.
+type Passkey struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	PublicKey      []byte                 `protobuf:"bytes,2,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"` // a COSE key
+	Host           string                 `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`                            // the relying party ID
+	Label          string                 `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
+	CreatedMs      int64                  `protobuf:"varint,5,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	SignCount      uint32                 `protobuf:"varint,6,opt,name=sign_count,json=signCount,proto3" json:"sign_count,omitempty"`
+	BackupEligible bool                   `protobuf:"varint,7,opt,name=backup_eligible,json=backupEligible,proto3" json:"backup_eligible,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Passkey) Reset() {
+	*x = Passkey{}
+	mi := &file_fsm_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Passkey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Passkey) ProtoMessage() {}
+
+func (x *Passkey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Passkey.ProtoReflect.Descriptor instead.
+func (*Passkey) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Passkey) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *Passkey) GetPublicKey() []byte {
+	if x != nil {
+		return x.PublicKey
+	}
+	return nil
+}
+
+func (x *Passkey) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Passkey) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *Passkey) GetCreatedMs() int64 {
+	if x != nil {
+		return x.CreatedMs
+	}
+	return 0
+}
+
+func (x *Passkey) GetSignCount() uint32 {
+	if x != nil {
+		return x.SignCount
+	}
+	return 0
+}
+
+func (x *Passkey) GetBackupEligible() bool {
+	if x != nil {
+		return x.BackupEligible
+	}
+	return false
+}
+
+// PutSecondFactors replaces a user's second factors by compare-and-swap, which makes each code single-use. The count is
+// 1, or 0 if the version differs; then nothing changes. A user's first factor revokes the user's non-permanent
+// sessions.
+type PutSecondFactors struct {
+	state           protoimpl.MessageState  `protogen:"open.v1"`
+	User            string                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Factors         *SecondFactors          `protobuf:"bytes,2,opt,name=factors,proto3" json:"factors,omitempty"`                                               // absent = none; its version is ignored
+	ExpectedVersion *uint64                 `protobuf:"varint,3,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"` // 0 = the user has none; absent = any
+	Reason          PutSecondFactors_Reason `protobuf:"varint,4,opt,name=reason,proto3,enum=hydrastore.fsm.v1.PutSecondFactors_Reason" json:"reason,omitempty"`
+	Caller          *Caller                 `protobuf:"bytes,5,opt,name=caller,proto3" json:"caller,omitempty"`                     // a verified caller must be the user, and needs no record yet
+	ExceptId        []byte                  `protobuf:"bytes,6,opt,name=except_id,json=exceptId,proto3" json:"except_id,omitempty"` // a session that a first factor does not revoke; optional
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *PutSecondFactors) Reset() {
+	*x = PutSecondFactors{}
+	mi := &file_fsm_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutSecondFactors) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutSecondFactors) ProtoMessage() {}
+
+func (x *PutSecondFactors) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutSecondFactors.ProtoReflect.Descriptor instead.
+func (*PutSecondFactors) Descriptor() ([]byte, []int) {
+	return file_fsm_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *PutSecondFactors) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *PutSecondFactors) GetFactors() *SecondFactors {
+	if x != nil {
+		return x.Factors
+	}
+	return nil
+}
+
+func (x *PutSecondFactors) GetExpectedVersion() uint64 {
+	if x != nil && x.ExpectedVersion != nil {
+		return *x.ExpectedVersion
+	}
+	return 0
+}
+
+func (x *PutSecondFactors) GetReason() PutSecondFactors_Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return PutSecondFactors_REASON_UNSPECIFIED
+}
+
+func (x *PutSecondFactors) GetCaller() *Caller {
+	if x != nil {
+		return x.Caller
+	}
+	return nil
+}
+
+func (x *PutSecondFactors) GetExceptId() []byte {
+	if x != nil {
+		return x.ExceptId
+	}
+	return nil
+}
+
 // DeleteUser deletes a user and revokes all their sessions. conflict for the last enabled admin.
 type DeleteUser struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -4466,7 +4822,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4478,7 +4834,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[37]
+	mi := &file_fsm_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4491,7 +4847,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{37}
+	return file_fsm_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -4543,13 +4899,14 @@ type PutPolicy struct {
 	SingleSession         *bool         `protobuf:"varint,34,opt,name=single_session,json=singleSession,proto3,oneof" json:"single_session,omitempty"`                           // a login revokes the user's other sessions under the policy
 	PermanentCounted      *bool         `protobuf:"varint,35,opt,name=permanent_counted,json=permanentCounted,proto3,oneof" json:"permanent_counted,omitempty"`                  // the limits include permanent sessions; false by default
 	DeviceBound           DeviceBinding `protobuf:"varint,140,opt,name=device_bound,json=deviceBound,proto3,enum=hydrastore.fsm.v1.DeviceBinding" json:"device_bound,omitempty"` // of new sessions
+	SecondFactorRequired  *bool         `protobuf:"varint,185,opt,name=second_factor_required,json=secondFactorRequired,proto3,oneof" json:"second_factor_required,omitempty"`   // of logins with a password; the node enforces it
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +4918,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[38]
+	mi := &file_fsm_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +4931,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{38}
+	return file_fsm_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutPolicy) GetName() string {
@@ -4738,6 +5095,13 @@ func (x *PutPolicy) GetDeviceBound() DeviceBinding {
 	return DeviceBinding_DEVICE_BINDING_UNSPECIFIED
 }
 
+func (x *PutPolicy) GetSecondFactorRequired() bool {
+	if x != nil && x.SecondFactorRequired != nil {
+		return *x.SecondFactorRequired
+	}
+	return false
+}
+
 // PutLimits updates the cluster-wide limits. Absent fields are unchanged.
 type PutLimits struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -4751,7 +5115,7 @@ type PutLimits struct {
 
 func (x *PutLimits) Reset() {
 	*x = PutLimits{}
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4763,7 +5127,7 @@ func (x *PutLimits) String() string {
 func (*PutLimits) ProtoMessage() {}
 
 func (x *PutLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[39]
+	mi := &file_fsm_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4776,7 +5140,7 @@ func (x *PutLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLimits.ProtoReflect.Descriptor instead.
 func (*PutLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{39}
+	return file_fsm_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PutLimits) GetMaxSessions() uint32 {
@@ -4819,7 +5183,7 @@ type DeletePolicy struct {
 
 func (x *DeletePolicy) Reset() {
 	*x = DeletePolicy{}
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +5195,7 @@ func (x *DeletePolicy) String() string {
 func (*DeletePolicy) ProtoMessage() {}
 
 func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[40]
+	mi := &file_fsm_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +5208,7 @@ func (x *DeletePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePolicy.ProtoReflect.Descriptor instead.
 func (*DeletePolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{40}
+	return file_fsm_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DeletePolicy) GetName() string {
@@ -4879,7 +5243,7 @@ type AttemptLimit struct {
 
 func (x *AttemptLimit) Reset() {
 	*x = AttemptLimit{}
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4891,7 +5255,7 @@ func (x *AttemptLimit) String() string {
 func (*AttemptLimit) ProtoMessage() {}
 
 func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[41]
+	mi := &file_fsm_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4904,7 +5268,7 @@ func (x *AttemptLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttemptLimit.ProtoReflect.Descriptor instead.
 func (*AttemptLimit) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{41}
+	return file_fsm_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AttemptLimit) GetAttempts() uint32 {
@@ -4927,17 +5291,19 @@ type TakeAttempt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An unknown address is not counted by address. IPv6 counts by /64. The subnet (IPv4 /24, IPv6 /48) has separate
 	// counters that allow three times as many attempts. They do not apply to a user who is known on the network.
-	Address       []byte        `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	UserHash      uint32        `protobuf:"varint,2,opt,name=user_hash,json=userHash,proto3" json:"user_hash,omitempty"`      // only 16 bits of a hash of the name, because users type passwords into that field
-	PerUser       *AttemptLimit `protobuf:"bytes,3,opt,name=per_user,json=perUser,proto3" json:"per_user,omitempty"`          // for this user at this address; absent = no limit
-	PerAddress    *AttemptLimit `protobuf:"bytes,4,opt,name=per_address,json=perAddress,proto3" json:"per_address,omitempty"` // absent = no limit
+	Address    []byte        `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	UserHash   uint32        `protobuf:"varint,2,opt,name=user_hash,json=userHash,proto3" json:"user_hash,omitempty"`      // only 16 bits of a hash of the name, because users type passwords into that field
+	PerUser    *AttemptLimit `protobuf:"bytes,3,opt,name=per_user,json=perUser,proto3" json:"per_user,omitempty"`          // for this user at this address; absent = no limit
+	PerAddress *AttemptLimit `protobuf:"bytes,4,opt,name=per_address,json=perAddress,proto3" json:"per_address,omitempty"` // absent = no limit
+	// For this user at all networks on which the user is not known; absent = no limit. An unknown address is not counted.
+	PerAccount    *AttemptLimit `protobuf:"bytes,5,opt,name=per_account,json=perAccount,proto3" json:"per_account,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TakeAttempt) Reset() {
 	*x = TakeAttempt{}
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4949,7 +5315,7 @@ func (x *TakeAttempt) String() string {
 func (*TakeAttempt) ProtoMessage() {}
 
 func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[42]
+	mi := &file_fsm_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4962,7 +5328,7 @@ func (x *TakeAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeAttempt.ProtoReflect.Descriptor instead.
 func (*TakeAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{42}
+	return file_fsm_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TakeAttempt) GetAddress() []byte {
@@ -4993,6 +5359,13 @@ func (x *TakeAttempt) GetPerAddress() *AttemptLimit {
 	return nil
 }
 
+func (x *TakeAttempt) GetPerAccount() *AttemptLimit {
+	if x != nil {
+		return x.PerAccount
+	}
+	return nil
+}
+
 // Attempt is the result of TakeAttempt: what it added to which counters. A run identifies the period since a counter
 // was last empty; 0 = not counted.
 type Attempt struct {
@@ -5005,13 +5378,15 @@ type Attempt struct {
 	AddressShareMs int64                  `protobuf:"varint,6,opt,name=address_share_ms,json=addressShareMs,proto3" json:"address_share_ms,omitempty"`
 	SubnetUserRun  uint64                 `protobuf:"varint,7,opt,name=subnet_user_run,json=subnetUserRun,proto3" json:"subnet_user_run,omitempty"`
 	SubnetRun      uint64                 `protobuf:"varint,8,opt,name=subnet_run,json=subnetRun,proto3" json:"subnet_run,omitempty"`
+	AccountRun     uint64                 `protobuf:"varint,9,opt,name=account_run,json=accountRun,proto3" json:"account_run,omitempty"`
+	AccountShareMs int64                  `protobuf:"varint,10,opt,name=account_share_ms,json=accountShareMs,proto3" json:"account_share_ms,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5023,7 +5398,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[43]
+	mi := &file_fsm_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5036,7 +5411,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{43}
+	return file_fsm_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Attempt) GetAddress() []byte {
@@ -5095,6 +5470,20 @@ func (x *Attempt) GetSubnetRun() uint64 {
 	return 0
 }
 
+func (x *Attempt) GetAccountRun() uint64 {
+	if x != nil {
+		return x.AccountRun
+	}
+	return 0
+}
+
+func (x *Attempt) GetAccountShareMs() int64 {
+	if x != nil {
+		return x.AccountShareMs
+	}
+	return 0
+}
+
 // RefundAttempt takes back an attempt whose password was not checked, or was correct but led to no session.
 type RefundAttempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5106,7 +5495,7 @@ type RefundAttempt struct {
 
 func (x *RefundAttempt) Reset() {
 	*x = RefundAttempt{}
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5118,7 +5507,7 @@ func (x *RefundAttempt) String() string {
 func (*RefundAttempt) ProtoMessage() {}
 
 func (x *RefundAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[44]
+	mi := &file_fsm_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5131,7 +5520,7 @@ func (x *RefundAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefundAttempt.ProtoReflect.Descriptor instead.
 func (*RefundAttempt) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{44}
+	return file_fsm_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RefundAttempt) GetAttempt() *Attempt {
@@ -5162,7 +5551,7 @@ type ResetAttempts struct {
 
 func (x *ResetAttempts) Reset() {
 	*x = ResetAttempts{}
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5174,7 +5563,7 @@ func (x *ResetAttempts) String() string {
 func (*ResetAttempts) ProtoMessage() {}
 
 func (x *ResetAttempts) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[45]
+	mi := &file_fsm_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5187,7 +5576,7 @@ func (x *ResetAttempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAttempts.ProtoReflect.Descriptor instead.
 func (*ResetAttempts) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{45}
+	return file_fsm_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ResetAttempts) GetUser() string {
@@ -5234,7 +5623,7 @@ type PutSealKey struct {
 
 func (x *PutSealKey) Reset() {
 	*x = PutSealKey{}
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5246,7 +5635,7 @@ func (x *PutSealKey) String() string {
 func (*PutSealKey) ProtoMessage() {}
 
 func (x *PutSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[46]
+	mi := &file_fsm_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5259,7 +5648,7 @@ func (x *PutSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSealKey.ProtoReflect.Descriptor instead.
 func (*PutSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{46}
+	return file_fsm_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PutSealKey) GetAfter() uint32 {
@@ -5315,7 +5704,7 @@ type HoldSealKeys struct {
 
 func (x *HoldSealKeys) Reset() {
 	*x = HoldSealKeys{}
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5327,7 +5716,7 @@ func (x *HoldSealKeys) String() string {
 func (*HoldSealKeys) ProtoMessage() {}
 
 func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[47]
+	mi := &file_fsm_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5340,7 +5729,7 @@ func (x *HoldSealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSealKeys.ProtoReflect.Descriptor instead.
 func (*HoldSealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{47}
+	return file_fsm_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *HoldSealKeys) GetNode() string {
@@ -5369,7 +5758,7 @@ type QuerySealKeys struct {
 
 func (x *QuerySealKeys) Reset() {
 	*x = QuerySealKeys{}
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5381,7 +5770,7 @@ func (x *QuerySealKeys) String() string {
 func (*QuerySealKeys) ProtoMessage() {}
 
 func (x *QuerySealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[48]
+	mi := &file_fsm_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5394,7 +5783,7 @@ func (x *QuerySealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySealKeys.ProtoReflect.Descriptor instead.
 func (*QuerySealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{48}
+	return file_fsm_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *QuerySealKeys) GetQueryId() uint64 {
@@ -5423,7 +5812,7 @@ type ReplySealKeys struct {
 
 func (x *ReplySealKeys) Reset() {
 	*x = ReplySealKeys{}
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5435,7 +5824,7 @@ func (x *ReplySealKeys) String() string {
 func (*ReplySealKeys) ProtoMessage() {}
 
 func (x *ReplySealKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[49]
+	mi := &file_fsm_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5448,7 +5837,7 @@ func (x *ReplySealKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplySealKeys.ProtoReflect.Descriptor instead.
 func (*ReplySealKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{49}
+	return file_fsm_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReplySealKeys) GetQueryId() uint64 {
@@ -5483,7 +5872,7 @@ type SealedChange struct {
 
 func (x *SealedChange) Reset() {
 	*x = SealedChange{}
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5884,7 @@ func (x *SealedChange) String() string {
 func (*SealedChange) ProtoMessage() {}
 
 func (x *SealedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[50]
+	mi := &file_fsm_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5897,7 @@ func (x *SealedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedChange.ProtoReflect.Descriptor instead.
 func (*SealedChange) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{50}
+	return file_fsm_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SealedChange) GetName() string {
@@ -5545,7 +5934,7 @@ type ReplaceSealed struct {
 
 func (x *ReplaceSealed) Reset() {
 	*x = ReplaceSealed{}
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5557,7 +5946,7 @@ func (x *ReplaceSealed) String() string {
 func (*ReplaceSealed) ProtoMessage() {}
 
 func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[51]
+	mi := &file_fsm_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5570,7 +5959,7 @@ func (x *ReplaceSealed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceSealed.ProtoReflect.Descriptor instead.
 func (*ReplaceSealed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{51}
+	return file_fsm_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReplaceSealed) GetId() []byte {
@@ -5607,7 +5996,7 @@ type PutChallengeSecret struct {
 
 func (x *PutChallengeSecret) Reset() {
 	*x = PutChallengeSecret{}
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5619,7 +6008,7 @@ func (x *PutChallengeSecret) String() string {
 func (*PutChallengeSecret) ProtoMessage() {}
 
 func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[52]
+	mi := &file_fsm_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5632,7 +6021,7 @@ func (x *PutChallengeSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChallengeSecret.ProtoReflect.Descriptor instead.
 func (*PutChallengeSecret) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{52}
+	return file_fsm_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PutChallengeSecret) GetHourMs() int64 {
@@ -5663,7 +6052,7 @@ type UseChallenge struct {
 
 func (x *UseChallenge) Reset() {
 	*x = UseChallenge{}
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5675,7 +6064,7 @@ func (x *UseChallenge) String() string {
 func (*UseChallenge) ProtoMessage() {}
 
 func (x *UseChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[53]
+	mi := &file_fsm_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5688,7 +6077,7 @@ func (x *UseChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseChallenge.ProtoReflect.Descriptor instead.
 func (*UseChallenge) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{53}
+	return file_fsm_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *UseChallenge) GetHash() []byte {
@@ -5725,7 +6114,7 @@ type HoldLease struct {
 
 func (x *HoldLease) Reset() {
 	*x = HoldLease{}
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5737,7 +6126,7 @@ func (x *HoldLease) String() string {
 func (*HoldLease) ProtoMessage() {}
 
 func (x *HoldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[54]
+	mi := &file_fsm_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5750,7 +6139,7 @@ func (x *HoldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldLease.ProtoReflect.Descriptor instead.
 func (*HoldLease) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{54}
+	return file_fsm_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *HoldLease) GetName() string {
@@ -5804,7 +6193,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5816,7 +6205,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[55]
+	mi := &file_fsm_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5829,7 +6218,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{55}
+	return file_fsm_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *BeginImport) GetOrigin() string {
@@ -5910,7 +6299,7 @@ type ImportRevisions struct {
 
 func (x *ImportRevisions) Reset() {
 	*x = ImportRevisions{}
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5922,7 +6311,7 @@ func (x *ImportRevisions) String() string {
 func (*ImportRevisions) ProtoMessage() {}
 
 func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[56]
+	mi := &file_fsm_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5935,7 +6324,7 @@ func (x *ImportRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRevisions.ProtoReflect.Descriptor instead.
 func (*ImportRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{56}
+	return file_fsm_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ImportRevisions) GetOrigin() string {
@@ -5972,7 +6361,7 @@ type ImportUsers struct {
 
 func (x *ImportUsers) Reset() {
 	*x = ImportUsers{}
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5984,7 +6373,7 @@ func (x *ImportUsers) String() string {
 func (*ImportUsers) ProtoMessage() {}
 
 func (x *ImportUsers) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[57]
+	mi := &file_fsm_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5997,7 +6386,7 @@ func (x *ImportUsers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsers.ProtoReflect.Descriptor instead.
 func (*ImportUsers) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{57}
+	return file_fsm_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ImportUsers) GetOrigin() string {
@@ -6036,7 +6425,7 @@ type ImportSessions struct {
 
 func (x *ImportSessions) Reset() {
 	*x = ImportSessions{}
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6048,7 +6437,7 @@ func (x *ImportSessions) String() string {
 func (*ImportSessions) ProtoMessage() {}
 
 func (x *ImportSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[58]
+	mi := &file_fsm_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6061,7 +6450,7 @@ func (x *ImportSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSessions.ProtoReflect.Descriptor instead.
 func (*ImportSessions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{58}
+	return file_fsm_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ImportSessions) GetOrigin() string {
@@ -6100,7 +6489,7 @@ type FinishImport struct {
 
 func (x *FinishImport) Reset() {
 	*x = FinishImport{}
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6112,7 +6501,7 @@ func (x *FinishImport) String() string {
 func (*FinishImport) ProtoMessage() {}
 
 func (x *FinishImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[59]
+	mi := &file_fsm_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6125,7 +6514,7 @@ func (x *FinishImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishImport.ProtoReflect.Descriptor instead.
 func (*FinishImport) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{59}
+	return file_fsm_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FinishImport) GetOrigin() string {
@@ -6166,7 +6555,7 @@ type CloseCluster struct {
 
 func (x *CloseCluster) Reset() {
 	*x = CloseCluster{}
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6178,7 +6567,7 @@ func (x *CloseCluster) String() string {
 func (*CloseCluster) ProtoMessage() {}
 
 func (x *CloseCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[60]
+	mi := &file_fsm_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6191,7 +6580,7 @@ func (x *CloseCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseCluster.ProtoReflect.Descriptor instead.
 func (*CloseCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{60}
+	return file_fsm_proto_rawDescGZIP(), []int{63}
 }
 
 // LeaveCluster records that the target serves a closed cluster's sessions from now on. It is idempotent. conflict with
@@ -6206,7 +6595,7 @@ type LeaveCluster struct {
 
 func (x *LeaveCluster) Reset() {
 	*x = LeaveCluster{}
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6218,7 +6607,7 @@ func (x *LeaveCluster) String() string {
 func (*LeaveCluster) ProtoMessage() {}
 
 func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[61]
+	mi := &file_fsm_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6231,7 +6620,7 @@ func (x *LeaveCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCluster.ProtoReflect.Descriptor instead.
 func (*LeaveCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{61}
+	return file_fsm_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LeaveCluster) GetCloseId() uint64 {
@@ -6261,7 +6650,7 @@ type OpenCluster struct {
 
 func (x *OpenCluster) Reset() {
 	*x = OpenCluster{}
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6273,7 +6662,7 @@ func (x *OpenCluster) String() string {
 func (*OpenCluster) ProtoMessage() {}
 
 func (x *OpenCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[62]
+	mi := &file_fsm_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6286,7 +6675,7 @@ func (x *OpenCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenCluster.ProtoReflect.Descriptor instead.
 func (*OpenCluster) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{62}
+	return file_fsm_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OpenCluster) GetCloseId() uint64 {
@@ -6313,7 +6702,7 @@ type StoredPolicy struct {
 
 func (x *StoredPolicy) Reset() {
 	*x = StoredPolicy{}
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6325,7 +6714,7 @@ func (x *StoredPolicy) String() string {
 func (*StoredPolicy) ProtoMessage() {}
 
 func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[63]
+	mi := &file_fsm_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6338,7 +6727,7 @@ func (x *StoredPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPolicy.ProtoReflect.Descriptor instead.
 func (*StoredPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{63}
+	return file_fsm_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StoredPolicy) GetPolicy() *PutPolicy {
@@ -6366,7 +6755,7 @@ type StoredRevisions struct {
 
 func (x *StoredRevisions) Reset() {
 	*x = StoredRevisions{}
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6378,7 +6767,7 @@ func (x *StoredRevisions) String() string {
 func (*StoredRevisions) ProtoMessage() {}
 
 func (x *StoredRevisions) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[64]
+	mi := &file_fsm_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6391,7 +6780,7 @@ func (x *StoredRevisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevisions.ProtoReflect.Descriptor instead.
 func (*StoredRevisions) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{64}
+	return file_fsm_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StoredRevisions) GetPolicy() string {
@@ -6419,7 +6808,7 @@ type StoredLifetime struct {
 
 func (x *StoredLifetime) Reset() {
 	*x = StoredLifetime{}
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6431,7 +6820,7 @@ func (x *StoredLifetime) String() string {
 func (*StoredLifetime) ProtoMessage() {}
 
 func (x *StoredLifetime) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[65]
+	mi := &file_fsm_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6444,7 +6833,7 @@ func (x *StoredLifetime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLifetime.ProtoReflect.Descriptor instead.
 func (*StoredLifetime) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{65}
+	return file_fsm_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StoredLifetime) GetUntilMs() int64 {
@@ -6476,7 +6865,7 @@ type StoredSealKey struct {
 
 func (x *StoredSealKey) Reset() {
 	*x = StoredSealKey{}
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6488,7 +6877,7 @@ func (x *StoredSealKey) String() string {
 func (*StoredSealKey) ProtoMessage() {}
 
 func (x *StoredSealKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[66]
+	mi := &file_fsm_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6501,7 +6890,7 @@ func (x *StoredSealKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSealKey.ProtoReflect.Descriptor instead.
 func (*StoredSealKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{66}
+	return file_fsm_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StoredSealKey) GetId() uint32 {
@@ -6557,7 +6946,7 @@ type StoredLimits struct {
 
 func (x *StoredLimits) Reset() {
 	*x = StoredLimits{}
-	mi := &file_fsm_proto_msgTypes[67]
+	mi := &file_fsm_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6569,7 +6958,7 @@ func (x *StoredLimits) String() string {
 func (*StoredLimits) ProtoMessage() {}
 
 func (x *StoredLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[67]
+	mi := &file_fsm_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6582,7 +6971,7 @@ func (x *StoredLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredLimits.ProtoReflect.Descriptor instead.
 func (*StoredLimits) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{67}
+	return file_fsm_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StoredLimits) GetMaxSessions() uint32 {
@@ -6611,16 +7000,17 @@ func (x *StoredLimits) GetVersion() uint64 {
 type StoredUser struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	LastNumber    uint64                 `protobuf:"varint,2,opt,name=last_number,json=lastNumber,proto3" json:"last_number,omitempty"` // the highest number that a session of the user has had
-	Preferences   []*Attribute           `protobuf:"bytes,3,rep,name=preferences,proto3" json:"preferences,omitempty"`                  // with distinct names and no sealed values
-	Account       *StoredAccount         `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`                          // optional
+	LastNumber    uint64                 `protobuf:"varint,2,opt,name=last_number,json=lastNumber,proto3" json:"last_number,omitempty"`         // the highest number that a session of the user has had
+	Preferences   []*Attribute           `protobuf:"bytes,3,rep,name=preferences,proto3" json:"preferences,omitempty"`                          // with distinct names and no sealed values
+	Account       *StoredAccount         `protobuf:"bytes,4,opt,name=account,proto3" json:"account,omitempty"`                                  // optional
+	SecondFactors *SecondFactors         `protobuf:"bytes,5,opt,name=second_factors,json=secondFactors,proto3" json:"second_factors,omitempty"` // optional; a user without an account can have them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredUser) Reset() {
 	*x = StoredUser{}
-	mi := &file_fsm_proto_msgTypes[68]
+	mi := &file_fsm_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6632,7 +7022,7 @@ func (x *StoredUser) String() string {
 func (*StoredUser) ProtoMessage() {}
 
 func (x *StoredUser) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[68]
+	mi := &file_fsm_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6645,7 +7035,7 @@ func (x *StoredUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredUser.ProtoReflect.Descriptor instead.
 func (*StoredUser) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{68}
+	return file_fsm_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *StoredUser) GetName() string {
@@ -6676,6 +7066,13 @@ func (x *StoredUser) GetAccount() *StoredAccount {
 	return nil
 }
 
+func (x *StoredUser) GetSecondFactors() *SecondFactors {
+	if x != nil {
+		return x.SecondFactors
+	}
+	return nil
+}
+
 type StoredAccount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	PasswordHash  string                 `protobuf:"bytes,1,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"` // "" = none
@@ -6695,7 +7092,7 @@ type StoredAccount struct {
 
 func (x *StoredAccount) Reset() {
 	*x = StoredAccount{}
-	mi := &file_fsm_proto_msgTypes[69]
+	mi := &file_fsm_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6707,7 +7104,7 @@ func (x *StoredAccount) String() string {
 func (*StoredAccount) ProtoMessage() {}
 
 func (x *StoredAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[69]
+	mi := &file_fsm_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6720,7 +7117,7 @@ func (x *StoredAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAccount.ProtoReflect.Descriptor instead.
 func (*StoredAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{69}
+	return file_fsm_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StoredAccount) GetPasswordHash() string {
@@ -6814,7 +7211,7 @@ type StoredApplication struct {
 
 func (x *StoredApplication) Reset() {
 	*x = StoredApplication{}
-	mi := &file_fsm_proto_msgTypes[70]
+	mi := &file_fsm_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6826,7 +7223,7 @@ func (x *StoredApplication) String() string {
 func (*StoredApplication) ProtoMessage() {}
 
 func (x *StoredApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[70]
+	mi := &file_fsm_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6839,7 +7236,7 @@ func (x *StoredApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApplication.ProtoReflect.Descriptor instead.
 func (*StoredApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{70}
+	return file_fsm_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StoredApplication) GetSettings() *ApplicationSettings {
@@ -6915,7 +7312,7 @@ type StoredSession struct {
 
 func (x *StoredSession) Reset() {
 	*x = StoredSession{}
-	mi := &file_fsm_proto_msgTypes[71]
+	mi := &file_fsm_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6927,7 +7324,7 @@ func (x *StoredSession) String() string {
 func (*StoredSession) ProtoMessage() {}
 
 func (x *StoredSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[71]
+	mi := &file_fsm_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6940,7 +7337,7 @@ func (x *StoredSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSession.ProtoReflect.Descriptor instead.
 func (*StoredSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{71}
+	return file_fsm_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StoredSession) GetKeyHash() []byte {
@@ -7167,7 +7564,7 @@ type StoredDevice struct {
 
 func (x *StoredDevice) Reset() {
 	*x = StoredDevice{}
-	mi := &file_fsm_proto_msgTypes[72]
+	mi := &file_fsm_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7179,7 +7576,7 @@ func (x *StoredDevice) String() string {
 func (*StoredDevice) ProtoMessage() {}
 
 func (x *StoredDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[72]
+	mi := &file_fsm_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7192,7 +7589,7 @@ func (x *StoredDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDevice.ProtoReflect.Descriptor instead.
 func (*StoredDevice) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{72}
+	return file_fsm_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StoredDevice) GetPublicKey() []byte {
@@ -7243,7 +7640,7 @@ type StoredValue struct {
 
 func (x *StoredValue) Reset() {
 	*x = StoredValue{}
-	mi := &file_fsm_proto_msgTypes[73]
+	mi := &file_fsm_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7255,7 +7652,7 @@ func (x *StoredValue) String() string {
 func (*StoredValue) ProtoMessage() {}
 
 func (x *StoredValue) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[73]
+	mi := &file_fsm_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7268,7 +7665,7 @@ func (x *StoredValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredValue.ProtoReflect.Descriptor instead.
 func (*StoredValue) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{73}
+	return file_fsm_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *StoredValue) GetApplication() string {
@@ -7311,7 +7708,7 @@ type RetiredKey struct {
 
 func (x *RetiredKey) Reset() {
 	*x = RetiredKey{}
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7323,7 +7720,7 @@ func (x *RetiredKey) String() string {
 func (*RetiredKey) ProtoMessage() {}
 
 func (x *RetiredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[74]
+	mi := &file_fsm_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7336,7 +7733,7 @@ func (x *RetiredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetiredKey.ProtoReflect.Descriptor instead.
 func (*RetiredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{74}
+	return file_fsm_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RetiredKey) GetHash() []byte {
@@ -7376,7 +7773,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7388,7 +7785,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[75]
+	mi := &file_fsm_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7401,7 +7798,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{75}
+	return file_fsm_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *StoredKey) GetApplication() string {
@@ -7470,7 +7867,7 @@ type Tombstone struct {
 
 func (x *Tombstone) Reset() {
 	*x = Tombstone{}
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7482,7 +7879,7 @@ func (x *Tombstone) String() string {
 func (*Tombstone) ProtoMessage() {}
 
 func (x *Tombstone) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[76]
+	mi := &file_fsm_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7495,7 +7892,7 @@ func (x *Tombstone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tombstone.ProtoReflect.Descriptor instead.
 func (*Tombstone) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{76}
+	return file_fsm_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Tombstone) GetName() []byte {
@@ -7567,7 +7964,7 @@ type ImportKeys struct {
 
 func (x *ImportKeys) Reset() {
 	*x = ImportKeys{}
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7579,7 +7976,7 @@ func (x *ImportKeys) String() string {
 func (*ImportKeys) ProtoMessage() {}
 
 func (x *ImportKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[77]
+	mi := &file_fsm_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7592,7 +7989,7 @@ func (x *ImportKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportKeys.ProtoReflect.Descriptor instead.
 func (*ImportKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{77}
+	return file_fsm_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ImportKeys) GetOrigin() string {
@@ -7641,7 +8038,7 @@ type ApplicationSettings struct {
 
 func (x *ApplicationSettings) Reset() {
 	*x = ApplicationSettings{}
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7653,7 +8050,7 @@ func (x *ApplicationSettings) String() string {
 func (*ApplicationSettings) ProtoMessage() {}
 
 func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[78]
+	mi := &file_fsm_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7666,7 +8063,7 @@ func (x *ApplicationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplicationSettings.ProtoReflect.Descriptor instead.
 func (*ApplicationSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{78}
+	return file_fsm_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ApplicationSettings) GetPolicy() string {
@@ -7751,7 +8148,7 @@ type PutApplication struct {
 
 func (x *PutApplication) Reset() {
 	*x = PutApplication{}
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7763,7 +8160,7 @@ func (x *PutApplication) String() string {
 func (*PutApplication) ProtoMessage() {}
 
 func (x *PutApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[79]
+	mi := &file_fsm_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7776,7 +8173,7 @@ func (x *PutApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutApplication.ProtoReflect.Descriptor instead.
 func (*PutApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{79}
+	return file_fsm_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PutApplication) GetName() string {
@@ -7832,7 +8229,7 @@ type DeleteApplication struct {
 
 func (x *DeleteApplication) Reset() {
 	*x = DeleteApplication{}
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7844,7 +8241,7 @@ func (x *DeleteApplication) String() string {
 func (*DeleteApplication) ProtoMessage() {}
 
 func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[80]
+	mi := &file_fsm_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7857,7 +8254,7 @@ func (x *DeleteApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteApplication.ProtoReflect.Descriptor instead.
 func (*DeleteApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{80}
+	return file_fsm_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DeleteApplication) GetName() string {
@@ -7890,7 +8287,7 @@ type Transact struct {
 
 func (x *Transact) Reset() {
 	*x = Transact{}
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7902,7 +8299,7 @@ func (x *Transact) String() string {
 func (*Transact) ProtoMessage() {}
 
 func (x *Transact) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[81]
+	mi := &file_fsm_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7915,7 +8312,7 @@ func (x *Transact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transact.ProtoReflect.Descriptor instead.
 func (*Transact) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{81}
+	return file_fsm_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Transact) GetCaller() *Caller {
@@ -7976,7 +8373,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7988,7 +8385,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[82]
+	mi := &file_fsm_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8001,7 +8398,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{82}
+	return file_fsm_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Transaction) GetOperations() []*Operation {
@@ -8068,7 +8465,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8080,7 +8477,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[83]
+	mi := &file_fsm_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8093,7 +8490,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{83}
+	return file_fsm_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Operation) GetDb() uint32 {
@@ -8148,7 +8545,7 @@ type OwnerHint struct {
 
 func (x *OwnerHint) Reset() {
 	*x = OwnerHint{}
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8160,7 +8557,7 @@ func (x *OwnerHint) String() string {
 func (*OwnerHint) ProtoMessage() {}
 
 func (x *OwnerHint) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[84]
+	mi := &file_fsm_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8173,7 +8570,7 @@ func (x *OwnerHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerHint.ProtoReflect.Descriptor instead.
 func (*OwnerHint) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{84}
+	return file_fsm_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *OwnerHint) GetArg() uint32 {
@@ -8245,7 +8642,7 @@ type Classify struct {
 
 func (x *Classify) Reset() {
 	*x = Classify{}
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8257,7 +8654,7 @@ func (x *Classify) String() string {
 func (*Classify) ProtoMessage() {}
 
 func (x *Classify) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[85]
+	mi := &file_fsm_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8270,7 +8667,7 @@ func (x *Classify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Classify.ProtoReflect.Descriptor instead.
 func (*Classify) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{85}
+	return file_fsm_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Classify) GetApplication() string {
@@ -8306,7 +8703,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8318,7 +8715,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[86]
+	mi := &file_fsm_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8331,7 +8728,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{86}
+	return file_fsm_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Watch) GetDb() uint32 {
@@ -8374,7 +8771,7 @@ type Incident struct {
 
 func (x *Incident) Reset() {
 	*x = Incident{}
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8386,7 +8783,7 @@ func (x *Incident) String() string {
 func (*Incident) ProtoMessage() {}
 
 func (x *Incident) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[87]
+	mi := &file_fsm_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8399,7 +8796,7 @@ func (x *Incident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incident.ProtoReflect.Descriptor instead.
 func (*Incident) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{87}
+	return file_fsm_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Incident) GetKind() string {
@@ -8433,7 +8830,7 @@ type TransactResult struct {
 
 func (x *TransactResult) Reset() {
 	*x = TransactResult{}
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8445,7 +8842,7 @@ func (x *TransactResult) String() string {
 func (*TransactResult) ProtoMessage() {}
 
 func (x *TransactResult) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[88]
+	mi := &file_fsm_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8458,7 +8855,7 @@ func (x *TransactResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResult.ProtoReflect.Descriptor instead.
 func (*TransactResult) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{88}
+	return file_fsm_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *TransactResult) GetOutcomes() []*Outcome {
@@ -8489,7 +8886,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8501,7 +8898,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[89]
+	mi := &file_fsm_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8514,7 +8911,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{89}
+	return file_fsm_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Outcome) GetReplies() []*Reply {
@@ -8564,7 +8961,7 @@ type LoadedSession struct {
 
 func (x *LoadedSession) Reset() {
 	*x = LoadedSession{}
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8576,7 +8973,7 @@ func (x *LoadedSession) String() string {
 func (*LoadedSession) ProtoMessage() {}
 
 func (x *LoadedSession) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[90]
+	mi := &file_fsm_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8589,7 +8986,7 @@ func (x *LoadedSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadedSession.ProtoReflect.Descriptor instead.
 func (*LoadedSession) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{90}
+	return file_fsm_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *LoadedSession) GetDb() uint32 {
@@ -8626,7 +9023,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_fsm_proto_msgTypes[91]
+	mi := &file_fsm_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8638,7 +9035,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[91]
+	mi := &file_fsm_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8651,7 +9048,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{91}
+	return file_fsm_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Reply) GetKind() uint32 {
@@ -8692,7 +9089,7 @@ type SetFormatLevel struct {
 
 func (x *SetFormatLevel) Reset() {
 	*x = SetFormatLevel{}
-	mi := &file_fsm_proto_msgTypes[92]
+	mi := &file_fsm_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8704,7 +9101,7 @@ func (x *SetFormatLevel) String() string {
 func (*SetFormatLevel) ProtoMessage() {}
 
 func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[92]
+	mi := &file_fsm_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8717,7 +9114,7 @@ func (x *SetFormatLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFormatLevel.ProtoReflect.Descriptor instead.
 func (*SetFormatLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{92}
+	return file_fsm_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SetFormatLevel) GetLevel() uint32 {
@@ -8735,7 +9132,7 @@ type NoOp struct {
 
 func (x *NoOp) Reset() {
 	*x = NoOp{}
-	mi := &file_fsm_proto_msgTypes[93]
+	mi := &file_fsm_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8747,7 +9144,7 @@ func (x *NoOp) String() string {
 func (*NoOp) ProtoMessage() {}
 
 func (x *NoOp) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[93]
+	mi := &file_fsm_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8760,7 +9157,7 @@ func (x *NoOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoOp.ProtoReflect.Descriptor instead.
 func (*NoOp) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{93}
+	return file_fsm_proto_rawDescGZIP(), []int{96}
 }
 
 // ReportBackup records in the audit log that an admin or an operator starts a backup.
@@ -8773,7 +9170,7 @@ type ReportBackup struct {
 
 func (x *ReportBackup) Reset() {
 	*x = ReportBackup{}
-	mi := &file_fsm_proto_msgTypes[94]
+	mi := &file_fsm_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8785,7 +9182,7 @@ func (x *ReportBackup) String() string {
 func (*ReportBackup) ProtoMessage() {}
 
 func (x *ReportBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[94]
+	mi := &file_fsm_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8798,7 +9195,7 @@ func (x *ReportBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBackup.ProtoReflect.Descriptor instead.
 func (*ReportBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{94}
+	return file_fsm_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ReportBackup) GetCaller() *Caller {
@@ -8821,7 +9218,7 @@ type LoginFailed struct {
 
 func (x *LoginFailed) Reset() {
 	*x = LoginFailed{}
-	mi := &file_fsm_proto_msgTypes[95]
+	mi := &file_fsm_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8833,7 +9230,7 @@ func (x *LoginFailed) String() string {
 func (*LoginFailed) ProtoMessage() {}
 
 func (x *LoginFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[95]
+	mi := &file_fsm_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8846,7 +9243,7 @@ func (x *LoginFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginFailed.ProtoReflect.Descriptor instead.
 func (*LoginFailed) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{95}
+	return file_fsm_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *LoginFailed) GetUser() string {
@@ -8891,7 +9288,7 @@ type Rejection struct {
 
 func (x *Rejection) Reset() {
 	*x = Rejection{}
-	mi := &file_fsm_proto_msgTypes[96]
+	mi := &file_fsm_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8903,7 +9300,7 @@ func (x *Rejection) String() string {
 func (*Rejection) ProtoMessage() {}
 
 func (x *Rejection) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[96]
+	mi := &file_fsm_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8916,7 +9313,7 @@ func (x *Rejection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rejection.ProtoReflect.Descriptor instead.
 func (*Rejection) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{96}
+	return file_fsm_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Rejection) GetCode() string {
@@ -8965,7 +9362,7 @@ type Successor struct {
 
 func (x *Successor) Reset() {
 	*x = Successor{}
-	mi := &file_fsm_proto_msgTypes[97]
+	mi := &file_fsm_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8977,7 +9374,7 @@ func (x *Successor) String() string {
 func (*Successor) ProtoMessage() {}
 
 func (x *Successor) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[97]
+	mi := &file_fsm_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8990,7 +9387,7 @@ func (x *Successor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Successor.ProtoReflect.Descriptor instead.
 func (*Successor) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{97}
+	return file_fsm_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Successor) GetHash() []byte {
@@ -9030,7 +9427,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_fsm_proto_msgTypes[98]
+	mi := &file_fsm_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9042,7 +9439,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[98]
+	mi := &file_fsm_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9055,7 +9452,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{98}
+	return file_fsm_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Result) GetRejection() *Rejection {
@@ -9245,7 +9642,7 @@ type SessionState struct {
 
 func (x *SessionState) Reset() {
 	*x = SessionState{}
-	mi := &file_fsm_proto_msgTypes[99]
+	mi := &file_fsm_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9257,7 +9654,7 @@ func (x *SessionState) String() string {
 func (*SessionState) ProtoMessage() {}
 
 func (x *SessionState) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_proto_msgTypes[99]
+	mi := &file_fsm_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9270,7 +9667,7 @@ func (x *SessionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionState.ProtoReflect.Descriptor instead.
 func (*SessionState) Descriptor() ([]byte, []int) {
-	return file_fsm_proto_rawDescGZIP(), []int{99}
+	return file_fsm_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SessionState) GetId() []byte {
@@ -9527,7 +9924,7 @@ const file_fsm_proto_rawDesc = "" +
 	"originNode\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x126\n" +
-	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\xf6\x1d\n" +
+	"\bcommands\x18\x04 \x03(\v2\x1a.hydrastore.fsm.v1.CommandR\bcommands\"\xcb\x1e\n" +
 	"\aCommand\x12I\n" +
 	"\x0ecreate_session\x18\x01 \x01(\v2 .hydrastore.fsm.v1.CreateSessionH\x00R\rcreateSession\x12F\n" +
 	"\rtouch_session\x18\x02 \x01(\v2\x1f.hydrastore.fsm.v1.TouchSessionH\x00R\ftouchSession\x12O\n" +
@@ -9564,7 +9961,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x14put_challenge_secret\x18Z \x01(\v2%.hydrastore.fsm.v1.PutChallengeSecretH\x00R\x12putChallengeSecret\x12F\n" +
 	"\ruse_challenge\x18[ \x01(\v2\x1f.hydrastore.fsm.v1.UseChallengeH\x00R\fuseChallenge\x12F\n" +
 	"\ralter_session\x18_ \x01(\v2\x1f.hydrastore.fsm.v1.AlterSessionH\x00R\falterSession\x12R\n" +
-	"\x11patch_preferences\x18` \x01(\v2#.hydrastore.fsm.v1.PatchPreferencesH\x00R\x10patchPreferences\x12C\n" +
+	"\x11patch_preferences\x18` \x01(\v2#.hydrastore.fsm.v1.PatchPreferencesH\x00R\x10patchPreferences\x12S\n" +
+	"\x12put_second_factors\x18a \x01(\v2#.hydrastore.fsm.v1.PutSecondFactorsH\x00R\x10putSecondFactors\x12C\n" +
 	"\fbegin_import\x18n \x01(\v2\x1e.hydrastore.fsm.v1.BeginImportH\x00R\vbeginImport\x12C\n" +
 	"\fimport_users\x18o \x01(\v2\x1e.hydrastore.fsm.v1.ImportUsersH\x00R\vimportUsers\x12L\n" +
 	"\x0fimport_sessions\x18p \x01(\v2!.hydrastore.fsm.v1.ImportSessionsH\x00R\x0eimportSessions\x12F\n" +
@@ -9619,7 +10017,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\vIdempotency\x12\x1d\n" +
 	"\n" +
 	"scope_hash\x18\x01 \x01(\fR\tscopeHash\x12\x1b\n" +
-	"\tbody_hash\x18\x02 \x01(\fR\bbodyHash\"\x84\t\n" +
+	"\tbody_hash\x18\x02 \x01(\fR\bbodyHash\"\xaa\t\n" +
 	"\rCreateSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -9654,7 +10052,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x05label\x18\x82\x01 \x01(\tR\x05label\x12\"\n" +
 	"\fsubject_hash\x18\x83\x01 \x01(\fR\vsubjectHash\x12\x1a\n" +
 	"\bsid_hash\x18\x84\x01 \x01(\fR\asidHash\x12\x1c\n" +
-	"\trevoke_id\x18\xa0\x01 \x01(\fR\brevokeId\x12\x1b\n" +
+	"\trevoke_id\x18\xa0\x01 \x01(\fR\brevokeId\x12$\n" +
+	"\rpassword_only\x18\xb9\x01 \x01(\bR\fpasswordOnly\x12\x1b\n" +
 	"\baudience\x18\xc8\x01 \x01(\tR\baudienceB\n" +
 	"\n" +
 	"\b_idle_ms\"\xeb\x02\n" +
@@ -9843,13 +10242,48 @@ const file_fsm_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\x04R\x0fexpectedVersion\x12#\n" +
 	"\rpassword_hash\x18\x03 \x01(\tR\fpasswordHash\x12!\n" +
-	"\fmd5_verifier\x18Z \x01(\fR\vmd5Verifier\"\x98\x01\n" +
+	"\fmd5_verifier\x18Z \x01(\fR\vmd5Verifier\"\xed\x01\n" +
+	"\rSecondFactors\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06handle\x18\x02 \x01(\fR\x06handle\x12,\n" +
+	"\x12sealed_totp_secret\x18\x03 \x01(\fR\x10sealedTotpSecret\x12\x1b\n" +
+	"\ttotp_step\x18\x04 \x01(\x03R\btotpStep\x12'\n" +
+	"\x0frecovery_hashes\x18\x05 \x03(\fR\x0erecoveryHashes\x126\n" +
+	"\bpasskeys\x18\x06 \x03(\v2\x1a.hydrastore.fsm.v1.PasskeyR\bpasskeys\"\xc9\x01\n" +
+	"\aPasskey\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1d\n" +
+	"\n" +
+	"public_key\x18\x02 \x01(\fR\tpublicKey\x12\x12\n" +
+	"\x04host\x18\x03 \x01(\tR\x04host\x12\x14\n" +
+	"\x05label\x18\x04 \x01(\tR\x05label\x12\x1d\n" +
+	"\n" +
+	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\x12\x1d\n" +
+	"\n" +
+	"sign_count\x18\x06 \x01(\rR\tsignCount\x12'\n" +
+	"\x0fbackup_eligible\x18\a \x01(\bR\x0ebackupEligible\"\x82\x04\n" +
+	"\x10PutSecondFactors\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12:\n" +
+	"\afactors\x18\x02 \x01(\v2 .hydrastore.fsm.v1.SecondFactorsR\afactors\x12.\n" +
+	"\x10expected_version\x18\x03 \x01(\x04H\x00R\x0fexpectedVersion\x88\x01\x01\x12B\n" +
+	"\x06reason\x18\x04 \x01(\x0e2*.hydrastore.fsm.v1.PutSecondFactors.ReasonR\x06reason\x121\n" +
+	"\x06caller\x18\x05 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\x12\x1b\n" +
+	"\texcept_id\x18\x06 \x01(\fR\bexceptId\"\xc4\x01\n" +
+	"\x06Reason\x12\x16\n" +
+	"\x12REASON_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fREASON_ENROLLED\x10\x01\x12\x12\n" +
+	"\x0eREASON_REMOVED\x10\x02\x12\x10\n" +
+	"\fREASON_RESET\x10\x03\x12\"\n" +
+	"\x1eREASON_RECOVERY_CODES_REPLACED\x10\x04\x12\x1d\n" +
+	"\x19REASON_RECOVERY_CODE_USED\x10\x05\x12\x0f\n" +
+	"\vREASON_USED\x10\x06\x12\x13\n" +
+	"\x0fREASON_RESEALED\x10\aB\x13\n" +
+	"\x11_expected_version\"\x98\x01\n" +
 	"\n" +
 	"DeleteUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x10expected_version\x18\x02 \x01(\x04H\x00R\x0fexpectedVersion\x88\x01\x01\x121\n" +
 	"\x06caller\x18\x03 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06callerB\x13\n" +
-	"\x11_expected_version\"\x80\f\n" +
+	"\x11_expected_version\"\xd7\f\n" +
 	"\tPutPolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x04mode\x18\x02 \x01(\x0e2!.hydrastore.fsm.v1.PutPolicy.ModeR\x04mode\x12\x1c\n" +
@@ -9876,7 +10310,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\bon_limit\x18! \x01(\x0e2\x1a.hydrastore.fsm.v1.OnLimitR\aonLimit\x12*\n" +
 	"\x0esingle_session\x18\" \x01(\bH\rR\rsingleSession\x88\x01\x01\x120\n" +
 	"\x11permanent_counted\x18# \x01(\bH\x0eR\x10permanentCounted\x88\x01\x01\x12D\n" +
-	"\fdevice_bound\x18\x8c\x01 \x01(\x0e2 .hydrastore.fsm.v1.DeviceBindingR\vdeviceBound\"K\n" +
+	"\fdevice_bound\x18\x8c\x01 \x01(\x0e2 .hydrastore.fsm.v1.DeviceBindingR\vdeviceBound\x12:\n" +
+	"\x16second_factor_required\x18\xb9\x01 \x01(\bH\x0fR\x14secondFactorRequired\x88\x01\x01\"K\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vMODE_CREATE\x10\x01\x12\f\n" +
@@ -9899,7 +10334,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x19_max_sessions_per_addressB\x0f\n" +
 	"\r_max_sessionsB\x11\n" +
 	"\x0f_single_sessionB\x14\n" +
-	"\x12_permanent_counted\"\xf3\x01\n" +
+	"\x12_permanent_countedB\x19\n" +
+	"\x17_second_factor_required\"\xf3\x01\n" +
 	"\tPutLimits\x12&\n" +
 	"\fmax_sessions\x18\x01 \x01(\rH\x00R\vmaxSessions\x88\x01\x01\x125\n" +
 	"\bon_limit\x18\x02 \x01(\x0e2\x1a.hydrastore.fsm.v1.OnLimitR\aonLimit\x12.\n" +
@@ -9914,13 +10350,15 @@ const file_fsm_proto_rawDesc = "" +
 	"\x11_expected_version\"G\n" +
 	"\fAttemptLimit\x12\x1a\n" +
 	"\battempts\x18\x01 \x01(\rR\battempts\x12\x1b\n" +
-	"\twindow_ms\x18\x02 \x01(\x03R\bwindowMs\"\xc2\x01\n" +
+	"\twindow_ms\x18\x02 \x01(\x03R\bwindowMs\"\x84\x02\n" +
 	"\vTakeAttempt\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x1b\n" +
 	"\tuser_hash\x18\x02 \x01(\rR\buserHash\x12:\n" +
 	"\bper_user\x18\x03 \x01(\v2\x1f.hydrastore.fsm.v1.AttemptLimitR\aperUser\x12@\n" +
 	"\vper_address\x18\x04 \x01(\v2\x1f.hydrastore.fsm.v1.AttemptLimitR\n" +
-	"perAddress\"\x91\x02\n" +
+	"perAddress\x12@\n" +
+	"\vper_account\x18\x05 \x01(\v2\x1f.hydrastore.fsm.v1.AttemptLimitR\n" +
+	"perAccount\"\xdc\x02\n" +
 	"\aAttempt\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x1b\n" +
 	"\tuser_hash\x18\x02 \x01(\rR\buserHash\x12\x19\n" +
@@ -9931,7 +10369,11 @@ const file_fsm_proto_rawDesc = "" +
 	"\x10address_share_ms\x18\x06 \x01(\x03R\x0eaddressShareMs\x12&\n" +
 	"\x0fsubnet_user_run\x18\a \x01(\x04R\rsubnetUserRun\x12\x1d\n" +
 	"\n" +
-	"subnet_run\x18\b \x01(\x04R\tsubnetRun\"_\n" +
+	"subnet_run\x18\b \x01(\x04R\tsubnetRun\x12\x1f\n" +
+	"\vaccount_run\x18\t \x01(\x04R\n" +
+	"accountRun\x12(\n" +
+	"\x10account_share_ms\x18\n" +
+	" \x01(\x03R\x0eaccountShareMs\"_\n" +
 	"\rRefundAttempt\x124\n" +
 	"\aattempt\x18\x01 \x01(\v2\x1a.hydrastore.fsm.v1.AttemptR\aattempt\x12\x18\n" +
 	"\acorrect\x18\x02 \x01(\bR\acorrect\"\x8d\x01\n" +
@@ -10040,14 +10482,15 @@ const file_fsm_proto_rawDesc = "" +
 	"\fStoredLimits\x12!\n" +
 	"\fmax_sessions\x18\x01 \x01(\rR\vmaxSessions\x125\n" +
 	"\bon_limit\x18\x02 \x01(\x0e2\x1a.hydrastore.fsm.v1.OnLimitR\aonLimit\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xbd\x01\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\x86\x02\n" +
 	"\n" +
 	"StoredUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vlast_number\x18\x02 \x01(\x04R\n" +
 	"lastNumber\x12>\n" +
 	"\vpreferences\x18\x03 \x03(\v2\x1c.hydrastore.fsm.v1.AttributeR\vpreferences\x12:\n" +
-	"\aaccount\x18\x04 \x01(\v2 .hydrastore.fsm.v1.StoredAccountR\aaccount\"\x8c\x03\n" +
+	"\aaccount\x18\x04 \x01(\v2 .hydrastore.fsm.v1.StoredAccountR\aaccount\x12G\n" +
+	"\x0esecond_factors\x18\x05 \x01(\v2 .hydrastore.fsm.v1.SecondFactorsR\rsecondFactors\"\x8c\x03\n" +
 	"\rStoredAccount\x12#\n" +
 	"\rpassword_hash\x18\x01 \x01(\tR\fpasswordHash\x12!\n" +
 	"\fmd5_verifier\x18\x02 \x01(\fR\vmd5Verifier\x12\x1b\n" +
@@ -10248,12 +10691,12 @@ const file_fsm_proto_rawDesc = "" +
 	"\x05level\x18\x01 \x01(\rR\x05level\"\x06\n" +
 	"\x04NoOp\"A\n" +
 	"\fReportBackup\x121\n" +
-	"\x06caller\x18\x01 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\"\xff\x02\n" +
+	"\x06caller\x18\x01 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06caller\"\x99\x03\n" +
 	"\vLoginFailed\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x12=\n" +
 	"\x06reason\x18\x03 \x01(\x0e2%.hydrastore.fsm.v1.LoginFailed.ReasonR\x06reason\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x04R\x05count\"\xec\x01\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\"\x86\x02\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13REASON_UNKNOWN_USER\x10\x01\x12\x16\n" +
@@ -10264,7 +10707,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x10REASON_DIRECTORY\x102\x12\x14\n" +
 	"\x10REASON_CHALLENGE\x10Z\x12\x16\n" +
 	"\x12REASON_NO_VERIFIER\x10[\x12\x14\n" +
-	"\x10REASON_THROTTLED\x10\x06\"\xae\x01\n" +
+	"\x10REASON_THROTTLED\x10\x06\x12\x18\n" +
+	"\x14REASON_SECOND_FACTOR\x10\\\"\xae\x01\n" +
 	"\tRejection\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x12\x18\n" +
@@ -10391,289 +10835,300 @@ func file_fsm_proto_rawDescGZIP() []byte {
 	return file_fsm_proto_rawDescData
 }
 
-var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
+var file_fsm_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
+var file_fsm_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
 var file_fsm_proto_goTypes = []any{
-	(Role)(0),                   // 0: hydrastore.fsm.v1.Role
-	(AttributesWriter)(0),       // 1: hydrastore.fsm.v1.AttributesWriter
-	(AddressBinding)(0),         // 2: hydrastore.fsm.v1.AddressBinding
-	(KeyFormat)(0),              // 3: hydrastore.fsm.v1.KeyFormat
-	(DeviceBinding)(0),          // 4: hydrastore.fsm.v1.DeviceBinding
-	(OnLimit)(0),                // 5: hydrastore.fsm.v1.OnLimit
-	(Outdated)(0),               // 6: hydrastore.fsm.v1.Outdated
-	(Method)(0),                 // 7: hydrastore.fsm.v1.Method
-	(PutUser_Mode)(0),           // 8: hydrastore.fsm.v1.PutUser.Mode
-	(PutPolicy_Mode)(0),         // 9: hydrastore.fsm.v1.PutPolicy.Mode
-	(LoginFailed_Reason)(0),     // 10: hydrastore.fsm.v1.LoginFailed.Reason
-	(*Entry)(nil),               // 11: hydrastore.fsm.v1.Entry
-	(*Batch)(nil),               // 12: hydrastore.fsm.v1.Batch
-	(*Command)(nil),             // 13: hydrastore.fsm.v1.Command
-	(*Chunk)(nil),               // 14: hydrastore.fsm.v1.Chunk
-	(*ReportMemory)(nil),        // 15: hydrastore.fsm.v1.ReportMemory
-	(*Caller)(nil),              // 16: hydrastore.fsm.v1.Caller
-	(*VerifiedUser)(nil),        // 17: hydrastore.fsm.v1.VerifiedUser
-	(*Attribute)(nil),           // 18: hydrastore.fsm.v1.Attribute
-	(*Idempotency)(nil),         // 19: hydrastore.fsm.v1.Idempotency
-	(*CreateSession)(nil),       // 20: hydrastore.fsm.v1.CreateSession
-	(*DelegateSession)(nil),     // 21: hydrastore.fsm.v1.DelegateSession
-	(*RedeemSiteCode)(nil),      // 22: hydrastore.fsm.v1.RedeemSiteCode
-	(*RevokeIdentity)(nil),      // 23: hydrastore.fsm.v1.RevokeIdentity
-	(*ExternalLogin)(nil),       // 24: hydrastore.fsm.v1.ExternalLogin
-	(*ProviderSession)(nil),     // 25: hydrastore.fsm.v1.ProviderSession
-	(*RevalidateSession)(nil),   // 26: hydrastore.fsm.v1.RevalidateSession
-	(*Claims)(nil),              // 27: hydrastore.fsm.v1.Claims
-	(*TouchSession)(nil),        // 28: hydrastore.fsm.v1.TouchSession
-	(*TouchBatch)(nil),          // 29: hydrastore.fsm.v1.TouchBatch
-	(*Touch)(nil),               // 30: hydrastore.fsm.v1.Touch
-	(*TimestampUpdate)(nil),     // 31: hydrastore.fsm.v1.TimestampUpdate
-	(*TimestampChange)(nil),     // 32: hydrastore.fsm.v1.TimestampChange
-	(*AttributeChange)(nil),     // 33: hydrastore.fsm.v1.AttributeChange
-	(*PatchAttributes)(nil),     // 34: hydrastore.fsm.v1.PatchAttributes
-	(*AlterSession)(nil),        // 35: hydrastore.fsm.v1.AlterSession
-	(*PatchPreferences)(nil),    // 36: hydrastore.fsm.v1.PatchPreferences
-	(*RotateSession)(nil),       // 37: hydrastore.fsm.v1.RotateSession
-	(*Reauthentication)(nil),    // 38: hydrastore.fsm.v1.Reauthentication
-	(*RevokeSession)(nil),       // 39: hydrastore.fsm.v1.RevokeSession
-	(*RevokeSessions)(nil),      // 40: hydrastore.fsm.v1.RevokeSessions
-	(*RevokeUserSessions)(nil),  // 41: hydrastore.fsm.v1.RevokeUserSessions
-	(*BindDevice)(nil),          // 42: hydrastore.fsm.v1.BindDevice
-	(*RotateByDevice)(nil),      // 43: hydrastore.fsm.v1.RotateByDevice
-	(*RoleList)(nil),            // 44: hydrastore.fsm.v1.RoleList
-	(*NameList)(nil),            // 45: hydrastore.fsm.v1.NameList
-	(*PutUser)(nil),             // 46: hydrastore.fsm.v1.PutUser
-	(*UpgradePassword)(nil),     // 47: hydrastore.fsm.v1.UpgradePassword
-	(*DeleteUser)(nil),          // 48: hydrastore.fsm.v1.DeleteUser
-	(*PutPolicy)(nil),           // 49: hydrastore.fsm.v1.PutPolicy
-	(*PutLimits)(nil),           // 50: hydrastore.fsm.v1.PutLimits
-	(*DeletePolicy)(nil),        // 51: hydrastore.fsm.v1.DeletePolicy
-	(*AttemptLimit)(nil),        // 52: hydrastore.fsm.v1.AttemptLimit
-	(*TakeAttempt)(nil),         // 53: hydrastore.fsm.v1.TakeAttempt
-	(*Attempt)(nil),             // 54: hydrastore.fsm.v1.Attempt
-	(*RefundAttempt)(nil),       // 55: hydrastore.fsm.v1.RefundAttempt
-	(*ResetAttempts)(nil),       // 56: hydrastore.fsm.v1.ResetAttempts
-	(*PutSealKey)(nil),          // 57: hydrastore.fsm.v1.PutSealKey
-	(*HoldSealKeys)(nil),        // 58: hydrastore.fsm.v1.HoldSealKeys
-	(*QuerySealKeys)(nil),       // 59: hydrastore.fsm.v1.QuerySealKeys
-	(*ReplySealKeys)(nil),       // 60: hydrastore.fsm.v1.ReplySealKeys
-	(*SealedChange)(nil),        // 61: hydrastore.fsm.v1.SealedChange
-	(*ReplaceSealed)(nil),       // 62: hydrastore.fsm.v1.ReplaceSealed
-	(*PutChallengeSecret)(nil),  // 63: hydrastore.fsm.v1.PutChallengeSecret
-	(*UseChallenge)(nil),        // 64: hydrastore.fsm.v1.UseChallenge
-	(*HoldLease)(nil),           // 65: hydrastore.fsm.v1.HoldLease
-	(*BeginImport)(nil),         // 66: hydrastore.fsm.v1.BeginImport
-	(*ImportRevisions)(nil),     // 67: hydrastore.fsm.v1.ImportRevisions
-	(*ImportUsers)(nil),         // 68: hydrastore.fsm.v1.ImportUsers
-	(*ImportSessions)(nil),      // 69: hydrastore.fsm.v1.ImportSessions
-	(*FinishImport)(nil),        // 70: hydrastore.fsm.v1.FinishImport
-	(*CloseCluster)(nil),        // 71: hydrastore.fsm.v1.CloseCluster
-	(*LeaveCluster)(nil),        // 72: hydrastore.fsm.v1.LeaveCluster
-	(*OpenCluster)(nil),         // 73: hydrastore.fsm.v1.OpenCluster
-	(*StoredPolicy)(nil),        // 74: hydrastore.fsm.v1.StoredPolicy
-	(*StoredRevisions)(nil),     // 75: hydrastore.fsm.v1.StoredRevisions
-	(*StoredLifetime)(nil),      // 76: hydrastore.fsm.v1.StoredLifetime
-	(*StoredSealKey)(nil),       // 77: hydrastore.fsm.v1.StoredSealKey
-	(*StoredLimits)(nil),        // 78: hydrastore.fsm.v1.StoredLimits
-	(*StoredUser)(nil),          // 79: hydrastore.fsm.v1.StoredUser
-	(*StoredAccount)(nil),       // 80: hydrastore.fsm.v1.StoredAccount
-	(*StoredApplication)(nil),   // 81: hydrastore.fsm.v1.StoredApplication
-	(*StoredSession)(nil),       // 82: hydrastore.fsm.v1.StoredSession
-	(*StoredDevice)(nil),        // 83: hydrastore.fsm.v1.StoredDevice
-	(*StoredValue)(nil),         // 84: hydrastore.fsm.v1.StoredValue
-	(*RetiredKey)(nil),          // 85: hydrastore.fsm.v1.RetiredKey
-	(*StoredKey)(nil),           // 86: hydrastore.fsm.v1.StoredKey
-	(*Tombstone)(nil),           // 87: hydrastore.fsm.v1.Tombstone
-	(*ImportKeys)(nil),          // 88: hydrastore.fsm.v1.ImportKeys
-	(*ApplicationSettings)(nil), // 89: hydrastore.fsm.v1.ApplicationSettings
-	(*PutApplication)(nil),      // 90: hydrastore.fsm.v1.PutApplication
-	(*DeleteApplication)(nil),   // 91: hydrastore.fsm.v1.DeleteApplication
-	(*Transact)(nil),            // 92: hydrastore.fsm.v1.Transact
-	(*Transaction)(nil),         // 93: hydrastore.fsm.v1.Transaction
-	(*Operation)(nil),           // 94: hydrastore.fsm.v1.Operation
-	(*OwnerHint)(nil),           // 95: hydrastore.fsm.v1.OwnerHint
-	(*Classify)(nil),            // 96: hydrastore.fsm.v1.Classify
-	(*Watch)(nil),               // 97: hydrastore.fsm.v1.Watch
-	(*Incident)(nil),            // 98: hydrastore.fsm.v1.Incident
-	(*TransactResult)(nil),      // 99: hydrastore.fsm.v1.TransactResult
-	(*Outcome)(nil),             // 100: hydrastore.fsm.v1.Outcome
-	(*LoadedSession)(nil),       // 101: hydrastore.fsm.v1.LoadedSession
-	(*Reply)(nil),               // 102: hydrastore.fsm.v1.Reply
-	(*SetFormatLevel)(nil),      // 103: hydrastore.fsm.v1.SetFormatLevel
-	(*NoOp)(nil),                // 104: hydrastore.fsm.v1.NoOp
-	(*ReportBackup)(nil),        // 105: hydrastore.fsm.v1.ReportBackup
-	(*LoginFailed)(nil),         // 106: hydrastore.fsm.v1.LoginFailed
-	(*Rejection)(nil),           // 107: hydrastore.fsm.v1.Rejection
-	(*Successor)(nil),           // 108: hydrastore.fsm.v1.Successor
-	(*Result)(nil),              // 109: hydrastore.fsm.v1.Result
-	(*SessionState)(nil),        // 110: hydrastore.fsm.v1.SessionState
+	(Role)(0),                    // 0: hydrastore.fsm.v1.Role
+	(AttributesWriter)(0),        // 1: hydrastore.fsm.v1.AttributesWriter
+	(AddressBinding)(0),          // 2: hydrastore.fsm.v1.AddressBinding
+	(KeyFormat)(0),               // 3: hydrastore.fsm.v1.KeyFormat
+	(DeviceBinding)(0),           // 4: hydrastore.fsm.v1.DeviceBinding
+	(OnLimit)(0),                 // 5: hydrastore.fsm.v1.OnLimit
+	(Outdated)(0),                // 6: hydrastore.fsm.v1.Outdated
+	(Method)(0),                  // 7: hydrastore.fsm.v1.Method
+	(PutUser_Mode)(0),            // 8: hydrastore.fsm.v1.PutUser.Mode
+	(PutSecondFactors_Reason)(0), // 9: hydrastore.fsm.v1.PutSecondFactors.Reason
+	(PutPolicy_Mode)(0),          // 10: hydrastore.fsm.v1.PutPolicy.Mode
+	(LoginFailed_Reason)(0),      // 11: hydrastore.fsm.v1.LoginFailed.Reason
+	(*Entry)(nil),                // 12: hydrastore.fsm.v1.Entry
+	(*Batch)(nil),                // 13: hydrastore.fsm.v1.Batch
+	(*Command)(nil),              // 14: hydrastore.fsm.v1.Command
+	(*Chunk)(nil),                // 15: hydrastore.fsm.v1.Chunk
+	(*ReportMemory)(nil),         // 16: hydrastore.fsm.v1.ReportMemory
+	(*Caller)(nil),               // 17: hydrastore.fsm.v1.Caller
+	(*VerifiedUser)(nil),         // 18: hydrastore.fsm.v1.VerifiedUser
+	(*Attribute)(nil),            // 19: hydrastore.fsm.v1.Attribute
+	(*Idempotency)(nil),          // 20: hydrastore.fsm.v1.Idempotency
+	(*CreateSession)(nil),        // 21: hydrastore.fsm.v1.CreateSession
+	(*DelegateSession)(nil),      // 22: hydrastore.fsm.v1.DelegateSession
+	(*RedeemSiteCode)(nil),       // 23: hydrastore.fsm.v1.RedeemSiteCode
+	(*RevokeIdentity)(nil),       // 24: hydrastore.fsm.v1.RevokeIdentity
+	(*ExternalLogin)(nil),        // 25: hydrastore.fsm.v1.ExternalLogin
+	(*ProviderSession)(nil),      // 26: hydrastore.fsm.v1.ProviderSession
+	(*RevalidateSession)(nil),    // 27: hydrastore.fsm.v1.RevalidateSession
+	(*Claims)(nil),               // 28: hydrastore.fsm.v1.Claims
+	(*TouchSession)(nil),         // 29: hydrastore.fsm.v1.TouchSession
+	(*TouchBatch)(nil),           // 30: hydrastore.fsm.v1.TouchBatch
+	(*Touch)(nil),                // 31: hydrastore.fsm.v1.Touch
+	(*TimestampUpdate)(nil),      // 32: hydrastore.fsm.v1.TimestampUpdate
+	(*TimestampChange)(nil),      // 33: hydrastore.fsm.v1.TimestampChange
+	(*AttributeChange)(nil),      // 34: hydrastore.fsm.v1.AttributeChange
+	(*PatchAttributes)(nil),      // 35: hydrastore.fsm.v1.PatchAttributes
+	(*AlterSession)(nil),         // 36: hydrastore.fsm.v1.AlterSession
+	(*PatchPreferences)(nil),     // 37: hydrastore.fsm.v1.PatchPreferences
+	(*RotateSession)(nil),        // 38: hydrastore.fsm.v1.RotateSession
+	(*Reauthentication)(nil),     // 39: hydrastore.fsm.v1.Reauthentication
+	(*RevokeSession)(nil),        // 40: hydrastore.fsm.v1.RevokeSession
+	(*RevokeSessions)(nil),       // 41: hydrastore.fsm.v1.RevokeSessions
+	(*RevokeUserSessions)(nil),   // 42: hydrastore.fsm.v1.RevokeUserSessions
+	(*BindDevice)(nil),           // 43: hydrastore.fsm.v1.BindDevice
+	(*RotateByDevice)(nil),       // 44: hydrastore.fsm.v1.RotateByDevice
+	(*RoleList)(nil),             // 45: hydrastore.fsm.v1.RoleList
+	(*NameList)(nil),             // 46: hydrastore.fsm.v1.NameList
+	(*PutUser)(nil),              // 47: hydrastore.fsm.v1.PutUser
+	(*UpgradePassword)(nil),      // 48: hydrastore.fsm.v1.UpgradePassword
+	(*SecondFactors)(nil),        // 49: hydrastore.fsm.v1.SecondFactors
+	(*Passkey)(nil),              // 50: hydrastore.fsm.v1.Passkey
+	(*PutSecondFactors)(nil),     // 51: hydrastore.fsm.v1.PutSecondFactors
+	(*DeleteUser)(nil),           // 52: hydrastore.fsm.v1.DeleteUser
+	(*PutPolicy)(nil),            // 53: hydrastore.fsm.v1.PutPolicy
+	(*PutLimits)(nil),            // 54: hydrastore.fsm.v1.PutLimits
+	(*DeletePolicy)(nil),         // 55: hydrastore.fsm.v1.DeletePolicy
+	(*AttemptLimit)(nil),         // 56: hydrastore.fsm.v1.AttemptLimit
+	(*TakeAttempt)(nil),          // 57: hydrastore.fsm.v1.TakeAttempt
+	(*Attempt)(nil),              // 58: hydrastore.fsm.v1.Attempt
+	(*RefundAttempt)(nil),        // 59: hydrastore.fsm.v1.RefundAttempt
+	(*ResetAttempts)(nil),        // 60: hydrastore.fsm.v1.ResetAttempts
+	(*PutSealKey)(nil),           // 61: hydrastore.fsm.v1.PutSealKey
+	(*HoldSealKeys)(nil),         // 62: hydrastore.fsm.v1.HoldSealKeys
+	(*QuerySealKeys)(nil),        // 63: hydrastore.fsm.v1.QuerySealKeys
+	(*ReplySealKeys)(nil),        // 64: hydrastore.fsm.v1.ReplySealKeys
+	(*SealedChange)(nil),         // 65: hydrastore.fsm.v1.SealedChange
+	(*ReplaceSealed)(nil),        // 66: hydrastore.fsm.v1.ReplaceSealed
+	(*PutChallengeSecret)(nil),   // 67: hydrastore.fsm.v1.PutChallengeSecret
+	(*UseChallenge)(nil),         // 68: hydrastore.fsm.v1.UseChallenge
+	(*HoldLease)(nil),            // 69: hydrastore.fsm.v1.HoldLease
+	(*BeginImport)(nil),          // 70: hydrastore.fsm.v1.BeginImport
+	(*ImportRevisions)(nil),      // 71: hydrastore.fsm.v1.ImportRevisions
+	(*ImportUsers)(nil),          // 72: hydrastore.fsm.v1.ImportUsers
+	(*ImportSessions)(nil),       // 73: hydrastore.fsm.v1.ImportSessions
+	(*FinishImport)(nil),         // 74: hydrastore.fsm.v1.FinishImport
+	(*CloseCluster)(nil),         // 75: hydrastore.fsm.v1.CloseCluster
+	(*LeaveCluster)(nil),         // 76: hydrastore.fsm.v1.LeaveCluster
+	(*OpenCluster)(nil),          // 77: hydrastore.fsm.v1.OpenCluster
+	(*StoredPolicy)(nil),         // 78: hydrastore.fsm.v1.StoredPolicy
+	(*StoredRevisions)(nil),      // 79: hydrastore.fsm.v1.StoredRevisions
+	(*StoredLifetime)(nil),       // 80: hydrastore.fsm.v1.StoredLifetime
+	(*StoredSealKey)(nil),        // 81: hydrastore.fsm.v1.StoredSealKey
+	(*StoredLimits)(nil),         // 82: hydrastore.fsm.v1.StoredLimits
+	(*StoredUser)(nil),           // 83: hydrastore.fsm.v1.StoredUser
+	(*StoredAccount)(nil),        // 84: hydrastore.fsm.v1.StoredAccount
+	(*StoredApplication)(nil),    // 85: hydrastore.fsm.v1.StoredApplication
+	(*StoredSession)(nil),        // 86: hydrastore.fsm.v1.StoredSession
+	(*StoredDevice)(nil),         // 87: hydrastore.fsm.v1.StoredDevice
+	(*StoredValue)(nil),          // 88: hydrastore.fsm.v1.StoredValue
+	(*RetiredKey)(nil),           // 89: hydrastore.fsm.v1.RetiredKey
+	(*StoredKey)(nil),            // 90: hydrastore.fsm.v1.StoredKey
+	(*Tombstone)(nil),            // 91: hydrastore.fsm.v1.Tombstone
+	(*ImportKeys)(nil),           // 92: hydrastore.fsm.v1.ImportKeys
+	(*ApplicationSettings)(nil),  // 93: hydrastore.fsm.v1.ApplicationSettings
+	(*PutApplication)(nil),       // 94: hydrastore.fsm.v1.PutApplication
+	(*DeleteApplication)(nil),    // 95: hydrastore.fsm.v1.DeleteApplication
+	(*Transact)(nil),             // 96: hydrastore.fsm.v1.Transact
+	(*Transaction)(nil),          // 97: hydrastore.fsm.v1.Transaction
+	(*Operation)(nil),            // 98: hydrastore.fsm.v1.Operation
+	(*OwnerHint)(nil),            // 99: hydrastore.fsm.v1.OwnerHint
+	(*Classify)(nil),             // 100: hydrastore.fsm.v1.Classify
+	(*Watch)(nil),                // 101: hydrastore.fsm.v1.Watch
+	(*Incident)(nil),             // 102: hydrastore.fsm.v1.Incident
+	(*TransactResult)(nil),       // 103: hydrastore.fsm.v1.TransactResult
+	(*Outcome)(nil),              // 104: hydrastore.fsm.v1.Outcome
+	(*LoadedSession)(nil),        // 105: hydrastore.fsm.v1.LoadedSession
+	(*Reply)(nil),                // 106: hydrastore.fsm.v1.Reply
+	(*SetFormatLevel)(nil),       // 107: hydrastore.fsm.v1.SetFormatLevel
+	(*NoOp)(nil),                 // 108: hydrastore.fsm.v1.NoOp
+	(*ReportBackup)(nil),         // 109: hydrastore.fsm.v1.ReportBackup
+	(*LoginFailed)(nil),          // 110: hydrastore.fsm.v1.LoginFailed
+	(*Rejection)(nil),            // 111: hydrastore.fsm.v1.Rejection
+	(*Successor)(nil),            // 112: hydrastore.fsm.v1.Successor
+	(*Result)(nil),               // 113: hydrastore.fsm.v1.Result
+	(*SessionState)(nil),         // 114: hydrastore.fsm.v1.SessionState
 }
 var file_fsm_proto_depIdxs = []int32{
-	12,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
-	13,  // 1: hydrastore.fsm.v1.Batch.commands:type_name -> hydrastore.fsm.v1.Command
-	20,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
-	28,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
-	34,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
-	39,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
-	40,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
-	41,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
-	46,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
-	48,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
-	49,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	51,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
-	103, // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
-	104, // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
-	29,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
-	50,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
-	37,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
-	47,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
-	53,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
-	55,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
-	56,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
-	57,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
-	58,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
-	62,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
-	59,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
-	60,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
-	106, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
-	105, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
-	63,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
-	64,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
-	35,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
-	36,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
-	66,  // 32: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
-	68,  // 33: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
-	69,  // 34: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
-	70,  // 35: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
-	71,  // 36: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
-	73,  // 37: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
-	67,  // 38: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
-	72,  // 39: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
-	90,  // 40: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
-	91,  // 41: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
-	92,  // 42: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
-	88,  // 43: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
-	96,  // 44: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
-	21,  // 45: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
-	23,  // 46: hydrastore.fsm.v1.Command.revoke_identity:type_name -> hydrastore.fsm.v1.RevokeIdentity
-	22,  // 47: hydrastore.fsm.v1.Command.redeem_site_code:type_name -> hydrastore.fsm.v1.RedeemSiteCode
-	26,  // 48: hydrastore.fsm.v1.Command.revalidate_session:type_name -> hydrastore.fsm.v1.RevalidateSession
-	42,  // 49: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
-	43,  // 50: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
-	65,  // 51: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
-	14,  // 52: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
-	15,  // 53: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
-	0,   // 54: hydrastore.fsm.v1.Caller.any_of:type_name -> hydrastore.fsm.v1.Role
-	17,  // 55: hydrastore.fsm.v1.Caller.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
-	16,  // 56: hydrastore.fsm.v1.CreateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	18,  // 57: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	19,  // 58: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
-	3,   // 59: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	24,  // 60: hydrastore.fsm.v1.CreateSession.external:type_name -> hydrastore.fsm.v1.ExternalLogin
-	18,  // 61: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
-	54,  // 62: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 63: hydrastore.fsm.v1.DelegateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 64: hydrastore.fsm.v1.DelegateSession.roles:type_name -> hydrastore.fsm.v1.Role
-	16,  // 65: hydrastore.fsm.v1.RevokeIdentity.caller:type_name -> hydrastore.fsm.v1.Caller
-	44,  // 66: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
-	27,  // 67: hydrastore.fsm.v1.ExternalLogin.claims:type_name -> hydrastore.fsm.v1.Claims
-	25,  // 68: hydrastore.fsm.v1.ExternalLogin.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	25,  // 69: hydrastore.fsm.v1.RevalidateSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	27,  // 70: hydrastore.fsm.v1.RevalidateSession.claims:type_name -> hydrastore.fsm.v1.Claims
-	44,  // 71: hydrastore.fsm.v1.RevalidateSession.roles:type_name -> hydrastore.fsm.v1.RoleList
-	16,  // 72: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	30,  // 73: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
-	31,  // 74: hydrastore.fsm.v1.Touch.timestamps:type_name -> hydrastore.fsm.v1.TimestampUpdate
-	32,  // 75: hydrastore.fsm.v1.TimestampUpdate.changes:type_name -> hydrastore.fsm.v1.TimestampChange
-	33,  // 76: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 77: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 78: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	33,  // 79: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	33,  // 80: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
-	16,  // 81: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	38,  // 82: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
-	44,  // 83: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
-	27,  // 84: hydrastore.fsm.v1.Reauthentication.claims:type_name -> hydrastore.fsm.v1.Claims
-	16,  // 85: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 86: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 87: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 88: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
-	8,   // 89: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
-	44,  // 90: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
-	45,  // 91: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
-	16,  // 92: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	45,  // 93: hydrastore.fsm.v1.PutUser.groups:type_name -> hydrastore.fsm.v1.NameList
-	16,  // 94: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	9,   // 95: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 96: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	16,  // 97: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	2,   // 98: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 99: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 100: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 101: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 102: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	16,  // 103: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 104: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	52,  // 105: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	52,  // 106: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	54,  // 107: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	16,  // 108: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
-	77,  // 109: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	61,  // 110: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	74,  // 111: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
-	77,  // 112: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	78,  // 113: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
-	75,  // 114: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
-	79,  // 115: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
-	82,  // 116: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
-	49,  // 117: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	76,  // 118: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
-	5,   // 119: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	18,  // 120: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	80,  // 121: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
-	0,   // 122: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	81,  // 123: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
-	89,  // 124: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	0,   // 125: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 126: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
-	18,  // 127: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	85,  // 128: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
-	84,  // 129: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
-	83,  // 130: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
-	27,  // 131: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
-	25,  // 132: hydrastore.fsm.v1.StoredSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	86,  // 133: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
-	87,  // 134: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
-	89,  // 135: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	20,  // 136: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	16,  // 137: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 138: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	16,  // 139: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
-	93,  // 140: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	98,  // 141: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	94,  // 142: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	97,  // 143: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	95,  // 144: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	100, // 145: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	102, // 146: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	101, // 147: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	102, // 148: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	16,  // 149: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
-	10,  // 150: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 151: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	107, // 152: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
-	110, // 153: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	54,  // 154: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	99,  // 155: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	108, // 156: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 157: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	18,  // 158: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 159: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 160: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 161: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	162, // [162:162] is the sub-list for method output_type
-	162, // [162:162] is the sub-list for method input_type
-	162, // [162:162] is the sub-list for extension type_name
-	162, // [162:162] is the sub-list for extension extendee
-	0,   // [0:162] is the sub-list for field type_name
+	13,  // 0: hydrastore.fsm.v1.Entry.batches:type_name -> hydrastore.fsm.v1.Batch
+	14,  // 1: hydrastore.fsm.v1.Batch.commands:type_name -> hydrastore.fsm.v1.Command
+	21,  // 2: hydrastore.fsm.v1.Command.create_session:type_name -> hydrastore.fsm.v1.CreateSession
+	29,  // 3: hydrastore.fsm.v1.Command.touch_session:type_name -> hydrastore.fsm.v1.TouchSession
+	35,  // 4: hydrastore.fsm.v1.Command.patch_attributes:type_name -> hydrastore.fsm.v1.PatchAttributes
+	40,  // 5: hydrastore.fsm.v1.Command.revoke_session:type_name -> hydrastore.fsm.v1.RevokeSession
+	41,  // 6: hydrastore.fsm.v1.Command.revoke_sessions:type_name -> hydrastore.fsm.v1.RevokeSessions
+	42,  // 7: hydrastore.fsm.v1.Command.revoke_user_sessions:type_name -> hydrastore.fsm.v1.RevokeUserSessions
+	47,  // 8: hydrastore.fsm.v1.Command.put_user:type_name -> hydrastore.fsm.v1.PutUser
+	52,  // 9: hydrastore.fsm.v1.Command.delete_user:type_name -> hydrastore.fsm.v1.DeleteUser
+	53,  // 10: hydrastore.fsm.v1.Command.put_policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	55,  // 11: hydrastore.fsm.v1.Command.delete_policy:type_name -> hydrastore.fsm.v1.DeletePolicy
+	107, // 12: hydrastore.fsm.v1.Command.set_format_level:type_name -> hydrastore.fsm.v1.SetFormatLevel
+	108, // 13: hydrastore.fsm.v1.Command.no_op:type_name -> hydrastore.fsm.v1.NoOp
+	30,  // 14: hydrastore.fsm.v1.Command.touch_batch:type_name -> hydrastore.fsm.v1.TouchBatch
+	54,  // 15: hydrastore.fsm.v1.Command.put_limits:type_name -> hydrastore.fsm.v1.PutLimits
+	38,  // 16: hydrastore.fsm.v1.Command.rotate_session:type_name -> hydrastore.fsm.v1.RotateSession
+	48,  // 17: hydrastore.fsm.v1.Command.upgrade_password:type_name -> hydrastore.fsm.v1.UpgradePassword
+	57,  // 18: hydrastore.fsm.v1.Command.take_attempt:type_name -> hydrastore.fsm.v1.TakeAttempt
+	59,  // 19: hydrastore.fsm.v1.Command.refund_attempt:type_name -> hydrastore.fsm.v1.RefundAttempt
+	60,  // 20: hydrastore.fsm.v1.Command.reset_attempts:type_name -> hydrastore.fsm.v1.ResetAttempts
+	61,  // 21: hydrastore.fsm.v1.Command.put_seal_key:type_name -> hydrastore.fsm.v1.PutSealKey
+	62,  // 22: hydrastore.fsm.v1.Command.hold_seal_keys:type_name -> hydrastore.fsm.v1.HoldSealKeys
+	66,  // 23: hydrastore.fsm.v1.Command.replace_sealed:type_name -> hydrastore.fsm.v1.ReplaceSealed
+	63,  // 24: hydrastore.fsm.v1.Command.query_seal_keys:type_name -> hydrastore.fsm.v1.QuerySealKeys
+	64,  // 25: hydrastore.fsm.v1.Command.reply_seal_keys:type_name -> hydrastore.fsm.v1.ReplySealKeys
+	110, // 26: hydrastore.fsm.v1.Command.login_failed:type_name -> hydrastore.fsm.v1.LoginFailed
+	109, // 27: hydrastore.fsm.v1.Command.report_backup:type_name -> hydrastore.fsm.v1.ReportBackup
+	67,  // 28: hydrastore.fsm.v1.Command.put_challenge_secret:type_name -> hydrastore.fsm.v1.PutChallengeSecret
+	68,  // 29: hydrastore.fsm.v1.Command.use_challenge:type_name -> hydrastore.fsm.v1.UseChallenge
+	36,  // 30: hydrastore.fsm.v1.Command.alter_session:type_name -> hydrastore.fsm.v1.AlterSession
+	37,  // 31: hydrastore.fsm.v1.Command.patch_preferences:type_name -> hydrastore.fsm.v1.PatchPreferences
+	51,  // 32: hydrastore.fsm.v1.Command.put_second_factors:type_name -> hydrastore.fsm.v1.PutSecondFactors
+	70,  // 33: hydrastore.fsm.v1.Command.begin_import:type_name -> hydrastore.fsm.v1.BeginImport
+	72,  // 34: hydrastore.fsm.v1.Command.import_users:type_name -> hydrastore.fsm.v1.ImportUsers
+	73,  // 35: hydrastore.fsm.v1.Command.import_sessions:type_name -> hydrastore.fsm.v1.ImportSessions
+	74,  // 36: hydrastore.fsm.v1.Command.finish_import:type_name -> hydrastore.fsm.v1.FinishImport
+	75,  // 37: hydrastore.fsm.v1.Command.close_cluster:type_name -> hydrastore.fsm.v1.CloseCluster
+	77,  // 38: hydrastore.fsm.v1.Command.open_cluster:type_name -> hydrastore.fsm.v1.OpenCluster
+	71,  // 39: hydrastore.fsm.v1.Command.import_revisions:type_name -> hydrastore.fsm.v1.ImportRevisions
+	76,  // 40: hydrastore.fsm.v1.Command.leave_cluster:type_name -> hydrastore.fsm.v1.LeaveCluster
+	94,  // 41: hydrastore.fsm.v1.Command.put_application:type_name -> hydrastore.fsm.v1.PutApplication
+	95,  // 42: hydrastore.fsm.v1.Command.delete_application:type_name -> hydrastore.fsm.v1.DeleteApplication
+	96,  // 43: hydrastore.fsm.v1.Command.transact:type_name -> hydrastore.fsm.v1.Transact
+	92,  // 44: hydrastore.fsm.v1.Command.import_keys:type_name -> hydrastore.fsm.v1.ImportKeys
+	100, // 45: hydrastore.fsm.v1.Command.classify:type_name -> hydrastore.fsm.v1.Classify
+	22,  // 46: hydrastore.fsm.v1.Command.delegate_session:type_name -> hydrastore.fsm.v1.DelegateSession
+	24,  // 47: hydrastore.fsm.v1.Command.revoke_identity:type_name -> hydrastore.fsm.v1.RevokeIdentity
+	23,  // 48: hydrastore.fsm.v1.Command.redeem_site_code:type_name -> hydrastore.fsm.v1.RedeemSiteCode
+	27,  // 49: hydrastore.fsm.v1.Command.revalidate_session:type_name -> hydrastore.fsm.v1.RevalidateSession
+	43,  // 50: hydrastore.fsm.v1.Command.bind_device:type_name -> hydrastore.fsm.v1.BindDevice
+	44,  // 51: hydrastore.fsm.v1.Command.rotate_by_device:type_name -> hydrastore.fsm.v1.RotateByDevice
+	69,  // 52: hydrastore.fsm.v1.Command.hold_lease:type_name -> hydrastore.fsm.v1.HoldLease
+	15,  // 53: hydrastore.fsm.v1.Command.chunk:type_name -> hydrastore.fsm.v1.Chunk
+	16,  // 54: hydrastore.fsm.v1.Command.report_memory:type_name -> hydrastore.fsm.v1.ReportMemory
+	0,   // 55: hydrastore.fsm.v1.Caller.any_of:type_name -> hydrastore.fsm.v1.Role
+	18,  // 56: hydrastore.fsm.v1.Caller.verified:type_name -> hydrastore.fsm.v1.VerifiedUser
+	17,  // 57: hydrastore.fsm.v1.CreateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	19,  // 58: hydrastore.fsm.v1.CreateSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	20,  // 59: hydrastore.fsm.v1.CreateSession.idempotency:type_name -> hydrastore.fsm.v1.Idempotency
+	3,   // 60: hydrastore.fsm.v1.CreateSession.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	25,  // 61: hydrastore.fsm.v1.CreateSession.external:type_name -> hydrastore.fsm.v1.ExternalLogin
+	19,  // 62: hydrastore.fsm.v1.CreateSession.carried:type_name -> hydrastore.fsm.v1.Attribute
+	58,  // 63: hydrastore.fsm.v1.CreateSession.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	17,  // 64: hydrastore.fsm.v1.DelegateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 65: hydrastore.fsm.v1.DelegateSession.roles:type_name -> hydrastore.fsm.v1.Role
+	17,  // 66: hydrastore.fsm.v1.RevokeIdentity.caller:type_name -> hydrastore.fsm.v1.Caller
+	45,  // 67: hydrastore.fsm.v1.ExternalLogin.roles:type_name -> hydrastore.fsm.v1.RoleList
+	28,  // 68: hydrastore.fsm.v1.ExternalLogin.claims:type_name -> hydrastore.fsm.v1.Claims
+	26,  // 69: hydrastore.fsm.v1.ExternalLogin.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	26,  // 70: hydrastore.fsm.v1.RevalidateSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	28,  // 71: hydrastore.fsm.v1.RevalidateSession.claims:type_name -> hydrastore.fsm.v1.Claims
+	45,  // 72: hydrastore.fsm.v1.RevalidateSession.roles:type_name -> hydrastore.fsm.v1.RoleList
+	17,  // 73: hydrastore.fsm.v1.TouchSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	31,  // 74: hydrastore.fsm.v1.TouchBatch.touches:type_name -> hydrastore.fsm.v1.Touch
+	32,  // 75: hydrastore.fsm.v1.Touch.timestamps:type_name -> hydrastore.fsm.v1.TimestampUpdate
+	33,  // 76: hydrastore.fsm.v1.TimestampUpdate.changes:type_name -> hydrastore.fsm.v1.TimestampChange
+	34,  // 77: hydrastore.fsm.v1.PatchAttributes.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	17,  // 78: hydrastore.fsm.v1.PatchAttributes.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 79: hydrastore.fsm.v1.AlterSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	34,  // 80: hydrastore.fsm.v1.AlterSession.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	34,  // 81: hydrastore.fsm.v1.PatchPreferences.changes:type_name -> hydrastore.fsm.v1.AttributeChange
+	17,  // 82: hydrastore.fsm.v1.RotateSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	39,  // 83: hydrastore.fsm.v1.RotateSession.reauthentication:type_name -> hydrastore.fsm.v1.Reauthentication
+	45,  // 84: hydrastore.fsm.v1.Reauthentication.roles:type_name -> hydrastore.fsm.v1.RoleList
+	28,  // 85: hydrastore.fsm.v1.Reauthentication.claims:type_name -> hydrastore.fsm.v1.Claims
+	17,  // 86: hydrastore.fsm.v1.RevokeSession.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 87: hydrastore.fsm.v1.RevokeSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 88: hydrastore.fsm.v1.RevokeUserSessions.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 89: hydrastore.fsm.v1.RoleList.roles:type_name -> hydrastore.fsm.v1.Role
+	8,   // 90: hydrastore.fsm.v1.PutUser.mode:type_name -> hydrastore.fsm.v1.PutUser.Mode
+	45,  // 91: hydrastore.fsm.v1.PutUser.roles:type_name -> hydrastore.fsm.v1.RoleList
+	46,  // 92: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
+	17,  // 93: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	46,  // 94: hydrastore.fsm.v1.PutUser.groups:type_name -> hydrastore.fsm.v1.NameList
+	50,  // 95: hydrastore.fsm.v1.SecondFactors.passkeys:type_name -> hydrastore.fsm.v1.Passkey
+	49,  // 96: hydrastore.fsm.v1.PutSecondFactors.factors:type_name -> hydrastore.fsm.v1.SecondFactors
+	9,   // 97: hydrastore.fsm.v1.PutSecondFactors.reason:type_name -> hydrastore.fsm.v1.PutSecondFactors.Reason
+	17,  // 98: hydrastore.fsm.v1.PutSecondFactors.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 99: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	10,  // 100: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 101: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	17,  // 102: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	2,   // 103: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 104: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 105: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 106: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 107: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	17,  // 108: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 109: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	56,  // 110: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	56,  // 111: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	56,  // 112: hydrastore.fsm.v1.TakeAttempt.per_account:type_name -> hydrastore.fsm.v1.AttemptLimit
+	58,  // 113: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	17,  // 114: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
+	81,  // 115: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	65,  // 116: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	78,  // 117: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
+	81,  // 118: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	82,  // 119: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
+	79,  // 120: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
+	83,  // 121: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
+	86,  // 122: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
+	53,  // 123: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	80,  // 124: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
+	5,   // 125: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	19,  // 126: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	84,  // 127: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
+	49,  // 128: hydrastore.fsm.v1.StoredUser.second_factors:type_name -> hydrastore.fsm.v1.SecondFactors
+	0,   // 129: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	85,  // 130: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
+	93,  // 131: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	0,   // 132: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 133: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
+	19,  // 134: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	89,  // 135: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
+	88,  // 136: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
+	87,  // 137: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
+	28,  // 138: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
+	26,  // 139: hydrastore.fsm.v1.StoredSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	90,  // 140: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	91,  // 141: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
+	93,  // 142: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	21,  // 143: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	17,  // 144: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 145: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 146: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
+	97,  // 147: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	102, // 148: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	98,  // 149: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	101, // 150: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	99,  // 151: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	104, // 152: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	106, // 153: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	105, // 154: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	106, // 155: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	17,  // 156: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
+	11,  // 157: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 158: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	111, // 159: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
+	114, // 160: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	58,  // 161: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	103, // 162: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	112, // 163: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 164: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	19,  // 165: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 166: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 167: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 168: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	169, // [169:169] is the sub-list for method output_type
+	169, // [169:169] is the sub-list for method input_type
+	169, // [169:169] is the sub-list for extension type_name
+	169, // [169:169] is the sub-list for extension extendee
+	0,   // [0:169] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }
@@ -10712,6 +11167,7 @@ func file_fsm_proto_init() {
 		(*Command_UseChallenge)(nil),
 		(*Command_AlterSession)(nil),
 		(*Command_PatchPreferences)(nil),
+		(*Command_PutSecondFactors)(nil),
 		(*Command_BeginImport)(nil),
 		(*Command_ImportUsers)(nil),
 		(*Command_ImportSessions)(nil),
@@ -10740,13 +11196,14 @@ func file_fsm_proto_init() {
 	file_fsm_proto_msgTypes[23].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[24].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[35].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[37].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[38].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[39].OneofWrappers = []any{}
 	file_fsm_proto_msgTypes[40].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[54].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[71].OneofWrappers = []any{}
-	file_fsm_proto_msgTypes[98].OneofWrappers = []any{
+	file_fsm_proto_msgTypes[41].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[42].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[43].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[57].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[74].OneofWrappers = []any{}
+	file_fsm_proto_msgTypes[101].OneofWrappers = []any{
 		(*Result_Session)(nil),
 		(*Result_Count)(nil),
 		(*Result_Version)(nil),
@@ -10760,8 +11217,8 @@ func file_fsm_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_proto_rawDesc), len(file_fsm_proto_rawDesc)),
-			NumEnums:      11,
-			NumMessages:   100,
+			NumEnums:      12,
+			NumMessages:   103,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

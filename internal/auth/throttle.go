@@ -19,14 +19,21 @@ type LoginThrottle struct {
 	// may share an address, and all do behind an application that passes no client address. 0 disables the limit. Default
 	// 100.
 	PerAddress int
+	// PerAccount is the number of attempts per AccountWindow for one user from all networks together, except those that
+	// the user has logged in from within session.KnownNetworkLifetime. 0 disables the limit. Default 100 (OWASP ASVS 4.0,
+	// 2.2.1).
+	PerAccount int
 	// PerNode is how many attempts may wait on this node; further ones are rejected. Waiting attempts cause no writes.
 	// Default 256, which two CPUs check in three seconds.
 	PerNode int
 }
 
+// AccountWindow is the time over which the attempts of LoginThrottle.PerAccount are replenished, evenly.
+const AccountWindow = time.Hour
+
 // DefaultLoginThrottle returns the defaults documented in Throttle.
 func DefaultLoginThrottle() LoginThrottle {
-	return LoginThrottle{Window: 5 * time.Minute, PerUser: 10, PerAddress: 100, PerNode: 256}
+	return LoginThrottle{Window: 5 * time.Minute, PerUser: 10, PerAddress: 100, PerAccount: 100, PerNode: 256}
 }
 
 // Validate returns an error for the first invalid field.
@@ -48,6 +55,8 @@ func (t LoginThrottle) Validate() error {
 	switch {
 	case t.Window < time.Second || t.Window > session.MaxAttemptWindow:
 		return session.Invalid("throttle.window", "must be between 1s and %v", session.MaxAttemptWindow)
+	case t.PerAccount < 0 || t.PerAccount > session.MaxAttempts:
+		return session.Invalid("throttle.per_account", "must be between 0 (no such limit) and %d", session.MaxAttempts)
 	case t.PerNode < 1 || t.PerNode > session.MaxAttempts:
 		return session.Invalid("throttle.per_node", "must be between 1 and %d", session.MaxAttempts)
 	}

@@ -31,6 +31,8 @@ func (l MatchedLine) Description() string {
 			" used an old key of the device-bound session, and may have stolen its cookie"
 	case fsm.EventReauthenticated:
 		return "reauthenticated" + describeLoginMethod(l.Line)
+	case fsm.EventSecondFactorChanged:
+		return "second factors: " + strings.ReplaceAll(l.Reason, "_", " ") + describeActor(l.Line)
 	case fsm.EventSessionEnded:
 		return describeSessionEnd(l)
 	case fsm.EventUserSessionsRevoked:
@@ -150,8 +152,10 @@ func describeLoginFailure(l Line) string {
 		"directory":      "the directories rejected the user or the password",
 		"challenge":      "the challenge was forged, replayed or expired",
 		"no_md5_login":   "the user may not log in by MD5 or by a challenge",
-		"user_disabled":  "the user is disabled",
-		"throttled":      "too many logins had failed before, so the password was not checked",
+
+		"wrong_second_factor": "the code or passkey was wrong",
+		"user_disabled":       "the user is disabled",
+		"throttled":           "too many logins had failed before, so the password was not checked",
 	}[l.Reason]
 	if !known {
 		why = l.Reason

@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -121,6 +122,17 @@ func (l *Log) Advance(d time.Duration) error {
 			return err
 		}
 	}
+}
+
+// Snapshot returns an unencrypted snapshot of the state.
+func (l *Log) Snapshot() ([]byte, error) {
+	l.entry.Lock()
+	defer l.entry.Unlock()
+	snapshot := l.machine.Snapshot()
+	defer snapshot.Release()
+	var out bytes.Buffer
+	_, err := snapshot.WriteTo(&out)
+	return out.Bytes(), err
 }
 
 // Stall advances the log's time without an entry, as when the disks of a majority hang.

@@ -15,11 +15,14 @@ import (
 // anonymous login the caller needs role service or admin instead. The session of a key that comes with the call is
 // replaced, as described at session.Login. A retry with the same IdempotencyKey creates no second session.
 //
-// Errors: CodeUnauthenticated (any wrong credentials), CodeForbidden, CodeInvalid, CodeTooLarge, CodeConflict (the user
-// changed concurrently; retry), CodeIdempotencyMismatch, CodeThrottled (too many wrong passwords), CodeSessionLimit.
+// Errors: CodeUnauthenticated (wrong or incomplete credentials), CodeForbidden, CodeInvalid, CodeTooLarge, CodeConflict
+// (the user changed concurrently; retry), CodeIdempotencyMismatch, CodeThrottled (too many wrong passwords),
+// CodeSessionLimit.
 func (s *Service) Login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
 	issued, err := s.login(ctx, c, l)
-	s.metrics.countLogin(err)
+	if !isSecondFactorOutstanding(err) {
+		s.metrics.countLogin(err)
+	}
 	return issued, err
 }
 
@@ -51,7 +54,7 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 		return session.IssuedSession{}, err
 	}
 	initial := initialAttributes{
-		plain: l.Attributes, reserved: l.Reserved, sealed: l.Sealed, wantsSealed: len(l.Sealed) > 0,
+		plain: l.Attributes, reserved: s.applyRememberMe(c, l, create), sealed: l.Sealed, wantsSealed: len(l.Sealed) > 0,
 	}
 	// A service may supply attributes or an identity even if the user may not.
 	imports := len(l.Attributes)+len(l.Sealed) > 0 || l.Identity != nil && l.Provider == nil
@@ -68,6 +71,7 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 	issued, err := s.createSession(ctx, create, initial)
 	if err == nil && !l.Trusted && l.Digest == nil && l.Provider == nil {
 		s.rehashIfNeeded(ctx, l.Password, proof.checked)
+		issued.RecoveryCodes = proof.checked.recoveryCodes
 	}
 	return issued, err
 }

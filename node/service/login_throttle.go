@@ -21,6 +21,10 @@ func addressAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
 	return fsm.AttemptLimit{Attempts: t.PerAddress, Window: t.Window}
 }
 
+func accountAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
+	return fsm.AttemptLimit{Attempts: t.PerAccount, Window: auth.AccountWindow}
+}
+
 // passwordQueueFor predicts from local state whether this node or a directory will check the password.
 func (s *Service) passwordQueueFor(c passwordCheck) *auth.PasswordCheckQueue {
 	account, _ := s.lookupAccount(c.user)
@@ -36,6 +40,14 @@ type passwordCheck struct {
 	password string
 	digest   *session.PasswordDigest // instead of the password; nil = none
 	address  netip.Addr              // invalid = unknown
+
+	proof     session.SecondFactorProof
+	policy    string           // of the session to create or renew; "" = none, or the user's first
+	audience  session.Audience // where the request arrived
+	sessionID []byte           // of the session to renew; nil = none
+	// confirmsSession marks a check that grants nothing by itself, because the caller is already authenticated as the
+	// user. It needs no second factor.
+	confirmsSession bool
 }
 
 // addressForLoginThrottle returns the address that a password attempt is counted for: the client that a service names,
@@ -52,15 +64,22 @@ type passwordCheckResult struct {
 	auth.Result
 	account fsm.UserRecord // the user record that the password was checked against; zero = none
 	attempt *fsmpb.Attempt // login throttle charge to refund; nil = none was counted
+
+	resumed       *factorToken // the pending login that stood for the password; nil = none
+	passwordOnly  bool         // the user needed no second factor
+	recoveryCodes []string     // of a first factor that the check enrolled
 }
 
 // checkPassword charges the attempt to the login throttle through the log, reads the user, and compares the password or
-// passes it to an LDAP directory. ctx must end with the request. On success the charge is returned, to be refunded by
+// passes it to an LDAP directory; see verifyCredentials for the second factor. ctx must end with the request. On
+// success the charge is returned, to be refunded by
 // the next command or by refundUnusedLoginAttempt. Unknown and disabled users take the same time as others. Errors:
 // CodeUnauthenticated; CodeThrottled and CodeOverloaded, for which nothing was compared.
 func (s *Service) checkPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
 	checked, err := s.queueAndVerifyPassword(ctx, c)
-	s.metrics.countPasswordAttempt(err)
+	if !isSecondFactorOutstanding(err) {
+		s.metrics.countPasswordAttempt(err)
+	}
 	if session.CodeOf(err) == session.CodeThrottled {
 		known, _ := s.lookupAccount(c.user)
 		s.failures.report(known.Name, c.address, fsmpb.LoginFailed_REASON_THROTTLED)
@@ -81,7 +100,7 @@ func (s *Service) queueAndVerifyPassword(ctx context.Context, c passwordCheck) (
 	if err != nil {
 		return passwordCheckResult{}, session.AsError("wait in password queue", err)
 	}
-	checked, err := s.verifyPassword(ctx, c)
+	checked, err := s.verifyCredentials(ctx, c)
 	if err != nil {
 		done()
 		return passwordCheckResult{}, err
@@ -92,7 +111,7 @@ func (s *Service) queueAndVerifyPassword(ctx context.Context, c passwordCheck) (
 	return checked, nil
 }
 
-// verifyPassword is the part of queueAndVerifyPassword that runs while holding the queue slot.
+// verifyPassword verifies a password or digest. The caller holds a queue slot.
 func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (passwordCheckResult, error) {
 	if err := s.checkThrottle(ctx, c); err != nil { // again, for attempts made while queued
 		return passwordCheckResult{}, err
@@ -143,13 +162,15 @@ func (s *Service) checkThrottleLocally(c passwordCheck) error {
 	if now == 0 {
 		return nil
 	}
-	t := s.config.Throttle
-	wait, field := s.fsm.LoginThrottleDelay(c.address, s.hashUserForLoginThrottle(c.user), userAttemptLimit(t),
-		addressAttemptLimit(t), now)
-	if wait == 0 {
-		return nil
+	t, user := s.config.Throttle, s.hashUserForLoginThrottle(c.user)
+	wait, field := s.fsm.LoginThrottleDelay(c.address, user, userAttemptLimit(t), addressAttemptLimit(t), now)
+	if wait > 0 {
+		return s.errThrottled(field, wait)
 	}
-	return s.errThrottled(field, wait)
+	if wait := s.fsm.AccountThrottleDelay(c.address, user, accountAttemptLimit(t), now); wait > 0 {
+		return session.ErrAccountThrottled(wait)
+	}
+	return nil
 }
 
 // countLoginAttempt counts a password attempt toward the login throttle. On return, this node has applied everything
@@ -159,13 +180,14 @@ func (s *Service) countLoginAttempt(ctx context.Context, c passwordCheck) (*fsmp
 		return nil, err
 	}
 	t := s.config.Throttle
-	if t.PerUser == 0 && t.PerAddress == 0 {
+	if t.PerUser == 0 && t.PerAddress == 0 && t.PerAccount == 0 {
 		_, err := s.core.AwaitReadConsistency(ctx, session.Call{})
 		return nil, session.AsError("read user", err)
 	}
 	take := &fsmpb.TakeAttempt{
 		Address: addressBytes(c.address), UserHash: uint32(s.hashUserForLoginThrottle(c.user)),
 		PerUser: userAttemptLimit(t).Proto(), PerAddress: addressAttemptLimit(t).Proto(),
+		PerAccount: accountAttemptLimit(t).Proto(),
 	}
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}})
 	if err != nil {

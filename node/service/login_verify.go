@@ -31,12 +31,14 @@ func (s *Service) verifyLoginPassword(
 		ctx,
 		passwordCheck{
 			user: l.User, password: l.Password, digest: l.Digest, address: addressForLoginThrottle(c, l.ClientAddress),
+			proof: l.SecondFactor, policy: l.Policy, audience: c.Audience,
 		},
 	)
 	if err != nil {
 		return loginAuthResult{}, err
 	}
 	create.UserVersion, create.Attempt = checked.account.Version, checked.attempt
+	create.PasswordOnly = checked.passwordOnly
 	if checked.External {
 		create.External = &fsmpb.ExternalLogin{Roles: grantedRoles(checked.Result), Claims: s.grantedClaims(checked.Result)}
 		selectGrantedPolicy(checked.Policies, create)

@@ -53,6 +53,9 @@ func (s *Service) buildResealCommandsForPage(
 	if at.stage == resealUsers {
 		return buildPasswordMD5ResealCommands(key, s.fsm.ListUsers(at.name, session.MaxPageSize))
 	}
+	if at.stage == resealFactors {
+		return s.buildTOTPResealCommands(key, at.name)
+	}
 	filter := session.Filter{Permanent: at.stage == resealPermanent}
 	records, after, done := scanSessions(ctx, s.fsm.ListClusterSessions, filter, at.seq, s.fsm.LastSessionSeq(),
 		session.MaxPageSize)

@@ -48,18 +48,22 @@ func (s *Service) Reauthenticate(
 		}
 		return s.rotateKey(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
-	checked, err := s.checkPassword(
-		ctx,
-		passwordCheck{user: t.record.User, password: p.Password, address: addressForLoginThrottle(c, t.presented.Address)},
-	)
+	checked, err := s.checkPassword(ctx, passwordCheck{
+		user: t.record.User, password: p.Password, address: addressForLoginThrottle(c, t.presented.Address),
+		proof: p.SecondFactor, policy: t.record.Policy, audience: c.Audience, sessionID: t.record.ID[:],
+	})
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
 	defer s.refundSuccessfulLoginAttempt(ctx, checked.attempt)
-	return s.rotateKey(ctx, t, &fsmpb.Reauthentication{
+	issued, err := s.rotateKey(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.account.Version, External: checked.External, Roles: grantedRoles(checked.Result),
 		Claims: s.grantedClaims(checked.Result),
 	})
+	if err == nil {
+		issued.RecoveryCodes = checked.recoveryCodes
+	}
+	return issued, err
 }
 
 // rotateKey generates a new key for a session and submits it to the log. Among concurrent rotations the first in the
@@ -113,6 +117,7 @@ func (s *Service) issuedKeyResponse(key session.Key, r fsm.SessionRecord, index 
 	key = key.WithSessionNumber(r.Number)
 	issued := session.IssuedSession{
 		Key: key, Session: toSession(r, now), Attributes: s.attributesOf(r), ResponseMeta: s.core.ResponseMetaForWrite(index),
+		CookieLifetime: rememberedCookieLifetime(r, now),
 	}
 	if r.DeviceBound {
 		issued.CookieLifetime = s.config.DeviceCookie

@@ -64,7 +64,9 @@ func (s *Service) verifyCurrentPassword(
 			Message: "this user has no password here: change it in the external directory, or ask an admin to set one",
 		}
 	}
-	checked, err := s.checkPassword(ctx, passwordCheck{user: put.Name, password: *ch.CurrentPassword, address: c.Address})
+	checked, err := s.checkPassword(ctx, passwordCheck{
+		user: put.Name, password: *ch.CurrentPassword, address: c.Address, confirmsSession: true,
+	})
 	if session.CodeOf(err) == session.CodeUnauthenticated {
 		return &session.Error{
 			Code:    session.CodeForbidden,

@@ -81,6 +81,9 @@ func (s *Service) sealUpdatedPasswordMD5(ch session.UserChange, put *fsmpb.PutUs
 // rehashIfNeeded upgrades what is stored for a just-verified password: an outdated hash, or a missing MD5 verifier. It
 // runs after the request has succeeded; after a failure the next login retries.
 func (s *Service) rehashIfNeeded(ctx context.Context, password string, checked passwordCheckResult) {
+	if checked.resumed != nil { // the password was verified in an earlier request
+		return
+	}
 	upgrade := &fsmpb.UpgradePassword{User: checked.account.Name, ExpectedVersion: checked.account.Version}
 	var err error
 	if checked.Outdated {

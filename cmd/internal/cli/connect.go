@@ -291,11 +291,29 @@ func (f *connectionFlags) logIn(
 		return session.IssuedSession{}, err
 	}
 	login.Password = password
-	issued, err := r.Login(ctx, login)
+	issued, err := f.program.retryWithCode(func(proof session.SecondFactorProof) (session.IssuedSession, error) {
+		login.SecondFactor = proof
+		return r.Login(ctx, login)
+	})
 	if session.CodeOf(err) == session.CodeUnauthenticated {
 		err = &hintSuppressingError{err}
 	}
 	return issued, f.issueKey.explainPolicyError(login.User, err)
+}
+
+// retryWithCode calls authenticate without a second factor and, if the user needs one, again with a code.
+func (p *Program) retryWithCode(
+	authenticate func(session.SecondFactorProof) (session.IssuedSession, error),
+) (session.IssuedSession, error) {
+	issued, err := authenticate(session.SecondFactorProof{})
+	if !errors.Is(err, session.ErrSecondFactorRequired()) {
+		return issued, err
+	}
+	code, readErr := p.readSecret(secretSource{env: "HYDRASTORE_CODE", prompt: "One-time code or recovery code"})
+	if readErr != nil {
+		return issued, fmt.Errorf("%w (set HYDRASTORE_CODE, or use a terminal)", err)
+	}
+	return authenticate(session.SecondFactorProof{Code: code})
 }
 
 func (r *clusterClient) setSessionKey(key session.Key) {

@@ -55,6 +55,8 @@ type policyFlags struct {
 	deviceBound, perUser, perAddress, total, onLimit                                                             string
 
 	noTickle, permanentAllowed, permanentCounted, longerIdleAllowed, single optionalBoolFlag
+
+	secondFactor optionalBoolFlag
 }
 
 func (f *policyFlags) register(c *cobra.Command) {
@@ -73,6 +75,8 @@ func (f *policyFlags) register(c *cobra.Command) {
 		"bind sessions to the browser's device, so that a stolen cookie expires quickly: off, offer "+
 			"(browsers that support it), or require (others are logged out after a minute)")
 	c.Flags().Var(&f.permanentAllowed, "allow-permanent", "allow permanent sessions")
+	c.Flags().Var(&f.secondFactor, "require-second-factor",
+		"require a second factor at every password login of the users who may use this policy")
 	c.Flags().Var(&f.longerIdleAllowed, "allow-longer-idle",
 		"let users request a longer idle timeout than the policy's, or none; if false, only services and admins can")
 	c.Flags().StringVar(&f.rotateGrace, "rotate-grace", "",
@@ -115,6 +119,7 @@ func (f *policyFlags) toPolicyChange() (session.PolicyChange, error) {
 	f.noTickle.assignIfSet(&change.NoTickle)
 	f.permanentAllowed.assignIfSet(&change.PermanentAllowed)
 	f.longerIdleAllowed.assignIfSet(&change.LongerIdleAllowed)
+	f.secondFactor.assignIfSet(&change.SecondFactorRequired)
 	setIfNotEmpty(&change.BindAddress, f.bindAddress)
 	setIfNotEmpty(&change.DeviceBound, f.deviceBound)
 	setIfNotEmpty(&change.KeyFormat, f.keyFormat)

@@ -52,7 +52,9 @@ The session gets a new key, and the old key becomes invalid immediately.`,
 			if err != nil {
 				return err
 			}
-			issued, err := r.Reauthenticate(ctx, session.ReauthCredentials{Password: password})
+			issued, err := p.retryWithCode(func(proof session.SecondFactorProof) (session.IssuedSession, error) {
+				return r.Reauthenticate(ctx, session.ReauthCredentials{Password: password, SecondFactor: proof})
+			})
 			if session.CodeOf(err) == session.CodeUnauthenticated {
 				return &hintSuppressingError{err}
 			}

@@ -30,6 +30,7 @@ func (p *Program) userCommand() *cobra.Command {
 		),
 		p.userRenameCommand(),
 		p.userUnlockCommand(),
+		p.userResetSecondFactorsCommand(),
 		p.userDeleteCommand(),
 	)
 	return c
@@ -310,6 +311,21 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 			return r.printMessage(emptyResultJSON{true}, "no failed logins recorded for %s", what)
 		}
 		return r.printMessage(emptyResultJSON{true}, "failed logins cleared for %s", what)
+	})
+}
+
+func (p *Program) userResetSecondFactorsCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "reset-second-factors NAME", Short: "Remove a user's authenticator app, passkeys and recovery codes",
+		Long: "Afterwards the password alone logs the user in, or enrolls a new factor if a policy requires one.\n" +
+			"Verify the user's identity first. The user's sessions are kept.",
+		Args: cobra.ExactArgs(1),
+	}
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
+		if _, err := r.ResetSecondFactors(ctx, args[0]); err != nil {
+			return err
+		}
+		return r.printMessage(emptyResultJSON{true}, "second factors of %s removed", args[0])
 	})
 }
 

@@ -62,6 +62,7 @@ func TestLoad_Defaults(t *testing.T) {
 		{"throttle.window", c.Throttle.Window, 5 * time.Minute},
 		{"throttle.per_user", c.Throttle.PerUser, 10},
 		{"throttle.per_address", c.Throttle.PerAddress, 100},
+		{"throttle.per_account", c.Throttle.PerAccount, 100},
 		{"throttle.per_node", c.Throttle.PerNode, 256},
 		{"log.level", c.Log.Level, slog.LevelInfo},
 		{"log.format", c.Log.Format, "json"},

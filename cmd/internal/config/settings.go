@@ -126,11 +126,15 @@ func (l *loader) apiSettings() []Setting {
 				"Browsers allow about six signatures in nine minutes, so less than 5m can log users out."},
 		{Key: "api.pages.prefix", Default: pages.DefaultPrefix,
 			value: stringParser().withValidation(skipEmptyString(pages.ValidatePrefix)).bindTo(&a.Pages.Prefix),
-			Help: "URL prefix of the `login`, `logout` and `devices` pages, which require `api.cookie.name`. Empty: " +
+			Help: "URL prefix of the login, logout and account pages, which require `api.cookie.name`. Empty: " +
 				"disabled. See [protect a site](protect-a-site.md)."},
 		{Key: "api.pages.dir", value: stringParser().bindTo(&a.Pages.Dir),
 			Help: "Directory with custom pages. Each file overrides the file of the same name in `api/pages/templates`; " +
 				"`style.css` is enough to change colours and fonts."},
+		{Key: "api.pages.remember_me", Default: "0s",
+			value: durationRangeParser(0, session.MaxCookieLifetime).bindTo(&a.Pages.RememberMe),
+			Help: "Offers \"Remember me\" on the login page, which keeps the cookie when the browser closes. The value is " +
+				"the idle timeout of such a session, if its policy has `allow_longer_idle`. 0: not offered."},
 		{Key: "api.pages.login_host", value: stringParser().bindTo(&a.Pages.LoginHost),
 			Help: "Origin at which the users of `api.pages.sites` log in, such as `https://login.example.com`. See " +
 				"[single sign-on](protect-a-site.md#single-sign-on). Default: each site has its own login."},
@@ -200,6 +204,9 @@ func (l *loader) loginThrottleSettings() []Setting {
 		{Key: "throttle.per_address", Default: "100", value: intRangeParser(0, session.MaxAttempts).bindTo(&t.PerAddress),
 			Help: "Failed attempts per window from one address, for all users. A subnet has three times as many. Raise it if " +
 				"many users share an address, or an application logs users in without `client_ip`. 0: unlimited."},
+		{Key: "throttle.per_account", Default: "100", value: intRangeParser(0, session.MaxAttempts).bindTo(&t.PerAccount),
+			Help: "Failed attempts per hour for one user from all new networks together. Networks from which the user has " +
+				"logged in within 30 days are exempt, so an attacker cannot lock the user out of them. 0: unlimited."},
 		{Key: "throttle.per_node", Default: "256", value: intRangeParser(1, session.MaxAttempts).bindTo(&t.PerNode),
 			Help: "Maximum number of queued password checks on this node; further ones get 503. Subnets are served " +
 				"round-robin. Half of the queue is reserved for subnets with a successful login in the last 30 days."},

@@ -78,6 +78,7 @@ func TestThrottle_DocumentedDefaults(t *testing.T) {
 	want := map[string]string{
 		"throttle.window": "5m", "throttle.per_user": fmt.Sprint(d.PerUser),
 		"throttle.per_address": fmt.Sprint(d.PerAddress), "throttle.per_node": fmt.Sprint(d.PerNode),
+		"throttle.per_account": fmt.Sprint(d.PerAccount),
 	}
 	if d.Window != 5*time.Minute {
 		t.Errorf("window %v", d.Window)

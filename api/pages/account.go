@@ -1,0 +1,80 @@
+package pages
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// accountHandler handles a request of a logged-in user. c has the key of the session current.
+type accountHandler func(
+	ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
+) (protocol.Response, error)
+
+// requireLogin wraps a handler of the page at path. A request without a session, or without the recent login that the
+// service demands, is redirected to the login page and back.
+func (p *pageHandler) requireLogin(path string, handle accountHandler) formHandler {
+	return func(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
+		current, found, err := p.currentSession(ctx, r)
+		var resp protocol.Response
+		if found {
+			resp, err = handle(ctx, callWithCookieSessionKey(r), current, form)
+		}
+		login := url.Values{"return_to": {path}}
+		_, hasOwnPage := errors.AsType[*pageError](err)
+		switch code := session.CodeOf(err); {
+		case hasOwnPage:
+			return resp, err
+		case code == session.CodeReauthenticate:
+			login.Set("max_auth_age", strconv.Itoa(int(session.RecentLogin.Seconds())))
+		case code != session.CodeUnauthenticated && (err != nil || found):
+			return resp, err
+		}
+		return redirect(pageLogin, p.paths.Login+"?"+login.Encode()), nil
+	}
+}
+
+func (p *pageHandler) passwordView(current session.CheckResult) pageView {
+	v := p.newView(pagePassword)
+	v.User, v.HasPassword = current.User, slices.Contains(current.Methods, session.MethodPassword)
+	return v
+}
+
+// showPasswordPage handles GET password.
+func (p *pageHandler) showPasswordPage(
+	_ context.Context, _ session.Call, current session.CheckResult, query url.Values,
+) (protocol.Response, error) {
+	v := p.passwordView(current)
+	v.Changed = query.Has("changed")
+	return p.templates.render(http.StatusOK, v), nil
+}
+
+// changePassword handles POST password. The service revokes the user's other sessions.
+func (p *pageHandler) changePassword(
+	ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
+) (protocol.Response, error) {
+	change := session.UserChange{CurrentPassword: new(form.Get("current")), Password: new(form.Get("password"))}
+	var err error = session.Invalid(problemRepeatedPassword, "the two new passwords differ")
+	if form.Get("repeated") == *change.Password {
+		_, err = p.service.UpdateUser(ctx, c, current.User, change)
+	}
+	if err == nil {
+		return redirect(pagePassword, p.paths.Password+"?changed"), nil
+	}
+	v := p.passwordView(current)
+	if rejected, ok := errors.AsType[*session.Error](err); ok {
+		switch rejected.Field {
+		case problemRepeatedPassword, problemCurrentPassword:
+			v.Problem = &errorView{Code: rejected.Field}
+		case "password":
+			v.Problem = &errorView{Code: problemNewPassword, Detail: rejected.Message}
+		}
+	}
+	return protocol.Response{}, &pageError{view: v, err: err}
+}

@@ -1,0 +1,116 @@
+package secondfactor_test
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"github.com/go-webauthn/webauthn/protocol/webauthncbor"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/node/secondfactor"
+)
+
+const host = "login.example.com"
+
+// authenticator is a browser with a software authenticator (WebAuthn Level 3, sections 5.8.1 and 6.1).
+type authenticator struct {
+	key          ed25519.PrivateKey
+	origin, rpID string
+	challenge    []byte
+	counter      uint32
+	flags        byte
+}
+
+func newKey(seed byte) ed25519.PrivateKey {
+	return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, ed25519.SeedSize))
+}
+
+// respond returns the JSON form of a new credential if register is set, and otherwise of an assertion.
+func (a authenticator) respond(register bool) string {
+	const attestedCredential, credentialID = 0x40, "a credential"
+	encode := base64.RawURLEncoding.EncodeToString
+	kind, rpIDHash := "webauthn.get", sha256.Sum256([]byte(a.rpID))
+	if register {
+		kind, a.flags = "webauthn.create", a.flags|attestedCredential
+	}
+	client, _ := json.Marshal(map[string]string{"type": kind, "challenge": encode(a.challenge), "origin": a.origin})
+	data := binary.BigEndian.AppendUint32(append(rpIDHash[:], a.flags), a.counter)
+	response := map[string]string{"clientDataJSON": encode(client)}
+	if register {
+		coseKey, _ := webauthncbor.Marshal(map[int]any{1: 1, 3: -8, -1: 6, -2: []byte(a.key.Public().(ed25519.PublicKey))})
+		data = slices.Concat(data, make([]byte, 16), []byte{0, byte(len(credentialID))}, []byte(credentialID), coseKey)
+		object, _ := webauthncbor.Marshal(map[string]any{"fmt": "none", "attStmt": map[string]any{}, "authData": data})
+		response["attestationObject"] = encode(object)
+	} else {
+		clientHash := sha256.Sum256(client)
+		response["authenticatorData"] = encode(data)
+		response["signature"] = encode(ed25519.Sign(a.key, slices.Concat(data, clientHash[:])))
+	}
+	id := encode([]byte(credentialID))
+	text, _ := json.Marshal(map[string]any{"id": id, "rawId": id, "type": "public-key", "response": response})
+	return string(text)
+}
+
+func newCeremony() (secondfactor.Ceremony, authenticator) {
+	const userPresent = 1
+	c := secondfactor.Ceremony{
+		Host: host, User: "ada", Challenge: bytes.Repeat([]byte{7}, secondfactor.ChallengeBytes),
+		Factors: &fsmpb.SecondFactors{Handle: make([]byte, secondfactor.HandleBytes)},
+	}
+	return c, authenticator{newKey(1), "https://" + host + ":8443", host, c.Challenge, 1, userPresent}
+}
+
+func TestCeremony_RejectsForeignResponses(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*authenticator){
+		"another origin":        func(a *authenticator) { a.origin = "https://evil.example" },
+		"a subdomain":           func(a *authenticator) { a.origin = "https://www." + host },
+		"plain HTTP":            func(a *authenticator) { a.origin = "http://" + host },
+		"another relying party": func(a *authenticator) { a.rpID = "example.com" },
+		"another challenge":     func(a *authenticator) { a.challenge = make([]byte, secondfactor.ChallengeBytes) },
+		"no user presence":      func(a *authenticator) { a.flags = 0 },
+	} {
+		c, genuine := newCeremony()
+		foreign := genuine
+		foreign.counter++
+		change(&foreign)
+		if c.Register(foreign.respond(true)) != nil || c.Register(genuine.respond(true)) == nil {
+			t.Fatalf("%s: was registered, or the genuine response was not", name)
+		}
+		genuine.counter++
+		if c.Authenticate(foreign.respond(false)) || !c.Authenticate(genuine.respond(false)) {
+			t.Errorf("%s: was accepted, or the genuine response was not", name)
+		}
+	}
+}
+
+func TestCeremony_AcceptsOnlyTheEnrolledPasskey(t *testing.T) {
+	t.Parallel()
+	c, a := newCeremony()
+	if c.Authenticate(a.respond(false)) || c.RequestOptions() != "" || c.Register("{}") != nil {
+		t.Error("got a response accepted, or options, without a passkey")
+	}
+	if c.Register(a.respond(true)) == nil || c.Register(a.respond(true)) != nil {
+		t.Fatal("the passkey was not registered exactly once")
+	}
+	a.counter++
+	forged := a
+	forged.key = newKey(2)
+	if c.Authenticate(forged.respond(false)) || c.Authenticate("null") {
+		t.Error("a response without the passkey's signature was accepted")
+	}
+	other, atOther := c, a
+	other.Host, atOther.rpID, atOther.origin = "other.example", "other.example", "https://other.example"
+	if other.RequestOptions() != "" || other.Authenticate(atOther.respond(false)) {
+		t.Error("the passkey works at another host")
+	}
+	if !c.Authenticate(a.respond(false)) || c.Authenticate(a.respond(false)) {
+		t.Error("one value of the signature counter was not accepted exactly once")
+	}
+}
