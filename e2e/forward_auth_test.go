@@ -178,6 +178,10 @@ func TestForwardAuth_Proxies(t *testing.T) {
 				if _, err := l.expect(http.StatusUnauthorized, forged); err != nil {
 					t.Errorf("with another site's cookie and name: %v", err)
 				}
+				forged.headers["Host"] = l.address + ",other.example"
+				if a, err := l.do(forged); err != nil || a.status != http.StatusUnauthorized && a.status != http.StatusBadRequest {
+					t.Errorf("with another site's cookie, and its name after the port: got %d, %v", a.status, err)
+				}
 				wantApplicationTraffic(t, l, cookie)
 				if p.rewrite == nil {
 					wantExampleRules(t, l, cookie)

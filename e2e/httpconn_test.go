@@ -159,6 +159,9 @@ func (r request) http(address string) (*http.Request, error) {
 	for name, value := range r.headers {
 		q.Header.Set(name, value)
 	}
+	if host := r.headers["Host"]; host != "" {
+		q.Host = host
+	}
 	if r.body != nil && q.Header.Get("Content-Type") == "" {
 		q.Header.Set("Content-Type", kind)
 	}

@@ -60,13 +60,26 @@ func (a AddressResolver) ClientAddr(r *http.Request) netip.Addr {
 // SiteHost returns the host name that the browser requested, in lower case and without a port: that in
 // X-Forwarded-Host, or else in Host. A client that reaches the node directly can choose either header, so the first
 // needs no trusted proxy. A site's proxy must overwrite it.
+//
+// A list of different hosts is returned whole, which is the name of no site. No entry of it can be trusted: proxies
+// route "Host: wiki.example:1,shop.example" to the first host, and forward all of it.
 func SiteHost(r *http.Request) string {
-	host := r.Host
+	list := r.Host
 	if forwarded := r.Header["X-Forwarded-Host"]; len(forwarded) > 0 {
-		last := forwarded[len(forwarded)-1] // a proxy that appends to the client's value writes last
-		host = strings.TrimSpace(last[strings.LastIndexByte(last, ',')+1:])
+		list = strings.Join(forwarded, ",")
 	}
-	return strings.ToLower((&url.URL{Host: host}).Hostname())
+	first, rest, _ := strings.Cut(list, ",")
+	host := hostName(first)
+	for other := range strings.SplitSeq(rest, ",") {
+		if other != "" && hostName(other) != host {
+			return list
+		}
+	}
+	return host
+}
+
+func hostName(hostPort string) string {
+	return strings.ToLower((&url.URL{Host: strings.TrimSpace(hostPort)}).Hostname())
 }
 
 // ExtractIP adapts ClientAddr to Echo's IPExtractor.
