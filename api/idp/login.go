@@ -192,7 +192,8 @@ func (c *Client) loginFor(idToken, claims claimSet, refreshToken string) (sessio
 	identity := &session.ProviderIdentity{
 		Issuer: c.provider.issuer, Subject: idToken.text("sub"), SID: idToken.text("sid"),
 	}
-	login := &session.ProviderLogin{ProviderGrant: grant, RevalidateIn: grant.ValidFor}
+	// A login without auth_time is not recent: the user can remove max_age and prompt from the provider's URL.
+	login := &session.ProviderLogin{ProviderGrant: grant, RevalidateIn: grant.ValidFor, AuthAge: maxProviderAuthAge}
 	if seconds, found := idToken["auth_time"].(float64); found {
 		login.AuthAge = c.provider.config.Now().Sub(time.Unix(int64(seconds), 0))
 	}

@@ -228,6 +228,19 @@ func TestLogin_KeepsAuthTimeOfProvider(t *testing.T) {
 	b.want(b.check("max_auth_age=3600"), http.StatusNoContent, "")
 }
 
+// The user can remove the parameters that make the provider authenticate and report the time.
+func TestLogin_WithoutAuthTimeIsNotRecent(t *testing.T) {
+	t.Parallel()
+	b := newFixture(t).browser()
+	b.want(b.logIn().check("max_auth_age=3600"), http.StatusNoContent, "")
+	request := b.start(sitePath, "max_auth_age=")
+	request.Del("prompt")
+	request.Del("max_age")
+	b.want(b.get(b.provider.Authorize(request)), http.StatusSeeOther, "")
+	b.want(b.check(""), http.StatusNoContent, "")
+	b.want(b.check("max_auth_age=3600"), http.StatusUnauthorized, "")
+}
+
 func TestConsole_RequiresMappedRole(t *testing.T) {
 	t.Parallel()
 	b := newFixture(t).browser()

@@ -131,6 +131,9 @@ func (p *Provider) issueTokens(r *http.Request) (status int, body any) {
 	}
 	claims, key := maps.Clone(p.Claims), p.key
 	claims["nonce"], claims["sid"] = request.Get("nonce"), "sid-1"
+	if request.Has("max_age") && claims["auth_time"] == nil { // OpenID Connect Core 1.0, section 2
+		claims["auth_time"] = time.Now().Unix()
+	}
 	if maps.Copy(claims, p.IDTokenClaims); p.ForgeSignature {
 		key = newKey()
 	}
