@@ -238,6 +238,9 @@ func TestConsole_LongNamesFitOnPhone(t *testing.T) {
 	d.must(err)
 	_, err = d.service.CreateApplication(t.Context(), operator, session.Application{Name: name[:60], Policy: long.Name})
 	d.must(err)
+	_, err = d.service.UpdateUser(t.Context(), operator, "portal",
+		session.UserChange{Policies: &[]string{"services", "default", "staff", "kiosk", long.Name}})
+	d.must(err)
 	_, err = d.service.Login(t.Context(), d.portal, session.Login{
 		User: user, Trusted: true, Policy: long.Name, UserAgent: name, Label: name[:60],
 		ClientAddress: netip.MustParseAddr("2001:db8:1111:2222:3333:4444:5555:6666"),

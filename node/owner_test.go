@@ -34,9 +34,15 @@ func (c *testCluster) loginAt(i int, l session.Login) session.IssuedSession {
 // wantValidAt checks that a key is valid on the given nodes and unknown on the others.
 func (c *testCluster) wantValidAt(what string, k session.Key, good ...int) {
 	c.t.Helper()
+	c.wantCallValidAt(what, with(k), good...)
+}
+
+// wantCallValidAt is wantValidAt for a call with any audience.
+func (c *testCluster) wantCallValidAt(what string, call session.Call, good ...int) {
+	c.t.Helper()
 	var at []int
 	for i, n := range c.nodes {
-		switch _, err := n.Check(c.t.Context(), with(k)); session.CodeOf(err) {
+		switch _, err := n.Check(c.t.Context(), call); session.CodeOf(err) {
 		case "":
 			at = append(at, i)
 		case session.CodeUnauthenticated:
@@ -151,7 +157,9 @@ func TestNodeLocalSessions_AllKeyKinds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withNodeLocalSessions)
 	for _, name := range session.PresetNames() {
-		c.wantValidAt("a key of the policy "+name, c.loginAt(1, session.Login{User: "ann", Policy: name}).Key, 1)
+		call := with(c.loginAt(1, session.Login{User: "ann", Policy: name}).Key)
+		call.Audience = session.PolicyAudience(name)
+		c.wantCallValidAt("a key of the policy "+name, call, 1)
 	}
 	first := c.loginAt(0, session.Login{User: "bob"})
 	if _, err := c.nodes[1].Rotate(t.Context(), with(first.Key)); session.CodeOf(err) != session.CodeUnauthenticated {

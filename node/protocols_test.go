@@ -491,15 +491,22 @@ func TestProtocols_ShareSessions(t *testing.T) {
 	if len(ids) != 2 || ids["faircom"] != made["sessionId"] || ids["netx"] == "" {
 		t.Fatalf("listed: %v, want one of each protocol, and FairCom's as %v", ids, made["sessionId"])
 	}
-	// REST accepts the same keys and does not expose the protocol's reserved attributes.
+	// REST accepts the same keys only if a service or admin presents them, and hides the protocol's reserved attributes.
 	own, err := session.ParseKey(token)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status, s := c.send(2, "GET", "/v1/session", own, "", nil); status != 200 || s["user"] != "ann" ||
-		len(s["attributes"].(object)) != 0 ||
-		strings.Contains(fmt.Sprint(s), "seen?") {
-		t.Errorf("GET /v1/session with FairCom's token: %d %v", status, s)
+	if status, s := c.send(2, "GET", "/v1/session", own, "", nil); status != 401 {
+		t.Errorf("GET /v1/session with FairCom's token: %d %v, want 401", status, s)
+	}
+	r, w := httptest.NewRequest("GET", "/v1/session", nil), httptest.NewRecorder()
+	r.Header.Set("Authorization", "Bearer "+admin.Key.Reveal())
+	r.Header.Set("Hydrastore-Session", token)
+	c.apis[2].Handler(false).ServeHTTP(w, r)
+	var s object
+	if err := json.Unmarshal(w.Body.Bytes(), &s); err != nil || w.Code != 200 || s["user"] != "ann" ||
+		len(s["attributes"].(object)) != 0 || strings.Contains(w.Body.String(), "seen?") {
+		t.Errorf("GET /v1/session that presents FairCom's token: %d %s", w.Code, w.Body)
 	}
 	for _, id := range ids {
 		if status, response := c.send(1, "DELETE", "/v1/sessions/"+id, admin.Key, "", nil); status != 204 {
