@@ -16,8 +16,8 @@ import (
 
 const annsPassword = "correct horse battery"
 
-// Ann has a browser session, a shop session and a delegated session. Her page lists all three. A session that she
-// revokes there is rejected on every node, and the delegated session ends with the browser's.
+// Ann has a browser session, a shop session, and a REST session with a delegated one. Her page lists them. A session
+// that she revokes there is rejected on every node, and the delegated session ends with its parent.
 func TestDevicesPage_ListsAndRevokes(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 2)
@@ -32,10 +32,12 @@ func TestDevicesPage_ListsAndRevokes(t *testing.T) {
 
 	ann := &page{t: t}
 	ann.submit(nodes.nodes[0], "login", url.Values{"user": {"ann"}, "password": {annsPassword}})
-	script := ann.delegate(nodes.nodes[1], "backup script")
+	login := map[string]string{"user": "ann", "password": annsPassword, "label": "terminal"}
+	terminal := issueKey(t, nodes.nodes[0], "/v1/sessions", "", login)
+	script := issueKey(t, nodes.nodes[1], "/v1/session/delegate", terminal, map[string]string{"label": "backup script"})
 	devices := ann.devices(nodes.nodes[1])
-	if len(devices) != 2 || devices["shop"] == "" || devices["backup script"] == "" {
-		t.Fatalf("beside her own, the page lists %v; want the shop and the script", devices)
+	if len(devices) != 3 || devices["shop"] == "" || devices["terminal"] == "" || devices["backup script"] == "" {
+		t.Fatalf("beside her own, the page lists %v; want the shop, the terminal and the script", devices)
 	}
 
 	ann.submit(nodes.nodes[0], "devices", url.Values{"end": {devices["shop"]}})
@@ -47,12 +49,10 @@ func TestDevicesPage_ListsAndRevokes(t *testing.T) {
 			t.Errorf("the script at node %d: %d, want 200", i+1, status)
 		}
 	}
-	if status, text := ann.request(nodes.nodes[1], http.MethodPost, "logout", nil); status != http.StatusOK {
-		t.Fatalf("logout: status %d\n%s", status, text)
-	}
+	ann.submit(nodes.nodes[1], "devices", url.Values{"end": {devices["terminal"]}})
 	for i, n := range nodes.nodes {
 		if status, _ := send(t, n, http.MethodGet, "/v1/session", script, ""); status != http.StatusUnauthorized {
-			t.Errorf("the script at node %d after logout: %d, want 401", i+1, status)
+			t.Errorf("the script at node %d without its parent: %d, want 401", i+1, status)
 		}
 	}
 }
@@ -113,17 +113,17 @@ func (p *page) devices(n server) map[string]string {
 	return found
 }
 
-// delegate creates a delegated session and returns its key.
-func (p *page) delegate(n server, label string) (key string) {
-	p.t.Helper()
-	body, err := json.Marshal(map[string]string{"label": label})
+// issueKey posts a request that creates a session, and returns the new key.
+func issueKey(t *testing.T, n server, path, callerKey string, fields map[string]string) (key string) {
+	t.Helper()
+	body, err := json.Marshal(fields)
 	if err != nil {
-		p.t.Fatal(err)
+		t.Fatal(err)
 	}
-	status, text := send(p.t, n, http.MethodPost, "/v1/session/delegate", p.cookie.Value, string(body))
+	status, text := send(t, n, http.MethodPost, path, callerKey, string(body))
 	var issued struct{ Key string }
 	if err := json.Unmarshal([]byte(text), &issued); err != nil || status != http.StatusCreated {
-		p.t.Fatalf("delegate: status %d, %v\n%s", status, err, text)
+		t.Fatalf("POST %s: status %d, %v\n%s", path, status, err, text)
 	}
 	return issued.Key
 }
@@ -135,7 +135,9 @@ func send(t *testing.T, n server, method, path, key, body string) (status int, t
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Header.Set("Authorization", "Bearer "+key)
+	if key != "" {
+		r.Header.Set("Authorization", "Bearer "+key)
+	}
 	if body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}

@@ -67,11 +67,19 @@ func TestClients_PageViewsWriteNoLogEntries(t *testing.T) {
 	}
 }
 
-// entries returns the number of log entries so far.
+// entries returns the number of log entries, including those of the touches that are pending at the call.
 func (c *cluster) entries() int {
 	c.t.Helper()
+	testutil.Eventually(c.t, "the pending touches to be written",
+		func() bool { return c.metric("hydrastore_touches_pending") == 0 })
+	return c.metric("hydrastore_raft_commit_index")
+}
+
+// metric returns a metric of the first node that has no labels.
+func (c *cluster) metric(name string) int {
+	c.t.Helper()
 	status, text, err := c.nodes[0].get(c.t, "/metrics")
-	found := regexp.MustCompile(`(?m)^hydrastore_raft_commit_index (\S+)$`).FindSubmatch(text)
+	found := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindSubmatch(text)
 	if err != nil || status != http.StatusOK || found == nil {
 		c.t.Fatalf("metrics: status %d, %v\n%s", status, err, text)
 	}
