@@ -41,6 +41,7 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 	if err != nil {
 		return err
 	}
+	p.hasSites = help.has("--api-pages-sites")
 	var redis []string
 	if help.has(redisFlag) {
 		if redis, err = l.addresses(len(apis)); err != nil {

@@ -64,7 +64,7 @@ func (s *site) fill(ctx context.Context) error {
 func (s *site) logIn(ctx context.Context, nth int, users []int, batch int) (err error) {
 	if s.keys != nil {
 		store, login := s.target.stores[nth%len(s.target.stores)].(load.NodeStore), session.Login{Trusted: true}
-		if s.framework.forSite {
+		if s.framework.forSite && s.target.hasSites {
 			login.Site, _, _ = net.SplitHostPort(s.target.apis[0])
 		}
 		for _, user := range users {

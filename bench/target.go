@@ -23,6 +23,7 @@ type target struct {
 	urls        []string    // of the servers with the Redis protocol
 	apis        []string    // addresses of the servers with the REST API
 	replicas    int         // of a Redis master
+	hasSites    bool        // false for a commit whose keys are valid at every protected site
 	tls         *tls.Config // for clients; nil = plaintext
 	// expireBulk expires all sessions of the policy "bulk" at once. It is nil if unsupported.
 	expireBulk func(context.Context) error
