@@ -794,9 +794,9 @@ paths:
       summary: Update a user
       description: |
         Omitted members are unchanged. A new password revokes the user's sessions except the current one (permanent
-        sessions only with `revoke_permanent`) and resets the user's login throttle. Disabling a user revokes all
-        sessions. If the user has a session but is known only to a service or a directory, the request creates an
-        account, so that the user can be disabled.
+        sessions only with `revoke_permanent`) and, unless it is the caller's own, resets the user's login throttle.
+        Disabling a user revokes all sessions. If the user has a session but is known only to a service or a directory,
+        the request creates an account, so that the user can be disabled.
 
         Requires role `admin`, except that users may change their own password with `current_password`. Disabling or
         demoting the last enabled admin returns 409.
@@ -923,7 +923,8 @@ paths:
       summary: Reset the login throttle of a user or an address
       description: |
         Resets the failed-login counters of `user` for all addresses, or those of `client_ip` and its subnet for all
-        users. Specify exactly one of them. Requires role `helpdesk`. A new password also resets the user's counters.
+        users. Specify exactly one of them. Requires role `helpdesk`. A password that an admin sets for another user
+        also resets that user's counters.
       parameters:
         - name: user
           in: query

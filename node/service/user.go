@@ -77,9 +77,10 @@ func (s *Service) putUser(
 			return session.UserResult{}, session.AsError("hash password", err)
 		}
 		put.PasswordHash = &hash
-		put.ResetAttempts = ptr(uint32(s.hashUserForLoginThrottle(folded)))
 		if p.record.User == folded {
 			put.ExceptId = slices.Clone(p.record.ID[:])
+		} else { // users must not reset their own login throttle, which also counts wrong second factors
+			put.ResetAttempts = ptr(uint32(s.hashUserForLoginThrottle(folded)))
 		}
 	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: put}})

@@ -77,7 +77,7 @@ func (s *Service) verifyCurrentPassword(
 	if err != nil {
 		return err
 	}
-	s.refundSuccessfulLoginAttempt(ctx, checked.attempt)
+	s.refundUnusedLoginAttempt(ctx, checked.attempt) // only a complete login makes the network known
 	if put.ExpectedVersion == nil {
 		put.ExpectedVersion = &checked.account.Version
 	}

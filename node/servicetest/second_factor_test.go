@@ -182,6 +182,32 @@ func TestSecondFactor_WrongCodesAreThrottled(t *testing.T) {
 	f.want("the right code from a new network", f.logIn(e.RecoveryCodes[0]), session.ErrAccountThrottled(0))
 }
 
+// A password change needs no second factor, so a thief of a session and the password must gain no guesses from it.
+func TestSecondFactor_OwnPasswordChangeKeepsThrottle(t *testing.T) {
+	t.Parallel()
+	s, f, e := enrolledServer(t)
+	limits, thief := auth.DefaultLoginThrottle(), netip.MustParseAddr("192.0.2.1")
+	changePassword := func() {
+		t.Helper()
+		call := e.Call
+		call.Address = thief
+		_, err := s.UpdateUser(t.Context(), call, "ada",
+			session.UserChange{CurrentPassword: new(factorPassword), Password: new(factorPassword)})
+		f.want("change the password", err, nil)
+	}
+	for guess := range limits.PerAccount {
+		if guess == limits.PerAccount/2 {
+			changePassword()
+		}
+		f.from.Address = netip.AddrFrom4([4]byte{10, 0, byte(guess), 1})
+		f.want("a guess within the limit", f.logIn("wrong"), session.ErrWrongSecondFactor())
+	}
+	f.from.Address = netip.MustParseAddr("198.51.100.1")
+	f.want("a guess from a new network", f.logIn("wrong"), session.ErrAccountThrottled(0))
+	f.from.Address = thief
+	f.want("a guess from the network of the change", f.logIn("wrong"), session.ErrAccountThrottled(0))
+}
+
 func TestSecondFactor_ChangesNeedRecentPasswordLogin(t *testing.T) {
 	t.Parallel()
 	s := nodetest.New(t, nodetest.Options{Passphrase: olderPassphrase})
