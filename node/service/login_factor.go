@@ -26,7 +26,11 @@ func (s *Service) verifyCredentials(ctx context.Context, c passwordCheck) (passw
 	}
 	factors := s.fsm.SecondFactors(c.user)
 	policies := slices.Concat(checked.Policies, []string{c.policy})
-	if factors == nil && checked.resumed == nil && !s.isSecondFactorRequired(c.user, policies...) {
+	if factors == nil && !s.isSecondFactorRequired(c.user, policies...) {
+		if checked.resumed != nil { // the token is outdated, or was forged with a stolen seal key
+			s.refundUnusedLoginAttempt(ctx, checked.attempt)
+			return passwordCheckResult{}, session.ErrPendingLoginExpired()
+		}
 		checked.passwordOnly = true
 		return checked, nil
 	}

@@ -164,6 +164,30 @@ func TestPendingLogin_GrantsNothingElse(t *testing.T) {
 	f.want("after a password change", f.resume("ada", token, e.RecoveryCodes[1]), expired)
 }
 
+// A thief of the seal key can make a token. It must be worthless in a cluster that uses no second factors.
+func TestPendingLogin_EnrollsOnlyIfRequired(t *testing.T) {
+	t.Parallel()
+	s := nodetest.New(t, nodetest.Options{Passphrase: olderPassphrase})
+	s.AddUser(t, "ada", factorPassword)
+	f := newFactorFixture(t, s)
+	require := func(required bool) {
+		t.Helper()
+		_, err := s.PatchPolicy(t.Context(), byOperator, session.DefaultPolicyName,
+			session.PolicyChange{SecondFactorRequired: &required})
+		f.want("change the policy", err, nil)
+	}
+	require(true)
+	prompt, ok := errors.AsType[*session.SecondFactorPrompt](f.logIn(""))
+	if !ok {
+		t.Fatal("got no prompt to enroll")
+	}
+	code := nodetest.TOTPCode(prompt.TOTPSecret, s.Now())
+	require(false)
+	f.want("without the requirement", f.resume("ada", prompt.Token, code), session.ErrPendingLoginExpired())
+	require(true)
+	f.want("with the requirement", f.resume("ada", prompt.Token, code), nil)
+}
+
 func TestSecondFactor_WrongCodesAreThrottled(t *testing.T) {
 	t.Parallel()
 	_, f, e := enrolledServer(t)
