@@ -46,11 +46,11 @@ func TestDocs_NamedTestsExist(t *testing.T) {
 // Every requirement names the responsible party, and cites a test if that is Hydrastore.
 func TestDocs_SecurityTablesAreComplete(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("docs/security.md")
+	text, err := os.ReadFile("docs/owasp.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, tables, found := strings.Cut(string(text), "## OWASP ASVS 5.0, V7")
+	_, tables, found := strings.Cut(string(text), "## OWASP ASVS 5.0, V6")
 	lines, chapter7, sheet := 0, 0, 0
 	for line := range strings.Lines(tables) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
