@@ -173,7 +173,8 @@ func (l *Log) isOtherServerWritingSnapshot(h *logHead) bool {
 func (l *Log) compact(ctx context.Context) error {
 	id := newID()
 	claimed, err := l.updateHead(ctx, func(next *logHead) bool {
-		if l.isOtherServerWritingSnapshot(next) {
+		// Another server may just have finished a snapshot. A second one would delete the entries that others still read.
+		if next.Number-next.Snapshot.Number < l.config.SnapshotEntries || l.isOtherServerWritingSnapshot(next) {
 			return false
 		}
 		next.Writing = snapshotWriterLease{ID: id, Server: l.self.ID, SinceMS: l.clock.nowMS()}
