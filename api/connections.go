@@ -30,7 +30,7 @@ func unwrapLimitedConn(conn net.Conn) *connlimit.Conn {
 		switch outer := conn.(type) {
 		case *connlimit.Conn:
 			return outer
-		case interface{ NetConn() net.Conn }: // lazyconn.Conn, tls.Conn
+		case interface{ NetConn() net.Conn }: // tls.Conn
 			conn = outer.NetConn()
 		case *proxyproto.Conn:
 			conn = outer.Raw()

@@ -16,7 +16,6 @@ import (
 	"github.com/hydrastore/hydrastore/api/device"
 	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
-	"github.com/hydrastore/hydrastore/api/internal/lazyconn"
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/requestlog"
@@ -141,8 +140,6 @@ func (s *Server) serveTCP(server *http.Server, limiter *connlimit.Limiter, l net
 	}
 	if s.tls != nil {
 		l = tls.NewListener(l, s.tls)
-	} else {
-		l = lazyconn.WrapListener(l)
 	}
 	return ignoreServerClosed(server.Serve(l))
 }
