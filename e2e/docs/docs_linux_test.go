@@ -26,7 +26,8 @@ const password = "Orbit-4-cobalt-lantern"
 // blocks that a test could run.
 var notRunBlocks = map[string]int{
 	"README.md":           1, // the tests themselves
-	"docs/performance.md": 1, // an hour of benchmarks
+	"docs/performance.md": 2, // benchmarks that need an idle machine
+	"docs/sizing.md":      1, // a benchmark that needs several GiB of memory
 }
 
 // TestPages runs every command of each page.
