@@ -58,26 +58,21 @@ func (g *readGate) wait(ctx context.Context) (readPoint, error) {
 // fetchReadPoint retries across leader changes until it gets a read index. It stops after the request timeout, since
 // all reads of the round began earlier and have timed out by then.
 func (g *readGate) fetchReadPoint() (readPoint, error) {
-	began := time.Now()
-	point, changed, err := g.queryLeaderForReadIndex()
-	if err == nil { // the common case, which needs no timer
-		return point, nil
-	}
-	ctx, cancel := context.WithDeadline(context.Background(), began.Add(g.log.config.RequestTimeout))
-	defer cancel()
+	timeout := time.After(g.log.config.RequestTimeout)
 	for pause := retryMin; ; {
+		point, changed, err := g.queryLeaderForReadIndex()
+		if err == nil {
+			return point, nil
+		}
 		select {
 		case <-changed:
 			pause = retryMin
 		case <-time.After(pause):
 			pause = min(2*pause, retryMax)
-		case <-ctx.Done():
+		case <-timeout:
 			return readPoint{}, session.ErrNoQuorum()
 		case <-g.log.stopped:
 			return readPoint{}, session.ErrStopping()
-		}
-		if point, changed, err = g.queryLeaderForReadIndex(); err == nil {
-			return point, nil
 		}
 	}
 }

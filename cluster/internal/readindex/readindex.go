@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -71,17 +70,19 @@ type LeadershipConfirmer struct {
 // Confirm confirms leadership with a majority of the voters and returns a read index and the leader's Raft term
 // (epoch). votes are voters' terms that the caller has already obtained. The error is ErrNotLeader or the cause of ctx.
 func (c *LeadershipConfirmer) Confirm(ctx context.Context, votes []TermVote) (index, epoch uint64, err error) {
-	epoch, own, err := c.collectConfirmingNodes(votes)
+	epoch, confirmed, err := c.collectConfirmingNodes(votes)
 	if err != nil {
 		return 0, 0, err
 	}
-	if index = c.Commit(); missingVotes(c.Voters(), own) <= 0 {
-		return c.recheckLeadership(index, epoch)
+	if index = c.Commit(); missingVotes(c.Voters(), confirmed) > 0 {
+		if err := c.awaitQuorum(ctx, epoch, confirmed); err != nil {
+			return 0, 0, err
+		}
 	}
-	if err := c.awaitQuorum(ctx, epoch, own); err != nil {
-		return 0, 0, err
+	if !c.isLeaderIn(epoch) { // this check is the leader's own vote
+		return 0, 0, ErrNotLeader
 	}
-	return c.recheckLeadership(index, epoch)
+	return index, epoch, nil
 }
 
 // collectConfirmingNodes returns this leader's Raft term (epoch) and the nodes that confirm it: this node and the
@@ -105,16 +106,14 @@ func (c *LeadershipConfirmer) collectConfirmingNodes(
 	return epoch, confirmed, nil
 }
 
-// recheckLeadership verifies that this node is still the leader in the Raft term epoch. This check counts as its own
-// vote toward the majority.
-func (c *LeadershipConfirmer) recheckLeadership(index, epoch uint64) (uint64, uint64, error) {
-	if now, ok := c.Leading(); !ok || now != epoch {
-		return 0, 0, ErrNotLeader
-	}
-	return index, epoch, nil
+// isLeaderIn reports whether this node is still the leader in the Raft term epoch.
+func (c *LeadershipConfirmer) isLeaderIn(epoch uint64) bool {
+	current, ok := c.Leading()
+	return ok && current == epoch
 }
 
-// awaitQuorum queries voters until confirmed, which it takes over, is a majority. It starts with as few as necessary.
+// awaitQuorum queries voters, at first as few as necessary, and adds them to confirmed until that is a majority. The
+// caller must not use confirmed afterward.
 func (c *LeadershipConfirmer) awaitQuorum(ctx context.Context, epoch uint64, confirmed map[string]bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -142,8 +141,8 @@ func (c *LeadershipConfirmer) awaitQuorum(ctx context.Context, epoch uint64, con
 				query(voters, len(voters))
 			}
 		case <-hedge.C:
-			if _, _, err := c.recheckLeadership(0, epoch); err != nil {
-				return err
+			if !c.isLeaderIn(epoch) {
+				return ErrNotLeader
 			}
 			query(voters, len(voters))
 		case <-ctx.Done():
@@ -158,13 +157,16 @@ func (c *LeadershipConfirmer) awaitQuorum(ctx context.Context, epoch uint64, con
 
 // votersByPreference returns the voters, first those that confirmed the last successful call.
 func (c *LeadershipConfirmer) votersByPreference() []string {
-	voters, last := c.Voters(), c.lastQuorum.Load()
-	if last == nil {
-		return voters
+	var preferred, others []string
+	last := c.lastQuorum.Load()
+	for _, id := range c.Voters() {
+		if last != nil && (*last)[id] {
+			preferred = append(preferred, id)
+		} else {
+			others = append(others, id)
+		}
 	}
-	isPreferred := func(id string) bool { return (*last)[id] }
-	others := slices.DeleteFunc(slices.Clone(voters), isPreferred)
-	return append(slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return !isPreferred(id) }), others...)
+	return append(preferred, others...)
 }
 
 // queryUntilCurrent sends each term that a voter reports to votes, or 0 for a failed query. It retries until ctx is
