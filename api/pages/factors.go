@@ -105,7 +105,10 @@ func (p *pageHandler) changeFactors(
 		return redirect(pageFactors, p.paths.Factors), nil
 	}
 	v, viewErr := p.factorsView(ctx, c, current.User)
-	if viewErr != nil && session.CodeOf(err) != session.CodeOutcomeUnknown {
+	if viewErr != nil { // without the list, the page would claim that the user has no factors
+		if session.CodeOf(err) == session.CodeOutcomeUnknown {
+			return protocol.Response{}, err
+		}
 		return protocol.Response{}, viewErr
 	}
 	return p.promptOrFail(v, err)
