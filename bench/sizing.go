@@ -50,7 +50,7 @@ func (r *sizingRow) measure(ctx context.Context, l *testbed, f framework) error 
 	}
 	defer os.RemoveAll(filepath.Join(l.dir, p.name))
 	defer p.stop()
-	if f.native {
+	if f.native && !f.forSite {
 		err = p.grow(ctx, r.Sessions)
 	} else {
 		err = (&site{viewOptions: viewOptions{sessions: r.Sessions}, framework: f, target: p}).fill(ctx)
