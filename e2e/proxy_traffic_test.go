@@ -178,6 +178,9 @@ func wantWebSocket(t *testing.T, l *httpConn, cookie string) {
 
 	a = mustReceive(t, rawRequest(t, l, "GET /?headers", "Cookie: "+cookie, "Connection: Upgrade, HTTP2-Settings",
 		"Upgrade: h2c", "HTTP2-Settings: AAMAAABk"))
+	if a.status != http.StatusOK && a.status != http.StatusForbidden { // a proxy may reject the upgrade itself
+		t.Errorf("an upgrade to HTTP/2: got %d, want the site's response or 403", a.status)
+	}
 	if seen := string(a.text); strings.Contains(seen, "h2c") && strings.Contains(seen, "AAMAAABk") {
 		t.Errorf("the site was offered an upgrade to HTTP/2:\n%s", seen)
 	}

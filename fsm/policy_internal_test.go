@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // The other tests' histories are too small to reach the edge cases of these structures.
@@ -63,5 +65,20 @@ func TestHeap_MatchesSortedList(t *testing.T) {
 	}
 	if _, _, ok := h.min(); ok || len(h.pages) > 2 {
 		t.Fatalf("an empty heap has %d pages", len(h.pages))
+	}
+}
+
+// impliedRoles repeats on bitmasks what session.ScopesOfRoles defines.
+func TestImpliedRoles_MatchScopes(t *testing.T) {
+	t.Parallel()
+	for mask := 1; mask < len(roleSets.domain); mask++ {
+		granted := session.ScopesOfRoles(roleSets.domain[mask])
+		for bit := 1; bit < len(roleSets.domain); bit <<= 1 {
+			role := roleSets.domain[bit]
+			got, want := int(impliedRoles(uint8(mask)))&bit != 0, session.ScopesOfRoles(role)&^granted == 0
+			if got != want {
+				t.Errorf("%v imply %v: got %t, want %t", roleSets.domain[mask], role, got, want)
+			}
+		}
 	}
 }

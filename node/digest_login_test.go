@@ -182,7 +182,7 @@ func TestChallenge_ConcurrentUseAcceptedOnce(t *testing.T) {
 	t.Parallel()
 	rounds := testutil.Count(50, 1000)
 	if electionTimeout > time.Second { // under the race detector
-		rounds = 100
+		rounds = min(rounds, 100)
 	}
 	c := startCluster(t, 3, withDigestLogins)
 	c.addMD5User("ada", oldPassword)
