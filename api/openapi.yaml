@@ -581,7 +581,9 @@ paths:
       operationId: getSession
       tags: [sessions]
       summary: Get a session
-      description: For the session's user and admins; other callers get 404. Never counts as a use.
+      description: >-
+        For the session's user and the roles `readonly`, `helpdesk` and `admin`; other callers get 404.
+        Never counts as a use.
       parameters:
         - $ref: "#/components/parameters/Consistency"
         - $ref: "#/components/parameters/MinIndex"
@@ -596,7 +598,7 @@ paths:
       operationId: revokeSession
       tags: [sessions]
       summary: Revoke a session
-      description: For the session's user and admins; other callers get 404.
+      description: For the session's user and the roles `helpdesk` and `admin`; other callers get 404.
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -638,7 +640,7 @@ paths:
       operationId: listUserSessions
       tags: [sessions]
       summary: List a user's active sessions
-      description: For the user and admins.
+      description: For the user and the roles `readonly`, `helpdesk` and `admin`.
       parameters:
         - $ref: "#/components/parameters/FilterPermanent"
         - $ref: "#/components/parameters/Limit"
@@ -657,7 +659,8 @@ paths:
       tags: [sessions]
       summary: Revoke a user's sessions
       description: |
-        For the user and admins. Atomically revokes all sessions that the list returns, and node-local sessions of other
+        For the user and the roles `helpdesk` and `admin`.
+        Atomically revokes all sessions that the list returns, and node-local sessions of other
         nodes. `permanent=true` revokes the permanent sessions instead.
       parameters:
         - $ref: "#/components/parameters/FilterPermanent"
@@ -680,7 +683,8 @@ paths:
       tags: [sessions]
       summary: Subscribe to session events
       description: |
-        For services and admins. The response is an unbounded stream of server-sent events. Each has its `event` as the
+        For the roles `service`, `readonly`, `helpdesk` and `admin`.
+        The response is an unbounded stream of server-sent events. Each has its `event` as the
         name and an `Event` as the data. `docs/events.md` shows how a proxy uses the stream to cache validations.
 
         The stream starts with `ready` and then delivers each change once, in order. With `state=true` it starts with
@@ -1397,7 +1401,8 @@ paths:
       tags: [cluster]
       summary: Back up the cluster
       description: |
-        For admins and operators. The file contains everything that was acknowledged before the request, and the cluster
+        For operators and the roles `backup` and `admin`.
+        The file contains everything that was acknowledged before the request, and the cluster
         keeps serving. The first line records when and where the backup was made. The last 32 bytes are the SHA-256 of
         all preceding bytes; a file without them is truncated.
 
@@ -2066,7 +2071,8 @@ components:
         user_agent: {type: string, description: The user agent at login. For admins.}
         method:
           type: string
-          description: "The authentication method: `password`, `directory`, `oidc`, `trusted` (by a service) or `application`."
+          description: >-
+            The authentication method: `password`, `directory`, `oidc`, `trusted` (by a service) or `application`.
         cause:
           type: string
           description: "Why the session ended, as in the audit log: `logout`, `idle`, `absolute`, `revoked` and others."
@@ -2095,8 +2101,8 @@ components:
       type: string
       enum: [delegation, directory, oidc, password, service]
       description: |
-        `password`: the account's password was verified. `directory`: a directory verified the password. `oidc`: the user
-        logged in through an identity provider, and `auth_time` is the one that it reported. `service`: a
+        `password`: the account's password was verified. `directory`: a directory verified the password. `oidc`: the
+        user logged in through an identity provider, and `auth_time` is the one that it reported. `service`: a
         trusted login by a service. `delegation`: the session is delegated, and `auth_time` is that of its parent.
     Session:
       type: object

@@ -97,16 +97,16 @@ func (s *state) withProviderSession(c sessionClaims, m *fsmpb.ProviderSession) s
 // scheduleRevalidation indexes a session if it is from an identity provider.
 func (s *state) scheduleRevalidation(slot uint32, c sessionClaims) {
 	if r := s.sessions.recs.At(slot); r.isFromProvider() {
-		s.sessions.due.ReplaceOrInsert(gracePeriodExpiry{ms: c.dueMS, seq: r.seq, slot: slot})
-		s.sessions.unconfirmed.ReplaceOrInsert(gracePeriodExpiry{ms: c.expiryMS, seq: r.seq, slot: slot})
+		s.sessions.due.ReplaceOrInsert(sessionDueTime{ms: c.dueMS, seq: r.seq, slot: slot})
+		s.sessions.unconfirmed.ReplaceOrInsert(sessionDueTime{ms: c.expiryMS, seq: r.seq, slot: slot})
 	}
 }
 
 // releaseProviderSession undoes scheduleRevalidation and frees the refresh token.
 func (s *state) releaseProviderSession(slot uint32, c sessionClaims) {
 	if r := s.sessions.recs.At(slot); r.isFromProvider() {
-		s.sessions.due.Delete(gracePeriodExpiry{ms: c.dueMS, seq: r.seq})
-		s.sessions.unconfirmed.Delete(gracePeriodExpiry{ms: c.expiryMS, seq: r.seq})
+		s.sessions.due.Delete(sessionDueTime{ms: c.dueMS, seq: r.seq})
+		s.sessions.unconfirmed.Delete(sessionDueTime{ms: c.expiryMS, seq: r.seq})
 		s.arena.Free(c.refreshToken, s.shared)
 	}
 }
@@ -158,7 +158,7 @@ func (s *state) revalidateSession(c *fsmpb.RevalidateSession) *session.Error {
 // first.
 func (m *Machine) DueSessions(nowMS int64, limit int) []session.DueSession {
 	return withReadLock(m, func(s *state) (due []session.DueSession) {
-		s.sessions.due.AscendLessThan(gracePeriodExpiry{ms: nowMS + 1}, func(e gracePeriodExpiry) bool {
+		s.sessions.due.AscendLessThan(sessionDueTime{ms: nowMS + 1}, func(e sessionDueTime) bool {
 			if r := s.sessions.recs.At(e.slot); s.isActive(e.slot) {
 				due = append(due, session.DueSession{
 					ID: r.id, User: string(s.userName(r.user)), DueAt: time.UnixMilli(e.ms),

@@ -67,7 +67,7 @@ func (s *state) awaitsDeviceBinding(slot uint32) bool {
 func (s *state) scheduleDeviceBindingDeadline(slot uint32) {
 	if s.awaitsDeviceBinding(slot) {
 		s.sessions.graces.ReplaceOrInsert(
-			gracePeriodExpiry{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq, slot: slot},
+			sessionDueTime{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq, slot: slot},
 		)
 	}
 }
@@ -75,7 +75,7 @@ func (s *state) scheduleDeviceBindingDeadline(slot uint32) {
 func (s *state) cancelDeviceBindingDeadline(slot uint32) {
 	if s.awaitsDeviceBinding(slot) {
 		s.sessions.graces.Delete(
-			gracePeriodExpiry{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq},
+			sessionDueTime{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq},
 		)
 	}
 }

@@ -59,9 +59,9 @@ type sessionTable struct {
 	spaceIndexes map[prefixGroupKey]uint32
 	delegated    map[uint32][]uint32 // delegated sessions by parent slot, in creation order
 	identities   *btree.BTreeG[providerIdentityIndexEntry]
-	graces       *btree.BTreeG[gracePeriodExpiry]
+	graces       *btree.BTreeG[sessionDueTime]
 	// the sessions from identity providers, by their next revalidation and by the expiry of their claims
-	due, unconfirmed *btree.BTreeG[gracePeriodExpiry]
+	due, unconfirmed *btree.BTreeG[sessionDueTime]
 	lastSeq          uint64
 	n                int
 	live             int // neither permanent nor revoked
@@ -72,8 +72,8 @@ type sessionTable struct {
 // initSessions discards all sessions, tombstones and used logout tokens. Sequence numbers continue.
 func (s *state) initSessions() {
 	s.sessions = sessionTable{
-		lastSeq: s.sessions.lastSeq, graces: newGraceQueue(), identities: newProviderIdentityIndex(),
-		due: newGraceQueue(), unconfirmed: newGraceQueue(), spaceIndexes: map[prefixGroupKey]uint32{},
+		lastSeq: s.sessions.lastSeq, graces: newDueTimeQueue(), identities: newProviderIdentityIndex(),
+		due: newDueTimeQueue(), unconfirmed: newDueTimeQueue(), spaceIndexes: map[prefixGroupKey]uint32{},
 	}
 	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
 	s.logouts = ttlmap.New[struct{}](ttlmap.ByExpiry, s.hasher, &s.shared)

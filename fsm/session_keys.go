@@ -212,28 +212,29 @@ func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 	s.scheduleGraceExpiry(slot, p)
 }
 
-// gracePeriodExpiry is the end of a session's earliest grace period, or its deadline for binding a device.
-type gracePeriodExpiry struct {
+// sessionDueTime is a time at which a session needs attention: a grace period ends, a device must have been bound, its
+// claims expire, or its identity provider must revalidate it.
+type sessionDueTime struct {
 	ms   int64
 	seq  uint64
 	slot uint32
 }
 
-func newGraceQueue() *btree.BTreeG[gracePeriodExpiry] {
+func newDueTimeQueue() *btree.BTreeG[sessionDueTime] {
 	return btree.NewG(gracesDegree,
-		func(a, b gracePeriodExpiry) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq })
+		func(a, b sessionDueTime) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq })
 }
 
 func (s *state) scheduleGraceExpiry(slot uint32, p *keyHistory) {
 	if ms := p.earliestGraceEnd(); ms != 0 {
-		s.sessions.graces.ReplaceOrInsert(gracePeriodExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
+		s.sessions.graces.ReplaceOrInsert(sessionDueTime{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
 	}
 }
 
 func (s *state) cancelGraceExpiry(slot uint32) {
 	p := s.keyHistoryOf(slot)
 	if ms := p.earliestGraceEnd(); ms != 0 {
-		s.sessions.graces.Delete(gracePeriodExpiry{ms: ms, seq: s.sessions.recs.At(slot).seq})
+		s.sessions.graces.Delete(sessionDueTime{ms: ms, seq: s.sessions.recs.At(slot).seq})
 	}
 }
 

@@ -183,7 +183,8 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	}
 	l.user = s.findUser(c.User)
 	if c.External.GetProvider() != nil {
-		if l.roles, l.method = l.externalRoles, methodOIDC; l.user != 0 && s.users.recs.At(l.user).isDisabled() {
+		l.roles, l.method = l.externalRoles, methodOIDC
+		if l.user != 0 && s.users.recs.At(l.user).isDisabled() {
 			return by, session.ErrUserDisabled()
 		}
 		return caller{user: l.user, roles: roleUser}, nil

@@ -119,10 +119,10 @@ func subnetAttemptCost(shareMS int64) int64 {
 type throttleKeys struct {
 	user, address, subnetUser, subnet, account throttleKey
 	unknown                                    bool // the address is unknown
-	// bySubnet reports whether the counters of the subnet and the account apply too. They do not for a user who has logged
-	// in from this network before, so an attacker elsewhere, even one with an account, cannot exhaust that user's
+	// isNewNetwork reports whether the counters of the subnet and the account apply too. They do not for a user who has
+	// logged in from this network before, so an attacker elsewhere, even one with an account, cannot exhaust that user's
 	// attempts.
-	bySubnet bool
+	isNewNetwork bool
 }
 
 func newThrottleKeys(address []byte, userHash uint32) (k throttleKeys, ok bool) {
@@ -136,14 +136,14 @@ func newThrottleKeys(address []byte, userHash uint32) (k throttleKeys, ok bool) 
 			subnet, attemptBySubnet | attemptByUser | userHash,
 		}, subnet: throttleKey{subnet, attemptBySubnet},
 		account: throttleKey{user: attemptByAccount | attemptByUser | userHash},
-		unknown: len(address) == 0, bySubnet: len(address) != 0,
+		unknown: len(address) == 0, isNewNetwork: len(address) != 0,
 	}, true
 }
 
 // throttleKeysFor returns the counters that currently apply to an attempt.
 func (s *state) throttleKeysFor(address []byte, userHash uint32) (k throttleKeys, ok bool) {
 	k, ok = newThrottleKeys(address, userHash)
-	k.bySubnet = k.bySubnet && !s.hasRecentLogin(k.user)
+	k.isNewNetwork = k.isNewNetwork && !s.hasRecentLogin(k.user)
 	return k, ok
 }
 
@@ -207,13 +207,13 @@ func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *sessi
 	if perAddress.shareMS != 0 {
 		taken.AddressRun = s.countLoginAttempt(keys.address, perAddress)
 	}
-	if perUser.shareMS != 0 && keys.bySubnet {
+	if perUser.shareMS != 0 && keys.isNewNetwork {
 		taken.SubnetUserRun = s.countLoginAttempt(keys.subnetUser, perUser.subnetLimit())
 	}
-	if perAddress.shareMS != 0 && keys.bySubnet {
+	if perAddress.shareMS != 0 && keys.isNewNetwork {
 		taken.SubnetRun = s.countLoginAttempt(keys.subnet, perAddress.subnetLimit())
 	}
-	if perAccount.shareMS != 0 && keys.bySubnet {
+	if perAccount.shareMS != 0 && keys.isNewNetwork {
 		taken.AccountRun, taken.AccountShareMs = s.countLoginAttempt(keys.account, perAccount), perAccount.shareMS
 	}
 	s.activity.countFailedLogin()
@@ -231,7 +231,7 @@ func (s *state) throttleDelayMS(
 		return ms, "user"
 	}
 	byAddress := s.throttleCounterDelayMS(k.address, perAddress, clock)
-	if k.bySubnet {
+	if k.isNewNetwork {
 		ms = max(ms, s.throttleCounterDelayMS(k.subnetUser, perUser.subnetLimit(), clock))
 		byAddress = max(byAddress, s.throttleCounterDelayMS(k.subnet, perAddress.subnetLimit(), clock))
 	}
@@ -243,7 +243,7 @@ func (s *state) throttleDelayMS(
 
 // accountDelayMS returns the time until the account's counter allows an attempt, or 0 if that counter does not apply.
 func (s *state) accountDelayMS(k throttleKeys, perAccount leakyBucketLimit, clock int64) int64 {
-	if !k.bySubnet {
+	if !k.isNewNetwork {
 		return 0
 	}
 	return s.throttleCounterDelayMS(k.account, perAccount, clock)
@@ -383,7 +383,7 @@ func (s *state) recordRecentLoginFromNetwork(address []byte) {
 }
 
 // recordRecentUserLoginFromNetwork remembers that a user (as a 16-bit hash) has logged in from a network. The login
-// throttle then exempts that user and network from the subnet counters: see throttleKeys.bySubnet.
+// throttle then exempts that user and network from the subnet counters: see throttleKeys.isNewNetwork.
 func (s *state) recordRecentUserLoginFromNetwork(a *fsmpb.Attempt) {
 	if keys, ok := newThrottleKeys(a.Address, a.UserHash); ok && !keys.unknown {
 		s.recordRecentLogin(keys.user)

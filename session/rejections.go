@@ -49,12 +49,13 @@ func ErrPresentedKeyInvalid() *Error {
 	return e
 }
 
-// ErrTrustedLoginOfPrivilegedUser rejects a service's trusted login for a user with role service or admin.
+// ErrTrustedLoginOfPrivilegedUser rejects a service's trusted login for a user with a role other than user.
 func ErrTrustedLoginOfPrivilegedUser() *Error {
 	return &Error{
-		Code:    CodeForbidden,
-		Field:   "user",
-		Message: "a service cannot perform a trusted login for users with role service or admin: they need their password",
+		Code:  CodeForbidden,
+		Field: "user",
+		Message: "a service cannot perform a trusted login for users with administrative or service roles: they need their " +
+			"password",
 	}
 }
 
@@ -321,7 +322,7 @@ func ErrListOthersForbidden() *Error {
 	return &Error{
 		Code:    CodeForbidden,
 		Field:   "user",
-		Message: "only admins see the sessions of others; filter by your own user name",
+		Message: "your roles do not allow this for other users' sessions; filter by your own user name",
 	}
 }
 

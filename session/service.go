@@ -346,7 +346,8 @@ type Sessions interface {
 	// read them. The last patch that names an attribute decides whether it is sealed. CodeConflict: the cluster has no
 	// seal key.
 	SealAttributes(ctx context.Context, c Call, p AttributePatch, ifMatch *uint64) (CheckResult, error)
-	// Logout revokes the target session. It is idempotent: an invalid key is not an error.
+	// Logout revokes the target session. It is idempotent: an invalid key is not an error. A key of another audience
+	// counts as invalid, and is not revoked.
 	Logout(ctx context.Context, c Call) (ResponseMeta, error)
 	// ListSessions lists active sessions. A caller without ScopeRead must filter by their own user.
 	ListSessions(ctx context.Context, c Call, f Filter, p PageRequest) (SessionList, error)

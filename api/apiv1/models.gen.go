@@ -717,8 +717,8 @@ type Member struct {
 	Version string `json:"version"`
 }
 
-// Method `password`: the account's password was verified. `directory`: a directory verified the password. `oidc`: the user
-// logged in through an identity provider, and `auth_time` is the one that it reported. `service`: a
+// Method `password`: the account's password was verified. `directory`: a directory verified the password. `oidc`: the
+// user logged in through an identity provider, and `auth_time` is the one that it reported. `service`: a
 // trusted login by a service. `delegation`: the session is delegated, and `auth_time` is that of its parent.
 type Method = session.Method
 

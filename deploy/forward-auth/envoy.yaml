@@ -93,7 +93,7 @@ static_resources:
                             envoy.filters.http.ext_authz:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                               disabled: true
-                        # A CORS preflight has no cookies. Envoy responds itself, because a site may treat OPTIONS like GET.
+                        # A CORS preflight has no cookies. Envoy responds itself: a site may treat OPTIONS like GET.
                         - match:
                             prefix: /
                             headers:

@@ -158,7 +158,8 @@ func (p *principal) toCallerProto(needed session.Scope) *fsmpb.Caller {
 // toCallerOrOwnerProto is toCallerProto for a command that needs the scope only to act on another user.
 func (p *principal) toCallerOrOwnerProto(needed session.Scope) *fsmpb.Caller {
 	c := p.toCallerProto(needed)
-	if c.OrOwner = !c.System; !p.has(needed) {
+	c.OrOwner = !c.System
+	if !p.has(needed) {
 		c.AnyOf = nil // the state machine knows the roles, but not the listener
 	}
 	return c

@@ -198,7 +198,7 @@ func attributeChanges(patch session.AttributePatch) []*fsmpb.AttributeChange {
 }
 
 // Logout revokes the target session. Once it returns, no node accepts the key. It is idempotent: an unknown or expired
-// key is not an error.
+// key is not an error. A key of another audience counts as unknown, and stays valid.
 func (s *Service) Logout(ctx context.Context, c session.Call) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()

@@ -128,7 +128,8 @@ func (s *Service) enroll(
 
 func (s *Service) addSecondFactor(f *fsmpb.SecondFactors, t *factorToken, proof session.SecondFactorProof) (err error) {
 	if proof.Passkey == "" {
-		if f.TotpStep = 0; !secondfactor.UseTOTPCode(f, t.TOTPSecret, proof.Code, timeFromMS(s.core.NowMS())) {
+		f.TotpStep = 0 // the last used time step belongs to the previous secret
+		if !secondfactor.UseTOTPCode(f, t.TOTPSecret, proof.Code, timeFromMS(s.core.NowMS())) {
 			return session.ErrWrongSecondFactor()
 		}
 		f.SealedTotpSecret, err = s.sealing.SealTOTPSecret(f.Handle, t.TOTPSecret)

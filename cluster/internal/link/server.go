@@ -89,7 +89,8 @@ func (s *serverConn) handleRequest(f frame) error {
 		go s.runHandler(ctx, f.id, h, payload)
 		return nil
 	}
-	if cancel(); err == nil {
+	cancel()
+	if err == nil {
 		s.rejectCall(f.id, code, "")
 	}
 	return err

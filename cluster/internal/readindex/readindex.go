@@ -175,7 +175,8 @@ func (c *LeadershipConfirmer) queryUntilCurrent(ctx context.Context, id string, 
 	for {
 		limited, cancel := context.WithTimeout(ctx, c.Timeout)
 		term, err := c.QueryTerm(limited, id)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			term = 0
 		}
 		select {
