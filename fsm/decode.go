@@ -1,16 +1,20 @@
 package fsm
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/schema"
 	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -23,6 +27,35 @@ const (
 	// MaxClockMS is the last millisecond of the year 9999, so adding a timeout to a timestamp cannot overflow.
 	MaxClockMS = 253402300799999
 )
+
+//go:embed format_levels.txt
+var formatLevelsFile string
+
+var formatLevels = sync.OnceValue(func() schema.Levels { return schema.ParseLevels(formatLevelsFile) })
+
+// ValidateCommand returns an error if c would stop a node, or if some member may run a release that cannot apply it. A
+// log must not append such a command. Errors: CodeConflict if c needs a higher format level than the cluster has,
+// CodeInvalid for a string that is not UTF-8, and CodeInternal for a command that no release can decode.
+func (m *Machine) ValidateCommand(c *fsmpb.Command) error {
+	if err := validateCommandEncoding(c); errors.Is(err, errInvalidUTF8) {
+		return session.Invalid("", "the request contains text that is not valid UTF-8")
+	} else if err != nil {
+		return session.ErrInternal("validate command", err)
+	}
+	if level := m.FormatLevel(); level < SupportedFormatLevel {
+		if element := formatLevels().FindUnavailable(c.ProtoReflect(), level); element != "" {
+			return ErrUpgradeIncomplete("the request uses "+element+", which", level)
+		}
+	}
+	return nil
+}
+
+// ErrUpgradeIncomplete returns the CodeConflict error for a subject, such as "the backup", that needs more than the
+// cluster's format level.
+func ErrUpgradeIncomplete(subject string, level uint32) *session.Error {
+	return session.Errorf(session.CodeConflict,
+		"%s needs a higher format level than the cluster's (%d): upgrade all nodes, then retry", subject, level)
+}
 
 // decodeEntry decodes and validates a whole entry before anything is applied. After an error the node must stop,
 // because it cannot know the entry's effect on other nodes.
@@ -136,9 +169,11 @@ func validateProtoFieldValue(f protoreflect.FieldDescriptor, v protoreflect.Valu
 	return nil
 }
 
+// internalOperations returns the names of the operations that are not Redis commands.
+func internalOperations() []string { return []string{"", OpWatch, OpDeleteSessions, opReclassify} }
+
 func isKnownOperation(name string) bool {
-	return keyspace.Lookup(name) != nil ||
-		slices.Contains([]string{"", OpWatch, OpDeleteSessions, opReclassify}, name)
+	return keyspace.Lookup(name) != nil || slices.Contains(internalOperations(), name)
 }
 
 // isValidWithoutReflection reports whether c is a typical login, touch or Redis write that validateProtoMessage would

@@ -32,6 +32,30 @@ func wantStop(t *testing.T, m *fsm.Machine, data []byte, sentence string) {
 	}
 }
 
+// wantNotSubmitted checks that a node would not have submitted the only command of an entry.
+func wantNotSubmitted(t *testing.T, m *fsm.Machine, entry *fsmpb.Entry, want session.Code) {
+	t.Helper()
+	if err := m.ValidateCommand(entry.Batches[0].Commands[0]); err == nil || session.CodeOf(err) != want {
+		t.Fatalf("validate %v: got %v, want %s", entry, err, want)
+	}
+}
+
+func TestValidateCommand_RequiresTheFormatLevel(t *testing.T) {
+	t.Parallel()
+	upgraded, behind := fsm.New(fsm.Options{}), fsm.New(fsm.Options{})
+	upgraded.SetFormatLevel(fsm.SupportedFormatLevel)
+	behind.SetFormatLevel(0) // every command is newer than that
+	for _, step := range slices.Concat(goldenSteps(), goldenMigration()) {
+		if err := upgraded.ValidateCommand(step.command); err != nil {
+			t.Errorf("%s: %v", step.name, err)
+		}
+		err := behind.ValidateCommand(step.command)
+		if session.CodeOf(err) != session.CodeConflict || !strings.Contains(err.Error(), "uses field Command.") {
+			t.Errorf("%s before the upgrade: got %v, want a conflict that names the command", step.name, err)
+		}
+	}
+}
+
 func marshal(t *testing.T, m proto.Message) []byte {
 	t.Helper()
 	data, err := proto.Marshal(m)
@@ -77,6 +101,9 @@ func TestDecode_UnknownFieldStopsNode(t *testing.T) {
 				b.Commands[0].Ignorable = false
 			}
 			wantStop(t, golden.m, marshal(t, entry), "does not know")
+			if target >= 2 { // neither the entry nor its batch
+				wantNotSubmitted(t, golden.m, entry, session.CodeInternal)
+			}
 		}
 	}
 	messages := fsmpb.File_fsm_proto.Messages()
@@ -114,6 +141,9 @@ func TestDecode_InvalidUTF8StopsNode(t *testing.T) {
 				t.Fatal(err)
 			}
 			wantStop(t, golden.m, bytes, "not UTF-8")
+			if target >= 1 { // not the batch's origin
+				wantNotSubmitted(t, golden.m, entry, session.CodeInvalid)
+			}
 		}
 	}
 	messages := fsmpb.File_fsm_proto.Messages()

@@ -2,22 +2,35 @@ package fsm_test
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/hex"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/fsm/internal/schema"
+	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-var writeGolden = flag.Bool("update", false, "rewrite the golden files")
+var (
+	writeGolden  = flag.Bool("update", false, "rewrite the golden files")
+	writeRelease = flag.String("release", "", "write the fixtures of this release")
+)
 
 // goldenStep is a command of a golden history, and its file's name.
 type goldenStep struct {
@@ -398,6 +411,7 @@ func goldenSteps() []goldenStep {
 			Provider: &fsmpb.ProviderSession{RefreshToken: []byte("second"), DueMs: start + 600_000},
 			Claims:   &fsmpb.Claims{Email: "a@example.org", Groups: []string{"hr"}, ExpiryMs: start + 7_200_000}})},
 		{"revalidate_session_revokes", revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(170)), DueMs: start + 600_000})},
+		{"take_attempt_after_reset", takeAttempt(attempt)},
 	}
 }
 
@@ -512,4 +526,163 @@ func golden(t *testing.T, name string, got []byte) {
 	if !bytes.Equal(got, want) {
 		t.Errorf("%s is\n%s, want\n%s", name, got, want)
 	}
+}
+
+// The golden snapshots become the fixtures of a release, so they must hold a record of every kind.
+func TestGolden_SnapshotsHoldEveryRecordKind(t *testing.T) {
+	t.Parallel()
+	found := map[block.RecordKind]bool{}
+	for _, l := range goldenLogs(t, func(string, []byte, *fsmpb.Result) {}) {
+		note := func(kind block.RecordKind, _ []byte) error { found[kind] = true; return nil }
+		if err := block.Read(bytes.NewReader(snapshotOf(t, l.m)), note); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for kind := block.Header; kind <= block.KindCount; kind++ {
+		if !found[kind] {
+			t.Errorf("no golden snapshot has a record of kind %d", kind)
+		}
+	}
+}
+
+const (
+	formatLevelsFile   = "format_levels.txt"
+	formatLevelsHeader = "# The format level that introduced each element of the log. scripts/compatibility writes this file.\n"
+)
+
+// Every field, enum value and Redis command has a recorded format level. -update gives new ones this build's level.
+func TestGolden_FormatLevels(t *testing.T) {
+	t.Parallel()
+	operations := fsm.InternalOperations()
+	for _, c := range keyspace.Commands() {
+		operations = append(operations, c.Name)
+	}
+	recorded := string(testutil.ReadFile(t, formatLevelsFile))
+	levels, want := schema.ParseLevels(recorded), formatLevelsHeader
+	for _, element := range schema.Elements(operations) {
+		name, _, _ := strings.Cut(element, " = ")
+		level := levels[name]
+		if level == 0 || level > fsm.SupportedFormatLevel {
+			level = fsm.SupportedFormatLevel
+		}
+		want += fmt.Sprintf("%d %s\n", level, element)
+	}
+	if *writeGolden {
+		testutil.WriteFile(t, []byte(want), formatLevelsFile)
+	} else if recorded != want {
+		t.Errorf("%s does not match the schema and the Redis commands: run scripts/compatibility", formatLevelsFile)
+	}
+}
+
+// formatDigest returns a level and the SHA-256 of the elements that exist at that level.
+func formatDigest(t *testing.T, level int) string {
+	sum := sha256.New()
+	for line := range strings.Lines(string(testutil.ReadFile(t, formatLevelsFile))) {
+		digits, _, _ := strings.Cut(line, " ")
+		if introduced, err := strconv.Atoi(digits); err == nil && introduced <= level {
+			sum.Write([]byte(line))
+		}
+	}
+	return fmt.Sprintf("%d %x\n", level, sum.Sum(nil))
+}
+
+// The nodes of a release announce its level, so nothing may be added to that level, changed or removed afterwards.
+func TestCompatibility_FormatLevel(t *testing.T) {
+	t.Parallel()
+	const file = "format_level.txt"
+	testutil.ForEachRelease(t, *writeRelease, func(t *testing.T, dir string) {
+		testutil.WriteFile(t, []byte(formatDigest(t, fsm.SupportedFormatLevel)), dir, file)
+	}, func(t *testing.T, dir string) {
+		saved, level := string(testutil.ReadFile(t, dir, file)), 0
+		if _, err := fmt.Sscan(saved, &level); err != nil || level > fsm.SupportedFormatLevel {
+			t.Fatalf("the release has level %d: %v", level, err)
+		}
+		if formatDigest(t, level) != saved {
+			t.Errorf("the elements of level %d have changed since the release. To add one, revert %s, raise "+
+				"SupportedFormatLevel and run scripts/compatibility", level, formatLevelsFile)
+		}
+	})
+}
+
+// releaseKeyrings returns the keys of a release's backups, by the suffix of the file's name.
+func releaseKeyrings(t *testing.T) map[string]encryption.Keyring {
+	keys, err := encryption.ParseKeyring(testutil.ReleaseEncryptionKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return map[string]encryption.Keyring{".plain.backup": {}, ".encrypted.backup": keys}
+}
+
+// The log entries, the snapshot and the backups of a release each produce the state that they did in that release.
+func TestCompatibility_State(t *testing.T) {
+	t.Parallel()
+	testutil.ForEachRelease(t, *writeRelease, writeReleaseState, func(t *testing.T, dir string) {
+		snapshots, err := filepath.Glob(filepath.Join(dir, "*.snapshot"))
+		if err != nil || len(snapshots) == 0 {
+			t.Fatalf("found no snapshot: %v", err)
+		}
+		for _, file := range snapshots {
+			base, want := strings.TrimSuffix(file, ".snapshot"), testutil.ReadFile(t, file)
+			machines := map[string]*fsm.Machine{
+				".snapshot": restored(t, want, fsm.Options{}), ".entries": replayed(t, base+".entries"),
+			}
+			for suffix, keys := range releaseKeyrings(t) {
+				machines[suffix] = restoredFromBackup(t, base+suffix, keys)
+			}
+			for suffix, m := range machines {
+				if !slices.Equal(snapshotOf(t, m), want) {
+					t.Errorf("%s%s produces another state than in the release", base, suffix)
+				}
+			}
+		}
+	})
+}
+
+// writeReleaseState saves each golden history as length-prefixed entries, as a snapshot and as backups.
+func writeReleaseState(t *testing.T, dir string) {
+	for i, l := range goldenLogs(t, func(string, []byte, *fsmpb.Result) {}) {
+		base := filepath.Join(dir, fmt.Sprint("history", i+1))
+		var entries []byte
+		for _, entry := range l.entries {
+			entries = protowire.AppendBytes(entries, entry)
+		}
+		testutil.WriteFile(t, entries, base+".entries")
+		testutil.WriteFile(t, snapshotOf(t, l.m), base+".snapshot")
+		for suffix, keys := range releaseKeyrings(t) {
+			var file bytes.Buffer
+			state := l.m.Snapshot()
+			err := backup.Write(&file, "golden", state, keys)
+			if state.Release(); err != nil {
+				t.Fatal(err)
+			}
+			testutil.WriteFile(t, file.Bytes(), base+suffix)
+		}
+	}
+}
+
+func replayed(t *testing.T, file string) *fsm.Machine {
+	t.Helper()
+	l := newLog(t, fsm.Options{})
+	for entries := testutil.ReadFile(t, file); len(entries) > 0; {
+		entry, n := protowire.ConsumeBytes(entries)
+		l.index++
+		if _, err := l.m.Apply(l.index, term, entry); err != nil || n < 0 {
+			t.Fatalf("%s: %v", file, err)
+		}
+		entries = entries[n:]
+	}
+	return l.m
+}
+
+func restoredFromBackup(t *testing.T, file string, keys encryption.Keyring) *fsm.Machine {
+	t.Helper()
+	m := fsm.New(fsm.Options{})
+	r, err := backup.NewReader(bytes.NewReader(testutil.ReadFile(t, file)))
+	if err == nil {
+		err = r.Restore(m, keys)
+	}
+	if err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	return m
 }

@@ -36,7 +36,8 @@ type Options struct {
 const (
 	// DefaultEndsPerEntry keeps the removal of a backlog to about a millisecond per entry.
 	DefaultEndsPerEntry = 128
-	// SupportedFormatLevel is the highest format level that this code applies.
+	// SupportedFormatLevel is the highest format level that this code applies. Raise it for the first change of the
+	// log format or of the behaviour of apply after a release; see docs/compatibility.md.
 	SupportedFormatLevel = 1
 )
 

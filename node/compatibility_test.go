@@ -22,48 +22,66 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodepb"
+	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Later releases must read what a release has written. docs/compatibility.md explains what that means before the first
-// release, and how to regenerate these files.
-var writeCompatibility = flag.Bool("update", false, "regenerate the files in testdata/compatibility")
+// Later builds must read what a release has written; see docs/compatibility.md.
+var writeRelease = flag.String("release", "", "write the fixtures of this release")
+
+// The files of a release. The first three follow "plain" or "encrypted".
+const (
+	savedDataDir  = ".tar.gz" // a stopped node's data directory: a snapshot and the log after it
+	savedBackup   = ".backup"
+	savedKeys     = ".json" // of the sessions that both hold
+	savedMessages = "messages.txt"
+)
 
 const (
-	compatibility   = "testdata/compatibility/"
-	savedDataDir    = compatibility + "datadir.tar.gz" // a stopped node's data directory: a snapshot and the log after it
-	savedBackup     = compatibility + "cluster.backup"
-	savedKeys       = compatibility + "keys.json" // of the sessions that both hold
-	savedMessages   = compatibility + "messages.txt"
 	savedSessions   = 8
 	savedAttributes = `{"cart":[1,2]}`
 )
 
-// allowPermanent allows the saved sessions, which must never expire.
-func allowPermanent(_ int, c *node.Config) {
+// configureSavedNode sets the encryption key, and allows the saved sessions, which must never expire.
+func configureSavedNode(t *testing.T, c *node.Config, key string) {
 	p := session.DefaultPolicy()
 	p.PermanentAllowed = true
-	c.Policies = []session.Policy{p}
+	keys, err := encryption.ParseKeyring(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Policies, c.Cluster.EncryptionKeys = []session.Policy{p}, keys
 }
 
-// A node starts from the data directory of an earlier version, then restores a backup of that version.
+// A node starts from the data directory of a release, then restores a backup of that release.
 func TestCompatibility_DataDir(t *testing.T) {
 	t.Parallel()
-	if *writeCompatibility {
-		writeDataDir(t)
+	for name, key := range map[string]string{"plain": encryption.None, "encrypted": testutil.ReleaseEncryptionKey} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testutil.ForEachRelease(t, *writeRelease,
+				func(t *testing.T, dir string) { writeDataDir(t, filepath.Join(dir, name), key) },
+				func(t *testing.T, dir string) { readDataDir(t, filepath.Join(dir, name), key) })
+		})
 	}
+}
+
+// readDataDir checks the files whose paths start with base.
+func readDataDir(t *testing.T, base, encryptionKey string) {
 	var keys []string
-	text, err := os.ReadFile(savedKeys)
-	if err != nil || json.Unmarshal(text, &keys) != nil || len(keys) != savedSessions {
-		t.Fatalf("%s: %d keys, %v", savedKeys, len(keys), err)
+	if err := json.Unmarshal(testutil.ReadFile(t, base+savedKeys), &keys); err != nil || len(keys) != savedSessions {
+		t.Fatalf("%s: %d keys, %v", base+savedKeys, len(keys), err)
 	}
 	dir := t.TempDir()
-	unpack(t, savedDataDir, dir)
-	c := startCluster(t, 1, func(i int, config *node.Config) {
-		allowPermanent(i, config)
+	unpack(t, base+savedDataDir, dir)
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		configureSavedNode(t, config, encryptionKey)
 		config.Cluster.Dir = dir
 	})
 	wantSaved := func(from string) {
@@ -84,11 +102,7 @@ func TestCompatibility_DataDir(t *testing.T) {
 		}
 	}
 	wantSaved("the data directory")
-	file, err := os.Open(savedBackup)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
+	file := bytes.NewReader(testutil.ReadFile(t, base+savedBackup))
 	if _, err := c.nodes[0].Restore(t.Context(), session.Call{Operator: true}, file,
 		session.RestoreOptions{Sessions: session.KeepSessions}); err != nil {
 		t.Fatal(err)
@@ -97,11 +111,11 @@ func TestCompatibility_DataDir(t *testing.T) {
 }
 
 // writeDataDir runs a node and saves its data directory and a backup.
-func writeDataDir(t *testing.T) {
+func writeDataDir(t *testing.T, base, encryptionKey string) {
 	t.Helper()
 	const beforeSnapshot = savedSessions / 2
-	c := startCluster(t, 1, func(i int, config *node.Config) {
-		allowPermanent(i, config)
+	c := startCluster(t, 1, func(_ int, config *node.Config) {
+		configureSavedNode(t, config, encryptionKey)
 		config.Cluster.SnapshotCommands = beforeSnapshot
 	})
 	operator, keys := session.Call{Operator: true}, []string{}
@@ -143,16 +157,9 @@ func writeDataDir(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	write(t, savedBackup, file.Bytes())
-	write(t, savedKeys, append(text, '\n'))
-	write(t, savedDataDir, pack(t, c.dirs[0]))
-}
-
-func write(t *testing.T, name string, content []byte) {
-	t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, content, 0o644)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.WriteFile(t, file.Bytes(), base+savedBackup)
+	testutil.WriteFile(t, append(text, '\n'), base+savedKeys)
+	testutil.WriteFile(t, pack(t, c.dirs[0]), base+savedDataDir)
 }
 
 func pack(t *testing.T, dir string) []byte {
@@ -202,30 +209,31 @@ func unpack(t *testing.T, name, dir string) {
 	}
 }
 
-// The peer messages of an earlier version, with every field set, must still decode. A removed, renumbered or retyped
+// The peer messages of a release, with every field set, must still decode. A removed, renumbered or retyped
 // field would break mixed-version clusters.
 func TestCompatibility_Messages(t *testing.T) {
 	t.Parallel()
-	if *writeCompatibility {
-		var all []string
-		for _, file := range []protoreflect.FileDescriptor{nodepb.File_nodepb_node_proto, clusterpb.File_cluster_proto} {
-			for i := range file.Messages().Len() {
-				name := file.Messages().Get(i).FullName()
-				encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(fullMessage(t, name))
-				if err != nil {
-					t.Fatal(err)
-				}
-				all = append(all, fmt.Sprintf("%s %s\n", name, hex.EncodeToString(encoded)))
+	testutil.ForEachRelease(t, *writeRelease, writeMessages, readMessages)
+}
+
+func writeMessages(t *testing.T, dir string) {
+	var all []string
+	for _, file := range []protoreflect.FileDescriptor{nodepb.File_nodepb_node_proto, clusterpb.File_cluster_proto} {
+		for i := range file.Messages().Len() {
+			name := file.Messages().Get(i).FullName()
+			encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(fullMessage(t, name))
+			if err != nil {
+				t.Fatal(err)
 			}
+			all = append(all, fmt.Sprintf("%s %s\n", name, hex.EncodeToString(encoded)))
 		}
-		slices.Sort(all)
-		write(t, savedMessages, []byte(strings.Join(all, "")))
 	}
-	text, err := os.ReadFile(savedMessages)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
+	slices.Sort(all)
+	testutil.WriteFile(t, []byte(strings.Join(all, "")), dir, savedMessages)
+}
+
+func readMessages(t *testing.T, dir string) {
+	for line := range strings.Lines(string(testutil.ReadFile(t, dir, savedMessages))) {
 		name, digits, _ := strings.Cut(strings.TrimSpace(line), " ")
 		encoded, err := hex.DecodeString(digits)
 		if err != nil {
@@ -299,4 +307,35 @@ func fieldValue(t *testing.T, f protoreflect.FieldDescriptor) protoreflect.Value
 	}
 	t.Fatalf("%s has a kind that this test does not know: %v", f.FullName(), f.Kind())
 	return protoreflect.Value{}
+}
+
+// A command that would stop the nodes at apply is rejected, and the cluster keeps serving. The harness fails the test
+// if a node stops.
+func TestSubmit_RejectsUndecodableCommands(t *testing.T) {
+	t.Parallel()
+	commands := map[string]*fsmpb.Command{
+		"no kind":       {},
+		"invalid UTF-8": {Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{Name: "a\xffn"}}},
+		"unknown Redis command": {Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
+			Transactions: []*fsmpb.Transaction{{Operations: []*fsmpb.Operation{{Name: "nosuchcommand"}}}},
+		}}},
+		"unsupported level": {Kind: &fsmpb.Command_SetFormatLevel{
+			SetFormatLevel: &fsmpb.SetFormatLevel{Level: fsm.SupportedFormatLevel + 1},
+		}},
+	}
+	for log, setup := range map[string]func(int, *node.Config){
+		"raft": nil, "store": func(_ int, c *node.Config) { c.Store = memory.New(nil) },
+	} {
+		t.Run(log, func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t, 1, setup)
+			for name, command := range commands {
+				err := c.nodes[0].Submit(t.Context(), command)
+				if err == nil || session.CodeOf(err) == session.CodeOutcomeUnknown {
+					t.Errorf("%s: got %v, want a definite rejection", name, err)
+				}
+			}
+			c.admin(0)
+		})
+	}
 }

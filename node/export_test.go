@@ -35,6 +35,12 @@ func (n *Node) HoldSealKeys(ctx context.Context, name string) error {
 	return err
 }
 
+// Submit appends a command to the node's log.
+func (n *Node) Submit(ctx context.Context, c *fsmpb.Command) error {
+	_, _, err := n.log.Submit(ctx, c)
+	return err
+}
+
 // PasswordHash returns a user's stored password hash.
 func (n *Node) PasswordHash(user string) string {
 	record, _ := n.fsm.User(user)

@@ -124,6 +124,9 @@ func (m *Manager) Restore(
 		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken during an unfinished migration or restore and is incomplete")
 	}
+	if level := m.fsm.FormatLevel(); from.FormatLevel() > level { // now, because the restore first drops the state
+		return session.RestoreResult{}, fsm.ErrUpgradeIncomplete("the backup", level)
+	}
 	if o.Migration == session.MigrationRestore && from.MigrationPhase() == fsm.PhaseOpen {
 		return session.RestoreResult{}, session.Invalid("body",
 			"the backup was taken before its cluster was closed for the migration")

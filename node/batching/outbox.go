@@ -51,7 +51,8 @@ type commandResult struct {
 //
 // A command is sent at once unless BatchesInFlight batches are pending. It then joins the next batch.
 type CommandOutbox struct {
-	deliver func(*Batch) // completes one batch; runs on its own goroutine
+	validate func(*fsmpb.Command) error
+	deliver  func(*Batch) // completes one batch; runs on its own goroutine
 
 	mu       sync.Mutex
 	queue    []*pendingCommand
@@ -65,10 +66,10 @@ type CommandOutbox struct {
 	rejected prometheus.Counter
 }
 
-// New returns an Outbox. deliver is called on its own goroutine for each batch, and must return once every command has
-// completed or was withdrawn by its caller.
-func New(l Limits, deliver func(*Batch)) *CommandOutbox {
-	o := &CommandOutbox{deliver: deliver, limits: l}
+// New returns an Outbox. validate is fsm.Machine.ValidateCommand. deliver is called on its own goroutine for each
+// batch, and must return once every command has completed or was withdrawn by its caller.
+func New(l Limits, validate func(*fsmpb.Command) error, deliver func(*Batch)) *CommandOutbox {
+	o := &CommandOutbox{validate: validate, deliver: deliver, limits: l}
 	o.sizes = o.metrics.SizeHistogram("batch_commands", "Commands in a batch that this node sent to the leader.")
 	o.rejected = o.metrics.Counter("writes_rejected_total", "Writes rejected because the queue was full.")
 	o.idle = sync.NewCond(&o.mu)
@@ -79,9 +80,12 @@ func New(l Limits, deliver func(*Batch)) *CommandOutbox {
 func (o *CommandOutbox) Collectors() []prometheus.Collector { return o.metrics }
 
 // Submit appends one command to the log and returns its result and the index of its entry. After CodeOverloaded,
-// CodeNoQuorum, CodeUnavailable or CodeTooLarge the command was definitely not executed; after CodeOutcomeUnknown it
-// may have been.
+// CodeNoQuorum, CodeUnavailable, CodeTooLarge or an error of validate the command was definitely not executed; after
+// CodeOutcomeUnknown it may have been.
 func (o *CommandOutbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	if err := o.validate(c); err != nil {
+		return nil, 0, err
+	}
 	encoded, err := c.MarshalVT()
 	if err != nil {
 		return nil, 0, session.ErrInternal("encode command", err)

@@ -12,13 +12,15 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
+func acceptAll(*fsmpb.Command) error { return nil }
+
 // A timed-out caller returns promptly.
 func TestOutbox_CallerTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		// BatchesInFlight is 0, so no command leaves.
 		limits := batching.Limits{QueueCommands: 10, QueueBytes: 1 << 20, BatchCommands: 10, BatchBytes: 1 << 20}
-		o := batching.New(limits, func(*batching.Batch) {})
+		o := batching.New(limits, acceptAll, func(*batching.Batch) {})
 		for _, limit := range []time.Duration{0, 60 * time.Millisecond, time.Second} {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			began := time.Now()
@@ -38,7 +40,7 @@ func TestOutbox_BatchesOnlyAtLimit(t *testing.T) {
 		sizes, commit := make(chan int, 10), make(chan struct{})
 		o := batching.New(batching.Limits{
 			QueueCommands: 10, QueueBytes: 1 << 20, BatchCommands: 10, BatchBytes: 1 << 20, BatchesInFlight: 3,
-		}, func(b *batching.Batch) {
+		}, acceptAll, func(b *batching.Batch) {
 			commands := b.MarkSent()
 			sizes <- len(commands)
 			<-commit

@@ -58,7 +58,7 @@ func newLog(o Options, applied func(*fsm.ApplyResult), before *Log) *Log {
 	l.remaining.Store(1 << 62)
 	l.outbox = batching.New(batching.Limits{
 		QueueCommands: 1 << 10, QueueBytes: 1 << 24, BatchCommands: 1, BatchBytes: 1 << 20, BatchesInFlight: 1,
-	}, l.deliver)
+	}, func(c *fsmpb.Command) error { return l.machine.ValidateCommand(c) }, l.deliver)
 	if before == nil {
 		l.machine = fsm.New(fsm.Options{Events: true, Self: func() string { return nodeID }})
 		l.nowMS.Store(Start().UnixMilli())

@@ -84,7 +84,8 @@ func New(c Config) *Log {
 		peers:    newPeerTracker(),
 		liveness: &memberLivenessCounts{clock: c.Clock},
 	}
-	l.outbox = batching.New(c.Limits.Limits, (&batchForwarder{log: l, tracker: l.tracker}).deliver)
+	validate := func(c *fsmpb.Command) error { return l.machine.ValidateCommand(c) } // Open sets the machine
+	l.outbox = batching.New(c.Limits.Limits, validate, (&batchForwarder{log: l, tracker: l.tracker}).deliver)
 	l.reads = newReadGate(l)
 	l.leader = newLeader(l)
 	return l

@@ -47,10 +47,10 @@ func (s *Service) SeedDefaults(ctx context.Context) {
 // trySeedDefaults creates the initial policies and the first admin if they are missing. It writes the policy "default"
 // last, because Ready treats that as the sign of completion; a ready node thus always has its admin.
 func (s *Service) trySeedDefaults(ctx context.Context) error {
-	if err := s.seedAdmin(ctx); err != nil {
+	if err := s.upgradeLogFormatLevel(ctx); err != nil { // first, because the other commands may need the level
 		return err
 	}
-	if err := s.upgradeLogFormatLevel(ctx); err != nil {
+	if err := s.seedAdmin(ctx); err != nil {
 		return err
 	}
 	for _, p := range sortDefaultPolicyLast(s.config.Policies) {
@@ -105,20 +105,25 @@ func (s *Service) seedAdmin(ctx context.Context) error {
 // upgradeLogFormatLevel raises the format level to the lowest one that the members have announced, so that an old node
 // never receives an entry that it cannot apply.
 func (s *Service) upgradeLogFormatLevel(ctx context.Context) error {
-	level := uint32(fsm.SupportedFormatLevel)
-	for _, m := range s.cluster.Members() {
-		if m.FormatLevel == 0 {
-			return nil // not announced yet; Seed retries
-		}
-		level = min(level, m.FormatLevel)
-	}
+	level := min(fsm.SupportedFormatLevel, commonFormatLevel(s.cluster.Members()))
 	if level <= s.fsm.FormatLevel() {
-		return nil
+		return nil // SeedDefaults retries until the cluster has this release's level
 	}
 	return s.submitUnlessExists(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_SetFormatLevel{SetFormatLevel: &fsmpb.SetFormatLevel{Level: level}}},
 	)
+}
+
+// commonFormatLevel returns the highest level that all members support. It is 0 while one of them has not announced its
+// level, and while the members are unknown, as they are on a server that has not reached its store yet.
+func commonFormatLevel(members []session.Member) (level uint32) {
+	for i, m := range members {
+		if i == 0 || m.FormatLevel < level {
+			level = m.FormatLevel
+		}
+	}
+	return level
 }
 
 func (s *Service) submitUnlessExists(ctx context.Context, c *fsmpb.Command) error {

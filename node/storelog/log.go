@@ -141,7 +141,7 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	}
 	l.fresh.Store(-1)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.outbox = batching.New(c.Limits, l.deliverBatch)
+	l.outbox = batching.New(c.Limits, m.ValidateCommand, l.deliverBatch)
 	l.rounds = batching.NewQueryCoalescer(batching.CoalescerConfig[uint64]{
 		MaxWaiting: c.WaitingReads, MaxInFlight: 1, Query: l.catchUpForLinearizableReads,
 	})

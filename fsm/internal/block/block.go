@@ -46,6 +46,8 @@ const (
 	KnownNetworks
 	UsedChallenges
 	LogoutTokens
+	KindCount = iota // the number of kinds above
+
 	trailer RecordKind = 255
 )
 

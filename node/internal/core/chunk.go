@@ -26,6 +26,9 @@ func (c *Core) submitOversizedCommand(
 	if size > fsm.MaxCommandBytes {
 		return nil, 0, session.TooLarge("", "the write has %d bytes, at most %d are allowed", size, fsm.MaxCommandBytes)
 	}
+	if err := c.fsm.ValidateCommand(command); err != nil { // the log sees only opaque chunks
+		return nil, 0, err
+	}
 	owner := authorizingKeyHash(command)
 	if !c.largeCommands.lock(ctx, string(owner)) {
 		return nil, 0, fsm.ErrCommandChunkBufferBusy()

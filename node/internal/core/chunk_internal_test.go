@@ -2,10 +2,13 @@ package core
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 func TestFairLock_AlternatesOwnersAndSkipsCancelledCallers(t *testing.T) {
@@ -49,5 +52,16 @@ func TestCommandOwner_IsCallersKeyHash(t *testing.T) {
 		Kind: &fsmpb.Command_ImportKeys{ImportKeys: &fsmpb.ImportKeys{}},
 	}); got != nil {
 		t.Errorf("got owner %q for a command without a caller", got)
+	}
+}
+
+func TestSubmit_ValidatesLargeCommandBeforeItsFirstChunk(t *testing.T) {
+	t.Parallel()
+	c := New(Config{CommandBytes: 1000}, fsm.New(fsm.Options{}), nil) // without a log, a chunk would panic
+	_, _, err := c.Submit(t.Context(), &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{
+		DeleteUser: &fsmpb.DeleteUser{Name: strings.Repeat("\xff", 2000)},
+	}})
+	if session.CodeOf(err) != session.CodeInvalid {
+		t.Errorf("got %v, want %s", err, session.CodeInvalid)
 	}
 }

@@ -13,8 +13,8 @@ import (
 // methods are safe for concurrent use.
 type Log interface {
 	// Submit appends a command and waits for its result. It also returns the index of the command's entry. After
-	// CodeOverloaded, CodeNoQuorum, CodeUnavailable or CodeTooLarge the command was definitely not applied; after
-	// CodeOutcomeUnknown it may have been.
+	// CodeOverloaded, CodeNoQuorum, CodeUnavailable, CodeTooLarge or an error of fsm.Machine.ValidateCommand the command
+	// was definitely not applied; after CodeOutcomeUnknown it may have been.
 	Submit(context.Context, *fsmpb.Command) (r *fsmpb.Result, index uint64, err error)
 	// ConfirmRead waits for a read index: it returns once the state machine has applied everything acknowledged on any
 	// server before the call. It returns that index and the log's time.
