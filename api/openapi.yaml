@@ -1554,7 +1554,7 @@ paths:
       summary: Readiness check
       description: |
         Returns 200 if a linearizable read would succeed within the request timeout. Returns 503 while the node is
-        starting, catching up or draining, or has had no leader for longer than that timeout.
+        starting, catching up, not yet a voter or draining, or has had no leader for longer than that timeout.
 
         `HEAD` and `OPTIONS` return the same status. So do `OPTIONS /` and `OPTIONS *`, which load balancers send if no
         path is configured. Unknown query parameters are ignored.

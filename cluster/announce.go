@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
+	"iter"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,6 +32,7 @@ func (c *Cluster) newAnnounceRequest() *clusterpb.AnnounceRequest {
 	return &clusterpb.AnnounceRequest{
 		ClusterName: c.cfg.ClusterName,
 		ClusterId:   id.ClusterID,
+		Joined:      c.joined.Load(),
 		Member: &clusterpb.Member{
 			Id: id.NodeID, Name: c.name, PeerAddress: c.PeerAddress(), ApiAddress: c.cfg.APIAddress,
 			GossipAddress: c.gossipAddress(), FormatLevel: c.cfg.FormatLevel, Incarnation: incarnation,
@@ -41,13 +42,12 @@ func (c *Cluster) newAnnounceRequest() *clusterpb.AnnounceRequest {
 	}
 }
 
-// announceLoop announces this node whenever the cluster lacks its current record. The response also informs a node that
-// missed its own removal.
+// announceLoop announces this node until the leader has confirmed its vote, and then whenever the cluster lacks its
+// current record. The response also informs a node that missed its own removal. The loop ends when the node drains,
+// because an announcement would undo a leave.
 func (c *Cluster) announceLoop(ctx context.Context) {
-	tick := time.NewTicker(announceInterval)
-	defer tick.Stop()
 	var missing time.Time // when announcements began to fail
-	for {
+	for !c.draining.Load() {
 		_, changed := c.Leadership()
 		registered, removed, err := c.ensureRegisteredAsMember(ctx)
 		if removed {
@@ -65,9 +65,13 @@ func (c *Cluster) announceLoop(ctx context.Context) {
 		if registered {
 			changed = nil // a new leader already has the record
 		}
+		pause := announceInterval
+		if !c.voting.Load() {
+			pause = probeInterval // readiness waits for the response
+		}
 		select {
 		case <-changed:
-		case <-tick.C:
+		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
@@ -82,12 +86,14 @@ func (c *Cluster) ensureRegisteredAsMember(ctx context.Context) (registered, rem
 	if _, member := c.raftServer(c.NodeID()); !member && c.table.isRemoved(c.NodeID()) {
 		return false, true, nil
 	}
-	if c.isRegisteredAsMember() {
+	if c.voting.Load() && c.isRegisteredAsMember() {
 		c.reason.clear()
 		return true, false, nil
 	}
-	err = c.announceSelfToLeader(ctx)
+	a, err := c.announceSelfToLeader(ctx)
 	switch {
+	case err == nil:
+		c.recordVoteReport(a)
 	case errors.Is(err, ErrRemoved):
 		return false, true, nil
 	case errors.Is(err, ErrDuplicateID):
@@ -106,52 +112,56 @@ func (c *Cluster) isRegisteredAsMember() bool {
 	return r.State() == raft.Leader || time.Since(r.LastContact()) < peerLivenessTimeout(c.cfg.ElectionTimeout)
 }
 
-// announceSelfToLeader sends this node's record to the leader, directly or through another node.
-func (c *Cluster) announceSelfToLeader(ctx context.Context) error {
+// announceSelfToLeader sends this node's record to the leader: directly, through another member, or else through a join
+// address.
+func (c *Cluster) announceSelfToLeader(ctx context.Context) (*clusterpb.AnnounceResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	q := c.newAnnounceRequest()
 	if _, ok := c.LeaderEpoch(); ok {
-		m, err := c.verifyAnnouncement(ctx, q.GetMember())
-		if err != nil {
-			return err
+		var err error
+		if q.Member, err = c.verifyAnnouncement(ctx, q.GetMember()); err != nil {
+			return nil, err
 		}
-		return c.admitMember(ctx, m)
+		return c.admitAndReportVote(ctx, q)
 	}
-	err := error(ErrNoLeader)
-	for _, to := range c.announceTargets() {
-		err = c.callProtobufRPC(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
-		if err == nil || !isMembershipChangeRetryable(err) {
-			return err
+	a, err := new(clusterpb.AnnounceResponse), error(ErrNoLeader)
+	for to := range c.announceTargets(ctx) {
+		if err = c.callProtobufRPC(ctx, to, link.PurposeRPC, methodAnnounce, q, a); !isMembershipChangeRetryable(err) {
+			break
 		}
 	}
-	return err
+	return a, err
 }
 
-// announceTargets returns the peers to announce to: the leader, then the other members, then the join addresses.
-func (c *Cluster) announceTargets() []link.Peer {
-	var list []link.Peer
-	_, leader := c.raft.Load().LeaderWithID()
-	add := func(id string) {
-		if addr, ok := c.addressOf(id); ok && id != c.NodeID() {
-			list = append(list, link.Peer{Addr: addr, NodeID: id})
+// announceTargets yields the peers to announce to: the leader, then the other members, then the join addresses. It
+// resolves a join address only when it is needed.
+func (c *Cluster) announceTargets(ctx context.Context) iter.Seq[link.Peer] {
+	return func(yield func(link.Peer) bool) {
+		_, leader := c.raft.Load().LeaderWithID()
+		ids := []string{string(leader)}
+		for _, s := range c.raftServers() {
+			if s.ID != leader {
+				ids = append(ids, string(s.ID))
+			}
+		}
+		for _, id := range ids {
+			if addr, ok := c.addressOf(id); ok && id != c.NodeID() && !yield(link.Peer{Addr: addr, NodeID: id}) {
+				return
+			}
+		}
+		for _, entry := range c.cfg.Join {
+			if entry == c.PeerAddress() {
+				continue
+			}
+			addrs, _ := c.resolveAddress(ctx, entry) // the next announcement retries a failed lookup
+			for _, addr := range addrs {
+				if !yield(link.Peer{Addr: addr.String()}) {
+					return
+				}
+			}
 		}
 	}
-	if leader != "" {
-		add(string(leader))
-	}
-	for _, s := range c.raftServers() {
-		if s.ID != leader {
-			add(string(s.ID))
-		}
-	}
-	for _, addr := range c.cfg.Join {
-		known := slices.ContainsFunc(list, func(p link.Peer) bool { return p.Addr == addr })
-		if !known && addr != c.PeerAddress() {
-			list = append(list, link.Peer{Addr: addr})
-		}
-	}
-	return list
 }
 
 // serveAnnounce admits a node, or forwards its announcement to the leader (at most one hop).
@@ -180,10 +190,7 @@ func (c *Cluster) serveAnnounce(
 	c.peers.markAlive(m.GetId())
 	q = proto.CloneOf(q)
 	q.Member = m
-	if err := c.admitOrForwardMember(ctx, q); err != nil {
-		return nil, err
-	}
-	return &clusterpb.AnnounceResponse{ClusterId: clusterID}, nil
+	return c.admitOrForwardMember(ctx, q)
 }
 
 // isValidMember reports whether a record is complete and small enough for the log. Every snapshot and every member will
@@ -199,19 +206,23 @@ func isValidMember(m *clusterpb.Member) bool {
 		len(m.GetName()) <= MaxNameBytes
 }
 
-func (c *Cluster) admitOrForwardMember(ctx context.Context, q *clusterpb.AnnounceRequest) error {
-	if _, ok := c.LeaderEpoch(); ok {
-		return c.admitMember(ctx, q.GetMember())
-	}
-	if q.GetForwarded() {
-		return ErrNotLeader
+func (c *Cluster) admitOrForwardMember(
+	ctx context.Context, q *clusterpb.AnnounceRequest,
+) (*clusterpb.AnnounceResponse, error) {
+	if _, ok := c.LeaderEpoch(); !ok && q.GetForwarded() {
+		return nil, ErrNotLeader
 	}
 	q.Forwarded = true
-	return c.tryOnLeader(ctx,
-		func(ctx context.Context) error { return c.admitMember(ctx, q.GetMember()) },
+	a := new(clusterpb.AnnounceResponse)
+	err := c.tryOnLeader(ctx,
+		func(ctx context.Context) (err error) {
+			a, err = c.admitAndReportVote(ctx, q)
+			return err
+		},
 		func(ctx context.Context, to link.Peer) error {
-			return c.callProtobufRPC(ctx, to, link.PurposeRPC, methodAnnounce, q, new(clusterpb.AnnounceResponse))
+			return c.callProtobufRPC(ctx, to, link.PurposeRPC, methodAnnounce, q, a)
 		})
+	return a, err
 }
 
 // markSelfRemoved stops Raft, so that this node starts no elections, and persists the removal.

@@ -10,8 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
-	"github.com/hydrastore/hydrastore/cluster/clusterpb"
-	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
 const (
@@ -174,46 +172,15 @@ func (d *autopilotDelegate) FetchServerStats(
 	ctx context.Context,
 	servers map[raft.ServerID]*autopilot.Server,
 ) map[raft.ServerID]*autopilot.ServerStats {
-	var (
-		mu  sync.Mutex
-		wg  sync.WaitGroup
-		out = map[raft.ServerID]*autopilot.ServerStats{}
-	)
+	var ids []string
 	for _, s := range d.c.raftServers() { // including dead ones: a response marks them alive
-		wg.Go(func() {
-			stats, err := d.fetchRaftStats(ctx, string(s.ID))
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			out[s.ID] = stats
-		})
+		ids = append(ids, string(s.ID))
 	}
-	wg.Wait()
+	out := map[raft.ServerID]*autopilot.ServerStats{}
+	for id, stats := range d.c.queryMembers(ctx, ids) {
+		out[raft.ServerID(id)] = &autopilot.ServerStats{LastTerm: stats.GetLastTerm(), LastIndex: stats.GetLastIndex()}
+	}
 	return out
-}
-
-func (d *autopilotDelegate) fetchRaftStats(ctx context.Context, id string) (*autopilot.ServerStats, error) {
-	a := new(clusterpb.Stats)
-	if id == d.c.NodeID() {
-		local, err := d.c.serveRaftStats(ctx, link.Identity{}, nil)
-		if err != nil {
-			return nil, err
-		}
-		a = local
-	} else {
-		addr, ok := d.c.addressOf(id)
-		if !ok {
-			return nil, ErrUnknownNode
-		}
-		if err := d.c.callProtobufRPC(ctx, link.Peer{Addr: addr, NodeID: id}, link.PurposeRPC, methodStats,
-			new(clusterpb.Stats),
-			a); err != nil {
-			return nil, err
-		}
-	}
-	return &autopilot.ServerStats{LastTerm: a.GetLastTerm(), LastIndex: a.GetLastIndex()}, nil
 }
 
 // RemoveFailedServer removes a long-dead member. It works in the background, as autopilot requires.

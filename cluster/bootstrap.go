@@ -31,7 +31,8 @@ const (
 // bootstrapper drives a node until it belongs to a cluster. DESIGN.md describes the protocol. In short:
 //
 //  1. The nodes probe each other's state.
-//  2. When bootstrap_expect nodes see the same candidates, the one with the lowest id proposes them as the cluster.
+//  2. When every join address has responded and all nodes see the same bootstrap_expect candidates, the one with the
+//     lowest id proposes them as the cluster.
 //  3. Each node stores that proposal durably and never accepts another.
 //  4. The cluster exists once a node learns that all candidates have stored it.
 type bootstrapper struct {
@@ -137,7 +138,8 @@ func (b *bootstrapper) publishStatusReasons() {
 // identity could not be stored, or the cluster's shared settings differ.
 func (b *bootstrapper) runProbeRound(ctx context.Context) (joined bool, err error) {
 	defer b.publishStatusReasons()
-	responses := b.probeAllPeers(ctx)
+	round := b.probeAllPeers(ctx)
+	responses := round.responses
 	for _, a := range responses {
 		if p := proposalFromProto(a.GetProposal()); p.hasNode(b.selfCandidate().ID) {
 			if _, err := b.acceptClusterProposal(p); err != nil {
@@ -148,9 +150,13 @@ func (b *bootstrapper) runProbeRound(ctx context.Context) (joined bool, err erro
 	if p := b.c.ident.get().Proposal; p != nil {
 		return b.finishIfProposalAccepted(ctx, p, responses)
 	}
-	switch clusters := groupPeersByCluster(responses); len(clusters) {
+	clusters := groupPeersByCluster(responses)
+	if len(clusters) > 0 {
+		b.setCandidates(nil)
+	}
+	switch len(clusters) {
 	case 0:
-		return false, b.proposeCluster(responses)
+		return false, b.proposeCluster(round)
 	case 1:
 		for id, members := range clusters {
 			return b.join(ctx, id, members)
@@ -238,6 +244,7 @@ func (b *bootstrapper) join(ctx context.Context, clusterID string, members []*cl
 	for _, m := range members {
 		err := b.joinVia(ctx, clusterID, m)
 		if err == nil {
+			b.c.joined.Store(true)
 			return true, b.c.ident.update(func(id *nodeIdentity) { id.ClusterID = clusterID })
 		}
 		if errors.Is(err, ErrSettingsMismatch) {
@@ -287,35 +294,59 @@ func (b *bootstrapper) joinVia(ctx context.Context, clusterID string, member *cl
 	return err
 }
 
-// proposeCluster proposes a cluster if all candidates agree and this node has the lowest id.
-func (b *bootstrapper) proposeCluster(responses map[string]*clusterpb.Probe) error {
+// proposeCluster proposes a cluster if no other can exist or be forming, all nodes agree on the candidates, and this
+// node has the lowest id.
+func (b *bootstrapper) proposeCluster(round probeRound) error {
 	expect := b.c.cfg.BootstrapExpect
-	list := b.selectInitialMembers(responses)
-	b.mu.Lock()
-	if !slices.Equal(b.candidates, list) {
-		b.candidates = list
-		b.triggerProbeRound()
+	list := b.selectInitialMembers(round.responses)
+	forming := "" // a node that has accepted a proposal without this node
+	for id, a := range round.responses {
+		if a.GetProposal() != nil {
+			forming = max(forming, id)
+		}
 	}
-	b.mu.Unlock()
+	if forming != "" || len(round.missing) > 0 {
+		b.setCandidates(nil) // keeps the other nodes from proposing, too
+	} else {
+		b.setCandidates(list)
+	}
 	switch {
 	case expect == 0:
 		b.addStatusReason("waiting for a cluster to join at %s", strings.Join(b.c.cfg.Join, ", "))
 		return nil
+	case forming != "":
+		b.addStatusReason("waiting to join the cluster that node %s is forming", forming)
+		return nil
 	case len(list) < expect:
 		b.addStatusReason("waiting for %d nodes to found a cluster, %d are here", expect, len(list))
+		return nil
+	case len(round.missing) > 0:
+		b.addStatusReason("waiting for %s: a new cluster forms only when every address in cluster.join responds",
+			strings.Join(round.missing, ", "))
 		return nil
 	case list[0].ID != b.selfCandidate().ID:
 		b.addStatusReason("waiting for node %s to propose a cluster", list[0].ID)
 		return nil
 	}
-	for _, peer := range list[1:] {
-		if !slices.Equal(candidatesFromProto(responses[peer.ID].GetCandidates()), list) {
-			b.addStatusReason("waiting for node %s to see the same %d nodes", peer.ID, expect)
+	for _, id := range slices.Sorted(maps.Keys(round.responses)) {
+		a := round.responses[id]
+		if int(a.GetBootstrapExpect()) == expect && !slices.Equal(candidatesFromProto(a.GetCandidates()), list) {
+			b.addStatusReason("waiting for node %s to see the same %d nodes", id, expect)
 			return nil
 		}
 	}
 	_, err := b.acceptClusterProposal(&proposedCluster{ClusterID: newRandomID(), Peers: list})
 	return err
+}
+
+// setCandidates sets the candidates that this node reports to the others; nil means that it objects to a new cluster.
+func (b *bootstrapper) setCandidates(list []bootstrapCandidate) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !slices.Equal(b.candidates, list) {
+		b.candidates = list
+		b.triggerProbeRound()
+	}
 }
 
 // selectInitialMembers returns the nodes with which this node would form a cluster: the lowest ids among itself and the

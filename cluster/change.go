@@ -21,7 +21,7 @@ func (c *Cluster) transferLeadership(ctx context.Context, id string) error {
 		return nil
 	}
 	if id == "" {
-		if id = c.pickNextLeader(); id == "" {
+		if id = c.pickNextLeader(c.voterIDs()); id == "" {
 			return newError(CodeConflict, "no other voter is reachable to take over")
 		}
 	}
@@ -39,10 +39,10 @@ func (c *Cluster) transferLeadership(ctx context.Context, id string) error {
 		c.runInBackgroundAndWait(ctx, func() error { return r.LeadershipTransferToServer(s.ID, s.Address).Error() }))
 }
 
-// pickNextLeader returns the most up-to-date responsive voter other than this node, or "".
-func (c *Cluster) pickNextLeader() (id string) {
+// pickNextLeader returns the most up-to-date responsive one of voters other than this node, or "".
+func (c *Cluster) pickNextLeader(voters []string) (id string) {
 	bestIndex, term := uint64(0), c.Term()
-	for _, v := range c.voterIDs() {
+	for _, v := range voters {
 		if v == c.NodeID() || c.transport.IsUnreachable(raft.ServerID(v), term) {
 			continue
 		}
@@ -81,6 +81,8 @@ func (c *Cluster) changeMembership(ctx context.Context, q *clusterpb.ChangeReque
 		return c.removeMember(ctx, q.GetId())
 	case clusterpb.ChangeRequest_TRANSFER:
 		return c.transferLeadership(ctx, q.GetId())
+	case clusterpb.ChangeRequest_LEAVE:
+		return c.releaseMember(ctx, q.GetId())
 	default:
 		return newError(CodeInvalid, "unknown change %v, probably from a newer release", q.GetKind())
 	}

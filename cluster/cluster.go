@@ -50,6 +50,10 @@ type Cluster struct {
 	ready         chan struct{}                 // closed when raft is set
 	diskFree      atomic.Pointer[uint64]        // free bytes at the last measurement; nil if unknown
 
+	joined   atomic.Bool // this node entered the configuration since it started
+	voting   atomic.Bool // the leader has confirmed this node's vote; see IsConfirmedVoter
+	draining atomic.Bool // set by Drain
+
 	proposals     inFlightOperations // pending futures
 	changes       chan struct{}      // membership lock
 	transferGuard stuckLeadershipTransferDetector

@@ -74,14 +74,19 @@ type Config struct {
 	// gossip.keys in Dir, which a single node generates.
 	GossipKeys [][]byte
 
-	// Join lists the peer addresses to probe while this node belongs to no cluster. It may include this node's address. It
-	// may be empty if other nodes list this one or invite it (Cluster.AddMember).
+	// Join lists the peer addresses to probe while this node belongs to no cluster. A host name stands for all its
+	// addresses, and a new cluster forms only when all of them respond. Join may include this node's address. It may be
+	// empty if other nodes list this one or invite it (Cluster.AddMember).
 	Join []string
 
 	// BootstrapExpect is the initial size of a new cluster, and the number of voters below which no node is removed. It
 	// must be the same on all nodes. 1 forms a single-node cluster unless an address in Join belongs to a cluster; 0 only
 	// joins and never forms one. Default 1.
 	BootstrapExpect int
+
+	// LeaveOnShutdown makes Shutdown take this node out of the configuration, unless fewer than three voters would remain
+	// or the whole cluster is stopping. The node rejoins with its id and data at its next start. Default false.
+	LeaveOnShutdown bool
 
 	// TLS holds the operator's certificates for authenticating peers. If nil, peers authenticate with the gossip key. Peer
 	// traffic is encrypted either way.

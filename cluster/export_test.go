@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"sync/atomic"
+
+	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 )
 
 // CountTermQueries returns a counter of the term queries that c starts from now on. No read may be in progress.
@@ -19,4 +21,9 @@ func CountTermQueries(c *Cluster) *atomic.Int64 {
 func ConfiguredAddress(c *Cluster, id string) string {
 	s, _ := c.raftServer(id)
 	return string(s.Address)
+}
+
+// Release makes member id leave without its taking part, as if it had stopped before it received the change.
+func Release(ctx context.Context, c *Cluster, id string) error {
+	return c.routeMembershipChange(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_LEAVE, Id: id})
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"net/netip"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/storage"
 	"github.com/hydrastore/hydrastore/cluster/internal/transport"
@@ -12,6 +13,8 @@ import (
 type FaultInjectionHooks struct {
 	// Dial opens every TCP connection to a peer port.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// LookupIP replaces DNS for join addresses and gossip addresses.
+	LookupIP func(ctx context.Context, host string) ([]netip.Addr, error)
 	// Raft intercepts Raft messages.
 	Raft transport.FaultInjector
 	// Disk intercepts Raft's disk writes.

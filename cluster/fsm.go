@@ -137,7 +137,11 @@ func (m *raftFSM) applyInternalEntry(l *raft.Log) error {
 	case *clusterpb.Internal_MemberPut:
 		m.table.put(e.MemberPut.GetMember())
 	case *clusterpb.Internal_MemberRemove:
-		m.table.remove(e.MemberRemove.GetId())
+		if e.MemberRemove.GetMayRejoin() {
+			m.table.deleteRecord(e.MemberRemove.GetId())
+		} else {
+			m.table.remove(e.MemberRemove.GetId())
+		}
 	default:
 		return errors.New("unknown internal entry: a newer release wrote it")
 	}

@@ -23,6 +23,37 @@ const (
 	rejoinTimeout = 10 * time.Second
 )
 
+// startGossipWhenResolved starts gossip. If a gossip address does not resolve yet, it retries in the background,
+// because a scheduler may publish a node's name after starting it, and Raft works without gossip.
+func (c *Cluster) startGossipWhenResolved() error {
+	var unresolved *net.DNSError
+	if err := c.startGossip(); !errors.As(err, &unresolved) {
+		return err
+	}
+	c.log.Warn("gossip waits for this node's name to resolve; check gossip.advertise and peer.advertise if this persists",
+		"cause", describeConnError(unresolved))
+	c.goBackground(func(ctx context.Context) {
+		for {
+			select {
+			case <-time.After(gossipInterval):
+			case <-c.removed:
+				return
+			case <-ctx.Done():
+				return
+			}
+			switch err := c.startGossip(); {
+			case err == nil:
+				c.log.Info("this node's name resolves, and gossip has started")
+				return
+			case !errors.As(err, &unresolved) && ctx.Err() == nil:
+				c.failFatally(err)
+				return
+			}
+		}
+	})
+	return nil
+}
+
 // startGossip starts gossip, labeled with the cluster id, and its background loops. Gossip only reports which nodes
 // seem alive, and their peer addresses; it does not decide membership.
 func (c *Cluster) startGossip() error {
@@ -38,6 +69,7 @@ func (c *Cluster) startGossip() error {
 	pool, err := gossip.Start(ctx, gossip.Config{
 		Name: id.NodeID, BindAddr: c.cfg.GossipListen, AdvertiseAddr: c.cfg.GossipAdvertise,
 		Label: id.ClusterID, Keyring: c.cfg.GossipKeys, Meta: meta, Profile: c.gossipProfile(), Logger: c.log,
+		LookupIP: c.cfg.Faults.LookupIP,
 	})
 	if err != nil {
 		return fmt.Errorf("start gossip: %w", err)

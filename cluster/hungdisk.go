@@ -68,7 +68,7 @@ func (c *Cluster) yieldLeadership(ctx context.Context) {
 	if r.State() != raft.Leader || c.anyVoterHasHigherTerm(ctx) {
 		return
 	}
-	id := c.pickNextLeader()
+	id := c.pickNextLeader(c.voterIDs())
 	s, member := c.raftServer(id)
 	if !member {
 		return

@@ -23,12 +23,14 @@ const (
 // member table holds names, addresses and the tombstones of removed ids.
 //
 // A join writes the configuration first and the record second. A removal writes the tombstone first and the
-// configuration second. A new leader can therefore classify unfinished changes: a record without a server, or a server
-// with a tombstone, is a removal to finish (finishPendingMemberRemovals); a server without a record will announce
-// itself again. An address change updates only the record (see serverAddress).
+// configuration second. A leave writes the configuration first and deletes the record second. A new leader can
+// therefore classify unfinished changes: a server with a tombstone is a removal to finish, and a record without a
+// server is a leave to finish (finishPendingMemberRemovals); a server without a record will announce itself again. An
+// address change updates only the record (see serverAddress).
 
 // admitMember handles an announcement: a new node becomes a non-voter, and an existing member's record is updated.
-func (c *Cluster) admitMember(ctx context.Context, m *clusterpb.Member) error {
+func (c *Cluster) admitMember(ctx context.Context, q *clusterpb.AnnounceRequest) error {
+	m := q.GetMember()
 	if err := c.lockMembership(ctx); err != nil {
 		return err
 	}
@@ -44,7 +46,8 @@ func (c *Cluster) admitMember(ctx context.Context, m *clusterpb.Member) error {
 			m.GetId(),
 		)
 	}
-	if !member && m.GetSharedSettings() != c.cfg.SharedSettings {
+	// A node that returns after leaving has the cluster id. Like a restarted member, it may bring changed settings.
+	if !member && q.GetClusterId() == "" && m.GetSharedSettings() != c.cfg.SharedSettings {
 		return newError(
 			CodeSettingsMismatch,
 			"this node has %s, but the cluster's leader has %s: all nodes must use the same settings",
@@ -187,14 +190,18 @@ func (c *Cluster) removeMemberLocked(ctx context.Context, id string, dead bool) 
 	if err := c.checkRemovalQuorum(ctx, id, dead); err != nil {
 		return err
 	}
-	err := c.proposeInternalEntry(
-		ctx,
-		&clusterpb.Internal{Entry: &clusterpb.Internal_MemberRemove{MemberRemove: &clusterpb.MemberRemove{Id: id}}},
-	)
-	if err != nil {
+	if err := c.proposeMemberRemove(ctx, &clusterpb.MemberRemove{Id: id}); err != nil {
 		return err
 	}
 	c.log.Info("removing a member", "member", id, "dead", dead)
+	return c.removeRaftServer(ctx, id)
+}
+
+func (c *Cluster) proposeMemberRemove(ctx context.Context, m *clusterpb.MemberRemove) error {
+	return c.proposeInternalEntry(ctx, &clusterpb.Internal{Entry: &clusterpb.Internal_MemberRemove{MemberRemove: m}})
+}
+
+func (c *Cluster) removeRaftServer(ctx context.Context, id string) error {
 	return c.changeRaftConfig(ctx, func(r *raft.Raft, timeout time.Duration) raft.IndexFuture {
 		return r.RemoveServer(raft.ServerID(id), 0, timeout)
 	})
@@ -204,20 +211,25 @@ func (c *Cluster) removeMemberLocked(ctx context.Context, id string, dead bool) 
 // would leave fewer voters than bootstrap_expect.
 func (c *Cluster) checkRemovalQuorum(ctx context.Context, id string, dead bool) error {
 	voters := c.voterIDs()
-	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
-	if len(rest) == len(voters) {
-		return nil // not a voter
+	if !slices.Contains(voters, id) {
+		return nil
 	}
-	if !dead && len(rest) < c.cfg.BootstrapExpect {
+	if !dead && len(voters)-1 < c.cfg.BootstrapExpect {
 		return newError(
 			CodeQuorum,
 			"removing node %s would leave %d voters, bootstrap_expect is %d: add a node first",
 			id,
-			len(rest),
+			len(voters)-1,
 			c.cfg.BootstrapExpect,
 		)
 	}
-	if alive := c.countReachableMembers(ctx, rest); alive <= len(rest)/2 {
+	return c.checkRemainingMajority(ctx, id, voters)
+}
+
+// checkRemainingMajority returns ErrQuorum unless a majority of the voters other than id responds.
+func (c *Cluster) checkRemainingMajority(ctx context.Context, id string, voters []string) error {
+	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
+	if alive := len(c.reachableMembers(ctx, rest)); alive <= len(rest)/2 {
 		return newError(
 			CodeQuorum,
 			"without node %s only %d of %d voters would be alive, which is not a majority: bring a node back first",
@@ -229,21 +241,14 @@ func (c *Cluster) checkRemovalQuorum(ctx context.Context, id string, dead bool) 
 	return nil
 }
 
-func (c *Cluster) countReachableMembers(ctx context.Context, ids []string) int {
-	alive := make(chan bool, len(ids))
-	for _, id := range ids {
-		go func() { alive <- id == c.NodeID() || c.isReachable(ctx, id) }()
-	}
-	n := 0
-	for range ids {
-		if <-alive {
-			n++
-		}
-	}
-	return n
+// reachableMembers returns by id the stats of the given members that respond to a liveness probe.
+func (c *Cluster) reachableMembers(ctx context.Context, ids []string) map[string]*clusterpb.Stats {
+	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
+	defer cancel()
+	return c.queryMembers(ctx, ids)
 }
 
-// finishPendingMemberRemovals completes removals that an earlier leader started.
+// finishPendingMemberRemovals completes removals and leaves that an earlier leader started.
 func (c *Cluster) finishPendingMemberRemovals(ctx context.Context) {
 	if err := c.lockMembership(ctx); err != nil {
 		return
@@ -263,12 +268,8 @@ func (c *Cluster) finishPendingMemberRemovals(ctx context.Context) {
 	}
 	for _, m := range c.table.all() {
 		if !in[m.GetId()] {
-			err := c.proposeInternalEntry(
-				ctx,
-				&clusterpb.Internal{Entry: &clusterpb.Internal_MemberRemove{MemberRemove: &clusterpb.MemberRemove{Id: m.GetId()}}},
-			)
-			if err != nil {
-				c.log.Warn("cannot delete the record of a removed member; retrying", "member", m.GetId(), "error", err)
+			if err := c.proposeMemberRemove(ctx, &clusterpb.MemberRemove{Id: m.GetId(), MayRejoin: true}); err != nil {
+				c.log.Warn("cannot delete the record of a former member; retrying", "member", m.GetId(), "error", err)
 			}
 		}
 	}

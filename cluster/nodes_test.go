@@ -25,6 +25,7 @@ type node struct {
 	net  *network
 	disk storage.FaultInjector   // may be nil
 	raft transport.FaultInjector // may be nil
+	dns  *fakeDNS                // may be nil
 	dead bool
 }
 
@@ -76,6 +77,9 @@ func (n *node) reopen() {
 	n.sm = new(register)
 	cfg := n.cfg
 	cfg.Faults = &cluster.FaultInjectionHooks{Disk: n.disk, Raft: n.raft}
+	if n.dns != nil {
+		cfg.Faults.LookupIP, cfg.Faults.Dial = n.dns.lookup, n.dns.dial
+	}
 	var self atomic.Pointer[string] // the address of this incarnation
 	if n.net != nil {
 		cfg.Faults.Dial = n.net.dialer(&self)

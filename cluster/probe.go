@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,30 +13,77 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
-// probeAllPeers probes every known address and returns the responses by node id. It omits this node and nodes of
-// differently named clusters.
-func (b *bootstrapper) probeAllPeers(ctx context.Context) map[string]*clusterpb.Probe {
+// probeRound is the result of probing every known address once.
+type probeRound struct {
+	// responses are by node id. They omit this node and nodes of differently named clusters.
+	responses map[string]*clusterpb.Probe
+	// missing lists the addresses behind which a cluster may exist: join addresses that did not resolve or respond, and
+	// nodes that were discovered too late for this round.
+	missing []string
+}
+
+// probeAllPeers probes every known address.
+func (b *bootstrapper) probeAllPeers(ctx context.Context) probeRound {
 	var (
-		mu        sync.Mutex
-		wg        sync.WaitGroup
-		responses = map[string]*clusterpb.Probe{}
+		mu     sync.Mutex
+		wg     sync.WaitGroup
+		round  = probeRound{responses: map[string]*clusterpb.Probe{}}
+		probed = b.addressesToProbe()
 	)
-	for _, addr := range b.addressesToProbe() {
+	for _, addr := range probed {
 		wg.Go(func() {
-			a, err := b.probe(ctx, addr)
+			responses, err := b.probeEachIP(ctx, addr)
 			if err != nil {
 				b.reportUnreachable(addr, err)
-				return
+			} else {
+				b.unreachable.recordSuccess(addr)
 			}
-			b.unreachable.recordSuccess(addr)
 			mu.Lock()
 			defer mu.Unlock()
-			responses[a.GetPeer().GetId()] = a
+			for _, a := range responses {
+				round.responses[a.GetPeer().GetId()] = a
+			}
+			if err != nil && slices.Contains(b.c.cfg.Join, addr) {
+				round.missing = append(round.missing, addr)
+			}
 		})
 	}
 	wg.Wait()
-	delete(responses, b.selfCandidate().ID)
-	return responses
+	delete(round.responses, b.selfCandidate().ID)
+	for _, addr := range b.addressesToProbe() {
+		if !slices.Contains(probed, addr) {
+			round.missing = append(round.missing, addr)
+		}
+	}
+	slices.Sort(round.missing)
+	return round
+}
+
+// probeEachIP probes all IP addresses of addr (host:port) and returns the responses. It also returns an error unless
+// all IPv4 addresses or all IPv6 addresses responded. One family is enough, because a node with both may listen on one.
+func (b *bootstrapper) probeEachIP(ctx context.Context, addr string) ([]*clusterpb.Probe, error) {
+	targets, err := b.c.resolveAddress(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	var wg sync.WaitGroup
+	responses, errs := make([]*clusterpb.Probe, len(targets)), make([]error, len(targets))
+	for i, target := range targets {
+		wg.Go(func() { responses[i], errs[i] = b.probe(ctx, target.String()) })
+	}
+	wg.Wait()
+	responses = slices.DeleteFunc(responses, func(a *clusterpb.Probe) bool { return a == nil })
+	errByIs4 := map[bool]error{}
+	for i, target := range targets {
+		if errs[i] != nil && len(targets) > 1 {
+			errs[i] = fmt.Errorf("%s: %s", target, describeConnError(errs[i]))
+		}
+		errByIs4[target.Addr().Is4()] = cmp.Or(errByIs4[target.Addr().Is4()], errs[i])
+	}
+	if slices.Contains(slices.Collect(maps.Values(errByIs4)), nil) {
+		return responses, nil
+	}
+	return responses, cmp.Or(errs...)
 }
 
 // reportUnreachable reports a join address that keeps failing or belongs to another cluster.

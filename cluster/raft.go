@@ -55,7 +55,7 @@ func (c *Cluster) startRaft() error {
 		return errors.Join(ErrClosed, c.stopRaft())
 	}
 	if !c.cfg.Standalone {
-		if err := c.startGossip(); err != nil {
+		if err := c.startGossipWhenResolved(); err != nil {
 			return err // Shutdown stops Raft
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
@@ -16,7 +17,7 @@ const (
 	methodConfirm  = "cluster.confirm"  // get the current term
 	methodStats    = "cluster.stats"    // get the last log index and term
 	methodAnnounce = "cluster.announce" // join, or update a member record
-	methodChange   = "cluster.change"   // remove a member or transfer leadership
+	methodChange   = "cluster.change"   // remove a member, leave, or transfer leadership
 	methodProbe    = "cluster.probe"    // exchange bootstrap state
 	methodAccept   = "cluster.accept"   // accept a bootstrap proposal
 	methodInvite   = "cluster.invite"   // probe the given address
@@ -139,7 +140,43 @@ func (c *Cluster) serveRaftStats(context.Context, link.Identity, *clusterpb.Stat
 		return nil, ErrNoCluster
 	}
 	index, term := lastLogPosition(r)
-	return &clusterpb.Stats{Term: r.CurrentTerm(), LastIndex: index, LastTerm: term, AppliedIndex: c.applied.load()}, nil
+	return &clusterpb.Stats{
+		Term: r.CurrentTerm(), LastIndex: index, LastTerm: term, AppliedIndex: c.applied.load(), Draining: c.draining.Load(),
+	}, nil
+}
+
+// queryRaftStats returns the stats of a member, which may be this node.
+func (c *Cluster) queryRaftStats(ctx context.Context, id string) (*clusterpb.Stats, error) {
+	if id == c.NodeID() {
+		return c.serveRaftStats(ctx, link.Identity{}, nil)
+	}
+	addr, ok := c.addressOf(id)
+	if !ok {
+		return nil, ErrUnknownNode
+	}
+	a := new(clusterpb.Stats)
+	to := link.Peer{Addr: addr, NodeID: id}
+	return a, c.callProtobufRPC(ctx, to, link.PurposeRPC, methodStats, new(clusterpb.Stats), a)
+}
+
+// queryMembers queries members concurrently, and returns by id the stats of those that respond before ctx is done.
+func (c *Cluster) queryMembers(ctx context.Context, ids []string) map[string]*clusterpb.Stats {
+	var (
+		mu        sync.Mutex
+		wg        sync.WaitGroup
+		responses = map[string]*clusterpb.Stats{}
+	)
+	for _, id := range ids {
+		wg.Go(func() {
+			if stats, err := c.queryRaftStats(ctx, id); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				responses[id] = stats
+			}
+		})
+	}
+	wg.Wait()
+	return responses
 }
 
 // Call calls method on the given member, whose id is verified in the handshake. It returns ErrUnknownNode if there is

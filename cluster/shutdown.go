@@ -18,12 +18,20 @@ const (
 	leaveTimeout = time.Second
 )
 
-// Shutdown stops this node gracefully: it transfers leadership, leaves gossip, stops Raft, and closes the peer port and
-// the stores. ctx limits the graceful part; the rest always runs and takes a few seconds at most. Later calls wait for
-// the first and return its result.
+// Drain marks this node as about to stop. It keeps working, but no longer announces itself, and the leader does not
+// count on it when another node asks to leave. Shutdown implies Drain.
+func (c *Cluster) Drain() { c.draining.Store(true) }
+
+// Shutdown stops this node gracefully: it leaves the configuration if Config.LeaveOnShutdown is set, transfers
+// leadership, leaves gossip, stops Raft, and closes the peer port and the stores. ctx limits the graceful part; the
+// rest always runs and takes a few seconds at most. Later calls wait for the first and return its result.
 func (c *Cluster) Shutdown(ctx context.Context) error {
 	c.closing.Do(func() {
 		defer close(c.closed)
+		c.Drain()
+		if c.cfg.LeaveOnShutdown {
+			c.leave(ctx)
+		}
 		c.resignLeadership(ctx)
 		c.closeErr = c.close(ctx)
 	})

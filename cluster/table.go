@@ -31,6 +31,13 @@ func (t *memberTable) put(m *clusterpb.Member) {
 	t.members[m.GetId()] = proto.CloneOf(m)
 }
 
+// deleteRecord deletes a record without a tombstone, so that the node can rejoin.
+func (t *memberTable) deleteRecord(id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.members, id)
+}
+
 // remove deletes a record and remembers the id.
 func (t *memberTable) remove(id string) {
 	t.mu.Lock()

@@ -6,7 +6,9 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
@@ -110,6 +112,34 @@ func TestMembership_JoinAndRemove(t *testing.T) {
 	if n := c.mustStatus(0, admin).FailuresTolerated; n != 1 {
 		t.Errorf("three voters tolerate %d failures, want 1", n)
 	}
+}
+
+// Two of five nodes get SIGTERM together under load, as in a scale-down, and return with their data.
+func TestMembership_LeaveOnShutdown(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 5, func(_ int, settings fields) { settings["cluster"].(fields)["leave_on_shutdown"] = true })
+	admin := c.admin()
+	l := startLoad(t,
+		loadOptions{service: c.service(admin), targets: c.apis()[:3], clients: 3, pause: 50 * time.Millisecond})
+	id, leaving := c.idOf(4, admin), c.nodes[3:]
+	for _, s := range leaving {
+		s.signal(syscall.SIGTERM)
+	}
+	for _, s := range leaving {
+		if code := s.awaitExit(); code != 0 {
+			t.Errorf("%s exited with code %d", s.name, code)
+		}
+	}
+	c.awaitMembers(0, admin, "leader", "follower", "follower")
+	for _, s := range leaving {
+		s.start()
+	}
+	c.awaitReady()
+	c.awaitMembers(0, admin, "leader", "follower", "follower", "follower", "follower")
+	if got := c.idOf(4, admin); got != id {
+		t.Errorf("the node returned as %s, want its id %s", got, id)
+	}
+	l.verify(c, admin)
 }
 
 // awaitRemoved waits until a removed node reports that it is not ready, and checks that it serves no stale reads.

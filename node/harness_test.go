@@ -83,6 +83,7 @@ func (c *testCluster) start(i int) {
 	config.Cluster.Join = c.addrs
 	config.Cluster.BootstrapExpect = len(c.addrs)
 	config.Cluster.ElectionTimeout = electionTimeout
+	config.Cluster.PromoteAfter = time.Second
 	config.Cluster.WriteTimeout = 10 * waitTimeout // a slow disk fails no test
 	config.Cluster.Faults = &cluster.FaultInjectionHooks{Dial: c.nets.dialer(i, c.addrs)}
 	config.AdminPassword = adminPassword

@@ -142,7 +142,8 @@ func (n *Node) PeerAddress() string { return n.log.PeerAddress() }
 // Term returns Raft's current term, for logs; 0 before the cluster was bootstrapped.
 func (n *Node) Term() uint64 { return n.log.Term() }
 
-// Ready is Service.Ready, and also fails while the node drains.
+// Ready is Service.Ready, and also fails while the node drains. Unless forLocalReads is set, it also fails until the
+// node votes, because automation takes readiness as permission to stop the next node.
 func (n *Node) Ready(forLocalReads bool) error {
 	if n.draining.Load() {
 		return session.ErrStopping()
@@ -152,11 +153,19 @@ func (n *Node) Ready(forLocalReads bool) error {
 			return err
 		}
 	}
-	return n.service.Ready(forLocalReads)
+	if err := n.service.Ready(forLocalReads); err != nil || forLocalReads || n.raft == nil {
+		return err
+	}
+	return n.raft.CheckVoter()
 }
 
 // Drain makes Ready fail so that load balancers stop routing here. Requests are still served.
-func (n *Node) Drain() { n.draining.Store(true) }
+func (n *Node) Drain() {
+	n.draining.Store(true)
+	if n.raft != nil {
+		n.raft.Drain()
+	}
+}
 
 // Shutdown stops the node gracefully: it rejects new writes, completes those in flight, transfers leadership and closes
 // everything. ctx bounds only the graceful part.

@@ -130,3 +130,26 @@ func (c *testCluster) term(i int) uint64 {
 	}
 	return s.Term
 }
+
+// Automation replaces one node after another, each with an empty disk, and waits only for readiness. If a non-voter
+// were ready, the second replacement would lose the quorum permanently.
+func TestReady_RollingReplacementKeepsQuorum(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	admin := c.admin(0)
+	for _, i := range []int{2, 1} {
+		c.stop(i)
+		c.dirs[i] = t.TempDir()
+		c.start(i)
+		c.awaitReady(i)
+		status, err := c.nodes[i].ClusterStatus(t.Context(), admin)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range status.Members {
+			if m.Role == session.NonVoter || len(status.Members) != 3 {
+				t.Fatalf("node %d is ready with the members %+v, want three voters", i+1, status.Members)
+			}
+		}
+	}
+}

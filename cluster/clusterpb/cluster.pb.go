@@ -30,6 +30,7 @@ const (
 	ChangeRequest_UNSPECIFIED ChangeRequest_Kind = 0
 	ChangeRequest_REMOVE      ChangeRequest_Kind = 1
 	ChangeRequest_TRANSFER    ChangeRequest_Kind = 2
+	ChangeRequest_LEAVE       ChangeRequest_Kind = 3
 )
 
 // Enum value maps for ChangeRequest_Kind.
@@ -38,11 +39,13 @@ var (
 		0: "UNSPECIFIED",
 		1: "REMOVE",
 		2: "TRANSFER",
+		3: "LEAVE",
 	}
 	ChangeRequest_Kind_value = map[string]int32{
 		"UNSPECIFIED": 0,
 		"REMOVE":      1,
 		"TRANSFER":    2,
+		"LEAVE":       3,
 	}
 )
 
@@ -371,10 +374,11 @@ func (x *MemberPut) GetMember() *Member {
 	return nil
 }
 
-// MemberRemove deletes a record and records its id as permanently removed.
+// MemberRemove deletes a record and, unless may_rejoin is set, records its id as permanently removed.
 type MemberRemove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	MayRejoin     bool                   `protobuf:"varint,2,opt,name=may_rejoin,json=mayRejoin,proto3" json:"may_rejoin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -414,6 +418,13 @@ func (x *MemberRemove) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *MemberRemove) GetMayRejoin() bool {
+	if x != nil {
+		return x.MayRejoin
+	}
+	return false
 }
 
 // SnapshotHeader precedes the application's snapshot.
@@ -874,6 +885,7 @@ type AnnounceRequest struct {
 	ClusterName   string                 `protobuf:"bytes,2,opt,name=cluster_name,json=clusterName,proto3" json:"cluster_name,omitempty"`
 	ClusterId     string                 `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // "" before bootstrap
 	Forwarded     bool                   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Joined        bool                   `protobuf:"varint,5,opt,name=joined,proto3" json:"joined,omitempty"` // the node entered the configuration since it started
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -936,12 +948,21 @@ func (x *AnnounceRequest) GetForwarded() bool {
 	return false
 }
 
+func (x *AnnounceRequest) GetJoined() bool {
+	if x != nil {
+		return x.Joined
+	}
+	return false
+}
+
 // AnnounceResponse is the leader's response.
 type AnnounceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId      string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	NonVoter       bool                   `protobuf:"varint,2,opt,name=non_voter,json=nonVoter,proto3" json:"non_voter,omitempty"`                  // in the committed configuration
+	BlockingVoters []string               `protobuf:"bytes,3,rep,name=blocking_voters,json=blockingVoters,proto3" json:"blocking_voters,omitempty"` // for a node that joined: unreachable voters that leave no failure tolerance
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AnnounceResponse) Reset() {
@@ -979,6 +1000,20 @@ func (x *AnnounceResponse) GetClusterId() string {
 		return x.ClusterId
 	}
 	return ""
+}
+
+func (x *AnnounceResponse) GetNonVoter() bool {
+	if x != nil {
+		return x.NonVoter
+	}
+	return false
+}
+
+func (x *AnnounceResponse) GetBlockingVoters() []string {
+	if x != nil {
+		return x.BlockingVoters
+	}
+	return nil
 }
 
 // InviteRequest makes a node without a cluster join the cluster at an address.
@@ -1094,6 +1129,7 @@ type Stats struct {
 	LastIndex     uint64                 `protobuf:"varint,2,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	LastTerm      uint64                 `protobuf:"varint,3,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"`
 	AppliedIndex  uint64                 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	Draining      bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"` // the node is about to stop
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1154,6 +1190,13 @@ func (x *Stats) GetAppliedIndex() uint64 {
 		return x.AppliedIndex
 	}
 	return 0
+}
+
+func (x *Stats) GetDraining() bool {
+	if x != nil {
+		return x.Draining
+	}
+	return false
 }
 
 // ChangeRequest requests a membership change or a leadership transfer from the leader.
@@ -1234,9 +1277,11 @@ const file_cluster_proto_rawDesc = "" +
 	"\vEstablished\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"B\n" +
 	"\tMemberPut\x125\n" +
-	"\x06member\x18\x01 \x01(\v2\x1d.hydrastore.cluster.v1.MemberR\x06member\"\x1e\n" +
+	"\x06member\x18\x01 \x01(\v2\x1d.hydrastore.cluster.v1.MemberR\x06member\"=\n" +
 	"\fMemberRemove\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xae\x02\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"may_rejoin\x18\x02 \x01(\bR\tmayRejoin\"\xae\x02\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
 	"\n" +
@@ -1278,37 +1323,42 @@ const file_cluster_proto_rawDesc = "" +
 	"\rAcceptRequest\x12;\n" +
 	"\bproposal\x18\x01 \x01(\v2\x1f.hydrastore.cluster.v1.ProposalR\bproposal\"M\n" +
 	"\x0eAcceptResponse\x12;\n" +
-	"\bproposal\x18\x01 \x01(\v2\x1f.hydrastore.cluster.v1.ProposalR\bproposal\"\xa8\x01\n" +
+	"\bproposal\x18\x01 \x01(\v2\x1f.hydrastore.cluster.v1.ProposalR\bproposal\"\xc0\x01\n" +
 	"\x0fAnnounceRequest\x125\n" +
 	"\x06member\x18\x01 \x01(\v2\x1d.hydrastore.cluster.v1.MemberR\x06member\x12!\n" +
 	"\fcluster_name\x18\x02 \x01(\tR\vclusterName\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x03 \x01(\tR\tclusterId\x12\x1c\n" +
-	"\tforwarded\x18\x04 \x01(\bR\tforwarded\"1\n" +
+	"\tforwarded\x18\x04 \x01(\bR\tforwarded\x12\x16\n" +
+	"\x06joined\x18\x05 \x01(\bR\x06joined\"w\n" +
 	"\x10AnnounceResponse\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x01 \x01(\tR\tclusterId\"t\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
+	"\tnon_voter\x18\x02 \x01(\bR\bnonVoter\x12'\n" +
+	"\x0fblocking_voters\x18\x03 \x03(\tR\x0eblockingVoters\"t\n" +
 	"\rInviteRequest\x12!\n" +
 	"\fcluster_name\x18\x01 \x01(\tR\vclusterName\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12!\n" +
 	"\fpeer_address\x18\x03 \x01(\tR\vpeerAddress\")\n" +
 	"\x0eInviteResponse\x12\x17\n" +
-	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"|\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x98\x01\n" +
 	"\x05Stats\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x02 \x01(\x04R\tlastIndex\x12\x1b\n" +
 	"\tlast_term\x18\x03 \x01(\x04R\blastTerm\x12#\n" +
-	"\rapplied_index\x18\x04 \x01(\x04R\fappliedIndex\"\x91\x01\n" +
+	"\rapplied_index\x18\x04 \x01(\x04R\fappliedIndex\x12\x1a\n" +
+	"\bdraining\x18\x05 \x01(\bR\bdraining\"\x9c\x01\n" +
 	"\rChangeRequest\x12=\n" +
 	"\x04kind\x18\x01 \x01(\x0e2).hydrastore.cluster.v1.ChangeRequest.KindR\x04kind\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"1\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"<\n" +
 	"\x04Kind\x12\x0f\n" +
 	"\vUNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
 	"\x06REMOVE\x10\x01\x12\f\n" +
-	"\bTRANSFER\x10\x02B4Z2github.com/hydrastore/hydrastore/cluster/clusterpbb\x06proto3"
+	"\bTRANSFER\x10\x02\x12\t\n" +
+	"\x05LEAVE\x10\x03B4Z2github.com/hydrastore/hydrastore/cluster/clusterpbb\x06proto3"
 
 var (
 	file_cluster_proto_rawDescOnce sync.Once

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -14,6 +15,18 @@ func (l *Log) Ready() error {
 	}
 	return nil
 }
+
+// CheckVoter returns a CodeUnavailable error until the leader has confirmed that this node votes. See
+// cluster.Cluster.IsConfirmedVoter.
+func (l *Log) CheckVoter() error {
+	if l.cluster.IsConfirmedVoter() {
+		return nil
+	}
+	return session.ErrStarting(cmp.Or(l.WaitReason(), "the leader has not confirmed that it votes"))
+}
+
+// Drain tells the other nodes, when they ask, that this node is about to stop.
+func (l *Log) Drain() { l.cluster.Drain() }
 
 // WaitReason returns what a node without a cluster is waiting for, if known.
 func (l *Log) WaitReason() string { return l.cluster.Status().Reason }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"strconv"
 	"time"
 
@@ -52,6 +53,8 @@ type Config struct {
 	Meta []byte
 	// Profile sets the timers. Default LAN.
 	Profile TimingProfile
+	// LookupIP returns at least one address of a host name, or an error. Default: the system's resolver.
+	LookupIP func(ctx context.Context, host string) ([]netip.Addr, error)
 	// Logger receives memberlist's lines. Default: discarded.
 	Logger *slog.Logger
 }
@@ -104,7 +107,7 @@ func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error
 	m.DeadNodeReclaimTime = deadNodeReclaim
 	m.MsgpackUseNewTimeFormat = true
 	m.RequireNodeNames = false
-	bind, err := resolveTCPAddr(ctx, c.BindAddr)
+	bind, err := c.resolveTCPAddr(ctx, c.BindAddr)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: bind address: %w", err)
 	}
@@ -116,7 +119,7 @@ func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error
 		}
 		return m, nil
 	}
-	advertise, err := resolveTCPAddr(ctx, c.AdvertiseAddr)
+	advertise, err := c.resolveTCPAddr(ctx, c.AdvertiseAddr)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: advertise address: %w", err)
 	}
@@ -133,7 +136,7 @@ func (c Config) memberlistConfig(ctx context.Context) (*memberlist.Config, error
 
 // resolveTCPAddr resolves host:port to an IP address, because memberlist would treat a host name as "all interfaces".
 // An empty host is 0.0.0.0.
-func resolveTCPAddr(ctx context.Context, hostPort string) (*net.TCPAddr, error) {
+func (c Config) resolveTCPAddr(ctx context.Context, hostPort string) (*net.TCPAddr, error) {
 	host, portText, err := net.SplitHostPort(hostPort)
 	if err != nil {
 		return nil, fmt.Errorf("%q: want host:port", hostPort)
@@ -148,7 +151,12 @@ func resolveTCPAddr(ctx context.Context, hostPort string) (*net.TCPAddr, error) 
 	if ip := net.ParseIP(host); ip != nil {
 		return &net.TCPAddr{IP: ip, Port: int(port)}, nil
 	}
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	var ips []netip.Addr
+	if c.LookupIP != nil {
+		ips, err = c.LookupIP(ctx, host)
+	} else {
+		ips, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("resolve %s: %w", host, err)
 	}

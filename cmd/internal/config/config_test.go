@@ -53,6 +53,7 @@ func TestLoad_Defaults(t *testing.T) {
 		{"gossip.advertise", c.Cluster.GossipAdvertise, "127.0.0.1:8702"},
 		{"cluster.name", c.Cluster.ClusterName, "hydrastore"},
 		{"cluster.bootstrap_expect", c.Cluster.BootstrapExpect, 1},
+		{"cluster.leave_on_shutdown", c.Cluster.LeaveOnShutdown, false},
 		{"cluster.dead_after", c.Cluster.DeadAfter, 72 * time.Hour},
 		{"cluster.heartbeat_timeout", c.Cluster.ElectionTimeout, 500 * time.Millisecond},
 		{"limits.request_timeout", c.RequestTimeout, 5 * time.Second},

@@ -176,10 +176,14 @@ func (l *loader) clusterSettings() []Setting {
 			value: stringParser().bindFunc(skipEmptyString(l.readGossipKeys)),
 			Help:  "File with the gossip keys, one per line, instead of `gossip.keys`."},
 		{Key: "cluster.join", value: dialAddressesParser().withValidation(maxItemsValidator(maxMembers)).bindTo(&c.Join),
-			Help: "Peer addresses (host:port) of some or all of the other nodes. May include this node's address."},
+			Help: "Peer addresses (host:port) of some or all of the other nodes. May include this node's address. A name " +
+				"stands for all its IP addresses. A new cluster forms only when all of them respond."},
 		{Key: "cluster.bootstrap_expect", value: intRangeParser(0, maxMembers).bindTo(&c.BootstrapExpect),
 			Help: "Number of servers that bootstrap a new cluster; must be the same on all of them. 0: only join an " +
 				"existing cluster. Required with `cluster.join`; otherwise the default is 1."},
+		{Key: "cluster.leave_on_shutdown", Default: "false", value: boolParser().bindTo(&c.LeaveOnShutdown),
+			Help: "Leave the cluster on SIGTERM, unless fewer than three voters would remain, so that scaling down needs no " +
+				"`cluster remove`. The node rejoins with its data at its next start."},
 		{Key: "cluster.dead_after", Default: "72h",
 			value: parserAllowingZero(durationRangeParser(time.Minute, 10*365*24*time.Hour)).bindTo(&c.DeadAfter),
 			Help:  "Remove a server that has been unreachable for this long, if a quorum remains. 0: never."},
