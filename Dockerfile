@@ -19,7 +19,7 @@ RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache
 FROM scratch AS release
 COPY dist/image /out
 
-# Run: only the binary, as an unprivileged user.
+# Run: only the binary, as an unprivileged user. It contains the root certificates for outgoing TLS.
 FROM ${FROM} AS binary
 FROM scratch
 COPY --from=binary /out/hydrastore /usr/bin/hydrastore

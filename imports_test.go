@@ -25,7 +25,9 @@ func allowedImports() map[string][]string {
 		"keyspace":   {},
 		"fsm":        {"keyspace", "session"},
 		"fsm/backup": {"internal/encryption", "fsm", "keyspace", "session"},
-		"cluster":    {"internal/tlsreload", "internal/connlimit", "internal/encryption", "internal/socket"},
+		"cluster": {
+			"internal/tlsreload", "internal/connlimit", "internal/encryption", "internal/loglimit", "internal/socket",
+		},
 		"node": {
 			"node/internal/metric",
 			"node/service", "node/sealing", "node/raftlog", "node/storelog", "node/batching", "node/audit",
@@ -55,7 +57,7 @@ func allowedImports() map[string][]string {
 		"node/webhook":         {"session"},
 		"api": {
 			"api/apiv1", "internal/connlimit", "internal/tlsreload", "internal/requestlog", "internal/socket", "keyspace",
-			"session",
+			"internal/loglimit", "session",
 		},
 		"api/apiv1": {"session"}, // the client imports it, so it must not import the server
 		"client":    {"api/apiv1", "session"},
@@ -71,6 +73,7 @@ func allowedImports() map[string][]string {
 		"internal/connlimit":  {"session"},
 		"internal/encryption": {},
 		"internal/load":       {"client", "session"},
+		"internal/loglimit":   {},
 		"internal/profile":    {"keyspace", "session"},
 		"internal/requestlog": {},
 		"internal/socket":     {},
@@ -110,7 +113,7 @@ func allowedModuleDirs() map[string][]string {
 		"github.com/spf13":                    {"cmd"},
 		"github.com/coreos/go-systemd":        {"cmd"},
 		"golang.org/x/term":                   {"cmd"},
-		"golang.org/x/crypto":                 {"internal/auth", "internal/encryption"},
+		"golang.org/x/crypto":                 {"internal/auth", "internal/encryption", "cmd/hydrastore"},
 		"filippo.io/age":                      {"internal/encryption"},
 		"golang.org/x/text":                   {"session"},
 		"github.com/go-ldap/ldap":             {"internal/auth"},

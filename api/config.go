@@ -80,6 +80,9 @@ type Config struct {
 
 	// Protocols are served in addition to REST, but not on the operator socket. Default: none.
 	Protocols []protocol.Protocol
+	// DisabledPaths maps the path of each disabled feature to a sentence that says how to enable it. It is the message
+	// of a 404 at or below that path. Paths have no trailing slash. Default: none.
+	DisabledPaths map[string]string
 	// AdminListener moves the console and the requests that need session.AdminScopes from the public listener to that of
 	// Server.ServeAdmin. Default false.
 	AdminListener bool

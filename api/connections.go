@@ -14,8 +14,12 @@ import (
 const maxOperatorConnections = 256
 
 // trackConnState tells the connection limiter which connections are idle. net/http reports a connection as active once
-// the request headers are complete, so a client that sends headers slowly counts as idle.
-func trackConnState(conn net.Conn, state http.ConnState) {
+// the request headers are complete, so a client that sends headers slowly counts as idle. It also reports failed TLS
+// handshakes.
+func (s *Server) trackConnState(conn net.Conn, state http.ConnState) {
+	if state == http.StateClosed {
+		s.handshakes.ObserveClosed(conn)
+	}
 	if state != http.StateActive && state != http.StateIdle {
 		return
 	}

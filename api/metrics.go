@@ -23,6 +23,7 @@ type metrics struct {
 	inFlight           prometheus.Gauge
 	operations         *prometheus.CounterVec // of protocols other than REST
 	untrustedForwarded prometheus.Counter     // requests with X-Forwarded-For from an untrusted peer
+	handshakeFailures  prometheus.Counter
 }
 
 func newMetrics(s *Server) (*metrics, error) {
@@ -45,6 +46,10 @@ func newMetrics(s *Server) (*metrics, error) {
 		untrustedForwarded: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "hydrastore_http_untrusted_forwarded_total",
 			Help: "Requests whose X-Forwarded-For was ignored, because their sender is not in api.trusted_proxies.",
+		}),
+		handshakeFailures: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "hydrastore_http_tls_handshake_failures_total",
+			Help: "Failed TLS handshakes on the API and the admin listener.",
 		}),
 	}
 	for _, p := range s.config.Protocols {
@@ -71,6 +76,7 @@ func newMetrics(s *Server) (*metrics, error) {
 		m.inFlight,
 		m.operations,
 		m.untrustedForwarded,
+		m.handshakeFailures,
 	)
 	for _, c := range collectors {
 		if err := s.config.Registerer.Register(c); err != nil {

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -96,6 +98,9 @@ func (h *router) writeError(c echo.Context, requestID string, err error) session
 	forwarded := c.Path() == forwardauth.Path
 	if c.Request().Header[rest.HeaderSession] != nil && h.mounted[c.Path()] == nil && !forwarded {
 		err = h.rest.ClassifyAuthError(c, err)
+	}
+	if errors.Is(err, echo.ErrNotFound) {
+		err = cmp.Or(h.server.disabledFeatureError(c.Request().URL.Path), err)
 	}
 	status, public := httpx.StatusAndPublicError(err)
 	h.logInternalError(c, public, err)

@@ -67,6 +67,16 @@ func (h *router) mountProtocols(e *echo.Echo, protocols []protocol.Protocol) {
 	}
 }
 
+// disabledFeatureError returns the error for an unrouted path that belongs to a disabled feature, or nil.
+func (s *Server) disabledFeatureError(path string) error {
+	for root, remedy := range s.config.DisabledPaths {
+		if strings.HasPrefix(path+"/", root+"/") {
+			return session.Errorf(session.CodeNotFound, "%s", remedy)
+		}
+	}
+	return nil
+}
+
 // serveProtocol passes one request to its protocol.
 func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 	r := c.Request()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/device"
 	"github.com/hydrastore/hydrastore/api/forwardauth"
+	"github.com/hydrastore/hydrastore/api/internal/handshake"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/rest"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
@@ -38,6 +39,7 @@ type Server struct {
 	stopping     context.Context    // canceled when the listeners close
 	connections  *connlimit.Limiter // of the public listeners
 	proxyWarning untrustedProxyWarning
+	handshakes   handshake.Monitor
 
 	public, operator             http.Handler
 	publicServer, operatorServer *http.Server
@@ -73,6 +75,7 @@ func New(config Config, service rest.Service) (*Server, error) {
 	if s.metrics, err = newMetrics(s); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
 	}
+	s.handshakes.Logger, s.handshakes.Failures = s.config.Logger, s.metrics.handshakeFailures
 	var stop context.CancelFunc
 	s.stopping, stop = context.WithCancel(context.Background())
 	s.public, s.operator = newRouter(s, publicListener), newRouter(s, operatorSocket)
@@ -108,7 +111,7 @@ func (s *Server) newHTTPServer(handler http.Handler) *http.Server {
 	return &http.Server{
 		Handler: routeOptionsProbesToReadyz(forwardauth.AcceptPathPrefix(handler)), DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout: c.ReadHeaderTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
-		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: trackConnState,
+		IdleTimeout: c.IdleTimeout, MaxHeaderBytes: c.MaxHeaderBytes, ConnState: s.trackConnState,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelDebug),
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: c.MaxStreams, MaxReadFrameSize: minFrameBytes,

@@ -23,6 +23,8 @@ type proxy struct {
 	// rewrite, if set, replaces the text of the named file.
 	file    string
 	rewrite func(t *testing.T, shipped string) string
+	// caFile, if set, applies the changes of docs/tls.md with this CA.
+	caFile string
 }
 
 // loginPage is Hydrastore's built-in login page.
@@ -88,8 +90,8 @@ func site(t *testing.T) string {
 	return listener.Addr().String()
 }
 
-// startProxy starts a proxy with the shipped configuration, changing only the addresses.
-func startProxy(t *testing.T, c *cluster, p proxy, behind string) *httpConn {
+// launchProxy starts a proxy with the shipped configuration, changing only the addresses. It does not wait.
+func launchProxy(t *testing.T, c *cluster, p proxy, behind string) (*httpConn, *process) {
 	t.Helper()
 	program, dir, address := p.program(t), t.TempDir(), freeAddress(t)
 	ports := map[string]string{"8000": behind, "8080": address, "8081": freeAddress(t)}
@@ -119,6 +121,9 @@ func startProxy(t *testing.T, c *cluster, p proxy, behind string) *httpConn {
 		if f.Name() == p.file {
 			text = p.rewrite(t, text)
 		}
+		if p.caFile != "" {
+			text = withDocumentedTLS(t, "deploy/forward-auth/"+f.Name(), text, p.caFile)
+		}
 		if err := os.WriteFile(path, []byte(strings.NewReplacer(changes...).Replace(text)), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -126,6 +131,13 @@ func startProxy(t *testing.T, c *cluster, p proxy, behind string) *httpConn {
 	process := startProcess(t, dir, p.name, environment("XDG_DATA_HOME="+dir, "XDG_CONFIG_HOME="+dir), program, p.args...)
 	l := newHTTPConn(strings.Replace(address, "127.0.0.1", "localhost", 1)) // as users type it
 	t.Cleanup(l.close)
+	return l, process
+}
+
+// startProxy launches a proxy and waits until it has loaded its routes.
+func startProxy(t *testing.T, c *cluster, p proxy, behind string) *httpConn {
+	t.Helper()
+	l, process := launchProxy(t, c, p, behind)
 	testutil.Eventually(t, p.name+" to respond", func() error {
 		if process.hasExited() {
 			t.Fatalf("%s ended: %v", p.name, process.cmd.ProcessState)

@@ -23,21 +23,7 @@ func startHAProxy(t *testing.T, c *cluster) string {
 // startBalancer also returns the address for the Redis protocol.
 func startBalancer(t *testing.T, c *cluster) (api, redis string) {
 	t.Helper()
-	path := testutil.RequireProgram(t, "haproxy")
-	config, err := filepath.Abs("../deploy/haproxy.cfg")
-	if err != nil {
-		t.Fatal(err)
-	}
-	api, redis = freeAddress(t), freeAddress(t)
-	nodes := c.nodes
-	if len(nodes) == 2 {
-		nodes = append(slices.Clone(nodes), &server{api: freeAddress(t), redis: freeAddress(t)}) // nothing listens there
-	}
-	environ := environment("LB_LISTEN="+api, "REDIS_LISTEN="+redis)
-	for i, s := range nodes[:3] {
-		environ = append(environ, fmt.Sprintf("NODE%d=%s", i+1, s.api), fmt.Sprintf("REDIS%d=%s", i+1, s.redis))
-	}
-	p := startProcess(t, c.dir, "haproxy", environ, path, "-db", "-f", config)
+	api, redis, p := launchBalancer(t, c, mustReadText(t, "../deploy/haproxy.cfg"))
 	testutil.Eventually(t, "HAProxy to respond", func() error {
 		if p.hasExited() {
 			t.Fatalf("haproxy ended: %v", p.cmd.ProcessState)
@@ -48,6 +34,23 @@ func startBalancer(t *testing.T, c *cluster) (api, redis string) {
 		return err
 	})
 	return api, redis
+}
+
+// launchBalancer starts HAProxy with the text of deploy/haproxy.cfg, and does not wait.
+func launchBalancer(t *testing.T, c *cluster, text string) (api, redis string, p *process) {
+	t.Helper()
+	path, dir := testutil.RequireProgram(t, "haproxy"), t.TempDir()
+	testutil.WriteFile(t, []byte(text), dir, "haproxy.cfg")
+	api, redis = freeAddress(t), freeAddress(t)
+	nodes := c.nodes
+	if len(nodes) == 2 {
+		nodes = append(slices.Clone(nodes), &server{api: freeAddress(t), redis: freeAddress(t)}) // nothing listens there
+	}
+	environ := environment("LB_LISTEN="+api, "REDIS_LISTEN="+redis)
+	for i, s := range nodes[:3] {
+		environ = append(environ, fmt.Sprintf("NODE%d=%s", i+1, s.api), fmt.Sprintf("REDIS%d=%s", i+1, s.redis))
+	}
+	return api, redis, startProcess(t, dir, "haproxy", environ, path, "-db", "-f", "haproxy.cfg")
 }
 
 // healthChecks are common forms of HAProxy's HTTP check: without a path, with one, and with another method.

@@ -100,6 +100,7 @@ func (c *conn) close() {
 	c.cancel()
 	c.account.release(c.account.usedBytes())
 	c.transport.socket.Close()
+	c.server.handshakes.ObserveClosed(c.transport.socket)
 }
 
 func (c *conn) canSendReplies() bool { return !c.closing && c.transport.writeErr == nil }

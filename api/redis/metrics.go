@@ -13,6 +13,7 @@ type metrics struct {
 	unknown      prometheus.Counter
 	authFailures prometheus.Counter
 
+	handshakeFailures prometheus.Counter
 	closedSubscribers *prometheus.CounterVec
 }
 
@@ -34,6 +35,9 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Limiter, b *memo
 		authFailures: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "hydrastore_redis_auth_failures_total", Help: "AUTH and HELLO commands with an invalid application key.",
 		}),
+		handshakeFailures: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "hydrastore_redis_tls_handshake_failures_total", Help: "Failed TLS handshakes on the Redis port.",
+		}),
 		closedSubscribers: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hydrastore_redis_subscribers_closed_total",
 			Help: "Subscribers that were disconnected, by reason: overflow, gap (snapshot or restore), no_quorum, revoked.",
@@ -46,7 +50,7 @@ func newMetrics(r prometheus.Registerer, connections *connlimit.Limiter, b *memo
 		m.closedSubscribers.WithLabelValues(reason)
 	}
 	for _, c := range []prometheus.Collector{
-		m.commands, m.duration, m.unknown, m.authFailures, m.closedSubscribers,
+		m.commands, m.duration, m.unknown, m.authFailures, m.handshakeFailures, m.closedSubscribers,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "hydrastore_redis_buffer_bytes",
 			Help: "Memory that connections hold for commands, transactions, subscriptions and unsent replies.",

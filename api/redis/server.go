@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/internal/handshake"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
 	"github.com/hydrastore/hydrastore/internal/socket"
 	"github.com/hydrastore/hydrastore/session"
@@ -30,6 +31,7 @@ type Server struct {
 	connections    *connlimit.Limiter
 	budget         memoryBudget
 	authFailureLog logLimiter
+	handshakes     handshake.Monitor
 	startedAt      time.Time
 	lastID         atomic.Int64
 
@@ -66,6 +68,7 @@ func New(config Config, service Service) (*Server, error) {
 	if s.metrics, err = newMetrics(s.config.Registerer, s.connections, &s.budget); err != nil {
 		return nil, fmt.Errorf("register the metrics of the Redis protocol: %w", err)
 	}
+	s.handshakes.Logger, s.handshakes.Failures = s.config.Logger, s.metrics.handshakeFailures
 	return s, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+	_ "golang.org/x/crypto/x509roots/fallback" // root certificates for systems without any, such as the container image
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )

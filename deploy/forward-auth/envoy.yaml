@@ -4,6 +4,7 @@
 #
 # The nodes must list this proxy in api.trusted_proxies, and set api.cookie.name. The site listens on
 # 127.0.0.1:8000. See docs/protect-a-site.md.
+# For nodes with api.tls, make the change in docs/tls.md.
 static_resources:
   listeners:
     - name: site

@@ -4,6 +4,7 @@
 #
 # traefik-site.yaml has the routes. The nodes must list this proxy in api.trusted_proxies and set api.cookie.name. See
 # docs/protect-a-site.md.
+# For nodes with api.tls, make the change in docs/tls.md.
 entryPoints:
   site:
     address: 127.0.0.1:8080

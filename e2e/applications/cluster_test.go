@@ -27,6 +27,7 @@ type cluster struct {
 	nodes []server
 	// heartbeatTimeout is how long the leader may be silent before an election starts.
 	heartbeatTimeout time.Duration
+	tls              testutil.CertFiles // of the API and the Redis port; the zero value = no TLS
 }
 
 type server struct {
@@ -84,9 +85,13 @@ func (c *cluster) configure(i int, peers []string) string {
 	c.t.Helper()
 	type fields map[string]any
 	n := c.nodes[i]
+	api := fields{"listen": n.api, "cookie": fields{"name": "session"}}
+	if c.tls.Cert != "" {
+		api["tls"] = fields{"cert_file": c.tls.Cert, "key_file": c.tls.Key}
+	}
 	text, err := json.Marshal(fields{
 		"node":      fields{"name": fmt.Sprintf("n%d", i+1), "data_dir": n.dir},
-		"api":       fields{"listen": n.api, "cookie": fields{"name": "session"}},
+		"api":       api,
 		"peer":      fields{"listen": n.peer},
 		"gossip":    fields{"listen": freeAddress(c.t), "keys": []string{"dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="}},
 		"cluster":   fields{"join": peers, "bootstrap_expect": len(peers), "heartbeat_timeout": c.heartbeatTimeout.String()},
@@ -126,18 +131,26 @@ func (n server) get(t *testing.T, path string) (status int, text []byte, err err
 // operate runs a hydrastore command with full privileges and returns its output.
 func (c *cluster) operate(t *testing.T, args ...string) string {
 	t.Helper()
-	path, err := hydrastore()
+	text, err := c.tryOperate(args...)
 	if err != nil {
 		t.Fatal(err)
+	}
+	return text
+}
+
+func (c *cluster) tryOperate(args ...string) (string, error) {
+	path, err := hydrastore()
+	if err != nil {
+		return "", err
 	}
 	command := exec.Command(path, append(args, "--socket", filepath.Join(c.nodes[0].dir, "operator.sock"))...)
 	var problem strings.Builder
 	command.Stderr = &problem
 	text, err := command.Output()
 	if err != nil {
-		t.Fatalf("hydrastore %v: %v\n%s%s", args, err, text, &problem)
+		return "", fmt.Errorf("hydrastore %v: %w\n%s%s", args, err, text, &problem)
 	}
-	return string(text)
+	return string(text), nil
 }
 
 // add creates an application and returns its URL for each node.

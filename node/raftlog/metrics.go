@@ -85,6 +85,9 @@ func (l *Log) collectPeerMetrics(out metric.SampleWriter) {
 	out.Counter("peer_calls_total", calls, float64(peer.CallsServed), "side", "served")
 	out.Counter("peer_call_failures_total", failures, float64(peer.CallsUnreachable), "kind", "unreachable")
 	out.Counter("peer_call_failures_total", failures, float64(peer.CallsUnknown), "kind", "unknown")
+	out.Counter("peer_handshake_failures_total",
+		"Connections to the peer port that ended without a complete handshake, including TCP health checks.",
+		float64(peer.HandshakesRejected))
 	out.Gauge("peer_connections", "Open connections to and from other nodes.", float64(peer.Connections))
 	for state, members := range map[string]int{
 		"alive": gossip.Alive, "suspect": gossip.Suspect, "left": gossip.Left, "dead": gossip.Dead,

@@ -3,11 +3,11 @@
 package webhook
 
 import (
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -34,10 +34,10 @@ type Config struct {
 	// Events are the kinds of events to send; nil = AllEventKinds. A reset event, which reports that events were missed,
 	// is always sent.
 	Events []session.EventKind
+	// RootCAs verify the receiver's certificate; nil = the system's CAs.
+	RootCAs *x509.CertPool
 
-	// The remaining fields are set by the node.
-	Transport http.RoundTripper // nil = http.DefaultTransport
-	Logger    *slog.Logger
+	Logger *slog.Logger // set by the node
 }
 
 // AllEventKinds returns the kinds that Config.Events may contain.

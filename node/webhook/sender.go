@@ -56,7 +56,7 @@ type Sender struct {
 
 // New returns a sender, which does nothing until Run.
 func New(c Config, s Service) *Sender {
-	return &Sender{config: c, service: s, http: newHTTPClient(c.Transport)}
+	return &Sender{config: c, service: s, http: newHTTPClient(c.RootCAs)}
 }
 
 // Run sends events until ctx is done. It then releases the lease so that another server can take over at once.

@@ -2,6 +2,7 @@ package webhook_test
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -64,7 +65,8 @@ func (r *receiver) got() []string {
 	return slices.Clone(r.requests)
 }
 
-// A rejected event is retried with the same id before any later one. A redirect is not an acknowledgement.
+// A rejected event is retried with the same id before any later one. A redirect is not an acknowledgement. The
+// receiver has a private CA.
 func TestSender_RetriesRejectedEvents(t *testing.T) {
 	t.Parallel()
 	server := nodetest.New(t, nodetest.Options{})
@@ -72,11 +74,12 @@ func TestSender_RetriesRejectedEvents(t *testing.T) {
 	to := &receiver{status: func(n int) int {
 		return []int{http.StatusFound, http.StatusInternalServerError, http.StatusNoContent}[min(n, 2)]
 	}}
-	listener := httptest.NewServer(to)
+	listener, roots := httptest.NewTLSServer(to), x509.NewCertPool()
 	t.Cleanup(listener.Close)
+	roots.AddCert(listener.Certificate())
 	sender := webhook.New(webhook.Config{
 		URL: listener.URL, Secrets: [][]byte{make([]byte, 32)}, Logger: slog.New(slog.DiscardHandler),
-		Events: []session.EventKind{session.EventSessionEnded},
+		Events: []session.EventKind{session.EventSessionEnded}, RootCAs: roots,
 	}, singleServer{server})
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup

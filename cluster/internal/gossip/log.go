@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/cluster/internal/loglimit"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 )
 
 // maxLineBytes limits a log line, because memberlist logs untrusted input.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hydrastore/hydrastore/cluster/internal/loglimit"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 )
 
 // Handler serves one call. It runs on its own goroutine and owns payload; the returned bytes are copied before the

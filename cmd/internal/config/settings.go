@@ -282,6 +282,8 @@ func (l *loader) logAndEventSettings() []Setting {
 			value: bindFileContent(maxPasswordFile, setSecrets),
 			Help: "File with the signing secret: `whsec_` followed by 24 to 64 random bytes in base64. Use two lines while " +
 				"rotating the secret. Required with `webhook.url`."},
+		{Key: "webhook.ca_file", requires: "webhook.url", value: bindCAFile(&c.Webhook.RootCAs),
+			Help: "PEM certificates of the CAs that sign the receiver's certificate. Default: the system's CAs."},
 		{Key: "webhook.events", requires: "webhook.url", value: listParser(parseEventKind).bindTo(&c.Webhook.Events),
 			Help: "Kinds of events to send, such as `login` and `session_ended`. Default: all."},
 	}

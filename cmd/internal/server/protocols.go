@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 
 	"github.com/hydrastore/hydrastore/api/backchannel"
 	"github.com/hydrastore/hydrastore/api/compat/faircom"
@@ -13,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/console"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/cmd/internal/config"
 )
 
 // enabledProtocols returns the enabled protocols other than REST.
@@ -51,6 +54,30 @@ func (s *Server) enabledProtocols(o Options) ([]protocol.Protocol, error) {
 		on = append(on, handler)
 	}
 	return on, nil
+}
+
+// disabledPaths returns api.Config.DisabledPaths for the features that enabledProtocols omits.
+func disabledPaths(c config.Config) map[string]string {
+	paths, p := map[string]string{}, c.Protocols
+	require := func(enabled bool, setting string, roots ...string) {
+		for _, root := range roots {
+			if !enabled {
+				paths[strings.TrimSuffix(root, "/")] = "this feature is disabled on this node: set " + setting
+			}
+		}
+	}
+	if c.API.AdminListen != "" {
+		paths[protocol.ConsolePath] = "this node serves the console only at api.admin_listen"
+	}
+	pagesRoot := cmp.Or(c.API.Pages.Prefix, pages.DefaultPrefix)
+	require(c.API.Console, "api.console", protocol.ConsolePath)
+	require(c.API.Pages.Prefix != "", "api.pages.prefix", pagesRoot)
+	require(c.API.CookieName != "", "api.cookie.name", pagesRoot)
+	require(len(c.OIDC.Issuers) > 0, "oidc.issuers", backchannel.Path)
+	require(p.FairCom, "protocols.faircom", faircom.DefaultPath)
+	require(p.LiveJournal, "protocols.livejournal", livejournal.FlatPath, livejournal.OldFlatPath, livejournal.XMLRPCPath)
+	require(p.NetX, "protocols.netx", p.NetXPath)
+	return paths
 }
 
 // fairComHostInfo describes the node to FairCom clients. It reveals nothing that cluster members do not already see.

@@ -196,6 +196,7 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	}
 	s.memory.applyAPILimits(&c)
 	s.setAdvertisedRedisAddress(o, &c)
+	c.DisabledPaths = disabledPaths(o.Config)
 	var err error
 	c.Protocols, err = s.enabledProtocols(o)
 	return c, err

@@ -6,6 +6,7 @@ require 'Predis/autoload.php';
 
 $url = parse_url(getenv('REDIS_URL'));
 $redis = new Predis\Client([
+    'scheme' => $url['scheme'] === 'rediss' ? 'tls' : 'tcp',
     'host' => $url['host'],
     'port' => $url['port'],
     'username' => $url['user'],

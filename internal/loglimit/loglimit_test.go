@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hydrastore/hydrastore/cluster/internal/loglimit"
+	"github.com/hydrastore/hydrastore/internal/loglimit"
 )
 
 // limitedLog is a rate-limited log buffer.
