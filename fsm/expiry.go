@@ -47,23 +47,36 @@ type optionalSessionFields struct {
 	device deviceBindingFields // with sessionNeedsDevice
 }
 
-const extrasBytes = 5 * 8 // encoded size of optionalSessionFields without the device fields, which follow if present
-
 func (s *state) optionalFieldsOf(r *sessionRec) optionalSessionFields {
 	return parseOptionalSessionFields(s.arena.Get(r.extras))
 }
 
+// appendTo encodes the fields that a session with these flags needs. An application's session fits a blob of 24 bytes.
+// References have a fixed size, because they differ between nodes and the accounted bytes must not.
+func (x optionalSessionFields) appendTo(b []byte, flags uint8) []byte {
+	b = appendUint64s(b, uint64(x.space)<<32|uint64(x.value))
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(x.idleMS)), uint64(x.windowMS))
+	if flags&flagsWithExtras&^(sessionInApplication|sessionIdleOverride) != 0 {
+		b = appendUint64s(b, uint64(x.activityMS), uint64(x.related)<<32|uint64(x.node))
+	}
+	if flags&sessionNeedsDevice != 0 {
+		b = x.device.appendTo(b)
+	}
+	return b
+}
+
 func parseOptionalSessionFields(b []byte) (x optionalSessionFields) {
-	if len(b) < extrasBytes {
+	if len(b) == 0 {
 		return x
 	}
-	x.idleMS = int64(binary.LittleEndian.Uint64(b))
-	x.windowMS = int64(binary.LittleEndian.Uint64(b[8:]))
-	x.activityMS = int64(binary.LittleEndian.Uint64(b[16:]))
-	x.node, x.related = binary.LittleEndian.Uint32(b[24:]), mem.Ref(binary.LittleEndian.Uint32(b[28:]))
-	x.value, x.space = mem.Ref(binary.LittleEndian.Uint32(b[32:])), binary.LittleEndian.Uint32(b[36:])
-	if b = b[extrasBytes:]; len(b) > 0 {
-		x.device = parseDeviceBindingFields(b)
+	x.value, x.space = mem.Ref(binary.LittleEndian.Uint32(b)), binary.LittleEndian.Uint32(b[4:])
+	idle, idleBytes := binary.Uvarint(b[8:])
+	window, windowBytes := binary.Uvarint(b[8+idleBytes:])
+	x.idleMS, x.windowMS = int64(idle), int64(window)
+	if b = b[8+idleBytes+windowBytes:]; len(b) > 0 {
+		x.activityMS = int64(binary.LittleEndian.Uint64(b))
+		x.node, x.related = binary.LittleEndian.Uint32(b[8:]), mem.Ref(binary.LittleEndian.Uint32(b[12:]))
+		x.device = parseDeviceBindingFields(b[16:])
 	}
 	return x
 }
@@ -73,15 +86,7 @@ func (s *state) setOptionalFields(r *sessionRec, x optionalSessionFields) {
 	s.arena.Free(r.extras, s.shared)
 	r.extras = 0
 	if r.flags&flagsWithExtras != 0 {
-		var buf [extrasBytes + deviceExtrasBytes]byte
-		b := appendUint64s(
-			buf[:0], uint64(x.idleMS), uint64(x.windowMS), uint64(x.activityMS),
-			uint64(x.related)<<32|uint64(x.node), uint64(x.space)<<32|uint64(x.value),
-		)
-		if r.requiresDeviceBinding() {
-			b = x.device.appendTo(b)
-		}
-		r.extras = s.arena.Put(b)
+		r.extras = s.arena.Put(x.appendTo(make([]byte, 0, 64), r.flags))
 	}
 }
 
