@@ -1977,7 +1977,8 @@ components:
           type: string
           description: |
             The host name of a protected site, in lower case and without a port. The key is then valid only for that
-            site: at forward auth, and as its cookie. Default: the key is valid for this API.
+            site: at forward auth, and as its cookie. A service that lists policies must list `default` for a trusted
+            login with a site. Default: the key is valid for this API.
         permanent:
           type: boolean
           description: |

@@ -249,6 +249,11 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginR
 		if !s.mayActUnderPolicy(requester, l.policy) {
 			return session.ErrServicePolicyForbidden(name)
 		}
+		// Sites accept a session of any policy, so the list would not limit a service that can create one.
+		if index, _ := s.policies.find(session.DefaultPolicyName); c.Trusted && c.Audience != "" &&
+			!s.mayActUnderPolicy(requester, index) {
+			return session.ErrServiceSiteForbidden()
+		}
 	case !s.listAllowsPolicy(userPolicies, l.policy),
 		// A protocol's policy is open to all, so it must not replace the rules of the default policy at a site.
 		len(userPolicies) == 0 && c.Audience != "" && name != session.DefaultPolicyName:

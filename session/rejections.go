@@ -30,6 +30,12 @@ func ErrServicePolicyForbidden(policy string) *Error {
 		Message: "this service may not act under the policy " + policy + ": add it to the service's policies"}
 }
 
+// ErrServiceSiteForbidden rejects a trusted login for a site by a service whose list of policies omits the default one.
+func ErrServiceSiteForbidden() *Error {
+	return &Error{Code: CodeForbidden, Field: "site",
+		Message: "this service may not log users in at sites: add the policy default to the service's policies"}
+}
+
 // ErrTrustedLoginWithoutAccount rejects a service's trusted login of a user who may be an admin in a directory.
 func ErrTrustedLoginWithoutAccount() *Error {
 	return &Error{Code: CodeForbidden, Field: "user",

@@ -671,7 +671,8 @@ type LoginRequest struct {
 	SealedAttributes SealedAttributes `json:"sealed_attributes,omitempty,omitzero"`
 
 	// Site The host name of a protected site, in lower case and without a port. The key is then valid only for that
-	// site: at forward auth, and as its cookie. Default: the key is valid for this API.
+	// site: at forward auth, and as its cookie. A service that lists policies must list `default` for a trusted
+	// login with a site. Default: the key is valid for this API.
 	Site string `json:"site,omitempty,omitzero"`
 
 	// User Case-insensitive. Required unless `anonymous` is set.

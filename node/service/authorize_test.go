@@ -92,6 +92,21 @@ func TestService_LimitedToItsPolicies(t *testing.T) {
 	}
 }
 
+func TestService_NeedsDefaultPolicyForSites(t *testing.T) {
+	f := newAccessFixture(t)
+	f.addUser("limited", session.RoleService, "keys", "staff")
+	f.addUser("portal", session.RoleService, "keys", "staff", "default")
+	f.addUser("unlimited", session.RoleService)
+	for service, want := range map[string]session.Code{"limited": session.CodeForbidden, "portal": "", "unlimited": ""} {
+		caller, login := f.logIn(session.Login{User: service}), session.Login{User: "carl", Trusted: true, Policy: "staff"}
+		_, err := f.service.Login(t.Context(), caller, login)
+		f.wantCode(service+" for the API", err, "")
+		login.Site = "wiki.example"
+		_, err = f.service.Login(t.Context(), caller, login)
+		f.wantCode(service+" for a site", err, want)
+	}
+}
+
 func TestTrustedLogin_RejectsEveryPrivilegedRole(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("shop", session.RoleService)
