@@ -200,21 +200,40 @@ func (b *browser) screenshot(path string) {
 	}
 }
 
-// One login opens three sites on two domains through nginx, which spreads the requests over three nodes. One logout
-// ends all of them.
+// One login opens three sites on two domains, a group keeps the user out of a fourth, and one logout ends all of them.
+// Each proxy spreads the requests over three nodes.
 func TestPages_SingleSignOn(t *testing.T) {
 	t.Parallel()
-	nginx := proxies()[0]
-	nginx.program(t)
+	testutil.RequireProgram(t, "chromium")
 	origin := func(host string) string { return "http://" + host + ".localhost" } // browsers treat these as secure
-	loginHost, sites := origin("login.one"), []string{origin("wiki.one"), origin("mail.one"), origin("shop.two")}
+	loginHost := origin("login.one")
+	sites := []string{origin("wiki.one"), origin("mail.one"), origin("shop.two"), origin("payroll.two")}
 	c := startCluster(t, 3, func(i int, settings fields) {
 		withCookie(i, settings)
 		settings["api"].(fields)["pages"] = fields{"login_host": loginHost, "sites": sites}
 	})
 	c.must(0, http.StatusCreated, newUser(c.admin(), "ann", servicePassword, "user"))
-	_, port, _ := strings.Cut(startProxy(t, c, nginx, site(t)).address, ":")
-	b := startBrowser(t, chromedp.Flag("host-resolver-rules", "MAP *.localhost 127.0.0.1:"+port))
+	for _, p := range proxies() {
+		switch p.name {
+		case "caddy": // the only file that routes by host name
+			p.file, p.rewrite = "Caddyfile", func(t *testing.T, shipped string) string {
+				t.Helper()
+				return mustReplace(t, shipped, "http://localhost:8080,", "http://*.*.localhost:8080, http://localhost:8080,")
+			}
+		case "haproxy", "envoy":
+			continue
+		}
+		t.Run(p.name, func(t *testing.T) {
+			_, port, _ := strings.Cut(startProxy(t, c, p, site(t)).address, ":")
+			b := startBrowser(t, chromedp.Flag("host-resolver-rules", "MAP *.localhost 127.0.0.1:"+port))
+			wantSingleSignOn(t, b, loginHost, sites[:3], sites[3]+"/admin-example/")
+		})
+	}
+}
+
+// wantSingleSignOn logs ann in and out. The page at restricted requires a group that she lacks.
+func wantSingleSignOn(t *testing.T, b *browser, loginHost string, sites []string, restricted string) {
+	t.Helper()
 	wantLoginForm := func(site string) {
 		t.Helper()
 		b.do(chromedp.Navigate(site+"/secret?a=b"), chromedp.WaitVisible(chromedp.CSS("#password")))
@@ -233,6 +252,10 @@ func TestPages_SingleSignOn(t *testing.T) {
 			t.Errorf("%s received a cookie of Hydrastore: %s, %v", site, shown, err)
 		}
 	}
+	b.do(chromedp.Navigate(restricted))
+	b.wantPage(strings.TrimSuffix(restricted, "/admin-example/")+"/.hydrastore/forbidden?return_to=%2Fadmin-example%2F",
+		"Access denied")
+	b.wantReadable("pages-login-host-forbidden")
 	b.do(chromedp.Navigate(sites[0] + "/.hydrastore/devices"))
 	b.wantPage(loginHost+"/.hydrastore/devices", "This device")
 	b.wantReadable("pages-login-host-devices")
@@ -242,6 +265,7 @@ func TestPages_SingleSignOn(t *testing.T) {
 	for _, site := range sites {
 		wantLoginForm(site)
 	}
+	wantLoginForm(restricted)
 	b.do(chromedp.Navigate(sites[0] + "/.hydrastore/redeem?code=used"))
 	b.wantPage(sites[0]+"/.hydrastore/redeem?code=used", "This login has expired")
 	b.wantReadable("pages-handoff-failed")
