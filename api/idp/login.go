@@ -80,7 +80,8 @@ func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (loca
 	if err != nil || !isHTTPSOrLoopback(origin) || isSite && !strings.EqualFold(origin.Hostname(), site) {
 		return "", session.Invalid("Origin", "must be this host, with https://")
 	}
-	metadata, err := c.provider.cachedMetadata()
+	// Not cachedMetadata: if the provider has gone down since, the user should get our error page, not the browser's.
+	metadata, err := c.provider.discover()
 	if err != nil {
 		return "", c.reportUnavailable(err)
 	}

@@ -156,6 +156,12 @@ func TestLogin_StartFailures(t *testing.T) {
 	b.setFailingPath("")
 	b.ahead.Store(int64(time.Minute))
 	b.logIn()
+
+	b.setFailingPath("/") // after a successful discovery
+	b.ahead.Store(int64(2 * time.Minute))
+	for range b.nodes {
+		b.want(b.post(sitePath, ""), http.StatusServiceUnavailable, unavailable)
+	}
 }
 
 func TestLogin_ReturnsOnlyToLocalPaths(t *testing.T) {
