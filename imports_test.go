@@ -63,6 +63,7 @@ func allowedImports() map[string][]string {
 		"client":    {"api/apiv1", "session"},
 		"cmd": {
 			"api", "node", "node/audit", "node/webhook", "node/storelog", "fsm/backup", "client", "keyspace", "session",
+			"node/kv",
 			"api/apiv1", "internal/auth", "internal/encryption", "internal/load", "internal/profile", "internal/requestlog",
 		},
 		"e2e":      {"client", "session"},

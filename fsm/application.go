@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
@@ -265,7 +267,8 @@ func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *
 	if err := session.ValidateApplication(a.Application); err != nil {
 		return nil, errInvalid(invalidFieldName(err))
 	}
-	if c.Create && len(c.Salt) != len(a.salt) || !c.Create && len(c.Salt) != 0 || c.Create && c.Key == nil {
+	if c.Create && len(c.Salt) != len(a.salt) || !c.Create && len(c.Salt) != 0 ||
+		c.Create && c.Key == nil && !c.Caller.GetSystem() {
 		return nil, errMalformedCommand()
 	}
 	copy(a.salt[:], c.Salt)
@@ -308,7 +311,9 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 	setResultVersion(r, version)
 	s.emitUserEvent(nil, s.copyAccountForEvent(a.user), version)
 	s.emitApplicationEvent(nil, a, version)
-	s.createApplicationKey(a, c.Key)
+	if c.Key != nil {
+		s.createPermanentKey(a.user, roleService, c.Key)
+	}
 }
 
 func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application, r *fsmpb.Result) {
@@ -324,16 +329,16 @@ func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application,
 	setResultVersion(r, version)
 	s.emitApplicationEvent(&before, a, version)
 	if c.Key != nil {
-		s.createApplicationKey(a, c.Key)
+		s.createPermanentKey(a.user, roleService, c.Key)
 	}
 }
 
-// createApplicationKey creates the permanent session whose key grants access to the application's keyspace. Limits do
-// not apply to it.
-func (s *state) createApplicationKey(a *application, key *fsmpb.CreateSession) {
+// createPermanentKey creates the permanent session of an application key or a declared API key. Limits do not apply to
+// it.
+func (s *state) createPermanentKey(user uint32, roles uint8, key *fsmpb.CreateSession) {
 	index, _ := s.policies.find(appKeyPolicyName(key))
-	rec := s.newSession(a.user, index)
-	rec.roles, rec.methods, rec.flags = roleService, methodService, sessionPermanent
+	rec := s.newSession(user, index)
+	rec.roles, rec.methods, rec.flags = roles, methodService, sessionPermanent
 	rec.key, _ = parseKeyHash(key.KeyHash)
 	rec.id, _ = parseSessionID(key.Id)
 	slot := s.storeSession(rec)
@@ -341,6 +346,86 @@ func (s *state) createApplicationKey(a *application, key *fsmpb.CreateSession) {
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method = "trusted" })
 	}
+}
+
+// maxDeclaredKeyIDs bounds state.declaredKeyIDs to 256 KiB: a monthly rotation of 100 keys for 13 years.
+const maxDeclaredKeyIDs = 1 << 14
+
+// DeclaredKeyID returns the session ID of a key that is declared in a configuration. It is equal in all clusters.
+func DeclaredKeyID(key session.KeyHash) session.ID {
+	digest := sha256.Sum256(append([]byte("declared key ID:"), key[:]...))
+	return session.ID(digest[:session.IDBytes])
+}
+
+// WasKeyIDDeclared reports whether a DeclareKeys command has added or revoked the session ID since the last restore.
+func (m *Machine) WasKeyIDDeclared(id session.ID) bool {
+	return withReadLock(m, func(s *state) bool {
+		_, found := slices.BinarySearchFunc(s.declaredKeyIDs, id, compareSessionIDs)
+		return found
+	})
+}
+
+func compareSessionIDs(a, b session.ID) int { return bytes.Compare(a[:], b[:]) }
+
+// addDeclaredKeyID records id, and reports whether it is new.
+func (s *state) addDeclaredKeyID(id session.ID) bool {
+	at, found := slices.BinarySearchFunc(s.declaredKeyIDs, id, compareSessionIDs)
+	if !found {
+		s.declaredKeyIDs = slices.Insert(s.declaredKeyIDs, at, id)
+	}
+	return !found
+}
+
+// restoreDeclaredKeyIDs reads the concatenated IDs of a snapshot, and reports whether they are valid and distinct.
+func (s *state) restoreDeclaredKeyIDs(ids []byte) bool {
+	if len(ids) > maxDeclaredKeyIDs*session.IDBytes {
+		return false
+	}
+	for encoded := range slices.Chunk(ids, session.IDBytes) {
+		if id, ok := parseSessionID(encoded); !ok || !s.addDeclaredKeyID(id) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
+	role, known := roleSets.toBitmask([]fsmpb.Role{c.Role})
+	if !known || !allValid(c.KeyHashes, func(b []byte) bool { return len(b) == sha256.Size }) ||
+		!allValid(c.RevokedIds, func(b []byte) bool { return len(b) == session.IDBytes }) {
+		return errMalformedCommand()
+	}
+	if err := s.requireAdmin(c.Caller); err != nil {
+		return err
+	}
+	user := s.findUser(c.User)
+	switch {
+	case user == 0 || !s.hasAccount(user):
+		return session.ErrNoSuchUser()
+	case s.users.recs.At(user).isDisabled():
+		return session.ErrUserDisabled()
+	case s.users.recs.At(user).roles&role == 0:
+		return errMissingRole()
+	case len(s.declaredKeyIDs)+len(c.KeyHashes)+len(c.RevokedIds) > maxDeclaredKeyIDs:
+		return errClusterLimit("keys")
+	case s.sessions.n+len(c.KeyHashes) > maxSessions:
+		return errClusterLimit("sessions")
+	}
+	for _, id := range c.RevokedIds {
+		s.addDeclaredKeyID(session.ID(id))
+	}
+	for _, hash := range c.KeyHashes {
+		id := DeclaredKeyID(session.KeyHash(hash))
+		if key := (&fsmpb.CreateSession{KeyHash: hash, Id: id[:]}); s.addDeclaredKeyID(id) && !s.isSessionKeyOrIDTaken(key) {
+			s.createPermanentKey(user, role, key)
+		}
+	}
+	for _, id := range c.RevokedIds {
+		if slot := s.findSessionServedByNode(s.origin, session.ID(id)); slot != 0 && s.sessions.recs.At(slot).user == user {
+			s.removeSession(slot, CauseRevoked)
+		}
+	}
+	return nil
 }
 
 func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *session.Error {

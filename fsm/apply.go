@@ -272,6 +272,8 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.putApplication(k.PutApplication, r)
 	case *fsmpb.Command_DeleteApplication:
 		return s.deleteApplication(k.DeleteApplication, r)
+	case *fsmpb.Command_DeclareKeys:
+		return s.declareKeys(k.DeclareKeys)
 	case *fsmpb.Command_Transact:
 		return s.applyRedisTransactions(k.Transact, r)
 	case *fsmpb.Command_Classify:

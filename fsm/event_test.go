@@ -64,6 +64,7 @@ var commandEvents = map[string][]fsm.EventKind{
 	"put_application": {
 		fsm.EventUserCreated, fsm.EventApplicationCreated, fsm.EventApplicationChanged, fsm.EventLogin,
 	},
+	"declare_keys":       {fsm.EventLogin, fsm.EventSessionEnded},
 	"delete_application": {fsm.EventApplicationDeleted, fsm.EventUserDeleted},
 	"transact":           {fsm.EventLogin, fsm.EventKeyRotated, fsm.EventSessionEnded},
 	"classify":           {fsm.EventApplicationChanged},

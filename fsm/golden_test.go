@@ -412,6 +412,15 @@ func goldenSteps() []goldenStep {
 			Claims:   &fsmpb.Claims{Email: "a@example.org", Groups: []string{"hr"}, ExpiryMs: start + 7_200_000}})},
 		{"revalidate_session_revokes", revalidate(&fsmpb.RevalidateSession{Id: bytesOf(idOf(170)), DueMs: start + 600_000})},
 		{"take_attempt_after_reset", takeAttempt(attempt)},
+		{"put_application_without_key", &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{
+			PutApplication: &fsmpb.PutApplication{
+				Name: "declared", Create: true, Salt: bytesOf(keyOf(1)), Caller: system(),
+				Settings: &fsmpb.ApplicationSettings{Policy: session.DefaultPolicyName},
+			}}}},
+		{"declare_keys", &fsmpb.Command{Kind: &fsmpb.Command_DeclareKeys{DeclareKeys: &fsmpb.DeclareKeys{
+			User: "declared", Role: fsmpb.Role_ROLE_SERVICE, KeyHashes: [][]byte{bytesOf(keyOf(122))},
+			RevokedIds: [][]byte{bytesOf(idOf(123))}, Caller: system(),
+		}}}},
 	}
 }
 

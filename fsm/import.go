@@ -107,6 +107,7 @@ func (s *state) clearUsersSessionsAndPolicies() {
 	s.users = userTable{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
 	s.initUsers()
 	s.policies = policyTable{}
+	s.declaredKeyIDs = nil // the nodes declare their keys again
 	s.arena = mem.Arena{}
 	s.activity.reset()
 }

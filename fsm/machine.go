@@ -120,6 +120,8 @@ type state struct {
 	staging   commandChunkBuffer
 	assembled map[*fsmpb.Chunk]*fsmpb.Command // the large commands that the current entry completes
 
+	declaredKeyIDs []session.ID // all that DeclareKeys has added or revoked, ascending
+
 	leases    []taskLease // sorted by name
 	activity  activityStats
 	migration migrationState

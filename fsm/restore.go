@@ -102,7 +102,7 @@ func (b *snapshotRestorer) restoreHeader(h *fsmpb.SnapshotHeader) bool {
 	b.installClusterConfig(h.Cluster, cluster)
 	return (b.smallest == NodeMemory{} || b.smallest.valid()) && b.restoreMigration(h.Migration) &&
 		allValid(h.PolicyStates, b.restorePolicyState) && allValid(h.Leases, b.restoreTaskLease) &&
-		allValid(h.Activity, b.restoreActivityInterval) &&
+		allValid(h.Activity, b.restoreActivityInterval) && b.restoreDeclaredKeyIDs(h.DeclaredKeyIds) &&
 		allValid(h.SealHolders, b.putNodeSealKeyReport) && len(b.seals.holders) == len(h.SealHolders) &&
 		allValid(h.ChallengeSecrets, b.restoreChallengeSecret)
 }

@@ -74,6 +74,9 @@ func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	for _, c := range s.challengeSecrets {
 		h.ChallengeSecrets = append(h.ChallengeSecrets, &fsmpb.PutChallengeSecret{HourMs: c.hourMS, Secret: c.sealed})
 	}
+	for _, id := range s.declaredKeyIDs {
+		h.DeclaredKeyIds = append(h.DeclaredKeyIds, id[:]...)
+	}
 	for _, l := range s.leases {
 		h.Leases = append(h.Leases, l.encode())
 	}

@@ -83,6 +83,8 @@ type Config struct {
 	Policies []session.Policy
 	// AdminPassword is the password of the user "admin", created by the first leader if there is no admin yet; "" = none.
 	AdminPassword string
+	// Accounts are the applications and API keys that this node applies to the cluster before it is ready.
+	Accounts []DeclaredAccount
 	// Socket is the path of the operator socket, for hints in the log.
 	Socket string
 

@@ -37,6 +37,9 @@ type Node struct {
 	audit   *audit.Log      // nil = disabled
 	webhook *webhook.Sender // nil = disabled
 
+	// declaredGeneration is the restore generation to which Config.Accounts were applied; 0 = none yet.
+	declaredGeneration atomic.Uint64
+
 	draining atomic.Bool
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
@@ -125,6 +128,9 @@ func (n *Node) Start(ctx context.Context) error {
 	if bytes := n.config.MemoryBytes; bytes > 0 {
 		n.work.Go(func() { n.service.ReportMemoryLimitLoop(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
 	}
+	if len(n.config.Accounts) > 0 {
+		n.work.Go(func() { n.applyDeclaredAccountsLoop(running) })
+	}
 	if n.webhook != nil {
 		sending, stop := context.WithCancel(running)
 		n.stopWebhook = stop
@@ -143,7 +149,8 @@ func (n *Node) PeerAddress() string { return n.log.PeerAddress() }
 func (n *Node) Term() uint64 { return n.log.Term() }
 
 // Ready is Service.Ready, and also fails while the node drains. Unless forLocalReads is set, it also fails until the
-// node votes, because automation takes readiness as permission to stop the next node.
+// declared accounts are applied and the node votes, because automation takes readiness as permission to stop the next
+// node.
 func (n *Node) Ready(forLocalReads bool) error {
 	if n.draining.Load() {
 		return session.ErrStopping()
@@ -153,7 +160,10 @@ func (n *Node) Ready(forLocalReads bool) error {
 			return err
 		}
 	}
-	if err := n.service.Ready(forLocalReads); err != nil || forLocalReads || n.raft == nil {
+	if err := n.service.Ready(forLocalReads); err != nil || forLocalReads {
+		return err
+	}
+	if err := n.checkDeclaredAccountsApplied(); err != nil || n.raft == nil {
 		return err
 	}
 	return n.raft.CheckVoter()

@@ -48,6 +48,15 @@ func (m *SnapshotHeader) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if len(m.DeclaredKeyIds) > 0 {
+		i -= len(m.DeclaredKeyIds)
+		copy(dAtA[i:], m.DeclaredKeyIds)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.DeclaredKeyIds)))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf2
+	}
 	if m.SmallestNodeBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SmallestNodeBytes))
 		i--
@@ -810,6 +819,10 @@ func (m *SnapshotHeader) SizeVT() (n int) {
 	if m.SmallestNodeBytes != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.SmallestNodeBytes))
 	}
+	l = len(m.DeclaredKeyIds)
+	if l > 0 {
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1510,6 +1523,40 @@ func (m *SnapshotHeader) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 30:
+			if wireType != 2 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DeclaredKeyIds", wireType)
+			}
+			var byteLen int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				byteLen |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			if byteLen < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			postIndex := iNdEx + byteLen
+			if postIndex < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if postIndex > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.DeclaredKeyIds = append(m.DeclaredKeyIds[:0], dAtA[iNdEx:postIndex]...)
+			if m.DeclaredKeyIds == nil {
+				m.DeclaredKeyIds = []byte{}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

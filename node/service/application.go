@@ -54,16 +54,24 @@ func (s *Service) touchApplicationKey(
 func (s *Service) CreateApplication(
 	ctx context.Context, c session.Call, a session.Application,
 ) (created session.ApplicationWithKey, err error) {
-	salt := make([]byte, len(fsm.AppSettings{}.Salt))
-	if _, err := io.ReadFull(s.config.Random, salt); err != nil {
-		return created, session.ErrInternal("create application", err)
+	put, err := s.createApplicationCommand()
+	if err != nil {
+		return created, err
 	}
-	put := &fsmpb.PutApplication{Create: true, Salt: salt}
 	if created.Key, put.Key, err = s.newApplicationKey(); err != nil {
 		return created, err
 	}
 	created.Application, created.ResponseMeta, err = s.putApplication(ctx, c, a, put)
 	return created, err
+}
+
+// createApplicationCommand returns a command with a new salt, and without name, settings and key.
+func (s *Service) createApplicationCommand() (*fsmpb.PutApplication, error) {
+	salt := make([]byte, len(fsm.AppSettings{}.Salt))
+	if _, err := io.ReadFull(s.config.Random, salt); err != nil {
+		return nil, session.ErrInternal("create application", err)
+	}
+	return &fsmpb.PutApplication{Create: true, Salt: salt}, nil
 }
 
 // newApplicationKey generates a key and the command that creates its session.

@@ -54,16 +54,21 @@ func (s *Service) trySeedDefaults(ctx context.Context) error {
 		return err
 	}
 	for _, p := range sortDefaultPolicyLast(s.config.Policies) {
-		if _, known := s.fsm.Policy(p.Name); known {
-			continue
-		}
-		put := fsm.ReplacePolicyCommand(p)
-		put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, &fsmpb.Caller{System: true}
-		if err := s.submitUnlessExists(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}}); err != nil {
+		if err := s.seedPolicy(ctx, p); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// seedPolicy creates a policy unless the cluster has one of that name.
+func (s *Service) seedPolicy(ctx context.Context, p session.Policy) error {
+	if _, known := s.fsm.Policy(p.Name); known {
+		return nil
+	}
+	put := fsm.ReplacePolicyCommand(p)
+	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, &fsmpb.Caller{System: true}
+	return s.submitUnlessExists(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 }
 
 func sortDefaultPolicyLast(policies []session.Policy) []session.Policy {

@@ -46,6 +46,8 @@ type loader struct {
 	parsed   map[string]any        // by key, including defaults
 	problems Problems
 
+	accountKeyFiles map[string]string // paths by field, such as applications.shop.keys_file
+
 	config Config
 
 	// Parsed settings are stored in these fields until validate moves them into config.
@@ -65,7 +67,7 @@ type rawSetting struct {
 func newLoader(in Sources) *loader {
 	clientTLS := func() *tls.Config { return &tls.Config{MinVersion: tls.VersionTLS12} }
 	l := &loader{
-		in: in, given: map[string]rawSetting{}, parsed: map[string]any{},
+		in: in, given: map[string]rawSetting{}, parsed: map[string]any{}, accountKeyFiles: map[string]string{},
 		config:    Config{Config: node.DefaultConfig(), API: API{Config: api.DefaultConfig()}},
 		storage:   backendSettings{tls: clientTLS()},
 		openldap:  auth.DirectoryConfig{Kind: auth.OpenLDAP, TLS: clientTLS()},

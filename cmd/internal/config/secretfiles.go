@@ -2,7 +2,9 @@ package config
 
 import (
 	"io/fs"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -29,6 +31,9 @@ func (l *loader) warnOfReadableSecrets() {
 		} else if s.Secret {
 			warn(given.source, given.name, given.source.File)
 		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(l.accountKeyFiles)) {
+		warn(l.given[key].source, key, l.accountKeyFiles[key])
 	}
 	const adminPasswordFile = EnvPrefix + "ADMIN_PASSWORD_FILE"
 	for _, pair := range l.in.Environ {

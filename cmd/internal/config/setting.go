@@ -35,7 +35,7 @@ func (l *loader) declareSettings() []Setting {
 	return slices.Concat(
 		l.nodeSettings(), l.storageSettings(), l.encryptionSettings(), l.apiSettings(), l.clusterSettings(),
 		l.authenticatorSettings(), l.loginThrottleSettings(), l.limitSettings(), l.logAndEventSettings(),
-		l.protocolSettings(), l.oidcSettings(),
+		l.protocolSettings(), l.oidcSettings(), l.accountSettings(),
 		l.compatProtocolSettings(),
 	)
 }

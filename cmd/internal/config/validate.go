@@ -31,6 +31,7 @@ func (l *loader) validate() {
 	l.validateProtocols()
 	l.validateAuthenticators()
 	l.validateOIDC()
+	l.validateAccounts()
 	l.validateStorage()
 	l.addCompatProtocolPolicies()
 	l.addDefaultAndProtocolPolicies()
