@@ -150,6 +150,31 @@ func TestRestore_RequiresAllPassphrases(t *testing.T) {
 	x.must("restore --sessions drop " + both + socketOf(three)) // no user has sealed data
 }
 
+// Without --every, a scheduler such as cron gets one backup and its exit code.
+func TestBackup_DirWithoutEveryRunsOnce(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	one, _ := startCluster(t, nil)
+	old := filepath.Join(dir, "hydrastore-20200101T000000Z.backup")
+	if err := os.WriteFile(old, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	backUp := func(connection string) (code int, files []string) {
+		program := cli.Program{
+			Args: strings.Fields("backup --keep 1 --dir " + dir + connection), Stdout: io.Discard, Stderr: io.Discard,
+		}
+		code = program.Run(t.Context())
+		files, _ = filepath.Glob(filepath.Join(dir, "*")) // the pattern is valid
+		return code, files
+	}
+	if code, files := backUp(" --socket " + filepath.Join(dir, "missing")); code == 0 || len(files) != 1 || files[0] != old {
+		t.Errorf("without a node: exit code %d, files %v; want a failure and the old file", code, files)
+	}
+	if code, files := backUp(socketOf(one)); code != 0 || len(files) != 1 || files[0] == old {
+		t.Errorf("exit code %d, files %v; want 0 and only a new file", code, files)
+	}
+}
+
 // Periodic backups keep their newest files and leave unrelated files alone.
 func TestBackup_Periodic(t *testing.T) {
 	t.Parallel()

@@ -20,15 +20,15 @@ const standardOutput = "-"
 func (p *Program) backupCommand() *cobra.Command {
 	var s periodicBackup
 	c := &cobra.Command{
-		Use: "backup FILE | --every 1h --keep 48 --dir DIR", Short: "Back up the cluster",
+		Use: "backup FILE | --dir DIR [--keep 48] [--every 1h]", Short: "Back up the cluster",
 		Args: cobra.MaximumNArgs(1),
 		Long: `Saves a point-in-time copy of users, policies and sessions, including every acknowledged write. The cluster keeps
-serving, and any node can make the backup. Requires the admin role or --socket.
+serving, and any node can make the backup. Requires the role backup or admin, or --socket.
 
 FILE gets mode 0600 and is replaced atomically when the backup is complete. - is standard output.
 
-With --every, the command runs until it is stopped. It names each file by its time and deletes its oldest files beyond
---keep. A failed backup is reported and retried.
+With --dir, the command names the file by its time and deletes its oldest files beyond --keep. With --every, it repeats
+that until it is stopped, and reports and retries failed backups.
 
 The node encrypts the file with its current encryption key. Keep a copy of that key apart from the backups. Without a
 key, the file is unencrypted and can contain valid session IDs. To restore it:
@@ -36,9 +36,9 @@ hydrastore restore FILE`,
 	}
 	f := &connectionFlags{program: p}
 	f.register(c)
-	c.Flags().DurationVar(&s.every, "every", 0, "back up at this interval until stopped")
-	c.Flags().IntVar(&s.keep, "keep", 48, "with --every: number of files to keep")
-	c.Flags().StringVar(&s.dir, "dir", "", "with --every: directory for the files")
+	c.Flags().DurationVar(&s.every, "every", 0, "with --dir: back up at this interval until stopped")
+	c.Flags().IntVar(&s.keep, "keep", 48, "with --dir: number of files to keep")
+	c.Flags().StringVar(&s.dir, "dir", "", "directory for a series of backups")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		save := func(ctx context.Context, name string) error {
 			return f.withAuthenticatedClient(ctx,
@@ -47,8 +47,11 @@ hydrastore restore FILE`,
 		switch {
 		case !c.Flags().Changed("every") && len(args) == 1 && s.dir == "" && !c.Flags().Changed("keep"):
 			return save(c.Context(), args[0])
-		case s.every > 0 && len(args) == 0 && s.dir != "" && s.keep > 0:
+		case (s.every > 0 || !c.Flags().Changed("every")) && len(args) == 0 && s.dir != "" && s.keep > 0:
 			s.save, s.logf = save, func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
+			if s.every == 0 {
+				return s.backUpAndPrune(c.Context())
+			}
 			return s.run(c.Context())
 		}
 		return usageErrorf("backup: specify either FILE, or --dir with positive values for --every and --keep")
