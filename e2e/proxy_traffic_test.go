@@ -100,6 +100,7 @@ func applicationRoutes(site http.Handler) http.Handler {
 			}
 		case r.URL.RawQuery == "headers":
 			_ = r.Header.Write(w)
+			fmt.Fprintln(w, "Host:", r.Host)
 		default:
 			site.ServeHTTP(w, r)
 		}
@@ -110,6 +111,14 @@ func applicationRoutes(site http.Handler) http.Handler {
 // headers and partial bodies.
 func rawRequest(t *testing.T, l *httpConn, methodAndPath string, headers ...string) *bufio.ReadWriter {
 	t.Helper()
+	stream := rawConn(t, l)
+	lines := append([]string{methodAndPath + " HTTP/1.1", "Host: " + l.address}, headers...)
+	mustSend(t, stream, strings.Join(lines, "\r\n")+"\r\n\r\n")
+	return stream
+}
+
+func rawConn(t *testing.T, l *httpConn) *bufio.ReadWriter {
+	t.Helper()
 	conn, err := net.DialTimeout("tcp", l.address, dialTimeout)
 	if err != nil {
 		t.Fatal(err)
@@ -118,10 +127,7 @@ func rawRequest(t *testing.T, l *httpConn, methodAndPath string, headers ...stri
 	if err := conn.SetDeadline(time.Now().Add(2 * waitTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	stream := bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
-	lines := append([]string{methodAndPath + " HTTP/1.1", "Host: " + l.address}, headers...)
-	mustSend(t, stream, strings.Join(lines, "\r\n")+"\r\n\r\n")
-	return stream
+	return bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
 }
 
 func mustSend(t *testing.T, stream *bufio.ReadWriter, text string) {
@@ -181,7 +187,7 @@ func wantWebSocket(t *testing.T, l *httpConn, cookie string) {
 	if a.status != http.StatusOK && a.status != http.StatusForbidden { // a proxy may reject the upgrade itself
 		t.Errorf("an upgrade to HTTP/2: got %d, want the site's response or 403", a.status)
 	}
-	if seen := string(a.text); strings.Contains(seen, "h2c") && strings.Contains(seen, "AAMAAABk") {
+	if seen := string(a.text); strings.Contains(seen, "h2c") {
 		t.Errorf("the site was offered an upgrade to HTTP/2:\n%s", seen)
 	}
 }
@@ -227,6 +233,11 @@ func wantSiteHeaders(t *testing.T, l *httpConn, cookie string) {
 			strings.Contains(seen, "forged") || strings.Contains(seen, "{") {
 			t.Errorf("got %d, and the site saw:\n%s", a.status, seen)
 		}
+	}
+	stream := rawConn(t, l)
+	mustSend(t, stream, "GET http://"+l.address+"/?headers HTTP/1.1\r\nHost: other.example\r\nCookie: "+cookie+"\r\n\r\n")
+	if a := mustReceive(t, stream); a.status == http.StatusOK && strings.Contains(string(a.text), "other.example") {
+		t.Errorf("the site got a host name that the check did not:\n%s", a.text)
 	}
 }
 

@@ -31,6 +31,13 @@ http:
       rule: Method(`OPTIONS`) && HeaderRegexp(`Access-Control-Request-Method`, `.`) && Header(`Origin`, `https://app.example`)
       middlewares: [preflight]
       service: noop@internal
+    # After an upgrade to HTTP/2, further requests would reach the site without a check.
+    http2-upgrade:
+      entryPoints: [site]
+      rule: HeaderRegexp(`Upgrade`, `(?i)h2|http`)
+      priority: 10000
+      middlewares: [deny]
+      service: noop@internal
     # Hydrastore's pages, such as the login page.
     pages:
       entryPoints: [site]
@@ -49,6 +56,8 @@ http:
       headers:
         customRequestHeaders:
           {Remote-User: "", Remote-Groups: "", Remote-Email: "", Remote_User: "", Remote_Groups: "", Remote_Email: ""}
+    deny:
+      ipAllowList: {sourceRange: [255.255.255.255]}
     strip-cookies:
       headers:
         customRequestHeaders: {Cookie: ""}
