@@ -51,6 +51,14 @@ func (s *state) listAllowsPolicy(list []byte, policy uint8) bool {
 	return slices.Contains(list, policy) || len(list) == 0 && session.IsPolicyOpenToAll(s.policies.byIndex[policy].Name)
 }
 
+// MayUsePolicy reports whether a user's account allows a policy, or, without an account, whether it is open to all.
+func (m *Machine) MayUsePolicy(user, policy string) bool {
+	return withReadLock(m, func(s *state) bool {
+		index, p := s.policies.find(policy)
+		return p != nil && s.listAllowsPolicy(s.policiesOf(s.findUser(user)), index)
+	})
+}
+
 // mayActUnderPolicy reports whether a caller that acts for users may do so under a policy.
 func (s *state) mayActUnderPolicy(by caller, policy uint8) bool {
 	list := s.policiesOf(by.user)
@@ -167,7 +175,13 @@ const (
 	methodDirectory
 	methodDelegation // a delegated session; excludes all other methods
 	methodOIDC       // a login through an identity provider; excludes all other methods
+
+	// confinedToPolicy is no method, but is stored with them: see SessionRecord.Confined.
+	confinedToPolicy = 1 << 7
 )
+
+// authMethods returns the session's methods without confinedToPolicy.
+func (r *sessionRec) authMethods() uint8 { return r.methods &^ confinedToPolicy }
 
 // impliedRoles returns the roles whose rights are included in roles, as session.ScopesOfRoles defines them.
 func impliedRoles(roles uint8) uint8 {
@@ -222,7 +236,7 @@ func (s *state) applicationOfKey(r *sessionRec) *application {
 // logins gains none, so a service cannot obtain an admin session by logging a user in before a promotion.
 func (s *state) rolesAfterRotation(r *sessionRec) uint8 {
 	u := s.users.recs.At(r.user)
-	if !u.hasAccount() || r.methods == methodService || r.isDelegated() || r.isFromProvider() {
+	if !u.hasAccount() || r.authMethods() == methodService || r.isDelegated() || r.isFromProvider() {
 		return r.roles
 	}
 	return u.roles

@@ -174,7 +174,7 @@ func (m *model) authorizeVerified(a *fsmpb.Caller, owner *modelUser) (*modelSess
 		return nil, session.CodeInvalid
 	}
 	u := m.users[v.User]
-	if u == nil || u.rejectsVerified(v.UserVersion, v.External) {
+	if u == nil || u.rejectsVerified(v.UserVersion, v.External) || v.External && u.app != nil {
 		return nil, session.CodeUnauthenticated
 	}
 	if !mayAct(a, u.roles, u == owner) {
@@ -275,6 +275,10 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		}
 		if by.rejectsVerified(c.UserVersion, c.External != nil) {
 			set(r, session.CodeConflict, "user")
+			return
+		}
+		if c.External != nil && by.app != nil {
+			set(r, session.CodeUnauthenticated, "")
 			return
 		}
 		if s.roles = by.roles; !by.stored {
@@ -784,11 +788,12 @@ func (m *model) changeUser(u *modelUser, c *fsmpb.PutUser, roles []fsmpb.Role) {
 		u.disabled = *c.Disabled
 	}
 	m.adopt(u)
+	created := !u.stored
 	u.stored, u.version = true, m.nextVersion()
 	if all || others {
 		m.markRevoked(u, false, except)
 	}
-	if all || others && c.RevokePermanent {
+	if all || others && (c.RevokePermanent || created) {
 		m.markRevoked(u, true, except)
 	}
 	for _, s := range m.of(func(s *modelSession) bool {

@@ -151,7 +151,9 @@ func (m *model) giveBack(a *fsmpb.Attempt) {
 
 func (m *model) drain(name string, run uint64, share int64) {
 	if c := m.counter(name); c != nil && c.run == run {
-		c.emptyAt = max(0, c.emptyAt-share)
+		if c.emptyAt -= share; c.emptyAt <= m.clock {
+			m.counters = slices.DeleteFunc(m.counters, func(o *modelCounter) bool { return o == c })
+		}
 	}
 }
 

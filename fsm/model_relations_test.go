@@ -298,6 +298,9 @@ func (m *model) rotate(c *fsmpb.RotateSession, r *fsmpb.Result) {
 	case a != nil && !a.Trusted && s.user.rejectsVerified(a.UserVersion, a.External):
 		set(r, session.CodeConflict, "user")
 		return
+	case a.GetExternal() && s.user.app != nil:
+		set(r, session.CodeUnauthenticated, "")
+		return
 	case a.GetTrusted() && !mayActForOthers(by):
 		set(r, session.CodeForbidden, "caller")
 		return

@@ -46,6 +46,9 @@ type SessionRecord struct {
 
 	Label  string     // the user's name for the session
 	Parent session.ID // of a delegated session; zero = none
+	// Confined is set if a service with a list of policies created the session or its parent. Its key then reaches only
+	// those sessions of its user that have the same policy. The results of commands omit it.
+	Confined bool
 
 	Info           session.UserInfo // of the account and the session's claims, whether or not those have expired
 	GroupsExpiryMS int64            // when the groups of the claims expire; 0 = there are none
@@ -71,8 +74,12 @@ func (s *state) sessionRecord(slot uint32) SessionRecord { return s.sessionRecor
 func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 	r := s.sessions.recs.At(slot)
 	login, related := r, s.relationsOf(r)
-	if r.isDelegated() && related.label == "" { // a site session has the timers and methods of its parent
-		login = s.sessions.recs.At(s.parentOf(r))
+	root := r
+	if r.isDelegated() {
+		root = s.sessions.recs.At(s.parentOf(r))
+	}
+	if related.label == "" { // a site session has the timers and methods of its parent
+		login = root
 	}
 	p, e := s.policies.byIndex[r.policy], s.clientVisibleExpiries(login)
 	if user == "" {
@@ -80,7 +87,8 @@ func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 	}
 	out := SessionRecord{
 		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
-		Roles: roleSets.domain[s.effectiveRoles(r)], Methods: methodSets.domain[login.methods], AuthMS: s.lastAuthMS(r),
+		Roles: roleSets.domain[s.effectiveRoles(r)], Methods: methodSets.domain[login.authMethods()],
+		AuthMS:    s.lastAuthMS(r),
 		Rotate:    r.roles != s.rolesAfterRotation(r) && !r.requiresDeviceBinding(), // a device rotates its session by itself
 		CreatedMS: r.createdMS, LastUseMS: login.lastUseMS, LastActivityMS: login.lastActivity(s.optionalFieldsOf(login)),
 		AbsoluteExpiryMS: zeroIfNeverExpires(e.absolute), DeadlineMS: zeroIfNeverExpires(e.earliest()),
@@ -92,6 +100,7 @@ func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 		Attributes: decodeAttributes(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
 		Address: parseAddress(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
 		Label: related.label, Parent: related.parent, Audience: cmp.Or(related.audience, session.PolicyAudience(p.Name)),
+		Confined: root.methods&confinedToPolicy != 0,
 	}
 	if s.users.applications[r.user] != nil {
 		out.Audience = session.AudienceRedis

@@ -19,7 +19,7 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 		CreatedMs: r.createdMS, LastUseMs: r.lastUseMS, LastActivityMs: r.lastActivity(x),
 		AuthMs: cmp.Or(history.authMS,
 			r.createdMS), Permanent: r.isPermanent(), BindAddress: r.flags&sessionAddressBound != 0,
-		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.methods],
+		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.authMethods()], Confined: r.methods&confinedToPolicy != 0,
 		Address: identityHashBytes(r.address), UserAgent: string(e.blob(r.agent)),
 		Attributes: attributeBlobToProto(e.blob(r.attributes)), AttributesVersion: r.attributesVersion,
 		Audience: string(related.audience), Label: related.label, Parent: identityHashBytes(related.parent),
@@ -117,9 +117,10 @@ func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b r
 		return "roles"
 	}
 	if rec.methods, ok = methodSets.toBitmask(m.Methods); !ok || rec.methods == 0 ||
-		rec.methods > methodDelegation && !rec.isFromProvider() {
+		rec.methods > methodDelegation && !rec.isFromProvider() || m.Confined && rec.methods&methodService == 0 {
 		return "methods"
 	}
+	rec.methods |= confinedToPolicy * boolToByte(m.Confined)
 	if copy(rec.address[:], m.Address); !validAddress(m.Address) {
 		return "address"
 	}

@@ -201,6 +201,9 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 		return by, err
 	}
 	l.roles, l.method = roleUser, methodService
+	if !by.isAdmin() && len(s.policiesOf(by.user)) > 0 {
+		l.method |= confinedToPolicy
+	}
 	if l.user == 0 {
 		return by, nil
 	}
@@ -227,6 +230,9 @@ func (s *state) authorizePasswordLogin(slot uint32, verified uint64, external bo
 	}
 	if version != verified || version == 0 && !external {
 		return caller{}, session.ErrUserChanged()
+	}
+	if external && s.users.applications[slot] != nil { // a directory user of the same name must not get its key
+		return caller{}, session.ErrWrongCredentials()
 	}
 	return by, nil
 }
@@ -398,7 +404,8 @@ func (s *state) findSessionToRevoke(c *fsmpb.CreateSession, l *loginRequest) {
 		return
 	}
 	slot := s.findSessionServedByNode(s.origin, id)
-	if slot == 0 || slot == l.old || s.sessions.recs.At(slot).user != l.user {
+	if slot == 0 || slot == l.old || s.sessions.recs.At(slot).user != l.user ||
+		l.method&confinedToPolicy != 0 && s.sessions.recs.At(slot).policy != l.policy {
 		return
 	}
 	if rec := s.sessions.recs.At(slot); l.old != 0 && rec.isDelegated() && s.parentOf(rec) == l.old {

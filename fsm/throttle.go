@@ -63,7 +63,9 @@ func (s *state) countLoginAttempt(k throttleKey, l leakyBucketLimit) (firstAttem
 // has drained since the attempt, which shows in a different run ID.
 func (s *state) uncountLoginAttempt(k throttleKey, firstAttemptSerial uint64, shareMS int64) {
 	if counter := s.attempts.GetForUpdate(k.encode()); counter != nil && counter.Value == firstAttemptSerial {
-		counter.ExpiryMS = max(0, counter.ExpiryMS-shareMS)
+		if counter.ExpiryMS -= shareMS; counter.ExpiryMS <= s.clock {
+			s.attempts.Delete(counter.Key) // or refunded attempts from many networks would evict the counters that matter
+		}
 	}
 }
 

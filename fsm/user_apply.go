@@ -228,6 +228,7 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	if !u.hasAccount() {
 		u.createdMS = s.clock
 		s.removeFromOrphans(slot)
+		c.revokePermanent = true // an account with a password may be for another person than the directory's user
 	}
 	revokeAll, revokeOthers := false, false
 	if c.roles != nil {

@@ -428,3 +428,34 @@ func TestDirectory_ServiceCannotLogInPossibleAdmin(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectory_UserCannotLogInAsApplication(t *testing.T) {
+	t.Parallel()
+	c := startWithDirectory(t, 1, &fakeDirectory{})
+	if _, err := c.nodes[0].CreateApplication(t.Context(), session.Call{Operator: true},
+		session.Application{Name: "wiki"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := directoryLogin(c, 0, "wiki"); session.CodeOf(err) != session.CodeUnauthenticated {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestDirectory_ReauthenticationNeedsGrantedPolicy(t *testing.T) {
+	t.Parallel()
+	directory := &fakeDirectory{policies: []string{"staff"}}
+	c := startWithDirectory(t, 1, directory)
+	c.policy(0, "staff", session.PolicyChange{})
+	issued, err := directoryLogin(c, 0, "zoe")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []session.Code{"", session.CodeForbidden} {
+		issued, err = c.nodes[0].Reauthenticate(t.Context(), session.Call{Key: issued.Key},
+			session.ReauthCredentials{Password: "office zoe"})
+		if session.CodeOf(err) != want {
+			t.Fatalf("with the policies %q: got %v, want the code %q", directory.policies, err, want)
+		}
+		directory.policies = nil
+	}
+}

@@ -276,7 +276,7 @@ func ErrReauthenticationRequired() *Error {
 
 // ErrPasswordRequired rejects a reauthentication in which the session's own client sends no password.
 func ErrPasswordRequired() *Error {
-	return Invalid("password", "is required; only a service that presents its user's key may omit it")
+	return Invalid("password", "is required; only a service that presents its user's API key may omit it")
 }
 
 // ErrAttributesForbidden rejects a user's attribute write, at login or later, if the policy allows only services.

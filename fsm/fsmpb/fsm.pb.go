@@ -7317,11 +7317,12 @@ type StoredSession struct {
 	Label             string                 `protobuf:"bytes,130,opt,name=label,proto3" json:"label,omitempty"`
 	SubjectHash       []byte                 `protobuf:"bytes,131,opt,name=subject_hash,json=subjectHash,proto3" json:"subject_hash,omitempty"` // see CreateSession
 	SidHash           []byte                 `protobuf:"bytes,132,opt,name=sid_hash,json=sidHash,proto3" json:"sid_hash,omitempty"`
-	Parent            []byte                 `protobuf:"bytes,133,opt,name=parent,proto3" json:"parent,omitempty"`     // the id of a delegated session's parent, which precedes it
-	Device            *StoredDevice          `protobuf:"bytes,140,opt,name=device,proto3" json:"device,omitempty"`     // if the session is bound to a device, or must be
-	Claims            *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`     // optional; never in a delegated session
-	Audience          string                 `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"` // see CreateSession
-	Provider          *ProviderSession       `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"` // if and only if the method is METHOD_OIDC
+	Parent            []byte                 `protobuf:"bytes,133,opt,name=parent,proto3" json:"parent,omitempty"`      // the id of a delegated session's parent, which precedes it
+	Device            *StoredDevice          `protobuf:"bytes,140,opt,name=device,proto3" json:"device,omitempty"`      // if the session is bound to a device, or must be
+	Claims            *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`      // optional; never in a delegated session
+	Audience          string                 `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"`  // see CreateSession
+	Provider          *ProviderSession       `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"`  // if and only if the method is METHOD_OIDC
+	Confined          bool                   `protobuf:"varint,201,opt,name=confined,proto3" json:"confined,omitempty"` // created by a service that lists its policies; only with METHOD_SERVICE
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -7564,6 +7565,13 @@ func (x *StoredSession) GetProvider() *ProviderSession {
 		return x.Provider
 	}
 	return nil
+}
+
+func (x *StoredSession) GetConfined() bool {
+	if x != nil {
+		return x.Confined
+	}
+	return false
 }
 
 // StoredDevice: see BindDevice.
@@ -10608,7 +10616,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
 	"generation\x12$\n" +
-	"\rreclassifying\x18\b \x01(\bR\rreclassifying\"\xd1\b\n" +
+	"\rreclassifying\x18\b \x01(\bR\rreclassifying\"\xee\b\n" +
 	"\rStoredSession\x12\x19\n" +
 	"\bkey_hash\x18\x01 \x01(\fR\akeyHash\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -10644,7 +10652,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x06device\x18\x8c\x01 \x01(\v2\x1f.hydrastore.fsm.v1.StoredDeviceR\x06device\x122\n" +
 	"\x06claims\x18\xaa\x01 \x01(\v2\x19.hydrastore.fsm.v1.ClaimsR\x06claims\x12\x1b\n" +
 	"\baudience\x18\xc8\x01 \x01(\tR\baudience\x12?\n" +
-	"\bprovider\x18\xab\x01 \x01(\v2\".hydrastore.fsm.v1.ProviderSessionR\bproviderB\n" +
+	"\bprovider\x18\xab\x01 \x01(\v2\".hydrastore.fsm.v1.ProviderSessionR\bprovider\x12\x1b\n" +
+	"\bconfined\x18\xc9\x01 \x01(\bR\bconfinedB\n" +
 	"\n" +
 	"\b_idle_ms\"\x9c\x01\n" +
 	"\fStoredDevice\x12\x1d\n" +

@@ -134,6 +134,11 @@ func (p *principal) requireForUser(user string, own, others session.Scope) error
 	return p.require(others)
 }
 
+// reaches reports whether the caller may see a session of its own user: a confined key reaches only its own policy.
+func (p *principal) reaches(r fsm.SessionRecord) bool {
+	return !p.record.Confined || r.Policy == p.record.Policy
+}
+
 // isService reports whether the caller has role service. Role admin does not imply it.
 func (p *principal) isService() bool { return slices.Contains(p.record.Roles, session.RoleService) }
 

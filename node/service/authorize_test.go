@@ -107,6 +107,61 @@ func TestService_NeedsDefaultPolicyForSites(t *testing.T) {
 	}
 }
 
+// A service cannot leave its policies by using the key of a user whom it has logged in.
+func TestTrustedLogin_ConfinedToPolicyOfLimitedService(t *testing.T) {
+	f := newAccessFixture(t)
+	f.addUser("shop", session.RoleService, "keys", "staff")
+	f.addUser("ann", session.RoleUser)
+	ctx, shop, elsewhere := t.Context(), f.logIn(session.Login{User: "shop"}), f.logIn(session.Login{User: "ann"})
+	other, err := f.service.Check(ctx, elsewhere)
+	f.wantCode("check", err, "")
+	logIn := func() session.Call {
+		issued, err := f.service.Login(ctx, shop,
+			session.Login{User: "ann", Trusted: true, Policy: "staff", Revokes: other.ID})
+		f.wantCode("trusted login", err, "")
+		return session.Call{Key: issued.Key}
+	}
+	own, sibling := logIn(), logIn()
+	delegated, err := f.service.Delegate(ctx, own, session.DelegationRequest{Label: "script"})
+	f.wantCode("delegate", err, "")
+	for _, call := range []session.Call{{Key: delegated.Key}, own} {
+		list, err := f.service.ListSessions(ctx, call, session.Filter{User: "ann"}, session.PageRequest{})
+		if err != nil || len(list.Items) != 3 {
+			t.Errorf("got the list %+v, %v; want the three sessions under staff", list.Items, err)
+		}
+		_, err = f.service.GetSession(ctx, call, other.ID)
+		f.wantCode("get", err, session.CodeNotFound)
+		_, err = f.service.RevokeSession(ctx, call, other.ID)
+		f.wantCode("revoke by id", err, session.CodeNotFound)
+		_, err = f.service.RevokeSessions(ctx, call, session.Filter{User: "ann", Policy: "default"})
+		f.wantCode("revoke by filter", err, session.CodeForbidden)
+	}
+	for _, which := range []session.UserSessionFilter{{Numbers: []uint64{other.Number}}, {ExceptCurrent: true}} {
+		_, err = f.service.RevokeUserSessions(ctx, own, "ann", which)
+		f.wantCode("revoke the user's sessions", err, "")
+	}
+	_, err = f.service.Check(ctx, sibling)
+	f.wantCode("check under the same policy", err, session.CodeUnauthenticated)
+	_, err = f.service.RevokeUserSessions(ctx, own, "ann", session.UserSessionFilter{})
+	f.wantCode("revoke all", err, "")
+	_, err = f.service.Check(ctx, own)
+	f.wantCode("check the caller", err, session.CodeUnauthenticated)
+	_, err = f.service.Check(ctx, elsewhere)
+	f.wantCode("check under another policy", err, "")
+}
+
+func TestReauthenticate_SiteSessionNeedsPassword(t *testing.T) {
+	f := newAccessFixture(t)
+	f.addUser("shop", session.RoleService)
+	f.addUser("ann", session.RoleUser)
+	for site, want := range map[string]session.Code{"": "", "wiki.example": session.CodeOf(session.ErrPasswordRequired())} {
+		shop := f.logIn(session.Login{User: "shop"})
+		shop.Subject = &session.PresentedKey{Key: f.logIn(session.Login{User: "ann", Site: site}).Key}
+		_, err := f.service.Reauthenticate(t.Context(), shop, session.ReauthCredentials{Trusted: true})
+		f.wantCode("reauthenticate for the site "+site, err, want)
+	}
+}
+
 func TestTrustedLogin_RejectsEveryPrivilegedRole(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("shop", session.RoleService)

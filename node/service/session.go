@@ -247,7 +247,7 @@ func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID)
 		return session.CheckResult{}, err
 	}
 	r, ok := s.fsm.SessionByID(id)
-	if !ok || (r.User != p.record.User && !p.has(session.ScopeRead)) {
+	if !ok || r.User != p.record.User && !p.has(session.ScopeRead) || !p.reaches(r) {
 		return session.CheckResult{}, session.ErrNoSuchSession()
 	}
 	return s.toCheckResult(r, s.core.ResponseMetaForRead(c, p.point)), nil

@@ -68,7 +68,8 @@ func (s *Service) ListSessions(
 	return list, nil
 }
 
-// authenticateWithFilter canonicalizes the filter and authenticates the caller.
+// authenticateWithFilter canonicalizes the filter, authenticates the caller, and limits the filter to the policy of a
+// confined key.
 func (s *Service) authenticateWithFilter(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
 	var err error
 	if f.User != "" {
@@ -90,7 +91,14 @@ func (s *Service) authenticateWithFilter(ctx context.Context, c session.Call, f 
 	if f.IdleLongerThan < 0 {
 		return nil, session.Invalid("idle_longer_than", "must not be negative")
 	}
-	return s.authenticate(ctx, c)
+	p, err := s.authenticate(ctx, c)
+	if err == nil && p.record.Confined {
+		if f.Policy != "" && f.Policy != p.record.Policy {
+			return nil, session.ErrServicePolicyForbidden(f.Policy)
+		}
+		f.Policy = p.record.Policy
+	}
+	return p, err
 }
 
 // sessionListFunc is one of the state machine's list methods.

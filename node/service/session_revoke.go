@@ -89,7 +89,7 @@ func (s *Service) revokeBySessionNumbers(
 	for _, permanent := range []bool{false, true} {
 		part, ownPart, err := s.selectSessionIDs(
 			ctx, session.Filter{User: user, Permanent: permanent}, p.record.ID,
-			func(r fsm.SessionRecord) bool { return named[r.Number] },
+			func(r fsm.SessionRecord) bool { return named[r.Number] && p.reaches(r) },
 		)
 		if err != nil {
 			return session.RevokeResult{}, err
@@ -202,6 +202,9 @@ func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
+	if r, found := s.fsm.SessionByID(id); p.record.Confined && (!found || !p.reaches(r)) {
+		return session.ResponseMeta{}, session.ErrNoSuchSession()
+	}
 	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
 		Id: id[:], Caller: p.toCallerOrOwnerProto(session.ScopeRevoke),
 	}}})
@@ -228,6 +231,9 @@ func (s *Service) RevokeUserSessions(
 	if len(which.Numbers) > 0 {
 		return s.revokeBySessionNumbers(ctx, p, name, which)
 	}
+	if p.record.Confined {
+		return s.revokeWithinPolicy(ctx, p, name, which)
+	}
 	if s.isExternalUserWithoutRecord(p, name) {
 		return session.RevokeResult{ResponseMeta: s.core.ResponseMetaForWrite(p.point.Index)}, nil
 	}
@@ -249,6 +255,25 @@ func (s *Service) RevokeUserSessions(
 		return session.RevokeResult{}, err
 	}
 	return session.RevokeResult{Count: int(result.GetCount()), ResponseMeta: s.core.ResponseMetaForWrite(index)}, nil
+}
+
+// revokeWithinPolicy is RevokeUserSessions for a confined key.
+func (s *Service) revokeWithinPolicy(
+	ctx context.Context, p *principal, user string, which session.UserSessionFilter,
+) (session.RevokeResult, error) {
+	if err := p.requireForUser(user, session.ScopeRevokeOwn, session.ScopeRevoke); err != nil {
+		return session.RevokeResult{}, err
+	}
+	ids, own, err := s.selectSessionIDs(ctx, session.Filter{User: user, Permanent: which.Permanent}, p.record.ID,
+		func(r fsm.SessionRecord) bool {
+			// the caller would end with its parent, and its delegated sessions stay with it
+			isCurrent := r.ID == p.record.ID || r.ID == p.record.Parent || r.Parent == p.record.ID
+			return p.reaches(r) && (!which.ExceptCurrent || !isCurrent)
+		})
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForWrite(p.point.Index))
 }
 
 // currentSessionID returns the session that "except=current" refers to: the caller's own, or the one that it presents.

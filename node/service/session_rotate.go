@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -43,7 +44,7 @@ func (s *Service) Reauthenticate(
 		return session.IssuedSession{}, err
 	}
 	if p.Trusted {
-		if !t.byService {
+		if !t.byService || t.record.Audience.IsBrowser() { // a recent site session can change second factors
 			return session.IssuedSession{}, session.ErrPasswordRequired()
 		}
 		return s.rotateKey(ctx, t, &fsmpb.Reauthentication{Trusted: true})
@@ -56,6 +57,9 @@ func (s *Service) Reauthenticate(
 		return session.IssuedSession{}, err
 	}
 	defer s.refundSuccessfulLoginAttempt(ctx, checked.attempt)
+	if checked.External && s.hasLostDirectoryPolicy(t.record, checked.Policies) {
+		return session.IssuedSession{}, session.ErrLoginPolicyForbidden()
+	}
 	issued, err := s.rotateKey(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.account.Version, External: checked.External, Roles: grantedRoles(checked.Result),
 		Claims: s.grantedClaims(checked.Result),
@@ -64,6 +68,14 @@ func (s *Service) Reauthenticate(
 		issued.RecoveryCodes = checked.recoveryCodes
 	}
 	return issued, err
+}
+
+// hasLostDirectoryPolicy reports whether a session has a policy that only the directory could have granted, and that is
+// not among those it grants now.
+func (s *Service) hasLostDirectoryPolicy(r *fsm.SessionRecord, granted []string) bool {
+	choosesFreely := slices.Contains(r.Methods, session.MethodService) ||
+		session.ScopesOfRoles(r.Roles).Has(session.ScopeActForUsers)
+	return !choosesFreely && !slices.Contains(granted, r.Policy) && !s.fsm.MayUsePolicy(r.User, r.Policy)
 }
 
 // rotateKey generates a new key for a session and submits it to the log. Among concurrent rotations the first in the
