@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/labstack/echo/v4"
 
@@ -26,6 +27,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -337,22 +339,38 @@ func TestAccess_EveryKeyAtEveryRoute(t *testing.T) {
 	}
 }
 
-func TestAccess_OnlyApplicationKeysAtRedisPort(t *testing.T) {
+// singleNode is a cluster without peers that always has a quorum.
+type singleNode struct{ *nodetest.Server }
+
+func (singleNode) Staleness() (time.Duration, bool) { return 0, true }
+func (singleNode) PeerSentinelAddresses() []string  { return nil }
+
+func TestAccess_OnlyApplicationKeysAtRedisAndSentinelPorts(t *testing.T) {
 	t.Parallel()
 	f := newAccessFixture(t, false)
-	c := redis.DefaultConfig()
+	redisPort, sentinelPort := must(net.Listen("tcp", "127.0.0.1:0"))(t), must(net.Listen("tcp", "127.0.0.1:0"))(t)
+	c, sc := redis.DefaultConfig(), sentinel.DefaultConfig()
 	c.Logger, c.DrainDelay = slog.New(slog.DiscardHandler), 0
-	server, l := must(redis.New(c, f.service))(t), must(net.Listen("tcp", "127.0.0.1:0"))(t)
-	go func() { _ = server.Serve(l) }()
+	server := must(redis.New(c, f.service))(t)
+	sc.RedisAddress, sc.CloseRedisConnections = redisPort.Addr().String(), server.CloseConnections
+	discovery := must(sentinel.New(sc, singleNode{f.service}))(t)
+	go func() { _ = server.Serve(redisPort) }()
+	go func() { _ = discovery.Serve(sentinelPort) }()
 	defer func() { _ = server.Shutdown(t.Context()) }()
-	for _, kind := range keyKinds() {
-		key, _ := f.newKey(kind)
-		conn := must(net.Dial("tcp", l.Addr().String()))(t)
-		fmt.Fprintf(conn, "*2\r\n$4\r\nAUTH\r\n$%d\r\n%s\r\n", len(key.Reveal()), key.Reveal())
-		if reply := must(bufio.NewReader(conn).ReadString('\n'))(t); (reply == "+OK\r\n") != (kind == "application") {
-			t.Errorf("%s: got %q", kind, reply)
+	defer discovery.Close()
+	for port, l := range map[string]net.Listener{"Redis": redisPort, "Sentinel": sentinelPort} {
+		for _, kind := range keyKinds() {
+			key, _ := f.newKey(kind)
+			conn := must(net.Dial("tcp", l.Addr().String()))(t)
+			fmt.Fprintf(conn, "AUTH %s\r\nEXISTS k\r\n", key.Reveal())
+			replies := bufio.NewReader(conn)
+			login, read := must(replies.ReadString('\n'))(t), must(replies.ReadString('\n'))(t)
+			if (login == "+OK\r\n") != (kind == "application") ||
+				(read == ":0\r\n") != (kind == "application" && port == "Redis") {
+				t.Errorf("%s at the %s port: got %q and %q", kind, port, login, read)
+			}
+			conn.Close()
 		}
-		conn.Close()
 	}
 }
 

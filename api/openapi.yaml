@@ -2878,13 +2878,14 @@ components:
       type: object
       required:
         [id, name, peer_address, api_address, gossip_address, role, healthy, state, applied_index, lag, last_contact_s,
-         disk_free_bytes, version, format_level]
+         disk_free_bytes, version, format_level, sentinel_address]
       properties:
         id: {type: string}
         name: {type: string}
         peer_address: {type: string}
         api_address: {type: string}
         gossip_address: {type: string}
+        sentinel_address: {type: string, description: Empty if the node has no Redis Sentinel port.}
         role:
           type: string
           description: |

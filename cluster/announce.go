@@ -36,8 +36,8 @@ func (c *Cluster) newAnnounceRequest() *clusterpb.AnnounceRequest {
 		Member: &clusterpb.Member{
 			Id: id.NodeID, Name: c.name, PeerAddress: c.PeerAddress(), ApiAddress: c.cfg.APIAddress,
 			GossipAddress: c.gossipAddress(), FormatLevel: c.cfg.FormatLevel, Incarnation: incarnation,
-			SharedSettings: c.cfg.SharedSettings,
-			RunId:          c.runID,
+			SharedSettings: c.cfg.SharedSettings, SentinelAddress: c.cfg.SentinelAddress,
+			RunId: c.runID,
 		},
 	}
 }
@@ -196,7 +196,7 @@ func (c *Cluster) serveAnnounce(
 // isValidMember reports whether a record is complete and small enough for the log. Every snapshot and every member will
 // hold it.
 func isValidMember(m *clusterpb.Member) bool {
-	for _, addr := range []string{m.GetPeerAddress(), m.GetApiAddress(), m.GetGossipAddress()} {
+	for _, addr := range []string{m.GetPeerAddress(), m.GetApiAddress(), m.GetGossipAddress(), m.GetSentinelAddress()} {
 		if len(addr) > maxAddressBytes {
 			return false
 		}

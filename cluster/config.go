@@ -46,6 +46,8 @@ type Config struct {
 
 	// APIAddress is the client address announced to the other members. This package does not listen on it.
 	APIAddress string
+	// SentinelAddress is the Redis Sentinel port announced to the other members; "" = none.
+	SentinelAddress string
 
 	// FormatLevel is the highest format level that this node's software
 	// supports; announced to the other members.
@@ -214,6 +216,7 @@ func (c Config) validateAddresses(report func(string, ...any)) {
 		{"gossip listen address", c.GossipListen, c.Standalone},
 		{"gossip advertised address", c.GossipAdvertise, true},
 		{"announced API address", c.APIAddress, true},
+		{"announced Sentinel address", c.SentinelAddress, true},
 	} {
 		if a.addr == "" && a.optional {
 			continue

@@ -43,6 +43,8 @@ type Member struct {
 	PeerAddress   string
 	APIAddress    string
 	GossipAddress string
+	// SentinelAddress is the node's announced Config.SentinelAddress.
+	SentinelAddress string
 	// FormatLevel is the highest format level the node supports; 0 = not yet
 	// announced.
 	FormatLevel uint32

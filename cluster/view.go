@@ -33,6 +33,7 @@ func (c *Cluster) describeMember(r *raft.Raft, s raft.Server, leader bool) Membe
 	if t := c.table.get(id); t != nil {
 		m.Name, m.APIAddress, m.GossipAddress, m.FormatLevel, m.SharedSettings =
 			t.GetName(), t.GetApiAddress(), t.GetGossipAddress(), t.GetFormatLevel(), t.GetSharedSettings()
+		m.SentinelAddress = t.GetSentinelAddress()
 	}
 	if m.Self {
 		m.Alive, m.Healthy, m.LastSeen = true, true, time.Now()

@@ -42,8 +42,8 @@ type Config struct {
 	// SharedSettings, Fatal and Logger.
 	Cluster cluster.Config
 
-	// Store holds the log instead of a Raft cluster; of Cluster, only Dir, Name and APIAddress are then used. Shutdown
-	// closes it if it is an io.Closer. Default: none.
+	// Store holds the log instead of a Raft cluster; of Cluster, only Dir, Name, APIAddress and SentinelAddress are then
+	// used. Shutdown closes it if it is an io.Closer. Default: none.
 	Store storelog.Store
 	// StoreClocks means that Store has no clock, so the servers' clocks must be synchronized.
 	StoreClocks bool

@@ -98,6 +98,7 @@ func (s externalStoreLog) Close(ctx context.Context) error {
 func (c Config) storeLogConfig() storelog.Config {
 	s := storelog.DefaultConfig()
 	s.Store, s.Name, s.APIAddress, s.Version = c.Store, c.Cluster.Name, c.Cluster.APIAddress, c.Version
+	s.SentinelAddress = c.Cluster.SentinelAddress
 	s.SharedSettings, s.Keys = c.formatClusterWideSettings(), c.Cluster.EncryptionKeys
 	s.Limits, s.WaitingReads, s.RequestTimeout = c.raftLogConfig().Limits.Limits, c.Limits.WaitingReads, c.RequestTimeout
 	s.Monotonic, s.Logger, s.Fatal = c.Clock.Monotonic, c.Logger, c.Fatal

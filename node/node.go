@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
@@ -144,6 +146,22 @@ func (n *Node) NodeID() string { return n.log.NodeID() }
 
 // PeerAddress returns the address of the peer port, for other nodes' join lists.
 func (n *Node) PeerAddress() string { return n.log.PeerAddress() }
+
+// PeerSentinelAddresses returns the host:port of the other members' Redis Sentinel ports, sorted and without
+// duplicates. It includes members that are down, and does not block.
+func (n *Node) PeerSentinelAddresses() (addresses []string) {
+	for _, m := range n.log.Members() {
+		if m.SentinelAddress != "" && m.ID != n.NodeID() && m.SentinelAddress != n.config.Cluster.SentinelAddress {
+			addresses = append(addresses, m.SentinelAddress)
+		}
+	}
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
+}
+
+// Staleness returns the time since a quorum or the store last confirmed this node's state. known is false until the
+// first confirmation.
+func (n *Node) Staleness() (age time.Duration, known bool) { return n.log.Staleness() }
 
 // Term returns Raft's current term, for logs; 0 before the cluster was bootstrapped.
 func (n *Node) Term() uint64 { return n.log.Term() }

@@ -484,4 +484,6 @@ type Member struct {
 	DiskFree    *uint64       // free bytes on the disk of its data directory; nil = unknown or no disk
 	Version     string
 	FormatLevel uint32
+
+	SentinelAddress string // host:port of its Redis Sentinel port; "" = none
 }

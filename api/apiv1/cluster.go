@@ -32,7 +32,7 @@ func fromMember(s session.Member) Member {
 	m := Member{
 		ID: s.ID, Name: s.Name, PeerAddress: s.PeerAddress, APIAddress: s.APIAddress, GossipAddress: s.GossipAddress,
 		Role: s.Role, Healthy: s.Healthy, State: s.State, Version: s.Version, FormatLevel: s.FormatLevel,
-		DiskFreeBytes: s.DiskFree,
+		DiskFreeBytes: s.DiskFree, SentinelAddress: s.SentinelAddress,
 	}
 	if s.Applied != 0 {
 		m.AppliedIndex, m.Lag = &s.Applied, &s.Lag
@@ -48,7 +48,7 @@ func (m Member) toDomain() session.Member {
 		ID: m.ID, Name: m.Name, PeerAddress: m.PeerAddress, APIAddress: m.APIAddress, GossipAddress: m.GossipAddress,
 		Role: m.Role, Healthy: m.Healthy, State: m.State, Version: m.Version, FormatLevel: m.FormatLevel,
 		DiskFree: m.DiskFreeBytes, Applied: valueOr(m.AppliedIndex, 0), Lag: valueOr(m.Lag, 0),
-		LastContact: time.Duration(valueOr(m.LastContactS, -1)),
+		LastContact: time.Duration(valueOr(m.LastContactS, -1)), SentinelAddress: m.SentinelAddress,
 	}
 }
 

@@ -712,6 +712,9 @@ type Member struct {
 	// Role `leader`, `follower` or `non-voter`; `peer` if the nodes share a storage backend and have no leader.
 	Role string `json:"role"`
 
+	// SentinelAddress Empty if the node has no Redis Sentinel port.
+	SentinelAddress string `json:"sentinel_address"`
+
 	// State `alive` if the member responds to the leader (without a leader: to the receiving node), otherwise
 	// `unreachable`.
 	State   string `json:"state"`

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
@@ -37,20 +38,8 @@ func (c *conn) updateClientInfo(update func(*clientInfo)) {
 	c.out.RESP3 = c.client.protocol == 3
 }
 
-const maxLabelBytes = 512
-
-func validateClientInfoField(fieldName, value string) error {
-	if len(value) > maxLabelBytes {
-		return keyspace.Error(fmt.Sprintf("%s %s cannot exceed %d bytes", keyspace.CodeTooLarge, fieldName, maxLabelBytes))
-	}
-	if strings.ContainsFunc(value, func(r rune) bool { return r < '!' || r > '~' }) {
-		return keyspace.Error("ERR " + fieldName + " cannot contain spaces, newlines or special characters.")
-	}
-	return nil
-}
-
 func (c *conn) setClientInfoField(field *string, fieldName, value string) (keyspace.Reply, error) {
-	err := validateClientInfoField(fieldName, value)
+	err := resp.ValidateLabel(fieldName, value)
 	if err == nil {
 		c.updateClientInfo(func(*clientInfo) { *field = value })
 	}
@@ -62,7 +51,7 @@ func (c *conn) clientSetName(r request) (keyspace.Reply, error) {
 }
 
 func (c *conn) clientSetInfo(r request) (keyspace.Reply, error) {
-	switch lowerASCII(r.args[0]) {
+	switch resp.LowerName(r.args[0]) {
 	case "lib-name":
 		return c.setClientInfoField(&c.client.library, r.args[0], r.args[1])
 	case "lib-ver":
@@ -83,7 +72,7 @@ func (c *conn) clientID(request) (keyspace.Reply, error) { return keyspace.Int(c
 // clientNoopToggle accepts switches such as CLIENT NO-EVICT and ignores them: Hydrastore has neither maxmemory-clients
 // nor LRU statistics.
 func (c *conn) clientNoopToggle(r request) (keyspace.Reply, error) {
-	if value := lowerASCII(r.args[0]); value != "on" && value != "off" {
+	if value := resp.LowerName(r.args[0]); value != "on" && value != "off" {
 		return keyspace.Reply{}, keyspace.ErrSyntax
 	}
 	return keyspace.OK(), nil

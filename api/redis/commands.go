@@ -78,25 +78,14 @@ func newCommandTable() commandTable {
 
 func truncate(s string, n int) string { return s[:min(len(s), n)] }
 
-// lowerASCII lowers the ASCII letters of a name.
-func lowerASCII(name string) string {
-	lower := []byte(truncate(name, resp.MaxCommandName))
-	for i, b := range lower {
-		if 'A' <= b && b <= 'Z' {
-			lower[i] += 'a' - 'A'
-		}
-	}
-	return string(lower)
-}
-
 // resolve finds the command and validates the number of arguments.
 func (t commandTable) resolve(words []string) (request, error) {
-	r := request{command: t[lowerASCII(words[0])], args: words[1:]}
+	r := request{command: t[resp.LowerName(words[0])], args: words[1:]}
 	if r.command == nil {
 		return r, errUnknownCommand(words)
 	}
 	if len(r.command.subcommands) > 0 && len(r.args) > 0 {
-		subcommand := r.command.subcommands[lowerASCII(r.args[0])]
+		subcommand := r.command.subcommands[resp.LowerName(r.args[0])]
 		if subcommand == nil {
 			return r, errUnknownSubcommand(r.command.name, r.args[0])
 		}

@@ -37,7 +37,8 @@ type Config struct {
 	// LoginTimeout limits the time from connecting to AUTH, ReadTimeout the time from a command's first byte to its last,
 	// and WriteTimeout a write to a client that does not read. Defaults 10 s, 15 s, 30 s.
 	LoginTimeout, ReadTimeout, WriteTimeout time.Duration
-	// RequestTimeout bounds each call of the service, which may have a shorter one. Default 5 s.
+	// RequestTimeout bounds each call of the service, which may have a shorter one. Default 4 s, so that the
+	// error arrives before the 5 s timeout of client libraries.
 	RequestTimeout time.Duration
 	// IdleTimeout closes connections that send no commands. Default 0 = never, as in Redis: some libraries fail the first
 	// request after such a close.
@@ -60,7 +61,7 @@ func DefaultConfig() Config {
 		MaxConnections: 16384, MaxConnectionsPerNetwork: 4096,
 		MaxCommandBytes: 8 << 20, MaxHeldBytes: 64 << 20,
 		LoginTimeout: 10 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,
-		RequestTimeout: 5 * time.Second, DrainDelay: 2 * time.Second, SubscriptionLease: 15 * time.Second,
+		RequestTimeout: 4 * time.Second, DrainDelay: 2 * time.Second, SubscriptionLease: 15 * time.Second,
 	}
 }
 

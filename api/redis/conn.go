@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
@@ -27,6 +28,7 @@ type conn struct {
 	createdAt time.Time
 	account   memoryAccount
 	transport transport
+	dismissed atomic.Bool // set by Server.CloseConnections
 	in        resp.Reader
 	out       resp.Writer
 
@@ -107,7 +109,7 @@ func (c *conn) canSendReplies() bool { return !c.closing && c.transport.writeErr
 
 // shouldStopBlocking reports whether the connection must close instead of waiting.
 func (c *conn) shouldStopBlocking() bool {
-	return !c.canSendReplies() || c.transport.readErr != nil || c.server.draining.Load()
+	return !c.canSendReplies() || c.transport.readErr != nil || c.server.draining.Load() || c.dismissed.Load()
 }
 
 // flush executes the batch, and sends all replies and messages.

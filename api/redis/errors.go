@@ -9,10 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-const (
-	errNoAuth    keyspace.Error = "NOAUTH Authentication required."
-	errWrongPass keyspace.Error = "WRONGPASS invalid username-password pair or user is disabled."
-)
+const errNoAuth keyspace.Error = "NOAUTH Authentication required."
 
 // sendError writes an error reply. It also records connection-level problems, such as an unsupported command, as
 // incidents of the application.

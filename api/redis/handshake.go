@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -22,14 +23,6 @@ func handshakeCommands() []commandSpec {
 	}
 }
 
-// redisVersion is the Redis version reported to clients, whose libraries use it to choose commands. Reporting 7.4 would
-// imply support for hash field expiry.
-const redisVersion = "7.2.0"
-
-// maxLoginAttempts is the number of failed logins after which a connection is closed. Keys cannot be guessed; the limit
-// only raises the cost of a flood.
-const maxLoginAttempts = 3
-
 const errHelloAuth keyspace.Error = "NOAUTH HELLO must be called with the client already authenticated, otherwise " +
 	"the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol " +
 	"version at the same time"
@@ -40,29 +33,11 @@ type credentials struct {
 }
 
 // handleHello implements HELLO [2|3 [AUTH user key] [SETNAME name]].
-func (c *conn) handleHello(r request) (_ keyspace.Reply, err error) {
-	protocol, name, args := c.client.protocol, c.client.name, r.args
-	if len(args) > 0 {
-		if protocol, err = keyspace.ParseInt(args[0]); err != nil {
-			err = keyspace.Error("ERR Protocol version is not an integer or out of range")
-		} else if protocol != 2 && protocol != 3 {
-			err = keyspace.Error("NOPROTO unsupported protocol version")
-		}
-		args = args[1:]
-	}
-	var login []string
-	for len(args) > 0 && err == nil {
-		switch option := lowerASCII(args[0]); {
-		case option == "auth" && len(args) >= 3:
-			login, args = args[1:3], args[3:]
-		case option == "setname" && len(args) >= 2:
-			name, args, err = args[1], args[2:], validateClientInfoField("Client names", args[1])
-		default:
-			err = keyspace.Error("ERR Syntax error in HELLO option '" + truncate(args[0], 20) + "'")
-		}
-	}
-	if err == nil && login != nil {
-		err = c.login(login[0], login[1])
+func (c *conn) handleHello(r request) (keyspace.Reply, error) {
+	h := resp.Hello{Protocol: c.client.protocol, ClientName: c.client.name}
+	err := h.Parse(r.args)
+	if err == nil && h.Login != nil {
+		err = c.login(*h.Login)
 	}
 	if err == nil && c.keyspace == nil {
 		err = errHelloAuth
@@ -70,30 +45,21 @@ func (c *conn) handleHello(r request) (_ keyspace.Reply, err error) {
 	if err != nil {
 		return keyspace.Reply{}, err
 	}
-	c.updateClientInfo(func(i *clientInfo) { i.protocol, i.name = protocol, name })
-	bulk := keyspace.Bulk
-	return keyspace.Map(
-		bulk("server"), bulk("redis"), bulk("version"), bulk(redisVersion), bulk("proto"), keyspace.Int(protocol),
-		bulk("id"), keyspace.Int(c.id), bulk("mode"), bulk("standalone"), bulk("role"), bulk("master"),
-		bulk("modules"), keyspace.Array(),
-	), nil
+	c.updateClientInfo(func(i *clientInfo) { i.protocol, i.name = h.Protocol, h.ClientName })
+	return h.Reply(c.id, "standalone"), nil
 }
 
 func (c *conn) handleAuth(r request) (keyspace.Reply, error) {
-	switch len(r.args) {
-	case 1:
-		return keyspace.OK(), c.login("", r.args[0])
-	case 2:
-		return keyspace.OK(), c.login(r.args[0], r.args[1])
+	l, err := resp.ParseAuth(r.args)
+	if err == nil {
+		err = c.login(l)
 	}
-	return keyspace.Reply{}, keyspace.ErrSyntax
+	return keyspace.OK(), err
 }
 
-func (c *conn) login(user, password string) error {
-	if user == "default" { // sent by libraries that were given no user name
-		user = ""
-	}
-	key, err := session.ParseKey(password)
+func (c *conn) login(l resp.Login) error {
+	user := l.User
+	key, err := session.ParseKey(l.Password)
 	if c.keyspace != nil && c.credentials == (credentials{user, key}) {
 		return nil // phpredis repeats AUTH whenever it reuses a connection
 	}
@@ -114,13 +80,13 @@ func (c *conn) login(user, password string) error {
 		c.transport.raw.SetInUse(true)
 	case session.CodeUnauthenticated, session.CodeForbidden, session.CodeInvalid:
 		c.failedLogins++
-		c.closing = c.failedLogins >= maxLoginAttempts
+		c.closing = c.failedLogins >= resp.MaxLoginAttempts
 		c.server.metrics.authFailures.Inc()
 		if skipped, ok := c.server.authFailureLog.allow(); ok {
 			c.server.config.Logger.LogAttrs(c.ctx, slog.LevelWarn, "an application has a key that is not valid",
 				slog.String("client_ip", c.address.String()), slog.Uint64("others_since_last_line", skipped))
 		}
-		return errWrongPass
+		return resp.ErrWrongPass
 	}
 	return err
 }

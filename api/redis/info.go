@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -61,8 +62,8 @@ type infoSection struct {
 func (c *conn) handleInfo(r request) (keyspace.Reply, error) {
 	var sections []string
 	for _, section := range c.infoSections() {
-		selectors := []string{lowerASCII(section.title), "default", "all", "everything"}
-		selects := func(arg string) bool { return slices.Contains(selectors, lowerASCII(arg)) }
+		selectors := []string{resp.LowerName(section.title), "default", "all", "everything"}
+		selects := func(arg string) bool { return slices.Contains(selectors, resp.LowerName(arg)) }
 		if len(r.args) > 0 && !slices.ContainsFunc(r.args, selects) {
 			continue
 		}
@@ -96,7 +97,7 @@ func (c *conn) infoSections() []infoSection {
 	}
 	return []infoSection{
 		{"Server", []any{
-			"redis_version", redisVersion, "server_name", "hydrastore", "redis_mode", "standalone",
+			"redis_version", resp.RedisVersion, "server_name", "hydrastore", "redis_mode", "standalone",
 			"os", runtime.GOOS, // without it Redisson assumes Windows, and misreads the lengths from struct.pack
 			"arch_bits", strconv.IntSize, "tcp_port", port, "uptime_in_seconds", uptime, "uptime_in_days", uptime / 86400,
 		}},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
@@ -47,7 +48,7 @@ func (c *conn) commandInfo(r request) (keyspace.Reply, error) {
 	infos := make([]keyspace.Reply, len(names))
 	described := map[*commandSpec]keyspace.Reply{nil: {}} // repeated names share their memory
 	for i, name := range names {
-		parent, subcommand, nested := strings.Cut(lowerASCII(name), "|")
+		parent, subcommand, nested := strings.Cut(resp.LowerName(name), "|")
 		cmd := c.server.commands[parent]
 		if cmd != nil && nested {
 			cmd = cmd.subcommands[subcommand]

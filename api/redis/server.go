@@ -118,6 +118,22 @@ func (s *Server) startConn(limited *connlimit.Conn) {
 	})
 }
 
+// closeGracePeriod is the age below which CloseConnections spares a connection, so that a new client still receives
+// the error of its AUTH.
+const closeGracePeriod = 500 * time.Millisecond
+
+// CloseConnections makes each connection that is older than half a second close after the replies to the commands that
+// have arrived. Blocked commands get no reply. It does not wait, and the server keeps accepting connections.
+func (s *Server) CloseConnections() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if time.Since(c.createdAt) > closeGracePeriod && !c.dismissed.Swap(true) {
+			c.transport.interruptRead()
+		}
+	}
+}
+
 // Shutdown keeps serving for DrainDelay, so that load balancers can react. Then it stops accepting connections,
 // finishes the commands that have arrived, and closes each connection after its last reply. Blocked commands get no
 // reply. If ctx ends first, Shutdown aborts the remaining connections and returns an error.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -74,7 +75,7 @@ func parseConfigSet(args []string) (string, error) {
 	switch {
 	case len(args)%2 != 0:
 		return "", keyspace.ErrSyntax
-	case len(args) > 2 || lowerASCII(args[0]) != keyspace.NotifySetting:
+	case len(args) > 2 || resp.LowerName(args[0]) != keyspace.NotifySetting:
 		return "", unsupportedError("CONFIG SET (except " + keyspace.NotifySetting + ")")
 	case strings.Trim(args[1], "A"+all+others+unsupported) != "":
 		return "", keyspace.Error("ERR CONFIG SET failed (possibly related to argument '" + keyspace.NotifySetting +

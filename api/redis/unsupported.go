@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/keyspace"
 )
 
@@ -48,7 +49,7 @@ func IsUnsupportedCommand(name string) bool {
 const maxEchoBytes = 128
 
 func errUnknownCommand(words []string) error {
-	name := lowerASCII(words[0])
+	name := resp.LowerName(words[0])
 	if slices.Contains(unsupportedCommands, name) {
 		return unsupportedError(commandDisplayName(name))
 	}
@@ -66,7 +67,7 @@ func errUnknownCommand(words []string) error {
 }
 
 func errUnknownSubcommand(parent, word string) error {
-	if name := parent + "|" + lowerASCII(word); slices.Contains(unsupportedCommands, name) {
+	if name := parent + "|" + resp.LowerName(word); slices.Contains(unsupportedCommands, name) {
 		return unsupportedError(commandDisplayName(name))
 	}
 	return keyspace.UnknownSubcommandError(parent, word)

@@ -78,18 +78,19 @@ func (ChangeRequest_Kind) EnumDescriptor() ([]byte, []int) {
 
 // Member is the metadata that a node announces.
 type Member struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	PeerAddress    string                 `protobuf:"bytes,3,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	ApiAddress     string                 `protobuf:"bytes,4,opt,name=api_address,json=apiAddress,proto3" json:"api_address,omitempty"`
-	GossipAddress  string                 `protobuf:"bytes,5,opt,name=gossip_address,json=gossipAddress,proto3" json:"gossip_address,omitempty"`
-	FormatLevel    uint32                 `protobuf:"varint,6,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`
-	Incarnation    uint64                 `protobuf:"varint,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	SharedSettings string                 `protobuf:"bytes,8,opt,name=shared_settings,json=sharedSettings,proto3" json:"shared_settings,omitempty"` // opaque application settings that must be equal on all members
-	RunId          string                 `protobuf:"bytes,9,opt,name=run_id,json=runId,proto3" json:"run_id,omitempty"`                            // random for each process; detects two processes with the same node id
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name            string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	PeerAddress     string                 `protobuf:"bytes,3,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	ApiAddress      string                 `protobuf:"bytes,4,opt,name=api_address,json=apiAddress,proto3" json:"api_address,omitempty"`
+	GossipAddress   string                 `protobuf:"bytes,5,opt,name=gossip_address,json=gossipAddress,proto3" json:"gossip_address,omitempty"`
+	FormatLevel     uint32                 `protobuf:"varint,6,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`
+	Incarnation     uint64                 `protobuf:"varint,7,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	SharedSettings  string                 `protobuf:"bytes,8,opt,name=shared_settings,json=sharedSettings,proto3" json:"shared_settings,omitempty"`     // opaque application settings that must be equal on all members
+	RunId           string                 `protobuf:"bytes,9,opt,name=run_id,json=runId,proto3" json:"run_id,omitempty"`                                // random for each process; detects two processes with the same node id
+	SentinelAddress string                 `protobuf:"bytes,10,opt,name=sentinel_address,json=sentinelAddress,proto3" json:"sentinel_address,omitempty"` // empty if the node has no Sentinel port
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -181,6 +182,13 @@ func (x *Member) GetSharedSettings() string {
 func (x *Member) GetRunId() string {
 	if x != nil {
 		return x.RunId
+	}
+	return ""
+}
+
+func (x *Member) GetSentinelAddress() string {
+	if x != nil {
+		return x.SentinelAddress
 	}
 	return ""
 }
@@ -1256,7 +1264,7 @@ var File_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\rcluster.proto\x12\x15hydrastore.cluster.v1\"\x9c\x02\n" +
+	"\rcluster.proto\x12\x15hydrastore.cluster.v1\"\xc7\x02\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
@@ -1267,7 +1275,9 @@ const file_cluster_proto_rawDesc = "" +
 	"\fformat_level\x18\x06 \x01(\rR\vformatLevel\x12 \n" +
 	"\vincarnation\x18\a \x01(\x04R\vincarnation\x12'\n" +
 	"\x0fshared_settings\x18\b \x01(\tR\x0esharedSettings\x12\x15\n" +
-	"\x06run_id\x18\t \x01(\tR\x05runId\"\xea\x01\n" +
+	"\x06run_id\x18\t \x01(\tR\x05runId\x12)\n" +
+	"\x10sentinel_address\x18\n" +
+	" \x01(\tR\x0fsentinelAddress\"\xea\x01\n" +
 	"\bInternal\x12F\n" +
 	"\vestablished\x18\x01 \x01(\v2\".hydrastore.cluster.v1.EstablishedH\x00R\vestablished\x12A\n" +
 	"\n" +

@@ -28,11 +28,13 @@ type cluster struct {
 	// heartbeatTimeout is how long the leader may be silent before an election starts.
 	heartbeatTimeout time.Duration
 	tls              testutil.CertFiles // of the API and the Redis port; the zero value = no TLS
+	sentinel         bool               // enables Sentinel discovery
 }
 
 type server struct {
 	dir              string
 	api, peer, redis string // addresses
+	sentinel         string // address; unused unless cluster.sentinel is set
 	config           string // file
 	process          *process
 }
@@ -45,11 +47,17 @@ func startCluster(t *testing.T, n int) *cluster {
 
 func startClusterWith(t *testing.T, n int, heartbeatTimeout time.Duration) *cluster {
 	t.Helper()
+	return (&cluster{t: t, nodes: make([]server, n), heartbeatTimeout: heartbeatTimeout}).bootstrap()
+}
+
+func (c *cluster) bootstrap() *cluster {
+	t := c.t
+	t.Helper()
 	testutil.SkipIfShort(t)
-	c := &cluster{t: t, nodes: make([]server, n), heartbeatTimeout: heartbeatTimeout}
 	var peers []string
 	for i := range c.nodes {
 		c.nodes[i] = server{dir: t.TempDir(), api: freeAddress(t), peer: freeAddress(t), redis: freeAddress(t)}
+		c.nodes[i].sentinel = freeAddress(t)
 		peers = append(peers, c.nodes[i].peer)
 	}
 	for i := range c.nodes {
@@ -89,13 +97,17 @@ func (c *cluster) configure(i int, peers []string) string {
 	if c.tls.Cert != "" {
 		api["tls"] = fields{"cert_file": c.tls.Cert, "key_file": c.tls.Key}
 	}
+	protocols := fields{"redis": fields{"listen": n.redis}}
+	if c.sentinel {
+		protocols["sentinel"] = fields{"listen": n.sentinel}
+	}
 	text, err := json.Marshal(fields{
 		"node":      fields{"name": fmt.Sprintf("n%d", i+1), "data_dir": n.dir},
 		"api":       api,
 		"peer":      fields{"listen": n.peer},
 		"gossip":    fields{"listen": freeAddress(c.t), "keys": []string{"dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="}},
 		"cluster":   fields{"join": peers, "bootstrap_expect": len(peers), "heartbeat_timeout": c.heartbeatTimeout.String()},
-		"protocols": fields{"redis": fields{"listen": n.redis}},
+		"protocols": protocols,
 		"limits":    fields{"request_timeout": "20s"},
 		"log":       fields{"requests": false},
 	})

@@ -21,5 +21,7 @@
 //
 // TestLogins_LogoutAndRevokeHold drives whole login stacks and generates docs/tested-applications.md.
 //
+// TestSentinel_ClientsFailOver drives Redis client libraries in Sentinel mode; sentinel_test.go has their protocol.
+//
 // scripts/ci-deps installs the libraries in pinned versions outside of the tree. The tests need -tags integration.
 package applications

@@ -53,26 +53,28 @@ func TestFailover_ExpressShop(t *testing.T) {
 	}
 }
 
-// leader returns the cluster's leader.
-func (c *cluster) leader() *server {
+// leader waits until the cluster has a leader, and returns it.
+func (c *cluster) leader() (leader *server) {
 	c.t.Helper()
-	var cluster struct {
-		Members []struct {
-			Role    string
-			Address string `json:"api_address"`
+	testutil.Eventually(c.t, "a leader", func() bool {
+		var cluster struct {
+			Members []struct {
+				Role    string
+				Address string `json:"api_address"`
+			}
 		}
-	}
-	if err := json.Unmarshal([]byte(c.operate(c.t, "cluster", "members", "-o", "json")), &cluster); err != nil {
-		c.t.Fatal(err)
-	}
-	for _, member := range cluster.Members {
-		i := slices.IndexFunc(c.nodes, func(n server) bool { return n.api == member.Address })
-		if member.Role == "leader" && i >= 0 {
-			return &c.nodes[i]
+		if err := json.Unmarshal([]byte(c.operate(c.t, "cluster", "members", "-o", "json")), &cluster); err != nil {
+			c.t.Fatal(err)
 		}
-	}
-	c.t.Fatalf("no node leads: %+v", cluster)
-	return nil
+		for _, member := range cluster.Members {
+			i := slices.IndexFunc(c.nodes, func(n server) bool { return n.api == member.Address })
+			if member.Role == "leader" && i >= 0 {
+				leader = &c.nodes[i]
+			}
+		}
+		return leader != nil
+	})
+	return leader
 }
 
 // behindHAProxy starts HAProxy with the shipped configuration in front of three nodes, and returns an application's URL

@@ -206,6 +206,7 @@ func toSessionMember(m cluster.Member) session.Member {
 	out := session.Member{
 		ID: m.ID, Name: m.Name, PeerAddress: m.PeerAddress, APIAddress: m.APIAddress, GossipAddress: m.GossipAddress,
 		Role: roleOf(m), Healthy: m.Healthy, State: "unreachable", FormatLevel: m.FormatLevel, LastContact: -1,
+		SentinelAddress: m.SentinelAddress,
 	}
 	if m.Alive {
 		out.State = session.Alive

@@ -76,6 +76,8 @@ type serverRecord struct {
 	SharedSettings string `json:"terms,omitempty"`
 	Key            string `json:"key,omitempty"` // ID of its current encryption key; "" = none
 	SeenMS         int64  `json:"seen_ms"`
+
+	SentinelAddress string `json:"sentinel_address,omitempty"`
 }
 
 func newID() string { return rand.Text()[:idBytes] }

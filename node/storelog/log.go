@@ -23,11 +23,12 @@ type Config struct {
 	Store Store
 	Keys  encryption.Keyring // encrypt all records; the zero value = no encryption
 
-	ID             string // id of this server; "" = random at each start
-	Name           string // of this server, for operators
-	APIAddress     string // of this server, for operators; optional
-	Version        string // of the software, for operators
-	SharedSettings string // settings that must be equal on all servers, in configuration syntax
+	ID              string // id of this server; "" = random at each start
+	Name            string // of this server, for operators
+	APIAddress      string // of this server, for operators; optional
+	SentinelAddress string // of this server's Redis Sentinel port, for the other servers; optional
+	Version         string // of the software, for operators
+	SharedSettings  string // settings that must be equal on all servers, in configuration syntax
 
 	Limits         batching.Limits // BatchesInFlight is always 1: more would conflict with each other
 	WaitingReads   int             // reads waiting for one store request before more are rejected
@@ -126,12 +127,13 @@ func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	l := &Log{
 		config: c, hooks: h, logger: c.Logger, metrics: newMetrics(), machine: m,
 		self: serverRecord{
-			ID:             cmp.Or(c.ID, newID()),
-			Name:           c.Name,
-			APIAddress:     c.APIAddress,
-			Version:        c.Version,
-			SharedSettings: c.SharedSettings,
-			FormatLevel:    fsm.SupportedFormatLevel,
+			ID:              cmp.Or(c.ID, newID()),
+			Name:            c.Name,
+			APIAddress:      c.APIAddress,
+			SentinelAddress: c.SentinelAddress,
+			Version:         c.Version,
+			SharedSettings:  c.SharedSettings,
+			FormatLevel:     fsm.SupportedFormatLevel,
 		},
 		clock: &storeClock{monotonic: c.Monotonic}, reseed: make(chan struct{}, 1),
 	}

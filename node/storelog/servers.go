@@ -18,7 +18,7 @@ func (l *Log) Members() []session.Member {
 		members[i] = session.Member{
 			ID: s.ID, Name: s.Name, APIAddress: s.APIAddress, Version: s.Version, FormatLevel: s.FormatLevel,
 			Role: session.Peer, Healthy: true, State: session.Alive, LastContact: time.Duration(max(0,
-				l.clock.nowMS()-s.SeenMS)) * time.Millisecond,
+				l.clock.nowMS()-s.SeenMS)) * time.Millisecond, SentinelAddress: s.SentinelAddress,
 		}
 		if s.ID == l.self.ID {
 			members[i].Applied, members[i].LastContact = l.AppliedIndex(), -1

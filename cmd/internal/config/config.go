@@ -88,6 +88,10 @@ type Protocols struct {
 	NetX                   bool
 	NetXPath               string
 	RedisListen            string // host:port; "" = disabled
+	RedisAdvertise         string // host:port that the Sentinel gives to clients; "" = the bound address
+	SentinelListen         string // host:port; "" = disabled. Cluster.SentinelAddress is the advertised address.
+	SentinelMasterName     string
+	SentinelMaxConnections int
 }
 
 // Log configures logging to standard error.

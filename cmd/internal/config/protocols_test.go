@@ -117,6 +117,40 @@ func TestLoad_RedisProtocol(t *testing.T) {
 	}
 }
 
+func TestLoad_Sentinel(t *testing.T) {
+	t.Parallel()
+	const (
+		redis, sentinel = "protocols.redis.listen=:8703 ", "protocols.sentinel.listen=:26379 "
+		peer            = "peer.advertise=n1.example:8701 "
+		explicit        = "protocols.redis.advertise=a.example:1 protocols.sentinel.advertise=b.example:2 "
+	)
+	for settings, want := range map[string]string{ // the advertised addresses, or a part of the error
+		redis + peer:                "[ ]",
+		redis + sentinel + peer:     "[n1.example:8703 n1.example:26379]",
+		redis + sentinel + explicit: "[a.example:1 b.example:2]",
+		redis + sentinel:            "Sentinel clients would be sent to 127.0.0.1:8703",
+		sentinel + peer:             "has no effect without protocols.redis.listen",
+		redis + explicit:            "has no effect without protocols.sentinel.listen",
+
+		redis + peer + "protocols.sentinel.listen=:8703":               "already the address of protocols.redis.listen",
+		redis + sentinel + peer + "protocols.sentinel.master_name=a/b": "a master name has",
+	} {
+		flags := map[string]string{"node.name": "n1"}
+		for setting := range strings.FieldsSeq(settings) {
+			key, value, _ := strings.Cut(setting, "=")
+			flags[key] = value
+		}
+		c, err := config.Load(config.Sources{Flags: flags})
+		got := "[" + c.Protocols.RedisAdvertise + " " + c.Cluster.SentinelAddress + "]"
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", settings, got, want)
+		}
+	}
+}
+
 func TestLoad_ApplicationValueLimit(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]int{

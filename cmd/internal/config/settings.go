@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/webhook"
@@ -225,7 +226,8 @@ func (l *loader) limitSettings() []Setting {
 	return []Setting{
 		{Key: "limits.request_timeout", Default: "5s",
 			value: durationRangeParser(100*time.Millisecond, time.Minute).bindTo(&c.RequestTimeout),
-			Help:  "How long a request may wait, including for a leader election, before it fails with 503 or 504."},
+			Help: "How long a request may wait, including for a leader election, before it fails with 503 or 504. " +
+				"A Redis command waits four fifths of it, so that its error arrives before a client's 5 s timeout."},
 		{Key: "limits.max_stale", Default: "5s",
 			value: durationRangeParser(100*time.Millisecond, 24*time.Hour).bindTo(&c.MaxStale),
 			Help:  "Maximum staleness of a read with `consistency=local`."},
@@ -296,6 +298,25 @@ func (l *loader) protocolSettings() []Setting {
 			value: stringParser().withValidation(skipEmptyString(checkListenAddress)).bindTo(&p.RedisListen),
 			Help: "Listen address of the Redis protocol, such as `:8703`, for [applications](applications.md) whose session " +
 				"library uses Redis. It uses TLS if `api.tls` is set. Default: disabled."},
+		{Key: "protocols.redis.advertise", requires: "protocols.sentinel.listen",
+			value: stringParser().withValidation(skipEmptyString(checkDialAddress)).bindTo(&p.RedisAdvertise),
+			Help: "host:port of this node's Redis port, which its Sentinel gives to clients. Default: " +
+				"`protocols.redis.listen`, with the host of `peer.advertise` if it listens on all addresses."},
+		{Key: "protocols.sentinel.listen", DevDefault: "127.0.0.1:8704", requires: "protocols.redis.listen",
+			value: stringParser().withValidation(skipEmptyString(checkListenAddress)).bindTo(&p.SentinelListen),
+			Help: "Listen address of [Sentinel discovery](sentinel.md), such as `:26379`. It requires no password, and uses " +
+				"TLS if `api.tls` is set. Default: disabled."},
+		{Key: "protocols.sentinel.advertise", requires: "protocols.sentinel.listen",
+			value: stringParser().withValidation(skipEmptyString(checkDialAddress)).bindTo(&l.config.Cluster.SentinelAddress),
+			Help: "host:port at which clients and the other nodes reach this node's Sentinel port. Default: " +
+				"`protocols.sentinel.listen`, with the host of `peer.advertise` if it listens on all addresses."},
+		{Key: "protocols.sentinel.master_name", Default: "hydrastore", requires: "protocols.sentinel.listen",
+			value: stringParser().withValidation(sentinel.ValidateMasterName).bindTo(&p.SentinelMasterName),
+			Help:  "Name of the master for which Sentinel clients ask. It must be equal on all nodes."},
+		{Key: "protocols.sentinel.max_connections", Default: "4096", requires: "protocols.sentinel.listen",
+			value: intRangeParser(16, 1_000_000).bindTo(&p.SentinelMaxConnections),
+			Help: "Maximum number of Sentinel connections, at most that of the Redis port. A new one evicts the " +
+				"longest-idle one that has presented no application key."},
 		{Key: "protocols.faircom", Default: "false", DevDefault: "true", value: boolParser().bindTo(&p.FairCom),
 			Help: "Serve the session actions of FairCom's JSON Admin API at `POST /api`, under the policy `faircom`. " +
 				"See [protocols](protocols/README.md)."},

@@ -29,6 +29,7 @@ func (l *loader) validate() {
 	l.validateLimits()
 	l.validateAPI()
 	l.validateProtocols()
+	l.validateSentinel()
 	l.validateAuthenticators()
 	l.validateOIDC()
 	l.validateAccounts()
@@ -86,8 +87,9 @@ func (l *loader) validateAddresses() {
 		{"gossip", c.Cluster.GossipListen, &c.Cluster.GossipAdvertise},
 		{"api", c.API.Listen, &c.Cluster.APIAddress},
 		{"protocols.redis", c.Protocols.RedisListen, nil},
+		{"protocols.sentinel", c.Protocols.SentinelListen, nil},
 	} {
-		if other := used[a.listen]; other != "" && !strings.HasSuffix(a.listen, ":0") {
+		if other := used[a.listen]; other != "" && a.listen != "" && !strings.HasSuffix(a.listen, ":0") {
 			l.addProblem(a.section+".listen", "%s is already the address of %s", a.listen, other)
 		}
 		used[a.listen] = a.section + ".listen"
@@ -212,6 +214,29 @@ func (l *loader) validateProtocols() {
 		}
 		p.RedisListen = "" // the default of dev does not apply
 	}
+}
+
+// validateSentinel derives the two addresses that the Sentinel gives to clients.
+func (l *loader) validateSentinel() {
+	p := &l.config.Protocols
+	if p.RedisListen == "" {
+		p.SentinelListen = "" // the default of dev does not apply
+	}
+	if p.SentinelListen == "" {
+		return
+	}
+	derive := func(section, listen string, advertise *string) {
+		if *advertise != "" {
+			return
+		}
+		*advertise = l.defaultAdvertiseAddress(section, listen)
+		if host, _, _ := net.SplitHostPort(*advertise); *advertise != listen && net.ParseIP(host).IsLoopback() {
+			l.addProblem(section+".advertise",
+				"Sentinel clients would be sent to %s: set the host:port at which they reach this node", *advertise)
+		}
+	}
+	derive("protocols.redis", p.RedisListen, &p.RedisAdvertise)
+	derive("protocols.sentinel", p.SentinelListen, &l.config.Cluster.SentinelAddress)
 }
 
 // isInsideDir reports whether an existing file is below dir, after resolving symbolic links.

@@ -36,6 +36,7 @@ type nodeAddressesAndDir struct {
 	name              string
 	api, peer, gossip string // host:port
 	redis             string // host:port of the Redis protocol
+	sentinel          string // host:port of Sentinel discovery
 	dir               string
 }
 
@@ -111,7 +112,10 @@ func (c *cluster) nodeConfig(base config.Config, nodeIndex int) config.Config {
 	base.API.Listen, base.Cluster.APIAddress = p.api, p.api
 	base.Socket = filepath.Join(p.dir, "operator.sock")
 	if base.Protocols.RedisListen != "" {
-		base.Protocols.RedisListen = p.redis
+		base.Protocols.RedisListen, base.Protocols.RedisAdvertise = p.redis, p.redis
+	}
+	if base.Protocols.SentinelListen != "" {
+		base.Protocols.SentinelListen, base.Cluster.SentinelAddress = p.sentinel, p.sentinel
 	}
 	if base.MemoryBytes == 0 { // the nodes share one process
 		base.MemoryBytes = base.MemoryLimit() / nodes
@@ -198,10 +202,10 @@ func (c *cluster) stop() error {
 	return errors.Join(errs...)
 }
 
-// assignNodePortsAndDirs assigns ports: base, base+10 and base+20 for the APIs, +1 for peers, +2 for gossip and +3 for
-// the Redis protocol.
+// assignNodePortsAndDirs assigns ports: base, base+10 and base+20 for the APIs, +1 for peers, +2 for gossip, +3 for
+// the Redis protocol and +4 for Sentinel discovery.
 func assignNodePortsAndDirs(ctx context.Context, basePort int, dir string) ([]nodeAddressesAndDir, error) {
-	const each = 4
+	const each = 5
 	layouts := make([]nodeAddressesAndDir, nodes)
 	var free []int // allocated together, so none repeats
 	if basePort == 0 {
@@ -211,18 +215,20 @@ func assignNodePortsAndDirs(ctx context.Context, basePort int, dir string) ([]no
 		}
 	}
 	for i := range layouts {
-		ports := []int{basePort + 10*i, basePort + 10*i + 1, basePort + 10*i + 2, basePort + 10*i + 3}
+		first := basePort + 10*i
+		ports := []int{first, first + 1, first + 2, first + 3, first + 4}
 		if basePort == 0 {
 			ports = free[each*i : each*(i+1)]
 		}
 		name := "node" + strconv.Itoa(i+1)
 		layouts[i] = nodeAddressesAndDir{
-			name:   name,
-			api:    loopbackAddress(ports[0]),
-			peer:   loopbackAddress(ports[1]),
-			gossip: loopbackAddress(ports[2]),
-			redis:  loopbackAddress(ports[3]),
-			dir:    filepath.Join(dir, name),
+			name:     name,
+			api:      loopbackAddress(ports[0]),
+			peer:     loopbackAddress(ports[1]),
+			gossip:   loopbackAddress(ports[2]),
+			redis:    loopbackAddress(ports[3]),
+			sentinel: loopbackAddress(ports[4]),
+			dir:      filepath.Join(dir, name),
 		}
 	}
 	return layouts, nil

@@ -122,6 +122,9 @@ func Run(ctx context.Context, o Options) (err error) {
 			return fmt.Errorf("create application: %w", err)
 		}
 		out.printDemoRedisURL(address)
+		if o.Base.Protocols.SentinelListen != "" {
+			out.printSentinels(c, o.Base.Protocols.SentinelMasterName)
+		}
 	}
 	if o.Base.API.ServesLoginPages() {
 		out.printLoginPagesURL(c.layouts[0].url() + pages.DevicesPath(o.Base.API.Pages.Prefix))

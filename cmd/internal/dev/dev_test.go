@@ -108,6 +108,7 @@ func TestRun_ReusesDataDir(t *testing.T) {
 	o := options(t, io.Discard)
 	o.Data, o.AdminPassword = dir, "first-password"
 	o.Base.Protocols.RedisListen = "127.0.0.1:8703" // each node gets its own port
+	o.Base.Protocols.SentinelListen = "127.0.0.1:8704"
 	if err := dev.Run(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,7 @@ func TestRun_ReusesDataDir(t *testing.T) {
 	}
 	for _, want := range []string{
 		"curl -s", "as in HYDRASTORE_ADMIN_PASSWORD", dir + ", which stays", "stopping", "hydrastore audit --of-user demo " +
-			auditLog,
+			auditLog, "the master hydrastore and 127.0.0.1:",
 	} {
 		if !strings.Contains(seen.text(), want) {
 			t.Errorf("got:\n%s\nwant in it: %s", seen.text(), want)

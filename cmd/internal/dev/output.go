@@ -42,6 +42,14 @@ func (s *printer) printDemoRedisURL(address string) {
 	s.printLine("  REDIS_URL=%s", address)
 }
 
+func (s *printer) printSentinels(c *cluster, masterName string) {
+	var addresses []string
+	for _, p := range c.layouts {
+		addresses = append(addresses, p.sentinel)
+	}
+	s.printLine("\nWith Redis Sentinel, use the same key, the master %s and %s", masterName, strings.Join(addresses, ","))
+}
+
 func (s *printer) printLoginPagesURL(address string) {
 	s.printLine("\nIn a browser, as the user %s: %s", demoUser, address)
 }

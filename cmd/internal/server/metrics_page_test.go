@@ -48,7 +48,7 @@ func scrapeWith(t *testing.T, backend string, settings map[string]string) string
 		"webhook.url": "http://127.0.0.1:1/", "webhook.secret_file": secret,
 		"node.data_dir": dir, "api.listen": "127.0.0.1:0", "api.drain_delay": "0s", "storage.type": backend,
 		"audit.file": filepath.Join(dir, "audit.log"), "protocols.netx": "true",
-		"protocols.redis.listen": "127.0.0.1:0",
+		"protocols.redis.listen": "127.0.0.1:0", "protocols.sentinel.listen": "127.0.0.1:0",
 	}
 	if backend == config.BackendRaft {
 		flags["peer.listen"], flags["gossip.listen"] = "127.0.0.1:0", "127.0.0.1:0"

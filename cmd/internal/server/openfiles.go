@@ -18,11 +18,13 @@ func capConnectionsToOpenFileLimit(wanted, fileLimit int) int {
 }
 
 // maxConnections returns api.max_connections, capped by memory and the open file limit. The Redis listener has the same
-// limit.
+// limit, and the Sentinel listener at most that.
 func (s *Server) maxConnections(c config.Config) int {
 	wanted, ports := c.API.MaxConnections, 1
-	if c.Protocols.RedisListen != "" {
-		ports = 2
+	for _, address := range []string{c.Protocols.RedisListen, c.Protocols.SentinelListen} {
+		if address != "" {
+			ports++
+		}
 	}
 	if fit := s.memory.connectionLimit(); fit < wanted {
 		s.log.Info("the node's memory allows fewer connections than api.max_connections", slog.Int("connections", fit))

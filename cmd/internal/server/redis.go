@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"net"
 
@@ -8,6 +9,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/api/redis/sentinel"
+	"github.com/hydrastore/hydrastore/cmd/internal/config"
 )
 
 // listenRedis opens the Redis protocol listener, or returns nil if it is disabled.
@@ -23,19 +26,36 @@ func (s *Server) listenRedis(ctx context.Context, o Options) (net.Listener, erro
 	return l, nil
 }
 
-// newRedisServer creates the Redis protocol server. It shares the API's TLS, proxy and connection settings.
-func (s *Server) newRedisServer(o Options, registry *prometheus.Registry) (*redis.Server, error) {
+// createRedisServers creates the Redis protocol server and, if it is enabled, its Sentinel. They share the API's TLS,
+// proxy and connection settings.
+func (s *Server) createRedisServers(o Options, registry *prometheus.Registry) (err error) {
 	c := redis.DefaultConfig()
 	c.TLSCertFile, c.TLSKeyFile = o.Config.API.TLSCertFile, o.Config.API.TLSKeyFile
 	c.TrustedProxies = o.Config.API.TrustedProxies
 	c.MaxConnections = s.maxConnections(o.Config)
 	c.MaxConnectionsPerNetwork = o.Config.API.MaxConnectionsPerNetwork
 	c.DrainDelay = o.Config.API.DrainDelay
-	c.RequestTimeout = o.Config.RequestTimeout
+	c.RequestTimeout = o.Config.RequestTimeout * 4 / 5 // 4 s by default: client libraries time out after 5 s
 	c.Logger = o.Logger.With("node", s.node.NodeID())
 	c.Registerer = registry
 	s.memory.applyRedisLimits(&c)
-	return redis.New(c, s.node)
+	if s.redis, err = redis.New(c, s.node); err != nil || o.Config.Protocols.SentinelListen == "" {
+		return err
+	}
+	s.sentinel, err = sentinel.New(s.sentinelConfig(o.Config, c), s.node)
+	return err
+}
+
+func (s *Server) sentinelConfig(settings config.Config, r redis.Config) sentinel.Config {
+	p, c := settings.Protocols, sentinel.DefaultConfig()
+	c.MasterName, c.RedisAddress = p.SentinelMasterName, cmp.Or(p.RedisAdvertise, s.redisAddress)
+	c.TLSCertFile, c.TLSKeyFile, c.Logger, c.Registerer = r.TLSCertFile, r.TLSKeyFile, r.Logger, r.Registerer
+	c.Connections.Total = min(p.SentinelMaxConnections, r.MaxConnections)
+	c.Connections.PerSubnet = r.MaxConnectionsPerNetwork
+	// 3 s by default: longer than an election, and short enough that a connection closes with its first timeout error.
+	c.MaxStaleness = settings.RequestTimeout * 3 / 5
+	c.CloseRedisConnections = s.redis.CloseConnections
+	return c
 }
 
 // setAdvertisedRedisAddress gives the API the Redis address, from which it builds application URLs.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/api/redis/sentinel"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/node"
@@ -53,7 +55,8 @@ type Server struct {
 	providers   *idp.Providers
 	revalidated chan struct{} // closed when providers.Run has returned
 
-	redisAddress string // with the bound port; "" = disabled
+	redisAddress string           // with the bound port; "" = disabled
+	sentinel     *sentinel.Server // nil if Sentinel discovery is disabled
 }
 
 // Start opens the API listener, the operator socket and the node, and returns once requests are accepted. The node may
@@ -95,6 +98,18 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 			redis.Close()
 		}
 	}()
+	var sentinel net.Listener
+	if address := o.Config.Protocols.SentinelListen; address != "" {
+		if sentinel, err = listen(ctx, "protocols.sentinel.listen", address); err != nil {
+			return nil, err
+		}
+		defer func() {
+			if err != nil {
+				sentinel.Close()
+			}
+		}()
+		o.Config.Cluster.SentinelAddress = cmp.Or(o.Config.Cluster.SentinelAddress, sentinel.Addr().String())
+	}
 	s.address = public.Addr().String()
 	if o.Config.Cluster.APIAddress == "" {
 		o.Config.Cluster.APIAddress = s.address
@@ -137,7 +152,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, err
 	}
 	if redis != nil {
-		if s.redis, err = s.newRedisServer(o, registry); err != nil {
+		if err := s.createRedisServers(o, registry); err != nil {
 			return nil, err
 		}
 	}
@@ -146,6 +161,9 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	}
 	if redis != nil {
 		s.serving.Go(func() { s.reportFatal(s.redis.Serve(redis)) })
+	}
+	if sentinel != nil {
+		s.serving.Go(func() { s.reportFatal(s.sentinel.Serve(sentinel)) })
 	}
 	if admin != nil {
 		s.serving.Go(func() { s.reportFatal(s.api.ServeAdmin(admin)) })
@@ -159,6 +177,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 	s.serving.Go(func() { s.warnOnPolicyDrift(watching, o.Config.ConfiguredPolicies()) })
 	warnIfStorageUnencrypted(s.log, o.Config.Cluster.EncryptionKeys)
 	s.log.Info("node started", "node", s.node.NodeID(), "version", o.Version, "api", s.address, "redis", s.redisAddress,
+		"sentinel", o.Config.Cluster.SentinelAddress,
 		"peers", s.node.PeerAddress(), "data", o.Config.Cluster.Dir, "sessions", o.Config.Backend,
 		"memory_bytes", int64(s.memory))
 	return s, nil
@@ -221,6 +240,9 @@ func (s *Server) Ready() error { return s.node.Ready(false) }
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.shutdown.Do(func() {
 		s.unwatch()
+		if s.sentinel != nil {
+			s.sentinel.Close() // first, so that the peers move its clients during the drain delay
+		}
 		s.node.Drain()
 		err := s.stopServing(ctx)
 		select {
