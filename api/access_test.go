@@ -81,7 +81,7 @@ func accessRules() map[string]accessRule {
 	journal := accessRule{inBody: "livejournal", body: "mode=login&user=USER&auth_method=cookie", admitted: bodyHas("OK")}
 	return map[string]accessRule{
 		"GET /livez": keyless, "OPTIONS /livez": keyless, "GET /readyz": keyless, "OPTIONS /readyz": keyless,
-		"GET /metrics": keyless, "GET /openapi.yaml": keyless,
+		"GET /": keyless, "GET /metrics": keyless, "GET /openapi.yaml": keyless,
 		"POST /v1/device/register": keyless, "POST /v1/device/refresh": keyless,
 
 		"GET /v1/forward-auth":      {bearer: anySiteKey, cookie: anySiteKey},
@@ -402,6 +402,31 @@ func TestAccess_AdminListener(t *testing.T) {
 		response := must(http.DefaultClient.Do(r))(t)
 		if response.Body.Close(); response.StatusCode != want {
 			t.Errorf("%s at the admin listener: got %d, want %d", path, response.StatusCode, want)
+		}
+	}
+}
+
+func TestIndex_LeadsToConsoleOrNamesSetting(t *testing.T) {
+	t.Parallel()
+	get := func(s *api.Server, path string) *httptest.ResponseRecorder {
+		w := httptest.NewRecorder()
+		s.Handler(false).ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		return w
+	}
+	if w := get(newAccessFixture(t, false).server, "/"); w.Code != http.StatusFound ||
+		w.Header().Get("Location") != console.Path {
+		t.Errorf("with the console: got %d to %q", w.Code, w.Header().Get("Location"))
+	}
+	for setting, s := range map[string]*api.Server{
+		"api.console": newFixture(t).server, "api.admin_listen": newAccessFixture(t, true).server,
+	} {
+		for path, status := range map[string]int{"/": http.StatusOK, console.Path: http.StatusNotFound} {
+			if w := get(s, path); w.Code != status || !strings.Contains(w.Body.String(), setting) {
+				t.Errorf("%s: got %d %s, want %d with %s", path, w.Code, w.Body, status, setting)
+			}
+		}
+		if body := get(s, "/").Body.String(); strings.Contains(body, `"netx"`) != (setting == "api.admin_listen") {
+			t.Errorf("%s: got the wrong protocols in %s", setting, body)
 		}
 	}
 }

@@ -99,7 +99,7 @@ func TestHandler_HidesInternalErrors(t *testing.T) {
 func TestRouter_UnknownRoutes(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
-	for _, target := range []string{"/", "/v1", "/v2/session", "/v1/session/x", "/v1/sess%69on", "/V1/session",
+	for _, target := range []string{"/v1", "/v2/session", "/v1/session/x", "/v1/sess%69on", "/V1/session",
 		"/v1//session", "/../etc/passwd"} {
 		wantProblem(t, h.do(request{method: "GET", target: target, key: h.admin}), 404, session.CodeNotFound)
 	}

@@ -52,7 +52,7 @@ func (h *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 		}
 		var code session.Code
 		if err := h.callWithRecover(c, next); err != nil {
-			code = h.writeError(c, id, err)
+			code = h.writeError(c, id, h.explainMissingConsole(c, err))
 		}
 		h.logAndCountRequest(c, id, code, time.Since(started))
 		return nil

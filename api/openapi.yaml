@@ -877,6 +877,18 @@ paths:
           in: query
           description: Return only events of this session.
           schema: {type: string}
+        - name: event
+          in: query
+          description: Return only events of this type, such as `login_failed`, and those of the type `gap`.
+          schema: {type: string}
+        - name: since
+          in: query
+          description: Return only events at or after this time, in the format of RFC 3339.
+          schema: {type: string}
+        - name: until
+          in: query
+          description: Return only events before this time, in the format of RFC 3339.
+          schema: {type: string}
         - $ref: "#/components/parameters/Limit"
         - $ref: "#/components/parameters/Cursor"
       responses:
@@ -1532,6 +1544,27 @@ paths:
         "415": {$ref: "#/components/responses/UnsupportedMediaType"}
         "503": {$ref: "#/components/responses/NotDone"}
         "504": {$ref: "#/components/responses/Unknown"}
+        default: {$ref: "#/components/responses/AnyProblem"}
+
+  /:
+    get:
+      operationId: index
+      tags: [service]
+      summary: List what this listener serves
+      description: |
+        Redirects to the console if this listener serves it. The status does not depend on the node's health: point
+        health checks at `/readyz`.
+      security: []
+      responses:
+        "200":
+          description: This listener does not serve the console.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ServiceIndex"}
+        "302":
+          description: This listener serves the console.
+          headers:
+            Location: {description: "`/console`", schema: {type: string}}
         default: {$ref: "#/components/responses/AnyProblem"}
 
   /livez:
@@ -2779,7 +2812,7 @@ components:
         sessions: {type: integer, description: The number of sessions at the end of the step.}
     History:
       type: object
-      required: [items, next_cursor, read_back_to, audited]
+      required: [items, next_cursor, read_back_to, audited, leader_only]
       properties:
         items:
           type: array
@@ -2791,6 +2824,9 @@ components:
           nullable: true
           description: All events since this time were scanned. Null if the whole log was scanned.
         audited: {type: boolean, description: False if the receiving node has no readable audit log.}
+        leader_only:
+          type: boolean
+          description: True if the receiving node records events only while it is the leader (`audit.nodes`).
     HistoryEvent:
       type: object
       description: An event of the audit log. Members that do not apply are omitted.
@@ -2920,6 +2956,20 @@ components:
       type: string
       enum: [linearizable, local]
       default: linearizable
+    ServiceIndex:
+      type: object
+      required: [service, paths, protocols, console]
+      properties:
+        service: {type: string, description: Always `Hydrastore`.}
+        paths:
+          type: array
+          description: The paths of this document, the health checks and the metrics.
+          items: {type: string}
+        protocols:
+          type: array
+          description: The HTTP protocols that this listener serves, such as `rest` and `pages`.
+          items: {type: string}
+        console: {type: string, description: Why this listener does not serve the console. For humans.}
     Health:
       type: object
       required: [status]

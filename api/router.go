@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"slices"
@@ -8,10 +9,12 @@ import (
 	"github.com/labstack/echo/v4"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/rest"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // listenerKind names one of a node's HTTP listeners.
@@ -68,8 +71,42 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 			return c.AdminListener && (p.Name == protocol.ConsoleName) != (kind == adminListener)
 		}))
 	}
+	h.rest.Index = h.serviceIndex()
 	h.series = s.metrics.newRouteMetrics(e.Routes())
 	return e
+}
+
+// serviceIndex describes the listener, or returns nil if it serves the console.
+func (h *router) serviceIndex() *apiv1.ServiceIndex {
+	if h.mounted[protocol.ConsolePath] != nil {
+		return nil
+	}
+	index := &apiv1.ServiceIndex{
+		Service: "Hydrastore", Paths: []string{"/openapi.yaml", rest.PathLivez, rest.PathReadyz, "/metrics"},
+		Protocols: []string{"rest"}, Console: "disabled; set api.console to enable it",
+	}
+	for _, route := range h.mounted {
+		index.Protocols = append(index.Protocols, route.name)
+	}
+	slices.Sort(index.Protocols)
+	index.Protocols = slices.Compact(index.Protocols)
+	c := &h.server.config
+	switch {
+	case !slices.ContainsFunc(c.Protocols, func(p protocol.Protocol) bool { return p.Name == protocol.ConsoleName }):
+	case c.AdminListener:
+		index.Console = "served only at api.admin_listen"
+	default:
+		index.Console = "served only at api.listen"
+	}
+	return index
+}
+
+// explainMissingConsole replaces the router's 404 for the console's path with one that names the setting.
+func (h *router) explainMissingConsole(c echo.Context, err error) error {
+	if errors.Is(err, echo.ErrNotFound) && h.rest.Index != nil && c.Request().URL.Path == protocol.ConsolePath {
+		return session.Errorf(session.CodeNotFound, "the console is %s", h.rest.Index.Console)
+	}
+	return err
 }
 
 // routeOptionsProbesToReadyz routes `OPTIONS /` and `OPTIONS *` to /readyz: load balancers send them when no path is configured.

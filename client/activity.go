@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/session"
@@ -21,6 +22,14 @@ func (c *Client) History(
 	r := c.newRequest(http.MethodGet, userPath(q.User)+"/history", options)
 	if !q.Session.IsZero() {
 		r.setQuery("session_id", q.Session.String())
+	}
+	if q.Kind != "" {
+		r.setQuery("event", string(q.Kind))
+	}
+	for name, at := range map[string]time.Time{"since": q.Since, "until": q.Until} {
+		if !at.IsZero() {
+			r.setQuery(name, at.UTC().Format(time.RFC3339Nano))
+		}
 	}
 	setPageParams(r, session.PageRequest{Limit: q.Limit, Cursor: q.Before})
 	model, _, err := fetchAndDecode[apiv1.History](ctx, c, r)

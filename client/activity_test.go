@@ -65,14 +65,17 @@ func (s *withHistory) History(
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	service, server, admin := newServer(t)
-	q := session.HistoryQuery{User: "shop/42", Session: session.ID{7}, Before: "cursor", Limit: 3}
+	q := session.HistoryQuery{
+		User: "shop/42", Session: session.ID{7}, Before: "cursor", Limit: 3,
+		Kind: session.EventLogin, Since: nodetest.Start(), Until: nodetest.Start().AddDate(0, 0, 1),
+	}
 	root := newClient(t, client.Config{Addresses: []string{server.URL}, Key: admin})
 	if got, err := root.History(t.Context(), session.HistoryQuery{User: "ada"}); err != nil || !got.Off {
 		t.Errorf("without an audit log: %+v, %v", got, err)
 	}
 	address := netip.MustParseAddr("192.0.2.7")
 	node := &withHistory{Service: service, history: session.EventHistoryPage{
-		Next: "next", ReadBackTo: nodetest.Start(), Events: []session.HistoryEvent{
+		Next: "next", LeaderOnly: true, ReadBackTo: nodetest.Start(), Events: []session.HistoryEvent{
 			{
 				Time: nodetest.Start(), Kind: session.EventLogin, Description: "logged in", User: "shop/42", Session: session.ID{7},
 				Number: 3, Policy: "default", ClientAddress: address, UserAgent: "browser", Method: "password", Actor: "shop",

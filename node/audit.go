@@ -49,7 +49,9 @@ func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (sessio
 	if err := n.audit.WaitWritten(waiting); err != nil && ctx.Err() != nil {
 		return session.EventHistoryPage{}, ctx.Err()
 	}
-	return audit.ReadHistory(ctx, n.config.Audit.File, q)
+	page, err := audit.ReadHistory(ctx, n.config.Audit.File, q)
+	page.LeaderOnly = n.config.Audit.Nodes == audit.LeaderOnly
+	return page, err
 }
 
 // auditWaitTimeout is how long a history query waits for queued lines to be written.

@@ -199,6 +199,9 @@ func TestAudit_LeaderOnlyWritesEachLineOnce(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c := startCluster(t, 3, withAuditLog(dir, audit.LeaderOnly))
+	if page, err := c.nodes[0].History(t.Context(), operator, session.HistoryQuery{}); err != nil || !page.LeaderOnly {
+		t.Errorf("the history does not report that it is partial: %v", err)
+	}
 	want := map[string]bool{}
 	for round := range 6 {
 		for i := range c.nodes {

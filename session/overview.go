@@ -10,7 +10,7 @@ import (
 type AdminReports interface {
 	// Activity returns statistics for the last day.
 	Activity(ctx context.Context, c Call) (Activity, error)
-	// History returns the events of a user or session, newest first, from this node's audit log.
+	// History returns the events that match q, newest first, from this node's audit log.
 	History(ctx context.Context, c Call, q HistoryQuery) (EventHistoryPage, error)
 	// PreviewPolicy reports the effect of a PatchPolicy without applying it. It returns the same errors.
 	PreviewPolicy(ctx context.Context, c Call, name string, ch PolicyChange) (PolicyPreview, error)
@@ -38,18 +38,36 @@ type ActivityInterval struct {
 	Sessions int            // session count at the end of the time interval
 }
 
-// HistoryQuery selects the history of a user, of a session, or of both together.
+// HistoryQuery selects events of the audit log. Fields combine with "and", and zero fields match every event. An event
+// of the kind "gap" reports missing lines, and matches any user, session and kind.
 type HistoryQuery struct {
 	User    string
 	Session ID
-	Before  string // History.Next of an earlier response; "" = start with the newest
-	Limit   int    // 0 = DefaultPageSize
+	Kind    EventKind // one of AuditEventKinds
+	Since   time.Time // inclusive
+	Until   time.Time // exclusive
+	Before  string    // History.Next of an earlier response; "" = start with the newest
+	Limit   int       // 0 = DefaultPageSize
 }
 
-// EventHistoryPage is one page of the events of a user or session.
+// AuditEventKinds lists the kinds of events in the audit log, as docs/audit.md does.
+func AuditEventKinds() []EventKind {
+	return []EventKind{
+		"login", "login_repeated", "login_failed", "login_after_revoke", "key_rotated", "device_bound", "key_rejected",
+		"reauthenticated", "session_ended", "user_sessions_revoked", "user_created", "user_changed", "user_deleted",
+		"policy_created", "policy_changed", "policy_deleted", "application_created", "application_changed",
+		"application_deleted", "limits_changed", "unlocked", "second_factor_changed", "format_level_raised",
+		"backup_started", "import_begun", "user_imported", "session_imported", "import_finished", "import_dropped",
+		"cluster_closed", "cluster_moved", "cluster_opened", "gap",
+	}
+}
+
+// EventHistoryPage is one page of events of the audit log.
 type EventHistoryPage struct {
-	Off    bool // this node has no readable audit log
-	Events []HistoryEvent
+	Off bool // this node has no readable audit log
+	// LeaderOnly reports that this node's audit log has only the events of its own terms as the leader.
+	LeaderOnly bool
+	Events     []HistoryEvent
 	// Next is the HistoryQuery.Before for older events; "" = there are none. It can be set even if Events is short or
 	// empty, because one call reads only part of the audit log.
 	Next string

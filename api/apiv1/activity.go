@@ -34,7 +34,10 @@ func FromHistory(h session.EventHistoryPage) History {
 			Reason: e.Reason, Actor: e.Actor, ActorIP: e.ActorAddress,
 		}
 	})
-	return History{Items: items, NextCursor: nilIfZero(h.Next), ReadBackTo: Timestamp(h.ReadBackTo), Audited: !h.Off}
+	return History{
+		Items: items, NextCursor: nilIfZero(h.Next), ReadBackTo: Timestamp(h.ReadBackTo), Audited: !h.Off,
+		LeaderOnly: h.LeaderOnly,
+	}
 }
 
 // ToDomain is the inverse of FromHistory.
@@ -48,5 +51,6 @@ func (m History) ToDomain() session.EventHistoryPage {
 	})
 	return session.EventHistoryPage{
 		Events: events, Next: valueOr(m.NextCursor, ""), ReadBackTo: time.Time(m.ReadBackTo), Off: !m.Audited,
+		LeaderOnly: m.LeaderOnly,
 	}
 }

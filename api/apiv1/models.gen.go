@@ -467,6 +467,9 @@ type History struct {
 	Audited bool           `json:"audited"`
 	Items   []HistoryEvent `json:"items"`
 
+	// LeaderOnly True if the receiving node records events only while it is the leader (`audit.nodes`).
+	LeaderOnly bool `json:"leader_only"`
+
 	// NextCursor Null if this node has no older events.
 	NextCursor *string `json:"next_cursor"`
 
@@ -1118,6 +1121,21 @@ type Role = session.Role
 // SealedAttributes Attributes that are stored encrypted. They count towards the limits of `attributes`. Only the holder of the
 // session's key and services receive them. Absent if there are none or the caller may not read them.
 type SealedAttributes = session.Attributes
+
+// ServiceIndex defines model for ServiceIndex.
+type ServiceIndex struct {
+	// Console Why this listener does not serve the console. For humans.
+	Console string `json:"console"`
+
+	// Paths The paths of this document, the health checks and the metrics.
+	Paths []string `json:"paths"`
+
+	// Protocols The HTTP protocols that this listener serves, such as `rest` and `pages`.
+	Protocols []string `json:"protocols"`
+
+	// Service Always `Hydrastore`.
+	Service string `json:"service"`
+}
 
 // Session defines model for Session.
 type Session struct {
@@ -1848,6 +1866,15 @@ type UpdateUserParams struct {
 type UserHistoryParams struct {
 	// SessionID Return only events of this session.
 	SessionID string `form:"session_id,omitempty" json:"session_id,omitempty,omitzero"`
+
+	// Event Return only events of this type, such as `login_failed`, and those of the type `gap`.
+	Event string `form:"event,omitempty" json:"event,omitempty,omitzero"`
+
+	// Since Return only events at or after this time, in the format of RFC 3339.
+	Since string `form:"since,omitempty" json:"since,omitempty,omitzero"`
+
+	// Until Return only events before this time, in the format of RFC 3339.
+	Until string `form:"until,omitempty" json:"until,omitempty,omitzero"`
 
 	// Limit Maximum number of items.
 	Limit Limit `form:"limit,omitempty" json:"limit,omitempty,omitzero"`

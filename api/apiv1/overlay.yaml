@@ -41,7 +41,7 @@ actions:
     update: {x-go-type-skip-optional-pointer: false}
 
   # These handlers of package rest need no session.Call, or build it themselves.
-  - target: $.paths['/v1/forward-auth','/livez','/readyz','/metrics','/openapi.yaml'].get
+  - target: $.paths['/','/v1/forward-auth','/livez','/readyz','/metrics','/openapi.yaml'].get
     update: {x-no-call: true}
   - {target: "$.paths['/v1/sessions'].post", update: {x-no-call: true}}
   - {target: "$.paths['/v1/session'].delete", update: {x-no-call: true}}

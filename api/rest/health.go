@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/api/protocol"
 )
 
 // Paths of the health checks.
@@ -15,6 +16,13 @@ const (
 	PathLivez  = "/livez"
 	PathReadyz = "/readyz"
 )
+
+func (h *Handler) index(c echo.Context) error {
+	if h.Index == nil {
+		return c.Redirect(http.StatusFound, protocol.ConsolePath)
+	}
+	return h.writeJSON(c, http.StatusOK, *h.Index)
+}
 
 func (h *Handler) livez(c echo.Context) error {
 	return h.writeJSON(c, http.StatusOK, apiv1.Health{Status: "ok"})

@@ -10,6 +10,15 @@ import (
 
 // This file binds parameters and registers routes; the handlers are methods of Handler.
 
+// serveIndex binds the parameters of GET / and calls its handler.
+func (h *Handler) serveIndex(c echo.Context) error {
+	b := bind(c)
+	if b.err != nil {
+		return b.err
+	}
+	return h.index(c)
+}
+
 // serveLivez binds the parameters of GET /livez and calls its handler.
 func (h *Handler) serveLivez(c echo.Context) error {
 	b := bindKnown(c)
@@ -845,10 +854,13 @@ func (h *Handler) serveUpdateUser(c echo.Context) error {
 
 // serveUserHistory binds the parameters of GET /v1/users/{user}/history and calls its handler.
 func (h *Handler) serveUserHistory(c echo.Context) error {
-	b := bind(c, "session_id", "limit", "cursor")
+	b := bind(c, "session_id", "event", "since", "until", "limit", "cursor")
 	user := b.path("user")
 	var p apiv1.UserHistoryParams
 	queryString(&b, &p.SessionID, "session_id")
+	queryString(&b, &p.Event, "event")
+	queryString(&b, &p.Since, "since")
+	queryString(&b, &p.Until, "until")
 	p.Limit = b.queryInteger("limit", 1, 1000)
 	queryString(&b, &p.Cursor, "cursor")
 	if b.err != nil {
@@ -917,6 +929,8 @@ func (h *Handler) serveListUserSessions(c echo.Context) error {
 
 // registerOperations adds a route for each operation. Every GET route also serves HEAD (RFC 9110, 9.1).
 func (h *Handler) registerOperations(e *echo.Echo) {
+	e.HEAD("/", h.serveIndex)
+	e.GET("/", h.serveIndex)
 	e.HEAD("/livez", h.serveLivez)
 	e.GET("/livez", h.serveLivez)
 	e.HEAD("/metrics", h.serveMetrics)

@@ -3,6 +3,7 @@ package rest
 import (
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/labstack/echo/v4"
 
@@ -83,11 +84,17 @@ func (h *Handler) unlock(c echo.Context, call session.Call, p apiv1.UnlockParams
 }
 
 func (h *Handler) userHistory(c echo.Context, call session.Call, user string, p apiv1.UserHistoryParams) (err error) {
-	query := session.HistoryQuery{Limit: p.Limit, Before: p.Cursor}
+	query := session.HistoryQuery{Limit: p.Limit, Before: p.Cursor, Kind: session.EventKind(p.Event)}
 	if query.User, err = session.CanonicalSessionOwnerName(user); err == nil && p.SessionID != "" {
 		query.Session, err = session.ParseID(p.SessionID)
 	}
 	if err != nil {
+		return err
+	}
+	if query.Since, err = parseTimeParam("since", p.Since); err != nil {
+		return err
+	}
+	if query.Until, err = parseTimeParam("until", p.Until); err != nil {
 		return err
 	}
 	history, err := h.Service.History(c.Request().Context(), call, query)
@@ -95,6 +102,15 @@ func (h *Handler) userHistory(c echo.Context, call session.Call, user string, p 
 		return err
 	}
 	return h.writeJSON(c, http.StatusOK, apiv1.FromHistory(history))
+}
+
+// parseTimeParam parses a query parameter in the format of RFC 3339. It returns the zero time for "".
+func parseTimeParam(name, text string) (time.Time, error) {
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil && text != "" {
+		return at, session.Invalid(name, "must be a time such as 2026-03-01T09:30:00Z")
+	}
+	return at, nil
 }
 
 func (h *Handler) writeUser(c echo.Context, call *session.Call, status int, user session.UserResult) error {

@@ -34,7 +34,7 @@ const (
 	maxCauseLookback = 32
 )
 
-// ReadHistory returns the events of a user or a session from an audit file and its rotated files, newest first. It
+// ReadHistory returns the events that match q from an audit file and its rotated files, newest first. It
 // reads backwards, so recent events are found quickly however long the log is. Lines that are still queued are not
 // included: see Log.WaitWritten.
 func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (session.EventHistoryPage, error) {
@@ -42,9 +42,12 @@ func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (sess
 	if err != nil {
 		return session.EventHistoryPage{}, err
 	}
+	if until := (lineSortKey{time: formatTime(q.Until.UnixMilli())}); !q.Until.IsZero() && until.before(before) {
+		before = until
+	}
 	r := &reverseLogReader{
-		query: Query{User: q.User, Session: formatID(q.Session)}, before: before, limit: q.Limit,
-		deadline: time.Now().Add(historyTimeBudget), buffer: make([]byte, historyBlock),
+		query:  Query{User: q.User, Session: formatID(q.Session), Event: string(q.Kind), From: q.Since, Until: q.Until},
+		before: before, limit: q.Limit, deadline: time.Now().Add(historyTimeBudget), buffer: make([]byte, historyBlock),
 	}
 	r.needles = r.query.searchTerms()
 	files, err := r.listFiles(file)
@@ -58,7 +61,7 @@ func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (sess
 		case err != nil:
 			return session.EventHistoryPage{}, err
 		case r.shouldStop():
-			return r.result(true), nil
+			return r.result(len(r.matches) >= r.limit || !r.isPastTimeRange()), nil
 		}
 	}
 	if len(r.matches) < r.limit {
@@ -95,6 +98,8 @@ func (q Query) searchTerms() [][]byte {
 		encoder.SetEscapeHTML(false)
 		_ = encoder.Encode(q.User)
 		text = `"user":` + string(bytes.TrimSpace(user.Bytes()))
+	case q.Event != "":
+		text += `"` + q.Event + `"`
 	default:
 		return [][]byte{[]byte(text)}
 	}
@@ -103,7 +108,13 @@ func (q Query) searchTerms() [][]byte {
 
 // shouldStop reports whether this call should stop. Each call advances by at least one block.
 func (r *reverseLogReader) shouldStop() bool {
-	return len(r.matches) >= r.limit || r.scannedTo != (lineSortKey{}) && time.Now().After(r.deadline)
+	return len(r.matches) >= r.limit || r.isPastTimeRange() ||
+		r.scannedTo != (lineSortKey{}) && time.Now().After(r.deadline)
+}
+
+// isPastTimeRange reports whether the scan has reached lines that are too old for the query.
+func (r *reverseLogReader) isPastTimeRange() bool {
+	return r.scannedTo.time != "" && !r.query.From.IsZero() && r.scannedTo.time < formatTime(r.query.From.UnixMilli())
 }
 
 // logFile is an audit file and the sort key of its first line.

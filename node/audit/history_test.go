@@ -29,7 +29,7 @@ func historyDescriptions(t *testing.T, dir string, q session.HistoryQuery) (word
 			words = append(words, e.Description)
 		}
 		if h.Next == "" {
-			if !h.ReadBackTo.IsZero() {
+			if !h.ReadBackTo.IsZero() && !h.ReadBackTo.Before(q.Since) {
 				t.Fatalf("no more pages, but the audit log was read back only to %v", h.ReadBackTo)
 			}
 			return words
@@ -80,8 +80,11 @@ func TestHistory_MatchesReaderInReverse(t *testing.T) {
 	for name, q := range map[string]session.HistoryQuery{
 		"user": {User: "ada"}, "quotes": {User: `<zoë"&>`}, "session": {Session: phone}, "unknown": {User: "eve"},
 		"both": {User: "ada", Session: phone}, "all": {},
+		"kind": {Kind: "login"}, "user and kind": {User: "bob", Kind: "login_failed"},
+		"since": {Since: time.UnixMilli(start + 20_000)}, "until": {Until: time.UnixMilli(start + 20_000)},
+		"range": {Kind: "login", Since: time.UnixMilli(start + 5_000), Until: time.UnixMilli(start + 35_000)},
 	} {
-		query := audit.Query{User: q.User}
+		query := audit.Query{User: q.User, Event: string(q.Kind), From: q.Since, Until: q.Until}
 		if !q.Session.IsZero() {
 			query.Session = q.Session.String()
 		}

@@ -6,11 +6,13 @@ import (
 	"go/token"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // constants returns a file's constants whose names start with prefix, with their values if they are strings.
@@ -57,6 +59,9 @@ func TestDocs_CoverAllEventsAndFields(t *testing.T) {
 	kinds := constants(t, "../../fsm/event.go", "Event")
 	for _, name := range kinds {
 		want("event", name)
+		if !slices.Contains(session.AuditEventKinds(), session.EventKind(name)) {
+			t.Errorf("session.AuditEventKinds lacks %q", name)
+		}
 	}
 	causes := constants(t, "../../fsm/event.go", "Cause")
 	names := map[string]bool{}

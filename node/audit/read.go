@@ -26,6 +26,7 @@ import (
 type Query struct {
 	User    string     // folded, as in the audit log
 	Session string     // the log's id
+	Event   string     // the kind of event
 	Address netip.Addr // matches the address of the session's client or of the actor
 	From    time.Time  // inclusive
 	Until   time.Time  // exclusive
@@ -208,7 +209,7 @@ func (q Query) matches(l Line) bool {
 	}
 	from := q.Address.String()
 	return (q.User == "" || l.User == q.User) && (q.Session == "" || l.SessionID == q.Session) &&
-		(!q.Address.IsValid() || l.ClientIP == from || l.ActorIP == from)
+		(q.Event == "" || l.Event == q.Event) && (!q.Address.IsValid() || l.ClientIP == from || l.ActorIP == from)
 }
 
 // endsSessions reports whether a line records an account change that ends the user's sessions. The lines for those

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -20,7 +21,7 @@ func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activit
 	}, nil
 }
 
-// History returns the events of a user or a session from this node's audit log, newest first. Off is set if the node
+// History returns the events that match q from this node's audit log, newest first. Off is set if the node
 // has no readable audit log. It requires ScopeRead.
 func (s *Service) History(
 	ctx context.Context, c session.Call, q session.HistoryQuery,
@@ -30,6 +31,9 @@ func (s *Service) History(
 	var err error
 	if q.Limit, err = (session.PageRequest{Limit: q.Limit}).Size(); err != nil {
 		return session.EventHistoryPage{}, err
+	}
+	if q.Kind != "" && !slices.Contains(session.AuditEventKinds(), q.Kind) {
+		return session.EventHistoryPage{}, session.Invalid("event", "must be an event of the audit log, such as login")
 	}
 	if q.User != "" {
 		if q.User, err = session.CanonicalSessionOwnerName(q.User); err != nil {

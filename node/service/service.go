@@ -53,7 +53,7 @@ type Config struct {
 
 	BackupKeys encryption.Keyring // encrypt and authenticate backups
 
-	// History queries this node's audit log for a user or a session, both in canonical form. The result covers everything
+	// History queries this node's audit log. The query's user is in canonical form. The result covers everything
 	// applied so far. nil = this node has no readable audit log.
 	History func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error)
 
