@@ -81,8 +81,11 @@ func describeLoginMethod(l Line) string {
 	case "trusted":
 		return " through the service " + l.Actor
 	case "application":
-		return " in the application " + l.Actor
+		return " to the application " + l.Actor
 	case "delegation":
+		if l.Label == "" {
+			return " at a site, by single sign-on"
+		}
 		return " the program " + strconv.Quote(l.Label)
 	}
 	return ""
@@ -109,6 +112,9 @@ func describeSessionEnd(l MatchedLine) string {
 	case fsm.CauseEvicted.String():
 		return "logged out, because a session limit evicted the session for a new login"
 	case fsm.CauseParent.String():
+		if l.Label == "" {
+			return "logged out at a site, because the session at the login host ended"
+		}
 		return "logged out the program " + strconv.Quote(l.Label) + ", because its parent session ended"
 	case fsm.CauseProvider.String():
 		return "logged out, because the identity provider logged the user out"
