@@ -41,11 +41,12 @@ func keyKinds() []string {
 
 // Sets of key kinds.
 const (
-	anyAPIKey   = "user service readonly helpdesk backup admin delegated-backup"
-	anySiteKey  = "site handed-off"
-	readers     = "readonly helpdesk admin"
-	revokers    = "helpdesk admin"
-	consoleKeys = "console-admin console-helpdesk console-readonly"
+	anyAPIKey       = "user service readonly helpdesk backup admin delegated-backup"
+	anySiteKey      = "site handed-off"
+	readers         = "readonly helpdesk admin"
+	revokers        = "helpdesk admin"
+	consoleKeys     = "console-admin console-helpdesk console-readonly"
+	consoleRevokers = "console-admin console-helpdesk"
 )
 
 // accessRule names the kinds of keys that a route admits, by the place of the key in the request. It denies all others.
@@ -78,6 +79,8 @@ func accessRules() map[string]accessRule {
 	keyless, read, admin := accessRule{keyless: true}, accessRule{bearer: readers}, accessRule{bearer: "admin"}
 	adminWith := func(body string) accessRule { return accessRule{bearer: "admin", body: body} }
 	own, viewer := accessRule{bearer: anyAPIKey, cookie: anySiteKey}, accessRule{consoleCookie: consoleKeys}
+	consoleAdmin := func(form string) accessRule { return accessRule{consoleCookie: "console-admin", body: form} }
+	adminForm, revokerForm := consoleAdmin(""), accessRule{consoleCookie: consoleRevokers}
 	journal := accessRule{inBody: "livejournal", body: "mode=login&user=USER&auth_method=cookie", admitted: bodyHas("OK")}
 	return map[string]accessRule{
 		"GET /livez": keyless, "OPTIONS /livez": keyless, "GET /readyz": keyless, "OPTIONS /readyz": keyless,
@@ -149,14 +152,52 @@ func accessRules() map[string]accessRule {
 		"POST /.hydrastore/login": keyless, "GET /.hydrastore/redeem": keyless, "POST /backchannel-logout": keyless,
 		"POST /.hydrastore/device/register": keyless, "POST /.hydrastore/device/refresh": keyless,
 
-		"GET /console": viewer, "GET /console/user": viewer, "GET /console/end": viewer,
+		"GET /console": viewer, "GET /console/user": viewer,
+		"GET /console/users": viewer, "GET /console/groups": viewer, "GET /console/audit": viewer,
+		"GET /console/group":   {consoleCookie: consoleKeys, target: "/console/group?name=ops", admitted: succeeded},
+		"GET /console/session": {consoleCookie: consoleKeys, target: "/console/session?id=OTHER", admitted: succeeded},
+		"GET /console/application": {
+			consoleCookie: consoleKeys, target: "/console/application?name=shop", admitted: succeeded,
+		},
+		"GET /console/end":          {consoleCookie: consoleRevokers, target: "/console/end?user=other"},
 		"GET /console/applications": viewer, "GET /console/policies": viewer, "GET /console/policy": viewer,
 		"GET /console/activity": viewer, "GET /console/cluster": viewer,
-		"POST /console/end":    {consoleCookie: "console-admin console-helpdesk", body: "user=other"},
+		"POST /console/end":    {consoleCookie: consoleRevokers, body: "user=other"},
 		"POST /console/policy": {consoleCookie: "console-admin", body: "name=default&version=1&idle_timeout=10m"},
 		"POST /console/logout": {consoleCookie: consoleKeys, admitted: keyEnded},
 		"GET /console/":        keyless, "GET /console/login": keyless, "POST /console/login": keyless,
 		"GET /console/logout": keyless,
+
+		"GET /console/user/unlock":         revokerForm,
+		"POST /console/user/unlock":        {consoleCookie: consoleRevokers, body: "name=other"},
+		"GET /console/user/add":            adminForm,
+		"POST /console/user/add":           consoleAdmin("user=new"),
+		"GET /console/user/edit":           adminForm,
+		"POST /console/user/edit":          consoleAdmin("name=other&version=1"),
+		"GET /console/user/password":       adminForm,
+		"POST /console/user/password":      consoleAdmin("name=other&password=seven+tall+lamps&repeated=seven+tall+lamps"),
+		"GET /console/user/disable":        adminForm,
+		"POST /console/user/disable":       consoleAdmin("name=shop/42"),
+		"GET /console/user/enable":         adminForm,
+		"POST /console/user/enable":        consoleAdmin("name=other"),
+		"GET /console/user/reset-factors":  adminForm,
+		"POST /console/user/reset-factors": consoleAdmin("name=other"),
+		"GET /console/user/delete":         adminForm,
+		"POST /console/user/delete":        consoleAdmin("name=other"),
+		"GET /console/group/add":           adminForm,
+		"POST /console/group/add":          consoleAdmin("name=ops&user=user"),
+		"GET /console/group/remove":        adminForm,
+		"POST /console/group/remove":       consoleAdmin("name=ops&user=user"),
+		"GET /console/policy/add":          adminForm,
+		"POST /console/policy/add":         consoleAdmin("name=new"),
+		"GET /console/application/add":     adminForm,
+		"POST /console/application/add":    consoleAdmin("name=new"),
+		"GET /console/application/edit":    adminForm,
+		"POST /console/application/edit":   consoleAdmin("name=shop"),
+		"GET /console/application/key":     adminForm,
+		"POST /console/application/key":    consoleAdmin("name=shop"),
+		"GET /console/application/delete":  adminForm,
+		"POST /console/application/delete": consoleAdmin("name=unknown"),
 
 		"POST /api": {
 			inBody: "faircom", body: `{"api":"admin","action":"pingSession","authToken":"KEY"}`,
@@ -395,7 +436,9 @@ func TestAccess_AdminListener(t *testing.T) {
 	go func() { _ = f.server.ServeAdmin(l) }()
 	defer func() { _ = f.server.Shutdown(t.Context()) }()
 	key, _ := f.newKey("admin")
-	for path, want := range map[string]int{"/v1/users": 200, "/console/login": 200, "/.hydrastore/login": 404} {
+	for path, want := range map[string]int{
+		"/": 200, "/v1/users": 200, "/console/login": 200, "/.hydrastore/login": 404,
+	} {
 		r := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+l.Addr().String()+path, nil))(t)
 		r.Header.Set("Authorization", "Bearer "+key.Reveal())
 		r.Close = true

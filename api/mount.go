@@ -104,7 +104,7 @@ func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 		Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
 		ID:   c.Response().Header().Get(httpx.HeaderRequestID),
 		Call: call, Cookie: h.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r),
-		SetupError: h.server.setupError(r),
+		SetupError: h.server.setupError(r), Redis: h.rest.RedisEndpoint(r),
 	})
 	if err != nil {
 		return err

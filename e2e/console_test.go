@@ -80,6 +80,7 @@ func startConsole(t *testing.T) (d *consoleFixture, address string) {
 	}
 	config := api.DefaultConfig()
 	config.Logger, config.Protocols = slog.New(slog.DiscardHandler), []protocol.Protocol{shown}
+	config.RedisPort = 8703
 	server, err := api.New(config, d.service)
 	if err != nil {
 		t.Fatal(err)
@@ -121,12 +122,16 @@ func (d *consoleFixture) must(err error) {
 func (d *consoleFixture) simulateDay() {
 	d.t.Helper()
 	operator := session.Call{Operator: true}
-	users := map[string]session.Role{"root": session.RoleAdmin, "portal": session.RoleService}
+	users := map[string]session.Role{"root": session.RoleAdmin, "portal": session.RoleService, "alice": session.RoleUser}
 	for _, name := range userNames() {
 		users[name] = session.RoleUser
 	}
 	for name, role := range users {
 		user := session.NewUser{Name: name, Password: servicePassword, Roles: []session.Role{role}}
+		if role == session.RoleUser {
+			user.Email, user.Groups = name+"@example.org", [][]string{{"finance"}, {"ops"}, {"ops", "wiki"}}[len(name)%3]
+			user.Disabled = name == "alice"
+		}
 		if role == session.RoleService {
 			user.Policies = []string{"services", "default", "staff", "kiosk"}
 		}
@@ -201,7 +206,8 @@ func (d *consoleFixture) use() {
 // All text is readable on phone and desktop screens, in light and dark mode.
 func TestConsole_Readable(t *testing.T) {
 	t.Parallel()
-	_, host := startConsole(t)
+	d, host := startConsole(t)
+	d.logInAtSites("annie", "wiki.example.org")
 	b := startBrowser(t)
 	b.window = true
 	b.do(chromedp.Navigate(host + console.Path))
@@ -222,6 +228,111 @@ func TestConsole_Readable(t *testing.T) {
 	b.wantReadable("console-confirmation")
 }
 
+func TestConsole_ManagementPagesReadable(t *testing.T) {
+	t.Parallel()
+	d, host := startConsole(t)
+	b := startBrowser(t)
+	b.window = true
+	b.do(chromedp.Navigate(host + console.Path))
+	b.logIn("root", servicePassword)
+	b.wantPage(host+console.Path, "Who is logged in")
+	for name, path := range map[string]string{
+		"users": "/users", "add-user": "/user/add", "groups": "/groups", "group": "/group?name=wiki", "audit": "/audit",
+		"application": "/application?name=shop", "session": "/session?id=" + d.logInAtSites("annie", "wiki.example.org"),
+	} {
+		b.do(chromedp.Navigate(host + console.Path + path))
+		b.wantReadable("console-" + name)
+	}
+	b.do(chromedp.Navigate(host + console.Path + "/application?name=shop"))
+	b.click("main", "Change quota")
+	b.do(chromedp.WaitVisible(chromedp.CSS("dialog button")))
+	b.wantReadable("console-quota")
+	b.do(chromedp.Navigate(host + console.Path + "/application/key?name=shop"))
+	b.click("main", "Issue key")
+	b.do(chromedp.WaitVisible(chromedp.CSS("#key")))
+	b.wantReadable("console-key")
+}
+
+// logInAtSites logs a user in at a login host, hands the session to a site, and returns the id of the parent session.
+func (d *consoleFixture) logInAtSites(user, site string) string {
+	d.t.Helper()
+	call := session.Call{
+		Audience: session.SiteAudience("login.example.org"), Address: d.address(), UserAgent: userAgents()[0],
+	}
+	parent, err := d.service.Login(d.t.Context(), call, session.Login{User: user, Password: servicePassword})
+	d.must(err)
+	call.Key = parent.Key
+	code, err := d.service.IssueSiteCode(d.t.Context(), call,
+		session.SiteHandoff{Site: site, Challenge: session.SiteChallenge("v")})
+	d.must(err)
+	call.Key, call.Audience = session.Key{}, session.SiteAudience(site)
+	_, err = d.service.RedeemSiteCode(d.t.Context(), call, code, "v")
+	d.must(err)
+	return parent.ID.String()
+}
+
+// An admin starts at the node's root and manages a user, a group and an application. One dialog needs a new login.
+func TestConsole_ManageUsersAndApplications(t *testing.T) {
+	t.Parallel()
+	d, host := startConsole(t)
+	b, page := startBrowser(t), host+console.Path
+	enter := func(field, text string) { b.do(chromedp.SetValue(chromedp.CSS("#field-"+field), text)) }
+	b.do(chromedp.Navigate(host))
+	b.logIn("root", servicePassword)
+	b.wantPage(page, "Who is logged in")
+
+	b.click("nav", "Users")
+	b.wantPage(page+"/users", "ada@example.org")
+	b.click("main", "Add user")
+	enter("user", "zoe")
+	enter("email", "zoe")
+	b.click("form", "Add user")
+	b.wantPage(page+"/user/add", "E-mail address: ")
+	enter("email", "zoe@example.org")
+	b.click("form", "Add user")
+	b.wantPage(page+"/user?name=zoe", "Added.")
+
+	b.do(chromedp.Navigate(page + "/group?name=finance"))
+	b.click("main", "Add member")
+	enter("user", "zoe")
+	b.click("dialog", "Add member")
+	b.wantPage(page+"/group?name=finance", "The member was added.")
+	b.click("tbody", "zoe")
+	b.wantPage(page+"/user?name=zoe", "finance")
+
+	d.must(d.service.Log.Advance(session.RecentLogin + time.Minute))
+	b.click("main", "Disable")
+	b.do(chromedp.SendKeys(chromedp.CSS("#password"), servicePassword))
+	b.click("form", "Log in")
+	b.wantPage(page+"/user/disable?name=zoe", "Disable zoe?")
+	b.click("form", "Disable")
+	b.wantPage(page+"/user?name=zoe", "The user is disabled.")
+
+	b.do(chromedp.Navigate(page + "/applications"))
+	b.click("main", "Add application")
+	enter("name", "forum")
+	b.click("dialog", "Add application")
+	application := page + "/application?name=forum"
+	b.wantPage(application, "redis://forum:")
+	shown, err := chromedp.Run(b.ctx, chromedp.Text(chromedp.CSS("#key")))
+	d.must(err)
+	key, err := session.ParseKey(shown)
+	d.must(err)
+	nodetest.SaveSession(t, d.service, key, "a", "42")
+	b.do(chromedp.Reload())
+	b.wantPage(application, "To rotate a key")
+	b.click("tbody", "Revoke")
+	b.click("dialog", "Revoke key")
+	b.wantPage(application, "No keys.")
+	if d.service.HasSession(key) {
+		t.Error("the key is still valid")
+	}
+
+	b.do(chromedp.Navigate(page+"/audit"), chromedp.SendKeys(chromedp.CSS("input[name=q]"), "zoe"))
+	b.click("form", "Search")
+	b.wantPage(page+"/audit?q=zoe&event=&since=&until=", "disabled: true, by root")
+}
+
 // Long names are truncated or wrapped, and no table overflows the page.
 func TestConsole_LongNamesFitOnPhone(t *testing.T) {
 	t.Parallel()
@@ -229,6 +340,7 @@ func TestConsole_LongNamesFitOnPhone(t *testing.T) {
 	name, user := strings.Repeat("w", session.MaxUserNameBytes), strings.Repeat("m", session.MaxUserNameBytes)
 	operator := session.Call{Operator: true}
 	admin := session.NewUser{Name: name, Password: servicePassword, Roles: []session.Role{session.RoleAdmin}}
+	admin.Email, admin.Groups = user+"@example.org", []string{user}
 	_, err := d.service.CreateUser(t.Context(), operator, admin)
 	d.must(err)
 	hour := time.Hour
@@ -241,21 +353,31 @@ func TestConsole_LongNamesFitOnPhone(t *testing.T) {
 	_, err = d.service.UpdateUser(t.Context(), operator, "portal",
 		session.UserChange{Policies: &[]string{"services", "default", "staff", "kiosk", long.Name}})
 	d.must(err)
-	_, err = d.service.Login(t.Context(), d.portal, session.Login{
+	issued, err := d.service.Login(t.Context(), d.portal, session.Login{
 		User: user, Trusted: true, Policy: long.Name, UserAgent: name, Label: name[:60],
 		ClientAddress: netip.MustParseAddr("2001:db8:1111:2222:3333:4444:5555:6666"),
 	})
 	d.must(err)
-	b := startBrowser(t)
-	b.do(chromedp.Navigate(host + console.Path))
-	b.logIn(name, servicePassword)
-	b.wantPage(host+console.Path, "Who is logged in")
-	for _, path := range []string{
-		"", "?q=" + user, "/user?name=" + user, "/end?user=" + user, "/applications", "/policies",
-		"/policy?name=" + long.Name, "/activity", "/cluster",
+	for group, paths := range map[string][]string{ // each browser has a time limit
+		"overview": {
+			"", "?q=" + user, "/user?name=" + user, "/end?user=" + user, "/applications", "/policies",
+			"/policy?name=" + long.Name, "/activity", "/cluster",
+		},
+		"management": {
+			"/users?q=www", "/users?q=x" + name[1:], "/user?name=" + name, "/user/edit?name=" + name, "/groups",
+			"/group?name=" + user, "/application?name=" + name[:60], "/session?id=" + issued.ID.String(), "/audit?q=" + name,
+		},
 	} {
-		b.do(chromedp.Navigate(host + console.Path + path))
-		b.wantReadable("long-names" + path)
+		t.Run(group, func(t *testing.T) {
+			b := startBrowser(t)
+			b.do(chromedp.Navigate(host + console.Path))
+			b.logIn(name, servicePassword)
+			b.wantPage(host+console.Path, "Who is logged in")
+			for _, path := range paths {
+				b.do(chromedp.Navigate(host + console.Path + path))
+				b.wantReadable("long-names" + path)
+			}
+		})
 	}
 }
 

@@ -83,3 +83,24 @@ func ValidateEmail(address string) error {
 func isTrimmedLine(text string) bool {
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, isNonPrinting) && strings.TrimSpace(text) == text
 }
+
+// MaxListedGroups bounds GroupList.Items.
+const MaxListedGroups = 1000
+
+// Group is a group name that at least one account has.
+type Group struct {
+	Name    string
+	Members int // accounts
+}
+
+// GroupList holds the groups of accounts. It lacks those that only a directory or an identity provider assigns.
+type GroupList struct {
+	Items     []Group // sorted by name
+	Truncated bool    // there are more than MaxListedGroups
+}
+
+// UserFilter selects accounts; the zero value selects all. Fields combine with "and".
+type UserFilter struct {
+	Text  string // a part of the name or the e-mail address, in any case
+	Group string
+}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/idp"
@@ -27,22 +28,28 @@ const (
 
 // Service is the part of the session service that the console uses.
 type Service interface {
+	session.Users
+	session.Applications
+	session.AdminReports
 	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
 	Logout(context.Context, session.Call) (session.ResponseMeta, error)
 	Peek(context.Context, session.Call) (session.CheckResult, error)
 	Identify(context.Context, session.Call) (session.IdentifyResult, error)
+	Authorize(context.Context, session.Call, session.Scope) error
 	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
+	ListAuthenticatedSessions(
+		context.Context, session.Call, session.Filter, session.PageRequest,
+	) (session.SessionList, error)
 	GetSession(context.Context, session.Call, session.ID) (session.CheckResult, error)
 	RevokeSession(context.Context, session.Call, session.ID) (session.ResponseMeta, error)
 	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
-	GetUser(context.Context, session.Call, string) (session.UserResult, error)
-	History(context.Context, session.Call, session.HistoryQuery) (session.EventHistoryPage, error)
+	SearchUsers(context.Context, session.Call, session.UserFilter, session.PageRequest) (session.UserList, error)
+	GetSecondFactors(context.Context, session.Call, string) (session.SecondFactorList, error)
+	ListGroups(context.Context, session.Call) (session.GroupList, error)
 	ListPolicies(context.Context, session.Call) (session.PolicyList, error)
 	GetPolicy(context.Context, session.Call, string) (session.PolicyResult, error)
+	CreatePolicy(context.Context, session.Call, string) (session.PolicyResult, error)
 	PatchPolicy(context.Context, session.Call, string, session.PolicyChange) (session.PolicyResult, error)
-	PreviewPolicy(context.Context, session.Call, string, session.PolicyChange) (session.PolicyPreview, error)
-	ListApplications(context.Context, session.Call) ([]session.Application, session.ResponseMeta, error)
-	Activity(context.Context, session.Call) (session.Activity, error)
 	ClusterStatus(context.Context, session.Call) (session.ClusterStatus, error)
 	Ready(local bool) error
 }
@@ -60,20 +67,31 @@ type adminRequest struct {
 	form    url.Values // form values from the body, or else from the query string
 	partial bool       // only the dynamic part is requested
 	pageURL string     // for forms that return to this page; "" on a POST
+	redis   protocol.RedisEndpoint
 	admin   session.CheckResult
-	err     error // why part of the page is missing, for the server log
+	// rejectedForm is the form to show again with the error of its submission; nil = show the error page.
+	rejectedForm *formView
+	err          error // why part of the page is missing, for the server log
 }
 
-// pageSpec is a console page. Its name is also its template name and its operation in metrics.
+// pageSpec is a console page. Its name is its operation in metrics and, unless it is an action, its template name.
 type pageSpec struct {
 	name, path string
 	// show returns the template data.
 	show func(ctx context.Context, v *adminRequest) (any, error)
-	// submit processes a form and returns the redirect path. It is nil if the page has no form.
-	submit func(ctx context.Context, v *adminRequest) (to string, err error)
+	// submit processes a form. It is nil if the page has no form.
+	submit func(ctx context.Context, v *adminRequest) (submitResult, error)
+	// isAction marks a page whose show returns a formView.
+	isAction bool
 	// noQuorum marks a page that must work without a quorum, so the console cannot require authentication to succeed
 	// first. The service authorizes the request.
 	noQuorum bool
+}
+
+// submitResult is the response to a form that succeeded.
+type submitResult struct {
+	redirectTo string
+	issuedKey  *issuedKeyView // is shown instead of a redirect, so that the key is never part of a URL
 }
 
 // New returns the console as a protocol backed by service. Its login page offers the providers.
@@ -81,6 +99,12 @@ func New(service Service, providers ...*idp.Client) (protocol.Protocol, error) {
 	c := &console{service: service, providers: providers}
 	pages := []pageSpec{
 		{name: "sessions", path: Path, show: c.showSessions},
+		{name: "session", path: Path + "/session", show: c.showSession},
+		{name: "users", path: usersPath, show: c.showUsers},
+		{name: "groups", path: Path + "/groups", show: c.showGroups},
+		{name: "group", path: Path + "/group", show: c.showGroup},
+		{name: "application", path: Path + "/application", show: c.showApplication},
+		{name: "audit", path: Path + "/audit", show: c.showAuditLog},
 		{name: "user", path: Path + "/user", show: c.showUser},
 		{name: "end", path: Path + "/end", show: c.showRevokeConfirmation, submit: c.revokeSessions},
 		{name: "applications", path: Path + "/applications", show: c.showApplications},
@@ -90,9 +114,14 @@ func New(service Service, providers ...*idp.Client) (protocol.Protocol, error) {
 		{name: "cluster", path: Path + "/cluster", show: c.showCluster, noQuorum: true},
 	}
 	p := protocol.Protocol{Name: protocol.ConsoleName, Operations: []string{pageLogin, pageLogout}}
-	names := []string{pageLogin, pageProblem, pageContinue}
+	names := []string{pageLogin, pageProblem, pageContinue, pageForm, pageKey}
 	for _, one := range pages {
 		names = append(names, one.name)
+	}
+	for _, a := range slices.Concat(c.userActions(), c.groupActions(), c.applicationActions(), c.policyActions()) {
+		pages = append(pages, c.actionPage(a))
+	}
+	for _, one := range pages {
 		p.Operations = append(p.Operations, one.name)
 		p.Routes = append(p.Routes, c.newRoute(one.path, c.pageHandler(one), one.submit != nil))
 	}
@@ -155,10 +184,10 @@ func (c *console) pageHandler(p pageSpec) handlerFunc {
 	}
 }
 
-// returnURL returns the page to show after login. For a form, that is the form's return path.
+// returnURL returns the page to show after login. For a form, that is the page that showed the form.
 func (p pageSpec) returnURL(r *protocol.Request, req *adminRequest) string {
 	if r.Method == http.MethodPost {
-		return formReturnPath(req.form)
+		return consolePathOrStart(cmp.Or(req.form.Get(fieldFormURL), req.form.Get("return_to")))
 	}
 	if r.Query != "" {
 		return p.path + "?" + r.Query
@@ -168,23 +197,32 @@ func (p pageSpec) returnURL(r *protocol.Request, req *adminRequest) string {
 
 func (c *console) servePage(
 	ctx context.Context, p pageSpec, method string, req *adminRequest,
-) (protocol.Response, error) {
+) (resp protocol.Response, err error) {
+	var data any
+	page := p.name
+	if p.isAction {
+		page = pageForm
+	}
 	if method == http.MethodPost {
-		to, err := p.submit(ctx, req)
-		return redirect(p.name, to), err
+		var result submitResult
+		if result, err = p.submit(ctx, req); err == nil && result.issuedKey == nil {
+			return redirect(p.name, result.redirectTo), nil
+		}
+		page, data = pageKey, result.issuedKey
+	} else {
+		data, err = p.show(ctx, req)
 	}
-	data, err := p.show(ctx, req)
 	if err != nil {
-		return protocol.Response{}, err
+		return resp, err
 	}
-	resp := c.templates.render(http.StatusOK, req.templateData(p.name, data), req.partial)
-	resp.Err = cmp.Or(resp.Err, req.err)
+	resp = c.templates.render(http.StatusOK, req.templateData(page, data), req.partial)
+	resp.Operation, resp.Err = p.name, cmp.Or(resp.Err, req.err)
 	return resp, nil
 }
 
 // parseRequest parses a console request. It rejects cross-origin forms.
 func parseRequest(r *protocol.Request) (*adminRequest, error) {
-	v := &adminRequest{Call: r.Call, partial: r.Header.Get(headerPart) != ""}
+	v := &adminRequest{Call: r.Call, partial: r.Header.Get(headerPart) != "", redis: r.Redis}
 	v.Key = keyFromCookie(r.Header)
 	if r.Header.Get(headerPart) == partRefresh {
 		v.Consistency = session.Local
@@ -224,6 +262,20 @@ func (c *console) authenticateAdmin(ctx context.Context, req *adminRequest, work
 	return requireConsoleRole(req.admin.Roles)
 }
 
+// can reports whether the admin's roles grant a scope. It only decides which controls a page shows: the service
+// authorizes every request.
+func (v *adminRequest) can(scope session.Scope) bool {
+	return session.ScopesOfRoles(v.admin.Roles).Has(scope)
+}
+
+// scopeToRevoke returns the scope that the admin needs to revoke the sessions of a user.
+func (v *adminRequest) scopeToRevoke(user string) session.Scope {
+	if user == v.admin.User {
+		return session.ScopeRevokeOwn
+	}
+	return session.ScopeRevoke
+}
+
 // requireConsoleRole returns CodeForbidden unless one of the roles may read what the console shows.
 func requireConsoleRole(roles []session.Role) error {
 	if !session.ScopesOfRoles(roles).Has(session.ScopeRead) {
@@ -248,8 +300,11 @@ func redirect(operation, location string) protocol.Response {
 }
 
 // formReturnPath returns the console page that a form returns to. The default is the start page.
-func formReturnPath(form url.Values) string {
-	to := protocol.SafeReturnPath(form.Get("return_to"))
+func formReturnPath(form url.Values) string { return consolePathOrStart(form.Get("return_to")) }
+
+// consolePathOrStart returns an untrusted URL if it is a page of the console, and otherwise the start page.
+func consolePathOrStart(untrusted string) string {
+	to := protocol.SafeReturnPath(untrusted)
 	at, err := url.Parse(to)
 	if err != nil || at.Path != Path && !strings.HasPrefix(at.Path, Path+"/") || at.Path != path.Clean(at.Path) {
 		return Path

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,9 @@ func views() []string {
 	return []string{
 		"", "?q=a", "?cursor=AAAAAAAAAAE", "/user?name=ada", "/end?user=ada", "/activity", "/applications", "/policies",
 		"/policy?name=default", "/policy?name=default&preview=&idle_timeout=1+min", "/cluster",
+		"?authenticated=on", "/users", "/users?q=a", "/groups", "/group?name=ops", "/audit", "/audit?q=ada&event=login",
+		"/user/add", "/user/edit?name=ada", "/user/password?name=root", "/user/delete?name=ada", "/group/add",
+		"/group/remove?name=ops&user=ada", "/application/add", "/policy/add",
 	}
 }
 
@@ -116,10 +120,11 @@ func TestForms_RejectCrossOrigin(t *testing.T) {
 	ada := h.logIn(session.Login{User: "ada"})
 	for _, site := range []string{"", "cross-site", "same-site", "none"} {
 		for path, form := range map[string]url.Values{
-			"/end":    {"session": {ada.ID.String()}},
-			"/logout": {},
-			"/policy": {"name": {"default"}, "version": {"1"}, "idle_timeout": {"1 s"}},
-			"/login":  {"user": {"root"}, "password": {password}},
+			"/end":         {"session": {ada.ID.String()}},
+			"/logout":      {},
+			"/user/delete": {"name": {"ada"}},
+			"/policy":      {"name": {"default"}, "version": {"1"}, "idle_timeout": {"1 s"}},
+			"/login":       {"user": {"root"}, "password": {password}},
 		} {
 			r := httptest.NewRequest(http.MethodPost, console.Path+path, strings.NewReader(form.Encode()))
 			if site != "" {
@@ -140,8 +145,12 @@ func TestForms_RejectCrossOrigin(t *testing.T) {
 func TestPages_EscapeUserInput(t *testing.T) {
 	t.Parallel()
 	const evil = `"'><script>alert(1)<img src=x onerror=alert(1)>`
-	h := newFixture(t, nodetest.Options{})
-	if _, err := h.service.CreateUser(t.Context(), operator, session.NewUser{Name: evil}); err != nil {
+	h := newFixture(t, nodetest.Options{AuditFile: filepath.Join(t.TempDir(), "audit.log")})
+	info := session.UserInfo{Email: `"'><img>@example.org`, Groups: []string{evil}}
+	if _, err := h.service.CreateUser(t.Context(), operator, session.NewUser{Name: evil, UserInfo: info}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := h.service.CreateApplication(t.Context(), operator, session.Application{Name: evil + "2"}); err != nil {
 		t.Fatal(err)
 	}
 	issued := h.logIn(session.Login{User: evil, UserAgent: evil, Label: evil,
@@ -152,6 +161,9 @@ func TestPages_EscapeUserInput(t *testing.T) {
 		"", "?q=" + name, "?application=" + name, "/user?name=" + name, "/end?user=" + name,
 		"/end?session=" + issued.ID.String() + "&return_to=" + name, "/login?user=" + name + "&return_to=" + name,
 		"/policy?name=default&preview=&idle_timeout=" + name, "/policy?name=" + name,
+		"/users", "/users?q=x" + name, "/groups", "/group?name=" + name, "/session?id=" + issued.ID.String(), "/audit",
+		"/audit?q=" + name, "/user/edit?name=" + name, "/group/remove?user=" + name + "&name=" + name, "?done=" + name,
+		"/application?name=" + name + "2", "/application/edit?name=" + name + "2",
 	} {
 		p := b.get(view)
 		wantSafe(t, view, p)
@@ -165,9 +177,11 @@ func TestPages_EscapeUserInput(t *testing.T) {
 func TestPages_Accessible(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
-	h.logIn(session.Login{User: "ada"})
+	ada := h.logIn(session.Login{User: "ada"})
 	b := h.admin()
-	for _, view := range append(views(), "/login", "/user?name=unknown", "/policy?name=unknown") {
+	b.post(console.Path+"/application/add", url.Values{"name": {"shop"}})
+	for _, view := range append(views(), "/login", "/user?name=unknown", "/policy?name=unknown", "/application?name=shop",
+		"/session?id="+ada.ID.String()) {
 		p := b.get(view)
 		wantSafe(t, view, p)
 		wantAccessible(t, view, p)

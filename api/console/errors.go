@@ -3,6 +3,7 @@ package console
 import (
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
@@ -50,10 +51,14 @@ func (c *console) errorResponse(f protocol.Failure) protocol.Response {
 	failed := &errorWithRequest{request: &adminRequest{}}
 	errors.As(f.Err, &failed)
 	var resp protocol.Response
-	if failed.login != nil {
+	switch form := failed.request.rejectedForm; {
+	case form != nil:
+		form.Problem = formErrorText(f.Public, form.Fields)
+		resp = c.templates.render(f.Status, failed.request.templateData(pageForm, *form), false)
+	case failed.login != nil:
 		failed.login.Problem = loginErrorText(f.Public)
 		resp = c.templates.render(f.Status, failed.request.templateData(pageLogin, *failed.login), false)
-	} else {
+	default:
 		view := failed.request.templateData(pageProblem, newErrorView(f, failed.request))
 		resp = c.templates.render(f.Status, view, failed.request.partial)
 	}
@@ -61,6 +66,19 @@ func (c *console) errorResponse(f protocol.Failure) protocol.Response {
 		resp.Header.Set("WWW-Authenticate", `Bearer realm="hydrastore"`) // does not trigger a browser prompt
 	}
 	return resp
+}
+
+// formErrorText is errorText with the label of the field that the error refers to.
+func formErrorText(e *session.Error, fields []formField) string {
+	if e.Code == session.CodeVersionMismatch {
+		return "Nothing was saved, because another change came first. The form now has the current values."
+	}
+	for _, f := range fields {
+		if f.Name == e.Field && f.Label != "" {
+			return f.Label + ": " + strings.TrimSuffix(e.Message, ".") + "."
+		}
+	}
+	return errorText(e)
 }
 
 // loginErrorText is errorText for the login page, whose reader cannot open the cluster page yet.

@@ -91,27 +91,6 @@ func wantHeading(t *testing.T, p pageSpec, name string) {
 	}
 }
 
-// A displayed command that contains a user name is safe to paste into a shell.
-func TestRevoke_QuotesCommand(t *testing.T) {
-	t.Parallel()
-	h := newFixture(t, nodetest.Options{})
-	b := h.admin()
-	for name, want := range map[string]string{
-		"ada": "hydrastore user disable ada", "o'neil; reboot": `hydrastore user disable 'o'\''neil; reboot'`,
-		"$(reboot)": "hydrastore user disable '$(reboot)'", "--help": "hydrastore user disable -- '--help'",
-		"shop/42": "", // has no account
-	} {
-		got := ""
-		for _, n := range b.get("/end?user="+url.QueryEscape(name)).
-			elements(t, func(n *html.Node) bool { return n.Data == "code" }) {
-			got = errorText(n)
-		}
-		if got != want {
-			t.Errorf("%s: got %s, want %s", name, got, want)
-		}
-	}
-}
-
 // One admin's saved change is not lost when another admin was editing.
 func TestPolicy_ConcurrentEdit(t *testing.T) {
 	t.Parallel()
@@ -146,9 +125,11 @@ func TestPolicy_RejectsEmptyFields(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
-	for _, field := range []string{"idle_timeout", "absolute_lifetime", "max_sessions_per_user"} {
+	for field, hint := range map[string]string{
+		"idle_timeout": "none", "absolute_lifetime": "none", "max_sessions_per_user": "unlimited",
+	} {
 		p := b.get("/policy?name=default&preview=&max_sessions=5&" + field + "=+")
-		p.want(t, http.StatusOK, "&#34;none&#34;")
+		p.want(t, http.StatusOK, "&#34;"+hint+"&#34;")
 		if strings.Contains(p.content(), ">Save") {
 			t.Errorf("%s: an empty field can be saved", field)
 		}

@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"bytes"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -30,16 +31,17 @@ var operator = session.Call{Operator: true}
 type fixture struct {
 	t       testing.TB
 	service *nodetest.Server
+	log     bytes.Buffer // of the server, at all levels
 	handler http.Handler
 }
 
 func newFixture(t testing.TB, o nodetest.Options) *fixture {
 	t.Helper()
-	return newWrappedFixture(t, o, func(s *nodetest.Server) nodetest.Service { return s })
+	return newWrappedFixture(t, o, func(s *nodetest.Server) console.Service { return s })
 }
 
 // newWrappedFixture is newFixture with the console's service wrapped by wrap.
-func newWrappedFixture(t testing.TB, o nodetest.Options, wrap func(*nodetest.Server) nodetest.Service) *fixture {
+func newWrappedFixture(t testing.TB, o nodetest.Options, wrap func(*nodetest.Server) console.Service) *fixture {
 	t.Helper()
 	h := &fixture{t: t, service: nodetest.New(t, o)}
 	view, err := console.New(wrap(h.service))
@@ -47,7 +49,8 @@ func newWrappedFixture(t testing.TB, o nodetest.Options, wrap func(*nodetest.Ser
 		t.Fatal(err)
 	}
 	config := api.DefaultConfig()
-	config.Logger, config.Protocols = slog.New(slog.DiscardHandler), []protocol.Protocol{view}
+	config.Logger = slog.New(slog.NewTextHandler(&h.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	config.Protocols, config.RedisPort = []protocol.Protocol{view}, 8703
 	server, err := api.New(config, h.service)
 	if err != nil {
 		t.Fatal(err)
@@ -89,8 +92,14 @@ type browser struct {
 // admin returns a browser in which root is logged in.
 func (h *fixture) admin() *browser {
 	h.t.Helper()
+	return h.browserOf("root")
+}
+
+// browserOf returns a browser in which a user is logged in.
+func (h *fixture) browserOf(user string) *browser {
+	h.t.Helper()
 	b := &browser{fixture: h}
-	p := b.post(loginPage, url.Values{"user": {"root"}, "password": {password}})
+	p := b.post(loginPage, url.Values{"user": {user}, "password": {password}})
 	if p.StatusCode != http.StatusSeeOther || b.cookie == "" {
 		h.t.Fatalf("log in: got %d %s", p.StatusCode, p.content())
 	}

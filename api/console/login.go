@@ -43,7 +43,7 @@ func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protoco
 			return protocol.Response{}, &errorWithRequest{request: v, login: &view, err: err}
 		}
 		if view.Problem = setupErrorText(r.SetupError); view.Problem == "" && view.Again {
-			view.Problem = "Nothing was changed, because changes require a recent login. Log in, then repeat the change."
+			view.Problem = "Changes require a recent login, so nothing was changed. Log in to return to the form."
 		}
 		return c.templates.render(http.StatusOK, v.templateData(pageLogin, view), false), nil
 	}

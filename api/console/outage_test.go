@@ -20,7 +20,7 @@ import (
 // cluster page is available.
 func TestLogin_QuorumLostAfterwards(t *testing.T) {
 	t.Parallel()
-	h := newWrappedFixture(t, nodetest.Options{}, func(s *nodetest.Server) nodetest.Service { return &lostAfterLogin{s} })
+	h := newWrappedFixture(t, nodetest.Options{}, func(s *nodetest.Server) console.Service { return &lostAfterLogin{s} })
 	b := h.admin()
 	if h.service.SessionCount() != 1 {
 		t.Errorf("got %d sessions, want 1", h.service.SessionCount())
@@ -54,7 +54,7 @@ func (s *lostAfterLogin) GetPolicy(ctx context.Context, c session.Call, name str
 func TestLogin_RetryAfterTimeout(t *testing.T) {
 	t.Parallel()
 	h := newWrappedFixture(t, nodetest.Options{},
-		func(s *nodetest.Server) nodetest.Service { return &timeoutOnce{Server: s} })
+		func(s *nodetest.Server) console.Service { return &timeoutOnce{Server: s} })
 	b := &browser{fixture: h}
 	form := url.Values{"user": {"root"}, "password": {password}}
 	p := b.post(loginPage, form)
@@ -161,7 +161,7 @@ func TestCluster_Verdict(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := newWrappedFixture(t, nodetest.Options{},
-				func(s *nodetest.Server) nodetest.Service { return &fixedStatus{s, test.status} })
+				func(s *nodetest.Server) console.Service { return &fixedStatus{s, test.status} })
 			p := h.admin().get("/cluster")
 			p.want(t, http.StatusOK, test.want...)
 			if strings.Contains(p.content(), test.not) {

@@ -20,15 +20,11 @@ type policyView struct {
 	Fields  []formField
 	OnLimit []sessionLimitActionOption
 	Single  bool
-	Saved   bool
 	Change  url.Values             // the changed fields, to submit on Save; empty = no change
 	Preview *session.PolicyPreview // nil if there is no change or it is invalid
 	Problem string                 // why the change is invalid
 	Seen    string                 // the policy's version when the form was loaded
 }
-
-// formField is a text input of the policy form.
-type formField struct{ Name, Label, Value, Hint string }
 
 type sessionLimitActionOption struct {
 	Value  session.OnLimit
@@ -40,7 +36,7 @@ func (c *console) showPolicy(ctx context.Context, req *adminRequest) (any, error
 	if err != nil {
 		return nil, err
 	}
-	view := policyView{Policy: current.Policy, Saved: req.form.Has("saved"), Change: url.Values{}}
+	view := policyView{Policy: current.Policy, Change: url.Values{}}
 	version := strconv.FormatUint(current.Version, 10)
 	view.Seen = cmp.Or(req.form.Get("version"), version)
 	wanted := policyToForm(current.Policy)
@@ -89,7 +85,7 @@ const (
 func policyToForm(p session.Policy) url.Values {
 	limit := func(n int) string {
 		if n == 0 {
-			return noLimit
+			return unlimited
 		}
 		return strconv.Itoa(n)
 	}
@@ -128,19 +124,19 @@ func (p *policyView) fillFromForm(form url.Values) {
 }
 
 // savePolicy handles POST policy.
-func (c *console) savePolicy(ctx context.Context, req *adminRequest) (redirectPath string, err error) {
+func (c *console) savePolicy(ctx context.Context, req *adminRequest) (submitResult, error) {
 	change, err := parsePolicyForm(req.form)
 	if err != nil {
-		return "", err
+		return submitResult{}, err
 	}
-	version, err := strconv.ParseUint(req.form.Get("version"), 10, 64)
+	version, err := parseVersionField(req)
 	if err != nil {
-		return "", session.Invalid("version", "must be the policy version that the change is based on")
+		return submitResult{}, err
 	}
 	change.IfMatch = &version
 	name := req.form.Get("name")
 	_, err = c.service.PatchPolicy(ctx, req.Call, name, change)
-	return Path + "/policy?" + url.Values{"name": {name}, "saved": {""}}.Encode(), err
+	return redirectWithNotice(detailURL("policy", name), noticeSaved), err
 }
 
 // parsePolicyForm parses the fields present in a form.
@@ -172,8 +168,11 @@ func parsePolicyForm(form url.Values) (ch session.PolicyChange, err error) {
 	return ch, err
 }
 
-// noLimit is the form value for no timeout or no limit.
-const noLimit = "none"
+// noLimit is the form value for no timeout, and unlimited that for no session limit.
+const (
+	noLimit   = "none"
+	unlimited = "unlimited"
+)
 
 var timeoutPart = regexp.MustCompile(`^(\d{1,9})\s*(ms|min|m|s|h|d)[a-z]*\s*`)
 
@@ -205,12 +204,12 @@ func parseTimeoutField(name, text string) (sum time.Duration, err error) {
 
 func parseSessionLimitField(name, text string) (int, error) {
 	text = strings.ReplaceAll(strings.TrimSpace(text), ",", "")
-	if strings.EqualFold(text, noLimit) {
+	if strings.EqualFold(text, unlimited) || strings.EqualFold(text, noLimit) {
 		return 0, nil
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return 0, session.Invalid(name, "write a number, or %q", noLimit)
+		return 0, session.Invalid(name, "write a number, or %q", unlimited)
 	}
 	return n, nil
 }

@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -22,28 +21,6 @@ type revokeConfirmationView struct {
 	ReturnTo string
 }
 
-// Disable returns the command that disables the user, or "" for an application user.
-func (e revokeConfirmationView) Disable() string {
-	if session.IsAppUser(e.User) {
-		return ""
-	}
-	return "hydrastore user disable " + shellQuote(e.User)
-}
-
-var plainArgument = regexp.MustCompile(`^[\pL\pN_.@][\pL\pN_.@-]*$`)
-
-// shellQuote quotes an untrusted name as a single shell argument.
-func shellQuote(name string) string {
-	if plainArgument.MatchString(name) {
-		return name
-	}
-	quoted := "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
-	if strings.HasPrefix(name, "-") {
-		return "-- " + quoted
-	}
-	return quoted
-}
-
 // showRevokeConfirmation handles GET end.
 func (c *console) showRevokeConfirmation(ctx context.Context, req *adminRequest) (any, error) {
 	view := revokeConfirmationView{ReturnTo: formReturnPath(req.form)}
@@ -58,9 +35,12 @@ func (c *console) showRevokeConfirmation(ctx context.Context, req *adminRequest)
 		}
 		one := newSessionRow(found.Session, req, req.admin.At)
 		view.Session, view.User = &one, one.User
-		return view, nil
+		return view, c.service.Authorize(ctx, req.Call, req.scopeToRevoke(found.User))
 	}
 	name, err := session.CanonicalSessionOwnerName(req.form.Get("user"))
+	if err == nil {
+		err = c.service.Authorize(ctx, req.Call, req.scopeToRevoke(name))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +53,7 @@ func (c *console) showRevokeConfirmation(ctx context.Context, req *adminRequest)
 }
 
 // revokeSessions handles the form that is posted to the "end" page. It revokes one session, or all sessions of a user.
-func (c *console) revokeSessions(ctx context.Context, req *adminRequest) (redirectPath string, err error) {
+func (c *console) revokeSessions(ctx context.Context, req *adminRequest) (result submitResult, err error) {
 	count := 0
 	if text := req.form.Get("session"); text != "" {
 		var id session.ID
@@ -87,7 +67,7 @@ func (c *console) revokeSessions(ctx context.Context, req *adminRequest) (redire
 	} else {
 		count, err = c.revokeUserSessions(ctx, req)
 	}
-	return addRevokedCountParam(formReturnPath(req.form), count), err
+	return submitResult{redirectTo: addRevokedCountParam(formReturnPath(req.form), count)}, err
 }
 
 func (c *console) revokeUserSessions(ctx context.Context, req *adminRequest) (count int, err error) {
@@ -112,4 +92,10 @@ func addRevokedCountParam(returnPath string, count int) string {
 		return path
 	}
 	return path + "?" + queryWithParam(form, "ended", strconv.Itoa(count))
+}
+
+// ended returns the number that addRevokedCountParam has put into the request's URL, or 0.
+func (v *adminRequest) ended() int {
+	count, _ := strconv.Atoi(v.form.Get("ended"))
+	return max(0, count)
 }

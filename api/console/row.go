@@ -22,6 +22,9 @@ type sessionRow struct {
 	Program             bool   // a delegated session, which ends with its parent
 	Current             bool   // the session viewing the page
 	Back                string // URL of the page that lists it
+	Site                string // the protected site at which the key is valid; "" = none
+	ApplicationKey      bool   // the key of an application for the Redis protocol
+	Revocable           bool   // the admin's roles allow to revoke it
 	userAgent           string
 }
 
@@ -34,9 +37,8 @@ func newSessionRow(s session.Session, req *adminRequest, now time.Time) sessionR
 		Created: displayTime{s.CreatedAt, now}, Used: displayTime{s.LastUsedAt, now}, Permanent: s.Permanent,
 		Program: !s.Parent.IsZero(), Current: s.ID == req.admin.ID, userAgent: s.UserAgent, Back: req.pageURL,
 	}
-	if s.IsSiteSession() {
-		r.Label, _ = s.Audience.Site()
-	}
+	r.Site, _ = s.Audience.Site()
+	r.ApplicationKey, r.Revocable = s.Audience == session.AudienceRedis, req.can(req.scopeToRevoke(s.User))
 	if s.Anonymous {
 		r.User = ""
 	}

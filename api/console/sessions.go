@@ -4,24 +4,22 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"strconv"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// pageSize is the number of sessions per page.
+// pageSize is the number of rows per page.
 const pageSize = 50
 
 // sessionsView is the template data for the session list.
 type sessionsView struct {
 	Search, Application, Policy string
-	Permanent                   bool
+	Permanent, HideAnonymous    bool
 
 	Applications, Policies []string // filter options
 	Rows                   []sessionRow
-	Next                   string // URL of the next page; "" on the last page
-	Later                  bool   // this is not the first page
+	Links                  pageLinks
 	Filtered               bool
 	Node                   string // the only server whose sessions are listed; "" = all
 	Total                  int    // sessions in the cluster
@@ -32,20 +30,19 @@ func (c *console) showSessions(ctx context.Context, req *adminRequest) (any, err
 	view := sessionsView{
 		Search: strings.TrimSpace(req.form.Get("q")), Application: req.form.Get("application"), Policy: req.form.Get(
 			"policy"),
-		Permanent: req.form.Has("permanent"), Later: req.form.Has("cursor"),
+		Permanent: req.form.Has("permanent"), HideAnonymous: req.form.Has("authenticated"),
 	}
-	view.Ended, _ = strconv.Atoi(req.form.Get("ended"))
+	view.Ended = req.ended()
 	filter := session.Filter{Application: view.Application, Policy: view.Policy, Permanent: view.Permanent}
-	view.Filtered = view.Search != "" || filter != session.Filter{}
+	view.Filtered = view.Search != "" || view.HideAnonymous || filter != session.Filter{}
 	list, err := c.searchSessions(ctx, req, view.Search, filter)
 	if err != nil {
 		return nil, err
 	}
 	view.Rows, view.Node = newSessionRows(list.Items, req, req.admin.At), c.serverName(ctx, req, list.Node)
-	if list.NextCursor != "" {
-		view.Next = Path + "?" + queryWithParam(req.form, "cursor", list.NextCursor)
-	}
-	if !req.partial { // partial requests do not render the form
+	view.Links = newPageLinks(Path, req, list.NextCursor)
+	activity, err := c.service.Activity(ctx, req.Call)
+	if view.Total = latestSessionCount(activity); err == nil && !req.partial { // partial requests do not render the form
 		err = c.loadFilterOptions(ctx, req, &view)
 	}
 	return view, err
@@ -67,7 +64,11 @@ func (c *console) searchSessions(
 	} else {
 		filter.UserPrefix = text
 	}
-	list, err = c.service.ListSessions(ctx, req.Call, filter, session.PageRequest{
+	listSessions := c.service.ListSessions
+	if req.form.Has("authenticated") {
+		listSessions = c.service.ListAuthenticatedSessions
+	}
+	list, err = listSessions(ctx, req.Call, filter, session.PageRequest{
 		Limit: pageSize, Cursor: req.form.Get("cursor"), Newest: true,
 	})
 	if code := session.CodeOf(err); code == session.CodeInvalid && !req.form.Has("cursor") {
@@ -85,6 +86,11 @@ func (c *console) serverName(ctx context.Context, req *adminRequest, id string) 
 	if err != nil {
 		return id
 	}
+	return memberName(status, id)
+}
+
+// memberName returns the name of a member, or its ID if it has none.
+func memberName(status session.ClusterStatus, id string) string {
 	for _, m := range status.Members {
 		if m.ID == id {
 			return cmp.Or(m.Name, id)
@@ -93,7 +99,7 @@ func (c *console) serverName(ctx context.Context, req *adminRequest, id string) 
 	return id
 }
 
-// loadFilterOptions loads the applications and policies to filter by, and the total session count.
+// loadFilterOptions loads the applications and policies to filter by.
 func (c *console) loadFilterOptions(ctx context.Context, req *adminRequest, view *sessionsView) error {
 	applications, _, err := c.service.ListApplications(ctx, req.Call)
 	if err != nil {
@@ -102,14 +108,6 @@ func (c *console) loadFilterOptions(ctx context.Context, req *adminRequest, view
 	for _, a := range applications {
 		view.Applications = append(view.Applications, a.Name)
 	}
-	policies, err := c.service.ListPolicies(ctx, req.Call)
-	if err != nil {
-		return err
-	}
-	for _, p := range policies.Items {
-		view.Policies = append(view.Policies, p.Name)
-	}
-	activity, err := c.service.Activity(ctx, req.Call)
-	view.Total = latestSessionCount(activity)
+	view.Policies, err = c.policyNames(ctx, req)
 	return err
 }

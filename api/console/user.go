@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"strconv"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -10,16 +9,15 @@ import (
 // userView is the template data for a user's page.
 type userView struct {
 	Name    string
-	Account *session.User // nil for application and directory users
+	Account *session.User // nil for most users of applications, directories and identity providers
 	Created displayTime
-	Ended   int
+	Factors session.SecondFactorList
+	// IsApplication marks the service account of an application, and IsAppUser a user of an application.
+	IsApplication, IsAppUser bool
+	Revocable                bool // the admin's roles allow to revoke the user's sessions
+	Ended                    int
 	userSessionRows
-
-	History session.EventHistoryPage
-	Unread  bool // the audit log cannot be read
-	Events  []historyRow
-	Older   string      // URL of the page with earlier events; "" = none
-	Back    displayTime // the earliest time to which the audit log was searched
+	History historyView
 }
 
 // userSessionRows holds one user's sessions.
@@ -30,61 +28,43 @@ type userSessionRows struct {
 	Node     string       // the only server whose sessions are listed; "" = all
 }
 
-// historyRow is an entry in the user's history.
-type historyRow struct {
-	session.HistoryEvent
-	At     displayTime
-	Client string
-}
-
-// historySize is the number of events per page.
-const historySize = 50
-
 func (c *console) showUser(ctx context.Context, req *adminRequest) (any, error) {
 	name, err := session.CanonicalSessionOwnerName(req.form.Get("name"))
 	if err != nil {
 		return nil, err
 	}
-	view := userView{Name: name}
-	view.Ended, _ = strconv.Atoi(req.form.Get("ended"))
+	view := userView{
+		Name: name, IsAppUser: session.IsAppUser(name), Revocable: req.can(req.scopeToRevoke(name)), Ended: req.ended(),
+	}
 	if view.userSessionRows, err = c.loadUserSessions(ctx, req, name); err != nil {
 		return nil, err
 	}
 	if !req.partial { // the history is not refreshed
-		if err := c.loadUserHistory(ctx, req, &view); err != nil {
+		if view.History, err = c.loadHistory(ctx, req, Path+"/user", session.HistoryQuery{User: name}); err != nil {
 			return nil, err
 		}
 	}
-	if session.IsAppUser(name) {
-		return view, nil
-	}
-	account, err := c.service.GetUser(ctx, req.Call, name)
-	if session.CodeOf(err) == session.CodeNotFound {
-		return view, nil
-	}
-	view.Account, view.Created = &account.User, displayTime{account.CreatedAt, req.admin.At}
+	err = c.loadAccount(ctx, req, &view)
 	return view, err
 }
 
-// loadUserHistory loads the user's history into the view.
-func (c *console) loadUserHistory(ctx context.Context, req *adminRequest, view *userView) error {
-	query := session.HistoryQuery{User: view.Name, Before: req.form.Get("before"), Limit: historySize}
-	history, err := c.service.History(ctx, req.Call, query)
-	if session.CodeOf(err) == session.CodeInternal { // sessions can still be revoked
-		view.Unread, req.err = true, err
-		return nil
-	}
-	if err != nil {
+// loadAccount loads the user's second factors and account, if any, into the view.
+func (c *console) loadAccount(ctx context.Context, req *adminRequest, view *userView) (err error) {
+	if view.Factors, err = c.service.GetSecondFactors(ctx, req.Call, view.Name); err != nil {
 		return err
 	}
-	view.History, view.Back = history, displayTime{history.ReadBackTo, req.admin.At}
-	for _, e := range history.Events {
-		view.Events = append(view.Events, historyRow{e, displayTime{e.Time, req.admin.At}, describeUserAgent(e.UserAgent)})
+	account, err := c.service.GetUser(ctx, req.Call, view.Name)
+	if err == nil {
+		view.Account, view.Created = &account.User, displayTime{account.CreatedAt, req.admin.At}
 	}
-	if history.Next != "" {
-		view.Older = Path + "/user?" + queryWithParam(req.form, "before", history.Next) + "#history"
+	if err == nil && account.HasRole(session.RoleService) {
+		_, _, err = c.service.GetApplication(ctx, req.Call, view.Name)
+		view.IsApplication = err == nil
 	}
-	return nil
+	if session.CodeOf(err) == session.CodeNotFound {
+		return nil
+	}
+	return err
 }
 
 // loadUserSessions lists a user's regular and permanent sessions separately.

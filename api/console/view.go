@@ -3,23 +3,61 @@ package console
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // templateData is the data passed to every template.
 type templateData struct {
-	Page  string
-	Admin string // the logged-in admin; "" = none or unknown
-	Here  string // URL of the page, for forms that return to it
-	Data  any
+	Page   string
+	Admin  string // the logged-in admin; "" = none or unknown
+	Here   string // URL of the page, for forms that return to it
+	Notice string // the result of the action that led to this page
+	// CanChange and CanUnlock report whether the page shows the controls that need ScopeAdmin and ScopeRevoke.
+	CanChange, CanUnlock bool
+	Data                 any
 }
 
 func (v *adminRequest) templateData(page string, data any) templateData {
-	return templateData{Page: page, Admin: v.admin.User, Here: v.pageURL, Data: data}
+	return templateData{
+		Page: page, Admin: v.admin.User, Here: v.pageURL, Notice: notice(v.form.Get("done")).text(),
+		CanChange: v.can(session.ScopeAdmin), CanUnlock: v.can(session.ScopeRevoke), Data: data,
+	}
+}
+
+// navigationLink is an entry of the navigation bar.
+type navigationLink struct {
+	Title, Path string
+	Current     string // the value of aria-current; "" = the page belongs to another entry
+}
+
+// Navigation returns the entries of the navigation bar.
+func (d templateData) Navigation() (links []navigationLink) {
+	for _, entry := range []struct {
+		title, path string
+		pages       []string // the entry's own page first
+	}{
+		{"Sessions", "", []string{"sessions", "session", "end"}}, {"Users", "/users", []string{"users", "user"}},
+		{"Groups", "/groups", []string{"groups", "group"}},
+		{"Applications", "/applications", []string{"applications", "application", pageKey}},
+		{"Policies", "/policies", []string{"policies", "policy"}}, {"Activity", "/activity", []string{"activity"}},
+		{"Audit log", "/audit", []string{"audit"}}, {"Cluster", "/cluster", []string{"cluster"}},
+	} {
+		link := navigationLink{Title: entry.title, Path: Path + entry.path}
+		if i := slices.Index(entry.pages, d.Page); i == 0 {
+			link.Current = "page"
+		} else if i > 0 {
+			link.Current = "true"
+		}
+		links = append(links, link)
+	}
+	return links
 }
 
 // displayTime formats a time for display, mainly relative to now. The console's JavaScript converts it to the browser's
@@ -40,6 +78,9 @@ func (m displayTime) Clock() string { return m.UTC().Format("15:04") }
 
 // Day returns the date and time in UTC, without the year.
 func (m displayTime) Day() string { return m.UTC().Format("2 Jan 15:04") }
+
+// Stamp returns the date and time in UTC, for sorted columns.
+func (m displayTime) Stamp() string { return m.UTC().Format(time.DateTime) }
 
 // Text returns the time relative to now.
 func (m displayTime) Text() string {
@@ -91,6 +132,20 @@ func formatTimeout(d time.Duration) string {
 	return strings.Join(parts, " ")
 }
 
+// pageLinks are the URLs around one page of a list; "" = there is no such page.
+type pageLinks struct{ First, Next string }
+
+// newPageLinks returns the links of the list at path. They keep the request's filters.
+func newPageLinks(path string, req *adminRequest, nextCursor string) (links pageLinks) {
+	if req.form.Has("cursor") {
+		links.First = strings.TrimSuffix(path+"?"+queryWithParam(req.form, "cursor", ""), "?")
+	}
+	if nextCursor != "" {
+		links.Next = path + "?" + queryWithParam(req.form, "cursor", nextCursor)
+	}
+	return links
+}
+
 // formatNumber adds thousands separators.
 func formatNumber[T int | uint64](n T) string {
 	text := strconv.FormatUint(uint64(n), 10)
@@ -128,7 +183,7 @@ func splitBacktickedCommands(text string) (all []textOrCommandSpan) {
 func queryWithParam(form url.Values, name, value string) string {
 	changed := url.Values{}
 	for n, values := range form {
-		if n != name && n != "ended" {
+		if n != name && n != "ended" && n != "done" {
 			changed[n] = values
 		}
 	}

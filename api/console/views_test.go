@@ -176,7 +176,7 @@ func TestPolicy_PreviewBeforeSave(t *testing.T) {
 		value, _, _ := strings.Cut(rest, `"`)
 		form.Set(name, value)
 	}
-	b.post(console.Path+"/policy", form).wantRedirect(t, "/console/policy?name=default&saved=")
+	b.post(console.Path+"/policy", form).wantRedirect(t, "/console/policy?name=default&done=saved")
 	got := policy()
 	if got.IdleTimeout != 90*time.Minute || got.AbsoluteLifetime != 0 || got.MaxSessionsPerUser != 5 || got.SingleSession {
 		t.Errorf("got %+v", got)
@@ -190,12 +190,12 @@ func TestPolicy_PreviewBeforeSave(t *testing.T) {
 	}
 }
 
-// Applications are listed with their session counts, or the page explains how to add one.
+// Applications are listed with their session counts, and can be added.
 func TestApplications(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
-	b.get("/applications").want(t, http.StatusOK, "No applications yet.", "hydrastore app add shop")
+	b.get("/applications").want(t, http.StatusOK, "No applications yet.", "Add application")
 	made, err := h.service.CreateApplication(t.Context(), operator, session.Application{Name: "shop"})
 	if err != nil {
 		t.Fatal(err)
@@ -203,11 +203,14 @@ func TestApplications(t *testing.T) {
 	nodetest.SaveSession(t, h.service, made.Key, "a", "42")
 	nodetest.SaveSession(t, h.service, made.Key, "b", "")
 	b.get("/applications").want(
-		t, http.StatusOK, `<a href="/console?application=shop">shop</a>`, `<td class="figure">2</td>`,
+		t, http.StatusOK, `<a href="/console/application?name=shop">shop</a>`, `<td class="figure">2</td>`,
 	)
 	got := b.get("?application=shop").userNames(t)
 	if slices.Sort(got); !slices.Equal(got, []string{"Anonymous", "shop/42"}) {
 		t.Errorf("got %q", got)
+	}
+	if got := b.get("?application=shop&authenticated=on").userNames(t); !slices.Equal(got, []string{"shop/42"}) {
+		t.Errorf("without anonymous sessions: got %q", got)
 	}
 	b.get("/user?name=shop/42").want(t, http.StatusOK, "<h1>shop/42</h1>", "Revoke all sessions")
 }

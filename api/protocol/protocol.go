@@ -68,6 +68,7 @@ type Request struct {
 	SameOrigin bool
 	// SetupError is a deployment error that a login page must report instead of asking for a password; "" = none.
 	SetupError SetupError
+	Redis      RedisEndpoint
 }
 
 // SetupError is a deployment error that is visible in a request.

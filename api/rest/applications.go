@@ -1,14 +1,13 @@
 package rest
 
 import (
-	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -75,26 +74,15 @@ func (h *Handler) issueApplicationKey(c echo.Context, call session.Call, name st
 
 func (h *Handler) writeIssuedApplication(c echo.Context, call *session.Call, a session.ApplicationWithKey) error {
 	setMetaHeaders(c, call, a.ResponseMeta)
-	a.Address = h.redisURL(c, a)
+	a.Address = h.RedisEndpoint(c.Request()).URL(a)
 	return h.writeJSON(c, http.StatusCreated, apiv1.FromIssuedApplication(a))
 }
 
-// redisURL returns the URL for an application's session library; "" if the Redis protocol is off. It uses the host
-// of the request, which the caller can reach.
-func (h *Handler) redisURL(c echo.Context, a session.ApplicationWithKey) string {
-	if h.RedisPort == 0 {
-		return ""
-	}
-	host := (&url.URL{Host: c.Request().Host}).Hostname()
+// RedisEndpoint returns the Redis protocol listener at the host of the request, which the caller can reach.
+func (h *Handler) RedisEndpoint(r *http.Request) protocol.RedisEndpoint {
+	host := (&url.URL{Host: r.Host}).Hostname()
 	if h.Operator {
 		host = h.OperatorHost
 	}
-	address := url.URL{
-		Scheme: "redis", User: url.UserPassword(a.Name, a.Key.Reveal()),
-		Host: net.JoinHostPort(host, strconv.Itoa(h.RedisPort)),
-	}
-	if h.RedisTLS {
-		address.Scheme = "rediss"
-	}
-	return address.String()
+	return protocol.RedisEndpoint{Host: host, Port: h.RedisPort, TLS: h.RedisTLS}
 }

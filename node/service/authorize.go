@@ -73,6 +73,15 @@ func (s *Service) authorizeRead(ctx context.Context, c session.Call, needed sess
 	return p, nil
 }
 
+// Authorize returns the error that a request which needs the scope would get now, or nil. A page calls it before it
+// shows a form, so that a user learns of a missing role or an old login before typing.
+func (s *Service) Authorize(ctx context.Context, c session.Call, needed session.Scope) error {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	_, err := s.authorizeRead(ctx, c, needed)
+	return err
+}
+
 // authorizeWrite is authenticateAs for a request that consists of one command. The state machine authorizes the caller
 // at the entry's time and touches its session, so a caller known to this node needs no read index. It falls back to a
 // read if the caller is unknown or lacks the scope here (it may just have changed on another node), or if its address

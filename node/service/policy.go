@@ -54,6 +54,13 @@ func (s *Service) PutPolicy(
 	return s.changePolicy(ctx, c, policy, ch, fsmpb.PutPolicy_MODE_PUT)
 }
 
+// CreatePolicy creates a policy with the default values. It requires role admin. Errors: CodeInvalid, CodeExists.
+func (s *Service) CreatePolicy(ctx context.Context, c session.Call, name string) (session.PolicyResult, error) {
+	policy := session.DefaultPolicy()
+	policy.Name = name
+	return s.changePolicy(ctx, c, policy, session.PolicyChange{}, fsmpb.PutPolicy_MODE_CREATE)
+}
+
 // PatchPolicy merges ch into an existing policy; nil fields are left unchanged. It requires role admin. Errors:
 // session.ErrNoSuchPolicy, CodeInvalid, CodeVersionMismatch (ch.IfMatch).
 func (s *Service) PatchPolicy(
@@ -99,6 +106,7 @@ func (s *Service) changePolicy(
 		put = fsm.PatchPolicyCommand(base.Name, ch)
 	} else {
 		put = fsm.ReplacePolicyCommand(whole)
+		put.Mode = mode
 	}
 	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(session.ScopeAdmin)
 	if err := s.core.FlushTouches(ctx); err != nil { // a shorter timeout counts from the recorded uses

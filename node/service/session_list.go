@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -24,6 +25,19 @@ func (s *Service) ListSessions(
 	c session.Call,
 	f session.Filter,
 	p session.PageRequest,
+) (session.SessionList, error) {
+	return s.listSessions(ctx, c, f, p, true)
+}
+
+// ListAuthenticatedSessions is ListSessions without anonymous sessions.
+func (s *Service) ListAuthenticatedSessions(
+	ctx context.Context, c session.Call, f session.Filter, p session.PageRequest,
+) (session.SessionList, error) {
+	return s.listSessions(ctx, c, f, p, false)
+}
+
+func (s *Service) listSessions(
+	ctx context.Context, c session.Call, f session.Filter, p session.PageRequest, withAnonymous bool,
 ) (session.SessionList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -45,7 +59,7 @@ func (s *Service) ListSessions(
 	if err := s.touchCallerUnlessLocalRead(ctx, caller); err != nil {
 		return session.SessionList{}, err
 	}
-	if f.UserPrefix != "" {
+	if f.UserPrefix != "" || !withAnonymous {
 		free, err := s.acquireQuerySlot(ctx)
 		if err != nil {
 			return session.SessionList{}, err
@@ -53,7 +67,11 @@ func (s *Service) ListSessions(
 		defer free()
 	}
 	last := s.fsm.LastSessionSeq()
-	records, next, done := scanSessions(ctx, s.selectSessionListFunc(f, p.Newest), f, after, last, limit)
+	source := s.selectSessionListFunc(f, p.Newest)
+	if !withAnonymous {
+		source = source.withoutAnonymous()
+	}
+	records, next, done := scanSessions(ctx, source, f, after, last, limit)
 	list := session.SessionList{
 		Items: make([]session.Session, len(records)), ResponseMeta: s.core.ResponseMetaForRead(c, caller.point),
 	}
@@ -105,6 +123,15 @@ func (s *Service) authenticateWithFilter(ctx context.Context, c session.Call, f 
 type sessionListFunc func(
 	f session.Filter, from, last uint64, limit, budget int,
 ) (part []fsm.SessionRecord, next uint64, done bool)
+
+func (list sessionListFunc) withoutAnonymous() sessionListFunc {
+	return func(f session.Filter, from, last uint64, limit, budget int) ([]fsm.SessionRecord, uint64, bool) {
+		part, next, done := list(f, from, last, limit, budget)
+		return slices.DeleteFunc(part, func(r fsm.SessionRecord) bool {
+			return r.Anonymous || session.IsAnonymousOwner(r.User)
+		}), next, done
+	}
+}
 
 // selectSessionListFunc returns the most efficient lister for a filter.
 func (s *Service) selectSessionListFunc(f session.Filter, newestFirst bool) sessionListFunc {

@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"encoding/base64"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -204,34 +203,6 @@ func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (ses
 	return session.UserResult{
 		User: record.User, ResponseMeta: s.flagResultAsNodeLocal(s.core.ResponseMetaForRead(c, p.point)),
 	}, nil
-}
-
-// ListUsers returns one page of users sorted by name. It requires ScopeRead.
-func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.PageRequest) (session.UserList, error) {
-	ctx, cancel := s.core.WithTimeout(ctx)
-	defer cancel()
-	limit, err := p.Size()
-	if err != nil {
-		return session.UserList{}, err
-	}
-	after, err := base64.RawURLEncoding.DecodeString(p.Cursor)
-	if err != nil || len(after) > session.MaxUserNameBytes {
-		return session.UserList{}, session.ErrInvalidCursor()
-	}
-	caller, err := s.authorizeRead(ctx, c, session.ScopeRead)
-	if err != nil {
-		return session.UserList{}, err
-	}
-	records := s.fsm.ListUsers(string(after), limit+1)
-	list := session.UserList{ResponseMeta: s.flagResultAsNodeLocal(s.core.ResponseMetaForRead(c, caller.point))}
-	if len(records) > limit {
-		records = records[:limit]
-		list.NextCursor = base64.RawURLEncoding.EncodeToString([]byte(records[limit-1].Name))
-	}
-	for _, r := range records {
-		list.Items = append(list.Items, r.User)
-	}
-	return list, nil
 }
 
 // DeleteUser deletes a user and revokes the user's sessions. It requires role admin.

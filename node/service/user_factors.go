@@ -45,7 +45,24 @@ func (s *Service) ListSecondFactors(ctx context.Context, c session.Call) (sessio
 	if err != nil {
 		return session.SecondFactorList{}, err
 	}
-	factors := s.fsm.SecondFactors(p.record.User)
+	return toSecondFactorList(s.fsm.SecondFactors(p.record.User)), nil
+}
+
+// GetSecondFactors returns the second factors of a user, who needs no account. It requires ScopeRead.
+func (s *Service) GetSecondFactors(ctx context.Context, c session.Call, name string) (session.SecondFactorList, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	folded, err := session.CanonicalSessionOwnerName(name)
+	if err == nil {
+		_, err = s.authorizeRead(ctx, c, session.ScopeRead)
+	}
+	if err != nil {
+		return session.SecondFactorList{}, err
+	}
+	return toSecondFactorList(s.fsm.SecondFactors(folded)), nil
+}
+
+func toSecondFactorList(factors *fsmpb.SecondFactors) session.SecondFactorList {
 	list := session.SecondFactorList{RecoveryCodes: len(factors.GetRecoveryHashes())}
 	if len(factors.GetSealedTotpSecret()) > 0 {
 		list.Items = append(list.Items, session.SecondFactor{ID: session.FactorTOTP})
@@ -54,7 +71,7 @@ func (s *Service) ListSecondFactors(ctx context.Context, c session.Call) (sessio
 		list.Items = append(list.Items,
 			session.SecondFactor{ID: passkeyID(k), Label: k.Label, Host: k.Host, CreatedAt: timeFromMS(k.CreatedMs)})
 	}
-	return list, nil
+	return list
 }
 
 func passkeyID(k *fsmpb.Passkey) string { return base64.RawURLEncoding.EncodeToString(k.Id) }

@@ -10,8 +10,10 @@ const noResponse = `<h1 id="dialog-title">No response</h1><p role="alert">This s
 async function part(address, why, options = {}) {
   const response = await fetch(address, {...options, headers: {"Console-Part": why}})
     .catch(() => new Response(noResponse, {status: 504}))
-  if (response.status !== 401) return response
-  location.reload() // redirects to the login page
+  const needsRecentLogin = response.redirected && new URL(response.url).pathname === "/console/login"
+  if (needsRecentLogin) location.assign(response.url)
+  else if (response.status === 401) location.reload() // redirects to the login page
+  else return response
   return null
 }
 
@@ -84,10 +86,12 @@ document.addEventListener("click", async (event) => {
   const response = await part(link.href, "dialog")
   if (!response) return
   show(dialog, await response.text())
+  dialog.querySelector("form")?.reset()
   dialog.showModal()
 })
 
 dialog?.addEventListener("submit", async (event) => {
+  if (!event.target.hasAttribute("data-in-place")) return
   event.preventDefault()
   const response = await part(event.target.action, "dialog", {method: "POST", body: new URLSearchParams(new FormData(event.target))})
   if (!response) return
@@ -102,8 +106,20 @@ dialog?.addEventListener("submit", async (event) => {
 
 // Report the result of a form only once.
 const here = new URL(location)
-if (here.searchParams.has("ended")) {
-  here.searchParams.delete("ended")
+for (const name of ["ended", "done"].filter((name) => here.searchParams.has(name))) {
+  here.searchParams.delete(name)
   history.replaceState(null, "", here)
+}
+
+// Reloading the page of a new key must not submit the form again, which would issue another key.
+const afterKey = document.querySelector("a[data-on-reload]")
+if (afterKey) history.replaceState(null, "", afterKey.href)
+
+for (const button of document.querySelectorAll("button[data-copy]")) {
+  button.hidden = !navigator.clipboard
+  button.addEventListener("click", async () => {
+    await navigator.clipboard.writeText(document.getElementById(button.dataset.copy).textContent)
+    button.textContent = "Copied"
+  })
 }
 localTimes(document)

@@ -1,0 +1,121 @@
+package service
+
+import (
+	"context"
+	"encoding/base64"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// ListUsers returns one page of users sorted by name. It requires ScopeRead.
+func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.PageRequest) (session.UserList, error) {
+	return s.SearchUsers(ctx, c, session.UserFilter{}, p)
+}
+
+// SearchUsers is ListUsers for the users that match f. It scans the accounts, so a page may be short if the request
+// times out; only an empty NextCursor marks the last page.
+func (s *Service) SearchUsers(
+	ctx context.Context, c session.Call, f session.UserFilter, p session.PageRequest,
+) (session.UserList, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	limit, err := p.Size()
+	if err != nil {
+		return session.UserList{}, err
+	}
+	after, err := base64.RawURLEncoding.DecodeString(p.Cursor)
+	if err != nil || len(after) > session.MaxUserNameBytes {
+		return session.UserList{}, session.ErrInvalidCursor()
+	}
+	caller, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	if err != nil {
+		return session.UserList{}, err
+	}
+	if f != (session.UserFilter{}) {
+		done, err := s.acquireQuerySlot(ctx)
+		if err != nil {
+			return session.UserList{}, err
+		}
+		defer done()
+	}
+	list := session.UserList{ResponseMeta: s.flagResultAsNodeLocal(s.core.ResponseMetaForRead(c, caller.point))}
+	isMatch, scanned := newUserMatcher(f), ""
+	for u := range s.accountsAfter(string(after)) {
+		matches := isMatch(u)
+		if matches && len(list.Items) == limit || scanned != "" && ctx.Err() != nil {
+			list.NextCursor = base64.RawURLEncoding.EncodeToString([]byte(scanned))
+			break
+		}
+		if scanned = u.Name; matches {
+			list.Items = append(list.Items, u)
+		}
+	}
+	return list, nil
+}
+
+func newUserMatcher(f session.UserFilter) func(session.User) bool {
+	inEmail := strings.ToLower(f.Text)
+	inName, err := session.FoldUserPrefix(f.Text)
+	if err != nil {
+		inName = inEmail
+	}
+	return func(u session.User) bool {
+		return (f.Group == "" || slices.Contains(u.Groups, f.Group)) &&
+			(strings.Contains(u.Name, inName) || strings.Contains(strings.ToLower(u.Email), inEmail))
+	}
+}
+
+// accountsAfter yields the accounts whose names sort after the given one. It reads them in batches, so that a long scan
+// does not block apply.
+func (s *Service) accountsAfter(name string) iter.Seq[session.User] {
+	const batch = session.DefaultPageSize + 1
+	return func(yield func(session.User) bool) {
+		for {
+			records := s.fsm.ListUsers(name, batch)
+			for _, r := range records {
+				if name = r.Name; !yield(r.User) {
+					return
+				}
+			}
+			if len(records) < batch {
+				return
+			}
+		}
+	}
+}
+
+// ListGroups returns the groups of all accounts with their sizes. It requires ScopeRead. It scans the accounts, and
+// fails if the request times out first.
+func (s *Service) ListGroups(ctx context.Context, c session.Call) (list session.GroupList, err error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	if _, err := s.authorizeRead(ctx, c, session.ScopeRead); err != nil {
+		return list, err
+	}
+	done, err := s.acquireQuerySlot(ctx)
+	if err != nil {
+		return list, err
+	}
+	defer done()
+	members := map[string]int{}
+	for u := range s.accountsAfter("") {
+		if err := ctx.Err(); err != nil {
+			return list, session.AsError("list groups", err)
+		}
+		for _, group := range u.Groups {
+			if members[group] > 0 || len(members) < session.MaxListedGroups {
+				members[group]++
+			} else {
+				list.Truncated = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		list.Items = append(list.Items, session.Group{Name: name, Members: members[name]})
+	}
+	return list, nil
+}
