@@ -26,6 +26,7 @@ const password = "Orbit-4-cobalt-lantern"
 // blocks that a test could run.
 var notRunBlocks = map[string]int{
 	"README.md":           1, // the tests themselves
+	"docs/kubernetes.md":  1, // needs a registry
 	"docs/performance.md": 2, // benchmarks that need an idle machine
 	"docs/sizing.md":      1, // a benchmark that needs several GiB of memory
 }
