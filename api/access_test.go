@@ -130,7 +130,7 @@ func accessRules() map[string]accessRule {
 		"POST /v1/cluster/members": adminWith(`{"peer_address":"127.0.0.1:1"}`),
 		// These are for the operator socket only.
 		"GET /v1/cluster/migration": {}, "POST /v1/cluster/migration": {body: `{"step":"close"}`},
-		"POST /v1/cluster/restore": {target: "/v1/cluster/restore?sessions=drop"},
+		"POST /v1/cluster/restore": {target: "/v1/cluster/restore?sessions=drop"}, "POST /v1/cluster/repair": {},
 
 		"GET /.hydrastore/login":      {cookie: anySiteKey, admitted: bodyHas("You are logged in")},
 		"GET /.hydrastore/logout":     {cookie: anySiteKey, admitted: bodyHas("Log out?")},

@@ -1379,6 +1379,25 @@ paths:
         "504": {$ref: "#/components/responses/Unknown"}
         default: {$ref: "#/components/responses/AnyProblem"}
 
+  /v1/cluster/repair:
+    post:
+      operationId: repairLog
+      tags: [cluster]
+      summary: Repair the log in Redis or DynamoDB
+      description: |
+        Operator socket only. Replaces a log that this server cannot read with the data in this server's memory. Changes
+        that this server has not applied are lost, and earlier indexes return 409 `history_mismatch`. Returns 409 if the
+        log is readable or not in Redis or DynamoDB, or if this server has no data.
+      responses:
+        "204": {$ref: "#/components/responses/Done"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "503": {$ref: "#/components/responses/NotDone"}
+        "504": {$ref: "#/components/responses/Unknown"}
+        default: {$ref: "#/components/responses/AnyProblem"}
+
   /v1/cluster/reseal:
     post:
       operationId: reseal

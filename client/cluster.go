@@ -34,6 +34,12 @@ func (c *Client) TransferLeadership(
 		c.newRequest(http.MethodPost, "/v1/cluster/leader", options).withJSONBody(apiv1.LeaderTransfer{ID: nodeID}))
 }
 
+// RepairLog replaces an unreadable log in Redis or DynamoDB with the contacted server's state. It requires the operator
+// socket. CodeConflict: the log is readable or not in such a store, or the server has no state.
+func (c *Client) RepairLog(ctx context.Context, options ...Option) (session.ResponseMeta, error) {
+	return c.doExpectingNoContent(ctx, c.newRequest(http.MethodPost, "/v1/cluster/repair", options))
+}
+
 // Reseal re-encrypts one page of sessions, after cursor, with the current encryption passphrase.
 func (c *Client) Reseal(ctx context.Context, cursor string, options ...Option) (session.ResealResult, error) {
 	r := c.newRequest(http.MethodPost, "/v1/cluster/reseal", options).markRetryable()

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
@@ -109,6 +111,51 @@ func TestRedisBackend_TwoNodes(t *testing.T) {
 		if strings.Contains(n.log(), redistest.Password) {
 			t.Errorf("the log of %s holds Redis's password", n.name)
 		}
+	}
+}
+
+// After FLUSHALL no server serves, not even a restarted one, so the first admin password stays invalid. A repair brings
+// back all data.
+func TestRedisBackend_RepairAfterFlush(t *testing.T) {
+	t.Parallel()
+	testutil.RequireProgram(t, "redis-server")
+	redis, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(redis.Stop)
+	c := startCluster(t, 2, func(_ int, settings fields) {
+		stateless(settings, fields{"type": "redis", "host": "127.0.0.1", "port": redis.Port()})
+	})
+	run := func(line string) outcome {
+		return command{args: words(line + " --socket n1/operator.sock"), dir: c.dir, stdin: servicePassword + "\n"}.run(t)
+	}
+	if out := run("user passwd admin --new-password-file -"); out.code != 0 {
+		t.Fatal(out.stderr)
+	}
+	key := c.must(1, http.StatusCreated, logIn(adminName, servicePassword)).body.Key
+	c.must(0, http.StatusOK, check(key))
+	if out := run("cluster repair"); out.code == 0 || !strings.Contains(out.stderr, "needs no repair") {
+		t.Errorf("repair of an intact log: %+v", out)
+	}
+
+	client := goredis.NewClient(&goredis.Options{Addr: redis.Address()})
+	defer client.Close()
+	if err := client.FlushAll(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	awaitUnready(t, c)
+	c.nodes[1].terminate()
+	c.nodes[1].start()
+	testutil.Eventually(t, "the restarted server to reject the empty store",
+		func() bool { return strings.Contains(c.nodes[1].log(), "store.used") })
+	if out := run("cluster repair"); out.code != 0 {
+		t.Fatal(out.stderr)
+	}
+	c.awaitReady()
+	for i := range c.nodes {
+		c.must(i, http.StatusOK, check(key))
+		c.must(i, http.StatusUnauthorized, logIn(adminName, adminPassword))
 	}
 }
 

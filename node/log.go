@@ -49,7 +49,7 @@ func (n *Node) openReplicatedLog() error {
 			return fmt.Errorf("read or write this server's id: %w", err)
 		}
 		c := n.config.storeLogConfig()
-		c.ID = id
+		c.ID, c.MarkerFile = id, filepath.Join(n.config.Cluster.Dir, "store.used")
 		n.log = externalStoreLog{storelog.New(c, n.fsm, n.storeLogHooks()), n.config.Store}
 		return nil
 	}

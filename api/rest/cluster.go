@@ -59,6 +59,14 @@ func (h *Handler) transferLeadership(c echo.Context, call session.Call) (err err
 	return writeNoContent(c, &call, meta)
 }
 
+func (h *Handler) repairLog(c echo.Context, call session.Call) error {
+	meta, err := h.Service.RepairLog(c.Request().Context(), call)
+	if err != nil {
+		return err
+	}
+	return writeNoContent(c, &call, meta)
+}
+
 func (h *Handler) reseal(c echo.Context, call session.Call, p apiv1.ResealParams) error {
 	resealed, err := h.Service.Reseal(c.Request().Context(), call, p.Cursor)
 	if err != nil {

@@ -268,6 +268,19 @@ func (h *Handler) serveStepMigration(c echo.Context) error {
 	return h.stepMigration(c, call)
 }
 
+// serveRepairLog binds the parameters of POST /v1/cluster/repair and calls its handler.
+func (h *Handler) serveRepairLog(c echo.Context) error {
+	b := bind(c)
+	if b.err != nil {
+		return b.err
+	}
+	call, err := h.call(c)
+	if err != nil {
+		return err
+	}
+	return h.repairLog(c, call)
+}
+
 // serveReseal binds the parameters of POST /v1/cluster/reseal and calls its handler.
 func (h *Handler) serveReseal(c echo.Context) error {
 	b := bind(c, "cursor")
@@ -959,6 +972,7 @@ func (h *Handler) registerOperations(e *echo.Echo) {
 	e.HEAD("/v1/cluster/migration", h.serveGetMigration)
 	e.GET("/v1/cluster/migration", h.serveGetMigration)
 	e.POST("/v1/cluster/migration", h.serveStepMigration)
+	e.POST("/v1/cluster/repair", h.serveRepairLog)
 	e.POST("/v1/cluster/reseal", h.serveReseal)
 	e.POST("/v1/cluster/restore", h.serveRestore)
 	e.POST("/v1/device/refresh", h.serveRefreshDevice)
@@ -1015,6 +1029,9 @@ func (h *Handler) registerOperations(e *echo.Echo) {
 // may have one, so that the response is 404 or 405.
 func TakesBody(method, route string) bool {
 	if route == "/v1/applications/:name/keys" {
+		return false
+	}
+	if route == "/v1/cluster/repair" {
 		return false
 	}
 	if route == "/v1/cluster/reseal" {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"strconv"
@@ -24,6 +25,11 @@ type Cluster interface {
 	AddMember(ctx context.Context, address string) error
 	RemoveMember(ctx context.Context, id string) error
 	TransferLeadership(ctx context.Context, id string) error
+}
+
+// repairableCluster is a Cluster whose log is in an external store, which can lose records.
+type repairableCluster interface {
+	RepairLog(context.Context) error
 }
 
 // ClusterStatus returns this node's view of the cluster: members, leader, indexes, phase and memory. It requires
@@ -90,6 +96,26 @@ func (s *Service) RemoveMember(ctx context.Context, c session.Call, nodeID strin
 // every node.
 func (s *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID string) (session.ResponseMeta, error) {
 	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.TransferLeadership(ctx, nodeID) })
+}
+
+// RepairLog replaces an unreadable log in an external store with this server's state. It is for operators only
+// (Call.Operator), and the request timeout does not apply. CodeConflict: the log is readable or not in an external
+// store, or this server has no state.
+func (s *Service) RepairLog(ctx context.Context, c session.Call) (session.ResponseMeta, error) {
+	if !c.Operator {
+		ctx, cancel := s.core.WithTimeout(ctx)
+		defer cancel()
+		return session.ResponseMeta{}, cmp.Or[error](s.authorizeClusterChange(ctx, c), session.ErrOperatorOnly())
+	}
+	cluster, ok := s.cluster.(repairableCluster)
+	if !ok {
+		return session.ResponseMeta{}, session.Errorf(session.CodeConflict,
+			"only a log in Redis or DynamoDB can be repaired; for a Raft log see hydrastore recover")
+	}
+	if err := cluster.RepairLog(ctx); err != nil {
+		return session.ResponseMeta{}, err
+	}
+	return s.core.ResponseMetaForWrite(s.log.AppliedIndex()), nil
 }
 
 func (s *Service) changeMembership(

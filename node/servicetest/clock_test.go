@@ -54,12 +54,14 @@ type lossyStore struct {
 	writes atomic.Int64
 }
 
-func (f *lossyStore) Put(ctx context.Context, name string, value []byte, was string) (string, error) {
+func (f *lossyStore) Put(
+	ctx context.Context, name string, value []byte, was string, options ...storelog.WriteOption,
+) (string, error) {
 	n := f.writes.Add(1)
 	if n%20 == 0 {
 		return "", errors.New("the request is lost")
 	}
-	version, err := f.Store.Put(ctx, name, value, was)
+	version, err := f.Store.Put(ctx, name, value, was, options...)
 	if n%20 == 10 && err == nil {
 		return "", errors.New("the response is lost")
 	}

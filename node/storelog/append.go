@@ -3,6 +3,7 @@ package storelog
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +31,12 @@ type pendingWrite struct {
 	history  string // in which it was written
 	commands batching.Commands
 	resolved atomic.Bool
+}
+
+// canFollow reports whether the entry can be appended to h: h is recent enough, and has the entry's predecessors.
+func (w *pendingWrite) canFollow(h *logHead) bool {
+	id, _ := h.entryIDAt(w.after)
+	return h.History == w.history && h.Number-w.after <= maxInterleaved && strings.HasSuffix(w.recent, id)
 }
 
 // deliverBatch appends one batch. It returns when each command has a result or was withdrawn by its caller.
@@ -83,6 +90,9 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 	if h == nil || l.ctx.Err() != nil {
 		return session.ErrStarting("it has not read the log yet")
 	}
+	if err := l.catchUpErr.Load(); err != nil && needsRepair(*err) {
+		return *err
+	}
 	w, err := l.writeEntryRecord(h, commands, maxExpiries)
 	if err != nil {
 		return err
@@ -97,7 +107,7 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 		next := h.cloneForUpdate()
 		next.appendEntryID(w.id)
 		next.refreshServerRegistration(l.self, l.clock.nowMS())
-		err := l.putHead(l.ctx, next, h.version)
+		err := l.putHead(l.ctx, next, h.version, Record{Name: entryRecordName(w.id)})
 		if err == nil {
 			l.applyUpToOwnWrite(w, next)
 			return nil
@@ -120,6 +130,9 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 			l.applyUpToOwnWrite(w, now.head)
 			return nil
 		case now.head.version == h.version:
+			if err := l.rewriteLostEntryRecord(w); err != nil && !uncertain {
+				return err
+			}
 			l.sleep(l.ctx, retryMin) // repeat the same compare-and-set: at most one attempt can succeed
 			continue
 		}
@@ -131,7 +144,7 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 		if h, err = l.catchUpHeadForAppend(now.head); err != nil {
 			return err
 		}
-		if h.History != w.history || h.Number-w.after > maxInterleaved {
+		if !w.canFollow(h) {
 			l.deleteUncommittedEntry(w)
 			l.waiting.Delete(w.id)
 			fresh, err := l.writeEntryRecord(h, commands, maxExpiries)
@@ -162,13 +175,36 @@ func (l *Log) writeEntryRecord(h *logHead, commands batching.Commands, maxExpiri
 	} else {
 		w.data = batching.AppendEncodedExpiryEntry(nil, level, w.clockMS, term, maxExpiries)
 	}
-	version, err := l.store.Put(l.ctx, entryRecordName(w.id), w.encode(), "")
+	version, err := l.putEntryRecord(w)
 	if err != nil {
 		return nil, err
 	}
 	w.version = version
 	l.waiting.Store(w.id, w)
 	return w, nil
+}
+
+// putEntryRecord creates an entry's record. A tick is written even to a full store: reads wait for it, and the sessions
+// that it expires make the next snapshot smaller.
+func (l *Log) putEntryRecord(w *pendingWrite) (version string, err error) {
+	if len(w.commands) == 0 {
+		return l.store.Put(l.ctx, entryRecordName(w.id), w.encode(), "", IgnoreMemoryLimit)
+	}
+	return l.store.Put(l.ctx, entryRecordName(w.id), w.encode(), "")
+}
+
+// rewriteLostEntryRecord writes an entry's record again if a failover has lost it.
+func (l *Log) rewriteLostEntryRecord(w *pendingWrite) error {
+	version, err := l.putEntryRecord(w)
+	if errors.Is(err, ErrChanged) {
+		return nil // it exists
+	}
+	if err == nil {
+		l.applying.Lock() // loadEntries may be reading the entry
+		defer l.applying.Unlock()
+		w.version = version
+	}
+	return err
 }
 
 // deleteUncommittedEntry deletes an entry that will not be committed. If that fails, sweepOrphanRecords deletes it
@@ -178,7 +214,7 @@ func (l *Log) deleteUncommittedEntry(w *pendingWrite) {
 }
 
 // errOutcomeLost means that it can no longer be determined whether an entry was committed.
-var errOutcomeLost = errors.New("the entry's position in the log was compacted, or this server is stopping")
+var errOutcomeLost = errors.New("the entry's position in the log was compacted or lost, or this server is stopping")
 
 // headCASResult is the result of a compare-and-set on the log's head record.
 type headCASResult struct {
@@ -203,7 +239,7 @@ func (l *Log) resolveHeadCASOutcome(w *pendingWrite, number uint64, uncertain bo
 		switch {
 		case !uncertain:
 			return headCASResult{}, err
-		case errors.Is(err, errMissingRecord), l.ctx.Err() != nil:
+		case needsRepair(err), l.ctx.Err() != nil:
 			return headCASResult{}, errOutcomeLost
 		}
 		l.sleep(l.ctx, pause)
@@ -227,25 +263,30 @@ func (l *Log) catchUpHeadForAppend(h *logHead) (*logHead, error) {
 // applyUpToOwnWrite applies the log up to a committed entry.
 func (l *Log) applyUpToOwnWrite(w *pendingWrite, h *logHead) {
 	for pause := retryMin; l.ctx.Err() == nil && !w.resolved.Load(); pause = min(2*pause, retryMax) {
-		if l.catchUp(l.ctx, h) == nil {
+		if err := l.catchUp(l.ctx, h); err == nil || needsRepair(err) {
 			break
 		}
 		l.sleep(l.ctx, pause)
 	}
-	if !w.resolved.Load() { // a snapshot skipped the entry, or this server is stopping
+	if !w.resolved.Load() { // a snapshot skipped the entry, the log is broken, or this server is stopping
 		w.commands.Fail(session.ErrOutcomeUnknown())
 	}
 }
 
 // updateHead changes the head without appending an entry. change returns false if no update is needed. After an error
-// the update may have been made.
-func (l *Log) updateHead(ctx context.Context, change func(next *logHead) bool) (changed bool, err error) {
+// the update may have been made, except after errMissingRecord: one of the required records does not exist.
+func (l *Log) updateHead(
+	ctx context.Context, change func(next *logHead) bool, required ...Record,
+) (changed bool, err error) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	for {
+	for rejected := ""; ; {
 		h, err := l.readHead(ctx)
 		if err != nil {
 			return false, err
+		}
+		if len(required) > 0 && h.version == rejected { // so the head's version was not the reason
+			return false, errMissingRecord
 		}
 		if err := l.catchUp(ctx, h); err != nil {
 			return false, err
@@ -255,11 +296,12 @@ func (l *Log) updateHead(ctx context.Context, change func(next *logHead) bool) (
 		if !change(next) {
 			return false, nil
 		}
-		switch err := l.putHead(ctx, next, h.version); {
+		switch err := l.putHead(ctx, next, h.version, required...); {
 		case err == nil:
 			return true, l.catchUp(ctx, next)
 		case !errors.Is(err, ErrChanged):
 			return false, err
 		}
+		rejected = h.version
 	}
 }

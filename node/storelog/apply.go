@@ -31,10 +31,11 @@ type appliedPosition struct {
 	entries []appliedEntry // entries that were applied and may still be in the store, oldest first
 }
 
-// appliedEntry holds what is needed to delete an entry.
+// appliedEntry holds what is needed to delete an entry, and its size.
 type appliedEntry struct {
 	number      uint64
 	id, version string
+	bytes       int64
 }
 
 // removeEntriesUpTo removes and returns the entries up to a number.
@@ -48,43 +49,42 @@ func (p *appliedPosition) removeEntriesUpTo(upTo uint64) []appliedEntry {
 	return old
 }
 
-// readHead reads the head, creating it if the store has none.
+// readHead reads the head. It creates one if the store has none and this server has never applied an entry. It returns
+// errLogLost if the store does not hold the log that this server has applied.
 func (l *Log) readHead(ctx context.Context) (*logHead, error) {
 	for {
+		applied := l.applied.load() // before the read, so that the head is at least as new
 		records, now, err := l.store.Get(ctx, headName)
 		if err != nil {
 			return nil, err
 		}
 		l.clock.observe(now)
-		known := l.known.Load()
-		switch r := records[0]; {
-		case r.Version == "":
-			if err := l.createHead(ctx); err != nil {
-				return nil, err
-			}
+		var h *logHead
+		switch r, known := records[0], l.known.Load(); {
 		case known != nil && known.version == r.Version:
 			return known, nil
-		default:
-			return decodeHead(r)
+		case r.Version != "":
+			if h, err = decodeHead(r); err != nil {
+				return nil, err
+			}
+		}
+		if err := l.checkSameLog(h, applied); err != nil {
+			l.setCatchUpError(err)
+			return nil, err
+		}
+		if h != nil {
+			return h, nil
+		}
+		first := &logHead{Format: headFormat, Origin: newID(), History: newID(), Key: l.self.Key}
+		if err := l.putHead(ctx, first, ""); err != nil && !errors.Is(err, ErrChanged) { // another server may be faster
+			return nil, err
 		}
 	}
 }
 
-// createHead writes the first head. Another server may be faster.
-func (l *Log) createHead(ctx context.Context) error {
-	value, err := (&logHead{Format: headFormat, History: newID(), Key: l.self.Key}).encode()
-	if err != nil {
-		return err
-	}
-	if _, err = l.store.Put(ctx, headName, value, ""); errors.Is(err, ErrChanged) {
-		return nil
-	}
-	return err
-}
-
 // catchUp applies the entries up to a head that this server has read or written.
 func (l *Log) catchUp(ctx context.Context, h *logHead) error {
-	if h == l.known.Load() {
+	if h == l.known.Load() && h.Number == l.applied.load() && l.catchUpErr.Load() == nil {
 		return nil
 	}
 	l.applying.Lock()
@@ -111,34 +111,32 @@ func (l *Log) setCatchUpError(err error) {
 
 func (l *Log) catchUpLocked(ctx context.Context, h *logHead) (err error) {
 	known := l.known.Load()
-	if known != nil && h.version == known.version {
+	if known != nil && h.version == known.version && h.Number == l.position.number {
 		return nil
 	}
-	// Head records can arrive here out of order. If h is not newer than the known one, reread it from the store: a fresh
-	// read is at least as new as the applied state.
-	latest := known != nil && h.Change <= known.Change
+	// Head records can arrive here out of order. If h may not be newer than the known one, reread it from the store: a
+	// fresh read is at least as new as the applied state.
+	latest := known != nil && (h.Change <= known.Change || h.History != known.History)
 	if latest {
 		if h, err = l.readHead(ctx); err != nil {
 			return err
 		}
 	}
-	for tries := 0; ; tries++ {
+	for misses := 0; ; {
 		err := l.applyUpToHead(ctx, h)
 		if latest && errors.Is(err, errDiverged) {
-			err = l.reloadFromSnapshot(ctx, h)
+			h, err = l.reloadFromSnapshot(ctx, h)
 		}
 		switch {
 		case err == nil:
 			l.recordAppliedHead(h)
 			return nil
-		case errors.Is(err, errMissingRecord) && tries == maxMissingRetries:
-			return &session.Error{
-				Code:       session.CodeUnavailable,
-				RetryAfter: time.Second,
-				Message:    "the store has lost a part of the log that its head refers to",
-				Err:        err,
+		case errors.Is(err, errMissingRecord):
+			if misses++; misses > maxMissingRetries {
+				l.reportGap(ctx, h)
+				return errGap(l.position.number)
 			}
-		case !errors.Is(err, errDiverged) && !errors.Is(err, errMissingRecord) && !errors.Is(err, ErrChanged):
+		case !errors.Is(err, errDiverged) && !errors.Is(err, ErrChanged):
 			return err
 		}
 		if h, err = l.readHead(ctx); err != nil {
@@ -158,22 +156,52 @@ func (l *Log) recordAppliedHead(h *logHead) {
 	if known == nil || known.Snapshot.ID == h.Snapshot.ID {
 		return
 	}
-	l.snapshots.bytes.Store(0)
+	var bytes int64
+	for _, e := range l.position.entries {
+		if e.number > h.Snapshot.Number {
+			bytes += e.bytes
+		}
+	}
+	l.snapshots.bytes.Store(bytes)
 	if !l.snapshots.writing.Load() { // a snapshot in progress needs the entry ids, to delete those entries
 		l.position.removeEntriesUpTo(h.Previous.Number)
 	}
 }
 
-// applyUpToHead applies the entries up to h. It returns errDiverged if h does not continue the applied log.
+// applyUpToHead brings the state up to h. It returns errDiverged if h does not continue the applied log.
 func (l *Log) applyUpToHead(ctx context.Context, h *logHead) error {
 	if h.Number < l.position.number {
 		return errDiverged
 	}
-	if l.position.number < h.Previous.Number || l.position.number == 0 && h.Snapshot.Number > 0 {
-		if err := l.loadSnapshot(ctx, h.Snapshot); err != nil {
+	l.origin.Store(&h.Origin)
+	if l.position.number >= h.Snapshot.Number || l.position.number >= max(1, h.Previous.Number) {
+		err := l.applyEntriesUpToHead(ctx, h)
+		if !errors.Is(err, errMissingRecord) || l.position.number >= h.Snapshot.Number {
 			return err
 		}
 	}
+	if err := l.loadNewestCompleteSnapshot(ctx, h); err != nil {
+		return err
+	}
+	return l.applyEntriesUpToHead(ctx, h)
+}
+
+// loadNewestCompleteSnapshot loads the newest snapshot or, if that lacks a part, the previous one. It never replaces
+// the state with an older one.
+func (l *Log) loadNewestCompleteSnapshot(ctx context.Context, h *logHead) error {
+	err := l.loadSnapshot(ctx, h.Snapshot)
+	switch {
+	case !errors.Is(err, errMissingRecord) || h.Previous.ID == h.Snapshot.ID:
+		return err
+	case l.position.number >= h.Previous.Number:
+		return nil
+	}
+	return l.loadSnapshot(ctx, h.Previous)
+}
+
+// applyEntriesUpToHead applies the entries after the applied position. It returns errDiverged if h does not continue
+// the applied log.
+func (l *Log) applyEntriesUpToHead(ctx context.Context, h *logHead) error {
 	if id, known := h.entryIDAt(l.position.number); known && id != l.position.id {
 		return errDiverged
 	}
@@ -195,32 +223,35 @@ func (l *Log) applyUpToHead(ctx context.Context, h *logHead) error {
 }
 
 // reloadFromSnapshot discards the applied state, part of which the store has lost, and reloads from the store's
-// snapshot. Log positions that clients received before the loss become invalid on all servers.
-func (l *Log) reloadFromSnapshot(ctx context.Context, h *logHead) error {
+// snapshot. Log positions that clients received before the loss become invalid on all servers. It returns the head that
+// replaces h, also with an error.
+func (l *Log) reloadFromSnapshot(ctx context.Context, h *logHead) (*logHead, error) {
+	lostHistory, applied := l.history.Load(), l.position.number
 	if h.History == l.ID() {
 		next := h.cloneForUpdate()
 		next.History = newID()
 		if err := l.putHead(ctx, next, h.version); err != nil {
-			return err
+			return h, err
 		}
-		*h = *next // h is not shared yet
+		h = next
 	}
-	l.logger.Error("the store has lost entries that were acknowledged; this server reloads its state from the store",
-		slog.Uint64("applied", l.position.number), slog.Uint64("stored", h.Number))
-	l.metrics.losses.Inc()
 	l.history.Store(&h.History)
 	if err := l.loadSnapshot(ctx, h.Snapshot); err != nil {
-		return err
+		l.history.Store(lostHistory) // the state is unchanged
+		return h, err
 	}
+	l.logger.Error("the store has lost entries that were acknowledged; this server reloads its state from the store",
+		slog.Uint64("applied", applied), slog.Uint64("stored", h.Number))
+	l.metrics.losses.Inc()
 	select {
 	case l.reseed <- struct{}{}:
 	default:
 	}
-	return l.applyUpToHead(ctx, h)
+	return h, l.applyUpToHead(ctx, h)
 }
 
-// putHead replaces the head if it has the expected version.
-func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string) error {
+// putHead replaces the head if it has the expected version and the required records exist.
+func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string, required ...Record) error {
 	if h.Key != l.self.Key {
 		h.Key, h.KeyChange = l.self.Key, h.Change
 	}
@@ -228,7 +259,7 @@ func (l *Log) putHead(ctx context.Context, h *logHead, expectedVersion string) e
 	if err != nil {
 		return err
 	}
-	h.version, err = l.store.Put(ctx, headName, value, expectedVersion)
+	h.version, err = l.store.Put(ctx, headName, value, expectedVersion, Require(required...), IgnoreMemoryLimit)
 	return err
 }
 
@@ -236,20 +267,21 @@ func (l *Log) applyEntries(ctx context.Context, ids []string) error {
 	for len(ids) > 0 {
 		group := ids[:min(len(ids), entriesPerRead)]
 		entries, err := l.loadEntries(ctx, group)
-		if err != nil {
-			return err
-		}
 		for i, e := range entries {
 			if err := l.applyEntry(group[i], e); err != nil {
 				return err
 			}
+		}
+		if err != nil {
+			return err
 		}
 		ids = ids[len(group):]
 	}
 	return nil
 }
 
-// loadEntries returns the entries with these ids. This server's pending writes are taken from memory.
+// loadEntries returns the entries with these ids. This server's pending writes are taken from memory. With an
+// error, it returns the entries before the first one that it could not read.
 func (l *Log) loadEntries(ctx context.Context, ids []string) ([]entry, error) {
 	all := make([]entry, len(ids))
 	var missing []string
@@ -265,11 +297,11 @@ func (l *Log) loadEntries(ctx context.Context, ids []string) ([]entry, error) {
 		return all, nil
 	}
 	read, err := l.readEntries(ctx, missing)
-	if err != nil {
-		return nil, err
-	}
 	for i, e := range read {
 		all[indexes[i]] = e
+	}
+	if err != nil {
+		return all[:indexes[len(read)]], err
 	}
 	return all, nil
 }
@@ -292,8 +324,9 @@ func (l *Log) applyEntry(id string, e entry) error {
 	}
 	l.metrics.applySeconds.Observe((l.config.Monotonic() - began).Seconds())
 	l.position.number, l.position.id = applied.Index, id
-	l.snapshots.bytes.Add(int64(len(e.data) + len(e.recent)))
-	l.position.entries = append(l.position.entries, appliedEntry{applied.Index, id, e.version})
+	size := int64(len(e.data) + len(e.recent))
+	l.snapshots.bytes.Add(size)
+	l.position.entries = append(l.position.entries, appliedEntry{applied.Index, id, e.version, size})
 	l.hooks.Applied(applied)
 	l.applied.store(applied.Index)
 	if w, own := l.waiting.Load(id); own {

@@ -41,8 +41,10 @@ func (s encryptedStore) Get(ctx context.Context, names ...string) ([]Record, tim
 }
 
 // Put implements Store.
-func (s encryptedStore) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
-	return s.Store.Put(ctx, name, s.keys.Seal(value, name), expectedVersion)
+func (s encryptedStore) Put(
+	ctx context.Context, name string, value []byte, expectedVersion string, options ...WriteOption,
+) (string, error) {
+	return s.Store.Put(ctx, name, s.keys.Seal(value, name), expectedVersion, options...)
 }
 
 // Scan implements Store. A record that cannot be decrypted is returned without its value, so that it does not block the

@@ -21,7 +21,7 @@ func startWithKeys(t *testing.T, store storelog.Store, lines ...string) *serverR
 	if err != nil {
 		t.Fatal(err)
 	}
-	return start(t, store, func(c *configuration) { c.Keys, c.SnapshotEntries, c.SnapshotBytes = keys, 4, 1 })
+	return start(t, store, func(c *configuration) { c.Keys, c.SnapshotEntries = keys, 4 })
 }
 
 // awaitRecords waits until all records use one key, and "planted" is readable in exactly these kinds of them.

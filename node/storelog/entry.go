@@ -14,6 +14,9 @@ import (
 // errMissingRecord means that a record of the log is missing: it was compacted, or the store has lost it.
 var errMissingRecord = errors.New("a record of the log is missing")
 
+// errCorruptEntry counts as a missing record, because a snapshot replaces a corrupt entry as well.
+var errCorruptEntry = fmt.Errorf("an entry is corrupt: %w", errMissingRecord)
+
 // entry is one record of the log. It holds the ids of its predecessors, so that a server can walk the log backwards.
 type entry struct {
 	after   uint64 // number of the newest entry when this one was written; others may commit first
@@ -33,17 +36,18 @@ func decodeEntry(r Record) (e entry, err error) {
 	first, data, found := bytes.Cut(r.Value, []byte("\n"))
 	fields := strings.Split(string(first), " ")
 	if !found || len(fields) != 3 {
-		return e, session.Errorf(session.CodeInternal, "a log entry in the store is corrupt")
+		return e, errCorruptEntry
 	}
 	after, err1 := strconv.ParseUint(fields[0], 10, 64)
 	clock, err2 := strconv.ParseInt(fields[1], 10, 64)
 	if err1 != nil || err2 != nil || len(fields[2])%idBytes != 0 {
-		return e, session.Errorf(session.CodeInternal, "a log entry in the store is corrupt")
+		return e, errCorruptEntry
 	}
 	return entry{after: after, recent: fields[2], clockMS: clock, data: data, version: r.Version}, nil
 }
 
-// readEntries reads the entries with these ids, in order. It returns errMissingRecord if one is missing.
+// readEntries reads the entries with these ids, in order. If one is missing, it returns the entries before it and
+// errMissingRecord.
 func (l *Log) readEntries(ctx context.Context, ids []string) ([]entry, error) {
 	names := make([]string, len(ids))
 	for i, id := range ids {
@@ -57,10 +61,10 @@ func (l *Log) readEntries(ctx context.Context, ids []string) ([]entry, error) {
 	entries := make([]entry, len(records))
 	for i, r := range records {
 		if r.Version == "" {
-			return nil, errMissingRecord
+			return entries[:i], errMissingRecord
 		}
 		if entries[i], err = decodeEntry(r); err != nil {
-			return nil, err
+			return entries[:i], err
 		}
 	}
 	return entries, nil

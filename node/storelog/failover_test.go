@@ -1,11 +1,16 @@
 package storelog_test
 
 import (
+	"context"
 	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
@@ -74,27 +79,81 @@ func TestFailover_WriteUsesStoreState(t *testing.T) {
 	wantEqual(t, a, fresh)
 }
 
-// A store that has lost everything gets a new log.
-func TestFailover_EmptyStoreStartsNewLog(t *testing.T) {
+// The promoted replica has the head that the writer knows, but not the entry that it has just written.
+func TestFailover_BetweenEntryAndHead(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
-	a, b := start(t, store, nil), start(t, store, nil)
-	a.submit(t, policy("lost"))
-	b.confirm(t)
-	history := a.ID()
-	store.Restore(memory.State{})
-	b.submit(t, policy("new"))
-	for i, s := range []*serverRecord{a, b} {
-		if s.confirm(t); s.knows("lost") || !s.knows("new") || s.ID() == history {
-			t.Errorf(
-				"server %d knows the lost entry: %t, the new one: %t, of history %q after %q",
-				i,
-				s.knows("lost"),
-				s.knows("new"),
-				s.ID(),
-				history,
-			)
+	a := start(t, store, nil)
+	a.submit(t, policy("before"))
+	var once sync.Once
+	store.setFault(func(name string, done bool) error {
+		if done && strings.HasPrefix(name, "entry/") {
+			once.Do(func() { store.lose(t, name, "") })
 		}
+		return nil
+	})
+	a.submit(t, policy("during"))
+	b := start(t, store, nil)
+	if !b.knows("during") || b.metric(t, "store_gaps_total") != 0 {
+		t.Error("the head refers to an entry that the store does not have")
 	}
-	wantEqual(t, a, b)
+}
+
+// The promoted replica lacks a part that was written before the failover.
+func TestFailover_BetweenSnapshotPartsAndHead(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	var first atomic.Pointer[string]
+	store.setFault(func(name string, done bool) error {
+		if done && strings.HasPrefix(name, "part/") && first.CompareAndSwap(nil, &name) {
+			store.lose(t, name, "")
+		}
+		return nil
+	})
+	a := start(t, store, snapshotEvery(2))
+	a.submit(t, policy("one"))
+	a.submit(t, policy("two"))
+	a.awaitSnapshots(t, 1)
+	lost, _, _ := strings.Cut(strings.TrimPrefix(*first.Load(), "part/"), "/")
+	if strings.Contains(string(store.Snapshot()["head"].Value), lost) {
+		t.Error("the head refers to a snapshot that lacks a part")
+	}
+	wantEqual(t, a, start(t, store, nil))
+}
+
+// failoverAtDelete is a store that returns to the state before its newest snapshot when the first deletion arrives.
+type failoverAtDelete struct {
+	*faultyStore
+	replica    atomic.Pointer[memory.State]
+	once       sync.Once
+	firstError chan error
+}
+
+func (f *failoverAtDelete) Delete(ctx context.Context, name, version string, o ...storelog.WriteOption) (err error) {
+	f.once.Do(func() {
+		f.Restore(*f.replica.Load())
+		f.firstError <- f.Store.Delete(ctx, name, version, o...)
+	})
+	return f.Store.Delete(ctx, name, version, o...)
+}
+
+// A deletion that a snapshot allowed must not reach a replica that lacks the snapshot.
+func TestFailover_BetweenSnapshotAndDeletion(t *testing.T) {
+	t.Parallel()
+	store := &failoverAtDelete{faultyStore: newMemory(), firstError: make(chan error, 1)}
+	store.setFault(func(name string, done bool) error {
+		if !done && strings.HasSuffix(name, "/000000") {
+			before := store.Snapshot()
+			store.replica.Store(&before)
+		}
+		return nil
+	})
+	a := start(t, store, snapshotEvery(1))
+	a.submit(t, policy("one"))
+	a.awaitSnapshots(t, 1)
+	a.submit(t, policy("two"))
+	testutil.Eventually(t, "a deletion", func() bool { return len(store.firstError) > 0 })
+	if err := <-store.firstError; !errors.Is(err, storelog.ErrChanged) {
+		t.Errorf("the deletion returned %v, want ErrChanged", err)
+	}
 }

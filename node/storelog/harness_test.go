@@ -4,14 +4,19 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/service"
 	"github.com/hydrastore/hydrastore/node/storelog"
 )
@@ -25,6 +30,24 @@ type serverRecord struct {
 
 // start starts a server over a store. change may be nil.
 func start(t *testing.T, store storelog.Store, change func(*storelog.Config)) *serverRecord {
+	t.Helper()
+	s := launch(t, store, change)
+	s.confirm(t)
+	return s
+}
+
+// launch is start without waiting for the server to read the log.
+func launch(t *testing.T, store storelog.Store, change func(*storelog.Config)) *serverRecord {
+	t.Helper()
+	s := newServer(t, store, change)
+	if err := s.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// newServer returns a server that does nothing in the background.
+func newServer(t *testing.T, store storelog.Store, change func(*storelog.Config)) *serverRecord {
 	t.Helper()
 	c := storelog.DefaultConfig()
 	c.Store, c.Logger, c.Poll = store, slog.New(slog.DiscardHandler), 20*time.Millisecond
@@ -44,16 +67,47 @@ func start(t *testing.T, store storelog.Store, change func(*storelog.Config)) *s
 		Applied: func(*fsm.ApplyResult) {}, Restored: func() {}, Snapshot: func(uint64) {},
 		Seed: func(ctx context.Context) { s.seeds.Add(1); <-ctx.Done() },
 	})
-	if err := s.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		_ = s.Close(ctx)
 	})
-	s.confirm(t)
 	return s
+}
+
+// metric returns the value of a counter or gauge, named without the prefix.
+func (s *serverRecord) metric(t *testing.T, name string) float64 {
+	t.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(s.Collectors()...)
+	families, err := registry.Gather()
+	for _, f := range families {
+		if f.GetName() == "hydrastore_"+name {
+			return f.GetMetric()[0].GetCounter().GetValue() + f.GetMetric()[0].GetGauge().GetValue()
+		}
+	}
+	t.Fatalf("no metric %s: %v", name, err)
+	return 0
+}
+
+// awaitServing waits until the server has caught up and is ready.
+func (s *serverRecord) awaitServing(t *testing.T) {
+	t.Helper()
+	testutil.Eventually(t, "the server to read the log", func() error {
+		_, _, err := s.ConfirmRead(t.Context())
+		return errors.Join(err, s.Ready())
+	})
+}
+
+// awaitUnready waits until the server is unready for a reason that contains text.
+func (s *serverRecord) awaitUnready(t *testing.T, text string) {
+	t.Helper()
+	testutil.Eventually(t, "the server to report: "+text, func() error {
+		if err := s.Ready(); err == nil || !strings.Contains(err.Error(), text) {
+			return fmt.Errorf("it reports %w", err)
+		}
+		return nil
+	})
 }
 
 func (s *serverRecord) confirm(t *testing.T) uint64 {

@@ -29,7 +29,8 @@ const (
 // shared: use cloneForUpdate for a copy to modify.
 type logHead struct {
 	Format  int    `json:"format"`
-	History string `json:"history"` // random id of the log; replaced when the store has lost entries
+	Origin  string `json:"origin"`  // random id of the log; never changes
+	History string `json:"history"` // random id of the entries' numbering; replaced when the store has lost entries
 	Change  uint64 `json:"change"`  // how often the head was written
 	Number  uint64 `json:"number"`  // of the newest entry; 0 = none
 	Recent  string `json:"recent"`  // ids of the newest entries, the newest last
@@ -38,6 +39,9 @@ type logHead struct {
 	Previous snapshotRef         `json:"previous"` // the previous snapshot; entries up to it are deleted, or soon will be
 	Writing  snapshotWriterLease `json:"writing"`  // the server that is writing the next snapshot
 	SweptMS  int64               `json:"swept_ms"` // time of the last sweep
+
+	// Gap means that a server has found a record missing. It asks the servers that are up to date for a new snapshot.
+	Gap bool `json:"gap,omitempty"`
 
 	// Key is the encryption key ID of the last writer; "" = none. KeyChange is the value of the update counter Change when
 	// Key last changed, and 0 once all records use Key.
@@ -63,6 +67,7 @@ type snapshotRef struct {
 type snapshotWriterLease struct {
 	ID      string `json:"id,omitempty"`
 	Server  string `json:"server,omitempty"`
+	Process string `json:"process,omitempty"` // random at each start of the server
 	SinceMS int64  `json:"since_ms,omitempty"`
 }
 

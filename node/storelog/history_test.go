@@ -19,7 +19,7 @@ import (
 )
 
 func frequentSnapshots(c *configuration) {
-	c.SnapshotEntries, c.SnapshotBytes, c.Sweep = 100, 1, time.Millisecond
+	c.SnapshotEntries, c.Sweep = 100, time.Millisecond
 }
 
 // Three servers create, touch and revoke sessions at random while responses are lost and snapshots are taken. All end

@@ -30,6 +30,10 @@ type Config struct {
 	Version         string // of the software, for operators
 	SharedSettings  string // settings that must be equal on all servers, in configuration syntax
 
+	// MarkerFile is created once this server has applied an entry. While it exists, the server does not start a new log in
+	// an empty store, which would create the first admin again. "" = none.
+	MarkerFile string
+
 	Limits         batching.Limits // BatchesInFlight is always 1: more would conflict with each other
 	WaitingReads   int             // reads waiting for one store request before more are rejected
 	RequestTimeout time.Duration   // how long a read waits for an unresponsive store
@@ -37,8 +41,8 @@ type Config struct {
 	// Poll is how often an idle server checks for new entries. A shorter interval makes local reads fresher and costs
 	// store reads.
 	Poll time.Duration
-	// SnapshotEntries and SnapshotBytes are the thresholds that the entries since the last snapshot must both reach for a
-	// new one. Higher values make snapshots rarer and startup slower.
+	// SnapshotEntries and SnapshotBytes are thresholds for the entries since the last snapshot. Reaching either starts a
+	// new one, but the bytes must also exceed the last snapshot's. Higher values make snapshots rarer and startup slower.
 	SnapshotEntries uint64
 	SnapshotBytes   int64
 	// Sweep is how often one of the servers deletes records orphaned by crashed writers. A sweep reads the whole log.
@@ -67,7 +71,7 @@ func DefaultConfig() Config {
 			BatchBytes:    MaxBatchBytes,
 		},
 		WaitingReads: 65_536, RequestTimeout: 5 * time.Second, Poll: 250 * time.Millisecond,
-		SnapshotEntries: 8_192, SnapshotBytes: 16 << 20, Sweep: 6 * time.Hour,
+		SnapshotEntries: 65_536, SnapshotBytes: 16 << 20, Sweep: 6 * time.Hour,
 		Version: "dev", Monotonic: func() time.Duration { return time.Since(started) }, Logger: slog.Default(),
 	}
 }
@@ -94,6 +98,7 @@ type Log struct {
 	logger  *slog.Logger
 	metrics *metrics
 	self    serverRecord
+	process string // random at each start
 	machine *fsm.Machine
 	clock   *storeClock
 	outbox  *batching.CommandOutbox
@@ -107,9 +112,12 @@ type Log struct {
 	applied    appliedIndex
 	known      atomic.Pointer[logHead] // the newest fully applied head; nil = none yet
 	history    atomic.Pointer[string]  // logHead.History of the applied entries; nil = none yet
+	origin     atomic.Pointer[string]  // logHead.Origin of the applied entries; nil = none yet
 	fresh      atomic.Int64            // monotonic time at which the state was last known to be current; -1 = never
 	catchUpErr atomic.Pointer[error]   // the result of the last catchUp; nil = success
 
+	marked       bool // Config.MarkerFile was written; used by pollLoop, and by Close after it
+	reportedFull bool // used only by pollLoop
 	keyFailure   sync.Once
 	reencrypting atomic.Bool
 
@@ -125,7 +133,7 @@ type Log struct {
 func New(c Config, m *fsm.Machine, h Hooks) *Log {
 	c.Limits.BatchesInFlight = 1
 	l := &Log{
-		config: c, hooks: h, logger: c.Logger, metrics: newMetrics(), machine: m,
+		config: c, hooks: h, logger: c.Logger, metrics: newMetrics(), machine: m, process: newID(),
 		self: serverRecord{
 			ID:              cmp.Or(c.ID, newID()),
 			Name:            c.Name,
@@ -162,11 +170,13 @@ func (l *Log) Close(ctx context.Context) error {
 	if !l.outbox.Close(ctx) {
 		l.logger.Warn("stopping with writes in flight; their callers get an unknown outcome")
 	}
-	if ctx.Err() == nil {
-		l.deregisterServer(ctx)
+	if ctx.Err() == nil && l.deregisterServer(ctx) {
+		l.closeGapBeforeStop(ctx)
+		l.deregisterServer(ctx) // a heartbeat or tick may have registered it again
 	}
 	l.cancel()
 	l.background.Wait()
+	l.writeMarkerFile()
 	l.writing.Lock() // wait for a write in flight
 	defer l.writing.Unlock()
 	l.applying.Lock()
@@ -175,8 +185,11 @@ func (l *Log) Close(ctx context.Context) error {
 }
 
 // Submit appends a command and waits for its result and the index of its entry. Errors: see batching.CommandOutbox,
-// with CodeUnavailable instead of CodeNoQuorum.
+// with CodeUnavailable instead of CodeNoQuorum. CodeOverloaded also means that the store is full.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
+	if l.isStoreFull() && batching.CanGrowStoredData(c) {
+		return nil, 0, errStoreFull()
+	}
 	result, index, err := l.outbox.Submit(ctx, c)
 	return result, index, l.asStoreError(err)
 }

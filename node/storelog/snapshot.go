@@ -3,6 +3,7 @@ package storelog
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -17,22 +18,31 @@ import (
 const (
 	// snapshotClaimTimeout is how long a server may take for a snapshot before another one starts its own.
 	snapshotClaimTimeout = 10 * time.Minute
+	// backoffFactor is the pause after a compaction that failed or left the store full, as a multiple of its duration.
+	backoffFactor = 4
 	// partsPerRead is the number of snapshot parts per read request.
 	partsPerRead = 8
-	// maxEntriesFactor forces a snapshot after maxEntriesFactor * SnapshotEntries entries, even if they total less than
-	// SnapshotBytes.
-	maxEntriesFactor = 8
 )
 
 // localSnapshotState is this server's snapshot state.
 type localSnapshotState struct {
 	writing atomic.Bool
-	claim   atomic.Pointer[string] // id of the last snapshot that this server started; nil = none since startup
-	bytes   atomic.Int64           // size of the entries applied since the newest snapshot
+	bytes   atomic.Int64 // size of the entries applied since the newest snapshot
+	// fullRetryAt is the monotonic time before which a full store alone is no reason to compact again.
+	fullRetryAt atomic.Int64
 }
 
 func snapshotPartName(snapshot string, part int) string {
 	return fmt.Sprintf("part/%s/%06d", snapshot, part)
+}
+
+// parts returns the records of a snapshot, with only their names.
+func (ref snapshotRef) parts() []Record {
+	parts := make([]Record, ref.Parts)
+	for i := range parts {
+		parts[i].Name = snapshotPartName(ref.ID, i)
+	}
+	return parts
 }
 
 // loadSnapshot replaces the state with a snapshot.
@@ -51,6 +61,7 @@ func (l *Log) loadSnapshot(ctx context.Context, ref snapshotRef) error {
 		return fmt.Errorf("load snapshot: %w", err)
 	}
 	l.position = appliedPosition{number: ref.Number, id: ref.Entry}
+	l.snapshots.bytes.Store(0)
 	l.hooks.Restored()
 	l.applied.store(ref.Number)
 	return nil
@@ -118,7 +129,8 @@ func (w *snapshotPartWriter) flush() error {
 	if len(w.part) == 0 {
 		return nil
 	}
-	if _, err := w.store.Put(w.ctx, snapshotPartName(w.ref.ID, w.ref.Parts), w.part, ""); err != nil {
+	name := snapshotPartName(w.ref.ID, w.ref.Parts)
+	if _, err := w.store.Put(w.ctx, name, w.part, "", IgnoreMemoryLimit); err != nil {
 		return err
 	}
 	w.ref.Parts++
@@ -127,23 +139,29 @@ func (w *snapshotPartWriter) flush() error {
 	return nil
 }
 
-// compactIfDue starts a snapshot if there are enough entries since the last one and no other server is writing one.
+// isSnapshotDue reports whether h, which this server has applied, needs a new snapshot that no other server is writing.
+func (l *Log) isSnapshotDue(h *logHead) bool {
+	entries, bytes := h.Number-h.Snapshot.Number, l.snapshots.bytes.Load()
+	due := h.Gap || entries >= l.config.SnapshotEntries || bytes >= max(l.config.SnapshotBytes, h.Snapshot.Bytes) ||
+		l.isStoreNearlyFull() && bytes >= reserveBytes(h)-h.Snapshot.Bytes || entries > 0 && l.isFullStoreRetryDue()
+	return due && !l.isOtherServerWritingSnapshot(h)
+}
+
+// compactIfDue starts to write a snapshot, or to free memory in a nearly full store, if that is due.
 func (l *Log) compactIfDue() {
-	h := l.known.Load()
-	entries := h.Number - h.Snapshot.Number
-	enough := l.snapshots.bytes.Load() >= max(l.config.SnapshotBytes, h.Snapshot.Bytes) ||
-		entries >= maxEntriesFactor*l.config.SnapshotEntries
-	if entries < l.config.SnapshotEntries || !enough || l.isOtherServerWritingSnapshot(h) ||
-		l.snapshots.writing.Swap(true) {
+	if h := l.known.Load(); !l.isSnapshotDue(h) && !l.isTrimDue(h) || l.snapshots.writing.Swap(true) {
 		return
 	}
 	l.background.Go(func() {
 		defer l.snapshots.writing.Store(false)
 		began := l.config.Monotonic()
-		if err := l.compact(l.ctx); err != nil && l.ctx.Err() == nil {
+		err := errors.Join(l.compact(l.ctx), l.trimIfDue(l.ctx))
+		// back off so that repeated attempts do not overload the store
+		pause := max(time.Second, backoffFactor*(l.config.Monotonic()-began))
+		l.snapshots.fullRetryAt.Store(int64(l.config.Monotonic() + pause))
+		if err != nil && l.ctx.Err() == nil {
 			l.logger.Warn("failed to write a snapshot, so the log in the store keeps growing; retrying", slog.Any("error", err))
-			// back off so that repeated failures do not overload the store
-			l.sleep(l.ctx, max(time.Second, 10*(l.config.Monotonic()-began)))
+			l.sleep(l.ctx, pause)
 		}
 	})
 }
@@ -152,9 +170,8 @@ func (l *Log) compactIfDue() {
 // left or given up does not count.
 func (l *Log) isOtherServerWritingSnapshot(h *logHead) bool {
 	w := h.Writing
-	last := l.snapshots.claim.Load()
 	switch {
-	case w.ID == "", last != nil && *last == w.ID, w.Server == l.self.ID && w.SinceMS < l.clock.firstObservedTimeMS():
+	case w.ID == "", w.Process == l.process, w.Server == l.self.ID && w.SinceMS < l.clock.firstObservedTimeMS():
 		return false
 	case len(h.Servers) < maxServers && !slices.ContainsFunc(h.Servers,
 		func(s serverRecord) bool { return s.ID == w.Server }):
@@ -163,53 +180,53 @@ func (l *Log) isOtherServerWritingSnapshot(h *logHead) bool {
 	return l.clock.nowMS()-w.SinceMS < snapshotClaimTimeout.Milliseconds()
 }
 
-// compact writes a snapshot and deletes what the previous one made obsolete. The steps, and the effect of a crash after
-// each:
+// compact writes a snapshot if one is due, and deletes what the previous one made obsolete. The steps, and the effect
+// of a crash after each:
 //
 //  1. Put a claim into the head. Other servers wait for snapshotClaimTimeout.
 //  2. Write the parts. Nothing refers to them, so they are swept.
-//  3. Swap the head if it still has the claim. The new snapshot is in effect.
+//  3. Swap the head if it still has the claim and all parts exist. The new snapshot is in effect.
 //  4. Delete the entries up to the previous snapshot and the parts of the one before it. The rest is swept.
 func (l *Log) compact(ctx context.Context) error {
 	id := newID()
 	claimed, err := l.updateHead(ctx, func(next *logHead) bool {
 		// Another server may just have finished a snapshot. A second one would delete the entries that others still read.
-		if next.Number-next.Snapshot.Number < l.config.SnapshotEntries || l.isOtherServerWritingSnapshot(next) {
+		if !l.isSnapshotDue(next) {
 			return false
 		}
-		next.Writing = snapshotWriterLease{ID: id, Server: l.self.ID, SinceMS: l.clock.nowMS()}
+		next.Writing = snapshotWriterLease{ID: id, Server: l.self.ID, Process: l.process, SinceMS: l.clock.nowMS()}
 		return true
 	})
-	l.snapshots.claim.Store(&id)
 	if !claimed {
 		return err
 	}
 	ref, history, err := l.writeSnapshot(ctx, id)
 	if err != nil {
-		ref.Parts++ // the failed part may have been written
-		l.deleteSnapshotParts(ctx, ref)
 		return err
 	}
 	var old snapshotRef
-	var upTo uint64
 	published, err := l.updateHead(ctx, func(next *logHead) bool {
 		if next.Writing.ID != id || next.History != history {
 			return false
 		}
-		old, upTo = next.Previous, next.Snapshot.Number
-		next.Previous, next.Snapshot, next.Writing = next.Snapshot, ref, snapshotWriterLease{}
+		old = next.Previous
+		next.Previous, next.Snapshot, next.Writing, next.Gap = next.Snapshot, ref, snapshotWriterLease{}, false
 		return true
-	})
+	}, ref.parts()...)
 	if !published {
+		if err == nil || needsRepair(err) { // otherwise the head may refer to the parts
+			l.deleteSnapshotParts(ctx, ref)
+		}
 		return err
 	}
 	l.metrics.snapshots.Inc()
-	l.deleteEntries(ctx, upTo)
-	l.deleteSnapshotParts(ctx, old)
+	if err := l.deleteObsoleteRecords(ctx, old); err != nil {
+		return err
+	}
 	return l.sweepOrphanRecordsIfDue(ctx)
 }
 
-// writeSnapshot writes the current state as parts.
+// writeSnapshot writes the current state as parts. After an error it deletes them.
 func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, history string, err error) {
 	l.applying.Lock()
 	ref, history = snapshotRef{ID: id, Number: l.position.number, Entry: l.position.id}, l.ID()
@@ -218,10 +235,12 @@ func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, hi
 	defer state.Release()
 	l.hooks.Snapshot(ref.Number)
 	w := &snapshotPartWriter{ctx: ctx, store: l.store, ref: &ref}
-	if _, err := state.WriteTo(w); err != nil {
-		return ref, history, fmt.Errorf("write snapshot: %w", err)
+	if _, err = state.WriteTo(w); err == nil {
+		err = w.flush()
 	}
-	if err := w.flush(); err != nil {
+	if err != nil {
+		ref.Parts++ // the failed part may have been written
+		l.deleteSnapshotParts(ctx, ref)
 		return ref, history, fmt.Errorf("write snapshot: %w", err)
 	}
 	return ref, history, nil

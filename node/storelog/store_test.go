@@ -4,8 +4,10 @@ import (
 	"context"
 	"strings"
 	"sync/atomic"
+	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 )
 
@@ -39,11 +41,13 @@ func (f *faultyStore) inject(name string, done bool) error {
 	return nil
 }
 
-func (f *faultyStore) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
+func (f *faultyStore) Put(
+	ctx context.Context, name string, value []byte, expectedVersion string, options ...storelog.WriteOption,
+) (string, error) {
 	if err := f.inject(name, false); err != nil {
 		return "", err
 	}
-	version, err := f.Store.Put(ctx, name, value, expectedVersion)
+	version, err := f.Store.Put(ctx, name, value, expectedVersion, options...)
 	if err == nil {
 		err = f.inject(name, true)
 	}
@@ -57,4 +61,19 @@ func (f *faultyStore) count(prefix string) (n int) {
 		}
 	}
 	return n
+}
+
+// lose deletes the records whose name has the prefix and whose value contains text, as an eviction would.
+func (f *faultyStore) lose(t *testing.T, prefix, text string) {
+	t.Helper()
+	lost := 0
+	for name, r := range f.Snapshot() {
+		if strings.HasPrefix(name, prefix) && strings.Contains(string(r.Value), text) &&
+			f.Delete(t.Context(), name, r.Version) == nil {
+			lost++
+		}
+	}
+	if lost == 0 {
+		t.Errorf("no record %s contains %q", prefix, text)
+	}
 }

@@ -77,7 +77,9 @@ func (l *Log) pollLoop() {
 			l.appendSessionExpiryEntries()
 			l.reencryptIfDue()
 			l.compactIfDue()
+			l.reportFullStore()
 		}
+		l.writeMarkerFile()
 		select {
 		case <-ticker.C:
 		case <-l.ctx.Done():
@@ -95,16 +97,18 @@ func (l *Log) heartbeat() {
 	}
 }
 
-// deregisterServer removes this server from the head.
-func (l *Log) deregisterServer(ctx context.Context) {
+// deregisterServer removes this server from the head, and reports whether it was the last one.
+func (l *Log) deregisterServer(ctx context.Context) (last bool) {
 	if l.known.Load() == nil {
-		return
+		return false
 	}
-	_, _ = l.updateHead(ctx, func(next *logHead) bool { // on failure its entry expires
+	_, err := l.updateHead(ctx, func(next *logHead) bool { // on failure its entry expires
 		before := len(next.Servers)
 		next.Servers = slices.DeleteFunc(next.Servers, func(s serverRecord) bool { return s.ID == l.self.ID })
+		last = len(next.Servers) == 0
 		return len(next.Servers) != before
 	})
+	return last && err == nil
 }
 
 // appendSessionExpiryEntries appends an entry that advances the clock when a session is due to expire, and repeats

@@ -27,6 +27,7 @@ func (p *Program) clusterCommand() *cobra.Command {
 		p.transferLeadershipCommand(),
 		p.clusterResealCommand(),
 		p.reopenClusterCommand(),
+		p.repairLogCommand(),
 	)
 	return c
 }
@@ -136,6 +137,21 @@ func (p *Program) transferLeadershipCommand() *cobra.Command {
 			return err
 		}
 		return r.printMessage(emptyResultJSON{true}, "leadership transferred to %s", to)
+	})
+}
+
+func (p *Program) repairLogCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "repair", Short: "Replace a broken log in Redis or DynamoDB with one server's data", Args: cobra.NoArgs,
+		Long: `Writes the data in one server's memory to a store that is empty or has lost a part of the log. Changes that this
+server has not applied are lost, so choose the server whose /readyz names the highest entry. Requires --socket.
+The command changes nothing if the server can read the log.`,
+	}
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
+		if _, err := r.RepairLog(ctx); err != nil {
+			return err
+		}
+		return r.printMessage(emptyResultJSON{true}, "log repaired from this server's data")
 	})
 }
 

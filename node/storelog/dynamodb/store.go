@@ -140,8 +140,13 @@ func recordFromItem(from item) (storelog.Record, error) {
 	return storelog.Record{Name: strings.TrimPrefix(key.Value, keyPrefix), Version: version.Value, Value: data.Value}, nil
 }
 
-// Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
+// FreeBytes implements storelog.Store. A table has no size limit.
+func (s *Store) FreeBytes() int64 { return storelog.Unlimited }
+
+// Put implements storelog.Store. It ignores the options, because DynamoDB never loses an acknowledged write.
+func (s *Store) Put(
+	ctx context.Context, name string, value []byte, expectedVersion string, _ ...storelog.WriteOption,
+) (string, error) {
 	if len(value) > storelog.MaxValueBytes {
 		return "", session.Errorf(
 			session.CodeTooLarge,
@@ -178,8 +183,8 @@ func versionCondition(expectedVersion string) (condition *string, names map[stri
 	}, item{":was": stringValue(expectedVersion)}
 }
 
-// Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, expectedVersion string) error {
+// Delete implements storelog.Store. It ignores the options, as Put does.
+func (s *Store) Delete(ctx context.Context, name, expectedVersion string, _ ...storelog.WriteOption) error {
 	del := &dynamodb.DeleteItemInput{TableName: &s.config.Table, Key: itemKey(name)}
 	del.ConditionExpression, del.ExpressionAttributeNames, del.ExpressionAttributeValues = versionCondition(
 		expectedVersion)

@@ -20,6 +20,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	last    uint64 // version
+	limit   int64  // bytes of all values; 0 = none
 	records State
 }
 
@@ -51,6 +52,38 @@ func (s *Store) Restore(to State) {
 	s.records = maps.Clone(to)
 }
 
+// SetLimit makes writes fail with CodeOverloaded while the values have this many bytes or more; 0 = no limit.
+func (s *Store) SetLimit(bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limit = bytes
+}
+
+// FreeBytes implements storelog.Store.
+func (s *Store) FreeBytes() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.freeBytesLocked()
+}
+
+func (s *Store) freeBytesLocked() int64 {
+	if s.limit == 0 {
+		return storelog.Unlimited
+	}
+	free := s.limit
+	for _, r := range s.records {
+		free -= int64(len(r.Value))
+	}
+	return max(0, free)
+}
+
+func (s *Store) lacksRequiredLocked(o storelog.WriteOptions) bool {
+	return slices.ContainsFunc(o.Required, func(want storelog.Record) bool {
+		have, found := s.records[want.Name]
+		return !found || want.Version != "" && want.Version != have.Version
+	})
+}
+
 // Get implements storelog.Store.
 func (s *Store) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
 	s.mu.Lock()
@@ -71,14 +104,20 @@ func contextError(ctx context.Context) error {
 }
 
 // Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
+func (s *Store) Put(
+	ctx context.Context, name string, value []byte, expectedVersion string, options ...storelog.WriteOption,
+) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := contextError(ctx); err != nil {
 		return "", err
 	}
-	if s.records[name].Version != expectedVersion {
+	o := storelog.NewWriteOptions(options)
+	if s.records[name].Version != expectedVersion || s.lacksRequiredLocked(o) {
 		return "", storelog.ErrChanged
+	}
+	if !o.IgnoreMemoryLimit && s.freeBytesLocked() == 0 {
+		return "", session.Errorf(session.CodeOverloaded, "the store is out of memory")
 	}
 	s.last++
 	version := strconv.FormatUint(s.last, 10)
@@ -87,13 +126,14 @@ func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVers
 }
 
 // Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, expectedVersion string) error {
+func (s *Store) Delete(ctx context.Context, name, expectedVersion string, options ...storelog.WriteOption) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := contextError(ctx); err != nil {
 		return err
 	}
-	if r, found := s.records[name]; !found || r.Version != expectedVersion {
+	if r, found := s.records[name]; !found || r.Version != expectedVersion ||
+		s.lacksRequiredLocked(storelog.NewWriteOptions(options)) {
 		return storelog.ErrChanged
 	}
 	delete(s.records, name)

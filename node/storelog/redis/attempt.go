@@ -43,6 +43,9 @@ func (s *Store) runWriteScript(
 	}
 	return retryPolicy().Write(ctx, func() error {
 		reply, err := s.evalScript(ctx, program, keys, before, args)
+		if goredis.HasErrorPrefix(err, "OOM") {
+			s.health.freeBytes.Store(0)
+		}
 		switch {
 		case err != nil:
 			return classifyError(err)

@@ -19,6 +19,8 @@
 // Every write carries a new random version. A write whose response is lost is retried with the same version: if the
 // record has it, the first attempt succeeded. See attempt.go.
 //
+// The write scripts also check storelog.WriteOptions.Required, so a write and its conditions are atomic.
+//
 // With Config.WaitReplicas the store sends WAIT after each read and each write, on the same connection (pipeline.go).
 // The replicas then have all data that the caller has seen, so a failover undoes none of it.
 package redis

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 
+	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -20,6 +22,7 @@ const probeInterval = time.Minute
 type serverHealth struct {
 	state        atomic.Pointer[session.Error] // nil = available
 	unsafeReason atomic.Pointer[session.Error] // non-nil = available but unsafe to use
+	freeBytes    atomic.Int64                  // below maxmemory; a write that gets OOM also sets it
 	lastProbe    time.Time                     // zero after an outage
 	warned       map[string]bool
 }
@@ -40,6 +43,36 @@ func (s *Store) Ready() error {
 		return e
 	}
 	return nil
+}
+
+// FreeBytes implements storelog.Store. If Redis denies INFO, it is 0 from an OOM reply until the next health check, and
+// otherwise storelog.Unlimited.
+func (s *Store) FreeBytes() int64 { return s.health.freeBytes.Load() }
+
+// measureFreeBytes updates the result of FreeBytes.
+func (s *Store) measureFreeBytes(ctx context.Context) {
+	info, _ := s.info(ctx, "memory") // without it there is no known limit
+	number := func(field string) int64 {
+		n, _ := strconv.ParseInt(info[field], 10, 64)
+		return n
+	}
+	free := int64(storelog.Unlimited)
+	if limit := number("maxmemory"); limit > 0 {
+		free = max(0, limit-number("used_memory")+number("mem_not_counted_for_evict"))
+	}
+	s.health.freeBytes.Store(free)
+}
+
+// info returns the fields of INFO from the log's server.
+func (s *Store) info(ctx context.Context, sections ...string) (fields map[string]string, err error) {
+	server := goredis.Cmdable(s.client)
+	if cluster, ok := s.client.(*goredis.ClusterClient); ok {
+		if server, err = cluster.MasterForKey(ctx, s.recordNameSetKey()); err != nil {
+			return nil, err
+		}
+	}
+	text, err := server.Info(ctx, sections...).Result()
+	return parseInfo(text), err
 }
 
 func (s *Store) watchHealth(ctx context.Context) {
@@ -73,6 +106,7 @@ func (s *Store) checkHealth(ctx context.Context) {
 	}
 	before := h.state.Load()
 	if err == nil {
+		s.measureFreeBytes(ctx)
 		if h.state.Store(nil); before != nil {
 			s.config.Logger.Info("Redis is available")
 		}
@@ -102,15 +136,9 @@ func (s *Store) probeServerCapabilities(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("try to write and delete: %w", err)
 	}
-	server := goredis.Cmdable(s.client)
-	if cluster, ok := s.client.(*goredis.ClusterClient); ok {
-		if server, err = cluster.MasterForKey(ctx, s.recordNameSetKey()); err != nil {
-			return err
-		}
-	}
 	var reason *session.Error
 	var rejected goredis.Error
-	switch text, err := server.Info(ctx).Result(); {
+	switch info, err := s.info(ctx); {
 	case errors.As(err, &rejected):
 		s.warnOnce(
 			"Redis denies INFO to this node: check manually that maxmemory-policy is noeviction and appendonly yes",
@@ -118,7 +146,7 @@ func (s *Store) probeServerCapabilities(ctx context.Context) error {
 	case err != nil:
 		return err
 	default:
-		reason = s.checkServerSettings(parseInfo(text))
+		reason = s.checkServerSettings(info)
 	}
 	before := s.health.unsafeReason.Load()
 	if s.health.unsafeReason.Store(reason); reason != nil && before == nil {

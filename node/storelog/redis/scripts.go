@@ -22,19 +22,37 @@ const (
 	replyDone    = 1
 )
 
-// putScript writes a record if it has the expected version. KEYS: the record. ARGV: the expected version or "", the new
-// version, the value.
-const putScript = `
+// allowOOM is the first line of a script that may write although Redis has reached maxmemory.
+const allowOOM = "#!lua flags=allow-oom"
+
+// hasRequiredFunction defines a Lua function that checks the records from KEYS[first] on. ARGV ends with the version of
+// each, or "" for any version.
+const hasRequiredFunction = `
+local function hasRequired(first)
+  for i = first, #KEYS do
+    local have, want = redis.call('GETRANGE', KEYS[i], 0, 21), ARGV[#ARGV - #KEYS + i]
+    if have == '' or want ~= '' and want ~= have then return false end
+  end
+  return true
+end`
+
+// putScript writes a record if it has the expected version. KEYS: the record, the required records. ARGV: the expected
+// version or "", the new version, the value, the required versions.
+const putScript = hasRequiredFunction + `
 local have = redis.call('GETRANGE', KEYS[1], 0, 21)
 if have == ARGV[2] then return 1 end
-if have ~= ARGV[1] then return 0 end
+if have ~= ARGV[1] or not hasRequired(2) then return 0 end
 redis.call('SET', KEYS[1], ARGV[2] .. ARGV[3])
 return 1`
 
-// deleteScript deletes a record if it has the expected version. KEYS: the record, the set of record names. ARGV: the
-// expected version, the record's name.
-const deleteScript = `
-if redis.call('GETRANGE', KEYS[1], 0, 21) ~= ARGV[1] then return 0 end
+// addNameScript is a ZADD that also succeeds in a full Redis. KEYS: the set of record names. ARGV: the name.
+const addNameScript = allowOOM + `
+return redis.call('ZADD', KEYS[1], 0, ARGV[1])`
+
+// deleteScript deletes a record if it has the expected version. KEYS: the record, the set of record names, the required
+// records. ARGV: the expected version, the record's name, the required versions.
+const deleteScript = hasRequiredFunction + `
+if redis.call('GETRANGE', KEYS[1], 0, 21) ~= ARGV[1] or not hasRequired(3) then return 0 end
 redis.call('DEL', KEYS[1])
 redis.call('ZREM', KEYS[2], ARGV[2])
 return 1`

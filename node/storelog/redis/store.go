@@ -16,14 +16,15 @@ import (
 
 // Store is a storelog.Store in Redis.
 type Store struct {
-	config      Config
-	client      client
-	put, delete luaScript
-	health      serverHealth
-	stop        context.CancelFunc
-	background  sync.WaitGroup
-	closing     sync.Once
-	closeErr    error
+	config         Config
+	client         client
+	put, delete    luaScript
+	putAllowingOOM luaScript
+	health         serverHealth
+	stop           context.CancelFunc
+	background     sync.WaitGroup
+	closing        sync.Once
+	closeErr       error
 }
 
 var _ storelog.Store = (*Store)(nil)
@@ -35,7 +36,11 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 		return nil, fmt.Errorf("open Redis: %w", err)
 	}
 	c = c.withDefaults()
-	s := &Store{config: c, client: newClient(c), put: newLuaScript(putScript), delete: newLuaScript(deleteScript)}
+	s := &Store{
+		config: c, client: newClient(c), put: newLuaScript(putScript), delete: newLuaScript(deleteScript),
+		putAllowingOOM: newLuaScript(allowOOM + putScript),
+	}
+	s.health.freeBytes.Store(storelog.Unlimited)
 	c.logRiskySettings()
 	first, cancel := context.WithTimeout(ctx, c.DialTimeout)
 	s.checkHealth(first)
@@ -126,22 +131,42 @@ func (s *Store) queueTimeCommand(ctx context.Context, pipe goredis.Pipeliner) fu
 }
 
 // Put implements storelog.Store.
-func (s *Store) Put(ctx context.Context, name string, value []byte, expectedVersion string) (string, error) {
-	version := newVersion()
-	add := func(goredis.Pipeliner) {}
-	if expectedVersion == "" {
-		add = func(pipe goredis.Pipeliner) { pipe.ZAdd(ctx, s.recordNameSetKey(), goredis.Z{Member: name}) }
+func (s *Store) Put(
+	ctx context.Context, name string, value []byte, expectedVersion string, options ...storelog.WriteOption,
+) (string, error) {
+	o, version, program := storelog.NewWriteOptions(options), newVersion(), s.put
+	if o.IgnoreMemoryLimit {
+		program = s.putAllowingOOM
 	}
-	if err := s.runWriteScript(ctx, s.put, []string{s.recordKey(name)}, add, expectedVersion, version, value); err != nil {
+	addName := func(pipe goredis.Pipeliner) {
+		switch {
+		case expectedVersion != "":
+		case o.IgnoreMemoryLimit:
+			pipe.Eval(ctx, addNameScript, []string{s.recordNameSetKey()}, name)
+		default:
+			pipe.ZAdd(ctx, s.recordNameSetKey(), goredis.Z{Member: name})
+		}
+	}
+	keys, args := s.appendRequired([]string{s.recordKey(name)}, []any{expectedVersion, version, value}, o)
+	if err := s.runWriteScript(ctx, program, keys, addName, args...); err != nil {
 		return "", err
 	}
 	return version, nil
 }
 
 // Delete implements storelog.Store.
-func (s *Store) Delete(ctx context.Context, name, expectedVersion string) error {
-	return s.runWriteScript(ctx, s.delete, []string{s.recordKey(name), s.recordNameSetKey()}, func(goredis.Pipeliner) {},
-		expectedVersion, name)
+func (s *Store) Delete(ctx context.Context, name, expectedVersion string, options ...storelog.WriteOption) error {
+	keys, args := s.appendRequired([]string{s.recordKey(name), s.recordNameSetKey()}, []any{expectedVersion, name},
+		storelog.NewWriteOptions(options))
+	return s.runWriteScript(ctx, s.delete, keys, func(goredis.Pipeliner) {}, args...)
+}
+
+// appendRequired appends the required records to the keys and arguments of a script.
+func (s *Store) appendRequired(keys []string, args []any, o storelog.WriteOptions) ([]string, []any) {
+	for _, r := range o.Required {
+		keys, args = append(keys, s.recordKey(r.Name)), append(args, r.Version)
+	}
+	return keys, args
 }
 
 // Scan implements storelog.Store, in name order.

@@ -303,7 +303,13 @@ func TestStore_FullRedis(t *testing.T) {
 	if page, _, err := s.Scan(t.Context(), "", 10); err != nil || len(page) != 1 {
 		t.Errorf("scan: %+v, %v", page, err)
 	}
+	if _, err := s.Put(t.Context(), "part", []byte("three"), "", storelog.IgnoreMemoryLimit); err != nil {
+		t.Errorf("create beyond the limit: %v", err)
+	}
 	late := open(t, redis.Config{Address: server.Address()})
+	if free := late.FreeBytes(); free != 0 {
+		t.Errorf("%d bytes are free, want 0", free)
+	}
 	if err := late.Ready(); err != nil {
 		t.Errorf("a full server knows the sessions that it has: %v", err)
 	}

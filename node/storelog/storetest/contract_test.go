@@ -40,6 +40,24 @@ func contract() map[string]func(*testing.T, opener) {
 	}
 }
 
+// requiredRecords checks storelog.WriteOptions.Required, which only a store that can lose writes must implement.
+func requiredRecords(t *testing.T, open opener) {
+	s := open(t)
+	entry := storelog.Record{Name: "entry/1", Version: put(t, s, "entry/1", "one", "")}
+	head := put(t, s, "head", "one", "")
+	for _, unmet := range []storelog.Record{{Name: "entry/2"}, {Name: entry.Name, Version: head}} {
+		_, err := s.Put(t.Context(), "head", []byte("two"), head, storelog.Require(entry, unmet), storelog.IgnoreMemoryLimit)
+		wantChanged(t, "put", err)
+		wantChanged(t, "delete", s.Delete(t.Context(), "head", head, storelog.Require(entry, unmet)))
+	}
+	wantRecord(t, s, "head", "one", head)
+	met := storelog.Require(entry, storelog.Record{Name: entry.Name})
+	head, err := s.Put(t.Context(), "head", []byte("two"), head, met)
+	if err = errors.Join(err, s.Delete(t.Context(), "head", head, met)); err != nil {
+		t.Errorf("with all required records: %v", err)
+	}
+}
+
 func get(t *testing.T, s storelog.Store, name string) storelog.Record {
 	t.Helper()
 	records, _, err := s.Get(t.Context(), name)

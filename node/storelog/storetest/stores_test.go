@@ -30,9 +30,18 @@ func runContract(t *testing.T, empty func(t *testing.T) opener) {
 	}
 }
 
+// runFailoverContract is runContract for a store that can lose acknowledged writes.
+func runFailoverContract(t *testing.T, empty func(t *testing.T) opener) {
+	runContract(t, empty)
+	t.Run("a write depends on required records", func(t *testing.T) {
+		t.Parallel()
+		requiredRecords(t, empty(t))
+	})
+}
+
 func TestMemory(t *testing.T) {
 	t.Parallel()
-	runContract(t, func(*testing.T) opener {
+	runFailoverContract(t, func(*testing.T) opener {
 		s := memory.New(nil)
 		return func(*testing.T) storelog.Store { return s }
 	})
@@ -84,7 +93,7 @@ func started(t *testing.T) func(*redistest.Server, error) *redistest.Server {
 func runRedisContract(t *testing.T, c redis.Config) {
 	c.Timeout, c.DialTimeout = storeTimeout, storeTimeout
 	var prefixes atomic.Int64
-	runContract(t, func(*testing.T) opener {
+	runFailoverContract(t, func(*testing.T) opener {
 		c := c
 		c.Prefix = fmt.Sprint("case", c.WaitReplicas, "-", prefixes.Add(1))
 		return func(t *testing.T) storelog.Store {

@@ -1,0 +1,33 @@
+package batching
+
+import (
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+)
+
+// CanGrowStoredData reports whether a command can grow the data significantly. A log rejects such commands while its
+// disk or store is full. Accounts and policies are exempt: they are few, and operators must be able to change them.
+func CanGrowStoredData(c *fsmpb.Command) bool {
+	switch kind := c.Kind.(type) {
+	case *fsmpb.Command_CreateSession, *fsmpb.Command_PatchAttributes, *fsmpb.Command_AlterSession,
+		*fsmpb.Command_PatchPreferences, *fsmpb.Command_BeginImport, *fsmpb.Command_ImportUsers,
+		*fsmpb.Command_ImportSessions, *fsmpb.Command_ImportRevisions, *fsmpb.Command_ImportKeys:
+		return true
+	case *fsmpb.Command_Transact:
+		return slices.ContainsFunc(kind.Transact.GetTransactions(), func(t *fsmpb.Transaction) bool {
+			return slices.ContainsFunc(t.GetOperations(), storesValue)
+		})
+	}
+	return false
+}
+
+// storesValue reports whether an operation is one of the Redis commands with which applications store large values.
+func storesValue(o *fsmpb.Operation) bool {
+	switch o.GetName() {
+	case "set", "setex", "psetex", "setnx", "getset", "mset", "msetnx", "append", "setrange", "copy",
+		"hset", "hmset", "hsetnx", "hsetex", "lpush", "rpush", "lpushx", "rpushx", "linsert", "lset", "sadd", "zadd":
+		return true
+	}
+	return false
+}

@@ -1,0 +1,139 @@
+package storelog_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/testutil"
+	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/storelog/redis"
+	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+func snapshotEvery(entries uint64) func(*configuration) {
+	return func(c *configuration) { c.SnapshotEntries = entries }
+}
+
+func (s *serverRecord) awaitSnapshots(t *testing.T, n float64) {
+	t.Helper()
+	testutil.Eventually(t, "a snapshot", func() bool { return s.metric(t, "store_snapshots_total") >= n })
+}
+
+// rejectedLogin returns a command that adds 64 KiB to the log and nothing to the state.
+func rejectedLogin() *fsmpb.Command { return login(strings.Repeat("x", 64<<10), "unknown") }
+
+// A server that found a snapshot due checks again when it claims it, because another server may have written it since.
+func TestSnapshot_NotWrittenTwice(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a, b := newServer(t, store, snapshotEvery(2)), newServer(t, store, snapshotEvery(2))
+	a.confirm(t)
+	b.confirm(t)
+	a.submit(t, policy("one"))
+	b.submit(t, policy("two"))
+	if err := errors.Join(a.Compact(t.Context()), b.Compact(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	first, second := a.metric(t, "store_snapshots_total"), b.metric(t, "store_snapshots_total")
+	if entries := store.count("entry/"); first != 1 || second != 0 || entries != 2 {
+		t.Errorf("the servers wrote %v and %v snapshots and left %d entries, want 1, 0 and 2", first, second, entries)
+	}
+}
+
+func TestSnapshot_DueByBytesAlone(t *testing.T) {
+	t.Parallel()
+	a := start(t, newMemory(), func(c *configuration) { c.SnapshotBytes = 200 << 10 })
+	for range 4 {
+		if _, _, err := a.Submit(t.Context(), rejectedLogin()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.awaitSnapshots(t, 1)
+}
+
+// writeThroughSmallStore appends 24 MiB of entries that leave the state small. It retries while the store is full.
+func writeThroughSmallStore(t *testing.T, store storelog.Store) {
+	t.Helper()
+	servers := []*serverRecord{start(t, store, nil), start(t, store, nil)}
+	servers[0].submit(t, policy("web"))
+	for i := range 384 {
+		testutil.Eventually(t, fmt.Sprint("room for entry ", i), func() error {
+			_, _, err := servers[i%2].Submit(t.Context(), rejectedLogin())
+			return err
+		})
+	}
+	fresh := start(t, store, nil)
+	if wantEqual(t, append(servers, fresh)...); !fresh.knows("web") {
+		t.Error("a policy is lost")
+	}
+}
+
+func TestCapacity_LogFitsIntoSmallStore(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	store.SetLimit(12 << 20)
+	writeThroughSmallStore(t, store)
+}
+
+func TestCapacity_LogFitsIntoSmallRedis(t *testing.T) {
+	t.Parallel()
+	server := startRedis(t, redistest.Options{WithUser: true, Lines: []string{"maxmemory 12mb"}})
+	writeThroughSmallStore(t,
+		openRedis(t, redis.Config{Address: server.Address(), User: redistest.User, Password: redistest.Password}))
+}
+
+// A store without a free byte still takes the snapshot that replaces its entries.
+func TestCapacity_FullStoreRecovers(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a := start(t, store, nil)
+	a.submit(t, policy("web"))
+	for range 64 {
+		if _, _, err := a.Submit(t.Context(), rejectedLogin()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	store.SetLimit(3 << 20)
+	testutil.Eventually(t, "a login", func() error {
+		_, _, err := a.Submit(t.Context(), login("ada", "web"))
+		return err
+	})
+	wantEqual(t, a, start(t, store, nil))
+}
+
+func TestCapacity_ReserveRejectsOnlyNewData(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a := start(t, store, nil)
+	a.submit(t, policy("web"))
+	ada := login("ada", "web")
+	a.submit(t, ada)
+	if a.metric(t, "store_full") != 0 || a.metric(t, "store_free_bytes") != -1 {
+		t.Error("a store without a limit is reported as limited")
+	}
+	store.SetLimit(1 << 20)
+	redisCommand := func(name string) *fsmpb.Command {
+		return &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
+			Transactions: []*fsmpb.Transaction{{Operations: []*fsmpb.Operation{{Name: name}}}},
+		}}}
+	}
+	for _, c := range []*fsmpb.Command{login("bob", "web"), redisCommand("set")} {
+		if _, _, err := a.Submit(t.Context(), c); session.CodeOf(err) != session.CodeOverloaded ||
+			!strings.Contains(err.Error(), "the store is full") {
+			t.Errorf("%T: got %v, want a full store", c.Kind, err)
+		}
+	}
+	if _, _, err := a.Submit(t.Context(), redisCommand("del")); err != nil {
+		t.Errorf("DEL: %v", err)
+	}
+	a.submit(t, &fsmpb.Command{Kind: &fsmpb.Command_TouchSession{
+		TouchSession: &fsmpb.TouchSession{KeyHash: ada.GetCreateSession().KeyHash},
+	}})
+	if a.metric(t, "store_full") != 1 || a.Ready() != nil {
+		t.Errorf("store_full is %v and Ready returns %v, want 1 and nil", a.metric(t, "store_full"), a.Ready())
+	}
+}
