@@ -402,9 +402,9 @@ func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
 	switch {
 	case user == 0 || !s.hasAccount(user):
 		return session.ErrNoSuchUser()
-	case s.users.recs.At(user).isDisabled():
+	case len(c.KeyHashes) > 0 && s.users.recs.At(user).isDisabled():
 		return session.ErrUserDisabled()
-	case s.users.recs.At(user).roles&role == 0:
+	case len(c.KeyHashes) > 0 && s.users.recs.At(user).roles&role == 0:
 		return errMissingRole()
 	case len(s.declaredKeyIDs)+len(c.KeyHashes)+len(c.RevokedIds) > maxDeclaredKeyIDs:
 		return errClusterLimit("keys")
@@ -414,9 +414,14 @@ func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
 	for _, id := range c.RevokedIds {
 		s.addDeclaredKeyID(session.ID(id))
 	}
+	policy := ""
+	if listed := s.policiesOf(user); len(listed) > 0 {
+		policy = s.policies.byIndex[listed[0]].Name
+	}
 	for _, hash := range c.KeyHashes {
 		id := DeclaredKeyID(session.KeyHash(hash))
-		if key := (&fsmpb.CreateSession{KeyHash: hash, Id: id[:]}); s.addDeclaredKeyID(id) && !s.isSessionKeyOrIDTaken(key) {
+		key := &fsmpb.CreateSession{KeyHash: hash, Id: id[:], Policy: policy}
+		if s.addDeclaredKeyID(id) && !s.isSessionKeyOrIDTaken(key) {
 			s.createPermanentKey(user, role, key)
 		}
 	}

@@ -447,7 +447,8 @@ func (m *model) repeat(c *fsmpb.CreateSession, s *modelSession, r *fsmpb.Result)
 	if !m.alive(old) {
 		return func() { k.seq = m.lastSeq + 1 }, false
 	}
-	if old.rejectsAddress(c.Address) {
+	byPassword := slices.Contains(old.methods, verifiedMethod(false)) || slices.Contains(old.methods, verifiedMethod(true))
+	if c.Trusted && byPassword || old.rejectsAddress(c.Address) {
 		set(r, session.CodeIdempotencyMismatch, "Idempotency-Key")
 		return nil, true
 	}

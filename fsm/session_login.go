@@ -321,6 +321,9 @@ func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *s
 	if slot == 0 || !s.isActive(slot) {
 		return nil
 	}
+	if l.method&methodService != 0 && s.sessions.recs.At(slot).methods&(methodPassword|methodDirectory) != 0 {
+		return session.ErrIdempotencyKeyReused() // the service must not gain the user's later reauthentication
+	}
 	if !s.allowsAddress(slot, address) {
 		// Otherwise the new key would be invalid at the caller's address, the first key would be lost, and the session would
 		// record a use from a wrong address.

@@ -459,3 +459,14 @@ func TestDirectory_ReauthenticationNeedsGrantedPolicy(t *testing.T) {
 		directory.policies = nil
 	}
 }
+
+// The console identifies a user before it logs them in.
+func TestDirectory_IdentifyReportsGrantedRoles(t *testing.T) {
+	t.Parallel()
+	c := startWithDirectory(t, 1, &fakeDirectory{roles: []session.Role{session.RoleAdmin}})
+	known, err := c.nodes[0].Identify(t.Context(),
+		session.Call{Credentials: &session.Credentials{User: "zoe", Password: "office zoe"}})
+	if err != nil || len(known.Roles) != 1 || known.Roles[0] != session.RoleAdmin {
+		t.Errorf("got %+v, %v", known, err)
+	}
+}

@@ -88,7 +88,7 @@ func (c *console) addUserForm(ctx context.Context, req *adminRequest) (formView,
 		{Name: "user", Label: "User name", Required: true},
 		{
 			Name: "password", Label: "Password", Type: "password", Autocomplete: "new-password",
-			Hint: "Leave it empty for a user of a directory or an identity provider.",
+			Hint: "Leave it empty for a user of a directory.",
 		},
 	}, shared...)}, err
 }

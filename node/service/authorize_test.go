@@ -150,6 +150,21 @@ func TestTrustedLogin_ConfinedToPolicyOfLimitedService(t *testing.T) {
 	f.wantCode("check under another policy", err, "")
 }
 
+func TestTrustedLogin_RetryGainsNoLaterReauthentication(t *testing.T) {
+	f := newAccessFixture(t)
+	f.addUser("shop", session.RoleService)
+	f.addUser("ann", session.RoleUser)
+	shop := f.logIn(session.Login{User: "shop"})
+	login := session.Login{User: "ann", Trusted: true, IdempotencyKey: "0123456789abcdef0123456789abcdef"}
+	issued, err := f.service.Login(t.Context(), shop, login)
+	f.wantCode("log in", err, "")
+	_, err = f.service.Reauthenticate(t.Context(), session.Call{Key: issued.Key},
+		session.ReauthCredentials{Password: accessPassword})
+	f.wantCode("reauthenticate", err, "")
+	_, err = f.service.Login(t.Context(), shop, login)
+	f.wantCode("retry", err, session.CodeIdempotencyMismatch)
+}
+
 func TestReauthenticate_SiteSessionNeedsPassword(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("shop", session.RoleService)

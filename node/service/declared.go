@@ -19,6 +19,7 @@ type DeclaredAccount struct {
 	Name        string               // folded
 	Application *session.Application // normalized; nil for an API key account
 	Role        session.Role         // of the keys; RoleService for an application
+	Policies    []string             // of an API key account; its keys get the first. nil = it is not limited
 	Keys        []session.KeyHash    // each is added once, and stays valid until it is revoked
 	RevokedKeys []session.ID         // sessions of the account that must never be valid
 }
@@ -44,11 +45,23 @@ func (s *Service) ApplyDeclaredAccounts(ctx context.Context, accounts []Declared
 }
 
 func (s *Service) applyDeclaredAccount(ctx context.Context, a DeclaredAccount) error {
+	// Revoke first, so that a mistake in the rest of the declaration cannot keep a leaked key valid.
+	err := s.declareKeys(ctx, DeclaredAccount{Name: a.Name, Role: a.Role, RevokedKeys: a.RevokedKeys})
+	if err != nil && session.CodeOf(err) != session.CodeNotFound {
+		return err
+	}
+	for _, p := range s.config.Policies { // the leader may still have an older configuration
+		if slices.Contains(a.Policies, p.Name) || a.Application != nil && p.Name == a.Application.Policy {
+			if err := s.seedPolicy(ctx, p); err != nil {
+				return err
+			}
+		}
+	}
 	ensureAccount := s.ensureAPIKeyAccount
 	if a.Application != nil {
 		ensureAccount = s.ensureApplication
 	}
-	err := ensureAccount(ctx, a)
+	err = ensureAccount(ctx, a)
 	if session.CodeOf(err) == session.CodeExists { // another node may just have created it
 		err = ensureAccount(ctx, a)
 	}
@@ -64,13 +77,6 @@ func (s *Service) applyDeclaredAccount(ctx context.Context, a DeclaredAccount) e
 // ensureApplication creates the application, or replaces its settings if they differ.
 func (s *Service) ensureApplication(ctx context.Context, a DeclaredAccount) error {
 	operator, wanted := session.Call{Operator: true}, *a.Application
-	for _, p := range s.config.Policies { // the leader may still have an older configuration
-		if p.Name == wanted.Policy {
-			if err := s.seedPolicy(ctx, p); err != nil {
-				return err
-			}
-		}
-	}
 	current, _, err := s.GetApplication(ctx, operator, a.Name)
 	if session.CodeOf(err) == session.CodeNotFound {
 		put, err := s.createApplicationCommand()
@@ -95,11 +101,14 @@ func (s *Service) ensureAPIKeyAccount(ctx context.Context, a DeclaredAccount) er
 	user, err := s.GetUser(ctx, operator, a.Name)
 	if session.CodeOf(err) == session.CodeNotFound {
 		_, err = s.CreateUser(ctx, operator,
-			session.NewUser{Name: a.Name, Password: rand.Text(), Roles: []session.Role{a.Role}})
+			session.NewUser{Name: a.Name, Password: rand.Text(), Roles: []session.Role{a.Role}, Policies: a.Policies})
 		return err
 	}
 	if _, isApplication := s.fsm.Application(a.Name); err == nil && (isApplication || !user.HasRole(a.Role)) {
 		return session.Invalid("name", "belongs to an application, or to a user without the role %s", a.Role)
+	}
+	if err == nil && len(a.Policies) > 0 && !slices.Equal(a.Policies, user.Policies) {
+		return session.Invalid("policies", "differ from the user's, %q: change those with hydrastore user set", user.Policies)
 	}
 	return err
 }

@@ -123,3 +123,32 @@ func TestDeclaredAccounts_NeverTakeOverOtherAccounts(t *testing.T) {
 		t.Error("want only the shop's own key to be added, and ada's session unchanged")
 	}
 }
+
+func TestDeclaredAccounts_RevokeKeysOfRejectedDeclaration(t *testing.T) {
+	t.Parallel()
+	s, key := nodetest.New(t, nodetest.Options{}), randomKey(t)
+	robot := service.DeclaredAccount{Name: "robot", Role: session.RoleBackup, Keys: []session.KeyHash{key.Hash()}}
+	if declare(t, s, robot); !s.HasSession(key) {
+		t.Fatal("the key was not added")
+	}
+	robot.Role, robot.RevokedKeys = session.RoleHelpDesk, []session.ID{fsm.DeclaredKeyID(key.Hash())}
+	if declare(t, s, robot); s.HasSession(key) {
+		t.Error("the key was not revoked")
+	}
+}
+
+func TestDeclaredAccounts_LimitServiceToPolicies(t *testing.T) {
+	f, key := newAccessFixture(t), randomKey(t)
+	declare(t, f.service, service.DeclaredAccount{
+		Name: "shop", Role: session.RoleService, Policies: []string{"keys", "staff"}, Keys: []session.KeyHash{key.Hash()},
+	})
+	own, err := f.service.Check(t.Context(), session.Call{Key: key})
+	if err != nil || own.Policy != "keys" {
+		t.Errorf("got the policy %q, %v", own.Policy, err)
+	}
+	for policy, want := range map[string]session.Code{"staff": "", "default": session.CodeForbidden} {
+		_, err := f.service.Login(t.Context(), session.Call{Key: key},
+			session.Login{User: "ann", Trusted: true, Policy: policy})
+		f.wantCode("trusted login under "+policy, err, want)
+	}
+}

@@ -34,7 +34,9 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 	}
 	roles := checked.account.Roles
 	if checked.account.Name == "" {
-		roles = []session.Role{session.RoleUser}
+		if roles = checked.Roles; len(roles) == 0 {
+			roles = []session.Role{session.RoleUser}
+		}
 	}
 	return &principal{
 		call: c, point: core.ReadPoint{Index: s.log.AppliedIndex(), TimeMS: s.core.NowMS()},

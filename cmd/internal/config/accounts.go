@@ -59,7 +59,9 @@ func applicationFields(account *node.DeclaredAccount) map[string]settingBinding 
 func apiKeyFields(a *node.DeclaredAccount) map[string]settingBinding {
 	roles := enumParser(
 		string(session.RoleService), string(session.RoleReadOnly), string(session.RoleHelpDesk), string(session.RoleBackup))
-	return map[string]settingBinding{"role": roles.bindTo((*string)(&a.Role))}
+	return map[string]settingBinding{
+		"role": roles.bindTo((*string)(&a.Role)), "policies": stringListParser().bindTo(&a.Policies),
+	}
 }
 
 // bindAccounts binds a mapping of account names to fields to Config.Accounts.
@@ -140,7 +142,7 @@ func readAccountKeys(path string) (hashes []session.KeyHash, _ error) {
 	}
 	for i, text := range strings.Fields(string(content)) {
 		key, err := session.ParseKey(text)
-		if err != nil || key.Format() != session.KeyHex64 && key.Format() != session.KeyNative || hasLongRepeat(text) {
+		if err != nil || key.Format() != session.KeyHex64 || hasLongRepeat(text) {
 			return nil, fmt.Errorf("key %d in %s is not 64 random lower-case hex digits: generate one with "+
 				"openssl rand -hex 32", i+1, path)
 		}
