@@ -9,6 +9,7 @@
 //	HYDRASTORE_E2E_BINARY=PATH  tests this binary instead of building one
 //	HYDRASTORE_E2E_RACE=1       builds the binary with the race detector; time limits are then logged, not enforced
 //	HYDRASTORE_E2E_KILLS=N      how often TestFailover_UnderLoad kills the leader (6; 20 with the integration tag)
+//	HYDRASTORE_SOAK_SECONDS=N   how long TestSoak_ResourcesLevelOff runs; it checks memory and disk from 3600 on
 //
 // With -short every test that starts a process is skipped.
 //
