@@ -25,13 +25,14 @@ func main() {
 	}
 }
 
-// report is the result of a run. It has one of Rows, Bulk, Views and Sizing.
+// report is the result of a run. It has one of Rows, Bulk, Views, Sizing and Logouts.
 type report struct {
 	Configurations []string    `json:"configurations"`
 	Rows           []row       `json:"rows,omitempty"`
 	Bulk           []bulkRow   `json:"bulk,omitempty"`
 	Views          []viewRow   `json:"page_views,omitempty"`
 	Sizing         []sizingRow `json:"sizing,omitempty"`
+	Logouts        []logoutRow `json:"logouts,omitempty"`
 }
 
 // run starts, measures and stops the targets.
@@ -44,6 +45,9 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 	l := &testbed{dir: dir, store: o.store, nodes: defaultNodes, settings: o.settings}
 	if o.curves != "" {
 		return o.draw(ctx, l, progress)
+	}
+	if o.logouts {
+		return o.measureLogouts(ctx, l, out, progress)
 	}
 	var r report
 	if o.pageViews || o.sizing {
@@ -111,6 +115,8 @@ func (r *report) print(out io.Writer, asJSON bool) error {
 		printViews(out, r.Views)
 	case len(r.Sizing) > 0:
 		printSizing(out, r.Sizing)
+	case len(r.Logouts) > 0:
+		printLogouts(out, r.Logouts)
 	default:
 		printTable(out, r.Rows)
 	}

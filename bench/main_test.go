@@ -58,6 +58,7 @@ func TestParse(t *testing.T) {
 		"-tls": "require -page-views", "-page-views -frameworks cobol": `unknown framework "cobol"`,
 		"-page-views -sessions 10": "between 1 and -sessions", "-page-views -store local": "require -store raft",
 		"-sizing -page-views": "excludes -page-views", "-sizing -sessions 0": "at least one session",
+		"-logouts -store redis": "-logouts excludes",
 	} {
 		var messages bytes.Buffer
 		if _, err := parse(strings.Fields(line), &messages); err == nil || !strings.Contains(messages.String(), want) {

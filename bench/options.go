@@ -26,6 +26,7 @@ type options struct {
 	store    string
 	settings []string
 	json     bool
+	logouts  bool
 
 	pageViews bool
 	sizing    bool
@@ -48,6 +49,8 @@ func parse(args []string, messages io.Writer) (options, error) {
 	flags.BoolVar(&o.fast, "fast", false, "with -bulk: add the sessions by a restore, not by logins")
 	flags.StringVar(&o.curves, "curves", "",
 		"instead of the table: plot cost curves to this SVG file; -bulk is the maximum session count")
+	flags.BoolVar(&o.logouts, "logouts", false,
+		"instead of the table: count the logouts that a failover undoes, beside Redis with Sentinel")
 	flags.StringVar(&o.store, "store", "raft", "Hydrastore's storage backend, such as raft, local or redis")
 	flags.Func("set", "additional Hydrastore setting, such as node.log_store=wal; repeatable", o.set)
 	frameworks := o.defineViewFlags(flags)
@@ -97,6 +100,8 @@ func (o *options) parseViewFlags(names string) error {
 		return errors.New("-page-views and -sizing require -store raft")
 	case o.sizing && (o.pageViews || v.sessions < 1):
 		return errors.New("-sizing excludes -page-views, and needs at least one session")
+	case o.logouts && (o.pageViews || o.sizing || o.store != "raft"):
+		return errors.New("-logouts excludes -page-views, -sizing and -store")
 	case v.rtt < 0 || v.thinkTime < 0:
 		return errors.New("-rtt and -think-time must not be negative")
 	case o.pageViews && (v.rate < 1 || v.viewsPerRun() < 1 || v.viewsPerRun() > v.sessions):
