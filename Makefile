@@ -1,6 +1,6 @@
 # `make dev` and `make test` need only Go.
 .DEFAULT_GOAL := help
-VERSION = $$(scripts/version 2>/dev/null)
+VERSION ?= $$(scripts/version 2>/dev/null)
 COMMIT = $$(git rev-parse HEAD 2>/dev/null)
 
 .PHONY: help build dev test race e2e bench fuzz lint generate check-generated ci image release up down clean
@@ -57,9 +57,9 @@ ci:
 image:
 	DOCKER_BUILDKIT=1 docker build --build-arg VERSION="$(VERSION)" --build-arg COMMIT="$(COMMIT)" --build-arg GOPROXY -t hydrastore .
 
-# Build archives, Debian packages and checksums in dist, and the image hydrastore:VERSION if Docker is available.
+# Build archives, packages, the chart, SBOMs and checksums in dist, and the image if Docker is available.
 release:
-	scripts/release
+	scripts/release $(PLATFORMS)
 
 # Start three containers and HAProxy on 127.0.0.1:8690.
 up:

@@ -34,7 +34,7 @@ var notRunBlocks = map[string]int{
 // TestPages runs every command of each page.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	for _, program := range []string{"ip", "ss", "ps", "curl", "nginx", "node", "prometheus", "python3", "redis-server"} {
+	for program := range strings.FieldsSeq("ip ss ps curl nginx node prometheus python3 redis-server ssh-keygen") {
 		testutil.RequireProgram(t, program)
 	}
 	binary, err := testutil.BuildHydrastore(t.TempDir())
