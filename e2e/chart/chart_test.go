@@ -190,11 +190,12 @@ func TestChart_RestartsPodsForSettingsButNotForScaling(t *testing.T) {
 func TestChart_RejectsInvalidValues(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{
-		"image.repository=":                   "no image is published",
-		"replicas=2":                          "replicas",
-		"replica=3":                           "replica",
-		"memory=128Mi":                        "memory",
-		"applications.shop.framework=express": "secret",
+		"image.repository=":                             "no image is published",
+		"replicas=2":                                    "replicas",
+		"replica=3":                                     "replica",
+		"memory=128Mi":                                  "memory",
+		"applications.shop.framework=express":           "secret",
+		"config.encryption.passphrase=example":          "ConfigMap",
 		"apiKeys.root.secret=a,apiKeys.root.role=admin": "role",
 	} {
 		out, err := helm(t, "template", chartDir, image, "--set="+value).CombinedOutput()

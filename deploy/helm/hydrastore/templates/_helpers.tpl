@@ -141,5 +141,12 @@ protocols:
 
 {{/* The nodes' configuration file. */}}
 {{- define "hydrastore.config" -}}
+{{- range $section, $names := dict "encryption" (list "keys" "passphrase" "previous_passphrases") "gossip" (list "keys") }}
+{{- range $names }}
+{{- if hasKey (get $.Values.config $section | default dict) . }}
+{{- fail (printf "config.%s.%s would be stored in a ConfigMap: use keysSecret, or a Secret in extraEnv" $section .) }}
+{{- end }}
+{{- end }}
+{{- end -}}
 {{- mergeOverwrite (deepCopy .Values.config) (include "hydrastore.ownSettings" . | fromYaml) | toYaml -}}
 {{- end -}}

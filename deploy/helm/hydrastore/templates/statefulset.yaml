@@ -35,7 +35,7 @@ spec:
         - topologyKey: {{ $key }}
           maxSkew: 1
           whenUnsatisfiable: {{ $action }}
-          nodeTaintsPolicy: Honor
+          nodeTaintsPolicy: Ignore # a pod waits for a drained node instead of moving beside another voter
           labelSelector:
             matchLabels: {{- include "hydrastore.selector" $ | nindent 14 }}
         {{- end }}
