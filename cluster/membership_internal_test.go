@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
+	"github.com/hydrastore/hydrastore/cluster/internal/link"
 )
 
 // A voter keeps voting until its removal from the configuration. Otherwise a leader crash in between could leave the
@@ -36,6 +39,41 @@ func TestAutopilot_DoesNotPromoteRemovedNode(t *testing.T) {
 	}
 	if servers := c.raftServers(); len(servers) != 1 {
 		t.Errorf("the configuration is %v, want this node alone", servers)
+	}
+}
+
+// The leader stops while it executes a forwarded change, which may or may not have taken effect.
+func TestCallProtobufRPC_PeerStopsDuringCall(t *testing.T) {
+	t.Parallel()
+	caller, peer := openAlone(t, 3), openAlone(t, 3)
+	executing, stopped := make(chan struct{}), make(chan error, 1)
+	peer.link.RegisterRPCHandler("hang", link.PurposeBootstrap,
+		func(ctx context.Context, _ link.Identity, _ []byte) ([]byte, error) {
+			close(executing)
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+	peer.link.Serve()
+	go func() {
+		<-executing
+		stopped <- peer.Shutdown(t.Context())
+	}()
+	err := caller.callProtobufRPC(t.Context(), link.Peer{Addr: peer.PeerAddress()}, link.PurposeBootstrap, "hang",
+		new(clusterpb.ChangeRequest), new(clusterpb.ChangeRequest))
+	if !errors.Is(err, ErrOutcomeUnknown) {
+		t.Fatalf("got %v, want ErrOutcomeUnknown", err)
+	}
+	if err := <-stopped; err != nil {
+		t.Error(err)
+	}
+}
+
+// A peer that is stopping rejects a call without executing it, so the change can be sent to the next leader.
+func TestFromRPCError_RejectedCallIsRetryable(t *testing.T) {
+	t.Parallel()
+	rejected := errors.Join(link.ErrUnreachable, link.NewCallError(link.CodeClosing, ""))
+	if err := fromRPCError(rejected); !isMembershipChangeRetryable(err) {
+		t.Errorf("%v is not retried", err)
 	}
 }
 

@@ -74,8 +74,7 @@ func protoHandler[Q any, PQ interface {
 	}
 }
 
-// callProtobufRPC calls method on a peer and decodes the response into a. It returns an *Error for errors from the
-// peer's handler, and link errors otherwise.
+// callProtobufRPC calls method on a peer and decodes the response into a. See fromRPCError for its errors.
 func (c *Cluster) callProtobufRPC(
 	ctx context.Context, to link.Peer, p link.ConnPurpose, method string, q, a proto.Message,
 ) error {
@@ -102,10 +101,17 @@ func toRPCError(err error) error {
 	return err
 }
 
-// fromRPCError converts a peer's RPC error back to an *Error.
+// fromRPCError converts a peer's RPC error back to an *Error. A call that was interrupted after it was sent is
+// ErrOutcomeUnknown. A call that was not executed keeps its link error, so that it can be retried.
 func fromRPCError(err error) error {
 	var e *link.CallError
-	if errors.As(err, &e) {
+	switch fromHandler := errors.As(err, &e); {
+	case errors.Is(err, link.ErrUnreachable):
+		return err
+	case errors.Is(err, link.ErrUnknownOutcome),
+		fromHandler && (e.Code == link.CodeCanceled || e.Code == link.CodeDeadline):
+		return wrapError(CodeOutcomeUnknown, err, "the call was interrupted")
+	case fromHandler:
 		return &Error{Code: Code(e.Code), Message: e.Message}
 	}
 	return err

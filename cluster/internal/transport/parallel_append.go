@@ -75,6 +75,9 @@ func (t *Transport) replicateBeforeLocalWrite(logs []*raft.Log) {
 	if len(logs) == 0 || t.unreachable.needed == nil || logs[0].Type == raft.LogConfiguration {
 		return
 	}
+	if countEntriesWithinLimit(logs) < len(logs) {
+		return // sendAppendInParts sends them after the write
+	}
 	first, newest := logs[0], logs[len(logs)-1]
 	for _, f := range t.commits.followersWithLastIndex(first.Index-1, newest.Term) {
 		if !t.unreachable.needed(f.id, newest.Term) || t.IsUnreachable(f.id, newest.Term) {

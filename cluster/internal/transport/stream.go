@@ -53,6 +53,7 @@ func NewStreamTransport(cfg StreamConfig) (*Transport, error) {
 		MsgpackUseNewTimeFormat: true,
 		Logger:                  cfg.Logger,
 	}), cfg.Faults)
+	t.poolSize = cfg.MaxPool
 	t.EnableFollowerBackoff(cfg.Replicates)
 	return t, nil
 }

@@ -2,7 +2,13 @@
 // bugs and the guards.
 package transport
 
-import "github.com/hashicorp/raft"
+import (
+	"errors"
+	"io"
+	"syscall"
+
+	"github.com/hashicorp/raft"
+)
 
 // InnerTransport is what a Transport wraps: *raft.NetworkTransport or *raft.InmemTransport. It must support pre-vote,
 // because raft otherwise disables pre-vote with only a log line.
@@ -18,6 +24,8 @@ type InnerTransport interface {
 //   - No pipeline (hashicorp/raft#612, #611): see AppendEntriesPipeline.
 //   - No commit index beyond the entries a request verifies: see AppendEntries.
 //   - No growing backoff for an unreachable follower: see EnableFollowerBackoff.
+//   - No request with more than maxAppendBytes of entries: see sendAppendInParts.
+//   - No failure because a pooled connection was closed: see send.
 //   - Pre-vote and Close are forwarded.
 //
 // It is safe for concurrent use if the inner transport is.
@@ -27,6 +35,7 @@ type Transport struct {
 	commits     commitNotifier
 	early       parallelAppendTracker
 	unreachable *unreachableFollowers
+	poolSize    int // idle connections that the inner transport keeps per peer
 }
 
 var (
@@ -83,13 +92,10 @@ func (t *Transport) AppendEntries(
 		return nil
 	}
 	if err == nil {
-		err = t.sendAppend(id, addr, args, resp)
+		err = t.sendAppendInParts(id, addr, args, resp)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		t.unreachable.markUnreachable(id, term)
-	case resp.Success && resp.Term == args.Term:
-		t.commits.recordAck(id, addr, args)
 	}
 	return err
 }
@@ -153,12 +159,20 @@ func (t *Transport) TimeoutNow(
 }
 
 // send makes one call, applying the request and response faults.
+//
+// After a peer restarts, each pooled connection to it fails once, and raft would lose an election round for each. The
+// call is therefore repeated until it gets a new connection. Raft tolerates duplicate messages. A snapshot is not
+// repeated, because its reader is consumed.
 func (t *Transport) send(kind MessageKind, id raft.ServerID, addr raft.ServerAddress, call func() error) error {
 	message := Message{Kind: kind, From: t.LocalAddr(), To: addr, ToID: id}
 	if err := t.faults.Request(message); err != nil {
 		return err
 	}
-	if err := call(); err != nil {
+	err := call()
+	for stale := 0; stale < t.poolSize && kind != KindSnapshot && isClosedByPeer(err); stale++ {
+		err = call()
+	}
+	if err != nil {
 		return err
 	}
 	if err := t.faults.Response(message); err != nil {
@@ -166,6 +180,16 @@ func (t *Transport) send(kind MessageKind, id raft.ServerID, addr raft.ServerAdd
 	}
 	t.unreachable.markReachable(id)
 	return nil
+}
+
+// isClosedByPeer reports whether err means that the other side had closed or reset the connection.
+func isClosedByPeer(err error) bool {
+	var codecErr interface{ Cause() error } // the msgpack codec wraps errors without Unwrap
+	if errors.As(err, &codecErr) {
+		err = codecErr.Cause()
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE)
 }
 
 // isHeartbeat recognizes a heartbeat in the same way as raft.NetworkTransport.
