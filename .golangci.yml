@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 10m
-  build-tags: [integration]
+  build-tags: [integration, powerloss]
 
 linters:
   default: none

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,6 +41,12 @@ func (p *pool) any(random *rand.Rand) *entry {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.entries[random.IntN(len(p.entries))]
+}
+
+func (p *pool) all() []*entry {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.entries)
 }
 
 func (p *pool) size() int {
@@ -86,6 +93,14 @@ func (o *outages) waitUp(ctx context.Context, node int) error {
 func (l *load) verify(c *cluster, admin string) {
 	l.t.Helper()
 	l.stop()
+	l.verifyEntries(c)
+	for i, client := range l.clients {
+		l.verifyUser(c.nodes[i%len(c.nodes)].api, admin, client)
+	}
+}
+
+// verifyEntries checks every session on every node. The clients must be stopped, or waiting for their nodes.
+func (l *load) verifyEntries(c *cluster) {
 	work := make(chan *entry)
 	var wg sync.WaitGroup
 	for range 16 {
@@ -97,14 +112,11 @@ func (l *load) verify(c *cluster, admin string) {
 			}
 		})
 	}
-	for _, e := range l.pool.entries {
+	for _, e := range l.pool.all() {
 		work <- e
 	}
 	close(work)
 	wg.Wait()
-	for i, client := range l.clients {
-		l.verifyUser(c.nodes[i%len(c.nodes)].api, admin, client)
-	}
 }
 
 func (c *cluster) conns() []*httpConn {

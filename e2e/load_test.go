@@ -136,12 +136,8 @@ type loadClient struct {
 func (c *loadClient) run(ctx context.Context) {
 	defer c.conn.close()
 	for ctx.Err() == nil {
-		if c.load.down.waitUp(ctx, c.target) != nil {
+		if c.awaitTarget(ctx) != nil {
 			return
-		}
-		if now := c.load.down.generation(c.target); now != c.generation {
-			c.conn.close() // the connection died with the node's last process
-			c.generation = now
 		}
 		c.step()
 		select {
@@ -151,12 +147,24 @@ func (c *loadClient) run(ctx context.Context) {
 	}
 }
 
+// awaitTarget blocks while the client's node is down. It returns ctx's error.
+func (c *loadClient) awaitTarget(ctx context.Context) error {
+	if err := c.load.down.waitUp(ctx, c.target); err != nil {
+		return err
+	}
+	if now := c.load.down.generation(c.target); now != c.generation {
+		c.conn.close() // the connection died with the node's last process
+		c.generation = now
+	}
+	return nil
+}
+
 // step makes one request.
 func (c *loadClient) step() {
 	dice := c.random.IntN(100)
 	switch {
 	case len(c.own) == 0 || dice < 30:
-		c.create()
+		c.create(nil)
 	case dice < 75:
 		c.check(c.load.pool.any(c.random))
 	case dice < 85 && c.attributes == "":
@@ -190,8 +198,9 @@ func (c *loadClient) send(r request, want ...int) (a httpResponse, ok bool) {
 	return a, false
 }
 
-func (c *loadClient) create() {
-	a, ok := c.send(trustedLogin(c.load.service, c.user, nil), http.StatusCreated)
+// create logs the client's user in. more holds further fields of the request, and may be nil.
+func (c *loadClient) create(more fields) {
+	a, ok := c.send(trustedLogin(c.load.service, c.user, more), http.StatusCreated)
 	if !ok {
 		c.unknownCreates++
 		return
@@ -222,7 +231,10 @@ func (c *loadClient) end() {
 	if len(c.own) < 2 {
 		return
 	}
-	e := c.own[1+c.random.IntN(len(c.own)-1)]
+	c.logOut(c.own[1+c.random.IntN(len(c.own)-1)])
+}
+
+func (c *loadClient) logOut(e *entry) {
 	if e.state.Load() != stateActive {
 		return
 	}
