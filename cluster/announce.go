@@ -93,7 +93,9 @@ func (c *Cluster) ensureRegisteredAsMember(ctx context.Context) (registered, rem
 	a, err := c.announceSelfToLeader(ctx)
 	switch {
 	case err == nil:
-		c.recordVoteReport(a)
+		if c.recordVoteReport(a); c.voting.Load() {
+			err = c.checkNameIsFree(c.newAnnounceRequest().GetMember())
+		}
 	case errors.Is(err, ErrRemoved):
 		return false, true, nil
 	case errors.Is(err, ErrDuplicateID):
@@ -127,7 +129,9 @@ func (c *Cluster) announceSelfToLeader(ctx context.Context) (*clusterpb.Announce
 	}
 	a, err := new(clusterpb.AnnounceResponse), error(ErrNoLeader)
 	for to := range c.announceTargets(ctx) {
-		if err = c.callProtobufRPC(ctx, to, link.PurposeRPC, methodAnnounce, q, a); !isMembershipChangeRetryable(err) {
+		err = c.callProtobufRPC(ctx, to, link.PurposeRPC, methodAnnounce, q, a)
+		peerIsInactive := errors.Is(err, ErrNoCluster) || errors.Is(err, ErrClosed) // removed, starting or stopping
+		if !peerIsInactive && !isMembershipChangeRetryable(err) {
 			break
 		}
 	}

@@ -54,6 +54,8 @@ type bootstrapper struct {
 
 	wakeup     chan struct{} // starts the next round early after a state change
 	fastRounds int           // remaining early rounds, limited because misconfigured peers never settle; used by run only
+
+	seenCluster string // id of an existing cluster that responded since this node started, or ""; used by run only
 }
 
 type discoveredPeer struct {
@@ -151,12 +153,17 @@ func (b *bootstrapper) runProbeRound(ctx context.Context) (joined bool, err erro
 		return b.finishIfProposalAccepted(ctx, p, responses)
 	}
 	clusters := groupPeersByCluster(responses)
-	if len(clusters) > 0 {
+	for id := range clusters {
+		b.seenCluster = id
 		b.setCandidates(nil)
 	}
 	switch len(clusters) {
 	case 0:
-		return false, b.proposeCluster(round)
+		if b.seenCluster == "" {
+			return false, b.proposeCluster(round)
+		}
+		b.addStatusReason("waiting for cluster %s, which no longer responds at the join addresses: start its members, or "+
+			"restart this node to form a new cluster", b.seenCluster)
 	case 1:
 		for id, members := range clusters {
 			return b.join(ctx, id, members)

@@ -27,3 +27,6 @@ func ConfiguredAddress(c *Cluster, id string) string {
 func Release(ctx context.Context, c *Cluster, id string) error {
 	return c.routeMembershipChange(ctx, &clusterpb.ChangeRequest{Kind: clusterpb.ChangeRequest_LEAVE, Id: id})
 }
+
+// ResignLeadership transfers leadership away from c, even if c has not applied the first entry of its term.
+func ResignLeadership(ctx context.Context, c *Cluster) error { return c.transferLeadership(ctx, "") }

@@ -24,7 +24,7 @@ var errHalted = errors.New("the state machine has failed on this node")
 // raftFSM adapts the StateMachine to Raft. It applies the cluster's internal entries, forwards the rest, tracks the
 // applied index (including configuration entries) and adds a header to snapshots.
 //
-// Raft calls its methods on one goroutine. Other goroutines access only halted.
+// Raft calls its methods on one goroutine. Other goroutines access only halted and configIndex.
 type raftFSM struct {
 	sm          StateMachine
 	self        string
@@ -40,6 +40,9 @@ type raftFSM struct {
 	committed   func(index uint64)
 	beforeApply func() // test hook; may be nil
 	fatal       func(error)
+
+	// configIndex is the index of the last applied configuration, or of a later snapshot that includes it.
+	configIndex atomic.Uint64
 
 	halted atomic.Bool
 	index  uint64 // of the last applied entry
@@ -95,6 +98,7 @@ func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 // applyEntry applies an internal entry, or adds an application entry to the batch.
 func (m *raftFSM) applyEntry(l *raft.Log) error {
 	if l.Type == raft.LogConfiguration {
+		m.configIndex.Store(l.Index)
 		m.configured(raft.DecodeConfiguration(l.Data))
 		return nil
 	}
@@ -199,6 +203,7 @@ func (m *raftFSM) Restore(source io.ReadCloser) error {
 	if l := h.GetLeadership(); l.GetEpoch() > 0 {
 		m.recordLeader(Leadership{NodeID: l.GetNodeId(), Epoch: l.GetEpoch()})
 	}
+	m.configIndex.Store(m.index)
 	m.readBarrier.recordSnapshot(m.index)
 	m.applied.advance(max(m.index, m.applied.load()))
 	return nil

@@ -28,7 +28,7 @@ func (c *Cluster) leave(ctx context.Context) {
 		case err == nil:
 			c.log.Info("this node has left the cluster, and rejoins at its next start")
 			return
-		case errors.Is(err, ErrQuorum):
+		case errors.Is(err, ErrQuorum), errors.Is(err, ErrInvalid):
 			c.log.Info("this node stops without leaving the cluster", "cause", err)
 			return
 		}
@@ -52,6 +52,12 @@ func (c *Cluster) releaseMember(ctx context.Context, id string) error {
 	if _, member := c.raftServer(id); !member {
 		return nil
 	}
+	// A node that has left no longer holds the cluster's format level back, and could not return once it has risen.
+	for _, other := range c.table.all() {
+		if other.GetFormatLevel() > c.table.get(id).GetFormatLevel() {
+			return newError(CodeInvalid, "an upgrade is in progress: node %s has a higher format level", other.GetId())
+		}
+	}
 	if voters := c.voterIDs(); slices.Contains(voters, id) {
 		staying, err := c.checkVoterMayLeave(ctx, id, voters)
 		if err != nil {
@@ -72,18 +78,26 @@ func (c *Cluster) releaseMember(ctx context.Context, id string) error {
 }
 
 // checkVoterMayLeave returns the voters that respond and are not draining, or ErrQuorum if voter id must remain a
-// member. When all nodes stop together, none leaves: the next start may bring back any majority of them.
+// member. When all nodes stop together, none leaves: the next start may bring back any majority of them. If a probe
+// timed out, which a busy voter can cause, the error is ErrConflict instead, and the leaving node retries.
 func (c *Cluster) checkVoterMayLeave(ctx context.Context, id string, voters []string) (staying []string, err error) {
 	if len(voters) <= minVotersAfterLeave {
 		return nil, newError(CodeQuorum, "fewer than %d voters would remain", minVotersAfterLeave)
 	}
-	for voter, stats := range c.reachableMembers(ctx, voters) {
+	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
+	defer cancel()
+	reachable := c.queryMembers(ctx, voters)
+	for voter, stats := range reachable {
 		if !stats.GetDraining() {
 			staying = append(staying, voter)
 		}
 	}
+	err = checkRemainingMajority(id, voters, reachable)
 	if len(staying) <= minVotersAfterLeave/2 {
-		return nil, newError(CodeQuorum, "only %d of %d voters keep running", len(staying), len(voters))
+		err = newError(CodeQuorum, "only %d of %d voters keep running", len(staying), len(voters))
 	}
-	return staying, c.checkRemainingMajority(ctx, id, voters)
+	if err != nil && ctx.Err() != nil {
+		return nil, newError(CodeConflict, "some voters did not respond in time: %v", err)
+	}
+	return staying, err
 }

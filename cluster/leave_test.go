@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cluster"
@@ -156,4 +157,58 @@ func TestIsConfirmedVoter_WaitsForRemovalOfDeadVoter(t *testing.T) {
 	})
 	eventuallySucceeds(t, "remove the dead voter", func() error { return fourth.RemoveMember(t.Context(), dead.NodeID()) })
 	awaitVoters(t, append(rest, fourth)...)
+}
+
+// The last node of the previous release stops. It must keep holding the format level back.
+func TestLeave_NotDuringUpgrade(t *testing.T) {
+	t.Parallel()
+	nodes := newNodes(t, nil, 4)
+	for i, n := range nodes {
+		n.kill()
+		n.cfg.LeaveOnShutdown, n.cfg.FormatLevel = true, uint32(min(i+1, 2))
+		n.reopen()
+		n.start()
+	}
+	waitReady(t, nodes...)
+	stopTogether(t, nodes[0])
+	if got := len(leaderOf(t, nodes...).Members()); got != 4 {
+		t.Errorf("%d members, want all 4", got)
+	}
+}
+
+// A third node is promoted while one of the two voters responds but lacks the promotion, and would deny it its vote.
+func TestIsConfirmedVoter_WaitsForLaggingVoter(t *testing.T) {
+	t.Parallel()
+	nodes := newNodes(t, nil, 2)
+	var stalled [2]atomic.Bool
+	resumed := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(resumed) })
+	defer resume()
+	for i, n := range nodes {
+		n.kill()
+		n.apply = func() {
+			if stalled[i].Load() {
+				<-resumed
+			}
+		}
+		n.reopen()
+		n.start()
+	}
+	awaitVoters(t, nodes...)
+	lagging := others(nodes, leaderOf(t, nodes...))[0]
+	stalled[slices.Index(nodes, lagging)].Store(true)
+	cfg := testConfig(t)
+	cfg.Join, cfg.BootstrapExpect = nodes[0].cfg.Join, 0
+	third := open(t, nil, cfg).start()
+	testutil.Eventually(t, "the status to name the lagging voter", func() bool {
+		if third.IsConfirmedVoter() {
+			t.Fatal("the new node is confirmed before the other voters have applied its promotion")
+		}
+		if lagging.Status().State == cluster.StateLeader { // after a chance election; it cannot admit the node
+			t.Log("moving leadership:", cluster.ResignLeadership(t.Context(), lagging.Cluster))
+		}
+		return strings.Contains(third.Status().Reason, lagging.NodeID())
+	})
+	resume()
+	awaitVoters(t, append(nodes, third)...)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -415,6 +416,62 @@ func TestAddressChange_AllNodes(t *testing.T) {
 	}
 	write(t, 2, nodes...)
 	consistent(t, 2, nodes...)
+}
+
+// awaitRecords waits until the nodes are confirmed voters whose records have their current names and addresses.
+func awaitRecords(t *testing.T, nodes ...*node) {
+	t.Helper()
+	testutil.Eventually(t, "confirmed voters with current records", func() error {
+		for _, n := range nodes {
+			s := n.Status()
+			if !n.IsConfirmedVoter() || !slices.ContainsFunc(s.Members, func(m cluster.Member) bool {
+				return m.Self && m.Name == n.cfg.Name && m.PeerAddress == n.PeerAddress()
+			}) {
+				return fmt.Errorf("%s is %s (%s)", s.Name, s.State, s.Reason)
+			}
+		}
+		return nil
+	})
+}
+
+// Every node restarts with the address and the name of another.
+func TestAddressChange_NodesRotate(t *testing.T) {
+	t.Parallel()
+	nodes := bootstrapped(t, nil)
+	var old []cluster.Config
+	for _, n := range nodes {
+		n.kill()
+		old = append(old, n.cfg)
+	}
+	for i, n := range nodes {
+		next := old[(i+1)%len(old)]
+		n.cfg.PeerListen, n.cfg.Name = next.PeerListen, next.Name
+		n.reopen()
+		n.start()
+	}
+	awaitRecords(t, nodes...)
+}
+
+// Two members exchange their addresses and names, and the second one starts only when the first is confirmed.
+func TestAddressChange_KeepsStoppedPreviousHolder(t *testing.T) {
+	t.Parallel()
+	nodes := bootstrapped(t, nil)
+	first, second := nodes[0], nodes[1]
+	first.kill()
+	second.kill()
+	first.cfg.PeerListen, second.cfg.PeerListen = second.cfg.PeerListen, first.cfg.PeerListen
+	first.cfg.Name, second.cfg.Name = second.cfg.Name, first.cfg.Name
+	first.reopen()
+	first.start()
+	testutil.Eventually(t, "a confirmed voter that reports the name conflict", func() bool {
+		if got := len(nodes[2].Members()); got != 3 {
+			t.Fatalf("%d members, want the stopped one to remain", got)
+		}
+		return first.IsConfirmedVoter() && strings.Contains(first.Status().Reason, "is in use by node "+second.NodeID())
+	})
+	second.reopen()
+	second.start()
+	awaitRecords(t, nodes...)
 }
 
 func TestJoin_InvitedNode(t *testing.T) {

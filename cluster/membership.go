@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -56,11 +57,14 @@ func (c *Cluster) admitMember(ctx context.Context, q *clusterpb.AnnounceRequest)
 		)
 	}
 	if !member || c.peerAddressFromLog(server) != m.GetPeerAddress() {
-		if err := c.resolveMemberConflicts(ctx, m); err != nil {
+		if err := c.resolveAddressConflicts(ctx, m, !member && q.GetClusterId() == ""); err != nil {
 			return err
 		}
 	}
 	if !member {
+		if err := c.resolveNameConflict(ctx, m); err != nil {
+			return err
+		}
 		if err := c.addNonVoter(ctx, m); err != nil {
 			return err
 		}
@@ -68,9 +72,11 @@ func (c *Cluster) admitMember(ctx context.Context, q *clusterpb.AnnounceRequest)
 	if proto.Equal(c.table.get(m.GetId()), m) {
 		return nil
 	}
-	if holder := c.memberWithName(m); holder != nil {
-		return newError(CodeConflict, "the name %q is in use by node %s: give this node another name", m.GetName(),
-			holder.GetId())
+	if err := c.checkNameIsFree(m); err != nil {
+		if member && server.Suffrage == raft.Voter {
+			return nil // the voter keeps its old record and its vote, and reports the conflict itself
+		}
+		return err
 	}
 	return c.proposeInternalEntry(
 		ctx,
@@ -88,31 +94,38 @@ func (c *Cluster) addNonVoter(ctx context.Context, m *clusterpb.Member) error {
 	})
 }
 
-// resolveMemberConflicts removes a dead member that has m's address or name, and rejects m if that member is alive. m
-// must respond at the address, so that a mistyped address does not evict a member that is merely restarting.
-func (c *Cluster) resolveMemberConflicts(ctx context.Context, m *clusterpb.Member) error {
+// resolveAddressConflicts handles other members that have m's address. m must respond there, so that a mistyped address
+// does not evict a member that is merely restarting. Only a new node replaces such a member: a node that already has
+// the cluster's data has just changed its address, and the other member may be about to do the same.
+func (c *Cluster) resolveAddressConflicts(ctx context.Context, m *clusterpb.Member, isNew bool) error {
+	addr := m.GetPeerAddress()
 	for _, s := range c.raftServers() {
-		if id := string(s.ID); id != m.GetId() && c.peerAddressFromLog(s) == m.GetPeerAddress() {
-			if !c.isMemberDead(ctx, id, 0) {
-				return newError(CodeConflict, "the address %s is in use by node %s, which is alive", m.GetPeerAddress(), id)
-			}
-			if !c.isReachableAt(ctx, m) {
-				return newError(
-					CodeConflict,
-					"the address %s belongs to node %s, and node %s does not respond there: correct its advertised address",
-					m.GetPeerAddress(),
-					id,
-					m.GetId(),
-				)
-			}
+		id := string(s.ID)
+		if latest, _ := c.addressOf(id); id == m.GetId() || c.peerAddressFromLog(s) != addr || latest != addr {
+			continue
+		}
+		if !c.isMemberDead(ctx, id, 0) {
+			return newError(CodeConflict, "the address %s is in use by node %s, which is alive", addr, id)
+		}
+		if !c.isReachableAt(ctx, m) {
+			return newError(CodeConflict,
+				"the address %s belongs to node %s, and node %s does not respond there: correct its advertised address",
+				addr, id, m.GetId())
+		}
+		if isNew {
 			if err := c.removeMemberLocked(ctx, id, true); err != nil {
 				return err
 			}
 		}
 	}
+	return nil
+}
+
+// resolveNameConflict removes a dead member that has the name of the joining node m, and rejects m if it is alive.
+func (c *Cluster) resolveNameConflict(ctx context.Context, m *clusterpb.Member) error {
 	holder := c.memberWithName(m)
-	if _, member := c.raftServer(m.GetId()); holder == nil || member {
-		return nil // keep the existing member; admitMember rejects its record later
+	if holder == nil {
+		return nil
 	}
 	// A name clash does not show that the current holder is gone, so it must have been unreachable for a while.
 	if !c.isMemberDead(ctx, holder.GetId(), 2*peerLivenessTimeout(c.cfg.ElectionTimeout)) {
@@ -126,10 +139,20 @@ func (c *Cluster) resolveMemberConflicts(ctx context.Context, m *clusterpb.Membe
 	return c.removeMemberLocked(ctx, holder.GetId(), true)
 }
 
-// memberWithName returns the record of another member with m's name, or nil.
+// checkNameIsFree returns ErrConflict if another member has m's name.
+func (c *Cluster) checkNameIsFree(m *clusterpb.Member) error {
+	if holder := c.memberWithName(m); holder != nil {
+		return newError(CodeConflict, "the name %q is in use by node %s: give this node another name", m.GetName(),
+			holder.GetId())
+	}
+	return nil
+}
+
+// memberWithName returns the record of another member that has m's name and has not announced a new one, or nil.
 func (c *Cluster) memberWithName(m *clusterpb.Member) *clusterpb.Member {
 	for _, other := range c.table.all() {
-		if other.GetId() != m.GetId() && other.GetName() == m.GetName() {
+		if other.GetId() != m.GetId() && other.GetName() == m.GetName() &&
+			c.latestMemberRecord(other.GetId()).GetName() == m.GetName() {
 			return other
 		}
 	}
@@ -223,13 +246,18 @@ func (c *Cluster) checkRemovalQuorum(ctx context.Context, id string, dead bool) 
 			c.cfg.BootstrapExpect,
 		)
 	}
-	return c.checkRemainingMajority(ctx, id, voters)
+	return checkRemainingMajority(id, voters, c.reachableMembers(ctx, withoutID(voters, id)))
 }
 
-// checkRemainingMajority returns ErrQuorum unless a majority of the voters other than id responds.
-func (c *Cluster) checkRemainingMajority(ctx context.Context, id string, voters []string) error {
-	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
-	if alive := len(c.reachableMembers(ctx, rest)); alive <= len(rest)/2 {
+// withoutID returns a copy of ids that lacks id.
+func withoutID(ids []string, id string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(other string) bool { return other == id })
+}
+
+// checkRemainingMajority returns ErrQuorum unless a majority of the voters other than id is in reachable.
+func checkRemainingMajority(id string, voters []string, reachable map[string]*clusterpb.Stats) error {
+	rest := withoutID(voters, id)
+	if alive := len(withoutID(slices.Collect(maps.Keys(reachable)), id)); alive <= len(rest)/2 {
 		return newError(
 			CodeQuorum,
 			"without node %s only %d of %d voters would be alive, which is not a majority: bring a node back first",

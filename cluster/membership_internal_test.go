@@ -3,11 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // A voter keeps voting until its removal from the configuration. Otherwise a leader crash in between could leave the
@@ -101,5 +103,46 @@ func TestAnnounce_LimitsFieldLengths(t *testing.T) {
 		if isValidMember(m) {
 			t.Errorf("%s: accepted", what)
 		}
+	}
+}
+
+// The first peer that a returning node tries has been removed, and responds without running Raft.
+func TestAnnounce_SkipsRemovedPeer(t *testing.T) {
+	t.Parallel()
+	leader, removed, returning := openAlone(t, 1), openAlone(t, 1), openAlone(t, 1)
+	if err := leader.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	awaitLeading(t, leader)
+	returning.cfg.Join = []string{removed.PeerAddress(), leader.PeerAddress()}
+	for _, c := range []*Cluster{removed, returning} {
+		err := c.ident.update(func(id *nodeIdentity) { id.ClusterID, id.Removed = leader.ClusterID(), c == removed })
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testutil.Eventually(t, "the returning node's record", func() bool {
+		return leader.table.get(returning.NodeID()) != nil
+	})
+}
+
+// A leaving node gives up after ErrQuorum, so voters that are merely slow must cause another error.
+func TestLeave_RetriesAfterProbeTimeout(t *testing.T) {
+	t.Parallel()
+	c := openAlone(t, 1)
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	voters := []string{"a", "b", "c", "d"}
+	for _, id := range voters {
+		c.peers.recordAnnouncement(&clusterpb.Member{Id: id, PeerAddress: silent.Addr().String()})
+	}
+	if _, err := c.checkVoterMayLeave(t.Context(), "a", voters); err == nil || errors.Is(err, ErrQuorum) {
+		t.Errorf("got %v, want an error other than ErrQuorum", err)
 	}
 }

@@ -19,14 +19,15 @@ import (
 // node is a Cluster with its state machine and configuration, so that it can be restarted.
 type node struct {
 	*cluster.Cluster
-	t    *testing.T
-	cfg  cluster.Config
-	sm   *register
-	net  *network
-	disk storage.FaultInjector   // may be nil
-	raft transport.FaultInjector // may be nil
-	dns  *fakeDNS                // may be nil
-	dead bool
+	t     *testing.T
+	cfg   cluster.Config
+	sm    *register
+	net   *network
+	disk  storage.FaultInjector   // may be nil
+	raft  transport.FaultInjector // may be nil
+	dns   *fakeDNS                // may be nil
+	apply func()                  // called before entries are applied; may be nil
+	dead  bool
 }
 
 // closeFailed closes a node whose disk has failed and expects that error.
@@ -76,7 +77,7 @@ func (n *node) reopen() {
 	n.t.Helper()
 	n.sm = new(register)
 	cfg := n.cfg
-	cfg.Faults = &cluster.FaultInjectionHooks{Disk: n.disk, Raft: n.raft}
+	cfg.Faults = &cluster.FaultInjectionHooks{Disk: n.disk, Raft: n.raft, Apply: n.apply}
 	if n.dns != nil {
 		cfg.Faults.LookupIP, cfg.Faults.Dial = n.dns.lookup, n.dns.dial
 	}

@@ -132,6 +132,24 @@ func TestBootstrap_WaitsForEveryJoinAddress(t *testing.T) {
 	wantOneCluster(t, member.start(), empty)
 }
 
+// The cluster rejects the new node, and then its only member drops out of DNS.
+func TestBootstrap_RemembersExistingCluster(t *testing.T) {
+	t.Parallel()
+	dns := newFakeDNS()
+	cfg := testConfig(t)
+	cfg.Name = "taken"
+	member := open(t, nil, cfg).start()
+	waitReady(t, member)
+	empty := dns.open(t, 1, func(c *cluster.Config) { c.Name = cfg.Name })
+	self := dns.route(empty)
+	dns.publish("peers", self, dns.route(member))
+	awaitReason(t, empty.start(), "cannot join cluster "+member.ClusterID())
+	dns.mu.Lock()
+	dns.names["peers"] = []netip.Addr{self}
+	dns.mu.Unlock()
+	awaitReason(t, empty, "waiting for cluster "+member.ClusterID())
+}
+
 // The node that would propose reaches all its join addresses, but another node does not.
 func TestBootstrap_WaitsForJoinAddressOfOtherNode(t *testing.T) {
 	t.Parallel()

@@ -9,9 +9,9 @@ import (
 )
 
 // IsConfirmedVoter reports whether this node is a voter, and the leader has confirmed since the node's start that the
-// committed configuration says so. For a node that joined since its start, the leader also waits until unreachable
-// voters no longer use up the cluster's failure tolerance. Only then is it safe to stop another node. Status reports
-// what the node waits for. IsConfirmedVoter never blocks.
+// committed configuration says so. For a node that joined since its start, the leader also waits until unreachable or
+// lagging voters no longer use up the cluster's failure tolerance. Only then is it safe to stop another node. Status
+// reports what the node waits for. IsConfirmedVoter never blocks.
 func (c *Cluster) IsConfirmedVoter() bool {
 	return c.voting.Load() && slices.Contains(c.voterIDs(), c.NodeID())
 }
@@ -49,14 +49,19 @@ func (c *Cluster) committedVoterIDs(ctx context.Context) ([]string, error) {
 	return voters, nil
 }
 
-// blockingVoters returns the ids of the unreachable voters if one more failure would lose the quorum, or else nil.
-// A node that replaces a machine under a new name and address cannot identify its predecessor in any other way.
+// blockingVoters returns the ids of the unreachable and lagging voters if one more failure would lose the quorum, or
+// else nil. A node that replaces a machine under a new name and address cannot identify its predecessor in any other
+// way. A voter lags until it has applied the latest configuration: without it, it denies a promoted node its vote.
 func (c *Cluster) blockingVoters(ctx context.Context, voters []string) []string {
+	configIndex := c.machine.configIndex.Load()
 	reachable := c.reachableMembers(ctx, voters)
-	if len(reachable)-1 > len(voters)/2 {
+	blocking := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
+		return reachable[id] != nil && reachable[id].GetAppliedIndex() >= configIndex
+	})
+	if len(voters)-len(blocking)-1 > len(voters)/2 {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return reachable[id] != nil })
+	return blocking
 }
 
 // recordVoteReport processes the leader's response to this node's announcement.
@@ -67,8 +72,8 @@ func (c *Cluster) recordVoteReport(a *clusterpb.AnnounceResponse) {
 		c.joined.Store(true)
 		c.reason.set("waiting to become a voter")
 	case len(a.GetBlockingVoters()) > 0:
-		c.reason.set("the cluster tolerates no failure while these voters are unreachable; start or remove them: %s",
-			strings.Join(a.GetBlockingVoters(), ", "))
+		c.reason.set("the cluster tolerates no failure while these voters are unreachable or lagging; start or remove "+
+			"them: %s", strings.Join(a.GetBlockingVoters(), ", "))
 	default:
 		c.voting.Store(true)
 		c.reason.clear()
