@@ -166,25 +166,35 @@ func (n *Node) Staleness() (age time.Duration, known bool) { return n.log.Stalen
 // Term returns Raft's current term, for logs; 0 before the cluster was bootstrapped.
 func (n *Node) Term() uint64 { return n.log.Term() }
 
-// Ready is Service.Ready, and also fails while the node drains. Unless forLocalReads is set, it also fails until the
-// declared accounts are applied and the node votes, because automation takes readiness as permission to stop the next
-// node.
+// Ready returns an error if load balancers should not route requests here. With forLocalReads, it is Service.Ready and
+// also fails while the node drains. Otherwise it is CheckServing and also fails until the node votes, because
+// automation takes readiness as permission to stop the next node.
 func (n *Node) Ready(forLocalReads bool) error {
-	if n.draining.Load() {
-		return session.ErrStopping()
-	}
-	if !forLocalReads {
-		if err := n.log.Ready(); err != nil {
-			return err
+	if forLocalReads {
+		if n.draining.Load() {
+			return session.ErrStopping()
 		}
+		return n.service.Ready(true)
 	}
-	if err := n.service.Ready(forLocalReads); err != nil || forLocalReads {
-		return err
-	}
-	if err := n.checkDeclaredAccountsApplied(); err != nil || n.raft == nil {
+	if err := n.CheckServing(); err != nil || n.raft == nil {
 		return err
 	}
 	return n.raft.CheckVoter()
+}
+
+// CheckServing returns an error if the node drains, cannot serve linearizable requests, or has not applied the declared
+// accounts. A node can serve before it votes. CheckServing never blocks.
+func (n *Node) CheckServing() error {
+	if n.draining.Load() {
+		return session.ErrStopping()
+	}
+	if err := n.log.Ready(); err != nil {
+		return err
+	}
+	if err := n.service.Ready(false); err != nil {
+		return err
+	}
+	return n.checkDeclaredAccountsApplied()
 }
 
 // Drain makes Ready fail so that load balancers stop routing here. Requests are still served.

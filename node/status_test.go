@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -237,4 +238,20 @@ func metric(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	}
 	t.Fatalf("there is no metric %s", name)
 	return 0
+}
+
+// Sentinel discovery uses CheckServing, and must not close the connections of a node that only waits for its vote.
+func TestCheckServing_DoesNotWaitForVote(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, func(i int, config *node.Config) {
+		config.Cluster.PromoteAfter, config.Cluster.BootstrapExpect, config.Cluster.Faults = time.Hour, 1-i, nil
+	})
+	c.addrs, c.dirs = append(c.addrs, freeAddress(t)), append(c.dirs, t.TempDir())
+	c.clocks, c.nodes = append(c.clocks, newFakeClock()), append(c.nodes, nil)
+	c.start(1)
+	defer c.stop(1)
+	testutil.Eventually(t, "the non-voter serves", c.nodes[1].CheckServing)
+	if c.nodes[1].Ready(false) == nil {
+		t.Error("a non-voter is ready")
+	}
 }

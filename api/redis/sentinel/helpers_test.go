@@ -82,7 +82,7 @@ func (n *node) set(change func()) {
 	change()
 }
 
-func (n *node) Ready(bool) (err error) {
+func (n *node) CheckServing() (err error) {
 	n.set(func() { err = n.notReady })
 	return err
 }

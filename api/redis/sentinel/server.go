@@ -19,8 +19,8 @@ import (
 
 // Node is the node for which a Server replies. Only OpenKeyspace may block.
 type Node interface {
-	// Ready returns an error if requests should go to other nodes.
-	Ready(forLocalReads bool) error
+	// CheckServing returns an error if requests should go to other nodes.
+	CheckServing() error
 	// Staleness returns the time since the node's state was last confirmed by a quorum; known is false before the first.
 	Staleness() (age time.Duration, known bool)
 	// PeerSentinelAddresses returns the host:port of the other members' Sentinel ports, without duplicates.
@@ -156,7 +156,7 @@ func (s *Server) forEachConn(f func(*conn)) {
 
 // checkAvailable returns the reason why clients should use another node, or nil.
 func (s *Server) checkAvailable() error {
-	if err := s.node.Ready(false); err != nil {
+	if err := s.node.CheckServing(); err != nil {
 		return err
 	}
 	if age, known := s.node.Staleness(); !known || age > s.config.MaxStaleness {
