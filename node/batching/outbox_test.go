@@ -2,6 +2,7 @@ package batching_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -58,4 +59,20 @@ func TestOutbox_BatchesOnlyAtLimit(t *testing.T) {
 			t.Errorf("got batches of %v commands, want %v", got, want)
 		}
 	})
+}
+
+func TestOutbox_RejectsInvalidCommand(t *testing.T) {
+	t.Parallel()
+	invalid := session.Invalid("", "the command is invalid")
+	limits := batching.Limits{
+		QueueCommands: 10, QueueBytes: 1 << 20, BatchCommands: 10, BatchBytes: 1 << 20, BatchesInFlight: 1,
+	}
+	o := batching.New(limits, func(*fsmpb.Command) error { return invalid }, func(b *batching.Batch) {
+		t.Error("the command was delivered")
+		commands := b.MarkSent()
+		commands.Complete(1, make([]*fsmpb.Result, len(commands)))
+	})
+	if _, _, err := o.Submit(t.Context(), &fsmpb.Command{}); !errors.Is(err, invalid) {
+		t.Errorf("got %v, want %v", err, invalid)
+	}
 }
