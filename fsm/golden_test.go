@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
@@ -566,9 +567,10 @@ func TestGolden_FormatLevels(t *testing.T) {
 	for _, c := range keyspace.Commands() {
 		operations = append(operations, c.Name)
 	}
+	clusterEntries := schema.MessageElements("cluster ", new(clusterpb.Internal).ProtoReflect().Descriptor())
 	recorded := string(testutil.ReadFile(t, formatLevelsFile))
 	levels, want := schema.ParseLevels(recorded), formatLevelsHeader
-	for _, element := range schema.Elements(operations) {
+	for _, element := range append(clusterEntries, schema.Elements(operations)...) {
 		name, _, _ := strings.Cut(element, " = ")
 		level := levels[name]
 		if level == 0 || level > fsm.SupportedFormatLevel {

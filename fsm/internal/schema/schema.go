@@ -27,6 +27,24 @@ func Elements(operations []string) []string {
 	return all
 }
 
+// MessageElements returns the sorted definitions of the fields of a message outside package fsmpb, at any depth. Each
+// has the form of Elements after prefix, which keeps the names apart. The message must not be recursive.
+func MessageElements(prefix string, message protoreflect.MessageDescriptor) []string {
+	var all []string
+	for i := range message.Fields().Len() {
+		f := message.Fields().Get(i)
+		all = append(all, prefix+fieldDefinition(f))
+		if f.Message() != nil {
+			all = append(all, MessageElements(prefix, f.Message())...)
+		}
+		for j := 0; f.Enum() != nil && j < f.Enum().Values().Len(); j++ {
+			all = append(all, prefix+enumValueName(f.Enum(), f.Enum().Values().Get(j).Number()))
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 // scope is a file or a message.
 type scope interface {
 	Enums() protoreflect.EnumDescriptors
@@ -43,8 +61,7 @@ func appendDeclarations(all []string, s scope) []string {
 	for i := range s.Messages().Len() {
 		message := s.Messages().Get(i)
 		for j := range message.Fields().Len() {
-			f := message.Fields().Get(j)
-			all = append(all, fmt.Sprintf("%s = %d %s", fieldName(f), f.Number(), fieldType(f)))
+			all = append(all, fieldDefinition(message.Fields().Get(j)))
 		}
 		all = appendDeclarations(all, message)
 	}
@@ -56,6 +73,10 @@ func localName(d protoreflect.Descriptor) string {
 }
 
 func fieldName(f protoreflect.FieldDescriptor) string { return "field " + localName(f) }
+
+func fieldDefinition(f protoreflect.FieldDescriptor) string {
+	return fmt.Sprintf("%s = %d %s", fieldName(f), f.Number(), fieldType(f))
+}
 
 func operationName(name string) string { return "operation " + strconv.Quote(strings.ToLower(name)) }
 
