@@ -1387,7 +1387,13 @@ paths:
       description: |
         Operator socket only. Replaces a log that this server cannot read with the data in this server's memory. Changes
         that this server has not applied are lost, and earlier indexes return 409 `history_mismatch`. Returns 409 if the
-        log is readable or not in Redis or DynamoDB, or if this server has no data.
+        log is readable or not in Redis or DynamoDB, if this server has no data, or if another server may still be using
+        the log.
+      parameters:
+        - name: force
+          in: query
+          description: Repair the log even if another server has used it in the last minute or is writing a snapshot.
+          schema: {type: boolean}
       responses:
         "204": {$ref: "#/components/responses/Done"}
         "400": {$ref: "#/components/responses/Invalid"}

@@ -35,9 +35,12 @@ func (c *Client) TransferLeadership(
 }
 
 // RepairLog replaces an unreadable log in Redis or DynamoDB with the contacted server's state. It requires the operator
-// socket. CodeConflict: the log is readable or not in such a store, or the server has no state.
-func (c *Client) RepairLog(ctx context.Context, options ...Option) (session.ResponseMeta, error) {
-	return c.doExpectingNoContent(ctx, c.newRequest(http.MethodPost, "/v1/cluster/repair", options))
+// socket. CodeConflict: the log is readable or not in such a store, the server has no state, or force is not set and
+// another server may still be using the log.
+func (c *Client) RepairLog(ctx context.Context, force bool, options ...Option) (session.ResponseMeta, error) {
+	r := c.newRequest(http.MethodPost, "/v1/cluster/repair", options)
+	r.setQueryFlag("force", force)
+	return c.doExpectingNoContent(ctx, r)
 }
 
 // Reseal re-encrypts one page of sessions, after cursor, with the current encryption passphrase.

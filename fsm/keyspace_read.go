@@ -103,6 +103,33 @@ func (m *Machine) DryRun(access LocalRunOptions, tx *fsmpb.Transaction) (out Dry
 	return out
 }
 
+// IsLogout reports whether the only values that tx, a transaction of c, would store replace users' sessions with
+// anonymous ones that are no larger. Libraries such as Passport save such a value before they delete the key.
+func (m *Machine) IsLogout(c *fsmpb.Transact, tx *fsmpb.Transaction) (logout bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	var key session.KeyHash
+	copy(key[:], c.GetCaller().GetKeyHash())
+	a := m.applicationByKey(key)
+	if a == nil {
+		return false
+	}
+	o := m.state.newOverlay(a, m.state.clock, c.MaxValueBytes)
+	if o.run(tx).Err != nil {
+		return false
+	}
+	for _, k := range o.cells {
+		if !k.dirty || k.Value == nil {
+			continue
+		}
+		if k.session == nil || k.session.owner == "" || k.owner != "" || k.Value.Size() > k.session.value.Size() {
+			return false
+		}
+		logout = true
+	}
+	return logout
+}
+
 // writeKeepsOwnerAndTTL reports whether a write leaves the owner and TTL of a session as they are. TTLs of a minute or
 // more are equal if they differ by less than a second, because libraries derive them from their own clocks.
 func (o *txOverlay) writeKeepsOwnerAndTTL(c *txKeyEntry) bool {

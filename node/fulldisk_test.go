@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -45,4 +46,51 @@ func TestFullDisk_SingleNodeServesReads(t *testing.T) {
 
 	free.Store(empty)
 	testutil.Eventually(t, "logins succeed again", logIn)
+}
+
+// A full disk accepts a pipelined DEL and the SET with which Passport begins a logout, but no other SET.
+func TestFullDisk_RedisClientsLogOut(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	free.Store(1 << 30)
+	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
+	app, err := c.nodes[0].CreateApplication(t.Context(), session.Call{Operator: true},
+		session.Application{Name: "shop", SessionPatterns: []string{"s:{id}"}, UserField: "passport.user"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := c.nodes[0].OpenKeyspace(t.Context(), session.Call{Key: app.Key}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted := func(lines ...string) (ok []bool) {
+		var pipeline []session.Transaction
+		for _, line := range lines {
+			w := strings.Fields(line)
+			pipeline = append(pipeline, session.Transaction{Commands: []session.Command{{Name: w[0], Args: w[1:]}}})
+		}
+		for len(ok) < len(lines) {
+			for _, r := range conn.Exec(t.Context(), pipeline[len(ok):]) {
+				if ok = append(ok, r.Err == nil); r.Err != nil && !strings.Contains(r.Err.Error(), "MiB are free") {
+					t.Fatal(r.Err)
+				}
+			}
+		}
+		return ok
+	}
+	const ada, anonymous = ` {"cart":"a","passport":{"user":"ada"}}`, ` {"cart":"a","passport":{}}`
+	accepted("set s:1"+ada, "set s:2"+ada, "set s:3"+ada, "set s:4"+anonymous)
+	free.Store(15 << 20)
+	testutil.Eventually(t, "a rejected write", func() bool { return !accepted("append probe x")[0] })
+
+	got := accepted("set s:5"+ada, "del s:1", "set s:2"+anonymous, "del s:2",
+		`set s:3 {"cart":"b","passport":{"user":"ada"}}`, `set s:3 {"flash":"`+strings.Repeat("x", 100)+`"}`, "set s:4 {}")
+	if want := []bool{false, true, true, true, false, false, false}; !slices.Equal(got, want) {
+		t.Errorf("accepted %v, want %v", got, want)
+	}
+	left, err := c.nodes[0].ListSessions(t.Context(), session.Call{Operator: true}, session.Filter{User: "shop/ada"},
+		session.PageRequest{})
+	if err != nil || len(left.Items) != 1 {
+		t.Errorf("the user has %d sessions (%v), want 1", len(left.Items), err)
+	}
 }

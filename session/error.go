@@ -91,6 +91,9 @@ func (e *Error) Is(target error) bool {
 	return ok && t.Code == e.Code && (t.Message == e.Message && t.Field == e.Field || t.Message == "" && t.Field == "")
 }
 
+// ErrNoSpace is the cause of the error with which a log rejects a command while its disk or store is full.
+var ErrNoSpace = errors.New("only reserved space is left")
+
 // CodeOf returns the code of err, CodeInternal when it carries none, "" for nil.
 func CodeOf(err error) Code {
 	if err == nil {

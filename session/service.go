@@ -417,7 +417,8 @@ type Cluster interface {
 	AddMember(ctx context.Context, c Call, peerAddress string) (ResponseMeta, error)
 	RemoveMember(ctx context.Context, c Call, nodeID string) (ResponseMeta, error)
 	// RepairLog replaces an unreadable log in Redis or DynamoDB with this server's state. It is for operators only.
-	RepairLog(ctx context.Context, c Call) (ResponseMeta, error)
+	// Without force it fails while another server may still be using the log.
+	RepairLog(ctx context.Context, c Call, force bool) (ResponseMeta, error)
 	// Reseal re-encrypts, under the current passphrase, the values that earlier passphrases sealed. It processes one page
 	// of the sessions after cursor.
 	Reseal(ctx context.Context, c Call, cursor string) (ResealResult, error)

@@ -1478,6 +1478,12 @@ type ClusterStatusParams struct {
 	MinIndex MinIndex `form:"min_index,omitempty" json:"min_index,omitempty,omitzero"`
 }
 
+// RepairLogParams defines parameters for RepairLog.
+type RepairLogParams struct {
+	// Force Repair the log even if another server has used it in the last minute or is writing a snapshot.
+	Force bool `form:"force,omitempty" json:"force,omitempty,omitzero"`
+}
+
 // ResealParams defines parameters for Reseal.
 type ResealParams struct {
 	// Cursor The `next_cursor` of the previous page.

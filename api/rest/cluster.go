@@ -59,8 +59,8 @@ func (h *Handler) transferLeadership(c echo.Context, call session.Call) (err err
 	return writeNoContent(c, &call, meta)
 }
 
-func (h *Handler) repairLog(c echo.Context, call session.Call) error {
-	meta, err := h.Service.RepairLog(c.Request().Context(), call)
+func (h *Handler) repairLog(c echo.Context, call session.Call, p apiv1.RepairLogParams) error {
+	meta, err := h.Service.RepairLog(c.Request().Context(), call, p.Force)
 	if err != nil {
 		return err
 	}

@@ -270,7 +270,9 @@ func (h *Handler) serveStepMigration(c echo.Context) error {
 
 // serveRepairLog binds the parameters of POST /v1/cluster/repair and calls its handler.
 func (h *Handler) serveRepairLog(c echo.Context) error {
-	b := bind(c)
+	b := bind(c, "force")
+	var p apiv1.RepairLogParams
+	p.Force = b.queryBoolean("force")
 	if b.err != nil {
 		return b.err
 	}
@@ -278,7 +280,7 @@ func (h *Handler) serveRepairLog(c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	return h.repairLog(c, call)
+	return h.repairLog(c, call, p)
 }
 
 // serveReseal binds the parameters of POST /v1/cluster/reseal and calls its handler.

@@ -3,12 +3,15 @@ package batching
 import (
 	"slices"
 
+	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
 // CanGrowStoredData reports whether a command can grow the data significantly. A log rejects such commands while its
 // disk or store is full. Accounts and policies are exempt: they are few, and operators must be able to change them.
-func CanGrowStoredData(c *fsmpb.Command) bool {
+// So is a value that logs a user out, which happens once per session. Other overwrites would fill the reserve with log
+// entries.
+func CanGrowStoredData(c *fsmpb.Command, m *fsm.Machine) bool {
 	switch kind := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession, *fsmpb.Command_PatchAttributes, *fsmpb.Command_AlterSession,
 		*fsmpb.Command_PatchPreferences, *fsmpb.Command_BeginImport, *fsmpb.Command_ImportUsers,
@@ -16,7 +19,7 @@ func CanGrowStoredData(c *fsmpb.Command) bool {
 		return true
 	case *fsmpb.Command_Transact:
 		return slices.ContainsFunc(kind.Transact.GetTransactions(), func(t *fsmpb.Transaction) bool {
-			return slices.ContainsFunc(t.GetOperations(), storesValue)
+			return slices.ContainsFunc(t.GetOperations(), storesValue) && !m.IsLogout(kind.Transact, t)
 		})
 	}
 	return false

@@ -193,6 +193,9 @@ func (k *authenticatedApp) submitTransactions(
 ) (outcomes []fsm.TxOutcome, next uint64) {
 	s := k.service
 	result, index, err := s.core.Submit(ctx, k.transactCommand(&fsmpb.Transact{Transactions: batch, Ticket: ticket}))
+	if len(batch) > 1 && errors.Is(err, session.ErrNoSpace) { // a deletion must not fail with the writes around it
+		return k.submitTransactions(ctx, batch[:1], ticket)
+	}
 	if err != nil {
 		return failedOutcomes(err, len(batch)), 0
 	}

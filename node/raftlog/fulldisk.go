@@ -14,16 +14,13 @@ const fullDiskRetryAfter = 10 * time.Second
 
 // checkDiskSpace rejects a command that adds data while the disk is full.
 func (l *Log) checkDiskSpace(c *fsmpb.Command) error {
-	if !batching.CanGrowStoredData(c) {
-		return nil
-	}
 	full := l.cluster.CheckDiskSpace()
-	if full == nil {
+	if full == nil || !batching.CanGrowStoredData(c, l.machine) {
 		return nil
 	}
 	return &session.Error{
-		Code: session.CodeUnavailable, RetryAfter: fullDiskRetryAfter,
-		Message: fmt.Sprintf("nothing new can be stored: %v; reads and logouts still work; free some space on that disk",
+		Code: session.CodeUnavailable, RetryAfter: fullDiskRetryAfter, Err: session.ErrNoSpace,
+		Message: fmt.Sprintf("nothing new can be stored: %v; reads and deletions still work; free some space on that disk",
 			full),
 	}
 }

@@ -29,7 +29,7 @@ type Cluster interface {
 
 // repairableCluster is a Cluster whose log is in an external store, which can lose records.
 type repairableCluster interface {
-	RepairLog(context.Context) error
+	RepairLog(ctx context.Context, force bool) error
 }
 
 // ClusterStatus returns this node's view of the cluster: members, leader, indexes, phase and memory. It requires
@@ -100,8 +100,8 @@ func (s *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID
 
 // RepairLog replaces an unreadable log in an external store with this server's state. It is for operators only
 // (Call.Operator), and the request timeout does not apply. CodeConflict: the log is readable or not in an external
-// store, or this server has no state.
-func (s *Service) RepairLog(ctx context.Context, c session.Call) (session.ResponseMeta, error) {
+// store, this server has no state, or force is not set and another server may still be using the log.
+func (s *Service) RepairLog(ctx context.Context, c session.Call, force bool) (session.ResponseMeta, error) {
 	if !c.Operator {
 		ctx, cancel := s.core.WithTimeout(ctx)
 		defer cancel()
@@ -112,7 +112,7 @@ func (s *Service) RepairLog(ctx context.Context, c session.Call) (session.Respon
 		return session.ResponseMeta{}, session.Errorf(session.CodeConflict,
 			"only a log in Redis or DynamoDB can be repaired; for a Raft log see hydrastore recover")
 	}
-	if err := cluster.RepairLog(ctx); err != nil {
+	if err := cluster.RepairLog(ctx, force); err != nil {
 		return session.ResponseMeta{}, err
 	}
 	return s.core.ResponseMetaForWrite(s.log.AppliedIndex()), nil

@@ -211,9 +211,11 @@ func TestConfirm_AppendsOverdueTick(t *testing.T) {
 func TestApply_RejectsFutureEntries(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
-	a := start(t, store, func(c *configuration) { c.MaxAhead, c.RequestTimeout = 10*time.Second, 100*time.Millisecond })
+	a := launch(t, store, func(c *configuration) { c.MaxAhead, c.RequestTimeout = 10*time.Second, 100*time.Millisecond })
+	a.awaitServing(t)
 	b := start(t, skewedStore{store}, nil)
 	b.submit(t, policy("tomorrow"))
+	a.awaitUnready(t, "NTP")
 	_, _, err := a.ConfirmRead(t.Context())
 	if session.CodeOf(err) != session.CodeUnavailable || !strings.Contains(fmt.Sprint(err), "NTP") {
 		t.Errorf("got %v, want %s and what to do", err, session.CodeUnavailable)

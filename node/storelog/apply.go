@@ -224,8 +224,11 @@ func (l *Log) applyEntriesUpToHead(ctx context.Context, h *logHead) error {
 
 // reloadFromSnapshot discards the applied state, part of which the store has lost, and reloads from the store's
 // snapshot. Log positions that clients received before the loss become invalid on all servers. It returns the head that
-// replaces h, also with an error.
+// replaces h, also with an error. If the store's log has a gap, it keeps the state, which may be the only copy.
 func (l *Log) reloadFromSnapshot(ctx context.Context, h *logHead) (*logHead, error) {
+	if err := l.readWholeLog(ctx, h); err != nil {
+		return h, err
+	}
 	lostHistory, applied := l.history.Load(), l.position.number
 	if h.History == l.ID() {
 		next := h.cloneForUpdate()

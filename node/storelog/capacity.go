@@ -37,8 +37,8 @@ func (l *Log) isFullStoreRetryDue() bool {
 
 func errStoreFull() error {
 	return &session.Error{
-		Code: session.CodeOverloaded, RetryAfter: time.Second,
-		Message: "the store is full, so nothing new can be stored; reads and logouts still work; raise its memory limit",
+		Code: session.CodeOverloaded, RetryAfter: time.Second, Err: session.ErrNoSpace,
+		Message: "the store is full, so nothing new can be stored; reads and deletions still work; raise its memory limit",
 	}
 }
 

@@ -170,8 +170,11 @@ func (l *Log) Close(ctx context.Context) error {
 	if !l.outbox.Close(ctx) {
 		l.logger.Warn("stopping with writes in flight; their callers get an unknown outcome")
 	}
+	defer context.AfterFunc(ctx, l.cancel)() // a catch-up in progress blocks the next steps
 	if ctx.Err() == nil && l.deregisterServer(ctx) {
-		l.closeGapBeforeStop(ctx)
+		if err := l.closeGapBeforeStop(ctx); err != nil {
+			l.logger.Error("the store has lost a part of the log, and this server failed to replace it", "error", err)
+		}
 		l.deregisterServer(ctx) // a heartbeat or tick may have registered it again
 	}
 	l.cancel()
@@ -187,7 +190,7 @@ func (l *Log) Close(ctx context.Context) error {
 // Submit appends a command and waits for its result and the index of its entry. Errors: see batching.CommandOutbox,
 // with CodeUnavailable instead of CodeNoQuorum. CodeOverloaded also means that the store is full.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
-	if l.isStoreFull() && batching.CanGrowStoredData(c) {
+	if l.isStoreFull() && batching.CanGrowStoredData(c, l.machine) {
 		return nil, 0, errStoreFull()
 	}
 	result, index, err := l.outbox.Submit(ctx, c)
@@ -195,8 +198,13 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 }
 
 // ConfirmRead returns once this server has applied everything acknowledged on any server before the call. It returns
-// that index and the log's time.
+// that index and the log's time. It waits at most Config.RequestTimeout.
 func (l *Log) ConfirmRead(ctx context.Context) (index uint64, timeMS int64, err error) {
+	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > l.config.RequestTimeout {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, l.config.RequestTimeout)
+		defer cancel()
+	}
 	index, err = l.rounds.Wait(ctx)
 	return index, l.NowMS(), l.asStoreError(err)
 }
@@ -262,7 +270,7 @@ func (l *Log) WaitReason() string {
 	if err := l.Ready(); err != nil {
 		return err.Error()
 	}
-	return ""
+	return "it is reading the log from the store"
 }
 
 // NodeID returns this server's id.

@@ -25,8 +25,9 @@ func needsRepair(err error) bool {
 func errGap(applied uint64) error {
 	return &session.Error{
 		Code: session.CodeUnavailable, RetryAfter: time.Second, Err: errMissingRecord,
-		Message: fmt.Sprintf("the store has lost a part of the log after entry %d; waiting for another server to write a "+
-			"snapshot; if none is ready, run hydrastore cluster repair on the server with the highest entry", applied),
+		Message: fmt.Sprintf("the store has lost a part of the log, and this server has stopped after entry %d; waiting "+
+			"for another server to write a snapshot; if none is ready, run hydrastore cluster repair on the server with the "+
+			"highest entry", applied),
 	}
 }
 
@@ -84,15 +85,32 @@ func (l *Log) reportGap(ctx context.Context, broken *logHead) {
 
 // closeGapBeforeStop writes a snapshot if a new server could not read the log. The last server calls it, because it
 // holds the only copy of the records that the store may have lost.
-func (l *Log) closeGapBeforeStop(ctx context.Context) {
-	h := l.known.Load()
-	if !errors.Is(l.readWholeLog(ctx, h), errMissingRecord) {
-		return
+func (l *Log) closeGapBeforeStop(ctx context.Context) error {
+	for {
+		h := l.known.Load()
+		if !errors.Is(l.readWholeLog(ctx, h), errMissingRecord) {
+			return nil
+		}
+		if !l.snapshots.writing.Swap(true) { // otherwise pollLoop would take over the claim
+			return l.closeGap(ctx, h)
+		}
+		for l.snapshots.writing.Load() { // the snapshot in progress may close the gap
+			if l.sleep(ctx, retryMax); ctx.Err() != nil {
+				return ctx.Err()
+			}
+		}
 	}
+}
+
+// closeGap replaces the unreadable log h with a snapshot. It clears snapshots.writing, which the caller has set.
+func (l *Log) closeGap(ctx context.Context, h *logHead) error {
+	defer l.snapshots.writing.Store(false)
 	l.reportGap(ctx, h)
-	if err := l.compact(ctx); err != nil {
-		l.logger.Error("the store has lost a part of the log, and this server failed to replace it", "error", err)
+	err := l.compact(ctx)
+	if err == nil && l.known.Load().Snapshot.ID == h.Snapshot.ID {
+		return errors.New("no snapshot was published")
 	}
+	return err
 }
 
 // readWholeLog reads the records that a new server needs, and discards them.
@@ -112,16 +130,16 @@ func (l *Log) readWholeLog(ctx context.Context, h *logHead) error {
 
 // RepairLog replaces a log that this server cannot read with a snapshot of this server's state. Entries that this
 // server has not applied are lost, and index tokens become invalid. It returns CodeConflict and changes nothing if the
-// log is readable or this server has no state.
-func (l *Log) RepairLog(ctx context.Context) error {
-	if _, err := l.checkRepairable(ctx); err != nil {
+// log is readable, if this server has no state or, unless force is set, if another server may still be using the log.
+func (l *Log) RepairLog(ctx context.Context, force bool) error {
+	if _, err := l.checkRepairable(ctx, force); err != nil {
 		return err
 	}
 	ref, _, err := l.writeSnapshot(ctx, newID())
 	if err != nil {
 		return session.AsError("repair the log", err)
 	}
-	version, err := l.checkRepairable(ctx) // another server may have repaired the log meanwhile
+	version, err := l.checkRepairable(ctx, force) // another server may have repaired the log meanwhile
 	if err == nil {
 		err = l.putHead(ctx, &logHead{
 			Format: headFormat, Origin: *l.origin.Load(), History: newID(), Key: l.self.Key,
@@ -144,8 +162,8 @@ func (l *Log) RepairLog(ctx context.Context) error {
 }
 
 // checkRepairable returns the version of the head, "" if there is none, provided that this server has state and
-// cannot read the log.
-func (l *Log) checkRepairable(ctx context.Context) (headVersion string, err error) {
+// cannot read the log. Unless force is set, no other server may be active.
+func (l *Log) checkRepairable(ctx context.Context, force bool) (headVersion string, err error) {
 	records, _, err := l.store.Get(ctx, headName)
 	if err == nil {
 		err = l.tryCatchUp(ctx)
@@ -158,6 +176,24 @@ func (l *Log) checkRepairable(ctx context.Context) (headVersion string, err erro
 	case l.applied.load() == 0:
 		return "", session.Errorf(session.CodeConflict,
 			"this server has no data: repair the log on another one, or empty the store and restore a backup")
+	case force || records[0].Version == "":
+		return records[0].Version, nil
 	}
-	return records[0].Version, nil
+	h, err := decodeHead(records[0])
+	if err != nil {
+		return "", err
+	}
+	if i := slices.IndexFunc(h.Servers, func(s serverRecord) bool { return l.isOtherActiveServer(h, s) }); i >= 0 {
+		return "", session.Errorf(session.CodeConflict, "server %q may still be using the log, and a repair would discard "+
+			"its newer data; wait for its snapshot, or use --force if it has stopped or cannot read the log either",
+			h.Servers[i].Name)
+	}
+	return h.version, nil
+}
+
+// isOtherActiveServer reports whether s is another server that has a recent heartbeat or is writing a snapshot. A
+// server that cannot read the log does neither.
+func (l *Log) isOtherActiveServer(h *logHead, s serverRecord) bool {
+	return s.ID != l.self.ID && (l.clock.nowMS()-s.SeenMS <= serverExpiry.Milliseconds() ||
+		s.ID == h.Writing.Server && l.isOtherServerWritingSnapshot(h))
 }

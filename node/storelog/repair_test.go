@@ -2,8 +2,11 @@ package storelog_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -78,6 +81,91 @@ func TestGap_ClosedBeforeLastServerStops(t *testing.T) {
 	}
 }
 
+// The server keeps polling while it writes its last snapshot, and must not start a second one.
+func TestGap_ClosedBeforeLastServerStopsOnSlowStore(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a := startWithSnapshots(t, store)
+	if err := a.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	store.lose(t, "entry/", "last")
+	var reads atomic.Int64
+	store.beforeGet.Store(new(func(context.Context, string) { reads.Add(1) }))
+	var first atomic.Pointer[string]
+	store.setFault(func(name string, done bool) error {
+		switch {
+		case done || !strings.HasSuffix(name, "/000000"):
+		case !first.CompareAndSwap(nil, &name):
+			return errors.New("too slow for a second snapshot")
+		default:
+			goal := reads.Load() + 10
+			testutil.Eventually(t, "several polls", func() bool { return reads.Load() >= goal })
+		}
+		return nil
+	})
+	if err := a.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if !start(t, store, nil).knows("last") {
+		t.Error("an entry is lost")
+	}
+}
+
+// Reloading after the failover would stop at the gap, and discard the only copy of the entries after it.
+func TestGap_ServerKeepsStateAfterFailover(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a := start(t, store, nil)
+	for _, name := range []string{"before", "evicted", "after"} {
+		a.submit(t, policy(name))
+	}
+	store.lose(t, "entry/", "evicted")
+	replica := store.Snapshot()
+	a.submit(t, policy("unreplicated"))
+	store.Restore(replica)
+	if a.awaitUnready(t, "lost a part of the log"); !a.knows("evicted") || !a.knows("after") {
+		t.Fatal("the server has discarded its state")
+	}
+	if err := a.RepairLog(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
+	if b := start(t, store, nil); !b.knows("evicted") || !b.knows("unreplicated") {
+		t.Error("the repaired log lacks an entry")
+	}
+}
+
+// A repair from a server that stopped at a gap would revert the server that is about to close the gap.
+func TestRepairLog_RejectedWhileOtherServerIsActive(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	a := startWithSnapshots(t, store)
+	store.lose(t, "entry/", "last")
+	b := launch(t, store, nil)
+	b.awaitUnready(t, "lost a part of the log")
+	wantRejected := func(reason string) {
+		if err := b.RepairLog(t.Context(), false); session.CodeOf(err) != session.CodeConflict ||
+			!strings.Contains(err.Error(), "--force") {
+			t.Fatalf("repair despite %s: got %v, want %s", reason, err, session.CodeConflict)
+		}
+	}
+	wantRejected("a heartbeat")
+	store.setFault(func(name string, done bool) error {
+		if !done && strings.HasSuffix(name, "/000000") {
+			store.setFault(nil)
+			store.ahead.Store(int64(2 * time.Minute)) // the heartbeat expires
+			wantRejected("a snapshot in progress")
+		}
+		return nil
+	})
+	if err := a.Compact(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if b.awaitServing(t); !b.knows("last") {
+		t.Error("an entry is lost")
+	}
+}
+
 func TestGap_BypassedByOtherSnapshot(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
@@ -93,7 +181,7 @@ func TestRepairLog_CutsLogAtGap(t *testing.T) {
 	t.Parallel()
 	store := newMemory()
 	a := startWithSnapshots(t, store)
-	if err := a.RepairLog(t.Context()); session.CodeOf(err) != session.CodeConflict {
+	if err := a.RepairLog(t.Context(), false); session.CodeOf(err) != session.CodeConflict {
 		t.Errorf("repair of an intact log: got %v, want %s", err, session.CodeConflict)
 	}
 	a.submit(t, policy("lost"))
@@ -103,7 +191,7 @@ func TestRepairLog_CutsLogAtGap(t *testing.T) {
 	b, c := launch(t, store, nil), launch(t, store, nil)
 	b.awaitUnready(t, "after entry 5")
 	c.awaitUnready(t, "hydrastore cluster repair")
-	testutil.Eventually(t, "the repair", func() error { return b.RepairLog(t.Context()) })
+	testutil.Eventually(t, "the repair", func() error { return b.RepairLog(t.Context(), true) })
 	c.awaitServing(t)
 	c.submit(t, policy("new"))
 	if wantEqual(t, b, c, start(t, store, nil)); !c.knows("last") || c.knows("after") || c.ID() == a.ID() {
@@ -137,7 +225,8 @@ func TestEmptyStore_ServerKeepsStateUntilRepair(t *testing.T) {
 					t.Errorf("a write got %v; want %s, the old state and no new first admin", write, session.CodeUnavailable)
 				}
 			}
-			if err := a.RepairLog(t.Context()); err != nil {
+			store.ahead.Store(int64(2 * time.Minute)) // the heartbeat of the other log's server expires
+			if err := a.RepairLog(t.Context(), false); err != nil {
 				t.Fatal(err)
 			}
 			b.awaitServing(t)
@@ -174,7 +263,7 @@ func TestEmptyStore_RestartedServerStartsNoNewLog(t *testing.T) {
 	store.Restore(memory.State{})
 	a = launch(t, store, withMarker)
 	a.awaitUnready(t, marker)
-	if err := a.RepairLog(t.Context()); session.CodeOf(err) != session.CodeConflict || store.count("") > 0 {
+	if err := a.RepairLog(t.Context(), false); session.CodeOf(err) != session.CodeConflict || store.count("") > 0 {
 		t.Errorf("repair without data: got %v and %d records, want %s and none", err, store.count(""), session.CodeConflict)
 	}
 	if err := os.Remove(marker); err != nil {

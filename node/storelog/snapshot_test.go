@@ -1,10 +1,13 @@
 package storelog_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -41,6 +44,32 @@ func TestSnapshot_NotWrittenTwice(t *testing.T) {
 	first, second := a.metric(t, "store_snapshots_total"), b.metric(t, "store_snapshots_total")
 	if entries := store.count("entry/"); first != 1 || second != 0 || entries != 2 {
 		t.Errorf("the servers wrote %v and %v snapshots and left %d entries, want 1, 0 and 2", first, second, entries)
+	}
+}
+
+func TestSnapshot_LoadOutlastsRequestTimeout(t *testing.T) {
+	t.Parallel()
+	store := newMemory()
+	startWithSnapshots(t, store).crash()
+	var loads atomic.Int64
+	respond := make(chan struct{})
+	store.beforeGet.Store(new(func(ctx context.Context, name string) {
+		if strings.HasPrefix(name, "part/") {
+			loads.Add(1)
+			select {
+			case <-respond:
+			case <-ctx.Done():
+			}
+		}
+	}))
+	b := launch(t, store, func(c *configuration) { c.RequestTimeout = 50 * time.Millisecond })
+	testutil.Eventually(t, "the load to begin", func() bool { return loads.Load() > 0 })
+	if _, _, err := b.ConfirmRead(t.Context()); session.CodeOf(err) != session.CodeUnavailable || b.WaitReason() == "" {
+		t.Errorf("during the load: got %v and the reason %q, want %s and one", err, b.WaitReason(), session.CodeUnavailable)
+	}
+	close(respond)
+	if b.awaitServing(t); loads.Load() != 1 || !b.knows("last") {
+		t.Errorf("the server began to load %d times and knows the last entry: %t; want once", loads.Load(), b.knows("last"))
 	}
 }
 

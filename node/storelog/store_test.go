@@ -18,6 +18,8 @@ type faultyStore struct {
 	// prevents the write.
 	fault atomic.Pointer[func(name string, done bool) error]
 	ahead atomic.Int64 // offset of the store's clock, as a time.Duration
+	// beforeGet, if set, is called with the first name of each read.
+	beforeGet atomic.Pointer[func(ctx context.Context, name string)]
 }
 
 func newMemory() *faultyStore {
@@ -39,6 +41,13 @@ func (f *faultyStore) inject(name string, done bool) error {
 		return (*fault)(name, done)
 	}
 	return nil
+}
+
+func (f *faultyStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
+	if before := f.beforeGet.Load(); before != nil {
+		(*before)(ctx, names[0])
+	}
+	return f.Store.Get(ctx, names...)
 }
 
 func (f *faultyStore) Put(

@@ -21,13 +21,13 @@ const (
 )
 
 // catchUpForLinearizableReads catches up with everything acknowledged before the call. It retries until the request
-// timeout.
+// timeout, but never interrupts an attempt: loading a large log takes longer, and would restart from the beginning.
 func (l *Log) catchUpForLinearizableReads(waitingReads int) (uint64, error) {
 	l.metrics.readsPerRound.Observe(float64(waitingReads))
 	ctx, cancel := context.WithTimeout(l.ctx, l.config.RequestTimeout)
 	defer cancel()
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
-		err := l.tryCatchUp(ctx)
+		err := l.tryCatchUp(l.ctx)
 		switch {
 		case err == nil:
 			return l.AppliedIndex(), nil

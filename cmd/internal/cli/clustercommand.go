@@ -141,14 +141,17 @@ func (p *Program) transferLeadershipCommand() *cobra.Command {
 }
 
 func (p *Program) repairLogCommand() *cobra.Command {
+	var force bool
 	c := &cobra.Command{
 		Use: "repair", Short: "Replace a broken log in Redis or DynamoDB with one server's data", Args: cobra.NoArgs,
 		Long: `Writes the data in one server's memory to a store that is empty or has lost a part of the log. Changes that this
 server has not applied are lost, so choose the server whose /readyz names the highest entry. Requires --socket.
-The command changes nothing if the server can read the log.`,
+The command changes nothing if the server can read the log. Without --force it also changes nothing while another
+server may still be using the log, because that server has newer data and closes a gap by itself.`,
 	}
+	c.Flags().BoolVar(&force, "force", false, "repair even if another server may still be using the log")
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
-		if _, err := r.RepairLog(ctx); err != nil {
+		if _, err := r.RepairLog(ctx, force); err != nil {
 			return err
 		}
 		return r.printMessage(emptyResultJSON{true}, "log repaired from this server's data")
