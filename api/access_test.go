@@ -385,6 +385,7 @@ type singleNode struct{ *nodetest.Server }
 
 func (singleNode) Staleness() (time.Duration, bool) { return 0, true }
 func (singleNode) PeerSentinelAddresses() []string  { return nil }
+func (singleNode) CheckServing() error              { return nil }
 
 func TestAccess_OnlyApplicationKeysAtRedisAndSentinelPorts(t *testing.T) {
 	t.Parallel()
