@@ -557,7 +557,8 @@ func TestGolden_SnapshotsHoldEveryRecordKind(t *testing.T) {
 
 const (
 	formatLevelsFile   = "format_levels.txt"
-	formatLevelsHeader = "# The format level that introduced each element of the log. scripts/compatibility writes this file.\n"
+	formatLevelsHeader = "# The format level that introduced each element of the log. " +
+		"scripts/compatibility writes this file.\n"
 )
 
 // Every field, enum value and Redis command has a recorded format level. -update gives new ones this build's level.

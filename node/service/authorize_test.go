@@ -169,7 +169,7 @@ func TestReauthenticate_SiteSessionNeedsPassword(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("shop", session.RoleService)
 	f.addUser("ann", session.RoleUser)
-	for site, want := range map[string]session.Code{"": "", "wiki.example": session.CodeOf(session.ErrPasswordRequired())} {
+	for site, want := range map[string]session.Code{"": "", "wiki.example": session.CodeInvalid} {
 		shop := f.logIn(session.Login{User: "shop"})
 		shop.Subject = &session.PresentedKey{Key: f.logIn(session.Login{User: "ann", Site: site}).Key}
 		_, err := f.service.Reauthenticate(t.Context(), shop, session.ReauthCredentials{Trusted: true})

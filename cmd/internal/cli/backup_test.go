@@ -167,7 +167,8 @@ func TestBackup_DirWithoutEveryRunsOnce(t *testing.T) {
 		files, _ = filepath.Glob(filepath.Join(dir, "*")) // the pattern is valid
 		return code, files
 	}
-	if code, files := backUp(" --socket " + filepath.Join(dir, "missing")); code == 0 || len(files) != 1 || files[0] != old {
+	missing := filepath.Join(dir, "missing")
+	if code, files := backUp(" --socket " + missing); code == 0 || len(files) != 1 || files[0] != old {
 		t.Errorf("without a node: exit code %d, files %v; want a failure and the old file", code, files)
 	}
 	if code, files := backUp(socketOf(one)); code != 0 || len(files) != 1 || files[0] == old {
