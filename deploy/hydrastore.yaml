@@ -7,6 +7,7 @@ node:
 
 # The Debian package generates this file; elsewhere run `hydrastore encryption init FILE`.
 # Keep a copy in a safe place: data and backups are lost without it.
+# Second factors also need encryption.passphrase, the same on all nodes.
 encryption: {keys_file: /etc/hydrastore/encryption.keys}
 
 audit: {file: /var/lib/hydrastore/audit.log, max_mib: 1024}

@@ -76,7 +76,8 @@ func ErrEnrollmentRequired() *Error {
 
 // ErrWrongSecondFactor rejects a code or passkey that is wrong or already used.
 func ErrWrongSecondFactor() *Error {
-	return &Error{Code: CodeUnauthenticated, Field: FieldCode, Message: "is wrong or was already used"}
+	return &Error{Code: CodeUnauthenticated, Field: FieldCode,
+		Message: "is wrong or was already used; wait for the next code"}
 }
 
 // ErrPendingLoginExpired rejects a SecondFactorProof.Token that is expired, used or invalid.

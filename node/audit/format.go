@@ -51,7 +51,7 @@ func (l MatchedLine) Description() string {
 	case l.PasswordChanged && fsm.EventKind(l.Event) == fsm.EventUserCreated:
 		text += ", with a password"
 	case l.PasswordChanged:
-		text += ", another password"
+		text += ", with a new password"
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Changes)) {
 		text += fmt.Sprintf(", %s: %v", name, l.Changes[name].To)
@@ -130,7 +130,8 @@ func describeSessionEnd(l MatchedLine) string {
 // the audit log lacks it.
 func describeUserChange(l *Line) string {
 	if l == nil {
-		return "the user was disabled or deleted, got another password, or had all sessions revoked"
+		return "the user was disabled or deleted, got a new password or a first second factor, lost a policy, or had all " +
+			"sessions revoked"
 	}
 	text := "the user was disabled"
 	switch {
@@ -141,7 +142,7 @@ func describeUserChange(l *Line) string {
 	case l.Event == string(fsm.EventUserSessionsRevoked):
 		text = "all sessions of the user were revoked"
 	case l.PasswordChanged:
-		text = "the user got another password"
+		text = "the user got a new password"
 	}
 	return text + describeActor(*l)
 }

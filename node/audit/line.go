@@ -161,7 +161,7 @@ func diffFields(out map[string]fieldChange, a, b reflect.Value, first bool) {
 // isFieldOmittedFromDiff reports whether a field is derived from others or already part of the line.
 func isFieldOmittedFromDiff(name string) bool {
 	switch name {
-	case "Name", "Version", "Sessions", "CreatedAt", "HasPassword":
+	case "Name", "Version", "Sessions", "CreatedAt", "HasPassword", "Usage":
 		return true
 	}
 	return false

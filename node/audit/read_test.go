@@ -102,20 +102,21 @@ func TestReader_ExplainsSessionEnd(t *testing.T) {
 	closeLog(t, auditLog)
 
 	idle := "logged out, because the session was not used for its idle timeout"
-	password := "logged out, because the user got another password, by root"
+	password := "logged out, because the user got a new password, by root"
 	for name, c := range map[string]struct {
 		query audit.Query
 		want  []string
 	}{
 		"user": {audit.Query{User: "ada"}, []string{
-			"logged in through the service shop", "logged in with a password", idle, "user changed, another password, by root",
+			"logged in through the service shop", "logged in with a password", idle,
+			"user changed, with a new password, by root",
 			password,
 		}},
 		"session": {audit.Query{Session: laptop.String()}, []string{"logged in with a password", password}},
 		"address": {audit.Query{Address: home}, []string{"logged in through the service shop", idle}},
 		"newest":  {audit.Query{Limit: 1}, []string{password}},
 		"a minute": {audit.Query{User: "ada", From: time.UnixMilli(start + 1), Until: time.UnixMilli(start + 60_001),
-			Limit: 1}, []string{"user changed, another password, by root"}},
+			Limit: 1}, []string{"user changed, with a new password, by root"}},
 		"nothing": {audit.Query{User: "eve"}, nil},
 	} {
 		if got := queryAll(t, dir, c.query); descriptions(got) != strings.Join(c.want, "\n") ||

@@ -63,3 +63,15 @@ func TestConfigCheck_TrustedProxiesHint(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigCheck_PassphraseHint(t *testing.T) {
+	t.Parallel()
+	x := newTerminal(t)
+	for _, want := range []bool{true, false} {
+		_, stderr, code := x.run("config check --api-cookie-name session")
+		if code != 0 || strings.Contains(stderr, "encryption.passphrase") != want {
+			t.Errorf("exit code %d, want 0 and a hint: %v\n%s", code, want, stderr)
+		}
+		x.environ = append(x.environ, "HYDRASTORE_ENCRYPTION_PASSPHRASE=a long enough passphrase")
+	}
+}

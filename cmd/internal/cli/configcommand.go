@@ -41,6 +41,9 @@ Nothing is started or changed. The exit code is 2 if there are errors. Warnings 
 			if hint := trustedProxiesHint(settings.API); hint != "" {
 				fmt.Fprintln(p.Stderr, "hint:", hint)
 			}
+			if settings.API.ServesLoginPages() && settings.Sealing.Password == "" {
+				fmt.Fprintln(p.Stderr, "hint: users cannot add a second factor without encryption.passphrase")
+			}
 			what := in.File
 			if what == "" {
 				what = "no file, the environment and flags"

@@ -67,7 +67,7 @@ func (l *loader) encryptionSettings() []Setting {
 				"It must be outside the data directory."},
 		{Key: "encryption.passphrase", Alias: "tokenizer.safe_password", Secret: true,
 			value: stringParser().withValidation(session.ValidatePassphrase).bindTo(&sealing.Password),
-			Help: "Passphrase from which the key for sealed attributes is derived: at least 12 bytes, the same on all nodes. " +
+			Help: "Passphrase that seals attributes and second factors: at least 12 bytes, the same on all nodes. " +
 				"It is not stored: if it is lost, sealed values cannot be recovered. Default: none, which disables sealing."},
 		{Key: "encryption.previous_passphrases", Alias: "tokenizer.safe_password_previous", Secret: true,
 			value: passphrases.withValidation(maxItemsValidator(session.MaxSealKeys - 1)).bindTo(&sealing.Previous),
