@@ -124,8 +124,17 @@ type Key struct {
 }
 
 // ActiveKey returns the newest key held by all voters and by all non-voters that have announced keys. CodeConflict:
-// there is none.
+// there is none. Before a node with keys reports that, it waits for a read index, because it may not have applied the
+// announcement of a node that is already ready.
 func (s *Keyring) ActiveKey() (Key, error) {
+	key, err := s.newestSharedKey()
+	if err != nil && s.KeyCount() > 0 && s.awaitReadIndex(context.Background()) == nil {
+		return s.newestSharedKey()
+	}
+	return key, err
+}
+
+func (s *Keyring) newestSharedKey() (Key, error) {
 	known, _ := s.machine.SealKeys()
 	held := s.KeysByNode()
 	for _, k := range slices.Backward(known) {
