@@ -1,7 +1,6 @@
 package e2e_test
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -151,15 +150,14 @@ func (c *cluster) awaitRemoved(s *server, key string) {
 		if s.hasExited() {
 			return nil
 		}
-		a, err := l.do(ready())
-		if err == nil && a.status == http.StatusOK {
-			return errors.New("still ready")
+		// It becomes unready when it loses its vote, and stops serving when it learns of its removal.
+		for _, r := range []request{ready(), check(key)} {
+			if a, err := l.do(r); err == nil && a.status != http.StatusServiceUnavailable {
+				return fmt.Errorf("%s responds with %d %s", r.path, a.status, a.text)
+			}
 		}
 		return nil
 	})
-	if a, err := l.do(check(key)); err == nil && a.status != http.StatusServiceUnavailable {
-		c.t.Errorf("%s was removed but responds to a check with %d %s", s.name, a.status, a.text)
-	}
 }
 
 // idOf returns the ID of node i.
