@@ -20,11 +20,11 @@ const module = "github.com/hydrastore/hydrastore"
 // listed. A subdirectory belongs to its parent unless it is listed, too.
 func allowedImports() map[string][]string {
 	return map[string][]string{
-		"":           {},
-		"session":    {"keyspace"},
-		"keyspace":   {},
-		"fsm":        {"keyspace", "session"},
-		"fsm/backup": {"internal/encryption", "fsm", "keyspace", "session"},
+		"":                  {},
+		"session":           {"internal/keyspace"},
+		"internal/keyspace": {},
+		"fsm":               {"internal/keyspace", "session"},
+		"fsm/backup":        {"internal/encryption", "fsm", "internal/keyspace", "session"},
 		"cluster": {
 			"internal/tlsreload", "internal/connlimit", "internal/encryption", "internal/loglimit", "internal/socket",
 		},
@@ -32,7 +32,7 @@ func allowedImports() map[string][]string {
 			"node/internal/metric",
 			"node/service", "node/sealing", "node/raftlog", "node/storelog", "node/batching", "node/audit",
 			"node/events", "node/webhook", "cluster", "internal/encryption", "fsm/backup", "fsm", "internal/auth",
-			"keyspace", "session",
+			"internal/keyspace", "session",
 		},
 		// The service runs over any log, so it imports neither the cluster nor Raft.
 		"node/service": {
@@ -41,7 +41,7 @@ func allowedImports() map[string][]string {
 			"node/secondfactor", "internal/auth", "session",
 		},
 		"node/secondfactor":  {"fsm"},
-		"node/kv":            {"node/internal/core", "fsm", "keyspace", "internal/profile", "session"},
+		"node/kv":            {"node/internal/core", "fsm", "internal/keyspace", "internal/profile", "session"},
 		"node/backup":        {"node/internal/core", "node/sealing", "internal/encryption", "fsm/backup", "fsm", "session"},
 		"node/internal/core": {"node/internal/metric", "fsm", "session"},
 		"node/sealing":       {"fsm", "internal/auth", "session"},
@@ -56,13 +56,13 @@ func allowedImports() map[string][]string {
 		"node/events":          {"node/nodepb", "fsm", "session"},
 		"node/webhook":         {"session"},
 		"api": {
-			"api/apiv1", "internal/connlimit", "internal/tlsreload", "internal/requestlog", "internal/socket", "keyspace",
+			"api/apiv1", "internal/connlimit", "internal/tlsreload", "internal/requestlog", "internal/socket", "internal/keyspace",
 			"internal/loglimit", "session",
 		},
 		"api/apiv1": {"session"}, // the client imports it, so it must not import the server
 		"client":    {"api/apiv1", "session"},
 		"cmd": {
-			"api", "node", "node/audit", "node/webhook", "node/storelog", "fsm/backup", "client", "keyspace", "session",
+			"api", "node", "node/audit", "node/webhook", "node/storelog", "fsm/backup", "client", "internal/keyspace", "session",
 			"node/kv",
 			"api/apiv1", "internal/auth", "internal/encryption", "internal/load", "internal/profile", "internal/requestlog",
 		},
@@ -75,7 +75,7 @@ func allowedImports() map[string][]string {
 		"internal/encryption": {},
 		"internal/load":       {"client", "session"},
 		"internal/loglimit":   {},
-		"internal/profile":    {"keyspace", "session"},
+		"internal/profile":    {"internal/keyspace", "session"},
 		"internal/requestlog": {},
 		"internal/socket":     {},
 		"internal/tlsreload":  {},
@@ -108,8 +108,8 @@ func allowedModuleDirs() map[string][]string {
 		"golang.org/x/oauth2":                 {"api"},
 		"github.com/go-json-experiment/json":  {"api", "internal/profile"},
 		"github.com/klauspost/compress":       {"fsm/internal/compress"},
-		"github.com/tinylib/msgp":             {"keyspace"},
-		"github.com/yuin/gopher-lua":          {"keyspace"},
+		"github.com/tinylib/msgp":             {"internal/keyspace"},
+		"github.com/yuin/gopher-lua":          {"internal/keyspace"},
 		"github.com/KimMachineGun":            {"cmd"},
 		"github.com/spf13":                    {"cmd"},
 		"github.com/coreos/go-systemd":        {"cmd"},

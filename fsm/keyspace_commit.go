@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 

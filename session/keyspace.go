@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // Keyspace is one client connection's access to the keys of an application. Exec and Watch belong to one goroutine at a

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 func clientCommands() []commandSpec {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // unsupportedError names a Redis feature that Hydrastore does not support. The name is stored in the application's

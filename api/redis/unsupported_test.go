@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
+	"github.com/hydrastore/hydrastore/internal/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 

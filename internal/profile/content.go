@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // RedisKeyContent is the value of a key, or the part of it that a command writes.

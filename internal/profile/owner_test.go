@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
-	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 const anonymous, unreadable, unchanged = "", "(unreadable)", "(unchanged)"

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile/payload"
-	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 // sessionParsingRules holds the parsed paths and encodings of a profile. If the application sets its own path to the

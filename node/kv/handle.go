@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 
 	"github.com/hydrastore/hydrastore/fsm"
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 

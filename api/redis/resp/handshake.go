@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // RedisVersion is the Redis version reported to clients, whose libraries use it to choose commands. Reporting 7.4 would

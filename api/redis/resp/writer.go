@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 const writeBuffer = 16 << 10

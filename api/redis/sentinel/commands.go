@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // Errors do not repeat the command, whose arguments may be secrets.

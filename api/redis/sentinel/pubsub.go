@@ -3,7 +3,7 @@ package sentinel
 import (
 	"slices"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 const (

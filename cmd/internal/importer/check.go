@@ -12,8 +12,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
-	"github.com/hydrastore/hydrastore/keyspace"
 )
 
 // CompatibilityReport describes an existing Redis. It contains no value, user id or key name.

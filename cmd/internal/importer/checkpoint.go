@@ -17,7 +17,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // checkpoint records the imported keys, and those that Redis may no longer overwrite. The file has a header line

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // TestDecide covers combinations of checkpoint, source and target that would take hours to produce.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // Item is a key with its content. It is immutable once stored.

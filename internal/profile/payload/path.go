@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // Path selects members nested inside a decoded value. The empty path selects the value itself.

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 	"github.com/hydrastore/hydrastore/internal/testutil"
-	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/keyspace/script"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 

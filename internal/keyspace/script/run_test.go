@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/keyspace/script"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 )
 
 const memoryLimit = "SCRIPTLIMIT script exceeded the memory limit"

@@ -9,7 +9,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // Invocation is the input of one run.

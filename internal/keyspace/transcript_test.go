@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 

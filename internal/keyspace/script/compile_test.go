@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/keyspace/script"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 )
 
 func TestCompile_RejectsInvalidSource(t *testing.T) {

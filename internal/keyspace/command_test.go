@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
-	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/keyspace/keyspacetest"
 )
 
 func TestCommands_HaveGenerators(t *testing.T) {
@@ -192,7 +192,7 @@ func checkEffects(t *testing.T, command, keys []string, reply keyspace.Reply, e 
 }
 
 func TestCommands_AreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/protocols/redis.md")
+	page, err := os.ReadFile("../../docs/protocols/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}

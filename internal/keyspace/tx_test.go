@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 const errBudget keyspace.Error = keyspace.CodeTooLarge + " over budget"

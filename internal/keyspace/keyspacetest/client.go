@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 const timeout = time.Minute

@@ -3,8 +3,8 @@ package script_test
 import (
 	"testing"
 
-	"github.com/hydrastore/hydrastore/keyspace"
-	"github.com/hydrastore/hydrastore/keyspace/script"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 )
 
 const rateLimit = `

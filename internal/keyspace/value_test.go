@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/keyspace"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
 // restore passes a value through a snapshot.
