@@ -93,7 +93,8 @@ func (c *Cluster) ensureRegisteredAsMember(ctx context.Context) (registered, rem
 	a, err := c.announceSelfToLeader(ctx)
 	switch {
 	case err == nil:
-		if c.recordVoteReport(a); c.voting.Load() {
+		c.recordVoteReport(a)
+		if c.voting.Load() {
 			err = c.checkNameIsFree(c.newAnnounceRequest().GetMember())
 		}
 	case errors.Is(err, ErrRemoved):
@@ -205,9 +206,12 @@ func isValidMember(m *clusterpb.Member) bool {
 			return false
 		}
 	}
-	return m.GetId() != "" && len(m.GetId()) <= link.MaxIDBytes && len(m.GetSharedSettings()) <= MaxSharedSettingsBytes &&
-		m.GetPeerAddress() != "" &&
-		len(m.GetName()) <= MaxNameBytes
+	if m.GetId() == "" || m.GetPeerAddress() == "" {
+		return false
+	}
+	return len(m.GetId()) <= link.MaxIDBytes &&
+		len(m.GetName()) <= MaxNameBytes &&
+		len(m.GetSharedSettings()) <= MaxSharedSettingsBytes
 }
 
 func (c *Cluster) admitOrForwardMember(

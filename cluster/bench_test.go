@@ -84,7 +84,8 @@ func BenchmarkPropose(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			p := leader.Propose(data)
-			if <-p.Done(); p.Err() != nil {
+			<-p.Done()
+			if p.Err() != nil {
 				failed.Add(1)
 			}
 		}

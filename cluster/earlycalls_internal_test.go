@@ -84,7 +84,8 @@ func TestHandle_WaitsForClusterID(t *testing.T) {
 			if err := c.startRaft(); err != nil {
 				t.Fatal(err)
 			}
-			if <-responded; string(response) != "hello" || failure != nil {
+			<-responded
+			if string(response) != "hello" || failure != nil {
 				t.Errorf("call = %q, %v; want the response", response, failure)
 			}
 		})

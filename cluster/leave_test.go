@@ -119,7 +119,8 @@ func TestIsConfirmedVoter_IgnoresOutdatedLog(t *testing.T) {
 		n.cfg.PromoteAfter = testTimeout
 	}
 	fourth.reopen()
-	if fourth.start(); !fourth.Status().Voter || fourth.IsConfirmedVoter() {
+	fourth.start()
+	if !fourth.Status().Voter || fourth.IsConfirmedVoter() {
 		t.Fatalf("voter by its log: %t, confirmed: %t; want true, false", fourth.Status().Voter, fourth.IsConfirmedVoter())
 	}
 	for _, n := range nodes {

@@ -157,10 +157,14 @@ func (b *bootstrapper) recordDiscoveredPeers(m *clusterpb.Probe) {
 	maps.DeleteFunc(b.known, func(_ string, k discoveredPeer) bool { return now.Sub(k.lastSeen) > knownPeerTTL })
 	for i, peer := range append([]*clusterpb.Peer{m.GetPeer()}, m.GetDiscovered()...) {
 		known, old := b.known[peer.GetId()]
-		if !isValidMember(&clusterpb.Member{Id: peer.GetId(), Name: peer.GetName(), PeerAddress: peer.GetPeerAddress()}) ||
-			peer.GetId() == b.c.NodeID() ||
-			(!old && len(b.known) >= maxKnownPeers) ||
-			(old && i > 0) {
+		member := &clusterpb.Member{Id: peer.GetId(), Name: peer.GetName(), PeerAddress: peer.GetPeerAddress()}
+		if !isValidMember(member) || peer.GetId() == b.c.NodeID() {
+			continue
+		}
+		if !old && len(b.known) >= maxKnownPeers {
+			continue
+		}
+		if old && i > 0 {
 			continue // only direct contact refreshes a known node
 		}
 		peerInfo := discoveredPeer{bootstrapCandidate: candidateFromProto(peer), lastSeen: now}

@@ -102,7 +102,8 @@ func (r *logReplayer) run() error {
 			}
 			batch = append(batch, entry)
 		}
-		if r.machine.ApplyBatch(batch); r.failure != nil {
+		r.machine.ApplyBatch(batch)
+		if r.failure != nil {
 			return r.failure
 		}
 	}

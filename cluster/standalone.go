@@ -9,7 +9,9 @@ func (c *Cluster) openStandalone() error {
 	if err != nil {
 		return err
 	}
-	if id := c.ident.get(); members > 1 || members == 0 && id.ClusterID != "" {
+	id := c.ident.get()
+	joinedWithoutLog := members == 0 && id.ClusterID != ""
+	if members > 1 || joinedWithoutLog {
 		return newError(CodeInvalid, "%s belongs to a member of a multi-node cluster: start it as such; to continue "+
 			"standalone, back up the cluster and restore it into an empty directory", c.cfg.Dir)
 	}

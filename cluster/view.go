@@ -31,12 +31,17 @@ func (c *Cluster) describeMember(r *raft.Raft, s raft.Server, leader bool) Membe
 		m.Suffrage = Voter
 	}
 	if t := c.table.get(id); t != nil {
-		m.Name, m.APIAddress, m.GossipAddress, m.FormatLevel, m.SharedSettings =
-			t.GetName(), t.GetApiAddress(), t.GetGossipAddress(), t.GetFormatLevel(), t.GetSharedSettings()
+		m.Name = t.GetName()
+		m.APIAddress = t.GetApiAddress()
+		m.GossipAddress = t.GetGossipAddress()
+		m.FormatLevel = t.GetFormatLevel()
+		m.SharedSettings = t.GetSharedSettings()
 		m.SentinelAddress = t.GetSentinelAddress()
 	}
 	if m.Self {
-		m.Alive, m.Healthy, m.LastSeen = true, true, time.Now()
+		m.Alive = true
+		m.Healthy = true
+		m.LastSeen = time.Now()
 		m.LastIndex, m.Term = lastLogPosition(r)
 		return m
 	}
@@ -44,7 +49,9 @@ func (c *Cluster) describeMember(r *raft.Raft, s raft.Server, leader bool) Membe
 	m.Alive = c.isAlive(id)
 	m.Healthy = m.Alive
 	if h, ok := c.pilot.memberHealth(id); ok {
-		m.Healthy, m.LastIndex, m.Term = h.healthy, h.lastIndex, h.lastTerm
+		m.Healthy = h.healthy
+		m.LastIndex = h.lastIndex
+		m.Term = h.lastTerm
 	}
 	return m
 }
@@ -80,7 +87,8 @@ func (c *Cluster) Status() Status {
 	if first, err := c.store.LogStore().FirstIndex(); err == nil {
 		s.FirstIndex = first
 	}
-	if at := r.LastContact(); s.State == StateLeader {
+	at := r.LastContact()
+	if s.State == StateLeader {
 		s.LastContact = 0
 	} else if !at.IsZero() {
 		s.LastContact = time.Since(at)

@@ -50,7 +50,9 @@ func Start(ctx context.Context, cfg Config) (*Pool, error) {
 		logger = slog.New(slog.DiscardHandler)
 	}
 	mc.Logger = newLogger(logger, p.table.markSuspect)
-	mc.Delegate, mc.Events, mc.Ping = p.delegate, p.delegate, p.delegate
+	mc.Delegate = p.delegate
+	mc.Events = p.delegate
+	mc.Ping = p.delegate
 	sockets, err := listen(mc, mc.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: start at %s: %w", cfg.BindAddr, err)

@@ -99,7 +99,9 @@ func (c *clientConn) completeCall(id uint64, response []byte, err error) {
 // definitely not executed.
 func (c *clientConn) failPendingCalls() {
 	c.mu.Lock()
-	pending, sent, cause := c.pending, c.sent, c.err
+	pending := c.pending
+	sent := c.sent
+	cause := c.err
 	c.pending = nil
 	c.mu.Unlock()
 	for _, p := range pending {

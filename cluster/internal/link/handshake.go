@@ -72,7 +72,9 @@ func (g *handshake) prepareKeyAuth(keys [][]byte) error {
 	if err != nil {
 		return fmt.Errorf("bind the proof to the connection: %w", err)
 	}
-	g.local.proof, g.keys, g.binding = proofKey, keys, binding
+	g.local.proof = proofKey
+	g.keys = keys
+	g.binding = binding
 	return nil
 }
 

@@ -207,7 +207,8 @@ func (w *framedConn) watchLiveness(
 			last, silent = now, 0
 			continue
 		}
-		if silent++; silent >= maxSilentIntervals {
+		silent++
+		if silent >= maxSilentIntervals {
 			w.closeWithError(errPeerTimeout)
 			return
 		}

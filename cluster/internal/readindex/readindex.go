@@ -74,7 +74,8 @@ func (c *LeadershipConfirmer) Confirm(ctx context.Context, votes []TermVote) (in
 	if err != nil {
 		return 0, 0, err
 	}
-	if index = c.Commit(); missingVotes(c.Voters(), confirmed) > 0 {
+	index = c.Commit()
+	if missingVotes(c.Voters(), confirmed) > 0 {
 		if err := c.awaitQuorum(ctx, epoch, confirmed); err != nil {
 			return 0, 0, err
 		}

@@ -25,7 +25,8 @@ func TestConfirmer_QueriesVotersAddedDuringCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var grown, queriedNewVoter atomic.Bool
 		c := newConfirmer(func(ctx context.Context, id string) (uint64, error) {
-			if grown.Store(true); id == "c" {
+			grown.Store(true)
+			if id == "c" {
 				<-ctx.Done()
 				return 0, ctx.Err()
 			}
@@ -59,7 +60,8 @@ func TestConfirmer_FailsWithoutLeadership(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var steppedDown atomic.Bool
 				c := newConfirmer(func(ctx context.Context, _ string) (uint64, error) {
-					if steppedDown.Store(test.stepsDown); test.term == 0 {
+					steppedDown.Store(test.stepsDown)
+					if test.term == 0 {
 						<-ctx.Done()
 					}
 					return test.term, ctx.Err()

@@ -134,10 +134,14 @@ func openWAL(cfg Config) (*wal.WAL, error) {
 // checkNoWAL returns an error if the directory has a write-ahead log with entries.
 func checkNoWAL(cfg Config) error {
 	files, err := os.ReadDir(filepath.Join(cfg.Dir, walDir))
-	if errors.Is(err, os.ErrNotExist) || err == nil && len(files) == 0 {
+	if errors.Is(err, os.ErrNotExist) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("check for a log of another kind: %w", err)
+	}
+	if len(files) == 0 {
+		return nil
 	}
 	log, err := openWAL(cfg)
 	if err != nil {

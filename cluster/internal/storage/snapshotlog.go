@@ -44,7 +44,8 @@ func (l *snapshotConsistentLog) GetLog(index uint64, log *raft.Log) error {
 	if !l.masked || index != l.newest.index {
 		return err
 	}
-	if errors.Is(err, raft.ErrLogNotFound) || err == nil && log.Term != l.newest.term {
+	otherTerm := err == nil && log.Term != l.newest.term
+	if errors.Is(err, raft.ErrLogNotFound) || otherTerm {
 		*log = raft.Log{Index: index, Term: l.newest.term, Type: raft.LogNoop}
 		return nil
 	}

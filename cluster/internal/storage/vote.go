@@ -96,8 +96,8 @@ func (v *voteStore) Set(key, value []byte) error {
 		return errors.New("save vote: the candidate has no term")
 	}
 	v.voteTerm = 0
-	if next.voteTerm < v.saved.voteTerm ||
-		next.voteTerm == v.saved.voteTerm && !bytes.Equal(next.candidate, v.saved.candidate) {
+	votedForAnother := next.voteTerm == v.saved.voteTerm && !bytes.Equal(next.candidate, v.saved.candidate)
+	if next.voteTerm < v.saved.voteTerm || votedForAnother {
 		return fmt.Errorf("save vote: already voted in term %d", v.saved.voteTerm)
 	}
 	next.term = max(next.term, next.voteTerm)

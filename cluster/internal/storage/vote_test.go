@@ -124,7 +124,7 @@ func TestVotes_AtomicAcrossCrash(t *testing.T) {
 				}
 				closeIt()
 			}
-			if v.atomic && mixed > 0 || !v.atomic && mixed == 0 {
+			if (v.atomic && mixed > 0) || (!v.atomic && mixed == 0) {
 				t.Errorf("%d crashes left a vote that was never given", mixed)
 			}
 		})

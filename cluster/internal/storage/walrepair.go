@@ -103,7 +103,9 @@ func readersAgreeOnEntry(scanned, indexed types.SegmentReader, index uint64) boo
 func rotateSegment(state types.PersistentState, sealed segmentSealState) types.PersistentState {
 	now := time.Now()
 	tail := &state.Segments[len(state.Segments)-1]
-	tail.SealTime, tail.MaxIndex, tail.IndexStart = now, sealed.last, sealed.indexStart
+	tail.SealTime = now
+	tail.MaxIndex = sealed.last
+	tail.IndexStart = sealed.indexStart
 	state.Segments = append(state.Segments, types.SegmentInfo{
 		ID:         state.NextSegmentID,
 		BaseIndex:  sealed.last + 1,

@@ -49,7 +49,9 @@ func (c *commitNotifier) recordAck(id raft.ServerID, addr raft.ServerAddress, ar
 	} else if args.PrevLogEntry+uint64(len(args.Entries)) < p.last.PrevLogEntry {
 		return // superseded by a later request
 	}
-	p.addr, p.last, p.at = addr, *args, time.Now()
+	p.addr = addr
+	p.last = *args
+	p.at = time.Now()
 	p.last.Entries = nil
 	if n := len(args.Entries); n > 0 {
 		p.last.PrevLogEntry, p.last.PrevLogTerm = args.Entries[n-1].Index, args.Entries[n-1].Term

@@ -126,7 +126,9 @@ func (t *Transport) skipEntriesSentInParallel(
 		return args, nil
 	case time.Since(at) > maxAckAge:
 		rest := *args // copy: raft still uses the request
-		rest.PrevLogEntry, rest.PrevLogTerm, rest.Entries = newest.Index, newest.Term, nil
+		rest.PrevLogEntry = newest.Index
+		rest.PrevLogTerm = newest.Term
+		rest.Entries = nil
 		return &rest, nil
 	}
 	*resp = raft.AppendEntriesResponse{RPCHeader: args.RPCHeader, Term: args.Term, LastLog: index, Success: true}

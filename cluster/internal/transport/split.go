@@ -11,7 +11,8 @@ const maxAppendBytes = 512 << 10
 func countEntriesWithinLimit(entries []*raft.Log) int {
 	bytes := 0
 	for i, entry := range entries {
-		if bytes += len(entry.Data); bytes > maxAppendBytes && i > 0 {
+		bytes += len(entry.Data)
+		if bytes > maxAppendBytes && i > 0 {
 			return i
 		}
 	}

@@ -54,7 +54,8 @@ func TestAppendEntries_CatchesUpOverSlowLink(t *testing.T) {
 					if slow.Load() != to {
 						return nil
 					}
-					if time.Sleep(min(took, timeout)); took > timeout {
+					time.Sleep(min(took, timeout))
+					if took > timeout {
 						return os.ErrDeadlineExceeded
 					}
 					return nil
