@@ -64,7 +64,7 @@ func TestChain(t *testing.T) {
 		if session.CodeOf(err) != c.want || strings.Join(calls, ", ") != c.calls {
 			t.Errorf("%s: got %v after %q, want %q after %q", c.name, err, calls, c.want, c.calls)
 		}
-		if v.External != (c.from != "") || v.External && v.Policies[0] != c.from {
+		if v.External != (c.from != "") || (v.External && v.Policies[0] != c.from) {
 			t.Errorf("%s: got %+v, want the word of %q", c.name, v, c.from)
 		}
 		if checked := strings.Contains(c.calls, "rejected") || strings.Contains(c.calls, "accepted"); v.Checked != checked {
@@ -74,7 +74,8 @@ func TestChain(t *testing.T) {
 			(strings.Contains(errorMessage(err), "connection refused") || !errors.Is(err, down)) {
 			t.Errorf("%s: got %v: the cause is for the log alone", c.name, err)
 		}
-		if chain.Close(); !one.closed || !two.closed {
+		chain.Close()
+		if !one.closed || !two.closed {
 			t.Errorf("%s: Close has left an authenticator open", c.name)
 		}
 	}

@@ -75,26 +75,33 @@ func ParseChallenge(text string) (Challenge, bool) {
 	if len(text) > MaxChallengeBytes || len(parts) != 6 || parts[0] != challengeVersion {
 		return Challenge{}, false
 	}
-	hour, ok1 := parseDecimal(parts[1])
-	age, ok2 := parseDecimal(parts[2])
-	lifetime, ok3 := parseDecimal(parts[3])
-	switch {
-	case !ok1 || !ok2 || !ok3 || hour%challengeHour != 0 || age >= challengeHour || lifetime == 0 ||
-		lifetime > challengeHour,
-		len(parts[4]) != challengeRandom || strings.Trim(parts[4], challengeAlphabet) != "",
-		len(parts[5]) != 2*md5.Size:
+	hour, ok := parseDecimal(parts[1])
+	if !ok || hour%challengeHour != 0 {
+		return Challenge{}, false
+	}
+	age, ok := parseDecimal(parts[2])
+	if !ok || age >= challengeHour {
+		return Challenge{}, false
+	}
+	lifetime, ok := parseDecimal(parts[3])
+	if !ok || lifetime == 0 || lifetime > challengeHour {
+		return Challenge{}, false
+	}
+	random, signature := parts[4], parts[5]
+	if len(random) != challengeRandom || strings.Trim(random, challengeAlphabet) != "" || len(signature) != 2*md5.Size {
 		return Challenge{}, false
 	}
 	return Challenge{
 		Text: text, Hour: time.Unix(hour, 0).UTC(), ExpiresAt: time.Unix(hour+age+lifetime, 0).UTC(),
-		unsigned: text[:strings.LastIndexByte(text, ':')], signature: parts[5],
+		unsigned: text[:strings.LastIndexByte(text, ':')], signature: signature,
 	}, true
 }
 
 // parseDecimal parses an unsigned decimal number without leading zeros.
 func parseDecimal(text string) (int64, bool) {
 	const limit = 11
-	if text == "" || len(text) > limit || strings.Trim(text, "0123456789") != "" || len(text) > 1 && text[0] == '0' {
+	leadingZero := len(text) > 1 && text[0] == '0'
+	if text == "" || len(text) > limit || strings.Trim(text, "0123456789") != "" || leadingZero {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(text, 10, 64)

@@ -118,7 +118,8 @@ func (p *connPool) withNewConn(ctx context.Context, c *directoryConn, f func(*ld
 			p.preferred.Store(int32(at))
 			return err
 		}
-		if errs = append(errs, fmt.Errorf("query %s: %w", p.servers[at].address(), err)); ctx.Err() != nil {
+		errs = append(errs, fmt.Errorf("query %s: %w", p.servers[at].address(), err))
+		if ctx.Err() != nil {
 			break
 		}
 	}
@@ -144,7 +145,8 @@ func (c *directoryConn) run(ctx context.Context, f func(*ldap.Conn) error) error
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	err := f(c.ldap)
 	inTime := stop()
-	noResponse := err != nil && (!inTime || c.ldap.IsClosing() || isUnavailable(err)) && !errors.Is(err, ErrRejected)
+	broken := err != nil && (!inTime || c.ldap.IsClosing() || isUnavailable(err))
+	noResponse := broken && !errors.Is(err, ErrRejected)
 	if !inTime || noResponse || c.ldap.IsClosing() {
 		c.close()
 	}

@@ -132,9 +132,7 @@ func parseServers(c DirectoryConfig) ([]ldapServer, error) {
 	var all []ldapServer
 	for _, text := range c.Servers {
 		u, err := url.Parse(text)
-		if err != nil || u.Hostname() == "" || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.User != nil ||
-			u.RawQuery != "" ||
-			u.Path != "" && u.Path != "/" {
+		if err != nil || !isServerURL(u) {
 			return nil, session.Invalid(
 				"servers",
 				"%q is not a directory server URL: use ldaps://HOST or ldap://HOST, with a port if it is not 636 or 389",
@@ -145,11 +143,23 @@ func parseServers(c DirectoryConfig) ([]ldapServer, error) {
 			host: u.Hostname(), port: u.Port(), tls: u.Scheme == "ldaps", startTLS: u.Scheme == "ldap" && !c.Insecure,
 		}
 		if s.port == "" {
-			s.port = map[bool]string{true: "636", false: "389"}[s.tls]
+			s.port = "389"
+			if s.tls {
+				s.port = "636"
+			}
 		}
 		all = append(all, s)
 	}
 	return all, nil
+}
+
+// isServerURL reports whether u consists of an LDAP scheme, a host and an optional port.
+func isServerURL(u *url.URL) bool {
+	if u.Scheme != "ldap" && u.Scheme != "ldaps" {
+		return false
+	}
+	hasPath := u.Path != "" && u.Path != "/"
+	return u.Hostname() != "" && u.User == nil && !hasPath && u.RawQuery == ""
 }
 
 // Name implements Authenticator.

@@ -122,7 +122,7 @@ func TestDirectory_RejectsUntrustedServer(t *testing.T) {
 		c.Servers, c.TLS = []string{url}, nil // the system does not trust the test CA
 		_, err := newDirectory(t, c).Authenticate(t.Context(), "ada", "ada"+slapdtest.Password)
 		var unknown x509.UnknownAuthorityError
-		if outcome(err) != "unknown" || !errors.As(err, &unknown) && !strings.Contains(err.Error(), "unknown authority") {
+		if outcome(err) != "unknown" || (!errors.As(err, &unknown) && !strings.Contains(err.Error(), "unknown authority")) {
 			t.Errorf("%s: got %v, want a certificate error", url, err)
 		}
 	}

@@ -90,8 +90,10 @@ func (n directoryNameMapper) mapUser(user string) (directoryUser, error) {
 	login := user
 	if n.kind == Microsoft {
 		domain, account, found := strings.Cut(user, `\`)
-		if !found || domain != n.domain || account == "" || len([]rune(account)) > maxAccountRunes ||
-			strings.ContainsAny(account, forbiddenInAccounts) {
+		if !found || domain != n.domain {
+			return directoryUser{}, ErrRejected
+		}
+		if account == "" || len([]rune(account)) > maxAccountRunes || strings.ContainsAny(account, forbiddenInAccounts) {
 			return directoryUser{}, ErrRejected
 		}
 		login = account

@@ -61,17 +61,22 @@ type Hasher struct {
 	derive func(password, salt []byte, iterations, memoryKiB uint32, parallelism uint8, bytes uint32) []byte
 }
 
+// inRange reports whether the costs are positive and within the limits.
+func (p Argon2Params) inRange() bool {
+	memoryInRange := 1 <= p.MemoryKiB && p.MemoryKiB <= maxMemoryKiB
+	iterationsInRange := 1 <= p.Iterations && p.Iterations <= maxIterations
+	return memoryInRange && iterationsInRange && p.Parallelism >= 1
+}
+
 // NewHasher returns a Hasher, or an error if the costs are out of range.
 func NewHasher(c HasherConfig) (*Hasher, error) {
 	if c.Params == (Argon2Params{}) {
 		c.Params = DefaultArgon2Params()
 	}
-	if p := c.Params; p.MemoryKiB == 0 || p.MemoryKiB > maxMemoryKiB || p.Iterations == 0 ||
-		p.Iterations > maxIterations ||
-		p.Parallelism == 0 {
+	if !c.Params.inRange() {
 		return nil, fmt.Errorf(
 			"argon2id costs %+v: memory must be 1 to %d KiB, iterations 1 to %d, parallelism at least 1",
-			p,
+			c.Params,
 			maxMemoryKiB,
 			maxIterations,
 		)

@@ -68,7 +68,8 @@ func (l *hierarchicalWaitQueue) popEligible(eligible func(*waiter) bool) *waiter
 			continue
 		}
 		l.n--
-		if l.children = slices.Delete(l.children, i, i+1); o.n > 0 {
+		l.children = slices.Delete(l.children, i, i+1)
+		if o.n > 0 {
 			l.children = append(l.children, o)
 		}
 		return w

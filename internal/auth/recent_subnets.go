@@ -36,7 +36,8 @@ func (s *recentLoginSubnets) dropOlderGeneration() {
 	if age < recentWindow && len(s.newer) < maxRecentSubnets {
 		return
 	}
-	if s.older = s.newer; age >= 2*recentWindow {
+	s.older = s.newer
+	if age >= 2*recentWindow {
 		s.older = nil
 	}
 	s.newer, s.rotatedAt = map[netip.Addr]struct{}{}, time.Now()

@@ -70,10 +70,8 @@ func (r SealKeyParams) DeriveKey(password string) (*SealKey, bool) {
 
 func (r SealKeyParams) derive(password string) (*SealKey, [sealCheckBytes]byte, error) {
 	var check [sealCheckBytes]byte
-	if p := r.Params; p.MemoryKiB == 0 || p.MemoryKiB > maxMemoryKiB || p.Iterations == 0 ||
-		p.Iterations > maxIterations ||
-		p.Parallelism == 0 {
-		return nil, check, fmt.Errorf("argon2id costs %+v of a seal key are out of bounds", p)
+	if !r.Params.inRange() {
+		return nil, check, fmt.Errorf("argon2id costs %+v of a seal key are out of bounds", r.Params)
 	}
 	k := &SealKey{
 		secret: argon2.IDKey(

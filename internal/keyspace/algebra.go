@@ -69,7 +69,8 @@ func loadOperands[V scoredSet](tx Tx, keys []string) ([]setOperand, error) {
 		if err != nil {
 			return nil, err
 		}
-		if operands[i] = (setOperand{set{}, 1}); s.exists {
+		operands[i] = setOperand{set{}, 1}
+		if s.exists {
 			operands[i].scoredSet = s.value
 		}
 	}

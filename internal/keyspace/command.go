@@ -98,7 +98,7 @@ func (c *Command) CheckArity(args []string) error {
 	if c.Name == "pubsub" && len(args) > 0 {
 		return checkPubSubArity(args)
 	}
-	if n := len(args) + 1; n == c.Arity || c.Arity < 0 && n >= -c.Arity {
+	if n := len(args) + 1; n == c.Arity || (c.Arity < 0 && n >= -c.Arity) {
 		return nil
 	}
 	return arityError(c.Name)

@@ -127,7 +127,12 @@ func (c conditionalUpdateFlags) allowsExpiry(current, next int64) bool {
 	if current == 0 {
 		return !c.xx && !c.gt
 	}
-	return !c.nx && (!c.gt || next > current) && (!c.lt || next < current)
+	switch {
+	case c.nx, c.gt && next <= current, c.lt && next >= current:
+		return false
+	default:
+		return true
+	}
 }
 
 func persist(tx Tx, args []string) (Reply, error) {

@@ -90,7 +90,9 @@ func selectDatabase(tx Tx, arg string) (Tx, error) {
 }
 
 func copyKey(tx Tx, args []string) (_ Reply, err error) {
-	from, to, target, replace := args[0], args[1], tx, false
+	from, to := args[0], args[1]
+	target := tx
+	replace := false
 	for i := 2; i < len(args); i++ {
 		switch option := normalizeKeyword(args[i]); {
 		case option == "replace":
@@ -108,7 +110,10 @@ func copyKey(tx Tx, args []string) (_ Reply, err error) {
 		return Reply{}, errSameKey
 	}
 	e := tx.Get(from)
-	if e.Value == nil || !replace && hasKey(target, to) {
+	if e.Value == nil {
+		return Int(0), nil
+	}
+	if !replace && hasKey(target, to) {
 		return Int(0), nil
 	}
 	if hasKey(target, to) {

@@ -104,7 +104,8 @@ func (l list) find(tx Tx, q listSearch) (indexes []int, err error) {
 		if element != q.element {
 			continue
 		}
-		if q.skip--; q.skip < 0 {
+		q.skip--
+		if q.skip < 0 {
 			indexes = append(indexes, i)
 		}
 	}

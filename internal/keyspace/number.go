@@ -18,7 +18,8 @@ const (
 // [ErrNotInteger].
 func ParseInt(s string) (int64, error) {
 	digits := strings.TrimPrefix(s, "-")
-	if s != "0" && (digits == "" || len(digits) > 19 || digits[0] < '1' || digits[0] > '9') {
+	validStart := digits != "" && '1' <= digits[0] && digits[0] <= '9'
+	if s != "0" && (!validStart || len(digits) > 19) {
 		return 0, ErrNotInteger
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
@@ -51,7 +52,9 @@ func parseNegatableInt(s string) (int64, error) {
 }
 
 func addInts(a, b int64) (int64, error) {
-	if b > 0 && a > math.MaxInt64-b || b < 0 && a < math.MinInt64-b {
+	overflows := b > 0 && a > math.MaxInt64-b
+	underflows := b < 0 && a < math.MinInt64-b
+	if overflows || underflows {
 		return 0, Error("ERR increment or decrement would overflow")
 	}
 	return a + b, nil
@@ -87,7 +90,11 @@ func (f floatLiteral) isZeroOrInf() bool {
 // parseFloat parses a score. It accepts infinity, but no number that overflows or underflows.
 func parseFloat(s string) (float64, error) {
 	f, ok := scanFloat(s)
-	if !ok || (f.value == 0 || math.IsInf(f.value, 0)) && !f.isZeroOrInf() {
+	if !ok {
+		return 0, errNotFloat
+	}
+	roundedToZeroOrInf := (f.value == 0 || math.IsInf(f.value, 0)) && !f.isZeroOrInf()
+	if roundedToZeroOrInf {
 		return 0, errNotFloat
 	}
 	return f.value, nil
@@ -105,7 +112,7 @@ func FormatFloat(f float64) string {
 	mantissa, suffix, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")
 	exponent, _ := strconv.Atoi(suffix)
 	_, fraction, _ := strings.Cut(mantissa, ".")
-	if lastDigit := exponent - len(fraction); -7 < lastDigit && lastDigit < 8 || -4 < exponent && exponent < 4 {
+	if lastDigit := exponent - len(fraction); (-7 < lastDigit && lastDigit < 8) || (-4 < exponent && exponent < 4) {
 		return strconv.FormatFloat(f, 'f', -1, 64)
 	}
 	return fmt.Sprintf("%se%+d", mantissa, exponent)

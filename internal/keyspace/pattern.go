@@ -64,7 +64,9 @@ func matchClass(pattern string, p int, b byte) (next int, ok bool) {
 		} else if p+2 < len(pattern) && pattern[p+1] == '-' {
 			p += 2
 		}
-		ok = ok || min(from, pattern[p]) <= b && b <= max(from, pattern[p])
+		if min(from, pattern[p]) <= b && b <= max(from, pattern[p]) {
+			ok = true
+		}
 	}
 	return min(p+1, len(pattern)), ok != negated
 }

@@ -170,8 +170,10 @@ func listPop(end headOrTail, tx Tx, args []string) (Reply, error) {
 	}
 	s, elements, err := popRequest{args[:1], end, count}.popFromList(tx)
 	switch {
-	case err != nil || !s.exists && len(args) == 1:
+	case err != nil:
 		return Reply{}, err
+	case !s.exists && len(args) == 1:
+		return Reply{}, nil
 	case !s.exists:
 		return nullArray(), nil
 	case len(args) == 1:

@@ -45,18 +45,18 @@ func parseScoreBound(arg string, end headOrTail) (rangeBound, error) {
 		return nil, Error("ERR min or max is not a float")
 	}
 	equalIsAfter := exclusive == (end == tail)
-	return func(m scoredMember) bool { return m.score > f.value || equalIsAfter && m.score == f.value }, nil
+	return func(m scoredMember) bool { return m.score > f.value || (equalIsAfter && m.score == f.value) }, nil
 }
 
 func parseLexBound(arg string, end headOrTail) (rangeBound, error) {
 	if arg == "-" || arg == "+" {
 		return func(scoredMember) bool { return arg == "-" }, nil
 	}
-	if arg == "" || arg[0] != '(' && arg[0] != '[' {
+	if !strings.HasPrefix(arg, "(") && !strings.HasPrefix(arg, "[") {
 		return nil, Error("ERR min or max not valid string range item")
 	}
 	equalIsAfter := (arg[0] == '(') == (end == tail)
-	return func(m scoredMember) bool { return m.name > arg[1:] || equalIsAfter && m.name == arg[1:] }, nil
+	return func(m scoredMember) bool { return m.name > arg[1:] || (equalIsAfter && m.name == arg[1:]) }, nil
 }
 
 // resolveRangeToRanks evaluates "key min max" to a span of ranks.

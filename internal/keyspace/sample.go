@@ -16,8 +16,11 @@ func randomMembers[V randomSampleSource](option string, tx Tx, args []string) (R
 		return Reply{}, err
 	}
 	s, err := loadKey[V](tx, args[0])
-	if err != nil || len(args) == 1 && !s.exists {
+	if err != nil {
 		return Reply{}, err
+	}
+	if len(args) == 1 && !s.exists {
+		return Reply{}, nil
 	}
 	indexes, err := sampleIndexes(tx, s.value.Len(), count)
 	switch {

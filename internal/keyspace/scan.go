@@ -117,7 +117,8 @@ func scanPage(tx Tx, c scannable, o scanOptions) (Reply, error) {
 		if !Match(o.pattern, name) {
 			continue
 		}
-		if page = append(page, Bulk(name)); c.Type() != TypeSet && !o.noValues {
+		page = append(page, Bulk(name))
+		if c.Type() != TypeSet && !o.noValues {
 			page = append(page, Bulk(value))
 		}
 	}

@@ -25,7 +25,7 @@ func flushall(tx Tx, args []string) (Reply, error) {
 }
 
 func flushdb(tx Tx, args []string) (Reply, error) {
-	if len(args) > 1 || len(args) == 1 && normalizeKeyword(args[0]) != "sync" && normalizeKeyword(args[0]) != "async" {
+	if len(args) > 1 || (len(args) == 1 && normalizeKeyword(args[0]) != "sync" && normalizeKeyword(args[0]) != "async") {
 		return Reply{}, ErrSyntax
 	}
 	tx.Flush()

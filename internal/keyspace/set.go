@@ -75,7 +75,8 @@ func (s set) intsetRank(member string) (rank int, ok bool) {
 		if err != nil || n < previous {
 			return 0, false
 		}
-		if previous = n; n < added {
+		previous = n
+		if n < added {
 			rank++
 		}
 	}
@@ -144,8 +145,11 @@ func spop(tx Tx, args []string) (Reply, error) {
 		return Reply{}, err
 	}
 	s, err := loadKey[set](tx, args[0])
-	if err != nil || len(args) == 1 && !s.exists {
+	if err != nil {
 		return Reply{}, err
+	}
+	if len(args) == 1 && !s.exists {
+		return Reply{}, nil
 	}
 	indexes, err := sampleIndexes(tx, s.value.Len(), count)
 	if err != nil {
@@ -155,7 +159,8 @@ func spop(tx Tx, args []string) (Reply, error) {
 	for i, index := range indexes {
 		members[i] = s.value.members.entries.at(index).name
 	}
-	if _, err = removeMembers[set]("spop")(s, members); len(args) == 1 {
+	_, err = removeMembers[set]("spop")(s, members)
+	if len(args) == 1 {
 		return Bulk(members[0]), err
 	}
 	return arrayOf(members, Bulk).withKind(KindSet), err

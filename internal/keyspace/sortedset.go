@@ -138,7 +138,7 @@ func (o *zaddOptions) parse(args []string) ([]scoredMember, error) {
 		return nil, ErrSyntax
 	case o.nx && o.xx:
 		return nil, Error("ERR XX and NX options at the same time are not compatible")
-	case o.nx && (o.gt || o.lt) || o.gt && o.lt:
+	case o.nx && o.gt, o.nx && o.lt, o.gt && o.lt:
 		return nil, Error("ERR GT, LT, and/or NX options at the same time are not compatible")
 	case o.incr && len(args) > 2:
 		return nil, Error("ERR INCR option supports a single increment-element pair")
@@ -160,7 +160,12 @@ func (c conditionalUpdateFlags) allowsScore(current float64, exists bool, next f
 	if !exists {
 		return !c.xx
 	}
-	return !(c.nx || c.gt && next <= current || c.lt && next >= current)
+	switch {
+	case c.nx, c.gt && next <= current, c.lt && next >= current:
+		return false
+	default:
+		return true
+	}
 }
 
 func zadd(opts zaddOptions, tx Tx, args []string) (Reply, error) {

@@ -32,7 +32,8 @@ func replay(t *testing.T, file string, rewrite bool, run func([]string) (keyspac
 		if len(events) > 0 {
 			got += " ! " + strings.Join(events, " ")
 		}
-		if lines[i] = command + " => " + got; got != want && !rewrite {
+		lines[i] = command + " => " + got
+		if got != want && !rewrite {
 			t.Errorf("%s:%d: %s\n got %s\nwant %s", file, i+1, command, got, want)
 		}
 	}

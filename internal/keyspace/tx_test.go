@@ -75,7 +75,8 @@ func (tx mapTx) Random(n int) int {
 }
 
 func (tx mapTx) Charge(bytes int) error {
-	if tx.charged += bytes; tx.charged > tx.budget {
+	tx.charged += bytes
+	if tx.charged > tx.budget {
 		return errBudget
 	}
 	return nil
@@ -94,7 +95,8 @@ func (tx mapTx) Get(key string) keyspace.Entry {
 func (tx mapTx) Put(key string, e keyspace.Entry) {
 	tx.accessed = append(tx.accessed, key)
 	tx.writes++
-	if tx.dbs[tx.db][key] = e; e.Value == nil {
+	tx.dbs[tx.db][key] = e
+	if e.Value == nil {
 		delete(tx.dbs[tx.db], key)
 	}
 }
@@ -111,7 +113,8 @@ func (tx mapTx) Flush() {
 
 func (tx mapTx) Scan(cursor uint64, count int, pattern string, t keyspace.Type) (keys []string, _ uint64, _ error) {
 	for all := slices.Sorted(maps.Keys(tx.dbs[tx.db])); cursor < uint64(len(all)); cursor++ {
-		if count--; count < 0 {
+		count--
+		if count < 0 {
 			return keys, cursor, nil
 		}
 		key := all[cursor]

@@ -118,7 +118,8 @@ func TestValue_UnchangedByConcurrentWrites(t *testing.T) {
 					}
 				})
 			}
-			if writers.Wait(); !sameValue(shared.Value, want) {
+			writers.Wait()
+			if !sameValue(shared.Value, want) {
 				t.Errorf("a %s of %d elements changed", want.Type(), n)
 			}
 		}
@@ -134,7 +135,8 @@ func TestList_MatchesSlice(t *testing.T) {
 		if got := slices.Collect(s.dbs[0]["k"].Value.Elements()); !slices.Equal(got, want) {
 			t.Fatalf("step %d: got %v, want %v", step, got, want)
 		}
-		if i := random.IntN(len(want)); step < 1500 || step%4 == 0 {
+		i := random.IntN(len(want))
+		if step < 1500 || step%4 == 0 {
 			s.must(t, fmt.Sprintf("LINSERT k BEFORE %s %d", want[i], step))
 			want = slices.Insert(want, i, strconv.Itoa(step))
 		} else {
@@ -150,7 +152,8 @@ func TestScan_ReturnsStableElementsDespiteWrites(t *testing.T) {
 		for _, stable := range []int{100, 2000} { // with 100, the collection becomes small during the scan
 			s, missing := newStore(), map[string]bool{}
 			for i := range 600 + stable {
-				if s.must(t, fmt.Sprintf(c.add, i)); i >= 600 {
+				s.must(t, fmt.Sprintf(c.add, i))
+				if i >= 600 {
 					missing[strconv.Itoa(i)] = true
 				}
 			}

@@ -56,7 +56,8 @@ func (s *store) Logout(_ context.Context, key session.Key) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.alive, key)
-	if s.logouts++; s.logouts%10 == 0 {
+	s.logouts++
+	if s.logouts%10 == 0 {
 		return errTenth
 	}
 	return nil

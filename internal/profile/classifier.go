@@ -101,7 +101,8 @@ func (c *SessionKeyClassifier) initParsingRules() (err error) {
 		if err != nil {
 			return err
 		}
-		if p.file.Detect == detectMarkers || p.file.Detect != detectNever && len(r.user) > 0 {
+		byUserField := p.file.Detect != detectNever && len(r.user) > 0
+		if p.file.Detect == detectMarkers || byUserField {
 			c.candidates = append(c.candidates, r)
 		}
 	}
@@ -155,7 +156,10 @@ func (c *SessionKeyClassifier) DetectProfileByPrefix(prefix string, content Redi
 func (c *SessionKeyClassifier) bestMatchingProfile(
 	content RedisKeyContent, matches func(keyPatterns) bool,
 ) (best *Profile) {
-	if c.candidates == nil || !matches(builtin().keys) && !matches(c.own) {
+	if c.candidates == nil {
+		return nil
+	}
+	if !matches(builtin().keys) && !matches(c.own) {
 		return nil
 	}
 	var top int
@@ -176,7 +180,8 @@ func (c *SessionKeyClassifier) bestMatchingProfile(
 func (c *SessionKeyClassifier) profileMatchScore(r *sessionParsingRules, matches func(keyPatterns) bool) int {
 	// The content identifies a framework only through marker fields or the profile's own user id path. Otherwise the key
 	// name must be distinctive.
-	byContent := len(r.markers) > 0 || c.userField == "" && r.profile.file.Detect == detectUser
+	byOwnUserPath := c.userField == "" && r.profile.file.Detect == detectUser
+	byContent := len(r.markers) > 0 || byOwnUserPath
 	switch {
 	case r.profile.file.Detect == detectFallback && matches(c.keys):
 		return 1

@@ -69,7 +69,8 @@ func samples(t testing.TB) (all []sample) {
 			value, err := strconv.Unquote(fields[2])
 			if err != nil {
 				decoded, err := hex.DecodeString(fields[2])
-				if value = string(decoded); err != nil {
+				value = string(decoded)
+				if err != nil {
 					t.Fatalf("%s: %v", fields[0], err)
 				}
 			}
@@ -246,7 +247,8 @@ func TestOwner_LargeAndDeepValues(t *testing.T) {
 		got := describe(c.ExtractOwner(set(test.value)))
 		runtime.ReadMemStats(&after)
 		used := (after.TotalAlloc - before.TotalAlloc) >> 20
-		if t.Logf("%s: %d MiB", name, used); got != test.want || used >= test.maxMiB {
+		t.Logf("%s: %d MiB", name, used)
+		if got != test.want || used >= test.maxMiB {
 			t.Errorf("%s: got %q with %d MiB, want %q with less than %d", name, got, used, test.want, test.maxMiB)
 		}
 	}

@@ -27,12 +27,13 @@ var patternSyntax = regexp.MustCompile(`^(\*?)([^*]*)\{id(?::(\d+)(\+?))?(?::(he
 
 func parsePattern(text string) (keyPattern, error) {
 	m := patternSyntax.FindStringSubmatch(text)
-	if m == nil || strings.Count(text, "{id") != 1 || m[1] != "" && m[2] == "" {
+	if m == nil || strings.Count(text, "{id") != 1 || (m[1] != "" && m[2] == "") {
 		return keyPattern{}, errors.New(`must contain {id} once, and * only before leading text, as in "*:sess:{id:32}"`)
 	}
 	p := keyPattern{anyStart: m[1] != "", prefix: m[2], suffix: m[6], minID: 1, maxID: maxIDBytes, alphabet: m[5]}
 	if m[3] != "" {
-		if p.minID, _ = strconv.Atoi(m[3]); m[4] == "" {
+		p.minID, _ = strconv.Atoi(m[3])
+		if m[4] == "" {
 			p.maxID = p.minID
 		}
 	}
@@ -67,7 +68,10 @@ func (p *keyPattern) match(name string) (prefix string, ok bool) {
 }
 
 func (p *keyPattern) matchesPrefix(prefix string) bool {
-	return prefix == p.prefix || p.anyStart && len(prefix) <= session.MaxPrefixBytes && strings.HasSuffix(prefix, p.prefix)
+	if prefix == p.prefix {
+		return true
+	}
+	return p.anyStart && len(prefix) <= session.MaxPrefixBytes && strings.HasSuffix(prefix, p.prefix)
 }
 
 func (p *keyPattern) matchesID(id string) bool {
@@ -75,7 +79,7 @@ func (p *keyPattern) matchesID(id string) bool {
 	var punctuation int
 	for _, c := range []byte(id) {
 		switch {
-		case 'a' <= c && c <= 'f' || '0' <= c && c <= '9':
+		case 'a' <= c && c <= 'f', '0' <= c && c <= '9':
 		case 'g' <= c && c <= 'z':
 			beyondHex = true
 		case 'A' <= c && c <= 'Z':
@@ -92,7 +96,10 @@ func (p *keyPattern) matchesID(id string) bool {
 	case "mixed":
 		return upper && punctuation == 0
 	case "uuid":
-		return !beyondHex && punctuation == 4 && id[8] == '-' && id[13] == '-' && id[18] == '-' && id[23] == '-'
+		if beyondHex || punctuation != 4 {
+			return false
+		}
+		return id[8] == '-' && id[13] == '-' && id[18] == '-' && id[23] == '-'
 	}
 	return !strings.HasSuffix(id, "_LOCK") // phpredis names a session's lock key with this suffix
 }

@@ -120,8 +120,11 @@ func (d decodedSession) satisfies(c fieldPathCondition) bool {
 		if b, ok := value.(bool); ok {
 			value = strconv.FormatBool(b)
 		}
+		if c.glob == "" && value != (payload.UnreadableValue{}) {
+			return true
+		}
 		text, ok := value.(string)
-		return c.glob == "" && value != payload.UnreadableValue{} || ok && keyspace.Match(c.glob, text)
+		return ok && keyspace.Match(c.glob, text)
 	})
 }
 

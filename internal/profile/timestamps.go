@@ -79,7 +79,8 @@ func locateChange(before, after, old, next string) (change TimestampChange, ok b
 		if i < 0 {
 			break
 		}
-		if from += i; strings.HasPrefix(before[from:], old) {
+		from += i
+		if strings.HasPrefix(before[from:], old) {
 			return TimestampChange{Offset: from, Old: old, New: next}, true
 		}
 		from++

@@ -84,7 +84,9 @@ func (d *connDirection) setSyscall(
 func (d *connDirection) readOrWriteOnce(b []byte) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.b, d.n, d.err = b, 0, nil
+	d.b = b
+	d.n = 0
+	d.err = nil
 	err := d.await(d.try)
 	d.b = nil
 	if err != nil { // closed, or past the deadline

@@ -76,7 +76,8 @@ func (c *Client) receive() (r keyspace.Reply, err error) {
 	kind, known := kinds[line[0]]
 	text, terminated := strings.CutSuffix(line[1:], "\r\n")
 	n, numberErr := strconv.ParseInt(text, 10, 64)
-	switch r.Kind = kind; {
+	r.Kind = kind
+	switch {
 	case terminated && strings.ContainsAny(line[:1], "_+-,"):
 		r.Str = text
 	case !known || numberErr != nil:

@@ -16,7 +16,8 @@ func stringFormat(c luaCall) int {
 	format, out := c.stringArg(1), memoryLimitedBuffer{c: c}
 	for arg := 2; ; {
 		text, rest, found := strings.Cut(format, "%")
-		if out.write(text); !found {
+		out.write(text)
+		if !found {
 			return c.pushResults(out.value())
 		}
 		if format, found = strings.CutPrefix(rest, "%"); found {

@@ -87,7 +87,8 @@ func setTableConstructorFields(c luaCall, t *lua.LTable, index int) int {
 			index++
 		}
 	}
-	if next := index; strings.HasSuffix(shape, string(shapeMore)) {
+	if strings.HasSuffix(shape, string(shapeMore)) {
+		next := index
 		return c.pushResults(newFunction(opTable, func(c luaCall) int { return setTableConstructorFields(c, t, next) }))
 	}
 	return c.pushResults(t)

@@ -115,7 +115,8 @@ func (d *jsonDecoder) scanString() string {
 			return "unexpected end of string"
 		}
 		out.write(d.rest[:i])
-		if d.rest = d.rest[i:]; d.skip(`"`) {
+		d.rest = d.rest[i:]
+		if d.skip(`"`) {
 			d.scalar = out.value()
 			return "T_STRING"
 		}

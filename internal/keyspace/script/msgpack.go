@@ -108,7 +108,8 @@ func msgpackUnpack(c luaCall, limit, offset int) int {
 		c.Push(d.decode(0))
 	}
 	if !all {
-		if offset = len(input) - len(d.rest); len(d.rest) == 0 {
+		offset = len(input) - len(d.rest)
+		if len(d.rest) == 0 {
 			offset = -1
 		}
 		c.Insert(lua.LNumber(offset), 1)

@@ -95,7 +95,7 @@ func formatDouble(n float64) string {
 	mantissa, suffix, _ := strings.Cut(strconv.FormatFloat(n, 'e', -1, 64), "e")
 	_, fraction, _ := strings.Cut(mantissa, ".")
 	exponent, _ := strconv.Atoi(suffix)
-	if scale := exponent - len(fraction); -7 < scale && scale < 8 || -4 < exponent && exponent < 4 {
+	if scale := exponent - len(fraction); (-7 < scale && scale < 8) || (-4 < exponent && exponent < 4) {
 		return strconv.FormatFloat(n, 'f', -1, 64)
 	}
 	return mantissa + "e" + suffix[:1] + strings.TrimLeft(suffix[1:], "0")

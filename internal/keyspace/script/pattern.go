@@ -76,7 +76,8 @@ func (m *patternMatcher) captureValue(i int) lua.LValue {
 
 // match reports whether pattern p matches at offset i, and sets m.end if so.
 func (m *patternMatcher) match(i int, p string) bool {
-	if m.depth++; m.depth > maxNesting {
+	m.depth++
+	if m.depth > maxNesting {
 		m.c.throwf("pattern too complex")
 	}
 	matched := m.matchSequence(i, p)
@@ -110,7 +111,9 @@ func (m *patternMatcher) matchSequence(i int, p string) bool {
 			if strings.IndexByte("?*+-", byteAt(rest, 0)) >= 0 {
 				return m.matchRepeat(i, class, rest[0], rest[1:])
 			}
-			i, p, ok = i+1, rest, m.matchesClass(i, class)
+			ok = m.matchesClass(i, class)
+			i++
+			p = rest
 		}
 	}
 	return false
@@ -142,7 +145,8 @@ func (m *patternMatcher) openCapture(opened capture, rest string) bool {
 	if len(m.captures) == maxCaptures {
 		m.c.throwf("too many captures")
 	}
-	if m.captures = append(m.captures, opened); m.match(opened.start, rest) {
+	m.captures = append(m.captures, opened)
+	if m.match(opened.start, rest) {
 		return true
 	}
 	m.captures = m.captures[:len(m.captures)-1]
@@ -152,7 +156,8 @@ func (m *patternMatcher) openCapture(opened capture, rest string) bool {
 func (m *patternMatcher) closeCapture(i int, rest string) bool {
 	for n, open := range slices.Backward(m.captures) {
 		if open.end == unfinished {
-			if m.captures[n].end = i; m.match(i, rest) {
+			m.captures[n].end = i
+			if m.match(i, rest) {
 				return true
 			}
 			m.captures[n].end = unfinished
@@ -272,7 +277,7 @@ func matchesCharacterClass(b, name byte) bool {
 	case 'w':
 		found = letter || isDigit(b)
 	case 'x':
-		found = isDigit(b) || letter && b|lowercase <= 'f'
+		found = isDigit(b) || (letter && b|lowercase <= 'f')
 	case 'z':
 		found = b == 0
 	default:

@@ -21,7 +21,8 @@ type astRewriter struct {
 const maxOperands = 16
 
 func (w *astRewriter) enterNesting(line int) {
-	if w.depth++; w.depth > maxSyntaxDepth {
+	w.depth++
+	if w.depth > maxSyntaxDepth {
 		abortCompile(line, "chunk has too many syntax levels")
 	}
 }
@@ -72,12 +73,15 @@ func (w *astRewriter) rewriteStmt(stmt ast.Stmt) ast.Stmt {
 	case *ast.DoBlockStmt:
 		s.Stmts = w.rewriteBlock(s.Stmts)
 	case *ast.IfStmt:
-		s.Condition, s.Then, s.Else = w.rewriteExpr(s.Condition), w.rewriteBlock(s.Then), w.rewriteBlock(s.Else)
+		s.Condition = w.rewriteExpr(s.Condition)
+		s.Then = w.rewriteBlock(s.Then)
+		s.Else = w.rewriteBlock(s.Else)
 	case *ast.ReturnStmt:
 		s.Exprs = w.rewriteExprs(s.Exprs...)
 	case *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt, *ast.GenericForStmt:
 		before := w.functions
-		if stmt = w.rewriteLoop(stmt); w.functions > before {
+		stmt = w.rewriteLoop(stmt)
+		if w.functions > before {
 			return closeUpvaluesAfter(stmt)
 		}
 	case *ast.BreakStmt:
@@ -122,8 +126,9 @@ func (w *astRewriter) rewriteLoop(stmt ast.Stmt) ast.Stmt {
 		s.Stmts = slices.Concat(padding, w.rewriteStmts(s.Stmts))
 		s.Condition = w.rewriteExpr(s.Condition)
 	case *ast.NumberForStmt:
-		s.Init, s.Limit, s.Step = w.rewriteLoopBound(s.Init, "initial value"), w.rewriteLoopBound(s.Limit,
-			"limit"), w.rewriteLoopBound(s.Step, "step")
+		s.Init = w.rewriteLoopBound(s.Init, "initial value")
+		s.Limit = w.rewriteLoopBound(s.Limit, "limit")
+		s.Step = w.rewriteLoopBound(s.Step, "step")
 		s.Stmts = w.rewriteBlock(s.Stmts, s.Name)
 	case *ast.GenericForStmt: // gopher-lua does not pad the expressions to three
 		names := []string{"(iterator)", "(state)", "(control)"}
@@ -175,13 +180,16 @@ func (w *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
 	case *ast.AttrGetExpr:
 		e.Object, e.Key = w.rewriteExpr(e.Object), w.rewriteExpr(e.Key)
 	case *ast.FuncCallExpr:
-		e.Func, e.Receiver, e.Args = w.rewriteExpr(e.Func), w.rewriteExpr(e.Receiver), w.rewriteExprs(e.Args...)
+		e.Func = w.rewriteExpr(e.Func)
+		e.Receiver = w.rewriteExpr(e.Receiver)
+		e.Args = w.rewriteExprs(e.Args...)
 	case *ast.LogicalOpExpr:
 		e.Lhs, e.Rhs = w.rewriteExpr(e.Lhs), w.rewriteExpr(e.Rhs)
 	case *ast.RelationalOpExpr:
 		e.Lhs, e.Rhs = w.rewriteExpr(e.Lhs), w.rewriteExpr(e.Rhs)
 	case *ast.ArithmeticOpExpr:
-		if e.Lhs, e.Rhs = w.rewriteExpr(e.Lhs), w.rewriteExpr(e.Rhs); e.Operator == "%" {
+		e.Lhs, e.Rhs = w.rewriteExpr(e.Lhs), w.rewriteExpr(e.Rhs)
+		if e.Operator == "%" {
 			return intrinsicCall(e.Line(), opModulo, e.Lhs, e.Rhs)
 		}
 	case *ast.UnaryMinusOpExpr:
@@ -195,7 +203,8 @@ func (w *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
 	case *ast.TableExpr:
 		return w.rewriteTable(e)
 	case *ast.FunctionExpr:
-		if w.functions++; w.functions > maxFunctions {
+		w.functions++
+		if w.functions > maxFunctions {
 			abortCompile(e.Line(), fmt.Sprintf("script has more than %d functions", maxFunctions))
 		}
 		e.Stmts = w.rewriteBlock(e.Stmts, e.ParList.Names...)

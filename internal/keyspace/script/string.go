@@ -118,7 +118,8 @@ func (c luaCall) indexSubstring(s, needle string, from int) int {
 		if i < 0 {
 			return -1
 		}
-		if from += i; strings.HasPrefix(s[from:], needle) {
+		from += i
+		if strings.HasPrefix(s[from:], needle) {
 			return from
 		}
 	}
@@ -132,7 +133,9 @@ func stringMatch(c luaCall) int {
 }
 
 func stringGMatch(c luaCall) int {
-	subject, pattern, from := c.stringArg(1), c.stringArg(2), 0
+	subject := c.stringArg(1)
+	pattern := c.stringArg(2)
+	from := 0
 	c.chargeMemory(2 * closureCost)
 	return c.pushResults(newFunction("?", func(c luaCall) int {
 		m := patternMatcher{c: c, subject: subject, pattern: pattern}
@@ -145,7 +148,9 @@ func stringGMatch(c luaCall) int {
 }
 
 func stringGSub(c luaCall) int {
-	m, with, out := newPatternMatcher(c), c.Get(3), memoryLimitedBuffer{c: c}
+	m := newPatternMatcher(c)
+	with := c.Get(3)
+	out := memoryLimitedBuffer{c: c}
 	valid := lua.LVCanConvToString(with) || with.Type() == lua.LTTable || with.Type() == lua.LTFunction
 	c.checkArg(valid, 3, "string/function/table expected")
 	limit := c.intArgOr(4, len(m.subject)+1)
@@ -186,7 +191,8 @@ func (m *patternMatcher) writeReplacement(out *memoryLimitedBuffer, with lua.LVa
 func (m *patternMatcher) expandTemplate(out *memoryLimitedBuffer, template string) {
 	for {
 		text, rest, found := strings.Cut(template, "%")
-		if out.write(text); !found {
+		out.write(text)
+		if !found {
 			return
 		}
 		switch b := byteAt(rest, 0); {

@@ -143,7 +143,8 @@ func structPack(c luaCall) int {
 			out.write(c.stringArg(arg), "\x00")
 		case 'c':
 			s := c.stringArg(arg)
-			if c.checkArg(len(s) >= l.size, arg, "string too short"); l.size > 0 {
+			c.checkArg(len(s) >= l.size, arg, "string too short")
+			if l.size > 0 {
 				s = s[:l.size]
 			}
 			out.write(s)
@@ -156,7 +157,9 @@ func structPack(c luaCall) int {
 }
 
 func structUnpack(c luaCall) int {
-	l, data, offset := newStructLayout(c), c.stringArg(2), c.intArgOr(3, 1)-1
+	l := newStructLayout(c)
+	data := c.stringArg(2)
+	offset := c.intArgOr(3, 1) - 1
 	c.checkArg(offset >= 0, 3, "offset must be 1 or greater")
 	for c.SetTop(0); l.nextField(); offset += l.size {
 		if l.option == 'c' && l.size == 0 {

@@ -54,14 +54,17 @@ func (c luaCall) entryCountAndMaxIndex(t *lua.LTable) (count, highest int) {
 }
 
 func tableConcat(c luaCall) int {
-	t, separator, out := c.tableArg(), c.stringArgOr(2, ""), memoryLimitedBuffer{c: c}
+	t := c.tableArg()
+	separator := c.stringArgOr(2, "")
+	out := memoryLimitedBuffer{c: c}
 	for i, last := c.intArgOr(3, 1), c.intArgOr(4, t.Len()); i <= last; i++ {
 		v := t.RawGet(lua.LNumber(i))
 		s, ok := toString(v)
 		if !ok {
 			c.throwf("invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
 		}
-		if out.write(s); i < last {
+		out.write(s)
+		if i < last {
 			out.write(separator)
 		}
 	}

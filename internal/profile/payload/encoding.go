@@ -73,7 +73,8 @@ func (r *Reader) runDecoders(value any, chain ...decoder) any {
 			return UnreadableValue{}
 		}
 		s := &inputCursor{Reader: r, rest: text}
-		if value = decode(s); s.failed || s.rest != "" {
+		value = decode(s)
+		if s.failed || s.rest != "" {
 			return UnreadableValue{}
 		}
 	}
@@ -109,7 +110,8 @@ func (r *Reader) inflate(in io.Reader, err error) any {
 	}
 	var out strings.Builder
 	_, err = io.CopyBuffer(&out, io.LimitReader(in, int64(maxInflatedBytes-r.inflated+1)), make([]byte, 4096))
-	if r.inflated += out.Len(); err != nil || r.inflated > maxInflatedBytes {
+	r.inflated += out.Len()
+	if err != nil || r.inflated > maxInflatedBytes {
 		return UnreadableValue{}
 	}
 	r.work += workPerByte * out.Len()

@@ -58,7 +58,8 @@ func (r *gobReader) readInt() int64 {
 func (r *gobReader) fieldNumbers() iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for field, delta := uint64(0), r.readUint(); delta != 0; delta = r.readUint() {
-			if field += delta; !yield(field) {
+			field += delta
+			if !yield(field) {
 				return
 			}
 		}

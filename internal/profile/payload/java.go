@@ -181,7 +181,8 @@ func (r *javaReader) readFields(class *javaClass, o *object, depth int) {
 	if class.flags&serializable != 0 {
 		for _, field := range class.fields {
 			next, isObject := r.peek(), field.kind == 'L' || field.kind == '['
-			if r.failed || isObject && (next == javaBlock || next == javaLongBlock || next == javaEnd) {
+			endOfFields := next == javaBlock || next == javaLongBlock || next == javaEnd
+			if r.failed || (isObject && endOfFields) {
 				break // writeObject has not called defaultWriteObject
 			}
 			r.putMember(o, field.name, r.readField(field.kind, depth))

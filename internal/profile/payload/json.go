@@ -137,7 +137,9 @@ func (t devalueFlatArray) decodeValue(s *inputCursor) any {
 		return parseJSONScalar(s.takeRest())
 	}
 	follow := func(s *inputCursor) any { return s.runDecoders(s.takeRest(), t.decodeIndexReference, t.decodeValue) }
-	o, isMap, i := &object{}, strings.HasPrefix(s.rest, `["Map"`), 0
+	o := &object{}
+	isMap := strings.HasPrefix(s.rest, `["Map"`)
+	i := 0
 	var key any
 	for name, raw := range jsonMembers(s) {
 		switch {

@@ -47,7 +47,7 @@ func (s PathStep) Matches(name string) bool {
 func isGlob(name string) bool { return strings.ContainsAny(name, "*?") }
 
 func matchGlob(glob, name string) bool {
-	return glob == name || isGlob(glob) && keyspace.Match(glob, name)
+	return glob == name || (isGlob(glob) && keyspace.Match(glob, name))
 }
 
 // MemberFilter is the set of member names that a Reader keeps. It is immutable.

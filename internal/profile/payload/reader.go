@@ -58,8 +58,10 @@ func IsContainer(value any) bool {
 
 // IsEmpty reports whether a value is null, false, "" or a container without members.
 func IsEmpty(value any) bool {
-	o, ok := value.(*object)
-	return ok && !o.nonEmpty || value == nil || value == false || value == ""
+	if o, ok := value.(*object); ok {
+		return !o.nonEmpty
+	}
+	return value == nil || value == false || value == ""
 }
 
 // Reader reads one stored value. It is not safe for concurrent use.
@@ -84,7 +86,8 @@ func (r *Reader) DecodeHash(elements iter.Seq[string]) any {
 	o := &object{}
 	field, isValue := "", false
 	for element := range elements {
-		if r.work += workPerByte * len(element); isValue {
+		r.work += workPerByte * len(element)
+		if isValue {
 			r.putMember(o, field, element)
 		}
 		field, isValue = element, !isValue

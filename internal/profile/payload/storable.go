@@ -105,7 +105,8 @@ func (r *storableReader) skipCustomSerializedObject(depth int) {
 		}
 		return r.takeBigEndian(1)
 	}
-	if n := length(longClass); flags&knownClass == 0 {
+	n := length(longClass)
+	if flags&knownClass == 0 {
 		r.takeString(n)
 	}
 	r.takeString(length(longText))
