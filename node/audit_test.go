@@ -109,7 +109,7 @@ node 1's
 	reported := map[string]bool{}
 	for _, l := range auditLines(t, auditFile(dir, 0)) {
 		reported[strings.Join([]string{l.Event, l.User, l.Cause + l.Reason, l.Actor}, " ")] = true
-		if l.Event == "login" && l.ClientIP == "" || l.Event == "gap" {
+		if (l.Event == "login" && l.ClientIP == "") || l.Event == "gap" {
 			t.Errorf("got the line %+v", l)
 		}
 		delete(sessions, l.SessionID)

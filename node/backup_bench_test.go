@@ -56,7 +56,8 @@ func BenchmarkBackup(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	if restoring := time.Since(started); restored.Sessions == 1_000_000 {
+	restoring := time.Since(started)
+	if restored.Sessions == 1_000_000 {
 		b.ReportMetric(restoring.Seconds(), "s/restore")
 	}
 

@@ -149,7 +149,8 @@ func writeDataDir(t *testing.T, base, encryptionKey string) {
 	}
 	var file bytes.Buffer
 	err = saved.WriteBackup(&file)
-	if saved.Release(); err != nil {
+	saved.Release()
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.stop(0)

@@ -45,7 +45,8 @@ func TestCredentials_PatchRacesWithReauthentication(t *testing.T) {
 						}
 						return // the key is no longer valid
 					}
-					if before.Add(1); slices.Contains(patched.Methods, session.MethodPassword) {
+					before.Add(1)
+					if slices.Contains(patched.Methods, session.MethodPassword) {
 						t.Errorf("a patch under the earlier key, after the proof: %s in the clear", patched.Attributes)
 						return
 					}
@@ -67,7 +68,7 @@ func TestCredentials_PatchRacesWithReauthentication(t *testing.T) {
 				nil,
 			)
 			if _, clear := patched.Attributes["credentials"]; clear ||
-				err != nil && session.CodeOf(err) != session.CodeUnauthenticated {
+				(err != nil && session.CodeOf(err) != session.CodeUnauthenticated) {
 				t.Errorf("under the next key: %s, %v", patched.Attributes, err)
 			}
 		})

@@ -71,7 +71,8 @@ func TestFullDisk_RedisClientsLogOut(t *testing.T) {
 		}
 		for len(ok) < len(lines) {
 			for _, r := range conn.Exec(t.Context(), pipeline[len(ok):]) {
-				if ok = append(ok, r.Err == nil); r.Err != nil && !strings.Contains(r.Err.Error(), "MiB are free") {
+				ok = append(ok, r.Err == nil)
+				if r.Err != nil && !strings.Contains(r.Err.Error(), "MiB are free") {
 					t.Fatal(r.Err)
 				}
 			}

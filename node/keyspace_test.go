@@ -165,11 +165,13 @@ func TestKeyspace_Linearizable(t *testing.T) {
 	for fault := range *keyspaceFaults {
 		h.awaitProgress()
 		leader, kill := c.leader(), fault%2 == 1
-		if c.isolate(leader); kill {
+		c.isolate(leader)
+		if kill {
 			c.stopWithin(atOnce, leader)
 		}
 		h.awaitProgress()
-		if c.heal(); kill {
+		c.heal()
+		if kill {
 			c.start(leader)
 		}
 		conn := connect(leader)

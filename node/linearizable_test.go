@@ -141,7 +141,7 @@ func TestSessions_Linearizable(t *testing.T) {
 		})
 	}
 	// A slow machine needs more rounds for the same number of operations.
-	for round := 0; round < rounds || round < 80 && !enough(); round++ {
+	for round := 0; round < rounds || (round < 80 && !enough()); round++ {
 		leader := c.leader()
 		c.isolate(leader)
 		testutil.Eventually(t, "another leader", func() error {

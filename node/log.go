@@ -97,11 +97,18 @@ func (s externalStoreLog) Close(ctx context.Context) error {
 // storeLogConfig derives the configuration of a store-backed log.
 func (c Config) storeLogConfig() storelog.Config {
 	s := storelog.DefaultConfig()
-	s.Store, s.Name, s.APIAddress, s.Version = c.Store, c.Cluster.Name, c.Cluster.APIAddress, c.Version
+	s.Store = c.Store
+	s.Name = c.Cluster.Name
+	s.APIAddress = c.Cluster.APIAddress
+	s.Version = c.Version
 	s.SentinelAddress = c.Cluster.SentinelAddress
 	s.SharedSettings, s.Keys = c.formatClusterWideSettings(), c.Cluster.EncryptionKeys
-	s.Limits, s.WaitingReads, s.RequestTimeout = c.raftLogConfig().Limits.Limits, c.Limits.WaitingReads, c.RequestTimeout
-	s.Monotonic, s.Logger, s.Fatal = c.Clock.Monotonic, c.Logger, c.Fatal
+	s.Limits = c.raftLogConfig().Limits.Limits
+	s.WaitingReads = c.Limits.WaitingReads
+	s.RequestTimeout = c.RequestTimeout
+	s.Monotonic = c.Clock.Monotonic
+	s.Logger = c.Logger
+	s.Fatal = c.Fatal
 	s.Sweep = cmp.Or(c.StoreSweep, s.Sweep)
 	if c.StoreClocks {
 		s.MaxAhead = maxClockSkew

@@ -291,7 +291,8 @@ func TestFairCom_Limits(t *testing.T) {
 				)
 				mu.Lock()
 				defer mu.Unlock()
-				if codes[code]++; code == 0 {
+				codes[code]++
+				if code == 0 {
 					tokens = append(tokens, response["authToken"].(string))
 				}
 			}

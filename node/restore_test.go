@@ -186,7 +186,7 @@ func testRestoresAtOnce(t *testing.T, third bool) {
 		}
 	}
 	close(goOn)
-	if err := <-first; third != (err != nil) || third && !strings.Contains(err.Error(), "restore aborted") {
+	if err := <-first; third != (err != nil) || (third && !strings.Contains(err.Error(), "restore aborted")) {
 		t.Errorf("the first restore: %v", err)
 	}
 	if _, err := c.nodes[leads].Check(t.Context(), with(issued.Key)); err != nil {

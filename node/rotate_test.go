@@ -338,7 +338,7 @@ func TestReauthentication(t *testing.T) {
 	for user, want := range map[session.Key]session.Code{ada.Key: "", app.Key: session.CodeForbidden} {
 		service.Subject = &session.PresentedKey{Key: user}
 		got, err := c.nodes[2].Reauthenticate(ctx, service, session.ReauthCredentials{Trusted: true})
-		if session.CodeOf(err) != want || want == "" && fmt.Sprint(got.Methods) != "[service]" {
+		if session.CodeOf(err) != want || (want == "" && fmt.Sprint(got.Methods) != "[service]") {
 			t.Errorf("trusted: %+v, %v, want %q", got.Session, err, want)
 		}
 	}
@@ -417,7 +417,8 @@ func TestKeyReuse_LateTouchIsNotReuse(t *testing.T) {
 	}
 	var checks, rotations sync.WaitGroup
 	for round := 0; away.TouchesWaiting() == 0; round++ {
-		if c.heal(); round == 20 {
+		c.heal()
+		if round == 20 {
 			t.Fatal("every touch was written at once, again and again: nothing is late")
 		}
 		c.advance(session.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4) // past half of the touch window

@@ -70,7 +70,9 @@ func searchDir(t *testing.T, dir, findable string, secrets map[string][]byte) {
 			return err
 		}
 		text, err := os.ReadFile(name)
-		inSnapshot = inSnapshot || strings.Contains(name, "snapshots") && bytes.Contains(text, []byte(findable))
+		if strings.Contains(name, "snapshots") && bytes.Contains(text, []byte(findable)) {
+			inSnapshot = true
+		}
 		for what, secret := range secrets {
 			for _, form := range [][]byte{secret, []byte(hex.EncodeToString(secret)),
 				[]byte(base64.RawStdEncoding.EncodeToString(secret))} {

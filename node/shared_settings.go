@@ -32,7 +32,8 @@ func (n *Node) warnOnSettingsMismatchLoop(ctx context.Context) {
 		others := n.log.SettingsMismatches()
 		if slices.Equal(others, before) && !slices.Equal(others, warned) {
 			// Warn only after two identical checks, since a node's new settings may not have arrived yet.
-			if warned = others; len(others) > 0 {
+			warned = others
+			if len(others) > 0 {
 				n.logger.Warn(
 					"other nodes have a different value for this setting; set the same value on all nodes and restart them",
 					slog.String("here", n.config.formatClusterWideSettings()), slog.Any("nodes", others))

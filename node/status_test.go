@@ -70,7 +70,7 @@ func TestStatus_WithoutQuorum(t *testing.T) {
 		}
 		for _, m := range s.Members {
 			here := m.Name == "n1" || m.Name == "n2"
-			if m.Healthy || !here && m.Version != "" {
+			if m.Healthy || (!here && m.Version != "") {
 				t.Errorf("member %s, without a leader: healthy %v, version %q", m.Name, m.Healthy, m.Version)
 			}
 			if here != (m.State == "alive") || here != (m.Version != "") {

@@ -176,11 +176,12 @@ func TestAddressBinding(t *testing.T) {
 					c.Subject = &session.PresentedKey{Key: key, Address: address}
 					return c
 				}
-				if byService && (what == "list" || what == "revoke") || !byService && what == "patch" {
+				if (byService && (what == "list" || what == "revoke")) || (!byService && what == "patch") {
 					continue
 				}
 				got, other := request(call(bound.Key)), request(call(unknown))
-				if address == home && got != nil || address != home && (got == nil || got.Error() != other.Error()) {
+				sameAsUnknownKey := func() bool { return got != nil && got.Error() == other.Error() }
+				if (address == home && got != nil) || (address != home && !sameAsUnknownKey()) {
 					t.Errorf("%s at %v, by service %v: %v; of an unknown key: %v", what, address, byService, got, other)
 				}
 				if err := request(call(noted.Key)); err != nil {

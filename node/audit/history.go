@@ -108,8 +108,11 @@ func (q Query) searchTerms() [][]byte {
 
 // shouldStop reports whether this call should stop. Each call advances by at least one block.
 func (r *reverseLogReader) shouldStop() bool {
-	return len(r.matches) >= r.limit || r.isPastTimeRange() ||
-		r.scannedTo != (lineSortKey{}) && time.Now().After(r.deadline)
+	if len(r.matches) >= r.limit || r.isPastTimeRange() {
+		return true
+	}
+	advanced := r.scannedTo != (lineSortKey{})
+	return advanced && time.Now().After(r.deadline)
 }
 
 // isPastTimeRange reports whether the scan has reached lines that are too old for the query.
@@ -136,8 +139,10 @@ func (r *reverseLogReader) listFiles(file string) (files []logFile, err error) {
 		case errors.Is(err, fs.ErrNotExist): // it was renamed or deleted just now
 		case err != nil && name == filepath.Clean(file):
 			return nil, err
-		case err != nil || first != (lineSortKey{}) && first.before(r.before):
+		case err != nil:
 			files = append(files, logFile{name, first}) // an unreadable file sorts last
+		case first != (lineSortKey{}) && first.before(r.before):
+			files = append(files, logFile{name, first})
 		}
 	}
 	slices.SortStableFunc(files, func(a, b logFile) int { return b.first.compare(a.first) })
@@ -229,7 +234,8 @@ func (r *reverseLogReader) scanBlock(f *os.File, end int64) (begin int64, err er
 		}
 	}
 	for _, at := range slices.Backward(r.candidateLineOffsets(text)) {
-		if r.addLineIfMatchesQuery(text, at); len(r.matches) >= r.limit {
+		r.addLineIfMatchesQuery(text, at)
+		if len(r.matches) >= r.limit {
 			return begin, nil
 		}
 	}

@@ -237,7 +237,8 @@ func BenchmarkHistory1GiB(b *testing.B) {
 						b.Fatal(err)
 					}
 					calls++
-					if q.Before = h.Next; len(h.Events) > 0 || h.Next == "" {
+					q.Before = h.Next
+					if len(h.Events) > 0 || h.Next == "" {
 						break
 					}
 				}

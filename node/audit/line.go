@@ -149,10 +149,10 @@ func diffFields(out map[string]fieldChange, a, b reflect.Value, first bool) {
 		name := a.Type().Field(i).Name
 		from, to := toAPIFieldValue(a.Field(i)), toAPIFieldValue(b.Field(i))
 		switch {
-		case isFieldOmittedFromDiff(name) || !first && reflect.DeepEqual(from, to):
+		case isFieldOmittedFromDiff(name):
 		case first:
 			out[apiFieldName(name, a.Field(i))] = fieldChange{To: to}
-		default:
+		case !reflect.DeepEqual(from, to):
 			out[apiFieldName(name, a.Field(i))] = fieldChange{From: from, To: to}
 		}
 	}

@@ -66,7 +66,7 @@ func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) {
 	q.seen = max(q.seen, index)
 	it := queueItem{index: index, clockMS: clockMS, events: events}
 	switch w := q.written; {
-	case index < w.index || index == w.index && w.whole:
+	case index < w.index, index == w.index && w.whole:
 		return
 	case index == w.index:
 		it.skip = w.position + 1
@@ -106,7 +106,10 @@ func (q *queue) recordEntriesSkippedBySnapshot(index uint64, clockMS int64) {
 	from := q.seen + 1
 	q.seen = index
 	if q.openGap != nil { // one gap for both
-		q.openGap.gap.to, q.openGap.gap.lines, q.openGap.gap.reason, q.openGap.clockMS = index, 0, gapSnapshot, clockMS
+		q.openGap.gap.to = index
+		q.openGap.gap.lines = 0
+		q.openGap.gap.reason = gapSnapshot
+		q.openGap.clockMS = clockMS
 		return
 	}
 	q.items = append(q.items,
@@ -126,9 +129,12 @@ func (q *queue) wakeLocked() {
 func (q *queue) takeAll() (items []queueItem, seen uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	items, q.items, q.lines = q.items, nil, 0
+	items = q.items
+	q.items = nil
+	q.lines = 0
 	if q.openGap != nil {
-		items, q.openGap = append(items, *q.openGap), nil
+		items = append(items, *q.openGap)
+		q.openGap = nil
 	}
 	return items, q.seen
 }

@@ -64,8 +64,9 @@ func ListLogFiles(path string) ([]string, error) {
 	var all []named
 	for _, e := range entries {
 		name := e.Name()
-		renamed := strings.HasPrefix(name, base+".") || strings.HasPrefix(name, base+"-") ||
-			strings.HasPrefix(name, stem+"-") && strings.Contains(name, ext)
+		suffixAfterExt := strings.HasPrefix(name, base+".") || strings.HasPrefix(name, base+"-")
+		suffixBeforeExt := strings.HasPrefix(name, stem+"-") && strings.Contains(name, ext)
+		renamed := suffixAfterExt || suffixBeforeExt
 		if info, err := e.Info(); err == nil && info.Mode().IsRegular() && (name == base || renamed) {
 			all = append(all, named{filepath.Join(filepath.Dir(path), name), info.ModTime()})
 		}
@@ -200,16 +201,21 @@ func (r *Reader) sortAndLimit() {
 }
 
 func (q Query) matches(l Line) bool {
-	if at := l.Time; !q.From.IsZero() && at < formatTime(q.From.UnixMilli()) ||
-		!q.Until.IsZero() && at >= formatTime(q.Until.UnixMilli()) {
+	if !q.From.IsZero() && l.Time < formatTime(q.From.UnixMilli()) {
+		return false
+	}
+	if !q.Until.IsZero() && l.Time >= formatTime(q.Until.UnixMilli()) {
 		return false
 	}
 	if l.Event == gapEvent {
 		return true
 	}
 	from := q.Address.String()
-	return (q.User == "" || l.User == q.User) && (q.Session == "" || l.SessionID == q.Session) &&
-		(q.Event == "" || l.Event == q.Event) && (!q.Address.IsValid() || l.ClientIP == from || l.ActorIP == from)
+	userMatches := q.User == "" || l.User == q.User
+	sessionMatches := q.Session == "" || l.SessionID == q.Session
+	eventMatches := q.Event == "" || l.Event == q.Event
+	addressMatches := !q.Address.IsValid() || l.ClientIP == from || l.ActorIP == from
+	return userMatches && sessionMatches && eventMatches && addressMatches
 }
 
 // endsSessions reports whether a line records an account change that ends the user's sessions. The lines for those

@@ -162,5 +162,8 @@ func parseLinePosition(text []byte) (logPosition, bool) {
 
 // after reports whether p comes after q.
 func (p logPosition) after(q logPosition) bool {
-	return p.index > q.index || p.index == q.index && !q.whole && p.position > q.position
+	if p.index != q.index {
+		return p.index > q.index
+	}
+	return !q.whole && p.position > q.position
 }

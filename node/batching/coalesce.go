@@ -84,7 +84,10 @@ func (c *QueryCoalescer[T]) joinNextQuery() *sharedQuery[T] {
 // startNextLocked starts the next query, unless it has no callers or must wait for those in flight.
 func (c *QueryCoalescer[T]) startNextLocked() {
 	q := c.next
-	if q == nil || c.inFlight >= c.config.MaxInFlight || c.inFlight > 0 && time.Since(c.lastStart) < OverlapAfter {
+	if q == nil || c.inFlight >= c.config.MaxInFlight {
+		return
+	}
+	if c.inFlight > 0 && time.Since(c.lastStart) < OverlapAfter {
 		return
 	}
 	c.next, c.lastStart = nil, time.Now()

@@ -101,7 +101,9 @@ func (b *Buffer) Reset(index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.first += uint64(len(b.blocks))
-	b.blocks, b.since, b.last = nil, Offset{index, EndOfEntry}, index
+	b.blocks = nil
+	b.since = Offset{index, EndOfEntry}
+	b.last = index
 	b.restarts++
 	if b.wake != nil {
 		close(b.wake)

@@ -77,7 +77,9 @@ func (r *Reader) Next() (out Batch) {
 	}
 	for len(data) > 0 {
 		e, at, rest := decodeEventRecord(data)
-		out.Events, out.Offsets, data = append(out.Events, e), append(out.Offsets, at), rest
+		out.Events = append(out.Events, e)
+		out.Offsets = append(out.Offsets, at)
+		data = rest
 	}
 	return out
 }

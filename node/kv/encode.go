@@ -95,7 +95,8 @@ func (e *commandEncoder) encodeOperation(c session.Command) (*fsmpb.Operation, e
 		}
 	}
 	const framing = 8 // the tag, the length and in_script
-	if e.bytes += op.SizeVT() + framing; e.bytes > maxTransactionBytes {
+	e.bytes += op.SizeVT() + framing
+	if e.bytes > maxTransactionBytes {
 		return nil, errTransactionTooLarge
 	}
 	return op, nil
@@ -117,7 +118,9 @@ func (e *commandEncoder) encodeKeys(op *fsmpb.Operation, command *keyspace.Comma
 			continue
 		}
 		hint := e.parseSessionOwner(content)
-		if hint.Arg, op.Hints = uint32(i), append(op.Hints, hint); p != nil && p.OwnConnection {
+		hint.Arg = uint32(i)
+		op.Hints = append(op.Hints, hint)
+		if p != nil && p.OwnConnection {
 			hint.LoadedSeq = e.seqOfPreviouslyReadSession(op.Db, key)
 		}
 	}

@@ -38,7 +38,8 @@ func (k *authenticatedApp) Report(kind session.IncidentKind, detail string) {
 	if len(counts) == 0 {
 		time.AfterFunc(incidentDelay, k.replicateIncidents)
 	}
-	if detail = session.SanitizeAppFailureDetail(detail); len(counts) >= session.MaxIncidents {
+	detail = session.SanitizeAppFailureDetail(detail)
+	if len(counts) >= session.MaxIncidents {
 		detail = session.OtherIncidents
 	}
 	i := slices.IndexFunc(counts, func(c *fsmpb.Incident) bool { return c.Kind == string(kind) && c.Detail == detail })

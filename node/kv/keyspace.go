@@ -94,7 +94,8 @@ func (c *connKeyspace) exec(ctx context.Context, pipeline []session.Transaction)
 		} else if err != nil {
 			break
 		}
-		if batch = append(batch, tx); e.bytes > maxBatchBytes || isFlushDBOrFlushAll(t) {
+		batch = append(batch, tx)
+		if e.bytes > maxBatchBytes || isFlushDBOrFlushAll(t) {
 			break
 		}
 	}
@@ -108,20 +109,23 @@ func (k *authenticatedApp) runTransactions(ctx context.Context, batch []*fsmpb.T
 	if next == stepReturn {
 		return outcomes
 	}
-	if rest := batch[len(outcomes):]; next == stepConfirm {
+	if next == stepConfirm {
+		rest := batch[len(outcomes):]
 		nowMS, err := k.awaitLinearizableRead(ctx)
 		if err != nil {
 			return append(outcomes, failedOutcomes(err, len(rest))...)
 		}
 		more, done := k.runLocally(rest, nowMS)
-		if outcomes = append(outcomes, more...); done {
+		outcomes = append(outcomes, more...)
+		if done {
 			return outcomes
 		}
 	}
 	for ticket := uint64(0); ; {
 		var more []fsm.TxOutcome
 		more, ticket = k.submitTransactions(ctx, batch[len(outcomes):], ticket)
-		if outcomes = append(outcomes, more...); ticket == 0 && len(outcomes) > 0 {
+		outcomes = append(outcomes, more...)
+		if ticket == 0 && len(outcomes) > 0 {
 			return outcomes
 		}
 	}
@@ -242,8 +246,8 @@ func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]sess
 		ops[i] = &fsmpb.Operation{Db: uint32(db), Name: fsm.OpWatch, Args: [][]byte{[]byte(key)}}
 	}
 	out := c.runOperations(ctx, ops...)
-	if c.reportTransactionIncidents(session.Transaction{Commands: []session.Command{{Name: "watch"}}},
-		out); out.Err != nil {
+	c.reportTransactionIncidents(session.Transaction{Commands: []session.Command{{Name: "watch"}}}, out)
+	if out.Err != nil {
 		return nil, out.Err
 	}
 	for i, reply := range out.Replies {

@@ -62,8 +62,8 @@ func runScenario(t *testing.T, lines []string) {
 	for _, line := range lines {
 		step, want, checked := strings.Cut(line, " => ")
 		got := sc.step(step)
-		if checked && !keyspace.Match(strings.NewReplacer(`[`, `\[`, `\`, `\\`).Replace(want), got) ||
-			!checked && strings.HasPrefix(got, "-") {
+		if (checked && !keyspace.Match(strings.NewReplacer(`[`, `\[`, `\`, `\\`).Replace(want), got)) ||
+			(!checked && strings.HasPrefix(got, "-")) {
 			t.Fatalf("%s: got %.300s", line, got)
 		}
 	}

@@ -66,7 +66,9 @@ func (c *sessionKeyClassifier) parseSessionOwner(content profile.RedisKeyContent
 	}
 	hint.Unreadable = hint.Owner == "" && owner.Kind != profile.Anonymous
 	if p := c.Profile(); p != nil {
-		hint.FreshIds, hint.LoginChangesId, hint.SavesOncePerRead = p.FreshIDs, p.LoginChangesID, p.SavesOncePerRead
+		hint.FreshIds = p.FreshIDs
+		hint.LoginChangesId = p.LoginChangesID
+		hint.SavesOncePerRead = p.SavesOncePerRead
 	}
 	return hint
 }

@@ -46,7 +46,8 @@ func (r *scriptExecution) executeSpeculatively(ctx context.Context, t session.Tr
 	replyBytes := 0
 	for i := 0; i < len(t.Commands) && r.err == nil; i++ {
 		r.replies = append(r.replies, r.dispatch(ctx, t.Commands[i]))
-		if replyBytes += r.replies[i].Size(); replyBytes > maxScriptBytes {
+		replyBytes += r.replies[i].Size()
+		if replyBytes > maxScriptBytes {
 			r.err = keyspace.Error(keyspace.CodeTooLarge + " the replies of the transaction exceed 32 MiB")
 		}
 	}

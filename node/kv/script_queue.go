@@ -77,7 +77,8 @@ func (k *authenticatedApp) enqueueScripts(name string, jobs []*scriptJob) {
 		all.byKey[k.hash] = queues
 	}
 	waiting, running := queues.waiting[name]
-	if queues.waiting[name] = append(waiting, jobs...); !running {
+	queues.waiting[name] = append(waiting, jobs...)
+	if !running {
 		go k.drainScriptQueue(queues, name)
 	}
 	all.mu.Unlock()
@@ -96,8 +97,11 @@ func (k *authenticatedApp) drainScriptQueue(queues *perAppKeyScriptQueues, name 
 	var jobs []*scriptJob
 	for ticket := uint64(0); ; {
 		all.mu.Lock()
-		if jobs, queues.waiting[name] = append(jobs, queues.waiting[name]...), nil; len(jobs) == 0 {
-			if delete(queues.waiting, name); len(queues.waiting) == 0 {
+		jobs = append(jobs, queues.waiting[name]...)
+		queues.waiting[name] = nil
+		if len(jobs) == 0 {
+			delete(queues.waiting, name)
+			if len(queues.waiting) == 0 {
 				delete(all.byKey, k.hash)
 			}
 			all.mu.Unlock()
@@ -113,10 +117,11 @@ func (k *authenticatedApp) drainScriptQueue(queues *perAppKeyScriptQueues, name 
 			*jobs[i].progress = true
 			jobs[i].outcome <- out
 		}
+		lastFailed := len(outcomes) > 0 && outcomes[len(outcomes)-1].Err != nil
 		// Once a pipeline has results, defer its remaining jobs to the next call, which bounds the memory held by results.
 		// Keep them if keys are reserved for a retry (ticket != 0).
 		jobs = slices.DeleteFunc(slices.Delete(jobs, 0, len(outcomes)), func(job *scriptJob) bool {
-			leave := *job.progress && (ticket == 0 || len(outcomes) > 0 && outcomes[len(outcomes)-1].Err != nil)
+			leave := *job.progress && (ticket == 0 || lastFailed)
 			if leave {
 				close(job.outcome)
 			}

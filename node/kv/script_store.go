@@ -43,7 +43,8 @@ func (r *scriptExecution) compileBySHA(sha string) (*script.Script, error) {
 func (r *scriptExecution) compileSource(source string) (*script.Script, error) {
 	compiled, err := r.service.compiled.getOrCompile(source)
 	if sha := script.SHA1(source); err == nil && r.loadScriptSource(sha).IsNull() {
-		if r.runInScriptDatabase("set", sha, source); r.runInScriptDatabase("rpush", evalScripts, sha).Int > maxEvalScripts {
+		r.runInScriptDatabase("set", sha, source)
+		if r.runInScriptDatabase("rpush", evalScripts, sha).Int > maxEvalScripts {
 			r.runInScriptDatabase("del", r.runInScriptDatabase("lpop", evalScripts).Str)
 		}
 	}

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -62,7 +63,7 @@ func (l *leader) chooseInitialLeaderTime(reports []clockReport) int64 {
 	var newest clockReport
 	walls := make([]int64, 0, len(reports))
 	for _, a := range reports {
-		later := a.epoch > newest.epoch || a.epoch == newest.epoch && a.leaderTime > newest.leaderTime
+		later := cmp.Or(cmp.Compare(a.epoch, newest.epoch), cmp.Compare(a.leaderTime, newest.leaderTime)) > 0
 		if a.synced && (!newest.synced || later) {
 			newest = a
 		}

@@ -61,8 +61,10 @@ func newHeartbeatSender(l *Log) *heartbeatSender { return &heartbeatSender{log: 
 
 func (b *heartbeatSender) run(ctx context.Context, epoch uint64) {
 	b.mu.Lock()
-	b.inFlight, b.offsets, b.clocks, b.confirmed = map[string]bool{}, map[string]int64{}, map[string]remoteClock{},
-		leadershipConfirmation{}
+	b.inFlight = map[string]bool{}
+	b.offsets = map[string]int64{}
+	b.clocks = map[string]remoteClock{}
+	b.confirmed = leadershipConfirmation{}
 	b.mu.Unlock()
 	b.skewed = map[string]bool{}
 	var sending sync.WaitGroup
@@ -175,7 +177,8 @@ func (b *heartbeatSender) countAckLocked(r *heartbeatRound, epoch uint64, m clus
 	if m.Suffrage != cluster.Voter {
 		return
 	}
-	if r.votes++; r.votes != r.voters/2+1 {
+	r.votes++
+	if r.votes != r.voters/2+1 {
 		return
 	}
 	if leads, ok := b.log.cluster.LeaderEpoch(); ok && leads == epoch && (!b.confirmed.ok || r.at > b.confirmed.at) {

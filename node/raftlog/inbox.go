@@ -24,7 +24,9 @@ type batchSubmission struct {
 
 func (i *batchSubmission) complete(o nodepb.SubmitResponse_Outcome, index uint64, results []*fsmpb.Result) {
 	i.once.Do(func() {
-		i.outcome, i.index, i.results = o, index, results
+		i.outcome = o
+		i.index = index
+		i.results = results
 		close(i.done)
 	})
 }
@@ -158,17 +160,20 @@ func (b *leaderInbox) receivedBatchesOfEpoch(epoch uint64) bool {
 func (b *leaderInbox) takeBatchesForNextEntry() (items []*batchSubmission) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	n, commands, bytes := 0, 0, 0
+	var n, commands, bytes int
 	for n < len(b.queue) {
 		i := b.queue[n]
 		if n > 0 && (commands+i.commands > b.limits.BatchCommands || bytes+len(i.encoded) > b.limits.BatchBytes) {
 			break
 		}
-		n, commands, bytes = n+1, commands+i.commands, bytes+len(i.encoded)
+		n++
+		commands += i.commands
+		bytes += len(i.encoded)
 	}
 	items = append(items, b.queue[:n]...)
 	clear(b.queue[:n])
-	if b.queue = b.queue[n:]; len(b.queue) == 0 {
+	b.queue = b.queue[n:]
+	if len(b.queue) == 0 {
 		b.queue = nil
 	}
 	return items

@@ -20,7 +20,9 @@ type memberLivenessCounts struct {
 func (a *memberLivenessCounts) update(n, tolerated int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.n, a.tolerated, a.at = n, tolerated, a.clock.Monotonic()
+	a.n = n
+	a.tolerated = tolerated
+	a.at = a.clock.Monotonic()
 }
 
 // aliveCount returns the number of live members, or 1 without a recent report.

@@ -33,7 +33,10 @@ func (m *clusterFSM) Apply(entries []cluster.Entry) error {
 // NeedsResults reports whether this node needs a batch's results, because it submitted the batch or proposed it as the
 // leader. The state machine calls it.
 func (l *Log) NeedsResults(term uint64, origin string, incarnation uint64) bool {
-	return l.inbox.receivedBatchesOfEpoch(term) || origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
+	if l.inbox.receivedBatchesOfEpoch(term) {
+		return true
+	}
+	return origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
 }
 
 func (m *clusterFSM) deliverResults(e cluster.Entry, applied *fsm.ApplyResult) {

@@ -37,7 +37,14 @@ func (l *Log) Status(ctx context.Context) session.ClusterStatus {
 		report := reports[m.ID]
 		// Without a leader no member is replicating, so none is healthy. Alive still shows which ones respond.
 		m.Healthy = hasLeader && report != nil && !report.Lagging
-		m.Alive = m.Self || report != nil && (!hasLeader || isResponsive(report))
+		switch {
+		case m.Self:
+			m.Alive = true
+		case report == nil:
+			m.Alive = false
+		default:
+			m.Alive = !hasLeader || isResponsive(report)
+		}
 		status.Members = append(status.Members, l.describeMember(m, s, report))
 		if m.Suffrage == cluster.Voter {
 			voters++
@@ -186,12 +193,16 @@ func (l *Log) describeMember(m cluster.Member, s cluster.Status, report *nodepb.
 	out := toSessionMember(m)
 	switch {
 	case m.Self:
-		out.Applied, out.Version, out.DiskFree = s.AppliedIndex, l.config.Version, l.cluster.DiskFree()
+		out.Applied = s.AppliedIndex
+		out.Version = l.config.Version
+		out.DiskFree = l.cluster.DiskFree()
 		if !m.Leader && s.LastContact >= 0 {
 			out.LastContact = s.LastContact
 		}
 	case report != nil:
-		out.Applied, out.Version, out.DiskFree = report.AppliedIndex, report.Version, report.DiskFree
+		out.Applied = report.AppliedIndex
+		out.Version = report.Version
+		out.DiskFree = report.DiskFree
 		if report.LastContactUs >= 0 {
 			out.LastContact = time.Duration(report.LastContactUs) * time.Microsecond
 		}

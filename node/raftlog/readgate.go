@@ -146,7 +146,9 @@ func (a *sharedReadIndexContext) get(changed <-chan struct{}, limit time.Duratio
 		case <-ctx.Done():
 		}
 	}()
-	a.ctx, a.changed, a.deadline = ctx, changed, now.Add(limit)
+	a.ctx = ctx
+	a.changed = changed
+	a.deadline = now.Add(limit)
 	return ctx
 }
 

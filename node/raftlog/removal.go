@@ -96,7 +96,8 @@ const (
 // nextPause records an entry's latency and whether other requests arrived meanwhile, and returns the pause.
 func (p *expiredSessionRemovalPacer) nextPause(took time.Duration, contended bool) time.Duration {
 	took = max(took, time.Microsecond)
-	if p.baseline += p.baseline / baselineDecay; p.baseline == 0 || took < p.baseline {
+	p.baseline += p.baseline / baselineDecay
+	if p.baseline == 0 || took < p.baseline {
 		p.baseline = took
 	}
 	if !contended {

@@ -47,8 +47,12 @@ func (t *leaderTimeClock) observeLeaderTime(epoch uint64, us int64) {
 	if epoch == t.epoch && t.synced {
 		us = max(us, t.nowLocked()-maxStepBack)
 	}
-	t.synced, t.leading, t.slewPPM = true, false, 0
-	t.epoch, t.base, t.baseAt = epoch, us, t.clock.Monotonic()
+	t.synced = true
+	t.leading = false
+	t.slewPPM = 0
+	t.epoch = epoch
+	t.base = us
+	t.baseAt = t.clock.Monotonic()
 }
 
 // estimate returns the last observed leader time plus the monotonic time elapsed since that observation, and that
@@ -69,8 +73,12 @@ func (t *leaderTimeClock) beginEpoch(epoch uint64, us int64) {
 	if t.synced {
 		us = max(us, t.nowLocked())
 	}
-	t.synced, t.leading, t.slewPPM = true, true, 0
-	t.epoch, t.base, t.baseAt = epoch, us, t.clock.Monotonic()
+	t.synced = true
+	t.leading = true
+	t.slewPPM = 0
+	t.epoch = epoch
+	t.base = us
+	t.baseAt = t.clock.Monotonic()
 }
 
 // now returns leader time in milliseconds, and whether this node keeps that clock as the leader of the Raft term epoch.

@@ -154,7 +154,9 @@ func (s *Keyring) deriveRegisteredKeys(ctx context.Context, known []fsm.SealKey)
 				s.putKey(k.ID, t.key, t.current)
 			}
 		}
-		hasCurrentKey = hasCurrentKey || s.isCurrentKey(k.ID) && k.ID > before
+		if !hasCurrentKey {
+			hasCurrentKey = s.isCurrentKey(k.ID) && k.ID > before
+		}
 	}
 	missing := slices.IndexFunc(known, func(k fsm.SealKey) bool { return k.Uses > 0 && !s.hasKey(k.ID) })
 	switch {

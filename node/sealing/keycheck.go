@@ -49,7 +49,8 @@ func (s *Keyring) CheckKeysOnNodes(ctx context.Context, keys []fsm.SealKey) erro
 		}
 		select {
 		case a := <-responses:
-			if responded[a.Node] = true; !a.Opens {
+			responded[a.Node] = true
+			if !a.Opens {
 				cannot = append(cannot, memberName(members, a.Node))
 			}
 		case <-ctx.Done():

@@ -80,7 +80,8 @@ func (s *Keyring) Ready() bool { return s.ready.Load() }
 func (s *Keyring) putKey(id uint32, k *auth.SealKey, isCurrent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.keys[id] = k; isCurrent {
+	s.keys[id] = k
+	if isCurrent {
 		s.currentID = id
 	}
 }
@@ -141,7 +142,10 @@ func (s *Keyring) newestSharedKey() (Key, error) {
 		everywhere := true
 		for _, m := range s.nodes.Members() {
 			ids, announced := held[m.ID]
-			everywhere = everywhere && (slices.Contains(ids, k.ID) || !announced && m.Role == session.NonVoter)
+			silentNonVoter := !announced && m.Role == session.NonVoter
+			if !slices.Contains(ids, k.ID) && !silentNonVoter {
+				everywhere = false
+			}
 		}
 		if key := s.key(k.ID); everywhere && key != nil {
 			return Key{k.ID, key, s}, nil

@@ -55,7 +55,8 @@ func (u ceremonyUser) WebAuthnCredentials() (all []webauthn.Credential) {
 // replaced, so that the verification fails.
 func (c Ceremony) relyingParty(origin string) (*webauthn.WebAuthn, error) {
 	u, err := url.Parse(origin)
-	if err != nil || u.Hostname() != c.Host || u.Scheme != "https" && !strings.HasSuffix("."+c.Host, ".localhost") {
+	isLocalhost := strings.HasSuffix("."+c.Host, ".localhost")
+	if err != nil || u.Hostname() != c.Host || (u.Scheme != "https" && !isLocalhost) {
 		origin = "https://" + c.Host
 	}
 	return webauthn.New(&webauthn.Config{

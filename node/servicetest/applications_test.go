@@ -62,7 +62,7 @@ func (k appClient) expect(want string, words ...string) {
 func (k appClient) want(what, name, text string) {
 	k.Helper()
 	got := k.do("get", "sess:"+name)
-	if got.IsNull() != (text == "") || text != "" && !strings.HasPrefix(got.Str, `{"text":"`+text+`"`) {
+	if got.IsNull() != (text == "") || (text != "" && !strings.HasPrefix(got.Str, `{"text":"`+text+`"`)) {
 		k.Errorf("%s: got %.80q, want %.80q", what, got.Str, text)
 	}
 }

@@ -23,8 +23,9 @@ func (e *env) concurrently(n int, f func(i int, s nodetest.Service) error) (errs
 		work.Go(func() {
 			for {
 				errs[i] = f(i, e.services[i%len(e.services)])
-				if code := session.CodeOf(errs[i]); code != session.CodeOverloaded && code != session.CodeUnavailable ||
-					e.Context().Err() != nil {
+				code := session.CodeOf(errs[i])
+				retryable := code == session.CodeOverloaded || code == session.CodeUnavailable
+				if !retryable || e.Context().Err() != nil {
 					return
 				}
 				pause(pollInterval)
@@ -56,7 +57,11 @@ func concurrentLimits(e *env) {
 				e.Errorf("%s: login %d: %v", o, i, err)
 			}
 		}
-		if alive != limit || o == session.OnLimitReject && made != limit || o != session.OnLimitReject && made != callers {
+		wantMade := callers
+		if o == session.OnLimitReject {
+			wantMade = limit
+		}
+		if alive != limit || made != wantMade {
 			e.Errorf("%s: %d logins succeeded and %d sessions exist; the limit is %d", o, made, alive, limit)
 		}
 		if got := e.ids(e.admin, session.Filter{User: "ada", Policy: policy[:5]}, 0); len(got) != limit {

@@ -237,7 +237,8 @@ func resealing(e *env) {
 	for cursor := ""; ; {
 		out, err := e.s.Reseal(e.Context(), e.admin, cursor)
 		e.ok("reseal", err)
-		if cursor = out.NextCursor; out.Count != 0 || out.Left != 0 {
+		cursor = out.NextCursor
+		if out.Count != 0 || out.Left != 0 {
 			e.Errorf("resealed %d, left %d, of what has the present key", out.Count, out.Left)
 		}
 		if cursor == "" {

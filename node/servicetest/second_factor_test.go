@@ -107,7 +107,8 @@ func TestSecondFactor_CodesAreSingleUseAcrossNodes(t *testing.T) {
 				}
 			})
 		}
-		if logins.Wait(); accepted.Load() != 1 {
+		logins.Wait()
+		if accepted.Load() != 1 {
 			t.Errorf("%s was accepted %d times", code, accepted.Load())
 		}
 	}

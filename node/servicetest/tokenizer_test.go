@@ -45,7 +45,8 @@ func (e *env) tryLogin(c session.Call, l session.Login) (session.IssuedSession, 
 	e.Helper()
 	if len(l.Attributes)+len(l.Sealed) > 0 {
 		user := c
-		if c = e.admin; !user.Key.IsZero() {
+		c = e.admin
+		if !user.Key.IsZero() {
 			c.Subject = &session.PresentedKey{Key: user.Key, Address: user.Address}
 		}
 	}

@@ -112,7 +112,9 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 			l.applyUpToOwnWrite(w, next)
 			return nil
 		}
-		uncertain = uncertain || !errors.Is(err, ErrChanged) && !isDefiniteFailure(err)
+		if !errors.Is(err, ErrChanged) && !isDefiniteFailure(err) {
+			uncertain = true
+		}
 		if !uncertain && !errors.Is(err, ErrChanged) {
 			return err // the store is unavailable; the orphaned entry record is deleted later
 		}
@@ -166,7 +168,9 @@ func isDefiniteFailure(err error) bool {
 // it.
 func (l *Log) writeEntryRecord(h *logHead, commands batching.Commands, maxExpiries int) (*pendingWrite, error) {
 	w := &pendingWrite{id: newID(), history: h.History, commands: commands}
-	w.after, w.recent, w.clockMS = h.Number, h.Recent, l.clock.nowMS()
+	w.after = h.Number
+	w.recent = h.Recent
+	w.clockMS = l.clock.nowMS()
 	level := l.machine.FormatLevel()
 	if len(commands) > 0 {
 		l.number++

@@ -103,7 +103,8 @@ func (l *Log) setCatchUpError(err error) {
 		l.catchUpErr.Store(nil)
 		return
 	}
-	if l.catchUpErr.Store(&err); before == nil || (*before).Error() != err.Error() {
+	l.catchUpErr.Store(&err)
+	if before == nil || (*before).Error() != err.Error() {
 		l.logger.Warn("this server cannot read the log and rejects requests while it retries; check the store",
 			slog.Any("error", err))
 	}
@@ -132,7 +133,8 @@ func (l *Log) catchUpLocked(ctx context.Context, h *logHead) (err error) {
 			l.recordAppliedHead(h)
 			return nil
 		case errors.Is(err, errMissingRecord):
-			if misses++; misses > maxMissingRetries {
+			misses++
+			if misses > maxMissingRetries {
 				l.reportGap(ctx, h)
 				return errGap(l.position.number)
 			}

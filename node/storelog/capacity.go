@@ -56,7 +56,10 @@ func (l *Log) reportFullStore() {
 }
 
 func (l *Log) isTrimDue(h *logHead) bool {
-	return l.isStoreNearlyFull() && h.Previous.ID != h.Snapshot.ID || l.isFullStoreRetryDue()
+	if l.isStoreNearlyFull() && h.Previous.ID != h.Snapshot.ID {
+		return true
+	}
+	return l.isFullStoreRetryDue()
 }
 
 // trimIfDue frees memory in a nearly full store. It deletes the previous snapshot and the entries up to the newest one,
@@ -72,8 +75,11 @@ func (l *Log) trimIfDue(ctx context.Context) error {
 		old, next.Previous = next.Previous, next.Snapshot
 		return next.Snapshot.ID == h.Snapshot.ID && old.ID != h.Snapshot.ID
 	})
-	if err != nil || !trimmed && !l.isStoreFull() {
+	if err != nil {
 		return err
+	}
+	if !trimmed && !l.isStoreFull() {
+		return nil
 	}
 	if err := l.deleteObsoleteRecords(ctx, old); err != nil {
 		return err

@@ -75,8 +75,15 @@ func (l *Log) onDecryptionFailure(err error) {
 // server in the member list does the work.
 func (l *Log) reencryptIfDue() {
 	h := l.known.Load()
-	if h.KeyChange == 0 || h.Key != l.self.Key || len(h.Servers) == 0 || h.Servers[0].ID != l.self.ID ||
-		slices.ContainsFunc(h.Servers, func(s serverRecord) bool { return s.Key != h.Key }) || l.reencrypting.Swap(true) {
+	if h.KeyChange == 0 || h.Key != l.self.Key {
+		return
+	}
+	isFirstServer := len(h.Servers) > 0 && h.Servers[0].ID == l.self.ID
+	keysDiffer := slices.ContainsFunc(h.Servers, func(s serverRecord) bool { return s.Key != h.Key })
+	if !isFirstServer || keysDiffer {
+		return
+	}
+	if l.reencrypting.Swap(true) {
 		return
 	}
 	l.background.Go(func() {
@@ -114,8 +121,10 @@ func (l *Log) reencryptOldKeyRecords(ctx context.Context, keyChange uint64) erro
 // reencryptRecord rewrites a log entry or snapshot part with the current key. That changes the record's version, so
 // compaction's conditional delete misses a rewritten entry, and sweepOrphanRecords deletes it instead.
 func (l *Log) reencryptRecord(ctx context.Context, r Record) error {
-	if kind, _, _ := strings.Cut(r.Name, "/"); kind != "entry" && kind != "part" ||
-		encryption.KeyID(r.Value) == l.config.Keys.ID() {
+	if kind, _, _ := strings.Cut(r.Name, "/"); kind != "entry" && kind != "part" {
+		return nil
+	}
+	if encryption.KeyID(r.Value) == l.config.Keys.ID() {
 		return nil
 	}
 	value, err := l.config.Keys.Open(r.Value, r.Name)

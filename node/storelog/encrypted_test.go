@@ -86,7 +86,8 @@ func TestEncryption_RunningServerWithoutTheNewKeyBecomesUnready(t *testing.T) {
 		}
 		return nil
 	})
-	if rotated.confirm(t); !rotated.knows("before") || !rotated.knows("after") {
+	rotated.confirm(t)
+	if !rotated.knows("before") || !rotated.knows("after") {
 		t.Error("a write is lost")
 	}
 }

@@ -30,7 +30,8 @@ func TestFailover_DiscardsLostEntries(t *testing.T) {
 
 	store.Restore(before)
 	for i, s := range []*serverRecord{a, b} {
-		if s.confirm(t); s.knows("lost") || !s.knows("kept") {
+		s.confirm(t)
+		if s.knows("lost") || !s.knows("kept") {
 			t.Errorf(
 				"after the failover server %d knows the lost entry: %t, the kept one: %t",
 				i,

@@ -112,7 +112,8 @@ func TestLog_Linearizable(t *testing.T) {
 				}
 				returned := time.Since(began).Nanoseconds()
 				if err != nil {
-					if returned = math.MaxInt64; value == 0 {
+					returned = math.MaxInt64
+					if value == 0 {
 						continue
 					}
 				}
@@ -143,7 +144,8 @@ func TestCatchUp_LaggingServerLoadsSnapshot(t *testing.T) {
 	a := start(t, store, frequentSnapshots)
 	a.submit(t, policy("web"))
 	testutil.Eventually(t, "the slow server has done all that it does by itself", func() error {
-		if slow.confirm(t); len(slow.Members()) != 2 {
+		slow.confirm(t)
+		if len(slow.Members()) != 2 {
 			return errors.New("it is not on the list")
 		}
 		if n := slow.Status(t.Context()).Failures; n != 1 {
@@ -235,7 +237,8 @@ func TestSnapshot_AbandonedClaimDoesNotBlock(t *testing.T) {
 				}
 			}
 			testutil.Eventually(t, "a snapshot fails", func() error {
-				if more(a); !failed.Load() {
+				more(a)
+				if !failed.Load() {
 					return errors.New("none was begun")
 				}
 				return nil
@@ -249,7 +252,8 @@ func TestSnapshot_AbandonedClaimDoesNotBlock(t *testing.T) {
 			next := c.after(t, store, a)
 			store.setFault(nil)
 			testutil.Eventually(t, "entries are deleted", func() error {
-				if more(next); store.count("entry/") >= user {
+				more(next)
+				if store.count("entry/") >= user {
 					return errors.New("all are there")
 				}
 				return nil

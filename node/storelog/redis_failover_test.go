@@ -131,7 +131,8 @@ func TestRedisFailover_EveryServerServesAgain(t *testing.T) {
 				}})
 				return errors.Join(err, s.Ready())
 			})
-			if fresh.awaitServing(t); fresh.machine.Limits().MaxSessions != int(limit) {
+			fresh.awaitServing(t)
+			if fresh.machine.Limits().MaxSessions != int(limit) {
 				t.Fatalf("after failover %d a new server does not see the write of server %d", n, i)
 			}
 			if s.metric(t, "store_gaps_total") > 0 {

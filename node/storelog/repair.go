@@ -95,7 +95,8 @@ func (l *Log) closeGapBeforeStop(ctx context.Context) error {
 			return l.closeGap(ctx, h)
 		}
 		for l.snapshots.writing.Load() { // the snapshot in progress may close the gap
-			if l.sleep(ctx, retryMax); ctx.Err() != nil {
+			l.sleep(ctx, retryMax)
+			if ctx.Err() != nil {
 				return ctx.Err()
 			}
 		}
@@ -194,6 +195,11 @@ func (l *Log) checkRepairable(ctx context.Context, force bool) (headVersion stri
 // isOtherActiveServer reports whether s is another server that has a recent heartbeat or is writing a snapshot. A
 // server that cannot read the log does neither.
 func (l *Log) isOtherActiveServer(h *logHead, s serverRecord) bool {
-	return s.ID != l.self.ID && (l.clock.nowMS()-s.SeenMS <= serverExpiry.Milliseconds() ||
-		s.ID == h.Writing.Server && l.isOtherServerWritingSnapshot(h))
+	if s.ID == l.self.ID {
+		return false
+	}
+	if l.clock.nowMS()-s.SeenMS <= serverExpiry.Milliseconds() {
+		return true
+	}
+	return s.ID == h.Writing.Server && l.isOtherServerWritingSnapshot(h)
 }

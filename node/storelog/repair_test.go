@@ -56,7 +56,8 @@ func TestGap_ClosedByServerWithState(t *testing.T) {
 				t.Fatal(err)
 			}
 			b.awaitServing(t)
-			if wantEqual(t, a, b); !b.knows("last") || b.ID() != history || b.metric(t, "store_gaps_total") == 0 {
+			wantEqual(t, a, b)
+			if !b.knows("last") || b.ID() != history || b.metric(t, "store_gaps_total") == 0 {
 				t.Error("an entry is lost, the history was renamed, or the gap was not counted")
 			}
 		})
@@ -124,7 +125,8 @@ func TestGap_ServerKeepsStateAfterFailover(t *testing.T) {
 	replica := store.Snapshot()
 	a.submit(t, policy("unreplicated"))
 	store.Restore(replica)
-	if a.awaitUnready(t, "lost a part of the log"); !a.knows("evicted") || !a.knows("after") {
+	a.awaitUnready(t, "lost a part of the log")
+	if !a.knows("evicted") || !a.knows("after") {
 		t.Fatal("the server has discarded its state")
 	}
 	if err := a.RepairLog(t.Context(), false); err != nil {
@@ -161,7 +163,8 @@ func TestRepairLog_RejectedWhileOtherServerIsActive(t *testing.T) {
 	if err := a.Compact(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if b.awaitServing(t); !b.knows("last") {
+	b.awaitServing(t)
+	if !b.knows("last") {
 		t.Error("an entry is lost")
 	}
 }
@@ -194,7 +197,8 @@ func TestRepairLog_CutsLogAtGap(t *testing.T) {
 	testutil.Eventually(t, "the repair", func() error { return b.RepairLog(t.Context(), true) })
 	c.awaitServing(t)
 	c.submit(t, policy("new"))
-	if wantEqual(t, b, c, start(t, store, nil)); !c.knows("last") || c.knows("after") || c.ID() == a.ID() {
+	wantEqual(t, b, c, start(t, store, nil))
+	if !c.knows("last") || c.knows("after") || c.ID() == a.ID() {
 		t.Error("want the entries before the gap, none after it, and a new history")
 	}
 }
@@ -231,7 +235,8 @@ func TestEmptyStore_ServerKeepsStateUntilRepair(t *testing.T) {
 			}
 			b.awaitServing(t)
 			b.submit(t, policy("new"))
-			if wantEqual(t, a, b, start(t, store, nil)); !a.knows("kept") || a.knows("rejected") || a.knows("last") {
+			wantEqual(t, a, b, start(t, store, nil))
+			if !a.knows("kept") || a.knows("rejected") || a.knows("last") {
 				t.Error("the repaired log does not hold exactly the server's state")
 			}
 		})
@@ -247,7 +252,8 @@ func TestEmptyStore_ServerResumesWhenDataReturns(t *testing.T) {
 	store.Restore(memory.State{})
 	a.awaitUnready(t, "the store is empty")
 	store.Restore(before)
-	if a.awaitServing(t); !a.knows("kept") || a.ID() != history {
+	a.awaitServing(t)
+	if !a.knows("kept") || a.ID() != history {
 		t.Error("the state or the history has changed")
 	}
 }

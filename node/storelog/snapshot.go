@@ -141,15 +141,30 @@ func (w *snapshotPartWriter) flush() error {
 
 // isSnapshotDue reports whether h, which this server has applied, needs a new snapshot that no other server is writing.
 func (l *Log) isSnapshotDue(h *logHead) bool {
+	return l.needsSnapshot(h) && !l.isOtherServerWritingSnapshot(h)
+}
+
+// needsSnapshot reports whether the log has a gap, has grown enough since its snapshot, or must free memory.
+func (l *Log) needsSnapshot(h *logHead) bool {
 	entries, bytes := h.Number-h.Snapshot.Number, l.snapshots.bytes.Load()
-	due := h.Gap || entries >= l.config.SnapshotEntries || bytes >= max(l.config.SnapshotBytes, h.Snapshot.Bytes) ||
-		l.isStoreNearlyFull() && bytes >= reserveBytes(h)-h.Snapshot.Bytes || entries > 0 && l.isFullStoreRetryDue()
-	return due && !l.isOtherServerWritingSnapshot(h)
+	switch {
+	case h.Gap:
+		return true
+	case entries >= l.config.SnapshotEntries, bytes >= max(l.config.SnapshotBytes, h.Snapshot.Bytes):
+		return true
+	case l.isStoreNearlyFull() && bytes >= reserveBytes(h)-h.Snapshot.Bytes:
+		return true
+	default:
+		return entries > 0 && l.isFullStoreRetryDue()
+	}
 }
 
 // compactIfDue starts to write a snapshot, or to free memory in a nearly full store, if that is due.
 func (l *Log) compactIfDue() {
-	if h := l.known.Load(); !l.isSnapshotDue(h) && !l.isTrimDue(h) || l.snapshots.writing.Swap(true) {
+	if h := l.known.Load(); !l.isSnapshotDue(h) && !l.isTrimDue(h) {
+		return
+	}
+	if l.snapshots.writing.Swap(true) {
 		return
 	}
 	l.background.Go(func() {
@@ -210,7 +225,10 @@ func (l *Log) compact(ctx context.Context) error {
 			return false
 		}
 		old = next.Previous
-		next.Previous, next.Snapshot, next.Writing, next.Gap = next.Snapshot, ref, snapshotWriterLease{}, false
+		next.Previous = next.Snapshot
+		next.Snapshot = ref
+		next.Writing = snapshotWriterLease{}
+		next.Gap = false
 		return true
 	}, ref.parts()...)
 	if !published {

@@ -68,7 +68,8 @@ func TestSnapshot_LoadOutlastsRequestTimeout(t *testing.T) {
 		t.Errorf("during the load: got %v and the reason %q, want %s and one", err, b.WaitReason(), session.CodeUnavailable)
 	}
 	close(respond)
-	if b.awaitServing(t); loads.Load() != 1 || !b.knows("last") {
+	b.awaitServing(t)
+	if loads.Load() != 1 || !b.knows("last") {
 		t.Errorf("the server began to load %d times and knows the last entry: %t; want once", loads.Load(), b.knows("last"))
 	}
 }
@@ -96,7 +97,8 @@ func writeThroughSmallStore(t *testing.T, store storelog.Store) {
 		})
 	}
 	fresh := start(t, store, nil)
-	if wantEqual(t, append(servers, fresh)...); !fresh.knows("web") {
+	wantEqual(t, append(servers, fresh)...)
+	if !fresh.knows("web") {
 		t.Error("a policy is lost")
 	}
 }

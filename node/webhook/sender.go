@@ -76,7 +76,8 @@ func (s *Sender) Run(ctx context.Context) {
 func (s *Sender) setStreamPosition(position session.EventID, delivered bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.position = position; delivered {
+	s.position = position
+	if delivered {
 		s.advances++
 	}
 }
@@ -153,7 +154,10 @@ func (s *Sender) streamEvents(ctx context.Context) {
 		}
 		for i := range batch.Events {
 			e := &batch.Events[i]
-			if e.Kind == session.EventReady && !s.saveInitialStreamPosition(ctx, e.ID) || !s.deliverWithRetry(ctx, e) {
+			if e.Kind == session.EventReady && !s.saveInitialStreamPosition(ctx, e.ID) {
+				return
+			}
+			if !s.deliverWithRetry(ctx, e) {
 				return
 			}
 			if e.ID != "" {

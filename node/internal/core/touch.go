@@ -49,7 +49,9 @@ func RequiredTouchMode(r fsm.SessionRecord, nowMS int64, tickle bool) TouchMode 
 		return TouchNone
 	case since <= r.WindowMS:
 		return TouchAsync
-	case runsOut(r.IdleMS, nowMS-r.LastUseMS) || !tickle && runsOut(r.InactivityMS, nowMS-r.LastActivityMS):
+	case runsOut(r.IdleMS, nowMS-r.LastUseMS):
+		return TouchSync
+	case !tickle && runsOut(r.InactivityMS, nowMS-r.LastActivityMS):
 		return TouchSync
 	default:
 		return TouchAsync

@@ -69,7 +69,8 @@ func (c *Core) QueueTouch(t *fsmpb.Touch) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	old := q.pending[key]
-	if q.closed || old == nil && len(q.pending) >= c.config.PendingTouches {
+	noRoom := old == nil && len(q.pending) >= c.config.PendingTouches
+	if q.closed || noRoom {
 		return false
 	}
 	if old == nil || t.UsedMs > old.UsedMs {
@@ -137,7 +138,8 @@ func (q *touchQueue) remove(written []*fsmpb.Touch) {
 func (c *Core) CloseTouches(ctx context.Context) (unwritten int) {
 	q := c.touches
 	q.mu.Lock()
-	if q.closed = true; q.timer != nil {
+	q.closed = true
+	if q.timer != nil {
 		q.timer.Stop()
 	}
 	q.mu.Unlock()

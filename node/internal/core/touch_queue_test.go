@@ -26,7 +26,8 @@ func (l *touchLog) Submit(_ context.Context, c *fsmpb.Command) (*fsmpb.Result, u
 	<-time.After(100 * time.Millisecond)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.failures--; l.failures >= 0 {
+	l.failures--
+	if l.failures >= 0 {
 		return nil, 0, session.ErrOutcomeUnknown()
 	}
 	for _, t := range c.GetTouchBatch().GetTouches() {

@@ -113,7 +113,9 @@ func classifyAPIError(api smithy.APIError, clientError bool) *attempt.StoreError
 		"Throttling",
 		"RequestLimitExceeded",
 		"LimitExceededException":
-		f.Code, f.Message, f.Retryable = session.CodeOverloaded, "DynamoDB throttles this table: it needs more capacity", true
+		f.Code = session.CodeOverloaded
+		f.Message = "DynamoDB throttles this table: it needs more capacity"
+		f.Retryable = true
 	case "ResourceNotFoundException":
 		f.Message = "the DynamoDB table does not exist or is being created: create it with hydrastore backend create-table"
 	case "AccessDeniedException",
@@ -130,9 +132,13 @@ func classifyAPIError(api smithy.APIError, clientError bool) *attempt.StoreError
 		f.Code, f.Message = session.CodeInternal, "DynamoDB rejects the request: is the table's only key a partition key "+
 			"named "+keyAttribute+" of type string?"
 	case "InternalServerError", "ServiceUnavailable", "InternalFailure", "TransactionInProgressException":
-		f.Message, f.NotDone, f.Retryable = "DynamoDB is temporarily unavailable", false, true
+		f.Message = "DynamoDB is temporarily unavailable"
+		f.NotDone = false
+		f.Retryable = true
 	default:
-		f.Code, f.Message, f.NotDone = session.CodeInternal, "DynamoDB returned an unexpected error", clientError
+		f.Code = session.CodeInternal
+		f.Message = "DynamoDB returned an unexpected error"
+		f.NotDone = clientError
 	}
 	return f
 }

@@ -74,9 +74,12 @@ func (c Config) Validate() error {
 	if c.Endpoint == "" {
 		return nil
 	}
-	if u, err := url.Parse(c.Endpoint); err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" ||
-		u.User != nil {
+	u, err := url.Parse(c.Endpoint)
+	if err != nil || u.Host == "" || (u.Scheme != "https" && u.Scheme != "http") {
 		return session.Invalid("endpoint", "a URL is needed here, such as https://dynamodb.example:8000")
+	}
+	if u.User != nil {
+		return session.Invalid("endpoint", "the URL must not contain a user name or password")
 	}
 	return nil
 }
@@ -89,7 +92,9 @@ func (c Config) newClient(
 	options := []func(*awsconfig.LoadOptions) error{
 		// The SDK applies its own settings (AWS_CA_BUNDLE) to this client.
 		awsconfig.WithHTTPClient(awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
-			t.MaxConnsPerHost, t.MaxIdleConnsPerHost, t.MaxIdleConns = c.MaxConnections, c.MaxConnections, c.MaxConnections
+			t.MaxConnsPerHost = c.MaxConnections
+			t.MaxIdleConnsPerHost = c.MaxConnections
+			t.MaxIdleConns = c.MaxConnections
 		})),
 		awsconfig.WithLogger(sdkLogger{c.Logger}),
 		awsconfig.WithRetryer(func() aws.Retryer { return aws.NopRetryer{} }),

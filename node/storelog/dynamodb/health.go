@@ -43,11 +43,13 @@ func (s *Store) checkHealth(ctx context.Context) {
 	var e *session.Error
 	switch {
 	case err == nil:
-		if s.health.state.Store(nil); before != nil {
+		s.health.state.Store(nil)
+		if before != nil {
 			s.config.Logger.Info("DynamoDB is available")
 		}
 	case errors.As(err, &e) && ctx.Err() == nil:
-		if s.health.state.Store(e); before == nil || before.Message != e.Message {
+		s.health.state.Store(e)
+		if before == nil || before.Message != e.Message {
 			s.config.Logger.Error("DynamoDB is unavailable", "reason", e.Message, "err", err)
 		}
 	}

@@ -80,7 +80,10 @@ func (s *Store) freeBytesLocked() int64 {
 func (s *Store) lacksRequiredLocked(o storelog.WriteOptions) bool {
 	return slices.ContainsFunc(o.Required, func(want storelog.Record) bool {
 		have, found := s.records[want.Name]
-		return !found || want.Version != "" && want.Version != have.Version
+		if !found {
+			return true
+		}
+		return want.Version != "" && want.Version != have.Version
 	})
 }
 

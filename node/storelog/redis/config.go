@@ -133,8 +133,10 @@ func (c Config) Validate() error {
 		return session.Invalid("sentinel.addresses", "at most %d addresses", MaxAddresses)
 	case len(c.Cluster) > MaxAddresses:
 		return session.Invalid("cluster", "at most %d addresses; the other members are discovered", MaxAddresses)
-	case c.Database < 0 || len(c.Cluster) > 0 && c.Database != 0:
-		return session.Invalid("database", "a number from 0 is needed here, and 0 in a cluster")
+	case c.Database < 0:
+		return session.Invalid("database", "must not be negative")
+	case len(c.Cluster) > 0 && c.Database != 0:
+		return session.Invalid("database", "must be 0 in a Redis Cluster")
 	case c.WaitReplicas < 0 || c.WaitReplicas > MaxWaitReplicas:
 		return session.Invalid(
 			"wait_replicas",

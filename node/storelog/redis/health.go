@@ -107,7 +107,8 @@ func (s *Store) checkHealth(ctx context.Context) {
 	before := h.state.Load()
 	if err == nil {
 		s.measureFreeBytes(ctx)
-		if h.state.Store(nil); before != nil {
+		h.state.Store(nil)
+		if before != nil {
 			s.config.Logger.Info("Redis is available")
 		}
 		return
@@ -117,7 +118,8 @@ func (s *Store) checkHealth(ctx context.Context) {
 	if !errors.As(classifyError(err).NotAppliedError(), &e) {
 		return
 	}
-	if h.state.Store(e); before == nil || before.Message != e.Message {
+	h.state.Store(e)
+	if before == nil || before.Message != e.Message {
 		s.config.Logger.Error("Redis is unavailable", "reason", e.Message, "err", err)
 	}
 }
@@ -149,7 +151,8 @@ func (s *Store) probeServerCapabilities(ctx context.Context) error {
 		reason = s.checkServerSettings(info)
 	}
 	before := s.health.unsafeReason.Load()
-	if s.health.unsafeReason.Store(reason); reason != nil && before == nil {
+	s.health.unsafeReason.Store(reason)
+	if reason != nil && before == nil {
 		s.config.Logger.Error("Redis must not be used", "reason", reason.Message)
 	}
 	return nil

@@ -205,8 +205,8 @@ func TestWaitReplicas_Permissions(t *testing.T) {
 		)
 		if !waits {
 			if err := s.Ready(); err == nil ||
-				!strings.Contains(err.Error(), "can't run this command") &&
-					!strings.Contains(err.Error(), "no permissions to run") { // Redis 7, 8
+				(!strings.Contains(err.Error(), "can't run this command") &&
+					!strings.Contains(err.Error(), "no permissions to run")) { // Redis 7, 8
 				t.Errorf("ready without the permission to wait: %v", err)
 			}
 			continue

@@ -134,7 +134,9 @@ func (s *Store) queueTimeCommand(ctx context.Context, pipe goredis.Pipeliner) fu
 func (s *Store) Put(
 	ctx context.Context, name string, value []byte, expectedVersion string, options ...storelog.WriteOption,
 ) (string, error) {
-	o, version, program := storelog.NewWriteOptions(options), newVersion(), s.put
+	o := storelog.NewWriteOptions(options)
+	version := newVersion()
+	program := s.put
 	if o.IgnoreMemoryLimit {
 		program = s.putAllowingOOM
 	}
@@ -184,7 +186,8 @@ func (s *Store) Scan(ctx context.Context, after string, limit int) (page []store
 		err := s.runPipeline(ctx, func(pipe goredis.Pipeliner) {
 			found = pipe.ZRangeByLex(ctx, s.recordNameSetKey(), &goredis.ZRangeBy{Min: from, Max: "+", Count: int64(limit)})
 		})
-		if names = found.Val(); err != nil {
+		names = found.Val()
+		if err != nil {
 			return classifyError(err)
 		}
 		return nil

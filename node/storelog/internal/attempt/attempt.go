@@ -70,7 +70,8 @@ func (a RetryPolicy) Write(ctx context.Context, try func() error, appliedByUs fu
 		}
 		return &StoreError{Cause: errors.New("the record has changed since the response was lost")}
 	}, func(f *StoreError) error {
-		if unknown = unknown || !f.NotDone; !unknown {
+		unknown = unknown || !f.NotDone
+		if !unknown {
 			return f.NotAppliedError()
 		}
 		message := cmp.Or(f.Unknown, a.Store+" did not respond; the change may have been made")
@@ -87,7 +88,8 @@ func (a RetryPolicy) retry(ctx context.Context, request func() error, classify f
 		if !errors.As(err, &f) {
 			return err
 		}
-		if result := classify(f); n == a.Max || !f.Retryable || !a.backoff(ctx, n) {
+		result := classify(f)
+		if n == a.Max || !f.Retryable || !a.backoff(ctx, n) {
 			return result
 		}
 	}

@@ -47,7 +47,7 @@ func TestRead(t *testing.T) {
 	} {
 		calls := 0
 		err := threeAttempts().Read(t.Context(), responses(&calls, c.replies...))
-		if session.CodeOf(err) != c.want || calls != len(c.replies) || err != nil && !errors.Is(err, errCause) {
+		if session.CodeOf(err) != c.want || calls != len(c.replies) || (err != nil && !errors.Is(err, errCause)) {
 			t.Errorf("%s: %v after %d", name, err, calls)
 		}
 	}
@@ -88,7 +88,7 @@ func TestWrite(t *testing.T) {
 	} {
 		calls := 0
 		err := threeAttempts().Write(t.Context(), responses(&calls, c.replies...), c.appliedByUs)
-		if errors.Is(err, storelog.ErrChanged) != c.changed || !c.changed && session.CodeOf(err) != c.want ||
+		if errors.Is(err, storelog.ErrChanged) != c.changed || (!c.changed && session.CodeOf(err) != c.want) ||
 			calls != len(c.replies) {
 			t.Errorf("%s: %v after %d", name, err, calls)
 		}

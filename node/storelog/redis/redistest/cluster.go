@@ -146,9 +146,13 @@ func (c *Cluster) Await(ctx context.Context) error {
 		defer r.Close()
 		err := eventually(ctx, func() bool {
 			info, err := r.ClusterInfo(ctx).Result()
-			return err == nil && strings.Contains(info, "cluster_state:ok") &&
-				strings.Contains(info, "cluster_known_nodes:"+strconv.Itoa(len(c.members()))) &&
-				(s.HasInfoLine(ctx, "role:master") || s.HasInfoLine(ctx, "master_link_status:up"))
+			if err != nil || !strings.Contains(info, "cluster_state:ok") {
+				return false
+			}
+			if !strings.Contains(info, "cluster_known_nodes:"+strconv.Itoa(len(c.members()))) {
+				return false
+			}
+			return s.HasInfoLine(ctx, "role:master") || s.HasInfoLine(ctx, "master_link_status:up")
 		})
 		if err != nil {
 			return fmt.Errorf("wait for the cluster: %w", err)

@@ -123,7 +123,10 @@ func (g *SentinelGroup) Roles(ctx context.Context) (master *Server, replicas []*
 		r := goredis.NewSentinelClient(s.options())
 		defer r.Close()
 		address, err := r.GetMasterAddrByName(ctx, MasterName).Result()
-		if err != nil || len(address) != 2 || port != "" && address[1] != port || net.ParseIP(address[0]) == nil {
+		if err != nil || len(address) != 2 || net.ParseIP(address[0]) == nil {
+			return nil, nil
+		}
+		if port != "" && address[1] != port { // the Sentinels disagree
 			return nil, nil
 		}
 		port = address[1]
