@@ -328,7 +328,8 @@ func (f *accessFixture) admits(route string, rule accessRule, kind, header strin
 	r.Header.Set(name, fill(value))
 	result := accessResult{ResponseRecorder: httptest.NewRecorder()}
 	f.server.Handler(false).ServeHTTP(streamEnder{result.ResponseRecorder, end}, r)
-	if result.keyEnded = !f.service.HasSession(key); rule.admitted != nil {
+	result.keyEnded = !f.service.HasSession(key)
+	if rule.admitted != nil {
 		return rule.admitted(result), result
 	}
 	return result.Code != http.StatusUnauthorized && result.Code != http.StatusForbidden &&
@@ -365,7 +366,8 @@ func TestAccess_EveryKeyAtEveryRoute(t *testing.T) {
 		}
 		route := r.Method + " " + r.Path
 		rule, found := rules[route]
-		if delete(rules, route); !found {
+		delete(rules, route)
+		if !found {
 			t.Errorf("%s has no rule in accessRules", route)
 		}
 		if found && !rule.keyless {
@@ -444,7 +446,8 @@ func TestAccess_AdminListener(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+key.Reveal())
 		r.Close = true
 		response := must(http.DefaultClient.Do(r))(t)
-		if response.Body.Close(); response.StatusCode != want {
+		response.Body.Close()
+		if response.StatusCode != want {
 			t.Errorf("%s at the admin listener: got %d, want %d", path, response.StatusCode, want)
 		}
 	}

@@ -142,7 +142,8 @@ func BenchmarkForwardAuth(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		w := httptest.NewRecorder()
-		if h.server.Handler(false).ServeHTTP(w, r); w.Code != http.StatusNoContent {
+		h.server.Handler(false).ServeHTTP(w, r)
+		if w.Code != http.StatusNoContent {
 			b.Fatalf("got %d", w.Code)
 		}
 	}

@@ -85,9 +85,10 @@ func TestHandler_HidesInternalErrors(t *testing.T) {
 			}
 			found := false
 			for line := range strings.Lines(h.log.String()) {
-				found = found ||
-					strings.Contains(line, "boom at shard 7") && strings.Contains(line, "find-me.1") &&
-						strings.Contains(line, `"level":"ERROR"`)
+				if strings.Contains(line, "boom at shard 7") && strings.Contains(line, "find-me.1") &&
+					strings.Contains(line, `"level":"ERROR"`) {
+					found = true
+				}
 			}
 			if !found {
 				t.Errorf("the log has no cause: %s", h.log)

@@ -286,7 +286,7 @@ func TestForwardAuth_OptionalLogin(t *testing.T) {
 		`/open/a\..\..`: 401, "/open/.%09./a": 401, "/open/%": 401,
 	} {
 		r := h.forward("GET", "?optional=true", map[string]string{"X-Forwarded-Uri": uri})
-		if r.StatusCode != want || want == 204 && !slices.Equal(r.Header["Remote-User"], []string{""}) {
+		if r.StatusCode != want || (want == 204 && !slices.Equal(r.Header["Remote-User"], []string{""})) {
 			t.Errorf("%q: got %d for %q, want %d", uri, r.StatusCode, r.Header["Remote-User"], want)
 		}
 	}

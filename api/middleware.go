@@ -133,7 +133,9 @@ func (h *router) logInternalError(c echo.Context, publicErr *session.Error, err 
 // logAndCountRequest counts and logs one request. Path and query are not logged: they contain user names and may
 // contain a misplaced secret.
 func (h *router) logAndCountRequest(c echo.Context, requestID string, code session.Code, elapsed time.Duration) {
-	s, r, status := h.server, c.Request(), c.Response().Status
+	s := h.server
+	r := c.Request()
+	status := c.Response().Status
 	route := routeOf(c)
 	latency := elapsed
 	if began, streamed := c.Get(rest.StreamKey).(time.Time); streamed {

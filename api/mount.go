@@ -130,8 +130,9 @@ func (h *router) writeProtocolError(
 	c echo.Context, m *protocolRoute, status int, public *session.Error, err error,
 ) error {
 	redacted := *public
-	redacted.Field, redacted.Message, redacted.Err = httpx.RedactSessionKeys(redacted.Field), httpx.RedactSessionKeys(
-		redacted.Message), nil
+	redacted.Field = httpx.RedactSessionKeys(redacted.Field)
+	redacted.Message = httpx.RedactSessionKeys(redacted.Message)
+	redacted.Err = nil
 	httpx.SetRetryAfter(c, public)
 	return h.writeProtocolResponse(c, m, m.Fail(protocol.Failure{Err: err, Public: &redacted, Status: status}))
 }

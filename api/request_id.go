@@ -41,7 +41,8 @@ func (ids *requestIDGenerator) reuseOrGenerate(r *http.Request) string {
 
 // isSafeRequestID also rejects anything that looks like a session key, because IDs are logged.
 func isSafeRequestID(id string) bool {
-	return id != "" && len(id) <= maxRequestIDBytes && strings.Trim(id, httpx.TokenAlphabet+".") == "" &&
-		!strings.Contains(id, session.KeyPrefix) &&
-		!httpx.IsSessionKey(id)
+	if id == "" || len(id) > maxRequestIDBytes || strings.Trim(id, httpx.TokenAlphabet+".") != "" {
+		return false
+	}
+	return !strings.Contains(id, session.KeyPrefix) && !httpx.IsSessionKey(id)
 }

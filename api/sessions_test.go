@@ -297,7 +297,8 @@ func TestListSessions_Pagination(t *testing.T) {
 		if got.NextCursor == nil {
 			break
 		}
-		if target = "/v1/users/carl/sessions?limit=2&cursor=" + *got.NextCursor; pages > 5 {
+		target = "/v1/users/carl/sessions?limit=2&cursor=" + *got.NextCursor
+		if pages > 5 {
 			t.Fatal("the list has no end")
 		}
 	}

@@ -73,7 +73,9 @@ func (c *console) actionPage(a action) pageSpec {
 			return formView{}, err
 		}
 		view, err := a.form(ctx, req)
-		if view.Path, view.FormURL = Path+a.path, req.pageURL; req.pageURL == "" {
+		view.Path = Path + a.path
+		view.FormURL = req.pageURL
+		if req.pageURL == "" {
 			view.FormURL = consolePathOrStart(req.form.Get(fieldFormURL))
 		}
 		return view, err

@@ -87,7 +87,7 @@ func (h *fixture) wantLogin(user, password string, want session.Code) {
 	h.t.Helper()
 	call := session.Call{Address: netip.MustParseAddr("192.0.2.99")}
 	_, err := h.service.Login(h.t.Context(), call, session.Login{User: user, Password: password})
-	if (err == nil) != (want == "") || err != nil && session.CodeOf(err) != want {
+	if (err == nil) != (want == "") || (err != nil && session.CodeOf(err) != want) {
 		h.t.Errorf("login of %s: got %v, want the code %q", user, err, want)
 	}
 }
@@ -171,7 +171,8 @@ func TestForms_KeepInputButNoPasswordAfterError(t *testing.T) {
 	b := h.admin()
 	p := b.submit("/users", "Add user",
 		url.Values{"user": {"grace"}, "password": {password}, "email": {"grace"}, "roles": {"backup"}})
-	if p.want(t, http.StatusBadRequest, "E-mail address: "); strings.Contains(p.text, password) {
+	p.want(t, http.StatusBadRequest, "E-mail address: ")
+	if strings.Contains(p.text, password) {
 		t.Error("the page repeats the password")
 	}
 	b.follow(b.post(p.fill(t, url.Values{"email": {""}}))).want(t, http.StatusOK, "<h1>grace</h1>", "<dd>backup</dd>")

@@ -76,7 +76,8 @@ func (c *console) showActivity(ctx context.Context, req *adminRequest) (any, err
 		for _, s := range steps {
 			count += s.Ends[r.cause]
 		}
-		if view.Ended += count; count > 0 {
+		view.Ended += count
+		if count > 0 {
 			view.Reasons = append(view.Reasons, sessionEndReasonCount{r.kind, r.text, count})
 		}
 	}

@@ -148,7 +148,9 @@ func (c *console) issueKey(ctx context.Context, req *adminRequest) (submitResult
 
 func (c *console) deleteApplicationForm(ctx context.Context, req *adminRequest) (formView, error) {
 	a, view, err := c.applicationForm(ctx, req)
-	view.Title, view.Button, view.Danger = "Delete "+a.Name+"?", "Delete", true
+	view.Title = "Delete " + a.Name + "?"
+	view.Button = "Delete"
+	view.Danger = true
 	view.Effects = []string{
 		"Its keys are revoked, and all its data is deleted. This cannot be undone.",
 		"Its users are logged out. Active sessions: " + formatNumber(a.Sessions) + ".",

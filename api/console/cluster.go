@@ -158,8 +158,11 @@ func (c *console) showCluster(ctx context.Context, req *adminRequest) (any, erro
 		}
 	}
 	slices.SortStableFunc(view.Servers, func(a, b memberView) int {
-		if a.Leads() != b.Leads() {
-			return map[bool]int{true: -1, false: 1}[a.Leads()]
+		if a.Leads() && !b.Leads() {
+			return -1
+		}
+		if b.Leads() && !a.Leads() {
+			return 1
 		}
 		return cmp.Compare(a.Name, b.Name)
 	})

@@ -306,7 +306,10 @@ func formReturnPath(form url.Values) string { return consolePathOrStart(form.Get
 func consolePathOrStart(untrusted string) string {
 	to := protocol.SafeReturnPath(untrusted)
 	at, err := url.Parse(to)
-	if err != nil || at.Path != Path && !strings.HasPrefix(at.Path, Path+"/") || at.Path != path.Clean(at.Path) {
+	if err != nil || at.Path != path.Clean(at.Path) {
+		return Path
+	}
+	if at.Path != Path && !strings.HasPrefix(at.Path, Path+"/") {
 		return Path
 	}
 	return to

@@ -131,7 +131,8 @@ func TestForms_RejectCrossOrigin(t *testing.T) {
 				r.Header.Set("Sec-Fetch-Site", site)
 			}
 			p := b.do(r)
-			if p.want(t, http.StatusForbidden, "Nothing was changed"); len(p.Cookies()) > 0 {
+			p.want(t, http.StatusForbidden, "Nothing was changed")
+			if len(p.Cookies()) > 0 {
 				t.Errorf("%s %s: got a cookie", site, path)
 			}
 		}

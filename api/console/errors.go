@@ -39,7 +39,9 @@ func newErrorView(f protocol.Failure, req *adminRequest) errorView {
 	switch {
 	case req.pageURL == "":
 	case view.Cluster:
-		view.Title, view.Back, view.Again = "The cluster is unavailable", req.pageURL, true
+		view.Title = "The cluster is unavailable"
+		view.Back = req.pageURL
+		view.Again = true
 	default:
 		view.Title = "This page cannot be shown"
 	}

@@ -33,7 +33,8 @@ func TestLogin_WithExpiredCookie(t *testing.T) {
 	b.post(loginPage, url.Values{"user": {"root"}, "password": {password}}).wantRedirect(t, console.Path)
 	b.get("").want(t, http.StatusOK, "Who is logged in")
 	end()
-	if b.post(console.Path+"/logout", nil).wantRedirect(t, loginPage); b.cookie != "" {
+	b.post(console.Path+"/logout", nil).wantRedirect(t, loginPage)
+	if b.cookie != "" {
 		t.Error("the browser keeps the cookie of a session that has ended")
 	}
 }
@@ -236,7 +237,8 @@ func TestConsole_ChangesNeedRecentLogin(t *testing.T) {
 		t.Errorf("the login page gives no reason: %s", p.content())
 	}
 	b.post(loginPage, url.Values{"user": {"root"}, "password": {password}})
-	if b.post(console.Path+"/end", revoke); h.service.HasSession(ada.Key) {
+	b.post(console.Path+"/end", revoke)
+	if h.service.HasSession(ada.Key) {
 		t.Error("the revocation failed after a new login")
 	}
 }

@@ -145,7 +145,8 @@ func (b *browser) do(r *http.Request) pageSpec {
 	b.handler.ServeHTTP(w, r)
 	p := pageSpec{w.Result(), w.Body.String()}
 	for _, c := range p.Cookies() {
-		if b.cookie = c.Value; c.MaxAge < 0 {
+		b.cookie = c.Value
+		if c.MaxAge < 0 {
 			b.cookie = ""
 		}
 		if c.Name != cookieName || c.Path != "/" || !c.HttpOnly || !c.Secure ||

@@ -62,7 +62,9 @@ func (c *console) showPolicy(ctx context.Context, req *adminRequest) (any, error
 		view.Preview = &preview
 	}
 	if code := session.CodeOf(err); code == session.CodeInvalid || code == session.CodeTooLarge {
-		view.Preview, view.Problem, err = nil, fieldErrorText(err), nil
+		view.Preview = nil
+		view.Problem = fieldErrorText(err)
+		err = nil
 	}
 	view.Change.Set("name", current.Name)
 	view.Change.Set("version", version)
@@ -194,7 +196,8 @@ func parseTimeoutField(name, text string) (sum time.Duration, err error) {
 			return 0, bad
 		}
 		n, _ := strconv.ParseInt(part[1], 10, 64) // at most nine digits
-		if sum += time.Duration(n) * units[part[2]]; sum > 2*session.MaxTimeout || sum < 0 {
+		sum += time.Duration(n) * units[part[2]]
+		if sum > 2*session.MaxTimeout || sum < 0 {
 			return 0, session.Invalid(name, "must be at most %s", formatTimeout(session.MaxTimeout))
 		}
 		rest = rest[len(part[0]):]

@@ -45,8 +45,13 @@ func (c *console) showRevokeConfirmation(ctx context.Context, req *adminRequest)
 		return nil, err
 	}
 	all, err := c.loadUserSessions(ctx, req, name)
-	view.User, view.Self, view.More, view.Node = name, name == req.admin.User, all.More, all.Node
-	if view.Sessions, view.Keys = len(all.Sessions), len(all.Keys); view.Self {
+	view.User = name
+	view.Self = name == req.admin.User
+	view.More = all.More
+	view.Node = all.Node
+	view.Sessions = len(all.Sessions)
+	view.Keys = len(all.Keys)
+	if view.Self {
 		view.Sessions--
 	}
 	return view, err
@@ -77,7 +82,8 @@ func (c *console) revokeUserSessions(ctx context.Context, req *adminRequest) (co
 	}
 	self := name == req.admin.User
 	revoked, err := c.service.RevokeUserSessions(ctx, req.Call, name, session.UserSessionFilter{ExceptCurrent: self})
-	if count = revoked.Count; err != nil || !req.form.Has("permanent") {
+	count = revoked.Count
+	if err != nil || !req.form.Has("permanent") {
 		return count, err
 	}
 	revoked, err = c.service.RevokeUserSessions(ctx, req.Call, name, session.UserSessionFilter{Permanent: true})

@@ -38,7 +38,8 @@ func TestUsers_SearchAndPagination(t *testing.T) {
 			p = b.click(p, "Next page")
 			got = append(got, p.userNames(t)...)
 		}
-		if p.want(t, http.StatusOK); !slices.Equal(got, want) {
+		p.want(t, http.StatusOK)
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", address, got, want)
 		}
 	}

@@ -39,7 +39,8 @@ func (c *console) showSession(ctx context.Context, req *adminRequest) (any, erro
 		view.LoginMethods = append(view.LoginMethods, describeMethod(m))
 	}
 	policy, err := c.service.GetPolicy(ctx, req.Call, found.Policy)
-	if view.Timeouts = policy.Policy; err == nil && !found.Anonymous {
+	view.Timeouts = policy.Policy
+	if err == nil && !found.Anonymous {
 		err = c.loadChildSessions(ctx, req, &view)
 	}
 	if err == nil {

@@ -42,7 +42,8 @@ func (c *console) showSessions(ctx context.Context, req *adminRequest) (any, err
 	view.Rows, view.Node = newSessionRows(list.Items, req, req.admin.At), c.serverName(ctx, req, list.Node)
 	view.Links = newPageLinks(Path, req, list.NextCursor)
 	activity, err := c.service.Activity(ctx, req.Call)
-	if view.Total = latestSessionCount(activity); err == nil && !req.partial { // partial requests do not render the form
+	view.Total = latestSessionCount(activity)
+	if err == nil && !req.partial { // partial requests do not render the form
 		err = c.loadFilterOptions(ctx, req, &view)
 	}
 	return view, err

@@ -81,7 +81,8 @@ func (c *console) loadUserSessions(
 			all.Node = c.serverName(ctx, req, list.Node)
 		}
 		rows := sortByLastUse(newSessionRows(list.Items, req, req.admin.At))
-		if all.More = all.More || list.NextCursor != ""; permanent {
+		all.More = all.More || list.NextCursor != ""
+		if permanent {
 			all.Keys = rows
 		} else {
 			all.Sessions = rows

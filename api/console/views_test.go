@@ -48,7 +48,8 @@ func TestSearch(t *testing.T) {
 	} {
 		for name, p := range map[string]pageSpec{"page": b.get(query), "part": b.part(query, "search")} {
 			got := p.userNames(t)
-			if slices.Sort(got); !slices.Equal(got, want) || p.StatusCode != http.StatusOK {
+			slices.Sort(got)
+			if !slices.Equal(got, want) || p.StatusCode != http.StatusOK {
 				t.Errorf("%s %q: got %d with %q, want %q", name, query, p.StatusCode, got, want)
 			}
 			if want == nil {
@@ -206,7 +207,8 @@ func TestApplications(t *testing.T) {
 		t, http.StatusOK, `<a href="/console/application?name=shop">shop</a>`, `<td class="figure">2</td>`,
 	)
 	got := b.get("?application=shop").userNames(t)
-	if slices.Sort(got); !slices.Equal(got, []string{"Anonymous", "shop/42"}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []string{"Anonymous", "shop/42"}) {
 		t.Errorf("got %q", got)
 	}
 	if got := b.get("?application=shop&authenticated=on").userNames(t); !slices.Equal(got, []string{"shop/42"}) {

@@ -128,8 +128,9 @@ func validateRequest(r *http.Request, p apiv1.ForwardAuthParams) error {
 			return err
 		}
 	}
+	restricted := p.Group != "" || p.Role != "" || p.Policy != "" || p.MaxAuthAge != 0
 	switch {
-	case p.Optional && (p.Group != "" || p.Role != "" || p.Policy != "" || p.MaxAuthAge != 0):
+	case p.Optional && restricted:
 		return session.Invalid("optional", "admits everyone, so it cannot be combined with a restriction")
 	case p.Redirect && p.Login == "":
 		return session.Invalid("login", "is needed with redirect=true: the path of the login page. Hydrastore's built-in "+
@@ -203,7 +204,10 @@ func (h *Handler) redirectURL(
 // it resolves the path against our address. It returns "" if unknown; the redirect is then relative.
 func (h *Handler) forwardedOrigin(r *http.Request) string {
 	host, scheme := r.Header.Get("X-Forwarded-Host"), r.Header.Get("X-Forwarded-Proto")
-	if !h.Addresses.IsTrustedProxy(httpx.PeerAddr(r.RemoteAddr)) || scheme != "http" && scheme != "https" {
+	if !h.Addresses.IsTrustedProxy(httpx.PeerAddr(r.RemoteAddr)) {
+		return ""
+	}
+	if scheme != "http" && scheme != "https" {
 		return ""
 	}
 	origin, err := url.Parse(scheme + "://" + host)

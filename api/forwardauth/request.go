@@ -38,9 +38,13 @@ func allowsAnonymous(r *http.Request, p apiv1.ForwardAuthParams, code session.Co
 func hasUnambiguousPath(uri string) bool {
 	escaped, _, _ := strings.Cut(uri, "?")
 	path, err := url.PathUnescape(escaped)
-	return err == nil && strings.HasPrefix(path, "/") && strings.Count(path, "/") == strings.Count(escaped, "/") &&
-		!strings.Contains(path, "//") && !strings.Contains(path, "/..") && !strings.Contains(path, "/./") &&
-		!strings.ContainsAny(path, `\%`) && !strings.ContainsFunc(path, unicode.IsControl)
+	if err != nil || !strings.HasPrefix(path, "/") {
+		return false
+	}
+	hasEscapedSlash := strings.Count(path, "/") != strings.Count(escaped, "/")
+	hasAmbiguousSegment := strings.Contains(path, "//") || strings.Contains(path, "/..") || strings.Contains(path, "/./")
+	hasAmbiguousCharacter := strings.ContainsAny(path, `\%`) || strings.ContainsFunc(path, unicode.IsControl)
+	return !hasEscapedSlash && !hasAmbiguousSegment && !hasAmbiguousCharacter
 }
 
 // isNavigation reports whether the client would display a page. Without Sec-Fetch-Mode, Accept distinguishes browsers

@@ -138,7 +138,8 @@ func (c *Client) withUserInfo(
 		maps.Copy(claims, fresh)
 		claims["sub"] = info.Subject
 	}
-	if claims.text("sub") != subject || idToken != nil && idToken.text("sub") != subject {
+	idTokenDiffers := idToken != nil && idToken.text("sub") != subject
+	if claims.text("sub") != subject || idTokenDiffers {
 		return nil, errors.New("the provider returned no claims, or those of another user (sub)")
 	}
 	return claims, nil

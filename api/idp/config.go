@@ -94,9 +94,12 @@ const MaxIssuers = 64
 func (i Issuer) Validate() error {
 	at, err := url.Parse(i.URL)
 	switch {
-	case i.URL == "" || err != nil || at.Host == "" || at.RawQuery != "" || at.Fragment != "" || at.User != nil ||
-		len(i.URL) > session.MaxIdentityBytes:
+	case i.URL == "" || err != nil || at.Host == "":
 		return errors.New("issuer: an address such as https://id.example.org is needed, as in the provider's tokens")
+	case at.RawQuery != "" || at.Fragment != "" || at.User != nil:
+		return errors.New("issuer: the address must not contain a query, a fragment or a user name")
+	case len(i.URL) > session.MaxIdentityBytes:
+		return fmt.Errorf("issuer: the address must have at most %d bytes", session.MaxIdentityBytes)
 	case !isHTTPSOrLoopback(at):
 		return errors.New("issuer: the address must begin with https://, unless the provider is on a loopback address")
 	case i.ClientID == "":
@@ -124,7 +127,12 @@ func isHTTPSOrLoopback(u *url.URL) bool {
 	if u.Scheme == "https" {
 		return true
 	}
+	if u.Scheme != "http" {
+		return false
+	}
+	if strings.HasSuffix("."+u.Hostname(), ".localhost") {
+		return true
+	}
 	address, err := netip.ParseAddr(u.Hostname())
-	return u.Scheme == "http" && (strings.HasSuffix("."+u.Hostname(), ".localhost") ||
-		err == nil && address.Unmap().IsLoopback())
+	return err == nil && address.Unmap().IsLoopback()
 }

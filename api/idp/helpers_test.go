@@ -111,7 +111,8 @@ func (f *fixture) revalidateAfter(d time.Duration) (count int) {
 	f.must(f.service.Log.Advance(d))
 	for {
 		n := f.providers.RevalidateDue(f.Context(), f.service)
-		if count += n; n == 0 {
+		count += n
+		if n == 0 {
 			return count
 		}
 	}
@@ -158,7 +159,8 @@ func (b *browser) do(r *http.Request) *httptest.ResponseRecorder {
 	for _, line := range w.Header()["Set-Cookie"] {
 		cookie, err := http.ParseSetCookie(line)
 		b.must(err)
-		if b.cookies[cookie.Name] = cookie.Value; cookie.MaxAge < 0 {
+		b.cookies[cookie.Name] = cookie.Value
+		if cookie.MaxAge < 0 {
 			delete(b.cookies, cookie.Name)
 		}
 	}

@@ -77,7 +77,7 @@ func attemptPurpose(r *protocol.Request, callbackPath string) string {
 func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (location string, err error) {
 	origin, err := url.Parse(r.Header.Get("Origin"))
 	site, isSite := r.Call.Audience.Site()
-	if err != nil || !isHTTPSOrLoopback(origin) || isSite && !strings.EqualFold(origin.Hostname(), site) {
+	if err != nil || !isHTTPSOrLoopback(origin) || (isSite && !strings.EqualFold(origin.Hostname(), site)) {
 		return "", session.Invalid("Origin", "must be this host, with https://")
 	}
 	// Not cachedMetadata: if the provider has gone down since, the user should get our error page, not the browser's.
@@ -90,7 +90,9 @@ func (c *Client) Start(r *protocol.Request, a Attempt, header http.Header) (loca
 			a.ReturnTo = ""
 		}
 	}
-	state, nonce, verifier := rand.Text(), rand.Text(), oauth2.GenerateVerifier()
+	state := rand.Text()
+	nonce := rand.Text()
+	verifier := oauth2.GenerateVerifier()
 	redirectURI := origin.Scheme + "://" + origin.Host + a.CallbackPath
 	expiry := c.provider.config.Now().Add(attemptLifetime).Format(time.RFC3339)
 	sealed := c.seal(attemptPurpose(r, a.CallbackPath), state, nonce, verifier, redirectURI, expiry, a.ReturnTo)
@@ -143,8 +145,9 @@ func (c *Client) Finish(
 ) (login session.Login, returnTo string, err error) {
 	query, err := url.ParseQuery(r.Query)
 	a, found := c.attemptOf(r, callbackPath, query.Get("state"))
+	otherIssuer := query.Has("iss") && query.Get("iss") != c.provider.issuer // RFC 9207
 	switch code := query.Get("error"); {
-	case err != nil || !found || query.Has("iss") && query.Get("iss") != c.provider.issuer: // RFC 9207
+	case err != nil || !found || otherIssuer:
 		return login, "", errExpired()
 	case code == "access_denied":
 		return login, a.returnTo, ErrDenied()

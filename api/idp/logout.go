@@ -101,7 +101,8 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*ses
 		if !slices.Contains(token.Audience, client.ClientID) {
 			continue
 		}
-		if known = true; client.Realm != "" && !slices.Contains(end.Realms, client.Realm) {
+		known = true
+		if client.Realm != "" && !slices.Contains(end.Realms, client.Realm) {
 			end.Realms = append(end.Realms, client.Realm)
 		}
 	}

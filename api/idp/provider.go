@@ -63,7 +63,8 @@ func New(ctx context.Context, c Config) (*Providers, error) {
 			p = newProvider(ctx, i.URL, &ps.config)
 			ps.all = append(ps.all, p)
 		}
-		if p.clients = append(p.clients, i); i.Login != nil {
+		p.clients = append(p.clients, i)
+		if i.Login != nil {
 			client, err := newClient(p, i)
 			if err != nil {
 				return nil, fmt.Errorf("create the client of %s: %w", i.URL, err)

@@ -45,7 +45,8 @@ func (p *pageHandler) loadSessions(
 				continue
 			}
 			d := newDeviceRow(s, current.At)
-			if d.Current = s.ID == current.ID; d.Program {
+			d.Current = s.ID == current.ID
+			if d.Program {
 				v.Programs = append(v.Programs, d)
 			} else {
 				v.Devices = append(v.Devices, d)
@@ -61,8 +62,11 @@ func (p *pageHandler) loadSessions(
 // sortDevicesByLastUse puts the current session first, then the most recently used.
 func sortDevicesByLastUse(all []deviceRow) {
 	slices.SortStableFunc(all, func(a, b deviceRow) int {
-		if a.Current != b.Current {
-			return map[bool]int{true: -1, false: 1}[a.Current]
+		if a.Current && !b.Current {
+			return -1
+		}
+		if b.Current && !a.Current {
+			return 1
 		}
 		return cmp.Compare(b.usedAt.UnixMilli(), a.usedAt.UnixMilli())
 	})

@@ -145,7 +145,8 @@ func TestDevices_RevocationNeedsRecentLogin(t *testing.T) {
 		t.Fatal("the other session has ended")
 	}
 	desk.post(loginPage, url.Values{"max_auth_age": {""}, "password": {password}})
-	if desk.post(devicesPage, url.Values{"others": {""}}); h.service.HasSession(phone.key()) {
+	desk.post(devicesPage, url.Values{"others": {""}})
+	if h.service.HasSession(phone.key()) {
 		t.Error("the other session is active after the password was entered again")
 	}
 }

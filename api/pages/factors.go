@@ -45,7 +45,8 @@ func withPrompt(v pageView, prompt *session.SecondFactorPrompt) pageView {
 // promptOrFail asks for a second factor if err does, and otherwise shows err on the page v.
 func (p *pageHandler) promptOrFail(v pageView, err error) (protocol.Response, error) {
 	if prompt, ok := errors.AsType[*session.SecondFactorPrompt](err); ok {
-		if v = withPrompt(v, prompt); !errors.Is(err, session.ErrWrongSecondFactor()) {
+		v = withPrompt(v, prompt)
+		if !errors.Is(err, session.ErrWrongSecondFactor()) {
 			return p.templates.render(http.StatusOK, v), nil
 		}
 	}

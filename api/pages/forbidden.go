@@ -17,6 +17,8 @@ func (p *pageHandler) showForbidden(
 		return protocol.Response{}, err
 	}
 	v := p.newView(pageForbidden)
-	v.LoggedIn, v.User, v.ReturnTo = found, checked.User, safeReturnPath(query)
+	v.LoggedIn = found
+	v.User = checked.User
+	v.ReturnTo = safeReturnPath(query)
 	return p.templates.render(http.StatusForbidden, v), nil
 }

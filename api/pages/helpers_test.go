@@ -117,7 +117,8 @@ func (b *browser) do(r *http.Request) page {
 	b.handler.ServeHTTP(w, r)
 	p := page{w.Result(), w.Body.String()}
 	for _, c := range p.Cookies() {
-		if b.cookie = c.Value; c.MaxAge < 0 {
+		b.cookie = c.Value
+		if c.MaxAge < 0 {
 			b.cookie = ""
 		}
 	}

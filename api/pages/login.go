@@ -42,7 +42,8 @@ func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form u
 		return v, err // fail before the user types a password
 	}
 	checked, found, err := p.currentSession(ctx, r)
-	if v.Again = (v.Again || checked.GroupsExpired) && found; found {
+	v.Again = (v.Again || checked.GroupsExpired) && found
+	if found {
 		v.User = checked.User
 	}
 	if v.Again {
@@ -71,7 +72,9 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 	resp, err := p.createSession(ctx, r, login, form)
 	if err != nil {
 		v := p.newView(pageLogin)
-		v.ReturnTo, v.User, v.AtLoginURL = safeReturnPath(form), given.User, r.Query != ""
+		v.ReturnTo = safeReturnPath(form)
+		v.User = given.User
+		v.AtLoginURL = r.Query != ""
 		v.Remember = form.Has("remember")
 		if session.CodeOf(err) == session.CodeSessionLimit && login.SecondFactor.Token == "" {
 			v.Devices = p.listSessionsForLimitPrompt(ctx, r, given)

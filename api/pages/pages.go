@@ -185,7 +185,8 @@ func (p *pageHandler) currentSession(ctx context.Context, r *protocol.Request) (
 		return session.CheckResult{}, false, nil
 	}
 	checked, err := p.service.Peek(ctx, callWithCookieSessionKey(r))
-	if session.CodeOf(err) == session.CodeUnauthenticated || err == nil && checked.Anonymous {
+	anonymous := err == nil && checked.Anonymous
+	if session.CodeOf(err) == session.CodeUnauthenticated || anonymous {
 		return session.CheckResult{}, false, nil
 	}
 	return checked, err == nil, err

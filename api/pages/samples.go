@@ -27,11 +27,17 @@ func templateValidationViews() (all []pageView) {
 			for _, loggedIn := range []bool{false, true} {
 				v := pageView{Page: page, User: "ann", LoggedIn: loggedIn, Again: !loggedIn, ReturnTo: "/", More: loggedIn}
 				v.Providers = []providerButton{{Title: "Example", Path: "/"}}
-				v.OfferRemember, v.Remember, v.HasPassword, v.Changed = true, true, loggedIn, code == ""
+				v.OfferRemember = true
+				v.Remember = true
+				v.HasPassword = loggedIn
+				v.Changed = code == ""
 				if code != "" {
 					v.Problem = &errorView{Code: code, Wait: roundedDuration{Seconds: 1}}
 				}
-				v.Prompt.Enroll, v.Prompt.LoggedIn, v.Prompt.HasTOTP, v.Prompt.PasskeyOptions = loggedIn, loggedIn, code == "", "{}"
+				v.Prompt.Enroll = loggedIn
+				v.Prompt.LoggedIn = loggedIn
+				v.Prompt.HasTOTP = code == ""
+				v.Prompt.PasskeyOptions = "{}"
 				if loggedIn {
 					v.Factors, v.RecoveryCodes = factors, []string{"code"}
 					v.Devices, v.Programs = []deviceRow{browserSession, program}, []deviceRow{program, browserSession}

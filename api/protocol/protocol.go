@@ -157,7 +157,8 @@ func ValidatePath(path string) error {
 		return fmt.Errorf("the path %q must not end with a slash, nor have empty parts, '.' or '..'", path)
 	}
 	for _, reserved := range ReservedPaths() {
-		if path == reserved || strings.HasSuffix(reserved, "/") && strings.HasPrefix(path, reserved) {
+		belowReserved := strings.HasSuffix(reserved, "/") && strings.HasPrefix(path, reserved)
+		if path == reserved || belowReserved {
 			return fmt.Errorf("the path %q belongs to the server", path)
 		}
 	}

@@ -47,7 +47,8 @@ func (a *sharedApplicationState) addConn(c *conn) {
 func (a *sharedApplicationState) removeConn(c *conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if delete(a.conns, c); len(a.conns) == 0 && a.hub != nil {
+	delete(a.conns, c)
+	if len(a.conns) == 0 && a.hub != nil {
 		a.hub.stop()
 		a.hub = nil
 	}

@@ -41,7 +41,8 @@ func (c *conn) blockingPop(r request) {
 	w := c.newPopWaiter(r.command.name, keys, timeout)
 	var reply keyspace.Reply
 	for err = errRequeue; errors.Is(err, errRequeue); {
-		if c.flush(); !c.canSendReplies() {
+		c.flush()
+		if !c.canSendReplies() {
 			return
 		}
 		reply, err = c.awaitPop(session.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w)

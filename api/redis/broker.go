@@ -185,7 +185,9 @@ func (b *pubsubBroker) addSubscriptions(s *subscriber, kind subscriptionKind, na
 		if b.topics[kind][name] == nil {
 			b.topics[kind][name] = map[*subscriber]bool{}
 		}
-		b.topics[kind][name][s], s.topics[kind][name], b.subscribers[s] = true, true, true
+		b.topics[kind][name][s] = true
+		s.topics[kind][name] = true
+		b.subscribers[s] = true
 		b.inUse.Store(true)
 	}
 }
@@ -198,7 +200,8 @@ func (b *pubsubBroker) removeSubscriptions(s *subscriber, kind subscriptionKind,
 	defer b.mu.Unlock()
 	for _, name := range names {
 		delete(s.topics[kind], name)
-		if delete(b.topics[kind][name], s); len(b.topics[kind][name]) == 0 {
+		delete(b.topics[kind][name], s)
+		if len(b.topics[kind][name]) == 0 {
 			delete(b.topics[kind], name)
 		}
 	}

@@ -102,13 +102,16 @@ func (c *conn) dispatch(f resp.Frame) {
 		r, err = c.server.commands.resolve(f.Words)
 	}
 	r.held = f.Held
-	if c.subscribing.requests > 0 &&
-		(err != nil || f.Rejected != nil || !c.subscribing.canAppend(r) || !c.keyspace.Authorized()) {
-		c.flushSubscriptionBatch()
+	if c.subscribing.requests > 0 {
+		extendsBatch := err == nil && f.Rejected == nil && c.subscribing.canAppend(r) && c.keyspace.Authorized()
+		if !extendsBatch {
+			c.flushSubscriptionBatch()
+		}
 	}
 	local := err == nil && (r.command.run != nil || r.command.handle != nil || r.command.data.Timeout != nil)
 	queued := err == nil && c.multi != nil && r.command.flags&notQueued == 0
-	if local && !queued && r.command.flags&batched == 0 || c.batch.isFull() || c.subscriber != nil {
+	runsNow := local && !queued && r.command.flags&batched == 0
+	if runsNow || c.batch.isFull() || c.subscriber != nil {
 		c.executeBatch()
 		c.deliverMessages()
 		if c.keyspace != nil && !c.keyspace.Authorized() {

@@ -241,7 +241,7 @@ func TestCommands_Reply(t *testing.T) {
 					command, want, _ = strings.Cut(line, " ~ ")
 				}
 				got := w.line(command)
-				if exactly && got != want || !strings.Contains(got, want) {
+				if (exactly && got != want) || !strings.Contains(got, want) {
 					t.Errorf("%s: got %s, want %s", command, got, want)
 				}
 			}

@@ -94,7 +94,7 @@ func (d *differential) exchange(conn int, commands ...[]string) (ours, redis []k
 			if err != nil {
 				d.t.Fatalf("%s: %v after %q", []string{"Hydrastore", "Redis"}[i], err, commands)
 			}
-			if r.Str == marker || len(r.Elems) == 2 && r.Elems[1].Str == marker {
+			if r.Str == marker || (len(r.Elems) == 2 && r.Elems[1].Str == marker) {
 				break
 			}
 			replies[i] = append(replies[i], r)

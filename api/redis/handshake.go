@@ -72,7 +72,9 @@ func (c *conn) login(l resp.Login) error {
 		watching := c.watches.held > 0 || c.watches.failed
 		c.forceLogout()
 		c.watches.failed = watching
-		c.keyspace, c.credentials, c.failedLogins = opened, credentials{user, key}, 0
+		c.keyspace = opened
+		c.credentials = credentials{user, key}
+		c.failedLogins = 0
 		c.app = c.server.getOrCreateApplicationState(opened.Application())
 		c.app.addConn(c)
 		c.account.assignToApp(c.app)
@@ -106,7 +108,9 @@ func (c *conn) logout() {
 	c.endTransaction()
 	c.dropSubscriptions()
 	c.app.removeConn(c)
-	c.keyspace, c.app, c.in.Authenticated = nil, nil, false
+	c.keyspace = nil
+	c.app = nil
+	c.in.Authenticated = false
 	c.loginBy = time.Now().Add(c.server.config.LoginTimeout)
 	c.transport.raw.SetInUse(false)
 }
@@ -118,7 +122,11 @@ func (c *conn) handleQuit(request) (keyspace.Reply, error) {
 
 func (c *conn) handleReset(request) (keyspace.Reply, error) {
 	c.logout()
-	c.updateClientInfo(func(i *clientInfo) { i.protocol, i.db, i.name = 2, 0, "" })
+	c.updateClientInfo(func(i *clientInfo) {
+		i.protocol = 2
+		i.db = 0
+		i.name = ""
+	})
 	return keyspace.Status("RESET"), nil
 }
 

@@ -256,7 +256,7 @@ func (w *wire) expect(replies ...string) {
 func matches(got, want string) bool {
 	want, prefix := strings.CutSuffix(want, "…")
 	want, part := strings.CutPrefix(want, "…")
-	return got == want || prefix && strings.HasPrefix(got, want) || part && strings.Contains(got, want)
+	return got == want || (prefix && strings.HasPrefix(got, want)) || (part && strings.Contains(got, want))
 }
 
 const closed = "(closed)"

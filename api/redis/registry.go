@@ -64,7 +64,8 @@ func (r *subscriptionCountReplicator) adjustCounts(kind subscriptionKind, names 
 	}
 	for _, name := range names {
 		r.dirty[channelOrPattern{kind, name}] = true
-		if r.counts[kind][name] += delta; r.counts[kind][name] == 0 {
+		r.counts[kind][name] += delta
+		if r.counts[kind][name] == 0 {
 			delete(r.counts[kind], name)
 		}
 	}

@@ -124,7 +124,7 @@ func (g *sequenceGenerator) dataCommand(inMulti bool) [][]string {
 		words[1] = g.Expand("* | @*")[0]
 	case c.Name == "scan" && g.Prefix == sessionPrefix:
 		words = append(words, g.Expand("MATCH @*")...)
-	case c.Name[0] == 'z' && strings.Contains(c.Name, "lex") || slices.Contains(words, "BYLEX"):
+	case (c.Name[0] == 'z' && strings.Contains(c.Name, "lex")) || slices.Contains(words, "BYLEX"):
 		for _, i := range c.KeyIndexes(words[1:]) { // lexical ranges are specified for equal scores only
 			before = append(before, []string{"zunionstore", words[i+1], "1", words[i+1], "AGGREGATE", "COUNT"})
 		}
@@ -135,7 +135,7 @@ func (g *sequenceGenerator) dataCommand(inMulti bool) [][]string {
 		}
 		words = append(words, "COUNT", "10000")
 	}
-	if g.IntN(12) == 0 || c.Timeout != nil && !inMulti { // nothing blocks in a script
+	if g.IntN(12) == 0 || (c.Timeout != nil && !inMulti) { // nothing blocks in a script
 		words = append([]string{"EVAL", callScript, "0"}, words...)
 	}
 	return slices.Concat(before, [][]string{words}, after)

@@ -31,8 +31,12 @@ type subscriptionBatch struct {
 func batchingSubscriptionHandler(execute func(*conn, subscriptionBatch)) func(*conn, request) {
 	return func(c *conn, r request) {
 		run := &c.subscribing
-		run.command, run.execute, run.args = r.command, execute, append(run.args, r.args...)
-		if run.requests, run.held = run.requests+1, run.held+r.held; !run.canAppend(r) {
+		run.command = r.command
+		run.execute = execute
+		run.args = append(run.args, r.args...)
+		run.requests++
+		run.held += r.held
+		if !run.canAppend(r) {
 			c.flushSubscriptionBatch()
 		}
 	}
@@ -45,7 +49,8 @@ func (run *subscriptionBatch) canAppend(r request) bool {
 
 func (c *conn) flushSubscriptionBatch() {
 	run := c.subscribing
-	if c.subscribing = (subscriptionBatch{}); run.requests > 0 && c.keyspace != nil {
+	c.subscribing = subscriptionBatch{}
+	if run.requests > 0 && c.keyspace != nil {
 		run.execute(c, run)
 	}
 }
@@ -137,7 +142,8 @@ func (kind subscriptionKind) unsubscribe(c *conn, r subscriptionBatch) {
 		names = slices.Sorted(maps.Keys(c.subscriber.topics[kind]))
 	}
 	removed, counts := c.planSubscriptionChanges(kind, names, -1)
-	if s := c.subscriber; len(removed) > 0 {
+	if len(removed) > 0 {
+		s := c.subscriber
 		s.registry.adjustCounts(kind, removed, -1)
 		if s.registry.flushCounts(c.requestContext(), c.keyspace) == nil {
 			_ = s.registry.readBarrier(c.requestContext(), c.keyspace)

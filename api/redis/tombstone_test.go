@@ -96,7 +96,8 @@ func TestTombstone_OutlastsAReadIfIDsAreNotReused(t *testing.T) {
 		w.do("SET", test.key, test.value)
 		w.play(":1", "DEL "+test.key)
 		for _, want := range []string{":0", test.exists} {
-			if w.do("SET", test.key, test.value); w.do("EXISTS", test.key) != want {
+			w.do("SET", test.key, test.value)
+			if w.do("EXISTS", test.key) != want {
 				t.Errorf("%s: EXISTS is not %s", library, want)
 			}
 		}

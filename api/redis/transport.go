@@ -109,7 +109,10 @@ func (t *transport) consumeReadAheadBuffer(p []byte) int {
 // read returns the next input, from the read-ahead buffer or the socket. Like readSocket, it returns 0 after the
 // deadline, an interrupt or an error.
 func (t *transport) read(p []byte, deadline time.Time) int {
-	if len(t.ahead) > 0 || t.streaming && t.readAheadLargeChunk(deadline) {
+	if len(t.ahead) > 0 {
+		return t.consumeReadAheadBuffer(p)
+	}
+	if t.streaming && t.readAheadLargeChunk(deadline) {
 		return t.consumeReadAheadBuffer(p)
 	}
 	return t.readSocket(p, deadline)

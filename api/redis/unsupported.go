@@ -42,7 +42,8 @@ var modulePrefixes = []string{"bf", "cf", "cms", "ft", "json", "tdigest", "topk"
 func IsUnsupportedCommand(name string) bool {
 	parent, _, _ := strings.Cut(name, "|")
 	listed := slices.Contains(unsupportedCommands, name) || slices.Contains(unsupportedCommands, parent)
-	return listed && keyspace.Lookup(name) == nil || strings.Contains(name, ".")
+	isModuleCommand := strings.Contains(name, ".")
+	return isModuleCommand || (listed && keyspace.Lookup(name) == nil)
 }
 
 // maxEchoBytes bounds the client's text in an error, as in Redis.

@@ -76,7 +76,8 @@ func (q *popWaiterQueues) firstWaiterRetryChan(key blockingPopKey) <-chan struct
 func (q *popWaiterQueues) markWaiterBlocked(w *popWaiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if w.parked = true; !w.signaled.Load() {
+	w.parked = true
+	if !w.signaled.Load() {
 		w.finishPopAttempt()
 	}
 }

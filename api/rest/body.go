@@ -76,7 +76,8 @@ func checkMediaType(r *http.Request) error {
 		return httpx.UnsupportedMediaType(echo.HeaderContentType, "must be given once, as "+httpx.JSONType)
 	}
 	mediaType, parameters, err := mime.ParseMediaType(given[0])
-	known := mediaType == httpx.JSONType || mediaType == "application/merge-patch+json" && r.Method == http.MethodPatch
+	isMergePatch := mediaType == "application/merge-patch+json" && r.Method == http.MethodPatch
+	known := mediaType == httpx.JSONType || isMergePatch
 	if err != nil || !known {
 		return httpx.UnsupportedMediaType(echo.HeaderContentType, "must be "+httpx.JSONType)
 	}

@@ -188,6 +188,10 @@ func setConsistency(call *session.Call, consistency apiv1.Consistency, minIndex 
 func isLogPositionToken(text string) bool {
 	const maxLen = 128
 	history, index, found := strings.Cut(text, ":")
-	return found && len(text) <= maxLen && history != "" && index != "" &&
-		strings.Trim(history, httpx.TokenAlphabet) == "" && strings.Trim(index, "0123456789") == ""
+	if !found || len(text) > maxLen {
+		return false
+	}
+	validHistory := history != "" && strings.Trim(history, httpx.TokenAlphabet) == ""
+	validIndex := index != "" && strings.Trim(index, "0123456789") == ""
+	return validHistory && validIndex
 }

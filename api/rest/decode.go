@@ -52,7 +52,8 @@ func jsonFieldNamesOf(t reflect.Type) *jsonFieldNames {
 	fields := &jsonFieldNames{}
 	for field := range t.Fields() {
 		name, _, optional := strings.Cut(field.Tag.Get("json"), ",omitempty")
-		if fields.names = append(fields.names, name); !optional {
+		fields.names = append(fields.names, name)
+		if !optional {
 			fields.required = append(fields.required, name)
 		}
 	}
@@ -78,7 +79,8 @@ func decodeValue(target reflect.Value, v *jsonbody.Value) (err error) {
 		*to, err = v.Int64()
 	case *uint64:
 		n, err := v.Int64()
-		if *to = uint64(n); n < 0 {
+		*to = uint64(n)
+		if n < 0 {
 			return v.Errorf("is out of range")
 		}
 		return err

@@ -22,7 +22,8 @@ func setMetaHeaders(c echo.Context, call *session.Call, m session.ResponseMeta) 
 	if m.Index != "" {
 		header["Hydrastore-Index"] = []string{string(m.Index)}
 	}
-	if m.Age < 0 || call.Consistency != session.Local && call.MinIndex == "" {
+	contactedLeader := call.Consistency != session.Local && call.MinIndex == ""
+	if m.Age < 0 || contactedLeader {
 		return
 	}
 	header["Age"] = []string{strconv.Itoa(apiv1.CeilSeconds(m.Age))}

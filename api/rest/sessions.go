@@ -32,8 +32,8 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 		return err
 	}
 	// A permanent key is an API key, so it must not replace the browser's cookie.
-	setsCookie := !login.Trusted && !login.Permanent && login.Site == "" && h.Cookies.Enabled() &&
-		httpx.IsSameOrigin(c.Request())
+	isBrowserLogin := !login.Trusted && !login.Permanent && login.Site == ""
+	setsCookie := isBrowserLogin && h.Cookies.Enabled() && httpx.IsSameOrigin(c.Request())
 	if setsCookie {
 		login.Site = httpx.SiteHost(c.Request())
 	}

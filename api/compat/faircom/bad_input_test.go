@@ -81,7 +81,7 @@ func TestBadInput(t *testing.T) {
 		{"alter null name", alter(`{"username":null}`), `cannot be changed`},
 	} {
 		status, got := h.post(test.body)
-		if !strings.Contains(got, test.want) || status != 200 && test.name != "too large" {
+		if !strings.Contains(got, test.want) || (status != 200 && test.name != "too large") {
 			t.Errorf("%s: got %d %s, want %s", test.name, status, got, test.want)
 		}
 		if strings.Contains(got, `"errorCode":0`) || strings.Contains(got, "urn:hydrastore") {

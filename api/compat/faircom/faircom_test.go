@@ -51,7 +51,7 @@ func TestRoute_AcceptsSubpaths(t *testing.T) {
 		w := httptest.NewRecorder()
 		ping := strings.NewReader(`{"api":"admin","action":"pingSession"}`)
 		h.server.Handler(false).ServeHTTP(w, httptest.NewRequest("POST", path, ping))
-		if w.Code != want || want == 200 && !strings.Contains(w.Body.String(), `"errorCode":0`) {
+		if w.Code != want || (want == 200 && !strings.Contains(w.Body.String(), `"errorCode":0`)) {
 			t.Errorf("%s: got %d %s, want %d", path, w.Code, w.Body, want)
 		}
 	}
@@ -207,7 +207,7 @@ func TestSettings(t *testing.T) {
 		"idleConnectionTimeoutSeconds": {"idleConnectionTimeoutSeconds": -1},
 	} {
 		resp := h.send("alterSession", token, params)
-		if code := resp["errorCode"].(float64); code != 90400 && code != 90403 ||
+		if code := resp["errorCode"].(float64); (code != 90400 && code != 90403) ||
 			!strings.Contains(resp["errorMessage"].(string), name) {
 			t.Errorf("alter %s: got %v", name, resp)
 		}

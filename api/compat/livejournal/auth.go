@@ -88,7 +88,8 @@ func (r *request) sessionKeysFromCookies() (keys []session.Key, names []string) 
 	for _, name := range cookieNames {
 		for _, cookie := range jar.CookiesNamed(name) {
 			key, err := session.ParseKey(cookie.Value)
-			if names = append(names, name); err == nil && len(keys) < maxCookies {
+			names = append(names, name)
+			if err == nil && len(keys) < maxCookies {
 				keys = append(keys, key)
 			}
 		}

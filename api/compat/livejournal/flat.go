@@ -116,7 +116,7 @@ func unescapeFormValue(text string) string {
 }
 
 func isHex(c byte) bool {
-	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
+	return ('0' <= c && c <= '9') || ('a' <= c && c <= 'f') || ('A' <= c && c <= 'F')
 }
 
 // flatProtocolErrorResponse renders an error in the flat protocol.

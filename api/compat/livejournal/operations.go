@@ -81,7 +81,8 @@ func (h *handler) expireSessions(ctx context.Context, r *request) (reply, error)
 		if err != nil {
 			return reply{}, err
 		}
-		if call.Key = key; r.boolArg("expireall") {
+		call.Key = key
+		if r.boolArg("expireall") {
 			out.cookies = names
 		}
 	} else {

@@ -282,7 +282,7 @@ func TestBadInput(t *testing.T) {
 		{"too large", `{"jsonrpc":"2.0","id":1,"method":"` + strings.Repeat("x", 33<<10) + `"}`, `"code":"too_large"`},
 	} {
 		status, got := h.post(test.body)
-		if !strings.Contains(got, test.want) || status != 200 && test.name != "too large" {
+		if !strings.Contains(got, test.want) || (status != 200 && test.name != "too large") {
 			t.Errorf("%s: got %d %s, want %s", test.name, status, got, test.want)
 		}
 		if strings.Contains(got, `"result"`) || strings.Contains(got, "urn:hydrastore") ||
@@ -422,7 +422,7 @@ func FuzzRequests(f *testing.F) {
 		if err := json.Unmarshal([]byte(got), &resp); err != nil || resp.JSONRPC != "2.0" || len(resp.ID) == 0 {
 			t.Fatalf("got %d %s, %v", status, got, err)
 		}
-		if (resp.Error == nil) == (resp.Result == nil) || resp.Error != nil && resp.Error.Code == -32603 {
+		if (resp.Error == nil) == (resp.Result == nil) || (resp.Error != nil && resp.Error.Code == -32603) {
 			t.Errorf("got %d %s", status, got)
 		}
 		if len(got) > 4<<10+6*len(body) {

@@ -134,7 +134,8 @@ func (p *Provider) issueTokens(r *http.Request) (status int, body any) {
 	if request.Has("max_age") && claims["auth_time"] == nil { // OpenID Connect Core 1.0, section 2
 		claims["auth_time"] = time.Now().Unix()
 	}
-	if maps.Copy(claims, p.IDTokenClaims); p.ForgeSignature {
+	maps.Copy(claims, p.IDTokenClaims)
+	if p.ForgeSignature {
 		key = newKey()
 	}
 	tokens := map[string]string{"token_type": "Bearer", "access_token": rand.Text(), "id_token": p.sign(key, claims)}

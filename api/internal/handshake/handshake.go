@@ -30,7 +30,10 @@ func (m *Monitor) ObserveClosed(conn net.Conn) {
 		return
 	}
 	err := secured.Handshake() //nolint:noctx // returns the stored result, or fails at once on the closed connection
-	if err == nil || isDisconnect(err) && secured.ConnectionState().Version == 0 {
+	if err == nil {
+		return
+	}
+	if isDisconnect(err) && secured.ConnectionState().Version == 0 {
 		return
 	}
 	m.Failures.Inc()
@@ -43,6 +46,9 @@ func (m *Monitor) ObserveClosed(conn net.Conn) {
 
 // isDisconnect reports whether a connection was closed, reset or timed out.
 func isDisconnect(err error) bool {
+	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) {
+		return true
+	}
 	failed, isNetwork := errors.AsType[*net.OpError](err)
-	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || isNetwork && failed.Op == "read"
+	return isNetwork && failed.Op == "read"
 }

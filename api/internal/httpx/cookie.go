@@ -138,12 +138,15 @@ func IsSameOrigin(r *http.Request) bool {
 	if err != nil || origin.Host == "" || !strings.EqualFold(origin.Host, r.Host) {
 		return false
 	}
-	return origin.Scheme == "https" || origin.Scheme == "http" && isLoopback(origin.Hostname())
+	return origin.Scheme == "https" || (origin.Scheme == "http" && isLoopback(origin.Hostname()))
 }
 
 func isLoopback(host string) bool {
+	if strings.EqualFold(host, "localhost") {
+		return true
+	}
 	ip := net.ParseIP(host)
-	return strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
+	return ip != nil && ip.IsLoopback()
 }
 
 // HeaderWithoutSessionCookie returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids

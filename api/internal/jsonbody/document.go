@@ -132,7 +132,8 @@ func (d *parser) syntaxError(err error) error {
 	const maxPathNames = 4
 	names := 0
 	for name := range found.JSONPointer.Tokens() {
-		if names++; names <= maxPathNames {
+		names++
+		if names <= maxPathNames {
 			field = joinFieldPath(field, name)
 		}
 	}
@@ -155,8 +156,13 @@ func (d *parser) syntaxError(err error) error {
 // comma.
 func (d *parser) isMemberNameMissingAt(errOffset int) bool {
 	kind, read := d.StackIndex(d.StackDepth()) // names and values
-	return kind == jsontext.KindBeginObject && read%2 == 0 &&
-		(d.body[errOffset] == ',' || read == 0 && errOffset == d.nextTokenOffset())
+	if kind != jsontext.KindBeginObject || read%2 != 0 {
+		return false
+	}
+	if d.body[errOffset] == ',' {
+		return true
+	}
+	return read == 0 && errOffset == d.nextTokenOffset()
 }
 
 // errorf returns an error with the line and column of an offset.

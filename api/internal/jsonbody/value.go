@@ -172,7 +172,8 @@ func (v *Value) ForEachElement(limit int, element func(*Value) error) error {
 	n := 0
 	return v.withParserAtValue(func(d *parser) error {
 		return d.readElements(v.Field, func(e *Value) error {
-			if n++; n > limit {
+			n++
+			if n > limit {
 				return d.errorf(v.Field, e.start, "has at most %d elements", limit)
 			}
 			return element(e)

@@ -63,7 +63,9 @@ func (h *Hello) Parse(args []string) (err error) {
 			*h.Login, err = ParseAuth(args[1:3])
 			args = args[3:]
 		case option == "setname" && len(args) >= 2:
-			h.ClientName, args, err = args[1], args[2:], ValidateLabel("Client names", args[1])
+			h.ClientName = args[1]
+			err = ValidateLabel("Client names", h.ClientName)
+			args = args[2:]
 		default:
 			err = keyspace.Error("ERR Syntax error in HELLO option '" + args[0][:min(len(args[0]), 20)] + "'")
 		}

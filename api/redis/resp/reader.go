@@ -59,7 +59,8 @@ func (r *Reader) Next() (f Frame, err error) {
 		if first, err = r.In.Peek(1); err != nil {
 			break
 		}
-		if r.InCommand = true; first[0] == '*' {
+		r.InCommand = true
+		if first[0] == '*' {
 			err = r.readMultibulk(&f)
 		} else {
 			err = r.readInline(&f)
@@ -112,7 +113,8 @@ func (r *Reader) readBulk(f *Frame) error {
 
 // reserveArgumentMemory reserves memory for the next word, or rejects the frame.
 func (r *Reader) reserveArgumentMemory(f *Frame, size int) bool {
-	if size += argumentCost; f.Held == 0 {
+	size += argumentCost
+	if f.Held == 0 {
 		size += commandOverhead
 	}
 	switch {
@@ -219,7 +221,8 @@ func cutInlineArgument(line string) (word, rest string, err error) {
 		}
 		text, rest = append(text, b), rest[width:]
 	}
-	if rest == "" || len(rest) > 1 && !strings.Contains(spaces, rest[1:2]) {
+	textFollowsQuote := len(rest) > 1 && !strings.Contains(spaces, rest[1:2])
+	if rest == "" || textFollowsQuote {
 		return "", "", ProtocolError("unbalanced quotes in request")
 	}
 	return string(text), rest[1:], nil

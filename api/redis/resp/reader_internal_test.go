@@ -21,7 +21,8 @@ func readAll(t *testing.T, from io.Reader) (all []string, err error) {
 		if f.Held != reserved || reserved > r.MaxBytes || len(strings.Join(f.Words, "")) > reserved {
 			t.Errorf("%.100q holds %d bytes of %d reserved", f.Words, f.Held, reserved)
 		}
-		if reserved = 0; err != nil {
+		reserved = 0
+		if err != nil {
 			return all, err
 		}
 		all = append(all, fmt.Sprintf("%q", f.Words))

@@ -112,7 +112,8 @@ func (n *node) metric(name string) float64 {
 	n.t.Helper()
 	families, err := n.registry.Gather()
 	for _, f := range families {
-		if m := f.GetMetric()[0]; f.GetName() == "hydrastore_sentinel_"+name {
+		m := f.GetMetric()[0]
+		if f.GetName() == "hydrastore_sentinel_"+name {
 			return m.GetGauge().GetValue() + m.GetCounter().GetValue()
 		}
 	}
@@ -168,7 +169,7 @@ func (c *client) read() string {
 		return string(text[:n])
 	case line[0] == '%':
 		n *= 2
-	case n < 0 || line[0] != '*' && line[0] != '>':
+	case n < 0 || (line[0] != '*' && line[0] != '>'):
 		return line
 	}
 	elems := make([]string, n)

@@ -31,7 +31,8 @@ func (c *conn) subscribe(command string, topics []string) error {
 		if s := (subscription{topic, command == "psubscribe"}); !slices.Contains(all, s) {
 			all = append(all, s)
 		}
-		if counts[i] = len(all); len(all) > maxSubscriptions || len(topic) > maxTopicBytes {
+		counts[i] = len(all)
+		if len(all) > maxSubscriptions || len(topic) > maxTopicBytes {
 			return errTooManySubscriptions
 		}
 	}

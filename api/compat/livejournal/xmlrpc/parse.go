@@ -140,7 +140,8 @@ func (p *parser) nextStartOrEndTag() (xml.Token, error) {
 }
 
 func (p *parser) enterElement(e xml.StartElement) error {
-	if p.depth++; p.depth > maxDepth {
+	p.depth++
+	if p.depth > maxDepth {
 		return errDeep
 	}
 	if e.Name.Space != "" || len(e.Attr) > 0 {
@@ -257,7 +258,8 @@ func (p *parser) parseParams() (out []Value, err error) {
 
 // parseValue reads the rest of a value element. Without a type element, the value is a string.
 func (p *parser) parseValue() (Value, error) {
-	if p.remaining--; p.remaining < 0 {
+	p.remaining--
+	if p.remaining < 0 {
 		return Value{}, errors.New("there are too many values")
 	}
 	var text []byte
