@@ -47,7 +47,9 @@ func (h *failedAttemptLog) finalError(ctx context.Context, r *request, failed *a
 	case noResponse && failed.unknown:
 		e.Message += "; the previous attempt failed with: " + h.lastFromNode.Message
 	case h.maybeApplied && failed.leavesOutcomeUnknown(r):
-		e.Code, e.Message, e.Field = session.CodeOutcomeUnknown, "an attempt may have been applied, and then: "+e.Message, ""
+		e.Code = session.CodeOutcomeUnknown
+		e.Message = "an attempt may have been applied, and then: " + e.Message
+		e.Field = ""
 	}
 	if err := context.Cause(ctx); err != nil {
 		e.Err = &retryInterruptedError{cause: err, last: e.Err}

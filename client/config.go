@@ -113,8 +113,7 @@ func (c Config) baseURL(address string) (string, error) {
 		address = scheme + "://" + address
 	}
 	u, err := url.Parse(address)
-	if err != nil || u.Host == "" || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" ||
-		strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
+	if err != nil || !isNodeURL(u) {
 		return "", fmt.Errorf("client: %q is not a node address: write host:port or https://host:port", written)
 	}
 	if written != address && u.Port() == "" && strings.Trim(written, "0123456789") != "" {
@@ -140,7 +139,19 @@ func (c Config) baseURL(address string) (string, error) {
 	return u.Scheme + "://" + u.Host, nil
 }
 
+// isNodeURL reports whether u consists of an HTTP scheme, a host and an optional port.
+func isNodeURL(u *url.URL) bool {
+	if u.Scheme != "http" && u.Scheme != "https" {
+		return false
+	}
+	hasPath := strings.Trim(u.Path, "/") != ""
+	return u.Hostname() != "" && u.User == nil && !hasPath && u.RawQuery == ""
+}
+
 func isLoopback(host string) bool {
+	if strings.EqualFold(host, "localhost") {
+		return true
+	}
 	address, err := netip.ParseAddr(host)
-	return strings.EqualFold(host, "localhost") || err == nil && address.Unmap().IsLoopback()
+	return err == nil && address.Unmap().IsLoopback()
 }

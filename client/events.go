@@ -61,8 +61,10 @@ func (f *eventSubscription) Next(ctx context.Context) (session.EventBatch, error
 			return session.EventBatch{}, failed.Error
 		}
 		f.client.preferNodeAfter(f.node)
-		if f.failures++; f.failures%len(f.client.nodes) == 0 && !backoff(ctx, f.failures/len(f.client.nodes),
-			failed.RetryAfter) {
+		f.failures++
+		rounds := f.failures / len(f.client.nodes)
+		triedEveryNode := f.failures%len(f.client.nodes) == 0
+		if triedEveryNode && !backoff(ctx, rounds, failed.RetryAfter) {
 			return session.EventBatch{}, failed.Error
 		}
 	}

@@ -30,7 +30,8 @@ func paginate[T any](next func(session.PageRequest) (items []T, cursor string, e
 					return
 				}
 			}
-			if page.Cursor = cursor; cursor == "" {
+			page.Cursor = cursor
+			if cursor == "" {
 				return
 			}
 		}
