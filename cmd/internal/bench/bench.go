@@ -153,7 +153,9 @@ func (o Options) startProgressReports(initial Progress, completed *load.Response
 			case now := <-every.C:
 				count, failed := completed.Counts()
 				p := initial
-				p.Done, p.Errors, p.Elapsed = int(count-before), failed-failedBefore, now.Sub(begin)
+				p.Done = int(count - before)
+				p.Errors = failed - failedBefore
+				p.Elapsed = now.Sub(begin)
 				p.Rate = float64(count-last) / now.Sub(at).Seconds()
 				o.Progress(p)
 				last, at = count, now

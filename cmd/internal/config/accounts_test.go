@@ -74,7 +74,9 @@ func TestLoad_RejectsInvalidAccountsWithoutRevealingKeys(t *testing.T) {
 		"shared name":    {key, shop + "\napi_keys: {SHOP: {keys_file: FILE, role: backup}}", "declared twice"},
 	} {
 		_, err := load(t, strings.ReplaceAll(c.yaml, "FILE", writeAccountKeys(t, c.key)), nil, nil)
-		if got := fmt.Sprint(err); !strings.Contains(got, c.want) || len(c.key) > 1 && strings.Contains(got, c.key[:16]) {
+		got := fmt.Sprint(err)
+		leaksKey := len(c.key) > 1 && strings.Contains(got, c.key[:16])
+		if !strings.Contains(got, c.want) || leaksKey {
 			t.Errorf("%s: got %v, want %q and no key", name, err, c.want)
 		}
 	}

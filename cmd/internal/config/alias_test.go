@@ -39,7 +39,9 @@ func TestAlias_QueryCommanderBlocks(t *testing.T) {
 		}
 		found := false
 		for _, p := range got.ConfiguredPolicies() {
-			found = found || p.Name == "tokenizer" && p.IdleTimeout == 20*time.Minute && p.SingleSession
+			if p.Name == "tokenizer" && p.IdleTimeout == 20*time.Minute && p.SingleSession {
+				found = true
+			}
 		}
 		if !found {
 			t.Errorf("%s: got policies %+v", name, got.ConfiguredPolicies())
@@ -78,7 +80,7 @@ func TestAlias_Conflict(t *testing.T) {
 		{"\ntokenizer: {port: 0}", "STORAGE_TYPE=redis", ":2: tokenizer.port: a number from 1 to 65535"},
 	} {
 		_, err := load(t, c.yaml, []string{config.EnvPrefix + c.variable}, nil)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s with %s: got %v, want %q", c.yaml, c.variable, err, c.want)
 		}
 		if err != nil && strings.Contains(err.Error(), "hidden") {

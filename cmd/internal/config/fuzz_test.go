@@ -37,7 +37,8 @@ func FuzzLoad(f *testing.F) {
 			t.Errorf("got %v, want Problems", err)
 		default:
 			for _, p := range problems {
-				if !strings.HasPrefix(p.String(), path) && !strings.HasPrefix(p.String(), p.Key) || p.Text == "" {
+				hasSource := strings.HasPrefix(p.String(), path) || strings.HasPrefix(p.String(), p.Key)
+				if !hasSource || p.Text == "" {
 					t.Errorf("the problem has no source: %q", p)
 				}
 			}

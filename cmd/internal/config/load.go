@@ -30,7 +30,8 @@ type Sources struct {
 func Load(in Sources) (Config, error) {
 	l := newLoader(in)
 	for _, step := range []func(){l.readSources, l.parseSettings, l.validate} {
-		if step(); len(l.problems) > 0 { // the next step would report follow-up errors
+		step()
+		if len(l.problems) > 0 { // the next step would report follow-up errors
 			return Config{}, l.problems.sorted()
 		}
 	}
@@ -73,7 +74,9 @@ func newLoader(in Sources) *loader {
 		openldap:  auth.DirectoryConfig{Kind: auth.OpenLDAP, TLS: clientTLS()},
 		microsoft: auth.DirectoryConfig{Kind: auth.Microsoft, TLS: clientTLS()},
 	}
-	l.config.Policies, l.config.Hashing.Params, l.config.OIDC.TLS = nil, auth.DefaultArgon2Params(), clientTLS()
+	l.config.Policies = nil
+	l.config.Hashing.Params = auth.DefaultArgon2Params()
+	l.config.OIDC.TLS = clientTLS()
 	l.settings = l.declareSettings()
 	for _, s := range l.settings {
 		l.names = append(l.names, s.keyAndAlias()...)

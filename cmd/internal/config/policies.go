@@ -111,7 +111,9 @@ func (l *loader) parsePolicies(raw any) (any, error) {
 
 // parsePolicy reports problems at the line of each field. Absent fields keep the value of the preset, or the default.
 func (l *loader) parsePolicy(name string, raw any) session.Policy {
-	p, key, before := session.DefaultPolicy(), "policies."+name, len(l.problems)
+	p := session.DefaultPolicy()
+	key := "policies." + name
+	before := len(l.problems)
 	values, ok := asStringMap(raw)
 	if !ok && raw != nil {
 		l.addError(key, valueError{"the fields of a policy are needed here,", raw})
@@ -154,7 +156,8 @@ func (l *loader) addDefaultAndProtocolPolicies() {
 		session.PresetFairCom: c.Protocols.FairCom, session.PresetNetX: c.Protocols.NetX,
 		session.PresetLiveJournalShort: c.Protocols.LiveJournal, session.PresetLiveJournalLong: c.Protocols.LiveJournal,
 	} {
-		if preset, _ := session.Preset(name); enabled {
+		if enabled {
+			preset, _ := session.Preset(name)
 			imply(preset)
 		}
 	}

@@ -161,7 +161,7 @@ func TestLoad_ApplicationValueLimit(t *testing.T) {
 			flags["limits.application_value"] = text
 		}
 		c, err := config.Load(config.Sources{Flags: flags, Hostname: func() (string, error) { return "here", nil }})
-		if got := c.ApplicationValueBytes; (err == nil) != (want != 0) || err == nil && got != want {
+		if got := c.ApplicationValueBytes; (err == nil) != (want != 0) || (err == nil && got != want) {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
 	}
@@ -176,7 +176,7 @@ func TestMemory_IsConfiguredOrDetected(t *testing.T) {
 	for text, want := range map[string]int64{
 		"700MiB": 700 << 20, "8GiB": 8 << 30, "255MiB": 0, "700MB": 0, "700": 0, "65537GiB": 0, "17179869185GiB": 0,
 	} {
-		if got, err := load(text); (err == nil) != (want != 0) || err == nil && got != want {
+		if got, err := load(text); (err == nil) != (want != 0) || (err == nil && got != want) {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
 	}

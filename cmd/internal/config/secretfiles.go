@@ -26,7 +26,8 @@ func (l *loader) warnOfReadableSecrets() {
 	}
 	for _, s := range l.settings {
 		given := l.given[s.Key]
-		if path, _ := l.parsed[s.Key].(string); s.SecretFile {
+		if s.SecretFile {
+			path, _ := l.parsed[s.Key].(string)
 			warn(given.source, given.name, path)
 		} else if s.Secret {
 			warn(given.source, given.name, given.source.File)

@@ -149,7 +149,9 @@ func (l *loader) validateStorage() {
 	switch c.Backend {
 	case BackendRedis:
 		c.Redis = s.redis
-		c.Redis.Timeout, c.Redis.MaxConnections, c.Redis.Address = s.callTimeout, s.maxConnections, l.redisAddress()
+		c.Redis.Timeout = s.callTimeout
+		c.Redis.MaxConnections = s.maxConnections
+		c.Redis.Address = l.redisAddress()
 		if s.useTLS {
 			c.Redis.TLS = s.tls
 		}

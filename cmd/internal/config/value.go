@@ -291,8 +291,11 @@ func dialAddressesParser() valueParser[[]string] {
 
 // isWildcardHost reports whether host means all addresses of the machine.
 func isWildcardHost(host string) bool {
+	if host == "" {
+		return true
+	}
 	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
+	return err == nil && ip.IsUnspecified()
 }
 
 // parseNetwork accepts a CIDR prefix or a single address.

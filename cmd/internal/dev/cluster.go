@@ -108,7 +108,9 @@ func demoUserPolicyNames(policies []session.Policy) []string {
 // nodeConfig returns the user's configuration with the addresses and directory of node i.
 func (c *cluster) nodeConfig(base config.Config, nodeIndex int) config.Config {
 	p := c.layouts[nodeIndex]
-	base.Cluster.Name, base.Cluster.Dir, base.LocalPath = p.name, p.dir, ""
+	base.Cluster.Name = p.name
+	base.Cluster.Dir = p.dir
+	base.LocalPath = ""
 	base.API.Listen, base.Cluster.APIAddress = p.api, p.api
 	base.Socket = filepath.Join(p.dir, "operator.sock")
 	if base.Protocols.RedisListen != "" {
@@ -123,7 +125,9 @@ func (c *cluster) nodeConfig(base config.Config, nodeIndex int) config.Config {
 	base.API.TLSCertFile, base.API.TLSKeyFile = "", ""
 	base.API.ProxyProtocol = false // this program connects directly
 	base.API.DrainDelay = 0        // there is no load balancer
-	base.Cluster.PeerListen, base.Cluster.PeerAdvertise, base.Cluster.TLS = p.peer, p.peer, nil
+	base.Cluster.PeerListen = p.peer
+	base.Cluster.PeerAdvertise = p.peer
+	base.Cluster.TLS = nil
 	base.Cluster.GossipListen, base.Cluster.GossipAdvertise = p.gossip, p.gossip
 	switch {
 	case base.Audit.File == "":

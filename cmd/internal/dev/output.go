@@ -76,8 +76,9 @@ func (s *printer) printCurlExamples(c *cluster, dataFlag, dir string) {
 	others, out := "# the other nodes accept the key", "# log out at "+c.layouts[1].name+"; all nodes then reject the key"
 	at := two
 	if c.localSessions {
-		others, out, at = "# the other nodes reject the key: sessions are node-local",
-			"# log out; this node then rejects the key, too", one
+		others = "# the other nodes reject the key: sessions are node-local"
+		out = "# log out; this node then rejects the key, too"
+		at = one
 	}
 	lines := []string{
 		"# log in at " + c.layouts[0].name + " and extract the key from the response",

@@ -68,7 +68,9 @@ func CheckCompatibility(
 	}
 	omitted, err := sampleKeys(ctx, sources, maxKeys,
 		func(b *keyToImport, v keyspace.Value) { report.addSampledKey(classifier, b, v) })
-	report.Profile, report.TooLarge, report.OtherTypes = classifier.Profile(), omitted.TooLarge, omitted.OtherTypes
+	report.Profile = classifier.Profile()
+	report.TooLarge = omitted.TooLarge
+	report.OtherTypes = omitted.OtherTypes
 	report.Sampled += omitted.TooLarge + omitted.OtherTypes
 	for i := 0; i < len(sources) && err == nil; i++ {
 		err = report.addServerStats(ctx, sources, i)
@@ -84,7 +86,8 @@ func sampleKeys(
 	for _, o := range from {
 		r.from = newSourceClient(o)
 		err := r.sampleDatabase(ctx, maxKeys, visit)
-		if r.from.Close(); err != nil {
+		r.from.Close()
+		if err != nil {
 			return r.summary, fmt.Errorf("read Redis at %s: %w", o.Addr, err)
 		}
 	}
@@ -125,7 +128,8 @@ func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *
 	r.Sampled++
 	r.Largest = append(r.Largest, SampledKeySize{v.Type(), isSession, b.value.size()})
 	slices.SortStableFunc(r.Largest, func(a, b SampledKeySize) int { return b.Bytes - a.Bytes })
-	if r.Largest = r.Largest[:min(3, len(r.Largest))]; !isSession {
+	r.Largest = r.Largest[:min(3, len(r.Largest))]
+	if !isSession {
 		r.MemoryBytes += int64(plainKeyOverhead + len(b.name) + v.Size())
 		return
 	}

@@ -220,7 +220,8 @@ func (c *checkpoint) keysDeletedInSource(now time.Time) ([]*keyToImport, error) 
 	defer c.mu.Unlock()
 	var gone []*keyToImport
 	for _, e := range c.byName {
-		if e.seen || e.state != inSync || e.expiry != 0 && now.Unix() >= int64(e.expiry)-1 {
+		mayHaveExpired := e.expiry != 0 && now.Unix() >= int64(e.expiry)-1
+		if e.seen || e.state != inSync || mayHaveExpired {
 			continue
 		}
 		name, v, err := c.readEncryptedEntry(io.NewSectionReader(c.file, e.offset, c.size-e.offset))

@@ -202,7 +202,7 @@ func (r *importRun) importBatch(ctx context.Context, names []string) error {
 		return fmt.Errorf("read sessions from Redis: %w", err)
 	}
 	var pending []*keyToImport
-	unchanged, changed, ended := 0, 0, 0
+	var unchanged, changed, ended int
 	for i := range found {
 		b := &found[i]
 		b.previous, b.hasPrevious = r.checkpoint.findAndMarkPresentInSource(b.name)
@@ -234,7 +234,8 @@ func chunkBySize(keys []*keyToImport) func(yield func([]*keyToImport) bool) {
 		for len(keys) > 0 {
 			n, bytes := 0, 0
 			for n < len(keys) {
-				if bytes += keys[n].value.size() + 16*len(keys[n].value.elements); n > 0 && bytes > transactionBytes {
+				bytes += keys[n].value.size() + 16*len(keys[n].value.elements)
+				if n > 0 && bytes > transactionBytes {
 					break
 				}
 				n++

@@ -57,7 +57,7 @@ func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found [
 		switch t := parseType(types[i].Val()); {
 		case t == otherType:
 			others++
-		case length > maxValueBytes || t != keyspace.TypeString && length > maxElements || len(name) > maxKeyBytes:
+		case length > maxValueBytes, t != keyspace.TypeString && length > maxElements, len(name) > maxKeyBytes:
 			large++
 		default:
 			reads[i] = pipelineReadValueAndTTL(ctx, p, max(t, keyspace.TypeString), name)

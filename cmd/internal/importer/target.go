@@ -129,7 +129,8 @@ func (r *importRun) transactWithRetry(ctx context.Context, keys []*keyToImport) 
 // writeIndividually retries rejected keys one by one, because the whole transaction may have been rejected.
 func (r *importRun) writeIndividually(ctx context.Context, rejected []*keyToImport) error {
 	for _, b := range rejected {
-		if b.rejections++; b.rejections > maxRejections {
+		b.rejections++
+		if b.rejections > maxRejections {
 			r.updateSummary(func(s *Summary) { s.Rejected[strings.TrimPrefix(b.rejection.Error(), "ERR ")]++ })
 			continue
 		}
@@ -195,7 +196,10 @@ func (r *importRun) writeBatchTransaction(ctx context.Context, keys []*keyToImpo
 		if !some {
 			return nil
 		}
-		if errors.Is(err, goredis.TxFailedErr) || isTransportError(err) || err != nil && !isPerKeyError(err) {
+		if errors.Is(err, goredis.TxFailedErr) || isTransportError(err) {
+			return err
+		}
+		if err != nil && !isPerKeyError(err) {
 			return err
 		}
 		for i, b := range keys {
@@ -246,7 +250,9 @@ func (key *keyToImport) pipelineActionCommands(
 
 // readTargetValues reads the keys' current values from Hydrastore.
 func readTargetValues(ctx context.Context, tx *goredis.Tx, keys []*keyToImport) ([]redisValue, error) {
-	target, reads, p := make([]redisValue, len(keys)), make([]func() (redisValue, error), len(keys)), tx.Pipeline()
+	target := make([]redisValue, len(keys))
+	reads := make([]func() (redisValue, error), len(keys))
+	p := tx.Pipeline()
 	for i, b := range keys {
 		reads[i] = pipelineReadValueAndTTL(ctx, p, b.value.kind, b.name)
 	}

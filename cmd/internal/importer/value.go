@@ -75,7 +75,8 @@ func pipelineReadValueAndTTL(
 		case content.Err() != nil || len(v.elements) == 0:
 			return redisValue{}, content.Err()
 		}
-		if v.digest = digestOf(&v); left >= 0 {
+		v.digest = digestOf(&v)
+		if left >= 0 {
 			v.expiry = time.Now().Add(left)
 		}
 		return v, nil
@@ -101,7 +102,8 @@ func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
 	case *goredis.StringCmd:
 		return []string{c.Val()}
 	case *goredis.StringSliceCmd:
-		if elements = c.Val(); t == keyspace.TypeSet {
+		elements = c.Val()
+		if t == keyspace.TypeSet {
 			slices.Sort(elements)
 		}
 	case *goredis.MapStringStringCmd:

@@ -24,7 +24,9 @@ func (s *Server) enabledProtocols(o Options) ([]protocol.Protocol, error) {
 	p := o.Config.Protocols
 	if p.FairCom {
 		c := faircom.DefaultConfig()
-		c.Defaults, c.Host, c.Version = p.FairComDefaults, s.fairComHostInfo(o), o.Version
+		c.Defaults = p.FairComDefaults
+		c.Host = s.fairComHostInfo(o)
+		c.Version = o.Version
 		on = append(on, faircom.New(c, s.node))
 	}
 	if p.LiveJournal {

@@ -49,7 +49,10 @@ func (s *Server) createRedisServers(o Options, registry *prometheus.Registry) (e
 func (s *Server) sentinelConfig(settings config.Config, r redis.Config) sentinel.Config {
 	p, c := settings.Protocols, sentinel.DefaultConfig()
 	c.MasterName, c.RedisAddress = p.SentinelMasterName, cmp.Or(p.RedisAdvertise, s.redisAddress)
-	c.TLSCertFile, c.TLSKeyFile, c.Logger, c.Registerer = r.TLSCertFile, r.TLSKeyFile, r.Logger, r.Registerer
+	c.TLSCertFile = r.TLSCertFile
+	c.TLSKeyFile = r.TLSKeyFile
+	c.Logger = r.Logger
+	c.Registerer = r.Registerer
 	c.Connections.Total = min(p.SentinelMaxConnections, r.MaxConnections)
 	c.Connections.PerSubnet = r.MaxConnectionsPerNetwork
 	// 3 s by default: longer than an election, and short enough that a connection closes with its first timeout error.

@@ -140,7 +140,9 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 		}
 	}()
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	s.unwatch, s.revalidated, o.Config.OIDC.Logger = cancel, make(chan struct{}), s.log
+	s.unwatch = cancel
+	s.revalidated = make(chan struct{})
+	o.Config.OIDC.Logger = s.log
 	if s.providers, err = idp.New(watching, o.Config.OIDC); err != nil {
 		return nil, err
 	}

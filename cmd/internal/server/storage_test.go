@@ -168,8 +168,8 @@ func TestSealCredentials(t *testing.T) {
 					"http://"+s.Address()+"/v1/sessions",
 					`{"user":"admin","password":"`+adminPassword+`","policy":"tokenizer","attributes":{"credentials":"scott/tiger"}}`,
 				)
-				if rejected := status == http.StatusConflict && reply["field"] == "attributes"; rejected != seal ||
-					!rejected && status != http.StatusCreated {
+				rejected := status == http.StatusConflict && reply["field"] == "attributes"
+				if rejected != seal || (!rejected && status != http.StatusCreated) {
 					t.Errorf("seal %v: %d %v", seal, status, reply)
 				}
 				stop(t, s)
