@@ -67,7 +67,8 @@ func (s *shopper) request(ctx context.Context, library *goredis.Client) error {
 		return fmt.Errorf("the session has %q, want %s", held, want)
 	}
 	err = library.Set(ctx, s.name, s.n+1, time.Hour).Err()
-	if s.outcomeUnknown = err != nil; err == nil {
+	s.outcomeUnknown = err != nil
+	if err == nil {
 		s.n++
 	}
 	return err

@@ -126,7 +126,8 @@ func dropTornLines(text []byte) (out []byte) {
 	for line := range bytes.Lines(text) {
 		out = append(out, line...)
 		cut, next := bytes.TrimSuffix(line, []byte("\n")), text[len(line):]
-		if text = next; !json.Valid(cut) && bytes.HasPrefix(next, cut) {
+		text = next
+		if !json.Valid(cut) && bytes.HasPrefix(next, cut) {
 			out = out[:len(out)-len(line)]
 		}
 	}
@@ -158,7 +159,8 @@ func checkAudit(t *testing.T, name string, text []byte, want map[string]bool) {
 			t.Errorf("%s: line %q: %v", name, line, err)
 			continue
 		}
-		if l.Index < before.Index || l.Index == before.Index && l.Position <= before.Position || l.Event == "gap" {
+		outOfOrder := l.Index < before.Index || (l.Index == before.Index && l.Position <= before.Position)
+		if outOfOrder || l.Event == "gap" {
 			t.Errorf("%s: after %+v comes %+v", name, before, l)
 		}
 		before = l

@@ -73,7 +73,8 @@ func (p *identityProvider) token(claims fields) string {
 		"events": fields{"http://schemas.openid.net/event/backchannel-logout": fields{}},
 	}
 	for name, value := range claims {
-		if all[name] = value; value == nil {
+		all[name] = value
+		if value == nil {
 			delete(all, name)
 		}
 	}
@@ -240,7 +241,7 @@ func (c *cluster) statusOnAllNodes(t *testing.T, r request) (status int) {
 		l := newHTTPConn(n.api)
 		a, err := l.do(r)
 		l.close()
-		if err != nil || i > 0 && a.status != status {
+		if err != nil || (i > 0 && a.status != status) {
 			t.Fatalf("node %d: %v, status %d; the others returned %d", i, err, a.status, status)
 		}
 		status = a.status

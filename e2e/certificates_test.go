@@ -51,7 +51,8 @@ func TestCert_ClusterOverTLS(t *testing.T) {
 	o.environ = append(o.environ, "HYDRASTORE_ADDRESS=https://"+c.nodes[1].api)
 	o.runLine(0, "login admin --password-file -", adminPassword+"\n")
 	var status body
-	if o.runJSON("cluster members --address https://"+c.nodes[2].api, &status); len(status.Members) != 3 {
+	o.runJSON("cluster members --address https://"+c.nodes[2].api, &status)
+	if len(status.Members) != 3 {
 		t.Errorf("got the members %+v, want three", status.Members)
 	}
 

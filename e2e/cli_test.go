@@ -47,14 +47,16 @@ func TestCLI_OperatorWorkflow(t *testing.T) {
 	o.runLine(3, "login admin --password-file -", "not the password\n")
 	o.runLine(0, "login admin --password-file -", adminPassword+"\n")
 	var me body
-	if o.runJSON("whoami", &me); me.User != adminName {
+	o.runJSON("whoami", &me)
+	if me.User != adminName {
 		t.Errorf("whoami printed %+v", me)
 	}
 	o.runLine(0, "user add ada --new-password-file -", userPassword+"\n")
 	o.runLine(1, "user add ada --new-password-file -", userPassword+"\n") // already exists
 	ada := c.must(1, http.StatusCreated, logIn("ada", userPassword)).body
 	var shown body
-	if o.runJSON("session show "+ada.ID, &shown); shown.User != "ada" {
+	o.runJSON("session show "+ada.ID, &shown)
+	if shown.User != "ada" {
 		t.Errorf("session show printed %+v", shown)
 	}
 	o.runLine(0, "session revoke "+ada.ID, "")
@@ -92,7 +94,8 @@ func (c *cluster) deadServer(o *operator) {
 	o.runLine(0, "health --address "+c.nodes[1].api, "")
 	o.runLine(0, "cluster remove n1", "")
 	var status body
-	if o.runJSON("cluster members", &status); len(status.Members) != 2 {
+	o.runJSON("cluster members", &status)
+	if len(status.Members) != 2 {
 		c.t.Errorf("members after a removal: %+v", status.Members)
 	}
 }

@@ -261,7 +261,8 @@ func (c *cluster) awaitMembers(i int, admin string, roles ...string) []member {
 			}
 		}
 		slices.Sort(seen)
-		if members = status.Members; !slices.Equal(seen, roles) {
+		members = status.Members
+		if !slices.Equal(seen, roles) {
 			return fmt.Errorf("it sees %v", seen)
 		}
 		return nil

@@ -115,7 +115,8 @@ func (x *theft) configureKeys(keys fields) {
 	x.changes = func(i int, settings fields) {
 		x.backend(i, settings)
 		withAudit(i, settings)
-		if settings["encryption"] = keys; keys == nil {
+		settings["encryption"] = keys
+		if keys == nil {
 			delete(settings, "encryption")
 		}
 	}
@@ -251,7 +252,8 @@ func (x *theft) wrongKeys() {
 		}
 	}
 	after := x.copyOf(s.dir)
-	if mark := filepath.Join(s.dir, "audit.mark"); x.store != nil { // the audit log opens before the store responds
+	if x.store != nil { // the audit log opens before the store responds
+		mark := filepath.Join(s.dir, "audit.mark")
 		after[mark] = before[mark]
 	}
 	if !maps.EqualFunc(before, after, bytes.Equal) {

@@ -164,7 +164,8 @@ func (j *eventRecorder) read(s session.EventStream, n int) {
 			j.t.Fatal(err)
 		}
 		for _, e := range batch.Events {
-			if j.last = e.ID; e.Kind == session.EventReady {
+			j.last = e.ID
+			if e.Kind == session.EventReady {
 				continue
 			}
 			if e.Kind == session.EventReset || j.seen[e.ID] {

@@ -191,7 +191,8 @@ func TestForwardAuth_Proxies(t *testing.T) {
 					t.Errorf("with another site's cookie and name: %v", err)
 				}
 				forged.headers["Host"] = l.address + ",other.example"
-				if a, err := l.do(forged); err != nil || a.status != http.StatusUnauthorized && a.status != http.StatusBadRequest {
+				if a, err := l.do(forged); err != nil ||
+					(a.status != http.StatusUnauthorized && a.status != http.StatusBadRequest) {
 					t.Errorf("with another site's cookie, and its name after the port: got %d, %v", a.status, err)
 				}
 				wantApplicationTraffic(t, l, cookie)
@@ -260,7 +261,7 @@ func wantLoginPage(t *testing.T, l *httpConn, cookie string) {
 	}
 	got, err := url.Parse(a.header.Get("Location"))
 	const want = loginPage + "?return_to=%2Fsecret%3Fa%3Db%26c"
-	if err != nil || got.Host != "" && got.Host != l.address || got.RequestURI() != want {
+	if err != nil || (got.Host != "" && got.Host != l.address) || got.RequestURI() != want {
 		t.Errorf("got the location %v, %v", got, err)
 	}
 }

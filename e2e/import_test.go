@@ -107,7 +107,7 @@ func (r *importFixture) do(c *goredis.Client, line ...any) {
 func (r *importFixture) wantValue(name, value string) {
 	r.t.Helper()
 	got, err := r.new.Get(r.t.Context(), name).Result()
-	if value == "" && err != goredis.Nil || got != value {
+	if (value == "" && err != goredis.Nil) || got != value {
 		r.t.Errorf("%s has %q, %v; want %q", name, got, err, value)
 	}
 }

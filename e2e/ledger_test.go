@@ -171,7 +171,7 @@ func (l *load) verifyUser(address, admin string, c *loadClient) {
 	}
 	for _, e := range c.own {
 		_, there := listed[e.id]
-		if state := e.state.Load(); state == stateActive && !there || state == stateLoggedOut && there {
+		if state := e.state.Load(); (state == stateActive && !there) || (state == stateLoggedOut && there) {
 			l.fail("session %s of %s: in the list %v, against what was acknowledged", e.id, c.user, there)
 		}
 		delete(listed, e.id)

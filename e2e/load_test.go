@@ -189,8 +189,8 @@ func (c *loadClient) send(r request, want ...int) (a httpResponse, ok bool) {
 		}
 		err = fmt.Errorf("%s %s at %s: status %d, want %v: %s", r.method, r.path, c.conn.address, a.status, want, a.text)
 	}
-	if c.load.down.excuses(c.target, before) ||
-		a.status == http.StatusServiceUnavailable && bytes.Contains(a.text, hungDisk) {
+	diskHangs := a.status == http.StatusServiceUnavailable && bytes.Contains(a.text, hungDisk)
+	if c.load.down.excuses(c.target, before) || diskHangs {
 		c.load.excused.Add(1)
 		return a, false
 	}

@@ -87,7 +87,7 @@ func (c *localClient) verify(t *testing.T, l *httpConn, s *localSession) {
 		t.Error(err)
 	case s.ended && a.status != http.StatusUnauthorized:
 		t.Errorf("a session of %s whose logout was acknowledged: %d %s", c.user, a.status, a.text)
-	case s.ended || s.unsure && a.status == http.StatusUnauthorized:
+	case s.ended || (s.unsure && a.status == http.StatusUnauthorized):
 	case a.status != http.StatusOK:
 		t.Errorf("an acknowledged session of %s is lost: %d %s", c.user, a.status, a.text)
 	default:

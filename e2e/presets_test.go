@@ -65,7 +65,7 @@ func (c *cluster) runTimelineOnce(t *testing.T, service, name string, login fiel
 		case err != nil:
 			t.Errorf("%s, at %v: %v", name, s.at, err)
 			return true
-		case a.status != s.status || a.status == http.StatusOK && a.body.Prompt != s.prompt:
+		case a.status != s.status || (a.status == http.StatusOK && a.body.Prompt != s.prompt):
 			t.Errorf(
 				"%s, at %v (%v): %d, prompt %v; want %d, prompt %v: %s",
 				name,

@@ -388,7 +388,7 @@ func (s *secretScanner) send(want int, r request) httpResponse {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if want != 0 && a.status != want || want == 0 && a.status < 400 {
+	if (want != 0 && a.status != want) || (want == 0 && a.status < 400) {
 		s.t.Errorf("%s: status %d, want %d: %s", r.method, a.status, want, a.text)
 	}
 	if a.status >= 400 {

@@ -80,7 +80,8 @@ func TestSoak_ResourcesLevelOff(t *testing.T) {
 		faults[n%len(faults)](s.nodes[1+mathrand.IntN(2)])
 		s.awaitReady()
 		s.awaitProgress()
-		if samples = append(samples, s.sample(time.Since(began))); n%max(1, int(duration/interval)/30) == 0 {
+		samples = append(samples, s.sample(time.Since(began)))
+		if n%max(1, int(duration/interval)/30) == 0 {
 			t.Log(samples[n])
 		}
 	}
@@ -356,7 +357,8 @@ func (l *soakLedger) verify() {
 		}
 	}
 	logins, logouts := l.checked[stateActive], l.checked[stateLoggedOut]
-	if l.t.Logf("%-16s %6d checks of logins and %d of logouts held", l.name, logins, logouts); logins*logouts == 0 {
+	l.t.Logf("%-16s %6d checks of logins and %d of logouts held", l.name, logins, logouts)
+	if logins*logouts == 0 {
 		l.t.Errorf("%s: logins or logouts were never checked", l.name)
 	}
 }
@@ -503,7 +505,8 @@ func wantLevelOff(t *testing.T, samples []soakSample, duration time.Duration) {
 			for _, s := range part {
 				values = append(values, s.values[i])
 			}
-			if slices.Sort(values); m.peak {
+			slices.Sort(values)
+			if m.peak {
 				return values[len(values)-1]
 			}
 			return values[(len(values)-1)/2]

@@ -175,7 +175,7 @@ func (s *site) clear(t *testing.T) bool {
 	t.Helper()
 	b := s.browser(t)
 	status, body, err := b.request(http.MethodPost, b.next("/clear"))
-	if err != nil || status >= http.StatusBadRequest && status != http.StatusNotFound {
+	if err != nil || (status >= http.StatusBadRequest && status != http.StatusNotFound) {
 		t.Fatalf("clear: status %d, %v\n%s", status, err, body)
 	}
 	return status != http.StatusNotFound

@@ -229,7 +229,8 @@ func (c *userGroup) verify(lost int, kills []time.Time) {
 		for _, wrong := range u.wrong {
 			c.t.Errorf("%s: %s", u.want.User, wrong)
 		}
-		if allLost += len(u.lost); len(u.lost) > lost {
+		allLost += len(u.lost)
+		if len(u.lost) > lost {
 			c.t.Errorf("%s has lost %d requests, want at most %d: %q", u.want.User, len(u.lost), lost, u.lost)
 		}
 		for _, click := range u.took {

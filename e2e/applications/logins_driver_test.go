@@ -215,7 +215,8 @@ func (d *deployment) revokeUnderLoad(rounds int, revoke func()) *revokeResult {
 		if d.state(b) == stateLoggedIn || d.state(oldCookie) == stateLoggedIn {
 			r.survivors++
 		} else {
-			if d.logIn(b); d.state(b) == stateLoggedIn {
+			d.logIn(b)
+			if d.state(b) == stateLoggedIn {
 				continue
 			}
 			r.lockouts++

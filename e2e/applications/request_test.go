@@ -95,7 +95,8 @@ func (b *browser) wantConcurrent(line string, statuses ...int) {
 		requests.Go(func() { got[i] = send().status })
 	}
 	requests.Wait()
-	if slices.Sort(got); !slices.Equal(got, statuses) {
+	slices.Sort(got)
+	if !slices.Equal(got, statuses) {
 		b.t.Fatalf("%s, concurrently: got %v, want %v", line, got, statuses)
 	}
 }

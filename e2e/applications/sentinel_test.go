@@ -79,7 +79,8 @@ func TestSentinel_ClientsFailOver(t *testing.T) {
 					fault.name, client.name, time.Since(faultAt).Seconds(), len(failures), failures[:min(1, len(failures))])
 			})
 		}
-		if clients.Wait(); t.Failed() {
+		clients.Wait()
+		if t.Failed() {
 			return
 		}
 		victim.process.kill()

@@ -113,7 +113,8 @@ func startProgram(t *testing.T, command *exec.Cmd) *process {
 			p.kill()
 		}
 		output.Close()
-		if text, err := os.ReadFile(output.Name()); t.Failed() {
+		if t.Failed() {
+			text, err := os.ReadFile(output.Name())
 			t.Logf("%s wrote (%v):\n%s", p, err, text)
 		}
 	})

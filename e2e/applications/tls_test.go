@@ -37,7 +37,8 @@ func TestClients_OverTLS(t *testing.T) {
 			url := strings.Replace(nodes.add(t, c.id(), c.flags()...)[0], "127.0.0.1", "localhost", 1)
 			where, settings := documentedTLSSettings(t, library)
 			for _, setting := range settings {
-				switch setting = strings.Replace(setting, documentedCAFile, files.CA, 1); where {
+				setting = strings.Replace(setting, documentedCAFile, files.CA, 1)
+				switch where {
 				case "environment":
 					command.Env = append(command.Environ(), setting)
 				case "end of the URL":
