@@ -85,7 +85,8 @@ func (r *bulkRow) measureExpiry(ctx context.Context, p *target, one session.Key,
 		}
 		before = append(before, seen)
 	}
-	if r.P99Before = typical(before).P99; p.expireBulk == nil {
+	r.P99Before = typical(before).P99
+	if p.expireBulk == nil {
 		return nil
 	}
 	others, err := p.sessionCount(ctx)

@@ -171,7 +171,8 @@ func (s logoutSessions) logOut(ctx context.Context, interval time.Duration, wait
 	defer running.Wait()
 	for i := 0; i < len(s.acknowledged) && ctx.Err() == nil; i++ {
 		running.Go(func() {
-			if key := logoutSessionKey(i); waitForReplica {
+			key := logoutSessionKey(i)
+			if waitForReplica {
 				s.acknowledged[i] = redisStore{s.client}.replicated(ctx, func(p redis.Pipeliner) { p.Del(ctx, key) }) == nil
 			} else {
 				s.acknowledged[i] = s.client.Del(ctx, key).Err() == nil

@@ -18,7 +18,9 @@ const routerDirEnv = "BENCH_ROUTER_DIR"
 // their links without privileges, and without changing the real network.
 func (l *testbed) rerunAsRouter(ctx context.Context) error {
 	self := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...)
-	self.Env, self.Stdout, self.Stderr = append(os.Environ(), routerDirEnv+"="+l.dir), os.Stdout, os.Stderr
+	self.Env = append(os.Environ(), routerDirEnv+"="+l.dir)
+	self.Stdout = os.Stdout
+	self.Stderr = os.Stderr
 	self.Cancel = func() error { return self.Process.Signal(syscall.SIGTERM) } // it stops its servers
 	self.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET,

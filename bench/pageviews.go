@@ -135,7 +135,9 @@ func measurePage(ctx context.Context, sites []*site, p page, memory []float64, p
 	}
 	for i, s := range sites {
 		r := &rows[i]
-		r.Framework, r.Page, r.Peer = s.framework.name, p.name, s.target.name
+		r.Framework = s.framework.name
+		r.Page = p.name
+		r.Peer = s.target.name
 		r.viewStats = combine(runs[i], median)
 		r.Ratios = combine([]viewStats{r.viewStats, rows[0].viewStats}, quotient)
 	}
@@ -146,7 +148,9 @@ func measurePage(ctx context.Context, sites []*site, p page, memory []float64, p
 func combine(all []viewStats, reduce func([]float64) float64) viewStats {
 	var p50, p99, cpu, disk, memory []float64
 	for _, s := range all {
-		p50, p99, cpu = append(p50, s.P50), append(p99, s.P99), append(cpu, s.CPU)
+		p50 = append(p50, s.P50)
+		p99 = append(p99, s.P99)
+		cpu = append(cpu, s.CPU)
 		disk, memory = append(disk, s.Disk), append(memory, s.Memory)
 	}
 	return viewStats{P50: reduce(p50), P99: reduce(p99), CPU: reduce(cpu), Disk: reduce(disk), Memory: reduce(memory)}

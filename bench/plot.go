@@ -70,7 +70,9 @@ func (c chart) plot() (*plot.Plot, error) {
 			return nil, err
 		}
 		line.Width, line.Color = vg.Points(2), colors[i%len(colors)]
-		dots.Shape, dots.Color, dots.Radius = draw.CircleGlyph{}, line.Color, vg.Points(3)
+		dots.Shape = draw.CircleGlyph{}
+		dots.Color = line.Color
+		dots.Radius = vg.Points(3)
 		p.Add(line, dots)
 		p.Legend.Add(curve.Name, line, dots)
 	}
@@ -78,7 +80,9 @@ func (c chart) plot() (*plot.Plot, error) {
 	p.Legend.TextStyle.Color, p.Legend.TextStyle.Font.Size = ink, textSize
 	p.Title.TextStyle.Color, p.Title.TextStyle.Font.Size = ink, textSize+1
 	for _, axis := range []*plot.Axis{&p.X, &p.Y} {
-		axis.Color, axis.Tick.Color, axis.Tick.Label.Color = ink, ink, ink
+		axis.Color = ink
+		axis.Tick.Color = ink
+		axis.Tick.Label.Color = ink
 		axis.Tick.Label.Font.Size = textSize
 	}
 	for _, style := range []*font.Font{

@@ -33,7 +33,9 @@ func (s *site) fill(ctx context.Context) error {
 	s.carts = make([]int, s.sessions)
 	workers, batch := 16, 100
 	if s.framework.native && len(s.target.apis) > 0 {
-		s.keys, workers, batch = make([]session.Key, s.sessions), connections, 1
+		s.keys = make([]session.Key, s.sessions)
+		workers = connections
+		batch = 1
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -109,7 +111,9 @@ func (s *site) takeIdle(ctx context.Context, n int) ([]int, error) {
 
 // schedule prepares one view for each user. The arrivals are a Poisson process.
 func (s *site) schedule(p page, users []int) []view {
-	views, now, due := make([]view, len(users)), time.Now(), time.Duration(0)
+	views := make([]view, len(users))
+	now := time.Now()
+	due := time.Duration(0)
 	for i, user := range users {
 		due += time.Duration(rand.ExpFloat64() / float64(s.rate) * float64(time.Second))
 		if p.changes {
@@ -151,7 +155,8 @@ func (s *site) measure(ctx context.Context, p page) (seen viewStats, failures []
 		return seen, nil, err
 	}
 	took, failures, err := play(ctx, conns, views)
-	if s.lastUse = time.Now(); err != nil {
+	s.lastUse = time.Now()
+	if err != nil {
 		return seen, nil, err
 	}
 	if len(took) == 0 {

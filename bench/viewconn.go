@@ -45,8 +45,12 @@ func (p *target) dialRedis(ctx context.Context, nth int) (redisConn, error) {
 	if err != nil {
 		return redisConn{}, err
 	}
-	options.TLSConfig, options.ReadTimeout, options.WriteTimeout = p.tls, viewTimeout, viewTimeout
-	options.Protocol, options.PoolSize, options.MaxRetries = 2, 1, -1
+	options.TLSConfig = p.tls
+	options.ReadTimeout = viewTimeout
+	options.WriteTimeout = viewTimeout
+	options.Protocol = 2
+	options.PoolSize = 1
+	options.MaxRetries = -1
 	c := redisConn{Client: redis.NewClient(options), replicas: p.replicas}
 	// Not Ping: go-redis has a separate pool for pipelines, and the first view would include the handshake.
 	if err := c.send(ctx, []command{{args: []any{"PING"}, want: "PONG"}}, 0); err != nil {
