@@ -29,7 +29,7 @@ ENV HYDRASTORE_NODE_DATA_DIR=/var/lib/hydrastore
 VOLUME /var/lib/hydrastore
 # API, peers, gossip (TCP and UDP), Redis protocol
 EXPOSE 8700 8701 8702 8702/udp 8703
-# SIGTERM drains the node; see docs/operations.md.
+# SIGTERM drains the node; see docs/membership.md.
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=2s --timeout=2s --start-period=30s --retries=3 CMD ["/usr/bin/hydrastore", "health"]
 ENTRYPOINT ["/usr/bin/hydrastore"]

@@ -122,7 +122,7 @@ func (l *testbed) clusterFlags(ctx context.Context, p *target) (apis []string, f
 	return all[:n], flags, err
 }
 
-// gossipKey generates the nodes' shared key, in the format that docs/operations.md describes.
+// gossipKey generates the nodes' shared key, in the format that docs/membership.md describes.
 func (l *testbed) gossipKey(name string) (file string, err error) {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // never fails

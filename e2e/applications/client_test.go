@@ -22,7 +22,7 @@ type client struct {
 	userField string
 	// sessionPattern matches its session keys, if no built-in pattern does.
 	sessionPattern string
-	advice         string // further settings, for docs/session-libraries.md
+	advice         string // further settings, for docs/tested-applications.md
 	// breaks maps the properties that the library violates with every store to the reason.
 	breaks map[property]string
 	// breaksOverRedis maps those that it also violates with plain Redis.

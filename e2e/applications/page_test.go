@@ -11,12 +11,12 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table of docs/session-libraries.md")
+var update = flag.Bool("update", false, "write the table of docs/tested-applications.md")
 
 // TestLibrariesPage checks that the documented table matches the tested properties.
 func TestLibrariesPage(t *testing.T) {
 	t.Parallel()
-	const page, end = "../../docs/session-libraries.md", "<!-- end of libraries -->"
+	const page, end = "../../docs/tested-applications.md", "<!-- end of libraries -->"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
 
-// metrics holds the log's metrics. docs/metrics.md explains each.
+// metrics holds the log's metrics. docs/monitoring.md explains each.
 type metrics struct {
 	metric.Set
 

@@ -11,7 +11,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// metrics are the service's Prometheus metrics, documented in docs/metrics.md.
+// metrics are the service's Prometheus metrics, documented in docs/monitoring.md.
 type metrics struct {
 	metric.Set
 

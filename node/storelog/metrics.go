@@ -8,7 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 )
 
-// metrics are the log's Prometheus metrics, documented in docs/metrics.md.
+// metrics are the log's Prometheus metrics, documented in docs/monitoring.md.
 type metrics struct {
 	metric.Set
 

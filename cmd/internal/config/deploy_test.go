@@ -80,7 +80,7 @@ func TestDeploy_ComposeFileIsValid(t *testing.T) {
 func TestDeploy_VariablesExist(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"Dockerfile", "docker-compose.yml", "scripts/compose", "docs/operations.md",
-		"docs/configuration.md", "README.md"} {
+		"docs/membership.md", "docs/backup.md", "docs/troubleshooting.md", "docs/configuration.md", "README.md"} {
 		for _, variable := range regexp.MustCompile(`HYDRASTORE_[A-Z][A-Z_]*[A-Z]`).FindAllString(string(readFile(t, name)), -1) {
 			_, err := config.Load(config.Sources{Environ: []string{variable + "="}, Hostname: hostname})
 			if err != nil && strings.Contains(err.Error(), "there is no such setting") {
@@ -94,7 +94,7 @@ func TestDeploy_VariablesExist(t *testing.T) {
 func TestExamples_EnableAuditLog(t *testing.T) {
 	t.Parallel()
 	examples := 0
-	for _, page := range []string{"README.md", "docs/configuration.md", "docs/operations.md", "docs/backends.md"} {
+	for _, page := range []string{"README.md", "docs/configuration.md", "docs/membership.md", "docs/backends.md"} {
 		for i, block := range strings.Split(string(readFile(t, page)), "```") {
 			if i%2 == 0 || !strings.Contains(block, "bootstrap_expect:") {
 				continue

@@ -145,11 +145,11 @@ func helpOf(scrape string) map[string]string {
 	return found
 }
 
-// TestMetricsPage checks that docs/metrics.md lists exactly the metrics of a new server. Every metric must therefore be
-// exported from the start, although a labeled counter only appears once it has a series.
+// TestMetricsPage checks that docs/monitoring.md lists exactly the metrics of a new server. Every metric must therefore
+// be exported from the start, although a labeled counter only appears once it has a series.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../../docs/metrics.md")
+	text, err := os.ReadFile("../../../docs/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +188,6 @@ func TestMetrics_AlertsAndDashboardUseExisting(t *testing.T) {
 	scrape := firstScrape(t, config.BackendRaft)
 	for _, name := range []string{
 		"deploy/prometheus/alerts.yml", "deploy/prometheus/alerts_test.yml", "deploy/grafana/hydrastore.json",
-		"docs/monitoring.md",
 	} {
 		text, err := os.ReadFile(filepath.Join("../../..", name))
 		if err != nil {

@@ -1,5 +1,5 @@
 // Package metric declares the Prometheus metrics of a node. It adds the prefix hydrastore_ to every name.
-// docs/metrics.md lists the metrics.
+// docs/monitoring.md lists the metrics.
 package metric
 
 import "github.com/prometheus/client_golang/prometheus"
