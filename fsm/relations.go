@@ -312,7 +312,7 @@ func (s *state) createDelegatedSession(
 	return slot
 }
 
-// isSiteSession reports whether a login host has handed the session to a site (docs/adr/0107). Only such a delegated
+// isSiteSession reports whether a login host has handed the session to a site (docs/adr/0078). Only such a delegated
 // session has no label.
 func (s *state) isSiteSession(r *sessionRec) bool {
 	return r.isDelegated() && s.relationsOf(r).label == ""

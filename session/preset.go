@@ -19,7 +19,7 @@ const (
 )
 
 // Presets returns the policy templates, sorted by name. Those that mirror another system use its defaults. Their touch
-// windows are at most a second, because their clients count in whole seconds (docs/adr/0011).
+// windows are at most a second, because their clients count in whole seconds (docs/adr/0010).
 func Presets() []Policy {
 	presets := []Policy{
 		compatibilityPreset(PresetNetX, Policy{

@@ -16,7 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// A registered site gets its sessions from the login host (docs/adr/0107):
+// A registered site gets its sessions from the login host (docs/adr/0078):
 //  1. The site's login page stores a random verifier in a cookie, and redirects to the login host with its hash.
 //  2. The login host logs the user in if necessary, and redirects to the site's registered origin with a code.
 //  3. The site redeems the code together with the verifier, and sets its own session cookie.

@@ -1,4 +1,4 @@
-// Package encryption encrypts data at rest: records with XChaCha20-Poly1305, and streams with age. ADR 101 explains
+// Package encryption encrypts data at rest: records with XChaCha20-Poly1305, and streams with age. ADR 28 explains
 // the design.
 package encryption
 

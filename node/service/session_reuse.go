@@ -34,7 +34,7 @@ func (s *Service) checkSupersededKeys(ctx context.Context, c session.Call) (supe
 }
 
 // isKeySuperseded reports whether a key was rotated and its grace period is over, according to local state of any age
-// (docs/adr/0054).
+// (docs/adr/0016).
 func (s *Service) isKeySuperseded(k session.KeyHash) bool {
 	graceMS, rotated := s.fsm.KeyExpiry(k)
 	return rotated && graceMS <= s.core.NowMS()
