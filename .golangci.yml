@@ -9,9 +9,11 @@ linters:
   default: none
   enable:
     - bodyclose       # an unclosed response body leaks its connection
+    - depguard        # the layers of ARCHITECTURE.md
     - errcheck
     - errorlint       # errors are compared with Is and As, never by text
     - copyloopvar
+    - forbidigo       # no clock in the state machine
     - gochecknoinits  # no init(): many nodes run in one process
     - gocritic
     - govet
@@ -29,6 +31,138 @@ linters:
     - unused
     - wastedassign
   settings:
+    # A rule denies import paths by prefix, or exactly if they end in $. Directories named *test hold test support.
+    depguard:
+      rules:
+        # The state machine has no network, disk or random source, and does not know its log.
+        deterministic:
+          list-mode: lax
+          files:
+            - "${config-path}/fsm/**"
+            - "${config-path}/internal/keyspace/**"
+            - "!$test"
+            - "!**/*test/*.go"
+          deny:
+            - pkg: crypto/rand
+            - pkg: net$
+            - pkg: net/http
+            - pkg: os
+            - pkg: syscall
+            - pkg: github.com/hydrastore/hydrastore/api
+            - pkg: github.com/hydrastore/hydrastore/cluster
+            - pkg: github.com/hydrastore/hydrastore/node
+        # Programs that import the client do not compile the server.
+        public:
+          list-mode: lax
+          files:
+            - "${config-path}/client/**"
+            - "${config-path}/session/**"
+            - "${config-path}/api/apiv1/**"
+            - "!$test"
+          allow:
+            - github.com/hydrastore/hydrastore/api/apiv1
+            - github.com/hydrastore/hydrastore/client
+            - github.com/hydrastore/hydrastore/session
+          deny:
+            - pkg: github.com/hydrastore/hydrastore/
+        # Protocols only translate: they reach a node through interfaces.
+        protocols:
+          list-mode: lax
+          files:
+            - "${config-path}/api/**"
+            - "!$test"
+            - "!**/*test/*.go"
+          deny:
+            - pkg: github.com/hydrastore/hydrastore/client
+            - pkg: github.com/hydrastore/hydrastore/cluster
+            - pkg: github.com/hydrastore/hydrastore/fsm
+            - pkg: github.com/hydrastore/hydrastore/node
+        # Only the wiring in package node, and raftlog, know that the log can be Raft.
+        domain:
+          list-mode: lax
+          files:
+            - "${config-path}/node/*/**"
+            - "!${config-path}/node/raftlog/**"
+            - "!$test"
+            - "!**/*test/*.go"
+          deny:
+            - pkg: github.com/hydrastore/hydrastore/cluster
+            - pkg: github.com/hydrastore/hydrastore/node$
+            - pkg: github.com/hydrastore/hydrastore/node/raftlog
+        # Log entries are opaque to the cluster.
+        cluster:
+          list-mode: lax
+          files:
+            - "${config-path}/cluster/**"
+            - "!$test"
+          deny:
+            - pkg: github.com/hydrastore/hydrastore/api
+            - pkg: github.com/hydrastore/hydrastore/fsm
+            - pkg: github.com/hydrastore/hydrastore/node
+            - pkg: github.com/hydrastore/hydrastore/session
+        # A node does not know the protocols that serve it.
+        node:
+          list-mode: lax
+          files:
+            - "${config-path}/node/**"
+            - "!$test"
+            - "!**/*test/*.go"
+          deny:
+            - pkg: github.com/hydrastore/hydrastore/api
+            - pkg: github.com/hydrastore/hydrastore/client
+        # Shared packages are below the layers that use them.
+        shared:
+          list-mode: lax
+          files:
+            - "${config-path}/internal/**"
+            - "!$test"
+            - "!**/*test/*.go"
+          deny:
+            - pkg: github.com/hydrastore/hydrastore/api
+            - pkg: github.com/hydrastore/hydrastore/cluster
+            - pkg: github.com/hydrastore/hydrastore/fsm
+            - pkg: github.com/hydrastore/hydrastore/node
+        # Raft, gossip and their storage stay in cluster.
+        raft:
+          list-mode: lax
+          files:
+            - "$all"
+            - "!${config-path}/cluster/**"
+          deny:
+            - pkg: github.com/hashicorp/memberlist
+            - pkg: github.com/hashicorp/raft
+            - pkg: go.etcd.io/bbolt
+        # The AWS SDK stays in its backend.
+        aws:
+          list-mode: lax
+          files:
+            - "$all"
+            - "!${config-path}/node/storelog/dynamodb/**"
+          deny:
+            - pkg: github.com/aws
+        # Browser libraries stay in the end-to-end tests.
+        browser:
+          list-mode: lax
+          files:
+            - "$all"
+            - "!${config-path}/e2e/**"
+          deny:
+            - pkg: github.com/chromedp
+        # The binary contains no test support.
+        product:
+          list-mode: lax
+          files:
+            - "$all"
+            - "!${config-path}/internal/testutil/**"
+            - "!$test"
+            - "!**/*test/*.go"
+          deny:
+            - pkg: github.com/hydrastore/hydrastore/internal/testutil
+            - pkg: testing
+    forbidigo:
+      forbid:
+        - pattern: ^time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTicker|NewTimer)$
+          msg: the state machine takes its time from log entries
     lll:
       line-length: 120
       tab-width: 1
@@ -74,6 +208,10 @@ linters:
     generated: strict
     presets: [std-error-handling, common-false-positives]
     rules:
+      - linters: [forbidigo]
+        path-except: ^(fsm|internal/keyspace)/
+      - linters: [forbidigo]
+        path: _test\.go|test/
       - linters: [lll]
         source: '`|//go:generate' # raw strings and commands are not wrapped
       - path: _test\.go

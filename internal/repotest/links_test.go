@@ -1,4 +1,4 @@
-package hydrastore_test
+package repotest_test
 
 import (
 	"os"
@@ -20,7 +20,7 @@ func TestDocs_LinksResolve(t *testing.T) {
 	t.Parallel()
 	files := textFiles(t)
 	check := func(from, target, anchor string) {
-		if _, err := os.Stat(target); err != nil {
+		if _, err := os.Stat(inModule(target)); err != nil {
 			t.Errorf("%s: %v", from, err)
 		} else if anchor != "" && !hasAnchor(files[target], anchor) {
 			t.Errorf("%s: %s has no heading #%s", from, target, anchor)

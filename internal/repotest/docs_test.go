@@ -1,4 +1,4 @@
-package hydrastore_test
+package repotest_test
 
 import (
 	"go/ast"
@@ -25,11 +25,11 @@ func TestDocs_NamedTestsExist(t *testing.T) {
 		}
 	}
 	found := 0
-	err := filepath.WalkDir("docs", func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(moduleRoot), "docs", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(name) != ".md" {
 			return err
 		}
-		text, err := os.ReadFile(name)
+		text, err := os.ReadFile(inModule(name))
 		for _, m := range testName.FindAllStringSubmatch(string(text), -1) {
 			found++
 			if !exists[m[1]] {
@@ -46,7 +46,7 @@ func TestDocs_NamedTestsExist(t *testing.T) {
 // Every requirement names the responsible party, and cites a test if that is Hydrastore.
 func TestDocs_SecurityTablesAreComplete(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("docs/owasp.md")
+	text, err := os.ReadFile(inModule("docs/owasp.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

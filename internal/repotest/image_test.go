@@ -1,4 +1,4 @@
-package hydrastore_test
+package repotest_test
 
 import (
 	"encoding/json"
@@ -55,7 +55,7 @@ func TestImage_GoVersion(t *testing.T) {
 
 func firstMatch(t *testing.T, file, pattern string) string {
 	t.Helper()
-	text, err := os.ReadFile(file)
+	text, err := os.ReadFile(inModule(file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,12 +70,13 @@ func firstMatch(t *testing.T, file, pattern string) string {
 func imageSources(t *testing.T) []string {
 	t.Helper()
 	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json", "./cmd/hydrastore")
+	list.Dir = moduleRoot
 	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux")
 	out, err := list.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
-	root, err := filepath.Abs(".")
+	root, err := filepath.Abs(moduleRoot)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +113,7 @@ func imageSources(t *testing.T) []string {
 // its contents.
 func dockerignore(t *testing.T) func(name string) bool {
 	t.Helper()
-	file, err := os.Open(".dockerignore")
+	file, err := os.Open(inModule(".dockerignore"))
 	if err != nil {
 		t.Fatal(err)
 	}
