@@ -160,7 +160,7 @@ func (l *testbed) addresses(n int) ([]string, error) {
 	all := make([]string, n)
 	for i := range all {
 		var err error
-		if all[i], err = testutil.FreeAddress(); err != nil {
+		if all[i], err = testutil.ReserveAddressUntilExit(); err != nil {
 			return nil, err
 		}
 	}

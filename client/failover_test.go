@@ -360,16 +360,13 @@ func TestRetry_LostConnections(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	t.Cleanup(breaking.Close)
-	closed, err := testutil.FreeAddress() // a reserved port with no listener
-	if err != nil {
-		t.Fatal(err)
-	}
+	closed := testutil.ReserveAddress(t) // no listener
 	_, good, admin := newServer(t)
 	config := client.Config{Addresses: []string{closed, breaking.URL, good.URL}, Key: admin}
 	if err := get(newClient(t, config)); err != nil || requested.Load() != 1 {
 		t.Errorf("a read: got %v after %d", err, requested.Load())
 	}
-	err = unsafeWrite(newClient(t, config))
+	err := unsafeWrite(newClient(t, config))
 	if session.CodeOf(err) != session.CodeOutcomeUnknown || requested.Load() != 2 {
 		t.Errorf("a change: got %v after %d", err, requested.Load())
 	}

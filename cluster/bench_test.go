@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // benchCluster returns a running cluster of three with production timeouts.
 func benchCluster(b *testing.B) (leader *cluster.Cluster, follower *cluster.Cluster) {
 	b.Helper()
-	addrs := []string{freeAddress(b), freeAddress(b), freeAddress(b)}
+	addrs := []string{testutil.ReserveAddress(b), testutil.ReserveAddress(b), testutil.ReserveAddress(b)}
 	var nodes []*cluster.Cluster
 	for _, addr := range addrs {
 		cfg := testConfig(b)

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
 	"github.com/hydrastore/hydrastore/cluster/internal/link"
 	"github.com/hydrastore/hydrastore/cluster/internal/readindex"
@@ -151,9 +152,9 @@ func (c *Cluster) openPeerPort(hasState bool) error {
 		return err
 	}
 	c.link, err = link.Open(link.Config{
-		Listen: c.cfg.PeerListen, Advertise: c.cfg.PeerAdvertise, Identity: c.handshakeIdentity,
-		AllowBeforeJoin: c.allowsPeerBeforeJoin,
-		TLS:             c.cfg.TLS, ClusterName: c.cfg.ClusterName,
+		Listen: c.cfg.PeerListen, Listener: c.cfg.PeerListener, Advertise: c.cfg.PeerAdvertise,
+		Identity: c.handshakeIdentity, AllowBeforeJoin: c.allowsPeerBeforeJoin,
+		TLS: c.cfg.TLS, ClusterName: c.cfg.ClusterName,
 		GossipKeys: func() [][]byte { return c.cfg.GossipKeys }, KeysFrom: keysFrom,
 		Logger: c.log, Dial: c.cfg.Faults.Dial, DialTimeout: max(c.cfg.ElectionTimeout, minDialTimeout),
 	})

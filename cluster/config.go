@@ -62,6 +62,10 @@ type Config struct {
 	// PeerListen is the host:port for Raft and peer RPC. Port 0 picks a free port. Default "127.0.0.1:8701".
 	PeerListen string
 
+	// PeerListener is a TCP listener that is already bound to PeerListen, for nodes that must know each other's free
+	// ports before they start. Shutdown closes it; after a failed New, the caller does. Default: the node opens the port.
+	PeerListener net.Listener
+
 	// PeerAdvertise is the host:port at which other members reach this node. Default: the bound PeerListen address.
 	PeerAdvertise string
 

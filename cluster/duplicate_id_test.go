@@ -18,7 +18,7 @@ func copyOf(t *testing.T, n *node) *node {
 	if err := os.CopyFS(c.cfg.Dir, os.DirFS(n.cfg.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	c.cfg.PeerListen = freeAddress(t)
+	c.cfg.PeerListen = testutil.ReserveAddress(t)
 	t.Cleanup(c.kill)
 	return c
 }

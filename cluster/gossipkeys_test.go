@@ -19,7 +19,7 @@ func keysFileOf(cfg cluster.Config) string { return filepath.Join(cfg.Dir, "goss
 func keyless(t *testing.T) cluster.Config {
 	t.Helper()
 	cfg := testConfig(t)
-	cfg.PeerListen, cfg.GossipKeys = freeAddress(t), nil
+	cfg.PeerListen, cfg.GossipKeys = testutil.ReserveAddress(t), nil
 	return cfg
 }
 
@@ -121,7 +121,7 @@ func TestGossipKeys_Required(t *testing.T) {
 			t.Parallel()
 			cfg := keyless(t)
 			if tc.join {
-				cfg.Join, cfg.BootstrapExpect = []string{cfg.PeerListen, freeAddress(t)}, 2
+				cfg.Join, cfg.BootstrapExpect = []string{cfg.PeerListen, testutil.ReserveAddress(t)}, 2
 			}
 			var err error
 			switch tc.file {

@@ -106,7 +106,7 @@ func TestIsConfirmedVoter_IgnoresOutdatedLog(t *testing.T) {
 	t.Parallel()
 	nodes := leavingNodes(t, 3)
 	cfg := nodes[0].cfg
-	cfg.Dir, cfg.PeerListen, cfg.Name = t.TempDir(), freeAddress(t), "n4"
+	cfg.Dir, cfg.PeerListen, cfg.Name = t.TempDir(), testutil.ReserveAddress(t), "n4"
 	fourth := open(t, nil, cfg).start()
 	awaitVoters(t, append(nodes, fourth)...)
 	fourth.kill()
@@ -148,7 +148,7 @@ func TestIsConfirmedVoter_WaitsForRemovalOfDeadVoter(t *testing.T) {
 	testutil.Eventually(t, "a restarted member is confirmed despite the dead voter", rest[0].IsConfirmedVoter)
 
 	cfg := dead.cfg
-	cfg.Dir, cfg.PeerListen, cfg.Name = t.TempDir(), freeAddress(t), "n4"
+	cfg.Dir, cfg.PeerListen, cfg.Name = t.TempDir(), testutil.ReserveAddress(t), "n4"
 	fourth := open(t, nil, cfg).start()
 	testutil.Eventually(t, "the status to name the dead voter", func() bool {
 		if fourth.IsConfirmedVoter() {

@@ -370,7 +370,7 @@ func TestAddressChange_OneNode(t *testing.T) {
 	id, left := moved.NodeID(), moved.PeerAddress()
 	configured := cluster.ConfiguredAddress(moved.Cluster, id)
 	moved.kill()
-	moved.cfg.PeerListen = freeAddress(t)
+	moved.cfg.PeerListen = testutil.ReserveAddress(t)
 	moved.reopen()
 	moved.start()
 	testutil.Eventually(t, "the new address in the member table", func() bool {
@@ -406,7 +406,7 @@ func TestAddressChange_AllNodes(t *testing.T) {
 	var addrs []string
 	for _, n := range nodes {
 		n.kill()
-		n.cfg.PeerListen = freeAddress(t)
+		n.cfg.PeerListen = testutil.ReserveAddress(t)
 		addrs = append(addrs, n.cfg.PeerListen)
 	}
 	for _, n := range nodes {
@@ -479,7 +479,7 @@ func TestJoin_InvitedNode(t *testing.T) {
 	nodes := bootstrapped(t, nil)
 	cfg := testConfig(t)
 	cfg.Name, cfg.BootstrapExpect = "guest", 0
-	cfg.Join = []string{freeAddress(t)} // nothing listens there
+	cfg.Join = []string{testutil.ReserveAddress(t)} // nothing listens there
 	guest := open(t, nil, cfg).start()
 	if err := nodes[0].AddMember(t.Context(), guest.PeerAddress()); err != nil {
 		t.Fatal(err)

@@ -43,7 +43,7 @@ func (n *node) closeFailed() {
 func testConfig(t testing.TB) cluster.Config {
 	cfg := cluster.DefaultConfig()
 	cfg.Dir = t.TempDir()
-	cfg.PeerListen, cfg.GossipListen = freeAddress(t), "127.0.0.1:0"
+	cfg.PeerListen, cfg.GossipListen = testutil.ReserveAddress(t), "127.0.0.1:0"
 	cfg.GossipKeys = [][]byte{[]byte("the key of tests")}
 	cfg.ElectionTimeout = electionTimeout
 	cfg.PromoteAfter = time.Second
@@ -134,7 +134,7 @@ func newNodes(t *testing.T, net *network, n int) []*node {
 	var nodes []*node
 	var addrs []string
 	for range n {
-		addr := freeAddress(t)
+		addr := testutil.ReserveAddress(t)
 		addrs = append(addrs, addr)
 	}
 	for i := range n {
@@ -222,13 +222,4 @@ func others(nodes []*node, n *node) []*node {
 		}
 	}
 	return out
-}
-
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	address, err := testutil.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return address
 }

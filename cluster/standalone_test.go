@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // standalone returns the configuration of a standalone node. Its ports are already in use.
@@ -39,7 +40,7 @@ func TestStandalone_OpensNoPort(t *testing.T) {
 		members[0].GossipAddress != "" {
 		t.Errorf("members: %+v", members)
 	}
-	if err := n.AddMember(t.Context(), freeAddress(t)); !errors.Is(err, cluster.ErrConflict) {
+	if err := n.AddMember(t.Context(), testutil.ReserveAddress(t)); !errors.Is(err, cluster.ErrConflict) {
 		t.Errorf("join: %v, want ErrConflict", err)
 	}
 	n.kill()
@@ -60,7 +61,7 @@ func TestStandalone_SwitchesMode(t *testing.T) {
 	n.kill()
 
 	inCluster := testConfig(t)
-	inCluster.Dir, inCluster.PeerListen = n.cfg.Dir, freeAddress(t)
+	inCluster.Dir, inCluster.PeerListen = n.cfg.Dir, testutil.ReserveAddress(t)
 	alone := n.cfg
 	n.cfg = inCluster
 	n.reopen()

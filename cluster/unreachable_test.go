@@ -47,7 +47,7 @@ func TestJoin_ReportsUnreachableAddresses(t *testing.T) {
 	other.start()
 	logs := new(logBuffer)
 	cfg := testConfig(t)
-	closed := freeAddress(t)
+	closed := testutil.ReserveAddress(t)
 	cfg.Join, cfg.BootstrapExpect = []string{"no-such-host.invalid:8701", closed, other.PeerAddress()}, 3
 	cfg.GossipKeys = [][]byte{[]byte("a different key!")}
 	cfg.Logger = slog.New(slog.NewTextHandler(logs, nil))

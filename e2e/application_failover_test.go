@@ -210,12 +210,13 @@ func TestApplication_NodeDrains(t *testing.T) {
 // a client of each Sentinel.
 func startSentinelCluster(t *testing.T) (c *cluster, sentinels []*goredis.SentinelClient) {
 	t.Helper()
-	c = (&cluster{t: t, dir: shortDir(t), redis: true, changes: func(_ int, settings fields) {
-		address := freeAddress(t)
+	sentinels = make([]*goredis.SentinelClient, 3)
+	c = (&cluster{t: t, dir: shortDir(t), redis: true, changes: func(i int, settings fields) {
+		address := testutil.ReserveAddress(t)
 		settings["protocols"].(fields)["sentinel"] = fields{"listen": address}
 		s := goredis.NewSentinelClient(&goredis.Options{Addr: address, ReadTimeout: waitTimeout})
 		t.Cleanup(func() { s.Close() })
-		sentinels = append(sentinels, s)
+		sentinels[i] = s
 	}}).bootstrap(3)
 	for i := range c.nodes {
 		testutil.Eventually(t, "probes", func() bool { return c.metric(i, "hydrastore_sentinel_reachable_peers") == 2 })

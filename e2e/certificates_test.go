@@ -244,7 +244,7 @@ func startImpostor(t *testing.T, ca *testutil.CA, name string) (node *server, re
 	}
 	s.StartTLS()
 	t.Cleanup(s.Close)
-	return &server{api: s.Listener.Addr().String(), redis: freeAddress(t)}, rejected
+	return &server{api: s.Listener.Addr().String(), redis: testutil.ReserveAddress(t)}, rejected
 }
 
 // After the changes of docs/tls.md, no proxy accepts a certificate from another CA, or one for another name.

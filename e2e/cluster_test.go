@@ -4,12 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -48,17 +50,65 @@ func startCluster(t *testing.T, n int, changes func(i int, settings fields)) *cl
 	return (&cluster{t: t, dir: shortDir(t), changes: changes}).bootstrap(n)
 }
 
+// bootstrap starts n nodes and waits until all are ready. If another program listens on one of the reserved ports, it
+// starts over with other ports.
 func (c *cluster) bootstrap(n int) *cluster {
 	c.t.Helper()
-	for range n {
-		c.allocateNode()
-	}
-	for i := range c.nodes {
-		c.configure(i, c.peers(), n)
-		c.nodes[i].start()
+	const attempts = 3
+	for attempt := 1; ; attempt++ {
+		for range n {
+			c.allocateNode()
+		}
+		for i := range c.nodes {
+			c.configure(i, c.peers(), n)
+			c.nodes[i].start()
+		}
+		if attempt == attempts || !slices.ContainsFunc(c.nodes, (*server).foundPortInUse) {
+			break
+		}
+		c.discardNodes()
 	}
 	c.awaitReady()
 	return c
+}
+
+// foundPortInUse waits until the node has started or exited, and reports whether one of its ports was taken.
+func (s *server) foundPortInUse() bool {
+	s.t.Helper()
+	testutil.Eventually(s.t, s.name+" to start", func() bool {
+		return s.hasExited() || strings.Contains(s.log(), "node started")
+	})
+	return s.hasExited() && strings.Contains(s.log(), syscall.EADDRINUSE.Error())
+}
+
+// discardNodes kills the nodes and deletes their data.
+func (c *cluster) discardNodes() {
+	c.t.Helper()
+	for _, s := range c.nodes {
+		s.kill()
+		if err := errors.Join(os.RemoveAll(s.dir), os.Truncate(s.output, 0)); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	c.nodes = nil
+}
+
+func TestBootstrap_RetriesOccupiedPort(t *testing.T) {
+	t.Parallel()
+	var occupant net.Listener
+	c := startCluster(t, 1, func(_ int, settings fields) {
+		if occupant != nil {
+			return
+		}
+		var err error
+		if occupant, err = net.Listen("tcp", settings["api"].(fields)["listen"].(string)); err != nil {
+			t.Fatal(err)
+		}
+	})
+	defer occupant.Close()
+	if c.nodes[0].api == occupant.Addr().String() {
+		t.Errorf("the node has the address %s of another listener", c.nodes[0].api)
+	}
 }
 
 // allocateNode picks addresses and a directory for another node.
@@ -67,8 +117,8 @@ func (c *cluster) allocateNode() *server {
 	name := "n" + strconv.Itoa(len(c.nodes)+1)
 	s := &server{
 		t: c.t, name: name, dir: filepath.Join(c.dir, name), config: filepath.Join(c.dir, name+".yaml"), bin: mustBinary(c.t),
-		api: freeAddress(c.t), peer: freeAddress(c.t), gossip: freeAddress(c.t),
-		redis:   freeAddress(c.t),
+		api: testutil.ReserveAddress(c.t), peer: testutil.ReserveAddress(c.t), gossip: testutil.ReserveAddress(c.t),
+		redis:   testutil.ReserveAddress(c.t),
 		environ: environment("HYDRASTORE_ADMIN_PASSWORD=" + adminPassword),
 	}
 	if c.noAdmin {

@@ -98,7 +98,7 @@ func singleContainer(t *testing.T) {
 		}
 	})
 	fromPage(t, "docker run", "--name hydrastore", "--name "+name, "--volume hydrastore:", "--volume "+name+":",
-		"127.0.0.1:8700", freeAddress(t), "curl", "curl --fail --retry 30 --retry-delay 1 --retry-all-errors")
+		"127.0.0.1:8700", testutil.ReserveAddress(t), "curl", "curl --fail --retry 30 --retry-delay 1 --retry-all-errors")
 }
 
 // fromPage runs the command block in docs/operations.md that contains text. changes are pairs of old and new strings to

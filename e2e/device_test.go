@@ -98,7 +98,7 @@ func TestDeviceBinding_DocumentedApp(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(c.dir, "shop.cjs"), []byte(code), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	address := freeAddress(t)
+	address := testutil.ReserveAddress(t)
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		t.Fatal(err)

@@ -93,8 +93,8 @@ func site(t *testing.T) string {
 // launchProxy starts a proxy with the shipped configuration, changing only the addresses. It does not wait.
 func launchProxy(t *testing.T, c *cluster, p proxy, behind string) (*httpConn, *process) {
 	t.Helper()
-	program, dir, address := p.program(t), t.TempDir(), freeAddress(t)
-	ports := map[string]string{"8000": behind, "8080": address, "8081": freeAddress(t)}
+	program, dir, address := p.program(t), t.TempDir(), testutil.ReserveAddress(t)
+	ports := map[string]string{"8000": behind, "8080": address, "8081": testutil.ReserveAddress(t)}
 	for i, port := range []string{"8700", "8710", "8720"} {
 		ports[port] = c.nodes[i%len(c.nodes)].api
 	}

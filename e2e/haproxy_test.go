@@ -41,10 +41,11 @@ func launchBalancer(t *testing.T, c *cluster, text string) (api, redis string, p
 	t.Helper()
 	path, dir := testutil.RequireProgram(t, "haproxy"), t.TempDir()
 	testutil.WriteFile(t, []byte(text), dir, "haproxy.cfg")
-	api, redis = freeAddress(t), freeAddress(t)
+	api, redis = testutil.ReserveAddress(t), testutil.ReserveAddress(t)
 	nodes := c.nodes
 	if len(nodes) == 2 {
-		nodes = append(slices.Clone(nodes), &server{api: freeAddress(t), redis: freeAddress(t)}) // nothing listens there
+		absent := &server{api: testutil.ReserveAddress(t), redis: testutil.ReserveAddress(t)} // nothing listens there
+		nodes = append(slices.Clone(nodes), absent)
 	}
 	environ := environment("LB_LISTEN="+api, "REDIS_LISTEN="+redis)
 	for i, s := range nodes[:3] {
@@ -67,7 +68,7 @@ func TestHAProxy_HealthChecks(t *testing.T) {
 	var config strings.Builder
 	config.WriteString("global\n    log stdout format raw local0\ndefaults\n    mode http\n" +
 		"    timeout connect 1s\n    timeout client 30s\n    timeout server 30s\n")
-	stats := freeAddress(t)
+	stats := testutil.ReserveAddress(t)
 	fmt.Fprintf(&config, "listen stats\n    bind %s\n    stats enable\n    stats uri /\n", stats)
 	for i, check := range healthChecks() {
 		fmt.Fprintf(&config, "backend check%d\n    %s\n    server n1 %s check inter 100ms fall 2 rise 1\n",
@@ -117,7 +118,7 @@ func TestProxyProtocol_PreservesClientAddress(t *testing.T) {
 		api := settings["api"].(fields)
 		api["trusted_proxies"], api["proxy_protocol"] = []string{"127.0.0.2"}, true
 	})
-	address, config := freeAddress(t), filepath.Join(c.dir, "balancer.cfg")
+	address, config := testutil.ReserveAddress(t), filepath.Join(c.dir, "balancer.cfg")
 	if err := os.WriteFile(config, []byte(fmt.Sprintf(balancer, address, c.nodes[0].api)), 0o600); err != nil {
 		t.Fatal(err)
 	}

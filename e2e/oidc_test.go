@@ -125,7 +125,7 @@ func TestOIDC_RealProvider(t *testing.T) {
 	t.Parallel()
 	_, err := os.Stat(oidcProviderModule())
 	testutil.RequireExternal(t, err)
-	address := freeAddress(t)
+	address := testutil.ReserveAddress(t)
 	issuer := "http://" + address
 	c := startCluster(t, 3, withProvider(t, issuer))
 	host := "http://" + startProxy(t, c, proxies()[0], site(t)).address

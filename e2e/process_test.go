@@ -180,13 +180,3 @@ func (c command) run(t *testing.T) outcome {
 	}
 	return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
 }
-
-// freeAddress returns a local address that is free for TCP and UDP.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	address, err := testutil.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return address
-}

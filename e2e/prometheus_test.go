@@ -66,7 +66,7 @@ type prometheus struct {
 // startPrometheus starts a Prometheus that scrapes the nodes of c.
 func startPrometheus(t *testing.T, c *cluster) *prometheus {
 	t.Helper()
-	dir, p := t.TempDir(), &prometheus{t, freeAddress(t)}
+	dir, p := t.TempDir(), &prometheus{t, testutil.ReserveAddress(t)}
 	var targets []string
 	for _, s := range c.nodes {
 		targets = append(targets, s.api)

@@ -3,6 +3,7 @@ package node_test
 import (
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -19,7 +20,8 @@ func TestAddMember_RejectsInvalidAddresses(t *testing.T) {
 			"",
 			session.CodeInvalid,
 		}, {"nowhere", session.CodeInvalid}, {":8701", session.CodeInvalid}, {"127.0.0.1:0", session.CodeInvalid},
-		{"127.0.0.1:99999", session.CodeInvalid}, {"[::1", session.CodeInvalid}, {freeAddress(t), session.CodeConflict},
+		{"127.0.0.1:99999", session.CodeInvalid}, {"[::1", session.CodeInvalid},
+		{testutil.ReserveAddress(t), session.CodeConflict},
 	}
 	for _, invite := range cases {
 		if _, err := c.nodes[0].AddMember(t.Context(), admin, invite.address); session.CodeOf(err) != invite.want {

@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/encryption"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -32,7 +33,7 @@ import (
 func BenchmarkBackup(b *testing.B) {
 	file := syntheticBackup(b, 1_000_000)
 	c := node.DefaultConfig()
-	address := freeAddress(b)
+	address := testutil.ReserveAddress(b)
 	c.Cluster.Dir, c.Cluster.Name, c.Cluster.PeerListen, c.Cluster.GossipListen = b.TempDir(), "one", address,
 		"127.0.0.1:0"
 	c.Cluster.Join, c.Cluster.BootstrapExpect = []string{address}, 1

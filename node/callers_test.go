@@ -177,8 +177,10 @@ func TestLogin_IdempotentAcrossAddresses(t *testing.T) {
 func TestShutdown_WithoutLeader(t *testing.T) {
 	t.Parallel()
 	config := node.DefaultConfig()
-	config.Cluster.Dir, config.Cluster.PeerListen, config.Cluster.GossipListen = t.TempDir(), freeAddress(t), "127.0.0.1:0"
-	config.Cluster.Join, config.Cluster.BootstrapExpect = []string{config.Cluster.PeerListen, freeAddress(t)}, 2
+	config.Cluster.Dir = t.TempDir()
+	config.Cluster.PeerListen, config.Cluster.GossipListen = testutil.ReserveAddress(t), "127.0.0.1:0"
+	config.Cluster.Join = []string{config.Cluster.PeerListen, testutil.ReserveAddress(t)}
+	config.Cluster.BootstrapExpect = 2
 	config.Cluster.GossipKeys = gossipKeys()
 	config.Hashing, config.Logger = cheapHashing, testLogger(t, "lonely")
 	config.Fatal = func(err error) { t.Error(err) }

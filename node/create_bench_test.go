@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -61,7 +62,7 @@ func benchCluster(b *testing.B, limits node.Limits) []*node.Node {
 	b.Helper()
 	var addrs []string
 	for range 3 {
-		addrs = append(addrs, freeAddress(b))
+		addrs = append(addrs, testutil.ReserveAddress(b))
 	}
 	nodes := make([]*node.Node, 3)
 	for i := range nodes {

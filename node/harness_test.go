@@ -48,7 +48,7 @@ func startCluster(t *testing.T, n int, setup func(i int, c *node.Config)) *testC
 	}
 	c := &testCluster{t: t, nets: newTestNetwork(), setup: setup}
 	for range n {
-		c.addrs = append(c.addrs, freeAddress(t))
+		c.addrs = append(c.addrs, testutil.ReserveAddress(t))
 		c.dirs = append(c.dirs, t.TempDir())
 		c.clocks = append(c.clocks, newFakeClock())
 		c.nodes = append(c.nodes, nil)
@@ -195,15 +195,6 @@ func from(address string) session.Call {
 
 func with(k session.Key) session.Call {
 	return session.Call{Key: k, Address: netip.MustParseAddr("192.0.2.1")}
-}
-
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	address, err := testutil.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return address
 }
 
 // testLogger writes a node's log into a file that is printed when the test fails.

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -71,7 +72,7 @@ func startMass(b *testing.B) *massCluster {
 	m := &massCluster{}
 	var addrs []string
 	for range 3 {
-		addrs = append(addrs, freeAddress(b))
+		addrs = append(addrs, testutil.ReserveAddress(b))
 	}
 	for range 3 {
 		c := node.DefaultConfig()

@@ -146,11 +146,9 @@ func TestStatus_MovedMemberNeedsNoGossip(t *testing.T) {
 	moved := -1
 	c, alive := startClusterWithMetrics(t, func(i int, config *node.Config) {
 		if i == moved {
-			config.Cluster.PeerListen, config.Cluster.GossipListen, config.Cluster.GossipAdvertise = freeAddress(t),
-				freeAddress(t),
-				freeAddress(
-					t,
-				)
+			config.Cluster.PeerListen = testutil.ReserveAddress(t)
+			config.Cluster.GossipListen = testutil.ReserveAddress(t)
+			config.Cluster.GossipAdvertise = testutil.ReserveAddress(t)
 		}
 	})
 	moved = (c.leader() + 1) % 3
@@ -246,7 +244,7 @@ func TestCheckServing_DoesNotWaitForVote(t *testing.T) {
 	c := startCluster(t, 1, func(i int, config *node.Config) {
 		config.Cluster.PromoteAfter, config.Cluster.BootstrapExpect, config.Cluster.Faults = time.Hour, 1-i, nil
 	})
-	c.addrs, c.dirs = append(c.addrs, freeAddress(t)), append(c.dirs, t.TempDir())
+	c.addrs, c.dirs = append(c.addrs, testutil.ReserveAddress(t)), append(c.dirs, t.TempDir())
 	c.clocks, c.nodes = append(c.clocks, newFakeClock()), append(c.nodes, nil)
 	c.start(1)
 	defer c.stop(1)

@@ -56,8 +56,8 @@ func (c *cluster) bootstrap() *cluster {
 	testutil.SkipIfShort(t)
 	var peers []string
 	for i := range c.nodes {
-		c.nodes[i] = server{dir: t.TempDir(), api: freeAddress(t), peer: freeAddress(t), redis: freeAddress(t)}
-		c.nodes[i].sentinel = freeAddress(t)
+		c.nodes[i] = newServer(t)
+		c.nodes[i].sentinel = testutil.ReserveAddress(t)
 		peers = append(peers, c.nodes[i].peer)
 	}
 	for i := range c.nodes {
@@ -79,13 +79,13 @@ func (n *server) start(t *testing.T) {
 	n.process = startProgram(t, exec.Command(path, "server", "--config", n.config))
 }
 
-func freeAddress(t *testing.T) string {
+// newServer returns the directory and the addresses of a node.
+func newServer(t *testing.T) server {
 	t.Helper()
-	address, err := testutil.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
+	return server{
+		dir: t.TempDir(), api: testutil.ReserveAddress(t), peer: testutil.ReserveAddress(t),
+		redis: testutil.ReserveAddress(t),
 	}
-	return address
 }
 
 // configure writes a node's configuration as JSON, which is valid YAML, and returns the file.
@@ -102,10 +102,12 @@ func (c *cluster) configure(i int, peers []string) string {
 		protocols["sentinel"] = fields{"listen": n.sentinel}
 	}
 	text, err := json.Marshal(fields{
-		"node":      fields{"name": fmt.Sprintf("n%d", i+1), "data_dir": n.dir},
-		"api":       api,
-		"peer":      fields{"listen": n.peer},
-		"gossip":    fields{"listen": freeAddress(c.t), "keys": []string{"dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="}},
+		"node": fields{"name": fmt.Sprintf("n%d", i+1), "data_dir": n.dir},
+		"api":  api,
+		"peer": fields{"listen": n.peer},
+		"gossip": fields{
+			"listen": testutil.ReserveAddress(c.t), "keys": []string{"dGhlIGtleSBvZiBhbGwgdGVzdHMgb2YgZTJlISEhISE="},
+		},
 		"cluster":   fields{"join": peers, "bootstrap_expect": len(peers), "heartbeat_timeout": c.heartbeatTimeout.String()},
 		"protocols": protocols,
 		"limits":    fields{"request_timeout": "20s"},

@@ -90,7 +90,7 @@ func behindHAProxy(t *testing.T, c *cluster, application string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	balancer := server{api: freeAddress(t), redis: freeAddress(t)}
+	balancer := server{api: testutil.ReserveAddress(t), redis: testutil.ReserveAddress(t)}
 	command := exec.Command(path, "-db", "-f", config)
 	command.Env = append(os.Environ(), "LB_LISTEN="+balancer.api, "REDIS_LISTEN="+balancer.redis)
 	for i, node := range c.nodes {

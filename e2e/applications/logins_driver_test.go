@@ -62,7 +62,7 @@ func (d *deployment) serve(launch launcher, env []string) *site {
 	d.t.Helper()
 	command, err := launch(d.t)
 	testutil.RequireExternal(d.t, err)
-	address := freeAddress(d.t)
+	address := testutil.ReserveAddress(d.t)
 	_, port, _ := strings.Cut(address, ":")
 	command.Env = append(append(command.Environ(), env...), "PORT="+port, "TMPDIR="+d.t.TempDir())
 	p := startProgram(d.t, command)

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // waitTimeout bounds waits that normally take seconds, with a margin for busy machines.
@@ -46,7 +48,7 @@ func startSite(t *testing.T, command *exec.Cmd, stores []string) *site {
 // startApplication starts a process that is killed when the test ends. await blocks until it listens.
 func startApplication(t *testing.T, command *exec.Cmd, store string) (address string, await func()) {
 	t.Helper()
-	address = freeAddress(t)
+	address = testutil.ReserveAddress(t)
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		t.Fatal(err)

@@ -84,7 +84,7 @@ func documentedTLSSettings(t *testing.T, library string) (where string, settings
 func startNodeWithTLS(t *testing.T, files testutil.CertFiles) *cluster {
 	t.Helper()
 	c := &cluster{t: t, heartbeatTimeout: 2 * time.Second, tls: files, nodes: []server{
-		{dir: t.TempDir(), api: freeAddress(t), peer: freeAddress(t), redis: freeAddress(t)},
+		newServer(t),
 	}}
 	n := &c.nodes[0]
 	n.config = c.configure(0, []string{n.peer})

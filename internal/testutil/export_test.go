@@ -1,10 +1,34 @@
 package testutil
 
-// AsAnotherProcess returns the FreeAddress of a simulated process, and a function that releases its ports.
-func AsAnotherProcess() (address func() (string, error), release func(), err error) {
-	d, err := claimPortBlock()
-	if err != nil {
-		return nil, nil, err
-	}
-	return d.address, func() { d.claim.Close() }, nil
+import "testing"
+
+// PortPool is the ports of a simulated process.
+type PortPool struct {
+	t    *testing.T
+	pool portPool
 }
+
+// NewPortPool returns a pool that lasts until the test ends.
+func NewPortPool(t *testing.T) *PortPool {
+	p := &PortPool{t: t}
+	t.Cleanup(func() {
+		for _, claim := range p.pool.claims {
+			claim.Close()
+		}
+	})
+	return p
+}
+
+// Reserve is ReserveAddress.
+func (p *PortPool) Reserve() string {
+	p.t.Helper()
+	address, release, err := p.pool.reserve()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.t.Cleanup(release)
+	return address
+}
+
+// Next returns the address that Reserve tries next. Reserve must have been called.
+func (p *PortPool) Next() string { return loopback(p.pool.unused[0]) }

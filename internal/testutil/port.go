@@ -2,76 +2,100 @@ package testutil
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"sync"
+	"testing"
 )
 
-// Ports are below the kernel's ephemeral range, where an outgoing connection could take one before a node binds it,
-// or while the node restarts.
+// Ports are below the kernel's default ephemeral range, so that no socket gets one by chance, for TCP or for UDP.
 const (
 	firstPort     = 12_000
-	portBlocks    = 40 // the number of test processes that can run at once
-	portBlockSize = 500
+	portBlocks    = 200 // shared by all test processes that run at once
+	portBlockSize = 100
 )
 
-var processPorts = sync.OnceValues(claimPortBlock)
+var processPorts = &portPool{}
 
-// FreeAddress returns a loopback address that is free for TCP and UDP. No other test process gets it while this one
-// runs; this one gets it again after about 500 calls. It is safe for concurrent use.
-func FreeAddress() (string, error) {
-	b, err := processPorts()
+// ReserveAddress returns a loopback address that belongs to the test until it ends, for TCP and UDP. Connections to it
+// are refused until the test, or a program that it starts, listens there. A server can restart at the address.
+//
+// Listen on port 0 instead, unless the address must be known first or must outlive its listener.
+func ReserveAddress(t testing.TB) string {
+	t.Helper()
+	address, release, err := processPorts.reserve()
 	if err != nil {
-		return "", err
+		t.Fatal(err)
 	}
-	return b.address()
+	t.Cleanup(release)
+	return address
 }
 
-// portBlock allocates its ports round-robin.
-type portBlock struct {
-	claim net.Listener // on the first port; marks the block as taken for other processes
-	start int
-
-	mu   sync.Mutex
-	next int
+// ReserveAddressUntilExit is ReserveAddress for a server that no single test owns.
+func ReserveAddressUntilExit() (string, error) {
+	address, _, err := processPorts.reserve()
+	return address, err
 }
 
-func claimPortBlock() (*portBlock, error) {
+// portPool holds the ports of one process. It claims them in blocks, which other test processes then skip.
+type portPool struct {
+	mu     sync.Mutex
+	claims []net.Listener // on the first port of each block
+	unused []int          // a queue, so that a port is reused as late as possible
+}
+
+// reserve binds the next port. It skips ports that another program uses.
+func (p *portPool) reserve() (address string, release func(), err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for {
+		if len(p.unused) == 0 {
+			if err := p.claimBlock(); err != nil {
+				return "", nil, err
+			}
+		}
+		port := p.unused[0]
+		p.unused = p.unused[1:]
+		if !isFreeForUDP(port) {
+			continue
+		}
+		if held, err := holdPort(port); err == nil {
+			return loopback(port), func() { p.release(port, held) }, nil
+		}
+	}
+}
+
+func (p *portPool) release(port int, held io.Closer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	held.Close()
+	p.unused = append(p.unused, port)
+}
+
+func (p *portPool) claimBlock() error {
 	var config net.ListenConfig
-	for _, i := range rand.Perm(portBlocks) {
-		start := firstPort + i*portBlockSize
+	for _, block := range rand.Perm(portBlocks) {
+		start := firstPort + block*portBlockSize
 		claim, err := config.Listen(context.Background(), "tcp", loopback(start))
-		if err == nil {
-			return &portBlock{claim: claim, start: start}, nil
+		if err != nil {
+			continue
 		}
-	}
-	return nil, fmt.Errorf("find free ports: other processes hold all %d blocks", portBlocks)
-}
-
-func (b *portBlock) address() (string, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for range portBlockSize - 1 {
-		b.next = b.next%(portBlockSize-1) + 1
-		if address := loopback(b.start + b.next); isFree(address) {
-			return address, nil
+		p.claims = append(p.claims, claim)
+		for port := start + 1; port < start+portBlockSize; port++ {
+			p.unused = append(p.unused, port)
 		}
+		return nil
 	}
-	return "", errors.New("find a free port: all ports of this process are in use")
+	return fmt.Errorf("reserve a port: all %d blocks of ports are taken", portBlocks)
 }
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-func isFree(address string) bool {
+func isFreeForUDP(port int) bool {
 	var config net.ListenConfig
-	stream, err := config.Listen(context.Background(), "tcp", address)
-	if err != nil {
-		return false
-	}
-	defer stream.Close()
-	packets, err := config.ListenPacket(context.Background(), "udp", address)
+	packets, err := config.ListenPacket(context.Background(), "udp", loopback(port))
 	if err != nil {
 		return false
 	}

@@ -1,52 +1,73 @@
 package testutil_test
 
 import (
+	"errors"
 	"net"
+	"syscall"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
-func TestFreeAddress_IsFreeAndUnique(t *testing.T) {
+func TestReserveAddress_AllowsRestarts(t *testing.T) {
 	t.Parallel()
-	seen := map[string]bool{}
-	for range 50 {
-		address, err := testutil.FreeAddress()
+	address := testutil.ReserveAddress(t)
+	for range 2 {
+		if _, err := net.Dial("tcp", address); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Fatalf("without a listener: got %v, want a refused connection", err)
+		}
+		stream, err := net.Listen("tcp", address)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if seen[address] {
-			t.Fatalf("%s was returned twice", address)
-		}
-		seen[address] = true
-		l, err := net.Listen("tcp", address)
+		packets, err := net.ListenPacket("udp", address)
 		if err != nil {
-			t.Fatalf("%s is not free: %v", address, err)
+			t.Fatal(err)
 		}
-		defer l.Close()
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(stream.Close(), packets.Close(), conn.Close()); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
-// The tests of several packages run at once, each in its own process. No other process may get a port between its
-// allocation and the start of the node that binds it.
-func TestFreeAddress_DiffersBetweenProcesses(t *testing.T) {
+func TestReserveAddress_SkipsOccupiedPorts(t *testing.T) {
+	t.Parallel()
+	pool := testutil.NewPortPool(t)
+	pool.Reserve()
+
+	occupied := pool.Next()
+	if stream, err := net.Listen("tcp", occupied); err == nil { // or another program occupies it
+		defer stream.Close()
+	}
+	if pool.Reserve() == occupied {
+		t.Errorf("got %s, which is in use for TCP", occupied)
+	}
+
+	occupied = pool.Next()
+	if packets, err := net.ListenPacket("udp", occupied); err == nil {
+		defer packets.Close()
+	}
+	if pool.Reserve() == occupied {
+		t.Errorf("got %s, which is in use for UDP", occupied)
+	}
+}
+
+// The tests of several packages run at once, each in its own process, and may need more than one block of ports.
+func TestReserveAddress_IsExclusive(t *testing.T) {
 	t.Parallel()
 	owner := map[string]int{}
 	for process := range 8 {
-		address, end, err := testutil.AsAnotherProcess()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer end()
-		for range 400 {
-			got, err := address()
-			if err != nil {
-				t.Fatal(err)
+		pool := testutil.NewPortPool(t)
+		for range 150 {
+			address := pool.Reserve()
+			if other, taken := owner[address]; taken {
+				t.Fatalf("processes %d and %d both got %s", other, process, address)
 			}
-			if other, taken := owner[got]; taken && other != process {
-				t.Fatalf("processes %d and %d both got %s", other, process, got)
-			}
-			owner[got] = process
+			owner[address] = process
 		}
 	}
 }

@@ -179,11 +179,7 @@ func raft(n int) starter {
 		t.Helper()
 		var addresses []string
 		for range n {
-			address, err := testutil.FreeAddress()
-			if err != nil {
-				t.Fatal(err)
-			}
-			addresses = append(addresses, address)
+			addresses = append(addresses, testutil.ReserveAddress(t))
 		}
 		clock := newClock()
 		var nodes []*node.Node

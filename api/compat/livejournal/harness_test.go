@@ -80,10 +80,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, setups ...func(*node.Config)) *fixture {
 	t.Helper()
-	peer, err := testutil.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
+	peer := testutil.ReserveAddress(t)
 	s := &fixture{t: t, clock: &clock{start: time.Now()}}
 	c := node.DefaultConfig()
 	c.Cluster.Dir, c.Cluster.Name, c.Cluster.PeerListen, c.Cluster.GossipListen = t.TempDir(), "n1", peer, "127.0.0.1:0"
@@ -100,6 +97,7 @@ func newFixture(t *testing.T, setups ...func(*node.Config)) *fixture {
 	for _, setup := range setups {
 		setup(&c)
 	}
+	var err error
 	if s.node, err = node.New(c); err != nil {
 		t.Fatal(err)
 	}

@@ -2,13 +2,17 @@ package gossip_test
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cluster/internal/gossip"
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 func TestStart_RejectsInvalidConfig(t *testing.T) {
@@ -53,6 +57,25 @@ func TestStart_RejectsInvalidConfig(t *testing.T) {
 			}
 			noKeys(t, err.Error())
 		})
+	}
+}
+
+func TestStart_PortInUse(t *testing.T) {
+	t.Parallel()
+	for network, occupy := range map[string]func(address string) (io.Closer, error){
+		"tcp": func(address string) (io.Closer, error) { return net.Listen("tcp", address) },
+		"udp": func(address string) (io.Closer, error) { return net.ListenPacket("udp", address) },
+	} {
+		address := testutil.ReserveAddress(t)
+		occupant, err := occupy(address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer occupant.Close()
+		cfg := gossip.Config{Name: "a", Label: "cluster-1", BindAddr: address, Keyring: [][]byte{key1}}
+		if _, err := gossip.Start(bounded(t), cfg); !errors.Is(err, syscall.EADDRINUSE) {
+			t.Errorf("%s: got %v, want %v", network, err, syscall.EADDRINUSE)
+		}
 	}
 }
 

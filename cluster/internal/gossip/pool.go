@@ -30,7 +30,7 @@ type Pool struct {
 }
 
 // Start binds the sockets and starts gossiping. The node is alone until it calls Join or another node joins it. ctx
-// limits name resolution.
+// limits name resolution. If the port is taken, the error wraps syscall.EADDRINUSE.
 func Start(ctx context.Context, cfg Config) (*Pool, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func Start(ctx context.Context, cfg Config) (*Pool, error) {
 	mc.Delegate = p.delegate
 	mc.Events = p.delegate
 	mc.Ping = p.delegate
-	sockets, err := listen(mc, mc.Logger)
+	sockets, err := listen(ctx, mc)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: start at %s: %w", cfg.BindAddr, err)
 	}

@@ -34,11 +34,7 @@ var (
 func start(t *testing.T, cfg gossip.Config) *gossip.Pool {
 	t.Helper()
 	if cfg.BindAddr == "" {
-		address, err := testutil.FreeAddress() // stays free across a restart
-		if err != nil {
-			t.Fatal(err)
-		}
-		cfg.BindAddr = address
+		cfg.BindAddr = testutil.ReserveAddress(t)
 	}
 	if cfg.Label == "" {
 		cfg.Label = "cluster-1"

@@ -1,10 +1,11 @@
 package gossip
 
 import (
+	"context"
 	"errors"
 	"io"
-	"log"
 	"net"
+	"strconv"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
@@ -29,27 +30,9 @@ type streamLimitingTransport struct {
 	work    sync.WaitGroup
 }
 
-// bindTries is the number of attempts to find a port that is free for both TCP and UDP.
-const bindTries = 10
-
 // listen binds the sockets. For port 0 it picks a free port and stores it in mc.
-func listen(mc *memberlist.Config, logger *log.Logger) (*streamLimitingTransport, error) {
-	tries := 1
-	if mc.BindPort == 0 {
-		tries = bindTries
-	}
-	var (
-		inner *memberlist.NetTransport
-		err   error
-	)
-	for range tries {
-		inner, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-			BindAddrs: []string{mc.BindAddr}, BindPort: mc.BindPort, Logger: logger,
-		})
-		if err == nil {
-			break
-		}
-	}
+func listen(ctx context.Context, mc *memberlist.Config) (*streamLimitingTransport, error) {
+	inner, err := bind(ctx, mc)
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +46,43 @@ func listen(mc *memberlist.Config, logger *log.Logger) (*streamLimitingTransport
 	}
 	t.work.Go(t.forwardInboundStreams)
 	return t, nil
+}
+
+// bindTries is the number of attempts to bind a port for both TCP and UDP.
+const bindTries = 10
+
+// bind opens memberlist's sockets. For port 0, the kernel picks a TCP port, which can be in use for UDP. For another
+// port, the error is the *net.OpError of the failed listen, which memberlist 0.6.0 reduces to text.
+func bind(ctx context.Context, mc *memberlist.Config) (transport *memberlist.NetTransport, err error) {
+	config := &memberlist.NetTransportConfig{BindAddrs: []string{mc.BindAddr}, BindPort: mc.BindPort, Logger: mc.Logger}
+	for range bindTries {
+		transport, err = memberlist.NewNetTransport(config)
+		if err == nil {
+			return transport, nil
+		}
+		if mc.BindPort == 0 {
+			continue
+		}
+		if cause := checkBindable(ctx, net.JoinHostPort(mc.BindAddr, strconv.Itoa(mc.BindPort))); cause != nil {
+			return nil, cause
+		}
+	}
+	return nil, err
+}
+
+// checkBindable returns the error of listening at the address for TCP or UDP.
+func checkBindable(ctx context.Context, address string) error {
+	var config net.ListenConfig
+	stream, err := config.Listen(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	packets, err := config.ListenPacket(ctx, "udp", address)
+	if err != nil {
+		return err
+	}
+	return packets.Close()
 }
 
 // StreamCh implements memberlist.Transport.

@@ -15,7 +15,8 @@ func TestTransport_LimitsStreamCount(t *testing.T) {
 	t.Parallel()
 	mc := memberlist.DefaultLocalConfig()
 	mc.BindAddr, mc.BindPort = "127.0.0.1", 0
-	sockets, err := listen(mc, log.New(io.Discard, "", 0))
+	mc.Logger = log.New(io.Discard, "", 0)
+	sockets, err := listen(t.Context(), mc)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,8 @@ import (
 type Config struct {
 	// Listen is the host:port to listen on, "127.0.0.1:0" in tests. Default: none, for a node that has no peers.
 	Listen string
+	// Listener is already bound to Listen. Close closes it. Default: Open binds the port.
+	Listener net.Listener
 	// Advertise is the host:port that others dial. Default: the listener's address.
 	Advertise string
 	// Identity is called on every handshake, because the cluster id is set at bootstrap. It must not block. Required.

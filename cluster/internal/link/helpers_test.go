@@ -28,11 +28,7 @@ func open(tb testing.TB, cfg link.Config) *link.Link {
 		cfg.GossipKey = keyA
 	}
 	if cfg.Listen == "" {
-		address, err := testutil.FreeAddress() // stays free across a restart
-		if err != nil {
-			tb.Fatal(err)
-		}
-		cfg.Listen = address
+		cfg.Listen = testutil.ReserveAddress(tb)
 	}
 	l, err := link.Open(cfg)
 	if err != nil {

@@ -21,8 +21,7 @@ func (l *Link) listen() error {
 	if l.cfg.Listen == "" {
 		return nil
 	}
-	lc := net.ListenConfig{KeepAliveConfig: keepAliveConfig()}
-	listener, err := lc.Listen(l.ctx, "tcp", l.cfg.Listen)
+	listener, err := l.bind()
 	if err != nil {
 		return err
 	}
@@ -35,6 +34,15 @@ func (l *Link) listen() error {
 		l.addr = listener.Addr().String()
 	}
 	return nil
+}
+
+// bind returns the configured listener, or a new one.
+func (l *Link) bind() (net.Listener, error) {
+	if l.cfg.Listener != nil {
+		return l.cfg.Listener, nil
+	}
+	lc := net.ListenConfig{KeepAliveConfig: keepAliveConfig()}
+	return lc.Listen(l.ctx, "tcp", l.cfg.Listen)
 }
 
 // stopListening closes the port, if one is open.

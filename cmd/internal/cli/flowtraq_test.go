@@ -62,10 +62,7 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 	t.Helper()
 	clock = &skippingClock{Clock: node.SystemClock(), start: time.Now()}
 	config := node.DefaultConfig()
-	address, err := testutil.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
+	address := testutil.ReserveAddress(t)
 	config.Cluster.Dir, config.Cluster.Name, config.Cluster.PeerListen, config.Cluster.GossipListen = t.TempDir(), "one",
 		address, "127.0.0.1:0"
 	config.Cluster.Join, config.Cluster.BootstrapExpect = []string{address}, 1

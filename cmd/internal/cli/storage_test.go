@@ -34,10 +34,7 @@ func startCluster(t *testing.T, change func(*node.Config)) (file string, n *node
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	config := node.DefaultConfig()
-	address, err := testutil.FreeAddress()
-	if err != nil {
-		t.Fatal(err)
-	}
+	address := testutil.ReserveAddress(t)
 	config.Cluster.Dir, config.Cluster.Name = filepath.Join(dir, "raft"), "one"
 	config.Cluster.PeerListen, config.Cluster.GossipListen = address, "127.0.0.1:0"
 	config.Cluster.Join, config.Cluster.BootstrapExpect = []string{address}, 1

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -19,7 +17,7 @@ import (
 
 // cluster is the set of running nodes.
 type cluster struct {
-	layouts []nodeAddressesAndDir
+	layouts []layout
 	servers []*server.Server
 	failed  chan error // buffered for one failure per node
 	// policies are the demo user's policies: all configured ones, so that every protocol accepts the user.
@@ -31,42 +29,20 @@ type cluster struct {
 	audit         string // the first node's audit log
 }
 
-// nodeAddressesAndDir holds a node's addresses and data directory.
-type nodeAddressesAndDir struct {
-	name              string
-	api, peer, gossip string // host:port
-	redis             string // host:port of the Redis protocol
-	sentinel          string // host:port of Sentinel discovery
-	dir               string
-}
-
-func (p nodeAddressesAndDir) url() string { return "http://" + p.api }
-
-// startCluster starts all nodes, or none. With free ports, it retries if another program takes one first.
+// startCluster starts all nodes, or none.
 func startCluster(ctx context.Context, o Options, dir string) (*cluster, error) {
-	const attempts = 5
-	for i := 1; ; i++ {
-		layouts, err := assignNodePortsAndDirs(ctx, o.PortBase, dir)
-		if err != nil {
-			return nil, err
-		}
-		c := &cluster{
-			layouts:       layouts,
-			failed:        make(chan error, nodes),
-			policies:      demoUserPolicyNames(o.Base.Policies),
-			hasPassphrase: o.Base.Sealing.Password != "",
-			localSessions: o.Base.SessionsAtNode,
-			redis:         o.Base.Protocols.RedisListen != "",
-		}
-		err = c.start(ctx, o)
-		if err == nil {
-			return c, nil
-		}
-		err = errors.Join(err, c.stop())
-		if o.PortBase != 0 || i == attempts || !errors.Is(err, syscall.EADDRINUSE) {
-			return nil, addPortInUseHint(o.PortBase, err)
-		}
+	c := &cluster{
+		layouts:       newLayouts(o.PortBase, dir),
+		failed:        make(chan error, nodes),
+		policies:      demoUserPolicyNames(o.Base.Policies),
+		hasPassphrase: o.Base.Sealing.Password != "",
+		localSessions: o.Base.SessionsAtNode,
+		redis:         o.Base.Protocols.RedisListen != "",
 	}
+	if err := c.start(ctx, o); err != nil {
+		return nil, addPortInUseHint(o.PortBase, errors.Join(err, c.stop()))
+	}
+	return c, nil
 }
 
 func addPortInUseHint(basePort int, err error) error {
@@ -80,6 +56,11 @@ func addPortInUseHint(basePort int, err error) error {
 }
 
 func (c *cluster) start(ctx context.Context, o Options) error {
+	if o.PortBase == 0 {
+		if err := c.bindPeerPorts(ctx); err != nil {
+			return err
+		}
+	}
 	c.audit = c.nodeConfig(o.Base, 0).Audit.File
 	for i := range c.layouts {
 		s, err := server.Start(ctx, server.Options{
@@ -90,6 +71,23 @@ func (c *cluster) start(ctx context.Context, o Options) error {
 			return fmt.Errorf("start %s: %w", c.layouts[i].name, err)
 		}
 		c.servers = append(c.servers, s)
+		c.layouts[i].api = s.Address()
+		c.layouts[i].sentinel = s.SentinelAddress()
+	}
+	return nil
+}
+
+// bindPeerPorts binds a free peer port for each node, because the nodes need each other's addresses to start. Each node
+// picks its other ports when it binds them.
+func (c *cluster) bindPeerPorts(ctx context.Context) error {
+	var settings net.ListenConfig
+	for i := range c.layouts {
+		l, err := settings.Listen(ctx, "tcp", freePort)
+		if err != nil {
+			return fmt.Errorf("open the peer port of %s: %w", c.layouts[i].name, err)
+		}
+		c.layouts[i].peerListener = l
+		c.layouts[i].peer = l.Addr().String()
 	}
 	return nil
 }
@@ -111,13 +109,13 @@ func (c *cluster) nodeConfig(base config.Config, nodeIndex int) config.Config {
 	base.Cluster.Name = p.name
 	base.Cluster.Dir = p.dir
 	base.LocalPath = ""
-	base.API.Listen, base.Cluster.APIAddress = p.api, p.api
+	base.API.Listen, base.Cluster.APIAddress = p.api, "" // nodes advertise the addresses that they have bound
 	base.Socket = filepath.Join(p.dir, "operator.sock")
 	if base.Protocols.RedisListen != "" {
-		base.Protocols.RedisListen, base.Protocols.RedisAdvertise = p.redis, p.redis
+		base.Protocols.RedisListen, base.Protocols.RedisAdvertise = p.redis, ""
 	}
 	if base.Protocols.SentinelListen != "" {
-		base.Protocols.SentinelListen, base.Cluster.SentinelAddress = p.sentinel, p.sentinel
+		base.Protocols.SentinelListen, base.Cluster.SentinelAddress = p.sentinel, ""
 	}
 	if base.MemoryBytes == 0 { // the nodes share one process
 		base.MemoryBytes = base.MemoryLimit() / nodes
@@ -127,8 +125,9 @@ func (c *cluster) nodeConfig(base config.Config, nodeIndex int) config.Config {
 	base.API.DrainDelay = 0        // there is no load balancer
 	base.Cluster.PeerListen = p.peer
 	base.Cluster.PeerAdvertise = p.peer
+	base.Cluster.PeerListener = p.peerListener
 	base.Cluster.TLS = nil
-	base.Cluster.GossipListen, base.Cluster.GossipAdvertise = p.gossip, p.gossip
+	base.Cluster.GossipListen, base.Cluster.GossipAdvertise = p.gossip, ""
 	switch {
 	case base.Audit.File == "":
 		base.Audit.File = filepath.Join(p.dir, "audit.log")
@@ -203,77 +202,10 @@ func (c *cluster) stop() error {
 		})
 	}
 	wait.Wait()
+	for _, unstarted := range c.layouts[len(c.servers):] {
+		if unstarted.peerListener != nil {
+			unstarted.peerListener.Close()
+		}
+	}
 	return errors.Join(errs...)
-}
-
-// assignNodePortsAndDirs assigns ports: base, base+10 and base+20 for the APIs, +1 for peers, +2 for gossip, +3 for
-// the Redis protocol and +4 for Sentinel discovery.
-func assignNodePortsAndDirs(ctx context.Context, basePort int, dir string) ([]nodeAddressesAndDir, error) {
-	const each = 5
-	layouts := make([]nodeAddressesAndDir, nodes)
-	var free []int // allocated together, so none repeats
-	if basePort == 0 {
-		var err error
-		if free, err = freePorts(ctx, each*nodes); err != nil {
-			return nil, err
-		}
-	}
-	for i := range layouts {
-		first := basePort + 10*i
-		ports := []int{first, first + 1, first + 2, first + 3, first + 4}
-		if basePort == 0 {
-			ports = free[each*i : each*(i+1)]
-		}
-		name := "node" + strconv.Itoa(i+1)
-		layouts[i] = nodeAddressesAndDir{
-			name:     name,
-			api:      loopbackAddress(ports[0]),
-			peer:     loopbackAddress(ports[1]),
-			gossip:   loopbackAddress(ports[2]),
-			redis:    loopbackAddress(ports[3]),
-			sentinel: loopbackAddress(ports[4]),
-			dir:      filepath.Join(dir, name),
-		}
-	}
-	return layouts, nil
-}
-
-func loopbackAddress(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
-
-// Free ports are chosen below the kernel's ephemeral range: a node listens for gossip only once its cluster is ready,
-// and an outgoing connection could take the port in the meantime.
-const (
-	firstFreePort = 12_000
-	lastFreePort  = 31_999
-)
-
-// freePorts finds ports that are free for TCP and UDP. If one is taken before it is used, start retries.
-func freePorts(ctx context.Context, n int) ([]int, error) {
-	var settings net.ListenConfig
-	var open []interface{ Close() error }
-	defer func() {
-		for _, l := range open {
-			l.Close()
-		}
-	}()
-	var ports []int
-	for tries := 0; len(ports) < n; tries++ {
-		port := firstFreePort + rand.IntN(lastFreePort-firstFreePort+1)
-		l, err := settings.Listen(ctx, "tcp", loopbackAddress(port))
-		if err != nil && tries < 1000 {
-			continue
-		} else if err != nil {
-			return nil, fmt.Errorf("find a free port: %w", err)
-		}
-		open = append(open, l)
-		u, err := settings.ListenPacket(ctx, "udp", loopbackAddress(port))
-		if err != nil && tries < 1000 {
-			continue
-		} else if err != nil {
-			return nil, fmt.Errorf("find a port that is free for UDP: %w", err)
-		}
-		open = append(open, u)
-		ports = append(ports, port)
-	}
-	return ports, nil
 }

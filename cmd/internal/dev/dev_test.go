@@ -218,6 +218,37 @@ func TestRun_PortInUse(t *testing.T) {
 	}
 }
 
+// With free ports, every printed address is one that a node has bound.
+func TestRun_PrintsBoundAddresses(t *testing.T) {
+	t.Parallel()
+	o := options(t, nil)
+	o.Base.Protocols.RedisListen = "127.0.0.1:8703"
+	o.Base.Protocols.SentinelListen = "127.0.0.1:8704"
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	accepting := map[string]bool{}
+	seen := &outputWatcher{until: "Ctrl-C"}
+	seen.then = func() {
+		defer interrupt()
+		for _, address := range regexp.MustCompile(`127\.0\.0\.1:[0-9]+`).FindAllString(seen.seen.String(), -1) {
+			conn, err := net.Dial("tcp", address)
+			if err != nil {
+				t.Error(err)
+				continue
+			}
+			conn.Close()
+			accepting[address] = true
+		}
+	}
+	o.Out, o.Once = seen, false
+	if err := dev.Run(ctx, o); err != nil {
+		t.Fatalf("%v\n%s", err, seen.text())
+	}
+	if len(accepting) != 10 {
+		t.Errorf("got %d addresses, want 3 APIs, 3 peers, 3 Sentinels and a Redis port:\n%s", len(accepting), seen.text())
+	}
+}
+
 func TestRun_InterruptedStart(t *testing.T) {
 	t.Parallel()
 	ctx, interrupt := context.WithCancel(t.Context())

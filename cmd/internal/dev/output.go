@@ -15,7 +15,11 @@ func (s *printer) printLine(format string, args ...any) { fmt.Fprintf(s.w, forma
 func (s *printer) printNodes(c *cluster) {
 	s.printLine("Three nodes in this process:\n")
 	for _, p := range c.layouts {
-		s.printLine("  %-6s  %-22s  peers %-16s  gossip %s", p.name, p.url(), p.peer, p.gossip)
+		gossip := p.gossip
+		if gossip == freePort { // gossip starts once the cluster has formed
+			gossip = "on a free port"
+		}
+		s.printLine("  %-6s  %-22s  peers %-16s  gossip %s", p.name, p.url(), p.peer, gossip)
 	}
 	s.printLine("")
 }

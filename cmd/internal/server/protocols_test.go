@@ -59,7 +59,7 @@ func TestDisabledFeature_NotFoundNamesTheSetting(t *testing.T) {
 func TestTLS_FailedHandshakesAreLoggedAndCounted(t *testing.T) {
 	t.Parallel()
 	certFile, keyFile, pool := testutil.LoopbackCert(t)
-	free := freeAddresses(t, 3)
+	free := reserveAddresses(t, 3)
 	s, log := startLogged(t, map[string]string{
 		"api.tls.cert_file": certFile, "api.tls.key_file": keyFile,
 		"api.admin_listen": free[0], "protocols.redis.listen": free[1], "peer.listen": free[2],

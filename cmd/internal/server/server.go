@@ -55,8 +55,9 @@ type Server struct {
 	providers   *idp.Providers
 	revalidated chan struct{} // closed when providers.Run has returned
 
-	redisAddress string           // with the bound port; "" = disabled
-	sentinel     *sentinel.Server // nil if Sentinel discovery is disabled
+	redisAddress    string           // with the bound port; "" = disabled
+	sentinelAddress string           // as advertised; "" = disabled
+	sentinel        *sentinel.Server // nil if Sentinel discovery is disabled
 }
 
 // Start opens the API listener, the operator socket and the node, and returns once requests are accepted. The node may
@@ -109,6 +110,7 @@ func Start(ctx context.Context, o Options) (_ *Server, err error) {
 			}
 		}()
 		o.Config.Cluster.SentinelAddress = cmp.Or(o.Config.Cluster.SentinelAddress, sentinel.Addr().String())
+		s.sentinelAddress = o.Config.Cluster.SentinelAddress
 	}
 	s.address = public.Addr().String()
 	if o.Config.Cluster.APIAddress == "" {
@@ -232,6 +234,9 @@ func (s *Server) reportFatal(err error) {
 
 // Address returns the API's listen address, with the bound port.
 func (s *Server) Address() string { return s.address }
+
+// SentinelAddress returns the advertised address of Sentinel discovery, or "" if it is disabled.
+func (s *Server) SentinelAddress() string { return s.sentinelAddress }
 
 // Ready returns nil if the node can serve a linearizable request now.
 func (s *Server) Ready() error { return s.node.Ready(false) }

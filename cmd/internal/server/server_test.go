@@ -228,7 +228,7 @@ func TestRun_StopsOnFatalError(t *testing.T) {
 	c.Cluster.BootstrapExpect = 2 // so that gossip waits for a second node
 	first, second := c, settings(t)
 	second.Cluster.BootstrapExpect = 2
-	free := freeAddresses(t, 3)
+	free := reserveAddresses(t, 3)
 	first.Cluster.PeerListen, first.Cluster.PeerAdvertise = free[0], free[0]
 	second.Cluster.PeerListen, second.Cluster.PeerAdvertise = free[1], free[1]
 	first.Cluster.GossipListen, first.Cluster.GossipAdvertise = free[2], free[2]
@@ -265,15 +265,11 @@ func TestRun_StopsOnFatalError(t *testing.T) {
 	}
 }
 
-func freeAddresses(t *testing.T, n int) []string {
+func reserveAddresses(t *testing.T, n int) []string {
 	t.Helper()
 	var all []string
 	for range n {
-		address, err := testutil.FreeAddress()
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, address)
+		all = append(all, testutil.ReserveAddress(t))
 	}
 	return all
 }

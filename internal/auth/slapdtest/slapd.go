@@ -73,7 +73,7 @@ func Start(ctx context.Context, dir string) (*Server, error) {
 	}
 	const attempts = 5
 	for range attempts { // another process may take a free port first
-		if s.plain, s.tls, err = freeAddresses(); err != nil {
+		if s.plain, s.tls, err = reserveAddresses(); err != nil {
 			return nil, err
 		}
 		if err = s.Resume(ctx); err == nil {
@@ -217,10 +217,10 @@ func (s *Server) populate(ctx context.Context) error {
 	return nil
 }
 
-func freeAddresses() (plain, tls string, err error) {
-	if plain, err = testutil.FreeAddress(); err != nil {
+func reserveAddresses() (plain, tls string, err error) {
+	if plain, err = testutil.ReserveAddressUntilExit(); err != nil {
 		return "", "", err
 	}
-	tls, err = testutil.FreeAddress()
+	tls, err = testutil.ReserveAddressUntilExit()
 	return plain, tls, err
 }

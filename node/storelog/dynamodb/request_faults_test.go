@@ -3,11 +3,14 @@ package dynamodb_test
 import (
 	"bytes"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 // outcome handles one proxied request.
@@ -28,9 +31,20 @@ type faultProxy struct {
 func startProxy(t *testing.T, server string) *faultProxy {
 	t.Helper()
 	w := &faultProxy{server: server, outcomes: map[string][]outcome{}, seen: map[string]int{}}
-	w.Server = httptest.NewServer(w)
-	t.Cleanup(w.Close)
+	w.serveAt(t, testutil.ReserveAddress(t))
 	return w
+}
+
+// serveAt starts the proxy, or restarts it after Close.
+func (y *faultProxy) serveAt(t *testing.T, address string) {
+	t.Helper()
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	y.Server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: y}}
+	y.Start()
+	t.Cleanup(y.Close)
 }
 
 func (y *faultProxy) inject(operation string, outcomes ...outcome) {

@@ -217,8 +217,7 @@ func TestStore_DynamoDBDown(t *testing.T) {
 	late := open(t, c) // a node that starts while DynamoDB is down
 	wantCode(t, "ready", late.Ready(), session.CodeUnavailable)
 
-	back := restartProxy(t, y, address)
-	defer back()
+	y.serveAt(t, address)
 	testutil.Eventually(t, "ready again", func() bool { return s.Ready() == nil && late.Ready() == nil })
 	put(t, s, "ada", "v", "")
 }
@@ -349,18 +348,6 @@ func TestValidate(t *testing.T) {
 			_ = s.Close()
 			t.Errorf("%s: opened", what)
 		}
-	}
-}
-
-// restartProxy serves at the address again.
-func restartProxy(t *testing.T, y *faultProxy, address string) func() {
-	t.Helper()
-	server := &http.Server{Addr: address, Handler: y, ReadHeaderTimeout: waitTimeout}
-	listening := make(chan error, 1)
-	go func() { listening <- server.ListenAndServe() }()
-	return func() {
-		_ = server.Close()
-		<-listening
 	}
 }
 

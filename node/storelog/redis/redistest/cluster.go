@@ -59,7 +59,7 @@ func StartCluster(ctx context.Context, dir string, n int) (*Cluster, error) {
 }
 
 func startMember(ctx context.Context, dir string) (*Server, error) {
-	bus, err := freePort()
+	bus, err := reservePort()
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -52,7 +53,7 @@ type Options struct {
 type Server struct {
 	instance
 	port   string
-	output bytes.Buffer
+	output lockedBuffer // of the current process
 
 	mu      sync.Mutex
 	process *exec.Cmd
@@ -148,7 +149,7 @@ func start(ctx context.Context, at instance, lines func(port string) []string) (
 	var err error
 	for range maxPortAttempts {
 		s := &Server{instance: at}
-		if s.port, err = freePort(); err != nil {
+		if s.port, err = reservePort(); err != nil {
 			return nil, err
 		}
 		text := append([]string{"bind 127.0.0.1", "daemonize no", "dir " + at.dir, "loglevel notice"}, lines(s.port)...)
@@ -227,6 +228,7 @@ func (s *Server) Resume(ctx context.Context) error {
 		args = append(args, s.mode)
 	}
 	s.process = exec.CommandContext(context.WithoutCancel(ctx), path, args...)
+	s.output.reset()
 	s.process.Stdout, s.process.Stderr = &s.output, &s.output
 	s.process.SysProcAttr = testutil.KillWithParent()
 	if err := s.process.Start(); err != nil {
@@ -239,16 +241,16 @@ func (s *Server) Resume(ctx context.Context) error {
 	return s.await(ctx, exited)
 }
 
-// await waits until the server accepts connections. It may still reply LOADING.
+// await waits until the server accepts connections. It may still reply LOADING. It reads the server's log, because a
+// connection could reach another program that has taken the port.
 func (s *Server) await(ctx context.Context, exited chan struct{}) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	ticker := time.NewTicker(10 * time.Millisecond)
 	defer ticker.Stop()
 	for {
-		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", s.Address())
-		if err == nil {
-			return c.Close()
+		if listening.MatchString(s.output.String()) {
+			return nil
 		}
 		select {
 		case <-exited:
@@ -272,11 +274,39 @@ func (s *Server) Stop() {
 	s.process = nil
 }
 
-func freePort() (string, error) {
-	address, err := testutil.FreeAddress()
+func reservePort() (string, error) {
+	address, err := testutil.ReserveAddressUntilExit()
 	if err != nil {
 		return "", err
 	}
 	_, port, err := net.SplitHostPort(address)
 	return port, err
+}
+
+// listening matches the first line that a server or a Sentinel logs after it has opened its ports.
+var listening = regexp.MustCompile(`Server initialized|Sentinel ID is`)
+
+// lockedBuffer is a buffer that can be read while a process writes to it.
+type lockedBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+// Write implements io.Writer.
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
+func (b *lockedBuffer) reset() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.text.Reset()
 }
