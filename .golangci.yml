@@ -62,6 +62,7 @@ linters:
           allow:
             - github.com/hydrastore/hydrastore/api/apiv1
             - github.com/hydrastore/hydrastore/client
+            - github.com/hydrastore/hydrastore/internal/keyformat
             - github.com/hydrastore/hydrastore/session
           deny:
             - pkg: github.com/hydrastore/hydrastore/

@@ -28,6 +28,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/redis"
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -147,7 +148,7 @@ func accessRules() map[string]accessRule {
 			cookie: "site", body: url.Values{"current": {password}, "password": {password}, "repeated": {password}}.Encode(),
 		},
 		"GET /.hydrastore/handoff": {
-			cookie: "site", target: "/.hydrastore/handoff?site=other.example&challenge=" + session.SiteChallenge("v"),
+			cookie: "site", target: "/.hydrastore/handoff?site=other.example&challenge=" + contract.SiteChallenge("v"),
 		},
 		"POST /.hydrastore/login": keyless, "GET /.hydrastore/redeem": keyless, "POST /backchannel-logout": keyless,
 		"POST /.hydrastore/device/register": keyless, "POST /.hydrastore/device/refresh": keyless,
@@ -230,15 +231,15 @@ type accessFixture struct {
 func newAccessFixture(t *testing.T, adminListener bool) *accessFixture {
 	t.Helper()
 	o := nodetest.Options{Passphrase: "a test passphrase"}
-	for _, name := range []string{session.PresetFairCom, session.PresetNetX, session.PresetLiveJournalShort} {
-		p, _ := session.Preset(name)
+	for _, name := range []string{contract.PresetFairCom, contract.PresetNetX, contract.PresetLiveJournalShort} {
+		p, _ := contract.Preset(name)
 		o.Policies = append(o.Policies, p)
 	}
 	f := &accessFixture{t: t, service: nodetest.New(t, o)}
-	for _, role := range session.Roles() {
+	for _, role := range contract.Roles() {
 		f.service.AddUser(t, string(role), password, role)
 	}
-	f.appKey = must(f.service.CreateApplication(t.Context(), session.Call{Operator: true},
+	f.appKey = must(f.service.CreateApplication(t.Context(), contract.Call{Operator: true},
 		session.Application{Name: "shop"}))(t).Key
 	c := api.DefaultConfig()
 	c.Logger, c.CookieName, c.DrainDelay, c.AdminListener = slog.New(slog.DiscardHandler), "sid", 0, adminListener
@@ -268,12 +269,12 @@ func must[T any](value T, err error) func(*testing.T) T {
 // newKey returns a new key of a kind, and its user.
 func (f *accessFixture) newKey(kind string) (key session.Key, user string) {
 	t, ctx := f.t, f.t.Context()
-	var call session.Call
+	var call contract.Call
 	login := session.Login{User: "admin", Password: password}
 	switch role, atConsole := strings.CutPrefix(kind, "console-"); {
 	case atConsole:
 		call.Audience, login.User = session.AudienceConsole, role
-	case slices.Contains(session.Roles(), session.Role(kind)):
+	case slices.Contains(contract.Roles(), session.Role(kind)):
 		login.User = kind
 	case kind == "application":
 		return f.appKey, "shop"
@@ -282,18 +283,18 @@ func (f *accessFixture) newKey(kind string) (key session.Key, user string) {
 	case kind == "other-site":
 		login.Site = "other.example"
 	case kind == "livejournal":
-		login.Policy = session.PresetLiveJournalShort
+		login.Policy = contract.PresetLiveJournalShort
 	case kind == "faircom" || kind == "netx":
 		login.Policy = kind
 	}
 	issued := must(f.service.Login(ctx, call, login))(t)
-	call = session.Call{Key: issued.Key, Audience: issued.Audience}
+	call = contract.Call{Key: issued.Key, Audience: issued.Audience}
 	switch kind {
 	case "delegated-backup":
 		issued = must(f.service.Delegate(ctx, call,
 			session.DelegationRequest{Label: "script", Roles: []session.Role{session.RoleBackup}}))(t)
 	case "handed-off":
-		handoff := session.SiteHandoff{Site: "example.com", Challenge: session.SiteChallenge("v")}
+		handoff := contract.SiteHandoff{Site: "example.com", Challenge: contract.SiteChallenge("v")}
 		issued = must(f.service.RedeemSiteCode(ctx, call, must(f.service.IssueSiteCode(ctx, call, handoff))(t), "v"))(t)
 	}
 	return issued.Key, login.User
@@ -310,7 +311,7 @@ func (w streamEnder) Flush() { w.end() }
 // admits sends a new key of a kind to a route, in a header or, if header is "", as the route's protocol expects it.
 func (f *accessFixture) admits(route string, rule accessRule, kind, header string) (bool, accessResult) {
 	key, user := f.newKey(kind)
-	other := must(f.service.Login(f.t.Context(), session.Call{Operator: true},
+	other := must(f.service.Login(f.t.Context(), contract.Call{Operator: true},
 		session.Login{User: "other", Trusted: true}))(f.t)
 	fill := strings.NewReplacer("KEY", key.Reveal(), "USER", user, "OTHER", other.ID.String(),
 		":user", "other", ":name", "unknown", ":id", "unknown").Replace

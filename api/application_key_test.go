@@ -4,13 +4,15 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 func TestApplicationKey_RejectedOverHTTP(t *testing.T) {
 	t.Parallel()
 	h := newForwardAuthFixture(t)
-	created, err := h.service.CreateApplication(t.Context(), session.Call{Key: h.admin}, session.Application{Name: "blog"})
+	created, err := h.service.CreateApplication(t.Context(), contract.Call{Key: h.admin},
+		session.Application{Name: "blog"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -79,8 +80,8 @@ func TestAuth_RejectsDuplicateHeader(t *testing.T) {
 func TestSubject_HeadersReachService(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
-	var call session.Call
-	h.service.SetHook(func(_ context.Context, _ string, c session.Call) error { call = c; return nil })
+	var call contract.Call
+	h.service.SetHook(func(_ context.Context, _ string, c contract.Call) error { call = c; return nil })
 	headers := map[string]string{"Hydrastore-Session": h.user.Reveal(), "Hydrastore-Client-IP": "::ffff:198.51.100.9",
 		"Hydrastore-User-Agent": strings.Repeat("ä", 300), "User-Agent": "shop/1"}
 	for _, r := range []request{
@@ -223,8 +224,8 @@ func TestOperator_NeedsNoKey(t *testing.T) {
 	if r := h.do(request{method: "POST", target: "/v1/users", body: body, operator: true}); r.StatusCode != 201 {
 		t.Errorf("got %d", r.StatusCode)
 	}
-	var call session.Call
-	h.service.SetHook(func(_ context.Context, _ string, c session.Call) error { call = c; return nil })
+	var call contract.Call
+	h.service.SetHook(func(_ context.Context, _ string, c contract.Call) error { call = c; return nil })
 	h.do(
 		request{
 			method:   "GET",
@@ -476,8 +477,8 @@ func TestClientAddress(t *testing.T) {
 		netip.MustParsePrefix("2001:db8::/32"),
 	}
 	h := newFixture(t, func(c *api.Config) { c.TrustedProxies = proxies })
-	var call session.Call
-	h.service.SetHook(func(_ context.Context, _ string, c session.Call) error { call = c; return nil })
+	var call contract.Call
+	h.service.SetHook(func(_ context.Context, _ string, c contract.Call) error { call = c; return nil })
 	tests := []struct {
 		name, remote string
 		forwarded    []string
@@ -529,15 +530,15 @@ func TestClientAddress(t *testing.T) {
 // laggingService is a node that has not yet applied the end of a service's session: its local reads accept the key.
 type laggingService struct{ nodetest.Service }
 
-func (s laggingService) Identify(ctx context.Context, c session.Call) (session.IdentifyResult, error) {
-	if c.Consistency != session.Local {
-		return session.IdentifyResult{}, session.ErrUnauthenticated()
+func (s laggingService) Identify(ctx context.Context, c contract.Call) (contract.IdentifyResult, error) {
+	if c.Consistency != contract.Local {
+		return contract.IdentifyResult{}, session.ErrUnauthenticated()
 	}
 	return s.Service.Identify(ctx, c)
 }
 
 func (laggingService) PatchAttributes(
-	context.Context, session.Call, session.AttributePatch, *uint64,
+	context.Context, contract.Call, session.AttributePatch, *uint64,
 ) (session.CheckResult, error) {
 	return session.CheckResult{}, session.ErrUnauthenticated() // the result from the log
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -83,7 +84,7 @@ type slowRestore struct {
 
 func (s slowRestore) Restore(
 	ctx context.Context,
-	_ session.Call,
+	_ contract.Call,
 	file io.Reader,
 	_ session.RestoreOptions,
 ) (session.RestoreResult, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -24,11 +25,11 @@ type stubService struct {
 	issued  session.IssuedSession
 }
 
-func (s *stubService) Check(context.Context, session.Call) (session.CheckResult, error) {
+func (s *stubService) Check(context.Context, contract.Call) (session.CheckResult, error) {
 	return s.checked, nil
 }
 
-func (s *stubService) Login(context.Context, session.Call, session.Login) (session.IssuedSession, error) {
+func (s *stubService) Login(context.Context, contract.Call, session.Login) (session.IssuedSession, error) {
 	return s.issued, nil
 }
 
@@ -37,14 +38,14 @@ func benchServer(b testing.TB) (*api.Server, *fixture) {
 	h := newFixture(b)
 	issued, err := h.service.Login(
 		context.Background(),
-		session.Call{Key: h.trusted},
+		contract.Call{Key: h.trusted},
 		session.Login{User: "ada", Password: password,
 			Attributes: session.Attributes{"cart": json.RawMessage(`[17,4]`)}},
 	)
 	if err != nil {
 		b.Fatal(err)
 	}
-	checked, err := h.service.Peek(context.Background(), session.Call{Key: issued.Key, Consistency: session.Local})
+	checked, err := h.service.Peek(context.Background(), contract.Call{Key: issued.Key, Consistency: contract.Local})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -102,7 +103,7 @@ func TestBudget_KeepsRequestsInProgress(t *testing.T) {
 	h := newFixture(t, longTimeouts, func(c *api.Config) { c.MaxHeldBytes = 1 << 20 })
 	address := serve(t, h)
 	entered, leave := make(chan struct{}), make(chan struct{})
-	h.service.SetHook(func(context.Context, string, session.Call) error {
+	h.service.SetHook(func(context.Context, string, contract.Call) error {
 		entered <- struct{}{}
 		<-leave
 		return nil

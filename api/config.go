@@ -13,8 +13,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Config is copied by New and not changed afterwards. Start from DefaultConfig.
@@ -83,7 +83,7 @@ type Config struct {
 	// DisabledPaths maps the path of each disabled feature to a sentence that says how to enable it. It is the message
 	// of a 404 at or below that path. Paths have no trailing slash. Default: none.
 	DisabledPaths map[string]string
-	// AdminListener moves the console and the requests that need session.AdminScopes from the public listener to that of
+	// AdminListener moves the console and the requests that need contract.AdminScopes from the public listener to that of
 	// Server.ServeAdmin. Default false.
 	AdminListener bool
 
@@ -106,14 +106,14 @@ type Config struct {
 
 // MaxBodyBytesForAttributes returns the MaxBodyBytes that suits the attribute limits: 16 KiB plus three times a
 // session's attribute limit, because JSON can escape a two-byte character as six bytes.
-func MaxBodyBytesForAttributes(l session.AttributeLimits) int64 {
+func MaxBodyBytesForAttributes(l contract.AttributeLimits) int64 {
 	return 3*int64(l.TotalBytes) + 16<<10
 }
 
 // DefaultConfig returns the defaults documented on the fields.
 func DefaultConfig() Config {
 	return Config{
-		MaxBodyBytes: MaxBodyBytesForAttributes(session.DefaultAttributeLimits()), MaxKeylessBodyBytes: 16 << 10,
+		MaxBodyBytes: MaxBodyBytesForAttributes(contract.DefaultAttributeLimits()), MaxKeylessBodyBytes: 16 << 10,
 		MaxOperatorBodyBytes: 1 << 20, MaxHeldBytes: 64 << 20,
 		MaxHeaderBytes: 16 << 10, MaxConnections: 16384, MaxConnectionsPerNetwork: 4096, MaxStreams: 32,
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: 30 * time.Second,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/device"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -57,7 +58,7 @@ func TestDevice_BrowserRefreshesCookie(t *testing.T) {
 	bound := h.do(request{method: "POST", target: registerPath, // no cookie: the login may come from another site
 		headers: browserHeaders("Secure-Session-Response", ada.Register(quoted(wanted, "challenge")))})
 	name, refresh, cookie := readInstructions(t, bound)
-	if cookie.MaxAge != int(session.DefaultDeviceCookie.Seconds()) {
+	if cookie.MaxAge != int(contract.DefaultDeviceCookie.Seconds()) {
 		t.Errorf("the cookie's Max-Age is %d s", cookie.MaxAge)
 	}
 	requested := h.do(request{method: "POST", target: refresh, headers: browserHeaders("Sec-Secure-Session-Id", name)})
@@ -80,7 +81,7 @@ func TestDevice_BrowserRefreshesCookie(t *testing.T) {
 		http.StatusUnauthorized:       session.ErrUnauthenticated(),
 		http.StatusServiceUnavailable: &session.Error{Code: session.CodeThrottled},
 	} {
-		h.service.SetHook(func(context.Context, string, session.Call) error { return err })
+		h.service.SetHook(func(context.Context, string, contract.Call) error { return err })
 		if r := h.do(proof); r.StatusCode != status {
 			t.Errorf("%v: got %d, want %d", err, r.StatusCode, status)
 		}

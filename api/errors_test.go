@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -34,7 +35,7 @@ func TestErrors_StatusForEveryCode(t *testing.T) {
 	}
 	for _, code := range documented {
 		code := session.Code(code.(string))
-		h.service.SetHook(func(context.Context, string, session.Call) error {
+		h.service.SetHook(func(context.Context, string, contract.Call) error {
 			return fmt.Errorf(
 				"wrapped: %w",
 				&session.Error{
@@ -64,13 +65,16 @@ func TestErrors_StatusForEveryCode(t *testing.T) {
 // An uncoded error is logged under the request ID and not returned.
 func TestHandler_HidesInternalErrors(t *testing.T) {
 	t.Parallel()
-	for name, hook := range map[string]func(context.Context, string, session.Call) error{
-		"plain error": func(context.Context, string, session.Call) error { return errors.New("boom at shard 7") },
-		"internal error": func(context.Context, string, session.Call) error {
+	for name, hook := range map[string]func(context.Context, string, contract.Call) error{
+		"plain error": func(context.Context, string, contract.Call) error { return errors.New("boom at shard 7") },
+		"internal error": func(context.Context, string, contract.Call) error {
 			return session.Errorf(session.CodeInternal, "boom at shard 7")
 		},
-		"unknown code": func(context.Context, string, session.Call) error { return session.Errorf("new", "boom at shard 7") },
-		"panic":        func(context.Context, string, session.Call) error { panic("boom at shard 7") },
+		"unknown code": func(context.Context, string,
+			contract.Call) error {
+			return session.Errorf("new", "boom at shard 7")
+		},
+		"panic": func(context.Context, string, contract.Call) error { panic("boom at shard 7") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -96,7 +97,7 @@ func (s *stream) want(name, user, cause string) sseEvent {
 
 func (h *fixture) login(t *testing.T, user string) session.IssuedSession {
 	t.Helper()
-	issued, err := h.service.Login(t.Context(), session.Call{Key: h.trusted},
+	issued, err := h.service.Login(t.Context(), contract.Call{Key: h.trusted},
 		session.Login{User: user, Trusted: true, UserAgent: "a browser"})
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +107,7 @@ func (h *fixture) login(t *testing.T, user string) session.IssuedSession {
 
 func (h *fixture) logout(t *testing.T, key session.Key) {
 	t.Helper()
-	if _, err := h.service.Logout(t.Context(), session.Call{Key: key}); err != nil {
+	if _, err := h.service.Logout(t.Context(), contract.Call{Key: key}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -166,7 +167,7 @@ func TestEvents_FilteredForServices(t *testing.T) {
 	all, some := h.subscribe(t, "/v1/events", "", h.admin), h.subscribe(t, "/v1/events", "", h.trusted)
 	all.want("ready", "", "")
 	some.want("ready", "", "")
-	if _, err := h.service.Login(t.Context(), session.Call{Address: netip.MustParseAddr("192.0.2.1")},
+	if _, err := h.service.Login(t.Context(), contract.Call{Address: netip.MustParseAddr("192.0.2.1")},
 		session.Login{User: "ada", Password: password}); err != nil {
 		t.Fatal(err)
 	}

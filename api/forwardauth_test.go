@@ -16,6 +16,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/forwardauth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -140,7 +141,7 @@ func TestForwardAuth_Rejections(t *testing.T) {
 		session.CodeOutcomeUnknown: 503, session.CodeIndexTimeout: 503, session.CodeThrottled: 503,
 		session.CodeInternal: 500,
 	} {
-		h.service.SetHook(func(context.Context, string, session.Call) error { return session.Errorf(code, "a trial") })
+		h.service.SetHook(func(context.Context, string, contract.Call) error { return session.Errorf(code, "a trial") })
 		r := h.forward("GET", "?redirect=true&login=/login", cookie)
 		if got := r.Header.Get("Retry-After"); r.StatusCode != want || (got != "") != (want == 503) {
 			t.Errorf("%s: got %d, Retry-After %q, want %d", code, r.StatusCode, got, want)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -20,7 +21,7 @@ func TestGroups_FollowAccount(t *testing.T) {
 	t.Parallel()
 	h := newForwardAuthFixture(t)
 	delegated, err := h.service.Delegate(t.Context(),
-		session.Call{Key: h.user, Audience: session.SiteAudience("example.com")},
+		contract.Call{Key: h.user, Audience: session.SiteAudience("example.com")},
 		session.DelegationRequest{Label: "job"})
 	if err != nil {
 		t.Fatal(err)

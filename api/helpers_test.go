@@ -19,6 +19,7 @@ import (
 	"github.com/getkin/kin-openapi/routers/legacy"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -61,7 +62,7 @@ func newFixture(t testing.TB, change ...func(*api.Config)) *fixture {
 // siteKey logs a user in for example.com, the default host of test requests.
 func (h *fixture) siteKey(user string) session.Key {
 	h.t.Helper()
-	issued, err := h.service.Login(h.t.Context(), session.Call{},
+	issued, err := h.service.Login(h.t.Context(), contract.Call{},
 		session.Login{User: user, Password: password, Site: "example.com"})
 	if err != nil {
 		h.t.Fatal(err)

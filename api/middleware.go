@@ -16,6 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/rest"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/requestlog"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -48,7 +49,7 @@ func (h *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 
 		if r := c.Request(); r.ContentLength != 0 || r.Header[rest.HeaderSession] != nil {
 			// It may call the service several times.
-			c.SetRequest(r.WithContext(session.WithSupersededKeyCache(r.Context())))
+			c.SetRequest(r.WithContext(contract.WithSupersededKeyCache(r.Context())))
 		}
 		var code session.Code
 		if err := h.callWithRecover(c, next); err != nil {

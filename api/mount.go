@@ -12,6 +12,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -93,9 +94,9 @@ func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 	if err := httpx.ReadBody(r, buffer, h.server.config.MaxKeylessBodyBytes); err != nil {
 		return err
 	}
-	call := session.Call{
+	call := contract.Call{
 		Audience: session.Audience(route.name),
-		Address:  h.addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent()),
+		Address:  h.addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
 	}
 	if route.perSite {
 		call.Audience = session.SiteAudience(httpx.SiteHost(r))

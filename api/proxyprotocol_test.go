@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -50,7 +51,7 @@ func serveProxied(t *testing.T, trusted string, change ...func(*api.Config)) (ad
 	h := newFixture(t, change...)
 	seen = &atomic.Value{}
 	h.service.SetHook(
-		func(_ context.Context, _ string, c session.Call) error { seen.Store(c.Address.String()); return nil },
+		func(_ context.Context, _ string, c contract.Call) error { seen.Store(c.Address.String()); return nil },
 	)
 	return serve(t, h), seen
 }

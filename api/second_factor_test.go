@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -30,7 +31,7 @@ func loginPaths() map[string]loginPath {
 	forwarded.header = "Authorization: Bearer SERVICE"
 	paths := map[string]loginPath{
 		"REST": rest(""), "REST for a site": rest(`,"site":"example.com"`), "REST through a service": forwarded,
-		"REST under another policy": rest(`,"policy":"` + session.PresetLiveJournalShort + `"`),
+		"REST under another policy": rest(`,"policy":"` + contract.PresetLiveJournalShort + `"`),
 		"REST reauthentication": {
 			"/v1/session/reauthenticate", `{"password":"PASSWORD","code":"CODE"}`, "Cookie: __Host-sid=KEY", succeeded,
 		},
@@ -69,7 +70,7 @@ func loginPaths() map[string]loginPath {
 
 func (f *accessFixture) logInBy(path loginPath, key session.Key, code string) (bool, accessResult) {
 	hexMD5 := func(text string) string { return fmt.Sprintf("%x", md5.Sum([]byte(text))) }
-	challenge := must(f.service.IssueChallenge(f.t.Context(), session.Call{}))(f.t).Text
+	challenge := must(f.service.IssueChallenge(f.t.Context(), contract.Call{}))(f.t).Text
 	service, _ := f.newKey("service")
 	fill := strings.NewReplacer("PASSWORD", password, "MD5", hexMD5(password), "CHALLENGE", challenge, "CODE", code,
 		"RESPONSE", hexMD5(challenge+hexMD5(password)), "KEY", key.Reveal(), "SERVICE", service.Reveal()).Replace
@@ -93,13 +94,13 @@ func TestSecondFactor_NoLoginPathAvoidsIt(t *testing.T) {
 	for name, path := range loginPaths() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f, ctx, operator := newAccessFixture(t, false), t.Context(), session.Call{Operator: true}
+			f, ctx, operator := newAccessFixture(t, false), t.Context(), contract.Call{Operator: true}
 			must(f.service.PutPolicy(ctx, operator, staff, session.PolicyChange{}))(t)
 			f.service.AddUser(t, "ada", password, session.RoleHelpDesk)
 			must(f.service.UpdateUser(ctx, operator, "ada", session.UserChange{MD5Login: new(true)}))(t)
 			atSite := func() session.Key {
 				login := session.Login{User: "ada", Password: password, Site: "example.com"}
-				return must(f.service.Login(ctx, session.Call{}, login))(t).Key
+				return must(f.service.Login(ctx, contract.Call{}, login))(t).Key
 			}
 			requireFactor := func(required bool) {
 				must(f.service.PatchPolicy(ctx, operator, staff, session.PolicyChange{SecondFactorRequired: &required}))(t)

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -61,7 +62,7 @@ func TestDrain(t *testing.T) {
 	go func() { ended <- h.server.Serve(l) }()
 	address := l.Addr().String()
 	entered, leave := make(chan struct{}), make(chan struct{})
-	h.service.SetHook(func(ctx context.Context, method string, _ session.Call) error {
+	h.service.SetHook(func(ctx context.Context, method string, _ contract.Call) error {
 		if method == "Touch" {
 			close(entered)
 			<-leave
@@ -141,7 +142,7 @@ func TestShutdown_AbortsOnContextEnd(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- h.server.Serve(l) }()
 	entered := make(chan struct{})
-	h.service.SetHook(func(ctx context.Context, _ string, _ session.Call) error {
+	h.service.SetHook(func(ctx context.Context, _ string, _ contract.Call) error {
 		close(entered)
 		<-ctx.Done()
 		return ctx.Err()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -117,7 +118,7 @@ func TestLogin_Trusted(t *testing.T) {
 func TestLogin_TruncatesUserAgent(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
-	want := strings.Repeat("x", session.MaxUserAgentBytes)
+	want := strings.Repeat("x", contract.MaxUserAgentBytes)
 	for _, body := range []string{`{"user":"carl","user_agent":"` + want + `y"}`, `{"user":"carl","user_agent":"` + want[1:] + `é"}`} {
 		s := read[sessionResponse](
 			t,

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -97,7 +98,7 @@ func (r *bulkRow) measureExpiry(ctx context.Context, p *target, one session.Key,
 	if err := p.expireBulk(ctx); err != nil {
 		return fmt.Errorf("expire the sessions: %w", err)
 	}
-	if p.stores[0].Check(ctx, one, session.Linearizable) == nil {
+	if p.stores[0].Check(ctx, one, contract.Linearizable) == nil {
 		return fmt.Errorf("%s still accepts a session that should have expired", p.name)
 	}
 	begin := time.Now()

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -70,8 +71,8 @@ func (s etcdStore) Create(ctx context.Context, user, _ string) (session.Key, err
 	return key, err
 }
 
-func (s etcdStore) Check(ctx context.Context, key session.Key, consistency session.Consistency) error {
-	if consistency == session.Local {
+func (s etcdStore) Check(ctx context.Context, key session.Key, consistency contract.Consistency) error {
+	if consistency == contract.Local {
 		_, err := s.lease(ctx, key, clientv3.WithSerializable())
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -94,8 +95,8 @@ func (s redisStore) Create(ctx context.Context, user, _ string) (session.Key, er
 		func(pipe redis.Pipeliner) { pipe.Set(ctx, key.Reveal(), user+sessionValue, idleTimeout) })
 }
 
-func (s redisStore) Check(ctx context.Context, key session.Key, consistency session.Consistency) error {
-	if consistency == session.Local {
+func (s redisStore) Check(ctx context.Context, key session.Key, consistency contract.Consistency) error {
+	if consistency == contract.Local {
 		return s.Get(ctx, key.Reveal()).Err()
 	}
 	return s.GetEx(ctx, key.Reveal(), idleTimeout).Err()

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
@@ -107,7 +108,7 @@ func (p *target) ready(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			return store.Check(ctx, key, session.Linearizable)
+			return store.Check(ctx, key, contract.Linearizable)
 		})
 		if err != nil {
 			return fmt.Errorf("start %s: %w", p.name, err)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -14,7 +15,7 @@ type workload struct {
 	name        string
 	load        load.Workload
 	policy      string
-	consistency session.Consistency
+	consistency contract.Consistency
 	// hydrastoreOnly is set if the workload would equal "check" for products without a touch window.
 	hydrastoreOnly bool
 	// pipeline is the number of Redis commands sent together; 0 = not a Redis workload.
@@ -27,7 +28,7 @@ func workloads() []workload {
 		{name: "create", load: load.Create, policy: common},
 		{name: "check", load: load.Check, policy: common},
 		{name: "extend", load: load.Check, policy: everyUse, hydrastoreOnly: true},
-		{name: "local", load: load.Check, policy: common, consistency: session.Local},
+		{name: "local", load: load.Check, policy: common, consistency: contract.Local},
 		{name: "mixed", load: load.Mixed, policy: common},
 		{name: "get", pipeline: 1},
 		{name: "get16", pipeline: 16},

@@ -9,13 +9,13 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Activity returns the last day's logins and session ends. It requires session.ScopeRead.
+// Activity returns the last day's logins and session ends. It requires the role readonly, helpdesk or admin.
 func (c *Client) Activity(ctx context.Context, options ...Option) (session.Activity, error) {
 	return fetchResult(ctx, c, c.newRequest(http.MethodGet, "/v1/activity", options), apiv1.Activity.ToDomain)
 }
 
-// History returns a page of a user's events from one node's audit log, newest first. It requires session.ScopeRead
-// and q.User. For older events, call it again with q.Before = Next, even if a page is empty.
+// History returns a page of a user's events from one node's audit log, newest first. It requires the role readonly,
+// helpdesk or admin and q.User. For older events, call it again with q.Before = Next, even if a page is empty.
 func (c *Client) History(
 	ctx context.Context, q session.HistoryQuery, options ...Option,
 ) (session.EventHistoryPage, error) {

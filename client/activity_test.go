@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -43,7 +44,7 @@ func TestAdmin_Overview(t *testing.T) {
 		t.Errorf("preview: %+v, %v", preview, err) // the request itself touches the admin's session
 	}
 	now, err := root.GetPolicy(ctx, session.DefaultPolicyName)
-	if err != nil || now.IdleTimeout != session.DefaultIdleTimeout {
+	if err != nil || now.IdleTimeout != contract.DefaultIdleTimeout {
 		t.Errorf("the preview has changed the policy: %+v, %v", now, err)
 	}
 }
@@ -56,7 +57,7 @@ type withHistory struct {
 }
 
 func (s *withHistory) History(
-	_ context.Context, _ session.Call, q session.HistoryQuery,
+	_ context.Context, _ contract.Call, q session.HistoryQuery,
 ) (session.EventHistoryPage, error) {
 	s.query = q
 	return s.history, nil

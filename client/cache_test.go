@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -16,7 +17,7 @@ func TestCache_ServesUntilRevoked(t *testing.T) {
 	proxy := service.AddUser(t, "proxy", password, session.RoleService)
 	ada := session.PresentedKey{Key: service.AddUser(t, "ada", password)}
 	requested := make(chan struct{}, 1<<16)
-	service.SetHook(func(_ context.Context, method string, _ session.Call) error {
+	service.SetHook(func(_ context.Context, method string, _ contract.Call) error {
 		if method == "Check" {
 			requested <- struct{}{}
 		}
@@ -41,7 +42,7 @@ func TestCache_ServesUntilRevoked(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := service.Service.RevokeUserSessions(t.Context(), session.Call{Key: admin}, "ada",
+	if _, err := service.Service.RevokeUserSessions(t.Context(), contract.Call{Key: admin}, "ada",
 		session.UserSessionFilter{}); err != nil {
 		t.Fatal(err)
 	}

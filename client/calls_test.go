@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -208,7 +209,7 @@ type nodeLocalService struct {
 }
 
 func (s nodeLocalService) ListSessions(
-	ctx context.Context, c session.Call, filter session.Filter, p session.PageRequest,
+	ctx context.Context, c contract.Call, filter session.Filter, p session.PageRequest,
 ) (session.SessionList, error) {
 	list, err := s.Service.ListSessions(ctx, c, filter, p)
 	list.Node = s.node
@@ -216,28 +217,28 @@ func (s nodeLocalService) ListSessions(
 }
 
 func (s nodeLocalService) ListUsers(
-	ctx context.Context, c session.Call, p session.PageRequest,
+	ctx context.Context, c contract.Call, p session.PageRequest,
 ) (session.UserList, error) {
 	list, err := s.Service.ListUsers(ctx, c, p)
 	list.Node = s.node
 	return list, err
 }
 
-func (s nodeLocalService) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
+func (s nodeLocalService) GetUser(ctx context.Context, c contract.Call, name string) (session.UserResult, error) {
 	user, err := s.Service.GetUser(ctx, c, name)
 	user.Node = s.node
 	return user, err
 }
 
 func (s nodeLocalService) RevokeUserSessions(
-	ctx context.Context, c session.Call, user string, which session.UserSessionFilter,
+	ctx context.Context, c contract.Call, user string, which session.UserSessionFilter,
 ) (session.RevokeResult, error) {
 	revoked, err := s.Service.RevokeUserSessions(ctx, c, user, which)
 	revoked.Node = s.node
 	return revoked, err
 }
 
-func (s nodeLocalService) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
+func (s nodeLocalService) ClusterStatus(ctx context.Context, c contract.Call) (session.ClusterStatus, error) {
 	status, err := s.Service.ClusterStatus(ctx, c)
 	status.SessionsOf = s.node
 	return status, err
@@ -502,7 +503,7 @@ func TestCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	direct, err := service.ClusterStatus(ctx, session.Call{Operator: true})
+	direct, err := service.ClusterStatus(ctx, contract.Call{Operator: true})
 	if err != nil || !reflect.DeepEqual(status, direct) {
 		t.Errorf("got  %+v\nwant %+v, %v", status, direct, err)
 	}

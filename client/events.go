@@ -55,7 +55,9 @@ func (f *eventSubscription) Next(ctx context.Context) (session.EventBatch, error
 		}
 		f.Close()
 		if err := ctx.Err(); err != nil {
-			return session.EventBatch{}, session.AsError("subscribe to events", err)
+			return session.EventBatch{}, &session.Error{
+Code: session.CodeUnavailable, Message: "the wait for events was canceled", Err: err,
+}
 		}
 		if isSameErrorOnEveryNode(failed.Code) {
 			return session.EventBatch{}, failed.Error

@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/console"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -28,7 +29,7 @@ import (
 type consoleFixture struct {
 	t       *testing.T
 	service *nodetest.Server
-	portal  session.Call // of the service that logs users in
+	portal  contract.Call // of the service that logs users in
 	random  *rand.Rand
 	open    []session.Key
 }
@@ -97,7 +98,7 @@ type fakeThreeNodes struct {
 	free *uint64
 }
 
-func (s fakeThreeNodes) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
+func (s fakeThreeNodes) ClusterStatus(ctx context.Context, c contract.Call) (session.ClusterStatus, error) {
 	status, err := s.Server.ClusterStatus(ctx, c)
 	if err == nil {
 		status.Failures, status.Members[0].DiskFree = 1, s.free
@@ -106,7 +107,7 @@ func (s fakeThreeNodes) ClusterStatus(ctx context.Context, c session.Call) (sess
 }
 
 func policy(name string, idle, absolute time.Duration) session.Policy {
-	p := session.DefaultPolicy()
+	p := contract.DefaultPolicy()
 	p.Name, p.IdleTimeout, p.AbsoluteLifetime = name, idle, absolute
 	return p
 }
@@ -121,7 +122,7 @@ func (d *consoleFixture) must(err error) {
 // simulateDay simulates 24 hours, quiet at night and busy by day. Some users log out, and other sessions expire.
 func (d *consoleFixture) simulateDay() {
 	d.t.Helper()
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	users := map[string]session.Role{"root": session.RoleAdmin, "portal": session.RoleService, "alice": session.RoleUser}
 	for _, name := range userNames() {
 		users[name] = session.RoleUser
@@ -138,9 +139,10 @@ func (d *consoleFixture) simulateDay() {
 		_, err := d.service.CreateUser(d.t.Context(), operator, user)
 		d.must(err)
 	}
-	portal, err := d.service.Login(d.t.Context(), session.Call{}, session.Login{User: "portal", Password: servicePassword})
+	portal, err := d.service.Login(d.t.Context(), contract.Call{},
+		session.Login{User: "portal", Password: servicePassword})
 	d.must(err)
-	d.portal = session.Call{Key: portal.Key}
+	d.portal = contract.Call{Key: portal.Key}
 	shop, err := d.service.CreateApplication(d.t.Context(), operator,
 		session.Application{Name: "shop", MaxMemoryBytes: 256 << 20})
 	d.must(err)
@@ -152,7 +154,7 @@ func (d *consoleFixture) simulateDay() {
 			d.logIn()
 		}
 		if d.random.IntN(4) == 0 {
-			_, err := d.service.Login(d.t.Context(), session.Call{Address: d.address()},
+			_, err := d.service.Login(d.t.Context(), contract.Call{Address: d.address()},
 				session.Login{User: userNames()[d.random.IntN(len(userNames()))], Password: "wrong"})
 			if session.CodeOf(err) != session.CodeUnauthenticated {
 				d.t.Fatal(err)
@@ -188,7 +190,7 @@ func (d *consoleFixture) logIn() {
 func (d *consoleFixture) use() {
 	d.t.Helper()
 	for i, key := range d.open {
-		c := session.Call{Key: key}
+		c := contract.Call{Key: key}
 		switch chance := d.random.IntN(20); {
 		case key.IsZero() || chance < 2:
 		case chance < 4:
@@ -256,14 +258,14 @@ func TestConsole_ManagementPagesReadable(t *testing.T) {
 // logInAtSites logs a user in at a login host, hands the session to a site, and returns the id of the parent session.
 func (d *consoleFixture) logInAtSites(user, site string) string {
 	d.t.Helper()
-	call := session.Call{
+	call := contract.Call{
 		Audience: session.SiteAudience("login.example.org"), Address: d.address(), UserAgent: userAgents()[0],
 	}
 	parent, err := d.service.Login(d.t.Context(), call, session.Login{User: user, Password: servicePassword})
 	d.must(err)
 	call.Key = parent.Key
 	code, err := d.service.IssueSiteCode(d.t.Context(), call,
-		session.SiteHandoff{Site: site, Challenge: session.SiteChallenge("v")})
+		contract.SiteHandoff{Site: site, Challenge: contract.SiteChallenge("v")})
 	d.must(err)
 	call.Key, call.Audience = session.Key{}, session.SiteAudience(site)
 	_, err = d.service.RedeemSiteCode(d.t.Context(), call, code, "v")
@@ -300,7 +302,7 @@ func TestConsole_ManageUsersAndApplications(t *testing.T) {
 	b.click("tbody", "zoe")
 	b.wantPage(page+"/user?name=zoe", "finance")
 
-	d.must(d.service.Log.Advance(session.RecentLogin + time.Minute))
+	d.must(d.service.Log.Advance(contract.RecentLogin + time.Minute))
 	b.click("main", "Disable")
 	b.do(chromedp.SendKeys(chromedp.CSS("#password"), servicePassword))
 	b.click("form", "Log in")
@@ -338,7 +340,7 @@ func TestConsole_LongNamesFitOnPhone(t *testing.T) {
 	t.Parallel()
 	d, host := startConsole(t)
 	name, user := strings.Repeat("w", session.MaxUserNameBytes), strings.Repeat("m", session.MaxUserNameBytes)
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	admin := session.NewUser{Name: name, Password: servicePassword, Roles: []session.Role{session.RoleAdmin}}
 	admin.Email, admin.Groups = user+"@example.org", []string{user}
 	_, err := d.service.CreateUser(t.Context(), operator, admin)
@@ -389,7 +391,7 @@ func TestConsole_MarksStalePage(t *testing.T) {
 	b.do(chromedp.Navigate(page))
 	b.logIn("root", servicePassword)
 	b.wantPage(page, "keeps working if 1 more server fails")
-	d.service.SetHook(func(context.Context, string, session.Call) error { return session.ErrNoQuorum() })
+	d.service.SetHook(func(context.Context, string, contract.Call) error { return contract.ErrNoQuorum() })
 	b.wantPage(page, "No response since")
 	d.service.SetHook(nil)
 	b.wantGone(page, "No response since")
@@ -467,7 +469,7 @@ func (b *browser) wantGone(address, text string) {
 
 // crawledBlog adds an application that has reached its quota.
 func (d *consoleFixture) crawledBlog() {
-	blog, err := d.service.CreateApplication(d.t.Context(), session.Call{Operator: true},
+	blog, err := d.service.CreateApplication(d.t.Context(), contract.Call{Operator: true},
 		session.Application{Name: "blog", MaxMemoryBytes: 1 << 20})
 	d.must(err)
 	for i := range 20 {

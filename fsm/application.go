@@ -12,6 +12,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -74,7 +76,7 @@ func (s *state) ensurePrefixGroup(a *application, database uint8, prefix string)
 			used++
 		}
 	}
-	if used >= session.MaxPrefixes {
+	if used >= contract.MaxPrefixes {
 		prefix = ""
 	}
 	key := prefixGroupKey{a.user, database, prefix}
@@ -91,7 +93,7 @@ func (s *state) ensurePrefixGroup(a *application, database uint8, prefix string)
 func (ss *sessionTable) addPrefixGroup(sp *sessionPrefixGroup) (index uint32) {
 	a := sp.app
 	empty := slices.IndexFunc(a.spaces, func(i uint32) bool { return ss.spaces[i].sessions.Len() == 0 })
-	if empty >= 0 && len(a.spaces) > session.MaxPrefixes {
+	if empty >= 0 && len(a.spaces) > contract.MaxPrefixes {
 		index = a.spaces[empty]
 		delete(ss.spaceIndexes, ss.spaces[index].key())
 		ss.spaces = slices.Clone(ss.spaces) // snapshots share the slice
@@ -158,7 +160,7 @@ func (s *state) findApplication(name string) *application {
 
 // writeApplicationToAccount writes the application's settings to its account record.
 func (s *state) writeApplicationToAccount(a *application) {
-	a.anonymousOwner = a.Name + session.RealmSeparator
+	a.anonymousOwner = a.Name + username.RealmSeparator
 	a.settings = &AppSettings{
 		Application: a.Application, Salt: a.salt, Generation: a.generation, Reclassifying: a.reclassifying,
 	}
@@ -243,12 +245,12 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 	switch {
 	case c.Create && slot != 0:
 		return s.errNameInUse(c.Name)
-	case c.Create && len(s.users.applications) >= session.MaxApplications:
+	case c.Create && len(s.users.applications) >= contract.MaxApplications:
 		return errClusterLimit("applications")
 	case !c.Create && old == nil:
-		return session.ErrNoSuchApplication()
+		return contract.ErrNoSuchApplication()
 	case c.Key != nil && old != nil && s.users.recs.At(slot).isDisabled():
-		return session.ErrUserDisabled()
+		return contract.ErrUserDisabled()
 	case c.Key != nil && s.isSessionKeyOrIDTaken(c.Key):
 		return errConcurrentChange("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
@@ -264,7 +266,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 // parseApplication validates the settings in a PutApplication.
 func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *session.Error) {
 	a = newApplication(c.Name, c.Settings, s.clock)
-	if err := session.ValidateApplication(a.Application); err != nil {
+	if err := contract.ValidateApplication(a.Application); err != nil {
 		return nil, errInvalid(invalidFieldName(err))
 	}
 	if c.Create && len(c.Salt) != len(a.salt) || !c.Create && len(c.Salt) != 0 ||
@@ -273,7 +275,7 @@ func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *
 	}
 	copy(a.salt[:], c.Salt)
 	if _, p := s.policies.find(a.Policy); p == nil {
-		return nil, session.ErrNoSuchPolicy()
+		return nil, contract.ErrNoSuchPolicy()
 	}
 	if c.Key != nil {
 		_, key := parseKeyHash(c.Key.KeyHash)
@@ -282,7 +284,7 @@ func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *
 			return nil, errMalformedCommand()
 		}
 		if _, p := s.policies.find(appKeyPolicyName(c.Key)); p == nil {
-			return nil, session.ErrNoSuchPolicy()
+			return nil, contract.ErrNoSuchPolicy()
 		}
 	}
 	return a, nil
@@ -401,9 +403,9 @@ func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
 	user := s.findUser(c.User)
 	switch {
 	case user == 0 || !s.hasAccount(user):
-		return session.ErrNoSuchUser()
+		return contract.ErrNoSuchUser()
 	case len(c.KeyHashes) > 0 && s.users.recs.At(user).isDisabled():
-		return session.ErrUserDisabled()
+		return contract.ErrUserDisabled()
 	case len(c.KeyHashes) > 0 && s.users.recs.At(user).roles&role == 0:
 		return errMissingRole()
 	case len(s.declaredKeyIDs)+len(c.KeyHashes)+len(c.RevokedIds) > maxDeclaredKeyIDs:
@@ -440,9 +442,9 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *
 	a := s.findApplication(c.Name)
 	switch {
 	case a == nil:
-		return session.ErrNoSuchApplication()
+		return contract.ErrNoSuchApplication()
 	case a.sessions > 0:
-		return session.ErrApplicationInUse()
+		return errApplicationInUse()
 	}
 	account, was, version := s.copyAccountForEvent(a.user), a.publicCopy(), s.nextVersion()
 	delete(s.users.applications, a.user)
@@ -471,7 +473,7 @@ func (s *state) policyUsedByApplication(policy string) bool {
 
 // isInApplicationRealm reports whether appUser, a name of the form REALM/ID, has the realm of an existing application.
 func (s *state) isInApplicationRealm(appUser string) bool {
-	realm, id, _ := strings.Cut(appUser, session.RealmSeparator)
+	realm, id, _ := strings.Cut(appUser, username.RealmSeparator)
 	for _, a := range s.users.applications {
 		if id != "" && realm == cmp.Or(a.Realm, a.Name) && a.Realm != session.ClusterRealm {
 			return true
@@ -489,5 +491,5 @@ func onlyTogglesDisabled(c *fsmpb.PutUser) bool {
 
 // errNameReservedForAppUsers rejects an account name that has the form of an application user's.
 func errNameReservedForAppUsers() *session.Error {
-	return session.Invalid("user", "must not contain %q: users of applications have such names", session.RealmSeparator)
+	return session.Invalid("user", "must not contain %q: users of applications have such names", username.RealmSeparator)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -55,15 +56,15 @@ func filterAttributes(blob []byte, keep func(name string, value []byte) bool) (o
 // command. 0 means the default.
 func attributeSizeLimit(bytes uint32) int {
 	if bytes == 0 {
-		return session.DefaultAttributesBytes
+		return contract.DefaultAttributesBytes
 	}
-	return int(min(bytes, session.MaxAttributesBytes))
+	return int(min(bytes, contract.MaxAttributesBytes))
 }
 
 // checkAttributeChanges sorts changes by name and validates each one.
 func (s *state) checkAttributeChanges(changes []*fsmpb.AttributeChange) ([]*fsmpb.AttributeChange, *session.Error) {
 	if len(changes) > session.MaxAttributes {
-		return nil, session.ErrTooManyAttributes()
+		return nil, contract.ErrTooManyAttributes()
 	}
 	byName := func(a, b *fsmpb.AttributeChange) int { return strings.Compare(a.Name, b.Name) }
 	if !slices.IsSortedFunc(changes, byName) {
@@ -74,7 +75,7 @@ func (s *state) checkAttributeChanges(changes []*fsmpb.AttributeChange) ([]*fsmp
 		switch {
 		case c.Name == "" || i > 0 && c.Name == changes[i-1].Name || c.Delete && len(c.Value) > 0:
 			return nil, errMalformedCommand()
-		case len(c.Name) > session.MaxAttributeNameBytes || len(c.Value) > session.MaxAttributeBytes:
+		case len(c.Name) > session.MaxAttributeNameBytes || len(c.Value) > contract.MaxAttributeBytes:
 			return nil, errClusterLimit("")
 		}
 	}
@@ -112,7 +113,7 @@ func mergeAttributes(blob []byte, changes []*fsmpb.AttributeChange, limit int) (
 		changes = changes[1:]
 	}
 	if count > session.MaxAttributes || total > limit {
-		return nil, session.ErrAttributeQuotaExceeded(limit)
+		return nil, contract.ErrAttributeQuotaExceeded(limit)
 	}
 	return out, nil
 }
@@ -207,6 +208,6 @@ func InheritedAttributesDigest(all []Attribute) [sha256.Size]byte {
 
 func digestInheritedAttributeBlob(blob []byte) [sha256.Size]byte {
 	return sha256.Sum256(filterAttributes(blob, func(name string, value []byte) bool {
-		return !isUnsealed(value) || name == session.CredentialsAttribute
+		return !isUnsealed(value) || name == contract.CredentialsAttribute
 	}))
 }

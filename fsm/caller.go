@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -48,7 +49,7 @@ func (s *state) policiesOf(user uint32) []byte {
 // listAllowsPolicy reports whether an account with this list of policies may use a policy: one of the list or, if that
 // is empty, one that is open to all.
 func (s *state) listAllowsPolicy(list []byte, policy uint8) bool {
-	return slices.Contains(list, policy) || len(list) == 0 && session.IsPolicyOpenToAll(s.policies.byIndex[policy].Name)
+	return slices.Contains(list, policy) || len(list) == 0 && contract.IsPolicyOpenToAll(s.policies.byIndex[policy].Name)
 }
 
 // MayUsePolicy reports whether a user's account allows a policy, or, without an account, whether it is open to all.
@@ -183,7 +184,7 @@ const (
 // authMethods returns the session's methods without confinedToPolicy.
 func (r *sessionRec) authMethods() uint8 { return r.methods &^ confinedToPolicy }
 
-// impliedRoles returns the roles whose rights are included in roles, as session.ScopesOfRoles defines them.
+// impliedRoles returns the roles whose rights are included in roles, as contract.ScopesOfRoles defines them.
 func impliedRoles(roles uint8) uint8 {
 	switch {
 	case roles&roleAdmin != 0:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -263,7 +264,7 @@ func TestLogin_FailureKeepsSession(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	l.must(create(trustedLogin(1, "ann")))
-	credentials := fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")}
+	credentials := fsm.Attribute{Name: contract.CredentialsAttribute, Value: []byte("1")}
 	for _, change := range []func(c *fsmpb.CreateSession){
 		func(c *fsmpb.CreateSession) { c.Policy = "missing" },
 		func(c *fsmpb.CreateSession) { c.Caller = callerKey(1) },
@@ -294,7 +295,7 @@ func TestLogin_StaleAttributesAreOutdated(t *testing.T) {
 			Changes: []*fsmpb.AttributeChange{{Name: name, Value: []byte(value)}}}))
 	}
 	change("cart", "1")
-	change(session.CredentialsAttribute, "1")
+	change(contract.CredentialsAttribute, "1")
 	c := trustedLogin(2, "ann")
 	c.Replaces, c.CarriedDigest = bytesOf(keyOf(1)), digestInheritedAttributeBlob()
 	r := l.do(create(c))
@@ -305,7 +306,7 @@ func TestLogin_StaleAttributesAreOutdated(t *testing.T) {
 	other := trustedLogin(3, "bob") // inherits nothing from another user
 	other.CarriedDigest = c.CarriedDigest
 	l.must(create(other))
-	c.CarriedDigest = digestInheritedAttributeBlob(fsm.Attribute{Name: session.CredentialsAttribute, Value: []byte("1")})
+	c.CarriedDigest = digestInheritedAttributeBlob(fsm.Attribute{Name: contract.CredentialsAttribute, Value: []byte("1")})
 	change("cart", "2")
 	after := l.must(create(c)).GetSession().GetAttributes()
 	if len(after) != 2 || string(after[0].Value) != "2" || string(after[1].Value) != "1" {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -16,7 +17,7 @@ const (
 	MaxChallengeSecretBytes = 128
 
 	challengeHourMS     = int64(time.Hour / time.Millisecond)
-	challengeLifetimeMS = int64(session.ChallengeLifetime / time.Millisecond)
+	challengeLifetimeMS = int64(contract.ChallengeLifetime / time.Millisecond)
 )
 
 // challengeSigningSecret signs the challenges of an hour.
@@ -91,13 +92,13 @@ func (s *state) consumeChallenge(c *fsmpb.UseChallenge) *session.Error {
 	_, known := s.challengeSecretForHour(c.HourMs)
 	switch {
 	case s.clock >= c.ExpiryMs:
-		return session.ErrChallengeExpired()
+		return contract.ErrChallengeExpired()
 	case !known || s.usedChallenges.Has(key):
-		return session.ErrWrongCredentials()
-	case s.usedChallenges.Len() >= session.MaxUsedChallenges:
+		return contract.ErrWrongCredentials()
+	case s.usedChallenges.Len() >= contract.MaxUsedChallenges:
 		return errClusterLimit("challenges")
 	default:
-		s.usedChallenges.Put(ttlmap.Entry[struct{}]{Key: key, ExpiryMS: c.ExpiryMs}, session.MaxUsedChallenges)
+		s.usedChallenges.Put(ttlmap.Entry[struct{}]{Key: key, ExpiryMS: c.ExpiryMs}, contract.MaxUsedChallenges)
 	}
 	return nil
 }
@@ -114,7 +115,7 @@ func (m *Machine) ChallengeSecret(hourMS int64) ([]byte, bool) {
 
 // MaxVerifierBytes is the length of an MD5 verifier, a password's encrypted MD5 hash: the hash plus the encryption
 // overhead.
-const MaxVerifierBytes = 16 + session.SealOverheadBytes
+const MaxVerifierBytes = 16 + contract.SealOverheadBytes
 
 // verifierField is the Error.Field of errors about a user's encrypted MD5 password hash.
 const verifierField = "md5_login"
@@ -178,7 +179,7 @@ func (s *state) resealMD5PasswordHash(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *
 	}
 	slot := s.findUser(c.User)
 	if slot == 0 || !s.users.recs.At(slot).hasAccount() {
-		return session.ErrNoSuchUser()
+		return contract.ErrNoSuchUser()
 	}
 	old := s.arena.Get(s.users.recs.At(slot).verifier)
 	if len(old) == 0 || !bytes.Equal(old, c.Changes[0].Old) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -43,8 +44,8 @@ func TestChallenge_SingleUseAndExpiry(t *testing.T) {
 	l.wantField(challengeFrom(1, issued), codeUnauthenticated, "")
 	l.wantField(challengeFrom(2, issued), codeUnauthenticated, "")
 	l.clock = issued + 60_000
-	l.wantField(challengeFrom(3, issued), codeUnauthenticated, session.FieldChallenge)
-	l.wantField(challengeFrom(1, issued), codeUnauthenticated, session.FieldChallenge)
+	l.wantField(challengeFrom(3, issued), codeUnauthenticated, contract.FieldChallenge)
+	l.wantField(challengeFrom(1, issued), codeUnauthenticated, contract.FieldChallenge)
 	if n := l.m.Stats().UsedChallenges; n != 0 {
 		t.Errorf("%d uses of challenges that are over are remembered", n)
 	}
@@ -67,7 +68,7 @@ func TestChallenge_LiveJournalExample(t *testing.T) {
 		l.wantField(use(n), codeUnauthenticated, "")
 	}
 	l.clock = 1073116091 * 1000
-	l.wantField(use(3), codeUnauthenticated, session.FieldChallenge)
+	l.wantField(use(3), codeUnauthenticated, contract.FieldChallenge)
 }
 
 // A secret is replaced only by one under another seal key, because no node may be able to decrypt the first.
@@ -184,7 +185,7 @@ func TestChallenge_BoundsUsed(t *testing.T) {
 		)
 	}
 	const part = 2000
-	for n := 0; n < session.MaxUsedChallenges; n += part {
+	for n := 0; n < contract.MaxUsedChallenges; n += part {
 		commands := make([]*fsmpb.Command, part)
 		for i := range commands {
 			commands[i] = numbered(n + i)
@@ -195,14 +196,14 @@ func TestChallenge_BoundsUsed(t *testing.T) {
 			}
 		}
 	}
-	l.wantCode(numbered(session.MaxUsedChallenges), codeTooLarge)
+	l.wantCode(numbered(contract.MaxUsedChallenges), codeTooLarge)
 	l.wantField(numbered(0), codeUnauthenticated, "")
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
-	l.wantCode(numbered(session.MaxUsedChallenges), codeTooLarge)
+	l.wantCode(numbered(contract.MaxUsedChallenges), codeTooLarge)
 	l.clock += 60_000
 	later := useChallenge(&fsmpb.UseChallenge{Hash: hash16(7), HourMs: hourStart, ExpiryMs: start + 120_000})
 	l.must(later)
-	for range session.MaxUsedChallenges/2048 + 2 {
+	for range contract.MaxUsedChallenges/2048 + 2 {
 		l.apply()
 	}
 	if n := l.m.Stats().UsedChallenges; n != 1 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -79,13 +80,14 @@ func (s *state) setClaims(slot uint32, claims sessionClaims) {
 func (r *sessionRec) isFromProvider() bool { return r.methods == methodOIDC }
 
 func isValidProviderSession(m *fsmpb.ProviderSession) bool {
-	return m.GetDueMs() > 0 && validTime(m.DueMs) && len(m.RefreshToken) <= session.MaxRefreshTokenBytes
+	return m.GetDueMs() > 0 && validTime(m.DueMs) && len(m.RefreshToken) <= contract.MaxRefreshTokenBytes
 }
 
 // isValidProviderLogin performs the validation of a login through an identity provider that needs no state.
 func isValidProviderLogin(c *fsmpb.CreateSession) bool {
 	return isValidProviderSession(c.External.Provider) && c.External.Claims != nil && c.External.AuthMs > 0 &&
-		session.IsProviderUser(c.User) && len(c.SubjectHash) > 0 && !c.Permanent && c.Idempotency == nil && c.UserVersion == 0
+		contract.IsProviderUser(c.User) && len(c.SubjectHash) > 0 && !c.Permanent && c.Idempotency == nil &&
+		c.UserVersion == 0
 }
 
 // withProviderSession stores a refresh token, and returns claims that refer to it. m may be nil.
@@ -156,11 +158,11 @@ func (s *state) revalidateSession(c *fsmpb.RevalidateSession) *session.Error {
 
 // DueSessions returns up to limit active sessions of all nodes that are due for revalidation at nowMS, the longest due
 // first.
-func (m *Machine) DueSessions(nowMS int64, limit int) []session.DueSession {
-	return withReadLock(m, func(s *state) (due []session.DueSession) {
+func (m *Machine) DueSessions(nowMS int64, limit int) []contract.DueSession {
+	return withReadLock(m, func(s *state) (due []contract.DueSession) {
 		s.sessions.due.AscendLessThan(sessionDueTime{ms: nowMS + 1}, func(e sessionDueTime) bool {
 			if r := s.sessions.recs.At(e.slot); s.isActive(e.slot) {
-				due = append(due, session.DueSession{
+				due = append(due, contract.DueSession{
 					ID: r.id, User: string(s.userName(r.user)), DueAt: time.UnixMilli(e.ms),
 					RefreshToken: bytes.Clone(s.arena.Get(s.relationsOf(r).claims.refreshToken)),
 				})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -34,7 +35,7 @@ func (s *state) importDecodeLimits() recordDecodeLimits {
 type storedRecordEncoder struct {
 	blob     func(mem.Ref) []byte
 	user     func(slot uint32) *userRec
-	policies [session.MaxPolicies]string // names by index
+	policies [contract.MaxPolicies]string // names by index
 	spaces   []*sessionPrefixGroup
 	owners   []*sessionOwnerNode
 }
@@ -91,7 +92,7 @@ func (s *state) decodeClusterConfig(
 		MaxSessions: int(c.Limits.GetMaxSessions()), OnLimit: onLimits.decode(c.Limits.GetOnLimit()),
 		Version: c.Limits.GetVersion(),
 	}
-	if in.limits.Validate() != nil || in.limits.Version > c.Version {
+	if contract.ValidateClusterLimits(in.limits) != nil || in.limits.Version > c.Version {
 		return in, errInvalidStoredRecord("limits")
 	}
 	return in, nil
@@ -99,11 +100,11 @@ func (s *state) decodeClusterConfig(
 
 // decodeSealKeys returns the seal keys after an import: the imported ones, and as many of the existing ones as fit.
 func (s *state) decodeSealKeys(c *fsmpb.BeginImport) (keys []SealKey, err *session.Error) {
-	if len(c.SealKeys) > session.MaxSealKeys || uint64(s.seals.last)+uint64(c.LastSealKey) > math.MaxUint32 {
+	if len(c.SealKeys) > contract.MaxSealKeys || uint64(s.seals.last)+uint64(c.LastSealKey) > math.MaxUint32 {
 		return nil, errClusterLimit("seal_keys")
 	}
 	keys = s.sealKeysWithoutAbortedImport()
-	keys = keys[max(0, len(keys)+len(c.SealKeys)-session.MaxSealKeys):]
+	keys = keys[max(0, len(keys)+len(c.SealKeys)-contract.MaxSealKeys):]
 	last := uint32(0)
 	for _, m := range c.SealKeys {
 		if m.Id <= last || m.Id > c.LastSealKey {
@@ -269,10 +270,10 @@ func (f *bitmaskCodec[D, P]) decode(values []P) []D {
 }
 
 // RolesWithScope returns the roles that grant all of needed, for a command's caller. The result must not be modified.
-func RolesWithScope(needed session.Scope) []fsmpb.Role {
+func RolesWithScope(needed contract.Scope) []fsmpb.Role {
 	var bits uint8
 	for bit := uint8(1); int(bit) < len(roleSets.domain); bit <<= 1 {
-		if session.ScopesOfRoles(roleSets.domain[bit]).Has(needed) {
+		if contract.ScopesOfRoles(roleSets.domain[bit]).Has(needed) {
 			bits |= bit
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/schema"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -40,7 +41,7 @@ func (m *Machine) ValidateCommand(c *fsmpb.Command) error {
 	if err := validateCommandEncoding(c); errors.Is(err, errInvalidUTF8) {
 		return session.Invalid("", "the request contains text that is not valid UTF-8")
 	} else if err != nil {
-		return session.ErrInternal("validate command", err)
+		return contract.ErrInternal("validate command", err)
 	}
 	if level := m.FormatLevel(); level < SupportedFormatLevel {
 		if element := formatLevels().FindUnavailable(c.ProtoReflect(), level); element != "" {

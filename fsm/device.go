@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -37,8 +38,8 @@ func (x deviceBindingFields) appendTo(out []byte) []byte {
 }
 
 var (
-	minKeyLifetimeMS = session.DeviceKeyLifetime(session.MinDeviceCookie).Milliseconds()
-	maxKeyLifetimeMS = session.DeviceKeyLifetime(session.MaxDeviceCookie).Milliseconds()
+	minKeyLifetimeMS = contract.DeviceKeyLifetime(contract.MinDeviceCookie).Milliseconds()
+	maxKeyLifetimeMS = contract.DeviceKeyLifetime(contract.MaxDeviceCookie).Milliseconds()
 )
 
 func validKeyLifetime(ms int64) bool { return ms >= minKeyLifetimeMS && ms <= maxKeyLifetimeMS }
@@ -94,8 +95,8 @@ func (s *state) freeDeviceBinding(slot uint32) {
 func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error {
 	key, ok := parseKeyHash(c.KeyHash)
 	successor, valid := parseKeyHash(c.SuccessorHash)
-	if !ok || !valid || !validAddress(c.Address) || len(c.Secret) != session.DeviceSecretBytes || len(c.PublicKey) == 0 ||
-		len(c.PublicKey) > session.MaxDeviceKeyBytes || !validKeyLifetime(c.KeyMs) {
+	if !ok || !valid || !validAddress(c.Address) || len(c.Secret) != contract.DeviceSecretBytes || len(c.PublicKey) == 0 ||
+		len(c.PublicKey) > contract.MaxDeviceKeyBytes || !validKeyLifetime(c.KeyMs) {
 		return errMalformedCommand()
 	}
 	slot, state := s.resolveSessionKey(key, c.Address, true)
@@ -103,7 +104,7 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	case slot == 0:
 		return session.ErrUnauthenticated()
 	case !s.canBindDevice(slot):
-		return session.ErrDeviceNotBindable()
+		return errDeviceNotBindable()
 	case state != keyCurrent:
 		return errConcurrentChange("key_hash")
 	case s.isKeyTaken(successor):
@@ -210,7 +211,8 @@ func (m *Machine) DeviceBoundSessionByID(id session.ID) (DeviceBoundSession, boo
 	d := DeviceBoundSession{SessionRecord: s.sessionRecord(slot), Key: s.sessions.recs.At(slot).key}
 	if s.isDeviceBound(slot) {
 		keys := append([]byte{}, s.arena.Get(s.optionalFieldsOf(s.sessions.recs.At(slot)).device.keys)...)
-		d.Secret, d.PublicKey = keys[:session.DeviceSecretBytes:session.DeviceSecretBytes], keys[session.DeviceSecretBytes:]
+		d.Secret, d.PublicKey = keys[:contract.DeviceSecretBytes:contract.DeviceSecretBytes],
+			keys[contract.DeviceSecretBytes:]
 	}
 	return d, true
 }

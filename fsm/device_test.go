@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -33,7 +34,7 @@ func inPolicy(n int, user string) *fsmpb.CreateSession {
 func bindDevice(key, successor int) *fsmpb.BindDevice {
 	return &fsmpb.BindDevice{
 		KeyHash: bytesOf(keyOf(key)), SuccessorHash: bytesOf(keyOf(successor)), PublicKey: []byte("a public key"),
-		Secret: bytes.Repeat([]byte{7}, session.DeviceSecretBytes), KeyMs: keyMS,
+		Secret: bytes.Repeat([]byte{7}, contract.DeviceSecretBytes), KeyMs: keyMS,
 	}
 }
 
@@ -204,7 +205,7 @@ func TestDevice_RequiredBindingExpires(t *testing.T) {
 	l.must(create(inPolicy(2, "bob")))
 	l.wantCode(rotate(rotationRequest(2, 3)), session.CodeForbidden) // otherwise rotations could extend it forever
 	l.must(bind(bindDevice(1, 11)))
-	window := session.DeviceRegistrationTime.Milliseconds()
+	window := contract.DeviceRegistrationTime.Milliseconds()
 	if at, ok := l.m.NextDeadlineMS(); !ok || at != start+window {
 		t.Errorf("the next end is at %d, want %d", at, start+window)
 	}
@@ -228,7 +229,7 @@ func TestDevice_RejectsUnbindable(t *testing.T) {
 	l.wantCode(byDevice(1, 1, 2), session.CodeUnauthenticated)
 	for name, change := range map[string]func(*fsmpb.BindDevice){
 		"no public key":     func(c *fsmpb.BindDevice) { c.PublicKey = nil },
-		"a long public key": func(c *fsmpb.BindDevice) { c.PublicKey = make([]byte, session.MaxDeviceKeyBytes+1) },
+		"a long public key": func(c *fsmpb.BindDevice) { c.PublicKey = make([]byte, contract.MaxDeviceKeyBytes+1) },
 		"a short secret":    func(c *fsmpb.BindDevice) { c.Secret = c.Secret[1:] },
 		"no time":           func(c *fsmpb.BindDevice) { c.KeyMs = 0 },
 		"a day":             func(c *fsmpb.BindDevice) { c.KeyMs = (24 * time.Hour).Milliseconds() },
@@ -255,13 +256,13 @@ func TestDevice_SurvivesSnapshotAndMigration(t *testing.T) {
 	for name, l := range map[string]*log{"snapshot": again, "move": moved} {
 		after, found := l.m.DeviceBoundSessionByID(idOf(1))
 		if !found || !bytes.Equal(after.PublicKey, before.PublicKey) || !bytes.Equal(after.Secret, before.Secret) ||
-			after.KeyExpiryMS != before.KeyExpiryMS || len(after.Secret) != session.DeviceSecretBytes {
+			after.KeyExpiryMS != before.KeyExpiryMS || len(after.Secret) != contract.DeviceSecretBytes {
 			t.Errorf("%s: got %+v, want %+v", name, after, before)
 		}
 		if p, _ := l.m.Policy("web"); p.DeviceBound != session.DeviceRequire {
 			t.Errorf("%s: the policy has %q", name, p.DeviceBound)
 		}
-		l.clock += session.DeviceRegistrationTime.Milliseconds()
+		l.clock += contract.DeviceRegistrationTime.Milliseconds()
 		l.apply()
 		l.wantOpen(name+": session that was not bound in time", false, 20)
 		l.must(byDevice(1, 2, 3))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -167,7 +168,7 @@ func errThrottled(counterKind string, perUser, perAddress *fsmpb.AttemptLimit, w
 	if counterKind == "user" {
 		limit = perUser
 	}
-	return session.ErrThrottled(
+	return contract.ErrThrottled(
 		counterKind, int(limit.GetAttempts()), time.Duration(limit.GetWindowMs())*time.Millisecond,
 		time.Duration(waitMS)*time.Millisecond,
 	)
@@ -261,4 +262,161 @@ func (m MigrationStatus) UnavailableError() *session.Error {
 		text += "another cluster's sessions are being moved into it. Nothing was changed. Operators: if the migration has stalled, repeat `hydrastore migrate`, which restarts it"
 	}
 	return &session.Error{Code: session.CodeUnavailable, RetryAfter: migrationRetryAfter, Message: text}
+}
+
+// errServiceSiteForbidden rejects a trusted login for a site by a service whose list of policies omits the default one.
+func errServiceSiteForbidden() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "site",
+		Message: "this service may not log users in at sites: add the policy default to the service's policies"}
+}
+
+// errDelegatedRoleNotHeld rejects the delegation of a role that the parent session lacks.
+func errDelegatedRoleNotHeld() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "roles",
+		Message: "a session can delegate only roles that it has"}
+}
+
+// errTrustedLoginOfPrivilegedUser rejects a service's trusted login for a user with a role other than user.
+func errTrustedLoginOfPrivilegedUser() *session.Error {
+	return &session.Error{
+		Code:  session.CodeForbidden,
+		Field: "user",
+		Message: "a service cannot perform a trusted login for users with administrative or service roles: they need their " +
+			"password",
+	}
+}
+
+// errNameTaken rejects renaming a user to a name that is in use.
+func errNameTaken() *session.Error {
+	return &session.Error{Code: session.CodeExists, Field: "user",
+		Message: "another user has this name, or has a session under it"}
+}
+
+// errNamePendingRemoval rejects renaming a user while the sessions of a deleted user of that name are being removed.
+func errNamePendingRemoval() *session.Error {
+	return &session.Error{Code: session.CodeOverloaded, Field: "user", RetryAfter: time.Second,
+		Message: "a user of this name was just deleted, and its sessions are still being removed; try again in a moment"}
+}
+
+// errLastAdmin rejects a change that would leave no enabled admin.
+func errLastAdmin() *session.Error {
+	return &session.Error{Code: session.CodeConflict, Field: "user",
+		Message: "this is the last enabled admin; create another one first"}
+}
+
+// errPermanentSessionForbidden rejects a permanent session that the policy does not allow.
+func errPermanentSessionForbidden() *session.Error {
+	return &session.Error{
+		Code:    session.CodeForbidden,
+		Field:   "permanent",
+		Message: "the policy does not allow permanent sessions; an admin can change that with allow_permanent",
+	}
+}
+
+// errIdleTimeoutForbidden rejects an idle timeout longer than the policy's.
+func errIdleTimeoutForbidden() *session.Error {
+	return &session.Error{
+		Code:  session.CodeForbidden,
+		Field: "idle_timeout_s",
+		Message: "only services and admins may request a longer idle timeout than the policy's; an admin can change that " +
+			"with allow_longer_idle",
+	}
+}
+
+// errAddressRequired rejects a login without a client address under a policy that binds sessions to it.
+func errAddressRequired() *session.Error {
+	return session.Invalid("client_ip", "is required: the policy binds sessions to the address of their client")
+}
+
+// errLoginRetryFromOtherAddress rejects a retried login whose session is bound to another address.
+func errLoginRetryFromOtherAddress() *session.Error {
+	return &session.Error{
+		Code:    session.CodeIdempotencyMismatch,
+		Field:   "Idempotency-Key",
+		Message: "the session created with this Idempotency-Key is bound to another address; log in with a new one",
+	}
+}
+
+// errOutOfMemory rejects a write beyond the cluster's memory budget.
+func errOutOfMemory() *session.Error {
+	return session.Errorf(session.CodeOutOfMemory,
+		"the cluster's memory budget is exhausted; an admin can revoke sessions, "+
+			"or give the smallest node more memory (limits.memory)")
+}
+
+// errSessionLimit rejects a login that exceeds the limit named by field, and suggests a remedy.
+func errSessionLimit(field string) *session.Error {
+	const again = "; revoke one of them, or wait until one expires"
+	text := "the cluster has as many sessions as it allows; an admin can raise the limit with hydrastore limits set"
+	switch field {
+	case "max_sessions_per_user":
+		text = "the user has as many sessions as its policy allows" + again
+	case "max_sessions_per_address":
+		text = "this address has as many sessions as the policy allows" + again
+	case "max_sessions":
+		text = "this policy has as many sessions as it allows" + again
+	}
+	return &session.Error{Code: session.CodeSessionLimit, Field: field, Message: text}
+}
+
+// errApplicationInUse rejects deleting an application that has sessions.
+func errApplicationInUse() *session.Error {
+	return &session.Error{Code: session.CodeConflict, Field: "sessions",
+		Message: "the application has sessions; revoke them first"}
+}
+
+// errAppAccountProtected rejects deleting or renaming an application's service account directly.
+func errAppAccountProtected() *session.Error {
+	return &session.Error{
+		Code:  session.CodeConflict,
+		Field: "user",
+		Message: "this is the account of an application and cannot be renamed or deleted; " +
+			"to delete both: hydrastore app delete",
+	}
+}
+
+// errNestedDelegation rejects a delegation from a delegated session.
+func errNestedDelegation() *session.Error {
+	return session.Errorf(session.CodeForbidden,
+		"a delegated session cannot create delegated sessions; use the user's own session")
+}
+
+// errCannotReauthenticateProviderSession rejects a password for a session from an identity provider.
+func errCannotReauthenticateProviderSession() *session.Error {
+	return session.Errorf(session.CodeForbidden, "this session comes from an identity provider: log in there again")
+}
+
+// errCannotReauthenticateDelegatedSession rejects reauthenticating a delegated session.
+func errCannotReauthenticateDelegatedSession() *session.Error {
+	return session.Errorf(session.CodeForbidden,
+		"a delegated session cannot be reauthenticated; use the user's own session")
+}
+
+// errTooManyDelegatedSessions rejects a delegation beyond MaxDelegatedSessions.
+func errTooManyDelegatedSessions() *session.Error {
+	return &session.Error{Code: session.CodeSessionLimit, Field: "label", Message: fmt.Sprintf(
+		"a session has at most %d delegated sessions; revoke one of them first", contract.MaxDelegatedSessions)}
+}
+
+// errProviderIdentityForbidden rejects a regular user that specifies an Identity.
+func errProviderIdentityForbidden() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "identity",
+		Message: "only services and admins may specify a user's identity at an identity provider"}
+}
+
+// errLogoutTokenReused reports that a logout token was already used.
+func errLogoutTokenReused() *session.Error {
+	return &session.Error{Code: session.CodeExists, Field: "token", Message: "this logout token has been used"}
+}
+
+// errDeviceProofRequired rejects rotating a bound session's key without its device's proof.
+func errDeviceProofRequired() *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "device",
+		Message: "the session is bound to a device; only that device can request another key"}
+}
+
+// errDeviceNotBindable rejects binding a session that cannot be bound.
+func errDeviceNotBindable() *session.Error {
+	return &session.Error{Code: session.CodeConflict, Field: "device",
+		Message: "the session is bound to a device already, is permanent, or its policy has device_bound: off"}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -92,11 +93,11 @@ func (s *state) setOptionalFields(r *sessionRec, x optionalSessionFields) {
 
 // parseIdleOverride converts a per-session idle timeout. It returns false if it is out of range.
 func parseIdleOverride(ms int64) (time.Duration, bool) {
-	if ms < 0 || ms > session.MaxTimeout.Milliseconds() {
+	if ms < 0 || ms > contract.MaxTimeout.Milliseconds() {
 		return 0, false
 	}
 	idle := time.Duration(ms) * time.Millisecond
-	return idle, session.ValidateSessionIdleTimeout(idle) == nil
+	return idle, contract.ValidateSessionIdleTimeout(idle) == nil
 }
 
 // idleExpiry returns when a per-session idle timeout expires. Policy changes do not affect it.

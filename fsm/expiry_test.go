@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -352,7 +353,7 @@ func TestSession_IdleTimeoutOverride(t *testing.T) {
 		"none, by a user":    {own(loginRequest(20, "ann", ann), 0), codeForbidden},
 		"below the least":    {own(loginRequest(20, "ann", ann), 999), codeInvalid},
 		"below nothing":      {own(loginRequest(20, "ann", ann), -1), codeInvalid},
-		"beyond the most":    {own(loginRequest(20, "root", root), session.MaxTimeout.Milliseconds()+1), codeInvalid},
+		"beyond the most":    {own(loginRequest(20, "root", root), contract.MaxTimeout.Milliseconds()+1), codeInvalid},
 		"beyond all numbers": {own(loginRequest(20, "root", root), 1<<62), codeInvalid},
 		"permanent, with timer": {own(create(func() *fsmpb.CreateSession {
 			c := trustedLogin(20,

@@ -22,6 +22,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/schema"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -353,7 +354,7 @@ func goldenSteps() []goldenStep {
 		{"reset_attempts_address", &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: &fsmpb.ResetAttempts{
 			Address: goldenAddress(3), Caller: system()}}}},
 		{"patch_attributes_long", patch(&fsmpb.PatchAttributes{
-			KeyHash: bytesOf(keyOf(40)), Caller: system(), MaxAttributesBytes: session.MaxAttributesBytes,
+			KeyHash: bytesOf(keyOf(40)), Caller: system(), MaxAttributesBytes: contract.MaxAttributesBytes,
 			Changes: []*fsmpb.AttributeChange{{Name: "long", Value: []byte("1")}}})},
 		{"put_application", putApplication(shop)},
 		{"transact", transact(&fsmpb.Transact{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyseal"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -281,7 +282,7 @@ func rotationRequest(n, successor int) *fsmpb.RotateSession {
 
 // sealed is a fake sealed key, which the machine treats as opaque.
 func sealed(n, successor int) []byte {
-	return fmt.Appendf(nil, "%-*s", session.SealedKeyBytes, fmt.Sprintf("%d under %d", successor, n))
+	return fmt.Appendf(nil, "%-*s", keyseal.SuccessorBytes, fmt.Sprintf("%d under %d", successor, n))
 }
 
 // account returns a PutUser that creates a user.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // historyOrigin is the source of imports in random histories.
@@ -163,7 +163,7 @@ func (h *history) beginImport() *fsmpb.BeginImport {
 	}
 	if h.chance(80) {
 		c.Limits = &fsmpb.StoredLimits{
-			MaxSessions: *h.limit(30, session.MaxSessions+1),
+			MaxSessions: *h.limit(30, contract.MaxSessions+1),
 			OnLimit:     fsmpb.OnLimit(h.IntN(4)),
 			Version:     h.Uint64N(502),
 		}

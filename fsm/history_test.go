@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -266,7 +267,7 @@ func (h *history) limit(limit, impossible int) *uint32 {
 func (h *history) putLimits() *fsmpb.PutLimits {
 	c := &fsmpb.PutLimits{OnLimit: fsmpb.OnLimit(h.IntN(5)), Caller: h.caller(), ExpectedVersion: h.version()}
 	if h.chance(80) {
-		c.MaxSessions = h.limit(30, session.MaxSessions+1)
+		c.MaxSessions = h.limit(30, contract.MaxSessions+1)
 	}
 	return c
 }
@@ -405,7 +406,7 @@ func (h *history) carriedDigest() []byte {
 		return []byte{1, 2, 3}
 	}
 	if h.chance(30) {
-		return digestInheritedAttributeBlob(fsm.Attribute{Name: session.CredentialsAttribute, Value: h.plainValue()})
+		return digestInheritedAttributeBlob(fsm.Attribute{Name: contract.CredentialsAttribute, Value: h.plainValue()})
 	}
 	return digestInheritedAttributeBlob()
 }
@@ -572,7 +573,7 @@ func (h *history) patch() *fsmpb.PatchAttributes {
 		c.IfVersion = ptr(h.last)
 	}
 	for range h.IntN(4) {
-		change := &fsmpb.AttributeChange{Name: pick(h, []string{"a", "b", "c", "d", session.CredentialsAttribute})}
+		change := &fsmpb.AttributeChange{Name: pick(h, []string{"a", "b", "c", "d", contract.CredentialsAttribute})}
 		if change.Delete = h.chance(30); !change.Delete {
 			change.Value = h.value()
 		}
@@ -721,13 +722,13 @@ func (h *history) keyFormat(policy string) fsmpb.KeyFormat {
 
 func (h *history) putPolicyLimits(c *fsmpb.PutPolicy) {
 	if h.chance(50) {
-		c.MaxSessionsPerUser = h.limit(4, session.MaxSessionsPerOwner+1)
+		c.MaxSessionsPerUser = h.limit(4, contract.MaxSessionsPerOwner+1)
 	}
 	if h.chance(50) {
-		c.MaxSessionsPerAddress = h.limit(5, session.MaxSessionsPerOwner+1)
+		c.MaxSessionsPerAddress = h.limit(5, contract.MaxSessionsPerOwner+1)
 	}
 	if h.chance(50) {
-		c.MaxSessions = h.limit(15, session.MaxSessions+1)
+		c.MaxSessions = h.limit(15, contract.MaxSessions+1)
 	}
 	if h.chance(70) {
 		c.OnLimit = fsmpb.OnLimit(h.IntN(5))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -219,7 +220,7 @@ func (s *state) decodeUsersNotYetImported(records []*fsmpb.StoredUser) (users []
 		if slot := s.findUser(u.name); slot != 0 {
 			stored, _ := s.decodeUser(e.encodeUser(e.user(slot), &fsmpb.StoredUser{}), snapshotBounds)
 			if !reflect.DeepEqual(stored, u) {
-				return nil, session.ErrUserChanged()
+				return nil, contract.ErrUserChanged()
 			}
 			continue
 		}

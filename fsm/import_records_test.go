@@ -10,6 +10,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyseal"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -33,12 +35,12 @@ func TestImportSessions_Validates(t *testing.T) {
 	retire := func(keys ...*fsmpb.RetiredKey) []*fsmpb.StoredSession {
 		return with(func(s *fsmpb.StoredSession) { s.Retired = keys })
 	}
-	successor := bytes.Repeat([]byte{1}, session.SealedKeyBytes)
-	tooManyKeys := make([]*fsmpb.RetiredKey, session.MaxRetiredKeys+1)
+	successor := bytes.Repeat([]byte{1}, keyseal.SuccessorBytes)
+	tooManyKeys := make([]*fsmpb.RetiredKey, contract.MaxRetiredKeys+1)
 	for i := range tooManyKeys {
 		tooManyKeys[i] = key(bytesOf(keyOf(100+i)), 0, nil)
 	}
-	longest := session.MaxRotateGrace.Milliseconds()
+	longest := contract.MaxRotateGrace.Milliseconds()
 	for name, c := range map[string]struct {
 		sessions []*fsmpb.StoredSession
 		code     session.Code
@@ -89,7 +91,7 @@ func TestImportSessions_Validates(t *testing.T) {
 			"methods"},
 		"long agent": {with(func(s *fsmpb.StoredSession) {
 			s.UserAgent = strings.Repeat("a",
-				session.MaxUserAgentBytes+1)
+				contract.MaxUserAgentBytes+1)
 		}), codeTooLarge, "user_agent"},
 		"highest version": {with(func(s *fsmpb.StoredSession) { s.AttributesVersion = 1 << 60 }), codeOK, ""},
 		"higher version": {with(func(s *fsmpb.StoredSession) { s.AttributesVersion = 1<<60 + 1 }), codeInvalid,
@@ -218,7 +220,7 @@ func TestImportUsers_Validates(t *testing.T) {
 			codeInvalid, "policies"},
 		"too many policies": {with(func(u *fsmpb.StoredUser) {
 			u.Account.Policies = make([]string,
-				session.MaxPoliciesPerUser+1)
+				contract.MaxPoliciesPerUser+1)
 		}), codeTooLarge, "policies"},
 		"unknown seal key": {with(func(u *fsmpb.StoredUser) { u.Account.Md5Verifier = sealedMD5(9, 'm') }), codeInvalid,
 			"md5_login"},
@@ -299,7 +301,7 @@ func TestImport_RemovesOrphans(t *testing.T) {
 func TestImportUsers_LimitsApplications(t *testing.T) {
 	t.Parallel()
 	var users []*fsmpb.StoredUser
-	for i := range session.MaxApplications + 1 {
+	for i := range contract.MaxApplications + 1 {
 		users = append(users, &fsmpb.StoredUser{Name: fmt.Sprint("app-", i), Account: &fsmpb.StoredAccount{
 			Roles: []fsmpb.Role{service}, Version: 1, Application: &fsmpb.StoredApplication{
 				Settings: &fsmpb.ApplicationSettings{Policy: "default"}, Salt: bytesOf(keyOf(i)),
@@ -308,7 +310,7 @@ func TestImportUsers_LimitsApplications(t *testing.T) {
 	}
 	l := restoringLog(t, fsm.Options{})
 	wantRejection(l, importUsers(&fsmpb.ImportUsers{Origin: "source", Users: users}), codeInvalid, "application")
-	for _, want := range []uint64{session.MaxApplications, 0} {
+	for _, want := range []uint64{contract.MaxApplications, 0} {
 		if got := l.must(importUsers(&fsmpb.ImportUsers{Origin: "source", Users: users[1:]})).GetCount(); got != want {
 			t.Errorf("imported %d users, want %d", got, want)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -148,7 +149,7 @@ func TestBeginImport_Validates(t *testing.T) {
 			restored(t, snapshotOf(t, l.m), fsm.Options{})
 			keys, _ := l.m.SealKeys()
 			moved := len(c.command.GetBeginImport().SealKeys)
-			if own := min(1, session.MaxSealKeys-moved); len(keys) != moved+own {
+			if own := min(1, contract.MaxSealKeys-moved); len(keys) != moved+own {
 				t.Errorf("%d seal keys are known, %d were moved", len(keys), moved)
 			}
 		})
@@ -353,18 +354,18 @@ func TestImport_KeepsUnusedSealKeys(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
 	c := smallImport("source")
-	for id := range uint32(session.MaxSealKeys) {
+	for id := range uint32(contract.MaxSealKeys) {
 		key := putSealKey(id)
 		c.SealKeys = append(
 			c.SealKeys,
 			&fsmpb.StoredSealKey{Id: id + 1, Salt: key.Salt, MemoryKib: 64, Iterations: 3, Parallelism: 4, Check: key.Check},
 		)
 	}
-	c.LastSealKey = session.MaxSealKeys
+	c.LastSealKey = contract.MaxSealKeys
 	l.must(beginImport(c))
-	wantRejection(l, sealCommand(putSealKey(session.MaxSealKeys)), codeTooLarge, "seal_keys")
+	wantRejection(l, sealCommand(putSealKey(contract.MaxSealKeys)), codeTooLarge, "seal_keys")
 	l.must(finishImport("source", 0, 0))
-	l.must(sealCommand(putSealKey(session.MaxSealKeys)))
+	l.must(sealCommand(putSealKey(contract.MaxSealKeys)))
 }
 
 // A client that knows a version from the source must not mistake a later change for it.

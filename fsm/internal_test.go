@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // The other tests' histories are too small to reach the edge cases of these structures.
@@ -68,14 +68,14 @@ func TestHeap_MatchesSortedList(t *testing.T) {
 	}
 }
 
-// impliedRoles repeats on bitmasks what session.ScopesOfRoles defines.
+// impliedRoles repeats on bitmasks what contract.ScopesOfRoles defines.
 func TestImpliedRoles_MatchScopes(t *testing.T) {
 	t.Parallel()
 	for mask := 1; mask < len(roleSets.domain); mask++ {
-		granted := session.ScopesOfRoles(roleSets.domain[mask])
+		granted := contract.ScopesOfRoles(roleSets.domain[mask])
 		for bit := 1; bit < len(roleSets.domain); bit <<= 1 {
 			role := roleSets.domain[bit]
-			got, want := int(impliedRoles(uint8(mask)))&bit != 0, session.ScopesOfRoles(role)&^granted == 0
+			got, want := int(impliedRoles(uint8(mask)))&bit != 0, contract.ScopesOfRoles(role)&^granted == 0
 			if got != want {
 				t.Errorf("%v imply %v: got %t, want %t", roleSets.domain[mask], role, got, want)
 			}

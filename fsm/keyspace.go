@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -27,7 +28,7 @@ const errMalformedOperation keyspace.Error = "ERR malformed operation"
 
 // TxOutcome is the result of a transaction. Its replies have encoded keys.
 type TxOutcome struct {
-	session.TransactionResult
+	contract.TransactionResult
 	// Conflict means that the transaction had no effect, because the data that a script read has changed, or another
 	// transaction has reserved the keys.
 	Conflict      bool
@@ -79,7 +80,7 @@ func (s *state) applyRedisTransactions(c *fsmpb.Transact, r *fsmpb.Result) *sess
 		}
 		if valid {
 			if err := o.commit(); err != nil {
-				out.TransactionResult = session.TransactionResult{Err: err}
+				out.TransactionResult = contract.TransactionResult{Err: err}
 			}
 		}
 		if s.awaited {
@@ -113,7 +114,7 @@ func (o *txOverlay) run(tx *fsmpb.Transaction) (out TxOutcome) {
 		out.Replies[i] = o.execute(op)
 	}
 	if o.err != nil {
-		return TxOutcome{TransactionResult: session.TransactionResult{Err: o.err}}
+		return TxOutcome{TransactionResult: contract.TransactionResult{Err: o.err}}
 	}
 	if len(tx.Digest) > 0 {
 		out.Conflict, out.Replies = !bytes.Equal(digestReplies(out.Replies), tx.Digest), nil
@@ -137,7 +138,7 @@ func KeyFingerprint(hash session.KeyHash) uint64 { return readUint64At(hash[:], 
 func (o *txOverlay) execute(op *fsmpb.Operation) keyspace.Reply {
 	args := make([]string, len(op.Args))
 	for i, arg := range op.Args {
-		if args[i] = string(arg); len(arg) > session.MaxApplicationValueBytes {
+		if args[i] = string(arg); len(arg) > contract.MaxApplicationValueBytes {
 			o.fail(ErrValueTooLarge(o.maxValueBytes))
 		}
 	}
@@ -237,7 +238,7 @@ func (d txDatabase) watch(key string) keyspace.Reply {
 	if !ok {
 		token = keyspace.String(appendUint64s(nil, d.random().Uint64()))
 	}
-	marker.Entry = keyspace.Entry{Value: token, ExpireAt: d.now + session.WatchTimeout.Milliseconds()}
+	marker.Entry = keyspace.Entry{Value: token, ExpireAt: d.now + contract.WatchTimeout.Milliseconds()}
 	marker.dirty = true
 	return keyspace.Array(keyspace.Int(int64(parseWatchToken(string(token)))),
 		keyspace.Int(int(boolToByte(c.Value != nil))))

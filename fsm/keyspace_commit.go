@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -111,7 +112,7 @@ type keyspaceEvent struct {
 
 // KeyspaceListener receives the events of an application on the applying goroutine, with the state locked.
 type KeyspaceListener struct {
-	Receive func(session.KeyspaceEvent)
+	Receive func(contract.KeyspaceEvent)
 	KeyName func(key string) string // converts an encoded key for the client
 }
 
@@ -134,7 +135,7 @@ func (m *Machine) AddKeyspaceListener(application string, l KeyspaceListener) (s
 func (all listenersByApp) notifyMissedEvents() {
 	for _, some := range all {
 		for _, l := range some {
-			l.Receive(session.KeyspaceEvent{Kind: session.KeyspaceGap})
+			l.Receive(contract.KeyspaceEvent{Kind: contract.KeyspaceGap})
 		}
 	}
 }
@@ -149,15 +150,15 @@ func (a *application) isNotifyEnabled(class keyspace.NotifyClass) bool {
 func (s *state) emitKeyspaceEvent(a *application, e keyspaceEvent) {
 	for _, l := range s.listeners[a.Name] {
 		if e.class == 0 {
-			l.Receive(session.KeyspaceEvent{Channel: e.channel, Message: e.message})
+			l.Receive(contract.KeyspaceEvent{Channel: e.channel, Message: e.message})
 			continue
 		}
 		key, db := l.KeyName(e.key), "@"+strconv.Itoa(e.db)+"__:"
 		if strings.Contains(a.notifyFlags, "K") {
-			l.Receive(session.KeyspaceEvent{Channel: "__keyspace" + db + key, Message: e.name})
+			l.Receive(contract.KeyspaceEvent{Channel: "__keyspace" + db + key, Message: e.name})
 		}
 		if strings.Contains(a.notifyFlags, "E") {
-			l.Receive(session.KeyspaceEvent{Channel: "__keyevent" + db + e.name, Message: key})
+			l.Receive(contract.KeyspaceEvent{Channel: "__keyevent" + db + e.name, Message: key})
 		}
 	}
 }
@@ -172,9 +173,9 @@ func (o *txOverlay) emitEvents() {
 			case !c.dirty || c.db >= keyspace.Databases || c.Value == nil:
 			case c.Value.Type() != keyspace.TypeList && c.Value.Type() != keyspace.TypeSortedSet:
 			case c.isSession:
-				l.Receive(session.KeyspaceEvent{Kind: session.KeyspaceReady, DB: c.db, AnyKey: true})
+				l.Receive(contract.KeyspaceEvent{Kind: contract.KeyspaceReady, DB: c.db, AnyKey: true})
 			default:
-				l.Receive(session.KeyspaceEvent{Kind: session.KeyspaceReady, DB: c.db, Key: c.name})
+				l.Receive(contract.KeyspaceEvent{Kind: contract.KeyspaceReady, DB: c.db, Key: c.name})
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -89,7 +90,7 @@ func (a *application) decodeKey(db int, key string) decodedRedisKey {
 	}
 	if !k.isSession {
 		k.hash = HashKeyName(&a.salt, k.name)
-	} else if len(k.name) > session.MaxPrefixBytes || !utf8.ValidString(k.name) {
+	} else if len(k.name) > contract.MaxPrefixBytes || !utf8.ValidString(k.name) {
 		k.name = ""
 	}
 	k.hash = hashForDatabase(k.hash, db)
@@ -271,7 +272,7 @@ func (s *state) parseImportedKey(r *fsmpb.StoredKey, previous importedKey) (k im
 	}
 	elements := make([]string, len(r.Elements))
 	for i, element := range r.Elements {
-		elements[i], ok = string(element), ok && len(element) <= session.MaxApplicationValueBytes
+		elements[i], ok = string(element), ok && len(element) <= contract.MaxApplicationValueBytes
 	}
 	value, err := keyspace.AppendElements(k.item.Value, keyspace.Type(r.Type), elements)
 	k.item.Entry = keyspace.Entry{Value: value, ExpireAt: r.ExpireAt}
@@ -293,13 +294,13 @@ func elementCount(v keyspace.Value) uint64 {
 // countApplicationFailure adds to a counter in incidentDatabase. Its name is "KIND DETAIL", its value the count and the
 // time.
 func (s *state) countApplicationFailure(a *application, kind session.IncidentKind, detail string, n int64) {
-	kinds := session.AppFailureKinds()
+	kinds := contract.AppFailureKinds()
 	if n <= 0 || n > math.MaxUint32 || !slices.Contains(kinds, kind) {
 		return
 	}
 	table := &a.tables[incidentDatabase]
-	k := a.decodeKey(incidentDatabase, string(kind)+" "+session.SanitizeAppFailureDetail(detail))
-	if table.Len >= session.MaxIncidents-len(kinds) && table.Get(k.hash) == nil {
+	k := a.decodeKey(incidentDatabase, string(kind)+" "+contract.SanitizeAppFailureDetail(detail))
+	if table.Len >= contract.MaxIncidents-len(kinds) && table.Get(k.hash) == nil {
 		k = a.decodeKey(incidentDatabase, string(kind)+" "+session.OtherIncidents)
 	}
 	old := []byte(stringValueOrEmpty(table.Get(k.hash)))

@@ -9,13 +9,15 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/compress"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // The value of a session key is one blob: a byte with the keyspace.Type, then the string, or the elements, each after
 // its length as a varint. Snapshots have the blob itself, and the arena has it as a compress.Value.
-const maxValueBlob = 1 + session.MaxApplicationValueBytes
+const maxValueBlob = 1 + contract.MaxApplicationValueBytes
 
 // unreadableBit in the first byte of a blob marks a session value that the application's framework profile could not
 // parse.
@@ -179,7 +181,7 @@ func (o *txOverlay) sessionKeyTTL(c *txKeyEntry, p *policy) sessionTTL {
 	case !c.renewed && c.continues != nil:
 		return c.continues.sessionTTL
 	}
-	ttl := min(max(c.ExpireAt-o.now, 1), session.MaxTimeout.Milliseconds())
+	ttl := min(max(c.ExpireAt-o.now, 1), contract.MaxTimeout.Milliseconds())
 	return sessionTTL{o.s.clock, ttl, p.sessionTouchWindowMS(ttl)}
 }
 
@@ -257,7 +259,7 @@ func (o *txOverlay) validateSession(c *txKeyEntry) error {
 	case o.s.sessions.n+len(o.cells) > maxSessions:
 		return ErrOutOfMemory
 	case !c.keepsExistingSession() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.anonymousOwner ||
-		!session.IsAppUser(c.owner) && o.app.Realm != session.ClusterRealm):
+		!username.IsAppUser(c.owner) && o.app.Realm != session.ClusterRealm):
 		return errMalformedOperation
 	}
 	return o.checkUserMayOwnSessionKey(c, c.owner)
@@ -295,7 +297,7 @@ func (s *state) applySessionDetectionResult(c *fsmpb.Classify, r *fsmpb.Result) 
 	case c.DetectedFramework == "":
 		a.reclassifying = false
 		s.writeApplicationToAccount(a)
-	case a.Framework == "" && a.Profile == "" && len(c.DetectedFramework) <= session.MaxApplicationNameBytes:
+	case a.Framework == "" && a.Profile == "" && len(c.DetectedFramework) <= contract.MaxApplicationNameBytes:
 		next := &application{Application: a.Application}
 		next.Framework = c.DetectedFramework
 		s.events.setSystemActor()

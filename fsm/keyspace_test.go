@@ -14,6 +14,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/internal/testutil"
@@ -44,7 +45,7 @@ func TestKeyspace_ReplicasAgree(t *testing.T) {
 	t.Logf("seed %d", seed)
 	g := keyspacetest.Generator{Rand: rand.New(rand.NewPCG(seed, 0)), Future: time.UnixMilli(start + 100_000)}
 	a, put := &shop{log: newLog(t, fsm.Options{})}, application("shop", 0)
-	put.Settings.MaxMemoryBytes, put.Settings.Eviction = session.MinQuotaBytes, string(session.EvictVolatileTTL)
+	put.Settings.MaxMemoryBytes, put.Settings.Eviction = contract.MinQuotaBytes, string(session.EvictVolatileTTL)
 	a.must(putApplication(put))
 	for round := range testutil.Count(20, 60) {
 		replica := *a.log
@@ -62,7 +63,7 @@ func TestKeyspace_ReplicasAgree(t *testing.T) {
 			}
 		}
 		if got, want := replica.m.Applications(), a.m.Applications(); !reflect.DeepEqual(got, want) ||
-			got[0].Usage.MemoryBytes > session.MinQuotaBytes || !bytes.Equal(snapshotOf(t, a.m), snapshotOf(t, replica.m)) {
+			got[0].Usage.MemoryBytes > contract.MinQuotaBytes || !bytes.Equal(snapshotOf(t, a.m), snapshotOf(t, replica.m)) {
 			t.Fatalf("round %d: the states differ or exceed the quota: %+v, %+v", round, got, want)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Bounds of a transaction, which holds the state's lock. They are part of the log format.
@@ -93,8 +93,8 @@ func (c *txKeyEntry) hasUnknownSessionOwner() bool { return c.unreadable || !c.i
 func (c *txKeyEntry) isStored() bool { return c.item != nil || c.session != nil }
 
 func (s *state) newOverlay(a *application, now int64, maxValueBytes uint32) *txOverlay {
-	if maxValueBytes == 0 || maxValueBytes > session.MaxApplicationValueBytes {
-		maxValueBytes = session.MaxApplicationValueBytes
+	if maxValueBytes == 0 || maxValueBytes > contract.MaxApplicationValueBytes {
+		maxValueBytes = contract.MaxApplicationValueBytes
 	}
 	return &txOverlay{s: s, app: a, now: now, maxValueBytes: int(maxValueBytes)}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -58,7 +59,7 @@ type Machine struct {
 	phase        atomic.Uint32  // copy of state.migration.phase for lock-free reads
 }
 
-// New returns a machine in its initial state, which holds only the policy "default" from session.DefaultPolicy.
+// New returns a machine in its initial state, which holds only the policy "default" from contract.DefaultPolicy.
 func New(o Options) *Machine {
 	m := &Machine{
 		state: newState(o.HashSeed), seed: o.HashSeed, endsPerEntry: o.EndsPerEntry, awaited: o.Awaited, self: o.Self,
@@ -139,7 +140,7 @@ type state struct {
 func newState(seed uint64) *state {
 	s := emptyState(seed)
 	s.level, s.history = 1, 1
-	s.policies.add(newPolicy(session.DefaultPolicy(), &s.sessions))
+	s.policies.add(newPolicy(contract.DefaultPolicy(), &s.sessions))
 	return s
 }
 

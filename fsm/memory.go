@@ -130,7 +130,7 @@ func (s *state) checkMemoryGrowth(bytes int) *session.Error {
 	if u.total-u.applications+int64(bytes) <= budget-min(u.applications, s.totalApplicationMemoryBudget()) {
 		return nil
 	}
-	return session.ErrOutOfMemory()
+	return errOutOfMemory()
 }
 
 // mergeAttributesWithinMemoryBudget is mergeAttributes for a stored blob.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -189,7 +190,7 @@ func (s *state) abortRestore() {
 	s.seals.keys = s.sealKeysWithoutAbortedImport()
 	s.migration = migrationState{phase: PhaseRestoring, closeNumber: s.migration.closeNumber}
 	s.clearUsersSessionsAndPolicies()
-	s.policies.add(newPolicy(session.DefaultPolicy(), &s.sessions))
+	s.policies.add(newPolicy(contract.DefaultPolicy(), &s.sessions))
 	s.limits = session.ClusterLimits{OnLimit: session.OnLimitReject}
 	s.emitImportEvents(policiesBefore, limitsBefore)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -841,7 +842,7 @@ func (m *model) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) {
 
 func (m *model) alter(c *fsmpb.AlterSession, r *fsmpb.Result) {
 	open := func(change *fsmpb.AttributeChange) bool {
-		return strings.HasPrefix(change.Name, session.ReservedAttributePrefix) &&
+		return strings.HasPrefix(change.Name, contract.ReservedAttributePrefix) &&
 			(len(change.Value) == 0 || change.Value[0] != 0)
 	}
 	switch {

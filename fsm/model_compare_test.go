@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -35,7 +36,7 @@ func (m *model) respond(s *modelSession, r *fsmpb.Result) {
 		UserAgent:       s.agent,
 		AttributesWrite: fsmpb.AttributesWriter_ATTRIBUTES_WRITER_SERVICE, AttributesLocal: s.policy.local,
 	}
-	if st.Audience = string(session.PolicyAudience(s.policy.name)); s.user.app != nil {
+	if st.Audience = string(contract.PolicyAudience(s.policy.name)); s.user.app != nil {
 		st.Audience = "redis"
 	}
 	if s.address != "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -249,7 +250,7 @@ func (m *model) useChallenge(c *fsmpb.UseChallenge, r *fsmpb.Result) {
 		c.ExpiryMs > c.HourMs+3_660_000:
 		set(r, session.CodeInvalid, "")
 	case c.ExpiryMs <= m.clock:
-		set(r, session.CodeUnauthenticated, session.FieldChallenge)
+		set(r, session.CodeUnauthenticated, contract.FieldChallenge)
 	case used || !m.knowsHour(c.HourMs):
 		set(r, session.CodeUnauthenticated, "")
 	default:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -49,11 +50,11 @@ func (l *modelLimits) change(c *fsmpb.PutPolicy) string {
 
 func (l *modelLimits) impossible() string {
 	switch {
-	case l.user > session.MaxSessionsPerOwner:
+	case l.user > contract.MaxSessionsPerOwner:
 		return "max_sessions_per_user"
-	case l.address > session.MaxSessionsPerOwner:
+	case l.address > contract.MaxSessionsPerOwner:
 		return "max_sessions_per_address"
-	case l.total > session.MaxSessions:
+	case l.total > contract.MaxSessions:
 		return "max_sessions"
 	case onLimitNames[l.onLimit] == "":
 		return "on_limit"

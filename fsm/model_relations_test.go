@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -45,7 +46,7 @@ func commonRoles(a, b []fsmpb.Role) (out []fsmpb.Role) {
 }
 
 func (m *model) delegate(c *fsmpb.DelegateSession, r *fsmpb.Result) {
-	if c.Label == "" || session.ValidateLabel(c.Label) != nil {
+	if c.Label == "" || contract.ValidateLabel(c.Label) != nil {
 		set(r, session.CodeInvalid, "label")
 		return
 	}
@@ -56,7 +57,7 @@ func (m *model) delegate(c *fsmpb.DelegateSession, r *fsmpb.Result) {
 	case parent.parent != nil, parent.user.app != nil:
 		set(r, session.CodeForbidden, "")
 		return
-	case len(m.of(func(s *modelSession) bool { return s.parent == parent })) == session.MaxDelegatedSessions:
+	case len(m.of(func(s *modelSession) bool { return s.parent == parent })) == contract.MaxDelegatedSessions:
 		set(r, session.CodeSessionLimit, "label")
 		return
 	case c.IdleMs != nil && parent.permanent:
@@ -99,7 +100,7 @@ func (m *model) endIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) {
 	}
 	if len(c.TokenHash) > 0 {
 		switch {
-		case c.TokenExpiryMs <= m.clock || c.TokenExpiryMs > m.clock+session.MaxLogoutTokenLifetime.Milliseconds():
+		case c.TokenExpiryMs <= m.clock || c.TokenExpiryMs > m.clock+contract.MaxLogoutTokenLifetime.Milliseconds():
 			set(r, session.CodeInvalid, "token")
 			return
 		case m.logouts[string(c.TokenHash)] > m.clock:

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -153,10 +154,10 @@ func (p *policy) sessionTouchWindowMS(ttl int64) int64 {
 
 func (p *policy) touchWindowMS() int64 { return p.EffectiveTouchWindow().Milliseconds() }
 
-// policyTable holds at most session.MaxPolicies policies. Sessions and users refer to a policy by its index, which is
+// policyTable holds at most contract.MaxPolicies policies. Sessions and users refer to a policy by its index, which is
 // stable.
 type policyTable struct {
-	byIndex [session.MaxPolicies]*policy
+	byIndex [contract.MaxPolicies]*policy
 	n       int
 	top     int // upper bound of the indexes in use
 }

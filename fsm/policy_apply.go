@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,9 +19,9 @@ func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
 	case c.Mode == fsmpb.PutPolicy_MODE_CREATE && exists:
 		return errExists("policy")
 	case c.Mode == fsmpb.PutPolicy_MODE_MERGE && old == nil:
-		return session.ErrNoSuchPolicy()
+		return contract.ErrNoSuchPolicy()
 	case c.ExpectedVersion != nil && (old == nil || *c.ExpectedVersion != old.Version):
-		return session.ErrVersionMismatch("policy")
+		return contract.ErrVersionMismatch("policy")
 	}
 	var base session.Policy
 	if c.Mode == fsmpb.PutPolicy_MODE_MERGE {
@@ -47,7 +48,7 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *ses
 		}
 		s.quota.backlog = true // the change may have expired sessions
 		s.nextVersion()
-	case s.policies.n == session.MaxPolicies:
+	case s.policies.n == contract.MaxPolicies:
 		return errClusterLimit("policies")
 	default:
 		p.Version = s.nextVersion()
@@ -77,9 +78,9 @@ func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Er
 	index, p := s.policies.find(c.Name)
 	switch {
 	case p == nil:
-		return session.ErrNoSuchPolicy()
+		return contract.ErrNoSuchPolicy()
 	case c.ExpectedVersion != nil && *c.ExpectedVersion != p.Version:
-		return session.ErrVersionMismatch("policy")
+		return contract.ErrVersionMismatch("policy")
 	case c.Name == session.DefaultPolicyName || p.users > 0 || p.absolute.n > 0 || p.permanent > 0,
 		s.policyUsedByApplication(c.Name):
 		return errPolicyInUse()
@@ -97,12 +98,12 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 		return err
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.limits.Version {
-		return session.ErrVersionMismatch("limits")
+		return contract.ErrVersionMismatch("limits")
 	}
 	next := s.limits
 	setIntIfPresent(&next.MaxSessions, c.MaxSessions)
 	onLimits.decodeInto(&next.OnLimit, c.OnLimit) // Validate rejects an unknown one
-	if field := invalidFieldName(next.Validate()); field != "" {
+	if field := invalidFieldName(contract.ValidateClusterLimits(next)); field != "" {
 		return errInvalid(field)
 	}
 	next.Version = s.nextVersion()
@@ -135,7 +136,7 @@ func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, proceed func() bo
 		rejected := withReadLock(m, func(s *state) *session.Error {
 			index, now := s.policies.find(p.Name)
 			if now == nil {
-				return session.ErrNoSuchPolicy()
+				return contract.ErrNoSuchPolicy()
 			}
 			next := *now // change does not write to shared memory
 			if !next.updateTimeouts(p, max(s.clock, nowMS)) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -100,7 +101,7 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 		if timer.ms == nil {
 			continue
 		}
-		if *timer.ms < timer.lowest || *timer.ms > session.MaxTimeout.Milliseconds() {
+		if *timer.ms < timer.lowest || *timer.ms > contract.MaxTimeout.Milliseconds() {
 			return p, timer.name
 		}
 		*timer.to = time.Duration(*timer.ms) * time.Millisecond
@@ -130,7 +131,7 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 	setIntIfPresent(&p.MaxSessionsPerUser, c.MaxSessionsPerUser)
 	setIntIfPresent(&p.MaxSessionsPerAddress, c.MaxSessionsPerAddress)
 	setIntIfPresent(&p.MaxSessions, c.MaxSessions)
-	return p, invalidFieldName(p.Validate())
+	return p, invalidFieldName(contract.ValidatePolicy(p))
 }
 
 func setBoolIfPresent(to, from *bool) {
@@ -147,7 +148,7 @@ func setIntIfPresent(to *int, from *uint32) {
 
 // decodePolicies validates the policies of an import or a snapshot.
 func (s *state) decodePolicies(c *fsmpb.BeginImport) (policies []*policy, err *session.Error) {
-	if len(c.Policies) > session.MaxPolicies {
+	if len(c.Policies) > contract.MaxPolicies {
 		return nil, errClusterLimit("policies")
 	}
 	names := map[string]bool{}
@@ -195,7 +196,7 @@ func (s *state) decodeLifetimeHistory(
 	var history []pastLifetimeLimit
 	for _, l := range m.Lifetimes {
 		switch {
-		case l.UntilMs < 0 || l.LifetimeMs < 0 || l.LifetimeMs > session.MaxTimeout.Milliseconds():
+		case l.UntilMs < 0 || l.LifetimeMs < 0 || l.LifetimeMs > contract.MaxTimeout.Milliseconds():
 			return nil, nil, errInvalidStoredRecord("revisions")
 		case l.UntilMs > b.createdMS:
 			return nil, nil, errInvalidStoredRecord("until_ms")
@@ -239,6 +240,6 @@ func (t *slidingTimeout) restoreExpiredCutoff(m *fsmpb.Lapse, clock int64) bool 
 		return true
 	}
 	t.lapsed, t.lapsedSpan = m.UntilMs, m.SpanMs
-	maxSpan := 2*session.MaxTimeout + session.PromptPeriod
+	maxSpan := 2*contract.MaxTimeout + session.PromptPeriod
 	return m.SpanMs > 0 && m.SpanMs <= maxSpan.Milliseconds() && m.UntilMs >= 0 && m.UntilMs <= clock-m.SpanMs
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -138,7 +139,7 @@ func TestPolicy_CreateMergeDelete(t *testing.T) {
 	if got := l.m.Policies(); len(got) != 0 {
 		t.Fatalf("policies from nowhere: %+v", got)
 	}
-	if r := l.must(create(trustedLogin(1, "ann"))).GetSession(); r.IdleMs != session.DefaultIdleTimeout.Milliseconds() {
+	if r := l.must(create(trustedLogin(1, "ann"))).GetSession(); r.IdleMs != contract.DefaultIdleTimeout.Milliseconds() {
 		t.Fatalf("before a policy is stored: %v", r)
 	}
 	web := timers("web", 60_000, 0, -1)
@@ -190,7 +191,7 @@ func TestPolicy_CreateMergeDelete(t *testing.T) {
 func TestPolicy_CountIsBounded(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	for i := range session.MaxPolicies - 1 {
+	for i := range contract.MaxPolicies - 1 {
 		l.must(putPolicy(timers(fmt.Sprintf("p%d", i), 1000, 0, 0)))
 	}
 	l.wantCode(putPolicy(timers("one-more", 1000, 0, 0)), codeTooLarge)
@@ -209,7 +210,7 @@ func TestLogin_ChoosesPolicy(t *testing.T) {
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(timers("web", 60_000, 0, 0)))
 	l.must(putPolicy(timers("app", 60_000, 0, 0)))
-	for _, preset := range session.Presets() {
+	for _, preset := range contract.Presets() {
 		l.must(putPolicy(timers(preset.Name, 60_000, 0, 0)))
 	}
 	ann := account("ann", "hash")
@@ -228,11 +229,11 @@ func TestLogin_ChoosesPolicy(t *testing.T) {
 		{as(0, "ann", v, ""), "web"}, {as(1, "ann", v, "default"), "default"}, {as(2, "ann", v, "app"), ""},
 		{as(3, "bob", w, ""), "default"}, {as(4, "bob", w, "default"), "default"}, {as(5, "bob", w, "web"), ""},
 		// A user without a policy list may use every protocol's policy.
-		{as(10, "bob", w, session.PresetNetX), "netx"}, {as(11, "bob", w, session.PresetFairCom), "faircom"},
-		{as(12, "bob", w, session.PresetLiveJournalShort), "livejournal-short"},
-		{as(13, "bob", w, session.PresetLiveJournalLong), "livejournal-long"},
-		{as(14, "bob", w, session.PresetTokenizer), "tokenizer"}, {as(15, "bob", w, session.PresetFlowTraq), "flowtraq"},
-		{as(16, "bob", w, "high-value"), ""}, {as(17, "ann", v, session.PresetNetX), ""},
+		{as(10, "bob", w, contract.PresetNetX), "netx"}, {as(11, "bob", w, contract.PresetFairCom), "faircom"},
+		{as(12, "bob", w, contract.PresetLiveJournalShort), "livejournal-short"},
+		{as(13, "bob", w, contract.PresetLiveJournalLong), "livejournal-long"},
+		{as(14, "bob", w, contract.PresetTokenizer), "tokenizer"}, {as(15, "bob", w, contract.PresetFlowTraq), "flowtraq"},
+		{as(16, "bob", w, "high-value"), ""}, {as(17, "ann", v, contract.PresetNetX), ""},
 	} {
 		if c.want == "" {
 			l.wantCode(c.command, codeForbidden)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,7 +15,7 @@ const (
 	spareRemovalFactor = 4
 	// deadScanLimit bounds how many sessions the logins of one log entry examine to find expired or revoked ones: a few
 	// milliseconds of work. It is enough for any user or address that is within its session limit.
-	deadScanLimit = 4 * session.MaxSessionsPerOwner
+	deadScanLimit = 4 * contract.MaxSessionsPerOwner
 )
 
 // perEntryEvictionBudget is the current entry's remaining budget for enforcing session limits.
@@ -176,7 +177,7 @@ func (s *state) checkLimits(limits []sessionLimit, l *loginRequest) *session.Err
 			continue
 		}
 		if limit.rejectsWhenFull() && over > limit.anonymousSessionCount()-freedAnonymous {
-			return session.ErrSessionLimit(limit.field)
+			return errSessionLimit(limit.field)
 		}
 		freed = max(freed, min(over, 1+s.quota.spare))
 		freedAnonymous = min(over, limit.anonymousSessionCount())

@@ -142,7 +142,7 @@ func (m *Machine) HasAdmin() bool {
 }
 
 // Policy finds a stored policy by name. Sessions can be created before "default" is stored; they then use
-// session.DefaultPolicy.
+// contract.DefaultPolicy.
 func (m *Machine) Policy(name string) (session.Policy, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

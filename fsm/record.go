@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -99,7 +100,7 @@ func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 		AttributesWrite: p.AttributesWrite, AttributesLocal: p.Attributes == session.AttributesLocal,
 		Attributes: decodeAttributes(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
 		Address: parseAddress(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
-		Label: related.label, Parent: related.parent, Audience: cmp.Or(related.audience, session.PolicyAudience(p.Name)),
+		Label: related.label, Parent: related.parent, Audience: cmp.Or(related.audience, contract.PolicyAudience(p.Name)),
 		Confined: root.methods&confinedToPolicy != 0,
 	}
 	if s.users.applications[r.user] != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,13 +19,13 @@ import (
 type sessionRelations struct {
 	parent session.ID // of a delegated session; zero = none
 	// subject and sid identify the user and the session at an identity provider; zero = none.
-	subject, sid session.ProviderIdentityHash
+	subject, sid contract.ProviderIdentityHash
 	audience     session.Audience // of a site or of the console; "" = that of the policy
 	label        string           // the label that the user gave the session; "" = none
 	claims       sessionClaims
 }
 
-const relationsHead = session.IDBytes + 2*len(session.ProviderIdentityHash{}) + 1 // 1: the length of the audience
+const relationsHead = session.IDBytes + 2*len(contract.ProviderIdentityHash{}) + 1 // 1: the length of the audience
 
 // labelAndIdentityMessage is a protobuf message that carries sessionRelations: a login command or a stored session.
 type labelAndIdentityMessage interface {
@@ -43,7 +44,7 @@ func parseRelations(m labelAndIdentityMessage) (x sessionRelations, field string
 	if x.sid, ok = parseIdentityHash(m.GetSidHash()); !ok || len(m.GetSidHash()) > 0 && len(m.GetSubjectHash()) == 0 {
 		return x, "sid_hash"
 	}
-	if x.label = m.GetLabel(); session.ValidateLabel(x.label) != nil {
+	if x.label = m.GetLabel(); contract.ValidateLabel(x.label) != nil {
 		return x, "label"
 	}
 	if x.audience = session.Audience(m.GetAudience()); x.audience != "" && !isValidBrowserAudience(x.audience) {
@@ -54,7 +55,7 @@ func parseRelations(m labelAndIdentityMessage) (x sessionRelations, field string
 
 func isValidBrowserAudience(a session.Audience) bool {
 	host, _ := a.Site()
-	return a == session.AudienceConsole || session.ValidateSiteHost(host) == nil
+	return a == session.AudienceConsole || contract.ValidateSiteHost(host) == nil
 }
 
 // encode serializes x. It returns nil if the session has no relations.
@@ -110,7 +111,7 @@ func (s *state) isParentAlive(r *sessionRec) bool {
 // providerIdentityIndexEntry indexes a session by provider identity. A session has one entry for its subject and one
 // for its SID.
 type providerIdentityIndexEntry struct {
-	hash session.ProviderIdentityHash
+	hash contract.ProviderIdentityHash
 	seq  uint64
 }
 
@@ -139,8 +140,8 @@ func (s *state) indexRelations(slot uint32) {
 		s.sessions.delegated[parent] = append(s.sessions.delegated[parent], slot)
 	}
 	s.scheduleRevalidation(slot, x.claims)
-	for _, hash := range [...]session.ProviderIdentityHash{x.subject, x.sid} {
-		if hash != (session.ProviderIdentityHash{}) {
+	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
+		if hash != (contract.ProviderIdentityHash{}) {
 			s.sessions.identities.ReplaceOrInsert(providerIdentityIndexEntry{hash, rec.seq})
 		}
 	}
@@ -175,15 +176,15 @@ func (s *state) unindexRelations(slot uint32) {
 	}
 	x := s.relationsOf(rec)
 	s.releaseProviderSession(slot, x.claims)
-	for _, hash := range [...]session.ProviderIdentityHash{x.subject, x.sid} {
-		if hash != (session.ProviderIdentityHash{}) {
+	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
+		if hash != (contract.ProviderIdentityHash{}) {
 			s.sessions.identities.Delete(providerIdentityIndexEntry{hash, rec.seq})
 		}
 	}
 }
 
 // findSessionByProviderIdentity returns the oldest session with an identity hash, or 0.
-func (s *state) findSessionByProviderIdentity(hash session.ProviderIdentityHash) (slot uint32) {
+func (s *state) findSessionByProviderIdentity(hash contract.ProviderIdentityHash) (slot uint32) {
 	s.sessions.identities.AscendGreaterOrEqual(providerIdentityIndexEntry{hash: hash},
 		func(i providerIdentityIndexEntry) bool {
 			if i.hash == hash {
@@ -195,7 +196,7 @@ func (s *state) findSessionByProviderIdentity(hash session.ProviderIdentityHash)
 }
 
 // parseIdentityHash converts bytes to a hash; empty input is the zero hash. It returns false if the length is wrong.
-func parseIdentityHash(b []byte) (h session.ProviderIdentityHash, ok bool) {
+func parseIdentityHash(b []byte) (h contract.ProviderIdentityHash, ok bool) {
 	return h, len(b) == 0 || len(b) == copy(h[:], b) && len(b) == len(h)
 }
 
@@ -214,13 +215,13 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	if _, knownRoles := roleSets.toBitmask(c.Roles); !isKey || !isID || !knownRoles {
 		return errMalformedCommand()
 	}
-	if (c.Label == "") == (c.Site == "") || session.ValidateLabel(c.Label) != nil {
+	if (c.Label == "") == (c.Site == "") || contract.ValidateLabel(c.Label) != nil {
 		return errInvalid("label")
 	}
-	if c.Site != "" && (session.ValidateSiteHost(c.Site) != nil || c.IdleMs != nil || len(c.Roles) > 0) {
+	if c.Site != "" && (contract.ValidateSiteHost(c.Site) != nil || c.IdleMs != nil || len(c.Roles) > 0) {
 		return errInvalid("site")
 	}
-	if len(c.UserAgent) > session.MaxUserAgentBytes {
+	if len(c.UserAgent) > contract.MaxUserAgentBytes {
 		return errClusterLimit("user_agent")
 	}
 	presented, err := s.resolvePresentedKey(c, c.Caller)
@@ -237,7 +238,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	if c.Caller == nil {
 		s.setSessionActor(presented.slot, c.Address)
 	}
-	if len(s.sessions.delegated[presented.slot]) >= session.MaxDelegatedSessions {
+	if len(s.sessions.delegated[presented.slot]) >= contract.MaxDelegatedSessions {
 		s.removeSession(s.siteSessionToEvict(presented.slot), CauseReplaced)
 	}
 	slot := s.createDelegatedSession(c, presented.slot, key, id)
@@ -253,18 +254,18 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *sessio
 	_, isAtSite := s.relationsOf(rec).audience.Site()
 	switch {
 	case rec.isDelegated():
-		return session.ErrNestedDelegation()
+		return errNestedDelegation()
 	case s.users.applications[rec.user] != nil:
 		return errMissingRole() // an application key grants only keyspace access
 	case rec.requiresDeviceBinding():
-		return session.ErrDeviceProofRequired() // a stolen cookie would yield a key that needs no device
+		return errDeviceProofRequired() // a stolen cookie would yield a key that needs no device
 	case roles&^impliedRoles(s.effectiveRoles(rec)) != 0:
-		return session.ErrDelegatedRoleNotHeld()
+		return errDelegatedRoleNotHeld()
 	case c.Site != "" && (!isAtSite || rec.isPermanent()):
-		return session.ErrOutsideAudience()
-	case len(s.sessions.delegated[parent]) >= session.MaxDelegatedSessions &&
+		return contract.ErrOutsideAudience()
+	case len(s.sessions.delegated[parent]) >= contract.MaxDelegatedSessions &&
 		(c.Site == "" || s.siteSessionToEvict(parent) == 0):
-		return session.ErrTooManyDelegatedSessions()
+		return errTooManyDelegatedSessions()
 	case s.sessions.n >= maxSessions:
 		return errClusterLimit("sessions")
 	case c.IdleMs == nil:
@@ -298,7 +299,7 @@ func (s *state) createDelegatedSession(
 	}
 	related := sessionRelations{parent: parentRec.id, audience: s.relationsOf(&parentRec).audience, label: c.Label}
 	if c.Site != "" {
-		related.audience, x.idleMS = session.SiteAudience(c.Site), session.SiteCodeLifetime.Milliseconds()
+		related.audience, x.idleMS = session.SiteAudience(c.Site), contract.SiteCodeLifetime.Milliseconds()
 	}
 	x.related = s.arena.Put(related.encode())
 	s.setOptionalFields(&rec, x)
@@ -384,8 +385,8 @@ func (s *state) logoutProviderIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result)
 	subject, isSubject := parseIdentityHash(c.SubjectHash)
 	sid, isSID := parseIdentityHash(c.SidHash)
 	token, isToken := parseIdentityHash(c.TokenHash)
-	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > session.MaxIdentityRealms ||
-		(token == session.ProviderIdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
+	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > contract.MaxIdentityRealms ||
+		(token == contract.ProviderIdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
 		return errMalformedCommand()
 	}
 	by, err := s.authorize(c.Caller, 0)
@@ -399,7 +400,7 @@ func (s *state) logoutProviderIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result)
 		return err
 	}
 	hash := subject
-	if sid != (session.ProviderIdentityHash{}) {
+	if sid != (contract.ProviderIdentityHash{}) {
 		hash = sid
 	}
 	count, more := s.revokeByProviderIdentity(hash)
@@ -408,7 +409,7 @@ func (s *state) logoutProviderIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result)
 	}
 	if c.TokenExpiryMs != 0 && !more {
 		s.logouts.Put(ttlmap.Entry[struct{}]{Key: padHashToTTLMapKey(token), ExpiryMS: c.TokenExpiryMs},
-			session.MaxLogoutTokens)
+			contract.MaxLogoutTokens)
 	}
 	setResultCount(r, count)
 	r.More = more
@@ -427,21 +428,21 @@ func (s *state) revokeAppUser(name string) (revokedCount uint64) {
 }
 
 // checkLogoutToken rejects a token that is expired, valid for too long, or already used.
-func (s *state) checkLogoutToken(token session.ProviderIdentityHash, endMS int64) *session.Error {
+func (s *state) checkLogoutToken(token contract.ProviderIdentityHash, endMS int64) *session.Error {
 	switch {
-	case endMS <= s.clock || endMS > s.clock+session.MaxLogoutTokenLifetime.Milliseconds():
+	case endMS <= s.clock || endMS > s.clock+contract.MaxLogoutTokenLifetime.Milliseconds():
 		return errInvalid("token")
 	case s.logouts.Get(padHashToTTLMapKey(token), s.clock) != nil:
-		return session.ErrLogoutTokenReused()
-	case s.logouts.Len() >= session.MaxLogoutTokens:
+		return errLogoutTokenReused()
+	case s.logouts.Len() >= contract.MaxLogoutTokens:
 		return errClusterLimit("tokens")
 	}
 	return nil
 }
 
 // revokeByProviderIdentity revokes the active sessions with an identity hash. more reports that some remain.
-func (s *state) revokeByProviderIdentity(hash session.ProviderIdentityHash) (count uint64, more bool) {
-	if hash == (session.ProviderIdentityHash{}) {
+func (s *state) revokeByProviderIdentity(hash contract.ProviderIdentityHash) (count uint64, more bool) {
+	if hash == (contract.ProviderIdentityHash{}) {
 		return 0, false
 	}
 	first := s.sessions.n

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -108,7 +109,7 @@ func TestDelegated_NotCountedByLimits(t *testing.T) {
 	first := trustedLogin(1, "ann")
 	first.Address = goldenAddress(1)
 	l.must(create(first))
-	for n := range session.MaxDelegatedSessions {
+	for n := range contract.MaxDelegatedSessions {
 		c := delegation(1, 100+n)
 		c.Address = goldenAddress(1)
 		l.must(delegate(c))

@@ -16,8 +16,8 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Restore replaces the state with a snapshot, which it reads exactly to its end. It builds the new state first, with
@@ -92,7 +92,7 @@ func (b *snapshotRestorer) restoreHeader(h *fsmpb.SnapshotHeader) bool {
 	cluster, err := b.decodeClusterConfig(h.Cluster, snapshotBounds)
 	switch {
 	case err != nil || !validTime(h.ClockMs) || h.FormatLevel == 0 || h.FormatLevel > SupportedFormatLevel,
-		h.History == 0 || len(h.PolicyStates) != len(cluster.policies) || len(h.SealHolders) > session.MaxSealHolders,
+		h.History == 0 || len(h.PolicyStates) != len(cluster.policies) || len(h.SealHolders) > contract.MaxSealHolders,
 		max(h.Index, h.History, h.LastSeq, h.UserSerial, h.PurgeTurn, h.AttemptSerial) > snapshotBounds.counter:
 		return false
 	}
@@ -169,7 +169,7 @@ func (b *snapshotRestorer) restoreKey(m *fsmpb.StoredKey) bool {
 
 func (b *snapshotRestorer) restoreTombstone(m *fsmpb.Tombstone) bool {
 	t, ok := decodeTombstone(m)
-	return ok && m.Seq <= b.lastSeq && restoreTTLMapEntry(b.tombstoneTableFor(t), t, session.MaxTombstones)
+	return ok && m.Seq <= b.lastSeq && restoreTTLMapEntry(b.tombstoneTableFor(t), t, contract.MaxTombstones)
 }
 
 func (b *snapshotRestorer) restoreTTLMapRecord(kind block.RecordKind, m *fsmpb.ExpiringRecord) bool {
@@ -186,20 +186,20 @@ func (b *snapshotRestorer) restoreTTLMapRecord(kind block.RecordKind, m *fsmpb.E
 		e := ttlmap.Entry[loginIdempotencyRecord]{
 			Key: key, ExpiryMS: m.ExpiryMs, Value: loginIdempotencyRecord{body, m.Number},
 		}
-		return ok && m.Number <= b.lastSeq && within(session.IdempotencyLifetime) &&
-			restoreTTLMapEntry(b.idem, e, session.MaxIdempotencyRecords)
+		return ok && m.Number <= b.lastSeq && within(contract.IdempotencyLifetime) &&
+			restoreTTLMapEntry(b.idem, e, contract.MaxIdempotencyRecords)
 	case block.Attempts:
 		e := ttlmap.Entry[uint64]{Key: key, ExpiryMS: m.ExpiryMs, Value: m.Number}
-		return validCounter && m.Number > 0 && m.Number <= b.attemptSerial && within(session.MaxAttemptWindow) &&
-			restoreTTLMapEntry(b.attempts, e, session.MaxAttemptCounters)
+		return validCounter && m.Number > 0 && m.Number <= b.attemptSerial && within(contract.MaxAttemptWindow) &&
+			restoreTTLMapEntry(b.attempts, e, contract.MaxAttemptCounters)
 	case block.KnownNetworks:
-		return validCounter && counter.user&attemptBySubnet == 0 && within(session.KnownNetworkLifetime) &&
-			restoreTTLMapEntry(b.knownNetworks, keyOnly, session.MaxKnownNetworks)
+		return validCounter && counter.user&attemptBySubnet == 0 && within(contract.KnownNetworkLifetime) &&
+			restoreTTLMapEntry(b.knownNetworks, keyOnly, contract.MaxKnownNetworks)
 	case block.UsedChallenges:
-		return within(time.Hour+session.ChallengeLifetime) &&
-			restoreTTLMapEntry(b.usedChallenges, keyOnly, session.MaxUsedChallenges)
+		return within(time.Hour+contract.ChallengeLifetime) &&
+			restoreTTLMapEntry(b.usedChallenges, keyOnly, contract.MaxUsedChallenges)
 	case block.LogoutTokens:
-		return within(session.MaxLogoutTokenLifetime) && restoreTTLMapEntry(b.logouts, keyOnly, session.MaxLogoutTokens)
+		return within(contract.MaxLogoutTokenLifetime) && restoreTTLMapEntry(b.logouts, keyOnly, contract.MaxLogoutTokens)
 	}
 	return false
 }
@@ -244,7 +244,7 @@ func (b *snapshotRestorer) finish() error {
 const (
 	// maxHeaderFields is the field limit of the snapshot header: three fields per stored lifetime of each policy, plus 25%
 	// for everything else.
-	maxHeaderFields = session.MaxPolicies * maxStoredLifetimes * 3 * 5 / 4
+	maxHeaderFields = contract.MaxPolicies * maxStoredLifetimes * 3 * 5 / 4
 	// maxRecordFields is the field limit of all records but the header: four times the maximum element count of a Redis
 	// key record, the largest of them.
 	maxRecordFields = 4 * keyRecordBytes / keyspace.ElementCost

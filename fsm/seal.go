@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -25,7 +26,7 @@ func SealedValueHeader(id uint32) []byte { return binary.BigEndian.AppendUint32(
 
 // SplitSealedValue splits a sealed value into its key id and its nonce and ciphertext. ok is false if it is not sealed.
 func SplitSealedValue(value []byte) (id uint32, sealed []byte, ok bool) {
-	if len(value) <= session.SealOverheadBytes || value[0] != sealMark {
+	if len(value) <= contract.SealOverheadBytes || value[0] != sealMark {
 		return 0, nil, false
 	}
 	return binary.BigEndian.Uint32(value[1:]), value[1+sealIDBytes:], true
@@ -90,7 +91,7 @@ func (s *state) putSealKey(c *fsmpb.PutSealKey, r *fsmpb.Result) *session.Error 
 		return errConcurrentChange("after")
 	}
 	keys := slices.Clone(s.seals.keys)
-	if len(keys) >= session.MaxSealKeys {
+	if len(keys) >= contract.MaxSealKeys {
 		unused := slices.IndexFunc(keys, func(k SealKey) bool { return k.Uses == 0 && !s.isSealKeyNeededByRestore(k) })
 		if unused < 0 {
 			return errClusterLimit("seal_keys")
@@ -126,12 +127,12 @@ func sealKeyFromProto(c *fsmpb.PutSealKey) (k SealKey, ok bool) {
 // putNodeSealKeyReport records which keys a node holds, and reports whether c is valid. If there are too many nodes, it
 // evicts the one with the oldest report, which has left the cluster.
 func (s *state) putNodeSealKeyReport(c *fsmpb.HoldSealKeys) bool {
-	if !isValidNodeID(c.Node) || len(c.Ids) > session.MaxSealKeys || !isAscending(c.Ids) {
+	if !isValidNodeID(c.Node) || len(c.Ids) > contract.MaxSealKeys || !isAscending(c.Ids) {
 		return false
 	}
 	s.seals.holders = slices.DeleteFunc(slices.Clone(s.seals.holders),
 		func(h NodeSealKeyReport) bool { return h.Node == c.Node })
-	if len(s.seals.holders) >= session.MaxSealHolders {
+	if len(s.seals.holders) >= contract.MaxSealHolders {
 		s.seals.holders = s.seals.holders[1:]
 	}
 	s.seals.holders = append(s.seals.holders, NodeSealKeyReport{Node: c.Node, IDs: slices.Clone(c.Ids)})
@@ -157,13 +158,13 @@ func (s *state) replaceSealedValues(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *se
 	}
 	slot := s.findByID(id)
 	if slot == 0 || !s.isActive(slot) {
-		return session.ErrNoSuchSession()
+		return contract.ErrNoSuchSession()
 	}
 	changes, err := s.filterCurrentSealedValueChanges(s.arena.Get(s.sessions.recs.At(slot).attributes), c.Changes)
 	if err != nil {
 		return withField("attributes", err)
 	}
-	blob, err := mergeAttributes(s.arena.Get(s.sessions.recs.At(slot).attributes), changes, session.MaxAttributesBytes)
+	blob, err := mergeAttributes(s.arena.Get(s.sessions.recs.At(slot).attributes), changes, contract.MaxAttributesBytes)
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -246,7 +247,7 @@ func (a SealKeyReply) Command() *fsmpb.Command {
 
 func (s *state) querySealKeys(c *fsmpb.QuerySealKeys) *session.Error {
 	q := SealKeyQuery{ID: c.QueryId, AtMS: s.clock}
-	if len(c.Keys) > session.MaxSealKeys {
+	if len(c.Keys) > contract.MaxSealKeys {
 		return errMalformedCommand()
 	}
 	for _, m := range c.Keys {

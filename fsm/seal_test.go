@@ -9,7 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 func (l *log) sealUses(id uint32) int {
@@ -99,20 +99,20 @@ func TestReplaceSealed_ChangesNothingElse(t *testing.T) {
 func TestSealKeys_CountIsBounded(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	for id := range uint32(session.MaxSealKeys) {
+	for id := range uint32(contract.MaxSealKeys) {
 		l.must(sealCommand(putSealKey(id)))
 		l.must(create(withSealed(int(id), sealedValue(id+1, 'x'))))
 	}
-	l.wantCode(sealCommand(putSealKey(session.MaxSealKeys)), codeTooLarge)
+	l.wantCode(sealCommand(putSealKey(contract.MaxSealKeys)), codeTooLarge)
 	l.must(revokeKey(4))
 	l.wantCode(sealCommand(putSealKey(3)), codeConflict)
-	l.must(sealCommand(putSealKey(session.MaxSealKeys)))
+	l.must(sealCommand(putSealKey(contract.MaxSealKeys)))
 	l.wantUses(5, -1) // it was no longer needed
 	l.wantCode(create(withSealed(99, sealedValue(5, 'x'))), codeConflict)
-	for i := range session.MaxSealHolders + 3 {
+	for i := range contract.MaxSealHolders + 3 {
 		l.must(holdSealKeys(fmt.Sprint("node-", i), 1, 2))
 	}
-	if h := l.m.NodeSealKeyReports(); len(h) != session.MaxSealHolders || h[0].Node != "node-3" {
+	if h := l.m.NodeSealKeyReports(); len(h) != contract.MaxSealHolders || h[0].Node != "node-3" {
 		t.Fatalf("%d holders from %s", len(h), h[0].Node)
 	}
 }

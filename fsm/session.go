@@ -8,11 +8,12 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // maxSessions is half the number of blobs that a size class of the arena can address.
-const maxSessions = session.MaxSessions
+const maxSessions = contract.MaxSessions
 
 // sessionRec is a session as snapshots see it: plain data, 128 bytes.
 type sessionRec struct {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -82,13 +83,13 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 	slot := presented.slot
 	rec := s.sessions.recs.At(slot)
 	if !mayWriteAttributes(presented.by.mayActForOthers(), s.policies.byIndex[rec.policy].AttributesWrite) {
-		return session.ErrAttributesForbidden()
+		return contract.ErrAttributesForbidden()
 	}
 	if s.policies.byIndex[rec.policy].Attributes == session.AttributesLocal {
 		return errStaleState(OutdatedLocation)
 	}
 	if c.IfVersion != nil && *c.IfVersion != rec.attributesVersion {
-		return session.ErrVersionMismatch("attributes")
+		return contract.ErrVersionMismatch("attributes")
 	}
 	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attributeSizeLimit(c.MaxAttributesBytes))
@@ -142,7 +143,7 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	case rec.isPermanent():
 		return errPermanentSessionIdleTimeout()
 	case !presented.by.maySetIdleTimeout(idle, &s.policies.byIndex[rec.policy].Policy):
-		return session.ErrIdleTimeoutForbidden()
+		return errIdleTimeoutForbidden()
 	}
 	old := s.arena.Get(rec.attributes)
 	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attributeSizeLimit(c.MaxAttributesBytes))
@@ -166,7 +167,7 @@ func (s *state) checkReservedAttributeChanges(
 	changes []*fsmpb.AttributeChange,
 ) ([]*fsmpb.AttributeChange, *session.Error) {
 	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool {
-		return !strings.HasPrefix(c.Name, session.ReservedAttributePrefix)
+		return !strings.HasPrefix(c.Name, contract.ReservedAttributePrefix)
 	}) {
 		return nil, errMalformedCommand()
 	}

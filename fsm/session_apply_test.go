@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -43,7 +44,7 @@ func TestAlter_IdleTimeout(t *testing.T) {
 	l.wantCode(idleOf(2, 0), session.CodeForbidden)
 	l.wantCode(idleOf(2, 999), session.CodeInvalid)
 	l.wantCode(idleOf(2, -1), session.CodeInvalid)
-	l.wantCode(idleOf(2, session.MaxTimeout.Milliseconds()+1), session.CodeInvalid)
+	l.wantCode(idleOf(2, contract.MaxTimeout.Milliseconds()+1), session.CodeInvalid)
 	allow := timers("default", 10_000, 0, 0)
 	allow.LongerIdleAllowed = ptr(true)
 	l.must(putPolicy(allow))
@@ -52,7 +53,7 @@ func TestAlter_IdleTimeout(t *testing.T) {
 		t.Errorf("got idle %d, deadline %d; want a session without end", r.IdleMs, r.DeadlineMs)
 	}
 	l.clock += 365 * 24 * 3600 * 1000
-	l.must(idleOf(2, session.MaxTimeout.Milliseconds()))
+	l.must(idleOf(2, contract.MaxTimeout.Milliseconds()))
 	l.must(revokeKey(2))
 	l.wantCode(idleOf(2, 5000), session.CodeUnauthenticated)
 }
@@ -99,8 +100,8 @@ func TestAlter_ReservedAttributes(t *testing.T) {
 	if r.AttributesVersion != version || len(r.Attributes) != 2 || string(r.Attributes[1].Value) != `"y"` {
 		t.Errorf("got %v, want version %d and two attributes", r, version)
 	}
-	l.wantCode(set("hydrastore.x", string(bytes.Repeat([]byte("1"), session.MaxAttributeBytes+1))), session.CodeTooLarge)
-	big := string(bytes.Repeat([]byte("1"), session.DefaultAttributeBytes))
+	l.wantCode(set("hydrastore.x", string(bytes.Repeat([]byte("1"), contract.MaxAttributeBytes+1))), session.CodeTooLarge)
+	big := string(bytes.Repeat([]byte("1"), contract.DefaultAttributeBytes))
 	for i := range 3 {
 		l.must(set(fmt.Sprintf("hydrastore.%d", i), big))
 	}
@@ -275,7 +276,7 @@ func TestTouchBatch_RejectsMalformedBatchAsAWhole(t *testing.T) {
 func TestTouchBatch_HasBoundedSize(t *testing.T) {
 	t.Parallel()
 	largest := &fsmpb.Touch{
-		Id: bytesOf(idOf(1)), UsedMs: fsm.MaxClockMS, Tickle: true, TtlMs: session.MaxTimeout.Milliseconds(),
+		Id: bytesOf(idOf(1)), UsedMs: fsm.MaxClockMS, Tickle: true, TtlMs: contract.MaxTimeout.Milliseconds(),
 		KeyHash: bytes.Repeat([]byte{1}, 32),
 	}
 	if size := touchBatch(slices.Repeat([]*fsmpb.Touch{largest}, fsm.MaxBatchTouches)...).SizeVT(); size > 40<<10 {

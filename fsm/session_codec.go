@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/compress"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -47,7 +48,7 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 			KeyExpiryMs: x.device.keyExpiryMS, KeyMs: x.device.keyLifetimeMS, Reported: x.device.reported,
 		}
 		if keys := e.blob(x.device.keys); len(keys) > 0 {
-			m.Device.Secret, m.Device.PublicKey = keys[:session.DeviceSecretBytes], keys[session.DeviceSecretBytes:]
+			m.Device.Secret, m.Device.PublicKey = keys[:contract.DeviceSecretBytes], keys[contract.DeviceSecretBytes:]
 		}
 	}
 	for _, k := range history.retired {
@@ -79,10 +80,10 @@ func (s *state) decodeSession(m *fsmpb.StoredSession, b recordDecodeLimits) (n d
 		n.decodeKeyRotationHistory(m, s.clock)); field != "" {
 		return n, errInvalidStoredRecord(field)
 	}
-	if n.attributes, err = s.buildInitialAttributeBlob(nil, m.Attributes, session.MaxAttributesBytes); err != nil {
+	if n.attributes, err = s.buildInitialAttributeBlob(nil, m.Attributes, contract.MaxAttributesBytes); err != nil {
 		return n, withField("attributes", err)
 	}
-	if n.agent = m.UserAgent; len(n.agent) > session.MaxUserAgentBytes {
+	if n.agent = m.UserAgent; len(n.agent) > contract.MaxUserAgentBytes {
 		return n, errClusterLimit("user_agent")
 	}
 	if field := cmp.Or(n.decodeOwnerNodeAndRelations(m), n.decodeValue(s, m),
@@ -133,7 +134,7 @@ func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b r
 func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b recordDecodeLimits) (field string) {
 	rec, idle := &n.rec, m.GetIdleMs()
 	_, validIdle := parseIdleOverride(idle)
-	validIdle = validIdle || m.Value != nil && idle <= session.MaxTimeout.Milliseconds() // TTLs have no minimum
+	validIdle = validIdle || m.Value != nil && idle <= contract.MaxTimeout.Milliseconds() // TTLs have no minimum
 	switch {
 	case m.CreatedMs < 0 || m.CreatedMs > b.createdMS:
 		return "created_ms"
@@ -162,7 +163,7 @@ func (n *decodedSession) decodeKeyRotationHistory(m *fsmpb.StoredSession, clock 
 			return "auth_ms"
 		}
 	}
-	if len(m.Retired) > session.MaxRetiredKeys {
+	if len(m.Retired) > contract.MaxRetiredKeys {
 		return "retired"
 	}
 	var k retiredKey
@@ -171,7 +172,7 @@ func (n *decodedSession) decodeKeyRotationHistory(m *fsmpb.StoredSession, clock 
 		switch {
 		case !ok || key.GraceMs < k.graceMS || len(key.Sealed) != len(k.sealed)*int(boolToByte(key.GraceMs != 0)):
 			return "retired"
-		case key.GraceMs > clock+session.MaxRotateGrace.Milliseconds():
+		case key.GraceMs > clock+contract.MaxRotateGrace.Milliseconds():
 			return "grace_ms"
 		}
 		k = retiredKey{hash: hash, graceMS: key.GraceMs}
@@ -211,7 +212,7 @@ func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) (field st
 	switch {
 	case a == nil:
 		return "application"
-	case v.Database >= keyspace.Databases || len(v.Prefix) > session.MaxPrefixBytes:
+	case v.Database >= keyspace.Databases || len(v.Prefix) > contract.MaxPrefixBytes:
 		return "prefix"
 	case !isValidValueBlob(v.Value) || m.AttributesVersion > s.version,
 		n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0:
@@ -228,11 +229,11 @@ func (n *decodedSession) decodeDevice(d *fsmpb.StoredDevice, clock int64) (field
 	if d == nil {
 		return ""
 	}
-	valid := len(d.Secret) == session.DeviceSecretBytes && len(d.PublicKey) <= session.MaxDeviceKeyBytes &&
+	valid := len(d.Secret) == contract.DeviceSecretBytes && len(d.PublicKey) <= contract.MaxDeviceKeyBytes &&
 		validKeyLifetime(d.KeyMs) && d.KeyExpiryMs <= clock+maxKeyLifetimeMS
 	if len(d.PublicKey) == 0 { // not bound yet
 		valid = len(d.Secret) == 0 && d.KeyMs == 0 && !d.Reported &&
-			d.KeyExpiryMs <= clock+session.DeviceRegistrationTime.Milliseconds()
+			d.KeyExpiryMs <= clock+contract.DeviceRegistrationTime.Milliseconds()
 	}
 	if !valid || d.KeyExpiryMs <= 0 || n.rec.isPermanent() || n.rec.belongsToApplication() {
 		return "device"
@@ -306,10 +307,10 @@ func (b *sessionImportBatch) validParent(s *state, n *decodedSession) bool {
 		parent, siblings = s.sessions.recs.At(slot), siblings+len(s.sessions.delegated[slot])
 	}
 	return parent != nil && !parent.isDelegated() && !parent.belongsToApplication() &&
-		siblings < session.MaxDelegatedSessions &&
+		siblings < contract.MaxDelegatedSessions &&
 		parent.user == r.user && parent.policy == r.policy && parent.isPermanent() == r.isPermanent() &&
 		r.isDelegated() && r.hasIdleOverride() != r.isPermanent() && !r.lastUseWasKeepAlive() &&
-		(n.related.label != "" || n.related.audience != "") && n.related.subject == session.ProviderIdentityHash{}
+		(n.related.label != "" || n.related.audience != "") && n.related.subject == contract.ProviderIdentityHash{}
 }
 
 // highestSessionNumberOfUser returns the highest number of a user's stored sessions.

@@ -7,6 +7,8 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyseal"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -105,7 +107,7 @@ func (s *state) removeSessionAndReportEnded(slot uint32, cause SessionEndCause) 
 // sessions, which have neither, pay nothing.
 type keyHistory struct {
 	authMS  int64        // when the user last authenticated; 0 = at creation
-	retired []retiredKey // its earlier keys, oldest first, at most session.MaxRetiredKeys
+	retired []retiredKey // its earlier keys, oldest first, at most contract.MaxRetiredKeys
 }
 
 // retiredKey is a rotated key. Grace deadlines never decrease along the history: if a key is valid, so are all later
@@ -113,7 +115,7 @@ type keyHistory struct {
 type retiredKey struct {
 	hash    session.KeyHash
 	graceMS int64 // valid before this time; 0 = no longer valid
-	sealed  [session.SealedKeyBytes]byte
+	sealed  [keyseal.SuccessorBytes]byte
 }
 
 const (
@@ -165,7 +167,7 @@ func (p *keyHistory) capGracePeriods(end, clock int64) {
 	for i := range p.retired {
 		k := &p.retired[i]
 		if k.graceMS = min(k.graceMS, end); k.graceMS <= clock {
-			k.graceMS, k.sealed = 0, [session.SealedKeyBytes]byte{}
+			k.graceMS, k.sealed = 0, [keyseal.SuccessorBytes]byte{}
 		}
 	}
 }
@@ -288,7 +290,7 @@ func (s *state) lastAuthMS(r *sessionRec) int64 {
 // rotationRequest is a validated RotateSession.
 type rotationRequest struct {
 	successor     session.KeyHash
-	sealed        [session.SealedKeyBytes]byte
+	sealed        [keyseal.SuccessorBytes]byte
 	device        bool          // requested by the session's device
 	externalRoles uint8         // from an external authenticator; 0 = none was used
 	methods       uint8         // of the reauthentication; 0 = plain rotation
@@ -354,12 +356,12 @@ func (rot *rotationRequest) parse(c *fsmpb.RotateSession) bool {
 // checkRotation performs the remaining checks for rotating an active session.
 func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, presented presentedKey) *session.Error {
 	if rot.methods == 0 && s.sessions.recs.At(presented.slot).requiresDeviceBinding() {
-		return session.ErrDeviceProofRequired()
+		return errDeviceProofRequired()
 	}
 	if presented.state == keyInGrace {
 		if rot.methods != 0 {
 			// reauthenticating with an old key would lock out the client that holds the current one
-			return session.ErrKeyRotated()
+			return contract.ErrKeyRotated()
 		}
 		return nil
 	}
@@ -370,9 +372,9 @@ func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, pres
 		return errConcurrentChange("successor_hash")
 	}
 	p := s.keyHistoryOf(presented.slot)
-	full := len(p.retired) == session.MaxRetiredKeys && s.clock < p.retired[0].graceMS
+	full := len(p.retired) == contract.MaxRetiredKeys && s.clock < p.retired[0].graceMS
 	if full && s.rotationGraceMS(presented.slot, rot) > 0 {
-		return session.ErrRotatedTooOften() // the oldest key would be dropped within its grace period
+		return contract.ErrRotatedTooOften() // the oldest key would be dropped within its grace period
 	}
 	return nil
 }
@@ -385,16 +387,16 @@ func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented prese
 	user := s.sessions.recs.At(presented.slot).user
 	switch {
 	case s.sessions.recs.At(presented.slot).isDelegated():
-		return session.ErrCannotReauthenticateDelegatedSession()
+		return errCannotReauthenticateDelegatedSession()
 	case s.sessions.recs.At(presented.slot).isFromProvider():
-		return session.ErrCannotReauthenticateProviderSession()
+		return errCannotReauthenticateProviderSession()
 	case !a.Trusted:
 		_, err := s.authorizePasswordLogin(user, a.UserVersion, a.External)
 		return err
 	case !presented.by.mayActForOthers():
 		return errMissingRole()
 	case isPrivileged(s.users.recs.At(user).roles | s.effectiveRoles(s.sessions.recs.At(presented.slot))):
-		return session.ErrTrustedLoginOfPrivilegedUser()
+		return errTrustedLoginOfPrivilegedUser()
 	}
 	return nil
 }
@@ -422,7 +424,7 @@ func (s *state) rotateKey(slot uint32, rot *rotationRequest) {
 	if grace > 0 {
 		old.graceMS, old.sealed = s.clock+grace, rot.sealed
 	}
-	if len(p.retired) == session.MaxRetiredKeys {
+	if len(p.retired) == contract.MaxRetiredKeys {
 		s.sessions.byRetired.Remove(s.hasher.HashRandomBytes(p.retired[0].hash[:]), slot)
 		p.retired = p.retired[1:]
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -255,32 +256,32 @@ func TestSupersededKey_DetectedInRejectedLogin(t *testing.T) {
 func TestRotate_BoundsRetiredKeys(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
-	for i := 1; i <= session.MaxRetiredKeys+1; i++ {
+	for i := 1; i <= contract.MaxRetiredKeys+1; i++ {
 		l.must(rotate(rotationRequest(i, i+1)))
 		l.clock += rotateGrace
 	}
 	l.apply()
 	l.wantCode(touch(1), codeUnauthenticated)
-	l.wantOpens(session.MaxRetiredKeys+2, true)
+	l.wantOpens(contract.MaxRetiredKeys+2, true)
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 9})
 	l.wantCode(touch(2), codeUnauthenticated)
-	l.wantOpens(session.MaxRetiredKeys+2, false)
+	l.wantOpens(contract.MaxRetiredKeys+2, false)
 }
 
 // No key is dropped within its grace period, so a session that rotates too often must wait.
 func TestRotate_KeepsKeysInGrace(t *testing.T) {
 	t.Parallel()
 	l := rotating(t)
-	for i := 1; i <= session.MaxRetiredKeys; i++ {
+	for i := 1; i <= contract.MaxRetiredKeys; i++ {
 		l.must(rotate(rotationRequest(i, i+1)))
 		l.clock++
 	}
-	last := session.MaxRetiredKeys + 1
-	if r := l.do(rotate(rotationRequest(last, 50))); !errors.Is(fsm.ResultError(r), session.ErrRotatedTooOften()) {
+	last := contract.MaxRetiredKeys + 1
+	if r := l.do(rotate(rotationRequest(last, 50))); !errors.Is(fsm.ResultError(r), contract.ErrRotatedTooOften()) {
 		t.Fatalf("got %v", r)
 	}
 	l.wantOpens(1, true)
-	if got := l.must(rotate(rotationRequest(1, 51))).Successors; len(got) != session.MaxRetiredKeys {
+	if got := l.must(rotate(rotationRequest(1, 51))).Successors; len(got) != contract.MaxRetiredKeys {
 		t.Fatalf("%d successors", len(got))
 	}
 	l.clock = start + rotateGrace

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -54,7 +55,7 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		return errMalformedCommand()
 	}
 	s.findSessionToReplace(c, &l) // early, because a superseded key revokes its session even if the login fails
-	if len(c.UserAgent) > session.MaxUserAgentBytes {
+	if len(c.UserAgent) > contract.MaxUserAgentBytes {
 		return errClusterLimit("user_agent")
 	}
 	blob, err := s.buildInitialAttributeBlob(nil, c.Attributes, attributeSizeLimit(c.MaxAttributesBytes))
@@ -70,7 +71,7 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		err = s.chooseSessionTimeoutsAndBinding(c, by, &l)
 	}
 	if err == nil && !l.writer && l.method != methodOIDC && len(c.SubjectHash) > 0 {
-		err = session.ErrProviderIdentityForbidden()
+		err = errProviderIdentityForbidden()
 	}
 	if err == nil {
 		err = s.checkLoginPolicyUnchanged(c, &l)
@@ -94,7 +95,7 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		return errClusterLimit("sessions")
 	}
 	if s.loginSetsForbiddenAttributes(c, &l) {
-		return session.ErrAttributesForbidden()
+		return contract.ErrAttributesForbidden()
 	}
 	if s.findSessionToReplace(c, &l); l.old != 0 {
 		if l.blob, err = s.inheritAttributes(c, &l, l.old); err != nil {
@@ -185,14 +186,14 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	if c.External.GetProvider() != nil {
 		l.roles, l.method = l.externalRoles, methodOIDC
 		if l.user != 0 && s.users.recs.At(l.user).isDisabled() {
-			return by, session.ErrUserDisabled()
+			return by, contract.ErrUserDisabled()
 		}
 		return caller{user: l.user, roles: roleUser}, nil
 	}
 	if !c.Trusted {
 		by, err := s.authorizePasswordLogin(l.user, c.UserVersion, c.External != nil)
 		if c.PasswordOnly && l.user != 0 && s.users.recs.At(l.user).factors != 0 {
-			err = session.ErrUserChanged()
+			err = contract.ErrUserChanged()
 		}
 		if err == nil && !s.hasAccount(l.user) {
 			by.roles = l.externalRoles
@@ -209,9 +210,9 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	}
 	switch u := s.users.recs.At(l.user); {
 	case u.isDisabled():
-		return by, session.ErrUserDisabled()
+		return by, contract.ErrUserDisabled()
 	case isPrivileged(u.roles):
-		return by, session.ErrTrustedLoginOfPrivilegedUser()
+		return by, errTrustedLoginOfPrivilegedUser()
 	}
 	return by, nil
 }
@@ -224,15 +225,15 @@ func (s *state) authorizePasswordLogin(slot uint32, verified uint64, external bo
 	if s.hasAccount(slot) {
 		u := s.users.recs.At(slot)
 		if u.isDisabled() || external && u.password != 0 {
-			return caller{}, session.ErrUserChanged()
+			return caller{}, contract.ErrUserChanged()
 		}
 		by.roles, version = u.roles, u.version
 	}
 	if version != verified || version == 0 && !external {
-		return caller{}, session.ErrUserChanged()
+		return caller{}, contract.ErrUserChanged()
 	}
 	if external && s.users.applications[slot] != nil { // a directory user of the same name must not get its key
-		return caller{}, session.ErrWrongCredentials()
+		return caller{}, contract.ErrWrongCredentials()
 	}
 	return by, nil
 }
@@ -246,24 +247,24 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginR
 	} else if index, p := s.policies.find(cmp.Or(c.Policy, session.DefaultPolicyName)); p != nil {
 		l.policy = index
 	} else {
-		return session.ErrLoginPolicyUnknown()
+		return contract.ErrLoginPolicyUnknown()
 	}
 	name := s.policies.byIndex[l.policy].Name
 	switch {
 	case c.External.GetGrantsPolicy():
 	case requester.mayActForOthers():
 		if !s.mayActUnderPolicy(requester, l.policy) {
-			return session.ErrServicePolicyForbidden(name)
+			return contract.ErrServicePolicyForbidden(name)
 		}
 		// Sites accept a session of any policy, so the list would not limit a service that can create one.
 		if index, _ := s.policies.find(session.DefaultPolicyName); c.Trusted && c.Audience != "" &&
 			!s.mayActUnderPolicy(requester, index) {
-			return session.ErrServiceSiteForbidden()
+			return errServiceSiteForbidden()
 		}
 	case !s.listAllowsPolicy(userPolicies, l.policy),
 		// A protocol's policy is open to all, so it must not replace the rules of the default policy at a site.
 		len(userPolicies) == 0 && c.Audience != "" && name != session.DefaultPolicyName:
-		return session.ErrLoginPolicyForbidden()
+		return contract.ErrLoginPolicyForbidden()
 	}
 	return nil
 }
@@ -275,11 +276,11 @@ func (s *state) chooseSessionTimeoutsAndBinding(
 	p := s.policies.byIndex[l.policy]
 	switch {
 	case p.BindAddress == session.BindStrict && len(c.Address) == 0, c.BindAddress && l.address == ([16]byte{}):
-		return session.ErrAddressRequired()
+		return errAddressRequired()
 	case c.Permanent && c.IdleMs != nil:
 		return errInvalid("idle_timeout_s")
 	case c.Permanent && !p.PermanentAllowed:
-		return session.ErrPermanentSessionForbidden()
+		return errPermanentSessionForbidden()
 	case c.Permanent:
 		l.flags |= sessionPermanent
 	}
@@ -294,7 +295,7 @@ func (s *state) chooseSessionTimeoutsAndBinding(
 		return errInvalid("idle_timeout_s")
 	}
 	if !requester.maySetIdleTimeout(idle, &p.Policy) {
-		return session.ErrIdleTimeoutForbidden()
+		return errIdleTimeoutForbidden()
 	}
 	l.flags |= sessionIdleOverride
 	l.extras = optionalSessionFields{idleMS: *c.IdleMs, windowMS: p.SessionTouchWindow(idle).Milliseconds()}
@@ -316,18 +317,18 @@ func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *s
 	rec := first.Value
 	slot := s.sessions.order.Find(rec.seq)
 	if rec.body != l.idem.body || slot != 0 && s.sessions.recs.At(slot).user != l.user {
-		return session.ErrIdempotencyKeyReused()
+		return contract.ErrIdempotencyKeyReused()
 	}
 	if slot == 0 || !s.isActive(slot) {
 		return nil
 	}
 	if l.method&methodService != 0 && s.sessions.recs.At(slot).methods&(methodPassword|methodDirectory) != 0 {
-		return session.ErrIdempotencyKeyReused() // the service must not gain the user's later reauthentication
+		return contract.ErrIdempotencyKeyReused() // the service must not gain the user's later reauthentication
 	}
 	if !s.allowsAddress(slot, address) {
 		// Otherwise the new key would be invalid at the caller's address, the first key would be lost, and the session would
 		// record a use from a wrong address.
-		return session.ErrLoginRetryFromOtherAddress()
+		return errLoginRetryFromOtherAddress()
 	}
 	s.replaceSessionKey(slot, l.key)
 	s.setOwnerNode(slot, l.flags&sessionNodeLocal) // the new key must be valid at the node that issues it
@@ -360,7 +361,7 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint
 	l.extras.related = s.arena.Put(l.related.encode())
 	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.isPermanent() {
 		rec.flags |= sessionNeedsDevice
-		l.extras.device.keyExpiryMS = s.clock + session.DeviceRegistrationTime.Milliseconds()
+		l.extras.device.keyExpiryMS = s.clock + contract.DeviceRegistrationTime.Milliseconds()
 	}
 	s.setOptionalFields(&rec, l.extras)
 	slot := s.storeSession(rec)
@@ -384,8 +385,8 @@ func (s *state) storeIdempotencyRecord(key *idempotencyKey, seq uint64) {
 	s.idem.Put(ttlmap.Entry[loginIdempotencyRecord]{
 		Key: key.scope, Value: loginIdempotencyRecord{
 			key.body, seq,
-		}, ExpiryMS: s.clock + session.IdempotencyLifetime.Milliseconds(),
-	}, session.MaxIdempotencyRecords)
+		}, ExpiryMS: s.clock + contract.IdempotencyLifetime.Milliseconds(),
+	}, contract.MaxIdempotencyRecords)
 }
 
 // findSessionToReplace finds the session that the login replaces. Permanent sessions are API keys that coexist with the
@@ -427,7 +428,7 @@ func (l *loginRequest) removesSession(slot uint32) bool {
 // with the login.
 func (s *state) inheritAttributes(c *fsmpb.CreateSession, l *loginRequest, old uint32) ([]byte, *session.Error) {
 	rec := s.sessions.recs.At(old)
-	if !session.LoginInheritsAttributesFrom(c.User, string(s.userName(rec.user))) {
+	if !contract.LoginInheritsAttributesFrom(c.User, string(s.userName(rec.user))) {
 		return l.blob, nil
 	}
 	all, first := s.arena.Get(rec.attributes), c.Attributes
@@ -468,7 +469,7 @@ func (m *Machine) LoginPolicySettings(user, policy string) LoginPolicySettings {
 		if _, p := s.policies.find(policy); p != nil {
 			return loginPolicySettingsOf(p.Policy)
 		}
-		return loginPolicySettingsOf(session.DefaultPolicy())
+		return loginPolicySettingsOf(contract.DefaultPolicy())
 	})
 }
 
@@ -495,7 +496,7 @@ func (s *state) checkLoginPolicyUnchanged(c *fsmpb.CreateSession, l *loginReques
 }
 
 func isReservedAttribute(name string) bool {
-	return strings.HasPrefix(name, session.ReservedAttributePrefix)
+	return strings.HasPrefix(name, contract.ReservedAttributePrefix)
 }
 
 func attributesLocation(local bool) session.AttributesLocation {

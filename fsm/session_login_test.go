@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -187,7 +188,7 @@ func TestLoginRetry_ReturnsSessionWithNewKey(t *testing.T) {
 		t.Fatal("the new key does not work")
 	}
 	l.wantCode(request(3, 61), codeIdempotency)
-	l.clock += session.IdempotencyLifetime.Milliseconds() - 1
+	l.clock += contract.IdempotencyLifetime.Milliseconds() - 1
 	if r := l.must(request(4, 60)); !r.Repeated {
 		t.Fatal("forgotten early")
 	}
@@ -215,7 +216,7 @@ func TestIdempotency_PrunesInSteps(t *testing.T) {
 		}
 		l.apply(commands...)
 	}
-	l.clock += session.IdempotencyLifetime.Milliseconds()
+	l.clock += contract.IdempotencyLifetime.Milliseconds()
 	if r := l.must(request(10_000, records)); r.Repeated {
 		t.Fatal("an outdated record was used")
 	}
@@ -298,7 +299,7 @@ func TestApply_MalformedCommandChangesNothing(t *testing.T) {
 				KeyHash: key}
 		}), codeInvalid},
 		"unknown role": {at(func(c *fsmpb.CreateSession) { c.Caller = callerKey(1, 9) }), codeInvalid},
-		"long user agent": {at(func(c *fsmpb.CreateSession) { c.UserAgent = long[:session.MaxUserAgentBytes+1] }),
+		"long user agent": {at(func(c *fsmpb.CreateSession) { c.UserAgent = long[:contract.MaxUserAgentBytes+1] }),
 			codeTooLarge},
 		"long policy name": {at(func(c *fsmpb.CreateSession) { c.Policy = long[:session.MaxPolicyNameBytes+1] }),
 			codeInvalid},
@@ -321,11 +322,11 @@ func TestApply_MalformedCommandChangesNothing(t *testing.T) {
 			codeTooLarge},
 		"large value": {at(func(c *fsmpb.CreateSession) {
 			c.Attributes = attributes(1,
-				session.MaxAttributeBytes+1)
+				contract.MaxAttributeBytes+1)
 		}), codeTooLarge},
 		"large together": {at(func(c *fsmpb.CreateSession) {
 			c.Attributes = attributes(5,
-				session.DefaultAttributeBytes)
+				contract.DefaultAttributeBytes)
 		}), codeTooLarge},
 		"empty touch": {&fsmpb.Command{Kind: &fsmpb.Command_TouchSession{TouchSession: &fsmpb.TouchSession{}}},
 			codeInvalid},
@@ -368,7 +369,7 @@ func TestApply_MalformedCommandChangesNothing(t *testing.T) {
 				"default"}}
 		}), codeInvalid},
 		"many policies": {put(func(u *fsmpb.PutUser) {
-			u.Policies = &fsmpb.NameList{Names: make([]string, session.MaxPoliciesPerUser+1)}
+			u.Policies = &fsmpb.NameList{Names: make([]string, contract.MaxPoliciesPerUser+1)}
 		}), codeTooLarge},
 		"version of nothing":  {put(func(u *fsmpb.PutUser) { u.ExpectedVersion = ptr(uint64(1)) }), codeVersion},
 		"put on no word":      {put(func(u *fsmpb.PutUser) { u.Caller = nil }), codeUnauthenticated},
@@ -415,24 +416,24 @@ func TestAttributes_UseNodeQuota(t *testing.T) {
 			Changes: []*fsmpb.AttributeChange{{Name: name, Value: value, Delete: value == nil}},
 		})
 	}
-	const limit = session.MaxAttributesBytes
+	const limit = contract.MaxAttributesBytes
 	first := trustedLogin(1, "ann")
-	first.Attributes = []*fsmpb.Attribute{{Name: "a", Value: value(session.MaxAttributeBytes)}}
+	first.Attributes = []*fsmpb.Attribute{{Name: "a", Value: value(contract.MaxAttributeBytes)}}
 	l.wantCode(create(first), codeTooLarge)
 	first.MaxAttributesBytes = limit
 	l.must(create(first))
-	l.wantCode(set(limit, "b", value(session.MaxAttributeBytes+1)), codeTooLarge)
-	l.wantCode(set(limit, "b", value(session.MaxAttributeBytes-1)), codeTooLarge) // with the names one byte too many
-	l.must(set(limit, "b", value(session.MaxAttributeBytes-2)))
+	l.wantCode(set(limit, "b", value(contract.MaxAttributeBytes+1)), codeTooLarge)
+	l.wantCode(set(limit, "b", value(contract.MaxAttributeBytes-1)), codeTooLarge) // with the names one byte too many
+	l.must(set(limit, "b", value(contract.MaxAttributeBytes-2)))
 	l.wantCode(set(1<<30, "c", value(1)), codeTooLarge)
 
 	// Under another node's lower limit, existing attributes stay and may change, but not grow.
 	l.wantCode(set(0, "c", value(1)), codeTooLarge)
-	l.must(set(0, "b", value(session.MaxAttributeBytes-3)))
+	l.must(set(0, "b", value(contract.MaxAttributeBytes-3)))
 	over := trustedLogin(2, "ann")
 	over.Replaces = bytesOf(keyOf(1))
 	if got := l.must(create(over)).GetSession().Attributes; len(got) != 2 ||
-		len(got[0].Value) != session.MaxAttributeBytes {
+		len(got[0].Value) != contract.MaxAttributeBytes {
 		t.Errorf("the next login inherits %d attributes", len(got))
 	}
 	snapshot := snapshotOf(t, l.m)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -28,7 +29,7 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 	switch {
 	case isForbidden(err) && c.Caller.OrOwner, err == nil && owner == 0:
 		// Hide the session's existence from other users.
-		return session.ErrNoSuchSession()
+		return contract.ErrNoSuchSession()
 	case err != nil:
 		return err
 	default:

@@ -4,13 +4,13 @@ import (
 	"encoding/binary"
 	"net/netip"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 )
 
-// clientNetwork applies session.ClientNetwork to an address in 16-byte form. The result can be all zeros even for a
+// clientNetwork applies clientnet.Network to an address in 16-byte form. The result can be all zeros even for a
 // known address.
 func clientNetwork(address [16]byte) [16]byte {
-	return session.ClientNetwork(netip.AddrFrom16(address)).As16()
+	return clientnet.Network(netip.AddrFrom16(address)).As16()
 }
 
 // sameClientNetwork reports whether two addresses are in the same client network. An unknown address matches none.

@@ -10,7 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/username"
 )
 
 // Snapshot is the state at one log index. Its write order depends only on the log, so its bytes are the same on every
@@ -201,5 +201,5 @@ func (s *Snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
 		e.Application = s.encoder.userName(
 			s.encoder.spaces[parseOptionalSessionFields(s.encoder.blob(r.extras)).space].app.user)
 	}
-	return e, e.Application == "" || e.User != e.Application+session.RealmSeparator
+	return e, e.Application == "" || e.User != e.Application+username.RealmSeparator
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/clientnet"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -55,7 +57,7 @@ func (s *state) countLoginAttempt(k throttleKey, l leakyBucketLimit) (firstAttem
 		counter = *old
 	}
 	counter.ExpiryMS += l.shareMS
-	s.attempts.Put(counter, session.MaxAttemptCounters)
+	s.attempts.Put(counter, contract.MaxAttemptCounters)
 	return counter.Value
 }
 
@@ -70,7 +72,7 @@ func (s *state) uncountLoginAttempt(k throttleKey, firstAttemptSerial uint64, sh
 }
 
 // resetAttempts removes the counters that match, and returns how many of them were not empty. It scans at most
-// session.MaxAttemptCounters, which takes a millisecond.
+// contract.MaxAttemptCounters, which takes a millisecond.
 func (s *state) resetAttempts(match func(throttleKey) bool) (removed uint64) {
 	s.attempts.DeleteFunc(func(counter *ttlmap.Entry[uint64]) bool {
 		matches := match(decodeThrottleKey(counter.Key))
@@ -95,8 +97,8 @@ func newLeakyBucketLimit(l *fsmpb.AttemptLimit) (leakyBucketLimit, bool) {
 	if l == nil {
 		return leakyBucketLimit{}, true
 	}
-	ok := l.Attempts >= 1 && l.Attempts <= session.MaxAttempts && l.WindowMs >= int64(l.Attempts) &&
-		l.WindowMs <= session.MaxAttemptWindow.Milliseconds()
+	ok := l.Attempts >= 1 && l.Attempts <= contract.MaxAttempts && l.WindowMs >= int64(l.Attempts) &&
+		l.WindowMs <= contract.MaxAttemptWindow.Milliseconds()
 	if !ok {
 		return leakyBucketLimit{}, false
 	}
@@ -113,7 +115,7 @@ func subnetAttemptCost(shareMS int64) int64 {
 	if shareMS == 0 {
 		return 0
 	}
-	return max(1, shareMS/session.SubnetAttemptsFactor)
+	return max(1, shareMS/contract.SubnetAttemptsFactor)
 }
 
 // throttleKeys identifies the throttle counters that a login attempt counts against. An unknown address has no address
@@ -163,7 +165,7 @@ func (k throttleKey) valid() bool {
 	return throttleNetworkOf(k.network[:]) == k.network
 }
 
-// throttleNetworkOf returns the client network (session.ClientNetwork) of a login attempt's address as 16 bytes, all
+// throttleNetworkOf returns the client network (clientnet.Network) of a login attempt's address as 16 bytes, all
 // zero if the address is unknown.
 func throttleNetworkOf(address []byte) (n [16]byte) {
 	if len(address) == len(n) {
@@ -172,10 +174,10 @@ func throttleNetworkOf(address []byte) (n [16]byte) {
 	return n
 }
 
-// throttleSubnetOf is session.Subnet in the log's form.
+// throttleSubnetOf is clientnet.Subnet in the log's form.
 func throttleSubnetOf(address []byte) (n [16]byte) {
 	if len(address) == len(n) {
-		n = session.Subnet(netip.AddrFrom16([16]byte(address))).As16()
+		n = clientnet.Subnet(netip.AddrFrom16([16]byte(address))).As16()
 	}
 	return n
 }
@@ -195,7 +197,7 @@ func (s *state) chargeLoginAttempt(c *fsmpb.TakeAttempt, r *fsmpb.Result) *sessi
 		return errThrottled(field, c.PerUser, c.PerAddress, wait)
 	}
 	if wait := s.accountDelayMS(keys, perAccount, s.clock); wait > 0 {
-		return session.ErrAccountThrottled(time.Duration(wait) * time.Millisecond)
+		return contract.ErrAccountThrottled(time.Duration(wait) * time.Millisecond)
 	}
 	taken := &fsmpb.Attempt{
 		Address:        bytes.Clone(c.Address),
@@ -307,7 +309,7 @@ func (s *state) isValidLoginAttempt(a *fsmpb.Attempt) bool {
 	known := len(a.Address) != 0
 	share := func(run, subnetRun uint64, ms int64) bool {
 		return run <= s.attemptSerial && subnetRun <= s.attemptSerial && ms >= 0 &&
-			ms <= session.MaxAttemptWindow.Milliseconds() &&
+			ms <= contract.MaxAttemptWindow.Milliseconds() &&
 			(run != 0) == (ms != 0) &&
 			(subnetRun == 0 || run != 0 && known)
 	}
@@ -354,7 +356,7 @@ func (m *Machine) LoginThrottleDelay(
 }
 
 // AccountThrottleDelay is LoginThrottleDelay for the limit per account, which applies only to a valid address from
-// whose network the user has not logged in within session.KnownNetworkLifetime.
+// whose network the user has not logged in within contract.KnownNetworkLifetime.
 func (m *Machine) AccountThrottleDelay(
 	address netip.Addr, userHash uint16, perAccount AttemptLimit, clockMS int64,
 ) time.Duration {
@@ -392,11 +394,11 @@ func (s *state) recordRecentUserLoginFromNetwork(a *fsmpb.Attempt) {
 	}
 }
 
-// recordRecentLogin stores k for session.KnownNetworkLifetime. If the table is full, it evicts the least recently used
+// recordRecentLogin stores k for contract.KnownNetworkLifetime. If the table is full, it evicts the least recently used
 // entry.
 func (s *state) recordRecentLogin(k throttleKey) {
-	expiry := s.clock + session.KnownNetworkLifetime.Milliseconds()
-	s.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiry}, session.MaxKnownNetworks)
+	expiry := s.clock + contract.KnownNetworkLifetime.Milliseconds()
+	s.knownNetworks.Put(ttlmap.Entry[struct{}]{Key: k.encode(), ExpiryMS: expiry}, contract.MaxKnownNetworks)
 }
 
 // recordPasswordSuccess refunds a login's attempt and remembers its network. A trusted login checks no password, so its
@@ -415,8 +417,8 @@ func (s *state) recordPasswordSuccess(c *fsmpb.CreateSession) {
 }
 
 // HasRecentLoginFrom reports whether any user logged in with a password from the network of address (session.Network)
-// within session.KnownNetworkLifetime. It ignores which user, so it cannot be used to enumerate users. It returns false
-// for an invalid address.
+// within contract.KnownNetworkLifetime. It ignores which user, so it cannot be used to enumerate users. It returns
+// false for an invalid address.
 func (m *Machine) HasRecentLoginFrom(address netip.Addr) bool {
 	if !address.IsValid() {
 		return false

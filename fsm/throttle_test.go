@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -195,7 +196,7 @@ func TestThrottle_UnknownAddressCountsByUser(t *testing.T) {
 func TestThrottle_BoundsCounters(t *testing.T) {
 	t.Parallel()
 	l := newLog(t, fsm.Options{})
-	limit := &fsmpb.AttemptLimit{Attempts: 1, WindowMs: session.MaxAttemptWindow.Milliseconds()}
+	limit := &fsmpb.AttemptLimit{Attempts: 1, WindowMs: contract.MaxAttemptWindow.Milliseconds()}
 	at := func(n int) *fsmpb.Command {
 		address := []byte{10: 0xff, 11: 0xff, 15: 0}
 		binary.BigEndian.PutUint32(address[12:], uint32(n)<<8) // each in its own subnet, so an attempt has two counters
@@ -210,21 +211,21 @@ func TestThrottle_BoundsCounters(t *testing.T) {
 			l.apply(commands...)
 		}
 	}
-	flood(0, session.MaxAttemptCounters/2)
+	flood(0, contract.MaxAttemptCounters/2)
 	l.wantCode(at(0), codeThrottled)
-	l.must(at(session.MaxAttemptCounters / 2)) // evicts the first one
-	if st := l.m.Stats(); st.AttemptCounters != session.MaxAttemptCounters {
+	l.must(at(contract.MaxAttemptCounters / 2)) // evicts the first one
+	if st := l.m.Stats(); st.AttemptCounters != contract.MaxAttemptCounters {
 		t.Fatalf("%d counters", st.AttemptCounters)
 	}
 	l.wantCode(at(1), codeThrottled)
 	l.must(at(0))
 	l.must(at(1)) // evicted by the previous attempt
 	m := restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 9})
-	if st := m.Stats(); st.AttemptCounters != session.MaxAttemptCounters {
+	if st := m.Stats(); st.AttemptCounters != contract.MaxAttemptCounters {
 		t.Fatalf("restored %d counters", st.AttemptCounters)
 	}
 	// A day later all are empty and are pruned.
-	l.clock += session.MaxAttemptWindow.Milliseconds()
+	l.clock += contract.MaxAttemptWindow.Milliseconds()
 	for range 60 {
 		l.apply()
 	}
@@ -270,22 +271,22 @@ func TestThrottle_ValidatesAttempts(t *testing.T) {
 	}
 	for name, c := range map[string]*fsmpb.Command{
 		"no attempts":         takeAttempt(limit(0, 1000)),
-		"too many":            takeAttempt(limit(session.MaxAttempts+1, session.MaxAttemptWindow.Milliseconds())),
+		"too many":            takeAttempt(limit(contract.MaxAttempts+1, contract.MaxAttemptWindow.Milliseconds())),
 		"no window":           takeAttempt(limit(1, 0)),
 		"window too short":    takeAttempt(limit(10, 9)),
-		"window too long":     takeAttempt(limit(1, session.MaxAttemptWindow.Milliseconds()+1)),
+		"window too long":     takeAttempt(limit(1, contract.MaxAttemptWindow.Milliseconds()+1)),
 		"long hash":           takeAttempt(&fsmpb.TakeAttempt{UserHash: 1 << 16}),
 		"half an address":     takeAttempt(&fsmpb.TakeAttempt{Address: []byte{1, 2}}),
 		"nothing back":        giveBack(nil),
 		"back from later":     giveBack(&fsmpb.Attempt{UserRun: 1, UserShareMs: 1}),
-		"back too much":       giveBack(&fsmpb.Attempt{UserShareMs: session.MaxAttemptWindow.Milliseconds() + 1}),
+		"back too much":       giveBack(&fsmpb.Attempt{UserShareMs: contract.MaxAttemptWindow.Milliseconds() + 1}),
 		"back less than none": giveBack(&fsmpb.Attempt{UserShareMs: -1}),
 	} {
 		if r := l.do(c); codeOf(r) != codeInvalid {
 			t.Errorf("%s: got %v", name, r)
 		}
 	}
-	l.must(takeAttempt(limit(session.MaxAttempts, session.MaxAttemptWindow.Milliseconds())))
+	l.must(takeAttempt(limit(contract.MaxAttempts, contract.MaxAttemptWindow.Milliseconds())))
 	l.clock += 1000
 	l.must(takeAttempt(limit(10, 10)))
 }
@@ -401,9 +402,9 @@ func TestKnownNetwork_RequiresPasswordLogin(t *testing.T) {
 	l.must(create(uncounted))
 	l.wantKnown("198.51.100.1", true)
 
-	l.clock += session.KnownNetworkLifetime.Milliseconds() / 2
+	l.clock += contract.KnownNetworkLifetime.Milliseconds() / 2
 	l.must(create(byPassword(4, l.must(try("192.0.2.1", 7)).GetAttempt())))
-	l.clock += session.KnownNetworkLifetime.Milliseconds() / 2
+	l.clock += contract.KnownNetworkLifetime.Milliseconds() / 2
 	l.apply()
 	l.m = restored(t, snapshotOf(t, l.m), fsm.Options{HashSeed: 5})
 	l.wantKnown("2001:db8::1", false)

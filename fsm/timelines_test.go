@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -35,7 +36,7 @@ type timeline struct {
 
 func (l timeline) run(t *testing.T) {
 	t.Parallel()
-	p, found := session.Preset(l.preset)
+	p, found := contract.Preset(l.preset)
 	if !found {
 		t.Fatalf("there is no preset %s", l.preset)
 	}
@@ -186,7 +187,7 @@ func parseIdleOverride(ms int64) func(*fsmpb.CreateSession) {
 // FairCom rejects permanent sessions unless they are enabled.
 func TestFairComPreset_NoPermanentByDefault(t *testing.T) {
 	t.Parallel()
-	p, _ := session.Preset(session.PresetFairCom)
+	p, _ := contract.Preset(contract.PresetFairCom)
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(policyCommand(p)))
 	c := trustedLogin(1, "ann")
@@ -197,7 +198,7 @@ func TestFairComPreset_NoPermanentByDefault(t *testing.T) {
 // NetX's inactivity timeout needs no restart: it applies to active sessions at once.
 func TestNetXPreset_InactivityChangesLive(t *testing.T) {
 	t.Parallel()
-	p, _ := session.Preset(session.PresetNetX)
+	p, _ := contract.Preset(contract.PresetNetX)
 	l := newLog(t, fsm.Options{})
 	l.must(putPolicy(policyCommand(p)))
 	c := trustedLogin(1, "ann")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -58,7 +59,7 @@ func (s *state) needsRevocationMarker(r *sessionRec, cause SessionEndCause) bool
 func (s *state) newTombstone(r *sessionRec) tombstoneEntry {
 	return tombstoneEntry{
 		Key: r.key, Value: tombstone{user: digestUser(s.userName(r.user)), number: r.seq},
-		ExpiryMS: s.clock + session.TombstoneLifetime.Milliseconds(),
+		ExpiryMS: s.clock + contract.TombstoneLifetime.Milliseconds(),
 	}
 }
 
@@ -70,8 +71,8 @@ func revocationMarkerKey(key session.KeyHash, user userDigest) session.KeyHash {
 }
 
 func (s *state) newSessionRevocationMarker(r *sessionRec) tombstoneEntry {
-	ttl := min(s.sessionDeadlineMS(r)-r.lastUseMS, session.MaxTimeout.Milliseconds())
-	return s.newRevocationMarker(r.key, r.user, max(ttl, session.TombstoneLifetime.Milliseconds()))
+	ttl := min(s.sessionDeadlineMS(r)-r.lastUseMS, contract.MaxTimeout.Milliseconds())
+	return s.newRevocationMarker(r.key, r.user, max(ttl, contract.TombstoneLifetime.Milliseconds()))
 }
 
 func (s *state) newRevocationMarker(key session.KeyHash, user uint32, ttlMS int64) tombstoneEntry {
@@ -104,9 +105,9 @@ func (s *state) tombstoneTableFor(t tombstoneEntry) *ttlmap.Map[tombstone] {
 // eighth of the applications' memory budget.
 func (s *state) maxTombstones() int {
 	if pool := s.totalApplicationMemoryBudget(); pool != 0 {
-		return int(min(pool/8/128, session.MaxTombstones))
+		return int(min(pool/8/128, contract.MaxTombstones))
 	}
-	return session.MaxTombstones
+	return contract.MaxTombstones
 }
 
 func (s *state) putTombstone(t tombstoneEntry) { s.tombstoneTableFor(t).Put(t, s.maxTombstones()) }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -55,7 +56,7 @@ func (u *userRec) allowsMD5Login() bool { return u.flags&userMD5 != 0 }
 func (u *userRec) outlivesSessions() bool { return u.hasAccount() || u.factors != 0 }
 
 // encodedUserInfo is a session.UserInfo as stored: the e-mail address, a line feed, and the groups joined by
-// session.GroupSeparator. It is empty for the zero value.
+// contract.GroupSeparator. It is empty for the zero value.
 type encodedUserInfo string
 
 // encodeUserInfo validates and encodes an e-mail address and groups.
@@ -63,8 +64,8 @@ func encodeUserInfo(email string, groups []string) (encodedUserInfo, bool) {
 	if email == "" && len(groups) == 0 {
 		return "", true
 	}
-	info, err := session.UserInfo{Email: email, Groups: groups}.Normalize()
-	return encodedUserInfo(info.Email + "\n" + strings.Join(info.Groups, session.GroupSeparator)), err == nil
+	info, err := contract.NormalizeUserInfo(session.UserInfo{Email: email, Groups: groups})
+	return encodedUserInfo(info.Email + "\n" + strings.Join(info.Groups, contract.GroupSeparator)), err == nil
 }
 
 func (e encodedUserInfo) decode() session.UserInfo {
@@ -72,7 +73,7 @@ func (e encodedUserInfo) decode() session.UserInfo {
 	if groups == "" {
 		return session.UserInfo{Email: email}
 	}
-	return session.UserInfo{Email: email, Groups: strings.Split(groups, session.GroupSeparator)}
+	return session.UserInfo{Email: email, Groups: strings.Split(groups, contract.GroupSeparator)}
 }
 
 func (s *state) accountInfo(u *userRec) encodedUserInfo {

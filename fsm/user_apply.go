@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -44,22 +46,22 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	switch {
 	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored &&
 		!(by.isAdmin() && (s.hasActiveSession(slot) || s.isInApplicationRealm(c.Name))):
-		return session.ErrNoSuchUser()
+		return contract.ErrNoSuchUser()
 	case c.Mode == fsmpb.PutUser_MODE_CREATE && stored,
 		c.Mode == fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN && (stored || s.users.admins > 0):
 		return errExists("user")
 	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
-		return session.ErrVersionMismatch("user")
-	case session.IsAppUser(c.Name) && (!onlyTogglesDisabled(c) || changesUserInfo(c)) || session.IsAppUser(change.name):
+		return contract.ErrVersionMismatch("user")
+	case username.IsAppUser(c.Name) && (!onlyTogglesDisabled(c) || changesUserInfo(c)) || username.IsAppUser(change.name):
 		return errNameReservedForAppUsers()
 	case (change.name != "" || change.info != nil) && s.users.applications[slot] != nil:
-		return session.ErrAppAccountProtected()
+		return errAppAccountProtected()
 	case change.name != "" && s.findUser(change.name) != 0:
 		return s.errNameInUse(change.name)
 	case !s.isMD5HashValidOrUnused(slot, &change):
 		return errSealKeyGone(verifierField)
 	case stored && s.isLastAdmin(slot) && change.removesAdmin():
-		return session.ErrLastAdmin()
+		return errLastAdmin()
 	}
 	if slot == 0 {
 		slot = s.addUser(c.Name)
@@ -79,9 +81,9 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 // user whose sessions are still being removed.
 func (s *state) errNameInUse(name string) *session.Error {
 	if slot := s.findUser(name); s.users.recs.At(slot).hasAccount() || s.hasActiveSession(slot) {
-		return session.ErrNameTaken()
+		return errNameTaken()
 	}
-	return session.ErrNamePendingRemoval()
+	return errNamePendingRemoval()
 }
 
 // hasActiveSession reports whether a user has an active session. It returns false for slot 0.
@@ -130,7 +132,7 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *sess
 	slot := s.findUser(c.User)
 	if slot == 0 || !s.users.recs.At(slot).hasAccount() || s.users.recs.At(slot).version != c.ExpectedVersion ||
 		s.users.recs.At(slot).password == 0 {
-		return session.ErrUserChanged()
+		return contract.ErrUserChanged()
 	}
 	if !s.isValidSealedMD5Hash(c.Md5Verifier) {
 		return errSealKeyGone(verifierField)
@@ -159,7 +161,7 @@ func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 		return u, errInvalid("mode")
 	case len(c.GetPasswordHash()) > MaxPasswordHashBytes:
 		return u, errClusterLimit("password_hash")
-	case len(c.Policies.GetNames()) > session.MaxPoliciesPerUser:
+	case len(c.Policies.GetNames()) > contract.MaxPoliciesPerUser:
 		return u, errClusterLimit("policies")
 	}
 	u.password, u.disabled, u.revokePermanent = c.PasswordHash, c.Disabled, c.RevokePermanent
@@ -329,16 +331,16 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 	}
 	slot := s.findUser(c.Name)
 	if slot == 0 || !s.users.recs.At(slot).hasAccount() {
-		return session.ErrNoSuchUser()
+		return contract.ErrNoSuchUser()
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.users.recs.At(slot).version {
-		return session.ErrVersionMismatch("user")
+		return contract.ErrVersionMismatch("user")
 	}
 	if s.isLastAdmin(slot) {
-		return session.ErrLastAdmin()
+		return errLastAdmin()
 	}
 	if s.users.applications[slot] != nil {
-		return session.ErrAppAccountProtected()
+		return errAppAccountProtected()
 	}
 	before := s.copyAccountForEvent(slot)
 	version := s.nextVersion()

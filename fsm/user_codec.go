@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -63,7 +64,7 @@ func (s *state) decodeUser(m *fsmpb.StoredUser, b recordDecodeLimits) (u decoded
 		return u, errInvalidStoredRecord("preferences")
 	}
 	u = decodedUser{name: m.Name, rec: userRec{lastNumber: m.LastNumber, createdMS: s.clock, roles: roleUser}}
-	if u.preferences, err = s.buildInitialAttributeBlob(nil, m.Preferences, session.MaxAttributesBytes); err != nil {
+	if u.preferences, err = s.buildInitialAttributeBlob(nil, m.Preferences, contract.MaxAttributesBytes); err != nil {
 		return u, withField("preferences", err)
 	}
 	if f := m.SecondFactors; f != nil && (f.Version == 0 || f.Version > s.version || s.checkSecondFactors(f) != nil) {
@@ -87,7 +88,7 @@ func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) (err *sess
 		return errInvalidStoredRecord("created_ms")
 	case len(m.PasswordHash) > MaxPasswordHashBytes:
 		return errClusterLimit("password_hash")
-	case len(m.Policies) > session.MaxPoliciesPerUser:
+	case len(m.Policies) > contract.MaxPoliciesPerUser:
 		return errClusterLimit("policies")
 	case len(m.Md5Verifier) > 0 && (!m.Md5Login || m.PasswordHash == ""), !s.isValidSealedMD5Hash(m.Md5Verifier):
 		return errInvalidStoredRecord(verifierField)
@@ -111,7 +112,7 @@ func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) (err *sess
 func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*application, *session.Error) {
 	a := newApplication(name, m.Settings, m.CreatedMs)
 	if _, p := s.policies.find(a.Policy); p == nil || len(m.Salt) != len(a.salt) || !validTime(m.CreatedMs) ||
-		session.ValidateApplication(a.Application) != nil {
+		contract.ValidateApplication(a.Application) != nil {
 		return nil, errInvalidStoredRecord("application")
 	}
 	a.salt, a.generation, a.reclassifying = [32]byte(m.Salt), max(m.Generation, 1), m.Reclassifying
@@ -123,7 +124,7 @@ func (s *state) checkUserCapacity(users, applications int) *session.Error {
 	switch {
 	case s.users.accounts.Len()+s.users.shells+users > maxSessions:
 		return errClusterLimit("users")
-	case len(s.users.applications)+applications > session.MaxApplications:
+	case len(s.users.applications)+applications > contract.MaxApplications:
 		return errInvalidStoredRecord("application")
 	}
 	return nil

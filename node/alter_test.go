@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -13,7 +14,7 @@ func TestAlter(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	ctx := t.Context()
-	if _, err := c.nodes[0].CreateUser(ctx, session.Call{Operator: true}, session.NewUser{Name: "ann",
+	if _, err := c.nodes[0].CreateUser(ctx, contract.Call{Operator: true}, session.NewUser{Name: "ann",
 		Password: "ann-password"}); err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +31,7 @@ func TestAlter(t *testing.T) {
 	}
 	key := with(issued.Key)
 	hour := time.Hour
-	_, err = c.nodes[1].Alter(ctx, key, session.SessionChange{IdleTimeout: &hour})
+	_, err = c.nodes[1].Alter(ctx, key, contract.SessionChange{IdleTimeout: &hour})
 	if session.CodeOf(err) != session.CodeForbidden {
 		t.Errorf("longer than the policy's: %v, want forbidden", err)
 	}
@@ -38,7 +39,7 @@ func TestAlter(t *testing.T) {
 	_, err = c.nodes[1].Alter(
 		ctx,
 		key,
-		session.SessionChange{
+		contract.SessionChange{
 			IdleTimeout: &hour,
 			Reserved:    session.AttributePatch{"x.b": json.RawMessage(`"2"`), "x.a": json.RawMessage(`null`)},
 		},
@@ -54,7 +55,7 @@ func TestAlter(t *testing.T) {
 			t.Errorf("node %d: got %+v, %v", i+1, got, err)
 		}
 	}
-	list, err := c.nodes[2].ListSessions(ctx, session.Call{Operator: true}, session.Filter{User: "ann"},
+	list, err := c.nodes[2].ListSessions(ctx, contract.Call{Operator: true}, session.Filter{User: "ann"},
 		session.PageRequest{})
 	if err != nil || len(list.Items) != 1 || string(list.Items[0].Reserved["x.b"]) != `"2"` {
 		t.Errorf("listed: %+v, %v", list.Items, err)
@@ -62,7 +63,7 @@ func TestAlter(t *testing.T) {
 	for _, name := range []string{"hydrastore.x.b", "hydrastore."} {
 		_, err := c.nodes[0].PatchAttributes(
 			ctx,
-			session.Call{Operator: true, Subject: &session.PresentedKey{Key: issued.Key}},
+			contract.Call{Operator: true, Subject: &session.PresentedKey{Key: issued.Key}},
 			session.AttributePatch{name: json.RawMessage(`1`)},
 			nil,
 		)
@@ -71,12 +72,12 @@ func TestAlter(t *testing.T) {
 		}
 	}
 	second := 500 * time.Millisecond
-	if _, err := c.nodes[0].Alter(ctx, key, session.SessionChange{IdleTimeout: &second}); session.CodeOf(
+	if _, err := c.nodes[0].Alter(ctx, key, contract.SessionChange{IdleTimeout: &second}); session.CodeOf(
 		err,
 	) != session.CodeInvalid {
 		t.Errorf("half a second: %v, want invalid", err)
 	}
-	if _, err := c.nodes[0].Alter(ctx, session.Call{}, session.SessionChange{}); session.CodeOf(
+	if _, err := c.nodes[0].Alter(ctx, contract.Call{}, contract.SessionChange{}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("without a key: %v", err)
@@ -87,7 +88,7 @@ func TestAlter(t *testing.T) {
 func TestPreferences(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
-	ctx, operator := t.Context(), session.Call{Operator: true}
+	ctx, operator := t.Context(), contract.Call{Operator: true}
 	for _, name := range []string{"ann", "bob"} {
 		if _, err := c.nodes[0].CreateUser(ctx, operator, session.NewUser{Name: name, Password: name +
 			"-password"}); err != nil {
@@ -111,7 +112,7 @@ func TestPreferences(t *testing.T) {
 	) != session.CodeUnauthenticated {
 		t.Errorf("with an unknown key: %v", err)
 	}
-	if _, err := c.nodes[0].PatchPreferences(ctx, session.Call{Operator: true, Subject: &session.PresentedKey{Key: bob.Key}}, session.AttributePatch{"a": json.RawMessage(`1`)}); session.CodeOf(
+	if _, err := c.nodes[0].PatchPreferences(ctx, contract.Call{Operator: true, Subject: &session.PresentedKey{Key: bob.Key}}, session.AttributePatch{"a": json.RawMessage(`1`)}); session.CodeOf(
 		err,
 	) != session.CodeInvalid {
 		t.Errorf("for another one: %v", err)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -12,7 +13,7 @@ import (
 // Applications store identity provider tokens on the server because they are too long for cookies.
 func TestAttributes_RaisedLimitsAllowLongTokens(t *testing.T) {
 	t.Parallel()
-	limits := session.AttributeLimits{Bytes: session.MaxAttributeBytes, TotalBytes: session.MaxAttributesBytes}
+	limits := contract.AttributeLimits{Bytes: contract.MaxAttributeBytes, TotalBytes: contract.MaxAttributesBytes}
 	c := startCluster(t, 1, func(i int, config *node.Config) {
 		withSealing(sealingWith(firstPassphrase))(i, config)
 		config.Attributes = limits

@@ -18,6 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
@@ -51,7 +52,7 @@ func BenchmarkBackup(b *testing.B) {
 	for n.Ready(false) != nil {
 		time.Sleep(10 * time.Millisecond)
 	}
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	started := time.Now()
 	restored, err := n.Restore(b.Context(), operator, file, session.RestoreOptions{Sessions: session.KeepSessions})
 	if err != nil {
@@ -113,7 +114,7 @@ func longestLogin(b *testing.B, n *node.Node, during func()) (longest time.Durat
 	load.Go(func() {
 		for i := 0; !stop.Load(); i++ {
 			started := time.Now()
-			if _, err := n.Login(b.Context(), session.Call{Operator: true}, session.Login{User: fmt.Sprint("new-", i),
+			if _, err := n.Login(b.Context(), contract.Call{Operator: true}, session.Login{User: fmt.Sprint("new-", i),
 				Trusted: true}); err != nil {
 				b.Error(err)
 				return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -17,7 +18,7 @@ import (
 func TestBackup_IncludesAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	trusted := func(user string) session.Login { return session.Login{User: user, Trusted: true} }
 	var stop atomic.Bool
 	var load sync.WaitGroup
@@ -66,7 +67,7 @@ func TestBackup_IncludesAcknowledgedWrites(t *testing.T) {
 func TestBackup_AuthorizationAndLimit(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, nil)
-	if _, err := c.nodes[0].Backup(t.Context(), session.Call{}); session.CodeOf(err) != session.CodeUnauthenticated {
+	if _, err := c.nodes[0].Backup(t.Context(), contract.Call{}); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("without a key: %v", err)
 	}
 	if _, err := c.nodes[0].Restore(t.Context(), c.admin(0), &bytes.Buffer{},
@@ -75,7 +76,7 @@ func TestBackup_AuthorizationAndLimit(t *testing.T) {
 	) != session.CodeForbidden {
 		t.Errorf("an admin restores: %v", err)
 	}
-	var open []session.Backup
+	var open []contract.Backup
 	for {
 		b, err := c.nodes[0].Backup(t.Context(), c.admin(0))
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -14,7 +15,7 @@ func TestReady_ImpliesSeeded(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, func(_ int, config *node.Config) {
 		config.Hashing = auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 64 << 10, Iterations: 6, Parallelism: 1}}
-		web := session.DefaultPolicy()
+		web := contract.DefaultPolicy()
 		web.Name, web.IdleTimeout = "web", time.Hour
 		config.Policies = append(config.Policies, web)
 	})

@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-var operator = session.Call{Operator: true}
+var operator = contract.Call{Operator: true}
 
 // A service that only logs users in keeps its own session alive by doing so.
 func TestLogin_TouchesServiceSession(t *testing.T) {
@@ -223,7 +224,7 @@ func TestCheck_RejectsExpiredSessionAfterOutage(t *testing.T) {
 	for i, n := range c.nodes {
 		testutil.Eventually(t, "every node to have lost the majority", func() error {
 			local := with(issued.Key)
-			local.Consistency = session.Local
+			local.Consistency = contract.Local
 			if _, err := n.Peek(t.Context(), local); session.CodeOf(err) != session.CodeTooStale {
 				return fmt.Errorf("node %d: %v", i+1, err)
 			}

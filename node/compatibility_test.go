@@ -24,6 +24,7 @@ import (
 	"github.com/hydrastore/hydrastore/cluster/clusterpb"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
@@ -50,7 +51,7 @@ const (
 
 // configureSavedNode sets the encryption key, and allows the saved sessions, which must never expire.
 func configureSavedNode(t *testing.T, c *node.Config, key string) {
-	p := session.DefaultPolicy()
+	p := contract.DefaultPolicy()
 	p.PermanentAllowed = true
 	keys, err := encryption.ParseKeyring(key)
 	if err != nil {
@@ -91,19 +92,19 @@ func readDataDir(t *testing.T, base, encryptionKey string) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			checked, err := c.nodes[0].Peek(t.Context(), session.Call{Key: key})
+			checked, err := c.nodes[0].Peek(t.Context(), contract.Call{Key: key})
 			if err != nil || checked.User != fmt.Sprint("user-", i) || string(checked.Attributes["cart"]) != "[1,2]" {
 				t.Errorf("%s: session %d: %q %v, %v", from, i, checked.User, checked.Attributes, err)
 			}
 		}
-		if _, err := c.nodes[0].Login(t.Context(), session.Call{}, session.Login{User: "admin",
+		if _, err := c.nodes[0].Login(t.Context(), contract.Call{}, session.Login{User: "admin",
 			Password: adminPassword}); err != nil {
 			t.Errorf("%s: log in: %v", from, err)
 		}
 	}
 	wantSaved("the data directory")
 	file := bytes.NewReader(testutil.ReadFile(t, base+savedBackup))
-	if _, err := c.nodes[0].Restore(t.Context(), session.Call{Operator: true}, file,
+	if _, err := c.nodes[0].Restore(t.Context(), contract.Call{Operator: true}, file,
 		session.RestoreOptions{Sessions: session.KeepSessions}); err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +119,7 @@ func writeDataDir(t *testing.T, base, encryptionKey string) {
 		configureSavedNode(t, config, encryptionKey)
 		config.Cluster.SnapshotCommands = beforeSnapshot
 	})
-	operator, keys := session.Call{Operator: true}, []string{}
+	operator, keys := contract.Call{Operator: true}, []string{}
 	for i := range savedSessions {
 		if i == beforeSnapshot {
 			testutil.Eventually(t, "a snapshot", func() error {

@@ -11,6 +11,8 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/events"
@@ -74,7 +76,7 @@ type Config struct {
 
 	// Attributes limits the size of session attributes. Higher limits cost memory on every node. It should be equal on all
 	// nodes. Default 4 KiB per value and 16 KiB in total.
-	Attributes session.AttributeLimits
+	Attributes contract.AttributeLimits
 
 	// ApplicationValueBytes bounds one value that an application stores. It should be equal on all nodes. Default 4 MiB.
 	ApplicationValueBytes int
@@ -146,10 +148,10 @@ type Limits struct {
 func DefaultConfig() Config {
 	return Config{
 		Cluster: cluster.DefaultConfig(), Version: "dev", RequestTimeout: 5 * time.Second, MaxStale: 5 * time.Second,
-		DeviceCookie: session.DefaultDeviceCookie,
-		Limits:       DefaultLimits(), Attributes: session.DefaultAttributeLimits(),
-		ApplicationValueBytes: session.DefaultApplicationValueBytes, Throttle: auth.DefaultLoginThrottle(),
-		Policies: []session.Policy{session.DefaultPolicy()},
+		DeviceCookie: contract.DefaultDeviceCookie,
+		Limits:       DefaultLimits(), Attributes: contract.DefaultAttributeLimits(),
+		ApplicationValueBytes: contract.DefaultApplicationValueBytes, Throttle: auth.DefaultLoginThrottle(),
+		Policies: []session.Policy{contract.DefaultPolicy()},
 	}
 }
 
@@ -216,7 +218,7 @@ func (c Config) withDefaults() Config {
 		c.Sealing.Params = auth.DefaultSealKeyArgon2Params()
 	}
 	if !hasPolicy(c.Policies, session.DefaultPolicyName) {
-		c.Policies = append([]session.Policy{session.DefaultPolicy()}, c.Policies...)
+		c.Policies = append([]session.Policy{contract.DefaultPolicy()}, c.Policies...)
 	}
 	c.Cluster.FormatLevel = fsm.SupportedFormatLevel
 	c.Cluster.SharedSettings = c.formatClusterWideSettings()
@@ -265,9 +267,9 @@ func (c Config) Validate() error {
 			"limits.batch_bytes", "%d is more than half of the largest log entry (%d)", c.Limits.BatchBytes,
 			cluster.MaxEntryBytes,
 		)
-	case c.DeviceCookie < session.MinDeviceCookie || c.DeviceCookie > session.MaxDeviceCookie:
+	case c.DeviceCookie < contract.MinDeviceCookie || c.DeviceCookie > contract.MaxDeviceCookie:
 		return session.Invalid(
-			"device_cookie", "must be between %v and %v", session.MinDeviceCookie, session.MaxDeviceCookie,
+			"device_cookie", "must be between %v and %v", contract.MinDeviceCookie, contract.MaxDeviceCookie,
 		)
 	case c.MaxStale <= 0:
 		return session.Invalid("max_stale", "must be positive")
@@ -282,7 +284,7 @@ func (c Config) Validate() error {
 		return err
 	}
 	for _, p := range c.Policies {
-		if err := p.Validate(); err != nil {
+		if err := contract.ValidatePolicy(p); err != nil {
 			return err
 		}
 	}
@@ -293,7 +295,7 @@ func (c Config) Validate() error {
 		return session.Invalid("webhook", "%v", err)
 	}
 	if c.AdminPassword != "" {
-		return session.ValidatePassword(c.AdminPassword)
+		return passwordpolicy.Validate(c.AdminPassword)
 	}
 	return nil
 }

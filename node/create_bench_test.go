@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -92,9 +93,9 @@ func benchCluster(b *testing.B, limits node.Limits) []*node.Node {
 	return nodes
 }
 
-func benchService(b *testing.B, n *node.Node) session.Call {
+func benchService(b *testing.B, n *node.Node) contract.Call {
 	b.Helper()
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	if _, err := n.CreateUser(b.Context(), operator, session.NewUser{Name: "app", Password: "service-password",
 		Roles: []session.Role{session.RoleService}}); err != nil {
 		b.Fatal(err)
@@ -103,7 +104,7 @@ func benchService(b *testing.B, n *node.Node) session.Call {
 	if err != nil {
 		b.Fatal(err)
 	}
-	return session.Call{Key: issued.Key}
+	return contract.Call{Key: issued.Key}
 }
 
 // BenchmarkCheck compares linearizable checks at a follower with local ones.
@@ -112,12 +113,12 @@ func BenchmarkCheck(b *testing.B) {
 	app := benchService(b, nodes[0])
 	follower := nodes[0]
 	for _, n := range nodes {
-		if s, err := n.ClusterStatus(b.Context(), session.Call{Operator: true}); err == nil && s.LeaderID != s.NodeID {
+		if s, err := n.ClusterStatus(b.Context(), contract.Call{Operator: true}); err == nil && s.LeaderID != s.NodeID {
 			follower = n
 		}
 	}
-	for name, consistency := range map[string]session.Consistency{"linearizable": session.Linearizable,
-		"local": session.Local} {
+	for name, consistency := range map[string]contract.Consistency{"linearizable": contract.Linearizable,
+		"local": contract.Local} {
 		call := app
 		call.Consistency = consistency
 		b.Run(name+"/one_caller", func(b *testing.B) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,19 +18,19 @@ func TestCredentials_PatchRacesWithReauthentication(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	ctx, app := t.Context(), c.service(0)
-	preset, _ := session.Preset(session.PresetTokenizer)
-	c.policy(0, session.PresetTokenizer, preset.AsChange())
+	preset, _ := contract.Preset(contract.PresetTokenizer)
+	c.policy(0, contract.PresetTokenizer, contract.PolicyAsChange(preset))
 	_, err := c.nodes[0].CreateUser(
 		ctx,
 		c.admin(0),
-		session.NewUser{Name: "ada", Password: "a long password", Policies: []string{session.PresetTokenizer}},
+		session.NewUser{Name: "ada", Password: "a long password", Policies: []string{contract.PresetTokenizer}},
 	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var before atomic.Int64
 	for round := range 10 {
-		issued, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Trusted: true, Policy: session.PresetTokenizer})
+		issued, err := c.nodes[0].Login(ctx, app, session.Login{User: "ada", Trusted: true, Policy: contract.PresetTokenizer})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/service"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // DeclaredAccount is an application or an API key account that a node's configuration defines.
@@ -40,7 +40,7 @@ func (n *Node) applyDeclaredAccountsLoop(ctx context.Context) {
 // checkDeclaredAccountsApplied returns nil if clients can use the keys that this node declares.
 func (n *Node) checkDeclaredAccountsApplied() error {
 	if len(n.config.Accounts) > 0 && n.declaredGeneration.Load() != n.fsm.RestoreGeneration() {
-		return session.ErrStarting("its applications and api_keys are not applied yet")
+		return contract.ErrStarting("its applications and api_keys are not applied yet")
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -56,9 +57,9 @@ func (c *testCluster) addMD5User(name, password string) {
 
 func (c *testCluster) challenge(i int) string {
 	c.t.Helper()
-	var got session.Challenge
+	var got contract.Challenge
 	testutil.Eventually(c.t, "a challenge", func() (err error) {
-		got, err = c.nodes[i].IssueChallenge(c.t.Context(), session.Call{})
+		got, err = c.nodes[i].IssueChallenge(c.t.Context(), contract.Call{})
 		return err
 	})
 	return got.Text
@@ -107,8 +108,8 @@ func TestChallenge_ExpiresAfterOneMinute(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, withDigestLogins)
 	c.addMD5User("ada", oldPassword)
-	challenge := func() session.Challenge {
-		got, err := c.nodes[0].IssueChallenge(t.Context(), session.Call{})
+	challenge := func() contract.Challenge {
+		got, err := c.nodes[0].IssueChallenge(t.Context(), contract.Call{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -136,7 +137,7 @@ func TestChallenge_ExpiresAfterOneMinute(t *testing.T) {
 		testutil.Eventually(t, "the challenge to be too old", func() error {
 			err := c.byDigest(0, "ada", d)
 			var e *session.Error
-			if errors.As(err, &e) && e.Code == session.CodeUnauthenticated && e.Field == session.FieldChallenge {
+			if errors.As(err, &e) && e.Code == session.CodeUnauthenticated && e.Field == contract.FieldChallenge {
 				return nil
 			}
 			return fmt.Errorf("got %w", err)
@@ -192,7 +193,7 @@ func TestChallenge_ConcurrentUseAcceptedOnce(t *testing.T) {
 	for w := range atOnce {
 		work.Go(func() {
 			for i := range rounds / atOnce {
-				issued, err := c.nodes[(w+i)%3].IssueChallenge(t.Context(), session.Call{})
+				issued, err := c.nodes[(w+i)%3].IssueChallenge(t.Context(), contract.Call{})
 				if err != nil {
 					t.Errorf("challenge: %v", err)
 					return
@@ -202,7 +203,7 @@ func TestChallenge_ConcurrentUseAcceptedOnce(t *testing.T) {
 				var both sync.WaitGroup
 				for _, at := range []int{(w + i) % 3, (w + i + 1) % 3} {
 					both.Go(func() {
-						if _, err := c.nodes[at].Identify(t.Context(), session.Call{Credentials: &session.Credentials{User: "ada",
+						if _, err := c.nodes[at].Identify(t.Context(), contract.Call{Credentials: &contract.Credentials{User: "ada",
 							Digest: d}}); err == nil {
 							good.Add(1)
 						} else if session.CodeOf(err) != session.CodeUnauthenticated {
@@ -281,7 +282,7 @@ func TestMD5Login_RequiresPassphrase(t *testing.T) {
 		!strings.Contains(e.Message, "encryption.passphrase") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := c.nodes[0].IssueChallenge(t.Context(), session.Call{}); session.CodeOf(err) != session.CodeConflict {
+	if _, err := c.nodes[0].IssueChallenge(t.Context(), contract.Call{}); session.CodeOf(err) != session.CodeConflict {
 		t.Errorf("a challenge that cannot be used: %v", err)
 	}
 	if _, err := c.nodes[0].GetUser(t.Context(), operator, "ada"); session.CodeOf(err) != session.CodeNotFound {
@@ -326,10 +327,10 @@ func TestCredentials_RevokeSessions(t *testing.T) {
 		keys = append(keys, c.login(0, "ada", oldPassword).Key)
 	}
 	bob := c.login(0, "bob", "bob-password")
-	call := func() session.Call {
-		return session.Call{
+	call := func() contract.Call {
+		return contract.Call{
 			Address:     from("192.0.2.9").Address,
-			Credentials: &session.Credentials{User: " ADA", Digest: digestFor(c.challenge(0), oldPassword)},
+			Credentials: &contract.Credentials{User: " ADA", Digest: digestFor(c.challenge(0), oldPassword)},
 		}
 	}
 	who, err := c.nodes[1].Identify(t.Context(), call())
@@ -362,7 +363,7 @@ func TestCredentials_RevokeSessions(t *testing.T) {
 	if _, err := c.nodes[0].Peek(t.Context(), bob); err != nil {
 		t.Errorf("bob's session: %v", err)
 	}
-	wrong := session.Call{Credentials: &session.Credentials{User: "ada", Password: "wrong-password"}}
+	wrong := contract.Call{Credentials: &contract.Credentials{User: "ada", Password: "wrong-password"}}
 	if _, err := c.nodes[1].RevokeUserSessions(t.Context(), wrong, "ada", session.UserSessionFilter{}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
@@ -370,7 +371,7 @@ func TestCredentials_RevokeSessions(t *testing.T) {
 	}
 	_, err = c.nodes[1].Peek(
 		t.Context(),
-		session.Call{Credentials: &session.Credentials{User: "ada", Password: oldPassword}})
+		contract.Call{Credentials: &contract.Credentials{User: "ada", Password: oldPassword}})
 
 	if session.CodeOf(err) != session.CodeInvalid {
 		t.Errorf("a session of credentials: %v", err)

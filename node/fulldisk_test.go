@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -54,20 +55,20 @@ func TestFullDisk_RedisClientsLogOut(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(1 << 30)
 	c := startCluster(t, 1, func(_ int, config *node.Config) { config.Cluster.Faults.FreeBytes = free.Load })
-	app, err := c.nodes[0].CreateApplication(t.Context(), session.Call{Operator: true},
+	app, err := c.nodes[0].CreateApplication(t.Context(), contract.Call{Operator: true},
 		session.Application{Name: "shop", SessionPatterns: []string{"s:{id}"}, UserField: "passport.user"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := c.nodes[0].OpenKeyspace(t.Context(), session.Call{Key: app.Key}, "")
+	conn, err := c.nodes[0].OpenKeyspace(t.Context(), contract.Call{Key: app.Key}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	accepted := func(lines ...string) (ok []bool) {
-		var pipeline []session.Transaction
+		var pipeline []contract.Transaction
 		for _, line := range lines {
 			w := strings.Fields(line)
-			pipeline = append(pipeline, session.Transaction{Commands: []session.Command{{Name: w[0], Args: w[1:]}}})
+			pipeline = append(pipeline, contract.Transaction{Commands: []contract.Command{{Name: w[0], Args: w[1:]}}})
 		}
 		for len(ok) < len(lines) {
 			for _, r := range conn.Exec(t.Context(), pipeline[len(ok):]) {
@@ -89,7 +90,7 @@ func TestFullDisk_RedisClientsLogOut(t *testing.T) {
 	if want := []bool{false, true, true, true, false, false, false}; !slices.Equal(got, want) {
 		t.Errorf("accepted %v, want %v", got, want)
 	}
-	left, err := c.nodes[0].ListSessions(t.Context(), session.Call{Operator: true}, session.Filter{User: "shop/ada"},
+	left, err := c.nodes[0].ListSessions(t.Context(), contract.Call{Operator: true}, session.Filter{User: "shop/ada"},
 		session.PageRequest{})
 	if err != nil || len(left.Items) != 1 {
 		t.Errorf("the user has %d sessions (%v), want 1", len(left.Items), err)

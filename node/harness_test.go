@@ -15,6 +15,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -138,7 +139,7 @@ func (c *testCluster) leader() int {
 			if n == nil {
 				continue
 			}
-			s, err := n.ClusterStatus(c.t.Context(), session.Call{Operator: true})
+			s, err := n.ClusterStatus(c.t.Context(), contract.Call{Operator: true})
 			if err == nil && s.LeaderID == s.NodeID {
 				found = i
 				return nil
@@ -161,24 +162,24 @@ func (c *testCluster) isolate(i int) {
 func (c *testCluster) heal() { c.nets.heal() }
 
 // admin logs the admin in at node i.
-func (c *testCluster) admin(i int) session.Call {
+func (c *testCluster) admin(i int) contract.Call {
 	c.t.Helper()
 	return c.login(i, "admin", adminPassword)
 }
 
 // login returns a call with the key of a new session.
-func (c *testCluster) login(i int, user, password string) session.Call {
+func (c *testCluster) login(i int, user, password string) contract.Call {
 	c.t.Helper()
 	var issued session.IssuedSession
 	testutil.Eventually(c.t, "login of "+user, func() (err error) {
 		issued, err = c.nodes[i].Login(c.t.Context(), from("192.0.2.1"), session.Login{User: user, Password: password})
 		return err
 	})
-	return session.Call{Key: issued.Key, Address: netip.MustParseAddr("192.0.2.1")}
+	return contract.Call{Key: issued.Key, Address: netip.MustParseAddr("192.0.2.1")}
 }
 
 // service creates a user with role service and logs it in at node i.
-func (c *testCluster) service(i int) session.Call {
+func (c *testCluster) service(i int) contract.Call {
 	c.t.Helper()
 	_, err := c.nodes[i].CreateUser(c.t.Context(), c.admin(i), session.NewUser{
 		Name: "app", Password: "service-password", Roles: []session.Role{session.RoleService},
@@ -189,12 +190,12 @@ func (c *testCluster) service(i int) session.Call {
 	return c.login(i, "app", "service-password")
 }
 
-func from(address string) session.Call {
-	return session.Call{Address: netip.MustParseAddr(address)}
+func from(address string) contract.Call {
+	return contract.Call{Address: netip.MustParseAddr(address)}
 }
 
-func with(k session.Key) session.Call {
-	return session.Call{Key: k, Address: netip.MustParseAddr("192.0.2.1")}
+func with(k session.Key) contract.Call {
+	return contract.Call{Key: k, Address: netip.MustParseAddr("192.0.2.1")}
 }
 
 // testLogger writes a node's log into a file that is printed when the test fails.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -41,7 +42,7 @@ func TestHungDisk_LoginsContinue(t *testing.T) {
 
 	namesDisk := func(err error) error {
 		if err == nil || !strings.Contains(err.Error(), "disk is not responding") {
-			return errors.New("the disk is not named in: " + session.AsError("test", err).Error())
+			return errors.New("the disk is not named in: " + contract.AsError("test", err).Error())
 		}
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -15,7 +16,7 @@ import (
 // withFormats adds one policy per key format, named after it.
 func withFormats(_ int, config *node.Config) {
 	for _, format := range session.KeyFormats() {
-		p := session.DefaultPolicy()
+		p := contract.DefaultPolicy()
 		p.Name, p.KeyFormat = string(format), format
 		config.Policies = append(config.Policies, p)
 	}
@@ -56,7 +57,7 @@ func TestKeyFormats_WorkOnEveryNode(t *testing.T) {
 				t.Errorf("%s at node %d: %+v, %v", format, i+1, got.Session, err)
 			}
 		}
-		for what, call := range map[string]session.Call{"bearer": with(key), "service": subject(app, key)} {
+		for what, call := range map[string]contract.Call{"bearer": with(key), "service": subject(app, key)} {
 			if _, err := at(2).Touch(ctx, call); err != nil {
 				t.Errorf("%s: touch by the %s: %v", format, what, err)
 			}
@@ -90,7 +91,7 @@ func TestKeyFormats_WorkOnEveryNode(t *testing.T) {
 	}
 }
 
-func subject(service session.Call, k session.Key) session.Call {
+func subject(service contract.Call, k session.Key) contract.Call {
 	service.Subject = &session.PresentedKey{Key: k, Address: service.Address}
 	return service
 }
@@ -186,7 +187,7 @@ func TestKeyFormats_ChangeAppliesToNextLogin(t *testing.T) {
 	formats := session.KeyFormats()
 	for round := range testutil.Count(9, 30) {
 		format := formats[round%len(formats)]
-		if _, err := c.nodes[round%3].PatchPolicy(t.Context(), session.Call{Operator: true}, "web",
+		if _, err := c.nodes[round%3].PatchPolicy(t.Context(), contract.Call{Operator: true}, "web",
 			session.PolicyChange{KeyFormat: &format}); err != nil {
 			t.Fatal(err)
 		}
@@ -202,7 +203,7 @@ func TestKeyFormats_ChangeAppliesToNextLogin(t *testing.T) {
 	wrong := session.KeyFormat("hex16")
 	_, err := c.nodes[1].PatchPolicy(
 		t.Context(),
-		session.Call{Operator: true},
+		contract.Call{Operator: true},
 		"web",
 		session.PolicyChange{KeyFormat: &wrong},
 	)

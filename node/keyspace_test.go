@@ -17,6 +17,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
@@ -35,13 +36,13 @@ type keyOperation struct {
 	arg       int64
 }
 
-func (o keyOperation) run(ctx context.Context, k session.Keyspace) (int64, error) {
+func (o keyOperation) run(ctx context.Context, k contract.Keyspace) (int64, error) {
 	arg := strconv.FormatInt(o.arg, 10)
 	words := map[string][]string{
 		"get": {"get", o.key}, "incr": {"incrby", o.key, arg}, "add": {"eval", addScript, "1", o.key, arg},
 		"lock": {"setnx", o.key, arg}, "unlock": {"eval", unlockScript, "1", o.key, arg},
 	}[o.kind]
-	r := k.Exec(ctx, []session.Transaction{{Commands: []session.Command{{Name: words[0], Args: words[1:]}}}})[0]
+	r := k.Exec(ctx, []contract.Transaction{{Commands: []contract.Command{{Name: words[0], Args: words[1:]}}}})[0]
 	switch {
 	case r.Err != nil:
 		return 0, r.Err
@@ -80,7 +81,7 @@ type keyHistory struct {
 	done  atomic.Int64
 
 	mu    sync.Mutex
-	conns []session.Keyspace // by node
+	conns []contract.Keyspace // by node
 	byKey map[string][]porcupine.Operation
 	tally map[string]int
 }
@@ -129,13 +130,13 @@ func (h *keyHistory) awaitProgress() {
 }
 
 // application returns a function that connects to a node.
-func (c *testCluster) application(t *testing.T) (connect func(node int) session.Keyspace) {
-	created, err := c.nodes[0].CreateApplication(t.Context(), session.Call{Operator: true},
+func (c *testCluster) application(t *testing.T) (connect func(node int) contract.Keyspace) {
+	created, err := c.nodes[0].CreateApplication(t.Context(), contract.Call{Operator: true},
 		session.Application{Name: "a", UserField: "user"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return func(node int) (k session.Keyspace) {
+	return func(node int) (k contract.Keyspace) {
 		testutil.Eventually(t, "a connection", func() (err error) {
 			k, err = c.nodes[node].OpenKeyspace(t.Context(), with(created.Key), "")
 			return err
@@ -150,7 +151,7 @@ func TestKeyspace_Linearizable(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	connect := c.application(t)
 	h := &keyHistory{
-		t: t, began: time.Now(), conns: []session.Keyspace{connect(0), connect(1), connect(2)},
+		t: t, began: time.Now(), conns: []contract.Keyspace{connect(0), connect(1), connect(2)},
 		byKey: map[string][]porcupine.Operation{}, tally: map[string]int{},
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -237,10 +238,10 @@ func TestKeyspace_LaggingNodeDecidesNothing(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	connect, leader := c.application(t), c.leader()
 	current, lagging := connect(leader), connect((leader+1)%3)
-	do := func(k session.Keyspace, line string) int64 {
+	do := func(k contract.Keyspace, line string) int64 {
 		words := strings.Fields(strings.ReplaceAll(line, "KEY", "sess:0123456789abcdef"))
-		tx := session.Transaction{Commands: []session.Command{{Name: words[0], Args: words[1:]}}}
-		r := k.Clone().Exec(t.Context(), []session.Transaction{tx})[0]
+		tx := contract.Transaction{Commands: []contract.Command{{Name: words[0], Args: words[1:]}}}
+		r := k.Clone().Exec(t.Context(), []contract.Transaction{tx})[0]
 		if r.Err != nil {
 			t.Errorf("%s: %v", line, r.Err)
 			return 0
@@ -262,7 +263,7 @@ func TestKeyspace_LaggingNodeDecidesNothing(t *testing.T) {
 	do(current, "incr n") // a round trip, during which the requests start
 	c.heal()
 	requests.Wait()
-	bob, err := c.nodes[leader].ListSessions(t.Context(), session.Call{Operator: true}, session.Filter{User: "a/bob"},
+	bob, err := c.nodes[leader].ListSessions(t.Context(), contract.Call{Operator: true}, session.Filter{User: "a/bob"},
 		session.PageRequest{})
 	if ann, ttl := do(current, "exists KEY1"), do(current, "ttl KEY2"); ann != 0 || ttl <= 300 || len(bob.Items) != 1 {
 		t.Errorf("ann has %d sessions, bob %d (%v), and the TTL is %d; want 0, 1 and 3600", ann, len(bob.Items), err, ttl)

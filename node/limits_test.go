@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -133,7 +134,7 @@ func TestLimits_ExactDuringLeaderLoss(t *testing.T) {
 }
 
 // loginUntilDecided tries the nodes in turn until the login succeeds or the limit rejects it.
-func (c *testCluster) loginUntilDecided(crowd *limitScenario, i int, app session.Call, l session.Login) {
+func (c *testCluster) loginUntilDecided(crowd *limitScenario, i int, app contract.Call, l session.Login) {
 	for k := i; ; k++ {
 		_, err := c.nodes[k%3].Login(c.t.Context(), app, l)
 		switch session.CodeOf(err) {

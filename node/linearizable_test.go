@@ -12,6 +12,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -82,7 +83,7 @@ func TestSessions_Linearizable(t *testing.T) {
 	const sessions, clients = 24, 9
 	rounds := testutil.Count(2, 4)
 	c := startCluster(t, 3, func(_ int, config *node.Config) {
-		p := session.DefaultPolicy()
+		p := contract.DefaultPolicy()
 		p.Name, p.AttributesWrite = "register", session.WriteByBearer
 		config.Policies = append(config.Policies, p)
 	})
@@ -145,7 +146,7 @@ func TestSessions_Linearizable(t *testing.T) {
 		leader := c.leader()
 		c.isolate(leader)
 		testutil.Eventually(t, "another leader", func() error {
-			s, err := c.nodes[(leader+1)%3].ClusterStatus(t.Context(), session.Call{Operator: true})
+			s, err := c.nodes[(leader+1)%3].ClusterStatus(t.Context(), contract.Call{Operator: true})
 			if err == nil && (s.LeaderID == "" || s.LeaderID == c.nodes[leader].NodeID()) {
 				return fmt.Errorf("the leader is %q", s.LeaderID)
 			}
@@ -168,7 +169,7 @@ func TestSessions_Linearizable(t *testing.T) {
 
 // perform runs one operation. Operations that definitely changed and observed nothing are dropped.
 func (c *testCluster) perform(
-	ctx context.Context, n *node.Node, in operation, call session.Call,
+	ctx context.Context, n *node.Node, in operation, call contract.Call,
 ) (observation, string) {
 	var err error
 	var got session.CheckResult
@@ -230,7 +231,7 @@ func TestSessionModel_RejectsInvalidHistories(t *testing.T) {
 func TestLogout_FinalUnderConcurrentUse(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(_ int, config *node.Config) {
-		p := session.DefaultPolicy()
+		p := contract.DefaultPolicy()
 		p.Name, p.AttributesWrite, p.TouchWindow = "busy", session.WriteByBearer, 0
 		config.Policies = append(config.Policies, p)
 	})

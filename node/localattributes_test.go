@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -49,7 +50,7 @@ func TestLocalAttributes_StayOnTheirNode(t *testing.T) {
 	if err != nil || len(made.Attributes) != 1 {
 		t.Fatalf("login: %s, %v", made.Attributes, err)
 	}
-	patch := func(i int, call session.Call, p session.AttributePatch) (session.CheckResult, error) {
+	patch := func(i int, call contract.Call, p session.AttributePatch) (session.CheckResult, error) {
 		return c.nodes[i].PatchAttributes(ctx, call, p, nil)
 	}
 	if got, err := patch(1, subject(app, made.Key), session.AttributePatch{"cart": []byte("[1, 2]"),
@@ -90,7 +91,7 @@ func TestLocalAttributes_StayOnTheirNode(t *testing.T) {
 	if _, err := patch(1, with(c.trustedLogin(app, 1, "open").Key), session.AttributePatch{"a": []byte("1")}); err != nil {
 		t.Errorf("the bearer under attributes_write bearer: %v", err)
 	}
-	if _, err := patch(1, subject(app, made.Key), session.AttributePatch{"a": []byte(`"` + strings.Repeat("x", session.DefaultAttributeBytes) + `"`)}); session.CodeOf(
+	if _, err := patch(1, subject(app, made.Key), session.AttributePatch{"a": []byte(`"` + strings.Repeat("x", contract.DefaultAttributeBytes) + `"`)}); session.CodeOf(
 		err,
 	) != session.CodeTooLarge {
 		t.Errorf("a large value: %v", err)
@@ -202,7 +203,7 @@ func TestLocalAttributes_NotCarriedAcrossAddresses(t *testing.T) {
 		"desk",
 		session.PolicyChange{Attributes: ptr(session.AttributesLocal), BindAddress: ptr(session.BindStrict)},
 	)
-	login := func(call session.Call, address string, first session.Attributes) session.IssuedSession {
+	login := func(call contract.Call, address string, first session.Attributes) session.IssuedSession {
 		t.Helper()
 		issued, err := c.nodes[0].Login(t.Context(), call, session.Login{
 			User: "bob", Trusted: true, Policy: "desk", ClientAddress: netip.MustParseAddr(address), Attributes: first})
@@ -286,7 +287,7 @@ func TestLocalAttributes_PolicyChangeAppliesAtOnce(t *testing.T) {
 	s := c.trustedLogin(app, 0, "web")
 	for round := range 12 {
 		place := []session.AttributesLocation{session.AttributesShared, session.AttributesLocal}[round%2]
-		if _, err := c.nodes[round%3].PatchPolicy(ctx, session.Call{Operator: true}, "web",
+		if _, err := c.nodes[round%3].PatchPolicy(ctx, contract.Call{Operator: true}, "web",
 			session.PolicyChange{Attributes: &place}); err != nil {
 			t.Fatal(err)
 		}

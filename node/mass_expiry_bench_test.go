@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -63,8 +64,8 @@ type massCluster struct {
 	nodes  []*node.Node
 	config []node.Config
 	clocks []*fakeClock
-	app    session.Call
-	keep   session.Call // a session that does not expire, for checks
+	app    contract.Call
+	keep   contract.Call // a session that does not expire, for checks
 }
 
 func startMass(b *testing.B) *massCluster {
@@ -86,7 +87,7 @@ func startMass(b *testing.B) *massCluster {
 		c.Cluster.Join, c.Cluster.BootstrapExpect, c.Cluster.GossipKeys = addrs, 3, gossipKeys()
 		c.AdminPassword, c.Hashing, c.Clock = adminPassword, cheapHashing, clock
 		for _, name := range []string{"hour", "day"} {
-			p := session.DefaultPolicy()
+			p := contract.DefaultPolicy()
 			p.Name, p.AbsoluteLifetime, p.IdleTimeout = name, 0, map[string]time.Duration{"hour": time.Hour,
 				"day": 24 * time.Hour}[name]
 			c.Policies = append(c.Policies, p)
@@ -107,7 +108,7 @@ func startMass(b *testing.B) *massCluster {
 	if err != nil {
 		b.Fatal(err)
 	}
-	m.keep = session.Call{Key: issued.Key}
+	m.keep = contract.Call{Key: issued.Key}
 	return m
 }
 
@@ -168,7 +169,7 @@ func (m *massCluster) fill(b *testing.B, count int64) {
 }
 
 func (m *massCluster) sessions(b *testing.B) int {
-	s, err := m.nodes[0].ClusterStatus(b.Context(), session.Call{Operator: true})
+	s, err := m.nodes[0].ClusterStatus(b.Context(), contract.Call{Operator: true})
 	if err != nil {
 		b.Error(err)
 	}

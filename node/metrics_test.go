@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/audit"
@@ -93,7 +94,7 @@ func TestMetrics_AlertSeriesOnEveryNode(t *testing.T) {
 	}
 	everywhere("to know that one may fail", "hydrastore_failures_tolerated", "", 1)
 	key := c.admin(0)
-	if _, err := c.nodes[0].Login(t.Context(), session.Call{}, session.Login{User: "admin",
+	if _, err := c.nodes[0].Login(t.Context(), contract.Call{}, session.Login{User: "admin",
 		Password: "a wrong one"}); err == nil {
 		t.Fatal("a wrong password was taken")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -151,7 +152,7 @@ func costsOf(t *testing.T, took time.Duration) auth.Argon2Params {
 func TestRestore_SlowKeyDerivation(t *testing.T) {
 	t.Parallel()
 	const timeout = time.Second
-	passwords := slices.Repeat([]string{"an-unknown-passphrase"}, session.MaxSealKeys)
+	passwords := slices.Repeat([]string{"an-unknown-passphrase"}, contract.MaxSealKeys)
 	passwords[0] = firstPassphrase                                     // the oldest, which is tried last
 	file, key := sealedBackup(t, costsOf(t, timeout/16), passwords...) // two passphrases per key take twice the timeout
 	c := startCluster(t, 1, func(_ int, config *node.Config) {
@@ -166,7 +167,7 @@ func TestRestore_SlowKeyDerivation(t *testing.T) {
 func TestRestore_Repeated(t *testing.T) {
 	t.Parallel()
 	file, key := sealedBackup(t, sealingWith(firstPassphrase).Params,
-		slices.Repeat([]string{firstPassphrase}, session.MaxSealKeys/2)...)
+		slices.Repeat([]string{firstPassphrase}, contract.MaxSealKeys/2)...)
 	c := startCluster(t, 1, withSealing(sealingWith(secondPassphrase, firstPassphrase)))
 	for range 3 {
 		c.mustRestore(0, file)
@@ -181,7 +182,7 @@ func TestRestore_MaxPolicyHistory(t *testing.T) {
 	now := time.Now().UnixMilli()
 	begin := &fsmpb.BeginImport{Origin: "made", History: 1, Version: 1}
 	commands := []*fsmpb.Command{{Kind: &fsmpb.Command_BeginImport{BeginImport: begin}}}
-	for i := range session.MaxPolicies {
+	for i := range contract.MaxPolicies {
 		name := session.DefaultPolicyName
 		if i > 0 {
 			name = fmt.Sprintf("p.%0*d", session.MaxPolicyNameBytes-2, i)
@@ -219,7 +220,7 @@ func TestRestore_MaxPolicyHistory(t *testing.T) {
 	for _, p := range m.ExportPolicyRevisions() {
 		got += len(p.Lifetimes)
 	}
-	if got != limit*session.MaxPolicies {
-		t.Errorf("%d earlier lifetimes are there, want %d", got, limit*session.MaxPolicies)
+	if got != limit*contract.MaxPolicies {
+		t.Errorf("%d earlier lifetimes are there, want %d", got, limit*contract.MaxPolicies)
 	}
 }

@@ -10,12 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-var byOperator = session.Call{Operator: true}
+var byOperator = contract.Call{Operator: true}
 
 func (c *testCluster) migrate(i int, s session.MigrationStep) session.MigrationStatus {
 	c.t.Helper()
@@ -204,7 +205,7 @@ func TestMigration_StartsNewHistory(t *testing.T) {
 	t.Parallel()
 	file := startCluster(t, 1, nil).closeAndBackUp(0)
 	c := startCluster(t, 1, func(_ int, config *node.Config) {
-		mine := session.DefaultPolicy()
+		mine := contract.DefaultPolicy()
 		mine.Name = "mine"
 		config.Policies = append(config.Policies, mine)
 	})
@@ -214,7 +215,7 @@ func TestMigration_StartsNewHistory(t *testing.T) {
 	}
 	c.migrate(0, c.mustRestoreForMigration(0, file))
 	c.awaitReady(0)
-	_, err = c.nodes[0].Peek(t.Context(), session.Call{Key: unknownKey(t), MinIndex: before.Index})
+	_, err = c.nodes[0].Peek(t.Context(), contract.Call{Key: unknownKey(t), MinIndex: before.Index})
 	if session.CodeOf(err) != session.CodeHistoryMismatch {
 		t.Errorf("a token of before: %v", err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/node/raftlog"
@@ -172,7 +173,7 @@ func (n *Node) Term() uint64 { return n.log.Term() }
 func (n *Node) Ready(forLocalReads bool) error {
 	if forLocalReads {
 		if n.draining.Load() {
-			return session.ErrStopping()
+			return contract.ErrStopping()
 		}
 		return n.service.Ready(true)
 	}
@@ -186,7 +187,7 @@ func (n *Node) Ready(forLocalReads bool) error {
 // accounts. A node can serve before it votes. CheckServing never blocks.
 func (n *Node) CheckServing() error {
 	if n.draining.Load() {
-		return session.ErrStopping()
+		return contract.ErrStopping()
 	}
 	if err := n.log.Ready(); err != nil {
 		return err

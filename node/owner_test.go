@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -18,7 +19,7 @@ import (
 func withNodeLocalSessions(_ int, c *node.Config) {
 	c.SessionsAtNode = true
 	c.Sealing = sealingWith(firstPassphrase)
-	c.Policies = append(c.Policies, session.Presets()...)
+	c.Policies = append(c.Policies, contract.Presets()...)
 }
 
 func (c *testCluster) loginAt(i int, l session.Login) session.IssuedSession {
@@ -38,7 +39,7 @@ func (c *testCluster) wantValidAt(what string, k session.Key, good ...int) {
 }
 
 // wantCallValidAt is wantValidAt for a call with any audience.
-func (c *testCluster) wantCallValidAt(what string, call session.Call, good ...int) {
+func (c *testCluster) wantCallValidAt(what string, call contract.Call, good ...int) {
 	c.t.Helper()
 	var at []int
 	for i, n := range c.nodes {
@@ -156,9 +157,9 @@ func TestNodeLocalSessions_LimitsAreClusterWide(t *testing.T) {
 func TestNodeLocalSessions_AllKeyKinds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withNodeLocalSessions)
-	for _, name := range session.PresetNames() {
+	for _, name := range contract.PresetNames() {
 		call := with(c.loginAt(1, session.Login{User: "ann", Policy: name}).Key)
-		call.Audience = session.PolicyAudience(name)
+		call.Audience = contract.PolicyAudience(name)
 		c.wantCallValidAt("a key of the policy "+name, call, 1)
 	}
 	first := c.loginAt(0, session.Login{User: "bob"})
@@ -287,7 +288,7 @@ func TestNodeLocalSessions_Protocols(t *testing.T) {
 	t.Parallel()
 	c := &protocolCluster{testCluster: startCluster(t, 3, withNodeLocalSessions), apis: make([]*api.Server, 3)}
 	c.serve()
-	policies := []string{session.PresetFairCom, session.PresetNetX}
+	policies := []string{contract.PresetFairCom, contract.PresetNetX}
 	user := session.NewUser{Name: "ann", Password: "ann-password", Policies: policies}
 	if _, err := c.nodes[0].CreateUser(t.Context(), operator, user); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -17,7 +18,7 @@ func TestPatchPolicy_AppliesOnEveryNode(t *testing.T) {
 	active := c.trustedLogin(app, 1, "web")
 	for round := range testutil.Count(9, 30) {
 		idle := time.Duration(round+1) * time.Minute
-		if _, err := c.nodes[round%3].PatchPolicy(t.Context(), session.Call{Operator: true}, "web",
+		if _, err := c.nodes[round%3].PatchPolicy(t.Context(), contract.Call{Operator: true}, "web",
 			session.PolicyChange{IdleTimeout: &idle}); err != nil {
 			t.Fatal(err)
 		}

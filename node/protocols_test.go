@@ -15,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/faircom"
 	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -32,8 +33,8 @@ type object = map[string]any
 func startProtocolCluster(t *testing.T, n int, change func(p *session.Policy)) *protocolCluster {
 	t.Helper()
 	c := &protocolCluster{testCluster: startCluster(t, n, func(_ int, config *node.Config) {
-		for _, name := range []string{session.PresetFairCom, session.PresetNetX} {
-			p, _ := session.Preset(name)
+		for _, name := range []string{contract.PresetFairCom, contract.PresetNetX} {
+			p, _ := contract.Preset(name)
 			if change != nil {
 				change(&p)
 			}
@@ -48,9 +49,9 @@ func startProtocolCluster(t *testing.T, n int, change func(p *session.Policy)) *
 		user := session.NewUser{
 			Name:     name,
 			Password: name + "-password",
-			Policies: []string{session.DefaultPolicyName, session.PresetFairCom, session.PresetNetX},
+			Policies: []string{session.DefaultPolicyName, contract.PresetFairCom, contract.PresetNetX},
 		}
-		if _, err := c.nodes[0].CreateUser(t.Context(), session.Call{Operator: true}, user); err != nil {
+		if _, err := c.nodes[0].CreateUser(t.Context(), contract.Call{Operator: true}, user); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -216,7 +217,7 @@ func TestFairCom_PermanentSessions(t *testing.T) {
 	}
 	c.policy(
 		1,
-		session.PresetFairCom,
+		contract.PresetFairCom,
 		session.PolicyChange{PermanentAllowed: ptr(true), LongerIdleAllowed: ptr(true), KeyFormat: ptr(session.KeyHex64)},
 	)
 	token, _ := c.create(2, "ann", object{"permanentSession": "true", "description": "robot"})
@@ -270,8 +271,8 @@ func TestFairCom_Limits(t *testing.T) {
 			t.Parallel()
 			c := startProtocolCluster(t, 3, test.change)
 			for _, user := range []string{"cid", "dora", "eve"} {
-				u := session.NewUser{Name: user, Password: user + "-password", Policies: []string{session.PresetFairCom}}
-				if _, err := c.nodes[0].CreateUser(t.Context(), session.Call{Operator: true}, u); err != nil {
+				u := session.NewUser{Name: user, Password: user + "-password", Policies: []string{contract.PresetFairCom}}
+				if _, err := c.nodes[0].CreateUser(t.Context(), contract.Call{Operator: true}, u); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -439,7 +440,7 @@ func TestNetX_WithoutInactivityTimeout(t *testing.T) {
 	c := startProtocolCluster(t, 3, nil)
 	c.policy(
 		0,
-		session.PresetNetX,
+		contract.PresetNetX,
 		session.PolicyChange{
 			IdleTimeout:      ptr(30 * time.Minute),
 			AbsoluteLifetime: ptr(time.Duration(0)),
@@ -456,7 +457,7 @@ func TestNetX_WithoutInactivityTimeout(t *testing.T) {
 	}
 	c.policy(
 		1,
-		session.PresetNetX,
+		contract.PresetNetX,
 		session.PolicyChange{
 			IdleTimeout:      ptr(30 * time.Minute),
 			AbsoluteLifetime: ptr(time.Duration(0)),

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -48,7 +49,7 @@ func startLostLeader(t *testing.T) *lostLeader {
 		}
 	})
 	c.leads = c.leader()
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	for i := range 60 {
 		issued, err := c.nodes[c.leads].Login(
 			t.Context(),
@@ -77,7 +78,7 @@ func startLostLeader(t *testing.T) *lostLeader {
 func (c *lostLeader) restore(ctx context.Context, i int) (session.RestoreResult, error) {
 	return c.nodes[i].Restore(
 		ctx,
-		session.Call{Operator: true},
+		contract.Call{Operator: true},
 		bytes.NewReader(c.file),
 		session.RestoreOptions{Sessions: session.KeepSessions},
 	)
@@ -93,7 +94,7 @@ func (c *lostLeader) wantAllRestored(r session.RestoreResult) {
 	for i := range c.nodes {
 		for _, key := range c.keys {
 			testutil.Eventually(c.t, "a session of the backup", func() error {
-				_, err := c.nodes[i].Peek(c.t.Context(), session.Call{Key: key})
+				_, err := c.nodes[i].Peek(c.t.Context(), contract.Call{Key: key})
 				return err
 			})
 		}
@@ -217,13 +218,13 @@ func TestRestore_RetryAfterFailure(t *testing.T) {
 
 	other := (c.leads + 1) % 3
 	testutil.Eventually(t, "another leader", func() error {
-		_, err := c.nodes[other].Peek(t.Context(), session.Call{Key: c.keys[0]})
+		_, err := c.nodes[other].Peek(t.Context(), contract.Call{Key: c.keys[0]})
 		if session.CodeOf(err) == session.CodeUnavailable && strings.Contains(err.Error(), "repeat `hydrastore restore`") {
 			return nil
 		}
 		return fmt.Errorf("a check was served: %w", err)
 	})
-	if _, err := c.nodes[other].Backup(t.Context(), session.Call{Operator: true}); session.CodeOf(
+	if _, err := c.nodes[other].Backup(t.Context(), contract.Call{Operator: true}); session.CodeOf(
 		err,
 	) != session.CodeUnavailable {
 		t.Errorf("a backup of half a state: %v", err)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -35,25 +36,25 @@ func TestRotate_InFlightRequestsAreNotReuse(t *testing.T) {
 	}
 	away := c.nodes[(lead+1)%3]
 	var later session.LogPosition // an index that the node has not reached
-	requests := map[string]func(ctx context.Context, own, presented session.Call) error{
-		"check": func(ctx context.Context, own, _ session.Call) error { return failed(away.Check(ctx, own)) },
-		"look":  func(ctx context.Context, own, _ session.Call) error { return failed(away.Peek(ctx, own)) },
-		"look at an index": func(ctx context.Context, own, _ session.Call) error {
+	requests := map[string]func(ctx context.Context, own, presented contract.Call) error{
+		"check": func(ctx context.Context, own, _ contract.Call) error { return failed(away.Check(ctx, own)) },
+		"look":  func(ctx context.Context, own, _ contract.Call) error { return failed(away.Peek(ctx, own)) },
+		"look at an index": func(ctx context.Context, own, _ contract.Call) error {
 			own.MinIndex = later
 			return failed(away.Peek(ctx, own))
 		},
-		"touch":  func(ctx context.Context, own, _ session.Call) error { return failed(away.Touch(ctx, own)) },
-		"rotate": func(ctx context.Context, own, _ session.Call) error { return failed(away.Rotate(ctx, own)) },
-		"check by a service": func(ctx context.Context, _, presented session.Call) error {
+		"touch":  func(ctx context.Context, own, _ contract.Call) error { return failed(away.Touch(ctx, own)) },
+		"rotate": func(ctx context.Context, own, _ contract.Call) error { return failed(away.Rotate(ctx, own)) },
+		"check by a service": func(ctx context.Context, _, presented contract.Call) error {
 			return failed(away.Check(ctx, presented))
 		},
-		"patch by a service": func(ctx context.Context, _, p session.Call) error {
+		"patch by a service": func(ctx context.Context, _, p contract.Call) error {
 			return failed(away.PatchAttributes(ctx, p, session.AttributePatch{"a": []byte("1")}, nil))
 		},
-		"list of own sessions": func(ctx context.Context, own, _ session.Call) error {
+		"list of own sessions": func(ctx context.Context, own, _ contract.Call) error {
 			return failed(away.ListSessions(ctx, own, session.Filter{User: "ada"}, session.PageRequest{}))
 		},
-		"login for an API key": func(ctx context.Context, own, _ session.Call) error {
+		"login for an API key": func(ctx context.Context, own, _ contract.Call) error {
 			return failed(away.Login(ctx, own, session.Login{User: "ada", Password: "ada-password", Permanent: true}))
 		},
 	}
@@ -116,7 +117,7 @@ func TestKeyReuse_ReportsFailedRevocation(t *testing.T) {
 		t.Fatal(err)
 	}
 	// This read needs no quorum while the node's data is fresh, and the clock is frozen.
-	read := func(k session.Key) session.Call {
+	read := func(k session.Key) contract.Call {
 		call := with(k)
 		call.MinIndex = issued.ResponseMeta.Index
 		return call
@@ -160,20 +161,20 @@ func TestKeyReuse_SlowBodyIsNotReuse(t *testing.T) {
 	if _, err := n.CreateUser(t.Context(), operator, session.NewUser{Name: "ada", Password: "ada-password"}); err != nil {
 		t.Fatal(err)
 	}
-	patch := func(ctx context.Context, call session.Call) error {
+	patch := func(ctx context.Context, call contract.Call) error {
 		return failed(n.PatchAttributes(ctx, call, session.AttributePatch{"a": []byte("1")}, nil))
 	}
-	seal := func(ctx context.Context, call session.Call) error {
+	seal := func(ctx context.Context, call contract.Call) error {
 		return failed(n.SealAttributes(ctx, call, session.AttributePatch{"a": []byte("1")}, nil))
 	}
-	logIn := func(ctx context.Context, call session.Call) error {
+	logIn := func(ctx context.Context, call contract.Call) error {
 		l := session.Login{User: "ada", Password: "ada-password", Attributes: session.Attributes{"a": []byte("1")}}
 		return failed(n.Login(ctx, call, l))
 	}
 	for _, test := range []struct {
 		name      string
 		presented bool
-		request   func(context.Context, session.Call) error
+		request   func(context.Context, contract.Call) error
 		want      session.Code
 	}{
 		{"patch", false, patch, session.CodeUnauthenticated},
@@ -188,7 +189,7 @@ func TestKeyReuse_SlowBodyIsNotReuse(t *testing.T) {
 			call = app
 			call.Subject = &session.PresentedKey{Key: old}
 		}
-		request := session.WithSupersededKeyCache(t.Context())
+		request := contract.WithSupersededKeyCache(t.Context())
 		if _, err := n.Identify(request, call); err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -15,7 +16,7 @@ import (
 
 // pastGrace advances the clocks past the default grace period.
 func (c *testCluster) pastGrace() {
-	c.advance(session.DefaultRotateGrace + time.Second)
+	c.advance(contract.DefaultRotateGrace + time.Second)
 }
 
 // wantDead checks that every node rejects a key.
@@ -62,7 +63,7 @@ func TestRotate_ConcurrentRotationsShareSuccessor(t *testing.T) {
 		if i == 10 {
 			work.Go(func() {
 				next := c.nodes[(lead+1)%3].NodeID()
-				_, _ = c.nodes[lead].TransferLeadership(t.Context(), session.Call{Operator: true}, next)
+				_, _ = c.nodes[lead].TransferLeadership(t.Context(), contract.Call{Operator: true}, next)
 			})
 		}
 	}
@@ -90,12 +91,12 @@ func TestKeyReuse_RevokesSession(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	app := c.service(0)
-	local := func(k session.Key) session.Call {
+	local := func(k session.Key) contract.Call {
 		call := with(k)
-		call.Consistency = session.Local
+		call.Consistency = contract.Local
 		return call
 	}
-	subject := func(k session.Key) session.Call {
+	subject := func(k session.Key) contract.Call {
 		call := app
 		call.Subject = &session.PresentedKey{Key: k}
 		return call
@@ -212,7 +213,7 @@ func TestKeyReuse_RevokesAfterCallerDisconnects(t *testing.T) {
 	c.pastGrace()
 	gone, cancel := context.WithCancel(t.Context())
 	local := with(old)
-	local.Consistency = session.Local
+	local.Consistency = contract.Local
 	testutil.Eventually(t, "the key to be rejected", func() error {
 		if _, err := c.nodes[2].Peek(gone, local); session.CodeOf(err) == session.CodeUnauthenticated {
 			cancel()
@@ -267,7 +268,7 @@ func TestRoles_LostAtOnceGainedByRotation(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	may := func(call session.Call, want session.Code) {
+	may := func(call contract.Call, want session.Code) {
 		t.Helper()
 		for i, n := range c.nodes {
 			if _, err := n.ListUsers(ctx, call, session.PageRequest{}); session.CodeOf(err) != want {
@@ -296,7 +297,7 @@ func TestReauthentication(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	ctx, admin := t.Context(), c.admin(0)
-	recent := func(call session.Call) error {
+	recent := func(call contract.Call) error {
 		call.MaxAuthAge = time.Minute
 		_, err := c.nodes[2].Check(ctx, call)
 		return err
@@ -353,7 +354,7 @@ func TestLogin_ReplacesPreviousSession(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	logIn := func(i int, call session.Call, l session.Login) session.IssuedSession {
+	logIn := func(i int, call contract.Call, l session.Login) session.IssuedSession {
 		t.Helper()
 		issued, err := c.nodes[i].Login(ctx, call, l)
 		if err != nil {
@@ -421,7 +422,7 @@ func TestKeyReuse_LateTouchIsNotReuse(t *testing.T) {
 		if round == 20 {
 			t.Fatal("every touch was written at once, again and again: nothing is late")
 		}
-		c.advance(session.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4) // past half of the touch window
+		c.advance(contract.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4) // past half of the touch window
 		for _, old := range keys {
 			checks.Go(func() {
 				if _, err := away.Check(t.Context(), with(old)); err != nil {
@@ -485,7 +486,7 @@ func TestReauthenticate_InFlightRequestsAreNotReuse(t *testing.T) {
 			return err
 		},
 		"own idle timeout": func() error {
-			_, err := c.nodes[away].Alter(t.Context(), app, session.SessionChange{IdleTimeout: &idle})
+			_, err := c.nodes[away].Alter(t.Context(), app, contract.SessionChange{IdleTimeout: &idle})
 			return err
 		},
 		"login of a user": func() error {

@@ -3,6 +3,7 @@ package node_test
 import (
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -12,14 +13,14 @@ func TestCredentials_RejectedInLocalAttributes(t *testing.T) {
 	c := startCluster(t, 1, withSealing(sealingWith(firstPassphrase)))
 	n, ctx := c.nodes[0], t.Context()
 	local := session.AttributesLocal
-	for _, name := range []string{session.PresetTokenizer, "desk"} {
+	for _, name := range []string{contract.PresetTokenizer, "desk"} {
 		c.policy(0, name, session.PolicyChange{Attributes: &local})
 	}
 	if _, err := n.CreateUser(ctx, c.admin(0), session.NewUser{Name: "ada", Password: "a long password",
-		Policies: []string{session.PresetTokenizer, "desk"}}); err != nil {
+		Policies: []string{contract.PresetTokenizer, "desk"}}); err != nil {
 		t.Fatal(err)
 	}
-	login := func(by session.Call, policy string, a session.Attributes) (session.IssuedSession, error) {
+	login := func(by contract.Call, policy string, a session.Attributes) (session.IssuedSession, error) {
 		return n.Login(ctx, by, session.Login{User: "ada", Password: "a long password", Policy: policy, Attributes: a})
 	}
 	app, secret := c.service(0), values("credentials", `"scott/tiger"`)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -54,7 +55,7 @@ func wantValues(t *testing.T, what string, got, want session.Attributes) {
 }
 
 // sealedSession makes a trusted login with sealed attributes at node i. It returns the service's call and the user's.
-func (c *testCluster) sealedSession(i int, sealed session.Attributes) (app, user session.Call) {
+func (c *testCluster) sealedSession(i int, sealed session.Attributes) (app, user contract.Call) {
 	c.t.Helper()
 	app = c.service(i)
 	issued, err := c.nodes[i].Login(
@@ -70,7 +71,7 @@ func (c *testCluster) sealedSession(i int, sealed session.Attributes) (app, user
 	return app, with(issued.Key)
 }
 
-func presenting(by, user session.Call) session.Call {
+func presenting(by, user contract.Call) contract.Call {
 	by.Subject = &session.PresentedKey{Key: user.Key, Address: user.Address}
 	return by
 }
@@ -82,7 +83,7 @@ func TestSealedAttributes_OnlyForBearerAndServices(t *testing.T) {
 	app, user := c.sealedSession(0, secret)
 	admin := c.admin(0)
 	for i, n := range c.nodes {
-		for _, check := range []func(context.Context, session.Call) (session.CheckResult, error){n.Check, n.Peek} {
+		for _, check := range []func(context.Context, contract.Call) (session.CheckResult, error){n.Check, n.Peek} {
 			own, err := check(t.Context(), user)
 			if err != nil {
 				t.Fatal(err)
@@ -139,7 +140,7 @@ func TestSealedAttributes_Patch(t *testing.T) {
 	wantValues(t, "sealed, after a patch in the clear", patched.Sealed, values("token", `"two"`))
 	wantValues(t, "in the clear", patched.Attributes, values("cart", "4"))
 	for name, request := range map[string]struct {
-		call session.Call
+		call contract.Call
 		set  session.Attributes
 		want session.Code
 	}{
@@ -148,8 +149,8 @@ func TestSealedAttributes_Patch(t *testing.T) {
 		"a dead key":                     {with(unknownKey(t)), values("token", "1"), session.CodeUnauthenticated},
 		"no key":                         {from("192.0.2.1"), values("token", "1"), session.CodeUnauthenticated},
 		"a reserved name":                {call, values("hydrastore.x", "1"), session.CodeInvalid},
-		"too much":                       {call, values("token", `"`+strings.Repeat("x", session.DefaultAttributeLimits().MaxSealedBytes()-1)+`"`), session.CodeTooLarge},
-		"as much as is allowed":          {call, values("token", `"`+strings.Repeat("x", session.DefaultAttributeLimits().MaxSealedBytes()-2)+`"`), ""},
+		"too much":                       {call, values("token", `"`+strings.Repeat("x", contract.DefaultAttributeLimits().MaxSealedBytes()-1)+`"`), session.CodeTooLarge},
+		"as much as is allowed":          {call, values("token", `"`+strings.Repeat("x", contract.DefaultAttributeLimits().MaxSealedBytes()-2)+`"`), ""},
 	} {
 		seen, err := c.nodes[0].SealAttributes(t.Context(), request.call, session.AttributePatch(request.set), nil)
 		if session.CodeOf(err) != request.want {
@@ -234,7 +235,7 @@ func (c *testCluster) restartWith(i int, s node.Sealing) (fatal chan error) {
 	return fatal
 }
 
-func (c *testCluster) wantSealed(i int, user session.Call, want session.Attributes) {
+func (c *testCluster) wantSealed(i int, user contract.Call, want session.Attributes) {
 	c.t.Helper()
 	testutil.Eventually(c.t, fmt.Sprintf("node %d to show the sealed attributes", i+1), func() error {
 		seen, err := c.nodes[i].Peek(c.t.Context(), user)
@@ -357,7 +358,7 @@ func TestSealing_RejectsInvalidPassphrases(t *testing.T) {
 	for _, s := range []node.Sealing{
 		{Password: "default_password"}, {Password: "too short"}, {Previous: []string{""}}, {Password: strings.Repeat("x",
 			1025)},
-		{Password: firstPassphrase, Previous: make([]string, session.MaxSealKeys)},
+		{Password: firstPassphrase, Previous: make([]string, contract.MaxSealKeys)},
 	} {
 		config := node.DefaultConfig()
 		config.Fatal, config.Sealing = func(error) {}, s
@@ -418,7 +419,7 @@ func TestSealing_ReannouncesEvictedHolder(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, withSealing(sealingWith(firstPassphrase)))
 	app := c.service(0)
-	for i := range session.MaxSealHolders {
+	for i := range contract.MaxSealHolders {
 		if err := c.nodes[i%3].HoldSealKeys(t.Context(), fmt.Sprint("removed-", i)); err != nil {
 			t.Fatal(err)
 		}
@@ -441,7 +442,7 @@ func TestSealedAttributes_NotCarriedAcrossAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	app := c.service(0)
-	login := func(call session.Call, address string) session.IssuedSession {
+	login := func(call contract.Call, address string) session.IssuedSession {
 		t.Helper()
 		issued, err := c.nodes[0].Login(t.Context(), call, session.Login{
 			User: "bob", Trusted: true, ClientAddress: netip.MustParseAddr(address), Attributes: values("cart", "1"),

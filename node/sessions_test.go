@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -239,7 +240,7 @@ func TestQuorumLoss_RequestsFail(t *testing.T) {
 	admin := c.admin(0)
 	lone := (c.leader() + 1) % 3
 	local := admin
-	local.Consistency = session.Local
+	local.Consistency = contract.Local
 	testutil.Eventually(t, "the lone node knows the session", func() error {
 		_, err := c.nodes[lone].Peek(ctx, local)
 		return err

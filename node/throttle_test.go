@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -355,7 +356,7 @@ func TestThrottle_FloodDoesNotBlockOthers(t *testing.T) {
 			for ctx.Err() == nil {
 				_, err := c.nodes[0].Login(
 					ctx,
-					session.Call{Address: address},
+					contract.Call{Address: address},
 					session.Login{User: fmt.Sprint("user-", i), Password: "wrong-password"},
 				)
 				switch session.CodeOf(err) {
@@ -409,7 +410,7 @@ func TestThrottle_ReservesSlotsForKnownNetworks(t *testing.T) {
 	for i := range 100 {
 		flood.Go(func() {
 			// each in a different /48
-			call := session.Call{Address: netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, 0, byte(i)})}
+			call := contract.Call{Address: netip.AddrFrom16([16]byte{0x20, 0x01, 0x0d, 0xb8, 0, byte(i)})}
 			for ctx.Err() == nil {
 				_, err := c.nodes[0].Login(ctx, call, session.Login{User: "ada", Password: "wrong-password"})
 				if session.CodeOf(err) == session.CodeOverloaded {
@@ -455,7 +456,7 @@ func TestLogin_RacesWithDisable(t *testing.T) {
 				var both sync.WaitGroup
 				var key session.Key
 				both.Go(func() {
-					call := session.Call{Address: netip.AddrFrom4([4]byte{10, byte(w), byte(i), 1})}
+					call := contract.Call{Address: netip.AddrFrom4([4]byte{10, byte(w), byte(i), 1})}
 					issued, err := c.nodes[(i+1)%3].Login(t.Context(), call, session.Login{User: user, Password: "some-password"})
 					switch session.CodeOf(err) {
 					case "":

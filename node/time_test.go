@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -14,14 +15,14 @@ import (
 
 func withPolicy(name string, idle time.Duration) func(int, *node.Config) {
 	return func(_ int, c *node.Config) {
-		p := session.DefaultPolicy()
+		p := contract.DefaultPolicy()
 		p.Name, p.IdleTimeout, p.AbsoluteLifetime = name, idle, 0
 		c.Policies = append(c.Policies, p)
 	}
 }
 
 // trustedLogin logs ada in under a policy at node i.
-func (c *testCluster) trustedLogin(app session.Call, i int, policy string) session.IssuedSession {
+func (c *testCluster) trustedLogin(app contract.Call, i int, policy string) session.IssuedSession {
 	c.t.Helper()
 	issued, err := c.nodes[i].Login(c.t.Context(), app, session.Login{User: "ada", Trusted: true, Policy: policy})
 	if err != nil {
@@ -37,7 +38,7 @@ func (c *testCluster) transferLeadership(i int) {
 		if c.leader() == i {
 			return nil
 		}
-		_, err := c.nodes[i].TransferLeadership(c.t.Context(), session.Call{Operator: true}, c.nodes[i].NodeID())
+		_, err := c.nodes[i].TransferLeadership(c.t.Context(), contract.Call{Operator: true}, c.nodes[i].NodeID())
 		return errors.Join(err, errors.New("not yet"))
 	})
 }
@@ -178,7 +179,7 @@ func TestTouch_SurvivesLeaderChange(t *testing.T) {
 	t.Parallel()
 	const idle = time.Minute
 	c := startCluster(t, 3, func(_ int, config *node.Config) {
-		p := session.DefaultPolicy()
+		p := contract.DefaultPolicy()
 		p.Name, p.IdleTimeout, p.AbsoluteLifetime, p.TouchWindow = "exact", idle, 0, 0
 		config.Policies = append(config.Policies, p)
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -38,7 +39,7 @@ func (c *testCluster) freeze() { freezeTogether(c.clocks) }
 // policy creates or changes a policy at node i, as the operator.
 func (c *testCluster) policy(i int, name string, ch session.PolicyChange) {
 	c.t.Helper()
-	if _, err := c.nodes[i].PutPolicy(c.t.Context(), session.Call{Operator: true}, name, ch); err != nil {
+	if _, err := c.nodes[i].PutPolicy(c.t.Context(), contract.Call{Operator: true}, name, ch); err != nil {
 		c.t.Fatalf("put policy %s: %v", name, err)
 	}
 }
@@ -149,28 +150,28 @@ func TestAddressBinding(t *testing.T) {
 	c.advance(time.Minute)
 	app = c.service(0)
 	for _, address := range []netip.Addr{away, {}, home} {
-		for what, request := range map[string]func(session.Call) error{
-			"check": func(call session.Call) error { _, err := n.Peek(ctx, call); return err },
-			"touch": func(call session.Call) error { _, err := n.Touch(ctx, call); return err },
-			"patch": func(call session.Call) error {
+		for what, request := range map[string]func(contract.Call) error{
+			"check": func(call contract.Call) error { _, err := n.Peek(ctx, call); return err },
+			"touch": func(call contract.Call) error { _, err := n.Touch(ctx, call); return err },
+			"patch": func(call contract.Call) error {
 				_, err := n.PatchAttributes(ctx, call, session.AttributePatch{}, nil)
 				return err
 			},
-			"list": func(call session.Call) error {
+			"list": func(call contract.Call) error {
 				call.Subject = nil
 				_, err := n.ListSessions(ctx, call, session.Filter{User: "ada"}, session.PageRequest{})
 				return err
 			},
-			"revoke": func(call session.Call) error {
+			"revoke": func(call contract.Call) error {
 				call.Subject = nil
 				_, err := n.RevokeUserSessions(ctx, call, "ada", session.UserSessionFilter{Permanent: true})
 				return err
 			},
 		} {
 			for _, byService := range []bool{false, true} {
-				call := func(key session.Key) session.Call {
+				call := func(key session.Key) contract.Call {
 					if !byService {
-						return session.Call{Key: key, Address: address}
+						return contract.Call{Key: key, Address: address}
 					}
 					c := app
 					c.Subject = &session.PresentedKey{Key: key, Address: address}
@@ -207,17 +208,17 @@ func TestAddressBinding(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, code := range map[string]session.Code{"2001:db8::2": "", "2001:db8:0:1::1": session.CodeUnauthenticated} {
-		if _, err := n.Peek(ctx, session.Call{Key: mobile.Key, Address: netip.MustParseAddr(text)}); session.CodeOf(
+		if _, err := n.Peek(ctx, contract.Call{Key: mobile.Key, Address: netip.MustParseAddr(text)}); session.CodeOf(
 			err,
 		) != code {
 			t.Errorf("a check at %s: %v, want %q", text, err, code)
 		}
 	}
 	// A logout is reported as successful, so it must take effect from any address.
-	if _, err := n.Logout(ctx, session.Call{Key: bound.Key, Address: away}); err != nil {
+	if _, err := n.Logout(ctx, contract.Call{Key: bound.Key, Address: away}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Peek(ctx, session.Call{Key: bound.Key, Address: home}); session.CodeOf(
+	if _, err := n.Peek(ctx, contract.Call{Key: bound.Key, Address: home}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("after a logout from elsewhere: %v, want unauthenticated", err)
@@ -255,7 +256,7 @@ func TestPermanentSessions(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
 	ctx := t.Context()
-	if _, err := c.nodes[0].CreateUser(ctx, session.Call{Operator: true}, session.NewUser{Name: "robot",
+	if _, err := c.nodes[0].CreateUser(ctx, contract.Call{Operator: true}, session.NewUser{Name: "robot",
 		Password: "robot-password"}); err != nil {
 		t.Fatal(err)
 	}
@@ -279,13 +280,13 @@ func TestPermanentSessions(t *testing.T) {
 		t.Errorf("the other session a month later: %v, want unauthenticated", err)
 	}
 	testutil.Eventually(t, "the last use to be recorded", func() error {
-		now, err := c.nodes[2].GetSession(ctx, session.Call{Operator: true}, key.ID)
+		now, err := c.nodes[2].GetSession(ctx, contract.Call{Operator: true}, key.ID)
 		if err == nil && now.LastUsedAt.Sub(key.CreatedAt) < 29*24*time.Hour {
 			return errors.New("not yet")
 		}
 		return err
 	})
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	for permanent, want := range map[bool]int{false: 0, true: 1} {
 		list, err := c.nodes[2].ListSessions(
 			ctx,

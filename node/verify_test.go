@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -183,7 +184,7 @@ func TestDirectory_GroupsGrantPolicies(t *testing.T) {
 	c := startCluster(t, 1, func(_ int, config *node.Config) {
 		config.Authenticators = []auth.Authenticator{o}
 		for _, name := range []string{"night", "day", "other"} {
-			p := session.DefaultPolicy()
+			p := contract.DefaultPolicy()
 			p.Name = name
 			config.Policies = append(config.Policies, p)
 		}
@@ -309,7 +310,7 @@ func TestUpdateUser_OwnPassword(t *testing.T) {
 	text := func(s string) *string { return &s }
 	disabled := false
 	for name, try := range map[string]struct {
-		call   session.Call
+		call   contract.Call
 		user   string
 		change session.UserChange
 		want   session.Code
@@ -357,7 +358,7 @@ func TestUpdateUser_OwnPassword(t *testing.T) {
 func TestUsers_LastAdminRemains(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
-	admins := []session.Call{c.admin(0)}
+	admins := []contract.Call{c.admin(0)}
 	for _, name := range []string{"bea", "cat"} {
 		if _, err := c.nodes[0].CreateUser(t.Context(), admins[0], session.NewUser{Name: name, Password: adminPassword,
 			Roles: []session.Role{session.RoleAdmin}}); err != nil {
@@ -386,7 +387,7 @@ func TestUsers_LastAdminRemains(t *testing.T) {
 		}
 	}
 	all.Wait()
-	users, err := c.nodes[1].ListUsers(t.Context(), session.Call{Operator: true, Address: netip.Addr{}},
+	users, err := c.nodes[1].ListUsers(t.Context(), contract.Call{Operator: true, Address: netip.Addr{}},
 		session.PageRequest{})
 	if err != nil {
 		t.Fatal(err)
@@ -408,7 +409,7 @@ func (o *fakeDirectory) GrantsRoles() bool { return len(o.roles) > 0 }
 func TestDirectory_ServiceCannotLogInPossibleAdmin(t *testing.T) {
 	t.Parallel()
 	c := startWithDirectory(t, 1, &fakeDirectory{roles: []session.Role{session.RoleAdmin}})
-	n, operator := c.nodes[0], session.Call{Operator: true}
+	n, operator := c.nodes[0], contract.Call{Operator: true}
 	for _, u := range []session.NewUser{
 		{Name: "shop", Password: "service-password", Roles: []session.Role{session.RoleService}}, {Name: "bob"},
 	} {
@@ -416,12 +417,12 @@ func TestDirectory_ServiceCannotLogInPossibleAdmin(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	shop, err := n.Login(t.Context(), session.Call{}, session.Login{User: "shop", Password: "service-password"})
+	shop, err := n.Login(t.Context(), contract.Call{}, session.Login{User: "shop", Password: "service-password"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for user, want := range map[string]session.Code{"ada": session.CodeForbidden, "bob": "", "": ""} {
-		_, err := n.Login(t.Context(), session.Call{Key: shop.Key},
+		_, err := n.Login(t.Context(), contract.Call{Key: shop.Key},
 			session.Login{User: user, Trusted: true, Anonymous: user == ""})
 		if session.CodeOf(err) != want {
 			t.Errorf("trusted login of %q: got %v, want the code %q", user, err, want)
@@ -432,7 +433,7 @@ func TestDirectory_ServiceCannotLogInPossibleAdmin(t *testing.T) {
 func TestDirectory_UserCannotLogInAsApplication(t *testing.T) {
 	t.Parallel()
 	c := startWithDirectory(t, 1, &fakeDirectory{})
-	if _, err := c.nodes[0].CreateApplication(t.Context(), session.Call{Operator: true},
+	if _, err := c.nodes[0].CreateApplication(t.Context(), contract.Call{Operator: true},
 		session.Application{Name: "wiki"}); err != nil {
 		t.Fatal(err)
 	}
@@ -451,7 +452,7 @@ func TestDirectory_ReauthenticationNeedsGrantedPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []session.Code{"", session.CodeForbidden} {
-		issued, err = c.nodes[0].Reauthenticate(t.Context(), session.Call{Key: issued.Key},
+		issued, err = c.nodes[0].Reauthenticate(t.Context(), contract.Call{Key: issued.Key},
 			session.ReauthCredentials{Password: "office zoe"})
 		if session.CodeOf(err) != want {
 			t.Fatalf("with the policies %q: got %v, want the code %q", directory.policies, err, want)
@@ -465,7 +466,7 @@ func TestDirectory_IdentifyReportsGrantedRoles(t *testing.T) {
 	t.Parallel()
 	c := startWithDirectory(t, 1, &fakeDirectory{roles: []session.Role{session.RoleAdmin}})
 	known, err := c.nodes[0].Identify(t.Context(),
-		session.Call{Credentials: &session.Credentials{User: "zoe", Password: "office zoe"}})
+		contract.Call{Credentials: &contract.Credentials{User: "zoe", Password: "office zoe"}})
 	if err != nil || len(known.Roles) != 1 || known.Roles[0] != session.RoleAdmin {
 		t.Errorf("got %+v, %v", known, err)
 	}

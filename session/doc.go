@@ -1,6 +1,5 @@
-// Package session is the domain of Hydrastore: sessions, their keys and policies, users, limits, coded
-// errors, and the Service interface through which every protocol reaches them.
+// Package session defines the values that a Hydrastore cluster and its clients exchange: sessions and their keys,
+// users, policies, applications, events, and the coded Error. Package client sends and receives them.
 //
-// It uses the standard library and golang.org/x/text only, and knows nothing of Raft, HTTP or disks, so that each of
-// those can depend on it and none on another.
+// It depends on no other module.
 package session

@@ -91,9 +91,6 @@ func (e *Error) Is(target error) bool {
 	return ok && t.Code == e.Code && (t.Message == e.Message && t.Field == e.Field || t.Message == "" && t.Field == "")
 }
 
-// ErrNoSpace is the cause of the error with which a log rejects a command while its disk or store is full.
-var ErrNoSpace = errors.New("only reserved space is left")
-
 // CodeOf returns the code of err, CodeInternal when it carries none, "" for nil.
 func CodeOf(err error) Code {
 	if err == nil {
@@ -124,33 +121,4 @@ func TooLarge(field, format string, args ...any) *Error {
 // ErrUnauthenticated is the single error for every invalid key, whatever the reason.
 func ErrUnauthenticated() *Error {
 	return &Error{Code: CodeUnauthenticated, Message: "the session key is not valid, or its session has ended"}
-}
-
-// ErrCallerUnauthenticated is ErrUnauthenticated for the caller's own key in a request about another user.
-func ErrCallerUnauthenticated() *Error {
-	return &Error{Code: CodeCallerUnauthenticated, Field: "Authorization",
-		Message: "the caller's own session key is not valid, or its session has ended; the user's was not checked"}
-}
-
-// ErrKeyMissing rejects a request without a key.
-func ErrKeyMissing() *Error {
-	return &Error{Code: CodeUnauthenticated, Field: "Authorization",
-		Message: "is missing: send the key of a session as Authorization: Bearer KEY"}
-}
-
-// ErrCallerKeyMissing is ErrKeyMissing for a request about another user's key or password.
-func ErrCallerKeyMissing() *Error {
-	return &Error{Code: CodeCallerUnauthenticated, Field: "Authorization",
-		Message: "is missing: send the caller's own key as Authorization: Bearer KEY; the user's was not checked"}
-}
-
-// ErrPasswordMissing rejects a login without a password from a caller that may not perform trusted logins.
-func ErrPasswordMissing() *Error {
-	return &Error{Code: CodeUnauthenticated, Field: "password",
-		Message: "is missing. A service may omit it if it sends its own key as Authorization: Bearer KEY"}
-}
-
-// ErrWrongCredentials is the single error for every failed login, whatever the reason.
-func ErrWrongCredentials() *Error {
-	return &Error{Code: CodeUnauthenticated, Message: "the user name or password is not right"}
 }

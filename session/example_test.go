@@ -33,7 +33,7 @@ func ExampleParseKey() {
 
 // The code and the field of an Error survive wrapping.
 func ExampleError() {
-	err := fmt.Errorf("log in: %w", session.ValidateLabel("two\nlines"))
+	err := fmt.Errorf("log in: %w", session.Invalid("label", "a label is one line of text"))
 
 	fmt.Println(session.CodeOf(err))
 	fmt.Println(errors.Is(err, &session.Error{Code: session.CodeInvalid}))
@@ -44,10 +44,4 @@ func ExampleError() {
 	// invalid_request
 	// true
 	// label
-}
-
-// User names are case-insensitive.
-func ExampleFoldUserName() {
-	fmt.Println(session.FoldUserName("Ada@Example.COM"))
-	// Output: ada@example.com <nil>
 }

@@ -2,8 +2,6 @@ package session
 
 import (
 	"encoding/base32"
-	"fmt"
-	"io"
 )
 
 // IDBytes is the size of a session id: 128 random bits, unique without coordination.
@@ -13,15 +11,6 @@ const IDBytes = 16
 type ID [IDBytes]byte
 
 var idEncoding = base32.NewEncoding("0123456789abcdefghjkmnpqrstvwxyz").WithPadding(base32.NoPadding)
-
-// NewID generates an id from random.
-func NewID(random io.Reader) (ID, error) {
-	var id ID
-	if _, err := io.ReadFull(random, id[:]); err != nil {
-		return ID{}, fmt.Errorf("generate session id: %w", err)
-	}
-	return id, nil
-}
 
 // ParseID reads the text form of an id: 26 characters of Crockford's base 32, lower case.
 func ParseID(text string) (ID, error) {

@@ -6,9 +6,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"log/slog"
+
+	"github.com/hydrastore/hydrastore/internal/keyformat"
 )
 
 const (
@@ -18,14 +19,11 @@ const (
 	// other format has at least 128 bits.
 	KeySecretBytes = 32
 	// MaxKeyBytes is the maximum key length: a KeyWS key with a fully escaped user name and the largest session number.
-	MaxKeyBytes = len(wsPrefix) + 3*MaxUserNameBytes + len(":18446744073709551615:") + wsAuthChars
-
-	keyChecksumBytes = 4
-	keyTextBytes     = len(KeyPrefix) + (KeySecretBytes+keyChecksumBytes)*4/3
+	MaxKeyBytes = keyformat.MaxBytes
 )
 
-// keyEncoding rejects stray bits in the last character, so each key has exactly one encoding.
-var keyEncoding = base64.RawURLEncoding.Strict()
+// hashEncoding rejects stray bits in the last character, so each hash has exactly one encoding.
+var hashEncoding = base64.RawURLEncoding.Strict()
 
 // Key is the secret that a client presents. The zero Key means "none presented".
 //
@@ -39,7 +37,7 @@ type Key struct {
 func newKey(text string) Key {
 	k := Key{text: text}
 	var buf [128]byte // fits all common keys
-	k.hash = sha256.Sum256(append(buf[:0], k.textWithoutSessionNumber()...))
+	k.hash = sha256.Sum256(append(buf[:0], keyformat.WithoutNumber(text)...))
 	return k
 }
 
@@ -53,29 +51,24 @@ func NewKey(random io.Reader) (Key, error) { return NewKeyFor("", KeyNative, ran
 // NewKeyFor generates a key in the given format for a folded user name. If the format includes the session number,
 // complete the key with WithSessionNumber.
 func NewKeyFor(user string, format KeyFormat, random io.Reader) (Key, error) {
-	var secret keySecret
+	var secret keyformat.Secret
 	if _, err := io.ReadFull(random, secret[:]); err != nil {
 		return Key{}, fmt.Errorf("generate session key: %w", err)
 	}
-	return format.encode(user, secret)
-}
-
-// NewSuccessorKey generates the key that replaces k on rotation. It keeps the format, which the client expects.
-func (k Key) NewSuccessorKey(random io.Reader) (Key, error) {
-	return NewKeyFor(k.user(), k.Format(), random)
+	text, ok := keyformat.Encode(string(format), secret, user)
+	if !ok {
+		return Key{}, Invalid("key_format", "is unknown")
+	}
+	return newKey(text), nil
 }
 
 // ParseKey parses a key of any format. It rejects malformed input by shape, and native keys also by checksum, before
 // any lookup. The error is the same as for an unknown key, so an attacker learns nothing.
 func ParseKey(text string) (Key, error) {
-	if detectKeyFormat(text) == "" {
+	if keyformat.Detect(text) == "" {
 		return Key{}, ErrUnauthenticated()
 	}
 	return newKey(text), nil
-}
-
-func keyChecksum(secret []byte) uint32 {
-	return crc32.Checksum(secret, crc32.MakeTable(crc32.Castagnoli))
 }
 
 // Hash returns the value that is stored and looked up instead of the key. The hash of the zero Key matches no session.
@@ -84,16 +77,6 @@ func (k Key) Hash() KeyHash {
 		return sha256.Sum256(nil)
 	}
 	return k.hash
-}
-
-// textWithoutSessionNumber returns the key's text without the session number, which is public and assigned only after
-// the key is generated. The remaining text is still unique.
-func (k Key) textWithoutSessionNumber() string {
-	if !k.HasSessionNumber() {
-		return k.text
-	}
-	p := splitWSPrefixedKey(k.text)
-	return wsPrefix + p.user + ":" + p.auth
 }
 
 // IsZero reports whether no key was presented.
@@ -130,14 +113,14 @@ func (h KeyHash) Equal(o KeyHash) bool { return subtle.ConstantTimeCompare(h[:],
 func (h KeyHash) IsZero() bool { return h == KeyHash{} }
 
 // MarshalText encodes the hash in base64.
-func (h KeyHash) MarshalText() ([]byte, error) { return keyEncoding.AppendEncode(nil, h[:]), nil }
+func (h KeyHash) MarshalText() ([]byte, error) { return hashEncoding.AppendEncode(nil, h[:]), nil }
 
 // UnmarshalText reads what MarshalText writes.
 func (h *KeyHash) UnmarshalText(text []byte) error {
-	if keyEncoding.DecodedLen(len(text)) != len(h) {
-		return fmt.Errorf("a key's hash has %d characters, this has %d", keyEncoding.EncodedLen(len(h)), len(text))
+	if hashEncoding.DecodedLen(len(text)) != len(h) {
+		return fmt.Errorf("a key's hash has %d characters, this has %d", hashEncoding.EncodedLen(len(h)), len(text))
 	}
-	if _, err := keyEncoding.Decode(h[:], text); err != nil {
+	if _, err := hashEncoding.Decode(h[:], text); err != nil {
 		return errors.New("a key's hash is base64")
 	}
 	return nil

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyseal"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -87,14 +89,14 @@ func TestNewKey_ReportsRandomSourceError(t *testing.T) {
 	if _, err := session.NewKey(bytes.NewReader(make([]byte, 31))); err == nil {
 		t.Error("31 bytes made a key")
 	}
-	if _, err := session.NewID(bytes.NewReader(nil)); err == nil {
+	if _, err := contract.NewID(bytes.NewReader(nil)); err == nil {
 		t.Error("nothing made an id")
 	}
 }
 
 func TestID_RoundTrip(t *testing.T) {
 	t.Parallel()
-	id, err := session.NewID(rand.Reader)
+	id, err := contract.NewID(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,9 +139,32 @@ func FuzzParseKey(f *testing.F) {
 		if err != nil {
 			return
 		}
-		next, err := k.NewSuccessorKey(rand.Reader)
+		next, err := keyseal.NewSuccessor(k, rand.Reader)
 		if err != nil || k.Reveal() != text || next.Format() != k.Format() || len(text) > session.MaxKeyBytes {
 			t.Errorf("%q parses to another key, or has no successor: %v", text, err)
 		}
 	})
+}
+
+func TestIDAndKeyHash_MarshalText(t *testing.T) {
+	t.Parallel()
+	id, hash := session.ID{1, 2, 15: 255}, session.KeyHash{0: 255, 31: 7}
+	idText, _ := id.MarshalText()
+	hashText, _ := hash.MarshalText()
+	var gotID session.ID
+	var gotHash session.KeyHash
+	if err := gotID.UnmarshalText(idText); err != nil || gotID != id || string(idText) != id.String() {
+		t.Errorf("%s gives %v, %v", idText, gotID, err)
+	}
+	if err := gotHash.UnmarshalText(hashText); err != nil || gotHash != hash {
+		t.Errorf("%s gives %v, %v", hashText, gotHash, err)
+	}
+	for _, bad := range []string{"", "x", string(hashText[1:]), string(hashText) + "A", "!" + string(hashText[1:])} {
+		if err := gotHash.UnmarshalText([]byte(bad)); err == nil {
+			t.Errorf("%q is taken for a hash", bad)
+		}
+		if err := gotID.UnmarshalText([]byte(bad)); err == nil {
+			t.Errorf("%q is taken for an id", bad)
+		}
+	}
 }

@@ -191,44 +191,6 @@ func TestKey_SessionNumber(t *testing.T) {
 	}
 }
 
-// A successor has its predecessor's format and decrypts only under that key, whatever its session number.
-func TestSuccessor_KeepsFormat(t *testing.T) {
-	t.Parallel()
-	for _, format := range session.KeyFormats() {
-		old := keyIn(t, format)
-		next, err := old.NewSuccessorKey(rand.Reader)
-		if err != nil || next.Format() != format {
-			t.Fatalf("%s: %v, %v", format, next, err)
-		}
-		sealed, err := old.SealSuccessorKey(next)
-		if err != nil || len(sealed) != session.SealedKeyBytes {
-			t.Fatalf("%s: sealed %d bytes, %v", format, len(sealed), err)
-		}
-		for _, opener := range []session.Key{old, old.WithSessionNumber(8)} {
-			if got, err := opener.OpenSuccessorKey(sealed, next.Hash()); err != nil || got != next {
-				t.Errorf("%s: opened %v, %v", format, got, err)
-			}
-		}
-		third, err := next.NewSuccessorKey(rand.Reader)
-		if err != nil {
-			t.Fatal(err)
-		}
-		again, err := next.SealSuccessorKey(third)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := next.WithSessionNumber(7).OpenSuccessorKey(again, third.Hash()); err != nil ||
-			got.WithSessionNumber(7) != third.WithSessionNumber(7) {
-			t.Errorf("%s: the third key is %v, %v", format, got, err)
-		}
-		for _, other := range session.KeyFormats() {
-			if got, err := keyIn(t, other).OpenSuccessorKey(sealed, next.Hash()); err == nil || !got.IsZero() {
-				t.Errorf("%s: opened under another key of format %s", format, other)
-			}
-		}
-	}
-}
-
 func TestKeyFormat_AllAreRedacted(t *testing.T) {
 	t.Parallel()
 	for _, format := range session.KeyFormats() {
@@ -237,33 +199,6 @@ func TestKeyFormat_AllAreRedacted(t *testing.T) {
 		shown := fmt.Sprintf("%v %+v %#v %s %q %x", k, k, k, k, k, k)
 		if strings.Contains(shown, text[len(text)-20:]) || !strings.Contains(shown, "[redacted]") {
 			t.Errorf("%s shows as %s", format, shown)
-		}
-	}
-}
-
-func TestKeyFormat_Validate(t *testing.T) {
-	t.Parallel()
-	for _, preset := range session.Presets() {
-		want := map[string]session.KeyFormat{
-			"netx": session.KeyAlnum25, "flowtraq": session.KeyHex32, "faircom": session.KeyHex64, "tokenizer": session.KeyHex64,
-			"livejournal-short": session.KeyWS, "livejournal-long": session.KeyWS, "high-value": session.KeyNative,
-			"low-risk": session.KeyNative, "application": session.KeyNative,
-		}[preset.Name]
-		if preset.KeyFormat != want {
-			t.Errorf("%s: %q, want %q", preset.Name, preset.KeyFormat, want)
-		}
-	}
-	for _, format := range session.KeyFormats() {
-		if err := session.ValidatePolicyName(keyIn(t, format).Reveal()); session.CodeOf(err) != session.CodeInvalid {
-			t.Errorf("a policy with a key of format %s for its name: %v", format, err)
-		}
-	}
-	for format, want := range map[session.KeyFormat]bool{"native": true, "ws": true, "": false, "NATIVE": false,
-		"hex": false} {
-		p := session.DefaultPolicy()
-		p.KeyFormat = format
-		if err := p.Validate(); (err == nil) != want {
-			t.Errorf("%q: %v", format, err)
 		}
 	}
 }

@@ -1,50 +1,16 @@
 package session
 
-import "time"
-
 // Domain limits. Each is documented in docs/configuration.md and tested at its boundary.
 const (
 	MaxUserNameBytes       = 128 // after trimming and folding
 	MaxPasswordBytes       = 1024
 	MinPasswordRunes       = 8 // the minimum in NIST SP 800-63B-4 3.1.1.2 and OWASP ASVS 5.0 6.2.1
 	MaxPolicyNameBytes     = 64
-	MaxPolicies            = 256
-	MaxPoliciesPerUser     = 16
-	MaxUserAgentBytes      = 512
+	MaxLabelBytes          = 64 // of a session's label
 	MaxAttributes          = 64
 	MaxAttributeNameBytes  = 128
-	DefaultAttributeBytes  = 4 << 10   // one value, canonical JSON: see AttributeLimits
-	DefaultAttributesBytes = 16 << 10  // names and values of a session together
-	MaxAttributeBytes      = 64 << 10  // highest configurable value
-	MaxAttributesBytes     = 128 << 10 // highest configurable value
-	MaxAttributeDepth      = 32
-	SealOverheadBytes      = 33 // added by sealing: marker, key id, nonce, tag
-	MinPassphraseBytes     = 12
-	MaxSealKeys            = 16 // maximum number of encryption keys in the cluster, and of passphrases per node
-	MaxSealHolders         = 64 // nodes whose seal keys are known
 	MaxIdempotencyKeyBytes = 255
-	MaxIdempotencyRecords  = 1_000_000
-	IdempotencyLifetime    = 10 * time.Minute // of replicated time
-	MaxAttemptCounters     = 100_000          // of the login throttle, in the cluster
-	MaxAttempts            = 1_000_000        // highest configurable limit of one counter
-	MaxAttemptWindow       = 24 * time.Hour
-	// a subnet is allowed this many times as many failed logins as a single client address
-	SubnetAttemptsFactor = 3
-	// maximum number of client networks remembered as having had a successful login
-	MaxKnownNetworks     = 1_000_000
-	KnownNetworkLifetime = 30 * 24 * time.Hour // after the last login, in replicated time
-	ChallengeLifetime    = time.Minute         // of a login challenge, in replicated time
-	MaxUsedChallenges    = 100_000             // remembered at once, in the cluster
-	MaxSessionNumbers    = 10_000              // revoked by one request
-	DefaultPageSize      = 100
-	MaxPageSize          = 1000
-	MaxSessions          = 1 << 25                   // per cluster; also the highest configurable session limit
-	MaxSessionsPerOwner  = 10_000                    // the highest limit on one user's or one address's sessions
-	MaxTimeout           = 10 * 365 * 24 * time.Hour // upper bound of any policy timer
-	MinIdleTimeout       = time.Second
-	MaxRetiredKeys       = 16        // earlier keys remembered per session
-	MaxRotateGrace       = time.Hour // upper bound of a policy's rotate_grace_s
+	MaxSessionNumbers      = 10_000 // revoked by one request
+	DefaultPageSize        = 100
+	MaxPageSize            = 1000
 )
-
-// MaxCookieLifetime is the longest time for which browsers keep a cookie (RFC 6265bis, section 5.5).
-const MaxCookieLifetime = 400 * 24 * time.Hour

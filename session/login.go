@@ -1,177 +1,99 @@
 package session
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
-	"errors"
-	"hash"
-	"io"
-	"maps"
-	"slices"
-	"strings"
+	"net/netip"
+	"time"
 )
 
-// Normalize validates l and returns it in canonical form.
-func (l Login) Normalize(limits AttributeLimits) (Login, error) {
-	var err error
-	switch {
-	case l.Provider != nil:
-		if err := l.validateProviderLogin(); err != nil {
-			return l, err
-		}
-	case l.Anonymous && (l.User != "" || !l.Trusted || l.Permanent):
-		return l, Invalid("anonymous", "requires a non-permanent session without user and password")
-	case !l.Anonymous:
-		if l.User, err = FoldUserName(l.User); err != nil {
-			return l, err
-		}
-	}
-	if l.Attributes, err = l.Attributes.Canonical(limits); err != nil {
-		return l, err
-	}
-	if l.Sealed, err = l.Sealed.Canonical(limits); err != nil {
-		return l, PrefixErrorFieldWithSealed(err)
-	}
-	if l.Reserved, err = l.Reserved.Canonical(limits); err != nil {
-		return l, err
-	}
-	for name := range l.Sealed {
-		if _, twice := l.Attributes[name]; twice {
-			return l, Invalid("sealed_attributes", "%q is among the attributes too", name)
-		}
-	}
-	if l.Policy != "" {
-		if err := ValidatePolicyName(l.Policy); err != nil {
-			return l, err
-		}
-	}
-	if l.Site != "" {
-		if err := ValidateSiteHost(l.Site); err != nil {
-			return l, err
-		}
-	}
-	if err := l.validateTimeouts(); err != nil {
-		return l, err
-	}
-	if err := l.validateLabelAndIdentity(); err != nil {
-		return l, err
-	}
-	l.ClientAddress, l.UserAgent = l.ClientAddress.Unmap().WithZone(""), TruncateUserAgent(l.UserAgent)
-	return l, l.validateSizes()
+// Login requests a new session. It replaces the session whose key comes with the call, as Subject or, for a password
+// login, as the caller's own key. That session ends atomically, and its attributes are carried over if it is anonymous
+// or belongs to the same user. Another user's key with role service or admin only authenticates the caller and is not
+// replaced.
+type Login struct {
+	User     string
+	Password string          // ignored if Trusted or Digest is set
+	Digest   *PasswordDigest // instead of the password; nil = none
+	// SecondFactor accompanies the password of a user who needs one; see ErrSecondFactorRequired.
+	SecondFactor SecondFactorProof
+	// Trusted skips the password check: the caller has role service or admin and has authenticated the user itself.
+	Trusted bool
+	// Anonymous creates a session without a User. The caller must have an account. Any login that replaces the session
+	// inherits its attributes.
+	Anonymous bool
+	Policy    string // "" = the user's first policy
+	Permanent bool   // the session never expires; the policy must allow this
+	// Site is the host of the protected site at which the key is valid, instead of at the REST API; see SiteAudience.
+	// If it is "", a non-permanent login at a site or at the console gets the audience of its Call.
+	Site string
+	// BindAddress binds the session to its client's address, regardless of the policy.
+	BindAddress bool
+	// IdleTimeout overrides the policy's; 0 = none, nil = no override. Only services and admins may exceed the policy's.
+	IdleTimeout *time.Duration
+	// Remember asks for a cookie that outlives the browser, and for this idle timeout if it is longer than the policy's
+	// and the policy has LongerIdleAllowed; 0 = neither.
+	Remember   time.Duration
+	Attributes Attributes
+	Sealed     Attributes // further attributes, kept encrypted
+	Reserved   Attributes // protocol-specific data; see Session.Reserved
+	// Revokes is another session of the user that is revoked atomically if the login succeeds, to free a slot under a
+	// limit; zero = none. It is ignored if it has already ended or belongs to another user.
+	Revokes ID
+	// ClientAddress is the end user's address. Only services and admins may set it. If it is unset, a password login uses
+	// Call.Address, and a trusted login has an unknown address.
+	ClientAddress  netip.Addr
+	UserAgent      string
+	IdempotencyKey string // "" = none
+	Label          string // shown in session lists, such as "phone"; see ValidateLabel
+	// Identity is the user's identity at an identity provider, which lets the provider revoke the session; nil = none.
+	// Services and admins only.
+	Identity *ProviderIdentity
+	// Provider replaces the password: the node has verified the tokens of an identity provider. It needs an Identity and a
+	// User for which IsProviderUser holds. It must never be filled from a request; nil = none.
+	Provider *ProviderLogin
 }
 
-// validateTimeouts validates the per-session overrides of the policy's timers.
-func (l Login) validateTimeouts() error {
-	switch {
-	case l.IdleTimeout == nil:
-		return nil
-	case l.Permanent:
-		return Invalid("idle_timeout_s", "a permanent session has no idle timeout: omit one of the two")
-	}
-	return ValidateSessionIdleTimeout(*l.IdleTimeout)
+// PasswordDigest proves knowledge of a password without sending it, by its MD5 or by challenge-response. It is accepted
+// only for users for whom an admin enabled it (User.MD5Login), because MD5 does not protect a password.
+type PasswordDigest struct {
+	MD5 string // 32 hex digits, either case; excludes Challenge and Response
+	// Challenge is a result of IssueChallenge. Response is the MD5 of the challenge followed by the password's MD5, both
+	// as 32 lower-case hex digits.
+	Challenge, Response string
 }
 
-func (l Login) validateLabelAndIdentity() error {
-	if err := ValidateLabel(l.Label); err != nil || l.Identity == nil {
-		return err
-	}
-	return l.Identity.Validate()
+// SecondFactorProof answers a SecondFactorPrompt with either a code or a passkey. The zero value means none.
+type SecondFactorProof struct {
+	// Token is that of the prompt. It replaces the password in a login. A code may instead come with the password.
+	Token string
+	Code  string // a TOTP code or a recovery code
+	// Passkey is the JSON form of the PublicKeyCredential that the browser returned for the prompt's PasskeyOptions.
+	Passkey string
+	Label   string // of a passkey that is being enrolled; see ValidateLabel
 }
 
-func (l Login) validateSizes() error {
-	if err := validatePasswordAndDigestSizes(l.Password, l.Digest); err != nil {
-		return err
-	}
-	if len(l.IdempotencyKey) > MaxIdempotencyKeyBytes {
-		return TooLarge("Idempotency-Key", "has at most %d bytes", MaxIdempotencyKeyBytes)
-	}
-	return nil
+// The Error.Field values of errors about second factors.
+const FieldCode = "code" // the error has a SecondFactorPrompt
+
+// ReauthCredentials holds the credentials for a reauthentication.
+type ReauthCredentials struct {
+	Password string // ignored if Trusted
+	Trusted  bool   // the service that presents the key has authenticated the user
+	// SecondFactor accompanies the password, as in a Login.
+	SecondFactor SecondFactorProof
 }
 
-// PrefixErrorFieldWithSealed prefixes the Field of an attribute error with "sealed_", as requests name sealed
-// attributes.
-func PrefixErrorFieldWithSealed(err error) error {
-	var e *Error
-	if errors.As(err, &e) {
-		named := *e
-		named.Field = "sealed_" + e.Field
-		return &named
-	}
-	return err
-}
-
-// TruncateUserAgent truncates a user agent to MaxUserAgentBytes and drops invalid UTF-8. The value is informational, so
-// it never causes a rejection.
-func TruncateUserAgent(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), MaxUserAgentBytes)], "")
-}
-
-// RequestHash identifies a request that carries an Idempotency-Key.
-type RequestHash struct {
-	Scope [sha256.Size]byte // the caller and the Idempotency-Key
-	Body  [sha256.Size]byte // the request's content
-}
-
-// RequestHash hashes the fields that make two logins identical. It returns false without an IdempotencyKey. subject
-// identifies the caller.
-//
-// Sealed values, and credentials that may be sealed, are excluded because the hash would confirm a guess. The password
-// is excluded too: it is verified on every attempt, and a fast hash of it could be cracked from a stolen disk.
-func (l Login) RequestHash(subject string) (h RequestHash, ok bool) {
-	if l.IdempotencyKey == "" {
-		return h, false
-	}
-	scope, body := sha256.New(), sha256.New()
-	WriteLengthPrefixed(scope, "POST /v1/sessions", subject, l.IdempotencyKey)
-	WriteLengthPrefixed(body, l.User, l.Policy, l.ClientAddress.String(), l.UserAgent)
-	if l.Permanent {
-		WriteLengthPrefixed(body, "permanent")
-	}
-	if l.Anonymous {
-		WriteLengthPrefixed(body, "anonymous")
-	}
-	if l.BindAddress {
-		WriteLengthPrefixed(body, "bind")
-	}
-	if l.IdleTimeout != nil {
-		WriteLengthPrefixed(body, "idle", l.IdleTimeout.String())
-	}
-	if l.Site != "" {
-		WriteLengthPrefixed(body, "site", l.Site)
-	}
-	if l.Label != "" {
-		WriteLengthPrefixed(body, "label", l.Label)
-	}
-	if i := l.Identity; i != nil {
-		WriteLengthPrefixed(body, "identity", i.Issuer, i.Subject, i.SID)
-	}
-	if !l.Revokes.IsZero() {
-		WriteLengthPrefixed(body, "ends", l.Revokes.String())
-	}
-	for _, name := range slices.Sorted(maps.Keys(l.Attributes)) {
-		if name == CredentialsAttribute && !l.Trusted {
-			WriteLengthPrefixed(body, "credentials", name)
-			continue
-		}
-		WriteLengthPrefixed(body, name, string(l.Attributes[name]))
-	}
-	for _, name := range slices.Sorted(maps.Keys(l.Reserved)) {
-		WriteLengthPrefixed(body, "reserved", name, string(l.Reserved[name]))
-	}
-	for _, name := range slices.Sorted(maps.Keys(l.Sealed)) {
-		WriteLengthPrefixed(body, "sealed", name)
-	}
-	scope.Sum(h.Scope[:0])
-	body.Sum(h.Body[:0])
-	return h, true
-}
-
-// WriteLengthPrefixed writes each part with a length prefix, so that different lists never produce the same bytes.
-func WriteLengthPrefixed(w hash.Hash, parts ...string) {
-	for _, p := range parts {
-		var length [4]byte
-		binary.BigEndian.PutUint32(length[:], uint32(len(p)))
-		_, _ = w.Write(length[:])
-		_, _ = io.WriteString(w, p)
-	}
+// IssuedSession is the result of Login, Rotate, Reauthenticate and device requests, the only calls that reveal a key.
+type IssuedSession struct {
+	Key Key
+	Session
+	// Registration is the challenge with which a browser binds the session to its device; "" = the policy has
+	// device_bound: off, or the session is bound already or permanent.
+	Registration string
+	// CookieLifetime is the cookie lifetime of a bound or remembered session; 0 = a browser session cookie.
+	CookieLifetime time.Duration
+	// RecoveryCodes are set if the call enrolled the user's first second factor. They cannot be read again.
+	RecoveryCodes []string
+	Attributes    Attributes
+	Sealed        Attributes // may be nil
+	ResponseMeta
 }

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"context"
 	"time"
 )
 
@@ -56,22 +55,3 @@ const (
 	// MigrationRestore. It fails with CodeExists if repeated.
 	MigrationFinish MigrationStepKind = "finish"
 )
-
-// SealsField is the Error.Field while nodes are still deriving seal keys. The caller should retry.
-const SealsField = "seals"
-
-// Migrations closes and reopens clusters for a migration. The sessions are transferred as a backup: see Backups. It is
-// for operators on the node's Unix socket (Call.Operator).
-type Migrations interface {
-	MigrationStatus(ctx context.Context, c Call) (MigrationStatus, error)
-	// Migrate performs a step. It returns CodeConflict if the current phase does not allow it.
-	Migrate(ctx context.Context, c Call, s MigrationStep) (MigrationStatus, error)
-}
-
-// ErrOperatorOnly rejects a request that requires an operator on the node's Unix socket.
-func ErrOperatorOnly() error {
-	return &Error{
-		Code:    CodeForbidden,
-		Message: "only an operator may do this, over the node's own Unix socket (api.socket)",
-	}
-}

@@ -1,16 +1,10 @@
 package session
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 const (
 	// DefaultPolicyName is the policy of users who have no other.
 	DefaultPolicyName = "default"
-	// DefaultIdleTimeout and DefaultAbsoluteLifetime are the initial values of the policy "default".
-	DefaultIdleTimeout      = 30 * time.Minute
-	DefaultAbsoluteLifetime = 12 * time.Hour
 	// MaxTouchWindow and TouchWindowFraction define the default touch window: idle/32, at most a minute.
 	MaxTouchWindow      = time.Minute
 	TouchWindowFraction = 32
@@ -19,9 +13,6 @@ const (
 	// PromptPeriod is the time before an inactivity timeout during which the user is prompted to stay. Any activity
 	// confirms the prompt.
 	PromptPeriod = time.Minute
-	// DefaultRotateGrace is how long a rotated key stays valid by default: long enough for requests in flight, and for a
-	// retry after a lost response.
-	DefaultRotateGrace = 30 * time.Second
 )
 
 // AttributesWriter specifies who may change a session's attributes.
@@ -78,129 +69,53 @@ type Policy struct {
 	Version uint64 // log index of its last change; 0 before it is stored
 }
 
-// DefaultPolicy returns the initial values of the policy "default".
-func DefaultPolicy() Policy {
-	return Policy{
-		Name: DefaultPolicyName, IdleTimeout: DefaultIdleTimeout, AbsoluteLifetime: DefaultAbsoluteLifetime,
-		TouchWindow: TouchWindowAuto, Attributes: AttributesShared, AttributesWrite: WriteByService, BindAddress: BindOff,
-		RotateGrace:  DefaultRotateGrace,
-		KeyFormat:    KeyNative,
-		DeviceBound:  DeviceOff,
-		PolicyLimits: PolicyLimits{OnLimit: OnLimitReject},
-	}
+// DeviceBinding specifies whether a policy's sessions are bound to their users' devices. The browser of a bound session
+// periodically proves possession of a non-exportable private key, so a stolen cookie expires quickly.
+type DeviceBinding string
+
+const (
+	DeviceOff   DeviceBinding = "off"   // the default
+	DeviceOffer DeviceBinding = "offer" // binds sessions of supporting browsers; others stay unbound
+	// DeviceRequire expires a session that is not bound within DeviceRegistrationTime, unless it is permanent.
+	DeviceRequire DeviceBinding = "require"
+)
+
+// PolicyResult is one policy.
+type PolicyResult struct {
+	Policy
+	ResponseMeta
 }
 
-// EffectiveTouchWindow returns the touch window. TouchWindowAuto becomes a fraction of the idle or inactivity timeout,
-// whichever is shorter.
-func (p Policy) EffectiveTouchWindow() time.Duration {
-	if p.TouchWindow != TouchWindowAuto {
-		return p.TouchWindow
-	}
-	return defaultTouchWindow(p.shortestSlidingTimeout())
+// PolicyChange is a merge patch of a policy. Nil fields are unchanged, or take the default in a new policy.
+type PolicyChange struct {
+	IdleTimeout          *time.Duration
+	AbsoluteLifetime     *time.Duration
+	TouchWindow          *time.Duration // TouchWindowAuto = default
+	Attributes           *AttributesLocation
+	AttributesWrite      *AttributesWriter
+	InactivityTimeout    *time.Duration
+	NoTickle             *bool
+	BindAddress          *AddressBinding
+	PermanentAllowed     *bool
+	LongerIdleAllowed    *bool
+	RotateGrace          *time.Duration
+	KeyFormat            *KeyFormat
+	DeviceBound          *DeviceBinding
+	SecondFactorRequired *bool
+	LimitsChange
+	IfMatch *uint64
 }
 
-func defaultTouchWindow(timer time.Duration) time.Duration {
-	return min(timer/TouchWindowFraction, MaxTouchWindow).Truncate(time.Millisecond)
+// PolicyList has all policies in the order of their names; there are at most MaxPolicies.
+type PolicyList struct {
+	Items []Policy
+	ResponseMeta
 }
 
-// shortestSlidingTimeout is the shorter of idle and inactivity timeout, 0 when there is neither.
-func (p Policy) shortestSlidingTimeout() time.Duration {
-	if p.IdleTimeout == 0 || p.InactivityTimeout > 0 && p.InactivityTimeout < p.IdleTimeout {
-		return p.InactivityTimeout
-	}
-	return p.IdleTimeout
-}
-
-// SessionTouchWindow returns the touch window of a session with a per-session idle timeout.
-func (p Policy) SessionTouchWindow(idle time.Duration) time.Duration {
-	if p.TouchWindow == TouchWindowAuto {
-		return defaultTouchWindow(idle)
-	}
-	return min(p.TouchWindow, idle)
-}
-
-// ValidateSessionIdleTimeout validates a per-session idle timeout; 0 = none.
-func ValidateSessionIdleTimeout(idle time.Duration) error {
-	if idle < 0 || idle > MaxTimeout || idle != 0 && idle < MinIdleTimeout {
-		return Invalid(
-			"idle_timeout_s", "must be 0 (none) or between %.0f and %.0f seconds", MinIdleTimeout.Seconds(),
-			MaxTimeout.Seconds(),
-		)
-	}
-	return nil
-}
-
-// isPolicyName avoids a regular expression, which would cost more than all other checks of a login together.
-func isPolicyName(name string) bool {
-	const alnum = "abcdefghijklmnopqrstuvwxyz0123456789"
-	return name != "" && strings.Trim(name, alnum+"._-") == "" &&
-		strings.IndexByte(alnum, name[0]) >= 0 && strings.IndexByte(alnum, name[len(name)-1]) >= 0
-}
-
-// Validate returns the first rule that p violates.
-func (p Policy) Validate() error {
-	if err := ValidatePolicyName(p.Name); err != nil {
-		return err
-	}
-	switch {
-	case p.IdleTimeout < 0 || p.IdleTimeout > MaxTimeout:
-		return Invalid("idle_timeout_s", "must be between 0 (none) and %.0f seconds", MaxTimeout.Seconds())
-	case p.IdleTimeout != 0 && p.IdleTimeout < MinIdleTimeout:
-		return Invalid("idle_timeout_s", "must be 0 (none) or at least %.0f second", MinIdleTimeout.Seconds())
-	case p.AbsoluteLifetime < 0 || p.AbsoluteLifetime > MaxTimeout:
-		return Invalid("absolute_lifetime_s", "must be between 0 (none) and %.0f seconds", MaxTimeout.Seconds())
-	case p.AbsoluteLifetime != 0 && p.AbsoluteLifetime < MinIdleTimeout:
-		return Invalid("absolute_lifetime_s", "must be 0 (none) or at least %.0f second", MinIdleTimeout.Seconds())
-	case p.InactivityTimeout < 0 || p.InactivityTimeout > MaxTimeout:
-		return Invalid("inactivity_timeout_s", "must be between 0 (none) and %.0f seconds", MaxTimeout.Seconds())
-	case p.InactivityTimeout != 0 && p.InactivityTimeout < MinIdleTimeout:
-		return Invalid("inactivity_timeout_s", "must be 0 (none) or at least %.0f second", MinIdleTimeout.Seconds())
-	case p.IdleTimeout == 0 && p.AbsoluteLifetime == 0 && p.InactivityTimeout == 0:
-		return Invalid(
-			"idle_timeout_s",
-			"a policy needs an idle timeout, an inactivity timeout or an absolute lifetime: its sessions would never end",
-		)
-	case p.TouchWindow != TouchWindowAuto && p.TouchWindow < 0:
-		return Invalid("touch_window_s", "must be 0 (every use is written) or more")
-	case p.TouchWindow > p.shortestSlidingTimeout():
-		return Invalid("touch_window_s", "must not exceed the idle timeout, nor the inactivity timeout")
-	case p.Attributes != AttributesShared && p.Attributes != AttributesLocal:
-		return Invalid("attributes", "must be %q or %q", AttributesShared, AttributesLocal)
-	case p.AttributesWrite != WriteByService && p.AttributesWrite != WriteByBearer:
-		return Invalid("attributes_write", "must be %q or %q", WriteByService, WriteByBearer)
-	case p.BindAddress != BindOff && p.BindAddress != BindLog && p.BindAddress != BindStrict:
-		return Invalid("bind_address", "must be %q, %q or %q", BindOff, BindLog, BindStrict)
-	case p.DeviceBound != DeviceOff && p.DeviceBound != DeviceOffer && p.DeviceBound != DeviceRequire:
-		return Invalid("device_bound", "must be %q, %q or %q", DeviceOff, DeviceOffer, DeviceRequire)
-	case p.RotateGrace < 0 || p.RotateGrace > MaxRotateGrace:
-		return Invalid(
-			"rotate_grace_s",
-			"must be between 0 (a rotated key ends at once) and %.0f seconds",
-			MaxRotateGrace.Seconds(),
-		)
-	}
-	if err := p.KeyFormat.validate(); err != nil {
-		return err
-	}
-	return p.PolicyLimits.validate()
-}
-
-// ValidatePolicyName returns CodeInvalid or CodeTooLarge if name is not a valid policy name.
-func ValidatePolicyName(name string) error {
-	if name == "" {
-		return Invalid("policy", "a policy needs a name")
-	}
-	if len(name) > MaxPolicyNameBytes {
-		return TooLarge("policy", "a policy's name has at most %d bytes", MaxPolicyNameBytes)
-	}
-	if !isPolicyName(name) {
-		return Invalid(
-			"policy",
-			"a policy's name has lower-case letters, digits, '.', '_' and '-', and begins and ends with a letter or digit",
-		)
-	}
-	if detectKeyFormat(name) != "" { // names are logged, and a client may send a key by mistake
-		return Invalid("policy", "a policy's name must not have the form of a session key")
-	}
-	return nil
+// PolicyPreview is the predicted effect of a policy change.
+type PolicyPreview struct {
+	Policy    PolicyResult // the policy as it would be after the change, but with its current Version
+	Sessions  int          // live sessions of the policy
+	EndNow    int          // those that would expire immediately
+	EndSooner int          // number of sessions that would expire earlier, but not immediately
 }

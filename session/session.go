@@ -48,3 +48,29 @@ type Attributes map[string]json.RawMessage
 
 // AttributePatch is a merge patch of top-level keys: JSON null deletes, any other value replaces whole.
 type AttributePatch map[string]json.RawMessage
+
+// PresentedKey is a user's key as a service presents it.
+type PresentedKey struct {
+	Key       Key
+	Address   netip.Addr // invalid = not provided
+	UserAgent string
+}
+
+// CheckResult is the result of checking a valid key.
+type CheckResult struct {
+	Session
+	Roles []Role // effective roles: those given to the session that its user still has
+	// UserInfo combines the current values of the user's account with those from a directory or an identity provider.
+	// A delegated session has its parent's.
+	UserInfo
+	// GroupsExpired reports that the groups from a directory have expired. Groups is empty until the user reauthenticates.
+	GroupsExpired bool
+	// Rotate reports that the client should rotate its key: the session's roles would change, or the presented key has
+	// already been replaced.
+	Rotate     bool
+	Attributes Attributes
+	// decrypted sealed attributes, visible to the key's holder and to services; nil = none, or not visible
+	Sealed Attributes
+	At     time.Time // replicated time, as known to the responding node
+	ResponseMeta
+}

@@ -29,14 +29,6 @@ const (
 	MethodService    Method = "service" // a trusted login by a service
 )
 
-// RoleNames lists the known roles for help texts and errors.
-const RoleNames = "user, service, readonly, helpdesk, backup or admin"
-
-// Roles lists the known roles. Each precedes those that include it.
-func Roles() []Role {
-	return []Role{RoleUser, RoleService, RoleReadOnly, RoleHelpDesk, RoleBackup, RoleAdmin}
-}
-
 // User is the public part of a user's record: it never holds the password or its hash.
 type User struct {
 	Name     string // folded: see FoldUserName
@@ -54,42 +46,58 @@ type User struct {
 // HasRole reports whether the user has role r.
 func (u User) HasRole(r Role) bool { return slices.Contains(u.Roles, r) }
 
-// NormalizeRoles validates, sorts and dedupes roles; none means RoleUser.
-func NormalizeRoles(roles []Role) ([]Role, error) {
-	if len(roles) == 0 {
-		return []Role{RoleUser}, nil
-	}
-	for _, r := range roles {
-		if !slices.Contains(Roles(), r) {
-			return nil, Invalid("roles", "%q is not a role: use %s", truncateForError(string(r)), RoleNames)
-		}
-	}
-	sorted := slices.Clone(roles)
-	slices.Sort(sorted)
-	return slices.Compact(sorted), nil
+// UserInfo is what protected sites learn about a user besides the name. Groups grant no permission in Hydrastore
+// itself; only a Role does.
+type UserInfo struct {
+	Email  string   // "" = unknown
+	Groups []string // case-sensitive, sorted, without repeats; nil = none
 }
 
-// ValidatePassphrase validates a passphrase from which seal keys are derived. The error never contains it.
-func ValidatePassphrase(password string) error {
-	switch {
-	case password == "" || password == "default_password":
-		return Invalid(
-			"encryption.passphrase",
-			"must not be empty or the example value: generate one, for example with: head -c 24 /dev/urandom | base64",
-		)
-	case len(password) < MinPassphraseBytes:
-		return Invalid("encryption.passphrase", "has at least %d bytes, this has %d", MinPassphraseBytes, len(password))
-	case len(password) > MaxPasswordBytes:
-		return TooLarge("encryption.passphrase", "has at most %d bytes", MaxPasswordBytes)
-	}
-	return nil
+// IsZero reports whether i has neither an e-mail address nor a group.
+func (i UserInfo) IsZero() bool { return i.Email == "" && len(i.Groups) == 0 }
+
+// NewUser describes a user to create. An empty Password allows only trusted logins.
+type NewUser struct {
+	Name     string
+	Password string
+	Roles    []Role
+	Policies []string
+	UserInfo
+	Disabled bool
+	MD5Login bool // see UserChange
 }
 
-// truncateForError shortens untrusted input for an error message.
-func truncateForError(s string) string {
-	const maxSize = 40
-	if len(s) <= maxSize {
-		return s
-	}
-	return s[:maxSize] + "…"
+// UserChange is a merge patch of a user; nil fields are unchanged. A new password revokes the user's sessions except
+// the caller's, and resets the user's login throttle.
+type UserChange struct {
+	// Name renames the user, whose sessions stay valid. CodeExists: the name is taken.
+	Name     *string
+	Password *string
+	// CurrentPassword is given only when callers change their own password.
+	CurrentPassword *string
+	Roles           *[]Role
+	Policies        *[]string
+	Disabled        *bool
+	// Email and Groups replace those of the account, and apply to its sessions at once.
+	Email  *string
+	Groups *[]string
+	// MD5Login allows logins by password MD5 or challenge-response, which some protocols need. The cluster then stores the
+	// sealed MD5 from the user's next login or password change. CodeConflict: the cluster has no seal key.
+	MD5Login *bool
+	IfMatch  *uint64 // version that must be current
+	// RevokePermanent makes a new password also revoke the user's permanent sessions.
+	RevokePermanent bool
+}
+
+// UserResult is one user.
+type UserResult struct {
+	User
+	ResponseMeta
+}
+
+// UserList is one page of users in the order of their names.
+type UserList struct {
+	Items      []User
+	NextCursor string
+	ResponseMeta
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -29,7 +30,7 @@ const (
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	RevokeIdentity(context.Context, session.Call, session.ProviderLogout) (session.RevokeResult, error)
+	RevokeIdentity(context.Context, contract.Call, contract.ProviderLogout) (session.RevokeResult, error)
 }
 
 // handler serves one node.
@@ -57,7 +58,7 @@ func (h *handler) serve(ctx context.Context, r *protocol.Request) (protocol.Resp
 		return protocol.Response{}, err
 	}
 	// The signature has authenticated the provider, so no key is required.
-	call := session.Call{Operator: true, Address: r.Call.Address}
+	call := contract.Call{Operator: true, Address: r.Call.Address}
 	if _, err := h.service.RevokeIdentity(ctx, call, *end); err != nil {
 		return protocol.Response{}, err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/backchannel"
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -97,12 +98,12 @@ func (p *identityProvider) token(now time.Time, header, claims map[string]any) s
 
 // service records the logouts that it receives.
 type service struct {
-	session.Sessions
-	ended []session.ProviderLogout
+	contract.Sessions
+	ended []contract.ProviderLogout
 }
 
 func (s *service) RevokeIdentity(
-	_ context.Context, c session.Call, e session.ProviderLogout,
+	_ context.Context, c contract.Call, e contract.ProviderLogout,
 ) (session.RevokeResult, error) {
 	if !c.Operator {
 		return session.RevokeResult{}, errors.New("the call has no caller")

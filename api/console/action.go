@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -21,7 +22,7 @@ const (
 type action struct {
 	path string // below Path
 	// scope is what the service requires for submit. The form is shown only to an admin who has it.
-	scope  session.Scope
+	scope  contract.Scope
 	form   func(context.Context, *adminRequest) (formView, error)
 	submit func(context.Context, *adminRequest) (submitResult, error)
 }

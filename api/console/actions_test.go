@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/hydrastore/hydrastore/api/console"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -85,7 +86,7 @@ func (h *fixture) user(name string) session.User {
 // wantLogin checks the outcome of a login with a password; "" = success.
 func (h *fixture) wantLogin(user, password string, want session.Code) {
 	h.t.Helper()
-	call := session.Call{Address: netip.MustParseAddr("192.0.2.99")}
+	call := contract.Call{Address: netip.MustParseAddr("192.0.2.99")}
 	_, err := h.service.Login(h.t.Context(), call, session.Login{User: user, Password: password})
 	if (err == nil) != (want == "") || (err != nil && session.CodeOf(err) != want) {
 		h.t.Errorf("login of %s: got %v, want the code %q", user, err, want)
@@ -152,7 +153,7 @@ func TestUsers_UnlockAndResetSecondFactors(t *testing.T) {
 	desk, page := h.browserOf("desk"), "/user?name=ada"
 	desk.submit(page, "Unlock", nil).want(t, http.StatusOK, "no failed logins")
 	for range 30 {
-		_, _ = h.service.Login(t.Context(), session.Call{Address: netip.MustParseAddr("192.0.2.99")},
+		_, _ = h.service.Login(t.Context(), contract.Call{Address: netip.MustParseAddr("192.0.2.99")},
 			session.Login{User: "ada", Password: "wrong"})
 	}
 	h.wantLogin("ada", password, session.CodeThrottled)
@@ -335,7 +336,7 @@ func TestForms_ReturnAfterReauthentication(t *testing.T) {
 		"/policy?name=default&preview=&max_sessions=77": `name="max_sessions" value="77"`,
 	} {
 		opened := b.get(address)
-		if err := h.service.Log.Advance(session.RecentLogin + time.Minute); err != nil {
+		if err := h.service.Log.Advance(contract.RecentLogin + time.Minute); err != nil {
 			t.Fatal(err)
 		}
 		if !strings.HasPrefix(address, "/policy") { // which every role may preview

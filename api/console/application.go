@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -39,10 +40,10 @@ func (c *console) showApplication(ctx context.Context, req *adminRequest) (any, 
 
 func (c *console) applicationActions() []action {
 	return []action{
-		{"/application/add", session.ScopeAdmin, addApplicationForm, c.addApplication},
-		{"/application/edit", session.ScopeAdmin, c.editApplicationForm, c.editApplication},
-		{"/application/key", session.ScopeAdmin, c.issueKeyForm, c.issueKey},
-		{"/application/delete", session.ScopeAdmin, c.deleteApplicationForm, c.deleteApplication},
+		{"/application/add", contract.ScopeAdmin, addApplicationForm, c.addApplication},
+		{"/application/edit", contract.ScopeAdmin, c.editApplicationForm, c.editApplication},
+		{"/application/key", contract.ScopeAdmin, c.issueKeyForm, c.issueKey},
+		{"/application/delete", contract.ScopeAdmin, c.deleteApplicationForm, c.deleteApplication},
 	}
 }
 
@@ -83,7 +84,7 @@ func parseQuotaFields(req *adminRequest, a *session.Application) error {
 	if err != nil && text != "" {
 		return session.Invalid(fieldQuota, "write a size such as 256 MiB")
 	}
-	a.MaxMemoryBytes = int64(min(bytes, session.MaxQuotaBytes+1)) // the service rejects the excess
+	a.MaxMemoryBytes = int64(min(bytes, contract.MaxQuotaBytes+1)) // the service rejects the excess
 	a.Eviction = session.Eviction(req.form.Get("eviction"))
 	return nil
 }

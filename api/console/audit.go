@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -57,7 +58,7 @@ type auditView struct {
 func (c *console) showAuditLog(ctx context.Context, req *adminRequest) (any, error) {
 	view := auditView{
 		Search: strings.TrimSpace(req.form.Get("q")), Since: req.form.Get("since"), Until: req.form.Get("until"),
-		Kind: session.EventKind(req.form.Get("event")), Kinds: session.AuditEventKinds(),
+		Kind: session.EventKind(req.form.Get("event")), Kinds: contract.AuditEventKinds(),
 	}
 	query := session.HistoryQuery{Kind: view.Kind}
 	var err error

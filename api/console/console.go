@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -28,29 +29,29 @@ const (
 
 // Service is the part of the session service that the console uses.
 type Service interface {
-	session.Users
-	session.Applications
-	session.AdminReports
-	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Logout(context.Context, session.Call) (session.ResponseMeta, error)
-	Peek(context.Context, session.Call) (session.CheckResult, error)
-	Identify(context.Context, session.Call) (session.IdentifyResult, error)
-	Authorize(context.Context, session.Call, session.Scope) error
-	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
+	contract.Users
+	contract.Applications
+	contract.AdminReports
+	Login(context.Context, contract.Call, session.Login) (session.IssuedSession, error)
+	Logout(context.Context, contract.Call) (session.ResponseMeta, error)
+	Peek(context.Context, contract.Call) (session.CheckResult, error)
+	Identify(context.Context, contract.Call) (contract.IdentifyResult, error)
+	Authorize(context.Context, contract.Call, contract.Scope) error
+	ListSessions(context.Context, contract.Call, session.Filter, session.PageRequest) (session.SessionList, error)
 	ListAuthenticatedSessions(
-		context.Context, session.Call, session.Filter, session.PageRequest,
+		context.Context, contract.Call, session.Filter, session.PageRequest,
 	) (session.SessionList, error)
-	GetSession(context.Context, session.Call, session.ID) (session.CheckResult, error)
-	RevokeSession(context.Context, session.Call, session.ID) (session.ResponseMeta, error)
-	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
-	SearchUsers(context.Context, session.Call, session.UserFilter, session.PageRequest) (session.UserList, error)
-	GetSecondFactors(context.Context, session.Call, string) (session.SecondFactorList, error)
-	ListGroups(context.Context, session.Call) (session.GroupList, error)
-	ListPolicies(context.Context, session.Call) (session.PolicyList, error)
-	GetPolicy(context.Context, session.Call, string) (session.PolicyResult, error)
-	CreatePolicy(context.Context, session.Call, string) (session.PolicyResult, error)
-	PatchPolicy(context.Context, session.Call, string, session.PolicyChange) (session.PolicyResult, error)
-	ClusterStatus(context.Context, session.Call) (session.ClusterStatus, error)
+	GetSession(context.Context, contract.Call, session.ID) (session.CheckResult, error)
+	RevokeSession(context.Context, contract.Call, session.ID) (session.ResponseMeta, error)
+	RevokeUserSessions(context.Context, contract.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
+	SearchUsers(context.Context, contract.Call, contract.UserFilter, session.PageRequest) (session.UserList, error)
+	GetSecondFactors(context.Context, contract.Call, string) (contract.SecondFactorList, error)
+	ListGroups(context.Context, contract.Call) (contract.GroupList, error)
+	ListPolicies(context.Context, contract.Call) (session.PolicyList, error)
+	GetPolicy(context.Context, contract.Call, string) (session.PolicyResult, error)
+	CreatePolicy(context.Context, contract.Call, string) (session.PolicyResult, error)
+	PatchPolicy(context.Context, contract.Call, string, session.PolicyChange) (session.PolicyResult, error)
+	ClusterStatus(context.Context, contract.Call) (session.ClusterStatus, error)
 	Ready(local bool) error
 }
 
@@ -63,7 +64,7 @@ type console struct {
 
 // adminRequest is one parsed console request.
 type adminRequest struct {
-	session.Call
+	contract.Call
 	form    url.Values // form values from the body, or else from the query string
 	partial bool       // only the dynamic part is requested
 	pageURL string     // for forms that return to this page; "" on a POST
@@ -225,7 +226,7 @@ func parseRequest(r *protocol.Request) (*adminRequest, error) {
 	v := &adminRequest{Call: r.Call, partial: r.Header.Get(headerPart) != "", redis: r.Redis}
 	v.Key = keyFromCookie(r.Header)
 	if r.Header.Get(headerPart) == partRefresh {
-		v.Consistency = session.Local
+		v.Consistency = contract.Local
 	}
 	text := r.Query
 	if r.Method == http.MethodPost {
@@ -249,7 +250,7 @@ func (c *console) authenticateAdmin(ctx context.Context, req *adminRequest, work
 	}
 	caller := req.Call
 	if worksWithoutQuorum {
-		caller.Consistency = session.Local
+		caller.Consistency = contract.Local
 	}
 	var err error
 	req.admin, err = c.service.Peek(ctx, caller)
@@ -264,21 +265,21 @@ func (c *console) authenticateAdmin(ctx context.Context, req *adminRequest, work
 
 // can reports whether the admin's roles grant a scope. It only decides which controls a page shows: the service
 // authorizes every request.
-func (v *adminRequest) can(scope session.Scope) bool {
-	return session.ScopesOfRoles(v.admin.Roles).Has(scope)
+func (v *adminRequest) can(scope contract.Scope) bool {
+	return contract.ScopesOfRoles(v.admin.Roles).Has(scope)
 }
 
 // scopeToRevoke returns the scope that the admin needs to revoke the sessions of a user.
-func (v *adminRequest) scopeToRevoke(user string) session.Scope {
+func (v *adminRequest) scopeToRevoke(user string) contract.Scope {
 	if user == v.admin.User {
-		return session.ScopeRevokeOwn
+		return contract.ScopeRevokeOwn
 	}
-	return session.ScopeRevoke
+	return contract.ScopeRevoke
 }
 
 // requireConsoleRole returns CodeForbidden unless one of the roles may read what the console shows.
 func requireConsoleRole(roles []session.Role) error {
-	if !session.ScopesOfRoles(roles).Has(session.ScopeRead) {
+	if !contract.ScopesOfRoles(roles).Has(contract.ScopeRead) {
 		return session.Errorf(session.CodeForbidden,
 			"the console requires the role admin, helpdesk or readonly, which this user does not have")
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/hydrastore/hydrastore/api/console"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -35,7 +36,7 @@ func TestConsole_RequiresAdmin(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
 	loggedOut := &browser{fixture: h}
-	issued, err := h.service.Login(t.Context(), session.Call{Audience: session.AudienceConsole},
+	issued, err := h.service.Login(t.Context(), contract.Call{Audience: session.AudienceConsole},
 		session.Login{User: "ada", Password: password})
 	if err != nil {
 		t.Fatal(err)

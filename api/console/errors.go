@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -86,11 +87,11 @@ func formErrorText(e *session.Error, fields []formField) string {
 // loginErrorText is errorText for the login page, whose reader cannot open the cluster page yet.
 func loginErrorText(e *session.Error) string {
 	switch {
-	case errors.Is(e, session.ErrSecondFactorRequired()):
+	case errors.Is(e, contract.ErrSecondFactorRequired()):
 		return "This account has a second factor. Enter the password again, together with a code."
-	case errors.Is(e, session.ErrWrongSecondFactor()):
+	case errors.Is(e, contract.ErrWrongSecondFactor()):
 		return "The code is incorrect or was already used."
-	case errors.Is(e, session.ErrEnrollmentRequired()):
+	case errors.Is(e, contract.ErrEnrollmentRequired()):
 		return capitalizeAndAddPeriod(e.Message)
 	}
 	switch e.Code {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -15,16 +17,16 @@ func (c *console) showGroups(ctx context.Context, req *adminRequest) (any, error
 
 func (c *console) showGroup(ctx context.Context, req *adminRequest) (any, error) {
 	name := req.form.Get("name")
-	if err := session.ValidateGroupName(name); err != nil {
+	if err := contract.ValidateGroupName(name); err != nil {
 		return nil, err
 	}
-	return c.loadUsers(ctx, req, Path+"/group", session.UserFilter{Group: name})
+	return c.loadUsers(ctx, req, Path+"/group", contract.UserFilter{Group: name})
 }
 
 func (c *console) groupActions() []action {
 	return []action{
-		{"/group/add", session.ScopeAdmin, addMemberForm, c.setMembership(true, noticeMemberAdded)},
-		{"/group/remove", session.ScopeAdmin, removeMemberForm, c.setMembership(false, noticeMemberGone)},
+		{"/group/add", contract.ScopeAdmin, addMemberForm, c.setMembership(true, noticeMemberAdded)},
+		{"/group/remove", contract.ScopeAdmin, removeMemberForm, c.setMembership(false, noticeMemberGone)},
 	}
 }
 
@@ -43,14 +45,14 @@ func addMemberForm(_ context.Context, req *adminRequest) (formView, error) {
 	return formView{
 		Title: "Add a member to " + group, Button: "Add member", Cancel: detailURL("group", group),
 		Fields: []formField{hiddenField("name", group), user},
-	}, session.ValidateGroupName(group)
+	}, contract.ValidateGroupName(group)
 }
 
 func removeMemberForm(_ context.Context, req *adminRequest) (formView, error) {
 	group := req.form.Get("name")
-	user, err := session.FoldUserName(req.form.Get("user"))
+	user, err := username.Fold(req.form.Get("user"))
 	if err == nil {
-		err = session.ValidateGroupName(group)
+		err = contract.ValidateGroupName(group)
 	}
 	return formView{
 		Title: "Remove " + user + " from " + group + "?", Button: "Remove", Danger: true, Cancel: detailURL("group", group),

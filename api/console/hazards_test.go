@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/hydrastore/hydrastore/api/console"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -222,7 +223,7 @@ func TestConsole_ChangesNeedRecentLogin(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
 	b, ada := h.admin(), h.logIn(session.Login{User: "ada"})
-	if err := h.service.Log.Advance(session.RecentLogin + time.Minute); err != nil {
+	if err := h.service.Log.Advance(contract.RecentLogin + time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	if p := b.get(""); p.StatusCode != http.StatusOK {

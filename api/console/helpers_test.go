@@ -15,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/console"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -25,7 +26,7 @@ const (
 	loginPage  = console.Path + "/login"
 )
 
-var operator = session.Call{Operator: true}
+var operator = contract.Call{Operator: true}
 
 // fixture is an API with the console, backed by an in-memory service with the admin root and the user ada.
 type fixture struct {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -48,9 +49,9 @@ func (c *console) handleLogin(ctx context.Context, r *protocol.Request) (protoco
 		return c.templates.render(http.StatusOK, v.templateData(pageLogin, view), false), nil
 	}
 	attempt := cmp.Or(v.form.Get("attempt"), rand.Text())
-	issued, err := c.logInAdmin(ctx, v, session.Credentials{User: view.User, Password: v.form.Get("password")}, attempt)
+	issued, err := c.logInAdmin(ctx, v, contract.Credentials{User: view.User, Password: v.form.Get("password")}, attempt)
 	if err != nil {
-		view.AskCode = v.form.Has("code") || errors.Is(err, session.ErrSecondFactorRequired())
+		view.AskCode = v.form.Has("code") || errors.Is(err, contract.ErrSecondFactorRequired())
 		if session.CodeOf(err) == session.CodeOutcomeUnknown {
 			view.Attempt = attempt
 		}
@@ -75,12 +76,12 @@ func setupErrorText(setup protocol.SetupError) string {
 // logInAdmin logs an admin in. For a non-admin it creates no session, so a session limit cannot evict that user's
 // existing sessions. Repeating an attempt does not create a second session.
 func (c *console) logInAdmin(
-	ctx context.Context, req *adminRequest, given session.Credentials, attempt string,
+	ctx context.Context, req *adminRequest, given contract.Credentials, attempt string,
 ) (session.IssuedSession, error) {
 	caller := req.Call
 	caller.Key, caller.Credentials = session.Key{}, &given
 	known, err := c.service.Identify(ctx, caller)
-	if prompt, ok := errors.AsType[*session.SecondFactorPrompt](err); ok { // the login below verifies the code
+	if prompt, ok := errors.AsType[*contract.SecondFactorPrompt](err); ok { // the login below verifies the code
 		known.Roles, err = prompt.Roles, nil
 	}
 	if err != nil {
@@ -115,7 +116,7 @@ func (c *console) createSession(
 // quorum was lost after the login, the next page reports that.
 func (c *console) revokeIfDeviceBindingRequired(ctx context.Context, req *adminRequest, name string) error {
 	local := req.Call
-	local.Consistency = session.Local
+	local.Consistency = contract.Local
 	policy, err := c.service.GetPolicy(ctx, local, name)
 	if err != nil || policy.DeviceBound != session.DeviceRequire {
 		return nil //nolint:nilerr // see above

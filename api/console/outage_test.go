@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/hydrastore/hydrastore/api/console"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -35,19 +36,19 @@ func TestLogin_QuorumLostAfterwards(t *testing.T) {
 // lostAfterLogin is a service that loses its quorum after the first login.
 type lostAfterLogin struct{ *nodetest.Server }
 
-func (s *lostAfterLogin) Login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
+func (s *lostAfterLogin) Login(ctx context.Context, c contract.Call, l session.Login) (session.IssuedSession, error) {
 	issued, err := s.Server.Login(ctx, c, l)
-	s.SetHook(func(_ context.Context, method string, c session.Call) error {
-		if c.Consistency == session.Local || method == "ClusterStatus" { // neither needs a quorum
+	s.SetHook(func(_ context.Context, method string, c contract.Call) error {
+		if c.Consistency == contract.Local || method == "ClusterStatus" { // neither needs a quorum
 			return nil
 		}
-		return session.ErrNoQuorum()
+		return contract.ErrNoQuorum()
 	})
 	return issued, err
 }
 
-func (s *lostAfterLogin) GetPolicy(ctx context.Context, c session.Call, name string) (session.PolicyResult, error) {
-	return session.PolicyResult{}, session.ErrNoQuorum()
+func (s *lostAfterLogin) GetPolicy(ctx context.Context, c contract.Call, name string) (session.PolicyResult, error) {
+	return session.PolicyResult{}, contract.ErrNoQuorum()
 }
 
 // Retrying a login that timed out results in one session, not two.
@@ -75,11 +76,11 @@ type timeoutOnce struct {
 	was bool
 }
 
-func (s *timeoutOnce) Login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
+func (s *timeoutOnce) Login(ctx context.Context, c contract.Call, l session.Login) (session.IssuedSession, error) {
 	issued, err := s.Server.Login(ctx, c, l)
 	if !s.was && err == nil {
 		s.was = true
-		return session.IssuedSession{}, session.ErrOutcomeUnknown()
+		return session.IssuedSession{}, contract.ErrOutcomeUnknown()
 	}
 	return issued, err
 }
@@ -88,7 +89,7 @@ func (s *timeoutOnce) Login(ctx context.Context, c session.Call, l session.Login
 func TestLoginPage_NoQuorum(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
-	h.service.SetReady(session.ErrNoQuorum())
+	h.service.SetReady(contract.ErrNoQuorum())
 	b := &browser{fixture: h}
 	b.get("/login").want(t, http.StatusServiceUnavailable, "a majority of the servers is unreachable",
 		"<code>hydrastore cluster members --socket PATH</code>", `name="password"`)
@@ -177,6 +178,6 @@ type fixedStatus struct {
 	status session.ClusterStatus
 }
 
-func (s *fixedStatus) ClusterStatus(context.Context, session.Call) (session.ClusterStatus, error) {
+func (s *fixedStatus) ClusterStatus(context.Context, contract.Call) (session.ClusterStatus, error) {
 	return s.status, nil
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,7 +24,7 @@ func (c *console) policyNames(ctx context.Context, req *adminRequest) (names []s
 }
 
 func (c *console) policyActions() []action {
-	return []action{{"/policy/add", session.ScopeAdmin, addPolicyForm, c.addPolicy}}
+	return []action{{"/policy/add", contract.ScopeAdmin, addPolicyForm, c.addPolicy}}
 }
 
 func addPolicyForm(context.Context, *adminRequest) (formView, error) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -197,8 +198,8 @@ func parseTimeoutField(name, text string) (sum time.Duration, err error) {
 		}
 		n, _ := strconv.ParseInt(part[1], 10, 64) // at most nine digits
 		sum += time.Duration(n) * units[part[2]]
-		if sum > 2*session.MaxTimeout || sum < 0 {
-			return 0, session.Invalid(name, "must be at most %s", formatTimeout(session.MaxTimeout))
+		if sum > 2*contract.MaxTimeout || sum < 0 {
+			return 0, session.Invalid(name, "must be at most %s", formatTimeout(contract.MaxTimeout))
 		}
 		rest = rest[len(part[0]):]
 	}

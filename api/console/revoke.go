@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -37,7 +38,7 @@ func (c *console) showRevokeConfirmation(ctx context.Context, req *adminRequest)
 		view.Session, view.User = &one, one.User
 		return view, c.service.Authorize(ctx, req.Call, req.scopeToRevoke(found.User))
 	}
-	name, err := session.CanonicalSessionOwnerName(req.form.Get("user"))
+	name, err := username.FoldOwner(req.form.Get("user"))
 	if err == nil {
 		err = c.service.Authorize(ctx, req.Call, req.scopeToRevoke(name))
 	}
@@ -76,7 +77,7 @@ func (c *console) revokeSessions(ctx context.Context, req *adminRequest) (result
 }
 
 func (c *console) revokeUserSessions(ctx context.Context, req *adminRequest) (count int, err error) {
-	name, err := session.CanonicalSessionOwnerName(req.form.Get("user"))
+	name, err := username.FoldOwner(req.form.Get("user"))
 	if err != nil {
 		return 0, err
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -51,7 +52,7 @@ func TestGroups_ListIsBounded(t *testing.T) {
 	h := newFixture(t, nodetest.Options{})
 	for i := range 5 {
 		u := session.NewUser{Name: fmt.Sprint("user", i)}
-		for j := range session.MaxListedGroups / 4 {
+		for j := range contract.MaxListedGroups / 4 {
 			u.Groups = append(u.Groups, fmt.Sprint(i, "-", j))
 		}
 		if _, err := h.service.CreateUser(t.Context(), operator, u); err != nil {
@@ -60,7 +61,7 @@ func TestGroups_ListIsBounded(t *testing.T) {
 	}
 	p := h.admin().get("/groups")
 	p.want(t, http.StatusOK, "More groups exist")
-	if got := strings.Count(p.content(), "/console/group?name="); got != session.MaxListedGroups {
+	if got := strings.Count(p.content(), "/console/group?name="); got != contract.MaxListedGroups {
 		t.Errorf("got %d groups", got)
 	}
 }
@@ -72,7 +73,7 @@ func TestSession_ShowsDetailsAndChildren(t *testing.T) {
 		session.UserChange{Groups: &[]string{"ops"}}); err != nil {
 		t.Fatal(err)
 	}
-	call := session.Call{
+	call := contract.Call{
 		Audience: session.SiteAudience("login.example"), UserAgent: "Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0",
 	}
 	parent, err := h.service.Login(t.Context(), call, session.Login{User: "ada", Password: password})
@@ -81,11 +82,11 @@ func TestSession_ShowsDetailsAndChildren(t *testing.T) {
 	}
 	call.Key = parent.Key
 	code, err := h.service.IssueSiteCode(t.Context(), call,
-		session.SiteHandoff{Site: "wiki.example", Challenge: session.SiteChallenge("v")})
+		contract.SiteHandoff{Site: "wiki.example", Challenge: contract.SiteChallenge("v")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	child, err := h.service.RedeemSiteCode(t.Context(), session.Call{Audience: session.SiteAudience("wiki.example")},
+	child, err := h.service.RedeemSiteCode(t.Context(), contract.Call{Audience: session.SiteAudience("wiki.example")},
 		code, "v")
 	if err != nil {
 		t.Fatal(err)

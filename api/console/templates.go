@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 //go:embed templates
@@ -74,7 +74,7 @@ func (t *templates) render(status int, f templateData, partial bool) protocol.Re
 	var view bytes.Buffer
 	err := t.pages[f.Page].ExecuteTemplate(&view, name, f)
 	if err != nil {
-		status, err = http.StatusInternalServerError, session.ErrInternal("render the console", err)
+		status, err = http.StatusInternalServerError, contract.ErrInternal("render the console", err)
 		view.Reset()
 	}
 	return protocol.Response{

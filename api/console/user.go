@@ -3,6 +3,8 @@ package console
 import (
 	"context"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -11,7 +13,7 @@ type userView struct {
 	Name    string
 	Account *session.User // nil for most users of applications, directories and identity providers
 	Created displayTime
-	Factors session.SecondFactorList
+	Factors contract.SecondFactorList
 	// IsApplication marks the service account of an application, and IsAppUser a user of an application.
 	IsApplication, IsAppUser bool
 	Revocable                bool // the admin's roles allow to revoke the user's sessions
@@ -29,12 +31,12 @@ type userSessionRows struct {
 }
 
 func (c *console) showUser(ctx context.Context, req *adminRequest) (any, error) {
-	name, err := session.CanonicalSessionOwnerName(req.form.Get("name"))
+	name, err := username.FoldOwner(req.form.Get("name"))
 	if err != nil {
 		return nil, err
 	}
 	view := userView{
-		Name: name, IsAppUser: session.IsAppUser(name), Revocable: req.can(req.scopeToRevoke(name)), Ended: req.ended(),
+		Name: name, IsAppUser: username.IsAppUser(name), Revocable: req.can(req.scopeToRevoke(name)), Ended: req.ended(),
 	}
 	if view.userSessionRows, err = c.loadUserSessions(ctx, req, name); err != nil {
 		return nil, err

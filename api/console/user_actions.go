@@ -6,29 +6,31 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 func (c *console) userActions() []action {
 	return []action{
-		{"/user/add", session.ScopeAdmin, c.addUserForm, c.addUser},
-		{"/user/edit", session.ScopeAdmin, c.editUserForm, c.editUser},
-		{"/user/password", session.ScopeAdmin, passwordForm, c.setPassword},
-		{"/user/disable", session.ScopeAdmin, confirmForUser("Disable", "", true,
+		{"/user/add", contract.ScopeAdmin, c.addUserForm, c.addUser},
+		{"/user/edit", contract.ScopeAdmin, c.editUserForm, c.editUser},
+		{"/user/password", contract.ScopeAdmin, passwordForm, c.setPassword},
+		{"/user/disable", contract.ScopeAdmin, confirmForUser("Disable", "", true,
 			"All sessions of the user are revoked, including permanent ones.",
 			"The user cannot log in until you enable the account again.",
 		), c.setDisabled(true, noticeDisabled)},
-		{"/user/enable", session.ScopeAdmin, confirmForUser("Enable", "", false,
+		{"/user/enable", contract.ScopeAdmin, confirmForUser("Enable", "", false,
 			"The user can log in again. Revoked sessions stay revoked.",
 		), c.setDisabled(false, noticeEnabled)},
-		{"/user/unlock", session.ScopeRevoke, confirmForUser("Unlock", "", false,
+		{"/user/unlock", contract.ScopeRevoke, confirmForUser("Unlock", "", false,
 			"The failed logins of the user are reset at all addresses, so the user can try again at once.",
 		), c.unlockUser},
-		{"/user/reset-factors", session.ScopeAdmin, confirmForUser("Reset", "the second factors of ", true,
+		{"/user/reset-factors", contract.ScopeAdmin, confirmForUser("Reset", "the second factors of ", true,
 			"All passkeys, the authenticator app and the recovery codes are removed.",
 			"The user then logs in with the password alone, or must enroll again. Verify the user's identity first.",
 		), c.resetSecondFactors},
-		{"/user/delete", session.ScopeAdmin, confirmForUser("Delete", "", true,
+		{"/user/delete", contract.ScopeAdmin, confirmForUser("Delete", "", true,
 			"The account, its groups and its second factors are deleted, and all its sessions are revoked.",
 			"A user of a directory or an identity provider can still log in. To prevent that, disable the account instead.",
 		), c.deleteUser},
@@ -40,7 +42,7 @@ func confirmForUser(
 	verb, object string, danger bool, effects ...string,
 ) func(context.Context, *adminRequest) (formView, error) {
 	return func(_ context.Context, req *adminRequest) (formView, error) {
-		name, err := session.CanonicalSessionOwnerName(req.form.Get("name"))
+		name, err := username.FoldOwner(req.form.Get("name"))
 		return formView{
 			Title: verb + " " + object + name + "?", Effects: effects, Button: verb, Danger: danger,
 			Fields: []formField{hiddenField("name", name)}, Cancel: detailURL("user", name),
@@ -56,7 +58,7 @@ func (c *console) accountFields(ctx context.Context, req *adminRequest, u sessio
 		session.RoleBackup: "downloads backups", session.RoleAdmin: "changes everything",
 	}
 	roles := formField{Name: "roles", Label: "Roles", Type: "checkbox"}
-	for _, r := range session.Roles() {
+	for _, r := range contract.Roles() {
 		roles.Options = append(roles.Options, formOption{Value: string(r), Hint: purposes[r], Chosen: u.HasRole(r)})
 	}
 	policies, err := c.policyNames(ctx, req)
@@ -137,7 +139,7 @@ func redirectToUser(req *adminRequest, done notice) submitResult {
 }
 
 func passwordForm(_ context.Context, req *adminRequest) (formView, error) {
-	name, err := session.FoldUserName(req.form.Get("name"))
+	name, err := username.Fold(req.form.Get("name"))
 	view := formView{
 		Title: "Set the password of " + name, Button: "Set password", Cancel: detailURL("user", name),
 		Effects: []string{"The user's sessions are revoked, except permanent ones and your console session."},

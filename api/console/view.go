@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // templateData is the data passed to every template.
@@ -27,7 +27,7 @@ type templateData struct {
 func (v *adminRequest) templateData(page string, data any) templateData {
 	return templateData{
 		Page: page, Admin: v.admin.User, Here: v.pageURL, Notice: notice(v.form.Get("done")).text(),
-		CanChange: v.can(session.ScopeAdmin), CanUnlock: v.can(session.ScopeRevoke), Data: data,
+		CanChange: v.can(contract.ScopeAdmin), CanUnlock: v.can(contract.ScopeRevoke), Data: data,
 	}
 }
 

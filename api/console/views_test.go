@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/hydrastore/hydrastore/api/console"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -167,7 +168,7 @@ func TestPolicy_PreviewBeforeSave(t *testing.T) {
 		}
 		return got.Policy
 	}
-	if got := policy(); got.IdleTimeout != session.DefaultIdleTimeout {
+	if got := policy(); got.IdleTimeout != contract.DefaultIdleTimeout {
 		t.Fatalf("looking has changed the policy: %+v", got)
 	}
 	form := url.Values{}
@@ -230,9 +231,9 @@ func TestCluster(t *testing.T) {
 	b.get("/cluster").want(t, http.StatusOK, "n3 is unreachable.", "one</b>", "1,234 behind", "40 ms", "900 MiB",
 		"one leads 2 other servers.")
 	// This page must work when the others are unavailable.
-	h.service.SetHook(func(_ context.Context, method string, _ session.Call) error {
+	h.service.SetHook(func(_ context.Context, method string, _ contract.Call) error {
 		if method == "Peek" {
-			return session.ErrNoQuorum()
+			return contract.ErrNoQuorum()
 		}
 		return nil
 	})
@@ -275,10 +276,10 @@ func TestActivity(t *testing.T) {
 	b := h.admin()
 	ada := h.logIn(session.Login{User: "ada"})
 	h.logIn(session.Login{User: "ada"})
-	if _, err := h.service.Logout(t.Context(), session.Call{Key: ada.Key}); err != nil {
+	if _, err := h.service.Logout(t.Context(), contract.Call{Key: ada.Key}); err != nil {
 		t.Fatal(err)
 	}
-	_, _ = h.service.Login(t.Context(), session.Call{}, session.Login{User: "ada", Password: "wrong"})
+	_, _ = h.service.Login(t.Context(), contract.Call{}, session.Login{User: "ada", Password: "wrong"})
 	b.get("/activity").want(t, http.StatusOK, "<b>3</b> logins", "1 wrong password<", "<b>2</b> sessions now",
 		"<b>1</b> session ended", "</span> logged out", "03:00 UTC, logins: 3, wrong passwords: 1", `viewBox="0 0 144 100"`)
 	b.get("").want(t, http.StatusOK, "<b>2</b> sessions</p>")
@@ -288,7 +289,7 @@ func TestApplications_ShowMemoryAndIncidents(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t, nodetest.Options{})
 	b := h.admin()
-	made, err := h.service.CreateApplication(t.Context(), session.Call{Operator: true},
+	made, err := h.service.CreateApplication(t.Context(), contract.Call{Operator: true},
 		session.Application{Name: "shop", MaxMemoryBytes: 64 << 10})
 	if err != nil {
 		t.Fatal(err)

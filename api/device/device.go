@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -53,8 +54,8 @@ func (p EndpointPaths) RegistrationHeader(challenge string) string {
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	BindDevice(context.Context, session.Call, session.DeviceProof) (session.IssuedSession, error)
-	RefreshDevice(context.Context, session.Call, session.DeviceProof) (session.DeviceResponse, error)
+	BindDevice(context.Context, contract.Call, contract.DeviceProof) (session.IssuedSession, error)
+	RefreshDevice(context.Context, contract.Call, contract.DeviceProof) (contract.DeviceResponse, error)
 }
 
 // handler serves one node. It is stateless.
@@ -78,7 +79,7 @@ func New(p EndpointPaths, cookie func(value string, maxAge int) *http.Cookie, se
 }
 
 func (h *handler) registerDevice(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
-	issued, err := h.service.BindDevice(ctx, r.Call, session.DeviceProof{Token: r.Header.Get(headerProof)})
+	issued, err := h.service.BindDevice(ctx, r.Call, contract.DeviceProof{Token: r.Header.Get(headerProof)})
 	if err != nil {
 		return protocol.Response{}, err
 	}
@@ -97,7 +98,8 @@ func (h *handler) refreshCookie(ctx context.Context, r *protocol.Request) (proto
 		return protocol.Response{}, session.ErrUnauthenticated()
 	}
 	name := bindingIDForOrigin(r.Header.Get("Origin"))
-	result, err := h.service.RefreshDevice(ctx, r.Call, session.DeviceProof{Session: id, Token: r.Header.Get(headerProof)})
+	result, err := h.service.RefreshDevice(ctx, r.Call,
+		contract.DeviceProof{Session: id, Token: r.Header.Get(headerProof)})
 	if err != nil {
 		return protocol.Response{}, err
 	}
@@ -146,7 +148,7 @@ func (h *handler) boundCookieResponse(
 		Credentials: []deviceBoundCookieSpec{{Type: "cookie", Name: cookie.Name, Attributes: cookieAttributes(*cookie)}},
 	})
 	if err != nil {
-		return protocol.Response{}, session.ErrInternal("encode device instructions", err)
+		return protocol.Response{}, contract.ErrInternal("encode device instructions", err)
 	}
 	return protocol.Response{
 		Status: http.StatusOK, ContentType: "application/json", Body: body, Operation: operation,

@@ -16,6 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -35,7 +36,7 @@ const (
 
 // Service is the part of the session service that forward auth uses.
 type Service interface {
-	Check(context.Context, session.Call) (session.CheckResult, error)
+	Check(context.Context, contract.Call) (session.CheckResult, error)
 }
 
 // Handler serves the route. Its fields must not change after the first request.
@@ -98,8 +99,8 @@ func authorize(checked *session.CheckResult, p apiv1.ForwardAuthParams) error {
 	case checked.Anonymous:
 		return session.ErrUnauthenticated()
 	case checked.GroupsExpired: // also without p.Group, because the site may rely on Remote-Groups
-		return session.ErrReauthenticationRequired()
-	case p.Role != "" && session.GainsRights(checked.Roles, []session.Role{session.Role(p.Role)}),
+		return contract.ErrReauthenticationRequired()
+	case p.Role != "" && contract.GainsRights(checked.Roles, []session.Role{session.Role(p.Role)}),
 		p.Policy != "" && checked.Policy != p.Policy,
 		p.Group != "" && !containsAnyGroup(checked.Groups, p.Group):
 		return session.Errorf(session.CodeForbidden, "this user may not access the page")
@@ -109,7 +110,7 @@ func authorize(checked *session.CheckResult, p apiv1.ForwardAuthParams) error {
 
 // containsAnyGroup reports whether groups contains one of the names in a comma-separated list.
 func containsAnyGroup(groups []string, list string) bool {
-	for name := range strings.SplitSeq(list, session.GroupSeparator) {
+	for name := range strings.SplitSeq(list, contract.GroupSeparator) {
 		if slices.Contains(groups, name) {
 			return true
 		}
@@ -118,13 +119,13 @@ func containsAnyGroup(groups []string, list string) bool {
 }
 
 func validateRequest(r *http.Request, p apiv1.ForwardAuthParams) error {
-	for name := range strings.SplitSeq(p.Group, session.GroupSeparator) {
-		if p.Group != "" && session.ValidateGroupName(name) != nil {
+	for name := range strings.SplitSeq(p.Group, contract.GroupSeparator) {
+		if p.Group != "" && contract.ValidateGroupName(name) != nil {
 			return session.Invalid("group", "must be the names of groups, separated by commas without spaces")
 		}
 	}
 	if p.Policy != "" {
-		if err := session.ValidatePolicyName(p.Policy); err != nil {
+		if err := contract.ValidatePolicyName(p.Policy); err != nil {
 			return err
 		}
 	}
@@ -154,9 +155,9 @@ func uriHasPath(uri, wantPath string) bool {
 // token of the protected site that has the form of a session key. Cookies need no origin check, because the request
 // changes nothing.
 func (h *Handler) checkCookieOrBearer(r *http.Request, maxAuthAge time.Duration) (session.CheckResult, error) {
-	call := session.Call{
+	call := contract.Call{
 		Key: h.Cookies.SessionKey(r), Audience: session.SiteAudience(httpx.SiteHost(r)), MaxAuthAge: maxAuthAge,
-		Address: h.Addresses.ClientAddr(r), UserAgent: session.TruncateUserAgent(r.UserAgent()),
+		Address: h.Addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
 	}
 	checked, err := h.Service.Check(r.Context(), call)
 	if session.CodeOf(err) != session.CodeUnauthenticated {
@@ -225,7 +226,7 @@ func joinGroups(groups []string) string {
 	for i, name := range groups {
 		groups[i] = url.PathEscape(name)
 	}
-	return strings.Join(groups, session.GroupSeparator)
+	return strings.Join(groups, contract.GroupSeparator)
 }
 
 // SkipRequestBody lets the server respond without reading the body. Proxies announce the body of the original request,

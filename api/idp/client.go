@@ -14,6 +14,8 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -38,7 +40,7 @@ func (c *Client) Title() string { return cmp.Or(c.login.Title, c.login.Name) }
 
 // HasUser reports whether user is the name of one of the provider's users.
 func (c *Client) HasUser(user string) bool {
-	return strings.HasPrefix(user, c.login.Name+session.RealmSeparator)
+	return strings.HasPrefix(user, c.login.Name+username.RealmSeparator)
 }
 
 // oauthConfig returns the configuration for token requests. It names the authentication style, because x/oauth2 would
@@ -159,17 +161,17 @@ func (c *Client) grantFor(claims claimSet) (user string, grant session.ProviderG
 	if c.login.UserClaim == "email" {
 		id = claims.verifiedEmail()
 	}
-	if user = c.login.Name + session.RealmSeparator + id; !session.IsProviderUser(user) {
+	if user = c.login.Name + username.RealmSeparator + id; !contract.IsProviderUser(user) {
 		return "", grant, fmt.Errorf("the claim %s (user_claim) is absent, unverified or no valid name", c.login.UserClaim)
 	}
 	for _, group := range groups {
 		grant.Roles = append(grant.Roles, c.login.GroupRoles[group]...)
 	}
-	if grant.Roles, err = session.NormalizeRoles(grant.Roles); err != nil {
+	if grant.Roles, err = contract.NormalizeRoles(grant.Roles); err != nil {
 		return "", grant, err
 	}
 	limit := c.provider.config.MaxOutage
 	grant.ValidFor = limit - rand.N(limit/2)
-	grant.UserInfo, err = session.ExternalUserInfo(claims.verifiedEmail(), groups)
+	grant.UserInfo, err = contract.ExternalUserInfo(claims.verifiedEmail(), groups)
 	return user, grant, err
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -59,7 +61,7 @@ func (c *LoginConfig) validate() error {
 		return errors.New("user_claim: must not be empty")
 	}
 	for _, roles := range c.GroupRoles {
-		if _, err := session.NormalizeRoles(roles); err != nil {
+		if _, err := contract.NormalizeRoles(roles); err != nil {
 			return fmt.Errorf("group_roles: %w", err)
 		}
 	}
@@ -98,8 +100,8 @@ func (i Issuer) Validate() error {
 		return errors.New("issuer: an address such as https://id.example.org is needed, as in the provider's tokens")
 	case at.RawQuery != "" || at.Fragment != "" || at.User != nil:
 		return errors.New("issuer: the address must not contain a query, a fragment or a user name")
-	case len(i.URL) > session.MaxIdentityBytes:
-		return fmt.Errorf("issuer: the address must have at most %d bytes", session.MaxIdentityBytes)
+	case len(i.URL) > contract.MaxIdentityBytes:
+		return fmt.Errorf("issuer: the address must have at most %d bytes", contract.MaxIdentityBytes)
 	case !isHTTPSOrLoopback(at):
 		return errors.New("issuer: the address must begin with https://, unless the provider is on a loopback address")
 	case i.ClientID == "":
@@ -113,7 +115,7 @@ func (i Issuer) Validate() error {
 	if i.Realm == "" {
 		return nil
 	}
-	if folded, err := session.FoldUserName(i.Realm); err != nil || folded != i.Realm || session.IsAppUser(folded) {
+	if folded, err := username.Fold(i.Realm); err != nil || folded != i.Realm || username.IsAppUser(folded) {
 		return fmt.Errorf("realm: %q is not a valid name for `hydrastore app add --realm`", i.Realm)
 	}
 	if i.Realm == session.ClusterRealm {

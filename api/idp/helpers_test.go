@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -34,7 +35,7 @@ const (
 	maxOutage = 20 * time.Minute // below the default idle timeout
 )
 
-var operator = session.Call{Operator: true}
+var operator = contract.Call{Operator: true}
 
 // fixture is a provider and two nodes that share a service. Requests alternate between the nodes.
 type fixture struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/backchannel"
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -108,7 +109,7 @@ func TestLogin_RejectsBadResponsesOfProvider(t *testing.T) {
 	}
 	claim := func(name string, value any) change { return func(b *idptest.Behaviour) { b.Claims[name] = value } }
 	many := []string{"finance"}
-	for i := range session.MaxGroupsBytes / 4 {
+	for i := range contract.MaxGroupsBytes / 4 {
 		many = append(many, fmt.Sprintf("g%03d", i))
 	}
 	for text, changes := range map[string]map[string]change{

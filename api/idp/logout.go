@@ -11,13 +11,14 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
 	// maxTokenAge is the maximum age of a token regardless of its expiry, and how long it is remembered. The margin below
-	// session.MaxLogoutTokenLifetime allows for clock skew.
-	maxTokenAge = session.MaxLogoutTokenLifetime - 10*time.Minute
+	// contract.MaxLogoutTokenLifetime allows for clock skew.
+	maxTokenAge = contract.MaxLogoutTokenLifetime - 10*time.Minute
 	// maxClockSkew is how far a provider's clock may be ahead.
 	maxClockSkew = time.Minute
 
@@ -42,7 +43,7 @@ func errInvalidToken(message string) error { return session.Invalid("logout_toke
 
 // VerifyLogoutToken verifies a token of OpenID Connect Back-Channel Logout 1.0, and returns the sessions that it
 // selects. Errors: CodeInvalid, CodeUnavailable (the provider's keys cannot be read).
-func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*session.ProviderLogout, error) {
+func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*contract.ProviderLogout, error) {
 	var unverified struct {
 		Issuer string `json:"iss"` // selects the keys that verify the token
 	}
@@ -58,7 +59,7 @@ func (ps *Providers) VerifyLogoutToken(ctx context.Context, token string) (*sess
 
 // verifyLogoutToken validates a token according to section 2.6 of the specification. go-oidc checks the signature,
 // algorithm, iss, exp, jti, events, nonce, sub and sid. This function adds typ, the event's value, iat and aud.
-func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*session.ProviderLogout, error) {
+func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*contract.ProviderLogout, error) {
 	var header struct {
 		Type string `json:"typ"`
 	}
@@ -90,10 +91,10 @@ func (p *provider) verifyLogoutToken(ctx context.Context, rawToken string) (*ses
 	case now.Sub(token.IssuedAt) >= maxTokenAge:
 		return nil, errInvalidToken("the token is too old (iat)")
 	}
-	end := &session.ProviderLogout{
+	end := &contract.ProviderLogout{
 		ProviderIdentity: session.ProviderIdentity{Issuer: token.Issuer, Subject: token.Subject, SID: token.SessionID},
 		// The token ID is hashed like a subject. The issuer suffix keeps the two kinds of hash from colliding.
-		Token:       session.ProviderIdentity{Issuer: token.Issuer + " jti", Subject: token.TokenID}.SubjectHash(),
+		Token:       contract.SubjectHash(session.ProviderIdentity{Issuer: token.Issuer + " jti", Subject: token.TokenID}),
 		TokenExpiry: minTime(token.Expiry, token.IssuedAt.Add(maxTokenAge)),
 	}
 	known := false

@@ -11,7 +11,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 const (
@@ -28,8 +28,8 @@ const (
 
 // Service is the part of the session service that revalidation uses.
 type Service interface {
-	ClaimDueSessions(ctx context.Context, limit int) ([]session.DueSession, error)
-	RecordRevalidation(context.Context, session.Revalidation) error
+	ClaimDueSessions(ctx context.Context, limit int) ([]contract.DueSession, error)
+	RecordRevalidation(context.Context, contract.Revalidation) error
 }
 
 // Run discovers the providers, and revalidates sessions until ctx is done. It finishes a batch that it has begun, so
@@ -87,8 +87,8 @@ func (ps *Providers) RevalidateDue(ctx context.Context, service Service) int {
 }
 
 // revalidate asks a session's provider whether the session may continue.
-func (ps *Providers) revalidate(ctx context.Context, s session.DueSession) session.Revalidation {
-	result := session.Revalidation{DueSession: s, RevalidateIn: min(maxRetryDelay, ps.config.RevalidationInterval)}
+func (ps *Providers) revalidate(ctx context.Context, s contract.DueSession) contract.Revalidation {
+	result := contract.Revalidation{DueSession: s, RevalidateIn: min(maxRetryDelay, ps.config.RevalidationInterval)}
 	at := slices.IndexFunc(ps.clients, func(c *Client) bool { return c.HasUser(s.User) })
 	if at < 0 {
 		return result // the provider was removed from the configuration, so the session expires
@@ -113,7 +113,7 @@ func refreshPurpose(user string) string { return "refresh " + user }
 
 // refresh uses a session's refresh token, and returns the user's current claims. It stores the next refresh token in s,
 // even if it fails later.
-func (c *Client) refresh(ctx context.Context, s *session.DueSession) (claimSet, error) {
+func (c *Client) refresh(ctx context.Context, s *contract.DueSession) (claimSet, error) {
 	var subject, refreshToken string
 	if !c.open(refreshPurpose(s.User), s.RefreshToken, &subject, &refreshToken) {
 		return nil, errors.New("the refresh token is missing, or was encrypted under another client secret")
@@ -128,7 +128,7 @@ func (c *Client) refresh(ctx context.Context, s *session.DueSession) (claimSet, 
 		return nil, redactRequestError("token", err)
 	}
 	next := c.seal(refreshPurpose(s.User), subject, tokens.RefreshToken)
-	if len(next) > session.MaxRefreshTokenBytes {
+	if len(next) > contract.MaxRefreshTokenBytes {
 		return nil, errors.New("the new refresh token is too long")
 	}
 	s.RefreshToken = next

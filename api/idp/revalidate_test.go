@@ -7,7 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/idp/idptest"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 func TestRevalidation_RefreshesGroupsAndGainsNoRole(t *testing.T) {
@@ -29,7 +29,7 @@ func TestRevalidation_RefreshesGroupsAndGainsNoRole(t *testing.T) {
 func TestRevalidation_IsNoUseOfSession(t *testing.T) {
 	t.Parallel()
 	b := newFixture(t).browser().logIn()
-	for range 2 * session.DefaultPolicy().IdleTimeout / (5 * time.Minute) {
+	for range 2 * contract.DefaultPolicy().IdleTimeout / (5 * time.Minute) {
 		b.revalidateAfter(5 * time.Minute)
 	}
 	b.wantSessions(0)

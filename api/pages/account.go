@@ -9,12 +9,13 @@ import (
 	"strconv"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // accountHandler handles a request of a logged-in user. c has the key of the session current.
 type accountHandler func(
-	ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
+	ctx context.Context, c contract.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error)
 
 // requireLogin wraps a handler of the page at path. A request without a session, or without the recent login that the
@@ -32,7 +33,7 @@ func (p *pageHandler) requireLogin(path string, handle accountHandler) formHandl
 		case hasOwnPage:
 			return resp, err
 		case code == session.CodeReauthenticate:
-			login.Set("max_auth_age", strconv.Itoa(int(session.RecentLogin.Seconds())))
+			login.Set("max_auth_age", strconv.Itoa(int(contract.RecentLogin.Seconds())))
 		case code != session.CodeUnauthenticated && (err != nil || found):
 			return resp, err
 		}
@@ -48,7 +49,7 @@ func (p *pageHandler) passwordView(current session.CheckResult) pageView {
 
 // showPasswordPage handles GET password.
 func (p *pageHandler) showPasswordPage(
-	_ context.Context, _ session.Call, current session.CheckResult, query url.Values,
+	_ context.Context, _ contract.Call, current session.CheckResult, query url.Values,
 ) (protocol.Response, error) {
 	v := p.passwordView(current)
 	v.Changed = query.Has("changed")
@@ -57,7 +58,7 @@ func (p *pageHandler) showPasswordPage(
 
 // changePassword handles POST password. The service revokes the user's other sessions.
 func (p *pageHandler) changePassword(
-	ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
+	ctx context.Context, c contract.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error) {
 	change := session.UserChange{CurrentPassword: new(form.Get("current")), Password: new(form.Get("password"))}
 	var err error = session.Invalid(problemRepeatedPassword, "the two new passwords differ")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/internal/agent"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,7 +19,7 @@ const maxListed = 200
 
 // showDevicesPage handles GET devices.
 func (p *pageHandler) showDevicesPage(
-	ctx context.Context, c session.Call, current session.CheckResult, query url.Values,
+	ctx context.Context, c contract.Call, current session.CheckResult, query url.Values,
 ) (protocol.Response, error) {
 	v := p.newView(pageDevices)
 	v.User, v.Ended = current.User, query.Has("ended")
@@ -31,7 +32,7 @@ func (p *pageHandler) showDevicesPage(
 
 // loadSessions adds the sessions of the caller's user to the view.
 func (p *pageHandler) loadSessions(
-	ctx context.Context, c session.Call, current session.CheckResult, v *pageView,
+	ctx context.Context, c contract.Call, current session.CheckResult, v *pageView,
 ) error {
 	for _, permanent := range []bool{false, true} {
 		list, err := p.service.ListSessions(
@@ -74,7 +75,7 @@ func sortDevicesByLastUse(all []deviceRow) {
 
 // revokeDeviceSessions handles POST devices. It revokes one of the user's sessions, or all but the current one.
 func (p *pageHandler) revokeDeviceSessions(
-	ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
+	ctx context.Context, c contract.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error) {
 	var err error
 	if form.Has("others") {

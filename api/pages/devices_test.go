@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -110,7 +111,7 @@ func TestDevices_ListsProgramsSeparately(t *testing.T) {
 		session.PolicyChange{PermanentAllowed: &allowed}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h.service.Login(t.Context(), session.Call{UserAgent: "backup/1.0"},
+	if _, err := h.service.Login(t.Context(), contract.Call{UserAgent: "backup/1.0"},
 		session.Login{User: "ada", Password: password, Permanent: true}); err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +137,7 @@ func TestDevices_RevocationNeedsRecentLogin(t *testing.T) {
 	desk, phone := h.browser(), h.browser()
 	desk.logIn("ada")
 	phone.logIn("ada")
-	if err := h.service.Log.Advance(session.RecentLogin + time.Minute); err != nil {
+	if err := h.service.Log.Advance(contract.RecentLogin + time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	desk.post(devicesPage, url.Values{"others": {""}}).

@@ -9,12 +9,13 @@ import (
 	"net/url"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// promptView is a session.SecondFactorPrompt as the templates see it.
+// promptView is a contract.SecondFactorPrompt as the templates see it.
 type promptView struct {
-	session.SecondFactorPrompt
+	contract.SecondFactorPrompt
 	QRCode template.URL // TOTPImage as a data URL
 	Action string       // the path that the forms are sent to; "" = that of the page
 	// LoggedIn is true if the user adds a factor to the account, and false during a login.
@@ -28,7 +29,7 @@ func secondFactorProof(form url.Values) session.SecondFactorProof {
 }
 
 // withPrompt turns the view of a login or of the second factors page into that of a prompt.
-func withPrompt(v pageView, prompt *session.SecondFactorPrompt) pageView {
+func withPrompt(v pageView, prompt *contract.SecondFactorPrompt) pageView {
 	v.Prompt = promptView{
 		SecondFactorPrompt: *prompt, LoggedIn: v.Page == pageFactors,
 		QRCode: template.URL("data:image/png;base64," + base64.StdEncoding.EncodeToString(prompt.TOTPImage)),
@@ -44,9 +45,9 @@ func withPrompt(v pageView, prompt *session.SecondFactorPrompt) pageView {
 
 // promptOrFail asks for a second factor if err does, and otherwise shows err on the page v.
 func (p *pageHandler) promptOrFail(v pageView, err error) (protocol.Response, error) {
-	if prompt, ok := errors.AsType[*session.SecondFactorPrompt](err); ok {
+	if prompt, ok := errors.AsType[*contract.SecondFactorPrompt](err); ok {
 		v = withPrompt(v, prompt)
-		if !errors.Is(err, session.ErrWrongSecondFactor()) {
+		if !errors.Is(err, contract.ErrWrongSecondFactor()) {
 			return p.templates.render(http.StatusOK, v), nil
 		}
 	}
@@ -60,7 +61,7 @@ func (p *pageHandler) showRecoveryCodes(codes []string, next string) protocol.Re
 	return p.templates.render(http.StatusOK, v)
 }
 
-func (p *pageHandler) factorsView(ctx context.Context, c session.Call, user string) (v pageView, err error) {
+func (p *pageHandler) factorsView(ctx context.Context, c contract.Call, user string) (v pageView, err error) {
 	v = p.newView(pageFactors)
 	v.User = user
 	v.Factors, err = p.service.ListSecondFactors(ctx, c)
@@ -69,7 +70,7 @@ func (p *pageHandler) factorsView(ctx context.Context, c session.Call, user stri
 
 // showFactorsPage handles GET second-factors: the list or, with the parameter add, the prompt for a new factor.
 func (p *pageHandler) showFactorsPage(
-	ctx context.Context, c session.Call, current session.CheckResult, query url.Values,
+	ctx context.Context, c contract.Call, current session.CheckResult, query url.Values,
 ) (protocol.Response, error) {
 	v, err := p.factorsView(ctx, c, current.User)
 	if err != nil {
@@ -87,7 +88,7 @@ func (p *pageHandler) showFactorsPage(
 
 // changeFactors handles POST second-factors. It removes a factor, replaces the recovery codes, or enrolls a factor.
 func (p *pageHandler) changeFactors(
-	ctx context.Context, c session.Call, current session.CheckResult, form url.Values,
+	ctx context.Context, c contract.Call, current session.CheckResult, form url.Values,
 ) (protocol.Response, error) {
 	var codes []string
 	var err error

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/hydrastore/hydrastore/api/pages"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -60,10 +61,10 @@ func TestFactorsPage_EnrollsAndRemovesApp(t *testing.T) {
 	wantSafe(t, "list", list)
 	wantAccessible(t, "list", list)
 
-	if err := h.service.Log.Advance(session.RecentLogin + time.Second); err != nil {
+	if err := h.service.Log.Advance(contract.RecentLogin + time.Second); err != nil {
 		t.Fatal(err)
 	}
-	remove := url.Values{"remove": {session.FactorTOTP}}
+	remove := url.Values{"remove": {contract.FactorTOTP}}
 	again := loginPage + "?max_auth_age=900&return_to=" + url.QueryEscape(factorsPage)
 	b.post(factorsPage, remove).wantRedirect(t, again)
 	prompt = b.post(again, url.Values{"password": {password}, "max_auth_age": {""}, "return_to": {factorsPage}})
@@ -93,7 +94,7 @@ func TestLogin_EnrollsRequiredFactor(t *testing.T) {
 	}
 	h.browser().post(loginPage, racing.answer(t, nodetest.TOTPCode(racing.codes(t)[0], h.service.Now()))).
 		want(t, http.StatusUnauthorized, "has expired")
-	b.post(factorsPage, url.Values{"remove": {session.FactorTOTP}}).
+	b.post(factorsPage, url.Values{"remove": {contract.FactorTOTP}}).
 		want(t, http.StatusForbidden, "a second factor is required")
 
 	b = h.browser()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -53,7 +54,7 @@ func TestDirectory_GroupsExpire(t *testing.T) {
 		t.Helper()
 		b.get("/v1/forward-auth").want(t, status)
 		for _, key := range []session.Key{b.key(), delegated.Key} {
-			got, err := h.service.Check(t.Context(), session.Call{Key: key, Audience: b.call().Audience})
+			got, err := h.service.Check(t.Context(), contract.Call{Key: key, Audience: b.call().Audience})
 			if err != nil || !slices.Equal(got.Groups, want) || got.GroupsExpired != (want == nil) ||
 				got.Email != "zoe@example.org" {
 				t.Errorf("got %q, expired %t, %v, want %q", got.UserInfo, got.GroupsExpired, err, want)

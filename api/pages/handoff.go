@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -63,7 +64,7 @@ func newSiteRegistry(c Config) (sites siteRegistry, err error) {
 func parseOrigin(text string) (origin string, audience session.Audience, err error) {
 	origin = strings.ToLower(strings.TrimSuffix(text, "/"))
 	u, err := url.Parse(origin)
-	if err != nil || u.Scheme+"://"+u.Host != origin || session.ValidateSiteHost(u.Hostname()) != nil {
+	if err != nil || u.Scheme+"://"+u.Host != origin || contract.ValidateSiteHost(u.Hostname()) != nil {
 		return "", "", fmt.Errorf("%q is not an origin: write it as https://wiki.example.com, without a path", text)
 	}
 	if u.Scheme != "https" && (u.Scheme != "http" || !strings.HasSuffix("."+u.Hostname(), ".localhost")) {
@@ -100,7 +101,7 @@ func (p *pageHandler) redirectToLoginHost(path string) formHandler {
 func (p *pageHandler) beginHandoff(r *protocol.Request, returnTo, maxAuthAge string) protocol.Response {
 	verifier := cmp.Or(handoffVerifier(r), rand.Text()) // several tabs share one
 	site, _ := r.Call.Audience.Site()
-	query := url.Values{"site": {site}, "challenge": {session.SiteChallenge(verifier)}}
+	query := url.Values{"site": {site}, "challenge": {contract.SiteChallenge(verifier)}}
 	if maxAuthAge != "" {
 		query.Set("max_auth_age", maxAuthAge)
 	}
@@ -130,16 +131,16 @@ func (p *pageHandler) handoffPathIf(query url.Values, returnTo string, fits func
 // issueCode handles GET handoff at the login host. Any page can make a browser send this request, but the code only
 // ever goes to a registered origin, in that same browser.
 func (p *pageHandler) issueCode(ctx context.Context, r *protocol.Request, query url.Values) (protocol.Response, error) {
-	h := session.SiteHandoff{Site: query.Get("site"), Challenge: query.Get("challenge")}
+	h := contract.SiteHandoff{Site: query.Get("site"), Challenge: query.Get("challenge")}
 	origin := p.sites.origins[session.SiteAudience(h.Site)]
-	if origin == "" || !p.sites.isLoginHost(r) || len(h.Challenge) != len(session.SiteChallenge("")) {
+	if origin == "" || !p.sites.isLoginHost(r) || len(h.Challenge) != len(contract.SiteChallenge("")) {
 		return protocol.Response{}, &session.Error{
 			Code: session.CodeForbidden, Field: problemUnknownSite, Message: "the site is not registered at this host",
 		}
 	}
 	c, age := callWithCookieSessionKey(r), query.Get("max_auth_age")
 	if seconds, err := strconv.ParseFloat(age, 64); err == nil && seconds > 0 {
-		c.MaxAuthAge = time.Duration(min(seconds, session.MaxTimeout.Seconds()) * float64(time.Second))
+		c.MaxAuthAge = time.Duration(min(seconds, contract.MaxTimeout.Seconds()) * float64(time.Second))
 	}
 	code, err := p.service.IssueSiteCode(ctx, c, h)
 	if err == nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -180,7 +181,7 @@ func TestHandoff_UseOfAnySiteKeepsAllAlive(t *testing.T) {
 		b.wantUser(wiki, "", "ada")
 	}
 	b.wantUser(shop, "", "ada")
-	b.advance(session.DefaultIdleTimeout + 2*time.Minute)
+	b.advance(contract.DefaultIdleTimeout + 2*time.Minute)
 	b.wantUser(wiki, "", "")
 }
 
@@ -210,14 +211,14 @@ func TestHandoff_CodeIsBoundAndSingleUse(t *testing.T) {
 func TestHandoff_CodeExpires(t *testing.T) {
 	b := newSingleSignOnFixture(t).multiHostBrowser()
 	b.logInAt(wiki, "ada", redeemPath)
-	b.advance(session.SiteCodeLifetime + time.Second)
+	b.advance(contract.SiteCodeLifetime + time.Second)
 	b.send(b.address.String(), nil).want(t, http.StatusForbidden, "This login has expired")
 }
 
 func TestHandoff_RedirectsOnlyToRegisteredSites(t *testing.T) {
 	b := newSingleSignOnFixture(t).multiHostBrowser()
 	b.logInAt(wiki, "ada", "")
-	handoff := "/.hydrastore/handoff?challenge=" + session.SiteChallenge("v") + "&site="
+	handoff := "/.hydrastore/handoff?challenge=" + contract.SiteChallenge("v") + "&site="
 	for _, address := range []string{
 		loginHost + handoff + "evil.example", loginHost + handoff + "wiki.example.com.evil.example",
 		loginHost + handoff + "wiki.example.com:444", loginHost + handoff + "login.example.com", loginHost + handoff,
@@ -276,7 +277,7 @@ func TestHandoff_ExpiredGroupsNeedThePassword(t *testing.T) {
 func TestHandoff_UnusedCodesDisplaceOnlyEachOther(t *testing.T) {
 	b := newSingleSignOnFixture(t).multiHostBrowser()
 	b.logInAt(wiki, "ada", "")
-	for range session.MaxDelegatedSessions + 5 {
+	for range contract.MaxDelegatedSessions + 5 {
 		b.navigate(shop+loginPage, nil, redeemPath)
 	}
 	b.send(b.address.String(), nil)

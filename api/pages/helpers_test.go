@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -29,7 +30,7 @@ const (
 		"Version/18.5 Mobile/15E148 Safari/604.1"
 )
 
-var operator = session.Call{Operator: true}
+var operator = contract.Call{Operator: true}
 
 // fixture is an API with the pages, backed by an in-memory service with the user ada.
 type fixture struct {
@@ -149,8 +150,8 @@ func (b *browser) key() session.Key {
 }
 
 // call returns a call with the key in the cookie, at the default host of test requests.
-func (b *browser) call() session.Call {
-	return session.Call{Key: b.key(), Audience: session.SiteAudience("example.com")}
+func (b *browser) call() contract.Call {
+	return contract.Call{Key: b.key(), Audience: session.SiteAudience("example.com")}
 }
 
 func (p page) want(t *testing.T, status int, parts ...string) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -47,7 +48,7 @@ func (p *pageHandler) loginView(ctx context.Context, r *protocol.Request, form u
 		v.User = checked.User
 	}
 	if v.Again {
-		v.Providers, v.NoPassword = p.providerButtons(v.User), session.IsProviderUser(v.User)
+		v.Providers, v.NoPassword = p.providerButtons(v.User), contract.IsProviderUser(v.User)
 	}
 	v.LoggedIn = found && !v.Again
 	return v, err
@@ -61,7 +62,7 @@ func (p *pageHandler) logIn(ctx context.Context, r *protocol.Request, form url.V
 	if form.Has("max_auth_age") {
 		return p.reauthenticate(ctx, r, form)
 	}
-	given := session.Credentials{User: form.Get("user"), Password: form.Get("password")}
+	given := contract.Credentials{User: form.Get("user"), Password: form.Get("password")}
 	login := session.Login{User: given.User, Password: given.Password, SecondFactor: secondFactorProof(form)}
 	if form.Has("remember") {
 		login.Remember = p.rememberMe
@@ -99,7 +100,7 @@ func (p *pageHandler) createSession(
 // with the password that was just verified. The page cannot store the password, so the user must enter it again when
 // choosing a session.
 func (p *pageHandler) listSessionsForLimitPrompt(
-	ctx context.Context, r *protocol.Request, credentials session.Credentials,
+	ctx context.Context, r *protocol.Request, credentials contract.Credentials,
 ) []deviceRow {
 	c := r.Call
 	c.Credentials = &credentials
@@ -125,7 +126,7 @@ func (p *pageHandler) reauthenticate(
 	proof := session.ReauthCredentials{Password: form.Get("password"), SecondFactor: secondFactorProof(form)}
 	c := callWithCookieSessionKey(r)
 	issued, err := p.service.Reauthenticate(ctx, c, proof)
-	if errors.Is(err, session.ErrKeyRotated()) { // the site rotated the key, and the new cookie is in flight
+	if errors.Is(err, contract.ErrKeyRotated()) { // the site rotated the key, and the new cookie is in flight
 		var next session.IssuedSession
 		if next, err = p.service.Rotate(ctx, c); err == nil {
 			c.Key = next.Key

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -184,7 +185,7 @@ func TestLogin_ReplacesSession(t *testing.T) {
 	h.addUser("root", session.RoleAdmin)
 	h.addUser("bob")
 	anonymous, err := h.service.Login(
-		t.Context(), session.Call{Key: h.service.AddUser(t, "robot", password, session.RoleService)},
+		t.Context(), contract.Call{Key: h.service.AddUser(t, "robot", password, session.RoleService)},
 		session.Login{Anonymous: true, Trusted: true, Site: "example.com"},
 	)
 	if err != nil {
@@ -239,7 +240,7 @@ func TestPages_NoQuorum(t *testing.T) {
 	there := h.browser().get(loginPage + "?return_to=/x?a=1")
 	check(there)
 	there.want(t, http.StatusServiceUnavailable, loginPage+"?return_to=%2fx%3fa%3d1")
-	h.service.SetHook(func(context.Context, string, session.Call) error { return lost })
+	h.service.SetHook(func(context.Context, string, contract.Call) error { return lost })
 	check(b.get(devicesPage))
 	check(b.post(logoutPage, nil))
 	check(b.post(loginPage, login("ada", password)))

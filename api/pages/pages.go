@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -37,22 +38,22 @@ type Config struct {
 
 // Service is the part of the session service that the pages use.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Logout(context.Context, session.Call) (session.ResponseMeta, error)
-	Peek(context.Context, session.Call) (session.CheckResult, error)
-	Reauthenticate(context.Context, session.Call, session.ReauthCredentials) (session.IssuedSession, error)
-	Rotate(context.Context, session.Call) (session.IssuedSession, error)
-	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
-	RevokeSession(context.Context, session.Call, session.ID) (session.ResponseMeta, error)
-	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
-	IssueSiteCode(context.Context, session.Call, session.SiteHandoff) (string, error)
-	RedeemSiteCode(ctx context.Context, c session.Call, code, verifier string) (session.IssuedSession, error)
-	UpdateUser(context.Context, session.Call, string, session.UserChange) (session.UserResult, error)
-	ListSecondFactors(context.Context, session.Call) (session.SecondFactorList, error)
-	BeginEnrollment(context.Context, session.Call) (*session.SecondFactorPrompt, error)
-	FinishEnrollment(context.Context, session.Call, session.SecondFactorProof) (recoveryCodes []string, err error)
-	RemoveSecondFactor(ctx context.Context, c session.Call, id string) error
-	ReplaceRecoveryCodes(context.Context, session.Call) ([]string, error)
+	Login(context.Context, contract.Call, session.Login) (session.IssuedSession, error)
+	Logout(context.Context, contract.Call) (session.ResponseMeta, error)
+	Peek(context.Context, contract.Call) (session.CheckResult, error)
+	Reauthenticate(context.Context, contract.Call, session.ReauthCredentials) (session.IssuedSession, error)
+	Rotate(context.Context, contract.Call) (session.IssuedSession, error)
+	ListSessions(context.Context, contract.Call, session.Filter, session.PageRequest) (session.SessionList, error)
+	RevokeSession(context.Context, contract.Call, session.ID) (session.ResponseMeta, error)
+	RevokeUserSessions(context.Context, contract.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
+	IssueSiteCode(context.Context, contract.Call, contract.SiteHandoff) (string, error)
+	RedeemSiteCode(ctx context.Context, c contract.Call, code, verifier string) (session.IssuedSession, error)
+	UpdateUser(context.Context, contract.Call, string, session.UserChange) (session.UserResult, error)
+	ListSecondFactors(context.Context, contract.Call) (contract.SecondFactorList, error)
+	BeginEnrollment(context.Context, contract.Call) (*contract.SecondFactorPrompt, error)
+	FinishEnrollment(context.Context, contract.Call, session.SecondFactorProof) (recoveryCodes []string, err error)
+	RemoveSecondFactor(ctx context.Context, c contract.Call, id string) error
+	ReplaceRecoveryCodes(context.Context, contract.Call) ([]string, error)
 	Ready(local bool) error
 }
 
@@ -173,7 +174,7 @@ func errCrossOrigin() *session.Error {
 }
 
 // callWithCookieSessionKey returns the request's call with the key from its cookie.
-func callWithCookieSessionKey(r *protocol.Request) session.Call {
+func callWithCookieSessionKey(r *protocol.Request) contract.Call {
 	c := r.Call
 	c.Key = r.Cookie
 	return c

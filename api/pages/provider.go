@@ -9,7 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // providerLogin serves the logins through one identity provider at one path: a POST starts a login, and the provider
@@ -62,7 +62,7 @@ func (l providerLogin) finish(ctx context.Context, r *protocol.Request, _ url.Va
 		return protocol.Response{}, l.failure(returnTo, err)
 	}
 	resp, err := l.pages.createSession(ctx, r, login, url.Values{"return_to": {returnTo}})
-	if errors.Is(err, session.ErrUserDisabled()) {
+	if errors.Is(err, contract.ErrUserDisabled()) {
 		err = idp.ErrDenied()
 	}
 	if err != nil {

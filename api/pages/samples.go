@@ -2,6 +2,7 @@ package pages
 
 import (
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,11 +15,12 @@ func templateValidationViews() (all []pageView) {
 	codes := []string{
 		"", problemWrong, problemCrossOrigin, problemUnavailable, problemUnknown, problemRejected,
 		problemUnknownSite, problemHandoff, problemCurrentPassword, problemRepeatedPassword, problemNewPassword,
-		session.FieldCode, session.FieldPendingLogin, session.FieldSecondFactor,
+		session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor,
 		string(session.CodeThrottled), string(session.CodeSessionLimit), string(session.CodeConflict),
 		string(protocol.PlainHTTP), string(protocol.UntrustedProxy),
 	}
-	factors := session.SecondFactorList{Items: []session.SecondFactor{{ID: session.FactorTOTP}, {ID: "id", Label: "key"}}}
+	factors := contract.SecondFactorList{Items: []contract.SecondFactor{{ID: contract.FactorTOTP},
+		{ID: "id", Label: "key"}}}
 	for _, page := range []string{
 		pageLogin, pageLogout, pageDevices, pageForbidden, pageMessage,
 		pagePassword, pagePrompt, pageFactors, pageRecoveryCodes,

@@ -17,7 +17,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 //go:embed templates
@@ -151,7 +151,7 @@ func (t *templates) render(status int, v pageView) protocol.Response {
 	var page bytes.Buffer
 	err := t.set.ExecuteTemplate(&page, v.Page+".html", v)
 	if err != nil { // although the template worked for all samples
-		status, err = http.StatusInternalServerError, session.ErrInternal("render a page", err)
+		status, err = http.StatusInternalServerError, contract.ErrInternal("render a page", err)
 		page.Reset()
 	}
 	csp := t.csp

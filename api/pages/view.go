@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/idp"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -49,7 +50,7 @@ type pageView struct {
 	Changed                 bool             // the password was just changed
 
 	Prompt        promptView
-	Factors       session.SecondFactorList
+	Factors       contract.SecondFactorList
 	RecoveryCodes []string
 
 	Devices, Programs []deviceRow
@@ -99,7 +100,7 @@ func newErrorView(publicErr *session.Error) *errorView {
 		return p
 	}
 	switch publicErr.Field {
-	case session.FieldCode, session.FieldPendingLogin, session.FieldSecondFactor:
+	case session.FieldCode, contract.FieldPendingLogin, contract.FieldSecondFactor:
 		return &errorView{Code: publicErr.Field, Detail: publicErr.Message}
 	}
 	switch publicErr.Code {

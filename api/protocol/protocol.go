@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -60,7 +61,7 @@ type Request struct {
 	Body   []byte // complete, within the server's limit
 	ID     string // as in the log and in X-Request-Id
 	// Call holds the client's address and user agent, and the audience. It has no key: the protocol extracts that.
-	Call session.Call
+	Call contract.Call
 	// Cookie is the key in the browser's session cookie, or zero if it is absent or malformed. Check SameOrigin before
 	// using it for a write.
 	Cookie session.Key

@@ -5,11 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// ImportName is the client name (CLIENT SETNAME) of `hydrastore import`. It sets [session.Transaction.Imported].
+// ImportName is the client name (CLIENT SETNAME) of `hydrastore import`. It sets [contract.Transaction.Imported].
 const ImportName = "hydrastore-import"
 
 // A batch is executed when it reaches one of these limits.
@@ -24,7 +25,7 @@ const maxReplyDelay = 100 * time.Millisecond
 // pipelineBatch is the part of a pipeline that awaits execution.
 type pipelineBatch struct {
 	jobs         []pendingReply
-	transactions []session.Transaction // one for each remote job
+	transactions []contract.Transaction // one for each remote job
 	held         int
 }
 
@@ -48,7 +49,7 @@ const (
 	jobExec
 )
 
-func (c *conn) addPendingReply(j pendingReply, t session.Transaction) {
+func (c *conn) addPendingReply(j pendingReply, t contract.Transaction) {
 	if j.remote = len(t.Commands)+len(t.Watches) > 0; j.remote {
 		t.Imported = c.client.name == ImportName
 		c.batch.transactions = append(c.batch.transactions, t)
@@ -59,23 +60,23 @@ func (c *conn) addPendingReply(j pendingReply, t session.Transaction) {
 
 // enqueueReadyReply sends a reply or an error after the replies to all earlier commands.
 func (c *conn) enqueueReadyReply(r request, reply keyspace.Reply, err error) {
-	c.addPendingReply(pendingReply{request: r, reply: reply, err: err}, session.Transaction{})
+	c.addPendingReply(pendingReply{request: r, reply: reply, err: err}, contract.Transaction{})
 }
 
 // enqueueCommand adds a command outside MULTI.
 func (c *conn) enqueueCommand(r request) {
 	commands := r.appendKeyspaceCommands(nil, c.client.db)
-	c.addPendingReply(pendingReply{request: r, kind: jobCommand}, session.Transaction{Commands: commands})
+	c.addPendingReply(pendingReply{request: r, kind: jobCommand}, contract.Transaction{Commands: commands})
 	if r.command.run != nil { // a connection command may change how the next command is parsed and executed
 		c.executeBatch()
 	}
 }
 
 // appendKeyspaceCommands appends the commands that the service executes for r, and sets r.count.
-func (r *request) appendKeyspaceCommands(commands []session.Command, db int) []session.Command {
+func (r *request) appendKeyspaceCommands(commands []contract.Command, db int) []contract.Command {
 	before := len(commands)
 	if r.command.run == nil {
-		commands = append(commands, session.Command{DB: db, Name: r.command.name, Args: r.args})
+		commands = append(commands, contract.Command{DB: db, Name: r.command.name, Args: r.args})
 	} else if r.command.prepare != nil {
 		commands = append(commands, r.command.prepare(r.args)...)
 	}
@@ -117,9 +118,9 @@ func resetSlice[T any](s []T) []T {
 
 // execFirstTransactions executes the transactions, or only the first few of them, and returns the results of those
 // executed.
-func (c *conn) execFirstTransactions(transactions []session.Transaction) []session.TransactionResult {
+func (c *conn) execFirstTransactions(transactions []contract.Transaction) []contract.TransactionResult {
 	if len(transactions) == 0 || c.keyspace == nil {
-		return slices.Repeat([]session.TransactionResult{{Err: errNoAuth}}, len(transactions))
+		return slices.Repeat([]contract.TransactionResult{{Err: errNoAuth}}, len(transactions))
 	}
 	results := c.keyspace.Exec(c.requestContext(), transactions)
 	if last := results[len(results)-1:]; session.CodeOf(last[0].Err) == session.CodeNoQuorum {
@@ -144,10 +145,10 @@ func (c *conn) withReplyMemoryReserved(size int, send func()) {
 
 // sendPendingReplies sends the replies of the batched commands (jobs) for which there are results, and returns the
 // remaining jobs.
-func (c *conn) sendPendingReplies(jobs []pendingReply, results []session.TransactionResult) []pendingReply {
+func (c *conn) sendPendingReplies(jobs []pendingReply, results []contract.TransactionResult) []pendingReply {
 	for ; len(jobs) > 0 && c.canSendReplies(); jobs = jobs[1:] {
 		j := &jobs[0]
-		result := session.TransactionResult{Err: j.err}
+		result := contract.TransactionResult{Err: j.err}
 		if j.remote {
 			if len(results) == 0 {
 				break
@@ -210,8 +211,8 @@ func (c *conn) countCommand(cmd *commandSpec, result string) {
 }
 
 // runTransaction executes one transaction, and turns an error reply into an error.
-func runTransaction(ctx context.Context, k session.Keyspace, commands ...session.Command) ([]keyspace.Reply, error) {
-	result := k.Exec(ctx, []session.Transaction{{Commands: commands}})[0]
+func runTransaction(ctx context.Context, k contract.Keyspace, commands ...contract.Command) ([]keyspace.Reply, error) {
+	result := k.Exec(ctx, []contract.Transaction{{Commands: commands}})[0]
 	if result.Err != nil {
 		return nil, result.Err
 	}
@@ -227,6 +228,6 @@ func firstError(replies []keyspace.Reply) error {
 	return nil
 }
 
-func systemDBCommand(name string, args ...string) session.Command {
-	return session.Command{DB: keyspace.SystemDatabase, Name: name, Args: args}
+func systemDBCommand(name string, args ...string) contract.Command {
+	return contract.Command{DB: keyspace.SystemDatabase, Name: name, Args: args}
 }

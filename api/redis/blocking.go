@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -45,7 +45,7 @@ func (c *conn) blockingPop(r request) {
 		if !c.canSendReplies() {
 			return
 		}
-		reply, err = c.awaitPop(session.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w)
+		reply, err = c.awaitPop(contract.Command{DB: c.client.db, Name: r.command.name, Args: r.args}, w)
 	}
 	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
 }
@@ -66,7 +66,7 @@ func (c *conn) newPopWaiter(command string, keys []string, timeout time.Duration
 }
 
 // awaitPop tries the pop at the start, after each signal and at the deadline.
-func (c *conn) awaitPop(pop session.Command, w *popWaiter) (keyspace.Reply, error) {
+func (c *conn) awaitPop(pop contract.Command, w *popWaiter) (keyspace.Reply, error) {
 	queues := &c.ensureKeyspaceEventHub().waiters
 	queues.addWaiter(w)
 	defer queues.removeWaiter(w)
@@ -103,9 +103,9 @@ func (c *conn) awaitPop(pop session.Command, w *popWaiter) (keyspace.Reply, erro
 // Redis, only a key of the awaited type unblocks the client; the error then concerns another key, such as BLMOVE's
 // destination.
 func (c *conn) wrongTypeErrorIfUnblocked(w *popWaiter) error {
-	var commands []session.Command
+	var commands []contract.Command
 	for _, key := range w.keys {
-		commands = append(commands, session.Command{DB: key.db, Name: "type", Args: []string{key.name}})
+		commands = append(commands, contract.Command{DB: key.db, Name: "type", Args: []string{key.name}})
 	}
 	types, err := runTransaction(c.requestContext(), c.keyspace, commands...)
 	awaited := func(r keyspace.Reply) bool { return r.Str == w.keys[0].valueType.String() }
@@ -135,7 +135,7 @@ func (c *conn) awaitPopRetrySignal(w *popWaiter) error {
 			return nil
 		}
 	}
-	return session.ErrStopping() // closes the connection without a reply
+	return contract.ErrStopping() // closes the connection without a reply
 }
 
 func (c *conn) setBlocked(blocked bool) {

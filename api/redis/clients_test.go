@@ -10,7 +10,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 func (h *fixture) goRedis(protocol int) *goredis.Client {
@@ -162,7 +162,7 @@ func TestGoRedis_RetriesSafely(t *testing.T) {
 	h := start(t)
 	ctx, c := t.Context(), h.goRedis(3)
 	must[string](t)(c.Set(ctx, "k", "v", 0).Result())
-	h.fail(session.ErrNoQuorum())
+	h.fail(contract.ErrNoQuorum())
 	h.execs.Store(0)
 	if err := c.Get(ctx, "k").Err(); err == nil || !strings.HasPrefix(err.Error(), "LOADING ") {
 		t.Errorf("got %v", err)
@@ -170,7 +170,7 @@ func TestGoRedis_RetriesSafely(t *testing.T) {
 	if n := h.execs.Swap(0); n < 2 {
 		t.Errorf("%d attempts, want several", n)
 	}
-	h.fail(session.ErrOutcomeUnknown())
+	h.fail(contract.ErrOutcomeUnknown())
 	if err := c.Incr(ctx, "n").Err(); err == nil || h.execs.Load() != 1 {
 		t.Errorf("unknown outcome: got %v after %d attempts, want one", err, h.execs.Load())
 	}

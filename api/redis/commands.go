@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -22,7 +23,7 @@ type commandSpec struct {
 	run func(*conn, request) (keyspace.Reply, error)
 	// prepare returns the data commands that must be executed first, because run needs their replies. They become part of
 	// the surrounding transaction.
-	prepare func(args []string) []session.Command
+	prepare func(args []string) []contract.Command
 	// handle is used instead of run for a command that writes its own replies. It must release the memory reserved for the
 	// request (request.held).
 	handle func(*conn, request)

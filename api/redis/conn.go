@@ -17,7 +17,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // conn is a client connection. Its fields belong to its goroutine unless noted.
@@ -37,7 +37,7 @@ type conn struct {
 	loginBy, commandBy time.Time
 	closing            bool // no further command is executed
 
-	keyspace     session.Keyspace        // nil before AUTH
+	keyspace     contract.Keyspace       // nil before AUTH
 	app          *sharedApplicationState // nil before AUTH
 	credentials  credentials
 	failedLogins int

@@ -1,5 +1,5 @@
 // Package redis is the connection layer of the Redis protocol (RESP2 and RESP3). It implements the commands that
-// concern a connection, and passes data commands and scripts to a [session.Keyspace].
+// concern a connection, and passes data commands and scripts to a [contract.Keyspace].
 //
 // # Request flow
 //

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // faults passes calls to the real service, counts them, and injects failures and replication lag.
@@ -17,8 +17,8 @@ type faults struct {
 	lagging      atomic.Bool // events arrive only with the next Exec
 
 	mu       sync.Mutex
-	listener func(session.KeyspaceEvent)
-	delayed  []session.KeyspaceEvent
+	listener func(contract.KeyspaceEvent)
+	delayed  []contract.KeyspaceEvent
 }
 
 // fail makes Exec and Watch return err, unless it is nil.
@@ -34,14 +34,14 @@ func (f *faults) hold() (entered, release chan struct{}) {
 		case <-release:
 			return nil
 		case <-ctx.Done():
-			return session.ErrNoQuorum()
+			return contract.ErrNoQuorum()
 		}
 	}))
 	return entered, release
 }
 
 // inject delivers the delayed events, and then further ones.
-func (f *faults) inject(events ...session.KeyspaceEvent) {
+func (f *faults) inject(events ...contract.KeyspaceEvent) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, e := range append(f.delayed, events...) {
@@ -57,40 +57,42 @@ func (f *faults) check(ctx context.Context) error {
 	return nil
 }
 
-func (f *faults) OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error) {
+func (f *faults) OpenKeyspace(ctx context.Context, c contract.Call, name string) (contract.Keyspace, error) {
 	f.opens.Add(1)
 	k, err := f.node.OpenKeyspace(ctx, c, name)
 	return faultyKeyspace{k, f}, err
 }
 
 type faultyKeyspace struct {
-	session.Keyspace
+	contract.Keyspace
 	*faults
 }
 
-func (k faultyKeyspace) Clone() session.Keyspace { return faultyKeyspace{k.Keyspace.Clone(), k.faults} }
+func (k faultyKeyspace) Clone() contract.Keyspace {
+	return faultyKeyspace{k.Keyspace.Clone(), k.faults}
+}
 
-func (k faultyKeyspace) Exec(ctx context.Context, pipeline []session.Transaction) []session.TransactionResult {
+func (k faultyKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction) []contract.TransactionResult {
 	k.execs.Add(1)
 	if err := k.check(ctx); err != nil {
-		return []session.TransactionResult{{Err: err}}
+		return []contract.TransactionResult{{Err: err}}
 	}
 	k.inject()
 	return k.Keyspace.Exec(ctx, pipeline)
 }
 
-func (k faultyKeyspace) Watch(ctx context.Context, db int, keys []string) ([]session.WatchedKey, error) {
+func (k faultyKeyspace) Watch(ctx context.Context, db int, keys []string) ([]contract.WatchedKey, error) {
 	if err := k.check(ctx); err != nil {
 		return nil, err
 	}
 	return k.Keyspace.Watch(ctx, db, keys)
 }
 
-func (k faultyKeyspace) Listen(listener func(session.KeyspaceEvent)) func() {
+func (k faultyKeyspace) Listen(listener func(contract.KeyspaceEvent)) func() {
 	k.mu.Lock()
 	k.listener = listener
 	k.mu.Unlock()
-	return k.Keyspace.Listen(func(e session.KeyspaceEvent) {
+	return k.Keyspace.Listen(func(e contract.KeyspaceEvent) {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if k.lagging.Load() {

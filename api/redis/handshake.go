@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -63,9 +64,9 @@ func (c *conn) login(l resp.Login) error {
 	if c.keyspace != nil && c.credentials == (credentials{user, key}) {
 		return nil // phpredis repeats AUTH whenever it reuses a connection
 	}
-	var opened session.Keyspace
+	var opened contract.Keyspace
 	if err == nil {
-		opened, err = c.server.service.OpenKeyspace(c.requestContext(), session.Call{Key: key, Address: c.address}, user)
+		opened, err = c.server.service.OpenKeyspace(c.requestContext(), contract.Call{Key: key, Address: c.address}, user)
 	}
 	switch session.CodeOf(err) {
 	case "":

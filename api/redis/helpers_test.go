@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -27,7 +28,7 @@ import (
 // waitLimit bounds every wait.
 const waitLimit = time.Minute
 
-var operator = session.Call{Operator: true}
+var operator = contract.Call{Operator: true}
 
 // fixture is a server over the real service, with the application "shop".
 type fixture struct {

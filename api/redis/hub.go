@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // keyspaceEventHub passes the events of one application to its subscribers and blocked clients at this node.
@@ -18,7 +18,7 @@ type keyspaceEventHub struct {
 // checkInterval is how often the node checks whether the application key of an idle subscriber has been revoked.
 const checkInterval = time.Second
 
-func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k session.Keyspace) *keyspaceEventHub {
+func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k contract.Keyspace) *keyspaceEventHub {
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &keyspaceEventHub{
 		broker: newPubsubBroker(s, app), registry: newSubscriptionCountReplicator(s.config.SubscriptionLease),
@@ -36,17 +36,17 @@ func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k session.Key
 }
 
 // handleEvent runs with the state machine locked.
-func (h *keyspaceEventHub) handleEvent(e session.KeyspaceEvent) {
+func (h *keyspaceEventHub) handleEvent(e contract.KeyspaceEvent) {
 	switch e.Kind {
-	case session.KeyspaceMessage:
+	case contract.KeyspaceMessage:
 		h.broker.publish(e.Channel, e.Message)
-	case session.KeyspaceReady:
+	case contract.KeyspaceReady:
 		if e.AnyKey {
 			h.waiters.wakeFirstWaiterOfAllKeys()
 		} else {
 			h.waiters.wakeFirstWaiterOfKey(e.DB, e.Key)
 		}
-	case session.KeyspaceGap:
+	case contract.KeyspaceGap:
 		h.broker.disconnectAll(closedGap)
 		h.waiters.wakeFirstWaiterOfAllKeys()
 	}
@@ -61,7 +61,7 @@ func (h *keyspaceEventHub) runPeriodicMaintenance(ctx context.Context, timeout t
 			return
 		case <-ticker.C:
 		}
-		var authorized session.Keyspace
+		var authorized contract.Keyspace
 		for _, s := range h.broker.allSubscribers() {
 			if s.keyspace.Authorized() {
 				authorized = s.keyspace

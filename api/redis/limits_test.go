@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -148,7 +149,7 @@ func TestExec_AbortsAfterAFailedWatch(t *testing.T) {
 	t.Parallel()
 	h := start(t)
 	w := h.open()
-	h.fail(session.ErrNoQuorum())
+	h.fail(contract.ErrNoQuorum())
 	w.play("-LOADING …", "WATCH k")
 	h.fail(nil)
 	w.play("-EXECABORT …", "MULTI", "INCR k", "EXEC")
@@ -165,9 +166,9 @@ func TestServiceErrors_HaveCodes(t *testing.T) {
 		err  error
 		want string
 	}{
-		{session.ErrNoQuorum(), "-LOADING "},
+		{contract.ErrNoQuorum(), "-LOADING "},
 		{&session.Error{Code: session.CodeOverloaded}, "-LOADING "},
-		{session.ErrOutcomeUnknown(), "-OUTCOMEUNKNOWN "},
+		{contract.ErrOutcomeUnknown(), "-OUTCOMEUNKNOWN "},
 		{session.TooLarge("application_value", "at most 5"), "-TOOLARGE application_value: at most 5"},
 		{errors.New("secret cause"), "-ERR internal error"},
 	} {
@@ -178,7 +179,7 @@ func TestServiceErrors_HaveCodes(t *testing.T) {
 			}
 		}
 	}
-	h.fail(session.ErrStopping()) // another node may succeed
+	h.fail(contract.ErrStopping()) // another node may succeed
 	if got := other.pipeline("PING", "GET k", "PING"); got[0] != "+PONG" || got[1] != closed {
 		t.Errorf("stopping: got %q", got)
 	}

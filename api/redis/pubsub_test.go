@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -78,9 +79,9 @@ func TestPublish_CountsOnlyReceivers(t *testing.T) {
 func TestSubscriber_IsClosedInsteadOfMissingMessages(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(*fixture){
-		"gap":       func(h *fixture) { h.inject(session.KeyspaceEvent{Kind: session.KeyspaceGap}) },
+		"gap":       func(h *fixture) { h.inject(contract.KeyspaceEvent{Kind: contract.KeyspaceGap}) },
 		"revoked":   (*fixture).deleteApplication,
-		"no quorum": func(h *fixture) { h.fail(session.ErrNoQuorum()) },
+		"no quorum": func(h *fixture) { h.fail(contract.ErrNoQuorum()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -102,7 +103,7 @@ func TestSubscriptionCounts_ExpireAndRecover(t *testing.T) {
 	h := start(t)
 	peer, w := h.peer(), h.open()
 	peer.open().play(`["subscribe" "news" :1]`, "SUBSCRIBE news")
-	peer.fail(session.ErrNoQuorum())
+	peer.fail(contract.ErrNoQuorum())
 	h.advance(14 * time.Second)
 	w.play(`["news" :1]`, "PUBSUB NUMSUB news")
 	h.advance(2 * time.Second)

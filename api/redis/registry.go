@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -73,14 +73,14 @@ func (r *subscriptionCountReplicator) adjustCounts(kind subscriptionKind, names 
 
 // readBarrier is a linearizable read: afterwards this node has applied all writes that were acknowledged before the
 // call.
-func (r *subscriptionCountReplicator) readBarrier(ctx context.Context, k session.Keyspace) error {
+func (r *subscriptionCountReplicator) readBarrier(ctx context.Context, k contract.Keyspace) error {
 	_, err := r.runTransactionAndUpdateTime(ctx, k, systemDBCommand("exists", keyspace.PubSubServers))
 	return err
 }
 
 // runTransactionAndUpdateTime also updates clusterTime.
 func (r *subscriptionCountReplicator) runTransactionAndUpdateTime(
-	ctx context.Context, k session.Keyspace, c ...session.Command,
+	ctx context.Context, k contract.Keyspace, c ...contract.Command,
 ) ([]keyspace.Reply, error) {
 	replies, err := runTransaction(ctx, k, append(c, systemDBCommand("time"))...)
 	if err != nil {
@@ -93,7 +93,7 @@ func (r *subscriptionCountReplicator) runTransactionAndUpdateTime(
 
 // renewLease refreshes the TTL of this node's replicated subscriber counts if that is due, and reports whether they
 // have not yet expired.
-func (r *subscriptionCountReplicator) renewLease(ctx context.Context, k session.Keyspace) bool {
+func (r *subscriptionCountReplicator) renewLease(ctx context.Context, k contract.Keyspace) bool {
 	if r.timeSinceLeaseRenewal() >= r.renewInterval() {
 		_ = r.flushCounts(ctx, k) // retried at the next call
 	}
@@ -111,12 +111,12 @@ func (r *subscriptionCountReplicator) timeSinceLeaseRenewal() time.Duration {
 }
 
 // flushCounts blocks until all earlier changes to the subscriber counts have been written to the cluster.
-func (r *subscriptionCountReplicator) flushCounts(ctx context.Context, k session.Keyspace) error {
+func (r *subscriptionCountReplicator) flushCounts(ctx context.Context, k contract.Keyspace) error {
 	select {
 	case r.storing <- struct{}{}:
 		defer func() { <-r.storing }()
 	case <-ctx.Done():
-		return session.ErrNoQuorum()
+		return contract.ErrNoQuorum()
 	}
 	for {
 		changes, lengths := r.takePendingCountUpdates()
@@ -140,7 +140,7 @@ func (r *subscriptionCountReplicator) flushCounts(ctx context.Context, k session
 
 // takePendingCountUpdates returns the commands that write the pending subscriber counts to this node's Redis hashes,
 // and the expected length of each hash afterwards.
-func (r *subscriptionCountReplicator) takePendingCountUpdates() (changes []session.Command, lengths [topicKinds]int) {
+func (r *subscriptionCountReplicator) takePendingCountUpdates() (changes []contract.Command, lengths [topicKinds]int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.rewrite {
@@ -166,7 +166,7 @@ func (r *subscriptionCountReplicator) takePendingCountUpdates() (changes []sessi
 // writeCountUpdates writes subscriber counts to this node's Redis hashes, in transactions that each refresh the TTL. It
 // returns the resulting length of each hash.
 func (r *subscriptionCountReplicator) writeCountUpdates(
-	ctx context.Context, k session.Keyspace, changes []session.Command, noSubscriptions bool,
+	ctx context.Context, k contract.Keyspace, changes []contract.Command, noSubscriptions bool,
 ) ([topicKinds]int, error) {
 	for {
 		n := 0
@@ -184,14 +184,14 @@ func (r *subscriptionCountReplicator) writeCountUpdates(
 	}
 }
 
-func (r *subscriptionCountReplicator) leaseRenewalCommands(noSubscriptions bool) []session.Command {
+func (r *subscriptionCountReplicator) leaseRenewalCommands(noSubscriptions bool) []contract.Command {
 	now, lease := r.clusterTime.Load(), strconv.FormatInt(r.lease.Milliseconds(), 10)
 	stale := strconv.FormatInt(now-int64(serverRetentionLeases*r.lease.Seconds()), 10)
 	membership := systemDBCommand("zadd", keyspace.PubSubServers, strconv.FormatInt(now, 10), r.id)
 	if noSubscriptions {
 		membership = systemDBCommand("zrem", keyspace.PubSubServers, r.id)
 	}
-	return []session.Command{
+	return []contract.Command{
 		systemDBCommand("hlen", r.keys[channelTopic]), systemDBCommand("hlen", r.keys[patternTopic]),
 		systemDBCommand("pexpire", r.keys[channelTopic], lease), systemDBCommand("pexpire", r.keys[patternTopic], lease),
 		membership, systemDBCommand("zremrangebyscore", keyspace.PubSubServers, "-inf", stale),

@@ -12,13 +12,13 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/internal/handshake"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/socket"
-	"github.com/hydrastore/hydrastore/session"
 )
 
-// Service is the part of [session.Applications] that a Server needs.
+// Service is the part of [contract.Applications] that a Server needs.
 type Service interface {
-	OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error)
+	OpenKeyspace(ctx context.Context, c contract.Call, name string) (contract.Keyspace, error)
 }
 
 // Server serves the Redis protocol for one node. Its methods are safe for concurrent use.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -112,7 +113,7 @@ func TestTouch_ExtendsSession(t *testing.T) {
 
 func TestLargeValues_AreStoredUpToTheLimit(t *testing.T) {
 	t.Parallel()
-	w, value := start(t).open(), strings.Repeat("x", session.DefaultApplicationValueBytes)
+	w, value := start(t).open(), strings.Repeat("x", contract.DefaultApplicationValueBytes)
 	for _, command := range []string{"SET k ", "SET sess:a ", "GETSET k ", "HSET h f "} {
 		w.play("…limits.application_value…", command+value+"x")
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 func configCommands() []commandSpec {
@@ -22,11 +22,11 @@ func anyPatternMatchesSetting(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return keyspace.Match(strings.ToLower(p), name) })
 }
 
-func keyspaceCommandsForConfigGet(patterns []string) []session.Command {
+func keyspaceCommandsForConfigGet(patterns []string) []contract.Command {
 	if !anyPatternMatchesSetting(patterns, keyspace.NotifySetting) {
 		return nil
 	}
-	return []session.Command{systemDBCommand("get", keyspace.NotifySetting)}
+	return []contract.Command{systemDBCommand("get", keyspace.NotifySetting)}
 }
 
 // configGet implements CONFIG GET for the Redis settings that have an equivalent in Hydrastore.
@@ -52,14 +52,14 @@ func (c *conn) configGet(r request) (keyspace.Reply, error) {
 	return keyspace.Map(bulkReplies(pairs...)...), nil
 }
 
-func keyspaceCommandsForConfigSet(args []string) []session.Command {
+func keyspaceCommandsForConfigSet(args []string) []contract.Command {
 	switch classes, err := parseConfigSet(args); {
 	case err != nil:
 		return nil
 	case classes == "":
-		return []session.Command{systemDBCommand("del", keyspace.NotifySetting)}
+		return []contract.Command{systemDBCommand("del", keyspace.NotifySetting)}
 	default:
-		return []session.Command{systemDBCommand("set", keyspace.NotifySetting, classes)}
+		return []contract.Command{systemDBCommand("set", keyspace.NotifySetting, classes)}
 	}
 }
 

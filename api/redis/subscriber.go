@@ -4,13 +4,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // subscriber is the mailbox of a connection.
 type subscriber struct {
 	*keyspaceEventHub
-	keyspace  session.Keyspace
+	keyspace  contract.Keyspace
 	transport *transport
 	topics    [topicKinds]map[string]bool // belongs to the connection's goroutine
 	backlog   atomic.Int64                // bytes that it has yet to write

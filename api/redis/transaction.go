@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 func transactionCommands() []commandSpec {
@@ -27,7 +27,7 @@ type multiState struct {
 
 // watchedKeys holds the keys that the client has passed to WATCH, which the next EXEC checks.
 type watchedKeys struct {
-	keys   []session.WatchedKey
+	keys   []contract.WatchedKey
 	held   int
 	failed bool // a WATCH failed, so the next EXEC must not run
 }
@@ -86,7 +86,7 @@ func (c *conn) handleExec(r request) {
 			keyspace.Error("EXECABORT Transaction discarded because of previous errors."))
 		return
 	}
-	queued, t := c.multi.queued, session.Transaction{Watches: c.watches.keys}
+	queued, t := c.multi.queued, contract.Transaction{Watches: c.watches.keys}
 	r.held += c.multi.held + c.watches.held
 	c.multi, c.watches = nil, watchedKeys{}
 	db, local := c.client.db, false

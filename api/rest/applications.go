@@ -8,10 +8,11 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (h *Handler) listApplications(c echo.Context, call session.Call) error {
+func (h *Handler) listApplications(c echo.Context, call contract.Call) error {
 	all, meta, err := h.Service.ListApplications(c.Request().Context(), call)
 	if err != nil {
 		return err
@@ -19,7 +20,7 @@ func (h *Handler) listApplications(c echo.Context, call session.Call) error {
 	return h.writeOK(c, &call, meta, apiv1.FromApplications(all))
 }
 
-func (h *Handler) createApplication(c echo.Context, call session.Call) error {
+func (h *Handler) createApplication(c echo.Context, call contract.Call) error {
 	body, err := readJSON[apiv1.NewApplication](h, c, call)
 	if err != nil {
 		return err
@@ -32,7 +33,7 @@ func (h *Handler) createApplication(c echo.Context, call session.Call) error {
 	return h.writeIssuedApplication(c, &call, created)
 }
 
-func (h *Handler) getApplication(c echo.Context, call session.Call, name string) error {
+func (h *Handler) getApplication(c echo.Context, call contract.Call, name string) error {
 	a, meta, err := h.Service.GetApplication(c.Request().Context(), call, name)
 	if err != nil {
 		return err
@@ -40,7 +41,7 @@ func (h *Handler) getApplication(c echo.Context, call session.Call, name string)
 	return h.writeOK(c, &call, meta, apiv1.FromApplication(a))
 }
 
-func (h *Handler) updateApplication(c echo.Context, call session.Call, name string) error {
+func (h *Handler) updateApplication(c echo.Context, call contract.Call, name string) error {
 	change, err := readJSON[apiv1.ApplicationChange](h, c, call)
 	if err != nil {
 		return err
@@ -56,7 +57,7 @@ func (h *Handler) updateApplication(c echo.Context, call session.Call, name stri
 	return h.writeOK(c, &call, meta, apiv1.FromApplication(a))
 }
 
-func (h *Handler) deleteApplication(c echo.Context, call session.Call, name string) error {
+func (h *Handler) deleteApplication(c echo.Context, call contract.Call, name string) error {
 	revoked, err := h.Service.DeleteApplication(c.Request().Context(), call, name)
 	if err != nil {
 		return err
@@ -64,7 +65,7 @@ func (h *Handler) deleteApplication(c echo.Context, call session.Call, name stri
 	return h.writeOK(c, &call, revoked.ResponseMeta, apiv1.FromRevokeResult(revoked))
 }
 
-func (h *Handler) issueApplicationKey(c echo.Context, call session.Call, name string) error {
+func (h *Handler) issueApplicationKey(c echo.Context, call contract.Call, name string) error {
 	issued, err := h.Service.IssueApplicationKey(c.Request().Context(), call, name)
 	if err != nil {
 		return err
@@ -72,7 +73,7 @@ func (h *Handler) issueApplicationKey(c echo.Context, call session.Call, name st
 	return h.writeIssuedApplication(c, &call, issued)
 }
 
-func (h *Handler) writeIssuedApplication(c echo.Context, call *session.Call, a session.ApplicationWithKey) error {
+func (h *Handler) writeIssuedApplication(c echo.Context, call *contract.Call, a session.ApplicationWithKey) error {
 	setMetaHeaders(c, call, a.ResponseMeta)
 	a.Address = h.RedisEndpoint(c.Request()).URL(a)
 	return h.writeJSON(c, http.StatusCreated, apiv1.FromIssuedApplication(a))

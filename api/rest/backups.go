@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,7 +19,7 @@ import (
 const backupType = "application/octet-stream"
 
 // backup serves GET /v1/cluster/backup. It has no overall timeout, but each write has the timeout of a normal response.
-func (h *Handler) backup(c echo.Context, call session.Call) error {
+func (h *Handler) backup(c echo.Context, call contract.Call) error {
 	backup, err := h.Service.Backup(c.Request().Context(), call)
 	if err != nil {
 		return err
@@ -59,12 +60,12 @@ func extendIODeadline(set func(time.Time) error, by time.Duration) error {
 }
 
 // restore serves POST /v1/cluster/restore. The file is never held as a whole.
-func (h *Handler) restore(c echo.Context, call session.Call, p apiv1.RestoreParams) error {
+func (h *Handler) restore(c echo.Context, call contract.Call, p apiv1.RestoreParams) error {
 	if !call.Operator {
 		if err := h.authenticate(c.Request().Context(), call); err != nil {
 			return err
 		}
-		return session.ErrOperatorOnly()
+		return contract.ErrOperatorOnly()
 	}
 	if given := c.Request().Header.Get(echo.HeaderContentType); given != backupType {
 		return httpx.UnsupportedMediaType(echo.HeaderContentType, "must be "+backupType)

@@ -10,12 +10,12 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // readJSON decodes the body of a request that needs a key. It authenticates first, so that an unauthenticated client
 // cannot make the server wait for a body or hold one.
-func readJSON[M any](h *Handler, c echo.Context, call session.Call) (model M, err error) {
+func readJSON[M any](h *Handler, c echo.Context, call contract.Call) (model M, err error) {
 	if err = h.authenticate(c.Request().Context(), call); err == nil {
 		err = h.readBody(c, h.MaxBodyBytes, &model)
 	}
@@ -23,7 +23,7 @@ func readJSON[M any](h *Handler, c echo.Context, call session.Call) (model M, er
 }
 
 // readLoginBody decodes the body of a login, which needs no key unless the body exceeds MaxKeylessBodyBytes.
-func (h *Handler) readLoginBody(c echo.Context, call session.Call) (model apiv1.LoginRequest, err error) {
+func (h *Handler) readLoginBody(c echo.Context, call contract.Call) (model apiv1.LoginRequest, err error) {
 	limit, length := h.MaxKeylessBodyBytes, c.Request().ContentLength
 	if (call.Operator || !call.Key.IsZero()) && (length < 0 || length > limit) {
 		if err = h.authenticate(c.Request().Context(), call); err == nil {
@@ -38,14 +38,14 @@ func (h *Handler) readLoginBody(c echo.Context, call session.Call) (model apiv1.
 
 // authenticate verifies the caller's key, usually from this node's memory. An unknown key may be so new that only the
 // leader has it. The service authorizes the operation later.
-func (h *Handler) authenticate(ctx context.Context, call session.Call) error {
+func (h *Handler) authenticate(ctx context.Context, call contract.Call) error {
 	if call.Operator {
 		return nil
 	}
-	call.Consistency, call.MinIndex = session.Local, ""
+	call.Consistency, call.MinIndex = contract.Local, ""
 	_, err := h.Service.Identify(ctx, call)
 	if err != nil && !call.Key.IsZero() {
-		call.Consistency = session.Linearizable
+		call.Consistency = contract.Linearizable
 		_, err = h.Service.Identify(ctx, call)
 	}
 	return err

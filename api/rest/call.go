@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -25,10 +26,10 @@ const (
 var subjectHeaders = [...]string{"Hydrastore-Session", "Hydrastore-Client-Ip", "Hydrastore-User-Agent"}
 
 // call returns the caller's key and address, for routes on which a service cannot act on behalf of a user.
-func (h *Handler) call(c echo.Context) (session.Call, error) {
+func (h *Handler) call(c echo.Context) (contract.Call, error) {
 	for _, name := range subjectHeaders {
 		if err := rejectOnBehalfOfHeader(c, name); err != nil {
-			return session.Call{}, err
+			return contract.Call{}, err
 		}
 	}
 	return h.callFromBearerOrCookie(c)
@@ -46,8 +47,8 @@ func rejectOnBehalfOfHeader(c echo.Context, name string) error {
 // subject holds the headers that describe the user on whose behalf a service calls a /v1/session route.
 type subject struct{ session, clientIP, userAgent *string }
 
-// subjectCall builds the session.Call for the /v1/session routes, where a service may act on behalf of its user.
-func (h *Handler) subjectCall(c echo.Context, s subject) (session.Call, error) {
+// subjectCall builds the contract.Call for the /v1/session routes, where a service may act on behalf of its user.
+func (h *Handler) subjectCall(c echo.Context, s subject) (contract.Call, error) {
 	call, err := h.callFromBearerOrCookie(c)
 	if err != nil {
 		return call, err
@@ -57,10 +58,10 @@ func (h *Handler) subjectCall(c echo.Context, s subject) (session.Call, error) {
 }
 
 // callFromBearerOrCookie reads the caller's key from the Authorization header or, failing that, from the cookie.
-func (h *Handler) callFromBearerOrCookie(c echo.Context) (session.Call, error) {
+func (h *Handler) callFromBearerOrCookie(c echo.Context) (contract.Call, error) {
 	r := c.Request()
-	call := session.Call{
-		Operator: h.Operator, NoAdminScopes: h.NoAdminScopes, UserAgent: session.TruncateUserAgent(r.UserAgent()),
+	call := contract.Call{
+		Operator: h.Operator, NoAdminScopes: h.NoAdminScopes, UserAgent: contract.TruncateUserAgent(r.UserAgent()),
 	}
 	call.Address = h.Addresses.ClientAddr(r)
 	text, presented, err := httpx.BearerToken(r.Header)
@@ -90,12 +91,12 @@ func (h *Handler) ClassifyAuthError(c echo.Context, err error) error {
 	}
 	call, failure := h.callFromBearerOrCookie(c)
 	if failure == nil && !call.Operator {
-		call.Consistency = session.Local
+		call.Consistency = contract.Local
 		_, failure = h.Service.Identify(c.Request().Context(), call)
 		if m := c.Request().Method; failure == nil && m != http.MethodGet && m != http.MethodHead {
 			// A write is authenticated when it is applied, and this node may not have reached that entry, so check again with a
 			// linearizable read. For a read, the node has already caught up.
-			call.Consistency = session.Linearizable
+			call.Consistency = contract.Linearizable
 			_, failure = h.Service.Identify(c.Request().Context(), call)
 		}
 	}
@@ -104,9 +105,9 @@ func (h *Handler) ClassifyAuthError(c echo.Context, err error) error {
 		return err
 	case session.CodeUnauthenticated:
 		if c.Request().Header.Get(echo.HeaderAuthorization) == "" {
-			return session.ErrCallerKeyMissing()
+			return errCallerKeyMissing()
 		}
-		return session.ErrCallerUnauthenticated()
+		return contract.ErrCallerUnauthenticated()
 	}
 	return failure // cannot tell which credential failed
 }
@@ -143,7 +144,7 @@ func (s subject) toPresentedKey() (*session.PresentedKey, error) {
 		presented.Address = address
 	}
 	if s.userAgent != nil {
-		presented.UserAgent = session.TruncateUserAgent(*s.userAgent)
+		presented.UserAgent = contract.TruncateUserAgent(*s.userAgent)
 	}
 	key, err := session.ParseKey(*s.session)
 	if err != nil {
@@ -174,9 +175,9 @@ func parseAddress(field, text string) (netip.Addr, error) {
 }
 
 // setConsistency applies the parameters that every read has.
-func setConsistency(call *session.Call, consistency apiv1.Consistency, minIndex string) error {
+func setConsistency(call *contract.Call, consistency apiv1.Consistency, minIndex string) error {
 	if consistency == apiv1.ConsistencyLocal {
-		call.Consistency = session.Local
+		call.Consistency = contract.Local
 	}
 	if minIndex != "" && !isLogPositionToken(minIndex) {
 		return session.Invalid("min_index", "must be the value of a Hydrastore-Index header: <history>:<index>")

@@ -6,10 +6,10 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
-func (h *Handler) clusterStatus(c echo.Context, call session.Call) error {
+func (h *Handler) clusterStatus(c echo.Context, call contract.Call) error {
 	status, err := h.Service.ClusterStatus(c.Request().Context(), call)
 	if err != nil {
 		return err
@@ -17,7 +17,7 @@ func (h *Handler) clusterStatus(c echo.Context, call session.Call) error {
 	return h.writeJSON(c, http.StatusOK, apiv1.FromClusterStatus(status))
 }
 
-func (h *Handler) activity(c echo.Context, call session.Call) error {
+func (h *Handler) activity(c echo.Context, call contract.Call) error {
 	activity, err := h.Service.Activity(c.Request().Context(), call)
 	if err != nil {
 		return err
@@ -25,7 +25,7 @@ func (h *Handler) activity(c echo.Context, call session.Call) error {
 	return h.writeOK(c, &call, activity.ResponseMeta, apiv1.FromActivity(activity))
 }
 
-func (h *Handler) addMember(c echo.Context, call session.Call) error {
+func (h *Handler) addMember(c echo.Context, call contract.Call) error {
 	body, err := readJSON[apiv1.NewMember](h, c, call)
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func (h *Handler) addMember(c echo.Context, call session.Call) error {
 	return writeNoContent(c, &call, meta)
 }
 
-func (h *Handler) removeMember(c echo.Context, call session.Call, id string) error {
+func (h *Handler) removeMember(c echo.Context, call contract.Call, id string) error {
 	meta, err := h.Service.RemoveMember(c.Request().Context(), call, id)
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (h *Handler) removeMember(c echo.Context, call session.Call, id string) err
 	return writeNoContent(c, &call, meta)
 }
 
-func (h *Handler) transferLeadership(c echo.Context, call session.Call) (err error) {
+func (h *Handler) transferLeadership(c echo.Context, call contract.Call) (err error) {
 	var body apiv1.LeaderTransfer // optional
 	if c.Request().ContentLength != 0 {
 		if body, err = readJSON[apiv1.LeaderTransfer](h, c, call); err != nil {
@@ -59,7 +59,7 @@ func (h *Handler) transferLeadership(c echo.Context, call session.Call) (err err
 	return writeNoContent(c, &call, meta)
 }
 
-func (h *Handler) repairLog(c echo.Context, call session.Call, p apiv1.RepairLogParams) error {
+func (h *Handler) repairLog(c echo.Context, call contract.Call, p apiv1.RepairLogParams) error {
 	meta, err := h.Service.RepairLog(c.Request().Context(), call, p.Force)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (h *Handler) repairLog(c echo.Context, call session.Call, p apiv1.RepairLog
 	return writeNoContent(c, &call, meta)
 }
 
-func (h *Handler) reseal(c echo.Context, call session.Call, p apiv1.ResealParams) error {
+func (h *Handler) reseal(c echo.Context, call contract.Call, p apiv1.ResealParams) error {
 	resealed, err := h.Service.Reseal(c.Request().Context(), call, p.Cursor)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (h *Handler) reseal(c echo.Context, call session.Call, p apiv1.ResealParams
 	return h.writeOK(c, &call, resealed.ResponseMeta, apiv1.FromResealResult(resealed))
 }
 
-func (h *Handler) getMigration(c echo.Context, call session.Call) error {
+func (h *Handler) getMigration(c echo.Context, call contract.Call) error {
 	migration, err := h.Service.MigrationStatus(c.Request().Context(), call)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (h *Handler) getMigration(c echo.Context, call session.Call) error {
 	return h.writeOK(c, &call, migration.ResponseMeta, apiv1.FromMigrationStatus(migration))
 }
 
-func (h *Handler) stepMigration(c echo.Context, call session.Call) error {
+func (h *Handler) stepMigration(c echo.Context, call contract.Call) error {
 	body, err := readJSON[apiv1.MigrationStep](h, c, call)
 	if err != nil {
 		return err

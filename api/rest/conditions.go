@@ -5,6 +5,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -47,7 +48,7 @@ func parseIdempotencyKey(header *string) (string, error) {
 
 // readJSONAndIfMatch is readJSON for a change with an If-Match header. version is nil if the change is unconditional.
 func readJSONAndIfMatch[M any](
-	h *Handler, c echo.Context, call session.Call, ifMatch *string,
+	h *Handler, c echo.Context, call contract.Call, ifMatch *string,
 ) (model M, version *uint64, err error) {
 	if model, err = readJSON[M](h, c, call); err == nil {
 		version, err = parseIfMatch(ifMatch)

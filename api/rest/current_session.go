@@ -9,10 +9,11 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (h *Handler) check(c echo.Context, call session.Call, p apiv1.CheckParams) error {
+func (h *Handler) check(c echo.Context, call contract.Call, p apiv1.CheckParams) error {
 	check := h.Service.Check
 	switch {
 	case p.Touch == nil:
@@ -22,7 +23,7 @@ func (h *Handler) check(c echo.Context, call session.Call, p apiv1.CheckParams) 
 		return session.Invalid("touch",
 			"touch=true and min_index are mutually exclusive: a min_index read never touches the session")
 	default:
-		call.Consistency = session.Linearizable // a touch needs the leader
+		call.Consistency = contract.Linearizable // a touch needs the leader
 	}
 	call.MaxAuthAge = time.Duration(p.MaxAuthAge)
 	checked, err := check(c.Request().Context(), call)
@@ -32,7 +33,7 @@ func (h *Handler) check(c echo.Context, call session.Call, p apiv1.CheckParams) 
 	return h.writeCheckResult(c, &call, &checked)
 }
 
-func (h *Handler) touch(c echo.Context, call session.Call) error {
+func (h *Handler) touch(c echo.Context, call contract.Call) error {
 	checked, err := h.Service.Touch(c.Request().Context(), call)
 	if err != nil {
 		return err
@@ -40,7 +41,7 @@ func (h *Handler) touch(c echo.Context, call session.Call) error {
 	return h.writeCheckResult(c, &call, &checked)
 }
 
-func (h *Handler) rotate(c echo.Context, call session.Call) error {
+func (h *Handler) rotate(c echo.Context, call contract.Call) error {
 	issued, err := h.Service.Rotate(c.Request().Context(), call)
 	if err != nil {
 		return err
@@ -48,7 +49,7 @@ func (h *Handler) rotate(c echo.Context, call session.Call) error {
 	return h.writeRotatedSessionKey(c, &call, &issued)
 }
 
-func (h *Handler) reauthenticate(c echo.Context, call session.Call) error {
+func (h *Handler) reauthenticate(c echo.Context, call contract.Call) error {
 	body, err := readJSON[apiv1.Credentials](h, c, call)
 	if err != nil {
 		return err
@@ -61,7 +62,7 @@ func (h *Handler) reauthenticate(c echo.Context, call session.Call) error {
 }
 
 // writeRotatedSessionKey writes a session's new key. If the old key came in a cookie, it also replaces the cookie.
-func (h *Handler) writeRotatedSessionKey(c echo.Context, call *session.Call, issued *session.IssuedSession) error {
+func (h *Handler) writeRotatedSessionKey(c echo.Context, call *contract.Call, issued *session.IssuedSession) error {
 	if _, asHeader := c.Request().Header[echo.HeaderAuthorization]; !asHeader && call.Subject == nil {
 		h.Cookies.SetIfSameOrigin(c.Response().Header(), c.Request(), issued)
 	}
@@ -70,7 +71,7 @@ func (h *Handler) writeRotatedSessionKey(c echo.Context, call *session.Call, iss
 
 // delegate creates a delegated session. It sets no cookie, because the new key is for a script or agent, and the
 // browser keeps its own session.
-func (h *Handler) delegate(c echo.Context, call session.Call) error {
+func (h *Handler) delegate(c echo.Context, call contract.Call) error {
 	body, err := readJSON[apiv1.Delegation](h, c, call)
 	if err != nil {
 		return err
@@ -82,21 +83,21 @@ func (h *Handler) delegate(c echo.Context, call session.Call) error {
 	return h.writeIssuedSession(c, &call, http.StatusCreated, &issued)
 }
 
-func (h *Handler) patchAttributes(c echo.Context, call session.Call, p apiv1.PatchAttributesParams) error {
+func (h *Handler) patchAttributes(c echo.Context, call contract.Call, p apiv1.PatchAttributesParams) error {
 	return h.applyAttributePatch(c, call, p.IfMatch, h.Service.PatchAttributes)
 }
 
-func (h *Handler) sealAttributes(c echo.Context, call session.Call, p apiv1.SealAttributesParams) error {
+func (h *Handler) sealAttributes(c echo.Context, call contract.Call, p apiv1.SealAttributesParams) error {
 	return h.applyAttributePatch(c, call, p.IfMatch, h.Service.SealAttributes)
 }
 
 // attributePatchFunc is the service's PatchAttributes or SealAttributes.
 type attributePatchFunc func(
-	context.Context, session.Call, session.AttributePatch, *uint64,
+	context.Context, contract.Call, session.AttributePatch, *uint64,
 ) (session.CheckResult, error)
 
 func (h *Handler) applyAttributePatch(
-	c echo.Context, call session.Call, ifMatch *string, change attributePatchFunc,
+	c echo.Context, call contract.Call, ifMatch *string, change attributePatchFunc,
 ) error {
 	patch, version, err := readJSONAndIfMatch[session.AttributePatch](h, c, call, ifMatch)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -142,7 +143,7 @@ func parseID(field, text string) (session.ID, error) {
 func collectAttributesInto(all map[string]json.RawMessage) func(string, *jsonbody.Value) error {
 	return func(name string, v *jsonbody.Value) (err error) {
 		if len(all) == session.MaxAttributes {
-			return session.ErrTooManyAttributes()
+			return contract.ErrTooManyAttributes()
 		}
 		all[name], err = v.Raw()
 		return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -33,7 +34,7 @@ func TestEncoder_MatchesModels(t *testing.T) {
 			sealed = session.Attributes{randomText(random): json.RawMessage(`"s"`)}
 		}
 		checked := session.CheckResult{
-			Session: s, Roles: session.Roles(), Rotate: random.IntN(2) == 0, Attributes: attributes, Sealed: sealed,
+			Session: s, Roles: contract.Roles(), Rotate: random.IntN(2) == 0, Attributes: attributes, Sealed: sealed,
 		}
 		checked.Email, checked.GroupsExpired = randomText(random), random.IntN(2) == 0
 		if random.IntN(2) == 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // events serves GET /v1/events until the client disconnects, the service ends the stream, or the server closes its
 // listeners at shutdown. In the last case, load balancers already route the reconnecting subscriber to another node.
-func (h *Handler) events(c echo.Context, call session.Call, p apiv1.EventsParams) error {
+func (h *Handler) events(c echo.Context, call contract.Call, p apiv1.EventsParams) error {
 	subscription := session.SubscribeOptions{State: p.State, After: session.EventID(p.LastEventID)}
 	ctx, cancel := context.WithCancel(c.Request().Context())
 	defer cancel()
@@ -65,7 +66,7 @@ func (h *Handler) events(c echo.Context, call session.Call, p apiv1.EventsParams
 // endEventStream sends a final event with the problem document that a regular response would carry.
 func (h *Handler) endEventStream(to *eventWriter, err error) {
 	if h.Stopping.Err() != nil {
-		err = session.ErrStopping()
+		err = contract.ErrStopping()
 	}
 	status, public := httpx.StatusAndPublicError(err)
 	to.writeEvent("", "end", httpx.ProblemDocument(to.requestID, status, public))

@@ -10,22 +10,22 @@ import (
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/forwardauth"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // Service is the part of the session service that the REST API exposes.
 type Service interface {
-	session.Sessions
-	session.DeviceBinder
-	session.Users
-	session.Policies
-	session.Applications
-	session.Events
-	session.AdminReports
-	session.Cluster
-	session.Backups
-	session.Migrations
-	Identify(context.Context, session.Call) (session.IdentifyResult, error)
+	contract.Sessions
+	contract.DeviceBinder
+	contract.Users
+	contract.Policies
+	contract.Applications
+	contract.Events
+	contract.AdminReports
+	contract.Cluster
+	contract.Backups
+	contract.Migrations
+	Identify(context.Context, contract.Call) (contract.IdentifyResult, error)
 	// Ready returns nil if a linearizable request, or with local a local read, would be served. It never blocks.
 	Ready(local bool) error
 }
@@ -35,7 +35,7 @@ type Service interface {
 type Handler struct {
 	Service       Service
 	Operator      bool                       // the listener is the operator socket, whose callers are admins without a key
-	NoAdminScopes bool                       // see session.Call
+	NoAdminScopes bool                       // see contract.Call
 	Addresses     httpx.AddressResolver      // resolves client addresses
 	Cookies       httpx.SessionCookieManager // the session cookie
 	Budget        *httpx.BodyMemoryBudget    // memory for request and response bodies

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,12 +18,12 @@ import (
 var valueJSON = []string{httpx.JSONType}
 
 // setMetaHeaders sets the log index of a response and, for a read that did not contact the leader, the age of its data.
-func setMetaHeaders(c echo.Context, call *session.Call, m session.ResponseMeta) {
+func setMetaHeaders(c echo.Context, call *contract.Call, m session.ResponseMeta) {
 	header := c.Response().Header()
 	if m.Index != "" {
 		header["Hydrastore-Index"] = []string{string(m.Index)}
 	}
-	contactedLeader := call.Consistency != session.Local && call.MinIndex == ""
+	contactedLeader := call.Consistency != contract.Local && call.MinIndex == ""
 	if m.Age < 0 || contactedLeader {
 		return
 	}
@@ -37,13 +38,13 @@ func setETag(c echo.Context, version uint64) {
 }
 
 // writeOK writes a 200 response with a model of package apiv1.
-func (h *Handler) writeOK(c echo.Context, call *session.Call, meta session.ResponseMeta, model any) error {
+func (h *Handler) writeOK(c echo.Context, call *contract.Call, meta session.ResponseMeta, model any) error {
 	setMetaHeaders(c, call, meta)
 	return h.writeJSON(c, http.StatusOK, model)
 }
 
 // writeNoContent writes the 204 response to a change that has no result.
-func writeNoContent(c echo.Context, call *session.Call, meta session.ResponseMeta) error {
+func writeNoContent(c echo.Context, call *contract.Call, meta session.ResponseMeta) error {
 	setMetaHeaders(c, call, meta)
 	return c.NoContent(http.StatusNoContent)
 }
@@ -64,7 +65,7 @@ func (h *Handler) writeBuffer(c echo.Context, status int, buffer *[]byte) error 
 	return h.Budget.WriteResponse(c, status, *buffer)
 }
 
-func (h *Handler) writeCheckResult(c echo.Context, call *session.Call, checked *session.CheckResult) error {
+func (h *Handler) writeCheckResult(c echo.Context, call *contract.Call, checked *session.CheckResult) error {
 	setMetaHeaders(c, call, checked.ResponseMeta)
 	setETag(c, checked.AttributesVersion)
 	buffer := h.Budget.GetBuffer()
@@ -74,7 +75,7 @@ func (h *Handler) writeCheckResult(c echo.Context, call *session.Call, checked *
 
 // writeIssuedSession writes a session with its key. Status 201 adds the Location header.
 func (h *Handler) writeIssuedSession(
-	c echo.Context, call *session.Call, status int, issued *session.IssuedSession,
+	c echo.Context, call *contract.Call, status int, issued *session.IssuedSession,
 ) error {
 	setMetaHeaders(c, call, issued.ResponseMeta)
 	setETag(c, issued.AttributesVersion)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -50,12 +52,12 @@ func (h *Handler) login(c echo.Context, p apiv1.LoginParams) error {
 	return h.writeIssuedSession(c, &call, http.StatusCreated, &issued)
 }
 
-// callFromLoginHeaders builds the session.Call for a login, which may carry the key of a session to replace. A
+// callFromLoginHeaders builds the contract.Call for a login, which may carry the key of a session to replace. A
 // malformed key, like an expired one, replaces nothing.
-func (h *Handler) callFromLoginHeaders(c echo.Context, p apiv1.LoginParams) (session.Call, error) {
+func (h *Handler) callFromLoginHeaders(c echo.Context, p apiv1.LoginParams) (contract.Call, error) {
 	for _, name := range subjectHeaders[1:] {
 		if err := rejectOnBehalfOfHeader(c, name); err != nil {
-			return session.Call{}, err
+			return contract.Call{}, err
 		}
 	}
 	call, err := h.subjectCall(c, subject{session: p.HydrastoreSession})
@@ -66,7 +68,7 @@ func (h *Handler) callFromLoginHeaders(c echo.Context, p apiv1.LoginParams) (ses
 	return call, err
 }
 
-func (h *Handler) listSessions(c echo.Context, call session.Call, p apiv1.ListSessionsParams) error {
+func (h *Handler) listSessions(c echo.Context, call contract.Call, p apiv1.ListSessionsParams) error {
 	filter, err := sessionFilter(p)
 	if err != nil {
 		return err
@@ -83,7 +85,7 @@ func (h *Handler) listSessions(c echo.Context, call session.Call, p apiv1.ListSe
 }
 
 func (h *Handler) listUserSessions(
-	c echo.Context, call session.Call, user string, p apiv1.ListUserSessionsParams,
+	c echo.Context, call contract.Call, user string, p apiv1.ListUserSessionsParams,
 ) error {
 	return h.listSessions(c, call, apiv1.ListSessionsParams{
 		User: user, Permanent: p.Permanent, Limit: p.Limit, Cursor: p.Cursor,
@@ -91,7 +93,7 @@ func (h *Handler) listUserSessions(
 }
 
 // revokeSessions requires a filter or all=true, so that an omitted parameter cannot revoke every session.
-func (h *Handler) revokeSessions(c echo.Context, call session.Call, p apiv1.RevokeSessionsParams) error {
+func (h *Handler) revokeSessions(c echo.Context, call contract.Call, p apiv1.RevokeSessionsParams) error {
 	filter, err := sessionFilter(apiv1.ListSessionsParams{
 		User: p.User, ClientIP: p.ClientIP, Policy: p.Policy, IdleLongerThan: p.IdleLongerThan, Permanent: p.Permanent,
 		Application: p.Application, UserPrefix: p.UserPrefix,
@@ -114,9 +116,9 @@ func (h *Handler) revokeSessions(c echo.Context, call session.Call, p apiv1.Revo
 }
 
 func (h *Handler) revokeUserSessions(
-	c echo.Context, call session.Call, user string, p apiv1.RevokeUserSessionsParams,
+	c echo.Context, call contract.Call, user string, p apiv1.RevokeUserSessionsParams,
 ) error {
-	user, err := session.CanonicalSessionOwnerName(user)
+	user, err := username.FoldOwner(user)
 	if err != nil {
 		return err
 	}
@@ -128,20 +130,20 @@ func (h *Handler) revokeUserSessions(
 	return h.writeOK(c, &call, revoked.ResponseMeta, apiv1.FromRevokeResult(revoked))
 }
 
-func (h *Handler) logoutIdentity(c echo.Context, call session.Call) error {
+func (h *Handler) logoutIdentity(c echo.Context, call contract.Call) error {
 	body, err := readJSON[apiv1.IdentityLogout](h, c, call)
 	if err != nil {
 		return err
 	}
 	revoked, err := h.Service.RevokeIdentity(c.Request().Context(), call,
-		session.ProviderLogout{ProviderIdentity: body.ToDomain()})
+		contract.ProviderLogout{ProviderIdentity: body.ToDomain()})
 	if err != nil {
 		return err
 	}
 	return h.writeOK(c, &call, revoked.ResponseMeta, apiv1.FromRevokeResult(revoked))
 }
 
-func (h *Handler) getSession(c echo.Context, call session.Call, rawID string) error {
+func (h *Handler) getSession(c echo.Context, call contract.Call, rawID string) error {
 	id, err := session.ParseID(rawID)
 	if err != nil {
 		return err
@@ -153,7 +155,7 @@ func (h *Handler) getSession(c echo.Context, call session.Call, rawID string) er
 	return h.writeCheckResult(c, &call, &checked)
 }
 
-func (h *Handler) revokeSession(c echo.Context, call session.Call, rawID string) error {
+func (h *Handler) revokeSession(c echo.Context, call contract.Call, rawID string) error {
 	id, err := session.ParseID(rawID)
 	if err != nil {
 		return err
@@ -171,16 +173,16 @@ func sessionFilter(p apiv1.ListSessionsParams) (f session.Filter, err error) {
 	f = session.Filter{Policy: p.Policy, Permanent: p.Permanent, IdleLongerThan: time.Duration(p.IdleLongerThan)}
 	f.ClientAddress, err = parseOptionalAddress("client_ip", p.ClientIP)
 	if err == nil && p.User != "" {
-		f.User, err = session.CanonicalSessionOwnerName(p.User)
+		f.User, err = username.FoldOwner(p.User)
 	}
 	if err == nil && p.UserPrefix != "" {
-		f.UserPrefix, err = session.FoldUserPrefix(p.UserPrefix)
+		f.UserPrefix, err = username.FoldPrefix(p.UserPrefix)
 	}
 	if err == nil && p.Policy != "" {
-		err = session.ValidatePolicyName(p.Policy)
+		err = contract.ValidatePolicyName(p.Policy)
 	}
 	if err == nil && p.Application != "" {
-		f.Application, err = session.FoldUserName(p.Application)
+		f.Application, err = username.Fold(p.Application)
 	}
 	return f, err
 }

@@ -8,10 +8,12 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-func (h *Handler) listUsers(c echo.Context, call session.Call, p apiv1.ListUsersParams) error {
+func (h *Handler) listUsers(c echo.Context, call contract.Call, p apiv1.ListUsersParams) error {
 	list, err := h.Service.ListUsers(c.Request().Context(), call, session.PageRequest{Limit: p.Limit, Cursor: p.Cursor})
 	if err != nil {
 		return err
@@ -19,7 +21,7 @@ func (h *Handler) listUsers(c echo.Context, call session.Call, p apiv1.ListUsers
 	return h.writeOK(c, &call, list.ResponseMeta, apiv1.FromUserList(list))
 }
 
-func (h *Handler) createUser(c echo.Context, call session.Call) error {
+func (h *Handler) createUser(c echo.Context, call contract.Call) error {
 	body, err := readJSON[apiv1.NewUser](h, c, call)
 	if err != nil {
 		return err
@@ -32,7 +34,7 @@ func (h *Handler) createUser(c echo.Context, call session.Call) error {
 	return h.writeUser(c, &call, http.StatusCreated, user)
 }
 
-func (h *Handler) getUser(c echo.Context, call session.Call, name string) error {
+func (h *Handler) getUser(c echo.Context, call contract.Call, name string) error {
 	user, err := h.Service.GetUser(c.Request().Context(), call, name)
 	if err != nil {
 		return err
@@ -40,7 +42,7 @@ func (h *Handler) getUser(c echo.Context, call session.Call, name string) error 
 	return h.writeUser(c, &call, http.StatusOK, user)
 }
 
-func (h *Handler) updateUser(c echo.Context, call session.Call, name string, p apiv1.UpdateUserParams) error {
+func (h *Handler) updateUser(c echo.Context, call contract.Call, name string, p apiv1.UpdateUserParams) error {
 	body, version, err := readJSONAndIfMatch[apiv1.UserChange](h, c, call, p.IfMatch)
 	if err != nil {
 		return err
@@ -54,7 +56,7 @@ func (h *Handler) updateUser(c echo.Context, call session.Call, name string, p a
 	return h.writeUser(c, &call, http.StatusOK, user)
 }
 
-func (h *Handler) deleteUser(c echo.Context, call session.Call, name string) error {
+func (h *Handler) deleteUser(c echo.Context, call contract.Call, name string) error {
 	meta, err := h.Service.DeleteUser(c.Request().Context(), call, name)
 	if err != nil {
 		return err
@@ -62,7 +64,7 @@ func (h *Handler) deleteUser(c echo.Context, call session.Call, name string) err
 	return writeNoContent(c, &call, meta)
 }
 
-func (h *Handler) resetSecondFactors(c echo.Context, call session.Call, name string) error {
+func (h *Handler) resetSecondFactors(c echo.Context, call contract.Call, name string) error {
 	meta, err := h.Service.ResetSecondFactors(c.Request().Context(), call, name)
 	if err != nil {
 		return err
@@ -70,7 +72,7 @@ func (h *Handler) resetSecondFactors(c echo.Context, call session.Call, name str
 	return writeNoContent(c, &call, meta)
 }
 
-func (h *Handler) unlock(c echo.Context, call session.Call, p apiv1.UnlockParams) error {
+func (h *Handler) unlock(c echo.Context, call contract.Call, p apiv1.UnlockParams) error {
 	address, err := parseOptionalAddress("client_ip", p.ClientIP)
 	if err != nil {
 		return err
@@ -83,9 +85,9 @@ func (h *Handler) unlock(c echo.Context, call session.Call, p apiv1.UnlockParams
 	return h.writeOK(c, &call, unlocked.ResponseMeta, apiv1.Unlocked{Counters: unlocked.Count})
 }
 
-func (h *Handler) userHistory(c echo.Context, call session.Call, user string, p apiv1.UserHistoryParams) (err error) {
+func (h *Handler) userHistory(c echo.Context, call contract.Call, user string, p apiv1.UserHistoryParams) (err error) {
 	query := session.HistoryQuery{Limit: p.Limit, Before: p.Cursor, Kind: session.EventKind(p.Event)}
-	if query.User, err = session.CanonicalSessionOwnerName(user); err == nil && p.SessionID != "" {
+	if query.User, err = username.FoldOwner(user); err == nil && p.SessionID != "" {
 		query.Session, err = session.ParseID(p.SessionID)
 	}
 	if err != nil {
@@ -113,7 +115,7 @@ func parseTimeParam(name, text string) (time.Time, error) {
 	return at, nil
 }
 
-func (h *Handler) writeUser(c echo.Context, call *session.Call, status int, user session.UserResult) error {
+func (h *Handler) writeUser(c echo.Context, call *contract.Call, status int, user session.UserResult) error {
 	setMetaHeaders(c, call, user.ResponseMeta)
 	setETag(c, user.Version)
 	return h.writeJSON(c, status, apiv1.FromUserResult(user))

@@ -2216,7 +2216,7 @@ type CreateSession struct {
 	MaxAttributesBytes uint32       `protobuf:"varint,99,opt,name=max_attributes_bytes,json=maxAttributesBytes,proto3" json:"max_attributes_bytes,omitempty"` // see PatchAttributes
 	BindAddress        bool         `protobuf:"varint,90,opt,name=bind_address,json=bindAddress,proto3" json:"bind_address,omitempty"`                        // bind the session to its address regardless of the policy; requires an address
 	NodeOnly           bool         `protobuf:"varint,98,opt,name=node_only,json=nodeOnly,proto3" json:"node_only,omitempty"`                                 // only the origin node serves the session; at other nodes its key is unknown
-	Label              string       `protobuf:"bytes,130,opt,name=label,proto3" json:"label,omitempty"`                                                       // see session.ValidateLabel; optional
+	Label              string       `protobuf:"bytes,130,opt,name=label,proto3" json:"label,omitempty"`                                                       // see contract.ValidateLabel; optional
 	SubjectHash        []byte       `protobuf:"bytes,131,opt,name=subject_hash,json=subjectHash,proto3" json:"subject_hash,omitempty"`                        // 16 bytes: the user's subject at an identity provider (session.Identity); optional
 	SidHash            []byte       `protobuf:"bytes,132,opt,name=sid_hash,json=sidHash,proto3" json:"sid_hash,omitempty"`                                    // 16 bytes: the provider's session; optional
 	// Another session of the user that is revoked if the login succeeds, to stay within a limit; optional. It is ignored
@@ -2766,7 +2766,7 @@ type ExternalLogin struct {
 	Roles        *RoleList              `protobuf:"bytes,2,opt,name=roles,proto3" json:"roles,omitempty"`                                    // of the session, if the user has no account; absent = role user
 	Claims       *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`                                // optional
 	// Set if an identity provider has authenticated the user instead. It requires claims, subject_hash and a user name of
-	// session.IsProviderUser. An account of that name can only disable the user (forbidden).
+	// contract.IsProviderUser. An account of that name can only disable the user (forbidden).
 	Provider      *ProviderSession `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"`
 	AuthMs        int64            `protobuf:"varint,172,opt,name=auth_ms,json=authMs,proto3" json:"auth_ms,omitempty"` // with provider: when the user authenticated there; positive, capped by the entry's clock
 	unknownFields protoimpl.UnknownFields
@@ -2841,7 +2841,7 @@ func (x *ExternalLogin) GetAuthMs() int64 {
 // ProviderSession is what nodes need to have an identity provider confirm a session.
 type ProviderSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	RefreshToken  []byte                 `protobuf:"bytes,1,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"` // encrypted by the node; at most session.MaxRefreshTokenBytes
+	RefreshToken  []byte                 `protobuf:"bytes,1,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"` // encrypted by the node; at most contract.MaxRefreshTokenBytes
 	DueMs         int64                  `protobuf:"varint,2,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`                     // when the session is next revalidated; positive
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8465,7 +8465,7 @@ type Transaction struct {
 	Operations []*Operation           `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
 	Watches    []*Watch               `protobuf:"bytes,2,rep,name=watches,proto3" json:"watches,omitempty"`
 	Seed       []byte                 `protobuf:"bytes,3,opt,name=seed,proto3" json:"seed,omitempty"`          // of random choices and the ids of new sessions
-	Imported   bool                   `protobuf:"varint,4,opt,name=imported,proto3" json:"imported,omitempty"` // see session.Transaction
+	Imported   bool                   `protobuf:"varint,4,opt,name=imported,proto3" json:"imported,omitempty"` // see contract.Transaction
 	// A transaction with scripts holds the commands that they called. It conflicts unless the replies have this digest.
 	Digest        []byte `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	NowMs         int64  `protobuf:"varint,6,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"` // the time that the scripts saw

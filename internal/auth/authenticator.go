@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -104,7 +105,7 @@ func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash,
 		return c.authenticateLocal(ctx, storedHash, password)
 	}
 	if password == "" {
-		return Result{}, session.ErrWrongCredentials() // LDAP would accept an empty password as an anonymous bind
+		return Result{}, contract.ErrWrongCredentials() // LDAP would accept an empty password as an anonymous bind
 	}
 	var unavailable error
 	checked := false
@@ -125,7 +126,7 @@ func (c *AuthenticatorChain) Authenticate(ctx context.Context, user, storedHash,
 	if unavailable != nil {
 		return Result{Checked: checked}, errUnavailable(unavailable)
 	}
-	return Result{Checked: checked}, session.ErrWrongCredentials()
+	return Result{Checked: checked}, contract.ErrWrongCredentials()
 }
 
 func errUnavailable(cause error) error {
@@ -147,7 +148,7 @@ func (c *AuthenticatorChain) authenticateLocal(ctx context.Context, storedHash, 
 		return Result{}, err
 	case !match.OK:
 		c.observe(localName, OutcomeRejected, nil)
-		return Result{Checked: true}, session.ErrWrongCredentials()
+		return Result{Checked: true}, contract.ErrWrongCredentials()
 	}
 	c.observe(localName, OutcomeAccepted, nil)
 	return Result{Checked: true, Outdated: match.Outdated}, nil

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 )
 
 // A challenge has the format that LiveJournal's servers issue, so that their clients can respond to it:
@@ -115,7 +115,7 @@ func (c Challenge) VerifySignature(secret []byte) bool {
 
 // PasswordMD5 returns the verifier stored for MD5-based logins. The password is normalized as in Hasher.Hash.
 func PasswordMD5(password string) []byte {
-	password, _ = session.PreparePassword(password)
+	password, _ = passwordpolicy.Prepare(password)
 	sum := md5.Sum([]byte(password))
 	return sum[:]
 }

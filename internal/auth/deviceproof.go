@@ -11,7 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // Device Bound Session Credentials proofs are small JWTs. Browsers sign them with a key that never leaves the device.
@@ -35,7 +35,7 @@ func VerifyDeviceRegistration(token string) (publicKey []byte, challenge string,
 	if key == nil || !isValidDeviceKey(key.Key) {
 		return nil, "", errInvalidDeviceProof
 	}
-	if publicKey, err = x509.MarshalPKIXPublicKey(key.Key); err != nil || len(publicKey) > session.MaxDeviceKeyBytes {
+	if publicKey, err = x509.MarshalPKIXPublicKey(key.Key); err != nil || len(publicKey) > contract.MaxDeviceKeyBytes {
 		return nil, "", errInvalidDeviceProof
 	}
 	challenge, err = verifyAndExtractChallenge(signed, key.Key)
@@ -57,7 +57,7 @@ func VerifyDeviceProof(publicKey []byte, token string) (challenge string, err er
 
 // parseDeviceToken parses, but does not verify, a token that uses one of the two algorithms that browsers support.
 func parseDeviceToken(token string) (*jose.JSONWebSignature, error) {
-	if len(token) > session.MaxDeviceProofBytes {
+	if len(token) > contract.MaxDeviceProofBytes {
 		return nil, errInvalidDeviceProof
 	}
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.ES256, jose.RS256})

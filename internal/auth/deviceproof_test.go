@@ -12,8 +12,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // proofWith signs as a browser does, with any key, algorithm and type.
@@ -88,7 +88,7 @@ func TestDeviceProof_RejectsWeakProofs(t *testing.T) {
 		"no challenge":      proofWith(t, jose.ES256, p256, kind, map[string]string{}),
 		"a number for it":   proofWith(t, jose.ES256, p256, kind, map[string]int{"jti": 1}),
 		"too long": proofWith(
-			t, jose.ES256, p256, kind, map[string]string{"jti": strings.Repeat("x", session.MaxDeviceProofBytes)},
+			t, jose.ES256, p256, kind, map[string]string{"jti": strings.Repeat("x", contract.MaxDeviceProofBytes)},
 		),
 		"no signature":    good[:strings.LastIndexByte(good, '.')+1],
 		"another payload": header + ".eyJqdGkiOiJ5In0" + rest[strings.IndexByte(rest, '.'):],

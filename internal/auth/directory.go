@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -195,7 +196,7 @@ func (d *Directory) Authenticate(ctx context.Context, user, password string) (Gr
 		return GrantedPermissions{}, err
 	}
 	granted.GroupsLifetime = d.config.GroupsLifetime
-	granted.Info, err = session.ExternalUserInfo(found.email, d.rules.siteGroupNames(found.groups))
+	granted.Info, err = contract.ExternalUserInfo(found.email, d.rules.siteGroupNames(found.groups))
 	return granted, err
 }
 

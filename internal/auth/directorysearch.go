@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/username"
 )
 
 // maxGroups limits the groups of one user. Exceeding it is an error, because truncation could drop the group that
@@ -131,7 +131,7 @@ func (d *Directory) checkBindMatchesEntry(c *ldap.Conn, who directoryUser, entry
 	if !named || !strings.Contains(account, `\`) {
 		return errNoAccountName
 	}
-	if folded, err := session.FoldUserName(account); err != nil || folded != d.names.domain+`\`+who.login {
+	if folded, err := username.Fold(account); err != nil || folded != d.names.domain+`\`+who.login {
 		return ErrRejected
 	}
 	return nil

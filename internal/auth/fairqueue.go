@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -57,7 +58,7 @@ type userAndSubnet struct {
 }
 
 func userAndSubnetOf(address netip.Addr, user string) userAndSubnet {
-	return userAndSubnet{session.Subnet(address), user}
+	return userAndSubnet{clientnet.Subnet(address), user}
 }
 
 // waiter is a caller that has no slot yet.
@@ -73,7 +74,7 @@ func newWaiter(c Caller) *waiter {
 	return &waiter{
 		userAndSubnet: userAndSubnetOf(c.Address, c.User),
 		known:         c.Known,
-		network:       session.ClientNetwork(c.Address),
+		network:       clientnet.Network(c.Address),
 		admitted:      make(chan bool, 1),
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -106,7 +107,7 @@ func newGroupPermissionRules(c DirectoryConfig) (groupPermissionRules, error) {
 		if err != nil {
 			return rules, err
 		}
-		if err := session.ValidatePolicyName(p.Policy); err != nil {
+		if err := contract.ValidatePolicyName(p.Policy); err != nil {
 			return rules, session.Invalid("group_policies", "%q is not a valid policy name", p.Policy)
 		}
 		rules.policies = append(rules.policies, groupToPolicyRule{name, p.Policy})
@@ -116,8 +117,8 @@ func newGroupPermissionRules(c DirectoryConfig) (groupPermissionRules, error) {
 		if err != nil {
 			return rules, err
 		}
-		if !slices.Contains(session.Roles(), r.Role) {
-			return rules, session.Invalid("group_roles", "%q is not a role: use %s", r.Role, session.RoleNames)
+		if !slices.Contains(contract.Roles(), r.Role) {
+			return rules, session.Invalid("group_roles", "%q is not a role: use %s", r.Role, contract.RoleNames)
 		}
 		rules.roles = append(rules.roles, groupToRoleRule{name, r.Role})
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -68,7 +69,7 @@ func newDirectoryNameMapper(c DirectoryConfig) (directoryNameMapper, error) {
 		}
 		n.attribute = first[1]
 	case Microsoft:
-		domain, err := session.FoldUserName(c.Domain)
+		domain, err := username.Fold(c.Domain)
 		if err != nil || len([]rune(domain)) > maxDomainRunes || strings.ContainsAny(domain, forbiddenInAccounts) {
 			return n, session.Invalid(
 				"domain",
@@ -110,7 +111,7 @@ func (n directoryNameMapper) mapUser(user string) (directoryUser, error) {
 // and unaffected by disabling the original. Only the directory's own spelling is therefore accepted, ignoring case.
 func (n directoryNameMapper) canonicalLogin(who directoryUser, e *ldap.Entry) (string, error) {
 	for _, value := range e.GetEqualFoldAttributeValues(n.attribute) {
-		if folded, err := session.FoldUserName(value); err == nil && folded == who.login {
+		if folded, err := username.Fold(value); err == nil && folded == who.login {
 			return value, nil
 		}
 	}

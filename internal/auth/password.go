@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/crypto/argon2"
 
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -105,10 +106,10 @@ func NewHasher(c HasherConfig) (*Hasher, error) {
 // MaxConcurrency returns the maximum number of concurrent hashes.
 func (h *Hasher) MaxConcurrency() int { return cap(h.slots) }
 
-// Hash returns the PHC string of password, normalized by session.PreparePassword, with a new salt. Errors:
+// Hash returns the PHC string of password, normalized by passwordpolicy.Prepare, with a new salt. Errors:
 // session.CodeOverloaded if too many callers are waiting, or ctx's error.
 func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
-	password, _ = session.PreparePassword(password)
+	password, _ = passwordpolicy.Prepare(password)
 	salt := make([]byte, saltBytes)
 	if _, err := io.ReadFull(h.random, salt); err != nil {
 		return "", fmt.Errorf("generate salt: %w", err)
@@ -132,7 +133,7 @@ type VerifyResult struct {
 // and never matches. Every call costs at least as much as a new hash, so that timing does not reveal accounts with
 // older hashes.
 //
-// Older hashes are of unnormalized passwords, so a password that session.PreparePassword changes is tried in both
+// Older hashes are of unnormalized passwords, so a password that passwordpolicy.Prepare changes is tried in both
 // forms. Both are always computed, so that timing does not reveal which one matched.
 func (h *Hasher) Verify(ctx context.Context, storedHash, password string) (VerifyResult, error) {
 	known := storedHash != ""
@@ -143,7 +144,7 @@ func (h *Hasher) Verify(ctx context.Context, storedHash, password string) (Verif
 	if err != nil {
 		return VerifyResult{}, err
 	}
-	prepared, _ := session.PreparePassword(password)
+	prepared, _ := passwordpolicy.Prepare(password)
 	ok, err := h.matches(ctx, parsed, prepared)
 	if err != nil {
 		return VerifyResult{}, err

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,8 +15,8 @@ type SealingConfig struct {
 	Password string
 	// Previous lists earlier passwords, so that values encrypted with them can still be decrypted.
 	Previous []string
-	// PlainCredentials treats session.CredentialsAttribute as an ordinary attribute. By default it is sealed where
-	// session.MustSealCredentialsAttribute requires it.
+	// PlainCredentials treats contract.CredentialsAttribute as an ordinary attribute. By default it is sealed where
+	// contract.MustSealCredentialsAttribute requires it.
 	PlainCredentials bool
 	// Params are the costs of deriving a new key. Default DefaultSealKeyArgon2Params.
 	Params Argon2Params
@@ -23,11 +24,11 @@ type SealingConfig struct {
 
 // Validate returns an error for the first invalid password.
 func (s SealingConfig) Validate() error {
-	if len(s.Previous) > session.MaxSealKeys-1 {
-		return session.TooLarge("encryption.previous_passphrases", "at most %d", session.MaxSealKeys-1)
+	if len(s.Previous) > contract.MaxSealKeys-1 {
+		return session.TooLarge("encryption.previous_passphrases", "at most %d", contract.MaxSealKeys-1)
 	}
 	for _, password := range s.Passwords() {
-		if err := session.ValidatePassphrase(password); err != nil {
+		if err := contract.ValidatePassphrase(password); err != nil {
 			return err
 		}
 	}
@@ -52,7 +53,7 @@ const (
 // PasswordMD5AssociatedData returns the owner argument of SealKey.Seal for encrypting the MD5 of a user's password.
 func PasswordMD5AssociatedData(user string) []byte {
 	h := sha256.New()
-	session.WriteLengthPrefixed(h, "user", user)
+	contract.WriteLengthPrefixed(h, "user", user)
 	return h.Sum(nil)
 }
 
@@ -60,6 +61,6 @@ func PasswordMD5AssociatedData(user string) []byte {
 // given hour's login challenges.
 func ChallengeSecretAssociatedData(hour time.Time) []byte {
 	h := sha256.New()
-	session.WriteLengthPrefixed(h, "hour", hour.UTC().Format(time.RFC3339))
+	contract.WriteLengthPrefixed(h, "hour", hour.UTC().Format(time.RFC3339))
 	return h.Sum(nil)
 }

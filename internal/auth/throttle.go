@@ -3,6 +3,7 @@ package auth
 import (
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -13,14 +14,14 @@ type LoginThrottle struct {
 	// who forgot their password. Default 5 min.
 	Window time.Duration
 	// PerUser is the number of attempts per user from one address (IPv6: one /64). One subnet (IPv4 /24, IPv6 /48) gets
-	// three times as many (session.SubnetAttemptsFactor). 0 disables the limit. Default 10.
+	// three times as many (contract.SubnetAttemptsFactor). 0 disables the limit. Default 10.
 	PerUser int
 	// PerAddress is the number of attempts for all users from one address. One subnet gets three times as many. Many users
 	// may share an address, and all do behind an application that passes no client address. 0 disables the limit. Default
 	// 100.
 	PerAddress int
 	// PerAccount is the number of attempts per AccountWindow for one user from all networks together, except those that
-	// the user has logged in from within session.KnownNetworkLifetime. 0 disables the limit. Default 100 (OWASP ASVS 4.0,
+	// the user has logged in from within contract.KnownNetworkLifetime. 0 disables the limit. Default 100 (OWASP ASVS 4.0,
 	// 2.2.1).
 	PerAccount int
 	// PerNode is how many attempts may wait on this node; further ones are rejected. Waiting attempts cause no writes.
@@ -39,8 +40,8 @@ func DefaultLoginThrottle() LoginThrottle {
 // Validate returns an error for the first invalid field.
 func (t LoginThrottle) Validate() error {
 	within := func(field string, n int) error {
-		if n < 0 || n > session.MaxAttempts {
-			return session.Invalid(field, "must be between 0 (no such limit) and %d", session.MaxAttempts)
+		if n < 0 || n > contract.MaxAttempts {
+			return session.Invalid(field, "must be between 0 (no such limit) and %d", contract.MaxAttempts)
 		}
 		if int64(n) > t.Window.Milliseconds() {
 			return session.Invalid(
@@ -53,12 +54,12 @@ func (t LoginThrottle) Validate() error {
 		return nil
 	}
 	switch {
-	case t.Window < time.Second || t.Window > session.MaxAttemptWindow:
-		return session.Invalid("throttle.window", "must be between 1s and %v", session.MaxAttemptWindow)
-	case t.PerAccount < 0 || t.PerAccount > session.MaxAttempts:
-		return session.Invalid("throttle.per_account", "must be between 0 (no such limit) and %d", session.MaxAttempts)
-	case t.PerNode < 1 || t.PerNode > session.MaxAttempts:
-		return session.Invalid("throttle.per_node", "must be between 1 and %d", session.MaxAttempts)
+	case t.Window < time.Second || t.Window > contract.MaxAttemptWindow:
+		return session.Invalid("throttle.window", "must be between 1s and %v", contract.MaxAttemptWindow)
+	case t.PerAccount < 0 || t.PerAccount > contract.MaxAttempts:
+		return session.Invalid("throttle.per_account", "must be between 0 (no such limit) and %d", contract.MaxAttempts)
+	case t.PerNode < 1 || t.PerNode > contract.MaxAttempts:
+		return session.Invalid("throttle.per_node", "must be between 1 and %d", contract.MaxAttempts)
 	}
 	if err := within("throttle.per_user", t.PerUser); err != nil {
 		return err
@@ -70,9 +71,9 @@ func (t LoginThrottle) Validate() error {
 // for the per-address limit.
 func (t LoginThrottle) ThrottledError(byUser bool, wait time.Duration) *session.Error {
 	if byUser {
-		return session.ErrThrottled("user", t.PerUser, t.Window, wait)
+		return contract.ErrThrottled("user", t.PerUser, t.Window, wait)
 	}
-	return session.ErrThrottled("address", t.PerAddress, t.Window, wait)
+	return contract.ErrThrottled("address", t.PerAddress, t.Window, wait)
 }
 
 // checksPerHash is how many password checks may run per concurrent hash computation. Running more checks than hashes

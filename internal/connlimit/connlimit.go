@@ -11,7 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 )
 
 // Limits configures a Set.
@@ -120,7 +120,7 @@ func (s *Limiter) subnetKeyOf(remote net.Addr) subnetKey {
 		return subnetKey{}
 	}
 	address := tcp.AddrPort().Addr().Unmap().WithZone("")
-	return subnetKey{session.Subnet(address), s.limits.Trusted != nil && s.limits.Trusted(address)}
+	return subnetKey{clientnet.Subnet(address), s.limits.Trusted != nil && s.limits.Trusted(address)}
 }
 
 // admit registers c and returns the connection evicted for it, if any.

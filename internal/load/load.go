@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,7 +19,7 @@ type Store interface {
 	// Create creates a session for user by trusted login.
 	Create(ctx context.Context, user, policy string) (session.Key, error)
 	// Check validates key. Unless consistency is local, it also touches the session.
-	Check(ctx context.Context, key session.Key, consistency session.Consistency) error
+	Check(ctx context.Context, key session.Key, consistency contract.Consistency) error
 	// Logout ends the session.
 	Logout(ctx context.Context, key session.Key) error
 }
@@ -26,11 +27,11 @@ type Store interface {
 // Generator is a workload on a set of stores. Call Prepare first. Run may be called repeatedly.
 type Generator struct {
 	Workload    Workload
-	Stores      []Store             // loaded evenly
-	First       int                 // caller i uses Stores[(First+i) % len(Stores)]
-	Policy      string              // of the sessions
-	Consistency session.Consistency // of checks
-	Sessions    int                 // number that checks choose from
+	Stores      []Store              // loaded evenly
+	First       int                  // caller i uses Stores[(First+i) % len(Stores)]
+	Policy      string               // of the sessions
+	Consistency contract.Consistency // of checks
+	Sessions    int                  // number that checks choose from
 	// Responses counts all responses during Prepare and Run. It may be read concurrently.
 	Responses ResponseCounter
 

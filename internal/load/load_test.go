@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -42,7 +43,7 @@ func (s *store) Create(context.Context, string, string) (session.Key, error) {
 	return key, err
 }
 
-func (s *store) Check(_ context.Context, key session.Key, _ session.Consistency) error {
+func (s *store) Check(_ context.Context, key session.Key, _ contract.Consistency) error {
 	s.wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,9 +18,9 @@ func (n NodeStore) Create(ctx context.Context, user, policy string) (session.Key
 }
 
 // Check implements Store.
-func (n NodeStore) Check(ctx context.Context, key session.Key, consistency session.Consistency) error {
+func (n NodeStore) Check(ctx context.Context, key session.Key, consistency contract.Consistency) error {
 	options := []client.Option{client.As(key)}
-	if consistency == session.Local {
+	if consistency == contract.Local {
 		options = append(options, client.Local())
 	}
 	_, err := n.Client.Check(ctx, options...)

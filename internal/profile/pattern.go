@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 const maxIDBytes = 256
@@ -43,9 +43,9 @@ func parsePattern(text string) (keyPattern, error) {
 	switch {
 	case p.minID < 1 || p.minID > maxIDBytes:
 		return p, fmt.Errorf("must have an id of 1 to %d characters", maxIDBytes)
-	case len(text) > session.MaxPatternBytes || len(p.prefix) > session.MaxPrefixBytes || !utf8.ValidString(text):
+	case len(text) > contract.MaxPatternBytes || len(p.prefix) > contract.MaxPrefixBytes || !utf8.ValidString(text):
 		return p, fmt.Errorf("must be UTF-8 of at most %d bytes, %d of them before {id}",
-			session.MaxPatternBytes, session.MaxPrefixBytes)
+			contract.MaxPatternBytes, contract.MaxPrefixBytes)
 	}
 	return p, nil
 }
@@ -60,7 +60,7 @@ func (p *keyPattern) match(name string) (prefix string, ok bool) {
 	case p.anyStart && p.minID == p.maxID:
 		start = end - p.minID
 	case p.anyStart:
-		start += strings.LastIndex(name[:min(end-p.minID, session.MaxPrefixBytes)], p.prefix)
+		start += strings.LastIndex(name[:min(end-p.minID, contract.MaxPrefixBytes)], p.prefix)
 	}
 	prefix = name[:start]
 	return prefix, end-start <= p.maxID && p.matchesPrefix(prefix) && name[end:] == p.suffix &&
@@ -71,7 +71,7 @@ func (p *keyPattern) matchesPrefix(prefix string) bool {
 	if prefix == p.prefix {
 		return true
 	}
-	return p.anyStart && len(prefix) <= session.MaxPrefixBytes && strings.HasSuffix(prefix, p.prefix)
+	return p.anyStart && len(prefix) <= contract.MaxPrefixBytes && strings.HasSuffix(prefix, p.prefix)
 }
 
 func (p *keyPattern) matchesID(id string) bool {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/session"
@@ -120,7 +121,7 @@ func TestLine_StableFormat(t *testing.T) {
 	c := testConfig(t.TempDir())
 	auditLog := open(t, c)
 	id, actor := session.ID{1}, session.ID{2}
-	before := session.DefaultPolicy()
+	before := contract.DefaultPolicy()
 	after := before
 	after.MaxSessionsPerUser = 5
 	after.IdleTimeout, after.TouchWindow, after.AttributesWrite = 90*time.Second, 1500*time.Millisecond,

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -59,7 +60,7 @@ func TestDocs_CoverAllEventsAndFields(t *testing.T) {
 	kinds := constants(t, "../../fsm/event.go", "Event")
 	for _, name := range kinds {
 		want("event", name)
-		if !slices.Contains(session.AuditEventKinds(), session.EventKind(name)) {
+		if !slices.Contains(contract.AuditEventKinds(), session.EventKind(name)) {
 			t.Errorf("session.AuditEventKinds lacks %q", name)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // lineSortKey orders the lines of an audit log. Time comes first, because indexes restart in a new cluster.
@@ -47,14 +47,14 @@ func parseLineSortKey(cursor string) (m lineSortKey, err error) {
 	text, err := base64.RawURLEncoding.DecodeString(cursor)
 	parts := strings.Split(string(text), " ")
 	if err != nil || len(parts) != lineKeyParts || parts[0] == "" {
-		return m, session.ErrInvalidCursor()
+		return m, contract.ErrInvalidCursor()
 	}
 	m.time = parts[0]
 	if m.index, err = strconv.ParseUint(parts[1], 10, 64); err == nil {
 		m.position, err = strconv.Atoi(parts[2])
 	}
 	if err != nil {
-		return lineSortKey{}, session.ErrInvalidCursor()
+		return lineSortKey{}, contract.ErrInvalidCursor()
 	}
 	return m, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -26,7 +27,7 @@ const backupRetryAfter = 10 * time.Second
 // Backup takes a snapshot of everything acknowledged before the call, without stopping the cluster. The caller writes
 // it with Save and must call Release. It is for admins and operators. CodeOverloaded: this node is already writing two
 // backups.
-func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, error) {
+func (m *Manager) Backup(ctx context.Context, c contract.Call) (contract.Backup, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
 	by, err := m.config.Authorize(ctx, c)
@@ -58,12 +59,12 @@ func (m *Manager) Backup(ctx context.Context, c session.Call) (session.Backup, e
 		m.config.Pause.Observe((m.config.Monotonic() - start).Seconds())
 	}); err != nil {
 		b.releaseSlot()
-		return nil, session.AsError("back up", err)
+		return nil, contract.AsError("back up", err)
 	}
 	return b, nil
 }
 
-// backupSnapshot implements session.Backup.
+// backupSnapshot implements contract.Backup.
 type backupSnapshot struct {
 	cluster     string
 	state       *fsm.Snapshot
@@ -94,7 +95,7 @@ func (m *Manager) ownerNodeAfterRestore(node string) string {
 // that, the error says so and the cluster rejects requests until a restore succeeds. The request timeout applies to
 // each step, not to the whole restore.
 func (m *Manager) Restore(
-	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
+	ctx context.Context, c contract.Call, file io.Reader, o session.RestoreOptions,
 ) (session.RestoreResult, error) {
 	requestCtx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()

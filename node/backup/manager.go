@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/sealing"
@@ -25,7 +26,7 @@ type Config struct {
 
 	// Authorize accepts admins and callers on the operator socket, the latter even during a migration. It returns the
 	// caller's identity for log commands.
-	Authorize func(context.Context, session.Call) (*fsmpb.Caller, error)
+	Authorize func(context.Context, contract.Call) (*fsmpb.Caller, error)
 	Members   func() []session.Member
 	Sealing   *sealing.Keyring
 

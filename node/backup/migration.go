@@ -10,25 +10,26 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // requireOperator admits only operators and waits for a read index, so that this node knows the migration phase.
-func (m *Manager) requireOperator(ctx context.Context, c session.Call) (core.ReadPoint, error) {
+func (m *Manager) requireOperator(ctx context.Context, c contract.Call) (core.ReadPoint, error) {
 	if !c.Operator {
 		if _, err := m.config.Authorize(ctx, c); err != nil {
 			return core.ReadPoint{}, err
 		}
-		return core.ReadPoint{}, session.ErrOperatorOnly()
+		return core.ReadPoint{}, contract.ErrOperatorOnly()
 	}
-	point, err := m.core.AwaitReadAllowingMigration(ctx, session.Call{})
-	return point, session.AsError("read", err)
+	point, err := m.core.AwaitReadAllowingMigration(ctx, contract.Call{})
+	return point, contract.AsError("read", err)
 }
 
 // MigrationStatus returns the cluster's migration phase, read linearizably. It is for operators only (Call.Operator)
 // and works in every phase.
-func (m *Manager) MigrationStatus(ctx context.Context, c session.Call) (session.MigrationStatus, error) {
+func (m *Manager) MigrationStatus(ctx context.Context, c contract.Call) (session.MigrationStatus, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
 	point, err := m.requireOperator(ctx, c)
@@ -65,7 +66,7 @@ func MigrationPhaseOf(m fsm.MigrationStatus) (phase session.MigrationPhase, sinc
 // status after the step. It is for operators only (Call.Operator). Errors: CodeConflict (the step is not allowed in the
 // current phase), CodeInvalid (unknown step).
 func (m *Manager) Migrate(
-	ctx context.Context, c session.Call, s session.MigrationStep,
+	ctx context.Context, c contract.Call, s session.MigrationStep,
 ) (session.MigrationStatus, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()
@@ -123,7 +124,7 @@ func (m *Manager) submitMigrationStep(ctx context.Context, c *fsmpb.Command) (se
 func (m *Manager) submitAndApply(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	result, index, err := m.core.Submit(ctx, c)
 	if m.log.WaitApplied(ctx, index) != nil && err == nil {
-		err = session.ErrOutcomeUnknown()
+		err = contract.ErrOutcomeUnknown()
 	}
 	return result, index, err
 }
@@ -156,7 +157,7 @@ func (m *Manager) checkSealKeysOnAllNodes() error {
 		}
 		for _, member := range m.config.Members() {
 			if !slices.Contains(held[member.ID], k.ID) {
-				return &session.Error{Code: session.CodeConflict, Field: session.SealsField, Message: fmt.Sprintf(
+				return &session.Error{Code: session.CodeConflict, Field: contract.SealsField, Message: fmt.Sprintf(
 					"%d values are sealed with a key that node %s has not derived, or cannot derive: add the "+
 						"encryption.passphrase of the source cluster to encryption.previous_passphrases on each node, and try again",
 					k.Uses, member.Name)}

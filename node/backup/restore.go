@@ -9,6 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -88,7 +89,7 @@ func (r *backupRestorer) begin(ctx context.Context) (fsm.MigrationStatus, error)
 		if err := m.config.Sealing.CheckKeysOnNodes(ctx, r.seals); err != nil {
 			return err
 		}
-		if _, err := m.core.AwaitReadAllowingMigration(ctx, session.Call{}); err != nil {
+		if _, err := m.core.AwaitReadAllowingMigration(ctx, contract.Call{}); err != nil {
 			return err
 		}
 		begin := r.content.BeginImportCommand(r.history)

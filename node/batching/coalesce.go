@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -49,7 +50,7 @@ func NewQueryCoalescer[T any](c CoalescerConfig[T]) *QueryCoalescer[T] {
 // CodeOverloaded, or CodeNoQuorum when ctx is done.
 func (c *QueryCoalescer[T]) Wait(ctx context.Context) (result T, err error) {
 	if ctx.Err() != nil {
-		return result, session.ErrNoQuorum()
+		return result, contract.ErrNoQuorum()
 	}
 	q := c.joinNextQuery()
 	if q == nil {
@@ -61,7 +62,7 @@ func (c *QueryCoalescer[T]) Wait(ctx context.Context) (result T, err error) {
 	case <-q.done:
 		return q.result, q.err
 	case <-ctx.Done():
-		return result, session.ErrNoQuorum()
+		return result, contract.ErrNoQuorum()
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -88,7 +89,7 @@ func (o *CommandOutbox) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Re
 	}
 	encoded, err := c.MarshalVT()
 	if err != nil {
-		return nil, 0, session.ErrInternal("encode command", err)
+		return nil, 0, contract.ErrInternal("encode command", err)
 	}
 	if limit := o.limits.MaxCommandBytes(); len(encoded) > limit {
 		return nil, 0, session.TooLarge(
@@ -114,7 +115,7 @@ func (p *pendingCommand) resultAfterCancel() (*fsmpb.Result, uint64, error) {
 	defer poll.Stop()
 	for end := time.Now().Add(abandonGrace); ; {
 		if p.stage.CompareAndSwap(stageQueued, stageWithdrawn) {
-			return nil, 0, session.ErrNoQuorum()
+			return nil, 0, contract.ErrNoQuorum()
 		}
 		select {
 		case out := <-p.done:
@@ -122,7 +123,7 @@ func (p *pendingCommand) resultAfterCancel() (*fsmpb.Result, uint64, error) {
 		case <-poll.C:
 		}
 		if time.Now().After(end) && p.stage.CompareAndSwap(stageSent, stageAbandoned) {
-			return nil, 0, session.ErrOutcomeUnknown()
+			return nil, 0, contract.ErrOutcomeUnknown()
 		}
 	}
 }
@@ -135,7 +136,7 @@ func (o *CommandOutbox) enqueue(p *pendingCommand) error {
 	defer o.mu.Unlock()
 	switch {
 	case o.closed:
-		return session.ErrStopping()
+		return contract.ErrStopping()
 	case o.isFullLocked(p) && !o.dropCanceledCommandsLocked(p):
 		o.rejected.Inc()
 		return &session.Error{Code: session.CodeOverloaded, Message: "the queue of writes is full", RetryAfter: time.Second}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -16,23 +17,23 @@ type authenticatedApp struct {
 	service *Service
 	name    string // of the application
 	salt    [32]byte
-	call    session.Call
+	call    contract.Call
 	hash    session.KeyHash
 	address []byte // the client's IP address, encoded as in log commands
 }
 
-// Application implements session.Keyspace.
+// Application implements contract.Keyspace.
 func (k *authenticatedApp) Application() session.Application {
 	a, _ := k.service.fsm.Application(k.name)
 	a.Name = k.name
 	return a
 }
 
-// Authorized implements session.Keyspace.
+// Authorized implements contract.Keyspace.
 func (k *authenticatedApp) Authorized() bool { return k.service.fsm.AppSettingsByKey(k.hash) != nil }
 
-// Listen implements session.Keyspace.
-func (k *authenticatedApp) Listen(f func(session.KeyspaceEvent)) (stop func()) {
+// Listen implements contract.Keyspace.
+func (k *authenticatedApp) Listen(f func(contract.KeyspaceEvent)) (stop func()) {
 	return k.service.fsm.AddKeyspaceListener(k.name, fsm.KeyspaceListener{Receive: f, KeyName: k.decodeKeyForClient})
 }
 
@@ -51,7 +52,7 @@ func (k *authenticatedApp) transactCommand(t *fsmpb.Transact) *fsmpb.Command {
 func (s *Service) newRandomSeed() ([]byte, error) {
 	seed := make([]byte, session.IDBytes)
 	if _, err := io.ReadFull(s.config.Random, seed); err != nil {
-		return nil, session.ErrInternal("generate a seed", err)
+		return nil, contract.ErrInternal("generate a seed", err)
 	}
 	return seed, nil
 }
@@ -59,9 +60,9 @@ func (s *Service) newRandomSeed() ([]byte, error) {
 // awaitLinearizableRead waits for a read index and returns the log's time. It periodically touches the key.
 func (k *authenticatedApp) awaitLinearizableRead(ctx context.Context) (nowMS int64, err error) {
 	s := k.service
-	point, err := s.core.AwaitReadConsistency(ctx, session.Call{})
+	point, err := s.core.AwaitReadConsistency(ctx, contract.Call{})
 	if err != nil {
-		return 0, session.AsError("read", err)
+		return 0, contract.AsError("read", err)
 	}
 	if !s.applicationKeys.isDue(k.hash, point.TimeMS) {
 		return point.TimeMS, nil

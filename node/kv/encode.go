@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
 	"github.com/hydrastore/hydrastore/session"
@@ -49,13 +50,13 @@ func (e *commandEncoder) encodeKey(name string) (key string, isSession bool) {
 }
 
 // encodeTransactionHeader returns a transaction without its operations.
-func (e *commandEncoder) encodeTransactionHeader(t session.Transaction) (tx *fsmpb.Transaction, err error) {
+func (e *commandEncoder) encodeTransactionHeader(t contract.Transaction) (tx *fsmpb.Transaction, err error) {
 	tx = &fsmpb.Transaction{Imported: t.Imported, Generation: e.settings.Generation}
 	for _, w := range t.Watches {
 		tx.Watches = append(tx.Watches,
 			&fsmpb.Watch{Db: uint32(w.DB), Key: []byte(w.Key), Token: w.Version, Existed: w.Existed})
 	}
-	if slices.ContainsFunc(t.Commands, func(c session.Command) bool {
+	if slices.ContainsFunc(t.Commands, func(c contract.Command) bool {
 		command := keyspace.Lookup(c.Name)
 		return command == nil || command.Flags&(keyspace.Write|keyspace.Random) != 0
 	}) {
@@ -65,7 +66,7 @@ func (e *commandEncoder) encodeTransactionHeader(t session.Transaction) (tx *fsm
 	return tx, err
 }
 
-func (e *commandEncoder) encodeTransaction(t session.Transaction) (*fsmpb.Transaction, error) {
+func (e *commandEncoder) encodeTransaction(t contract.Transaction) (*fsmpb.Transaction, error) {
 	tx, err := e.encodeTransactionHeader(t)
 	tx.Operations = make([]*fsmpb.Operation, len(t.Commands))
 	for i := 0; i < len(t.Commands) && err == nil; i++ {
@@ -74,7 +75,7 @@ func (e *commandEncoder) encodeTransaction(t session.Transaction) (*fsmpb.Transa
 	return tx, err
 }
 
-func (e *commandEncoder) encodeOperation(c session.Command) (*fsmpb.Operation, error) {
+func (e *commandEncoder) encodeOperation(c contract.Command) (*fsmpb.Operation, error) {
 	command := keyspace.Lookup(c.Name)
 	if command == nil {
 		return nil, keyspace.Error(keyspace.CodeUnsupported + " unknown command")

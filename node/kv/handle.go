@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -48,7 +49,7 @@ func (k *authenticatedApp) parseSessionHandle(name string) (key string, ok bool)
 
 // decodeKeyNamesInReply converts the stored keys in the reply to c into names for the client. A session key that is
 // among c's arguments, as with BLPOP, gets its original name rather than a handle.
-func (k *authenticatedApp) decodeKeyNamesInReply(r *keyspace.Reply, c session.Command) {
+func (k *authenticatedApp) decodeKeyNamesInReply(r *keyspace.Reply, c contract.Command) {
 	for i := range r.Elems {
 		k.decodeKeyNamesInReply(&r.Elems[i], c)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 	"github.com/hydrastore/hydrastore/session"
@@ -26,7 +27,7 @@ type unreplicatedIncidentCounts struct {
 	byKey map[session.KeyHash][]*fsmpb.Incident
 }
 
-// Report implements session.Keyspace.
+// Report implements contract.Keyspace.
 func (k *authenticatedApp) Report(kind session.IncidentKind, detail string) {
 	p := &k.service.incidents
 	p.mu.Lock()
@@ -38,8 +39,8 @@ func (k *authenticatedApp) Report(kind session.IncidentKind, detail string) {
 	if len(counts) == 0 {
 		time.AfterFunc(incidentDelay, k.replicateIncidents)
 	}
-	detail = session.SanitizeAppFailureDetail(detail)
-	if len(counts) >= session.MaxIncidents {
+	detail = contract.SanitizeAppFailureDetail(detail)
+	if len(counts) >= contract.MaxIncidents {
 		detail = session.OtherIncidents
 	}
 	i := slices.IndexFunc(counts, func(c *fsmpb.Incident) bool { return c.Kind == string(kind) && c.Detail == detail })
@@ -65,7 +66,7 @@ func (k *authenticatedApp) replicateIncidents() {
 
 // reportTransactionIncidents counts a transaction's failures that would not have occurred in Redis, such as an
 // unsupported command or an exceeded size limit.
-func (k *authenticatedApp) reportTransactionIncidents(t session.Transaction, out fsm.TxOutcome) {
+func (k *authenticatedApp) reportTransactionIncidents(t contract.Transaction, out fsm.TxOutcome) {
 	name := "exec"
 	if len(t.Commands) == 1 {
 		name = t.Commands[0].Name

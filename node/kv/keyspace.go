@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -17,26 +18,26 @@ const (
 	maxBatchBytes        = 64 << 10
 )
 
-// connKeyspace implements session.Keyspace.
+// connKeyspace implements contract.Keyspace.
 type connKeyspace struct {
 	*authenticatedApp
 	loaded []*fsmpb.LoadedSession // the sessions that this connection read most recently, newest first
 }
 
-// Clone implements session.Keyspace.
-func (c *connKeyspace) Clone() session.Keyspace {
+// Clone implements contract.Keyspace.
+func (c *connKeyspace) Clone() contract.Keyspace {
 	return &connKeyspace{authenticatedApp: c.authenticatedApp}
 }
 
-// Exec implements session.Keyspace.
-func (c *connKeyspace) Exec(ctx context.Context, pipeline []session.Transaction) []session.TransactionResult {
+// Exec implements contract.Keyspace.
+func (c *connKeyspace) Exec(ctx context.Context, pipeline []contract.Transaction) []contract.TransactionResult {
 	if len(pipeline) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.service.config.RequestTimeout)
 	defer cancel()
 	outcomes := c.execRetryingOnProfileChange(ctx, pipeline)
-	results := make([]session.TransactionResult, len(outcomes))
+	results := make([]contract.TransactionResult, len(outcomes))
 	for i, out := range outcomes {
 		if errors.Is(out.Err, fsm.ErrFlushTooLarge) && isFlushDBOrFlushAll(pipeline[i]) {
 			out = c.flushDBInBatches(context.WithoutCancel(ctx), pipeline[i])
@@ -52,12 +53,12 @@ func (c *connKeyspace) Exec(ctx context.Context, pipeline []session.Transaction)
 }
 
 func failedOutcomes(err error, n int) []fsm.TxOutcome {
-	return slices.Repeat([]fsm.TxOutcome{{TransactionResult: session.TransactionResult{Err: err}}}, n)
+	return slices.Repeat([]fsm.TxOutcome{{TransactionResult: contract.TransactionResult{Err: err}}}, n)
 }
 
 // execRetryingOnProfileChange repeats exec while the application's profile changes.
 func (c *connKeyspace) execRetryingOnProfileChange(
-	ctx context.Context, pipeline []session.Transaction,
+	ctx context.Context, pipeline []contract.Transaction,
 ) []fsm.TxOutcome {
 	for {
 		outcomes := c.exec(ctx, pipeline)
@@ -75,7 +76,7 @@ func (c *connKeyspace) execRetryingOnProfileChange(
 	}
 }
 
-func (c *connKeyspace) exec(ctx context.Context, pipeline []session.Transaction) []fsm.TxOutcome {
+func (c *connKeyspace) exec(ctx context.Context, pipeline []contract.Transaction) []fsm.TxOutcome {
 	e, err := c.newEncoder(c.loaded)
 	if err != nil {
 		return failedOutcomes(err, 1)
@@ -197,7 +198,7 @@ func (k *authenticatedApp) submitTransactions(
 ) (outcomes []fsm.TxOutcome, next uint64) {
 	s := k.service
 	result, index, err := s.core.Submit(ctx, k.transactCommand(&fsmpb.Transact{Transactions: batch, Ticket: ticket}))
-	if len(batch) > 1 && errors.Is(err, session.ErrNoSpace) { // a deletion must not fail with the writes around it
+	if len(batch) > 1 && errors.Is(err, contract.ErrNoSpace) { // a deletion must not fail with the writes around it
 		return k.submitTransactions(ctx, batch[:1], ticket)
 	}
 	if err != nil {
@@ -233,20 +234,20 @@ func (k *authenticatedApp) runOperations(ctx context.Context, ops ...*fsmpb.Oper
 	return k.runTransactions(ctx, []*fsmpb.Transaction{{Operations: ops, Seed: seed}})[0]
 }
 
-// Watch implements session.Keyspace.
-func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]session.WatchedKey, error) {
+// Watch implements contract.Keyspace.
+func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]contract.WatchedKey, error) {
 	e, err := c.newEncoder(nil)
 	if err != nil {
 		return nil, err
 	}
-	watches, ops := make([]session.WatchedKey, len(keys)), make([]*fsmpb.Operation, len(keys))
+	watches, ops := make([]contract.WatchedKey, len(keys)), make([]*fsmpb.Operation, len(keys))
 	for i, name := range keys {
 		key, _ := e.encodeKey(name)
-		watches[i] = session.WatchedKey{DB: db, Key: key}
+		watches[i] = contract.WatchedKey{DB: db, Key: key}
 		ops[i] = &fsmpb.Operation{Db: uint32(db), Name: fsm.OpWatch, Args: [][]byte{[]byte(key)}}
 	}
 	out := c.runOperations(ctx, ops...)
-	c.reportTransactionIncidents(session.Transaction{Commands: []session.Command{{Name: "watch"}}}, out)
+	c.reportTransactionIncidents(contract.Transaction{Commands: []contract.Command{{Name: "watch"}}}, out)
 	if out.Err != nil {
 		return nil, out.Err
 	}
@@ -256,28 +257,28 @@ func (c *connKeyspace) Watch(ctx context.Context, db int, keys []string) ([]sess
 	return watches, nil
 }
 
-func isFlushDBOrFlushAll(t session.Transaction) bool {
+func isFlushDBOrFlushAll(t contract.Transaction) bool {
 	return len(t.Commands) == 1 && len(t.Watches) == 0 &&
 		(t.Commands[0].Name == "flushdb" || t.Commands[0].Name == "flushall")
 }
 
 // flushDBInBatches runs FLUSHDB or FLUSHALL by deleting sessions in steps, until the rest fits into one transaction.
 // Each step has its own timeout.
-func (k *authenticatedApp) flushDBInBatches(ctx context.Context, t session.Transaction) (out fsm.TxOutcome) {
+func (k *authenticatedApp) flushDBInBatches(ctx context.Context, t contract.Transaction) (out fsm.TxOutcome) {
 	flush := t.Commands[0]
 	for db, usage := range k.Application().Usage.Databases {
 		// The bound ends the loop if sessions arrive as fast as they are deleted.
 		for steps := usage.Keys / 256; steps > 0 && (db == flush.DB || flush.Name == "flushall"); steps-- {
 			out = k.runOperations(ctx, &fsmpb.Operation{Db: uint32(db), Name: fsm.OpDeleteSessions})
 			if out.Err != nil {
-				return failedOutcomes(session.ErrOutcomeUnknown(), 1)[0]
+				return failedOutcomes(contract.ErrOutcomeUnknown(), 1)[0]
 			} else if out.Replies[0].Int == 0 {
 				break
 			}
 		}
 	}
 	if out = k.runOperations(ctx, &fsmpb.Operation{Db: uint32(flush.DB), Name: flush.Name}); out.Err != nil {
-		out.Err = session.ErrOutcomeUnknown() // some sessions are deleted
+		out.Err = contract.ErrOutcomeUnknown() // some sessions are deleted
 	}
 	return out
 }

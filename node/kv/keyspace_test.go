@@ -12,21 +12,22 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-var operator = session.Call{Operator: true}
+var operator = contract.Call{Operator: true}
 
 // scenario interprets one section of a file in testdata/keyspace, whose README.md has the notation.
 type scenario struct {
 	t           *testing.T
 	s           *nodetest.Server
 	app         session.Application
-	conn, other session.Keyspace
-	watches     []session.WatchedKey
+	conn, other contract.Keyspace
+	watches     []contract.WatchedKey
 	messages    []string
 	index       uint64
 	readIndexes int64
@@ -70,10 +71,13 @@ func runScenario(t *testing.T, lines []string) {
 }
 
 func (sc *scenario) connect() {
-	conn, err := sc.s.OpenKeyspace(sc.t.Context(), session.Call{Key: sc.key}, "")
+	conn, err := sc.s.OpenKeyspace(sc.t.Context(), contract.Call{Key: sc.key}, "")
 	sc.ok(err)
 	sc.conn, sc.other = conn, conn.Clone()
-	sc.t.Cleanup(conn.Listen(func(e session.KeyspaceEvent) { sc.messages = append(sc.messages, e.Channel+" "+e.Message) }))
+	sc.t.Cleanup(conn.Listen(func(e contract.KeyspaceEvent) {
+		sc.messages = append(sc.messages,
+			e.Channel+" "+e.Message)
+	}))
 }
 
 func (sc *scenario) ok(err error) {
@@ -198,16 +202,16 @@ func (sc *scenario) restore(o session.RestoreOptions) {
 	sc.ok(err)
 }
 
-func (sc *scenario) exec(conn session.Keyspace, line string, watches []session.WatchedKey) string {
-	tx := session.Transaction{Watches: watches}
+func (sc *scenario) exec(conn contract.Keyspace, line string, watches []contract.WatchedKey) string {
+	tx := contract.Transaction{Watches: watches}
 	for command := range strings.SplitSeq(line, " ; ") {
 		words, db := splitWords(command), 0
 		if slices.Contains(words, keyspace.NotifySetting) {
 			db = keyspace.SystemDatabase
 		}
-		tx.Commands = append(tx.Commands, session.Command{DB: db, Name: words[0], Args: words[1:]})
+		tx.Commands = append(tx.Commands, contract.Command{DB: db, Name: words[0], Args: words[1:]})
 	}
-	switch r := conn.Exec(sc.t.Context(), []session.Transaction{tx})[0]; {
+	switch r := conn.Exec(sc.t.Context(), []contract.Transaction{tx})[0]; {
 	case r.Err != nil:
 		return "-" + r.Err.Error()
 	case r.Aborted:
@@ -220,10 +224,10 @@ func (sc *scenario) exec(conn session.Keyspace, line string, watches []session.W
 }
 
 func (sc *scenario) pipeline(commands []string) string {
-	var txs []session.Transaction
+	var txs []contract.Transaction
 	for _, command := range commands {
 		words := splitWords(command)
-		txs = append(txs, session.Transaction{Commands: []session.Command{{Name: words[0], Args: words[1:]}}})
+		txs = append(txs, contract.Transaction{Commands: []contract.Command{{Name: words[0], Args: words[1:]}}})
 	}
 	var replies []keyspace.Reply
 	for len(replies) < len(txs) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -21,7 +22,7 @@ type Config struct {
 	ApplicationValueBytes int // maximum size of one value
 
 	// TouchKey records a use of the application key in call. record is that key's session, as read at point.
-	TouchKey func(ctx context.Context, call session.Call, point core.ReadPoint, record fsm.SessionRecord) error
+	TouchKey func(ctx context.Context, call contract.Call, point core.ReadPoint, record fsm.SessionRecord) error
 
 	Monotonic func() time.Duration // time since a fixed moment
 	Random    io.Reader
@@ -56,7 +57,7 @@ func New(c Config, requests *core.Core, m *fsm.Machine, l core.Log) *Service {
 
 // OpenKeyspace returns the keyspace for one connection. call.Key must be a valid key of the application. address is the
 // client's address as the log encodes it.
-func (s *Service) OpenKeyspace(application *fsm.AppSettings, call session.Call, address []byte) session.Keyspace {
+func (s *Service) OpenKeyspace(application *fsm.AppSettings, call contract.Call, address []byte) contract.Keyspace {
 	return &connKeyspace{authenticatedApp: &authenticatedApp{
 		service: s, name: application.Name, salt: application.Salt, call: call, hash: call.Key.Hash(), address: address,
 	}}

@@ -9,8 +9,10 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -62,7 +64,7 @@ func (c *sessionKeyClassifier) parseSessionOwner(content profile.RedisKeyContent
 	case profile.Unchanged:
 		return &fsmpb.OwnerHint{Partial: true, FreshIds: c.Profile().FreshIDs}
 	case profile.User:
-		hint.Owner = c.settings.AppUser(owner.ID)
+		hint.Owner = username.AppUser(&c.settings.Application, owner.ID)
 	}
 	hint.Unreadable = hint.Owner == "" && owner.Kind != profile.Anonymous
 	if p := c.Profile(); p != nil {
@@ -196,7 +198,7 @@ func (c *sessionKeyClassifier) operationToReclassifyKey(k fsm.KeyInfo) *fsmpb.Op
 	}
 	if !wasSession {
 		prefix, isSession := c.MatchSessionKey(name)
-		if !isSession || k.Value.Size() > 2*session.MaxApplicationValueBytes {
+		if !isSession || k.Value.Size() > 2*contract.MaxApplicationValueBytes {
 			return nil
 		}
 		key = fsm.EncodeSessionKey(fsm.HashKeyName(&c.settings.Salt, name), prefix)

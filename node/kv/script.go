@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 	"github.com/hydrastore/hydrastore/session"
@@ -20,11 +21,11 @@ const (
 	maxScriptBytes = 32 << 20
 )
 
-func isScriptCommand(c session.Command) bool {
+func isScriptCommand(c contract.Command) bool {
 	return c.Name == "script" || strings.HasPrefix(c.Name, "eval")
 }
 
-func hasScript(t session.Transaction) bool { return slices.ContainsFunc(t.Commands, isScriptCommand) }
+func hasScript(t contract.Transaction) bool { return slices.ContainsFunc(t.Commands, isScriptCommand) }
 
 // scriptExecution runs a transaction that contains Lua scripts on an fsm.SpeculativeTx, which records their commands
 // without committing them.
@@ -35,7 +36,7 @@ type scriptExecution struct {
 	err     error            // rejects the whole transaction
 }
 
-func (r *scriptExecution) executeSpeculatively(ctx context.Context, t session.Transaction) (tx *fsmpb.Transaction) {
+func (r *scriptExecution) executeSpeculatively(ctx context.Context, t contract.Transaction) (tx *fsmpb.Transaction) {
 	if r.settings.ScriptsDisabled {
 		r.Report(session.IncidentUnsupported, "scripts (disabled)")
 		r.err = keyspace.Error("NOPERM scripts are disabled for this application")
@@ -55,7 +56,7 @@ func (r *scriptExecution) executeSpeculatively(ctx context.Context, t session.Tr
 	return tx
 }
 
-func (r *scriptExecution) dispatch(ctx context.Context, c session.Command) keyspace.Reply {
+func (r *scriptExecution) dispatch(ctx context.Context, c contract.Command) keyspace.Reply {
 	switch {
 	case !isScriptCommand(c):
 		return r.runDataCommand(c, r.draft.Run)
@@ -75,7 +76,7 @@ func wrongArityReply(name string) keyspace.Reply {
 
 // runDataCommand runs a Redis data command through SpeculativeTx.Run or SpeculativeTx.Peek.
 func (r *scriptExecution) runDataCommand(
-	c session.Command, run func(*fsmpb.Operation) (keyspace.Reply, error),
+	c contract.Command, run func(*fsmpb.Operation) (keyspace.Reply, error),
 ) (reply keyspace.Reply) {
 	var op *fsmpb.Operation
 	if r.err == nil {
@@ -92,7 +93,7 @@ func (r *scriptExecution) runDataCommand(
 	return reply
 }
 
-func (r *scriptExecution) eval(ctx context.Context, c session.Command) keyspace.Reply {
+func (r *scriptExecution) eval(ctx context.Context, c contract.Command) keyspace.Reply {
 	keys, err := keyspace.ParseInt(c.Args[1])
 	switch {
 	case err != nil:
@@ -144,7 +145,7 @@ func (h *scriptHost) redisCall(words []string) keyspace.Reply {
 	case h.readOnly && command.Flags&keyspace.Write != 0:
 		return errorReply("ERR Write commands are not allowed from read-only scripts.")
 	}
-	reply := h.runDataCommand(session.Command{DB: h.db, Name: command.Name, Args: args}, h.draft.Run)
+	reply := h.runDataCommand(contract.Command{DB: h.db, Name: command.Name, Args: args}, h.draft.Run)
 	if reply.Kind == keyspace.KindError && h.err == nil {
 		h.reportErrorIncident(reply.Str, command.Name)
 	}

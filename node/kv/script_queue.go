@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -40,7 +41,7 @@ type perAppKeyScriptQueues struct {
 type scriptJob struct {
 	ctx      context.Context
 	encoder  commandEncoder
-	tx       session.Transaction
+	tx       contract.Transaction
 	draft    scriptExecution    // the latest
 	outcome  chan fsm.TxOutcome // closed without a value if the job is deferred to the next runScripts call
 	progress *bool              // shared by the jobs of a pipeline; true once any of them has finished
@@ -49,7 +50,7 @@ type scriptJob struct {
 // runScripts executes one or more leading transactions of a pipeline and returns their outcomes. The first transaction
 // must contain a Lua script.
 func (k *authenticatedApp) runScripts(
-	ctx context.Context, e commandEncoder, pipeline []session.Transaction,
+	ctx context.Context, e commandEncoder, pipeline []contract.Transaction,
 ) (outcomes []fsm.TxOutcome) {
 	var jobs []*scriptJob
 	progress := new(bool)
@@ -84,7 +85,7 @@ func (k *authenticatedApp) enqueueScripts(name string, jobs []*scriptJob) {
 	all.mu.Unlock()
 }
 
-func scriptQueueName(t session.Transaction) string {
+func scriptQueueName(t contract.Transaction) string {
 	if args := t.Commands[slices.IndexFunc(t.Commands, isScriptCommand)].Args; len(args) > 2 && args[1] != "0" {
 		return args[2]
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/keyspace/script"
 	"github.com/hydrastore/hydrastore/session"
@@ -18,8 +19,8 @@ const (
 	maxEvalScripts = 500    // as in Redis 7.4
 )
 
-func newScriptDatabaseCommand(name string, args ...string) session.Command {
-	return session.Command{DB: fsm.ScriptDatabase, Name: name, Args: args}
+func newScriptDatabaseCommand(name string, args ...string) contract.Command {
+	return contract.Command{DB: fsm.ScriptDatabase, Name: name, Args: args}
 }
 
 func (r *scriptExecution) runInScriptDatabase(name string, args ...string) keyspace.Reply {

@@ -3,17 +3,18 @@ package nodetest
 import (
 	"context"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // Hook intercepts a call before the service executes it. If it returns an error, the call fails with it. It may block
 // or panic.
-type Hook func(ctx context.Context, method string, c session.Call) error
+type Hook func(ctx context.Context, method string, c contract.Call) error
 
 // SetHook sets the hook for the methods in this file; nil = none.
 func (s *Server) SetHook(h Hook) { s.hook.Store(&h) }
 
-func (s *Server) before(ctx context.Context, method string, c session.Call) error {
+func (s *Server) before(ctx context.Context, method string, c contract.Call) error {
 	if h := s.hook.Load(); h != nil && *h != nil {
 		return (*h)(ctx, method, c)
 	}
@@ -32,7 +33,7 @@ func (s *Server) Ready(local bool) error {
 }
 
 // Login implements Service.
-func (s *Server) Login(ctx context.Context, c session.Call, l session.Login) (r session.IssuedSession, err error) {
+func (s *Server) Login(ctx context.Context, c contract.Call, l session.Login) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Login", c); err == nil {
 		r, err = s.Service.Login(ctx, c, l)
 	}
@@ -40,7 +41,7 @@ func (s *Server) Login(ctx context.Context, c session.Call, l session.Login) (r 
 }
 
 // Check implements Service.
-func (s *Server) Check(ctx context.Context, c session.Call) (r session.CheckResult, err error) {
+func (s *Server) Check(ctx context.Context, c contract.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Check", c); err == nil {
 		r, err = s.Service.Check(ctx, c)
 	}
@@ -48,7 +49,7 @@ func (s *Server) Check(ctx context.Context, c session.Call) (r session.CheckResu
 }
 
 // Peek implements Service.
-func (s *Server) Peek(ctx context.Context, c session.Call) (r session.CheckResult, err error) {
+func (s *Server) Peek(ctx context.Context, c contract.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Peek", c); err == nil {
 		r, err = s.Service.Peek(ctx, c)
 	}
@@ -56,7 +57,7 @@ func (s *Server) Peek(ctx context.Context, c session.Call) (r session.CheckResul
 }
 
 // Touch implements Service.
-func (s *Server) Touch(ctx context.Context, c session.Call) (r session.CheckResult, err error) {
+func (s *Server) Touch(ctx context.Context, c contract.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Touch", c); err == nil {
 		r, err = s.Service.Touch(ctx, c)
 	}
@@ -64,7 +65,7 @@ func (s *Server) Touch(ctx context.Context, c session.Call) (r session.CheckResu
 }
 
 // Rotate implements Service.
-func (s *Server) Rotate(ctx context.Context, c session.Call) (r session.IssuedSession, err error) {
+func (s *Server) Rotate(ctx context.Context, c contract.Call) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Rotate", c); err == nil {
 		r, err = s.Service.Rotate(ctx, c)
 	}
@@ -73,7 +74,7 @@ func (s *Server) Rotate(ctx context.Context, c session.Call) (r session.IssuedSe
 
 // Reauthenticate implements Service.
 func (s *Server) Reauthenticate(
-	ctx context.Context, c session.Call, p session.ReauthCredentials,
+	ctx context.Context, c contract.Call, p session.ReauthCredentials,
 ) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Reauthenticate", c); err == nil {
 		r, err = s.Service.Reauthenticate(ctx, c, p)
@@ -83,7 +84,7 @@ func (s *Server) Reauthenticate(
 
 // Delegate implements Service.
 func (s *Server) Delegate(
-	ctx context.Context, c session.Call, d session.DelegationRequest,
+	ctx context.Context, c contract.Call, d session.DelegationRequest,
 ) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Delegate", c); err == nil {
 		r, err = s.Service.Delegate(ctx, c, d)
@@ -93,7 +94,7 @@ func (s *Server) Delegate(
 
 // RevokeIdentity implements Service.
 func (s *Server) RevokeIdentity(
-	ctx context.Context, c session.Call, e session.ProviderLogout,
+	ctx context.Context, c contract.Call, e contract.ProviderLogout,
 ) (r session.RevokeResult, err error) {
 	if err = s.before(ctx, "RevokeIdentity", c); err == nil {
 		r, err = s.Service.RevokeIdentity(ctx, c, e)
@@ -103,7 +104,7 @@ func (s *Server) RevokeIdentity(
 
 // PatchAttributes implements Service.
 func (s *Server) PatchAttributes(
-	ctx context.Context, c session.Call, p session.AttributePatch, ifMatch *uint64,
+	ctx context.Context, c contract.Call, p session.AttributePatch, ifMatch *uint64,
 ) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "PatchAttributes", c); err == nil {
 		r, err = s.Service.PatchAttributes(ctx, c, p, ifMatch)
@@ -112,7 +113,7 @@ func (s *Server) PatchAttributes(
 }
 
 // Preferences implements Service.
-func (s *Server) Preferences(ctx context.Context, c session.Call) (r session.Preferences, err error) {
+func (s *Server) Preferences(ctx context.Context, c contract.Call) (r contract.Preferences, err error) {
 	if err = s.before(ctx, "Preferences", c); err == nil {
 		r, err = s.Service.Preferences(ctx, c)
 	}
@@ -121,7 +122,7 @@ func (s *Server) Preferences(ctx context.Context, c session.Call) (r session.Pre
 
 // PatchPreferences implements Service.
 func (s *Server) PatchPreferences(
-	ctx context.Context, c session.Call, p session.AttributePatch,
+	ctx context.Context, c contract.Call, p session.AttributePatch,
 ) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "PatchPreferences", c); err == nil {
 		r, err = s.Service.PatchPreferences(ctx, c, p)
@@ -130,7 +131,7 @@ func (s *Server) PatchPreferences(
 }
 
 // Logout implements Service.
-func (s *Server) Logout(ctx context.Context, c session.Call) (r session.ResponseMeta, err error) {
+func (s *Server) Logout(ctx context.Context, c contract.Call) (r session.ResponseMeta, err error) {
 	if err = s.before(ctx, "Logout", c); err == nil {
 		r, err = s.Service.Logout(ctx, c)
 	}
@@ -139,7 +140,7 @@ func (s *Server) Logout(ctx context.Context, c session.Call) (r session.Response
 
 // RevokeUserSessions implements Service.
 func (s *Server) RevokeUserSessions(
-	ctx context.Context, c session.Call, user string, which session.UserSessionFilter,
+	ctx context.Context, c contract.Call, user string, which session.UserSessionFilter,
 ) (r session.RevokeResult, err error) {
 	if err = s.before(ctx, "RevokeUserSessions", c); err == nil {
 		r, err = s.Service.RevokeUserSessions(ctx, c, user, which)
@@ -149,7 +150,7 @@ func (s *Server) RevokeUserSessions(
 
 // BindDevice implements Service.
 func (s *Server) BindDevice(
-	ctx context.Context, c session.Call, p session.DeviceProof,
+	ctx context.Context, c contract.Call, p contract.DeviceProof,
 ) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "BindDevice", c); err == nil {
 		r, err = s.Service.BindDevice(ctx, c, p)
@@ -160,9 +161,9 @@ func (s *Server) BindDevice(
 // RefreshDevice implements Service.
 func (s *Server) RefreshDevice(
 	ctx context.Context,
-	c session.Call,
-	p session.DeviceProof,
-) (r session.DeviceResponse, err error) {
+	c contract.Call,
+	p contract.DeviceProof,
+) (r contract.DeviceResponse, err error) {
 	if err = s.before(ctx, "RefreshDevice", c); err == nil {
 		r, err = s.Service.RefreshDevice(ctx, c, p)
 	}
@@ -170,7 +171,7 @@ func (s *Server) RefreshDevice(
 }
 
 // IssueChallenge implements Service.
-func (s *Server) IssueChallenge(ctx context.Context, c session.Call) (r session.Challenge, err error) {
+func (s *Server) IssueChallenge(ctx context.Context, c contract.Call) (r contract.Challenge, err error) {
 	if err = s.before(ctx, "IssueChallenge", c); err == nil {
 		r, err = s.Service.IssueChallenge(ctx, c)
 	}
@@ -178,7 +179,7 @@ func (s *Server) IssueChallenge(ctx context.Context, c session.Call) (r session.
 }
 
 // Identify implements Service.
-func (s *Server) Identify(ctx context.Context, c session.Call) (r session.IdentifyResult, err error) {
+func (s *Server) Identify(ctx context.Context, c contract.Call) (r contract.IdentifyResult, err error) {
 	if err = s.before(ctx, "Identify", c); err == nil {
 		r, err = s.Service.Identify(ctx, c)
 	}
@@ -186,7 +187,7 @@ func (s *Server) Identify(ctx context.Context, c session.Call) (r session.Identi
 }
 
 // ClusterStatus implements Service.
-func (s *Server) ClusterStatus(ctx context.Context, c session.Call) (r session.ClusterStatus, err error) {
+func (s *Server) ClusterStatus(ctx context.Context, c contract.Call) (r session.ClusterStatus, err error) {
 	if err = s.before(ctx, "ClusterStatus", c); err == nil {
 		r, err = s.Service.ClusterStatus(ctx, c)
 	}

@@ -4,18 +4,19 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // Exec runs one Redis command with the key of an application. name is in lower case.
-func Exec(s session.Applications, key session.Key, name string, args ...string) (keyspace.Reply, error) {
+func Exec(s contract.Applications, key session.Key, name string, args ...string) (keyspace.Reply, error) {
 	ctx := context.Background()
-	keys, err := s.OpenKeyspace(ctx, session.Call{Key: key}, "")
+	keys, err := s.OpenKeyspace(ctx, contract.Call{Key: key}, "")
 	if err != nil {
 		return keyspace.Reply{}, err
 	}
-	result := keys.Exec(ctx, []session.Transaction{{Commands: []session.Command{{Name: name, Args: args}}}})[0]
+	result := keys.Exec(ctx, []contract.Transaction{{Commands: []contract.Command{{Name: name, Args: args}}}})[0]
 	if result.Err != nil {
 		return keyspace.Reply{}, result.Err
 	}
@@ -24,7 +25,7 @@ func Exec(s session.Applications, key session.Key, name string, args ...string) 
 
 // SaveSession stores a session for two hours, as express-session with Passport does. id has at most 32 letters and
 // digits; user "" = anonymous.
-func SaveSession(t T, s session.Applications, key session.Key, id, user string) {
+func SaveSession(t T, s contract.Applications, key session.Key, id, user string) {
 	t.Helper()
 	value := `{"cookie":{}}`
 	if user != "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/service"
 	"github.com/hydrastore/hydrastore/session"
@@ -77,7 +78,7 @@ func (l *Log) deliver(b *batching.Batch) {
 		l.blocked.Add(1)
 		<-l.release
 		l.blocked.Add(-1)
-		commands.Fail(session.ErrOutcomeUnknown())
+		commands.Fail(contract.ErrOutcomeUnknown())
 		return
 	}
 	batch := batching.AppendEncodedBatch(nil, nodeID, 1, 1, commands.Encoded())

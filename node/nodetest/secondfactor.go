@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -28,14 +29,14 @@ func TOTPCode(secret string, at time.Time) string {
 
 // Enroller is the part of the service that EnrollTOTP uses.
 type Enroller interface {
-	session.Sessions
-	BeginEnrollment(context.Context, session.Call) (*session.SecondFactorPrompt, error)
-	FinishEnrollment(context.Context, session.Call, session.SecondFactorProof) ([]string, error)
+	contract.Sessions
+	BeginEnrollment(context.Context, contract.Call) (*contract.SecondFactorPrompt, error)
+	FinishEnrollment(context.Context, contract.Call, session.SecondFactorProof) ([]string, error)
 }
 
 // Enrollment is the result of EnrollTOTP.
 type Enrollment struct {
-	Call          session.Call // with the session that enrolled, at the site example.com
+	Call          contract.Call // with the session that enrolled, at the site example.com
 	Secret        string
 	RecoveryCodes []string
 }
@@ -43,7 +44,7 @@ type Enrollment struct {
 // EnrollTOTP logs a user in and enrolls an authenticator app. It uses the previous code, so the current one is unused.
 func EnrollTOTP(t T, s Enroller, user, password string) Enrollment {
 	t.Helper()
-	ctx, call := context.Background(), session.Call{Audience: session.SiteAudience("example.com")}
+	ctx, call := context.Background(), contract.Call{Audience: session.SiteAudience("example.com")}
 	issued, err := s.Login(ctx, call, session.Login{User: user, Password: password})
 	if err != nil {
 		t.Fatalf("log %s in: %v", user, err)
@@ -57,7 +58,7 @@ func EnrollTOTP(t T, s Enroller, user, password string) Enrollment {
 	for range 3 { // a real clock may reach the next period in between
 		now, _ := s.Peek(ctx, call)
 		proof := session.SecondFactorProof{Token: prompt.Token, Code: TOTPCode(e.Secret, now.At.Add(-TOTPPeriod))}
-		if e.RecoveryCodes, err = s.FinishEnrollment(ctx, call, proof); !errors.Is(err, session.ErrWrongSecondFactor()) {
+		if e.RecoveryCodes, err = s.FinishEnrollment(ctx, call, proof); !errors.Is(err, contract.ErrWrongSecondFactor()) {
 			break
 		}
 	}

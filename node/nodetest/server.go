@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/events"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/node/service"
@@ -107,8 +108,8 @@ func New(t T, o Options) *Server {
 		PendingTouches: cmp.Or(o.PendingTouches, 1<<10), TouchInterval: touchInterval,
 		LocalAttributeBytes: 1 << 20,
 		EventBytes:          events.MinBytes, MaxSubscribers: 4,
-		Attributes: session.DefaultAttributeLimits(),
-		Policies:   append([]session.Policy{session.DefaultPolicy()}, o.Policies...), AdminPassword: o.AdminPassword,
+		Attributes: contract.DefaultAttributeLimits(),
+		Policies:   append([]session.Policy{contract.DefaultPolicy()}, o.Policies...), AdminPassword: o.AdminPassword,
 		Hasher: hasher, Authenticators: o.Authenticators, Throttle: auth.DefaultLoginThrottle(),
 		History:   o.History,
 		Monotonic: func() time.Duration { return s.Now().Sub(Start()) }, Random: rand.Reader, Logger: logger,
@@ -153,10 +154,10 @@ func (s *Server) AddUser(t T, name, password string, roles ...session.Role) sess
 			user.Policies = append(user.Policies, p.Name)
 		}
 	}
-	if _, err := s.Service.CreateUser(ctx, session.Call{Operator: true}, user); err != nil {
+	if _, err := s.Service.CreateUser(ctx, contract.Call{Operator: true}, user); err != nil {
 		t.Fatalf("create the user %s: %v", name, err)
 	}
-	issued, err := s.Service.Login(ctx, session.Call{}, session.Login{User: name, Password: password})
+	issued, err := s.Service.Login(ctx, contract.Call{}, session.Login{User: name, Password: password})
 	if err != nil {
 		t.Fatalf("log %s in: %v", name, err)
 	}

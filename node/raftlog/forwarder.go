@@ -9,9 +9,9 @@ import (
 
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/nodepb"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 const (
@@ -51,7 +51,7 @@ func (f *batchForwarder) deliver(b *batching.Batch) {
 		case <-time.After(pause):
 			pause = min(2*pause, retryMax)
 		case <-f.log.stopped:
-			b.Fail(session.ErrStopping())
+			b.Fail(contract.ErrStopping())
 			return
 		}
 	}
@@ -76,7 +76,7 @@ func (f *batchForwarder) attemptDelivery(a *batchSubmitAttempt, lead cluster.Lea
 			return a.outcome
 		case <-time.After(pause):
 		case <-f.log.stopped:
-			f.tracker.fail(a, session.ErrOutcomeUnknown())
+			f.tracker.fail(a, contract.ErrOutcomeUnknown())
 			return a.outcome
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -19,7 +20,7 @@ func (l *Log) checkDiskSpace(c *fsmpb.Command) error {
 		return nil
 	}
 	return &session.Error{
-		Code: session.CodeUnavailable, RetryAfter: fullDiskRetryAfter, Err: session.ErrNoSpace,
+		Code: session.CodeUnavailable, RetryAfter: fullDiskRetryAfter, Err: contract.ErrNoSpace,
 		Message: fmt.Sprintf("nothing new can be stored: %v; reads and deletions still work; free some space on that disk",
 			full),
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/hydrastore/hydrastore/cluster"
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Config configures a Log. New copies it. All fields are required.
@@ -152,7 +152,7 @@ func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint
 // leader time. Errors: CodeNoQuorum, CodeOverloaded, CodeUnavailable.
 func (l *Log) ConfirmRead(ctx context.Context) (index uint64, timeMS int64, err error) {
 	if l.ID() == "" {
-		return 0, 0, session.ErrStarting(l.WaitReason())
+		return 0, 0, contract.ErrStarting(l.WaitReason())
 	}
 	if err := l.checkHungDisk(); err != nil {
 		return 0, 0, err

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodepb"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -244,14 +245,14 @@ func translateClusterError(err error) error {
 	}
 	var e *cluster.Error
 	if !errors.As(err, &e) {
-		return session.AsError("change the cluster", err)
+		return contract.AsError("change the cluster", err)
 	}
 	code := session.CodeInternal
 	switch e.Code {
 	case cluster.CodeNotLeader, cluster.CodeNoLeader:
-		return session.ErrNoQuorum()
+		return contract.ErrNoQuorum()
 	case cluster.CodeOutcomeUnknown:
-		return session.ErrOutcomeUnknown()
+		return contract.ErrOutcomeUnknown()
 	case cluster.CodeNoCluster, cluster.CodeClosed, cluster.CodeRemoved:
 		code = session.CodeUnavailable
 	case cluster.CodeUnknownNode:

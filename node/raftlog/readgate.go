@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hydrastore/hydrastore/cluster"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/nodepb"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // readPoint is the index and time at which a linearizable read may be served.
@@ -50,7 +50,7 @@ func (g *readGate) wait(ctx context.Context) (readPoint, error) {
 		return readPoint{}, err
 	}
 	if err := g.log.cluster.WaitApplied(ctx, point.index); err != nil {
-		return readPoint{}, session.ErrNoQuorum()
+		return readPoint{}, contract.ErrNoQuorum()
 	}
 	return point, nil
 }
@@ -70,9 +70,9 @@ func (g *readGate) fetchReadPoint() (readPoint, error) {
 		case <-time.After(pause):
 			pause = min(2*pause, retryMax)
 		case <-timeout:
-			return readPoint{}, session.ErrNoQuorum()
+			return readPoint{}, contract.ErrNoQuorum()
 		case <-g.log.stopped:
-			return readPoint{}, session.ErrStopping()
+			return readPoint{}, contract.ErrStopping()
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -22,7 +23,7 @@ func (l *Log) CheckVoter() error {
 	if l.cluster.IsConfirmedVoter() {
 		return nil
 	}
-	return session.ErrStarting(cmp.Or(l.WaitReason(), "the leader has not confirmed that it votes"))
+	return contract.ErrStarting(cmp.Or(l.WaitReason(), "the leader has not confirmed that it votes"))
 }
 
 // Drain tells the other nodes, when they ask, that this node is about to stop.
@@ -42,7 +43,7 @@ func (l *Log) checkHungDisk() error {
 
 func errHungDisk(hung error) *session.Error {
 	return &session.Error{
-		Code: session.CodeUnavailable, RetryAfter: session.ElectionRetryAfter,
+		Code: session.CodeUnavailable, RetryAfter: contract.ElectionRetryAfter,
 		Message: fmt.Sprintf("this node cannot write: %v; retry on another node", hung),
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // batchSubmitAttempt is one submission of a batch, with one sequence number and to the leader of one Raft term (epoch).
@@ -129,7 +129,7 @@ func (t *batchAttemptTracker) onNewEpoch(epoch uint64) {
 		case a.epoch >= epoch:
 		case a.unverifiable:
 			t.setOutcomeLocked(a, outcomeCompleted)
-			a.commands.Fail(session.ErrOutcomeUnknown())
+			a.commands.Fail(contract.ErrOutcomeUnknown())
 		default:
 			t.setOutcomeLocked(a, outcomeNoEffect)
 		}

@@ -4,12 +4,12 @@ import (
 	"sync"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // maxDerivations bounds the cache of derived encryption keys. It must hold the cluster's keys plus those of a cluster
 // that is being migrated into it.
-const maxDerivations = 4 * session.MaxSealKeys
+const maxDerivations = 4 * contract.MaxSealKeys
 
 // sealKeyDeriver derives seal keys from the node's passphrases. It caches the results, because a repeated migration
 // supplies the same keys again.

@@ -12,6 +12,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -207,7 +208,7 @@ func (s *Keyring) registerCurrentPassphraseKey(ctx context.Context, lastKeyID ui
 			fmt.Sprintf(
 				"this cluster has values sealed with %d different keys: run `hydrastore cluster reseal` before you set a new "+
 					"encryption.passphrase",
-				session.MaxSealKeys,
+				contract.MaxSealKeys,
 			),
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -30,7 +31,7 @@ func (s *Keyring) CheckKeysOnNodes(ctx context.Context, keys []fsm.SealKey) erro
 		return nil
 	}
 	q := fsm.SealKeyQuery{ID: rand.Uint64(), Keys: keys}
-	responses := make(chan fsm.SealKeyReply, session.MaxSealHolders)
+	responses := make(chan fsm.SealKeyReply, contract.MaxSealHolders)
 	s.pendingProbes.Store(q.ID, responses)
 	defer s.pendingProbes.Delete(q.ID)
 	result, _, err := s.log.Submit(ctx, q.Command())
@@ -91,7 +92,7 @@ func errKeyCheckUnanswered(m session.Member) error {
 		)
 	}
 	return &session.Error{
-		Code: session.CodeUnavailable, Field: session.SealsField, RetryAfter: time.Second,
+		Code: session.CodeUnavailable, Field: contract.SealsField, RetryAfter: time.Second,
 		Message: fmt.Sprintf("node %s is still checking whether it can open the sealed values; try again", m.Name),
 	}
 }

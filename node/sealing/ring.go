@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -181,7 +182,7 @@ func (s *Keyring) SealAttributes(id session.ID, values session.Attributes) ([]*f
 func (k Key) sealAttribute(id session.ID, name string, value []byte) ([]byte, error) {
 	sealed, err := k.key.Seal(fsm.SealedValueHeader(k.ID), k.ring.config.Random, id[:], name, value)
 	if err != nil {
-		return nil, session.ErrInternal("seal attribute", err)
+		return nil, contract.ErrInternal("seal attribute", err)
 	}
 	return sealed, nil
 }
@@ -214,13 +215,13 @@ func (s *Keyring) openAttribute(key uint32, id session.ID, a fsm.Attribute) (jso
 			Code:       session.CodeUnavailable,
 			Field:      "sealed_attributes",
 			Message:    "the encryption key of these attributes is unavailable on this node; retry on another node",
-			RetryAfter: session.ElectionRetryAfter,
+			RetryAfter: contract.ElectionRetryAfter,
 		}
 	}
 	_, sealed, _ := fsm.SplitSealedValue(a.Value)
 	value, err := k.Open(sealed, id[:], a.Name)
 	if err != nil {
-		return nil, session.ErrInternal("open sealed attribute", err)
+		return nil, contract.ErrInternal("open sealed attribute", err)
 	}
 	return value, nil
 }

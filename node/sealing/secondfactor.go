@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 
 	"github.com/hydrastore/hydrastore/fsm"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // totpSecretName and the owners below keep these values apart from all others that a seal key encrypts.
@@ -16,7 +16,7 @@ func tokenOwner() []byte                   { return []byte("second factor prompt
 func (s *Keyring) sealForSecondFactor(owner []byte, name string, value []byte) ([]byte, error) {
 	key, err := s.ActiveKey()
 	if err != nil {
-		return nil, session.ErrSecondFactorForbidden("second factors need the same encryption.passphrase on all nodes")
+		return nil, contract.ErrSecondFactorForbidden("second factors need the same encryption.passphrase on all nodes")
 	}
 	return key.sealValue(owner, name, value)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -12,7 +13,7 @@ import (
 func (s *Keyring) sealValue(owner []byte, name string, value []byte) ([]byte, error) {
 	key, err := s.ActiveKey()
 	if err != nil {
-		return nil, session.ErrNoMD5Login()
+		return nil, contract.ErrNoMD5Login()
 	}
 	return key.sealValue(owner, name, value)
 }
@@ -20,7 +21,7 @@ func (s *Keyring) sealValue(owner []byte, name string, value []byte) ([]byte, er
 func (k Key) sealValue(owner []byte, name string, value []byte) ([]byte, error) {
 	sealed, err := k.key.Seal(fsm.SealedValueHeader(k.ID), k.ring.config.Random, owner, name, value)
 	if err != nil {
-		return nil, session.ErrInternal("seal "+name, err)
+		return nil, contract.ErrInternal("seal "+name, err)
 	}
 	return sealed, nil
 }
@@ -33,12 +34,12 @@ func (s *Keyring) openValue(owner []byte, name string, value []byte) ([]byte, er
 		return nil, &session.Error{
 			Code:       session.CodeUnavailable,
 			Message:    "encryption key unavailable on this node; retry on another node",
-			RetryAfter: session.ElectionRetryAfter,
+			RetryAfter: contract.ElectionRetryAfter,
 		}
 	}
 	opened, err := k.Open(sealed, owner, name)
 	if err != nil {
-		return nil, session.ErrInternal("open "+name, err)
+		return nil, contract.ErrInternal("open "+name, err)
 	}
 	return opened, nil
 }

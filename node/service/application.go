@@ -6,6 +6,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/node/kv"
 	"github.com/hydrastore/hydrastore/session"
@@ -17,23 +19,23 @@ const maxDeleteAttempts = 5
 // OpenKeyspace authenticates a Redis connection by the application key in c.Key and returns its keyspace. name ""
 // accepts the application that the key belongs to. CodeUnauthenticated: the key belongs to no application, or to
 // another one.
-func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error) {
+func (s *Service) OpenKeyspace(ctx context.Context, c contract.Call, name string) (contract.Keyspace, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	point, err := s.core.AwaitReadConsistency(ctx, c)
 	if err != nil {
-		return nil, session.AsError("read", err)
+		return nil, contract.AsError("read", err)
 	}
 	p := &principal{call: c, point: point, hash: c.Key.Hash()}
 	p.record, _ = s.fsm.SessionByKey(p.hash)
 	application := s.fsm.AppSettingsByKey(p.hash)
 	if application == nil || p.record.Audience != session.AudienceRedis || !s.allowsAddress(p.record, c.Address) {
-		return nil, session.ErrNoApplicationKey()
+		return nil, errNoApplicationKey()
 	}
 	if name != "" {
-		if folded, err := session.FoldUserName(name); err != nil || folded != application.Name {
-			return nil, session.ErrNoApplicationKey()
+		if folded, err := username.Fold(name); err != nil || folded != application.Name {
+			return nil, errNoApplicationKey()
 		}
 	}
 	if err := s.touchCallerSession(ctx, p); err != nil {
@@ -44,7 +46,7 @@ func (s *Service) OpenKeyspace(ctx context.Context, c session.Call, name string)
 
 // touchApplicationKey implements kv.Config.TouchKey.
 func (s *Service) touchApplicationKey(
-	ctx context.Context, c session.Call, point core.ReadPoint, r fsm.SessionRecord,
+	ctx context.Context, c contract.Call, point core.ReadPoint, r fsm.SessionRecord,
 ) error {
 	return s.touchCallerSession(ctx, &principal{call: c, point: point, record: r, hash: c.Key.Hash()})
 }
@@ -52,7 +54,7 @@ func (s *Service) touchApplicationKey(
 // CreateApplication creates an application, its account and its first key in one log entry. The key is returned only
 // here. It requires role admin.
 func (s *Service) CreateApplication(
-	ctx context.Context, c session.Call, a session.Application,
+	ctx context.Context, c contract.Call, a session.Application,
 ) (created session.ApplicationWithKey, err error) {
 	put, err := s.createApplicationCommand()
 	if err != nil {
@@ -69,7 +71,7 @@ func (s *Service) CreateApplication(
 func (s *Service) createApplicationCommand() (*fsmpb.PutApplication, error) {
 	salt := make([]byte, len(fsm.AppSettings{}.Salt))
 	if _, err := io.ReadFull(s.config.Random, salt); err != nil {
-		return nil, session.ErrInternal("create application", err)
+		return nil, contract.ErrInternal("create application", err)
 	}
 	return &fsmpb.PutApplication{Create: true, Salt: salt}, nil
 }
@@ -77,11 +79,11 @@ func (s *Service) createApplicationCommand() (*fsmpb.PutApplication, error) {
 // newApplicationKey generates a key and the command that creates its session.
 func (s *Service) newApplicationKey() (key session.Key, create *fsmpb.CreateSession, err error) {
 	if key, err = session.NewKeyFor("", session.KeyNative, s.config.Random); err != nil {
-		return key, nil, session.ErrInternal("generate key", err)
+		return key, nil, contract.ErrInternal("generate key", err)
 	}
-	id, err := session.NewID(s.config.Random)
+	id, err := contract.NewID(s.config.Random)
 	if err != nil {
-		return key, nil, session.ErrInternal("generate key", err)
+		return key, nil, contract.ErrInternal("generate key", err)
 	}
 	hash := key.Hash()
 	return key, &fsmpb.CreateSession{KeyHash: hash[:], Id: id[:]}, nil
@@ -90,7 +92,7 @@ func (s *Service) newApplicationKey() (key session.Key, create *fsmpb.CreateSess
 // UpdateApplication replaces all settings of an application except its name and reclassifies the stored keys, in the
 // background if there are many. It requires role admin.
 func (s *Service) UpdateApplication(
-	ctx context.Context, c session.Call, a session.Application,
+	ctx context.Context, c contract.Call, a session.Application,
 ) (session.Application, session.ResponseMeta, error) {
 	return s.putApplication(ctx, c, a, &fsmpb.PutApplication{})
 }
@@ -98,7 +100,7 @@ func (s *Service) UpdateApplication(
 // IssueApplicationKey issues an additional key for an application. Earlier keys stay valid until they are revoked. It
 // requires role admin.
 func (s *Service) IssueApplicationKey(
-	ctx context.Context, c session.Call, name string,
+	ctx context.Context, c contract.Call, name string,
 ) (issued session.ApplicationWithKey, err error) {
 	a, _, err := s.GetApplication(ctx, c, name)
 	if err != nil {
@@ -114,34 +116,34 @@ func (s *Service) IssueApplicationKey(
 
 // putApplication validates the settings, adds them to put and submits it.
 func (s *Service) putApplication(
-	ctx context.Context, c session.Call, a session.Application, put *fsmpb.PutApplication,
+	ctx context.Context, c contract.Call, a session.Application, put *fsmpb.PutApplication,
 ) (session.Application, session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	a, err := a.Normalize()
+	a, err := contract.NormalizeApplication(a)
 	if err != nil {
 		return a, session.ResponseMeta{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeAdmin)
 	if err != nil {
 		return a, session.ResponseMeta{}, err
 	}
 	if _, err := kv.CompileProfile(a); err != nil {
 		return a, session.ResponseMeta{}, err
 	}
-	if a.Policy == session.PresetApplication {
+	if a.Policy == contract.PresetApplication {
 		if err := s.ensureApplicationPolicy(ctx, p); err != nil {
 			return a, session.ResponseMeta{}, err
 		}
 	}
 	put.Name, put.Settings = a.Name, fsm.AppSettingsToProto(a)
-	put.Caller = p.toCallerProto(session.ScopeAdmin)
+	put.Caller = p.toCallerProto(contract.ScopeAdmin)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutApplication{PutApplication: put}})
 	if err != nil {
 		return a, session.ResponseMeta{}, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return a, session.ResponseMeta{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
+		return a, session.ResponseMeta{}, contract.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	s.kv.AwaitReclassification(ctx, a.Name)
 	a, err = s.currentApplication(a.Name)
@@ -150,12 +152,12 @@ func (s *Service) putApplication(
 
 // ensureApplicationPolicy creates the default policy for applications if it does not exist.
 func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) error {
-	if _, known := s.fsm.Policy(session.PresetApplication); known {
+	if _, known := s.fsm.Policy(contract.PresetApplication); known {
 		return nil
 	}
-	policy, _ := session.Preset(session.PresetApplication)
+	policy, _ := contract.Preset(contract.PresetApplication)
 	put := fsm.ReplacePolicyCommand(policy)
-	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.toCallerProto(session.ScopeAdmin)
+	put.Mode, put.Caller = fsmpb.PutPolicy_MODE_CREATE, p.toCallerProto(contract.ScopeAdmin)
 	_, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutPolicy{PutPolicy: put}})
 	if session.CodeOf(err) == session.CodeExists {
 		return nil
@@ -165,11 +167,11 @@ func (s *Service) ensureApplicationPolicy(ctx context.Context, p *principal) err
 
 // ListApplications returns all applications with their usage and warnings. It requires ScopeRead.
 func (s *Service) ListApplications(
-	ctx context.Context, c session.Call,
+	ctx context.Context, c contract.Call,
 ) ([]session.Application, session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	p, err := s.authorizeRead(ctx, c, contract.ScopeRead)
 	if err != nil {
 		return nil, session.ResponseMeta{}, err
 	}
@@ -181,17 +183,17 @@ func (s *Service) ListApplications(
 }
 
 // GetApplication returns an application with its usage and warnings. It requires ScopeRead. An unknown name is
-// session.ErrNoSuchApplication.
+// contract.ErrNoSuchApplication.
 func (s *Service) GetApplication(
-	ctx context.Context, c session.Call, name string,
+	ctx context.Context, c contract.Call, name string,
 ) (session.Application, session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.FoldUserName(name)
+	folded, err := username.Fold(name)
 	if err != nil {
 		return session.Application{}, session.ResponseMeta{}, err
 	}
-	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	p, err := s.authorizeRead(ctx, c, contract.ScopeRead)
 	if err != nil {
 		return session.Application{}, session.ResponseMeta{}, err
 	}
@@ -202,21 +204,21 @@ func (s *Service) GetApplication(
 func (s *Service) currentApplication(name string) (session.Application, error) {
 	a, ok := s.fsm.Application(name)
 	if !ok {
-		return session.Application{}, session.ErrNoSuchApplication()
+		return session.Application{}, contract.ErrNoSuchApplication()
 	}
 	return s.kv.WithRevocationWarnings(a), nil
 }
 
 // DeleteApplication revokes an application's keys, then its sessions, and deletes it. The keys go first so that it
 // creates no more sessions. If a later step fails, repeating the call completes the deletion. It requires role admin.
-func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name string) (session.RevokeResult, error) {
+func (s *Service) DeleteApplication(ctx context.Context, c contract.Call, name string) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.FoldUserName(name)
+	folded, err := username.Fold(name)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeAdmin)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
@@ -226,7 +228,7 @@ func (s *Service) DeleteApplication(ctx context.Context, c session.Call, name st
 	for _, permanent := range []bool{true, false} {
 		if _, err := s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{
 			RevokeUserSessions: &fsmpb.RevokeUserSessions{
-				User: folded, Permanent: permanent, Caller: p.toCallerProto(session.ScopeAdmin),
+				User: folded, Permanent: permanent, Caller: p.toCallerProto(contract.ScopeAdmin),
 			},
 		}}); err != nil {
 			return session.RevokeResult{}, err
@@ -241,23 +243,23 @@ func (s *Service) purgeApplication(
 	ctx context.Context, p *principal, name string,
 ) (revoked session.RevokeResult, err error) {
 	remove := &fsmpb.Command{Kind: &fsmpb.Command_DeleteApplication{DeleteApplication: &fsmpb.DeleteApplication{
-		Name: name, Caller: p.toCallerProto(session.ScopeAdmin),
+		Name: name, Caller: p.toCallerProto(contract.ScopeAdmin),
 	}}}
 	for range maxDeleteAttempts {
 		ids, _, err := s.selectSessionIDs(
 			ctx, session.Filter{Application: name}, session.ID{}, func(fsm.SessionRecord) bool { return true },
 		)
 		if err != nil {
-			return session.RevokeResult{}, session.ErrPartlyRevoked(err, revoked.Count)
+			return session.RevokeResult{}, errPartlyRevoked(err, revoked.Count)
 		}
 		part, err := s.revokeByIDs(ctx, p, ids, false, session.ResponseMeta{})
 		if err != nil {
-			return session.RevokeResult{}, session.ErrPartlyRevoked(err, revoked.Count)
+			return session.RevokeResult{}, errPartlyRevoked(err, revoked.Count)
 		}
 		revoked.Count += part.Count
 		if revoked.ResponseMeta, err = s.submitCommand(ctx, remove); session.CodeOf(err) != session.CodeConflict {
 			return revoked, err
 		}
 	}
-	return session.RevokeResult{}, session.ErrPartlyRevoked(session.ErrApplicationBusy(), revoked.Count)
+	return session.RevokeResult{}, errPartlyRevoked(errApplicationBusy(), revoked.Count)
 }

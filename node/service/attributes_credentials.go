@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -20,20 +21,20 @@ func (s *Service) loginSealsCredentialsAttribute(create *fsmpb.CreateSession, pa
 	case create.External != nil:
 		method = session.MethodDirectory
 	}
-	return !s.config.PlainCredentials && session.MustSealCredentialsAttribute(params.Policy, []session.Method{method})
+	return !s.config.PlainCredentials && contract.MustSealCredentialsAttribute(params.Policy, []session.Method{method})
 }
 
 // sessionSealsCredentialsAttribute is loginSealsCredentialsAttribute for an existing session.
 func (s *Service) sessionSealsCredentialsAttribute(r fsm.SessionRecord) bool {
-	return !s.config.PlainCredentials && session.MustSealCredentialsAttribute(r.Policy, r.Methods)
+	return !s.config.PlainCredentials && contract.MustSealCredentialsAttribute(r.Policy, r.Methods)
 }
 
 // sealCredentialsInPatch seals the credentials in a patch before they reach the log, if the target session stores them
 // sealed.
-func (s *Service) sealCredentialsInPatch(ctx context.Context, c session.Call, command *fsmpb.PatchAttributes) error {
+func (s *Service) sealCredentialsInPatch(ctx context.Context, c contract.Call, command *fsmpb.PatchAttributes) error {
 	i := slices.IndexFunc(
 		command.Changes,
-		func(a *fsmpb.AttributeChange) bool { return a.Name == session.CredentialsAttribute && !a.Delete },
+		func(a *fsmpb.AttributeChange) bool { return a.Name == contract.CredentialsAttribute && !a.Delete },
 	)
 	if i < 0 || s.config.PlainCredentials {
 		return nil
@@ -42,7 +43,7 @@ func (s *Service) sealCredentialsInPatch(ctx context.Context, c session.Call, co
 	if _, _, sealed := fsm.SplitSealedValue(change.Value); sealed {
 		return nil
 	}
-	r, err := s.findSessionForPolicyCheck(ctx, c, session.PresetTokenizer)
+	r, err := s.findSessionForPolicyCheck(ctx, c, contract.PresetTokenizer)
 	if err != nil || !s.sessionSealsCredentialsAttribute(r) {
 		return err
 	}
@@ -60,26 +61,26 @@ func (s *Service) sealCredentialsInPatch(ctx context.Context, c session.Call, co
 // validateCredentials checks that credentials can be sealed.
 func (s *Service) validateCredentials(value []byte) error {
 	if _, err := s.sealing.ActiveKey(); err != nil {
-		return session.ErrCredentialsNeedSealKey()
+		return errCredentialsNeedSealKey()
 	}
-	return session.CheckCredentialsAttributeSize(value, s.config.Attributes)
+	return contract.CheckCredentialsAttributeSize(value, s.config.Attributes)
 }
 
 // findSessionForPolicyCheck looks up the session that the call acts on. Local state suffices if the session's policy,
 // which never changes, is not the given one, or if its credentials are already encrypted. Otherwise it waits for a read
 // index.
 func (s *Service) findSessionForPolicyCheck(
-	ctx context.Context, c session.Call, policy string,
+	ctx context.Context, c contract.Call, policy string,
 ) (fsm.SessionRecord, error) {
 	key, unknown := c.Key, session.ErrUnauthenticated()
 	if c.Subject != nil {
-		key, unknown = c.Subject.Key, session.ErrPresentedKeyInvalid()
+		key, unknown = c.Subject.Key, errPresentedKeyInvalid()
 	}
 	if r, ok := s.sessionByKey(key); ok && (r.Policy != policy || s.sessionSealsCredentialsAttribute(r)) {
 		return r, nil
 	}
-	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
-		return fsm.SessionRecord{}, session.AsError("read", err)
+	if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil {
+		return fsm.SessionRecord{}, contract.AsError("read", err)
 	}
 	r, ok := s.sessionByKey(key)
 	if !ok {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -42,7 +43,7 @@ func (s *Service) storeInitialAttributes(
 	case initial.wantsSealed:
 		return errCannotSealNodeLocalAttributes()
 	case initial.newCredentials:
-		return session.ErrCredentialsAttributeNodeLocal()
+		return errCredentialsAttributeNodeLocal()
 	}
 	all := session.Attributes{}
 	if loginReplacesSession(create) {
@@ -56,7 +57,7 @@ func (s *Service) storeInitialAttributes(
 		}
 	}
 	if seals {
-		delete(all, session.CredentialsAttribute)
+		delete(all, contract.CredentialsAttribute)
 	}
 	maps.Copy(all, initial.plain)
 	return s.local.patch(id, session.AttributePatch(all))
@@ -65,7 +66,7 @@ func (s *Service) storeInitialAttributes(
 // withCredentialsMarkedForSealing returns f with the credentials attribute, whether supplied or inherited from the
 // replaced session, moved to the attributes to encrypt.
 func (f initialAttributes) withCredentialsMarkedForSealing() initialAttributes {
-	value, own := f.plain[session.CredentialsAttribute]
+	value, own := f.plain[contract.CredentialsAttribute]
 	if !own {
 		value = f.carriedCredentials
 	}
@@ -78,23 +79,23 @@ func (f initialAttributes) withCredentialsMarkedForSealing() initialAttributes {
 		return f
 	}
 	f.plain, f.sealed = maps.Clone(f.plain), withCredentials(f.sealed, value)
-	delete(f.plain, session.CredentialsAttribute)
+	delete(f.plain, contract.CredentialsAttribute)
 	return f
 }
 
 func withCredentials(a session.Attributes, value json.RawMessage) session.Attributes {
 	out := session.Attributes{}
 	maps.Copy(out, a)
-	out[session.CredentialsAttribute] = value
+	out[contract.CredentialsAttribute] = value
 	return out
 }
 
 // sealInitialAttributes puts the initial attributes into the command, sealing them where required.
 func (s *Service) sealInitialAttributes(id session.ID, create *fsmpb.CreateSession, initial initialAttributes) error {
 	if initial.implicitSeal {
-		credentials, own := initial.sealed[session.CredentialsAttribute]
+		credentials, own := initial.sealed[contract.CredentialsAttribute]
 		if !own {
-			credentials = initial.carriedSealed[session.CredentialsAttribute]
+			credentials = initial.carriedSealed[contract.CredentialsAttribute]
 		}
 		if err := s.validateCredentials(credentials); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -55,7 +56,7 @@ func (l *nodeLocalAttributeStore) patch(id session.ID, patch session.AttributePa
 	before := l.getLocked(id)
 	after := maps.Clone(before)
 	maps.Copy(after, session.Attributes(patch))
-	maps.DeleteFunc(after, func(_ string, value json.RawMessage) bool { return session.IsDeletion(value) })
+	maps.DeleteFunc(after, func(_ string, value json.RawMessage) bool { return contract.IsDeletion(value) })
 	if err := l.checkLimits(before, after); err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func (l *nodeLocalAttributeStore) patch(id session.ID, patch session.AttributePa
 // checkLimits applies the limits of replicated attributes.
 func (l *nodeLocalAttributeStore) checkLimits(before, after session.Attributes) error {
 	if len(after) > session.MaxAttributes || payloadBytes(after) > max(l.maxSessionBytes, payloadBytes(before)) {
-		return session.ErrAttributeQuotaExceeded(l.maxSessionBytes)
+		return contract.ErrAttributeQuotaExceeded(l.maxSessionBytes)
 	}
 	return nil
 }
@@ -155,11 +156,11 @@ func (s *Service) attributesOf(r fsm.SessionRecord) session.Attributes {
 // session. It returns errWrongStorage if the attributes are now replicated.
 func (s *Service) patchLocalAttributes(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
 ) (session.CheckResult, error) {
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.CheckResult{}, err
@@ -171,11 +172,11 @@ func (s *Service) patchLocalAttributes(
 		return session.CheckResult{}, errNodeLocalAttributesUnversioned()
 	}
 	if !t.byService && !t.record.MayWriteAttributes(t.principal.record.Roles) {
-		return session.CheckResult{}, session.ErrAttributesForbidden()
+		return session.CheckResult{}, contract.ErrAttributesForbidden()
 	}
-	if value, found := p[session.CredentialsAttribute]; found && !session.IsDeletion(value) &&
+	if value, found := p[contract.CredentialsAttribute]; found && !contract.IsDeletion(value) &&
 		s.sessionSealsCredentialsAttribute(*t.record) {
-		return session.CheckResult{}, session.ErrCredentialsAttributeNodeLocal()
+		return session.CheckResult{}, errCredentialsAttributeNodeLocal()
 	}
 	r, index, err := s.touchTargetSession(ctx, t, false)
 	if err != nil {
@@ -193,15 +194,15 @@ func (s *Service) patchLocalAttributes(
 // hasLocalAttributes reports whether the target session's attributes are node-local. For an unknown session it first
 // waits for a read index: attributes sent to the log by mistake are rejected, but stay on disk until the log is
 // compacted.
-func (s *Service) hasLocalAttributes(ctx context.Context, c session.Call) (bool, error) {
+func (s *Service) hasLocalAttributes(ctx context.Context, c contract.Call) (bool, error) {
 	key := c.Key
 	if c.Subject != nil {
 		key = c.Subject.Key
 	}
 	r, known := s.sessionByKey(key)
 	if !known {
-		if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
-			return false, session.AsError("read", err)
+		if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil {
+			return false, contract.AsError("read", err)
 		}
 		r, known = s.sessionByKey(key)
 	}
@@ -214,8 +215,8 @@ func (s *Service) catchUpIfPolicyUnknown(ctx context.Context, create *fsmpb.Crea
 	if create.Policy == "" || s.fsm.LoginPolicySettings(create.User, create.Policy).Policy == create.Policy {
 		return nil
 	}
-	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
-		return session.AsError("read policy", err)
+	if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil {
+		return contract.AsError("read policy", err)
 	}
 	return nil
 }

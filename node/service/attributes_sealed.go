@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,15 +19,15 @@ import (
 // has no seal key), CodeInvalid (the policy keeps attributes node-local).
 func (s *Service) SealAttributes(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
 ) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	patch, err := p.Canonical(s.config.Attributes)
+	patch, err := contract.CanonicalPatch(p, s.config.Attributes)
 	if err != nil {
-		return session.CheckResult{}, session.PrefixErrorFieldWithSealed(err)
+		return session.CheckResult{}, contract.PrefixErrorFieldWithSealed(err)
 	}
 	id, err := s.targetSessionID(ctx, c)
 	if err != nil {
@@ -34,7 +35,7 @@ func (s *Service) SealAttributes(
 	}
 	command := &fsmpb.PatchAttributes{IfVersion: ifMatch, Changes: attributeChanges(patch)}
 	values := maps.Clone(session.Attributes(patch))
-	maps.DeleteFunc(values, func(_ string, value json.RawMessage) bool { return session.IsDeletion(value) })
+	maps.DeleteFunc(values, func(_ string, value json.RawMessage) bool { return contract.IsDeletion(value) })
 	if err := s.config.Attributes.CheckSealedValueSizes(values); err != nil {
 		return session.CheckResult{}, err
 	}
@@ -70,8 +71,8 @@ func (s *Service) inheritSealedAttributes(
 	hash := session.KeyHash(create.Replaces)
 	old, ok := s.fsm.SessionByKey(hash)
 	if !ok { // the old session may just have been created on another node
-		if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
-			return initial, session.AsError("read", err)
+		if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil {
+			return initial, contract.AsError("read", err)
 		}
 		old, ok = s.fsm.SessionByKey(hash)
 	}
@@ -80,8 +81,8 @@ func (s *Service) inheritSealedAttributes(
 	}
 	digest := fsm.InheritedAttributesDigest(old.Attributes)
 	create.CarriedDigest = digest[:]
-	if _, own := initial.sealed[session.CredentialsAttribute]; !own && !old.AttributesLocal {
-		initial.carriedCredentials = plainAttributes(old.Attributes)[session.CredentialsAttribute]
+	if _, own := initial.sealed[contract.CredentialsAttribute]; !own && !old.AttributesLocal {
+		initial.carriedCredentials = plainAttributes(old.Attributes)[contract.CredentialsAttribute]
 	}
 	before, err := s.sealing.OpenAttributes(old.ID, old.Attributes)
 	if err != nil || before == nil {
@@ -104,14 +105,14 @@ func loginReplacesSession(create *fsmpb.CreateSession) bool {
 // loginInheritsAttributes reports whether a login inherits the attributes of the session that it replaces. It mirrors
 // the state machine's rule.
 func loginInheritsAttributes(old fsm.SessionRecord, user string, address netip.Addr) bool {
-	return session.LoginInheritsAttributesFrom(user, old.User) && !old.Permanent &&
+	return contract.LoginInheritsAttributesFrom(user, old.User) && !old.Permanent &&
 		(old.BindAddress != session.BindStrict || !isAddressMismatch(old, address))
 }
 
 // targetSessionID returns the id of the session that the call acts on; encrypted attributes are bound to that id. A key
 // unknown to this node may just have been issued on another one. If it was instead superseded by a rotation, the call
 // counts as reuse of a stolen key.
-func (s *Service) targetSessionID(ctx context.Context, c session.Call) (session.ID, error) {
+func (s *Service) targetSessionID(ctx context.Context, c contract.Call) (session.ID, error) {
 	key := c.Key
 	if c.Subject != nil {
 		key = c.Subject.Key
@@ -119,7 +120,7 @@ func (s *Service) targetSessionID(ctx context.Context, c session.Call) (session.
 	if record, ok := s.sessionByKey(key); ok {
 		return record.ID, nil
 	}
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.ID{}, err

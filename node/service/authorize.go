@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -14,7 +15,7 @@ import (
 // principal is a caller as authenticated at one log position. Its commands carry its identity, so that the state
 // machine authorizes it again when it applies them.
 type principal struct {
-	call       session.Call
+	call       contract.Call
 	point      core.ReadPoint
 	record     fsm.SessionRecord // the caller's session; zero for the operator; only user and roles if verified is set
 	hash       session.KeyHash
@@ -24,17 +25,17 @@ type principal struct {
 }
 
 // authenticate reads at the consistency of c and finds the caller's session.
-func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal, error) {
+func (s *Service) authenticate(ctx context.Context, c contract.Call) (*principal, error) {
 	if c.Credentials != nil {
 		return s.authenticateByPassword(ctx, c)
 	}
 	if !c.Operator && c.Key.IsZero() {
-		return nil, session.ErrKeyMissing()
+		return nil, errKeyMissing()
 	}
 	superseded := s.checkSupersededKeys(ctx, c)
 	point, err := s.core.AwaitReadConsistency(ctx, c)
 	if err != nil {
-		return nil, session.AsError("read", err)
+		return nil, contract.AsError("read", err)
 	}
 	p := &principal{call: c, point: point, superseded: superseded}
 	if c.Operator {
@@ -53,13 +54,13 @@ func (s *Service) authenticate(ctx context.Context, c session.Call) (*principal,
 }
 
 // authenticateAs authenticates the caller with a linearizable read, requires a scope and touches its session.
-func (s *Service) authenticateAs(ctx context.Context, c session.Call, needed session.Scope) (*principal, error) {
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+func (s *Service) authenticateAs(ctx context.Context, c contract.Call, needed contract.Scope) (*principal, error) {
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	return s.authorizeRead(ctx, c, needed)
 }
 
 // authorizeRead is authenticateAs at the consistency of c, for read-only requests. A local read touches nothing.
-func (s *Service) authorizeRead(ctx context.Context, c session.Call, needed session.Scope) (*principal, error) {
+func (s *Service) authorizeRead(ctx context.Context, c contract.Call, needed contract.Scope) (*principal, error) {
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
@@ -75,7 +76,7 @@ func (s *Service) authorizeRead(ctx context.Context, c session.Call, needed sess
 
 // Authorize returns the error that a request which needs the scope would get now, or nil. A page calls it before it
 // shows a form, so that a user learns of a missing role or an old login before typing.
-func (s *Service) Authorize(ctx context.Context, c session.Call, needed session.Scope) error {
+func (s *Service) Authorize(ctx context.Context, c contract.Call, needed contract.Scope) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	_, err := s.authorizeRead(ctx, c, needed)
@@ -86,7 +87,7 @@ func (s *Service) Authorize(ctx context.Context, c session.Call, needed session.
 // at the entry's time and touches its session, so a caller known to this node needs no read index. It falls back to a
 // read if the caller is unknown or lacks the scope here (it may just have changed on another node), or if its address
 // differs from the login address.
-func (s *Service) authorizeWrite(ctx context.Context, c session.Call, needed session.Scope) (*principal, error) {
+func (s *Service) authorizeWrite(ctx context.Context, c contract.Call, needed contract.Scope) (*principal, error) {
 	if c.Operator {
 		return &principal{call: c}, nil
 	}
@@ -102,43 +103,43 @@ func (s *Service) authorizeWrite(ctx context.Context, c session.Call, needed ses
 
 // has reports whether the caller has a scope. The operator has all. Any other caller has those that its roles, its
 // key's audience and the listener all allow. Every authorization in this package comes down to this method.
-func (p *principal) has(needed session.Scope) bool {
-	granted := session.ScopesOfRoles(p.record.Roles) & p.call.Audience.Scopes()
+func (p *principal) has(needed contract.Scope) bool {
+	granted := contract.ScopesOfRoles(p.record.Roles) & contract.ScopesOfAudience(p.call.Audience)
 	if p.record.IsSiteSession() { // the account is managed at the login host
-		granted &= session.ScopeSession
+		granted &= contract.ScopeSession
 	}
 	if p.call.NoAdminScopes {
-		granted &^= session.AdminScopes
+		granted &^= contract.AdminScopes
 	}
 	return p.call.Operator || granted.Has(needed)
 }
 
 // require returns CodeForbidden unless the caller has a scope, and CodeReauthenticate if the scope is sensitive and a
 // browser's login is not recent.
-func (p *principal) require(needed session.Scope) error {
+func (p *principal) require(needed contract.Scope) error {
 	switch {
 	case p.has(needed):
 		isCookie := p.call.Audience.IsBrowser() && p.verified == nil && !p.call.Operator
-		if isCookie && needed&session.SensitiveScopes != 0 &&
-			milliseconds(p.point.TimeMS-p.record.AuthMS) > session.RecentLogin {
-			return session.ErrReauthenticationRequired()
+		if isCookie && needed&contract.SensitiveScopes != 0 &&
+			milliseconds(p.point.TimeMS-p.record.AuthMS) > contract.RecentLogin {
+			return contract.ErrReauthenticationRequired()
 		}
 		return nil
-	case !session.ScopesOfRoles(p.record.Roles).Has(needed):
-		return session.ErrNeedsRole(needed.Roles()[0])
-	case p.call.NoAdminScopes && p.call.Audience.Scopes().Has(needed):
-		return session.ErrAdminListenerOnly()
+	case !contract.ScopesOfRoles(p.record.Roles).Has(needed):
+		return errNeedsRole(needed.Roles()[0])
+	case p.call.NoAdminScopes && contract.ScopesOfAudience(p.call.Audience).Has(needed):
+		return errAdminListenerOnly()
 	}
-	return session.ErrOutsideAudience()
+	return contract.ErrOutsideAudience()
 }
 
 // requireForUser is require with the scope own if user is the caller's, and otherwise with the scope others.
-func (p *principal) requireForUser(user string, own, others session.Scope) error {
+func (p *principal) requireForUser(user string, own, others contract.Scope) error {
 	if user != "" && user == p.record.User {
 		return p.require(own)
 	}
-	if !session.ScopesOfRoles(p.record.Roles).Has(others) && !p.call.Operator {
-		return session.ErrListOthersForbidden()
+	if !contract.ScopesOfRoles(p.record.Roles).Has(others) && !p.call.Operator {
+		return contract.ErrListOthersForbidden()
 	}
 	return p.require(others)
 }
@@ -154,11 +155,11 @@ func (p *principal) isService() bool { return slices.Contains(p.record.Roles, se
 // callCountsAsSessionUse reports whether the call counts as a use of the caller's session, extending its idle timeout.
 // Local and min_index reads do not.
 func (p *principal) callCountsAsSessionUse() bool {
-	return p.call.Consistency == session.Linearizable && p.call.MinIndex == ""
+	return p.call.Consistency == contract.Linearizable && p.call.MinIndex == ""
 }
 
 // toCallerProto returns the caller's identity for a command, with the roles that grant the scope that it needs.
-func (p *principal) toCallerProto(needed session.Scope) *fsmpb.Caller {
+func (p *principal) toCallerProto(needed contract.Scope) *fsmpb.Caller {
 	if p.call.Operator {
 		return &fsmpb.Caller{System: true}
 	}
@@ -170,7 +171,7 @@ func (p *principal) toCallerProto(needed session.Scope) *fsmpb.Caller {
 }
 
 // toCallerOrOwnerProto is toCallerProto for a command that needs the scope only to act on another user.
-func (p *principal) toCallerOrOwnerProto(needed session.Scope) *fsmpb.Caller {
+func (p *principal) toCallerOrOwnerProto(needed contract.Scope) *fsmpb.Caller {
 	c := p.toCallerProto(needed)
 	c.OrOwner = !c.System
 	if !p.has(needed) {
@@ -189,7 +190,7 @@ type targetSession struct {
 
 // resolveTargetSession finds the session that the call acts on. If a service presents a user's key, it also touches the
 // service's own session, unless the read is local.
-func (s *Service) resolveTargetSession(ctx context.Context, c session.Call) (*targetSession, error) {
+func (s *Service) resolveTargetSession(ctx context.Context, c contract.Call) (*targetSession, error) {
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
@@ -204,15 +205,15 @@ func (s *Service) resolveTargetSession(ctx context.Context, c session.Call) (*ta
 		own := session.PresentedKey{Key: c.Key, Address: c.Address, UserAgent: c.UserAgent}
 		return &targetSession{principal: p, record: &p.record, presented: own}, nil
 	}
-	if !p.has(session.ScopeActForUsers) {
-		return nil, session.ErrCheckOtherKeyForbidden()
+	if !p.has(contract.ScopeActForUsers) {
+		return nil, errCheckOtherKeyForbidden()
 	}
 	record, ok, err := s.resolveKey(ctx, c, subjectKey, p.superseded.subject)
 	if err != nil {
 		return nil, err
 	}
 	if !ok {
-		return nil, session.ErrPresentedKeyInvalid()
+		return nil, errPresentedKeyInvalid()
 	}
 	if p.callCountsAsSessionUse() {
 		if err := s.touchCallerSession(ctx, p); err != nil {
@@ -234,7 +235,7 @@ func (t *targetSession) serviceCallerProto() *fsmpb.Caller {
 	if !t.byService {
 		return nil
 	}
-	return t.principal.toCallerProto(session.ScopeActForUsers)
+	return t.principal.toCallerProto(contract.ScopeActForUsers)
 }
 
 // addressBytes returns the log form of an address: 16 bytes, or nil for an invalid or unspecified one.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -20,9 +21,9 @@ type accessFixture struct {
 func newAccessFixture(t *testing.T) accessFixture {
 	t.Helper()
 	t.Parallel()
-	staff, keys := session.DefaultPolicy(), session.DefaultPolicy()
+	staff, keys := contract.DefaultPolicy(), contract.DefaultPolicy()
 	staff.Name, keys.Name, keys.PermanentAllowed = "staff", "keys", true
-	journal, _ := session.Preset(session.PresetLiveJournalLong)
+	journal, _ := contract.Preset(contract.PresetLiveJournalLong)
 	return accessFixture{t, nodetest.New(t, nodetest.Options{Policies: []session.Policy{staff, keys, journal}})}
 }
 
@@ -35,23 +36,23 @@ func (f accessFixture) wantCode(what string, err error, want session.Code) {
 
 func (f accessFixture) addUser(name string, role session.Role, policies ...string) {
 	f.Helper()
-	_, err := f.service.CreateUser(f.Context(), session.Call{Operator: true},
+	_, err := f.service.CreateUser(f.Context(), contract.Call{Operator: true},
 		session.NewUser{Name: name, Password: accessPassword, Roles: []session.Role{role}, Policies: policies})
 	f.wantCode("create "+name, err, "")
 }
 
 // logIn logs in with the password, and returns a call with the new key where it is valid.
-func (f accessFixture) logIn(l session.Login) session.Call {
+func (f accessFixture) logIn(l session.Login) contract.Call {
 	f.Helper()
 	l.Password = accessPassword
-	issued, err := f.service.Login(f.Context(), session.Call{}, l)
+	issued, err := f.service.Login(f.Context(), contract.Call{}, l)
 	f.wantCode("log in "+l.User, err, "")
-	return session.Call{Key: issued.Key, Audience: issued.Audience}
+	return contract.Call{Key: issued.Key, Audience: issued.Audience}
 }
 
 func (f accessFixture) setPolicies(user string, policies ...string) {
 	f.Helper()
-	_, err := f.service.UpdateUser(f.Context(), session.Call{Operator: true}, user,
+	_, err := f.service.UpdateUser(f.Context(), contract.Call{Operator: true}, user,
 		session.UserChange{Policies: &policies})
 	f.wantCode("set the policies of "+user, err, "")
 }
@@ -115,16 +116,16 @@ func TestTrustedLogin_ConfinedToPolicyOfLimitedService(t *testing.T) {
 	ctx, shop, elsewhere := t.Context(), f.logIn(session.Login{User: "shop"}), f.logIn(session.Login{User: "ann"})
 	other, err := f.service.Check(ctx, elsewhere)
 	f.wantCode("check", err, "")
-	logIn := func() session.Call {
+	logIn := func() contract.Call {
 		issued, err := f.service.Login(ctx, shop,
 			session.Login{User: "ann", Trusted: true, Policy: "staff", Revokes: other.ID})
 		f.wantCode("trusted login", err, "")
-		return session.Call{Key: issued.Key}
+		return contract.Call{Key: issued.Key}
 	}
 	own, sibling := logIn(), logIn()
 	delegated, err := f.service.Delegate(ctx, own, session.DelegationRequest{Label: "script"})
 	f.wantCode("delegate", err, "")
-	for _, call := range []session.Call{{Key: delegated.Key}, own} {
+	for _, call := range []contract.Call{{Key: delegated.Key}, own} {
 		list, err := f.service.ListSessions(ctx, call, session.Filter{User: "ann"}, session.PageRequest{})
 		if err != nil || len(list.Items) != 3 {
 			t.Errorf("got the list %+v, %v; want the three sessions under staff", list.Items, err)
@@ -158,7 +159,7 @@ func TestTrustedLogin_RetryGainsNoLaterReauthentication(t *testing.T) {
 	login := session.Login{User: "ann", Trusted: true, IdempotencyKey: "0123456789abcdef0123456789abcdef"}
 	issued, err := f.service.Login(t.Context(), shop, login)
 	f.wantCode("log in", err, "")
-	_, err = f.service.Reauthenticate(t.Context(), session.Call{Key: issued.Key},
+	_, err = f.service.Reauthenticate(t.Context(), contract.Call{Key: issued.Key},
 		session.ReauthCredentials{Password: accessPassword})
 	f.wantCode("reauthenticate", err, "")
 	_, err = f.service.Login(t.Context(), shop, login)
@@ -181,7 +182,7 @@ func TestTrustedLogin_RejectsEveryPrivilegedRole(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("shop", session.RoleService)
 	shop := f.logIn(session.Login{User: "shop"})
-	for _, role := range session.Roles() {
+	for _, role := range contract.Roles() {
 		f.addUser(string(role), role)
 		_, err := f.service.Login(t.Context(), shop, session.Login{User: string(role), Trusted: true})
 		if (err == nil) != (role == session.RoleUser) {
@@ -193,7 +194,7 @@ func TestTrustedLogin_RejectsEveryPrivilegedRole(t *testing.T) {
 func TestService_CannotPresentConsoleKey(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("root", session.RoleAdmin)
-	issued, err := f.service.Login(t.Context(), session.Call{Audience: session.AudienceConsole},
+	issued, err := f.service.Login(t.Context(), contract.Call{Audience: session.AudienceConsole},
 		session.Login{User: "root", Password: accessPassword})
 	f.wantCode("log in", err, "")
 	presenting := f.logIn(session.Login{User: "root"})
@@ -205,12 +206,12 @@ func TestService_CannotPresentConsoleKey(t *testing.T) {
 func TestLogin_ProtocolPolicyIsNotForSites(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("ann", session.RoleUser)
-	login := session.Login{User: "ann", Password: accessPassword, Policy: session.PresetLiveJournalLong}
+	login := session.Login{User: "ann", Password: accessPassword, Policy: contract.PresetLiveJournalLong}
 	if got := f.logIn(login).Audience; got != session.AudienceLiveJournal {
 		t.Errorf("got the audience %q", got)
 	}
 	login.Site = "wiki.example"
-	_, err := f.service.Login(t.Context(), session.Call{}, login)
+	_, err := f.service.Login(t.Context(), contract.Call{}, login)
 	f.wantCode("log in for a site", err, session.CodeForbidden)
 }
 
@@ -218,14 +219,14 @@ func TestDelegate_NarrowsRolesAndKeepsAudience(t *testing.T) {
 	f := newAccessFixture(t)
 	f.addUser("desk", session.RoleHelpDesk)
 	parent := f.logIn(session.Login{User: "desk", Site: "wiki.example"})
-	for _, role := range session.Roles() {
+	for _, role := range contract.Roles() {
 		issued, err := f.service.Delegate(t.Context(), parent,
 			session.DelegationRequest{Label: "script", Roles: []session.Role{role}})
 		if role != session.RoleUser && role != session.RoleReadOnly && role != session.RoleHelpDesk {
 			f.wantCode("delegate "+string(role), err, session.CodeForbidden)
 			continue
 		}
-		checked, err := f.service.Check(t.Context(), session.Call{Key: issued.Key, Audience: parent.Audience})
+		checked, err := f.service.Check(t.Context(), contract.Call{Key: issued.Key, Audience: parent.Audience})
 		if err != nil || !slices.Equal(checked.Roles, []session.Role{role}) {
 			t.Errorf("delegate %s: got %v, %v", role, checked.Roles, err)
 		}
@@ -241,9 +242,9 @@ func TestDelegate_GainsNoLaterReauthentication(t *testing.T) {
 	f.wantCode("delegate", err, "")
 	renewed, err := f.service.Reauthenticate(t.Context(), parent, session.ReauthCredentials{Password: accessPassword})
 	f.wantCode("reauthenticate", err, "")
-	_, err = f.service.Check(t.Context(), session.Call{Key: renewed.Key, MaxAuthAge: 5 * time.Minute})
+	_, err = f.service.Check(t.Context(), contract.Call{Key: renewed.Key, MaxAuthAge: 5 * time.Minute})
 	f.wantCode("the parent", err, "")
-	_, err = f.service.Check(t.Context(), session.Call{Key: delegated.Key, MaxAuthAge: 5 * time.Minute})
+	_, err = f.service.Check(t.Context(), contract.Call{Key: delegated.Key, MaxAuthAge: 5 * time.Minute})
 	f.wantCode("the delegated session", err, session.CodeReauthenticate)
 }
 
@@ -257,12 +258,12 @@ func TestUpdateUser_LostPolicyEndsItsSessions(t *testing.T) {
 		t.Errorf("active: staff %v, keys %v, default %v; want only default",
 			s.HasSession(staff.Key), s.HasSession(permanent.Key), s.HasSession(kept.Key))
 	}
-	var many []session.Call // more than one command removes one by one
+	var many []contract.Call // more than one command removes one by one
 	for range 70 {
 		many = append(many, f.logIn(session.Login{User: "carl"}))
 	}
 	f.setPolicies("carl", "staff")
-	if slices.ContainsFunc(many, func(c session.Call) bool { return f.service.HasSession(c.Key) }) {
+	if slices.ContainsFunc(many, func(c contract.Call) bool { return f.service.HasSession(c.Key) }) {
 		t.Error("one of many sessions under the lost policy is active")
 	}
 }

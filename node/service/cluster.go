@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/backup"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -33,8 +34,8 @@ type repairableCluster interface {
 }
 
 // ClusterStatus returns this node's view of the cluster: members, leader, indexes, phase and memory. It requires
-// session.ScopeRead. It waits only briefly for other nodes, so it also works without a quorum.
-func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.ClusterStatus, error) {
+// contract.ScopeRead. It waits only briefly for other nodes, so it also works without a quorum.
+func (s *Service) ClusterStatus(ctx context.Context, c contract.Call) (session.ClusterStatus, error) {
 	if err := s.authorizeClusterStatusRead(ctx, c); err != nil {
 		return session.ClusterStatus{}, err
 	}
@@ -52,18 +53,18 @@ func (s *Service) ClusterStatus(ctx context.Context, c session.Call) (session.Cl
 
 // authorizeClusterStatusRead authorizes the caller from this node's local state, so that the status is available
 // without a quorum.
-func (s *Service) authorizeClusterStatusRead(ctx context.Context, c session.Call) error {
+func (s *Service) authorizeClusterStatusRead(ctx context.Context, c contract.Call) error {
 	if c.Operator {
 		return nil
 	}
 	if c.Key.IsZero() {
-		return session.ErrKeyMissing()
+		return errKeyMissing()
 	}
 	superseded := s.checkSupersededKeys(ctx, c).caller
-	readable, cancel := context.WithTimeout(ctx, session.ElectionRetryAfter)
+	readable, cancel := context.WithTimeout(ctx, contract.ElectionRetryAfter)
 	defer cancel()
 	_, _ = s.core.AwaitLinearizable(readable) // catch up if there is a quorum
-	c.Consistency = session.Local
+	c.Consistency = contract.Local
 	record, ok, _ := s.resolveKey(ctx, c, callerKey, superseded) // a local read waits for no write
 	if !ok && s.fsm.MigrationPhase() == fsm.PhaseRestoring {
 		return s.core.CheckNotMigrating() // the key may not have been restored yet
@@ -71,12 +72,12 @@ func (s *Service) authorizeClusterStatusRead(ctx context.Context, c session.Call
 	if !ok {
 		return session.ErrUnauthenticated()
 	}
-	return (&principal{call: c, record: record}).require(session.ScopeRead)
+	return (&principal{call: c, record: record}).require(contract.ScopeRead)
 }
 
 // AddMember adds the node that waits at peerAddress (host:port of its peer port) to the cluster. It requires role admin
 // and works on every node. A malformed address is CodeInvalid.
-func (s *Service) AddMember(ctx context.Context, c session.Call, peerAddress string) (session.ResponseMeta, error) {
+func (s *Service) AddMember(ctx context.Context, c contract.Call, peerAddress string) (session.ResponseMeta, error) {
 	host, port, err := net.SplitHostPort(peerAddress)
 	if number, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" || number == 0 {
 		return session.ResponseMeta{}, session.Invalid(
@@ -88,24 +89,26 @@ func (s *Service) AddMember(ctx context.Context, c session.Call, peerAddress str
 }
 
 // RemoveMember removes a node from the cluster. It requires role admin and works on every node.
-func (s *Service) RemoveMember(ctx context.Context, c session.Call, nodeID string) (session.ResponseMeta, error) {
+func (s *Service) RemoveMember(ctx context.Context, c contract.Call, nodeID string) (session.ResponseMeta, error) {
 	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.RemoveMember(ctx, nodeID) })
 }
 
 // TransferLeadership makes nodeID the leader; "" selects the most up-to-date voter. It requires role admin and works on
 // every node.
-func (s *Service) TransferLeadership(ctx context.Context, c session.Call, nodeID string) (session.ResponseMeta, error) {
+func (s *Service) TransferLeadership(
+	ctx context.Context, c contract.Call, nodeID string,
+) (session.ResponseMeta, error) {
 	return s.changeMembership(ctx, c, func(ctx context.Context) error { return s.cluster.TransferLeadership(ctx, nodeID) })
 }
 
 // RepairLog replaces an unreadable log in an external store with this server's state. It is for operators only
 // (Call.Operator), and the request timeout does not apply. CodeConflict: the log is readable or not in an external
 // store, this server has no state, or force is not set and another server may still be using the log.
-func (s *Service) RepairLog(ctx context.Context, c session.Call, force bool) (session.ResponseMeta, error) {
+func (s *Service) RepairLog(ctx context.Context, c contract.Call, force bool) (session.ResponseMeta, error) {
 	if !c.Operator {
 		ctx, cancel := s.core.WithTimeout(ctx)
 		defer cancel()
-		return session.ResponseMeta{}, cmp.Or[error](s.authorizeClusterChange(ctx, c), session.ErrOperatorOnly())
+		return session.ResponseMeta{}, cmp.Or[error](s.authorizeClusterChange(ctx, c), contract.ErrOperatorOnly())
 	}
 	cluster, ok := s.cluster.(repairableCluster)
 	if !ok {
@@ -120,7 +123,7 @@ func (s *Service) RepairLog(ctx context.Context, c session.Call, force bool) (se
 
 func (s *Service) changeMembership(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	change func(context.Context) error,
 ) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
@@ -137,12 +140,12 @@ func (s *Service) changeMembership(
 // authorizeClusterChange authorizes a membership change. It accepts the operator socket even during a migration: no
 // other caller could replace a lost member then, and encrypted values are not served until every member can decrypt
 // them.
-func (s *Service) authorizeClusterChange(ctx context.Context, c session.Call) error {
+func (s *Service) authorizeClusterChange(ctx context.Context, c contract.Call) error {
 	if c.Operator {
-		_, err := s.core.AwaitReadAllowingMigration(ctx, session.Call{})
-		return session.AsError("read", err)
+		_, err := s.core.AwaitReadAllowingMigration(ctx, contract.Call{})
+		return contract.AsError("read", err)
 	}
-	_, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
+	_, err := s.authenticateAs(ctx, c, contract.ScopeAdmin)
 	return err
 }
 
@@ -157,22 +160,22 @@ func (s *Service) Ready(forLocalReads bool) error {
 	}
 	age, known := s.log.Staleness()
 	if !known {
-		return session.ErrStarting("it has not caught up with the cluster yet")
+		return contract.ErrStarting("it has not caught up with the cluster yet")
 	}
 	if err := s.core.CheckNotMigrating(); err != nil {
 		// check this first: a migration pauses the creation of defaults and the passphrase check
 		return err
 	}
 	if _, seeded := s.fsm.Policy(session.DefaultPolicyName); !seeded {
-		return session.ErrStarting("the cluster's first values are not written yet")
+		return contract.ErrStarting("the cluster's first values are not written yet")
 	}
 	if !s.sealing.Ready() {
-		return session.ErrStarting("its encryption.passphrase is being checked against the cluster's")
+		return contract.ErrStarting("its encryption.passphrase is being checked against the cluster's")
 	}
 	if age > limit {
 		return &session.Error{
 			Code:       session.CodeNoQuorum,
-			RetryAfter: session.ElectionRetryAfter,
+			RetryAfter: contract.ElectionRetryAfter,
 			Message:    "no contact with a leader that has a quorum for longer than the request timeout",
 		}
 	}
@@ -180,13 +183,13 @@ func (s *Service) Ready(forLocalReads bool) error {
 }
 
 // authorizeBackup admits an operator even while the cluster is closed for a migration.
-func (s *Service) authorizeBackup(ctx context.Context, c session.Call) (*fsmpb.Caller, error) {
+func (s *Service) authorizeBackup(ctx context.Context, c contract.Call) (*fsmpb.Caller, error) {
 	if c.Operator {
 		return &fsmpb.Caller{System: true}, s.authorizeClusterChange(ctx, c)
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeBackup)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeBackup)
 	if err != nil {
 		return nil, err
 	}
-	return p.toCallerProto(session.ScopeBackup), nil
+	return p.toCallerProto(contract.ScopeBackup), nil
 }

@@ -7,12 +7,14 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // toSession converts a record to its public form at nowMS.
 func toSession(r fsm.SessionRecord, nowMS int64) session.Session {
-	if r.Application == "" && session.IsAnonymousOwner(r.User) {
+	if r.Application == "" && username.IsAnonymousOwner(r.User) {
 		r.User, r.Anonymous = "", true
 	}
 	return session.Session{
@@ -29,7 +31,7 @@ func toSession(r fsm.SessionRecord, nowMS int64) session.Session {
 // protocolReservedAttributes returns the attributes reserved for protocols, or nil.
 func protocolReservedAttributes(list []fsm.Attribute) (out session.Attributes) {
 	for _, a := range list {
-		if name, is := strings.CutPrefix(a.Name, session.ReservedAttributePrefix); is {
+		if name, is := strings.CutPrefix(a.Name, contract.ReservedAttributePrefix); is {
 			if out == nil {
 				out = session.Attributes{}
 			}
@@ -76,7 +78,7 @@ func plainAttributes(list []fsm.Attribute) session.Attributes {
 	out := make(session.Attributes, len(list))
 	for _, a := range list {
 		if _, _, sealed := fsm.SplitSealedValue(a.Value); !sealed && !strings.HasPrefix(a.Name,
-			session.ReservedAttributePrefix) {
+			contract.ReservedAttributePrefix) {
 			out[a.Name] = a.Value
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -76,7 +77,7 @@ func (s *Service) applyDeclaredAccount(ctx context.Context, a DeclaredAccount) e
 
 // ensureApplication creates the application, or replaces its settings if they differ.
 func (s *Service) ensureApplication(ctx context.Context, a DeclaredAccount) error {
-	operator, wanted := session.Call{Operator: true}, *a.Application
+	operator, wanted := contract.Call{Operator: true}, *a.Application
 	current, _, err := s.GetApplication(ctx, operator, a.Name)
 	if session.CodeOf(err) == session.CodeNotFound {
 		put, err := s.createApplicationCommand()
@@ -97,7 +98,7 @@ func (s *Service) ensureApplication(ctx context.Context, a DeclaredAccount) erro
 // ensureAPIKeyAccount creates the account if it is missing. Its password is random and discarded: without one, a
 // directory user of the same name would get its role.
 func (s *Service) ensureAPIKeyAccount(ctx context.Context, a DeclaredAccount) error {
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	user, err := s.GetUser(ctx, operator, a.Name)
 	if session.CodeOf(err) == session.CodeNotFound {
 		_, err = s.CreateUser(ctx, operator,
@@ -139,7 +140,7 @@ func (s *Service) declareKeys(ctx context.Context, a DeclaredAccount) error {
 
 // logKeyMismatches logs the declared keys that are invalid, and the valid keys that are not declared.
 func (s *Service) logKeyMismatches(ctx context.Context, a DeclaredAccount) error {
-	valid, err := s.ListSessions(ctx, session.Call{Operator: true}, session.Filter{User: a.Name, Permanent: true},
+	valid, err := s.ListSessions(ctx, contract.Call{Operator: true}, session.Filter{User: a.Name, Permanent: true},
 		session.PageRequest{})
 	if err != nil {
 		return err

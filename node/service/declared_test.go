@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/node/service"
 	"github.com/hydrastore/hydrastore/session"
@@ -23,7 +24,7 @@ func randomKey(t *testing.T) session.Key {
 
 func declaredShop(keys ...session.Key) service.DeclaredAccount {
 	a := service.DeclaredAccount{Name: "shop", Role: session.RoleService, Application: &session.Application{
-		Name: "shop", Policy: session.PresetApplication, Eviction: session.EvictAnonymous,
+		Name: "shop", Policy: contract.PresetApplication, Eviction: session.EvictAnonymous,
 	}}
 	for _, key := range keys {
 		a.Keys = append(a.Keys, key.Hash())
@@ -40,7 +41,7 @@ func declare(t *testing.T, s *nodetest.Server, accounts ...service.DeclaredAccou
 
 func opensShop(t *testing.T, s *nodetest.Server, key session.Key) bool {
 	t.Helper()
-	_, err := s.OpenKeyspace(t.Context(), session.Call{Key: key}, "shop")
+	_, err := s.OpenKeyspace(t.Context(), contract.Call{Key: key}, "shop")
 	if err != nil && session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Fatal(err)
 	}
@@ -86,7 +87,7 @@ func TestDeclaredAccounts_RotationIsIndependentOfOrder(t *testing.T) {
 
 func TestDeclaredAccounts_KeepManualRevocationAndDetectedFramework(t *testing.T) {
 	t.Parallel()
-	s, key, operator := nodetest.New(t, nodetest.Options{}), randomKey(t), session.Call{Operator: true}
+	s, key, operator := nodetest.New(t, nodetest.Options{}), randomKey(t), contract.Call{Operator: true}
 	shop := declaredShop(key)
 	declare(t, s, shop)
 	detected := *shop.Application
@@ -108,7 +109,7 @@ func TestDeclaredAccounts_NeverTakeOverOtherAccounts(t *testing.T) {
 	t.Parallel()
 	s := nodetest.New(t, nodetest.Options{})
 	adaKey := s.AddUser(t, "ada", "correct-horse", session.RoleAdmin)
-	ada, err := s.Check(t.Context(), session.Call{Key: adaKey})
+	ada, err := s.Check(t.Context(), contract.Call{Key: adaKey})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,12 +143,12 @@ func TestDeclaredAccounts_LimitServiceToPolicies(t *testing.T) {
 	declare(t, f.service, service.DeclaredAccount{
 		Name: "shop", Role: session.RoleService, Policies: []string{"keys", "staff"}, Keys: []session.KeyHash{key.Hash()},
 	})
-	own, err := f.service.Check(t.Context(), session.Call{Key: key})
+	own, err := f.service.Check(t.Context(), contract.Call{Key: key})
 	if err != nil || own.Policy != "keys" {
 		t.Errorf("got the policy %q, %v", own.Policy, err)
 	}
 	for policy, want := range map[string]session.Code{"staff": "", "default": session.CodeForbidden} {
-		_, err := f.service.Login(t.Context(), session.Call{Key: key},
+		_, err := f.service.Login(t.Context(), contract.Call{Key: key},
 			session.Login{User: "ann", Trusted: true, Policy: policy})
 		f.wantCode("trusted login under "+policy, err, want)
 	}

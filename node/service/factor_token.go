@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/secondfactor"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -39,11 +40,11 @@ func (s *Service) newFactorToken(purpose, user string, audience session.Audience
 	const challengeEnd, handleEnd = secondfactor.ChallengeBytes, secondfactor.ChallengeBytes + secondfactor.HandleBytes
 	random := make([]byte, handleEnd+secondfactor.TOTPSecretBytes)
 	if _, err := io.ReadFull(s.config.Random, random); err != nil {
-		return nil, session.ErrInternal("generate challenge", err)
+		return nil, contract.ErrInternal("generate challenge", err)
 	}
 	t := &factorToken{
 		Purpose: purpose, User: user, Audience: audience,
-		ExpiryMS:  s.core.NowMS() + session.PendingLoginLifetime.Milliseconds(),
+		ExpiryMS:  s.core.NowMS() + contract.PendingLoginLifetime.Milliseconds(),
 		Challenge: random[:challengeEnd], Handle: random[challengeEnd:handleEnd], TOTPSecret: random[handleEnd:],
 	}
 	if factors := s.fsm.SecondFactors(user); factors != nil {
@@ -54,13 +55,13 @@ func (s *Service) newFactorToken(purpose, user string, audience session.Audience
 	return t, nil
 }
 
-// openFactorToken returns session.ErrPendingLoginExpired unless text is an unexpired token for these arguments.
+// openFactorToken returns contract.ErrPendingLoginExpired unless text is an unexpired token for these arguments.
 func (s *Service) openFactorToken(purpose, text, user string, audience session.Audience) (*factorToken, error) {
 	t := &factorToken{Purpose: purpose}
 	content, ok := s.sealing.OpenToken(purpose, text)
 	if !ok || json.Unmarshal(content, t) != nil || t.User != user || t.Audience != audience ||
 		t.ExpiryMS <= s.core.NowMS() {
-		return nil, session.ErrPendingLoginExpired()
+		return nil, contract.ErrPendingLoginExpired()
 	}
 	return t, nil
 }
@@ -79,7 +80,7 @@ func (s *Service) factorsOrEmpty(t *factorToken) *fsmpb.SecondFactors {
 }
 
 // newPrompt seals t and returns its prompt.
-func (s *Service) newPrompt(t *factorToken) (*session.SecondFactorPrompt, error) {
+func (s *Service) newPrompt(t *factorToken) (*contract.SecondFactorPrompt, error) {
 	content, _ := json.Marshal(t) // plain data
 	token, err := s.sealing.SealToken(t.Purpose, content)
 	if err != nil {
@@ -87,16 +88,17 @@ func (s *Service) newPrompt(t *factorToken) (*session.SecondFactorPrompt, error)
 	}
 	factors := s.factorsOrEmpty(t)
 	ceremony := t.ceremony(factors)
-	p := &session.SecondFactorPrompt{Token: token, Enroll: t.TOTPSecret != nil, HasTOTP: len(factors.SealedTotpSecret) > 0}
+	p := &contract.SecondFactorPrompt{Token: token, Enroll: t.TOTPSecret != nil,
+		HasTOTP: len(factors.SealedTotpSecret) > 0}
 	if !p.Enroll {
 		p.PasskeyOptions = ceremony.RequestOptions()
 		return p, nil
 	}
-	if len(factors.Passkeys) < session.MaxPasskeys {
+	if len(factors.Passkeys) < contract.MaxPasskeys {
 		p.PasskeyOptions = ceremony.CreationOptions()
 	}
 	if p.TOTPSecret, p.TOTPImage, err = secondfactor.DescribeTOTPSecret(ceremony.Host, t.User, t.TOTPSecret); err != nil {
-		return nil, session.ErrInternal("prompt for a second factor", err)
+		return nil, contract.ErrInternal("prompt for a second factor", err)
 	}
 	return p, nil
 }

@@ -5,14 +5,15 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // GetLimits returns the cluster-wide session limits. It requires ScopeRead.
-func (s *Service) GetLimits(ctx context.Context, c session.Call) (session.ClusterLimitsResult, error) {
+func (s *Service) GetLimits(ctx context.Context, c contract.Call) (session.ClusterLimitsResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	p, err := s.authorizeRead(ctx, c, contract.ScopeRead)
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
@@ -25,26 +26,26 @@ func (s *Service) GetLimits(ctx context.Context, c session.Call) (session.Cluste
 // CodeInvalid, CodeVersionMismatch (ch.IfMatch).
 func (s *Service) PatchLimits(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	ch session.ClusterLimitsChange,
 ) (session.ClusterLimitsResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeAdmin)
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
-	if err := ch.ApplyTo(s.fsm.Limits()).Validate(); err != nil {
+	if err := contract.ValidateClusterLimits(contract.ApplyClusterLimitsChange(ch, s.fsm.Limits())); err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
 	put := fsm.PatchLimitsCommand(ch.MaxSessions, ch.OnLimit)
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(session.ScopeAdmin)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(contract.ScopeAdmin)
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutLimits{PutLimits: put}})
 	if err != nil {
 		return session.ClusterLimitsResult{}, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return session.ClusterLimitsResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
+		return session.ClusterLimitsResult{}, contract.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	return session.ClusterLimitsResult{
 		ClusterLimits: s.fsm.Limits(), ResponseMeta: s.core.ResponseMetaForWrite(index),

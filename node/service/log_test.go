@@ -3,6 +3,7 @@ package service_test
 import (
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -12,11 +13,11 @@ func TestService_WorksWithoutRaft(t *testing.T) {
 	t.Parallel()
 	const password = "correct-horse-battery"
 	s, ctx := nodetest.New(t, nodetest.Options{AdminPassword: password}), t.Context()
-	issued, err := s.Login(ctx, session.Call{}, session.Login{User: "admin", Password: password})
+	issued, err := s.Login(ctx, contract.Call{}, session.Login{User: "admin", Password: password})
 	if err != nil {
 		t.Fatal(err)
 	}
-	call := session.Call{Key: issued.Key}
+	call := contract.Call{Key: issued.Key}
 	if _, err := s.CreateUser(ctx, call, session.NewUser{Name: "ada", Password: "another-long-password"}); err != nil {
 		t.Errorf("create a user: %v", err)
 	}

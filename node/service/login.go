@@ -8,6 +8,8 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -18,7 +20,7 @@ import (
 // Errors: CodeUnauthenticated (wrong or incomplete credentials), CodeForbidden, CodeInvalid, CodeTooLarge, CodeConflict
 // (the user changed concurrently; retry), CodeIdempotencyMismatch, CodeThrottled (too many wrong passwords),
 // CodeSessionLimit.
-func (s *Service) Login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
+func (s *Service) Login(ctx context.Context, c contract.Call, l session.Login) (session.IssuedSession, error) {
 	issued, err := s.login(ctx, c, l)
 	if !isSecondFactorOutstanding(err) {
 		s.metrics.countLogin(err)
@@ -26,11 +28,11 @@ func (s *Service) Login(ctx context.Context, c session.Call, l session.Login) (s
 	return issued, err
 }
 
-func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (session.IssuedSession, error) {
+func (s *Service) login(ctx context.Context, c contract.Call, l session.Login) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	superseded := s.checkSupersededKeys(ctx, c)
-	l, err := l.Normalize(s.config.Attributes)
+	l, err := contract.NormalizeLogin(l, s.config.Attributes)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
@@ -41,7 +43,8 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 		Label: l.Label, Audience: string(loginAudience(c, l)),
 	}
 	if i := l.Identity; i != nil {
-		create.SubjectHash, create.SidHash = identityHashBytesOrNil(i.SubjectHash()), identityHashBytesOrNil(i.SIDHash())
+		create.SubjectHash, create.SidHash = identityHashBytesOrNil(contract.SubjectHash(*i)),
+			identityHashBytesOrNil(contract.SIDHash(*i))
 	}
 	if !l.Revokes.IsZero() {
 		create.RevokeId = l.Revokes[:]
@@ -78,7 +81,7 @@ func (s *Service) login(ctx context.Context, c session.Call, l session.Login) (s
 
 // loginAudience returns the audience of a site or of the console that a login gives its session, or "" if the policy
 // determines it.
-func loginAudience(c session.Call, l session.Login) session.Audience {
+func loginAudience(c contract.Call, l session.Login) session.Audience {
 	switch {
 	case l.Site != "":
 		return session.SiteAudience(l.Site)
@@ -91,7 +94,7 @@ func loginAudience(c session.Call, l session.Login) session.Audience {
 // authenticateLogin checks that the user may log in, records the result in create and returns it.
 func (s *Service) authenticateLogin(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	l *session.Login,
 	create *fsmpb.CreateSession,
 ) (loginAuthResult, error) {
@@ -107,7 +110,7 @@ func (s *Service) authenticateLogin(
 			return loginAuthResult{}, err
 		}
 	} else {
-		l.ClientAddress, create.UserAgent = c.Address, session.TruncateUserAgent(c.UserAgent)
+		l.ClientAddress, create.UserAgent = c.Address, contract.TruncateUserAgent(c.UserAgent)
 	}
 	if l.Provider != nil {
 		create.External = s.providerLogin(l)
@@ -118,12 +121,12 @@ func (s *Service) authenticateLogin(
 
 // authorizeTrustedLogin authorizes a trusted login, in which a service asserts the user's identity.
 func (s *Service) authorizeTrustedLogin(
-	ctx context.Context, c session.Call, create *fsmpb.CreateSession,
+	ctx context.Context, c contract.Call, create *fsmpb.CreateSession,
 ) (loginAuthResult, error) {
 	if c.Key.IsZero() && !c.Operator {
-		return loginAuthResult{}, session.ErrPasswordMissing()
+		return loginAuthResult{}, errPasswordMissing()
 	}
-	p, err := s.authorizeWrite(ctx, c, session.ScopeActForUsers)
+	p, err := s.authorizeWrite(ctx, c, contract.ScopeActForUsers)
 	if err != nil {
 		return loginAuthResult{}, err
 	}
@@ -132,7 +135,7 @@ func (s *Service) authorizeTrustedLogin(
 			return loginAuthResult{}, err
 		}
 	}
-	create.Trusted, create.Caller = true, p.toCallerProto(session.ScopeActForUsers)
+	create.Trusted, create.Caller = true, p.toCallerProto(contract.ScopeActForUsers)
 	return loginAuthResult{subject: "service " + p.record.User, service: p.record.User}, nil
 }
 
@@ -142,11 +145,11 @@ func (s *Service) requireNoDirectoryRoles(ctx context.Context, user string) erro
 	if !slices.ContainsFunc(s.config.Authenticators, auth.Authenticator.GrantsRoles) {
 		return nil
 	}
-	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
-		return session.AsError("read", err)
+	if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil {
+		return contract.AsError("read", err)
 	}
 	if _, hasAccount := s.lookupAccount(user); !hasAccount {
-		return session.ErrTrustedLoginWithoutAccount()
+		return errTrustedLoginWithoutAccount()
 	}
 	return nil
 }
@@ -154,27 +157,27 @@ func (s *Service) requireNoDirectoryRoles(ctx context.Context, user string) erro
 // newAnonymousUser returns the internal user name for a service's anonymous session. A retried request gets the same
 // name.
 func (s *Service) newAnonymousUser(service string, l session.Login) (string, error) {
-	id, err := session.NewID(s.config.Random)
+	id, err := contract.NewID(s.config.Random)
 	if err != nil {
-		return "", session.ErrInternal("generate anonymous user name", err)
+		return "", contract.ErrInternal("generate anonymous user name", err)
 	}
-	if h, repeatable := l.RequestHash("service " + service); repeatable {
+	if h, repeatable := contract.HashLogin(l, "service "+service); repeatable {
 		copy(id[:], h.Scope[:])
 	}
-	return session.AnonymousOwnerName(service, id)
+	return username.AnonymousOwner(service, id)
 }
 
 // authorizeActingForClient checks that the caller may supply the client's key, address or user agent. Only services and
 // admins may.
-func (s *Service) authorizeActingForClient(ctx context.Context, c session.Call) error {
-	forbidden := session.ErrClientInfoOverrideForbidden()
+func (s *Service) authorizeActingForClient(ctx context.Context, c contract.Call) error {
+	forbidden := errClientInfoOverrideForbidden()
 	if c.Subject != nil {
-		forbidden = session.ErrCheckOtherKeyForbidden()
+		forbidden = errCheckOtherKeyForbidden()
 	}
 	if c.Key.IsZero() && !c.Operator {
 		return forbidden
 	}
-	_, err := s.authenticateAs(ctx, c, session.ScopeActForUsers)
+	_, err := s.authenticateAs(ctx, c, contract.ScopeActForUsers)
 	if session.CodeOf(err) == session.CodeForbidden {
 		return forbidden
 	}
@@ -183,7 +186,7 @@ func (s *Service) authorizeActingForClient(ctx context.Context, c session.Call) 
 
 // keyHashOfReplacedSession returns the key hash of the session that a login replaces, or nil. The state machine
 // validates it. A service's own key only authenticates the service and replaces nothing.
-func (s *Service) keyHashOfReplacedSession(ctx context.Context, c session.Call, l session.Login) ([]byte, error) {
+func (s *Service) keyHashOfReplacedSession(ctx context.Context, c contract.Call, l session.Login) ([]byte, error) {
 	key := c.Key
 	switch {
 	case c.Subject != nil:
@@ -193,7 +196,7 @@ func (s *Service) keyHashOfReplacedSession(ctx context.Context, c session.Call, 
 	default:
 		caller, ok := s.sessionByKey(key)
 		p := principal{call: c, record: caller}
-		if ok && caller.User != l.User && p.has(session.ScopeActForUsers) {
+		if ok && caller.User != l.User && p.has(contract.ScopeActForUsers) {
 			return nil, nil
 		}
 	}
@@ -209,13 +212,13 @@ func (s *Service) keyHashOfReplacedSession(ctx context.Context, c session.Call, 
 // permissions. invalidKey reports that the caller's key is invalid: it may be the user's previous key or a service's.
 func (s *Service) serviceSupplyingLoginAttributes(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	user string,
 ) (a *fsmpb.Caller, invalidKey bool, err error) {
 	if c.Key.IsZero() && !c.Operator {
 		return nil, false, nil
 	}
-	p, err := s.authorizeWrite(ctx, c, session.ScopeActForUsers)
+	p, err := s.authorizeWrite(ctx, c, contract.ScopeActForUsers)
 	switch session.CodeOf(err) {
 	case "":
 	case session.CodeUnauthenticated:
@@ -228,7 +231,7 @@ func (s *Service) serviceSupplyingLoginAttributes(
 	if p.record.User == user { // the user's own permissions apply
 		return nil, false, nil
 	}
-	return p.toCallerProto(session.ScopeActForUsers), false, nil
+	return p.toCallerProto(contract.ScopeActForUsers), false, nil
 }
 
 const (
@@ -245,9 +248,9 @@ func (s *Service) createSession(
 	create *fsmpb.CreateSession,
 	initial initialAttributes,
 ) (session.IssuedSession, error) {
-	id, err := session.NewID(s.config.Random)
+	id, err := contract.NewID(s.config.Random)
 	if err != nil {
-		return session.IssuedSession{}, session.ErrInternal("create session", err)
+		return session.IssuedSession{}, contract.ErrInternal("create session", err)
 	}
 	create.Id = id[:]
 	key, result, index, err := s.submitCreateSession(ctx, id, create, initial)
@@ -294,7 +297,7 @@ func (s *Service) submitCreateSession(
 			return key, nil, 0, err
 		}
 		if key, err = session.NewKeyFor(create.User, known.KeyFormat, s.config.Random); err != nil {
-			return key, nil, 0, session.ErrInternal("create session", err)
+			return key, nil, 0, contract.ErrInternal("create session", err)
 		}
 		hash := key.Hash()
 		create.KeyHash, create.KeyFormat = hash[:], 0
@@ -311,14 +314,14 @@ func (s *Service) submitCreateSession(
 			if err != nil && result != nil { // rejected by the state machine
 				s.refundUnusedLoginAttempt(ctx, create.Attempt)
 			}
-			if initial.invalidCallerKey && errors.Is(err, session.ErrAttributesForbidden()) {
-				err = session.ErrCallerUnauthenticated() // a service must learn that its session is gone, not that it lacks a role
+			if initial.invalidCallerKey && errors.Is(err, contract.ErrAttributesForbidden()) {
+				err = contract.ErrCallerUnauthenticated() // a service must learn that its session is gone, not that it lacks a role
 			}
 			return key, result, index, err
 		}
 		rejection = err
 		if err = s.log.WaitApplied(ctx, index); err != nil {
-			return key, nil, 0, session.AsError("read policy", err)
+			return key, nil, 0, contract.AsError("read policy", err)
 		}
 	}
 	s.refundUnusedLoginAttempt(ctx, create.Attempt)
@@ -327,7 +330,7 @@ func (s *Service) submitCreateSession(
 
 // encodeIdempotencyKey returns the log form of an Idempotency-Key.
 func encodeIdempotencyKey(subject string, l session.Login) *fsmpb.Idempotency {
-	h, ok := l.RequestHash(subject)
+	h, ok := contract.HashLogin(l, subject)
 	if !ok {
 		return nil
 	}

@@ -10,34 +10,35 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// IssueChallenge returns a challenge for a digest login, valid for session.ChallengeLifetime. It needs no
+// IssueChallenge returns a challenge for a digest login, valid for contract.ChallengeLifetime. It needs no
 // authentication. The challenge is dated by the replicated clock and signed with a shared secret, so any node can
 // verify it. Only that secret is written to the log, on first use in each hour. CodeConflict: see
-// session.ErrNoMD5Login.
-func (s *Service) IssueChallenge(ctx context.Context, _ session.Call) (session.Challenge, error) {
+// contract.ErrNoMD5Login.
+func (s *Service) IssueChallenge(ctx context.Context, _ contract.Call) (contract.Challenge, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	point, err := s.core.AwaitReadConsistency(ctx, session.Call{})
+	point, err := s.core.AwaitReadConsistency(ctx, contract.Call{})
 	if err != nil {
-		return session.Challenge{}, session.AsError("read", err)
+		return contract.Challenge{}, contract.AsError("read", err)
 	}
 	now := time.UnixMilli(max(point.TimeMS, s.fsm.ClockMS())).UTC()
 	secret, err := s.challengeSecret(ctx, auth.ChallengeSecretHour(now))
 	if err != nil {
-		return session.Challenge{}, err
+		return contract.Challenge{}, err
 	}
-	c, err := auth.NewChallenge(s.config.Random, secret, now, session.ChallengeLifetime)
+	c, err := auth.NewChallenge(s.config.Random, secret, now, contract.ChallengeLifetime)
 	if err != nil {
-		return session.Challenge{}, session.ErrInternal("issue challenge", err)
+		return contract.Challenge{}, contract.ErrInternal("issue challenge", err)
 	}
-	return session.Challenge{
+	return contract.Challenge{
 		Text:         c.Text,
 		IssuedAt:     now.Truncate(time.Second),
 		ExpiresAt:    c.ExpiresAt,
-		ResponseMeta: s.core.ResponseMetaForRead(session.Call{}, point),
+		ResponseMeta: s.core.ResponseMetaForRead(contract.Call{}, point),
 	}, nil
 }
 
@@ -50,7 +51,7 @@ func (s *Service) challengeSecret(ctx context.Context, hour time.Time) ([]byte, 
 	}
 	secret = make([]byte, auth.ChallengeSecretBytes)
 	if _, err := io.ReadFull(s.config.Random, secret); err != nil {
-		return nil, session.ErrInternal("generate challenge secret", err)
+		return nil, contract.ErrInternal("generate challenge secret", err)
 	}
 	sealed, err := s.sealing.SealChallengeSecret(hour, secret)
 	if err != nil {
@@ -63,10 +64,10 @@ func (s *Service) challengeSecret(ctx context.Context, hour time.Time) ([]byte, 
 		return nil, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return nil, session.ErrNoQuorum()
+		return nil, contract.ErrNoQuorum()
 	}
 	if secret, err = s.openChallengeSecret(hour); secret == nil && err == nil { // another node's secret may have won
-		err = session.ErrNoQuorum() // the hour has passed
+		err = contract.ErrNoQuorum() // the hour has passed
 	}
 	return secret, err
 }
@@ -110,7 +111,7 @@ func (s *Service) verifyPasswordDigest(ctx context.Context, c passwordCheck) (pa
 		return passwordCheckResult{}, err
 	case !correct || user.Disabled:
 		s.failures.report(user.Name, c.address, digestFailureReason(user, correct))
-		return passwordCheckResult{}, session.ErrWrongCredentials()
+		return passwordCheckResult{}, contract.ErrWrongCredentials()
 	}
 	return passwordCheckResult{Result: auth.Result{Checked: true}, account: user, attempt: attempt}, nil
 }
@@ -139,20 +140,20 @@ func digestFailureReason(user fsm.UserRecord, correct bool) fsmpb.LoginFailed_Re
 func (s *Service) validateChallenge(ctx context.Context, text string) (auth.Challenge, error) {
 	c, ok := auth.ParseChallenge(text)
 	if !ok {
-		return c, session.ErrWrongCredentials()
+		return c, contract.ErrWrongCredentials()
 	}
-	point, err := s.core.AwaitReadConsistency(ctx, session.Call{})
+	point, err := s.core.AwaitReadConsistency(ctx, contract.Call{})
 	if err != nil {
-		return c, session.AsError("read", err)
+		return c, contract.AsError("read", err)
 	}
 	secret, err := s.openChallengeSecret(c.Hour)
 	switch {
 	case err != nil:
 		return c, err
 	case secret == nil || !c.VerifySignature(secret):
-		return c, session.ErrWrongCredentials()
+		return c, contract.ErrWrongCredentials()
 	case max(point.TimeMS, s.fsm.ClockMS()) >= c.ExpiresAt.UnixMilli():
-		return c, session.ErrChallengeExpired()
+		return c, contract.ErrChallengeExpired()
 	}
 	return c, nil
 }
@@ -165,13 +166,13 @@ func (s *Service) consumeChallenge(ctx context.Context, c auth.Challenge, attemp
 		Hash: hash[:16], HourMs: c.Hour.UnixMilli(), ExpiryMs: c.ExpiresAt.UnixMilli(),
 	}}})
 	switch {
-	case errors.Is(err, session.ErrChallengeExpired()):
+	case errors.Is(err, contract.ErrChallengeExpired()):
 		s.refundUnusedLoginAttempt(ctx, attempt)
 	case session.CodeOf(err) == session.CodeTooLarge:
 		s.refundUnusedLoginAttempt(ctx, attempt)
 		s.logger.Warn("too many used challenges: logins by challenge are rejected until older ones expire; look for a " +
 			"client that logs in continuously")
-		return session.ErrWrongCredentials()
+		return contract.ErrWrongCredentials()
 	}
 	return err
 }

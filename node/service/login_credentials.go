@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -13,7 +14,7 @@ import (
 // authenticateByPassword authenticates credentials that are valid for this call only. They go through the same
 // throttle, queue and audit as a login. Later commands carry the verified user version, which the state machine checks
 // again.
-func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*principal, error) {
+func (s *Service) authenticateByPassword(ctx context.Context, c contract.Call) (*principal, error) {
 	if c.Operator || !c.Key.IsZero() || c.Subject != nil {
 		return nil, session.Invalid("Credentials", "are used in place of a key and cannot be combined with one")
 	}
@@ -47,21 +48,21 @@ func (s *Service) authenticateByPassword(ctx context.Context, c session.Call) (*
 
 // Identify returns the caller's user and roles, authenticated by c.Credentials or c.Key. It creates no session. For the
 // operator it returns CodeInvalid.
-func (s *Service) Identify(ctx context.Context, c session.Call) (session.IdentifyResult, error) {
+func (s *Service) Identify(ctx context.Context, c contract.Call) (contract.IdentifyResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
-		return session.IdentifyResult{}, err
+		return contract.IdentifyResult{}, err
 	}
 	if c.Operator {
-		return session.IdentifyResult{}, session.Invalid("Credentials", "the operator is not a user")
+		return contract.IdentifyResult{}, session.Invalid("Credentials", "the operator is not a user")
 	}
 	if err := s.touchCallerUnlessLocalRead(ctx, p); err != nil {
-		return session.IdentifyResult{}, err
+		return contract.IdentifyResult{}, err
 	}
 	meta := s.core.ResponseMetaForRead(c, p.point)
-	return session.IdentifyResult{User: p.record.User, Roles: slices.Clone(p.record.Roles), ResponseMeta: meta}, nil
+	return contract.IdentifyResult{User: p.record.User, Roles: slices.Clone(p.record.Roles), ResponseMeta: meta}, nil
 }
 
 // isExternalUserWithoutRecord reports whether the caller authenticated by password as the user name, and that user has

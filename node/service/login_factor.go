@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/secondfactor"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -29,7 +30,7 @@ func (s *Service) verifyCredentials(ctx context.Context, c passwordCheck) (passw
 	if factors == nil && !s.isSecondFactorRequired(c.user, policies...) {
 		if checked.resumed != nil { // the token is outdated, or was forged with a stolen seal key
 			s.refundUnusedLoginAttempt(ctx, checked.attempt)
-			return passwordCheckResult{}, session.ErrPendingLoginExpired()
+			return passwordCheckResult{}, contract.ErrPendingLoginExpired()
 		}
 		checked.passwordOnly = true
 		return checked, nil
@@ -38,7 +39,7 @@ func (s *Service) verifyCredentials(ctx context.Context, c passwordCheck) (passw
 	switch {
 	case err == nil:
 		return checked, nil
-	case errors.Is(err, session.ErrWrongSecondFactor()): // the attempt stays counted
+	case errors.Is(err, contract.ErrWrongSecondFactor()): // the attempt stays counted
 		s.failures.report(c.user, c.address, fsmpb.LoginFailed_REASON_SECOND_FACTOR)
 	default:
 		s.refundUnusedLoginAttempt(ctx, checked.attempt) // the network does not become known
@@ -78,7 +79,7 @@ func (s *Service) resumePendingLogin(ctx context.Context, c passwordCheck) (pass
 	account, _ := s.lookupAccount(c.user)
 	if account.Version != pending.AccountVersion {
 		s.refundUnusedLoginAttempt(ctx, attempt)
-		return passwordCheckResult{}, session.ErrPendingLoginExpired()
+		return passwordCheckResult{}, contract.ErrPendingLoginExpired()
 	}
 	return passwordCheckResult{Result: pending.Password, account: account, attempt: attempt, resumed: pending}, nil
 }
@@ -96,14 +97,14 @@ func (s *Service) verifySecondFactor(
 	for range maxFactorAttempts {
 		switch {
 		case pending != nil && pending.FactorsVersion != factors.GetVersion():
-			return nil, session.ErrPendingLoginExpired()
+			return nil, contract.ErrPendingLoginExpired()
 		case factors == nil && pending == nil:
-			return nil, session.ErrEnrollmentRequired()
+			return nil, contract.ErrEnrollmentRequired()
 		case factors == nil:
 			put.ExceptId = c.sessionID
 			return s.enroll(ctx, put, pending, c.proof)
 		case c.proof.Code == "" && c.proof.Passkey == "":
-			return nil, session.ErrSecondFactorRequired()
+			return nil, contract.ErrSecondFactorRequired()
 		}
 		put.Factors, put.ExpectedVersion = factors, ptr(factors.Version)
 		if put.Reason, err = s.useSecondFactor(factors, pending, c.proof); err != nil {
@@ -114,7 +115,7 @@ func (s *Service) verifySecondFactor(
 		}
 		factors = s.fsm.SecondFactors(c.user)
 	}
-	return nil, session.ErrUserChanged()
+	return nil, contract.ErrUserChanged()
 }
 
 // useSecondFactor verifies a proof and records its use in factors. pending may be nil.
@@ -135,7 +136,7 @@ func (s *Service) useSecondFactor(
 		valid = secondfactor.UseTOTPCode(factors, secret, proof.Code, timeFromMS(s.core.NowMS()))
 	}
 	if !valid {
-		return reason, session.ErrWrongSecondFactor()
+		return reason, contract.ErrWrongSecondFactor()
 	}
 	return reason, nil
 }
@@ -144,7 +145,7 @@ func (s *Service) useSecondFactor(
 func (s *Service) promptForSecondFactor(
 	ctx context.Context, c passwordCheck, checked passwordCheckResult, rejected *session.Error,
 ) (err error) {
-	prompt := &session.SecondFactorPrompt{}
+	prompt := &contract.SecondFactorPrompt{}
 	if _, atSite := c.audience.Site(); atSite {
 		pending := checked.resumed // a wrong code does not extend the expiry
 		if pending == nil {
@@ -169,5 +170,5 @@ func (s *Service) promptForSecondFactor(
 
 // isSecondFactorOutstanding reports whether err only asks for a second factor, so that the login has not failed.
 func isSecondFactorOutstanding(err error) bool {
-	return errors.Is(err, session.ErrSecondFactorRequired()) || errors.Is(err, session.ErrEnrollmentRequired())
+	return errors.Is(err, contract.ErrSecondFactorRequired()) || errors.Is(err, contract.ErrEnrollmentRequired())
 }

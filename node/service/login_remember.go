@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,7 +15,7 @@ import (
 const rememberAttribute = "remember"
 
 // applyRememberMe carries out session.Login.Remember. It returns the login's reserved attributes.
-func (s *Service) applyRememberMe(c session.Call, l session.Login, create *fsmpb.CreateSession) session.Attributes {
+func (s *Service) applyRememberMe(c contract.Call, l session.Login, create *fsmpb.CreateSession) session.Attributes {
 	reserved := session.Attributes{}
 	maps.Copy(reserved, l.Reserved)
 	if l.Remember <= 0 {
@@ -41,7 +42,7 @@ func rememberedCookieLifetime(r fsm.SessionRecord, nowMS int64) time.Duration {
 	case !isRemembered(r):
 		return 0
 	case r.AbsoluteExpiryMS == 0:
-		return session.MaxCookieLifetime
+		return contract.MaxCookieLifetime
 	}
-	return min(milliseconds(r.AbsoluteExpiryMS-nowMS), session.MaxCookieLifetime)
+	return min(milliseconds(r.AbsoluteExpiryMS-nowMS), contract.MaxCookieLifetime)
 }

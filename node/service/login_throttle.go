@@ -10,6 +10,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -52,7 +53,7 @@ type passwordCheck struct {
 
 // addressForLoginThrottle returns the address that a password attempt is counted for: the client that a service names,
 // or else the caller. All users of a service that names no client share one counter.
-func addressForLoginThrottle(c session.Call, client netip.Addr) netip.Addr {
+func addressForLoginThrottle(c contract.Call, client netip.Addr) netip.Addr {
 	if client.IsValid() {
 		return client
 	}
@@ -98,7 +99,7 @@ func (s *Service) queueAndVerifyPassword(ctx context.Context, c passwordCheck) (
 	done, err := queue.Acquire(ctx,
 		auth.Caller{Address: c.address, User: c.user, Known: s.fsm.HasRecentLoginFrom(c.address)})
 	if err != nil {
-		return passwordCheckResult{}, session.AsError("wait in password queue", err)
+		return passwordCheckResult{}, contract.AsError("wait in password queue", err)
 	}
 	checked, err := s.verifyCredentials(ctx, c)
 	if err != nil {
@@ -129,7 +130,7 @@ func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (password
 	switch {
 	case wrong, err == nil && user.Disabled:
 		s.failures.report(user.Name, c.address, s.loginFailureReason(user, wrong))
-		return passwordCheckResult{}, session.ErrWrongCredentials()
+		return passwordCheckResult{}, contract.ErrWrongCredentials()
 	case !verdict.Checked && (session.CodeOf(err) == session.CodeUnavailable ||
 		session.CodeOf(err) == session.CodeOverloaded):
 		// The password was not checked. If one directory rejected it and another is down, the attempt still counts; otherwise
@@ -137,7 +138,7 @@ func (s *Service) verifyPassword(ctx context.Context, c passwordCheck) (password
 		s.refundUnusedLoginAttempt(ctx, attempt)
 	}
 	if err != nil {
-		return passwordCheckResult{}, session.AsError("verify password", err)
+		return passwordCheckResult{}, contract.AsError("verify password", err)
 	}
 	return passwordCheckResult{Result: verdict, account: user, attempt: attempt}, nil
 }
@@ -150,7 +151,7 @@ func (s *Service) checkThrottle(ctx context.Context, c passwordCheck) error {
 	if rejection == nil {
 		return nil
 	}
-	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
+	if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil {
 		return rejection
 	}
 	return s.checkThrottleLocally(c)
@@ -168,7 +169,7 @@ func (s *Service) checkThrottleLocally(c passwordCheck) error {
 		return s.errThrottled(field, wait)
 	}
 	if wait := s.fsm.AccountThrottleDelay(c.address, user, accountAttemptLimit(t), now); wait > 0 {
-		return session.ErrAccountThrottled(wait)
+		return contract.ErrAccountThrottled(wait)
 	}
 	return nil
 }
@@ -181,8 +182,8 @@ func (s *Service) countLoginAttempt(ctx context.Context, c passwordCheck) (*fsmp
 	}
 	t := s.config.Throttle
 	if t.PerUser == 0 && t.PerAddress == 0 && t.PerAccount == 0 {
-		_, err := s.core.AwaitReadConsistency(ctx, session.Call{})
-		return nil, session.AsError("read user", err)
+		_, err := s.core.AwaitReadConsistency(ctx, contract.Call{})
+		return nil, contract.AsError("read user", err)
 	}
 	take := &fsmpb.TakeAttempt{
 		Address: addressBytes(c.address), UserHash: uint32(s.hashUserForLoginThrottle(c.user)),
@@ -194,7 +195,7 @@ func (s *Service) countLoginAttempt(ctx context.Context, c passwordCheck) (*fsmp
 		return nil, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return nil, session.AsError("read user", err)
+		return nil, contract.AsError("read user", err)
 	}
 	return result.GetAttempt(), nil
 }
@@ -221,7 +222,7 @@ func (s *Service) submitLoginAttemptRefund(ctx context.Context, c *fsmpb.RefundA
 // field, so the hash is just long enough to distinguish the users of one address and too short to recover a password.
 func (s *Service) hashUserForLoginThrottle(user string) uint16 {
 	h := sha256.New()
-	session.WriteLengthPrefixed(h, "attempt", s.log.ID(), user)
+	contract.WriteLengthPrefixed(h, "attempt", s.log.ID(), user)
 	return binary.BigEndian.Uint16(h.Sum(nil))
 }
 

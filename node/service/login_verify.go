@@ -9,6 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,7 +24,7 @@ type loginAuthResult struct {
 // which the state machine checks again.
 func (s *Service) verifyLoginPassword(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	l session.Login,
 	create *fsmpb.CreateSession,
 ) (loginAuthResult, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -79,7 +80,7 @@ func (s *Service) collectMemoryMetrics(out metric.SampleWriter) {
 		}
 		// Every series starts at zero, so that an alert on its increase sees the first incident.
 		counts := map[session.IncidentKind]int64{}
-		for _, kind := range session.AppFailureKinds() {
+		for _, kind := range contract.AppFailureKinds() {
 			counts[kind] = 0
 		}
 		for _, in := range u.Incidents {

@@ -4,14 +4,16 @@ import (
 	"context"
 	"slices"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // Activity returns session statistics for the last day, in steps of session.ActivityStepLength. It requires ScopeRead.
-func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activity, error) {
+func (s *Service) Activity(ctx context.Context, c contract.Call) (session.Activity, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	p, err := s.authorizeRead(ctx, c, contract.ScopeRead)
 	if err != nil {
 		return session.Activity{}, err
 	}
@@ -24,23 +26,23 @@ func (s *Service) Activity(ctx context.Context, c session.Call) (session.Activit
 // History returns the events that match q from this node's audit log, newest first. Off is set if the node
 // has no readable audit log. It requires ScopeRead.
 func (s *Service) History(
-	ctx context.Context, c session.Call, q session.HistoryQuery,
+	ctx context.Context, c contract.Call, q session.HistoryQuery,
 ) (session.EventHistoryPage, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	var err error
-	if q.Limit, err = (session.PageRequest{Limit: q.Limit}).Size(); err != nil {
+	if q.Limit, err = contract.PageSize(session.PageRequest{Limit: q.Limit}); err != nil {
 		return session.EventHistoryPage{}, err
 	}
-	if q.Kind != "" && !slices.Contains(session.AuditEventKinds(), q.Kind) {
+	if q.Kind != "" && !slices.Contains(contract.AuditEventKinds(), q.Kind) {
 		return session.EventHistoryPage{}, session.Invalid("event", "must be an event of the audit log, such as login")
 	}
 	if q.User != "" {
-		if q.User, err = session.CanonicalSessionOwnerName(q.User); err != nil {
+		if q.User, err = username.FoldOwner(q.User); err != nil {
 			return session.EventHistoryPage{}, err
 		}
 	}
-	if _, err := s.authorizeRead(ctx, c, session.ScopeRead); err != nil {
+	if _, err := s.authorizeRead(ctx, c, contract.ScopeRead); err != nil {
 		return session.EventHistoryPage{}, err
 	}
 	if s.config.History == nil {
@@ -52,13 +54,13 @@ func (s *Service) History(
 	}
 	defer done()
 	history, err := s.config.History(ctx, q)
-	return history, session.AsError("read audit log", err)
+	return history, contract.AsError("read audit log", err)
 }
 
 // PreviewPolicy returns the effect that PatchPolicy would have on existing sessions, and changes nothing. Its role and
 // errors are those of PatchPolicy.
 func (s *Service) PreviewPolicy(
-	ctx context.Context, c session.Call, name string, ch session.PolicyChange,
+	ctx context.Context, c contract.Call, name string, ch session.PolicyChange,
 ) (session.PolicyPreview, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -67,10 +69,10 @@ func (s *Service) PreviewPolicy(
 		return session.PolicyPreview{}, err
 	}
 	if ch.IfMatch != nil && *ch.IfMatch != preview.Version {
-		return session.PolicyPreview{}, session.ErrVersionMismatch("policy")
+		return session.PolicyPreview{}, contract.ErrVersionMismatch("policy")
 	}
-	preview.Policy = ch.ApplyTo(preview.Policy)
-	if err := preview.Validate(); err != nil {
+	preview.Policy = contract.ApplyPolicyChange(ch, preview.Policy)
+	if err := contract.ValidatePolicy(preview.Policy); err != nil {
 		return session.PolicyPreview{}, err
 	}
 	if err := s.core.FlushTouches(ctx); err != nil { // as the change would
@@ -86,7 +88,7 @@ func (s *Service) PreviewPolicy(
 		err = ctx.Err()
 	}
 	if err != nil {
-		return session.PolicyPreview{}, session.AsError("preview policy", err)
+		return session.PolicyPreview{}, contract.AsError("preview policy", err)
 	}
 	return session.PolicyPreview{
 		Policy: preview, Sessions: effect.Sessions, EndNow: effect.EndNow, EndSooner: effect.EndSooner,

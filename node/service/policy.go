@@ -5,28 +5,29 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // ListPolicies returns all policies sorted by name. It requires ScopeRead.
-func (s *Service) ListPolicies(ctx context.Context, c session.Call) (session.PolicyList, error) {
+func (s *Service) ListPolicies(ctx context.Context, c contract.Call) (session.PolicyList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	p, err := s.authorizeRead(ctx, c, contract.ScopeRead)
 	if err != nil {
 		return session.PolicyList{}, err
 	}
 	return session.PolicyList{Items: s.fsm.Policies(), ResponseMeta: s.core.ResponseMetaForRead(c, p.point)}, nil
 }
 
-// GetPolicy returns a policy. It requires ScopeRead. An unknown name is session.ErrNoSuchPolicy.
-func (s *Service) GetPolicy(ctx context.Context, c session.Call, name string) (session.PolicyResult, error) {
+// GetPolicy returns a policy. It requires ScopeRead. An unknown name is contract.ErrNoSuchPolicy.
+func (s *Service) GetPolicy(ctx context.Context, c contract.Call, name string) (session.PolicyResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if err := session.ValidatePolicyName(name); err != nil {
+	if err := contract.ValidatePolicyName(name); err != nil {
 		return session.PolicyResult{}, err
 	}
-	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	p, err := s.authorizeRead(ctx, c, contract.ScopeRead)
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
@@ -36,7 +37,7 @@ func (s *Service) GetPolicy(ctx context.Context, c session.Call, name string) (s
 func (s *Service) currentPolicy(name string, m session.ResponseMeta) (session.PolicyResult, error) {
 	policy, ok := s.fsm.Policy(name)
 	if !ok {
-		return session.PolicyResult{}, session.ErrNoSuchPolicy()
+		return session.PolicyResult{}, contract.ErrNoSuchPolicy()
 	}
 	return session.PolicyResult{Policy: policy, ResponseMeta: m}, nil
 }
@@ -45,27 +46,27 @@ func (s *Service) currentPolicy(name string, m session.ResponseMeta) (session.Po
 // CodeInvalid, CodeVersionMismatch (ch.IfMatch).
 func (s *Service) PutPolicy(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	name string,
 	ch session.PolicyChange,
 ) (session.PolicyResult, error) {
-	policy := session.DefaultPolicy()
+	policy := contract.DefaultPolicy()
 	policy.Name = name
 	return s.changePolicy(ctx, c, policy, ch, fsmpb.PutPolicy_MODE_PUT)
 }
 
 // CreatePolicy creates a policy with the default values. It requires role admin. Errors: CodeInvalid, CodeExists.
-func (s *Service) CreatePolicy(ctx context.Context, c session.Call, name string) (session.PolicyResult, error) {
-	policy := session.DefaultPolicy()
+func (s *Service) CreatePolicy(ctx context.Context, c contract.Call, name string) (session.PolicyResult, error) {
+	policy := contract.DefaultPolicy()
 	policy.Name = name
 	return s.changePolicy(ctx, c, policy, session.PolicyChange{}, fsmpb.PutPolicy_MODE_CREATE)
 }
 
 // PatchPolicy merges ch into an existing policy; nil fields are left unchanged. It requires role admin. Errors:
-// session.ErrNoSuchPolicy, CodeInvalid, CodeVersionMismatch (ch.IfMatch).
+// contract.ErrNoSuchPolicy, CodeInvalid, CodeVersionMismatch (ch.IfMatch).
 func (s *Service) PatchPolicy(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	name string,
 	ch session.PolicyChange,
 ) (session.PolicyResult, error) {
@@ -76,17 +77,17 @@ func (s *Service) PatchPolicy(
 // concurrent changes are not lost.
 func (s *Service) changePolicy(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	base session.Policy,
 	ch session.PolicyChange,
 	mode fsmpb.PutPolicy_Mode,
 ) (session.PolicyResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if err := session.ValidatePolicyName(base.Name); err != nil {
+	if err := contract.ValidatePolicyName(base.Name); err != nil {
 		return session.PolicyResult{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeAdmin)
 	if err != nil {
 		return session.PolicyResult{}, err
 	}
@@ -97,8 +98,8 @@ func (s *Service) changePolicy(
 		}
 		base = current.Policy
 	}
-	whole := ch.ApplyTo(base)
-	if err := whole.Validate(); err != nil {
+	whole := contract.ApplyPolicyChange(ch, base)
+	if err := contract.ValidatePolicy(whole); err != nil {
 		return session.PolicyResult{}, err
 	}
 	var put *fsmpb.PutPolicy
@@ -108,7 +109,7 @@ func (s *Service) changePolicy(
 		put = fsm.ReplacePolicyCommand(whole)
 		put.Mode = mode
 	}
-	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(session.ScopeAdmin)
+	put.ExpectedVersion, put.Caller = ch.IfMatch, p.toCallerProto(contract.ScopeAdmin)
 	if err := s.core.FlushTouches(ctx); err != nil { // a shorter timeout counts from the recorded uses
 		return session.PolicyResult{}, err
 	}
@@ -117,7 +118,7 @@ func (s *Service) changePolicy(
 		return session.PolicyResult{}, err
 	}
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return session.PolicyResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
+		return session.PolicyResult{}, contract.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	return s.currentPolicy(base.Name, s.core.ResponseMetaForWrite(index))
 }
@@ -125,17 +126,17 @@ func (s *Service) changePolicy(
 func ptr[T any](v T) *T { return &v }
 
 // DeletePolicy deletes a policy. It requires role admin.
-func (s *Service) DeletePolicy(ctx context.Context, c session.Call, name string) (session.ResponseMeta, error) {
+func (s *Service) DeletePolicy(ctx context.Context, c contract.Call, name string) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if err := session.ValidatePolicyName(name); err != nil {
+	if err := contract.ValidatePolicyName(name); err != nil {
 		return session.ResponseMeta{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeAdmin)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
 	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeletePolicy{DeletePolicy: &fsmpb.DeletePolicy{
-		Name: name, Caller: p.toCallerProto(session.ScopeAdmin),
+		Name: name, Caller: p.toCallerProto(contract.ScopeAdmin),
 	}}})
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"runtime"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // newQuerySlots returns the semaphore for expensive queries: searches, histories and previews. It leaves half of the
@@ -17,6 +17,6 @@ func (s *Service) acquireQuerySlot(ctx context.Context) (done func(), err error)
 	case s.querySlots <- struct{}{}:
 		return func() { <-s.querySlots }, nil
 	case <-ctx.Done():
-		return nil, session.AsError("wait for other searches", ctx.Err())
+		return nil, contract.AsError("wait for other searches", ctx.Err())
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -21,7 +22,7 @@ func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 			return session.EventHistoryPage{}, nil
 		},
 	})
-	operator, slots := session.Call{Operator: true}, max(1, runtime.GOMAXPROCS(0)/2)
+	operator, slots := contract.Call{Operator: true}, max(1, runtime.GOMAXPROCS(0)/2)
 	results := make(chan error, slots)
 	for range slots {
 		go func() {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -18,33 +19,33 @@ func TestLocalRead_ReportsAge(t *testing.T) {
 	if err := s.Log.Advance(time.Minute); err != nil { // past the touch window
 		t.Fatal(err)
 	}
-	for name, read := range map[string]func(session.Call) (session.ResponseMeta, error){
-		"a user": func(c session.Call) (session.ResponseMeta, error) {
+	for name, read := range map[string]func(contract.Call) (session.ResponseMeta, error){
+		"a user": func(c contract.Call) (session.ResponseMeta, error) {
 			r, err := s.GetUser(ctx, c, "root")
 			return r.ResponseMeta, err
 		},
-		"users": func(c session.Call) (session.ResponseMeta, error) {
+		"users": func(c contract.Call) (session.ResponseMeta, error) {
 			r, err := s.ListUsers(ctx, c, session.PageRequest{})
 			return r.ResponseMeta, err
 		},
-		"a policy": func(c session.Call) (session.ResponseMeta, error) {
+		"a policy": func(c contract.Call) (session.ResponseMeta, error) {
 			r, err := s.GetPolicy(ctx, c, session.DefaultPolicyName)
 			return r.ResponseMeta, err
 		},
-		"policies": func(c session.Call) (session.ResponseMeta, error) {
+		"policies": func(c contract.Call) (session.ResponseMeta, error) {
 			r, err := s.ListPolicies(ctx, c)
 			return r.ResponseMeta, err
 		},
-		"limits": func(c session.Call) (session.ResponseMeta, error) {
+		"limits": func(c contract.Call) (session.ResponseMeta, error) {
 			r, err := s.GetLimits(ctx, c)
 			return r.ResponseMeta, err
 		},
-		"sessions": func(c session.Call) (session.ResponseMeta, error) {
+		"sessions": func(c contract.Call) (session.ResponseMeta, error) {
 			r, err := s.ListSessions(ctx, c, session.Filter{}, session.PageRequest{})
 			return r.ResponseMeta, err
 		},
 	} {
-		if got, err := read(session.Call{Key: admin, Consistency: session.Local}); err != nil || got.Age != age {
+		if got, err := read(contract.Call{Key: admin, Consistency: contract.Local}); err != nil || got.Age != age {
 			t.Errorf("%s: age %v, %v; want %v", name, got.Age, err, age)
 		}
 	}
@@ -58,7 +59,7 @@ func TestMinIndexRead_FailsWhileExpiryLags(t *testing.T) {
 	t.Parallel()
 	s := nodetest.New(t, nodetest.Options{})
 	admin := s.AddUser(t, "root", "a-long-password", session.RoleAdmin)
-	call := session.Call{Key: admin}
+	call := contract.Call{Key: admin}
 	checked, err := s.Peek(t.Context(), call)
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -16,14 +17,14 @@ const maxConcurrentReseals = 64
 // Reseal re-encrypts with the active seal key the values that older keys have sealed, for one page of sessions or
 // users. Start with from "" and pass NextCursor until it is empty. A concurrent write to a value wins. It requires role
 // admin and works on every node.
-func (s *Service) Reseal(ctx context.Context, c session.Call, cursor string) (session.ResealResult, error) {
+func (s *Service) Reseal(ctx context.Context, c contract.Call, cursor string) (session.ResealResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	at, err := parseResealCursor(cursor)
 	if err != nil {
 		return session.ResealResult{}, err
 	}
-	if _, err := s.authenticateAs(ctx, c, session.ScopeAdmin); err != nil {
+	if _, err := s.authenticateAs(ctx, c, contract.ScopeAdmin); err != nil {
 		return session.ResealResult{}, err
 	}
 	key, err := s.sealing.ActiveKey()
@@ -36,7 +37,7 @@ func (s *Service) Reseal(ctx context.Context, c session.Call, cursor string) (se
 	}
 	out := session.ResealResult{}
 	if out.Count, err = s.submitResealCommands(ctx, commands); err != nil {
-		return session.ResealResult{}, session.ErrRequestPartlyApplied(err, out.Count, "some of the values were resealed")
+		return session.ResealResult{}, contract.ErrRequestPartlyApplied(err, out.Count, "some of the values were resealed")
 	}
 	if out = s.addRemainingResealCount(key, out); out.Left > 0 || next.stage == at.stage {
 		out.NextCursor = next.String()
@@ -105,7 +106,7 @@ func (s *Service) submitResealCommands(ctx context.Context, commands []*fsmpb.Co
 				failed = nil // the session is gone
 			}
 			if failed == nil && s.log.WaitApplied(ctx, index) != nil {
-				failed = session.ErrOutcomeUnknown()
+				failed = contract.ErrOutcomeUnknown()
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/sealing"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -52,7 +53,7 @@ func parseResealCursor(text string) (c resealCursor, err error) {
 		case resealPrefixes[resealUsers], resealPrefixes[resealFactors]:
 			raw, err := base64.RawURLEncoding.DecodeString(text[2:])
 			if err != nil || len(raw) > session.MaxUserNameBytes {
-				return c, session.ErrInvalidCursor()
+				return c, contract.ErrInvalidCursor()
 			}
 			return resealCursor{stage: resealStage(slices.Index(resealPrefixes[:], text[:2])), name: string(raw)}, nil
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/node/backup"
 	"github.com/hydrastore/hydrastore/node/internal/core"
@@ -30,15 +31,15 @@ type Config struct {
 	PendingTouches      int           // maximum touches that are acknowledged but not yet replicated
 	TouchInterval       time.Duration // how long those wait for their batch
 	LocalAttributeBytes int           // memory limit for node-local attributes
-	// ApplicationValueBytes bounds one value that an application stores; 0 = session.DefaultApplicationValueBytes.
+	// ApplicationValueBytes bounds one value that an application stores; 0 = contract.DefaultApplicationValueBytes.
 	ApplicationValueBytes int
 
-	// DeviceCookie is the cookie lifetime of a device-bound session; 0 = session.DefaultDeviceCookie.
+	// DeviceCookie is the cookie lifetime of a device-bound session; 0 = contract.DefaultDeviceCookie.
 	DeviceCookie   time.Duration
 	EventBytes     int // size of the buffer of recent events
 	MaxSubscribers int // maximum open event streams
 
-	Attributes session.AttributeLimits // per session, and per user's preferences
+	Attributes contract.AttributeLimits // per session, and per user's preferences
 
 	Policies      []session.Policy // created if missing; must include "default"
 	AdminPassword string           // password of the first user, "admin"; "" = do not create it
@@ -91,9 +92,9 @@ type Service struct {
 // applies the log must call OnApply, OnRestore and OnRemove.
 func New(c Config, m *fsm.Machine, l Log, servers Cluster, ring *sealing.Keyring) *Service {
 	if c.DeviceCookie == 0 {
-		c.DeviceCookie = session.DefaultDeviceCookie
+		c.DeviceCookie = contract.DefaultDeviceCookie
 	}
-	c.ApplicationValueBytes = cmp.Or(c.ApplicationValueBytes, session.DefaultApplicationValueBytes)
+	c.ApplicationValueBytes = cmp.Or(c.ApplicationValueBytes, contract.DefaultApplicationValueBytes)
 	s := &Service{
 		config: c, logger: c.Logger, metrics: newMetrics(c.Authenticators), fsm: m, log: l, cluster: servers, sealing: ring,
 		local:      newNodeLocalAttributeStore(c.LocalAttributeBytes, c.Attributes.TotalBytes),

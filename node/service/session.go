@@ -6,22 +6,23 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // Check validates the target session's key and returns the session with its roles and attributes. It counts as a use
-// unless the read is local. Errors: CodeUnauthenticated (the caller's key is invalid), session.ErrPresentedKeyInvalid
+// unless the read is local. Errors: CodeUnauthenticated (the caller's key is invalid), errPresentedKeyInvalid
 // (the presented key is invalid), CodeReauthenticate (the last authentication is older than Call.MaxAuthAge).
-func (s *Service) Check(ctx context.Context, c session.Call) (session.CheckResult, error) {
+func (s *Service) Check(ctx context.Context, c contract.Call) (session.CheckResult, error) {
 	return s.checkSession(ctx, c, true)
 }
 
 // Peek is Check without counting as a use of the target session.
-func (s *Service) Peek(ctx context.Context, c session.Call) (session.CheckResult, error) {
+func (s *Service) Peek(ctx context.Context, c contract.Call) (session.CheckResult, error) {
 	return s.checkSession(ctx, c, false)
 }
 
-func (s *Service) checkSession(ctx context.Context, c session.Call, touch bool) (session.CheckResult, error) {
+func (s *Service) checkSession(ctx context.Context, c contract.Call, touch bool) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	t, err := s.resolveTargetSession(ctx, c)
@@ -41,10 +42,10 @@ func (s *Service) checkSession(ctx context.Context, c session.Call, touch bool) 
 // Touch is a keep-alive (a tickle): it resets the target session's idle timer but is not user activity, so the
 // inactivity timer keeps running. It has no effect under a policy with NoTickle. It is always linearizable and returns
 // the same as Check.
-func (s *Service) Touch(ctx context.Context, c session.Call) (session.CheckResult, error) {
+func (s *Service) Touch(ctx context.Context, c contract.Call) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.CheckResult{}, err
@@ -69,13 +70,13 @@ func (s *Service) touchAndReturnSession(
 // let this caller write), CodeInvalid (also for ifMatch with node-local attributes).
 func (s *Service) PatchAttributes(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	p session.AttributePatch,
 	ifMatch *uint64,
 ) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	patch, err := p.Canonical(s.config.Attributes)
+	patch, err := contract.CanonicalPatch(p, s.config.Attributes)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
@@ -101,7 +102,7 @@ func (s *Service) PatchAttributes(
 
 // attributeQuota returns this node's limit on a session's attribute bytes, for a command; 0 = the default.
 func (s *Service) attributeQuota() uint32 {
-	if s.config.Attributes.TotalBytes == session.DefaultAttributesBytes {
+	if s.config.Attributes.TotalBytes == contract.DefaultAttributesBytes {
 		return 0
 	}
 	return uint32(s.config.Attributes.TotalBytes)
@@ -110,7 +111,7 @@ func (s *Service) attributeQuota() uint32 {
 // submitAttributePatch submits a patch for the target session. It returns errWrongStorage if the attributes are
 // node-local.
 func (s *Service) submitAttributePatch(
-	ctx context.Context, c session.Call, command *fsmpb.PatchAttributes,
+	ctx context.Context, c contract.Call, command *fsmpb.PatchAttributes,
 ) (session.CheckResult, error) {
 	openSealed, err := s.setPatchSessionAndCaller(ctx, c, command)
 	if err != nil {
@@ -136,7 +137,7 @@ func (s *Service) submitAttributePatch(
 // sealed attributes.
 func (s *Service) setPatchSessionAndCaller(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	command *fsmpb.PatchAttributes,
 ) (openSealed bool, err error) {
 	to, err := s.resolveWriteTargetSession(ctx, c)
@@ -153,11 +154,11 @@ type writeTargetSession struct {
 }
 
 // resolveWriteTargetSession determines the target session and the caller of a write. The state machine validates both.
-func (s *Service) resolveWriteTargetSession(ctx context.Context, c session.Call) (to writeTargetSession, err error) {
+func (s *Service) resolveWriteTargetSession(ctx context.Context, c contract.Call) (to writeTargetSession, err error) {
 	presented := c.Subject
 	if presented == nil {
 		if c.Key.IsZero() {
-			return to, session.ErrKeyMissing()
+			return to, errKeyMissing()
 		}
 		presented = &session.PresentedKey{Key: c.Key, Address: c.Address}
 	}
@@ -166,16 +167,16 @@ func (s *Service) resolveWriteTargetSession(ctx context.Context, c session.Call)
 	}
 	hash := presented.Key.Hash()
 	to.keyHash, to.address = hash[:], addressBytes(presented.Address)
-	p, err := s.authorizeWrite(ctx, c, session.ScopeSession)
+	p, err := s.authorizeWrite(ctx, c, contract.ScopeSession)
 	if err != nil {
 		return to, err
 	}
 	to.validated = !p.superseded.isTargetSuperseded(c)
 	switch {
-	case p.has(session.ScopeActForUsers): // also for a service's own session
-		to.caller = p.toCallerProto(session.ScopeActForUsers)
+	case p.has(contract.ScopeActForUsers): // also for a service's own session
+		to.caller = p.toCallerProto(contract.ScopeActForUsers)
 	case c.Subject != nil:
-		return to, session.ErrCheckOtherKeyForbidden()
+		return to, errCheckOtherKeyForbidden()
 	}
 	known, err := s.admitTargetKey(ctx, c)
 	if err == nil && !known {
@@ -188,7 +189,7 @@ func (s *Service) resolveWriteTargetSession(ctx context.Context, c session.Call)
 func attributeChanges(patch session.AttributePatch) []*fsmpb.AttributeChange {
 	out := make([]*fsmpb.AttributeChange, 0, len(patch))
 	for _, a := range encodeAttributes(session.Attributes(patch)) {
-		if session.IsDeletion(a.Value) {
+		if contract.IsDeletion(a.Value) {
 			out = append(out, &fsmpb.AttributeChange{Name: a.Name, Delete: true})
 		} else {
 			out = append(out, &fsmpb.AttributeChange{Name: a.Name, Value: a.Value})
@@ -199,23 +200,23 @@ func attributeChanges(patch session.AttributePatch) []*fsmpb.AttributeChange {
 
 // Logout revokes the target session. Once it returns, no node accepts the key. It is idempotent: an unknown or expired
 // key is not an error. A key of another audience counts as unknown, and stays valid.
-func (s *Service) Logout(ctx context.Context, c session.Call) (session.ResponseMeta, error) {
+func (s *Service) Logout(ctx context.Context, c contract.Call) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	revoke := &fsmpb.RevokeSession{}
 	key := c.Key
 	if c.Subject != nil {
-		p, err := s.authorizeWrite(ctx, c, session.ScopeActForUsers)
+		p, err := s.authorizeWrite(ctx, c, contract.ScopeActForUsers)
 		if session.CodeOf(err) == session.CodeForbidden {
-			return session.ResponseMeta{}, session.ErrCheckOtherKeyForbidden()
+			return session.ResponseMeta{}, errCheckOtherKeyForbidden()
 		}
 		if err != nil {
 			return session.ResponseMeta{}, err
 		}
-		key, revoke.Caller = c.Subject.Key, p.toCallerProto(session.ScopeActForUsers)
+		key, revoke.Caller = c.Subject.Key, p.toCallerProto(contract.ScopeActForUsers)
 	}
 	if key.IsZero() {
-		return session.ResponseMeta{}, session.ErrKeyMissing()
+		return session.ResponseMeta{}, errKeyMissing()
 	}
 	if known, err := s.admitTargetKey(ctx, c); err != nil || !known {
 		return s.core.ResponseMetaForWrite(s.fsm.Index()), err
@@ -238,17 +239,17 @@ func (s *Service) submitCommand(ctx context.Context, c *fsmpb.Command) (session.
 }
 
 // GetSession returns a session by id, without its sealed attributes. It is for the session's user and callers with
-// session.ScopeRead; others get session.ErrNoSuchSession.
-func (s *Service) GetSession(ctx context.Context, c session.Call, id session.ID) (session.CheckResult, error) {
+// contract.ScopeRead; others get contract.ErrNoSuchSession.
+func (s *Service) GetSession(ctx context.Context, c contract.Call, id session.ID) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authorizeRead(ctx, c, session.ScopeAccount)
+	p, err := s.authorizeRead(ctx, c, contract.ScopeAccount)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
 	r, ok := s.fsm.SessionByID(id)
-	if !ok || r.User != p.record.User && !p.has(session.ScopeRead) || !p.reaches(r) {
-		return session.CheckResult{}, session.ErrNoSuchSession()
+	if !ok || r.User != p.record.User && !p.has(contract.ScopeRead) || !p.reaches(r) {
+		return session.CheckResult{}, contract.ErrNoSuchSession()
 	}
 	return s.toCheckResult(r, s.core.ResponseMetaForRead(c, p.point)), nil
 }

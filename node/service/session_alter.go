@@ -5,27 +5,28 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // Alter implements faircom.Service.
-func (s *Service) Alter(ctx context.Context, c session.Call, a session.SessionChange) (session.CheckResult, error) {
+func (s *Service) Alter(ctx context.Context, c contract.Call, a contract.SessionChange) (session.CheckResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	command := &fsmpb.AlterSession{MaxAttributesBytes: s.attributeQuota()}
 	if a.IdleTimeout != nil {
-		if err := session.ValidateSessionIdleTimeout(*a.IdleTimeout); err != nil {
+		if err := contract.ValidateSessionIdleTimeout(*a.IdleTimeout); err != nil {
 			return session.CheckResult{}, err
 		}
 		command.IdleMs = ptr(a.IdleTimeout.Milliseconds())
 	}
-	patch, err := a.Reserved.Canonical(s.config.Attributes)
+	patch, err := contract.CanonicalPatch(a.Reserved, s.config.Attributes)
 	if err != nil {
 		return session.CheckResult{}, err
 	}
 	command.Changes = attributeChanges(patch)
 	for _, change := range command.Changes {
-		change.Name = session.ReservedAttributePrefix + change.Name
+		change.Name = contract.ReservedAttributePrefix + change.Name
 	}
 	to, err := s.resolveWriteTargetSession(ctx, c)
 	if err != nil {
@@ -44,7 +45,7 @@ func (s *Service) Alter(ctx context.Context, c session.Call, a session.SessionCh
 func encodeReservedAttributes(a session.Attributes) []*fsmpb.Attribute {
 	out := encodeAttributes(a)
 	for _, attribute := range out {
-		attribute.Name = session.ReservedAttributePrefix + attribute.Name
+		attribute.Name = contract.ReservedAttributePrefix + attribute.Name
 	}
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/clientnet"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -47,7 +48,7 @@ func (s *Service) allowsAddress(r fsm.SessionRecord, address netip.Addr) bool {
 // session without a login address is not bound.
 func isAddressMismatch(r fsm.SessionRecord, address netip.Addr) bool {
 	return r.BindAddress != session.BindOff && r.Address.IsValid() &&
-		session.ClientNetwork(r.Address) != session.ClientNetwork(address)
+		clientnet.Network(r.Address) != clientnet.Network(address)
 }
 
 func (m *addressMismatchCounter) count(r fsm.SessionRecord, address netip.Addr) {

@@ -6,6 +6,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,26 +16,26 @@ import (
 // toward session limits. Errors: CodeForbidden, CodeSessionLimit (the parent has the maximum number of delegated
 // sessions).
 func (s *Service) Delegate(
-	ctx context.Context, c session.Call, d session.DelegationRequest,
+	ctx context.Context, c contract.Call, d session.DelegationRequest,
 ) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	d, err := d.Normalize()
+	d, err := contract.NormalizeDelegation(d)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	id, err := session.NewID(s.config.Random)
+	id, err := contract.NewID(s.config.Random)
 	if err != nil {
-		return session.IssuedSession{}, session.ErrInternal("delegate session", err)
+		return session.IssuedSession{}, contract.ErrInternal("delegate session", err)
 	}
 	key, err := session.NewKeyFor(t.record.User, session.KeyNative, s.config.Random)
 	if err != nil {
-		return session.IssuedSession{}, session.ErrInternal("delegate session", err)
+		return session.IssuedSession{}, contract.ErrInternal("delegate session", err)
 	}
 	parent, hash := t.presented.Key.Hash(), key.Hash()
 	delegate := &fsmpb.DelegateSession{
@@ -41,7 +43,7 @@ func (s *Service) Delegate(
 		NewKeyHash: hash[:], Id: id[:], Label: d.Label, UserAgent: d.UserAgent, Roles: fsm.RolesToProto(d.Roles).Roles,
 	}
 	if delegate.UserAgent == "" {
-		delegate.UserAgent = session.TruncateUserAgent(t.presented.UserAgent)
+		delegate.UserAgent = contract.TruncateUserAgent(t.presented.UserAgent)
 	}
 	if d.IdleTimeout != nil && *d.IdleTimeout != 0 {
 		delegate.IdleMs = ptr(d.IdleTimeout.Milliseconds())
@@ -63,35 +65,35 @@ func (s *Service) Delegate(
 }
 
 // IssueSiteCode returns a code that gives one browser a site session, whose parent is the caller's session at the login
-// host. The code is valid once, for session.SiteCodeLifetime. The caller must have verified that the site is
+// host. The code is valid once, for contract.SiteCodeLifetime. The caller must have verified that the site is
 // registered. Errors: those of Check, CodeForbidden (the session is delegated, permanent or bound to a device).
-func (s *Service) IssueSiteCode(ctx context.Context, c session.Call, h session.SiteHandoff) (code string, err error) {
+func (s *Service) IssueSiteCode(ctx context.Context, c contract.Call, h contract.SiteHandoff) (code string, err error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	c.Consistency, c.MinIndex, c.Subject = session.Linearizable, "", nil
+	c.Consistency, c.MinIndex, c.Subject = contract.Linearizable, "", nil
 	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return "", err
 	}
-	if session.IsAnonymousOwner(t.record.User) {
+	if username.IsAnonymousOwner(t.record.User) {
 		return "", session.ErrUnauthenticated()
 	}
 	if err := s.checkAuthAge(c, t); err != nil {
 		return "", err
 	}
 	if groupsExpired(*t.record, s.core.NowMS()) { // forward auth would reject the site session
-		return "", session.ErrReauthenticationRequired()
+		return "", contract.ErrReauthenticationRequired()
 	}
-	id, err := session.NewID(s.config.Random)
+	id, err := contract.NewID(s.config.Random)
 	if err != nil {
-		return "", session.ErrInternal("issue site code", err)
+		return "", contract.ErrInternal("issue site code", err)
 	}
 	code = rand.Text()
 	parent, hash := c.Key.Hash(), h.CodeHash(code)
 	_, err = s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DelegateSession{
 		DelegateSession: &fsmpb.DelegateSession{
 			KeyHash: parent[:], Address: addressBytes(c.Address), Validated: true, NewKeyHash: hash[:], Id: id[:],
-			Site: h.Site, UserAgent: session.TruncateUserAgent(c.UserAgent),
+			Site: h.Site, UserAgent: contract.TruncateUserAgent(c.UserAgent),
 		},
 	}})
 	if err != nil {
@@ -104,21 +106,21 @@ func (s *Service) IssueSiteCode(ctx context.Context, c session.Call, h session.S
 // audience must be the code's site, and verifier the secret of its challenge. CodeUnauthenticated: they are not, or the
 // code is used or expired.
 func (s *Service) RedeemSiteCode(
-	ctx context.Context, c session.Call, code, verifier string,
+	ctx context.Context, c contract.Call, code, verifier string,
 ) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	site, _ := c.Audience.Site()
-	hash := session.SiteHandoff{Site: site, Challenge: session.SiteChallenge(verifier)}.CodeHash(code)
-	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil { // so that guessed codes cause no writes
-		return session.IssuedSession{}, session.AsError("read", err)
+	hash := contract.SiteHandoff{Site: site, Challenge: contract.SiteChallenge(verifier)}.CodeHash(code)
+	if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil { // so that guessed codes cause no writes
+		return session.IssuedSession{}, contract.AsError("read", err)
 	}
 	if _, found := s.fsm.SessionByKey(hash); !found {
 		return session.IssuedSession{}, session.ErrUnauthenticated()
 	}
 	key, err := session.NewKey(s.config.Random)
 	if err != nil {
-		return session.IssuedSession{}, session.ErrInternal("redeem site code", err)
+		return session.IssuedSession{}, contract.ErrInternal("redeem site code", err)
 	}
 	keyHash := key.Hash()
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RedeemSiteCode{
@@ -136,29 +138,29 @@ func (s *Service) RedeemSiteCode(
 // RevokeIdentity revokes the sessions of a user whom an identity provider has logged out, and returns their count. It
 // requires role service or admin. CodeExists: the logout token was used before, and nothing was revoked.
 func (s *Service) RevokeIdentity(
-	ctx context.Context, c session.Call, e session.ProviderLogout,
+	ctx context.Context, c contract.Call, e contract.ProviderLogout,
 ) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if err := e.ValidateLogout(); err != nil {
+	if err := contract.ValidateLogoutIdentity(e.ProviderIdentity); err != nil {
 		return session.RevokeResult{}, err
 	}
-	p, err := s.authorizeWrite(ctx, c, session.ScopeActForUsers)
+	p, err := s.authorizeWrite(ctx, c, contract.ScopeActForUsers)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	subject, sid := e.SubjectHash(), e.SIDHash()
+	subject, sid := contract.SubjectHash(e.ProviderIdentity), contract.SIDHash(e.ProviderIdentity)
 	end := &fsmpb.RevokeIdentity{
-		Caller:      p.toCallerProto(session.ScopeActForUsers),
+		Caller:      p.toCallerProto(contract.ScopeActForUsers),
 		SubjectHash: identityHashBytesOrNil(subject), SidHash: identityHashBytesOrNil(sid), TokenHash: identityHashBytesOrNil(
 			e.Token),
 	}
-	if e.Token != (session.ProviderIdentityHash{}) {
+	if e.Token != (contract.ProviderIdentityHash{}) {
 		end.TokenExpiryMs = e.TokenExpiry.UnixMilli()
 	}
 	for _, realm := range e.Realms {
 		of := session.Application{Realm: realm}
-		if appUser := of.AppUser(e.Subject); appUser != "" {
+		if appUser := username.AppUser(&of, e.Subject); appUser != "" {
 			end.RealmUsers = append(end.RealmUsers, appUser)
 		}
 	}
@@ -166,7 +168,7 @@ func (s *Service) RevokeIdentity(
 	for {
 		result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeIdentity{RevokeIdentity: end}})
 		if err != nil {
-			return session.RevokeResult{}, session.ErrPartlyRevoked(err, done.Count)
+			return session.RevokeResult{}, errPartlyRevoked(err, done.Count)
 		}
 		done.Count += int(result.GetCount())
 		if done.ResponseMeta = s.core.ResponseMetaForWrite(index); !result.More {
@@ -175,8 +177,8 @@ func (s *Service) RevokeIdentity(
 	}
 }
 
-func identityHashBytesOrNil(h session.ProviderIdentityHash) []byte {
-	if h == (session.ProviderIdentityHash{}) {
+func identityHashBytesOrNil(h contract.ProviderIdentityHash) []byte {
+	if h == (contract.ProviderIdentityHash{}) {
 		return nil
 	}
 	return h[:]

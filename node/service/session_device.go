@@ -8,6 +8,8 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyseal"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -15,7 +17,7 @@ import (
 // session key. The challenge in the device's proof, taken from IssuedSession.Registration, identifies the session; no
 // key is needed. Errors: CodeUnauthenticated, CodeConflict (the session cannot be bound).
 func (s *Service) BindDevice(
-	ctx context.Context, c session.Call, p session.DeviceProof,
+	ctx context.Context, c contract.Call, p contract.DeviceProof,
 ) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -23,7 +25,7 @@ func (s *Service) BindDevice(
 	if err != nil {
 		return session.IssuedSession{}, session.ErrUnauthenticated()
 	}
-	id, ok := session.DeviceRegistrationSessionID(challenge)
+	id, ok := contract.DeviceRegistrationSessionID(challenge)
 	if !ok {
 		return session.IssuedSession{}, session.ErrUnauthenticated()
 	}
@@ -31,23 +33,23 @@ func (s *Service) BindDevice(
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	key, err := session.OpenDeviceRegistrationChallenge(challenge, device.Key, timeFromMS(s.core.NowMS()))
+	key, err := contract.OpenDeviceRegistrationChallenge(challenge, device.Key, timeFromMS(s.core.NowMS()))
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
-	successor, err := key.NewSuccessorKey(s.config.Random)
+	successor, err := keyseal.NewSuccessor(key, s.config.Random)
 	if err != nil {
-		return session.IssuedSession{}, session.ErrInternal("bind device", err)
+		return session.IssuedSession{}, contract.ErrInternal("bind device", err)
 	}
-	secret := make([]byte, session.DeviceSecretBytes)
+	secret := make([]byte, contract.DeviceSecretBytes)
 	if _, err := rand.Read(secret); err != nil {
-		return session.IssuedSession{}, session.ErrInternal("bind device", err)
+		return session.IssuedSession{}, contract.ErrInternal("bind device", err)
 	}
 	next := successor.Hash()
 	return s.issueDeviceKey(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_BindDevice{BindDevice: &fsmpb.BindDevice{
 		KeyHash: device.Key[:], Address: addressBytes(c.Address), SuccessorHash: next[:], PublicKey: publicKey,
 		Secret: secret,
-		KeyMs:  session.DeviceKeyLifetime(s.config.DeviceCookie).Milliseconds(),
+		KeyMs:  contract.DeviceKeyLifetime(s.config.DeviceCookie).Milliseconds(),
 	}}})
 }
 
@@ -56,45 +58,45 @@ func (s *Service) BindDevice(
 // the session is gone or not bound, or the proof is from another device.
 func (s *Service) RefreshDevice(
 	ctx context.Context,
-	c session.Call,
-	p session.DeviceProof,
-) (session.DeviceResponse, error) {
+	c contract.Call,
+	p contract.DeviceProof,
+) (contract.DeviceResponse, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	device, err := s.findDeviceSession(ctx, p.Session)
 	if err != nil {
-		return session.DeviceResponse{}, err
+		return contract.DeviceResponse{}, err
 	}
 	if len(device.PublicKey) == 0 {
-		return session.DeviceResponse{}, session.ErrUnauthenticated()
+		return contract.DeviceResponse{}, session.ErrUnauthenticated()
 	}
 	if p.Token == "" {
 		return s.newDeviceChallengeResponse(device), nil
 	}
 	challenge, err := auth.VerifyDeviceProof(device.PublicKey, p.Token)
 	if err != nil {
-		return session.DeviceResponse{}, session.ErrUnauthenticated()
+		return contract.DeviceResponse{}, session.ErrUnauthenticated()
 	}
-	if !session.IsDeviceChallenge(challenge, device.Secret, device.ID, device.Key, timeFromMS(s.core.NowMS())) {
+	if !contract.IsDeviceChallenge(challenge, device.Secret, device.ID, device.Key, timeFromMS(s.core.NowMS())) {
 		return s.newDeviceChallengeResponse(device), nil // the previous response may have been lost
 	}
 	format := s.fsm.LoginPolicySettings(device.User, device.Policy).KeyFormat
 	successor, err := session.NewKeyFor(device.User, format, s.config.Random)
 	if err != nil {
-		return session.DeviceResponse{}, session.ErrInternal("refresh device", err)
+		return contract.DeviceResponse{}, contract.ErrInternal("refresh device", err)
 	}
 	next := successor.Hash()
 	issued, err := s.issueDeviceKey(ctx, successor, &fsmpb.Command{Kind: &fsmpb.Command_RotateByDevice{
 		RotateByDevice: &fsmpb.RotateByDevice{
 			Id: device.ID[:], KeyHash: device.Key[:], Address: addressBytes(c.Address), SuccessorHash: next[:],
-			KeyMs: session.DeviceKeyLifetime(s.config.DeviceCookie).Milliseconds(),
+			KeyMs: contract.DeviceKeyLifetime(s.config.DeviceCookie).Milliseconds(),
 		},
 	}})
 	if session.CodeOf(err) != session.CodeConflict {
-		return session.DeviceResponse{IssuedSession: issued}, err
+		return contract.DeviceResponse{IssuedSession: issued}, err
 	}
 	if device, err = s.findDeviceSession(ctx, p.Session); err != nil { // two concurrent refreshes
-		return session.DeviceResponse{}, err
+		return contract.DeviceResponse{}, err
 	}
 	return s.newDeviceChallengeResponse(device), nil
 }
@@ -102,8 +104,8 @@ func (s *Service) RefreshDevice(
 // findDeviceSession finds the active session that a device names. It reads linearizably, because the session may just
 // have been created or revoked on another node and a browser treats the response as final.
 func (s *Service) findDeviceSession(ctx context.Context, id session.ID) (fsm.DeviceBoundSession, error) {
-	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
-		return fsm.DeviceBoundSession{}, session.AsError("read", err)
+	if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil {
+		return fsm.DeviceBoundSession{}, contract.AsError("read", err)
 	}
 	device, found := s.fsm.DeviceBoundSessionByID(id)
 	if !found {
@@ -112,13 +114,13 @@ func (s *Service) findDeviceSession(ctx context.Context, id session.ID) (fsm.Dev
 	return device, nil
 }
 
-func (s *Service) newDeviceChallengeResponse(d fsm.DeviceBoundSession) session.DeviceResponse {
+func (s *Service) newDeviceChallengeResponse(d fsm.DeviceBoundSession) contract.DeviceResponse {
 	now := s.core.NowMS()
-	return session.DeviceResponse{
+	return contract.DeviceResponse{
 		IssuedSession: session.IssuedSession{
 			Session: toSession(d.SessionRecord, now), ResponseMeta: s.core.ResponseMetaForWrite(s.fsm.Index()),
 		},
-		Challenge: session.DeviceChallenge(d.Secret, d.ID, d.Key, timeFromMS(now)),
+		Challenge: contract.DeviceChallenge(d.Secret, d.ID, d.Key, timeFromMS(now)),
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,12 +19,12 @@ import (
 const scanBudget = 2_000
 
 // ListSessions returns one page of the active sessions that match f, in creation order or, with p.Newest, in reverse. A
-// caller without session.ScopeRead must set f.User to its own user (otherwise CodeForbidden). A page may be short if
+// caller without contract.ScopeRead must set f.User to its own user (otherwise CodeForbidden). A page may be short if
 // the request times out; only an empty NextCursor marks the last page. A cursor of the other order, or of another
 // node's local sessions, is CodeInvalid.
 func (s *Service) ListSessions(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	f session.Filter,
 	p session.PageRequest,
 ) (session.SessionList, error) {
@@ -31,17 +33,17 @@ func (s *Service) ListSessions(
 
 // ListAuthenticatedSessions is ListSessions without anonymous sessions.
 func (s *Service) ListAuthenticatedSessions(
-	ctx context.Context, c session.Call, f session.Filter, p session.PageRequest,
+	ctx context.Context, c contract.Call, f session.Filter, p session.PageRequest,
 ) (session.SessionList, error) {
 	return s.listSessions(ctx, c, f, p, false)
 }
 
 func (s *Service) listSessions(
-	ctx context.Context, c session.Call, f session.Filter, p session.PageRequest, withAnonymous bool,
+	ctx context.Context, c contract.Call, f session.Filter, p session.PageRequest, withAnonymous bool,
 ) (session.SessionList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	limit, err := p.Size()
+	limit, err := contract.PageSize(p)
 	if err != nil {
 		return session.SessionList{}, err
 	}
@@ -51,7 +53,7 @@ func (s *Service) listSessions(
 	}
 	caller, err := s.authenticateWithFilter(ctx, c, &f)
 	if err == nil {
-		err = caller.requireForUser(f.User, session.ScopeAccount, session.ScopeRead)
+		err = caller.requireForUser(f.User, contract.ScopeAccount, contract.ScopeRead)
 	}
 	if err != nil {
 		return session.SessionList{}, err
@@ -88,20 +90,20 @@ func (s *Service) listSessions(
 
 // authenticateWithFilter canonicalizes the filter, authenticates the caller, and limits the filter to the policy of a
 // confined key.
-func (s *Service) authenticateWithFilter(ctx context.Context, c session.Call, f *session.Filter) (*principal, error) {
+func (s *Service) authenticateWithFilter(ctx context.Context, c contract.Call, f *session.Filter) (*principal, error) {
 	var err error
 	if f.User != "" {
-		if f.User, err = session.CanonicalSessionOwnerName(f.User); err != nil {
+		if f.User, err = username.FoldOwner(f.User); err != nil {
 			return nil, err
 		}
 	}
 	if f.UserPrefix != "" {
-		if f.UserPrefix, err = session.FoldUserPrefix(f.UserPrefix); err != nil {
+		if f.UserPrefix, err = username.FoldPrefix(f.UserPrefix); err != nil {
 			return nil, err
 		}
 	}
 	if f.Application != "" {
-		if f.Application, err = session.FoldUserName(f.Application); err != nil {
+		if f.Application, err = username.Fold(f.Application); err != nil {
 			return nil, err
 		}
 	}
@@ -112,7 +114,7 @@ func (s *Service) authenticateWithFilter(ctx context.Context, c session.Call, f 
 	p, err := s.authenticate(ctx, c)
 	if err == nil && p.record.Confined {
 		if f.Policy != "" && f.Policy != p.record.Policy {
-			return nil, session.ErrServicePolicyForbidden(f.Policy)
+			return nil, contract.ErrServicePolicyForbidden(f.Policy)
 		}
 		f.Policy = p.record.Policy
 	}
@@ -128,7 +130,7 @@ func (list sessionListFunc) withoutAnonymous() sessionListFunc {
 	return func(f session.Filter, from, last uint64, limit, budget int) ([]fsm.SessionRecord, uint64, bool) {
 		part, next, done := list(f, from, last, limit, budget)
 		return slices.DeleteFunc(part, func(r fsm.SessionRecord) bool {
-			return r.Anonymous || session.IsAnonymousOwner(r.User)
+			return r.Anonymous || username.IsAnonymousOwner(r.User)
 		}), next, done
 	}
 }
@@ -207,7 +209,7 @@ func parseCursor(text string) (uint64, error) {
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) != 8 || binary.BigEndian.Uint64(raw) == math.MaxUint64 {
-		return 0, session.ErrInvalidCursor()
+		return 0, contract.ErrInvalidCursor()
 	}
 	return binary.BigEndian.Uint64(raw), nil
 }

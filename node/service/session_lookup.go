@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -16,14 +17,14 @@ const (
 )
 
 // targetKeyOf selects the key of the session that c acts on.
-func targetKeyOf(c session.Call) keyOfCall {
+func targetKeyOf(c contract.Call) keyOfCall {
 	if c.Subject != nil {
 		return subjectKey
 	}
 	return callerKey
 }
 
-func (k keyOfCall) presentedIn(c session.Call) session.PresentedKey {
+func (k keyOfCall) presentedIn(c contract.Call) session.PresentedKey {
 	if k == subjectKey {
 		return *c.Subject
 	}
@@ -31,14 +32,14 @@ func (k keyOfCall) presentedIn(c session.Call) session.PresentedKey {
 }
 
 // isValidAt reports whether the session's key is valid as the caller's own key where c arrived.
-func isValidAt(c session.Call, r fsm.SessionRecord) bool {
-	return r.Audience == c.Audience && r.Audience.Scopes().Has(session.ScopeSession)
+func isValidAt(c contract.Call, r fsm.SessionRecord) bool {
+	return r.Audience == c.Audience && contract.ScopesOfAudience(r.Audience).Has(contract.ScopeSession)
 }
 
 // admitKey reports whether c may use the session r, to which one of its keys belongs. If not, the key is treated as
 // unknown. A service presents the keys of its users wherever they logged in, except those of the console and of
 // applications. CodeForbidden: the service may not act under the session's policy.
-func (s *Service) admitKey(c session.Call, which keyOfCall, r fsm.SessionRecord) (bool, error) {
+func (s *Service) admitKey(c contract.Call, which keyOfCall, r fsm.SessionRecord) (bool, error) {
 	switch {
 	case which == callerKey:
 		return isValidAt(c, r), nil
@@ -48,7 +49,7 @@ func (s *Service) admitKey(c session.Call, which keyOfCall, r fsm.SessionRecord)
 		if _, isActive := s.sessionByKey(c.Key); !isActive { // it has ended since it was authenticated
 			return false, session.ErrUnauthenticated()
 		}
-		return false, session.ErrServicePolicyForbidden(r.Policy)
+		return false, contract.ErrServicePolicyForbidden(r.Policy)
 	}
 	return true, nil
 }
@@ -73,7 +74,7 @@ func (s *Service) sessionBySupersededKey(k session.Key) (fsm.SessionRecord, bool
 // admitTargetKey applies admitKey and the check of the session number to the key of the session that c acts on, which
 // is about to be sent to the log. The state machine cannot make these checks, because it sees only the key's hash. A
 // key or a service's policy that is unknown to this node may just have been added on another one.
-func (s *Service) admitTargetKey(ctx context.Context, c session.Call) (bool, error) {
+func (s *Service) admitTargetKey(ctx context.Context, c contract.Call) (bool, error) {
 	which := targetKeyOf(c)
 	k := which.presentedIn(c).Key
 	if r, found := s.sessionByActiveOrSupersededKey(k); found {
@@ -81,8 +82,8 @@ func (s *Service) admitTargetKey(ctx context.Context, c session.Call) (bool, err
 			return true, nil
 		}
 	}
-	if _, err := s.core.AwaitReadConsistency(ctx, session.Call{}); err != nil {
-		return false, session.AsError("read", err)
+	if _, err := s.core.AwaitReadConsistency(ctx, contract.Call{}); err != nil {
+		return false, contract.AsError("read", err)
 	}
 	if r, found := s.sessionByActiveOrSupersededKey(k); found {
 		return s.admitKey(c, which, r)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -17,7 +18,7 @@ type keysSupersededAtArrival struct{ caller, subject bool }
 
 // isTargetSuperseded reports whether the key of the session that c acts on was already superseded by a rotation when c
 // arrived.
-func (s keysSupersededAtArrival) isTargetSuperseded(c session.Call) bool {
+func (s keysSupersededAtArrival) isTargetSuperseded(c contract.Call) bool {
 	if c.Subject != nil {
 		return s.subject
 	}
@@ -26,9 +27,9 @@ func (s keysSupersededAtArrival) isTargetSuperseded(c session.Call) bool {
 
 // checkSupersededKeys determines which of the call's keys were rotated and are past their grace period. It must be
 // called before the request waits for anything. Later calls for the same request return the same result.
-func (s *Service) checkSupersededKeys(ctx context.Context, c session.Call) (superseded keysSupersededAtArrival) {
-	superseded.caller = session.WasSupersededAtRequestStart(ctx, c.Key.Hash(), s.isKeySuperseded)
-	superseded.subject = c.Subject != nil && session.WasSupersededAtRequestStart(ctx, c.Subject.Key.Hash(),
+func (s *Service) checkSupersededKeys(ctx context.Context, c contract.Call) (superseded keysSupersededAtArrival) {
+	superseded.caller = contract.WasSupersededAtRequestStart(ctx, c.Key.Hash(), s.isKeySuperseded)
+	superseded.subject = c.Subject != nil && contract.WasSupersededAtRequestStart(ctx, c.Subject.Key.Hash(),
 		s.isKeySuperseded)
 	return superseded
 }
@@ -45,7 +46,7 @@ func (s *Service) isKeySuperseded(k session.KeyHash) bool {
 // unknown key. A local read does not wait for that write, because there may be no quorum. After an error the use may
 // not be in the log.
 func (s *Service) resolveKey(
-	ctx context.Context, c session.Call, which keyOfCall, superseded bool,
+	ctx context.Context, c contract.Call, which keyOfCall, superseded bool,
 ) (fsm.SessionRecord, bool, error) {
 	p := which.presentedIn(c)
 	if record, ok := s.findByPresentedKey(p); ok {
@@ -66,14 +67,14 @@ func (s *Service) resolveKey(
 		}
 	}
 	report := s.reuseDetector.revoke(rotated, p)
-	if c.Consistency == session.Local {
+	if c.Consistency == contract.Local {
 		return fsm.SessionRecord{}, false, nil
 	}
 	select {
 	case <-report.done:
 		return fsm.SessionRecord{}, false, report.err
 	case <-ctx.Done():
-		return fsm.SessionRecord{}, false, session.ErrOutcomeUnknown()
+		return fsm.SessionRecord{}, false, contract.ErrOutcomeUnknown()
 	}
 }
 
@@ -112,7 +113,7 @@ func (r *keyReuseDetector) revoke(s fsm.SessionRecord, p session.PresentedKey) *
 		one.err = &session.Error{
 			Code:       session.CodeOverloaded,
 			Message:    "too many writes are waiting",
-			RetryAfter: session.ElectionRetryAfter,
+			RetryAfter: contract.ElectionRetryAfter,
 		}
 		close(one.done)
 		return one

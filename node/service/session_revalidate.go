@@ -6,6 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -32,7 +33,7 @@ func grantClaims(g *session.ProviderGrant, nowMS int64) *fsmpb.Claims {
 
 // ClaimDueSessions returns up to limit sessions that their identity provider must confirm, the longest due first. For
 // the next minute it returns none at other nodes. It writes nothing while no session is due.
-func (s *Service) ClaimDueSessions(ctx context.Context, limit int) ([]session.DueSession, error) {
+func (s *Service) ClaimDueSessions(ctx context.Context, limit int) ([]contract.DueSession, error) {
 	if len(s.fsm.DueSessions(s.core.NowMS(), 1)) == 0 {
 		return nil, nil
 	}
@@ -45,7 +46,7 @@ func (s *Service) ClaimDueSessions(ctx context.Context, limit int) ([]session.Du
 
 // RecordRevalidation records the outcome for a session of ClaimDueSessions. It does nothing if the session has ended or
 // an outcome is already recorded, so it can be repeated. It does not count as a use of the session.
-func (s *Service) RecordRevalidation(ctx context.Context, r session.Revalidation) error {
+func (s *Service) RecordRevalidation(ctx context.Context, r contract.Revalidation) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	now := s.core.NowMS()

@@ -7,6 +7,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -20,15 +22,15 @@ const (
 )
 
 // RevokeSessions revokes exactly the sessions that ListSessions would return for f at one read index. Those of other
-// users require session.ScopeRevoke. It revokes in batches and returns their count when all are done. A failure after
-// the first batch is reported by session.ErrPartlyRevoked.
-func (s *Service) RevokeSessions(ctx context.Context, c session.Call, f session.Filter) (session.RevokeResult, error) {
+// users require contract.ScopeRevoke. It revokes in batches and returns their count when all are done. A failure after
+// the first batch is reported by errPartlyRevoked.
+func (s *Service) RevokeSessions(ctx context.Context, c contract.Call, f session.Filter) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	p, err := s.authenticateWithFilter(ctx, c, &f)
 	if err == nil {
-		err = p.requireForUser(f.User, session.ScopeRevokeOwn, session.ScopeRevoke)
+		err = p.requireForUser(f.User, contract.ScopeRevokeOwn, contract.ScopeRevoke)
 	}
 	if err != nil {
 		return session.RevokeResult{}, err
@@ -52,18 +54,18 @@ func (s *Service) revokeByIDs(
 	meta session.ResponseMeta,
 ) (session.RevokeResult, error) {
 	r := &bulkRevocation{
-		service: s, caller: p.toCallerOrOwnerProto(session.ScopeRevoke), done: session.RevokeResult{ResponseMeta: meta},
+		service: s, caller: p.toCallerOrOwnerProto(contract.ScopeRevoke), done: session.RevokeResult{ResponseMeta: meta},
 	}
 	for part := range slices.Chunk(ids, revokeBatch) {
 		r.startBatch(ctx, part)
 	}
 	if err := r.wait(); err != nil {
-		return session.RevokeResult{}, session.ErrPartlyRevoked(err, r.done.Count)
+		return session.RevokeResult{}, errPartlyRevoked(err, r.done.Count)
 	}
 	if own {
 		r.startBatch(ctx, []session.ID{p.record.ID}) // last: its key authorizes the other batches
 		if err := r.wait(); err != nil {
-			return session.RevokeResult{}, session.ErrPartlyRevoked(err, r.done.Count)
+			return session.RevokeResult{}, errPartlyRevoked(err, r.done.Count)
 		}
 	}
 	r.done.Node = s.config.Owner
@@ -77,11 +79,11 @@ func (s *Service) revokeBySessionNumbers(
 	user string,
 	which session.UserSessionFilter,
 ) (session.RevokeResult, error) {
-	named, err := which.SessionNumberSet()
+	named, err := contract.SessionNumberSet(which)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	if err := p.requireForUser(user, session.ScopeRevokeOwn, session.ScopeRevoke); err != nil {
+	if err := p.requireForUser(user, contract.ScopeRevokeOwn, contract.ScopeRevoke); err != nil {
 		return session.RevokeResult{}, err
 	}
 	var ids []session.ID
@@ -193,38 +195,38 @@ func (r *bulkRevocation) wait() error {
 	return r.err
 }
 
-// RevokeSession revokes a session by id. It is for the session's user and callers with session.ScopeRevoke; for
+// RevokeSession revokes a session by id. It is for the session's user and callers with contract.ScopeRevoke; for
 // others the session does not exist (CodeNotFound).
-func (s *Service) RevokeSession(ctx context.Context, c session.Call, id session.ID) (session.ResponseMeta, error) {
+func (s *Service) RevokeSession(ctx context.Context, c contract.Call, id session.ID) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authenticateAs(ctx, c, session.ScopeRevokeOwn)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeRevokeOwn)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
 	if r, found := s.fsm.SessionByID(id); p.record.Confined && (!found || !p.reaches(r)) {
-		return session.ResponseMeta{}, session.ErrNoSuchSession()
+		return session.ResponseMeta{}, contract.ErrNoSuchSession()
 	}
 	return s.submitCommand(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
-		Id: id[:], Caller: p.toCallerOrOwnerProto(session.ScopeRevoke),
+		Id: id[:], Caller: p.toCallerOrOwnerProto(contract.ScopeRevoke),
 	}}})
 }
 
 // RevokeUserSessions revokes all non-permanent or all permanent sessions of a user in one log entry, or the sessions in
-// which.Numbers. It returns their count. It is for that user and callers with session.ScopeRevoke.
+// which.Numbers. It returns their count. It is for that user and callers with contract.ScopeRevoke.
 func (s *Service) RevokeUserSessions(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	user string,
 	which session.UserSessionFilter,
 ) (session.RevokeResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	name, err := session.CanonicalSessionOwnerName(user)
+	name, err := username.FoldOwner(user)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeRevokeOwn)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeRevokeOwn)
 	if err != nil {
 		return session.RevokeResult{}, err
 	}
@@ -239,7 +241,7 @@ func (s *Service) RevokeUserSessions(
 	}
 	revoke := &fsmpb.RevokeUserSessions{
 		User:      name,
-		Caller:    p.toCallerOrOwnerProto(session.ScopeRevoke),
+		Caller:    p.toCallerOrOwnerProto(contract.ScopeRevoke),
 		Permanent: which.Permanent,
 	}
 	if which.ExceptCurrent {
@@ -261,7 +263,7 @@ func (s *Service) RevokeUserSessions(
 func (s *Service) revokeWithinPolicy(
 	ctx context.Context, p *principal, user string, which session.UserSessionFilter,
 ) (session.RevokeResult, error) {
-	if err := p.requireForUser(user, session.ScopeRevokeOwn, session.ScopeRevoke); err != nil {
+	if err := p.requireForUser(user, contract.ScopeRevokeOwn, contract.ScopeRevoke); err != nil {
 		return session.RevokeResult{}, err
 	}
 	ids, own, err := s.selectSessionIDs(ctx, session.Filter{User: user, Permanent: which.Permanent}, p.record.ID,
@@ -280,20 +282,20 @@ func (s *Service) revokeWithinPolicy(
 func (s *Service) currentSessionID(ctx context.Context, p *principal, user string) ([]byte, error) {
 	current := p.record
 	if p.call.Subject != nil {
-		if !p.has(session.ScopeActForUsers) {
-			return nil, session.ErrCheckOtherKeyForbidden()
+		if !p.has(contract.ScopeActForUsers) {
+			return nil, errCheckOtherKeyForbidden()
 		}
 		record, ok, err := s.resolveKey(ctx, p.call, subjectKey, p.superseded.subject)
 		if err != nil {
 			return nil, err
 		}
 		if !ok {
-			return nil, session.ErrPresentedKeyInvalid()
+			return nil, errPresentedKeyInvalid()
 		}
 		current = record
 	}
 	if current.ID.IsZero() || current.User != user {
-		return nil, session.ErrExemptSessionOfOtherUser()
+		return nil, errExemptSessionOfOtherUser()
 	}
 	return slices.Clone(current.ID[:]), nil
 }

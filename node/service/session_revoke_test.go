@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -29,7 +30,7 @@ func TestRevokeSessions_ReportsPartialOutcome(t *testing.T) {
 		t.Run(test.what, func(t *testing.T) {
 			t.Parallel()
 			m := nodetest.New(t, nodetest.Options{})
-			victim, err := m.Login(t.Context(), session.Call{Operator: true}, session.Login{User: "ada", Trusted: true})
+			victim, err := m.Login(t.Context(), contract.Call{Operator: true}, session.Login{User: "ada", Trusted: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -63,7 +64,7 @@ func TestRevokeSessions_ReportsPartialOutcome(t *testing.T) {
 func TestReseal_ReportsPartialOutcome(t *testing.T) {
 	t.Parallel()
 	const initial, second = "a first safe password", "a second safe password"
-	operator := session.Call{Operator: true}
+	operator := contract.Call{Operator: true}
 	m := nodetest.New(t, nodetest.Options{Passphrase: initial})
 	for range 3 {
 		_, err := m.Login(t.Context(), operator, session.Login{

@@ -8,6 +8,9 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyseal"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -15,10 +18,10 @@ import (
 // again returns the same successor. If the rotation grants a role, the old key is invalid at once. Using the old key
 // after that revokes the session. Errors: CodeConflict (too many rotations within the grace period), CodeForbidden (the
 // session is bound to a device, or is about to be).
-func (s *Service) Rotate(ctx context.Context, c session.Call) (session.IssuedSession, error) {
+func (s *Service) Rotate(ctx context.Context, c contract.Call) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.IssuedSession{}, err
@@ -30,7 +33,7 @@ func (s *Service) Rotate(ctx context.Context, c session.Call) (session.IssuedSes
 // rotates the key and sets AuthTime. The old key is invalid at once. Errors: those of a password check (see Login),
 // CodeConflict (the key already has a successor, or the user changed concurrently).
 func (s *Service) Reauthenticate(
-	ctx context.Context, c session.Call, p session.ReauthCredentials,
+	ctx context.Context, c contract.Call, p session.ReauthCredentials,
 ) (session.IssuedSession, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -38,14 +41,14 @@ func (s *Service) Reauthenticate(
 		return session.IssuedSession{}, session.TooLarge("password", "a password has at most %d bytes",
 			session.MaxPasswordBytes)
 	}
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	t, err := s.resolveTargetSession(ctx, c)
 	if err != nil {
 		return session.IssuedSession{}, err
 	}
 	if p.Trusted {
 		if !t.byService || t.record.Audience.IsBrowser() { // a recent site session can change second factors
-			return session.IssuedSession{}, session.ErrPasswordRequired()
+			return session.IssuedSession{}, errPasswordRequired()
 		}
 		return s.rotateKey(ctx, t, &fsmpb.Reauthentication{Trusted: true})
 	}
@@ -58,7 +61,7 @@ func (s *Service) Reauthenticate(
 	}
 	defer s.refundSuccessfulLoginAttempt(ctx, checked.attempt)
 	if checked.External && s.hasLostDirectoryPolicy(t.record, checked.Policies) {
-		return session.IssuedSession{}, session.ErrLoginPolicyForbidden()
+		return session.IssuedSession{}, contract.ErrLoginPolicyForbidden()
 	}
 	issued, err := s.rotateKey(ctx, t, &fsmpb.Reauthentication{
 		UserVersion: checked.account.Version, External: checked.External, Roles: grantedRoles(checked.Result),
@@ -74,7 +77,7 @@ func (s *Service) Reauthenticate(
 // not among those it grants now.
 func (s *Service) hasLostDirectoryPolicy(r *fsm.SessionRecord, granted []string) bool {
 	choosesFreely := slices.Contains(r.Methods, session.MethodService) ||
-		session.ScopesOfRoles(r.Roles).Has(session.ScopeActForUsers)
+		contract.ScopesOfRoles(r.Roles).Has(contract.ScopeActForUsers)
 	return !choosesFreely && !slices.Contains(granted, r.Policy) && !s.fsm.MayUsePolicy(r.User, r.Policy)
 }
 
@@ -84,13 +87,13 @@ func (s *Service) rotateKey(
 	ctx context.Context, t *targetSession, proof *fsmpb.Reauthentication,
 ) (session.IssuedSession, error) {
 	old := t.presented.Key
-	successor, err := old.NewSuccessorKey(s.config.Random)
+	successor, err := keyseal.NewSuccessor(old, s.config.Random)
 	if err != nil {
-		return session.IssuedSession{}, session.ErrInternal("rotate key", err)
+		return session.IssuedSession{}, contract.ErrInternal("rotate key", err)
 	}
-	sealed, err := old.SealSuccessorKey(successor)
+	sealed, err := keyseal.SealSuccessor(old, successor)
 	if err != nil {
-		return session.IssuedSession{}, session.ErrInternal("rotate key", err)
+		return session.IssuedSession{}, contract.ErrInternal("rotate key", err)
 	}
 	hash, next := old.Hash(), successor.Hash()
 	result, index, err := s.core.Submit(
@@ -105,7 +108,7 @@ func (s *Service) rotateKey(
 	}
 	if len(result.Successors) > 0 {
 		if successor, err = currentKeyFromRotationChain(old, result.Successors); err != nil {
-			return session.IssuedSession{}, session.ErrInternal("rotate key", err)
+			return session.IssuedSession{}, contract.ErrInternal("rotate key", err)
 		}
 	}
 	r := fsm.SessionRecordFromResult(result)
@@ -139,9 +142,9 @@ func (s *Service) issuedKeyResponse(key session.Key, r fsm.SessionRecord, index 
 		return issued, nil
 	}
 	var err error
-	issued.Registration, err = key.SealDeviceRegistrationChallenge(r.ID, timeFromMS(now))
+	issued.Registration, err = contract.SealDeviceRegistrationChallenge(key, r.ID, timeFromMS(now))
 	if err != nil {
-		return session.IssuedSession{}, session.ErrInternal("issue key", err)
+		return session.IssuedSession{}, contract.ErrInternal("issue key", err)
 	}
 	return issued, nil
 }
@@ -155,7 +158,7 @@ func currentKeyFromRotationChain(k session.Key, successors []*fsmpb.Successor) (
 			return session.Key{}, fmt.Errorf("open successor: its hash has %d bytes", len(s.Hash))
 		}
 		var err error
-		if k, err = k.OpenSuccessorKey(s.Sealed, hash); err != nil {
+		if k, err = keyseal.OpenSuccessor(k, s.Sealed, hash); err != nil {
 			return session.Key{}, err
 		}
 	}
@@ -163,11 +166,11 @@ func currentKeyFromRotationChain(k session.Key, successors []*fsmpb.Successor) (
 }
 
 // checkAuthAge enforces Call.MaxAuthAge at the time of the read.
-func (s *Service) checkAuthAge(c session.Call, t *targetSession) error {
+func (s *Service) checkAuthAge(c contract.Call, t *targetSession) error {
 	now := max(t.principal.point.TimeMS, s.fsm.ClockMS())
-	recent := !session.IsAnonymousOwner(t.record.User) && milliseconds(now-t.record.AuthMS) <= c.MaxAuthAge
+	recent := !username.IsAnonymousOwner(t.record.User) && milliseconds(now-t.record.AuthMS) <= c.MaxAuthAge
 	if c.MaxAuthAge <= 0 || recent {
 		return nil
 	}
-	return session.ErrReauthenticationRequired()
+	return contract.ErrReauthenticationRequired()
 }

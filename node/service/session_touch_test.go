@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -14,13 +15,13 @@ func TestTouch_DelayedEntryDoesNotExtendSession(t *testing.T) {
 	t.Parallel()
 	n := nodetest.New(t, nodetest.Options{})
 	key := n.AddUser(t, "ada", "a password of ada")
-	call := session.Call{Key: key}
+	call := contract.Call{Key: key}
 	initial, err := n.Peek(t.Context(), call)
 	if err != nil {
 		t.Fatal(err)
 	}
 	// Past half of the touch window a use is written asynchronously.
-	if err := n.Log.Advance(session.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4); err != nil {
+	if err := n.Log.Advance(contract.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4); err != nil {
 		t.Fatal(err)
 	}
 	n.Log.Delay(5 * time.Second)

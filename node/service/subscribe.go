@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/events"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
@@ -79,11 +81,11 @@ type subscriber struct {
 // counts as a use of the key, and so does every minute that the stream stays open. CodeOverloaded: this node has
 // Config.MaxSubscribers streams open.
 func (s *Service) Subscribe(
-	ctx context.Context, c session.Call, o session.SubscribeOptions,
+	ctx context.Context, c contract.Call, o session.SubscribeOptions,
 ) (session.EventStream, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	p, err := s.authenticateAs(ctx, c, session.ScopeSession)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeSession)
 	if err == nil {
 		err = p.requireEventAccess()
 	}
@@ -107,7 +109,7 @@ func (s *Service) Subscribe(
 }
 
 func errTooManySubscribers() error {
-	return &session.Error{Code: session.CodeOverloaded, RetryAfter: session.ElectionRetryAfter,
+	return &session.Error{Code: session.CodeOverloaded, RetryAfter: contract.ElectionRetryAfter,
 		Message: "this node has too many event subscribers; retry on another one"}
 }
 
@@ -144,7 +146,7 @@ func (f *subscriber) startWithSnapshot(ctx context.Context, reason string) error
 	select {
 	case s.subscriptions.snapshotSlots <- struct{}{}:
 	case <-ctx.Done():
-		return &session.Error{Code: session.CodeOverloaded, RetryAfter: session.ElectionRetryAfter,
+		return &session.Error{Code: session.CodeOverloaded, RetryAfter: contract.ElectionRetryAfter,
 			Message: "this node is sending snapshots to too many other subscribers"}
 	}
 	err := s.log.RunAtBarrier(ctx, func() {
@@ -155,7 +157,7 @@ func (f *subscriber) startWithSnapshot(ctx context.Context, reason string) error
 	})
 	if err != nil {
 		<-s.subscriptions.snapshotSlots
-		return session.AsError("take snapshot", err)
+		return contract.AsError("take snapshot", err)
 	}
 	f.resetReason, f.snapshotDeadline = reason, time.Now().Add(snapshotTimeout)
 	return nil
@@ -208,7 +210,7 @@ func (f *subscriber) awaitEvents(ctx context.Context, more <-chan struct{}) erro
 	case <-more:
 	case <-pause.C:
 	case <-ctx.Done():
-		return session.AsError("wait for events", ctx.Err())
+		return contract.AsError("wait for events", ctx.Err())
 	}
 	return nil
 }
@@ -319,27 +321,27 @@ func (f *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
 }
 
 func (p *principal) requireEventAccess() error {
-	if p.has(session.ScopeRead) {
+	if p.has(contract.ScopeRead) {
 		return nil
 	}
-	return p.require(session.ScopeActForUsers)
+	return p.require(contract.ScopeActForUsers)
 }
 
 // filterEvent returns the part of an event that the caller may see. A service sees only the sessions that it may check.
 func (f *subscriber) filterEvent(e session.Event) (session.Event, bool) {
 	p := f.caller
-	if e.Application == "" && session.IsAnonymousOwner(e.User) {
+	if e.Application == "" && username.IsAnonymousOwner(e.User) {
 		e.User = ""
 	}
-	if p.has(session.ScopeRead) {
+	if p.has(contract.ScopeRead) {
 		return e, true
 	}
 	if e.Policy != "" && !f.service.fsm.MayActUnderPolicy(p.hash, e.Policy) {
 		return e, false
 	}
 	application := e.Application
-	if application == "" && session.IsAppUser(e.User) { // the event concerns all sessions of an application user
-		application, _, _ = strings.Cut(e.User, session.RealmSeparator)
+	if application == "" && username.IsAppUser(e.User) { // the event concerns all sessions of an application user
+		application, _, _ = strings.Cut(e.User, username.RealmSeparator)
 	}
 	if application != "" && application != p.record.User {
 		return e, false

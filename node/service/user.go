@@ -6,12 +6,15 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // CreateUser creates a user. A user without a password can log in only through a trusted login or a directory. It
 // requires role admin. Errors: CodeExists, CodeInvalid, CodeConflict (MD5Login without a seal key).
-func (s *Service) CreateUser(ctx context.Context, c session.Call, u session.NewUser) (session.UserResult, error) {
+func (s *Service) CreateUser(ctx context.Context, c contract.Call, u session.NewUser) (session.UserResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	put := &fsmpb.PutUser{Mode: fsmpb.PutUser_MODE_CREATE, Disabled: &u.Disabled}
@@ -31,7 +34,7 @@ func (s *Service) CreateUser(ctx context.Context, c session.Call, u session.NewU
 // CodeExists (the new name is taken), CodeVersionMismatch (ch.IfMatch), CodeInvalid.
 func (s *Service) UpdateUser(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	name string,
 	ch session.UserChange,
 ) (session.UserResult, error) {
@@ -49,7 +52,7 @@ func (s *Service) UpdateUser(
 // putUser validates a change, hashes the password, and writes.
 func (s *Service) putUser(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	name string,
 	ch session.UserChange,
 	put *fsmpb.PutUser,
@@ -66,14 +69,14 @@ func (s *Service) putUser(
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	put.Caller = p.toCallerOrOwnerProto(session.ScopeAdmin)
+	put.Caller = p.toCallerOrOwnerProto(contract.ScopeAdmin)
 	if err := s.setSealedPasswordMD5(ch, put); err != nil {
 		return session.UserResult{}, err
 	}
 	if ch.Password != nil {
 		hash, err := s.config.Hasher.Hash(ctx, *ch.Password)
 		if err != nil {
-			return session.UserResult{}, session.AsError("hash password", err)
+			return session.UserResult{}, contract.AsError("hash password", err)
 		}
 		put.PasswordHash = &hash
 		if p.record.User == folded {
@@ -85,9 +88,9 @@ func (s *Service) putUser(
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutUser{PutUser: put}})
 	switch code := session.CodeOf(err); {
 	case ch.IfMatch == nil && code == session.CodeVersionMismatch:
-		err = session.ErrUserChanged()
+		err = contract.ErrUserChanged()
 	case code == session.CodeNotFound && put.GetDisabled():
-		err = session.ErrNoUserToDisable()
+		err = errNoUserToDisable()
 	}
 	if err != nil {
 		return session.UserResult{}, err
@@ -98,14 +101,14 @@ func (s *Service) putUser(
 // canonicalUserName folds the name of the user to change. An application user has no account here and can only be
 // disabled or enabled.
 func canonicalUserName(name string, ch session.UserChange, put *fsmpb.PutUser) (string, error) {
-	owner, err := session.CanonicalSessionOwnerName(name)
-	if err != nil || !session.IsAppUser(owner) {
+	owner, err := username.FoldOwner(name)
+	if err != nil || !username.IsAppUser(owner) {
 		return owner, err
 	}
 	disabled := session.UserChange{Disabled: ch.Disabled, IfMatch: ch.IfMatch}
 	if put.Mode != fsmpb.PutUser_MODE_UPDATE || ch.Disabled == nil || ch != disabled ||
-		session.IsSharedAnonymousOwner(owner) {
-		return session.FoldUserName(name) // returns the validation error
+		username.IsSharedAnonymousOwner(owner) {
+		return username.Fold(name) // returns the validation error
 	}
 	return owner, nil
 }
@@ -121,7 +124,7 @@ func userNameAfterChange(put *fsmpb.PutUser) string {
 // copyUserChange validates and copies the parts of a change that need no hashing or sealing.
 func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 	if ch.Name != nil {
-		folded, err := session.FoldUserName(*ch.Name)
+		folded, err := username.Fold(*ch.Name)
 		if err != nil {
 			return err
 		}
@@ -130,33 +133,33 @@ func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 		}
 	}
 	if ch.Password != nil {
-		if err := session.ValidateNewPassword(userNameAfterChange(put), *ch.Password); err != nil {
+		if err := passwordpolicy.ValidateForUser(userNameAfterChange(put), *ch.Password); err != nil {
 			return err
 		}
 	}
 	if ch.Roles != nil {
-		roles, err := session.NormalizeRoles(*ch.Roles)
+		roles, err := contract.NormalizeRoles(*ch.Roles)
 		if err != nil {
 			return err
 		}
 		put.Roles = fsm.RolesToProto(roles)
 	}
 	if ch.Policies != nil {
-		policies, err := session.NormalizePolicyNames(*ch.Policies)
+		policies, err := contract.NormalizePolicyNames(*ch.Policies)
 		if err != nil {
 			return err
 		}
 		put.Policies = &fsmpb.NameList{Names: policies}
 	}
 	if ch.Groups != nil {
-		info, err := session.UserInfo{Groups: *ch.Groups}.Normalize()
+		info, err := contract.NormalizeUserInfo(session.UserInfo{Groups: *ch.Groups})
 		if err != nil {
 			return err
 		}
 		put.Groups = &fsmpb.NameList{Names: info.Groups}
 	}
 	if put.Email = ch.Email; ch.Email != nil {
-		return session.ValidateEmail(*ch.Email)
+		return contract.ValidateEmail(*ch.Email)
 	}
 	return nil
 }
@@ -164,11 +167,11 @@ func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 // readUserOnceApplied returns the user once this node has applied the write at index.
 func (s *Service) readUserOnceApplied(ctx context.Context, name string, index uint64) (session.UserResult, error) {
 	if err := s.log.WaitApplied(ctx, index); err != nil {
-		return session.UserResult{}, session.ErrOutcomeUnknown() // committed, but the resulting state is unknown
+		return session.UserResult{}, contract.ErrOutcomeUnknown() // committed, but the resulting state is unknown
 	}
 	record, ok := s.lookupAccount(name)
 	if !ok {
-		return session.UserResult{}, session.ErrNoSuchUser()
+		return session.UserResult{}, contract.ErrNoSuchUser()
 	}
 	return session.UserResult{
 		User: record.User, ResponseMeta: s.flagResultAsNodeLocal(s.core.ResponseMetaForWrite(index)),
@@ -184,21 +187,21 @@ func (s *Service) lookupAccount(name string) (fsm.UserRecord, bool) {
 	return record, true
 }
 
-// GetUser returns a user. It requires ScopeRead. An unknown name is session.ErrNoSuchUser.
-func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (session.UserResult, error) {
+// GetUser returns a user. It requires ScopeRead. An unknown name is contract.ErrNoSuchUser.
+func (s *Service) GetUser(ctx context.Context, c contract.Call, name string) (session.UserResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.CanonicalSessionOwnerName(name)
+	folded, err := username.FoldOwner(name)
 	if err != nil {
 		return session.UserResult{}, err
 	}
-	p, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	p, err := s.authorizeRead(ctx, c, contract.ScopeRead)
 	if err != nil {
 		return session.UserResult{}, err
 	}
 	record, ok := s.lookupAccount(folded)
 	if !ok {
-		return session.UserResult{}, session.ErrNoSuchUser()
+		return session.UserResult{}, contract.ErrNoSuchUser()
 	}
 	return session.UserResult{
 		User: record.User, ResponseMeta: s.flagResultAsNodeLocal(s.core.ResponseMetaForRead(c, p.point)),
@@ -206,19 +209,19 @@ func (s *Service) GetUser(ctx context.Context, c session.Call, name string) (ses
 }
 
 // DeleteUser deletes a user and revokes the user's sessions. It requires role admin.
-func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (session.ResponseMeta, error) {
+func (s *Service) DeleteUser(ctx context.Context, c contract.Call, name string) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.CanonicalSessionOwnerName(name)
+	folded, err := username.FoldOwner(name)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeAdmin)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
 	_, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_DeleteUser{DeleteUser: &fsmpb.DeleteUser{
-		Name: folded, Caller: p.toCallerProto(session.ScopeAdmin),
+		Name: folded, Caller: p.toCallerProto(contract.ScopeAdmin),
 	}}})
 	if err != nil {
 		return session.ResponseMeta{}, err
@@ -228,9 +231,9 @@ func (s *Service) DeleteUser(ctx context.Context, c session.Call, name string) (
 
 // Unlock resets the failed password attempts of a user or of a client address, so that throttled logins are accepted
 // again at once. w must name exactly one of the two (otherwise CodeInvalid). It returns the number of counters reset
-// and requires session.ScopeRevoke.
+// and requires contract.ScopeRevoke.
 func (s *Service) Unlock(
-	ctx context.Context, c session.Call, w session.LoginThrottleResetRequest,
+	ctx context.Context, c contract.Call, w session.LoginThrottleResetRequest,
 ) (session.LoginThrottleResetResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -238,11 +241,11 @@ func (s *Service) Unlock(
 	if err != nil {
 		return session.LoginThrottleResetResult{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeRevoke)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeRevoke)
 	if err != nil {
 		return session.LoginThrottleResetResult{}, err
 	}
-	reset.Caller = p.toCallerProto(session.ScopeRevoke)
+	reset.Caller = p.toCallerProto(contract.ScopeRevoke)
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: reset}})
 	if err != nil {
 		return session.LoginThrottleResetResult{}, err
@@ -259,7 +262,7 @@ func (s *Service) resetLoginAttemptsCommand(w session.LoginThrottleResetRequest)
 	if w.User == "" {
 		return &fsmpb.ResetAttempts{Address: addressBytes(w.ClientAddress)}, nil
 	}
-	name, err := session.FoldUserName(w.User)
+	name, err := username.Fold(w.User)
 	if err != nil {
 		return nil, err
 	}

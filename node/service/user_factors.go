@@ -7,14 +7,16 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/secondfactor"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // authorizeFactorOwner admits a non-permanent session whose user has logged in with a password, and so with any
-// enrolled factor, within session.RecentLogin. Errors: CodeForbidden, CodeReauthenticate.
-func (s *Service) authorizeFactorOwner(ctx context.Context, c session.Call) (*principal, error) {
-	p, err := s.authenticateAs(ctx, c, session.ScopeAccount)
+// enrolled factor, within contract.RecentLogin. Errors: CodeForbidden, CodeReauthenticate.
+func (s *Service) authorizeFactorOwner(ctx context.Context, c contract.Call) (*principal, error) {
+	p, err := s.authenticateAs(ctx, c, contract.ScopeAccount)
 	if err != nil {
 		return nil, err
 	}
@@ -22,9 +24,9 @@ func (s *Service) authorizeFactorOwner(ctx context.Context, c session.Call) (*pr
 		slices.Contains(p.record.Methods, session.MethodDirectory)
 	switch {
 	case !byPassword || p.record.Permanent:
-		return nil, session.ErrSecondFactorForbidden("second factors are for users who log in here with a password")
-	case milliseconds(s.core.NowMS()-p.record.AuthMS) > session.RecentLogin:
-		return nil, session.ErrReauthenticationRequired()
+		return nil, contract.ErrSecondFactorForbidden("second factors are for users who log in here with a password")
+	case milliseconds(s.core.NowMS()-p.record.AuthMS) > contract.RecentLogin:
+		return nil, contract.ErrReauthenticationRequired()
 	}
 	return p, nil
 }
@@ -32,44 +34,46 @@ func (s *Service) authorizeFactorOwner(ctx context.Context, c session.Call) (*pr
 // ownFactorsCommand returns the command with which the caller changes its own second factors.
 func (p *principal) ownFactorsCommand() *fsmpb.PutSecondFactors {
 	return &fsmpb.PutSecondFactors{
-		User: p.record.User, Caller: p.toCallerOrOwnerProto(session.ScopeAdmin), ExceptId: p.record.ID[:],
+		User: p.record.User, Caller: p.toCallerOrOwnerProto(contract.ScopeAdmin), ExceptId: p.record.ID[:],
 	}
 }
 
 // ListSecondFactors returns the caller's second factors. Like the other methods for a user's own factors, it needs a
-// password login (else CodeForbidden) within session.RecentLogin (else CodeReauthenticate).
-func (s *Service) ListSecondFactors(ctx context.Context, c session.Call) (session.SecondFactorList, error) {
+// password login (else CodeForbidden) within contract.RecentLogin (else CodeReauthenticate).
+func (s *Service) ListSecondFactors(ctx context.Context, c contract.Call) (contract.SecondFactorList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := s.authorizeFactorOwner(ctx, c)
 	if err != nil {
-		return session.SecondFactorList{}, err
+		return contract.SecondFactorList{}, err
 	}
 	return toSecondFactorList(s.fsm.SecondFactors(p.record.User)), nil
 }
 
 // GetSecondFactors returns the second factors of a user, who needs no account. It requires ScopeRead.
-func (s *Service) GetSecondFactors(ctx context.Context, c session.Call, name string) (session.SecondFactorList, error) {
+func (s *Service) GetSecondFactors(
+	ctx context.Context, c contract.Call, name string,
+) (contract.SecondFactorList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.CanonicalSessionOwnerName(name)
+	folded, err := username.FoldOwner(name)
 	if err == nil {
-		_, err = s.authorizeRead(ctx, c, session.ScopeRead)
+		_, err = s.authorizeRead(ctx, c, contract.ScopeRead)
 	}
 	if err != nil {
-		return session.SecondFactorList{}, err
+		return contract.SecondFactorList{}, err
 	}
 	return toSecondFactorList(s.fsm.SecondFactors(folded)), nil
 }
 
-func toSecondFactorList(factors *fsmpb.SecondFactors) session.SecondFactorList {
-	list := session.SecondFactorList{RecoveryCodes: len(factors.GetRecoveryHashes())}
+func toSecondFactorList(factors *fsmpb.SecondFactors) contract.SecondFactorList {
+	list := contract.SecondFactorList{RecoveryCodes: len(factors.GetRecoveryHashes())}
 	if len(factors.GetSealedTotpSecret()) > 0 {
-		list.Items = append(list.Items, session.SecondFactor{ID: session.FactorTOTP})
+		list.Items = append(list.Items, contract.SecondFactor{ID: contract.FactorTOTP})
 	}
 	for _, k := range factors.GetPasskeys() {
 		list.Items = append(list.Items,
-			session.SecondFactor{ID: passkeyID(k), Label: k.Label, Host: k.Host, CreatedAt: timeFromMS(k.CreatedMs)})
+			contract.SecondFactor{ID: passkeyID(k), Label: k.Label, Host: k.Host, CreatedAt: timeFromMS(k.CreatedMs)})
 	}
 	return list
 }
@@ -78,7 +82,7 @@ func passkeyID(k *fsmpb.Passkey) string { return base64.RawURLEncoding.EncodeToS
 
 // BeginEnrollment returns the prompt for a new second factor of the caller, who must be at a site. It writes nothing.
 // CodeForbidden: the cluster has no seal key.
-func (s *Service) BeginEnrollment(ctx context.Context, c session.Call) (*session.SecondFactorPrompt, error) {
+func (s *Service) BeginEnrollment(ctx context.Context, c contract.Call) (*contract.SecondFactorPrompt, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	p, err := s.authorizeFactorOwner(ctx, c)
@@ -86,7 +90,7 @@ func (s *Service) BeginEnrollment(ctx context.Context, c session.Call) (*session
 		return nil, err
 	}
 	if _, atSite := c.Audience.Site(); !atSite {
-		return nil, session.ErrOutsideAudience()
+		return nil, contract.ErrOutsideAudience()
 	}
 	t, err := s.newFactorToken(purposeEnrollment, p.record.User, c.Audience)
 	if err != nil {
@@ -97,9 +101,9 @@ func (s *Service) BeginEnrollment(ctx context.Context, c session.Call) (*session
 
 // FinishEnrollment adds the passkey, or sets the TOTP secret, for which proof answers a prompt of BeginEnrollment. A
 // user's first factor yields recovery codes, and revokes the user's other non-permanent sessions. Errors:
-// session.ErrWrongSecondFactor with the same prompt, session.ErrPendingLoginExpired.
+// contract.ErrWrongSecondFactor with the same prompt, contract.ErrPendingLoginExpired.
 func (s *Service) FinishEnrollment(
-	ctx context.Context, c session.Call, proof session.SecondFactorProof,
+	ctx context.Context, c contract.Call, proof session.SecondFactorProof,
 ) (recoveryCodes []string, err error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -112,7 +116,7 @@ func (s *Service) FinishEnrollment(
 		return nil, err
 	}
 	recoveryCodes, err = s.enroll(ctx, p.ownFactorsCommand(), t, proof)
-	if wrong := session.ErrWrongSecondFactor(); errors.Is(err, wrong) {
+	if wrong := contract.ErrWrongSecondFactor(); errors.Is(err, wrong) {
 		if wrong.Err, err = s.newPrompt(t); err == nil {
 			err = wrong
 		}
@@ -131,14 +135,14 @@ func (s *Service) enroll(
 	}
 	if t.FactorsVersion == 0 {
 		if recoveryCodes, err = secondfactor.ReplaceRecoveryCodes(put.Factors, s.config.Random); err != nil {
-			return nil, session.ErrInternal("enroll a second factor", err)
+			return nil, contract.ErrInternal("enroll a second factor", err)
 		}
 	}
 	switch stored, err := s.putSecondFactors(ctx, put); {
 	case err != nil:
 		return nil, err
 	case !stored:
-		return nil, session.ErrPendingLoginExpired()
+		return nil, contract.ErrPendingLoginExpired()
 	}
 	return recoveryCodes, nil
 }
@@ -147,33 +151,33 @@ func (s *Service) addSecondFactor(f *fsmpb.SecondFactors, t *factorToken, proof 
 	if proof.Passkey == "" {
 		f.TotpStep = 0 // the last used time step belongs to the previous secret
 		if !secondfactor.UseTOTPCode(f, t.TOTPSecret, proof.Code, timeFromMS(s.core.NowMS())) {
-			return session.ErrWrongSecondFactor()
+			return contract.ErrWrongSecondFactor()
 		}
 		f.SealedTotpSecret, err = s.sealing.SealTOTPSecret(f.Handle, t.TOTPSecret)
 		return err
 	}
-	if len(f.Passkeys) >= session.MaxPasskeys {
-		return session.TooLarge(session.FieldSecondFactor, "a user has at most %d passkeys", session.MaxPasskeys)
+	if len(f.Passkeys) >= contract.MaxPasskeys {
+		return session.TooLarge(contract.FieldSecondFactor, "a user has at most %d passkeys", contract.MaxPasskeys)
 	}
-	if err := session.ValidateLabel(proof.Label); err != nil {
+	if err := contract.ValidateLabel(proof.Label); err != nil {
 		return err
 	}
 	passkey := t.ceremony(f).Register(proof.Passkey)
 	if passkey == nil {
-		return session.ErrWrongSecondFactor()
+		return contract.ErrWrongSecondFactor()
 	}
 	passkey.Label, passkey.CreatedMs = proof.Label, s.core.NowMS()
 	return nil
 }
 
-// RemoveSecondFactor removes the caller's factor with the given session.SecondFactor.ID, and with the last one the
+// RemoveSecondFactor removes the caller's factor with the given contract.SecondFactor.ID, and with the last one the
 // recovery codes. Errors: CodeNotFound, CodeForbidden (it is the last one, and a policy requires one).
-func (s *Service) RemoveSecondFactor(ctx context.Context, c session.Call, id string) error {
+func (s *Service) RemoveSecondFactor(ctx context.Context, c contract.Call, id string) error {
 	return s.changeOwnFactors(ctx, c, func(p *principal, put *fsmpb.PutSecondFactors) error {
 		f, before := put.Factors, put.Factors.SizeVT()
 		put.Reason = fsmpb.PutSecondFactors_REASON_REMOVED
 		f.Passkeys = slices.DeleteFunc(f.Passkeys, func(k *fsmpb.Passkey) bool { return passkeyID(k) == id })
-		if id == session.FactorTOTP {
+		if id == contract.FactorTOTP {
 			f.SealedTotpSecret = nil
 		}
 		switch {
@@ -181,7 +185,7 @@ func (s *Service) RemoveSecondFactor(ctx context.Context, c session.Call, id str
 			return errNoSecondFactor()
 		case len(f.Passkeys) > 0 || len(f.SealedTotpSecret) > 0:
 		case s.isSecondFactorRequired(p.record.User, p.record.Policy):
-			return session.ErrSecondFactorForbidden("a second factor is required: add another one before you remove this one")
+			return contract.ErrSecondFactorForbidden("a second factor is required: add another one before you remove this one")
 		default:
 			put.Factors = nil
 		}
@@ -191,11 +195,11 @@ func (s *Service) RemoveSecondFactor(ctx context.Context, c session.Call, id str
 
 // ReplaceRecoveryCodes returns new recovery codes for the caller, and invalidates the earlier ones. CodeNotFound: the
 // caller has no second factor.
-func (s *Service) ReplaceRecoveryCodes(ctx context.Context, c session.Call) (codes []string, err error) {
+func (s *Service) ReplaceRecoveryCodes(ctx context.Context, c contract.Call) (codes []string, err error) {
 	err = s.changeOwnFactors(ctx, c, func(_ *principal, put *fsmpb.PutSecondFactors) (err error) {
 		put.Reason = fsmpb.PutSecondFactors_REASON_RECOVERY_CODES_REPLACED
 		if codes, err = secondfactor.ReplaceRecoveryCodes(put.Factors, s.config.Random); err != nil {
-			return session.ErrInternal("replace recovery codes", err)
+			return contract.ErrInternal("replace recovery codes", err)
 		}
 		return nil
 	})
@@ -207,7 +211,7 @@ func (s *Service) ReplaceRecoveryCodes(ctx context.Context, c session.Call) (cod
 
 // changeOwnFactors submits the caller's second factors as change has modified them.
 func (s *Service) changeOwnFactors(
-	ctx context.Context, c session.Call, change func(*principal, *fsmpb.PutSecondFactors) error,
+	ctx context.Context, c contract.Call, change func(*principal, *fsmpb.PutSecondFactors) error,
 ) error {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
@@ -225,26 +229,26 @@ func (s *Service) changeOwnFactors(
 	}
 	stored, err := s.putSecondFactors(ctx, put)
 	if err == nil && !stored {
-		return session.ErrUserChanged()
+		return contract.ErrUserChanged()
 	}
 	return err
 }
 
 // ResetSecondFactors removes all second factors of a user, who needs no account. It requires role admin. CodeNotFound:
 // the user has none.
-func (s *Service) ResetSecondFactors(ctx context.Context, c session.Call, name string) (session.ResponseMeta, error) {
+func (s *Service) ResetSecondFactors(ctx context.Context, c contract.Call, name string) (session.ResponseMeta, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	folded, err := session.FoldUserName(name)
+	folded, err := username.Fold(name)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
-	p, err := s.authenticateAs(ctx, c, session.ScopeAdmin)
+	p, err := s.authenticateAs(ctx, c, contract.ScopeAdmin)
 	if err != nil {
 		return session.ResponseMeta{}, err
 	}
 	result, index, err := s.core.Submit(ctx, secondFactorsCommand(&fsmpb.PutSecondFactors{
-		User: folded, Reason: fsmpb.PutSecondFactors_REASON_RESET, Caller: p.toCallerProto(session.ScopeAdmin),
+		User: folded, Reason: fsmpb.PutSecondFactors_REASON_RESET, Caller: p.toCallerProto(contract.ScopeAdmin),
 	}))
 	if err == nil && result.GetCount() == 0 {
 		err = errNoSecondFactor()
@@ -270,5 +274,5 @@ func (s *Service) putSecondFactors(ctx context.Context, put *fsmpb.PutSecondFact
 	if err != nil || result.GetCount() == 1 {
 		return err == nil, err
 	}
-	return false, session.AsError("read second factors", s.log.WaitApplied(ctx, index))
+	return false, contract.AsError("read second factors", s.log.WaitApplied(ctx, index))
 }

@@ -8,34 +8,36 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // ListUsers returns one page of users sorted by name. It requires ScopeRead.
-func (s *Service) ListUsers(ctx context.Context, c session.Call, p session.PageRequest) (session.UserList, error) {
-	return s.SearchUsers(ctx, c, session.UserFilter{}, p)
+func (s *Service) ListUsers(ctx context.Context, c contract.Call, p session.PageRequest) (session.UserList, error) {
+	return s.SearchUsers(ctx, c, contract.UserFilter{}, p)
 }
 
 // SearchUsers is ListUsers for the users that match f. It scans the accounts, so a page may be short if the request
 // times out; only an empty NextCursor marks the last page.
 func (s *Service) SearchUsers(
-	ctx context.Context, c session.Call, f session.UserFilter, p session.PageRequest,
+	ctx context.Context, c contract.Call, f contract.UserFilter, p session.PageRequest,
 ) (session.UserList, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	limit, err := p.Size()
+	limit, err := contract.PageSize(p)
 	if err != nil {
 		return session.UserList{}, err
 	}
 	after, err := base64.RawURLEncoding.DecodeString(p.Cursor)
 	if err != nil || len(after) > session.MaxUserNameBytes {
-		return session.UserList{}, session.ErrInvalidCursor()
+		return session.UserList{}, contract.ErrInvalidCursor()
 	}
-	caller, err := s.authorizeRead(ctx, c, session.ScopeRead)
+	caller, err := s.authorizeRead(ctx, c, contract.ScopeRead)
 	if err != nil {
 		return session.UserList{}, err
 	}
-	if f != (session.UserFilter{}) {
+	if f != (contract.UserFilter{}) {
 		done, err := s.acquireQuerySlot(ctx)
 		if err != nil {
 			return session.UserList{}, err
@@ -57,9 +59,9 @@ func (s *Service) SearchUsers(
 	return list, nil
 }
 
-func newUserMatcher(f session.UserFilter) func(session.User) bool {
+func newUserMatcher(f contract.UserFilter) func(session.User) bool {
 	inEmail := strings.ToLower(f.Text)
-	inName, err := session.FoldUserPrefix(f.Text)
+	inName, err := username.FoldPrefix(f.Text)
 	if err != nil {
 		inName = inEmail
 	}
@@ -90,10 +92,10 @@ func (s *Service) accountsAfter(name string) iter.Seq[session.User] {
 
 // ListGroups returns the groups of all accounts with their sizes. It requires ScopeRead. It scans the accounts, and
 // fails if the request times out first.
-func (s *Service) ListGroups(ctx context.Context, c session.Call) (list session.GroupList, err error) {
+func (s *Service) ListGroups(ctx context.Context, c contract.Call) (list contract.GroupList, err error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
-	if _, err := s.authorizeRead(ctx, c, session.ScopeRead); err != nil {
+	if _, err := s.authorizeRead(ctx, c, contract.ScopeRead); err != nil {
 		return list, err
 	}
 	done, err := s.acquireQuerySlot(ctx)
@@ -104,10 +106,10 @@ func (s *Service) ListGroups(ctx context.Context, c session.Call) (list session.
 	members := map[string]int{}
 	for u := range s.accountsAfter("") {
 		if err := ctx.Err(); err != nil {
-			return list, session.AsError("list groups", err)
+			return list, contract.AsError("list groups", err)
 		}
 		for _, group := range u.Groups {
-			if members[group] > 0 || len(members) < session.MaxListedGroups {
+			if members[group] > 0 || len(members) < contract.MaxListedGroups {
 				members[group]++
 			} else {
 				list.Truncated = true
@@ -115,7 +117,7 @@ func (s *Service) ListGroups(ctx context.Context, c session.Call) (list session.
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		list.Items = append(list.Items, session.Group{Name: name, Members: members[name]})
+		list.Items = append(list.Items, contract.Group{Name: name, Members: members[name]})
 	}
 	return list, nil
 }

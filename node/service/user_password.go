@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -11,11 +12,11 @@ import (
 // always requires the current one, so that an attacker with an open session cannot take over the account.
 func (s *Service) authorizeUserChange(
 	ctx context.Context,
-	c session.Call,
+	c contract.Call,
 	ch session.UserChange,
 	put *fsmpb.PutUser,
 ) (*principal, error) {
-	c.Consistency, c.MinIndex = session.Linearizable, ""
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
 	p, err := s.authenticate(ctx, c)
 	if err != nil {
 		return nil, err
@@ -23,9 +24,9 @@ func (s *Service) authorizeUserChange(
 	own := !c.Operator && p.record.User == put.Name && put.Mode == fsmpb.PutUser_MODE_UPDATE
 	onlyPassword := ch.Password != nil && put.Roles == nil && put.Policies == nil && put.Disabled == nil &&
 		ch.MD5Login == nil && ch.Name == nil && ch.Email == nil && ch.Groups == nil
-	needed := session.ScopeAdmin
+	needed := contract.ScopeAdmin
 	if own && onlyPassword {
-		needed = session.ScopeAccount
+		needed = contract.ScopeAccount
 	}
 	if err := p.require(needed); err != nil {
 		return nil, err
@@ -48,7 +49,7 @@ func (s *Service) authorizeUserChange(
 // verifyCurrentPassword checks the current password like a login, including the throttle. It makes the change
 // conditional on the user version that was verified.
 func (s *Service) verifyCurrentPassword(
-	ctx context.Context, c session.Call, ch session.UserChange, put *fsmpb.PutUser,
+	ctx context.Context, c contract.Call, ch session.UserChange, put *fsmpb.PutUser,
 ) error {
 	if ch.CurrentPassword == nil {
 		return session.Invalid("current_password", "the current password is required to change your own password")

@@ -7,6 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -39,7 +40,7 @@ func (s *Service) setSealedPasswordMD5(ch session.UserChange, put *fsmpb.PutUser
 	wanted := ch.MD5Login != nil && *ch.MD5Login
 	if wanted {
 		if _, err := s.sealing.ActiveKey(); err != nil {
-			return session.ErrNoMD5Login()
+			return contract.ErrNoMD5Login()
 		}
 	} else if ch.MD5Login == nil {
 		user, _ := s.lookupAccount(put.Name)

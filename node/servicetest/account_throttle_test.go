@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -18,7 +19,7 @@ func TestThrottle_PerAccountSparesKnownNetworks(t *testing.T) {
 	s.AddUser(t, "ada", right)
 	s.AddUser(t, "bob", right)
 	logIn := func(user, password string, subnet int) error {
-		from := session.Call{Address: netip.AddrFrom4([4]byte{10, 0, byte(subnet), 1})}
+		from := contract.Call{Address: netip.AddrFrom4([4]byte{10, 0, byte(subnet), 1})}
 		_, err := s.Login(t.Context(), from, session.Login{User: user, Password: password})
 		return err
 	}
@@ -29,11 +30,11 @@ func TestThrottle_PerAccountSparesKnownNetworks(t *testing.T) {
 		}
 	}
 	const home, fresh = 250, 251
-	throttled := session.ErrAccountThrottled(0)
+	throttled := contract.ErrAccountThrottled(0)
 	want("a login at home", logIn("ada", right, home), nil)
 	for _, user := range []string{"ada", "nobody"} { // the limit does not reveal which users exist
 		for subnet := range limit {
-			want("a guess within the limit", logIn(user, "wrong", subnet), session.ErrWrongCredentials())
+			want("a guess within the limit", logIn(user, "wrong", subnet), contract.ErrWrongCredentials())
 		}
 		want("a new network", logIn(user, right, fresh), throttled)
 	}
@@ -41,12 +42,12 @@ func TestThrottle_PerAccountSparesKnownNetworks(t *testing.T) {
 	want("a new network after that", logIn("ada", right, fresh), throttled)
 
 	want("advance", s.Log.Advance(auth.AccountWindow/time.Duration(limit)), nil)
-	want("a replenished guess", logIn("ada", "wrong", fresh), session.ErrWrongCredentials())
+	want("a replenished guess", logIn("ada", "wrong", fresh), contract.ErrWrongCredentials())
 	want("the next guess", logIn("ada", "wrong", fresh), throttled)
 	want("another user", logIn("bob", right, fresh), nil)
 	want("a network that only another user has logged in from", logIn("ada", right, fresh), throttled)
 
-	_, err := s.Unlock(t.Context(), session.Call{Operator: true}, session.LoginThrottleResetRequest{User: "ada"})
+	_, err := s.Unlock(t.Context(), contract.Call{Operator: true}, session.LoginThrottleResetRequest{User: "ada"})
 	want("unlock", err, nil)
 	want("a new network after the unlock", logIn("ada", right, fresh), nil)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -30,7 +31,7 @@ func disabling(e *env) {
 	e.wantInvalid("of a disabled user, permanent", permanent)
 	_, err := e.other.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada")},
 	)
 	e.wantCode("log in disabled", err, session.CodeUnauthenticated)
@@ -85,12 +86,12 @@ func passwordChange(e *env) {
 	e.wantValid("the session that changed it", own)
 	e.wantInvalid("the other one", second)
 	e.wantValid("a permanent one", permanent)
-	_, err = e.s.Login(e.Context(), session.Call{Address: clientAddr},
+	_, err = e.s.Login(e.Context(), contract.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada")})
 	e.wantCode("with the old password", err, session.CodeUnauthenticated)
 	_, err = e.other.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: "another password"},
 	)
 	e.ok("with the new password", err)
@@ -182,7 +183,7 @@ func accountVersions(e *env) {
 
 func policyVersions(e *env) {
 	made := e.policy("web", session.PolicyChange{IdleTimeout: ptr(5 * time.Minute), BindAddress: ptr(session.BindLog)})
-	if made.IdleTimeout != 5*time.Minute || made.AbsoluteLifetime != session.DefaultAbsoluteLifetime ||
+	if made.IdleTimeout != 5*time.Minute || made.AbsoluteLifetime != contract.DefaultAbsoluteLifetime ||
 		made.BindAddress != session.BindLog {
 		e.Errorf("made %+v", made)
 	}
@@ -206,7 +207,8 @@ func policyVersions(e *env) {
 	_, err = e.s.PatchPolicy(e.Context(), e.admin, "missing", session.PolicyChange{})
 	e.wantCode("an unknown policy", err, session.CodeNotFound)
 	replaced := e.policy("web", session.PolicyChange{})
-	if replaced.IdleTimeout != session.DefaultIdleTimeout || replaced.AbsoluteLifetime != session.DefaultAbsoluteLifetime {
+	if replaced.IdleTimeout != contract.DefaultIdleTimeout ||
+		replaced.AbsoluteLifetime != contract.DefaultAbsoluteLifetime {
 		e.Errorf("replaced %+v", replaced)
 	}
 	list, err := e.s.ListPolicies(e.Context(), e.admin)

@@ -3,6 +3,7 @@ package servicetest_test
 import (
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -40,7 +41,7 @@ func anonymousSessions(e *env) {
 	e.wantCode("an anonymous session is not authenticated", err, session.CodeReauthenticate)
 
 	// Replace it by a trusted login and by a password login.
-	over := func(i session.IssuedSession) session.Call {
+	over := func(i session.IssuedSession) contract.Call {
 		c := shop
 		c.Subject = &session.PresentedKey{Key: i.Key, Address: clientAddr}
 		return c
@@ -73,6 +74,6 @@ func anonymousSessions(e *env) {
 	}
 	_, err = e.s.Login(e.Context(), with(bob), session.Login{Anonymous: true, Trusted: true})
 	e.wantCode("a user creates an anonymous session", err, session.CodeForbidden)
-	_, err = e.s.Login(e.Context(), session.Call{Operator: true}, session.Login{Anonymous: true, Trusted: true})
+	_, err = e.s.Login(e.Context(), contract.Call{Operator: true}, session.Login{Anonymous: true, Trusted: true})
 	e.wantCode("the operator creates an anonymous session", err, session.CodeInvalid)
 }

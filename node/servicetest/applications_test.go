@@ -6,19 +6,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/keyspace/keyspacetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // application creates an application and opens its keyspace at each service.
-func (e *env) application(a session.Application) (session.ApplicationWithKey, []session.Keyspace) {
+func (e *env) application(a session.Application) (session.ApplicationWithKey, []contract.Keyspace) {
 	e.Helper()
 	made, err := e.s.CreateApplication(e.Context(), e.admin, a)
 	e.ok("make application "+a.Name, err)
-	opened := make([]session.Keyspace, len(e.services))
+	opened := make([]contract.Keyspace, len(e.services))
 	for i, s := range e.services {
-		opened[i], err = s.OpenKeyspace(e.Context(), session.Call{Key: made.Key, Address: clientAddr}, a.Name)
+		opened[i], err = s.OpenKeyspace(e.Context(), contract.Call{Key: made.Key, Address: clientAddr}, a.Name)
 		e.ok("open application "+a.Name, err)
 	}
 	return made, opened
@@ -27,7 +28,7 @@ func (e *env) application(a session.Application) (session.ApplicationWithKey, []
 // appClient is an application's connection to one service, as a session library uses it.
 type appClient struct {
 	*env
-	conn session.Keyspace
+	conn contract.Keyspace
 	key  session.Key
 }
 
@@ -38,9 +39,9 @@ func (e *env) appClients(a session.Application) (one, other appClient) {
 	return appClient{e, opened[0], made.Key}, appClient{e, opened[len(opened)-1].Clone(), made.Key}
 }
 
-func (k appClient) try(words ...string) session.TransactionResult {
-	tx := session.Transaction{Commands: []session.Command{{Name: words[0], Args: words[1:]}}}
-	return k.conn.Exec(k.Context(), []session.Transaction{tx})[0]
+func (k appClient) try(words ...string) contract.TransactionResult {
+	tx := contract.Transaction{Commands: []contract.Command{{Name: words[0], Args: words[1:]}}}
+	return k.conn.Exec(k.Context(), []contract.Transaction{tx})[0]
 }
 
 func (k appClient) do(words ...string) keyspace.Reply {
@@ -84,9 +85,9 @@ func applicationsKeepSessions(e *env) {
 	other.want("saved", "a", "first")
 	watches, err := one.conn.Watch(e.Context(), 0, []string{"sess:a"})
 	e.ok("watch", err)
-	set := []session.Command{{Name: "set", Args: []string{"sess:a", sessionValue("second", ""), "keepttl"}}}
+	set := []contract.Command{{Name: "set", Args: []string{"sess:a", sessionValue("second", ""), "keepttl"}}}
 	for _, aborted := range []bool{false, true} {
-		r := one.conn.Exec(e.Context(), []session.Transaction{{Commands: set, Watches: watches}})[0]
+		r := one.conn.Exec(e.Context(), []contract.Transaction{{Commands: set, Watches: watches}})[0]
 		if r.Err != nil || r.Aborted != aborted {
 			e.Errorf("a transaction with a watch: got %+v, want aborted = %v", r, aborted)
 		}
@@ -113,11 +114,11 @@ func applicationsAreIsolated(e *env) {
 	shop.expect("1", "move", "sess:a", "1")
 	shop.want("of another database", "a", "")
 
-	_, err := e.s.OpenKeyspace(e.Context(), session.Call{Key: shop.key}, "forum")
+	_, err := e.s.OpenKeyspace(e.Context(), contract.Call{Key: shop.key}, "forum")
 	e.wantCode("open another application", err, session.CodeUnauthenticated)
 	_, err = e.s.OpenKeyspace(e.Context(), e.admin, "")
 	e.wantCode("open with an admin's key", err, session.CodeUnauthenticated)
-	_, err = e.s.OpenKeyspace(e.Context(), session.Call{Key: shop.key}, "")
+	_, err = e.s.OpenKeyspace(e.Context(), contract.Call{Key: shop.key}, "")
 	e.ok("open without a name", err)
 }
 
@@ -262,16 +263,16 @@ func listsOfValues(e *env) {
 
 func administeredApplications(e *env) {
 	made, opened := e.application(session.Application{Name: "shop", SessionPatterns: []string{"sess:{id}"}})
-	if made.Policy != session.PresetApplication {
+	if made.Policy != contract.PresetApplication {
 		e.Errorf("made %+v", made)
 	}
 	_, err := e.s.CreateApplication(e.Context(), e.admin, session.Application{Name: "SHOP"})
 	e.wantCode("make it twice", err, session.CodeExists)
 	_, err = e.s.CreateApplication(e.Context(), e.admin, session.Application{Name: "x", Policy: "missing"})
 	e.wantCode("under a policy that there is not", err, session.CodeNotFound)
-	_, err = e.s.CreateApplication(e.Context(), session.Call{Key: made.Key}, session.Application{Name: "forum"})
+	_, err = e.s.CreateApplication(e.Context(), contract.Call{Key: made.Key}, session.Application{Name: "forum"})
 	e.wantCode("an application makes another one", err, session.CodeUnauthenticated)
-	_, err = e.s.Login(e.Context(), session.Call{Key: made.Key}, session.Login{User: "ada", Trusted: true})
+	_, err = e.s.Login(e.Context(), contract.Call{Key: made.Key}, session.Login{User: "ada", Trusted: true})
 	e.wantCode("an application attempts a trusted login", err, session.CodeUnauthenticated)
 
 	changed := made.Application
@@ -285,7 +286,7 @@ func administeredApplications(e *env) {
 	if second.Key == made.Key || second.Realm != "customers" {
 		e.Errorf("got %+v", second.Application)
 	}
-	_, err = e.s.OpenKeyspace(e.Context(), session.Call{Key: second.Key}, "shop")
+	_, err = e.s.OpenKeyspace(e.Context(), contract.Call{Key: second.Key}, "shop")
 	e.ok("open with the second key", err)
 	all, _, err := e.other.ListApplications(e.Context(), e.admin)
 	if err != nil || len(all) != 1 || all[0].Realm != "customers" {

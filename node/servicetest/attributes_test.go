@@ -6,11 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // asAdmin presents a session's key through the admin, who may write attributes.
-func (e *env) asAdmin(i session.IssuedSession) session.Call {
+func (e *env) asAdmin(i session.IssuedSession) contract.Call {
 	c := e.admin
 	c.Subject = &session.PresentedKey{Key: i.Key, Address: clientAddr}
 	return c
@@ -91,13 +92,13 @@ func attributeLimits(e *env) {
 	e.ok("one in the place of another", err)
 	value := func(bytes int) string { return `"` + strings.Repeat("x", bytes-2) + `"` }
 	i = e.trustedLogin(session.Login{User: "ada"})
-	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("a", value(session.DefaultAttributeBytes+1)), nil)
+	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("a", value(contract.DefaultAttributeBytes+1)), nil)
 	e.wantCode("a value too long", err, session.CodeTooLarge)
 	for _, name := range []string{"a", "b", "c"} {
-		_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(name, value(session.DefaultAttributeBytes)), nil)
+		_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(name, value(contract.DefaultAttributeBytes)), nil)
 		e.ok("a value as long as allowed", err)
 	}
-	rest := session.DefaultAttributesBytes - 3*(session.DefaultAttributeBytes+1) - 1
+	rest := contract.DefaultAttributesBytes - 3*(contract.DefaultAttributeBytes+1) - 1
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("d", value(rest+1)), nil)
 	e.wantCode("too many bytes in all", err, session.CodeTooLarge)
 	c, err := e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("d", value(rest)), nil)
@@ -138,7 +139,8 @@ func loginAttributes(e *env) {
 	first := e.trustedLogin(session.Login{User: "ada", Attributes: values("role", `"guest"`)})
 	boss := values("role", `"boss"`)
 	for what, l := range map[string]session.Login{"in the clear": {Attributes: boss}, "sealed": {Sealed: boss}} {
-		for who, c := range map[string]session.Call{"a user": {Address: clientAddr}, "a user over its session": with(first)} {
+		for who, c := range map[string]contract.Call{"a user": {Address: clientAddr},
+			"a user over its session": with(first)} {
 			l.User, l.Password = "ada", password("ada")
 			_, err := e.s.Login(e.Context(), c, l)
 			e.wantCode(who+" brings attributes "+what, err, session.CodeForbidden)
@@ -155,7 +157,7 @@ func loginAttributes(e *env) {
 	e.wantAttributes("the service's", second.Attributes, `{"role":"boss"}`)
 	third, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada"), Policy: "own", Attributes: boss},
 	)
 	e.ok("a user, where it may", err)
@@ -168,7 +170,7 @@ func loginAttributes(e *env) {
 	e.wantAttributes("what the user wrote does not become the service's", fourth.Attributes, `{}`)
 	_, err = e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "app", Password: password("app"), Attributes: boss},
 	)
 	e.ok("a service for itself", err)
@@ -222,7 +224,7 @@ func sealedAttributes(e *env) {
 	_, err = e.s.SealAttributes(
 		e.Context(),
 		through,
-		patchOf("long", `"`+strings.Repeat("x", session.DefaultAttributeLimits().MaxSealedBytes())+`"`),
+		patchOf("long", `"`+strings.Repeat("x", contract.DefaultAttributeLimits().MaxSealedBytes())+`"`),
 		nil,
 	)
 	e.wantCode("a value too long to be sealed", err, session.CodeTooLarge)
@@ -234,25 +236,25 @@ func alterations(e *env) {
 	e.newUser(session.NewUser{Name: "ada", Password: password("ada"), Policies: []string{"own"}})
 	i, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada"), Reserved: values("x.a", "1"), Attributes: values("a", "1")},
 	)
 	e.ok("log in", err)
 	e.wantAttributes("reserved", i.Reserved, `{"x.a":1}`)
 	e.wantAttributes("not reserved", i.Attributes, `{"a":1}`)
-	_, err = e.s.Alter(e.Context(), with(i), session.SessionChange{IdleTimeout: ptr(time.Hour)})
+	_, err = e.s.Alter(e.Context(), with(i), contract.SessionChange{IdleTimeout: ptr(time.Hour)})
 	e.wantCode("longer than the policy's", err, session.CodeForbidden)
-	_, err = e.s.Alter(e.Context(), with(i), session.SessionChange{IdleTimeout: ptr(time.Millisecond)})
+	_, err = e.s.Alter(e.Context(), with(i), contract.SessionChange{IdleTimeout: ptr(time.Millisecond)})
 	e.wantCode("too short", err, session.CodeInvalid)
-	_, err = e.s.Alter(e.Context(), session.Call{}, session.SessionChange{})
+	_, err = e.s.Alter(e.Context(), contract.Call{}, contract.SessionChange{})
 	e.wantCode("without key", err, session.CodeUnauthenticated)
-	c, err := e.other.Alter(e.Context(), with(i), session.SessionChange{Reserved: patchOf("x.a", "null", "x.b", "2")})
+	c, err := e.other.Alter(e.Context(), with(i), contract.SessionChange{Reserved: patchOf("x.a", "null", "x.b", "2")})
 	e.ok("alter what is reserved", err)
 	e.wantAttributes("altered", c.Reserved, `{"x.b":2}`)
 	if c.AttributesVersion != i.AttributesVersion || c.IdleTimeout != 10*time.Minute {
 		e.Errorf("version %d after %d, idle timeout %v", c.AttributesVersion, i.AttributesVersion, c.IdleTimeout)
 	}
-	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(session.ReservedAttributePrefix+"x.b", "3"), nil)
+	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(contract.ReservedAttributePrefix+"x.b", "3"), nil)
 	e.wantCode("an application sets a reserved attribute", err, session.CodeInvalid)
 	next, err := e.s.Login(e.Context(), with(i), session.Login{User: "ada", Password: password("ada")})
 	e.ok("log in in its place", err)
@@ -265,12 +267,12 @@ func alterations(e *env) {
 			LongerIdleAllowed: ptr(true),
 		},
 	)
-	c, err = e.s.Alter(e.Context(), with(next), session.SessionChange{IdleTimeout: ptr(time.Hour)})
+	c, err = e.s.Alter(e.Context(), with(next), contract.SessionChange{IdleTimeout: ptr(time.Hour)})
 	e.ok("longer, where users may choose", err)
 	if c.IdleTimeout != time.Hour || !near(c.ExpiresAt, c.LastUsedAt.Add(time.Hour), time.Second) {
 		e.Errorf("idle timeout %v, used %v, expires %v", c.IdleTimeout, c.LastUsedAt, c.ExpiresAt)
 	}
-	shorter, err := e.s.Alter(e.Context(), e.asAdmin(next), session.SessionChange{IdleTimeout: ptr(30 * time.Minute)})
+	shorter, err := e.s.Alter(e.Context(), e.asAdmin(next), contract.SessionChange{IdleTimeout: ptr(30 * time.Minute)})
 	e.ok("an admin makes it shorter", err)
 	e.advance(20 * time.Minute)
 	e.wantValid("within the session's own timeout", next)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
@@ -36,7 +37,7 @@ func BenchmarkRedis(b *testing.B) {
 			n := calls.Add(1)
 			return on.services[n%2].Login(
 				context.Background(),
-				session.Call{Operator: true},
+				contract.Call{Operator: true},
 				session.Login{User: fmt.Sprint("user-", n), Trusted: true},
 			)
 		}

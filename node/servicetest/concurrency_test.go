@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -247,7 +248,7 @@ func concurrentIdempotency(e *env) {
 
 func concurrentAdmins(e *env) {
 	const admins = 6
-	calls := make([]session.Call, admins)
+	calls := make([]contract.Call, admins)
 	for i := range admins {
 		e.user(numberedUser(i), session.RoleAdmin)
 		calls[i] = with(e.login(numberedUser(i)))
@@ -285,7 +286,7 @@ func carriedPatches(e *env) {
 		carryOverCase{
 			how:      "in the clear",
 			patchers: 4,
-			change: func(s nodetest.Service, c session.Call, p session.AttributePatch) error {
+			change: func(s nodetest.Service, c contract.Call, p session.AttributePatch) error {
 				_, err := s.PatchAttributes(e.Context(), c, p, nil)
 				return err
 			},
@@ -297,7 +298,7 @@ func carriedPatches(e *env) {
 			how:         "sealed",
 			patchers:    1,
 			blocksLogin: true,
-			change: func(s nodetest.Service, c session.Call, p session.AttributePatch) error {
+			change: func(s nodetest.Service, c contract.Call, p session.AttributePatch) error {
 				_, err := s.SealAttributes(e.Context(), c, p, nil)
 				return err
 			},
@@ -309,7 +310,7 @@ type carryOverCase struct {
 	how         string
 	patchers    int // each with its own attribute
 	blocksLogin bool
-	change      func(s nodetest.Service, c session.Call, p session.AttributePatch) error
+	change      func(s nodetest.Service, c contract.Call, p session.AttributePatch) error
 }
 
 func checkCarryOver(e *env, w carryOverCase) {

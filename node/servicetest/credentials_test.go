@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
@@ -31,9 +32,9 @@ func markedCredentials(n string) session.Attributes {
 func useCredentials(e *env) {
 	e.tokenizerPolicy()
 	e.tokenUser()
-	e.loginWith(session.Call{}, session.Login{User: "ada", IdempotencyKey: "once", Attributes: markedCredentials("a")})
+	e.loginWith(contract.Call{}, session.Login{User: "ada", IdempotencyKey: "once", Attributes: markedCredentials("a")})
 	i := e.loginWith(
-		session.Call{},
+		contract.Call{},
 		session.Login{User: "ada", IdempotencyKey: "once", Attributes: markedCredentials("b")},
 	)
 	i = e.loginWith(with(i), session.Login{User: "ada", Attributes: markedCredentials("c")})
@@ -49,18 +50,18 @@ func useCredentials(e *env) {
 	e.wantCode("an old If-Match", err, session.CodeVersionMismatch)
 	_, err = e.s.PatchAttributes(e.Context(), with(i), session.AttributePatch(markedCredentials("f")), nil)
 	e.wantCode("the bearer, where services write", err, session.CodeForbidden)
-	_, err = e.tryLogin(session.Call{}, session.Login{User: "ada", Password: "wrong", Attributes: markedCredentials("g")})
+	_, err = e.tryLogin(contract.Call{}, session.Login{User: "ada", Password: "wrong", Attributes: markedCredentials("g")})
 	e.wantCode("a wrong password", err, session.CodeUnauthenticated)
-	_, err = e.tryLogin(session.Call{}, session.Login{User: "ada", Permanent: true, Attributes: markedCredentials("h")})
+	_, err = e.tryLogin(contract.Call{}, session.Login{User: "ada", Permanent: true, Attributes: markedCredentials("h")})
 	e.wantCode("a permanent session, which the policy does not allow", err, session.CodeForbidden)
 	_, err = e.s.Logout(
 		e.Context(),
-		with(e.loginWith(session.Call{}, session.Login{User: "ada", Attributes: markedCredentials("i")})),
+		with(e.loginWith(contract.Call{}, session.Login{User: "ada", Attributes: markedCredentials("i")})),
 	)
 	e.ok("log out", err)
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), session.AttributePatch(markedCredentials("j")), nil)
 	e.wantCode("a session that has ended", err, session.CodeUnauthenticated)
-	i = e.loginWith(session.Call{}, session.Login{User: "ada", Attributes: markedCredentials("k")})
+	i = e.loginWith(contract.Call{}, session.Login{User: "ada", Attributes: markedCredentials("k")})
 	e.wantSealed(
 		"at last",
 		i,
@@ -85,7 +86,7 @@ func wantCredentialsRejected(e *env) {
 			e.Errorf("%s: %v", what, err)
 		}
 	}
-	i := e.loginWith(session.Call{}, session.Login{User: "ada", Attributes: values("a", "1")})
+	i := e.loginWith(contract.Call{}, session.Login{User: "ada", Attributes: values("a", "1")})
 	_, err := e.tryLogin(with(i), session.Login{User: "ada", Attributes: markedCredentials("a")})
 	rejected("a login", err)
 	_, err = e.other.PatchAttributes(e.Context(), e.asAdmin(i), session.AttributePatch(markedCredentials("b")), nil)
@@ -108,7 +109,7 @@ func wantCredentialsRejected(e *env) {
 	e.wantSealed("after it", i, `{"a":2}`, noneSealed)
 
 	elsewhere := e.loginWith(
-		session.Call{},
+		contract.Call{},
 		session.Login{User: "ada", Policy: session.DefaultPolicyName, Attributes: values("credentials", "1")},
 	)
 	_, err = e.s.Login(e.Context(), with(elsewhere), session.Login{User: "ada", Password: password("ada")})
@@ -122,7 +123,7 @@ func wantCredentialsRejected(e *env) {
 func keepCredentialsPlain(e *env) {
 	e.tokenizerPolicy()
 	e.tokenUser()
-	i := e.loginWith(session.Call{}, session.Login{User: "ada", Attributes: values("credentials", secretCredentials)})
+	i := e.loginWith(contract.Call{}, session.Login{User: "ada", Attributes: values("credentials", secretCredentials)})
 	e.wantSealed("at login", i, `{"credentials":`+secretCredentials+`}`, noneSealed)
 	_, err := e.other.PatchAttributes(e.Context(), e.asAdmin(i), patchOf("credentials", otherCredentials), nil)
 	e.ok("patch", err)

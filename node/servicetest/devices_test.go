@@ -3,17 +3,18 @@ package servicetest_test
 import (
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // cookieLife is the cookie lifetime of a device-bound session in these tests.
-const cookieLife = session.DefaultDeviceCookie
+const cookieLife = contract.DefaultDeviceCookie
 
 func (e *env) bindTo(d *testutil.Device, i session.IssuedSession) session.IssuedSession {
 	e.Helper()
-	bound, err := e.other.BindDevice(e.Context(), session.Call{}, session.DeviceProof{Token: d.Register(i.Registration)})
+	bound, err := e.other.BindDevice(e.Context(), contract.Call{}, contract.DeviceProof{Token: d.Register(i.Registration)})
 	e.ok("bind the session", err)
 	if bound.ID != i.ID || bound.Key == i.Key || !bound.DeviceBound || bound.CookieLifetime != cookieLife ||
 		bound.Registration != "" {
@@ -25,13 +26,13 @@ func (e *env) bindTo(d *testutil.Device, i session.IssuedSession) session.Issued
 // refresh requests the next key as a browser does: first without a proof.
 func (e *env) refresh(on nodetest.Service, d *testutil.Device, i session.IssuedSession) session.IssuedSession {
 	e.Helper()
-	requested, err := on.RefreshDevice(e.Context(), session.Call{}, session.DeviceProof{Session: i.ID})
+	requested, err := on.RefreshDevice(e.Context(), contract.Call{}, contract.DeviceProof{Session: i.ID})
 	e.ok("request a challenge", err)
 	if requested.Challenge == "" || !requested.Key.IsZero() {
 		e.Fatalf("the response without a proof: %+v", requested)
 	}
 	response, err := on.RefreshDevice(
-		e.Context(), session.Call{}, session.DeviceProof{Session: i.ID, Token: d.Refresh(requested.Challenge)},
+		e.Context(), contract.Call{}, contract.DeviceProof{Session: i.ID, Token: d.Refresh(requested.Challenge)},
 	)
 	e.ok("refresh", err)
 	if response.Challenge != "" || response.ID != i.ID {
@@ -71,7 +72,7 @@ func boundDevices(e *env) {
 	_, err = e.s.Logout(e.Context(), with(fourth))
 	e.ok("log out", err)
 	for _, s := range []nodetest.Service{e.s, e.other} {
-		_, err = s.RefreshDevice(e.Context(), session.Call{}, session.DeviceProof{Session: first.ID})
+		_, err = s.RefreshDevice(e.Context(), contract.Call{}, contract.DeviceProof{Session: first.ID})
 		e.wantCode("refresh after the logout", err, session.CodeUnauthenticated)
 	}
 }
@@ -85,7 +86,7 @@ func wrongDevices(e *env) {
 	i := e.loginUnder("ada", "web")
 	rejected := func(what, token string) {
 		e.Helper()
-		_, err := e.s.BindDevice(e.Context(), session.Call{}, session.DeviceProof{Token: token})
+		_, err := e.s.BindDevice(e.Context(), contract.Call{}, contract.DeviceProof{Token: token})
 		e.wantCode(what, err, session.CodeUnauthenticated)
 	}
 	rejected("no proof", "")
@@ -94,24 +95,24 @@ func wrongDevices(e *env) {
 	bound := e.bindTo(device, i)
 	rejected("the same proof again", thief.Register(i.Registration))
 
-	requested, err := e.s.RefreshDevice(e.Context(), session.Call{}, session.DeviceProof{Session: i.ID})
+	requested, err := e.s.RefreshDevice(e.Context(), contract.Call{}, contract.DeviceProof{Session: i.ID})
 	e.ok("request a challenge", err)
-	stolen := session.DeviceProof{Session: i.ID, Token: thief.Refresh(requested.Challenge)}
-	_, err = e.s.RefreshDevice(e.Context(), session.Call{}, stolen)
+	stolen := contract.DeviceProof{Session: i.ID, Token: thief.Refresh(requested.Challenge)}
+	_, err = e.s.RefreshDevice(e.Context(), contract.Call{}, stolen)
 	e.wantCode("another device's proof", err, session.CodeUnauthenticated)
-	proof := session.DeviceProof{Session: i.ID, Token: device.Refresh(requested.Challenge)}
-	response, err := e.s.RefreshDevice(e.Context(), session.Call{}, proof)
+	proof := contract.DeviceProof{Session: i.ID, Token: device.Refresh(requested.Challenge)}
+	response, err := e.s.RefreshDevice(e.Context(), contract.Call{}, proof)
 	e.ok("refresh", err)
-	again, err := e.other.RefreshDevice(e.Context(), session.Call{}, proof) // as a browser does after a lost response
+	again, err := e.other.RefreshDevice(e.Context(), contract.Call{}, proof) // as a browser does after a lost response
 	e.ok("the same proof again", err)
 	if again.Challenge == "" || again.Challenge == requested.Challenge || !again.Key.IsZero() {
 		e.Errorf("one proof has got two keys: %+v", again)
 	}
 	e.wantValid("after all that", response.IssuedSession)
 	e.wantValid("the key before", bound)
-	e.advance(session.DeviceChallengeLifetime)
+	e.advance(contract.DeviceChallengeLifetime)
 	late, err := e.s.RefreshDevice(
-		e.Context(), session.Call{}, session.DeviceProof{Session: i.ID, Token: device.Refresh(again.Challenge)},
+		e.Context(), contract.Call{}, contract.DeviceProof{Session: i.ID, Token: device.Refresh(again.Challenge)},
 	)
 	e.ok("an old challenge", err)
 	if late.Challenge == "" {
@@ -124,7 +125,7 @@ func requiredDevices(e *env) {
 	able, unable := e.loginUnder("ada", "web"), e.loginUnder("bob", "web")
 	bound := e.bindTo(testutil.NewDevice(), able)
 	e.wantValid("before the time to register is over", unable)
-	e.advance(session.DeviceRegistrationTime)
+	e.advance(contract.DeviceRegistrationTime)
 	e.wantValid("a bound session", bound)
 	e.wantInvalid("one that no device was bound to", unable)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -55,10 +56,10 @@ func boundLogin(e *env) {
 	e.wantCode("without an address", err, session.CodeInvalid)
 	i := e.trustedLogin(session.Login{User: "ada", BindAddress: true, ClientAddress: clientAddr})
 	e.wantValid("at its address", i)
-	_, err = e.s.Check(e.Context(), session.Call{Key: i.Key, Address: otherAddr})
+	_, err = e.s.Check(e.Context(), contract.Call{Key: i.Key, Address: otherAddr})
 	e.wantCode("at another", err, session.CodeUnauthenticated)
 	next := e.rotate("rotate", i)
-	_, err = e.s.Check(e.Context(), session.Call{Key: next.Key, Address: otherAddr})
+	_, err = e.s.Check(e.Context(), contract.Call{Key: next.Key, Address: otherAddr})
 	e.wantCode("at another, after rotation", err, session.CodeUnauthenticated)
 }
 
@@ -71,7 +72,7 @@ func digests(e *env) {
 	e.newUser(session.NewUser{Name: "ada", Password: password("ada"), MD5Login: true})
 	e.user("bob")
 	login := func(user string, d session.PasswordDigest) error {
-		_, err := e.other.Login(e.Context(), session.Call{Address: clientAddr}, session.Login{User: user, Digest: &d})
+		_, err := e.other.Login(e.Context(), contract.Call{Address: clientAddr}, session.Login{User: user, Digest: &d})
 		return err
 	}
 	e.ok("by MD5", login("ada", session.PasswordDigest{MD5: hexMD5(password("ada"))}))
@@ -79,17 +80,17 @@ func digests(e *env) {
 	e.wantCode("a wrong MD5", login("ada", session.PasswordDigest{MD5: hexMD5("wrong")}), session.CodeUnauthenticated)
 	e.wantCode("a user that may not", login("bob", session.PasswordDigest{MD5: hexMD5(password("bob"))}),
 		session.CodeUnauthenticated)
-	response := func(c session.Challenge, p string) session.PasswordDigest {
+	response := func(c contract.Challenge, p string) session.PasswordDigest {
 		return session.PasswordDigest{Challenge: c.Text, Response: hexMD5(c.Text + hexMD5(p))}
 	}
-	challenge := func() session.Challenge {
+	challenge := func() contract.Challenge {
 		e.Helper()
-		c, err := e.s.IssueChallenge(e.Context(), session.Call{})
+		c, err := e.s.IssueChallenge(e.Context(), contract.Call{})
 		e.ok("issue a challenge", err)
 		return c
 	}
 	c := challenge()
-	if !c.ExpiresAt.Equal(c.IssuedAt.Add(session.ChallengeLifetime)) {
+	if !c.ExpiresAt.Equal(c.IssuedAt.Add(contract.ChallengeLifetime)) {
 		e.Errorf("issued at %v, expires at %v", c.IssuedAt, c.ExpiresAt)
 	}
 	e.ok("by challenge", login("ada", response(c, password("ada"))))
@@ -100,7 +101,7 @@ func digests(e *env) {
 	e.wantCode("a forged challenge", login("ada", response(forged, password("ada"))), session.CodeUnauthenticated)
 	e.wantCode(
 		"no challenge",
-		login("ada", response(session.Challenge{Text: "c0:nonsense"}, password("ada"))),
+		login("ada", response(contract.Challenge{Text: "c0:nonsense"}, password("ada"))),
 		session.CodeUnauthenticated,
 	)
 	e.update("another password", "ada", session.UserChange{Password: ptr("another password")})
@@ -121,10 +122,10 @@ func digests(e *env) {
 	e.wantCode("after that", login("bob", session.PasswordDigest{MD5: hexMD5(password("bob"))}),
 		session.CodeUnauthenticated)
 	old := challenge()
-	e.advance(session.ChallengeLifetime + time.Second)
+	e.advance(contract.ChallengeLifetime + time.Second)
 	err := login("ada", response(old, "another password"))
 	e.wantCode("an old challenge", err, session.CodeUnauthenticated)
-	if fieldOf(err) != session.FieldChallenge {
+	if fieldOf(err) != contract.FieldChallenge {
 		e.Errorf("the error is about %q", fieldOf(err))
 	}
 }
@@ -132,8 +133,8 @@ func digests(e *env) {
 func credentials(e *env) {
 	e.user("root", session.RoleAdmin)
 	e.newUser(session.NewUser{Name: "ada", Password: password("ada"), MD5Login: true})
-	call := func(user, p string) session.Call {
-		return session.Call{Address: clientAddr, Credentials: &session.Credentials{User: user, Password: p}}
+	call := func(user, p string) contract.Call {
+		return contract.Call{Address: clientAddr, Credentials: &contract.Credentials{User: user, Password: p}}
 	}
 	id, err := e.other.Identify(e.Context(), call("ADA", password("ada")))
 	e.ok("identify", err)
@@ -142,9 +143,9 @@ func credentials(e *env) {
 	}
 	_, err = e.s.Identify(
 		e.Context(),
-		session.Call{
+		contract.Call{
 			Address:     clientAddr,
-			Credentials: &session.Credentials{User: "ada", Digest: &session.PasswordDigest{MD5: hexMD5(password("ada"))}},
+			Credentials: &contract.Credentials{User: "ada", Digest: &session.PasswordDigest{MD5: hexMD5(password("ada"))}},
 		},
 	)
 	e.ok("identify by MD5", err)
@@ -156,7 +157,7 @@ func credentials(e *env) {
 	}
 	_, err = e.s.Identify(e.Context(), call("ada", "wrong"))
 	e.wantCode("wrong credentials", err, session.CodeUnauthenticated)
-	_, err = e.s.Identify(e.Context(), session.Call{})
+	_, err = e.s.Identify(e.Context(), contract.Call{})
 	e.wantCode("none", err, session.CodeUnauthenticated)
 	both := call("ada", password("ada"))
 	both.Key = i.Key

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -26,7 +27,7 @@ func (e *env) readUntil(s session.EventStream, until session.EventKind) (all []s
 	}
 }
 
-func (e *env) subscribe(s nodetest.Service, c session.Call, f session.SubscribeOptions) session.EventStream {
+func (e *env) subscribe(s nodetest.Service, c contract.Call, f session.SubscribeOptions) session.EventStream {
 	e.Helper()
 	stream, err := s.Subscribe(e.Context(), c, f)
 	e.ok("follow", err)
@@ -52,7 +53,7 @@ func subscribeToEvents(e *env) {
 	}
 
 	second, err := e.other.Login(
-		e.Context(), session.Call{Address: clientAddr}, session.Login{User: "ada", Password: password("ada")},
+		e.Context(), contract.Call{Address: clientAddr}, session.Login{User: "ada", Password: password("ada")},
 	)
 	e.ok("log in", err)
 	rotated := e.rotate("ada", second)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
@@ -85,7 +86,7 @@ func (l *ledger) node(user string) *node.Node { return l.nodes[len(user)%2] }
 func (l *ledger) login(ctx context.Context, user string) *outcome {
 	call, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
-	issued, err := l.node(user).Login(call, session.Call{Operator: true}, session.Login{User: user, Trusted: true})
+	issued, err := l.node(user).Login(call, contract.Call{Operator: true}, session.Login{User: user, Trusted: true})
 	if err != nil {
 		l.recordFailure(ctx, err)
 		return nil
@@ -103,7 +104,7 @@ func (l *ledger) logout(ctx context.Context, f *outcome) {
 	f.logoutSent = true
 	for ctx.Err() == nil {
 		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
-		_, err := l.node(f.issued.User).Logout(call, session.Call{Key: f.issued.Key})
+		_, err := l.node(f.issued.User).Logout(call, contract.Call{Key: f.issued.Key})
 		cancel()
 		if err == nil {
 			f.logoutAcked = true
@@ -141,7 +142,7 @@ func (l *ledger) lost(t *testing.T) (logins, logouts int) {
 		var responses [2]session.Code
 		for i, n := range l.nodes {
 			testutil.Eventually(t, "a response", func() bool { // a replica may be briefly unavailable again
-				_, err := n.Peek(t.Context(), session.Call{Key: f.issued.Key})
+				_, err := n.Peek(t.Context(), contract.Call{Key: f.issued.Key})
 				responses[i] = session.CodeOf(err)
 				return err == nil || responses[i] == session.CodeUnauthenticated
 			})

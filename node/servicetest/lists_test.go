@@ -6,17 +6,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // ids pages through a list and returns its ids in order. No id may occur twice.
-func (e *env) ids(c session.Call, f session.Filter, limit int) []session.ID {
+func (e *env) ids(c contract.Call, f session.Filter, limit int) []session.ID {
 	e.Helper()
 	return e.pages(c, f, session.PageRequest{Limit: limit})
 }
 
 // pages is ids starting at a given page.
-func (e *env) pages(c session.Call, f session.Filter, p session.PageRequest) (out []session.ID) {
+func (e *env) pages(c contract.Call, f session.Filter, p session.PageRequest) (out []session.ID) {
 	e.Helper()
 	for limit := p.Limit; ; {
 		list, err := e.other.ListSessions(e.Context(), c, f, p)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,7 +15,7 @@ func loginCheckLogout(e *env) {
 
 	i, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr, UserAgent: "browser"},
+		contract.Call{Address: clientAddr, UserAgent: "browser"},
 		session.Login{User: "ada", Password: password("ada"), Attributes: values("a", "1")},
 	)
 	e.ok("log in", err)
@@ -30,8 +31,8 @@ func loginCheckLogout(e *env) {
 	if now := e.clock.Wall(); !near(i.CreatedAt, now, time.Second) {
 		e.Errorf("created at %v, now is %v", i.CreatedAt, now)
 	}
-	if !near(i.ExpiresAt, i.CreatedAt.Add(session.DefaultIdleTimeout), time.Second) ||
-		i.IdleTimeout != session.DefaultIdleTimeout {
+	if !near(i.ExpiresAt, i.CreatedAt.Add(contract.DefaultIdleTimeout), time.Second) ||
+		i.IdleTimeout != contract.DefaultIdleTimeout {
 		e.Errorf("expires at %v, created %v, idle %v", i.ExpiresAt, i.CreatedAt, i.IdleTimeout)
 	}
 	for _, s := range e.services {
@@ -60,7 +61,7 @@ func loginCheckLogout(e *env) {
 	e.wantCode("rotate after logout", err, session.CodeUnauthenticated)
 	_, err = e.s.PatchAttributes(e.Context(), with(i), patchOf("a", "2"), nil)
 	e.wantCode("patch after logout", err, session.CodeUnauthenticated)
-	_, err = e.s.Check(e.Context(), session.Call{})
+	_, err = e.s.Check(e.Context(), contract.Call{})
 	e.wantCode("check without key", err, session.CodeUnauthenticated)
 }
 
@@ -74,7 +75,7 @@ func wrongLogins(e *env) {
 		{User: "bob", Password: "any"},
 		{User: "eve", Password: password("eve")}, {User: "eve", Password: "wrong"},
 	} {
-		_, err := e.s.Login(e.Context(), session.Call{Address: clientAddr}, l)
+		_, err := e.s.Login(e.Context(), contract.Call{Address: clientAddr}, l)
 		e.wantCode("log in as "+l.User, err, session.CodeUnauthenticated)
 		responses[err.Error()] = true
 	}
@@ -90,7 +91,7 @@ func namesAreFolded(e *env) {
 	}
 	i, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "ADA lovelace\t", Password: password("ada")},
 	)
 	e.ok("log in", err)
@@ -134,15 +135,15 @@ func trustedLogins(e *env) {
 	e.wantCode("a trusted login of a service", err, session.CodeForbidden)
 	_, err = e.s.Login(e.Context(), with(ada), session.Login{User: "bob", Trusted: true})
 	e.wantCode("a trusted login by a user", err, session.CodeForbidden)
-	_, err = e.s.Login(e.Context(), session.Call{}, session.Login{User: "bob", Trusted: true})
+	_, err = e.s.Login(e.Context(), contract.Call{}, session.Login{User: "bob", Trusted: true})
 	e.wantCode("a trusted login without a key", err, session.CodeUnauthenticated)
 	_, err = e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada"), ClientAddress: otherAddr},
 	)
 	e.wantCode("a user names its client", err, session.CodeInvalid)
-	i, err = e.s.Login(e.Context(), session.Call{Operator: true}, session.Login{User: "ada", Trusted: true})
+	i, err = e.s.Login(e.Context(), contract.Call{Operator: true}, session.Login{User: "ada", Trusted: true})
 	e.ok("a trusted login by the operator", err)
 	e.wantValid("by the operator", i)
 }
@@ -173,12 +174,12 @@ func presenting(e *env) {
 	if field := fieldOf(err); field != "Hydrastore-Session" {
 		e.Errorf("the error is about %q", field)
 	}
-	_, err = e.s.Check(e.Context(), session.Call{Key: mustKey(e), Subject: c.Subject})
+	_, err = e.s.Check(e.Context(), contract.Call{Key: mustKey(e), Subject: c.Subject})
 	e.wantCode("an unknown service", err, session.CodeUnauthenticated)
 	if field := fieldOf(err); field != "" {
 		e.Errorf("the error is about %q", field)
 	}
-	_, err = e.s.Check(e.Context(), session.Call{Operator: true})
+	_, err = e.s.Check(e.Context(), contract.Call{Operator: true})
 	e.wantCode("the operator's own session", err, session.CodeInvalid)
 	_, err = e.s.Logout(e.Context(), c)
 	e.ok("log the user out", err)
@@ -195,7 +196,7 @@ func choosingPolicies(e *env) {
 	login := func(user, policy string) (session.IssuedSession, error) {
 		return e.s.Login(
 			e.Context(),
-			session.Call{Address: clientAddr},
+			contract.Call{Address: clientAddr},
 			session.Login{User: user, Password: password(user), Policy: policy},
 		)
 	}
@@ -256,7 +257,7 @@ func permanentSessions(e *env) {
 // relogin logs the admin in again after its session has expired.
 func (e *env) relogin(string) session.IssuedSession {
 	e.Helper()
-	i, err := e.s.Login(e.Context(), session.Call{Address: clientAddr},
+	i, err := e.s.Login(e.Context(), contract.Call{Address: clientAddr},
 		session.Login{User: "admin", Password: adminPassword})
 	e.ok("log in as admin again", err)
 	return i
@@ -296,7 +297,7 @@ func idempotency(e *env) {
 	if fourth.ID == first.ID {
 		e.Errorf("the ended session came back")
 	}
-	e.advance(session.IdempotencyLifetime + time.Minute)
+	e.advance(contract.IdempotencyLifetime + time.Minute)
 	fifth, err := e.s.Login(e.Context(), app, l)
 	e.ok("after the key was forgotten", err)
 	if fifth.ID == fourth.ID {
@@ -340,13 +341,13 @@ func replacing(e *env) {
 	e.user("bob")
 	first, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "ada", Password: password("ada"), Attributes: values("a", "1", "b", "1")},
 	)
 	e.ok("log in", err)
 	sealed, err := e.s.SealAttributes(
 		e.Context(),
-		session.Call{
+		contract.Call{
 			Key: e.admin.Key, Address: clientAddr, Subject: &session.PresentedKey{Key: first.Key, Address: clientAddr},
 		},
 		patchOf("s", `"x"`),
@@ -394,8 +395,8 @@ func replacing(e *env) {
 
 func throttle(e *env) {
 	e.user("ada")
-	from := session.Call{Address: otherAddr}
-	try := func(n int, c session.Call, p string) error {
+	from := contract.Call{Address: otherAddr}
+	try := func(n int, c contract.Call, p string) error {
 		_, err := e.services[n%len(e.services)].Login(e.Context(), c, session.Login{User: "ada", Password: p})
 		return err
 	}
@@ -412,7 +413,7 @@ func throttle(e *env) {
 			e.Errorf("retry after %v", wait)
 		}
 	}
-	e.ok("from another address", try(0, session.Call{Address: clientAddr}, password("ada")))
+	e.ok("from another address", try(0, contract.Call{Address: clientAddr}, password("ada")))
 	e.advance(time.Minute)
 	e.ok("after a while", try(0, from, password("ada")))
 }

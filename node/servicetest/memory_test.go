@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -28,7 +29,7 @@ func TestBudget_FollowsTheSmallestMember(t *testing.T) {
 	large := start(1024)
 	ready(t, clock, large)
 	budgetIs := func(mib int64) bool {
-		status, err := large.ClusterStatus(t.Context(), session.Call{Operator: true})
+		status, err := large.ClusterStatus(t.Context(), contract.Call{Operator: true})
 		return err == nil && status.MemoryBudgetBytes == mib<<20
 	}
 	testutil.Eventually(t, "the budget of the large node", func() bool { return budgetIs(256) })
@@ -121,7 +122,7 @@ func TestBudget_RejectsGrowthButNotDeletesOrAdmins(t *testing.T) {
 		t.Errorf("a write of the application: got %v, want OOM", err)
 	}
 
-	_, err = e.s.Login(t.Context(), session.Call{Address: clientAddr},
+	_, err = e.s.Login(t.Context(), contract.Call{Address: clientAddr},
 		session.Login{User: "admin", Password: adminPassword})
 	e.ok("log in as admin", err)
 	_, err = e.s.PatchAttributes(t.Context(), ada, patchOf("a", "1"), nil)
@@ -162,7 +163,7 @@ func limitsIsolateApplications(e *env) {
 	save(a, 3, "")
 	want("a crawl when users fill the limit", 5, 4)
 	for range 2 {
-		_, err = e.s.Login(e.Context(), session.Call{Address: clientAddr},
+		_, err = e.s.Login(e.Context(), contract.Call{Address: clientAddr},
 			session.Login{User: "admin", Password: adminPassword})
 		e.ok("log in as admin", err)
 	}
@@ -171,7 +172,7 @@ func limitsIsolateApplications(e *env) {
 
 func largeValues(e *env) {
 	key := e.applicationKey(session.Application{Name: "shop"})
-	data := make([]byte, session.MaxApplicationValueBytes)
+	data := make([]byte, contract.MaxApplicationValueBytes)
 	_, _ = rand.Read(data)
 	value, sessionKey := string(data), "sess:"+strings.Repeat("a", 32)
 	want := map[string]string{"plain": value, sessionKey: value[1:]}

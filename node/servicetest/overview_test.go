@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -44,7 +45,7 @@ func searches(e *env) {
 func activity(e *env) {
 	e.user("ada")
 	ada := e.login("ada")
-	_, err := e.s.Login(e.Context(), session.Call{Address: clientAddr}, session.Login{User: "ada", Password: "wrong"})
+	_, err := e.s.Login(e.Context(), contract.Call{Address: clientAddr}, session.Login{User: "ada", Password: "wrong"})
 	e.wantCode("a wrong password", err, session.CodeUnauthenticated)
 	_, err = e.s.Logout(e.Context(), with(ada))
 	e.ok("log out", err)

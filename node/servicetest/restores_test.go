@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -17,7 +18,7 @@ import (
 
 const olderPassphrase = "an older safe password"
 
-var byOperator = session.Call{Operator: true}
+var byOperator = contract.Call{Operator: true}
 
 // A backup is sealed with a passphrase that only the restoring server has. The restore is rejected before anything
 // changes. If all servers have it, all return the sealed values.
@@ -42,7 +43,7 @@ func TestRestore_ChecksPassphraseOnAllServers(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, s := range on.services {
-				shown, err := s.Peek(t.Context(), session.Call{Key: key})
+				shown, err := s.Peek(t.Context(), contract.Call{Key: key})
 				if err != nil || string(shown.Sealed["token"]) != `"sesame"` {
 					t.Errorf("after the restore: got %v, %v", shown.Sealed, err)
 				}
@@ -71,7 +72,7 @@ func restoreWhereOneKnows(t *testing.T, start starter, file []byte) {
 		t.Errorf("a restore that another server cannot open: got %v, want a conflict", err)
 	}
 	for _, s := range on.services {
-		if _, err := s.Peek(t.Context(), session.Call{Key: issued.Key}); err != nil {
+		if _, err := s.Peek(t.Context(), contract.Call{Key: issued.Key}); err != nil {
 			t.Errorf("a session after the rejection: %v", err)
 		}
 	}

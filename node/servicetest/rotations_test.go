@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -69,7 +70,7 @@ func rotationBound(e *env) {
 	e.policy("web", session.PolicyChange{RotateGrace: ptr(time.Minute)})
 	i := e.loginUnder("ada", "web")
 	keys := []session.IssuedSession{i}
-	for range session.MaxRetiredKeys {
+	for range contract.MaxRetiredKeys {
 		i = e.rotate("rotate", i)
 		keys = append(keys, i)
 	}

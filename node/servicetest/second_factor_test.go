@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -38,12 +39,12 @@ func (adminDirectory) Authenticate(_ context.Context, _, password string) (auth.
 // factorFixture logs the user ada in at the site example.com.
 type factorFixture struct {
 	*testing.T
-	s    session.Sessions
-	from session.Call
+	s    contract.Sessions
+	from contract.Call
 }
 
-func newFactorFixture(t *testing.T, s session.Sessions) factorFixture {
-	return factorFixture{t, s, session.Call{Audience: session.SiteAudience("example.com")}}
+func newFactorFixture(t *testing.T, s contract.Sessions) factorFixture {
+	return factorFixture{t, s, contract.Call{Audience: session.SiteAudience("example.com")}}
 }
 
 // enrolledServer returns a server on which ada has an account and an authenticator app.
@@ -63,7 +64,7 @@ func (f factorFixture) logIn(code string) error {
 func (f factorFixture) begin() string {
 	f.Helper()
 	err := f.logIn("")
-	prompt, ok := errors.AsType[*session.SecondFactorPrompt](err)
+	prompt, ok := errors.AsType[*contract.SecondFactorPrompt](err)
 	if !ok || prompt.Token == "" || strings.Contains(err.Error(), prompt.Token) {
 		f.Fatalf("got %v, want an error that holds a token and does not print it", err)
 	}
@@ -102,7 +103,7 @@ func TestSecondFactor_CodesAreSingleUseAcrossNodes(t *testing.T) {
 			logins.Go(func() {
 				if err := newFactorFixture(t, s).logIn(code); err == nil {
 					accepted.Add(1)
-				} else if !errors.Is(err, session.ErrWrongSecondFactor()) {
+				} else if !errors.Is(err, contract.ErrWrongSecondFactor()) {
 					t.Error(err)
 				}
 			})
@@ -121,10 +122,10 @@ func TestSecondFactor_AcceptsCurrentAndPreviousCode(t *testing.T) {
 	logIn := func(periods time.Duration) error {
 		return f.logIn(nodetest.TOTPCode(e.Secret, s.Now().Add(periods*nodetest.TOTPPeriod)))
 	}
-	f.want("the code of the enrollment", logIn(-1), session.ErrWrongSecondFactor())
+	f.want("the code of the enrollment", logIn(-1), contract.ErrWrongSecondFactor())
 	f.want("advance", s.Log.Advance(10*nodetest.TOTPPeriod), nil)
-	f.want("an older code", logIn(-2), session.ErrWrongSecondFactor())
-	f.want("the next code", logIn(1), session.ErrWrongSecondFactor())
+	f.want("an older code", logIn(-2), contract.ErrWrongSecondFactor())
+	f.want("the next code", logIn(1), contract.ErrWrongSecondFactor())
 	f.want("the previous code", logIn(-1), nil)
 	f.want("the current code", logIn(0), nil)
 	f.want("a retyped recovery code", f.logIn(strings.ToUpper(strings.ReplaceAll(e.RecoveryCodes[0], "-", " "))), nil)
@@ -134,8 +135,8 @@ func TestPendingLogin_GrantsNothingElse(t *testing.T) {
 	t.Parallel()
 	s, f, e := enrolledServer(t)
 	s.AddUser(t, "bob", factorPassword)
-	expired, sessions, token := session.ErrPendingLoginExpired(), s.SessionCount(), f.begin()
-	f.want("no code", f.resume("ada", token, ""), session.ErrSecondFactorRequired())
+	expired, sessions, token := contract.ErrPendingLoginExpired(), s.SessionCount(), f.begin()
+	f.want("no code", f.resume("ada", token, ""), contract.ErrSecondFactorRequired())
 	f.want("another user", f.resume("bob", token, e.RecoveryCodes[0]), expired)
 	f.want("a damaged token", f.resume("ada", token[:len(token)-4], e.RecoveryCodes[0]), expired)
 	f.want("not a token", f.resume("ada", "x", e.RecoveryCodes[0]), expired)
@@ -151,12 +152,12 @@ func TestPendingLogin_GrantsNothingElse(t *testing.T) {
 		t.Errorf("got %d sessions, want %d", got, sessions)
 	}
 
-	f.want("a wrong code", f.resume("ada", token, "wrong"), session.ErrWrongSecondFactor())
+	f.want("a wrong code", f.resume("ada", token, "wrong"), contract.ErrWrongSecondFactor())
 	f.want("the right code after it", f.resume("ada", token, e.RecoveryCodes[0]), nil)
 	f.want("a second use", f.resume("ada", token, e.RecoveryCodes[1]), expired)
 
 	token = f.begin()
-	f.want("advance", s.Log.Advance(session.PendingLoginLifetime), nil)
+	f.want("advance", s.Log.Advance(contract.PendingLoginLifetime), nil)
 	f.want("after its lifetime", f.resume("ada", token, e.RecoveryCodes[1]), expired)
 
 	token = f.begin()
@@ -178,13 +179,13 @@ func TestPendingLogin_EnrollsOnlyIfRequired(t *testing.T) {
 		f.want("change the policy", err, nil)
 	}
 	require(true)
-	prompt, ok := errors.AsType[*session.SecondFactorPrompt](f.logIn(""))
+	prompt, ok := errors.AsType[*contract.SecondFactorPrompt](f.logIn(""))
 	if !ok {
 		t.Fatal("got no prompt to enroll")
 	}
 	code := nodetest.TOTPCode(prompt.TOTPSecret, s.Now())
 	require(false)
-	f.want("without the requirement", f.resume("ada", prompt.Token, code), session.ErrPendingLoginExpired())
+	f.want("without the requirement", f.resume("ada", prompt.Token, code), contract.ErrPendingLoginExpired())
 	require(true)
 	f.want("with the requirement", f.resume("ada", prompt.Token, code), nil)
 }
@@ -198,13 +199,13 @@ func TestSecondFactor_WrongCodesAreThrottled(t *testing.T) {
 		var token string
 		for range limits.PerUser / 2 {
 			token = f.begin() // the right password neither counts, nor resets a counter, nor makes the network known
-			f.want("a code with the token", f.resume("ada", token, "wrong"), session.ErrWrongSecondFactor())
-			f.want("a code with the password", f.logIn("wrong"), session.ErrWrongSecondFactor())
+			f.want("a code with the token", f.resume("ada", token, "wrong"), contract.ErrWrongSecondFactor())
+			f.want("a code with the password", f.logIn("wrong"), contract.ErrWrongSecondFactor())
 		}
 		f.want("the right code at that address", f.resume("ada", token, e.RecoveryCodes[0]), throttled)
 	}
 	f.from.Address = netip.MustParseAddr("192.0.2.1")
-	f.want("the right code from a new network", f.logIn(e.RecoveryCodes[0]), session.ErrAccountThrottled(0))
+	f.want("the right code from a new network", f.logIn(e.RecoveryCodes[0]), contract.ErrAccountThrottled(0))
 }
 
 // A password change needs no second factor, so a thief of a session and the password must gain no guesses from it.
@@ -225,12 +226,12 @@ func TestSecondFactor_OwnPasswordChangeKeepsThrottle(t *testing.T) {
 			changePassword()
 		}
 		f.from.Address = netip.AddrFrom4([4]byte{10, 0, byte(guess), 1})
-		f.want("a guess within the limit", f.logIn("wrong"), session.ErrWrongSecondFactor())
+		f.want("a guess within the limit", f.logIn("wrong"), contract.ErrWrongSecondFactor())
 	}
 	f.from.Address = netip.MustParseAddr("198.51.100.1")
-	f.want("a guess from a new network", f.logIn("wrong"), session.ErrAccountThrottled(0))
+	f.want("a guess from a new network", f.logIn("wrong"), contract.ErrAccountThrottled(0))
 	f.from.Address = thief
-	f.want("a guess from the network of the change", f.logIn("wrong"), session.ErrAccountThrottled(0))
+	f.want("a guess from the network of the change", f.logIn("wrong"), contract.ErrAccountThrottled(0))
 }
 
 func TestSecondFactor_ChangesNeedRecentPasswordLogin(t *testing.T) {
@@ -241,24 +242,24 @@ func TestSecondFactor_ChangesNeedRecentPasswordLogin(t *testing.T) {
 	if s.HasSession(earlier) {
 		t.Error("a session that needed only the password has survived the enrollment")
 	}
-	wantRejected := func(who string, c session.Call, code session.Code) {
+	wantRejected := func(who string, c contract.Call, code session.Code) {
 		t.Helper()
 		_, begin := s.BeginEnrollment(t.Context(), c)
 		_, finish := s.FinishEnrollment(t.Context(), c, session.SecondFactorProof{})
 		_, replace := s.ReplaceRecoveryCodes(t.Context(), c)
-		for _, err := range []error{begin, finish, replace, s.RemoveSecondFactor(t.Context(), c, session.FactorTOTP)} {
+		for _, err := range []error{begin, finish, replace, s.RemoveSecondFactor(t.Context(), c, contract.FactorTOTP)} {
 			f.want(who, err, &session.Error{Code: code})
 		}
 	}
-	at := func(issued session.IssuedSession, err error) session.Call {
+	at := func(issued session.IssuedSession, err error) contract.Call {
 		f.want("get a key", err, nil)
-		return session.Call{Key: issued.Key, Audience: issued.Audience}
+		return contract.Call{Key: issued.Key, Audience: issued.Audience}
 	}
 	trusted := session.Login{User: "ada", Trusted: true, Site: "example.com"}
 	wantRejected("a trusted login", at(s.Login(t.Context(), byOperator, trusted)), session.CodeForbidden)
 	wantRejected("a delegated session", at(s.Delegate(t.Context(), e.Call, session.DelegationRequest{Label: "script"})),
 		session.CodeForbidden)
-	f.want("advance", s.Log.Advance(session.RecentLogin+time.Second), nil)
+	f.want("advance", s.Log.Advance(contract.RecentLogin+time.Second), nil)
 	wantRejected("an old login", e.Call, session.CodeReauthenticate)
 
 	recent := at(s.Reauthenticate(t.Context(), e.Call, session.ReauthCredentials{
@@ -266,9 +267,9 @@ func TestSecondFactor_ChangesNeedRecentPasswordLogin(t *testing.T) {
 	}))
 	codes, err := s.ReplaceRecoveryCodes(t.Context(), recent)
 	f.want("replace the recovery codes", err, nil)
-	f.want("a replaced code", f.logIn(e.RecoveryCodes[1]), session.ErrWrongSecondFactor())
+	f.want("a replaced code", f.logIn(e.RecoveryCodes[1]), contract.ErrWrongSecondFactor())
 	f.want("a new code", f.logIn(codes[0]), nil)
-	f.want("remove the app", s.RemoveSecondFactor(t.Context(), recent, session.FactorTOTP), nil)
+	f.want("remove the app", s.RemoveSecondFactor(t.Context(), recent, contract.FactorTOTP), nil)
 	f.want("the password alone", f.logIn(""), nil)
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -133,7 +134,7 @@ type env struct {
 	servers
 	s     nodetest.Service // the first one
 	other nodetest.Service // another one, if there is one
-	admin session.Call
+	admin contract.Call
 }
 
 var clientAddr, otherAddr = netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
@@ -143,13 +144,13 @@ func newEnv(t *testing.T, on servers) *env {
 	e := &env{T: t, servers: on, s: on.services[0], other: on.services[len(on.services)-1]}
 	issued, err := e.s.Login(
 		t.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "admin", Password: adminPassword},
 	)
 	if err != nil {
 		t.Fatalf("log in as admin: %v", err)
 	}
-	e.admin = session.Call{Key: issued.Key, Address: clientAddr}
+	e.admin = contract.Call{Key: issued.Key, Address: clientAddr}
 	return e
 }
 
@@ -194,7 +195,7 @@ func ptr[T any](v T) *T { return &v }
 // login logs a user in by password.
 func (e *env) login(user string) session.IssuedSession {
 	e.Helper()
-	issued, err := e.s.Login(e.Context(), session.Call{Address: clientAddr},
+	issued, err := e.s.Login(e.Context(), contract.Call{Address: clientAddr},
 		session.Login{User: user, Password: password(user)})
 	e.ok("log in as "+user, err)
 	return issued
@@ -214,7 +215,9 @@ func (e *env) loginUnder(user, policy string) session.IssuedSession {
 	return e.trustedLogin(session.Login{User: user, Policy: policy})
 }
 
-func with(i session.IssuedSession) session.Call { return session.Call{Key: i.Key, Address: clientAddr} }
+func with(i session.IssuedSession) contract.Call {
+	return contract.Call{Key: i.Key, Address: clientAddr}
+}
 
 // check uses a session at the given service.
 func (e *env) check(s nodetest.Service, i session.IssuedSession) (session.CheckResult, error) {

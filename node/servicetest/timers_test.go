@@ -3,6 +3,7 @@ package servicetest_test
 import (
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -47,7 +48,7 @@ func idleExpiry(e *env) {
 	}
 	_, err := e.s.PatchAttributes(
 		e.Context(),
-		session.Call{Key: e.admin.Key, Address: clientAddr, Subject: &session.PresentedKey{Key: unused.Key}},
+		contract.Call{Key: e.admin.Key, Address: clientAddr, Subject: &session.PresentedKey{Key: unused.Key}},
 		patchOf("a", "1"),
 		nil,
 	)
@@ -146,13 +147,13 @@ func perSessionIdleTimeout(e *env) {
 	e.newUser(session.NewUser{Name: "bob", Password: password("bob"), Policies: []string{"web"}})
 	_, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "bob", Password: password("bob"), IdleTimeout: ptr(time.Hour)},
 	)
 	e.wantCode("a user requests a longer one", err, session.CodeForbidden)
 	short, err := e.s.Login(
 		e.Context(),
-		session.Call{Address: clientAddr},
+		contract.Call{Address: clientAddr},
 		session.Login{User: "bob", Password: password("bob"), IdleTimeout: ptr(time.Minute)},
 	)
 	e.ok("a user requests a shorter one", err)
@@ -195,7 +196,7 @@ func strictBinding(e *env) {
 	e.wantCode("without an address", err, session.CodeInvalid)
 	bound := e.trustedLogin(session.Login{User: "ada", Policy: "bound", ClientAddress: clientAddr})
 	noted := e.trustedLogin(session.Login{User: "ada", Policy: "noted", ClientAddress: clientAddr})
-	elsewhere := session.Call{Key: bound.Key, Address: otherAddr}
+	elsewhere := contract.Call{Key: bound.Key, Address: otherAddr}
 	for what, call := range map[string]func() error{
 		"check":  func() error { _, err := e.s.Check(e.Context(), elsewhere); return err },
 		"touch":  func() error { _, err := e.s.Touch(e.Context(), elsewhere); return err },
@@ -208,14 +209,14 @@ func strictBinding(e *env) {
 			_, err := e.s.ListSessions(e.Context(), elsewhere, session.Filter{User: "ada"}, session.PageRequest{})
 			return err
 		},
-		"nowhere": func() error { _, err := e.s.Check(e.Context(), session.Call{Key: bound.Key}); return err },
+		"nowhere": func() error { _, err := e.s.Check(e.Context(), contract.Call{Key: bound.Key}); return err },
 	} {
 		e.wantCode(what+" at another address", call(), session.CodeUnauthenticated)
 	}
 	e.use("at its own address", bound)
-	_, err = e.s.Check(e.Context(), session.Call{Key: noted.Key, Address: otherAddr})
+	_, err = e.s.Check(e.Context(), contract.Call{Key: noted.Key, Address: otherAddr})
 	e.ok("noted only", err)
-	_, err = e.s.Check(e.Context(), session.Call{Key: bound.Key, Address: netAddr("::ffff:192.0.2.1")})
+	_, err = e.s.Check(e.Context(), contract.Call{Key: bound.Key, Address: netAddr("::ffff:192.0.2.1")})
 	e.ok("the same address, spelled as IPv6", err)
 	_, err = e.s.Logout(e.Context(), elsewhere)
 	e.ok("log out at another address", err)
@@ -226,7 +227,7 @@ func consistency(e *env) {
 	e.exactTouchPolicy("web", session.PolicyChange{IdleTimeout: ptr(10 * time.Minute)})
 	i := e.loginUnder("ada", "web")
 	local := with(i)
-	local.Consistency = session.Local
+	local.Consistency = contract.Local
 	testutil.Eventually(e, "a local read", func() bool {
 		c, err := e.s.Check(e.Context(), local)
 		return err == nil && c.Age >= 0

@@ -4,17 +4,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // tokenizerPolicy creates the policy for QueryCommander's sessions from its preset.
 func (e *env) tokenizerPolicy() {
 	e.Helper()
-	p, ok := session.Preset(session.PresetTokenizer)
+	p, ok := contract.Preset(contract.PresetTokenizer)
 	if !ok {
-		e.Fatalf("there is no preset %q", session.PresetTokenizer)
+		e.Fatalf("there is no preset %q", contract.PresetTokenizer)
 	}
-	e.policy(p.Name, p.AsChange())
+	e.policy(p.Name, contract.PolicyAsChange(p))
 }
 
 // tokenUser creates an account that logs in under that policy.
@@ -24,12 +25,12 @@ func (e *env) tokenUser() {
 		session.NewUser{
 			Name:     "ada",
 			Password: password("ada"),
-			Policies: []string{session.PresetTokenizer, session.DefaultPolicyName},
+			Policies: []string{contract.PresetTokenizer, session.DefaultPolicyName},
 		},
 	)
 }
 
-func (e *env) loginWith(c session.Call, l session.Login) session.IssuedSession {
+func (e *env) loginWith(c contract.Call, l session.Login) session.IssuedSession {
 	e.Helper()
 	if c.Key.IsZero() {
 		c.Address = clientAddr
@@ -41,7 +42,7 @@ func (e *env) loginWith(c session.Call, l session.Login) session.IssuedSession {
 
 // tryLogin logs in with the user's password. If the login has attributes, the admin sends it and presents the user's
 // key, as QueryCommander would.
-func (e *env) tryLogin(c session.Call, l session.Login) (session.IssuedSession, error) {
+func (e *env) tryLogin(c contract.Call, l session.Login) (session.IssuedSession, error) {
 	e.Helper()
 	if len(l.Attributes)+len(l.Sealed) > 0 {
 		user := c
@@ -80,7 +81,7 @@ func credentialsAreSealed(e *env) {
 	e.tokenizerPolicy()
 	e.tokenUser()
 	i := e.loginWith(
-		session.Call{},
+		contract.Call{},
 		session.Login{User: "ada", Attributes: values("credentials", secretCredentials, "role", `"dba"`)},
 	)
 	e.wantAttributes("issued", i.Attributes, `{"role":"dba"}`)
@@ -115,23 +116,23 @@ func credentialsAreSealed(e *env) {
 	e.ok("delete", err)
 	e.wantSealed("deleted", i, `{}`, noneSealed)
 
-	long := `"` + strings.Repeat("x", session.DefaultAttributeLimits().MaxSealedBytes()-2) + `"`
+	long := `"` + strings.Repeat("x", contract.DefaultAttributeLimits().MaxSealedBytes()-2) + `"`
 	_, err = patch(patchOf("credentials", long[:len(long)-1]+`y"`, "role", "1"), nil)
 	e.wantCode("credentials too long to be sealed", err, session.CodeTooLarge)
 	e.wantSealed("after that", i, `{}`, noneSealed)
 	_, err = patch(patchOf("credentials", long), nil)
 	e.ok("credentials as long as can be sealed", err)
 	_, err = e.tryLogin(
-		session.Call{},
+		contract.Call{},
 		session.Login{User: "ada", Attributes: values("credentials", long[:len(long)-1]+`y"`)},
 	)
 	e.wantCode("a login with credentials too long to be sealed", err, session.CodeTooLarge)
 	_, err = e.s.PatchAttributes(
 		e.Context(),
-		session.Call{
+		contract.Call{
 			Key:     e.admin.Key,
 			Address: clientAddr,
-			Subject: &session.PresentedKey{Key: e.loginWith(session.Call{}, session.Login{User: "ada"}).Key},
+			Subject: &session.PresentedKey{Key: e.loginWith(contract.Call{}, session.Login{User: "ada"}).Key},
 		},
 		session.AttributePatch{"credentials": []byte(`{"`)},
 		nil,
@@ -145,17 +146,17 @@ func credentialsOfOthers(e *env) {
 	open := `{"credentials":` + secretCredentials + `}`
 	given := values("credentials", secretCredentials)
 	elsewhere := e.loginWith(
-		session.Call{},
+		contract.Call{},
 		session.Login{User: "ada", Policy: session.DefaultPolicyName, Attributes: given},
 	)
 	e.wantSealed("under another policy", elsewhere, open, noneSealed)
-	trusted := e.trustedLogin(session.Login{User: "bob", Policy: session.PresetTokenizer, Attributes: given})
+	trusted := e.trustedLogin(session.Login{User: "bob", Policy: contract.PresetTokenizer, Attributes: given})
 	e.wantSealed("of a trusted login", trusted, open, noneSealed)
 	_, err := e.s.PatchAttributes(e.Context(), e.asAdmin(trusted), patchOf("credentials", otherCredentials), nil)
 	e.ok("patch them", err)
 	e.wantSealed("patched", trusted, `{"credentials":`+otherCredentials+`}`, noneSealed)
 
-	early := e.trustedLogin(session.Login{User: "ada", Policy: session.PresetTokenizer, Attributes: given})
+	early := e.trustedLogin(session.Login{User: "ada", Policy: contract.PresetTokenizer, Attributes: given})
 	proved, err := e.s.Reauthenticate(e.Context(), with(early), session.ReauthCredentials{Password: password("ada")})
 	e.ok("prove the user", err)
 	e.wantSealed("in the clear from before", proved, open, noneSealed)
@@ -172,7 +173,7 @@ func credentialsCarriedOver(e *env) {
 	e.tokenUser()
 	sealed := func(v string) string { return `{"credentials":` + v + `}` }
 	first := e.loginWith(
-		session.Call{},
+		contract.Call{},
 		session.Login{
 			User:       "ada",
 			Policy:     session.DefaultPolicyName,
@@ -200,18 +201,18 @@ func credentialsCarriedOver(e *env) {
 	)
 
 	requested := session.Login{User: "ada", IdempotencyKey: "one", Attributes: values("credentials", secretCredentials)}
-	made := e.loginWith(session.Call{}, requested)
-	again := e.loginWith(session.Call{}, requested)
+	made := e.loginWith(contract.Call{}, requested)
+	again := e.loginWith(contract.Call{}, requested)
 	if again.ID != made.ID {
 		e.Errorf("a repeated login created another session")
 	}
 	e.wantSealed("repeated", again, `{}`, sealed(secretCredentials))
 	requested.Attributes = values("credentials", otherCredentials)
-	other := e.loginWith(session.Call{}, requested) // nothing is stored by which sealed values could be compared
+	other := e.loginWith(contract.Call{}, requested) // nothing is stored by which sealed values could be compared
 	e.wantSealed("repeated with others", other, `{}`, sealed(secretCredentials))
 	requested.Attributes = values("another", otherCredentials)
-	_, err := e.tryLogin(session.Call{}, requested)
-	e.wantCode("repeated without any", err, session.CodeOf(session.ErrIdempotencyKeyReused()))
+	_, err := e.tryLogin(contract.Call{}, requested)
+	e.wantCode("repeated without any", err, session.CodeOf(contract.ErrIdempotencyKeyReused()))
 }
 
 // tokenizerTimeline checks QueryCommander's rule: twenty minutes after the last use, not counting peeks. The policy's
@@ -219,7 +220,7 @@ func credentialsCarriedOver(e *env) {
 func tokenizerTimeline(e *env) {
 	e.tokenizerPolicy()
 	e.tokenUser()
-	i := e.loginWith(session.Call{}, session.Login{User: "ada"})
+	i := e.loginWith(contract.Call{}, session.Login{User: "ada"})
 	if n := len(i.Key.Reveal()); n != 64 || i.IdleTimeout != 20*time.Minute ||
 		!near(i.ExpiresAt, i.CreatedAt.Add(20*time.Minute), time.Millisecond) {
 		e.Errorf("a key of %d digits, idle timeout %v, created %v, expires %v", n, i.IdleTimeout, i.CreatedAt, i.ExpiresAt)
@@ -255,10 +256,10 @@ func tokenizerTimeline(e *env) {
 	at(58*time.Minute + slack)
 	e.wantInvalid("after it", i)
 
-	one := e.loginWith(session.Call{}, session.Login{User: "ADA"})
-	two := e.loginWith(session.Call{Address: otherAddr}, session.Login{User: "ada"})
+	one := e.loginWith(contract.Call{}, session.Login{User: "ADA"})
+	two := e.loginWith(contract.Call{Address: otherAddr}, session.Login{User: "ada"})
 	e.wantInvalid("the first of two logins", one)
-	_, err := e.other.Logout(e.Context(), session.Call{Key: two.Key, Address: otherAddr})
+	_, err := e.other.Logout(e.Context(), contract.Call{Key: two.Key, Address: otherAddr})
 	e.ok("log out", err)
 	e.wantInvalid("after logout", two)
 }

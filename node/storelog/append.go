@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -51,7 +52,7 @@ func (l *Log) deliverBatch(b *batching.Batch) {
 		case errors.Is(err, errWithdrawn):
 			continue
 		case l.ctx.Err() != nil:
-			b.Fail(session.ErrStopping())
+			b.Fail(contract.ErrStopping())
 			return
 		case session.CodeOf(err) == session.CodeOverloaded:
 			b.Fail(err) // the store is full: waiting does not help
@@ -88,7 +89,7 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 	}
 	h := l.known.Load()
 	if h == nil || l.ctx.Err() != nil {
-		return session.ErrStarting("it has not read the log yet")
+		return contract.ErrStarting("it has not read the log yet")
 	}
 	if err := l.catchUpErr.Load(); err != nil && needsRepair(*err) {
 		return *err
@@ -124,7 +125,7 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 		now, err := l.resolveHeadCASOutcome(w, h.Number+1, uncertain)
 		switch {
 		case errors.Is(err, errOutcomeLost):
-			commands.Fail(session.ErrOutcomeUnknown())
+			commands.Fail(contract.ErrOutcomeUnknown())
 			return nil
 		case err != nil:
 			return err
@@ -273,7 +274,7 @@ func (l *Log) applyUpToOwnWrite(w *pendingWrite, h *logHead) {
 		l.sleep(l.ctx, pause)
 	}
 	if !w.resolved.Load() { // a snapshot skipped the entry, the log is broken, or this server is stopping
-		w.commands.Fail(session.ErrOutcomeUnknown())
+		w.commands.Fail(contract.ErrOutcomeUnknown())
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -325,7 +326,7 @@ func (l *Log) applyEntry(id string, e entry) error {
 	applied, err := l.machine.Apply(l.position.number+1, term, e.data)
 	if err != nil {
 		l.config.Fatal(fmt.Errorf("apply the log in the store: %w", err))
-		return session.ErrInternal("apply the log", err)
+		return contract.ErrInternal("apply the log", err)
 	}
 	l.metrics.applySeconds.Observe((l.config.Monotonic() - began).Seconds())
 	l.position.number, l.position.id = applied.Index, id

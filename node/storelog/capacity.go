@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -37,7 +38,7 @@ func (l *Log) isFullStoreRetryDue() bool {
 
 func errStoreFull() error {
 	return &session.Error{
-		Code: session.CodeOverloaded, RetryAfter: time.Second, Err: session.ErrNoSpace,
+		Code: session.CodeOverloaded, RetryAfter: time.Second, Err: contract.ErrNoSpace,
 		Message: "the store is full, so nothing new can be stored; reads and deletions still work; raise its memory limit",
 	}
 }

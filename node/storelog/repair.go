@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -138,7 +139,7 @@ func (l *Log) RepairLog(ctx context.Context, force bool) error {
 	}
 	ref, _, err := l.writeSnapshot(ctx, newID())
 	if err != nil {
-		return session.AsError("repair the log", err)
+		return contract.AsError("repair the log", err)
 	}
 	version, err := l.checkRepairable(ctx, force) // another server may have repaired the log meanwhile
 	if err == nil {
@@ -152,11 +153,11 @@ func (l *Log) RepairLog(ctx context.Context, force bool) error {
 		err = session.Errorf(session.CodeConflict, "another server is writing to the store: stop it and repeat the repair")
 	}
 	if err != nil {
-		return session.AsError("repair the log", err) // the parts are left to the sweep
+		return contract.AsError("repair the log", err) // the parts are left to the sweep
 	}
 	l.logger.Warn("an operator has replaced the log in the store with this server's state", "applied", ref.Number)
 	if err := l.tryCatchUp(ctx); err != nil {
-		return session.AsError("read the repaired log", err)
+		return contract.AsError("read the repaired log", err)
 	}
 	_ = l.sweepOrphanRecords(ctx) // the next sweep retries
 	return nil
@@ -173,7 +174,7 @@ func (l *Log) checkRepairable(ctx context.Context, force bool) (headVersion stri
 	case err == nil:
 		return "", session.Errorf(session.CodeConflict, "this server can read the log, so it needs no repair")
 	case !needsRepair(err):
-		return "", session.AsError("read the log", err)
+		return "", contract.AsError("read the log", err)
 	case l.applied.load() == 0:
 		return "", session.Errorf(session.CodeConflict,
 			"this server has no data: repair the log on another one, or empty the store and restore a backup")

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 const (
@@ -53,7 +53,7 @@ func (l *Log) loadSnapshot(ctx context.Context, ref snapshotRef) error {
 		defer empty.Release()
 		var b bytes.Buffer
 		if _, err := empty.WriteTo(&b); err != nil {
-			return session.ErrInternal("create an empty state", err)
+			return contract.ErrInternal("create an empty state", err)
 		}
 		source = &b
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 const (
@@ -32,11 +32,11 @@ func (l *Log) catchUpForLinearizableReads(waitingReads int) (uint64, error) {
 		case err == nil:
 			return l.AppliedIndex(), nil
 		case l.ctx.Err() != nil:
-			return 0, session.ErrStopping()
+			return 0, contract.ErrStopping()
 		}
 		l.sleep(ctx, pause)
 		if ctx.Err() != nil {
-			return 0, session.AsError("read the log", err)
+			return 0, contract.AsError("read the log", err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -34,7 +35,7 @@ const (
 
 // Service is the part of a server that a Sender uses.
 type Service interface {
-	Subscribe(ctx context.Context, c session.Call, f session.SubscribeOptions) (session.EventStream, error)
+	Subscribe(ctx context.Context, c contract.Call, f session.SubscribeOptions) (session.EventStream, error)
 	// AcquireLease acquires or renews the lease for d, unless another server holds it. It stores note with the lease (nil
 	// keeps the stored one) and returns the stored note.
 	AcquireLease(ctx context.Context, name string, d time.Duration, note []byte) (held bool, stored []byte, err error)
@@ -141,7 +142,7 @@ func (s *Sender) renewLease(ctx context.Context, acquiredAt time.Time) {
 
 // streamEvents delivers the events of one subscription until it fails.
 func (s *Sender) streamEvents(ctx context.Context) {
-	events, err := s.service.Subscribe(ctx, session.Call{Operator: true},
+	events, err := s.service.Subscribe(ctx, contract.Call{Operator: true},
 		session.SubscribeOptions{After: s.resumeEventID()})
 	if err != nil {
 		return

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/node/webhook"
@@ -87,9 +88,9 @@ func TestSender_RetriesRejectedEvents(t *testing.T) {
 	run()
 	loginAndLogout := func() string {
 		t.Helper()
-		issued, err := server.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
+		issued, err := server.Service.Login(t.Context(), contract.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
 		if err == nil {
-			_, err = server.Service.Logout(t.Context(), session.Call{Key: issued.Key})
+			_, err = server.Service.Logout(t.Context(), contract.Call{Key: issued.Key})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -154,7 +155,7 @@ func TestSender_StoresStartBeforeFirstEvent(t *testing.T) {
 	var running sync.WaitGroup
 	running.Go(func() { sender.Run(ctx) })
 	testutil.Eventually(t, "the first event", func() bool {
-		_, err := server.Service.Login(t.Context(), session.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
+		_, err := server.Service.Login(t.Context(), contract.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -14,7 +15,7 @@ import (
 type actionCall struct {
 	*handler
 	ctx context.Context
-	session.Call
+	contract.Call
 	envelope *requestEnvelope
 	issued   string            // token of a new session, returned in the response
 	warnings []responseWarning // returned if the request enables debug
@@ -41,7 +42,7 @@ func joinActionNames() string { return strings.Join(actionNames(), ", ") }
 
 func createSession(c *actionCall) (any, error) {
 	var s sessionSettings
-	login := session.Login{Policy: session.PresetFairCom}
+	login := session.Login{Policy: contract.PresetFairCom}
 	fields := s.fieldParsers()
 	fields["username"] = func(v *jsonbody.Value) (err error) { login.User, err = v.Text(); return err }
 	fields["password"] = func(v *jsonbody.Value) (err error) { login.Password, err = v.Text(); return err }
@@ -101,7 +102,7 @@ func alterSession(c *actionCall) (any, error) {
 		return nil, errNegativeIdleTimeout()
 	}
 	checked, err := c.service.Alter(c.ctx, c.Call,
-		session.SessionChange{IdleTimeout: s.idle, Reserved: s.toAttributePatch()})
+		contract.SessionChange{IdleTimeout: s.idle, Reserved: s.toAttributePatch()})
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +166,7 @@ func (c *actionCall) authenticateWithoutTouch() (session.CheckResult, error) {
 }
 
 func (c *actionCall) authenticateToken(
-	lookup func(context.Context, session.Call) (session.CheckResult, error),
+	lookup func(context.Context, contract.Call) (session.CheckResult, error),
 ) (session.CheckResult, error) {
 	if c.envelope.authToken == nil {
 		return session.CheckResult{}, errTokenRequired()

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 func hook(err error) nodetest.Hook {
-	return func(context.Context, string, session.Call) error { return err }
+	return func(context.Context, string, contract.Call) error { return err }
 }
 
 // Invalid requests get the expected errors and create no session.

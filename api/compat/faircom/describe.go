@@ -9,6 +9,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -94,7 +96,7 @@ func (r *handler) describeSession(s session.Session, token string) sessionDescri
 // upperUserName upper-cases a user name as FairCom does, unless the result would normalize to a different user name.
 func upperUserName(name string) string {
 	upperName := strings.ToUpper(name)
-	if folded, err := session.FoldUserName(upperName); err != nil || folded != name {
+	if folded, err := username.Fold(upperName); err != nil || folded != name {
 		return name
 	}
 	return upperName
@@ -169,7 +171,7 @@ func (c *actionCall) describeSessionsByToken(caller session.CheckResult, tokens 
 func (c *actionCall) describeAllSessions(caller session.CheckResult) (any, error) {
 	all := sessionListResult{Sessions: []sessionDescription{}}
 	for _, permanent := range []bool{false, true} {
-		filter := session.Filter{Policy: session.PresetFairCom, Permanent: permanent}
+		filter := session.Filter{Policy: contract.PresetFairCom, Permanent: permanent}
 		if !isAdmin(caller) {
 			filter.User = caller.User
 		}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -74,15 +75,15 @@ const (
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Logout(context.Context, session.Call) (session.ResponseMeta, error)
-	Check(context.Context, session.Call) (session.CheckResult, error)
-	Peek(context.Context, session.Call) (session.CheckResult, error)
-	ListSessions(context.Context, session.Call, session.Filter, session.PageRequest) (session.SessionList, error)
+	Login(context.Context, contract.Call, session.Login) (session.IssuedSession, error)
+	Logout(context.Context, contract.Call) (session.ResponseMeta, error)
+	Check(context.Context, contract.Call) (session.CheckResult, error)
+	Peek(context.Context, contract.Call) (session.CheckResult, error)
+	ListSessions(context.Context, contract.Call, session.Filter, session.PageRequest) (session.SessionList, error)
 	Ready(local bool) error
 	// Alter changes the caller's per-session settings and touches the session. Setting an idle timeout fails with
 	// CodeConflict if the session is permanent, and with CodeForbidden if it exceeds the policy's limit.
-	Alter(context.Context, session.Call, session.SessionChange) (session.CheckResult, error)
+	Alter(context.Context, contract.Call, contract.SessionChange) (session.CheckResult, error)
 }
 
 // handler serves one node. It is stateless.

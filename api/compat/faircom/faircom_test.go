@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -291,14 +292,14 @@ func TestListSessions_Limit(t *testing.T) {
 	t.Parallel()
 	h := newFixture(t)
 	root, _ := h.create("root", nil)
-	preset, _ := session.Preset(session.PresetFairCom)
+	preset, _ := contract.Preset(contract.PresetFairCom)
 	const limit = 2100
 	limits := session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessions: new(2 * limit)}}
-	if _, err := h.service.PatchPolicy(t.Context(), session.Call{Operator: true}, preset.Name, limits); err != nil {
+	if _, err := h.service.PatchPolicy(t.Context(), contract.Call{Operator: true}, preset.Name, limits); err != nil {
 		t.Fatal(err)
 	}
 	for n := range limit {
-		if _, err := h.service.Login(t.Context(), session.Call{Key: h.root}, session.Login{User: fmt.Sprint("user", n),
+		if _, err := h.service.Login(t.Context(), contract.Call{Key: h.root}, session.Login{User: fmt.Sprint("user", n),
 			Trusted: true, Policy: preset.Name}); err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -111,8 +112,8 @@ func (s *sessionSettings) parseIdleTimeout(v *jsonbody.Value) error {
 	case n == permanentIdleSeconds:
 		s.neverIdle = true
 		return nil
-	case n < 0 || time.Duration(n)*time.Second > session.MaxTimeout:
-		return v.Errorf("must be 0 (never), or seconds up to %.0f", session.MaxTimeout.Seconds())
+	case n < 0 || time.Duration(n)*time.Second > contract.MaxTimeout:
+		return v.Errorf("must be 0 (never), or seconds up to %.0f", contract.MaxTimeout.Seconds())
 	}
 	idle := time.Duration(n) * time.Second
 	s.idle = &idle

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,20 +24,20 @@ var cookieNames = [...]string{"ljmastersession", "ljsession"}
 func (r *request) usesCookieAuth() bool { return r.args["auth_method"] == "cookie" }
 
 // callWithCredentials returns a call with the request's clear-text password, MD5 hash or challenge response.
-func (r *request) callWithCredentials() (session.Call, error) {
-	given := &session.Credentials{User: r.user, Password: r.args["password"]}
+func (r *request) callWithCredentials() (contract.Call, error) {
+	given := &contract.Credentials{User: r.user, Password: r.args["password"]}
 	switch r.args["auth_method"] {
 	case "", "clear":
 		if sum, sent := r.args["hpassword"]; sent {
 			if sum == "" {
-				return session.Call{}, session.ErrWrongCredentials()
+				return contract.Call{}, contract.ErrWrongCredentials()
 			}
 			given.Digest = &session.PasswordDigest{MD5: sum}
 		}
 	case "challenge":
 		given.Digest = &session.PasswordDigest{Challenge: r.args["auth_challenge"], Response: r.args["auth_response"]}
 	default:
-		return session.Call{}, session.ErrWrongCredentials()
+		return contract.Call{}, contract.ErrWrongCredentials()
 	}
 	if given.Digest != nil {
 		given.Password = ""
@@ -49,7 +50,7 @@ func (r *request) callWithCredentials() (session.Call, error) {
 // authenticateCookie returns the key of the first cookie that is valid for the user, and renews its session if due. It
 // also returns the names of the cookies that were sent.
 func (h *handler) authenticateCookie(ctx context.Context, r *request) (session.Key, []string, error) {
-	wrong := session.ErrWrongCredentials()
+	wrong := contract.ErrWrongCredentials()
 	if r.headers.Get(cookieHeader) != cookieValue {
 		return session.Key{}, nil, wrong
 	}
@@ -72,13 +73,13 @@ func (h *handler) authenticateCookie(ctx context.Context, r *request) (session.K
 }
 
 // renewSession extends a session only when less than half of its idle timeout is left.
-func (h *handler) renewSession(ctx context.Context, call session.Call, checked session.CheckResult) error {
+func (h *handler) renewSession(ctx context.Context, call contract.Call, checked session.CheckResult) error {
 	if checked.ExpiresAt.IsZero() || checked.ExpiresAt.Sub(checked.At) >= checked.IdleTimeout/2 {
 		return nil
 	}
 	_, err := h.service.Check(ctx, call)
 	if session.CodeOf(err) == session.CodeUnauthenticated {
-		return session.ErrWrongCredentials() // it expired in between
+		return contract.ErrWrongCredentials() // it expired in between
 	}
 	return err
 }

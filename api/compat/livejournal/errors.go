@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -102,7 +103,7 @@ func faultOf(f protocol.Failure) fault {
 	e := f.Public
 	switch e.Code {
 	case session.CodeUnauthenticated:
-		if e.Field == session.FieldChallenge {
+		if e.Field == contract.FieldChallenge {
 			return newFault(codeExpired, "")
 		}
 		return newFault(codePassword, "")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/compat/livejournal"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -202,7 +203,7 @@ func TestFlat_Sessions(t *testing.T) {
 		if match == nil || match[1] != string(rune('1'+i)) {
 			t.Fatalf("key %d is %q", i+1, key)
 		}
-		want := map[bool]string{true: session.PresetLiveJournalLong, false: session.PresetLiveJournalShort}[i == 1]
+		want := map[bool]string{true: contract.PresetLiveJournalLong, false: contract.PresetLiveJournalShort}[i == 1]
 		if got, err := s.peek(uint64(i + 1)); err != nil || got.Policy != want {
 			t.Errorf("session %d: %+v, %v", i+1, got, err)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/livejournal"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -31,7 +32,7 @@ const (
 )
 
 var (
-	operator = session.Call{Operator: true}
+	operator = contract.Call{Operator: true}
 	cheap    = auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}
 )
 
@@ -90,8 +91,8 @@ func newFixture(t *testing.T, setups ...func(*node.Config)) *fixture {
 	c.Clock, c.Logger = s.clock, slog.New(slog.DiscardHandler)
 	c.Sealing = auth.SealingConfig{Password: "a test passphrase", Params: cheap}
 	c.Fatal = func(err error) { t.Errorf("the node failed: %v", err) }
-	for _, name := range []string{session.PresetLiveJournalShort, session.PresetLiveJournalLong} {
-		p, _ := session.Preset(name)
+	for _, name := range []string{contract.PresetLiveJournalShort, contract.PresetLiveJournalLong} {
+		p, _ := contract.Preset(name)
 		c.Policies = append(c.Policies, p)
 	}
 	for _, setup := range setups {
@@ -114,7 +115,7 @@ func newFixture(t *testing.T, setups ...func(*node.Config)) *fixture {
 	testutil.Eventually(s.t, "the user test", func() error {
 		_, err := s.node.CreateUser(t.Context(), operator, session.NewUser{
 			Name: "test", Password: password, MD5Login: c.Sealing.Password != "", Policies: []string{"default",
-				session.PresetLiveJournalShort, session.PresetLiveJournalLong},
+				contract.PresetLiveJournalShort, contract.PresetLiveJournalLong},
 		})
 		return err
 	})

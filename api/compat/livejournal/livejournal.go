@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -33,8 +34,8 @@ type Config struct {
 // DefaultConfig returns the defaults documented on the fields of Config.
 func DefaultConfig() Config {
 	return Config{
-		Short:       session.PresetLiveJournalShort,
-		Long:        session.PresetLiveJournalLong,
+		Short:       contract.PresetLiveJournalShort,
+		Long:        contract.PresetLiveJournalLong,
 		MaxUserName: DefaultMaxUserName,
 	}
 }
@@ -45,7 +46,7 @@ func (c Config) Validate() error {
 		return session.Invalid("livejournal.maxUserName", "must be between 1 and %d", session.MaxUserNameBytes)
 	}
 	for _, name := range []string{c.Short, c.Long} {
-		if err := session.ValidatePolicyName(name); err != nil {
+		if err := contract.ValidatePolicyName(name); err != nil {
 			return err
 		}
 	}
@@ -75,12 +76,12 @@ func New(c Config, service Service) protocol.Protocol {
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Check(context.Context, session.Call) (session.CheckResult, error)
-	Peek(context.Context, session.Call) (session.CheckResult, error)
-	RevokeUserSessions(context.Context, session.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
-	Identify(context.Context, session.Call) (session.IdentifyResult, error)
-	IssueChallenge(context.Context, session.Call) (session.Challenge, error)
+	Login(context.Context, contract.Call, session.Login) (session.IssuedSession, error)
+	Check(context.Context, contract.Call) (session.CheckResult, error)
+	Peek(context.Context, contract.Call) (session.CheckResult, error)
+	RevokeUserSessions(context.Context, contract.Call, string, session.UserSessionFilter) (session.RevokeResult, error)
+	Identify(context.Context, contract.Call) (contract.IdentifyResult, error)
+	IssueChallenge(context.Context, contract.Call) (contract.Challenge, error)
 }
 
 // handler serves requests in both forms of the protocol.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -107,7 +108,7 @@ func (h *handler) expireSessions(ctx context.Context, r *request) (reply, error)
 }
 
 // expireAllSessions revokes all of a user's sessions except permanent ones, which this protocol does not manage.
-func (h *handler) expireAllSessions(ctx context.Context, call session.Call, user string) error {
+func (h *handler) expireAllSessions(ctx context.Context, call contract.Call, user string) error {
 	_, err := h.service.RevokeUserSessions(ctx, call, user, session.UserSessionFilter{})
 	return err
 }

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // MaxArguments limits the arguments of a flat request and the values of an XML-RPC call.
@@ -17,7 +17,7 @@ type request struct {
 	args    map[string]string
 	ids     []string // sessions to expire, as sent
 	user    string   // canonical
-	call    session.Call
+	call    contract.Call
 	headers http.Header
 }
 

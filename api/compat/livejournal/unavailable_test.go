@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/api/compat/livejournal"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -21,21 +22,21 @@ func TestErrors_FromService(t *testing.T) {
 		code int
 		text string
 	}{
-		{session.ErrWrongCredentials(), 101, "Invalid password"},
+		{contract.ErrWrongCredentials(), 101, "Invalid password"},
 		{session.ErrUnauthenticated(), 101, "Invalid password"},
-		{session.ErrChallengeExpired(), 105, "Challenge expired"},
+		{contract.ErrChallengeExpired(), 105, "Challenge expired"},
 		{session.Invalid("x", "is wrong"), 203, "Client error: Invalid argument(s): is wrong"},
-		{session.ErrLoginPolicyForbidden(), 203, "Client error: Invalid argument(s): the user may not log in under this " +
+		{contract.ErrLoginPolicyForbidden(), 203, "Client error: Invalid argument(s): the user may not log in under this " +
 			"policy"},
 		{&session.Error{Code: session.CodeThrottled, Message: "x"}, 402,
 			"Client error: Your IP address is temporarily banned for exceeding the login failure rate."},
-		{session.ErrUserChanged(), 503, "Server error: Error obtaining necessary database lock: try again"},
+		{contract.ErrUserChanged(), 503, "Server error: Error obtaining necessary database lock: try again"},
 		{&session.Error{Code: session.CodeNoQuorum, Message: "x"}, 502, "Server error: Database temporarily unavailable"},
 		{&session.Error{Code: session.CodeOutcomeUnknown, Message: "x"}, 501,
 			"Server error: Database error: the outcome is unknown"},
 		{errors.New("a secret cause"), 500, "Server error: Internal server error"},
 	} {
-		service.SetHook(func(context.Context, string, session.Call) error { return v.err })
+		service.SetHook(func(context.Context, string, contract.Call) error { return v.err })
 		for _, mode := range []string{"getchallenge", "login", "sessiongenerate", "sessionexpire", "checksession"} {
 			s.wantFail(v.text, "mode="+mode+"&user=test&password="+password+"&expireall=1")
 			s.wantFault(v.code, v.text, call(mode, "username", "test", "password", password, "expireall", "1"))

@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/hydrastore/hydrastore/api/internal/jsonbody"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,7 +24,7 @@ const tickleTime = "TickleTime"
 type rpcCall struct {
 	*handler
 	ctx context.Context
-	session.Call
+	contract.Call
 	request *request
 
 	args    []string        // the string parameters, in order
@@ -128,7 +129,7 @@ func authenticate(c *rpcCall) (any, error) {
 	issued, c.softErr = c.service.Login(
 		c.ctx,
 		c.Call,
-		session.Login{User: c.args[0], Password: c.args[1], Policy: session.PresetNetX},
+		session.Login{User: c.args[0], Password: c.args[1], Policy: contract.PresetNetX},
 	)
 	key := notAuthenticated
 	if c.softErr == nil {

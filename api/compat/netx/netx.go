@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -22,16 +23,16 @@ const (
 
 // Service is the part of the session service that the protocol uses.
 type Service interface {
-	Login(context.Context, session.Call, session.Login) (session.IssuedSession, error)
-	Logout(context.Context, session.Call) (session.ResponseMeta, error)
-	Check(context.Context, session.Call) (session.CheckResult, error)
-	Peek(context.Context, session.Call) (session.CheckResult, error)
-	Touch(context.Context, session.Call) (session.CheckResult, error)
+	Login(context.Context, contract.Call, session.Login) (session.IssuedSession, error)
+	Logout(context.Context, contract.Call) (session.ResponseMeta, error)
+	Check(context.Context, contract.Call) (session.CheckResult, error)
+	Peek(context.Context, contract.Call) (session.CheckResult, error)
+	Touch(context.Context, contract.Call) (session.CheckResult, error)
 	// Preferences returns the preferences of the caller's user, which all its sessions share. It touches the session.
-	Preferences(context.Context, session.Call) (session.Preferences, error)
+	Preferences(context.Context, contract.Call) (contract.Preferences, error)
 	// PatchPreferences changes the preferences of the caller's user and counts as a keep-alive (tickle). Preferences have
 	// the same limits as attributes, and are deleted with the user.
-	PatchPreferences(context.Context, session.Call, session.AttributePatch) (session.CheckResult, error)
+	PatchPreferences(context.Context, contract.Call, session.AttributePatch) (session.CheckResult, error)
 }
 
 // handler serves one node. It is stateless.

@@ -17,6 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -34,7 +35,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	preset, _ := session.Preset(session.PresetNetX)
+	preset, _ := contract.Preset(contract.PresetNetX)
 	h := &fixture{t: t, service: nodetest.New(t, nodetest.Options{Policies: []session.Policy{preset}}), log: &logBuffer{}}
 	h.foreign = h.service.AddUser(t, "ada", password, session.RoleUser)
 	h.service.AddUser(t, "bob", password, session.RoleUser)
@@ -139,7 +140,7 @@ func TestAuthenticate_FailuresReturnMinusOne(t *testing.T) {
 	}
 	for _, code := range []session.Code{session.CodeThrottled, session.CodeNoQuorum, session.CodeOutcomeUnknown,
 		session.CodeSessionLimit, session.CodeInternal, session.CodeForbidden} {
-		h.service.SetHook(func(context.Context, string, session.Call) error { return session.Errorf(code, "it is so") })
+		h.service.SetHook(func(context.Context, string, contract.Call) error { return session.Errorf(code, "it is so") })
 		if got := h.call("authenticate", "ada", password); got != `"-1"` {
 			t.Errorf("%s: got %s", code, got)
 		}
@@ -306,7 +307,7 @@ func TestErrors_FromService(t *testing.T) {
 		session.CodeForbidden: "-32002",
 		session.CodeInternal:  "-32603", session.CodeUnauthenticated: "-32001",
 	} {
-		h.service.SetHook(func(context.Context, string, session.Call) error { return session.Errorf(code, "it is so") })
+		h.service.SetHook(func(context.Context, string, contract.Call) error { return session.Errorf(code, "it is so") })
 		if got := h.call("getUserPreference", key, "a"); !strings.Contains(got, `"code":`+want+`,`) ||
 			!strings.Contains(got, string(code)) {
 			t.Errorf("%s: got %s, want %s", code, got, want)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -102,7 +103,7 @@ func (c *conn) abort() { _ = c.raw.Close() }
 func (c *conn) login(l resp.Login) error {
 	key, err := session.ParseKey(l.Password)
 	if err == nil {
-		call := session.Call{Key: key}
+		call := contract.Call{Key: key}
 		if tcp, ok := c.raw.RemoteAddr().(*net.TCPAddr); ok {
 			call.Address = tcp.AddrPort().Addr().Unmap()
 		}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 const switchFromBToA = "*[message +switch-master sessions b 6379 a 6379]"
@@ -106,7 +106,7 @@ func TestLostPeer_IsNotAnnouncedWithoutQuorum(t *testing.T) {
 func TestUnavailableNode_ClosesAllConnections(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(*node){
-		"not ready": func(n *node) { n.notReady = session.ErrStarting("test") },
+		"not ready": func(n *node) { n.notReady = contract.ErrStarting("test") },
 		"no quorum": func(n *node) { n.age = 2 * time.Hour },
 	} {
 		t.Run(name, func(t *testing.T) {

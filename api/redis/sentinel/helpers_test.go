@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
@@ -100,7 +101,7 @@ func (n *node) PeerSentinelAddresses() (peers []string) {
 
 func (n *node) applicationKey() string {
 	n.t.Helper()
-	created, err := n.CreateApplication(n.t.Context(), session.Call{Operator: true}, session.Application{Name: "shop"})
+	created, err := n.CreateApplication(n.t.Context(), contract.Call{Operator: true}, session.Application{Name: "shop"})
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/internal/handshake"
 	"github.com/hydrastore/hydrastore/internal/connlimit"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
-	"github.com/hydrastore/hydrastore/session"
 )
 
 // Node is the node for which a Server replies. Only OpenKeyspace may block.
@@ -26,7 +26,7 @@ type Node interface {
 	// PeerSentinelAddresses returns the host:port of the other members' Sentinel ports, without duplicates.
 	PeerSentinelAddresses() []string
 	// OpenKeyspace validates an application's key.
-	OpenKeyspace(ctx context.Context, c session.Call, name string) (session.Keyspace, error)
+	OpenKeyspace(ctx context.Context, c contract.Call, name string) (contract.Keyspace, error)
 }
 
 const (

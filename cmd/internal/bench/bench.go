@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -34,10 +35,10 @@ type ClusterAdmin interface {
 // Options configure a run.
 type Options struct {
 	Workload    string
-	Clients     int                 // concurrent requests
-	Duration    time.Duration       // of the measurement
-	Sessions    int                 // number of sessions to check
-	Consistency session.Consistency // of checks
+	Clients     int                  // concurrent requests
+	Duration    time.Duration        // of the measurement
+	Sessions    int                  // number of sessions to check
+	Consistency contract.Consistency // of checks
 	// Progress is called about once a second, from one goroutine. It may be nil.
 	Progress func(Progress)
 }
@@ -64,7 +65,7 @@ func (o Options) Validate() error {
 		return fmt.Errorf("--sessions is %d, must be 1 to %d", o.Sessions, MaxSessions)
 	case o.Duration < 100*time.Millisecond:
 		return fmt.Errorf("--duration is %v, must be at least 100ms", o.Duration)
-	case o.Workload == "check-extend" && o.Consistency == session.Local:
+	case o.Workload == "check-extend" && o.Consistency == contract.Local:
 		return errors.New("check-extend cannot be local: a local read extends nothing")
 	}
 	return nil

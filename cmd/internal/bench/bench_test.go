@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/bench"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -20,7 +21,7 @@ type cluster struct {
 	keys       map[session.Key]string // policy
 	policies   map[string]session.PolicyChange
 	created    int
-	checks     map[session.Consistency]int
+	checks     map[contract.Consistency]int
 	failEach   int // every n-th check fails; 0 = none
 	failCreate bool
 }
@@ -29,7 +30,7 @@ func newCluster() *cluster {
 	return &cluster{
 		keys:     map[session.Key]string{},
 		policies: map[string]session.PolicyChange{},
-		checks:   map[session.Consistency]int{},
+		checks:   map[contract.Consistency]int{},
 	}
 }
 
@@ -45,7 +46,7 @@ func (c *cluster) Create(_ context.Context, user, policy string) (session.Key, e
 	return key, err
 }
 
-func (c *cluster) Check(_ context.Context, key session.Key, consistency session.Consistency) error {
+func (c *cluster) Check(_ context.Context, key session.Key, consistency contract.Consistency) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.checks[consistency]++
@@ -155,7 +156,7 @@ func TestRun_CountsErrorsByCode(t *testing.T) {
 	c := newCluster()
 	c.failEach = 3
 	o := options("check")
-	o.Consistency = session.Local
+	o.Consistency = contract.Local
 	report, err := bench.Run(t.Context(), []load.Store{c}, c, o)
 	if err != nil {
 		t.Fatal(err)
@@ -164,8 +165,8 @@ func TestRun_CountsErrorsByCode(t *testing.T) {
 	if got[session.CodeNoQuorum] == 0 || len(got) != 1 || report.FailedRequests() != got[session.CodeNoQuorum] {
 		t.Errorf("got errors %v, want no_quorum only", got)
 	}
-	if c.checks[session.Linearizable] != 0 || report.Consistency != "local" {
-		t.Errorf("%d checks were linearizable, report has %s", c.checks[session.Linearizable], report.Consistency)
+	if c.checks[contract.Linearizable] != 0 || report.Consistency != "local" {
+		t.Errorf("%d checks were linearizable, report has %s", c.checks[contract.Linearizable], report.Consistency)
 	}
 }
 
@@ -210,7 +211,7 @@ func TestOptions_Validate(t *testing.T) {
 		"--clients":       change(func(o *bench.Options) { o.Clients = 0 }),
 		"--sessions":      change(func(o *bench.Options) { o.Sessions = bench.MaxSessions + 1 }),
 		"--duration":      change(func(o *bench.Options) { o.Duration = 0 }),
-		"extends nothing": change(func(o *bench.Options) { o.Workload = "check-extend"; o.Consistency = session.Local }),
+		"extends nothing": change(func(o *bench.Options) { o.Workload = "check-extend"; o.Consistency = contract.Local }),
 	}
 	for want, o := range cases {
 		if want == "no workload" {

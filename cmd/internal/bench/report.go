@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -51,7 +52,7 @@ func (r Report) FailedRequests() uint64 {
 
 func summarize(o Options, nodeCount int, result load.Result) Report {
 	consistency := "linearizable"
-	if o.Consistency == session.Local {
+	if o.Consistency == contract.Local {
 		consistency = "local"
 	}
 	r := Report{

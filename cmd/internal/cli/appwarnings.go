@@ -6,14 +6,15 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // incompleteRevocationWarnings returns warnings that revoking the sessions selected by f may leave users of an
 // application logged in. Call it before the revocation, which changes the session counts behind the warnings.
 func (r *clusterClient) incompleteRevocationWarnings(ctx context.Context, f session.Filter) (warnings []string) {
-	user, _ := session.CanonicalSessionOwnerName(f.User)
-	realm, _, ofApplication := strings.Cut(user, session.RealmSeparator)
+	user, _ := username.FoldOwner(f.User)
+	realm, _, ofApplication := strings.Cut(user, username.RealmSeparator)
 	if !ofApplication && f.Application == "" {
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // expandFlowTraqCompatFlags translates FlowTraq's -un, -up and -us options to long flags before parsing.
@@ -33,7 +33,7 @@ func expandFlowTraqCompatFlags(args []string) []string {
 		case long == "":
 			out = append(out, flags[i])
 		case long == "--session-key" && asksForKey:
-			out = append(out, "--issue-key="+session.PresetFlowTraq)
+			out = append(out, "--issue-key="+contract.PresetFlowTraq)
 		case i+1 == len(flags):
 			out = append(out, long) // the parser reports the missing value
 		default:

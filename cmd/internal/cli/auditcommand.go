@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -73,7 +74,7 @@ func (f auditFlags) toQuery() (audit.Query, error) {
 	q := audit.Query{From: f.since.at, Until: f.until.at, Limit: f.limit}
 	var err error
 	if f.user != "" {
-		if q.User, err = session.CanonicalSessionOwnerName(f.user); err != nil {
+		if q.User, err = username.FoldOwner(f.user); err != nil {
 			return q, usageErrorf("--of-user: %s", errorMessage(err))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -34,7 +35,7 @@ func TestBackup_RoundTrip(t *testing.T) {
 	const restored = "2 accounts, 35 sessions"
 
 	two, twoNode := startCluster(t, func(c *node.Config) { c.AdminPassword = clusterAdminPassword })
-	admin, err := twoNode.Login(t.Context(), session.Call{}, session.Login{User: "admin", Password: clusterAdminPassword})
+	admin, err := twoNode.Login(t.Context(), contract.Call{}, session.Login{User: "admin", Password: clusterAdminPassword})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,33 +43,33 @@ func TestBackup_RoundTrip(t *testing.T) {
 		t.Errorf("got %s", out)
 	}
 	verifySessions(t, "in another cluster", twoNode, all)
-	if _, err := twoNode.Check(t.Context(), session.Call{Key: admin.Key}); session.CodeOf(
+	if _, err := twoNode.Check(t.Context(), contract.Call{Key: admin.Key}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("a session that the cluster had before: %v", err)
 	}
-	if _, err := twoNode.Check(t.Context(), session.Call{Key: all[1].key, MinIndex: admin.Index}); session.CodeOf(
+	if _, err := twoNode.Check(t.Context(), contract.Call{Key: all[1].key, MinIndex: admin.Index}); session.CodeOf(
 		err,
 	) != session.CodeHistoryMismatch {
 		t.Errorf("an index of before: %v", err)
 	}
 
-	if _, err := oneNode.Logout(t.Context(), session.Call{Key: all[0].key}); err != nil {
+	if _, err := oneNode.Logout(t.Context(), contract.Call{Key: all[0].key}); err != nil {
 		t.Fatal(err)
 	}
 	x.must("restore --sessions keep --extend " + file + socketOf(one))
-	if _, err := oneNode.Check(t.Context(), session.Call{Key: all[0].key}); err != nil {
+	if _, err := oneNode.Check(t.Context(), contract.Call{Key: all[0].key}); err != nil {
 		t.Errorf("a session that was ended since: %v", err)
 	}
 	if out := x.must("restore --sessions drop " + file + socketOf(one)); !strings.Contains(out, "2 accounts, 0 sessions") {
 		t.Errorf("got %s", out)
 	}
-	if _, err := oneNode.Check(t.Context(), session.Call{Key: all[1].key}); session.CodeOf(
+	if _, err := oneNode.Check(t.Context(), contract.Call{Key: all[1].key}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("a session that was dropped: %v", err)
 	}
-	if _, err := oneNode.Login(t.Context(), session.Call{}, session.Login{User: "ada",
+	if _, err := oneNode.Login(t.Context(), contract.Call{}, session.Login{User: "ada",
 		Password: "long-enough-1"}); err != nil {
 		t.Errorf("log in after all sessions were dropped: %v", err)
 	}
@@ -144,7 +145,7 @@ func TestRestore_RequiresAllPassphrases(t *testing.T) {
 	if code == 0 || !strings.Contains(stderr, "cannot be opened with any passphrase of node") {
 		t.Errorf("sessions with two passwords, of which one is known: got %d %s", code, stderr)
 	}
-	if _, err := threeNode.Check(t.Context(), session.Call{Key: issued.Key}); err != nil {
+	if _, err := threeNode.Check(t.Context(), contract.Call{Key: issued.Key}); err != nil {
 		t.Errorf("session after a rejected restore: %v", err)
 	}
 	x.must("restore --sessions drop " + both + socketOf(three)) // no user has sealed data

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/cmd/internal/bench"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/load"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -42,7 +43,7 @@ afterwards.`,
 			switch consistency {
 			case "linearizable":
 			case "local":
-				o.Consistency = session.Local
+				o.Consistency = contract.Local
 			default:
 				return usageErrorf("--consistency: use linearizable or local, got %q", consistency)
 			}

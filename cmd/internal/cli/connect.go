@@ -15,6 +15,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -306,7 +307,7 @@ func (p *Program) retryWithCode(
 	authenticate func(session.SecondFactorProof) (session.IssuedSession, error),
 ) (session.IssuedSession, error) {
 	issued, err := authenticate(session.SecondFactorProof{})
-	if !errors.Is(err, session.ErrSecondFactorRequired()) {
+	if !errors.Is(err, contract.ErrSecondFactorRequired()) {
 		return issued, err
 	}
 	code, readErr := p.readSecret(secretSource{env: "HYDRASTORE_CODE", prompt: "One-time code or recovery code"})

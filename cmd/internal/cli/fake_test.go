@@ -16,6 +16,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -53,7 +54,7 @@ func (f *fake) changes() string {
 }
 
 // enter locks f and returns the caller's session.
-func (f *fake) enter(c session.Call) (session.Session, error) {
+func (f *fake) enter(c contract.Call) (session.Session, error) {
 	f.mu.Lock()
 	if f.failure != nil {
 		return session.Session{}, f.failure
@@ -83,10 +84,10 @@ func someSession(n uint64, user string) session.Session {
 }
 
 // Identify is called by the server to authenticate a key before it reads a request body.
-func (f *fake) Identify(_ context.Context, c session.Call) (session.IdentifyResult, error) {
+func (f *fake) Identify(_ context.Context, c contract.Call) (contract.IdentifyResult, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.IdentifyResult{User: s.User}, err
+	return contract.IdentifyResult{User: s.User}, err
 }
 
 func (f *fake) Ready(bool) error { f.mu.Lock(); defer f.mu.Unlock(); return f.failure }
@@ -101,23 +102,23 @@ func timersText(l session.Login) (text string) {
 	return text
 }
 
-func (f *fake) Login(_ context.Context, _ session.Call, l session.Login) (session.IssuedSession, error) {
+func (f *fake) Login(_ context.Context, _ contract.Call, l session.Login) (session.IssuedSession, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failure != nil {
 		return session.IssuedSession{}, f.failure
 	}
 	if l.Password != password && !l.Trusted {
-		return session.IssuedSession{}, session.ErrWrongCredentials()
+		return session.IssuedSession{}, contract.ErrWrongCredentials()
 	}
 	format := session.KeyNative
-	if l.Policy == session.PresetFlowTraq {
+	if l.Policy == contract.PresetFlowTraq {
 		format = session.KeyHex32
 		if f.noKeys {
-			return session.IssuedSession{}, session.ErrLoginPolicyUnknown()
+			return session.IssuedSession{}, contract.ErrLoginPolicyUnknown()
 		}
 		if l.User == "eve" {
-			return session.IssuedSession{}, session.ErrLoginPolicyForbidden()
+			return session.IssuedSession{}, contract.ErrLoginPolicyForbidden()
 		}
 	}
 	key, err := session.NewKeyFor(l.User, format, rand.Reader)
@@ -128,14 +129,14 @@ func (f *fake) Login(_ context.Context, _ session.Call, l session.Login) (sessio
 	}, err
 }
 
-func (f *fake) Peek(ctx context.Context, c session.Call) (session.CheckResult, error) {
+func (f *fake) Peek(ctx context.Context, c contract.Call) (session.CheckResult, error) {
 	return f.Check(ctx, c)
 }
 
-func (f *fake) Check(_ context.Context, c session.Call) (session.CheckResult, error) {
+func (f *fake) Check(_ context.Context, c contract.Call) (session.CheckResult, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
-	if f.rejectLocal && c.Consistency == session.Local {
+	if f.rejectLocal && c.Consistency == contract.Local {
 		return session.CheckResult{}, session.Errorf(session.CodeTooStale, "too old")
 	}
 	return session.CheckResult{
@@ -146,7 +147,7 @@ func (f *fake) Check(_ context.Context, c session.Call) (session.CheckResult, er
 	}, err
 }
 
-func (f *fake) Logout(_ context.Context, c session.Call) (session.ResponseMeta, error) {
+func (f *fake) Logout(_ context.Context, c contract.Call) (session.ResponseMeta, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.sessions, c.Key.Hash())
@@ -154,7 +155,7 @@ func (f *fake) Logout(_ context.Context, c session.Call) (session.ResponseMeta, 
 }
 
 // Rotate invalidates the previous key immediately.
-func (f *fake) Rotate(_ context.Context, c session.Call) (session.IssuedSession, error) {
+func (f *fake) Rotate(_ context.Context, c contract.Call) (session.IssuedSession, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err != nil {
@@ -166,7 +167,9 @@ func (f *fake) Rotate(_ context.Context, c session.Call) (session.IssuedSession,
 	return session.IssuedSession{Key: key, Session: s, ResponseMeta: f.record("rotate")}, err
 }
 
-func (f *fake) Delegate(_ context.Context, c session.Call, d session.DelegationRequest) (session.IssuedSession, error) {
+func (f *fake) Delegate(
+	_ context.Context, c contract.Call, d session.DelegationRequest,
+) (session.IssuedSession, error) {
 	s, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err != nil {
@@ -182,17 +185,17 @@ func (f *fake) Delegate(_ context.Context, c session.Call, d session.DelegationR
 }
 
 func (f *fake) Reauthenticate(
-	ctx context.Context, c session.Call, p session.ReauthCredentials,
+	ctx context.Context, c contract.Call, p session.ReauthCredentials,
 ) (session.IssuedSession, error) {
 	if p.Password != password {
-		return session.IssuedSession{}, session.ErrWrongCredentials()
+		return session.IssuedSession{}, contract.ErrWrongCredentials()
 	}
 	return f.Rotate(ctx, c)
 }
 
 func (f *fake) ListSessions(
 	_ context.Context,
-	c session.Call,
+	c contract.Call,
 	filter session.Filter,
 	_ session.PageRequest,
 ) (session.SessionList, error) {
@@ -200,14 +203,14 @@ func (f *fake) ListSessions(
 	defer f.mu.Unlock()
 	f.record("list %+v", filter)
 	if err == nil && f.nonAdmin && filter.User == "" {
-		err = session.ErrListOthersForbidden()
+		err = contract.ErrListOthersForbidden()
 	}
 	return session.SessionList{
 		Items: []session.Session{someSession(1, "ada"), someSession(2, "ada"), someSession(3, "bob\x1b[2J")},
 	}, err
 }
 
-func (f *fake) GetSession(_ context.Context, c session.Call, id session.ID) (session.CheckResult, error) {
+func (f *fake) GetSession(_ context.Context, c contract.Call, id session.ID) (session.CheckResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err == nil && id != (session.ID{15: 1}) {
@@ -216,13 +219,13 @@ func (f *fake) GetSession(_ context.Context, c session.Call, id session.ID) (ses
 	return session.CheckResult{Session: someSession(1, "ada")}, err
 }
 
-func (f *fake) RevokeSession(_ context.Context, c session.Call, id session.ID) (session.ResponseMeta, error) {
+func (f *fake) RevokeSession(_ context.Context, c contract.Call, id session.ID) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("revoke %s", id), err
 }
 
-func (f *fake) RevokeSessions(_ context.Context, c session.Call, filter session.Filter) (session.RevokeResult, error) {
+func (f *fake) RevokeSessions(_ context.Context, c contract.Call, filter session.Filter) (session.RevokeResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return session.RevokeResult{
@@ -230,7 +233,7 @@ func (f *fake) RevokeSessions(_ context.Context, c session.Call, filter session.
 	}, err
 }
 
-func (f *fake) CreateUser(_ context.Context, c session.Call, u session.NewUser) (session.UserResult, error) {
+func (f *fake) CreateUser(_ context.Context, c contract.Call, u session.NewUser) (session.UserResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	md5 := ""
@@ -247,7 +250,7 @@ func (f *fake) CreateUser(_ context.Context, c session.Call, u session.NewUser) 
 	}, err
 }
 
-func (f *fake) ListUsers(_ context.Context, c session.Call, _ session.PageRequest) (session.UserList, error) {
+func (f *fake) ListUsers(_ context.Context, c contract.Call, _ session.PageRequest) (session.UserList, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return session.UserList{
@@ -263,7 +266,7 @@ func (f *fake) ListUsers(_ context.Context, c session.Call, _ session.PageReques
 	}, err
 }
 
-func (f *fake) GetUser(_ context.Context, c session.Call, name string) (session.UserResult, error) {
+func (f *fake) GetUser(_ context.Context, c contract.Call, name string) (session.UserResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return session.UserResult{User: session.User{Name: name, Roles: []session.Role{"user"}, Disabled: true}}, err
@@ -271,7 +274,7 @@ func (f *fake) GetUser(_ context.Context, c session.Call, name string) (session.
 
 func (f *fake) UpdateUser(
 	_ context.Context,
-	c session.Call,
+	c contract.Call,
 	name string,
 	ch session.UserChange,
 ) (session.UserResult, error) {
@@ -311,14 +314,14 @@ func (f *fake) UpdateUser(
 	return session.UserResult{User: session.User{Name: name}, ResponseMeta: f.record("update %s%s", name, what)}, err
 }
 
-func (f *fake) DeleteUser(_ context.Context, c session.Call, name string) (session.ResponseMeta, error) {
+func (f *fake) DeleteUser(_ context.Context, c contract.Call, name string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("delete %s", name), err
 }
 
 func (f *fake) Unlock(
-	_ context.Context, c session.Call, w session.LoginThrottleResetRequest,
+	_ context.Context, c contract.Call, w session.LoginThrottleResetRequest,
 ) (session.LoginThrottleResetResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
@@ -327,24 +330,24 @@ func (f *fake) Unlock(
 	}, err
 }
 
-func (f *fake) ListPolicies(_ context.Context, c session.Call) (session.PolicyList, error) {
+func (f *fake) ListPolicies(_ context.Context, c contract.Call) (session.PolicyList, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.PolicyList{Items: []session.Policy{session.DefaultPolicy()}}, err
+	return session.PolicyList{Items: []session.Policy{contract.DefaultPolicy()}}, err
 }
 
-func (f *fake) GetPolicy(_ context.Context, c session.Call, name string) (session.PolicyResult, error) {
+func (f *fake) GetPolicy(_ context.Context, c contract.Call, name string) (session.PolicyResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	if name != session.DefaultPolicyName {
 		return session.PolicyResult{}, firstError(err, session.Errorf(session.CodeNotFound, "no such policy"))
 	}
-	return session.PolicyResult{Policy: session.DefaultPolicy()}, err
+	return session.PolicyResult{Policy: contract.DefaultPolicy()}, err
 }
 
 func (f *fake) PatchPolicy(
 	_ context.Context,
-	c session.Call,
+	c contract.Call,
 	name string,
 	ch session.PolicyChange,
 ) (session.PolicyResult, error) {
@@ -354,26 +357,26 @@ func (f *fake) PatchPolicy(
 	}
 	defer f.mu.Unlock()
 	return session.PolicyResult{
-		Policy: session.DefaultPolicy(), ResponseMeta: f.record("patch %s %s", name, describe(ch)),
+		Policy: contract.DefaultPolicy(), ResponseMeta: f.record("patch %s %s", name, describe(ch)),
 	}, nil
 }
 
 func (f *fake) PutPolicy(
 	_ context.Context,
-	c session.Call,
+	c contract.Call,
 	name string,
 	ch session.PolicyChange,
 ) (session.PolicyResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	policy := session.DefaultPolicy()
+	policy := contract.DefaultPolicy()
 	policy.Name = name
 	return session.PolicyResult{Policy: policy, ResponseMeta: f.record("put %s %s", name, describe(ch))}, err
 }
 
 func someApplication() session.Application {
 	return session.Application{
-		Name: "shop", SessionPatterns: []string{"s:{id}"}, Policy: session.PresetApplication, Sessions: 2,
+		Name: "shop", SessionPatterns: []string{"s:{id}"}, Policy: contract.PresetApplication, Sessions: 2,
 		MaxMemoryBytes: 64 << 20, Eviction: session.EvictNothing, ScriptsDisabled: true,
 		Usage: session.ApplicationUsage{
 			MemoryBytes: 3 << 20, QuotaBytes: 48 << 20, PlainKeys: 7, Incidents: []session.AppFailureCount{
@@ -384,7 +387,7 @@ func someApplication() session.Application {
 }
 
 func (f *fake) putApplication(
-	c session.Call, how string, a session.Application,
+	c contract.Call, how string, a session.Application,
 ) (session.Application, session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
@@ -393,7 +396,7 @@ func (f *fake) putApplication(
 }
 
 func (f *fake) CreateApplication(
-	_ context.Context, c session.Call, a session.Application,
+	_ context.Context, c contract.Call, a session.Application,
 ) (session.ApplicationWithKey, error) {
 	a, meta, err := f.putApplication(c, "make", a)
 	key, failed := session.NewKey(rand.Reader)
@@ -401,13 +404,13 @@ func (f *fake) CreateApplication(
 }
 
 func (f *fake) UpdateApplication(
-	_ context.Context, c session.Call, a session.Application,
+	_ context.Context, c contract.Call, a session.Application,
 ) (session.Application, session.ResponseMeta, error) {
 	return f.putApplication(c, "change", a)
 }
 
 func (f *fake) GetApplication(
-	_ context.Context, c session.Call, _ string,
+	_ context.Context, c contract.Call, _ string,
 ) (session.Application, session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
@@ -415,7 +418,7 @@ func (f *fake) GetApplication(
 }
 
 func (f *fake) ListApplications(
-	_ context.Context, c session.Call,
+	_ context.Context, c contract.Call,
 ) ([]session.Application, session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
@@ -423,7 +426,7 @@ func (f *fake) ListApplications(
 }
 
 func (f *fake) IssueApplicationKey(
-	_ context.Context, c session.Call, name string,
+	_ context.Context, c contract.Call, name string,
 ) (session.ApplicationWithKey, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
@@ -434,19 +437,19 @@ func (f *fake) IssueApplicationKey(
 	return created, errors.Join(err, failed)
 }
 
-func (f *fake) DeleteApplication(_ context.Context, c session.Call, name string) (session.RevokeResult, error) {
+func (f *fake) DeleteApplication(_ context.Context, c contract.Call, name string) (session.RevokeResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return session.RevokeResult{Count: 2, ResponseMeta: f.record("remove %s", name)}, err
 }
 
-func (f *fake) DeletePolicy(_ context.Context, c session.Call, name string) (session.ResponseMeta, error) {
+func (f *fake) DeletePolicy(_ context.Context, c contract.Call, name string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("delete policy %s", name), err
 }
 
-func (f *fake) GetLimits(_ context.Context, c session.Call) (session.ClusterLimitsResult, error) {
+func (f *fake) GetLimits(_ context.Context, c contract.Call) (session.ClusterLimitsResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return session.ClusterLimitsResult{ClusterLimits: session.ClusterLimits{OnLimit: session.OnLimitReject}}, err
@@ -454,19 +457,19 @@ func (f *fake) GetLimits(_ context.Context, c session.Call) (session.ClusterLimi
 
 func (f *fake) PatchLimits(
 	_ context.Context,
-	c session.Call,
+	c contract.Call,
 	ch session.ClusterLimitsChange,
 ) (session.ClusterLimitsResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	limits := ch.ApplyTo(session.ClusterLimits{OnLimit: session.OnLimitReject, Version: 9})
+	limits := contract.ApplyClusterLimitsChange(ch, session.ClusterLimits{OnLimit: session.OnLimitReject, Version: 9})
 	return session.ClusterLimitsResult{
 		ClusterLimits: limits,
 		ResponseMeta:  f.record("limits max=%d on_limit=%s", limits.MaxSessions, limits.OnLimit),
 	}, err
 }
 
-func (f *fake) ClusterStatus(_ context.Context, c session.Call) (session.ClusterStatus, error) {
+func (f *fake) ClusterStatus(_ context.Context, c contract.Call) (session.ClusterStatus, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return session.ClusterStatus{
@@ -497,25 +500,25 @@ func (f *fake) ClusterStatus(_ context.Context, c session.Call) (session.Cluster
 	}, err
 }
 
-func (f *fake) AddMember(_ context.Context, c session.Call, address string) (session.ResponseMeta, error) {
+func (f *fake) AddMember(_ context.Context, c contract.Call, address string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("add member %s", address), err
 }
 
-func (f *fake) RemoveMember(_ context.Context, c session.Call, id string) (session.ResponseMeta, error) {
+func (f *fake) RemoveMember(_ context.Context, c contract.Call, id string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("remove %s", id), err
 }
 
-func (f *fake) TransferLeadership(_ context.Context, c session.Call, id string) (session.ResponseMeta, error) {
+func (f *fake) TransferLeadership(_ context.Context, c contract.Call, id string) (session.ResponseMeta, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	return f.record("transfer to %q", id), err
 }
 
-func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session.ResealResult, error) {
+func (f *fake) Reseal(_ context.Context, c contract.Call, cursor string) (session.ResealResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	meta := f.record("reseal from %q", cursor)
@@ -532,11 +535,13 @@ func (f *fake) Reseal(_ context.Context, c session.Call, cursor string) (session
 	return session.ResealResult{Count: 2, ResponseMeta: meta}, err
 }
 
-func (f *fake) Migrate(_ context.Context, c session.Call, step session.MigrationStep) (session.MigrationStatus, error) {
+func (f *fake) Migrate(
+	_ context.Context, c contract.Call, step session.MigrationStep,
+) (session.MigrationStatus, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	if err == nil && !c.Operator {
-		err = session.ErrOperatorOnly()
+		err = contract.ErrOperatorOnly()
 	}
 	return session.MigrationStatus{
 		Phase: session.PhaseOpen, Users: 3, Sessions: 4, ResponseMeta: f.record("migration: %s", step.Kind),

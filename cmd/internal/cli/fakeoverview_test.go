@@ -4,11 +4,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// Activity implements session.AdminReports: two steps of one hour.
-func (f *fake) Activity(_ context.Context, c session.Call) (session.Activity, error) {
+// Activity implements contract.AdminReports: two steps of one hour.
+func (f *fake) Activity(_ context.Context, c contract.Call) (session.Activity, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	begin := time.Date(2026, 3, 1, 9, 40, 0, 0, time.UTC)
@@ -18,8 +19,8 @@ func (f *fake) Activity(_ context.Context, c session.Call) (session.Activity, er
 	}}, err
 }
 
-// History implements session.AdminReports: an audit log with one event, on the second page.
-func (f *fake) History(_ context.Context, c session.Call, q session.HistoryQuery) (session.EventHistoryPage, error) {
+// History implements contract.AdminReports: an audit log with one event, on the second page.
+func (f *fake) History(_ context.Context, c contract.Call, q session.HistoryQuery) (session.EventHistoryPage, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	switch {
@@ -36,11 +37,11 @@ func (f *fake) History(_ context.Context, c session.Call, q session.HistoryQuery
 // PreviewPolicy returns the effect that PatchPolicy would have on existing sessions, and changes nothing. Its role and
 // errors are those of PatchPolicy.
 func (f *fake) PreviewPolicy(
-	_ context.Context, c session.Call, name string, ch session.PolicyChange,
+	_ context.Context, c contract.Call, name string, ch session.PolicyChange,
 ) (session.PolicyPreview, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	p := ch.ApplyTo(session.DefaultPolicy())
+	p := contract.ApplyPolicyChange(ch, contract.DefaultPolicy())
 	p.Name = name
 	return session.PolicyPreview{Policy: session.PolicyResult{Policy: p}, Sessions: 7, EndNow: 2, EndSooner: 4}, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -71,7 +72,7 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 	config.Logger = slog.New(slog.DiscardHandler)
 	config.Fatal = func(err error) { t.Error(err) }
 	if maxAge > 0 {
-		policy, _ := session.Preset(session.PresetFlowTraq)
+		policy, _ := contract.Preset(contract.PresetFlowTraq)
 		policy.IdleTimeout = maxAge
 		config.Policies = append(config.Policies, policy)
 	}
@@ -88,7 +89,7 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 		_ = n.Shutdown(ctx)
 	})
 	await(t, "the node is ready", func() error { return n.Ready(false) })
-	if _, err := n.CreateUser(t.Context(), session.Call{Operator: true}, session.NewUser{
+	if _, err := n.CreateUser(t.Context(), contract.Call{Operator: true}, session.NewUser{
 		Name: "ada", Password: password, Policies: []string{"default", "flowtraq"}[:1+min(1, int(maxAge))],
 	}); err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -22,7 +23,7 @@ func (f *issueSessionKeyFlag) Set(text string) error {
 		return nil
 	}
 	f.requested, f.policy = true, text
-	return session.ValidatePolicyName(text)
+	return contract.ValidatePolicyName(text)
 }
 
 func (f *issueSessionKeyFlag) String() string { return f.policy }

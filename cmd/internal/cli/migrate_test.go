@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
@@ -39,7 +40,7 @@ func TestMigrate(t *testing.T) {
 		t.Errorf("repeated: %s", out)
 	}
 
-	if _, err := twoNode.Logout(t.Context(), session.Call{Key: all[0].key}); err != nil {
+	if _, err := twoNode.Logout(t.Context(), contract.Call{Key: all[0].key}); err != nil {
 		t.Fatal(err)
 	}
 	back := "migrate --to " + one + " --from " + socketPath(two)
@@ -49,7 +50,7 @@ func TestMigrate(t *testing.T) {
 	awaitReady(t, twoNode)
 	x.must(back + " --drop-target")
 	verifySessions(t, "back", oneNode, all[1:])
-	if _, err := oneNode.Check(t.Context(), session.Call{Key: all[0].key}); session.CodeOf(
+	if _, err := oneNode.Check(t.Context(), contract.Call{Key: all[0].key}); session.CodeOf(
 		err,
 	) != session.CodeUnauthenticated {
 		t.Errorf("a session that was ended at the other cluster: %v", err)
@@ -79,7 +80,7 @@ func socketPath(config string) string { return filepath.Join(filepath.Dir(config
 // wantMigratedAway checks that a cluster rejects all requests, including reads, and reports where the sessions are.
 func wantMigratedAway(t *testing.T, n *node.Node, key session.Key) {
 	t.Helper()
-	_, check := n.Check(t.Context(), session.Call{Key: key, Consistency: session.Local})
+	_, check := n.Check(t.Context(), contract.Call{Key: key, Consistency: contract.Local})
 	_, login := n.Login(t.Context(), operator, session.Login{User: "new", Trusted: true})
 	for _, err := range []error{n.Ready(false), n.Ready(true), check, login} {
 		if session.CodeOf(err) != session.CodeUnavailable ||
@@ -130,7 +131,7 @@ type killable struct {
 	*killer
 }
 
-func (k *killable) MigrationStatus(ctx context.Context, c session.Call) (session.MigrationStatus, error) {
+func (k *killable) MigrationStatus(ctx context.Context, c contract.Call) (session.MigrationStatus, error) {
 	if err := k.before("moving"); err != nil {
 		return session.MigrationStatus{}, err
 	}
@@ -138,7 +139,7 @@ func (k *killable) MigrationStatus(ctx context.Context, c session.Call) (session
 }
 
 func (k *killable) Migrate(
-	ctx context.Context, c session.Call, s session.MigrationStep,
+	ctx context.Context, c contract.Call, s session.MigrationStep,
 ) (session.MigrationStatus, error) {
 	if err := k.before(string(s.Kind)); err != nil {
 		return session.MigrationStatus{}, err
@@ -148,7 +149,7 @@ func (k *killable) Migrate(
 }
 
 func (k *killable) Restore(
-	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
+	ctx context.Context, c contract.Call, file io.Reader, o session.RestoreOptions,
 ) (session.RestoreResult, error) {
 	call := string(o.Migration)
 	if err := k.before(call); err != nil {
@@ -329,7 +330,7 @@ type interrupting struct {
 }
 
 func (i *interrupting) Restore(
-	ctx context.Context, c session.Call, file io.Reader, o session.RestoreOptions,
+	ctx context.Context, c contract.Call, file io.Reader, o session.RestoreOptions,
 ) (session.RestoreResult, error) {
 	if o.Migration == session.MigrationRestore {
 		i.interrupt()
@@ -355,11 +356,11 @@ func TestMigrate_LostLeaveResponse(t *testing.T) {
 type silentLeave struct{ *node.Node }
 
 func (s *silentLeave) Migrate(
-	ctx context.Context, c session.Call, step session.MigrationStep,
+	ctx context.Context, c contract.Call, step session.MigrationStep,
 ) (session.MigrationStatus, error) {
 	m, err := s.Node.Migrate(ctx, c, step)
 	if step.Kind == session.MigrationLeave && err == nil {
-		err = session.ErrOutcomeUnknown()
+		err = contract.ErrOutcomeUnknown()
 	}
 	return m, err
 }
@@ -401,7 +402,7 @@ func TestMigrate_Preconditions(t *testing.T) {
 	}
 	verifySessions(t, "after rejected requests", oneNode, all)
 	awaitReady(t, otherNode)
-	if _, err := fullNode.Login(t.Context(), session.Call{}, session.Login{User: "admin",
+	if _, err := fullNode.Login(t.Context(), contract.Call{}, session.Login{User: "admin",
 		Password: clusterAdminPassword}); err != nil {
 		t.Errorf("a cluster that was to be the new one: %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -68,7 +69,7 @@ HYDRASTORE_… variables apply as they do for hydrastore server.`,
 func (r *clusterClient) applyPolicy(
 	ctx context.Context, wanted session.Policy, dryRun bool,
 ) ([]policyDifference, error) {
-	change := wanted.AsChange()
+	change := contract.PolicyAsChange(wanted)
 	current, err := r.GetPolicy(ctx, wanted.Name)
 	var before *session.Policy
 	switch session.CodeOf(err) {
@@ -78,7 +79,7 @@ func (r *clusterClient) applyPolicy(
 	default:
 		return nil, err
 	}
-	if before != nil && before.SameRules(wanted) {
+	if before != nil && contract.SamePolicyRules(*before, wanted) {
 		return nil, nil
 	}
 	if !dryRun {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -60,7 +61,7 @@ type policyFlags struct {
 }
 
 func (f *policyFlags) register(c *cobra.Command) {
-	c.Flags().StringVar(&f.preset, "preset", "", "start from a preset: "+strings.Join(session.PresetNames(), ", "))
+	c.Flags().StringVar(&f.preset, "preset", "", "start from a preset: "+strings.Join(contract.PresetNames(), ", "))
 	c.Flags().StringVar(&f.idle, "idle-timeout", "", "expire sessions after this idle time: 30m, or none")
 	c.Flags().StringVar(&f.absolute, "absolute-lifetime", "", "expire sessions this long after login: 12h, or none")
 	c.Flags().StringVar(&f.window, "touch-window", "",
@@ -100,11 +101,11 @@ func (f *policyFlags) register(c *cobra.Command) {
 func (f *policyFlags) toPolicyChange() (session.PolicyChange, error) {
 	var change session.PolicyChange
 	if f.preset != "" {
-		preset, found := session.Preset(f.preset)
+		preset, found := contract.Preset(f.preset)
 		if !found {
-			return change, usageErrorf("--preset: use one of %s; got %q", strings.Join(session.PresetNames(), ", "), f.preset)
+			return change, usageErrorf("--preset: use one of %s; got %q", strings.Join(contract.PresetNames(), ", "), f.preset)
 		}
-		change = preset.AsChange()
+		change = contract.PolicyAsChange(preset)
 	}
 	err := cmp.Or(
 		parseDurationFlag(&change.IdleTimeout, "--idle-timeout", f.idle, "none", 0),
@@ -178,7 +179,7 @@ func (p *Program) policyPresetsCommand() *cobra.Command {
 		Use: "presets", Short: "List policy presets", Args: cobra.NoArgs,
 		Long: "Lists the presets for `policy set NAME --preset PRESET` and for `preset:` in the configuration file. Works offline.",
 		RunE: func(*cobra.Command, []string) error {
-			all := session.Presets()
+			all := contract.Presets()
 			return output.print(p.Stdout, apiv1.FromPolicies(all), func() *table { return policyTable(all) })
 		},
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 )
 
 func (p *Program) serverCommand() *cobra.Command {
@@ -57,7 +57,7 @@ func (p *Program) adminPassword() (string, error) {
 	if password == "" {
 		return "", nil
 	}
-	if err := session.ValidatePassword(password); err != nil {
+	if err := passwordpolicy.Validate(password); err != nil {
 		return "", usageErrorf("HYDRASTORE_ADMIN_PASSWORD: %s", errorMessage(err))
 	}
 	return password, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
@@ -103,7 +104,7 @@ func awaitReady(t *testing.T, n *node.Node) {
 	}
 }
 
-var operator = session.Call{Operator: true}
+var operator = contract.Call{Operator: true}
 
 // wantSession is the expected state of a session in any cluster that holds it.
 type wantSession struct {
@@ -150,7 +151,7 @@ func populate(t *testing.T, s nodetest.Service) []wantSession {
 		issued, err := s.Login(t.Context(), operator, l)
 		must(err)
 		if i%3 == 1 {
-			issued, err = s.Rotate(t.Context(), session.Call{Key: issued.Key})
+			issued, err = s.Rotate(t.Context(), contract.Call{Key: issued.Key})
 			must(err)
 		}
 		all = append(all, wantSession{key: issued.Key, sealed: fmt.Sprint("secret-", i)})
@@ -169,11 +170,11 @@ func populate(t *testing.T, s nodetest.Service) []wantSession {
 		must(err)
 		all = append(all, wantSession{key: issued.Key})
 	}
-	byPassword, err := s.Login(t.Context(), session.Call{}, session.Login{User: "ada", Password: "long-enough-1"})
+	byPassword, err := s.Login(t.Context(), contract.Call{}, session.Login{User: "ada", Password: "long-enough-1"})
 	must(err)
 	all = append(all, wantSession{key: byPassword.Key})
 	for i := range all {
-		all[i].CheckResult, err = s.Peek(t.Context(), session.Call{Key: all[i].key})
+		all[i].CheckResult, err = s.Peek(t.Context(), contract.Call{Key: all[i].key})
 		must(err)
 	}
 	return all
@@ -191,7 +192,7 @@ func ptr[T any](v T) *T { return &v }
 func verifySessions(t *testing.T, where string, s nodetest.Service, all []wantSession) {
 	t.Helper()
 	for i, k := range all {
-		got, err := s.Peek(t.Context(), session.Call{Key: k.key})
+		got, err := s.Peek(t.Context(), contract.Call{Key: k.key})
 		if err != nil {
 			t.Errorf("%s: key %d: %v", where, i, err)
 			continue
@@ -217,7 +218,7 @@ func verifySessions(t *testing.T, where string, s nodetest.Service, all []wantSe
 		t.Errorf("%s: got %d sessions, want %d: %v %v", where, got, len(all), err, errPermanent)
 	}
 	gone := session.Login{User: "gone", Password: "long-enough-2"}
-	if _, err := s.Login(t.Context(), session.Call{}, gone); session.CodeOf(err) != session.CodeUnauthenticated {
+	if _, err := s.Login(t.Context(), contract.Call{}, gone); session.CodeOf(err) != session.CodeUnauthenticated {
 		t.Errorf("%s: a disabled user logs in: %v", where, err)
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/client"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/passwordpolicy"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -53,7 +55,7 @@ func (n *newPasswordFlags) read(p *Program, user string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return password, session.ValidateNewPassword(user, password)
+	return password, passwordpolicy.ValidateForUser(user, password)
 }
 
 func (p *Program) userAddCommand() *cobra.Command {
@@ -63,7 +65,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 	var info session.UserInfo
 	c := &cobra.Command{Use: "add NAME", Short: "Create a user", Args: cobra.ExactArgs(1)}
 	password.register(c)
-	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: "+session.RoleNames)
+	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: "+contract.RoleNames)
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
 	registerUserInfoFlags(c, &info)
@@ -107,7 +109,7 @@ func (p *Program) userSetCommand() *cobra.Command {
 			"--group replaces all groups; --group '' and --email '' remove the values.",
 	}
 	registerUserInfoFlags(c, &info)
-	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: "+session.RoleNames)
+	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: "+contract.RoleNames)
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default")
 	c.Flags().BoolVar(&md5, "md5-login", false, md5LoginHelp+"; --md5-login=false removes it")

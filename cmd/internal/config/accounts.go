@@ -9,6 +9,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/kv"
 	"github.com/hydrastore/hydrastore/session"
@@ -46,10 +48,10 @@ func applicationFields(account *node.DeclaredAccount) map[string]settingBinding 
 		"framework": stringParser().bindTo(&a.Framework), "user_field": stringParser().bindTo(&a.UserField),
 		"policy": stringParser().bindTo(&a.Policy), "realm": stringParser().bindTo(&a.Realm),
 		"session_patterns": stringListParser().bindTo(&a.SessionPatterns),
-		"max_memory":       sizeRangeParser[int64](session.MinQuotaBytes, session.MaxQuotaBytes).bindTo(&a.MaxMemoryBytes),
+		"max_memory":       sizeRangeParser[int64](contract.MinQuotaBytes, contract.MaxQuotaBytes).bindTo(&a.MaxMemoryBytes),
 		"eviction":         stringParser().bindTo((*string)(&a.Eviction)),
 		"scripts":          bindInvertedBool(&a.ScriptsDisabled),
-		"profile_file": bindFileContent(session.MaxProfileBytes, func(source string) error {
+		"profile_file": bindFileContent(contract.MaxProfileBytes, func(source string) error {
 			a.Profile = source
 			return nil
 		}),
@@ -74,8 +76,8 @@ func (l *loader) bindAccounts(setting string, bindFields accountFieldBinder) set
 		if !ok {
 			return nil, errors.New("accounts by name are needed here")
 		}
-		if len(accounts) > session.MaxApplications {
-			return nil, fmt.Errorf("there are at most %d, these are %d", session.MaxApplications, len(accounts))
+		if len(accounts) > contract.MaxApplications {
+			return nil, fmt.Errorf("there are at most %d, these are %d", contract.MaxApplications, len(accounts))
 		}
 		for _, name := range slices.Sorted(maps.Keys(accounts)) {
 			l.parseAccount(setting+"."+name, accounts[name], bindFields)
@@ -90,7 +92,7 @@ func (l *loader) parseAccount(key string, raw any, bindFields accountFieldBinder
 	var a node.DeclaredAccount
 	var err error
 	before := len(l.problems)
-	a.Name, err = session.FoldUserName(name)
+	a.Name, err = username.Fold(name)
 	l.addError(key, err)
 	fields := bindFields(&a)
 	fields["revoked_keys"] = listParser(session.ParseID).bindTo(&a.RevokedKeys)
@@ -121,7 +123,7 @@ func normalizeAccount(a *node.DeclaredAccount) (err error) {
 	case a.Application == nil:
 		return nil
 	}
-	if *a.Application, err = a.Application.Normalize(); err == nil {
+	if *a.Application, err = contract.NormalizeApplication(*a.Application); err == nil {
 		_, err = kv.CompileProfile(*a.Application)
 	}
 	if e, ok := errors.AsType[*session.Error](err); ok {

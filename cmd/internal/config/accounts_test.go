@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -43,7 +44,7 @@ applications:
 	want := []node.DeclaredAccount{
 		{Name: "shop", Role: session.RoleService, Keys: []session.KeyHash{hash(first), hash(second)},
 			RevokedKeys: []session.ID{revoked}, Application: &session.Application{
-				Name: "shop", Policy: session.PresetApplication, Framework: "express", SessionPatterns: []string{"myapp:{id}"},
+				Name: "shop", Policy: contract.PresetApplication, Framework: "express", SessionPatterns: []string{"myapp:{id}"},
 				MaxMemoryBytes: 1 << 20, Eviction: session.EvictAnonymous, ScriptsDisabled: true,
 			}},
 		{Name: "nightly", Role: session.RoleBackup, Keys: []session.KeyHash{hash(third)}},

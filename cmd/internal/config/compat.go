@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -13,10 +14,10 @@ import (
 // names and in their original units. Most are aliases for one field of policies.NAME, where NAME is the built-in policy
 // preset for that product.
 func (l *loader) compatProtocolSettings() []Setting {
-	preset := func(name string) *session.Policy { p, _ := session.Preset(name); return &p }
-	tokenizer, netx := preset(session.PresetTokenizer), preset(session.PresetNetX)
-	short, long := preset(session.PresetLiveJournalShort), preset(session.PresetLiveJournalLong)
-	faircom, flowtraq := preset(session.PresetFairCom), preset(session.PresetFlowTraq)
+	preset := func(name string) *session.Policy { p, _ := contract.Preset(name); return &p }
+	tokenizer, netx := preset(contract.PresetTokenizer), preset(contract.PresetNetX)
+	short, long := preset(contract.PresetLiveJournalShort), preset(contract.PresetLiveJournalLong)
+	faircom, flowtraq := preset(contract.PresetFairCom), preset(contract.PresetFlowTraq)
 	return append([]Setting{
 		{Key: "tokenizer.timeout", policy: tokenizer, value: timeoutParser(time.Minute).bindTo(&tokenizer.IdleTimeout),
 			Help: "Initial idle timeout of the policy `tokenizer`, in minutes. Preset: 20."},
@@ -83,7 +84,7 @@ func (l *loader) fairComDefaultSettings() []Setting {
 // overflow; Policy.Validate rejects it.
 func timeoutParser(unit time.Duration) valueParser[time.Duration] {
 	return transformParser(intParser(), func(n int) (time.Duration, error) {
-		return time.Duration(max(-1, min(n, int(session.MaxTimeout/unit)+1))) * unit, nil
+		return time.Duration(max(-1, min(n, int(contract.MaxTimeout/unit)+1))) * unit, nil
 	})
 }
 
@@ -106,12 +107,12 @@ func (l *loader) addCompatProtocolPolicies() {
 		seen = append(seen, p)
 		var invalid *session.Error
 		switch {
-		case p.Name == session.PresetFlowTraq && p.IdleTimeout == 0: // FlowTraq's way to disable session keys
+		case p.Name == contract.PresetFlowTraq && p.IdleTimeout == 0: // FlowTraq's way to disable session keys
 		case l.hasPolicy(p.Name):
 			l.addProblem(s.Key, "policies.%s is set too: use one of them", p.Name)
 		case p.IdleTimeout == 0:
 			l.addProblem(s.Key, "a number above 0 is needed here")
-		case errors.As(p.Validate(), &invalid):
+		case errors.As(contract.ValidatePolicy(*p), &invalid):
 			l.addProblem(s.Key, "gives the policy %s an invalid value: %s", p.Name, invalid.Message)
 		default:
 			l.config.Policies = append(l.config.Policies, *p)

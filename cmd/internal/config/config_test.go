@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -70,7 +71,7 @@ func TestLoad_Defaults(t *testing.T) {
 		{"audit.file", c.Audit.File, ""},
 		{"audit.nodes", c.Audit.Nodes, "all"},
 		{"number of policies", len(c.Policies), 1},
-		{"the policy default", c.Policies[0], session.DefaultPolicy()},
+		{"the policy default", c.Policies[0], contract.DefaultPolicy()},
 	}
 	for _, check := range checks {
 		if check.got != check.want {

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/hydrastore/hydrastore/api/idp"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -74,7 +75,7 @@ func oidcLoginFields(c *idp.LoginConfig) map[string]settingBinding {
 		"name": stringParser().bindTo(&c.Name), "title": stringParser().bindTo(&c.Title),
 		"scopes": stringListParser().bindTo(&c.Scopes), "allowed_groups": stringListParser().bindTo(&c.AllowedGroups),
 		"user_claim": stringParser().bindTo(&c.UserClaim), "groups_claim": stringParser().bindTo(&c.GroupsClaim),
-		"policy": stringParser().withValidation(session.ValidatePolicyName).bindTo(&c.Policy),
+		"policy": stringParser().withValidation(contract.ValidatePolicyName).bindTo(&c.Policy),
 		"client_secret_file": bindFileContent(maxPasswordFile, func(content string) error {
 			c.ClientSecret = func() string { return strings.TrimSpace(content) }
 			return nil

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -73,7 +74,7 @@ func secondsParser() valueParser[time.Duration] {
 		if !ok {
 			return 0, valueError{"a number of seconds is needed here,", raw}
 		}
-		if limit := session.MaxTimeout.Seconds(); !(s >= 0 && s <= limit) { // also rejects NaN
+		if limit := contract.MaxTimeout.Seconds(); !(s >= 0 && s <= limit) { // also rejects NaN
 			return 0, valueError{fmt.Sprintf("a number of seconds from 0 to %.0f is needed here,", limit), raw}
 		}
 		return time.Duration(s*1000) * time.Millisecond, nil
@@ -82,9 +83,9 @@ func secondsParser() valueParser[time.Duration] {
 
 func policyPresetParser() valueParser[session.Policy] {
 	return valueParser[session.Policy]{parse: func(raw any) (session.Policy, error) {
-		p, found := session.Preset(fmt.Sprint(raw))
+		p, found := contract.Preset(fmt.Sprint(raw))
 		if !found {
-			return p, valueError{"use one of " + strings.Join(session.PresetNames(), ", ") + ";", raw}
+			return p, valueError{"use one of " + strings.Join(contract.PresetNames(), ", ") + ";", raw}
 		}
 		return p, nil
 	}}
@@ -100,8 +101,8 @@ func (l *loader) parsePolicies(raw any) (any, error) {
 	} else if !ok {
 		return nil, valueError{"policies by name are needed here,", raw}
 	}
-	if len(policies) > session.MaxPolicies {
-		return nil, fmt.Errorf("there are at most %d policies, these are %d", session.MaxPolicies, len(policies))
+	if len(policies) > contract.MaxPolicies {
+		return nil, fmt.Errorf("there are at most %d policies, these are %d", contract.MaxPolicies, len(policies))
 	}
 	for _, name := range slices.Sorted(maps.Keys(policies)) {
 		l.config.Policies = append(l.config.Policies, l.parsePolicy(name, policies[name]))
@@ -111,7 +112,7 @@ func (l *loader) parsePolicies(raw any) (any, error) {
 
 // parsePolicy reports problems at the line of each field. Absent fields keep the value of the preset, or the default.
 func (l *loader) parsePolicy(name string, raw any) session.Policy {
-	p := session.DefaultPolicy()
+	p := contract.DefaultPolicy()
 	key := "policies." + name
 	before := len(l.problems)
 	values, ok := asStringMap(raw)
@@ -129,7 +130,7 @@ func (l *loader) parsePolicy(name string, raw any) session.Policy {
 	}
 	p.Name = name
 	var invalid *session.Error
-	if len(l.problems) == before && errors.As(p.Validate(), &invalid) {
+	if len(l.problems) == before && errors.As(contract.ValidatePolicy(p), &invalid) {
 		if _, isField := fields[invalid.Field]; isField {
 			key += "." + invalid.Field
 		}
@@ -151,13 +152,13 @@ func (l *loader) addDefaultAndProtocolPolicies() {
 			c.Policies, c.implied = append(c.Policies, p), append(c.implied, p.Name)
 		}
 	}
-	imply(session.DefaultPolicy())
+	imply(contract.DefaultPolicy())
 	for name, enabled := range map[string]bool{
-		session.PresetFairCom: c.Protocols.FairCom, session.PresetNetX: c.Protocols.NetX,
-		session.PresetLiveJournalShort: c.Protocols.LiveJournal, session.PresetLiveJournalLong: c.Protocols.LiveJournal,
+		contract.PresetFairCom: c.Protocols.FairCom, contract.PresetNetX: c.Protocols.NetX,
+		contract.PresetLiveJournalShort: c.Protocols.LiveJournal, contract.PresetLiveJournalLong: c.Protocols.LiveJournal,
 	} {
 		if enabled {
-			preset, _ := session.Preset(name)
+			preset, _ := contract.Preset(name)
 			imply(preset)
 		}
 	}

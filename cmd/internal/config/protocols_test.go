@@ -9,6 +9,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/compat/faircom"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -34,7 +35,7 @@ func TestLoad_FairComBlock(t *testing.T) {
 	if got, want := c.Protocols.FairComDefaults, faircom.DefaultConfig().Defaults; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	want, _ := session.Preset(session.PresetFairCom)
+	want, _ := contract.Preset(contract.PresetFairCom)
 	want.PermanentAllowed = true
 	if given := c.ConfiguredPolicies(); len(given) != 1 || given[0] != want {
 		t.Errorf("got %+v, want %+v", given, want)
@@ -67,9 +68,9 @@ func TestLoad_ProtocolsOffByDefault(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		for policy, on := range map[string]bool{
-			session.PresetFairCom: c.Protocols.FairCom, session.PresetLiveJournalShort: c.Protocols.LiveJournal,
-			session.PresetLiveJournalLong: c.Protocols.LiveJournal,
-			session.PresetNetX:            c.Protocols.NetX,
+			contract.PresetFairCom: c.Protocols.FairCom, contract.PresetLiveJournalShort: c.Protocols.LiveJournal,
+			contract.PresetLiveJournalLong: c.Protocols.LiveJournal,
+			contract.PresetNetX:            c.Protocols.NetX,
 		} {
 			named := slices.ContainsFunc(c.Policies, func(p session.Policy) bool { return p.Name == policy })
 			if on != test.want || named != test.want {

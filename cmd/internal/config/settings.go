@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/api/redis/sentinel"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/webhook"
@@ -56,7 +57,7 @@ func (l *loader) encryptionSettings() []Setting {
 	keys, sealing := &l.config.Cluster.EncryptionKeys, &l.config.Sealing
 	parseKeys := func(items []string) (err error) { *keys, err = encryption.ParseKeyring(items...); return err }
 	readKeys := func(path string) (err error) { *keys, err = encryption.ReadKeyFile(path); return err }
-	passphrases := listParser(func(s string) (string, error) { return s, session.ValidatePassphrase(s) })
+	passphrases := listParser(func(s string) (string, error) { return s, contract.ValidatePassphrase(s) })
 	return []Setting{
 		{Key: "encryption.keys", Secret: true, value: stringListParser().bindFunc(parseKeys),
 			Help: "Keys that encrypt the log, snapshots, Redis or DynamoDB records, and backups: each is 32 random bytes " +
@@ -66,11 +67,11 @@ func (l *loader) encryptionSettings() []Setting {
 			Help: "File with the encryption keys, instead of `encryption.keys`; `hydrastore encryption init` generates it. " +
 				"It must be outside the data directory."},
 		{Key: "encryption.passphrase", Alias: "tokenizer.safe_password", Secret: true,
-			value: stringParser().withValidation(session.ValidatePassphrase).bindTo(&sealing.Password),
+			value: stringParser().withValidation(contract.ValidatePassphrase).bindTo(&sealing.Password),
 			Help: "Passphrase that seals attributes and second factors: at least 12 bytes, the same on all nodes. " +
 				"It is not stored: if it is lost, sealed values cannot be recovered. Default: none, which disables sealing."},
 		{Key: "encryption.previous_passphrases", Alias: "tokenizer.safe_password_previous", Secret: true,
-			value: passphrases.withValidation(maxItemsValidator(session.MaxSealKeys - 1)).bindTo(&sealing.Previous),
+			value: passphrases.withValidation(maxItemsValidator(contract.MaxSealKeys - 1)).bindTo(&sealing.Previous),
 			Help:  "Previous passphrases, which keep values readable until `hydrastore cluster reseal` has re-encrypted them."},
 		{Key: "encryption.seal_credentials", Alias: "tokenizer.seal_credentials", Default: "true",
 			value: bindInvertedBool(&sealing.PlainCredentials),
@@ -122,7 +123,7 @@ func (l *loader) apiSettings() []Setting {
 			value: stringParser().withValidation(skipEmptyString(checkCookieName)).bindTo(&a.CookieName),
 			Help:  "Also accept session keys from the cookie with this name, prefixed with `__Host-`. Default: no cookies."},
 		{Key: "api.cookie.device_max_age", Default: "5m",
-			value: durationRangeParser(session.MinDeviceCookie, session.MaxDeviceCookie).bindTo(&c.DeviceCookie),
+			value: durationRangeParser(contract.MinDeviceCookie, contract.MaxDeviceCookie).bindTo(&c.DeviceCookie),
 			Help: "Lifetime of the cookie of a device-bound session; the browser then signs a challenge to renew it. " +
 				"Browsers allow about six signatures in nine minutes, so less than 5m can log users out."},
 		{Key: "api.pages.prefix", Default: pages.DefaultPrefix,
@@ -133,7 +134,7 @@ func (l *loader) apiSettings() []Setting {
 			Help: "Directory with custom pages. Each file overrides the file of the same name in `api/pages/templates`; " +
 				"`style.css` is enough to change colours and fonts."},
 		{Key: "api.pages.remember_me", Default: "0s",
-			value: durationRangeParser(0, session.MaxCookieLifetime).bindTo(&a.Pages.RememberMe),
+			value: durationRangeParser(0, contract.MaxCookieLifetime).bindTo(&a.Pages.RememberMe),
 			Help: "Offers \"Remember me\" on the login page, which keeps the cookie when the browser closes. The value is " +
 				"the idle timeout of such a session, if its policy has `allow_longer_idle`. 0: not offered."},
 		{Key: "api.pages.login_host", value: stringParser().bindTo(&a.Pages.LoginHost),
@@ -200,19 +201,19 @@ func (l *loader) loginThrottleSettings() []Setting {
 	t := &l.config.Throttle
 	return []Setting{
 		{Key: "throttle.window", Default: "5m",
-			value: durationRangeParser(time.Second, session.MaxAttemptWindow).bindTo(&t.Window),
+			value: durationRangeParser(time.Second, contract.MaxAttemptWindow).bindTo(&t.Window),
 			Help: "Period over which the allowance of password attempts refills at a constant rate. Only failed attempts " +
 				"count, across all nodes. A longer window slows down guessing, and also users who forgot their password."},
-		{Key: "throttle.per_user", Default: "10", value: intRangeParser(0, session.MaxAttempts).bindTo(&t.PerUser),
+		{Key: "throttle.per_user", Default: "10", value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerUser),
 			Help: "Failed attempts per window for one user from one address (IPv6: one /64). Further attempts get 429 until " +
 				"one is refilled (by default, in 30 s). A subnet (IPv4 /24, IPv6 /48) has three times as many. 0: unlimited."},
-		{Key: "throttle.per_address", Default: "100", value: intRangeParser(0, session.MaxAttempts).bindTo(&t.PerAddress),
+		{Key: "throttle.per_address", Default: "100", value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerAddress),
 			Help: "Failed attempts per window from one address, for all users. A subnet has three times as many. Raise it if " +
 				"many users share an address, or an application logs users in without `client_ip`. 0: unlimited."},
-		{Key: "throttle.per_account", Default: "100", value: intRangeParser(0, session.MaxAttempts).bindTo(&t.PerAccount),
+		{Key: "throttle.per_account", Default: "100", value: intRangeParser(0, contract.MaxAttempts).bindTo(&t.PerAccount),
 			Help: "Failed attempts per hour for one user from all new networks together. Networks from which the user has " +
 				"logged in within 30 days are exempt, so an attacker cannot lock the user out of them. 0: unlimited."},
-		{Key: "throttle.per_node", Default: "256", value: intRangeParser(1, session.MaxAttempts).bindTo(&t.PerNode),
+		{Key: "throttle.per_node", Default: "256", value: intRangeParser(1, contract.MaxAttempts).bindTo(&t.PerNode),
 			Help: "Maximum number of queued password checks on this node; further ones get 503. Subnets are served " +
 				"round-robin. Half of the queue is reserved for subnets with a successful login in the last 30 days."},
 	}
@@ -232,15 +233,15 @@ func (l *loader) limitSettings() []Setting {
 			value: durationRangeParser(100*time.Millisecond, 24*time.Hour).bindTo(&c.MaxStale),
 			Help:  "Maximum staleness of a read with `consistency=local`."},
 		{Key: "limits.attribute_kib", Default: "4",
-			value: kib(session.DefaultAttributeBytes, session.MaxAttributeBytes, &c.Attributes.Bytes),
+			value: kib(contract.DefaultAttributeBytes, contract.MaxAttributeBytes, &c.Attributes.Bytes),
 			Help: "Maximum size of one session attribute, in KiB; 33 bytes less if it is sealed. Tokens of identity " +
 				"providers often exceed 4 KiB."},
 		{Key: "limits.attributes_kib", Default: "16",
-			value: kib(session.DefaultAttributesBytes, session.MaxAttributesBytes, &c.Attributes.TotalBytes),
+			value: kib(contract.DefaultAttributesBytes, contract.MaxAttributesBytes, &c.Attributes.TotalBytes),
 			Help: "Maximum total size of a session's attributes, and of a user's preferences, in KiB. Every node keeps all " +
 				"sessions in memory. Must be the same on all nodes."},
 		{Key: "limits.application_value", Default: "4MiB",
-			value: sizeRangeParser(1<<10, session.MaxApplicationValueBytes).bindTo(&c.ApplicationValueBytes),
+			value: sizeRangeParser(1<<10, contract.MaxApplicationValueBytes).bindTo(&c.ApplicationValueBytes),
 			Help:  "Maximum size of a value written over the Redis protocol. Must be the same on all nodes."},
 		{Key: "limits.memory", Default: "0",
 			value: parserAllowingZero(sizeRangeParser(256<<20, maxMemory)).bindTo(&c.MemoryBytes),

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -29,7 +30,7 @@ policies:
 		t.Fatal(err)
 	}
 	preset := func(name string, change func(*session.Policy)) session.Policy {
-		p, _ := session.Preset(name)
+		p, _ := contract.Preset(name)
 		change(&p)
 		return p
 	}
@@ -60,8 +61,8 @@ func TestLoad_CompatBlocksKeepPresetDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	netx, _ := session.Preset("netx")
-	if want := []session.Policy{session.DefaultPolicy(), netx}; !slices.Equal(c.ConfiguredPolicies(), want) {
+	netx, _ := contract.Preset("netx")
+	if want := []session.Policy{contract.DefaultPolicy(), netx}; !slices.Equal(c.ConfiguredPolicies(), want) {
 		t.Errorf("got %+v, want %+v", c.ConfiguredPolicies(), want)
 	}
 }

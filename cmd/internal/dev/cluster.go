@@ -12,6 +12,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/cmd/internal/server"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -96,7 +97,7 @@ func (c *cluster) bindPeerPorts(ctx context.Context) error {
 func demoUserPolicyNames(policies []session.Policy) []string {
 	names := []string{session.DefaultPolicyName}
 	for _, p := range policies {
-		if p.Name != session.DefaultPolicyName && len(names) < session.MaxPoliciesPerUser {
+		if p.Name != session.DefaultPolicyName && len(names) < contract.MaxPoliciesPerUser {
 			names = append(names, p.Name)
 		}
 	}

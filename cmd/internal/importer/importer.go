@@ -22,7 +22,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 const (
@@ -254,7 +254,7 @@ func sameExpiry(a, b time.Time) bool {
 }
 
 // maxValueBytes is the largest value that any configuration allows.
-const maxValueBytes = session.MaxApplicationValueBytes
+const maxValueBytes = contract.MaxApplicationValueBytes
 
 // maxElements bounds the size of imported collections: each is read with one command, which blocks the live Redis.
 const maxElements = 100_000

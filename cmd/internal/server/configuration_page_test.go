@@ -14,6 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/compat/netx"
 	"github.com/hydrastore/hydrastore/cmd/internal/config"
 	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/audit"
 	"github.com/hydrastore/hydrastore/node/service"
@@ -107,29 +108,29 @@ func limitsTable() string {
 		{"Password", fmt.Sprintf("%d characters to %s", session.MinPasswordRunes, size(session.MaxPasswordBytes))},
 		{
 			"Policy name; policies; policies of one user",
-			fmt.Sprintf("%s; %d; %d", size(session.MaxPolicyNameBytes), session.MaxPolicies, session.MaxPoliciesPerUser),
+			fmt.Sprintf("%s; %d; %d", size(session.MaxPolicyNameBytes), contract.MaxPolicies, contract.MaxPoliciesPerUser),
 		},
 		{
 			"Highest session limit per user or address; in total",
-			fmt.Sprintf("%s; %s", thousands(session.MaxSessionsPerOwner), thousands(session.MaxSessions)),
+			fmt.Sprintf("%s; %s", thousands(contract.MaxSessionsPerOwner), thousands(contract.MaxSessions)),
 		},
 		{
 			"Any timeout of a policy",
-			fmt.Sprintf("%v to %s days", session.MinIdleTimeout, thousands(int(session.MaxTimeout/(24*time.Hour)))),
+			fmt.Sprintf("%v to %s days", contract.MinIdleTimeout, thousands(int(contract.MaxTimeout/(24*time.Hour)))),
 		},
 		{
 			"Superseded keys remembered per session; rotation grace period",
-			fmt.Sprintf("%d; %v", session.MaxRetiredKeys, session.MaxRotateGrace),
+			fmt.Sprintf("%d; %v", contract.MaxRetiredKeys, contract.MaxRotateGrace),
 		},
 		{"Session key, in the longest format", size(session.MaxKeyBytes)},
-		{"User agent", size(session.MaxUserAgentBytes)},
+		{"User agent", size(contract.MaxUserAgentBytes)},
 		{
 			"Attributes of a session",
 			fmt.Sprintf(
 				"%d, in all %s; `limits.attributes_kib` raises that to %s",
 				session.MaxAttributes,
-				size(session.DefaultAttributesBytes),
-				size(session.MaxAttributesBytes),
+				size(contract.DefaultAttributesBytes),
+				size(contract.MaxAttributesBytes),
 			),
 		},
 		{
@@ -139,20 +140,20 @@ func limitsTable() string {
 				size(
 					session.MaxAttributeNameBytes,
 				),
-				size(session.DefaultAttributeBytes),
-				session.MaxAttributeDepth,
-				size(session.MaxAttributeBytes),
+				size(contract.DefaultAttributeBytes),
+				contract.MaxAttributeDepth,
+				size(contract.MaxAttributeBytes),
 			),
 		},
 		{"Attributes under `attributes: local`, in the memory of a node", size(n.LocalAttributeBytes)},
-		{"Value of a sealed attribute", fmt.Sprintf("%d bytes less", session.SealOverheadBytes)},
+		{"Value of a sealed attribute", fmt.Sprintf("%d bytes less", contract.SealOverheadBytes)},
 		{
 			"Passphrase; previous passphrases",
 			fmt.Sprintf(
 				"%s to %s; %d",
-				size(session.MinPassphraseBytes),
+				size(contract.MinPassphraseBytes),
 				size(session.MaxPasswordBytes),
-				session.MaxSealKeys-1,
+				contract.MaxSealKeys-1,
 			),
 		},
 		{
@@ -160,7 +161,7 @@ func limitsTable() string {
 			fmt.Sprintf(
 				"as attributes of a session: %d, in all %s",
 				session.MaxAttributes,
-				size(session.DefaultAttributesBytes),
+				size(contract.DefaultAttributesBytes),
 			),
 		},
 		{
@@ -179,37 +180,37 @@ func limitsTable() string {
 		{"NetX: parameters, `id` of a request", fmt.Sprintf("%d, %s", netx.MaxParams, size(netx.MaxIDBytes))},
 		{
 			"Applications; name; session patterns per application, pattern length",
-			fmt.Sprintf("%s; %s; %d, %s", thousands(session.MaxApplications), size(session.MaxApplicationNameBytes),
-				session.MaxPatterns, size(session.MaxPatternBytes)),
+			fmt.Sprintf("%s; %s; %d, %s", thousands(contract.MaxApplications), size(contract.MaxApplicationNameBytes),
+				contract.MaxPatterns, size(contract.MaxPatternBytes)),
 		},
 		{
 			"A string, an element of a collection, or a session of an application",
-			size(session.DefaultApplicationValueBytes) + "; `limits.application_value` lowers that",
+			size(contract.DefaultApplicationValueBytes) + "; `limits.application_value` lowers that",
 		},
 		{
 			"Tombstones of applications' sessions, in the cluster",
-			fmt.Sprintf("%s, for %v", thousands(session.MaxTombstones), session.TombstoneLifetime),
+			fmt.Sprintf("%s, for %v", thousands(contract.MaxTombstones), contract.TombstoneLifetime),
 		},
 		{
 			"`Idempotency-Key`",
 			fmt.Sprintf(
 				"%s, remembered for %v, at most %s of them",
 				size(session.MaxIdempotencyKeyBytes),
-				session.IdempotencyLifetime,
-				thousands(session.MaxIdempotencyRecords),
+				contract.IdempotencyLifetime,
+				thousands(contract.MaxIdempotencyRecords),
 			),
 		},
 		{"Page of a list", fmt.Sprintf("%d, at most %s", session.DefaultPageSize, thousands(session.MaxPageSize))},
-		{"Failed login counters, in the cluster", thousands(session.MaxAttemptCounters) + "; the oldest is evicted"},
+		{"Failed login counters, in the cluster", thousands(contract.MaxAttemptCounters) + "; the oldest is evicted"},
 		{
 			"Subnets with a past login, in the cluster",
 			fmt.Sprintf("%s, remembered for %.0f days; the oldest is evicted",
-				thousands(session.MaxKnownNetworks), session.KnownNetworkLifetime.Hours()/24),
+				thousands(contract.MaxKnownNetworks), contract.KnownNetworkLifetime.Hours()/24),
 		},
 		{
 			"Lifetime of a login challenge; remembered used challenges",
 			fmt.Sprintf("%.0f s, %s in the cluster; beyond that, challenge logins fail",
-				session.ChallengeLifetime.Seconds(), thousands(session.MaxUsedChallenges)),
+				contract.ChallengeLifetime.Seconds(), thousands(contract.MaxUsedChallenges)),
 		},
 		{"LiveJournal's protocol: arguments of a request", thousands(livejournal.MaxArguments)},
 		{"Sessions that one request revokes by number", thousands(session.MaxSessionNumbers)},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -21,7 +22,7 @@ func (s *Server) warnOnPolicyDrift(ctx context.Context, configured []session.Pol
 	defer ticker.Stop()
 	for {
 		if s.node.Ready(false) == nil {
-			if list, err := s.node.ListPolicies(ctx, session.Call{Operator: true}); err == nil {
+			if list, err := s.node.ListPolicies(ctx, contract.Call{Operator: true}); err == nil {
 				s.logPolicyDrift(configured, list.Items)
 				return
 			}
@@ -41,7 +42,7 @@ func (s *Server) logPolicyDrift(configured, replicated []session.Policy) {
 	}
 	var differ []string
 	for _, p := range configured {
-		if !p.SameRules(now[p.Name]) {
+		if !contract.SamePolicyRules(p, now[p.Name]) {
 			differ = append(differ, p.Name)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -36,7 +37,7 @@ func (c *Core) submitOversizedCommand(
 	defer c.largeCommands.unlock()
 	encoded, err := command.MarshalVT()
 	if err != nil {
-		return nil, 0, session.ErrInternal("encode command", err)
+		return nil, 0, contract.ErrInternal("encode command", err)
 	}
 	for {
 		result, index, err := c.submitCommandInChunks(ctx, owner, encoded)

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hydrastore/hydrastore/fsm"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // Config configures a Core. All fields are required.
@@ -44,7 +44,7 @@ func (c *Core) Collectors() []prometheus.Collector { return c.touches.metrics }
 
 // WithTimeout bounds a request by the request timeout, and records its arrival time.
 func (c *Core) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(session.WithSupersededKeyCache(ctx), c.config.RequestTimeout)
+	return context.WithTimeout(contract.WithSupersededKeyCache(ctx), c.config.RequestTimeout)
 }
 
 // CheckNotMigrating returns an error unless the cluster is open.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/session"
+	"github.com/hydrastore/hydrastore/internal/contract"
 )
 
 // Log is the totally ordered sequence of commands that every server of a cluster applies to its state machine. Its
@@ -49,7 +49,7 @@ func (c *Core) CheckLogAvailable() error {
 	if reason := c.log.WaitReason(); reason != "" {
 		why += ": " + reason
 	}
-	return session.ErrStarting(why)
+	return contract.ErrStarting(why)
 }
 
 // Submit sends a command through the log. If the state machine rejects it, Submit returns that error with the entry's

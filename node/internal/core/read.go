@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -21,7 +22,7 @@ const FreshnessPoll = 25 * time.Millisecond
 
 // AwaitReadConsistency waits until this node may serve the call at the consistency that it requests. It fails during a
 // migration.
-func (c *Core) AwaitReadConsistency(ctx context.Context, call session.Call) (ReadPoint, error) {
+func (c *Core) AwaitReadConsistency(ctx context.Context, call contract.Call) (ReadPoint, error) {
 	point, err := c.AwaitReadAllowingMigration(ctx, call)
 	if err == nil {
 		err = c.CheckNotMigrating()
@@ -30,16 +31,16 @@ func (c *Core) AwaitReadConsistency(ctx context.Context, call session.Call) (Rea
 }
 
 // AwaitReadAllowingMigration is like AwaitReadConsistency, but also succeeds during a migration.
-func (c *Core) AwaitReadAllowingMigration(ctx context.Context, call session.Call) (ReadPoint, error) {
+func (c *Core) AwaitReadAllowingMigration(ctx context.Context, call contract.Call) (ReadPoint, error) {
 	if err := c.CheckLogAvailable(); err != nil {
 		return ReadPoint{}, err
 	}
 	switch {
 	case call.MinIndex != "":
 		return c.readMinIndex(ctx, call.MinIndex)
-	case call.Consistency == session.Local:
+	case call.Consistency == contract.Local:
 		return c.LocalReadPoint()
-	case call.Consistency == session.Linearizable:
+	case call.Consistency == contract.Linearizable:
 		return c.AwaitLinearizable(ctx)
 	default:
 		return ReadPoint{}, session.Invalid("consistency", "must be \"local\" or absent")
@@ -64,7 +65,7 @@ func (c *Core) LocalReadPoint() (ReadPoint, error) {
 	age, known := c.log.Staleness()
 	if !known || age > c.config.MaxStale {
 		return ReadPoint{}, &session.Error{
-			Code: session.CodeTooStale, RetryAfter: session.ElectionRetryAfter,
+			Code: session.CodeTooStale, RetryAfter: contract.ElectionRetryAfter,
 			Message: fmt.Sprintf(
 				"no contact with a leader that has a quorum for longer than max_stale (%v)",
 				c.config.MaxStale,
@@ -110,7 +111,7 @@ func (c *Core) isExpiryLagging() bool {
 
 func errMinIndexTimeout() *session.Error {
 	return &session.Error{
-		Code: session.CodeIndexTimeout, Field: "min_index", RetryAfter: session.ElectionRetryAfter,
+		Code: session.CodeIndexTimeout, Field: "min_index", RetryAfter: contract.ElectionRetryAfter,
 		Message: "this node did not reach that index within the request timeout; retry on another node or omit min_index",
 	}
 }
@@ -171,9 +172,9 @@ func (c *Core) parseIndexToken(token session.LogPosition) (uint64, error) {
 }
 
 // ResponseMetaForRead returns the response metadata of a read.
-func (c *Core) ResponseMetaForRead(call session.Call, p ReadPoint) session.ResponseMeta {
+func (c *Core) ResponseMetaForRead(call contract.Call, p ReadPoint) session.ResponseMeta {
 	m := session.ResponseMeta{Index: c.encodeIndexToken(p.Index), Age: -1}
-	if call.Consistency == session.Local || call.MinIndex != "" {
+	if call.Consistency == contract.Local || call.MinIndex != "" {
 		m.Age = p.Age
 	}
 	return m

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -110,7 +111,7 @@ func (c *Core) FlushTouches(ctx context.Context) error {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return session.ErrNoQuorum()
+			return contract.ErrNoQuorum()
 		}
 		kind := &fsmpb.Command_TouchBatch{TouchBatch: &fsmpb.TouchBatch{Touches: batch}}
 		if _, _, err := c.Submit(ctx, &fsmpb.Command{Kind: kind}); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/internal/core"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -28,7 +29,7 @@ func (l *touchLog) Submit(_ context.Context, c *fsmpb.Command) (*fsmpb.Result, u
 	defer l.mu.Unlock()
 	l.failures--
 	if l.failures >= 0 {
-		return nil, 0, session.ErrOutcomeUnknown()
+		return nil, 0, contract.ErrOutcomeUnknown()
 	}
 	for _, t := range c.GetTouchBatch().GetTouches() {
 		l.usedMS = append(l.usedMS, t.UsedMs)

@@ -1,0 +1,37 @@
+// Package clientnet maps a client's address to the networks by which logins, sessions and connections are limited.
+package clientnet
+
+import (
+	"net/netip"
+)
+
+const (
+	// callerPrefixBits is the IPv6 prefix length that identifies a caller: an ISP's customer gets at least a /64 (RFC
+	// 6177) and chooses the remaining bits.
+	callerPrefixBits = 64
+	// subnetPrefixBits6 and subnetPrefixBits4 cover what one customer of an ISP may control: an IPv6 /48 (RFC 6177), or an
+	// IPv4 /24, the smallest prefix routed on the internet.
+	subnetPrefixBits6 = 48
+	subnetPrefixBits4 = 24
+)
+
+// Network returns the part of an address that identifies one caller: the whole IPv4 address, or the IPv6 /64. An
+// invalid address stays invalid.
+func Network(a netip.Addr) netip.Addr { return maskAddr(a, callerPrefixBits, 32) }
+
+// Subnet returns the prefix that one customer may control entirely: the IPv4 /24 or the IPv6 /48. An invalid address
+// stays invalid.
+func Subnet(a netip.Addr) netip.Addr { return maskAddr(a, subnetPrefixBits6, subnetPrefixBits4) }
+
+func maskAddr(a netip.Addr, bits6, bits4 int) netip.Addr {
+	a = a.Unmap().WithZone("")
+	if !a.IsValid() {
+		return a
+	}
+	bits := bits6
+	if a.Is4() {
+		bits = bits4
+	}
+	p, _ := a.Prefix(bits) // bits never exceeds the address length
+	return p.Addr()
+}

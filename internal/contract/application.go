@@ -1,0 +1,137 @@
+package contract
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hydrastore/hydrastore/internal/username"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	// MaxApplications bounds the applications of a cluster.
+	MaxApplications = 1024
+	// MaxApplicationNameBytes bounds the name of an application or realm. It leaves space for user ids.
+	MaxApplicationNameBytes = 64
+	// MaxPatterns bounds Application.SessionPatterns, and MaxPatternBytes each of them.
+	MaxPatterns     = 64
+	MaxPatternBytes = 128
+	// MaxProfileBytes bounds Application.Profile.
+	MaxProfileBytes = 8 << 10
+	// MinQuotaBytes is the lowest Application.MaxMemoryBytes, MaxQuotaBytes the highest.
+	MinQuotaBytes = 64 << 10
+	MaxQuotaBytes = 1 << 50
+	// MaxPrefixBytes bounds the non-secret prefix of a session's Redis key.
+	MaxPrefixBytes = 64
+	// MaxPrefixes bounds an application's distinct session key prefixes per database. A session with a further prefix is
+	// stored without one.
+	MaxPrefixes = 64
+	// MaxUserFieldBytes bounds Application.UserField.
+	MaxUserFieldBytes = 256
+	// DefaultApplicationValueBytes bounds a string, an element of a collection, and the whole value of a session, unless
+	// limits.application_value says otherwise. MaxApplicationValueBytes is the highest value of that setting.
+	DefaultApplicationValueBytes = 4 << 20
+	MaxApplicationValueBytes     = 4 << 20
+	// TombstoneLifetime is how long after a logout a stale write of the session is suppressed.
+	TombstoneLifetime = 10 * time.Minute
+	// MaxTombstones bounds the tombstones of the cluster. The one that expires first is dropped.
+	MaxTombstones = 1_000_000
+)
+
+// ValidateApplication returns the first rule that a violates. It does not check that the policy exists.
+func ValidateApplication(a session.Application) error {
+	switch {
+	case a.Name == "" || len(a.Name) > MaxApplicationNameBytes || strings.Contains(a.Name, "/"),
+		a.Name == session.ClusterRealm:
+		return session.Invalid("name", "must have 1 to %d bytes, no slash, and not be %q", MaxApplicationNameBytes,
+			session.ClusterRealm)
+	case len(a.Realm) > MaxApplicationNameBytes || strings.Contains(a.Realm, "/"):
+		return session.Invalid("realm", "must have at most %d bytes and no slash", MaxApplicationNameBytes)
+	case len(a.UserField) > MaxUserFieldBytes:
+		return session.TooLarge("user_field", "must have at most %d bytes", MaxUserFieldBytes)
+	case len(a.Framework) > MaxApplicationNameBytes || a.Framework != "" && a.Profile != "":
+		return session.Invalid("framework", "must name a built-in profile, and excludes a custom profile")
+	case len(a.Profile) > MaxProfileBytes || !utf8.ValidString(a.Profile):
+		return session.Invalid("profile", "must be UTF-8 of at most %d bytes", MaxProfileBytes)
+	case len(a.SessionPatterns) > MaxPatterns:
+		return session.TooLarge("session_patterns", "must be at most %d", MaxPatterns)
+	case a.MaxMemoryBytes != 0 && (a.MaxMemoryBytes < MinQuotaBytes || a.MaxMemoryBytes > MaxQuotaBytes):
+		return session.Invalid("max_memory_bytes", "must be 0 (an equal share), or between 64 KiB and 1 PiB")
+	case a.Eviction != "" && a.Eviction != session.EvictAnonymous && a.Eviction != session.EvictVolatileTTL &&
+		a.Eviction != session.EvictNothing:
+		return session.Invalid("eviction", "must be %s, %s or %s", session.EvictAnonymous, session.EvictVolatileTTL,
+			session.EvictNothing)
+	}
+	for _, pattern := range a.SessionPatterns {
+		if pattern == "" || len(pattern) > MaxPatternBytes || !utf8.ValidString(pattern) {
+			return session.Invalid("session_patterns", "must be UTF-8 of 1 to %d bytes each", MaxPatternBytes)
+		}
+	}
+	return nil
+}
+
+// Applications serves applications and their administrators. Every call is authenticated.
+type Applications interface {
+	// OpenKeyspace authenticates a connection. An empty name selects the application that the key belongs to. It returns
+	// CodeUnauthenticated if the key belongs to no application, or to a different one.
+	OpenKeyspace(ctx context.Context, c Call, name string) (Keyspace, error)
+
+	// CreateApplication creates the service account and its first key. Changes require ScopeAdmin, reads ScopeRead.
+	CreateApplication(ctx context.Context, c Call, a session.Application) (session.ApplicationWithKey, error)
+	ListApplications(ctx context.Context, c Call) ([]session.Application, session.ResponseMeta, error)
+	GetApplication(ctx context.Context, c Call, name string) (session.Application, session.ResponseMeta, error)
+	// UpdateApplication replaces all settings of an application except its name. It then reclassifies the stored keys as
+	// sessions or plain keys, in the background if there are many.
+	UpdateApplication(
+		ctx context.Context, c Call, a session.Application,
+	) (session.Application, session.ResponseMeta, error)
+	// IssueApplicationKey issues an additional key. Earlier keys stay valid until they are revoked.
+	IssueApplicationKey(ctx context.Context, c Call, name string) (session.ApplicationWithKey, error)
+	// DeleteApplication revokes all sessions of an application and deletes it.
+	DeleteApplication(ctx context.Context, c Call, name string) (session.RevokeResult, error)
+}
+
+// NormalizeApplication validates the settings of an application and returns it in canonical form.
+func NormalizeApplication(a session.Application) (session.Application, error) {
+	var err error
+	if a.Name, err = username.Fold(a.Name); err != nil {
+		return a, withField(err, "name")
+	}
+	if a.Realm != "" {
+		if a.Realm, err = username.Fold(a.Realm); err != nil {
+			return a, withField(err, "realm")
+		}
+	}
+	if a.Realm == a.Name {
+		a.Realm = ""
+	}
+	if a.Policy == "" {
+		a.Policy = PresetApplication
+	}
+	if err := ValidatePolicyName(a.Policy); err != nil {
+		return a, err
+	}
+	if a.Eviction == "" {
+		a.Eviction = session.EvictAnonymous
+	}
+	a.SessionPatterns = slices.Compact(slices.Sorted(slices.Values(a.SessionPatterns)))
+	if !utf8.ValidString(a.UserField) {
+		return a, session.Invalid("user_field", "must be valid UTF-8")
+	}
+	return a, ValidateApplication(a)
+}
+
+// withField returns a copy of a coded error with its Field replaced.
+func withField(err error, field string) error {
+	var e *session.Error
+	if errors.As(err, &e) {
+		named := *e
+		named.Field = field
+		return &named
+	}
+	return err
+}

@@ -1,0 +1,142 @@
+package contract
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/keyformat"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+const (
+	// DefaultIdleTimeout and DefaultAbsoluteLifetime are the initial values of the policy "default".
+	DefaultIdleTimeout      = 30 * time.Minute
+	DefaultAbsoluteLifetime = 12 * time.Hour
+	// DefaultRotateGrace is how long a rotated key stays valid by default: long enough for requests in flight, and for a
+	// retry after a lost response.
+	DefaultRotateGrace = 30 * time.Second
+)
+
+// DefaultPolicy returns the initial values of the policy "default".
+func DefaultPolicy() session.Policy {
+	return session.Policy{
+		Name: session.DefaultPolicyName, IdleTimeout: DefaultIdleTimeout, AbsoluteLifetime: DefaultAbsoluteLifetime,
+		TouchWindow: session.TouchWindowAuto, Attributes: session.AttributesShared, AttributesWrite: session.WriteByService,
+		BindAddress:  session.BindOff,
+		RotateGrace:  DefaultRotateGrace,
+		KeyFormat:    session.KeyNative,
+		DeviceBound:  session.DeviceOff,
+		PolicyLimits: session.PolicyLimits{OnLimit: session.OnLimitReject},
+	}
+}
+
+// ValidateSessionIdleTimeout validates a per-session idle timeout; 0 = none.
+func ValidateSessionIdleTimeout(idle time.Duration) error {
+	if idle < 0 || idle > MaxTimeout || idle != 0 && idle < MinIdleTimeout {
+		return session.Invalid(
+			"idle_timeout_s", "must be 0 (none) or between %.0f and %.0f seconds", MinIdleTimeout.Seconds(),
+			MaxTimeout.Seconds(),
+		)
+	}
+	return nil
+}
+
+// isPolicyName avoids a regular expression, which would cost more than all other checks of a login together.
+func isPolicyName(name string) bool {
+	const alnum = "abcdefghijklmnopqrstuvwxyz0123456789"
+	return name != "" && strings.Trim(name, alnum+"._-") == "" &&
+		strings.IndexByte(alnum, name[0]) >= 0 && strings.IndexByte(alnum, name[len(name)-1]) >= 0
+}
+
+// ValidatePolicy returns the first rule that p violates.
+func ValidatePolicy(p session.Policy) error {
+	if err := ValidatePolicyName(p.Name); err != nil {
+		return err
+	}
+	switch {
+	case p.IdleTimeout < 0 || p.IdleTimeout > MaxTimeout:
+		return session.Invalid("idle_timeout_s", "must be between 0 (none) and %.0f seconds", MaxTimeout.Seconds())
+	case p.IdleTimeout != 0 && p.IdleTimeout < MinIdleTimeout:
+		return session.Invalid("idle_timeout_s", "must be 0 (none) or at least %.0f second", MinIdleTimeout.Seconds())
+	case p.AbsoluteLifetime < 0 || p.AbsoluteLifetime > MaxTimeout:
+		return session.Invalid("absolute_lifetime_s", "must be between 0 (none) and %.0f seconds", MaxTimeout.Seconds())
+	case p.AbsoluteLifetime != 0 && p.AbsoluteLifetime < MinIdleTimeout:
+		return session.Invalid("absolute_lifetime_s", "must be 0 (none) or at least %.0f second", MinIdleTimeout.Seconds())
+	case p.InactivityTimeout < 0 || p.InactivityTimeout > MaxTimeout:
+		return session.Invalid("inactivity_timeout_s", "must be between 0 (none) and %.0f seconds", MaxTimeout.Seconds())
+	case p.InactivityTimeout != 0 && p.InactivityTimeout < MinIdleTimeout:
+		return session.Invalid("inactivity_timeout_s", "must be 0 (none) or at least %.0f second", MinIdleTimeout.Seconds())
+	case p.IdleTimeout == 0 && p.AbsoluteLifetime == 0 && p.InactivityTimeout == 0:
+		return session.Invalid(
+			"idle_timeout_s",
+			"a policy needs an idle timeout, an inactivity timeout or an absolute lifetime: its sessions would never end",
+		)
+	case p.TouchWindow != session.TouchWindowAuto && p.TouchWindow < 0:
+		return session.Invalid("touch_window_s", "must be 0 (every use is written) or more")
+	case p.TouchWindow > p.SlidingTimeout():
+		return session.Invalid("touch_window_s", "must not exceed the idle timeout, nor the inactivity timeout")
+	case p.Attributes != session.AttributesShared && p.Attributes != session.AttributesLocal:
+		return session.Invalid("attributes", "must be %q or %q", session.AttributesShared, session.AttributesLocal)
+	case p.AttributesWrite != session.WriteByService && p.AttributesWrite != session.WriteByBearer:
+		return session.Invalid("attributes_write", "must be %q or %q", session.WriteByService, session.WriteByBearer)
+	case p.BindAddress != session.BindOff && p.BindAddress != session.BindLog && p.BindAddress != session.BindStrict:
+		return session.Invalid("bind_address", "must be %q, %q or %q", session.BindOff, session.BindLog, session.BindStrict)
+	case p.DeviceBound != session.DeviceOff && p.DeviceBound != session.DeviceOffer &&
+		p.DeviceBound != session.DeviceRequire:
+		return session.Invalid("device_bound", "must be %q, %q or %q", session.DeviceOff, session.DeviceOffer,
+			session.DeviceRequire)
+	case p.RotateGrace < 0 || p.RotateGrace > MaxRotateGrace:
+		return session.Invalid(
+			"rotate_grace_s",
+			"must be between 0 (a rotated key ends at once) and %.0f seconds",
+			MaxRotateGrace.Seconds(),
+		)
+	}
+	if err := validateKeyFormat(p.KeyFormat); err != nil {
+		return err
+	}
+	return validatePolicyLimits(p.PolicyLimits)
+}
+
+// ValidatePolicyName returns CodeInvalid or CodeTooLarge if name is not a valid policy name.
+func ValidatePolicyName(name string) error {
+	if name == "" {
+		return session.Invalid("policy", "a policy needs a name")
+	}
+	if len(name) > session.MaxPolicyNameBytes {
+		return session.TooLarge("policy", "a policy's name has at most %d bytes", session.MaxPolicyNameBytes)
+	}
+	if !isPolicyName(name) {
+		return session.Invalid(
+			"policy",
+			"a policy's name has lower-case letters, digits, '.', '_' and '-', and begins and ends with a letter or digit",
+		)
+	}
+	if keyformat.Detect(name) != "" { // names are logged, and a client may send a key by mistake
+		return session.Invalid("policy", "a policy's name must not have the form of a session key")
+	}
+	return nil
+}
+
+func validateKeyFormat(f session.KeyFormat) error {
+	if !slices.Contains(session.KeyFormats(), f) {
+		return session.Invalid("key_format", "must be %q, %q, %q, %q or %q", session.KeyNative, session.KeyHex32,
+			session.KeyHex64, session.KeyAlnum25, session.KeyWS)
+	}
+	return nil
+}
+
+// Policies manages policies and limits. Reads require ScopeRead, and changes ScopeAdmin.
+type Policies interface {
+	ListPolicies(ctx context.Context, c Call) (session.PolicyList, error)
+	GetPolicy(ctx context.Context, c Call, name string) (session.PolicyResult, error)
+	// PutPolicy creates or replaces (absent fields take their default), PatchPolicy merges into an existing one.
+	PutPolicy(ctx context.Context, c Call, name string, ch session.PolicyChange) (session.PolicyResult, error)
+	PatchPolicy(ctx context.Context, c Call, name string, ch session.PolicyChange) (session.PolicyResult, error)
+	DeletePolicy(ctx context.Context, c Call, name string) (session.ResponseMeta, error)
+	// GetLimits and PatchLimits read and update the cluster-wide limits. nil fields of a change are left unchanged.
+	GetLimits(ctx context.Context, c Call) (session.ClusterLimitsResult, error)
+	PatchLimits(ctx context.Context, c Call, ch session.ClusterLimitsChange) (session.ClusterLimitsResult, error)
+}

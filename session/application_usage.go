@@ -1,0 +1,50 @@
+package session
+
+import "time"
+
+// ApplicationUsage is what an application stores. The counts include expired keys that await removal.
+type ApplicationUsage struct {
+	UserSessions       int // with a recognised user
+	UnreadableSessions int // sessions whose latest value could not be parsed, with or without a user
+	PlainKeys          int
+	MemoryBytes        int64 // accounted bytes of sessions, plain keys, scripts and subscriptions
+	QuotaBytes         int64 // the effective memory quota; 0 = none, because the cluster's memory budget is not known yet
+	Databases          [Databases]DatabaseUsage
+	Incidents          []AppFailureCount // at most MaxIncidents, sorted by kind and detail
+}
+
+// Databases is the number of Redis databases of an application.
+const Databases = 16
+
+// DatabaseUsage counts the keys of a database, both sessions and plain keys.
+type DatabaseUsage struct{ Keys, Expiring int }
+
+// AppFailureCount counts the occurrences of one failure of an application in the whole cluster. Client libraries often
+// hide such failures. Nodes replicate their counts within about a second.
+type AppFailureCount struct {
+	Kind   IncidentKind
+	Detail string // a command's name, a session prefix or a key class; never a key or value
+	Count  int64
+	LastAt time.Time
+}
+
+// IncidentKind is the kind of an Incident.
+type IncidentKind string
+
+// The kinds of incidents.
+const (
+	IncidentUnsupported IncidentKind = "unsupported_command"
+	IncidentTooLarge    IncidentKind = "too_large"
+	IncidentStaleWrite  IncidentKind = "stale_write" // suppressed by a tombstone
+	IncidentOutOfMemory IncidentKind = "out_of_memory"
+	IncidentEvicted     IncidentKind = "evicted"
+	IncidentScriptLimit IncidentKind = "script_limit"
+	// a KEYS or SCAN pattern depended on the part of session keys that is stored only as a hash
+	IncidentHiddenPattern IncidentKind = "hidden_pattern"
+
+	IncidentLoginAfterRevoke IncidentKind = "login_after_revoke" // see EventLoginAfterRevoke
+)
+
+// Limits on the failure counters (incidents) of an application. Once the limit is reached, incidents with a new detail
+// are counted under OtherIncidents.
+const OtherIncidents = "other"

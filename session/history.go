@@ -1,0 +1,51 @@
+package session
+
+import (
+	"net/netip"
+	"time"
+)
+
+// HistoryQuery selects events of the audit log. Fields combine with "and", and zero fields match every event. An event
+// of the kind "gap" reports missing lines, and matches any user, session and kind.
+type HistoryQuery struct {
+	User    string
+	Session ID
+	Kind    EventKind // one of AuditEventKinds
+	Since   time.Time // inclusive
+	Until   time.Time // exclusive
+	Before  string    // History.Next of an earlier response; "" = start with the newest
+	Limit   int       // 0 = DefaultPageSize
+}
+
+// EventHistoryPage is one page of events of the audit log.
+type EventHistoryPage struct {
+	Off bool // this node has no readable audit log
+	// LeaderOnly reports that this node's audit log has only the events of its own terms as the leader.
+	LeaderOnly bool
+	Events     []HistoryEvent
+	// Next is the HistoryQuery.Before for older events; "" = there are none. It can be set even if Events is short or
+	// empty, because one call reads only part of the audit log.
+	Next string
+	// ReadBackTo is how far back the audit log was read; all later events are reported. Zero = to its beginning.
+	ReadBackTo time.Time
+}
+
+// HistoryEvent is one event of the audit log; see docs/audit.md. Zero fields were not recorded.
+type HistoryEvent struct {
+	Time        time.Time
+	Kind        EventKind // the audit log has more kinds than event streams
+	Description string    // a sentence without its subject
+
+	User          string
+	Session       ID
+	Number        uint64
+	Policy        string
+	ClientAddress netip.Addr
+	UserAgent     string
+	Method        string // how the user authenticated
+	Cause         string // why a session ended
+	Reason        string // why a login was rejected
+
+	Actor        string // who caused the event; "" = the user's own session, the cluster, or a timeout
+	ActorAddress netip.Addr
+}

@@ -1,0 +1,25 @@
+package session
+
+import "time"
+
+// ProviderGrant is what the claims of an identity provider give a session. All fields are in canonical form.
+type ProviderGrant struct {
+	UserInfo
+	Roles    []Role
+	ValidFor time.Duration // the session ends unless the provider confirms it within this time
+}
+
+// ProviderLogin is an authentication by an identity provider, which the caller has verified.
+type ProviderLogin struct {
+	ProviderGrant
+	AuthAge      time.Duration // since the user authenticated at the provider
+	RefreshToken []byte        // encrypted by the caller; empty = none
+	RevalidateIn time.Duration // until the session is first due
+}
+
+// ProviderIdentity identifies a user at an identity provider. Sessions store only hashes of it.
+type ProviderIdentity struct {
+	Issuer  string // as it appears in the provider's tokens
+	Subject string // the claim "sub"
+	SID     string // the claim "sid", the provider's session id; "" = none
+}

@@ -1,0 +1,54 @@
+package session
+
+// OnLimit specifies what happens when a login would exceed a session limit.
+type OnLimit string
+
+const (
+	OnLimitReject OnLimit = "reject"       // the default: CodeSessionLimit
+	OnLimitOldest OnLimit = "evict_oldest" // evict the oldest session
+	OnLimitIdle   OnLimit = "evict_idle"   // evict the least recently used session, accurate to the touch window
+)
+
+// Evicts reports whether a login at the limit evicts another session.
+func (o OnLimit) Evicts() bool { return o == OnLimitOldest || o == OnLimitIdle }
+
+// PolicyLimits bound the active sessions of one policy; 0 = no limit. Limits are enforced at login, so lowering one
+// does not revoke sessions.
+type PolicyLimits struct {
+	MaxSessionsPerUser    int // at most MaxSessionsPerOwner
+	MaxSessionsPerAddress int // limit per client address (IPv6: per /64); sessions without an address are not counted
+	MaxSessions           int // at most MaxSessions
+	OnLimit               OnLimit
+	SingleSession         bool // a login revokes the user's other sessions under this policy
+	PermanentCounted      bool // permanent sessions count toward these limits, but are never evicted
+}
+
+// LimitsChange is the limits part of a PolicyChange; nil fields are unchanged.
+type LimitsChange struct {
+	MaxSessionsPerUser    *int
+	MaxSessionsPerAddress *int
+	MaxSessions           *int
+	OnLimit               *OnLimit
+	SingleSession         *bool
+	PermanentCounted      *bool
+}
+
+// ClusterLimits apply to the whole cluster, regardless of policy.
+type ClusterLimits struct {
+	MaxSessions int // 0 = only the constant MaxSessions applies
+	OnLimit     OnLimit
+	Version     uint64 // log index of the last change; 0 = never changed
+}
+
+// ClusterLimitsChange is a merge patch of the cluster's limits; nil fields are unchanged.
+type ClusterLimitsChange struct {
+	MaxSessions *int
+	OnLimit     *OnLimit
+	IfMatch     *uint64
+}
+
+// ClusterLimitsResult is the response that carries the cluster's limits.
+type ClusterLimitsResult struct {
+	ClusterLimits
+	ResponseMeta
+}

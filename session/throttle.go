@@ -1,0 +1,16 @@
+package session
+
+import "net/netip"
+
+// LoginThrottleResetRequest selects the failed-login counters to reset: a user's at all addresses, or those of an
+// address and its networks for all users. One of the two fields is required.
+type LoginThrottleResetRequest struct {
+	User          string // need not have an account, such as a directory user
+	ClientAddress netip.Addr
+}
+
+// LoginThrottleResetResult is the result of Unlock.
+type LoginThrottleResetResult struct {
+	Count int // address and network counters that were reset
+	ResponseMeta
+}
