@@ -215,7 +215,7 @@ func (l *loader) loginThrottleSettings() []Setting {
 				"logged in within 30 days are exempt, so an attacker cannot lock the user out of them. 0: unlimited."},
 		{Key: "throttle.per_node", Default: "256", value: intRangeParser(1, contract.MaxAttempts).bindTo(&t.PerNode),
 			Help: "Maximum number of queued password checks on this node; further ones get 503. Subnets are served " +
-				"round-robin. Half of the queue is reserved for subnets with a successful login in the last 30 days."},
+				"round-robin. Half of the queue is reserved for networks with a successful login in the last 30 days."},
 	}
 }
 

@@ -203,7 +203,7 @@ func limitsTable() string {
 		{"Page of a list", fmt.Sprintf("%d, at most %s", session.DefaultPageSize, thousands(session.MaxPageSize))},
 		{"Failed login counters, in the cluster", thousands(contract.MaxAttemptCounters) + "; the oldest is evicted"},
 		{
-			"Subnets with a past login, in the cluster",
+			"Networks with a past login, in the cluster",
 			fmt.Sprintf("%s, remembered for %.0f days; the oldest is evicted",
 				thousands(contract.MaxKnownNetworks), contract.KnownNetworkLifetime.Hours()/24),
 		},
