@@ -25,7 +25,7 @@ type Options struct {
 	Awaited func(term uint64, origin string, incarnation uint64) bool
 	// Removed, if not nil, is called with the id and cause of every removed session. It runs on the applying goroutine
 	// with the state locked, so it must not call the Machine. It is not called for sessions discarded by Restore or by the
-	// start of an import (Applied.Emptied).
+	// start of an import (ApplyResult.Emptied).
 	Removed func(session.ID, SessionEndCause)
 	// Self returns this node's id. Reads hide the node-local sessions of other nodes. Readers call it with the state
 	// locked. nil = the Machine is not part of a node.

@@ -41,7 +41,7 @@ type sessionRec struct {
 // sessionIndexPositions are derived from the records, so they are not part of a snapshot.
 type sessionIndexPositions struct {
 	heapPos [4]uint32 // in idle or overridden, absolute, inactive, recent
-	// indexes of its ownerIndexNodes for its user and its address; 0 = that user or address has no other session
+	// indexes of the sessionIndexNode for its user and its address; 0 = that user or address has no other session
 	siblings [ownerKinds]uint32
 }
 

@@ -8553,8 +8553,8 @@ func (x *Transaction) GetGeneration() uint64 {
 	return 0
 }
 
-// Operation is a command of package keyspace, or an Op of package fsm. Keys are encoded by fsm.PlainKey or
-// fsm.SessionKey.
+// Operation is a command of package keyspace, or an Op of package fsm. Keys are encoded by fsm.EncodePlainKey or
+// fsm.EncodeSessionKey.
 type Operation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Db            uint32                 `protobuf:"varint,1,opt,name=db,proto3" json:"db,omitempty"`

@@ -40,7 +40,7 @@ type Link struct {
 	abandoned chan struct{}  // closed when Close stops waiting for handlers
 	wg        sync.WaitGroup // tracks all goroutines except handlers; Add only under mu, before Close
 
-	lanesMu sync.Mutex // lock order: lanesMu, sharedConn.mu, mu
+	lanesMu sync.Mutex // lock order: lanesMu, pooledPeerConn.mu, mu
 	lanes   map[pooledPeerConnKey]*pooledPeerConn
 
 	mu      sync.Mutex
