@@ -3,34 +3,12 @@ package storelog
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"slices"
-	"sync/atomic"
-	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/internal/contract"
 )
-
-const (
-	// snapshotClaimTimeout is how long a server may take for a snapshot before another one starts its own.
-	snapshotClaimTimeout = 10 * time.Minute
-	// backoffFactor is the pause after a compaction that failed or left the store full, as a multiple of its duration.
-	backoffFactor = 4
-	// partsPerRead is the number of snapshot parts per read request.
-	partsPerRead = 8
-)
-
-// localSnapshotState is this server's snapshot state.
-type localSnapshotState struct {
-	writing atomic.Bool
-	bytes   atomic.Int64 // size of the entries applied since the newest snapshot
-	// fullRetryAt is the monotonic time before which a full store alone is no reason to compact again.
-	fullRetryAt atomic.Int64
-}
 
 func snapshotPartName(snapshot string, part int) string {
 	return fmt.Sprintf("part/%s/%06d", snapshot, part)
@@ -137,129 +115,4 @@ func (w *snapshotPartWriter) flush() error {
 	w.ref.Bytes += int64(len(w.part))
 	w.part = w.part[:0]
 	return nil
-}
-
-// isSnapshotDue reports whether h, which this server has applied, needs a new snapshot that no other server is writing.
-func (l *Log) isSnapshotDue(h *logHead) bool {
-	return l.needsSnapshot(h) && !l.isOtherServerWritingSnapshot(h)
-}
-
-// needsSnapshot reports whether the log has a gap, has grown enough since its snapshot, or must free memory.
-func (l *Log) needsSnapshot(h *logHead) bool {
-	entries, bytes := h.Number-h.Snapshot.Number, l.snapshots.bytes.Load()
-	switch {
-	case h.Gap:
-		return true
-	case entries >= l.config.SnapshotEntries, bytes >= max(l.config.SnapshotBytes, h.Snapshot.Bytes):
-		return true
-	case l.isStoreNearlyFull() && bytes >= reserveBytes(h)-h.Snapshot.Bytes:
-		return true
-	default:
-		return entries > 0 && l.isFullStoreRetryDue()
-	}
-}
-
-// compactIfDue starts to write a snapshot, or to free memory in a nearly full store, if that is due.
-func (l *Log) compactIfDue() {
-	if h := l.known.Load(); !l.isSnapshotDue(h) && !l.isTrimDue(h) {
-		return
-	}
-	if l.snapshots.writing.Swap(true) {
-		return
-	}
-	l.background.Go(func() {
-		defer l.snapshots.writing.Store(false)
-		began := l.config.Monotonic()
-		err := errors.Join(l.compact(l.ctx), l.trimIfDue(l.ctx))
-		// back off so that repeated attempts do not overload the store
-		pause := max(time.Second, backoffFactor*(l.config.Monotonic()-began))
-		l.snapshots.fullRetryAt.Store(int64(l.config.Monotonic() + pause))
-		if err != nil && l.ctx.Err() == nil {
-			l.logger.Warn("failed to write a snapshot, so the log in the store keeps growing; retrying", slog.Any("error", err))
-			l.sleep(l.ctx, pause)
-		}
-	})
-}
-
-// isOtherServerWritingSnapshot reports whether another server is writing a snapshot. The claim of a server that has
-// left or given up does not count.
-func (l *Log) isOtherServerWritingSnapshot(h *logHead) bool {
-	w := h.Writing
-	switch {
-	case w.ID == "", w.Process == l.process, w.Server == l.self.ID && w.SinceMS < l.clock.firstObservedTimeMS():
-		return false
-	case len(h.Servers) < maxServers && !slices.ContainsFunc(h.Servers,
-		func(s serverRecord) bool { return s.ID == w.Server }):
-		return false
-	}
-	return l.clock.nowMS()-w.SinceMS < snapshotClaimTimeout.Milliseconds()
-}
-
-// compact writes a snapshot if one is due, and deletes what the previous one made obsolete. The steps, and the effect
-// of a crash after each:
-//
-//  1. Put a claim into the head. Other servers wait for snapshotClaimTimeout.
-//  2. Write the parts. Nothing refers to them, so they are swept.
-//  3. Swap the head if it still has the claim and all parts exist. The new snapshot is in effect.
-//  4. Delete the entries up to the previous snapshot and the parts of the one before it. The rest is swept.
-func (l *Log) compact(ctx context.Context) error {
-	id := newID()
-	claimed, err := l.updateHead(ctx, func(next *logHead) bool {
-		// Another server may just have finished a snapshot. A second one would delete the entries that others still read.
-		if !l.isSnapshotDue(next) {
-			return false
-		}
-		next.Writing = snapshotWriterLease{ID: id, Server: l.self.ID, Process: l.process, SinceMS: l.clock.nowMS()}
-		return true
-	})
-	if !claimed {
-		return err
-	}
-	ref, history, err := l.writeSnapshot(ctx, id)
-	if err != nil {
-		return err
-	}
-	var old snapshotRef
-	published, err := l.updateHead(ctx, func(next *logHead) bool {
-		if next.Writing.ID != id || next.History != history {
-			return false
-		}
-		old = next.Previous
-		next.Previous = next.Snapshot
-		next.Snapshot = ref
-		next.Writing = snapshotWriterLease{}
-		next.Gap = false
-		return true
-	}, ref.parts()...)
-	if !published {
-		if err == nil || needsRepair(err) { // otherwise the head may refer to the parts
-			l.deleteSnapshotParts(ctx, ref)
-		}
-		return err
-	}
-	l.metrics.snapshots.Inc()
-	if err := l.deleteObsoleteRecords(ctx, old); err != nil {
-		return err
-	}
-	return l.sweepOrphanRecordsIfDue(ctx)
-}
-
-// writeSnapshot writes the current state as parts. After an error it deletes them.
-func (l *Log) writeSnapshot(ctx context.Context, id string) (ref snapshotRef, history string, err error) {
-	l.applying.Lock()
-	ref, history = snapshotRef{ID: id, Number: l.position.number, Entry: l.position.id}, l.ID()
-	state := l.machine.Snapshot()
-	l.applying.Unlock()
-	defer state.Release()
-	l.hooks.Snapshot(ref.Number)
-	w := &snapshotPartWriter{ctx: ctx, store: l.store, ref: &ref}
-	if _, err = state.WriteTo(w); err == nil {
-		err = w.flush()
-	}
-	if err != nil {
-		ref.Parts++ // the failed part may have been written
-		l.deleteSnapshotParts(ctx, ref)
-		return ref, history, fmt.Errorf("write snapshot: %w", err)
-	}
-	return ref, history, nil
 }

@@ -1,13 +1,8 @@
 package httpx
 
 import (
-	"cmp"
-	"net"
 	"net/http"
-	"net/url"
 	"strings"
-
-	"github.com/labstack/echo/v4"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/device"
@@ -124,31 +119,6 @@ func (k SessionCookieManager) NewCookie(value string, maxAge int) *http.Cookie {
 	}
 }
 
-// IsSameOrigin reports whether a request is same-origin. It trusts Sec-Fetch-Site, which pages cannot forge. Without
-// that header, Origin must be this host, over TLS or on loopback. A request with neither header is not same-origin.
-func IsSameOrigin(r *http.Request) bool {
-	if sites := r.Header["Sec-Fetch-Site"]; len(sites) > 0 {
-		return len(sites) == 1 && sites[0] == "same-origin"
-	}
-	origins := r.Header["Origin"]
-	if len(origins) != 1 {
-		return false
-	}
-	origin, err := url.Parse(origins[0])
-	if err != nil || origin.Host == "" || !strings.EqualFold(origin.Host, r.Host) {
-		return false
-	}
-	return origin.Scheme == "https" || (origin.Scheme == "http" && isLoopback(origin.Hostname()))
-}
-
-func isLoopback(host string) bool {
-	if strings.EqualFold(host, "localhost") {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
-}
-
 // HeaderWithoutSessionCookie returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids
 // Request.Cookies, which drops values that browsers send and sites accept, such as JSON.
 func (k SessionCookieManager) HeaderWithoutSessionCookie(r *http.Request) string {
@@ -169,36 +139,4 @@ func (k SessionCookieManager) HeaderWithoutSessionCookie(r *http.Request) string
 // the session cookie, must have such a name, or protected sites receive it.
 func isReservedCookie(name string) bool {
 	return strings.HasPrefix(name, CookiePrefix+"hydrastore") || strings.HasPrefix(name, "__Secure-hydrastore")
-}
-
-// IsInsecureNavigation reports whether a browser opened a page over plain HTTP, where it rejects Secure cookies.
-// Browsers send Upgrade-Insecure-Requests with every navigation, and Sec-Fetch-Site only to origins that they consider
-// secure. The remaining conditions exempt older browsers, which never send Sec-Fetch-Site.
-func IsInsecureNavigation(r *http.Request) bool {
-	return r.Header["Upgrade-Insecure-Requests"] != nil && r.Header["Sec-Fetch-Site"] == nil &&
-		cmp.Or(r.Header.Get("X-Forwarded-Proto"), connectionScheme(r)) == "http" &&
-		!isLoopback((&url.URL{Host: r.Host}).Hostname())
-}
-
-func connectionScheme(r *http.Request) string {
-	if r.TLS != nil {
-		return "https"
-	}
-	return "http"
-}
-
-// BearerToken returns the token of the Authorization header. presented is false if there is no such header.
-func BearerToken(header http.Header) (text string, presented bool, err error) {
-	const bearerScheme = "Bearer "
-	values := header[echo.HeaderAuthorization]
-	switch {
-	case len(values) == 0:
-		return "", false, nil
-	case len(values) > 1:
-		return "", false, session.Invalid(echo.HeaderAuthorization, "given %d times, may be given once", len(values))
-	case len(values[0]) < len(bearerScheme) || !strings.EqualFold(values[0][:len(bearerScheme)], bearerScheme):
-		return "", false, &session.Error{Code: session.CodeUnauthenticated, Field: echo.HeaderAuthorization,
-			Message: "must be the word Bearer, a space and a session key"}
-	}
-	return strings.TrimLeft(values[0][len(bearerScheme):], " "), true, nil
 }
