@@ -24,7 +24,7 @@ const maxAddressBytes = 512
 
 // newAnnounceRequest returns this node's current record.
 func (c *Cluster) newAnnounceRequest() *clusterpb.AnnounceRequest {
-	id := c.ident.get()
+	id := c.identity.get()
 	incarnation := id.Incarnation
 	if record := c.table.get(id.NodeID); record.GetRunId() == c.runID {
 		incarnation = record.GetIncarnation() // verifyAnnouncement may have raised it
@@ -235,7 +235,7 @@ func (c *Cluster) admitOrForwardMember(
 
 // markSelfRemoved stops Raft, so that this node starts no elections, and persists the removal.
 func (c *Cluster) markSelfRemoved() {
-	if err := c.ident.update(func(id *nodeIdentity) { id.Removed = true }); err != nil {
+	if err := c.identity.update(func(id *nodeIdentity) { id.Removed = true }); err != nil {
 		c.failFatally(err)
 		return
 	}

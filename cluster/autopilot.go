@@ -30,18 +30,18 @@ type autopilotRunner struct {
 func newAutopilotRunner(c *Cluster) *autopilotRunner { return &autopilotRunner{c: c} }
 
 // run blocks until ctx is done and all its goroutines have exited.
-func (p *autopilotRunner) run(ctx context.Context) {
-	update, reconcile := p.intervals()
-	ap := autopilot.New(autopilotRaft{p.c.raft.Load(), p.c, ctx}, &autopilotDelegate{p, ctx},
-		autopilot.WithLogger(newRaftLogger(p.c.ctx, p.c.log, "autopilot")),
-		autopilot.WithPromoter(&autopilotPromoter{c: p.c}),
+func (a *autopilotRunner) run(ctx context.Context) {
+	update, reconcile := a.intervals()
+	ap := autopilot.New(autopilotRaft{a.c.raft.Load(), a.c, ctx}, &autopilotDelegate{a, ctx},
+		autopilot.WithLogger(newRaftLogger(a.c.ctx, a.c.log, "autopilot")),
+		autopilot.WithPromoter(&autopilotPromoter{c: a.c}),
 		autopilot.WithUpdateInterval(update),
 		autopilot.WithReconcileInterval(reconcile))
 	ap.Start(ctx)
 	tick := time.NewTicker(cleanupInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		p.c.finishPendingMemberRemovals(ctx)
+		a.c.finishPendingMemberRemovals(ctx)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -49,14 +49,14 @@ func (p *autopilotRunner) run(ctx context.Context) {
 	}
 	_, done := ap.IsRunning()
 	<-done
-	p.removals.Wait()
-	p.state.Store(nil)
+	a.removals.Wait()
+	a.state.Store(nil)
 }
 
 // intervals returns how often autopilot polls members and how often it reconciles. It polls a few times per
 // stabilization period.
-func (p *autopilotRunner) intervals() (update, reconcile time.Duration) {
-	update = min(max(p.c.cfg.PromoteAfter/4, 200*time.Millisecond), autopilot.DefaultUpdateInterval)
+func (a *autopilotRunner) intervals() (update, reconcile time.Duration) {
+	update = min(max(a.c.cfg.PromoteAfter/4, 200*time.Millisecond), autopilot.DefaultUpdateInterval)
 	return update, 2 * update
 }
 
@@ -69,21 +69,21 @@ type autopilotRaft struct {
 
 // AddVoter promotes a member under the membership lock. Autopilot decides on slightly stale state, and a node that was
 // removed since must not be added back as a voter.
-func (p autopilotRaft) AddVoter(
+func (a autopilotRaft) AddVoter(
 	id raft.ServerID,
 	addr raft.ServerAddress,
 	prevIndex uint64,
 	timeout time.Duration,
 ) raft.IndexFuture {
-	if err := p.c.lockMembership(p.ctx); err != nil {
+	if err := a.c.lockMembership(a.ctx); err != nil {
 		return errorFuture{err}
 	}
-	defer p.c.unlockMembership()
-	s, member := p.c.raftServer(string(id))
-	if !member || s.Address != addr || p.c.table.isRemoved(string(id)) {
+	defer a.c.unlockMembership()
+	s, member := a.c.raftServer(string(id))
+	if !member || s.Address != addr || a.c.table.isRemoved(string(id)) {
 		return errorFuture{newError(CodeConflict, "node %s was removed or changed its address in the meantime", id)}
 	}
-	f := p.Raft.AddVoter(id, addr, prevIndex, timeout)
+	f := a.Raft.AddVoter(id, addr, prevIndex, timeout)
 	_ = f.Error() // hold the lock until the change finishes; autopilot calls Error again
 	return f
 }
@@ -92,7 +92,7 @@ func (p autopilotRaft) AddVoter(
 type errorFuture struct{ err error }
 
 // Error implements raft.Future.
-func (n errorFuture) Error() error { return n.err }
+func (f errorFuture) Error() error { return f.err }
 
 // Index implements raft.IndexFuture.
 func (errorFuture) Index() uint64 { return 0 }
@@ -104,8 +104,8 @@ type memberHealth struct {
 }
 
 // memberHealth returns the health of a member. Only the leader knows it.
-func (p *autopilotRunner) memberHealth(id string) (memberHealth, bool) {
-	state := p.state.Load()
+func (a *autopilotRunner) memberHealth(id string) (memberHealth, bool) {
+	state := a.state.Load()
 	if state == nil {
 		return memberHealth{}, false
 	}
@@ -113,7 +113,7 @@ func (p *autopilotRunner) memberHealth(id string) (memberHealth, bool) {
 	if !ok {
 		return memberHealth{}, false
 	}
-	return memberHealth{s.Health.Healthy && p.c.isCaughtUp(s.Server.ID), s.Stats.LastIndex, s.Stats.LastTerm}, true
+	return memberHealth{s.Health.Healthy && a.c.isCaughtUp(s.Server.ID), s.Stats.LastIndex, s.Stats.LastTerm}, true
 }
 
 // isCaughtUp reports whether a member has all but the newest entries of this leader's log and still acknowledges

@@ -149,7 +149,7 @@ func (b *bootstrapper) runProbeRound(ctx context.Context) (joined bool, err erro
 			}
 		}
 	}
-	if p := b.c.ident.get().Proposal; p != nil {
+	if p := b.c.identity.get().Proposal; p != nil {
 		return b.finishIfProposalAccepted(ctx, p, responses)
 	}
 	clusters := groupPeersByCluster(responses)
@@ -209,7 +209,7 @@ func (b *bootstrapper) finishIfProposalAccepted(
 		b.addStatusReason("waiting for %s to agree to cluster %s", strings.Join(missing, ", "), p.ClusterID)
 		return false, nil
 	}
-	return true, b.c.ident.update(func(id *nodeIdentity) { id.ClusterID = p.ClusterID })
+	return true, b.c.identity.update(func(id *nodeIdentity) { id.ClusterID = p.ClusterID })
 }
 
 // sendClusterProposal sends the proposal to a node that has none. The next round observes the result.
@@ -252,7 +252,7 @@ func (b *bootstrapper) join(ctx context.Context, clusterID string, members []*cl
 		err := b.joinVia(ctx, clusterID, m)
 		if err == nil {
 			b.c.joined.Store(true)
-			return true, b.c.ident.update(func(id *nodeIdentity) { id.ClusterID = clusterID })
+			return true, b.c.identity.update(func(id *nodeIdentity) { id.ClusterID = clusterID })
 		}
 		if errors.Is(err, ErrSettingsMismatch) {
 			return false, err // settings cannot change without a restart
@@ -270,7 +270,7 @@ func (b *bootstrapper) join(ctx context.Context, clusterID string, members []*cl
 func (b *bootstrapper) tryMarkJoining(clusterID string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.c.ident.get().Proposal != nil {
+	if b.c.identity.get().Proposal != nil {
 		return false
 	}
 	b.joining.Store(&clusterID)
@@ -389,7 +389,7 @@ func (b *bootstrapper) selectInitialMembers(responses map[string]*clusterpb.Prob
 func (b *bootstrapper) acceptClusterProposal(p *proposedCluster) (*proposedCluster, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	id := b.c.ident.get()
+	id := b.c.identity.get()
 	if id.Proposal != nil || id.ClusterID != "" {
 		return id.Proposal, nil
 	}
@@ -401,7 +401,7 @@ func (b *bootstrapper) acceptClusterProposal(p *proposedCluster) (*proposedClust
 			"error", err)
 		return nil, nil
 	}
-	if err := b.c.ident.update(func(id *nodeIdentity) { id.Proposal = p }); err != nil {
+	if err := b.c.identity.update(func(id *nodeIdentity) { id.Proposal = p }); err != nil {
 		return nil, err
 	}
 	b.triggerProbeRound()

@@ -129,7 +129,8 @@ func TestBootstrap_RejectsProposalWhileJoining(t *testing.T) {
 		ClusterID: "other",
 		Peers:     []bootstrapCandidate{{ID: "0", Name: "0", PeerAddress: "127.0.0.1:1"}, c.bootstrap.selfCandidate()},
 	}
-	if stored, err := c.bootstrap.acceptClusterProposal(p); stored != nil || err != nil || c.ident.get().Proposal != nil {
+	if stored, err := c.bootstrap.acceptClusterProposal(p); stored != nil || err != nil ||
+		c.identity.get().Proposal != nil {
 		t.Errorf("accept while joining = %v, %v; want a rejection", stored, err)
 	}
 	cancel()
@@ -149,7 +150,7 @@ func TestSeed_ResumesAfterCrash(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
 	p := &proposedCluster{ClusterID: "made", Peers: []bootstrapCandidate{c.bootstrap.selfCandidate()}}
-	if err := c.ident.update(func(id *nodeIdentity) { id.ClusterID, id.Proposal = p.ClusterID, p }); err != nil {
+	if err := c.identity.update(func(id *nodeIdentity) { id.ClusterID, id.Proposal = p.ClusterID, p }); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.store.StableStore().SetUint64([]byte("CurrentTerm"), 1); err != nil {
@@ -166,7 +167,7 @@ func TestSeed_IgnoresProposalOfOtherCluster(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
 	p := &proposedCluster{ClusterID: "never made", Peers: []bootstrapCandidate{c.bootstrap.selfCandidate()}}
-	if err := c.ident.update(func(id *nodeIdentity) { id.ClusterID, id.Proposal = "joined", p }); err != nil {
+	if err := c.identity.update(func(id *nodeIdentity) { id.ClusterID, id.Proposal = "joined", p }); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Start(t.Context()); err != nil {
@@ -181,7 +182,7 @@ func TestSeed_IgnoresProposalOfOtherCluster(t *testing.T) {
 func TestStart_AbortsDuringShutdown(t *testing.T) {
 	t.Parallel()
 	c := openAlone(t, 1)
-	if err := c.ident.update(func(id *nodeIdentity) { id.ClusterID = "ours" }); err != nil {
+	if err := c.identity.update(func(id *nodeIdentity) { id.ClusterID = "ours" }); err != nil {
 		t.Fatal(err)
 	}
 	c.cancel() // Shutdown has run and found neither

@@ -29,11 +29,11 @@ type Cluster struct {
 	runID string // random, generated at each start
 	log   *slog.Logger
 
-	store *storage.Storage
-	ident *nodeIdentityStore
-	link  *link.Link
+	store    *storage.Storage
+	identity *nodeIdentityStore
+	link     *link.Link
 
-	machine     *raftFSM
+	fsm         *raftFSM
 	table       *memberTable
 	applied     *appliedIndex
 	readBarrier *readBarrier
@@ -42,7 +42,7 @@ type Cluster struct {
 	reason      *notReadyReason
 	confirmer   *readindex.LeadershipConfirmer
 	bootstrap   *bootstrapper
-	pilot       *autopilotRunner
+	autopilot   *autopilotRunner
 
 	raft          atomic.Pointer[raft.Raft]     // nil before bootstrap
 	transport     *transport.Transport          // set with raft
@@ -57,7 +57,7 @@ type Cluster struct {
 
 	proposals     inFlightOperations // pending futures
 	changes       chan struct{}      // membership lock
-	transferGuard stuckLeadershipTransferDetector
+	stuckTransfer stuckTransferDetector
 
 	ctx         context.Context // canceled when the node closes
 	cancel      context.CancelFunc
@@ -114,7 +114,7 @@ func (c *Cluster) open(sm StateMachine) error {
 	if err != nil {
 		return fmt.Errorf("read Raft state: %w", err)
 	}
-	if c.ident, err = openNodeIdentityStore(c.cfg.Dir, hasState); err != nil {
+	if c.identity, err = openNodeIdentityStore(c.cfg.Dir, hasState); err != nil {
 		return err
 	}
 	c.name = cmp.Or(c.cfg.Name, c.NodeID())
@@ -128,7 +128,7 @@ func (c *Cluster) open(sm StateMachine) error {
 	if err != nil {
 		return err
 	}
-	c.machine = &raftFSM{
+	c.fsm = &raftFSM{
 		beforeApply: c.cfg.Faults.Apply,
 		sm:          sm, self: c.NodeID(), clusterID: c.ClusterID, table: c.table, applied: c.applied,
 		readBarrier: c.readBarrier,
@@ -140,7 +140,7 @@ func (c *Cluster) open(sm StateMachine) error {
 		Leading: c.LeaderEpoch, Commit: c.readBarrierIndex, Voters: c.voterIDs, QueryTerm: c.queryTerm,
 	}
 	c.bootstrap = newBootstrapper(c)
-	c.pilot = newAutopilotRunner(c)
+	c.autopilot = newAutopilotRunner(c)
 	c.registerHandlers()
 	return nil
 }
@@ -163,7 +163,7 @@ func (c *Cluster) openPeerPort(hasState bool) error {
 
 // handshakeIdentity returns the identity that this node presents in handshakes.
 func (c *Cluster) handshakeIdentity() link.Identity {
-	id := c.ident.get()
+	id := c.identity.get()
 	return link.Identity{NodeID: id.NodeID, ClusterID: id.ClusterID}
 }
 
@@ -172,7 +172,7 @@ func (c *Cluster) handshakeIdentity() link.Identity {
 // once it runs. RPCs wait for that too; see delayUntilRaftStarts.
 func (c *Cluster) allowsPeerBeforeJoin(remote link.Identity, p link.ConnPurpose) bool {
 	joining := c.bootstrap.joining.Load() // load before the identity: a join sets the cluster id, then clears joining
-	id := c.ident.get()
+	id := c.identity.get()
 	switch {
 	case id.ClusterID != "": // set since the handshake began
 		return remote.ClusterID == id.ClusterID
@@ -195,7 +195,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
 	}
-	id := c.ident.get()
+	id := c.identity.get()
 	if id.Removed {
 		c.link.Serve()
 		c.reason.set("the cluster has removed this node: empty its data directory and start it as a new node")
@@ -240,21 +240,21 @@ func (c *Cluster) goBackground(f func(context.Context)) {
 // failFatally stops the state machine and calls Config.Fatal, once. It never waits for Raft.
 func (c *Cluster) failFatally(err error) {
 	c.fatalOnce.Do(func() {
-		if c.machine != nil { // nil if the disk failed during Open
-			c.machine.stop()
+		if c.fsm != nil { // nil if the disk failed during Open
+			c.fsm.stop()
 		}
 		c.cfg.Fatal(err)
 	})
 }
 
 // NodeID returns this node's id, which is generated randomly once and stored in the data directory.
-func (c *Cluster) NodeID() string { return c.ident.nodeID() }
+func (c *Cluster) NodeID() string { return c.identity.nodeID() }
 
 // Incarnation returns how many times this node has started. It is incremented durably before anything is sent.
-func (c *Cluster) Incarnation() uint64 { return c.ident.get().Incarnation }
+func (c *Cluster) Incarnation() uint64 { return c.identity.get().Incarnation }
 
 // ClusterID returns the id of the cluster this node belongs to; "" before bootstrap.
-func (c *Cluster) ClusterID() string { return c.ident.get().ClusterID }
+func (c *Cluster) ClusterID() string { return c.identity.get().ClusterID }
 
 // PeerAddress returns the advertised address of the peer port.
 func (c *Cluster) PeerAddress() string { return c.link.Addr() }

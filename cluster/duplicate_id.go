@@ -16,14 +16,14 @@ import (
 // node had at its last start.
 func (c *Cluster) checkDuplicateID(ctx context.Context) error {
 	addr := c.PeerAddress()
-	if last := c.ident.get().PeerAddress; last != "" && last != addr && c.queryPeerProcessRunID(ctx, last,
+	if last := c.identity.get().PeerAddress; last != "" && last != addr && c.queryPeerProcessRunID(ctx, last,
 		c.NodeID()) != "" {
 		return c.duplicateIDError(c.NodeID(), last)
 	}
-	if c.ident.get().PeerAddress == addr {
+	if c.identity.get().PeerAddress == addr {
 		return nil
 	}
-	return c.ident.update(func(id *nodeIdentity) { id.PeerAddress = addr })
+	return c.identity.update(func(id *nodeIdentity) { id.PeerAddress = addr })
 }
 
 // verifyAnnouncement verifies and stores the member record m that a process announced. It returns ErrDuplicateID if

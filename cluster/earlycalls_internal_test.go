@@ -39,7 +39,7 @@ func TestHandle_WaitsForClusterID(t *testing.T) {
 				t.Fatalf("accept = %v, %v", stored, err)
 			}
 			call()
-			if err := c.ident.update(func(id *nodeIdentity) { id.ClusterID = p.ClusterID }); err != nil {
+			if err := c.identity.update(func(id *nodeIdentity) { id.ClusterID = p.ClusterID }); err != nil {
 				t.Fatal(err)
 			}
 		},

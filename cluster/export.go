@@ -11,7 +11,7 @@ import (
 type (
 	// TLSFiles names the PEM files with which nodes authenticate each other.
 	TLSFiles = link.TLSFiles
-	// Identity identifies the authenticated sender of an RPC. See Cluster.Handle.
+	// Identity identifies the authenticated sender of an RPC. See Cluster.RegisterRPCHandler.
 	Identity = link.Identity
 	// Vote is a voter's report of its Raft term. See Cluster.ReadIndex.
 	Vote = readindex.TermVote

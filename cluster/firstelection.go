@@ -28,7 +28,7 @@ func (c *Cluster) startElectionNow(r *raft.Raft) error {
 // canSkipElectionTimeout reports whether no other leader can exist. justBootstrapped means that the log holds only the
 // initial configuration.
 func (c *Cluster) canSkipElectionTimeout(justBootstrapped bool) bool {
-	if justBootstrapped && c.ident.get().Proposal.Peers[0].ID == c.NodeID() {
+	if justBootstrapped && c.identity.get().Proposal.Peers[0].ID == c.NodeID() {
 		return true
 	}
 	return slices.Equal(c.voterIDs(), []string{c.NodeID()})

@@ -57,7 +57,7 @@ func (c *Cluster) startGossipWhenResolved() error {
 // startGossip starts gossip, labeled with the cluster id, and its background loops. Gossip only reports which nodes
 // seem alive, and their peer addresses; it does not decide membership.
 func (c *Cluster) startGossip() error {
-	id := c.ident.get()
+	id := c.identity.get()
 	meta, err := proto.Marshal(
 		&clusterpb.Member{Id: id.NodeID, PeerAddress: c.PeerAddress(), Incarnation: id.Incarnation, RunId: c.runID},
 	)

@@ -307,7 +307,7 @@ func TestAppliedIndex_WakesWaiters(t *testing.T) {
 // One rejection is a transfer in progress. Persistent rejections are hashicorp/raft#696.
 func TestTransferGuard(t *testing.T) {
 	t.Parallel()
-	var g stuckLeadershipTransferDetector
+	var g stuckTransferDetector
 	limit, at := time.Second, time.Now()
 	for _, step := range []struct {
 		after    time.Duration

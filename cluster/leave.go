@@ -17,7 +17,7 @@ const minVotersAfterLeave = 3
 func (c *Cluster) leave(ctx context.Context) {
 	voters := c.voterIDs()
 	needed := slices.Contains(voters, c.NodeID()) && len(voters) <= minVotersAfterLeave
-	if needed || c.raft.Load() == nil || c.ident.get().Removed || ctx.Err() != nil {
+	if needed || c.raft.Load() == nil || c.identity.get().Removed || ctx.Err() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)

@@ -116,7 +116,7 @@ func TestAnnounce_SkipsRemovedPeer(t *testing.T) {
 	awaitLeading(t, leader)
 	returning.cfg.Join = []string{removed.PeerAddress(), leader.PeerAddress()}
 	for _, c := range []*Cluster{removed, returning} {
-		err := c.ident.update(func(id *nodeIdentity) { id.ClusterID, id.Removed = leader.ClusterID(), c == removed })
+		err := c.identity.update(func(id *nodeIdentity) { id.ClusterID, id.Removed = leader.ClusterID(), c == removed })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -125,7 +125,7 @@ func (b *bootstrapper) probe(ctx context.Context, addr string) (*clusterpb.Probe
 
 // localBootstrapState returns this node's bootstrap state.
 func (b *bootstrapper) localBootstrapState() *clusterpb.Probe {
-	id := b.c.ident.get()
+	id := b.c.identity.get()
 	p := &clusterpb.Probe{
 		Peer:            candidateToProto(b.selfCandidate()),
 		ClusterName:     b.c.cfg.ClusterName,
@@ -191,7 +191,7 @@ func (b *bootstrapper) addressesToProbe() []string {
 	for _, k := range b.known {
 		list = append(list, k.PeerAddress)
 	}
-	if p := b.c.ident.get().Proposal; p != nil {
+	if p := b.c.identity.get().Proposal; p != nil {
 		for _, peer := range p.Peers {
 			list = append(list, peer.PeerAddress)
 		}

@@ -95,7 +95,7 @@ func proposalError(future raft.ApplyFuture) error {
 // Shutdown attempts two, so uninterrupted rejections for four timeouts indicate this bug. The node then stops, because
 // only a restart resets Raft.
 func (c *Cluster) detectStuckLeadershipTransfer(err error) {
-	if c.transferGuard.observe(errors.Is(err, raft.ErrLeadershipTransferInProgress), time.Now(), 4*c.cfg.ElectionTimeout) {
+	if c.stuckTransfer.observe(errors.Is(err, raft.ErrLeadershipTransferInProgress), time.Now(), 4*c.cfg.ElectionTimeout) {
 		c.failFatally(
 			wrapError(
 				CodeClosed,
@@ -106,26 +106,26 @@ func (c *Cluster) detectStuckLeadershipTransfer(err error) {
 	}
 }
 
-// stuckLeadershipTransferDetector tracks how long entries have been rejected because of a transfer.
-type stuckLeadershipTransferDetector struct {
+// stuckTransferDetector tracks how long entries have been rejected because of a transfer.
+type stuckTransferDetector struct {
 	mu          sync.Mutex
 	since, last time.Time // of the consecutive rejections
 }
 
 // observe records one outcome and reports whether rejections have lasted longer than limit. Rejections further apart
 // than limit belong to different transfers.
-func (g *stuckLeadershipTransferDetector) observe(rejected bool, now time.Time, limit time.Duration) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (d *stuckTransferDetector) observe(rejected bool, now time.Time, limit time.Duration) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if !rejected {
-		g.since = time.Time{}
+		d.since = time.Time{}
 		return false
 	}
-	if g.since.IsZero() || now.Sub(g.last) > limit {
-		g.since = now
+	if d.since.IsZero() || now.Sub(d.last) > limit {
+		d.since = now
 	}
-	g.last = now
-	return now.Sub(g.since) > limit
+	d.last = now
+	return now.Sub(d.since) > limit
 }
 
 // inFlightOperations counts operations in progress and can be closed to new ones.
@@ -137,34 +137,34 @@ type inFlightOperations struct {
 }
 
 // tryBegin starts an operation, or returns false if the gate is closed.
-func (g *inFlightOperations) tryBegin() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.closed {
+func (o *inFlightOperations) tryBegin() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.closed {
 		return false
 	}
-	g.n++
+	o.n++
 	return true
 }
 
 // finish finishes an operation.
-func (g *inFlightOperations) finish() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.n--
-	if g.closed && g.n == 0 {
-		close(g.empty)
+func (o *inFlightOperations) finish() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.n--
+	if o.closed && o.n == 0 {
+		close(o.empty)
 	}
 }
 
 // close rejects new operations and returns a channel that is closed when all have finished. It must be called at most
 // once.
-func (g *inFlightOperations) close() <-chan struct{} {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.closed, g.empty = true, make(chan struct{})
-	if g.n == 0 {
-		close(g.empty)
+func (o *inFlightOperations) close() <-chan struct{} {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closed, o.empty = true, make(chan struct{})
+	if o.n == 0 {
+		close(o.empty)
 	}
-	return g.empty
+	return o.empty
 }

@@ -45,7 +45,7 @@ func (c *Cluster) startRaft() error {
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(rc, c.machine, tr.WithParallelAppend(c.store.LogStore()), c.store.StableStore(),
+	r, err := raft.NewRaft(rc, c.fsm, tr.WithParallelAppend(c.store.LogStore()), c.store.StableStore(),
 		c.store.SnapshotStore(), tr)
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
@@ -107,7 +107,7 @@ func (c *Cluster) raftConfig() *raft.Config {
 // writeInitialRaftConfig writes the agreed initial configuration to an empty log and reports whether it did. A node
 // that joined has no proposal, or that of a failed bootstrap, and receives the log from the leader instead.
 func (c *Cluster) writeInitialRaftConfig(rc *raft.Config) (seeded bool, err error) {
-	id := c.ident.get()
+	id := c.identity.get()
 	if id.Seeded || id.Proposal == nil || id.Proposal.ClusterID != id.ClusterID {
 		return false, nil
 	}
@@ -141,12 +141,12 @@ func (c *Cluster) resumeInterruptedRaftBootstrap(list raft.Configuration) error 
 }
 
 func (c *Cluster) markInitialRaftConfigWritten() error {
-	return c.ident.update(func(id *nodeIdentity) { id.Seeded = true })
+	return c.identity.update(func(id *nodeIdentity) { id.Seeded = true })
 }
 
 // onConfigApplied is called on the apply goroutine when a configuration is applied.
 func (c *Cluster) onConfigApplied(raft.Configuration) {
-	if c.ident.get().Seeded {
+	if c.identity.get().Seeded {
 		return
 	}
 	if err := c.markInitialRaftConfigWritten(); err != nil {
@@ -201,7 +201,7 @@ func (c *Cluster) startLeaderTasks(ctx context.Context) (stop func()) {
 		if !c.establishLeadership(ctx) {
 			return
 		}
-		c.pilot.run(ctx)
+		c.autopilot.run(ctx)
 	}()
 	return func() {
 		cancel()

@@ -44,13 +44,13 @@ func Replay(dir string, keys encryption.Keyring, sm StateMachine) (ReplayResult,
 		return out, err
 	}
 	r := &logReplayer{store: store, table: newMemberTable()}
-	r.machine = &raftFSM{
+	r.fsm = &raftFSM{
 		sm: sm, self: id.NodeID, clusterID: func() string { return id.ClusterID }, table: r.table, applied: new(appliedIndex),
 		readBarrier: new(readBarrier), established: func(Leadership) {}, configured: func(raft.Configuration) {},
 		fatal: func(err error) { r.failure = err },
 	}
 	err = errors.Join(r.run(), store.Close())
-	out = ReplayResult{ClusterID: id.ClusterID, NodeID: id.NodeID, Index: r.machine.index}
+	out = ReplayResult{ClusterID: id.ClusterID, NodeID: id.NodeID, Index: r.fsm.index}
 	for _, m := range r.table.all() {
 		if m.GetId() != id.NodeID {
 			out.Others = append(out.Others, m.GetPeerAddress())
@@ -73,7 +73,7 @@ func openWALOrBoltStorage(dir string, keys encryption.Keyring) (*storage.Storage
 type logReplayer struct {
 	store   *storage.Storage
 	table   *memberTable
-	machine *raftFSM
+	fsm     *raftFSM
 	failure error // of the state machine
 }
 
@@ -90,10 +90,10 @@ func (r *logReplayer) run() error {
 	if err != nil {
 		return fmt.Errorf("read the log: %w", err)
 	}
-	if first > r.machine.index+1 {
-		return fmt.Errorf("entries %d to %d of the log are missing", r.machine.index+1, first-1)
+	if first > r.fsm.index+1 {
+		return fmt.Errorf("entries %d to %d of the log are missing", r.fsm.index+1, first-1)
 	}
-	for next := r.machine.index + 1; next <= last; {
+	for next := r.fsm.index + 1; next <= last; {
 		var batch []*raft.Log
 		for ; next <= last && len(batch) < replayBatch; next++ {
 			entry := new(raft.Log)
@@ -102,7 +102,7 @@ func (r *logReplayer) run() error {
 			}
 			batch = append(batch, entry)
 		}
-		r.machine.ApplyBatch(batch)
+		r.fsm.ApplyBatch(batch)
 		if r.failure != nil {
 			return r.failure
 		}
@@ -120,7 +120,7 @@ func (r *logReplayer) restore() error {
 	for _, s := range list {
 		_, source, err := r.store.SnapshotStore().Open(s.ID)
 		if err == nil {
-			err = errors.Join(r.machine.Restore(source), source.Close())
+			err = errors.Join(r.fsm.Restore(source), source.Close())
 		}
 		if err == nil {
 			return nil

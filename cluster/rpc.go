@@ -39,7 +39,7 @@ func (c *Cluster) registerHandlers() {
 // of this node's admission slightly before it does. Their calls wait until then, or until the caller cancels.
 func (c *Cluster) delayUntilRaftStarts(h link.Handler) link.Handler {
 	return func(ctx context.Context, from link.Identity, payload []byte) ([]byte, error) {
-		if c.ident.get().Removed {
+		if c.identity.get().Removed {
 			return h(ctx, from, payload) // Raft will never start
 		}
 		select {

@@ -27,24 +27,24 @@ type fsmSnapshot struct {
 }
 
 // snapshotHeader describes the current state. The same log yields the same bytes.
-func (m *raftFSM) snapshotHeader() *clusterpb.SnapshotHeader {
+func (f *raftFSM) snapshotHeader() *clusterpb.SnapshotHeader {
 	return &clusterpb.SnapshotHeader{
 		Version:      snapshotVersion,
-		ClusterId:    m.clusterID(),
-		AppliedIndex: m.index,
-		AppliedTerm:  m.term,
-		Leadership:   &clusterpb.Leadership{NodeId: m.leader.NodeID, Epoch: m.leader.Epoch},
-		Members:      m.table.all(),
-		RemovedIds:   m.table.removedIDs(),
+		ClusterId:    f.clusterID(),
+		AppliedIndex: f.index,
+		AppliedTerm:  f.term,
+		Leadership:   &clusterpb.Leadership{NodeId: f.leader.NodeID, Epoch: f.leader.Epoch},
+		Members:      f.table.all(),
+		RemovedIds:   f.table.removedIDs(),
 	}
 }
 
 // checkSnapshotHeader rejects unsupported versions and snapshots of other clusters.
-func (m *raftFSM) checkSnapshotHeader(h *clusterpb.SnapshotHeader) error {
+func (f *raftFSM) checkSnapshotHeader(h *clusterpb.SnapshotHeader) error {
 	if h.GetVersion() != snapshotVersion {
 		return fmt.Errorf("snapshot has version %d, this program reads version %d", h.GetVersion(), snapshotVersion)
 	}
-	if id := m.clusterID(); h.GetClusterId() != id {
+	if id := f.clusterID(); h.GetClusterId() != id {
 		return fmt.Errorf("snapshot belongs to cluster %s, this node belongs to cluster %s", h.GetClusterId(), id)
 	}
 	return nil

@@ -9,7 +9,7 @@ func (c *Cluster) openStandalone() error {
 	if err != nil {
 		return err
 	}
-	id := c.ident.get()
+	id := c.identity.get()
 	joinedWithoutLog := members == 0 && id.ClusterID != ""
 	if members > 1 || joinedWithoutLog {
 		return newError(CodeInvalid, "%s belongs to a member of a multi-node cluster: start it as such; to continue "+
@@ -26,7 +26,7 @@ func (c *Cluster) countMembersOnDisk() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if p := c.ident.get().Proposal; len(servers) == 0 && p != nil {
+	if p := c.identity.get().Proposal; len(servers) == 0 && p != nil {
 		return len(p.Peers), nil
 	}
 	return len(servers), nil

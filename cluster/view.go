@@ -48,7 +48,7 @@ func (c *Cluster) describeMember(r *raft.Raft, s raft.Server, leader bool) Membe
 	m.LastSeen = c.peers.lastSeen(id)
 	m.Alive = c.isAlive(id)
 	m.Healthy = m.Alive
-	if h, ok := c.pilot.memberHealth(id); ok {
+	if h, ok := c.autopilot.memberHealth(id); ok {
 		m.Healthy = h.healthy
 		m.LastIndex = h.lastIndex
 		m.Term = h.lastTerm
@@ -69,7 +69,7 @@ func peerLivenessTimeout(electionTimeout time.Duration) time.Duration {
 
 // Status returns this node's view of itself and the cluster.
 func (c *Cluster) Status() Status {
-	id := c.ident.get()
+	id := c.identity.get()
 	s := Status{
 		NodeID: id.NodeID, Name: c.name, Incarnation: id.Incarnation, ClusterID: id.ClusterID,
 		State: c.state(), Reason: c.reason.get(), AppliedIndex: c.applied.load(), LastContact: -1,
@@ -102,7 +102,7 @@ func (c *Cluster) Status() Status {
 
 // state returns this node's lifecycle state.
 func (c *Cluster) state() State {
-	id := c.ident.get()
+	id := c.identity.get()
 	r := c.raft.Load()
 	switch {
 	case id.Removed:

@@ -53,7 +53,7 @@ func (c *Cluster) committedVoterIDs(ctx context.Context) ([]string, error) {
 // else nil. A node that replaces a machine under a new name and address cannot identify its predecessor in any other
 // way. A voter lags until it has applied the latest configuration: without it, it denies a promoted node its vote.
 func (c *Cluster) blockingVoters(ctx context.Context, voters []string) []string {
-	configIndex := c.machine.configIndex.Load()
+	configIndex := c.fsm.configIndex.Load()
 	reachable := c.reachableMembers(ctx, voters)
 	blocking := slices.DeleteFunc(slices.Clone(voters), func(id string) bool {
 		return reachable[id] != nil && reachable[id].GetAppliedIndex() >= configIndex

@@ -127,12 +127,12 @@ type readLimitedConn struct {
 }
 
 // Read implements io.Reader.
-func (s *readLimitedConn) Read(b []byte) (int, error) {
-	if s.left == 0 {
+func (c *readLimitedConn) Read(b []byte) (int, error) {
+	if c.left == 0 {
 		return 0, errStreamTooLong
 	}
-	n, err := s.Conn.Read(b[:min(len(b), s.left)])
-	s.left -= n
+	n, err := c.Conn.Read(b[:min(len(b), c.left)])
+	c.left -= n
 	return n, err
 }
 

@@ -24,7 +24,7 @@ const (
 // dialing side. wantNodeID is the required node id, or "" for any.
 func (l *Link) authorizePeer(local, remote helloMessage, isDialer bool, wantNodeID string) handshakeRejectReason {
 	switch {
-	case remote.proof != local.proof:
+	case remote.auth != local.auth:
 		return rejectAuthMethod
 	case wantNodeID != "" && remote.id.NodeID != wantNodeID:
 		return rejectWrongNode
@@ -65,7 +65,7 @@ func (r handshakeRejectReason) message(local, remote helloMessage, wantNodeID, k
 		return "the peers use different protocol versions: run releases that are at most one apart"
 	case rejectAuthMethod:
 		return fmt.Sprintf("this node authenticates with %s, node %s with %s: "+tlsMismatchHint,
-			local.proof, remote.id.NodeID, remote.proof)
+			local.auth, remote.id.NodeID, remote.auth)
 	case rejectProof:
 		return fmt.Sprintf("node %s has none of this node's gossip keys: give both the same keys (this node reads them "+
 			"from %s); if they are the same, the connection is being intercepted",

@@ -41,7 +41,7 @@ func (l *Link) attemptCall(ctx context.Context, to Peer, p ConnPurpose, method s
 	if err := l.validateCall(p, method, payload); err != nil {
 		return nil, &linkError{kind: ErrUnreachable, cause: err}
 	}
-	n := l.pooledPeerConnFor(pooledPeerConnKey{to: to, purpose: p, bulk: len(payload) > bulkBytes})
+	n := l.pooledConnFor(poolKey{to: to, purpose: p, bulk: len(payload) > bulkBytes})
 	for retried := false; ; retried = true {
 		c, err := n.getOrDial(ctx)
 		if err != nil {
@@ -93,7 +93,7 @@ func (l *Link) PeerIdentity(ctx context.Context, addr string, p ConnPurpose) (Id
 	if p != PurposeRPC && p != PurposeBootstrap {
 		return Identity{}, fmt.Errorf("link: no connections of purpose %s are kept", p)
 	}
-	c, err := l.pooledPeerConnFor(pooledPeerConnKey{to: Peer{Addr: addr}, purpose: p}).getOrDial(ctx)
+	c, err := l.pooledConnFor(poolKey{to: Peer{Addr: addr}, purpose: p}).getOrDial(ctx)
 	if err != nil {
 		return Identity{}, &linkError{op: "identify " + addr, kind: ErrUnreachable, cause: err}
 	}

@@ -24,7 +24,7 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 // authenticatedConn is a connection after its handshake.
 type authenticatedConn struct {
 	conn    net.Conn
-	tracked *byteCountingConn
+	counted *byteCountingConn
 	remote  Identity
 }
 
@@ -52,13 +52,13 @@ func (l *Link) tryConnect(
 	if err != nil {
 		return authenticatedConn{}, err
 	}
-	tracked, err := l.conns.add(socket.New(raw), &l.counters)
+	counted, err := l.conns.add(socket.New(raw), &l.counters)
 	if err != nil {
 		return authenticatedConn{}, errors.Join(err, raw.Close())
 	}
-	c, err := l.clientHandshake(ctx, tracked, to, p)
+	c, err := l.clientHandshake(ctx, counted, to, p)
 	if err != nil {
-		tracked.Close() // err takes precedence
+		counted.Close() // err takes precedence
 		return authenticatedConn{}, err
 	}
 	return c, nil
@@ -66,9 +66,9 @@ func (l *Link) tryConnect(
 
 // clientHandshake runs TLS and the dialer's side of the handshake.
 func (l *Link) clientHandshake(
-	ctx context.Context, tracked *byteCountingConn, to Peer, p ConnPurpose,
+	ctx context.Context, counted *byteCountingConn, to Peer, p ConnPurpose,
 ) (authenticatedConn, error) {
-	conn, err := l.tlsHandshake(ctx, tracked, true)
+	conn, err := l.tlsHandshake(ctx, counted, true)
 	if err != nil {
 		return authenticatedConn{}, err
 	}
@@ -80,5 +80,5 @@ func (l *Link) clientHandshake(
 	if err != nil {
 		return authenticatedConn{}, l.certs.explainError(err)
 	}
-	return authenticatedConn{conn: conn, tracked: tracked, remote: remote}, nil
+	return authenticatedConn{conn: conn, counted: counted, remote: remote}, nil
 }

@@ -23,7 +23,7 @@ func DecodeHello(body []byte) (again []byte, err error) {
 
 // EncodeHello returns the body of a hello.
 func EncodeHello(p ConnPurpose, id Identity) []byte {
-	h := helloMessage{purpose: p, proof: proofKey, id: id}
+	h := helloMessage{purpose: p, auth: authGossipKey, id: id}
 	return h.encode()
 }
 
@@ -101,12 +101,12 @@ func RetiresAfter() (intervals int, rejects bool) {
 	near, far := net.Pipe()
 	defer far.Close()
 	set := connSet{conns: make(map[*byteCountingConn]struct{})}
-	tracked, err := set.add(near, &statsCounters{})
+	counted, err := set.add(near, &statsCounters{})
 	if err != nil {
 		return 0, false
 	}
-	defer tracked.Close()
-	c := newClientConn(&Link{cfg: Config{}.withDefaults()}, newFramedConn(tracked, tracked), Identity{})
+	defer counted.Close()
+	c := newClientConn(&Link{cfg: Config{}.withDefaults()}, newFramedConn(counted, counted), Identity{})
 	for intervals = 1; !c.stopAcceptingCallsIfIdle(); intervals++ {
 	}
 	_, err = c.send(context.Background(), &pendingCall{}, "m", nil)

@@ -47,7 +47,7 @@ func (l *Link) newHandshake(conn *tls.Conn) (*handshake, error) {
 		return nil, err
 	}
 	g := &handshake{link: l, conn: conn}
-	g.local.proof = proofTLS
+	g.local.auth = authTLS
 	if l.cfg.TLS == nil {
 		if err := g.prepareKeyAuth(l.gossipKeys()); err != nil {
 			return nil, err
@@ -63,173 +63,173 @@ func (l *Link) newHandshake(conn *tls.Conn) (*handshake, error) {
 }
 
 // prepareKeyAuth prepares key authentication on this connection.
-func (g *handshake) prepareKeyAuth(keys [][]byte) error {
+func (h *handshake) prepareKeyAuth(keys [][]byte) error {
 	if len(keys) == 0 {
 		return errors.New("this node has no gossip key")
 	}
-	state := g.conn.ConnectionState()
+	state := h.conn.ConnectionState()
 	binding, err := state.ExportKeyingMaterial(bindingLabel, nil, bindingBytes)
 	if err != nil {
 		return fmt.Errorf("bind the proof to the connection: %w", err)
 	}
-	g.local.proof = proofKey
-	g.keys = keys
-	g.binding = binding
+	h.local.auth = authGossipKey
+	h.keys = keys
+	h.binding = binding
 	return nil
 }
 
 // runAsDialer runs the dialer's side. It returns a handshakeRejectedError if either side rejects the other.
-func (g *handshake) runAsDialer(p ConnPurpose, wantNodeID string) (Identity, error) {
-	g.local.purpose, g.expect = p, wantNodeID
-	mine := g.local.encode()
-	if _, err := g.conn.Write(appendHandshakeMessage(nil, mine)); err != nil {
+func (h *handshake) runAsDialer(p ConnPurpose, wantNodeID string) (Identity, error) {
+	h.local.purpose, h.expect = p, wantNodeID
+	mine := h.local.encode()
+	if _, err := h.conn.Write(appendHandshakeMessage(nil, mine)); err != nil {
 		return Identity{}, err
 	}
-	theirs, err := readHandshakeMessage(g.conn)
+	theirs, err := readHandshakeMessage(h.conn)
 	if err != nil {
 		return Identity{}, err
 	}
-	if g.remote, err = decodeHello(theirs); err != nil {
+	if h.remote, err = decodeHello(theirs); err != nil {
 		return Identity{}, versionErrorToRejection(err)
 	}
-	if g.remote.purpose != p {
+	if h.remote.purpose != p {
 		return Identity{}, errNotHandshake
 	}
-	g.transcript = append(append(g.transcript, mine...), theirs...)
-	response, err := g.readAcceptOrReject()
+	h.transcript = append(append(h.transcript, mine...), theirs...)
+	response, err := h.readAcceptOrReject()
 	if err != nil {
-		return g.remote.id, err
+		return h.remote.id, err
 	}
-	return g.remote.id, g.finishAsDialer(response)
+	return h.remote.id, h.finishAsDialer(response)
 }
 
 // finishAsDialer verifies the acceptor, sends the dialer's HMAC proof and waits for the acceptor to accept or reject
 // it.
-func (g *handshake) finishAsDialer(response handshakeVerdict) error {
-	v := handshakeVerdict{reason: g.link.authorizePeer(g.local, g.remote, true, g.expect)}
-	if v.reason == admitted && !g.verifyKeyProof(response.proof, acceptorRole) {
+func (h *handshake) finishAsDialer(response handshakeVerdict) error {
+	v := handshakeVerdict{reason: h.link.authorizePeer(h.local, h.remote, true, h.expect)}
+	if v.reason == admitted && !h.verifyKeyProof(response.proof, acceptorRole) {
 		v.reason = rejectProof
 	}
 	if v.reason == admitted {
-		v.proof = g.computeKeyProof(dialerRole)
+		v.proof = h.computeKeyProof(dialerRole)
 	}
-	if _, err := g.conn.Write(appendHandshakeMessage(nil, v.encode())); err != nil {
+	if _, err := h.conn.Write(appendHandshakeMessage(nil, v.encode())); err != nil {
 		return err
 	}
 	if v.reason != admitted {
-		return g.rejectionError(v.reason)
+		return h.rejectionError(v.reason)
 	}
-	if _, err := g.readAcceptOrReject(); err != nil {
+	if _, err := h.readAcceptOrReject(); err != nil {
 		return err
 	}
-	return g.conn.SetDeadline(time.Time{})
+	return h.conn.SetDeadline(time.Time{})
 }
 
 // runAsAcceptor runs the acceptor's side and returns the peer's identity and purpose.
-func (g *handshake) runAsAcceptor() (Identity, ConnPurpose, error) {
-	theirs, err := readHandshakeMessage(g.conn)
+func (h *handshake) runAsAcceptor() (Identity, ConnPurpose, error) {
+	theirs, err := readHandshakeMessage(h.conn)
 	if err != nil {
 		return Identity{}, 0, err
 	}
-	if g.remote, err = decodeHello(theirs); err != nil {
-		return Identity{}, 0, g.rejectHello(err)
+	if h.remote, err = decodeHello(theirs); err != nil {
+		return Identity{}, 0, h.rejectHello(err)
 	}
-	g.local.purpose = g.remote.purpose
-	mine := g.local.encode()
-	g.transcript = append(append(g.transcript, theirs...), mine...)
-	v := handshakeVerdict{reason: g.link.authorizePeer(g.local, g.remote, false, "")}
+	h.local.purpose = h.remote.purpose
+	mine := h.local.encode()
+	h.transcript = append(append(h.transcript, theirs...), mine...)
+	v := handshakeVerdict{reason: h.link.authorizePeer(h.local, h.remote, false, "")}
 	if v.reason == admitted {
-		v.proof = g.computeKeyProof(acceptorRole)
+		v.proof = h.computeKeyProof(acceptorRole)
 	}
-	if err := g.sendHello(v); err != nil {
-		return g.remote.id, g.remote.purpose, err
+	if err := h.sendHello(v); err != nil {
+		return h.remote.id, h.remote.purpose, err
 	}
 	if v.reason != admitted {
-		return g.remote.id, g.remote.purpose, g.rejectionError(v.reason)
+		return h.remote.id, h.remote.purpose, h.rejectionError(v.reason)
 	}
-	return g.remote.id, g.remote.purpose, g.finishAsAcceptor()
+	return h.remote.id, h.remote.purpose, h.finishAsAcceptor()
 }
 
 // finishAsAcceptor verifies the dialer's HMAC proof and sends the final accept or reject message.
-func (g *handshake) finishAsAcceptor() error {
-	response, err := g.readAcceptOrReject()
+func (h *handshake) finishAsAcceptor() error {
+	response, err := h.readAcceptOrReject()
 	if err != nil {
 		return err
 	}
 	var last handshakeVerdict
-	if !g.verifyKeyProof(response.proof, dialerRole) {
+	if !h.verifyKeyProof(response.proof, dialerRole) {
 		last.reason = rejectProof
 	}
-	if _, err := g.conn.Write(appendHandshakeMessage(nil, last.encode())); err != nil {
+	if _, err := h.conn.Write(appendHandshakeMessage(nil, last.encode())); err != nil {
 		return err
 	}
 	if last.reason != admitted {
-		return g.rejectionError(last.reason)
+		return h.rejectionError(last.reason)
 	}
-	return g.conn.SetDeadline(time.Time{})
+	return h.conn.SetDeadline(time.Time{})
 }
 
 // sendHello sends the acceptor's hello and verdict in one write.
-func (g *handshake) sendHello(v handshakeVerdict) error {
-	b := appendHandshakeMessage(nil, g.local.encode())
-	_, err := g.conn.Write(appendHandshakeMessage(b, v.encode()))
+func (h *handshake) sendHello(v handshakeVerdict) error {
+	b := appendHandshakeMessage(nil, h.local.encode())
+	_, err := h.conn.Write(appendHandshakeMessage(b, v.encode()))
 	return err
 }
 
 // readAcceptOrReject reads the peer's verdict. A rejection is returned as an error.
-func (g *handshake) readAcceptOrReject() (handshakeVerdict, error) {
-	body, err := readHandshakeMessage(g.conn)
+func (h *handshake) readAcceptOrReject() (handshakeVerdict, error) {
+	body, err := readHandshakeMessage(h.conn)
 	if err != nil {
 		return handshakeVerdict{}, err
 	}
 	v, err := decodeHandshakeVerdict(body)
 	if err == nil && v.reason != admitted {
-		err = g.rejectionError(v.reason)
+		err = h.rejectionError(v.reason)
 	}
 	return v, err
 }
 
 // computeKeyProof returns the HMAC that authenticates this side, computed with the first gossip key, or zeros if
 // certificates are used.
-func (g *handshake) computeKeyProof(role string) (p [proofBytes]byte) {
-	if g.local.proof == proofKey {
-		copy(p[:], g.hmac(g.keys[0], role))
+func (h *handshake) computeKeyProof(role string) (p [proofBytes]byte) {
+	if h.local.auth == authGossipKey {
+		copy(p[:], h.hmac(h.keys[0], role))
 	}
 	return p
 }
 
 // verifyKeyProof reports whether the peer's HMAC p matches any of the gossip keys. During a key rotation the two sides
 // may use different keys.
-func (g *handshake) verifyKeyProof(p [proofBytes]byte, role string) bool {
-	if g.local.proof != proofKey {
+func (h *handshake) verifyKeyProof(p [proofBytes]byte, role string) bool {
+	if h.local.auth != authGossipKey {
 		return true
 	}
-	for _, key := range g.keys {
-		if hmac.Equal(p[:], g.hmac(key, role)) {
+	for _, key := range h.keys {
+		if hmac.Equal(p[:], h.hmac(key, role)) {
 			return true
 		}
 	}
 	return false
 }
 
-func (g *handshake) hmac(key []byte, role string) []byte {
+func (h *handshake) hmac(key []byte, role string) []byte {
 	m := hmac.New(sha256.New, key)
 	m.Write([]byte(role))
-	m.Write(g.binding)
-	m.Write(g.transcript)
+	m.Write(h.binding)
+	m.Write(h.transcript)
 	return m.Sum(nil)
 }
 
-func (g *handshake) rejectionError(r handshakeRejectReason) error {
-	return &handshakeRejectedError{reason: r, text: r.message(g.local, g.remote, g.expect, g.link.cfg.KeysFrom)}
+func (h *handshake) rejectionError(r handshakeRejectReason) error {
+	return &handshakeRejectedError{reason: r, text: r.message(h.local, h.remote, h.expect, h.link.cfg.KeysFrom)}
 }
 
 // rejectHello handles a hello that cannot be decoded. It sends a version rejection to a peer of another version, and
 // nothing otherwise.
-func (g *handshake) rejectHello(err error) error {
+func (h *handshake) rejectHello(err error) error {
 	rejected := versionErrorToRejection(err)
 	if isHandshakeRejection(rejected) {
-		if err := g.sendHello(handshakeVerdict{reason: rejectVersion}); err != nil {
+		if err := h.sendHello(handshakeVerdict{reason: rejectVersion}); err != nil {
 			return err
 		}
 	}

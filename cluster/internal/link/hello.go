@@ -36,24 +36,24 @@ func (v unsupportedVersionError) Error() string {
 type authMethod byte
 
 const (
-	proofKey authMethod = 1 // HMAC of the gossip key
-	proofTLS authMethod = 2 // the operator's certificates, checked before the first hello
+	authGossipKey authMethod = 1 // HMAC of the gossip key
+	authTLS       authMethod = 2 // the operator's certificates, checked before the first hello
 )
 
-func (k authMethod) String() string {
-	switch k {
-	case proofKey:
+func (m authMethod) String() string {
+	switch m {
+	case authGossipKey:
 		return "the gossip key"
-	case proofTLS:
+	case authTLS:
 		return "the certificates of peer.tls"
 	}
-	return fmt.Sprintf("proof kind %d", byte(k))
+	return fmt.Sprintf("proof kind %d", byte(m))
 }
 
 // helloMessage is the first message of each side.
 type helloMessage struct {
 	purpose ConnPurpose
-	proof   authMethod
+	auth    authMethod
 	nonce   [nonceBytes]byte
 	id      Identity
 }
@@ -63,7 +63,7 @@ func (h *helloMessage) encode() []byte {
 	b := make([]byte, 0, maxHandshakeBody)
 	b = append(b, kindHello)
 	b = binary.BigEndian.AppendUint16(b, protocolVersion)
-	b = append(b, byte(h.purpose), byte(h.proof))
+	b = append(b, byte(h.purpose), byte(h.auth))
 	b = append(b, h.nonce[:]...)
 	b = append(b, byte(len(h.id.NodeID)))
 	b = append(b, h.id.NodeID...)
@@ -84,7 +84,7 @@ func decodeHello(body []byte) (helloMessage, error) {
 	if len(body) < 2+nonceBytes {
 		return h, errNotHandshake
 	}
-	h.purpose, h.proof = ConnPurpose(body[0]), authMethod(body[1])
+	h.purpose, h.auth = ConnPurpose(body[0]), authMethod(body[1])
 	copy(h.nonce[:], body[2:])
 	body = body[2+nonceBytes:]
 	var ok bool

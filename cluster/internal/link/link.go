@@ -40,8 +40,8 @@ type Link struct {
 	abandoned chan struct{}  // closed when Close stops waiting for handlers
 	wg        sync.WaitGroup // tracks all goroutines except handlers; Add only under mu, before Close
 
-	lanesMu sync.Mutex // lock order: lanesMu, pooledPeerConn.mu, mu
-	lanes   map[pooledPeerConnKey]*pooledPeerConn
+	poolMu sync.Mutex // lock order: poolMu, pooledConn.mu, mu
+	pool   map[poolKey]*pooledConn
 
 	mu      sync.Mutex
 	serving bool
@@ -59,7 +59,7 @@ func Open(cfg Config) (*Link, error) {
 		methods:   map[ConnPurpose]map[string]Handler{PurposeRPC: {}, PurposeBootstrap: {}},
 		grace:     closeGrace,
 		abandoned: make(chan struct{}),
-		lanes:     make(map[pooledPeerConnKey]*pooledPeerConn),
+		pool:      make(map[poolKey]*pooledConn),
 		servers:   make(map[*serverConn]struct{}),
 	}
 	l.conns = connSet{conns: make(map[*byteCountingConn]struct{})}

@@ -82,39 +82,39 @@ func (l *Link) startInboundHandshake(raw net.Conn) {
 		l.logInboundRejection(raw.RemoteAddr(), Identity{}, errTooManyConns)
 		return
 	}
-	tracked, err := l.conns.add(limited, &l.counters)
+	counted, err := l.conns.add(limited, &l.counters)
 	if err != nil { // the Link is closing
 		limited.Close()
 		return
 	}
-	if err := l.goBackground(func() { l.serveConn(limited, tracked) }); err != nil {
-		tracked.Close()
+	if err := l.goBackground(func() { l.serveConn(limited, counted) }); err != nil {
+		counted.Close()
 	}
 }
 
 // serveConn runs the handshake and then serves the connection according to its purpose.
-func (l *Link) serveConn(limited *connlimit.Conn, tracked *byteCountingConn) {
-	conn, from, purpose, err := l.serverHandshake(tracked)
+func (l *Link) serveConn(limited *connlimit.Conn, counted *byteCountingConn) {
+	conn, from, purpose, err := l.serverHandshake(counted)
 	if err != nil {
-		tracked.Close() // err takes precedence
+		counted.Close() // err takes precedence
 		l.counters.handshakesRejected.Add(1)
-		l.logInboundRejection(tracked.RemoteAddr(), from, err)
+		l.logInboundRejection(counted.RemoteAddr(), from, err)
 		return
 	}
 	limited.SetInUse(true)
 	if purpose != PurposeRaft {
-		l.serveCalls(newServerConn(l, newFramedConn(conn, tracked), from, purpose))
+		l.serveCalls(newServerConn(l, newFramedConn(conn, counted), from, purpose))
 		return
 	}
 	if !l.streams.enqueueConn(conn) {
-		tracked.Close() // the dialer tries again
-		l.logInboundRejection(tracked.RemoteAddr(), from, errors.New("raft is not accepting connections"))
+		counted.Close() // the dialer tries again
+		l.logInboundRejection(counted.RemoteAddr(), from, errors.New("raft is not accepting connections"))
 	}
 }
 
 // serverHandshake runs TLS and the acceptor's side of the handshake.
-func (l *Link) serverHandshake(tracked *byteCountingConn) (net.Conn, Identity, ConnPurpose, error) {
-	conn, err := l.tlsHandshake(l.ctx, tracked, false)
+func (l *Link) serverHandshake(counted *byteCountingConn) (net.Conn, Identity, ConnPurpose, error) {
+	conn, err := l.tlsHandshake(l.ctx, counted, false)
 	if err != nil {
 		return nil, Identity{}, 0, err
 	}
@@ -131,7 +131,7 @@ func (l *Link) serveCalls(s *serverConn) {
 	l.mu.Lock()
 	if l.closed {
 		l.mu.Unlock()
-		s.tracked.Close() // Close closes it as well
+		s.counted.Close() // Close closes it as well
 		return
 	}
 	l.servers[s] = struct{}{}
@@ -144,7 +144,7 @@ func (l *Link) serveCalls(s *serverConn) {
 		l.cfg.Logger.Warn(
 			"closed a peer connection after a malformed frame: compare the nodes' versions",
 			"peer",
-			s.tracked.RemoteAddr().String(),
+			s.counted.RemoteAddr().String(),
 			"peer_id",
 			s.from.NodeID,
 			"error",

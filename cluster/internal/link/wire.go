@@ -33,7 +33,7 @@ var errPeerTimeout = errors.New("the peer stopped responding: connection closed"
 // that under load many frames share one system call. Reading is left to the clientConn or serverConn that owns it.
 type framedConn struct {
 	conn    net.Conn
-	tracked *byteCountingConn // underlies conn and counts its bytes
+	counted *byteCountingConn // underlies conn and counts its bytes
 	reader  *bufio.Reader
 	stopped chan struct{} // closed by the first fail
 	written chan struct{} // closed when the writer has exited
@@ -51,10 +51,10 @@ type framedConn struct {
 	err           error // why it closed
 }
 
-func newFramedConn(conn net.Conn, tracked *byteCountingConn) *framedConn {
+func newFramedConn(conn net.Conn, counted *byteCountingConn) *framedConn {
 	w := &framedConn{
 		conn:    conn,
-		tracked: tracked,
+		counted: counted,
 		reader:  bufio.NewReaderSize(conn, readBufferBytes),
 		stopped: make(chan struct{}),
 		written: make(chan struct{}),
@@ -64,156 +64,156 @@ func newFramedConn(conn net.Conn, tracked *byteCountingConn) *framedConn {
 }
 
 // closeWithError closes the connection and records err as the cause. Only the first call has an effect.
-func (w *framedConn) closeWithError(err error) {
-	w.mu.Lock()
-	if w.closed {
-		w.mu.Unlock()
+func (c *framedConn) closeWithError(err error) {
+	c.mu.Lock()
+	if c.closed {
+		c.mu.Unlock()
 		return
 	}
-	w.closed, w.err = true, err
-	w.signalBufferSpace()
-	w.work.Broadcast()
-	w.mu.Unlock()
-	close(w.stopped)
-	w.tracked.Close() // interrupts pending I/O; no TLS close_notify is needed
+	c.closed, c.err = true, err
+	c.signalBufferSpace()
+	c.work.Broadcast()
+	c.mu.Unlock()
+	close(c.stopped)
+	c.counted.Close() // interrupts pending I/O; no TLS close_notify is needed
 }
 
 // flushAndClose makes the writer goroutine send the queued frames and then close the connection.
-func (w *framedConn) flushAndClose() {
-	w.mu.Lock()
-	w.flushing = true
-	w.work.Broadcast()
-	w.mu.Unlock()
+func (c *framedConn) flushAndClose() {
+	c.mu.Lock()
+	c.flushing = true
+	c.work.Broadcast()
+	c.mu.Unlock()
 }
 
 // bufferSpaceAvailable returns a channel that is closed when space is available. The caller holds mu.
-func (w *framedConn) bufferSpaceAvailable() <-chan struct{} {
-	if w.spaceFreed == nil {
-		w.spaceFreed = make(chan struct{})
+func (c *framedConn) bufferSpaceAvailable() <-chan struct{} {
+	if c.spaceFreed == nil {
+		c.spaceFreed = make(chan struct{})
 	}
-	return w.spaceFreed
+	return c.spaceFreed
 }
 
 // signalBufferSpace wakes all senders that wait for space. The caller holds mu.
-func (w *framedConn) signalBufferSpace() {
-	if w.spaceFreed != nil {
-		close(w.spaceFreed)
-		w.spaceFreed = nil
+func (c *framedConn) signalBufferSpace() {
+	if c.spaceFreed != nil {
+		close(c.spaceFreed)
+		c.spaceFreed = nil
 	}
 }
 
 // isBufferFull reports whether senders must wait. The caller holds mu.
-func (w *framedConn) isBufferFull() bool { return len(w.buf) >= maxQueuedBytes }
+func (c *framedConn) isBufferFull() bool { return len(c.buf) >= maxQueuedBytes }
 
 // wakeWriter counts the frames just appended to buf and wakes the writer goroutine. prevLen is len(buf) before the
 // append. The caller holds mu.
-func (w *framedConn) wakeWriter(prevLen int) {
-	w.queued += uint64(len(w.buf) - prevLen)
-	w.work.Signal()
+func (c *framedConn) wakeWriter(prevLen int) {
+	c.queued += uint64(len(c.buf) - prevLen)
+	c.work.Signal()
 }
 
 // writeQueued writes buf. The caller holds mu, which is released while writing.
-func (w *framedConn) writeQueued() error {
-	batch := w.buf
-	w.buf, w.spare = w.spare, nil
-	w.signalBufferSpace()
-	w.mu.Unlock()
-	n, err := w.write(batch)
-	w.mu.Lock()
-	w.sent += uint64(n)
+func (c *framedConn) writeQueued() error {
+	batch := c.buf
+	c.buf, c.spare = c.spare, nil
+	c.signalBufferSpace()
+	c.mu.Unlock()
+	n, err := c.write(batch)
+	c.mu.Lock()
+	c.sent += uint64(n)
 	if cap(batch) <= maxReusedBufferBytes {
-		w.spare = batch[:0]
+		c.spare = batch[:0]
 	}
 	return err
 }
 
 // write writes b to the connection. It extends the write deadline only occasionally, because setting it costs as much
 // as copying a frame.
-func (w *framedConn) write(b []byte) (int, error) {
-	if now := time.Now(); w.writeDeadline.Sub(now) < writeTimeout/2 {
-		w.writeDeadline = now.Add(writeTimeout)
-		if err := w.conn.SetWriteDeadline(w.writeDeadline); err != nil {
+func (c *framedConn) write(b []byte) (int, error) {
+	if now := time.Now(); c.writeDeadline.Sub(now) < writeTimeout/2 {
+		c.writeDeadline = now.Add(writeTimeout)
+		if err := c.conn.SetWriteDeadline(c.writeDeadline); err != nil {
 			return 0, err
 		}
 	}
-	return w.conn.Write(b)
+	return c.conn.Write(b)
 }
 
 // sendControlFrame queues a frame without a body. It drops the frame if the buffer is full, since the queued data shows
 // that this side is alive.
-func (w *framedConn) sendControlFrame(kind byte, id uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed || w.isBufferFull() {
+func (c *framedConn) sendControlFrame(kind byte, id uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || c.isBufferFull() {
 		return
 	}
-	before := len(w.buf)
-	w.buf = appendFrameHeader(w.buf, kind, id, 0)
-	w.wakeWriter(before)
+	before := len(c.buf)
+	c.buf = appendFrameHeader(c.buf, kind, id, 0)
+	c.wakeWriter(before)
 }
 
 // writeLoop writes queued frames until the connection is closed or flushAndClose has drained the queue. Nothing is
 // written after it returns.
-func (w *framedConn) writeLoop() {
-	defer close(w.written)
-	w.mu.Lock()
-	for w.awaitFramesToWrite() {
-		if err := w.writeQueued(); err != nil {
-			w.mu.Unlock()
-			w.closeWithError(err)
-			w.mu.Lock()
+func (c *framedConn) writeLoop() {
+	defer close(c.written)
+	c.mu.Lock()
+	for c.awaitFramesToWrite() {
+		if err := c.writeQueued(); err != nil {
+			c.mu.Unlock()
+			c.closeWithError(err)
+			c.mu.Lock()
 		}
 	}
-	w.mu.Unlock()
-	w.closeWithError(ErrClosed)
+	c.mu.Unlock()
+	c.closeWithError(ErrClosed)
 }
 
 // awaitFramesToWrite waits until there is data. It returns false if the writer should exit.
 // The caller holds mu, which is released while waiting.
-func (w *framedConn) awaitFramesToWrite() bool {
-	for len(w.buf) == 0 && !w.closed && !w.flushing {
-		w.work.Wait()
+func (c *framedConn) awaitFramesToWrite() bool {
+	for len(c.buf) == 0 && !c.closed && !c.flushing {
+		c.work.Wait()
 	}
-	if !w.closed && len(w.buf) < coalesceBytes {
+	if !c.closed && len(c.buf) < coalesceBytes {
 		// Let runnable senders join this write. A yield is far cheaper than a system call.
-		w.mu.Unlock()
+		c.mu.Unlock()
 		runtime.Gosched()
-		w.mu.Lock()
+		c.mu.Lock()
 	}
-	return !w.closed && len(w.buf) > 0
+	return !c.closed && len(c.buf) > 0
 }
 
 // watchLiveness closes the connection when no data has arrived for the number of intervals given by silence. If probe
 // is set, it pings the peer in each silent interval. It counts intervals rather than time, so a process that was
 // suspended for a minute sees only one silent interval. retire is called once per interval and reports whether to close
 // the connection as idle.
-func (w *framedConn) watchLiveness(
+func (c *framedConn) watchLiveness(
 	interval time.Duration, maxSilentIntervals int, sendPings bool, closeIfIdle func() bool,
 ) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	last, silent := w.tracked.received.Load(), 0
+	last, silent := c.counted.received.Load(), 0
 	for {
 		select {
-		case <-w.stopped:
+		case <-c.stopped:
 			return
 		case <-ticker.C:
 		}
 		if closeIfIdle() {
-			w.closeWithError(errIdle)
+			c.closeWithError(errIdle)
 			return
 		}
-		if now := w.tracked.received.Load(); now != last {
+		if now := c.counted.received.Load(); now != last {
 			last, silent = now, 0
 			continue
 		}
 		silent++
 		if silent >= maxSilentIntervals {
-			w.closeWithError(errPeerTimeout)
+			c.closeWithError(errPeerTimeout)
 			return
 		}
 		if sendPings {
-			w.sendControlFrame(framePing, 0)
+			c.sendControlFrame(framePing, 0)
 		}
 	}
 }

@@ -24,7 +24,7 @@ type snapshotSink struct {
 // Write implements raft.SnapshotSink. After an error the snapshot must be cancelled; the next attempt writes a new
 // file.
 func (s *snapshotSink) Write(data []byte) (n int, err error) {
-	err = s.store.disk.writeAllowingFailure(OpSnapshotWrite, s.store.disk.timeout, func() (err error) {
+	err = s.store.watchdog.writeAllowingFailure(OpSnapshotWrite, s.store.watchdog.timeout, func() (err error) {
 		n, err = s.SnapshotSink.Write(data)
 		return err
 	})
@@ -62,8 +62,8 @@ func (s *snapshotSink) commitIfNewest() error {
 			s.discard(),
 		)
 	}
-	timeout := snapshotSyncTimeouts * s.store.disk.timeout
-	err := s.store.disk.writeAllowingFailure(OpSnapshotSync, timeout, func() error {
+	timeout := snapshotSyncTimeouts * s.store.watchdog.timeout
+	err := s.store.watchdog.writeAllowingFailure(OpSnapshotSync, timeout, func() error {
 		if err := s.SnapshotSink.Close(); err != nil {
 			return err
 		}

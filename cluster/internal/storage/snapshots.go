@@ -26,11 +26,11 @@ const tmpSuffix = ".tmp"
 // disk. Errors are not fatal, but hangs are; see diskWriteWatchdog.writeAllowingFailure.
 type snapshotStore struct {
 	raft.SnapshotStore
-	dir     string // holds one subdirectory per snapshot
-	disk    *diskWriteWatchdog
-	log     *snapshotConsistentLog
-	trigger *SnapshotTrigger
-	stats   *statsRecorder
+	dir      string // holds one subdirectory per snapshot
+	watchdog *diskWriteWatchdog
+	log      *snapshotConsistentLog
+	trigger  *SnapshotTrigger
+	stats    *statsRecorder
 
 	finishing sync.Mutex // serializes the completion of snapshots
 
@@ -47,7 +47,7 @@ func openSnapshotStore(cfg Config, owner *Storage) (*snapshotStore, error) {
 	}
 	s := &snapshotStore{
 		SnapshotStore: files, dir: filepath.Join(cfg.Dir, snapshotsDir),
-		disk: owner.disk, log: owner.log, trigger: owner.trigger, stats: owner.stats,
+		watchdog: owner.watchdog, log: owner.log, trigger: owner.trigger, stats: owner.stats,
 		writing: make(map[string]bool),
 	}
 	return s, errors.Join(s.removeIncompleteSnapshots(), s.alignLogToLatestSnapshot())
@@ -95,7 +95,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	}
 	mark := s.trigger.currentLogGrowth() // measure log growth first: later appends are not in the snapshot
 	var inner raft.SnapshotSink
-	err := s.disk.writeAllowingFailure(OpSnapshotWrite, s.disk.timeout, func() (err error) {
+	err := s.watchdog.writeAllowingFailure(OpSnapshotWrite, s.watchdog.timeout, func() (err error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		// raft.FileSnapshotStore names snapshots by the millisecond, so a second one with the same index would replace the

@@ -12,7 +12,7 @@ import (
 
 // Storage is a node's open data directory. It is safe for concurrent use and must outlive the raft.Raft that uses it.
 type Storage struct {
-	disk      *diskWriteWatchdog
+	watchdog  *diskWriteWatchdog
 	backends  *backendStores
 	log       *snapshotConsistentLog
 	stable    *voteStore
@@ -54,16 +54,14 @@ func Open(cfg Config) (*Storage, error) {
 // through snapshotConsistentLog, logCache, watchdogLogStore and encryptedLog.
 func newStorageFromBackends(cfg Config, stores *backendStores) (*Storage, error) {
 	s := &Storage{
-		backends: stores, disk: newDiskWriteWatchdog(cfg.WriteTimeout, cfg.Fatal,
+		backends: stores, watchdog: newDiskWriteWatchdog(cfg.WriteTimeout, cfg.Fatal,
 			cfg.Faults), trigger: newSnapshotTrigger(cfg),
 	}
 	s.stats = &statsRecorder{trigger: s.trigger}
-	s.log = &snapshotConsistentLog{
-		LogStore: newLogCache(&watchdogLogStore{LogStore: encryptedLog{stores.log, cfg.Keys}, disk: s.disk, stats: s.stats}),
-		batch:    stores.batch,
-	}
+	watched := &watchdogLogStore{LogStore: encryptedLog{stores.log, cfg.Keys}, watchdog: s.watchdog, stats: s.stats}
+	s.log = &snapshotConsistentLog{LogStore: newLogCache(watched), batch: stores.batch}
 	var err error
-	if s.stable, err = openVoteStore(&watchdogStableStore{StableStore: stores.stable, disk: s.disk}); err != nil {
+	if s.stable, err = openVoteStore(&watchdogStableStore{StableStore: stores.stable, watchdog: s.watchdog}); err != nil {
 		return nil, err
 	}
 	if s.snapshots, err = openSnapshotStore(cfg, s); err != nil {
@@ -90,28 +88,28 @@ func (s *Storage) SnapshotTrigger() *SnapshotTrigger { return s.trigger }
 // Stats returns the store's statistics. Each call resets the maximum latency.
 func (s *Storage) Stats() Stats {
 	stats := s.stats.currentStats()
-	stats.Failure = s.disk.firstFailure()
+	stats.Failure = s.watchdog.firstFailure()
 	return stats
 }
 
 // OldestPendingWrite returns the oldest unfinished log or vote write, or false if there is none. It never blocks.
-func (s *Storage) OldestPendingWrite() (PendingWrite, bool) { return s.disk.oldestPendingWrite() }
+func (s *Storage) OldestPendingWrite() (PendingWrite, bool) { return s.watchdog.oldestPendingWrite() }
 
 // Close waits up to the write timeout for pending writes and closes the files. Call it after raft has shut down. After
 // a failure it returns ErrFailed, and the files are closed when the pending writes return, if ever.
 func (s *Storage) Close() error {
-	idle := s.disk.close()
-	timer := time.NewTimer(s.disk.timeout)
+	idle := s.watchdog.close()
+	timer := time.NewTimer(s.watchdog.timeout)
 	defer timer.Stop()
 	select {
 	case <-idle:
-		return errors.Join(s.disk.firstFailure(), s.backends.Close())
-	case <-s.disk.failed:
+		return errors.Join(s.watchdog.firstFailure(), s.backends.Close())
+	case <-s.watchdog.failed:
 	case <-timer.C:
 	}
 	go func() {
 		<-idle
 		_ = s.backends.Close() // Close has already returned
 	}()
-	return fmt.Errorf("close storage: %w", errors.Join(ErrFailed, s.disk.firstFailure()))
+	return fmt.Errorf("close storage: %w", errors.Join(ErrFailed, s.watchdog.firstFailure()))
 }

@@ -48,42 +48,42 @@ func newUnreachableFollowers() *unreachableFollowers {
 }
 
 // markUnreachable records that a message to id failed in term.
-func (s *unreachableFollowers) markUnreachable(id raft.ServerID, term uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	p, down := s.peers[id]
+func (u *unreachableFollowers) markUnreachable(id raft.ServerID, term uint64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	p, down := u.peers[id]
 	if !down {
 		p.responded = make(chan struct{})
 	}
 	p.term = max(p.term, term)
-	s.peers[id] = p
+	u.peers[id] = p
 }
 
 // markReachable records a response from id and releases the messages waiting for it.
-func (s *unreachableFollowers) markReachable(id raft.ServerID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if p, down := s.peers[id]; down {
+func (u *unreachableFollowers) markReachable(id raft.ServerID) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if p, down := u.peers[id]; down {
 		close(p.responded)
-		delete(s.peers, id)
+		delete(u.peers, id)
 	}
 }
 
 // has reports whether id is unreachable in term.
-func (s *unreachableFollowers) has(id raft.ServerID, term uint64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	p, down := s.peers[id]
+func (u *unreachableFollowers) has(id raft.ServerID, term uint64) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	p, down := u.peers[id]
 	return down && p.term == term
 }
 
 // awaitReachable blocks until a message of term may be sent to id, and reports whether it had to wait. It fails when
 // the transport closes, and soon after the message is no longer needed, so that raft can stop the sending goroutine.
-func (s *unreachableFollowers) awaitReachable(id raft.ServerID, term uint64) (waited bool, err error) {
-	s.mu.Lock()
-	p, down := s.peers[id]
-	s.mu.Unlock()
-	if !down || p.term != term || s.needed == nil || !s.needed(id, term) {
+func (u *unreachableFollowers) awaitReachable(id raft.ServerID, term uint64) (waited bool, err error) {
+	u.mu.Lock()
+	p, down := u.peers[id]
+	u.mu.Unlock()
+	if !down || p.term != term || u.needed == nil || !u.needed(id, term) {
 		return false, nil
 	}
 	tick := time.NewTicker(waitPollInterval)
@@ -92,10 +92,10 @@ func (s *unreachableFollowers) awaitReachable(id raft.ServerID, term uint64) (wa
 		select {
 		case <-p.responded:
 			return true, nil
-		case <-s.closed:
+		case <-u.closed:
 			return true, errClosed
 		case <-tick.C:
-			if !s.needed(id, term) {
+			if !u.needed(id, term) {
 				return true, errNotNeeded
 			}
 		}

@@ -59,7 +59,7 @@ type member struct {
 	replicatesCalls atomic.Int64 // calls by messages that wait for their follower
 }
 
-// replicates implements transport.Replicates.
+// replicates is a transport.IsLeaderOfPeerFunc.
 func (m *member) replicates(id raft.ServerID, term uint64) bool {
 	m.replicatesCalls.Add(1)
 	in := func(s raft.Server) bool { return s.ID == id }

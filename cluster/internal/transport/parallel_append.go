@@ -46,23 +46,23 @@ type parallelAppendRPC struct {
 	err        error         // valid once done is closed
 }
 
-func (e *parallelAppendTracker) set(id raft.ServerID, sent *parallelAppendRPC) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.peers[id] = sent
+func (t *parallelAppendTracker) set(id raft.ServerID, sent *parallelAppendRPC) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.peers[id] = sent
 }
 
-func (e *parallelAppendTracker) get(id raft.ServerID) *parallelAppendRPC {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.peers[id]
+func (t *parallelAppendTracker) get(id raft.ServerID) *parallelAppendRPC {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.peers[id]
 }
 
-func (e *parallelAppendTracker) remove(id raft.ServerID, sent *parallelAppendRPC) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.peers[id] == sent {
-		delete(e.peers, id)
+func (t *parallelAppendTracker) remove(id raft.ServerID, sent *parallelAppendRPC) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.peers[id] == sent {
+		delete(t.peers, id)
 	}
 }
 
@@ -89,7 +89,7 @@ func (t *Transport) replicateBeforeLocalWrite(logs []*raft.Log) {
 			f.request.Entries[i] = &entry
 		}
 		sent := &parallelAppendRPC{term: newest.Term, last: newest.Index, done: make(chan struct{})}
-		t.early.set(f.id, sent)
+		t.parallelAppends.set(f.id, sent)
 		go func() {
 			defer close(sent.done)
 			var response raft.AppendEntriesResponse
@@ -138,13 +138,13 @@ func (t *Transport) skipEntriesSentInParallel(
 // awaitParallelAppendResponse waits for follower id's response to the entries that were sent in parallel with the
 // leader's disk write, if they include index.
 func (t *Transport) awaitParallelAppendResponse(id raft.ServerID, term, index uint64) error {
-	sent := t.early.get(id)
+	sent := t.parallelAppends.get(id)
 	if sent == nil || sent.term != term || sent.last < index {
 		return nil
 	}
 	<-sent.done
 	if sent.err != nil {
-		t.early.remove(id, sent) // raft retries
+		t.parallelAppends.remove(id, sent) // raft retries
 	}
 	return sent.err
 }

@@ -31,11 +31,11 @@ type InnerTransport interface {
 // It is safe for concurrent use if the inner transport is.
 type Transport struct {
 	InnerTransport
-	faults      FaultInjector
-	commits     commitNotifier
-	early       parallelAppendTracker
-	unreachable *unreachableFollowers
-	poolSize    int // idle connections that the inner transport keeps per peer
+	faults          FaultInjector
+	commits         commitNotifier
+	parallelAppends parallelAppendTracker
+	unreachable     *unreachableFollowers
+	poolSize        int // idle connections that the inner transport keeps per peer
 }
 
 var (
@@ -51,7 +51,7 @@ func New(inner InnerTransport, faults FaultInjector) *Transport {
 	}
 	t := &Transport{InnerTransport: inner, faults: faults, unreachable: newUnreachableFollowers()}
 	t.commits = commitNotifier{send: t.sendAppend, peers: map[raft.ServerID]*followerProgress{}}
-	t.early.peers = map[raft.ServerID]*parallelAppendRPC{}
+	t.parallelAppends.peers = map[raft.ServerID]*parallelAppendRPC{}
 	return t
 }
 

@@ -10,8 +10,8 @@ import (
 // hangs. Reads are forwarded directly.
 type watchdogLogStore struct {
 	raft.LogStore
-	disk  *diskWriteWatchdog
-	stats *statsRecorder
+	watchdog *diskWriteWatchdog
+	stats    *statsRecorder
 }
 
 // StoreLog implements raft.LogStore.
@@ -21,7 +21,7 @@ func (l *watchdogLogStore) StoreLog(log *raft.Log) error { return l.StoreLogs([]
 // them.
 func (l *watchdogLogStore) StoreLogs(logs []*raft.Log) error {
 	start := time.Now()
-	if err := l.disk.write(OpAppend, func() error { return l.LogStore.StoreLogs(logs) }); err != nil {
+	if err := l.watchdog.write(OpAppend, func() error { return l.LogStore.StoreLogs(logs) }); err != nil {
 		return err
 	}
 	l.stats.recordAppend(logs, time.Since(start))
@@ -30,22 +30,22 @@ func (l *watchdogLogStore) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore.
 func (l *watchdogLogStore) DeleteRange(first, last uint64) error {
-	return l.disk.write(OpDelete, func() error { return l.LogStore.DeleteRange(first, last) })
+	return l.watchdog.write(OpDelete, func() error { return l.LogStore.DeleteRange(first, last) })
 }
 
 // watchdogStableStore is a raft.StableStore whose writes go through diskWriteWatchdog, which stops the node if one
 // fails or hangs. Reads are forwarded directly.
 type watchdogStableStore struct {
 	raft.StableStore
-	disk *diskWriteWatchdog
+	watchdog *diskWriteWatchdog
 }
 
 // Set implements raft.StableStore.
 func (s *watchdogStableStore) Set(key, value []byte) error {
-	return s.disk.write(OpState, func() error { return s.StableStore.Set(key, value) })
+	return s.watchdog.write(OpState, func() error { return s.StableStore.Set(key, value) })
 }
 
 // SetUint64 implements raft.StableStore.
 func (s *watchdogStableStore) SetUint64(key []byte, value uint64) error {
-	return s.disk.write(OpState, func() error { return s.StableStore.SetUint64(key, value) })
+	return s.watchdog.write(OpState, func() error { return s.StableStore.SetUint64(key, value) })
 }
