@@ -129,50 +129,50 @@ func Open(c Config) (*Log, error) {
 }
 
 // RecordLeaderChange is called on each leader change. self is true if this node is the new leader.
-func (t *Log) RecordLeaderChange(isLeader bool) { t.leading = isLeader }
+func (l *Log) RecordLeaderChange(isLeader bool) { l.leading = isLeader }
 
 // RecordAppliedEntry queues the events of an applied entry and takes ownership of them. It never blocks.
-func (t *Log) RecordAppliedEntry(index uint64, clockMS int64, events []fsm.Event) {
-	if t.config.Nodes == LeaderOnly && !t.leading {
+func (l *Log) RecordAppliedEntry(index uint64, clockMS int64, events []fsm.Event) {
+	if l.config.Nodes == LeaderOnly && !l.leading {
 		events = nil
 	}
-	t.queue.addEntry(index, clockMS, events)
+	l.queue.addEntry(index, clockMS, events)
 }
 
 // RecordSnapshotRestore records that a snapshot has replaced all entries up to index.
-func (t *Log) RecordSnapshotRestore(index uint64, clockMS int64) {
-	t.queue.recordEntriesSkippedBySnapshot(index, clockMS)
+func (l *Log) RecordSnapshotRestore(index uint64, clockMS int64) {
+	l.queue.recordEntriesSkippedBySnapshot(index, clockMS)
 }
 
 // Flush waits until the lines up to index are synced and checkpointed. It gives up after 10 seconds, because an
 // unwritable audit log must not block log compaction. The lines then stay in memory; if the node restarts before
 // writing them, a "gap" line reports the loss.
-func (t *Log) Flush(index uint64) error {
+func (l *Log) Flush(index uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
-	return t.sendWriterRequest(ctx, writerRequest{kind: requestFlush, index: index})
+	return l.sendWriterRequest(ctx, writerRequest{kind: requestFlush, index: index})
 }
 
 // WaitWritten waits until the lines of all entries queued before the call can be read.
-func (t *Log) WaitWritten(ctx context.Context) error {
-	return t.sendWriterRequest(ctx, writerRequest{kind: requestWrite})
+func (l *Log) WaitWritten(ctx context.Context) error {
+	return l.sendWriterRequest(ctx, writerRequest{kind: requestWrite})
 }
 
 // Reopen closes the file and opens it again by name, for log rotation. It has no effect on standard output.
-func (t *Log) Reopen(ctx context.Context) error {
-	return t.sendWriterRequest(ctx, writerRequest{kind: requestReopen})
+func (l *Log) Reopen(ctx context.Context) error {
+	return l.sendWriterRequest(ctx, writerRequest{kind: requestReopen})
 }
 
 // Close writes the queued lines until ctx is done and closes the file. No entry may be added afterwards.
-func (t *Log) Close(ctx context.Context) error {
-	err := t.sendWriterRequest(ctx, writerRequest{kind: requestFlush})
-	t.cancel()
+func (l *Log) Close(ctx context.Context) error {
+	err := l.sendWriterRequest(ctx, writerRequest{kind: requestFlush})
+	l.cancel()
 	select {
-	case <-t.done:
+	case <-l.done:
 	case <-time.After(closeTimeout):
 		return errors.New("close the audit log: a write is blocked")
 	}
-	t.sink.close()
+	l.sink.close()
 	if err != nil {
 		return fmt.Errorf("write the rest of the audit log: %w", err)
 	}

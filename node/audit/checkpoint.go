@@ -20,19 +20,19 @@ type checkpoint struct {
 }
 
 // position returns the last written position.
-func (m checkpoint) position() logPosition {
-	if m.PartIndex > m.Index && m.PartLines > 0 {
-		return logPosition{index: m.PartIndex, position: m.PartLines - 1}
+func (c checkpoint) position() logPosition {
+	if c.PartIndex > c.Index && c.PartLines > 0 {
+		return logPosition{index: c.PartIndex, position: c.PartLines - 1}
 	}
-	return logPosition{index: m.Index, whole: true}
+	return logPosition{index: c.Index, whole: true}
 }
 
 // advance moves the checkpoint forward to p, a position that the output has reached.
-func (m *checkpoint) advance(p logPosition) {
+func (c *checkpoint) advance(p logPosition) {
 	if p.whole {
-		m.Index = max(m.Index, p.index)
+		c.Index = max(c.Index, p.index)
 	} else {
-		m.PartIndex, m.PartLines = p.index, p.position+1
+		c.PartIndex, c.PartLines = p.index, p.position+1
 	}
 }
 
@@ -61,8 +61,8 @@ func readCheckpoint(path string) (m checkpoint, err error) {
 }
 
 // save replaces the checkpoint file. With flush it survives a machine crash, otherwise only a process crash.
-func (m checkpoint) save(path string, flush bool) error {
-	text, err := json.Marshal(m)
+func (c checkpoint) save(path string, flush bool) error {
+	text, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}

@@ -64,13 +64,13 @@ type fieldChange struct {
 const gapEvent = "gap"
 
 // appendLines appends the lines of an item.
-func (t *Log) appendLines(out *bytes.Buffer, it queueItem) {
+func (l *Log) appendLines(out *bytes.Buffer, it queueItem) {
 	encoder := json.NewEncoder(out) // writes exactly one line per value
 	encoder.SetEscapeHTML(false)
 	if g := it.gap; g != nil {
 		_ = encoder.Encode(Line{
 			Time: formatTime(it.clockMS), Event: gapEvent, Index: g.to, Position: -1,
-			Reason: g.reason, Count: g.lines, FromIndex: g.from, ToIndex: g.to, Node: t.config.Node,
+			Reason: g.reason, Count: g.lines, FromIndex: g.from, ToIndex: g.to, Node: l.config.Node,
 		})
 		return
 	}

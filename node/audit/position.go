@@ -18,25 +18,25 @@ type lineSortKey struct {
 
 func lineSortKeyOf(l *Line) lineSortKey { return lineSortKey{l.Time, l.Index, l.Position} }
 
-func (m lineSortKey) compare(other lineSortKey) int {
+func (k lineSortKey) compare(other lineSortKey) int {
 	return cmp.Or(
-		cmp.Compare(m.time, other.time), cmp.Compare(m.index, other.index), cmp.Compare(m.position, other.position),
+		cmp.Compare(k.time, other.time), cmp.Compare(k.index, other.index), cmp.Compare(k.position, other.position),
 	)
 }
 
-// before reports whether m is earlier than end. The zero key is later than all lines.
-func (m lineSortKey) before(end lineSortKey) bool {
-	return end == (lineSortKey{}) || m.compare(end) < 0
+// before reports whether k is earlier than end. The zero key is later than all lines.
+func (k lineSortKey) before(end lineSortKey) bool {
+	return end == (lineSortKey{}) || k.compare(end) < 0
 }
 
 const lineKeyParts = 3
 
 // cursor encodes the key. It is opaque to clients.
-func (m lineSortKey) cursor() string {
-	if m == (lineSortKey{}) {
+func (k lineSortKey) cursor() string {
+	if k == (lineSortKey{}) {
 		return ""
 	}
-	text := m.time + " " + strconv.FormatUint(m.index, 10) + " " + strconv.Itoa(m.position)
+	text := k.time + " " + strconv.FormatUint(k.index, 10) + " " + strconv.Itoa(k.position)
 	return base64.RawURLEncoding.EncodeToString([]byte(text))
 }
 

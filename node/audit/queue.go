@@ -12,11 +12,11 @@ type queueItem struct {
 	clockMS int64
 	events  []fsm.Event
 	skip    int // the number of leading events already written
-	gap     *missingEntryRange
+	gap     *entryGap
 }
 
-// missingEntryRange is a range of entries whose lines are missing.
-type missingEntryRange struct {
+// entryGap is a range of entries whose lines are missing.
+type entryGap struct {
 	from, to uint64
 	lines    uint64 // how many are missing; 0 = not known
 	reason   string
@@ -37,7 +37,7 @@ type logPosition struct {
 }
 
 // queue holds the items waiting to be written. When it is full, further lines are dropped and counted in a single
-// missingEntryRange, until the writer empties the queue.
+// entryGap, until the writer empties the queue.
 type queue struct {
 	maxLines int
 	written  logPosition // position already written at startup; entries up to it are skipped
@@ -85,7 +85,7 @@ func (q *queue) addEntry(index uint64, clockMS int64, events []fsm.Event) {
 		q.openGap = &queueItem{
 			index:   index,
 			clockMS: clockMS,
-			gap:     &missingEntryRange{from: index, to: index, lines: uint64(lines), reason: gapFull},
+			gap:     &entryGap{from: index, to: index, lines: uint64(lines), reason: gapFull},
 		}
 		q.metrics.lost.Add(uint64(lines))
 	default:
@@ -113,7 +113,7 @@ func (q *queue) recordEntriesSkippedBySnapshot(index uint64, clockMS int64) {
 		return
 	}
 	q.items = append(q.items,
-		queueItem{index: index, clockMS: clockMS, gap: &missingEntryRange{from: from, to: index, reason: gapSnapshot}})
+		queueItem{index: index, clockMS: clockMS, gap: &entryGap{from: from, to: index, reason: gapSnapshot}})
 	q.lines++
 	q.wakeLocked()
 }

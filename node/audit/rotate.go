@@ -13,14 +13,14 @@ const olderFiles = 7
 
 // rotate starts a new file when the current one has reached its share of Config.MaxBytes, and deletes the oldest.
 // Everything written is already synced and checkpointed, so a crash at any point loses no line.
-func (t *Log) rotate() {
-	if t.config.MaxBytes <= 0 || t.config.File == Stdout || t.checkpoint.Offset < t.config.MaxBytes/(olderFiles+1) {
+func (l *Log) rotate() {
+	if l.config.MaxBytes <= 0 || l.config.File == Stdout || l.checkpoint.Offset < l.config.MaxBytes/(olderFiles+1) {
 		return
 	}
-	if err := errors.Join(shiftRotatedFiles(t.config.File), t.sink.reopen(), t.flush()); err != nil {
-		t.config.Logger.Error(
+	if err := errors.Join(shiftRotatedFiles(l.config.File), l.sink.reopen(), l.flush()); err != nil {
+		l.config.Logger.Error(
 			"the audit log exceeds audit.max_mib because its file cannot be rotated; retrying",
-			slog.String("file", t.config.File),
+			slog.String("file", l.config.File),
 			slog.Any("error", err),
 		)
 	}

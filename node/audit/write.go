@@ -23,12 +23,12 @@ type Metrics struct {
 }
 
 // Metrics returns the current values.
-func (t *Log) Metrics() Metrics {
+func (l *Log) Metrics() Metrics {
 	return Metrics{
-		Written: t.metrics.written.Load(),
-		Lost:    t.metrics.lost.Load(),
-		Failed:  t.metrics.failed.Load(),
-		Waiting: t.queue.lineCount(),
+		Written: l.metrics.written.Load(),
+		Lost:    l.metrics.lost.Load(),
+		Failed:  l.metrics.failed.Load(),
+		Waiting: l.queue.lineCount(),
 	}
 }
 
@@ -47,11 +47,11 @@ const (
 
 var errClosed = errors.New("the audit log is closed")
 
-func (t *Log) sendWriterRequest(ctx context.Context, r writerRequest) error {
+func (l *Log) sendWriterRequest(ctx context.Context, r writerRequest) error {
 	r.done = make(chan error, 1)
 	select {
-	case t.requests <- r:
-	case <-t.done:
+	case l.requests <- r:
+	case <-l.done:
 		return errClosed
 	case <-ctx.Done():
 		return ctx.Err()
@@ -59,7 +59,7 @@ func (t *Log) sendWriterRequest(ctx context.Context, r writerRequest) error {
 	select {
 	case err := <-r.done:
 		return err
-	case <-t.done:
+	case <-l.done:
 		return errClosed
 	case <-ctx.Done():
 		return ctx.Err()
@@ -67,104 +67,104 @@ func (t *Log) sendWriterRequest(ctx context.Context, r writerRequest) error {
 }
 
 // run writes until ctx ends.
-func (t *Log) run(ctx context.Context) {
-	defer close(t.done)
+func (l *Log) run(ctx context.Context) {
+	defer close(l.done)
 	flushes := time.NewTicker(syncInterval)
 	defer flushes.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.queue.wake:
-			t.drainQueue(ctx)
+		case <-l.queue.wake:
+			l.drainQueue(ctx)
 		case <-flushes.C:
-			if t.dirty && t.retry(ctx, t.flush) {
-				t.rotate()
+			if l.dirty && l.retry(ctx, l.flush) {
+				l.rotate()
 			}
-		case r := <-t.requests:
-			t.drainQueue(ctx)
-			r.done <- t.handleWriterRequest(ctx, r)
+		case r := <-l.requests:
+			l.drainQueue(ctx)
+			r.done <- l.handleWriterRequest(ctx, r)
 		}
 	}
 }
 
 // handleWriterRequest executes a request.
-func (t *Log) handleWriterRequest(ctx context.Context, r writerRequest) error {
+func (l *Log) handleWriterRequest(ctx context.Context, r writerRequest) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case r.kind == requestWrite, r.kind == requestFlush && r.index != 0 && t.stored >= r.index:
+	case r.kind == requestWrite, r.kind == requestFlush && r.index != 0 && l.stored >= r.index:
 		return nil
 	}
-	if err := t.flush(); err != nil || r.kind == requestFlush {
+	if err := l.flush(); err != nil || r.kind == requestFlush {
 		return err
 	}
-	if err := t.sink.reopen(); err != nil {
+	if err := l.sink.reopen(); err != nil {
 		return err
 	}
-	return t.flush() // the checkpoint now refers to the new file
+	return l.flush() // the checkpoint now refers to the new file
 }
 
 // flush syncs the output and stores the checkpoint.
-func (t *Log) flush() error {
-	if err := t.sink.flush(&t.checkpoint); err != nil {
-		if t.checkpoint.Index > t.stored {
-			t.unsyncedIndex = t.checkpoint.Index
+func (l *Log) flush() error {
+	if err := l.sink.flush(&l.checkpoint); err != nil {
+		if l.checkpoint.Index > l.stored {
+			l.unsyncedIndex = l.checkpoint.Index
 		}
 		return err
 	}
-	if t.unsyncedIndex != 0 {
-		if err := t.writeFsyncFailureMarker(); err != nil {
+	if l.unsyncedIndex != 0 {
+		if err := l.writeFsyncFailureMarker(); err != nil {
 			return err
 		}
 	}
-	if err := t.checkpoint.save(t.config.CheckpointFile, true); err != nil {
+	if err := l.checkpoint.save(l.config.CheckpointFile, true); err != nil {
 		return err
 	}
-	t.stored, t.dirty = t.checkpoint.Index, false
+	l.stored, l.dirty = l.checkpoint.Index, false
 	return nil
 }
 
 // writeFsyncFailureMarker writes a "gap" line, which reports that the lines written before a failed sync may be
 // missing. The kernel may have dropped them and still report success for the next sync.
-func (t *Log) writeFsyncFailureMarker() error {
-	if t.gapLine.Len() == 0 {
-		t.appendLines(&t.gapLine,
-			queueItem{clockMS: t.clockMS, gap: &missingEntryRange{from: t.stored + 1, to: t.unsyncedIndex, reason: gapDisk}})
+func (l *Log) writeFsyncFailureMarker() error {
+	if l.gapLine.Len() == 0 {
+		l.appendLines(&l.gapLine,
+			queueItem{clockMS: l.clockMS, gap: &entryGap{from: l.stored + 1, to: l.unsyncedIndex, reason: gapDisk}})
 	}
-	if err := t.write(&t.gapLine); err != nil {
+	if err := l.write(&l.gapLine); err != nil {
 		return err
 	}
-	if err := t.sink.flush(&t.checkpoint); err != nil {
+	if err := l.sink.flush(&l.checkpoint); err != nil {
 		return err
 	}
-	t.unsyncedIndex = 0
+	l.unsyncedIndex = 0
 	return nil
 }
 
 // drainQueue writes all queued items.
-func (t *Log) drainQueue(ctx context.Context) {
-	items, seen := t.queue.takeAll()
+func (l *Log) drainQueue(ctx context.Context) {
+	items, seen := l.queue.takeAll()
 	var text bytes.Buffer
 	lines := uint64(0)
 	for i, it := range items {
-		t.appendLines(&text, it)
+		l.appendLines(&text, it)
 		lines += uint64(max(1, len(it.events)-it.skip)) // a gap is one line
 		if i < len(items)-1 && text.Len() < writeChunkBytes {
 			continue
 		}
-		t.dirty = true
-		if !t.retry(ctx, func() error { return t.write(&text) }) {
+		l.dirty = true
+		if !l.retry(ctx, func() error { return l.write(&text) }) {
 			return
 		}
-		t.checkpoint.Index, t.clockMS = it.index, it.clockMS
-		t.metrics.written.Add(lines)
+		l.checkpoint.Index, l.clockMS = it.index, it.clockMS
+		l.metrics.written.Add(lines)
 		text.Reset()
 		lines = 0
 	}
-	t.checkpoint.Index = max(t.checkpoint.Index, seen)
-	if len(items) > 0 && t.sink.checkpointEveryWrite() {
-		t.retry(ctx, func() error { return t.checkpoint.save(t.config.CheckpointFile, false) })
+	l.checkpoint.Index = max(l.checkpoint.Index, seen)
+	if len(items) > 0 && l.sink.checkpointEveryWrite() {
+		l.retry(ctx, func() error { return l.checkpoint.save(l.config.CheckpointFile, false) })
 	}
 }
 
@@ -172,27 +172,27 @@ func (t *Log) drainQueue(ctx context.Context) {
 const writeChunkBytes = 64 << 10
 
 // write writes and consumes text, so that a retry does not repeat a partial write.
-func (t *Log) write(text *bytes.Buffer) error {
-	n, err := t.sink.Write(text.Bytes())
+func (l *Log) write(text *bytes.Buffer) error {
+	n, err := l.sink.Write(text.Bytes())
 	text.Next(n)
 	return err
 }
 
 // retry calls do with backoff until it succeeds or ctx is done. The queue fills meanwhile.
-func (t *Log) retry(ctx context.Context, do func() error) (done bool) {
+func (l *Log) retry(ctx context.Context, do func() error) (done bool) {
 	for pause, logged := minRetryDelay, false; ; pause = min(2*pause, maxRetryDelay) {
 		err := do()
 		if err == nil {
 			if logged {
-				t.config.Logger.Info("the audit log is being written again")
+				l.config.Logger.Info("the audit log is being written again")
 			}
 			return true
 		}
-		t.metrics.failed.Add(1)
+		l.metrics.failed.Add(1)
 		if !logged {
-			t.config.Logger.Error(
+			l.config.Logger.Error(
 				"cannot write the audit log; retrying, and dropping lines if the queue fills",
-				slog.String("file", t.config.File),
+				slog.String("file", l.config.File),
 				slog.Any("error", err),
 			)
 			logged = true

@@ -19,23 +19,23 @@ type Offset struct {
 	Position uint32 // position among all events of the log entry, as in the audit log
 }
 
-func (p Offset) compare(o Offset) int {
-	return cmp.Or(cmp.Compare(p.Index, o.Index), cmp.Compare(p.Position, o.Position))
+func (off Offset) compare(o Offset) int {
+	return cmp.Or(cmp.Compare(off.Index, o.Index), cmp.Compare(off.Position, o.Position))
 }
 
-// EventID returns the public event id for p. history identifies the log that p refers to, since log indexes restart
-// after a restore.
-func (p Offset) EventID(historyID string) session.EventID {
-	id := historyID + ":" + strconv.FormatUint(p.Index, 10)
-	if p.Position != EndOfEntry {
-		id += ":" + strconv.FormatUint(uint64(p.Position), 10)
+// EventID returns the public event id for off. historyID identifies the log that off refers to, since log indexes
+// restart after a restore.
+func (off Offset) EventID(historyID string) session.EventID {
+	id := historyID + ":" + strconv.FormatUint(off.Index, 10)
+	if off.Position != EndOfEntry {
+		id += ":" + strconv.FormatUint(uint64(off.Position), 10)
 	}
 	return session.EventID(id)
 }
 
 var errID = errors.New("must be the id of an event: <history>:<index>:<position>")
 
-// ParseEventID is the inverse of Offset.ID.
+// ParseEventID is the inverse of Offset.EventID.
 func ParseEventID(id session.EventID) (historyID string, p Offset, err error) {
 	historyID, rest, _ := strings.Cut(string(id), ":")
 	index, position, positioned := strings.Cut(rest, ":")

@@ -74,7 +74,7 @@ func wrongArityReply(name string) keyspace.Reply {
 	return errorReply("ERR wrong number of arguments for '" + name + "' command")
 }
 
-// runDataCommand runs a Redis data command through SpeculativeTx.Run or SpeculativeTx.Peek.
+// runDataCommand runs a Redis data command through SpeculativeTx.Run or SpeculativeTx.RunUnrecorded.
 func (r *scriptExecution) runDataCommand(
 	c contract.Command, run func(*fsmpb.Operation) (keyspace.Reply, error),
 ) (reply keyspace.Reply) {

@@ -8,27 +8,27 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 )
 
-// betweenEntriesTaskQueue holds functions to run on the apply goroutine between two entries.
-type betweenEntriesTaskQueue struct {
+// barrierQueue holds functions to run on the apply goroutine between two entries.
+type barrierQueue struct {
 	mu      sync.Mutex
-	waiting []*betweenEntriesTask
+	waiting []*barrierTask
 }
 
-type betweenEntriesTask struct {
+type barrierTask struct {
 	run  func()
 	done chan struct{} // closed when run has returned
 }
 
-func (b *betweenEntriesTaskQueue) add(f func()) *betweenEntriesTask {
+func (b *barrierQueue) add(f func()) *barrierTask {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p := &betweenEntriesTask{run: f, done: make(chan struct{})}
+	p := &barrierTask{run: f, done: make(chan struct{})}
 	b.waiting = append(b.waiting, p)
 	return p
 }
 
 // withdraw removes p from the queue. It returns false if p has already started.
-func (b *betweenEntriesTaskQueue) withdraw(p *betweenEntriesTask) bool {
+func (b *barrierQueue) withdraw(p *barrierTask) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	i := slices.Index(b.waiting, p)
@@ -39,7 +39,7 @@ func (b *betweenEntriesTaskQueue) withdraw(p *betweenEntriesTask) bool {
 }
 
 // run runs the queued functions. The apply goroutine calls it after each entry.
-func (b *betweenEntriesTaskQueue) run() {
+func (b *barrierQueue) run() {
 	b.mu.Lock()
 	waiting := b.waiting
 	b.waiting = nil

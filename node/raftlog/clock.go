@@ -3,7 +3,7 @@ package raftlog
 import "time"
 
 // Clock is a node's local time source, which tests replace. The state machine never reads it; it only feeds the time
-// that a leader writes to the log (see timekeeper).
+// that a leader writes to the log (see leaderTimeClock).
 type Clock interface {
 	// Wall returns the time of day; it may be wrong and may jump.
 	Wall() time.Time

@@ -10,11 +10,11 @@ import (
 
 // Internals exported for the external tests.
 
-// Timekeeper exposes the estimate of leader time.
-type Timekeeper = leaderTimeClock
+// LeaderTimeClock exposes the estimate of leader time.
+type LeaderTimeClock = leaderTimeClock
 
-// NewTimekeeper exposes newLeaderTimeClock.
-var NewTimekeeper = newLeaderTimeClock
+// NewLeaderTimeClock exposes newLeaderTimeClock.
+var NewLeaderTimeClock = newLeaderTimeClock
 
 // Observe, Estimate, Lead, Now and Slew expose its methods.
 func (t *leaderTimeClock) Observe(epoch uint64, us int64) { t.observeLeaderTime(epoch, us) }
@@ -31,17 +31,17 @@ func (t *leaderTimeClock) Slew(epoch uint64, offset int64, interval time.Duratio
 // WallOffset exposes wallClockOffset.
 var WallOffset = wallClockOffset
 
-// Freshness exposes the age of a node's data.
-type Freshness = stalenessTracker
+// StalenessTracker exposes the age of a node's data.
+type StalenessTracker = stalenessTracker
 
-// NewFreshness exposes newStalenessTracker.
-var NewFreshness = newStalenessTracker
+// NewStalenessTracker exposes newStalenessTracker.
+var NewStalenessTracker = newStalenessTracker
 
 // Confirm and Age expose its methods.
-func (f *stalenessTracker) Confirm(at time.Duration, commit uint64) {
-	f.recordLeaderCommitIndex(at, commit)
+func (t *stalenessTracker) Confirm(at time.Duration, commit uint64) {
+	t.recordLeaderCommitIndex(at, commit)
 }
-func (f *stalenessTracker) Staleness() (time.Duration, bool) { return f.staleness() }
+func (t *stalenessTracker) Staleness() (time.Duration, bool) { return t.age() }
 
 // Inbox exposes the leader's side of batches.
 type Inbox = leaderInbox
@@ -53,21 +53,21 @@ var (
 )
 
 // Open, Close, Submit, Take and Applied expose its methods.
-func (b *leaderInbox) Open(epoch uint64) { b.openEpoch(epoch) }
-func (b *leaderInbox) Close()            { b.closeEpoch() }
-func (b *leaderInbox) Submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
-	return b.submit(from, r)
+func (in *leaderInbox) Open(epoch uint64) { in.openEpoch(epoch) }
+func (in *leaderInbox) Close()            { in.closeEpoch() }
+func (in *leaderInbox) Submit(from string, r *nodepb.SubmitRequest) *batchSubmission {
+	return in.submit(from, r)
 }
-func (b *leaderInbox) Take() []*batchSubmission { return b.takeBatchesForNextEntry() }
-func (b *leaderInbox) Applied(epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result) {
-	b.onBatchApplied(epoch, from, incarnation, number, index, results)
+func (in *leaderInbox) Take() []*batchSubmission { return in.takeBatchesForNextEntry() }
+func (in *leaderInbox) Applied(epoch uint64, from string, incarnation, number, index uint64, results []*fsmpb.Result) {
+	in.onBatchApplied(epoch, from, incarnation, number, index, results)
 }
 
 // Outcome returns a submission's outcome, or false while it is pending.
-func (i *batchSubmission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
+func (s *batchSubmission) Outcome() (nodepb.SubmitResponse_Outcome, bool) {
 	select {
-	case <-i.done:
-		return i.outcome, true
+	case <-s.done:
+		return s.outcome, true
 	default:
 		return 0, false
 	}
@@ -105,15 +105,15 @@ func (t *batchAttemptTracker) Restored()                { t.onRestore() }
 func (t *batchAttemptTracker) Oldest() uint64           { return t.oldestPendingBatchNumber() }
 
 // Pacer exposes the pacing of removals.
-type Pacer = expiredSessionRemovalPacer
+type Pacer = removalPacer
 
 // MaxPause exposes maxPause.
 const MaxPause = maxPause
 
 // NextPause exposes nextPause.
-func (p *expiredSessionRemovalPacer) NextPause(took time.Duration, contended bool) time.Duration {
+func (p *removalPacer) NextPause(took time.Duration, contended bool) time.Duration {
 	return p.nextPause(took, contended)
 }
 
 // BatchSize exposes batchSize.
-func (p *expiredSessionRemovalPacer) BatchSize(now time.Time) int { return p.batchSize(now) }
+func (p *removalPacer) BatchSize(now time.Time) int { return p.batchSize(now) }

@@ -59,24 +59,24 @@ type heartbeatRound struct {
 
 func newHeartbeatSender(l *Log) *heartbeatSender { return &heartbeatSender{log: l} }
 
-func (b *heartbeatSender) run(ctx context.Context, epoch uint64) {
-	b.mu.Lock()
-	b.inFlight = map[string]bool{}
-	b.offsets = map[string]int64{}
-	b.clocks = map[string]remoteClock{}
-	b.confirmed = leadershipConfirmation{}
-	b.mu.Unlock()
-	b.skewed = map[string]bool{}
+func (h *heartbeatSender) run(ctx context.Context, epoch uint64) {
+	h.mu.Lock()
+	h.inFlight = map[string]bool{}
+	h.offsets = map[string]int64{}
+	h.clocks = map[string]remoteClock{}
+	h.confirmed = leadershipConfirmation{}
+	h.mu.Unlock()
+	h.skewed = map[string]bool{}
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
-	lastSlew := b.log.config.Clock.Monotonic()
+	lastSlew := h.log.config.Clock.Monotonic()
 	for {
-		b.broadcast(ctx, epoch, &sending)
-		if now := b.log.config.Clock.Monotonic(); now-lastSlew >= slewInterval {
+		h.broadcast(ctx, epoch, &sending)
+		if now := h.log.config.Clock.Monotonic(); now-lastSlew >= slewInterval {
 			lastSlew = now
-			b.slewLeaderTime(epoch)
+			h.slewLeaderTime(epoch)
 		}
 		select {
 		case <-ticker.C:
@@ -87,19 +87,19 @@ func (b *heartbeatSender) run(ctx context.Context, epoch uint64) {
 }
 
 // broadcast sends a heartbeat to every node without a pending one.
-func (b *heartbeatSender) broadcast(ctx context.Context, epoch uint64, sending *sync.WaitGroup) {
-	nowMS, ok := b.log.time.now(epoch)
+func (h *heartbeatSender) broadcast(ctx context.Context, epoch uint64, sending *sync.WaitGroup) {
+	nowMS, ok := h.log.time.now(epoch)
 	if !ok {
 		return
 	}
-	members := b.log.cluster.Members()
-	alive, tolerated := 1+b.log.peers.countAlive(b.log.config.Clock.Monotonic()), failuresTolerated(members)
-	b.log.liveness.update(alive, tolerated)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.pruneLocked(members)
+	members := h.log.cluster.Members()
+	alive, tolerated := 1+h.log.peers.countAlive(h.log.config.Clock.Monotonic()), failuresTolerated(members)
+	h.log.liveness.update(alive, tolerated)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.pruneLocked(members)
 	r := &heartbeatRound{leadershipConfirmation: leadershipConfirmation{
-		at: b.log.config.Clock.Monotonic(), commit: b.log.cluster.CommitIndex(), clocks: maps.Clone(b.clocks), ok: true,
+		at: h.log.config.Clock.Monotonic(), commit: h.log.cluster.CommitIndex(), clocks: maps.Clone(h.clocks), ok: true,
 	}}
 	for _, m := range members {
 		if m.Suffrage == cluster.Voter {
@@ -108,63 +108,63 @@ func (b *heartbeatSender) broadcast(ctx context.Context, epoch uint64, sending *
 	}
 	for _, m := range members {
 		switch {
-		case m.ID == b.log.cluster.NodeID():
-			b.countAckLocked(r, epoch, m)
-		case !b.inFlight[m.ID]:
-			b.inFlight[m.ID] = true
+		case m.ID == h.log.cluster.NodeID():
+			h.countAckLocked(r, epoch, m)
+		case !h.inFlight[m.ID]:
+			h.inFlight[m.ID] = true
 			heartbeat := &nodepb.Heartbeat{
 				Epoch: epoch, TimeMs: nowMS, MembersAlive: uint32(alive), FailuresTolerated: uint32(tolerated),
 			}
-			if clock, known := b.confirmed.clocks[m.ID]; known {
-				heartbeat.Confirmed, heartbeat.CommitIndex = true, b.confirmed.commit
+			if clock, known := h.confirmed.clocks[m.ID]; known {
+				heartbeat.Confirmed, heartbeat.CommitIndex = true, h.confirmed.commit
 				heartbeat.Incarnation, heartbeat.ClockUs = clock.incarnation, clock.us
 			}
-			sending.Go(func() { b.sendOne(ctx, epoch, m, r, heartbeat) })
+			sending.Go(func() { h.sendOne(ctx, epoch, m, r, heartbeat) })
 		}
 	}
 }
 
 // pruneLocked drops the state of nodes that are no longer members.
-func (b *heartbeatSender) pruneLocked(members []cluster.Member) {
+func (h *heartbeatSender) pruneLocked(members []cluster.Member) {
 	gone := func(id string) bool {
 		return !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
 	}
-	maps.DeleteFunc(b.offsets, func(id string, _ int64) bool { return gone(id) })
-	maps.DeleteFunc(b.clocks, func(id string, _ remoteClock) bool { return gone(id) })
-	b.log.peers.retain(func(id string) bool { return !gone(id) })
+	maps.DeleteFunc(h.offsets, func(id string, _ int64) bool { return gone(id) })
+	maps.DeleteFunc(h.clocks, func(id string, _ remoteClock) bool { return gone(id) })
+	h.log.peers.retain(func(id string) bool { return !gone(id) })
 }
 
-func (b *heartbeatSender) sendOne(
+func (h *heartbeatSender) sendOne(
 	ctx context.Context, epoch uint64, m cluster.Member, r *heartbeatRound, heartbeat *nodepb.Heartbeat,
 ) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
-	sentAt, _, _ := b.log.time.estimate()
-	reply, err := b.callPeer(ctx, m.ID, heartbeat)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.inFlight, m.ID)
+	sentAt, _, _ := h.log.time.estimate()
+	reply, err := h.callPeer(ctx, m.ID, heartbeat)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.inFlight, m.ID)
 	if err != nil {
 		return
 	}
-	if receivedAt, _, ok := b.log.time.estimate(); ok && m.Suffrage == cluster.Voter {
-		b.offsets[m.ID] = wallClockOffset(reply.WallUs, sentAt, receivedAt)
+	if receivedAt, _, ok := h.log.time.estimate(); ok && m.Suffrage == cluster.Voter {
+		h.offsets[m.ID] = wallClockOffset(reply.WallUs, sentAt, receivedAt)
 	}
-	b.clocks[m.ID] = remoteClock{incarnation: reply.Incarnation, us: reply.ClockUs}
-	b.log.peers.recordReply(m.ID, reply, b.log.config.Clock.Monotonic())
+	h.clocks[m.ID] = remoteClock{incarnation: reply.Incarnation, us: reply.ClockUs}
+	h.log.peers.recordReply(m.ID, reply, h.log.config.Clock.Monotonic())
 	if reply.Term == epoch {
-		b.countAckLocked(r, epoch, m)
+		h.countAckLocked(r, epoch, m)
 	}
 }
 
-func (b *heartbeatSender) callPeer(
+func (h *heartbeatSender) callPeer(
 	ctx context.Context, id string, heartbeat *nodepb.Heartbeat,
 ) (*nodepb.HeartbeatResponse, error) {
 	payload, err := proto.Marshal(heartbeat)
 	if err != nil {
 		return nil, err
 	}
-	response, err := b.log.cluster.Call(ctx, id, methodHeartbeat, payload)
+	response, err := h.log.cluster.Call(ctx, id, methodHeartbeat, payload)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ func (b *heartbeatSender) callPeer(
 }
 
 // countAckLocked counts a voter's confirmation, given after the round began, that no later leader was elected.
-func (b *heartbeatSender) countAckLocked(r *heartbeatRound, epoch uint64, m cluster.Member) {
+func (h *heartbeatSender) countAckLocked(r *heartbeatRound, epoch uint64, m cluster.Member) {
 	if m.Suffrage != cluster.Voter {
 		return
 	}
@@ -181,9 +181,9 @@ func (b *heartbeatSender) countAckLocked(r *heartbeatRound, epoch uint64, m clus
 	if r.votes != r.voters/2+1 {
 		return
 	}
-	if leads, ok := b.log.cluster.LeaderEpoch(); ok && leads == epoch && (!b.confirmed.ok || r.at > b.confirmed.at) {
-		b.confirmed = r.leadershipConfirmation
-		b.log.freshness.recordLeaderCommitIndex(r.at, r.commit)
+	if leads, ok := h.log.cluster.LeaderEpoch(); ok && leads == epoch && (!h.confirmed.ok || r.at > h.confirmed.at) {
+		h.confirmed = r.leadershipConfirmation
+		h.log.staleness.recordLeaderCommitIndex(r.at, r.commit)
 	}
 }
 
@@ -201,43 +201,43 @@ func wallClockOffset(wall, sentAt, receivedAt int64) int64 {
 }
 
 // slewLeaderTime adjusts leader time toward the median of the voters' wall clocks, including this node's.
-func (b *heartbeatSender) slewLeaderTime(epoch uint64) {
-	us, _, ok := b.log.time.estimate()
+func (h *heartbeatSender) slewLeaderTime(epoch uint64) {
+	us, _, ok := h.log.time.estimate()
 	if !ok {
 		return
 	}
-	offsets := map[string]int64{b.log.cluster.NodeID(): b.log.config.Clock.Wall().UnixMicro() - us}
-	b.mu.Lock()
-	maps.Copy(offsets, b.offsets)
-	b.mu.Unlock()
+	offsets := map[string]int64{h.log.cluster.NodeID(): h.log.config.Clock.Wall().UnixMicro() - us}
+	h.mu.Lock()
+	maps.Copy(offsets, h.offsets)
+	h.mu.Unlock()
 	all := slices.Sorted(maps.Values(offsets))
 	median := all[(len(all)-1)/2]
-	b.log.time.slew(epoch, median, slewInterval)
-	b.log.metrics.clockSpread.Set((time.Duration(all[len(all)-1]-all[0]) * time.Microsecond).Seconds())
-	b.warnSkewedClocks(offsets, median)
+	h.log.time.slew(epoch, median, slewInterval)
+	h.log.metrics.clockSpread.Set((time.Duration(all[len(all)-1]-all[0]) * time.Microsecond).Seconds())
+	h.warnSkewedClocks(offsets, median)
 }
 
 // warnSkewedClocks logs each voter whose wall clock is far from the median, once until it recovers.
-func (b *heartbeatSender) warnSkewedClocks(offsets map[string]int64, median int64) {
+func (h *heartbeatSender) warnSkewedClocks(offsets map[string]int64, median int64) {
 	for id, offset := range offsets {
 		ahead := time.Duration(offset-median) * time.Microsecond
 		wrong := ahead.Abs() > maxClockSkew
-		if wrong && !b.skewed[id] {
-			b.log.logger.Warn("the clock of a node is wrong: check NTP there; sessions expire by the time of the other nodes",
+		if wrong && !h.skewed[id] {
+			h.log.logger.Warn("the clock of a node is wrong: check NTP there; sessions expire by the time of the other nodes",
 				slog.String("member", id), slog.Duration("ahead", ahead.Round(time.Second)))
 		}
-		b.skewed[id] = wrong
+		h.skewed[id] = wrong
 	}
 }
 
-// handleHeartbeat handles the leader's heartbeat. Freshness is measured on this node's own clock, over a round trip:
+// handleHeartbeat handles the leader's heartbeat. Staleness is measured on this node's own clock, over a round trip:
 // the heartbeat echoes a reading of that clock from before the leader was confirmed. A delayed heartbeat or a paused
 // process therefore cannot make the data look fresher than it is.
 func (l *Log) handleHeartbeat(heartbeat *nodepb.Heartbeat) *nodepb.HeartbeatResponse {
 	l.time.observeLeaderTime(heartbeat.Epoch, heartbeat.TimeMs*1000)
 	l.liveness.update(int(heartbeat.MembersAlive), int(heartbeat.FailuresTolerated))
 	if heartbeat.Confirmed && heartbeat.Incarnation == l.cluster.Incarnation() {
-		l.freshness.recordLeaderCommitIndex(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
+		l.staleness.recordLeaderCommitIndex(time.Duration(heartbeat.ClockUs)*time.Microsecond, heartbeat.CommitIndex)
 	}
 	return &nodepb.HeartbeatResponse{
 		Term: l.cluster.Term(), WallUs: l.config.Clock.Wall().UnixMicro(), AppliedIndex: l.cluster.AppliedIndex(),

@@ -23,8 +23,8 @@ type leader struct {
 	kick  chan struct{} // capacity 1: requests an entry that advances time past an overdue deadline
 
 	heartbeats *heartbeatSender
-	pacer      expiredSessionRemovalPacer // of removals; used only by tick
-	requests   atomic.Uint64              // count of read index requests and write entries
+	pacer      removalPacer  // of removals; used only by tick
+	requests   atomic.Uint64 // count of read index requests and write entries
 }
 
 func newLeader(log *Log) *leader {

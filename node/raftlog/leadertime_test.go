@@ -9,10 +9,10 @@ import (
 
 const second = int64(1_000_000) // µs
 
-func TestTimekeeper_IgnoresWallClock(t *testing.T) {
+func TestLeaderTime_IgnoresWallClock(t *testing.T) {
 	t.Parallel()
 	clock := newFrozenClock()
-	k := raftlog.NewTimekeeper(clock)
+	k := raftlog.NewLeaderTimeClock(clock)
 	if _, ok := k.Estimate(); ok {
 		t.Fatal("an estimate exists before any leader contact")
 	}
@@ -24,9 +24,9 @@ func TestTimekeeper_IgnoresWallClock(t *testing.T) {
 	}
 }
 
-func TestTimekeeper_IgnoresStaleTimes(t *testing.T) {
+func TestLeaderTime_IgnoresStaleTimes(t *testing.T) {
 	t.Parallel()
-	k := raftlog.NewTimekeeper(newFrozenClock())
+	k := raftlog.NewLeaderTimeClock(newFrozenClock())
 	k.Observe(3, 100*second)
 	k.Observe(2, 500*second) // a deposed leader
 	k.Observe(3, 40*second)  // delayed in transit
@@ -39,10 +39,10 @@ func TestTimekeeper_IgnoresStaleTimes(t *testing.T) {
 	}
 }
 
-func TestTimekeeper_LeaderNeverStartsBehindEstimate(t *testing.T) {
+func TestLeaderTime_LeaderNeverStartsBehindEstimate(t *testing.T) {
 	t.Parallel()
 	clock := newFrozenClock()
-	k := raftlog.NewTimekeeper(clock)
+	k := raftlog.NewLeaderTimeClock(clock)
 	k.Observe(3, 100*second)
 	clock.advance(5 * time.Second)
 	k.Lead(4, 80*second)
@@ -67,7 +67,7 @@ func TestSlew_StopsAfterInterval(t *testing.T) {
 	t.Parallel()
 	for _, offset := range []int64{3_000, -3_000} { // µs: less than one interval can correct
 		clock := newFrozenClock()
-		k := raftlog.NewTimekeeper(clock)
+		k := raftlog.NewLeaderTimeClock(clock)
 		k.Lead(1, 1000*second)
 		k.Slew(1, offset, 10*time.Second)
 		clock.advance(time.Hour)
@@ -93,7 +93,7 @@ func TestSlew_RateLimited(t *testing.T) {
 	t.Parallel()
 	for _, offset := range []int64{3600 * second, -3600 * second} {
 		clock := newFrozenClock()
-		k := raftlog.NewTimekeeper(clock)
+		k := raftlog.NewLeaderTimeClock(clock)
 		k.Lead(1, 1000*second)
 		k.Slew(1, offset, 100*time.Second)
 		clock.advance(100 * time.Second)
@@ -108,7 +108,7 @@ func TestSlew_RateLimited(t *testing.T) {
 func TestSlew_CorrectsSmallOffsetInOneInterval(t *testing.T) {
 	t.Parallel()
 	clock := newFrozenClock()
-	k := raftlog.NewTimekeeper(clock)
+	k := raftlog.NewLeaderTimeClock(clock)
 	k.Lead(1, 1000*second)
 	k.Slew(1, 2_000, 10*time.Second)
 	clock.advance(10 * time.Second)

@@ -17,33 +17,33 @@ type memberLivenessCounts struct {
 	at        time.Duration // by the node's monotonic clock
 }
 
-func (a *memberLivenessCounts) update(n, tolerated int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.n = n
-	a.tolerated = tolerated
-	a.at = a.clock.Monotonic()
+func (c *memberLivenessCounts) update(n, tolerated int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.n = n
+	c.tolerated = tolerated
+	c.at = c.clock.Monotonic()
 }
 
 // aliveCount returns the number of live members, or 1 without a recent report.
-func (a *memberLivenessCounts) aliveCount() int {
-	n, _ := a.last()
+func (c *memberLivenessCounts) aliveCount() int {
+	n, _ := c.last()
 	return n
 }
 
 // failuresTolerated returns how many more servers may fail, or 0 without a recent report.
-func (a *memberLivenessCounts) failuresTolerated() int {
-	_, tolerated := a.last()
+func (c *memberLivenessCounts) failuresTolerated() int {
+	_, tolerated := c.last()
 	return tolerated
 }
 
-func (a *memberLivenessCounts) last() (n, tolerated int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.n == 0 || a.clock.Monotonic()-a.at >= livenessWindow {
+func (c *memberLivenessCounts) last() (n, tolerated int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.n == 0 || c.clock.Monotonic()-c.at >= livenessWindow {
 		return 1, 0
 	}
-	return a.n, a.tolerated
+	return c.n, c.tolerated
 }
 
 // failuresTolerated returns how many more servers may fail while a majority of voters stays healthy.

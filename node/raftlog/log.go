@@ -59,7 +59,7 @@ type Log struct {
 	cluster *cluster.Cluster
 
 	time      *leaderTimeClock
-	freshness *stalenessTracker
+	staleness *stalenessTracker
 	tracker   *batchAttemptTracker
 	outbox    *batching.CommandOutbox
 	inbox     *leaderInbox
@@ -67,7 +67,7 @@ type Log struct {
 	reads     *readGate
 	peers     *peerTracker
 	liveness  *memberLivenessCounts
-	barriers  betweenEntriesTaskQueue
+	barriers  barrierQueue
 
 	stopped  chan struct{} // closed at shutdown to release all waiters
 	stopOnce sync.Once
@@ -98,7 +98,7 @@ func (l *Log) Open(m *fsm.Machine, h Hooks) (err error) {
 		return fmt.Errorf("open cluster: %w", err)
 	}
 	l.logger = l.logger.With(slog.String("node", l.cluster.NodeID()))
-	l.freshness = newStalenessTracker(l.config.Clock, l.cluster.AppliedIndex)
+	l.staleness = newStalenessTracker(l.config.Clock, l.cluster.AppliedIndex)
 	l.registerHandlers()
 	return nil
 }
@@ -169,7 +169,7 @@ func (l *Log) Backlog() (batches, commands int) { return l.outbox.Backlog() }
 
 // Staleness returns the maximum staleness of this node's data, or false if no leader has confirmed the data since this
 // node started.
-func (l *Log) Staleness() (time.Duration, bool) { return l.freshness.staleness() }
+func (l *Log) Staleness() (time.Duration, bool) { return l.staleness.age() }
 
 // AppliedIndex returns the index of the last entry that this node has applied.
 func (l *Log) AppliedIndex() uint64 { return l.cluster.AppliedIndex() }

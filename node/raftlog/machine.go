@@ -15,17 +15,17 @@ type clusterFSM struct {
 	fsm *fsm.Machine
 }
 
-func (m *clusterFSM) Apply(entries []cluster.Entry) error {
+func (f *clusterFSM) Apply(entries []cluster.Entry) error {
 	for _, e := range entries {
 		started := time.Now()
-		applied, err := m.fsm.Apply(e.Index, e.Term, e.Data)
+		applied, err := f.fsm.Apply(e.Index, e.Term, e.Data)
 		if err != nil {
 			return err
 		}
-		m.log.metrics.applySeconds.Observe(time.Since(started).Seconds())
-		m.log.hooks.Applied(applied)
-		m.deliverResults(e, applied)
-		m.log.barriers.run()
+		f.log.metrics.applySeconds.Observe(time.Since(started).Seconds())
+		f.log.hooks.Applied(applied)
+		f.deliverResults(e, applied)
+		f.log.barriers.run()
 	}
 	return nil
 }
@@ -39,29 +39,29 @@ func (l *Log) NeedsResults(term uint64, origin string, incarnation uint64) bool 
 	return origin == l.cluster.NodeID() && incarnation == l.cluster.Incarnation()
 }
 
-func (m *clusterFSM) deliverResults(e cluster.Entry, applied *fsm.ApplyResult) {
+func (f *clusterFSM) deliverResults(e cluster.Entry, applied *fsm.ApplyResult) {
 	if applied.Ignored {
 		return // the entry is stamped with another Raft term; the submitting nodes resend its batches
 	}
 	commands := 0
-	defer func() { m.log.cluster.CountCommandsTowardSnapshot(commands) }()
-	self, incarnation := m.log.cluster.NodeID(), m.log.cluster.Incarnation()
+	defer func() { f.log.cluster.CountCommandsTowardSnapshot(commands) }()
+	self, incarnation := f.log.cluster.NodeID(), f.log.cluster.Incarnation()
 	for _, b := range applied.Batches {
 		commands += len(b.Results)
-		m.log.inbox.onBatchApplied(e.Term, b.Origin, b.Incarnation, b.Number, e.Index, b.Results)
+		f.log.inbox.onBatchApplied(e.Term, b.Origin, b.Incarnation, b.Number, e.Index, b.Results)
 		if b.Origin == self && b.Incarnation == incarnation {
-			m.log.tracker.onBatchApplied(b.Number, e.Index, b.Results)
+			f.log.tracker.onBatchApplied(b.Number, e.Index, b.Results)
 		}
 	}
 }
 
-func (m *clusterFSM) Established(l cluster.Leadership) {
-	m.log.tracker.onNewEpoch(l.Epoch)
-	m.log.hooks.Established(l.Self)
+func (f *clusterFSM) Established(l cluster.Leadership) {
+	f.log.tracker.onNewEpoch(l.Epoch)
+	f.log.hooks.Established(l.Self)
 }
 
-func (m *clusterFSM) Snapshot() (cluster.Snapshot, error) {
-	return snapshotWithPreWriteHook{Snapshot: m.fsm.Snapshot(), before: m.log.hooks.Snapshot}, nil
+func (f *clusterFSM) Snapshot() (cluster.Snapshot, error) {
+	return snapshotWithPreWriteHook{Snapshot: f.fsm.Snapshot(), before: f.log.hooks.Snapshot}, nil
 }
 
 // snapshotWithPreWriteHook calls the Snapshot hook before it is written.
@@ -75,11 +75,11 @@ func (s snapshotWithPreWriteHook) WriteTo(w io.Writer) (int64, error) {
 	return s.Snapshot.WriteTo(w)
 }
 
-func (m *clusterFSM) Restore(r io.Reader, _, _ uint64) error {
-	m.log.tracker.onRestore()
-	if err := m.fsm.Restore(r); err != nil {
+func (f *clusterFSM) Restore(r io.Reader, _, _ uint64) error {
+	f.log.tracker.onRestore()
+	if err := f.fsm.Restore(r); err != nil {
 		return err
 	}
-	m.log.hooks.Restored()
+	f.log.hooks.Restored()
 	return nil
 }

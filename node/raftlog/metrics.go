@@ -99,7 +99,7 @@ func (l *Log) collectPeerMetrics(out metric.SampleWriter) {
 }
 
 func (l *Log) stalenessSeconds() float64 {
-	age, ok := l.freshness.staleness()
+	age, ok := l.staleness.age()
 	if !ok {
 		return -1
 	}

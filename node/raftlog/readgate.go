@@ -24,7 +24,7 @@ type readPoint struct {
 type readGate struct {
 	log       *Log
 	coalescer *batching.QueryCoalescer[readPoint]
-	queryCtx  sharedReadIndexContext
+	queryCtx  sharedQueryContext
 }
 
 // maxReadIndexQueries limits a node's concurrent read index queries. With batching.OverlapAfter between their starts,
@@ -32,7 +32,7 @@ type readGate struct {
 const maxReadIndexQueries = 16
 
 func newReadGate(l *Log) *readGate {
-	g := &readGate{log: l, queryCtx: sharedReadIndexContext{stopped: l.stopped}}
+	g := &readGate{log: l, queryCtx: sharedQueryContext{stopped: l.stopped}}
 	g.coalescer = batching.NewQueryCoalescer(batching.CoalescerConfig[readPoint]{
 		MaxWaiting: l.config.Limits.WaitingReads, MaxInFlight: maxReadIndexQueries,
 		Query: func(reads int) (readPoint, error) {
@@ -118,10 +118,10 @@ func (g *readGate) queryReadIndex(ctx context.Context, lead cluster.Leadership) 
 // attemptsPerRequest is how many read index queries can time out within one request timeout.
 const attemptsPerRequest = 5
 
-// sharedReadIndexContext provides the context for queries. It expires after a fraction of the request timeout or on a
+// sharedQueryContext provides the context for queries. It expires after a fraction of the request timeout or on a
 // leader change, so a hung leader is abandoned as soon as another is elected. Many queries share one context, because
 // its timer and goroutine cost more than a query.
-type sharedReadIndexContext struct {
+type sharedQueryContext struct {
 	mu       sync.Mutex
 	ctx      context.Context
 	changed  <-chan struct{} // cancels ctx, as does stopped
@@ -130,25 +130,25 @@ type sharedReadIndexContext struct {
 }
 
 // get returns a context that is canceled by changed, and expires after between 3/4 of limit and limit.
-func (a *sharedReadIndexContext) get(changed <-chan struct{}, limit time.Duration) context.Context {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (s *sharedQueryContext) get(changed <-chan struct{}, limit time.Duration) context.Context {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	now := time.Now()
-	if a.changed == changed && a.deadline.Sub(now) > limit*3/4 {
-		return a.ctx
+	if s.changed == changed && s.deadline.Sub(now) > limit*3/4 {
+		return s.ctx
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	go func() {
 		defer cancel()
 		select {
 		case <-changed:
-		case <-a.stopped:
+		case <-s.stopped:
 		case <-ctx.Done():
 		}
 	}()
-	a.ctx = ctx
-	a.changed = changed
-	a.deadline = now.Add(limit)
+	s.ctx = ctx
+	s.changed = changed
+	s.deadline = now.Add(limit)
 	return ctx
 }
 

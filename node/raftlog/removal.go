@@ -75,10 +75,10 @@ func (l *leader) proposeExpiredSessionRemoval(ctx context.Context, epoch uint64,
 	return awaitProposal(ctx, l.log.cluster.ProposeInvisibleToReads(entry))
 }
 
-// expiredSessionRemovalPacer determines the size of removal entries and the pause after each. On an idle leader it
+// removalPacer determines the size of removal entries and the pause after each. On an idle leader it
 // barely pauses. Otherwise it leaves most of the time to other requests, and more as load grows. It estimates the load
 // from how much longer an entry takes to commit than an uncontended one.
-type expiredSessionRemovalPacer struct {
+type removalPacer struct {
 	baseline time.Duration // approximate latency of an uncontended entry; 0 = unknown
 	last     time.Time     // time of the last batchSize call
 }
@@ -94,7 +94,7 @@ const (
 )
 
 // nextPause records an entry's latency and whether other requests arrived meanwhile, and returns the pause.
-func (p *expiredSessionRemovalPacer) nextPause(took time.Duration, contended bool) time.Duration {
+func (p *removalPacer) nextPause(took time.Duration, contended bool) time.Duration {
 	took = max(took, time.Microsecond)
 	p.baseline += p.baseline / baselineDecay
 	if p.baseline == 0 || took < p.baseline {
@@ -107,7 +107,7 @@ func (p *expiredSessionRemovalPacer) nextPause(took time.Duration, contended boo
 }
 
 // batchSize returns how many sessions the next entry removes.
-func (p *expiredSessionRemovalPacer) batchSize(now time.Time) int {
+func (p *removalPacer) batchSize(now time.Time) int {
 	since := now.Sub(p.last)
 	p.last = now
 	if since > time.Second { // removal has just started

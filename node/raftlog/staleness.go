@@ -30,36 +30,36 @@ func newStalenessTracker(c Clock, applied func() uint64) *stalenessTracker {
 }
 
 // recordLeaderCommitIndex records that a confirmed leader had commit index commit at the given local monotonic time.
-func (f *stalenessTracker) recordLeaderCommitIndex(at time.Duration, commit uint64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if n := len(f.points); n > 0 && at <= f.points[n-1].at {
+func (t *stalenessTracker) recordLeaderCommitIndex(at time.Duration, commit uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := len(t.points); n > 0 && at <= t.points[n-1].at {
 		return
 	}
-	if len(f.points) >= maxPoints {
-		f.points = f.points[:maxPoints-1]
+	if len(t.points) >= maxPoints {
+		t.points = t.points[:maxPoints-1]
 	}
-	f.points = append(f.points, commitObservation{at, commit})
-	f.pruneAppliedObservationsLocked()
+	t.points = append(t.points, commitObservation{at, commit})
+	t.pruneAppliedObservationsLocked()
 }
 
-// staleness returns the maximum staleness of this node's data, or false if there has been no confirmation since the
+// age returns the maximum staleness of this node's data, or false if there has been no confirmation since the
 // start.
-func (f *stalenessTracker) staleness() (time.Duration, bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.pruneAppliedObservationsLocked()
-	if !f.valid {
+func (t *stalenessTracker) age() (time.Duration, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pruneAppliedObservationsLocked()
+	if !t.valid {
 		return 0, false
 	}
-	return max(0, f.clock.Monotonic()-f.points[0].at), true
+	return max(0, t.clock.Monotonic()-t.points[0].at), true
 }
 
-func (f *stalenessTracker) pruneAppliedObservationsLocked() {
-	applied := f.applied()
-	for i := len(f.points) - 1; i >= 0; i-- {
-		if f.points[i].commit <= applied {
-			f.points, f.valid = append(f.points[:0], f.points[i:]...), true
+func (t *stalenessTracker) pruneAppliedObservationsLocked() {
+	applied := t.applied()
+	for i := len(t.points) - 1; i >= 0; i-- {
+		if t.points[i].commit <= applied {
+			t.points, t.valid = append(t.points[:0], t.points[i:]...), true
 			return
 		}
 	}

@@ -7,11 +7,11 @@ import (
 	"github.com/hydrastore/hydrastore/node/raftlog"
 )
 
-func TestFreshness_UsesNewestAppliedConfirmation(t *testing.T) {
+func TestStaleness_UsesNewestAppliedConfirmation(t *testing.T) {
 	t.Parallel()
 	clock := newFrozenClock()
 	applied := uint64(0)
-	f := raftlog.NewFreshness(clock, func() uint64 { return applied })
+	f := raftlog.NewStalenessTracker(clock, func() uint64 { return applied })
 	if _, known := f.Staleness(); known {
 		t.Fatal("an age before anything was confirmed")
 	}
@@ -36,11 +36,11 @@ func TestFreshness_UsesNewestAppliedConfirmation(t *testing.T) {
 	}
 }
 
-func TestFreshness_LimitsPendingConfirmations(t *testing.T) {
+func TestStaleness_LimitsPendingConfirmations(t *testing.T) {
 	t.Parallel()
 	clock := newFrozenClock()
 	applied := uint64(1)
-	f := raftlog.NewFreshness(clock, func() uint64 { return applied })
+	f := raftlog.NewStalenessTracker(clock, func() uint64 { return applied })
 	f.Confirm(0, 1)
 	for i := range 1000 {
 		f.Confirm(time.Duration(i+1)*time.Millisecond, uint64(i+2))

@@ -28,22 +28,22 @@ type derivedKey struct {
 }
 
 // derive returns the encryption key for r from the node's passphrases. It is slow unless the result is cached.
-func (t *sealKeyDeriver) derive(r auth.SealKeyParams) derivedKey {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if known, done := t.cache[r]; done {
+func (d *sealKeyDeriver) derive(r auth.SealKeyParams) derivedKey {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if known, done := d.cache[r]; done {
 		return known
 	}
 	var result derivedKey
-	for i, password := range t.passwords {
+	for i, password := range d.passwords {
 		if key, fits := r.DeriveKey(password); fits {
-			result = derivedKey{key, t.hasCurrent && i == 0}
+			result = derivedKey{key, d.hasCurrent && i == 0}
 			break
 		}
 	}
-	if len(t.cache) >= maxDerivations {
-		clear(t.cache)
+	if len(d.cache) >= maxDerivations {
+		clear(d.cache)
 	}
-	t.cache[r] = result
+	d.cache[r] = result
 	return result
 }

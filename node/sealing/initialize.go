@@ -31,18 +31,18 @@ const (
 // Run initializes the keyring and keeps it up to date until ctx is done. Each node announces in the log which keys it
 // has. The cluster keeps a bounded number of these announcements and evicts the oldest, which may be a running node's,
 // so Run announces again when needed.
-func (s *Keyring) Run(ctx context.Context) {
-	s.initializeWithRetry(ctx)
-	if !s.ready.Load() {
+func (kr *Keyring) Run(ctx context.Context) {
+	kr.initializeWithRetry(ctx)
+	if !kr.ready.Load() {
 		return
 	}
 	for ticker := time.NewTicker(keyCheckInterval); ; {
 		select {
 		case <-ticker.C:
-			s.deriveNewKeys(ctx)
-			s.announceKeyIDsIfUnrecorded(ctx)
-		case q := <-s.probes:
-			s.respondToSealKeyQuery(ctx, q)
+			kr.deriveNewKeys(ctx)
+			kr.announceKeyIDsIfUnrecorded(ctx)
+		case q := <-kr.probes:
+			kr.respondToSealKeyQuery(ctx, q)
 		case <-ctx.Done():
 			ticker.Stop()
 			return
@@ -52,53 +52,53 @@ func (s *Keyring) Run(ctx context.Context) {
 
 // deriveNewKeys derives the encryption keys added to the cluster since the last check. If it cannot, it logs an error
 // and the node keeps running; other nodes must serve the values encrypted with those keys.
-func (s *Keyring) deriveNewKeys(ctx context.Context) {
-	now := s.keySetFingerprint()
-	if now == s.checkedKeySet {
+func (kr *Keyring) deriveNewKeys(ctx context.Context) {
+	now := kr.keySetFingerprint()
+	if now == kr.checkedKeySet {
 		return
 	}
-	err := s.Initialize(ctx)
+	err := kr.Initialize(ctx)
 	var mismatch *passphraseMismatchError
 	if errors.As(err, &mismatch) {
-		s.config.Logger.Error(
+		kr.config.Logger.Error(
 			"this node cannot open the sealed values of migrated sessions",
 			slog.String("error", mismatch.message),
 		)
-		s.checkedKeySet = now
+		kr.checkedKeySet = now
 	}
 }
 
 // keySetFingerprint changes when the cluster's keys change or a migration finishes.
-func (s *Keyring) keySetFingerprint() string {
-	known, _ := s.machine.SealKeys()
+func (kr *Keyring) keySetFingerprint() string {
+	known, _ := kr.machine.SealKeys()
 	ids := make([]uint32, len(known))
 	for i, k := range known {
 		ids[i] = k.ID
 	}
-	return fmt.Sprint(s.machine.RestoreGeneration(), ids)
+	return fmt.Sprint(kr.machine.RestoreGeneration(), ids)
 }
 
 // announceKeyIDsIfUnrecorded announces this node's keys if the cluster has no record of them. The next tick retries a
 // failure.
-func (s *Keyring) announceKeyIDsIfUnrecorded(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
+func (kr *Keyring) announceKeyIDsIfUnrecorded(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, kr.config.Timeout)
 	defer cancel()
-	_ = s.announceKeyIDsToCluster(ctx)
+	_ = kr.announceKeyIDsToCluster(ctx)
 }
 
 // initializeWithRetry calls Initialize until the cluster's state can be read. A passphrase mismatch is fatal.
-func (s *Keyring) initializeWithRetry(ctx context.Context) {
+func (kr *Keyring) initializeWithRetry(ctx context.Context) {
 	for {
-		err := s.Initialize(ctx)
+		err := kr.Initialize(ctx)
 		var mismatch *passphraseMismatchError
 		switch {
 		case err == nil:
-			s.ready.Store(true)
+			kr.ready.Store(true)
 			return
 		case ctx.Err() != nil:
 			return
 		case errors.As(err, &mismatch):
-			s.config.Fatal(mismatch)
+			kr.config.Fatal(mismatch)
 			return
 		}
 		select {
@@ -111,57 +111,57 @@ func (s *Keyring) initializeWithRetry(ctx context.Context) {
 
 // Initialize derives the cluster's keys, registers a key for the current passphrase if it is new, and announces this
 // node's keys. Derivation has no time limit; each cluster request before and after it has Config.Timeout.
-func (s *Keyring) Initialize(ctx context.Context) error {
-	if err := s.awaitReadIndex(ctx); err != nil {
+func (kr *Keyring) Initialize(ctx context.Context) error {
+	if err := kr.awaitReadIndex(ctx); err != nil {
 		return err
 	}
-	now := s.keySetFingerprint()
-	known, last := s.machine.SealKeys()
-	current, err := s.deriveRegisteredKeys(ctx, known)
+	now := kr.keySetFingerprint()
+	known, last := kr.machine.SealKeys()
+	current, err := kr.deriveRegisteredKeys(ctx, known)
 	if err != nil {
 		return err
 	}
-	s.checkedKeySet = now
-	if s.config.Sealing.Password != "" && !current && s.machine.MigrationPhase() == fsm.PhaseOpen {
-		if err := s.registerCurrentPassphraseKey(ctx, last); err != nil {
+	kr.checkedKeySet = now
+	if kr.config.Sealing.Password != "" && !current && kr.machine.MigrationPhase() == fsm.PhaseOpen {
+		if err := kr.registerCurrentPassphraseKey(ctx, last); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, kr.config.Timeout)
 	defer cancel()
-	return s.announceKeyIDsToCluster(ctx)
+	return kr.announceKeyIDsToCluster(ctx)
 }
 
 // awaitReadIndex waits for a read index.
-func (s *Keyring) awaitReadIndex(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
+func (kr *Keyring) awaitReadIndex(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, kr.config.Timeout)
 	defer cancel()
-	_, _, err := s.log.ConfirmRead(ctx)
+	_, _, err := kr.log.ConfirmRead(ctx)
 	return err
 }
 
 // deriveRegisteredKeys derives the keys that match the node's passphrases and reports whether one belongs to the
 // current passphrase. Keys that predate a migration into this cluster do not count: the newest key is used for sealing,
 // and it must be the current passphrase's rather than one of the source cluster.
-func (s *Keyring) deriveRegisteredKeys(ctx context.Context, known []fsm.SealKey) (hasCurrentKey bool, err error) {
-	passwords, before := s.config.Sealing.Passwords(), s.machine.MigrationStatus().SealOffset
-	s.pruneKeys(known)
+func (kr *Keyring) deriveRegisteredKeys(ctx context.Context, known []fsm.SealKey) (hasCurrentKey bool, err error) {
+	passwords, before := kr.config.Sealing.Passwords(), kr.machine.MigrationStatus().SealOffset
+	kr.pruneKeys(known)
 	for _, k := range known {
-		if !s.hasKey(k.ID) {
+		if !kr.hasKey(k.ID) {
 			if ctx.Err() != nil {
 				return false, ctx.Err()
 			}
-			if t := s.derivations.derive(keyParamsOf(k)); t.key != nil {
-				s.putKey(k.ID, t.key, t.current)
+			if t := kr.deriver.derive(keyParamsOf(k)); t.key != nil {
+				kr.putKey(k.ID, t.key, t.current)
 			}
 		}
 		if !hasCurrentKey {
-			hasCurrentKey = s.isCurrentKey(k.ID) && k.ID > before
+			hasCurrentKey = kr.isCurrentKey(k.ID) && k.ID > before
 		}
 	}
-	missing := slices.IndexFunc(known, func(k fsm.SealKey) bool { return k.Uses > 0 && !s.hasKey(k.ID) })
+	missing := slices.IndexFunc(known, func(k fsm.SealKey) bool { return k.Uses > 0 && !kr.hasKey(k.ID) })
 	switch {
-	case len(passwords) > 0 && len(known) > 0 && s.KeyCount() == 0:
+	case len(passwords) > 0 && len(known) > 0 && kr.KeyCount() == 0:
 		return false, &passphraseMismatchError{
 			"encryption.passphrase is not the one that this cluster's attributes are sealed with, nor is any of " +
 				"encryption.previous_passphrases: give this node the same values as the other nodes",
@@ -187,15 +187,15 @@ func keyParamsOf(k fsm.SealKey) auth.SealKeyParams {
 
 // registerCurrentPassphraseKey registers a key for the current passphrase. It fails if another node was faster; the
 // caller then retries.
-func (s *Keyring) registerCurrentPassphraseKey(ctx context.Context, lastKeyID uint32) error {
-	c := s.config
+func (kr *Keyring) registerCurrentPassphraseKey(ctx context.Context, lastKeyID uint32) error {
+	c := kr.config
 	key, r, err := auth.NewSealKey(c.Random, c.Sealing.Password, c.Sealing.Params)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, kr.config.Timeout)
 	defer cancel()
-	result, _, err := s.log.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutSealKey{PutSealKey: &fsmpb.PutSealKey{
+	result, _, err := kr.log.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_PutSealKey{PutSealKey: &fsmpb.PutSealKey{
 		After: lastKeyID, Salt: r.Salt[:], Check: r.Check[:],
 		MemoryKib: r.Params.MemoryKiB, Iterations: r.Params.Iterations, Parallelism: uint32(r.Params.Parallelism),
 	}}})
@@ -215,8 +215,8 @@ func (s *Keyring) registerCurrentPassphraseKey(ctx context.Context, lastKeyID ui
 	if rejection != nil {
 		return fmt.Errorf("register a seal key: %w", rejection)
 	}
-	s.putKey(uint32(result.GetVersion()), key, true)
-	s.config.Logger.Info(
+	kr.putKey(uint32(result.GetVersion()), key, true)
+	kr.config.Logger.Info(
 		"registered a new passphrase; it is used for sealing once all nodes have it",
 		slog.Uint64("seal_key", result.GetVersion()),
 	)
@@ -224,15 +224,15 @@ func (s *Keyring) registerCurrentPassphraseKey(ctx context.Context, lastKeyID ui
 }
 
 // announceKeyIDsToCluster records this node's keys in the log, unless they are already recorded.
-func (s *Keyring) announceKeyIDsToCluster(ctx context.Context) error {
-	s.mu.RLock()
-	ids := slices.Sorted(maps.Keys(s.keys))
-	s.mu.RUnlock()
-	self := s.nodes.NodeID()
-	if announced, ok := s.KeysByNode()[self]; slices.Equal(announced, ids) && (ok || len(ids) == 0) {
+func (kr *Keyring) announceKeyIDsToCluster(ctx context.Context) error {
+	kr.mu.RLock()
+	ids := slices.Sorted(maps.Keys(kr.keys))
+	kr.mu.RUnlock()
+	self := kr.nodes.NodeID()
+	if announced, ok := kr.KeysByNode()[self]; slices.Equal(announced, ids) && (ok || len(ids) == 0) {
 		return nil
 	}
-	result, _, err := s.log.Submit(
+	result, _, err := kr.log.Submit(
 		ctx,
 		&fsmpb.Command{Kind: &fsmpb.Command_HoldSealKeys{HoldSealKeys: &fsmpb.HoldSealKeys{Node: self, Ids: ids}}},
 	)
@@ -246,9 +246,9 @@ func (s *Keyring) announceKeyIDsToCluster(ctx context.Context) error {
 }
 
 // KeysByNode returns the key ids that each node has announced, by node id.
-func (s *Keyring) KeysByNode() map[string][]uint32 {
+func (kr *Keyring) KeysByNode() map[string][]uint32 {
 	held := map[string][]uint32{}
-	for _, h := range s.machine.NodeSealKeyReports() {
+	for _, h := range kr.machine.NodeSealKeyReports() {
 		held[h.Node] = h.IDs
 	}
 	return held

@@ -26,15 +26,15 @@ const (
 // CheckKeysOnNodes probes all nodes through the log and returns nil if each can derive all the keys. CodeConflict: a
 // node lacks the passphrase or is down. CodeUnavailable: a node was still deriving keys when ctx was done; it caches
 // its progress, so retry.
-func (s *Keyring) CheckKeysOnNodes(ctx context.Context, keys []fsm.SealKey) error {
+func (kr *Keyring) CheckKeysOnNodes(ctx context.Context, keys []fsm.SealKey) error {
 	if len(keys) == 0 {
 		return nil
 	}
 	q := fsm.SealKeyQuery{ID: rand.Uint64(), Keys: keys}
 	responses := make(chan fsm.SealKeyReply, contract.MaxSealHolders)
-	s.pendingProbes.Store(q.ID, responses)
-	defer s.pendingProbes.Delete(q.ID)
-	result, _, err := s.log.Submit(ctx, q.Command())
+	kr.pendingProbes.Store(q.ID, responses)
+	defer kr.pendingProbes.Delete(q.ID)
+	result, _, err := kr.log.Submit(ctx, q.Command())
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (s *Keyring) CheckKeysOnNodes(ctx context.Context, keys []fsm.SealKey) erro
 	}
 	responded, cannot := map[string]bool{}, []string(nil)
 	for {
-		members := s.nodes.Members()
+		members := kr.nodes.Members()
 		i := slices.IndexFunc(members, func(m session.Member) bool { return !responded[m.ID] })
 		if i < 0 {
 			return errNodesLackSealKeys(cannot)
@@ -98,15 +98,15 @@ func errKeyCheckUnanswered(m session.Member) error {
 }
 
 // OnApply must be called for each entry that the state machine has applied. It does not block.
-func (s *Keyring) OnApply(a *fsm.ApplyResult) {
+func (kr *Keyring) OnApply(a *fsm.ApplyResult) {
 	for _, q := range a.SealQueries {
 		select {
-		case s.probes <- q:
+		case kr.probes <- q:
 		default:
 		}
 	}
 	for _, response := range a.SealReplies {
-		if waiting, ok := s.pendingProbes.Load(response.QueryID); ok {
+		if waiting, ok := kr.pendingProbes.Load(response.QueryID); ok {
 			select {
 			case waiting.(chan fsm.SealKeyReply) <- response:
 			default:
@@ -117,8 +117,8 @@ func (s *Keyring) OnApply(a *fsm.ApplyResult) {
 
 // respondToSealKeyQuery tries to derive the encryption keys that q lists and writes the result to the log. If that
 // fails, the sender repeats the query.
-func (s *Keyring) respondToSealKeyQuery(ctx context.Context, q fsm.SealKeyQuery) {
-	if s.machine.ClockMS()-q.AtMS > maxProbeAge.Milliseconds() {
+func (kr *Keyring) respondToSealKeyQuery(ctx context.Context, q fsm.SealKeyQuery) {
+	if kr.machine.ClockMS()-q.AtMS > maxProbeAge.Milliseconds() {
 		return
 	}
 	opens := true
@@ -126,11 +126,11 @@ func (s *Keyring) respondToSealKeyQuery(ctx context.Context, q fsm.SealKeyQuery)
 		if ctx.Err() != nil {
 			return
 		}
-		if opens = s.derivations.derive(keyParamsOf(k)).key != nil; !opens {
+		if opens = kr.deriver.derive(keyParamsOf(k)).key != nil; !opens {
 			break
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, kr.config.Timeout)
 	defer cancel()
-	_, _, _ = s.log.Submit(ctx, fsm.SealKeyReply{QueryID: q.ID, Node: s.nodes.NodeID(), Opens: opens}.Command())
+	_, _, _ = kr.log.Submit(ctx, fsm.SealKeyReply{QueryID: q.ID, Node: kr.nodes.NodeID(), Opens: opens}.Command())
 }

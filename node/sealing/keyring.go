@@ -53,7 +53,7 @@ type Keyring struct {
 	currentID uint32 // the key of the current passphrase; 0 = not known yet
 
 	checkedKeySet string // keySetFingerprint at the last check; owned by Run
-	derivations   sealKeyDeriver
+	deriver       sealKeyDeriver
 
 	probes        chan fsm.SealKeyQuery // that this node must respond to
 	pendingProbes sync.Map              // id of a probe sent by this node → chan fsm.SealKeyReply
@@ -67,7 +67,7 @@ func New(c Config, m *fsm.Machine, l Log, n NodeLister) *Keyring {
 		log:     l,
 		nodes:   n,
 		keys:    map[uint32]*auth.SealKey{},
-		derivations: sealKeyDeriver{
+		deriver: sealKeyDeriver{
 			passwords: c.Sealing.Passwords(), hasCurrent: c.Sealing.Password != "", cache: map[auth.SealKeyParams]derivedKey{},
 		},
 		probes: make(chan fsm.SealKeyQuery, maxQueuedProbes),
@@ -75,81 +75,81 @@ func New(c Config, m *fsm.Machine, l Log, n NodeLister) *Keyring {
 }
 
 // Ready reports whether the node's passphrases have been checked against the cluster's keys.
-func (s *Keyring) Ready() bool { return s.ready.Load() }
+func (kr *Keyring) Ready() bool { return kr.ready.Load() }
 
 // putKey stores a derived key. isCurrent marks it as the current passphrase's.
-func (s *Keyring) putKey(id uint32, k *auth.SealKey, isCurrent bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.keys[id] = k
+func (kr *Keyring) putKey(id uint32, k *auth.SealKey, isCurrent bool) {
+	kr.mu.Lock()
+	defer kr.mu.Unlock()
+	kr.keys[id] = k
 	if isCurrent {
-		s.currentID = id
+		kr.currentID = id
 	}
 }
 
 // pruneKeys drops the keys that the cluster has dropped. Nothing is sealed with them, and a repeated migration supplies
 // them under new ids.
-func (s *Keyring) pruneKeys(known []fsm.SealKey) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.DeleteFunc(s.keys, func(id uint32, _ *auth.SealKey) bool {
+func (kr *Keyring) pruneKeys(known []fsm.SealKey) {
+	kr.mu.Lock()
+	defer kr.mu.Unlock()
+	maps.DeleteFunc(kr.keys, func(id uint32, _ *auth.SealKey) bool {
 		return !slices.ContainsFunc(known, func(k fsm.SealKey) bool { return k.ID == id })
 	})
 }
 
-func (s *Keyring) isCurrentKey(id uint32) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.currentID == id
+func (kr *Keyring) isCurrentKey(id uint32) bool {
+	kr.mu.RLock()
+	defer kr.mu.RUnlock()
+	return kr.currentID == id
 }
 
-func (s *Keyring) key(id uint32) *auth.SealKey {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.keys[id]
+func (kr *Keyring) key(id uint32) *auth.SealKey {
+	kr.mu.RLock()
+	defer kr.mu.RUnlock()
+	return kr.keys[id]
 }
 
-func (s *Keyring) hasKey(id uint32) bool { return s.key(id) != nil }
+func (kr *Keyring) hasKey(id uint32) bool { return kr.key(id) != nil }
 
 // KeyCount returns the number of keys that this node has.
-func (s *Keyring) KeyCount() int {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return len(s.keys)
+func (kr *Keyring) KeyCount() int {
+	kr.mu.RLock()
+	defer kr.mu.RUnlock()
+	return len(kr.keys)
 }
 
 // Key is an encryption key that every node had when ActiveKey returned it.
 type Key struct {
-	ID   uint32
-	key  *auth.SealKey
-	ring *Keyring
+	ID      uint32
+	key     *auth.SealKey
+	keyring *Keyring
 }
 
 // ActiveKey returns the newest key held by all voters and by all non-voters that have announced keys. CodeConflict:
 // there is none. Before a node with keys reports that, it waits for a read index, because it may not have applied the
 // announcement of a node that is already ready.
-func (s *Keyring) ActiveKey() (Key, error) {
-	key, err := s.newestSharedKey()
-	if err != nil && s.KeyCount() > 0 && s.awaitReadIndex(context.Background()) == nil {
-		return s.newestSharedKey()
+func (kr *Keyring) ActiveKey() (Key, error) {
+	key, err := kr.newestSharedKey()
+	if err != nil && kr.KeyCount() > 0 && kr.awaitReadIndex(context.Background()) == nil {
+		return kr.newestSharedKey()
 	}
 	return key, err
 }
 
-func (s *Keyring) newestSharedKey() (Key, error) {
-	known, _ := s.machine.SealKeys()
-	held := s.KeysByNode()
+func (kr *Keyring) newestSharedKey() (Key, error) {
+	known, _ := kr.machine.SealKeys()
+	held := kr.KeysByNode()
 	for _, k := range slices.Backward(known) {
 		everywhere := true
-		for _, m := range s.nodes.Members() {
+		for _, m := range kr.nodes.Members() {
 			ids, announced := held[m.ID]
 			silentNonVoter := !announced && m.Role == session.NonVoter
 			if !slices.Contains(ids, k.ID) && !silentNonVoter {
 				everywhere = false
 			}
 		}
-		if key := s.key(k.ID); everywhere && key != nil {
-			return Key{k.ID, key, s}, nil
+		if key := kr.key(k.ID); everywhere && key != nil {
+			return Key{k.ID, key, kr}, nil
 		}
 	}
 	return Key{}, &session.Error{
@@ -160,11 +160,11 @@ func (s *Keyring) newestSharedKey() (Key, error) {
 
 // SealAttributes encrypts values as sealed attributes of a session, sorted by name. Its errors include those of
 // ActiveKey.
-func (s *Keyring) SealAttributes(id session.ID, values session.Attributes) ([]*fsmpb.Attribute, error) {
+func (kr *Keyring) SealAttributes(id session.ID, values session.Attributes) ([]*fsmpb.Attribute, error) {
 	if len(values) == 0 {
 		return nil, nil
 	}
-	key, err := s.ActiveKey()
+	key, err := kr.ActiveKey()
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func (s *Keyring) SealAttributes(id session.ID, values session.Attributes) ([]*f
 }
 
 func (k Key) sealAttribute(id session.ID, name string, value []byte) ([]byte, error) {
-	sealed, err := k.key.Seal(fsm.SealedValueHeader(k.ID), k.ring.config.Random, id[:], name, value)
+	sealed, err := k.key.Seal(fsm.SealedValueHeader(k.ID), k.keyring.config.Random, id[:], name, value)
 	if err != nil {
 		return nil, contract.ErrInternal("seal attribute", err)
 	}
@@ -189,14 +189,14 @@ func (k Key) sealAttribute(id session.ID, name string, value []byte) ([]byte, er
 
 // OpenAttributes decrypts the sealed attributes of a session; nil if it has none. CodeUnavailable: this node lacks the
 // key.
-func (s *Keyring) OpenAttributes(id session.ID, list []fsm.Attribute) (session.Attributes, error) {
+func (kr *Keyring) OpenAttributes(id session.ID, list []fsm.Attribute) (session.Attributes, error) {
 	var out session.Attributes
 	for _, a := range list {
 		key, _, isSealed := fsm.SplitSealedValue(a.Value)
 		if !isSealed {
 			continue
 		}
-		value, err := s.openAttribute(key, id, a)
+		value, err := kr.openAttribute(key, id, a)
 		if err != nil {
 			return nil, err
 		}
@@ -208,8 +208,8 @@ func (s *Keyring) OpenAttributes(id session.ID, list []fsm.Attribute) (session.A
 	return out, nil
 }
 
-func (s *Keyring) openAttribute(key uint32, id session.ID, a fsm.Attribute) (json.RawMessage, error) {
-	k := s.key(key)
+func (kr *Keyring) openAttribute(key uint32, id session.ID, a fsm.Attribute) (json.RawMessage, error) {
+	k := kr.key(key)
 	if k == nil {
 		return nil, &session.Error{
 			Code:       session.CodeUnavailable,

@@ -13,8 +13,8 @@ const totpSecretName = "TOTP secret"
 func totpSecretOwner(handle []byte) []byte { return append([]byte("second factors of "), handle...) }
 func tokenOwner() []byte                   { return []byte("second factor prompt") }
 
-func (s *Keyring) sealForSecondFactor(owner []byte, name string, value []byte) ([]byte, error) {
-	key, err := s.ActiveKey()
+func (kr *Keyring) sealForSecondFactor(owner []byte, name string, value []byte) ([]byte, error) {
+	key, err := kr.ActiveKey()
 	if err != nil {
 		return nil, contract.ErrSecondFactorForbidden("second factors need the same encryption.passphrase on all nodes")
 	}
@@ -22,13 +22,13 @@ func (s *Keyring) sealForSecondFactor(owner []byte, name string, value []byte) (
 }
 
 // SealTOTPSecret seals the TOTP secret of the second factors with the given handle. CodeForbidden: there is no key.
-func (s *Keyring) SealTOTPSecret(handle, secret []byte) ([]byte, error) {
-	return s.sealForSecondFactor(totpSecretOwner(handle), totpSecretName, secret)
+func (kr *Keyring) SealTOTPSecret(handle, secret []byte) ([]byte, error) {
+	return kr.sealForSecondFactor(totpSecretOwner(handle), totpSecretName, secret)
 }
 
 // OpenTOTPSecret is the inverse of SealTOTPSecret. CodeUnavailable: this node lacks the key.
-func (s *Keyring) OpenTOTPSecret(handle, sealed []byte) ([]byte, error) {
-	return s.openValue(totpSecretOwner(handle), totpSecretName, sealed)
+func (kr *Keyring) OpenTOTPSecret(handle, sealed []byte) ([]byte, error) {
+	return kr.openValue(totpSecretOwner(handle), totpSecretName, sealed)
 }
 
 // ResealTOTPSecret re-encrypts a TOTP secret with k. It returns nil if there is none or k has sealed it.
@@ -36,7 +36,7 @@ func (k Key) ResealTOTPSecret(handle, sealed []byte) ([]byte, error) {
 	if with, _, isSealed := fsm.SplitSealedValue(sealed); !isSealed || with == k.ID {
 		return nil, nil
 	}
-	secret, err := k.ring.OpenTOTPSecret(handle, sealed)
+	secret, err := k.keyring.OpenTOTPSecret(handle, sealed)
 	if err != nil {
 		return nil, err
 	}
@@ -45,16 +45,16 @@ func (k Key) ResealTOTPSecret(handle, sealed []byte) ([]byte, error) {
 
 // SealToken returns content as a base64url token that any node can open for the same purpose. CodeForbidden: there is
 // no key.
-func (s *Keyring) SealToken(purpose string, content []byte) (string, error) {
-	sealed, err := s.sealForSecondFactor(tokenOwner(), purpose, content)
+func (kr *Keyring) SealToken(purpose string, content []byte) (string, error) {
+	sealed, err := kr.sealForSecondFactor(tokenOwner(), purpose, content)
 	return base64.RawURLEncoding.EncodeToString(sealed), err
 }
 
 // OpenToken is the inverse of SealToken. It returns false for any token that this node cannot open.
-func (s *Keyring) OpenToken(purpose, token string) (content []byte, ok bool) {
+func (kr *Keyring) OpenToken(purpose, token string) (content []byte, ok bool) {
 	sealed, err := base64.RawURLEncoding.DecodeString(token)
 	if err == nil {
-		content, err = s.openValue(tokenOwner(), purpose, sealed)
+		content, err = kr.openValue(tokenOwner(), purpose, sealed)
 	}
 	return content, err == nil
 }

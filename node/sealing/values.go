@@ -10,8 +10,8 @@ import (
 )
 
 // sealValue seals a value with the key that all nodes have.
-func (s *Keyring) sealValue(owner []byte, name string, value []byte) ([]byte, error) {
-	key, err := s.ActiveKey()
+func (kr *Keyring) sealValue(owner []byte, name string, value []byte) ([]byte, error) {
+	key, err := kr.ActiveKey()
 	if err != nil {
 		return nil, contract.ErrNoMD5Login()
 	}
@@ -19,7 +19,7 @@ func (s *Keyring) sealValue(owner []byte, name string, value []byte) ([]byte, er
 }
 
 func (k Key) sealValue(owner []byte, name string, value []byte) ([]byte, error) {
-	sealed, err := k.key.Seal(fsm.SealedValueHeader(k.ID), k.ring.config.Random, owner, name, value)
+	sealed, err := k.key.Seal(fsm.SealedValueHeader(k.ID), k.keyring.config.Random, owner, name, value)
 	if err != nil {
 		return nil, contract.ErrInternal("seal "+name, err)
 	}
@@ -27,9 +27,9 @@ func (k Key) sealValue(owner []byte, name string, value []byte) ([]byte, error) 
 }
 
 // openValue is the inverse of sealValue.
-func (s *Keyring) openValue(owner []byte, name string, value []byte) ([]byte, error) {
+func (kr *Keyring) openValue(owner []byte, name string, value []byte) ([]byte, error) {
 	key, sealed, _ := fsm.SplitSealedValue(value)
-	k := s.key(key)
+	k := kr.key(key)
 	if k == nil {
 		return nil, &session.Error{
 			Code:       session.CodeUnavailable,
@@ -45,33 +45,33 @@ func (s *Keyring) openValue(owner []byte, name string, value []byte) ([]byte, er
 }
 
 // SealChallengeSecret seals the secret that signs an hour's challenges.
-func (s *Keyring) SealChallengeSecret(hour time.Time, secret []byte) ([]byte, error) {
-	return s.sealValue(auth.ChallengeSecretAssociatedData(hour), auth.SealedSecret, secret)
+func (kr *Keyring) SealChallengeSecret(hour time.Time, secret []byte) ([]byte, error) {
+	return kr.sealValue(auth.ChallengeSecretAssociatedData(hour), auth.SealedSecret, secret)
 }
 
 // OpenChallengeSecret is the inverse of SealChallengeSecret. CodeUnavailable: this node lacks the key.
-func (s *Keyring) OpenChallengeSecret(hour time.Time, sealed []byte) ([]byte, error) {
-	return s.openValue(auth.ChallengeSecretAssociatedData(hour), auth.SealedSecret, sealed)
+func (kr *Keyring) OpenChallengeSecret(hour time.Time, sealed []byte) ([]byte, error) {
+	return kr.openValue(auth.ChallengeSecretAssociatedData(hour), auth.SealedSecret, sealed)
 }
 
 // SealPasswordMD5 seals the MD5 of a password, for MD5 logins.
-func (s *Keyring) SealPasswordMD5(user, password string) ([]byte, error) {
-	return s.sealValue(auth.PasswordMD5AssociatedData(user), auth.SealedMD5, auth.PasswordMD5(password))
+func (kr *Keyring) SealPasswordMD5(user, password string) ([]byte, error) {
+	return kr.sealValue(auth.PasswordMD5AssociatedData(user), auth.SealedMD5, auth.PasswordMD5(password))
 }
 
 // OpenPasswordMD5 returns the MD5 that SealPasswordMD5 sealed. CodeUnavailable: this node lacks the key.
-func (s *Keyring) OpenPasswordMD5(user string, sealed []byte) ([]byte, error) {
-	return s.openValue(auth.PasswordMD5AssociatedData(user), auth.SealedMD5, sealed)
+func (kr *Keyring) OpenPasswordMD5(user string, sealed []byte) ([]byte, error) {
+	return kr.openValue(auth.PasswordMD5AssociatedData(user), auth.SealedMD5, sealed)
 }
 
 // ResealPasswordMD5ForRename re-encrypts a user's stored password MD5 when the user is renamed, because the ciphertext
 // is bound to the user name.
-func (s *Keyring) ResealPasswordMD5ForRename(oldUser, newUser string, sealed []byte) ([]byte, error) {
-	value, err := s.OpenPasswordMD5(oldUser, sealed)
+func (kr *Keyring) ResealPasswordMD5ForRename(oldUser, newUser string, sealed []byte) ([]byte, error) {
+	value, err := kr.OpenPasswordMD5(oldUser, sealed)
 	if err != nil {
 		return nil, err
 	}
-	return s.sealValue(auth.PasswordMD5AssociatedData(newUser), auth.SealedMD5, value)
+	return kr.sealValue(auth.PasswordMD5AssociatedData(newUser), auth.SealedMD5, value)
 }
 
 // ResealPasswordMD5 re-encrypts a user's stored password MD5 (the verifier) with k. It returns nil if there is none or
@@ -80,7 +80,7 @@ func (k Key) ResealPasswordMD5(user string, sealedMD5 []byte) ([]byte, error) {
 	if with, _, isSealed := fsm.SplitSealedValue(sealedMD5); !isSealed || with == k.ID {
 		return nil, nil
 	}
-	value, err := k.ring.OpenPasswordMD5(user, sealedMD5)
+	value, err := k.keyring.OpenPasswordMD5(user, sealedMD5)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (k Key) ResealAttribute(id session.ID, a fsm.Attribute) ([]byte, error) {
 	if !isSealed || with == k.ID {
 		return nil, nil
 	}
-	value, err := k.ring.openAttribute(with, id, a)
+	value, err := k.keyring.openAttribute(with, id, a)
 	if err != nil {
 		return nil, err
 	}

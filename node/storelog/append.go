@@ -122,7 +122,7 @@ func (l *Log) appendBatch(b *batching.Batch, maxExpiries int) error {
 		if errors.Is(err, ErrChanged) {
 			l.metrics.conflicts.Inc()
 		}
-		now, err := l.resolveHeadCASOutcome(w, h.Number+1, uncertain)
+		now, err := l.resolveHeadCAS(w, h.Number+1, uncertain)
 		switch {
 		case errors.Is(err, errOutcomeLost):
 			commands.Fail(contract.ErrOutcomeUnknown())
@@ -227,9 +227,9 @@ type headCASResult struct {
 	committed bool
 }
 
-// resolveHeadCASOutcome determines whether the entry w was committed at log position number. If uncertain is set, it
+// resolveHeadCAS determines whether the entry w was committed at log position number. If uncertain is set, it
 // retries until the store responds.
-func (l *Log) resolveHeadCASOutcome(w *pendingWrite, number uint64, uncertain bool) (headCASResult, error) {
+func (l *Log) resolveHeadCAS(w *pendingWrite, number uint64, uncertain bool) (headCASResult, error) {
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		h, err := l.readHead(l.ctx)
 		if err == nil && (!uncertain || h.Number < number) {

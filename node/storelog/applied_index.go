@@ -12,34 +12,34 @@ type appliedIndex struct {
 	changed chan struct{} // closed at the next change; nil if there are no waiters
 }
 
-func (p *appliedIndex) load() uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.index
+func (a *appliedIndex) load() uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.index
 }
 
-func (p *appliedIndex) store(index uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.index = index
-	if p.changed != nil {
-		close(p.changed)
-		p.changed = nil
+func (a *appliedIndex) store(index uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.index = index
+	if a.changed != nil {
+		close(a.changed)
+		a.changed = nil
 	}
 }
 
-func (p *appliedIndex) wait(ctx context.Context, index uint64) error {
+func (a *appliedIndex) wait(ctx context.Context, index uint64) error {
 	for {
-		p.mu.Lock()
-		if p.index >= index {
-			p.mu.Unlock()
+		a.mu.Lock()
+		if a.index >= index {
+			a.mu.Unlock()
 			return nil
 		}
-		if p.changed == nil {
-			p.changed = make(chan struct{})
+		if a.changed == nil {
+			a.changed = make(chan struct{})
 		}
-		changed := p.changed
-		p.mu.Unlock()
+		changed := a.changed
+		a.mu.Unlock()
 		select {
 		case <-changed:
 		case <-ctx.Done():

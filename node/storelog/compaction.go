@@ -97,7 +97,7 @@ func (l *Log) compact(ctx context.Context) error {
 		if !l.isSnapshotDue(next) {
 			return false
 		}
-		next.Writing = snapshotWriterLease{ID: id, Server: l.self.ID, Process: l.process, SinceMS: l.clock.nowMS()}
+		next.Writing = snapshotClaim{ID: id, Server: l.self.ID, Process: l.process, SinceMS: l.clock.nowMS()}
 		return true
 	})
 	if !claimed {
@@ -115,7 +115,7 @@ func (l *Log) compact(ctx context.Context) error {
 		old = next.Previous
 		next.Previous = next.Snapshot
 		next.Snapshot = ref
-		next.Writing = snapshotWriterLease{}
+		next.Writing = snapshotClaim{}
 		next.Gap = false
 		return true
 	}, ref.parts()...)

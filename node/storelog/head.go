@@ -35,10 +35,10 @@ type logHead struct {
 	Number  uint64 `json:"number"`  // of the newest entry; 0 = none
 	Recent  string `json:"recent"`  // ids of the newest entries, the newest last
 
-	Snapshot snapshotRef         `json:"snapshot"` // the newest
-	Previous snapshotRef         `json:"previous"` // the previous snapshot; entries up to it are deleted, or soon will be
-	Writing  snapshotWriterLease `json:"writing"`  // the server that is writing the next snapshot
-	SweptMS  int64               `json:"swept_ms"` // time of the last sweep
+	Snapshot snapshotRef   `json:"snapshot"` // the newest
+	Previous snapshotRef   `json:"previous"` // the previous snapshot; entries up to it are deleted, or soon will be
+	Writing  snapshotClaim `json:"writing"`  // the server that is writing the next snapshot
+	SweptMS  int64         `json:"swept_ms"` // time of the last sweep
 
 	// Gap means that a server has found a record missing. It asks the servers that are up to date for a new snapshot.
 	Gap bool `json:"gap,omitempty"`
@@ -62,9 +62,9 @@ type snapshotRef struct {
 	Bytes  int64  `json:"bytes,omitempty"`
 }
 
-// snapshotWriterLease records which server is writing the next snapshot, and the snapshot's id, so that other servers
+// snapshotClaim records which server is writing the next snapshot, and the snapshot's id, so that other servers
 // do not start one.
-type snapshotWriterLease struct {
+type snapshotClaim struct {
 	ID      string `json:"id,omitempty"`
 	Server  string `json:"server,omitempty"`
 	Process string `json:"process,omitempty"` // random at each start of the server

@@ -74,7 +74,7 @@ func (l *Log) reportGap(ctx context.Context, broken *logHead) {
 			return
 		}
 		next := h.cloneForUpdate()
-		next.Gap, next.Writing = true, snapshotWriterLease{}
+		next.Gap, next.Writing = true, snapshotClaim{}
 		if err = l.putHead(ctx, next, h.version); err == nil {
 			l.metrics.gaps.Inc()
 		}

@@ -141,11 +141,11 @@ type clockSkewHTTPClient struct {
 }
 
 // Do implements the SDK's HTTP client.
-func (w clockSkewHTTPClient) Do(r *http.Request) (*http.Response, error) {
+func (c clockSkewHTTPClient) Do(r *http.Request) (*http.Response, error) {
 	sent := time.Now()
-	response, err := w.client.Do(r)
+	response, err := c.client.Do(r)
 	if err == nil {
-		w.clock.observe(sent, time.Now(), response.Header.Get("Date"))
+		c.clock.observe(sent, time.Now(), response.Header.Get("Date"))
 	}
 	return response, err
 }

@@ -33,14 +33,14 @@ type StoreError struct {
 }
 
 // Error implements error.
-func (f *StoreError) Error() string { return f.Message }
+func (se *StoreError) Error() string { return se.Message }
 
 // Unwrap returns the cause.
-func (f *StoreError) Unwrap() error { return f.Cause }
+func (se *StoreError) Unwrap() error { return se.Cause }
 
 // NotAppliedError returns the error for a request that definitely had no effect.
-func (f *StoreError) NotAppliedError() error {
-	e := &session.Error{Code: f.Code, Message: f.Message, RetryAfter: retryAfter, Err: f.Cause}
+func (se *StoreError) NotAppliedError() error {
+	e := &session.Error{Code: se.Code, Message: se.Message, RetryAfter: retryAfter, Err: se.Cause}
 	if e.Code == session.CodeInternal {
 		e.RetryAfter = 0
 	}
@@ -48,17 +48,17 @@ func (f *StoreError) NotAppliedError() error {
 }
 
 // Read runs an idempotent request with retries. request returns nil or a *StoreError.
-func (a RetryPolicy) Read(ctx context.Context, request func() error) error {
-	return a.retry(ctx, request, func(f *StoreError) error { return f.NotAppliedError() })
+func (p RetryPolicy) Read(ctx context.Context, request func() error) error {
+	return p.retry(ctx, request, func(f *StoreError) error { return f.NotAppliedError() })
 }
 
 // Write runs a conditional write with retries. try returns nil, storelog.ErrChanged or a *StoreError. If the condition
 // fails after a lost response, appliedByUs reports whether an earlier try caused that; it is nil if try detects this
 // itself. A write that succeeded and was then overwritten looks like one that failed, so its outcome is
 // CodeOutcomeUnknown.
-func (a RetryPolicy) Write(ctx context.Context, try func() error, appliedByUs func() (bool, error)) error {
+func (p RetryPolicy) Write(ctx context.Context, try func() error, appliedByUs func() (bool, error)) error {
 	unknown := false // an earlier try may have succeeded
-	return a.retry(ctx, func() error {
+	return p.retry(ctx, func() error {
 		err := try()
 		if !unknown || !errors.Is(err, storelog.ErrChanged) {
 			return err
@@ -74,14 +74,14 @@ func (a RetryPolicy) Write(ctx context.Context, try func() error, appliedByUs fu
 		if !unknown {
 			return f.NotAppliedError()
 		}
-		message := cmp.Or(f.Unknown, a.Store+" did not respond; the change may have been made")
+		message := cmp.Or(f.Unknown, p.Store+" did not respond; the change may have been made")
 		return &session.Error{Code: session.CodeOutcomeUnknown, Message: message, RetryAfter: retryAfter, Err: f.Cause}
 	})
 }
 
 // retry repeats request until it returns no *StoreError or retrying cannot help. classify is called for each such
 // error; its last result is returned.
-func (a RetryPolicy) retry(ctx context.Context, request func() error, classify func(f *StoreError) error) error {
+func (p RetryPolicy) retry(ctx context.Context, request func() error, classify func(f *StoreError) error) error {
 	for n := 1; ; n++ {
 		err := request()
 		var f *StoreError
@@ -89,14 +89,14 @@ func (a RetryPolicy) retry(ctx context.Context, request func() error, classify f
 			return err
 		}
 		result := classify(f)
-		if n == a.Max || !f.Retryable || !a.backoff(ctx, n) {
+		if n == p.Max || !f.Retryable || !p.backoff(ctx, n) {
 			return result
 		}
 	}
 }
 
-func (a RetryPolicy) backoff(ctx context.Context, attempt int) bool {
-	t := time.NewTimer(a.Backoff(attempt))
+func (p RetryPolicy) backoff(ctx context.Context, attempt int) bool {
+	t := time.NewTimer(p.Backoff(attempt))
 	defer t.Stop()
 	select {
 	case <-t.C:
