@@ -139,9 +139,9 @@ func (m *metrics) newRouteMetrics(routes []*echo.Route) map[routeKey]routeMetric
 	return all
 }
 
-func (h *router) recordRequest(route, method string, status int, elapsed time.Duration) {
-	m, method := h.server.metrics, methodLabel(method)
-	known, found := h.series[routeKey{route, method}]
+func (rt *router) recordRequest(route, method string, status int, elapsed time.Duration) {
+	m, method := rt.server.metrics, methodLabel(method)
+	known, found := rt.series[routeKey{route, method}]
 	if !found { // 404 and 405
 		m.duration.WithLabelValues(route, method).Observe(elapsed.Seconds())
 		m.requests.WithLabelValues(route, method, strconv.Itoa(status)).Inc()

@@ -32,16 +32,16 @@ var (
 
 // observeRequests is the only middleware and wraps every request, matched or not. It sets the common headers, converts
 // errors and panics to problem documents, records metrics and writes the access log.
-func (h *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
+func (rt *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 	return func(c echo.Context) error {
 		started := time.Now()
-		h.server.metrics.inFlight.Inc()
-		defer h.server.metrics.inFlight.Dec()
+		rt.server.metrics.inFlight.Inc()
+		defer rt.server.metrics.inFlight.Dec()
 
-		if !h.operator {
-			h.server.warnUntrustedProxy(c.Request())
+		if !rt.operator {
+			rt.server.warnUntrustedProxy(c.Request())
 		}
-		id := h.server.requestIDs.reuseOrGenerate(c.Request())
+		id := rt.server.requestIDs.reuseOrGenerate(c.Request())
 		header := c.Response().Header()
 		header[httpx.HeaderRequestID] = []string{id}
 		header[echo.HeaderCacheControl] = valueNoStore
@@ -52,17 +52,17 @@ func (h *router) observeRequests(next echo.HandlerFunc) echo.HandlerFunc {
 			c.SetRequest(r.WithContext(contract.WithSupersededKeyCache(r.Context())))
 		}
 		var code session.Code
-		if err := h.callWithRecover(c, next); err != nil {
-			code = h.writeError(c, id, h.explainMissingConsole(c, err))
+		if err := rt.callWithRecover(c, next); err != nil {
+			code = rt.writeError(c, id, rt.explainMissingConsole(c, err))
 		}
-		h.logAndCountRequest(c, id, code, time.Since(started))
+		rt.logAndCountRequest(c, id, code, time.Since(started))
 		return nil
 	}
 }
 
 // callWithRecover runs the handler and converts a panic to an error. It re-raises http.ErrAbortHandler, which aborts
 // the connection.
-func (h *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err error) {
+func (rt *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err error) {
 	defer func() {
 		switch cause := recover(); cause {
 		case nil:
@@ -77,7 +77,7 @@ func (h *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err err
 		return next(c)
 	}
 	if r := c.Request(); r.ContentLength != 0 && r.Body != nil {
-		held := h.bodies.Reserve(c)
+		held := rt.bodies.Reserve(c)
 		defer func() {
 			held.Release(r)
 			if err != nil && !held.Drained && r.ProtoMajor == 1 {
@@ -86,7 +86,7 @@ func (h *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err err
 			}
 		}()
 	}
-	if h.mounted[c.Path()] == nil && !rest.TakesBody(c.Request().Method, c.Path()) {
+	if rt.mounted[c.Path()] == nil && !rest.TakesBody(c.Request().Method, c.Path()) {
 		if err := httpx.RequireNoBody(c.Request()); err != nil {
 			return err
 		}
@@ -95,22 +95,22 @@ func (h *router) callWithRecover(c echo.Context, next echo.HandlerFunc) (err err
 }
 
 // writeError writes a problem document or the protocol's equivalent, and logs the cause of an internal error.
-func (h *router) writeError(c echo.Context, requestID string, err error) session.Code {
+func (rt *router) writeError(c echo.Context, requestID string, err error) session.Code {
 	forwarded := c.Path() == forwardauth.Path
-	if c.Request().Header[rest.HeaderSession] != nil && h.mounted[c.Path()] == nil && !forwarded {
-		err = h.rest.ClassifyAuthError(c, err)
+	if c.Request().Header[rest.HeaderSession] != nil && rt.mounted[c.Path()] == nil && !forwarded {
+		err = rt.rest.ClassifyAuthError(c, err)
 	}
 	if errors.Is(err, echo.ErrNotFound) {
-		err = cmp.Or(h.server.disabledFeatureError(c.Request().URL.Path), err)
+		err = cmp.Or(rt.server.disabledFeatureError(c.Request().URL.Path), err)
 	}
 	status, public := httpx.StatusAndPublicError(err)
-	h.logInternalError(c, public, err)
+	rt.logInternalError(c, public, err)
 	if c.Response().Committed {
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
-	switch m := h.mounted[c.Path()]; {
+	switch m := rt.mounted[c.Path()]; {
 	case m != nil:
-		err = h.writeProtocolError(c, m, status, public, err)
+		err = rt.writeProtocolError(c, m, status, public, err)
 	case forwarded:
 		err = forwardauth.WriteError(c, status, public)
 	default:
@@ -123,9 +123,9 @@ func (h *router) writeError(c echo.Context, requestID string, err error) session
 }
 
 // logInternalError logs the cause of an internal error. Clients see only the request ID.
-func (h *router) logInternalError(c echo.Context, publicErr *session.Error, err error) {
+func (rt *router) logInternalError(c echo.Context, publicErr *session.Error, err error) {
 	if publicErr.Code == session.CodeInternal {
-		h.server.config.Logger.LogAttrs(c.Request().Context(), slog.LevelError, "internal error",
+		rt.server.config.Logger.LogAttrs(c.Request().Context(), slog.LevelError, "internal error",
 			slog.String("request_id", c.Response().Header().Get(httpx.HeaderRequestID)),
 			slog.String("route", routeOf(c)), slog.String("cause", httpx.RedactSessionKeys(err.Error())))
 	}
@@ -133,8 +133,8 @@ func (h *router) logInternalError(c echo.Context, publicErr *session.Error, err 
 
 // logAndCountRequest counts and logs one request. Path and query are not logged: they contain user names and may
 // contain a misplaced secret.
-func (h *router) logAndCountRequest(c echo.Context, requestID string, code session.Code, elapsed time.Duration) {
-	s := h.server
+func (rt *router) logAndCountRequest(c echo.Context, requestID string, code session.Code, elapsed time.Duration) {
+	s := rt.server
 	r := c.Request()
 	status := c.Response().Status
 	route := routeOf(c)
@@ -142,14 +142,14 @@ func (h *router) logAndCountRequest(c echo.Context, requestID string, code sessi
 	if began, streamed := c.Get(rest.StreamKey).(time.Time); streamed {
 		latency -= time.Since(began) // the time spent streaming the response does not count as latency
 	}
-	h.recordRequest(route, r.Method, status, latency)
+	rt.recordRequest(route, r.Method, status, latency)
 	var protocolAttrs []slog.Attr
-	m := h.mounted[route]
+	m := rt.mounted[route]
 	if m != nil {
 		if failure, failed := c.Get(failureKey).(session.Code); failed && code == "" {
 			code = failure
 		}
-		protocolAttrs = h.countProtocolOperation(c, m, code)
+		protocolAttrs = rt.countProtocolOperation(c, m, code)
 	}
 
 	level := s.accessLogLevel(route, status, m != nil)
@@ -158,16 +158,16 @@ func (h *router) logAndCountRequest(c echo.Context, requestID string, code sessi
 	}
 	line := requestlog.Line{
 		ID: requestID, Method: methodLabel(r.Method), Route: route, Status: status, Took: elapsed,
-		Address: h.addresses.ClientAddr(
+		Address: rt.addresses.ClientAddr(
 			r),
 		Term: s.config.Term, Code: string(code),
 	}
-	if s.requestLog != nil && level == slog.LevelInfo && m == nil && !h.operator {
+	if s.requestLog != nil && level == slog.LevelInfo && m == nil && !rt.operator {
 		s.requestLog.Write(line)
 		return
 	}
 	attrs := line.Attrs()
-	if h.operator {
+	if rt.operator {
 		attrs = append(attrs, slog.Bool("operator", true))
 	}
 	attrs = append(attrs, protocolAttrs...)

@@ -46,21 +46,21 @@ func validateProtocols(protocols []protocol.Protocol) error {
 
 // mountProtocols registers the protocols' routes for all methods, so that a wrong method gets an error in the
 // protocol's format.
-func (h *router) mountProtocols(e *echo.Echo, protocols []protocol.Protocol) {
-	h.mounted = map[string]*protocolRoute{}
+func (rt *router) mountProtocols(e *echo.Echo, protocols []protocol.Protocol) {
+	rt.mounted = map[string]*protocolRoute{}
 	for _, p := range protocols {
 		for _, r := range p.Routes {
 			if slices.Contains(r.Methods, http.MethodGet) && !slices.Contains(r.Methods, http.MethodHead) {
 				r.Methods = append(slices.Clone(r.Methods), http.MethodHead)
 			}
 			m := &protocolRoute{Route: r, name: p.Name, perSite: p.PerSite, operations: p.Operations}
-			handler := func(c echo.Context) error { return h.serveProtocol(c, m) }
+			handler := func(c echo.Context) error { return rt.serveProtocol(c, m) }
 			paths := []string{r.Path}
 			if r.Below {
 				paths = append(paths, r.Path+"/*")
 			}
 			for _, path := range paths {
-				h.mounted[path] = m
+				rt.mounted[path] = m
 				e.Match(r.Methods, path, handler)
 				e.RouteNotFound(path, handler)
 			}
@@ -79,7 +79,7 @@ func (s *Server) disabledFeatureError(path string) error {
 }
 
 // serveProtocol passes one request to its protocol.
-func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
+func (rt *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 	r := c.Request()
 	if !slices.Contains(route.Methods, r.Method) {
 		allowed := strings.Join(route.Methods, ", ")
@@ -89,14 +89,14 @@ func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 	if err := httpx.RequireUncompressed(r); err != nil {
 		return err
 	}
-	buffer := h.bodies.GetBuffer()
-	defer h.bodies.PutBuffer(buffer)
-	if err := httpx.ReadBody(r, buffer, h.server.config.MaxKeylessBodyBytes); err != nil {
+	buffer := rt.bodies.GetBuffer()
+	defer rt.bodies.PutBuffer(buffer)
+	if err := httpx.ReadBody(r, buffer, rt.server.config.MaxKeylessBodyBytes); err != nil {
 		return err
 	}
 	call := contract.Call{
 		Audience: session.Audience(route.name),
-		Address:  h.addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
+		Address:  rt.addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
 	}
 	if route.perSite {
 		call.Audience = session.SiteAudience(httpx.SiteHost(r))
@@ -104,30 +104,30 @@ func (h *router) serveProtocol(c echo.Context, route *protocolRoute) error {
 	response, err := route.Serve(r.Context(), &protocol.Request{
 		Method: r.Method, Query: r.URL.RawQuery, Header: r.Header, Body: *buffer,
 		ID:   c.Response().Header().Get(httpx.HeaderRequestID),
-		Call: call, Cookie: h.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r),
-		SetupError: h.server.setupError(r), Redis: h.rest.RedisEndpoint(r),
+		Call: call, Cookie: rt.server.cookies.SessionKey(r), SameOrigin: httpx.IsSameOrigin(r),
+		SetupError: rt.server.setupError(r), Redis: rt.rest.RedisEndpoint(r),
 	})
 	if err != nil {
 		return err
 	}
 	if response.Err != nil {
-		h.recordProtocolFailure(c, response.Err)
+		rt.recordProtocolFailure(c, response.Err)
 	}
-	return h.writeProtocolResponse(c, route, response)
+	return rt.writeProtocolResponse(c, route, response)
 }
 
 // failureKey is the Echo context key for the code of an error that the protocol rendered itself.
 const failureKey = "hydrastore.failure"
 
-func (h *router) recordProtocolFailure(c echo.Context, err error) {
+func (rt *router) recordProtocolFailure(c echo.Context, err error) {
 	_, public := httpx.StatusAndPublicError(err)
-	h.logInternalError(c, public, err)
+	rt.logInternalError(c, public, err)
 	httpx.SetRetryAfter(c, public)
 	c.Set(failureKey, public.Code)
 }
 
 // writeProtocolError responds with an error in the protocol's format.
-func (h *router) writeProtocolError(
+func (rt *router) writeProtocolError(
 	c echo.Context, m *protocolRoute, status int, public *session.Error, err error,
 ) error {
 	redacted := *public
@@ -135,10 +135,10 @@ func (h *router) writeProtocolError(
 	redacted.Message = httpx.RedactSessionKeys(redacted.Message)
 	redacted.Err = nil
 	httpx.SetRetryAfter(c, public)
-	return h.writeProtocolResponse(c, m, m.Fail(protocol.Failure{Err: err, Public: &redacted, Status: status}))
+	return rt.writeProtocolResponse(c, m, m.Fail(protocol.Failure{Err: err, Public: &redacted, Status: status}))
 }
 
-func (h *router) writeProtocolResponse(c echo.Context, route *protocolRoute, r protocol.Response) error {
+func (rt *router) writeProtocolResponse(c echo.Context, route *protocolRoute, r protocol.Response) error {
 	operation := protocol.OtherOperation
 	if slices.Contains(route.operations, r.Operation) {
 		operation = r.Operation
@@ -151,12 +151,12 @@ func (h *router) writeProtocolResponse(c echo.Context, route *protocolRoute, r p
 	switch {
 	case r.Cookie == nil:
 	case r.BrowserVerified:
-		h.server.cookies.Set(header, r.Cookie)
+		rt.server.cookies.Set(header, r.Cookie)
 	default:
-		h.server.cookies.SetOrClear(header, c.Request(), r.Cookie)
+		rt.server.cookies.SetOrClear(header, c.Request(), r.Cookie)
 	}
 	header.Set(echo.HeaderContentType, r.ContentType)
-	return h.bodies.WriteResponse(c, r.Status, r.Body)
+	return rt.bodies.WriteResponse(c, r.Status, r.Body)
 }
 
 // resultOK is the metric label of a successful operation.
@@ -164,7 +164,7 @@ const resultOK = "ok"
 
 // countProtocolOperation counts a protocol operation. HTTP status metrics are not enough: most protocols always return
 // 200.
-func (h *router) countProtocolOperation(c echo.Context, route *protocolRoute, code session.Code) []slog.Attr {
+func (rt *router) countProtocolOperation(c echo.Context, route *protocolRoute, code session.Code) []slog.Attr {
 	operation, _ := c.Get(operationKey).(string)
 	if operation == "" {
 		operation = protocol.OtherOperation
@@ -173,6 +173,6 @@ func (h *router) countProtocolOperation(c echo.Context, route *protocolRoute, co
 	if code != "" {
 		result = string(code)
 	}
-	h.server.metrics.operations.WithLabelValues(route.name, operation, result).Inc()
+	rt.server.metrics.operations.WithLabelValues(route.name, operation, result).Inc()
 	return []slog.Attr{slog.String("protocol", route.name), slog.String("operation", operation)}
 }

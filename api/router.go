@@ -77,20 +77,20 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 }
 
 // serviceIndex describes the listener, or returns nil if it serves the console.
-func (h *router) serviceIndex() *apiv1.ServiceIndex {
-	if h.mounted[protocol.ConsolePath] != nil {
+func (rt *router) serviceIndex() *apiv1.ServiceIndex {
+	if rt.mounted[protocol.ConsolePath] != nil {
 		return nil
 	}
 	index := &apiv1.ServiceIndex{
 		Service: "Hydrastore", Paths: []string{"/openapi.yaml", rest.PathLivez, rest.PathReadyz, "/metrics"},
 		Protocols: []string{"rest"}, Console: "disabled; set api.console to enable it",
 	}
-	for _, route := range h.mounted {
+	for _, route := range rt.mounted {
 		index.Protocols = append(index.Protocols, route.name)
 	}
 	slices.Sort(index.Protocols)
 	index.Protocols = slices.Compact(index.Protocols)
-	c := &h.server.config
+	c := &rt.server.config
 	switch {
 	case !slices.ContainsFunc(c.Protocols, func(p protocol.Protocol) bool { return p.Name == protocol.ConsoleName }):
 	case c.AdminListener:
@@ -102,9 +102,9 @@ func (h *router) serviceIndex() *apiv1.ServiceIndex {
 }
 
 // explainMissingConsole replaces the router's 404 for the console's path with one that names the setting.
-func (h *router) explainMissingConsole(c echo.Context, err error) error {
-	if errors.Is(err, echo.ErrNotFound) && h.rest.Index != nil && c.Request().URL.Path == protocol.ConsolePath {
-		return session.Errorf(session.CodeNotFound, "the console is %s", h.rest.Index.Console)
+func (rt *router) explainMissingConsole(c echo.Context, err error) error {
+	if errors.Is(err, echo.ErrNotFound) && rt.rest.Index != nil && c.Request().URL.Path == protocol.ConsolePath {
+		return session.Errorf(session.CodeNotFound, "the console is %s", rt.rest.Index.Console)
 	}
 	return err
 }

@@ -10,22 +10,22 @@ import (
 )
 
 // build compiles a package relative to the directory from and returns the binary's path.
-func (l *testbed) build(ctx context.Context, from, pkg, name string) (string, error) {
-	program := filepath.Join(l.dir, "bin", name)
+func (t *testbed) build(ctx context.Context, from, pkg, name string) (string, error) {
+	program := filepath.Join(t.dir, "bin", name)
 	return program, run(ctx, from, "go", "build", "-trimpath", "-o", program, pkg)
 }
 
 // buildHydrastore compiles the enclosing module, or the commit after the @ in a target's name.
-func (l *testbed) buildHydrastore(ctx context.Context, name string) (string, error) {
-	built := filepath.Join(l.dir, "bin", name)
+func (t *testbed) buildHydrastore(ctx context.Context, name string) (string, error) {
+	built := filepath.Join(t.dir, "bin", name)
 	if _, err := os.Stat(built); err == nil { // by an earlier start in this run
 		return built, nil
 	}
 	_, commit, earlier := strings.Cut(name, "@")
 	if !earlier {
-		return l.build(ctx, "..", "./cmd/hydrastore", name)
+		return t.build(ctx, "..", "./cmd/hydrastore", name)
 	}
-	sources := filepath.Join(l.dir, "sources")
+	sources := filepath.Join(t.dir, "sources")
 	if err := run(ctx, "..", "git", "worktree", "add", "--detach", sources, commit); err != nil {
 		return "", err
 	}
@@ -33,7 +33,7 @@ func (l *testbed) buildHydrastore(ctx context.Context, name string) (string, err
 		// on failure, git prunes it later
 		_ = run(context.WithoutCancel(ctx), "..", "git", "worktree", "remove", "--force", sources)
 	}()
-	return l.build(ctx, sources, "./cmd/hydrastore", name)
+	return t.build(ctx, sources, "./cmd/hydrastore", name)
 }
 
 // run runs a command; its output is part of the error.

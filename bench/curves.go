@@ -71,16 +71,16 @@ func (o options) draw(ctx context.Context, l *testbed, progress io.Writer) error
 }
 
 // charts measures all curves.
-func (s *curveRunner) charts(ctx context.Context) ([]chart, error) {
+func (r *curveRunner) charts(ctx context.Context) ([]chart, error) {
 	nodes := newCosts("µs of CPU by nodes")
 	var rest []chart
 	for _, n := range nodeCounts {
-		err := s.withCluster(ctx, n, func(p *target) error {
-			if err := s.costs(ctx, p, &nodes, n, defaultClients, p.stores); err != nil || n != defaultNodes {
+		err := r.withCluster(ctx, n, func(p *target) error {
+			if err := r.costs(ctx, p, &nodes, n, defaultClients, p.stores); err != nil || n != defaultNodes {
 				return err
 			}
 			var err error
-			rest, err = s.onDefaultCluster(ctx, p)
+			rest, err = r.onDefaultCluster(ctx, p)
 			return err
 		})
 		if err != nil {
@@ -91,13 +91,13 @@ func (s *curveRunner) charts(ctx context.Context) ([]chart, error) {
 }
 
 // withCluster calls use with a temporary cluster of the given size.
-func (s *curveRunner) withCluster(ctx context.Context, nodes int, use func(*target) error) error {
-	l := *s.lab
+func (r *curveRunner) withCluster(ctx context.Context, nodes int, use func(*target) error) error {
+	l := *r.lab
 	l.nodes, l.dir = nodes, filepath.Join(l.dir, strconv.Itoa(nodes))
 	if err := os.Mkdir(l.dir, 0o700); err != nil {
 		return err
 	}
-	fmt.Fprintf(s.progress, "building and starting a cluster of %d\n", nodes)
+	fmt.Fprintf(r.progress, "building and starting a cluster of %d\n", nodes)
 	p, err := l.start(ctx, "hydrastore")
 	if err != nil {
 		return err
@@ -107,24 +107,24 @@ func (s *curveRunner) withCluster(ctx context.Context, nodes int, use func(*targ
 }
 
 // onDefaultCluster varies clients, attribute size and finally the session count.
-func (s *curveRunner) onDefaultCluster(ctx context.Context, p *target) ([]chart, error) {
+func (r *curveRunner) onDefaultCluster(ctx context.Context, p *target) ([]chart, error) {
 	clients, attributes := newCosts("µs of CPU by clients"), newCosts("µs of CPU by bytes of attributes")
 	for _, n := range clientCounts {
-		if err := s.costs(ctx, p, &clients, n, n, p.stores); err != nil {
+		if err := r.costs(ctx, p, &clients, n, n, p.stores); err != nil {
 			return nil, err
 		}
 	}
 	for _, size := range attributeSizes {
-		if err := s.costs(ctx, p, &attributes, size, defaultClients, withAttributes(p.stores, size)); err != nil {
+		if err := r.costs(ctx, p, &attributes, size, defaultClients, withAttributes(p.stores, size)); err != nil {
 			return nil, err
 		}
 	}
-	sessions, err := s.growSessions(ctx, p)
+	sessions, err := r.growSessions(ctx, p)
 	return append(sessions, clients, attributes), err
 }
 
 // growSessions measures cost and memory at each tenfold session count, up to maxSessions.
-func (s *curveRunner) growSessions(ctx context.Context, p *target) ([]chart, error) {
+func (r *curveRunner) growSessions(ctx context.Context, p *target) ([]chart, error) {
 	costs := newCosts("µs of CPU by sessions")
 	memory := chart{Title: "Bytes of memory for each session, by sessions", Curves: []curve{{Name: "one node"}}}
 	empty, err := p.resident()
@@ -132,8 +132,8 @@ func (s *curveRunner) growSessions(ctx context.Context, p *target) ([]chart, err
 		return nil, err
 	}
 	const first, step = 10_000, 10
-	for have, want := 0, min(first, s.maxSessions); have < s.maxSessions; want = min(want*step, s.maxSessions) {
-		fmt.Fprintf(s.progress, "%d sessions\n", want)
+	for have, want := 0, min(first, r.maxSessions); have < r.maxSessions; want = min(want*step, r.maxSessions) {
+		fmt.Fprintf(r.progress, "%d sessions\n", want)
 		if err := p.grow(ctx, want-have); err != nil {
 			return nil, err
 		}
@@ -149,7 +149,7 @@ func (s *curveRunner) growSessions(ctx context.Context, p *target) ([]chart, err
 		}
 		bytes := float64(full-empty) / float64(have)
 		memory.Curves[0].Points = append(memory.Curves[0].Points, point{float64(have), bytes})
-		if err := s.costs(ctx, p, &costs, have, defaultClients, p.stores); err != nil {
+		if err := r.costs(ctx, p, &costs, have, defaultClients, p.stores); err != nil {
 			return nil, err
 		}
 	}
@@ -162,7 +162,7 @@ func newCosts(title string) chart {
 }
 
 // costs adds a point to each of the chart's curves.
-func (s *curveRunner) costs(ctx context.Context, p *target, c *chart, x, clients int, stores []load.Store) error {
+func (r *curveRunner) costs(ctx context.Context, p *target, c *chart, x, clients int, stores []load.Store) error {
 	for i, work := range []load.Workload{load.Create, load.Check} {
 		l := sessionLoad{peer: p.name, Generator: &load.Generator{
 			Workload: work, Stores: stores, Policy: session.DefaultPolicyName, Sessions: 1000,
@@ -172,14 +172,14 @@ func (s *curveRunner) costs(ctx context.Context, p *target, c *chart, x, clients
 		}
 		var turns []stats
 		for turn := range curveTurns {
-			seen, err := measure(ctx, p, l, clients, turn, s.turn)
+			seen, err := measure(ctx, p, l, clients, turn, r.turn)
 			if err != nil {
 				return err
 			}
 			turns = append(turns, seen)
 		}
 		cost := typical(turns).CPU
-		fmt.Fprintf(s.progress, "%s at %d: %s %.0f µs\n", c.Title, x, c.Curves[i].Name, cost)
+		fmt.Fprintf(r.progress, "%s at %d: %s %.0f µs\n", c.Title, x, c.Curves[i].Name, cost)
 		c.Curves[i].Points = append(c.Curves[i].Points, point{float64(x), cost})
 	}
 	return nil

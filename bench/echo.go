@@ -8,17 +8,17 @@ import (
 )
 
 // echo starts a bare Echo handler that replies with fixed bytes: the minimum cost of HTTP in Go.
-func (l *testbed) echo(ctx context.Context, p *target) error {
+func (t *testbed) echo(ctx context.Context, p *target) error {
 	p.description = "Hydrastore's responses as fixed bytes: the cost of HTTP alone"
-	program, err := l.build(ctx, ".", "./echo", p.name)
+	program, err := t.build(ctx, ".", "./echo", p.name)
 	if err != nil {
 		return err
 	}
-	apis, err := l.addresses(1)
+	apis, err := t.addresses(1)
 	if err != nil {
 		return err
 	}
-	s, err := startServer(ctx, filepath.Join(l.dir, p.name, "echo"), nil, program, apis[0])
+	s, err := startServer(ctx, filepath.Join(t.dir, p.name, "echo"), nil, program, apis[0])
 	if err != nil {
 		return err
 	}

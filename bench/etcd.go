@@ -24,13 +24,13 @@ var sessionValue = strings.Repeat("x", 300)
 const idleTimeout = 30 * time.Minute
 
 // etcd starts three members, which sync every entry by default.
-func (l *testbed) etcd(ctx context.Context, p *target) error {
+func (t *testbed) etcd(ctx context.Context, p *target) error {
 	p.description = "create: lease + put · check: get + keep-alive · local: serializable get · logout: revoke the lease"
-	program, err := l.build(ctx, ".", "go.etcd.io/etcd/server/v3", p.name)
+	program, err := t.build(ctx, ".", "go.etcd.io/etcd/server/v3", p.name)
 	if err != nil {
 		return err
 	}
-	all, err := l.addresses(6)
+	all, err := t.addresses(6)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (l *testbed) etcd(ctx context.Context, p *target) error {
 	clients, peers := all[:3], all[3:]
 	members := fmt.Sprintf("m1=%s,m2=%s,m3=%s", peers[0], peers[1], peers[2])
 	for i := range 3 {
-		dir := filepath.Join(l.dir, p.name, fmt.Sprint(i+1))
+		dir := filepath.Join(t.dir, p.name, fmt.Sprint(i+1))
 		s, err := startServer(ctx, dir, nil, program,
 			fmt.Sprintf("--name=m%d", i+1), "--data-dir="+dir+"/data", "--log-level=warn",
 			"--listen-client-urls="+clients[i], "--advertise-client-urls="+clients[i],

@@ -27,12 +27,12 @@ const (
 )
 
 // hydrastore starts three nodes, or the servers for another storage backend, and uses the Go client.
-func (l *testbed) hydrastore(ctx context.Context, p *target) error {
-	program, err := l.buildHydrastore(ctx, p.name)
+func (t *testbed) hydrastore(ctx context.Context, p *target) error {
+	program, err := t.buildHydrastore(ctx, p.name)
 	if err != nil {
 		return err
 	}
-	apis, args, err := l.hydrastoreFlags(ctx, p)
+	apis, args, err := t.hydrastoreFlags(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 	p.hasSites = help.has("--api-pages-sites")
 	var redis []string
 	if help.has(redisFlag) {
-		if redis, err = l.addresses(len(apis)); err != nil {
+		if redis, err = t.addresses(len(apis)); err != nil {
 			return err
 		}
 		p.description += " · get, get16: GET over the Redis protocol"
@@ -54,14 +54,14 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 	password := rand.Text()
 	for i, api := range apis {
 		name := fmt.Sprintf("node%d", i+1)
-		dir := filepath.Join(l.dir, p.name, name)
+		dir := filepath.Join(t.dir, p.name, name)
 		flags := []string{"server", "--node-name=" + name, "--node-data-dir=" + dir, "--api-listen=" + api}
-		flags = slices.Concat(flags, args[i], l.settings)
+		flags = slices.Concat(flags, args[i], t.settings)
 		if redis != nil {
 			flags = append(flags, redisFlag+redis[i])
 		}
-		if l.tls != nil {
-			flags = append(flags, "--api-tls-cert-file="+l.cert.Cert, "--api-tls-key-file="+l.cert.Key)
+		if t.tls != nil {
+			flags = append(flags, "--api-tls-cert-file="+t.cert.Cert, "--api-tls-key-file="+t.cert.Key)
 		}
 		env := []string{"HYDRASTORE_ADMIN_PASSWORD=" + password}
 		s, err := startServer(ctx, dir, env, program, help.translate(flags)...)
@@ -71,47 +71,47 @@ func (l *testbed) hydrastore(ctx context.Context, p *target) error {
 		p.servers = append(p.servers, s)
 	}
 	p.apis = apis
-	return l.logIn(ctx, p, apis, redis, password)
+	return t.logIn(ctx, p, apis, redis, password)
 }
 
 // redisFlag sets a node's Redis protocol address.
 const redisFlag = "--protocols-redis-listen="
 
 // hydrastoreFlags returns the servers' API addresses and each server's storage flags.
-func (l *testbed) hydrastoreFlags(ctx context.Context, p *target) (apis []string, flags [][]string, err error) {
-	kind := "--storage-type=" + l.store
-	switch l.store {
+func (t *testbed) hydrastoreFlags(ctx context.Context, p *target) (apis []string, flags [][]string, err error) {
+	kind := "--storage-type=" + t.store
+	switch t.store {
 	case "raft":
-		return l.clusterFlags(ctx, p)
+		return t.clusterFlags(ctx, p)
 	case "local":
-		apis, err = l.addresses(1)
+		apis, err = t.addresses(1)
 		return apis, [][]string{{kind}}, err
 	case "redis":
-		if err := errors.Join(l.redis(ctx, p), p.ready(ctx)); err != nil {
+		if err := errors.Join(t.redis(ctx, p), p.ready(ctx)); err != nil {
 			return nil, nil, err
 		}
 		host, port, _ := net.SplitHostPort(p.stores[0].(redisStore).Options().Addr)
 		shared := []string{kind, "--storage-host=" + host, "--storage-port=" + port, "--storage-wait-replicas=1"}
-		apis, err = l.addresses(3)
+		apis, err = t.addresses(3)
 		return apis, [][]string{shared, shared, shared}, err
 	}
-	apis, err = l.addresses(3)
+	apis, err = t.addresses(3)
 	return apis, [][]string{{kind}, {kind}, {kind}}, err
 }
 
-func (l *testbed) clusterFlags(ctx context.Context, p *target) (apis []string, flags [][]string, err error) {
-	n := l.nodes
-	all, err := l.addresses(3 * n)
+func (t *testbed) clusterFlags(ctx context.Context, p *target) (apis []string, flags [][]string, err error) {
+	n := t.nodes
+	all, err := t.addresses(3 * n)
 	if err != nil {
 		return nil, nil, err
 	}
 	peers := make([]string, n)
 	for i := range peers {
-		if peers[i], err = l.delayed(ctx, all[n+i]); err != nil {
+		if peers[i], err = t.delayed(ctx, all[n+i]); err != nil {
 			return nil, nil, err
 		}
 	}
-	keys, err := l.gossipKey(p.name)
+	keys, err := t.gossipKey(p.name)
 	for i := range n {
 		flags = append(flags, []string{
 			"--peer-listen=" + all[n+i], "--peer-advertise=" + peers[i],
@@ -123,17 +123,17 @@ func (l *testbed) clusterFlags(ctx context.Context, p *target) (apis []string, f
 }
 
 // gossipKey generates the nodes' shared key, in the format that docs/membership.md describes.
-func (l *testbed) gossipKey(name string) (file string, err error) {
+func (t *testbed) gossipKey(name string) (file string, err error) {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key) // never fails
-	file = filepath.Join(l.dir, name+".gossip.keys")
+	file = filepath.Join(t.dir, name+".gossip.keys")
 	return file, os.WriteFile(file, []byte(base64.StdEncoding.EncodeToString(key)+"\n"), 0o600)
 }
 
 // logIn waits until the admin can log in, creates the policies, and creates one client per node, as a load balancer
 // would spread requests.
-func (l *testbed) logIn(ctx context.Context, p *target, apis, redis []string, password string) error {
-	anyNode, err := client.New(client.Config{Addresses: apis, TLS: l.tls})
+func (t *testbed) logIn(ctx context.Context, p *target, apis, redis []string, password string) error {
+	anyNode, err := client.New(client.Config{Addresses: apis, TLS: t.tls})
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (l *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 		status, err := anyNode.ClusterStatus(ctx)
 		return status.Sessions, err
 	}
-	socket := filepath.Join(l.dir, p.name, "node1", "operator.sock")
+	socket := filepath.Join(t.dir, p.name, "node1", "operator.sock")
 	operator, err := client.New(client.Config{Socket: socket})
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (l *testbed) logIn(ctx context.Context, p *target, apis, redis []string, pa
 			p.urls = append(p.urls, "redis://shop:"+key+"@"+address)
 		}
 	}
-	if p.stores, err = nodes(apis, admin.Key, l.tls); err != nil || l.store != "raft" {
+	if p.stores, err = nodes(apis, admin.Key, t.tls); err != nil || t.store != "raft" {
 		return err
 	}
 	return await(ctx, p.servers, func(ctx context.Context) error { return ensureLeader(ctx, anyNode, "node1") })

@@ -16,9 +16,9 @@ const routerDirEnv = "BENCH_ROUTER_DIR"
 
 // rerunAsRouter runs this program again, as root of new user and network namespaces. It can then create hosts and cut
 // their links without privileges, and without changing the real network.
-func (l *testbed) rerunAsRouter(ctx context.Context) error {
+func (t *testbed) rerunAsRouter(ctx context.Context) error {
 	self := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...)
-	self.Env = append(os.Environ(), routerDirEnv+"="+l.dir)
+	self.Env = append(os.Environ(), routerDirEnv+"="+t.dir)
 	self.Stdout = os.Stdout
 	self.Stderr = os.Stderr
 	self.Cancel = func() error { return self.Process.Signal(syscall.SIGTERM) } // it stops its servers
@@ -40,9 +40,9 @@ type host struct {
 }
 
 // addHost creates the host 10.0.number.2, which exists until the target stops. It works only after rerunAsRouter.
-func (l *testbed) addHost(ctx context.Context, p *target, number int) (h host, err error) {
+func (t *testbed) addHost(ctx context.Context, p *target, number int) (h host, err error) {
 	h = host{ip: fmt.Sprintf("10.0.%d.2", number), link: fmt.Sprint("host", number)}
-	h.dir = filepath.Join(l.dir, h.link)
+	h.dir = filepath.Join(t.dir, h.link)
 	setup := `ip link set lo up; ip link add name eth0 type veth peer name $1 netns $PPID
 		ip address add $2/24 dev eth0; ip link set eth0 up; ip route add default via $3; exec sleep infinity`
 	gateway := fmt.Sprintf("10.0.%d.1", number)

@@ -18,13 +18,13 @@ import (
 )
 
 // redis starts the installed Redis: a master and two replicas, which all sync every write.
-func (l *testbed) redis(ctx context.Context, p *target) error {
+func (t *testbed) redis(ctx context.Context, p *target) error {
 	p.description = "create: SET EX + WAIT 1 · check: GETEX · local: GET · logout: DEL + WAIT 1"
-	addresses, err := l.addresses(3)
+	addresses, err := t.addresses(3)
 	if err != nil {
 		return err
 	}
-	master, err := l.delayed(ctx, addresses[0])
+	master, err := t.delayed(ctx, addresses[0])
 	if err != nil {
 		return err
 	}
@@ -34,12 +34,12 @@ func (l *testbed) redis(ctx context.Context, p *target) error {
 		if i > 0 {
 			args = append(args, "--replicaof", host, masterPort)
 		}
-		if err := l.startRedis(ctx, p, address, args...); err != nil {
+		if err := t.startRedis(ctx, p, address, args...); err != nil {
 			return err
 		}
 	}
 	p.stores = []load.Store{redisStore{
-		redis.NewClient(&redis.Options{Addr: addresses[0], PoolSize: 256, TLSConfig: l.tls}),
+		redis.NewClient(&redis.Options{Addr: addresses[0], PoolSize: 256, TLSConfig: t.tls}),
 	}}
 	if p.name == "redis" { // not as Hydrastore's backend
 		p.urls, p.replicas = []string{"redis://" + addresses[0]}, len(addresses)-1
@@ -48,18 +48,18 @@ func (l *testbed) redis(ctx context.Context, p *target) error {
 }
 
 // startRedis adds a Redis server to the target.
-func (l *testbed) startRedis(ctx context.Context, p *target, address string, settings ...string) error {
+func (t *testbed) startRedis(ctx context.Context, p *target, address string, settings ...string) error {
 	host, port, _ := net.SplitHostPort(address)
 	args := []string{"--bind", host, "--port", port}
-	if l.tls != nil {
+	if t.tls != nil {
 		args = []string{
 			"--bind", host, "--port", "0", "--tls-port", port, "--tls-replication", "yes", "--tls-auth-clients", "no",
-			"--tls-cert-file", l.cert.Cert, "--tls-key-file", l.cert.Key, "--tls-ca-cert-file", l.cert.CA,
+			"--tls-cert-file", t.cert.Cert, "--tls-key-file", t.cert.Key, "--tls-ca-cert-file", t.cert.CA,
 		}
 	}
 	args = append(append(args, settings...), "--save", "")
-	dir := filepath.Join(l.dir, p.name, fmt.Sprint("redis", len(p.servers)+1))
-	s, err := startServer(ctx, dir, nil, cmp.Or(l.redisServer, "redis-server"), args...)
+	dir := filepath.Join(t.dir, p.name, fmt.Sprint("redis", len(p.servers)+1))
+	s, err := startServer(ctx, dir, nil, cmp.Or(t.redisServer, "redis-server"), args...)
 	if err != nil {
 		return fmt.Errorf("%w (scripts/ci-deps installs redis-server)", err)
 	}
@@ -68,17 +68,17 @@ func (l *testbed) startRedis(ctx context.Context, p *target, address string, set
 }
 
 // redisSingle starts a Redis without replicas that keeps everything in memory.
-func (l *testbed) redisSingle(ctx context.Context, p *target) error {
+func (t *testbed) redisSingle(ctx context.Context, p *target) error {
 	p.description = "get, get16: GET"
-	addresses, err := l.addresses(1)
+	addresses, err := t.addresses(1)
 	if err != nil {
 		return err
 	}
-	if err := l.startRedis(ctx, p, addresses[0], "--appendonly", "no"); err != nil {
+	if err := t.startRedis(ctx, p, addresses[0], "--appendonly", "no"); err != nil {
 		return err
 	}
 	p.urls = []string{"redis://" + addresses[0]}
-	c := redis.NewClient(&redis.Options{Addr: addresses[0], TLSConfig: l.tls})
+	c := redis.NewClient(&redis.Options{Addr: addresses[0], TLSConfig: t.tls})
 	defer c.Close()
 	return await(ctx, p.servers, func(ctx context.Context) error { return c.Ping(ctx).Err() })
 }

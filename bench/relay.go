@@ -9,8 +9,8 @@ import (
 
 // delayed returns an address at which other servers reach the given one with the testbed's added RTT. The relay runs in
 // this process, so its CPU time is not measured. It stops listening when ctx is done.
-func (l *testbed) delayed(ctx context.Context, address string) (string, error) {
-	if l.rtt == 0 {
+func (t *testbed) delayed(ctx context.Context, address string) (string, error) {
+	if t.rtt == 0 {
 		return address, nil
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
@@ -29,8 +29,8 @@ func (l *testbed) delayed(ctx context.Context, address string) (string, error) {
 				caller.Close() // the server is not listening yet, and the caller retries
 				continue
 			}
-			go relay(callee, caller, l.rtt/2)
-			go relay(caller, callee, l.rtt/2)
+			go relay(callee, caller, t.rtt/2)
+			go relay(caller, callee, t.rtt/2)
 		}
 	}()
 	return listener.Addr().String(), nil

@@ -36,9 +36,9 @@ type target struct {
 }
 
 // cpu returns the total CPU time of all servers.
-func (p *target) cpu() (time.Duration, error) {
+func (t *target) cpu() (time.Duration, error) {
 	var all time.Duration
-	for _, s := range p.servers {
+	for _, s := range t.servers {
 		used, err := s.cpu()
 		if err != nil {
 			return 0, err
@@ -54,15 +54,15 @@ type usage struct {
 	written int64 // bytes, to storage
 }
 
-func (p *target) usage() (u usage, err error) {
-	for _, s := range p.servers {
+func (t *target) usage() (u usage, err error) {
+	for _, s := range t.servers {
 		written, err := s.procValue("io", "write_bytes")
 		if err != nil {
 			return u, err
 		}
 		u.written += written
 	}
-	u.cpu, err = p.cpu()
+	u.cpu, err = t.cpu()
 	return u, err
 }
 
@@ -71,9 +71,9 @@ func (p *target) usage() (u usage, err error) {
 //
 // Comparisons must not subtract the memory of the empty server. For two minutes after its start, a Go server can hold
 // 20 to 30 MiB of garbage, so the result would favour the target that is measured first.
-func (p *target) resident() (int64, error) {
-	all := make([]int64, len(p.servers))
-	for i, s := range p.servers {
+func (t *target) resident() (int64, error) {
+	all := make([]int64, len(t.servers))
+	for i, s := range t.servers {
 		var err error
 		if all[i], err = s.resident(); err != nil {
 			return 0, err
@@ -83,8 +83,8 @@ func (p *target) resident() (int64, error) {
 }
 
 // requireSessions returns an error if the target has fewer than n sessions.
-func (p *target) requireSessions(ctx context.Context, n int) error {
-	count, err := p.sessionCount(ctx)
+func (t *target) requireSessions(ctx context.Context, n int) error {
+	count, err := t.sessionCount(ctx)
 	if err == nil && count < n {
 		err = fmt.Errorf("%d of %d sessions exist", count, n)
 	}
@@ -92,18 +92,18 @@ func (p *target) requireSessions(ctx context.Context, n int) error {
 }
 
 // stop stops all servers concurrently.
-func (p *target) stop() {
+func (t *target) stop() {
 	var wait sync.WaitGroup
-	for _, s := range p.servers {
+	for _, s := range t.servers {
 		wait.Go(s.stop)
 	}
 	wait.Wait()
 }
 
 // ready waits until every store can create and check a session.
-func (p *target) ready(ctx context.Context) error {
-	for _, store := range p.stores {
-		err := await(ctx, p.servers, func(ctx context.Context) error {
+func (t *target) ready(ctx context.Context) error {
+	for _, store := range t.stores {
+		err := await(ctx, t.servers, func(ctx context.Context) error {
 			key, err := store.Create(ctx, "first", session.DefaultPolicyName)
 			if err != nil {
 				return err
@@ -111,17 +111,17 @@ func (p *target) ready(ctx context.Context) error {
 			return store.Check(ctx, key, contract.Linearizable)
 		})
 		if err != nil {
-			return fmt.Errorf("start %s: %w", p.name, err)
+			return fmt.Errorf("start %s: %w", t.name, err)
 		}
 	}
 	return nil
 }
 
 // configuration returns the command line of one server of each kind, which contains all settings.
-func (p *target) configuration(dir string) string {
-	text := fmt.Sprintf("%s: %s\n", p.name, p.description)
-	for i, s := range p.servers {
-		if i == 0 || s.command.Path != p.servers[i-1].command.Path {
+func (t *target) configuration(dir string) string {
+	text := fmt.Sprintf("%s: %s\n", t.name, t.description)
+	for i, s := range t.servers {
+		if i == 0 || s.command.Path != t.servers[i-1].command.Path {
 			text += " "
 			for _, arg := range s.command.Args {
 				if arg == "" {
@@ -149,15 +149,15 @@ type testbed struct {
 }
 
 // enableTLS issues the certificate that the servers of Hydrastore and Redis use.
-func (l *testbed) enableTLS() (err error) {
+func (t *testbed) enableTLS() (err error) {
 	ca := testutil.NewCA()
-	l.tls = &tls.Config{RootCAs: ca.Pool()}
-	l.cert, err = ca.Issue(filepath.Join(l.dir, "tls"), "127.0.0.1", time.Now().AddDate(0, 0, 7))
+	t.tls = &tls.Config{RootCAs: ca.Pool()}
+	t.cert, err = ca.Issue(filepath.Join(t.dir, "tls"), "127.0.0.1", time.Now().AddDate(0, 0, 7))
 	return err
 }
 
 // addresses returns n free addresses.
-func (l *testbed) addresses(n int) ([]string, error) {
+func (t *testbed) addresses(n int) ([]string, error) {
 	all := make([]string, n)
 	for i := range all {
 		var err error
@@ -169,14 +169,14 @@ func (l *testbed) addresses(n int) ([]string, error) {
 }
 
 // start builds and starts the named target. A name with an @ is an earlier commit of Hydrastore.
-func (l *testbed) start(ctx context.Context, name string) (*target, error) {
+func (t *testbed) start(ctx context.Context, name string) (*target, error) {
 	launch := map[string]func(context.Context, *target) error{
-		"etcd": l.etcd, "redis": l.redis, "redis-single": l.redisSingle, "echo": l.echo,
+		"etcd": t.etcd, "redis": t.redis, "redis-single": t.redisSingle, "echo": t.echo,
 	}[name]
 	if launch == nil {
-		launch = l.hydrastore
+		launch = t.hydrastore
 	}
-	p := &target{name: name, tls: l.tls}
+	p := &target{name: name, tls: t.tls}
 	err := launch(ctx, p)
 	if err == nil {
 		err = p.ready(ctx)

@@ -40,18 +40,18 @@ type redisConn struct {
 }
 
 // dialRedis opens the nth connection. Connections are spread over the target's servers.
-func (p *target) dialRedis(ctx context.Context, nth int) (redisConn, error) {
-	options, err := redis.ParseURL(p.urls[nth%len(p.urls)])
+func (t *target) dialRedis(ctx context.Context, nth int) (redisConn, error) {
+	options, err := redis.ParseURL(t.urls[nth%len(t.urls)])
 	if err != nil {
 		return redisConn{}, err
 	}
-	options.TLSConfig = p.tls
+	options.TLSConfig = t.tls
 	options.ReadTimeout = viewTimeout
 	options.WriteTimeout = viewTimeout
 	options.Protocol = 2
 	options.PoolSize = 1
 	options.MaxRetries = -1
-	c := redisConn{Client: redis.NewClient(options), replicas: p.replicas}
+	c := redisConn{Client: redis.NewClient(options), replicas: t.replicas}
 	// Not Ping: go-redis has a separate pool for pipelines, and the first view would include the handshake.
 	if err := c.send(ctx, []command{{args: []any{"PING"}, want: "PONG"}}, 0); err != nil {
 		return redisConn{}, errors.Join(err, c.Close())
@@ -108,12 +108,12 @@ type httpConn struct {
 }
 
 // dialHTTP opens the nth connection. Connections are spread over the target's servers.
-func (p *target) dialHTTP(ctx context.Context, nth int) (httpConn, error) {
+func (t *target) dialHTTP(ctx context.Context, nth int) (httpConn, error) {
 	c := httpConn{
-		client: &http.Client{Transport: &http.Transport{TLSClientConfig: p.tls}, Timeout: viewTimeout},
-		base:   "http://" + p.apis[nth%len(p.apis)],
+		client: &http.Client{Transport: &http.Transport{TLSClientConfig: t.tls}, Timeout: viewTimeout},
+		base:   "http://" + t.apis[nth%len(t.apis)],
 	}
-	if p.tls != nil {
+	if t.tls != nil {
 		c.base = strings.Replace(c.base, "http", "https", 1)
 	}
 	return c, c.view(ctx, view{path: "/readyz"})

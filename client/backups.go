@@ -54,20 +54,20 @@ type idleTimeoutReader struct {
 	cancel    context.CancelFunc
 }
 
-func (s *idleTimeoutReader) Read(p []byte) (int, error) {
-	s.idleTimer.Reset(s.timeout)
-	n, err := s.ReadCloser.Read(p)
-	s.idleTimer.Stop() // the timeout runs only during Read, not between calls
+func (r *idleTimeoutReader) Read(p []byte) (int, error) {
+	r.idleTimer.Reset(r.timeout)
+	n, err := r.ReadCloser.Read(p)
+	r.idleTimer.Stop() // the timeout runs only during Read, not between calls
 	if errors.Is(err, context.Canceled) {
-		err = fmt.Errorf("the connection was lost, or the node sent nothing for %v: %w", s.timeout, err)
+		err = fmt.Errorf("the connection was lost, or the node sent nothing for %v: %w", r.timeout, err)
 	}
 	return n, err
 }
 
-func (s *idleTimeoutReader) Close() error {
-	defer s.cancel()
-	s.idleTimer.Stop()
-	return s.ReadCloser.Close()
+func (r *idleTimeoutReader) Close() error {
+	defer r.cancel()
+	r.idleTimer.Stop()
+	return r.ReadCloser.Close()
 }
 
 // Restore replaces the cluster's state with a backup. It makes one attempt on one node and waits until the cluster

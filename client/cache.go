@@ -61,103 +61,103 @@ func (c *Client) NewCache() *Cache {
 }
 
 // Run processes events until ctx is canceled or the service's key becomes invalid.
-func (k *Cache) Run(ctx context.Context) error {
-	events := k.client.Subscribe(session.SubscribeOptions{})
+func (cache *Cache) Run(ctx context.Context) error {
+	events := cache.client.Subscribe(session.SubscribeOptions{})
 	defer events.Close()
 	for {
 		batch, err := events.Next(ctx)
 		if err != nil {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			k.validUntil = time.Time{}
+			cache.mu.Lock()
+			defer cache.mu.Unlock()
+			cache.validUntil = time.Time{}
 			return err
 		}
-		k.applyEventBatch(batch, time.Now())
+		cache.applyEventBatch(batch, time.Now())
 	}
 }
 
 // Check checks a user's key, like Client.Check with For.
-func (k *Cache) Check(ctx context.Context, p session.PresentedKey) (session.CheckResult, error) {
+func (cache *Cache) Check(ctx context.Context, p session.PresentedKey) (session.CheckResult, error) {
 	at, requestedAt := cacheKey{p.Key.Hash(), p.Address}, time.Now()
-	k.mu.Lock()
-	known, ok := k.entries[at]
-	fresh := ok && requestedAt.Before(k.validUntil) && requestedAt.Before(known.expiresAt)
-	k.mu.Unlock()
+	cache.mu.Lock()
+	known, ok := cache.entries[at]
+	fresh := ok && requestedAt.Before(cache.validUntil) && requestedAt.Before(known.expiresAt)
+	cache.mu.Unlock()
 	if fresh {
 		return known.CheckResult, nil
 	}
-	checked, err := k.client.Check(ctx, For(p))
+	checked, err := cache.client.Check(ctx, For(p))
 	if err == nil {
-		k.store(at, checked, requestedAt)
+		cache.store(at, checked, requestedAt)
 	}
 	return checked, err
 }
 
 // store caches a result, unless the session was invalidated after the request started.
-func (k *Cache) store(key cacheKey, c session.CheckResult, requestedAt time.Time) {
+func (cache *Cache) store(key cacheKey, c session.CheckResult, requestedAt time.Time) {
 	ttl := cacheRefresh
 	if !c.ExpiresAt.IsZero() {
 		ttl = min(ttl, c.ExpiresAt.Sub(c.At)/cacheTTLDivisor)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.invalidated[c.ID].Before(requestedAt) || !k.invalidated[c.User].Before(requestedAt) {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if !cache.invalidated[c.ID].Before(requestedAt) || !cache.invalidated[c.User].Before(requestedAt) {
 		return
 	}
-	if len(k.entries) >= maxCacheEntries {
-		k.reset()
+	if len(cache.entries) >= maxCacheEntries {
+		cache.reset()
 	}
-	if _, again := k.entries[key]; !again {
-		k.keysBySession[c.ID] = append(k.keysBySession[c.ID], key)
+	if _, again := cache.entries[key]; !again {
+		cache.keysBySession[c.ID] = append(cache.keysBySession[c.ID], key)
 	}
-	k.entries[key] = cacheEntry{c, requestedAt.Add(ttl)}
+	cache.entries[key] = cacheEntry{c, requestedAt.Add(ttl)}
 }
 
-func (k *Cache) reset() {
-	k.entries, k.keysBySession = map[cacheKey]cacheEntry{}, map[session.ID][]cacheKey{}
+func (cache *Cache) reset() {
+	cache.entries, cache.keysBySession = map[cacheKey]cacheEntry{}, map[session.ID][]cacheKey{}
 }
 
 // applyEventBatch processes a batch of events and extends the cache's validity.
-func (k *Cache) applyEventBatch(b session.EventBatch, now time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (cache *Cache) applyEventBatch(b session.EventBatch, now time.Time) {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
 	for i := range b.Events {
-		k.invalidate(&b.Events[i], now)
+		cache.invalidate(&b.Events[i], now)
 	}
 	if b.At.IsZero() {
 		return
 	}
-	if k.firstReceived.IsZero() {
-		k.firstReceived, k.firstLogTime = now, b.At
+	if cache.firstReceived.IsZero() {
+		cache.firstReceived, cache.firstLogTime = now, b.At
 	}
 	// Shorten the cache's validity by the time that this message was delayed beyond the fastest one.
-	lag := now.Sub(k.firstReceived) - b.At.Sub(k.firstLogTime)
-	k.lag = min(k.lag+maxClockDrift, lag)
-	k.validUntil = now.Add(session.EventStreamTimeout - (lag - k.lag))
-	for what, at := range k.invalidated {
-		if now.Sub(at) > k.client.config.Timeout {
-			delete(k.invalidated, what)
+	lag := now.Sub(cache.firstReceived) - b.At.Sub(cache.firstLogTime)
+	cache.lag = min(cache.lag+maxClockDrift, lag)
+	cache.validUntil = now.Add(session.EventStreamTimeout - (lag - cache.lag))
+	for what, at := range cache.invalidated {
+		if now.Sub(at) > cache.client.config.Timeout {
+			delete(cache.invalidated, what)
 		}
 	}
 }
 
 // invalidate removes the event's session, or all sessions of its user.
-func (k *Cache) invalidate(e *session.Event, now time.Time) {
+func (cache *Cache) invalidate(e *session.Event, now time.Time) {
 	switch {
 	case e.Kind == session.EventReset:
-		k.reset()
+		cache.reset()
 	case e.Kind == session.EventLogin || e.Kind == session.EventSession || e.Kind == session.EventReady:
 	case !e.Session.IsZero():
-		k.invalidated[e.Session] = now
-		for _, at := range k.keysBySession[e.Session] {
-			delete(k.entries, at)
+		cache.invalidated[e.Session] = now
+		for _, at := range cache.keysBySession[e.Session] {
+			delete(cache.entries, at)
 		}
-		delete(k.keysBySession, e.Session)
+		delete(cache.keysBySession, e.Session)
 	default:
-		k.invalidated[e.User], k.invalidated[e.FormerUser] = now, now
-		for at, c := range k.entries {
+		cache.invalidated[e.User], cache.invalidated[e.FormerUser] = now, now
+		for at, c := range cache.entries {
 			if c.User == e.User || c.User == e.FormerUser {
-				delete(k.entries, at)
+				delete(cache.entries, at)
 			}
 		}
 	}

@@ -39,33 +39,33 @@ type eventSubscription struct {
 }
 
 // Next implements session.EventStream.
-func (f *eventSubscription) Next(ctx context.Context) (session.EventBatch, error) {
+func (s *eventSubscription) Next(ctx context.Context) (session.EventBatch, error) {
 	for {
 		var failed *attemptError
-		if f.lines == nil {
-			failed = f.openStream(ctx)
+		if s.lines == nil {
+			failed = s.openStream(ctx)
 		}
 		if failed == nil {
-			batch, err := f.readBatch(ctx)
+			batch, err := s.readBatch(ctx)
 			if err == nil {
-				f.failures = 0
+				s.failures = 0
 				return batch, nil
 			}
 			failed = err
 		}
-		f.Close()
+		s.Close()
 		if err := ctx.Err(); err != nil {
 			return session.EventBatch{}, &session.Error{
-Code: session.CodeUnavailable, Message: "the wait for events was canceled", Err: err,
-}
+				Code: session.CodeUnavailable, Message: "the wait for events was canceled", Err: err,
+			}
 		}
 		if isSameErrorOnEveryNode(failed.Code) {
 			return session.EventBatch{}, failed.Error
 		}
-		f.client.preferNodeAfter(f.node)
-		f.failures++
-		rounds := f.failures / len(f.client.nodes)
-		triedEveryNode := f.failures%len(f.client.nodes) == 0
+		s.client.preferNodeAfter(s.node)
+		s.failures++
+		rounds := s.failures / len(s.client.nodes)
+		triedEveryNode := s.failures%len(s.client.nodes) == 0
 		if triedEveryNode && !backoff(ctx, rounds, failed.RetryAfter) {
 			return session.EventBatch{}, failed.Error
 		}
@@ -82,30 +82,30 @@ func isSameErrorOnEveryNode(code session.Code) bool {
 }
 
 // Close implements session.EventStream. A later Next opens a new stream.
-func (f *eventSubscription) Close() {
-	if f.body != nil {
-		_ = f.body.Close()
+func (s *eventSubscription) Close() {
+	if s.body != nil {
+		_ = s.body.Close()
 	}
-	f.body, f.lines = nil, nil
+	s.body, s.lines = nil, nil
 }
 
 // openStream opens a stream on the preferred node. The stream outlives ctx, which limits only one call of Next.
-func (f *eventSubscription) openStream(ctx context.Context) *attemptError {
-	r := f.client.newRequest(http.MethodGet, "/v1/events", f.options)
-	r.setQueryFlag("state", f.position.State)
-	if f.position.After != "" {
-		r.setHeader("Last-Event-Id", string(f.position.After))
+func (s *eventSubscription) openStream(ctx context.Context) *attemptError {
+	r := s.client.newRequest(http.MethodGet, "/v1/events", s.options)
+	r.setQueryFlag("state", s.position.State)
+	if s.position.After != "" {
+		r.setHeader("Last-Event-Id", string(s.position.After))
 	}
-	f.node = f.client.preferred.Load()
+	s.node = s.client.preferred.Load()
 	open, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)()
-	body, failed := f.client.openStream(open, f.client.nodes[f.node], r, session.EventStreamTimeout)
+	body, failed := s.client.openStream(open, s.client.nodes[s.node], r, session.EventStreamTimeout)
 	if failed != nil {
 		return failed
 	}
-	f.body = body
-	f.lines = bufio.NewScanner(f.body)
-	f.lines.Buffer(nil, maxEventBytes)
+	s.body = body
+	s.lines = bufio.NewScanner(s.body)
+	s.lines.Buffer(nil, maxEventBytes)
 	return nil
 }
 
@@ -113,12 +113,12 @@ func (f *eventSubscription) openStream(ctx context.Context) *attemptError {
 type sseMessage struct{ name, id, data, comment string }
 
 // readBatch returns the next event or heartbeat.
-func (f *eventSubscription) readBatch(ctx context.Context) (batch session.EventBatch, failed *attemptError) {
-	defer context.AfterFunc(ctx, f.body.cancel)()
+func (s *eventSubscription) readBatch(ctx context.Context) (batch session.EventBatch, failed *attemptError) {
+	defer context.AfterFunc(ctx, s.body.cancel)()
 	for {
-		m, err := f.readMessage()
+		m, err := s.readMessage()
 		if err != nil {
-			return batch, classifyTransportError(f.client.nodeName(f.client.nodes[f.node]), false, err)
+			return batch, classifyTransportError(s.client.nodeName(s.client.nodes[s.node]), false, err)
 		}
 		switch {
 		case m.name == "end":
@@ -126,7 +126,7 @@ func (f *eventSubscription) readBatch(ctx context.Context) (batch session.EventB
 		case m.name != "":
 			batch.Events = make([]session.Event, 1)
 			if err := json.Unmarshal([]byte(m.data), &batch.Events[0]); err != nil {
-				return session.EventBatch{}, classifyTransportError(f.client.nodeName(f.client.nodes[f.node]), false, err)
+				return session.EventBatch{}, classifyTransportError(s.client.nodeName(s.client.nodes[s.node]), false, err)
 			}
 		case m.comment != "":
 			if batch.At, err = time.Parse(time.RFC3339, m.comment); err != nil {
@@ -138,18 +138,18 @@ func (f *eventSubscription) readBatch(ctx context.Context) (batch session.EventB
 		}
 		if m.id != "" {
 			// messages of the initial state have no IDs, so a stream that breaks during them restarts from the beginning
-			f.position.After = session.EventID(m.id)
+			s.position.After = session.EventID(m.id)
 		}
 		return batch, nil
 	}
 }
 
-func (f *eventSubscription) readMessage() (m sseMessage, err error) {
-	for f.lines.Scan() {
-		field, value, _ := strings.Cut(f.lines.Text(), ":")
+func (s *eventSubscription) readMessage() (m sseMessage, err error) {
+	for s.lines.Scan() {
+		field, value, _ := strings.Cut(s.lines.Text(), ":")
 		value = strings.TrimPrefix(value, " ")
 		switch {
-		case f.lines.Text() == "":
+		case s.lines.Text() == "":
 			return m, nil
 		case field == "":
 			m.comment = value
@@ -161,7 +161,7 @@ func (f *eventSubscription) readMessage() (m sseMessage, err error) {
 			m.data = value
 		}
 	}
-	if err = f.lines.Err(); err == nil {
+	if err = s.lines.Err(); err == nil {
 		err = io.ErrUnexpectedEOF
 	}
 	return m, err

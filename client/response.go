@@ -11,15 +11,15 @@ import (
 )
 
 // decode returns the Meta from the headers and, if to is not nil, decodes the body into it.
-func (a rawResponse) decode(to any) (session.ResponseMeta, error) {
-	meta := session.ResponseMeta{Index: session.LogPosition(a.header.Get("Hydrastore-Index")), Age: -1}
-	if ms, err := strconv.ParseInt(a.header.Get("Hydrastore-Age-Ms"), 10, 64); err == nil {
+func (r rawResponse) decode(to any) (session.ResponseMeta, error) {
+	meta := session.ResponseMeta{Index: session.LogPosition(r.header.Get("Hydrastore-Index")), Age: -1}
+	if ms, err := strconv.ParseInt(r.header.Get("Hydrastore-Age-Ms"), 10, 64); err == nil {
 		meta.Age = time.Duration(ms) * time.Millisecond
 	}
 	if to == nil {
 		return meta, nil
 	}
-	if err := json.Unmarshal(a.body, to); err != nil {
+	if err := json.Unmarshal(r.body, to); err != nil {
 		return meta, errMalformedResponse(err)
 	}
 	return meta, nil

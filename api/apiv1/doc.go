@@ -2,7 +2,7 @@
 //
 // models.gen.go is generated from ../openapi.yaml and overlay.yaml. The other files map the models to and from the
 // types of package session: FromX returns the model of a session type, and the method ToDomain is its inverse. ToDomain
-// of a response takes the session.Meta that the response headers carry. A mapping shares slices and maps with its
+// of a response takes the session.ResponseMeta from the response headers. A mapping shares slices and maps with its
 // input.
 package apiv1
 

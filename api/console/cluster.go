@@ -15,10 +15,10 @@ import (
 // clusterView is the template data for the cluster page.
 type clusterView struct {
 	session.ClusterStatus
-	Servers []memberView // leader first
-	Picture topologyDiagram
-	Clock   displayTime
-	Away    []string // names of unreachable servers
+	Servers  []memberView // leader first
+	Topology topologyDiagram
+	Clock    displayTime
+	Away     []string // names of unreachable servers
 }
 
 // memberView is a cluster member formatted for display.
@@ -43,10 +43,10 @@ const (
 const lowDiskBytes = 1 << 30
 
 // Alive reports whether the server is reachable.
-func (s memberView) Alive() bool { return s.State == session.Alive }
+func (m memberView) Alive() bool { return m.State == session.Alive }
 
 // Leads reports whether the server is the leader.
-func (s memberView) Leads() bool { return s.Role == roleLeader }
+func (m memberView) Leads() bool { return m.Role == roleLeader }
 
 // Voters returns the number of voting servers.
 func (v clusterView) Voters() (n int) {
@@ -166,7 +166,7 @@ func (c *console) showCluster(ctx context.Context, req *adminRequest) (any, erro
 		}
 		return cmp.Compare(a.Name, b.Name)
 	})
-	view.Picture = layoutTopologyDiagram(view.Servers, view.Shared())
+	view.Topology = layoutTopologyDiagram(view.Servers, view.Shared())
 	return view, nil
 }
 

@@ -265,13 +265,13 @@ func (c *console) authenticateAdmin(ctx context.Context, req *adminRequest, work
 
 // can reports whether the admin's roles grant a scope. It only decides which controls a page shows: the service
 // authorizes every request.
-func (v *adminRequest) can(scope contract.Scope) bool {
-	return contract.ScopesOfRoles(v.admin.Roles).Has(scope)
+func (req *adminRequest) can(scope contract.Scope) bool {
+	return contract.ScopesOfRoles(req.admin.Roles).Has(scope)
 }
 
 // scopeToRevoke returns the scope that the admin needs to revoke the sessions of a user.
-func (v *adminRequest) scopeToRevoke(user string) contract.Scope {
-	if user == v.admin.User {
+func (req *adminRequest) scopeToRevoke(user string) contract.Scope {
+	if user == req.admin.User {
 		return contract.ScopeRevokeOwn
 	}
 	return contract.ScopeRevoke

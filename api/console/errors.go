@@ -21,8 +21,8 @@ type errorWithRequest struct {
 	err     error
 }
 
-func (f *errorWithRequest) Error() string { return f.err.Error() }
-func (f *errorWithRequest) Unwrap() error { return f.err }
+func (e *errorWithRequest) Error() string { return e.err.Error() }
+func (e *errorWithRequest) Unwrap() error { return e.err }
 
 // errorView is the template data for the error page.
 type errorView struct {

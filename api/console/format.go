@@ -17,26 +17,26 @@ type displayTime struct {
 }
 
 // ISO returns the time in RFC 3339 format, for the console's JavaScript.
-func (m displayTime) ISO() string { return m.UTC().Format(time.RFC3339) }
+func (t displayTime) ISO() string { return t.UTC().Format(time.RFC3339) }
 
 // Full returns the date and time in UTC.
-func (m displayTime) Full() string { return m.UTC().Format("2 January 2006, 15:04:05 UTC") }
+func (t displayTime) Full() string { return t.UTC().Format("2 January 2006, 15:04:05 UTC") }
 
 // Clock returns the time of day in UTC.
-func (m displayTime) Clock() string { return m.UTC().Format("15:04") }
+func (t displayTime) Clock() string { return t.UTC().Format("15:04") }
 
 // Day returns the date and time in UTC, without the year.
-func (m displayTime) Day() string { return m.UTC().Format("2 Jan 15:04") }
+func (t displayTime) Day() string { return t.UTC().Format("2 Jan 15:04") }
 
 // Stamp returns the date and time in UTC, for sorted columns.
-func (m displayTime) Stamp() string { return m.UTC().Format(time.DateTime) }
+func (t displayTime) Stamp() string { return t.UTC().Format(time.DateTime) }
 
 // Text returns the time relative to now.
-func (m displayTime) Text() string {
-	if d := m.now.Sub(m.Time); d >= time.Minute {
+func (t displayTime) Text() string {
+	if d := t.now.Sub(t.Time); d >= time.Minute {
 		return formatDuration(d) + " ago"
 	}
-	if d := m.Sub(m.now); d >= time.Minute {
+	if d := t.Sub(t.now); d >= time.Minute {
 		return "in " + formatDuration(d)
 	}
 	return "just now"

@@ -102,7 +102,7 @@ func addRevokedCountParam(returnPath string, count int) string {
 }
 
 // ended returns the number that addRevokedCountParam has put into the request's URL, or 0.
-func (v *adminRequest) ended() int {
-	count, _ := strconv.Atoi(v.form.Get("ended"))
+func (req *adminRequest) ended() int {
+	count, _ := strconv.Atoi(req.form.Get("ended"))
 	return max(0, count)
 }

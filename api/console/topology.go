@@ -15,13 +15,13 @@ type diagramNode struct {
 
 // Diagram dimensions in SVG units, which equal CSS pixels on a phone.
 const (
-	pictureWidth  = 340
-	pictureHeight = 256
-	spokeWidth    = 100 // fits a name
+	topologyWidth  = 340
+	topologyHeight = 256
+	spokeWidth     = 100 // fits a name
 )
 
 func layoutTopologyDiagram(servers []memberView, hasSharedStore bool) topologyDiagram {
-	p := topologyDiagram{Height: pictureHeight}
+	p := topologyDiagram{Height: topologyHeight}
 	for i := range servers {
 		if servers[i].Leads() && !hasSharedStore && p.Hub == nil {
 			p.Hub = &servers[i]
@@ -29,7 +29,7 @@ func layoutTopologyDiagram(servers []memberView, hasSharedStore bool) topologyDi
 			p.Spokes = append(p.Spokes, diagramNode{memberView: servers[i]})
 		}
 	}
-	p.Width = max(pictureWidth, spokeWidth*len(p.Spokes))
+	p.Width = max(topologyWidth, spokeWidth*len(p.Spokes))
 	p.Middle = p.Width / 2
 	for i := range p.Spokes {
 		p.Spokes[i].X = (2*i + 1) * p.Width / (2 * len(p.Spokes))

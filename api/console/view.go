@@ -17,10 +17,10 @@ type templateData struct {
 	Data                 any
 }
 
-func (v *adminRequest) templateData(page string, data any) templateData {
+func (req *adminRequest) templateData(page string, data any) templateData {
 	return templateData{
-		Page: page, Admin: v.admin.User, Here: v.pageURL, Notice: notice(v.form.Get("done")).text(),
-		CanChange: v.can(contract.ScopeAdmin), CanUnlock: v.can(contract.ScopeRevoke), Data: data,
+		Page: page, Admin: req.admin.User, Here: req.pageURL, Notice: notice(req.form.Get("done")).text(),
+		CanChange: req.can(contract.ScopeAdmin), CanUnlock: req.can(contract.ScopeRevoke), Data: data,
 	}
 }
 

@@ -134,8 +134,8 @@ type pageError struct {
 	err  error
 }
 
-func (f *pageError) Error() string { return f.err.Error() }
-func (f *pageError) Unwrap() error { return f.err }
+func (e *pageError) Error() string { return e.err.Error() }
+func (e *pageError) Unwrap() error { return e.err }
 
 // defaultRetryAfter is the Retry-After value, in seconds, for a 503 that specifies none.
 const defaultRetryAfter = "2"

@@ -15,8 +15,8 @@ const ImportName = "hydrastore-import"
 
 // A batch is executed when it reaches one of these limits.
 const (
-	maxBatchJobs  = 1024
-	maxBatchBytes = 512 << 10
+	maxBatchReplies = 1024
+	maxBatchBytes   = 512 << 10
 )
 
 // maxReplyDelay is how long replies wait for the rest of their batch, far below the read timeouts of clients.
@@ -24,38 +24,40 @@ const maxReplyDelay = 100 * time.Millisecond
 
 // pipelineBatch is the part of a pipeline that awaits execution.
 type pipelineBatch struct {
-	jobs         []pendingReply
-	transactions []contract.Transaction // one for each remote job
+	pending      []pendingReply
+	transactions []contract.Transaction // one for each reply that needs the keyspace
 	held         int
 }
 
-func (b *pipelineBatch) isFull() bool { return len(b.jobs) >= maxBatchJobs || b.held >= maxBatchBytes }
+func (b *pipelineBatch) isFull() bool {
+	return len(b.pending) >= maxBatchReplies || b.held >= maxBatchBytes
+}
 
 // pendingReply produces one reply.
 type pendingReply struct {
 	request
 	kind   pendingReplyKind
 	remote bool
-	reply  keyspace.Reply // of jobReply
+	reply  keyspace.Reply // of replyKnown
 	err    error
-	queued []request // of jobExec
+	queued []request // of replyOfExec
 }
 
 type pendingReplyKind uint8
 
 const (
-	jobReply pendingReplyKind = iota // the reply or error is known
-	jobCommand
-	jobExec
+	replyKnown pendingReplyKind = iota // the reply or error is known
+	replyOfCommand
+	replyOfExec
 )
 
-func (c *conn) addPendingReply(j pendingReply, t contract.Transaction) {
-	if j.remote = len(t.Commands)+len(t.Watches) > 0; j.remote {
+func (c *conn) addPendingReply(p pendingReply, t contract.Transaction) {
+	if p.remote = len(t.Commands)+len(t.Watches) > 0; p.remote {
 		t.Imported = c.client.name == ImportName
 		c.batch.transactions = append(c.batch.transactions, t)
 	}
-	c.batch.jobs = append(c.batch.jobs, j)
-	c.batch.held += j.held
+	c.batch.pending = append(c.batch.pending, p)
+	c.batch.held += p.held
 }
 
 // enqueueReadyReply sends a reply or an error after the replies to all earlier commands.
@@ -66,7 +68,7 @@ func (c *conn) enqueueReadyReply(r request, reply keyspace.Reply, err error) {
 // enqueueCommand adds a command outside MULTI.
 func (c *conn) enqueueCommand(r request) {
 	commands := r.appendKeyspaceCommands(nil, c.client.db)
-	c.addPendingReply(pendingReply{request: r, kind: jobCommand}, contract.Transaction{Commands: commands})
+	c.addPendingReply(pendingReply{request: r, kind: replyOfCommand}, contract.Transaction{Commands: commands})
 	if r.command.run != nil { // a connection command may change how the next command is parsed and executed
 		c.executeBatch()
 	}
@@ -85,24 +87,24 @@ func (r *request) appendKeyspaceCommands(commands []contract.Command, db int) []
 }
 
 func (c *conn) executeBatch() {
-	if len(c.batch.jobs) == 0 {
+	if len(c.batch.pending) == 0 {
 		return
 	}
 	start, b := time.Now(), c.batch
-	for jobs, transactions := b.jobs, b.transactions; len(jobs) > 0 && c.canSendReplies(); {
+	for pending, transactions := b.pending, b.transactions; len(pending) > 0 && c.canSendReplies(); {
 		results := c.execFirstTransactions(transactions)
 		transactions = transactions[len(results):]
 		size := 0
 		for _, result := range results {
 			size += keyspace.Array(result.Replies...).Size()
 		}
-		c.withReplyMemoryReserved(size, func() { jobs = c.sendPendingReplies(jobs, results) })
-		if len(jobs) > 0 && time.Since(start) > maxReplyDelay {
+		c.withReplyMemoryReserved(size, func() { pending = c.sendPendingReplies(pending, results) })
+		if len(pending) > 0 && time.Since(start) > maxReplyDelay {
 			c.out.Flush()
 		}
 	}
 	c.account.release(b.held)
-	c.batch = pipelineBatch{jobs: resetSlice(b.jobs), transactions: resetSlice(b.transactions)}
+	c.batch = pipelineBatch{pending: resetSlice(b.pending), transactions: resetSlice(b.transactions)}
 	c.server.metrics.duration.Observe(time.Since(start).Seconds())
 }
 
@@ -143,35 +145,35 @@ func (c *conn) withReplyMemoryReserved(size int, send func()) {
 	send()
 }
 
-// sendPendingReplies sends the replies of the batched commands (jobs) for which there are results, and returns the
-// remaining jobs.
-func (c *conn) sendPendingReplies(jobs []pendingReply, results []contract.TransactionResult) []pendingReply {
-	for ; len(jobs) > 0 && c.canSendReplies(); jobs = jobs[1:] {
-		j := &jobs[0]
-		result := contract.TransactionResult{Err: j.err}
-		if j.remote {
+// sendPendingReplies sends the replies of the batched commands for which there are results, and returns the
+// remaining ones.
+func (c *conn) sendPendingReplies(pending []pendingReply, results []contract.TransactionResult) []pendingReply {
+	for ; len(pending) > 0 && c.canSendReplies(); pending = pending[1:] {
+		p := &pending[0]
+		result := contract.TransactionResult{Err: p.err}
+		if p.remote {
 			if len(results) == 0 {
 				break
 			}
 			result, results = results[0], results[1:]
 		}
 		switch {
-		case result.Err != nil || j.kind == jobReply:
-			c.sendReply(j.command, j.reply, result.Err)
+		case result.Err != nil || p.kind == replyKnown:
+			c.sendReply(p.command, p.reply, result.Err)
 		case result.Aborted:
-			c.sendReply(j.command, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
-		case j.kind == jobCommand:
-			c.sendReplyFromResults(j.request, result.Replies)
+			c.sendReply(p.command, keyspace.Reply{Kind: keyspace.KindNullArray}, nil)
+		case p.kind == replyOfCommand:
+			c.sendReplyFromResults(p.request, result.Replies)
 		default:
-			c.countCommand(j.command, "ok")
-			c.out.WriteArrayHeader(len(j.queued))
-			for _, r := range j.queued {
+			c.countCommand(p.command, "ok")
+			c.out.WriteArrayHeader(len(p.queued))
+			for _, r := range p.queued {
 				c.sendReplyFromResults(r, result.Replies[:r.count])
 				result.Replies = result.Replies[r.count:]
 			}
 		}
 	}
-	return jobs
+	return pending
 }
 
 func (c *conn) sendReplyFromResults(r request, replies []keyspace.Reply) {

@@ -14,11 +14,11 @@ import (
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
-// subscriptionKind distinguishes channels from patterns.
-type subscriptionKind int
+// topicKind distinguishes channels from patterns.
+type topicKind int
 
 const (
-	channelTopic subscriptionKind = iota
+	channelTopic topicKind = iota
 	patternTopic
 	topicKinds
 )
@@ -45,7 +45,7 @@ func (m *pubsubMessage) size() int { return messageOverhead + len(m.channel) + l
 
 type messageDelivery struct {
 	*pubsubMessage
-	kind  subscriptionKind
+	kind  topicKind
 	topic string
 }
 
@@ -177,7 +177,7 @@ func (b *pubsubBroker) allSubscribers() []*subscriber {
 
 // addSubscriptions subscribes s to the named channels or patterns. It first routes pending messages, so s receives none
 // that this node applied earlier.
-func (b *pubsubBroker) addSubscriptions(s *subscriber, kind subscriptionKind, names []string) {
+func (b *pubsubBroker) addSubscriptions(s *subscriber, kind topicKind, names []string) {
 	b.fanOutPendingMessages()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -194,7 +194,7 @@ func (b *pubsubBroker) addSubscriptions(s *subscriber, kind subscriptionKind, na
 
 // removeSubscriptions unsubscribes s from the named channels or patterns. It first routes pending messages, so s
 // receives all that this node applied earlier.
-func (b *pubsubBroker) removeSubscriptions(s *subscriber, kind subscriptionKind, names []string) {
+func (b *pubsubBroker) removeSubscriptions(s *subscriber, kind topicKind, names []string) {
 	b.fanOutPendingMessages()
 	b.mu.Lock()
 	defer b.mu.Unlock()

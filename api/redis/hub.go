@@ -10,7 +10,7 @@ import (
 // keyspaceEventHub passes the events of one application to its subscribers and blocked clients at this node.
 type keyspaceEventHub struct {
 	broker   *pubsubBroker
-	registry *subscriptionCountReplicator
+	registry *subscriptionRegistry
 	waiters  popWaiterQueues
 	stop     context.CancelFunc
 }
@@ -21,7 +21,7 @@ const checkInterval = time.Second
 func startKeyspaceEventHub(s *Server, app *sharedApplicationState, k contract.Keyspace) *keyspaceEventHub {
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &keyspaceEventHub{
-		broker: newPubsubBroker(s, app), registry: newSubscriptionCountReplicator(s.config.SubscriptionLease),
+		broker: newPubsubBroker(s, app), registry: newSubscriptionRegistry(s.config.SubscriptionLease),
 		waiters: popWaiterQueues{queues: map[blockingPopKey][]*popWaiter{}},
 		stop:    cancel,
 	}

@@ -24,14 +24,14 @@ const (
 )
 
 type channelOrPattern struct {
-	kind subscriptionKind
+	kind topicKind
 	name string
 }
 
-// subscriptionCountReplicator replicates this node's subscriber counts for one application, so that PUBLISH and PUBSUB
+// subscriptionRegistry replicates this node's subscriber counts for one application, so that PUBLISH and PUBSUB
 // can report cluster-wide totals; see [keyspace.PubSubServers]. It writes absolute counts, so a write with an unknown
 // outcome can be repeated.
-type subscriptionCountReplicator struct {
+type subscriptionRegistry struct {
 	id          string
 	lease       time.Duration
 	keys        [topicKinds]string
@@ -47,16 +47,16 @@ type subscriptionCountReplicator struct {
 	contactAt time.Time // when the cluster last responded to a write
 }
 
-func newSubscriptionCountReplicator(lease time.Duration) *subscriptionCountReplicator {
+func newSubscriptionRegistry(lease time.Duration) *subscriptionRegistry {
 	id := rand.Text()
-	return &subscriptionCountReplicator{
+	return &subscriptionRegistry{
 		id: id, lease: lease, keys: [...]string{keyspace.PubSubChannels + id, keyspace.PubSubPatterns + id},
 		storing: make(chan struct{}, 1),
 		counts:  [topicKinds]map[string]int{{}, {}}, dirty: map[channelOrPattern]bool{},
 	}
 }
 
-func (r *subscriptionCountReplicator) adjustCounts(kind subscriptionKind, names []string, delta int) {
+func (r *subscriptionRegistry) adjustCounts(kind topicKind, names []string, delta int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.counts[channelTopic])+len(r.counts[patternTopic]) == 0 {
@@ -73,13 +73,13 @@ func (r *subscriptionCountReplicator) adjustCounts(kind subscriptionKind, names 
 
 // readBarrier is a linearizable read: afterwards this node has applied all writes that were acknowledged before the
 // call.
-func (r *subscriptionCountReplicator) readBarrier(ctx context.Context, k contract.Keyspace) error {
+func (r *subscriptionRegistry) readBarrier(ctx context.Context, k contract.Keyspace) error {
 	_, err := r.runTransactionAndUpdateTime(ctx, k, systemDBCommand("exists", keyspace.PubSubServers))
 	return err
 }
 
 // runTransactionAndUpdateTime also updates clusterTime.
-func (r *subscriptionCountReplicator) runTransactionAndUpdateTime(
+func (r *subscriptionRegistry) runTransactionAndUpdateTime(
 	ctx context.Context, k contract.Keyspace, c ...contract.Command,
 ) ([]keyspace.Reply, error) {
 	replies, err := runTransaction(ctx, k, append(c, systemDBCommand("time"))...)
@@ -93,25 +93,25 @@ func (r *subscriptionCountReplicator) runTransactionAndUpdateTime(
 
 // renewLease refreshes the TTL of this node's replicated subscriber counts if that is due, and reports whether they
 // have not yet expired.
-func (r *subscriptionCountReplicator) renewLease(ctx context.Context, k contract.Keyspace) bool {
+func (r *subscriptionRegistry) renewLease(ctx context.Context, k contract.Keyspace) bool {
 	if r.timeSinceLeaseRenewal() >= r.renewInterval() {
 		_ = r.flushCounts(ctx, k) // retried at the next call
 	}
 	return r.timeSinceLeaseRenewal() < r.lease
 }
 
-func (r *subscriptionCountReplicator) renewInterval() time.Duration {
+func (r *subscriptionRegistry) renewInterval() time.Duration {
 	return r.lease / renewalsPerLease
 }
 
-func (r *subscriptionCountReplicator) timeSinceLeaseRenewal() time.Duration {
+func (r *subscriptionRegistry) timeSinceLeaseRenewal() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Since(r.contactAt)
 }
 
 // flushCounts blocks until all earlier changes to the subscriber counts have been written to the cluster.
-func (r *subscriptionCountReplicator) flushCounts(ctx context.Context, k contract.Keyspace) error {
+func (r *subscriptionRegistry) flushCounts(ctx context.Context, k contract.Keyspace) error {
 	select {
 	case r.storing <- struct{}{}:
 		defer func() { <-r.storing }()
@@ -140,7 +140,7 @@ func (r *subscriptionCountReplicator) flushCounts(ctx context.Context, k contrac
 
 // takePendingCountUpdates returns the commands that write the pending subscriber counts to this node's Redis hashes,
 // and the expected length of each hash afterwards.
-func (r *subscriptionCountReplicator) takePendingCountUpdates() (changes []contract.Command, lengths [topicKinds]int) {
+func (r *subscriptionRegistry) takePendingCountUpdates() (changes []contract.Command, lengths [topicKinds]int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.rewrite {
@@ -165,7 +165,7 @@ func (r *subscriptionCountReplicator) takePendingCountUpdates() (changes []contr
 
 // writeCountUpdates writes subscriber counts to this node's Redis hashes, in transactions that each refresh the TTL. It
 // returns the resulting length of each hash.
-func (r *subscriptionCountReplicator) writeCountUpdates(
+func (r *subscriptionRegistry) writeCountUpdates(
 	ctx context.Context, k contract.Keyspace, changes []contract.Command, noSubscriptions bool,
 ) ([topicKinds]int, error) {
 	for {
@@ -184,7 +184,7 @@ func (r *subscriptionCountReplicator) writeCountUpdates(
 	}
 }
 
-func (r *subscriptionCountReplicator) leaseRenewalCommands(noSubscriptions bool) []contract.Command {
+func (r *subscriptionRegistry) leaseRenewalCommands(noSubscriptions bool) []contract.Command {
 	now, lease := r.clusterTime.Load(), strconv.FormatInt(r.lease.Milliseconds(), 10)
 	stale := strconv.FormatInt(now-int64(serverRetentionLeases*r.lease.Seconds()), 10)
 	membership := systemDBCommand("zadd", keyspace.PubSubServers, strconv.FormatInt(now, 10), r.id)

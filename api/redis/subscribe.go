@@ -42,8 +42,8 @@ func batchingSubscriptionHandler(execute func(*conn, subscriptionBatch)) func(*c
 	}
 }
 
-func (run *subscriptionBatch) canAppend(r request) bool {
-	return r.command == run.command && len(r.args) > 0 && len(run.args) < maxBatchJobs &&
+func (b *subscriptionBatch) canAppend(r request) bool {
+	return r.command == b.command && len(r.args) > 0 && len(b.args) < maxBatchReplies &&
 		subscriptionMemoryBytes(r.args) <= maxTopicBytes
 }
 
@@ -73,7 +73,7 @@ func subscriptionMemoryBytes(names []string) (size int) {
 // planSubscriptionChanges returns the distinct names whose subscription a command adds (delta 1) or removes (delta -1),
 // and the number of subscriptions after each argument.
 func (c *conn) planSubscriptionChanges(
-	kind subscriptionKind, names []string, delta int,
+	kind topicKind, names []string, delta int,
 ) (changed []string, counts []int) {
 	if c.subscriber == nil {
 		c.subscriber = &subscriber{
@@ -91,7 +91,7 @@ func (c *conn) planSubscriptionChanges(
 	return changed, counts
 }
 
-func (kind subscriptionKind) subscribe(c *conn, r subscriptionBatch) {
+func (kind topicKind) subscribe(c *conn, r subscriptionBatch) {
 	added, counts := c.planSubscriptionChanges(kind, r.args, 1)
 	if err := c.addSubscriptions(kind, added); err != nil {
 		for range r.requests {
@@ -107,7 +107,7 @@ func (kind subscriptionKind) subscribe(c *conn, r subscriptionBatch) {
 // addSubscriptions subscribes the connection in three steps, so that every subscriber counted by PUBLISH receives the
 // message. First this node applies all acknowledged messages, which the subscriber must not receive. Then it starts
 // queuing new messages for the subscriber. Finally it adds the subscriptions to the cluster-wide counts.
-func (c *conn) addSubscriptions(kind subscriptionKind, names []string) error {
+func (c *conn) addSubscriptions(kind topicKind, names []string) error {
 	s := c.subscriber
 	if slices.ContainsFunc(names, func(name string) bool { return len(name) > maxTopicBytes }) {
 		c.keyspace.Report(session.IncidentTooLarge, "SUBSCRIBE")
@@ -136,7 +136,7 @@ func (c *conn) addSubscriptions(kind subscriptionKind, names []string) error {
 
 // unsubscribe reverses the steps of addSubscriptions. It succeeds even without a quorum: the cluster-wide subscriber
 // counts are then corrected at their next periodic write, or expire.
-func (kind subscriptionKind) unsubscribe(c *conn, r subscriptionBatch) {
+func (kind topicKind) unsubscribe(c *conn, r subscriptionBatch) {
 	names := r.args
 	if len(names) == 0 && c.subscriber != nil {
 		names = slices.Sorted(maps.Keys(c.subscriber.topics[kind]))
@@ -159,7 +159,7 @@ func (kind subscriptionKind) unsubscribe(c *conn, r subscriptionBatch) {
 	c.onSubscriptionsChanged()
 }
 
-func (c *conn) removeSubscriptions(kind subscriptionKind, names []string) {
+func (c *conn) removeSubscriptions(kind topicKind, names []string) {
 	c.subscriber.broker.removeSubscriptions(c.subscriber, kind, names)
 	c.account.release(subscriptionMemoryBytes(names))
 }

@@ -100,7 +100,7 @@ func (c *conn) handleExec(r request) {
 			}
 		}
 	}
-	c.addPendingReply(pendingReply{request: r, kind: jobExec, queued: queued}, t)
+	c.addPendingReply(pendingReply{request: r, kind: replyOfExec, queued: queued}, t)
 	if local {
 		c.executeBatch()
 	}

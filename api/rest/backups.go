@@ -44,11 +44,11 @@ type deadlineWriter struct {
 	timeout time.Duration
 }
 
-func (p *deadlineWriter) Write(b []byte) (int, error) {
-	if err := extendIODeadline(p.control.SetWriteDeadline, p.timeout); err != nil {
+func (w *deadlineWriter) Write(b []byte) (int, error) {
+	if err := extendIODeadline(w.control.SetWriteDeadline, w.timeout); err != nil {
 		return 0, err
 	}
-	return p.w.Write(b)
+	return w.w.Write(b)
 }
 
 // extendIODeadline moves a deadline to now plus by. It ignores writers without deadlines, such as those in tests.
@@ -91,14 +91,14 @@ type deadlineReader struct {
 	timeout time.Duration
 }
 
-func (p *deadlineReader) Read(b []byte) (int, error) {
-	if err := extendIODeadline(p.control.SetReadDeadline, p.timeout); err != nil {
+func (r *deadlineReader) Read(b []byte) (int, error) {
+	if err := extendIODeadline(r.control.SetReadDeadline, r.timeout); err != nil {
 		return 0, err
 	}
-	n, err := p.r.Read(b)
+	n, err := r.r.Read(b)
 	if err != nil {
 		// From here on net/http watches the connection and would treat a timeout as a disconnect.
-		_ = p.control.SetReadDeadline(time.Time{})
+		_ = r.control.SetReadDeadline(time.Time{})
 	}
 	return n, err
 }

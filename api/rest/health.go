@@ -48,9 +48,9 @@ type bufferedResponse struct {
 	body   bytes.Buffer
 }
 
-func (p *bufferedResponse) Header() http.Header         { return p.header }
-func (p *bufferedResponse) WriteHeader(status int)      { p.status = status }
-func (p *bufferedResponse) Write(b []byte) (int, error) { return p.body.Write(b) }
+func (r *bufferedResponse) Header() http.Header         { return r.header }
+func (r *bufferedResponse) WriteHeader(status int)      { r.status = status }
+func (r *bufferedResponse) Write(b []byte) (int, error) { return r.body.Write(b) }
 
 func (h *Handler) openAPI(c echo.Context) error {
 	return httpx.WriteBlob(c, http.StatusOK, "application/yaml", h.Document)

@@ -60,26 +60,26 @@ func NewSealKey(random io.Reader, password string, p Argon2Params) (*SealKey, Se
 }
 
 // DeriveKey derives the key, or returns false if the password is wrong. It takes a fraction of a second.
-func (r SealKeyParams) DeriveKey(password string) (*SealKey, bool) {
-	k, check, err := r.derive(password)
-	if err != nil || subtle.ConstantTimeCompare(check[:], r.Check[:]) != 1 {
+func (p SealKeyParams) DeriveKey(password string) (*SealKey, bool) {
+	k, check, err := p.derive(password)
+	if err != nil || subtle.ConstantTimeCompare(check[:], p.Check[:]) != 1 {
 		return nil, false
 	}
 	return k, true
 }
 
-func (r SealKeyParams) derive(password string) (*SealKey, [sealCheckBytes]byte, error) {
+func (p SealKeyParams) derive(password string) (*SealKey, [sealCheckBytes]byte, error) {
 	var check [sealCheckBytes]byte
-	if !r.Params.inRange() {
-		return nil, check, fmt.Errorf("argon2id costs %+v of a seal key are out of bounds", r.Params)
+	if !p.Params.inRange() {
+		return nil, check, fmt.Errorf("argon2id costs %+v of a seal key are out of bounds", p.Params)
 	}
 	k := &SealKey{
 		secret: argon2.IDKey(
 			[]byte(password),
-			r.Salt[:],
-			r.Params.Iterations,
-			r.Params.MemoryKiB,
-			r.Params.Parallelism,
+			p.Salt[:],
+			p.Params.Iterations,
+			p.Params.MemoryKiB,
+			p.Params.Parallelism,
 			sealKeyBytes,
 		),
 	}

@@ -58,18 +58,18 @@ type Stats struct {
 }
 
 // Stats returns the current statistics.
-func (s *Limiter) Stats() Stats {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return Stats{Open: s.open, Evicted: s.evicted.Load(), Rejected: s.rejected.Load()}
+func (lim *Limiter) Stats() Stats {
+	lim.mu.Lock()
+	defer lim.mu.Unlock()
+	return Stats{Open: lim.open, Evicted: lim.evicted.Load(), Rejected: lim.rejected.Load()}
 }
 
 // WrapListener returns l with these limits. Its connections are of type *Conn.
-func (s *Limiter) WrapListener(l net.Listener) net.Listener { return listener{l, s} }
+func (lim *Limiter) WrapListener(l net.Listener) net.Listener { return listener{l, lim} }
 
 type listener struct {
 	net.Listener
-	set *Limiter
+	limiter *Limiter
 }
 
 // Accept implements net.Listener.
@@ -79,7 +79,7 @@ func (l listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if conn := l.set.Add(raw); conn != nil {
+		if conn := l.limiter.Add(raw); conn != nil {
 			return conn, nil
 		}
 	}
@@ -88,9 +88,9 @@ func (l listener) Accept() (net.Conn, error) {
 // Conn is a connection that a Limiter tracks. It is idle until SetInUse(true).
 type Conn struct {
 	net.Conn
-	set   *Limiter
-	key   subnetKey
-	inUse atomic.Bool
+	limiter *Limiter
+	key     subnetKey
+	inUse   atomic.Bool
 
 	inAll, inSubnet *list.Element // guarded by set.mu; inSubnet is nil after removal from the Limiter
 
@@ -99,45 +99,45 @@ type Conn struct {
 }
 
 // Add starts tracking raw. If a limit is reached and no connection can be evicted, it closes raw and returns nil.
-func (s *Limiter) Add(raw net.Conn) *Conn {
-	c := &Conn{Conn: raw, set: s, key: s.subnetKeyOf(raw.RemoteAddr())}
-	victim, ok := s.admit(c)
+func (lim *Limiter) Add(raw net.Conn) *Conn {
+	c := &Conn{Conn: raw, limiter: lim, key: lim.subnetKeyOf(raw.RemoteAddr())}
+	victim, ok := lim.admit(c)
 	if victim != nil {
-		s.evicted.Add(1)
+		lim.evicted.Add(1)
 		_ = victim.close()
 	}
 	if !ok {
-		s.rejected.Add(1)
+		lim.rejected.Add(1)
 		_ = raw.Close()
 		return nil
 	}
 	return c
 }
 
-func (s *Limiter) subnetKeyOf(remote net.Addr) subnetKey {
+func (lim *Limiter) subnetKeyOf(remote net.Addr) subnetKey {
 	tcp, ok := remote.(*net.TCPAddr)
 	if !ok {
 		return subnetKey{}
 	}
 	address := tcp.AddrPort().Addr().Unmap().WithZone("")
-	return subnetKey{clientnet.Subnet(address), s.limits.Trusted != nil && s.limits.Trusted(address)}
+	return subnetKey{clientnet.Subnet(address), lim.limits.Trusted != nil && lim.limits.Trusted(address)}
 }
 
 // admit registers c and returns the connection evicted for it, if any.
-func (s *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	subnet := s.subnets[c.key]
+func (lim *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
+	lim.mu.Lock()
+	defer lim.mu.Unlock()
+	subnet := lim.subnets[c.key]
 	if subnet == nil {
 		subnet = list.New()
 	}
 	switch {
-	case !c.key.trusted && subnet.Len() >= s.limits.PerSubnet:
+	case !c.key.trusted && subnet.Len() >= lim.limits.PerSubnet:
 		if victim = oldestIdle(subnet); victim == nil {
 			return nil, false
 		}
-	case s.open >= s.limits.Total:
-		if victim = oldestIdle(&s.all); victim == nil {
+	case lim.open >= lim.limits.Total:
+		if victim = oldestIdle(&lim.all); victim == nil {
 			victim = oldestIdle(subnet)
 		}
 		if victim == nil {
@@ -145,13 +145,13 @@ func (s *Limiter) admit(c *Conn) (victim *Conn, ok bool) {
 		}
 	}
 	if victim != nil {
-		s.removeLocked(victim)
+		lim.removeLocked(victim)
 	}
-	s.subnets[c.key] = subnet // the eviction may have deleted the empty list
-	s.open++
+	lim.subnets[c.key] = subnet // the eviction may have deleted the empty list
+	lim.open++
 	c.inSubnet = subnet.PushBack(c)
 	if !c.key.trusted {
-		c.inAll = s.all.PushBack(c)
+		c.inAll = lim.all.PushBack(c)
 	}
 	return victim, true
 }
@@ -166,20 +166,20 @@ func oldestIdle(conns *list.List) *Conn {
 	return nil
 }
 
-func (s *Limiter) removeLocked(c *Conn) {
+func (lim *Limiter) removeLocked(c *Conn) {
 	if c.inSubnet == nil {
 		return
 	}
-	subnet := s.subnets[c.key]
+	subnet := lim.subnets[c.key]
 	subnet.Remove(c.inSubnet)
 	if subnet.Len() == 0 {
-		delete(s.subnets, c.key)
+		delete(lim.subnets, c.key)
 	}
 	if c.inAll != nil {
-		s.all.Remove(c.inAll)
+		lim.all.Remove(c.inAll)
 	}
 	c.inSubnet, c.inAll = nil, nil
-	s.open--
+	lim.open--
 }
 
 // SetInUse marks the connection as in use or idle.
@@ -187,7 +187,7 @@ func (c *Conn) SetInUse(inUse bool) {
 	if c.inUse.Swap(inUse) == inUse || inUse {
 		return
 	}
-	s := c.set
+	s := c.limiter
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.inSubnet == nil {
@@ -201,9 +201,9 @@ func (c *Conn) SetInUse(inUse bool) {
 
 // Close implements net.Conn. Later calls return the result of the first.
 func (c *Conn) Close() error {
-	c.set.mu.Lock()
-	c.set.removeLocked(c)
-	c.set.mu.Unlock()
+	c.limiter.mu.Lock()
+	c.limiter.removeLocked(c)
+	c.limiter.mu.Unlock()
 	return c.close()
 }
 

@@ -72,8 +72,8 @@ func (r Keyring) Decrypt(source io.Reader, position string) (io.Reader, error) {
 // ageIdentity is an age.Identity that tries each key.
 type ageIdentity Keyring
 
-func (r ageIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
-	for _, k := range r.keys {
+func (i ageIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	for _, k := range i.keys {
 		if k.aead == nil {
 			continue
 		}
@@ -91,8 +91,8 @@ func (r ageIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 
 type decryptingReader struct{ stream io.Reader }
 
-func (s decryptingReader) Read(p []byte) (int, error) {
-	n, err := s.stream.Read(p)
+func (r decryptingReader) Read(p []byte) (int, error) {
+	n, err := r.stream.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}

@@ -40,24 +40,24 @@ type Generator struct {
 
 // CreateSessions creates the sessions that checks choose from, using the given number of concurrent callers. A workload
 // without checks needs none.
-func (l *Generator) CreateSessions(ctx context.Context, workerCount int) error {
-	if l.Workload == Create {
+func (g *Generator) CreateSessions(ctx context.Context, workerCount int) error {
+	if g.Workload == Create {
 		return nil
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	l.keys = make([]session.Key, l.Sessions)
+	g.keys = make([]session.Key, g.Sessions)
 	var wait sync.WaitGroup
 	for c := range workerCount {
 		wait.Go(func() {
-			for i := c; i < len(l.keys) && ctx.Err() == nil; i += workerCount {
-				key, err := l.Stores[i%len(l.Stores)].Create(ctx, userForSession(i), l.Policy)
+			for i := c; i < len(g.keys) && ctx.Err() == nil; i += workerCount {
+				key, err := g.Stores[i%len(g.Stores)].Create(ctx, userForSession(i), g.Policy)
 				if err != nil {
 					cancel(fmt.Errorf("create a session to check: %w", err))
 					return
 				}
-				l.keys[i] = key
-				l.Responses.add(nil)
+				g.keys[i] = key
+				g.Responses.add(nil)
 			}
 		})
 	}
@@ -66,14 +66,14 @@ func (l *Generator) CreateSessions(ctx context.Context, workerCount int) error {
 }
 
 // Run runs the callers for duration, or until ctx is done.
-func (l *Generator) Run(ctx context.Context, workerCount int, duration time.Duration) Result {
+func (g *Generator) Run(ctx context.Context, workerCount int, duration time.Duration) Result {
 	begin := time.Now() // before the deadline is set, so that Elapsed is at least duration
 	running, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
 	all := make([]*worker, workerCount)
 	var wait sync.WaitGroup
 	for i := range all {
-		all[i] = newWorker(l, i, workerCount)
+		all[i] = newWorker(g, i, workerCount)
 		wait.Go(func() { all[i].run(ctx, running) })
 	}
 	wait.Wait()

@@ -120,21 +120,21 @@ func parse(source string) (*Profile, error) {
 
 var nameSyntax = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,63}$`)
 
-func (f *profileYAML) validate() error {
+func (y *profileYAML) validate() error {
 	switch {
-	case !nameSyntax.MatchString(f.Name):
+	case !nameSyntax.MatchString(y.Name):
 		return errors.New("name must be 1 to 64 lower-case letters, digits, - and _")
-	case strings.ContainsFunc(f.Title+strings.Join(f.Caveats, ""), unicode.IsControl):
+	case strings.ContainsFunc(y.Title+strings.Join(y.Caveats, ""), unicode.IsControl):
 		return errors.New("title and caveats must be single lines")
-	case !slices.Contains([]string{detectUser, detectMarkers, detectFallback, detectNever}, f.Detect):
+	case !slices.Contains([]string{detectUser, detectMarkers, detectFallback, detectNever}, y.Detect):
 		return errors.New("detect must be user, markers, fallback or never")
-	case len(f.Keys)+len(f.AmbiguousKeys) == 0 && f.Detect != detectFallback:
+	case len(y.Keys)+len(y.AmbiguousKeys) == 0 && y.Detect != detectFallback:
 		return errors.New("keys is required")
-	case f.Type != "string" && f.Type != "hash":
+	case y.Type != "string" && y.Type != "hash":
 		return errors.New("type must be string or hash")
-	case (f.Type == "string") != (len(f.Encodings) > 0):
+	case (y.Type == "string") != (len(y.Encodings) > 0):
 		return errors.New("a string requires encodings; a hash declares those of its fields in nested")
-	case f.Opaque && len(f.User) > 0:
+	case y.Opaque && len(y.User) > 0:
 		return errors.New("opaque and user exclude each other")
 	}
 	return nil

@@ -51,8 +51,8 @@ type sessionDescription struct {
 }
 
 // describeSession converts a session. token is "" unless the request presented it, because tokens are not stored.
-func (r *handler) describeSession(s session.Session, token string) sessionDescription {
-	d, host := r.config.Defaults, r.config.Host
+func (h *handler) describeSession(s session.Session, token string) sessionDescription {
+	d, host := h.config.Defaults, h.config.Host
 	setting := func(name string, byDefault any) json.RawMessage {
 		if kept, found := s.Reserved[settingPrefix+name]; found {
 			return kept
@@ -89,7 +89,7 @@ func (r *handler) describeSession(s session.Session, token string) sessionDescri
 		DefaultRetentionPolicy: d.RetentionPolicy, DefaultRetentionUnit: d.RetentionUnit,
 		DefaultRetentionPeriod: d.RetentionPeriod,
 		Hostname:               host.Name, HostUUID: host.UUID, HostIPAddresses: append([]string{}, host.Addresses...),
-		HostServerNamePort: host.ServerNamePort, HostSQLPort: host.SQLPort, ServerVersion: r.config.Version,
+		HostServerNamePort: host.ServerNamePort, HostSQLPort: host.SQLPort, ServerVersion: h.config.Version,
 	}
 }
 

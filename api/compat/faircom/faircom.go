@@ -103,7 +103,7 @@ func New(config Config, service Service) protocol.Protocol {
 	}
 }
 
-func (r *handler) serve(ctx context.Context, request *protocol.Request) (protocol.Response, error) {
+func (h *handler) serve(ctx context.Context, request *protocol.Request) (protocol.Response, error) {
 	e, err := parseEnvelope(request.Body)
 	if err != nil {
 		return protocol.Response{}, &requestError{envelope: e, err: err}
@@ -112,7 +112,7 @@ func (r *handler) serve(ctx context.Context, request *protocol.Request) (protoco
 	if !known {
 		return protocol.Response{}, &requestError{envelope: e, err: errUnknownAction()}
 	}
-	c := &actionCall{handler: r, ctx: ctx, Call: request.Call, envelope: e}
+	c := &actionCall{handler: h, ctx: ctx, Call: request.Call, envelope: e}
 	result, err := act(c)
 	if err != nil {
 		return protocol.Response{}, &requestError{envelope: e, err: err}

@@ -31,8 +31,8 @@ type requestError struct {
 	err      error
 }
 
-func (f *requestError) Error() string { return f.err.Error() }
-func (f *requestError) Unwrap() error { return f.err }
+func (e *requestError) Error() string { return e.err.Error() }
+func (e *requestError) Unwrap() error { return e.err }
 
 func errTokenRequired() error {
 	return &session.Error{

@@ -67,8 +67,8 @@ type validationError struct {
 	coded *session.Error // for metrics and the log
 }
 
-func (r *validationError) Error() string { return r.text }
-func (r *validationError) Unwrap() error { return r.coded }
+func (e *validationError) Error() string { return e.text }
+func (e *validationError) Unwrap() error { return e.coded }
 
 // newValidationError returns a rejection with a LiveJournal error code.
 func newValidationError(code int, detail string) *validationError {
@@ -91,8 +91,8 @@ type errorWithRequest struct {
 	urlEncode bool
 }
 
-func (a *errorWithRequest) Error() string { return a.err.Error() }
-func (a *errorWithRequest) Unwrap() error { return a.err }
+func (e *errorWithRequest) Error() string { return e.err.Error() }
+func (e *errorWithRequest) Unwrap() error { return e.err }
 
 // faultOf converts a failure to a LiveJournal fault.
 func faultOf(f protocol.Failure) fault {

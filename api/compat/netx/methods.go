@@ -27,13 +27,13 @@ type rpcCall struct {
 	contract.Call
 	request *request
 
-	args    []string        // the string parameters, in order
-	bean    labelValueParam // the final, non-string parameter, if the method has one
-	softErr error           // a failure reported through the result
+	args    []string       // the string parameters, in order
+	bean    labelValueBean // the final, non-string parameter, if the method has one
+	softErr error          // a failure reported through the result
 }
 
-// labelValueParam is NetX's LabelValueBean.
-type labelValueParam struct{ label, value string }
+// labelValueBean is the Java class LabelValueBean, as NetX sends it.
+type labelValueBean struct{ label, value string }
 
 // rpcMethod describes a JSON-RPC method.
 type rpcMethod struct {
@@ -101,7 +101,7 @@ func (c *rpcCall) bindParams(m rpcMethod) error {
 	return nil
 }
 
-func (b *labelValueParam) parse(v *jsonbody.Value) error {
+func (b *labelValueBean) parse(v *jsonbody.Value) error {
 	labelled := false
 	err := v.ForEachMember(func(name string, v *jsonbody.Value) (err error) {
 		switch name {

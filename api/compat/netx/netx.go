@@ -47,7 +47,7 @@ func New(path string, service Service) protocol.Protocol {
 	}
 }
 
-func (r *handler) serve(ctx context.Context, hr *protocol.Request) (protocol.Response, error) {
+func (h *handler) serve(ctx context.Context, hr *protocol.Request) (protocol.Response, error) {
 	request, err := parseRequest(hr.Body)
 	if err != nil {
 		return protocol.Response{}, &errorWithRequest{request: request, err: err}
@@ -59,7 +59,7 @@ func (r *handler) serve(ctx context.Context, hr *protocol.Request) (protocol.Res
 	case request.notification && m.needsResponse:
 		return request.successResponse(nil, nil), nil // skip work whose result would be discarded
 	default:
-		c := &rpcCall{handler: r, ctx: ctx, Call: hr.Call, request: request}
+		c := &rpcCall{handler: h, ctx: ctx, Call: hr.Call, request: request}
 		var result any
 		if err = c.bindParams(m); err == nil {
 			if result, err = m.run(c); err == nil {

@@ -93,7 +93,7 @@ func (h *fixture) login(user string) string {
 	return key
 }
 
-type labelValueParam struct {
+type labelValueBean struct {
 	Label string `json:"label"`
 	Value any    `json:"value"`
 }
@@ -160,20 +160,20 @@ func TestPreferences(t *testing.T) {
 		want   string
 	}{
 		{"getUserPreference", []any{first, "colour"}, `{"label":"colour","value":null}`},
-		{"setUserPreference", []any{first, labelValueParam{"colour", `"green" <b>`}}, "true"},
+		{"setUserPreference", []any{first, labelValueBean{"colour", `"green" <b>`}}, "true"},
 		{"getUserPreference", []any{second, "colour"}, `{"label":"colour","value":"\"green\" <b>"}`},
 		{"getUserPreference", []any{bob, "colour"}, `{"label":"colour","value":null}`},
-		{"setUserPreference", []any{second, labelValueParam{"colour", ""}}, "true"},
+		{"setUserPreference", []any{second, labelValueBean{"colour", ""}}, "true"},
 		{"getUserPreference", []any{first, "colour"}, `{"label":"colour","value":""}`},
-		{"setUserPreference", []any{second, labelValueParam{"empty", nil}}, "true"},
+		{"setUserPreference", []any{second, labelValueBean{"empty", nil}}, "true"},
 		{"getUserPreference", []any{first, "empty"}, `{"label":"empty","value":""}`},
-		{"setUserPreference", []any{first, labelValueParam{"TickleTime", "now"}}, "true"},
+		{"setUserPreference", []any{first, labelValueBean{"TickleTime", "now"}}, "true"},
 		{"getUserPreference", []any{first, "TickleTime"}, `{"label":"TickleTime","value":null}`},
-		{"setUserPreference", []any{first, labelValueParam{"hydrastore.x", "1"}}, "false"},
-		{"setUserPreference", []any{first, labelValueParam{strings.Repeat("x", 129), "1"}}, "false"},
-		{"setUserPreference", []any{first, labelValueParam{"big", strings.Repeat("x", 5000)}}, "false"},
-		{"setUserPreference", []any{"no key", labelValueParam{"colour", "1"}}, "false"},
-		{"setUserPreference", []any{h.foreign.Reveal(), labelValueParam{"colour", "1"}}, "false"},
+		{"setUserPreference", []any{first, labelValueBean{"hydrastore.x", "1"}}, "false"},
+		{"setUserPreference", []any{first, labelValueBean{strings.Repeat("x", 129), "1"}}, "false"},
+		{"setUserPreference", []any{first, labelValueBean{"big", strings.Repeat("x", 5000)}}, "false"},
+		{"setUserPreference", []any{"no key", labelValueBean{"colour", "1"}}, "false"},
+		{"setUserPreference", []any{h.foreign.Reveal(), labelValueBean{"colour", "1"}}, "false"},
 	}
 	for _, s := range steps {
 		if got := h.call(s.method, s.params...); got != s.want {
@@ -312,7 +312,7 @@ func TestErrors_FromService(t *testing.T) {
 			!strings.Contains(got, string(code)) {
 			t.Errorf("%s: got %s, want %s", code, got, want)
 		}
-		if got := h.call("setUserPreference", key, labelValueParam{"a", "b"}); got != "false" {
+		if got := h.call("setUserPreference", key, labelValueBean{"a", "b"}); got != "false" {
 			t.Errorf("%s: set: got %s, want false", code, got)
 		}
 		if got := h.call("validateSession", key); code != session.CodeUnauthenticated && !strings.Contains(got, want) {
@@ -339,14 +339,14 @@ func TestJSONRPC_ThirdPartyClient(t *testing.T) {
 	}
 	var done bool
 	if err := call("setUserPreference", &done, key,
-		labelValueParam{"TickleTime", "Mon Nov 23 02:07:00 UTC 2026"}); err != nil ||
+		labelValueBean{"TickleTime", "Mon Nov 23 02:07:00 UTC 2026"}); err != nil ||
 		!done {
 		t.Errorf("tickle: %v, %v", done, err)
 	}
-	if err := call("setUserPreference", &done, key, labelValueParam{"colour", "green"}); err != nil || !done {
+	if err := call("setUserPreference", &done, key, labelValueBean{"colour", "green"}); err != nil || !done {
 		t.Errorf("set: %v, %v", done, err)
 	}
-	var got labelValueParam
+	var got labelValueBean
 	if err := call("getUserPreference", &got, key, "colour"); err != nil || got.Value != "green" {
 		t.Errorf("get: %+v, %v", got, err)
 	}

@@ -34,8 +34,8 @@ type errorWithRequest struct {
 	err     error
 }
 
-func (f *errorWithRequest) Error() string { return f.err.Error() }
-func (f *errorWithRequest) Unwrap() error { return f.err }
+func (e *errorWithRequest) Error() string { return e.err.Error() }
+func (e *errorWithRequest) Unwrap() error { return e.err }
 
 func errInvalidArgument(message string) error {
 	return &session.Error{Code: session.CodeInvalid, Message: message}

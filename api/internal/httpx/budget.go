@@ -51,56 +51,56 @@ func (b *BodyMemoryBudget) Reserve(c echo.Context) *BodyMemoryReservation {
 }
 
 // Release returns the reserved bytes to the budget and restores the request's body.
-func (h *BodyMemoryReservation) Release(r *http.Request) {
-	r.Body = h.ReadCloser // net/http inspects it once more
-	h.budget.mu.Lock()
-	defer h.budget.mu.Unlock()
-	h.budget.removeFromWaitingList(h)
-	h.budget.held -= h.bytes
-	h.bytes = 0
+func (res *BodyMemoryReservation) Release(r *http.Request) {
+	r.Body = res.ReadCloser // net/http inspects it once more
+	res.budget.mu.Lock()
+	defer res.budget.mu.Unlock()
+	res.budget.removeFromWaitingList(res)
+	res.budget.held -= res.bytes
+	res.bytes = 0
 }
 
 // beginWaitingForClient marks the request as waiting for the client to send its body or, if writing, to read the
 // response.
-func (h *BodyMemoryReservation) beginWaitingForClient(writing bool) {
-	h.budget.mu.Lock()
-	defer h.budget.mu.Unlock()
-	h.budget.removeFromWaitingList(h)
-	h.writing, h.element = writing, h.budget.waiting.PushBack(h)
+func (res *BodyMemoryReservation) beginWaitingForClient(writing bool) {
+	res.budget.mu.Lock()
+	defer res.budget.mu.Unlock()
+	res.budget.removeFromWaitingList(res)
+	res.writing, res.element = writing, res.budget.waiting.PushBack(res)
 }
 
 // endWaitingForClient ends the wait and returns false if the client was evicted. It cannot be evicted afterwards.
-func (h *BodyMemoryReservation) endWaitingForClient() bool {
-	h.budget.mu.Lock()
-	defer h.budget.mu.Unlock()
-	h.budget.removeFromWaitingList(h)
-	return !h.evicted
+func (res *BodyMemoryReservation) endWaitingForClient() bool {
+	res.budget.mu.Lock()
+	defer res.budget.mu.Unlock()
+	res.budget.removeFromWaitingList(res)
+	return !res.evicted
 }
 
 // tryGrow reserves more bytes, evicting stalled clients if needed. It returns false if the budget is exhausted or this
 // request was evicted.
-func (h *BodyMemoryReservation) tryGrow(bytes int64) bool {
-	b := h.budget
+func (res *BodyMemoryReservation) tryGrow(bytes int64) bool {
+	b := res.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.evictSlowClients(h, bytes) || h.evicted {
+	if !b.evictSlowClients(res, bytes) || res.evicted {
 		return false
 	}
-	h.bytes += bytes
+	res.bytes += bytes
 	b.held += bytes
 	return true
 }
 
 // reserveWhileWriting reserves a response's bytes while write delivers them. A response is never rejected, because the
 // operation has already taken effect.
-func (h *BodyMemoryReservation) reserveWhileWriting(bytes int64, write func() error) error {
-	h.beginWaitingForClient(true)
-	defer h.endWaitingForClient()
-	b := h.budget
+func (res *BodyMemoryReservation) reserveWhileWriting(bytes int64, write func() error) error {
+	res.beginWaitingForClient(true)
+	defer res.endWaitingForClient()
+	b := res.budget
 	b.mu.Lock()
-	b.evictSlowClients(h, bytes)
-	if !h.evicted {
-		h.bytes += bytes
+	b.evictSlowClients(res, bytes)
+	if !res.evicted {
+		res.bytes += bytes
 		b.held += bytes
 	}
 	b.mu.Unlock()
@@ -123,13 +123,13 @@ func (b *BodyMemoryBudget) evictSlowClients(requester *BodyMemoryReservation, by
 }
 
 // abortSlowRequest aborts the wait for a client, which fails its request. Its bytes count as free immediately.
-func (h *BodyMemoryReservation) abortSlowRequest() {
-	h.budget.removeFromWaitingList(h)
-	h.budget.held -= h.bytes
-	h.bytes, h.evicted = 0, true
-	controller := http.NewResponseController(h.writer)
+func (res *BodyMemoryReservation) abortSlowRequest() {
+	res.budget.removeFromWaitingList(res)
+	res.budget.held -= res.bytes
+	res.bytes, res.evicted = 0, true
+	controller := http.NewResponseController(res.writer)
 	past := time.Unix(1, 0)
-	if h.writing {
+	if res.writing {
 		_ = controller.SetWriteDeadline(past)
 	} else {
 		_ = controller.SetReadDeadline(past)

@@ -34,15 +34,15 @@ func NewSessionCookieManager(name, prefix string) SessionCookieManager {
 }
 
 // Enabled reports whether the server uses a session cookie.
-func (k SessionCookieManager) Enabled() bool { return k.name != "" }
+func (m SessionCookieManager) Enabled() bool { return m.name != "" }
 
 // Value returns the value of the session cookie, and whether it was sent. Duplicate cookies yield an empty value,
 // because no browser sends them.
-func (k SessionCookieManager) Value(r *http.Request) (string, bool) {
-	if !k.Enabled() {
+func (m SessionCookieManager) Value(r *http.Request) (string, bool) {
+	if !m.Enabled() {
 		return "", false
 	}
-	found := r.CookiesNamed(k.name)
+	found := r.CookiesNamed(m.name)
 	switch len(found) {
 	case 0:
 		return "", false
@@ -53,8 +53,8 @@ func (k SessionCookieManager) Value(r *http.Request) (string, bool) {
 }
 
 // SessionKey returns the key in the session cookie, or the zero Key if it is missing or malformed.
-func (k SessionCookieManager) SessionKey(r *http.Request) session.Key {
-	text, presented := k.Value(r)
+func (m SessionCookieManager) SessionKey(r *http.Request) session.Key {
+	text, presented := m.Value(r)
 	if !presented {
 		return session.Key{}
 	}
@@ -66,16 +66,16 @@ func (k SessionCookieManager) SessionKey(r *http.Request) session.Key {
 }
 
 // SetOrClear stores the issued key in the session cookie, or clears the cookie if the key is zero.
-func (k SessionCookieManager) SetOrClear(header http.Header, r *http.Request, issued *session.IssuedSession) {
+func (m SessionCookieManager) SetOrClear(header http.Header, r *http.Request, issued *session.IssuedSession) {
 	if issued.Key.IsZero() {
-		k.Clear(header, r)
+		m.Clear(header, r)
 		return
 	}
-	k.SetIfSameOrigin(header, r, issued)
+	m.SetIfSameOrigin(header, r, issued)
 }
 
 // CheckOrigin rejects a write that may be cross-origin, because browsers attach the cookie to those too.
-func (k SessionCookieManager) CheckOrigin(r *http.Request) error {
+func (m SessionCookieManager) CheckOrigin(r *http.Request) error {
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || IsSameOrigin(r) {
 		return nil
 	}
@@ -85,31 +85,31 @@ func (k SessionCookieManager) CheckOrigin(r *http.Request) error {
 
 // SetIfSameOrigin sets the cookie for a same-origin browser login, and requests device binding if the policy offers it.
 // Clients that send no Origin get no cookie.
-func (k SessionCookieManager) SetIfSameOrigin(header http.Header, r *http.Request, issued *session.IssuedSession) {
-	if k.Enabled() && IsSameOrigin(r) {
-		k.Set(header, issued)
+func (m SessionCookieManager) SetIfSameOrigin(header http.Header, r *http.Request, issued *session.IssuedSession) {
+	if m.Enabled() && IsSameOrigin(r) {
+		m.Set(header, issued)
 	}
 }
 
 // Set is SetIfSameOrigin for a caller that has ruled out login CSRF by other means.
-func (k SessionCookieManager) Set(header http.Header, issued *session.IssuedSession) {
-	header.Add("Set-Cookie", k.NewCookie(issued.Key.Reveal(), apiv1.CeilSeconds(issued.CookieLifetime)).String())
+func (m SessionCookieManager) Set(header http.Header, issued *session.IssuedSession) {
+	header.Add("Set-Cookie", m.NewCookie(issued.Key.Reveal(), apiv1.CeilSeconds(issued.CookieLifetime)).String())
 	if issued.Registration != "" {
-		header.Set(device.HeaderRegistration, k.Devices.RegistrationHeader(issued.Registration))
+		header.Set(device.HeaderRegistration, m.Devices.RegistrationHeader(issued.Registration))
 	}
 }
 
 // Clear expires the cookie if the request has one.
-func (k SessionCookieManager) Clear(header http.Header, r *http.Request) {
-	if _, presented := k.Value(r); presented {
-		header.Add("Set-Cookie", k.NewCookie("", -1).String())
+func (m SessionCookieManager) Clear(header http.Header, r *http.Request) {
+	if _, presented := m.Value(r); presented {
+		header.Add("Set-Cookie", m.NewCookie("", -1).String())
 	}
 }
 
 // NewCookie returns the session cookie. maxAge is in seconds, as in http.Cookie.
-func (k SessionCookieManager) NewCookie(value string, maxAge int) *http.Cookie {
+func (m SessionCookieManager) NewCookie(value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
-		Name:     k.name,
+		Name:     m.name,
 		Value:    value,
 		Path:     "/",
 		MaxAge:   maxAge,
@@ -121,13 +121,13 @@ func (k SessionCookieManager) NewCookie(value string, maxAge int) *http.Cookie {
 
 // HeaderWithoutSessionCookie returns the request's cookies without Hydrastore's, as one Cookie header value. It avoids
 // Request.Cookies, which drops values that browsers send and sites accept, such as JSON.
-func (k SessionCookieManager) HeaderWithoutSessionCookie(r *http.Request) string {
+func (m SessionCookieManager) HeaderWithoutSessionCookie(r *http.Request) string {
 	var kept []string
 	for _, line := range r.Header["Cookie"] {
 		for pair := range strings.SplitSeq(line, ";") {
 			pair = strings.Trim(pair, " \t")
 			name, _, _ := strings.Cut(pair, "=")
-			if name = strings.Trim(name, " \t"); pair != "" && name != k.name && !isReservedCookie(name) {
+			if name = strings.Trim(name, " \t"); pair != "" && name != m.name && !isReservedCookie(name) {
 				kept = append(kept, pair)
 			}
 		}

@@ -59,20 +59,20 @@ type IssuedCertificate struct {
 }
 
 // EnsureCA creates the CA, or renews its certificate when due. Renewal keeps the key, so node certificates stay valid.
-func (f Store) EnsureCA() (IssuedCertificate, error) {
-	found, err := f.readKeyPair(caName)
+func (s Store) EnsureCA() (IssuedCertificate, error) {
+	found, err := s.readKeyPair(caName)
 	if err != nil {
 		return IssuedCertificate{}, err
 	}
 	if found.cert != nil && !found.cert.IsCA {
 		return IssuedCertificate{}, fmt.Errorf("%s is not a CA certificate: use another directory", found.certFile)
 	}
-	if found.cert != nil && !f.isRenewalDue(found.cert) {
+	if found.cert != nil && !s.isRenewalDue(found.cert) {
 		return found.toIssuedCertificate(Kept), nil
 	}
-	return f.signCertificate(found, nil, &x509.Certificate{
+	return s.signCertificate(found, nil, &x509.Certificate{
 		Subject:               pkix.Name{CommonName: "Hydrastore CA"},
-		NotAfter:              f.now().Add(caLifetime),
+		NotAfter:              s.now().Add(caLifetime),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
 		MaxPathLenZero:        true,
@@ -82,18 +82,18 @@ func (f Store) EnsureCA() (IssuedCertificate, error) {
 
 // IssueNodeCertificate creates a node certificate, or renews it if it is due or lacks a name. The CA must be in the
 // directory.
-func (f Store) IssueNodeCertificate(n NodeSubject) (IssuedCertificate, error) {
+func (s Store) IssueNodeCertificate(n NodeSubject) (IssuedCertificate, error) {
 	if err := n.validate(); err != nil {
 		return IssuedCertificate{}, err
 	}
-	ca, err := f.readKeyPair(caName)
+	ca, err := s.readKeyPair(caName)
 	if err != nil {
 		return IssuedCertificate{}, err
 	}
 	if ca.cert == nil {
-		return IssuedCertificate{}, fmt.Errorf("no CA in directory %s: create one with hydrastore cert ca", f.Dir)
+		return IssuedCertificate{}, fmt.Errorf("no CA in directory %s: create one with hydrastore cert ca", s.Dir)
 	}
-	found, err := f.readKeyPair(n.Name)
+	found, err := s.readKeyPair(n.Name)
 	if err != nil {
 		return IssuedCertificate{}, err
 	}
@@ -103,17 +103,17 @@ func (f Store) IssueNodeCertificate(n NodeSubject) (IssuedCertificate, error) {
 			return IssuedCertificate{}, fmt.Errorf("%s was not signed by the CA in this directory: move it away first",
 				found.certFile)
 		}
-		if !f.isRenewalDue(found.cert) && hasAllSubjectAltNames(found.cert, names) {
+		if !s.isRenewalDue(found.cert) && hasAllSubjectAltNames(found.cert, names) {
 			return found.toIssuedCertificate(Kept), nil
 		}
 		names = append(names, subjectAltNames(found.cert)...) // a renewal keeps all names
 	}
-	notAfter := f.now().Add(nodeLifetime)
+	notAfter := s.now().Add(nodeLifetime)
 	if notAfter.After(ca.cert.NotAfter) {
 		return IssuedCertificate{}, fmt.Errorf("the CA expires on %s: renew it first with hydrastore cert ca",
 			ca.cert.NotAfter.Format(time.DateOnly))
 	}
-	return f.signCertificate(found, ca, nodeCertificateTemplate(n.Name, notAfter, names))
+	return s.signCertificate(found, ca, nodeCertificateTemplate(n.Name, notAfter, names))
 }
 
 // nodeCertificateTemplate returns the template of a node certificate, which is used for both the API and the peer port.
@@ -145,18 +145,18 @@ func (n NodeSubject) validate() error {
 }
 
 // isRenewalDue reports whether a certificate is in the last third of its lifetime.
-func (f Store) isRenewalDue(c *x509.Certificate) bool {
-	return c.NotAfter.Sub(f.now()) < c.NotAfter.Sub(c.NotBefore)/renewalDivisor
+func (s Store) isRenewalDue(c *x509.Certificate) bool {
+	return c.NotAfter.Sub(s.now()) < c.NotAfter.Sub(c.NotBefore)/renewalDivisor
 }
 
-func (f Store) now() time.Time {
-	if f.Now == nil {
+func (s Store) now() time.Time {
+	if s.Now == nil {
 		return time.Now()
 	}
-	return f.Now()
+	return s.Now()
 }
 
-func (f Store) path(name, extension string) string { return filepath.Join(f.Dir, name+extension) }
+func (s Store) path(name, extension string) string { return filepath.Join(s.Dir, name+extension) }
 
 // hasAllSubjectAltNames reports whether a certificate has all these names.
 func hasAllSubjectAltNames(c *x509.Certificate, names []string) bool {

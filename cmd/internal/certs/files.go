@@ -36,8 +36,8 @@ func (p *keyPair) toIssuedCertificate(o IssuanceStatus) IssuedCertificate {
 
 // readKeyPair loads the certificate and key with the given base name. A certificate without a key is an error. A key
 // without a certificate is left by an interrupted command.
-func (f Store) readKeyPair(name string) (*keyPair, error) {
-	p := &keyPair{certFile: f.path(name, ".pem"), keyFile: f.path(name, ".key")}
+func (s Store) readKeyPair(name string) (*keyPair, error) {
+	p := &keyPair{certFile: s.path(name, ".pem"), keyFile: s.path(name, ".key")}
 	key, err := readPEMBlock(p.keyFile, keyBlock)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func readPEMBlock(file, kind string) ([]byte, error) {
 }
 
 // signCertificate signs a certificate for p's key, generating the key if needed. With a nil signer it is self-signed.
-func (f Store) signCertificate(p, signer *keyPair, template *x509.Certificate) (IssuedCertificate, error) {
+func (s Store) signCertificate(p, signer *keyPair, template *x509.Certificate) (IssuedCertificate, error) {
 	outcome := Created
 	if p.cert != nil {
 		outcome = Renewed
@@ -97,7 +97,7 @@ func (f Store) signCertificate(p, signer *keyPair, template *x509.Certificate) (
 			return IssuedCertificate{}, err
 		}
 	}
-	template.NotBefore = f.now().Add(-clockSkew)
+	template.NotBefore = s.now().Add(-clockSkew)
 	parent := template
 	if signer == nil {
 		signer = p

@@ -20,68 +20,68 @@ type astRewriter struct {
 // maxOperands bounds the registers that a call of an intrinsic occupies. A function has 200.
 const maxOperands = 16
 
-func (w *astRewriter) enterNesting(line int) {
-	w.depth++
-	if w.depth > maxSyntaxDepth {
+func (r *astRewriter) enterNesting(line int) {
+	r.depth++
+	if r.depth > maxSyntaxDepth {
 		abortCompile(line, "chunk has too many syntax levels")
 	}
 }
 
-func (w *astRewriter) leaveNesting() { w.depth-- }
+func (r *astRewriter) leaveNesting() { r.depth-- }
 
 // rewriteBlock rewrites statements in a new scope, which starts with the given locals.
-func (w *astRewriter) rewriteBlock(stmts []ast.Stmt, locals ...string) []ast.Stmt {
-	defer w.closeScope(len(w.locals))
-	w.locals = append(w.locals, locals...)
-	return w.rewriteStmts(stmts)
+func (r *astRewriter) rewriteBlock(stmts []ast.Stmt, locals ...string) []ast.Stmt {
+	defer r.closeScope(len(r.locals))
+	r.locals = append(r.locals, locals...)
+	return r.rewriteStmts(stmts)
 }
 
-func (w *astRewriter) closeScope(outer int) { w.locals = w.locals[:outer] }
+func (r *astRewriter) closeScope(outer int) { r.locals = r.locals[:outer] }
 
-func (w *astRewriter) rewriteStmts(stmts []ast.Stmt) []ast.Stmt {
+func (r *astRewriter) rewriteStmts(stmts []ast.Stmt) []ast.Stmt {
 	var out []ast.Stmt
 	for _, stmt := range stmts {
 		// Detect "local function f", where f is in scope inside its own body. The parser sets LastLine for that form, but not
 		// for "local f =".
 		if s, ok := stmt.(*ast.LocalAssignStmt); ok && s.LastLine() != 0 {
-			out = append(out, w.rewriteStmt(localDeclaration(s.Names)))
+			out = append(out, r.rewriteStmt(localDeclaration(s.Names)))
 			stmt = withLine(s.Line(), &ast.AssignStmt{Lhs: identExprs(s.Names...), Rhs: s.Exprs})
 		}
-		out = append(out, w.rewriteStmt(stmt))
+		out = append(out, r.rewriteStmt(stmt))
 	}
 	return out
 }
 
-func (w *astRewriter) rewriteStmt(stmt ast.Stmt) ast.Stmt {
-	w.enterNesting(stmt.Line())
-	defer w.leaveNesting()
+func (r *astRewriter) rewriteStmt(stmt ast.Stmt) ast.Stmt {
+	r.enterNesting(stmt.Line())
+	defer r.leaveNesting()
 	switch s := stmt.(type) {
 	case *ast.AssignStmt:
-		return w.rewriteAssignment(s.Line(), s.Lhs, s.Rhs)
+		return r.rewriteAssignment(s.Line(), s.Lhs, s.Rhs)
 	case *ast.FuncDefStmt:
 		target := s.Name.Func
 		if target == nil {
 			target = &ast.AttrGetExpr{Object: s.Name.Receiver, Key: stringLiteral(s.Name.Method)}
 			s.Func.ParList.Names = slices.Insert(s.Func.ParList.Names, 0, "self")
 		}
-		return w.rewriteAssignment(s.Line(), []ast.Expr{target}, []ast.Expr{s.Func})
+		return r.rewriteAssignment(s.Line(), []ast.Expr{target}, []ast.Expr{s.Func})
 	case *ast.LocalAssignStmt:
-		s.Exprs = w.rewriteExprs(s.Exprs...)
-		w.locals = append(w.locals, s.Names...)
+		s.Exprs = r.rewriteExprs(s.Exprs...)
+		r.locals = append(r.locals, s.Names...)
 	case *ast.FuncCallStmt:
-		s.Expr = w.rewriteExpr(s.Expr)
+		s.Expr = r.rewriteExpr(s.Expr)
 	case *ast.DoBlockStmt:
-		s.Stmts = w.rewriteBlock(s.Stmts)
+		s.Stmts = r.rewriteBlock(s.Stmts)
 	case *ast.IfStmt:
-		s.Condition = w.rewriteExpr(s.Condition)
-		s.Then = w.rewriteBlock(s.Then)
-		s.Else = w.rewriteBlock(s.Else)
+		s.Condition = r.rewriteExpr(s.Condition)
+		s.Then = r.rewriteBlock(s.Then)
+		s.Else = r.rewriteBlock(s.Else)
 	case *ast.ReturnStmt:
-		s.Exprs = w.rewriteExprs(s.Exprs...)
+		s.Exprs = r.rewriteExprs(s.Exprs...)
 	case *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt, *ast.GenericForStmt:
-		before := w.functions
-		stmt = w.rewriteLoop(stmt)
-		if w.functions > before {
+		before := r.functions
+		stmt = r.rewriteLoop(stmt)
+		if r.functions > before {
 			return closeUpvaluesAfter(stmt)
 		}
 	case *ast.BreakStmt:
@@ -93,58 +93,58 @@ func (w *astRewriter) rewriteStmt(stmt ast.Stmt) ast.Stmt {
 
 // rewriteAssignment evaluates all operands into temporaries and then assigns from right to left. gopher-lua would
 // overwrite locals while it still evaluates the right side, which breaks "a, b = b, a".
-func (w *astRewriter) rewriteAssignment(line int, targets, values []ast.Expr) ast.Stmt {
+func (r *astRewriter) rewriteAssignment(line int, targets, values []ast.Expr) ast.Stmt {
 	var loads, stores []ast.Stmt
 	var names []string
 	for i, target := range targets {
 		object, key, value := fmt.Sprint(i, "object"), fmt.Sprint(i, "key"), fmt.Sprint(i, "value")
 		names = append(names, value)
 		if field, ok := target.(*ast.AttrGetExpr); ok {
-			loads = append(loads, localDeclaration([]string{object, key}, w.rewriteExprs(field.Object, field.Key)...))
+			loads = append(loads, localDeclaration([]string{object, key}, r.rewriteExprs(field.Object, field.Key)...))
 			stores = append(stores, &ast.FuncCallStmt{Expr: intrinsicCall(line, opSet, identExprs(object, key, value)...)})
-		} else if slices.Contains(w.locals, target.(*ast.IdentExpr).Value) {
+		} else if slices.Contains(r.locals, target.(*ast.IdentExpr).Value) {
 			stores = append(stores, &ast.AssignStmt{Lhs: []ast.Expr{target}, Rhs: identExprs(value)})
 		} else {
 			stores = append(stores, &ast.FuncCallStmt{Expr: intrinsicCall(line, opSetGlobal)})
 		}
 	}
-	loads = append(loads, localDeclaration(names, w.rewriteExprs(values...)...))
+	loads = append(loads, localDeclaration(names, r.rewriteExprs(values...)...))
 	slices.Reverse(stores)
 	return doBlock(append(loads, stores...)...)
 }
 
-func (w *astRewriter) rewriteLoop(stmt ast.Stmt) ast.Stmt {
+func (r *astRewriter) rewriteLoop(stmt ast.Stmt) ast.Stmt {
 	// gopher-lua computes a wrong target for a backward jump to another jump, so no loop body starts with one.
 	padding := []ast.Stmt{doBlock(localDeclaration([]string{"(padding)"}))}
 	switch s := stmt.(type) {
 	case *ast.WhileStmt:
-		exit := &ast.IfStmt{Condition: &ast.UnaryNotOpExpr{Expr: w.rewriteExpr(s.Condition)}}
+		exit := &ast.IfStmt{Condition: &ast.UnaryNotOpExpr{Expr: r.rewriteExpr(s.Condition)}}
 		exit.Then = []ast.Stmt{&ast.BreakStmt{}}
-		s.Condition, s.Stmts = &ast.TrueExpr{}, slices.Concat(padding, []ast.Stmt{exit}, w.rewriteBlock(s.Stmts))
+		s.Condition, s.Stmts = &ast.TrueExpr{}, slices.Concat(padding, []ast.Stmt{exit}, r.rewriteBlock(s.Stmts))
 	case *ast.RepeatStmt:
-		defer w.closeScope(len(w.locals))
-		s.Stmts = slices.Concat(padding, w.rewriteStmts(s.Stmts))
-		s.Condition = w.rewriteExpr(s.Condition)
+		defer r.closeScope(len(r.locals))
+		s.Stmts = slices.Concat(padding, r.rewriteStmts(s.Stmts))
+		s.Condition = r.rewriteExpr(s.Condition)
 	case *ast.NumberForStmt:
-		s.Init = w.rewriteLoopBound(s.Init, "initial value")
-		s.Limit = w.rewriteLoopBound(s.Limit, "limit")
-		s.Step = w.rewriteLoopBound(s.Step, "step")
-		s.Stmts = w.rewriteBlock(s.Stmts, s.Name)
+		s.Init = r.rewriteLoopBound(s.Init, "initial value")
+		s.Limit = r.rewriteLoopBound(s.Limit, "limit")
+		s.Step = r.rewriteLoopBound(s.Step, "step")
+		s.Stmts = r.rewriteBlock(s.Stmts, s.Name)
 	case *ast.GenericForStmt: // gopher-lua does not pad the expressions to three
 		names := []string{"(iterator)", "(state)", "(control)"}
-		start := localDeclaration(names, w.rewriteExprs(s.Exprs...)...)
-		s.Exprs, s.Stmts = identExprs(names...), slices.Concat(padding, w.rewriteBlock(s.Stmts, s.Names...))
+		start := localDeclaration(names, r.rewriteExprs(s.Exprs...)...)
+		s.Exprs, s.Stmts = identExprs(names...), slices.Concat(padding, r.rewriteBlock(s.Stmts, s.Names...))
 		return doBlock(start, s)
 	}
 	return stmt
 }
 
 // rewriteLoopBound converts an operand of a numeric for loop, which may be a string such as ARGV[1].
-func (w *astRewriter) rewriteLoopBound(e ast.Expr, role string) ast.Expr {
+func (r *astRewriter) rewriteLoopBound(e ast.Expr, role string) ast.Expr {
 	if e == nil {
 		return nil
 	}
-	return intrinsicCall(e.Line(), opLoopBound, w.rewriteExpr(e), stringLiteral(role))
+	return intrinsicCall(e.Line(), opLoopBound, r.rewriteExpr(e), stringLiteral(role))
 }
 
 // closeUpvaluesAfter wraps a loop in a block with a captured local. The end of that block closes the upvalues that
@@ -157,19 +157,19 @@ func closeUpvaluesAfter(loop ast.Stmt) ast.Stmt {
 	return doBlock(localDeclaration(names, capture), loop)
 }
 
-func (w *astRewriter) rewriteExprs(list ...ast.Expr) []ast.Expr {
+func (r *astRewriter) rewriteExprs(list ...ast.Expr) []ast.Expr {
 	for i, e := range list {
-		list[i] = w.rewriteExpr(e)
+		list[i] = r.rewriteExpr(e)
 	}
 	return list
 }
 
-func (w *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
+func (r *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
 	if expr == nil {
 		return nil
 	}
-	w.enterNesting(expr.Line())
-	defer w.leaveNesting()
+	r.enterNesting(expr.Line())
+	defer r.leaveNesting()
 	switch e := expr.(type) {
 	case *ast.NumberExpr: // gopher-lua reads numbers by the rules of Go
 		n, ok := parseNumber(e.Value)
@@ -178,52 +178,52 @@ func (w *astRewriter) rewriteExpr(expr ast.Expr) ast.Expr {
 		}
 		e.Value = strconv.FormatFloat(n, 'g', -1, 64)
 	case *ast.AttrGetExpr:
-		e.Object, e.Key = w.rewriteExpr(e.Object), w.rewriteExpr(e.Key)
+		e.Object, e.Key = r.rewriteExpr(e.Object), r.rewriteExpr(e.Key)
 	case *ast.FuncCallExpr:
-		e.Func = w.rewriteExpr(e.Func)
-		e.Receiver = w.rewriteExpr(e.Receiver)
-		e.Args = w.rewriteExprs(e.Args...)
+		e.Func = r.rewriteExpr(e.Func)
+		e.Receiver = r.rewriteExpr(e.Receiver)
+		e.Args = r.rewriteExprs(e.Args...)
 	case *ast.LogicalOpExpr:
-		e.Lhs, e.Rhs = w.rewriteExpr(e.Lhs), w.rewriteExpr(e.Rhs)
+		e.Lhs, e.Rhs = r.rewriteExpr(e.Lhs), r.rewriteExpr(e.Rhs)
 	case *ast.RelationalOpExpr:
-		e.Lhs, e.Rhs = w.rewriteExpr(e.Lhs), w.rewriteExpr(e.Rhs)
+		e.Lhs, e.Rhs = r.rewriteExpr(e.Lhs), r.rewriteExpr(e.Rhs)
 	case *ast.ArithmeticOpExpr:
-		e.Lhs, e.Rhs = w.rewriteExpr(e.Lhs), w.rewriteExpr(e.Rhs)
+		e.Lhs, e.Rhs = r.rewriteExpr(e.Lhs), r.rewriteExpr(e.Rhs)
 		if e.Operator == "%" {
 			return intrinsicCall(e.Line(), opModulo, e.Lhs, e.Rhs)
 		}
 	case *ast.UnaryMinusOpExpr:
-		e.Expr = w.rewriteExpr(e.Expr)
+		e.Expr = r.rewriteExpr(e.Expr)
 	case *ast.UnaryNotOpExpr:
-		e.Expr = w.rewriteExpr(e.Expr)
+		e.Expr = r.rewriteExpr(e.Expr)
 	case *ast.UnaryLenOpExpr:
-		e.Expr = w.rewriteExpr(e.Expr)
+		e.Expr = r.rewriteExpr(e.Expr)
 	case *ast.StringConcatOpExpr:
-		return w.rewriteConcat(e)
+		return r.rewriteConcat(e)
 	case *ast.TableExpr:
-		return w.rewriteTable(e)
+		return r.rewriteTable(e)
 	case *ast.FunctionExpr:
-		w.functions++
-		if w.functions > maxFunctions {
+		r.functions++
+		if r.functions > maxFunctions {
 			abortCompile(e.Line(), fmt.Sprintf("script has more than %d functions", maxFunctions))
 		}
-		e.Stmts = w.rewriteBlock(e.Stmts, e.ParList.Names...)
+		e.Stmts = r.rewriteBlock(e.Stmts, e.ParList.Names...)
 		return intrinsicCall(e.Line(), opClosure, e)
 	}
 	return expr
 }
 
-func (w *astRewriter) rewriteConcat(e *ast.StringConcatOpExpr) ast.Expr {
+func (r *astRewriter) rewriteConcat(e *ast.StringConcatOpExpr) ast.Expr {
 	var operands []ast.Expr
 	var last ast.Expr
 	for link, ok := e, true; ok; link, ok = last.(*ast.StringConcatOpExpr) {
 		operands, last = append(operands, link.Lhs), link.Rhs
 	}
-	return intrinsicCall(e.Line(), opConcat, w.rewriteExprs(append(operands, parenthesize(last))...)...)
+	return intrinsicCall(e.Line(), opConcat, r.rewriteExprs(append(operands, parenthesize(last))...)...)
 }
 
 // rewriteTable turns {a, k = b} into opTable("ip", a, "k", b). A long constructor becomes a chain of calls.
-func (w *astRewriter) rewriteTable(e *ast.TableExpr) ast.Expr {
+func (r *astRewriter) rewriteTable(e *ast.TableExpr) ast.Expr {
 	shape := stringLiteral("")
 	chain := intrinsicCall(e.Line(), opTable, shape)
 	for i, field := range e.Fields {
@@ -239,9 +239,9 @@ func (w *astRewriter) rewriteTable(e *ast.TableExpr) ast.Expr {
 			shape.Value += string(shapeItem)
 		} else {
 			shape.Value += string(shapePair)
-			chain.Args = append(chain.Args, w.rewriteExpr(field.Key))
+			chain.Args = append(chain.Args, r.rewriteExpr(field.Key))
 		}
-		chain.Args = append(chain.Args, w.rewriteExpr(field.Value))
+		chain.Args = append(chain.Args, r.rewriteExpr(field.Value))
 	}
 	return chain
 }

@@ -121,22 +121,22 @@ func decodeDevalueJSON(s *inputCursor) any {
 	return s.runDecoders("0", table.decodeIndexReference, table.decodeValue)
 }
 
-func (t devalueFlatArray) decodeIndexReference(s *inputCursor) any {
+func (a devalueFlatArray) decodeIndexReference(s *inputCursor) any {
 	switch i, err := strconv.Atoi(s.takeRest()); {
-	case err != nil || i >= len(t):
+	case err != nil || i >= len(a):
 		return UnreadableValue{}
 	case i < 0: // undefined, NaN and the like
 		return "null"
 	default:
-		return t[i]
+		return a[i]
 	}
 }
 
-func (t devalueFlatArray) decodeValue(s *inputCursor) any {
+func (a devalueFlatArray) decodeValue(s *inputCursor) any {
 	if s.peek() != '{' && s.peek() != '[' {
 		return parseJSONScalar(s.takeRest())
 	}
-	follow := func(s *inputCursor) any { return s.runDecoders(s.takeRest(), t.decodeIndexReference, t.decodeValue) }
+	follow := func(s *inputCursor) any { return s.runDecoders(s.takeRest(), a.decodeIndexReference, a.decodeValue) }
 	o := &object{}
 	isMap := strings.HasPrefix(s.rest, `["Map"`)
 	i := 0
@@ -146,7 +146,7 @@ func (t devalueFlatArray) decodeValue(s *inputCursor) any {
 		case !isMap:
 			s.addUndecodedMember(o, name, raw, follow)
 		case i%2 == 1:
-			key = s.runDecoders(raw, t.decodeIndexReference, decodeJSON)
+			key = s.runDecoders(raw, a.decodeIndexReference, decodeJSON)
 		case i > 0:
 			s.addUndecodedMember(o, key, raw, follow)
 		}

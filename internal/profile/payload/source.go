@@ -10,86 +10,86 @@ type inputCursor struct {
 	failed bool
 }
 
-func (s *inputCursor) markDecodingFailed() {
-	s.rest, s.failed = "", true
+func (c *inputCursor) markDecodingFailed() {
+	c.rest, c.failed = "", true
 }
 
 // enforceDecodingLimits charges one value to the decoding work limit and checks the nesting depth. It reports whether
 // decoding may continue.
-func (s *inputCursor) enforceDecodingLimits(depth int) bool {
-	if !s.spendDecodingBudget(1) || depth > maxDepth {
-		s.markDecodingFailed()
+func (c *inputCursor) enforceDecodingLimits(depth int) bool {
+	if !c.spendDecodingBudget(1) || depth > maxDepth {
+		c.markDecodingFailed()
 	}
-	return !s.failed
+	return !c.failed
 }
 
-func (s *inputCursor) take(n int) string {
-	if n < 0 || n > len(s.rest) {
-		s.markDecodingFailed()
+func (c *inputCursor) take(n int) string {
+	if n < 0 || n > len(c.rest) {
+		c.markDecodingFailed()
 		return ""
 	}
-	taken := s.rest[:n]
-	s.rest = s.rest[n:]
+	taken := c.rest[:n]
+	c.rest = c.rest[n:]
 	return taken
 }
 
-func (s *inputCursor) takeRest() string { return s.take(len(s.rest)) }
+func (c *inputCursor) takeRest() string { return c.take(len(c.rest)) }
 
 // peek returns the next byte without taking it, or 0 at the end.
-func (s *inputCursor) peek() byte {
-	if s.rest == "" {
+func (c *inputCursor) peek() byte {
+	if c.rest == "" {
 		return 0
 	}
-	return s.rest[0]
+	return c.rest[0]
 }
 
-func (s *inputCursor) takeByte() byte {
-	if taken := s.take(1); taken != "" {
+func (c *inputCursor) takeByte() byte {
+	if taken := c.take(1); taken != "" {
 		return taken[0]
 	}
 	return 0
 }
 
 // takeUntil returns the text before the next delimiter, and consumes both.
-func (s *inputCursor) takeUntil(delimiter byte) string {
-	i := strings.IndexByte(s.rest, delimiter)
+func (c *inputCursor) takeUntil(delimiter byte) string {
+	i := strings.IndexByte(c.rest, delimiter)
 	if i < 0 {
-		s.markDecodingFailed()
+		c.markDecodingFailed()
 		return ""
 	}
-	taken := s.rest[:i]
-	s.rest = s.rest[i+1:]
+	taken := c.rest[:i]
+	c.rest = c.rest[i+1:]
 	return taken
 }
 
-func (s *inputCursor) expect(text string) {
-	if s.take(len(text)) != text {
-		s.markDecodingFailed()
+func (c *inputCursor) expect(text string) {
+	if c.take(len(text)) != text {
+		c.markDecodingFailed()
 	}
 }
 
 // takeBigEndian reads a big-endian unsigned integer of n bytes, at most 8.
-func (s *inputCursor) takeBigEndian(n int) uint64 {
+func (c *inputCursor) takeBigEndian(n int) uint64 {
 	var value uint64
-	for _, b := range []byte(s.take(n)) {
+	for _, b := range []byte(c.take(n)) {
 		value = value<<8 | uint64(b)
 	}
 	return value
 }
 
-func (s *inputCursor) takeLittleEndian(n int) uint64 {
+func (c *inputCursor) takeLittleEndian(n int) uint64 {
 	var value uint64
-	for i, b := range []byte(s.take(n)) {
+	for i, b := range []byte(c.take(n)) {
 		value |= uint64(b) << (8 * i)
 	}
 	return value
 }
 
 // takeString consumes and returns length bytes. length comes from untrusted input and may exceed what is left.
-func (s *inputCursor) takeString(length uint64) string {
-	if length > uint64(len(s.rest)) {
-		s.markDecodingFailed()
+func (c *inputCursor) takeString(length uint64) string {
+	if length > uint64(len(c.rest)) {
+		c.markDecodingFailed()
 		return ""
 	}
-	return s.take(int(length))
+	return c.take(int(length))
 }

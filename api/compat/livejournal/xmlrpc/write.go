@@ -35,13 +35,13 @@ func EncodeFault(code int, text string) []byte {
 }
 
 // write writes the struct as a value, with members sorted by name.
-func (o ResponseStruct) write(b *bytes.Buffer) {
+func (s ResponseStruct) write(b *bytes.Buffer) {
 	b.WriteString("<value><struct>")
-	for _, name := range slices.Sorted(maps.Keys(o)) {
+	for _, name := range slices.Sorted(maps.Keys(s)) {
 		b.WriteString("<member><name>")
 		writeEscaped(b, name)
 		b.WriteString("</name><value>")
-		switch v := o[name].(type) {
+		switch v := s[name].(type) {
 		case int64:
 			fmt.Fprintf(b, "<int>%d</int>", v)
 		case string:
