@@ -85,10 +85,14 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.Err }
 
 // Is reports whether target has the same code, field and message, or consists of the same code only. Both
-// errors.Is(err, ErrKeyRotated()) and errors.Is(err, &Error{Code: c}) work.
+// errors.Is(err, ErrUnauthenticated()) and errors.Is(err, &Error{Code: c}) work.
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
-	return ok && t.Code == e.Code && (t.Message == e.Message && t.Field == e.Field || t.Message == "" && t.Field == "")
+	if !ok || t.Code != e.Code {
+		return false
+	}
+	codeOnly := t.Message == "" && t.Field == ""
+	return codeOnly || (t.Message == e.Message && t.Field == e.Field)
 }
 
 // CodeOf returns the code of err, CodeInternal when it carries none, "" for nil.

@@ -53,8 +53,10 @@ func ValidateApplication(a session.Application) error {
 		return session.Invalid("realm", "must have at most %d bytes and no slash", MaxApplicationNameBytes)
 	case len(a.UserField) > MaxUserFieldBytes:
 		return session.TooLarge("user_field", "must have at most %d bytes", MaxUserFieldBytes)
-	case len(a.Framework) > MaxApplicationNameBytes || a.Framework != "" && a.Profile != "":
-		return session.Invalid("framework", "must name a built-in profile, and excludes a custom profile")
+	case len(a.Framework) > MaxApplicationNameBytes:
+		return session.Invalid("framework", "must name a built-in profile")
+	case a.Framework != "" && a.Profile != "":
+		return session.Invalid("framework", "cannot be combined with a custom profile")
 	case len(a.Profile) > MaxProfileBytes || !utf8.ValidString(a.Profile):
 		return session.Invalid("profile", "must be UTF-8 of at most %d bytes", MaxProfileBytes)
 	case len(a.SessionPatterns) > MaxPatterns:

@@ -73,7 +73,7 @@ func CanonicalPatch(p session.AttributePatch, l AttributeLimits) (session.Attrib
 	return out, nil
 }
 
-// CanonicalAttributes is AttributePatch.Canonical for initial values. Null values are dropped.
+// CanonicalAttributes is CanonicalPatch for initial values. Null values are dropped.
 func CanonicalAttributes(a session.Attributes, l AttributeLimits) (session.Attributes, error) {
 	patch, err := CanonicalPatch(session.AttributePatch(a), l)
 	if err != nil {
@@ -155,7 +155,8 @@ func checkDepth(name string, value []byte) error {
 			inString = !inString
 		case inString:
 		case c == '{' || c == '[':
-			if depth++; depth > MaxAttributeDepth {
+			depth++
+			if depth > MaxAttributeDepth {
 				return session.TooLarge("attributes."+truncateForError(name), "a value nests at most %d levels deep",
 					MaxAttributeDepth)
 			}

@@ -13,7 +13,7 @@ const MaxAudienceBytes = 255
 func ValidateSiteHost(host string) error {
 	isIPv6 := strings.Count(host, ":") > 1 && strings.Trim(host, "0123456789abcdef:.") == ""
 	isName := host != "" && strings.Trim(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_") == ""
-	if !isName && !isIPv6 || len(session.SiteAudience(host)) > MaxAudienceBytes {
+	if (!isName && !isIPv6) || len(session.SiteAudience(host)) > MaxAudienceBytes {
 		return session.Invalid("site", "must be a host name in lower case, without scheme and port, such as wiki.example.com")
 	}
 	return nil

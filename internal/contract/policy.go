@@ -34,7 +34,7 @@ func DefaultPolicy() session.Policy {
 
 // ValidateSessionIdleTimeout validates a per-session idle timeout; 0 = none.
 func ValidateSessionIdleTimeout(idle time.Duration) error {
-	if idle < 0 || idle > MaxTimeout || idle != 0 && idle < MinIdleTimeout {
+	if idle != 0 && (idle < MinIdleTimeout || idle > MaxTimeout) {
 		return session.Invalid(
 			"idle_timeout_s", "must be 0 (none) or between %.0f and %.0f seconds", MinIdleTimeout.Seconds(),
 			MaxTimeout.Seconds(),

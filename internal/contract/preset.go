@@ -66,8 +66,11 @@ func Presets() []session.Policy {
 // no touch window unless p sets one.
 func compatibilityPreset(name string, p session.Policy) session.Policy {
 	preset := DefaultPolicy()
-	preset.Name, preset.IdleTimeout, preset.InactivityTimeout, preset.AbsoluteLifetime, preset.TouchWindow = name,
-		p.IdleTimeout, p.InactivityTimeout, 0, p.TouchWindow
+	preset.Name = name
+	preset.IdleTimeout = p.IdleTimeout
+	preset.InactivityTimeout = p.InactivityTimeout
+	preset.AbsoluteLifetime = 0
+	preset.TouchWindow = p.TouchWindow
 	preset.KeyFormat = p.KeyFormat
 	preset.PolicyLimits = p.PolicyLimits
 	preset.OnLimit = session.OnLimitReject
@@ -85,13 +88,18 @@ func compatibilityPreset(name string, p session.Policy) session.Policy {
 // because session libraries silently lose a rejected write.
 func applicationPreset() session.Policy {
 	p := DefaultPolicy()
-	p.Name, p.AbsoluteLifetime, p.OnLimit = PresetApplication, 0, session.OnLimitOldest
+	p.Name = PresetApplication
+	p.AbsoluteLifetime = 0
+	p.OnLimit = session.OnLimitOldest
 	return p
 }
 
 func owaspPreset(name string, idle, absolute time.Duration, bind session.AddressBinding) session.Policy {
 	p := DefaultPolicy()
-	p.Name, p.IdleTimeout, p.AbsoluteLifetime, p.BindAddress = name, idle, absolute, bind
+	p.Name = name
+	p.IdleTimeout = idle
+	p.AbsoluteLifetime = absolute
+	p.BindAddress = bind
 	return p
 }
 

@@ -26,8 +26,10 @@ const (
 // and the user's name there, such as "corp/ann". No account that can log in has such a name.
 func IsProviderUser(name string) bool {
 	provider, id, _ := strings.Cut(name, username.RealmSeparator)
-	return provider != "" && id != "" && isTrimmedLine(id) && len(name) <= session.MaxUserNameBytes &&
-		!username.IsAnonymousOwner(name)
+	if provider == "" || id == "" || len(name) > session.MaxUserNameBytes {
+		return false
+	}
+	return isTrimmedLine(id) && !username.IsAnonymousOwner(name)
 }
 
 // DueSession is a session that its identity provider must confirm.
@@ -51,9 +53,10 @@ type Revalidation struct {
 // validateProviderLogin validates a login with a Provider.
 func validateProviderLogin(l session.Login) error {
 	switch {
-	case !IsProviderUser(l.User) || l.Identity == nil || l.Trusted || l.Anonymous || l.Permanent:
-		return session.Invalid("user",
-			"a login through an identity provider needs one of its users and a non-permanent session")
+	case !IsProviderUser(l.User) || l.Identity == nil:
+		return session.Invalid("user", "a login through an identity provider needs one of its users")
+	case l.Trusted || l.Anonymous || l.Permanent:
+		return session.Invalid("user", "a login through an identity provider cannot be trusted, anonymous or permanent")
 	case len(l.Provider.RefreshToken) > MaxRefreshTokenBytes:
 		return session.TooLarge("refresh_token", "the provider's refresh token has more than %d bytes", MaxRefreshTokenBytes)
 	}
@@ -71,7 +74,7 @@ func ValidateLoginIdentity(i session.ProviderIdentity) error {
 
 // ValidateLogoutIdentity validates the identity of a logout, which needs an issuer, and a subject or a SID.
 func ValidateLogoutIdentity(i session.ProviderIdentity) error {
-	if i.Issuer == "" || i.Subject == "" && i.SID == "" {
+	if i.Issuer == "" || (i.Subject == "" && i.SID == "") {
 		return session.Invalid("identity", "needs an issuer, and a subject or a sid")
 	}
 	return validateIdentityParts(i)

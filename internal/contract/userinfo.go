@@ -63,9 +63,11 @@ func ValidateGroupName(name string) error {
 func ValidateEmail(address string) error {
 	at := strings.LastIndexByte(address, '@')
 	switch {
+	case address == "":
+		return nil
 	case len(address) > MaxEmailBytes:
 		return session.TooLarge("email", "an e-mail address has at most %d bytes", MaxEmailBytes)
-	case address != "" && (at < 1 || at == len(address)-1 || !isTrimmedLine(address) || strings.Contains(address, " ")):
+	case at < 1 || at == len(address)-1 || !isTrimmedLine(address) || strings.Contains(address, " "):
 		return session.Invalid("email", "an e-mail address such as ann@example.org is needed")
 	}
 	return nil

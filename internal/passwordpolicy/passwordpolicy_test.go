@@ -27,7 +27,7 @@ func TestValidate_RejectsGuessable(t *testing.T) {
 		{"ada.lovelace", "ada.lovelace.1815", true},
 	} {
 		err := passwordpolicy.ValidateForUser(c.user, c.password)
-		if (err == nil) != c.ok || err != nil && session.CodeOf(err) != session.CodeInvalid {
+		if (err == nil) != c.ok || (err != nil && session.CodeOf(err) != session.CodeInvalid) {
 			t.Errorf("%q as the password of %s: %v, want it to be taken: %v", c.password, c.user, err, c.ok)
 		}
 	}

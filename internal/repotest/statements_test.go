@@ -14,7 +14,7 @@ import (
 
 // uncheckedStatementDirs are being restructured. The check skips them and their subdirectories.
 var uncheckedStatementDirs = []string{
-	"cmd/internal/cli", "fsm", "internal/contract", "internal/requestlog", "session",
+	"cmd/internal/cli", "fsm", "internal/requestlog",
 	"node/service", "node/sessions", "node/accounts", "node/apps", "node/admin",
 	"node/internal/authn", "node/internal/access",
 }

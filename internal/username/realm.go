@@ -48,7 +48,9 @@ func FoldPrefix(prefix string) (string, error) {
 // appUserName returns the name of an application user. An id that is too long or unprintable is replaced by its
 // SHA-256.
 func appUserName(realm, id string) string {
-	if len(realm)+len(RealmSeparator)+len(id) > session.MaxUserNameBytes || id != "" && !isValidAppUserID(id) {
+	tooLong := len(realm)+len(RealmSeparator)+len(id) > session.MaxUserNameBytes
+	unprintable := id != "" && !isValidAppUserID(id)
+	if tooLong || unprintable {
 		sum := sha256.Sum256([]byte(id))
 		id = "sha256:" + base64.RawURLEncoding.EncodeToString(sum[:])
 	}

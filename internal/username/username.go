@@ -66,7 +66,10 @@ func foldRune(r rune) rune {
 // isAssignedCodePoint reports whether r is assigned in the pinned Unicode version.
 func isAssignedCodePoint(r rune) bool {
 	i, found := searchRune(assignedTable, r)
-	return found || i > 0 && r <= assignedTable[i-1][1]
+	if found {
+		return true
+	}
+	return i > 0 && r <= assignedTable[i-1][1]
 }
 
 // searchRune returns the index of the row that starts with r, or its insertion index.

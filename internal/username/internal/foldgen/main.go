@@ -54,7 +54,8 @@ func writeAssignedCodePointTable(out *bytes.Buffer) {
 			r++
 		}
 		fmt.Fprintf(out, "{%#x, %#x},", first, r)
-		if ranges++; ranges%perLine == 0 {
+		ranges++
+		if ranges%perLine == 0 {
 			fmt.Fprintln(out)
 		}
 	}
@@ -81,8 +82,8 @@ func writeCaseFoldingTable(out *bytes.Buffer) {
 func smallestFoldRune(r rune) rune {
 	lowest := r
 	for f := unicode.SimpleFold(r); f != r; f = unicode.SimpleFold(f) {
-		if letter := unicode.IsLetter(f); letter == unicode.IsLetter(lowest) && f < lowest ||
-			letter && !unicode.IsLetter(lowest) {
+		isLetter, lowestIsLetter := unicode.IsLetter(f), unicode.IsLetter(lowest)
+		if (isLetter && !lowestIsLetter) || (isLetter == lowestIsLetter && f < lowest) {
 			lowest = f
 		}
 	}
