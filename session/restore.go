@@ -65,7 +65,7 @@ type AccessRegainedByRestore struct {
 	Reasons   []string `json:"reasons"`
 }
 
-// The reasons of a RegainedAccess.
+// The reasons of an AccessRegainedByRestore.
 const (
 	RegainRecreated      = "recreated" // the account was deleted or renamed, or never existed in this cluster
 	RegainEnabled        = "enabled"

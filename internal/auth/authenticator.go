@@ -37,7 +37,7 @@ type Authenticator interface {
 // ErrRejected means that the user is unknown or not allowed, or that the password is wrong.
 var ErrRejected = errors.New("user or password rejected")
 
-// Result is the result of Chain.Authenticate.
+// Result is the result of AuthenticatorChain.Authenticate.
 type Result struct {
 	GrantedPermissions
 	// Checked is true if the password was actually verified, so that the response tells an attacker whether a guess was

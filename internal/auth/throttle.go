@@ -32,7 +32,7 @@ type LoginThrottle struct {
 // AccountWindow is the time over which the attempts of LoginThrottle.PerAccount are replenished, evenly.
 const AccountWindow = time.Hour
 
-// DefaultLoginThrottle returns the defaults documented in Throttle.
+// DefaultLoginThrottle returns the defaults documented in LoginThrottle.
 func DefaultLoginThrottle() LoginThrottle {
 	return LoginThrottle{Window: 5 * time.Minute, PerUser: 10, PerAddress: 100, PerAccount: 100, PerNode: 256}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/clientnet"
 )
 
-// Limits configures a Set.
+// Limits configures a Limiter.
 type Limits struct {
 	// Total is the maximum number of open connections. It must be at least 1.
 	Total int
@@ -42,7 +42,7 @@ type subnetKey struct {
 	trusted bool
 }
 
-// New returns an empty Set.
+// New returns an empty Limiter.
 func New(limits Limits) *Limiter {
 	if limits.PerSubnet == 0 {
 		limits.PerSubnet = limits.Total

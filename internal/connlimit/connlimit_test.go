@@ -21,7 +21,7 @@ func (c *fakeConn) RemoteAddr() net.Addr {
 
 func (c *fakeConn) Close() error { c.closed = true; return nil }
 
-// port is a Set with the connections that were made to it.
+// port is a Limiter with the connections that were made to it.
 type port struct {
 	t     *testing.T
 	set   *connlimit.Limiter

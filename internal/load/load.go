@@ -24,7 +24,7 @@ type Store interface {
 	Logout(ctx context.Context, key session.Key) error
 }
 
-// Generator is a workload on a set of stores. Call Prepare first. Run may be called repeatedly.
+// Generator is a workload on a set of stores. Call CreateSessions first. Run may be called repeatedly.
 type Generator struct {
 	Workload    Workload
 	Stores      []Store              // loaded evenly
@@ -32,7 +32,7 @@ type Generator struct {
 	Policy      string               // of the sessions
 	Consistency contract.Consistency // of checks
 	Sessions    int                  // number that checks choose from
-	// Responses counts all responses during Prepare and Run. It may be read concurrently.
+	// Responses counts all responses during CreateSessions and Run. It may be read concurrently.
 	Responses ResponseCounter
 
 	keys []session.Key

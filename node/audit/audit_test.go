@@ -370,7 +370,7 @@ func (v *blockingWriter) bytes() []byte {
 	return bytes.Clone(v.text.Bytes())
 }
 
-// While the output is blocked, Entry never waits, and the gap line has the exact number of dropped lines.
+// While the output is blocked, RecordAppliedEntry never waits, and the gap line counts exactly the dropped lines.
 func TestQueue_CountsOverflowInGap(t *testing.T) {
 	t.Parallel()
 	const entries, limit = 5_000, 100

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// historyTimeBudget is roughly how long one call of History scans. The next call continues where it stopped.
+	// historyTimeBudget is roughly how long one call of ReadHistory scans. The next call continues where it stopped.
 	historyTimeBudget = 250 * time.Millisecond
 	// decompressTimeout is the time allowed for a compressed file, which can only be read from the start.
 	decompressTimeout = 2 * time.Second

@@ -25,8 +25,8 @@ const maxClockLead = 10 * time.Second
 const backupRetryAfter = 10 * time.Second
 
 // Backup takes a snapshot of everything acknowledged before the call, without stopping the cluster. The caller writes
-// it with Save and must call Release. It is for admins and operators. CodeOverloaded: this node is already writing two
-// backups.
+// it with WriteBackup and must call Release. It is for admins and operators. CodeOverloaded: this node is already
+// writing two backups.
 func (m *Manager) Backup(ctx context.Context, c contract.Call) (contract.Backup, error) {
 	ctx, cancel := m.core.WithTimeout(ctx)
 	defer cancel()

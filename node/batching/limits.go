@@ -4,7 +4,7 @@ package batching
 // are a login with maximum-size attributes and the re-encryption of such a session.
 func (l Limits) MaxCommandBytes() int { return l.BatchBytes / 4 * 3 }
 
-// Limits bounds what an Outbox queues and sends. All numbers must be positive.
+// Limits bounds what a CommandOutbox queues and sends. All numbers must be positive.
 type Limits struct {
 	QueueCommands   int // queued commands; further ones are rejected
 	QueueBytes      int // total size of queued commands

@@ -67,7 +67,7 @@ type CommandOutbox struct {
 	rejected prometheus.Counter
 }
 
-// New returns an Outbox. validate is fsm.Machine.ValidateCommand. deliver is called on its own goroutine for each
+// New returns a CommandOutbox. validate is fsm.Machine.ValidateCommand. deliver is called on its own goroutine for each
 // batch, and must return once every command has completed or was withdrawn by its caller.
 func New(l Limits, validate func(*fsmpb.Command) error, deliver func(*Batch)) *CommandOutbox {
 	o := &CommandOutbox{validate: validate, deliver: deliver, limits: l}

@@ -35,7 +35,7 @@ type Buffer struct {
 	first    uint64        // number of blocks[0]
 	since    Offset        // all events after this offset are buffered
 	last     uint64        // the newest entry
-	restarts uint64        // how often Restart was called
+	restarts uint64        // how often Reset was called
 	wake     chan struct{} // closed at the next event; nil if no reader waits
 }
 

@@ -37,7 +37,7 @@ type StalenessTracker = stalenessTracker
 // NewStalenessTracker exposes newStalenessTracker.
 var NewStalenessTracker = newStalenessTracker
 
-// Confirm and Age expose its methods.
+// Confirm and Staleness expose its methods.
 func (t *stalenessTracker) Confirm(at time.Duration, commit uint64) {
 	t.recordLeaderCommitIndex(at, commit)
 }

@@ -17,7 +17,7 @@ type clientConn struct {
 	link   *Link
 	remote Identity
 
-	// Guarded by wire.mu.
+	// Guarded by framedConn.mu.
 	pending map[uint64]*pendingCall // by call id
 	nextID  uint64
 	lastID  uint64 // nextID one interval ago

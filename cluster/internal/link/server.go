@@ -14,7 +14,7 @@ type serverConn struct {
 	from    Identity
 	methods map[string]Handler // of the connection's purpose; read-only
 
-	// Guarded by wire.mu.
+	// Guarded by framedConn.mu.
 	running map[uint64]context.CancelFunc // by call id
 	closing bool                          // new calls are rejected
 	idle    chan struct{}                 // closed once closing is set and no handler runs

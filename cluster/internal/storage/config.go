@@ -31,7 +31,7 @@ type Config struct {
 	WriteTimeout time.Duration
 	// SnapshotRetain is how many snapshots are kept; default 2: the newest and one to fall back on.
 	SnapshotRetain int
-	// SnapshotBytes and SnapshotCommands are the log growth at which Trigger.ShouldSnapshot returns true. Lower values
+	// SnapshotBytes and SnapshotCommands are the log growth at which SnapshotTrigger asks for a snapshot. Lower values
 	// give faster starts and a shorter log, but write more snapshots. Defaults 64 MiB and 1,000,000.
 	SnapshotBytes, SnapshotCommands uint64
 	// TrailingBytes is roughly how much log is retained before a snapshot, for lagging members. With lower values they

@@ -34,8 +34,8 @@ func NewLeadershipNotifier() *LeadershipNotifier {
 // Channel returns the channel for raft.Config.NotifyCh.
 func (n *LeadershipNotifier) Channel() chan<- bool { return n.notifyCh }
 
-// Changed returns a channel that receives a value after one or more changes. Call Leading for the state. The channel is
-// never closed.
+// Changed returns a channel that receives a value after one or more changes. Call IsLeader for the state. The channel
+// is never closed.
 func (n *LeadershipNotifier) Changed() <-chan struct{} { return n.changed }
 
 // IsLeader returns the latest notification and the number of notifications. The count reveals a leadership lost and
