@@ -441,7 +441,7 @@ func TestAccess_AdminListener(t *testing.T) {
 	defer func() { _ = f.server.Shutdown(t.Context()) }()
 	key, _ := f.newKey("admin")
 	for path, want := range map[string]int{
-		"/": 200, "/v1/users": 200, "/console/login": 200, "/.hydrastore/login": 404,
+		"/": 200, "/v1/users": 200, "/metrics": 200, "/console/login": 200, "/.hydrastore/login": 404,
 	} {
 		r := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+l.Addr().String()+path, nil))(t)
 		r.Header.Set("Authorization", "Bearer "+key.Reveal())

@@ -83,8 +83,8 @@ type Config struct {
 	// DisabledPaths maps the path of each disabled feature to a sentence that says how to enable it. It is the message
 	// of a 404 at or below that path. Paths have no trailing slash. Default: none.
 	DisabledPaths map[string]string
-	// AdminListener moves the console and the requests that need contract.AdminScopes from the public listener to that of
-	// Server.ServeAdmin. Default false.
+	// AdminListener moves the console, /metrics and the requests that need contract.AdminScopes from the public listener
+	// to that of Server.ServeAdmin. Default false.
 	AdminListener bool
 
 	// RedisPort is this node's Redis protocol port, for the Redis URLs that the API returns to applications. RedisTLS

@@ -1633,6 +1633,9 @@ paths:
       operationId: metrics
       tags: [service]
       summary: Get Prometheus metrics
+      description: |
+        A node serves two scrapes at once, for at most 10 seconds each, and responds to others with 503. With
+        `api.admin_listen`, `api.listen` responds with 404.
       security: []
       responses:
         "200":

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/labstack/echo/v4"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/forwardauth"
@@ -54,7 +53,9 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 		ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
 		RedisPort: c.RedisPort, RedisTLS: c.RedisTLS, OperatorHost: c.OperatorHost,
 		Stopping: s.stopping, Ready: s.checkReady, ForwardAuth: forward.Serve, Document: document,
-		Metrics: promhttp.HandlerFor(c.Gatherer, promhttp.HandlerOpts{}),
+	}
+	if !c.AdminListener || kind != publicListener {
+		h.rest.Metrics = s.metrics.scrape
 	}
 	e := echo.New()
 	e.HideBanner, e.HidePort = true, true
@@ -82,8 +83,11 @@ func (rt *router) serviceIndex() *apiv1.ServiceIndex {
 		return nil
 	}
 	index := &apiv1.ServiceIndex{
-		Service: "Hydrastore", Paths: []string{"/openapi.yaml", rest.PathLivez, rest.PathReadyz, "/metrics"},
+		Service: "Hydrastore", Paths: []string{"/openapi.yaml", rest.PathLivez, rest.PathReadyz},
 		Protocols: []string{"rest"}, Console: "disabled; set api.console to enable it",
+	}
+	if rt.rest.Metrics != nil {
+		index.Paths = append(index.Paths, "/metrics")
 	}
 	for _, route := range rt.mounted {
 		index.Protocols = append(index.Protocols, route.name)

@@ -49,7 +49,7 @@ type Handler struct {
 
 	Stopping    context.Context                                   // ends event streams when the listeners close
 	Ready       func(local bool) error                            // Service.Ready, or an error while the node drains
-	Metrics     http.Handler                                      // serves /metrics
+	Metrics     http.Handler                                      // serves /metrics; nil = another listener does
 	Index       *apiv1.ServiceIndex                               // the response to GET /; nil = redirect to the console
 	Document    []byte                                            // openapi.yaml
 	ForwardAuth func(echo.Context, apiv1.ForwardAuthParams) error // serves /v1/forward-auth

@@ -9,6 +9,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/api/internal/httpx"
 	"github.com/hydrastore/hydrastore/api/protocol"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // Paths of the health checks.
@@ -36,8 +37,14 @@ func (h *Handler) readyz(c echo.Context, p apiv1.ReadyzParams) error {
 }
 
 func (h *Handler) metrics(c echo.Context) error {
+	if h.Metrics == nil {
+		return session.Errorf(session.CodeNotFound, "this node serves its metrics only at api.admin_listen")
+	}
 	page := bufferedResponse{header: c.Response().Header(), status: http.StatusOK}
 	h.Metrics.ServeHTTP(&page, c.Request())
+	if page.status == http.StatusServiceUnavailable {
+		return session.Errorf(session.CodeUnavailable, "too many scrapes are running, or this one timed out: try again")
+	}
 	return h.Budget.WriteResponse(c, page.status, page.body.Bytes())
 }
 

@@ -213,3 +213,18 @@ func TestChart_ServiceMonitorSelectsOneService(t *testing.T) {
 		t.Errorf("want a ServiceMonitor and one Service with its label, got:\n%s", text)
 	}
 }
+
+func TestChart_ServiceMonitorFollowsAdminListener(t *testing.T) {
+	t.Parallel()
+	for listen, wanted := range map[string][]string{
+		"":             {"- port: api\n"},
+		"0.0.0.0:8705": {"- port: admin\n", "{name: admin, port: 8705}"},
+	} {
+		text, _ := render(t, allFeatures, "--set=serviceMonitor.enabled=true", "--set=config.api.admin_listen="+listen)
+		for _, want := range wanted {
+			if !strings.Contains(text, want) {
+				t.Errorf("with api.admin_listen %q: want %q in:\n%s", listen, want, text)
+			}
+		}
+	}
+}

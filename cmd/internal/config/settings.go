@@ -89,8 +89,8 @@ func (l *loader) apiSettings() []Setting {
 			Help:  "Listen address of the HTTP API."},
 		{Key: "api.admin_listen",
 			value: stringParser().withValidation(skipEmptyString(checkListenAddress)).bindTo(&a.AdminListen),
-			Help: "Listen address of the console and the [admin API](security.md#admin-listener), which `api.listen` " +
-				"then rejects. It shares the settings for TLS and proxies. Default: `api.listen` serves them."},
+			Help: "Listen address of the console, `/metrics` and the [admin API](security.md#admin-listener), which " +
+				"`api.listen` then rejects. It shares the settings for TLS and proxies. Default: `api.listen` serves them."},
 		{Key: "api.advertise",
 			value: stringParser().withValidation(skipEmptyString(checkDialAddress)).bindTo(&c.Cluster.APIAddress),
 			Help: "host:port at which clients reach this node's API; `cluster members` shows it. Default: `api.listen`, " +

@@ -81,7 +81,7 @@ func TestTLS_FailedHandshakesAreLoggedAndCounted(t *testing.T) {
 	for metric, want := range map[string]string{"http_tls": "4", "redis_tls": "2", "peer": "2"} {
 		line := "\nhydrastore_" + metric + "_handshake_failures_total " + want + "\n"
 		testutil.Eventually(t, line, func() bool {
-			response, err := client.Get("https://" + s.Address() + "/metrics")
+			response, err := client.Get("https://" + free[0] + "/metrics")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -150,3 +150,8 @@ protocols:
 {{- end -}}
 {{- mergeOverwrite (deepCopy .Values.config) (include "hydrastore.ownSettings" . | fromYaml) | toYaml -}}
 {{- end -}}
+
+{{/* The port of config.api.admin_listen, or nothing. If there is one, the nodes serve /metrics only there. */}}
+{{- define "hydrastore.adminPort" -}}
+{{- dig "api" "admin_listen" "" .Values.config | splitList ":" | last -}}
+{{- end -}}

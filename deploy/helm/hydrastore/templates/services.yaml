@@ -27,6 +27,9 @@ spec:
   ports:
     - {name: api, port: 8700, targetPort: api}
     - {name: peer, port: 8701, targetPort: peer}
+    {{- with include "hydrastore.adminPort" . }}
+    - {name: admin, port: {{ . }}}
+    {{- end }}
     {{- if .Values.sentinel.enabled }}
     - {name: redis, port: 8703, targetPort: redis}
     - {name: sentinel, port: 26379, targetPort: sentinel}
