@@ -15,6 +15,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/tlsreload"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // Config is copied by New and not changed afterwards. Start from DefaultConfig.
@@ -38,6 +39,8 @@ type Config struct {
 	LoginPage string
 	// ForbiddenPage is its redirect target for a user who lacks permission, likewise. "" = none.
 	ForbiddenPage string
+	// AllowsSite reports whether forward auth may admit requests to a site; the others get 403. Default: all sites.
+	AllowsSite func(session.Audience) bool
 	// DevicePrefix is the path prefix of the endpoints at which browsers bind sessions to devices. It ends in a slash.
 	// Default: device.DefaultPrefix.
 	DevicePrefix string

@@ -44,7 +44,7 @@ func newRouter(s *Server, kind listenerKind) *echo.Echo {
 	h.addresses.Unix = forOperatorSocket
 	forward := &forwardauth.Handler{
 		Service: s.service, Addresses: h.addresses, Cookies: s.cookies, LoginPage: c.LoginPage,
-		ForbiddenPage: c.ForbiddenPage,
+		ForbiddenPage: c.ForbiddenPage, AllowsSite: c.AllowsSite,
 	}
 	h.rest = &rest.Handler{
 		Service: s.service, Operator: forOperatorSocket, Addresses: h.addresses, Cookies: s.cookies, Budget: &h.bodies,

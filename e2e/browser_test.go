@@ -215,10 +215,25 @@ func TestPages_SingleSignOn(t *testing.T) {
 	c.must(0, http.StatusCreated, newUser(c.admin(), "ann", servicePassword, "user"))
 	for _, p := range proxies() {
 		switch p.name {
-		case "caddy": // the only file that routes by host name
+		case "nginx":
+			p.file, p.rewrite = "nginx.conf", func(t *testing.T, shipped string) string {
+				t.Helper()
+				block := shipped[strings.Index(shipped, "    server {"):strings.LastIndex(shipped, "}")]
+				blocks := block
+				for _, origin := range append([]string{loginHost}, sites...) {
+					blocks += mustReplace(t, block, "server_name localhost", "server_name "+strings.TrimPrefix(origin, "http://"))
+				}
+				return mustReplace(t, shipped, block, blocks)
+			}
+		case "caddy":
 			p.file, p.rewrite = "Caddyfile", func(t *testing.T, shipped string) string {
 				t.Helper()
 				return mustReplace(t, shipped, "http://localhost:8080,", "http://*.*.localhost:8080, http://localhost:8080,")
+			}
+		case "traefik":
+			p.file, p.rewrite = "traefik-site.yaml", func(t *testing.T, shipped string) string {
+				t.Helper()
+				return mustReplace(t, shipped, "Host(`{{$site}}`)", "HostRegexp(`localhost$`)")
 			}
 		case "haproxy", "envoy":
 			continue

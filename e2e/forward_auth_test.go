@@ -185,16 +185,7 @@ func TestForwardAuth_Proxies(t *testing.T) {
 				cookie := wantLogin(t, l)
 				wantKnown(t, l, cookie)
 				wantCookiesFiltered(t, l, cookie)
-				forged := script("/secret")
-				forged.headers["Cookie"], forged.headers["X-Forwarded-Host"] = "__Host-session="+otherSite, "other.example"
-				if _, err := l.expect(http.StatusUnauthorized, forged); err != nil {
-					t.Errorf("with another site's cookie and name: %v", err)
-				}
-				forged.headers["Host"] = l.address + ",other.example"
-				if a, err := l.do(forged); err != nil ||
-					(a.status != http.StatusUnauthorized && a.status != http.StatusBadRequest) {
-					t.Errorf("with another site's cookie, and its name after the port: got %d, %v", a.status, err)
-				}
+				wantOtherSiteRejected(t, l, "__Host-session="+otherSite)
 				wantApplicationTraffic(t, l, cookie)
 				if p.rewrite == nil {
 					wantExampleRules(t, l, cookie)
@@ -225,6 +216,31 @@ func TestForwardAuth_Proxies(t *testing.T) {
 			})
 		}
 	})
+}
+
+// wantOtherSiteRejected checks that no host name lets the cookie of other.example through.
+func wantOtherSiteRejected(t *testing.T, l *httpConn, cookie string) {
+	t.Helper()
+	forged := script("/secret")
+	forged.headers["Cookie"], forged.headers["X-Forwarded-Host"] = cookie, "other.example"
+	if _, err := l.expect(http.StatusUnauthorized, forged); err != nil {
+		t.Errorf("with another site's cookie and name: %v", err)
+	}
+	_, port, _ := strings.Cut(l.address, ":")
+	for _, test := range []struct{ host, path string }{
+		{"other.example", "/secret"},
+		{"other.example", "/public-example/"},
+		{"other.example", loginPage},
+		{"other.example:" + port, "/secret"},
+		{l.address + ",other.example", "/secret"},
+	} {
+		forged.path, forged.headers["Host"] = test.path, test.host
+		a, err := l.do(forged)
+		unrouted := a.status == http.StatusOK && len(a.text) == 0 // Caddy's response for an unknown host
+		if err != nil || (a.status/100 != 4 && !unrouted) {
+			t.Errorf("%+v with another site's cookie: got %d %.200s, %v", test, a.status, a.text, err)
+		}
+	}
 }
 
 // spoofedHeaders are headers with which a client claims to be the admin.

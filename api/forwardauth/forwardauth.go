@@ -47,6 +47,8 @@ type Handler struct {
 	LoginPage string // redirect target if the query parameter "login" is absent; "" = none
 	// ForbiddenPage is the redirect target for a user who lacks permission, if "login" is absent; "" = none.
 	ForbiddenPage string
+	// AllowsSite reports whether checks for a site can succeed. nil = for all sites.
+	AllowsSite func(session.Audience) bool
 }
 
 // Serve authorizes one request. The caller writes a returned error with WriteError.
@@ -158,6 +160,9 @@ func (h *Handler) checkCookieOrBearer(r *http.Request, maxAuthAge time.Duration)
 	call := contract.Call{
 		Key: h.Cookies.SessionKey(r), Audience: session.SiteAudience(httpx.SiteHost(r)), MaxAuthAge: maxAuthAge,
 		Address: h.Addresses.ClientAddr(r), UserAgent: contract.TruncateUserAgent(r.UserAgent()),
+	}
+	if h.AllowsSite != nil && !h.AllowsSite(call.Audience) {
+		return session.CheckResult{}, session.Errorf(session.CodeForbidden, "the site is not in api.pages.sites")
 	}
 	checked, err := h.Service.Check(r.Context(), call)
 	if session.CodeOf(err) != session.CodeUnauthenticated {

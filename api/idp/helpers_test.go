@@ -79,6 +79,7 @@ func (f *fixture) newNode(c idp.Config) http.Handler {
 	f.must(err)
 	sitePages, err := pages.New(pages.Config{
 		Prefix: pages.DefaultPrefix, Providers: f.providers.Clients(), LoginHost: site, Sites: []string{registeredSite},
+		OwnLoginSites: []string{"https://shop.example"},
 	}, f.service)
 	f.must(err)
 	adminPages, err := console.New(f.service, f.providers.Clients()...)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -21,73 +19,6 @@ import (
 //  1. The site's login page stores a random verifier in a cookie, and redirects to the login host with its hash.
 //  2. The login host logs the user in if necessary, and redirects to the site's registered origin with a code.
 //  3. The site redeems the code together with the verifier, and sets its own session cookie.
-
-// siteRegistry holds the origins of the login host and of the registered sites. The zero value has none.
-type siteRegistry struct {
-	loginOrigin   string
-	loginAudience session.Audience
-	origins       map[session.Audience]string // of the sites
-}
-
-// ValidateSites returns an error if c.LoginHost or c.Sites is invalid.
-func (c Config) ValidateSites() error {
-	_, err := newSiteRegistry(c)
-	return err
-}
-
-func newSiteRegistry(c Config) (sites siteRegistry, err error) {
-	if (c.LoginHost == "") != (len(c.Sites) == 0) {
-		return sites, errors.New("single sign-on needs both a login host and sites")
-	}
-	if c.LoginHost == "" {
-		return sites, nil
-	}
-	if sites.loginOrigin, sites.loginAudience, err = parseOrigin(c.LoginHost); err != nil {
-		return sites, err
-	}
-	sites.origins = map[session.Audience]string{}
-	for _, text := range c.Sites {
-		origin, audience, err := parseOrigin(text)
-		if err != nil {
-			return sites, err
-		}
-		if audience == sites.loginAudience || sites.origins[audience] != "" {
-			return sites, fmt.Errorf("%s: the login host and each site need a host name of their own, because browsers "+
-				"share cookies between ports", text)
-		}
-		sites.origins[audience] = origin
-	}
-	return sites, nil
-}
-
-// parseOrigin parses the origin of a host at which browsers accept a Secure cookie.
-func parseOrigin(text string) (origin string, audience session.Audience, err error) {
-	origin = strings.ToLower(strings.TrimSuffix(text, "/"))
-	u, err := url.Parse(origin)
-	if err != nil || u.Scheme+"://"+u.Host != origin || contract.ValidateSiteHost(u.Hostname()) != nil {
-		return "", "", fmt.Errorf("%q is not an origin: write it as https://wiki.example.com, without a path", text)
-	}
-	if u.Scheme != "https" && (u.Scheme != "http" || !strings.HasSuffix("."+u.Hostname(), ".localhost")) {
-		return "", "", fmt.Errorf("%s: browsers accept the cookie only over HTTPS or from localhost", text)
-	}
-	return origin, session.SiteAudience(u.Hostname()), nil
-}
-
-func (s siteRegistry) isLoginHost(r *protocol.Request) bool {
-	return r.Call.Audience == s.loginAudience
-}
-
-func (s siteRegistry) isRegistered(r *protocol.Request) bool { return s.origins[r.Call.Audience] != "" }
-
-// atRegisteredSite returns a handler that calls registered for the requests of a registered site, and otherwise other.
-func (p *pageHandler) atRegisteredSite(registered, other formHandler) formHandler {
-	return func(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error) {
-		if p.sites.isRegistered(r) {
-			return registered(ctx, r, form)
-		}
-		return other(ctx, r, form)
-	}
-}
 
 // redirectToLoginHost returns the handler of a registered site for the account page at path.
 func (p *pageHandler) redirectToLoginHost(path string) formHandler {
@@ -134,9 +65,7 @@ func (p *pageHandler) issueCode(ctx context.Context, r *protocol.Request, query 
 	h := contract.SiteHandoff{Site: query.Get("site"), Challenge: query.Get("challenge")}
 	origin := p.sites.origins[session.SiteAudience(h.Site)]
 	if origin == "" || !p.sites.isLoginHost(r) || len(h.Challenge) != len(contract.SiteChallenge("")) {
-		return protocol.Response{}, &session.Error{
-			Code: session.CodeForbidden, Field: problemUnknownSite, Message: "the site is not registered at this host",
-		}
+		return protocol.Response{}, errUnknownSite()
 	}
 	c, age := callWithCookieSessionKey(r), query.Get("max_auth_age")
 	if seconds, err := strconv.ParseFloat(age, 64); err == nil && seconds > 0 {

@@ -25,21 +25,28 @@ const (
 	loginHost  = "https://login.example.com"
 	wiki       = "https://wiki.example.com"
 	shop       = "https://shop.example.org"
+	ownLogin   = "https://own.example"
 	redeemPath = "/.hydrastore/redeem"
 )
 
-// newSingleSignOnFixture has a login host, two registered sites, and a policy that allows one session per user.
+// newSingleSignOnFixture has a login host, two registered sites, a site with its own login, and a policy that allows
+// one session per user.
 func newSingleSignOnFixture(t *testing.T, directories ...auth.Authenticator) *fixture {
 	t.Helper()
 	t.Parallel()
 	h := &fixture{t: t, service: nodetest.New(t, nodetest.Options{Authenticators: directories})}
-	shown, err := pages.New(pages.Config{Prefix: pages.DefaultPrefix, LoginHost: loginHost, Sites: []string{wiki, shop}},
-		h.service)
+	settings := pages.Config{
+		Prefix: pages.DefaultPrefix, LoginHost: loginHost, Sites: []string{wiki, shop}, OwnLoginSites: []string{ownLogin},
+	}
+	shown, err := pages.New(settings, h.service)
 	if err != nil {
 		t.Fatal(err)
 	}
 	config := api.DefaultConfig()
 	config.Logger, config.CookieName, config.Protocols = slog.New(slog.DiscardHandler), "sid", []protocol.Protocol{shown}
+	if config.AllowsSite, err = settings.SiteFilter(); err != nil {
+		t.Fatal(err)
+	}
 	server, err := api.New(config, h.service)
 	if err != nil {
 		t.Fatal(err)
@@ -231,16 +238,31 @@ func TestHandoff_RedirectsOnlyToRegisteredSites(t *testing.T) {
 	}
 }
 
-func TestHandoff_PasswordOnlyAtLoginHostOrUnregisteredSite(t *testing.T) {
+func TestHandoff_PasswordOnlyAtLoginHostOrOwnLoginSite(t *testing.T) {
 	b := newSingleSignOnFixture(t).multiHostBrowser()
 	b.send(wiki+loginPage, login("ada", password))
 	if n := b.service.SessionCount(); n != 0 {
 		t.Errorf("a registered site accepted a password: %d sessions", n)
 	}
-	b.send("https://own.example"+loginPage, login("ada", password))
-	b.wantUser("https://own.example", "", "ada")
+	b.send(ownLogin+loginPage, login("ada", password))
+	b.wantUser(ownLogin, "", "ada")
 	b.navigate(loginHost+loginPage, login("ada", password), "")
 	b.wantAddress(loginHost + devicesPage)
+}
+
+func TestHandoff_RejectsUnlistedHost(t *testing.T) {
+	const unlisted = "https://unlisted.example"
+	b := newSingleSignOnFixture(t).multiHostBrowser()
+	b.send(unlisted+loginPage, nil).want(t, http.StatusForbidden, "api.pages.sites")
+	b.send(unlisted+loginPage, login("ada", password)).want(t, http.StatusForbidden, "api.pages.sites")
+	if n := b.service.SessionCount(); n != 0 {
+		t.Errorf("an unlisted host accepted a password: %d sessions", n)
+	}
+	for _, query := range []string{"", "?optional=true"} {
+		if got := b.send(unlisted+"/v1/forward-auth"+query, nil).StatusCode; got != http.StatusForbidden {
+			t.Errorf("the check%s: got %d, want 403", query, got)
+		}
+	}
 }
 
 func TestHandoff_ReauthenticationReachesOnlyTheRequestingSite(t *testing.T) {
@@ -305,6 +327,14 @@ func TestConfig_RejectsInvalidSites(t *testing.T) {
 	} {
 		if err := (pages.Config{LoginHost: loginHost, Sites: sites}).ValidateSites(); err == nil {
 			t.Errorf("%q is accepted", sites)
+		}
+	}
+	for _, c := range []pages.Config{
+		{OwnLoginSites: []string{ownLogin}},
+		{LoginHost: loginHost, Sites: []string{wiki}, OwnLoginSites: []string{wiki}},
+	} {
+		if err := c.ValidateSites(); err == nil {
+			t.Errorf("%+v is accepted", c)
 		}
 	}
 }

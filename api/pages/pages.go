@@ -28,8 +28,11 @@ type Config struct {
 	Dir string
 	// LoginHost is the origin at which the users of Sites log in, such as https://login.example.com. "" = none.
 	LoginHost string
-	// Sites are the origins that get their sessions from LoginHost. Any other host has its own login page.
+	// Sites are the origins that get their sessions from LoginHost.
 	Sites []string
+	// OwnLoginSites are the origins that keep their own login page although there is a LoginHost. With a LoginHost, the
+	// pages reject any host that is not listed.
+	OwnLoginSites []string
 	// Providers are the identity providers that the login page offers.
 	Providers []*idp.Client
 	// RememberMe makes the login page offer to keep the cookie: see session.Login.Remember. 0 = it does not.
@@ -109,7 +112,8 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 		if post != nil {
 			methods = append(methods, http.MethodPost)
 		}
-		return protocol.Route{Path: path, Methods: methods, Serve: dispatchByMethod(get, post), Fail: p.errorResponse}
+		serve := p.rejectUnlistedHost(dispatchByMethod(get, post))
+		return protocol.Route{Path: path, Methods: methods, Serve: serve, Fail: p.errorResponse}
 	}
 	accountRoute := func(path string, get, post accountHandler) protocol.Route {
 		return route(path, p.atRegisteredSite(p.redirectToLoginHost(path), p.requireLogin(path, get)),
@@ -141,11 +145,14 @@ func New(c Config, service Service) (protocol.Protocol, error) {
 	return pages, nil
 }
 
+// requestHandler is the type of protocol.Route.Serve.
+type requestHandler = func(context.Context, *protocol.Request) (protocol.Response, error)
+
 // formHandler handles one request, given its form values (POST) or query values (GET).
 type formHandler func(ctx context.Context, r *protocol.Request, form url.Values) (protocol.Response, error)
 
 // dispatchByMethod parses the query or form and dispatches to get or post. It rejects cross-origin POSTs.
-func dispatchByMethod(get, post formHandler) func(context.Context, *protocol.Request) (protocol.Response, error) {
+func dispatchByMethod(get, post formHandler) requestHandler {
 	return func(ctx context.Context, r *protocol.Request) (protocol.Response, error) {
 		if r.Method != http.MethodPost {
 			query, err := url.ParseQuery(r.Query)

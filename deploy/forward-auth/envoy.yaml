@@ -85,7 +85,8 @@ static_resources:
                 route_config:
                   virtual_hosts:
                     - name: site
-                      domains: ["*"]
+                      # The site's host name. With "*", a client could choose it and use another site's cookie.
+                      domains: [localhost, "localhost:8080"]
                       routes:
                         # Hydrastore's pages, such as the login page.
                         - match: {prefix: /.hydrastore/}

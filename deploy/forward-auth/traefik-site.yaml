@@ -1,47 +1,50 @@
-# The routes of traefik.yaml.
+# The routes of traefik.yaml. Traefik evaluates this file as a Go template, also its comments.
+#
+# The site's host name: {{$site := "localhost"}}
+# Every router must require it. A client that could choose the name could use another site's cookie.
 http:
   routers:
     site:
       entryPoints: [site]
-      rule: PathPrefix(`/`)
+      rule: Host(`{{$site}}`)
       priority: 1 # the lowest, so that other routers win regardless of rule length
       middlewares: [strip-identity, hydrastore]
       service: site
     # Only for the group site-admins.
     admin:
       entryPoints: [site]
-      rule: PathPrefix(`/admin-example/`)
+      rule: Host(`{{$site}}`) && PathPrefix(`/admin-example/`)
       middlewares: [strip-identity, hydrastore-admin]
       service: site
     # Public. The site still learns who is logged in.
     public:
       entryPoints: [site]
-      rule: PathPrefix(`/public-example/`)
+      rule: Host(`{{$site}}`) && PathPrefix(`/public-example/`)
       middlewares: [strip-identity, hydrastore-optional]
       service: site
     # Public without a check, so the site gets no cookies and no user.
     unchecked:
       entryPoints: [site]
-      rule: Path(`/robots.txt`)
+      rule: Host(`{{$site}}`) && Path(`/robots.txt`)
       middlewares: [strip-identity, strip-cookies]
       service: site
     # A CORS preflight has no cookies. Traefik responds itself, because a site may treat OPTIONS like GET.
     preflight:
       entryPoints: [site]
-      rule: Method(`OPTIONS`) && HeaderRegexp(`Access-Control-Request-Method`, `.`) && Header(`Origin`, `https://app.example`)
+      rule: Host(`{{$site}}`) && Method(`OPTIONS`) && HeaderRegexp(`Access-Control-Request-Method`, `.`) && Header(`Origin`, `https://app.example`)
       middlewares: [preflight]
       service: noop@internal
     # After an upgrade to HTTP/2, further requests would reach the site without a check.
     http2-upgrade:
       entryPoints: [site]
-      rule: HeaderRegexp(`Upgrade`, `(?i)h2|http`)
+      rule: Host(`{{$site}}`) && HeaderRegexp(`Upgrade`, `(?i)h2|http`)
       priority: 10000
       middlewares: [deny]
       service: noop@internal
     # Hydrastore's pages, such as the login page.
     pages:
       entryPoints: [site]
-      rule: PathPrefix(`/.hydrastore/`)
+      rule: Host(`{{$site}}`) && PathPrefix(`/.hydrastore/`)
       middlewares: [retry-next-node]
       service: hydrastore
     checks:

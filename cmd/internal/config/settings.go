@@ -143,6 +143,9 @@ func (l *loader) apiSettings() []Setting {
 		{Key: "api.pages.sites", value: stringListParser().bindTo(&a.Pages.Sites),
 			Help: "Origins of the sites that get their sessions from `api.pages.login_host`, such as " +
 				"`https://wiki.example.com`."},
+		{Key: "api.pages.own_login_sites", value: stringListParser().bindTo(&a.Pages.OwnLoginSites),
+			Help: "Origins of the sites that keep their own login page beside `api.pages.login_host`. With a login host, " +
+				"every host that is not listed is rejected."},
 		{Key: "api.console", Default: "false", DevDefault: "true", value: boolParser().bindTo(&a.Console),
 			Help: "Serve the admin [console](console.md) at `/console`. Any client of the API can then open its login page."},
 	}

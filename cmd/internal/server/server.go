@@ -221,6 +221,9 @@ func (s *Server) apiConfig(o Options, registry *prometheus.Registry) (api.Config
 	s.setAdvertisedRedisAddress(o, &c)
 	c.DisabledPaths = disabledPaths(o.Config)
 	var err error
+	if c.AllowsSite, err = o.Config.API.Pages.SiteFilter(); err != nil {
+		return c, err
+	}
 	c.Protocols, err = s.enabledProtocols(o)
 	return c, err
 }
