@@ -2038,8 +2038,8 @@ components:
           type: string
           description: |
             The host name of a protected site, in lower case and without a port. The key is then valid only for that
-            site: at forward auth, and as its cookie. A service that lists policies must list `default` for a trusted
-            login with a site. Default: the key is valid for this API.
+            site: at forward auth, and as its cookie. In a trusted login, a service may name only one of its `sites`.
+            Default: the key is valid for this API.
         permanent:
           type: boolean
           description: |
@@ -2357,7 +2357,7 @@ components:
         session_id: {type: string, description: The id of the application key.}
         reasons:
           type: array
-          description: "`recreated`, `enabled`, `older_password`, `more_roles`, `more_groups` or `application_key`."
+          description: "`recreated`, `enabled`, `older_password`, `more_roles`, `more_groups`, `more_sites` or `application_key`."
           items: {type: string}
     MigrationStep:
       type: object
@@ -2400,6 +2400,12 @@ components:
       description: |
         The user's groups, which grant no permission in Hydrastore itself. A name is case-sensitive, contains no comma
         and has at most 128 bytes. The groups of an account have at most 2,048 bytes, including one between each two.
+    Sites:
+      type: array
+      items: {type: string}
+      description: |
+        The hosts for which a service may perform trusted logins, in lower case and without a port; at most 64. Empty or
+        omitted means none. A session at the login host opens all registered sites.
     Role:
       type: string
       enum: [user, service, readonly, helpdesk, backup, admin]
@@ -2421,7 +2427,8 @@ components:
           items: {type: string}
           description: |
             The policies that the user may log in with. The first is the default. Empty means `default` and the policies
-            of all protocols.
+            of all protocols. A service acts for users only under these policies, or under `default` if there are none.
+        sites: {$ref: "#/components/schemas/Sites"}
         email: {$ref: "#/components/schemas/Email"}
         groups: {$ref: "#/components/schemas/Groups"}
         disabled: {type: boolean}
@@ -2458,6 +2465,7 @@ components:
           type: array
           items: {type: string}
           description: At most 16. If omitted or empty, `default` and the policies of all protocols.
+        sites: {$ref: "#/components/schemas/Sites"}
         email: {$ref: "#/components/schemas/Email"}
         groups: {$ref: "#/components/schemas/Groups"}
         disabled: {type: boolean}
@@ -2480,6 +2488,10 @@ components:
         policies:
           type: array
           items: {type: string}
+        sites:
+          type: array
+          items: {type: string}
+          description: Replaces the sites of a service. Existing sessions are not affected.
         email: {type: string, description: Replaces the e-mail address. An empty string removes it.}
         groups:
           type: array
@@ -2700,7 +2712,12 @@ components:
           type: boolean
           description: |
             Require a second factor at every password login of the users who may use this policy, under whichever policy
-            they log in. Default false. Existing sessions and trusted logins are not affected.
+            they log in. Their trusted logins are rejected. Default false. Existing sessions are not affected.
+        exempt_trusted_logins:
+          type: boolean
+          description: |
+            Accept trusted logins despite `require_second_factor`, because the service verifies a second factor itself.
+            Default false.
         allow_longer_idle:
           type: boolean
           description: |
@@ -2779,8 +2796,8 @@ components:
         [name, idle_timeout_s, absolute_lifetime_s, inactivity_timeout_s, no_tickle, touch_window_s,
          effective_touch_window_s,
          bind_address, attributes, attributes_write, allow_permanent, allow_longer_idle, rotate_grace_s, key_format,
-         device_bound, require_second_factor, version, max_sessions_per_user, max_sessions_per_address,
-         max_sessions, on_limit, single_session, count_permanent]
+         device_bound, require_second_factor, exempt_trusted_logins, version, max_sessions_per_user,
+         max_sessions_per_address, max_sessions, on_limit, single_session, count_permanent]
       properties:
         name: {type: string}
         idle_timeout_s: {type: number, format: double}
@@ -2793,6 +2810,7 @@ components:
         allow_permanent: {type: boolean}
         allow_longer_idle: {type: boolean}
         require_second_factor: {type: boolean}
+        exempt_trusted_logins: {type: boolean}
         attributes: {$ref: "#/components/schemas/AttributesLocation"}
         attributes_write: {$ref: "#/components/schemas/AttributesWrite"}
         rotate_grace_s: {type: number, format: double}

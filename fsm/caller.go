@@ -62,12 +62,18 @@ func (m *Machine) MayUsePolicy(user, policy string) bool {
 
 // mayActUnderPolicy reports whether a caller that acts for users may do so under a policy.
 func (s *state) mayActUnderPolicy(by caller, policy uint8) bool {
+	if by.isAdmin() {
+		return true
+	}
 	list := s.policiesOf(by.user)
-	return by.isAdmin() || len(list) == 0 || slices.Contains(list, policy)
+	if len(list) == 0 {
+		return s.policies.byIndex[policy].Name == session.DefaultPolicyName
+	}
+	return slices.Contains(list, policy)
 }
 
 // MayActUnderPolicy reports whether the service or admin with this key may act for the sessions of a policy: an admin
-// under all, a service under those that its account lists, or under all if it lists none.
+// under all, a service under those that its account lists, or under the default policy if it lists none.
 func (m *Machine) MayActUnderPolicy(key session.KeyHash, policy string) bool {
 	return withReadLock(m, func(s *state) bool {
 		slot, _ := s.findValidKey(key, m.self())

@@ -264,10 +264,17 @@ func (m MigrationStatus) UnavailableError() *session.Error {
 	return &session.Error{Code: session.CodeUnavailable, RetryAfter: migrationRetryAfter, Message: text}
 }
 
-// errServiceSiteForbidden rejects a trusted login for a site by a service whose list of policies omits the default one.
+// errServiceSiteForbidden rejects a service's trusted login for a site that its account does not list.
 func errServiceSiteForbidden() *session.Error {
 	return &session.Error{Code: session.CodeForbidden, Field: "site",
-		Message: "this service may not log users in at sites: add the policy default to the service's policies"}
+		Message: "this service may not log users in at this site: add the host to the service's sites"}
+}
+
+// errTrustedLoginNeedsSecondFactor rejects a trusted login of a user whom a policy requires to use a second factor.
+func errTrustedLoginNeedsSecondFactor(policy string) *session.Error {
+	return &session.Error{Code: session.CodeForbidden, Field: "policy",
+		Message: "the policy " + policy + " requires a second factor of this user: send the password and a code or, " +
+			"if the service verifies a second factor itself, set exempt_trusted_logins in that policy"}
 }
 
 // errDelegatedRoleNotHeld rejects the delegation of a role that the parent session lacks.

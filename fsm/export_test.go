@@ -97,7 +97,7 @@ func (s *modelSession) asMoved(retired []*fsmpb.RetiredKey) *fsmpb.StoredSession
 		KeyHash: s.key[:], Id: s.id[:], User: s.user.name, Policy: s.policy.name, Number: s.number, CreatedMs: s.created,
 		LastUseMs: s.lastUse, LastActivityMs: s.activity,
 		AuthMs: s.auth, Permanent: s.permanent, IdleMs: s.own, WindowMs: s.ownWindow, BindAddress: s.bound,
-		Roles: sortedRoles(s.roles), Methods: sortedMethods(s.methods),
+		Roles: sortedRoles(s.roles), Methods: sortedMethods(s.methods), Confined: s.confined,
 		Address: []byte(s.address), UserAgent: s.agent, AttributesVersion: s.version, Node: s.node,
 		Label: s.label, SubjectHash: []byte(s.subject), SidHash: []byte(s.sid),
 	}

@@ -22,7 +22,7 @@ func goldenMigration() []goldenStep {
 		PasswordHash: "$argon2id$ann", Md5Verifier: sealedMD5(1+3, 'm'), Md5Login: true,
 		Roles:    []fsmpb.Role{fsmpb.Role_ROLE_USER, fsmpb.Role_ROLE_SERVICE},
 		Policies: []string{"web", "default"}, CreatedMs: start - 9_000_000, Version: 400,
-		Email: "ann@example.org", Groups: []string{"finance", "ops"},
+		Email: "ann@example.org", Groups: []string{"finance", "ops"}, Sites: []string{"wiki.example"},
 	}
 	first := &fsmpb.StoredSession{
 		KeyHash: bytesOf(keyOf(1)),

@@ -56,6 +56,7 @@ func goldenSteps() []goldenStep {
 	admin := account("ann", "$argon2id$ann", fsmpb.Role_ROLE_ADMIN, fsmpb.Role_ROLE_USER)
 	admin.Mode = fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN
 	admin.Email, admin.Groups = ptr("ann@example.org"), &fsmpb.NameList{Names: []string{"finance", "ops"}}
+	admin.Sites = &fsmpb.NameList{Names: []string{"shop.example", "wiki.example"}}
 	policy := timers("web", 1_800_000, 43_200_000, -1)
 	policy.AttributesWrite = fsmpb.AttributesWriter_ATTRIBUTES_WRITER_BEARER
 	policy.MaxSessionsPerUser, policy.MaxSessionsPerAddress = ptr(uint32(5)), ptr(uint32(50))
@@ -66,7 +67,7 @@ func goldenSteps() []goldenStep {
 	policy.InactivityMs, policy.NoTickle = ptr(int64(3_600_000)), ptr(false)
 	policy.BindAddress, policy.PermanentAllowed = fsmpb.AddressBinding_ADDRESS_BINDING_STRICT, ptr(true)
 	policy.LongerIdleAllowed = ptr(true)
-	policy.SecondFactorRequired = ptr(true)
+	policy.SecondFactorRequired, policy.TrustedLoginsExempt = ptr(true), ptr(true)
 	single := &fsmpb.PutPolicy{
 		Name:          "web",
 		Mode:          fsmpb.PutPolicy_MODE_MERGE,

@@ -235,7 +235,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		set(r, session.CodeConflict, "attributes")
 		return
 	}
-	var free bool            // to choose among all policies
+	var free bool            // to set timers and attributes regardless of the policy
 	var serviceList []string // the policies that limit a service
 	s := &modelSession{
 		lastUse:    m.clock,
@@ -259,6 +259,9 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		}
 		if c.Trusted && by != nil && !slices.Contains(by.effectiveRoles(), admin) {
 			serviceList = by.user.policies
+			if len(serviceList) == 0 {
+				serviceList = []string{session.DefaultPolicyName}
+			}
 		}
 	}
 	u := m.users[c.User]
@@ -269,6 +272,7 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 			return
 		}
 		s.roles, s.methods = []fsmpb.Role{plain}, []fsmpb.Method{fsmpb.Method_METHOD_SERVICE}
+		s.confined = len(serviceList) > 0
 	} else {
 		by := u
 		if by == nil {
@@ -286,9 +290,6 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 			s.roles = orPlain(c.External.GetRoles())
 		}
 		free, s.methods = privileged(s.roles), []fsmpb.Method{verifiedMethod(c.External != nil)}
-		if free && !slices.Contains(s.roles, admin) {
-			serviceList = by.policies
-		}
 	}
 	allowed := u.allowedPolicies()
 	name := c.Policy
@@ -296,11 +297,12 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 		name = allowed[0]
 	}
 	p := m.policies[name]
+	anyPolicy := c.Trusted || slices.Contains(s.roles, admin)
 	switch {
 	case p == nil:
 		set(r, session.CodeInvalid, "policy")
 		return
-	case c.Policy != "" && !free && !c.External.GetGrantsPolicy() && !slices.Contains(allowed, name),
+	case c.Policy != "" && !anyPolicy && !c.External.GetGrantsPolicy() && !slices.Contains(allowed, name),
 		len(serviceList) > 0 && !c.External.GetGrantsPolicy() && !slices.Contains(serviceList, name):
 		set(r, session.CodeForbidden, "policy")
 		return
@@ -362,6 +364,9 @@ func (m *model) create(c *fsmpb.CreateSession, r *fsmpb.Result) {
 	chosen := m.byID(c.RevokeId)
 	if chosen != nil && (!m.serves(chosen) || chosen.user != u || chosen == old || old != nil && chosen.parent == old) {
 		chosen = nil // with its parent it ends in any case
+	}
+	if chosen != nil && s.confined && chosen.policy != p {
+		chosen = nil
 	}
 	if !m.enforceQuotas(s, old, chosen, r) {
 		return

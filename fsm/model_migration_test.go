@@ -435,7 +435,7 @@ func (m *model) newMovedSession(moved *fsmpb.StoredSession) *modelSession {
 		user: m.users[moved.User], policy: p, number: moved.Number, created: moved.CreatedMs, lastUse: moved.LastUseMs,
 		activity: moved.LastActivityMs,
 		auth:     moved.AuthMs, permanent: moved.Permanent, bound: moved.BindAddress, node: moved.Node, own: moved.IdleMs,
-		ownWindow: moved.WindowMs, roles: moved.Roles, methods: moved.Methods,
+		ownWindow: moved.WindowMs, roles: moved.Roles, methods: moved.Methods, confined: moved.Confined,
 		address: string(moved.Address),
 		agent:   moved.UserAgent, version: moved.AttributesVersion, attributes: map[string]string{}, moved: moved,
 		absoluteEnd: plus(moved.CreatedMs, p.lifetime()),

@@ -96,6 +96,7 @@ type modelSession struct {
 	version     uint64
 	roles       []fsmpb.Role // that it was given
 	methods     []fsmpb.Method
+	confined    bool // a service has created it
 	auth        int64
 	retired     []*modelKey
 	address     string

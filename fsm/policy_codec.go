@@ -21,8 +21,8 @@ func PatchPolicyCommand(name string, ch session.PolicyChange) *fsmpb.PutPolicy {
 		BindAddress: addressBindings.encode(ch.BindAddress), DeviceBound: deviceBindings.encode(ch.DeviceBound),
 		KeyFormat: keyFormats.encode(ch.KeyFormat), OnLimit: onLimits.encode(ch.OnLimit),
 		NoTickle: ch.NoTickle, PermanentAllowed: ch.PermanentAllowed, LongerIdleAllowed: ch.LongerIdleAllowed,
-		SecondFactorRequired: ch.SecondFactorRequired,
-		MaxSessionsPerUser:   optionalIntToProto(ch.MaxSessionsPerUser), MaxSessionsPerAddress: optionalIntToProto(
+		SecondFactorRequired: ch.SecondFactorRequired, TrustedLoginsExempt: ch.TrustedLoginsExempt,
+		MaxSessionsPerUser: optionalIntToProto(ch.MaxSessionsPerUser), MaxSessionsPerAddress: optionalIntToProto(
 			ch.MaxSessionsPerAddress),
 		MaxSessions: optionalIntToProto(ch.MaxSessions), SingleSession: ch.SingleSession,
 		PermanentCounted: ch.PermanentCounted,
@@ -44,6 +44,7 @@ func ReplacePolicyCommand(p session.Policy) *fsmpb.PutPolicy {
 		Attributes: &p.Attributes, AttributesWrite: &p.AttributesWrite, BindAddress: &p.BindAddress,
 		DeviceBound: &p.DeviceBound, NoTickle: &p.NoTickle, PermanentAllowed: &p.PermanentAllowed,
 		LongerIdleAllowed: &p.LongerIdleAllowed, SecondFactorRequired: &p.SecondFactorRequired,
+		TrustedLoginsExempt: &p.TrustedLoginsExempt,
 		LimitsChange: session.LimitsChange{
 			MaxSessionsPerUser: &p.MaxSessionsPerUser, MaxSessionsPerAddress: &p.MaxSessionsPerAddress,
 			MaxSessions: &p.MaxSessions, OnLimit: &p.OnLimit, SingleSession: &p.SingleSession,
@@ -126,6 +127,7 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 	setBoolIfPresent(&p.PermanentAllowed, c.PermanentAllowed)
 	setBoolIfPresent(&p.LongerIdleAllowed, c.LongerIdleAllowed)
 	setBoolIfPresent(&p.SecondFactorRequired, c.SecondFactorRequired)
+	setBoolIfPresent(&p.TrustedLoginsExempt, c.TrustedLoginsExempt)
 	setBoolIfPresent(&p.SingleSession, c.SingleSession)
 	setBoolIfPresent(&p.PermanentCounted, c.PermanentCounted)
 	setIntIfPresent(&p.MaxSessionsPerUser, c.MaxSessionsPerUser)

@@ -47,7 +47,7 @@ type SessionRecord struct {
 
 	Label  string     // the user's name for the session
 	Parent session.ID // of a delegated session; zero = none
-	// Confined is set if a service with a list of policies created the session or its parent. Its key then reaches only
+	// Confined is set if a service created the session or its parent. Its key then reaches only
 	// those sessions of its user that have the same policy. The results of commands omit it.
 	Confined bool
 

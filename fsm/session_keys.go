@@ -398,7 +398,7 @@ func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented prese
 	case isPrivileged(s.users.recs.At(user).roles | s.effectiveRoles(s.sessions.recs.At(presented.slot))):
 		return errTrustedLoginOfPrivilegedUser()
 	}
-	return nil
+	return s.checkSecondFactorExemption(user, s.sessions.recs.At(presented.slot).policy)
 }
 
 // rotationGraceMS returns how many milliseconds the current key stays valid after a rotation. It is 0 if the rotation

@@ -202,7 +202,7 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 		return by, err
 	}
 	l.roles, l.method = roleUser, methodService
-	if !by.isAdmin() && len(s.policiesOf(by.user)) > 0 {
+	if !by.isAdmin() {
 		l.method |= confinedToPolicy
 	}
 	if l.user == 0 {
@@ -238,8 +238,8 @@ func (s *state) authorizePasswordLogin(slot uint32, verified uint64, external bo
 	return by, nil
 }
 
-// choosePolicy selects the session's policy. Users choose among their own policies. For services and admins, see
-// mayActUnderPolicy.
+// choosePolicy selects the session's policy. Users choose among their own policies, and admins among all. For a trusted
+// login, see mayActUnderPolicy.
 func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginRequest) *session.Error {
 	userPolicies := s.policiesOf(l.user)
 	if c.Policy == "" && len(userPolicies) > 0 {
@@ -252,15 +252,12 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginR
 	name := s.policies.byIndex[l.policy].Name
 	switch {
 	case c.External.GetGrantsPolicy():
-	case requester.mayActForOthers():
+	case c.Trusted:
 		if !s.mayActUnderPolicy(requester, l.policy) {
 			return contract.ErrServicePolicyForbidden(name)
 		}
-		// Sites accept a session of any policy, so the list would not limit a service that can create one.
-		if index, _ := s.policies.find(session.DefaultPolicyName); c.Trusted && c.Audience != "" &&
-			!s.mayActUnderPolicy(requester, index) {
-			return errServiceSiteForbidden()
-		}
+		return s.checkTrustedLogin(c, requester, l)
+	case requester.isAdmin():
 	case !s.listAllowsPolicy(userPolicies, l.policy),
 		// A protocol's policy is open to all, so it must not replace the rules of the default policy at a site.
 		len(userPolicies) == 0 && c.Audience != "" && name != session.DefaultPolicyName:

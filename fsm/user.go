@@ -40,6 +40,7 @@ type userRec struct {
 	password    mem.Ref
 	verifier    mem.Ref // the sealed MD5 of the password
 	policies    mem.Ref // their indexes
+	sites       mem.Ref // see encodeSites
 	preferences mem.Ref // in the format of attributes
 	revoked     mem.Ref // revocations
 	factors     mem.Ref // a marshalled fsmpb.SecondFactors
@@ -282,7 +283,7 @@ func (s *state) userRecord(slot uint32) UserRecord {
 		User: session.User{
 			Name:  string(s.arena.Get(u.name)),
 			Roles: roleSets.domain[u.roles], Disabled: u.isDisabled(), HasPassword: u.password != 0,
-			MD5Login: u.allowsMD5Login(), UserInfo: s.accountInfo(u).decode(),
+			MD5Login: u.allowsMD5Login(), UserInfo: s.accountInfo(u).decode(), Sites: decodeSites(s.arena.Get(u.sites)),
 			Sessions:  int(tree.size(roots[0]) + tree.size(roots[1])),
 			CreatedAt: time.UnixMilli(u.createdMS).UTC(), Version: u.version,
 		},

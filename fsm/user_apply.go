@@ -20,6 +20,7 @@ type userChange struct {
 	password *string
 	roles    *uint8
 	policies *[]byte
+	sites    *[]byte
 	disabled *bool
 	md5      *bool
 	verifier []byte // only with a new password or name
@@ -52,9 +53,10 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 		return errExists("user")
 	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
 		return contract.ErrVersionMismatch("user")
-	case username.IsAppUser(c.Name) && (!onlyTogglesDisabled(c) || changesUserInfo(c)) || username.IsAppUser(change.name):
+	case username.IsAppUser(c.Name) && (!onlyTogglesDisabled(c) || changesUserInfo(c) || c.Sites != nil) ||
+		username.IsAppUser(change.name):
 		return errNameReservedForAppUsers()
-	case (change.name != "" || change.info != nil) && s.users.applications[slot] != nil:
+	case (change.name != "" || change.info != nil || change.sites != nil) && s.users.applications[slot] != nil:
 		return errAppAccountProtected()
 	case change.name != "" && s.findUser(change.name) != 0:
 		return s.errNameInUse(change.name)
@@ -117,7 +119,8 @@ func (c caller) mayChangeUser(slot uint32, put *fsmpb.PutUser) bool {
 		return true
 	}
 	return c.user == slot && put.Mode == fsmpb.PutUser_MODE_UPDATE && put.GetPasswordHash() != "" && put.NewName == "" &&
-		put.Roles == nil && put.Policies == nil && put.Disabled == nil && put.Md5Login == nil && !changesUserInfo(put)
+		put.Roles == nil && put.Policies == nil && put.Sites == nil && put.Disabled == nil && put.Md5Login == nil &&
+		!changesUserInfo(put)
 }
 
 // upgradePassword replaces a password hash with a new hash of the same password.
@@ -174,6 +177,13 @@ func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 	}
 	if roles != 0 {
 		u.roles = &roles
+	}
+	if c.Sites != nil {
+		sites, valid := encodeSites(c.Sites.Names)
+		if !valid {
+			return u, errInvalid("sites")
+		}
+		u.sites = &sites
 	}
 	if u.info, err = s.mergeUserInfo(c); err != nil || c.Policies == nil {
 		return u, err
@@ -251,6 +261,10 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	if c.policies != nil {
 		s.arena.Free(u.policies, s.shared)
 		u.policies = s.arena.Put(*c.policies)
+	}
+	if c.sites != nil {
+		s.arena.Free(u.sites, s.shared)
+		u.sites = s.arena.Put(*c.sites)
 	}
 	if c.info != nil {
 		s.setAccountInfo(u, *c.info)
@@ -357,6 +371,8 @@ func (s *state) deleteAccount(slot uint32) {
 	u := s.mutableUser(slot)
 	s.arena.Free(u.password, s.shared)
 	s.arena.Free(u.policies, s.shared)
+	s.arena.Free(u.sites, s.shared)
+	u.sites = 0
 	s.setMD5PasswordHash(u, nil)
 	s.setSecondFactors(u, nil)
 	s.arena.Free(u.preferences, s.shared)

@@ -21,6 +21,7 @@ func (e *storedRecordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb
 	m.Account = &fsmpb.StoredAccount{
 		PasswordHash: string(e.blob(u.password)), Md5Verifier: e.blob(u.verifier), Md5Login: u.allowsMD5Login(),
 		Roles: roleSets.proto[u.roles], Disabled: u.isDisabled(), CreatedMs: u.createdMS, Version: u.version,
+		Sites: decodeSites(e.blob(u.sites)),
 	}
 	for _, index := range e.blob(u.policies) {
 		m.Account.Policies = append(m.Account.Policies, e.policies[index])
@@ -49,7 +50,7 @@ type decodedUser struct {
 	rec                      userRec // without the serial and references
 	name, password, verifier string
 	policies, preferences    []byte
-	factors                  []byte
+	factors, sites           []byte
 	info                     encodedUserInfo
 	application              *application // may be nil
 }
@@ -100,6 +101,9 @@ func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) (err *sess
 	if u.info, valid = encodeUserInfo(m.Email, m.Groups); !valid || u.info != "" && m.Application != nil {
 		return errInvalidStoredRecord("groups")
 	}
+	if u.sites, valid = encodeSites(m.Sites); !valid || (len(m.Sites) > 0 && m.Application != nil) {
+		return errInvalidStoredRecord("sites")
+	}
 	u.rec.roles, u.rec.createdMS, u.rec.version = roles, m.CreatedMs, m.Version
 	u.rec.flags = userStored | userDisabled*boolToByte(m.Disabled) | userMD5*boolToByte(m.Md5Login)
 	u.password, u.verifier = m.PasswordHash, string(m.Md5Verifier)
@@ -135,6 +139,7 @@ func (s *state) insertUser(u *decodedUser, serial uint64) (slot uint32) {
 	rec := u.rec
 	rec.serial, rec.password, rec.verifier = serial, s.arena.Put([]byte(u.password)), s.arena.Put([]byte(u.verifier))
 	rec.policies, rec.preferences = s.arena.Put(u.policies), s.arena.Put(u.preferences)
+	rec.sites = s.arena.Put(u.sites)
 	s.setAccountInfo(&rec, u.info)
 	s.setSecondFactors(&rec, u.factors)
 	s.adjustSealKeyUseCount([]byte(u.verifier), 1)

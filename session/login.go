@@ -24,6 +24,7 @@ type Login struct {
 	Permanent bool   // the session never expires; the policy must allow this
 	// Site is the host of the protected site at which the key is valid, instead of at the REST API; see SiteAudience.
 	// If it is "", a non-permanent login at a site or at the console gets the audience of its Call.
+	// A service may name only one of its User.Sites in a trusted login.
 	Site string
 	// BindAddress binds the session to its client's address, regardless of the policy.
 	BindAddress bool

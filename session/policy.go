@@ -63,8 +63,10 @@ type Policy struct {
 	KeyFormat   KeyFormat
 	DeviceBound DeviceBinding // applies to future sessions
 	// SecondFactorRequired makes every user who may use this policy present a second factor with the password, under
-	// whichever policy they log in. It applies to future logins.
+	// whichever policy they log in. It applies to future logins, and rejects trusted logins of those users.
 	SecondFactorRequired bool
+	// TrustedLoginsExempt accepts trusted logins despite SecondFactorRequired, because the service verifies the factor.
+	TrustedLoginsExempt bool
 	PolicyLimits
 	Version uint64 // log index of its last change; 0 before it is stored
 }
@@ -102,6 +104,7 @@ type PolicyChange struct {
 	KeyFormat            *KeyFormat
 	DeviceBound          *DeviceBinding
 	SecondFactorRequired *bool
+	TrustedLoginsExempt  *bool
 	LimitsChange
 	IfMatch *uint64
 }

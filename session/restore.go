@@ -72,5 +72,6 @@ const (
 	RegainOlderPassword  = "older_password" // the hash differs, which rehashing also causes
 	RegainMoreRoles      = "more_roles"
 	RegainMoreGroups     = "more_groups"
+	RegainMoreSites      = "more_sites"
 	RegainApplicationKey = "application_key"
 )

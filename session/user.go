@@ -34,6 +34,7 @@ type User struct {
 	Name     string // folded: see FoldUserName
 	Roles    []Role // sorted, without repeats, never empty
 	Policies []string
+	Sites    []string // sorted; see UserChange
 	UserInfo
 	Disabled    bool
 	HasPassword bool
@@ -62,6 +63,7 @@ type NewUser struct {
 	Password string
 	Roles    []Role
 	Policies []string
+	Sites    []string // see UserChange
 	UserInfo
 	Disabled bool
 	MD5Login bool // see UserChange
@@ -76,8 +78,12 @@ type UserChange struct {
 	// CurrentPassword is given only when callers change their own password.
 	CurrentPassword *string
 	Roles           *[]Role
-	Policies        *[]string
-	Disabled        *bool
+	// Policies are those that the user may log in under, the default first. For a service they also bound the sessions
+	// that it may create, check and observe; with an empty list, that is the policy "default" only.
+	Policies *[]string
+	// Sites are the host names for which a service may perform trusted logins (Login.Site). An empty list allows none.
+	Sites    *[]string
+	Disabled *bool
 	// Email and Groups replace those of the account, and apply to its sessions at once.
 	Email  *string
 	Groups *[]string

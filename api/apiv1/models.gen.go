@@ -674,8 +674,8 @@ type LoginRequest struct {
 	SealedAttributes SealedAttributes `json:"sealed_attributes,omitempty,omitzero"`
 
 	// Site The host name of a protected site, in lower case and without a port. The key is then valid only for that
-	// site: at forward auth, and as its cookie. A service that lists policies must list `default` for a trusted
-	// login with a site. Default: the key is valid for this API.
+	// site: at forward auth, and as its cookie. In a trusted login, a service may name only one of its `sites`.
+	// Default: the key is valid for this API.
 	Site string `json:"site,omitempty,omitzero"`
 
 	// User Case-insensitive. Required unless `anonymous` is set.
@@ -849,6 +849,10 @@ type NewUser struct {
 	// Roles Default: `user`.
 	Roles []Role `json:"roles,omitempty,omitzero"`
 
+	// Sites The hosts for which a service may perform trusted logins, in lower case and without a port; at most 64. Empty or
+	// omitted means none. A session at the login host opens all registered sites.
+	Sites Sites `json:"sites,omitempty,omitzero"`
+
 	// User At most 128 bytes. Trimmed and case-insensitive.
 	User string `json:"user"`
 }
@@ -886,6 +890,7 @@ type Policy struct {
 
 	// EffectiveTouchWindowS The touch window in effect.
 	EffectiveTouchWindowS Seconds `json:"effective_touch_window_s"`
+	ExemptTrustedLogins   bool    `json:"exempt_trusted_logins"`
 	IdleTimeoutS          Seconds `json:"idle_timeout_s"`
 	InactivityTimeoutS    Seconds `json:"inactivity_timeout_s"`
 
@@ -972,6 +977,10 @@ type PolicySettings struct {
 	// a minute. Permanent sessions are never bound.
 	DeviceBound *DeviceBinding `json:"device_bound,omitempty"`
 
+	// ExemptTrustedLogins Accept trusted logins despite `require_second_factor`, because the service verifies a second factor itself.
+	// Default false.
+	ExemptTrustedLogins *bool `json:"exempt_trusted_logins,omitempty"`
+
 	// IdleTimeoutS 0 = none. Default 1800.
 	IdleTimeoutS *Seconds `json:"idle_timeout_s,omitempty"`
 
@@ -1007,7 +1016,7 @@ type PolicySettings struct {
 	OnLimit *OnLimit `json:"on_limit,omitempty"`
 
 	// RequireSecondFactor Require a second factor at every password login of the users who may use this policy, under whichever policy
-	// they log in. Default false. Existing sessions and trusted logins are not affected.
+	// they log in. Their trusted logins are rejected. Default false. Existing sessions are not affected.
 	RequireSecondFactor *bool `json:"require_second_factor,omitempty"`
 
 	// RotateGraceS How long a key stays valid after its rotation, at most 3600. 0 = no grace period. Default 30.
@@ -1050,7 +1059,7 @@ type Profile = string
 
 // RegainedAccess defines model for RegainedAccess.
 type RegainedAccess struct {
-	// Reasons `recreated`, `enabled`, `older_password`, `more_roles`, `more_groups` or `application_key`.
+	// Reasons `recreated`, `enabled`, `older_password`, `more_roles`, `more_groups`, `more_sites` or `application_key`.
 	Reasons []string `json:"reasons"`
 
 	// SessionID The id of the application key.
@@ -1220,6 +1229,10 @@ type SessionPatterns = []string
 // covers. Absent if it covers the whole cluster.
 type SessionsNode = string
 
+// Sites The hosts for which a service may perform trusted logins, in lower case and without a port; at most 64. Empty or
+// omitted means none. A session at the login host opens all registered sites.
+type Sites = []string
+
 // Unlocked defines model for Unlocked.
 type Unlocked struct {
 	// Counters The number of address and subnet counters that were reset. 0 = no failed login was recorded.
@@ -1243,7 +1256,7 @@ type User struct {
 	MD5Login bool `json:"md5_login"`
 
 	// Policies The policies that the user may log in with. The first is the default. Empty means `default` and the policies
-	// of all protocols.
+	// of all protocols. A service acts for users only under these policies, or under `default` if there are none.
 	Policies []string `json:"policies"`
 	Roles    []Role   `json:"roles"`
 
@@ -1253,8 +1266,12 @@ type User struct {
 	// SessionsNode With node-local sessions (`storage.shared_sessions: false`), the id of the node whose sessions the response
 	// covers. Absent if it covers the whole cluster.
 	SessionsNode SessionsNode `json:"sessions_node,omitempty,omitzero"`
-	User         string       `json:"user"`
-	Version      uint64       `json:"version"`
+
+	// Sites The hosts for which a service may perform trusted logins, in lower case and without a port; at most 64. Empty or
+	// omitted means none. A session at the login host opens all registered sites.
+	Sites   Sites  `json:"sites,omitempty,omitzero"`
+	User    string `json:"user"`
+	Version uint64 `json:"version"`
 }
 
 // UserChange defines model for UserChange.
@@ -1279,6 +1296,9 @@ type UserChange struct {
 	// RevokePermanent With a new password: also revoke permanent sessions.
 	RevokePermanent *bool   `json:"revoke_permanent,omitempty"`
 	Roles           *[]Role `json:"roles,omitempty"`
+
+	// Sites Replaces the sites of a service. Existing sessions are not affected.
+	Sites *[]string `json:"sites,omitempty"`
 
 	// User A new name. The user's sessions stay active. Returns 409 `already_exists` if the name is taken.
 	User *string `json:"user,omitempty"`

@@ -15,8 +15,8 @@ func FromPolicy(p session.Policy) Policy {
 		TouchWindowS: fromTouchWindow(p.TouchWindow), EffectiveTouchWindowS: Seconds(p.EffectiveTouchWindow()),
 		Attributes: p.Attributes, AttributesWrite: p.AttributesWrite, BindAddress: p.BindAddress, KeyFormat: p.KeyFormat,
 		AllowPermanent: p.PermanentAllowed, AllowLongerIdle: p.LongerIdleAllowed, DeviceBound: p.DeviceBound,
-		RequireSecondFactor: p.SecondFactorRequired,
-		MaxSessionsPerUser:  p.MaxSessionsPerUser, MaxSessionsPerAddress: p.MaxSessionsPerAddress, MaxSessions: p.MaxSessions,
+		RequireSecondFactor: p.SecondFactorRequired, ExemptTrustedLogins: p.TrustedLoginsExempt,
+		MaxSessionsPerUser: p.MaxSessionsPerUser, MaxSessionsPerAddress: p.MaxSessionsPerAddress, MaxSessions: p.MaxSessions,
 		OnLimit: p.OnLimit, SingleSession: p.SingleSession, CountPermanent: p.PermanentCounted,
 	}
 }
@@ -33,7 +33,7 @@ func (m Policy) toDomain() session.Policy {
 		InactivityTimeout: time.Duration(m.InactivityTimeoutS), RotateGrace: time.Duration(m.RotateGraceS),
 		Attributes: m.Attributes, AttributesWrite: m.AttributesWrite, BindAddress: m.BindAddress, KeyFormat: m.KeyFormat,
 		PermanentAllowed: m.AllowPermanent, LongerIdleAllowed: m.AllowLongerIdle, DeviceBound: m.DeviceBound,
-		SecondFactorRequired: m.RequireSecondFactor,
+		SecondFactorRequired: m.RequireSecondFactor, TrustedLoginsExempt: m.ExemptTrustedLogins,
 		PolicyLimits: session.PolicyLimits{
 			MaxSessionsPerUser: m.MaxSessionsPerUser, MaxSessionsPerAddress: m.MaxSessionsPerAddress, MaxSessions: m.MaxSessions,
 			OnLimit: m.OnLimit, SingleSession: m.SingleSession, PermanentCounted: m.CountPermanent,
@@ -72,8 +72,8 @@ func FromPolicyChange(c session.PolicyChange) PolicySettings {
 		InactivityTimeoutS: (*Seconds)(c.InactivityTimeout), RotateGraceS: (*Seconds)(c.RotateGrace), NoTickle: c.NoTickle,
 		Attributes: c.Attributes, AttributesWrite: c.AttributesWrite, BindAddress: c.BindAddress, KeyFormat: c.KeyFormat,
 		AllowPermanent: c.PermanentAllowed, AllowLongerIdle: c.LongerIdleAllowed, DeviceBound: c.DeviceBound,
-		RequireSecondFactor: c.SecondFactorRequired,
-		MaxSessionsPerUser:  c.MaxSessionsPerUser, MaxSessionsPerAddress: c.MaxSessionsPerAddress, MaxSessions: c.MaxSessions,
+		RequireSecondFactor: c.SecondFactorRequired, ExemptTrustedLogins: c.TrustedLoginsExempt,
+		MaxSessionsPerUser: c.MaxSessionsPerUser, MaxSessionsPerAddress: c.MaxSessionsPerAddress, MaxSessions: c.MaxSessions,
 		OnLimit: c.OnLimit, SingleSession: c.SingleSession, CountPermanent: c.PermanentCounted,
 	}
 	if c.TouchWindow != nil {
@@ -89,8 +89,8 @@ func (m PolicySettings) ToDomain() session.PolicyChange {
 		InactivityTimeout: (*time.Duration)(m.InactivityTimeoutS), RotateGrace: (*time.Duration)(m.RotateGraceS),
 		Attributes: m.Attributes, AttributesWrite: m.AttributesWrite, BindAddress: m.BindAddress, KeyFormat: m.KeyFormat,
 		PermanentAllowed: m.AllowPermanent, LongerIdleAllowed: m.AllowLongerIdle, DeviceBound: m.DeviceBound,
-		SecondFactorRequired: m.RequireSecondFactor,
-		NoTickle:             m.NoTickle,
+		SecondFactorRequired: m.RequireSecondFactor, TrustedLoginsExempt: m.ExemptTrustedLogins,
+		NoTickle: m.NoTickle,
 		LimitsChange: session.LimitsChange{
 			MaxSessionsPerUser: m.MaxSessionsPerUser, MaxSessionsPerAddress: m.MaxSessionsPerAddress, MaxSessions: m.MaxSessions,
 			OnLimit: m.OnLimit, SingleSession: m.SingleSession, PermanentCounted: m.CountPermanent,

@@ -22,7 +22,7 @@ func (m User) ToDomain(meta session.ResponseMeta) session.UserResult {
 func fromUser(u session.User) User {
 	return User{
 		User: u.Name, Roles: nonNilSlice(u.Roles), Policies: nonNilSlice(u.Policies), Disabled: u.Disabled,
-		MD5Login: u.MD5Login, Email: u.Email, Groups: u.Groups,
+		MD5Login: u.MD5Login, Email: u.Email, Groups: u.Groups, Sites: u.Sites,
 		HasPassword: u.HasPassword, Sessions: u.Sessions, CreatedAt: Timestamp(u.CreatedAt), Version: u.Version,
 	}
 }
@@ -31,7 +31,7 @@ func (m User) toDomain() session.User {
 	return session.User{
 		Name: m.User, Roles: m.Roles, Policies: m.Policies, Disabled: m.Disabled, MD5Login: m.MD5Login,
 		HasPassword: m.HasPassword, Sessions: m.Sessions, CreatedAt: time.Time(m.CreatedAt), Version: m.Version,
-		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups},
+		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups}, Sites: m.Sites,
 	}
 }
 
@@ -52,7 +52,7 @@ func (m UserPage) ToDomain(meta session.ResponseMeta) session.UserList {
 func FromNewUser(u session.NewUser) NewUser {
 	return NewUser{
 		User: u.Name, Password: u.Password, Roles: u.Roles, Policies: u.Policies, Disabled: u.Disabled, MD5Login: u.MD5Login,
-		Email: u.Email, Groups: u.Groups,
+		Email: u.Email, Groups: u.Groups, Sites: u.Sites,
 	}
 }
 
@@ -60,7 +60,7 @@ func FromNewUser(u session.NewUser) NewUser {
 func (m NewUser) ToDomain() session.NewUser {
 	return session.NewUser{
 		Name: m.User, Password: m.Password, Roles: m.Roles, Policies: m.Policies, Disabled: m.Disabled, MD5Login: m.MD5Login,
-		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups},
+		UserInfo: session.UserInfo{Email: m.Email, Groups: m.Groups}, Sites: m.Sites,
 	}
 }
 
@@ -73,6 +73,9 @@ func FromUserChange(c session.UserChange) UserChange {
 	if c.Groups != nil {
 		m.Groups = new(nonNilSlice(*c.Groups))
 	}
+	if c.Sites != nil {
+		m.Sites = new(nonNilSlice(*c.Sites))
+	}
 	if c.Roles != nil {
 		m.Roles = new(nonNilSlice(*c.Roles))
 	}
@@ -84,7 +87,7 @@ func (m UserChange) ToDomain() session.UserChange {
 	return session.UserChange{
 		Name: m.User, Password: m.Password, CurrentPassword: m.CurrentPassword, Roles: m.Roles, Policies: m.Policies,
 		Disabled: m.Disabled, MD5Login: m.MD5Login, RevokePermanent: valueOr(m.RevokePermanent, false),
-		Email: m.Email, Groups: m.Groups,
+		Email: m.Email, Groups: m.Groups, Sites: m.Sites,
 	}
 }
 

@@ -71,6 +71,10 @@ func (c *console) accountFields(ctx context.Context, req *adminRequest, u sessio
 			Hint: "Separated by commas; logins use the first. Empty means default. Available: " +
 				strings.Join(policies, ", ") + ".",
 		},
+		{
+			Name: "sites", Label: "Sites", Value: strings.Join(u.Sites, ", "),
+			Hint: "For a service: the host names at which it may log users in without a password, separated by commas.",
+		},
 	}, err
 }
 
@@ -78,6 +82,7 @@ func (c *console) accountFields(ctx context.Context, req *adminRequest, u sessio
 func parseAccountFields(req *adminRequest) (u session.NewUser) {
 	u.Email, u.Groups = strings.TrimSpace(req.form.Get("email")), splitList(req.form.Get("groups"))
 	u.Policies = splitList(req.form.Get("policies"))
+	u.Sites = splitList(req.form.Get("sites"))
 	for _, role := range req.form["roles"] {
 		u.Roles = append(u.Roles, session.Role(role))
 	}
@@ -122,7 +127,7 @@ func (c *console) editUser(ctx context.Context, req *adminRequest) (submitResult
 	}
 	u := parseAccountFields(req)
 	return c.updateUser(ctx, req, noticeSaved, session.UserChange{
-		Email: &u.Email, Groups: &u.Groups, Roles: &u.Roles, Policies: &u.Policies, IfMatch: &version,
+		Email: &u.Email, Groups: &u.Groups, Roles: &u.Roles, Policies: &u.Policies, Sites: &u.Sites, IfMatch: &version,
 	})
 }
 

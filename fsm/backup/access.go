@@ -48,6 +48,9 @@ func reasonsRestoreRegrantsAccess(restored fsm.UserRecord, current *fsm.Machine)
 	if slices.ContainsFunc(restored.Groups, func(g string) bool { return !slices.Contains(now.Groups, g) }) {
 		reasons = append(reasons, session.RegainMoreGroups)
 	}
+	if slices.ContainsFunc(restored.Sites, func(host string) bool { return !slices.Contains(now.Sites, host) }) {
+		reasons = append(reasons, session.RegainMoreSites)
+	}
 	return reasons
 }
 

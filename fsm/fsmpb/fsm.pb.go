@@ -4345,6 +4345,7 @@ type PutUser struct {
 	ResetAttempts *uint32   `protobuf:"varint,93,opt,name=reset_attempts,json=resetAttempts,proto3,oneof" json:"reset_attempts,omitempty"` // the user_hash whose throttle counters are reset; optional
 	Email         *string   `protobuf:"bytes,170,opt,name=email,proto3,oneof" json:"email,omitempty"`                                      // "" = none
 	Groups        *NameList `protobuf:"bytes,171,opt,name=groups,proto3" json:"groups,omitempty"`                                          // see session.UserInfo
+	Sites         *NameList `protobuf:"bytes,200,opt,name=sites,proto3" json:"sites,omitempty"`                                            // the hosts for which a service may perform trusted logins
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4487,6 +4488,13 @@ func (x *PutUser) GetEmail() string {
 func (x *PutUser) GetGroups() *NameList {
 	if x != nil {
 		return x.Groups
+	}
+	return nil
+}
+
+func (x *PutUser) GetSites() *NameList {
+	if x != nil {
+		return x.Sites
 	}
 	return nil
 }
@@ -4916,6 +4924,7 @@ type PutPolicy struct {
 	PermanentCounted      *bool         `protobuf:"varint,35,opt,name=permanent_counted,json=permanentCounted,proto3,oneof" json:"permanent_counted,omitempty"`                  // the limits include permanent sessions; false by default
 	DeviceBound           DeviceBinding `protobuf:"varint,140,opt,name=device_bound,json=deviceBound,proto3,enum=hydrastore.fsm.v1.DeviceBinding" json:"device_bound,omitempty"` // of new sessions
 	SecondFactorRequired  *bool         `protobuf:"varint,185,opt,name=second_factor_required,json=secondFactorRequired,proto3,oneof" json:"second_factor_required,omitempty"`   // of logins with a password; the node enforces it
+	TrustedLoginsExempt   *bool         `protobuf:"varint,186,opt,name=trusted_logins_exempt,json=trustedLoginsExempt,proto3,oneof" json:"trusted_logins_exempt,omitempty"`      // from second_factor_required, which otherwise rejects them (forbidden)
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -5114,6 +5123,13 @@ func (x *PutPolicy) GetDeviceBound() DeviceBinding {
 func (x *PutPolicy) GetSecondFactorRequired() bool {
 	if x != nil && x.SecondFactorRequired != nil {
 		return *x.SecondFactorRequired
+	}
+	return false
+}
+
+func (x *PutPolicy) GetTrustedLoginsExempt() bool {
+	if x != nil && x.TrustedLoginsExempt != nil {
+		return *x.TrustedLoginsExempt
 	}
 	return false
 }
@@ -7102,6 +7118,7 @@ type StoredAccount struct {
 	Application   *StoredApplication     `protobuf:"bytes,9,opt,name=application,proto3" json:"application,omitempty"` // if this is the service account of one
 	Email         string                 `protobuf:"bytes,170,opt,name=email,proto3" json:"email,omitempty"`           // empty in the account of an application
 	Groups        []string               `protobuf:"bytes,171,rep,name=groups,proto3" json:"groups,omitempty"`         // the same
+	Sites         []string               `protobuf:"bytes,200,rep,name=sites,proto3" json:"sites,omitempty"`           // see PutUser; empty in the account of an application
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7209,6 +7226,13 @@ func (x *StoredAccount) GetEmail() string {
 func (x *StoredAccount) GetGroups() []string {
 	if x != nil {
 		return x.Groups
+	}
+	return nil
+}
+
+func (x *StoredAccount) GetSites() []string {
+	if x != nil {
+		return x.Sites
 	}
 	return nil
 }
@@ -7322,7 +7346,7 @@ type StoredSession struct {
 	Claims            *Claims                `protobuf:"bytes,170,opt,name=claims,proto3" json:"claims,omitempty"`      // optional; never in a delegated session
 	Audience          string                 `protobuf:"bytes,200,opt,name=audience,proto3" json:"audience,omitempty"`  // see CreateSession
 	Provider          *ProviderSession       `protobuf:"bytes,171,opt,name=provider,proto3" json:"provider,omitempty"`  // if and only if the method is METHOD_OIDC
-	Confined          bool                   `protobuf:"varint,201,opt,name=confined,proto3" json:"confined,omitempty"` // created by a service that lists its policies; only with METHOD_SERVICE
+	Confined          bool                   `protobuf:"varint,201,opt,name=confined,proto3" json:"confined,omitempty"` // created by a service that is not an admin; only with METHOD_SERVICE
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -10312,7 +10336,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\bRoleList\x12-\n" +
 	"\x05roles\x18\x01 \x03(\x0e2\x17.hydrastore.fsm.v1.RoleR\x05roles\" \n" +
 	"\bNameList\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\"\xcb\x06\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xff\x06\n" +
 	"\aPutUser\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x1f.hydrastore.fsm.v1.PutUser.ModeR\x04mode\x12(\n" +
@@ -10329,7 +10353,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\bnew_name\x18\\ \x01(\tR\anewName\x12*\n" +
 	"\x0ereset_attempts\x18] \x01(\rH\x04R\rresetAttempts\x88\x01\x01\x12\x1a\n" +
 	"\x05email\x18\xaa\x01 \x01(\tH\x05R\x05email\x88\x01\x01\x124\n" +
-	"\x06groups\x18\xab\x01 \x01(\v2\x1b.hydrastore.fsm.v1.NameListR\x06groups\"X\n" +
+	"\x06groups\x18\xab\x01 \x01(\v2\x1b.hydrastore.fsm.v1.NameListR\x06groups\x122\n" +
+	"\x05sites\x18\xc8\x01 \x01(\v2\x1b.hydrastore.fsm.v1.NameListR\x05sites\"X\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vMODE_CREATE\x10\x01\x12\x0f\n" +
@@ -10387,7 +10412,7 @@ const file_fsm_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x10expected_version\x18\x02 \x01(\x04H\x00R\x0fexpectedVersion\x88\x01\x01\x121\n" +
 	"\x06caller\x18\x03 \x01(\v2\x19.hydrastore.fsm.v1.CallerR\x06callerB\x13\n" +
-	"\x11_expected_version\"\xd7\f\n" +
+	"\x11_expected_version\"\xab\r\n" +
 	"\tPutPolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x04mode\x18\x02 \x01(\x0e2!.hydrastore.fsm.v1.PutPolicy.ModeR\x04mode\x12\x1c\n" +
@@ -10415,7 +10440,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\x0esingle_session\x18\" \x01(\bH\rR\rsingleSession\x88\x01\x01\x120\n" +
 	"\x11permanent_counted\x18# \x01(\bH\x0eR\x10permanentCounted\x88\x01\x01\x12D\n" +
 	"\fdevice_bound\x18\x8c\x01 \x01(\x0e2 .hydrastore.fsm.v1.DeviceBindingR\vdeviceBound\x12:\n" +
-	"\x16second_factor_required\x18\xb9\x01 \x01(\bH\x0fR\x14secondFactorRequired\x88\x01\x01\"K\n" +
+	"\x16second_factor_required\x18\xb9\x01 \x01(\bH\x0fR\x14secondFactorRequired\x88\x01\x01\x128\n" +
+	"\x15trusted_logins_exempt\x18\xba\x01 \x01(\bH\x10R\x13trustedLoginsExempt\x88\x01\x01\"K\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vMODE_CREATE\x10\x01\x12\f\n" +
@@ -10439,7 +10465,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\r_max_sessionsB\x11\n" +
 	"\x0f_single_sessionB\x14\n" +
 	"\x12_permanent_countedB\x19\n" +
-	"\x17_second_factor_required\"\xf3\x01\n" +
+	"\x17_second_factor_requiredB\x18\n" +
+	"\x16_trusted_logins_exempt\"\xf3\x01\n" +
 	"\tPutLimits\x12&\n" +
 	"\fmax_sessions\x18\x01 \x01(\rH\x00R\vmaxSessions\x88\x01\x01\x125\n" +
 	"\bon_limit\x18\x02 \x01(\x0e2\x1a.hydrastore.fsm.v1.OnLimitR\aonLimit\x12.\n" +
@@ -10594,7 +10621,7 @@ const file_fsm_proto_rawDesc = "" +
 	"lastNumber\x12>\n" +
 	"\vpreferences\x18\x03 \x03(\v2\x1c.hydrastore.fsm.v1.AttributeR\vpreferences\x12:\n" +
 	"\aaccount\x18\x04 \x01(\v2 .hydrastore.fsm.v1.StoredAccountR\aaccount\x12G\n" +
-	"\x0esecond_factors\x18\x05 \x01(\v2 .hydrastore.fsm.v1.SecondFactorsR\rsecondFactors\"\x8c\x03\n" +
+	"\x0esecond_factors\x18\x05 \x01(\v2 .hydrastore.fsm.v1.SecondFactorsR\rsecondFactors\"\xa3\x03\n" +
 	"\rStoredAccount\x12#\n" +
 	"\rpassword_hash\x18\x01 \x01(\tR\fpasswordHash\x12!\n" +
 	"\fmd5_verifier\x18\x02 \x01(\fR\vmd5Verifier\x12\x1b\n" +
@@ -10607,7 +10634,8 @@ const file_fsm_proto_rawDesc = "" +
 	"\aversion\x18\b \x01(\x04R\aversion\x12F\n" +
 	"\vapplication\x18\t \x01(\v2$.hydrastore.fsm.v1.StoredApplicationR\vapplication\x12\x15\n" +
 	"\x05email\x18\xaa\x01 \x01(\tR\x05email\x12\x17\n" +
-	"\x06groups\x18\xab\x01 \x03(\tR\x06groups\"\xd0\x01\n" +
+	"\x06groups\x18\xab\x01 \x03(\tR\x06groups\x12\x15\n" +
+	"\x05sites\x18\xc8\x01 \x03(\tR\x05sites\"\xd0\x01\n" +
 	"\x11StoredApplication\x12B\n" +
 	"\bsettings\x18\x01 \x01(\v2&.hydrastore.fsm.v1.ApplicationSettingsR\bsettings\x12\x12\n" +
 	"\x04salt\x18\x05 \x01(\fR\x04salt\x12\x1d\n" +
@@ -11165,87 +11193,88 @@ var file_fsm_proto_depIdxs = []int32{
 	46,  // 93: hydrastore.fsm.v1.PutUser.policies:type_name -> hydrastore.fsm.v1.NameList
 	17,  // 94: hydrastore.fsm.v1.PutUser.caller:type_name -> hydrastore.fsm.v1.Caller
 	46,  // 95: hydrastore.fsm.v1.PutUser.groups:type_name -> hydrastore.fsm.v1.NameList
-	50,  // 96: hydrastore.fsm.v1.SecondFactors.passkeys:type_name -> hydrastore.fsm.v1.Passkey
-	49,  // 97: hydrastore.fsm.v1.PutSecondFactors.factors:type_name -> hydrastore.fsm.v1.SecondFactors
-	9,   // 98: hydrastore.fsm.v1.PutSecondFactors.reason:type_name -> hydrastore.fsm.v1.PutSecondFactors.Reason
-	17,  // 99: hydrastore.fsm.v1.PutSecondFactors.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 100: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
-	10,  // 101: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
-	1,   // 102: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	17,  // 103: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	2,   // 104: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	3,   // 105: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
-	5,   // 106: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	4,   // 107: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
-	5,   // 108: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	17,  // 109: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 110: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
-	56,  // 111: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
-	56,  // 112: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
-	56,  // 113: hydrastore.fsm.v1.TakeAttempt.per_account:type_name -> hydrastore.fsm.v1.AttemptLimit
-	58,  // 114: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	17,  // 115: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
-	81,  // 116: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	65,  // 117: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
-	78,  // 118: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
-	81,  // 119: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
-	82,  // 120: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
-	79,  // 121: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
-	83,  // 122: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
-	86,  // 123: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
-	53,  // 124: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
-	80,  // 125: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
-	5,   // 126: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
-	19,  // 127: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
-	84,  // 128: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
-	49,  // 129: hydrastore.fsm.v1.StoredUser.second_factors:type_name -> hydrastore.fsm.v1.SecondFactors
-	0,   // 130: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
-	85,  // 131: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
-	93,  // 132: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	0,   // 133: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
-	7,   // 134: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
-	19,  // 135: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	89,  // 136: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
-	88,  // 137: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
-	87,  // 138: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
-	28,  // 139: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
-	26,  // 140: hydrastore.fsm.v1.StoredSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
-	90,  // 141: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
-	91,  // 142: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
-	93,  // 143: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
-	21,  // 144: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
-	17,  // 145: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	0,   // 146: hydrastore.fsm.v1.DeclareKeys.role:type_name -> hydrastore.fsm.v1.Role
-	17,  // 147: hydrastore.fsm.v1.DeclareKeys.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 148: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
-	17,  // 149: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
-	98,  // 150: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
-	103, // 151: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
-	99,  // 152: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
-	102, // 153: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
-	100, // 154: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
-	105, // 155: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
-	107, // 156: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
-	106, // 157: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
-	107, // 158: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
-	17,  // 159: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
-	11,  // 160: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
-	6,   // 161: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
-	112, // 162: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
-	115, // 163: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
-	58,  // 164: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
-	104, // 165: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
-	113, // 166: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
-	0,   // 167: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
-	19,  // 168: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
-	1,   // 169: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
-	2,   // 170: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
-	7,   // 171: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
-	172, // [172:172] is the sub-list for method output_type
-	172, // [172:172] is the sub-list for method input_type
-	172, // [172:172] is the sub-list for extension type_name
-	172, // [172:172] is the sub-list for extension extendee
-	0,   // [0:172] is the sub-list for field type_name
+	46,  // 96: hydrastore.fsm.v1.PutUser.sites:type_name -> hydrastore.fsm.v1.NameList
+	50,  // 97: hydrastore.fsm.v1.SecondFactors.passkeys:type_name -> hydrastore.fsm.v1.Passkey
+	49,  // 98: hydrastore.fsm.v1.PutSecondFactors.factors:type_name -> hydrastore.fsm.v1.SecondFactors
+	9,   // 99: hydrastore.fsm.v1.PutSecondFactors.reason:type_name -> hydrastore.fsm.v1.PutSecondFactors.Reason
+	17,  // 100: hydrastore.fsm.v1.PutSecondFactors.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 101: hydrastore.fsm.v1.DeleteUser.caller:type_name -> hydrastore.fsm.v1.Caller
+	10,  // 102: hydrastore.fsm.v1.PutPolicy.mode:type_name -> hydrastore.fsm.v1.PutPolicy.Mode
+	1,   // 103: hydrastore.fsm.v1.PutPolicy.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	17,  // 104: hydrastore.fsm.v1.PutPolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	2,   // 105: hydrastore.fsm.v1.PutPolicy.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	3,   // 106: hydrastore.fsm.v1.PutPolicy.key_format:type_name -> hydrastore.fsm.v1.KeyFormat
+	5,   // 107: hydrastore.fsm.v1.PutPolicy.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	4,   // 108: hydrastore.fsm.v1.PutPolicy.device_bound:type_name -> hydrastore.fsm.v1.DeviceBinding
+	5,   // 109: hydrastore.fsm.v1.PutLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	17,  // 110: hydrastore.fsm.v1.PutLimits.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 111: hydrastore.fsm.v1.DeletePolicy.caller:type_name -> hydrastore.fsm.v1.Caller
+	56,  // 112: hydrastore.fsm.v1.TakeAttempt.per_user:type_name -> hydrastore.fsm.v1.AttemptLimit
+	56,  // 113: hydrastore.fsm.v1.TakeAttempt.per_address:type_name -> hydrastore.fsm.v1.AttemptLimit
+	56,  // 114: hydrastore.fsm.v1.TakeAttempt.per_account:type_name -> hydrastore.fsm.v1.AttemptLimit
+	58,  // 115: hydrastore.fsm.v1.RefundAttempt.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	17,  // 116: hydrastore.fsm.v1.ResetAttempts.caller:type_name -> hydrastore.fsm.v1.Caller
+	81,  // 117: hydrastore.fsm.v1.QuerySealKeys.keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	65,  // 118: hydrastore.fsm.v1.ReplaceSealed.changes:type_name -> hydrastore.fsm.v1.SealedChange
+	78,  // 119: hydrastore.fsm.v1.BeginImport.policies:type_name -> hydrastore.fsm.v1.StoredPolicy
+	81,  // 120: hydrastore.fsm.v1.BeginImport.seal_keys:type_name -> hydrastore.fsm.v1.StoredSealKey
+	82,  // 121: hydrastore.fsm.v1.BeginImport.limits:type_name -> hydrastore.fsm.v1.StoredLimits
+	79,  // 122: hydrastore.fsm.v1.ImportRevisions.policies:type_name -> hydrastore.fsm.v1.StoredRevisions
+	83,  // 123: hydrastore.fsm.v1.ImportUsers.users:type_name -> hydrastore.fsm.v1.StoredUser
+	86,  // 124: hydrastore.fsm.v1.ImportSessions.sessions:type_name -> hydrastore.fsm.v1.StoredSession
+	53,  // 125: hydrastore.fsm.v1.StoredPolicy.policy:type_name -> hydrastore.fsm.v1.PutPolicy
+	80,  // 126: hydrastore.fsm.v1.StoredRevisions.lifetimes:type_name -> hydrastore.fsm.v1.StoredLifetime
+	5,   // 127: hydrastore.fsm.v1.StoredLimits.on_limit:type_name -> hydrastore.fsm.v1.OnLimit
+	19,  // 128: hydrastore.fsm.v1.StoredUser.preferences:type_name -> hydrastore.fsm.v1.Attribute
+	84,  // 129: hydrastore.fsm.v1.StoredUser.account:type_name -> hydrastore.fsm.v1.StoredAccount
+	49,  // 130: hydrastore.fsm.v1.StoredUser.second_factors:type_name -> hydrastore.fsm.v1.SecondFactors
+	0,   // 131: hydrastore.fsm.v1.StoredAccount.roles:type_name -> hydrastore.fsm.v1.Role
+	85,  // 132: hydrastore.fsm.v1.StoredAccount.application:type_name -> hydrastore.fsm.v1.StoredApplication
+	93,  // 133: hydrastore.fsm.v1.StoredApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	0,   // 134: hydrastore.fsm.v1.StoredSession.roles:type_name -> hydrastore.fsm.v1.Role
+	7,   // 135: hydrastore.fsm.v1.StoredSession.methods:type_name -> hydrastore.fsm.v1.Method
+	19,  // 136: hydrastore.fsm.v1.StoredSession.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	89,  // 137: hydrastore.fsm.v1.StoredSession.retired:type_name -> hydrastore.fsm.v1.RetiredKey
+	88,  // 138: hydrastore.fsm.v1.StoredSession.value:type_name -> hydrastore.fsm.v1.StoredValue
+	87,  // 139: hydrastore.fsm.v1.StoredSession.device:type_name -> hydrastore.fsm.v1.StoredDevice
+	28,  // 140: hydrastore.fsm.v1.StoredSession.claims:type_name -> hydrastore.fsm.v1.Claims
+	26,  // 141: hydrastore.fsm.v1.StoredSession.provider:type_name -> hydrastore.fsm.v1.ProviderSession
+	90,  // 142: hydrastore.fsm.v1.ImportKeys.keys:type_name -> hydrastore.fsm.v1.StoredKey
+	91,  // 143: hydrastore.fsm.v1.ImportKeys.tombstones:type_name -> hydrastore.fsm.v1.Tombstone
+	93,  // 144: hydrastore.fsm.v1.PutApplication.settings:type_name -> hydrastore.fsm.v1.ApplicationSettings
+	21,  // 145: hydrastore.fsm.v1.PutApplication.key:type_name -> hydrastore.fsm.v1.CreateSession
+	17,  // 146: hydrastore.fsm.v1.PutApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	0,   // 147: hydrastore.fsm.v1.DeclareKeys.role:type_name -> hydrastore.fsm.v1.Role
+	17,  // 148: hydrastore.fsm.v1.DeclareKeys.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 149: hydrastore.fsm.v1.DeleteApplication.caller:type_name -> hydrastore.fsm.v1.Caller
+	17,  // 150: hydrastore.fsm.v1.Transact.caller:type_name -> hydrastore.fsm.v1.Caller
+	98,  // 151: hydrastore.fsm.v1.Transact.transactions:type_name -> hydrastore.fsm.v1.Transaction
+	103, // 152: hydrastore.fsm.v1.Transact.incidents:type_name -> hydrastore.fsm.v1.Incident
+	99,  // 153: hydrastore.fsm.v1.Transaction.operations:type_name -> hydrastore.fsm.v1.Operation
+	102, // 154: hydrastore.fsm.v1.Transaction.watches:type_name -> hydrastore.fsm.v1.Watch
+	100, // 155: hydrastore.fsm.v1.Operation.hints:type_name -> hydrastore.fsm.v1.OwnerHint
+	105, // 156: hydrastore.fsm.v1.TransactResult.outcomes:type_name -> hydrastore.fsm.v1.Outcome
+	107, // 157: hydrastore.fsm.v1.Outcome.replies:type_name -> hydrastore.fsm.v1.Reply
+	106, // 158: hydrastore.fsm.v1.Outcome.loaded:type_name -> hydrastore.fsm.v1.LoadedSession
+	107, // 159: hydrastore.fsm.v1.Reply.elems:type_name -> hydrastore.fsm.v1.Reply
+	17,  // 160: hydrastore.fsm.v1.ReportBackup.caller:type_name -> hydrastore.fsm.v1.Caller
+	11,  // 161: hydrastore.fsm.v1.LoginFailed.reason:type_name -> hydrastore.fsm.v1.LoginFailed.Reason
+	6,   // 162: hydrastore.fsm.v1.Rejection.outdated:type_name -> hydrastore.fsm.v1.Outdated
+	112, // 163: hydrastore.fsm.v1.Result.rejection:type_name -> hydrastore.fsm.v1.Rejection
+	115, // 164: hydrastore.fsm.v1.Result.session:type_name -> hydrastore.fsm.v1.SessionState
+	58,  // 165: hydrastore.fsm.v1.Result.attempt:type_name -> hydrastore.fsm.v1.Attempt
+	104, // 166: hydrastore.fsm.v1.Result.transact:type_name -> hydrastore.fsm.v1.TransactResult
+	113, // 167: hydrastore.fsm.v1.Result.successors:type_name -> hydrastore.fsm.v1.Successor
+	0,   // 168: hydrastore.fsm.v1.SessionState.roles:type_name -> hydrastore.fsm.v1.Role
+	19,  // 169: hydrastore.fsm.v1.SessionState.attributes:type_name -> hydrastore.fsm.v1.Attribute
+	1,   // 170: hydrastore.fsm.v1.SessionState.attributes_write:type_name -> hydrastore.fsm.v1.AttributesWriter
+	2,   // 171: hydrastore.fsm.v1.SessionState.bind_address:type_name -> hydrastore.fsm.v1.AddressBinding
+	7,   // 172: hydrastore.fsm.v1.SessionState.methods:type_name -> hydrastore.fsm.v1.Method
+	173, // [173:173] is the sub-list for method output_type
+	173, // [173:173] is the sub-list for method input_type
+	173, // [173:173] is the sub-list for extension type_name
+	173, // [173:173] is the sub-list for extension extendee
+	0,   // [0:173] is the sub-list for field type_name
 }
 
 func init() { file_fsm_proto_init() }

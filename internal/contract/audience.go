@@ -1,6 +1,7 @@
 package contract
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/hydrastore/hydrastore/session"
@@ -17,6 +18,19 @@ func ValidateSiteHost(host string) error {
 		return session.Invalid("site", "must be a host name in lower case, without scheme and port, such as wiki.example.com")
 	}
 	return nil
+}
+
+// NormalizeSites validates, sorts and dedupes the hosts for which a service may perform trusted logins.
+func NormalizeSites(hosts []string) ([]string, error) {
+	if len(hosts) > MaxSitesPerUser {
+		return nil, session.TooLarge("sites", "a service has at most %d sites", MaxSitesPerUser)
+	}
+	for _, host := range hosts {
+		if err := ValidateSiteHost(host); err != nil {
+			return nil, withField(err, "sites")
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(hosts))), nil
 }
 
 // PolicyAudience returns the audience of a session that is neither a site's nor the console's. The policy of a

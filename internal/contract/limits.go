@@ -7,6 +7,7 @@ import (
 const (
 	MaxPolicies            = 256
 	MaxPoliciesPerUser     = 16
+	MaxSitesPerUser        = 64
 	MaxUserAgentBytes      = 512
 	DefaultAttributeBytes  = 4 << 10   // one value, canonical JSON: see AttributeLimits
 	DefaultAttributesBytes = 16 << 10  // names and values of a session together

@@ -18,6 +18,7 @@ func ApplyPolicyChange(ch session.PolicyChange, p session.Policy) session.Policy
 	setIfPresent(&p.KeyFormat, ch.KeyFormat)
 	setIfPresent(&p.DeviceBound, ch.DeviceBound)
 	setIfPresent(&p.SecondFactorRequired, ch.SecondFactorRequired)
+	setIfPresent(&p.TrustedLoginsExempt, ch.TrustedLoginsExempt)
 	p.PolicyLimits = applyLimitsChange(ch.LimitsChange, p.PolicyLimits)
 	return p
 }
@@ -34,6 +35,7 @@ func PolicyAsChange(p session.Policy) session.PolicyChange {
 		KeyFormat:            &p.KeyFormat,
 		DeviceBound:          &p.DeviceBound,
 		SecondFactorRequired: &p.SecondFactorRequired,
+		TrustedLoginsExempt:  &p.TrustedLoginsExempt,
 		LimitsChange:         limitsAsChange(p.PolicyLimits),
 	}
 }

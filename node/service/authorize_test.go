@@ -93,18 +93,94 @@ func TestService_LimitedToItsPolicies(t *testing.T) {
 	}
 }
 
-func TestService_NeedsDefaultPolicyForSites(t *testing.T) {
+func TestService_WithoutPoliciesActsUnderDefaultOnly(t *testing.T) {
 	f := newAccessFixture(t)
-	f.addUser("limited", session.RoleService, "keys", "staff")
-	f.addUser("portal", session.RoleService, "keys", "staff", "default")
-	f.addUser("unlimited", session.RoleService)
-	for service, want := range map[string]session.Code{"limited": session.CodeForbidden, "portal": "", "unlimited": ""} {
-		caller, login := f.logIn(session.Login{User: service}), session.Login{User: "carl", Trusted: true, Policy: "staff"}
-		_, err := f.service.Login(t.Context(), caller, login)
-		f.wantCode(service+" for the API", err, "")
-		login.Site = "wiki.example"
-		_, err = f.service.Login(t.Context(), caller, login)
-		f.wantCode(service+" for a site", err, want)
+	f.addUser("mail", session.RoleService)
+	f.addUser("carl", session.RoleUser, "default", "staff")
+	mail := f.logIn(session.Login{User: "mail"})
+	for policy, want := range map[string]session.Code{"default": "", "staff": session.CodeForbidden} {
+		_, err := f.service.Login(t.Context(), mail, session.Login{User: "carl", Trusted: true, Policy: policy})
+		f.wantCode("trusted login under "+policy, err, want)
+		presenting := mail
+		presenting.Subject = &session.PresentedKey{Key: f.logIn(session.Login{User: "carl", Policy: policy}).Key}
+		_, err = f.service.Check(t.Context(), presenting)
+		f.wantCode("check under "+policy, err, want)
+	}
+	_, err := f.service.Login(t.Context(), mail,
+		session.Login{User: "dora", Trusted: true, Policy: contract.PresetLiveJournalLong})
+	f.wantCode("trusted login under a protocol's policy", err, session.CodeForbidden)
+}
+
+func TestService_LimitedToItsSites(t *testing.T) {
+	f := newAccessFixture(t)
+	f.addUser("portal", session.RoleService)
+	ctx, portal := t.Context(), f.logIn(session.Login{User: "portal"})
+	wantLoginAt := func(site string, want session.Code) {
+		t.Helper()
+		_, err := f.service.Login(ctx, portal, session.Login{User: "carl", Trusted: true, Site: site})
+		f.wantCode("trusted login at "+site, err, want)
+		_, err = f.service.Login(ctx, portal, session.Login{Anonymous: true, Trusted: true, Site: site})
+		f.wantCode("anonymous login at "+site, err, want)
+	}
+	setSites := func(by contract.Call, sites ...string) error {
+		_, err := f.service.UpdateUser(ctx, by, "portal", session.UserChange{Sites: &sites})
+		return err
+	}
+	operator := contract.Call{Operator: true}
+	wantLoginAt("", "")
+	wantLoginAt("wiki.example", session.CodeForbidden)
+
+	f.wantCode("the service lists a site", setSites(portal, "wiki.example"), session.CodeForbidden)
+	_, err := f.service.UpdateUser(ctx, portal, "portal", session.UserChange{
+		Sites: &[]string{"wiki.example"}, Password: new("another " + accessPassword), CurrentPassword: new(accessPassword),
+	})
+	f.wantCode("the service lists a site with a new password", err, session.CodeForbidden)
+	f.wantCode("list a pattern", setSites(operator, "*.example"), session.CodeInvalid)
+
+	f.wantCode("list sites", setSites(operator, "wiki.example", "shop.example"), "")
+	wantLoginAt("wiki.example", "")
+	wantLoginAt("login.example", session.CodeForbidden)
+	wantLoginAt("a.wiki.example", session.CodeForbidden)
+
+	f.wantCode("remove the sites", setSites(operator), "")
+	wantLoginAt("wiki.example", session.CodeForbidden)
+}
+
+func TestTrustedLogin_RejectedWhereSecondFactorIsRequired(t *testing.T) {
+	f := newAccessFixture(t)
+	f.addUser("shop", session.RoleService, "default", "staff")
+	f.addUser("cfo", session.RoleUser, "staff")
+	ctx, shop, operator := t.Context(), f.logIn(session.Login{User: "shop"}), contract.Call{Operator: true}
+	earlier, err := f.service.Login(ctx, shop, session.Login{User: "cfo", Trusted: true})
+	f.wantCode("trusted login before the rule", err, "")
+	presenting := shop
+	presenting.Subject = &session.PresentedKey{Key: earlier.Key}
+
+	for _, exempt := range []bool{false, true} {
+		_, err := f.service.PatchPolicy(ctx, operator, "staff",
+			session.PolicyChange{SecondFactorRequired: new(true), TrustedLoginsExempt: &exempt})
+		f.wantCode("change the policy", err, "")
+		want := session.CodeForbidden
+		if exempt {
+			want = ""
+		}
+		for what, login := range map[string]session.Login{
+			"under the user's policy":           {User: "cfo", Trusted: true},
+			"under a weaker policy":             {User: "cfo", Trusted: true, Policy: "default"},
+			"of another user under that policy": {User: "carl", Trusted: true, Policy: "staff"},
+		} {
+			_, err = f.service.Login(ctx, shop, login)
+			f.wantCode("a service's login "+what, err, want)
+			_, err = f.service.Login(ctx, operator, login)
+			f.wantCode("the operator's login "+what, err, want)
+		}
+		_, err = f.service.Reauthenticate(ctx, presenting, session.ReauthCredentials{Trusted: true})
+		f.wantCode("trusted reauthentication", err, want)
+
+		_, err = f.service.Login(ctx, shop, session.Login{User: "carl", Trusted: true})
+		f.wantCode("a user to whom the policy does not apply", err, "")
+		_, err = f.service.Login(ctx, shop, session.Login{Anonymous: true, Trusted: true, Policy: "staff"})
+		f.wantCode("an anonymous session", err, "")
 	}
 }
 

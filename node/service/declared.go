@@ -20,7 +20,8 @@ type DeclaredAccount struct {
 	Name        string               // folded
 	Application *session.Application // normalized; nil for an API key account
 	Role        session.Role         // of the keys; RoleService for an application
-	Policies    []string             // of an API key account; its keys get the first. nil = it is not limited
+	Policies    []string             // of an API key account; its keys get the first. nil = the default policy
+	Sites       []string             // of an API key account with role service; normalized
 	Keys        []session.KeyHash    // each is added once, and stays valid until it is revoked
 	RevokedKeys []session.ID         // sessions of the account that must never be valid
 }
@@ -102,7 +103,8 @@ func (s *Service) ensureAPIKeyAccount(ctx context.Context, a DeclaredAccount) er
 	user, err := s.GetUser(ctx, operator, a.Name)
 	if session.CodeOf(err) == session.CodeNotFound {
 		_, err = s.CreateUser(ctx, operator,
-			session.NewUser{Name: a.Name, Password: rand.Text(), Roles: []session.Role{a.Role}, Policies: a.Policies})
+			session.NewUser{Name: a.Name, Password: rand.Text(), Roles: []session.Role{a.Role}, Policies: a.Policies,
+				Sites: a.Sites})
 		return err
 	}
 	if _, isApplication := s.fsm.Application(a.Name); err == nil && (isApplication || !user.HasRole(a.Role)) {
@@ -110,6 +112,9 @@ func (s *Service) ensureAPIKeyAccount(ctx context.Context, a DeclaredAccount) er
 	}
 	if err == nil && len(a.Policies) > 0 && !slices.Equal(a.Policies, user.Policies) {
 		return session.Invalid("policies", "differ from the user's, %q: change those with hydrastore user set", user.Policies)
+	}
+	if err == nil && len(a.Sites) > 0 && !slices.Equal(a.Sites, user.Sites) {
+		return session.Invalid("sites", "differ from the user's, %q: change those with hydrastore user set", user.Sites)
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func (s *Service) Reauthenticate(
 // not among those it grants now.
 func (s *Service) hasLostDirectoryPolicy(r *fsm.SessionRecord, granted []string) bool {
 	choosesFreely := slices.Contains(r.Methods, session.MethodService) ||
-		contract.ScopesOfRoles(r.Roles).Has(contract.ScopeActForUsers)
+		contract.ScopesOfRoles(r.Roles).Has(contract.ScopeAdmin)
 	return !choosesFreely && !slices.Contains(granted, r.Policy) && !s.fsm.MayUsePolicy(r.User, r.Policy)
 }
 

@@ -22,6 +22,9 @@ func (s *Service) CreateUser(ctx context.Context, c contract.Call, u session.New
 	if !u.UserInfo.IsZero() {
 		change.Email, change.Groups = &u.Email, &u.Groups
 	}
+	if len(u.Sites) > 0 {
+		change.Sites = &u.Sites
+	}
 	if u.Password != "" {
 		change.Password = &u.Password
 	}
@@ -150,6 +153,13 @@ func copyUserChange(ch session.UserChange, put *fsmpb.PutUser) error {
 			return err
 		}
 		put.Policies = &fsmpb.NameList{Names: policies}
+	}
+	if ch.Sites != nil {
+		sites, err := contract.NormalizeSites(*ch.Sites)
+		if err != nil {
+			return err
+		}
+		put.Sites = &fsmpb.NameList{Names: sites}
 	}
 	if ch.Groups != nil {
 		info, err := contract.NormalizeUserInfo(session.UserInfo{Groups: *ch.Groups})

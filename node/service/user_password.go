@@ -23,7 +23,7 @@ func (s *Service) authorizeUserChange(
 	}
 	own := !c.Operator && p.record.User == put.Name && put.Mode == fsmpb.PutUser_MODE_UPDATE
 	onlyPassword := ch.Password != nil && put.Roles == nil && put.Policies == nil && put.Disabled == nil &&
-		ch.MD5Login == nil && ch.Name == nil && ch.Email == nil && ch.Groups == nil
+		ch.MD5Login == nil && ch.Name == nil && ch.Email == nil && ch.Groups == nil && ch.Sites == nil
 	needed := contract.ScopeAdmin
 	if own && onlyPassword {
 		needed = contract.ScopeAccount

@@ -10,7 +10,7 @@ import (
 // A service stores a cart in an anonymous session, and the login carries it over under a new key.
 func anonymousSessions(e *env) {
 	e.policy("web", session.PolicyChange{LimitsChange: session.LimitsChange{MaxSessionsPerUser: ptr(1)}})
-	e.user("shop", session.RoleService)
+	e.service("shop", "web")
 	shop := with(e.login("shop"))
 	newAnonymous := func(cart string) session.IssuedSession {
 		issued, err := e.s.Login(e.Context(), shop, session.Login{

@@ -219,7 +219,10 @@ func choosingPolicies(e *env) {
 	_, err = login("bob", "NOT A NAME")
 	e.wantCode("no name", err, session.CodeInvalid)
 	_, err = login("app", "api")
-	e.ok("a service chooses", err)
+	e.wantCode("a service that does not list it", err, session.CodeForbidden)
+	e.user("root", session.RoleAdmin)
+	_, err = login("root", "api")
+	e.ok("an admin chooses", err)
 	_, err = e.s.CreateUser(e.Context(), e.admin, session.NewUser{Name: "carl", Policies: []string{"missing"}})
 	e.wantCode("a user with an unknown policy", err, session.CodeInvalid)
 }

@@ -92,7 +92,7 @@ func rotationBound(e *env) {
 func reauthentication(e *env) {
 	e.policy("web", session.PolicyChange{RotateGrace: ptr(time.Minute), IdleTimeout: ptr(2 * time.Hour)})
 	e.newUser(session.NewUser{Name: "ada", Password: password("ada"), Policies: []string{"web"}})
-	e.user("app", session.RoleService)
+	e.service("app", "web")
 	i := e.login("ada")
 	recent := with(i)
 	recent.MaxAuthAge = 10 * time.Minute

@@ -176,6 +176,15 @@ func (e *env) user(name string, roles ...session.Role) session.User {
 	return e.newUser(session.NewUser{Name: name, Password: password(name), Roles: roles})
 }
 
+// service creates a service that may act under the policy "default" and the further ones.
+func (e *env) service(name string, policies ...string) {
+	e.Helper()
+	e.newUser(session.NewUser{
+		Name: name, Password: password(name), Roles: []session.Role{session.RoleService},
+		Policies: append([]string{session.DefaultPolicyName}, policies...),
+	})
+}
+
 func (e *env) newUser(u session.NewUser) session.User {
 	e.Helper()
 	made, err := e.s.CreateUser(e.Context(), e.admin, u)

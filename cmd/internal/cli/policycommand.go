@@ -57,7 +57,7 @@ type policyFlags struct {
 
 	noTickle, permanentAllowed, permanentCounted, longerIdleAllowed, single optionalBoolFlag
 
-	secondFactor optionalBoolFlag
+	secondFactor, trustedLoginsExempt optionalBoolFlag
 }
 
 func (f *policyFlags) register(c *cobra.Command) {
@@ -78,6 +78,8 @@ func (f *policyFlags) register(c *cobra.Command) {
 	c.Flags().Var(&f.permanentAllowed, "allow-permanent", "allow permanent sessions")
 	c.Flags().Var(&f.secondFactor, "require-second-factor",
 		"require a second factor at every password login of the users who may use this policy")
+	c.Flags().Var(&f.trustedLoginsExempt, "exempt-trusted-logins",
+		"accept trusted logins despite --require-second-factor")
 	c.Flags().Var(&f.longerIdleAllowed, "allow-longer-idle",
 		"let users request a longer idle timeout than the policy's, or none; if false, only services and admins can")
 	c.Flags().StringVar(&f.rotateGrace, "rotate-grace", "",
@@ -121,6 +123,7 @@ func (f *policyFlags) toPolicyChange() (session.PolicyChange, error) {
 	f.permanentAllowed.assignIfSet(&change.PermanentAllowed)
 	f.longerIdleAllowed.assignIfSet(&change.LongerIdleAllowed)
 	f.secondFactor.assignIfSet(&change.SecondFactorRequired)
+	f.trustedLoginsExempt.assignIfSet(&change.TrustedLoginsExempt)
 	setIfNotEmpty(&change.BindAddress, f.bindAddress)
 	setIfNotEmpty(&change.DeviceBound, f.deviceBound)
 	setIfNotEmpty(&change.KeyFormat, f.keyFormat)

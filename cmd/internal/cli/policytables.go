@@ -50,6 +50,7 @@ func policyDetailsTable(p session.Policy) *table {
 	t.addRow("permanent sessions", formatAllowed(p.PermanentAllowed))
 	t.addRow("longer idle timeouts", formatAllowed(p.LongerIdleAllowed))
 	t.addRow("password alone", formatAllowed(!p.SecondFactorRequired))
+	t.addRow("trusted logins", formatAllowed(!p.SecondFactorRequired || p.TrustedLoginsExempt))
 	t.addRow("attributes", string(p.Attributes))
 	t.addRow("attributes written by", string(p.AttributesWrite))
 	t.addRow("keys", string(p.KeyFormat))

@@ -60,7 +60,7 @@ func (n *newPasswordFlags) read(p *Program, user string) (string, error) {
 
 func (p *Program) userAddCommand() *cobra.Command {
 	var password newPasswordFlags
-	var roles, policies []string
+	var roles, policies, sites []string
 	var disabled, none, md5 bool
 	var info session.UserInfo
 	c := &cobra.Command{Use: "add NAME", Short: "Create a user", Args: cobra.ExactArgs(1)}
@@ -68,6 +68,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 	c.Flags().StringSliceVar(&roles, "role", []string{"user"}, "comma-separated roles: "+contract.RoleNames)
 	c.Flags().StringSliceVar(&policies, "policy", nil,
 		"policies that the user may log in under; the first is the default (default: default and all protocol policies)")
+	c.Flags().StringSliceVar(&sites, "site", nil, siteHelp)
 	registerUserInfoFlags(c, &info)
 	c.Flags().BoolVar(&disabled, "disabled", false, "create the user disabled")
 	c.Flags().BoolVar(&none, "no-password", false, "create the user without a password; only services can log the user in")
@@ -75,6 +76,7 @@ func (p *Program) userAddCommand() *cobra.Command {
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		user := session.NewUser{Name: args[0], Roles: toRoles(roles), Policies: policies, Disabled: disabled, MD5Login: md5}
 		user.UserInfo = info
+		user.Sites = sites
 		if !none {
 			var err error
 			if user.Password, err = password.read(p, user.Name); err != nil {
@@ -95,19 +97,22 @@ func registerUserInfoFlags(c *cobra.Command, info *session.UserInfo) {
 	c.Flags().StringVar(&info.Email, "email", "", "e-mail address, for protected sites")
 }
 
+const siteHelp = "for a service: comma-separated hosts at which it may log users in without a password"
+
 const md5LoginHelp = "allow MD5 and challenge-response logins; the cluster stores the password's MD5, " +
 	"sealed with encryption.passphrase"
 
 func (p *Program) userSetCommand() *cobra.Command {
-	var roles, policies []string
+	var roles, policies, sites []string
 	var md5 bool
 	var info session.UserInfo
 	c := &cobra.Command{
 		Use: "set NAME", Short: "Update a user's roles, groups, policies and other fields", Args: requireUserChangeFlag,
 		Long: "Updates only the given fields. A removed role or group is removed from the user's sessions immediately.\n" +
 			"The sessions under a removed policy are revoked.\n" +
-			"--group replaces all groups; --group '' and --email '' remove the values.",
+			"--group and --site replace the whole list; --group '', --site '' and --email '' remove the values.",
 	}
+	c.Flags().StringSliceVar(&sites, "site", nil, siteHelp)
 	registerUserInfoFlags(c, &info)
 	c.Flags().StringSliceVar(&roles, "role", nil, "comma-separated roles: "+contract.RoleNames)
 	c.Flags().StringSliceVar(&policies, "policy", nil,
@@ -121,6 +126,9 @@ func (p *Program) userSetCommand() *cobra.Command {
 		}
 		if c.Flags().Changed("policy") {
 			change.Policies = &policies
+		}
+		if c.Flags().Changed("site") {
+			change.Sites = &sites
 		}
 		if c.Flags().Changed("group") {
 			change.Groups = &info.Groups
@@ -140,12 +148,12 @@ func (p *Program) userSetCommand() *cobra.Command {
 }
 
 func requireUserChangeFlag(c *cobra.Command, args []string) error {
-	for _, flag := range []string{"role", "policy", "group", "email", "md5-login"} {
+	for _, flag := range []string{"role", "policy", "site", "group", "email", "md5-login"} {
 		if c.Flags().Changed(flag) {
 			return cobra.ExactArgs(1)(c, args)
 		}
 	}
-	return usageErrorf("nothing to change: use --role, --policy, --group, --email or --md5-login")
+	return usageErrorf("nothing to change: use --role, --policy, --site, --group, --email or --md5-login")
 }
 
 func (p *Program) userPasswdCommand() *cobra.Command {

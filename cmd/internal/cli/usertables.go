@@ -9,7 +9,8 @@ import (
 
 func userTable(items []session.User, nodes ...string) *table {
 	t := &table{
-		header: []string{"user", "roles", "policies", "state", "password", "sessions", "created", "groups", "email"},
+		header: []string{"user", "roles", "policies", "state", "password", "sessions", "created", "groups", "email",
+			"sites"},
 		footer: nodeLocalSessionsNotice("these are the session counts", nodes...),
 	}
 	for _, u := range items {
@@ -33,6 +34,7 @@ func userTable(items []session.User, nodes ...string) *table {
 			formatTime(u.CreatedAt),
 			strings.Join(u.Groups, ","),
 			u.Email,
+			strings.Join(u.Sites, ","),
 		)
 	}
 	return t

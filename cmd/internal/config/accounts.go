@@ -63,6 +63,7 @@ func apiKeyFields(a *node.DeclaredAccount) map[string]settingBinding {
 		string(session.RoleService), string(session.RoleReadOnly), string(session.RoleHelpDesk), string(session.RoleBackup))
 	return map[string]settingBinding{
 		"role": roles.bindTo((*string)(&a.Role)), "policies": stringListParser().bindTo(&a.Policies),
+		"sites": stringListParser().bindTo(&a.Sites),
 	}
 }
 
@@ -120,10 +121,10 @@ func normalizeAccount(a *node.DeclaredAccount) (err error) {
 		return fmt.Errorf("an account has at most %d keys and %[1]d revoked keys", maxDeclaredKeys)
 	case a.Role == "":
 		return errors.New("role is required")
-	case a.Application == nil:
-		return nil
 	}
-	if *a.Application, err = contract.NormalizeApplication(*a.Application); err == nil {
+	if a.Application == nil {
+		a.Sites, err = contract.NormalizeSites(a.Sites)
+	} else if *a.Application, err = contract.NormalizeApplication(*a.Application); err == nil {
 		_, err = kv.CompileProfile(*a.Application)
 	}
 	if e, ok := errors.AsType[*session.Error](err); ok {

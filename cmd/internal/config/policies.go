@@ -41,6 +41,7 @@ func policyFieldSetters(p *session.Policy) map[string]settingBinding {
 		"count_permanent":          boolParser().bindTo(&p.PermanentCounted),
 		"allow_longer_idle":        boolParser().bindTo(&p.LongerIdleAllowed),
 		"require_second_factor":    boolParser().bindTo(&p.SecondFactorRequired),
+		"exempt_trusted_logins":    boolParser().bindTo(&p.TrustedLoginsExempt),
 		"single_session":           boolParser().bindTo(&p.SingleSession),
 		"bind_address":             textOrOff.bindTo((*string)(&p.BindAddress)),
 		"device_bound":             textOrOff.bindTo((*string)(&p.DeviceBound)),
