@@ -2550,12 +2550,12 @@ components:
       type: string
       enum: [anonymous, volatile-ttl, noeviction]
       description: |
-        The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+        The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
         first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
         fail with `OOM`.
     ApplicationUsage:
       type: object
-      required: [memory_bytes, quota_bytes, user_sessions, unreadable_sessions, plain_keys, incidents]
+      required: [memory_bytes, quota_bytes, users_recognised, user_sessions, unreadable_sessions, plain_keys, incidents]
       properties:
         memory_bytes:
           type: integer
@@ -2565,6 +2565,9 @@ components:
           type: integer
           format: int64
           description: The effective quota. 0 until the cluster has a memory budget.
+        users_recognised:
+          type: boolean
+          description: A session has had a user under the current profile. Until then, no session is evicted.
         user_sessions: {type: integer, description: Sessions with a recognised user.}
         unreadable_sessions: {type: integer, description: Sessions whose last value the profile could not parse.}
         plain_keys: {type: integer, description: Keys that are not sessions.}

@@ -472,6 +472,9 @@ func (d *consoleFixture) crawledBlog() {
 	blog, err := d.service.CreateApplication(d.t.Context(), contract.Call{Operator: true},
 		session.Application{Name: "blog", MaxMemoryBytes: 1 << 20})
 	d.must(err)
+	nodetest.SaveSession(d.t, d.service, blog.Key, "editor", "editor")
+	_, err = nodetest.Exec(d.service, blog.Key, "del", fmt.Sprintf("sess:%032s", "editor"))
+	d.must(err)
 	for i := range 20 {
 		name := fmt.Sprintf("sess:%032d", i)
 		if i < 8 {

@@ -30,7 +30,7 @@ type application struct {
 	reclassifying            bool
 	userSessions, unreadable int
 	sessionBytes             int64
-	anonymous                *btree.BTreeG[uint64] // the sequence numbers of its anonymous sessions
+	evictionOrder            *btree.BTreeG[evictionRank] // of its anonymous sessions
 
 	tables      [databaseCount]kvstore.Table
 	expiries    [databaseCount]int64 // of the tables, as in users.expiries
@@ -110,30 +110,43 @@ func (sp *sessionPrefixGroup) key() prefixGroupKey {
 	return prefixGroupKey{sp.app.user, sp.database, sp.prefix}
 }
 
-// addToPrefixGroup adds an application's session to the index for its key prefix, and counts its memory.
-// removeFromPrefixGroup undoes that.
+// addToPrefixGroup adds an application's session to the index for its key prefix and to the eviction order, and counts
+// its memory.
 func (s *state) addToPrefixGroup(r *sessionRec) {
-	s.updatePrefixGroup(r, 1, (*btree.BTreeG[uint64]).ReplaceOrInsert)
-}
-func (s *state) removeFromPrefixGroup(r *sessionRec) {
-	s.updatePrefixGroup(r, -1, (*btree.BTreeG[uint64]).Delete)
-}
-
-func (s *state) updatePrefixGroup(r *sessionRec, sign int, update func(*btree.BTreeG[uint64], uint64) (uint64, bool)) {
 	if !r.belongsToApplication() {
 		return
 	}
-	x := s.optionalFieldsOf(r)
-	sp := s.sessions.spaces[x.space]
-	if update(sp.sessions, r.seq); !s.isAnonymous(r) {
-		sp.app.userSessions += sign
-	} else if !s.hasUnparsableSessionValue(r) {
-		update(sp.app.anonymous, r.seq)
+	group := s.sessions.spaces[s.optionalFieldsOf(r).space]
+	group.sessions.ReplaceOrInsert(r.seq)
+	s.addToEvictionOrder(r)
+	s.adjustGroupCounts(group, r, 1)
+}
+
+// removeFromPrefixGroup undoes addToPrefixGroup.
+func (s *state) removeFromPrefixGroup(r *sessionRec) {
+	if !r.belongsToApplication() {
+		return
 	}
-	sp.app.unreadable += sign * int(boolToByte(s.hasUnparsableSessionValue(r)))
-	sp.expiring += sign * int(boolToByte(x.idleMS != 0))
-	sp.app.sessions += sign
-	sp.app.sessionBytes += int64(sign) * sessionSize(s.storedValue(r).OriginalLen())
+	group := s.sessions.spaces[s.optionalFieldsOf(r).space]
+	group.sessions.Delete(r.seq)
+	s.removeFromEvictionOrder(r)
+	s.adjustGroupCounts(group, r, -1)
+}
+
+// adjustGroupCounts adds delta (1 or -1) to the counters of a group and its application that include r.
+func (s *state) adjustGroupCounts(group *sessionPrefixGroup, r *sessionRec, delta int) {
+	app := group.app
+	app.sessions += delta
+	app.sessionBytes += int64(delta) * sessionSize(s.storedValue(r).OriginalLen())
+	if !s.isAnonymous(r) {
+		app.userSessions += delta
+	}
+	if s.hasUnparsableSessionValue(r) {
+		app.unreadable += delta
+	}
+	if s.optionalFieldsOf(r).idleMS != 0 {
+		group.expiring += delta
+	}
 }
 
 // applicationOf returns the application that a session belongs to, or nil for a native session.
@@ -164,8 +177,8 @@ func (s *state) writeApplicationToAccount(a *application) {
 	a.settings = &AppSettings{
 		Application: a.Application, Salt: a.salt, Generation: a.generation, Reclassifying: a.reclassifying,
 	}
-	if a.anonymous == nil {
-		a.anonymous = btree.NewOrderedG[uint64](accountsDegree)
+	if a.evictionOrder == nil {
+		a.evictionOrder = btree.NewG(accountsDegree, evictionRank.less)
 	}
 	u := s.mutableUser(a.user)
 	s.arena.Free(u.details, s.shared)
@@ -323,6 +336,7 @@ func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application,
 	next.CreatedAt = a.CreatedAt
 	if !sameSessionDetectionSettings(a.Application, next.Application) {
 		a.generation, a.reclassifying = a.generation+1, a.memoryBytes() > 0
+		s.putMetadata(a, UsersRecognisedKey, nil)
 	}
 	a.Application = next.Application
 	s.writeApplicationToAccount(a)

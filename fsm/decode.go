@@ -171,7 +171,9 @@ func validateProtoFieldValue(f protoreflect.FieldDescriptor, v protoreflect.Valu
 }
 
 // internalOperations returns the names of the operations that are not Redis commands.
-func internalOperations() []string { return []string{"", OpWatch, OpDeleteSessions, opReclassify} }
+func internalOperations() []string {
+	return []string{"", OpWatch, OpDeleteSessions, opReclassify, opTime}
+}
 
 func isKnownOperation(name string) bool {
 	return keyspace.Lookup(name) != nil || slices.Contains(internalOperations(), name)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // The other tests' histories are too small to reach the edge cases of these structures.
@@ -88,3 +89,13 @@ func InternalOperations() []string { return internalOperations() }
 
 // SetFormatLevel lets the package's external tests lower the level, which no command can.
 func (m *Machine) SetFormatLevel(level uint32) { m.state.level = level }
+
+// EvictionOrder lists the sessions that an application loses at its memory quota.
+func (m *Machine) EvictionOrder(application string) (ids []session.ID) {
+	s := m.state
+	s.findApplication(application).evictionOrder.Ascend(func(rank evictionRank) bool {
+		ids = append(ids, s.sessions.recs.At(s.sessions.order.Find(rank.seq)).id)
+		return true
+	})
+	return ids
+}

@@ -19,6 +19,7 @@ const (
 	OpWatch          = "#watch"           // key → [token, exists]
 	OpDeleteSessions = "#delete-sessions" // deletes a batch of sessions; replies whether any are left in the database
 	opReclassify     = "#reclassify"      // see KeyInfo.ConvertToSessionOperation
+	opTime           = "#time"            // see TimeOperation
 )
 
 // MaxPipelineWork is the work in bytes after which the rest of a pipeline is left for another call.
@@ -119,6 +120,9 @@ func (o *txOverlay) run(tx *fsmpb.Transaction) (out TxOutcome) {
 	if len(tx.Digest) > 0 {
 		out.Conflict, out.Replies = !bytes.Equal(digestReplies(out.Replies), tx.Digest), nil
 	}
+	if o.isScriptTimeStale() {
+		out.Conflict = true
+	}
 	out.HiddenPattern = o.hiddenPattern
 	for _, c := range o.cells {
 		if c.read && c.isSession && len(out.Loaded) < maxLoaded {
@@ -168,6 +172,8 @@ func (d txDatabase) dispatch(args []string) (keyspace.Reply, error) {
 		return d.watch(args[0]), nil
 	case name == opReclassify && len(args) == 2 && len(d.hints) == 1:
 		return d.convertToSessionKey(args[0], args[1], d.hints[0]), nil
+	case name == opTime && len(args) == 1:
+		return d.time(args[0])
 	case name == OpDeleteSessions:
 		return keyspace.Int(int(boolToByte(d.deleteSessions()))), nil
 	}
@@ -268,7 +274,8 @@ const (
 	maxReservedKeys = 64 // more count as all keys
 )
 
-// txKeySet is the set of keys of a transaction. It is stored as one byte of flags and four bytes of each key's hash.
+// txKeySet is the set of keys of a transaction. It is stored as one byte of flags, and four bytes for each key's hash
+// and each time bucket.
 type txKeySet []byte
 
 const (
@@ -285,6 +292,9 @@ func (o *txOverlay) accessedKeySet() txKeySet {
 		if cell.db < keyspace.Databases {
 			c = append(c, cell.hash[:4]...)
 		}
+	}
+	for _, bucket := range o.timeBuckets() {
+		c = append(c, bucket, 0, 0, 0)
 	}
 	return c
 }

@@ -42,6 +42,7 @@ func (o *txOverlay) commit() error {
 			o.createSession(c)
 		}
 	}
+	o.commitScriptTime()
 	o.emitEvents()
 	return nil
 }

@@ -25,6 +25,7 @@ const (
 	watchDatabase                                            // see database.watch
 	reservationDatabase                                      // see state.reserve
 	incidentDatabase                                         // see state.countApplicationFailure
+	MetadataDatabase                                         // see application.metadata
 	databaseCount
 )
 
@@ -128,6 +129,17 @@ func (e databaseNextExpiry) less(other databaseNextExpiry) bool {
 func (s *state) putPlainKey(a *application, db int, it *kvstore.Item) {
 	a.tables[db].Put(it)
 	s.updateDatabaseNextExpiry(a, db)
+}
+
+// metadata returns a key in which the state machine records a fact about the application, or nil.
+func (a *application) metadata(name string) *kvstore.Item {
+	return a.tables[MetadataDatabase].Get(a.decodeKey(MetadataDatabase, name).hash)
+}
+
+// putMetadata writes a key of MetadataDatabase. A nil value deletes it.
+func (s *state) putMetadata(a *application, name string, value keyspace.Value) {
+	hash := a.decodeKey(MetadataDatabase, name).hash
+	s.putPlainKey(a, MetadataDatabase, &kvstore.Item{Hash: hash, Name: name, Entry: keyspace.Entry{Value: value}})
 }
 
 func (s *state) clearPlainKeys(a *application, db int) {

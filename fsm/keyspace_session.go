@@ -236,6 +236,7 @@ func (o *txOverlay) createSession(c *txKeyEntry) {
 	if c.owner == "" {
 		return
 	}
+	s.recordUsersRecognised(o.app)
 	s.activity.currentInterval().logins++
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method = "application" })
@@ -297,6 +298,9 @@ func (s *state) applySessionDetectionResult(c *fsmpb.Classify, r *fsmpb.Result) 
 	case c.DetectedFramework == "":
 		a.reclassifying = false
 		s.writeApplicationToAccount(a)
+		if a.userSessions > 0 {
+			s.recordUsersRecognised(a)
+		}
 	case a.Framework == "" && a.Profile == "" && len(c.DetectedFramework) <= contract.MaxApplicationNameBytes:
 		next := &application{Application: a.Application}
 		next.Framework = c.DetectedFramework

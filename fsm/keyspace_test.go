@@ -222,3 +222,28 @@ func TestMemoryBytes_SurviveSnapshots(t *testing.T) {
 		}
 	}
 }
+
+// The replies of both scripts are independent of the state, so only their times can order them.
+func TestScriptTime_ConflictsOnlyOnWrittenKeys(t *testing.T) {
+	t.Parallel()
+	a := newShop(t, fsm.Options{})
+	commits := func(micros int64, key string) bool {
+		tx := transaction(1, fsm.TimeOperation(micros), operation("set", fsm.EncodePlainKey(key), "1"))
+		c := &fsmpb.Transact{Caller: callerKey(0), Transactions: []*fsmpb.Transaction{tx}}
+		return len(a.must(transact(c)).GetTransact().Outcomes) == 1
+	}
+	now := a.clock * 1000
+	for _, step := range []struct {
+		micros int64
+		key    string
+		want   bool
+	}{{now + 5, "a", true}, {now + 5, "a", false}, {now + 4, "a", false}, {now + 4, "b", true}, {now + 6, "a", true}} {
+		if got := commits(step.micros, step.key); got != step.want {
+			t.Errorf("%s at +%d µs: committed is %t, want %t", step.key, step.micros-now, got, step.want)
+		}
+	}
+	replica := restored(t, snapshotOf(t, a.m), fsm.Options{})
+	if got := replica.NewSpeculativeTx(fsm.LocalRunOptions{Key: keyOf(0)}).EarliestTime(); got != now+7 {
+		t.Errorf("after a restore, the next script sees +%d µs, want +7", got-now)
+	}
+}

@@ -56,6 +56,8 @@ type txExecutionState struct {
 	err     error // rejects the whole transaction
 	entropy *rand.ChaCha8
 
+	scriptTime int64 // Unix microseconds that opTime has returned; 0 = it has not run
+
 	op      *fsmpb.Operation // that is running
 	command *keyspace.Command
 	args    []string

@@ -209,7 +209,9 @@ func (o *txOverlay) reserveMemory() error {
 		return ErrOutOfMemory
 	}
 	target := max(quota, before-maxExtraEviction) - growth
-	o.evictUntil(target, "anonymous sessions", o.evictAnonymousSession)
+	if o.mayEvictSessions() {
+		o.evictUntil(target, "anonymous sessions", o.evictAnonymousSession)
+	}
 	if o.app.Eviction == session.EvictVolatileTTL {
 		o.evictUntil(target, "plain keys", o.evictVolatileKey)
 	}
@@ -217,56 +219,6 @@ func (o *txOverlay) reserveMemory() error {
 		return ErrOutOfMemory
 	}
 	return nil
-}
-
-func (o *txOverlay) evictUntil(target int64, class string, evictOne func() bool) {
-	var n int64
-	for o.app.memoryBytes() > target && evictOne() {
-		n++
-	}
-	o.s.countApplicationFailure(o.app, session.IncidentEvicted, class, n)
-}
-
-// isKeyAccessed reports whether the transaction has accessed a key, which therefore must not be evicted.
-func (o *txOverlay) isKeyAccessed(at databaseKeyHash) bool {
-	if o.cachedKey(at) == nil {
-		return false
-	}
-	o.work += keyspace.ElementCost
-	return true
-}
-
-func (o *txOverlay) evictAnonymousSession() bool {
-	s, victim := o.s, uint32(0)
-	o.app.anonymous.Ascend(func(seq uint64) bool {
-		if slot := s.sessions.order.Find(seq); !o.isKeyAccessed(s.redisKeyOf(s.sessions.recs.At(slot)).databaseKeyHash) {
-			victim = slot
-		}
-		return victim == 0
-	})
-	if victim == 0 || o.work > 2*maxWorkBytes {
-		return false
-	}
-	s.removeSessionAndReportEnded(victim, CauseEvicted)
-	return true
-}
-
-func (o *txOverlay) evictVolatileKey() bool {
-	var victim *kvstore.Item
-	var from int
-	for db := range keyspace.Databases {
-		it := o.app.tables[db].NextToExpire(func(it *kvstore.Item) bool {
-			return o.isKeyAccessed(databaseKeyHash{db, it.Hash})
-		})
-		if it != nil && !o.flushed[db] && (victim == nil || it.ExpireAt < victim.ExpireAt) {
-			victim, from = it, db
-		}
-	}
-	if victim == nil || o.work > 2*maxWorkBytes {
-		return false
-	}
-	o.s.removePlainKey(o.app, from, victim, keyspace.ClassEvicted)
-	return true
 }
 
 func (s *state) databaseUsage(a *application, db int) session.DatabaseUsage {
@@ -287,6 +239,7 @@ func (s *state) applicationWithUsage(u memoryUse, a *application) session.Applic
 		MemoryBytes: a.memoryBytes(), QuotaBytes: s.memoryQuotaForUsage(u, a), Incidents: a.failureCounts(),
 	}
 	out.Usage.UserSessions, out.Usage.UnreadableSessions = a.userSessions, a.unreadable
+	out.Usage.UsersRecognised = a.recognisesUsers()
 	for db := range keyspace.Databases {
 		out.Usage.PlainKeys += a.tables[db].Len
 		out.Usage.Databases[db] = s.databaseUsage(a, db)

@@ -17,6 +17,8 @@ type modelApp struct {
 	put     *fsmpb.PutApplication
 	created int64
 	salt    []byte
+	// a session has had a user since the settings that classify keys last changed
+	recognisesUsers bool
 }
 
 // modelValue is what an application keeps in a session.
@@ -125,6 +127,9 @@ func (m *model) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) {
 			app: &modelApp{created: m.clock, salt: c.Salt},
 		}
 		m.users[c.Name] = u
+	}
+	if old := u.app.put.GetSettings(); old.GetRealm() != c.Settings.Realm || old.GetUserField() != c.Settings.UserField {
+		u.app.recognisesUsers = false
 	}
 	u.app.put, u.version = c, m.nextVersion()
 	r.Payload = &fsmpb.Result_Version{Version: u.version}
@@ -375,6 +380,9 @@ func (m *model) setValue(of *modelUser, tx *fsmpb.Transaction, k foundKey) (repl
 	}
 	m.enforceQuotasFor(s, owner == "")
 	m.record(appUser, s)
+	if owner != "" {
+		of.app.recognisesUsers = true
+	}
 	return keyspace.OK(), ""
 }
 
@@ -383,6 +391,28 @@ func (s *modelSession) setTTL(ttl int64) {
 	if ttl != 0 {
 		s.own, s.ownWindow = &ttl, s.policy.ownWindow(ttl)
 	}
+}
+
+func (m *model) recognisesUsers(app *modelUser) bool {
+	hasUser := func(s *modelSession) bool { return s.value != nil && s.value.of == app && !s.isAnonymous() }
+	return app.app.recognisesUsers || m.find(hasUser) != nil
+}
+
+// evictionOrder lists the sessions that an application loses at its memory quota.
+func (m *model) evictionOrder(app *modelUser) (ids []session.ID) {
+	var unused, used []*modelSession
+	for _, s := range m.of(func(s *modelSession) bool { return s.isAnonymous() && s.value.of == app }) {
+		if s.lastUse-s.created > 1000 {
+			used = append(used, s)
+		} else {
+			unused = append(unused, s)
+		}
+	}
+	slices.SortStableFunc(used, func(a, b *modelSession) int { return cmp.Compare(a.lastUse, b.lastUse) })
+	for _, s := range slices.Concat(unused, used) {
+		ids = append(ids, s.id)
+	}
+	return ids
 }
 
 // inKnownRealm reports whether the name is in the realm of some application.

@@ -397,6 +397,12 @@ func compareValues(t *testing.T, h *history, got *fsm.Machine, want *model) {
 		if ok != (u.app != nil) || ok && a.Realm != u.app.put.Settings.Realm {
 			t.Fatalf("application %q: %+v %v", name, a, ok)
 		}
+		if ok && a.Usage.UsersRecognised != want.recognisesUsers(u) {
+			t.Fatalf("application %q: UsersRecognised is %t", name, a.Usage.UsersRecognised)
+		}
+		if ok && !slices.Equal(got.EvictionOrder(name), want.evictionOrder(u)) {
+			t.Fatalf("application %q evicts %v, want %v", name, got.EvictionOrder(name), want.evictionOrder(u))
+		}
 		access := fsm.LocalRunOptions{Key: keyOf(h.keys[name])}
 		if opened := got.AppSettingsByKey(access.Key); ok && opened != nil && opened.Name == name {
 			compareKeys(t, h, want, u,

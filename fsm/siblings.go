@@ -103,7 +103,9 @@ func (s *state) setLastUse(slot uint32, timestamp int64) {
 	if shared {
 		rest = addresses.remove(root, slot)
 	}
+	s.removeFromEvictionOrder(rec)
 	rec.lastUseMS = timestamp
+	s.addToEvictionOrder(rec)
 	if userHasOthers {
 		*userRoot = users.insert(*userRoot, slot)
 	}

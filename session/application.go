@@ -51,9 +51,11 @@ type ApplicationWithKey struct {
 // Eviction selects the keys that an application loses when it reaches its memory quota.
 type Eviction string
 
-// The eviction policies. None of them evicts a session that has a user, or whose value could not be parsed.
+// The eviction policies. None of them evicts a session that has a user, or whose value could not be parsed, or any
+// session of an application whose users are not recognised.
 const (
-	EvictAnonymous Eviction = "anonymous" // anonymous sessions, oldest first; the default
+	// evicts anonymous sessions that were never used again, oldest first, then the others by last use; the default
+	EvictAnonymous Eviction = "anonymous"
 	// evicts anonymous sessions first, then plain keys with a TTL, nearest expiry first
 	EvictVolatileTTL Eviction = "volatile-ttl"
 	EvictNothing     Eviction = "noeviction"

@@ -4,6 +4,10 @@ import "time"
 
 // ApplicationUsage is what an application stores. The counts include expired keys that await removal.
 type ApplicationUsage struct {
+	// UsersRecognised is true once a session has had a user under the current profile. Only then are sessions without a
+	// user known to be anonymous.
+	UsersRecognised bool
+
 	UserSessions       int // with a recognised user
 	UnreadableSessions int // sessions whose latest value could not be parsed, with or without a user
 	PlainKeys          int

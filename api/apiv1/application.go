@@ -17,7 +17,7 @@ func FromApplication(a session.Application) Application {
 		CreatedAt: Timestamp(a.CreatedAt),
 		Usage: ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
-			UnreadableSessions: u.UnreadableSessions,
+			UnreadableSessions: u.UnreadableSessions, UsersRecognised: u.UsersRecognised,
 			Incidents: mapSlice(u.Incidents, func(i session.AppFailureCount) Incident {
 				return Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: Timestamp(i.LastAt)}
 			}),
@@ -34,7 +34,7 @@ func (m Application) ToDomain() session.Application {
 		Eviction: m.Eviction, Warnings: m.Warnings, Sessions: m.Sessions, CreatedAt: time.Time(m.CreatedAt),
 		Usage: session.ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
-			UnreadableSessions: u.UnreadableSessions,
+			UnreadableSessions: u.UnreadableSessions, UsersRecognised: u.UsersRecognised,
 			Incidents: mapSlice(u.Incidents, func(i Incident) session.AppFailureCount {
 				return session.AppFailureCount{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
 			}),

@@ -213,7 +213,7 @@ type ActivityStep struct {
 type Application struct {
 	CreatedAt Timestamp `json:"created_at"`
 
-	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
 	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 	// fail with `OOM`.
 	Eviction Eviction `json:"eviction"`
@@ -251,7 +251,7 @@ type Application struct {
 
 // ApplicationChange defines model for ApplicationChange.
 type ApplicationChange struct {
-	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
 	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 	// fail with `OOM`.
 	Eviction *Eviction `json:"eviction,omitempty"`
@@ -308,6 +308,9 @@ type ApplicationUsage struct {
 
 	// UserSessions Sessions with a recognised user.
 	UserSessions int `json:"user_sessions"`
+
+	// UsersRecognised A session has had a user under the current profile. Until then, no session is evicted.
+	UsersRecognised bool `json:"users_recognised"`
 }
 
 // AttributePatch Null deletes an attribute. Any other value replaces it.
@@ -442,7 +445,7 @@ type DeviceBinding = session.DeviceBinding
 // Email The user's e-mail address, at most 254 bytes. Empty or omitted means none.
 type Email = string
 
-// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
 // first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 // fail with `OOM`.
 type Eviction = session.Eviction
@@ -783,7 +786,7 @@ type MigrationStep struct {
 
 // NewApplication defines model for NewApplication.
 type NewApplication struct {
-	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, oldest
+	// Eviction The keys that are evicted at the application's memory quota. `anonymous` (default): anonymous sessions, unused
 	// first. `volatile-ttl`: those, then plain keys with a TTL. `noeviction`: none. If nothing can be evicted, writes
 	// fail with `OOM`.
 	Eviction *Eviction `json:"eviction,omitempty"`

@@ -295,6 +295,7 @@ func TestApplications_ShowMemoryAndIncidents(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.get("/applications").want(t, http.StatusOK, "0 B of 64 KiB", "No unsupported commands")
+	nodetest.SaveSession(t, h.service, made.Key, "ann", "ann")
 	for i := range 200 {
 		nodetest.SaveSession(t, h.service, made.Key, fmt.Sprint(i), "")
 	}

@@ -3,6 +3,8 @@ package redis_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // This test covers every form of every command that libraries were seen to send, and those in Redis' guide for
@@ -246,5 +248,26 @@ func TestCommands_Reply(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestMaxmemoryPolicy_IsNoevictionOnlyIfNothingIsEvicted(t *testing.T) {
+	t.Parallel()
+	for eviction, want := range map[session.Eviction]struct{ beforeLogin, afterLogin string }{
+		session.EvictAnonymous:   {"noeviction", "volatile-lru"},
+		session.EvictVolatileTTL: {"volatile-ttl", "volatile-ttl"},
+		session.EvictNothing:     {"noeviction", "noeviction"},
+	} {
+		w := startWith(t, session.Application{Eviction: eviction}).open()
+		wantPolicy := func(policy string) {
+			t.Helper()
+			w.play(`["maxmemory-policy" "`+policy+`"]`, "CONFIG GET maxmemory-policy")
+			if info := w.line("INFO memory"); !strings.Contains(info, "maxmemory_policy:"+policy) {
+				t.Errorf("%s: got %s, want the policy %s", eviction, info, policy)
+			}
+		}
+		wantPolicy(want.beforeLogin)
+		w.play("+OK", "SET sess:1 {in}")
+		wantPolicy(want.afterLogin)
 	}
 }

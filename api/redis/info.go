@@ -121,12 +121,16 @@ func (c *conn) infoSections() []infoSection {
 	}
 }
 
-// maxmemoryPolicy returns the policy for plain keys. Job queues read it to verify that their data is never evicted.
-func maxmemoryPolicy(app session.Application) session.Eviction {
-	if app.Eviction == session.EvictVolatileTTL {
-		return app.Eviction
+// maxmemoryPolicy returns the Redis policy that is closest to what the application can lose at its quota. Job queues
+// read it to verify that nothing is evicted.
+func maxmemoryPolicy(app session.Application) string {
+	switch {
+	case app.Eviction == session.EvictVolatileTTL || app.Eviction == session.EvictNothing:
+		return string(app.Eviction)
+	case app.Usage.UsersRecognised:
+		return "volatile-lru"
 	}
-	return session.EvictNothing
+	return string(session.EvictNothing) // no session is known to be anonymous
 }
 
 func humanBytes(n int64) string {

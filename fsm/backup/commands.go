@@ -170,12 +170,22 @@ func (c *Importer) keys(yield func(*fsmpb.StoredKey) bool) {
 		if k.ExpireAt != 0 && k.ExpireAt < fsm.MaxClockMS {
 			k.ExpireAt += c.shiftMS
 		}
-		keep := k.Db < keyspace.Databases && !c.options.DropSessions || k.Db == fsm.ScriptDatabase ||
-			k.Db == keyspace.SystemDatabase && string(k.Name) == keyspace.NotifySetting
-		if keep && !yield(k) {
+		if c.keepsKey(k) && !yield(k) {
 			return
 		}
 	}
+}
+
+func (c *Importer) keepsKey(k *fsmpb.StoredKey) bool {
+	switch k.Db {
+	case fsm.ScriptDatabase:
+		return true
+	case keyspace.SystemDatabase:
+		return string(k.Name) == keyspace.NotifySetting
+	case fsm.MetadataDatabase: // the times of scripts belong to the old cluster's clock
+		return string(k.Name) == fsm.UsersRecognisedKey
+	}
+	return k.Db < keyspace.Databases && !c.options.DropSessions
 }
 
 func (c *Importer) tombstones(yield func(*fsmpb.Tombstone) bool) {

@@ -42,7 +42,9 @@ func ping(_ Tx, args []string) (Reply, error) {
 	return Reply{}, arityError("ping")
 }
 
-func serverTime(tx Tx, _ []string) (Reply, error) {
-	seconds, micros := tx.Now()/1000, tx.Now()%1000*1000
-	return Array(Bulk(strconv.FormatInt(seconds, 10)), Bulk(strconv.FormatInt(micros, 10))), nil
+func serverTime(tx Tx, _ []string) (Reply, error) { return TimeReply(tx.Now() * 1000), nil }
+
+// TimeReply returns the reply of TIME for a time in Unix microseconds.
+func TimeReply(micros int64) Reply {
+	return Array(Bulk(strconv.FormatInt(micros/1e6, 10)), Bulk(strconv.FormatInt(micros%1e6, 10)))
 }

@@ -41,6 +41,7 @@ type Service struct {
 	incidents       unreplicatedIncidentCounts
 	scriptQueues    scriptQueues
 	compiled        scriptCache
+	scriptClock     scriptClock
 	recentReads     recentReads
 	lastWrite       atomic.Uint64 // highest index of the transactions that this node has acknowledged
 }

@@ -253,9 +253,10 @@ func (s *Service) WithRevocationWarnings(a session.Application) session.Applicat
 	if settings.Reclassifying {
 		warn("Keys are still being reclassified. Repeat revocations when this warning is gone.")
 	}
-	if u := a.Usage; u.UserSessions == 0 && (c.Profile() == nil || a.Sessions > 0) {
+	if u := a.Usage; !u.UsersRecognised && (c.Profile() == nil || a.Sessions > 0) {
 		warn("No user is recognised (sessions: %d, plain keys: %d). If users are logged in, set the application's "+
-			"framework, user field or session pattern.", a.Sessions, u.PlainKeys)
+			"framework, user field or session pattern. Until then, no session is evicted at the memory quota.",
+			a.Sessions, u.PlainKeys)
 	}
 	if unreadable := a.Usage.UnreadableSessions; unreadable > 0 {
 		warn("Unreadable sessions: %d. Revocation by user misses those that were never readable.", unreadable)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
@@ -32,6 +33,8 @@ func hasScript(t contract.Transaction) bool { return slices.ContainsFunc(t.Comma
 type scriptExecution struct {
 	commandEncoder
 	draft   *fsm.SpeculativeTx
+	clock   *scriptClock
+	micros  int64            // the reply to TIME, constant within a transaction as in Redis; 0 = not chosen yet
 	replies []keyspace.Reply // valid once the transaction has committed
 	err     error            // rejects the whole transaction
 }
@@ -82,6 +85,9 @@ func (r *scriptExecution) runDataCommand(
 	if r.err == nil {
 		op, r.err = r.encodeOperation(c)
 	}
+	if r.err == nil && c.Name == "time" && len(c.Args) == 0 {
+		op = fsm.TimeOperation(r.time())
+	}
 	if r.err == nil {
 		op.InScript = true
 		reply, r.err = run(op)
@@ -91,6 +97,29 @@ func (r *scriptExecution) runDataCommand(
 	}
 	r.decodeKeyNamesInReply(&reply, c)
 	return reply
+}
+
+// time returns the transaction's time in Unix microseconds.
+func (r *scriptExecution) time() int64 {
+	if r.micros == 0 {
+		r.micros = r.clock.next(r.draft.EarliestTime())
+	}
+	return r.micros
+}
+
+// scriptClock makes the times of a node's scripts increase, including those that are not committed yet or write
+// nothing. The zero value is ready.
+type scriptClock struct {
+	mu   sync.Mutex
+	last int64 // Unix microseconds
+}
+
+// next returns a time after all that it has returned, and not before earliest.
+func (c *scriptClock) next(earliest int64) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last = max(c.last+1, earliest)
+	return c.last
 }
 
 func (r *scriptExecution) eval(ctx context.Context, c contract.Command) keyspace.Reply {

@@ -148,7 +148,7 @@ func (k *authenticatedApp) executeAndCommitScriptJobs(
 	if !ok {
 		return failedOutcomes(errScriptQueueTimeout(), 1), ticket
 	}
-	batch, bytes := executeScriptsSpeculatively(k.service.fsm.NewSpeculativeTx(k.fsmKeyspaceAccess(nowMS)), jobs)
+	batch, bytes := k.executeScriptsSpeculatively(jobs, nowMS)
 	if len(batch) == 0 {
 		return nil, ticket
 	}
@@ -187,12 +187,15 @@ func acquireSemaphores(ctx context.Context, semaphores ...chan struct{}) (releas
 	return release, held == len(semaphores)
 }
 
-// executeScriptsSpeculatively runs the jobs' scripts on d and returns the transactions to commit and their size. It
-// stops at the first job that fails, because that job's partial writes remain in d.
-func executeScriptsSpeculatively(d *fsm.SpeculativeTx, jobs []*scriptJob) (batch []*fsmpb.Transaction, bytes int) {
+// executeScriptsSpeculatively runs the jobs' scripts on one draft and returns the transactions to commit and their
+// size. It stops at the first job that fails, because that job's partial writes remain in the draft.
+func (k *authenticatedApp) executeScriptsSpeculatively(
+	jobs []*scriptJob, nowMS int64,
+) (batch []*fsmpb.Transaction, bytes int) {
+	draft := k.service.fsm.NewSpeculativeTx(k.fsmKeyspaceAccess(nowMS))
 	start := time.Now()
 	for _, job := range jobs[:min(len(jobs), maxBatchTransactions)] {
-		job.draft = scriptExecution{commandEncoder: job.encoder, draft: d}
+		job.draft = scriptExecution{commandEncoder: job.encoder, draft: draft, clock: &k.service.scriptClock}
 		tx := job.draft.executeSpeculatively(job.ctx, job.tx)
 		if job.draft.err != nil {
 			break

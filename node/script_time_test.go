@@ -1,0 +1,85 @@
+package node_test
+
+import (
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
+
+const (
+	// slidingWindowScript admits ARGV[1] requests, and names each by its time.
+	slidingWindowScript = `local t = redis.call('TIME')
+		if redis.call('ZCARD', KEYS[1]) >= tonumber(ARGV[1]) then return 0 end
+		redis.call('ZADD', KEYS[1], t[1], t[1] .. t[2])
+		return 1`
+	// appendTimeScript appends the time in microseconds to a list.
+	appendTimeScript = `local t = redis.call('TIME')
+		return redis.call('RPUSH', KEYS[1], t[1] .. string.format('%06d', t[2]))`
+)
+
+// scriptLoad is a number of connections, spread over three nodes, that each send one pipeline of a script.
+type scriptLoad struct {
+	name                  string
+	connections, requests int
+}
+
+// run returns the sum of the scripts' replies.
+func (l scriptLoad) run(t *testing.T, connect func(node int) contract.Keyspace, evalArgs ...string) int64 {
+	t.Helper()
+	eval := contract.Transaction{Commands: []contract.Command{{Name: "eval", Args: evalArgs}}}
+	var sum atomic.Int64
+	var clients sync.WaitGroup
+	start := make(chan struct{})
+	for i := range l.connections {
+		conn := connect(i % 3)
+		clients.Go(func() {
+			<-start
+			for pipeline := slices.Repeat([]contract.Transaction{eval}, l.requests); len(pipeline) > 0; {
+				for _, r := range conn.Exec(t.Context(), pipeline) {
+					if r.Err != nil || r.Replies[0].Kind == keyspace.KindError {
+						t.Errorf("%s: got %+v", l.name, r)
+						return
+					}
+					sum.Add(r.Replies[0].Int)
+					pipeline = pipeline[1:]
+				}
+			}
+		})
+	}
+	close(start)
+	clients.Wait()
+	return sum.Load()
+}
+
+func TestScript_TimeIncreasesInCommitOrder(t *testing.T) {
+	t.Parallel()
+	connect := startCluster(t, 3, nil).application(t)
+	for _, load := range []scriptLoad{{"pipeline", 1, 400}, {"connections", 40, 1}, {"pipelines", 40, 10}} {
+		total := load.connections * load.requests
+		limit := total / 4
+		admitted := load.run(t, connect, slidingWindowScript, "1", "window:"+load.name, strconv.Itoa(limit))
+		if admitted != int64(limit) {
+			t.Errorf("%s: the limiter admitted %d of %d requests, want %d", load.name, admitted, total, limit)
+		}
+
+		list := "times:" + load.name
+		load.run(t, connect, appendTimeScript, "1", list)
+		read := contract.Transaction{Commands: []contract.Command{{Name: "lrange", Args: []string{list, "0", "-1"}}}}
+		r := connect(0).Exec(t.Context(), []contract.Transaction{read})[0]
+		if r.Err != nil || len(r.Replies[0].Elems) != total {
+			t.Fatalf("%s: got %+v, want %d times", load.name, r, total)
+		}
+		times := r.Replies[0].Elems
+		for i := 1; i < total; i++ {
+			if times[i].Str <= times[i-1].Str {
+				t.Errorf("%s: script %d saw %s after %s", load.name, i, times[i].Str, times[i-1].Str)
+				break
+			}
+		}
+	}
+}
