@@ -172,7 +172,7 @@ func (o *txOverlay) emitEvents() {
 		for _, c := range o.cells {
 			switch {
 			case !c.dirty || c.db >= keyspace.Databases || c.Value == nil:
-			case c.Value.Type() != keyspace.TypeList && c.Value.Type() != keyspace.TypeSortedSet:
+			case !c.Value.Type().Blocking():
 			case c.isSession:
 				l.Receive(contract.KeyspaceEvent{Kind: contract.KeyspaceReady, DB: c.db, AnyKey: true})
 			default:

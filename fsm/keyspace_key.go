@@ -263,7 +263,7 @@ type importedKey struct {
 func (s *state) parseImportedKey(r *fsmpb.StoredKey, previous importedKey) (k importedKey, ok bool) {
 	k = importedKey{app: s.findApplication(r.Application), db: int(r.Db), item: &kvstore.Item{}}
 	if k.app == nil || r.Db >= databaseCount || len(r.Name) > MaxKeyBytes || r.ExpireAt < 0 ||
-		r.Type > uint32(keyspace.TypeSortedSet) {
+		r.Type > math.MaxUint8 || !keyspace.Type(r.Type).Valid() {
 		return k, false
 	}
 	if k.item.Hash, ok = parseKeyHash(r.Name); !databaseOmitsKeyNames(k.db) {
@@ -278,7 +278,7 @@ func (s *state) parseImportedKey(r *fsmpb.StoredKey, previous importedKey) (k im
 	if old != nil {
 		k.item.Entry = old.Entry
 	}
-	if have := elementCount(k.item.Value); r.Offset != have {
+	if have := uint64(keyspace.ElementCount(k.item.Value)); r.Offset != have {
 		k.duplicate = r.Offset < have
 		return k, k.duplicate
 	}
@@ -289,18 +289,6 @@ func (s *state) parseImportedKey(r *fsmpb.StoredKey, previous importedKey) (k im
 	value, err := keyspace.AppendElements(k.item.Value, keyspace.Type(r.Type), elements)
 	k.item.Entry = keyspace.Entry{Value: value, ExpireAt: r.ExpireAt}
 	return k, ok && err == nil
-}
-
-// elementCount returns the length of Value.Elements.
-func elementCount(v keyspace.Value) uint64 {
-	c, ok := v.(interface{ Len() int })
-	switch {
-	case !ok:
-		return uint64(boolToByte(v != nil))
-	case v.Type() == keyspace.TypeHash || v.Type() == keyspace.TypeSortedSet:
-		return 2 * uint64(c.Len())
-	}
-	return uint64(c.Len())
 }
 
 // countApplicationFailure adds to a counter in incidentDatabase. Its name is "KIND DETAIL", its value the count and the

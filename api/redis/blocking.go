@@ -3,7 +3,6 @@ package redis
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/api/redis/resp"
@@ -38,7 +37,7 @@ func (c *conn) blockingPop(r request) {
 		return
 	}
 	defer c.account.release(r.held + len(keys)*waitOverhead)
-	w := c.newPopWaiter(r.command.name, keys, timeout)
+	w := c.newPopWaiter(r.command.data.Awaits, keys, timeout)
 	var reply keyspace.Reply
 	for err = errRequeue; errors.Is(err, errRequeue); {
 		c.flush()
@@ -50,11 +49,8 @@ func (c *conn) blockingPop(r request) {
 	c.withReplyMemoryReserved(reply.Size(), func() { c.sendReply(r.command, reply, err) })
 }
 
-func (c *conn) newPopWaiter(command string, keys []string, timeout time.Duration) *popWaiter {
-	w, valueType := &popWaiter{transport: &c.transport}, keyspace.TypeList
-	if strings.HasPrefix(command, "bz") {
-		valueType = keyspace.TypeSortedSet
-	}
+func (c *conn) newPopWaiter(valueType keyspace.Type, keys []string, timeout time.Duration) *popWaiter {
+	w := &popWaiter{transport: &c.transport}
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
 		w.keys = append(w.keys, blockingPopKey{c.client.db, key, valueType})

@@ -115,7 +115,7 @@ func (w *popWaiter) wakeToRetryPop() {
 func (q *popWaiterQueues) wakeFirstWaiterOfKey(db int, name string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, valueType := range []keyspace.Type{keyspace.TypeList, keyspace.TypeSortedSet} {
+	for _, valueType := range keyspace.Types() {
 		if queue := q.queues[blockingPopKey{db, name, valueType}]; len(queue) > 0 {
 			queue[0].wakeToRetryPop()
 		}

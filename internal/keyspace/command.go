@@ -34,6 +34,8 @@ type Command struct {
 	// Timeout is set for blocking commands and returns how long the client wants to wait; 0 means forever. Run never
 	// blocks: it returns a null reply, as Redis does inside MULTI, and the caller waits and retries.
 	Timeout func(args []string) (time.Duration, error)
+	// Awaits is the type whose write to one of the keys ends the wait of a blocking command.
+	Awaits Type
 }
 
 // KeySpec locates the keys of a command. As in COMMAND INFO, the name has position 0 and -1 is the last argument.

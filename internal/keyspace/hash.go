@@ -105,6 +105,10 @@ func (h Hash) remove(field string) Hash {
 	return h
 }
 
+func appendToHash(v Value, elements []string) (Value, error) {
+	return castValueOrEmpty[Hash](v).appendUniquePairs(elements)
+}
+
 func (h Hash) appendUniquePairs(pairs []string) (Value, error) {
 	extended := h.put(pairs...)
 	if extended.Len() != h.Len()+len(pairs)/2 {

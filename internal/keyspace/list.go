@@ -42,6 +42,10 @@ func (l list) insert(i int, elements ...string) list {
 	return l
 }
 
+func appendToList(v Value, elements []string) (Value, error) {
+	return castValueOrEmpty[list](v).push(tail, elements...), nil
+}
+
 func (l list) push(end headOrTail, elements ...string) list {
 	copies := make([]string, len(elements))
 	for i, element := range elements {

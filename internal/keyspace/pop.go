@@ -12,25 +12,37 @@ import (
 func popCommands() []Command {
 	allButLast := KeySpec{First: 1, Last: -2, Step: 1}
 	return []Command{
-		{Name: "blmove", Arity: 6, Flags: Write, Keys: twoKeys, Run: lmove, Timeout: parseTrailingTimeout},
-		{Name: "blmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: blmpop, Timeout: parseLeadingTimeout},
 		{
-			Name: "blpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(blockingListPop,
-				head), Timeout: parseTrailingTimeout,
+			Name: "blmove", Arity: 6, Flags: Write, Keys: twoKeys, Run: lmove,
+			Timeout: parseTrailingTimeout, Awaits: TypeList,
 		},
 		{
-			Name: "brpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(blockingListPop,
-				tail), Timeout: parseTrailingTimeout,
-		},
-		{Name: "brpoplpush", Arity: 4, Flags: Write, Keys: twoKeys, Run: rpoplpush, Timeout: parseTrailingTimeout},
-		{Name: "bzmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: bzmpop, Timeout: parseLeadingTimeout},
-		{
-			Name: "bzpopmax", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(bzpop,
-				tail), Timeout: parseTrailingTimeout,
+			Name: "blmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: blmpop,
+			Timeout: parseLeadingTimeout, Awaits: TypeList,
 		},
 		{
-			Name: "bzpopmin", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(bzpop,
-				head), Timeout: parseTrailingTimeout,
+			Name: "blpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(blockingListPop, head),
+			Timeout: parseTrailingTimeout, Awaits: TypeList,
+		},
+		{
+			Name: "brpop", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(blockingListPop, tail),
+			Timeout: parseTrailingTimeout, Awaits: TypeList,
+		},
+		{
+			Name: "brpoplpush", Arity: 4, Flags: Write, Keys: twoKeys, Run: rpoplpush,
+			Timeout: parseTrailingTimeout, Awaits: TypeList,
+		},
+		{
+			Name: "bzmpop", Arity: -5, Flags: Write, Keys: KeySpec{NumKeys: 2}, Run: bzmpop,
+			Timeout: parseLeadingTimeout, Awaits: TypeSortedSet,
+		},
+		{
+			Name: "bzpopmax", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(bzpop, tail),
+			Timeout: parseTrailingTimeout, Awaits: TypeSortedSet,
+		},
+		{
+			Name: "bzpopmin", Arity: -3, Flags: Write, Keys: allButLast, Run: bindFirstArgument(bzpop, head),
+			Timeout: parseTrailingTimeout, Awaits: TypeSortedSet,
 		},
 		{Name: "lmove", Arity: 5, Flags: Write, Keys: twoKeys, Run: lmove},
 		{Name: "lmpop", Arity: -4, Flags: Write, Keys: KeySpec{NumKeys: 1}, Run: bindFirstArgument(lmpop, "0")},

@@ -42,7 +42,7 @@ func parseScan(scanned Type, cursor uint64, args []string) (scanOptions, error) 
 			o.pattern = args[i]
 		case option == "type" && more && scanned == TypeNone:
 			i++
-			o.only = parseType(args[i])
+			o.only = parseTypeFilter(args[i])
 		case option == "novalues" && scanned == TypeHash:
 			o.noValues = true
 		case option == "novalues":
@@ -54,13 +54,12 @@ func parseScan(scanned Type, cursor uint64, args []string) (scanOptions, error) 
 	return o, nil
 }
 
-// parseType maps an unknown name to a Type that no value has.
-func parseType(name string) Type {
-	t := TypeString
-	for t <= TypeSortedSet && t.String() != normalizeKeyword(name) {
-		t++
+// parseTypeFilter maps an unknown name to a Type that no value has. TypeNone would match every key.
+func parseTypeFilter(name string) Type {
+	if t := ParseType(normalizeKeyword(name)); t.Valid() {
+		return t
 	}
-	return t
+	return TypeUnknown
 }
 
 func scanReply(next uint64, page Reply) Reply { return Array(Bulk(strconv.FormatUint(next, 10)), page) }

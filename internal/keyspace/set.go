@@ -90,6 +90,10 @@ func (s set) remove(member string) set {
 	return s
 }
 
+func appendToSet(v Value, elements []string) (Value, error) {
+	return castValueOrEmpty[set](v).appendUniqueMembers(elements)
+}
+
 // appendUniqueMembers appends members in the given order. Unlike add, it does not sort integers.
 func (s set) appendUniqueMembers(members []string) (Value, error) {
 	for _, member := range members {

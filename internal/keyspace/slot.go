@@ -40,10 +40,6 @@ func (s keyWithValue[V]) storeValue(v Value, event string) {
 	s.tx.Notify(v.Type().notifyClass(), event, s.key)
 }
 
-func (t Type) notifyClass() NotifyClass {
-	return [...]NotifyClass{ClassGeneric, ClassString, ClassHash, ClassList, ClassSet, ClassSortedSet}[t]
-}
-
 // collection is a Value of any type but string.
 type collection interface {
 	Value

@@ -102,6 +102,10 @@ func (z sortedSet) remove(name string) sortedSet {
 	return z
 }
 
+func appendToSortedSet(v Value, elements []string) (Value, error) {
+	return castValueOrEmpty[sortedSet](v).appendUniquePairs(elements)
+}
+
 func (z sortedSet) appendUniquePairs(pairs []string) (Value, error) {
 	want := z.Len() + len(pairs)/2
 	for pair := range slices.Chunk(pairs, 2) {

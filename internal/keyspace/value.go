@@ -7,27 +7,6 @@ import (
 	"strings"
 )
 
-// Type is the data type of a value. The numbers are part of the snapshot format.
-type Type uint8
-
-// The data types.
-const (
-	TypeNone Type = iota
-	TypeString
-	TypeHash
-	TypeList
-	TypeSet
-	TypeSortedSet
-)
-
-// String returns the name that the TYPE command replies with.
-func (t Type) String() string {
-	if t > TypeSortedSet {
-		return "unknown"
-	}
-	return [...]string{"none", "string", "hash", "list", "set", "zset"}[t]
-}
-
 // Value is the immutable content of a key. A write derives a new Value that shares memory with the old one, so any
 // number of goroutines may read a Value and run commands on it.
 type Value interface {
@@ -37,6 +16,20 @@ type Value interface {
 	// Elements serializes the value for [AppendElements]: a string itself, the elements of a list or set, the alternating
 	// fields and values of a hash, or the alternating members and scores of a sorted set.
 	Elements() iter.Seq[string]
+}
+
+// ElementCount returns the length of [Value.Elements] in constant time, and 0 for nil.
+func ElementCount(v Value) int {
+	c, isCollection := v.(collection)
+	switch {
+	case v == nil:
+		return 0
+	case !isCollection:
+		return 1
+	case v.Type().Paired():
+		return 2 * c.Len()
+	}
+	return c.Len()
 }
 
 var (
@@ -58,29 +51,16 @@ func AppendElements(v Value, t Type, elements []string) (Value, error) {
 
 func appendElements(v Value, t Type, elements []string) (Value, error) {
 	switch {
+	case !t.Valid():
+		return nil, fmt.Errorf("invalid type %d", t)
 	case v != nil && v.Type() != t:
 		return nil, fmt.Errorf("continues a %s", v.Type())
 	case v != nil && len(elements) == 0:
 		return v, nil
-	case len(elements) == 0, (t == TypeHash || t == TypeSortedSet) && len(elements)%2 != 0:
+	case len(elements) == 0, t.Paired() && len(elements)%2 != 0:
 		return nil, errElementCount
 	}
-	switch t {
-	case TypeString:
-		if v != nil || len(elements) != 1 {
-			return nil, errElementCount
-		}
-		return newString(elements[0]), nil
-	case TypeHash:
-		return castValueOrEmpty[Hash](v).appendUniquePairs(elements)
-	case TypeList:
-		return castValueOrEmpty[list](v).push(tail, elements...), nil
-	case TypeSet:
-		return castValueOrEmpty[set](v).appendUniqueMembers(elements)
-	case TypeSortedSet:
-		return castValueOrEmpty[sortedSet](v).appendUniquePairs(elements)
-	}
-	return nil, fmt.Errorf("invalid type %d", t)
+	return t.row().appendElements(v, elements)
 }
 
 func castValueOrEmpty[V Value](v Value) V {
@@ -93,6 +73,13 @@ type String string
 
 // newString copies s, which may be part of a large buffer that the value must not keep alive.
 func newString(s string) String { return String(strings.Clone(s)) }
+
+func appendToString(v Value, elements []string) (Value, error) {
+	if v != nil || len(elements) != 1 {
+		return nil, errElementCount
+	}
+	return newString(elements[0]), nil
+}
 
 // Type implements [Value].
 func (String) Type() Type { return TypeString }

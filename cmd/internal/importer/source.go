@@ -47,15 +47,15 @@ func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found [
 		return nil, err
 	}
 	for i, name := range names {
-		lengths[i] = pipelineReadLength(ctx, p, parseType(types[i].Val()), name)
+		lengths[i] = pipelineReadLength(ctx, p, keyspace.ParseType(types[i].Val()), name)
 	}
 	if _, err := p.Exec(ctx); isTransportError(err) {
 		return nil, err
 	}
 	for i, name := range names {
 		length, _ := lengths[i].Int()
-		switch t := parseType(types[i].Val()); {
-		case t == otherType:
+		switch t := keyspace.ParseType(types[i].Val()); {
+		case t == keyspace.TypeUnknown:
 			others++
 		case length > maxValueBytes, t != keyspace.TypeString && length > maxElements, len(name) > maxKeyBytes:
 			large++
@@ -75,7 +75,7 @@ func (r *importRun) readSourceKeys(ctx context.Context, names []string) (found [
 		switch v, err := read(); {
 		case err != nil:
 			return nil, err
-		case v.kind == otherType:
+		case v.kind == keyspace.TypeUnknown:
 			others++
 		case v.size() > maxValueBytes:
 			large++

@@ -22,14 +22,30 @@ type redisValue struct {
 	digest   uint64    // of kind and elements
 }
 
-// otherType stands for a type that Hydrastore lacks, or one that was not expected.
-const otherType = keyspace.TypeSortedSet + 1
+// typeCommands are the Redis commands that copy a value of one type.
+type typeCommands struct {
+	length string // replies with a string's bytes, or a collection's members
+	create string // takes the key and the elements
+	read   func(ctx context.Context, p goredis.Pipeliner, name string) goredis.Cmder
+}
 
-func parseType(name string) (t keyspace.Type) {
-	for t < otherType && t.String() != name {
-		t++
-	}
-	return t
+// commandsByType has an entry for each of keyspace.Types. elementsOf converts the reply of read.
+var commandsByType = map[keyspace.Type]typeCommands{
+	keyspace.TypeString: {"strlen", "set", func(ctx context.Context, p goredis.Pipeliner, name string) goredis.Cmder {
+		return p.Get(ctx, name)
+	}},
+	keyspace.TypeHash: {"hlen", "hset", func(ctx context.Context, p goredis.Pipeliner, name string) goredis.Cmder {
+		return p.HGetAll(ctx, name)
+	}},
+	keyspace.TypeList: {"llen", "rpush", func(ctx context.Context, p goredis.Pipeliner, name string) goredis.Cmder {
+		return p.LRange(ctx, name, 0, -1)
+	}},
+	keyspace.TypeSet: {"scard", "sadd", func(ctx context.Context, p goredis.Pipeliner, name string) goredis.Cmder {
+		return p.SMembers(ctx, name)
+	}},
+	keyspace.TypeSortedSet: {"zcard", "zadd", func(ctx context.Context, p goredis.Pipeliner, name string) goredis.Cmder {
+		return p.ZRangeWithScores(ctx, name, 0, -1)
+	}},
 }
 
 func (v *redisValue) size() (bytes int) {
@@ -51,7 +67,10 @@ func digestOf(v *redisValue) uint64 {
 // pipelineReadLength adds to the pipeline the command that returns a string's length in bytes or a collection's element
 // count.
 func pipelineReadLength(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) *goredis.Cmd {
-	return p.Do(ctx, [...]string{"exists", "strlen", "hlen", "llen", "scard", "zcard", "exists"}[t], name)
+	if !t.Valid() {
+		return p.Do(ctx, "exists", name)
+	}
+	return p.Do(ctx, commandsByType[t].length, name)
 }
 
 // pipelineReadValueAndTTL adds to the pipeline the commands that read the key name of type t. Call the returned
@@ -69,7 +88,7 @@ func pipelineReadValueAndTTL(
 		case err != nil || left == noKey:
 			return redisValue{}, err
 		case hasErrorCode(content.Err(), "WRONGTYPE", "TOOLARGE"):
-			v.kind = otherType
+			v.kind = keyspace.TypeUnknown
 		case errors.Is(content.Err(), goredis.Nil):
 			return redisValue{}, nil
 		case content.Err() != nil || len(v.elements) == 0:
@@ -83,18 +102,12 @@ func pipelineReadValueAndTTL(
 	}
 }
 
+// pipelineReadContent reads a key of no known type as a string, which shows whether it exists.
 func pipelineReadContent(ctx context.Context, p goredis.Pipeliner, t keyspace.Type, name string) goredis.Cmder {
-	switch t {
-	case keyspace.TypeHash:
-		return p.HGetAll(ctx, name)
-	case keyspace.TypeList:
-		return p.LRange(ctx, name, 0, -1)
-	case keyspace.TypeSet:
-		return p.SMembers(ctx, name)
-	case keyspace.TypeSortedSet:
-		return p.ZRangeWithScores(ctx, name, 0, -1)
+	if !t.Valid() {
+		t = keyspace.TypeString
 	}
-	return p.Get(ctx, name)
+	return commandsByType[t].read(ctx, p, name)
 }
 
 func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
@@ -121,7 +134,7 @@ func elementsOf(t keyspace.Type, content goredis.Cmder) (elements []string) {
 
 // createKeyCommand returns the Redis command that stores v under the key name, which must not exist yet.
 func (v *redisValue) createKeyCommand(name string) []any {
-	command := []any{[...]string{"", "set", "hset", "rpush", "sadd", "zadd"}[v.kind], name}
+	command := []any{commandsByType[v.kind].create, name}
 	for i := range v.elements {
 		if v.kind == keyspace.TypeSortedSet {
 			i ^= 1 // ZADD takes the score first
