@@ -48,7 +48,7 @@ func TestForwardAuth_FindsKey(t *testing.T) {
 	cookie, bearer := "__Host-sid="+h.user.Reveal(), "Bearer "+h.siteKey("root").Reveal()
 	anonymous := read[sessionResponse](t, h.do(request{
 		method: "POST", target: "/v1/sessions", body: `{"anonymous":true,"site":"example.com"}`,
-		key: h.trusted}), http.StatusCreated).Key
+		key: h.admin}), http.StatusCreated).Key
 	tests := []struct {
 		name    string
 		headers map[string]string

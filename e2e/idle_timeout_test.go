@@ -30,6 +30,7 @@ func TestIdleTimeout_RealTime(t *testing.T) {
 	})
 	admin := c.admin()
 	service := c.service(admin)
+	c.must(0, http.StatusOK, allowService(admin, "brief"))
 	c.watchTransfer(t, admin, service)
 	c.watchLeaderCrash(t, admin, service)
 }

@@ -50,9 +50,12 @@ func TestLimits_HoldAcrossFailover(t *testing.T) {
 
 func (c *cluster) floodAndKill(service, admin string, crowds []loginBurst, mode string) {
 	t := c.t
+	var policies []string
 	for _, w := range crowds {
 		c.must(0, http.StatusOK, request{method: http.MethodPut, path: "/v1/policies/" + w.policy, key: admin, body: w.limit})
+		policies = append(policies, w.policy)
 	}
+	c.must(0, http.StatusOK, allowService(admin, policies...))
 	lead := c.leader(admin)
 	var responded atomic.Int64
 	kill := sync.OnceFunc(c.nodes[lead].kill9)

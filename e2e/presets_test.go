@@ -104,7 +104,9 @@ func TestPresets_RealTime(t *testing.T) {
 		settings["userdata"] = fields{"maxsessionkeyage": 5}
 		settings["jsonActionApiDefaults"] = fields{"enablePermanentJsonApiSessions": true}
 	})
-	service := c.service(c.admin())
+	admin := c.admin()
+	service := c.service(admin)
+	c.must(0, http.StatusOK, allowService(admin, "netx", "flowtraq", "faircom", "tokenizer"))
 	const s, good, gone = time.Second, http.StatusOK, http.StatusUnauthorized
 	permanent := c.must(
 		1,

@@ -22,6 +22,12 @@ func trustedLogin(service, user string, more fields) request {
 	return request{method: http.MethodPost, path: "/v1/sessions", key: service, body: body}
 }
 
+// allowService replaces the policies under which the service "app" may act, in addition to "default".
+func allowService(admin string, policies ...string) request {
+	body := fields{"policies": append([]string{"default"}, policies...)}
+	return request{method: http.MethodPatch, path: "/v1/users/app", key: admin, body: body}
+}
+
 // check validates a key and touches its session.
 func check(key string) request {
 	return request{method: http.MethodGet, path: "/v1/session", key: key}

@@ -25,6 +25,7 @@ func TestRotation_ConcurrentAcrossNodes(t *testing.T) {
 		body:   fields{"rotate_grace_s": 60},
 	}
 	c.must(0, http.StatusOK, policy)
+	c.must(0, http.StatusOK, allowService(admin, "rotating"))
 	old := c.must(1, http.StatusCreated, trustedLogin(service, "ada", fields{"policy": "rotating"})).body.Key
 
 	var mu sync.Mutex

@@ -206,6 +206,7 @@ func (s *secretScanner) formats(admin, service string) {
 				body:   fields{"key_format": format},
 			},
 		)
+		s.send(http.StatusOK, allowService(admin, "in-"+string(format)))
 		key := s.issue("key of format "+string(format),
 			trustedLogin(service, markedUser, fields{"policy": "in-" + string(format)}))
 		s.send(http.StatusOK, check(key))

@@ -112,6 +112,10 @@ func newSoak(t *testing.T) *soak {
 			"absolute_lifetime_s": soakTTL.Seconds(), "idle_timeout_s": soakTTL.Seconds(),
 		},
 	})
+	s.must(0, http.StatusOK, request{
+		method: http.MethodPatch, path: "/v1/users/app", key: s.admin,
+		body: fields{"policies": []string{"default", "soak"}, "sites": []string{soakSite}},
+	})
 	s.application = s.addApplication("shop")
 	for _, node := range s.nodes {
 		options := *s.application

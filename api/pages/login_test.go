@@ -185,7 +185,7 @@ func TestLogin_ReplacesSession(t *testing.T) {
 	h.addUser("root", session.RoleAdmin)
 	h.addUser("bob")
 	anonymous, err := h.service.Login(
-		t.Context(), contract.Call{Key: h.service.AddUser(t, "robot", password, session.RoleService)},
+		t.Context(), contract.Call{Key: h.service.AddUser(t, "robot", password, session.RoleAdmin)},
 		session.Login{Anonymous: true, Trusted: true, Site: "example.com"},
 	)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -110,6 +111,7 @@ func limitsTable() string {
 			"Policy name; policies; policies of one user",
 			fmt.Sprintf("%s; %d; %d", size(session.MaxPolicyNameBytes), contract.MaxPolicies, contract.MaxPoliciesPerUser),
 		},
+		{"Sites of one service", strconv.Itoa(contract.MaxSitesPerUser)},
 		{
 			"Highest session limit per user or address; in total",
 			fmt.Sprintf("%s; %s", thousands(contract.MaxSessionsPerOwner), thousands(contract.MaxSessions)),
