@@ -28,11 +28,12 @@ func (p *Program) appCommand() *cobra.Command {
 
 // appFlags are the settings of an application.
 type appFlags struct {
-	sessionPatterns                    []string
-	policy, userField, realm, eviction string
-	framework, profile                 string
-	maxMemory                          config.ByteSize
-	scripts                            bool
+	sessionPatterns          []string
+	policy, userField, realm string
+	eviction                 session.Eviction
+	framework, profile       string
+	maxMemory                config.ByteSize
+	scripts                  bool
 }
 
 func (f *appFlags) register(c *cobra.Command) {
@@ -43,10 +44,11 @@ func (f *appFlags) register(c *cobra.Command) {
 		f.profile = string(source)
 		return err
 	})
-	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "session key pattern, such as myapp:{id}; * "+
-		"matches any text. Repeatable; '' clears the list. Not needed for the default keys of well-known libraries")
+	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "session key pattern, such as myapp:{id}; a "+
+		"leading * matches any text. Repeatable; '' clears the list. Not needed for well-known libraries' default keys")
 	c.Flags().Var(&f.maxMemory, "max-memory", "memory quota, such as 256MiB (default: 0, an equal share of the budget)")
-	c.Flags().StringVar(&f.eviction, "eviction", "", "what is evicted at the quota: anonymous (anonymous sessions), "+
+	eviction := newEnumFlag(&f.eviction, session.EvictAnonymous, session.EvictVolatileTTL, session.EvictNothing)
+	c.Flags().Var(eviction, "eviction", "what is evicted at the quota: anonymous (anonymous sessions), "+
 		"volatile-ttl (also plain keys with a TTL) or noeviction (default: anonymous)")
 	c.Flags().BoolVar(&f.scripts, "scripts", true, "allow Lua scripts; --scripts=false rejects them")
 	c.Flags().StringVar(&f.policy, "policy", "", "policy for the application's sessions (default: application)")
@@ -68,7 +70,7 @@ func (f *appFlags) applyTo(c *cobra.Command, a session.Application) session.Appl
 		a.MaxMemoryBytes = int64(f.maxMemory)
 	}
 	if c.Flags().Changed("eviction") {
-		a.Eviction = session.Eviction(f.eviction)
+		a.Eviction = f.eviction
 	}
 	if c.Flags().Changed("scripts") {
 		a.ScriptsDisabled = !f.scripts
@@ -136,7 +138,8 @@ func (p *Program) appSetCommand() *cobra.Command {
 	var flags appFlags
 	c := &cobra.Command{
 		Use: "set NAME", Short: "Update an application", Args: cobra.ExactArgs(1),
-		Long: "Updates the given settings. Changing the profile, patterns or realm reclassifies the stored keys.",
+		Long:              "Updates the given settings. Changing the profile, patterns or realm reclassifies the stored keys.",
+		ValidArgsFunction: p.completeName(applicationNames),
 	}
 	flags.register(c)
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
@@ -165,6 +168,7 @@ func (p *Program) appListCommand() *cobra.Command {
 func (p *Program) appShowCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "show NAME", Short: "Show an application's settings, memory and incidents", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: p.completeName(applicationNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		a, _, err := r.GetApplication(ctx, args[0])
@@ -181,6 +185,7 @@ func (p *Program) appIssueKeyCommand() *cobra.Command {
 		Long: "Issues a new key for an application and prints the URL that contains it. Existing keys stay valid. Keys are " +
 			"sessions:\nlist them with \"hydrastore session list --permanent --of-user NAME\" and revoke one with " +
 			"\"hydrastore session revoke ID\".",
+		ValidArgsFunction: p.completeName(applicationNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		issued, err := r.IssueApplicationKey(ctx, args[0])
@@ -194,6 +199,7 @@ func (p *Program) appIssueKeyCommand() *cobra.Command {
 func (p *Program) appDeleteCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME", Short: "Delete an application with its keys and sessions", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: p.completeName(applicationNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		revoked, err := r.DeleteApplication(ctx, args[0])

@@ -21,7 +21,7 @@ import (
 func (p *Program) benchCommand() *cobra.Command {
 	f := &connectionFlags{program: p}
 	var o bench.Options
-	var consistency string
+	consistency := "linearizable"
 	var quiet bool
 	c := &cobra.Command{
 		Use: "bench create|check|check-extend|mixed", Short: "Benchmark a cluster",
@@ -34,18 +34,12 @@ func (p *Program) benchCommand() *cobra.Command {
 
 Requires the admin role. The command creates the policies bench and bench-every-use for its sessions and deletes them
 afterwards.`,
-		Args: cobra.MatchAll(
-			cobra.ExactArgs(1),
-			cobra.OnlyValidArgs,
-		), ValidArgs: []string{"create", "check", "check-extend", "mixed"},
+		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
+		ValidArgs: []string{"create", "check", "check-extend", "mixed"},
 		RunE: func(c *cobra.Command, args []string) error {
 			o.Workload = args[0]
-			switch consistency {
-			case "linearizable":
-			case "local":
+			if consistency == "local" {
 				o.Consistency = contract.Local
-			default:
-				return usageErrorf("--consistency: use linearizable or local, got %q", consistency)
 			}
 			if err := o.Validate(); err != nil {
 				return usageErrorf("%v", err)
@@ -60,7 +54,8 @@ afterwards.`,
 	c.Flags().IntVar(&o.Clients, "clients", 64, "number of concurrent requests across all nodes")
 	c.Flags().DurationVar(&o.Duration, "duration", 10*time.Second, "duration of the measurement")
 	c.Flags().IntVar(&o.Sessions, "sessions", 1000, "number of sessions to check")
-	c.Flags().StringVar(&consistency, "consistency", "linearizable", "read consistency of checks: linearizable or local")
+	c.Flags().Var(newEnumFlag(&consistency, "linearizable", "local"), "consistency",
+		"read consistency of checks: linearizable or local")
 	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "do not print progress on standard error")
 	return c
 }

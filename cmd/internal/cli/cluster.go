@@ -105,7 +105,8 @@ has caught up. If its cluster.join lists a member, the node joins without this c
 func (p *Program) clusterRemoveMemberCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove ID|NAME", Short: "Remove a member permanently", Args: cobra.ExactArgs(1),
-		Long: `Removes a member permanently. Stop it first. It cannot rejoin with its old data directory.`,
+		Long:              `Removes a member permanently. Stop it first. It cannot rejoin with its old data directory.`,
+		ValidArgsFunction: p.completeName(memberNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		id, err := resolveMemberID(ctx, r, args[0])
@@ -122,7 +123,8 @@ func (p *Program) clusterRemoveMemberCommand() *cobra.Command {
 func (p *Program) transferLeadershipCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "transfer [ID|NAME]", Short: "Transfer leadership to another member", Args: cobra.MaximumNArgs(1),
-		Long: `Transfers leadership to the given member, or to the most up-to-date one. Requests wait briefly; none fails.`,
+		Long:              `Transfers leadership to the given member, or to the most up-to-date one. Requests wait briefly; none fails.`,
+		ValidArgsFunction: p.completeName(memberNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		id, to := "", "another server"

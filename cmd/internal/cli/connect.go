@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
 	"github.com/hydrastore/hydrastore/client"
@@ -25,6 +26,8 @@ const defaultAddress = "127.0.0.1:8700"
 // connectionFlags holds the flags common to all client commands.
 type connectionFlags struct {
 	program      *Program
+	set          *pflag.FlagSet // all but --output
+	noLogin      bool           // fail rather than log in with a password
 	addresses    []string
 	socket       string
 	caFile       string
@@ -92,49 +95,24 @@ func (p *Program) commandWithClusterClient(
 	return c
 }
 
+// register adds the flags to c. connectionHelpTopic explains them.
 func (f *connectionFlags) register(c *cobra.Command) {
-	flags := c.Flags()
-	flags.StringSliceVar(
-		&f.addresses,
-		"address",
-		nil,
-		"node addresses, tried in turn: https://host:port, or host:port on this machine (HYDRASTORE_ADDRESS; default "+
-			defaultAddress+")",
-	)
-	flags.StringVar(
-		&f.socket,
-		"socket",
-		"",
-		"connect to a node's Unix socket as the operator, without login (HYDRASTORE_SOCKET)",
-	)
-	flags.StringVar(&f.caFile, "ca-file", "", "PEM certificates to trust for https (HYDRASTORE_CA_FILE)")
-	flags.StringVar(&f.user, "user", "", "log in as this user for this command; also -un (HYDRASTORE_USER)")
-	flags.StringVar(
-		&f.password,
-		"password",
-		"",
-		"password for --user, visible in process lists; also -up; prefer --password-file, HYDRASTORE_PASSWORD or the prompt",
-	)
-	flags.StringVar(
-		&f.passwordFile,
-		"password-file",
-		"",
-		"read the password from the first line of this file, - for standard input",
-	)
-	flags.StringVar(
-		&f.key,
-		"session-key",
-		"",
-		"session key to use; also -us KEY (HYDRASTORE_SESSION_KEY; default: the key saved by login)",
-	)
-	flags.Var(
-		&f.issueKey,
-		"issue-key",
-		"with --user: keep the session and print its key on standard error; =POLICY selects the policy. -us with -un or "+
-			"-up means --issue-key=flowtraq",
-	)
+	flags := pflag.NewFlagSet("connection", pflag.ContinueOnError)
+	flags.SortFlags = false
+	flags.StringSliceVar(&f.addresses, "address", nil,
+		"comma-separated `addresses` of nodes (default: from the saved login, or "+defaultAddress+")")
+	flags.StringVar(&f.caFile, "ca-file", "", "`file` with the PEM certificates to trust for https")
+	flags.StringVar(&f.socket, "socket", "", "connect to a node's Unix socket at this `path`, as the operator")
+	flags.StringVar(&f.key, "session-key", "", "use this session `key` instead of the saved login")
+	flags.StringVar(&f.user, "user", "", "log in with this user `name` for this command")
+	flags.StringVar(&f.passwordFile, "password-file", "", "read the password from this `file`, - for standard input")
+	flags.StringVar(&f.password, "password", "", "the password; other users can see it in the process list")
+	flags.Var(&f.issueKey, "issue-key", "with --user: keep the session and print its key; =POLICY selects its policy")
 	flags.Lookup("issue-key").NoOptDefVal = "true"
 	flags.DurationVar(&f.timeout, "timeout", client.DefaultTimeout, "request timeout")
+	f.set = flags
+	f.program.connections[c] = f
+	c.Flags().AddFlagSet(flags)
 	f.output.register(c)
 }
 
@@ -257,6 +235,8 @@ func (f *connectionFlags) authenticate(ctx context.Context, r *clusterClient) (t
 		} // do not fall back to other credentials
 	case f.key != "":
 		return false, r.parseAndSetSessionKey(f.key)
+	case user != "" && f.noLogin:
+		return false, usageErrorf("a session key is required")
 	case user != "":
 		return f.logInForSingleCommand(ctx, r, user)
 	case f.issueKey.requested:

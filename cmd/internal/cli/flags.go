@@ -2,7 +2,9 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -64,3 +66,37 @@ func (f *optionalBoolFlag) Set(text string) error {
 
 // Type implements pflag.Value.
 func (f *optionalBoolFlag) Type() string { return "true|false" }
+
+func (f *optionalBoolFlag) choices() []string { return []string{"true", "false"} }
+
+// enumFlag is a string flag with a fixed set of values.
+type enumFlag[S ~string] struct {
+	value   *S
+	allowed []S
+}
+
+// newEnumFlag returns a flag that stores one of allowed in value. The initial value is the default.
+func newEnumFlag[S ~string](value *S, allowed ...S) enumFlag[S] { return enumFlag[S]{value, allowed} }
+
+// String implements pflag.Value.
+func (f enumFlag[S]) String() string { return string(*f.value) }
+
+// Set implements pflag.Value.
+func (f enumFlag[S]) Set(text string) error {
+	if !slices.Contains(f.allowed, S(text)) {
+		return fmt.Errorf("use %s", joinAlternatives(f.choices()))
+	}
+	*f.value = S(text)
+	return nil
+}
+
+// Type implements pflag.Value.
+func (f enumFlag[S]) Type() string { return "string" }
+
+func (f enumFlag[S]) choices() []string { return toStrings(f.allowed) }
+
+// joinAlternatives returns "a, b or c" for at least two words.
+func joinAlternatives(words []string) string {
+	last := len(words) - 1
+	return strings.Join(words[:last], ", ") + " or " + words[last]
+}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,16 +13,72 @@ const (
 	minUsageWidth = 50 // of flag descriptions next to long names
 )
 
-// enableHelpLineWrapping makes --help wrap flag descriptions. A template would make the binary 50% larger, because the
-// linker then keeps every method.
-func enableHelpLineWrapping(root *cobra.Command) {
+// formatHelp makes --help wrap flag descriptions, and print the connection flags in their own section. A template would
+// make the binary 50% larger, because the linker then keeps every method.
+func (p *Program) formatHelp(root *cobra.Command) {
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		names := 0
-		c.Flags().VisitAll(func(f *pflag.Flag) { names = max(names, len(f.Name)+len(f.Value.Type())+len("  -x, --   ")) })
-		c.Flags().VisitAll(func(f *pflag.Flag) { f.Usage = wrapText(f.Usage, max(minUsageWidth, helpWidth-names)) })
+		var section string
+		if connection := p.connections[c]; connection != nil {
+			wrapUsages(connection.set)
+			section = "\nConnection flags (see `hydrastore help connection`):\n" + connection.set.FlagUsages()
+			connection.set.VisitAll(func(f *pflag.Flag) { f.Hidden = true })
+		}
+		wrapUsages(c.Flags())
 		show(c, args)
+		fmt.Fprint(c.OutOrStdout(), section)
 	})
+}
+
+// wrapUsages wraps the descriptions of the visible flags, so that they fit beside the longest name.
+func wrapUsages(flags *pflag.FlagSet) {
+	column := 0
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			placeholder, _ := pflag.UnquoteUsage(f)
+			column = max(column, len("  -x, --"+f.Name+" "+placeholder+"   "))
+		}
+	})
+	flags.VisitAll(func(f *pflag.Flag) { f.Usage = wrapText(f.Usage, max(minUsageWidth, helpWidth-column)) })
+}
+
+// connectionHelpTopic is the page of `hydrastore help connection`.
+func connectionHelpTopic() *cobra.Command {
+	return &cobra.Command{
+		Use: "connection", Short: "How client commands find the cluster and log in",
+		Long: `Usually you log in once. Later commands use the saved address, CA file and session key:
+
+  hydrastore login admin --address https://node1:8700 --ca-file ca.pem
+  hydrastore session list
+
+A command connects to the first of these that is set:
+
+  1. --socket or --address
+  2. HYDRASTORE_SOCKET
+  3. HYDRASTORE_ADDRESS
+  4. the addresses that hydrastore login has saved
+  5. ` + defaultAddress + `
+
+Addresses are separated by commas and tried in turn. Each is https://HOST:PORT, or HOST:PORT on this machine. --ca-file
+defaults to HYDRASTORE_CA_FILE.
+
+A node's socket gives the operator's rights without a login. Otherwise a command uses the first of these:
+
+  1. --session-key or --user
+  2. HYDRASTORE_SESSION_KEY
+  3. HYDRASTORE_USER
+  4. the key that hydrastore login has saved
+
+A user's password comes from --password, --password-file, HYDRASTORE_PASSWORD or a prompt. The session ends with the
+command, unless --issue-key keeps it and prints its key on standard error.
+
+FlowTraq's options work with every client command:
+
+  -un USER       --user USER
+  -up PASSWORD   --password PASSWORD
+  -us KEY        --session-key KEY
+  -us            --issue-key=flowtraq, if the command line also has a user or a password`,
+	}
 }
 
 // wrapText breaks text at spaces into lines of at most width bytes, where possible.

@@ -28,8 +28,8 @@ func (f *issueSessionKeyFlag) Set(text string) error {
 
 func (f *issueSessionKeyFlag) String() string { return f.policy }
 
-// Type implements pflag.Value.
-func (f *issueSessionKeyFlag) Type() string { return "policy" }
+// Type implements pflag.Value. Help shows a boolean flag without a value, which is the usual form of this one.
+func (f *issueSessionKeyFlag) Type() string { return "bool" }
 
 // explainPolicyError rewrites a policy error to say why no key was issued and how to fix it. It returns other errors
 // unchanged.

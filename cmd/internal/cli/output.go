@@ -69,11 +69,15 @@ func sanitizeForTerminal(s string) string {
 
 // join is strings.Join for named string types.
 func join[S ~string](items []S, separator string) string {
+	return strings.Join(toStrings(items), separator)
+}
+
+func toStrings[S ~string](items []S) []string {
 	texts := make([]string, len(items))
 	for i, item := range items {
 		texts[i] = string(item)
 	}
-	return strings.Join(texts, separator)
+	return texts
 }
 
 // writeJSON writes one indented document.
@@ -125,27 +129,8 @@ type outputFlag struct{ format string }
 
 func (o *outputFlag) register(c *cobra.Command) {
 	o.format = "table"
-	c.Flags().VarP(o, "output", "o", "output format: `table` or `json`")
-	_ = c.RegisterFlagCompletionFunc(
-		"output",
-		cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp),
-	) // the flag exists
+	c.Flags().VarP(newEnumFlag(&o.format, "json", "table"), "output", "o", "output `format`: table or json")
 }
-
-// String implements pflag.Value, so that an invalid format is a usage error.
-func (o *outputFlag) String() string { return o.format }
-
-// Set accepts "json" or "table".
-func (o *outputFlag) Set(format string) error {
-	if format != "json" && format != "table" {
-		return usageErrorf("use json or table")
-	}
-	o.format = format
-	return nil
-}
-
-// Type names the value in help texts.
-func (o *outputFlag) Type() string { return "format" }
 
 // print writes value as JSON, or the table that toTable returns.
 func (o *outputFlag) print(w io.Writer, value any, toTable func() *table) error {

@@ -40,7 +40,10 @@ func (p *Program) policyListCommand() *cobra.Command {
 }
 
 func (p *Program) policyShowCommand() *cobra.Command {
-	c := &cobra.Command{Use: "show NAME", Short: "Show a policy", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{
+		Use: "show NAME", Short: "Show a policy", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: p.completeName(policyNames),
+	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		policy, err := r.GetPolicy(ctx, args[0])
 		if err != nil {
@@ -199,6 +202,7 @@ func (p *Program) policySetCommand() *cobra.Command {
 Expired sessions stay expired. The absolute lifetime of an existing session can be shortened but not extended.
 --dry-run shows the resulting policy and how many sessions would expire, without changing anything.
 --create creates the policy if it does not exist, with defaults for the fields that are not given.`,
+		ValidArgsFunction: p.completeName(policyNames),
 	}
 	flags.register(c)
 	c.Flags().BoolVar(&create, "create", false, "create the policy if it does not exist")
@@ -269,9 +273,10 @@ func policyNotFoundError(ctx context.Context, r *clusterClient, name string) err
 
 func (p *Program) policyDeleteCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use:   "delete NAME",
-		Short: "Delete a policy that no session or user refers to",
-		Args:  cobra.ExactArgs(1),
+		Use:               "delete NAME",
+		Short:             "Delete a policy that no session or user refers to",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: p.completeName(policyNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		if _, err := r.DeletePolicy(ctx, args[0]); err != nil {

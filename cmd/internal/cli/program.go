@@ -27,6 +27,8 @@ type Program struct {
 	Notify func(state string)
 	// LimitMemory is called with the node's memory size before a server starts. It may be nil.
 	LimitMemory func(bytes int64)
+
+	connections map[*cobra.Command]*connectionFlags // of the client commands
 }
 
 // Run executes the command in Args and returns its exit code. Cancelling ctx shuts down server and dev gracefully and
@@ -55,7 +57,8 @@ Exit codes: 0 success, 1 rejected or failed, 2 invalid usage or configuration, 3
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	enableHelpLineWrapping(root)
+	p.connections = map[*cobra.Command]*connectionFlags{}
+	p.formatHelp(root)
 	root.AddGroup(&cobra.Group{ID: groupNode, Title: "Server commands:"},
 		&cobra.Group{ID: groupClient, Title: "Client commands:"})
 	root.AddCommand(
@@ -90,9 +93,10 @@ Exit codes: 0 success, 1 rejected or failed, 2 invalid usage or configuration, 3
 			p.healthCommand(),
 			p.benchCommand(),
 		)...)
-	root.AddCommand(p.versionCommand(), p.completionCommand())
+	root.AddCommand(p.versionCommand(), p.completionCommand(), connectionHelpTopic())
 	requireSubcommand(root)
 	wrapUsageErrors(root)
+	p.addCompletions(root)
 	return root
 }
 

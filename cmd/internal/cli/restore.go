@@ -17,7 +17,6 @@ import (
 
 func (p *Program) restoreCommand() *cobra.Command {
 	var o session.RestoreOptions
-	var sessions string
 	c := &cobra.Command{
 		Use: "restore FILE --sessions keep|drop", Short: "Restore the cluster from a backup",
 		Args: cobra.ExactArgs(1),
@@ -34,7 +33,8 @@ given. The output lists the accounts and application keys that regain access.
 The node's encryption.keys_file must contain the backup's key. Sealed attributes need the encryption.passphrase of
 the cluster that made the backup.`,
 	}
-	c.Flags().StringVar(&sessions, "sessions", "", "keep or drop the sessions in the backup (required)")
+	c.Flags().Var(newEnumFlag(&o.Sessions, session.KeepSessions, session.DropSessions), "sessions",
+		"keep or drop the sessions in the backup (required)")
 	c.Flags().BoolVar(&o.Extend, "extend", false, "extend all session expiry times by the age of the backup")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if c.Flags().Changed("socket") || !c.Flags().Changed("address") && p.getenv("HYDRASTORE_SOCKET") != "" {
@@ -46,8 +46,7 @@ the cluster that made the backup.`,
 		}
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
-		o.Sessions = session.RestoredSessions(sessions)
-		if o.Sessions != session.KeepSessions && o.Sessions != session.DropSessions {
+		if o.Sessions == "" {
 			return usageErrorf(
 				"restore: choose --sessions=keep or --sessions=drop: the backup can contain sessions that were revoked later")
 		}

@@ -111,6 +111,7 @@ func (p *Program) userSetCommand() *cobra.Command {
 		Long: "Updates only the given fields. A removed role or group is removed from the user's sessions immediately.\n" +
 			"The sessions under a removed policy are revoked.\n" +
 			"--group and --site replace the whole list; --group '', --site '' and --email '' remove the values.",
+		ValidArgsFunction: p.completeName(userNames),
 	}
 	c.Flags().StringSliceVar(&sites, "site", nil, siteHelp)
 	registerUserInfoFlags(c, &info)
@@ -165,6 +166,7 @@ func (p *Program) userPasswdCommand() *cobra.Command {
 		Args: cobra.MaximumNArgs(1),
 		Long: "With NAME, sets that user's password (admins only). Without NAME, changes your own, which requires the\n" +
 			"current one. The user's other sessions are revoked; permanent ones only with --revoke-permanent.",
+		ValidArgsFunction: p.completeName(userNames),
 	}
 	password.register(c)
 	c.Flags().StringVar(&currentFile, "current-password-file", "",
@@ -252,7 +254,10 @@ func (p *Program) userListCommand() *cobra.Command {
 }
 
 func (p *Program) userShowCommand() *cobra.Command {
-	c := &cobra.Command{Use: "show NAME", Short: "Show a user", Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{
+		Use: "show NAME", Short: "Show a user", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: p.completeName(userNames),
+	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		user, err := r.GetUser(ctx, args[0])
 		if err != nil {
@@ -263,7 +268,10 @@ func (p *Program) userShowCommand() *cobra.Command {
 }
 
 func (p *Program) userEnableDisableCommand(verb string, disabled bool, shortHelp string) *cobra.Command {
-	c := &cobra.Command{Use: verb + " NAME", Short: shortHelp, Args: cobra.ExactArgs(1)}
+	c := &cobra.Command{
+		Use: verb + " NAME", Short: shortHelp, Args: cobra.ExactArgs(1),
+		ValidArgsFunction: p.completeName(userNames),
+	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		warnings := r.incompleteRevocationWarnings(ctx, session.Filter{User: args[0]})
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Disabled: &disabled})
@@ -280,7 +288,8 @@ func (p *Program) userEnableDisableCommand(verb string, disabled bool, shortHelp
 func (p *Program) userRenameCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rename NAME NEW-NAME", Short: "Rename a user", Args: cobra.ExactArgs(2),
-		Long: "Renames a user. Sessions, API keys, roles and the password are kept.",
+		Long:              "Renames a user. Sessions, API keys, roles and the password are kept.",
+		ValidArgsFunction: p.completeName(userNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		changed, err := r.UpdateUser(ctx, args[0], session.UserChange{Name: &args[1]})
@@ -297,6 +306,7 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 		Use: "unlock [NAME]", Short: "Clear the lockout caused by failed logins", Args: cobra.MaximumNArgs(1),
 		Long: "Resets the failed login count of a user or, with --client-ip, of an address and its subnet.\nhydrastore " +
 			"user passwd also resets the user's count.",
+		ValidArgsFunction: p.completeName(userNames),
 	}
 	c.Flags().StringVar(&address, "client-ip", "", "unlock this client address instead of a user")
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
@@ -329,7 +339,8 @@ func (p *Program) userResetSecondFactorsCommand() *cobra.Command {
 		Use: "reset-second-factors NAME", Short: "Remove a user's authenticator app, passkeys and recovery codes",
 		Long: "Afterwards the password alone logs the user in, or enrolls a new factor if a policy requires one.\n" +
 			"Verify the user's identity first. The user's sessions are kept.",
-		Args: cobra.ExactArgs(1),
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: p.completeName(userNames),
 	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		if _, err := r.ResetSecondFactors(ctx, args[0]); err != nil {
@@ -340,7 +351,10 @@ func (p *Program) userResetSecondFactorsCommand() *cobra.Command {
 }
 
 func (p *Program) userDeleteCommand() *cobra.Command {
-	c := &cobra.Command{Use: "delete NAME…", Short: "Delete users and revoke their sessions", Args: cobra.MinimumNArgs(1)}
+	c := &cobra.Command{
+		Use: "delete NAME…", Short: "Delete users and revoke their sessions", Args: cobra.MinimumNArgs(1),
+		ValidArgsFunction: p.completeNames(userNames),
+	}
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
 		for i, name := range args {
 			if _, err := r.DeleteUser(ctx, name); err != nil {

@@ -19,6 +19,7 @@ func (p *Program) userHistoryCommand() *cobra.Command {
 		Use: "history NAME", Short: "Show a user's recent audit events", Args: cobra.ExactArgs(1),
 		Long: `Shows logins, logouts and their causes, newest first, from the audit log of the responding node.
 With audit.nodes: leader, each node has only part of the log. hydrastore audit offers more filters.`,
+		ValidArgsFunction: p.completeName(userNames),
 	}
 	c.Flags().IntVar(&limit, "limit", 20, "maximum number of events")
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {

@@ -27,11 +27,15 @@ func AddFlags(set *pflag.FlagSet) *Flags {
 			if s.value.kind == kindBoolean {
 				flag.NoOptDefVal = "true"
 			}
+			flag.Annotations = map[string][]string{ChoicesAnnotation: s.value.choices()}
 			f.byName[name] = flag
 		}
 	}
 	return f
 }
+
+// ChoicesAnnotation is the annotation of a setting's flag that lists its values. It is empty unless they are fixed.
+const ChoicesAnnotation = "choices"
 
 // AddFileFlag defines --config on set. It rejects an empty name, which usually comes from an unset shell variable and
 // would start a node with default settings.

@@ -97,6 +97,14 @@ func enumParser(allowed ...string) valueParser[string] {
 	return p
 }
 
+// choices returns the values that an enumParser accepts, and nil for other parsers.
+func (b settingBinding) choices() []string {
+	if !strings.HasPrefix(b.kind, "`") {
+		return nil
+	}
+	return strings.Split(strings.Trim(b.kind, "`"), "`, `")
+}
+
 const kindBoolean = "boolean"
 
 func boolParser() valueParser[bool] {
