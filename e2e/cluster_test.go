@@ -14,12 +14,15 @@ import (
 	"syscall"
 	"testing"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
 
 const (
 	adminName       = "admin"
 	adminPassword   = "Orbit-4-cobalt-lantern"
+	userPassword    = "Harbor-9-linen-comet"
 	servicePassword = "Meadow-7-copper-violin"
 )
 
@@ -334,4 +337,29 @@ func (c *cluster) metric(i int, series string) float64 {
 		}
 	}
 	return 0
+}
+
+// addApplication creates an application and returns its connection options.
+func (c *cluster) addApplication(name string, flags ...string) *goredis.Options {
+	c.t.Helper()
+	args := []string{"app", "add", name, "--socket", c.nodes[0].dir + "/operator.sock"}
+	made := command{args: append(args, flags...)}.run(c.t)
+	options, err := goredis.ParseURL(strings.TrimSpace(made.stdout))
+	if err != nil || made.code != 0 {
+		c.t.Fatalf("make an application: %v\n%s", err, made.stderr)
+	}
+	options.ReadTimeout = 2 * waitTimeout // the nodes enforce their own timeout
+	return options
+}
+
+// stateless removes the Raft settings from a node's configuration and adds a storage backend.
+func stateless(settings, storage fields) {
+	for _, section := range []string{"peer", "gossip", "cluster"} {
+		delete(settings, section)
+	}
+	settings["storage"] = storage
+}
+
+func withCookie(_ int, settings fields) {
+	settings["api"].(fields)["cookie"] = fields{"name": "session"}
 }

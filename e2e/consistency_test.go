@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e_test
 
 import (
@@ -15,7 +17,6 @@ const (
 	passwordUsers = 10
 	passwordEvery = 20 // every nth login uses a password; the rest are trusted
 	logOutEvery   = 10 // every nth session is logged out
-	userPassword  = "Harbor-9-linen-comet"
 	workers       = 32
 )
 

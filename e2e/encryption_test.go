@@ -19,9 +19,6 @@ import (
 	"github.com/hydrastore/hydrastore/internal/encryption"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
-	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
-	"github.com/hydrastore/hydrastore/node/storelog/redis"
-	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // theft is one server and the data that an attacker could copy from it.
@@ -33,68 +30,54 @@ type theft struct {
 	planted     map[string]string // secret: its kind
 }
 
-// TestEncryption_PlantedSecretsAreFoundNowhere first runs without encryption, as the control. It then turns encryption
-// on for the same data, rotates the key, and starts with wrong keys.
 func TestEncryption_PlantedSecretsAreFoundNowhere(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"boltdb", "wal", "local", "redis", "dynamodb"} {
+	for _, name := range []string{"boltdb", "wal", "local"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if name != "boltdb" && !testutil.Integration {
 				t.Skip("repeats the test for another storage: run it with -tags integration")
 			}
-			x := newTheft(t, name)
-			x.control()
-			keys := filepath.Join(t.TempDir(), "keys")
-			for _, change := range []string{"init --existing-data", "rotate"} {
-				x.run(0, "encryption "+change+" "+keys)
-				x.rotateTo(keys)
-				x.plant()
-				x.run(0, "backup "+x.dir+"/backup")
-				x.nodes[0].kill9()
-				if found := x.search(x.copyOf(x.dir), ""); len(found) > 0 {
-					t.Errorf("after encryption %s: found %v", change, found)
+			newTheft(t, func(_ int, settings fields) {
+				if name == "local" {
+					stateless(settings, fields{"type": "local"})
+					return
 				}
-			}
-			x.wrongKeys()
-			x.start(fields{"keys_file": keys}).awaitReady()
-			x.wantSessions()
-			x.run(0, "restore --sessions keep "+x.dir+"/backup")
-			x.wantSessions()
+				settings["node"].(fields)["log_store"] = name
+			}).wantNoSecretsFound()
 		})
 	}
 }
 
-func newTheft(t *testing.T, backend string) *theft {
-	x := &theft{cluster: &cluster{t: t, dir: shortDir(t), redis: true}, planted: map[string]string{}}
+// newTheft prepares a server whose storage is configured by backend.
+func newTheft(t *testing.T, backend func(int, fields)) *theft {
+	x := &theft{cluster: &cluster{t: t, dir: shortDir(t), redis: true}, backend: backend, planted: map[string]string{}}
 	s := x.allocateNode()
 	s.environ = append(s.environ, "TMPDIR="+x.dir)
-	switch backend {
-	case "local":
-		x.backend = func(_ int, settings fields) { stateless(settings, fields{"type": "local"}) }
-	case "redis":
-		address := redistest.StartReference(t)
-		store, err := redis.Open(t.Context(), redis.Config{Address: address, Prefix: "theft:", Timeout: waitTimeout})
-		x.check(err)
-		t.Cleanup(func() { _ = store.Close() })
-		host, port, _ := strings.Cut(address, ":")
-		x.store, x.backend = store, func(_ int, settings fields) {
-			stateless(settings, fields{"type": "redis", "host": host, "port": port, "prefix": "theft:"})
-		}
-	case "dynamodb":
-		c := dynamodbtest.Start(t).Table(t)
-		store := dynamodbtest.Open(t, c)
-		t.Cleanup(func() { _ = store.Close() })
-		x.store, x.backend = store, func(_ int, settings fields) {
-			stateless(settings, fields{
-				"type": "dynamodb", "table": c.Table, "aws_region_name": c.Region, "aws_access_key": c.AccessKey,
-				"aws_secret_key": c.SecretKey, "endpoint": c.Endpoint,
-			})
-		}
-	default:
-		x.backend = func(_ int, settings fields) { settings["node"].(fields)["log_store"] = backend }
-	}
 	return x
+}
+
+// wantNoSecretsFound first runs without encryption, as the control. It then turns encryption on for the same data,
+// rotates the key, and starts with wrong keys.
+func (x *theft) wantNoSecretsFound() {
+	t := x.t
+	x.control()
+	keys := filepath.Join(t.TempDir(), "keys")
+	for _, change := range []string{"init --existing-data", "rotate"} {
+		x.run(0, "encryption "+change+" "+keys)
+		x.rotateTo(keys)
+		x.plant()
+		x.run(0, "backup "+x.dir+"/backup")
+		x.nodes[0].kill9()
+		if found := x.search(x.copyOf(x.dir), ""); len(found) > 0 {
+			t.Errorf("after encryption %s: found %v", change, found)
+		}
+	}
+	x.wrongKeys()
+	x.start(fields{"keys_file": keys}).awaitReady()
+	x.wantSessions()
+	x.run(0, "restore --sessions keep "+x.dir+"/backup")
+	x.wantSessions()
 }
 
 func (x *theft) check(err error) {

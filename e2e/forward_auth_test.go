@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e_test
 
 import (
@@ -368,8 +370,4 @@ func wantCookiesFiltered(t *testing.T, l *httpConn, cookie string) {
 	if _, err := l.expect(http.StatusOK, devices); err != nil {
 		t.Error(err)
 	}
-}
-
-func withCookie(_ int, settings fields) {
-	settings["api"].(fields)["cookie"] = fields{"name": "session"}
 }

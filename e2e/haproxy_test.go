@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e_test
 
 import (
@@ -8,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
 )
@@ -96,4 +99,26 @@ func TestHAProxy_HealthChecks(t *testing.T) {
 	c.nodes[1].kill()
 	c.nodes[2].kill()
 	await("L7STS,503")
+}
+
+// Each node restarts in turn, as in an upgrade, with all traffic through HAProxy. No request fails, although neither
+// clients nor the proxy retry one that has reached a node.
+func TestRestart_Rolling(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, nil)
+	address := startHAProxy(t, c)
+	admin := c.admin()
+	l := startLoad(
+		t,
+		loadOptions{service: c.service(admin), targets: []string{address}, clients: 32, pause: 20 * time.Millisecond},
+	)
+	l.await(500)
+	for _, s := range c.nodes {
+		s.terminate()
+		s.start()
+		s.awaitReady()
+		l.await(300)
+	}
+	l.report()
+	l.verify(c, admin)
 }

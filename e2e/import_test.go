@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e_test
 
 import (
@@ -24,9 +26,6 @@ type importFixture struct {
 	socket   string
 	old, new *goredis.Client
 }
-
-// sessionPrefix followed by letters, digits and hyphens matches a built-in session pattern.
-const sessionPrefix = "sess:0123456789abcdef-"
 
 const oldPassword = "Harbour/3@violet"
 
@@ -118,11 +117,6 @@ func (r *importFixture) wantTTL(name string, want time.Duration) {
 	if got := r.new.TTL(r.t.Context(), name).Val(); got > want || got < want-slack {
 		r.t.Errorf("%s has the TTL %v, want %v", name, got, want)
 	}
-}
-
-// annsSession is a session of a recognised user, so its logout leaves a tombstone.
-func annsSession(cart string) string {
-	return `{"cookie":{},"passport":{"user":"ann"},"cart":"` + cart + `"}`
 }
 
 // TestImport imports sessions while they are in use in Redis, and again after some are in use in Hydrastore.

@@ -3,14 +3,12 @@ package e2e_test
 import (
 	"flag"
 	"fmt"
-	"log/slog"
 	"os"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/testutil"
-	"github.com/hydrastore/hydrastore/node/storelog/redis"
 )
 
 // waitTimeout bounds waits that normally take seconds, with a margin for busy machines.
@@ -20,7 +18,6 @@ const waitTimeout = 60 * time.Second
 var buildDir string
 
 func TestMain(m *testing.M) {
-	redis.SetClientLogger(slog.New(slog.DiscardHandler)) // for tests that start Redis servers
 	flag.Parse()
 	if !testutil.Integration {
 		testutil.SetParallel(8) // tests mostly wait for elections and timeouts

@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e_test
 
 import (
@@ -27,14 +29,6 @@ func startRedis(t *testing.T) *redistest.Server {
 	}
 	t.Cleanup(s.Stop)
 	return s
-}
-
-// stateless removes the Raft settings from a node's configuration and adds a storage backend.
-func stateless(settings, storage fields) {
-	for _, section := range []string{"peer", "gossip", "cluster"} {
-		delete(settings, section)
-	}
-	settings["storage"] = storage
 }
 
 // withRedis makes every node store its sessions in s.

@@ -88,3 +88,11 @@ func presentedBy(service string, r request) request {
 }
 
 func ready() request { return request{method: http.MethodGet, path: "/readyz"} }
+
+// sessionPrefix followed by letters, digits and hyphens matches a built-in session pattern.
+const sessionPrefix = "sess:0123456789abcdef-"
+
+// annsSession is a session of a recognised user, so its logout leaves a tombstone.
+func annsSession(cart string) string {
+	return `{"cookie":{},"passport":{"user":"ann"},"cart":"` + cart + `"}`
+}

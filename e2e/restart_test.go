@@ -53,25 +53,3 @@ func TestRestart_AllNodesKilled(t *testing.T) {
 		}
 	}
 }
-
-// Each node restarts in turn, as in an upgrade, with all traffic through HAProxy. No request fails, although neither
-// clients nor the proxy retry one that has reached a node.
-func TestRestart_Rolling(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	address := startHAProxy(t, c)
-	admin := c.admin()
-	l := startLoad(
-		t,
-		loadOptions{service: c.service(admin), targets: []string{address}, clients: 32, pause: 20 * time.Millisecond},
-	)
-	l.await(500)
-	for _, s := range c.nodes {
-		s.terminate()
-		s.start()
-		s.awaitReady()
-		l.await(300)
-	}
-	l.report()
-	l.verify(c, admin)
-}

@@ -18,10 +18,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/raftlog"
 	"github.com/hydrastore/hydrastore/node/storelog"
-	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
-	"github.com/hydrastore/hydrastore/node/storelog/redis"
-	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 )
 
 // One random history goes through each kind of log. After each command all results and snapshots must be identical.
@@ -121,25 +118,7 @@ func alignLogs(t *testing.T, logs []*replica) {
 func startLogs(t *testing.T, clock *manualClock) []*replica {
 	t.Helper()
 	logs := []*replica{overRaft(t, clock), overStore(t, "a store in memory", memory.New(clock.Wall), clock)}
-	if testutil.Integration {
-		server, err := redistest.Start(t.Context(), t.TempDir(), redistest.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(server.Stop)
-		store, err := redis.Open(
-			context.WithoutCancel(t.Context()),
-			redis.Config{Address: server.Address(), Timeout: time.Minute},
-		)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = store.Close() })
-		logs = append(logs, overStore(t, "Redis", timedStore{store, clock}, clock))
-		table := dynamodbtest.Open(t, dynamodbtest.Start(t).Table(t))
-		t.Cleanup(func() { _ = table.Close() })
-		logs = append(logs, overStore(t, "DynamoDB", timedStore{table, clock}, clock))
-	}
+	logs = append(logs, overExternalStores(t, clock)...)
 	for _, l := range logs {
 		if err := l.log.Start(t.Context()); err != nil {
 			t.Fatal(err)
@@ -147,17 +126,6 @@ func startLogs(t *testing.T, clock *manualClock) []*replica {
 		t.Cleanup(func() { _ = l.log.Close(context.Background()) })
 	}
 	return logs
-}
-
-// timedStore reports the test's time.
-type timedStore struct {
-	storelog.Store
-	clock *manualClock
-}
-
-func (s timedStore) Get(ctx context.Context, names ...string) ([]storelog.Record, time.Time, error) {
-	records, _, err := s.Store.Get(ctx, names...)
-	return records, s.clock.Wall(), err
 }
 
 // newReplica returns a replica without a log.

@@ -2,6 +2,8 @@ package repotest_test
 
 import (
 	"os"
+	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -48,4 +50,33 @@ func requiredModules(t *testing.T) []string {
 		}
 	}
 	return names
+}
+
+// Every test binary that links a large library takes longer to build.
+func TestDependencies_LargeLibrariesAreLinkedOnlyWhereUsed(t *testing.T) {
+	t.Parallel()
+	users := map[string][]string{
+		"github.com/chromedp/": nil, // only with the integration tag
+		"github.com/aws/": {
+			"node/storelog/dynamodb", "node/storelog/dynamodb/dynamodbtest",
+			"cmd/internal/server", "cmd/internal/dev", "cmd/internal/cli", "cmd/hydrastore", // these can run a server
+		},
+	}
+	list := exec.CommandContext(t.Context(), "go", "list", "-tags=", "-test", "-f", "{{.ImportPath}}: {{.Deps}}", "./...")
+	list.Dir = moduleRoot
+	out, err := list.Output()
+	if err != nil || !strings.Contains(string(out), " github.com/aws/") {
+		t.Fatalf("go list: got %d bytes without the AWS SDK, %v", len(out), err)
+	}
+	for line := range strings.Lines(string(out)) {
+		name, dependencies, _ := strings.Cut(strings.TrimPrefix(line, module+"/"), ":")
+		if strings.Contains(name, " [") { // a part of a test binary, which has its own line
+			continue
+		}
+		for library, allowed := range users {
+			if strings.Contains(dependencies, library) && !slices.Contains(allowed, strings.TrimSuffix(name, ".test")) {
+				t.Errorf("%s links %s: move the import to a file with the build tag integration", name, library)
+			}
+		}
+	}
 }

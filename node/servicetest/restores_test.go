@@ -11,8 +11,6 @@ import (
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/nodetest"
-	"github.com/hydrastore/hydrastore/node/storelog/redis"
-	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,14 +22,12 @@ var byOperator = contract.Call{Operator: true}
 // changes. If all servers have it, all return the sealed values.
 func TestRestore_ChecksPassphraseOnAllServers(t *testing.T) {
 	t.Parallel()
+	checkPassphraseOnAllServers(t, map[string]starter{"Raft": raft(3), "memory": inMemory})
+}
+
+func checkPassphraseOnAllServers(t *testing.T, logs map[string]starter) {
 	key, file := sealedBackup(t)
-	for name, start := range map[string]starter{
-		"Raft": raft(3), "memory": inMemory,
-		"Redis": func(t *testing.T, changes ...func(*node.Config)) servers {
-			server := startRedis(t, redistest.Options{})
-			return overRedis(redis.Config{Address: server.Address()})(t, changes...)
-		},
-	} {
+	for name, start := range logs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			restoreWhereOneKnows(t, start, file)

@@ -12,8 +12,6 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node/storelog"
-	"github.com/hydrastore/hydrastore/node/storelog/redis"
-	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -108,13 +106,6 @@ func TestCapacity_LogFitsIntoSmallStore(t *testing.T) {
 	store := newMemory()
 	store.SetLimit(12 << 20)
 	writeThroughSmallStore(t, store)
-}
-
-func TestCapacity_LogFitsIntoSmallRedis(t *testing.T) {
-	t.Parallel()
-	server := startRedis(t, redistest.Options{WithUser: true, Lines: []string{"maxmemory 12mb"}})
-	writeThroughSmallStore(t,
-		openRedis(t, redis.Config{Address: server.Address(), User: redistest.User, Password: redistest.Password}))
 }
 
 // A store without a free byte still takes the snapshot that replaces its entries.

@@ -14,7 +14,6 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
-	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamodbtest"
 	"github.com/hydrastore/hydrastore/node/storelog/memory"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -56,23 +55,6 @@ func TestMigrate(t *testing.T) {
 		t.Errorf("a session that was ended at the other cluster: %v", err)
 	}
 	wantMigratedAway(t, twoNode, all[1].key)
-}
-
-// Migrates from Raft to DynamoDB and back.
-func TestMigrate_DynamoDB(t *testing.T) {
-	t.Parallel()
-	server := dynamodbtest.Start(t)
-	x := newTerminal(t)
-	one, oneNode := startCluster(t, nil)
-	all := populate(t, oneNode)
-	two, twoNode := startCluster(t, func(c *node.Config) { c.Store = dynamodbtest.Open(t, server.Table(t)) })
-	x.must("migrate --from " + one + " --to " + two)
-	verifySessions(t, "in DynamoDB", twoNode, all)
-	wantMigratedAway(t, oneNode, all[0].key)
-	awaitReady(t, twoNode)
-	x.must("migrate --drop-target --from " + socketPath(two) + " --to " + one)
-	verifySessions(t, "back", oneNode, all)
-	wantMigratedAway(t, twoNode, all[0].key)
 }
 
 func socketPath(config string) string { return filepath.Join(filepath.Dir(config), "operator.sock") }

@@ -13,7 +13,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/pages"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/node"
-	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamoconfig"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -30,10 +30,10 @@ type Config struct {
 	Log         Log
 	Directories []auth.DirectoryConfig // LDAP directories, in the order in which they are queried
 
-	Backend   string          // storage.type: one of the Backend constants
-	LocalPath string          // storage.path; if set, it is also Cluster.Dir
-	Redis     redis.Config    // zero unless Backend is BackendRedis
-	DynamoDB  dynamodb.Config // zero unless Backend is BackendDynamoDB
+	Backend   string              // storage.type: one of the Backend constants
+	LocalPath string              // storage.path; if set, it is also Cluster.Dir
+	Redis     redis.Config        // zero unless Backend is BackendRedis
+	DynamoDB  dynamoconfig.Config // zero unless Backend is BackendDynamoDB
 
 	Warnings Problems // settings that work but are unsafe
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hydrastore/hydrastore/node/storelog/dynamodb"
+	"github.com/hydrastore/hydrastore/node/storelog/dynamodb/dynamoconfig"
 	"github.com/hydrastore/hydrastore/node/storelog/redis"
 )
 
@@ -28,7 +28,7 @@ type backendSettings struct {
 	port     int
 	useTLS   bool
 	tls      *tls.Config
-	dynamodb dynamodb.Config
+	dynamodb dynamoconfig.Config
 
 	callTimeout    time.Duration
 	maxConnections int

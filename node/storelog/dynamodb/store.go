@@ -54,9 +54,9 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("open DynamoDB: %w", err)
 	}
-	s := &Store{config: c.withDefaults()}
+	s := &Store{config: withDefaults(c)}
 	var err error
-	if s.client, s.closeIdle, err = s.config.newClient(ctx, &s.clock); err != nil {
+	if s.client, s.closeIdle, err = newClient(ctx, s.config, &s.clock); err != nil {
 		return nil, fmt.Errorf("open DynamoDB: %w", err)
 	}
 	s.checkHealth(ctx)

@@ -19,8 +19,8 @@ func CreateTable(ctx context.Context, c Config, logf func(format string, args ..
 	if err := c.Validate(); err != nil {
 		return fmt.Errorf("create table: %w", err)
 	}
-	c = c.withDefaults()
-	client, closeIdle, err := c.newClient(ctx, &clockSkewMonitor{})
+	c = withDefaults(c)
+	client, closeIdle, err := newClient(ctx, c, &clockSkewMonitor{})
 	if err != nil {
 		return fmt.Errorf("create table: %w", err)
 	}
