@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"slices"
@@ -11,7 +10,10 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
@@ -181,8 +183,7 @@ func (s *state) writeApplicationToAccount(a *application) {
 		a.evictionOrder = btree.NewG(accountsDegree, evictionRank.less)
 	}
 	u := s.mutableUser(a.user)
-	s.arena.Free(u.details, s.shared)
-	u.details = s.arena.Put(a.encode())
+	s.arena.Replace(&u.details, a.encode())
 	s.users.applications[a.user] = a
 }
 
@@ -259,15 +260,15 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 	case c.Create && slot != 0:
 		return s.errNameInUse(c.Name)
 	case c.Create && len(s.users.applications) >= contract.MaxApplications:
-		return errClusterLimit("applications")
+		return reject.ClusterLimit("applications")
 	case !c.Create && old == nil:
 		return contract.ErrNoSuchApplication()
 	case c.Key != nil && old != nil && s.users.recs.At(slot).isDisabled():
 		return contract.ErrUserDisabled()
 	case c.Key != nil && s.isSessionKeyOrIDTaken(c.Key):
-		return errConcurrentChange("key_hash")
+		return reject.ConcurrentChange("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
-		return errClusterLimit("sessions")
+		return reject.ClusterLimit("sessions")
 	case c.Create:
 		s.createApplication(c, next, r)
 	default:
@@ -278,29 +279,37 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 
 // parseApplication validates the settings in a PutApplication.
 func (s *state) parseApplication(c *fsmpb.PutApplication) (a *application, err *session.Error) {
-	a = newApplication(c.Name, c.Settings, s.clock)
+	a = newApplication(c.Name, c.Settings, s.ClockMS)
 	if err := contract.ValidateApplication(a.Application); err != nil {
-		return nil, errInvalid(invalidFieldName(err))
+		return nil, invalidField("policy", err)
 	}
-	if c.Create && len(c.Salt) != len(a.salt) || !c.Create && len(c.Salt) != 0 ||
-		c.Create && c.Key == nil && !c.Caller.GetSystem() {
-		return nil, errMalformedCommand()
+	if err := checkNewApplication(c); err != nil {
+		return nil, err
 	}
 	copy(a.salt[:], c.Salt)
 	if _, p := s.policies.find(a.Policy); p == nil {
 		return nil, contract.ErrNoSuchPolicy()
 	}
 	if c.Key != nil {
-		_, key := parseKeyHash(c.Key.KeyHash)
-		_, id := parseSessionID(c.Key.Id)
-		if !key || !id {
-			return nil, errMalformedCommand()
+		if err := cmp.Or(check.KeyHash("key_hash", c.Key.KeyHash), check.SessionID("id", c.Key.Id)); err != nil {
+			return nil, check.Within("key", err)
 		}
 		if _, p := s.policies.find(appKeyPolicyName(c.Key)); p == nil {
 			return nil, contract.ErrNoSuchPolicy()
 		}
 	}
 	return a, nil
+}
+
+// checkNewApplication checks the fields that only the creation of an application has.
+func checkNewApplication(c *fsmpb.PutApplication) *session.Error {
+	if !c.Create {
+		return check.That("salt", len(c.Salt) == 0, "requires create")
+	}
+	return cmp.Or(
+		check.Len("salt", c.Salt, 32),
+		check.That("key", c.Key != nil || c.Caller.GetSystem(), "is required, unless the cluster declares the application"),
+	)
 }
 
 // appKeyPolicyName returns the policy name of an application key.
@@ -312,9 +321,7 @@ func appKeyPolicyName(key *fsmpb.CreateSession) string {
 }
 
 func (s *state) isSessionKeyOrIDTaken(key *fsmpb.CreateSession) bool {
-	hash, _ := parseKeyHash(key.KeyHash)
-	id, _ := parseSessionID(key.Id)
-	return s.isKeyTaken(hash) || s.findByID(id) != 0
+	return s.isKeyTaken(session.KeyHash(key.KeyHash)) || s.findByID(session.ID(key.Id)) != 0
 }
 
 func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fsmpb.Result) {
@@ -323,7 +330,7 @@ func (s *state) createApplication(c *fsmpb.PutApplication, a *application, r *fs
 	s.changeUser(a.user, userChange{roles: &roles}, nil)
 	version := s.users.recs.At(a.user).version
 	s.writeApplicationToAccount(a)
-	setResultVersion(r, version)
+	table.SetVersion(r, version)
 	s.emitUserEvent(nil, s.copyAccountForEvent(a.user), version)
 	s.emitApplicationEvent(nil, a, version)
 	if c.Key != nil {
@@ -342,7 +349,7 @@ func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application,
 	s.writeApplicationToAccount(a)
 	version := s.nextVersion()
 	s.mutableUser(a.user).version = version
-	setResultVersion(r, version)
+	table.SetVersion(r, version)
 	s.emitApplicationEvent(&before, a, version)
 	if c.Key != nil {
 		s.createPermanentKey(a.user, roleService, c.Key)
@@ -354,18 +361,15 @@ func (s *state) changeApplication(c *fsmpb.PutApplication, a, next *application,
 func (s *state) createPermanentKey(user uint32, roles uint8, key *fsmpb.CreateSession) {
 	index, _ := s.policies.find(appKeyPolicyName(key))
 	rec := s.newSession(user, index)
-	rec.roles, rec.methods, rec.flags = roles, methodService, sessionPermanent
-	rec.key, _ = parseKeyHash(key.KeyHash)
-	rec.id, _ = parseSessionID(key.Id)
+	rec.key, rec.id = session.KeyHash(key.KeyHash), session.ID(key.Id)
+	rec.roles, rec.methods = roles, methodService
+	rec.flags = sessionPermanent
 	slot := s.storeSession(rec)
-	s.activity.currentInterval().logins++
+	s.activity.CountLogin()
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method = "trusted" })
 	}
 }
-
-// maxDeclaredKeyIDs bounds state.declaredKeyIDs to 256 KiB: a monthly rotation of 100 keys for 13 years.
-const maxDeclaredKeyIDs = 1 << 14
 
 // DeclaredKeyID returns the session ID of a key that is declared in a configuration. It is equal in all clusters.
 func DeclaredKeyID(key session.KeyHash) session.ID {
@@ -375,60 +379,38 @@ func DeclaredKeyID(key session.KeyHash) session.ID {
 
 // WasKeyIDDeclared reports whether a DeclareKeys command has added or revoked the session ID since the last restore.
 func (m *Machine) WasKeyIDDeclared(id session.ID) bool {
-	return withReadLock(m, func(s *state) bool {
-		_, found := slices.BinarySearchFunc(s.declaredKeyIDs, id, compareSessionIDs)
-		return found
-	})
-}
-
-func compareSessionIDs(a, b session.ID) int { return bytes.Compare(a[:], b[:]) }
-
-// addDeclaredKeyID records id, and reports whether it is new.
-func (s *state) addDeclaredKeyID(id session.ID) bool {
-	at, found := slices.BinarySearchFunc(s.declaredKeyIDs, id, compareSessionIDs)
-	if !found {
-		s.declaredKeyIDs = slices.Insert(s.declaredKeyIDs, at, id)
-	}
-	return !found
-}
-
-// restoreDeclaredKeyIDs reads the concatenated IDs of a snapshot, and reports whether they are valid and distinct.
-func (s *state) restoreDeclaredKeyIDs(ids []byte) bool {
-	if len(ids) > maxDeclaredKeyIDs*session.IDBytes {
-		return false
-	}
-	for encoded := range slices.Chunk(ids, session.IDBytes) {
-		if id, ok := parseSessionID(encoded); !ok || !s.addDeclaredKeyID(id) {
-			return false
-		}
-	}
-	return true
+	return withReadLock(m, func(s *state) bool { return s.declaredKeys.Has(id) })
 }
 
 func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
-	role, known := roleSets.toBitmask([]fsmpb.Role{c.Role})
-	if !known || !allValid(c.KeyHashes, func(b []byte) bool { return len(b) == sha256.Size }) ||
-		!allValid(c.RevokedIds, func(b []byte) bool { return len(b) == session.IDBytes }) {
-		return errMalformedCommand()
+	role, err := parseRoles("role", []fsmpb.Role{c.Role})
+	for _, hash := range c.KeyHashes {
+		err = cmp.Or(err, check.KeyHash("key_hashes", hash))
+	}
+	for _, id := range c.RevokedIds {
+		err = cmp.Or(err, check.SessionID("revoked_ids", id))
+	}
+	if err != nil {
+		return err
 	}
 	if err := s.requireAdmin(c.Caller); err != nil {
 		return err
 	}
 	user := s.findUser(c.User)
 	switch {
-	case user == 0 || !s.hasAccount(user):
+	case !s.hasAccount(user):
 		return contract.ErrNoSuchUser()
 	case len(c.KeyHashes) > 0 && s.users.recs.At(user).isDisabled():
 		return contract.ErrUserDisabled()
 	case len(c.KeyHashes) > 0 && s.users.recs.At(user).roles&role == 0:
 		return errMissingRole()
-	case len(s.declaredKeyIDs)+len(c.KeyHashes)+len(c.RevokedIds) > maxDeclaredKeyIDs:
-		return errClusterLimit("keys")
+	case !s.declaredKeys.HasRoomFor(len(c.KeyHashes) + len(c.RevokedIds)):
+		return reject.ClusterLimit("keys")
 	case s.sessions.n+len(c.KeyHashes) > maxSessions:
-		return errClusterLimit("sessions")
+		return reject.ClusterLimit("sessions")
 	}
 	for _, id := range c.RevokedIds {
-		s.addDeclaredKeyID(session.ID(id))
+		s.declaredKeys.Add(session.ID(id))
 	}
 	policy := ""
 	if listed := s.policiesOf(user); len(listed) > 0 {
@@ -437,12 +419,13 @@ func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
 	for _, hash := range c.KeyHashes {
 		id := DeclaredKeyID(session.KeyHash(hash))
 		key := &fsmpb.CreateSession{KeyHash: hash, Id: id[:], Policy: policy}
-		if s.addDeclaredKeyID(id) && !s.isSessionKeyOrIDTaken(key) {
+		if !s.declaredKeys.Has(id) && !s.isSessionKeyOrIDTaken(key) {
 			s.createPermanentKey(user, role, key)
 		}
+		s.declaredKeys.Add(id)
 	}
 	for _, id := range c.RevokedIds {
-		if slot := s.findSessionServedByNode(s.origin, session.ID(id)); slot != 0 && s.sessions.recs.At(slot).user == user {
+		if slot := s.findSessionServedByNode(s.Origin, session.ID(id)); slot != 0 && s.sessions.recs.At(slot).user == user {
 			s.removeSession(slot, CauseRevoked)
 		}
 	}
@@ -469,7 +452,7 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *
 		s.clearPlainKeys(a, db)
 	}
 	s.deleteAccount(a.user)
-	setResultVersion(r, version)
+	table.SetVersion(r, version)
 	s.emitApplicationEvent(&was, nil, version)
 	s.emitUserEvent(account, nil, version)
 	return nil
@@ -499,8 +482,13 @@ func (s *state) isInApplicationRealm(appUser string) bool {
 // onlyTogglesDisabled reports whether a PutUser only disables or enables the user, the only change allowed for an
 // application user.
 func onlyTogglesDisabled(c *fsmpb.PutUser) bool {
-	return c.Mode == fsmpb.PutUser_MODE_UPDATE && c.Disabled != nil && c.PasswordHash == nil && c.Roles == nil &&
-		c.Policies == nil && c.Md5Login == nil && c.NewName == ""
+	return c.Mode == fsmpb.PutUser_MODE_UPDATE && c.Disabled != nil && c.PasswordHash == nil && !changesSettings(c)
+}
+
+// changesSettings reports whether c changes anything but the password and whether the user is disabled.
+func changesSettings(c *fsmpb.PutUser) bool {
+	changesRights := c.Roles != nil || c.Policies != nil || c.Sites != nil || c.Md5Login != nil
+	return changesRights || c.NewName != "" || changesUserInfo(c)
 }
 
 // errNameReservedForAppUsers rejects an account name that has the form of an application user's.

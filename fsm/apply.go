@@ -1,10 +1,12 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/entry"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -24,23 +26,25 @@ func (m *Machine) Apply(index, term uint64, data []byte) (*ApplyResult, error) {
 	if index <= s.index {
 		return nil, fmt.Errorf("apply entry %d: the state is already at %d", index, s.index)
 	}
-	entry, commands, err := decodeEntry(data, s.level)
+	e, commands, err := entry.Decode(data, s.level)
 	if err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
-	if entry.Epoch != term {
+	if e.Epoch != term {
 		m.withWriteLock(func() { s.index = index })
-		return &ApplyResult{Index: index, ClockMS: s.clock, Ignored: true}, nil
+		return &ApplyResult{Index: index, ClockMS: s.ClockMS, Ignored: true}, nil
 	}
-	if s.assembled, err = s.staging.assemble(entry); err != nil {
+	if err := s.staging.Assemble(e); err != nil {
 		return nil, fmt.Errorf("apply entry %d: %w", index, err)
 	}
-	m.beginEntry(index, entry.ClockMs)
-	out := &ApplyResult{Index: index, ClockMS: s.clock, Ended: m.removeExpired(int(entry.MaxRemovals))}
-	out.Batches = m.applyBatches(term, entry.Batches, commands)
+	m.beginEntry(index, e.ClockMs)
+	out := &ApplyResult{Index: index, ClockMS: s.ClockMS}
+	out.Ended = m.removeEnded(cmp.Or(int(e.MaxRemovals), m.removalsPerEntry))
+	out.Batches = m.applyBatches(term, e.Batches, commands)
 	out.Events = s.events.take()
-	out.Ended = append(out.Ended, s.endedByCommands...)
-	out.Emptied, out.SealQueries, out.SealReplies = s.emptied, s.sealQueries, s.sealReplies
+	out.Ended = append(out.Ended, s.effects.ended...)
+	out.Emptied = s.effects.emptied
+	out.SealQueries, out.SealReplies = s.seals.TakeMessages()
 	return out, nil
 }
 
@@ -51,19 +55,19 @@ func (m *Machine) withWriteLock(f func()) {
 }
 
 // beginEntry advances the index and the clock. After it the entry cannot fail.
-func (m *Machine) beginEntry(index uint64, clock int64) {
+func (m *Machine) beginEntry(index uint64, clockMS int64) {
 	s := m.state
 	oldest, newest := s.snapshots.ActiveGenerationRange()
 	m.withWriteLock(func() {
-		s.shared = newest
 		s.index = index
-		s.clock = max(s.clock, clock)
-		s.activity.advanceToInterval(s.clock, s.sessions.n)
+		s.ClockMS = max(s.ClockMS, clockMS)
+		s.SnapshotGen = newest
+		s.effects = entryEffects{}
 		s.arena.SetActiveSnapshotRange(oldest, newest)
 		s.arena.Reclaim(oldest)
-		s.staging.expire(s.clock)
-		s.removeExpiredTTLEntries()
-		s.endedByCommands, s.emptied, s.sealQueries, s.sealReplies = nil, false, nil, nil
+		s.registry.Expire()
+		s.tombstones.Expire(s.ClockMS)
+		s.bans.Expire(s.ClockMS)
 		if s.isServing() {
 			s.expireGracePeriods()
 			s.removeUnconfirmedSessions()
@@ -71,43 +75,40 @@ func (m *Machine) beginEntry(index uint64, clock int64) {
 	})
 }
 
-// removeExpired removes expired sessions, then revoked sessions, then imported users without sessions. budget limits
-// the total number of removals; 0 means the machine's default.
-func (m *Machine) removeExpired(budget int) []EndedSession {
+// removeEnded removes what has ended, in the order of removeNext, until budget removals are used up. It returns the
+// removed sessions, and resets the budget that the entry's logins share.
+func (m *Machine) removeEnded(budget int) []EndedSession {
 	s := m.state
-	var ended []EndedSession
-	if !s.isServing() {
-		s.quota = newEvictionBudget(true, m.endsPerEntry)
-		return nil
-	}
-	dead, more := true, true
-	if budget == 0 {
-		budget = m.endsPerEntry
-	}
-	for turn := removalsPerLock; budget > 0; turn += removalsPerLock {
+	r := removalRun{budget: budget, backlog: true, done: !s.isServing()}
+	for count := removalsPerLock; !r.done; count += removalsPerLock {
 		m.withWriteLock(func() {
-			for range min(budget, removalsPerLock) {
-				before := s.sessions.n
-				if ended, dead = s.removeNextExpiredSession(ended); !dead {
-					ended, dead = s.purgeNextRevoked(ended)
-				}
-				if more = dead || s.removeNextExpiredPlainKey() || s.dropOldestOrphanUser(); !more {
-					return
-				}
-				if budget -= max(1, before-s.sessions.n); budget <= 0 { // delegated sessions count too
-					return
-				}
+			for i := 0; i < removalsPerLock && !r.done; i++ {
+				s.removeNext(&r)
 			}
 		})
-		if !more {
-			break
-		}
-		if turn%removalsPerYield == 0 {
+		if count%removalsPerYield == 0 {
 			runtime.Gosched() // removal is never urgent, so let other goroutines run
 		}
 	}
-	s.quota = newEvictionBudget(dead, m.endsPerEntry)
-	return ended
+	s.quota = newEvictionBudget(r.backlog, m.removalsPerEntry)
+	return r.ended
+}
+
+// removalRun is the progress of the removals at the start of an entry.
+type removalRun struct {
+	ended   []EndedSession
+	budget  int  // removals that are left
+	backlog bool // expired or revoked sessions may remain
+	done    bool
+}
+
+// removeNext removes the first of these: an expired session, a revoked session, an expired plain key, an orphan.
+func (s *state) removeNext(r *removalRun) {
+	before := s.sessions.n
+	r.backlog = s.removeNextExpiredSession(r) || s.purgeNextRevoked(r)
+	removed := r.backlog || s.removeNextExpiredPlainKey() || s.dropOldestOrphanUser()
+	r.budget -= max(1, before-s.sessions.n) // delegated sessions count too
+	r.done = !removed || r.budget <= 0
 }
 
 func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int) []BatchResult {
@@ -120,7 +121,7 @@ func (m *Machine) applyBatches(term uint64, batches []*fsmpb.Batch, commands int
 	for i, b := range batches {
 		n := len(b.Commands)
 		out[i] = BatchResult{Origin: b.OriginNode, Incarnation: b.Incarnation, Number: b.Number, Results: pointers[:n:n]}
-		m.state.origin = b.OriginNode
+		m.state.Origin = b.OriginNode
 		m.state.awaited = m.awaited(term, b.OriginNode, b.Incarnation)
 		m.applyCommands(b.Commands, pointers[:n])
 		pointers = pointers[n:]
@@ -170,7 +171,7 @@ func commandsToApplyPerLock(commands []*fsmpb.Command) int {
 // successful one counts as a use of the caller's session.
 func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	if chunk := c.GetChunk(); chunk != nil {
-		return s.applyCommandChunk(chunk, r)
+		return s.chunk(chunk, r)
 	}
 	s.callerSession = callerSessionRef{}
 	s.events.clearActor()
@@ -184,12 +185,11 @@ func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	return err
 }
 
+// dispatch calls the handler of a command, which has the command's name.
 func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	switch k := c.Kind.(type) {
 	case *fsmpb.Command_CreateSession:
-		err := s.createSession(k.CreateSession, r)
-		s.emitLoginEvent(k.CreateSession, r.Repeated, err)
-		return err
+		return s.createSession(k.CreateSession, r)
 	case *fsmpb.Command_TouchSession:
 		return s.touchSession(k.TouchSession, r)
 	case *fsmpb.Command_TouchBatch:
@@ -222,32 +222,15 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.putPolicy(k.PutPolicy, r)
 	case *fsmpb.Command_DeletePolicy:
 		return s.deletePolicy(k.DeletePolicy, r)
-	case *fsmpb.Command_TakeAttempt:
-		return s.chargeLoginAttempt(k.TakeAttempt, r)
-	case *fsmpb.Command_RefundAttempt:
-		return s.refundLoginAttempt(k.RefundAttempt)
 	case *fsmpb.Command_ResetAttempts:
-		return s.resetLoginThrottle(k.ResetAttempts, r)
-	case *fsmpb.Command_PutSealKey:
-		return s.putSealKey(k.PutSealKey, r)
-	case *fsmpb.Command_HoldSealKeys:
-		if !s.putNodeSealKeyReport(k.HoldSealKeys) {
-			return errMalformedCommand()
-		}
-	case *fsmpb.Command_QuerySealKeys:
-		return s.querySealKeys(k.QuerySealKeys)
-	case *fsmpb.Command_ReplySealKeys:
-		s.replySealKeys(k.ReplySealKeys)
+		return s.resetAttempts(k.ResetAttempts, r)
 	case *fsmpb.Command_ReplaceSealed:
-		return s.replaceSealedValues(k.ReplaceSealed, r)
+		return s.replaceSealed(k.ReplaceSealed, r)
 	case *fsmpb.Command_PutLimits:
 		return s.putLimits(k.PutLimits, r)
-	case *fsmpb.Command_PutChallengeSecret:
-		return s.putChallengeSecret(k.PutChallengeSecret, r)
-	case *fsmpb.Command_UseChallenge:
-		return s.consumeChallenge(k.UseChallenge)
 	case *fsmpb.Command_SetFormatLevel:
-		s.raiseFormatLevel(k.SetFormatLevel.Level)
+		s.setFormatLevel(k.SetFormatLevel)
+		return nil
 	case *fsmpb.Command_BeginImport:
 		return s.beginImport(k.BeginImport, r)
 	case *fsmpb.Command_ImportRevisions:
@@ -278,6 +261,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.applyRedisTransactions(k.Transact, r)
 	case *fsmpb.Command_Classify:
 		s.applySessionDetectionResult(k.Classify, r)
+		return nil
 	case *fsmpb.Command_ImportKeys:
 		return s.importPlainKeys(k.ImportKeys)
 	case *fsmpb.Command_DelegateSession:
@@ -290,20 +274,7 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 		return s.bindDevice(k.BindDevice, r)
 	case *fsmpb.Command_RotateByDevice:
 		return s.rotateDeviceBoundKey(k.RotateByDevice, r)
-	case *fsmpb.Command_ReportMemory:
-		return s.applyNodeMemoryReport(k.ReportMemory)
-	case *fsmpb.Command_HoldLease:
-		return s.acquireOrRenewTaskLease(k.HoldLease, r)
 	}
-	return nil
-}
-
-func (s *state) raiseFormatLevel(level uint32) {
-	if level <= s.level {
-		return
-	}
-	s.level = level
-	if s.events != nil {
-		s.events.add(Event{Kind: EventFormatLevel, Version: uint64(level)})
-	}
+	_, err := s.registry.Apply(c, r) // no table handles NoOp, or an ignorable command of a newer release
+	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	fsmentry "github.com/hydrastore/hydrastore/fsm/internal/entry"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -81,7 +82,7 @@ func TestExpiry_OrderedByDeadlineAndID(t *testing.T) {
 // An entry removes as many sessions as its budget allows, up to the maximum. Entries without one use the default.
 func TestExpiry_EntryBudget(t *testing.T) {
 	t.Parallel()
-	const sessions = fsm.MaxEndsOfEntry + 500
+	const sessions = fsmentry.MaxRemovals + 500
 	l := newLog(t, fsm.Options{EndsPerEntry: 7})
 	for first := 0; first < sessions; first += 500 {
 		var commands []*fsmpb.Command
@@ -94,8 +95,8 @@ func TestExpiry_EntryBudget(t *testing.T) {
 	for _, c := range []struct {
 		budget uint32
 		want   int
-	}{{0, 7}, {1, 1}, {300, 300}, {fsm.MaxEndsOfEntry, fsm.MaxEndsOfEntry}, {300,
-		sessions - 7 - 1 - 300 - fsm.MaxEndsOfEntry}, {300, 0}} {
+	}{{0, 7}, {1, 1}, {300, 300}, {fsmentry.MaxRemovals, fsmentry.MaxRemovals}, {300,
+		sessions - 7 - 1 - 300 - fsmentry.MaxRemovals}, {300, 0}} {
 		if l.ends = c.budget; len(l.apply().Ended) != c.want {
 			t.Errorf("an entry with budget %d left %d sessions, want it to remove %d", c.budget, l.m.Stats().Sessions, c.want)
 		}

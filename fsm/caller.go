@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -49,7 +50,10 @@ func (s *state) policiesOf(user uint32) []byte {
 // listAllowsPolicy reports whether an account with this list of policies may use a policy: one of the list or, if that
 // is empty, one that is open to all.
 func (s *state) listAllowsPolicy(list []byte, policy uint8) bool {
-	return slices.Contains(list, policy) || len(list) == 0 && contract.IsPolicyOpenToAll(s.policies.byIndex[policy].Name)
+	if len(list) == 0 {
+		return contract.IsPolicyOpenToAll(s.policies.byIndex[policy].Name)
+	}
+	return slices.Contains(list, policy)
 }
 
 // MayUsePolicy reports whether a user's account allows a policy, or, without an account, whether it is open to all.
@@ -91,9 +95,9 @@ func (s *state) authorize(a *fsmpb.Caller, ownerSlot uint32) (caller, *session.E
 	if a == nil {
 		return caller{}, session.ErrUnauthenticated()
 	}
-	anyOf, known := roleSets.toBitmask(a.AnyOf)
-	if !known || !validAddress(a.Address) || credentialCount(a) != 1 {
-		return caller{}, errMalformedCommand()
+	anyOf, err := parseCaller(a)
+	if err != nil {
+		return caller{}, check.Within("caller", err)
 	}
 	if a.System {
 		s.events.setSystemActor()
@@ -102,46 +106,59 @@ func (s *state) authorize(a *fsmpb.Caller, ownerSlot uint32) (caller, *session.E
 	if a.Verified != nil {
 		return s.authorizePasswordCaller(a, anyOf, ownerSlot)
 	}
-	key, ok := parseKeyHash(a.KeyHash)
-	if !ok {
-		return caller{}, errMalformedCommand()
-	}
-	slot, _ := s.resolveSessionKey(key, a.Address, a.Validated)
+	slot, _ := s.resolveSessionKey(session.KeyHash(a.KeyHash), a.Address, a.Validated)
 	if slot == 0 {
 		return caller{}, session.ErrUnauthenticated()
 	}
 	rec := s.sessions.recs.At(slot)
 	c := s.sessionAsCaller(rec)
-	if c.isAuthorized(a, anyOf, ownerSlot) {
-		s.callerSession = callerSessionRef{slot: slot, seq: rec.seq}
-		s.setSessionActor(slot, a.Address)
-		return c, nil
+	if !c.isAuthorized(a, anyOf, ownerSlot) {
+		return caller{}, errMissingRole()
 	}
-	return caller{}, errMissingRole()
+	s.callerSession = callerSessionRef{slot: slot, seq: rec.seq}
+	s.setSessionActor(slot, a.Address)
+	return c, nil
+}
+
+// parseCaller checks that a has exactly one kind of credentials. It returns the roles of which the caller needs one.
+func parseCaller(a *fsmpb.Caller) (anyOf uint8, err *session.Error) {
+	anyOf, err = parseRoles("any_of", a.AnyOf)
+	if err = cmp.Or(err, check.Address("address", a.Address)); err != nil {
+		return 0, err
+	}
+	switch {
+	case a.System:
+		return anyOf, check.That("system", len(a.KeyHash) == 0 && a.Verified == nil, "excludes key_hash and verified")
+	case a.Verified != nil:
+		return anyOf, cmp.Or(
+			check.That("verified", len(a.KeyHash) == 0, "excludes key_hash"),
+			check.UserName("verified.user", a.Verified.User),
+		)
+	}
+	return anyOf, check.KeyHash("key_hash", a.KeyHash)
+}
+
+// parseRoles converts roles to a bitmask.
+func parseRoles(field string, roles []fsmpb.Role) (uint8, *session.Error) {
+	bits, known := roleSets.toBitmask(roles)
+	return bits, check.That(field, known, "has an unknown role")
 }
 
 // isAuthorized reports whether the caller has one of the required roles, or needs none.
 func (c caller) isAuthorized(a *fsmpb.Caller, anyOfRoles uint8, owner uint32) bool {
-	return c.roles&anyOfRoles != 0 || a.OrOwner && owner == c.user && owner != 0 || anyOfRoles == 0 && !a.OrOwner
-}
-
-// credentialCount returns how many kinds of credentials a carries. Exactly one is valid.
-func credentialCount(a *fsmpb.Caller) (n int) {
-	for _, given := range []bool{a.System, len(a.KeyHash) > 0, a.Verified != nil} {
-		if given {
-			n++
-		}
+	if c.roles&anyOfRoles != 0 {
+		return true
 	}
-	return n
+	if a.OrOwner {
+		return owner != 0 && owner == c.user
+	}
+	return anyOfRoles == 0
 }
 
 // authorizePasswordCaller authorizes a caller whose password was verified. A user without a record has no sessions to
 // act on, and is rejected.
 func (s *state) authorizePasswordCaller(a *fsmpb.Caller, anyOfRoles uint8, owner uint32) (caller, *session.Error) {
 	v := a.Verified
-	if !validUserName(v.User) {
-		return caller{}, errMalformedCommand()
-	}
 	slot := s.findUser(v.User)
 	c, err := s.authorizePasswordLogin(slot, v.UserVersion, v.External)
 	switch {
@@ -153,19 +170,6 @@ func (s *state) authorizePasswordCaller(a *fsmpb.Caller, anyOfRoles uint8, owner
 	s.setUserActor(v.User, a.Address)
 	return c, nil
 }
-
-// parseKeyHash converts bytes to a key hash. It returns false if the length is wrong.
-func parseKeyHash(b []byte) (h session.KeyHash, ok bool) {
-	return h, len(b) == copy(h[:], b) && len(b) == len(h)
-}
-
-func parseSessionID(b []byte) (id session.ID, ok bool) {
-	return id, len(b) == copy(id[:], b) && len(b) == len(id)
-}
-
-func validAddress(b []byte) bool { return len(b) == 0 || len(b) == 16 }
-
-func validUserName(name string) bool { return name != "" && len(name) <= session.MaxUserNameBytes }
 
 func (s *state) requireAdmin(a *fsmpb.Caller) *session.Error {
 	by, err := s.authorize(a, 0)
@@ -254,13 +258,10 @@ func (s *state) rotationGainsRights(r *sessionRec) bool {
 	return impliedRoles(s.rolesAfterRotation(r))&^impliedRoles(r.roles) != 0
 }
 
-// parseExternalAuthRoles converts the roles from an external authenticator. It returns false if one is unknown.
-func parseExternalAuthRoles(l *fsmpb.RoleList) (uint8, bool) {
-	roles, known := roleSets.toBitmask(l.GetRoles())
-	if roles == 0 {
-		roles = roleUser
-	}
-	return roles, known
+// parseExternalRoles converts the roles from an external authenticator. Without any, the user has role user.
+func parseExternalRoles(l *fsmpb.RoleList) (uint8, *session.Error) {
+	roles, err := parseRoles("roles", l.GetRoles())
+	return cmp.Or(roles, roleUser), err
 }
 
 func passwordAuthMethod(external bool) uint8 {

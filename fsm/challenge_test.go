@@ -8,6 +8,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/challenge"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -121,7 +122,7 @@ func TestChallengeSecret_Lifetime(t *testing.T) {
 	}
 	for name, c := range map[string]*fsmpb.Command{
 		"no hour": put(hourStart+1, "x"), "before time": put(-hour, "x"), "empty": put(hourStart, ""),
-		"long": put(hourStart, string(make([]byte, fsm.MaxChallengeSecretBytes+1))),
+		"long": put(hourStart, string(make([]byte, challenge.MaxSecretBytes+1))),
 	} {
 		if r := l.do(c); codeOf(r) != codeInvalid {
 			t.Errorf("%s: got %v", name, r)

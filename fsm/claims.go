@@ -2,10 +2,12 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -42,13 +44,16 @@ func decodeClaims(b []byte) sessionClaims {
 func storedClaimsExpiryMS(b []byte) int64 { return int64(binary.LittleEndian.Uint64(b[len(b)-8:])) }
 
 // parseClaims validates claims; m may be nil.
-func parseClaims(m *fsmpb.Claims) (c sessionClaims, ok bool) {
+func parseClaims(m *fsmpb.Claims) (sessionClaims, *session.Error) {
 	if m == nil {
-		return c, true
+		return sessionClaims{}, nil
 	}
-	c.expiryMS = m.ExpiryMs
-	c.info, ok = encodeUserInfo(m.Email, m.Groups)
-	return c, ok && m.ExpiryMs > 0 && validTime(m.ExpiryMs)
+	info, err := encodeUserInfo(m.Email, m.Groups)
+	if err != nil {
+		return sessionClaims{}, invalidValue("claims", err)
+	}
+	isValidExpiry := m.ExpiryMs > 0 && m.ExpiryMs <= MaxClockMS
+	return sessionClaims{info: info, expiryMS: m.ExpiryMs}, check.That("claims", isValidExpiry, "have no valid expiry_ms")
 }
 
 // toProto is the inverse of parseClaims.
@@ -69,9 +74,8 @@ func (s *state) setClaims(slot uint32, claims sessionClaims) {
 	related.claims = claims
 	rec := s.mutableSession(slot)
 	x := s.optionalFieldsOf(rec)
-	s.arena.Free(x.related, s.shared)
-	x.related = s.arena.Put(related.encode())
-	rec.flags = rec.flags&^sessionRelated | sessionRelated*boolToByte(x.related != 0)
+	s.arena.Replace(&x.related, related.encode())
+	setFlag(&rec.flags, sessionRelated, x.related != 0)
 	s.setOptionalFields(rec, x)
 }
 
@@ -79,15 +83,30 @@ func (s *state) setClaims(slot uint32, claims sessionClaims) {
 // and ends when they expire.
 func (r *sessionRec) isFromProvider() bool { return r.methods == methodOIDC }
 
-func isValidProviderSession(m *fsmpb.ProviderSession) bool {
-	return m.GetDueMs() > 0 && validTime(m.DueMs) && len(m.RefreshToken) <= contract.MaxRefreshTokenBytes
+// checkProviderSession validates m, which may be nil.
+func checkProviderSession(m *fsmpb.ProviderSession) *session.Error {
+	if m == nil {
+		return nil
+	}
+	return cmp.Or(
+		check.That("provider", m.DueMs > 0 && m.DueMs <= MaxClockMS, "has no valid due_ms"),
+		check.That("provider", len(m.RefreshToken) <= contract.MaxRefreshTokenBytes, "has too long a refresh_token"),
+	)
 }
 
-// isValidProviderLogin performs the validation of a login through an identity provider that needs no state.
-func isValidProviderLogin(c *fsmpb.CreateSession) bool {
-	return isValidProviderSession(c.External.Provider) && c.External.Claims != nil && c.External.AuthMs > 0 &&
-		contract.IsProviderUser(c.User) && len(c.SubjectHash) > 0 && !c.Permanent && c.Idempotency == nil &&
-		c.UserVersion == 0
+// checkProviderLogin performs the validation of a login through an identity provider that needs no state.
+func checkProviderLogin(c *fsmpb.CreateSession) *session.Error {
+	const required, excluded = "is required with an identity provider", "is not allowed with an identity provider"
+	return cmp.Or(
+		check.Within("external", checkProviderSession(c.External.Provider)),
+		check.That("external.claims", c.External.Claims != nil, required),
+		check.That("external.auth_ms", c.External.AuthMs > 0, required),
+		check.That("subject_hash", len(c.SubjectHash) > 0, required),
+		check.That("user", contract.IsProviderUser(c.User), "does not name an identity provider"),
+		check.That("permanent", !c.Permanent, excluded),
+		check.That("idempotency", c.Idempotency == nil, excluded),
+		check.That("user_version", c.UserVersion == 0, excluded),
+	)
 }
 
 // withProviderSession stores a refresh token, and returns claims that refer to it. m may be nil.
@@ -109,7 +128,7 @@ func (s *state) releaseProviderSession(slot uint32, c sessionClaims) {
 	if r := s.sessions.recs.At(slot); r.isFromProvider() {
 		s.sessions.due.Delete(sessionDueTime{ms: c.dueMS, seq: r.seq})
 		s.sessions.unconfirmed.Delete(sessionDueTime{ms: c.expiryMS, seq: r.seq})
-		s.arena.Free(c.refreshToken, s.shared)
+		s.arena.Free(c.refreshToken)
 	}
 }
 
@@ -117,7 +136,7 @@ func (s *state) releaseProviderSession(slot uint32, c sessionClaims) {
 func (s *state) removeUnconfirmedSessions() {
 	for before := s.sessions.n; before-s.sessions.n < MaxIdentityRevocations; {
 		first, ok := s.sessions.unconfirmed.Min()
-		if !ok || first.ms > s.clock {
+		if !ok || first.ms > s.ClockMS {
 			return
 		}
 		s.withoutActor(func() { s.removeSessionAndReportEnded(first.slot, CauseProvider) })
@@ -125,13 +144,12 @@ func (s *state) removeUnconfirmedSessions() {
 }
 
 func (s *state) revalidateSession(c *fsmpb.RevalidateSession) *session.Error {
-	id, isID := parseSessionID(c.Id)
-	claims, areClaims := parseClaims(c.Claims)
-	roles, areRoles := parseExternalAuthRoles(c.Roles)
-	if !isID || !areClaims || !areRoles || c.Provider != nil && !isValidProviderSession(c.Provider) {
-		return errMalformedCommand()
+	claims, claimsErr := parseClaims(c.Claims)
+	roles, rolesErr := parseExternalRoles(c.Roles)
+	if err := cmp.Or(check.SessionID("id", c.Id), claimsErr, rolesErr, checkProviderSession(c.Provider)); err != nil {
+		return err
 	}
-	slot := s.findByID(id)
+	slot := s.findByID(session.ID(c.Id))
 	if slot == 0 || !s.sessions.recs.At(slot).isFromProvider() || !s.isActive(slot) {
 		return nil
 	}

@@ -2,12 +2,13 @@ package fsm
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/seal"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -23,11 +24,11 @@ type recordDecodeLimits struct {
 }
 
 // snapshotBounds keep counters and sums of times from overflowing.
-var snapshotBounds = recordDecodeLimits{counter: 1 << 62, createdMS: 2 * MaxClockMS}
+var snapshotBounds = recordDecodeLimits{counter: check.MaxCounter, createdMS: 2 * MaxClockMS}
 
 // importDecodeLimits allow creation times slightly ahead of the clock: see policy.newSessionCreationMS.
 func (s *state) importDecodeLimits() recordDecodeLimits {
-	return recordDecodeLimits{counter: 1 << 60, createdMS: s.clock + time.Minute.Milliseconds()}
+	return recordDecodeLimits{counter: 1 << 60, createdMS: s.ClockMS + time.Minute.Milliseconds()}
 }
 
 // storedRecordEncoder converts users and sessions to their stored records. The records alias the memory of the state,
@@ -59,11 +60,12 @@ func (e *storedRecordEncoder) userName(slot uint32) string { return string(e.blo
 // counters.
 func (s *state) encodeClusterConfig() *fsmpb.BeginImport {
 	c := &fsmpb.BeginImport{
-		SealKeys: encodeSealKeys(s.seals.keys), LastSealKey: s.seals.last, Floor: s.users.floor, Version: s.version,
+		Floor: s.users.floor, Version: s.version,
 		Limits: &fsmpb.StoredLimits{
 			MaxSessions: uint32(s.limits.MaxSessions), OnLimit: onLimits.encode(&s.limits.OnLimit), Version: s.limits.Version,
 		},
 	}
+	s.seals.Export(c)
 	for _, p := range s.policies.sorted() {
 		c.Policies = append(c.Policies, &fsmpb.StoredPolicy{Policy: ReplacePolicyCommand(p.Policy), Version: p.Version})
 	}
@@ -72,52 +74,33 @@ func (s *state) encodeClusterConfig() *fsmpb.BeginImport {
 
 type decodedClusterConfig struct {
 	policies []*policy
-	seals    []SealKey // with their ids in this cluster
+	seals    seal.Import
 	limits   session.ClusterLimits
 }
 
 func (s *state) decodeClusterConfig(
 	c *fsmpb.BeginImport, b recordDecodeLimits,
 ) (in decodedClusterConfig, err *session.Error) {
-	if c == nil || max(c.Version, c.Floor) > b.counter {
-		return in, errInvalidStoredRecord("version")
+	if c == nil {
+		return in, session.Invalid("version", "is missing")
+	}
+	if err := check.Range("version", max(c.Version, c.Floor), 0, b.counter); err != nil {
+		return in, err
 	}
 	if in.policies, err = s.decodePolicies(c); err != nil {
 		return in, err
 	}
-	if in.seals, err = s.decodeSealKeys(c); err != nil {
+	if in.seals, err = s.seals.PrepareImport(c); err != nil {
 		return in, err
 	}
 	in.limits = session.ClusterLimits{
 		MaxSessions: int(c.Limits.GetMaxSessions()), OnLimit: onLimits.decode(c.Limits.GetOnLimit()),
 		Version: c.Limits.GetVersion(),
 	}
-	if contract.ValidateClusterLimits(in.limits) != nil || in.limits.Version > c.Version {
-		return in, errInvalidStoredRecord("limits")
+	if err := contract.ValidateClusterLimits(in.limits); err != nil {
+		return in, invalidValue("limits", err)
 	}
-	return in, nil
-}
-
-// decodeSealKeys returns the seal keys after an import: the imported ones, and as many of the existing ones as fit.
-func (s *state) decodeSealKeys(c *fsmpb.BeginImport) (keys []SealKey, err *session.Error) {
-	if len(c.SealKeys) > contract.MaxSealKeys || uint64(s.seals.last)+uint64(c.LastSealKey) > math.MaxUint32 {
-		return nil, errClusterLimit("seal_keys")
-	}
-	keys = s.sealKeysWithoutAbortedImport()
-	keys = keys[max(0, len(keys)+len(c.SealKeys)-contract.MaxSealKeys):]
-	last := uint32(0)
-	for _, m := range c.SealKeys {
-		if m.Id <= last || m.Id > c.LastSealKey {
-			return nil, errInvalidStoredRecord("seal_keys")
-		}
-		k, ok := decodeSealKey(m)
-		if !ok {
-			return nil, errInvalidStoredRecord("seal_keys")
-		}
-		last, k.ID = m.Id, s.seals.last+m.Id
-		keys = append(keys, k)
-	}
-	return keys, nil
+	return in, check.That("limits", in.limits.Version <= c.Version, "have a version above the cluster's")
 }
 
 // installClusterConfig fills a state that has no policies, users or sessions.
@@ -125,8 +108,10 @@ func (s *state) installClusterConfig(c *fsmpb.BeginImport, in decodedClusterConf
 	for _, p := range in.policies {
 		s.policies.add(p)
 	}
-	s.seals.keys, s.seals.last, s.limits = in.seals, s.seals.last+c.LastSealKey, in.limits
-	s.users.floor, s.version = max(s.users.floor, c.Floor), max(s.version, c.Version)
+	s.seals.Import(in.seals)
+	s.limits = in.limits
+	s.users.floor = max(s.users.floor, c.Floor)
+	s.version = max(s.version, c.Version)
 }
 
 func appendUint64s(out []byte, values ...uint64) []byte {
@@ -283,4 +268,26 @@ func RolesWithScope(needed contract.Scope) []fsmpb.Role {
 // RolesToProto converts roles for a command. It omits unknown ones.
 func RolesToProto(roles []session.Role) *fsmpb.RoleList {
 	return &fsmpb.RoleList{Roles: slices.Clone(roleSets.encode(roles))}
+}
+
+// setFlag sets or clears a bit of flags.
+func setFlag(flags *uint8, bit uint8, on bool) {
+	if on {
+		*flags |= bit
+	} else {
+		*flags &^= bit
+	}
+}
+
+// checkRecordTime checks that a time in a stored record is neither negative nor after latestMS.
+func checkRecordTime(field string, ms, latestMS int64) *session.Error {
+	if ms > latestMS {
+		return errFutureTime(field, ms, latestMS)
+	}
+	return check.Range(field, ms, 0, latestMS)
+}
+
+func errFutureTime(field string, ms, latestMS int64) *session.Error {
+	return session.Invalid(field, "is %d ms too far in this cluster's future. If the clock of the other cluster is ahead, "+
+		"try again when that time has passed", ms-latestMS)
 }

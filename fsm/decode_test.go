@@ -13,6 +13,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	fsmentry "github.com/hydrastore/hydrastore/fsm/internal/entry"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -227,13 +228,13 @@ func TestDecode_InvalidEntriesStopNode(t *testing.T) {
 		"garbage":  {[]byte("\xff\xfe garbage"), "no protobuf entry"},
 		"empty":    {nil, "format level 0"},
 		"cut off":  {entry(func(*fsmpb.Entry) {})[:20], "no protobuf entry"},
-		"too long": {make([]byte, fsm.MaxEntryBytes+1), "at most"},
+		"too long": {make([]byte, fsmentry.MaxBytes+1), "at most"},
 		"level 0":  {entry(func(e *fsmpb.Entry) { e.FormatLevel = 0 }), "format level 0"},
 		"later level": {entry(func(e *fsmpb.Entry) { e.FormatLevel = fsm.SupportedFormatLevel + 1 }),
 			"install a newer release"},
 		"negative clock": {entry(func(e *fsmpb.Entry) { e.ClockMs = -1 }), "clock"},
 		"endless clock":  {entry(func(e *fsmpb.Entry) { e.ClockMs = fsm.MaxClockMS + 1 }), "clock"},
-		"too many ends":  {entry(func(e *fsmpb.Entry) { e.MaxRemovals = fsm.MaxEndsOfEntry + 1 }), "at most 4096"},
+		"too many ends":  {entry(func(e *fsmpb.Entry) { e.MaxRemovals = fsmentry.MaxRemovals + 1 }), "at most 4096"},
 		"unknown command": {entry(func(e *fsmpb.Entry) { e.Batches[0].Commands = append(e.Batches[0].Commands, unknown) }),
 			"does not know"},
 		"raise too far": {entry(func(e *fsmpb.Entry) {
@@ -241,7 +242,7 @@ func TestDecode_InvalidEntriesStopNode(t *testing.T) {
 				SetFormatLevel: &fsmpb.SetFormatLevel{Level: fsm.SupportedFormatLevel + 1}}})
 		}), "install a newer release"},
 		"too many commands": {entry(func(e *fsmpb.Entry) {
-			e.Batches[0].Commands = make([]*fsmpb.Command, fsm.MaxEntryCommands+1)
+			e.Batches[0].Commands = make([]*fsmpb.Command, fsmentry.MaxCommands+1)
 			for i := range e.Batches[0].Commands {
 				e.Batches[0].Commands[i] = &fsmpb.Command{Ignorable: true}
 			}

@@ -1,10 +1,14 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -33,16 +37,17 @@ func parseDeviceBindingFields(b []byte) (x deviceBindingFields) {
 }
 
 func (x deviceBindingFields) appendTo(out []byte) []byte {
-	return appendUint64s(out, uint64(x.keyExpiryMS), uint64(x.keyLifetimeMS),
-		uint64(boolToByte(x.reported))<<32|uint64(x.keys))
+	keysAndFlag := uint64(x.keys)
+	if x.reported {
+		keysAndFlag |= 1 << 32
+	}
+	return appendUint64s(out, uint64(x.keyExpiryMS), uint64(x.keyLifetimeMS), keysAndFlag)
 }
 
 var (
 	minKeyLifetimeMS = contract.DeviceKeyLifetime(contract.MinDeviceCookie).Milliseconds()
 	maxKeyLifetimeMS = contract.DeviceKeyLifetime(contract.MaxDeviceCookie).Milliseconds()
 )
-
-func validKeyLifetime(ms int64) bool { return ms >= minKeyLifetimeMS && ms <= maxKeyLifetimeMS }
 
 // keyExpiry returns when a session's current key expires, or 0 for never.
 func (s *state) keyExpiry(slot uint32) int64 {
@@ -88,17 +93,23 @@ func (s *state) freeDeviceBinding(slot uint32) {
 		return
 	}
 	s.cancelDeviceBindingDeadline(slot)
-	s.arena.Free(s.optionalFieldsOf(r).device.keys, s.shared)
+	s.arena.Free(s.optionalFieldsOf(r).device.keys)
 }
 
 // bindDevice binds a session to a device.
 func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error {
-	key, ok := parseKeyHash(c.KeyHash)
-	successor, valid := parseKeyHash(c.SuccessorHash)
-	if !ok || !valid || !validAddress(c.Address) || len(c.Secret) != contract.DeviceSecretBytes || len(c.PublicKey) == 0 ||
-		len(c.PublicKey) > contract.MaxDeviceKeyBytes || !validKeyLifetime(c.KeyMs) {
-		return errMalformedCommand()
+	err := cmp.Or(
+		check.KeyHash("key_hash", c.KeyHash),
+		check.KeyHash("successor_hash", c.SuccessorHash),
+		check.Address("address", c.Address),
+		check.Len("secret", c.Secret, contract.DeviceSecretBytes),
+		check.LenRange("public_key", c.PublicKey, 1, contract.MaxDeviceKeyBytes),
+		checkKeyLifetime("key_ms", c.KeyMs),
+	)
+	if err != nil {
+		return err
 	}
+	key, successor := session.KeyHash(c.KeyHash), session.KeyHash(c.SuccessorHash)
 	slot, state := s.resolveSessionKey(key, c.Address, true)
 	switch {
 	case slot == 0:
@@ -106,9 +117,9 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	case !s.canBindDevice(slot):
 		return errDeviceNotBindable()
 	case state != keyCurrent:
-		return errConcurrentChange("key_hash")
+		return reject.ConcurrentChange("key_hash")
 	case s.isKeyTaken(successor):
-		return errConcurrentChange("successor_hash")
+		return reject.ConcurrentChange("successor_hash")
 	}
 	s.setSessionActor(slot, c.Address)
 	s.removeDelegatedSessions(slot) // a cookie thief may have created delegated sessions, which work without the device
@@ -116,8 +127,7 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	rec := s.mutableSession(slot)
 	x := s.optionalFieldsOf(rec)
 	x.device = deviceBindingFields{
-		keyExpiryMS: s.clock +
-			c.KeyMs, keyLifetimeMS: c.KeyMs, keys: s.arena.Put(append(append([]byte{}, c.Secret...), c.PublicKey...)),
+		keyExpiryMS: s.ClockMS + c.KeyMs, keyLifetimeMS: c.KeyMs, keys: s.arena.Put(slices.Concat(c.Secret, c.PublicKey)),
 	}
 	rec.flags |= sessionNeedsDevice
 	s.setOptionalFields(rec, x)
@@ -139,20 +149,25 @@ func (s *state) canBindDevice(slot uint32) bool {
 // rotateDeviceBoundKey issues a bound session's next key. It emits no audit event, because it happens every few
 // minutes.
 func (s *state) rotateDeviceBoundKey(c *fsmpb.RotateByDevice, r *fsmpb.Result) *session.Error {
-	id, ok := parseSessionID(c.Id)
-	key, known := parseKeyHash(c.KeyHash)
-	successor, valid := parseKeyHash(c.SuccessorHash)
-	if !ok || !known || !valid || !validAddress(c.Address) || !validKeyLifetime(c.KeyMs) {
-		return errMalformedCommand()
+	err := cmp.Or(
+		check.SessionID("id", c.Id),
+		check.KeyHash("key_hash", c.KeyHash),
+		check.KeyHash("successor_hash", c.SuccessorHash),
+		check.Address("address", c.Address),
+		checkKeyLifetime("key_ms", c.KeyMs),
+	)
+	if err != nil {
+		return err
 	}
-	slot := s.findSessionServedByNode(s.origin, id)
+	key, successor := session.KeyHash(c.KeyHash), session.KeyHash(c.SuccessorHash)
+	slot := s.findSessionServedByNode(s.Origin, session.ID(c.Id))
 	switch {
 	case slot == 0 || !s.isDeviceBound(slot) || !s.allowsAddress(slot, c.Address):
 		return session.ErrUnauthenticated()
 	case !s.sessions.recs.At(slot).key.Equal(key):
-		return errConcurrentChange("key_hash")
+		return reject.ConcurrentChange("key_hash")
 	case s.isKeyTaken(successor):
-		return errConcurrentChange("successor_hash")
+		return reject.ConcurrentChange("successor_hash")
 	}
 	s.setSessionActor(slot, c.Address)
 	rec := s.mutableSession(slot)
@@ -172,7 +187,7 @@ func (s *state) renewKeyExpiry(slot uint32) {
 	}
 	rec := s.mutableSession(slot)
 	x := s.optionalFieldsOf(rec)
-	x.device.keyExpiryMS = max(x.device.keyExpiryMS, s.clock+x.device.keyLifetimeMS)
+	x.device.keyExpiryMS = max(x.device.keyExpiryMS, s.ClockMS+x.device.keyLifetimeMS)
 	s.setOptionalFields(rec, x)
 }
 
@@ -226,4 +241,8 @@ func (m *Machine) IsKeyReuseReported(id session.ID) bool {
 		}
 		return s.optionalFieldsOf(s.sessions.recs.At(slot)).device.reported
 	})
+}
+
+func checkKeyLifetime(field string, ms int64) *session.Error {
+	return check.Range(field, ms, minKeyLifetimeMS, maxKeyLifetimeMS)
 }

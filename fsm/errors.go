@@ -3,10 +3,10 @@ package fsm
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -45,7 +45,7 @@ func errorToRejection(e *session.Error) *fsmpb.Rejection {
 
 // StaleStateError is the cause of a rejection due to the proposing node's stale state. The node retries after it has
 // applied the rejecting entry, so the client sees no error.
-type StaleStateError fsmpb.Outdated
+type StaleStateError = reject.StaleStateError
 
 const (
 	// OutdatedPolicy means that the key format or attribute location of the login's policy has changed since the node read
@@ -61,19 +61,6 @@ const (
 	OutdatedStaging = StaleStateError(fsmpb.Outdated_OUTDATED_STAGING)
 )
 
-// Error describes what was stale.
-func (o StaleStateError) Error() string {
-	switch o {
-	case OutdatedPolicy:
-		return "the policy's key_format or attributes were changed concurrently"
-	case OutdatedCarried:
-		return "the attributes that the login inherits were changed concurrently"
-	case OutdatedLocation:
-		return "the policy now stores attributes elsewhere"
-	}
-	return "the node's state was stale"
-}
-
 func errStaleState(o StaleStateError) *session.Error {
 	return &session.Error{Code: session.CodeConflict, Message: o.Error() + "; try again", Err: o}
 }
@@ -88,29 +75,8 @@ func withField(field string, e *session.Error) *session.Error {
 
 func isForbidden(e *session.Error) bool { return e != nil && e.Code == session.CodeForbidden }
 
-// errMalformedCommand rejects a command that no node of this release would send.
-func errMalformedCommand() *session.Error { return errInvalid("") }
-
-func errInvalid(field string) *session.Error {
-	return session.Invalid(field, "the state machine rejected this as malformed")
-}
-
 func errMissingRole() *session.Error {
 	return session.Errorf(session.CodeForbidden, "permission denied: the caller's session lacks the required role")
-}
-
-func errClusterLimit(field string) *session.Error {
-	return session.TooLarge(field, "a limit of the cluster is reached: docs/configuration.md lists them")
-}
-
-func errConcurrentChange(field string) *session.Error {
-	return withField(
-		field,
-		session.Errorf(
-			session.CodeConflict,
-			"it was changed by a concurrent request; check its current state and try again",
-		),
-	)
 }
 
 // errLimitFilledByEndedSessions rejects a login because a session limit is filled by expired or revoked sessions that
@@ -160,18 +126,6 @@ func errTooManyLifetimeChanges() *session.Error {
 			maxLifetimeSteps,
 		),
 	}
-}
-
-// errThrottled rejects a password attempt because a "user" or "address" counter is exhausted.
-func errThrottled(counterKind string, perUser, perAddress *fsmpb.AttemptLimit, waitMS int64) *session.Error {
-	limit := perAddress
-	if counterKind == "user" {
-		limit = perUser
-	}
-	return contract.ErrThrottled(
-		counterKind, int(limit.GetAttempts()), time.Duration(limit.GetWindowMs())*time.Millisecond,
-		time.Duration(waitMS)*time.Millisecond,
-	)
 }
 
 // errMigration returns a conflict that prevents a migration or restore.
@@ -227,17 +181,6 @@ func errImportedRecordConflict(field string) *session.Error {
 		field,
 		"the cluster already has a different version of a record: the source changed while it was read",
 	)
-}
-
-func errInvalidStoredRecord(field string) *session.Error {
-	if strings.HasSuffix(field, "_ms") {
-		return session.Invalid(
-			field,
-			"a record has an invalid time, or one in this cluster's future. If the clock of the other cluster is ahead, try "+
-				"again when that time has passed",
-		)
-	}
-	return session.Invalid(field, "a record is invalid or inconsistent with the others: it fails at %q", field)
 }
 
 // migrationRetryAfter is the retry delay suggested to clients while a migration or restore keeps the cluster from
@@ -411,11 +354,6 @@ func errProviderIdentityForbidden() *session.Error {
 		Message: "only services and admins may specify a user's identity at an identity provider"}
 }
 
-// errLogoutTokenReused reports that a logout token was already used.
-func errLogoutTokenReused() *session.Error {
-	return &session.Error{Code: session.CodeExists, Field: "token", Message: "this logout token has been used"}
-}
-
 // errDeviceProofRequired rejects rotating a bound session's key without its device's proof.
 func errDeviceProofRequired() *session.Error {
 	return &session.Error{Code: session.CodeForbidden, Field: "device",
@@ -426,4 +364,24 @@ func errDeviceProofRequired() *session.Error {
 func errDeviceNotBindable() *session.Error {
 	return &session.Error{Code: session.CodeConflict, Field: "device",
 		Message: "the session is bound to a device already, is permanent, or its policy has device_bound: off"}
+}
+
+// invalidValue rejects field with the reason of a failed validation. It returns nil if err is nil.
+func invalidValue(field string, err error) *session.Error {
+	if err == nil {
+		return nil
+	}
+	reason := err.Error()
+	if e, ok := errors.AsType[*session.Error](err); ok {
+		reason = e.Message
+	}
+	return session.Invalid(field, "%s", reason)
+}
+
+// invalidField is invalidValue for the field that err names, or for fallback if it names none.
+func invalidField(fallback string, err error) *session.Error {
+	if e, ok := errors.AsType[*session.Error](err); ok && e.Field != "" {
+		return invalidValue(e.Field, err)
+	}
+	return invalidValue(fallback, err)
 }

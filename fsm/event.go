@@ -1,10 +1,12 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -226,7 +228,7 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 		return
 	}
 	e := Event{Kind: EventLogin, Address: parseAddress(c.Address), Method: "password"}
-	if validUserName(c.User) && len(c.Policy) <= session.MaxPolicyNameBytes {
+	if check.UserName("user", c.User) == nil && len(c.Policy) <= session.MaxPolicyNameBytes {
 		e.User, e.Policy = c.User, c.Policy
 	}
 	switch {
@@ -241,7 +243,8 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 		return
 	}
 	if err != nil {
-		e.Kind, e.Reason, e.Field = EventLoginFailed, string(err.Code), err.Field
+		e.Kind = EventLoginFailed
+		e.Reason, e.Field = string(err.Code), err.Field
 		if slot := s.findUser(c.User); c.Trusted && e.Field == "user" && slot != 0 && s.users.recs.At(slot).isDisabled() {
 			e.Reason, e.Field = loginFailures[fsmpb.LoginFailed_REASON_DISABLED], ""
 		}
@@ -253,7 +256,8 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 		e.Kind = EventLoginRepeated
 	}
 	made := s.sessions.recs.At(s.resultSlot)
-	e.Session, e.Number, e.Permanent = made.id, made.number, made.isPermanent()
+	e.Session, e.Number = made.id, made.number
+	e.Permanent = made.isPermanent()
 	e.Policy, e.UserAgent = s.policies.byIndex[made.policy].Name, string(s.arena.Get(made.agent))
 	if !c.Trusted {
 		s.events.actor = Actor{User: e.User, Session: e.Session, Address: e.Address}
@@ -278,21 +282,21 @@ func (s *state) emitBackupStartedEvent(c *fsmpb.ReportBackup) *session.Error {
 // reportFailedLogin reports a login that failed before a CreateSession was proposed.
 func (s *state) reportFailedLogin(c *fsmpb.LoginFailed) *session.Error {
 	reason, known := loginFailures[c.Reason]
-	if !known || !validAddress(c.Address) || c.User != "" && !validUserName(c.User) ||
-		(c.Count != 0) != (c.Reason == fsmpb.LoginFailed_REASON_UNREPORTED) {
-		return errMalformedCommand()
+	isSummary := c.Reason == fsmpb.LoginFailed_REASON_UNREPORTED
+	err := cmp.Or(
+		check.That("reason", known, "is unknown"),
+		check.Address("address", c.Address),
+		check.LenRange("user", c.User, 0, session.MaxUserNameBytes),
+		check.That("count", (c.Count != 0) == isSummary, "must be set exactly for unreported failures"),
+	)
+	if err != nil {
+		return err
 	}
 	if s.events != nil {
-		s.events.add(
-			Event{
-				Kind:    EventLoginFailed,
-				User:    c.User,
-				Address: parseAddress(c.Address),
-				Reason:  reason,
-				Count:   c.Count,
-				Method:  "password",
-			},
-		)
+		s.events.add(Event{
+			Kind: EventLoginFailed, User: c.User, Address: parseAddress(c.Address), Method: "password",
+			Reason: reason, Count: c.Count,
+		})
 	}
 	return nil
 }
@@ -324,16 +328,18 @@ func (s *state) emitUserEvent(before, after *UserRecord, version uint64) {
 	if s.events == nil {
 		return
 	}
-	e := Event{Kind: EventUserChanged, Version: version}
+	var e Event
 	switch {
 	case before == nil:
-		e.Kind, e.User, e.UserAfter, e.PasswordChanged = EventUserCreated, after.Name, &after.User, after.PasswordHash != ""
+		e = Event{Kind: EventUserCreated, User: after.Name, UserAfter: &after.User}
+		e.PasswordChanged = after.PasswordHash != ""
 	case after == nil:
-		e.Kind, e.User, e.UserBefore = EventUserDeleted, before.Name, &before.User
+		e = Event{Kind: EventUserDeleted, User: before.Name, UserBefore: &before.User}
 	default:
-		e.User, e.UserBefore, e.UserAfter = after.Name, &before.User, &after.User
+		e = Event{Kind: EventUserChanged, User: after.Name, UserBefore: &before.User, UserAfter: &after.User}
 		e.PasswordChanged = before.PasswordHash != after.PasswordHash
 	}
+	e.Version = version
 	s.events.add(e)
 }
 

@@ -363,7 +363,7 @@ func TestEvents_Script(t *testing.T) {
 		{update("svc", func(c *fsmpb.PutUser) { c.Disabled = ptr(true) }),
 			"session_ended session=1 user=ann number=1 policy=default cause=user from=192.0.2.1"},
 		{create(&fsmpb.CreateSession{User: "ann", Policy: strings.Repeat("x", 500)}),
-			"login_failed method=password reason=invalid_request"},
+			"login_failed method=password reason=invalid_request field=key_hash"},
 		{deleteUser(&fsmpb.DeleteUser{Name: "svc", Caller: system()}), "user_deleted user=svc system=true"},
 		{loginFailed(&fsmpb.LoginFailed{User: "ann", Address: goldenAddress(3), Reason: fsmpb.LoginFailed_REASON_PASSWORD}),
 			"login_failed user=ann method=password reason=wrong_password from=192.0.2.3"},
@@ -382,7 +382,7 @@ func TestEvents_Script(t *testing.T) {
 			"login user=eve number=5 policy=default method=trusted system=true"},
 		{putUser(&fsmpb.PutUser{Name: "eve", Mode: fsmpb.PutUser_MODE_CREATE, Caller: byPasswordOfRoot}),
 			"user_created user=eve actor=root actor-from=192.0.2.4"},
-		{create(&fsmpb.CreateSession{User: "ann"}), "login_failed user=ann method=password reason=invalid_request"},
+		{create(&fsmpb.CreateSession{User: "ann"}), "login_failed user=ann method=password reason=invalid_request field=key_hash"},
 		{create(known), "login session=2 user=gus number=4 policy=default method=trusted system=true"},
 		{delegate(delegation(2, 3)), "login session=3 by=2 user=gus number=5 policy=default method=delegation actor=gus " +
 			"label=backup script"},

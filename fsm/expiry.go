@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -74,7 +75,8 @@ func parseOptionalSessionFields(b []byte) (x optionalSessionFields) {
 	idle, idleBytes := binary.Uvarint(b[8:])
 	window, windowBytes := binary.Uvarint(b[8+idleBytes:])
 	x.idleMS, x.windowMS = int64(idle), int64(window)
-	if b = b[8+idleBytes+windowBytes:]; len(b) > 0 {
+	b = b[8+idleBytes+windowBytes:]
+	if len(b) > 0 {
 		x.activityMS = int64(binary.LittleEndian.Uint64(b))
 		x.node, x.related = binary.LittleEndian.Uint32(b[8:]), mem.Ref(binary.LittleEndian.Uint32(b[12:]))
 		x.device = parseDeviceBindingFields(b[16:])
@@ -84,20 +86,19 @@ func parseOptionalSessionFields(b []byte) (x optionalSessionFields) {
 
 // setOptionalFields stores x in the record if the record's flags require optional fields.
 func (s *state) setOptionalFields(r *sessionRec, x optionalSessionFields) {
-	s.arena.Free(r.extras, s.shared)
+	s.arena.Free(r.extras)
 	r.extras = 0
 	if r.flags&flagsWithExtras != 0 {
 		r.extras = s.arena.Put(x.appendTo(make([]byte, 0, 64), r.flags))
 	}
 }
 
-// parseIdleOverride converts a per-session idle timeout. It returns false if it is out of range.
-func parseIdleOverride(ms int64) (time.Duration, bool) {
-	if ms < 0 || ms > contract.MaxTimeout.Milliseconds() {
-		return 0, false
+// checkIdleOverride validates a per-session idle timeout; 0 = none.
+func checkIdleOverride(field string, ms int64) *session.Error {
+	if err := check.Range(field, ms, 0, contract.MaxTimeout.Milliseconds()); err != nil {
+		return err
 	}
-	idle := time.Duration(ms) * time.Millisecond
-	return idle, contract.ValidateSessionIdleTimeout(idle) == nil
+	return invalidValue(field, contract.ValidateSessionIdleTimeout(time.Duration(ms)*time.Millisecond))
 }
 
 // idleExpiry returns when a per-session idle timeout expires. Policy changes do not affect it.
@@ -248,7 +249,7 @@ func (s *state) unscheduleExpiry(slot uint32) {
 
 // recordTouch records an activity or a tickle at the current clock. The session must be active: a use never revives
 // one.
-func (s *state) recordTouch(slot uint32, isTickle bool) { s.recordTouchAt(slot, isTickle, s.clock) }
+func (s *state) recordTouch(slot uint32, isTickle bool) { s.recordTouchAt(slot, isTickle, s.ClockMS) }
 
 // recordTouchAt is recordTouch at a given time, no later than the clock. A later use may already be recorded.
 func (s *state) recordTouchAt(slot uint32, isTickle bool, at int64) {
@@ -275,7 +276,7 @@ func (s *state) advanceTimers(slot uint32, isTickle bool, at int64) {
 		}
 		return
 	}
-	if isTickle = isTickle && p.InactivityTimeout > 0; !isTickle {
+	if !isTickle || p.InactivityTimeout == 0 {
 		s.recordActivity(slot, r, p, at)
 	} else if at > r.lastUseMS {
 		s.saveLastActivityBeforeKeepAlive(slot, r, p)
@@ -349,7 +350,7 @@ func (s *state) saveLastActivityBeforeKeepAlive(slot uint32, r *sessionRec, p *p
 // for unrecorded uses within the whole window.
 func (s *state) touchIfStale(slot uint32) {
 	r := s.sessions.recs.At(slot)
-	if s.clock-r.lastActivity(s.optionalFieldsOf(r)) > s.touchWindowMS(r)/2 {
+	if s.ClockMS-r.lastActivity(s.optionalFieldsOf(r)) > s.touchWindowMS(r)/2 {
 		s.recordTouch(slot, false)
 	}
 }
@@ -366,8 +367,10 @@ func (s *state) addressBinding(r *sessionRec) session.AddressBinding {
 // address of the same client network is accepted.
 func (s *state) allowsAddress(slot uint32, address []byte) bool {
 	r := s.sessions.recs.At(slot)
-	return s.addressBinding(r) != session.BindStrict || r.address == ([16]byte{}) ||
-		len(address) == len(r.address) && sameClientNetwork(r.address, [16]byte(address))
+	if s.addressBinding(r) != session.BindStrict || r.address == ([16]byte{}) {
+		return true
+	}
+	return len(address) == len(r.address) && sameClientNetwork(r.address, [16]byte(address))
 }
 
 // zeroIfNeverExpires converts forever to 0, which means "never" outside this package.
@@ -388,16 +391,16 @@ func (s *state) clientVisibleExpiries(r *sessionRec) sessionExpiries {
 	return e
 }
 
-// removeNextExpiredSession removes the session with the earliest deadline, if that has passed.
-func (s *state) removeNextExpiredSession(ended []EndedSession) ([]EndedSession, bool) {
+// removeNextExpiredSession removes the session with the earliest deadline, or returns false if that has not passed.
+func (s *state) removeNextExpiredSession(run *removalRun) bool {
 	d, ok := s.policies.nextToExpire()
-	if !ok || d.deadline > s.clock {
-		return ended, false
+	if !ok || d.deadline > s.ClockMS {
+		return false
 	}
 	cause := s.expiriesOf(s.sessions.recs.At(d.slot)).cause()
-	ended = append(ended, s.newEndedSession(d.slot, d.deadline, cause))
+	run.ended = append(run.ended, s.newEndedSession(d.slot, d.deadline, cause))
 	s.removeSession(d.slot, cause)
-	return ended, true
+	return true
 }
 
 func (s *state) newEndedSession(slot uint32, deadline int64, cause SessionEndCause) EndedSession {
@@ -410,26 +413,28 @@ func (s *state) newEndedSession(slot uint32, deadline int64, cause SessionEndCau
 // nextDeadline returns the earliest time at which something expires. This includes grace periods and challenge secrets,
 // so that their secrets are erased without waiting for the next write. Sessions do not expire while a migration or
 // restore keeps the cluster from serving.
-func (s *state) nextDeadline() (at int64, ok bool) {
-	if s.isServing() {
-		if s.users.purgeHead != 0 || s.users.orphans.Len() > 0 {
-			return s.clock, true
-		}
-		var d sessionDeadline
-		d, ok = s.policies.nextToExpire()
-		at = d.deadline
-		if table, some := s.users.expiries.Min(); some && (!ok || table.at < at) {
-			at, ok = table.at, true
-		}
-		if grace, some := s.sessions.graces.Min(); some && (!ok || grace.ms < at) {
-			at, ok = grace.ms, true
-		}
-		if claims, some := s.sessions.unconfirmed.Min(); some && (!ok || claims.ms < at) {
-			at, ok = claims.ms, true
-		}
+func (s *state) nextDeadline() (int64, bool) {
+	next := forever
+	if at, ok := s.challenges.NextExpiryMS(); ok {
+		next = at
 	}
-	if secrets := s.challengeSecrets; len(secrets) > 0 && (!ok || secrets[0].expiryMS() < at) {
-		at, ok = secrets[0].expiryMS(), true
+	if !s.isServing() {
+		return zeroIfNeverExpires(next), next != forever
 	}
-	return at, ok
+	if s.users.purgeHead != 0 || s.users.orphans.Len() > 0 {
+		return s.ClockMS, true
+	}
+	if d, ok := s.policies.nextToExpire(); ok {
+		next = min(next, d.deadline)
+	}
+	if database, ok := s.users.expiries.Min(); ok {
+		next = min(next, database.at)
+	}
+	if grace, ok := s.sessions.graces.Min(); ok {
+		next = min(next, grace.ms)
+	}
+	if claims, ok := s.sessions.unconfirmed.Min(); ok {
+		next = min(next, claims.ms)
+	}
+	return zeroIfNeverExpires(next), next != forever
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/backup"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/schema"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -566,7 +567,7 @@ const (
 // Every field, enum value and Redis command has a recorded format level. -update gives new ones this build's level.
 func TestGolden_FormatLevels(t *testing.T) {
 	t.Parallel()
-	operations := fsm.InternalOperations()
+	operations := appdb.InternalOperations()
 	for _, c := range keyspace.Commands() {
 		operations = append(operations, c.Name)
 	}

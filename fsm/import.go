@@ -5,14 +5,17 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 func (s *state) beginImport(c *fsmpb.BeginImport, r *fsmpb.Result) *session.Error {
-	if c.Origin == "" || len(c.Origin) > MaxOriginBytes {
-		return errInvalidStoredRecord("origin")
+	if err := check.LenRange("origin", c.Origin, 1, MaxOriginBytes); err != nil {
+		return err
 	}
 	if err := s.checkImportAllowed(c); err != nil {
 		return err
@@ -68,26 +71,14 @@ func (s *state) checkImportAllowed(c *fsmpb.BeginImport) *session.Error {
 	return nil
 }
 
-// sealKeysWithoutAbortedImport returns the seal keys that this cluster's nodes added, as opposed to those of an aborted
-// import, with their use counts reset to 0.
-func (s *state) sealKeysWithoutAbortedImport() (keys []SealKey) {
-	for _, k := range s.seals.keys {
-		if !s.isSealKeyNeededByRestore(k) {
-			k.Uses = 0
-			keys = append(keys, k)
-		}
-	}
-	return keys
-}
-
 // startImport clears the state and installs the validated configuration.
 func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
 	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
 	s.history++
 	s.migration = migrationState{
-		phase: PhaseRestoring, closeNumber: s.migration.closeNumber, origin: c.Origin, atMS: s.clock,
-		sealOffset: s.seals.last,
-		sealLast:   s.seals.last + c.LastSealKey,
+		phase: PhaseRestoring, closeNumber: s.migration.closeNumber, origin: c.Origin, atMS: s.ClockMS,
+		sealOffset: s.seals.LastID(),
+		sealLast:   s.seals.LastID() + c.LastSealKey,
 	}
 	s.emitMigrationEvent(EventImportBegun)
 	s.clearUsersSessionsAndPolicies()
@@ -99,7 +90,7 @@ func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
 // number or version is reused. Short-lived records, such as idempotency records and throttle counters, expire normally.
 // Running snapshots keep their frozen data.
 func (s *state) clearUsersSessionsAndPolicies() {
-	s.emptied = true
+	s.effects.emptied = true
 	s.listeners.notifyMissedEvents()
 	for _, ban := range s.pendingRevocationMarkers() {
 		s.putTombstone(ban)
@@ -108,9 +99,8 @@ func (s *state) clearUsersSessionsAndPolicies() {
 	s.users = userTable{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
 	s.initUsers()
 	s.policies = policyTable{}
-	s.declaredKeyIDs = nil // the nodes declare their keys again
 	s.arena = mem.Arena{}
-	s.activity.reset()
+	s.registry.Clear()
 }
 
 // emitImportEvents emits events for the policies and limits that an import changed.
@@ -154,12 +144,13 @@ func (s *state) importPolicyRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result)
 	for _, m := range c.Policies {
 		p, steps, err := s.decodeLifetimeHistory(m, s.importDecodeLimits())
 		if _, twice := histories[p]; err == nil && twice {
-			err = errInvalidStoredRecord("revisions")
+			err = session.Invalid("revisions", "names the policy %q twice", p.Name)
 		}
 		if err != nil {
 			return err
 		}
-		switch histories[p] = steps; {
+		histories[p] = steps
+		switch {
 		case slices.Equal(p.steps, steps):
 		case len(p.steps) > 0:
 			return errImportedRecordConflict("revisions")
@@ -173,7 +164,7 @@ func (s *state) importPolicyRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result)
 	for _, p := range fresh {
 		p.steps = histories[p]
 	}
-	setResultCount(r, uint64(len(fresh)))
+	table.SetCount(r, uint64(len(fresh)))
 	return nil
 }
 
@@ -184,7 +175,7 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 	}
 	users, err := s.decodeUsersNotYetImported(c.Users)
 	if err != nil {
-		return err
+		return inImportedRecord("user", err)
 	}
 	s.events.setSystemActor()
 	for i := range users {
@@ -198,23 +189,24 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 			})
 		}
 	}
-	setResultCount(r, uint64(len(users)))
+	table.SetCount(r, uint64(len(users)))
 	return nil
 }
 
 // decodeUsersNotYetImported validates the records of a command and returns those that the state does not have.
 func (s *state) decodeUsersNotYetImported(records []*fsmpb.StoredUser) (users []decodedUser, err *session.Error) {
 	if len(records) > MaxImport {
-		return nil, errClusterLimit("users")
+		return nil, reject.ClusterLimit("users")
 	}
-	e, names, applications := s.newStoredRecordEncoder(), map[string]bool{}, 0
+	e := s.newStoredRecordEncoder()
+	names := map[string]bool{}
 	for _, m := range records {
 		u, err := s.decodeUser(m, s.importDecodeLimits())
 		if err != nil {
 			return nil, err
 		}
 		if names[u.name] {
-			return nil, errInvalidStoredRecord("user")
+			return nil, session.Invalid("user", "occurs twice")
 		}
 		names[u.name] = true
 		if slot := s.findUser(u.name); slot != 0 {
@@ -224,9 +216,9 @@ func (s *state) decodeUsersNotYetImported(records []*fsmpb.StoredUser) (users []
 			}
 			continue
 		}
-		users, applications = append(users, u), applications+int(boolToByte(u.application != nil))
+		users = append(users, u)
 	}
-	return users, s.checkUserCapacity(len(users), applications)
+	return users, s.checkUserCapacity(users...)
 }
 
 // importSessions is like importUsers. The sessions get new sequence numbers.
@@ -236,28 +228,29 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *sessio
 	}
 	sessions, err := s.decodeSessionsNotYetImported(c.Sessions)
 	if err != nil {
-		return err
+		return inImportedRecord("session", err)
 	}
 	s.events.setSystemActor()
 	for _, n := range sessions {
-		if slot := s.insertSession(n, s.sessions.lastSeq+1); s.events != nil && !s.isAnonymous(s.sessions.recs.At(slot)) {
+		slot := s.insertSession(n, s.sessions.lastSeq+1)
+		if s.events != nil && !s.isAnonymous(s.sessions.recs.At(slot)) {
 			s.emitSessionEvent(EventSessionImported, slot, func(e *Event) { e.UserAgent = n.agent })
 		}
 	}
-	setResultCount(r, uint64(len(sessions)))
+	table.SetCount(r, uint64(len(sessions)))
 	return nil
 }
 
 // decodeSessionsNotYetImported validates the records of a command and returns those that the state does not have.
 func (s *state) decodeSessionsNotYetImported(records []*fsmpb.StoredSession) ([]*decodedSession, *session.Error) {
 	if len(records) > MaxImport {
-		return nil, errClusterLimit("sessions")
+		return nil, reject.ClusterLimit("sessions")
 	}
 	e, batch := s.newStoredRecordEncoder(), newSessionImportBatch()
 	for _, m := range records {
 		n, err := s.decodeSession(m, s.importDecodeLimits())
 		if n.rec.user != 0 && e.user(n.rec.user).isDisabled() { // only snapshots hold revoked sessions
-			err = errInvalidStoredRecord("user")
+			err = session.Invalid("user", "is disabled")
 		}
 		if err != nil {
 			return nil, err
@@ -285,15 +278,15 @@ func (s *state) importPlainKeys(c *fsmpb.ImportKeys) *session.Error {
 	for i, record := range c.Keys {
 		k, ok := s.parseImportedKey(record, keys[i])
 		if !ok {
-			return errInvalidStoredRecord("keys")
+			return session.Invalid("keys", "are invalid")
 		}
 		keys = append(keys, k)
 	}
 	if slices.ContainsFunc(c.Tombstones, func(m *fsmpb.Tombstone) bool { _, ok := decodeTombstone(m); return !ok }) {
-		return errInvalidStoredRecord("tombstones")
+		return session.Invalid("tombstones", "are invalid")
 	}
 	for _, m := range c.Tombstones {
-		if t, _ := decodeTombstone(m); s.tombstoneTableFor(t).Get(t.Key, s.clock) == nil {
+		if t, _ := decodeTombstone(m); s.tombstoneTableFor(t).Get(t.Key, s.ClockMS) == nil {
 			t.Value.number = 0 // sessions get new sequence numbers
 			s.putTombstone(t)
 		}
@@ -302,4 +295,12 @@ func (s *state) importPlainKeys(c *fsmpb.ImportKeys) *session.Error {
 		s.putPlainKey(k.app, k.db, k.item)
 	}
 	return nil
+}
+
+// inImportedRecord adds the kind of an invalid record to the reason.
+func inImportedRecord(kind string, err *session.Error) *session.Error {
+	if err.Code == session.CodeInvalid {
+		err.Message = "in an imported " + kind + ": " + err.Message
+	}
+	return err
 }

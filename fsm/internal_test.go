@@ -84,9 +84,6 @@ func TestImpliedRoles_MatchScopes(t *testing.T) {
 	}
 }
 
-// InternalOperations exposes internalOperations to the package's external tests.
-func InternalOperations() []string { return internalOperations() }
-
 // SetFormatLevel lets the package's external tests lower the level, which no command can.
 func (m *Machine) SetFormatLevel(level uint32) { m.state.level = level }
 

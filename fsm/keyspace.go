@@ -71,7 +71,7 @@ func (s *state) applyRedisTransactions(c *fsmpb.Transact, r *fsmpb.Result) *sess
 	results, work := &fsmpb.TransactResult{}, 0
 	r.Payload = &fsmpb.Result_Transact{Transact: results}
 	for _, tx := range c.Transactions {
-		o := s.newOverlay(a, s.clock, c.MaxValueBytes)
+		o := s.newOverlay(a, s.ClockMS, c.MaxValueBytes)
 		out := o.run(tx)
 		valid := out.Err == nil && !out.Aborted
 		if out.Conflict || valid && a.tables[reservationDatabase].Len > 0 && o.writesData() &&
@@ -326,7 +326,7 @@ func (s *state) hasEarlierKeyReservation(a *application, c txKeySet, ticket uint
 		if ticket != 0 && binary.BigEndian.Uint64(it.Hash[:]) >= ticket {
 			break
 		}
-		if !it.Expired(s.clock) && c.conflicts(txKeySet(stringValueOrEmpty(it))) {
+		if !it.Expired(s.ClockMS) && c.conflicts(txKeySet(stringValueOrEmpty(it))) {
 			return true
 		}
 	}
@@ -342,7 +342,7 @@ func (s *state) reserveKeysForRetry(a *application, c txKeySet, ticket uint64) u
 	if ticket == 0 {
 		ticket = s.nextVersion()
 	}
-	entry := keyspace.Entry{Value: keyspace.String(c), ExpireAt: s.clock + reservationMS}
+	entry := keyspace.Entry{Value: keyspace.String(c), ExpireAt: s.ClockMS + reservationMS}
 	s.putPlainKey(a, reservationDatabase, &kvstore.Item{Hash: reservationKeyForTicket(ticket), Entry: entry})
 	return ticket
 }

@@ -81,7 +81,7 @@ func (o *txOverlay) commitKey(c *txKeyEntry) {
 	}
 	switch {
 	case !c.dirty && c.readExtendsSessionExpiry():
-		s.recordTouchAt(c.session.slot, false, s.clock)
+		s.recordTouchAt(c.session.slot, false, s.ClockMS)
 	case !c.dirty:
 	case !c.isSession:
 		s.putPlainKey(o.app, c.db, &kvstore.Item{Hash: c.hash, Name: strings.Clone(c.name), Entry: c.Entry})

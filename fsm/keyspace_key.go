@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
@@ -181,15 +182,12 @@ func (s *state) removePlainKey(a *application, db int, it *kvstore.Item, reason 
 // removeNextExpiredPlainKey removes the plain key that expired first, and reports whether there was one.
 func (s *state) removeNextExpiredPlainKey() bool {
 	e, ok := s.users.expiries.Min()
-	if !ok || e.at > s.clock {
+	if !ok || e.at > s.ClockMS {
 		return false
 	}
 	s.removePlainKey(e.app, e.db, e.app.tables[e.db].NextToExpire(nil), keyspace.ClassExpired)
 	return true
 }
-
-// keyRecordBytes is the size at which a large collection value is split across several snapshot or import records.
-const keyRecordBytes = 64 << 10
 
 // databaseSnapshot is a database of plain keys in a snapshot.
 type databaseSnapshot struct {
@@ -237,7 +235,7 @@ func (t databaseSnapshot) yieldStoredKeyChunks(it *kvstore.Item, yield func(*fsm
 			}
 		}
 		r.Elements = append(r.Elements, []byte(element))
-		if offset, bytes = offset+1, bytes+len(element)+keyspace.ElementCost; bytes >= keyRecordBytes && offset%2 == 0 {
+		if offset, bytes = offset+1, bytes+len(element)+keyspace.ElementCost; bytes >= block.KeyRecordBytes && offset%2 == 0 {
 			if !yield(r) {
 				return false
 			}
@@ -266,7 +264,9 @@ func (s *state) parseImportedKey(r *fsmpb.StoredKey, previous importedKey) (k im
 		r.Type > math.MaxUint8 || !keyspace.Type(r.Type).Valid() {
 		return k, false
 	}
-	if k.item.Hash, ok = parseKeyHash(r.Name); !databaseOmitsKeyNames(k.db) {
+	ok = len(r.Name) == len(k.item.Hash)
+	copy(k.item.Hash[:], r.Name)
+	if !databaseOmitsKeyNames(k.db) {
 		k.item.Name = string(r.Name)
 		k.item.Hash = hashForDatabase(HashKeyName(&k.app.salt, k.item.Name), k.db)
 		ok = s.findByKeyHash(k.item.Hash) == 0
@@ -304,7 +304,7 @@ func (s *state) countApplicationFailure(a *application, kind session.IncidentKin
 		k = a.decodeKey(incidentDatabase, string(kind)+" "+session.OtherIncidents)
 	}
 	old := []byte(stringValueOrEmpty(table.Get(k.hash)))
-	value := keyspace.String(appendUint64s(nil, readUint64At(old, 0)+uint64(n), uint64(s.clock)))
+	value := keyspace.String(appendUint64s(nil, readUint64At(old, 0)+uint64(n), uint64(s.ClockMS)))
 	s.putPlainKey(a, incidentDatabase, &kvstore.Item{Hash: k.hash, Name: k.name, Entry: keyspace.Entry{Value: value}})
 }
 

@@ -80,7 +80,7 @@ func (m *Machine) DryRun(access LocalRunOptions, tx *fsmpb.Transaction) (out Dry
 		out.Err = session.ErrUnauthenticated()
 		return out
 	}
-	o := m.state.newOverlay(a, max(access.NowMS, m.state.clock), access.MaxValueBytes)
+	o := m.state.newOverlay(a, max(access.NowMS, m.state.ClockMS), access.MaxValueBytes)
 	out.TxOutcome = o.run(tx)
 	if out.Work = o.work; out.Err != nil {
 		return out
@@ -114,7 +114,7 @@ func (m *Machine) IsLogout(c *fsmpb.Transact, tx *fsmpb.Transaction) (logout boo
 	if a == nil {
 		return false
 	}
-	o := m.state.newOverlay(a, m.state.clock, c.MaxValueBytes)
+	o := m.state.newOverlay(a, m.state.ClockMS, c.MaxValueBytes)
 	if o.run(tx).Err != nil {
 		return false
 	}
@@ -206,7 +206,7 @@ type SpeculativeTx struct {
 // NewSpeculativeTx returns a SpeculativeTx for running scripts. Its clock is frozen, as it is during a script in Redis.
 func (m *Machine) NewSpeculativeTx(access LocalRunOptions) *SpeculativeTx {
 	return withReadLock(m, func(s *state) *SpeculativeTx {
-		o := s.newOverlay(m.applicationByKey(access.Key), max(access.NowMS, s.clock), access.MaxValueBytes)
+		o := s.newOverlay(m.applicationByKey(access.Key), max(access.NowMS, s.ClockMS), access.MaxValueBytes)
 		return &SpeculativeTx{m: m, key: access.Key, o: o}
 	})
 }

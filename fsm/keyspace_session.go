@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/compress"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -42,7 +43,7 @@ func (s *state) putValue(blob []byte) mem.Ref {
 func (s *state) freeValue(r *sessionRec) {
 	if ref := s.optionalFieldsOf(r).value; ref != 0 {
 		s.arena.Bytes -= compressionSaving(s.arena.Get(ref))
-		s.arena.Free(ref, s.shared)
+		s.arena.Free(ref)
 	}
 }
 
@@ -177,12 +178,12 @@ func (c *txKeyEntry) keepsExistingSession() bool {
 func (o *txOverlay) sessionKeyTTL(c *txKeyEntry, p *policy) sessionTTL {
 	switch {
 	case c.ExpireAt == 0:
-		return sessionTTL{usedAt: o.s.clock}
+		return sessionTTL{usedAt: o.s.ClockMS}
 	case !c.renewed && c.continues != nil:
 		return c.continues.sessionTTL
 	}
 	ttl := min(max(c.ExpireAt-o.now, 1), contract.MaxTimeout.Milliseconds())
-	return sessionTTL{o.s.clock, ttl, p.sessionTouchWindowMS(ttl)}
+	return sessionTTL{o.s.ClockMS, ttl, p.sessionTouchWindowMS(ttl)}
 }
 
 // setSessionValueAndTTL copies the value and prefix of a transaction's key, and the TTL t, into a session record.
@@ -237,7 +238,7 @@ func (o *txOverlay) createSession(c *txKeyEntry) {
 		return
 	}
 	s.recordUsersRecognised(o.app)
-	s.activity.currentInterval().logins++
+	s.activity.CountLogin()
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method = "application" })
 	}
@@ -259,7 +260,7 @@ func (o *txOverlay) validateSession(c *txKeyEntry) error {
 		return nil
 	case o.s.sessions.n+len(o.cells) > maxSessions:
 		return ErrOutOfMemory
-	case !c.keepsExistingSession() && c.owner != "" && (!validUserName(c.owner) || c.owner == o.app.anonymousOwner ||
+	case !c.keepsExistingSession() && c.owner != "" && (check.UserName("owner", c.owner) != nil || c.owner == o.app.anonymousOwner ||
 		!username.IsAppUser(c.owner) && o.app.Realm != session.ClusterRealm):
 		return errMalformedOperation
 	}
@@ -333,7 +334,7 @@ func (m *Machine) withDatabaseView(application string, db int, f func(txDatabase
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if a := m.state.findApplication(application); a != nil {
-		o := m.state.newOverlay(a, m.state.clock, 0)
+		o := m.state.newOverlay(a, m.state.ClockMS, 0)
 		o.tx = &fsmpb.Transaction{}
 		f(txDatabase{o, db})
 	}

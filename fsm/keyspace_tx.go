@@ -154,7 +154,7 @@ func (o *txOverlay) loadKey(k decodedRedisKey) *txKeyEntry {
 // isExpired reports whether a plain key has expired. If the replicated clock does not show that yet, a write in flight
 // could still extend the key, so only the log can decide.
 func (o *txOverlay) isExpired(it *kvstore.Item) bool {
-	if it.Expired(o.s.clock) {
+	if it.Expired(o.s.ClockMS) {
 		return true
 	}
 	o.needsLog = o.needsLog || it.Expired(o.now)

@@ -46,7 +46,7 @@ func (m *model) holdLease(c *fsmpb.HoldLease, r *fsmpb.Result) {
 func compareLeases(t *testing.T, got *fsm.Machine, want *model) {
 	t.Helper()
 	for _, name := range leaseNames() {
-		if l := got.TaskLease(name); !reflect.DeepEqual(l, want.leases[name]) {
+		if l := got.Lease(name); !reflect.DeepEqual(l, want.leases[name]) {
 			t.Fatalf("lease %s: %+v, want %+v", name, l, want.leases[name])
 		}
 	}
@@ -68,7 +68,7 @@ func TestLease_IsExclusive(t *testing.T) {
 	want := func(node, note string) {
 		t.Helper()
 		l.m = restored(t, snapshotOf(t, l.m), fsm.Options{})
-		if got := l.m.TaskLease("webhook"); got.Node != node || !bytes.Equal(got.Note, []byte(note)) {
+		if got := l.m.Lease("webhook"); got.Node != node || !bytes.Equal(got.Note, []byte(note)) {
 			t.Errorf("got %+v, want %s and %q", got, node, note)
 		}
 	}

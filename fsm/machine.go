@@ -1,11 +1,13 @@
 package fsm
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -37,9 +39,6 @@ type Options struct {
 const (
 	// DefaultEndsPerEntry keeps the removal of a backlog to about a millisecond per entry.
 	DefaultEndsPerEntry = 128
-	// SupportedFormatLevel is the highest format level that this code applies. Raise it for the first change of the
-	// log format or of the behaviour of apply after a release; see docs/compatibility.md.
-	SupportedFormatLevel = 1
 )
 
 // Machine is the replicated state machine. Apply, Snapshot and Restore must be called from one goroutine, in log order.
@@ -47,25 +46,22 @@ const (
 type Machine struct {
 	// mu guards the state. Apply write-locks it for a few commands at a time, and reads read-lock it. The applying
 	// goroutine reads without it.
-	mu           sync.RWMutex
-	state        *state
-	seed         uint64
-	restores     uint64 // how often the state was replaced
-	endsPerEntry int
-	awaited      func(term uint64, origin string, incarnation uint64) bool
-	self         func() string
-	listeners    listenersByApp // guarded by mu
-	events       *eventRecorder // nil = events are disabled
-	phase        atomic.Uint32  // copy of state.migration.phase for lock-free reads
+	mu               sync.RWMutex
+	state            *state
+	seed             uint64
+	restores         uint64 // how often the state was replaced
+	removalsPerEntry int
+	awaited          func(term uint64, origin string, incarnation uint64) bool
+	self             func() string
+	listeners        listenersByApp // guarded by mu
+	phase            atomic.Uint32  // copy of state.migration.phase for lock-free reads
 }
 
 // New returns a machine in its initial state, which holds only the policy "default" from contract.DefaultPolicy.
 func New(o Options) *Machine {
 	m := &Machine{
-		state: newState(o.HashSeed), seed: o.HashSeed, endsPerEntry: o.EndsPerEntry, awaited: o.Awaited, self: o.Self,
-	}
-	if m.endsPerEntry == 0 {
-		m.endsPerEntry = DefaultEndsPerEntry
+		state: newState(o.HashSeed), seed: o.HashSeed, removalsPerEntry: cmp.Or(o.EndsPerEntry, DefaultEndsPerEntry),
+		awaited: o.Awaited, self: o.Self, listeners: listenersByApp{},
 	}
 	if m.awaited == nil {
 		m.awaited = func(uint64, string, uint64) bool { return true }
@@ -73,67 +69,56 @@ func New(o Options) *Machine {
 	if m.self == nil {
 		m.self = func() string { return "" }
 	}
+	m.state.observers = observers{removed: o.Removed}
 	if o.Events {
-		m.events = &eventRecorder{}
-		m.state.events = m.events
+		m.state.events = &eventRecorder{}
 	}
-	m.listeners = listenersByApp{}
-	m.state.removed, m.state.listeners = o.Removed, m.listeners
+	m.state.listeners = m.listeners
 	return m
 }
 
 // state is the result of applying the log. Apply modifies it, and Restore replaces it as a whole.
 type state struct {
+	table.Env
 	index   uint64 // of the last applied entry
-	clock   int64
-	level   uint32
+	level   uint32 // the format level
 	history uint64
 	version uint64 // the highest version assigned to a user or policy
 
-	sessions sessionTable
-	users    userTable
-	policies policyTable
-	seals    sealKeyState
-	arena    mem.Arena
-
-	idem          *ttlmap.Map[loginIdempotencyRecord] // by scope
-	attempts      *ttlmap.Map[uint64]                 // see countAttempt
-	attemptSerial uint64                              // counts the calls of countAttempt
-	// client networks with a successful password login, keyed by network and by (network, user)
-	knownNetworks    *ttlmap.Map[struct{}]
-	usedChallenges   *ttlmap.Map[struct{}]
-	challengeSecrets []challengeSigningSecret // of at most two hours, ascending
-	tombstones, bans *ttlmap.Map[tombstone]
-	logouts          *ttlmap.Map[struct{}] // used logout tokens
-
-	snapshots     mem.SnapshotTracker
-	shared        uint64 // the newest snapshot that was running when the current entry began
-	hasher        mem.Hasher
-	callerSession callerSessionRef
-	events        *eventRecorder // nil = events are disabled
-	removed       func(session.ID, SessionEndCause)
-	listeners     listenersByApp
-	origin        string // the node whose batch is being applied
-	awaited       bool   // a caller waits for that batch's results
-	resultSlot    uint32 // the session in the current command's result; 0 = none
-
-	smallest  NodeMemory
-	staging   commandChunkBuffer
-	assembled map[*fsmpb.Chunk]*fsmpb.Command // the large commands that the current entry completes
-
-	declaredKeyIDs []session.ID // all that DeclareKeys has added or revoked, ascending
-
-	leases    []taskLease // sorted by name
-	activity  activityStats
-	migration migrationState
+	sessions  sessionTable
+	users     userTable
+	policies  policyTable
 	limits    session.ClusterLimits
-	quota     perEntryEvictionBudget
-	pinned    uint32 // the user logging in, kept even if its last session is removed
+	migration migrationState
+	arena     mem.Arena // the blobs of sessions and users
+	tables
+	registry         table.Registry
+	tombstones, bans *ttlmap.Map[tombstone]
 
-	endedByCommands []EndedSession // in the current entry
-	emptied         bool           // by the current entry
-	sealQueries     []SealKeyQuery
-	sealReplies     []SealKeyReply
+	// The rest is not replicated.
+	observers
+	snapshots mem.SnapshotTracker
+	listeners listenersByApp
+	quota     perEntryEvictionBudget
+	effects   entryEffects
+
+	// Of the current batch and command.
+	awaited       bool // a caller waits for the batch's results
+	callerSession callerSessionRef
+	resultSlot    uint32 // the session in the result; 0 = none
+	pinned        uint32 // the user logging in, kept even if its last session is removed
+}
+
+// observers learn of changes to the state. They outlive a restore.
+type observers struct {
+	events  *eventRecorder // nil = events are disabled
+	removed func(session.ID, SessionEndCause)
+}
+
+// entryEffects collects what the commands of the current entry add to its ApplyResult.
+type entryEffects struct {
+	ended   []EndedSession
+	emptied bool
 }
 
 // newState returns the initial state, which holds only the policy "default".
@@ -145,29 +130,12 @@ func newState(seed uint64) *state {
 }
 
 func emptyState(seed uint64) *state {
-	s := &state{hasher: mem.Hasher(seed), limits: session.ClusterLimits{OnLimit: session.OnLimitReject}}
-	s.idem = ttlmap.New[loginIdempotencyRecord](ttlmap.ByInsertion, s.hasher, &s.shared)
-	s.attempts = ttlmap.New[uint64](ttlmap.ByInsertion, s.hasher, &s.shared)
-	s.knownNetworks = ttlmap.New[struct{}](ttlmap.ByInsertion, s.hasher, &s.shared)
-	s.usedChallenges = ttlmap.New[struct{}](ttlmap.ByInsertion, s.hasher, &s.shared)
-	s.bans = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
+	s := &state{Env: table.Env{Hasher: mem.Hasher(seed)}, limits: session.ClusterLimits{OnLimit: session.OnLimitReject}}
+	s.registerTables()
+	s.bans = table.NewMap[tombstone](&s.Env, ttlmap.ByExpiry)
 	s.initSessions()
 	s.initUsers()
 	return s
-}
-
-// removeExpiredTTLEntries frees the memory of expired entries. Lookups do not depend on it.
-func (s *state) removeExpiredTTLEntries() {
-	s.idem.Expire(s.clock)
-	s.attempts.Expire(s.clock)
-	s.knownNetworks.Expire(s.clock)
-	s.usedChallenges.Expire(s.clock)
-	s.tombstones.Expire(s.clock)
-	s.bans.Expire(s.clock)
-	s.logouts.Expire(s.clock)
-	for len(s.challengeSecrets) > 0 && s.challengeSecrets[0].expiryMS() <= s.clock {
-		s.challengeSecrets = s.challengeSecrets[1:]
-	}
 }
 
 // nextVersion returns the version for a changed user or policy: the entry's index, or higher if that is already used.

@@ -3,7 +3,8 @@ package fsm
 import (
 	"math/bits"
 
-	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
+	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
@@ -11,52 +12,17 @@ import (
 
 // These constants are part of the replicated rules. docs/adr/0100-memory-quotas-in-bytes.md derives them.
 const (
-	reservedBytes = 256 << 20 // memory set aside on each node for log caches, buffers and password hashing
-	// copies that may be in memory at once: the state, a snapshot being written, and one being installed
-	stateCopies   = 3
-	minBudgetPart = 16      // the state may always use at least 1/minBudgetPart of a node's memory, even on a small node
-	maxNodeMemory = 1 << 50 // sums over all applications cannot overflow
-
 	// Memory per record, including its index entries but not its variable-length data (see DESIGN.md).
 	sessionRecordBytes = 280
 	userRecordBytes    = 128
 )
 
 // NodeMemory is the memory that a node has reported. The zero value stands for no report.
-type NodeMemory struct {
-	Node  string
-	Bytes int64
-}
-
-// BudgetBytes returns how many bytes of state the node can hold, or 0 if it has not reported its memory.
-func (n NodeMemory) BudgetBytes() int64 {
-	return max((n.Bytes-reservedBytes)/stateCopies, n.Bytes/minBudgetPart)
-}
-
-// BecomesMinMemoryNode reports whether n should replace smallest as the node with the least memory, which sets the
-// cluster's budget. departed is a node that has left the cluster, or "".
-func (n NodeMemory) BecomesMinMemoryNode(smallest NodeMemory, departed string) bool {
-	return n != smallest &&
-		(smallest.Node == "" || smallest.Node == n.Node || smallest.Node == departed || n.Bytes < smallest.Bytes)
-}
-
-func (n NodeMemory) valid() bool {
-	return isValidNodeID(n.Node) && n.Bytes > 0 && n.Bytes <= maxNodeMemory
-}
-
-func (s *state) applyNodeMemoryReport(c *fsmpb.ReportMemory) *session.Error {
-	switch reported := (NodeMemory{Node: s.origin, Bytes: c.Bytes}); {
-	case !reported.valid():
-		return errMalformedCommand()
-	case reported.BecomesMinMemoryNode(s.smallest, c.Departed):
-		s.smallest = reported
-	}
-	return nil
-}
+type NodeMemory = budget.NodeMemory
 
 // MinMemoryNode returns the node that determines the cluster's budget.
 func (m *Machine) MinMemoryNode() NodeMemory {
-	return withReadLock(m, func(s *state) NodeMemory { return s.smallest })
+	return withReadLock(m, func(s *state) NodeMemory { return s.budget.Smallest() })
 }
 
 // MemoryBytes returns the accounted bytes of the state. They are the same on all nodes at the same index.
@@ -74,7 +40,7 @@ type memoryUse struct {
 func (s *state) memoryUse() memoryUse {
 	users := s.users.accounts.Len() + s.users.shells
 	u := memoryUse{total: s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes}
-	pool := s.totalApplicationMemoryBudget()
+	pool := s.budget.ApplicationBytes()
 	for _, a := range s.users.applications {
 		plain := a.plainKeyBytes()
 		u.total += plain
@@ -87,19 +53,16 @@ func (s *state) memoryUse() memoryUse {
 	return u
 }
 
-// totalApplicationMemoryBudget is the part of the budget that applications divide among themselves.
-func (s *state) totalApplicationMemoryBudget() int64 { return s.smallest.BudgetBytes() / 4 * 3 }
-
 // memoryQuota returns the bytes that an application may hold; 0 = no limit, because the cluster has no budget yet.
 func (s *state) memoryQuota(a *application) int64 { return s.memoryQuotaForUsage(s.memoryUse(), a) }
 
 // memoryQuotaForUsage caps the application's share at the part of the budget that other data leaves free.
 func (s *state) memoryQuotaForUsage(u memoryUse, a *application) int64 {
-	budget := s.smallest.BudgetBytes()
+	budget := s.budget.Bytes()
 	if budget == 0 {
 		return a.MaxMemoryBytes
 	}
-	return max(1, min(u.applicationShare(a, s.totalApplicationMemoryBudget()), budget-u.total+a.memoryBytes()))
+	return max(1, min(u.applicationShare(a, s.budget.ApplicationBytes()), budget-u.total+a.memoryBytes()))
 }
 
 // applicationShare returns a's share of pool, the memory budget of all applications. If the explicit quotas exceed the
@@ -122,22 +85,22 @@ func (u memoryUse) applicationShare(a *application, pool int64) int64 {
 // The part of the budget that is not set aside for applications is always available, even while applications exceed
 // quotas that have shrunk.
 func (s *state) checkMemoryGrowth(bytes int) *session.Error {
-	budget := s.smallest.BudgetBytes()
+	budget := s.budget.Bytes()
 	if bytes <= 0 || budget == 0 {
 		return nil
 	}
 	u := s.memoryUse()
-	if u.total-u.applications+int64(bytes) <= budget-min(u.applications, s.totalApplicationMemoryBudget()) {
+	if u.total-u.applications+int64(bytes) <= budget-min(u.applications, s.budget.ApplicationBytes()) {
 		return nil
 	}
 	return errOutOfMemory()
 }
 
-// mergeAttributesWithinMemoryBudget is mergeAttributes for a stored blob.
+// mergeAttributesWithinMemoryBudget is attrs.Blob.Merge for a stored blob.
 func (s *state) mergeAttributesWithinMemoryBudget(
-	old []byte, changes []*fsmpb.AttributeChange, maxBytes int,
-) ([]byte, *session.Error) {
-	blob, err := mergeAttributes(old, changes, maxBytes)
+	old attrs.Blob, changes attrs.Changes, maxBytes int,
+) (attrs.Blob, *session.Error) {
+	blob, err := old.Merge(changes, maxBytes)
 	if err != nil {
 		return nil, err
 	}

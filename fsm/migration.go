@@ -1,12 +1,14 @@
 package fsm
 
 import (
+	"cmp"
 	"iter"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -138,7 +140,7 @@ func (s *state) closeClusterForMigration(r *fsmpb.Result) *session.Error {
 		return errWrongMigrationPhase(PhaseRestoring)
 	case s.migration.phase == PhaseMigrated:
 	case s.isServing():
-		s.migration.phase, s.migration.atMS = PhaseClosed, s.clock
+		s.migration.phase, s.migration.atMS = PhaseClosed, s.ClockMS
 		s.emitMigrationEvent(EventClusterClosed)
 		fallthrough
 	default:
@@ -151,9 +153,10 @@ func (s *state) closeClusterForMigration(r *fsmpb.Result) *session.Error {
 // commitMigration commits a migration. Before it only this cluster may serve the sessions, and after it only the
 // target.
 func (s *state) commitMigration(c *fsmpb.LeaveCluster) *session.Error {
+	if err := check.LenRange("target", c.Target, 1, MaxOriginBytes); err != nil {
+		return err
+	}
 	switch {
-	case c.Target == "" || len(c.Target) > MaxOriginBytes:
-		return errInvalidStoredRecord("target")
 	case s.migration.phase == PhaseMigrated && s.migration.target != c.Target:
 		return errWrongMigrationPhase(PhaseMigrated)
 	case s.migration.phase == PhaseMigrated:
@@ -187,7 +190,7 @@ func (s *state) abortRestore() {
 	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
 	s.emitMigrationEvent(EventImportDropped)
 	s.history++
-	s.seals.keys = s.sealKeysWithoutAbortedImport()
+	s.seals.AbortImport()
 	s.migration = migrationState{phase: PhaseRestoring, closeNumber: s.migration.closeNumber}
 	s.clearUsersSessionsAndPolicies()
 	s.policies.add(newPolicy(contract.DefaultPolicy(), &s.sessions))
@@ -197,7 +200,9 @@ func (s *state) abortRestore() {
 
 // resumeServing makes the cluster serve clients again. Sessions that expired in the meantime are removed gradually.
 func (s *state) resumeServing() {
-	s.migration.phase, s.migration.atMS, s.migration.target = PhaseOpen, 0, ""
+	s.migration.phase = PhaseOpen
+	s.migration.atMS = 0
+	s.migration.target = ""
 	s.quota.backlog = true
 }
 
@@ -240,25 +245,29 @@ func (m *migrationState) encode() *fsmpb.MigrationState {
 	}
 }
 
-func (s *state) restoreMigration(m *fsmpb.MigrationState) bool {
-	if m == nil || m.Phase > uint32(PhaseMigrated) {
-		return false
+func (s *state) restoreMigration(m *fsmpb.MigrationState) *session.Error {
+	if m == nil {
+		return session.Invalid("phase", "is missing")
 	}
+	phase := MigrationPhase(m.Phase)
 	s.migration = migrationState{
-		phase: MigrationPhase(m.Phase), closeNumber: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
+		phase: phase, closeNumber: m.CloseId, origin: m.Origin, target: m.Target, atMS: m.SinceMs,
 		sealOffset: m.SealOffset, sealLast: m.SealLast,
 	}
-	switch {
-	case m.SinceMs < 0 || m.SinceMs > s.clock || m.CloseId > snapshotBounds.counter,
-		max(len(m.Origin), len(m.Target)) > MaxOriginBytes || (s.migration.phase == PhaseMigrated) != (m.Target != ""),
-		m.SealOffset > m.SealLast || m.SealLast > s.seals.last || m.Origin == "" && m.SealLast > 0:
-		return false
-	case s.isServing():
-		return m.SinceMs == 0
-	case s.migration.phase == PhaseRestoring:
-		return m.Origin != ""
-	}
-	return m.CloseId > 0
+	wasClosed := phase == PhaseClosed || phase == PhaseMigrated
+	return cmp.Or(
+		check.Range("phase", m.Phase, 0, uint32(PhaseMigrated)),
+		check.Range("since_ms", m.SinceMs, 0, s.ClockMS),
+		check.That("since_ms", phase != PhaseOpen || m.SinceMs == 0, "is set, but the cluster is open"),
+		check.Range("close_id", m.CloseId, 0, check.MaxCounter),
+		check.That("close_id", !wasClosed || m.CloseId > 0, "is missing, but the cluster was closed"),
+		check.LenRange("origin", m.Origin, 0, MaxOriginBytes),
+		check.That("origin", phase != PhaseRestoring || m.Origin != "", "is missing, but the cluster is restoring"),
+		check.LenRange("target", m.Target, 0, MaxOriginBytes),
+		check.That("target", (phase == PhaseMigrated) == (m.Target != ""), "must be set exactly in the phase migrated"),
+		check.Range("seal_last", m.SealLast, m.SealOffset, s.seals.LastID()),
+		check.That("seal_last", m.Origin != "" || m.SealLast == 0, "is set, but nothing was imported"),
+	)
 }
 
 // The Export methods return the records that the import commands take. The caller owns them. They read without the
@@ -302,7 +311,8 @@ type ExportedSession struct {
 // migration exports those that were active at that moment. A cluster that is importing exports all sessions.
 func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 	return func(yield func(ExportedSession) bool) {
-		s, e, scratch := m.state, m.state.newStoredRecordEncoder(), &fsmpb.StoredSession{}
+		s := m.state
+		e, scratch := s.newStoredRecordEncoder(), &fsmpb.StoredSession{}
 		for slot, r := range s.sessionsInOrder() {
 			if !s.isExportable(slot) {
 				continue
@@ -319,7 +329,7 @@ func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 
 // isExportable reports whether ExportSessions includes a session.
 func (s *state) isExportable(slot uint32) bool {
-	at := s.clock
+	at := s.ClockMS
 	switch s.migration.phase {
 	case PhaseRestoring:
 		return true
@@ -328,8 +338,10 @@ func (s *state) isExportable(slot uint32) bool {
 	}
 	r := s.sessions.recs.At(slot)
 	u := s.users.recs.At(r.user)
-	return !u.isDisabled() && !s.isBulkRevoked(u, r) && at < s.sessionDeadlineMS(r) &&
-		(!r.isDelegated() || s.isExportable(s.parentOf(r)))
+	if u.isDisabled() || s.isBulkRevoked(u, r) || at >= s.sessionDeadlineMS(r) {
+		return false
+	}
+	return !r.isDelegated() || s.isExportable(s.parentOf(r))
 }
 
 // ExportTombstones returns the tombstones and bans, including the bans of revoked sessions that await removal.
@@ -343,4 +355,9 @@ func (m *Machine) ExportTombstones() (all []*fsmpb.Tombstone) {
 		all = append(all, encodeTombstone(&ban))
 	}
 	return all
+}
+
+// isImportingSealKey reports whether a seal key came with the import that is in progress.
+func (m *migrationState) isImportingSealKey(id uint32) bool {
+	return m.phase == PhaseRestoring && id > m.sealOffset && id <= m.sealLast
 }

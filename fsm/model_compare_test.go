@@ -170,7 +170,16 @@ func compareApplied(
 		t.Fatalf("entry %d ended\n%+v, want\n%+v", got.Index, got.Ended, ended)
 	}
 	for i, want := range results {
-		if r := withoutMessages(got.Batches[0].Results[i]); !proto.Equal(r, want) {
+		r := got.Batches[0].Results[i]
+		if f := r.Rejection; f.GetCode() == string(session.CodeInvalid) {
+			if f.Field == "" || f.Message == "" {
+				t.Fatalf("entry %d, command %d: %v\nrejection lacks the field or the reason: %v", got.Index, i, commands[i], f)
+			}
+			if want.GetRejection().GetField() == "" { // the model knows that a command is malformed, but not where
+				f.Field = ""
+			}
+		}
+		if !proto.Equal(withoutMessages(r), want) {
 			t.Fatalf("entry %d, command %d: %v\n got %v\nwant %v", got.Index, i, commands[i], r, want)
 		}
 	}
@@ -253,8 +262,8 @@ func compareSeals(t *testing.T, got *fsm.Machine, want *model) {
 			t.Fatalf("seal key %+v, want %d with %d uses", k, want.sealKeys[i], want.sealUses(k.ID))
 		}
 	}
-	if fmt.Sprint(got.NodeSealKeyReports()) != fmt.Sprint(want.holders) {
-		t.Fatalf("holders %v, want %v", got.NodeSealKeyReports(), want.holders)
+	if fmt.Sprint(got.SealKeyHolders()) != fmt.Sprint(want.holders) {
+		t.Fatalf("holders %v, want %v", got.SealKeyHolders(), want.holders)
 	}
 }
 

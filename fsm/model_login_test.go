@@ -352,8 +352,8 @@ func (m *model) holdSealKeys(c *fsmpb.HoldSealKeys, r *fsmpb.Result) {
 		set(r, session.CodeInvalid, "")
 		return
 	}
-	m.holders = slices.DeleteFunc(m.holders, func(h fsm.NodeSealKeyReport) bool { return h.Node == c.Node })
-	m.holders = append(m.holders, fsm.NodeSealKeyReport{Node: c.Node, IDs: c.Ids})
+	m.holders = slices.DeleteFunc(m.holders, func(h fsm.SealKeyHolder) bool { return h.Node == c.Node })
+	m.holders = append(m.holders, fsm.SealKeyHolder{Node: c.Node, IDs: c.Ids})
 	m.holders = m.holders[max(0, len(m.holders)-64):]
 }
 

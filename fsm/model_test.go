@@ -34,7 +34,7 @@ type model struct {
 	limits        modelLimits      // of the cluster; only total and onLimit
 	limitsVersion uint64
 	origin        string // the node that proposes the commands
-	leases        map[string]fsm.TaskLease
+	leases        map[string]fsm.Lease
 	migration     fsm.MigrationStatus // without the counts
 	history       uint64
 	orphans       []*modelUser // imported users without a session yet
@@ -48,7 +48,7 @@ type model struct {
 
 	sealKeys    []uint32
 	lastSealKey uint32
-	holders     []fsm.NodeSealKeyReport
+	holders     []fsm.SealKeyHolder
 	secrets     []modelSecret
 	used        []modelUsed
 
@@ -152,7 +152,7 @@ func newModel(ends int) *model {
 		},
 		limits: modelLimits{onLimit: reject}, history: 1, networks: map[string]int64{}, origin: historyNodes[0],
 		logouts: map[string]int64{},
-		leases:  map[string]fsm.TaskLease{},
+		leases:  map[string]fsm.Lease{},
 		bans:    map[modelBan]int64{}, tombstones: map[session.KeyHash]*modelTombstone{},
 	}
 }

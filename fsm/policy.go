@@ -50,13 +50,15 @@ type pastLifetimeLimit struct {
 	lifetime  int64
 }
 
-func newPolicy(p session.Policy, s *sessionTable) *policy {
+func newPolicy(p session.Policy, sessions *sessionTable) *policy {
 	n := &policy{
-		uses: slidingTimeout{lapsed: noLapse}, activities: slidingTimeout{lapsed: noLapse},
-		idle: deadlineHeap{
-			sessions: s,
-		}, absolute: deadlineHeap{sessions: s, posIndex: 1}, inactive: deadlineHeap{sessions: s, posIndex: 2},
-		overridden: deadlineHeap{sessions: s}, recent: deadlineHeap{sessions: s, posIndex: 3},
+		uses:       slidingTimeout{lapsed: noLapse},
+		activities: slidingTimeout{lapsed: noLapse},
+		idle:       deadlineHeap{sessions: sessions, posIndex: 0},
+		overridden: deadlineHeap{sessions: sessions, posIndex: 0}, // no session is in both
+		absolute:   deadlineHeap{sessions: sessions, posIndex: 1},
+		inactive:   deadlineHeap{sessions: sessions, posIndex: 2},
+		recent:     deadlineHeap{sessions: sessions, posIndex: 3},
 	}
 	n.setTimeouts(p)
 	return n
@@ -118,8 +120,8 @@ func (p *policy) updateTimeouts(n session.Policy, clock int64) bool {
 // changeLifetime updates steps, so that each session keeps the shortest lifetime in effect since its creation.
 func (p *policy) changeLifetime(lifetime int64) bool {
 	steps := p.steps
-	_, oldest, any := p.absolute.min()
-	for len(steps) > 0 && (!any || steps[0].throughMS < oldest) {
+	_, oldest, found := p.absolute.min()
+	for len(steps) > 0 && (!found || steps[0].throughMS < oldest) {
 		steps = steps[1:]
 	}
 	for len(steps) > 0 && steps[len(steps)-1].lifetime >= lifetime {
@@ -127,7 +129,7 @@ func (p *policy) changeLifetime(lifetime int64) bool {
 	}
 	steps = slices.Clone(steps)
 	covered := len(steps) > 0 && steps[len(steps)-1].throughMS >= p.latestCreationMS
-	if lifetime > p.lifetime && any && !covered {
+	if lifetime > p.lifetime && found && !covered {
 		if len(steps) == maxLifetimeSteps {
 			return false
 		}
@@ -151,6 +153,8 @@ func (p *policy) newSessionCreationMS(clock int64) int64 {
 func (p *policy) sessionTouchWindowMS(ttl int64) int64 {
 	return p.SessionTouchWindow(time.Duration(ttl) * time.Millisecond).Milliseconds()
 }
+
+func (p *policy) hasUsersOrSessions() bool { return p.users > 0 || p.absolute.n > 0 || p.permanent > 0 }
 
 func (p *policy) touchWindowMS() int64 { return p.EffectiveTouchWindow().Milliseconds() }
 
@@ -220,25 +224,26 @@ func earliestDeadline(candidates []*policy) (d sessionDeadline, ok bool) {
 		if deadline == forever || deadline > d.deadline {
 			return
 		}
-		cid := p.absolute.sessions.recs.At(slot).id[:]
-		if !ok || deadline < d.deadline || bytes.Compare(cid, id) < 0 {
-			d, id, ok = sessionDeadline{slot, deadline}, cid, true
+		candidateID := p.absolute.sessions.recs.At(slot).id[:]
+		if !ok || deadline < d.deadline || bytes.Compare(candidateID, id) < 0 {
+			d, id = sessionDeadline{slot, deadline}, candidateID
+			ok = true
 		}
 	}
 	for _, p := range candidates {
 		if p == nil {
 			continue
 		}
-		if slot, end, any := p.overridden.min(); any {
+		if slot, end, found := p.overridden.min(); found {
 			consider(p, slot, end)
 		}
-		if slot, created, any := p.absolute.min(); any {
+		if slot, created, found := p.absolute.min(); found {
 			consider(p, slot, p.absoluteExpiry(created))
 		}
-		if slot, use, any := p.idle.min(); any {
+		if slot, use, found := p.idle.min(); found {
 			consider(p, slot, min(p.uses.expiry(use), p.activities.expiry(use)))
 		}
-		if slot, activity, any := p.inactive.min(); any {
+		if slot, activity, found := p.inactive.min(); found {
 			consider(p, slot, p.activities.expiry(activity))
 		}
 	}

@@ -1,9 +1,9 @@
 package fsm
 
 import (
-	"errors"
-
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -27,9 +27,9 @@ func (s *state) putPolicy(c *fsmpb.PutPolicy, r *fsmpb.Result) *session.Error {
 	if c.Mode == fsmpb.PutPolicy_MODE_MERGE {
 		base = old.Policy
 	}
-	p, field := parsePolicy(c, base)
-	if field != "" {
-		return errInvalid(field)
+	p, err := parsePolicy(c, base)
+	if err != nil {
+		return err
 	}
 	return s.storePolicy(old, p, r)
 }
@@ -43,32 +43,20 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *ses
 			before = &was
 		}
 		p.Version = max(s.index, s.version+1)
-		if !old.updateTimeouts(p, s.clock) {
+		if !old.updateTimeouts(p, s.ClockMS) {
 			return errTooManyLifetimeChanges()
 		}
 		s.quota.backlog = true // the change may have expired sessions
 		s.nextVersion()
 	case s.policies.n == contract.MaxPolicies:
-		return errClusterLimit("policies")
+		return reject.ClusterLimit("policies")
 	default:
 		p.Version = s.nextVersion()
 		s.policies.add(newPolicy(p, &s.sessions))
 	}
-	setResultVersion(r, p.Version)
+	table.SetVersion(r, p.Version)
 	s.emitPolicyEvent(before, &p, p.Version)
 	return nil
-}
-
-// invalidFieldName returns the field that failed validation.
-func invalidFieldName(err error) string {
-	if err == nil {
-		return ""
-	}
-	var e *session.Error
-	if errors.As(err, &e) && e.Field != "" {
-		return e.Field
-	}
-	return "policy"
 }
 
 func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Error {
@@ -81,13 +69,12 @@ func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Er
 		return contract.ErrNoSuchPolicy()
 	case c.ExpectedVersion != nil && *c.ExpectedVersion != p.Version:
 		return contract.ErrVersionMismatch("policy")
-	case c.Name == session.DefaultPolicyName || p.users > 0 || p.absolute.n > 0 || p.permanent > 0,
-		s.policyUsedByApplication(c.Name):
+	case c.Name == session.DefaultPolicyName || p.hasUsersOrSessions() || s.policyUsedByApplication(c.Name):
 		return errPolicyInUse()
 	default:
 		s.policies.remove(index)
 		version := s.nextVersion()
-		setResultVersion(r, version)
+		table.SetVersion(r, version)
 		s.emitPolicyEvent(&p.Policy, nil, version)
 	}
 	return nil
@@ -103,8 +90,8 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 	next := s.limits
 	setIntIfPresent(&next.MaxSessions, c.MaxSessions)
 	onLimits.decodeInto(&next.OnLimit, c.OnLimit) // Validate rejects an unknown one
-	if field := invalidFieldName(contract.ValidateClusterLimits(next)); field != "" {
-		return errInvalid(field)
+	if err := contract.ValidateClusterLimits(next); err != nil {
+		return invalidField("policy", err)
 	}
 	next.Version = s.nextVersion()
 	if s.events != nil {
@@ -112,7 +99,7 @@ func (s *state) putLimits(c *fsmpb.PutLimits, r *fsmpb.Result) *session.Error {
 		s.events.add(Event{Kind: EventLimitsChanged, Version: next.Version, LimitsBefore: &before, LimitsAfter: &after})
 	}
 	s.limits = next
-	setResultVersion(r, next.Version)
+	table.SetVersion(r, next.Version)
 	return nil
 }
 
@@ -139,10 +126,10 @@ func (m *Machine) PreviewPolicy(p session.Policy, nowMS int64, proceed func() bo
 				return contract.ErrNoSuchPolicy()
 			}
 			next := *now // change does not write to shared memory
-			if !next.updateTimeouts(p, max(s.clock, nowMS)) {
+			if !next.updateTimeouts(p, max(s.ClockMS, nowMS)) {
 				return errTooManyLifetimeChanges()
 			}
-			v := policyPreview{s: s, index: index, current: now, next: &next, clock: max(s.clock, nowMS), effect: &e}
+			v := policyPreview{s: s, index: index, current: now, next: &next, clock: max(s.ClockMS, nowMS), effect: &e}
 			after, done = v.scan(after, last)
 			return nil
 		})

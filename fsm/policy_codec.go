@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -74,15 +76,14 @@ func optionalIntToProto(n *int) *uint32 {
 	return new(uint32(*n))
 }
 
-// parsePolicy applies the command's fields to base. field names the invalid field, if any.
-func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, field string) {
+// parsePolicy applies the command's fields to base.
+func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, err *session.Error) {
 	merge := c.Mode == fsmpb.PutPolicy_MODE_MERGE
 	switch {
 	case c.Mode < fsmpb.PutPolicy_MODE_CREATE || c.Mode > fsmpb.PutPolicy_MODE_MERGE:
-		return p, "mode"
-	case !merge && (c.IdleMs == nil || c.AbsoluteMs == nil || c.TouchWindowMs == nil || c.AttributesWrite == 0 ||
-		c.RotateGraceMs == nil):
-		return p, "policy"
+		return p, session.Invalid("mode", "is unknown")
+	case !merge && !hasRequiredPolicyFields(c):
+		return p, session.Invalid("policy", "lacks a timeout, the touch window, the grace period or attributes_write")
 	}
 	p = base
 	p.Name = c.Name
@@ -103,7 +104,7 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 			continue
 		}
 		if *timer.ms < timer.lowest || *timer.ms > contract.MaxTimeout.Milliseconds() {
-			return p, timer.name
+			return p, session.Invalid(timer.name, "is negative or exceeds %v", contract.MaxTimeout)
 		}
 		*timer.to = time.Duration(*timer.ms) * time.Millisecond
 		if *timer.ms < 0 {
@@ -112,11 +113,11 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 	}
 	switch {
 	case !attributesWriters.decodeInto(&p.AttributesWrite, c.AttributesWrite):
-		return p, "attributes_write"
+		return p, session.Invalid("attributes_write", "is unknown")
 	case !addressBindings.decodeInto(&p.BindAddress, c.BindAddress):
-		return p, "bind_address"
+		return p, session.Invalid("bind_address", "is unknown")
 	case !deviceBindings.decodeInto(&p.DeviceBound, c.DeviceBound):
-		return p, "device_bound"
+		return p, session.Invalid("device_bound", "is unknown")
 	}
 	keyFormats.decodeInto(&p.KeyFormat, c.KeyFormat) // Validate rejects unknown values of these two
 	onLimits.decodeInto(&p.OnLimit, c.OnLimit)
@@ -133,7 +134,13 @@ func parsePolicy(c *fsmpb.PutPolicy, base session.Policy) (p session.Policy, fie
 	setIntIfPresent(&p.MaxSessionsPerUser, c.MaxSessionsPerUser)
 	setIntIfPresent(&p.MaxSessionsPerAddress, c.MaxSessionsPerAddress)
 	setIntIfPresent(&p.MaxSessions, c.MaxSessions)
-	return p, invalidFieldName(contract.ValidatePolicy(p))
+	return p, invalidField("policy", contract.ValidatePolicy(p))
+}
+
+// hasRequiredPolicyFields reports whether c has the fields that have no default.
+func hasRequiredPolicyFields(c *fsmpb.PutPolicy) bool {
+	hasTimers := c.IdleMs != nil && c.AbsoluteMs != nil && c.TouchWindowMs != nil && c.RotateGraceMs != nil
+	return hasTimers && c.AttributesWrite != 0
 }
 
 func setBoolIfPresent(to, from *bool) {
@@ -151,23 +158,28 @@ func setIntIfPresent(to *int, from *uint32) {
 // decodePolicies validates the policies of an import or a snapshot.
 func (s *state) decodePolicies(c *fsmpb.BeginImport) (policies []*policy, err *session.Error) {
 	if len(c.Policies) > contract.MaxPolicies {
-		return nil, errClusterLimit("policies")
+		return nil, reject.ClusterLimit("policies")
 	}
 	names := map[string]bool{}
 	for _, m := range c.Policies {
 		put := m.GetPolicy()
-		if put.GetMode() != fsmpb.PutPolicy_MODE_PUT || put.Caller != nil || put.ExpectedVersion != nil ||
-			m.Version > c.Version || names[put.Name] {
-			return nil, errInvalidStoredRecord("policies")
+		switch {
+		case put.GetMode() != fsmpb.PutPolicy_MODE_PUT || put.Caller != nil || put.ExpectedVersion != nil:
+			return nil, session.Invalid("policies", "a policy has a caller, an expected version or a mode other than put")
+		case m.Version > c.Version:
+			return nil, session.Invalid("policies", "policy %q has a version above the cluster's", put.Name)
+		case names[put.Name]:
+			return nil, session.Invalid("policies", "policy %q occurs twice", put.Name)
 		}
-		p, field := parsePolicy(put, session.Policy{Version: m.Version})
-		if field != "" {
-			return nil, errInvalidStoredRecord(field)
+		p, err := parsePolicy(put, session.Policy{Version: m.Version})
+		if err != nil {
+			return nil, err
 		}
-		policies, names[p.Name] = append(policies, newPolicy(p, &s.sessions)), true
+		policies = append(policies, newPolicy(p, &s.sessions))
+		names[p.Name] = true
 	}
 	if !names[session.DefaultPolicyName] {
-		return nil, errInvalidStoredRecord("policies")
+		return nil, session.Invalid("policies", "the default policy is missing")
 	}
 	return policies, nil
 }
@@ -190,25 +202,25 @@ func (s *state) decodeLifetimeHistory(
 ) (*policy, []pastLifetimeLimit, *session.Error) {
 	_, p := s.policies.find(m.GetPolicy())
 	if p == nil {
-		return nil, nil, errInvalidStoredRecord("revisions")
+		return nil, nil, session.Invalid("revisions", "there is no policy %q", m.GetPolicy())
 	}
 	if len(m.Lifetimes) > maxStoredLifetimes {
-		return nil, nil, errClusterLimit("revisions")
+		return nil, nil, reject.ClusterLimit("revisions")
 	}
 	var history []pastLifetimeLimit
 	for _, l := range m.Lifetimes {
 		switch {
 		case l.UntilMs < 0 || l.LifetimeMs < 0 || l.LifetimeMs > contract.MaxTimeout.Milliseconds():
-			return nil, nil, errInvalidStoredRecord("revisions")
+			return nil, nil, session.Invalid("revisions", "a lifetime or its end is out of range")
 		case l.UntilMs > b.createdMS:
-			return nil, nil, errInvalidStoredRecord("until_ms")
+			return nil, nil, errFutureTime("until_ms", l.UntilMs, b.createdMS)
 		case l.LifetimeMs > 0:
 			history = append(history, pastLifetimeLimit{throughMS: l.UntilMs, lifetime: l.LifetimeMs})
 		}
 	}
 	steps := effectivePastLifetimeLimits(history, p.lifetime)
 	if len(steps) > maxLifetimeSteps {
-		return nil, nil, errClusterLimit("revisions")
+		return nil, nil, reject.ClusterLimit("revisions")
 	}
 	return p, steps, nil
 }
@@ -228,20 +240,23 @@ func effectivePastLifetimeLimits(history []pastLifetimeLimit, lifetime int64) (s
 	return steps
 }
 
-func (t *slidingTimeout) encodeExpiredCutoff() *fsmpb.Lapse {
+func (t *slidingTimeout) encodeLapse() *fsmpb.Lapse {
 	if t.lapsed == noLapse {
 		return nil
 	}
 	return &fsmpb.Lapse{UntilMs: t.lapsed, SpanMs: t.lapsedSpan}
 }
 
-// restoreExpiredCutoff restores the cutoff up to which sessions stay expired after a timeout was lengthened, and
-// reports whether m is valid. The cutoff must cover only expired sessions, or it would end active ones.
-func (t *slidingTimeout) restoreExpiredCutoff(m *fsmpb.Lapse, clock int64) bool {
+// restoreLapse restores the cutoff up to which sessions stay expired after a timeout was lengthened; m may be nil. The
+// cutoff must cover only expired sessions, or it would end active ones.
+func (t *slidingTimeout) restoreLapse(m *fsmpb.Lapse, clockMS int64) *session.Error {
 	if m == nil {
-		return true
+		return nil
 	}
 	t.lapsed, t.lapsedSpan = m.UntilMs, m.SpanMs
 	maxSpan := 2*contract.MaxTimeout + session.PromptPeriod
-	return m.SpanMs > 0 && m.SpanMs <= maxSpan.Milliseconds() && m.UntilMs >= 0 && m.UntilMs <= clock-m.SpanMs
+	return cmp.Or(
+		check.Range("span_ms", m.SpanMs, 1, maxSpan.Milliseconds()),
+		check.Range("until_ms", m.UntilMs, 0, clockMS-m.SpanMs),
+	)
 }

@@ -25,8 +25,8 @@ type perEntryEvictionBudget struct {
 	scans   int
 }
 
-func newEvictionBudget(backlog bool, endsPerEntry int) perEntryEvictionBudget {
-	return perEntryEvictionBudget{backlog: backlog, spare: spareRemovalFactor * endsPerEntry, scans: deadScanLimit}
+func newEvictionBudget(backlog bool, removalsPerEntry int) perEntryEvictionBudget {
+	return perEntryEvictionBudget{backlog: backlog, spare: spareRemovalFactor * removalsPerEntry, scans: deadScanLimit}
 }
 
 // allowRemoval reports whether a login that has removed done sessions for a limit may remove another. The first is
@@ -129,7 +129,8 @@ func (s *state) limitsForLogin(l *loginRequest) (limits []sessionLimit) {
 	if single { // single_session never applies to permanent sessions, even if other limits count them
 		add("single_session", 1, session.OnLimitOldest, CauseReplaced, user)
 	}
-	if user.countPermanent = p.PermanentCounted; l.user != 0 && (!single || user.countPermanent) {
+	user.countPermanent = p.PermanentCounted
+	if l.user != 0 && (!single || user.countPermanent) {
 		add("max_sessions_per_user", p.MaxSessionsPerUser, p.OnLimit, CauseEvicted, user)
 	}
 	if l.address != ([16]byte{}) {
@@ -154,7 +155,9 @@ func (s *state) countSessionsRemovedByLogin(l *loginRequest, scope quotaScope) (
 			continue // limits do not count delegated sessions, so removing one frees nothing
 		}
 		leaving++
-		permanent += listIndexForPermanence(s.sessions.recs.At(slot).isPermanent())
+		if s.sessions.recs.At(slot).isPermanent() {
+			permanent++
+		}
 	}
 	return leaving, permanent
 }
@@ -243,7 +246,7 @@ func (s *state) removeEndedSession(slot uint32) {
 
 // endCauseOf returns why a stored session is no longer active.
 func (s *state) endCauseOf(r *sessionRec) SessionEndCause {
-	if ends := s.expiriesOf(r); ends.earliest() <= s.clock {
+	if ends := s.expiriesOf(r); ends.earliest() <= s.ClockMS {
 		return ends.cause()
 	}
 	return CauseUser

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -40,8 +41,13 @@ func (o userOrAddressQuotaScope) permanentCount() int {
 }
 
 func (o userOrAddressQuotaScope) has(r *sessionRec) bool {
-	return r.policy == o.policy && (o.countPermanent || !r.isPermanent()) &&
-		(o.kind == ofUser && r.user == o.user || o.kind == ofAddress && sameClientNetwork(r.address, o.address))
+	if r.policy != o.policy || (r.isPermanent() && !o.countPermanent) {
+		return false
+	}
+	if o.kind == ofUser {
+		return r.user == o.user
+	}
+	return sameClientNetwork(r.address, o.address)
 }
 
 func (o userOrAddressQuotaScope) evictionVictim(onLimit session.OnLimit) uint32 {
@@ -53,7 +59,8 @@ func (o userOrAddressQuotaScope) evictionVictim(onLimit session.OnLimit) uint32 
 
 // findEndedSession scans the sessions unless all are known to be active. Permanent sessions never expire.
 func (o userOrAddressQuotaScope) findEndedSession(session.OnLimit) (slot uint32, known bool) {
-	if o.s.quota.backlog || o.kind == ofAddress && o.s.sessions.revoked > 0 {
+	mayHaveRevoked := o.kind == ofAddress && o.s.sessions.revoked > 0
+	if o.s.quota.backlog || mayHaveRevoked {
 		if slot, known = o.scanForEndedSession(false); slot != 0 || !known {
 			return slot, known
 		}
@@ -68,7 +75,8 @@ func (o userOrAddressQuotaScope) scanForEndedSession(permanent bool) (slot uint3
 	work := &o.s.quota
 	tree, root := o.tree(permanent)
 	known = tree.walkRange(root, newPolicyRangeKey(o.policy, permanent), func(at uint32) bool {
-		if work.scans--; work.scans < 0 {
+		work.scans--
+		if work.scans < 0 {
 			return false
 		}
 		if !o.s.isActive(at) {
@@ -132,7 +140,7 @@ func (a clusterQuotaScope) findEndedSession(o session.OnLimit) (uint32, bool) {
 // in eviction order.
 func (s *state) findEndedSession(candidates []*policy, o session.OnLimit) uint32 {
 	if s.quota.backlog {
-		if d, ok := earliestDeadline(candidates); ok && d.deadline <= s.clock {
+		if d, ok := earliestDeadline(candidates); ok && d.deadline <= s.ClockMS {
 			return d.slot
 		}
 	}
@@ -150,7 +158,10 @@ func (s *state) evictionCandidate(candidates []*policy, o session.OnLimit) (head
 	var first int64
 	consider := func(heap *deadlineHeap) {
 		slot, key, ok := heap.min()
-		if ok && (head == 0 || key < first || key == first && bytes.Compare(s.sessionIDAt(slot), s.sessionIDAt(head)) < 0) {
+		if !ok {
+			return
+		}
+		if head == 0 || cmp.Or(cmp.Compare(key, first), bytes.Compare(s.sessionIDAt(slot), s.sessionIDAt(head))) < 0 {
 			head, first = slot, key
 		}
 	}
@@ -272,7 +283,7 @@ const maxSkippedSessions = 1024
 
 // olderSession returns the session that was created first; 0 means none.
 func (s *state) olderSession(a, b uint32) uint32 {
-	if a == 0 || b != 0 && s.sessions.recs.At(b).seq < s.sessions.recs.At(a).seq {
+	if a == 0 || (b != 0 && s.sessions.recs.At(b).seq < s.sessions.recs.At(a).seq) {
 		return b
 	}
 	return a

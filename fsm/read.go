@@ -10,7 +10,7 @@ func withReadLock[T any](m *Machine, f func(s *state) T) T {
 }
 
 // ClockMS is the replicated clock.
-func (m *Machine) ClockMS() int64 { return withReadLock(m, func(s *state) int64 { return s.clock }) }
+func (m *Machine) ClockMS() int64 { return withReadLock(m, func(s *state) int64 { return s.ClockMS }) }
 
 // Index returns the log index of the last applied entry. It advances when Apply starts, so callers that wait for an
 // entry must wait for Apply to return.
@@ -191,12 +191,19 @@ type Stats struct {
 func (m *Machine) Stats() Stats {
 	return withReadLock(m, func(s *state) Stats {
 		return Stats{
-			Sessions: s.sessions.n - s.countSessionsOnOtherNodes(m.self(),
-				0), Users: s.users.accounts.Len(), ShellUsers: s.users.shells,
-			Addresses: s.sessions.byAddress.Len, Policies: s.policies.n, BlobBytes: s.arena.Bytes,
-			IdempotencyRecords: s.idem.Len(), AttemptCounters: s.attempts.Len(), KnownNetworks: s.knownNetworks.Len(),
-			UsedChallenges: s.usedChallenges.Len(), PendingPurges: s.users.purges,
-			RetiredKeys: s.sessions.byRetired.Len, GraceSessions: s.sessions.graces.Len(),
+			Sessions:           s.sessions.n - s.countSessionsOnOtherNodes(m.self(), 0),
+			Users:              s.users.accounts.Len(),
+			ShellUsers:         s.users.shells,
+			Addresses:          s.sessions.byAddress.Len,
+			Policies:           s.policies.n,
+			BlobBytes:          s.arena.Bytes,
+			IdempotencyRecords: s.idempotency.Len(),
+			AttemptCounters:    s.throttle.CounterCount(),
+			KnownNetworks:      s.throttle.KnownNetworkCount(),
+			UsedChallenges:     s.challenges.UsedCount(),
+			PendingPurges:      s.users.purges,
+			RetiredKeys:        s.sessions.byRetired.Len,
+			GraceSessions:      s.sessions.graces.Len(),
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -61,11 +62,8 @@ type SessionRecord struct {
 // IsSiteSession is session.Session.IsSiteSession.
 func (r *SessionRecord) IsSiteSession() bool { return !r.Parent.IsZero() && r.Label == "" }
 
-// Attribute is one named value of a session: canonical JSON.
-type Attribute struct {
-	Name  string
-	Value []byte
-}
+// Attribute is one named value of a session: canonical JSON, or a sealed value.
+type Attribute = attrs.Attribute
 
 // sessionRecord returns a copy of a session.
 func (s *state) sessionRecord(slot uint32) SessionRecord { return s.sessionRecordWithUser(slot, "") }
@@ -98,7 +96,7 @@ func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 		Permanent: r.isPermanent(), BindAddress: s.addressBinding(r), DeviceBound: s.isDeviceBound(slot),
 		KeyExpiryMS:     s.keyExpiry(slot),
 		AttributesWrite: p.AttributesWrite, AttributesLocal: p.Attributes == session.AttributesLocal,
-		Attributes: decodeAttributes(s.arena.Get(r.attributes)), AttributesVersion: r.attributesVersion,
+		Attributes: attrs.Blob(s.arena.Get(r.attributes)).Decode(), AttributesVersion: r.attributesVersion,
 		Address: parseAddress(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
 		Label: related.label, Parent: related.parent, Audience: cmp.Or(related.audience, contract.PolicyAudience(p.Name)),
 		Confined: root.methods&confinedToPolicy != 0,
@@ -109,7 +107,8 @@ func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 	out.Info, out.GroupsExpiryMS = s.effectiveUserInfo(r, related.claims)
 	if a := s.applicationOf(r); a != nil {
 		out.Application = a.Name
-		if out.Anonymous = out.User == a.anonymousOwner; out.Anonymous {
+		out.Anonymous = out.User == a.anonymousOwner
+		if out.Anonymous {
 			out.User = ""
 		}
 	}
@@ -126,7 +125,8 @@ type sessionResultPayload struct {
 
 // setSessionResult returns a session as a command's result. user is as in sessionRecordWithUser.
 func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
-	if s.resultSlot = slot; !s.awaited {
+	s.resultSlot = slot
+	if !s.awaited {
 		return
 	}
 	r := s.sessionRecordWithUser(slot, user)
@@ -140,10 +140,11 @@ func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
 		DeviceBound: r.DeviceBound, KeyExpiryMs: r.KeyExpiryMS,
 		AttributesWrite: attributesWriters.encode(&r.AttributesWrite), AttributesLocal: r.AttributesLocal,
 		Attributes: encodeAttributes(r.Attributes), AttributesVersion: r.AttributesVersion,
-		UserAgent: r.UserAgent, Label: r.Label, Parent: identityHashBytes(r.Parent), Audience: string(r.Audience),
+		UserAgent: r.UserAgent, Label: r.Label, Parent: bytesOrNil(r.Parent), Audience: string(r.Audience),
 		Email: r.Info.Email, Groups: r.Info.Groups, GroupsExpiryMs: r.GroupsExpiryMS,
 	}}
-	if p.state.Id = p.id[:]; r.Address.IsValid() {
+	p.state.Id = p.id[:]
+	if r.Address.IsValid() {
 		p.state.Address = p.address[:]
 	}
 	p.payload.Session = &p.state

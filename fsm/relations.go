@@ -9,7 +9,9 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -35,22 +37,30 @@ type labelAndIdentityMessage interface {
 	GetSidHash() []byte
 }
 
-// parseRelations validates all relations but the parent and the claims. field names the invalid one.
-func parseRelations(m labelAndIdentityMessage) (x sessionRelations, field string) {
-	var ok bool
-	if x.subject, ok = parseIdentityHash(m.GetSubjectHash()); !ok {
-		return x, "subject_hash"
-	}
-	if x.sid, ok = parseIdentityHash(m.GetSidHash()); !ok || len(m.GetSidHash()) > 0 && len(m.GetSubjectHash()) == 0 {
-		return x, "sid_hash"
-	}
-	if x.label = m.GetLabel(); contract.ValidateLabel(x.label) != nil {
-		return x, "label"
-	}
-	if x.audience = session.Audience(m.GetAudience()); x.audience != "" && !isValidBrowserAudience(x.audience) {
-		return x, "audience"
-	}
-	return x, ""
+// parseRelations validates all relations but the parent and the claims.
+func parseRelations(m labelAndIdentityMessage) (x sessionRelations, err *session.Error) {
+	x.label = m.GetLabel()
+	x.audience = session.Audience(m.GetAudience())
+	copy(x.subject[:], m.GetSubjectHash())
+	copy(x.sid[:], m.GetSidHash())
+	return x, cmp.Or(
+		checkIdentityHash("subject_hash", m.GetSubjectHash()),
+		checkIdentityHash("sid_hash", m.GetSidHash()),
+		check.That("sid_hash", len(m.GetSidHash()) == 0 || len(m.GetSubjectHash()) > 0, "requires subject_hash"),
+		invalidValue("label", contract.ValidateLabel(x.label)),
+		check.That("audience", x.audience == "" || isValidBrowserAudience(x.audience), "is neither a site nor the console"),
+	)
+}
+
+// checkIdentityHash checks that b is empty or a contract.ProviderIdentityHash.
+func checkIdentityHash(field string, b []byte) *session.Error {
+	return check.OptionalLen(field, b, len(contract.ProviderIdentityHash{}))
+}
+
+// identityHash converts bytes that checkIdentityHash accepts. Empty input is the zero hash.
+func identityHash(b []byte) (h contract.ProviderIdentityHash) {
+	copy(h[:], b)
+	return h
 }
 
 func isValidBrowserAudience(a session.Audience) bool {
@@ -82,7 +92,8 @@ func decodeRelations(b []byte) (x sessionRelations) {
 	b = b[copy(x.sid[:], b):]
 	x.audience, b = session.Audience(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	label, claims, found := bytes.Cut(b, []byte(claimsMark))
-	if x.label = string(label); found {
+	x.label = string(label)
+	if found {
 		x.claims = decodeClaims(claims)
 	}
 	return x
@@ -169,7 +180,8 @@ func (s *state) unindexRelations(slot uint32) {
 		parent := s.parentOf(rec)
 		if all := s.sessions.delegated[parent]; all != nil { // nil while the parent itself is being removed
 			all = slices.DeleteFunc(all, func(child uint32) bool { return child == slot })
-			if s.sessions.delegated[parent] = all; len(all) == 0 {
+			s.sessions.delegated[parent] = all
+			if len(all) == 0 {
 				delete(s.sessions.delegated, parent)
 			}
 		}
@@ -195,13 +207,8 @@ func (s *state) findSessionByProviderIdentity(hash contract.ProviderIdentityHash
 	return slot
 }
 
-// parseIdentityHash converts bytes to a hash; empty input is the zero hash. It returns false if the length is wrong.
-func parseIdentityHash(b []byte) (h contract.ProviderIdentityHash, ok bool) {
-	return h, len(b) == 0 || len(b) == copy(h[:], b) && len(b) == len(h)
-}
-
-// identityHashBytes is the inverse of parseIdentityHash.
-func identityHashBytes(h [16]byte) []byte {
+// bytesOrNil returns a copy of a hash, ID or address for a message, or nil if it is zero.
+func bytesOrNil(h [16]byte) []byte {
 	if h == ([16]byte{}) {
 		return nil
 	}
@@ -210,20 +217,10 @@ func identityHashBytes(h [16]byte) []byte {
 
 // delegateSession creates a delegated session.
 func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *session.Error {
-	key, isKey := parseKeyHash(c.NewKeyHash)
-	id, isID := parseSessionID(c.Id)
-	if _, knownRoles := roleSets.toBitmask(c.Roles); !isKey || !isID || !knownRoles {
-		return errMalformedCommand()
+	if err := validateDelegation(c); err != nil {
+		return err
 	}
-	if (c.Label == "") == (c.Site == "") || contract.ValidateLabel(c.Label) != nil {
-		return errInvalid("label")
-	}
-	if c.Site != "" && (contract.ValidateSiteHost(c.Site) != nil || c.IdleMs != nil || len(c.Roles) > 0) {
-		return errInvalid("site")
-	}
-	if len(c.UserAgent) > contract.MaxUserAgentBytes {
-		return errClusterLimit("user_agent")
-	}
+	key, id := session.KeyHash(c.NewKeyHash), session.ID(c.Id)
 	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
 		return err
@@ -233,7 +230,7 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 		return err
 	}
 	if s.isKeyTaken(key) || s.findByID(id) != 0 {
-		return errConcurrentChange("key_hash")
+		return reject.ConcurrentChange("key_hash")
 	}
 	if c.Caller == nil {
 		s.setSessionActor(presented.slot, c.Address)
@@ -245,6 +242,28 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 	s.recordTouch(presented.slot, false)
 	s.setSessionResult(slot, "", r)
 	return nil
+}
+
+// validateDelegation performs the validation that does not depend on the state.
+func validateDelegation(c *fsmpb.DelegateSession) *session.Error {
+	_, rolesErr := parseRoles("roles", c.Roles)
+	err := cmp.Or(
+		check.KeyHash("new_key_hash", c.NewKeyHash),
+		check.SessionID("id", c.Id),
+		rolesErr,
+		check.That("label", (c.Label == "") != (c.Site == ""), "is required without site, and not allowed with it"),
+		invalidValue("label", contract.ValidateLabel(c.Label)),
+	)
+	if err == nil && c.Site != "" {
+		err = cmp.Or(
+			invalidValue("site", contract.ValidateSiteHost(c.Site)),
+			check.That("site", c.IdleMs == nil && len(c.Roles) == 0, "excludes an idle timeout and roles"),
+		)
+	}
+	if err == nil && len(c.UserAgent) > contract.MaxUserAgentBytes {
+		return reject.ClusterLimit("user_agent")
+	}
+	return err
 }
 
 // checkDelegation checks whether parent may have another delegated session.
@@ -267,16 +286,13 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *sessio
 		(c.Site == "" || s.siteSessionToEvict(parent) == 0):
 		return errTooManyDelegatedSessions()
 	case s.sessions.n >= maxSessions:
-		return errClusterLimit("sessions")
+		return reject.ClusterLimit("sessions")
 	case c.IdleMs == nil:
 		return nil
 	case rec.isPermanent():
 		return errPermanentSessionIdleTimeout()
 	}
-	if _, isValid := parseIdleOverride(*c.IdleMs); !isValid {
-		return errInvalid("idle_timeout_s")
-	}
-	return nil
+	return checkIdleOverride("idle_timeout_s", *c.IdleMs)
 }
 
 // createDelegatedSession stores a delegated session. The command has been validated.
@@ -285,7 +301,8 @@ func (s *state) createDelegatedSession(
 ) uint32 {
 	parentRec := *s.sessions.recs.At(parent)
 	rec := s.newSession(parentRec.user, parentRec.policy)
-	rec.key, rec.id, rec.agent = key, id, s.arena.Put([]byte(c.UserAgent))
+	rec.key, rec.id = key, id
+	rec.agent = s.arena.Put([]byte(c.UserAgent))
 	roles, _ := roleSets.toBitmask(c.Roles)
 	rec.roles, rec.methods = cmp.Or(roles, s.effectiveRoles(&parentRec)), methodDelegation
 	rec.flags = sessionRelated | parentRec.flags&(sessionPermanent|sessionAddressBound|sessionNodeLocal)
@@ -293,8 +310,9 @@ func (s *state) createDelegatedSession(
 	x := optionalSessionFields{node: s.optionalFieldsOf(&parentRec).node}
 	if !parentRec.isPermanent() {
 		rec.flags |= sessionIdleOverride // 0 = none
-		if idle, _ := parseIdleOverride(c.GetIdleMs()); idle != 0 {
-			x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.byIndex[parentRec.policy].sessionTouchWindowMS(c.GetIdleMs())
+		if idleMS := c.GetIdleMs(); idleMS != 0 {
+			x.idleMS = idleMS
+			x.windowMS = s.policies.byIndex[parentRec.policy].sessionTouchWindowMS(idleMS)
 		}
 	}
 	related := sessionRelations{parent: parentRec.id, audience: s.relationsOf(&parentRec).audience, label: c.Label}
@@ -305,8 +323,8 @@ func (s *state) createDelegatedSession(
 	s.setOptionalFields(&rec, x)
 	slot := s.storeSession(rec)
 	// A copy, so that a thief who has delegated does not gain the user's later reauthentications.
-	s.setKeyHistory(slot, &keyHistory{authMS: min(s.lastAuthMS(&parentRec), s.clock)})
-	s.activity.currentInterval().logins++
+	s.setKeyHistory(slot, &keyHistory{authMS: min(s.lastAuthMS(&parentRec), s.ClockMS)})
+	s.activity.CountLogin()
 	if s.events != nil {
 		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method, e.UserAgent = "delegation", c.UserAgent })
 	}
@@ -347,17 +365,21 @@ func (s *state) siteSessionToEvict(parent uint32) uint32 {
 }
 
 func (s *state) redeemSiteCode(c *fsmpb.RedeemSiteCode, r *fsmpb.Result) *session.Error {
-	code, isCode := parseKeyHash(c.CodeHash)
-	key, isKey := parseKeyHash(c.KeyHash)
-	if !isCode || !isKey || !validAddress(c.Address) {
-		return errMalformedCommand()
+	err := cmp.Or(
+		check.KeyHash("code_hash", c.CodeHash),
+		check.KeyHash("key_hash", c.KeyHash),
+		check.Address("address", c.Address),
+	)
+	if err != nil {
+		return err
 	}
+	code, key := session.KeyHash(c.CodeHash), session.KeyHash(c.KeyHash)
 	slot, _ := s.resolveSessionKey(code, c.Address, true)
 	if slot == 0 || !s.awaitsSiteCode(s.sessions.recs.At(slot)) {
 		return session.ErrUnauthenticated()
 	}
 	if s.isKeyTaken(key) {
-		return errConcurrentChange("key_hash")
+		return reject.ConcurrentChange("key_hash")
 	}
 	s.setSessionActor(slot, c.Address)
 	site := s.relationsOf(s.sessions.recs.At(slot)).audience
@@ -382,19 +404,26 @@ const MaxIdentityRevocations = 512
 // logoutProviderIdentity revokes the sessions of a user who logged out at an identity provider. Only the command that
 // revokes the last session consumes the logout token, so the provider can resend it if the node fails earlier.
 func (s *state) logoutProviderIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result) *session.Error {
-	subject, isSubject := parseIdentityHash(c.SubjectHash)
-	sid, isSID := parseIdentityHash(c.SidHash)
-	token, isToken := parseIdentityHash(c.TokenHash)
-	if !isSubject || !isSID || !isToken || len(c.RealmUsers) > contract.MaxIdentityRealms ||
-		(token == contract.ProviderIdentityHash{}) != (c.TokenExpiryMs == 0) || subject == sid && len(c.RealmUsers) == 0 {
-		return errMalformedCommand()
+	subject, sid := identityHash(c.SubjectHash), identityHash(c.SidHash)
+	token := identityHash(c.TokenHash)
+	hasToken := token != contract.ProviderIdentityHash{}
+	err := cmp.Or(
+		checkIdentityHash("subject_hash", c.SubjectHash),
+		checkIdentityHash("sid_hash", c.SidHash),
+		checkIdentityHash("token_hash", c.TokenHash),
+		check.Count("realm_users", len(c.RealmUsers), contract.MaxIdentityRealms),
+		check.That("token_expiry_ms", hasToken == (c.TokenExpiryMs != 0), "must be set exactly with token_hash"),
+		check.That("subject_hash", subject != sid || len(c.RealmUsers) > 0, "is required without sid_hash and realm_users"),
+	)
+	if err != nil {
+		return err
 	}
 	by, err := s.authorize(c.Caller, 0)
 	if err == nil && !by.mayActForOthers() {
 		err = errMissingRole()
 	}
-	if err == nil && c.TokenExpiryMs != 0 {
-		err = s.checkLogoutToken(token, c.TokenExpiryMs)
+	if err == nil && hasToken {
+		err = s.logoutTokens.Check(token, c.TokenExpiryMs)
 	}
 	if err != nil {
 		return err
@@ -407,11 +436,10 @@ func (s *state) logoutProviderIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result)
 	for _, name := range c.RealmUsers {
 		count += s.revokeAppUser(name)
 	}
-	if c.TokenExpiryMs != 0 && !more {
-		s.logouts.Put(ttlmap.Entry[struct{}]{Key: padHashToTTLMapKey(token), ExpiryMS: c.TokenExpiryMs},
-			contract.MaxLogoutTokens)
+	if hasToken && !more {
+		s.logoutTokens.Use(token, c.TokenExpiryMs)
 	}
-	setResultCount(r, count)
+	table.SetCount(r, count)
 	r.More = more
 	return nil
 }
@@ -425,19 +453,6 @@ func (s *state) revokeAppUser(name string) (revokedCount uint64) {
 		s.events.add(Event{Kind: EventUserSessionsRevoked, User: name, Count: revokedCount, Cause: CauseProvider})
 	}
 	return revokedCount
-}
-
-// checkLogoutToken rejects a token that is expired, valid for too long, or already used.
-func (s *state) checkLogoutToken(token contract.ProviderIdentityHash, endMS int64) *session.Error {
-	switch {
-	case endMS <= s.clock || endMS > s.clock+contract.MaxLogoutTokenLifetime.Milliseconds():
-		return errInvalid("token")
-	case s.logouts.Get(padHashToTTLMapKey(token), s.clock) != nil:
-		return errLogoutTokenReused()
-	case s.logouts.Len() >= contract.MaxLogoutTokens:
-		return errClusterLimit("tokens")
-	}
-	return nil
 }
 
 // revokeByProviderIdentity revokes the active sessions with an identity hash. more reports that some remain.
@@ -460,9 +475,4 @@ func (s *state) revokeByProviderIdentity(hash contract.ProviderIdentityHash) (co
 		count += uint64(before - s.sessions.n)
 	}
 	return count, s.findSessionByProviderIdentity(hash) != 0
-}
-
-func padHashToTTLMapKey(hash [16]byte) (key ttlmap.Key) {
-	copy(key[:], hash[:])
-	return key
 }

@@ -6,28 +6,28 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
-	"unicode/utf8"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
-	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/entry"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // Restore replaces the state with a snapshot, which it reads exactly to its end. It builds the new state first, with
-// bounded extra memory, so the old state is kept on error.
+// bounded extra memory, so the old state is kept on error. The error for an invalid record names its position and kind,
+// the field and the reason.
 func (m *Machine) Restore(r io.Reader) error {
 	b := &snapshotRestorer{state: emptyState(m.seed)}
 	if err := b.readSnapshot(r); err != nil {
 		return fmt.Errorf("restore state: %w", err)
 	}
-	b.events, b.removed, b.listeners = m.events, m.state.removed, m.listeners
+	b.observers = m.state.observers
+	b.listeners = m.listeners
 	m.withWriteLock(func() {
 		m.state = b.state
 		m.phase.Store(uint32(b.migration.phase))
@@ -38,22 +38,23 @@ func (m *Machine) Restore(r io.Reader) error {
 }
 
 // snapshotRestorer builds a state from a snapshot. Checksums detect corruption, but it validates every record all the
-// same, and rejects a state that no log can produce.
+// same, and rejects a state that no log can produce. After an error the state is unusable.
 type snapshotRestorer struct {
 	*state
-	// from the snapshot header; kept separately because sessions.lastSeq tracks the last restored session until the
-	// restore ends
+	decoders table.Decoders // nil until the header is read
+	records  recordDecoder
+	// lastSeq is that of the header. Until the restore ends, sessions.lastSeq is that of the last restored session.
 	lastSeq        uint64
 	lastUserSerial uint64   // of the last restored user
 	purges         []uint32 // the users whose revoked sessions await removal
-	records        recordDecoder
 }
 
 func (b *snapshotRestorer) readSnapshot(r io.Reader) error {
 	count := 0
 	err := block.Read(r, func(kind block.RecordKind, record []byte) error {
-		if count++; (kind == block.Header) != (count == 1) || !b.restoreRecord(kind, record) {
-			return fmt.Errorf("snapshot is corrupt: record %d, of kind %d, is invalid", count, kind)
+		count++
+		if err := b.restoreRecord(kind, record); err != nil {
+			return fmt.Errorf("snapshot is corrupt: record %d (%v): %s: %s", count, kind, err.Field, err.Message)
 		}
 		return nil
 	})
@@ -63,171 +64,193 @@ func (b *snapshotRestorer) readSnapshot(r io.Reader) error {
 	return b.finish()
 }
 
-// restoreRecord reports whether a record is valid, as do the methods that it calls. After false the state is unusable.
-func (b *snapshotRestorer) restoreRecord(kind block.RecordKind, record []byte) bool {
-	switch kind {
-	case block.Header:
-		return unmarshalInto(record, b.restoreHeader)
-	case block.Chunks:
-		return unmarshalInto(record, b.restoreCommandChunk)
-	case block.Users:
-		m, ok := b.records.decodeUser(record)
-		return ok && b.restoreUser(m)
-	case block.Sessions:
-		m, ok := b.records.decodeSession(record)
-		return ok && b.restoreSession(m)
-	case block.Keys:
-		return unmarshalInto(record, b.restoreKey)
-	case block.Tombstones:
-		return unmarshalInto(record, b.restoreTombstone)
+func (b *snapshotRestorer) restoreRecord(kind block.RecordKind, record []byte) *session.Error {
+	if b.decoders == nil {
+		if kind != block.Header {
+			return session.Invalid("kind", "the first record must be the header")
+		}
+		return b.restoreHeader(record)
 	}
-	return unmarshalInto(record, func(m *fsmpb.ExpiringRecord) bool { return b.restoreTTLMapRecord(kind, m) })
+	decode := b.decoders[kind]
+	if decode == nil {
+		return session.Invalid("kind", "is unknown, or that of a second header")
+	}
+	return decode(record)
 }
 
-func allValid[T any](all []T, valid func(T) bool) bool {
-	return !slices.ContainsFunc(all, func(v T) bool { return !valid(v) })
-}
+// maxHeaderFields is the field limit of the snapshot header: three fields per stored lifetime of each policy, plus 25%
+// for everything else.
+const maxHeaderFields = contract.MaxPolicies * maxStoredLifetimes * 3 * 5 / 4
 
-func (b *snapshotRestorer) restoreHeader(h *fsmpb.SnapshotHeader) bool {
+func (b *snapshotRestorer) restoreHeader(record []byte) *session.Error {
+	h := &fsmpb.SnapshotHeader{}
+	if err := block.Unmarshal(record, h, maxHeaderFields); err != nil {
+		return session.Invalid("record", "%v", err)
+	}
+	if err := b.restoreCounters(h); err != nil {
+		return err
+	}
 	cluster, err := b.decodeClusterConfig(h.Cluster, snapshotBounds)
-	switch {
-	case err != nil || !validTime(h.ClockMs) || h.FormatLevel == 0 || h.FormatLevel > SupportedFormatLevel,
-		h.History == 0 || len(h.PolicyStates) != len(cluster.policies) || len(h.SealHolders) > contract.MaxSealHolders,
-		max(h.Index, h.History, h.LastSeq, h.UserSerial, h.PurgeTurn, h.AttemptSerial) > snapshotBounds.counter:
-		return false
+	if err != nil {
+		return check.Within("cluster", err)
 	}
-	b.index, b.clock, b.level, b.history = h.Index, h.ClockMs, h.FormatLevel, h.History
-	b.lastSeq, b.users.serial, b.users.purgeTurn, b.attemptSerial = h.LastSeq, h.UserSerial, h.PurgeTurn, h.AttemptSerial
-	b.smallest = NodeMemory{Node: h.SmallestNode, Bytes: h.SmallestNodeBytes}
 	b.installClusterConfig(h.Cluster, cluster)
-	return (b.smallest == NodeMemory{} || b.smallest.valid()) && b.restoreMigration(h.Migration) &&
-		allValid(h.PolicyStates, b.restorePolicyState) && allValid(h.Leases, b.restoreTaskLease) &&
-		allValid(h.Activity, b.restoreActivityInterval) && b.restoreDeclaredKeyIDs(h.DeclaredKeyIds) &&
-		allValid(h.SealHolders, b.putNodeSealKeyReport) && len(b.seals.holders) == len(h.SealHolders) &&
-		allValid(h.ChallengeSecrets, b.restoreChallengeSecret)
+	if err := b.restoreMigration(h.Migration); err != nil {
+		return check.Within("migration", err)
+	}
+	if len(h.PolicyStates) != len(cluster.policies) {
+		return session.Invalid("policy_states", "has %d elements for %d policies", len(h.PolicyStates), len(cluster.policies))
+	}
+	for _, m := range h.PolicyStates {
+		if err := b.restorePolicyState(m); err != nil {
+			return check.Within("policy_states", err)
+		}
+	}
+	decoders, err := b.registry.Restore(h)
+	if err != nil {
+		return err
+	}
+	decoders[block.Users] = b.restoreUser
+	decoders[block.Sessions] = b.restoreSession
+	decoders[block.Keys] = table.NewDecoder(b.restoreKey)
+	decoders[block.Tombstones] = table.NewDecoder(b.restoreTombstone)
+	b.decoders = decoders
+	return nil
 }
 
-func (b *snapshotRestorer) restorePolicyState(m *fsmpb.PolicyState) bool {
+func (b *snapshotRestorer) restoreCounters(h *fsmpb.SnapshotHeader) *session.Error {
+	if h.FormatLevel > SupportedFormatLevel {
+		return session.Invalid("format_level", "is %d, this release supports %d", h.FormatLevel, SupportedFormatLevel)
+	}
+	b.index = h.Index
+	b.ClockMS = h.ClockMs
+	b.level = h.FormatLevel
+	b.history = h.History
+	b.lastSeq = h.LastSeq
+	b.users.serial = h.UserSerial
+	b.users.purgeTurn = h.PurgeTurn
+	return cmp.Or(
+		check.Range("index", h.Index, 0, check.MaxCounter),
+		check.Time("clock_ms", h.ClockMs),
+		check.Range("format_level", h.FormatLevel, 1, SupportedFormatLevel),
+		check.Range("history", h.History, 1, check.MaxCounter),
+		check.Range("last_seq", h.LastSeq, 0, check.MaxCounter),
+		check.Range("user_serial", h.UserSerial, 0, check.MaxCounter),
+		check.Range("purge_turn", h.PurgeTurn, 0, check.MaxCounter),
+	)
+}
+
+func (b *snapshotRestorer) restorePolicyState(m *fsmpb.PolicyState) *session.Error {
 	p, steps, err := b.decodeLifetimeHistory(m.Revisions, snapshotBounds)
-	if err != nil || m.LatestCreationMs < 0 || m.LatestCreationMs > snapshotBounds.createdMS {
-		return false
+	if err != nil {
+		return err
 	}
-	p.steps, p.latestCreationMS = steps, m.LatestCreationMs
-	return p.uses.restoreExpiredCutoff(m.Idle, b.clock) && p.activities.restoreExpiredCutoff(m.Inactivity, b.clock)
+	if err := check.Range("latest_creation_ms", m.LatestCreationMs, 0, snapshotBounds.createdMS); err != nil {
+		return err
+	}
+	p.steps = steps
+	p.latestCreationMS = m.LatestCreationMs
+	if err := p.uses.restoreLapse(m.Idle, b.ClockMS); err != nil {
+		return check.Within("idle", err)
+	}
+	return check.Within("inactivity", p.activities.restoreLapse(m.Inactivity, b.ClockMS))
 }
 
-func (b *snapshotRestorer) restoreChallengeSecret(m *fsmpb.PutChallengeSecret) bool {
-	_, duplicate := b.challengeSecretForHour(m.HourMs)
-	secret, err := b.parseChallengeSecret(m)
-	b.addChallengeSecret(secret)
-	return err == nil && !duplicate
-}
-
-func (b *snapshotRestorer) restoreUser(m *fsmpb.SnapshotUser) bool {
+func (b *snapshotRestorer) restoreUser(record []byte) *session.Error {
+	m, err := b.records.decodeUser(record)
+	if err != nil {
+		return err
+	}
 	u, err := b.decodeUser(m.User, snapshotBounds)
-	switch {
-	case err != nil || b.findUser(u.name) != 0 || b.checkUserCapacity(1, int(boolToByte(u.application != nil))) != nil,
-		m.Serial <= b.lastUserSerial || m.Serial > b.users.serial || !validTime(m.CreatedMs),
-		max(m.NotBefore, m.PermanentNotBefore) > b.lastSeq+1 || max(m.Exempt, m.PermanentExempt) > b.lastSeq,
-		m.PurgeTurn > b.users.purgeTurn:
-		return false
+	if err != nil {
+		return err
 	}
-	b.lastUserSerial, u.rec.createdMS = m.Serial, m.CreatedMs
+	err = cmp.Or(
+		check.That("user", b.findUser(u.name) == 0, "occurs twice"),
+		b.checkUserCapacity(u),
+		check.Range("serial", m.Serial, b.lastUserSerial+1, b.users.serial),
+		check.Time("created_ms", m.CreatedMs),
+		check.Range("not_before", m.NotBefore, 0, b.lastSeq+1),
+		check.Range("exempt", m.Exempt, 0, b.lastSeq),
+		check.Range("permanent_not_before", m.PermanentNotBefore, 0, b.lastSeq+1),
+		check.Range("permanent_exempt", m.PermanentExempt, 0, b.lastSeq),
+		check.Range("purge_turn", m.PurgeTurn, 0, b.users.purgeTurn),
+	)
+	if err != nil {
+		return err
+	}
+	b.lastUserSerial = m.Serial
+	u.rec.createdMS = m.CreatedMs
 	b.setRevocations(&u.rec, userRevocations{
-		bulkRevocation{m.NotBefore, m.Exempt}, bulkRevocation{m.PermanentNotBefore, m.PermanentExempt}, m.PurgeTurn,
+		sessions:  bulkRevocation{m.NotBefore, m.Exempt},
+		permanent: bulkRevocation{m.PermanentNotBefore, m.PermanentExempt},
+		purgeTurn: m.PurgeTurn,
 	})
-	if slot := b.insertUser(&u, m.Serial); m.PurgeTurn != 0 {
+	slot := b.insertUser(&u, m.Serial)
+	if m.PurgeTurn != 0 {
 		b.purges = append(b.purges, slot)
 	}
-	return true
+	return nil
 }
 
-func (b *snapshotRestorer) restoreSession(m *fsmpb.SnapshotSession) bool {
-	if m.Seq <= b.sessions.lastSeq || m.Seq > b.lastSeq {
-		return false
+func (b *snapshotRestorer) restoreSession(record []byte) *session.Error {
+	m, err := b.records.decodeSession(record)
+	if err != nil {
+		return err
 	}
 	n, err := b.decodeSession(m.Session, snapshotBounds)
-	if err != nil || b.findByID(n.rec.id) != 0 || new(sessionImportBatch).check(b.state, &n) != nil ||
-		n.rec.createdMS > b.policies.byIndex[n.rec.policy].latestCreationMS {
-		return false
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(
+		check.Range("seq", m.Seq, b.sessions.lastSeq+1, b.lastSeq),
+		check.That("id", b.findByID(n.rec.id) == 0, "occurs twice"),
+		check.Range("created_ms", n.rec.createdMS, 0, b.policies.byIndex[n.rec.policy].latestCreationMS),
+		new(sessionImportBatch).check(b.state, &n),
+	)
+	if err != nil {
+		return err
 	}
 	r := b.sessions.recs.At(b.insertSession(&n, m.Seq))
 	u := b.users.recs.At(r.user)
 	if b.isBulkRevoked(u, r) {
-		return b.hasRevokedSessionsToPurge(u)
+		return check.That("user", b.hasRevokedSessionsToPurge(u), "has revoked the session, but is not queued for a purge")
 	}
-	return !u.isDisabled()
+	return check.That("user", !u.isDisabled(), "is disabled, but the session is not revoked")
 }
 
-func (b *snapshotRestorer) restoreKey(m *fsmpb.StoredKey) bool {
+func (b *snapshotRestorer) restoreKey(m *fsmpb.StoredKey) *session.Error {
 	k, ok := b.parseImportedKey(m, importedKey{})
-	if ok = ok && !k.duplicate; ok {
-		b.putPlainKey(k.app, k.db, k.item)
+	if !ok || k.duplicate {
+		return session.Invalid("record", "is invalid")
 	}
-	return ok
+	b.putPlainKey(k.app, k.db, k.item)
+	return nil
 }
 
-func (b *snapshotRestorer) restoreTombstone(m *fsmpb.Tombstone) bool {
+func (b *snapshotRestorer) restoreTombstone(m *fsmpb.Tombstone) *session.Error {
 	t, ok := decodeTombstone(m)
-	return ok && m.Seq <= b.lastSeq && restoreTTLMapEntry(b.tombstoneTableFor(t), t, contract.MaxTombstones)
-}
-
-func (b *snapshotRestorer) restoreTTLMapRecord(kind block.RecordKind, m *fsmpb.ExpiringRecord) bool {
-	key, ok := parseKeyHash(m.Key)
-	if !ok || m.ExpiryMs < 0 {
-		return false
+	if !ok || m.Seq > b.lastSeq {
+		return session.Invalid("record", "is invalid")
 	}
-	within := func(ttl time.Duration) bool { return m.ExpiryMs <= b.clock+ttl.Milliseconds() }
-	counter, keyOnly := decodeThrottleKey(key), ttlmap.Entry[struct{}]{Key: key, ExpiryMS: m.ExpiryMs}
-	validCounter := counter.valid() && counter.encode() == key
-	switch kind {
-	case block.Idempotency:
-		body, ok := parseKeyHash(m.Digest)
-		e := ttlmap.Entry[loginIdempotencyRecord]{
-			Key: key, ExpiryMS: m.ExpiryMs, Value: loginIdempotencyRecord{body, m.Number},
-		}
-		return ok && m.Number <= b.lastSeq && within(contract.IdempotencyLifetime) &&
-			restoreTTLMapEntry(b.idem, e, contract.MaxIdempotencyRecords)
-	case block.Attempts:
-		e := ttlmap.Entry[uint64]{Key: key, ExpiryMS: m.ExpiryMs, Value: m.Number}
-		return validCounter && m.Number > 0 && m.Number <= b.attemptSerial && within(contract.MaxAttemptWindow) &&
-			restoreTTLMapEntry(b.attempts, e, contract.MaxAttemptCounters)
-	case block.KnownNetworks:
-		return validCounter && counter.user&attemptBySubnet == 0 && within(contract.KnownNetworkLifetime) &&
-			restoreTTLMapEntry(b.knownNetworks, keyOnly, contract.MaxKnownNetworks)
-	case block.UsedChallenges:
-		return within(time.Hour+contract.ChallengeLifetime) &&
-			restoreTTLMapEntry(b.usedChallenges, keyOnly, contract.MaxUsedChallenges)
-	case block.LogoutTokens:
-		return within(contract.MaxLogoutTokenLifetime) && restoreTTLMapEntry(b.logouts, keyOnly, contract.MaxLogoutTokens)
-	}
-	return false
+	return table.RestoreEntry(b.tombstoneTableFor(t), t, contract.MaxTombstones)
 }
 
-// restoreTTLMapEntry inserts an entry, and reports whether that neither replaced nor evicted another one.
-func restoreTTLMapEntry[V any](table *ttlmap.Map[V], e ttlmap.Entry[V], maxLen int) bool {
-	before := table.Len()
-	table.Put(e, maxLen)
-	return table.Len() > before
-}
-
-// finish runs the checks that need the complete restored state. It also queues for cleanup the users with revoked
-// sessions that await removal, and imported users without a session.
+// finish runs the checks that need the complete state, and rebuilds the purge queue and the list of orphans.
 func (b *snapshotRestorer) finish() error {
-	if b.level == 0 {
+	if b.decoders == nil {
 		return errors.New("snapshot is corrupt: it has no header")
 	}
 	turn := func(slot uint32) uint64 { return b.revocationsOf(b.users.recs.At(slot)).purgeTurn }
 	slices.SortFunc(b.purges, func(x, y uint32) int { return cmp.Compare(turn(x), turn(y)) })
 	for i, slot := range b.purges {
 		if i > 0 && turn(slot) == turn(b.purges[i-1]) {
-			return errors.New("snapshot is corrupt: two users have the same position in the purge queue")
+			return fmt.Errorf("snapshot is corrupt: purge_turn: two users have the position %d", turn(slot))
 		}
 		b.queueRevokedSessionPurge(slot)
 	}
 	for slot := uint32(1); slot < b.users.recs.Len; slot++ {
-		if u := b.users.recs.At(slot); u.outlivesSessions() || b.hasRevokedSessionsToPurge(u) ||
-			b.users.links.At(slot).hasSessions() {
+		if b.isUserInUse(slot) {
 			continue
 		}
 		if b.migration.origin == "" {
@@ -237,27 +260,6 @@ func (b *snapshotRestorer) finish() error {
 	}
 	b.sessions.lastSeq = b.lastSeq
 	return nil
-}
-
-// Limits on the number of fields in a snapshot record, at any depth. A field of two bytes can decode to a message of a
-// hundred, so the size of a block alone does not bound the memory that a forged record takes.
-const (
-	// maxHeaderFields is the field limit of the snapshot header: three fields per stored lifetime of each policy, plus 25%
-	// for everything else.
-	maxHeaderFields = contract.MaxPolicies * maxStoredLifetimes * 3 * 5 / 4
-	// maxRecordFields is the field limit of all records but the header: four times the maximum element count of a Redis
-	// key record, the largest of them.
-	maxRecordFields = 4 * keyRecordBytes / keyspace.ElementCost
-)
-
-// unmarshalInto decodes a record for restore. It uses the standard decoder, which validates UTF-8.
-func unmarshalInto[M any, P interface {
-	*M
-	proto.Message
-}](record []byte, restore func(P) bool) bool {
-	m := P(new(M))
-	return isWithinProtoFieldLimit(record, m) && proto.UnmarshalOptions{Merge: true}.Unmarshal(record, m) == nil &&
-		restore(m)
 }
 
 // recordDecoder decodes the bulk of a snapshot, users and sessions, without reflection and into reused messages. A
@@ -272,59 +274,59 @@ type recordDecoder struct {
 	storedSession   fsmpb.StoredSession
 }
 
-func (d *recordDecoder) decodeUser(record []byte) (*fsmpb.SnapshotUser, bool) {
+func (d *recordDecoder) decodeUser(record []byte) (*fsmpb.SnapshotUser, *session.Error) {
 	m, u := &d.snapshotUser, &d.storedUser
-	*m, *u = fsmpb.SnapshotUser{User: u}, fsmpb.StoredUser{}
-	if !isWithinProtoFieldLimit(record, m) || m.UnmarshalVT(record) != nil {
-		return nil, false
+	*m = fsmpb.SnapshotUser{User: u}
+	*u = fsmpb.StoredUser{}
+	if err := unmarshalVT(record, m); err != nil {
+		return nil, err
 	}
-	app := u.Account.GetApplication()
-	return m, utf8.ValidString(u.Name) && utf8.ValidString(u.Account.GetPasswordHash()) &&
-		allValid(u.Preferences, hasUTF8Name) && (app == nil || validateProtoMessage(app.ProtoReflect()) == nil) &&
-		(u.SecondFactors == nil || validateProtoMessage(u.SecondFactors.ProtoReflect()) == nil)
+	if app := u.Account.GetApplication(); app != nil && entry.ValidateMessage(app) != nil {
+		return nil, session.Invalid("application", "has an unknown field, or text that is not valid UTF-8")
+	}
+	if u.SecondFactors != nil && entry.ValidateMessage(u.SecondFactors) != nil {
+		return nil, session.Invalid("second_factors", "has an unknown field, or text that is not valid UTF-8")
+	}
+	return m, cmp.Or(
+		check.UTF8("name", u.Name),
+		check.UTF8("password_hash", u.Account.GetPasswordHash()),
+		checkAttributeNames("preferences.name", u.Preferences),
+	)
 }
 
-func (d *recordDecoder) decodeSession(record []byte) (*fsmpb.SnapshotSession, bool) {
+func (d *recordDecoder) decodeSession(record []byte) (*fsmpb.SnapshotSession, *session.Error) {
 	m, s := &d.snapshotSession, &d.storedSession
 	*m = fsmpb.SnapshotSession{Session: s}
 	*s = fsmpb.StoredSession{KeyHash: s.KeyHash[:0], Id: s.Id[:0], Address: s.Address[:0], Attributes: s.Attributes[:0]}
-	if !isWithinProtoFieldLimit(record, m) || m.UnmarshalVT(record) != nil {
-		return nil, false
+	if err := unmarshalVT(record, m); err != nil {
+		return nil, err
 	}
-	return m, utf8.ValidString(s.UserAgent) && utf8.ValidString(s.Value.GetPrefix()) && allValid(s.Attributes, hasUTF8Name)
+	return m, cmp.Or(
+		check.UTF8("user_agent", s.UserAgent),
+		check.UTF8("value.prefix", s.Value.GetPrefix()),
+		checkAttributeNames("attributes.name", s.Attributes),
+	)
 }
 
-func hasUTF8Name(a *fsmpb.Attribute) bool { return utf8.ValidString(a.Name) }
-
-// isWithinProtoFieldLimit reports whether a record of m's type has few enough fields to be decoded. It does not scan a
-// record that is too short to exceed the limit.
-func isWithinProtoFieldLimit(record []byte, m proto.Message) bool {
-	limit := maxRecordFields
-	if _, isHeader := m.(*fsmpb.SnapshotHeader); isHeader {
-		limit = maxHeaderFields
+func unmarshalVT(record []byte, m interface {
+	proto.Message
+	UnmarshalVT([]byte) error
+}) *session.Error {
+	err := block.CheckFieldCount(record, m, block.MaxRecordFields)
+	if err == nil {
+		err = m.UnmarshalVT(record)
 	}
-	return len(record) <= limit || remainingProtoFieldBudget(record, m.ProtoReflect().Descriptor(), limit) >= 0
+	if err != nil {
+		return session.Invalid("record", "%v", err)
+	}
+	return nil
 }
 
-// remainingProtoFieldBudget subtracts the fields of an encoded message from budget. Each byte of a packed list counts
-// as a field. The result is negative if the budget is exceeded or the message is malformed.
-func remainingProtoFieldBudget(data []byte, message protoreflect.MessageDescriptor, budget int) int {
-	for ; len(data) > 0 && budget >= 0; budget-- {
-		number, wireType, size := protowire.ConsumeField(data)
-		if size < 0 {
-			return -1
+func checkAttributeNames(field string, attributes []*fsmpb.Attribute) *session.Error {
+	for _, a := range attributes {
+		if err := check.UTF8(field, a.Name); err != nil {
+			return err
 		}
-		if f := message.Fields().ByNumber(number); f != nil && wireType == protowire.BytesType {
-			_, _, tagSize := protowire.ConsumeTag(data)
-			payload, _ := protowire.ConsumeBytes(data[tagSize:])
-			switch {
-			case f.Message() != nil:
-				budget = remainingProtoFieldBudget(payload, f.Message(), budget)
-			case f.IsPacked():
-				budget -= len(payload)
-			}
-		}
-		data = data[size:]
 	}
-	return budget
+	return nil
 }

@@ -112,7 +112,7 @@ func TestSealKeys_CountIsBounded(t *testing.T) {
 	for i := range contract.MaxSealHolders + 3 {
 		l.must(holdSealKeys(fmt.Sprint("node-", i), 1, 2))
 	}
-	if h := l.m.NodeSealKeyReports(); len(h) != contract.MaxSealHolders || h[0].Node != "node-3" {
+	if h := l.m.SealKeyHolders(); len(h) != contract.MaxSealHolders || h[0].Node != "node-3" {
 		t.Fatalf("%d holders from %s", len(h), h[0].Node)
 	}
 }

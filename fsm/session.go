@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"iter"
-	"unicode/utf8"
 
 	"github.com/google/btree"
 
@@ -47,14 +46,14 @@ type sessionIndexPositions struct {
 
 // sessionTable holds the stored sessions and all their indexes.
 type sessionTable struct {
-	recs         mem.Pool[sessionRec]
-	links        mem.Array[sessionIndexPositions]
-	siblings     mem.Pool[sessionIndexNode]
-	byKey        mem.Table
-	byRetired    mem.Table // one entry per retired key
-	byID         mem.Table
-	byAddress    mem.Table // maps a client network to the root of the tree of its sessions
-	order        mem.SeqToSlotIndex
+	recs         mem.Pool[uint32, sessionRec]
+	links        mem.Array[uint32, sessionIndexPositions]
+	siblings     mem.Pool[uint32, sessionIndexNode]
+	byKey        mem.Table[uint32]
+	byRetired    mem.Table[uint32] // one entry per retired key
+	byID         mem.Table[uint32]
+	byAddress    mem.Table[uint32] // maps a client network to the root of the tree of its sessions
+	order        mem.SeqIndex[uint32]
 	nodes        sessionOwnerNodeTable // that own sessions
 	spaces       []*sessionPrefixGroup
 	spaceIndexes map[prefixGroupKey]uint32
@@ -76,8 +75,7 @@ func (s *state) initSessions() {
 		lastSeq: s.sessions.lastSeq, graces: newDueTimeQueue(), identities: newProviderIdentityIndex(),
 		due: newDueTimeQueue(), unconfirmed: newDueTimeQueue(), spaceIndexes: map[prefixGroupKey]uint32{},
 	}
-	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.hasher, &s.shared)
-	s.logouts = ttlmap.New[struct{}](ttlmap.ByExpiry, s.hasher, &s.shared)
+	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.Hasher, &s.SnapshotGen)
 }
 
 // newSession returns a record that is created and used now. It takes the user's next session number.
@@ -86,7 +84,7 @@ func (s *state) newSession(user uint32, policy uint8) sessionRec {
 	u.lastNumber++
 	return sessionRec{
 		seq: s.sessions.lastSeq + 1, number: u.lastNumber, user: user, policy: policy, attributesVersion: s.index,
-		createdMS: s.policies.byIndex[policy].newSessionCreationMS(s.clock), lastUseMS: s.clock,
+		createdMS: s.policies.byIndex[policy].newSessionCreationMS(s.ClockMS), lastUseMS: s.ClockMS,
 	}
 }
 
@@ -97,14 +95,14 @@ func (ss *sessionTable) sessionTreapForIndex(kind int) sessionTreap {
 
 func (s *state) findByKeyHash(h session.KeyHash) uint32 {
 	return s.sessions.byKey.Find(
-		s.hasher.HashRandomBytes(h[:]),
+		s.Hasher.HashRandomBytes(h[:]),
 		func(slot uint32) bool { return s.sessions.recs.At(slot).key.Equal(h) },
 	)
 }
 
 func (s *state) findByID(id session.ID) uint32 {
 	return s.sessions.byID.Find(
-		s.hasher.HashRandomBytes(id[:]),
+		s.Hasher.HashRandomBytes(id[:]),
 		func(slot uint32) bool { return s.sessions.recs.At(slot).id == id },
 	)
 }
@@ -122,7 +120,7 @@ func (s *state) findOldestByAddress(address [16]byte) uint32 {
 }
 
 func (s *state) mutableSession(slot uint32) *sessionRec {
-	return s.sessions.recs.Mutable(slot, s.shared)
+	return s.sessions.recs.Mutable(slot, s.SnapshotGen)
 }
 
 // isActive reports whether a stored session is active at the replicated clock. Validity never depends on removal, which
@@ -130,17 +128,17 @@ func (s *state) mutableSession(slot uint32) *sessionRec {
 func (s *state) isActive(slot uint32) bool {
 	r := s.sessions.recs.At(slot)
 	u := s.users.recs.At(r.user)
-	return !u.isDisabled() && !s.isBulkRevoked(u, r) && s.clock < s.sessionDeadlineMS(r) && s.isParentAlive(r)
+	return !u.isDisabled() && !s.isBulkRevoked(u, r) && s.ClockMS < s.sessionDeadlineMS(r) && s.isParentAlive(r)
 }
 
 // storeSession inserts and indexes a record with a higher sequence number than all others.
 func (s *state) storeSession(rec sessionRec) uint32 {
 	ss := &s.sessions
-	slot := ss.recs.Alloc(s.shared)
+	slot := ss.recs.Alloc(s.SnapshotGen)
 	ss.links.EnsureAllocated(slot)
 	*s.mutableSession(slot) = rec
-	ss.byKey.Insert(s.hasher.HashRandomBytes(rec.key[:]), slot)
-	ss.byID.Insert(s.hasher.HashRandomBytes(rec.id[:]), slot)
+	ss.byKey.Insert(s.Hasher.HashRandomBytes(rec.key[:]), slot)
+	ss.byID.Insert(s.Hasher.HashRandomBytes(rec.id[:]), slot)
 	ss.order.Append(rec.seq, slot)
 	s.addToUserIndex(slot, &rec)
 	s.addToAddressIndex(slot, rec.address)
@@ -161,7 +159,7 @@ func (s *state) removeSession(slot uint32, cause SessionEndCause) {
 	ss := &s.sessions
 	rec := *ss.recs.At(slot)
 	if !s.isAnonymous(&rec) {
-		s.activity.currentInterval().ends[cause]++
+		s.activity.CountEnd(int(cause))
 		if s.events != nil {
 			s.emitSessionEvent(EventSessionEnded, slot, func(e *Event) { e.Cause = cause })
 		}
@@ -179,17 +177,17 @@ func (s *state) removeSession(slot uint32, cause SessionEndCause) {
 	s.removeFromAddressIndex(slot, rec.address)
 	s.removeFromUserIndex(slot, &rec)
 	ss.order.Remove(rec.seq)
-	ss.byID.Remove(s.hasher.HashRandomBytes(rec.id[:]), slot)
-	ss.byKey.Remove(s.hasher.HashRandomBytes(rec.key[:]), slot)
+	ss.byID.Remove(s.Hasher.HashRandomBytes(rec.id[:]), slot)
+	ss.byKey.Remove(s.Hasher.HashRandomBytes(rec.key[:]), slot)
 	s.dropKeyHistory(slot)
-	s.countSealKeyUses(s.arena.Get(rec.attributes), -1)
-	s.arena.Free(rec.attributes, s.shared)
-	s.arena.Free(rec.agent, s.shared)
+	s.releaseSealKeys(s.arena.Get(rec.attributes))
+	s.arena.Free(rec.attributes)
+	s.arena.Free(rec.agent)
 	s.freeValue(&rec)
 	if rec.flags&sessionRelated != 0 {
-		s.arena.Free(s.optionalFieldsOf(&rec).related, s.shared)
+		s.arena.Free(s.optionalFieldsOf(&rec).related)
 	}
-	s.arena.Free(rec.extras, s.shared)
+	s.arena.Free(rec.extras)
 	ss.freeSessionIndexNodes(slot)
 	*s.mutableSession(slot), *ss.links.At(slot) = sessionRec{}, sessionIndexPositions{}
 	if ss.recs.Release(slot) {
@@ -222,9 +220,9 @@ func (s *state) adjustSessionCounts(rec *sessionRec, delta int) {
 // replaceSessionKey replaces a session's key. The old key becomes unknown.
 func (s *state) replaceSessionKey(slot uint32, key session.KeyHash) {
 	rec := s.mutableSession(slot)
-	s.sessions.byKey.Remove(s.hasher.HashRandomBytes(rec.key[:]), slot)
+	s.sessions.byKey.Remove(s.Hasher.HashRandomBytes(rec.key[:]), slot)
 	rec.key = key
-	s.sessions.byKey.Insert(s.hasher.HashRandomBytes(key[:]), slot)
+	s.sessions.byKey.Insert(s.Hasher.HashRandomBytes(key[:]), slot)
 }
 
 // sessionsInOrder iterates over all stored sessions in the order of their creation. The caller may remove them.
@@ -244,9 +242,6 @@ func (s *state) sessionsInOrder() iter.Seq2[uint32, *sessionRec] {
 // lists it and includes it in statistics. Otherwise it is a normal session: limits count it, it expires, and revoking
 // its user's sessions at any node revokes it.
 
-// maxNodeBytes bounds the id of a node.
-const maxNodeBytes = 128
-
 // sessionOwnerNodeTable lists the nodes that own sessions. Records refer to them by index, which differs between
 // servers.
 type sessionOwnerNodeTable struct {
@@ -264,11 +259,6 @@ type sessionOwnerNode struct {
 type userSessionListKey struct {
 	user      uint32
 	permanent bool
-}
-
-// isValidNodeID reports whether id is a valid node id.
-func isValidNodeID(id string) bool {
-	return id != "" && len(id) <= maxNodeBytes && utf8.ValidString(id)
 }
 
 // ensureOwnerNodeIndex returns the index of a node, adding it if needed.
@@ -315,7 +305,7 @@ func (s *state) setOwnerNode(slot uint32, owned uint8) {
 	x := s.optionalFieldsOf(rec)
 	rec.flags, x.node = rec.flags&^sessionNodeLocal|owned, 0
 	if owned != 0 {
-		x.node = s.ensureOwnerNodeIndex(s.origin)
+		x.node = s.ensureOwnerNodeIndex(s.Origin)
 	}
 	s.setOptionalFields(rec, x)
 	s.adjustOwnerNodeSessionCounts(rec, 1, true)
@@ -332,7 +322,8 @@ func (s *state) adjustOwnerNodeSessionCounts(rec *sessionRec, delta int, active 
 		return
 	}
 	key := userSessionListKey{rec.user, rec.isPermanent()}
-	if owner.active[key] += delta; owner.active[key] == 0 {
+	owner.active[key] += delta
+	if owner.active[key] == 0 {
 		delete(owner.active, key)
 	}
 }

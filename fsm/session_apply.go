@@ -2,12 +2,15 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
@@ -18,7 +21,7 @@ func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Er
 	if err != nil {
 		return err
 	}
-	at := s.clock
+	at := s.ClockMS
 	if c.UsedMs > 0 {
 		at = min(at, c.UsedMs)
 	}
@@ -44,10 +47,10 @@ type commandWithSessionKey interface {
 
 // resolvePresentedKey finds the active session whose key a command presents, itself or through a service.
 func (s *state) resolvePresentedKey(c commandWithSessionKey, a *fsmpb.Caller) (p presentedKey, err *session.Error) {
-	var ok bool
-	if p.key, ok = parseKeyHash(c.GetKeyHash()); !ok || !validAddress(c.GetAddress()) {
-		return p, errMalformedCommand()
+	if err := cmp.Or(check.KeyHash("key_hash", c.GetKeyHash()), check.Address("address", c.GetAddress())); err != nil {
+		return p, err
 	}
+	p.key = session.KeyHash(c.GetKeyHash())
 	if a != nil {
 		if p.by, err = s.authorize(a, 0); err != nil {
 			return p, err
@@ -92,7 +95,7 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 		return contract.ErrVersionMismatch("attributes")
 	}
 	old := s.arena.Get(rec.attributes)
-	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attributeSizeLimit(c.MaxAttributesBytes))
+	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -115,10 +118,9 @@ func (s *state) storeAttributesWithNewVersion(slot uint32, blob []byte) {
 // storeAttributes replaces a session's attribute blob.
 func (s *state) storeAttributes(slot uint32, blob []byte) {
 	rec := s.mutableSession(slot)
-	s.countSealKeyUses(s.arena.Get(rec.attributes), -1)
-	s.countSealKeyUses(blob, 1)
-	s.arena.Free(rec.attributes, s.shared)
-	rec.attributes = s.arena.Put(blob)
+	s.releaseSealKeys(s.arena.Get(rec.attributes))
+	s.retainSealKeys(blob)
+	s.arena.Replace(&rec.attributes, blob)
 }
 
 func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Error {
@@ -126,13 +128,10 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	if err != nil {
 		return withField("attributes", err)
 	}
-	var idle time.Duration
-	if c.IdleMs != nil {
-		var isValid bool
-		if idle, isValid = parseIdleOverride(*c.IdleMs); !isValid {
-			return errInvalid("idle_timeout_s")
-		}
+	if err := checkIdleOverride("idle_timeout_s", c.GetIdleMs()); err != nil {
+		return err
 	}
+	idle := time.Duration(c.GetIdleMs()) * time.Millisecond
 	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
 		return err
@@ -146,7 +145,7 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 		return errIdleTimeoutForbidden()
 	}
 	old := s.arena.Get(rec.attributes)
-	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attributeSizeLimit(c.MaxAttributesBytes))
+	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -165,11 +164,11 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 // write.
 func (s *state) checkReservedAttributeChanges(
 	changes []*fsmpb.AttributeChange,
-) ([]*fsmpb.AttributeChange, *session.Error) {
+) (attrs.Changes, *session.Error) {
 	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool {
 		return !strings.HasPrefix(c.Name, contract.ReservedAttributePrefix)
 	}) {
-		return nil, errMalformedCommand()
+		return nil, session.Invalid("", "a name is not reserved")
 	}
 	return s.checkUnsealedAttributeChanges(changes)
 }
@@ -190,8 +189,13 @@ func (s *state) setSessionIdleTimeout(slot uint32, idle time.Duration) {
 const MaxBatchTouches = 512
 
 func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
-	if len(c.Touches) > MaxBatchTouches || !allValid(c.Touches, validTouch) {
-		return errMalformedCommand()
+	if err := check.Count("touches", len(c.Touches), MaxBatchTouches); err != nil {
+		return err
+	}
+	for _, t := range c.Touches {
+		if err := checkTouch(t); err != nil {
+			return check.Within("touches", err)
+		}
 	}
 	for _, t := range c.Touches {
 		slot := s.findTouched(t)
@@ -200,10 +204,10 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 		}
 		switch r := s.sessions.recs.At(slot); {
 		case !r.belongsToApplication():
-			s.advanceTimers(slot, t.Tickle, min(t.UsedMs, s.clock)) // the node has checked NoTickle
+			s.advanceTimers(slot, t.Tickle, min(t.UsedMs, s.ClockMS)) // the node has checked NoTickle
 			continue
 		case s.optionalFieldsOf(r).idleMS == t.TtlMs:
-			s.advanceTimers(slot, false, min(t.UsedMs, s.clock)) // session keys store no separate activity
+			s.advanceTimers(slot, false, min(t.UsedMs, s.ClockMS)) // session keys store no separate activity
 		}
 		if t.Timestamps != nil {
 			s.updateTimestamps(slot, t.Timestamps)
@@ -212,17 +216,21 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 	return nil
 }
 
-func validTouch(t *fsmpb.Touch) bool {
-	_, isHash := parseKeyHash(t.KeyHash)
-	return len(t.Id) == session.IDBytes && t.UsedMs > 0 && (isHash || len(t.KeyHash) == 0) &&
-		(t.Timestamps == nil || validTimestampUpdate(t.Timestamps))
+func checkTouch(t *fsmpb.Touch) *session.Error {
+	return cmp.Or(
+		check.SessionID("id", t.Id),
+		check.That("used_ms", t.UsedMs > 0, "is not positive"),
+		check.OptionalLen("key_hash", t.KeyHash, len(session.KeyHash{})),
+		check.That("timestamps", t.Timestamps == nil || validTimestampUpdate(t.Timestamps), "are invalid"),
+	)
 }
 
 // findTouched returns the active session that a touch names or that has inherited its timer, or 0.
 func (s *state) findTouched(t *fsmpb.Touch) uint32 {
 	slot := s.findByID(session.ID(t.Id))
-	if hash, ok := parseKeyHash(t.KeyHash); slot == 0 && ok {
-		if slot = s.findByKeyHash(hash); slot != 0 && !s.sessions.recs.At(slot).inheritedTimer() {
+	if slot == 0 && len(t.KeyHash) > 0 {
+		slot = s.findByKeyHash(session.KeyHash(t.KeyHash))
+		if slot != 0 && !s.sessions.recs.At(slot).inheritedTimer() {
 			return 0
 		}
 	}
@@ -259,7 +267,7 @@ func (s *state) updateTimestamps(slot uint32, u *fsmpb.TimestampUpdate) {
 	if s.storedValue(r).OriginalLen() > maxRewriteBytes { // it has grown since the save
 		return
 	}
-	o := s.newOverlay(s.applicationOf(r), s.clock, 0)
+	o := s.newOverlay(s.applicationOf(r), s.ClockMS, 0)
 	o.tx = &fsmpb.Transaction{}
 	c := o.loadKey(s.redisKeyOf(r))
 	text, ok := advanceTimestamps(stringOrField(c.Value, string(u.Field)), u)
@@ -305,4 +313,8 @@ func advanceTimestamps(stored string, u *fsmpb.TimestampUpdate) (saved string, o
 		copy(timestamp, c.New)
 	}
 	return string(text), sha256.Sum256(text) == [sha256.Size]byte(u.Digest)
+}
+
+func allValid[T any](all []T, valid func(T) bool) bool {
+	return !slices.ContainsFunc(all, func(v T) bool { return !valid(v) })
 }

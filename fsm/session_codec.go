@@ -2,10 +2,14 @@ package fsm
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/compress"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
@@ -18,13 +22,13 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 	*m = fsmpb.StoredSession{
 		KeyHash: r.key[:], Id: r.id[:], User: e.userName(r.user), Policy: e.policies[r.policy], Number: r.number,
 		CreatedMs: r.createdMS, LastUseMs: r.lastUseMS, LastActivityMs: r.lastActivity(x),
-		AuthMs: cmp.Or(history.authMS,
-			r.createdMS), Permanent: r.isPermanent(), BindAddress: r.flags&sessionAddressBound != 0,
+		AuthMs:    cmp.Or(history.authMS, r.createdMS),
+		Permanent: r.isPermanent(), BindAddress: r.flags&sessionAddressBound != 0,
 		Roles: roleSets.proto[r.roles], Methods: methodSets.proto[r.authMethods()], Confined: r.methods&confinedToPolicy != 0,
-		Address: identityHashBytes(r.address), UserAgent: string(e.blob(r.agent)),
-		Attributes: attributeBlobToProto(e.blob(r.attributes)), AttributesVersion: r.attributesVersion,
-		Audience: string(related.audience), Label: related.label, Parent: identityHashBytes(related.parent),
-		SubjectHash: identityHashBytes(related.subject), SidHash: identityHashBytes(related.sid),
+		Address: bytesOrNil(r.address), UserAgent: string(e.blob(r.agent)),
+		Attributes: attrs.Blob(e.blob(r.attributes)).Proto(), AttributesVersion: r.attributesVersion,
+		Audience: string(related.audience), Label: related.label, Parent: bytesOrNil(related.parent),
+		SubjectHash: bytesOrNil(related.subject), SidHash: bytesOrNil(related.sid),
 		Claims: related.claims.toProto(),
 	}
 	if r.isFromProvider() {
@@ -53,9 +57,10 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 	}
 	for _, k := range history.retired {
 		retired := &fsmpb.RetiredKey{Hash: k.hash[:], GraceMs: k.graceMS}
-		if m.Retired = append(m.Retired, retired); k.graceMS != 0 {
+		if k.graceMS != 0 {
 			retired.Sealed = k.sealed[:]
 		}
+		m.Retired = append(m.Retired, retired)
 	}
 	return m
 }
@@ -76,172 +81,237 @@ type decodedSession struct {
 
 // decodeSession validates a session by itself. sessionImportBatch.check validates it against other sessions.
 func (s *state) decodeSession(m *fsmpb.StoredSession, b recordDecodeLimits) (n decodedSession, err *session.Error) {
-	if field := cmp.Or(n.decodeIdentifiers(s, m, b), n.decodeTimers(m, s.clock, b),
-		n.decodeKeyRotationHistory(m, s.clock)); field != "" {
-		return n, errInvalidStoredRecord(field)
+	if err := n.decodeIdentifiers(s, m, b); err != nil {
+		return n, err
+	}
+	if err := n.decodeRights(m); err != nil {
+		return n, err
+	}
+	if err := n.decodeTimers(m, s.ClockMS, b); err != nil {
+		return n, err
+	}
+	if err := n.decodeKeyHistory(m, s.ClockMS); err != nil {
+		return n, err
 	}
 	if n.attributes, err = s.buildInitialAttributeBlob(nil, m.Attributes, contract.MaxAttributesBytes); err != nil {
 		return n, withField("attributes", err)
 	}
-	if n.agent = m.UserAgent; len(n.agent) > contract.MaxUserAgentBytes {
-		return n, errClusterLimit("user_agent")
+	if len(m.UserAgent) > contract.MaxUserAgentBytes {
+		return n, reject.ClusterLimit("user_agent")
 	}
-	if field := cmp.Or(n.decodeOwnerNodeAndRelations(m), n.decodeValue(s, m),
-		n.decodeDevice(m.Device, s.clock)); field != "" {
-		return n, errInvalidStoredRecord(field)
+	n.agent = m.UserAgent
+	if err := n.decodeOwnerNode(m); err != nil {
+		return n, err
 	}
-	return n, nil
+	if err := n.decodeRelations(m); err != nil {
+		return n, err
+	}
+	if err := n.decodeValue(s, m); err != nil {
+		return n, err
+	}
+	err = n.decodeDevice(m.Device, s.ClockMS)
+	return n, err
 }
 
-// decodeIdentifiers decodes the fields that identify a stored session. Like the decode methods below, it returns the
-// name of an invalid field, or "".
-func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b recordDecodeLimits) (field string) {
+// decodeIdentifiers decodes the fields that identify a stored session, its user and its policy.
+func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b recordDecodeLimits) *session.Error {
+	if err := cmp.Or(check.KeyHash("key_hash", m.KeyHash), check.SessionID("id", m.Id)); err != nil {
+		return err
+	}
+	user := s.findUser(m.User)
+	if user == 0 {
+		return session.Invalid("user", "does not exist")
+	}
+	policyIndex, p := s.policies.find(m.Policy)
+	n.rec = sessionRec{
+		key: session.KeyHash(m.KeyHash), id: session.ID(m.Id), user: user, number: m.Number, policy: policyIndex,
+		attributesVersion: m.AttributesVersion,
+	}
+	copy(n.rec.address[:], m.Address)
+	return cmp.Or(
+		check.Range("number", m.Number, 1, s.users.recs.At(user).lastNumber),
+		check.That("policy", p != nil, "does not exist"),
+		check.Address("address", m.Address),
+		check.Range("attributes_version", m.AttributesVersion, 0, b.counter),
+	)
+}
+
+// decodeRights decodes the roles and the authentication methods.
+func (n *decodedSession) decodeRights(m *fsmpb.StoredSession) *session.Error {
+	roles, rolesErr := parseRoles("roles", m.Roles)
+	methods, known := methodSets.toBitmask(m.Methods)
+	n.rec.roles, n.rec.methods = roles, methods
+	setFlag(&n.rec.methods, confinedToPolicy, m.Confined)
+	isExclusive := methods&(methodDelegation|methodOIDC) != 0
+	return cmp.Or(
+		rolesErr,
+		check.That("roles", roles != 0, "are missing"),
+		check.That("methods", known && methods != 0, "are missing or unknown"),
+		check.That("methods", !isExclusive || bits.OnesCount8(methods) == 1, "combine delegation or oidc with another"),
+		check.That("methods", !m.Confined || methods&methodService != 0, "lack service, but the session is confined"),
+	)
+}
+
+func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clockMS int64, b recordDecodeLimits) *session.Error {
+	idleMS := m.GetIdleMs()
+	idleErr := check.Range("idle_ms", idleMS, 0, contract.MaxTimeout.Milliseconds())
+	if m.Value == nil { // the TTL of a session key has no minimum
+		idleErr = checkIdleOverride("idle_ms", idleMS)
+	}
 	rec := &n.rec
-	var ok bool
-	if rec.key, ok = parseKeyHash(m.KeyHash); !ok {
-		return "key_hash"
+	isTickled := m.LastActivityMs < m.LastUseMs
+	err := cmp.Or(
+		checkRecordTime("created_ms", m.CreatedMs, b.createdMS),
+		checkRecordTime("last_use_ms", m.LastUseMs, clockMS),
+		check.Range("last_activity_ms", m.LastActivityMs, 0, m.LastUseMs),
+		check.That("last_activity_ms", !m.Permanent || !isTickled, "precedes the last use of a permanent session"),
+		check.That("bind_address", !m.BindAddress || rec.address != [16]byte{}, "is set without an address"),
+		idleErr,
+		check.That("idle_ms", !m.Permanent || m.IdleMs == nil, "is set for a permanent session"),
+		check.That("idle_ms", m.WindowMs >= 0 && m.WindowMs <= idleMS, "has a window_ms that is negative or longer"),
+	)
+	if err != nil {
+		return err
 	}
-	if rec.id, ok = parseSessionID(m.Id); !ok {
-		return "id"
-	}
-	if rec.user = s.findUser(m.User); rec.user == 0 {
-		return "user"
-	}
-	if rec.number = m.Number; m.Number == 0 || m.Number > s.users.recs.At(rec.user).lastNumber {
-		return "number"
-	}
-	var p *policy
-	if rec.policy, p = s.policies.find(m.Policy); p == nil {
-		return "policy"
-	}
-	if rec.roles, ok = roleSets.toBitmask(m.Roles); !ok || rec.roles == 0 {
-		return "roles"
-	}
-	if rec.methods, ok = methodSets.toBitmask(m.Methods); !ok || rec.methods == 0 ||
-		rec.methods > methodDelegation && !rec.isFromProvider() || m.Confined && rec.methods&methodService == 0 {
-		return "methods"
-	}
-	rec.methods |= confinedToPolicy * boolToByte(m.Confined)
-	if copy(rec.address[:], m.Address); !validAddress(m.Address) {
-		return "address"
-	}
-	if rec.attributesVersion = m.AttributesVersion; m.AttributesVersion > b.counter {
-		return "attributes_version"
-	}
-	return ""
-}
-
-func (n *decodedSession) decodeTimers(m *fsmpb.StoredSession, clock int64, b recordDecodeLimits) (field string) {
-	rec, idle := &n.rec, m.GetIdleMs()
-	_, validIdle := parseIdleOverride(idle)
-	validIdle = validIdle || m.Value != nil && idle <= contract.MaxTimeout.Milliseconds() // TTLs have no minimum
-	switch {
-	case m.CreatedMs < 0 || m.CreatedMs > b.createdMS:
-		return "created_ms"
-	case m.LastUseMs < 0 || m.LastUseMs > clock:
-		return "last_use_ms"
-	case m.LastActivityMs < 0 || m.LastActivityMs > m.LastUseMs, m.Permanent && m.LastActivityMs != m.LastUseMs:
-		return "last_activity_ms"
-	case m.BindAddress && rec.address == ([16]byte{}):
-		return "bind_address"
-	case !validIdle, m.Permanent && m.IdleMs != nil, m.WindowMs < 0 || m.WindowMs > idle:
-		return "idle_ms"
-	}
-	rec.createdMS, rec.lastUseMS, n.extras.idleMS, n.extras.windowMS = m.CreatedMs, m.LastUseMs, idle, m.WindowMs
-	rec.flags |= sessionPermanent*boolToByte(m.Permanent) | sessionAddressBound*boolToByte(m.BindAddress) |
-		sessionIdleOverride*boolToByte(m.IdleMs != nil)
-	if m.LastActivityMs < m.LastUseMs {
+	rec.createdMS, rec.lastUseMS = m.CreatedMs, m.LastUseMs
+	n.extras.idleMS, n.extras.windowMS = idleMS, m.WindowMs
+	setFlag(&rec.flags, sessionPermanent, m.Permanent)
+	setFlag(&rec.flags, sessionAddressBound, m.BindAddress)
+	setFlag(&rec.flags, sessionIdleOverride, m.IdleMs != nil)
+	if isTickled {
 		rec.flags |= sessionTickled
 		n.extras.activityMS = m.LastActivityMs
 	}
-	return ""
+	return nil
 }
 
-func (n *decodedSession) decodeKeyRotationHistory(m *fsmpb.StoredSession, clock int64) (field string) {
+func (n *decodedSession) decodeKeyHistory(m *fsmpb.StoredSession, clockMS int64) *session.Error {
 	if m.AuthMs != m.CreatedMs {
-		if n.history.authMS = m.AuthMs; m.AuthMs <= 0 || m.AuthMs > clock {
-			return "auth_ms"
+		err := cmp.Or(check.That("auth_ms", m.AuthMs != 0, "is missing"), checkRecordTime("auth_ms", m.AuthMs, clockMS))
+		if err != nil {
+			return err
 		}
+		n.history.authMS = m.AuthMs
 	}
-	if len(m.Retired) > contract.MaxRetiredKeys {
-		return "retired"
+	if err := check.Count("retired", len(m.Retired), contract.MaxRetiredKeys); err != nil {
+		return err
 	}
-	var k retiredKey
-	for _, key := range m.Retired {
-		hash, ok := parseKeyHash(key.Hash)
-		switch {
-		case !ok || key.GraceMs < k.graceMS || len(key.Sealed) != len(k.sealed)*int(boolToByte(key.GraceMs != 0)):
-			return "retired"
-		case key.GraceMs > clock+contract.MaxRotateGrace.Milliseconds():
-			return "grace_ms"
+	var previousGraceMS int64
+	for _, stored := range m.Retired {
+		k := retiredKey{graceMS: stored.GraceMs}
+		sealedBytes := 0 // the successor is erased when the grace period is over
+		if k.graceMS != 0 {
+			sealedBytes = len(k.sealed)
 		}
-		k = retiredKey{hash: hash, graceMS: key.GraceMs}
-		copy(k.sealed[:], key.Sealed)
+		err := cmp.Or(
+			check.KeyHash("retired", stored.Hash),
+			check.That("retired", k.graceMS >= previousGraceMS, "has a grace period that ends before an earlier key's"),
+			check.That("retired", len(stored.Sealed) == sealedBytes, "has a sealed successor of the wrong length"),
+			checkRecordTime("grace_ms", k.graceMS, clockMS+contract.MaxRotateGrace.Milliseconds()),
+		)
+		if err != nil {
+			return err
+		}
+		k.hash = session.KeyHash(stored.Hash)
+		copy(k.sealed[:], stored.Sealed)
 		n.history.retired = append(n.history.retired, k)
+		previousGraceMS = k.graceMS
 	}
-	return ""
+	return nil
 }
 
-// decodeOwnerNodeAndRelations decodes the owning node and the relations.
-func (n *decodedSession) decodeOwnerNodeAndRelations(m *fsmpb.StoredSession) (field string) {
-	if n.node = m.Node; n.node != "" && !isValidNodeID(n.node) {
-		return "node"
+// decodeOwnerNode decodes the node that owns a node-local session.
+func (n *decodedSession) decodeOwnerNode(m *fsmpb.StoredSession) *session.Error {
+	if m.Node == "" {
+		return nil
 	}
-	n.related, field = parseRelations(m)
-	var ok bool
-	if n.related.parent, ok = parseSessionID(m.Parent); !ok && len(m.Parent) > 0 {
-		return "parent"
-	}
-	if n.related.claims, ok = parseClaims(m.Claims); !ok || m.Claims != nil && len(m.Parent) > 0 {
-		return "claims"
-	}
-	if n.provider = m.Provider; n.rec.isFromProvider() != (m.Provider != nil) ||
-		m.Provider != nil && (!isValidProviderSession(m.Provider) || m.Claims == nil || m.Permanent) {
-		return "provider"
-	}
-	n.rec.flags |= sessionNodeLocal*boolToByte(n.node != "") | sessionRelated*boolToByte(n.related != sessionRelations{})
-	return field
+	n.node = m.Node
+	n.rec.flags |= sessionNodeLocal
+	return check.NodeID("node", m.Node)
 }
 
-func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) (field string) {
+func (n *decodedSession) decodeRelations(m *fsmpb.StoredSession) *session.Error {
+	related, relationsErr := parseRelations(m)
+	claims, claimsErr := parseClaims(m.Claims)
+	hasProvider := m.Provider != nil
+	err := cmp.Or(
+		check.OptionalSessionID("parent", m.Parent),
+		claimsErr,
+		check.That("claims", m.Claims == nil || len(m.Parent) == 0, "are set for a delegated session"),
+		check.That("provider", hasProvider == n.rec.isFromProvider(), "must be set exactly with the method oidc"),
+		checkProviderSession(m.Provider),
+		check.That("provider", !hasProvider || m.Claims != nil, "requires claims"),
+		check.That("provider", !hasProvider || !m.Permanent, "is set for a permanent session"),
+		relationsErr,
+	)
+	if err != nil {
+		return err
+	}
+	copy(related.parent[:], m.Parent)
+	related.claims = claims
+	n.related, n.provider = related, m.Provider
+	setFlag(&n.rec.flags, sessionRelated, related != sessionRelations{})
+	return nil
+}
+
+// decodeValue decodes the value of an application's session.
+func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) *session.Error {
 	v := m.Value
 	if v == nil {
-		return ""
+		return nil
 	}
 	a := s.findApplication(v.Application)
+	hasNativeFields := n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0
 	switch {
 	case a == nil:
-		return "application"
-	case v.Database >= keyspace.Databases || len(v.Prefix) > contract.MaxPrefixBytes:
-		return "prefix"
-	case !isValidValueBlob(v.Value) || m.AttributesVersion > s.version,
-		n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0:
-		return "value"
+		return session.Invalid("application", "does not exist")
+	case v.Database >= keyspace.Databases:
+		return session.Invalid("prefix", "is in database %d, which clients cannot select", v.Database)
+	case len(v.Prefix) > contract.MaxPrefixBytes:
+		return check.LenRange("prefix", v.Prefix, 0, contract.MaxPrefixBytes)
+	case !isValidValueBlob(v.Value):
+		return session.Invalid("value", "is malformed or too large")
+	case m.AttributesVersion > s.version:
+		return session.Invalid("value", "has a version above the cluster's")
+	case hasNativeFields:
+		return session.Invalid("value", "is set for a session with attributes, retired keys or other options of a login")
 	case a.tables[v.Database].Get(n.rec.key) != nil:
-		return "key_hash"
+		return session.Invalid("key_hash", "is also that of a plain key")
 	}
 	n.space, n.value = prefixGroupKey{a.user, uint8(v.Database), v.Prefix}, v.Value
 	n.rec.flags |= sessionInApplication
-	return ""
+	return nil
 }
 
-func (n *decodedSession) decodeDevice(d *fsmpb.StoredDevice, clock int64) (field string) {
+func (n *decodedSession) decodeDevice(d *fsmpb.StoredDevice, clockMS int64) *session.Error {
 	if d == nil {
-		return ""
+		return nil
 	}
-	valid := len(d.Secret) == contract.DeviceSecretBytes && len(d.PublicKey) <= contract.MaxDeviceKeyBytes &&
-		validKeyLifetime(d.KeyMs) && d.KeyExpiryMs <= clock+maxKeyLifetimeMS
-	if len(d.PublicKey) == 0 { // not bound yet
-		valid = len(d.Secret) == 0 && d.KeyMs == 0 && !d.Reported &&
-			d.KeyExpiryMs <= clock+contract.DeviceRegistrationTime.Milliseconds()
+	if n.rec.isPermanent() || n.rec.belongsToApplication() {
+		return session.Invalid("device", "is set for a permanent session or a session key")
 	}
-	if !valid || d.KeyExpiryMs <= 0 || n.rec.isPermanent() || n.rec.belongsToApplication() {
-		return "device"
+	if err := checkStoredDevice(d, clockMS); err != nil {
+		return session.Invalid("device", "%s %s", err.Field, err.Message)
 	}
 	n.deviceKeys = slices.Concat(d.Secret, d.PublicKey)
 	n.extras.device = deviceBindingFields{keyExpiryMS: d.KeyExpiryMs, keyLifetimeMS: d.KeyMs, reported: d.Reported}
 	n.rec.flags |= sessionNeedsDevice
-	return ""
+	return nil
+}
+
+func checkStoredDevice(d *fsmpb.StoredDevice, clockMS int64) *session.Error {
+	if len(d.PublicKey) == 0 { // not bound yet
+		return cmp.Or(
+			check.That("public_key", len(d.Secret) == 0 && d.KeyMs == 0 && !d.Reported, "is missing for a bound device"),
+			check.Range("key_expiry_ms", d.KeyExpiryMs, 1, clockMS+contract.DeviceRegistrationTime.Milliseconds()),
+		)
+	}
+	return cmp.Or(
+		check.Len("secret", d.Secret, contract.DeviceSecretBytes),
+		check.LenRange("public_key", d.PublicKey, 1, contract.MaxDeviceKeyBytes),
+		checkKeyLifetime("key_ms", d.KeyMs),
+		check.Range("key_expiry_ms", d.KeyExpiryMs, 1, clockMS+maxKeyLifetimeMS),
+	)
 }
 
 // sessionImportBatch holds the sessions that an import command has validated and will insert together. Loading a
@@ -263,7 +333,9 @@ func newSessionImportBatch() *sessionImportBatch {
 
 func (b *sessionImportBatch) add(n *decodedSession) {
 	b.sessions = append(b.sessions, n)
-	b.byID[n.rec.id], b.keys[n.rec.key], b.numbers[n.rec.user] = &n.rec, true, n.rec.number
+	b.byID[n.rec.id] = &n.rec
+	b.keys[n.rec.key] = true
+	b.numbers[n.rec.user] = n.rec.number
 	b.delegated[n.related.parent]++
 	for _, k := range n.history.retired {
 		b.keys[k.hash] = true
@@ -274,21 +346,24 @@ func (b *sessionImportBatch) add(n *decodedSession) {
 func (b *sessionImportBatch) check(s *state, n *decodedSession) *session.Error {
 	switch {
 	case b.byID[n.rec.id] != nil:
-		return errInvalidStoredRecord("id")
+		return session.Invalid("id", "occurs twice")
 	case n.rec.number <= max(b.numbers[n.rec.user], s.highestSessionNumberOfUser(n.rec.user)):
-		return errInvalidStoredRecord("number")
-	case !b.validParent(s, n):
-		return errInvalidStoredRecord("parent")
+		return session.Invalid("number", "is not above those of the user's earlier sessions")
 	case s.sessions.n+len(b.sessions) >= maxSessions:
-		return errClusterLimit("sessions")
+		return reject.ClusterLimit("sessions")
+	}
+	if err := b.checkParent(s, n); err != nil {
+		return err
 	}
 	for i := range len(n.history.retired) + 1 {
 		key := n.rec.key
 		if i < len(n.history.retired) {
 			key = n.history.retired[i].hash
 		}
-		if first := n.history.find(key); b.keys[key] || first >= 0 && first < i {
-			return errInvalidStoredRecord("key_hash")
+		first := n.history.find(key)
+		isRepeatedInHistory := first >= 0 && first < i
+		if b.keys[key] || isRepeatedInHistory {
+			return session.Invalid("key_hash", "occurs twice")
 		}
 		if s.isKeyTaken(key) {
 			return errImportedRecordConflict("key_hash")
@@ -297,20 +372,38 @@ func (b *sessionImportBatch) check(s *state, n *decodedSession) *session.Error {
 	return nil
 }
 
-func (b *sessionImportBatch) validParent(s *state, n *decodedSession) bool {
+// checkParent checks that a delegated session is one that its parent can have created.
+func (b *sessionImportBatch) checkParent(s *state, n *decodedSession) *session.Error {
 	r, id := &n.rec, n.related.parent
-	if id.IsZero() {
-		return !r.isDelegated()
+	if id.IsZero() == r.isDelegated() {
+		return session.Invalid("parent", "must be set exactly with the method delegation")
+	}
+	if !r.isDelegated() {
+		return nil
 	}
 	parent, siblings := b.byID[id], b.delegated[id]
 	if slot := s.findByID(id); slot != 0 {
-		parent, siblings = s.sessions.recs.At(slot), siblings+len(s.sessions.delegated[slot])
+		parent = s.sessions.recs.At(slot)
+		siblings += len(s.sessions.delegated[slot])
 	}
-	return parent != nil && !parent.isDelegated() && !parent.belongsToApplication() &&
-		siblings < contract.MaxDelegatedSessions &&
-		parent.user == r.user && parent.policy == r.policy && parent.isPermanent() == r.isPermanent() &&
-		r.isDelegated() && r.hasIdleOverride() != r.isPermanent() && !r.lastUseWasKeepAlive() &&
-		(n.related.label != "" || n.related.audience != "") && n.related.subject == contract.ProviderIdentityHash{}
+	var reason string
+	switch {
+	case parent == nil:
+		reason = "does not precede its delegated session"
+	case parent.isDelegated() || parent.belongsToApplication():
+		reason = "is a delegated session or a session key"
+	case siblings >= contract.MaxDelegatedSessions:
+		reason = "has too many delegated sessions"
+	case parent.user != r.user || parent.policy != r.policy || parent.isPermanent() != r.isPermanent():
+		reason = "differs in its user, policy or permanence"
+	case r.hasIdleOverride() == r.isPermanent() || r.lastUseWasKeepAlive():
+		reason = "is set, but the session does not have the timers of a delegated one"
+	case n.related.label == "" && n.related.audience == "":
+		reason = "is set, but the session has neither a label nor a site"
+	case n.related.subject != contract.ProviderIdentityHash{}:
+		reason = "is set, but the session has its own identity at a provider"
+	}
+	return check.That("parent", reason == "", reason)
 }
 
 // highestSessionNumberOfUser returns the highest number of a user's stored sessions.
@@ -327,10 +420,13 @@ func (s *state) highestSessionNumberOfUser(user uint32) (highest uint64) {
 // insertSession stores a valid session under a sequence number that is greater than all before.
 func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	rec, x := n.rec, n.extras
-	rec.seq, rec.agent, rec.attributes = seq, s.arena.Put([]byte(n.agent)), s.arena.Put(n.attributes)
+	rec.seq = seq
+	rec.agent = s.arena.Put([]byte(n.agent))
+	rec.attributes = s.arena.Put(n.attributes)
 	rec.keyHistory = s.arena.Put(n.history.encode())
 	n.related.claims = s.withProviderSession(n.related.claims, n.provider)
-	x.related, x.device.keys = s.arena.Put(n.related.encode()), s.arena.Put(n.deviceKeys)
+	x.related = s.arena.Put(n.related.encode())
+	x.device.keys = s.arena.Put(n.deviceKeys)
 	if rec.belongsToApplication() {
 		x.value = s.putValue(n.value)
 		x.space = s.ensurePrefixGroup(s.users.applications[n.space.user], n.space.database, n.space.prefix)
@@ -341,6 +437,6 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	s.setOptionalFields(&rec, x)
 	p := s.policies.byIndex[rec.policy]
 	p.latestCreationMS = max(p.latestCreationMS, rec.createdMS)
-	s.countSealKeyUses(n.attributes, 1)
+	s.retainSealKeys(n.attributes)
 	return s.storeSession(rec)
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyseal"
 	"github.com/hydrastore/hydrastore/session"
@@ -28,7 +30,7 @@ func (s *state) findByRetiredKey(h session.KeyHash) uint32 {
 	if s.sessions.byRetired.Len == 0 {
 		return 0
 	}
-	return s.sessions.byRetired.Find(s.hasher.HashRandomBytes(h[:]), func(slot uint32) bool {
+	return s.sessions.byRetired.Find(s.Hasher.HashRandomBytes(h[:]), func(slot uint32) bool {
 		p := s.keyHistoryOf(slot)
 		return p.find(h) >= 0
 	})
@@ -47,10 +49,10 @@ func (s *state) findSessionAndKeyState(h session.KeyHash, node string) (uint32, 
 			return 0, keyUnknown
 		}
 		state = keySuperseded
-		if p := s.keyHistoryOf(slot); s.clock < p.retired[p.find(h)].graceMS {
+		if p := s.keyHistoryOf(slot); s.ClockMS < p.retired[p.find(h)].graceMS {
 			state = keyInGrace
 		}
-	} else if end := s.keyExpiry(slot); end != 0 && s.clock >= end {
+	} else if end := s.keyExpiry(slot); end != 0 && s.ClockMS >= end {
 		state = keySuperseded
 	}
 	if s.sessions.recs.At(slot).belongsToApplication() || !s.isActive(slot) || !s.isSessionServedByNode(node, slot) {
@@ -81,7 +83,7 @@ func (s *state) resolveSessionKey(h session.KeyHash, address []byte, validated b
 // address and the command's outcome, unless it was valid when the request arrived (validated). For a device-bound
 // session it is only reported, because the user can prove possession of the device and a thief cannot.
 func (s *state) resolveKeyAnyAddress(h session.KeyHash, address []byte, validated bool) (uint32, keyState) {
-	slot, state := s.findSessionAndKeyState(h, s.origin)
+	slot, state := s.findSessionAndKeyState(h, s.Origin)
 	if state != keySuperseded {
 		return slot, state
 	}
@@ -99,7 +101,7 @@ func (s *state) resolveKeyAnyAddress(h session.KeyHash, address []byte, validate
 // removeSessionAndReportEnded removes a session as a side effect of a command, and adds it to Applied.Ended.
 func (s *state) removeSessionAndReportEnded(slot uint32, cause SessionEndCause) {
 	deadline := s.sessionDeadlineMS(s.sessions.recs.At(slot))
-	s.endedByCommands = append(s.endedByCommands, s.newEndedSession(slot, deadline, cause))
+	s.effects.ended = append(s.effects.ended, s.newEndedSession(slot, deadline, cause))
 	s.removeSession(slot, cause)
 }
 
@@ -143,7 +145,9 @@ func decodeKeyHistory(blob []byte) (p keyHistory) {
 	for blob = blob[min(8, len(blob)):]; len(blob) > 0; {
 		var k retiredKey
 		blob = blob[copy(k.hash[:], blob):]
-		if k.graceMS, blob = int64(readUint64At(blob, 0)), blob[8:]; k.graceMS != 0 {
+		k.graceMS = int64(readUint64At(blob, 0))
+		blob = blob[8:]
+		if k.graceMS != 0 {
 			blob = blob[copy(k.sealed[:], blob):]
 		}
 		p.retired = append(p.retired, k)
@@ -166,7 +170,8 @@ func (p *keyHistory) earliestGraceEnd() int64 {
 func (p *keyHistory) capGracePeriods(end, clock int64) {
 	for i := range p.retired {
 		k := &p.retired[i]
-		if k.graceMS = min(k.graceMS, end); k.graceMS <= clock {
+		k.graceMS = min(k.graceMS, end)
+		if k.graceMS <= clock {
 			k.graceMS, k.sealed = 0, [keyseal.SuccessorBytes]byte{}
 		}
 	}
@@ -176,12 +181,12 @@ func (p *keyHistory) capGracePeriods(end, clock int64) {
 // because presenting one is no sign of theft and must not revoke the session. Keys that are already superseded stay so.
 func (s *state) dropKeysInGracePeriod(slot uint32) {
 	p := s.keyHistoryOf(slot)
-	first := slices.IndexFunc(p.retired, func(k retiredKey) bool { return s.clock < k.graceMS })
+	first := slices.IndexFunc(p.retired, func(k retiredKey) bool { return s.ClockMS < k.graceMS })
 	if first < 0 {
 		return
 	}
 	for _, k := range p.retired[first:] { // grace deadlines never decrease, so all later keys are valid too
-		s.sessions.byRetired.Remove(s.hasher.HashRandomBytes(k.hash[:]), slot)
+		s.sessions.byRetired.Remove(s.Hasher.HashRandomBytes(k.hash[:]), slot)
 	}
 	p.retired = p.retired[:first]
 	s.setKeyHistory(slot, &p)
@@ -209,8 +214,7 @@ func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 		// normalize as decodeSession does, so that a replica restored from a snapshot counts the same memory
 		p.authMS = 0
 	}
-	s.arena.Free(rec.keyHistory, s.shared)
-	rec.keyHistory = s.arena.Put(p.encode())
+	s.arena.Replace(&rec.keyHistory, p.encode())
 	s.scheduleGraceExpiry(slot, p)
 }
 
@@ -223,8 +227,9 @@ type sessionDueTime struct {
 }
 
 func newDueTimeQueue() *btree.BTreeG[sessionDueTime] {
-	return btree.NewG(gracesDegree,
-		func(a, b sessionDueTime) bool { return a.ms < b.ms || a.ms == b.ms && a.seq < b.seq })
+	return btree.NewG(gracesDegree, func(a, b sessionDueTime) bool {
+		return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.seq, b.seq)) < 0
+	})
 }
 
 func (s *state) scheduleGraceExpiry(slot uint32, p *keyHistory) {
@@ -245,7 +250,7 @@ func (s *state) cancelGraceExpiry(slot uint32) {
 func (s *state) expireGracePeriods() {
 	for range gracesPerEntry {
 		first, ok := s.sessions.graces.Min()
-		if !ok || first.ms > s.clock {
+		if !ok || first.ms > s.ClockMS {
 			return
 		}
 		if s.awaitsDeviceBinding(first.slot) {
@@ -253,7 +258,7 @@ func (s *state) expireGracePeriods() {
 			continue
 		}
 		p := s.keyHistoryOf(first.slot)
-		p.capGracePeriods(forever, s.clock)
+		p.capGracePeriods(forever, s.ClockMS)
 		s.setKeyHistory(first.slot, &p)
 	}
 }
@@ -265,7 +270,7 @@ func (s *state) indexKeyHistory(slot uint32) {
 	}
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.Insert(s.hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
+		s.sessions.byRetired.Insert(s.Hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
 	}
 	s.scheduleGraceExpiry(slot, &p)
 }
@@ -277,7 +282,7 @@ func (s *state) dropKeyHistory(slot uint32) {
 	}
 	p := s.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.Remove(s.hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
+		s.sessions.byRetired.Remove(s.Hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
 	}
 	s.setKeyHistory(slot, &keyHistory{})
 }
@@ -299,8 +304,8 @@ type rotationRequest struct {
 
 func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.Error {
 	var rot rotationRequest
-	if !rot.parse(c) {
-		return errMalformedCommand()
+	if err := rot.parse(c); err != nil {
+		return err
 	}
 	presented, err := s.resolvePresentedKey(c, c.Caller)
 	if err != nil {
@@ -326,31 +331,41 @@ func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.
 }
 
 // parse performs the validation that does not depend on the state.
-func (rot *rotationRequest) parse(c *fsmpb.RotateSession) bool {
-	var ok bool
-	rot.successor, ok = parseKeyHash(c.SuccessorHash)
-	if !ok || len(c.SealedSuccessor) != copy(rot.sealed[:], c.SealedSuccessor) ||
-		len(c.SealedSuccessor) != len(rot.sealed) {
-		return false
+func (rot *rotationRequest) parse(c *fsmpb.RotateSession) *session.Error {
+	err := cmp.Or(
+		check.KeyHash("successor_hash", c.SuccessorHash),
+		check.Len("sealed_successor", c.SealedSuccessor, len(rot.sealed)),
+	)
+	if err != nil {
+		return err
 	}
-	switch a := c.Reauthentication; {
-	case a == nil:
-	case !a.External && (a.Roles != nil || a.Claims != nil):
-		return false
-	case !a.Trusted:
-		rot.methods = passwordAuthMethod(a.External)
-		if a.External {
-			var known bool
-			rot.externalRoles, known = parseExternalAuthRoles(a.Roles)
-			rot.claims, ok = parseClaims(a.Claims)
-			return known && ok
-		}
-	case c.Caller == nil || a.UserVersion != 0 || a.External:
-		return false
-	default:
+	rot.successor = session.KeyHash(c.SuccessorHash)
+	copy(rot.sealed[:], c.SealedSuccessor)
+	if c.Reauthentication == nil {
+		return nil
+	}
+	return check.Within("reauthentication", rot.parseReauthentication(c.Reauthentication, c.Caller != nil))
+}
+
+func (rot *rotationRequest) parseReauthentication(a *fsmpb.Reauthentication, hasCaller bool) *session.Error {
+	if !a.External && (a.Roles != nil || a.Claims != nil) {
+		return session.Invalid("external", "is required with roles or claims")
+	}
+	if a.Trusted {
 		rot.methods = methodService
+		return cmp.Or(
+			check.That("trusted", hasCaller, "requires a caller"),
+			check.That("trusted", a.UserVersion == 0 && !a.External, "excludes user_version and external"),
+		)
 	}
-	return true
+	rot.methods = passwordAuthMethod(a.External)
+	if !a.External {
+		return nil
+	}
+	var rolesErr, claimsErr *session.Error
+	rot.externalRoles, rolesErr = parseExternalRoles(a.Roles)
+	rot.claims, claimsErr = parseClaims(a.Claims)
+	return cmp.Or(rolesErr, claimsErr)
 }
 
 // checkRotation performs the remaining checks for rotating an active session.
@@ -369,10 +384,10 @@ func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, pres
 		return err
 	}
 	if s.isKeyTaken(rot.successor) {
-		return errConcurrentChange("successor_hash")
+		return reject.ConcurrentChange("successor_hash")
 	}
 	p := s.keyHistoryOf(presented.slot)
-	full := len(p.retired) == contract.MaxRetiredKeys && s.clock < p.retired[0].graceMS
+	full := len(p.retired) == contract.MaxRetiredKeys && s.ClockMS < p.retired[0].graceMS
 	if full && s.rotationGraceMS(presented.slot, rot) > 0 {
 		return contract.ErrRotatedTooOften() // the oldest key would be dropped within its grace period
 	}
@@ -409,7 +424,7 @@ func (s *state) rotationGraceMS(slot uint32, rot *rotationRequest) int64 {
 		return 0
 	}
 	if rot.device { // the browser may miss the new key and keep its cookie
-		return max(0, s.keyExpiry(slot)-s.clock)
+		return max(0, s.keyExpiry(slot)-s.ClockMS)
 	}
 	return s.policies.byIndex[rec.policy].RotateGrace.Milliseconds()
 }
@@ -419,25 +434,26 @@ func (s *state) rotateKey(slot uint32, rot *rotationRequest) {
 	grace := s.rotationGraceMS(slot, rot)
 	p := s.keyHistoryOf(slot)
 	// an old key can decrypt the key that replaced it, so it must not stay valid longer than that key
-	p.capGracePeriods(s.clock+grace, s.clock)
+	p.capGracePeriods(s.ClockMS+grace, s.ClockMS)
 	old := retiredKey{hash: s.sessions.recs.At(slot).key}
 	if grace > 0 {
-		old.graceMS, old.sealed = s.clock+grace, rot.sealed
+		old.graceMS, old.sealed = s.ClockMS+grace, rot.sealed
 	}
 	if len(p.retired) == contract.MaxRetiredKeys {
-		s.sessions.byRetired.Remove(s.hasher.HashRandomBytes(p.retired[0].hash[:]), slot)
+		s.sessions.byRetired.Remove(s.Hasher.HashRandomBytes(p.retired[0].hash[:]), slot)
 		p.retired = p.retired[1:]
 	}
 	p.retired = append(p.retired, old)
 	if rot.methods != 0 {
-		p.authMS = s.clock
+		p.authMS = s.ClockMS
 	}
 	s.replaceSessionKey(slot, rot.successor)
 	s.setKeyHistory(slot, &p)
-	s.sessions.byRetired.Insert(s.hasher.HashRandomBytes(old.hash[:]), slot)
+	s.sessions.byRetired.Insert(s.Hasher.HashRandomBytes(old.hash[:]), slot)
 	rec := s.mutableSession(slot)
 	rec.methods |= rot.methods
-	if rec.roles = s.rolesAfterRotation(rec); rot.externalRoles != 0 && !s.hasAccount(rec.user) {
+	rec.roles = s.rolesAfterRotation(rec)
+	if rot.externalRoles != 0 && !s.hasAccount(rec.user) {
 		rec.roles = rot.externalRoles
 	}
 	if rot.methods&(methodPassword|methodDirectory) != 0 {

@@ -68,10 +68,14 @@ func (m *Machine) runListing(f session.Filter, l sessionListing) (items []Sessio
 		l.budget = searchScanLimit // most steps are only a cheap test against the user set
 	}
 	l.limit = max(1, min(l.limit, session.MaxPageSize))
-	if l.done = !l.resolveFilter(f); !l.done &&
-		(l.head != 0 || l.users == nil || !l.walkSessionsOfMatchingUsers(f.Permanent)) {
-		l.run()
+	if !l.resolveFilter(f) {
+		return nil, l.nextSeq, true
 	}
+	isUserSearch := l.head == 0 && l.users != nil
+	if isUserSearch && l.walkSessionsOfMatchingUsers(f.Permanent) {
+		return l.items, l.nextSeq, l.done
+	}
+	l.run()
 	return l.items, l.nextSeq, l.done
 }
 
@@ -123,7 +127,7 @@ func (l *sessionListing) resolveFilter(f session.Filter) bool {
 		l.matches = append(l.matches, func(r *sessionRec) bool { return s.applicationOf(r) == a })
 	}
 	if f.IdleLongerThan > 0 {
-		latest := s.clock - f.IdleLongerThan.Milliseconds()
+		latest := s.ClockMS - f.IdleLongerThan.Milliseconds()
 		l.matches = append(l.matches, func(r *sessionRec) bool { return r.lastUseMS < latest })
 	}
 	if f.UserPrefix != "" {
@@ -243,7 +247,8 @@ func (l *sessionListing) walkAll(stopAt func(slot uint32) bool) {
 // visit examines one session. It returns false to end the call.
 func (l *sessionListing) visit(slot uint32) bool {
 	r := l.s.sessions.recs.At(slot)
-	if l.done = r.seq > l.maxSeq; l.done || l.budget <= 0 || len(l.items) == l.limit {
+	l.done = r.seq > l.maxSeq
+	if l.done || l.budget <= 0 || len(l.items) == l.limit {
 		return false
 	}
 	l.budget--
@@ -329,18 +334,21 @@ func (l *sessionListing) walkSessionsOfMatchingUsers(permanent bool) bool {
 	var found []uint32
 	var seen int
 	for _, user := range l.users.slots {
-		if seen++; user >= links.Len { // an import has cleared the state
+		seen++
+		if user >= links.Len { // an import has cleared the state
 			return false
 		}
 		head := *links.At(user).circularListHead(permanent)
 		for slot := head; slot != 0; {
-			if seen++; seen > maxSortedSessions {
+			seen++
+			if seen > maxSortedSessions {
 				return false
 			}
 			if l.isPastCursor(sessions.recs.At(slot).seq) {
 				found = append(found, slot)
 			}
-			if slot = sessions.nextInCircularList(slot, ofUser); slot == head {
+			slot = sessions.nextInCircularList(slot, ofUser)
+			if slot == head {
 				break
 			}
 		}

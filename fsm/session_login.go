@@ -8,7 +8,11 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/idempotency"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/seal"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -23,9 +27,9 @@ type loginRequest struct {
 	externalRoles uint8 // from an external authenticator
 	method        uint8
 	flags         uint8
-	idem          *idempotencyKey
-	writer        bool   // may set attributes regardless of the policy
-	blob          []byte // attributes
+	idempotency   *idempotency.Request // nil = the request has no idempotency key
+	writer        bool                 // may set attributes regardless of the policy
+	blob          []byte               // attributes
 	extras        optionalSessionFields
 	related       sessionRelations
 	replaces      *session.KeyHash // key of the session that the login replaces
@@ -41,24 +45,31 @@ func (l *loginRequest) isByAdmin() bool {
 	return l.roles&roleAdmin != 0 && l.flags&sessionPermanent == 0
 }
 
-type idempotencyKey struct{ scope, body [32]byte }
-
-// loginIdempotencyRecord records which session a request created, so that a repeat creates no second one.
-type loginIdempotencyRecord struct {
-	body [32]byte
-	seq  uint64
+func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
+	err := s.login(c, r)
+	s.emitLoginEvent(c, r.Repeated, err)
+	return err
 }
 
-func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
+// login creates the session, or answers a repeated request with the session of the first.
+func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 	var l loginRequest
-	if !l.parse(c) || c.Attempt != nil && !s.isValidLoginAttempt(c.Attempt) || c.NodeOnly && !isValidNodeID(s.origin) {
-		return errMalformedCommand()
+	if err := l.parse(c); err != nil {
+		return err
+	}
+	if err := s.throttle.CheckAttempt(c.Attempt); err != nil {
+		return err
+	}
+	if c.NodeOnly {
+		if err := check.NodeID("origin_node", s.Origin); err != nil {
+			return err
+		}
 	}
 	s.findSessionToReplace(c, &l) // early, because a superseded key revokes its session even if the login fails
 	if len(c.UserAgent) > contract.MaxUserAgentBytes {
-		return errClusterLimit("user_agent")
+		return reject.ClusterLimit("user_agent")
 	}
-	blob, err := s.buildInitialAttributeBlob(nil, c.Attributes, attributeSizeLimit(c.MaxAttributesBytes))
+	blob, err := s.buildInitialAttributeBlob(nil, c.Attributes, attrs.SizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("attributes", err)
 	}
@@ -77,12 +88,12 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		err = s.checkLoginPolicyUnchanged(c, &l)
 	}
 	if err == nil && (s.isKeyTaken(l.key) || s.findByID(l.id) != 0) {
-		err = errConcurrentChange("key_hash")
+		err = reject.ConcurrentChange("key_hash")
 	}
 	if err != nil {
 		return err
 	}
-	if l.idem != nil {
+	if l.idempotency != nil {
 		if err := s.replayLogin(&l, c.Address, r); err != nil {
 			return err
 		}
@@ -92,12 +103,13 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 		}
 	}
 	if s.sessions.n >= maxSessions {
-		return errClusterLimit("sessions")
+		return reject.ClusterLimit("sessions")
 	}
 	if s.loginSetsForbiddenAttributes(c, &l) {
 		return contract.ErrAttributesForbidden()
 	}
-	if s.findSessionToReplace(c, &l); l.old != 0 {
+	s.findSessionToReplace(c, &l)
+	if l.old != 0 {
 		if l.blob, err = s.inheritAttributes(c, &l, l.old); err != nil {
 			return err
 		}
@@ -117,56 +129,52 @@ func (s *state) createSession(c *fsmpb.CreateSession, r *fsmpb.Result) *session.
 }
 
 // parse performs the validation that does not depend on the state.
-func (l *loginRequest) parse(c *fsmpb.CreateSession) bool {
-	var key, id bool
-	l.key, key = parseKeyHash(c.KeyHash)
-	l.id, id = parseSessionID(c.Id)
-	if !key || !id || !validUserName(c.User) || !validAddress(c.Address) || len(c.Policy) > session.MaxPolicyNameBytes ||
-		keyFormats.decode(c.KeyFormat) == "" {
-		return false
+func (l *loginRequest) parse(c *fsmpb.CreateSession) *session.Error {
+	roles, rolesErr := parseExternalRoles(c.External.GetRoles())
+	claims, claimsErr := parseClaims(c.External.GetClaims())
+	related, relationsErr := parseRelations(c)
+	if err := cmp.Or(validateLogin(c), check.Within("external", cmp.Or(rolesErr, claimsErr)), relationsErr); err != nil {
+		return err
 	}
-	if c.Trusted && (c.Caller == nil || c.UserVersion != 0 || c.External != nil) || c.WritesLocal && !c.AttributesLocal {
-		return false
-	}
-	if c.External.GetGrantsPolicy() && c.Policy == "" {
-		return false
-	}
-	var known bool
-	if l.externalRoles, known = parseExternalAuthRoles(c.External.GetRoles()); !known {
-		return false
-	}
-	if len(c.Replaces) > 0 {
-		replaces, ok := parseKeyHash(c.Replaces)
-		if l.replaces = &replaces; !ok {
-			return false
-		}
-	}
-	if n := len(c.CarriedDigest); n != 0 && n != sha256.Size || !isEmptyOrValidSessionID(c.RevokeId) {
-		return false
-	}
-	var invalid string
-	if l.related, invalid = parseRelations(c); invalid != "" {
-		return false
-	}
-	if l.related.claims, known = parseClaims(c.External.GetClaims()); !known {
-		return false
-	}
-	if c.External.GetProvider() != nil && !isValidProviderLogin(c) {
-		return false
-	}
-	l.flags |= sessionRelated * boolToByte(l.related != sessionRelations{})
+	related.claims = claims
+	l.key, l.id = session.KeyHash(c.KeyHash), session.ID(c.Id)
+	l.externalRoles = roles
+	l.related = related
 	copy(l.address[:], c.Address)
-	if c.NodeOnly {
-		l.flags |= sessionNodeLocal
+	setFlag(&l.flags, sessionRelated, related != sessionRelations{})
+	setFlag(&l.flags, sessionNodeLocal, c.NodeOnly)
+	if len(c.Replaces) > 0 {
+		l.replaces = new(session.KeyHash(c.Replaces))
 	}
 	if c.Idempotency == nil {
-		return true
+		return nil
 	}
-	l.idem = &idempotencyKey{}
-	return len(c.Idempotency.ScopeHash) == copy(l.idem.scope[:], c.Idempotency.ScopeHash) &&
-		len(c.Idempotency.ScopeHash) == 32 &&
-		len(c.Idempotency.BodyHash) == copy(l.idem.body[:], c.Idempotency.BodyHash) &&
-		len(c.Idempotency.BodyHash) == 32
+	var err *session.Error
+	l.idempotency, err = idempotency.ParseRequest(c.Idempotency)
+	return err
+}
+
+// validateLogin checks the lengths of a login's fields, and their combinations.
+func validateLogin(c *fsmpb.CreateSession) *session.Error {
+	err := cmp.Or(
+		check.KeyHash("key_hash", c.KeyHash),
+		check.SessionID("id", c.Id),
+		check.UserName("user", c.User),
+		check.Address("address", c.Address),
+		check.LenRange("policy", c.Policy, 0, session.MaxPolicyNameBytes),
+		check.That("policy", c.Policy != "" || !c.External.GetGrantsPolicy(), "is required with external.grants_policy"),
+		check.That("key_format", keyFormats.decode(c.KeyFormat) != "", "is unknown"),
+		check.That("trusted", !c.Trusted || c.Caller != nil, "requires a caller"),
+		check.That("trusted", !c.Trusted || (c.UserVersion == 0 && c.External == nil), "excludes user_version and external"),
+		check.That("writes_local", !c.WritesLocal || c.AttributesLocal, "requires attributes_local"),
+		check.OptionalLen("replaces", c.Replaces, len(session.KeyHash{})),
+		check.OptionalLen("carried_digest", c.CarriedDigest, sha256.Size),
+		check.OptionalSessionID("revoke_id", c.RevokeId),
+	)
+	if err == nil && c.External.GetProvider() != nil {
+		return checkProviderLogin(c)
+	}
+	return err
 }
 
 // authorizeLogin checks that the user may log in, by a trusted login, an identity provider or a password.
@@ -198,7 +206,9 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 		if err == nil && !s.hasAccount(l.user) {
 			by.roles = l.externalRoles
 		}
-		l.roles, l.method, l.writer = by.roles, passwordAuthMethod(c.External != nil), l.writer || by.mayActForOthers()
+		l.roles = by.roles
+		l.method = passwordAuthMethod(c.External != nil)
+		l.writer = l.writer || by.mayActForOthers()
 		return by, err
 	}
 	l.roles, l.method = roleUser, methodService
@@ -224,12 +234,12 @@ func (s *state) authorizePasswordLogin(slot uint32, verified uint64, external bo
 	version := uint64(0)
 	if s.hasAccount(slot) {
 		u := s.users.recs.At(slot)
-		if u.isDisabled() || external && u.password != 0 {
+		if u.isDisabled() || (external && u.password != 0) {
 			return caller{}, contract.ErrUserChanged()
 		}
 		by.roles, version = u.roles, u.version
 	}
-	if version != verified || version == 0 && !external {
+	if version != verified || (version == 0 && !external) {
 		return caller{}, contract.ErrUserChanged()
 	}
 	if external && s.users.applications[slot] != nil { // a directory user of the same name must not get its key
@@ -275,7 +285,7 @@ func (s *state) chooseSessionTimeoutsAndBinding(
 	case p.BindAddress == session.BindStrict && len(c.Address) == 0, c.BindAddress && l.address == ([16]byte{}):
 		return errAddressRequired()
 	case c.Permanent && c.IdleMs != nil:
-		return errInvalid("idle_timeout_s")
+		return session.Invalid("idle_timeout_s", "is not allowed for a permanent session")
 	case c.Permanent && !p.PermanentAllowed:
 		return errPermanentSessionForbidden()
 	case c.Permanent:
@@ -287,10 +297,10 @@ func (s *state) chooseSessionTimeoutsAndBinding(
 	if c.IdleMs == nil {
 		return nil
 	}
-	idle, ok := parseIdleOverride(*c.IdleMs)
-	if !ok {
-		return errInvalid("idle_timeout_s")
+	if err := checkIdleOverride("idle_timeout_s", *c.IdleMs); err != nil {
+		return err
 	}
+	idle := time.Duration(*c.IdleMs) * time.Millisecond
 	if !requester.maySetIdleTimeout(idle, &p.Policy) {
 		return errIdleTimeoutForbidden()
 	}
@@ -301,19 +311,20 @@ func (s *state) chooseSessionTimeoutsAndBinding(
 
 // maySetIdleTimeout reports whether the caller may set this per-session idle timeout.
 func (c caller) maySetIdleTimeout(idle time.Duration, p *session.Policy) bool {
-	return p.LongerIdleAllowed || p.IdleTimeout == 0 || idle != 0 && idle <= p.IdleTimeout || c.mayActForOthers()
+	isWithinPolicy := p.IdleTimeout == 0 || (idle != 0 && idle <= p.IdleTimeout)
+	return isWithinPolicy || p.LongerIdleAllowed || c.mayActForOthers()
 }
 
 // replayLogin answers a repeated request with the session that the first one created, under the new key, and sets
 // r.Repeated. It does nothing if the request is new or its session has ended.
 func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *session.Error {
-	first := s.idem.Get(l.idem.scope, s.clock)
-	if first == nil {
+	first, found := s.idempotency.Get(l.idempotency)
+	if !found {
 		return nil
 	}
-	rec := first.Value
-	slot := s.sessions.order.Find(rec.seq)
-	if rec.body != l.idem.body || slot != 0 && s.sessions.recs.At(slot).user != l.user {
+	slot := s.sessions.order.Find(first.Seq)
+	isOfOtherUser := slot != 0 && s.sessions.recs.At(slot).user != l.user
+	if first.Body != l.idempotency.Body || isOfOtherUser {
 		return contract.ErrIdempotencyKeyReused()
 	}
 	if slot == 0 || !s.isActive(slot) {
@@ -348,42 +359,32 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint
 		l.user = s.addUser(c.User)
 	}
 	rec := s.newSession(l.user, l.policy)
-	rec.key, rec.id, rec.address = l.key, l.id, l.address
-	rec.roles, rec.methods, rec.flags = l.roles, l.method, l.flags
-	rec.attributes, rec.agent = s.arena.Put(l.blob), s.arena.Put([]byte(c.UserAgent))
+	rec.key, rec.id = l.key, l.id
+	rec.address = l.address
+	rec.roles, rec.methods = l.roles, l.method
+	rec.flags = l.flags
+	rec.attributes = s.arena.Put(l.blob)
+	rec.agent = s.arena.Put([]byte(c.UserAgent))
 	if l.flags&sessionNodeLocal != 0 {
-		l.extras.node = s.ensureOwnerNodeIndex(s.origin)
+		l.extras.node = s.ensureOwnerNodeIndex(s.Origin)
 	}
 	l.related.claims = s.withProviderSession(l.related.claims, c.External.GetProvider())
 	l.extras.related = s.arena.Put(l.related.encode())
 	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.isPermanent() {
 		rec.flags |= sessionNeedsDevice
-		l.extras.device.keyExpiryMS = s.clock + contract.DeviceRegistrationTime.Milliseconds()
+		l.extras.device.keyExpiryMS = s.ClockMS + contract.DeviceRegistrationTime.Milliseconds()
 	}
 	s.setOptionalFields(&rec, l.extras)
 	slot := s.storeSession(rec)
 	if rec.isFromProvider() {
-		s.setKeyHistory(slot, &keyHistory{authMS: min(c.External.AuthMs, s.clock)})
+		s.setKeyHistory(slot, &keyHistory{authMS: min(c.External.AuthMs, s.ClockMS)})
 	}
-	s.activity.currentInterval().logins++
-	s.countSealKeyUses(l.blob, 1)
-	if l.idem != nil {
-		s.storeIdempotencyRecord(l.idem, rec.seq)
+	s.activity.CountLogin()
+	s.retainSealKeys(l.blob)
+	if l.idempotency != nil {
+		s.idempotency.Put(l.idempotency, rec.seq)
 	}
 	return slot
-}
-
-// storeIdempotencyRecord stores the idempotency record for retries. A reused record keeps its age.
-func (s *state) storeIdempotencyRecord(key *idempotencyKey, seq uint64) {
-	if s.idem.Get(key.scope, s.clock) != nil {
-		s.idem.GetForUpdate(key.scope).Value.seq = seq
-		return
-	}
-	s.idem.Put(ttlmap.Entry[loginIdempotencyRecord]{
-		Key: key.scope, Value: loginIdempotencyRecord{
-			key.body, seq,
-		}, ExpiryMS: s.clock + contract.IdempotencyLifetime.Milliseconds(),
-	}, contract.MaxIdempotencyRecords)
 }
 
 // findSessionToReplace finds the session that the login replaces. Permanent sessions are API keys that coexist with the
@@ -393,26 +394,26 @@ func (s *state) findSessionToReplace(c *fsmpb.CreateSession, l *loginRequest) {
 		return
 	}
 	l.old, _ = s.resolveSessionKey(*l.replaces, c.Address, c.ReplacesValidated)
-	if c.Permanent || l.old != 0 && s.sessions.recs.At(l.old).isPermanent() {
+	if l.old != 0 && (c.Permanent || s.sessions.recs.At(l.old).isPermanent()) {
 		l.old = 0
 	}
 }
 
 // findSessionToRevoke finds the session that the user chose to revoke with this login.
 func (s *state) findSessionToRevoke(c *fsmpb.CreateSession, l *loginRequest) {
-	id, ok := parseSessionID(c.RevokeId)
-	if !ok {
+	if len(c.RevokeId) == 0 {
 		return
 	}
-	slot := s.findSessionServedByNode(s.origin, id)
-	if slot == 0 || slot == l.old || s.sessions.recs.At(slot).user != l.user ||
-		l.method&confinedToPolicy != 0 && s.sessions.recs.At(slot).policy != l.policy {
+	slot := s.findSessionServedByNode(s.Origin, session.ID(c.RevokeId))
+	if slot == 0 || slot == l.old {
 		return
 	}
-	if rec := s.sessions.recs.At(slot); l.old != 0 && rec.isDelegated() && s.parentOf(rec) == l.old {
-		return // it ends with its parent
+	rec := s.sessions.recs.At(slot)
+	isOutOfReach := l.method&confinedToPolicy != 0 && rec.policy != l.policy
+	endsWithParent := l.old != 0 && rec.isDelegated() && s.parentOf(rec) == l.old
+	if rec.user == l.user && !isOutOfReach && !endsWithParent {
+		l.revokes = slot
 	}
-	l.revokes = slot
 }
 
 // removesSession reports whether the login removes the session regardless of limits.
@@ -429,17 +430,17 @@ func (s *state) inheritAttributes(c *fsmpb.CreateSession, l *loginRequest, old u
 		return l.blob, nil
 	}
 	all, first := s.arena.Get(rec.attributes), c.Attributes
-	keep := func(_ string, value []byte) bool { return isUnsealed(value) }
+	keep := func(_ string, value []byte) bool { return seal.IsPlaintext(value) }
 	from, to := s.policies.byIndex[rec.policy], s.policies.byIndex[l.policy]
 	switch carries := LoginInheritsAttributes(from.AttributesWrite, to.AttributesWrite); {
 	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != digestInheritedAttributeBlob(all):
 		return nil, errStaleState(OutdatedCarried) // otherwise an acknowledged patch would be lost
 	case !carries || from.Attributes == session.AttributesLocal || to.Attributes == session.AttributesLocal:
-		keep = func(name string, value []byte) bool { return isUnsealed(value) && isReservedAttribute(name) }
+		keep = func(name string, value []byte) bool { return seal.IsPlaintext(value) && isReservedAttribute(name) }
 	default:
 		first = slices.Concat(c.Carried, c.Attributes)
 	}
-	blob, err := s.buildInitialAttributeBlob(filterAttributes(all, keep), first, attributeSizeLimit(c.MaxAttributesBytes))
+	blob, err := s.buildInitialAttributeBlob(attrs.Blob(all).Filter(keep), first, attrs.SizeLimit(c.MaxAttributesBytes))
 	return blob, withField("attributes", err)
 }
 
@@ -476,7 +477,7 @@ func loginPolicySettingsOf(p session.Policy) LoginPolicySettings {
 	}
 }
 
-// checkLoginPolicyUnchanged rejects a login that was prepared with stale LoginParams. The node retries it, so the
+// checkLoginPolicyUnchanged rejects a login that was prepared with stale LoginPolicySettings. The node retries it, so the
 // client sees no error.
 func (s *state) checkLoginPolicyUnchanged(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
 	p := s.policies.byIndex[l.policy]
@@ -487,7 +488,7 @@ func (s *state) checkLoginPolicyUnchanged(c *fsmpb.CreateSession, l *loginReques
 	case c.AttributesLocal != local:
 		return errStaleState(OutdatedPolicy)
 	case local && slices.ContainsFunc(c.Attributes, func(a *fsmpb.Attribute) bool { return !isReservedAttribute(a.Name) }):
-		return errInvalid("attributes")
+		return session.Invalid("attributes", "are node-local under this policy, so the log must not carry them")
 	}
 	return nil
 }

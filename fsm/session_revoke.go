@@ -1,9 +1,13 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -11,17 +15,15 @@ import (
 // MaxRevokeIDs bounds the ids of one RevokeSessions.
 const MaxRevokeIDs = 512
 
-func setResultCount(r *fsmpb.Result, n uint64) { r.Payload = &fsmpb.Result_Count{Count: n} }
-
 func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
 	if len(c.Id) == 0 {
 		return s.revokeByKey(c, r)
 	}
-	id, ok := parseSessionID(c.Id)
-	if !ok || len(c.KeyHash) != 0 {
-		return errMalformedCommand()
+	if err := cmp.Or(check.SessionID("id", c.Id), check.That("key_hash", len(c.KeyHash) == 0, "excludes id")); err != nil {
+		return err
 	}
-	slot, owner := s.findSessionServedByNode(s.origin, id), uint32(0)
+	slot := s.findSessionServedByNode(s.Origin, session.ID(c.Id))
+	var owner uint32
 	if slot != 0 {
 		owner = s.sessions.recs.At(slot).user
 	}
@@ -34,17 +36,17 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 		return err
 	default:
 		s.removeSession(slot, CauseRevoked)
-		setResultCount(r, 1)
+		table.SetCount(r, 1)
 	}
 	return nil
 }
 
 // revokeByKey logs out a key. An invalid key is not an error, because the session is gone either way.
 func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Error {
-	key, ok := parseKeyHash(c.KeyHash)
-	if !ok || !validAddress(c.Address) {
-		return errMalformedCommand()
+	if err := cmp.Or(check.KeyHash("key_hash", c.KeyHash), check.Address("address", c.Address)); err != nil {
+		return err
 	}
+	key := session.KeyHash(c.KeyHash)
 	if c.Caller != nil {
 		if _, err := s.authorize(c.Caller, 0); err != nil {
 			return err
@@ -52,24 +54,24 @@ func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Er
 	}
 	slot, _ := s.resolveKeyAnyAddress(key, c.Address, false) // a superseded key may revoke it too
 	if slot == 0 {
-		setResultCount(r, 0)
+		table.SetCount(r, 0)
 		return nil
 	}
 	if c.Caller == nil {
 		s.setSessionActor(slot, c.Address)
 	}
 	s.removeSession(s.browserSessionOf(slot), CauseLogout)
-	setResultCount(r, 1)
+	table.SetCount(r, 1)
 	return nil
 }
 
 func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *session.Error {
 	if len(c.Ids) > MaxRevokeIDs {
-		return errClusterLimit("ids")
+		return reject.ClusterLimit("ids")
 	}
-	for _, b := range c.Ids {
-		if _, ok := parseSessionID(b); !ok {
-			return errInvalid("ids")
+	for _, id := range c.Ids {
+		if err := check.SessionID("ids", id); err != nil {
+			return err
 		}
 	}
 	by, err := s.authorize(c.Caller, 0)
@@ -81,17 +83,16 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 		return err
 	}
 	count := uint64(0)
-	for _, b := range c.Ids {
-		id, _ := parseSessionID(b)
-		slot := s.findSessionServedByNode(s.origin, id)
-		if slot == 0 || ownOnly && s.sessions.recs.At(slot).user != by.user {
+	for _, id := range c.Ids {
+		slot := s.findSessionServedByNode(s.Origin, session.ID(id))
+		if slot == 0 || (ownOnly && s.sessions.recs.At(slot).user != by.user) {
 			continue
 		}
 		before := s.sessions.n
 		s.removeSession(slot, CauseRevoked)
 		count += uint64(before - s.sessions.n) // includes its delegated sessions
 	}
-	setResultCount(r, count)
+	table.SetCount(r, count)
 	return nil
 }
 
@@ -101,42 +102,36 @@ func (s *state) authorizeForOwnSessions(a *fsmpb.Caller) (caller, *session.Error
 }
 
 func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result) *session.Error {
-	if !validUserName(c.User) || !isEmptyOrValidSessionID(c.ExceptId) {
-		return errMalformedCommand()
+	if err := cmp.Or(check.UserName("user", c.User), check.OptionalSessionID("except_id", c.ExceptId)); err != nil {
+		return err
 	}
 	user := s.findUser(c.User)
 	if _, err := s.authorize(c.Caller, user); err != nil {
 		return err
 	}
 	if user == 0 {
-		setResultCount(r, 0)
+		table.SetCount(r, 0)
 		return nil
 	}
 	exempt := s.exemptSessionSeq(user, c.ExceptId)
 	revokedCount := s.markUserSessionsRevoked(user, c.Permanent, exempt)
-	setResultCount(r, revokedCount)
+	table.SetCount(r, revokedCount)
 	if s.events != nil {
 		e := Event{Kind: EventUserSessionsRevoked, User: c.User, Count: revokedCount, Permanent: c.Permanent}
 		if exempt != 0 {
-			e.Session, _ = parseSessionID(c.ExceptId)
+			e.Session = session.ID(c.ExceptId)
 		}
 		s.events.add(e)
 	}
 	return nil
 }
 
-func isEmptyOrValidSessionID(exceptID []byte) bool {
-	_, ok := parseSessionID(exceptID)
-	return ok || len(exceptID) == 0
-}
-
-// exemptSessionSeq returns the sequence number of the user's active session with id b, or 0.
+// exemptSessionSeq returns the sequence number of the user's active session with the given ID, or 0.
 func (s *state) exemptSessionSeq(user uint32, exceptID []byte) uint64 {
-	id, ok := parseSessionID(exceptID)
-	if !ok {
+	if len(exceptID) == 0 {
 		return 0
 	}
-	slot := s.findSessionServedByNode(s.origin, id)
+	slot := s.findSessionServedByNode(s.Origin, session.ID(exceptID))
 	if slot == 0 || s.sessions.recs.At(slot).user != user {
 		return 0
 	}
@@ -180,7 +175,7 @@ func (s *state) revocationsOf(u *userRec) userRevocations {
 }
 
 func (s *state) setRevocations(u *userRec, c userRevocations) {
-	s.arena.Free(u.revoked, s.shared)
+	s.arena.Free(u.revoked)
 	u.revoked = 0
 	if c != (userRevocations{}) {
 		u.revoked = s.arena.Put(
@@ -278,17 +273,18 @@ func (s *state) queueRevokedSessionPurge(slot uint32) {
 
 // purgeNextRevoked removes the next revoked session of the first queued user, or dequeues the user if none is left.
 // Either costs one unit of the budget. It returns false if the queue is empty.
-func (s *state) purgeNextRevoked(ended []EndedSession) ([]EndedSession, bool) {
+func (s *state) purgeNextRevoked(run *removalRun) bool {
 	slot := s.users.purgeHead
 	if slot == 0 {
-		return ended, false
+		return false
 	}
 	links := s.users.links.At(slot)
 	for _, permanent := range [...]bool{false, true} {
 		if victim := s.firstRevokedSession(slot, permanent); victim != 0 {
-			ended = append(ended, s.newEndedSession(victim, s.sessionDeadlineMS(s.sessions.recs.At(victim)), CauseUser))
+			deadline := s.sessionDeadlineMS(s.sessions.recs.At(victim))
+			run.ended = append(run.ended, s.newEndedSession(victim, deadline, CauseUser))
 			s.removeSession(victim, CauseUser)
-			return ended, true
+			return true
 		}
 	}
 	s.users.purgeHead = links.nextPurge
@@ -302,7 +298,7 @@ func (s *state) purgeNextRevoked(ended []EndedSession) ([]EndedSession, bool) {
 	c.purgeTurn = 0
 	s.setRevocations(u, c)
 	s.dropUserIfUnused(slot)
-	return ended, true
+	return true
 }
 
 // firstRevokedSession returns the first revoked session in the user's list of permanent or non-permanent sessions, or 0

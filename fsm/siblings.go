@@ -75,7 +75,7 @@ func (s *state) removeFromAddressIndex(slot uint32, address [16]byte) {
 
 func (s *state) hashClientNetwork(address [16]byte) uint64 {
 	network := clientNetwork(address)
-	return s.hasher.HashUntrusted(network[:])
+	return s.Hasher.HashUntrusted(network[:])
 }
 
 // setAddressTreeRoot records the new root of a client's tree.
@@ -160,7 +160,8 @@ func (ss *sessionTable) appendToCircularList(first, slot uint32, kind int) {
 
 // removeFromCircularList removes a session from a ring and returns its successor, or 0 if it had no siblings.
 func (ss *sessionTable) removeFromCircularList(slot uint32, kind int) (next uint32) {
-	if next = ss.nextInCircularList(slot, kind); next == slot {
+	next = ss.nextInCircularList(slot, kind)
+	if next == slot {
 		return 0
 	}
 	link := ss.ensureSessionIndexNode(slot, kind)
@@ -247,7 +248,7 @@ func (t sessionTreap) hasHigherPriority(a, b uint32) bool {
 
 // older returns the session with the lower sequence number; 0 means none.
 func (t sessionTreap) older(a, b uint32) uint32 {
-	if a == 0 || b != 0 && t.sessions.recs.At(b).seq < t.sessions.recs.At(a).seq {
+	if a == 0 || (b != 0 && t.sessions.recs.At(b).seq < t.sessions.recs.At(a).seq) {
 		return b
 	}
 	return a
@@ -278,7 +279,8 @@ func (t sessionTreap) insert(root, slot uint32) uint32 {
 		k.left, k.right = t.split(root, slot)
 		return t.updateAggregates(slot)
 	}
-	if k := t.mutableNode(root); t.less(slot, root) {
+	k := t.mutableNode(root)
+	if t.less(slot, root) {
 		k.left = t.insert(k.left, slot)
 	} else {
 		k.right = t.insert(k.right, slot)
@@ -322,7 +324,8 @@ func (t sessionTreap) remove(root, slot uint32) uint32 {
 		k := t.nodeCopy(root)
 		return t.merge(k.left, k.right)
 	}
-	if k := t.mutableNode(root); t.less(slot, root) {
+	k := t.mutableNode(root)
+	if t.less(slot, root) {
 		k.left = t.remove(k.left, slot)
 	} else {
 		k.right = t.remove(k.right, slot)

@@ -238,7 +238,9 @@ func trap(m *Machine, user string, first int) {
 }
 
 // touched counts the chunks of session records that were written since a snapshot began.
-func touched(m *Machine) int { return m.state.sessions.recs.CountChunksCopiedSince(m.state.shared) }
+func touched(m *Machine) int {
+	return m.state.sessions.recs.CountChunksCopiedSince(m.state.SnapshotGen)
+}
 
 // The revoking entry reads few sessions and writes none. Each later entry reads only those it removes.
 func TestRevokeUser_DoesBoundedWork(t *testing.T) {

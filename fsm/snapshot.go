@@ -1,15 +1,16 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"io"
-	"iter"
+	"slices"
 	"sync/atomic"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/block"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
-	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/username"
 )
 
@@ -17,18 +18,13 @@ import (
 // node.
 type Snapshot struct {
 	header   *fsmpb.SnapshotHeader
-	chunks   []*fsmpb.StagedChunk
+	sections []table.Section // in the order of their kinds
 	encoder  *storedRecordEncoder
-	users    mem.FrozenArray[userRec]
-	sessions mem.FrozenArray[sessionRec]
+	users    mem.FrozenArray[uint32, userRec]
+	sessions mem.FrozenArray[uint32, sessionRec]
 	tables   []databaseSnapshot
 
-	tombstones, bans                       iter.Seq[*tombstoneEntry]
-	idem                                   iter.Seq[*ttlmap.Entry[loginIdempotencyRecord]]
-	attempts                               iter.Seq[*ttlmap.Entry[uint64]]
-	knownNetworks, usedChallenges, logouts iter.Seq[*ttlmap.Entry[struct{}]]
-
-	accounts, recorded int // users with an account, and sessions
+	accountCount, sessionCount int
 
 	generation uint64
 	tracker    *mem.SnapshotTracker
@@ -40,48 +36,43 @@ type Snapshot struct {
 func (m *Machine) Snapshot() *Snapshot {
 	s := m.state
 	snap := &Snapshot{
-		header: s.encodeHeader(), chunks: s.staging.encode(), encoder: s.newStoredRecordEncoder(),
-		users: s.users.recs.Freeze(), sessions: s.sessions.recs.Freeze(), tables: s.snapshotDatabases(),
-		tombstones: s.tombstones.Freeze(), bans: s.bans.Freeze(), idem: s.idem.Freeze(), attempts: s.attempts.Freeze(),
-		knownNetworks: s.knownNetworks.Freeze(), usedChallenges: s.usedChallenges.Freeze(), logouts: s.logouts.Freeze(),
-		accounts: s.users.accounts.Len(), recorded: s.sessions.n,
-		tracker: &s.snapshots, generation: s.snapshots.Begin(),
+		header:       s.encodeHeader(),
+		encoder:      s.newStoredRecordEncoder(),
+		users:        s.users.recs.Freeze(),
+		sessions:     s.sessions.recs.Freeze(),
+		tables:       s.snapshotDatabases(),
+		accountCount: s.users.accounts.Len(),
+		sessionCount: s.sessions.n,
+		tracker:      &s.snapshots,
+		generation:   s.snapshots.Begin(),
 	}
 	arena := s.arena.Freeze()
-	snap.encoder.blob, snap.encoder.user = arena.Get, snap.users.At
+	snap.encoder.blob = arena.Get
+	snap.encoder.user = snap.users.At
+	snap.sections = append(s.registry.Freeze(snap.header), snap.userSection(), snap.sessionSection())
+	snap.sections = append(snap.sections,
+		table.NewSection(block.Keys, snap.Keys(), func(k *fsmpb.StoredKey) *fsmpb.StoredKey { return k }),
+		table.NewSection(block.Tombstones, s.tombstones.Freeze(), encodeTombstone),
+		table.NewSection(block.Tombstones, s.bans.Freeze(), encodeTombstone))
+	slices.SortStableFunc(snap.sections, func(a, b table.Section) int { return cmp.Compare(a.Kind, b.Kind) })
 	return snap
 }
 
-// encodeHeader builds the snapshot header. The result shares only immutable memory with the state, so later entries
-// cannot change it.
+// encodeHeader builds the snapshot header, without the fields of the tables. The result shares only immutable memory
+// with the state, so later entries cannot change it.
 func (s *state) encodeHeader() *fsmpb.SnapshotHeader {
 	h := &fsmpb.SnapshotHeader{
-		Index: s.index, ClockMs: s.clock, FormatLevel: s.level, History: s.history, LastSeq: s.sessions.lastSeq,
-		UserSerial: s.users.serial, PurgeTurn: s.users.purgeTurn, AttemptSerial: s.attemptSerial,
+		Index: s.index, ClockMs: s.ClockMS, FormatLevel: s.level, History: s.history,
+		LastSeq: s.sessions.lastSeq, UserSerial: s.users.serial, PurgeTurn: s.users.purgeTurn,
 		Cluster: s.encodeClusterConfig(), Migration: s.migration.encode(),
-		SmallestNode: s.smallest.Node, SmallestNodeBytes: s.smallest.Bytes,
 	}
 	for _, p := range s.policies.sorted() {
 		h.PolicyStates = append(h.PolicyStates, &fsmpb.PolicyState{
-			Revisions: p.encodeLifetimeHistory(), Idle: p.uses.encodeExpiredCutoff(),
-			Inactivity:       p.activities.encodeExpiredCutoff(),
+			Revisions:        p.encodeLifetimeHistory(),
+			Idle:             p.uses.encodeLapse(),
+			Inactivity:       p.activities.encodeLapse(),
 			LatestCreationMs: p.latestCreationMS,
 		})
-	}
-	for _, holder := range s.seals.holders {
-		h.SealHolders = append(h.SealHolders, &fsmpb.HoldSealKeys{Node: holder.Node, Ids: holder.IDs})
-	}
-	for _, c := range s.challengeSecrets {
-		h.ChallengeSecrets = append(h.ChallengeSecrets, &fsmpb.PutChallengeSecret{HourMs: c.hourMS, Secret: c.sealed})
-	}
-	for _, id := range s.declaredKeyIDs {
-		h.DeclaredKeyIds = append(h.DeclaredKeyIds, id[:]...)
-	}
-	for _, l := range s.leases {
-		h.Leases = append(h.Leases, l.encode())
-	}
-	for _, step := range s.activity.steps {
-		h.Activity = append(h.Activity, step.encode())
 	}
 	return h
 }
@@ -100,10 +91,10 @@ func (s *Snapshot) Index() uint64 { return s.header.Index }
 func (s *Snapshot) ClockMS() int64 { return s.header.ClockMs }
 
 // AccountCount is how many users with an account the snapshot holds.
-func (s *Snapshot) AccountCount() int { return s.accounts }
+func (s *Snapshot) AccountCount() int { return s.accountCount }
 
 // SessionCount returns how many sessions the snapshot holds, including expired ones.
-func (s *Snapshot) SessionCount() int { return s.recorded }
+func (s *Snapshot) SessionCount() int { return s.sessionCount }
 
 // WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory per
 // session to sort the sessions.
@@ -113,59 +104,46 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	}
 	b := block.NewWriter(w)
 	b.Write(block.Header, s.header)
-	for _, c := range s.chunks {
-		b.Write(block.Chunks, c)
+	for _, section := range s.sections {
+		for record := range section.Records {
+			if !b.Write(section.Kind, record) {
+				return b.Close()
+			}
+		}
 	}
-	s.writeUsers(b)
-	s.writeSessions(b)
-	writeAll(b, block.Keys, s.Keys(), func(k *fsmpb.StoredKey) *fsmpb.StoredKey { return k })
-	writeAll(b, block.Tombstones, s.tombstones, encodeTombstone)
-	writeAll(b, block.Tombstones, s.bans, encodeTombstone)
-	writeAll(b, block.Idempotency, s.idem, func(e *ttlmap.Entry[loginIdempotencyRecord]) *fsmpb.ExpiringRecord {
-		return &fsmpb.ExpiringRecord{Key: e.Key[:], ExpiryMs: e.ExpiryMS, Number: e.Value.seq, Digest: e.Value.body[:]}
-	})
-	writeAll(b, block.Attempts, s.attempts, func(e *ttlmap.Entry[uint64]) *fsmpb.ExpiringRecord {
-		return &fsmpb.ExpiringRecord{Key: e.Key[:], ExpiryMs: e.ExpiryMS, Number: e.Value}
-	})
-	keyOnly := func(e *ttlmap.Entry[struct{}]) *fsmpb.ExpiringRecord {
-		return &fsmpb.ExpiringRecord{Key: e.Key[:], ExpiryMs: e.ExpiryMS}
-	}
-	writeAll(b, block.KnownNetworks, s.knownNetworks, keyOnly)
-	writeAll(b, block.UsedChallenges, s.usedChallenges, keyOnly)
-	writeAll(b, block.LogoutTokens, s.logouts, keyOnly)
 	return b.Close()
 }
 
-// writeAll stops at the first error, which the writer keeps.
-func writeAll[T any, R block.Record](b *block.Writer, kind block.RecordKind, all iter.Seq[T], encode func(T) R) {
-	for v := range all {
-		if !b.Write(kind, encode(v)) {
-			return
+// userSection returns the users in the order of their creation. One iteration uses one message for all of them.
+func (s *Snapshot) userSection() table.Section {
+	return table.Section{Kind: block.Users, Records: func(yield func(block.Record) bool) {
+		m, stored := &fsmpb.SnapshotUser{}, &fsmpb.StoredUser{}
+		for u := range s.users.Sorted(func(u *userRec) uint64 { return u.serial }) {
+			c := parseRevocations(s.encoder.blob(u.revoked))
+			*m = fsmpb.SnapshotUser{
+				User: s.encoder.encodeUser(u, stored), Serial: u.serial, CreatedMs: u.createdMS, PurgeTurn: c.purgeTurn,
+				NotBefore: c.sessions.notBefore, Exempt: c.sessions.exempt,
+				PermanentNotBefore: c.permanent.notBefore, PermanentExempt: c.permanent.exempt,
+			}
+			if !yield(m) {
+				return
+			}
 		}
-	}
+	}}
 }
 
-func (s *Snapshot) writeUsers(b *block.Writer) {
-	m, stored := &fsmpb.SnapshotUser{}, &fsmpb.StoredUser{}
-	users := s.users.Sorted(func(u *userRec) uint64 { return u.serial })
-	writeAll(b, block.Users, users, func(u *userRec) *fsmpb.SnapshotUser {
-		c := parseRevocations(s.encoder.blob(u.revoked))
-		*m = fsmpb.SnapshotUser{
-			User: s.encoder.encodeUser(u, stored), Serial: u.serial, CreatedMs: u.createdMS, PurgeTurn: c.purgeTurn,
-			NotBefore: c.sessions.notBefore, Exempt: c.sessions.exempt,
-			PermanentNotBefore: c.permanent.notBefore, PermanentExempt: c.permanent.exempt,
+// sessionSection is like userSection.
+func (s *Snapshot) sessionSection() table.Section {
+	return table.Section{Kind: block.Sessions, Records: func(yield func(block.Record) bool) {
+		m := &fsmpb.SnapshotSession{Session: &fsmpb.StoredSession{}}
+		for r := range s.sessions.Sorted(func(r *sessionRec) uint64 { return r.seq }) {
+			s.encoder.encodeSession(r, m.Session)
+			m.Seq = r.seq
+			if !yield(m) {
+				return
+			}
 		}
-		return m
-	})
-}
-
-func (s *Snapshot) writeSessions(b *block.Writer) {
-	m := &fsmpb.SnapshotSession{Session: &fsmpb.StoredSession{}}
-	sessions := s.sessions.Sorted(func(r *sessionRec) uint64 { return r.seq })
-	writeAll(b, block.Sessions, sessions, func(r *sessionRec) *fsmpb.SnapshotSession {
-		m.Session, m.Seq = s.encoder.encodeSession(r, m.Session), r.seq
-		return m
-	})
+	}}
 }
 
 // ActiveSessions returns the snapshot's sessions as events without a Kind. It scans the n slots following after, which
@@ -189,8 +167,8 @@ func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint
 // application session, which has no events.
 func (s *Snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
 	u := s.users.At(r.user)
-	if u.isDisabled() ||
-		u.revoked != 0 && parseRevocations(s.encoder.blob(u.revoked)).forSessionList(r.isPermanent()).covers(r.seq) {
+	revocation := parseRevocations(s.encoder.blob(u.revoked)).forSessionList(r.isPermanent())
+	if u.isDisabled() || revocation.covers(r.seq) {
 		return e, false
 	}
 	e = Event{

@@ -104,7 +104,7 @@ func sample(t testing.TB) []byte {
 	permanent, _, _ := l.m.ListSessions(session.Filter{Permanent: true}, 0, 0, 1, fsm.MaxScan)
 	st := l.m.Stats()
 	keys, _ := l.m.SealKeys()
-	seals := slices.ContainsFunc(keys, func(k fsm.SealKey) bool { return k.Uses > 0 }) && len(l.m.NodeSealKeyReports()) > 0
+	seals := slices.ContainsFunc(keys, func(k fsm.SealKey) bool { return k.Uses > 0 }) && len(l.m.SealKeyHolders()) > 0
 	if len(permanent) == 0 || !seals || st.PendingPurges == 0 || st.AttemptCounters == 0 || st.IdempotencyRecords == 0 ||
 		st.GraceSessions == 0 ||
 		st.RetiredKeys == 0 {

@@ -59,7 +59,7 @@ func (s *state) needsRevocationMarker(r *sessionRec, cause SessionEndCause) bool
 func (s *state) newTombstone(r *sessionRec) tombstoneEntry {
 	return tombstoneEntry{
 		Key: r.key, Value: tombstone{user: digestUser(s.userName(r.user)), number: r.seq},
-		ExpiryMS: s.clock + contract.TombstoneLifetime.Milliseconds(),
+		ExpiryMS: s.ClockMS + contract.TombstoneLifetime.Milliseconds(),
 	}
 }
 
@@ -77,7 +77,7 @@ func (s *state) newSessionRevocationMarker(r *sessionRec) tombstoneEntry {
 
 func (s *state) newRevocationMarker(key session.KeyHash, user uint32, ttlMS int64) tombstoneEntry {
 	name := revocationMarkerKey(key, digestUser(s.userName(user)))
-	return tombstoneEntry{Key: name, Value: tombstone{isBan: true}, ExpiryMS: s.clock + ttlMS}
+	return tombstoneEntry{Key: name, Value: tombstone{isBan: true}, ExpiryMS: s.ClockMS + ttlMS}
 }
 
 // storeTombstoneAndRevocationMarker records a removed session so that a stale write cannot restore it: with a tombstone
@@ -104,7 +104,7 @@ func (s *state) tombstoneTableFor(t tombstoneEntry) *ttlmap.Map[tombstone] {
 // maxTombstones returns the capacity of each tombstone table: as many records, at about 128 bytes each, as fit into an
 // eighth of the applications' memory budget.
 func (s *state) maxTombstones() int {
-	if pool := s.totalApplicationMemoryBudget(); pool != 0 {
+	if pool := s.budget.ApplicationBytes(); pool != 0 {
 		return int(min(pool/8/128, contract.MaxTombstones))
 	}
 	return contract.MaxTombstones
@@ -114,20 +114,20 @@ func (s *state) putTombstone(t tombstoneEntry) { s.tombstoneTableFor(t).Put(t, s
 
 // findTombstone returns a copy of a key's tombstone, or nil.
 func (s *state) findTombstone(key session.KeyHash) *tombstone {
-	if t := s.tombstones.Get(key, s.clock); t != nil {
+	if t := s.tombstones.Get(key, s.ClockMS); t != nil {
 		return new(t.Value)
 	}
 	return nil
 }
 
 func (s *state) updateTombstone(key session.KeyHash, update func(*tombstone)) {
-	if s.tombstones.Get(key, s.clock) != nil {
+	if s.tombstones.Get(key, s.ClockMS) != nil {
 		update(&s.tombstones.GetForUpdate(key).Value)
 	}
 }
 
 func (s *state) hasRevocationMarker(key session.KeyHash, user string) bool {
-	return user != "" && s.bans.Len() > 0 && s.bans.Get(revocationMarkerKey(key, digestUser([]byte(user))), s.clock) != nil
+	return user != "" && s.bans.Len() > 0 && s.bans.Get(revocationMarkerKey(key, digestUser([]byte(user))), s.ClockMS) != nil
 }
 
 func (o *txOverlay) isKeyRevokedForUser(c *txKeyEntry, user string) bool {
@@ -160,7 +160,7 @@ func (o *txOverlay) isStaleWriteAfterLogout(c *txKeyEntry, hint *fsmpb.OwnerHint
 		return true
 	case t == nil:
 		return false
-	case hint.Unreadable && c.owner == "" && o.s.bans.Get(revocationMarkerKey(c.hash, t.user), o.s.clock) != nil:
+	case hint.Unreadable && c.owner == "" && o.s.bans.Get(revocationMarkerKey(c.hash, t.user), o.s.ClockMS) != nil:
 		return true
 	case hint.Unreadable || hint.Partial:
 		// user unknown: this may be a new anonymous session, unless the library always gives those a new ID

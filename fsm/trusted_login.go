@@ -63,9 +63,9 @@ func secondFactorRejection(p *policy) *session.Error {
 const siteSeparator = ","
 
 // encodeSites validates the sites of an account, and returns their stored form.
-func encodeSites(hosts []string) (encoded []byte, valid bool) {
+func encodeSites(hosts []string) ([]byte, *session.Error) {
 	hosts, err := contract.NormalizeSites(hosts)
-	return []byte(strings.Join(hosts, siteSeparator)), err == nil
+	return []byte(strings.Join(hosts, siteSeparator)), invalidValue("sites", err)
 }
 
 func decodeSites(encoded []byte) []string {

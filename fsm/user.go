@@ -61,12 +61,12 @@ func (u *userRec) outlivesSessions() bool { return u.hasAccount() || u.factors !
 type encodedUserInfo string
 
 // encodeUserInfo validates and encodes an e-mail address and groups.
-func encodeUserInfo(email string, groups []string) (encodedUserInfo, bool) {
+func encodeUserInfo(email string, groups []string) (encodedUserInfo, error) {
 	if email == "" && len(groups) == 0 {
-		return "", true
+		return "", nil
 	}
 	info, err := contract.NormalizeUserInfo(session.UserInfo{Email: email, Groups: groups})
-	return encodedUserInfo(info.Email + "\n" + strings.Join(info.Groups, contract.GroupSeparator)), err == nil
+	return encodedUserInfo(info.Email + "\n" + strings.Join(info.Groups, contract.GroupSeparator)), err
 }
 
 func (e encodedUserInfo) decode() session.UserInfo {
@@ -86,9 +86,8 @@ func (s *state) accountInfo(u *userRec) encodedUserInfo {
 
 // setAccountInfo stores the e-mail address and groups of an account that does not belong to an application.
 func (s *state) setAccountInfo(u *userRec, info encodedUserInfo) {
-	s.arena.Free(u.details, s.shared)
-	u.details = s.arena.Put([]byte(info))
-	u.flags = u.flags&^userHasInfo | userHasInfo*boolToByte(info != "")
+	s.arena.Replace(&u.details, []byte(info))
+	setFlag(&u.flags, userHasInfo, info != "")
 }
 
 // effectiveUserInfo returns the groups of a session's account and of its claims, and the first e-mail address among
@@ -143,9 +142,9 @@ func listIndexForPermanence(permanent bool) int {
 
 // userTable holds the user records.
 type userTable struct {
-	recs     mem.Pool[userRec]
-	links    mem.Array[userSessionIndex]
-	byName   mem.Table
+	recs     mem.Pool[uint32, userRec]
+	links    mem.Array[uint32, userSessionIndex]
+	byName   mem.Table[uint32]
 	accounts *btree.BTreeG[accountIndexKey] // sorted by name
 	enrolled *btree.BTreeG[accountIndexKey] // users with second factors, with or without an account; sorted by name
 	admins   int
@@ -194,7 +193,7 @@ func (s *state) userName(slot uint32) []byte { return s.arena.Get(s.users.recs.A
 // findUser returns a user's slot, 0 when there is no record.
 func (s *state) findUser(name string) uint32 {
 	return s.users.byName.Find(
-		s.hasher.HashUntrusted([]byte(name)),
+		s.Hasher.HashUntrusted([]byte(name)),
 		func(slot uint32) bool { return string(s.userName(slot)) == name },
 	)
 }
@@ -202,23 +201,23 @@ func (s *state) findUser(name string) uint32 {
 // hasAccount reports whether the user in slot has an account. It returns false for slot 0.
 func (s *state) hasAccount(slot uint32) bool { return slot != 0 && s.users.recs.At(slot).hasAccount() }
 
-func (s *state) mutableUser(slot uint32) *userRec { return s.users.recs.Mutable(slot, s.shared) }
+func (s *state) mutableUser(slot uint32) *userRec { return s.users.recs.Mutable(slot, s.SnapshotGen) }
 
 // addUser creates a user record with the role user and without an account.
 func (s *state) addUser(name string) uint32 {
 	u := &s.users
 	u.serial++
-	return s.storeUser(userRec{serial: u.serial, lastNumber: u.floor, createdMS: s.clock, roles: roleUser}, []byte(name))
+	return s.storeUser(userRec{serial: u.serial, lastNumber: u.floor, createdMS: s.ClockMS, roles: roleUser}, []byte(name))
 }
 
 // storeUser inserts and indexes a record.
 func (s *state) storeUser(rec userRec, name []byte) uint32 {
 	u := &s.users
-	slot := u.recs.Alloc(s.shared)
+	slot := u.recs.Alloc(s.SnapshotGen)
 	u.links.EnsureAllocated(slot)
 	rec.name = s.arena.Put(name)
 	*s.mutableUser(slot) = rec
-	u.byName.Insert(s.hasher.HashUntrusted(name), slot)
+	u.byName.Insert(s.Hasher.HashUntrusted(name), slot)
 	s.adjustUserCounts(slot, 1)
 	return slot
 }
@@ -260,16 +259,16 @@ func (s *state) isLastAdmin(slot uint32) bool {
 // dropUserIfUnused removes a user without account, second factors and sessions. Its session numbers are never reused.
 func (s *state) dropUserIfUnused(slot uint32) {
 	rec, u := s.users.recs.At(slot), &s.users
-	if rec.outlivesSessions() || s.hasRevokedSessionsToPurge(rec) || slot == s.pinned || u.links.At(slot).hasSessions() {
+	if slot == s.pinned || s.isUserInUse(slot) {
 		return
 	}
 	s.removeFromOrphans(slot)
 	s.adjustUserCounts(slot, -1)
 	u.floor = max(u.floor, rec.lastNumber)
-	u.byName.Remove(s.hasher.HashUntrusted(s.userName(slot)), slot)
-	s.arena.Free(rec.name, s.shared)
-	s.arena.Free(rec.revoked, s.shared)
-	s.arena.Free(rec.preferences, s.shared)
+	u.byName.Remove(s.Hasher.HashUntrusted(s.userName(slot)), slot)
+	s.arena.Free(rec.name)
+	s.arena.Free(rec.revoked)
+	s.arena.Free(rec.preferences)
 	*s.mutableUser(slot), *u.links.At(slot) = userRec{}, userSessionIndex{}
 	if u.recs.Release(slot) {
 		u.links.FreeChunkContaining(slot)
@@ -278,7 +277,8 @@ func (s *state) dropUserIfUnused(slot uint32) {
 
 // userRecord returns a copy of a user.
 func (s *state) userRecord(slot uint32) UserRecord {
-	u, roots, tree := s.users.recs.At(slot), s.users.links.At(slot).roots, s.sessions.sessionTreapForIndex(ofUser)
+	u := s.users.recs.At(slot)
+	tree, roots := s.sessions.sessionTreapForIndex(ofUser), s.users.links.At(slot).roots
 	out := UserRecord{
 		User: session.User{
 			Name:  string(s.arena.Get(u.name)),
@@ -339,4 +339,10 @@ func (s *state) dropOldestOrphanUser() bool {
 		s.dropUserIfUnused(first.slot)
 	}
 	return ok
+}
+
+// isUserInUse reports whether a user has an account, second factors, a stored session or a place in the purge queue.
+func (s *state) isUserInUse(slot uint32) bool {
+	u := s.users.recs.At(slot)
+	return u.outlivesSessions() || s.hasRevokedSessionsToPurge(u) || s.users.links.At(slot).hasSessions()
 }

@@ -2,9 +2,16 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/seal"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
+	"github.com/hydrastore/hydrastore/fsm/internal/throttle"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
@@ -13,8 +20,6 @@ import (
 // MaxPasswordHashBytes bounds an encoded password hash.
 const MaxPasswordHashBytes = 512
 
-func setResultVersion(r *fsmpb.Result, v uint64) { r.Payload = &fsmpb.Result_Version{Version: v} }
-
 // userChange is a validated PutUser; nil fields are unchanged.
 type userChange struct {
 	password *string
@@ -22,7 +27,7 @@ type userChange struct {
 	policies *[]byte
 	sites    *[]byte
 	disabled *bool
-	md5      *bool
+	md5Login *bool
 	verifier []byte // only with a new password or name
 	name     string // "" = unchanged
 	info     *encodedUserInfo
@@ -43,27 +48,8 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
-	stored := slot != 0 && s.users.recs.At(slot).hasAccount()
-	switch {
-	case c.Mode == fsmpb.PutUser_MODE_UPDATE && !stored &&
-		!(by.isAdmin() && (s.hasActiveSession(slot) || s.isInApplicationRealm(c.Name))):
-		return contract.ErrNoSuchUser()
-	case c.Mode == fsmpb.PutUser_MODE_CREATE && stored,
-		c.Mode == fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN && (stored || s.users.admins > 0):
-		return errExists("user")
-	case c.ExpectedVersion != nil && (!stored || *c.ExpectedVersion != s.users.recs.At(slot).version):
-		return contract.ErrVersionMismatch("user")
-	case username.IsAppUser(c.Name) && (!onlyTogglesDisabled(c) || changesUserInfo(c) || c.Sites != nil) ||
-		username.IsAppUser(change.name):
-		return errNameReservedForAppUsers()
-	case (change.name != "" || change.info != nil || change.sites != nil) && s.users.applications[slot] != nil:
-		return errAppAccountProtected()
-	case change.name != "" && s.findUser(change.name) != 0:
-		return s.errNameInUse(change.name)
-	case !s.isMD5HashValidOrUnused(slot, &change):
-		return errSealKeyGone(verifierField)
-	case stored && s.isLastAdmin(slot) && change.removesAdmin():
-		return errLastAdmin()
+	if err := cmp.Or(s.checkPutUserMode(c, slot, by), s.checkUserChange(c, slot, &change)); err != nil {
+		return err
 	}
 	if slot == 0 {
 		slot = s.addUser(c.Name)
@@ -71,11 +57,57 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	before := s.copyAccountForEvent(slot)
 	s.changeUser(slot, change, c.ExceptId)
 	if c.ResetAttempts != nil {
-		s.resetAttempts(matchUserCounters(*c.ResetAttempts))
+		s.throttle.ResetUser(*c.ResetAttempts)
 	}
 	version := s.users.recs.At(slot).version
-	setResultVersion(r, version)
+	table.SetVersion(r, version)
 	s.emitUserEvent(before, s.copyAccountForEvent(slot), version)
+	return nil
+}
+
+// checkPutUserMode checks that the user exists, or does not, as the command requires. slot is 0 without a record.
+func (s *state) checkPutUserMode(c *fsmpb.PutUser, slot uint32, by caller) *session.Error {
+	hasAccount := s.hasAccount(slot)
+	switch c.Mode {
+	case fsmpb.PutUser_MODE_UPDATE:
+		if !hasAccount && !(by.isAdmin() && s.isKnownWithoutAccount(slot, c.Name)) {
+			return contract.ErrNoSuchUser()
+		}
+	case fsmpb.PutUser_MODE_CREATE:
+		if hasAccount {
+			return errExists("user")
+		}
+	case fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN:
+		if hasAccount || s.users.admins > 0 {
+			return errExists("user")
+		}
+	}
+	if c.ExpectedVersion != nil && (!hasAccount || *c.ExpectedVersion != s.users.recs.At(slot).version) {
+		return contract.ErrVersionMismatch("user")
+	}
+	return nil
+}
+
+// isKnownWithoutAccount reports whether a user has an active session, or can get one from an application.
+func (s *state) isKnownWithoutAccount(slot uint32, name string) bool {
+	return s.hasActiveSession(slot) || s.isInApplicationRealm(name)
+}
+
+// checkUserChange checks a change against the kind of user and the other users. slot is 0 without a record.
+func (s *state) checkUserChange(c *fsmpb.PutUser, slot uint32, change *userChange) *session.Error {
+	isRename := change.name != ""
+	switch {
+	case username.IsAppUser(c.Name) && !onlyTogglesDisabled(c), username.IsAppUser(change.name):
+		return errNameReservedForAppUsers()
+	case (isRename || change.info != nil || change.sites != nil) && s.users.applications[slot] != nil:
+		return errAppAccountProtected()
+	case isRename && s.findUser(change.name) != 0:
+		return s.errNameInUse(change.name)
+	case s.hasUnusableVerifier(slot, change):
+		return errSealKeyGone(verifierField)
+	case s.hasAccount(slot) && s.isLastAdmin(slot) && change.removesAdmin():
+		return errLastAdmin()
+	}
 	return nil
 }
 
@@ -98,7 +130,8 @@ func (s *state) hasActiveSession(slot uint32) bool {
 			if s.isActive(at) {
 				return true
 			}
-			if at = s.sessions.nextInCircularList(at, ofUser); at == head {
+			at = s.sessions.nextInCircularList(at, ofUser)
+			if at == head {
 				break
 			}
 		}
@@ -106,8 +139,10 @@ func (s *state) hasActiveSession(slot uint32) bool {
 	return false
 }
 
+func (u *userChange) disables() bool { return u.disabled != nil && *u.disabled }
+
 func (u *userChange) removesAdmin() bool {
-	return u.disabled != nil && *u.disabled || u.roles != nil && *u.roles&roleAdmin == 0
+	return u.disables() || (u.roles != nil && *u.roles&roleAdmin == 0)
 }
 
 func (c caller) isAdmin() bool { return c.system || c.roles&roleAdmin != 0 }
@@ -115,60 +150,51 @@ func (c caller) isAdmin() bool { return c.system || c.roles&roleAdmin != 0 }
 // mayChangeUser reports whether the caller may apply put to the user in slot. Admins may change anything, users only
 // their own password.
 func (c caller) mayChangeUser(slot uint32, put *fsmpb.PutUser) bool {
-	if c.isAdmin() {
-		return true
-	}
-	return c.user == slot && put.Mode == fsmpb.PutUser_MODE_UPDATE && put.GetPasswordHash() != "" && put.NewName == "" &&
-		put.Roles == nil && put.Policies == nil && put.Sites == nil && put.Disabled == nil && put.Md5Login == nil &&
-		!changesUserInfo(put)
+	onlySetsPassword := put.GetPasswordHash() != "" && put.Disabled == nil && !changesSettings(put)
+	return c.isAdmin() || (c.user == slot && put.Mode == fsmpb.PutUser_MODE_UPDATE && onlySetsPassword)
 }
 
 // upgradePassword replaces a password hash with a new hash of the same password.
 func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *session.Error {
-	switch {
-	case !validUserName(c.User) || c.PasswordHash == "" && len(c.Md5Verifier) == 0 ||
-		!isWellFormedSealedMD5Hash(c.Md5Verifier):
-		return errMalformedCommand()
-	case len(c.PasswordHash) > MaxPasswordHashBytes:
-		return errClusterLimit("password_hash")
+	err := cmp.Or(
+		check.UserName("user", c.User),
+		check.That("password_hash", c.PasswordHash != "" || len(c.Md5Verifier) > 0, "is required without md5_verifier"),
+		checkVerifier("md5_verifier", c.Md5Verifier),
+	)
+	if err != nil {
+		return err
+	}
+	if len(c.PasswordHash) > MaxPasswordHashBytes {
+		return reject.ClusterLimit("password_hash")
 	}
 	slot := s.findUser(c.User)
-	if slot == 0 || !s.users.recs.At(slot).hasAccount() || s.users.recs.At(slot).version != c.ExpectedVersion ||
-		s.users.recs.At(slot).password == 0 {
+	if !s.hasAccount(slot) || s.users.recs.At(slot).version != c.ExpectedVersion || s.users.recs.At(slot).password == 0 {
 		return contract.ErrUserChanged()
 	}
-	if !s.isValidSealedMD5Hash(c.Md5Verifier) {
+	if !s.seals.Accepts(c.Md5Verifier) {
 		return errSealKeyGone(verifierField)
 	}
 	u := s.mutableUser(slot)
 	if c.PasswordHash != "" {
-		s.arena.Free(u.password, s.shared)
-		u.password = s.arena.Put([]byte(c.PasswordHash))
+		s.arena.Replace(&u.password, []byte(c.PasswordHash))
 	}
 	if len(c.Md5Verifier) > 0 && u.allowsMD5Login() {
-		s.setMD5PasswordHash(u, c.Md5Verifier)
+		s.setVerifier(u, c.Md5Verifier)
 	}
-	setResultVersion(r, u.version)
+	table.SetVersion(r, u.version)
 	return nil
 }
 
 // parseUser validates a PutUser. Only the policy list and the user info depend on the state.
-func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
-	roles, known := roleSets.toBitmask(c.Roles.GetRoles())
-	switch {
-	case !validUserName(c.Name) || !isEmptyOrValidSessionID(c.ExceptId) || !known || c.GetResetAttempts() >= attemptByUser,
-		!isWellFormedSealedMD5Hash(c.Md5Verifier) || len(c.Md5Verifier) > 0 && c.GetPasswordHash() == "" && c.NewName == "",
-		c.NewName != "" && (!validUserName(c.NewName) || c.NewName == c.Name || c.Mode != fsmpb.PutUser_MODE_UPDATE):
-		return u, errMalformedCommand()
-	case c.Mode < fsmpb.PutUser_MODE_CREATE || c.Mode > fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN:
-		return u, errInvalid("mode")
-	case len(c.GetPasswordHash()) > MaxPasswordHashBytes:
-		return u, errClusterLimit("password_hash")
-	case len(c.Policies.GetNames()) > contract.MaxPoliciesPerUser:
-		return u, errClusterLimit("policies")
+func (s *state) parseUser(c *fsmpb.PutUser) (userChange, *session.Error) {
+	roles, rolesErr := parseRoles("roles", c.Roles.GetRoles())
+	if err := cmp.Or(rolesErr, validatePutUser(c)); err != nil {
+		return userChange{}, err
 	}
-	u.password, u.disabled, u.revokePermanent = c.PasswordHash, c.Disabled, c.RevokePermanent
-	u.md5, u.verifier, u.name = c.Md5Login, c.Md5Verifier, c.NewName
+	u := userChange{
+		password: c.PasswordHash, disabled: c.Disabled, md5Login: c.Md5Login, verifier: c.Md5Verifier, name: c.NewName,
+		revokePermanent: c.RevokePermanent,
+	}
 	if roles == 0 && c.Roles != nil {
 		roles = roleUser
 	}
@@ -179,18 +205,48 @@ func (s *state) parseUser(c *fsmpb.PutUser) (u userChange, err *session.Error) {
 		u.roles = &roles
 	}
 	if c.Sites != nil {
-		sites, valid := encodeSites(c.Sites.Names)
-		if !valid {
-			return u, errInvalid("sites")
+		sites, err := encodeSites(c.Sites.Names)
+		if err != nil {
+			return u, err
 		}
 		u.sites = &sites
 	}
-	if u.info, err = s.mergeUserInfo(c); err != nil || c.Policies == nil {
+	info, err := s.mergeUserInfo(c)
+	if err != nil {
 		return u, err
+	}
+	u.info = info
+	if c.Policies == nil {
+		return u, nil
 	}
 	indexes, err := s.policyIndexes(c.Policies.Names)
 	u.policies = &indexes
 	return u, err
+}
+
+func validatePutUser(c *fsmpb.PutUser) *session.Error {
+	isRename := c.NewName != ""
+	needsVerifier := c.GetPasswordHash() != "" || isRename
+	err := cmp.Or(
+		check.UserName("name", c.Name),
+		check.OptionalSessionID("except_id", c.ExceptId),
+		throttle.CheckUserHash("reset_attempts", c.GetResetAttempts()),
+		checkVerifier("md5_verifier", c.Md5Verifier),
+		check.That("md5_verifier", len(c.Md5Verifier) == 0 || needsVerifier, "requires password_hash or new_name"),
+		check.LenRange("new_name", c.NewName, 0, session.MaxUserNameBytes),
+		check.That("new_name", c.NewName != c.Name, "equals name"),
+		check.That("new_name", !isRename || c.Mode == fsmpb.PutUser_MODE_UPDATE, "requires the mode update"),
+		check.Range("mode", c.Mode, fsmpb.PutUser_MODE_CREATE, fsmpb.PutUser_MODE_BOOTSTRAP_ADMIN),
+	)
+	switch {
+	case err != nil:
+		return err
+	case len(c.GetPasswordHash()) > MaxPasswordHashBytes:
+		return reject.ClusterLimit("password_hash")
+	case len(c.Policies.GetNames()) > contract.MaxPoliciesPerUser:
+		return reject.ClusterLimit("policies")
+	}
+	return nil
 }
 
 func changesUserInfo(c *fsmpb.PutUser) bool { return c.Email != nil || c.Groups != nil }
@@ -210,9 +266,9 @@ func (s *state) mergeUserInfo(c *fsmpb.PutUser) (*encodedUserInfo, *session.Erro
 	if c.Groups != nil {
 		info.Groups = c.Groups.Names
 	}
-	encoded, ok := encodeUserInfo(info.Email, info.Groups)
-	if !ok {
-		return nil, errMalformedCommand()
+	encoded, err := encodeUserInfo(info.Email, info.Groups)
+	if err != nil {
+		return nil, invalidField("groups", err)
 	}
 	return &encoded, nil
 }
@@ -238,54 +294,48 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	s.adjustUserCounts(slot, -1)
 	u := s.mutableUser(slot)
 	if !u.hasAccount() {
-		u.createdMS = s.clock
+		u.createdMS = s.ClockMS
 		s.removeFromOrphans(slot)
 		c.revokePermanent = true // an account with a password may be for another person than the directory's user
 	}
-	revokeAll, revokeOthers := false, false
+	revokeAll, revokeOthers := c.disables(), false
 	if c.roles != nil {
 		u.roles = *c.roles // sessions lose roles at once, and gain them only by key rotation: see effectiveRoles
 	}
 	if c.password != nil && *c.password != string(s.arena.Get(u.password)) {
 		revokeOthers = true
-		s.arena.Free(u.password, s.shared)
-		u.password = s.arena.Put([]byte(*c.password))
-		s.setMD5PasswordHash(u, nil)
+		s.arena.Replace(&u.password, []byte(*c.password))
+		s.setVerifier(u, nil)
 	}
 	if c.name != "" {
 		s.renameUser(slot, u, c.name)
-		s.setMD5PasswordHash(u, nil) // it is bound to the old name
+		s.setVerifier(u, nil) // it is bound to the old name
 	}
-	s.applyMD5LoginChange(u, c)
+	s.changeMD5Login(u, c)
 	formerPolicies := slices.Clone(s.policiesOf(slot))
 	if c.policies != nil {
-		s.arena.Free(u.policies, s.shared)
-		u.policies = s.arena.Put(*c.policies)
+		s.arena.Replace(&u.policies, *c.policies)
 	}
 	if c.sites != nil {
-		s.arena.Free(u.sites, s.shared)
-		u.sites = s.arena.Put(*c.sites)
+		s.arena.Replace(&u.sites, *c.sites)
 	}
 	if c.info != nil {
 		s.setAccountInfo(u, *c.info)
 	}
 	u.flags |= userStored
-	if c.disabled != nil && *c.disabled {
-		revokeAll = true
+	var exempt uint64
+	if !revokeAll {
+		exempt = s.exemptSessionSeq(slot, exceptID)
 	}
-	exempt := s.exemptSessionSeqUnlessRevokingAll(revokeAll, slot, exceptID)
 	if c.disabled != nil {
-		u.flags &^= userDisabled
-		if *c.disabled {
-			u.flags |= userDisabled
-		}
+		setFlag(&u.flags, userDisabled, *c.disabled)
 	}
 	u.version = s.nextVersion()
 	s.adjustUserCounts(slot, 1)
 	if revokeAll || revokeOthers {
 		s.markUserSessionsRevoked(slot, false, exempt)
 	}
-	if revokeAll || revokeOthers && c.revokePermanent {
+	if revokeAll || (revokeOthers && c.revokePermanent) {
 		s.markUserSessionsRevoked(slot, true, exempt)
 	}
 	if c.policies != nil && s.users.applications[slot] == nil { // an application's keys have the application's policy
@@ -323,28 +373,20 @@ func (s *state) revokeSessionsOfLostPolicies(user uint32, former []byte) {
 // renameUser gives a user an unused name. The caller must first remove the user from the counters and the account list
 // with adjustUserCounts.
 func (s *state) renameUser(slot uint32, u *userRec, name string) {
-	s.users.byName.Remove(s.hasher.HashUntrusted(s.arena.Get(u.name)), slot)
-	s.arena.Free(u.name, s.shared)
-	u.name = s.arena.Put([]byte(name))
-	s.users.byName.Insert(s.hasher.HashUntrusted([]byte(name)), slot)
-}
-
-func (s *state) exemptSessionSeqUnlessRevokingAll(all bool, slot uint32, exceptID []byte) uint64 {
-	if all {
-		return 0
-	}
-	return s.exemptSessionSeq(slot, exceptID)
+	s.users.byName.Remove(s.Hasher.HashUntrusted(s.arena.Get(u.name)), slot)
+	s.arena.Replace(&u.name, []byte(name))
+	s.users.byName.Insert(s.Hasher.HashUntrusted([]byte(name)), slot)
 }
 
 func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error {
-	if !validUserName(c.Name) {
-		return errMalformedCommand()
+	if err := check.UserName("name", c.Name); err != nil {
+		return err
 	}
 	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
 	}
 	slot := s.findUser(c.Name)
-	if slot == 0 || !s.users.recs.At(slot).hasAccount() {
+	if !s.hasAccount(slot) {
 		return contract.ErrNoSuchUser()
 	}
 	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.users.recs.At(slot).version {
@@ -359,7 +401,7 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 	before := s.copyAccountForEvent(slot)
 	version := s.nextVersion()
 	s.deleteAccount(slot)
-	setResultVersion(r, version)
+	table.SetVersion(r, version)
 	s.emitUserEvent(before, nil, version)
 	return nil
 }
@@ -369,15 +411,16 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 func (s *state) deleteAccount(slot uint32) {
 	s.adjustUserCounts(slot, -1)
 	u := s.mutableUser(slot)
-	s.arena.Free(u.password, s.shared)
-	s.arena.Free(u.policies, s.shared)
-	s.arena.Free(u.sites, s.shared)
-	u.sites = 0
-	s.setMD5PasswordHash(u, nil)
+	s.arena.Replace(&u.password, nil)
+	s.arena.Replace(&u.policies, nil)
+	s.arena.Replace(&u.sites, nil)
+	s.setVerifier(u, nil)
 	s.setSecondFactors(u, nil)
-	s.arena.Free(u.preferences, s.shared)
-	s.arena.Free(u.details, s.shared)
-	u.password, u.policies, u.preferences, u.details, u.roles, u.flags, u.version = 0, 0, 0, 0, roleUser, 0, 0
+	s.arena.Replace(&u.preferences, nil)
+	s.arena.Replace(&u.details, nil)
+	u.roles = roleUser
+	u.flags = 0
+	u.version = 0
 	s.adjustUserCounts(slot, 1)
 	s.markAllUserSessionsRevoked(slot)
 	s.dropUserIfUnused(slot)
@@ -397,14 +440,13 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 	}
 	user := s.sessions.recs.At(presented.slot).user
 	old := s.arena.Get(s.users.recs.At(user).preferences)
-	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attributeSizeLimit(c.MaxAttributesBytes))
+	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("preferences", err)
 	}
 	if !bytes.Equal(blob, old) {
 		u := s.mutableUser(user)
-		s.arena.Free(u.preferences, s.shared)
-		u.preferences = s.arena.Put(blob)
+		s.arena.Replace(&u.preferences, blob)
 	}
 	s.recordTouch(presented.slot, true)
 	s.setResultFromPresentedKey(presented, r)
@@ -414,15 +456,12 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 // checkUnsealedAttributeChanges is checkAttributeChanges that also rejects sealed (encrypted) values.
 func (s *state) checkUnsealedAttributeChanges(
 	changes []*fsmpb.AttributeChange,
-) ([]*fsmpb.AttributeChange, *session.Error) {
-	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !isUnsealed(c.Value) }) {
-		return nil, errMalformedCommand()
+) (attrs.Changes, *session.Error) {
+	if slices.ContainsFunc(changes, func(c *fsmpb.AttributeChange) bool { return !seal.IsPlaintext(c.Value) }) {
+		return nil, session.Invalid("", "a value is sealed")
 	}
 	return s.checkAttributeChanges(changes)
 }
-
-// isUnsealed reports whether a value is stored in plaintext.
-func isUnsealed(value []byte) bool { return len(value) == 0 || value[0] != sealMark }
 
 // Preferences returns a user's preferences, sorted by name.
 func (m *Machine) Preferences(user string) []Attribute {
@@ -431,7 +470,7 @@ func (m *Machine) Preferences(user string) []Attribute {
 		if slot == 0 {
 			return nil
 		}
-		return decodeAttributes(s.arena.Get(s.users.recs.At(slot).preferences))
+		return attrs.Blob(s.arena.Get(s.users.recs.At(slot).preferences)).Decode()
 	})
 }
 
@@ -451,8 +490,13 @@ var secondFactorReasons = map[fsmpb.PutSecondFactors_Reason]string{
 
 func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *session.Error {
 	reason, known := secondFactorReasons[c.Reason]
-	if !known || !validUserName(c.User) || !isEmptyOrValidSessionID(c.ExceptId) {
-		return errMalformedCommand()
+	err := cmp.Or(
+		check.That("reason", known, "is unknown"),
+		check.UserName("user", c.User),
+		check.OptionalSessionID("except_id", c.ExceptId),
+	)
+	if err != nil {
+		return err
 	}
 	if err := s.checkSecondFactors(c.Factors); err != nil {
 		return err
@@ -462,8 +506,10 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 		return err
 	}
 	old := s.secondFactorsOf(slot)
-	if c.ExpectedVersion != nil && *c.ExpectedVersion != old.GetVersion() || old == nil && c.Factors == nil {
-		setResultCount(r, 0)
+	isOutdated := c.ExpectedVersion != nil && *c.ExpectedVersion != old.GetVersion()
+	hasNoEffect := old == nil && c.Factors == nil
+	if isOutdated || hasNoEffect {
+		table.SetCount(r, 0)
 		return nil
 	}
 	if c.Reason == fsmpb.PutSecondFactors_REASON_ENROLLED { // a full cluster must not block logins
@@ -482,7 +528,7 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 		s.events.add(Event{Kind: EventSecondFactorChanged, User: c.User, Reason: reason})
 	}
 	s.dropUserIfUnused(slot)
-	setResultCount(r, 1)
+	table.SetCount(r, 1)
 	return nil
 }
 
@@ -496,11 +542,15 @@ func (s *state) authorizeSecondFactorChange(c *fsmpb.PutSecondFactors, slot uint
 		}
 		return err
 	}
-	if v.User != c.User || !validAddress(c.Caller.Address) {
-		return errMalformedCommand()
+	err := cmp.Or(
+		check.That("caller.verified.user", v.User == c.User, "differs from user"),
+		check.Address("caller.address", c.Caller.Address),
+	)
+	if err != nil {
+		return err
 	}
 	s.setUserActor(v.User, c.Caller.Address)
-	_, err := s.authorizePasswordLogin(slot, v.UserVersion, v.External)
+	_, err = s.authorizePasswordLogin(slot, v.UserVersion, v.External)
 	return err
 }
 
@@ -510,11 +560,13 @@ func (s *state) checkSecondFactors(f *fsmpb.SecondFactors) *session.Error {
 	switch secret := f.GetSealedTotpSecret(); {
 	case f == nil:
 		return nil
-	case len(secret) == 0 && len(f.Passkeys) == 0, len(secret) > 0 && isUnsealed(secret):
-		return errMalformedCommand()
+	case len(secret) == 0 && len(f.Passkeys) == 0:
+		return session.Invalid("factors", "has neither a TOTP secret nor a passkey")
+	case len(secret) > 0 && seal.IsPlaintext(secret):
+		return session.Invalid("factors.sealed_totp_secret", "is not sealed")
 	case f.SizeVT()+maxVersionBytes-(&fsmpb.SecondFactors{Version: f.Version}).SizeVT() > maxSecondFactorsBytes:
-		return errClusterLimit("second_factors")
-	case !s.isUnsealedOrHasKnownKey(secret):
+		return reject.ClusterLimit("second_factors")
+	case !s.seals.Accepts(secret):
 		return errSealKeyGone("second_factors")
 	}
 	return nil
@@ -533,10 +585,9 @@ func (s *state) replaceSecondFactors(slot uint32, f *fsmpb.SecondFactors) {
 
 // setSecondFactors replaces the encoded second factors of a record that adjustUserCounts does not count at present.
 func (s *state) setSecondFactors(u *userRec, encoded []byte) {
-	s.adjustSealKeyUseCount(decodeSecondFactors(s.arena.Get(u.factors)).GetSealedTotpSecret(), -1)
-	s.arena.Free(u.factors, s.shared)
-	u.factors = s.arena.Put(encoded)
-	s.adjustSealKeyUseCount(decodeSecondFactors(encoded).GetSealedTotpSecret(), 1)
+	s.seals.Release(decodeSecondFactors(s.arena.Get(u.factors)).GetSealedTotpSecret())
+	s.arena.Replace(&u.factors, encoded)
+	s.seals.Retain(decodeSecondFactors(encoded).GetSealedTotpSecret())
 }
 
 func encodeSecondFactors(f *fsmpb.SecondFactors) []byte {

@@ -1,9 +1,14 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/seal"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -12,7 +17,7 @@ import (
 func (e *storedRecordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb.StoredUser {
 	*m = fsmpb.StoredUser{
 		Name: string(e.blob(u.name)), LastNumber: u.lastNumber,
-		Preferences:   attributeBlobToProto(e.blob(u.preferences)),
+		Preferences:   attrs.Blob(e.blob(u.preferences)).Proto(),
 		SecondFactors: decodeSecondFactors(e.blob(u.factors)),
 	}
 	if !u.hasAccount() {
@@ -56,94 +61,133 @@ type decodedUser struct {
 }
 
 func (s *state) decodeUser(m *fsmpb.StoredUser, b recordDecodeLimits) (u decodedUser, err *session.Error) {
-	switch {
-	case !validUserName(m.Name):
-		return u, errInvalidStoredRecord("user")
-	case m.LastNumber > b.counter:
-		return u, errInvalidStoredRecord("last_number")
-	case slices.ContainsFunc(m.Preferences, func(a *fsmpb.Attribute) bool { return !isUnsealed(a.Value) }):
-		return u, errInvalidStoredRecord("preferences")
+	isSealed := func(a *fsmpb.Attribute) bool { return !seal.IsPlaintext(a.Value) }
+	err = cmp.Or(
+		check.UserName("user", m.Name),
+		check.Range("last_number", m.LastNumber, 0, b.counter),
+		check.That("preferences", !slices.ContainsFunc(m.Preferences, isSealed), "have a sealed value"),
+	)
+	if err != nil {
+		return u, err
 	}
-	u = decodedUser{name: m.Name, rec: userRec{lastNumber: m.LastNumber, createdMS: s.clock, roles: roleUser}}
+	u = decodedUser{name: m.Name, rec: userRec{lastNumber: m.LastNumber, createdMS: s.ClockMS, roles: roleUser}}
 	if u.preferences, err = s.buildInitialAttributeBlob(nil, m.Preferences, contract.MaxAttributesBytes); err != nil {
 		return u, withField("preferences", err)
 	}
-	if f := m.SecondFactors; f != nil && (f.Version == 0 || f.Version > s.version || s.checkSecondFactors(f) != nil) {
-		return u, errInvalidStoredRecord("second_factors")
+	if f := m.SecondFactors; f != nil {
+		if err := cmp.Or(check.Range("version", f.Version, 1, s.version), s.checkSecondFactors(f)); err != nil {
+			return u, session.Invalid("second_factors", "%s: %s", err.Field, err.Message)
+		}
+		u.factors = encodeSecondFactors(f)
 	}
-	u.factors = encodeSecondFactors(m.SecondFactors)
 	if m.Account != nil {
 		err = u.decodeAccount(s, m.Account)
 	}
 	return u, err
 }
 
-func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) (err *session.Error) {
-	roles, known := roleSets.toBitmask(m.Roles)
-	switch {
-	case !known || roles == 0:
-		return errInvalidStoredRecord("roles")
-	case m.Version == 0 || m.Version > s.version:
-		return errInvalidStoredRecord("version")
-	case !validTime(m.CreatedMs):
-		return errInvalidStoredRecord("created_ms")
-	case len(m.PasswordHash) > MaxPasswordHashBytes:
-		return errClusterLimit("password_hash")
-	case len(m.Policies) > contract.MaxPoliciesPerUser:
-		return errClusterLimit("policies")
-	case len(m.Md5Verifier) > 0 && (!m.Md5Login || m.PasswordHash == ""), !s.isValidSealedMD5Hash(m.Md5Verifier):
-		return errInvalidStoredRecord(verifierField)
+func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) *session.Error {
+	roles, rolesErr := parseRoles("roles", m.Roles)
+	if err := cmp.Or(rolesErr, check.That("roles", roles != 0, "are missing"), s.checkStoredAccount(m)); err != nil {
+		return err
 	}
-	if u.policies, err = s.policyIndexes(m.Policies); err != nil {
-		return errInvalidStoredRecord("policies")
+	policies, err := s.policyIndexes(m.Policies)
+	if err != nil {
+		return err
 	}
-	var valid bool
-	if u.info, valid = encodeUserInfo(m.Email, m.Groups); !valid || u.info != "" && m.Application != nil {
-		return errInvalidStoredRecord("groups")
+	info, infoErr := encodeUserInfo(m.Email, m.Groups)
+	if infoErr != nil {
+		return invalidValue("groups", infoErr)
 	}
-	if u.sites, valid = encodeSites(m.Sites); !valid || (len(m.Sites) > 0 && m.Application != nil) {
-		return errInvalidStoredRecord("sites")
+	if u.sites, err = encodeSites(m.Sites); err != nil {
+		return err
 	}
-	u.rec.roles, u.rec.createdMS, u.rec.version = roles, m.CreatedMs, m.Version
-	u.rec.flags = userStored | userDisabled*boolToByte(m.Disabled) | userMD5*boolToByte(m.Md5Login)
+	u.policies, u.info = policies, info
 	u.password, u.verifier = m.PasswordHash, string(m.Md5Verifier)
-	if m.Application != nil {
-		u.application, err = s.decodeApplication(u.name, m.Application)
+	u.rec.roles = roles
+	u.rec.createdMS = m.CreatedMs
+	u.rec.version = m.Version
+	u.rec.flags = userStored
+	setFlag(&u.rec.flags, userDisabled, m.Disabled)
+	setFlag(&u.rec.flags, userMD5, m.Md5Login)
+	if m.Application == nil {
+		return nil
 	}
+	if info != "" {
+		return session.Invalid("groups", "are set for the account of an application")
+	}
+	if len(m.Sites) > 0 {
+		return session.Invalid("sites", "are set for the account of an application")
+	}
+	u.application, err = s.decodeApplication(u.name, m.Application)
 	return err
+}
+
+func (s *state) checkStoredAccount(m *fsmpb.StoredAccount) *session.Error {
+	switch {
+	case len(m.PasswordHash) > MaxPasswordHashBytes:
+		return reject.ClusterLimit("password_hash")
+	case len(m.Policies) > contract.MaxPoliciesPerUser:
+		return reject.ClusterLimit("policies")
+	}
+	mayHaveVerifier := m.Md5Login && m.PasswordHash != ""
+	return cmp.Or(
+		check.Range("version", m.Version, 1, s.version),
+		check.Time("created_ms", m.CreatedMs),
+		check.That(verifierField, len(m.Md5Verifier) == 0 || mayHaveVerifier, "and a password are required for a verifier"),
+		checkVerifier(verifierField, m.Md5Verifier),
+		check.That(verifierField, s.seals.Accepts(m.Md5Verifier), "has a verifier that is sealed with an unknown key"),
+	)
 }
 
 func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*application, *session.Error) {
 	a := newApplication(name, m.Settings, m.CreatedMs)
-	if _, p := s.policies.find(a.Policy); p == nil || len(m.Salt) != len(a.salt) || !validTime(m.CreatedMs) ||
-		contract.ValidateApplication(a.Application) != nil {
-		return nil, errInvalidStoredRecord("application")
+	_, p := s.policies.find(a.Policy)
+	err := cmp.Or(
+		check.That("policy", p != nil, "does not exist"),
+		check.Len("salt", m.Salt, len(a.salt)),
+		check.Time("created_ms", m.CreatedMs),
+		invalidField("settings", contract.ValidateApplication(a.Application)),
+	)
+	if err != nil {
+		return nil, session.Invalid("application", "%s: %s", err.Field, err.Message)
 	}
-	a.salt, a.generation, a.reclassifying = [32]byte(m.Salt), max(m.Generation, 1), m.Reclassifying
+	a.salt = [32]byte(m.Salt)
+	a.generation = max(m.Generation, 1)
+	a.reclassifying = m.Reclassifying
 	return a, nil
 }
 
-// checkUserCapacity reports whether more users, and applications among them, fit into the state.
-func (s *state) checkUserCapacity(users, applications int) *session.Error {
-	switch {
-	case s.users.accounts.Len()+s.users.shells+users > maxSessions:
-		return errClusterLimit("users")
-	case len(s.users.applications)+applications > contract.MaxApplications:
-		return errInvalidStoredRecord("application")
+// checkUserCapacity checks that the state has room for more users, and for the applications among them.
+func (s *state) checkUserCapacity(users ...decodedUser) *session.Error {
+	if s.users.accounts.Len()+s.users.shells+len(users) > maxSessions {
+		return reject.ClusterLimit("users")
+	}
+	applications := len(s.users.applications)
+	for _, u := range users {
+		if u.application != nil {
+			applications++
+		}
+	}
+	if applications > contract.MaxApplications {
+		return session.Invalid("application", "exceeds the limit of %d applications", contract.MaxApplications)
 	}
 	return nil
 }
 
 // insertUser stores a valid user whose name is not taken.
-func (s *state) insertUser(u *decodedUser, serial uint64) (slot uint32) {
+func (s *state) insertUser(u *decodedUser, serial uint64) uint32 {
 	rec := u.rec
-	rec.serial, rec.password, rec.verifier = serial, s.arena.Put([]byte(u.password)), s.arena.Put([]byte(u.verifier))
-	rec.policies, rec.preferences = s.arena.Put(u.policies), s.arena.Put(u.preferences)
+	rec.serial = serial
+	rec.password = s.arena.Put([]byte(u.password))
+	rec.policies = s.arena.Put(u.policies)
 	rec.sites = s.arena.Put(u.sites)
+	rec.preferences = s.arena.Put(u.preferences)
+	s.setVerifier(&rec, []byte(u.verifier))
 	s.setAccountInfo(&rec, u.info)
 	s.setSecondFactors(&rec, u.factors)
-	s.adjustSealKeyUseCount([]byte(u.verifier), 1)
-	if slot = s.storeUser(rec, []byte(u.name)); u.application != nil {
+	slot := s.storeUser(rec, []byte(u.name))
+	if u.application != nil {
 		u.application.user = slot
 		s.writeApplicationToAccount(u.application)
 	}

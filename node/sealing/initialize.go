@@ -248,7 +248,7 @@ func (kr *Keyring) announceKeyIDsToCluster(ctx context.Context) error {
 // KeysByNode returns the key ids that each node has announced, by node id.
 func (kr *Keyring) KeysByNode() map[string][]uint32 {
 	held := map[string][]uint32{}
-	for _, h := range kr.machine.NodeSealKeyReports() {
+	for _, h := range kr.machine.SealKeyHolders() {
 		held[h.Node] = h.IDs
 	}
 	return held

@@ -18,7 +18,7 @@ func (s *Service) AcquireLease(
 	if err := s.core.CheckNotMigrating(); err != nil {
 		return false, nil, err
 	}
-	if now := s.fsm.TaskLease(name); now.Node != serverID && now.ExpiryMS > s.core.NowMS() {
+	if now := s.fsm.Lease(name); now.Node != serverID && now.ExpiryMS > s.core.NowMS() {
 		return false, nil, nil
 	}
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_HoldLease{
@@ -30,5 +30,5 @@ func (s *Service) AcquireLease(
 	if err != nil || result.GetCount() == 0 {
 		return false, nil, err
 	}
-	return true, s.fsm.TaskLease(name).Note, nil
+	return true, s.fsm.Lease(name).Note, nil
 }

@@ -30,27 +30,6 @@ const (
 	sumBytes    = 4
 )
 
-// RecordKind is the type of the records in a block.
-type RecordKind uint8
-
-// The kinds in the order of a snapshot, with their messages in package fsmpb.
-const (
-	Header      RecordKind = iota + 1 // SnapshotHeader
-	Chunks                            // StagedChunk
-	Users                             // SnapshotUser
-	Sessions                          // SnapshotSession
-	Keys                              // StoredKey
-	Tombstones                        // Tombstone
-	Idempotency                       // ExpiringRecord, as are the rest
-	Attempts
-	KnownNetworks
-	UsedChallenges
-	LogoutTokens
-	KindCount = iota // the number of kinds above
-
-	trailer RecordKind = 255
-)
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Record is a protobuf message with a vtprotobuf codec.
@@ -136,7 +115,7 @@ func Read(r io.Reader, visit func(kind RecordKind, record []byte) error) error {
 		for len(payload) > 0 {
 			record, n := protowire.ConsumeBytes(payload)
 			if n < 0 {
-				return fmt.Errorf("snapshot is corrupt: a record of kind %d exceeds its block", b.kind)
+				return fmt.Errorf("snapshot is corrupt: a record of kind %v exceeds its block", b.kind)
 			}
 			if err := visit(b.kind, record); err != nil {
 				return err
@@ -190,16 +169,17 @@ func (b *reader) readBlock() (payload []byte, err error) {
 	}
 	kind, n := RecordKind(b.buf[0]), binary.LittleEndian.Uint32(b.buf[1:])
 	if kind < b.kind || n == 0 || n > maxBytes {
-		return nil, fmt.Errorf("snapshot is corrupt: a block of kind %d and %d bytes follows kind %d", kind, n, b.kind)
+		return nil, fmt.Errorf("snapshot is corrupt: a block of kind %v and %d bytes follows kind %v", kind, n, b.kind)
 	}
 	if err := b.readIntoBuffer(int(n) + sumBytes); err != nil {
 		return nil, err
 	}
 	body, sum := b.buf[:headBytes+n], b.buf[headBytes+n:]
 	if crc32.Checksum(body, castagnoli) != binary.LittleEndian.Uint32(sum) {
-		return nil, fmt.Errorf("snapshot is corrupt: a block of kind %d fails its checksum", kind)
+		return nil, fmt.Errorf("snapshot is corrupt: a block of kind %v fails its checksum", kind)
 	}
-	if payload = body[headBytes:]; kind == trailer && (n != sumBytes || binary.LittleEndian.Uint32(payload) != b.sum) {
+	payload = body[headBytes:]
+	if kind == trailer && (n != sumBytes || binary.LittleEndian.Uint32(payload) != b.sum) {
 		return nil, errors.New("snapshot is corrupt: the trailer does not match the blocks")
 	}
 	b.kind, b.sum = kind, crc32.Update(b.sum, castagnoli, sum)

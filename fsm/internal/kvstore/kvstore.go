@@ -44,7 +44,7 @@ const degree = 16
 func hashLess(a, b *Item) bool { return bytes.Compare(a.Hash[:], b.Hash[:]) < 0 }
 
 func expiryLess(a, b *Item) bool {
-	return a.ExpireAt < b.ExpireAt || a.ExpireAt == b.ExpireAt && hashLess(a, b)
+	return a.ExpireAt < b.ExpireAt || (a.ExpireAt == b.ExpireAt && hashLess(a, b))
 }
 
 // Get returns the item with a hash, even if it has expired, or nil.
@@ -74,7 +74,9 @@ func (t *Table) Put(it *Item) {
 	if it.Value != nil && it.ExpireAt != 0 {
 		t.byExpiry.ReplaceOrInsert(it)
 	}
-	t.Len, t.Expiring, t.Bytes = t.byHash.Len(), t.byExpiry.Len(), t.Bytes-old.Size()
+	t.Len = t.byHash.Len()
+	t.Expiring = t.byExpiry.Len()
+	t.Bytes -= old.Size()
 }
 
 // AllFrom iterates in hash order over the items whose hash is not below start.

@@ -193,8 +193,14 @@ func blobBytes(cell []byte) []byte {
 func (r Ref) class() int    { return int(r >> blobIndexBits) }
 func (r Ref) index() uint32 { return uint32(r) & (1<<blobIndexBits - 1) }
 
-// Free frees a blob. snapshotGen is the generation of the newest running snapshot; 0 = none.
-func (a *Arena) Free(ref Ref, snapshotGen uint64) {
+// Replace frees the blob at *ref and stores a copy of b in its place. b must not alias the old blob.
+func (a *Arena) Replace(ref *Ref, b []byte) {
+	a.Free(*ref)
+	*ref = a.Put(b)
+}
+
+// Free frees a blob. Its memory is reused once no snapshot of SetActiveSnapshotRange can read it.
+func (a *Arena) Free(ref Ref) {
 	if ref == 0 {
 		return
 	}
@@ -206,12 +212,12 @@ func (a *Arena) Free(ref Ref, snapshotGen uint64) {
 	a.Bytes -= int64(blobSizes[ref.class()])
 	born := a.born[ref]
 	delete(a.born, ref)
-	if born >= snapshotGen {
+	if born >= a.newest {
 		a.recycle(ref)
 		return
 	}
 	if born != 0 {
-		a.young = append(a.young, snapshotPinnedBlob{ref, born, snapshotGen})
+		a.young = append(a.young, snapshotPinnedBlob{ref, born, a.newest})
 		return
 	}
 	last := len(a.deferred) - 1
@@ -220,7 +226,7 @@ func (a *Arena) Free(ref Ref, snapshotGen uint64) {
 		last++
 	}
 	page := a.deferred[last]
-	page.newest = snapshotGen
+	page.newest = a.newest
 	page.refs[page.n] = ref
 	page.n++
 }

@@ -14,21 +14,24 @@ const (
 	chunkLen = 1 << chunkBits
 )
 
+// Slot is the type of the indexes of one kind of record, so that those of different kinds cannot be confused.
+type Slot interface{ ~uint32 }
+
 // Array is a chunked array that grows without copying its records. Freeze copies only the list of chunk pointers. Index
 // 0 is unused, so that 0 can mean "none".
 //
 // Arrays that a snapshot reads must be written through Mutable. Others may be written through At.
-type Array[T any] struct {
+type Array[S Slot, T any] struct {
 	chunks []*[chunkLen]T
 	gens   []uint64 // per chunk: the newest snapshot generation for which it has already been copied or newly allocated
-	Len    uint32   // indexes allocated, including index 0
+	Len    S        // indexes allocated, including index 0
 }
 
 // At returns a record for reading. The pointer is valid until the next call of Mutable.
-func (c *Array[T]) At(i uint32) *T { return &c.chunks[i>>chunkBits][i%chunkLen] }
+func (c *Array[S, T]) At(i S) *T { return &c.chunks[i>>chunkBits][i%chunkLen] }
 
 // Mutable returns a record for writing. snapshotGen is the generation of the newest running snapshot; 0 = none.
-func (c *Array[T]) Mutable(i uint32, snapshotGen uint64) *T {
+func (c *Array[S, T]) Mutable(i S, snapshotGen uint64) *T {
 	chunk := i >> chunkBits
 	if c.gens[chunk] < snapshotGen {
 		own := *c.chunks[chunk]
@@ -39,7 +42,7 @@ func (c *Array[T]) Mutable(i uint32, snapshotGen uint64) *T {
 }
 
 // Grow allocates the next index.
-func (c *Array[T]) Grow(snapshotGen uint64) uint32 {
+func (c *Array[S, T]) Grow(snapshotGen uint64) S {
 	if c.Len == 0 {
 		c.Len = 1
 	}
@@ -54,22 +57,22 @@ func (c *Array[T]) Grow(snapshotGen uint64) uint32 {
 
 // Freeze returns an immutable view of the array. Every later write must pass a newer snapshot generation, so that it
 // copies the chunks shared with the view.
-func (c *Array[T]) Freeze() FrozenArray[T] {
-	return FrozenArray[T]{chunks: slices.Clone(c.chunks), Len: c.Len}
+func (c *Array[S, T]) Freeze() FrozenArray[S, T] {
+	return FrozenArray[S, T]{chunks: slices.Clone(c.chunks), Len: c.Len}
 }
 
 // FrozenArray is an immutable chunked array.
-type FrozenArray[T any] struct {
+type FrozenArray[S Slot, T any] struct {
 	chunks []*[chunkLen]T
-	Len    uint32
+	Len    S
 }
 
 // At returns a record for reading; i must be below Len.
-func (f FrozenArray[T]) At(i uint32) *T { return &f.chunks[i>>chunkBits][i%chunkLen] }
+func (f FrozenArray[S, T]) At(i S) *T { return &f.chunks[i>>chunkBits][i%chunkLen] }
 
 // CountChunksCopiedSince counts the chunks that were allocated or copied while snapshotGen was the generation of the
 // newest running snapshot.
-func (c *Array[T]) CountChunksCopiedSince(snapshotGen uint64) (chunks int) {
+func (c *Array[S, T]) CountChunksCopiedSince(snapshotGen uint64) (chunks int) {
 	for _, generation := range c.gens {
 		if generation == snapshotGen {
 			chunks++
@@ -79,15 +82,15 @@ func (c *Array[T]) CountChunksCopiedSince(snapshotGen uint64) (chunks int) {
 }
 
 // Sorted iterates in ascending order over the records whose rank is not 0. It needs 16 bytes of memory per slot.
-func (f FrozenArray[T]) Sorted(rank func(*T) uint64) iter.Seq[*T] {
+func (f FrozenArray[S, T]) Sorted(rank func(*T) uint64) iter.Seq[*T] {
 	type ranked struct {
 		rank uint64
-		slot uint32
+		slot S
 	}
 	return func(yield func(*T) bool) {
 		// allocate the full capacity: growing the slice would slow concurrent Apply calls more than unused capacity does
 		all := make([]ranked, 0, f.Len)
-		for i := uint32(1); i < f.Len; i++ {
+		for i := S(1); i < f.Len; i++ {
 			if r := rank(f.At(i)); r != 0 {
 				all = append(all, ranked{r, i})
 			}

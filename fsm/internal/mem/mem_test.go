@@ -11,7 +11,7 @@ import (
 func TestTable_MatchesMap(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
-	var table Table
+	var table Table[uint32]
 	// Few hashes in few shards, so that probes collide and wrap around.
 	want := map[uint64]uint32{}
 	hashes := make([]uint64, 3000)
@@ -43,7 +43,7 @@ func TestTable_MatchesMap(t *testing.T) {
 func TestSeqLog_MatchesSortedList(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(3, 4))
-	var log SeqToSlotIndex
+	var log SeqIndex[uint32]
 	var want []uint64
 	last, jumps := uint64(0), 0
 	check := func() {
@@ -110,6 +110,7 @@ func TestArena_KeepsBlobsForSnapshots(t *testing.T) {
 	now := map[Ref][]byte{}
 	for step := range 6000 {
 		oldest, newest := sharing.ActiveGenerationRange()
+		a.SetActiveSnapshotRange(oldest, newest)
 		a.Reclaim(oldest)
 		for range random.IntN(8) {
 			b := bytes.Repeat([]byte{byte(step)}, random.IntN(1+(128<<10)>>random.IntN(14)))
@@ -127,7 +128,7 @@ func TestArena_KeepsBlobsForSnapshots(t *testing.T) {
 			if !bytes.Equal(a.Get(ref), b) {
 				t.Fatalf("step %d: a blob has changed", step)
 			}
-			a.Free(ref, newest)
+			a.Free(ref)
 			delete(now, ref)
 		}
 		switch {
@@ -151,6 +152,7 @@ func TestArena_KeepsBlobsForSnapshots(t *testing.T) {
 	for _, s := range running {
 		sharing.End(s.generation)
 	}
+	a.SetActiveSnapshotRange(0, 0)
 	for len(a.deferred) > 0 {
 		a.Reclaim(0)
 	}
@@ -184,11 +186,11 @@ func TestArena_SizeClassesWasteLittle(t *testing.T) {
 func TestRecords_MatchesMap(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(7, 8))
-	var r Pool[uint64]
-	var beside Array[uint64]
+	var r Pool[uint32, uint64]
+	var beside Array[uint32, uint64]
 	want := map[uint32]uint64{}
 	shared := uint64(0)
-	var frozenThen FrozenArray[uint64]
+	var frozenThen FrozenArray[uint32, uint64]
 	var then map[uint32]uint64
 	for step := uint64(1); step < 60_000; step++ {
 		if step%1000 == 0 {
@@ -247,7 +249,7 @@ func TestArena_RewriteDoesNotAllocate(t *testing.T) {
 		kept = append(kept, a.Put(large))
 	}
 	for _, ref := range kept {
-		a.Free(ref, 0)
+		a.Free(ref)
 	}
 	class := kept[0].class()
 	withMemory := func() (n int) {
@@ -261,14 +263,14 @@ func TestArena_RewriteDoesNotAllocate(t *testing.T) {
 	if withMemory() > 2 { // that of index 0, and one to spare
 		t.Errorf("%d slabs have memory, and none has a blob", withMemory())
 	}
-	if n := testing.AllocsPerRun(100, func() { a.Free(a.Put(large), 0) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { a.Free(a.Put(large)) }); n != 0 {
 		t.Errorf("%v allocations for a blob that comes and goes", n)
 	}
 }
 
 func TestTable_Shrinks(t *testing.T) {
 	t.Parallel()
-	var table Table
+	var table Table[uint32]
 	random := rand.New(rand.NewPCG(3, 3))
 	hashes := make([]uint64, 100_000)
 	for i := range hashes {
@@ -303,7 +305,7 @@ func TestArena_SnapshotsPinOnlyBlobsThatTheyRead(t *testing.T) {
 	overwrite := func(newest, n uint64) {
 		a.SetActiveSnapshotRange(1, newest)
 		a.Reclaim(1)
-		a.Free(ref, newest)
+		a.Free(ref)
 		ref = a.Put(value(n))
 	}
 	for generation := uint64(2); generation < 100; generation++ {

@@ -16,7 +16,8 @@ const unbacked = 1<<16 - 1
 // alloc takes a slot and returns its block. If fresh is set, the caller must allocate the block's memory.
 func (p *slotAllocator) alloc(length uint16) (block uint32, fresh bool) {
 	for n := len(p.partial); n > 0; n-- {
-		if block = p.partial[n-1]; p.used[block] < length {
+		block = p.partial[n-1]
+		if p.used[block] < length {
 			break
 		}
 		p.partial = p.partial[:n-1]
@@ -27,7 +28,8 @@ func (p *slotAllocator) alloc(length uint16) (block uint32, fresh bool) {
 	case p.used[block] == 0:
 		p.empty--
 	}
-	if p.used[block]++; p.used[block] == length {
+	p.used[block]++
+	if p.used[block] == length {
 		p.partial = p.partial[:len(p.partial)-1]
 	}
 	return block, fresh
@@ -51,7 +53,8 @@ func (p *slotAllocator) free(block uint32, length uint16) (gone bool) {
 	if p.used[block] == length {
 		p.partial = append(p.partial, block)
 	}
-	if p.used[block]--; p.used[block] > 0 {
+	p.used[block]--
+	if p.used[block] > 0 {
 		return false
 	}
 	if p.empty == 0 {

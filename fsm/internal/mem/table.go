@@ -12,7 +12,7 @@ const (
 
 // Table maps hashes to slots by open addressing with linear probing. It has 256 shards, so growth rehashes only a small
 // part and causes no long pause. An entry stores 32 bits of its hash, so probing and growing read no record.
-type Table struct {
+type Table[S Slot] struct {
 	shards [tableShards]tableShard
 	Len    int
 }
@@ -22,7 +22,7 @@ type tableShard struct {
 	n       int
 }
 
-func (t *Table) shard(hash uint64) *tableShard { return &t.shards[hash>>56] }
+func (t *Table[S]) shard(hash uint64) *tableShard { return &t.shards[hash>>56] }
 
 // probeStartIndex maps the low half of the hash to the start of its probe sequence. The size need not be a power of
 // two.
@@ -30,8 +30,16 @@ func (s *tableShard) probeStartIndex(tag uint32) int {
 	return int(uint64(tag) * uint64(len(s.entries)) >> 32)
 }
 
+// next returns the index that follows i in a probe sequence.
+func (s *tableShard) next(i int) int {
+	if i+1 == len(s.entries) {
+		return 0
+	}
+	return i + 1
+}
+
 // Find returns the first slot under hash that match accepts, or 0.
-func (t *Table) Find(hash uint64, match func(slot uint32) bool) uint32 {
+func (t *Table[S]) Find(hash uint64, match func(slot S) bool) S {
 	s := t.shard(hash)
 	if len(s.entries) == 0 {
 		return 0
@@ -42,17 +50,15 @@ func (t *Table) Find(hash uint64, match func(slot uint32) bool) uint32 {
 		if e == 0 {
 			return 0
 		}
-		if uint32(e>>32) == tag && match(uint32(e)) {
-			return uint32(e)
+		if uint32(e>>32) == tag && match(S(e)) {
+			return S(e)
 		}
-		if i++; i == len(s.entries) {
-			i = 0
-		}
+		i = s.next(i)
 	}
 }
 
 // Insert adds a slot, which must not be present.
-func (t *Table) Insert(hash uint64, slot uint32) {
+func (t *Table[S]) Insert(hash uint64, slot S) {
 	s := t.shard(hash)
 	if (s.n+1)*tableLoadDen > len(s.entries)*tableLoadNum {
 		s.grow()
@@ -65,9 +71,7 @@ func (t *Table) Insert(hash uint64, slot uint32) {
 func (s *tableShard) insert(entry uint64) {
 	i := s.probeStartIndex(uint32(entry >> 32))
 	for s.entries[i] != 0 {
-		if i++; i == len(s.entries) {
-			i = 0
-		}
+		i = s.next(i)
 	}
 	s.entries[i] = entry
 }
@@ -89,28 +93,24 @@ func (s *tableShard) locate(hash uint64, slot uint32) int {
 	entry := uint64(uint32(hash))<<32 | uint64(slot)
 	i := s.probeStartIndex(uint32(hash))
 	for s.entries[i] != entry {
-		if i++; i == len(s.entries) {
-			i = 0
-		}
+		i = s.next(i)
 	}
 	return i
 }
 
 // Replace substitutes another slot with the same key for one that is present.
-func (t *Table) Replace(hash uint64, slot, replacement uint32) {
+func (t *Table[S]) Replace(hash uint64, slot, replacement S) {
 	s := t.shard(hash)
-	s.entries[s.locate(hash, slot)] = uint64(uint32(hash))<<32 | uint64(replacement)
+	s.entries[s.locate(hash, uint32(slot))] = uint64(uint32(hash))<<32 | uint64(replacement)
 }
 
 // Remove deletes a slot, which must be present. It shifts later entries back, so the table needs no tombstones.
-func (t *Table) Remove(hash uint64, slot uint32) {
+func (t *Table[S]) Remove(hash uint64, slot S) {
 	s := t.shard(hash)
-	gap := s.locate(hash, slot)
+	gap := s.locate(hash, uint32(slot))
 	size := len(s.entries)
 	for i := gap; ; {
-		if i++; i == size {
-			i = 0
-		}
+		i = s.next(i)
 		e := s.entries[i]
 		if e == 0 {
 			break

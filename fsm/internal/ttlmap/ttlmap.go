@@ -34,19 +34,19 @@ const maxExpiries = 4096
 
 // Map holds entries until Expire or an eviction removes them. Pointers to entries are valid until the next write.
 type Map[V any] struct {
-	order     EvictionOrder
-	hasher    mem.Hasher
-	shared    *uint64
-	entries   mem.Pool[Entry[V]]
-	byKey     mem.Table
-	heap      []uint32          // of slots; binary, in the order of removal
-	positions mem.Array[uint32] // of each slot in heap
-	serial    uint64
+	order       EvictionOrder
+	hasher      mem.Hasher
+	snapshotGen *uint64
+	entries     mem.Pool[uint32, Entry[V]]
+	byKey       mem.Table[uint32]
+	heap        []uint32                  // of slots; binary, in the order of removal
+	positions   mem.Array[uint32, uint32] // of each slot in heap
+	serial      uint64
 }
 
 // New returns an empty map. Each write reads the generation of the newest running snapshot from *snapshotGen.
 func New[V any](order EvictionOrder, hasher mem.Hasher, snapshotGen *uint64) *Map[V] {
-	return &Map[V]{order: order, hasher: hasher, shared: snapshotGen}
+	return &Map[V]{order: order, hasher: hasher, snapshotGen: snapshotGen}
 }
 
 // Len returns the number of entries, including expired ones.
@@ -74,7 +74,7 @@ func (m *Map[V]) Get(key Key, nowMS int64) *Entry[V] {
 // not change Key, nor ExpiryMS in a map that is ordered ByExpiry.
 func (m *Map[V]) GetForUpdate(key Key) *Entry[V] {
 	if slot := m.find(key); slot != 0 {
-		return m.entries.Mutable(slot, *m.shared)
+		return m.entries.Mutable(slot, *m.snapshotGen)
 	}
 	return nil
 }
@@ -86,11 +86,11 @@ func (m *Map[V]) Put(e Entry[V], maxLen int) {
 	} else if len(m.heap) >= max(maxLen, 1) {
 		m.remove(m.heap[0])
 	}
-	slot := m.entries.Alloc(*m.shared)
+	slot := m.entries.Alloc(*m.snapshotGen)
 	m.positions.EnsureAllocated(slot)
 	m.serial++
 	e.serial = m.serial
-	*m.entries.Mutable(slot, *m.shared) = e
+	*m.entries.Mutable(slot, *m.snapshotGen) = e
 	m.byKey.Insert(m.hasher.HashUntrusted(e.Key[:]), slot)
 	m.heap = append(m.heap, 0)
 	m.siftHeapEntry(len(m.heap)-1, slot)
@@ -127,12 +127,14 @@ func (m *Map[V]) Freeze() iter.Seq[*Entry[V]] {
 
 func (m *Map[V]) remove(slot uint32) {
 	position, last := int(*m.positions.At(slot)), m.heap[len(m.heap)-1]
-	if m.heap = m.heap[:len(m.heap)-1]; last != slot {
+	m.heap = m.heap[:len(m.heap)-1]
+	if last != slot {
 		m.siftHeapEntry(position, last)
 	}
-	e := m.entries.Mutable(slot, *m.shared)
+	e := m.entries.Mutable(slot, *m.snapshotGen)
 	m.byKey.Remove(m.hasher.HashUntrusted(e.Key[:]), slot)
-	if *e = (Entry[V]{}); m.entries.Release(slot) {
+	*e = Entry[V]{}
+	if m.entries.Release(slot) {
 		m.positions.FreeChunkContaining(slot)
 	}
 }

@@ -32,7 +32,7 @@ func (c *Core) submitOversizedCommand(
 	}
 	owner := authorizingKeyHash(command)
 	if !c.largeCommands.lock(ctx, string(owner)) {
-		return nil, 0, fsm.ErrCommandChunkBufferBusy()
+		return nil, 0, fsm.ErrStagingBusy()
 	}
 	defer c.largeCommands.unlock()
 	encoded, err := command.MarshalVT()
@@ -66,7 +66,7 @@ func (c *Core) submitCommandInChunks(ctx context.Context, owner, encoded []byte)
 			return result, index, err
 		}
 	}
-	return nil, 0, fsm.ErrCommandChunkBufferBusy()
+	return nil, 0, fsm.ErrStagingBusy()
 }
 
 // authorizingKeyHash returns the hash of the key that authorizes a command, or nil.

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// SnapshotTracker tracks the running snapshots of a state. They end on their own goroutines. The state reads Bounds
-// once per entry, so a snapshot counts as running for a whole entry.
+// SnapshotTracker tracks the running snapshots of a state. They end on their own goroutines. The state reads
+// ActiveGenerationRange once per entry, so a snapshot counts as running for a whole entry.
 type SnapshotTracker struct {
 	mu      sync.Mutex
 	last    uint64

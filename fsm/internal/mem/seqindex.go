@@ -7,10 +7,10 @@ import (
 
 const seqRun = 512
 
-// SeqToSlotIndex lists the stored sessions in the order of their creation. Sequence numbers only grow, so it is an
+// SeqIndex lists the stored sessions in the order of their creation. Sequence numbers only grow, so it is an
 // append-only sorted list of runs. Empty runs are dropped and sparse neighbours are merged. It takes 8 bytes per
 // session, at worst 32.
-type SeqToSlotIndex struct {
+type SeqIndex[S Slot] struct {
 	runs []seqRunHeader
 }
 
@@ -26,7 +26,7 @@ type seqRunEntries struct {
 }
 
 // Append adds a session whose number is greater than all earlier ones.
-func (l *SeqToSlotIndex) Append(seq uint64, slot uint32) {
+func (l *SeqIndex[S]) Append(seq uint64, slot S) {
 	last := len(l.runs) - 1
 	if last < 0 || l.runs[last].run.n == seqRun || seq-l.runs[last].base > 1<<32-1 {
 		l.runs = append(l.runs, seqRunHeader{base: seq, run: &seqRunEntries{}})
@@ -34,15 +34,15 @@ func (l *SeqToSlotIndex) Append(seq uint64, slot uint32) {
 	}
 	r := l.runs[last]
 	r.run.deltas[r.run.n] = uint32(seq - r.base)
-	r.run.slots[r.run.n] = slot
+	r.run.slots[r.run.n] = uint32(slot)
 	r.run.n++
 }
 
-// SeqCursor is a position in the log. It is valid until the next write.
+// SeqCursor is a position in a SeqIndex. It is valid until the next write.
 type SeqCursor struct{ run, at int }
 
 // Seek returns the position of the first session with at least this number.
-func (l *SeqToSlotIndex) Seek(seq uint64) SeqCursor {
+func (l *SeqIndex[S]) Seek(seq uint64) SeqCursor {
 	i := sort.Search(len(l.runs), func(i int) bool { return l.runs[i].base > seq }) - 1
 	if i < 0 {
 		return SeqCursor{}
@@ -55,7 +55,7 @@ func (l *SeqToSlotIndex) Seek(seq uint64) SeqCursor {
 	return l.normalizeCursor(SeqCursor{run: i, at: at})
 }
 
-func (l *SeqToSlotIndex) normalizeCursor(c SeqCursor) SeqCursor {
+func (l *SeqIndex[S]) normalizeCursor(c SeqCursor) SeqCursor {
 	if c.run < len(l.runs) && c.at == l.runs[c.run].run.n {
 		return SeqCursor{run: c.run + 1}
 	}
@@ -63,12 +63,12 @@ func (l *SeqToSlotIndex) normalizeCursor(c SeqCursor) SeqCursor {
 }
 
 // Next returns the position after c, which must not be the end.
-func (l *SeqToSlotIndex) Next(c SeqCursor) SeqCursor {
+func (l *SeqIndex[S]) Next(c SeqCursor) SeqCursor {
 	return l.normalizeCursor(SeqCursor{run: c.run, at: c.at + 1})
 }
 
 // Prev returns the position before c, which may be the end.
-func (l *SeqToSlotIndex) Prev(c SeqCursor) SeqCursor {
+func (l *SeqIndex[S]) Prev(c SeqCursor) SeqCursor {
 	if c.at > 0 {
 		return SeqCursor{run: c.run, at: c.at - 1}
 	}
@@ -79,16 +79,16 @@ func (l *SeqToSlotIndex) Prev(c SeqCursor) SeqCursor {
 }
 
 // Get returns the session at a position, or false if the position is out of range.
-func (l *SeqToSlotIndex) Get(c SeqCursor) (seq uint64, slot uint32, ok bool) {
+func (l *SeqIndex[S]) Get(c SeqCursor) (seq uint64, slot S, ok bool) {
 	if c.run < 0 || c.run >= len(l.runs) {
 		return 0, 0, false
 	}
 	r := l.runs[c.run]
-	return r.base + uint64(r.run.deltas[c.at]), r.run.slots[c.at], true
+	return r.base + uint64(r.run.deltas[c.at]), S(r.run.slots[c.at]), true
 }
 
 // Find returns the slot of a recorded session, or 0.
-func (l *SeqToSlotIndex) Find(seq uint64) uint32 {
+func (l *SeqIndex[S]) Find(seq uint64) S {
 	at, slot, ok := l.Get(l.Seek(seq))
 	if !ok || at != seq {
 		return 0
@@ -97,7 +97,7 @@ func (l *SeqToSlotIndex) Find(seq uint64) uint32 {
 }
 
 // Remove deletes a session, which must be present.
-func (l *SeqToSlotIndex) Remove(seq uint64) {
+func (l *SeqIndex[S]) Remove(seq uint64) {
 	c := l.Seek(seq)
 	r := l.runs[c.run].run
 	copy(r.deltas[c.at:r.n], r.deltas[c.at+1:r.n])
@@ -115,7 +115,7 @@ func (l *SeqToSlotIndex) Remove(seq uint64) {
 }
 
 // mergeWithNextRun merges the next run into run i if the result is at most three quarters full.
-func (l *SeqToSlotIndex) mergeWithNextRun(i int) {
+func (l *SeqIndex[S]) mergeWithNextRun(i int) {
 	if i+1 >= len(l.runs) {
 		return
 	}

@@ -1,0 +1,66 @@
+// Package logouttoken is the table of the logout tokens that identity providers have sent, which prevents their replay.
+package logouttoken
+
+import (
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/fsm/internal/reject"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
+	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Table holds the hash of each used token until the token expires.
+type Table struct {
+	env  *table.Env
+	used *ttlmap.Map[struct{}]
+}
+
+// New returns an empty table.
+func New(env *table.Env) *Table {
+	t := &Table{env: env}
+	t.Clear()
+	return t
+}
+
+// Check rejects a token that has expired, is valid for too long, has been used, or does not fit into the table.
+func (t *Table) Check(hash contract.ProviderIdentityHash, expiryMS int64) *session.Error {
+	now := t.env.ClockMS
+	switch {
+	case expiryMS <= now:
+		return session.Invalid("token", "has expired")
+	case expiryMS > now+contract.MaxLogoutTokenLifetime.Milliseconds():
+		return session.Invalid("token", "is valid for longer than %v", contract.MaxLogoutTokenLifetime)
+	case t.used.Get(table.PadKey(hash), now) != nil:
+		return &session.Error{Code: session.CodeExists, Field: "token", Message: "this logout token has been used"}
+	case t.used.Len() >= contract.MaxLogoutTokens:
+		return reject.ClusterLimit("tokens")
+	}
+	return nil
+}
+
+// Use records a token that Check has accepted.
+func (t *Table) Use(hash contract.ProviderIdentityHash, expiryMS int64) {
+	t.used.Put(ttlmap.Entry[struct{}]{Key: table.PadKey(hash), ExpiryMS: expiryMS}, contract.MaxLogoutTokens)
+}
+
+// Expire implements table.Expirer.
+func (t *Table) Expire() { t.used.Expire(t.env.ClockMS) }
+
+// Clear implements table.Clearer.
+func (t *Table) Clear() { t.used = table.NewMap[struct{}](t.env, ttlmap.ByExpiry) }
+
+// Freeze implements table.Table.
+func (t *Table) Freeze(*fsmpb.SnapshotHeader) []table.Section {
+	return []table.Section{table.FreezeSet(block.LogoutTokens, t.used)}
+}
+
+// Restore implements table.Table.
+func (t *Table) Restore(*fsmpb.SnapshotHeader) (table.Decoders, *session.Error) {
+	bounds := table.Bounds{MaxLen: contract.MaxLogoutTokens, MaxTTL: contract.MaxLogoutTokenLifetime}
+	restore := func(m *fsmpb.ExpiringRecord) *session.Error {
+		return table.RestoreRecord(t.env, t.used, bounds, m, struct{}{})
+	}
+	return table.Decoders{block.LogoutTokens: table.NewDecoder(restore)}, nil
+}
