@@ -2,23 +2,16 @@ package kv
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
-	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/internal/profile"
 	"github.com/hydrastore/hydrastore/internal/username"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-// reclassifyBackoff is the delay before a failed pass that re-applies an application's profile to its stored keys is
-// retried, for example after the memory quota was full.
-const reclassifyBackoff = 10 * time.Second
 
 // sessionKeyClassifier is one version of an application's settings with its compiled profile.
 type sessionKeyClassifier struct {
@@ -98,144 +91,6 @@ func (s *Service) submitFrameworkClassification(
 		Application: settings.Name, Generation: settings.Generation, DetectedFramework: framework,
 	}}})
 	return err
-}
-
-// startKeyReclassification runs reclassify in the background, unless it is already running. It returns a channel that
-// is closed when the run ends, or nil if the last run ended less than reclassifyBackoff ago.
-func (s *Service) startKeyReclassification(c *sessionKeyClassifier) <-chan struct{} {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.running != nil || s.config.Monotonic() < c.retryAt {
-		return c.running
-	}
-	c.running = make(chan struct{})
-	go func() {
-		if err := s.reclassifyStoredKeys(c); err != nil && !errors.Is(err, fsm.ErrOldGeneration) {
-			s.config.Logger.Warn("reclassifying keys failed and will be retried", "application", c.settings.Name, "error", err)
-		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		close(c.running)
-		c.running, c.retryAt = nil, s.config.Monotonic()+reclassifyBackoff
-	}()
-	return c.running
-}
-
-// AwaitReclassification waits briefly for the application's stored keys to be reclassified, so that for a small
-// application a settings change is complete when its request returns.
-func (s *Service) AwaitReclassification(ctx context.Context, application string) {
-	ctx, cancel := context.WithTimeout(ctx, s.config.RequestTimeout/2)
-	defer cancel()
-	for ctx.Err() == nil {
-		settings := s.fsm.AppSettings(application)
-		if settings == nil || !settings.Reclassifying {
-			return
-		}
-		c, err := s.classifierOf(settings)
-		if err != nil {
-			return
-		}
-		if done := s.startKeyReclassification(c); done != nil {
-			select {
-			case <-done:
-			case <-ctx.Done():
-			}
-		} else if s.fsm.AppSettings(application) == settings {
-			return
-		}
-	}
-}
-
-// reclassifyStoredKeys updates which stored keys are sessions, and who owns them, according to the application's
-// framework profile. If there is no profile, it tries to detect one from the keys. Several nodes may run it at once.
-func (s *Service) reclassifyStoredKeys(c *sessionKeyClassifier) (err error) {
-	var batch []*fsmpb.Transaction
-	var detected string
-	var incomplete error
-	flush := func() {
-		err, batch = s.submitReclassificationBatch(c.settings.Name, batch, &incomplete), nil
-	}
-	s.fsm.WalkKeys(c.settings.Name, func(k fsm.KeyInfo) bool {
-		if p := c.detectProfile(k); p != nil {
-			detected = p.Name
-		} else if op := c.operationToReclassifyKey(k); op != nil {
-			tx := &fsmpb.Transaction{Operations: []*fsmpb.Operation{op}, Generation: c.settings.Generation}
-			tx.Seed, err = s.newRandomSeed()
-			if batch = append(batch, tx); len(batch) == maxBatchTransactions && err == nil {
-				flush()
-			}
-		}
-		return err == nil && detected == ""
-	})
-	if err == nil && detected == "" {
-		flush()
-		err = errors.Join(err, incomplete)
-	}
-	if err != nil {
-		return err
-	}
-	return s.submitFrameworkClassification(context.Background(), c.settings, detected)
-}
-
-func (c *sessionKeyClassifier) detectProfile(k fsm.KeyInfo) *profile.Profile {
-	name, _, isSession := fsm.ParseKey(k.Key)
-	switch {
-	case c.Profile() != nil:
-		return nil
-	case isSession:
-		return c.DetectProfileByPrefix(name, profile.ContentFromValue(k.Value))
-	}
-	return c.DetectProfile(name, profile.ContentFromValue(k.Value))
-}
-
-// operationToReclassifyKey returns the operation that updates a key's session status and owner for the current profile,
-// or nil if nothing changes. A session never becomes a plain key, because only a hash of its name is stored.
-func (c *sessionKeyClassifier) operationToReclassifyKey(k fsm.KeyInfo) *fsmpb.Operation {
-	key := k.Key
-	name, _, wasSession := fsm.ParseKey(key)
-	if wasSession && c.Profile() == nil && c.settings.UserField != session.NoUserField {
-		return nil // keep the session's owner until the application has a profile again
-	}
-	if !wasSession {
-		prefix, isSession := c.MatchSessionKey(name)
-		if !isSession || k.Value.Size() > 2*contract.MaxApplicationValueBytes {
-			return nil
-		}
-		key = fsm.EncodeSessionKey(fsm.HashKeyName(&c.settings.Salt, name), prefix)
-	}
-	hint := c.parseSessionOwner(profile.ContentFromValue(k.Value))
-	if wasSession && hint.Unreadable == k.Unreadable && (hint.Unreadable || hint.Owner == k.Owner) {
-		return nil
-	}
-	return k.ConvertToSessionOperation(key, hint)
-}
-
-// submitReclassificationBatch submits a batch of reclassification operations. It sets *incomplete if a key could not be
-// updated and needs another pass.
-func (s *Service) submitReclassificationBatch(application string, batch []*fsmpb.Transaction, incomplete *error) error {
-	ctx, cancel := s.core.WithTimeout(context.Background())
-	defer cancel()
-	for ticket := uint64(0); len(batch) > 0; {
-		result, _, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_Transact{Transact: &fsmpb.Transact{
-			Caller: &fsmpb.Caller{System: true}, Application: application, Transactions: batch, Ticket: ticket,
-		}}})
-		if err != nil {
-			return err
-		}
-		for _, out := range result.GetTransact().GetOutcomes() {
-			switch rejection := keyspace.Error(out.Error); {
-			case rejection == fsm.ErrOldGeneration:
-				return rejection
-			case rejection == fsm.ErrOutOfMemory:
-				*incomplete = rejection
-			case rejection == "" && out.Replies[0].Int == 0:
-				*incomplete = errors.New("a key was modified meanwhile")
-			}
-			batch = batch[1:]
-		}
-		ticket = result.GetTransact().GetTicket()
-	}
-	return nil
 }
 
 // WithRevocationWarnings returns a with warnings that explain why revoking one of its users may not log that user out.
