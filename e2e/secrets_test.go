@@ -94,6 +94,7 @@ func (s *secretScanner) traffic() {
 	s.secret("service's password", servicePassword)
 	s.send(http.StatusCreated, newUser(admin, "app", servicePassword, "service"))
 	service := s.issue("service's key", logIn("app", servicePassword))
+	s.send(http.StatusOK, allowService(admin, "tokenizer"))
 	s.secret("user's password", userPassword)
 	s.send(http.StatusCreated, newUser(admin, markedUser, userPassword, "user"))
 	user := s.issue("user's key", logIn(markedUser, userPassword))
