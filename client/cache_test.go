@@ -42,7 +42,7 @@ func TestCache_ServesUntilRevoked(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := service.Service.RevokeUserSessions(t.Context(), contract.Call{Key: admin}, "ada",
+	if _, err := service.Services.RevokeUserSessions(t.Context(), contract.Call{Key: admin}, "ada",
 		session.UserSessionFilter{}); err != nil {
 		t.Fatal(err)
 	}

@@ -48,7 +48,7 @@ func TestSubscribe_ResumesOnAnotherNode(t *testing.T) {
 		t.Fatalf("got %+v, want ready", e)
 	}
 	for i := range 10 {
-		issued, err := service.Service.Login(t.Context(), contract.Call{Key: admin},
+		issued, err := service.Services.Login(t.Context(), contract.Call{Key: admin},
 			session.Login{User: "ada", Trusted: true})
 		if err != nil {
 			t.Fatal(err)
@@ -58,12 +58,12 @@ func TestSubscribe_ResumesOnAnotherNode(t *testing.T) {
 			other.CloseClientConnections()
 		}
 		want(session.EventLogin, issued.ID, "")
-		if _, err := service.Service.Logout(t.Context(), contract.Call{Key: issued.Key}); err != nil {
+		if _, err := service.Services.Logout(t.Context(), contract.Call{Key: issued.Key}); err != nil {
 			t.Fatal(err)
 		}
 		want(session.EventSessionEnded, issued.ID, "logout")
 	}
-	if _, err := service.Service.Logout(t.Context(), contract.Call{Key: admin}); err != nil {
+	if _, err := service.Services.Logout(t.Context(), contract.Call{Key: admin}); err != nil {
 		t.Fatal(err)
 	}
 	for {

@@ -17,9 +17,9 @@ import (
 	"github.com/hydrastore/hydrastore/node/batching"
 	"github.com/hydrastore/hydrastore/node/events"
 	"github.com/hydrastore/hydrastore/node/raftlog"
-	"github.com/hydrastore/hydrastore/node/service"
 	"github.com/hydrastore/hydrastore/node/storelog"
 	"github.com/hydrastore/hydrastore/node/webhook"
+	"github.com/hydrastore/hydrastore/node/wiring"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -165,12 +165,12 @@ func DefaultLimits() Limits {
 }
 
 // serviceConfig derives the service's configuration.
-func (c Config) serviceConfig(node string, hasher *auth.Hasher, logger *slog.Logger) service.Config {
+func (c Config) serviceConfig(node string, hasher *auth.Hasher, logger *slog.Logger) wiring.Config {
 	owner := ""
 	if c.SessionsAtNode {
 		owner = node
 	}
-	return service.Config{
+	return wiring.Config{
 		RequestTimeout: c.RequestTimeout, MaxStale: c.MaxStale, DeviceCookie: c.DeviceCookie,
 		CommandBytes:   batching.Limits{BatchBytes: c.Limits.BatchBytes}.MaxCommandBytes(),
 		PendingTouches: c.Limits.PendingTouches, TouchInterval: c.Limits.TouchInterval,

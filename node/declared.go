@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/node/service"
+	"github.com/hydrastore/hydrastore/node/admin"
 )
 
 // DeclaredAccount is an application or an API key account that a node's configuration defines.
-type DeclaredAccount = service.DeclaredAccount
+type DeclaredAccount = admin.DeclaredAccount
 
 // declarePollInterval is how often a node checks whether it must apply its declared accounts.
 const declarePollInterval = 250 * time.Millisecond
@@ -22,8 +22,8 @@ func (n *Node) applyDeclaredAccountsLoop(ctx context.Context) {
 	defer ticker.Stop()
 	for {
 		generation := n.fsm.RestoreGeneration()
-		if generation != n.declaredGeneration.Load() && n.service.Ready(false) == nil {
-			if err := n.service.ApplyDeclaredAccounts(ctx, n.config.Accounts); err == nil {
+		if generation != n.declaredGeneration.Load() && n.Services.Ready(false) == nil {
+			if err := n.Services.ApplyDeclaredAccounts(ctx, n.config.Accounts); err == nil {
 				n.declaredGeneration.Store(generation)
 			} else if ctx.Err() == nil {
 				n.logger.Warn("the declared accounts are not applied yet; retrying", slog.Any("error", err))

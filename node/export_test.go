@@ -15,7 +15,7 @@ func (n *Node) WritesWaiting() int {
 }
 
 // TouchesWaiting returns the number of pending touches.
-func (n *Node) TouchesWaiting() int { return n.service.Usage().Touches }
+func (n *Node) TouchesWaiting() int { return n.PendingTouches() }
 
 // InitializeSealing initializes the seal keys again, as a node does after a failure at startup.
 func (n *Node) InitializeSealing(ctx context.Context) error { return n.sealing.Initialize(ctx) }
@@ -48,7 +48,10 @@ func (n *Node) PasswordHash(user string) string {
 }
 
 // LocalAttributes returns the number of sessions with local attributes on this node.
-func (n *Node) LocalAttributes() int { return n.service.Usage().LocalAttributes }
+func (n *Node) LocalAttributes() int {
+	sessions, _ := n.LocalAttributeUsage()
+	return sessions
+}
 
 // ReplicatedMS returns this node's replicated clock.
 func (n *Node) ReplicatedMS() int64 { return n.fsm.ClockMS() }

@@ -12,13 +12,13 @@ import (
 func (n *Node) raftLogHooks() raftlog.Hooks {
 	return raftlog.Hooks{
 		Applied: func(a *fsm.ApplyResult) {
-			n.service.OnApply(a)
+			n.Services.OnApply(a)
 			if n.audit != nil {
 				n.audit.RecordAppliedEntry(a.Index, a.ClockMS, a.Events)
 			}
 		},
 		Restored: func() {
-			n.service.OnRestore()
+			n.Services.OnRestore()
 			if n.audit != nil {
 				n.audit.RecordSnapshotRestore(n.fsm.Index(), n.fsm.ClockMS())
 			}
@@ -28,7 +28,7 @@ func (n *Node) raftLogHooks() raftlog.Hooks {
 				n.audit.RecordLeaderChange(self)
 			}
 		},
-		Leading:  func(ctx context.Context) { n.service.SeedDefaults(ctx) },
+		Leading:  func(ctx context.Context) { n.Services.SeedDefaults(ctx) },
 		Snapshot: n.flushAudit,
 	}
 }

@@ -15,9 +15,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hydrastore/hydrastore/node/admin"
 	"github.com/hydrastore/hydrastore/node/raftlog"
-	"github.com/hydrastore/hydrastore/node/service"
 	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/wiring"
 )
 
 // maxClockSkew is how far a server's clock may be ahead of the others if the store has no clock.
@@ -25,8 +26,8 @@ const maxClockSkew = 10 * time.Second
 
 // replicatedLog is the part of a log that a node uses.
 type replicatedLog interface {
-	service.Log
-	service.Cluster
+	wiring.Log
+	admin.Cluster
 	NodeID() string
 	PeerAddress() string
 	Term() uint64

@@ -1,5 +1,5 @@
 // Package node assembles one server of the cluster: the log (Raft or a shared store), the state machine that applies
-// it, and the service that handles the requests of all protocols.
+// it, and the services that handle the requests of all protocols.
 package node
 
 import (
@@ -21,14 +21,14 @@ import (
 	"github.com/hydrastore/hydrastore/node/internal/metric"
 	"github.com/hydrastore/hydrastore/node/raftlog"
 	"github.com/hydrastore/hydrastore/node/sealing"
-	"github.com/hydrastore/hydrastore/node/service"
 	"github.com/hydrastore/hydrastore/node/webhook"
+	"github.com/hydrastore/hydrastore/node/wiring"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // Node is one member of the cluster. Its methods are safe for concurrent use.
 type Node struct {
-	*service.Service // serves the requests; Node overrides Ready
+	*wiring.Services // serve the requests; Node overrides Ready
 
 	config  Config
 	logger  *slog.Logger
@@ -36,7 +36,6 @@ type Node struct {
 	log     replicatedLog
 	raft    *raftlog.Log // same as log with Raft; otherwise nil
 	sealing *sealing.Keyring
-	service *service.Service
 	audit   *audit.Log      // nil = disabled
 	webhook *webhook.Sender // nil = disabled
 
@@ -72,7 +71,7 @@ func New(c Config) (*Node, error) {
 			return n.log.NeedsResults(term, origin, incarnation)
 		},
 		Self:    func() string { return n.log.NodeID() },
-		Removed: func(id session.ID, why fsm.SessionEndCause) { n.service.OnRemove(id, why) },
+		Removed: func(id session.ID, why fsm.SessionEndCause) { n.Services.OnRemove(id, why) },
 	})
 	if err := n.openReplicatedLog(); err != nil {
 		return nil, err
@@ -85,8 +84,9 @@ func New(c Config) (*Node, error) {
 	if c.Audit.WritesToFile() {
 		serviceConfig.History = n.queryHistory
 	}
-	n.service = service.New(serviceConfig, n.fsm, n.log, n.log, n.sealing)
-	n.Service = n.service
+	serviceConfig.FSM, serviceConfig.Sealing = n.fsm, n.sealing
+	serviceConfig.Log, serviceConfig.Cluster = n.log, n.log
+	n.Services = wiring.New(serviceConfig)
 	n.openWebhook()
 	if err = n.openAudit(); err == nil {
 		err = n.registerMetrics()
@@ -101,7 +101,7 @@ func (n *Node) registerMetrics() error {
 	if n.config.Registerer == nil {
 		return nil
 	}
-	all := append(n.log.Collectors(), n.service.Collectors()...)
+	all := append(n.log.Collectors(), n.Services.Collectors()...)
 	all = append(all, metric.CollectorFunc(n.collectDataDirMetrics))
 	if n.audit != nil {
 		all = append(all, metric.CollectorFunc(n.collectAuditMetrics))
@@ -129,7 +129,7 @@ func (n *Node) Start(ctx context.Context) error {
 	n.work.Go(func() { n.sealing.Run(running) })
 	n.work.Go(func() { n.warnOnSettingsMismatchLoop(running) })
 	if bytes := n.config.MemoryBytes; bytes > 0 {
-		n.work.Go(func() { n.service.ReportMemoryLimitLoop(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
+		n.work.Go(func() { n.Services.ReportMemoryLimitLoop(running, fsm.NodeMemory{Node: n.NodeID(), Bytes: bytes}) })
 	}
 	if len(n.config.Accounts) > 0 {
 		n.work.Go(func() { n.applyDeclaredAccountsLoop(running) })
@@ -167,7 +167,7 @@ func (n *Node) Staleness() (age time.Duration, known bool) { return n.log.Stalen
 // Term returns Raft's current term, for logs; 0 before the cluster was bootstrapped.
 func (n *Node) Term() uint64 { return n.log.Term() }
 
-// Ready returns an error if load balancers should not route requests here. With forLocalReads, it is Service.Ready and
+// Ready returns an error if load balancers should not route requests here. With forLocalReads, it is Services.Ready and
 // also fails while the node drains. Otherwise it is CheckServing and also fails until the node votes, because
 // automation takes readiness as permission to stop the next node.
 func (n *Node) Ready(forLocalReads bool) error {
@@ -175,7 +175,7 @@ func (n *Node) Ready(forLocalReads bool) error {
 		if n.draining.Load() {
 			return contract.ErrStopping()
 		}
-		return n.service.Ready(true)
+		return n.Services.Ready(true)
 	}
 	if err := n.CheckServing(); err != nil || n.raft == nil {
 		return err
@@ -192,7 +192,7 @@ func (n *Node) CheckServing() error {
 	if err := n.log.Ready(); err != nil {
 		return err
 	}
-	if err := n.service.Ready(false); err != nil {
+	if err := n.Services.Ready(false); err != nil {
 		return err
 	}
 	return n.checkDeclaredAccountsApplied()
@@ -214,12 +214,12 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		n.stopWebhook()
 		n.sending.Wait()
 	}
-	n.service.Flush(ctx)
+	n.Services.Flush(ctx)
 	err := n.log.Close(ctx)
 	if n.cancel != nil {
 		n.cancel()
 	}
 	n.work.Wait()
-	n.service.Close()
+	n.Services.Close()
 	return errors.Join(err, n.closeAudit(ctx))
 }

@@ -14,7 +14,7 @@ type webhookLeaseAdapter struct{ *Node }
 func (l webhookLeaseAdapter) AcquireLease(
 	ctx context.Context, name string, d time.Duration, note []byte,
 ) (bool, []byte, error) {
-	return l.service.AcquireLease(ctx, l.NodeID(), name, d, note)
+	return l.Services.AcquireLease(ctx, l.NodeID(), name, d, note)
 }
 
 // openWebhook creates the sender, if a receiver is configured.

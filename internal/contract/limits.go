@@ -38,5 +38,12 @@ const (
 	MaxRotateGrace       = time.Hour // upper bound of a policy's rotate_grace_s
 )
 
+const (
+	// LoginFailuresPerSecond and LoginFailuresBurst rate-limit the failed logins on this node that get their own log
+	// entry, so that a flood of wrong passwords cannot fill the log. The rest are reported as one count.
+	LoginFailuresPerSecond = 10
+	LoginFailuresBurst     = 50
+)
+
 // MaxCookieLifetime is the longest time for which browsers keep a cookie (RFC 6265bis, section 5.5).
 const MaxCookieLifetime = 400 * 24 * time.Hour

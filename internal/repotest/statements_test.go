@@ -15,8 +15,6 @@ import (
 // uncheckedStatementDirs are being restructured. The check skips them and their subdirectories.
 var uncheckedStatementDirs = []string{
 	"cmd/internal/cli", "fsm", "internal/requestlog",
-	"node/service", "node/sessions", "node/accounts", "node/apps", "node/admin",
-	"node/internal/authn", "node/internal/access",
 }
 
 // TestStatements_AreNotPacked checks every hand-written Go file of the repository, whatever its module or build tags.

@@ -1,4 +1,5 @@
-// Package events buffers the log's most recent events in memory for subscribers.
+// Package events serves the event stream: a Hub buffers the log's most recent events in memory, and sends each
+// subscriber those that it may see.
 //
 // The apply goroutine writes to a Buffer, which stores pointer-free records in fixed-size blocks and drops the oldest
 // block when it is full. Each Reader keeps its own position, and the buffer does not track readers: a slow reader costs

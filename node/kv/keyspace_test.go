@@ -129,7 +129,7 @@ func (sc *scenario) step(line string) (result string) {
 		sc.readIndexes = sc.s.Log.ReadIndexes()
 		return fmt.Sprint(sc.readIndexes - before)
 	case "@pending":
-		return fmt.Sprint(sc.s.Usage().Touches)
+		return fmt.Sprint(sc.s.PendingTouches())
 	case "@pipeline":
 		return sc.pipeline(strings.Split(arg, " | "))
 	case "@window":

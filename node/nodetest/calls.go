@@ -29,13 +29,13 @@ func (s *Server) Ready(local bool) error {
 	if err := s.ready.Load(); err != nil && *err != nil {
 		return *err
 	}
-	return s.Service.Ready(local)
+	return s.Services.Ready(local)
 }
 
 // Login implements Service.
 func (s *Server) Login(ctx context.Context, c contract.Call, l session.Login) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Login", c); err == nil {
-		r, err = s.Service.Login(ctx, c, l)
+		r, err = s.Services.Login(ctx, c, l)
 	}
 	return r, err
 }
@@ -43,7 +43,7 @@ func (s *Server) Login(ctx context.Context, c contract.Call, l session.Login) (r
 // Check implements Service.
 func (s *Server) Check(ctx context.Context, c contract.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Check", c); err == nil {
-		r, err = s.Service.Check(ctx, c)
+		r, err = s.Services.Check(ctx, c)
 	}
 	return r, err
 }
@@ -51,7 +51,7 @@ func (s *Server) Check(ctx context.Context, c contract.Call) (r session.CheckRes
 // Peek implements Service.
 func (s *Server) Peek(ctx context.Context, c contract.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Peek", c); err == nil {
-		r, err = s.Service.Peek(ctx, c)
+		r, err = s.Services.Peek(ctx, c)
 	}
 	return r, err
 }
@@ -59,7 +59,7 @@ func (s *Server) Peek(ctx context.Context, c contract.Call) (r session.CheckResu
 // Touch implements Service.
 func (s *Server) Touch(ctx context.Context, c contract.Call) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "Touch", c); err == nil {
-		r, err = s.Service.Touch(ctx, c)
+		r, err = s.Services.Touch(ctx, c)
 	}
 	return r, err
 }
@@ -67,7 +67,7 @@ func (s *Server) Touch(ctx context.Context, c contract.Call) (r session.CheckRes
 // Rotate implements Service.
 func (s *Server) Rotate(ctx context.Context, c contract.Call) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Rotate", c); err == nil {
-		r, err = s.Service.Rotate(ctx, c)
+		r, err = s.Services.Rotate(ctx, c)
 	}
 	return r, err
 }
@@ -77,7 +77,7 @@ func (s *Server) Reauthenticate(
 	ctx context.Context, c contract.Call, p session.ReauthCredentials,
 ) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Reauthenticate", c); err == nil {
-		r, err = s.Service.Reauthenticate(ctx, c, p)
+		r, err = s.Services.Reauthenticate(ctx, c, p)
 	}
 	return r, err
 }
@@ -87,7 +87,7 @@ func (s *Server) Delegate(
 	ctx context.Context, c contract.Call, d session.DelegationRequest,
 ) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "Delegate", c); err == nil {
-		r, err = s.Service.Delegate(ctx, c, d)
+		r, err = s.Services.Delegate(ctx, c, d)
 	}
 	return r, err
 }
@@ -97,7 +97,7 @@ func (s *Server) RevokeIdentity(
 	ctx context.Context, c contract.Call, e contract.ProviderLogout,
 ) (r session.RevokeResult, err error) {
 	if err = s.before(ctx, "RevokeIdentity", c); err == nil {
-		r, err = s.Service.RevokeIdentity(ctx, c, e)
+		r, err = s.Services.RevokeIdentity(ctx, c, e)
 	}
 	return r, err
 }
@@ -107,7 +107,7 @@ func (s *Server) PatchAttributes(
 	ctx context.Context, c contract.Call, p session.AttributePatch, ifMatch *uint64,
 ) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "PatchAttributes", c); err == nil {
-		r, err = s.Service.PatchAttributes(ctx, c, p, ifMatch)
+		r, err = s.Services.PatchAttributes(ctx, c, p, ifMatch)
 	}
 	return r, err
 }
@@ -115,7 +115,7 @@ func (s *Server) PatchAttributes(
 // Preferences implements Service.
 func (s *Server) Preferences(ctx context.Context, c contract.Call) (r contract.Preferences, err error) {
 	if err = s.before(ctx, "Preferences", c); err == nil {
-		r, err = s.Service.Preferences(ctx, c)
+		r, err = s.Services.Preferences(ctx, c)
 	}
 	return r, err
 }
@@ -125,7 +125,7 @@ func (s *Server) PatchPreferences(
 	ctx context.Context, c contract.Call, p session.AttributePatch,
 ) (r session.CheckResult, err error) {
 	if err = s.before(ctx, "PatchPreferences", c); err == nil {
-		r, err = s.Service.PatchPreferences(ctx, c, p)
+		r, err = s.Services.PatchPreferences(ctx, c, p)
 	}
 	return r, err
 }
@@ -133,7 +133,7 @@ func (s *Server) PatchPreferences(
 // Logout implements Service.
 func (s *Server) Logout(ctx context.Context, c contract.Call) (r session.ResponseMeta, err error) {
 	if err = s.before(ctx, "Logout", c); err == nil {
-		r, err = s.Service.Logout(ctx, c)
+		r, err = s.Services.Logout(ctx, c)
 	}
 	return r, err
 }
@@ -143,7 +143,7 @@ func (s *Server) RevokeUserSessions(
 	ctx context.Context, c contract.Call, user string, which session.UserSessionFilter,
 ) (r session.RevokeResult, err error) {
 	if err = s.before(ctx, "RevokeUserSessions", c); err == nil {
-		r, err = s.Service.RevokeUserSessions(ctx, c, user, which)
+		r, err = s.Services.RevokeUserSessions(ctx, c, user, which)
 	}
 	return r, err
 }
@@ -153,7 +153,7 @@ func (s *Server) BindDevice(
 	ctx context.Context, c contract.Call, p contract.DeviceProof,
 ) (r session.IssuedSession, err error) {
 	if err = s.before(ctx, "BindDevice", c); err == nil {
-		r, err = s.Service.BindDevice(ctx, c, p)
+		r, err = s.Services.BindDevice(ctx, c, p)
 	}
 	return r, err
 }
@@ -165,7 +165,7 @@ func (s *Server) RefreshDevice(
 	p contract.DeviceProof,
 ) (r contract.DeviceResponse, err error) {
 	if err = s.before(ctx, "RefreshDevice", c); err == nil {
-		r, err = s.Service.RefreshDevice(ctx, c, p)
+		r, err = s.Services.RefreshDevice(ctx, c, p)
 	}
 	return r, err
 }
@@ -173,7 +173,7 @@ func (s *Server) RefreshDevice(
 // IssueChallenge implements Service.
 func (s *Server) IssueChallenge(ctx context.Context, c contract.Call) (r contract.Challenge, err error) {
 	if err = s.before(ctx, "IssueChallenge", c); err == nil {
-		r, err = s.Service.IssueChallenge(ctx, c)
+		r, err = s.Services.IssueChallenge(ctx, c)
 	}
 	return r, err
 }
@@ -181,7 +181,7 @@ func (s *Server) IssueChallenge(ctx context.Context, c contract.Call) (r contrac
 // Identify implements Service.
 func (s *Server) Identify(ctx context.Context, c contract.Call) (r contract.IdentifyResult, err error) {
 	if err = s.before(ctx, "Identify", c); err == nil {
-		r, err = s.Service.Identify(ctx, c)
+		r, err = s.Services.Identify(ctx, c)
 	}
 	return r, err
 }
@@ -189,7 +189,7 @@ func (s *Server) Identify(ctx context.Context, c contract.Call) (r contract.Iden
 // ClusterStatus implements Service.
 func (s *Server) ClusterStatus(ctx context.Context, c contract.Call) (r session.ClusterStatus, err error) {
 	if err = s.before(ctx, "ClusterStatus", c); err == nil {
-		r, err = s.Service.ClusterStatus(ctx, c)
+		r, err = s.Services.ClusterStatus(ctx, c)
 	}
 	return r, err
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/admin"
 	"github.com/hydrastore/hydrastore/node/batching"
-	"github.com/hydrastore/hydrastore/node/service"
+	"github.com/hydrastore/hydrastore/node/wiring"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -21,7 +22,7 @@ const (
 	term   = 1
 )
 
-// Log is a single-server, in-memory service.Log and service.Cluster. Each entry has one command.
+// Log is a single-server, in-memory wiring.Log and admin.Cluster. Each entry has one command.
 type Log struct {
 	machine   *fsm.Machine
 	hook      func(*fsm.ApplyResult)
@@ -43,8 +44,8 @@ type Log struct {
 }
 
 var (
-	_ service.Log     = (*Log)(nil)
-	_ service.Cluster = (*Log)(nil)
+	_ wiring.Log    = (*Log)(nil)
+	_ admin.Cluster = (*Log)(nil)
 )
 
 // newLog returns a log, which continues before if that is not nil.
@@ -159,12 +160,12 @@ func (l *Log) Waiting() (sent, queued int) {
 	return sent, queued
 }
 
-// Submit implements service.Log.
+// Submit implements wiring.Log.
 func (l *Log) Submit(ctx context.Context, c *fsmpb.Command) (*fsmpb.Result, uint64, error) {
 	return l.outbox.Submit(ctx, c)
 }
 
-// RunAtBarrier implements service.Log.
+// RunAtBarrier implements wiring.Log.
 func (l *Log) RunAtBarrier(_ context.Context, f func()) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
@@ -172,7 +173,7 @@ func (l *Log) RunAtBarrier(_ context.Context, f func()) error {
 	return nil
 }
 
-// ConfirmRead implements service.Log.
+// ConfirmRead implements wiring.Log.
 func (l *Log) ConfirmRead(context.Context) (uint64, int64, error) {
 	l.readIndexes.Add(1)
 	return l.AppliedIndex(), l.NowMS(), nil
@@ -181,28 +182,28 @@ func (l *Log) ConfirmRead(context.Context) (uint64, int64, error) {
 // ReadIndexes returns the number of calls of ConfirmRead.
 func (l *Log) ReadIndexes() int64 { return l.readIndexes.Load() }
 
-// Staleness implements service.Log.
+// Staleness implements wiring.Log.
 func (l *Log) Staleness() (time.Duration, bool) { return l.age, true }
 
-// AppliedIndex implements service.Log.
+// AppliedIndex implements wiring.Log.
 func (l *Log) AppliedIndex() uint64 { return l.applied.Load() }
 
-// WaitApplied implements service.Log.
+// WaitApplied implements wiring.Log.
 func (l *Log) WaitApplied(context.Context, uint64) error { return nil }
 
-// NowMS implements service.Log.
+// NowMS implements wiring.Log.
 func (l *Log) NowMS() int64 { return l.nowMS.Load() }
 
-// ID implements service.Log.
+// ID implements wiring.Log.
 func (l *Log) ID() string { return "memory" + string(rune('0'+l.losses.Load())) }
 
-// WaitReason implements service.Log.
+// WaitReason implements wiring.Log.
 func (l *Log) WaitReason() string { return "" }
 
 // NodeID returns the server's id.
 func (l *Log) NodeID() string { return nodeID }
 
-// Members implements service.Cluster.
+// Members implements admin.Cluster.
 func (l *Log) Members() []session.Member {
 	l.entry.Lock()
 	defer l.entry.Unlock()
@@ -211,7 +212,7 @@ func (l *Log) Members() []session.Member {
 	return members
 }
 
-// Status implements service.Cluster.
+// Status implements admin.Cluster.
 func (l *Log) Status(context.Context) session.ClusterStatus {
 	return session.ClusterStatus{
 		ClusterID: "c1", NodeID: nodeID, LeaderID: nodeID, Term: term, CommitIndex: l.AppliedIndex(),
@@ -220,7 +221,7 @@ func (l *Log) Status(context.Context) session.ClusterStatus {
 	}
 }
 
-// AddMember implements service.Cluster by adding a non-voter to the member list.
+// AddMember implements admin.Cluster by adding a non-voter to the member list.
 func (l *Log) AddMember(_ context.Context, address string) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
@@ -228,7 +229,7 @@ func (l *Log) AddMember(_ context.Context, address string) error {
 	return nil
 }
 
-// RemoveMember implements service.Cluster by deleting from the member list.
+// RemoveMember implements admin.Cluster by deleting from the member list.
 func (l *Log) RemoveMember(_ context.Context, id string) error {
 	l.entry.Lock()
 	defer l.entry.Unlock()
@@ -240,5 +241,19 @@ func (l *Log) RemoveMember(_ context.Context, id string) error {
 	return nil
 }
 
-// TransferLeadership implements service.Cluster and does nothing.
+// TransferLeadership implements admin.Cluster and does nothing.
 func (l *Log) TransferLeadership(context.Context, string) error { return nil }
+
+// AwaitWaiting waits until the given numbers of commands are in flight and queued.
+func (l *Log) AwaitWaiting(t T, sent, queued int) {
+	t.Helper()
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
+		gotSent, gotQueued := l.Waiting()
+		if gotSent == sent && gotQueued == queued {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%d commands are in flight and %d queued, want %d and %d", gotSent, gotQueued, sent, queued)
+		}
+	}
+}

@@ -16,7 +16,7 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node/events"
 	"github.com/hydrastore/hydrastore/node/sealing"
-	"github.com/hydrastore/hydrastore/node/service"
+	"github.com/hydrastore/hydrastore/node/wiring"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -55,7 +55,7 @@ type Options struct {
 
 // Server is a service over an in-memory log.
 type Server struct {
-	*service.Service
+	*wiring.Services
 	Log  *Log
 	stop func()
 
@@ -102,7 +102,8 @@ func New(t T, o Options) *Server {
 	if o.NodeLocalSessions {
 		owner = nodeID
 	}
-	s.Service = service.New(service.Config{
+	s.Services = wiring.New(wiring.Config{
+		FSM: s.Log.machine, Log: s.Log, Cluster: s.Log, Sealing: ring,
 		Owner:          owner,
 		RequestTimeout: waitTimeout, MaxStale: waitTimeout, CommandBytes: 1 << 19,
 		PendingTouches: cmp.Or(o.PendingTouches, 1<<10), TouchInterval: touchInterval,
@@ -113,7 +114,7 @@ func New(t T, o Options) *Server {
 		Hasher: hasher, Authenticators: o.Authenticators, Throttle: auth.DefaultLoginThrottle(),
 		History:   o.History,
 		Monotonic: func() time.Duration { return s.Now().Sub(Start()) }, Random: rand.Reader, Logger: logger,
-	}, s.Log.machine, s.Log, s.Log, ring)
+	})
 	s.Log.flushTouches = s.FlushTouches
 	s.run(t, ring)
 	return s
@@ -134,9 +135,9 @@ func (s *Server) run(t T, ring *sealing.Keyring) {
 		s.Close()
 	})
 	t.Cleanup(s.stop)
-	for end := time.Now().Add(waitTimeout); s.Service.Ready(false) != nil; time.Sleep(pollInterval) {
+	for end := time.Now().Add(waitTimeout); s.Services.Ready(false) != nil; time.Sleep(pollInterval) {
 		if time.Now().After(end) {
-			t.Fatalf("the service is not ready after %v: %v", waitTimeout, s.Service.Ready(false))
+			t.Fatalf("the service is not ready after %v: %v", waitTimeout, s.Services.Ready(false))
 		}
 	}
 }
@@ -154,10 +155,10 @@ func (s *Server) AddUser(t T, name, password string, roles ...session.Role) sess
 			user.Policies = append(user.Policies, p.Name)
 		}
 	}
-	if _, err := s.Service.CreateUser(ctx, contract.Call{Operator: true}, user); err != nil {
+	if _, err := s.Services.CreateUser(ctx, contract.Call{Operator: true}, user); err != nil {
 		t.Fatalf("create the user %s: %v", name, err)
 	}
-	issued, err := s.Service.Login(ctx, contract.Call{}, session.Login{User: name, Password: password})
+	issued, err := s.Services.Login(ctx, contract.Call{}, session.Login{User: name, Password: password})
 	if err != nil {
 		t.Fatalf("log %s in: %v", name, err)
 	}

@@ -17,8 +17,9 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/testutil"
-	"github.com/hydrastore/hydrastore/node/service"
+	"github.com/hydrastore/hydrastore/node/admin"
 	"github.com/hydrastore/hydrastore/node/storelog"
+	"github.com/hydrastore/hydrastore/node/wiring"
 )
 
 // serverRecord is a log with its state machine, without a service.
@@ -183,6 +184,6 @@ func named(kind string, n int) string { return fmt.Sprintf("%s%d", kind, n) }
 type configuration = storelog.Config
 
 var (
-	_ service.Log     = (*storelog.Log)(nil)
-	_ service.Cluster = (*storelog.Log)(nil)
+	_ wiring.Log    = (*storelog.Log)(nil)
+	_ admin.Cluster = (*storelog.Log)(nil)
 )

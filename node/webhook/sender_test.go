@@ -28,7 +28,7 @@ type singleServer struct{ *nodetest.Server }
 func (o singleServer) AcquireLease(
 	ctx context.Context, name string, d time.Duration, note []byte,
 ) (bool, []byte, error) {
-	return o.Service.AcquireLease(ctx, o.Log.NodeID(), name, d, note)
+	return o.Services.AcquireLease(ctx, o.Log.NodeID(), name, d, note)
 }
 
 // receiver accepts some requests and rejects others.
@@ -88,9 +88,10 @@ func TestSender_RetriesRejectedEvents(t *testing.T) {
 	run()
 	loginAndLogout := func() string {
 		t.Helper()
-		issued, err := server.Service.Login(t.Context(), contract.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
+		issued, err := server.Services.Login(t.Context(), contract.Call{Key: admin},
+			session.Login{User: "ada", Trusted: true})
 		if err == nil {
-			_, err = server.Service.Logout(t.Context(), contract.Call{Key: issued.Key})
+			_, err = server.Services.Logout(t.Context(), contract.Call{Key: issued.Key})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -155,7 +156,7 @@ func TestSender_StoresStartBeforeFirstEvent(t *testing.T) {
 	var running sync.WaitGroup
 	running.Go(func() { sender.Run(ctx) })
 	testutil.Eventually(t, "the first event", func() bool {
-		_, err := server.Service.Login(t.Context(), contract.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
+		_, err := server.Services.Login(t.Context(), contract.Call{Key: admin}, session.Login{User: "ada", Trusted: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,7 +18,6 @@ import (
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/audit"
-	"github.com/hydrastore/hydrastore/node/service"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -226,7 +225,7 @@ func limitsTable() string {
 		{"Queued audit lines", thousands(audit.DefaultQueueLines)},
 		{
 			"Failed logins per node that are logged individually; the rest are summed once a second",
-			fmt.Sprintf("%d a second, %d at once", service.LoginFailuresPerSecond, service.LoginFailuresBurst),
+			fmt.Sprintf("%d a second, %d at once", contract.LoginFailuresPerSecond, contract.LoginFailuresBurst),
 		},
 		{"Configuration file", size(config.MaxFileBytes)},
 	}

@@ -1,5 +1,5 @@
-// Package core is the request path that the packages service, kv and backup share: request timeouts, read consistency,
-// submitting commands to the log, and touches. It does not authorize anything.
+// Package core is the request path that all services of a node share: request timeouts, read consistency, submitting
+// commands to the log, touches and leases. It does not authorize anything.
 package core
 
 import (

@@ -184,3 +184,10 @@ func (c *Core) ResponseMetaForRead(call contract.Call, p ReadPoint) session.Resp
 func (c *Core) ResponseMetaForWrite(index uint64) session.ResponseMeta {
 	return session.ResponseMeta{Index: c.encodeIndexToken(index), Age: -1}
 }
+
+// CatchUp waits until this node has applied every write that was acknowledged before the call. It returns only
+// *session.Error.
+func (c *Core) CatchUp(ctx context.Context) error {
+	_, err := c.AwaitReadConsistency(ctx, contract.Call{})
+	return contract.AsError("read", err)
+}

@@ -72,3 +72,11 @@ func (s SampleWriter) sample(kind prometheus.ValueType, name, help string, value
 	}
 	s <- prometheus.MustNewConstMetric(prometheus.NewDesc(prefix+name, help, nil, labels), kind, value)
 }
+
+// InitSeries creates the series of a single-label counter at 0. A series that first appears at 1 would hide that event
+// from an alert on its increase.
+func InitSeries(c *prometheus.CounterVec, values ...string) {
+	for _, v := range values {
+		c.WithLabelValues(v)
+	}
+}

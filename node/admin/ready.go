@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"time"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/node/sealing"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// Readiness reports whether this node can serve requests.
+type Readiness struct {
+	core           *core.Core
+	fsm            *fsm.Machine
+	log            core.Log
+	sealing        *sealing.Keyring
+	requestTimeout time.Duration
+	maxStale       time.Duration
+}
+
+// Ready returns nil if a linearizable request, or with forLocalReads a local read, would be served. It never blocks.
+func (r *Readiness) Ready(forLocalReads bool) error {
+	if err := r.core.CheckLogAvailable(); err != nil {
+		return err
+	}
+	limit := r.requestTimeout // requests wait out a shorter leader loss
+	if forLocalReads {
+		limit = r.maxStale
+	}
+	age, known := r.log.Staleness()
+	if !known {
+		return contract.ErrStarting("it has not caught up with the cluster yet")
+	}
+	if err := r.core.CheckNotMigrating(); err != nil {
+		// check this first: a migration pauses the creation of defaults and the passphrase check
+		return err
+	}
+	if _, seeded := r.fsm.Policy(session.DefaultPolicyName); !seeded {
+		return contract.ErrStarting("the cluster's first values are not written yet")
+	}
+	if !r.sealing.Ready() {
+		return contract.ErrStarting("its encryption.passphrase is being checked against the cluster's")
+	}
+	if age > limit {
+		return &session.Error{
+			Code:       session.CodeNoQuorum,
+			RetryAfter: contract.ElectionRetryAfter,
+			Message:    "no contact with a leader that has a quorum for longer than the request timeout",
+		}
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package events
+
+import (
+	"context"
+	"time"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/internal/core"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// startWithSnapshot takes a snapshot between two entries and starts the reader at the same point.
+func (s *subscriber) startWithSnapshot(ctx context.Context, reason string) error {
+	h := s.hub
+	select {
+	case h.snapshotSlots <- struct{}{}:
+	case <-ctx.Done():
+		return &session.Error{Code: session.CodeOverloaded, RetryAfter: contract.ElectionRetryAfter,
+			Message: "this node is sending snapshots to too many other subscribers"}
+	}
+	err := h.log.RunAtBarrier(ctx, func() {
+		var last uint64
+		s.snapshot = h.fsm.Snapshot()
+		s.reader, last = h.buffer.ReaderAtEnd()
+		s.begin, s.history = Offset{Index: last, Position: EndOfEntry}, h.core.LogHistoryID()
+	})
+	if err != nil {
+		<-h.snapshotSlots
+		return contract.AsError("take snapshot", err)
+	}
+	s.resetReason, s.snapshotDeadline = reason, time.Now().Add(snapshotTimeout)
+	return nil
+}
+
+func (s *subscriber) releaseSnapshot() {
+	if s.snapshot != nil {
+		s.snapshot.Release()
+		s.snapshot = nil
+		<-s.hub.snapshotSlots
+	}
+}
+
+// nextSnapshotBatch returns the next part of the snapshot.
+func (s *subscriber) nextSnapshotBatch() (batch session.EventBatch, err error) {
+	if time.Now().After(s.snapshotDeadline) {
+		return batch, &session.Error{Code: session.CodeOverloaded,
+			Message: "the subscriber was too slow to read the snapshot"}
+	}
+	at := core.Time(s.snapshot.ClockMS())
+	if s.resetReason != "" {
+		batch.Events = append(batch.Events, session.Event{Kind: session.EventReset, Time: at, Reason: s.resetReason})
+		s.resetReason = ""
+	}
+	found, last, done := s.snapshot.ActiveSessions(s.slot, snapshotBatchSize)
+	s.slot = last
+	for i := range found {
+		if e, visible := s.viewer().filter(ToPublicEvent(&found[i])); visible {
+			e.Kind, e.Time = session.EventSession, at
+			batch.Events = append(batch.Events, e)
+		}
+	}
+	if done {
+		s.releaseSnapshot()
+	}
+	return batch, nil
+}

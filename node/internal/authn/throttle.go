@@ -1,0 +1,124 @@
+package authn
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"net/netip"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/auth"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/internal/core"
+)
+
+// Throttle counts password attempts in the log, so that its limits hold across nodes.
+type Throttle struct {
+	core   *core.Core
+	fsm    *fsm.Machine
+	log    core.Log
+	limits auth.LoginThrottle
+}
+
+// ThrottledAddress returns the address that a password attempt is counted for: the client that a service names, or else
+// the caller. All users of a service that names no client share one counter.
+func ThrottledAddress(c contract.Call, client netip.Addr) netip.Addr {
+	if client.IsValid() {
+		return client
+	}
+	return c.Address
+}
+
+// check rejects a password attempt that the state machine would throttle, so that a flood causes no writes. Local state
+// may still count an attempt that another node has refunded, so it waits for a read index before it rejects.
+func (th *Throttle) check(ctx context.Context, c PasswordCheck) error {
+	rejection := th.checkLocally(c)
+	if rejection == nil {
+		return nil
+	}
+	if err := th.core.CatchUp(ctx); err != nil {
+		return rejection
+	}
+	return th.checkLocally(c)
+}
+
+// checkLocally returns an error if local state shows that an attempt would be throttled.
+func (th *Throttle) checkLocally(c PasswordCheck) error {
+	now := th.log.NowMS()
+	if now == 0 {
+		return nil
+	}
+	t, user := th.limits, th.HashUser(c.User)
+	wait, field := th.fsm.LoginThrottleDelay(c.Address, user, userAttemptLimit(t), addressAttemptLimit(t), now)
+	if wait > 0 {
+		return t.ThrottledError(field == "user", wait)
+	}
+	if wait := th.fsm.AccountThrottleDelay(c.Address, user, accountAttemptLimit(t), now); wait > 0 {
+		return contract.ErrAccountThrottled(wait)
+	}
+	return nil
+}
+
+// takeAttempt counts a password attempt toward the login throttle. On return, this node has applied everything
+// acknowledged before the request. If throttling is disabled, it only waits for a read index.
+func (th *Throttle) takeAttempt(ctx context.Context, c PasswordCheck) (*fsmpb.Attempt, error) {
+	if err := th.core.CheckLogAvailable(); err != nil {
+		return nil, err
+	}
+	t := th.limits
+	if t.PerUser == 0 && t.PerAddress == 0 && t.PerAccount == 0 {
+		return nil, th.core.CatchUp(ctx)
+	}
+	take := &fsmpb.TakeAttempt{
+		Address: core.EncodeAddress(c.Address), UserHash: uint32(th.HashUser(c.User)),
+		PerUser: userAttemptLimit(t).Proto(), PerAddress: addressAttemptLimit(t).Proto(),
+		PerAccount: accountAttemptLimit(t).Proto(),
+	}
+	result, index, err := th.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_TakeAttempt{TakeAttempt: take}})
+	if err != nil {
+		return nil, err
+	}
+	if err := th.log.WaitApplied(ctx, index); err != nil {
+		return nil, contract.AsError("read user", err)
+	}
+	return result.GetAttempt(), nil
+}
+
+// Refund removes an attempt from the login throttle's count, because the password was not checked, or was correct but
+// could not be used. If that fails, the attempt expires over time.
+func (th *Throttle) Refund(ctx context.Context, attempt *fsmpb.Attempt) {
+	th.submitRefund(ctx, &fsmpb.RefundAttempt{Attempt: attempt})
+}
+
+// RefundSuccessful is like Refund, for a successful authentication. It also marks the client's network as known, which
+// gives its later password checks priority.
+func (th *Throttle) RefundSuccessful(ctx context.Context, attempt *fsmpb.Attempt) {
+	th.submitRefund(ctx, &fsmpb.RefundAttempt{Attempt: attempt, Correct: true})
+}
+
+func (th *Throttle) submitRefund(ctx context.Context, c *fsmpb.RefundAttempt) {
+	if c.Attempt != nil {
+		_, _, _ = th.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RefundAttempt{RefundAttempt: c}})
+	}
+}
+
+// HashUser returns the log form of a user name. Users sometimes type their password into the name field, so the hash is
+// just long enough to distinguish the users of one address and too short to recover a password.
+func (th *Throttle) HashUser(user string) uint16 {
+	h := sha256.New()
+	contract.WriteLengthPrefixed(h, "attempt", th.log.ID(), user)
+	return binary.BigEndian.Uint16(h.Sum(nil))
+}
+
+func userAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
+	return fsm.AttemptLimit{Attempts: t.PerUser, Window: t.Window}
+}
+
+func addressAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
+	return fsm.AttemptLimit{Attempts: t.PerAddress, Window: t.Window}
+}
+
+func accountAttemptLimit(t auth.LoginThrottle) fsm.AttemptLimit {
+	return fsm.AttemptLimit{Attempts: t.PerAccount, Window: auth.AccountWindow}
+}

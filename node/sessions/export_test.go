@@ -1,0 +1,17 @@
+package sessions
+
+import (
+	"context"
+
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// RevokeListed revokes the given sessions, as a revocation by filter does after listing them.
+func (s *RevocationService) RevokeListed(ctx context.Context, ids []session.ID) (session.RevokeResult, error) {
+	operator, err := s.authorizer.AuthorizeWrite(ctx, contract.Call{Operator: true}, contract.ScopeRevoke)
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	return s.revokeByIDs(ctx, operator, ids, false, session.ResponseMeta{})
+}

@@ -1,0 +1,45 @@
+package sessions
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/internal/authn"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// verifyPassword checks the user's password and records in create the user version that it was checked against, which
+// the state machine checks again.
+func (s *LoginService) verifyPassword(
+	ctx context.Context, c contract.Call, l session.Login, create *fsmpb.CreateSession,
+) (loginProof, error) {
+	checked, err := s.passwords.Check(
+		ctx,
+		authn.PasswordCheck{
+			User: l.User, Password: l.Password, Digest: l.Digest, Address: authn.ThrottledAddress(c, l.ClientAddress),
+			Proof: l.SecondFactor, Policy: l.Policy, Audience: c.Audience,
+		},
+	)
+	if err != nil {
+		return loginProof{}, err
+	}
+	create.UserVersion, create.Attempt = checked.Account.Version, checked.Attempt
+	create.PasswordOnly = checked.PasswordOnly
+	if checked.External {
+		create.External = &fsmpb.ExternalLogin{Roles: authn.GrantedRoles(checked.Result),
+			Claims: authn.GrantedClaims(checked.Result, s.core.NowMS())}
+		selectGrantedPolicy(checked.Policies, create)
+	}
+	return loginProof{subject: "user " + l.User, checked: checked}, nil
+}
+
+// selectGrantedPolicy selects one of the policies that LDAP groups grant: the requested one, or else the first. If they
+// grant none, the policies of the user's account apply.
+func selectGrantedPolicy(granted []string, create *fsmpb.CreateSession) {
+	if create.Policy == "" && len(granted) > 0 {
+		create.Policy = granted[0]
+	}
+	create.External.GrantsPolicy = slices.Contains(granted, create.Policy) // otherwise apply checks the account
+}

@@ -1,0 +1,175 @@
+package sessions
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm"
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/username"
+	"github.com/hydrastore/hydrastore/node/internal/access"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// RevokeSessions revokes exactly the sessions that ListSessions would return for f at one read index. Those of other
+// users require contract.ScopeRevoke. It revokes in batches and returns their count when all are done. A failure after
+// the first batch is reported by ErrPartlyRevoked.
+func (s *RevocationService) RevokeSessions(
+	ctx context.Context, c contract.Call, f session.Filter,
+) (session.RevokeResult, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	c.Consistency, c.MinIndex = contract.Linearizable, ""
+	p, err := authenticateWithFilter(ctx, s.authorizer, c, &f)
+	if err == nil {
+		err = p.RequireForUser(f.User, contract.ScopeRevokeOwn, contract.ScopeRevoke)
+	}
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	if err := s.authorizer.TouchCaller(ctx, p); err != nil {
+		return session.RevokeResult{}, err
+	}
+	ids, own, err := s.selectIDs(ctx, f, p.Session().ID, func(fsm.SessionRecord) bool { return true })
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForRead(c, p.ReadPoint()))
+}
+
+// RevokeSession revokes a session by id. It is for the session's user and callers with contract.ScopeRevoke; for others
+// the session does not exist (CodeNotFound).
+func (s *RevocationService) RevokeSession(
+	ctx context.Context, c contract.Call, id session.ID,
+) (session.ResponseMeta, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	p, err := s.authorizer.Authorize(ctx, c, contract.ScopeRevokeOwn)
+	if err != nil {
+		return session.ResponseMeta{}, err
+	}
+	if r, found := s.fsm.SessionByID(id); p.Session().Confined && (!found || !p.Reaches(r)) {
+		return session.ResponseMeta{}, contract.ErrNoSuchSession()
+	}
+	return s.core.Write(ctx, &fsmpb.Command{Kind: &fsmpb.Command_RevokeSession{RevokeSession: &fsmpb.RevokeSession{
+		Id: id[:], Caller: p.CallerOrOwner(contract.ScopeRevoke),
+	}}})
+}
+
+// RevokeUserSessions revokes all non-permanent or all permanent sessions of a user in one log entry, or the sessions in
+// which.Numbers. It returns their count. It is for that user and callers with contract.ScopeRevoke.
+func (s *RevocationService) RevokeUserSessions(
+	ctx context.Context, c contract.Call, user string, which session.UserSessionFilter,
+) (session.RevokeResult, error) {
+	ctx, cancel := s.core.WithTimeout(ctx)
+	defer cancel()
+	name, err := username.FoldOwner(user)
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	p, err := s.authorizer.Authorize(ctx, c, contract.ScopeRevokeOwn)
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	if len(which.Numbers) > 0 {
+		return s.revokeByNumbers(ctx, p, name, which)
+	}
+	if p.Session().Confined {
+		return s.revokeWithinPolicy(ctx, p, name, which)
+	}
+	if s.isUserWithoutRecord(p, name) {
+		return session.RevokeResult{ResponseMeta: s.core.ResponseMetaForWrite(p.ReadPoint().Index)}, nil
+	}
+	revoke := &fsmpb.RevokeUserSessions{
+		User:      name,
+		Caller:    p.CallerOrOwner(contract.ScopeRevoke),
+		Permanent: which.Permanent,
+	}
+	if which.ExceptCurrent {
+		if revoke.ExceptId, err = s.currentSessionID(ctx, p, name); err != nil {
+			return session.RevokeResult{}, err
+		}
+	}
+	result, index, err := s.core.Submit(
+		ctx,
+		&fsmpb.Command{Kind: &fsmpb.Command_RevokeUserSessions{RevokeUserSessions: revoke}},
+	)
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	return session.RevokeResult{Count: int(result.GetCount()), ResponseMeta: s.core.ResponseMetaForWrite(index)}, nil
+}
+
+// revokeByNumbers revokes a user's sessions by number, permanent or not.
+func (s *RevocationService) revokeByNumbers(
+	ctx context.Context, p *access.Principal, user string, which session.UserSessionFilter,
+) (session.RevokeResult, error) {
+	named, err := contract.SessionNumberSet(which)
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	if err := p.RequireForUser(user, contract.ScopeRevokeOwn, contract.ScopeRevoke); err != nil {
+		return session.RevokeResult{}, err
+	}
+	var ids []session.ID
+	own := false
+	for _, permanent := range []bool{false, true} {
+		part, ownPart, err := s.selectIDs(
+			ctx, session.Filter{User: user, Permanent: permanent}, p.Session().ID,
+			func(r fsm.SessionRecord) bool { return named[r.Number] && p.Reaches(r) },
+		)
+		if err != nil {
+			return session.RevokeResult{}, err
+		}
+		ids, own = append(ids, part...), own || ownPart
+	}
+	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForWrite(p.ReadPoint().Index))
+}
+
+// revokeWithinPolicy is RevokeUserSessions for a confined key.
+func (s *RevocationService) revokeWithinPolicy(
+	ctx context.Context, p *access.Principal, user string, which session.UserSessionFilter,
+) (session.RevokeResult, error) {
+	if err := p.RequireForUser(user, contract.ScopeRevokeOwn, contract.ScopeRevoke); err != nil {
+		return session.RevokeResult{}, err
+	}
+	ids, own, err := s.selectIDs(ctx, session.Filter{User: user, Permanent: which.Permanent}, p.Session().ID,
+		func(r fsm.SessionRecord) bool {
+			// the caller would end with its parent, and its delegated sessions stay with it
+			isCurrent := r.ID == p.Session().ID || r.ID == p.Session().Parent || r.Parent == p.Session().ID
+			return p.Reaches(r) && (!which.ExceptCurrent || !isCurrent)
+		})
+	if err != nil {
+		return session.RevokeResult{}, err
+	}
+	return s.revokeByIDs(ctx, p, ids, own, s.core.ResponseMetaForWrite(p.ReadPoint().Index))
+}
+
+// currentSessionID returns the session that "except=current" refers to: the caller's own, or the one that it presents.
+func (s *RevocationService) currentSessionID(ctx context.Context, p *access.Principal, user string) ([]byte, error) {
+	current, err := s.authorizer.TargetSession(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	if current.ID.IsZero() || current.User != user {
+		return nil, errExemptSessionOfOtherUser()
+	}
+	return slices.Clone(current.ID[:]), nil
+}
+
+// isUserWithoutRecord reports whether the caller authenticated by password as the user name, and that user has no
+// account in the cluster and therefore no session.
+func (s *RevocationService) isUserWithoutRecord(p *access.Principal, name string) bool {
+	if !p.ByPassword() || p.Session().User != name {
+		return false
+	}
+	_, known := s.fsm.User(name)
+	return !known
+}
+
+// errExemptSessionOfOtherUser rejects a request to revoke all of a user's sessions except the current one, if the
+// current one belongs to another user.
+func errExemptSessionOfOtherUser() *session.Error {
+	return session.Invalid("except", "the current session is not one of this user's")
+}
