@@ -6,6 +6,3 @@ import _ "embed"
 //
 //go:embed openapi.yaml
 var document []byte
-
-// OpenAPIDocument returns a copy of the OpenAPI document that /openapi.yaml serves.
-func OpenAPIDocument() []byte { return append([]byte(nil), document...) }

@@ -25,7 +25,7 @@ const (
 	Microsoft DirectoryKind = "microsoft"
 )
 
-// DirectoryConfig describes an LDAP directory. Start from DefaultDirectoryConfig. NewDirectory copies it.
+// DirectoryConfig describes an LDAP directory. NewDirectory copies it.
 type DirectoryConfig struct {
 	Kind DirectoryKind
 	// Servers are replicas of the directory, tried in order until one responds: ldaps://HOST[:636], or ldap://HOST[:389],
@@ -72,15 +72,6 @@ type DirectoryConfig struct {
 
 	// Dial connects; default (&net.Dialer{}).DialContext.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-}
-
-// DefaultDirectoryConfig returns the defaults documented in DirectoryConfig.
-func DefaultDirectoryConfig(k DirectoryKind) DirectoryConfig {
-	c := DirectoryConfig{Kind: k, Timeout: 3 * time.Second, MaxConnections: 8, GroupsLifetime: 8 * time.Hour}
-	if k == Microsoft {
-		c.UserPattern = accountPattern
-	}
-	return c
 }
 
 // retryAfter is the retry delay suggested to a client when a directory is unavailable.

@@ -1,5 +1,7 @@
 package auth
 
+import "time"
+
 // NewFairQueueWith is NewPasswordCheckQueue with a custom source of random numbers from 0 to n-1.
 func NewFairQueueWith(concurrent, waiting int, random func(n int) int) *PasswordCheckQueue {
 	q := NewPasswordCheckQueue(concurrent, waiting)
@@ -14,4 +16,13 @@ func (h *Hasher) CountWork(blocks *uint64) {
 		*blocks += Argon2Params{MemoryKiB: memoryKiB, Iterations: iterations}.blockCount()
 		return derive(password, salt, iterations, memoryKiB, parallelism, bytes)
 	}
+}
+
+// DefaultDirectoryConfig returns the defaults documented in DirectoryConfig.
+func DefaultDirectoryConfig(k DirectoryKind) DirectoryConfig {
+	c := DirectoryConfig{Kind: k, Timeout: 3 * time.Second, MaxConnections: 8, GroupsLifetime: 8 * time.Hour}
+	if k == Microsoft {
+		c.UserPattern = accountPattern
+	}
+	return c
 }

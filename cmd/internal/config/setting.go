@@ -48,17 +48,6 @@ func restrictToStorageBackends(backends []string, settings []Setting) []Setting 
 	return settings
 }
 
-// EnvName returns the name of the setting's environment variable.
-func (s Setting) EnvName() string { return envName(s.Key) }
-
-// FlagName returns the name of the setting's flag without the dashes, or "" for a secret.
-func (s Setting) FlagName() string {
-	if s.Secret {
-		return ""
-	}
-	return flagName(s.Key)
-}
-
 // keyAndAlias returns the key, followed by the alias if there is one.
 func (s Setting) keyAndAlias() []string {
 	if s.Alias == "" {

@@ -114,25 +114,27 @@ func TestSettings_HaveFlagAndVariable(t *testing.T) {
 	flags := config.AddFlags(set)
 	seen := map[string]string{}
 	for _, s := range config.Settings() {
-		if other := seen[s.EnvName()]; other != "" {
-			t.Errorf("%s and %s share the variable %s", s.Key, other, s.EnvName())
+		variable := config.EnvPrefix + strings.ToUpper(strings.ReplaceAll(s.Key, ".", "_"))
+		flag := strings.ToLower(strings.NewReplacer(".", "-", "_", "-").Replace(s.Key))
+		if other := seen[variable]; other != "" {
+			t.Errorf("%s and %s share the variable %s", s.Key, other, variable)
 		}
-		seen[s.EnvName()] = s.Key
+		seen[variable] = s.Key
 		if s.Help == "" {
 			t.Errorf("%s has no help", s.Key)
 		}
 		if s.Secret {
 			continue
 		}
-		if help := set.Lookup(s.FlagName()).Usage; strings.Contains(help, "](") || strings.Contains(help, "`") {
+		if help := set.Lookup(flag).Usage; strings.Contains(help, "](") || strings.Contains(help, "`") {
 			t.Errorf("%s: a terminal shows Markdown: %s", s.Key, help)
 		}
-		if err := set.Set(s.FlagName(), "x"); err != nil {
+		if err := set.Set(flag, "x"); err != nil {
 			t.Errorf("%s: %v", s.Key, err)
 		}
 		in := flags.Sources(nil, func(string) string { return "file" })
 		if in.Flags[s.Key] != "x" || in.File != "file" {
-			t.Errorf("%s: the flag --%s gave %q, the file is %q", s.Key, s.FlagName(), in.Flags[s.Key], in.File)
+			t.Errorf("%s: the flag --%s gave %q, the file is %q", s.Key, flag, in.Flags[s.Key], in.File)
 		}
 	}
 }

@@ -32,6 +32,9 @@ func (s *Server) enabledProtocols(o Options) ([]protocol.Protocol, error) {
 	if p.LiveJournal {
 		c := livejournal.DefaultConfig()
 		c.MaxUserName = p.LiveJournalMaxUserName
+		if err := c.Validate(); err != nil {
+			return nil, err
+		}
 		on = append(on, livejournal.New(c, s.node))
 	}
 	if p.NetX {
