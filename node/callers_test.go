@@ -97,35 +97,6 @@ func TestListUsers_Pagination(t *testing.T) {
 	}
 }
 
-func TestLogin_PolicyPermissions(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 1, withPolicy("other", time.Hour))
-	n, ctx := c.nodes[0], t.Context()
-	if _, err := n.CreateUser(ctx, operator, session.NewUser{Name: "ada", Password: "ada-password"}); err != nil {
-		t.Fatal(err)
-	}
-	for name, l := range map[string]session.Login{
-		"an admin, its own":     {User: "admin", Password: adminPassword, Policy: "default"},
-		"an admin, another":     {User: "admin", Password: adminPassword, Policy: "other"},
-		"a user, its own":       {User: "ada", Password: "ada-password", Policy: "default"},
-		"the operator, trusted": {User: "bob", Trusted: true, Policy: "other"},
-	} {
-		call := from("192.0.2.1")
-		call.Operator = l.Trusted
-		if _, err := n.Login(ctx, call, l); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	_, err := n.Login(ctx, from("192.0.2.1"), session.Login{User: "ada", Password: "ada-password", Policy: "other"})
-	if session.CodeOf(err) != session.CodeForbidden {
-		t.Errorf("a user, another's: %v, want forbidden", err)
-	}
-	_, err = n.Login(ctx, from("192.0.2.1"), session.Login{User: "admin", Password: adminPassword, Policy: "nowhere"})
-	if session.CodeOf(err) != session.CodeInvalid {
-		t.Errorf("no such policy: %v, want invalid_request", err)
-	}
-}
-
 // A service with an expired session logs a user in with a password and attributes. It learns that its own key is
 // invalid, so that it logs in again. A user without a service learns that only services may set attributes.
 func TestLogin_ReportsExpiredServiceKey(t *testing.T) {
@@ -156,21 +127,6 @@ func TestLogin_ReportsExpiredServiceKey(t *testing.T) {
 	}
 	if _, err := n.Login(ctx, from("192.0.2.1"), l); session.CodeOf(err) != session.CodeForbidden {
 		t.Errorf("by the user alone: %v, want %s", err, session.CodeForbidden)
-	}
-}
-
-// The retry of a phone that has changed networks is the same request.
-func TestLogin_IdempotentAcrossAddresses(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 1, nil)
-	l := session.Login{User: "admin", Password: adminPassword, IdempotencyKey: "k1"}
-	first, err := c.nodes[0].Login(t.Context(), from("192.0.2.1"), l)
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, err := c.nodes[0].Login(t.Context(), from("192.0.2.2"), l)
-	if err != nil || again.ID != first.ID {
-		t.Errorf("repeated: %v, %v; want %v", again.ID, err, first.ID)
 	}
 }
 

@@ -254,45 +254,6 @@ func TestRotate_SuccessorSurvivesRestart(t *testing.T) {
 	}
 }
 
-func TestRoles_LostAtOnceGainedByRotation(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	ctx, admin := t.Context(), c.admin(0)
-	if _, err := c.nodes[0].CreateUser(ctx, admin, session.NewUser{Name: "eve", Password: "eve-password"}); err != nil {
-		t.Fatal(err)
-	}
-	eve := c.login(1, "eve", "eve-password")
-	set := func(roles ...session.Role) {
-		t.Helper()
-		if _, err := c.nodes[2].UpdateUser(ctx, admin, "eve", session.UserChange{Roles: &roles}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	may := func(call contract.Call, want session.Code) {
-		t.Helper()
-		for i, n := range c.nodes {
-			if _, err := n.ListUsers(ctx, call, session.PageRequest{}); session.CodeOf(err) != want {
-				t.Errorf("node %d lets the session list users: %v, want %q", i+1, err, want)
-			}
-		}
-	}
-	set(session.RoleAdmin)
-	may(eve, session.CodeForbidden)
-	if got, err := c.nodes[0].Check(ctx, eve); err != nil || !got.Rotate || fmt.Sprint(got.Roles) != "[user]" {
-		t.Errorf("after the gain: %+v, %v", got, err)
-	}
-	issued, err := c.nodes[1].Rotate(ctx, eve)
-	if err != nil {
-		t.Fatal(err)
-	}
-	may(with(issued.Key), "")
-	set(session.RoleUser)
-	may(with(issued.Key), session.CodeForbidden)
-	// A rotation that grants a role has no grace period.
-	c.wantDead("the key before", eve.Key)
-	c.wantDead("the key after its use", issued.Key)
-}
-
 func TestReauthentication(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)

@@ -47,33 +47,6 @@ func TestSessions_LoginAndLogoutVisibleOnEveryNode(t *testing.T) {
 	}
 }
 
-func TestLogin_UniformErrorForWrongCredentials(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 1, nil)
-	admin := c.admin(0)
-	if _, err := c.nodes[0].CreateUser(t.Context(), admin, session.NewUser{Name: "off", Password: "disabled-one",
-		Disabled: true}); err != nil {
-		t.Fatal(err)
-	}
-	var texts []string
-	for _, l := range []session.Login{
-		{User: "admin", Password: "wrong"}, {User: "unknown", Password: "wrong"}, {User: "admin"}, {User: "off",
-			Password: "disabled-one"},
-	} {
-		_, err := c.nodes[0].Login(t.Context(), from("192.0.2.1"), l)
-		if session.CodeOf(err) != session.CodeUnauthenticated {
-			t.Errorf("login as %q: %v, want unauthenticated", l.User, err)
-			continue
-		}
-		texts = append(texts, err.Error())
-	}
-	for _, text := range texts {
-		if text != texts[0] {
-			t.Errorf("errors differ: %q and %q", text, texts[0])
-		}
-	}
-}
-
 func TestService_ActsForUsers(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, nil)
@@ -172,35 +145,6 @@ func TestSessions_ListAndRevokeByFilter(t *testing.T) {
 	revoked, err := c.nodes[0].RevokeSessions(ctx, admin, session.Filter{User: "bob"})
 	if err != nil || revoked.Count != 7 {
 		t.Errorf("revoke by filter: %d, %v; want 7", revoked.Count, err)
-	}
-}
-
-func TestLogin_IdempotencyKey(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, nil)
-	ctx := t.Context()
-	app := c.service(0)
-	request := session.Login{User: "ada", Trusted: true, IdempotencyKey: "order-1"}
-	first, err := c.nodes[0].Login(ctx, app, request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, err := c.nodes[2].Login(ctx, app, request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if again.ID != first.ID {
-		t.Errorf("the repeated create made session %v beside %v", again.ID, first.ID)
-	}
-	if _, err := c.nodes[1].Peek(ctx, with(first.Key)); session.CodeOf(err) != session.CodeUnauthenticated {
-		t.Errorf("the first key after the repeat: %v, want unauthenticated", err)
-	}
-	if _, err := c.nodes[1].Peek(ctx, with(again.Key)); err != nil {
-		t.Errorf("the second key: %v", err)
-	}
-	request.User = "bob"
-	if _, err := c.nodes[1].Login(ctx, app, request); session.CodeOf(err) != session.CodeIdempotencyMismatch {
-		t.Errorf("another request under the same key: %v, want idempotency_mismatch", err)
 	}
 }
 

@@ -256,6 +256,14 @@ func alterations(e *env) {
 	}
 	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(contract.ReservedAttributePrefix+"x.b", "3"), nil)
 	e.wantCode("an application sets a reserved attribute", err, session.CodeInvalid)
+	_, err = e.s.PatchAttributes(e.Context(), e.asAdmin(i), patchOf(contract.ReservedAttributePrefix, "3"), nil)
+	e.wantCode("an application sets the reserved prefix", err, session.CodeInvalid)
+	list, err := e.other.ListSessions(e.Context(), e.admin, session.Filter{User: "ada"}, session.PageRequest{})
+	e.ok("list", err)
+	if len(list.Items) != 1 {
+		e.Fatalf("listed %d sessions, want 1", len(list.Items))
+	}
+	e.wantAttributes("listed", list.Items[0].Reserved, `{"x.b":2}`)
 	next, err := e.s.Login(e.Context(), with(i), session.Login{User: "ada", Password: password("ada")})
 	e.ok("log in in its place", err)
 	e.wantAttributes("carried over", next.Reserved, `{"x.b":2}`)

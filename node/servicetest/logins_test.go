@@ -223,6 +223,10 @@ func choosingPolicies(e *env) {
 	e.user("root", session.RoleAdmin)
 	_, err = login("root", "api")
 	e.ok("an admin chooses", err)
+	_, err = login("root", "missing")
+	e.wantCode("an admin chooses an unknown one", err, session.CodeInvalid)
+	_, err = e.s.Login(e.Context(), byOperator, session.Login{User: "bob", Trusted: true, Policy: "api"})
+	e.ok("the operator chooses", err)
 	_, err = e.s.CreateUser(e.Context(), e.admin, session.NewUser{Name: "carl", Policies: []string{"missing"}})
 	e.wantCode("a user with an unknown policy", err, session.CodeInvalid)
 }
@@ -299,6 +303,14 @@ func idempotency(e *env) {
 	e.ok("after its session has ended", err)
 	if fourth.ID == first.ID {
 		e.Errorf("the ended session came back")
+	}
+	own := session.Login{User: "app", Password: password("app"), IdempotencyKey: "request 2"}
+	here, err := e.s.Login(e.Context(), contract.Call{Address: clientAddr}, own)
+	e.ok("log in by password", err)
+	there, err := e.other.Login(e.Context(), contract.Call{Address: otherAddr}, own)
+	e.ok("retry from another address", err)
+	if there.ID != here.ID {
+		e.Errorf("the retry from another address made session %v beside %v", there.ID, here.ID)
 	}
 	e.advance(contract.IdempotencyLifetime + time.Minute)
 	fifth, err := e.s.Login(e.Context(), app, l)
