@@ -24,7 +24,7 @@ import (
 )
 
 // Snapshots written during later applies and concurrent reads have the same bytes as if the state had been idle.
-func TestSnapshot_IsolatedFromLaterEntries(t *testing.T) {
+func TestSnapshot_IsolatedFromConcurrentEntries(t *testing.T) {
 	t.Parallel()
 	l, h := newLog(t, fsm.Options{EndsPerEntry: 3}), newHistory(11)
 	stop := make(chan struct{})

@@ -16,8 +16,20 @@ concurrency:
 
 jobs:
   test:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, these are the default steps of .ci/run.
+        include:
+          - {name: tests, steps: tests dev bench}
+          - {name: race, steps: deps race}
+          - {name: e2e, steps: deps models e2e proxy}
+          - {name: applications, steps: deps applications}
+          - {name: lint, steps: deps lint generated}
+          - {name: fuzz, steps: fuzz}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
     container:
       # scripts/ci-deps installs packages of Debian 12. The tests create user, mount and network namespaces.
       image: golang:1.26-bookworm
@@ -32,7 +44,15 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/go-build
+            /go/pkg/mod
+          key: go-${{ matrix.name }}-${{ hashFiles('go.sum') }}-${{ github.sha }}
+          restore-keys: go-${{ matrix.name }}-${{ hashFiles('go.sum') }}-
+      - run: go clean -testcache # reuse compiled packages, but not test results
+      - run: .ci/run ${{ matrix.steps }}
 
   govulncheck:
     runs-on: ubuntu-24.04

@@ -131,7 +131,7 @@ func TestRun_ReportsScriptErrors(t *testing.T) {
 	}
 }
 
-func TestRun_SharesNoState(t *testing.T) {
+func TestRun_ConcurrentRunsShareNoState(t *testing.T) {
 	t.Parallel()
 	s := compile(t, `
 		local seen = {KEYS[1], cjson.encode(0.25), type(redis.call('get'))}
