@@ -159,7 +159,7 @@ func TestStorage_Errors(t *testing.T) {
 		{"master without Sentinels", "storage: {type: redis, sentinel: {master: m}}",
 			"storage.sentinel.addresses: the master's name needs"},
 		{"database of a cluster", "storage: {type: redis, database: 1, cluster: ['a:1']}",
-			"storage.database: a number from 0"},
+			"storage.database: must be 0 in a Redis Cluster"},
 		{"user without password", "storage: {type: redis, user: u}", "storage.user: a user needs a password"},
 		{"prefix", "storage: {type: redis, prefix: 'a{b}'}", "storage.prefix: a prefix has at most 64 bytes"},
 		{"password twice", "storage: {type: redis, password: hidden-word, password_file: /none}",

@@ -1,6 +1,6 @@
 // Package throttle is the table of the login throttle: counters of password attempts, and the networks from which
 // logins have succeeded. An attempt is counted before its password is verified, and refunded if that is correct.
-// docs/adr/0022-replicated-login-throttle.md gives the reasons.
+// docs/adr/0022-login-throttling.md gives the reasons.
 package throttle
 
 import (
