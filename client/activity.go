@@ -18,7 +18,7 @@ func (c *Client) Activity(ctx context.Context, options ...Option) (session.Activ
 // helpdesk or admin and q.User. For older events, call it again with q.Before = Next, even if a page is empty.
 func (c *Client) History(
 	ctx context.Context, q session.HistoryQuery, options ...Option,
-) (session.EventHistoryPage, error) {
+) (session.HistoryPage, error) {
 	r := c.newRequest(http.MethodGet, userPath(q.User)+"/history", options)
 	if !q.Session.IsZero() {
 		r.setQuery("session_id", q.Session.String())

@@ -53,12 +53,12 @@ func TestAdmin_Overview(t *testing.T) {
 type withHistory struct {
 	nodetest.Service
 	query   session.HistoryQuery
-	history session.EventHistoryPage
+	history session.HistoryPage
 }
 
 func (s *withHistory) History(
 	_ context.Context, _ contract.Call, q session.HistoryQuery,
-) (session.EventHistoryPage, error) {
+) (session.HistoryPage, error) {
 	s.query = q
 	return s.history, nil
 }
@@ -75,7 +75,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("without an audit log: %+v, %v", got, err)
 	}
 	address := netip.MustParseAddr("192.0.2.7")
-	node := &withHistory{Service: service, history: session.EventHistoryPage{
+	node := &withHistory{Service: service, history: session.HistoryPage{
 		Next: "next", LeaderOnly: true, ReadBackTo: nodetest.Start(), Events: []session.HistoryEvent{
 			{
 				Time: nodetest.Start(), Kind: session.EventLogin, Description: "logged in", User: "shop/42", Session: session.ID{7},

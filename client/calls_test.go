@@ -389,7 +389,7 @@ func TestAdmin_UsersAndPolicies(t *testing.T) {
 			t.Errorf("rename %q: %+v, %v", names, renamed, err)
 		}
 	}
-	for _, which := range []session.LoginThrottleResetRequest{
+	for _, which := range []session.UnlockRequest{
 		{User: "zoe"}, {ClientAddress: netip.MustParseAddr("192.0.2.7")},
 	} {
 		if got, err := c.Unlock(ctx, which); err != nil || got.Count != 0 {

@@ -42,8 +42,8 @@ func (c *Client) ResetSecondFactors(ctx context.Context, name string, options ..
 
 // Unlock clears the failed-login throttle of a user or an address.
 func (c *Client) Unlock(
-	ctx context.Context, target session.LoginThrottleResetRequest, options ...Option,
-) (session.LoginThrottleResetResult, error) {
+	ctx context.Context, target session.UnlockRequest, options ...Option,
+) (session.UnlockResult, error) {
 	r := c.newRequest(http.MethodDelete, "/v1/throttle", options)
 	r.setQuery("user", target.User)
 	if target.ClientAddress.IsValid() {

@@ -11,7 +11,7 @@ import (
 )
 
 // eventActivity is the activity derived from events, keyed by the start of each step.
-type eventActivity map[time.Time]session.ActivityInterval
+type eventActivity map[time.Time]session.ActivityStep
 
 func (d eventActivity) follow(applied *fsm.ApplyResult) {
 	begin := time.UnixMilli(applied.ClockMS).UTC().Truncate(session.ActivityStepLength)
@@ -20,7 +20,7 @@ func (d eventActivity) follow(applied *fsm.ApplyResult) {
 		switch e.Kind {
 		case fsm.EventImportBegun, fsm.EventImportDropped:
 			clear(d)
-			step = session.ActivityInterval{}
+			step = session.ActivityStep{}
 		case fsm.EventLogin:
 			step.Logins++
 		case fsm.EventSessionEnded:

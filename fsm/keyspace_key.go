@@ -294,12 +294,12 @@ func (s *state) parseImportedKey(r *fsmpb.StoredKey, previous importedKey) (k im
 // countApplicationFailure adds to a counter in incidentDatabase. Its name is "KIND DETAIL", its value the count and the
 // time.
 func (s *state) countApplicationFailure(a *application, kind session.IncidentKind, detail string, n int64) {
-	kinds := contract.AppFailureKinds()
+	kinds := contract.IncidentKinds()
 	if n <= 0 || n > math.MaxUint32 || !slices.Contains(kinds, kind) {
 		return
 	}
 	table := &a.tables[incidentDatabase]
-	k := a.decodeKey(incidentDatabase, string(kind)+" "+contract.SanitizeAppFailureDetail(detail))
+	k := a.decodeKey(incidentDatabase, string(kind)+" "+contract.SanitizeIncidentDetail(detail))
 	if table.Len >= contract.MaxIncidents-len(kinds) && table.Get(k.hash) == nil {
 		k = a.decodeKey(incidentDatabase, string(kind)+" "+session.OtherIncidents)
 	}
@@ -308,16 +308,16 @@ func (s *state) countApplicationFailure(a *application, kind session.IncidentKin
 	s.putPlainKey(a, incidentDatabase, &kvstore.Item{Hash: k.hash, Name: k.name, Entry: keyspace.Entry{Value: value}})
 }
 
-func (a *application) failureCounts() (all []session.AppFailureCount) {
+func (a *application) failureCounts() (all []session.Incident) {
 	for it := range a.tables[incidentDatabase].All() {
 		kind, detail, _ := strings.Cut(it.Name, " ")
 		value := []byte(stringValueOrEmpty(it))
-		all = append(all, session.AppFailureCount{
+		all = append(all, session.Incident{
 			Kind: session.IncidentKind(kind), Detail: detail, Count: int64(readUint64At(value, 0)),
 			LastAt: time.UnixMilli(int64(readUint64At(value, 1))).UTC(),
 		})
 	}
-	slices.SortFunc(all, func(a, b session.AppFailureCount) int {
+	slices.SortFunc(all, func(a, b session.Incident) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Detail, b.Detail))
 	})
 	return all

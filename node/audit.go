@@ -43,11 +43,11 @@ func (n *Node) ReopenAudit(ctx context.Context) error {
 }
 
 // queryHistory queries the audit log. Existing lines stay readable even if writes are failing.
-func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (session.EventHistoryPage, error) {
+func (n *Node) queryHistory(ctx context.Context, q session.HistoryQuery) (session.HistoryPage, error) {
 	waiting, cancel := context.WithTimeout(ctx, auditWaitTimeout)
 	defer cancel()
 	if err := n.audit.WaitWritten(waiting); err != nil && ctx.Err() != nil {
-		return session.EventHistoryPage{}, ctx.Err()
+		return session.HistoryPage{}, ctx.Err()
 	}
 	page, err := audit.ReadHistory(ctx, n.config.Audit.File, q)
 	page.LeaderOnly = n.config.Audit.Nodes == audit.LeaderOnly

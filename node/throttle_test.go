@@ -109,7 +109,7 @@ func TestThrottle_ResetByPasswordChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.wantTry(2, "ada", "ada-password-2", "192.0.2.7", "")
-	for _, which := range []session.LoginThrottleResetRequest{
+	for _, which := range []session.UnlockRequest{
 		{User: "ADA"}, {ClientAddress: netip.MustParseAddr("192.0.2.7")},
 	} {
 		lockOut()
@@ -118,7 +118,7 @@ func TestThrottle_ResetByPasswordChange(t *testing.T) {
 		}
 		c.wantTry(0, "ada", "ada-password-2", "192.0.2.7", "")
 	}
-	for _, which := range []session.LoginThrottleResetRequest{
+	for _, which := range []session.UnlockRequest{
 		{}, {User: "ada", ClientAddress: netip.MustParseAddr("192.0.2.7")},
 	} {
 		if _, err := c.nodes[0].Unlock(t.Context(), operator, which); session.CodeOf(err) != session.CodeInvalid {
@@ -126,7 +126,7 @@ func TestThrottle_ResetByPasswordChange(t *testing.T) {
 		}
 	}
 	user := c.login(0, "ada", "ada-password-2")
-	if _, err := c.nodes[0].Unlock(t.Context(), user, session.LoginThrottleResetRequest{User: "ada"}); session.CodeOf(
+	if _, err := c.nodes[0].Unlock(t.Context(), user, session.UnlockRequest{User: "ada"}); session.CodeOf(
 		err,
 	) != session.CodeForbidden {
 		t.Errorf("a user unlocks: %v, want forbidden", err)

@@ -14,7 +14,7 @@ type ApplicationUsage struct {
 	MemoryBytes        int64 // accounted bytes of sessions, plain keys, scripts and subscriptions
 	QuotaBytes         int64 // the effective memory quota; 0 = none, because the cluster's memory budget is not known yet
 	Databases          [Databases]DatabaseUsage
-	Incidents          []AppFailureCount // at most MaxIncidents, sorted by kind and detail
+	Incidents          []Incident // at most 64, sorted by kind and detail
 }
 
 // Databases is the number of Redis databases of an application.
@@ -23,9 +23,9 @@ const Databases = 16
 // DatabaseUsage counts the keys of a database, both sessions and plain keys.
 type DatabaseUsage struct{ Keys, Expiring int }
 
-// AppFailureCount counts the occurrences of one failure of an application in the whole cluster. Client libraries often
+// Incident counts the occurrences of one failure of an application in the whole cluster. Client libraries often
 // hide such failures. Nodes replicate their counts within about a second.
-type AppFailureCount struct {
+type Incident struct {
 	Kind   IncidentKind
 	Detail string // a command's name, a session prefix or a key class; never a key or value
 	Count  int64
@@ -49,6 +49,5 @@ const (
 	IncidentLoginAfterRevoke IncidentKind = "login_after_revoke" // see EventLoginAfterRevoke
 )
 
-// Limits on the failure counters (incidents) of an application. Once the limit is reached, incidents with a new detail
-// are counted under OtherIncidents.
+// OtherIncidents is the Incident.Detail under which new details are counted once an application has 64 incidents.
 const OtherIncidents = "other"

@@ -1,8 +1,6 @@
 package session
 
-import (
-	"strings"
-)
+import "strings"
 
 // Audience names where a session's key is valid. Anywhere else the key is treated as unknown (docs/adr/0106).
 type Audience string

@@ -10,15 +10,15 @@ import (
 type HistoryQuery struct {
 	User    string
 	Session ID
-	Kind    EventKind // one of AuditEventKinds
+	Kind    EventKind // an event of docs/audit.md
 	Since   time.Time // inclusive
 	Until   time.Time // exclusive
-	Before  string    // History.Next of an earlier response; "" = start with the newest
+	Before  string    // HistoryPage.Next of an earlier response; "" = start with the newest
 	Limit   int       // 0 = DefaultPageSize
 }
 
-// EventHistoryPage is one page of events of the audit log.
-type EventHistoryPage struct {
+// HistoryPage is one page of events of the audit log.
+type HistoryPage struct {
 	Off bool // this node has no readable audit log
 	// LeaderOnly reports that this node's audit log has only the events of its own terms as the leader.
 	LeaderOnly bool

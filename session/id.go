@@ -1,8 +1,6 @@
 package session
 
-import (
-	"encoding/base32"
-)
+import "encoding/base32"
 
 // IDBytes is the size of a session id: 128 random bits, unique without coordination.
 const IDBytes = 16

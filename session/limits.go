@@ -1,6 +1,6 @@
 package session
 
-// Domain limits. Each is documented in docs/configuration.md and tested at its boundary.
+// Limits on requests. docs/configuration.md lists these and those of the server.
 const (
 	MaxUserNameBytes       = 128 // after trimming and folding
 	MaxPasswordBytes       = 1024

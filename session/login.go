@@ -13,7 +13,7 @@ type Login struct {
 	User     string
 	Password string          // ignored if Trusted or Digest is set
 	Digest   *PasswordDigest // instead of the password; nil = none
-	// SecondFactor accompanies the password of a user who needs one; see ErrSecondFactorRequired.
+	// SecondFactor accompanies the password of a user who needs one; see FieldCode.
 	SecondFactor SecondFactorProof
 	// Trusted skips the password check: the caller has role service or admin and has authenticated the user itself.
 	Trusted bool
@@ -23,7 +23,7 @@ type Login struct {
 	Policy    string // "" = the user's first policy
 	Permanent bool   // the session never expires; the policy must allow this
 	// Site is the host of the protected site at which the key is valid, instead of at the REST API; see SiteAudience.
-	// If it is "", a non-permanent login at a site or at the console gets the audience of its Call.
+	// If it is "", a non-permanent login at a site or at the console gets the audience of its request.
 	// A service may name only one of its User.Sites in a trusted login.
 	Site string
 	// BindAddress binds the session to its client's address, regardless of the policy.
@@ -40,16 +40,16 @@ type Login struct {
 	// limit; zero = none. It is ignored if it has already ended or belongs to another user.
 	Revokes ID
 	// ClientAddress is the end user's address. Only services and admins may set it. If it is unset, a password login uses
-	// Call.Address, and a trusted login has an unknown address.
+	// the caller's address, and a trusted login has an unknown address.
 	ClientAddress  netip.Addr
 	UserAgent      string
 	IdempotencyKey string // "" = none
-	Label          string // shown in session lists, such as "phone"; see ValidateLabel
+	Label          string // shown in session lists, such as "phone"; one line of at most MaxLabelBytes
 	// Identity is the user's identity at an identity provider, which lets the provider revoke the session; nil = none.
 	// Services and admins only.
 	Identity *ProviderIdentity
 	// Provider replaces the password: the node has verified the tokens of an identity provider. It needs an Identity and a
-	// User for which IsProviderUser holds. It must never be filled from a request; nil = none.
+	// User such as "corp/ann". It must never be filled from a request; nil = none.
 	Provider *ProviderLogin
 }
 
@@ -57,23 +57,24 @@ type Login struct {
 // only for users for whom an admin enabled it (User.MD5Login), because MD5 does not protect a password.
 type PasswordDigest struct {
 	MD5 string // 32 hex digits, either case; excludes Challenge and Response
-	// Challenge is a result of IssueChallenge. Response is the MD5 of the challenge followed by the password's MD5, both
-	// as 32 lower-case hex digits.
+	// Challenge is one that the server has issued. Response is the MD5 of the challenge followed by the password's MD5,
+	// both as 32 lower-case hex digits.
 	Challenge, Response string
 }
 
-// SecondFactorProof answers a SecondFactorPrompt with either a code or a passkey. The zero value means none.
+// SecondFactorProof is a second factor: either a code or a passkey. The zero value means none.
 type SecondFactorProof struct {
-	// Token is that of the prompt. It replaces the password in a login. A code may instead come with the password.
+	// Token is that of the login page's prompt. It replaces the password in a login. A code may instead come with the
+	// password.
 	Token string
 	Code  string // a TOTP code or a recovery code
-	// Passkey is the JSON form of the PublicKeyCredential that the browser returned for the prompt's PasskeyOptions.
+	// Passkey is the JSON form of the PublicKeyCredential that the browser returned for the prompt.
 	Passkey string
-	Label   string // of a passkey that is being enrolled; see ValidateLabel
+	Label   string // of a passkey that is being enrolled; see Login.Label
 }
 
-// The Error.Field values of errors about second factors.
-const FieldCode = "code" // the error has a SecondFactorPrompt
+// FieldCode is the Error.Field of a login or reauthentication whose second factor is missing or wrong.
+const FieldCode = "code"
 
 // ReauthCredentials holds the credentials for a reauthentication.
 type ReauthCredentials struct {

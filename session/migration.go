@@ -1,8 +1,6 @@
 package session
 
-import (
-	"time"
-)
+import "time"
 
 // MigrationPhase specifies whether a cluster is serving, and if not, why.
 type MigrationPhase string

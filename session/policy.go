@@ -78,7 +78,7 @@ type DeviceBinding string
 const (
 	DeviceOff   DeviceBinding = "off"   // the default
 	DeviceOffer DeviceBinding = "offer" // binds sessions of supporting browsers; others stay unbound
-	// DeviceRequire expires a session that is not bound within DeviceRegistrationTime, unless it is permanent.
+	// DeviceRequire expires a session that is not bound within a minute, unless it is permanent.
 	DeviceRequire DeviceBinding = "require"
 )
 
@@ -109,7 +109,7 @@ type PolicyChange struct {
 	IfMatch *uint64
 }
 
-// PolicyList has all policies in the order of their names; there are at most MaxPolicies.
+// PolicyList has all policies in the order of their names; there are at most 256.
 type PolicyList struct {
 	Items []Policy
 	ResponseMeta

@@ -1,8 +1,6 @@
 package session
 
-import (
-	"time"
-)
+import "time"
 
 // RestoredSessions selects what a restore does with the sessions in a backup.
 type RestoredSessions string
@@ -45,7 +43,7 @@ type RestoreResult struct {
 	TimedOut int // sessions skipped because they expired since the backup
 	// Regained lists the accounts and application keys to which the restore gave back access: at most MaxRegained of
 	// RegainedTotal. It is empty for a migration.
-	Regained      []AccessRegainedByRestore
+	Regained      []RegainedAccess
 	RegainedTotal int
 	// Origin names the source of the restored data, and RestoreNumber identifies this restore. A migration passes both to
 	// the MigrationFinish step.
@@ -58,14 +56,14 @@ type RestoreResult struct {
 // logs the full list.
 const MaxRegained = 1000
 
-// AccessRegainedByRestore is an account or an application key that has more access after a restore than before it.
-type AccessRegainedByRestore struct {
+// RegainedAccess is an account or an application key that has more access after a restore than before it.
+type RegainedAccess struct {
 	User      string   `json:"user"`
 	SessionID string   `json:"session_id,omitempty"` // of the application key; "" for an account
 	Reasons   []string `json:"reasons"`
 }
 
-// The reasons of an AccessRegainedByRestore.
+// The reasons of an RegainedAccess.
 const (
 	RegainRecreated      = "recreated" // the account was deleted or renamed, or never existed in this cluster
 	RegainEnabled        = "enabled"

@@ -34,7 +34,7 @@ type Session struct {
 	// Parent is the session that this delegated session acts for and ends with; zero = none.
 	Parent      ID
 	DeviceBound bool // its keys are short-lived, and only the user's device can renew them
-	// Reserved holds protocol-specific attributes, with ReservedAttributePrefix stripped from their names. Only protocol
+	// Reserved holds protocol-specific attributes, with "hydrastore." stripped from their names. Only protocol
 	// handlers read and write them. They count toward the attribute limits.
 	Reserved Attributes
 }

@@ -15,9 +15,9 @@ func (o OnLimit) Evicts() bool { return o == OnLimitOldest || o == OnLimitIdle }
 // PolicyLimits bound the active sessions of one policy; 0 = no limit. Limits are enforced at login, so lowering one
 // does not revoke sessions.
 type PolicyLimits struct {
-	MaxSessionsPerUser    int // at most MaxSessionsPerOwner
+	MaxSessionsPerUser    int // at most 10,000
 	MaxSessionsPerAddress int // limit per client address (IPv6: per /64); sessions without an address are not counted
-	MaxSessions           int // at most MaxSessions
+	MaxSessions           int // at most 33,554,432
 	OnLimit               OnLimit
 	SingleSession         bool // a login revokes the user's other sessions under this policy
 	PermanentCounted      bool // permanent sessions count toward these limits, but are never evicted
@@ -35,7 +35,7 @@ type LimitsChange struct {
 
 // ClusterLimits apply to the whole cluster, regardless of policy.
 type ClusterLimits struct {
-	MaxSessions int // 0 = only the constant MaxSessions applies
+	MaxSessions int // 0 = the highest value, 33,554,432
 	OnLimit     OnLimit
 	Version     uint64 // log index of the last change; 0 = never changed
 }

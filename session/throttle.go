@@ -2,15 +2,15 @@ package session
 
 import "net/netip"
 
-// LoginThrottleResetRequest selects the failed-login counters to reset: a user's at all addresses, or those of an
+// UnlockRequest selects the failed-login counters to reset: a user's at all addresses, or those of an
 // address and its networks for all users. One of the two fields is required.
-type LoginThrottleResetRequest struct {
+type UnlockRequest struct {
 	User          string // need not have an account, such as a directory user
 	ClientAddress netip.Addr
 }
 
-// LoginThrottleResetResult is the result of Unlock.
-type LoginThrottleResetResult struct {
+// UnlockResult is the result of Unlock.
+type UnlockResult struct {
 	Count int // address and network counters that were reset
 	ResponseMeta
 }

@@ -31,7 +31,7 @@ const (
 
 // User is the public part of a user's record: it never holds the password or its hash.
 type User struct {
-	Name     string // folded: see FoldUserName
+	Name     string // folded: trimmed, in NFKC and in lower case
 	Roles    []Role // sorted, without repeats, never empty
 	Policies []string
 	Sites    []string // sorted; see UserChange

@@ -8,7 +8,7 @@ import (
 
 // FromActivity returns the model of the login and logout counts of the last day.
 func FromActivity(a session.Activity) Activity {
-	return Activity{StepS: CeilSeconds(a.Step), Items: mapSlice(a.Steps, func(s session.ActivityInterval) ActivityStep {
+	return Activity{StepS: CeilSeconds(a.Step), Items: mapSlice(a.Steps, func(s session.ActivityStep) ActivityStep {
 		return ActivityStep{
 			Begin: Timestamp(s.Begin), Logins: s.Logins, FailedLogins: s.Rejected, Ended: s.Ends, Sessions: s.Sessions,
 		}
@@ -17,8 +17,8 @@ func FromActivity(a session.Activity) Activity {
 
 // ToDomain is the inverse of FromActivity.
 func (m Activity) ToDomain(meta session.ResponseMeta) session.Activity {
-	steps := mapSlice(m.Items, func(s ActivityStep) session.ActivityInterval {
-		return session.ActivityInterval{
+	steps := mapSlice(m.Items, func(s ActivityStep) session.ActivityStep {
+		return session.ActivityStep{
 			Begin: time.Time(s.Begin), Logins: s.Logins, Rejected: s.FailedLogins, Ends: s.Ended, Sessions: s.Sessions,
 		}
 	})
@@ -26,7 +26,7 @@ func (m Activity) ToDomain(meta session.ResponseMeta) session.Activity {
 }
 
 // FromHistory returns the model of a page of the audit log.
-func FromHistory(h session.EventHistoryPage) History {
+func FromHistory(h session.HistoryPage) History {
 	items := mapSlice(h.Events, func(e session.HistoryEvent) HistoryEvent {
 		return HistoryEvent{
 			Time: Timestamp(e.Time), Event: e.Kind, Message: e.Description, User: e.User, SessionID: e.Session, Number: e.Number,
@@ -41,7 +41,7 @@ func FromHistory(h session.EventHistoryPage) History {
 }
 
 // ToDomain is the inverse of FromHistory.
-func (m History) ToDomain() session.EventHistoryPage {
+func (m History) ToDomain() session.HistoryPage {
 	events := mapSlice(m.Items, func(e HistoryEvent) session.HistoryEvent {
 		return session.HistoryEvent{
 			Time: time.Time(e.Time), Kind: e.Event, Description: e.Message, User: e.User, Session: e.SessionID, Number: e.Number,
@@ -49,7 +49,7 @@ func (m History) ToDomain() session.EventHistoryPage {
 			Reason: e.Reason, Actor: e.Actor, ActorAddress: e.ActorIP,
 		}
 	})
-	return session.EventHistoryPage{
+	return session.HistoryPage{
 		Events: events, Next: valueOr(m.NextCursor, ""), ReadBackTo: time.Time(m.ReadBackTo), Off: !m.Audited,
 		LeaderOnly: m.LeaderOnly,
 	}

@@ -18,7 +18,7 @@ func FromApplication(a session.Application) Application {
 		Usage: ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions, UsersRecognised: u.UsersRecognised,
-			Incidents: mapSlice(u.Incidents, func(i session.AppFailureCount) Incident {
+			Incidents: mapSlice(u.Incidents, func(i session.Incident) Incident {
 				return Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: Timestamp(i.LastAt)}
 			}),
 		},
@@ -35,8 +35,8 @@ func (m Application) ToDomain() session.Application {
 		Usage: session.ApplicationUsage{
 			MemoryBytes: u.MemoryBytes, QuotaBytes: u.QuotaBytes, PlainKeys: u.PlainKeys, UserSessions: u.UserSessions,
 			UnreadableSessions: u.UnreadableSessions, UsersRecognised: u.UsersRecognised,
-			Incidents: mapSlice(u.Incidents, func(i Incident) session.AppFailureCount {
-				return session.AppFailureCount{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
+			Incidents: mapSlice(u.Incidents, func(i Incident) session.Incident {
+				return session.Incident{Kind: i.Kind, Detail: i.Detail, Count: i.Count, LastAt: time.Time(i.LastAt)}
 			}),
 		},
 	}

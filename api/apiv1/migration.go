@@ -43,7 +43,7 @@ func FromRestoreResult(r session.RestoreResult) Restored {
 	return Restored{
 		Time: Timestamp(r.Time), Users: r.Users, Sessions: r.Sessions, TimedOut: r.TimedOut, Origin: r.Origin,
 		Number: r.RestoreNumber, RegainedTotal: r.RegainedTotal,
-		Regained: mapSlice(r.Regained, func(a session.AccessRegainedByRestore) RegainedAccess {
+		Regained: mapSlice(r.Regained, func(a session.RegainedAccess) RegainedAccess {
 			return RegainedAccess{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
 		}),
 	}
@@ -54,8 +54,8 @@ func (m Restored) ToDomain(meta session.ResponseMeta) session.RestoreResult {
 	return session.RestoreResult{
 		Time: time.Time(m.Time), Users: m.Users, Sessions: m.Sessions, TimedOut: m.TimedOut, Origin: m.Origin,
 		RestoreNumber: m.Number, RegainedTotal: m.RegainedTotal, ResponseMeta: meta,
-		Regained: mapSlice(m.Regained, func(a RegainedAccess) session.AccessRegainedByRestore {
-			return session.AccessRegainedByRestore{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
+		Regained: mapSlice(m.Regained, func(a RegainedAccess) session.RegainedAccess {
+			return session.RegainedAccess{User: a.User, SessionID: a.SessionID, Reasons: a.Reasons}
 		}),
 	}
 }

@@ -91,7 +91,7 @@ func (m UserChange) ToDomain() session.UserChange {
 	}
 }
 
-// ToDomain converts the response to a reset of login throttling into a session.LoginThrottleResetResult.
-func (m Unlocked) ToDomain(meta session.ResponseMeta) session.LoginThrottleResetResult {
-	return session.LoginThrottleResetResult{Count: m.Counters, ResponseMeta: meta}
+// ToDomain converts the response to a reset of login throttling into a session.UnlockResult.
+func (m Unlocked) ToDomain(meta session.ResponseMeta) session.UnlockResult {
+	return session.UnlockResult{Count: m.Counters, ResponseMeta: meta}
 }

@@ -83,7 +83,7 @@ func (c *console) showActivity(ctx context.Context, req *adminRequest) (any, err
 	}
 	slices.SortStableFunc(view.Reasons, func(a, b sessionEndReasonCount) int { return b.Count - a.Count })
 	view.Charts.Sessions = sessionsChart(steps)
-	view.Charts.Logins = barChart(steps, []string{"logins", "wrong passwords"}, func(s session.ActivityInterval) []int {
+	view.Charts.Logins = barChart(steps, []string{"logins", "wrong passwords"}, func(s session.ActivityStep) []int {
 		return []int{s.Logins, s.Rejected}
 	})
 	kinds := []string{"logged out", "timed out", "revoked or evicted", "with a stolen key"}
@@ -98,7 +98,7 @@ func latestSessionCount(a session.Activity) int {
 	return a.Steps[len(a.Steps)-1].Sessions
 }
 
-func endedSessionsByCategory(s session.ActivityInterval) []int {
+func endedSessionsByCategory(s session.ActivityStep) []int {
 	counts := make([]int, numKinds)
 	for _, r := range sessionEndReasonLabels() {
 		counts[r.kind-1] += s.Ends[r.cause]
@@ -108,12 +108,12 @@ func endedSessionsByCategory(s session.ActivityInterval) []int {
 
 // padStepsToFullDay prepends empty time intervals if the cluster is younger than a day, so that charts always span a
 // full day.
-func padStepsToFullDay(steps []session.ActivityInterval) []session.ActivityInterval {
+func padStepsToFullDay(steps []session.ActivityStep) []session.ActivityStep {
 	if len(steps) == 0 {
 		return nil
 	}
 	missing := max(0, session.ActivitySteps-len(steps))
-	day := make([]session.ActivityInterval, missing, missing+len(steps))
+	day := make([]session.ActivityStep, missing, missing+len(steps))
 	for i := range day {
 		day[i].Begin = steps[0].Begin.Add(-time.Duration(missing-i) * session.ActivityStepLength)
 	}

@@ -11,7 +11,7 @@ import (
 
 // historyView is one page of events from this node's audit log.
 type historyView struct {
-	session.EventHistoryPage
+	session.HistoryPage
 	Unread bool // the audit log cannot be read
 	Rows   []historyRow
 	Older  string      // URL of the page with earlier events; "" = none
@@ -36,7 +36,7 @@ func (c *console) loadHistory(
 		req.err = err
 		return historyView{Unread: true}, nil
 	}
-	view := historyView{EventHistoryPage: history, Back: displayTime{history.ReadBackTo, req.admin.At}}
+	view := historyView{HistoryPage: history, Back: displayTime{history.ReadBackTo, req.admin.At}}
 	for _, e := range history.Events {
 		view.Rows = append(view.Rows, historyRow{e, displayTime{e.Time, req.admin.At}, describeUserAgent(e.UserAgent)})
 	}

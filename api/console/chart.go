@@ -40,7 +40,7 @@ const (
 )
 
 // sessionsChart plots the session count.
-func sessionsChart(steps []session.ActivityInterval) chart {
+func sessionsChart(steps []session.ActivityStep) chart {
 	peak := 0
 	for _, s := range steps {
 		peak = max(peak, s.Sessions)
@@ -60,7 +60,7 @@ func sessionsChart(steps []session.ActivityInterval) chart {
 
 // barChart returns a chart with one stacked column per time interval. counts returns the segments of a column, and
 // names labels them.
-func barChart(steps []session.ActivityInterval, names []string, counts func(session.ActivityInterval) []int) chart {
+func barChart(steps []session.ActivityStep, names []string, counts func(session.ActivityStep) []int) chart {
 	peak := 0
 	for _, s := range steps {
 		sum := 0
@@ -88,7 +88,7 @@ func barChart(steps []session.ActivityInterval, names []string, counts func(sess
 	return c
 }
 
-func newChart(steps []session.ActivityInterval, peak int) chart {
+func newChart(steps []session.ActivityStep, peak int) chart {
 	c := chart{Width: max(1, len(steps)), Top: roundUpAxisMax(peak)}
 	for i := 0; i < len(steps); i += max(1, len(steps)/chartHours) {
 		c.Hours = append(c.Hours, displayTime{Time: steps[i].Begin})

@@ -146,8 +146,8 @@ func TestAuditLog_Search(t *testing.T) {
 func TestAuditLog_StatesItsLimits(t *testing.T) {
 	t.Parallel()
 	newFixture(t, nodetest.Options{}).admin().get("/audit").want(t, http.StatusOK, "keeps no audit log")
-	partial := func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error) {
-		return session.EventHistoryPage{LeaderOnly: true, Next: "next", ReadBackTo: nodetest.Start()}, nil
+	partial := func(context.Context, session.HistoryQuery) (session.HistoryPage, error) {
+		return session.HistoryPage{LeaderOnly: true, Next: "next", ReadBackTo: nodetest.Start()}, nil
 	}
 	p := newFixture(t, nodetest.Options{History: partial}).admin().get("/audit?event=login")
 	p.want(t, http.StatusOK, "only while it is the leader", "No events back to 2 January 2026",

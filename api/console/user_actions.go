@@ -181,7 +181,7 @@ func (c *console) setDisabled(disabled bool, done notice) func(context.Context, 
 }
 
 func (c *console) unlockUser(ctx context.Context, req *adminRequest) (submitResult, error) {
-	reset, err := c.service.Unlock(ctx, req.Call, session.LoginThrottleResetRequest{User: req.form.Get("name")})
+	reset, err := c.service.Unlock(ctx, req.Call, session.UnlockRequest{User: req.form.Get("name")})
 	if reset.Count == 0 {
 		return redirectToUser(req, noticeNotLocked), err
 	}

@@ -98,7 +98,7 @@ func (h *fixture) advance(d time.Duration) {
 	}
 }
 
-func (h *fixture) incidents() []session.AppFailureCount {
+func (h *fixture) incidents() []session.Incident {
 	a, _, err := h.node.GetApplication(h.t.Context(), operator, "shop")
 	if err != nil {
 		h.t.Fatal(err)
@@ -109,7 +109,7 @@ func (h *fixture) incidents() []session.AppFailureCount {
 func (h *fixture) awaitIncident(kind session.IncidentKind, detail string) {
 	h.t.Helper()
 	testutil.Eventually(h.t, "the incident "+detail, func() bool {
-		return slices.ContainsFunc(h.incidents(), func(i session.AppFailureCount) bool {
+		return slices.ContainsFunc(h.incidents(), func(i session.Incident) bool {
 			return i.Kind == kind && i.Detail == detail
 		})
 	})

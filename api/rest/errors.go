@@ -1,8 +1,6 @@
 package rest
 
-import (
-	"github.com/hydrastore/hydrastore/session"
-)
+import "github.com/hydrastore/hydrastore/session"
 
 // errCallerKeyMissing is ErrKeyMissing for a request about another user's key or password.
 func errCallerKeyMissing() *session.Error {

@@ -77,7 +77,7 @@ func (h *Handler) unlock(c echo.Context, call contract.Call, p apiv1.UnlockParam
 	if err != nil {
 		return err
 	}
-	which := session.LoginThrottleResetRequest{User: p.User, ClientAddress: address}
+	which := session.UnlockRequest{User: p.User, ClientAddress: address}
 	unlocked, err := h.Service.Unlock(c.Request().Context(), call, which)
 	if err != nil {
 		return err

@@ -7,9 +7,9 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// AccessRegainedByRestore lists the application keys, then the accounts, that would regain access if the backup
+// RegainedAccess lists the application keys, then the accounts, that would regain access if the backup
 // replaced the current state. The list is empty if the current state has no accounts.
-func (c *Importer) AccessRegainedByRestore(current *fsm.Machine) []session.AccessRegainedByRestore {
+func (c *Importer) RegainedAccess(current *fsm.Machine) []session.RegainedAccess {
 	if len(current.ListUsers("", 1)) == 0 {
 		return nil
 	}
@@ -21,7 +21,7 @@ func (c *Importer) AccessRegainedByRestore(current *fsm.Machine) []session.Acces
 		}
 		for _, u := range page {
 			if reasons := reasonsRestoreRegrantsAccess(u, current); len(reasons) > 0 {
-				all = append(all, session.AccessRegainedByRestore{User: u.Name, Reasons: reasons})
+				all = append(all, session.RegainedAccess{User: u.Name, Reasons: reasons})
 			}
 			after = u.Name
 		}
@@ -54,13 +54,13 @@ func reasonsRestoreRegrantsAccess(restored fsm.UserRecord, current *fsm.Machine)
 	return reasons
 }
 
-func (c *Importer) appKeysRevivedByRestore(current *fsm.Machine) (all []session.AccessRegainedByRestore) {
+func (c *Importer) appKeysRevivedByRestore(current *fsm.Machine) (all []session.RegainedAccess) {
 	if len(c.source.Applications()) == 0 {
 		return nil
 	}
 	for s := range c.source.ExportSessions() {
 		if c.isApplicationKey(s) && current.AppSettingsByKey(session.KeyHash(s.KeyHash)) == nil {
-			all = append(all, session.AccessRegainedByRestore{
+			all = append(all, session.RegainedAccess{
 				User: s.User, SessionID: session.ID(s.Id).String(), Reasons: []string{session.RegainApplicationKey},
 			})
 		}

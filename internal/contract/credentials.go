@@ -37,11 +37,11 @@ func (c Credentials) Normalize() (Credentials, error) {
 	if c.User, err = username.Fold(c.User); err != nil {
 		return c, err
 	}
-	return c, validatePasswordAndDigestSizes(c.Password, c.Digest)
+	return c, validateSecretSizes(c.Password, c.Digest)
 }
 
-// validatePasswordAndDigestSizes bounds the size of a password and a digest.
-func validatePasswordAndDigestSizes(password string, d *session.PasswordDigest) error {
+// validateSecretSizes bounds the size of a password and a digest.
+func validateSecretSizes(password string, d *session.PasswordDigest) error {
 	if len(password) > session.MaxPasswordBytes {
 		return session.TooLarge("password", "a password has at most %d bytes", session.MaxPasswordBytes)
 	}

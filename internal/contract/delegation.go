@@ -1,8 +1,6 @@
 package contract
 
-import (
-	"github.com/hydrastore/hydrastore/session"
-)
+import "github.com/hydrastore/hydrastore/session"
 
 // MaxDelegatedSessions bounds the delegated sessions of one parent session.
 const MaxDelegatedSessions = 64

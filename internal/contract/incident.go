@@ -6,8 +6,8 @@ import (
 	"github.com/hydrastore/hydrastore/session"
 )
 
-// AppFailureKinds returns all kinds of incidents.
-func AppFailureKinds() []session.IncidentKind {
+// IncidentKinds returns all kinds of incidents.
+func IncidentKinds() []session.IncidentKind {
 	return []session.IncidentKind{
 		session.IncidentUnsupported, session.IncidentTooLarge, session.IncidentStaleWrite, session.IncidentOutOfMemory,
 		session.IncidentEvicted,
@@ -15,13 +15,14 @@ func AppFailureKinds() []session.IncidentKind {
 	}
 }
 
+// Limits on the incidents of one application. Beyond MaxIncidents, new details are counted as session.OtherIncidents.
 const (
 	MaxIncidents           = 64
 	MaxIncidentDetailBytes = 64
 )
 
-// SanitizeAppFailureDetail truncates a detail and replaces all but printable ASCII, since it reaches terminals.
-func SanitizeAppFailureDetail(detail string) string {
+// SanitizeIncidentDetail truncates a detail and replaces all but printable ASCII, since it reaches terminals.
+func SanitizeIncidentDetail(detail string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {
 			return '?'

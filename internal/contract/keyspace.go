@@ -66,7 +66,7 @@ const WatchTimeout = 10 * time.Minute
 
 // TransactionResult is the outcome of a Transaction.
 type TransactionResult struct {
-	Replies []keyspace.Reply // one for each command, unless Aborted or Err is set; never of KindKey
+	Replies []keyspace.Reply // one for each command, unless Aborted or Err is set; never keyspace.KindKey
 	Aborted bool             // a watched key was modified, and nothing was done
 	// Err is the error of the whole transaction: a keyspace.Error (OOM, TOOLARGE, NOPERM, SCRIPTLIMIT) or an *Error. The
 	// transaction had no effect unless the code is CodeOutcomeUnknown. CodeUnauthenticated means that the key is no longer

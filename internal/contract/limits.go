@@ -1,9 +1,8 @@
 package contract
 
-import (
-	"time"
-)
+import "time"
 
+// The server's limits. docs/configuration.md documents them; those that clients must observe are in package session.
 const (
 	MaxPolicies            = 256
 	MaxPoliciesPerUser     = 16

@@ -26,7 +26,7 @@ func NormalizeLogin(l session.Login, limits AttributeLimits) (session.Login, err
 		return l, err
 	}
 	if l.Sealed, err = CanonicalAttributes(l.Sealed, limits); err != nil {
-		return l, PrefixErrorFieldWithSealed(err)
+		return l, AsSealedAttributeError(err)
 	}
 	if l.Reserved, err = CanonicalAttributes(l.Reserved, limits); err != nil {
 		return l, err
@@ -75,7 +75,7 @@ func validateLabelAndIdentity(l session.Login) error {
 }
 
 func validateLoginSizes(l session.Login) error {
-	if err := validatePasswordAndDigestSizes(l.Password, l.Digest); err != nil {
+	if err := validateSecretSizes(l.Password, l.Digest); err != nil {
 		return err
 	}
 	if len(l.IdempotencyKey) > session.MaxIdempotencyKeyBytes {
@@ -84,9 +84,9 @@ func validateLoginSizes(l session.Login) error {
 	return nil
 }
 
-// PrefixErrorFieldWithSealed prefixes the Field of an attribute error with "sealed_", as requests name sealed
+// AsSealedAttributeError prefixes the Field of an attribute error with "sealed_", as requests name sealed
 // attributes.
-func PrefixErrorFieldWithSealed(err error) error {
+func AsSealedAttributeError(err error) error {
 	var e *session.Error
 	if errors.As(err, &e) {
 		named := *e

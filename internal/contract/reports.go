@@ -11,7 +11,7 @@ type AdminReports interface {
 	// Activity returns statistics for the last day.
 	Activity(ctx context.Context, c Call) (session.Activity, error)
 	// History returns the events that match q, newest first, from this node's audit log.
-	History(ctx context.Context, c Call, q session.HistoryQuery) (session.EventHistoryPage, error)
+	History(ctx context.Context, c Call, q session.HistoryQuery) (session.HistoryPage, error)
 	// PreviewPolicy reports the effect of a PatchPolicy without applying it. It returns the same errors.
 	PreviewPolicy(ctx context.Context, c Call, name string, ch session.PolicyChange) (session.PolicyPreview, error)
 }

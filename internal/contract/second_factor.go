@@ -49,6 +49,7 @@ type SecondFactorList struct {
 	RecoveryCodes int // that are unused
 }
 
+// The Error.Field values of errors about second factors, besides session.FieldCode.
 const (
 	FieldPendingLogin = "pending_login" // see ErrPendingLoginExpired
 	FieldSecondFactor = "second_factor" // the message suits the user

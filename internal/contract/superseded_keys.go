@@ -25,11 +25,11 @@ type cachedKeyStatus struct {
 type supersededKeyCacheContextKey struct{}
 
 // Value implements context.Context.
-func (a *supersededKeyCacheContext) Value(key any) any {
+func (cache *supersededKeyCacheContext) Value(key any) any {
 	if key == (supersededKeyCacheContextKey{}) {
-		return a
+		return cache
 	}
-	return a.Context.Value(key)
+	return cache.Context.Value(key)
 }
 
 // WithSupersededKeyCache returns the context for one request, which may call a Service several times.
@@ -37,26 +37,26 @@ func WithSupersededKeyCache(ctx context.Context) context.Context {
 	if _, found := ctx.Value(supersededKeyCacheContextKey{}).(*supersededKeyCacheContext); found {
 		return ctx
 	}
-	a := &supersededKeyCacheContext{Context: ctx}
-	a.keys = a.first[:0]
-	return a
+	cache := &supersededKeyCacheContext{Context: ctx}
+	cache.keys = cache.first[:0]
+	return cache
 }
 
-// WasSupersededAtRequestStart reports whether k was a rotated key past its grace period when the request of ctx
+// WasSupersededAtArrival reports whether k was a rotated key past its grace period when the request of ctx
 // arrived. It calls isSuperseded the first time and caches the result for the whole request.
-func WasSupersededAtRequestStart(ctx context.Context, k session.KeyHash, isSuperseded func(session.KeyHash) bool) bool {
-	a, found := ctx.Value(supersededKeyCacheContextKey{}).(*supersededKeyCacheContext)
+func WasSupersededAtArrival(ctx context.Context, k session.KeyHash, isSuperseded func(session.KeyHash) bool) bool {
+	cache, found := ctx.Value(supersededKeyCacheContextKey{}).(*supersededKeyCacheContext)
 	if !found {
 		return isSuperseded(k)
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, known := range a.keys {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	for _, known := range cache.keys {
 		if known.key == k {
 			return known.superseded
 		}
 	}
 	superseded := isSuperseded(k)
-	a.keys = append(a.keys, cachedKeyStatus{k, superseded})
+	cache.keys = append(cache.keys, cachedKeyStatus{k, superseded})
 	return superseded
 }

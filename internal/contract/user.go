@@ -59,7 +59,7 @@ type Users interface {
 	// ResetSecondFactors removes all second factors of a user. CodeNotFound: the user has none.
 	ResetSecondFactors(ctx context.Context, c Call, name string) (session.ResponseMeta, error)
 	// Unlock resets the counters of wrong passwords, so that throttled logins are accepted again at once.
-	Unlock(ctx context.Context, c Call, w session.LoginThrottleResetRequest) (session.LoginThrottleResetResult, error)
+	Unlock(ctx context.Context, c Call, w session.UnlockRequest) (session.UnlockResult, error)
 }
 
 // Preferences of one user.

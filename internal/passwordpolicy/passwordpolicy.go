@@ -20,7 +20,7 @@ func Prepare(typed string) (prepared string, ok bool) {
 	return prepared, true
 }
 
-// ValidateForUser is ValidatePassword that also rejects the user's name. The error never contains the password.
+// ValidateForUser is Validate that also rejects the user's name. The error never contains the password.
 func ValidateForUser(user, password string) error {
 	if err := Validate(password); err != nil {
 		return err

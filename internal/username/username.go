@@ -14,8 +14,7 @@ import (
 )
 
 // Fold trims, validates and folds a login name. Names that fold to the same string are one user: folding
-// applies NFKC and ignores case. A slash is not allowed, because it marks application users; see
-// CanonicalSessionOwnerName.
+// applies NFKC and ignores case. A slash is not allowed, because it marks application users; see FoldOwner.
 //
 // Folding happens before the log, with pinned tables (fold_table.go), so that nodes built with different Go versions
 // agree. Unicode never changes the composition of assigned characters, so unassigned ones are rejected.

@@ -14,29 +14,29 @@ import (
 // again at once. w must name exactly one of the two (otherwise CodeInvalid). It returns the number of counters reset
 // and requires contract.ScopeRevoke.
 func (s *UserService) Unlock(
-	ctx context.Context, c contract.Call, w session.LoginThrottleResetRequest,
-) (session.LoginThrottleResetResult, error) {
+	ctx context.Context, c contract.Call, w session.UnlockRequest,
+) (session.UnlockResult, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	reset, err := s.resetAttemptsCommand(w)
 	if err != nil {
-		return session.LoginThrottleResetResult{}, err
+		return session.UnlockResult{}, err
 	}
 	p, err := s.authorizer.Authorize(ctx, c, contract.ScopeRevoke)
 	if err != nil {
-		return session.LoginThrottleResetResult{}, err
+		return session.UnlockResult{}, err
 	}
 	reset.Caller = p.Caller(contract.ScopeRevoke)
 	result, index, err := s.core.Submit(ctx, &fsmpb.Command{Kind: &fsmpb.Command_ResetAttempts{ResetAttempts: reset}})
 	if err != nil {
-		return session.LoginThrottleResetResult{}, err
+		return session.UnlockResult{}, err
 	}
-	return session.LoginThrottleResetResult{
+	return session.UnlockResult{
 		Count: int(result.GetCount()), ResponseMeta: s.core.ResponseMetaForWrite(index),
 	}, nil
 }
 
-func (s *UserService) resetAttemptsCommand(w session.LoginThrottleResetRequest) (*fsmpb.ResetAttempts, error) {
+func (s *UserService) resetAttemptsCommand(w session.UnlockRequest) (*fsmpb.ResetAttempts, error) {
 	if (w.User == "") != w.ClientAddress.IsValid() {
 		return nil, session.Invalid("user", "specify either a user or a client_ip")
 	}

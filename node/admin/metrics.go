@@ -52,7 +52,7 @@ func (sm *stateMetrics) collectMemory(out metric.SampleWriter) {
 		}
 		// Every series starts at zero, so that an alert on its increase sees the first incident.
 		counts := map[session.IncidentKind]int64{}
-		for _, kind := range contract.AppFailureKinds() {
+		for _, kind := range contract.IncidentKinds() {
 			counts[kind] = 0
 		}
 		for _, in := range u.Incidents {

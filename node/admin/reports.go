@@ -23,7 +23,7 @@ type ReportService struct {
 
 // HistoryFunc queries this node's audit log. The query's user is in canonical form. The result covers everything
 // applied so far.
-type HistoryFunc func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error)
+type HistoryFunc func(context.Context, session.HistoryQuery) (session.HistoryPage, error)
 
 // Activity returns session statistics for the last day, in steps of session.ActivityStepLength. It requires ScopeRead.
 func (s *ReportService) Activity(ctx context.Context, c contract.Call) (session.Activity, error) {
@@ -43,30 +43,30 @@ func (s *ReportService) Activity(ctx context.Context, c contract.Call) (session.
 // readable audit log. It requires ScopeRead.
 func (s *ReportService) History(
 	ctx context.Context, c contract.Call, q session.HistoryQuery,
-) (session.EventHistoryPage, error) {
+) (session.HistoryPage, error) {
 	ctx, cancel := s.core.WithTimeout(ctx)
 	defer cancel()
 	var err error
 	if q.Limit, err = contract.PageSize(session.PageRequest{Limit: q.Limit}); err != nil {
-		return session.EventHistoryPage{}, err
+		return session.HistoryPage{}, err
 	}
 	if q.Kind != "" && !slices.Contains(contract.AuditEventKinds(), q.Kind) {
-		return session.EventHistoryPage{}, session.Invalid("event", "must be an event of the audit log, such as login")
+		return session.HistoryPage{}, session.Invalid("event", "must be an event of the audit log, such as login")
 	}
 	if q.User != "" {
 		if q.User, err = username.FoldOwner(q.User); err != nil {
-			return session.EventHistoryPage{}, err
+			return session.HistoryPage{}, err
 		}
 	}
 	if _, err := s.authorizer.AuthorizeRead(ctx, c, contract.ScopeRead); err != nil {
-		return session.EventHistoryPage{}, err
+		return session.HistoryPage{}, err
 	}
 	if s.history == nil {
-		return session.EventHistoryPage{Off: true}, nil
+		return session.HistoryPage{Off: true}, nil
 	}
 	done, err := s.queries.Acquire(ctx)
 	if err != nil {
-		return session.EventHistoryPage{}, err
+		return session.HistoryPage{}, err
 	}
 	defer done()
 	history, err := s.history(ctx, q)

@@ -37,10 +37,10 @@ const (
 // ReadHistory returns the events that match q from an audit file and its rotated files, newest first. It
 // reads backwards, so recent events are found quickly however long the log is. Lines that are still queued are not
 // included: see Log.WaitWritten.
-func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (session.EventHistoryPage, error) {
+func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (session.HistoryPage, error) {
 	before, err := parseLineSortKey(q.Before)
 	if err != nil {
-		return session.EventHistoryPage{}, err
+		return session.HistoryPage{}, err
 	}
 	if until := (lineSortKey{time: formatTime(q.Until.UnixMilli())}); !q.Until.IsZero() && until.before(before) {
 		before = until
@@ -52,14 +52,14 @@ func ReadHistory(ctx context.Context, file string, q session.HistoryQuery) (sess
 	r.needles = r.query.searchTerms()
 	files, err := r.listFiles(file)
 	if err != nil {
-		return session.EventHistoryPage{}, err
+		return session.HistoryPage{}, err
 	}
 	for _, f := range files {
 		switch err := r.scanFile(ctx, f.name); {
 		case errors.Is(err, errUnreadable):
 			return r.result(false), nil
 		case err != nil:
-			return session.EventHistoryPage{}, err
+			return session.HistoryPage{}, err
 		case r.shouldStop():
 			return r.result(len(r.matches) >= r.limit || !r.isPastTimeRange()), nil
 		}
@@ -332,11 +332,11 @@ func (r *reverseLogReader) readCompressed(ctx context.Context, text io.Reader) e
 }
 
 // result returns the matches and, if more is set, the cursor for the next call.
-func (r *reverseLogReader) result(more bool) session.EventHistoryPage {
+func (r *reverseLogReader) result(more bool) session.HistoryPage {
 	if len(r.matches) >= r.limit {
 		r.scannedTo = r.before
 	}
-	h := session.EventHistoryPage{Events: make([]session.HistoryEvent, len(r.matches))}
+	h := session.HistoryPage{Events: make([]session.HistoryEvent, len(r.matches))}
 	if more {
 		h.Next = r.scannedTo.cursor()
 	}

@@ -38,12 +38,12 @@ type backupRestorer struct {
 	// meanwhile, this one is rejected so that it cannot undo later writes.
 	history uint64
 
-	regained []session.AccessRegainedByRestore // set by run
+	regained []session.RegainedAccess // set by run
 }
 
 func (r *backupRestorer) run(ctx context.Context) error {
 	if r.migration == "" {
-		r.regained = r.content.AccessRegainedByRestore(r.manager.fsm)
+		r.regained = r.content.RegainedAccess(r.manager.fsm)
 	}
 	into, err := r.begin(ctx)
 	if err != nil || r.migration == session.MigrationCheck {

@@ -39,7 +39,7 @@ func (k *authenticatedApp) Report(kind session.IncidentKind, detail string) {
 	if len(counts) == 0 {
 		time.AfterFunc(incidentDelay, k.replicateIncidents)
 	}
-	detail = contract.SanitizeAppFailureDetail(detail)
+	detail = contract.SanitizeIncidentDetail(detail)
 	if len(counts) >= contract.MaxIncidents {
 		detail = session.OtherIncidents
 	}

@@ -39,13 +39,13 @@ func (l *auditLog) entry(a *fsm.ApplyResult) {
 }
 
 // history returns a function that queries the audit log as a node does.
-func (l *auditLog) history() func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error) {
+func (l *auditLog) history() func(context.Context, session.HistoryQuery) (session.HistoryPage, error) {
 	if l == nil {
 		return nil
 	}
-	return func(ctx context.Context, q session.HistoryQuery) (session.EventHistoryPage, error) {
+	return func(ctx context.Context, q session.HistoryQuery) (session.HistoryPage, error) {
 		if err := l.WaitWritten(ctx); err != nil {
-			return session.EventHistoryPage{}, err
+			return session.HistoryPage{}, err
 		}
 		return audit.ReadHistory(ctx, l.file, q)
 	}

@@ -50,7 +50,7 @@ type Options struct {
 	// AuditFile is the path of the audit log that History reads; "" = none.
 	AuditFile string
 	// History replaces the audit log for history queries; nil = use AuditFile.
-	History func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error)
+	History func(context.Context, session.HistoryQuery) (session.HistoryPage, error)
 }
 
 // Server is a service over an in-memory log.

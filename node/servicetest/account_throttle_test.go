@@ -47,7 +47,7 @@ func TestThrottle_PerAccountSparesKnownNetworks(t *testing.T) {
 	want("another user", logIn("bob", right, fresh), nil)
 	want("a network that only another user has logged in from", logIn("ada", right, fresh), throttled)
 
-	_, err := s.Unlock(t.Context(), contract.Call{Operator: true}, session.LoginThrottleResetRequest{User: "ada"})
+	_, err := s.Unlock(t.Context(), contract.Call{Operator: true}, session.UnlockRequest{User: "ada"})
 	want("unlock", err, nil)
 	want("a new network after the unlock", logIn("ada", right, fresh), nil)
 }

@@ -53,7 +53,7 @@ func activity(e *env) {
 	for n, s := range e.services {
 		got, err := s.Activity(e.Context(), e.admin)
 		e.ok("activity", err)
-		var sum session.ActivityInterval
+		var sum session.ActivityStep
 		for _, step := range got.Steps {
 			sum.Logins, sum.Rejected = sum.Logins+step.Logins, sum.Rejected+step.Rejected
 			sum.Sessions, sum.Begin = sum.Sessions+step.Ends["logout"], step.Begin

@@ -22,7 +22,7 @@ func (s *AttributeService) SealAttributes(
 	defer cancel()
 	patch, err := contract.CanonicalPatch(p, s.limits)
 	if err != nil {
-		return session.CheckResult{}, contract.PrefixErrorFieldWithSealed(err)
+		return session.CheckResult{}, contract.AsSealedAttributeError(err)
 	}
 	id, err := s.targetSessionID(ctx, c)
 	if err != nil {

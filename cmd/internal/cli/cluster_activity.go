@@ -29,10 +29,10 @@ func (p *Program) clusterActivityCommand() *cobra.Command {
 }
 
 // activityTable sums the steps by hour.
-func activityTable(steps []session.ActivityInterval) *table {
+func activityTable(steps []session.ActivityStep) *table {
 	t := &table{header: []string{"from", "logins", "failed logins", "open sessions", "ended"}}
 	for len(steps) > 0 {
-		hour := session.ActivityInterval{Begin: steps[0].Begin, Ends: map[string]int{}}
+		hour := session.ActivityStep{Begin: steps[0].Begin, Ends: map[string]int{}}
 		for len(steps) > 0 && steps[0].Begin.Truncate(time.Hour).Equal(hour.Begin.Truncate(time.Hour)) {
 			hour.Logins, hour.Rejected = hour.Logins+steps[0].Logins, hour.Rejected+steps[0].Rejected
 			hour.Sessions = steps[0].Sessions

@@ -321,11 +321,11 @@ func (f *fake) DeleteUser(_ context.Context, c contract.Call, name string) (sess
 }
 
 func (f *fake) Unlock(
-	_ context.Context, c contract.Call, w session.LoginThrottleResetRequest,
-) (session.LoginThrottleResetResult, error) {
+	_ context.Context, c contract.Call, w session.UnlockRequest,
+) (session.UnlockResult, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
-	return session.LoginThrottleResetResult{
+	return session.UnlockResult{
 		Count: len(w.User), ResponseMeta: f.record("unlock %s%v", w.User, w.ClientAddress),
 	}, err
 }
@@ -379,7 +379,7 @@ func someApplication() session.Application {
 		Name: "shop", SessionPatterns: []string{"s:{id}"}, Policy: contract.PresetApplication, Sessions: 2,
 		MaxMemoryBytes: 64 << 20, Eviction: session.EvictNothing, ScriptsDisabled: true,
 		Usage: session.ApplicationUsage{
-			MemoryBytes: 3 << 20, QuotaBytes: 48 << 20, PlainKeys: 7, Incidents: []session.AppFailureCount{
+			MemoryBytes: 3 << 20, QuotaBytes: 48 << 20, PlainKeys: 7, Incidents: []session.Incident{
 				{Kind: session.IncidentUnsupported, Detail: "xadd", Count: 5, LastAt: time.Unix(1_700_000_000, 0)},
 			},
 		},

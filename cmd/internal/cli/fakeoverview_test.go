@@ -13,23 +13,23 @@ func (f *fake) Activity(_ context.Context, c contract.Call) (session.Activity, e
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	begin := time.Date(2026, 3, 1, 9, 40, 0, 0, time.UTC)
-	return session.Activity{Step: session.ActivityStepLength, Steps: []session.ActivityInterval{
+	return session.Activity{Step: session.ActivityStepLength, Steps: []session.ActivityStep{
 		{Begin: begin, Logins: 3, Rejected: 1, Sessions: 8, Ends: map[string]int{"idle": 1}},
 		{Begin: begin.Add(session.ActivityStepLength), Logins: 4, Sessions: 9, Ends: map[string]int{"idle": 1, "logout": 2}},
 	}}, err
 }
 
 // History implements contract.AdminReports: an audit log with one event, on the second page.
-func (f *fake) History(_ context.Context, c contract.Call, q session.HistoryQuery) (session.EventHistoryPage, error) {
+func (f *fake) History(_ context.Context, c contract.Call, q session.HistoryQuery) (session.HistoryPage, error) {
 	_, err := f.enter(c)
 	defer f.mu.Unlock()
 	switch {
 	case q.User == "unknown":
-		return session.EventHistoryPage{Off: true}, err
+		return session.HistoryPage{Off: true}, err
 	case q.Before == "":
-		return session.EventHistoryPage{Next: "further"}, err
+		return session.HistoryPage{Next: "further"}, err
 	}
-	return session.EventHistoryPage{Events: []session.HistoryEvent{{
+	return session.HistoryPage{Events: []session.HistoryEvent{{
 		Time: time.Unix(1_800_000_000, 0), Kind: session.EventLogin, Description: "logged in", User: q.User,
 	}}}, err
 }

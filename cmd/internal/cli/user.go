@@ -310,7 +310,7 @@ func (p *Program) userUnlockCommand() *cobra.Command {
 	}
 	c.Flags().StringVar(&address, "client-ip", "", "unlock this client address instead of a user")
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
-		var which session.LoginThrottleResetRequest
+		var which session.UnlockRequest
 		what := address
 		switch {
 		case (len(args) == 0) == (address == ""):

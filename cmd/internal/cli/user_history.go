@@ -42,7 +42,7 @@ With audit.nodes: leader, each node has only part of the log. hydrastore audit o
 // fetchHistory reads audit log pages until it has q.Limit events or reaches the end.
 func (r *clusterClient) fetchHistory(
 	ctx context.Context, q session.HistoryQuery,
-) (events []session.HistoryEvent, last session.EventHistoryPage, err error) {
+) (events []session.HistoryEvent, last session.HistoryPage, err error) {
 	for range maxHistoryPages {
 		if last, err = r.History(ctx, q); err != nil {
 			return nil, last, err
@@ -56,7 +56,7 @@ func (r *clusterClient) fetchHistory(
 	return events, last, nil
 }
 
-func historyTable(events []session.HistoryEvent, lastPage session.EventHistoryPage) *table {
+func historyTable(events []session.HistoryEvent, lastPage session.HistoryPage) *table {
 	t := &table{header: []string{"time", "session", "client", "description"}}
 	for _, e := range events {
 		t.addRow(formatTime(e.Time), idOrNone(e.Session), addressOrNone(e.ClientAddress), e.Description)

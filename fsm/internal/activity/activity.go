@@ -85,7 +85,7 @@ func (t *Table) advance(nowMS int64) {
 func (t *Table) Clear() { t.intervals = []interval{{ends: make([]uint32, len(t.causes))}} }
 
 // Day returns the statistics of the day up to nowMS, or up to the replicated clock if that is later, oldest first.
-func (t *Table) Day(nowMS int64) []session.ActivityInterval {
+func (t *Table) Day(nowMS int64) []session.ActivityStep {
 	if len(t.intervals) == 0 {
 		return nil
 	}
@@ -95,9 +95,9 @@ func (t *Table) Day(nowMS int64) []session.ActivityInterval {
 	day.advance(nowMS)
 
 	first := day.last - int64(len(day.intervals)-1)
-	out := make([]session.ActivityInterval, len(day.intervals))
+	out := make([]session.ActivityStep, len(day.intervals))
 	for i, in := range day.intervals {
-		out[i] = session.ActivityInterval{
+		out[i] = session.ActivityStep{
 			Begin:  time.UnixMilli((first + int64(i)) * intervalMS).UTC(),
 			Logins: int(in.logins), Rejected: int(in.failedLogins), Sessions: int(in.sessions), Ends: map[string]int{},
 		}

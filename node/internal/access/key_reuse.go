@@ -28,8 +28,8 @@ func (s Superseded) Target(c contract.Call) bool {
 // SupersededAtArrival determines which of the call's keys were rotated and are past their grace period. It must be
 // called before the request waits for anything. Later calls for the same request return the same result.
 func (ks *Keys) SupersededAtArrival(ctx context.Context, c contract.Call) (superseded Superseded) {
-	superseded.caller = contract.WasSupersededAtRequestStart(ctx, c.Key.Hash(), ks.isSuperseded)
-	superseded.subject = c.Subject != nil && contract.WasSupersededAtRequestStart(ctx, c.Subject.Key.Hash(),
+	superseded.caller = contract.WasSupersededAtArrival(ctx, c.Key.Hash(), ks.isSuperseded)
+	superseded.subject = c.Subject != nil && contract.WasSupersededAtArrival(ctx, c.Subject.Key.Hash(),
 		ks.isSuperseded)
 	return superseded
 }

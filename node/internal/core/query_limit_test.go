@@ -16,10 +16,10 @@ func TestQueryLimit_LeavesCapacityForChecks(t *testing.T) {
 	t.Parallel()
 	entered, release := make(chan struct{}, 100), make(chan struct{})
 	s := nodetest.New(t, nodetest.Options{
-		History: func(context.Context, session.HistoryQuery) (session.EventHistoryPage, error) {
+		History: func(context.Context, session.HistoryQuery) (session.HistoryPage, error) {
 			entered <- struct{}{}
 			<-release
-			return session.EventHistoryPage{}, nil
+			return session.HistoryPage{}, nil
 		},
 	})
 	operator, slots := contract.Call{Operator: true}, max(1, runtime.GOMAXPROCS(0)/2)

@@ -14,7 +14,7 @@ import (
 // RealmSeparator separates the realm from the id in an application user's name. Account names never contain it.
 const RealmSeparator = "/"
 
-// FoldOwner returns the canonical name of a session owner: an account name, as FoldUserName does, or an
+// FoldOwner returns the canonical name of a session owner: an account name, as Fold does, or an
 // application user such as "shop/42". The id after the slash is not folded. "shop/" denotes the application's anonymous
 // sessions.
 func FoldOwner(name string) (string, error) {
@@ -82,7 +82,7 @@ func AnonymousOwner(service string, id session.ID) (string, error) {
 	return name, nil
 }
 
-// IsAnonymousOwner reports whether owner was returned by AnonymousOwnerName.
+// IsAnonymousOwner reports whether owner was returned by AnonymousOwner.
 func IsAnonymousOwner(owner string) bool {
 	_, id, found := strings.Cut(owner, anonymousMarker)
 	if !found {
