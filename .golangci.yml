@@ -63,6 +63,7 @@ linters:
             - github.com/hydrastore/hydrastore/api/apiv1
             - github.com/hydrastore/hydrastore/client
             - github.com/hydrastore/hydrastore/internal/keyformat
+            - github.com/hydrastore/hydrastore/internal/policyfield
             - github.com/hydrastore/hydrastore/session
           deny:
             - pkg: github.com/hydrastore/hydrastore/

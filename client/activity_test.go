@@ -10,6 +10,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/client"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -44,7 +45,7 @@ func TestAdmin_Overview(t *testing.T) {
 		t.Errorf("preview: %+v, %v", preview, err) // the request itself touches the admin's session
 	}
 	now, err := root.GetPolicy(ctx, session.DefaultPolicyName)
-	if err != nil || now.IdleTimeout != contract.DefaultIdleTimeout {
+	if err != nil || now.IdleTimeout != policyfield.DefaultIdleTimeout {
 		t.Errorf("the preview has changed the policy: %+v, %v", now, err)
 	}
 }

@@ -40,19 +40,7 @@ func PatchPolicyCommand(name string, ch session.PolicyChange) *fsmpb.PutPolicy {
 
 // ReplacePolicyCommand returns the command that creates or replaces a policy, without a caller or an expected version.
 func ReplacePolicyCommand(p session.Policy) *fsmpb.PutPolicy {
-	put := PatchPolicyCommand(p.Name, session.PolicyChange{
-		IdleTimeout: &p.IdleTimeout, AbsoluteLifetime: &p.AbsoluteLifetime, TouchWindow: &p.TouchWindow,
-		InactivityTimeout: &p.InactivityTimeout, RotateGrace: &p.RotateGrace, KeyFormat: &p.KeyFormat,
-		Attributes: &p.Attributes, AttributesWrite: &p.AttributesWrite, BindAddress: &p.BindAddress,
-		DeviceBound: &p.DeviceBound, NoTickle: &p.NoTickle, PermanentAllowed: &p.PermanentAllowed,
-		LongerIdleAllowed: &p.LongerIdleAllowed, SecondFactorRequired: &p.SecondFactorRequired,
-		TrustedLoginsExempt: &p.TrustedLoginsExempt,
-		LimitsChange: session.LimitsChange{
-			MaxSessionsPerUser: &p.MaxSessionsPerUser, MaxSessionsPerAddress: &p.MaxSessionsPerAddress,
-			MaxSessions: &p.MaxSessions, OnLimit: &p.OnLimit, SingleSession: &p.SingleSession,
-			PermanentCounted: &p.PermanentCounted,
-		},
-	})
+	put := PatchPolicyCommand(p.Name, contract.PolicyAsChange(p))
 	put.Mode = fsmpb.PutPolicy_MODE_PUT
 	return put
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm"
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -139,7 +140,7 @@ func TestPolicy_CreateMergeDelete(t *testing.T) {
 	if got := l.m.Policies(); len(got) != 0 {
 		t.Fatalf("policies from nowhere: %+v", got)
 	}
-	if r := l.must(create(trustedLogin(1, "ann"))).GetSession(); r.IdleMs != contract.DefaultIdleTimeout.Milliseconds() {
+	if r := l.must(create(trustedLogin(1, "ann"))).GetSession(); r.IdleMs != policyfield.DefaultIdleTimeout.Milliseconds() {
 		t.Fatalf("before a policy is stored: %v", r)
 	}
 	web := timers("web", 60_000, 0, -1)

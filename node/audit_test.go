@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/node/audit"
@@ -182,7 +182,7 @@ func runAuditScenario(t *testing.T, c *testCluster) map[string]bool {
 	}
 	_, err = c.nodes[0].DeleteUser(ctx, admin, "bob")
 	must(err)
-	idle := 2 * contract.DefaultIdleTimeout
+	idle := 2 * policyfield.DefaultIdleTimeout
 	_, err = c.nodes[2].PatchPolicy(ctx, admin, "default", session.PolicyChange{IdleTimeout: &idle})
 	must(err)
 	return sessions

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/node"
 	"github.com/hydrastore/hydrastore/session"
@@ -16,7 +17,7 @@ import (
 
 // pastGrace advances the clocks past the default grace period.
 func (c *testCluster) pastGrace() {
-	c.advance(contract.DefaultRotateGrace + time.Second)
+	c.advance(policyfield.DefaultRotateGrace + time.Second)
 }
 
 // wantDead checks that every node rejects a key.
@@ -383,7 +384,7 @@ func TestKeyReuse_LateTouchIsNotReuse(t *testing.T) {
 		if round == 20 {
 			t.Fatal("every touch was written at once, again and again: nothing is late")
 		}
-		c.advance(contract.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4) // past half of the touch window
+		c.advance(policyfield.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4) // past half of the touch window
 		for _, old := range keys {
 			checks.Go(func() {
 				if _, err := away.Check(t.Context(), with(old)); err != nil {

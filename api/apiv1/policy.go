@@ -1,24 +1,21 @@
 package apiv1
 
 import (
-	"time"
+	"reflect"
+	"strings"
 
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // FromPolicy returns the model of a policy.
 func FromPolicy(p session.Policy) Policy {
-	return Policy{
-		Name: p.Name, Version: p.Version,
-		IdleTimeoutS: Seconds(p.IdleTimeout), AbsoluteLifetimeS: Seconds(p.AbsoluteLifetime),
-		InactivityTimeoutS: Seconds(p.InactivityTimeout), RotateGraceS: Seconds(p.RotateGrace), NoTickle: p.NoTickle,
-		TouchWindowS: fromTouchWindow(p.TouchWindow), EffectiveTouchWindowS: Seconds(p.EffectiveTouchWindow()),
-		Attributes: p.Attributes, AttributesWrite: p.AttributesWrite, BindAddress: p.BindAddress, KeyFormat: p.KeyFormat,
-		AllowPermanent: p.PermanentAllowed, AllowLongerIdle: p.LongerIdleAllowed, DeviceBound: p.DeviceBound,
-		RequireSecondFactor: p.SecondFactorRequired, ExemptTrustedLogins: p.TrustedLoginsExempt,
-		MaxSessionsPerUser: p.MaxSessionsPerUser, MaxSessionsPerAddress: p.MaxSessionsPerAddress, MaxSessions: p.MaxSessions,
-		OnLimit: p.OnLimit, SingleSession: p.SingleSession, CountPermanent: p.PermanentCounted,
+	m := Policy{Name: p.Name, Version: p.Version, EffectiveTouchWindowS: Seconds(p.EffectiveTouchWindow())}
+	members := membersByName(&m)
+	for _, f := range policyfield.All() {
+		setMember(members[f.Name], f.Get(p))
 	}
+	return m
 }
 
 // ToDomain is the inverse of FromPolicy.
@@ -27,32 +24,38 @@ func (m Policy) ToDomain(meta session.ResponseMeta) session.PolicyResult {
 }
 
 func (m Policy) toDomain() session.Policy {
-	return session.Policy{
-		Name: m.Name, Version: m.Version, TouchWindow: toTouchWindow(m.TouchWindowS), NoTickle: m.NoTickle,
-		IdleTimeout: time.Duration(m.IdleTimeoutS), AbsoluteLifetime: time.Duration(m.AbsoluteLifetimeS),
-		InactivityTimeout: time.Duration(m.InactivityTimeoutS), RotateGrace: time.Duration(m.RotateGraceS),
-		Attributes: m.Attributes, AttributesWrite: m.AttributesWrite, BindAddress: m.BindAddress, KeyFormat: m.KeyFormat,
-		PermanentAllowed: m.AllowPermanent, LongerIdleAllowed: m.AllowLongerIdle, DeviceBound: m.DeviceBound,
-		SecondFactorRequired: m.RequireSecondFactor, TrustedLoginsExempt: m.ExemptTrustedLogins,
-		PolicyLimits: session.PolicyLimits{
-			MaxSessionsPerUser: m.MaxSessionsPerUser, MaxSessionsPerAddress: m.MaxSessionsPerAddress, MaxSessions: m.MaxSessions,
-			OnLimit: m.OnLimit, SingleSession: m.SingleSession, PermanentCounted: m.CountPermanent,
-		},
+	p := session.Policy{Name: m.Name, Version: m.Version}
+	members := membersByName(&m)
+	for _, f := range policyfield.All() {
+		f.Set(&p, memberValue(members[f.Name], f.Kind))
 	}
+	return p
 }
 
-func fromTouchWindow(d time.Duration) Seconds {
-	if d == session.TouchWindowAuto {
-		return minusOne
+// membersByName returns the fields of the struct that model points to, by their names in JSON.
+func membersByName(model any) map[string]reflect.Value {
+	members := map[string]reflect.Value{}
+	for field, value := range reflect.ValueOf(model).Elem().Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		members[name] = value
 	}
-	return Seconds(d)
+	return members
 }
 
-func toTouchWindow(s Seconds) time.Duration {
-	if s == minusOne {
+// setMember stores the value of a policy's field in the member of a model.
+func setMember(member reflect.Value, value any) {
+	if value == session.TouchWindowAuto {
+		value = minusOne
+	}
+	member.Set(reflect.ValueOf(value).Convert(member.Type()))
+}
+
+// memberValue is the inverse of setMember.
+func memberValue(member reflect.Value, kind policyfield.Kind) any {
+	if kind == policyfield.AutoDuration && member.Interface() == minusOne {
 		return session.TouchWindowAuto
 	}
-	return time.Duration(s)
+	return member.Interface()
 }
 
 // FromPolicies returns the model of all policies.
@@ -66,38 +69,25 @@ func (m PolicyPage) ToDomain(meta session.ResponseMeta) session.PolicyList {
 }
 
 // FromPolicyChange returns the request body that sets or patches a policy. IfMatch travels in a header.
-func FromPolicyChange(c session.PolicyChange) PolicySettings {
-	m := PolicySettings{
-		IdleTimeoutS: (*Seconds)(c.IdleTimeout), AbsoluteLifetimeS: (*Seconds)(c.AbsoluteLifetime),
-		InactivityTimeoutS: (*Seconds)(c.InactivityTimeout), RotateGraceS: (*Seconds)(c.RotateGrace), NoTickle: c.NoTickle,
-		Attributes: c.Attributes, AttributesWrite: c.AttributesWrite, BindAddress: c.BindAddress, KeyFormat: c.KeyFormat,
-		AllowPermanent: c.PermanentAllowed, AllowLongerIdle: c.LongerIdleAllowed, DeviceBound: c.DeviceBound,
-		RequireSecondFactor: c.SecondFactorRequired, ExemptTrustedLogins: c.TrustedLoginsExempt,
-		MaxSessionsPerUser: c.MaxSessionsPerUser, MaxSessionsPerAddress: c.MaxSessionsPerAddress, MaxSessions: c.MaxSessions,
-		OnLimit: c.OnLimit, SingleSession: c.SingleSession, CountPermanent: c.PermanentCounted,
-	}
-	if c.TouchWindow != nil {
-		m.TouchWindowS = new(fromTouchWindow(*c.TouchWindow))
+func FromPolicyChange(c session.PolicyChange) (m PolicySettings) {
+	members := membersByName(&m)
+	for _, f := range policyfield.All() {
+		if value, changed := f.GetChange(c); changed {
+			pointer := members[f.Name]
+			pointer.Set(reflect.New(pointer.Type().Elem()))
+			setMember(pointer.Elem(), value)
+		}
 	}
 	return m
 }
 
 // ToDomain is the inverse of FromPolicyChange.
-func (m PolicySettings) ToDomain() session.PolicyChange {
-	c := session.PolicyChange{
-		IdleTimeout: (*time.Duration)(m.IdleTimeoutS), AbsoluteLifetime: (*time.Duration)(m.AbsoluteLifetimeS),
-		InactivityTimeout: (*time.Duration)(m.InactivityTimeoutS), RotateGrace: (*time.Duration)(m.RotateGraceS),
-		Attributes: m.Attributes, AttributesWrite: m.AttributesWrite, BindAddress: m.BindAddress, KeyFormat: m.KeyFormat,
-		PermanentAllowed: m.AllowPermanent, LongerIdleAllowed: m.AllowLongerIdle, DeviceBound: m.DeviceBound,
-		SecondFactorRequired: m.RequireSecondFactor, TrustedLoginsExempt: m.ExemptTrustedLogins,
-		NoTickle: m.NoTickle,
-		LimitsChange: session.LimitsChange{
-			MaxSessionsPerUser: m.MaxSessionsPerUser, MaxSessionsPerAddress: m.MaxSessionsPerAddress, MaxSessions: m.MaxSessions,
-			OnLimit: m.OnLimit, SingleSession: m.SingleSession, PermanentCounted: m.CountPermanent,
-		},
-	}
-	if m.TouchWindowS != nil {
-		c.TouchWindow = new(toTouchWindow(*m.TouchWindowS))
+func (m PolicySettings) ToDomain() (c session.PolicyChange) {
+	members := membersByName(&m)
+	for _, f := range policyfield.All() {
+		if pointer := members[f.Name]; !pointer.IsNil() {
+			f.SetChange(&c, memberValue(pointer.Elem(), f.Kind))
+		}
 	}
 	return c
 }

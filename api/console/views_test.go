@@ -16,6 +16,7 @@ import (
 
 	"github.com/hydrastore/hydrastore/api/console"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -168,7 +169,7 @@ func TestPolicy_PreviewBeforeSave(t *testing.T) {
 		}
 		return got.Policy
 	}
-	if got := policy(); got.IdleTimeout != contract.DefaultIdleTimeout {
+	if got := policy(); got.IdleTimeout != policyfield.DefaultIdleTimeout {
 		t.Fatalf("looking has changed the policy: %+v", got)
 	}
 	form := url.Values{}

@@ -17,6 +17,7 @@ import (
 	"github.com/hydrastore/hydrastore/api/protocol"
 	"github.com/hydrastore/hydrastore/internal/auth"
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -188,7 +189,7 @@ func TestHandoff_UseOfAnySiteKeepsAllAlive(t *testing.T) {
 		b.wantUser(wiki, "", "ada")
 	}
 	b.wantUser(shop, "", "ada")
-	b.advance(contract.DefaultIdleTimeout + 2*time.Minute)
+	b.advance(policyfield.DefaultIdleTimeout + 2*time.Minute)
 	b.wantUser(wiki, "", "")
 }
 

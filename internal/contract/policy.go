@@ -2,34 +2,25 @@ package contract
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/keyformat"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
-)
-
-const (
-	// DefaultIdleTimeout and DefaultAbsoluteLifetime are the initial values of the policy "default".
-	DefaultIdleTimeout      = 30 * time.Minute
-	DefaultAbsoluteLifetime = 12 * time.Hour
-	// DefaultRotateGrace is how long a rotated key stays valid by default: long enough for requests in flight, and for a
-	// retry after a lost response.
-	DefaultRotateGrace = 30 * time.Second
 )
 
 // DefaultPolicy returns the initial values of the policy "default".
 func DefaultPolicy() session.Policy {
-	return session.Policy{
-		Name: session.DefaultPolicyName, IdleTimeout: DefaultIdleTimeout, AbsoluteLifetime: DefaultAbsoluteLifetime,
-		TouchWindow: session.TouchWindowAuto, Attributes: session.AttributesShared, AttributesWrite: session.WriteByService,
-		BindAddress:  session.BindOff,
-		RotateGrace:  DefaultRotateGrace,
-		KeyFormat:    session.KeyNative,
-		DeviceBound:  session.DeviceOff,
-		PolicyLimits: session.PolicyLimits{OnLimit: session.OnLimitReject},
+	p := session.Policy{Name: session.DefaultPolicyName}
+	for _, f := range policyfield.All() {
+		if f.Default != nil {
+			f.Set(&p, f.Default)
+		}
 	}
+	return p
 }
 
 // ValidateSessionIdleTimeout validates a per-session idle timeout; 0 = none.
@@ -77,16 +68,6 @@ func ValidatePolicy(p session.Policy) error {
 		return session.Invalid("touch_window_s", "must be 0 (every use is written) or more")
 	case p.TouchWindow > p.SlidingTimeout():
 		return session.Invalid("touch_window_s", "must not exceed the idle timeout, nor the inactivity timeout")
-	case p.Attributes != session.AttributesShared && p.Attributes != session.AttributesLocal:
-		return session.Invalid("attributes", "must be %q or %q", session.AttributesShared, session.AttributesLocal)
-	case p.AttributesWrite != session.WriteByService && p.AttributesWrite != session.WriteByBearer:
-		return session.Invalid("attributes_write", "must be %q or %q", session.WriteByService, session.WriteByBearer)
-	case p.BindAddress != session.BindOff && p.BindAddress != session.BindLog && p.BindAddress != session.BindStrict:
-		return session.Invalid("bind_address", "must be %q, %q or %q", session.BindOff, session.BindLog, session.BindStrict)
-	case p.DeviceBound != session.DeviceOff && p.DeviceBound != session.DeviceOffer &&
-		p.DeviceBound != session.DeviceRequire:
-		return session.Invalid("device_bound", "must be %q, %q or %q", session.DeviceOff, session.DeviceOffer,
-			session.DeviceRequire)
 	case p.RotateGrace < 0 || p.RotateGrace > MaxRotateGrace:
 		return session.Invalid(
 			"rotate_grace_s",
@@ -94,7 +75,7 @@ func ValidatePolicy(p session.Policy) error {
 			MaxRotateGrace.Seconds(),
 		)
 	}
-	if err := validateKeyFormat(p.KeyFormat); err != nil {
+	if err := validatePolicyChoices(p); err != nil {
 		return err
 	}
 	return validatePolicyLimits(p.PolicyLimits)
@@ -120,10 +101,14 @@ func ValidatePolicyName(name string) error {
 	return nil
 }
 
-func validateKeyFormat(f session.KeyFormat) error {
-	if !slices.Contains(session.KeyFormats(), f) {
-		return session.Invalid("key_format", "must be %q, %q, %q, %q or %q", session.KeyNative, session.KeyHex32,
-			session.KeyHex64, session.KeyAlnum25, session.KeyWS)
+// validatePolicyChoices checks that each enumeration has one of its values.
+func validatePolicyChoices(p session.Policy) error {
+	for _, f := range policyfield.All() {
+		if f.Kind != policyfield.Enum || slices.Contains(f.Choices, fmt.Sprint(f.Get(p))) {
+			continue
+		}
+		last := len(f.Choices) - 1
+		return session.Invalid(f.Name, `must be "%s" or %q`, strings.Join(f.Choices[:last], `", "`), f.Choices[last])
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/internal/testutil"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -183,7 +184,7 @@ func accountVersions(e *env) {
 
 func policyVersions(e *env) {
 	made := e.policy("web", session.PolicyChange{IdleTimeout: ptr(5 * time.Minute), BindAddress: ptr(session.BindLog)})
-	if made.IdleTimeout != 5*time.Minute || made.AbsoluteLifetime != contract.DefaultAbsoluteLifetime ||
+	if made.IdleTimeout != 5*time.Minute || made.AbsoluteLifetime != policyfield.DefaultAbsoluteLifetime ||
 		made.BindAddress != session.BindLog {
 		e.Errorf("made %+v", made)
 	}
@@ -207,8 +208,8 @@ func policyVersions(e *env) {
 	_, err = e.s.PatchPolicy(e.Context(), e.admin, "missing", session.PolicyChange{})
 	e.wantCode("an unknown policy", err, session.CodeNotFound)
 	replaced := e.policy("web", session.PolicyChange{})
-	if replaced.IdleTimeout != contract.DefaultIdleTimeout ||
-		replaced.AbsoluteLifetime != contract.DefaultAbsoluteLifetime {
+	if replaced.IdleTimeout != policyfield.DefaultIdleTimeout ||
+		replaced.AbsoluteLifetime != policyfield.DefaultAbsoluteLifetime {
 		e.Errorf("replaced %+v", replaced)
 	}
 	list, err := e.s.ListPolicies(e.Context(), e.admin)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -31,8 +32,8 @@ func loginCheckLogout(e *env) {
 	if now := e.clock.Wall(); !near(i.CreatedAt, now, time.Second) {
 		e.Errorf("created at %v, now is %v", i.CreatedAt, now)
 	}
-	if !near(i.ExpiresAt, i.CreatedAt.Add(contract.DefaultIdleTimeout), time.Second) ||
-		i.IdleTimeout != contract.DefaultIdleTimeout {
+	if !near(i.ExpiresAt, i.CreatedAt.Add(policyfield.DefaultIdleTimeout), time.Second) ||
+		i.IdleTimeout != policyfield.DefaultIdleTimeout {
 		e.Errorf("expires at %v, created %v, idle %v", i.ExpiresAt, i.CreatedAt, i.IdleTimeout)
 	}
 	for _, s := range e.services {

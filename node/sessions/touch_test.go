@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -21,7 +22,7 @@ func TestTouch_DelayedEntryDoesNotExtendSession(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Past half of the touch window a use is written asynchronously.
-	if err := n.Log.Advance(contract.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4); err != nil {
+	if err := n.Log.Advance(policyfield.DefaultIdleTimeout / session.TouchWindowFraction * 3 / 4); err != nil {
 		t.Fatal(err)
 	}
 	n.Log.Delay(5 * time.Second)

@@ -143,7 +143,7 @@ func TestCommands(t *testing.T) {
 		{line: "cluster activity", out: []string{"2026-03-01 09:40:00Z  7       1              9", "idle 2, logout 2"}},
 		{line: "cluster activity -o json", out: []string{`"logins": 3`}},
 		{line: "policy set web --idle-timeout 5m --dry-run", out: []string{
-			"idle timeout           5m",
+			"idle timeout              5m",
 			"Nothing was changed. Of 7 sessions, 2 would expire immediately and 4 would expire earlier."}},
 		{line: "policy set web --dry-run -o json", out: []string{`"expire_now": 2`}},
 		{line: "user list", out: []string{"USER", "ada   user   default   enabled  set"}},
@@ -170,7 +170,7 @@ func TestCommands(t *testing.T) {
 		},
 		{
 			line: "policy show default",
-			out:  []string{"idle timeout           30m", "bound to address       off", "permanent sessions     no"},
+			out:  []string{"idle timeout              30m", "bind address              off", "allow permanent           false"},
 		},
 		{
 			line: "policy set default --inactivity-timeout 1h --no-tickle=true --bind-address strict " +
@@ -213,7 +213,7 @@ func TestCommands(t *testing.T) {
 		{line: "policy set default --rotate-grace none", calls: "patch default grace=0s"},
 		{line: "policy set default --attributes local", calls: "patch default attributes=local"},
 		{line: "policy set default --key-format hex32", calls: "patch default keys=hex32"},
-		{line: "policy show default", out: []string{"keys                   native"}},
+		{line: "policy show default", out: []string{"key format                native"}},
 		{line: "policy delete web", out: []string{"policy web deleted"}, calls: "delete policy web"},
 		{
 			line: "cluster members",
@@ -418,7 +418,7 @@ func TestCommands_UsageErrors(t *testing.T) {
 		},
 		{line: "cluster members --socket /none --user ada", code: cli.ExitUsage, want: "--socket needs no login"},
 		{line: "login", code: cli.ExitUsage, want: "a user name is required: hydrastore login USER"},
-		{line: "policy set web --preset best --socket /none", code: cli.ExitUsage, want: "--preset: use one of "},
+		{line: "policy set web --preset best", code: cli.ExitUsage, want: `"--preset" flag: use application, `},
 		{line: "policy set web --no-tickle=5", code: cli.ExitUsage, want: "use true or false"},
 		{line: "user set eve", code: cli.ExitUsage, want: "nothing to change"},
 		{line: "login ada --user bob", code: cli.ExitUsage, want: "conflicting user names"},

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 )
 
 // command matches a command in inline code. e2e/docs runs the code blocks.
@@ -61,4 +62,17 @@ func checkCommandLine(t *testing.T, args []string) string {
 		return "there is no such command"
 	}
 	return ""
+}
+
+func TestDocs_ListEveryPolicyField(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/configuration.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range policyfield.All() {
+		if !strings.Contains(string(page), "\n| `"+f.Name+"` |") {
+			t.Errorf("add %s to the table of policy fields in docs/configuration.md", f.Name)
+		}
+	}
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -35,40 +34,6 @@ func (f *durationFlag) Set(text string) error {
 // Type implements pflag.Value.
 func (f *durationFlag) Type() string { return "duration" }
 
-// optionalBoolFlag is true, false or unset. pflag's booleans do not distinguish false from unset.
-type optionalBoolFlag struct{ value *bool }
-
-// assignIfSet assigns the value to field if the flag was given.
-func (f *optionalBoolFlag) assignIfSet(field **bool) {
-	if f.value != nil {
-		*field = f.value
-	}
-}
-
-// String implements pflag.Value.
-func (f *optionalBoolFlag) String() string {
-	if f.value == nil {
-		return ""
-	}
-	return strconv.FormatBool(*f.value)
-}
-
-// Set implements pflag.Value.
-func (f *optionalBoolFlag) Set(text string) error {
-	switch text {
-	case "true", "false":
-		on := text == "true"
-		f.value = &on
-		return nil
-	}
-	return fmt.Errorf("use true or false, got %q", text)
-}
-
-// Type implements pflag.Value.
-func (f *optionalBoolFlag) Type() string { return "true|false" }
-
-func (f *optionalBoolFlag) choices() []string { return []string{"true", "false"} }
-
 // enumFlag is a string flag with a fixed set of values.
 type enumFlag[S ~string] struct {
 	value   *S
@@ -83,8 +48,8 @@ func (f enumFlag[S]) String() string { return string(*f.value) }
 
 // Set implements pflag.Value.
 func (f enumFlag[S]) Set(text string) error {
-	if !slices.Contains(f.allowed, S(text)) {
-		return fmt.Errorf("use %s", joinAlternatives(f.choices()))
+	if err := checkChoice(text, f.choices()); err != nil {
+		return err
 	}
 	*f.value = S(text)
 	return nil
@@ -95,8 +60,11 @@ func (f enumFlag[S]) Type() string { return "string" }
 
 func (f enumFlag[S]) choices() []string { return toStrings(f.allowed) }
 
-// joinAlternatives returns "a, b or c" for at least two words.
-func joinAlternatives(words []string) string {
-	last := len(words) - 1
-	return strings.Join(words[:last], ", ") + " or " + words[last]
+// checkChoice returns an error that lists the choices, of which there are at least two, unless text is one of them.
+func checkChoice(text string, choices []string) error {
+	if slices.Contains(choices, text) {
+		return nil
+	}
+	last := len(choices) - 1
+	return fmt.Errorf("use %s or %s", strings.Join(choices[:last], ", "), choices[last])
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/api/apiv1"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -27,22 +28,23 @@ func (p *Program) limitsShowCommand() *cobra.Command {
 }
 
 func (p *Program) limitsSetCommand() *cobra.Command {
-	var maxSessions, onLimit string
+	var given session.PolicyChange // a policy has limits of the same names
 	c := &cobra.Command{
 		Use: "set", Short: "Update the limits", Args: cobra.NoArgs,
 		Long: `Updates the given limits on all nodes. A lower limit applies from the next login and does not revoke sessions.
 For limits per user, address or policy, use hydrastore policy set.`,
 	}
-	c.Flags().StringVar(&maxSessions, "max-sessions", "",
-		"maximum sessions in the cluster, across all policies: a number, or none")
-	c.Flags().StringVar(&onLimit, "on-limit", "",
-		"action when a login would exceed the limit: reject, evict_oldest or evict_idle")
-	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
-		var change session.ClusterLimitsChange
-		if err := parseLimitFlag(&change.MaxSessions, "--max-sessions", maxSessions); err != nil {
-			return err
+	help := map[string]string{
+		"max_sessions": "maximum sessions in the cluster, across all policies: a number, or none",
+		"on_limit":     "action when a login would exceed the limit: reject, evict_oldest or evict_idle",
+	}
+	for _, field := range policyfield.All() {
+		if text, isClusterLimit := help[field.Name]; isClusterLimit {
+			c.Flags().Var(policyFieldFlag{field, &given}, policyFieldWords(field, "-"), text)
 		}
-		setIfNotEmpty(&change.OnLimit, onLimit)
+	}
+	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, _ []string) error {
+		change := session.ClusterLimitsChange{MaxSessions: given.MaxSessions, OnLimit: given.OnLimit}
 		result, err := r.PatchLimits(ctx, change)
 		if err != nil {
 			return err

@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -53,132 +50,6 @@ func (p *Program) policyShowCommand() *cobra.Command {
 	})
 }
 
-// policyFlags are the fields of a policy. Fields that are not given stay unchanged.
-type policyFlags struct {
-	preset, idle, inactivity, absolute, window, bindAddress, attributes, attributesWrite, rotateGrace, keyFormat string
-	deviceBound, perUser, perAddress, total, onLimit                                                             string
-
-	noTickle, permanentAllowed, permanentCounted, longerIdleAllowed, single optionalBoolFlag
-
-	secondFactor, trustedLoginsExempt optionalBoolFlag
-}
-
-func (f *policyFlags) register(c *cobra.Command) {
-	c.Flags().StringVar(&f.preset, "preset", "", "start from a preset: "+strings.Join(contract.PresetNames(), ", "))
-	c.Flags().StringVar(&f.idle, "idle-timeout", "", "expire sessions after this idle time: 30m, or none")
-	c.Flags().StringVar(&f.absolute, "absolute-lifetime", "", "expire sessions this long after login: 12h, or none")
-	c.Flags().StringVar(&f.window, "touch-window", "",
-		"minimum interval between recorded touches: 20s, 0 to record every touch, or auto for 1/32 of the "+
-			"idle timeout (at most 1m)")
-	c.Flags().StringVar(&f.inactivity, "inactivity-timeout", "",
-		"prompt the user after this long with only touches, and expire the session a minute later: 1h, or none")
-	c.Flags().Var(&f.noTickle, "no-tickle", "if true, touches do not extend a session")
-	c.Flags().StringVar(&f.bindAddress, "bind-address", "",
-		"handling of requests from an address other than the login's: off, log, or strict (the key is treated as unknown)")
-	c.Flags().StringVar(&f.deviceBound, "device-bound", "",
-		"bind sessions to the browser's device, so that a stolen cookie expires quickly: off, offer "+
-			"(browsers that support it), or require (others are logged out after a minute)")
-	c.Flags().Var(&f.permanentAllowed, "allow-permanent", "allow permanent sessions")
-	c.Flags().Var(&f.secondFactor, "require-second-factor",
-		"require a second factor at every password login of the users who may use this policy")
-	c.Flags().Var(&f.trustedLoginsExempt, "exempt-trusted-logins",
-		"accept trusted logins despite --require-second-factor")
-	c.Flags().Var(&f.longerIdleAllowed, "allow-longer-idle",
-		"let users request a longer idle timeout than the policy's, or none; if false, only services and admins can")
-	c.Flags().StringVar(&f.rotateGrace, "rotate-grace", "",
-		"how long the previous key stays valid after a rotation: 30s, or none")
-	c.Flags().StringVar(&f.keyFormat, "key-format", "",
-		"format of new session keys: "+join(session.KeyFormats(), ", "))
-	c.Flags().StringVar(&f.attributes, "attributes", "",
-		"where attributes are stored: shared (on every node) or local (in the memory of the node that wrote them)")
-	c.Flags().StringVar(&f.attributesWrite, "attributes-write", "", "who can write attributes: service or bearer")
-	c.Flags().StringVar(&f.perUser, "max-sessions-per-user", "",
-		"maximum sessions per user under this policy: a number, or none")
-	c.Flags().StringVar(&f.perAddress, "max-sessions-per-address", "",
-		"maximum sessions per client address under this policy: a number, or none")
-	c.Flags().StringVar(&f.total, "max-sessions", "", "maximum sessions under this policy: a number, or none")
-	c.Flags().StringVar(&f.onLimit, "on-limit", "",
-		"action when a login would exceed a limit: reject, evict_oldest or evict_idle")
-	c.Flags().Var(&f.permanentCounted, "count-permanent", "count permanent sessions toward this policy's limits")
-	c.Flags().Var(&f.single, "single-session", "if true, a login revokes the user's other sessions under this policy")
-}
-
-func (f *policyFlags) toPolicyChange() (session.PolicyChange, error) {
-	var change session.PolicyChange
-	if f.preset != "" {
-		preset, found := contract.Preset(f.preset)
-		if !found {
-			return change, usageErrorf("--preset: use one of %s; got %q", strings.Join(contract.PresetNames(), ", "), f.preset)
-		}
-		change = contract.PolicyAsChange(preset)
-	}
-	err := cmp.Or(
-		parseDurationFlag(&change.IdleTimeout, "--idle-timeout", f.idle, "none", 0),
-		parseDurationFlag(&change.AbsoluteLifetime, "--absolute-lifetime", f.absolute, "none", 0),
-		parseDurationFlag(&change.TouchWindow, "--touch-window", f.window, "auto", session.TouchWindowAuto),
-		parseDurationFlag(&change.InactivityTimeout, "--inactivity-timeout", f.inactivity, "none", 0),
-		parseDurationFlag(&change.RotateGrace, "--rotate-grace", f.rotateGrace, "none", 0),
-		parseLimitFlag(&change.MaxSessionsPerUser, "--max-sessions-per-user", f.perUser),
-		parseLimitFlag(&change.MaxSessionsPerAddress, "--max-sessions-per-address", f.perAddress),
-		parseLimitFlag(&change.MaxSessions, "--max-sessions", f.total),
-	)
-	f.noTickle.assignIfSet(&change.NoTickle)
-	f.permanentAllowed.assignIfSet(&change.PermanentAllowed)
-	f.longerIdleAllowed.assignIfSet(&change.LongerIdleAllowed)
-	f.secondFactor.assignIfSet(&change.SecondFactorRequired)
-	f.trustedLoginsExempt.assignIfSet(&change.TrustedLoginsExempt)
-	setIfNotEmpty(&change.BindAddress, f.bindAddress)
-	setIfNotEmpty(&change.DeviceBound, f.deviceBound)
-	setIfNotEmpty(&change.KeyFormat, f.keyFormat)
-	setIfNotEmpty(&change.Attributes, f.attributes)
-	setIfNotEmpty(&change.AttributesWrite, f.attributesWrite)
-	setIfNotEmpty(&change.OnLimit, f.onLimit)
-	f.single.assignIfSet(&change.SingleSession)
-	f.permanentCounted.assignIfSet(&change.PermanentCounted)
-	return change, err
-}
-
-// setIfNotEmpty sets an optional field if its flag is not empty.
-func setIfNotEmpty[S ~string](field **S, text string) {
-	if text != "" {
-		*field = new(S(text))
-	}
-}
-
-// parseLimitFlag parses a limit or "none" into field.
-func parseLimitFlag(field **int, flag, text string) error {
-	switch text {
-	case "":
-		return nil
-	case "none":
-		*field = new(int)
-		return nil
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 {
-		return usageErrorf("%s: use a number, or none; got %q", flag, text)
-	}
-	*field = &n
-	return nil
-}
-
-// parseDurationFlag parses text as a duration and stores it in field. If text equals keyword, it stores keywordValue.
-func parseDurationFlag(field **time.Duration, flag, text, keyword string, keywordValue time.Duration) error {
-	switch text {
-	case "":
-		return nil
-	case keyword:
-		*field = &keywordValue
-		return nil
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 {
-		return usageErrorf("%s: use a duration such as 90s or 12h, or %s; got %q", flag, keyword, text)
-	}
-	*field = &d
-	return nil
-}
-
 func (p *Program) policyPresetsCommand() *cobra.Command {
 	var output outputFlag
 	c := &cobra.Command{
@@ -209,10 +80,7 @@ Expired sessions stay expired. The absolute lifetime of an existing session can 
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect on sessions without changing anything")
 	c.MarkFlagsMutuallyExclusive("create", "dry-run")
 	return p.commandWithClusterClient(c, func(ctx context.Context, r *clusterClient, args []string) error {
-		change, err := flags.toPolicyChange()
-		if err != nil {
-			return err
-		}
+		change := flags.toPolicyChange()
 		if dryRun {
 			return previewPolicy(ctx, r, args[0], change)
 		}

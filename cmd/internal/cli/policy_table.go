@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"strconv"
+	"time"
 
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -32,41 +35,28 @@ func policyTable(items []session.Policy) *table {
 	return t
 }
 
-// policyDetailsTable lists all fields of a policy.
+// policyDetailsTable lists all fields of a policy, named as their flags.
 func policyDetailsTable(p session.Policy) *table {
 	t := &table{}
-	tickles := "extend the session"
-	if p.NoTickle {
-		tickles = "do not extend the session"
-	}
 	t.addRow("policy", p.Name)
-	t.addRow("idle timeout", formatDuration(p.IdleTimeout))
-	t.addRow("absolute lifetime", formatDuration(p.AbsoluteLifetime))
-	t.addRow("inactivity timeout", formatDuration(p.InactivityTimeout))
-	t.addRow("touches", tickles)
-	t.addRow("touch window", formatTouchWindow(p))
-	t.addRow("bound to address", string(p.BindAddress))
-	t.addRow("bound to device", string(p.DeviceBound))
-	t.addRow("permanent sessions", formatAllowed(p.PermanentAllowed))
-	t.addRow("longer idle timeouts", formatAllowed(p.LongerIdleAllowed))
-	t.addRow("password alone", formatAllowed(!p.SecondFactorRequired))
-	t.addRow("trusted logins", formatAllowed(!p.SecondFactorRequired || p.TrustedLoginsExempt))
-	t.addRow("attributes", string(p.Attributes))
-	t.addRow("attributes written by", string(p.AttributesWrite))
-	t.addRow("keys", string(p.KeyFormat))
-	t.addRow("rotation grace", formatKeyRotationGracePeriod(p))
-	t.addRow("sessions per user", formatPerUserLimit(p))
-	t.addRow("sessions per address", formatLimit(p.MaxSessionsPerAddress))
-	t.addRow("max sessions", formatLimit(p.MaxSessions))
-	t.addRow("on limit", string(p.OnLimit))
+	for _, f := range policyfield.All() {
+		t.addRow(policyFieldWords(f, " "), formatPolicyField(p, f))
+	}
 	return t
 }
 
-func formatKeyRotationGracePeriod(p session.Policy) string {
-	if p.RotateGrace > 0 {
-		return formatDuration(p.RotateGrace)
+func formatPolicyField(p session.Policy, f policyfield.Field) string {
+	switch value := f.Get(p).(type) {
+	case time.Duration:
+		if f.Kind == policyfield.AutoDuration {
+			return formatTouchWindow(p)
+		}
+		return formatDuration(value)
+	case int:
+		return formatLimit(value)
+	default:
+		return fmt.Sprint(value)
 	}
-	return "none"
 }
 
 func formatTouchWindow(p session.Policy) string {
@@ -81,14 +71,6 @@ func formatAllowed(allowed bool) string {
 		return "allowed"
 	}
 	return "no"
-}
-
-// formatPerUserLimit formats a policy's per-user session limit.
-func formatPerUserLimit(p session.Policy) string {
-	if p.SingleSession {
-		return "single"
-	}
-	return formatLimit(p.MaxSessionsPerUser)
 }
 
 func formatLimit(n int) string {

@@ -12,47 +12,37 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/policyfield"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // policyFieldSetters binds the fields of a policy. Their names are those of the REST API.
 func policyFieldSetters(p *session.Policy) map[string]settingBinding {
-	touchWindow := valueParser[time.Duration]{parse: func(raw any) (time.Duration, error) {
-		if raw == -1 {
-			return session.TouchWindowAuto, nil
-		}
-		return secondsParser().parse(raw)
-	}}
-	textOrOff := valueParser[string]{parse: func(raw any) (string, error) {
-		if raw == false { // YAML 1.1 tools turn an unquoted off into false
-			raw = "off"
-		}
-		return stringParser().parse(raw)
-	}}
-	return map[string]settingBinding{
-		"preset":                   policyPresetParser().bindTo(p),
-		"idle_timeout_s":           secondsParser().bindTo(&p.IdleTimeout),
-		"absolute_lifetime_s":      secondsParser().bindTo(&p.AbsoluteLifetime),
-		"inactivity_timeout_s":     secondsParser().bindTo(&p.InactivityTimeout),
-		"touch_window_s":           touchWindow.bindTo(&p.TouchWindow),
-		"rotate_grace_s":           secondsParser().bindTo(&p.RotateGrace),
-		"no_tickle":                boolParser().bindTo(&p.NoTickle),
-		"allow_permanent":          boolParser().bindTo(&p.PermanentAllowed),
-		"count_permanent":          boolParser().bindTo(&p.PermanentCounted),
-		"allow_longer_idle":        boolParser().bindTo(&p.LongerIdleAllowed),
-		"require_second_factor":    boolParser().bindTo(&p.SecondFactorRequired),
-		"exempt_trusted_logins":    boolParser().bindTo(&p.TrustedLoginsExempt),
-		"single_session":           boolParser().bindTo(&p.SingleSession),
-		"bind_address":             textOrOff.bindTo((*string)(&p.BindAddress)),
-		"device_bound":             textOrOff.bindTo((*string)(&p.DeviceBound)),
-		"attributes":               stringParser().bindTo((*string)(&p.Attributes)),
-		"attributes_write":         stringParser().bindTo((*string)(&p.AttributesWrite)),
-		"key_format":               stringParser().bindTo((*string)(&p.KeyFormat)),
-		"on_limit":                 stringParser().bindTo((*string)(&p.OnLimit)),
-		"max_sessions":             intParser().bindTo(&p.MaxSessions),
-		"max_sessions_per_user":    intParser().bindTo(&p.MaxSessionsPerUser),
-		"max_sessions_per_address": intParser().bindTo(&p.MaxSessionsPerAddress),
+	setters := map[string]settingBinding{"preset": policyPresetParser().bindTo(p)}
+	for _, f := range policyfield.All() {
+		parser := valueParser[any]{parse: func(raw any) (any, error) { return parsePolicyField(f, raw) }}
+		setters[f.Name] = parser.bindFunc(func(value any) error {
+			f.Set(p, value)
+			return nil
+		})
 	}
+	return setters
+}
+
+func parsePolicyField(f policyfield.Field, raw any) (any, error) {
+	switch {
+	case f.Kind == policyfield.Bool:
+		return boolParser().parse(raw)
+	case f.Kind == policyfield.Limit:
+		return intParser().parse(raw)
+	case f.Kind == policyfield.Enum && raw == false: // YAML 1.1 tools turn an unquoted off into false
+		return "off", nil
+	case f.Kind == policyfield.Enum:
+		return stringParser().parse(raw)
+	case f.Kind == policyfield.AutoDuration && raw == -1:
+		return session.TouchWindowAuto, nil
+	}
+	return secondsParser().parse(raw)
 }
 
 // setSectionField sets one field of a nested section, or suggests the nearest name if there is no such field.
