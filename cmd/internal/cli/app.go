@@ -44,7 +44,7 @@ func (f *appFlags) register(c *cobra.Command) {
 		f.profile = string(source)
 		return err
 	})
-	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "session key pattern, such as myapp:{id}; a "+
+	c.Flags().StringArrayVar(&f.sessionPatterns, "session-pattern", nil, "session key `pattern`, such as myapp:{id}; a "+
 		"leading * matches any text. Repeatable; '' clears the list. Not needed for well-known libraries' default keys")
 	c.Flags().Var(&f.maxMemory, "max-memory", "memory quota, such as 256MiB (default: 0, an equal share of the budget)")
 	eviction := newEnumFlag(&f.eviction, session.EvictAnonymous, session.EvictVolatileTTL, session.EvictNothing)
@@ -138,7 +138,8 @@ func (p *Program) appSetCommand() *cobra.Command {
 	var flags appFlags
 	c := &cobra.Command{
 		Use: "set NAME", Short: "Update an application", Args: cobra.ExactArgs(1),
-		Long:              "Updates the given settings. Changing the profile, patterns or realm reclassifies the stored keys.",
+		Long: "Updates the given settings. " +
+			"Changing the profile, patterns or realm reclassifies the stored keys.",
 		ValidArgsFunction: p.completeName(applicationNames),
 	}
 	flags.register(c)

@@ -44,7 +44,7 @@ func (p *Program) appCheckCommand() *cobra.Command {
 	c.Flags().IntVar(&maxKeys, "sample", 20_000, "number of keys to sample in each database")
 	c.Flags().StringVar(&o.Framework, "framework", "", "try this profile instead of detecting one")
 	c.Flags().StringVar(&o.UserField, "user-field", "", "try this path to the user ID")
-	c.Flags().StringArrayVar(&o.Patterns, "session-pattern", nil, "try this session key pattern, such as myapp:{id}")
+	c.Flags().StringArrayVar(&o.Patterns, "session-pattern", nil, "try this session key `pattern`, such as myapp:{id}")
 	return c
 }
 

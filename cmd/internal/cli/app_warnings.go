@@ -24,7 +24,8 @@ func (r *clusterClient) incompleteRevocationWarnings(ctx context.Context, f sess
 	}
 	found := false
 	for _, a := range all {
-		if ofApplication && cmp.Or(a.Realm, a.Name) == realm || strings.EqualFold(a.Name, f.Application) {
+		hasUser := ofApplication && cmp.Or(a.Realm, a.Name) == realm
+		if hasUser || strings.EqualFold(a.Name, f.Application) {
 			found = true
 			for _, warning := range a.Warnings {
 				warnings = append(warnings, a.Name+": "+warning)

@@ -9,6 +9,8 @@ import (
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 )
 
+const id1 = "00000000000000000000000004"
+
 const auditLog = `{"time":"2026-03-01T09:30:00.120Z","event":"login","index":7,"position":0,"user":"ada","session_id":"` + id1 + `","client_ip":"192.0.2.7","method":"password"}
 {"time":"2026-03-01T10:00:56.371Z","event":"session_ended","index":9,"position":0,"user":"ada","session_id":"` + id1 + `","client_ip":"192.0.2.7","cause":"idle"}
 {"time":"2026-03-02T08:00:00.000Z","event":"login_failed","index":12,"position":0,"user":"bob","client_ip":"192.0.2.8","reason":"wrong_password"}

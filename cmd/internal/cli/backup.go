@@ -44,11 +44,15 @@ hydrastore restore FILE`,
 			return f.withAuthenticatedClient(ctx,
 				func(ctx context.Context, r *clusterClient) error { return r.backUp(ctx, name) })
 		}
+		repeats := c.Flags().Changed("every")
+		hasSeriesFlags := repeats || s.dir != "" || c.Flags().Changed("keep")
+		validSeries := s.dir != "" && s.keep > 0 && (!repeats || s.every > 0)
 		switch {
-		case !c.Flags().Changed("every") && len(args) == 1 && s.dir == "" && !c.Flags().Changed("keep"):
+		case len(args) == 1 && !hasSeriesFlags:
 			return save(c.Context(), args[0])
-		case (s.every > 0 || !c.Flags().Changed("every")) && len(args) == 0 && s.dir != "" && s.keep > 0:
-			s.save, s.logf = save, func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
+		case len(args) == 0 && validSeries:
+			s.save = save
+			s.logf = func(format string, args ...any) { fmt.Fprintf(p.Stderr, format+"\n", args...) }
 			if s.every == 0 {
 				return s.backUpAndPrune(c.Context())
 			}
@@ -121,7 +125,8 @@ type progressReader struct {
 
 func (t *progressReader) Read(p []byte) (int, error) {
 	n, err := t.Reader.Read(p)
-	if t.bytes += int64(n); time.Since(t.lastReport) >= progressInterval {
+	t.bytes += int64(n)
+	if time.Since(t.lastReport) >= progressInterval {
 		t.lastReport = time.Now()
 		fmt.Fprintf(t.out, "%s %s\n", t.label, formatMegabytes(t.bytes))
 	}

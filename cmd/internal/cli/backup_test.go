@@ -214,9 +214,10 @@ func TestBackup_Periodic(t *testing.T) {
 	for _, e := range entries {
 		left = append(left, e.Name())
 	}
-	if err != nil || len(left) != 4 || left[0] != "hydrastore-2020.backup" ||
-		left[1] != "hydrastore-20200102T000000Z.backup" ||
-		left[3] != "notes.txt" {
-		t.Errorf("left: %v, %v", left, err)
+	if err != nil || len(left) != 4 {
+		t.Fatalf("left: %v, %v", left, err)
+	}
+	if left[0] != "hydrastore-2020.backup" || left[1] != "hydrastore-20200102T000000Z.backup" || left[3] != "notes.txt" {
+		t.Errorf("left: %v", left)
 	}
 }

@@ -1,12 +1,14 @@
 package cli_test
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/bench"
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -23,9 +25,9 @@ func TestBench_Report(t *testing.T) {
 	if len(report.Operations) == 0 || report.Operations[0].Count == 0 || report.Clients != 2 || report.Nodes != 1 {
 		t.Errorf("got %+v", report)
 	}
-	if got := x.fake.changes(); !strings.Contains(got, "put bench ") ||
-		!strings.HasSuffix(got, "revoke where user= policy=bench; delete policy bench; logout") {
-		t.Errorf("calls: %.60s … %s", got, got[max(0, len(got)-100):])
+	const cleanup = "DELETE /v1/sessions?policy=bench; DELETE /v1/policies/bench; DELETE /v1/session"
+	if got := x.takeRequests(); !strings.Contains(got, "PUT /v1/policies/bench ") || !strings.HasSuffix(got, cleanup) {
+		t.Errorf("requests: %.200s … %s", got, got[max(0, len(got)-200):])
 	}
 	out = x.must("bench check" + shortBench)
 	if !strings.Contains(out, "OPERATION") ||
@@ -38,7 +40,12 @@ func TestBench_Report(t *testing.T) {
 func TestBench_FailsOnErrors(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.fake.rejectLocal = true
+	x.node.SetHook(func(_ context.Context, _ string, c contract.Call) error {
+		if c.Consistency == contract.Local {
+			return session.Errorf(session.CodeTooStale, "too old")
+		}
+		return nil
+	})
 	stdout, stderr, code := x.run("bench check --consistency local -q" + shortBench)
 	if code != cli.ExitFailure || !strings.Contains(stdout, string(session.CodeTooStale)+":") ||
 		!strings.Contains(stderr, "failed") {

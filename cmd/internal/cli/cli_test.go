@@ -1,7 +1,9 @@
 package cli_test
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,237 +11,284 @@ import (
 	"testing"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/node/nodetest"
 	"github.com/hydrastore/hydrastore/session"
 )
 
-const (
-	id1 = "00000000000000000000000004" // of someSession(1)
-	id2 = "00000000000000000000000008"
-)
+// newPopulatedTerminal adds to newTerminal a saved login of ada with attributes, three sessions of bob, the application
+// shop, a failed login of eve, and the policy unused. It returns a replacer of {id1} and {id2} by two of bob's IDs.
+func newPopulatedTerminal(t *testing.T) (*terminal, *strings.Replacer) {
+	t.Helper()
+	node := newNode(t, nodetest.Options{Passphrase: "a long passphrase", History: historyOnSecondPage})
+	x := newTerminalFor(t, node, node)
+	x.logIn()
+	ada := contract.Call{Key: x.savedKey()}
+	_, err := node.PatchAttributes(t.Context(), ada, session.AttributePatch{"cart": []byte(`[1]`)}, nil)
+	check(t, err)
+	_, err = node.SealAttributes(t.Context(), ada, session.AttributePatch{"credentials": []byte(`"sealed-secret"`)}, nil)
+	check(t, err)
+	ids := strings.NewReplacer("{id1}", x.addSession("bob"), "{id2}", x.addSession("bob"))
+	x.addSession("bob")
+	x.addShop()
+	x.run("login eve --password wrong")
+	x.must("policy set unused --create")
+	x.takeRequests()
+	return x, ids
+}
 
-// TestCommands runs every command as a logged-in admin and checks the output and the calls that reach the cluster.
+// historyOnSecondPage is an audit log whose first page has no event of the user.
+func historyOnSecondPage(_ context.Context, q session.HistoryQuery) (session.HistoryPage, error) {
+	if q.Before == "" {
+		return session.HistoryPage{Next: "further"}, nil
+	}
+	login := session.HistoryEvent{Time: nodetest.Start(), Kind: session.EventLogin, Description: "logged in", User: q.User}
+	return session.HistoryPage{Events: []session.HistoryEvent{login}}, nil
+}
+
+// commandCase is a command line that must succeed.
+type commandCase struct {
+	before      string // a command line that prepares the cluster
+	line, stdin string
+	out         []string // substrings of standard output
+	requests    string   // see takeRequests; "" = not checked
+}
+
+// run runs the case. fill replaces the placeholders in its texts.
+func (c commandCase) run(x *terminal, fill func(string) string) {
+	x.t.Helper()
+	if c.before != "" {
+		x.must(fill(c.before))
+		x.takeRequests()
+	}
+	x.stdin = c.stdin
+	stdout := x.must(fill(c.line))
+	for _, want := range c.out {
+		if !strings.Contains(stdout, fill(want)) {
+			x.t.Errorf("got:\n%s\nwant in it: %q", stdout, want)
+		}
+	}
+	if c.requests != "" {
+		x.wantRequests(fill(c.requests))
+	}
+	if strings.Contains(stdout, "sealed-secret") {
+		x.t.Errorf("a sealed attribute is printed:\n%s", stdout)
+	}
+	if strings.Contains(c.line, "-o json") && !json.Valid([]byte(stdout)) {
+		x.t.Errorf("invalid JSON:\n%s", stdout)
+	}
+}
+
+// TestCommands runs every command as a logged-in admin, and checks the output and the requests that reach the cluster.
 func TestCommands(t *testing.T) {
 	t.Parallel()
-	if got := (session.ID{15: 1}).String(); got != id1 {
-		t.Fatalf("the id in these tests is %s, should be %s", id1, got)
-	}
 	current := filepath.Join(t.TempDir(), "current")
-	if err := os.WriteFile(current, []byte("the-first-one\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cases := []struct {
-		line, stdin string
-		out         []string // substrings of standard output
-		calls       string   // calls that the cluster records
-	}{
+	check(t, os.WriteFile(current, []byte(password+"\n"), 0o600))
+	cases := []commandCase{
 		{
 			line: "whoami",
-			out:  []string{"user          ada", "roles         admin", "expires       2027-01-15 08:31:00Z", `{"cart":[1]}`},
+			out:  []string{"user          ada", "roles         admin", "expires       2026-01-02 03:34:05Z", `{"cart":[1]}`},
 		},
-		{line: "whoami", out: []string{"auth time     2027-01-15 08:00:00Z by password"}},
-		{
-			line: "whoami -o json",
-			out: []string{
-				`"auth_time": "2027-01-15T08:00:00.000Z"`,
-				`"rotate": false`,
-				`"user": "ada"`,
-				`"idle_timeout_s": 1800`,
-				`"expires_at": "2027-01-15T08:31:00.000Z"`,
-			},
-		},
-		{
-			line:  "session list",
-			out:   []string{"ID ", id1, "192.0.2.7", "bob\uFFFD[2J"},
-			calls: "list {User: UserPrefix: ClientAddress:invalid IP Policy: IdleLongerThan:0s Permanent:false Application:}",
-		},
-		{line: "session list --of-user shop/42 --application shop", calls: "list {User:shop/42 UserPrefix: " +
-			"ClientAddress:invalid IP Policy: IdleLongerThan:0s Permanent:false Application:shop}"},
-		{
-			line: "app add shop --session-pattern a,b:{id} --session-pattern c:{id} --policy web " +
-				"--user-field passport.user --realm customers --max-memory 5GiB --eviction volatile-ttl --scripts=false",
-			out:   []string{"redis://shop:hs_", "@127.0.0.1:8703\n"},
-			calls: "make {shop [a,b:{id} c:{id}] web passport.user customers} 5368709120 volatile-ttl scripts=false",
-		},
-		{
-			line:  "app add shop -o json",
-			out:   []string{`"address": "redis://shop:hs_`, `"key": "hs_`},
-			calls: "make {shop []   } 0 anonymous scripts=true",
-		},
-		{
-			line:  "app set shop --realm customers",
-			out:   []string{"application shop updated"},
-			calls: "change {shop [s:{id}] application  customers} 67108864 noeviction scripts=false",
-		},
-		{
-			line:  "app set shop --session-pattern= --max-memory 0 --eviction anonymous --scripts",
-			calls: "change {shop [] application  } 0 anonymous scripts=true",
-		},
-		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           3.0 MiB of 48 MiB  5"}},
-		{line: "app show shop", out: []string{
-			"session patterns  s:{id}", "scripts           false", "max memory        64 MiB", "3.0 MiB of 48 MiB",
-			"plain keys        7", "unsupported_command xadd (5 times, last 2023-11-14 22:13:20Z)",
+		{line: "whoami", out: []string{"auth time     2026-01-02 03:04:05Z by password"}},
+		{line: "whoami -o json", out: []string{
+			`"auth_time": "2026-01-02T03:04:05.678Z"`, `"rotate": false`, `"user": "ada"`, `"idle_timeout_s": 1800`,
+			`"expires_at": "2026-01-02T03:34:05.678Z"`,
 		}},
-		{line: "app show shop -o json", out: []string{
-			`"s:{id}"`, `"sessions": 2`, `"quota_bytes": 50331648`, `"detail": "xadd"`, `"eviction": "noeviction"`,
-		}},
-		{line: "app key shop", out: []string{"redis://shop:hs_"}, calls: "another key for shop"},
-		{line: "app delete shop", out: []string{"application shop deleted; 2 sessions revoked"}, calls: "remove shop"},
+		{line: "session list", out: []string{"ID ", "{id1}", "192.0.2.7"}, requests: "GET /v1/sessions?limit=1000"},
+		{
+			line: "session list --of-user shop/42 --application shop", out: []string{"shop/42"},
+			requests: "GET /v1/sessions?application=shop&limit=1000&user=shop%2F42",
+		},
 		{line: "session list --limit 2", out: []string{"only the first 2; --limit 0 shows all"}},
 		{
-			line: "session list -o json --of-user ada --client-ip 192.0.2.7 --policy web --idle-longer-than 10m",
-			out:  []string{`"items": [`, `"next_cursor": null`},
-			calls: "list {User:ada UserPrefix: ClientAddress:192.0.2.7 Policy:web IdleLongerThan:10m0s " +
-				"Permanent:false Application:}",
+			line:     "session list -o json --of-user ada --client-ip 192.0.2.7 --policy web --idle-longer-than 10m",
+			out:      []string{`"items": [`, `"next_cursor": null`},
+			requests: "GET /v1/sessions?client_ip=192.0.2.7&idle_longer_than=600&limit=1000&policy=web&user=ada",
 		},
+		{line: "session list --search ad", requests: "GET /v1/sessions?limit=1000&user_prefix=ad"},
+		{line: "session list --permanent", requests: "GET /v1/sessions?limit=1000&permanent=true"},
 		{
-			line: "session delegate --label backup --idle-timeout 1h", out: []string{"hs_"},
-			calls: "delegate backup idle=1h0m0s",
+			line: "session delegate --label backup --idle-timeout 10m", out: []string{"hs_"},
+			requests: `POST /v1/session/delegate {"idle_timeout_s":600,"label":"backup"}`,
 		},
 		{
 			line: "session delegate --label backup -o json", out: []string{`"key": "hs_`, `"parent_id": "`, `"label": "backup"`},
-			calls: "delegate backup",
+			requests: `POST /v1/session/delegate {"label":"backup"}`,
 		},
-		{line: "session show " + id1, out: []string{"user          ada"}},
+		{line: "session show {id1}", out: []string{"user          bob", "curl\uFFFD"}},
 		{
-			line:  "session revoke " + id1 + " " + id2,
-			out:   []string{"2 sessions revoked"},
-			calls: "revoke " + id1 + "; revoke " + id2,
-		},
-		{line: "session revoke --of-user bob", out: []string{"3 sessions revoked"}, calls: "revoke where user=bob policy="},
-		{line: "session revoke --all -o json", out: []string{`"revoked": 3`}, calls: "revoke where user= policy="},
-		{
-			line:  "user add eve --role service,user --policy web --new-password-file -",
-			stdin: "long-enough\n",
-			out:   []string{"user eve created with roles service,user"},
-			calls: `add eve [service user] [web] password="long-enough"`,
-		},
-		{line: "user add eve --no-password", out: []string{"user eve created"}, calls: `add eve [user] [] password=""`},
-		{
-			line:  "user passwd eve --new-password-file -",
-			stdin: "long-enough",
-			out:   []string{"password of eve updated"},
-			calls: "update eve password=long-enough",
+			line: "session revoke {id1} {id2}", out: []string{"2 sessions revoked"},
+			requests: "DELETE /v1/sessions/{id1}; DELETE /v1/sessions/{id2}",
 		},
 		{
-			line:  "user passwd --current-password-file " + current + " --new-password-file -",
-			stdin: "long-enough",
-			out:   []string{"your password was updated"},
-			calls: "update ada password=long-enough instead of the-first-one",
+			line: "session revoke --of-user bob", out: []string{"3 sessions revoked"},
+			requests: "DELETE /v1/sessions?user=bob",
 		},
-		{line: "user add eve --no-password --md5-login", calls: `add eve [user] [] password="" md5_login`},
+		{line: "session revoke --all -o json", out: []string{`"revoked": 6`}, requests: "DELETE /v1/sessions?all=true"},
+
 		{
-			line:  "user set eve --policy web,default --role user --md5-login",
-			out:   []string{"user eve updated"},
-			calls: "update eve roles=[user] policies=[web default] md5_login=true",
+			line: "app add blog --session-pattern a,b:{id} --session-pattern c:{id} --policy web " +
+				"--user-field passport.user --realm customers --max-memory 5GiB --eviction volatile-ttl --scripts=false",
+			out: []string{"redis://blog:hs_", "@127.0.0.1:8703\n"},
+			requests: `POST /v1/applications {"eviction":"volatile-ttl","framework":"","max_memory_bytes":5368709120,` +
+				`"name":"blog","policy":"web","profile":"","realm":"customers","scripts":false,` +
+				`"session_patterns":["a,b:{id}","c:{id}"],"user_field":"passport.user"}`,
 		},
-		{line: "user add eve --no-password --group a,b --email e@x", calls: `add eve [user] [] password="" {e@x [a b]}`},
-		{line: "user set eve --group a,b", calls: "update eve groups=[a b]"},
-		{line: "user set eve --group= --email=", calls: "update eve groups=[] email="},
-		{line: "user set eve --md5-login=false", calls: "update eve md5_login=false"},
-		{line: "session list --search ad", calls: "list {User: UserPrefix:ad ClientAddress:invalid IP Policy: " +
-			"IdleLongerThan:0s Permanent:false Application:}"},
-		{line: "user history ada", out: []string{"2027-01-15 08:00:00Z", "logged in"}},
+		{
+			line: "app add blog -o json", out: []string{`"address": "redis://blog:hs_`, `"key": "hs_`},
+			requests: `POST /v1/applications {"eviction":"anonymous","framework":"","max_memory_bytes":0,"name":"blog",` +
+				`"policy":"","profile":"","realm":"","scripts":true,"session_patterns":[],"user_field":""}`,
+		},
+		{
+			line: "app set shop --realm customers", out: []string{"application shop updated"},
+			requests: `PATCH /v1/applications/shop {"eviction":"noeviction","framework":"express",` +
+				`"max_memory_bytes":67108864,"policy":"application","profile":"","realm":"customers","scripts":false,` +
+				`"session_patterns":["sess:{id}"],"user_field":""}`,
+		},
+		{
+			line: "app set shop --session-pattern= --max-memory 0 --eviction anonymous --scripts",
+			requests: `PATCH /v1/applications/shop {"eviction":"anonymous","framework":"express","max_memory_bytes":0,` +
+				`"policy":"application","profile":"","realm":"","scripts":true,"session_patterns":[],"user_field":""}`,
+		},
+		{line: "app list", out: []string{"PLAIN KEYS  MEMORY", "2         7           ", "2.2 KiB of 64 MiB"}},
+		{line: "app show shop", out: []string{
+			"session patterns  sess:{id}", "scripts           false", "max memory        64 MiB", "2.2 KiB of 64 MiB",
+			"plain keys        7",
+		}},
+		{line: "app show shop -o json", out: []string{
+			`"sess:{id}"`, `"sessions": 2`, `"quota_bytes": 67108864`, `"eviction": "noeviction"`,
+		}},
+		{line: "app key shop", out: []string{"redis://shop:hs_"}, requests: "POST /v1/applications/shop/keys"},
+		{
+			line: "app delete shop", out: []string{"application shop deleted; 2 sessions revoked"},
+			requests: "DELETE /v1/applications/shop",
+		},
+
+		{
+			line: "user add zoe --role service,user --policy web --new-password-file -", stdin: "long-enough\n",
+			out:      []string{"user zoe created with roles service,user"},
+			requests: `POST /v1/users {"password":"long-enough","policies":["web"],"roles":["service","user"],"user":"zoe"}`,
+		},
+		{
+			line: "user add zoe --no-password", out: []string{"user zoe created"},
+			requests: `POST /v1/users {"roles":["user"],"user":"zoe"}`,
+		},
+		{
+			line:     "user add zoe --no-password --md5-login",
+			requests: `POST /v1/users {"md5_login":true,"roles":["user"],"user":"zoe"}`,
+		},
+		{
+			line:     "user add zoe --no-password --group a,b --email e@x",
+			requests: `POST /v1/users {"email":"e@x","groups":["a","b"],"roles":["user"],"user":"zoe"}`,
+		},
+		{
+			line: "user passwd eve --new-password-file -", stdin: "long-enough", out: []string{"password of eve updated"},
+			requests: `PATCH /v1/users/eve {"password":"long-enough"}`,
+		},
+		{
+			line: "user passwd eve --revoke-permanent --new-password-file -", stdin: "long-enough",
+			requests: `PATCH /v1/users/eve {"password":"long-enough","revoke_permanent":true}`,
+		},
+		{
+			line: "user passwd --current-password-file " + current + " --new-password-file -", stdin: "long-enough",
+			out:      []string{"your password was updated"},
+			requests: `PATCH /v1/users/ada {"current_password":"correct-horse","password":"long-enough"}`,
+		},
+		{
+			line: "user set eve --policy web,default --role user --md5-login", out: []string{"user eve updated"},
+			requests: `PATCH /v1/users/eve {"md5_login":true,"policies":["web","default"],"roles":["user"]}`,
+		},
+		{line: "user set eve --group a,b", requests: `PATCH /v1/users/eve {"groups":["a","b"]}`},
+		{line: "user set eve --group= --email=", requests: `PATCH /v1/users/eve {"email":"","groups":[]}`},
+		{line: "user set eve --md5-login=false", requests: `PATCH /v1/users/eve {"md5_login":false}`},
+		{line: "user history ada", out: []string{"2026-01-02 03:04:05Z", "logged in"}},
 		{line: "user history ada -o json", out: []string{`"event": "login"`, `"message": "logged in"`}},
-		{line: "cluster activity", out: []string{"2026-03-01 09:40:00Z  7       1              9", "idle 2, logout 2"}},
-		{line: "cluster activity -o json", out: []string{`"logins": 3`}},
-		{line: "policy set web --idle-timeout 5m --dry-run", out: []string{
-			"idle timeout              5m",
-			"Nothing was changed. Of 7 sessions, 2 would expire immediately and 4 would expire earlier."}},
-		{line: "policy set web --dry-run -o json", out: []string{`"expire_now": 2`}},
-		{line: "user list", out: []string{"USER", "ada   user   default   enabled  set"}},
-		{line: "user show eve", out: []string{"disabled"}},
-		{line: "user rename eve Eva", out: []string{"user eve renamed to"}, calls: "update eve user=Eva"},
-		{line: "user unlock eve", out: []string{"failed logins cleared for eve"}, calls: "unlock eveinvalid IP"},
+		{line: "user list", out: []string{"USER", "eve   user     default                   enabled  set"}},
+		{before: "user disable eve", line: "user show eve", out: []string{"disabled"}},
+		{line: "user rename eve Eva", out: []string{"user eve renamed to"}, requests: `PATCH /v1/users/eve {"user":"Eva"}`},
+		{line: "user unlock eve", out: []string{"failed logins cleared for eve"}, requests: "DELETE /v1/throttle?user=eve"},
 		{
-			line:  "user unlock --client-ip 192.0.2.1",
-			out:   []string{"no failed logins recorded for 192.0.2.1"},
-			calls: "unlock 192.0.2.1",
+			line: "user unlock --client-ip 192.0.2.1", out: []string{"no failed logins recorded for 192.0.2.1"},
+			requests: "DELETE /v1/throttle?client_ip=192.0.2.1",
 		},
-		{line: "user disable eve", out: []string{"user eve disabled"}, calls: "update eve disabled=true"},
-		{line: "user enable eve", out: []string{"user eve enabled"}, calls: "update eve disabled=false"},
-		{line: "user delete eve bob", out: []string{"2 users deleted"}, calls: "delete eve; delete bob"},
-		{line: "policy list", out: []string{"default  30m           12h                none                56.25s"}},
+		{line: "user disable eve", out: []string{"user eve disabled"}, requests: `PATCH /v1/users/eve {"disabled":true}`},
+		{line: "user enable eve", out: []string{"user eve enabled"}, requests: `PATCH /v1/users/eve {"disabled":false}`},
 		{
-			line:  "session list --permanent",
-			calls: "list {User: UserPrefix: ClientAddress:invalid IP Policy: IdleLongerThan:0s Permanent:true Application:}",
+			line: "user delete eve bob", out: []string{"2 users deleted"},
+			requests: "DELETE /v1/users/eve; DELETE /v1/users/bob",
 		},
-		{
-			line:  "user passwd eve --revoke-permanent --new-password-file -",
-			stdin: "long-enough",
-			calls: "update eve password=long-enough revoke_permanent",
-		},
-		{
-			line: "policy show default",
-			out:  []string{"idle timeout              30m", "bind address              off", "allow permanent           false"},
-		},
-		{
-			line: "policy set default --inactivity-timeout 1h --no-tickle=true --bind-address strict " +
-				"--allow-permanent=false --allow-longer-idle=true",
-			calls: "patch default inactivity=1h0m0s,no_tickle=true,bind=strict,permanent=false,longer_idle=true",
-		},
+
+		{line: "policy list", out: []string{"default      30m           12h                none                56.25s"}},
+		{line: "policy show default", out: []string{
+			"idle timeout              30m", "bind address              off", "allow permanent           false",
+			"key format                native",
+		}},
 		{line: "policy show default -o json", out: []string{`"touch_window_s": -1`, `"effective_touch_window_s": 56.25`}},
-		{line: "policy set default --idle-timeout 15m", out: []string{"changed"}, calls: "patch default idle=15m0s"},
 		{
 			line: "policy presets",
 			out:  []string{"netx               30m           none               1h                  1s", "high-value"},
 		},
 		{line: "policy presets -o json", out: []string{`"inactivity_timeout_s": 3600`}},
+		{line: "policy set default --idle-timeout 5m --dry-run", out: []string{
+			"idle timeout              5m",
+			"Nothing was changed. Of 5 sessions, 0 would expire immediately and 4 would expire earlier.",
+		}},
+		{line: "policy set default --idle-timeout 5m --dry-run -o json", out: []string{`"expire_sooner": 4`}},
 		{
-			line: "policy set default --preset high-value --idle-timeout 4m",
-			calls: "patch default " +
-				"idle=4m0s,absolute=4h0m0s,window=-1ns,inactivity=0s,grace=30s,no_tickle=false,bind=log," +
-				"permanent=false,longer_idle=false,attributes=shared,keys=native," +
-				"per_user=0,per_address=0,max=0,on_limit=reject,single=false,count_permanent=false",
+			line: "policy set default --inactivity-timeout 1h --no-tickle=true --bind-address strict " +
+				"--allow-permanent=false --allow-longer-idle=true",
+			requests: `PATCH /v1/policies/default {"allow_longer_idle":true,"allow_permanent":false,"bind_address":"strict",` +
+				`"inactivity_timeout_s":3600,"no_tickle":true}`,
 		},
-		{line: "policy set web --create --touch-window auto", out: []string{"web", "created"}, calls: "put web window=-1ns"},
-		{line: "policy set default --absolute-lifetime none", calls: "patch default absolute=0s"},
 		{
-			line: "policy set default --max-sessions-per-user 5 --max-sessions-per-address none --max-sessions 1000 " +
+			line: "policy set default --idle-timeout 15m", out: []string{"changed"},
+			requests: `PATCH /v1/policies/default {"idle_timeout_s":900}`,
+		},
+		{
+			line: "policy set default --idle-timeout 4m --preset high-value",
+			requests: `PATCH /v1/policies/default {"absolute_lifetime_s":14400,"allow_longer_idle":false,` +
+				`"allow_permanent":false,"attributes":"shared","attributes_write":"service","bind_address":"log",` +
+				`"count_permanent":false,"device_bound":"off","exempt_trusted_logins":false,"idle_timeout_s":240,` +
+				`"inactivity_timeout_s":0,"key_format":"native","max_sessions":0,"max_sessions_per_address":0,` +
+				`"max_sessions_per_user":0,"no_tickle":false,"on_limit":"reject","require_second_factor":false,` +
+				`"rotate_grace_s":30,"single_session":false,"touch_window_s":-1}`,
+		},
+		{
+			line: "policy set new --create --touch-window auto", out: []string{"new", "created"},
+			requests: `PATCH /v1/policies/new {"touch_window_s":-1}; PUT /v1/policies/new {"touch_window_s":-1}`,
+		},
+		{line: "policy set web --absolute-lifetime none", requests: `PATCH /v1/policies/web {"absolute_lifetime_s":0}`},
+		{
+			line: "policy set web --max-sessions-per-user 5 --max-sessions-per-address none --max-sessions 1000 " +
 				"--on-limit evict_idle --single-session=true --count-permanent=true",
-			calls: "patch default per_user=5,per_address=0,max=1000,on_limit=evict_idle,single=true,count_permanent=true",
+			requests: `PATCH /v1/policies/web {"count_permanent":true,"max_sessions":1000,"max_sessions_per_address":0,` +
+				`"max_sessions_per_user":5,"on_limit":"evict_idle","single_session":true}`,
 		},
+		{line: "policy set web --rotate-grace 10s", requests: `PATCH /v1/policies/web {"rotate_grace_s":10}`},
+		{line: "policy set web --rotate-grace none", requests: `PATCH /v1/policies/web {"rotate_grace_s":0}`},
+		{line: "policy set web --attributes local", requests: `PATCH /v1/policies/web {"attributes":"local"}`},
+		{line: "policy set web --key-format hex32", requests: `PATCH /v1/policies/web {"key_format":"hex32"}`},
+		{line: "policy delete unused", out: []string{"policy unused deleted"}, requests: "DELETE /v1/policies/unused"},
 		{line: "limits show", out: []string{"MAX SESSIONS  ON LIMIT", "any           reject"}},
 		{
-			line:  "limits set --max-sessions 100 --on-limit evict_oldest",
-			out:   []string{"100           evict_oldest", "changed"},
-			calls: "limits max=100 on_limit=evict_oldest",
+			line:     "limits set --max-sessions 100 --on-limit evict_oldest",
+			out:      []string{"100           evict_oldest", "changed"},
+			requests: `PATCH /v1/limits {"max_sessions":100,"on_limit":"evict_oldest"}`,
 		},
 		{
-			line:  "limits set --max-sessions none -o json",
-			out:   []string{`"max_sessions": 0`, `"on_limit": "reject"`, `"version": 9`},
-			calls: "limits max=0 on_limit=reject",
+			line:     "limits set --max-sessions none -o json",
+			out:      []string{`"max_sessions": 0`, `"on_limit": "reject"`, `"version": `},
+			requests: `PATCH /v1/limits {"max_sessions":0}`,
 		},
-		{line: "policy set default --rotate-grace 10s", calls: "patch default grace=10s"},
-		{line: "policy set default --rotate-grace none", calls: "patch default grace=0s"},
-		{line: "policy set default --attributes local", calls: "patch default attributes=local"},
-		{line: "policy set default --key-format hex32", calls: "patch default keys=hex32"},
-		{line: "policy show default", out: []string{"key format                native"}},
-		{line: "policy delete web", out: []string{"policy web deleted"}, calls: "delete policy web"},
+
 		{
-			line: "cluster members",
-			out: []string{
-				"one   a1  leader    healthy  alive    0",
-				"two   b2  follower  FAILING  suspect  -    20ms",
-				"leader one, term 3, index 40, 2 sessions\nThe cluster keeps working if 1 more server fails.",
-			},
+			before: "session revoke {id1} {id2}", line: "cluster activity",
+			out: []string{"Z  6       1              ", "revoked 2"},
 		},
-		{line: "cluster members -o json", out: []string{`"leader_id": "a1"`, `"lag": null`, `"last_contact_s": 0.02`}},
-		{line: "cluster add four:8701", out: []string{"four:8701 invited"}, calls: "add member four:8701"},
-		{line: "cluster remove two", out: []string{"two removed"}, calls: "remove b2"},
-		{line: "cluster remove b2", calls: "remove b2"},
-		{line: "cluster transfer", out: []string{"leadership transferred to another server"}, calls: `transfer to ""`},
-		{line: "cluster transfer two -o json", out: []string{`"done": true`}, calls: `transfer to "b2"`},
-		{
-			line:  "cluster reseal",
-			out:   []string{"5 values resealed, 0 remaining"},
-			calls: `reseal from ""; reseal from "c1"`,
-		},
-		{
-			line:  "cluster reseal -o json",
-			out:   []string{`"resealed": 5`, `"left": 0`},
-			calls: `reseal from ""; reseal from "c1"`,
-		},
-		{line: "logout", out: []string{"logged out"}, calls: "logout"},
+		{line: "cluster activity -o json", out: []string{`"logins": 6`}},
+		{line: "cluster reseal", out: []string{"0 values resealed"}},
+
+		{line: "logout", out: []string{"logged out"}, requests: "DELETE /v1/session"},
 		{line: "health", out: []string{"ready"}},
 		{line: "version", out: []string{"v1.2.3"}},
 		{line: "version -o json", out: []string{`"version": "v1.2.3"`}},
@@ -254,41 +303,65 @@ func TestCommands(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.line, func(t *testing.T) {
 			t.Parallel()
-			x := newTerminal(t)
-			x.stdin = password
-			x.must("login ada --password-file -")
-			x.stdin = c.stdin
-			stdout := x.must(c.line)
-			for _, want := range c.out {
-				if !strings.Contains(stdout, want) {
-					t.Errorf("got:\n%s\nwant in it: %q", stdout, want)
-				}
-			}
-			if got := x.fake.changes(); c.calls != "" && got != "login ada ; "+c.calls {
-				t.Errorf("calls: %s\nwant: login ada ; %s", got, c.calls)
-			}
-			if strings.Contains(stdout, "sealed-secret") {
-				t.Errorf("a sealed attribute is printed:\n%s", stdout)
-			}
-			if strings.Contains(c.line, "-o json") && !json.Valid([]byte(stdout)) {
-				t.Errorf("invalid JSON:\n%s", stdout)
-			}
+			x, ids := newPopulatedTerminal(t)
+			c.run(x, ids.Replace)
 		})
 	}
 }
 
-func TestPolicySet_TypoCreatesNothing(t *testing.T) {
+func TestCommands_ManageMembers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []commandCase{
+		{line: "cluster members", out: []string{
+			"one   n1  leader    healthy  alive    0", "two   b2  follower  FAILING  suspect  -    20ms",
+			"leader one, term 1, index ", ", 1 session\n",
+		}},
+		{line: "cluster members -o json", out: []string{`"leader_id": "n1"`, `"lag": null`, `"last_contact_s": 0.02`}},
+		{
+			line: "cluster add four:8701", out: []string{"four:8701 invited"},
+			requests: `POST /v1/cluster/members {"peer_address":"four:8701"}`,
+		},
+		{line: "cluster remove two", out: []string{"two removed"}, requests: "DELETE /v1/cluster/members/b2"},
+		{line: "cluster remove b2", requests: "DELETE /v1/cluster/members/b2"},
+		{
+			line: "cluster transfer", out: []string{"leadership transferred to another server"},
+			requests: "POST /v1/cluster/leader {}",
+		},
+		{
+			line: "cluster transfer two -o json", out: []string{`"done": true`},
+			requests: `POST /v1/cluster/leader {"id":"b2"}`,
+		},
+	} {
+		t.Run(c.line, func(t *testing.T) {
+			t.Parallel()
+			node := newNode(t, nodetest.Options{Others: failingPeer()})
+			x := newTerminalFor(t, node, node)
+			x.logIn()
+			c.run(x, func(text string) string { return text })
+		})
+	}
+}
+
+func TestApp_ShowsIncidents(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.stdin = password
-	x.must("login ada --password-file -")
-	_, stderr, code := x.run("policy set defualt --idle-timeout 5m")
-	if want := `policy "defualt" not found (existing: default); add --create to create it`; code != cli.ExitFailure ||
-		!strings.Contains(stderr, want) {
-		t.Errorf("exit code %d and %q, want %q", code, stderr, want)
+	x.logIn()
+	conn, err := x.node.OpenKeyspace(t.Context(), contract.Call{Key: x.addShop()}, "")
+	check(t, err)
+	for range 5 {
+		conn.Report(session.IncidentUnsupported, "xadd")
 	}
-	if got := x.fake.changes(); got != "login ada " {
-		t.Errorf("calls: %s", got)
+	for line, want := range map[string]string{
+		"app list":              "of 64 MiB  5",
+		"app show shop":         "unsupported_command xadd (5 times, last 2026-01-02 03:04:05Z)",
+		"app show shop -o json": `"detail": "xadd"`,
+	} {
+		await(t, line, func() error { // a node replicates incidents after a second
+			if got := x.must(line); !strings.Contains(got, want) {
+				return fmt.Errorf("got %s, want %q in it", got, want)
+			}
+			return nil
+		})
 	}
 }
 
@@ -296,55 +369,70 @@ func TestPolicySet_TypoCreatesNothing(t *testing.T) {
 func TestSessionRevoke_RejectsEmptyFilter(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.stdin = password
-	x.must("login ada --password-file -")
+	x.logIn()
 	for _, name := range []string{"--of-user", "--search", "--client-ip", "--application"} {
 		_, stderr, code := x.run("session revoke --policy web " + name + "=")
 		if want := name + " is empty"; code != cli.ExitUsage || !strings.Contains(stderr, want) {
 			t.Errorf("exit code %d and %q, want %q", code, stderr, want)
 		}
 	}
-	if got := x.fake.changes(); got != "login ada " {
-		t.Errorf("calls: %s", got)
-	}
+	x.wantRequests("")
 }
 
-// If the remaining count is unknown, the output explains how to find out.
-func TestClusterReseal_UnknownRemainder(t *testing.T) {
+// scriptedReseal answers each request to reseal with the result for its cursor.
+type scriptedReseal struct {
+	nodetest.Service
+	results map[string]session.ResealResult
+}
+
+func (s scriptedReseal) Reseal(_ context.Context, _ contract.Call, cursor string) (session.ResealResult, error) {
+	return s.results[cursor], nil
+}
+
+func TestClusterReseal_ReportsAllPages(t *testing.T) {
 	t.Parallel()
-	x := newTerminal(t)
-	x.stdin = password
-	x.must("login ada --password-file -")
-	x.fake.uncounted = true
-	if got := x.must("cluster reseal"); !strings.Contains(got, "3 values resealed. The remaining count is unknown") ||
-		strings.Contains(got, " remaining\n") {
-		t.Errorf("got %q", got)
-	}
-	if got := x.must("cluster reseal -o json"); !strings.Contains(got, `"resealed": 3`) ||
-		!strings.Contains(got, `"left": null`) {
-		t.Errorf("got %q", got)
-	}
-	x.fake.resealed = true
-	if got := x.must("cluster reseal"); got != "0 values resealed\n" {
-		t.Errorf("got %q", got)
+	for name, c := range map[string]struct {
+		results     map[string]session.ResealResult
+		text        string
+		count, left string // in JSON
+	}{
+		"two pages": {
+			map[string]session.ResealResult{"": {Count: 3, Left: 2, NextCursor: "c1"}, "c1": {Count: 2}},
+			`^5 values resealed, 0 remaining\n$`, "5", "0",
+		},
+		"unknown remainder": {
+			map[string]session.ResealResult{"": {Count: 3, Left: session.LeftUnknown}},
+			`^3 values resealed\. The remaining count is unknown`, "3", "null",
+		},
+		"nothing to reseal": {
+			map[string]session.ResealResult{"": {Left: session.LeftUnknown}}, `^0 values resealed\n$`, "0", "null",
+		},
+	} {
+		node := newNode(t, nodetest.Options{})
+		x := newTerminalFor(t, node, scriptedReseal{node, c.results})
+		x.logIn()
+		if got := x.must("cluster reseal"); !regexp.MustCompile(c.text).MatchString(got) {
+			t.Errorf("%s: got %q, want %s", name, got, c.text)
+		}
+		got := x.must("cluster reseal -o json")
+		if !strings.Contains(got, `"resealed": `+c.count) || !strings.Contains(got, `"left": `+c.left) {
+			t.Errorf("%s: got %s", name, got)
+		}
 	}
 }
 
 // A login can request per-session timeouts.
 func TestLogin_TimeoutFlags(t *testing.T) {
 	t.Parallel()
-	for line, want := range map[string]string{
-		"--permanent --policy app": "login ada app permanent", "--idle-timeout 90s": "login ada  idle=1m30s",
-		"--idle-timeout none": "login ada  idle=0s",
-	} {
-		x := newTerminal(t)
-		x.stdin = password
-		x.must("login ada --password-file - " + line)
-		if got := x.fake.changes(); got != want {
-			t.Errorf("%s: got calls %q, want %q", line, got, want)
-		}
-	}
 	x := newTerminal(t)
+	for flags, members := range map[string]string{
+		"--permanent --policy app": `"password":"correct-horse","permanent":true,"policy":"app"`,
+		"--idle-timeout 90s":       `"idle_timeout_s":90,"password":"correct-horse"`,
+		"--idle-timeout none":      `"idle_timeout_s":0,"password":"correct-horse"`,
+	} {
+		x.must("login ada --password " + password + " " + flags)
+		x.wantRequests(`POST /v1/sessions {` + members + `,"user":"ada"}`)
+	}
 	if _, stderr, code := x.run("login ada --idle-timeout soon"); code != cli.ExitUsage ||
 		!strings.Contains(stderr, "a duration such as 90s") {
 		t.Errorf("a wrong duration: exit code %d, %s", code, stderr)
@@ -478,6 +566,18 @@ func TestCommands_UsageErrors(t *testing.T) {
 	}
 }
 
+// failingUpdates fails each update of a user.
+type failingUpdates struct {
+	nodetest.Service
+	err error
+}
+
+func (s failingUpdates) UpdateUser(
+	context.Context, contract.Call, string, session.UserChange,
+) (session.UserResult, error) {
+	return session.UserResult{}, s.err
+}
+
 // Each kind of cluster error maps to its exit code.
 func TestCommands_ExitCodes(t *testing.T) {
 	t.Parallel()
@@ -491,12 +591,9 @@ func TestCommands_ExitCodes(t *testing.T) {
 	for code, want := range cases {
 		t.Run(string(code), func(t *testing.T) {
 			t.Parallel()
-			x := newTerminal(t)
-			x.stdin = password
-			x.must("login ada --password-file -")
-			x.fake.mu.Lock()
-			x.fake.failure = session.Errorf(code, "so it is")
-			x.fake.mu.Unlock()
+			node := newNode(t, nodetest.Options{})
+			x := newTerminalFor(t, node, failingUpdates{node, session.Errorf(code, "so it is")})
+			x.logIn()
 			_, stderr, got := x.run("user disable eve --timeout 2s")
 			if got != want || stderr == "" {
 				t.Errorf("got exit code %d, want %d: %s", got, want, stderr)
@@ -508,17 +605,14 @@ func TestCommands_ExitCodes(t *testing.T) {
 func TestSessionRevoke_InvalidIDRevokesNothing(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.stdin = password
-	x.must("login ada --password-file -")
-	for _, line := range []string{"session revoke " + id1 + " nonsense", "session revoke",
+	x.logIn()
+	for _, line := range []string{"session revoke " + x.addSession("bob") + " nonsense", "session revoke",
 		"session revoke --all --of-user bob", "session revoke --client-ip here"} {
 		if _, stderr, code := x.run(line); code != cli.ExitUsage {
 			t.Errorf("%s: got exit code %d, want 2: %s", line, code, stderr)
 		}
 	}
-	if got := x.fake.changes(); got != "login ada " {
-		t.Errorf("calls: %s; want only the login", got)
-	}
+	x.wantRequests("")
 }
 
 func TestLogin_FileIsPrivate(t *testing.T) {
@@ -536,9 +630,7 @@ func TestLogin_FileIsPrivate(t *testing.T) {
 	if info.Mode().Perm() != 0o600 {
 		t.Errorf("the file has mode %v, want 0600", info.Mode())
 	}
-	if got := x.fake.changes(); got != "login Ada web" {
-		t.Errorf("calls: %s", got)
-	}
+	x.wantRequests(`POST /v1/sessions {"password":"correct-horse","policy":"web","user":"Ada"}`)
 	if err := os.Chmod(x.login, 0o640); err != nil {
 		t.Fatal(err)
 	}
@@ -551,8 +643,8 @@ func TestLogin_FileIsPrivate(t *testing.T) {
 func TestSessionRotate_SavesOrPrintsKey(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
+	x.logIn()
 	x.stdin = password
-	x.must("login ada --password-file -")
 	for _, line := range []string{"session rotate", "session reauthenticate --password-file -"} {
 		out, stderr, code := x.run(line)
 		if code != cli.ExitOK || !strings.Contains(out, "its key is saved in "+x.login) ||
@@ -579,8 +671,7 @@ func TestSessionRotate_SavesOrPrintsKey(t *testing.T) {
 func TestLogout_DeletesOnlyMatchingKey(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.stdin = password
-	x.must("login ada --password-file -")
+	x.logIn()
 	other := issuedKey(t, x, "session list -un bob -up "+password+" -us")
 	x.must("logout -us " + other)
 	x.must("whoami")
@@ -610,15 +701,12 @@ func TestLogin_TemporarySessionIsLoggedOut(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
 	x.must("whoami -un ada -up " + password)
-	if got := x.fake.changes(); got != "login ada ; logout" {
-		t.Errorf("calls: %s; want login and logout", got)
-	}
-	if _, _, code := x.run("session show " + id2 + " -un ada -up " + password); code != cli.ExitFailure {
+	x.wantRequests(`POST /v1/sessions {"password":"correct-horse","user":"ada"}; DELETE /v1/session`)
+	unknown := session.ID{15: 2}.String()
+	if _, _, code := x.run("session show " + unknown + " -un ada -up " + password); code != cli.ExitFailure {
 		t.Errorf("a session that does not exist: got exit code %d, want 1", code)
 	}
-	if n := len(x.fake.sessions); n != 0 {
-		t.Errorf("%d sessions were left alive", n)
-	}
+	x.wantSessions(0)
 }
 
 func TestIssueKey_WorksWithoutSavedLogin(t *testing.T) {
@@ -643,7 +731,7 @@ func TestConnect_FailsOverToNextAddress(t *testing.T) {
 func TestHealth_NotReady(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.fake.failure = session.Errorf(session.CodeUnavailable, "the node is starting")
+	x.node.SetReady(session.Errorf(session.CodeUnavailable, "the node is starting"))
 	if _, stderr, code := x.run("health"); code != cli.ExitUnavailable ||
 		!strings.Contains(stderr, "the node is starting") ||
 		strings.Count(stderr, "\n") != 1 {
@@ -669,14 +757,10 @@ func TestLogin_WrongPasswordHasNoHint(t *testing.T) {
 func TestSessionList_NonAdmin(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.stdin = password
-	x.must("login ada --password-file -")
-	x.fake.mu.Lock()
-	x.fake.nonAdmin = true
-	x.fake.mu.Unlock()
-	x.must("session list")
-	if calls := x.fake.changes(); !strings.Contains(calls, "list {User:ada ") {
-		t.Errorf("requested %s, want the sessions of ada", calls)
+	own, other := x.addSession("bob"), x.addSession("eve")
+	x.must("login bob --password " + password)
+	if got := x.must("session list"); !strings.Contains(got, own) || strings.Contains(got, other) {
+		t.Errorf("want the sessions of bob alone:\n%s", got)
 	}
 }
 

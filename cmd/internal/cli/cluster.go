@@ -98,7 +98,8 @@ has caught up. If its cluster.join lists a member, the node joins without this c
 		if _, err := r.AddMember(ctx, args[0]); err != nil {
 			return err
 		}
-		return r.printMessage(emptyResultJSON{true}, "%s invited; `hydrastore cluster members` shows when it becomes a voter", args[0])
+		return r.printMessage(emptyResultJSON{true},
+			"%s invited; `hydrastore cluster members` shows when it becomes a voter", args[0])
 	})
 }
 

@@ -12,7 +12,8 @@ import (
 func clusterTable(s session.ClusterStatus) *table {
 	t := &table{header: []string{"name", "id", "role", "health", "state", "lag", "last contact", "peer", "api", "version"}}
 	for _, m := range s.Members {
-		health, lag, contact := "healthy", "", ""
+		var lag, contact string
+		health := "healthy"
 		if !m.Healthy {
 			health = "FAILING"
 		}

@@ -19,3 +19,15 @@ func TestFaultTolerance_SharedStore(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultTolerance_CountsFailures(t *testing.T) {
+	t.Parallel()
+	s := session.ClusterStatus{
+		LeaderID: "a1", Term: 3, CommitIndex: 40, Sessions: 2, Healthy: true, Failures: 1,
+		Members: []session.Member{{ID: "a1", Name: "one", Role: "leader"}, {ID: "b2", Name: "two", Role: "follower"}},
+	}
+	const want = "leader one, term 3, index 40, 2 sessions\nThe cluster keeps working if 1 more server fails."
+	if got := clusterSummary(s); !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -66,7 +66,8 @@ Nothing is started or changed. The exit code is 2 if there are errors. Warnings 
 func trustedProxiesHint(a config.API) string {
 	host, _, _ := net.SplitHostPort(a.Listen) // validated by Load
 	address, err := netip.ParseAddr(host)
-	if len(a.TrustedProxies) > 0 || host == "localhost" || err == nil && address.Unmap().IsLoopback() {
+	isLoopback := err == nil && address.Unmap().IsLoopback()
+	if len(a.TrustedProxies) > 0 || host == "localhost" || isLoopback {
 		return ""
 	}
 	return "api.trusted_proxies is empty. If this node is behind a load balancer, add its address: otherwise all " +

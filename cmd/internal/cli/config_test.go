@@ -39,8 +39,8 @@ func TestConfigCheck_WarnsOfReadableSecrets(t *testing.T) {
 	} {
 		file := write("one.yaml", c.text, c.mode)
 		_, stderr, code := newTerminal(t).run("config check " + file)
-		if code != 0 || c.warning == "" && stderr != "" || !strings.Contains(stderr, c.warning) ||
-			strings.Contains(stderr, key) {
+		unwantedWarning := c.warning == "" && stderr != ""
+		if code != 0 || unwantedWarning || !strings.Contains(stderr, c.warning) || strings.Contains(stderr, key) {
 			t.Errorf("%s: exit code %d, want 0 and a warning with %q:\n%s", name, code, c.warning, stderr)
 		}
 	}

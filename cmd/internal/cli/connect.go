@@ -188,7 +188,8 @@ func (f *connectionFlags) resolveAddresses(r *clusterClient) error {
 	if err != nil {
 		return err
 	}
-	if r.addresses = []string{defaultAddress}; found && len(saved.Addresses) > 0 {
+	r.addresses = []string{defaultAddress}
+	if found && len(saved.Addresses) > 0 {
 		r.addresses = saved.Addresses
 		r.caFile = cmp.Or(r.caFile, saved.CAFile)
 	}

@@ -108,7 +108,8 @@ func printError(w io.Writer, err error) {
 		fmt.Fprintf(w, "hydrastore: %s\n", formatError(coded))
 		next := errorHint(coded)
 		if errors.As(err, new(*operatorSocketError)) && coded.Code == session.CodeUnavailable {
-			switch next = "Nothing was changed."; {
+			next = "Nothing was changed."
+			switch {
 			case errors.Is(err, fs.ErrPermission):
 				next = "Nothing was changed. Run this command as the user that runs the node, or as root: only they can use its " +
 					"socket."

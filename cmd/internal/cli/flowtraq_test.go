@@ -64,8 +64,10 @@ func startFlowTraq(t *testing.T, maxAge time.Duration) (x *terminal, clock *skip
 	clock = &skippingClock{Clock: node.SystemClock(), start: time.Now()}
 	config := node.DefaultConfig()
 	address := testutil.ReserveAddress(t)
-	config.Cluster.Dir, config.Cluster.Name, config.Cluster.PeerListen, config.Cluster.GossipListen = t.TempDir(), "one",
-		address, "127.0.0.1:0"
+	config.Cluster.Dir = t.TempDir()
+	config.Cluster.Name = "one"
+	config.Cluster.PeerListen = address
+	config.Cluster.GossipListen = "127.0.0.1:0"
 	config.Cluster.Join, config.Cluster.BootstrapExpect = []string{address}, 1
 	config.AdminPassword, config.Clock = password+"-admin", clock
 	config.Hashing = auth.HasherConfig{Params: auth.Argon2Params{MemoryKiB: 64, Iterations: 1, Parallelism: 1}}

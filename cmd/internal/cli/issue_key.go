@@ -19,7 +19,8 @@ type issueSessionKeyFlag struct {
 func (f *issueSessionKeyFlag) Set(text string) error {
 	f.policy = ""
 	enabled, err := strconv.ParseBool(text)
-	if f.requested = enabled; err == nil {
+	if err == nil {
+		f.requested = enabled
 		return nil
 	}
 	f.requested, f.policy = true, text

@@ -43,7 +43,6 @@ func TestIssueKey_FlowTraqFlags(t *testing.T) {
 
 func TestIssueKey_Errors(t *testing.T) {
 	t.Parallel()
-	x := newTerminal(t)
 	for name, c := range map[string]struct {
 		line, want string
 		code       int
@@ -65,15 +64,16 @@ func TestIssueKey_Errors(t *testing.T) {
 			code: cli.ExitUnauthenticated},
 		"without a value": {line: "whoami -us", want: "flag needs an argument: --session-key", code: cli.ExitUsage},
 	} {
-		x.fake.noKeys = c.off
+		x := newTerminal(t)
+		if c.off {
+			x.deleteFlowTraqPolicy()
+		}
 		stdout, stderr, code := x.run(c.line)
 		if code != c.code || stdout != "" || !strings.Contains(stderr, c.want) ||
 			regexp.MustCompile(`(?m)^[0-9a-f]{32}$`).MatchString(stderr) {
 			t.Errorf("%s: exit code %d, want %d; %q, %q, want in it %q", name, code, c.code, stdout, stderr, c.want)
 		}
-	}
-	if n := len(x.fake.sessions); n != 0 {
-		t.Errorf("%d sessions were left alive", n)
+		x.wantSessions(0)
 	}
 }
 
@@ -84,8 +84,8 @@ func TestIssueKey_DefaultsToUserPolicy(t *testing.T) {
 		!strings.HasPrefix(stderr, "hs_") {
 		t.Errorf("exit code %d, %q", code, stderr)
 	}
-	if _, stderr, _ := x.run("login --policy web -un ada -up " + password + " -us"); !strings.HasPrefix(stderr, "hs_") ||
-		!strings.Contains(x.fake.changes(), "login ada web") {
-		t.Errorf("with the user's policy: %q, calls %s", stderr, x.fake.changes())
+	_, key, _ := x.run("login --policy web -un ada -up " + password + " -us")
+	if got := x.must("whoami -o json -us " + key); !strings.HasPrefix(key, "hs_") || !strings.Contains(got, `"web"`) {
+		t.Errorf("with the user's policy: got %s", got)
 	}
 }

@@ -32,9 +32,10 @@ func collectPages[T any](
 			out.items, out.more = out.items[:limit], true
 			return out, nil
 		}
-		if next.Cursor = cursor; cursor == "" {
+		if cursor == "" {
 			return out, nil
 		}
+		next.Cursor = cursor
 	}
 }
 

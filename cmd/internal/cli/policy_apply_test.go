@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,8 +15,8 @@ import (
 func TestPolicyApply(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	x.stdin = password
-	x.must("login ada --password-file -")
+	x.logIn()
+	x.deleteFlowTraqPolicy()
 	file := func(name, text string) string {
 		path := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -33,9 +34,7 @@ func TestPolicyApply(t *testing.T) {
 			t.Errorf("got:\n%s\nwant in it: %q", shown, want)
 		}
 	}
-	if got := x.fake.changes(); got != "login ada " {
-		t.Errorf("a dry run changed something: %s", got)
-	}
+	x.wantRequests("")
 	var result struct {
 		Differences []struct{ Policy, Field string }
 		Applied     bool
@@ -45,11 +44,13 @@ func TestPolicyApply(t *testing.T) {
 		len(result.Differences) < 2 {
 		t.Errorf("got %+v, %v", result, err)
 	}
-	if got := x.fake.changes(); !strings.Contains(got, "put default idle=15m0s,absolute=12h0m0s,") ||
-		!strings.Contains(got, "put flowtraq idle=1m0s,absolute=0s,window=1s,") {
-		t.Errorf("calls: %s", got)
+	for name, want := range map[string]string{"default": "15m0s 12h0m0s", "flowtraq": "1m0s 0s", "web": "30m0s 12h0m0s"} {
+		p, err := x.node.GetPolicy(t.Context(), operator, name)
+		if got := fmt.Sprint(p.IdleTimeout, p.AbsoluteLifetime); err != nil || got != want {
+			t.Errorf("%s has the timeouts %s (%v), want %s", name, got, err, want)
+		}
 	}
-	same := file("same.yaml", "policies: {default: {}}")
+	same := file("same.yaml", "policies: {web: {}, default: {idle_timeout_s: 900}}")
 	if got := x.must("policy apply --from-config " + same); !strings.Contains(
 		got,
 		"the cluster's policies match the file",

@@ -37,7 +37,8 @@ the cluster that made the backup.`,
 		"keep or drop the sessions in the backup (required)")
 	c.Flags().BoolVar(&o.Extend, "extend", false, "extend all session expiry times by the age of the backup")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		if c.Flags().Changed("socket") || !c.Flags().Changed("address") && p.getenv("HYDRASTORE_SOCKET") != "" {
+		socketFromEnvironment := !c.Flags().Changed("address") && p.getenv("HYDRASTORE_SOCKET") != ""
+		if c.Flags().Changed("socket") || socketFromEnvironment {
 			return nil
 		}
 		return &usageError{

@@ -1,7 +1,6 @@
 package cli_test
 
 import (
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,19 +8,15 @@ import (
 
 	"github.com/hydrastore/hydrastore/api"
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/session"
 )
 
 // TestOperatorSocket checks that access to the node's socket needs no login.
 func TestOperatorSocket(t *testing.T) {
 	t.Parallel()
 	x := newTerminal(t)
-	config := api.DefaultConfig()
-	config.DrainDelay = 0
-	config.Logger = slog.New(slog.DiscardHandler)
-	server, err := api.New(config, x.fake)
-	if err != nil {
-		t.Fatal(err)
-	}
+	server := newAPI(t, x.node)
 	dir, err := os.MkdirTemp("", "hs") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
@@ -43,16 +38,15 @@ func TestOperatorSocket(t *testing.T) {
 		}
 	})
 	x.environ = []string{"HYDRASTORE_NEW_PASSWORD=long-enough"}
-	x.must("user passwd admin --socket " + socket)
+	x.must("user passwd ada --socket " + socket)
 	x.environ = []string{"HYDRASTORE_SOCKET=" + socket}
 	if out := x.must("cluster members"); !strings.Contains(out, "leader one") {
 		t.Errorf("got %s", out)
 	}
-	if out := x.must("cluster open"); !strings.Contains(out, "cluster reopened: 3 users, 4 sessions") {
+	_, err = x.node.Login(t.Context(), contract.Call{}, session.Login{User: "ada", Password: "long-enough"})
+	check(t, err)
+	if out := x.must("cluster open"); !strings.Contains(out, "cluster reopened: 3 users, 1 session") {
 		t.Errorf("got %s", out)
-	}
-	if got := x.fake.changes(); got != "update admin password=long-enough; migration: open" {
-		t.Errorf("calls: %s", got)
 	}
 	for _, line := range []string{"whoami", "logout", "login ada", "bench check"} {
 		if _, stderr, code := x.run(line); code != cli.ExitUsage {
