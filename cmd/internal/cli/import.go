@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	goredis "github.com/redis/go-redis/v9"
 	"github.com/spf13/cobra"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/importer"
@@ -53,10 +52,10 @@ imported again. A session that ended in Redis between two runs is deleted from H
 			if err != nil {
 				return err
 			}
-			if o.To = targets[0]; len(targets) > 1 || o.To.Password == "" {
+			if o.To = targets[0]; len(targets) > 1 || !o.To.HasPassword {
 				return usageErrorf("import: %s must contain one URL with a key, as printed by \"hydrastore app add\"", to)
 			}
-			if slices.ContainsFunc(o.From, func(f *goredis.Options) bool { return f.Addr == o.To.Addr }) {
+			if slices.ContainsFunc(o.From, func(f importer.URL) bool { return f.Address == o.To.Address }) {
 				return usageErrorf("import: %s and %s name the same server", from, to)
 			}
 			if o.CheckpointFile == "" {
@@ -87,20 +86,20 @@ imported again. A session that ended in Redis between two runs is deleted from H
 }
 
 // readRedisURLs reads a file with one URL per line. Errors omit the URLs, which contain passwords.
-func readRedisURLs(path string) ([]*goredis.Options, error) {
+func readRedisURLs(path string) ([]importer.URL, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, usageErrorf("%s cannot be read: %v", path, errors.Unwrap(err))
 	}
 	defer file.Close()
-	var all []*goredis.Options
+	var all []importer.URL
 	lines := bufio.NewScanner(file)
 	for n := 1; lines.Scan(); n++ {
 		line := strings.TrimSpace(lines.Text())
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		o, err := goredis.ParseURL(line)
+		o, err := importer.ParseURL(line)
 		if err != nil {
 			return nil, usageErrorf("line %d of %s is not a URL like redis://NAME:PASSWORD@HOST:PORT/DATABASE. In a password, "+
 				"escape characters such as / and @ as %%2F and %%40", n, path)

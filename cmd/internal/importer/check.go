@@ -44,8 +44,9 @@ type SampledKeySize struct {
 // CheckCompatibility samples about maxKeys keys of each database and reads them twice: first to detect the web
 // framework, then to classify them with its profile. SCAN returns keys in hash table order, so the sample is random.
 func CheckCompatibility(
-	ctx context.Context, sources []*goredis.Options, o profile.Options, maxKeys int,
+	ctx context.Context, from []URL, o profile.Options, maxKeys int,
 ) (CompatibilityReport, error) {
+	sources := clientOptions(from...)
 	report, votes := CompatibilityReport{Unsupported: map[string]int64{}}, map[string]int{}
 	classifier, err := profile.New(o)
 	if err != nil {
@@ -73,7 +74,7 @@ func CheckCompatibility(
 	report.OtherTypes = omitted.OtherTypes
 	report.Sampled += omitted.TooLarge + omitted.OtherTypes
 	for i := 0; i < len(sources) && err == nil; i++ {
-		err = report.addServerStats(ctx, sources, i)
+		err = addServerStats(ctx, &report, sources, i)
 	}
 	report.MemoryBytes = int64(float64(report.MemoryBytes) * float64(report.Keys) / float64(max(report.Sampled, 1)))
 	return report, err
@@ -145,7 +146,7 @@ func (r *CompatibilityReport) addSampledKey(c *profile.SessionKeyClassifier, b *
 
 // addServerStats adds the key count of database from[i] to the report. It also adds the statistics of that database's
 // server, unless an earlier database is on the same server.
-func (r *CompatibilityReport) addServerStats(ctx context.Context, sources []*goredis.Options, sourceIndex int) error {
+func addServerStats(ctx context.Context, r *CompatibilityReport, sources []*goredis.Options, sourceIndex int) error {
 	client, address := newSourceClient(sources[sourceIndex]), sources[sourceIndex].Addr
 	defer client.Close()
 	keys, err := client.DBSize(ctx).Result()

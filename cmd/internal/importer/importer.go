@@ -34,8 +34,8 @@ const (
 // Options configure an import.
 type Options struct {
 	// From are the source Redis databases. To is the application's Hydrastore URL.
-	From []*goredis.Options
-	To   *goredis.Options
+	From []URL
+	To   URL
 	// Prefixes select keys by prefix; empty = all.
 	Prefixes []string
 	// CheckpointFile records the imported keys. It is created if it does not exist.
@@ -77,17 +77,18 @@ type importRun struct {
 
 // Run performs one import pass. After an error, the keys imported so far remain.
 func Run(ctx context.Context, o Options) (Summary, error) {
-	r := &importRun{options: o, to: newTargetClient(o.To), summary: Summary{Rejected: map[string]int{}}}
+	target := clientOptions(o.To)[0]
+	r := &importRun{options: o, to: newTargetClient(target), summary: Summary{Rejected: map[string]int{}}}
 	defer r.to.Close()
 	if err := r.to.Ping(ctx).Err(); err != nil {
-		return r.summary, fmt.Errorf("connect to Hydrastore at %s: %w", o.To.Addr, err)
+		return r.summary, fmt.Errorf("connect to Hydrastore at %s: %w", o.To.Address, err)
 	}
 	var err error
-	if r.checkpoint, err = openCheckpoint(o.CheckpointFile, o.To); err != nil {
+	if r.checkpoint, err = openCheckpoint(o.CheckpointFile, target); err != nil {
 		return r.summary, err
 	}
 	defer r.checkpoint.close()
-	for _, from := range o.From {
+	for _, from := range clientOptions(o.From...) {
 		if err := r.importDatabase(ctx, from); err != nil {
 			return r.summary, err
 		}

@@ -1,10 +1,10 @@
+//go:build integration
+
 package redis_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -82,20 +82,6 @@ func TestCluster_DocumentedPermissions(t *testing.T) {
 	}
 	if page, _, err := s.Scan(t.Context(), "", 100); err != nil || len(page) != 10 {
 		t.Errorf("scan: %d records, %v", len(page), err)
-	}
-}
-
-// The documentation lists the permissions that the tests run with.
-func TestDocs_ListPermissions(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../../docs/backends.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, text := range []string{redis.Permissions, redis.ClusterPermissions, redis.WaitPermissions} {
-		if !strings.Contains(string(page), text) {
-			t.Errorf("docs/backends.md does not have %q", text)
-		}
 	}
 }
 

@@ -1,15 +1,14 @@
+//go:build integration
+
 package redis_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"net"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 
@@ -19,8 +18,6 @@ import (
 	"github.com/hydrastore/hydrastore/node/storelog/redis/redistest"
 	"github.com/hydrastore/hydrastore/session"
 )
-
-const waitTimeout = 30 * time.Second // generous, for a busy machine
 
 // requireRedis skips a test if redis-server is missing, unless all tests must run.
 func requireRedis(t testing.TB) {
@@ -37,28 +34,6 @@ func startServer(t testing.TB, o redistest.Options) *redistest.Server {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
-	return s
-}
-
-// withFastHealthChecks shortens the health check interval.
-func withFastHealthChecks(c redis.Config) redis.Config {
-	c.HealthInterval = 20 * time.Millisecond
-	return c
-}
-
-// withLongTimeouts raises unset timeouts, because the test machine may be busy.
-func withLongTimeouts(c redis.Config) redis.Config {
-	c.Timeout, c.DialTimeout = cmp.Or(c.Timeout, waitTimeout), cmp.Or(c.DialTimeout, waitTimeout)
-	return c
-}
-
-func open(t *testing.T, c redis.Config) *redis.Store {
-	t.Helper()
-	s, err := redis.Open(t.Context(), withLongTimeouts(c))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Close() })
 	return s
 }
 
@@ -111,28 +86,6 @@ func wantCode(t *testing.T, what string, err error, codes ...session.Code) {
 		}
 	}
 	t.Errorf("%s: got %v, want %v", what, err, codes)
-}
-
-// logBuffer collects a Store's log output.
-type logBuffer struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
-
-// Write implements io.Writer.
-func (l *logBuffer) Write(line []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(line)
-}
-
-// String returns the output so far.
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
 }
 
 // lossyProxy is a proxy between a Store and its server that can drop replies.

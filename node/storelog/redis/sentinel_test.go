@@ -1,3 +1,5 @@
+//go:build integration
+
 package redis_test
 
 import (
@@ -5,7 +7,6 @@ import (
 	"crypto/x509"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -108,23 +109,4 @@ func TestSentinel_VerifiesCertificates(t *testing.T) {
 	}
 	_, _, err := open(t, c).Get(t.Context(), "ada")
 	wantCode(t, "at a master of another authority", err, session.CodeUnavailable)
-}
-
-// Each start warns about failovers unless WaitReplicas is set.
-func TestOpen_WarnsWithoutWaitReplicas(t *testing.T) {
-	t.Parallel()
-	for what, c := range map[string]redis.Config{
-		"Sentinels": {Sentinel: redis.Sentinel{Master: "m", Addresses: []string{"127.0.0.1:1"}}},
-		"a cluster": {Cluster: []string{"127.0.0.1:1"}},
-		"replicas":  {Cluster: []string{"127.0.0.1:1"}, WaitReplicas: 1},
-		"a server":  {Address: "127.0.0.1:1"},
-	} {
-		log := &logBuffer{}
-		c.Logger = log.logger()
-		open(t, c)
-		if got, want := strings.Contains(log.String(), "storage.wait_replicas"), what == "Sentinels" ||
-			what == "a cluster"; got != want {
-			t.Errorf("%s: warned %v, want %v: %s", what, got, want, log)
-		}
-	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package redis_test
 
 import (
@@ -351,32 +353,5 @@ func TestStore_ForeignValue(t *testing.T) {
 	}
 	if _, err := s.Put(t.Context(), "ada", []byte("v"), ""); !errors.Is(err, storelog.ErrChanged) {
 		t.Errorf("put: %v", err)
-	}
-}
-
-// Invalid settings are reported without connecting.
-func TestValidate(t *testing.T) {
-	t.Parallel()
-	for what, c := range map[string]redis.Config{
-		"nothing":           {},
-		"two ways":          {Address: "a:1", Cluster: []string{"b:1"}},
-		"no master":         {Sentinel: redis.Sentinel{Addresses: []string{"a:1"}}},
-		"no Sentinels":      {Sentinel: redis.Sentinel{Master: "m"}},
-		"cluster database":  {Cluster: []string{"a:1"}, Database: 1},
-		"negative database": {Address: "a:1", Database: -1},
-		"no password":       {Address: "a:1", User: "u"},
-		"a brace":           {Address: "a:1", Prefix: "a{b"},
-		"a long prefix":     {Address: "a:1", Prefix: strings.Repeat("x", 65)},
-		"replicas below 0":  {Address: "a:1", WaitReplicas: -1},
-		"too many replicas": {Address: "a:1", WaitReplicas: redis.MaxWaitReplicas + 1},
-		"too many":          {Cluster: make([]string, redis.MaxAddresses+1)},
-	} {
-		if err := c.Validate(); err == nil {
-			t.Errorf("%s: no error", what)
-		}
-		if s, err := redis.Open(t.Context(), c); err == nil {
-			_ = s.Close()
-			t.Errorf("%s: opened", what)
-		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package redistest runs real Redis servers on free ports for tests: standalone, as a cluster, or as a master with
 // replicas and Sentinels.
 package redistest
