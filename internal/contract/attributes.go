@@ -41,7 +41,7 @@ func (l AttributeLimits) MaxSealedBytes() int { return l.Bytes - SealOverheadByt
 func (l AttributeLimits) CheckSealedValueSizes(values session.Attributes) error {
 	for _, value := range values {
 		if len(value) > l.MaxSealedBytes() {
-			return ErrSealedValueTooLarge(len(value), l.MaxSealedBytes())
+			return errSealedValueTooLarge(len(value), l.MaxSealedBytes())
 		}
 	}
 	return nil
@@ -165,4 +165,12 @@ func checkDepth(name string, value []byte) error {
 		}
 	}
 	return nil
+}
+
+// errSealedValueTooLarge rejects a value that is too long to be sealed.
+func errSealedValueTooLarge(bytes, maxSize int) *session.Error {
+	return session.TooLarge(
+		"sealed_attributes", "a sealed value has at most %d bytes, this has %d; limits.attribute_kib raises that",
+		maxSize, bytes,
+	)
 }

@@ -140,14 +140,6 @@ func ErrAttributeQuotaExceeded(maxBytes int) *session.Error {
 			"limits.attributes_kib", session.MaxAttributes, maxBytes)
 }
 
-// ErrSealedValueTooLarge rejects a value that is too long to be sealed.
-func ErrSealedValueTooLarge(bytes, maxSize int) *session.Error {
-	return session.TooLarge(
-		"sealed_attributes", "a sealed value has at most %d bytes, this has %d; limits.attribute_kib raises that",
-		maxSize, bytes,
-	)
-}
-
 // ErrListOthersForbidden rejects listing other users' sessions.
 func ErrListOthersForbidden() *session.Error {
 	return &session.Error{
