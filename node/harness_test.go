@@ -187,7 +187,30 @@ func (c *testCluster) service(i int) contract.Call {
 	if err != nil && session.CodeOf(err) != session.CodeExists {
 		c.t.Fatalf("create service user: %v", err)
 	}
+	c.grantPolicies(i)
 	return c.login(i, "app", "service-password")
+}
+
+// grantPolicies lets the service, if it exists, act under all current policies. Its own sessions stay under "default".
+func (c *testCluster) grantPolicies(i int) {
+	c.t.Helper()
+	all, err := c.nodes[i].ListPolicies(c.t.Context(), operator)
+	if err != nil {
+		c.t.Fatalf("list policies: %v", err)
+	}
+	if len(all.Items) == 1 {
+		return
+	}
+	names := []string{session.DefaultPolicyName}
+	for _, p := range all.Items {
+		if p.Name != session.DefaultPolicyName {
+			names = append(names, p.Name)
+		}
+	}
+	_, err = c.nodes[i].UpdateUser(c.t.Context(), operator, "app", session.UserChange{Policies: &names})
+	if err != nil && session.CodeOf(err) != session.CodeNotFound {
+		c.t.Fatalf("grant policies to the service: %v", err)
+	}
 }
 
 func from(address string) contract.Call {

@@ -78,6 +78,7 @@ func TestLimits_ExactDuringLeaderLoss(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	c.grantPolicies(0)
 	var work sync.WaitGroup
 	var responded, midpoint atomic.Int64
 	for _, crowd := range all {

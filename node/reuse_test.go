@@ -134,7 +134,7 @@ func TestKeyReuse_ReportsFailedRevocation(t *testing.T) {
 		"use of a superseded key",
 		func(ctx context.Context) error { return failed(away.Peek(ctx, read(old))) },
 	)
-	h.awaitIn(t, "service.(*Service).resolveKey")
+	h.awaitIn(t, "access.(*Keys).resolve")
 	cancel()
 	if err := <-h.done; session.CodeOf(err) != session.CodeOutcomeUnknown {
 		t.Errorf("got %v, want %s", err, session.CodeOutcomeUnknown)

@@ -42,6 +42,7 @@ func (c *testCluster) policy(i int, name string, ch session.PolicyChange) {
 	if _, err := c.nodes[i].PutPolicy(c.t.Context(), contract.Call{Operator: true}, name, ch); err != nil {
 		c.t.Fatalf("put policy %s: %v", name, err)
 	}
+	c.grantPolicies(i)
 }
 
 func ptr[T any](v T) *T { return &v }
