@@ -101,10 +101,11 @@ func ValidatePolicyName(name string) error {
 	return nil
 }
 
-// validatePolicyChoices checks that each enumeration has one of its values.
+// validatePolicyChoices checks that each enumeration has one of its values. It leaves on_limit to
+// validatePolicyLimits: the state machine reports the first invalid field, so the order is part of the log format.
 func validatePolicyChoices(p session.Policy) error {
 	for _, f := range policyfield.All() {
-		if f.Kind != policyfield.Enum || slices.Contains(f.Choices, fmt.Sprint(f.Get(p))) {
+		if f.Kind != policyfield.Enum || f.Name == "on_limit" || slices.Contains(f.Choices, fmt.Sprint(f.Get(p))) {
 			continue
 		}
 		last := len(f.Choices) - 1
