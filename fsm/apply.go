@@ -66,8 +66,6 @@ func (m *Machine) beginEntry(index uint64, clockMS int64) {
 		s.arena.SetActiveSnapshotRange(oldest, newest)
 		s.arena.Reclaim(oldest)
 		s.registry.Expire()
-		s.tombstones.Expire(s.ClockMS)
-		s.bans.Expire(s.ClockMS)
 		if s.isServing() {
 			s.expireGracePeriods()
 			s.removeUnconfirmedSessions()
@@ -106,7 +104,7 @@ type removalRun struct {
 func (s *state) removeNext(r *removalRun) {
 	before := s.sessions.n
 	r.backlog = s.removeNextExpiredSession(r) || s.purgeNextRevoked(r)
-	removed := r.backlog || s.removeNextExpiredPlainKey() || s.dropOldestOrphanUser()
+	removed := r.backlog || s.applications.RemoveExpiredKey() || s.dropOldestOrphanUser()
 	r.budget -= max(1, before-s.sessions.n) // delegated sessions count too
 	r.done = !removed || r.budget <= 0
 }
@@ -258,12 +256,12 @@ func (s *state) dispatch(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	case *fsmpb.Command_DeclareKeys:
 		return s.declareKeys(k.DeclareKeys)
 	case *fsmpb.Command_Transact:
-		return s.applyRedisTransactions(k.Transact, r)
+		return s.transact(k.Transact, r)
 	case *fsmpb.Command_Classify:
-		s.applySessionDetectionResult(k.Classify, r)
+		s.classify(k.Classify, r)
 		return nil
 	case *fsmpb.Command_ImportKeys:
-		return s.importPlainKeys(k.ImportKeys)
+		return s.importKeys(k.ImportKeys)
 	case *fsmpb.Command_DelegateSession:
 		return s.delegateSession(k.DelegateSession, r)
 	case *fsmpb.Command_RedeemSiteCode:

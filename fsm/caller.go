@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -236,7 +237,7 @@ func (s *state) sessionRolesStillHeldByUser(r *sessionRec) uint8 {
 func commonRoles(a, b uint8) uint8 { return cmp.Or(impliedRoles(a)&impliedRoles(b)&(a|b), roleUser) }
 
 // applicationOfKey returns the application whose keyspace the session's key may access, or nil.
-func (s *state) applicationOfKey(r *sessionRec) *application {
+func (s *state) applicationOfKey(r *sessionRec) *appdb.Application {
 	if app := s.users.applications[r.user]; app != nil && s.sessionRolesStillHeldByUser(r)&roleService != 0 {
 		return app
 	}

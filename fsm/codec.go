@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/seal"
@@ -37,14 +38,14 @@ type storedRecordEncoder struct {
 	blob     func(mem.Ref) []byte
 	user     func(slot uint32) *userRec
 	policies [contract.MaxPolicies]string // names by index
-	spaces   []*sessionPrefixGroup
+	groups   appdb.PrefixGroups
 	owners   []*sessionOwnerNode
 }
 
 // newStoredRecordEncoder returns an encoder that is valid until the state changes.
 func (s *state) newStoredRecordEncoder() *storedRecordEncoder {
 	e := &storedRecordEncoder{
-		blob: s.arena.Get, user: s.users.recs.At, spaces: s.sessions.spaces, owners: s.sessions.nodes.all,
+		blob: s.arena.Get, user: s.users.recs.At, groups: s.applications.PrefixGroups(), owners: s.sessions.nodes.all,
 	}
 	for i, p := range s.policies.all() {
 		if p != nil {
@@ -119,13 +120,6 @@ func appendUint64s(out []byte, values ...uint64) []byte {
 		out = binary.LittleEndian.AppendUint64(out, v)
 	}
 	return out
-}
-
-func boolToByte(set bool) byte {
-	if set {
-		return 1
-	}
-	return 0
 }
 
 // readUint64At returns the i-th integer that appendUint64s wrote. Missing bytes count as zeros.

@@ -132,9 +132,7 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 	rec.flags |= sessionNeedsDevice
 	s.setOptionalFields(rec, x)
 	s.rotateKey(slot, &rotationRequest{successor: successor, device: true})
-	if s.events != nil {
-		s.emitSessionEvent(EventDeviceBound, slot, func(*Event) {})
-	}
+	s.emitSessionEvent(slot, Event{Kind: EventDeviceBound})
 	s.recordTouch(slot, false)
 	s.setSessionResult(slot, "", r)
 	return nil
@@ -201,9 +199,7 @@ func (s *state) reportSupersededKeyUse(slot uint32) {
 	}
 	x.device.reported = true
 	s.setOptionalFields(s.mutableSession(slot), x)
-	if s.events != nil {
-		s.emitSessionEvent(EventKeyRejected, slot, func(*Event) {})
-	}
+	s.emitSessionEvent(slot, Event{Kind: EventKeyRejected})
 }
 
 // DeviceBoundSession is what a node needs to verify a device proof for an active session.

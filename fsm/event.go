@@ -188,20 +188,22 @@ func parseAddress(b []byte) netip.Addr {
 	return netip.AddrFrom16([16]byte(b)).Unmap()
 }
 
-// emitSessionEvent emits an event about a stored session. finish sets the fields specific to the kind.
-func (s *state) emitSessionEvent(kind EventKind, slot uint32, finish func(*Event)) {
-	r := s.sessions.recs.At(slot)
-	e := Event{
-		Kind: kind, User: string(s.userName(r.user)), Session: r.id, Number: r.number,
-		Policy:  s.policies.byIndex[r.policy].Name,
-		Address: parseAddress(r.address[:]), Permanent: r.isPermanent(),
+// emitSessionEvent emits e with the fields that describe a stored session.
+func (s *state) emitSessionEvent(slot uint32, e Event) {
+	if s.events == nil {
+		return
 	}
+	r := s.sessions.recs.At(slot)
 	related := s.relationsOf(r)
+	e.User = string(s.userName(r.user))
+	e.Session, e.Number = r.id, r.number
+	e.Policy = s.policies.byIndex[r.policy].Name
+	e.Address = parseAddress(r.address[:])
+	e.Permanent = r.isPermanent()
 	e.Label, e.Parent = related.label, related.parent
 	if a := s.applicationOf(r); a != nil {
-		e.Application = a.Name
+		e.Application = a.Settings().Name
 	}
-	finish(&e)
 	s.events.add(e)
 }
 
@@ -219,7 +221,7 @@ func (s *state) emitRotationEvent(slot uint32, rot *rotationRequest) {
 	case rot.methods&methodService != 0:
 		kind, method = EventReauthenticated, "trusted"
 	}
-	s.emitSessionEvent(kind, slot, func(e *Event) { e.Method = method })
+	s.emitSessionEvent(slot, Event{Kind: kind, Method: method})
 }
 
 // emitLoginEvent emits the event for the outcome of a CreateSession.
@@ -360,21 +362,19 @@ func (s *state) emitPolicyEvent(before, after *session.Policy, version uint64) {
 	s.events.add(e)
 }
 
-// emitApplicationEvent emits the event for a created, changed or deleted application. a is nil for a deletion.
-func (s *state) emitApplicationEvent(before *session.Application, a *application, version uint64) {
+// emitApplicationEvent emits the event for a created, changed or deleted application.
+func (s *state) emitApplicationEvent(before, after *session.Application, version uint64) {
 	if s.events == nil {
 		return
 	}
-	e := Event{Kind: EventApplicationChanged, Version: version, ApplicationBefore: before}
-	if a != nil {
-		after := a.publicCopy()
-		e.User, e.ApplicationAfter = after.Name, &after
-	}
+	e := Event{Version: version, ApplicationBefore: before, ApplicationAfter: after}
 	switch {
 	case before == nil:
-		e.Kind = EventApplicationCreated
-	case a == nil:
+		e.Kind, e.User = EventApplicationCreated, after.Name
+	case after == nil:
 		e.Kind, e.User = EventApplicationDeleted, before.Name
+	default:
+		e.Kind, e.User = EventApplicationChanged, after.Name
 	}
 	s.events.add(e)
 }

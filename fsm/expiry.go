@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -41,10 +42,10 @@ type optionalSessionFields struct {
 	node             uint32  // with sessionNodeLocal: the owner's index in nodes
 	related          mem.Ref // with sessionRelated: its relations
 
-	// If the flag sessionInApplication is set: the value of the Redis key, which is freed with the session, and the index
-	// of the session's sessionPrefixGroup.
+	// If the flag sessionInApplication is set: the value of the Redis key, which is freed with the session, and the group
+	// that has its application, database and prefix.
 	value mem.Ref
-	space uint32
+	group appdb.GroupID
 
 	device deviceBindingFields // with sessionNeedsDevice
 }
@@ -56,7 +57,7 @@ func (s *state) optionalFieldsOf(r *sessionRec) optionalSessionFields {
 // appendTo encodes the fields that a session with these flags needs. An application's session fits a blob of 24 bytes.
 // References have a fixed size, because they differ between nodes and the accounted bytes must not.
 func (x optionalSessionFields) appendTo(b []byte, flags uint8) []byte {
-	b = appendUint64s(b, uint64(x.space)<<32|uint64(x.value))
+	b = appendUint64s(b, uint64(x.group)<<32|uint64(x.value))
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(x.idleMS)), uint64(x.windowMS))
 	if flags&flagsWithExtras&^(sessionInApplication|sessionIdleOverride) != 0 {
 		b = appendUint64s(b, uint64(x.activityMS), uint64(x.related)<<32|uint64(x.node))
@@ -71,7 +72,7 @@ func parseOptionalSessionFields(b []byte) (x optionalSessionFields) {
 	if len(b) == 0 {
 		return x
 	}
-	x.value, x.space = mem.Ref(binary.LittleEndian.Uint32(b)), binary.LittleEndian.Uint32(b[4:])
+	x.value, x.group = mem.Ref(binary.LittleEndian.Uint32(b)), appdb.GroupID(binary.LittleEndian.Uint32(b[4:]))
 	idle, idleBytes := binary.Uvarint(b[8:])
 	window, windowBytes := binary.Uvarint(b[8+idleBytes:])
 	x.idleMS, x.windowMS = int64(idle), int64(window)
@@ -427,8 +428,8 @@ func (s *state) nextDeadline() (int64, bool) {
 	if d, ok := s.policies.nextToExpire(); ok {
 		next = min(next, d.deadline)
 	}
-	if database, ok := s.users.expiries.Min(); ok {
-		next = min(next, database.at)
+	if at, ok := s.applications.NextExpiryMS(); ok {
+		next = min(next, at)
 	}
 	if grace, ok := s.sessions.graces.Min(); ok {
 		next = min(next, grace.ms)

@@ -91,16 +91,12 @@ func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
 // Running snapshots keep their frozen data.
 func (s *state) clearUsersSessionsAndPolicies() {
 	s.effects.emptied = true
-	s.listeners.notifyMissedEvents()
-	for _, ban := range s.pendingRevocationMarkers() {
-		s.putTombstone(ban)
-	}
+	s.registry.Clear() // first, because tables may read the sessions
 	s.initSessions()
 	s.users = userTable{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
 	s.initUsers()
 	s.policies = policyTable{}
 	s.arena = mem.Arena{}
-	s.registry.Clear()
 }
 
 // emitImportEvents emits events for the policies and limits that an import changed.
@@ -233,8 +229,8 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *sessio
 	s.events.setSystemActor()
 	for _, n := range sessions {
 		slot := s.insertSession(n, s.sessions.lastSeq+1)
-		if s.events != nil && !s.isAnonymous(s.sessions.recs.At(slot)) {
-			s.emitSessionEvent(EventSessionImported, slot, func(e *Event) { e.UserAgent = n.agent })
+		if !s.isAnonymous(s.sessions.recs.At(slot)) {
+			s.emitSessionEvent(slot, Event{Kind: EventSessionImported, UserAgent: n.agent})
 		}
 	}
 	table.SetCount(r, uint64(len(sessions)))
@@ -270,31 +266,24 @@ func (s *state) decodeSessionsNotYetImported(records []*fsmpb.StoredSession) ([]
 	return batch.sessions, nil
 }
 
-func (s *state) importPlainKeys(c *fsmpb.ImportKeys) *session.Error {
+func (s *state) importKeys(c *fsmpb.ImportKeys) *session.Error {
 	if err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); err != nil {
 		return err
 	}
-	keys := make([]importedKey, 1, 1+len(c.Keys))
-	for i, record := range c.Keys {
-		k, ok := s.parseImportedKey(record, keys[i])
-		if !ok {
-			return session.Invalid("keys", "are invalid")
-		}
-		keys = append(keys, k)
+	return s.applications.ImportKeys(c)
+}
+
+// removeRestoredRevokedSessions ends the session keys that a restore has brought back although this cluster had revoked
+// them.
+func (s *state) removeRestoredRevokedSessions() {
+	if !s.applications.HasBans() {
+		return
 	}
-	if slices.ContainsFunc(c.Tombstones, func(m *fsmpb.Tombstone) bool { _, ok := decodeTombstone(m); return !ok }) {
-		return session.Invalid("tombstones", "are invalid")
-	}
-	for _, m := range c.Tombstones {
-		if t, _ := decodeTombstone(m); s.tombstoneTableFor(t).Get(t.Key, s.ClockMS) == nil {
-			t.Value.number = 0 // sessions get new sequence numbers
-			s.putTombstone(t)
+	for slot, r := range s.sessionsInOrder() {
+		if r.belongsToApplication() && s.applications.IsBanned(r.key, string(s.userName(r.user))) {
+			s.removeSessionAndReportEnded(slot, CauseRevoked)
 		}
 	}
-	for _, k := range keys[1:] {
-		s.putPlainKey(k.app, k.db, k.item)
-	}
-	return nil
 }
 
 // inImportedRecord adds the kind of an invalid record to the reason.

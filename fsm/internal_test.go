@@ -90,9 +90,8 @@ func (m *Machine) SetFormatLevel(level uint32) { m.state.level = level }
 // EvictionOrder lists the sessions that an application loses at its memory quota.
 func (m *Machine) EvictionOrder(application string) (ids []session.ID) {
 	s := m.state
-	s.findApplication(application).evictionOrder.Ascend(func(rank evictionRank) bool {
-		ids = append(ids, s.sessions.recs.At(s.sessions.order.Find(rank.seq)).id)
-		return true
-	})
+	for seq := range s.applications.Find(application).EvictionOrder() {
+		ids = append(ids, s.sessions.recs.At(s.sessions.order.Find(seq)).id)
+	}
 	return ids
 }

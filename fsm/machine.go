@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/fsm/internal/table"
-	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -53,15 +53,18 @@ type Machine struct {
 	removalsPerEntry int
 	awaited          func(term uint64, origin string, incarnation uint64) bool
 	self             func() string
-	listeners        listenersByApp // guarded by mu
-	phase            atomic.Uint32  // copy of state.migration.phase for lock-free reads
+	observers        observers
+	phase            atomic.Uint32 // copy of state.migration.phase for lock-free reads
 }
 
 // New returns a machine in its initial state, which holds only the policy "default" from contract.DefaultPolicy.
 func New(o Options) *Machine {
 	m := &Machine{
-		state: newState(o.HashSeed), seed: o.HashSeed, removalsPerEntry: cmp.Or(o.EndsPerEntry, DefaultEndsPerEntry),
-		awaited: o.Awaited, self: o.Self, listeners: listenersByApp{},
+		seed:             o.HashSeed,
+		removalsPerEntry: cmp.Or(o.EndsPerEntry, DefaultEndsPerEntry),
+		awaited:          o.Awaited,
+		self:             o.Self,
+		observers:        observers{removed: o.Removed, listeners: appdb.Listeners{}},
 	}
 	if m.awaited == nil {
 		m.awaited = func(uint64, string, uint64) bool { return true }
@@ -69,11 +72,10 @@ func New(o Options) *Machine {
 	if m.self == nil {
 		m.self = func() string { return "" }
 	}
-	m.state.observers = observers{removed: o.Removed}
 	if o.Events {
-		m.state.events = &eventRecorder{}
+		m.observers.events = &eventRecorder{}
 	}
-	m.state.listeners = m.listeners
+	m.state = newState(m.seed, m.observers)
 	return m
 }
 
@@ -92,13 +94,11 @@ type state struct {
 	migration migrationState
 	arena     mem.Arena // the blobs of sessions and users
 	tables
-	registry         table.Registry
-	tombstones, bans *ttlmap.Map[tombstone]
+	registry table.Registry
 
 	// The rest is not replicated.
 	observers
 	snapshots mem.SnapshotTracker
-	listeners listenersByApp
 	quota     perEntryEvictionBudget
 	effects   entryEffects
 
@@ -111,8 +111,9 @@ type state struct {
 
 // observers learn of changes to the state. They outlive a restore.
 type observers struct {
-	events  *eventRecorder // nil = events are disabled
-	removed func(session.ID, SessionEndCause)
+	events    *eventRecorder // nil = events are disabled
+	removed   func(session.ID, SessionEndCause)
+	listeners appdb.Listeners // guarded by Machine.mu
 }
 
 // entryEffects collects what the commands of the current entry add to its ApplyResult.
@@ -122,17 +123,20 @@ type entryEffects struct {
 }
 
 // newState returns the initial state, which holds only the policy "default".
-func newState(seed uint64) *state {
-	s := emptyState(seed)
+func newState(seed uint64, o observers) *state {
+	s := emptyState(seed, o)
 	s.level, s.history = 1, 1
 	s.policies.add(newPolicy(contract.DefaultPolicy(), &s.sessions))
 	return s
 }
 
-func emptyState(seed uint64) *state {
-	s := &state{Env: table.Env{Hasher: mem.Hasher(seed)}, limits: session.ClusterLimits{OnLimit: session.OnLimitReject}}
+func emptyState(seed uint64, o observers) *state {
+	s := &state{
+		Env:       table.Env{Hasher: mem.Hasher(seed)},
+		limits:    session.ClusterLimits{OnLimit: session.OnLimitReject},
+		observers: o,
+	}
 	s.registerTables()
-	s.bans = table.NewMap[tombstone](&s.Env, ttlmap.ByExpiry)
 	s.initSessions()
 	s.initUsers()
 	return s

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
-	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -345,16 +344,8 @@ func (s *state) isExportable(slot uint32) bool {
 }
 
 // ExportTombstones returns the tombstones and bans, including the bans of revoked sessions that await removal.
-func (m *Machine) ExportTombstones() (all []*fsmpb.Tombstone) {
-	for _, table := range []*ttlmap.Map[tombstone]{m.state.tombstones, m.state.bans} {
-		for t := range table.Freeze() {
-			all = append(all, encodeTombstone(t))
-		}
-	}
-	for _, ban := range m.state.pendingRevocationMarkers() {
-		all = append(all, encodeTombstone(&ban))
-	}
-	return all
+func (m *Machine) ExportTombstones() []*fsmpb.Tombstone {
+	return m.state.applications.ExportTombstones()
 }
 
 // isImportingSealKey reports whether a seal key came with the import that is in progress.

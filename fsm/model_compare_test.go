@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -504,6 +505,9 @@ func compareUsers(t *testing.T, got *fsm.Machine, m *model) {
 func withoutMessages(r *fsmpb.Result) *fsmpb.Result {
 	for _, out := range r.GetTransact().GetOutcomes() {
 		out.Loaded = nil
+		if strings.HasPrefix(out.Error, malformedOperation+": ") {
+			out.Error = malformedOperation
+		}
 	}
 	if f := r.Rejection; f != nil {
 		f.Message, f.Outdated = "", fsmpb.Outdated_OUTDATED_UNSPECIFIED

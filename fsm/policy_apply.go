@@ -69,7 +69,7 @@ func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Er
 		return contract.ErrNoSuchPolicy()
 	case c.ExpectedVersion != nil && *c.ExpectedVersion != p.Version:
 		return contract.ErrVersionMismatch("policy")
-	case c.Name == session.DefaultPolicyName || p.hasUsersOrSessions() || s.policyUsedByApplication(c.Name):
+	case c.Name == session.DefaultPolicyName || p.hasUsersOrSessions() || s.applications.UsesPolicy(c.Name):
 		return errPolicyInUse()
 	default:
 		s.policies.remove(index)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -183,7 +184,7 @@ func (s *state) sessionIDAt(slot uint32) []byte { return s.sessions.recs.At(slot
 // enforceAppQuotas evicts sessions of an application until one more fits under the limits on session counts. No limit
 // rejects the session, because libraries hide that error: if the application has nothing to evict, it exceeds the
 // limit. user is 0 for a user without sessions; hasUser is false for an anonymous session.
-func (s *state) enforceAppQuotas(app *application, user uint32, policy uint8, hasUser bool) {
+func (s *state) enforceAppQuotas(app *appdb.Application, user uint32, policy uint8, hasUser bool) {
 	l := loginRequest{policy: policy}
 	if hasUser {
 		l.user = user
@@ -216,15 +217,15 @@ func (v evictAnonymousFirstScope) evictionVictim(o session.OnLimit) uint32 {
 
 // countAnonymousSessions counts the anonymous sessions in the set and returns the oldest.
 func (v evictAnonymousFirstScope) countAnonymousSessions() (count int, oldest uint32) {
-	for _, a := range v.s.users.applications {
+	for a := range v.s.applications.All() {
 		n, first := v.countAnonymousSessionsOfApp(a)
 		count, oldest = count+n, v.s.olderSession(oldest, first)
 	}
 	return count, oldest
 }
 
-func (v evictAnonymousFirstScope) countAnonymousSessionsOfApp(a *application) (count int, oldest uint32) {
-	owner := v.s.findUser(a.anonymousOwner)
+func (v evictAnonymousFirstScope) countAnonymousSessionsOfApp(a *appdb.Application) (count int, oldest uint32) {
+	owner := v.s.findUser(a.AnonymousOwner())
 	for index, p := range v.s.policies.all() {
 		if p == nil || owner == 0 {
 			continue
@@ -250,7 +251,7 @@ func (l sessionLimit) anonymousSessionCount() (count int) {
 // anonymous sessions, of this or any other application, fill the limit.
 type appEvictionScope struct {
 	evictAnonymousFirstScope
-	app     *application
+	app     *appdb.Application
 	hasUser bool // the new session belongs to a user
 	limit   int
 }
@@ -262,20 +263,9 @@ func (v appEvictionScope) evictionVictim(session.OnLimit) (oldest uint32) {
 	if others, _ := v.countAnonymousSessions(); v.count()-others < v.limit {
 		return 0
 	}
-	s := v.s
-	for _, i := range v.app.spaces {
-		// Limit the search per prefix group, not in total: the groups' order differs between nodes, and the result must not.
-		skipped := 0
-		s.sessions.spaces[i].sessions.Ascend(func(seq uint64) bool {
-			if slot := s.sessions.order.Find(seq); v.has(s.sessions.recs.At(slot)) {
-				oldest = s.olderSession(oldest, slot)
-				return false
-			}
-			skipped++
-			return skipped < maxSkippedSessions
-		})
-	}
-	return oldest
+	sessions := &v.s.sessions
+	isCounted := func(seq uint64) bool { return v.has(sessions.recs.At(sessions.order.Find(seq))) }
+	return sessions.order.Find(v.s.applications.OldestSession(v.app, maxSkippedSessions, isCounted))
 }
 
 // maxSkippedSessions bounds the search for a victim among sessions that an application created under a previous policy.

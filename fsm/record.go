@@ -106,8 +106,8 @@ func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
 	}
 	out.Info, out.GroupsExpiryMS = s.effectiveUserInfo(r, related.claims)
 	if a := s.applicationOf(r); a != nil {
-		out.Application = a.Name
-		out.Anonymous = out.User == a.anonymousOwner
+		out.Application = a.Settings().Name
+		out.Anonymous = out.User == a.AnonymousOwner()
 		if out.Anonymous {
 			out.User = ""
 		}

@@ -325,9 +325,7 @@ func (s *state) createDelegatedSession(
 	// A copy, so that a thief who has delegated does not gain the user's later reauthentications.
 	s.setKeyHistory(slot, &keyHistory{authMS: min(s.lastAuthMS(&parentRec), s.ClockMS)})
 	s.activity.CountLogin()
-	if s.events != nil {
-		s.emitSessionEvent(EventLogin, slot, func(e *Event) { e.Method, e.UserAgent = "delegation", c.UserAgent })
-	}
+	s.emitSessionEvent(slot, Event{Kind: EventLogin, Method: "delegation", UserAgent: c.UserAgent})
 	return slot
 }
 

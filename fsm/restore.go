@@ -22,17 +22,15 @@ import (
 // bounded extra memory, so the old state is kept on error. The error for an invalid record names its position and kind,
 // the field and the reason.
 func (m *Machine) Restore(r io.Reader) error {
-	b := &snapshotRestorer{state: emptyState(m.seed)}
+	b := &snapshotRestorer{state: emptyState(m.seed, m.observers)}
 	if err := b.readSnapshot(r); err != nil {
 		return fmt.Errorf("restore state: %w", err)
 	}
-	b.observers = m.state.observers
-	b.listeners = m.listeners
 	m.withWriteLock(func() {
 		m.state = b.state
 		m.phase.Store(uint32(b.migration.phase))
 		m.restores++
-		m.listeners.notifyMissedEvents()
+		m.observers.listeners.NotifyGap()
 	})
 	return nil
 }
@@ -112,8 +110,6 @@ func (b *snapshotRestorer) restoreHeader(record []byte) *session.Error {
 	}
 	decoders[block.Users] = b.restoreUser
 	decoders[block.Sessions] = b.restoreSession
-	decoders[block.Keys] = table.NewDecoder(b.restoreKey)
-	decoders[block.Tombstones] = table.NewDecoder(b.restoreTombstone)
 	b.decoders = decoders
 	return nil
 }
@@ -217,23 +213,6 @@ func (b *snapshotRestorer) restoreSession(record []byte) *session.Error {
 		return check.That("user", b.hasRevokedSessionsToPurge(u), "has revoked the session, but is not queued for a purge")
 	}
 	return check.That("user", !u.isDisabled(), "is disabled, but the session is not revoked")
-}
-
-func (b *snapshotRestorer) restoreKey(m *fsmpb.StoredKey) *session.Error {
-	k, ok := b.parseImportedKey(m, importedKey{})
-	if !ok || k.duplicate {
-		return session.Invalid("record", "is invalid")
-	}
-	b.putPlainKey(k.app, k.db, k.item)
-	return nil
-}
-
-func (b *snapshotRestorer) restoreTombstone(m *fsmpb.Tombstone) *session.Error {
-	t, ok := decodeTombstone(m)
-	if !ok || m.Seq > b.lastSeq {
-		return session.Invalid("record", "is invalid")
-	}
-	return table.RestoreEntry(b.tombstoneTableFor(t), t, contract.MaxTombstones)
 }
 
 // finish runs the checks that need the complete state, and rebuilds the purge queue and the list of orphans.

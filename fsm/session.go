@@ -6,7 +6,6 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
-	"github.com/hydrastore/hydrastore/fsm/internal/ttlmap"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -46,20 +45,18 @@ type sessionIndexPositions struct {
 
 // sessionTable holds the stored sessions and all their indexes.
 type sessionTable struct {
-	recs         mem.Pool[uint32, sessionRec]
-	links        mem.Array[uint32, sessionIndexPositions]
-	siblings     mem.Pool[uint32, sessionIndexNode]
-	byKey        mem.Table[uint32]
-	byRetired    mem.Table[uint32] // one entry per retired key
-	byID         mem.Table[uint32]
-	byAddress    mem.Table[uint32] // maps a client network to the root of the tree of its sessions
-	order        mem.SeqIndex[uint32]
-	nodes        sessionOwnerNodeTable // that own sessions
-	spaces       []*sessionPrefixGroup
-	spaceIndexes map[prefixGroupKey]uint32
-	delegated    map[uint32][]uint32 // delegated sessions by parent slot, in creation order
-	identities   *btree.BTreeG[providerIdentityIndexEntry]
-	graces       *btree.BTreeG[sessionDueTime]
+	recs       mem.Pool[uint32, sessionRec]
+	links      mem.Array[uint32, sessionIndexPositions]
+	siblings   mem.Pool[uint32, sessionIndexNode]
+	byKey      mem.Table[uint32]
+	byRetired  mem.Table[uint32] // one entry per retired key
+	byID       mem.Table[uint32]
+	byAddress  mem.Table[uint32] // maps a client network to the root of the tree of its sessions
+	order      mem.SeqIndex[uint32]
+	nodes      sessionOwnerNodeTable // that own sessions
+	delegated  map[uint32][]uint32   // delegated sessions by parent slot, in creation order
+	identities *btree.BTreeG[providerIdentityIndexEntry]
+	graces     *btree.BTreeG[sessionDueTime]
 	// the sessions from identity providers, by their next revalidation and by the expiry of their claims
 	due, unconfirmed *btree.BTreeG[sessionDueTime]
 	lastSeq          uint64
@@ -69,13 +66,12 @@ type sessionTable struct {
 	permanentRevoked int // covered by a bulk revocation, permanent
 }
 
-// initSessions discards all sessions, tombstones and used logout tokens. Sequence numbers continue.
+// initSessions discards all sessions. Sequence numbers continue.
 func (s *state) initSessions() {
 	s.sessions = sessionTable{
 		lastSeq: s.sessions.lastSeq, graces: newDueTimeQueue(), identities: newProviderIdentityIndex(),
-		due: newDueTimeQueue(), unconfirmed: newDueTimeQueue(), spaceIndexes: map[prefixGroupKey]uint32{},
+		due: newDueTimeQueue(), unconfirmed: newDueTimeQueue(),
 	}
-	s.tombstones = ttlmap.New[tombstone](ttlmap.ByExpiry, s.Hasher, &s.SnapshotGen)
 }
 
 // newSession returns a record that is created and used now. It takes the user's next session number.
@@ -144,7 +140,7 @@ func (s *state) storeSession(rec sessionRec) uint32 {
 	s.addToAddressIndex(slot, rec.address)
 	s.scheduleExpiry(slot)
 	s.indexKeyHistory(slot)
-	s.addToPrefixGroup(&rec)
+	sessionKeys{s}.stored(slot)
 	s.indexRelations(slot)
 	s.scheduleDeviceBindingDeadline(slot)
 	ss.lastSeq = rec.seq
@@ -160,17 +156,13 @@ func (s *state) removeSession(slot uint32, cause SessionEndCause) {
 	rec := *ss.recs.At(slot)
 	if !s.isAnonymous(&rec) {
 		s.activity.CountEnd(int(cause))
-		if s.events != nil {
-			s.emitSessionEvent(EventSessionEnded, slot, func(e *Event) { e.Cause = cause })
-		}
+		s.emitSessionEvent(slot, Event{Kind: EventSessionEnded, Cause: cause})
 	}
 	if s.removed != nil {
 		s.removed(rec.id, cause)
 	}
-	s.storeTombstoneAndRevocationMarker(&rec, cause)
-	s.notifySessionRemoval(&rec, cause)
+	sessionKeys{s}.ended(slot, cause)
 	s.unindexRelations(slot)
-	s.removeFromPrefixGroup(&rec)
 	s.freeDeviceBinding(slot)
 	s.adjustSessionCounts(&rec, -1)
 	s.unscheduleExpiry(slot)

@@ -1,18 +1,16 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -184,10 +182,6 @@ func (s *state) setSessionIdleTimeout(slot uint32, idle time.Duration) {
 	s.scheduleExpiry(slot)
 }
 
-// MaxBatchTouches bounds the touches of a TouchBatch, which holds the state's lock and has at most 176 KiB. It is part
-// of the log format.
-const MaxBatchTouches = 512
-
 func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 	if err := check.Count("touches", len(c.Touches), MaxBatchTouches); err != nil {
 		return err
@@ -210,7 +204,7 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 			s.advanceTimers(slot, false, min(t.UsedMs, s.ClockMS)) // session keys store no separate activity
 		}
 		if t.Timestamps != nil {
-			s.updateTimestamps(slot, t.Timestamps)
+			s.applications.UpdateTimestamps(sessionKeys{s}.describe(slot), t.Timestamps)
 		}
 	}
 	return nil
@@ -221,7 +215,7 @@ func checkTouch(t *fsmpb.Touch) *session.Error {
 		check.SessionID("id", t.Id),
 		check.That("used_ms", t.UsedMs > 0, "is not positive"),
 		check.OptionalLen("key_hash", t.KeyHash, len(session.KeyHash{})),
-		check.That("timestamps", t.Timestamps == nil || validTimestampUpdate(t.Timestamps), "are invalid"),
+		check.Within("timestamps", appdb.CheckTimestampUpdate(t.Timestamps)),
 	)
 }
 
@@ -243,78 +237,4 @@ func (s *state) findTouched(t *fsmpb.Touch) uint32 {
 // inheritedTimer reports whether a session key still runs on the TTL of the session that it replaced.
 func (r *sessionRec) inheritedTimer() bool {
 	return r.belongsToApplication() && r.lastUseMS < r.createdMS
-}
-
-// Bounds of a TimestampUpdate. They are part of the log format.
-const (
-	maxTimestampChanges    = 2
-	maxTimestampBytes      = 32
-	maxTimestampFieldBytes = 64
-)
-
-func validTimestampUpdate(u *fsmpb.TimestampUpdate) bool {
-	return len(u.Field) <= maxTimestampFieldBytes && len(u.Digest) == sha256.Size &&
-		len(u.Changes) > 0 && len(u.Changes) <= maxTimestampChanges &&
-		allValid(u.Changes, func(c *fsmpb.TimestampChange) bool {
-			return len(c.New) <= maxTimestampBytes && len(c.Old) == len(c.New) && bytes.Compare(c.Old, c.New) < 0
-		})
-}
-
-// updateTimestamps applies u to the session key in slot. It emits no notification and aborts no watching transaction,
-// because the save was acknowledged before any WATCH that is in effect.
-func (s *state) updateTimestamps(slot uint32, u *fsmpb.TimestampUpdate) {
-	r := s.sessions.recs.At(slot)
-	if s.storedValue(r).OriginalLen() > maxRewriteBytes { // it has grown since the save
-		return
-	}
-	o := s.newOverlay(s.applicationOf(r), s.ClockMS, 0)
-	o.tx = &fsmpb.Transaction{}
-	c := o.loadKey(s.redisKeyOf(r))
-	text, ok := advanceTimestamps(stringOrField(c.Value, string(u.Field)), u)
-	if !ok {
-		return
-	}
-	if hash, isHash := c.Value.(keyspace.Hash); isHash {
-		c.Value = hash.With(string(u.Field), text)
-	} else {
-		c.Value = keyspace.String(text)
-	}
-	if o.validateSession(c) != nil {
-		return
-	}
-	r = s.mutableSession(slot)
-	s.removeFromPrefixGroup(r)
-	o.setSessionValueAndTTL(r, c, c.session.sessionTTL)
-	s.addToPrefixGroup(r)
-}
-
-// stringOrField returns a string value or a field of a hash, and "" for other types and missing fields.
-func stringOrField(v keyspace.Value, field string) string {
-	if hash, ok := v.(keyspace.Hash); ok {
-		text, _ := hash.Get(field)
-		return text
-	}
-	text, _ := v.(keyspace.String)
-	return string(text)
-}
-
-// advanceTimestamps returns the text that u saved. ok is false if another write has changed other bytes of stored, or
-// has set a timestamp back or further ahead.
-func advanceTimestamps(stored string, u *fsmpb.TimestampUpdate) (saved string, ok bool) {
-	text := []byte(stored)
-	for _, c := range u.Changes {
-		if uint64(c.Offset)+uint64(len(c.New)) > uint64(len(text)) {
-			return "", false
-		}
-		timestamp := text[c.Offset:][:len(c.New)]
-		if bytes.Compare(timestamp, c.Old) < 0 || bytes.Compare(timestamp, c.New) > 0 {
-			return "", false
-		}
-		copy(timestamp, c.New)
-	}
-	return string(text), sha256.Sum256(text) == [sha256.Size]byte(u.Digest)
-}
-
-func allValid[T any](all []T, valid func(T) bool) bool {
-	return !slices.ContainsFunc(all, func(v T) bool { return !valid(v) })
 }

@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/compress"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
 	"github.com/hydrastore/hydrastore/internal/contract"
-	"github.com/hydrastore/hydrastore/internal/keyspace"
 	"github.com/hydrastore/hydrastore/session"
 )
 
@@ -41,9 +41,9 @@ func (e *storedRecordEncoder) encodeSession(r *sessionRec, m *fsmpb.StoredSessio
 		m.Node = e.owners[x.node].id
 	}
 	if r.belongsToApplication() {
-		in := e.spaces[x.space]
+		at := e.groups.Location(x.group)
 		m.Value = &fsmpb.StoredValue{
-			Application: e.userName(in.app.user), Database: uint32(in.database), Prefix: in.prefix,
+			Application: at.Application, Database: uint32(at.DB), Prefix: at.Prefix,
 			Value: compress.Value(e.blob(x.value)).Decode(),
 		}
 	}
@@ -75,7 +75,7 @@ type decodedSession struct {
 	agent, node string
 	attributes  []byte
 	deviceKeys  []byte
-	space       prefixGroupKey // of an application's session
+	location    appdb.Location // of an application's session
 	value       []byte
 }
 
@@ -260,25 +260,17 @@ func (n *decodedSession) decodeValue(s *state, m *fsmpb.StoredSession) *session.
 	if v == nil {
 		return nil
 	}
-	a := s.findApplication(v.Application)
-	hasNativeFields := n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0
-	switch {
-	case a == nil:
-		return session.Invalid("application", "does not exist")
-	case v.Database >= keyspace.Databases:
-		return session.Invalid("prefix", "is in database %d, which clients cannot select", v.Database)
-	case len(v.Prefix) > contract.MaxPrefixBytes:
-		return check.LenRange("prefix", v.Prefix, 0, contract.MaxPrefixBytes)
-	case !isValidValueBlob(v.Value):
-		return session.Invalid("value", "is malformed or too large")
-	case m.AttributesVersion > s.version:
-		return session.Invalid("value", "has a version above the cluster's")
-	case hasNativeFields:
-		return session.Invalid("value", "is set for a session with attributes, retired keys or other options of a login")
-	case a.tables[v.Database].Get(n.rec.key) != nil:
-		return session.Invalid("key_hash", "is also that of a plain key")
+	hasLoginOptions := n.rec.flags&^sessionIdleOverride != 0 || len(m.Attributes) > 0 || len(m.Retired) > 0
+	err := cmp.Or(
+		s.applications.CheckValueRecord(v, n.rec.key),
+		check.That("value", m.AttributesVersion <= s.version, "has a version above the cluster's"),
+		check.That("value", !hasLoginOptions, "is set for a session with attributes, retired keys or options of a login"),
+	)
+	if err != nil {
+		return err
 	}
-	n.space, n.value = prefixGroupKey{a.user, uint8(v.Database), v.Prefix}, v.Value
+	n.location = appdb.Location{Application: v.Application, DB: int(v.Database), Prefix: v.Prefix}
+	n.value = v.Value
 	n.rec.flags |= sessionInApplication
 	return nil
 }
@@ -429,7 +421,7 @@ func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
 	x.device.keys = s.arena.Put(n.deviceKeys)
 	if rec.belongsToApplication() {
 		x.value = s.putValue(n.value)
-		x.space = s.ensurePrefixGroup(s.users.applications[n.space.user], n.space.database, n.space.prefix)
+		x.group = s.applications.EnsureGroup(n.location)
 	}
 	if n.node != "" {
 		x.node = s.ensureOwnerNodeIndex(n.node)

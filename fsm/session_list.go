@@ -120,8 +120,8 @@ func (l *sessionListing) resolveFilter(f session.Filter) bool {
 		l.matches = append(l.matches, func(r *sessionRec) bool { return r.policy == index })
 	}
 	if f.Application != "" {
-		a := s.findApplication(f.Application)
-		if a == nil || a.sessions == 0 {
+		a := s.applications.Find(f.Application)
+		if a == nil || a.SessionCount() == 0 {
 			return false
 		}
 		l.matches = append(l.matches, func(r *sessionRec) bool { return s.applicationOf(r) == a })

@@ -103,9 +103,8 @@ func (s *state) setLastUse(slot uint32, timestamp int64) {
 	if shared {
 		rest = addresses.remove(root, slot)
 	}
-	s.removeFromEvictionOrder(rec)
+	sessionKeys{s}.used(slot, timestamp)
 	rec.lastUseMS = timestamp
-	s.addToEvictionOrder(rec)
 	if userHasOthers {
 		*userRoot = users.insert(*userRoot, slot)
 	}

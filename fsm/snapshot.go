@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"iter"
 	"slices"
 	"sync/atomic"
 
@@ -22,7 +23,6 @@ type Snapshot struct {
 	encoder  *storedRecordEncoder
 	users    mem.FrozenArray[uint32, userRec]
 	sessions mem.FrozenArray[uint32, sessionRec]
-	tables   []databaseSnapshot
 
 	accountCount, sessionCount int
 
@@ -40,7 +40,6 @@ func (m *Machine) Snapshot() *Snapshot {
 		encoder:      s.newStoredRecordEncoder(),
 		users:        s.users.recs.Freeze(),
 		sessions:     s.sessions.recs.Freeze(),
-		tables:       s.snapshotDatabases(),
 		accountCount: s.users.accounts.Len(),
 		sessionCount: s.sessions.n,
 		tracker:      &s.snapshots,
@@ -50,10 +49,6 @@ func (m *Machine) Snapshot() *Snapshot {
 	snap.encoder.blob = arena.Get
 	snap.encoder.user = snap.users.At
 	snap.sections = append(s.registry.Freeze(snap.header), snap.userSection(), snap.sessionSection())
-	snap.sections = append(snap.sections,
-		table.NewSection(block.Keys, snap.Keys(), func(k *fsmpb.StoredKey) *fsmpb.StoredKey { return k }),
-		table.NewSection(block.Tombstones, s.tombstones.Freeze(), encodeTombstone),
-		table.NewSection(block.Tombstones, s.bans.Freeze(), encodeTombstone))
 	slices.SortStableFunc(snap.sections, func(a, b table.Section) int { return cmp.Compare(a.Kind, b.Kind) })
 	return snap
 }
@@ -95,6 +90,18 @@ func (s *Snapshot) AccountCount() int { return s.accountCount }
 
 // SessionCount returns how many sessions the snapshot holds, including expired ones.
 func (s *Snapshot) SessionCount() int { return s.sessionCount }
+
+// Keys iterates over the plain keys of all applications, in the records that ImportKeys takes. The caller owns them.
+func (s *Snapshot) Keys() iter.Seq[*fsmpb.StoredKey] {
+	keys := s.sections[slices.IndexFunc(s.sections, func(section table.Section) bool { return section.Kind == block.Keys })]
+	return func(yield func(*fsmpb.StoredKey) bool) {
+		for record := range keys.Records {
+			if !yield(record.(*fsmpb.StoredKey)) {
+				return
+			}
+		}
+	}
+}
 
 // WriteTo streams the snapshot. It runs concurrently with Apply and never blocks it. It needs 16 bytes of memory per
 // session to sort the sessions.
@@ -176,8 +183,7 @@ func (s *Snapshot) sessionEvent(r *sessionRec) (e Event, active bool) {
 		UserAgent: string(s.encoder.blob(r.agent)), Permanent: r.isPermanent(), Policy: s.encoder.policies[r.policy],
 	}
 	if r.belongsToApplication() {
-		e.Application = s.encoder.userName(
-			s.encoder.spaces[parseOptionalSessionFields(s.encoder.blob(r.extras)).space].app.user)
+		e.Application = s.encoder.groups.Location(parseOptionalSessionFields(s.encoder.blob(r.extras)).group).Application
 	}
 	return e, e.Application == "" || e.User != e.Application+username.RealmSeparator
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/hydrastore/hydrastore/fsm/internal/activity"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/budget"
 	"github.com/hydrastore/hydrastore/fsm/internal/challenge"
 	"github.com/hydrastore/hydrastore/fsm/internal/declaredkey"
@@ -18,6 +19,7 @@ import (
 // restores them.
 type tables struct {
 	activity     *activity.Table
+	applications *appdb.Table
 	budget       *budget.Table
 	challenges   *challenge.Table
 	declaredKeys *declaredkey.Table
@@ -34,6 +36,7 @@ func (s *state) registerTables() {
 	r, env := &s.registry, &s.Env
 	s.activity = table.Register(r, activity.New(env, causeNames[:], func() int { return s.sessions.n }))
 	s.budget = table.Register(r, budget.New(env))
+	s.applications = table.Register(r, appdb.New(env, sessionKeys{s}, s.budget, s.listeners))
 	s.challenges = table.Register(r, challenge.New(env))
 	s.declaredKeys = table.Register(r, &declaredkey.Table{})
 	s.idempotency = table.Register(r, idempotency.New(env))

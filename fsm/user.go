@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
@@ -154,8 +155,7 @@ type userTable struct {
 
 	orphans *btree.BTreeG[orphanUser]
 
-	applications map[uint32]*application           // by the slots of their accounts
-	expiries     *btree.BTreeG[databaseNextExpiry] // of their plain keys
+	applications map[uint32]*appdb.Application // by the slots of their accounts
 
 	// floor is where session numbering starts for a new user record. It is at least the highest session number of any
 	// removed user, so numbers are never reused.
@@ -175,7 +175,6 @@ type accountIndexKey struct {
 const accountsDegree = 32
 
 func (s *state) initUsers() {
-	s.users.expiries = btree.NewG(accountsDegree, databaseNextExpiry.less)
 	name := func(k accountIndexKey) []byte {
 		if k.slot == 0 {
 			return k.probe
@@ -183,7 +182,7 @@ func (s *state) initUsers() {
 		return s.userName(k.slot)
 	}
 	s.users.orphans = newOrphanIndex()
-	s.users.applications = map[uint32]*application{}
+	s.users.applications = map[uint32]*appdb.Application{}
 	byName := func(a, b accountIndexKey) bool { return bytes.Compare(name(a), name(b)) < 0 }
 	s.users.accounts, s.users.enrolled = btree.NewG(accountsDegree, byName), btree.NewG(accountsDegree, byName)
 }

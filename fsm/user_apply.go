@@ -90,7 +90,7 @@ func (s *state) checkPutUserMode(c *fsmpb.PutUser, slot uint32, by caller) *sess
 
 // isKnownWithoutAccount reports whether a user has an active session, or can get one from an application.
 func (s *state) isKnownWithoutAccount(slot uint32, name string) bool {
-	return s.hasActiveSession(slot) || s.isInApplicationRealm(name)
+	return s.hasActiveSession(slot) || s.applications.HasRealmOf(name)
 }
 
 // checkUserChange checks a change against the kind of user and the other users. slot is 0 without a record.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/reject"
@@ -36,18 +37,9 @@ func (e *storedRecordEncoder) encodeUser(u *userRec, m *fsmpb.StoredUser) *fsmpb
 		m.Account.Email, m.Account.Groups = info.Email, info.Groups
 	} else if u.details != 0 {
 		m.Account.Application = &fsmpb.StoredApplication{}
-		_ = m.Account.Application.UnmarshalVT(e.blob(u.details)) // application.encode wrote it
+		_ = m.Account.Application.UnmarshalVT(e.blob(u.details)) // AppSettings.Encode wrote it
 	}
 	return m
-}
-
-// encode returns a marshalled fsmpb.StoredApplication.
-func (a *application) encode() []byte {
-	out, _ := (&fsmpb.StoredApplication{
-		Settings: AppSettingsToProto(a.Application), Salt: a.salt[:], CreatedMs: a.CreatedAt.UnixMilli(),
-		Generation: a.generation, Reclassifying: a.reclassifying,
-	}).MarshalVT() // fails only for a wrong buffer size
-	return out
 }
 
 // decodedUser is a valid stored user that is not inserted yet.
@@ -57,7 +49,7 @@ type decodedUser struct {
 	policies, preferences    []byte
 	factors, sites           []byte
 	info                     encodedUserInfo
-	application              *application // may be nil
+	application              *AppSettings // may be nil
 }
 
 func (s *state) decodeUser(m *fsmpb.StoredUser, b recordDecodeLimits) (u decodedUser, err *session.Error) {
@@ -140,22 +132,17 @@ func (s *state) checkStoredAccount(m *fsmpb.StoredAccount) *session.Error {
 	)
 }
 
-func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*application, *session.Error) {
-	a := newApplication(name, m.Settings, m.CreatedMs)
-	_, p := s.policies.find(a.Policy)
-	err := cmp.Or(
+func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*AppSettings, *session.Error) {
+	settings, err := appdb.DecodeSettings(name, m)
+	_, p := s.policies.find(settings.Policy)
+	err = cmp.Or(err,
 		check.That("policy", p != nil, "does not exist"),
-		check.Len("salt", m.Salt, len(a.salt)),
-		check.Time("created_ms", m.CreatedMs),
-		invalidField("settings", contract.ValidateApplication(a.Application)),
+		invalidField("settings", contract.ValidateApplication(settings.Application)),
 	)
 	if err != nil {
 		return nil, session.Invalid("application", "%s: %s", err.Field, err.Message)
 	}
-	a.salt = [32]byte(m.Salt)
-	a.generation = max(m.Generation, 1)
-	a.reclassifying = m.Reclassifying
-	return a, nil
+	return settings, nil
 }
 
 // checkUserCapacity checks that the state has room for more users, and for the applications among them.
@@ -163,7 +150,7 @@ func (s *state) checkUserCapacity(users ...decodedUser) *session.Error {
 	if s.users.accounts.Len()+s.users.shells+len(users) > maxSessions {
 		return reject.ClusterLimit("users")
 	}
-	applications := len(s.users.applications)
+	applications := s.applications.Len()
 	for _, u := range users {
 		if u.application != nil {
 			applications++
@@ -188,8 +175,7 @@ func (s *state) insertUser(u *decodedUser, serial uint64) uint32 {
 	s.setSecondFactors(&rec, u.factors)
 	slot := s.storeUser(rec, []byte(u.name))
 	if u.application != nil {
-		u.application.user = slot
-		s.writeApplicationToAccount(u.application)
+		s.addApplication(slot, u.application)
 	}
 	return slot
 }

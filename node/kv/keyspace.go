@@ -154,12 +154,12 @@ func (k *authenticatedApp) runUnconfirmed(batch []*fsmpb.Transaction) (outcomes 
 		switch {
 		case s.needsReplication(d):
 			return outcomes, stepSubmit
-		case !hasOwnWrites || !isPureTouch(tx, d) || !s.recentReads.has(d.Touches[0].Timers.Seq, s.core.NowMS()):
+		case !hasOwnWrites || !isPureTouch(tx, d) || !s.recentReads.has(d.Touches[0].Seq, s.core.NowMS()):
 			return outcomes, stepConfirm
 		case !s.queueTouches(d):
 			return outcomes, stepSubmit
 		}
-		if outcomes, work = append(outcomes, d.TxOutcome), work+d.Work; work > fsm.MaxPipelineWork {
+		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {
 			break
 		}
 	}
@@ -183,7 +183,7 @@ func (k *authenticatedApp) runLocally(batch []*fsmpb.Transaction, nowMS int64) (
 			return outcomes, false
 		}
 		s.recentReads.add(d.Loaded, nowMS)
-		if outcomes, work = append(outcomes, d.TxOutcome), work+d.Work; work > fsm.MaxPipelineWork {
+		if outcomes, work = append(outcomes, d.Outcome), work+d.Work; work > fsm.MaxPipelineWork {
 			break
 		}
 	}

@@ -11,10 +11,14 @@ import (
 )
 
 func touchMode(t fsm.SessionTouch) core.TouchMode {
-	if t.Timestamps != nil {
-		return core.RequiredTimestampMode(t.Timers, t.AtMS)
+	timers := fsm.SessionRecord{ // a session key stores no separate activity
+		LastUseMS: t.LastUseMS, LastActivityMS: t.LastUseMS,
+		IdleMS: t.IdleMS, InactivityMS: t.InactivityMS, WindowMS: t.WindowMS,
 	}
-	return core.RequiredTouchMode(t.Timers, t.AtMS, false)
+	if t.Timestamps != nil {
+		return core.RequiredTimestampMode(timers, t.AtMS)
+	}
+	return core.RequiredTouchMode(timers, t.AtMS, false)
 }
 
 // dryRun runs a transaction on this node's state. A save that only advances the profile's timestamps becomes a touch.

@@ -1,16 +1,88 @@
-// Package appdb holds the Redis databases of applications.
 package appdb
 
 import (
 	"slices"
 
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
+// Internal operations that a transaction may contain in addition to the Redis commands of package keyspace.
+const (
+	OpWatch          = "#watch"           // key → [token, exists]
+	OpDeleteSessions = "#delete-sessions" // deletes a batch of sessions; replies whether any are left in the database
+	opReclassify     = "#reclassify"      // see KeyInfo.ConvertToSessionOperation
+	opTime           = "#time"            // see TimeOperation
+)
+
+const errMalformedOperation keyspace.Error = "ERR malformed operation"
+
 // InternalOperations returns the names of the operations that are not Redis commands.
-func InternalOperations() []string { return []string{"", "#watch", "#delete-sessions", "#reclassify", "#time"} }
+func InternalOperations() []string {
+	return []string{"", OpWatch, OpDeleteSessions, opReclassify, opTime}
+}
 
 // IsKnownOperation reports whether this release can apply an operation.
 func IsKnownOperation(name string) bool {
 	return keyspace.Lookup(name) != nil || slices.Contains(InternalOperations(), name)
+}
+
+// execute runs one operation. The reply is meaningless if o.err is set afterwards.
+func (o *overlay) execute(op *fsmpb.Operation) keyspace.Reply {
+	args := make([]string, len(op.Args))
+	for i, arg := range op.Args {
+		if len(arg) > contract.MaxApplicationValueBytes {
+			o.fail(ErrValueTooLarge(o.maxValueBytes))
+		}
+		args[i] = string(arg)
+	}
+	if op.Db > ScriptDatabase {
+		o.fail(errMalformedOperation + ": db is out of range")
+	}
+	if o.err != nil {
+		return keyspace.Reply{}
+	}
+	o.operationState = operationState{op: op, command: keyspace.Lookup(op.Name), args: args, hints: op.Hints}
+	reply, err := database{o, int(op.Db)}.dispatch(args)
+	if err != nil {
+		reply = keyspace.ErrorReply(err)
+	}
+	_ = o.Charge(reply.Size()) // the error rejects the transaction
+	return reply
+}
+
+func (d database) dispatch(args []string) (keyspace.Reply, error) {
+	switch name := d.op.Name; {
+	case d.command != nil:
+		if err := d.command.CheckArity(args); err != nil {
+			return keyspace.Reply{}, err
+		}
+		return d.command.Run(d, args)
+	case name == OpWatch && len(args) == 1:
+		return d.watch(args[0]), nil
+	case name == opReclassify && len(args) == 2 && len(d.hints) == 1:
+		return d.reclassify(args[0], args[1], d.hints[0]), nil
+	case name == opTime && len(args) == 1:
+		return d.time(args[0])
+	case name == OpDeleteSessions:
+		return boolReply(d.deleteSessions()), nil
+	}
+	return keyspace.Reply{}, errMalformedOperation + ": args or hints do not fit the name"
+}
+
+func boolReply(b bool) keyspace.Reply {
+	if b {
+		return keyspace.Int(1)
+	}
+	return keyspace.Int(0)
+}
+
+// isUnconditional reports whether the running operation is a client's command that stores its arguments whatever the
+// key holds.
+func (o *overlay) isUnconditional() bool {
+	if o.op.InScript || len(o.tx.Watches) > 0 || o.command == nil {
+		return false
+	}
+	return o.command.Unconditional != nil && o.command.Unconditional(o.args)
 }

@@ -1,4 +1,4 @@
-package fsm
+package appdb
 
 import (
 	"encoding/binary"
@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/internal/keyspace"
 )
 
@@ -32,54 +33,52 @@ func (t scriptTimes) advance(i int, micros int64) {
 }
 
 // scriptTimes returns a copy of the application's committed times.
-func (a *application) scriptTimes() scriptTimes {
+func (a *Application) scriptTimes() scriptTimes {
 	times := make(scriptTimes, 8*(latestScriptTime+1))
-	copy(times, stringValueOrEmpty(a.metadata(scriptTimesKey)))
+	copy(times, stringValue(a.metadata(scriptTimesKey)))
 	return times
 }
 
 // TimeOperation returns the operation that replaces TIME in a transaction with scripts. It replies with the given Unix
-// microseconds, which must not precede [SpeculativeTx.EarliestTime].
+// microseconds, which must not precede [Script.EarliestTime].
 func TimeOperation(micros int64) *fsmpb.Operation {
 	return &fsmpb.Operation{Name: opTime, Args: [][]byte{strconv.AppendInt(nil, micros, 10)}, InScript: true}
 }
 
 // EarliestTime returns the lowest time, in Unix microseconds, that follows those of all committed scripts.
-func (d *SpeculativeTx) EarliestTime() int64 {
-	d.m.mu.RLock()
-	defer d.m.mu.RUnlock()
-	earliest := d.o.now * 1000
-	if d.o.app == nil { // Run reports it
+func (s *Script) EarliestTime() int64 {
+	earliest := s.o.now * 1000
+	if s.o.app == nil {
 		return earliest
 	}
-	return max(earliest, d.o.app.scriptTimes().at(latestScriptTime)+1)
+	return max(earliest, s.o.app.scriptTimes().at(latestScriptTime)+1)
 }
 
 // time implements opTime.
-func (o *txOverlay) time(arg string) (keyspace.Reply, error) {
+func (o *overlay) time(arg string) (keyspace.Reply, error) {
 	micros, err := strconv.ParseInt(arg, 10, 64)
-	if err != nil || micros <= 0 || micros/1000 > MaxClockMS {
-		return keyspace.Reply{}, errMalformedOperation
+	if err != nil || micros <= 0 || micros/1000 > check.MaxClockMS {
+		return keyspace.Reply{}, errMalformedOperation + ": the time is out of range"
 	}
 	o.scriptTime = micros
 	return keyspace.TimeReply(micros), nil
 }
 
 // timeBuckets returns the buckets of the transaction's keys, or nil if it has not read the time.
-func (o *txOverlay) timeBuckets() (buckets []byte) {
+func (o *overlay) timeBuckets() (buckets []byte) {
 	if o.scriptTime == 0 {
 		return nil
 	}
-	for _, c := range o.cells {
-		if c.db < keyspace.Databases {
-			buckets = append(buckets, c.hash[0])
+	for _, k := range o.keys {
+		if k.isSelectable() {
+			buckets = append(buckets, k.hash[0])
 		}
 	}
 	return buckets
 }
 
 // isScriptTimeStale reports whether a script with the same or a later time has written in one of the buckets.
-func (o *txOverlay) isScriptTimeStale() bool {
+func (o *overlay) isScriptTimeStale() bool {
 	buckets := o.timeBuckets()
 	if len(buckets) == 0 {
 		return false
@@ -89,7 +88,7 @@ func (o *txOverlay) isScriptTimeStale() bool {
 }
 
 // commitScriptTime records the time that the transaction has read, if any.
-func (o *txOverlay) commitScriptTime() {
+func (o *overlay) commitScriptTime() {
 	if o.scriptTime == 0 {
 		return
 	}
@@ -100,5 +99,5 @@ func (o *txOverlay) commitScriptTime() {
 			times.advance(int(b), o.scriptTime)
 		}
 	}
-	o.s.putMetadata(o.app, scriptTimesKey, keyspace.String(times))
+	o.t.putMetadata(o.app, scriptTimesKey, keyspace.String(times))
 }

@@ -1,0 +1,169 @@
+package appdb
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
+
+// database is one database of an overlay. It implements keyspace.Tx.
+type database struct {
+	*overlay
+	db int
+}
+
+func (d database) lookup(key string) *txKey { return d.loadKey(d.app.decodeKey(d.db, key)) }
+
+// DB implements keyspace.Tx.
+func (d database) DB() int { return d.db }
+
+// Get implements keyspace.Tx.
+func (d database) Get(key string) keyspace.Entry {
+	k := d.lookup(key)
+	revealsContent := d.command.Flags&keyspace.Write == 0 || d.command.Name == "getex"
+	if revealsContent && !k.dirty {
+		k.read = true
+	}
+	if d.source == nil && k.Value != nil {
+		d.source = k
+	}
+	return k.Entry
+}
+
+// Put implements keyspace.Tx.
+func (d database) Put(key string, e keyspace.Entry) {
+	decoded := d.app.decodeKey(d.db, key)
+	k := d.loadKey(decoded)
+	if e.Value == nil {
+		k.clear()
+		return
+	}
+	if s, ok := e.Value.(keyspace.String); ok && len(s) > d.maxValueBytes {
+		d.fail(ErrValueTooLarge(d.maxValueBytes))
+	}
+	hint := d.nextOwnerHint(key)
+	hasHint := hint != nil && decoded.isSession
+	switch {
+	case hasHint && d.isStaleWrite(k, hint):
+		k.suppressed = true
+		return
+	case hasHint && !hint.Partial:
+		k.setOwner(decoded, hint)
+	case d.source != nil && d.source != k: // as in COPY and MOVE
+		k.owner, k.unreadable = d.source.owner, d.source.hasUnknownOwner()
+	}
+	changesTTL := k.Value == nil || e.ExpireAt != k.ExpireAt
+	if changesTTL || (k.isSession && d.setsTTL()) {
+		k.renewed = true
+	}
+	d.write(k, key, e)
+}
+
+// setsTTL reports whether the running command sets the TTL of a key that it writes. A TTL that happens to end with the
+// recorded one still replaces it, so that a pending touch does not extend it.
+func (d database) setsTTL() bool {
+	switch d.command.Name {
+	case "expire", "pexpire", "expireat", "pexpireat", "setex", "psetex", "getex":
+		return true
+	case "set":
+		return !slices.ContainsFunc(d.args[2:], func(option string) bool { return strings.EqualFold(option, "keepttl") })
+	}
+	return false
+}
+
+func (d database) write(k *txKey, key string, e keyspace.Entry) {
+	if len(k.name) > maxKeyBytes {
+		d.fail(keyspace.Error(keyspace.CodeTooLarge + " the name of the key exceeds 65,535 bytes"))
+	}
+	if k.Value == nil {
+		d.Notify(keyspace.ClassNew, "new", key)
+	}
+	k.Entry, k.dirty = e, true
+}
+
+// Rename implements keyspace.Tx.
+func (d database) Rename(from, to string) {
+	source, target := d.lookup(from), d.lookup(to)
+	if source == target {
+		return
+	}
+	target.clear()
+	d.write(target, to, source.Entry)
+	target.owner, target.unreadable = source.owner, source.hasUnknownOwner()
+	target.renewed, target.continues = source.renewed, source.continues
+	source.clear()
+	source.continues = nil
+}
+
+// Notify implements keyspace.Tx.
+func (d database) Notify(class keyspace.NotifyClass, name, key string) {
+	if d.db < keyspace.Databases && d.app.isNotifyEnabled(class) && !d.lookup(key).suppressed {
+		d.events = append(d.events, event{class: class, name: name, db: d.db, key: key})
+	}
+}
+
+// Len implements keyspace.Tx. As in Redis, it includes expired keys that await removal.
+func (d database) Len() (n int) {
+	d.markScanned()
+	if !d.flushed[d.db] {
+		n = d.t.databaseUsage(d.app, d.db).Keys
+	}
+	_ = d.Charge(len(d.keys)) // the error rejects the transaction
+	for _, k := range d.keys {
+		if k.db != d.db {
+			continue
+		}
+		if k.isStored() && !d.flushed[d.db] {
+			n--
+		}
+		if k.Value != nil {
+			n++
+		}
+	}
+	return n
+}
+
+// markScanned records that the transaction depends on the set of all keys, if the database has the clients' keys.
+func (d database) markScanned() {
+	if d.db < keyspace.Databases {
+		d.scanned = true
+	}
+}
+
+// maxFlushedSessions bounds the sessions that FLUSHDB removes in one step: each has a tombstone and an audit event.
+const maxFlushedSessions = 1024
+
+// ErrFlushTooLarge rejects a FLUSHDB or FLUSHALL that would remove too many sessions at once. The caller can remove
+// sessions with OpDeleteSessions first.
+const ErrFlushTooLarge keyspace.Error = keyspace.CodeTooLarge +
+	" a database with more than 1,024 sessions cannot be flushed within MULTI or a script"
+
+// Flush implements keyspace.Tx.
+func (d database) Flush() {
+	if d.deleteSessions() {
+		d.fail(ErrFlushTooLarge)
+	}
+	_ = d.Charge(len(d.keys)) // the error rejects the transaction
+	for _, k := range d.keys {
+		if k.db == d.db {
+			k.clear()
+		}
+	}
+	d.flushed[d.db], d.needsLog = true, true
+}
+
+// deleteSessions deletes up to maxFlushedSessions without decoding their values, and reports whether more are left.
+func (d database) deleteSessions() (more bool) {
+	wasFlushed := d.flushed[d.db]
+	d.flushed[d.db] = true // so that loadKey skips the values
+	seqs := d.sessionSeqsFrom(0, maxFlushedSessions+1, func(string) bool { return true })
+	_ = d.Charge(len(seqs) * keyspace.ElementCost) // the error rejects the transaction
+	for _, seq := range seqs[:min(len(seqs), maxFlushedSessions)] {
+		k := d.loadKey(d.t.keyOf(d.t.sessions.BySeq(seq)))
+		k.clear()
+		k.dirty = true
+	}
+	d.flushed[d.db] = wasFlushed
+	return len(seqs) > maxFlushedSessions
+}

@@ -1,0 +1,102 @@
+package appdb
+
+import (
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
+
+// DryRunResult is the result of a transaction that was run without changing the state.
+type DryRunResult struct {
+	Outcome
+	// NeedsLog means that the transaction does more than touch sessions, so this result is invalid and the transaction
+	// must go through the log.
+	NeedsLog bool
+	Touches  []Touch
+	// Rewrite is set if the transaction needs the log only for this change. See DeferRewrite.
+	Rewrite *Rewrite
+	Work    int // bytes; see MaxPipelineWork
+}
+
+// DryRun runs a transaction at nowMS, or at the replicated clock if that is later, and discards its writes.
+func (t *Table) DryRun(a *Application, tx *fsmpb.Transaction, nowMS int64, maxValueBytes uint32) (out DryRunResult) {
+	o := t.newOverlay(a, max(nowMS, t.env.ClockMS), maxValueBytes)
+	out.Outcome = o.run(tx)
+	out.Work = o.work
+	if out.Err != nil {
+		return out
+	}
+	out.NeedsLog = o.needsLog || out.Conflict || len(o.events) > 0
+	for _, k := range o.keys {
+		switch {
+		case k.concernsTombstone(), k.dirty && !o.writeKeepsOwnerAndTTL(k):
+			out.NeedsLog = true
+		case k.dirty && !k.hasStoredValue():
+			if !out.NeedsLog {
+				out.Rewrite = o.newRewrite(k)
+			}
+			out.NeedsLog = true
+		case k.renewsSession():
+			out.Touches = append(out.Touches, o.newTouch(k))
+		}
+	}
+	return out
+}
+
+// concernsTombstone reports whether a commit would change the key's tombstone, or count a write that it has suppressed.
+func (k *txKey) concernsTombstone() bool {
+	return k.suppressed || k.readUpdatesTombstone() || (k.endsRequest && k.tombstone != nil)
+}
+
+// writeKeepsOwnerAndTTL reports whether a write leaves the owner and TTL of a session as they are. TTLs of a minute or
+// more are equal if they differ by less than a second, because libraries derive them from their own clocks.
+func (o *overlay) writeKeepsOwnerAndTTL(k *txKey) bool {
+	if !k.keepsSession() || k.continues != k.session || o.isWatched(k) {
+		return false
+	}
+	ttlMS := k.session.timer.TTLMS
+	if (k.ExpireAt == 0) != (ttlMS == 0) {
+		return false
+	}
+	if !k.renewed || ttlMS == 0 {
+		return true
+	}
+	differenceMS := k.ExpireAt - o.now - ttlMS
+	return differenceMS == 0 || (ttlMS >= 60_000 && max(differenceMS, -differenceMS) < 1000)
+}
+
+// hasStoredValue reports whether a session key has the value that it had before the transaction.
+func (k *txKey) hasStoredValue() bool {
+	old := k.session
+	if s, ok := k.Value.(keyspace.String); ok {
+		return old.value == keyspace.Value(s)
+	}
+	return k.Value.Size() == old.value.Size() && slices.Equal(encodeValue(k.Value), encodeValue(old.value))
+}
+
+// renewsSession reports whether the transaction restarts the timer of a session key.
+func (k *txKey) renewsSession() bool {
+	writeRenews := k.dirty && (k.ExpireAt == 0 || k.renewed)
+	return writeRenews || k.readRenewsSession()
+}
+
+// IsLogout reports whether the only values that tx would store replace users' sessions with anonymous ones that are no
+// larger. Libraries such as Passport save such a value before they delete the key.
+func (t *Table) IsLogout(a *Application, tx *fsmpb.Transaction, maxValueBytes uint32) (logout bool) {
+	o := t.newOverlay(a, t.env.ClockMS, maxValueBytes)
+	if o.run(tx).Err != nil {
+		return false
+	}
+	for _, k := range o.keys {
+		if !k.dirty || k.Value == nil {
+			continue
+		}
+		dropsUser := k.session != nil && k.session.owner != "" && k.owner == ""
+		if !dropsUser || k.Value.Size() > k.session.value.Size() {
+			return false
+		}
+		logout = true
+	}
+	return logout
+}

@@ -1,0 +1,230 @@
+package appdb
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
+
+// Bounds of a transaction, which holds the state's lock. They are part of the log format.
+const (
+	maxWorkBytes = 32 << 20 // that it reads, allocates and returns
+	keyCost      = 256      // for each key that it accesses
+)
+
+const errTooMuchWork keyspace.Error = keyspace.CodeTooLarge +
+	" the command or transaction processes more than 32 MiB; split it, or use SCAN"
+
+// ErrValueTooLarge is the reply for a string, element or session of more than maxBytes.
+func ErrValueTooLarge(maxBytes int) keyspace.Error {
+	return keyspace.Error(fmt.Sprintf("%s the value exceeds %d bytes (limits.application_value)",
+		keyspace.CodeTooLarge, maxBytes))
+}
+
+// overlay buffers the writes of a Redis transaction. It only reads the state, so the same code serves reads, tentative
+// script runs and apply, which then calls commit.
+type overlay struct {
+	t             *Table
+	app           *Application
+	now           int64 // Unix milliseconds
+	maxValueBytes int
+
+	keys    []*txKey         // in the order of their first access
+	index   map[keyID]*txKey // nil while keys is short
+	flushed [databaseCount]bool
+	events  []event
+
+	scanned       bool // a command depends on the set of all keys
+	hiddenPattern bool
+	needsLog      bool // must go through the log even if it changed no key and emitted no event
+
+	txState
+}
+
+// txState is the part of an overlay that a Script resets for each transaction.
+type txState struct {
+	tx         *fsmpb.Transaction
+	work       int
+	err        error // rejects the whole transaction
+	entropy    *rand.ChaCha8
+	scriptTime int64 // Unix microseconds that opTime has returned; 0 = it has not run
+
+	operationState
+}
+
+// operationState describes the running operation.
+type operationState struct {
+	op      *fsmpb.Operation
+	command *keyspace.Command // nil for an internal operation
+	args    []string
+	hints   []*fsmpb.OwnerHint // that it has not used yet
+	source  *txKey             // the first existing key that it has read
+}
+
+// txKey is a key as the transaction sees it.
+type txKey struct {
+	decodedKey
+	keyspace.Entry
+	dirty bool
+
+	// The key's stored content before the transaction: a plain key (item) or a session. At most one is set.
+	item    *kvstore.Item
+	session *loadedSession
+
+	// For session keys.
+	continues    *loadedSession // the stored session that this content still belongs to; RENAME moves it to the new key
+	owner        string         // "" = anonymous
+	renewed      bool           // a command has set the TTL
+	read         bool           // a reply has revealed the key's content, or its absence, to the client
+	unreadable   bool
+	endsRequest  bool   // see tombstone.countAnonymousSessionSave
+	revokedOwner string // of a revoked session that awaits removal
+	tombstone    *tombstone
+	suppressed   bool   // the tombstone has suppressed a write
+	blob         []byte // the encoded value, during commit
+}
+
+// hasUnknownOwner reports whether the user would be unknown if this content were copied to a session key. That is so
+// for a value that could not be parsed, and for a plain key's value, which is never parsed.
+func (k *txKey) hasUnknownOwner() bool { return k.unreadable || !k.isSession }
+
+func (k *txKey) isStored() bool { return k.item != nil || k.session != nil }
+
+// storesSession reports whether the transaction writes a value to a session key.
+func (k *txKey) storesSession() bool { return k.dirty && k.isSession && k.Value != nil }
+
+func (k *txKey) clear() {
+	if k.Value != nil {
+		k.dirty = true
+	}
+	k.Entry = keyspace.Entry{}
+	k.owner = ""
+	k.unreadable = false
+}
+
+// newOverlay returns an empty overlay. maxValueBytes is as in fsmpb.Transact.
+func (t *Table) newOverlay(a *Application, nowMS int64, maxValueBytes uint32) *overlay {
+	if maxValueBytes == 0 || maxValueBytes > contract.MaxApplicationValueBytes {
+		maxValueBytes = contract.MaxApplicationValueBytes
+	}
+	return &overlay{t: t, app: a, now: nowMS, maxValueBytes: int(maxValueBytes)}
+}
+
+// newView returns an overlay for reading keys outside of a client's transaction.
+func (t *Table) newView(a *Application) *overlay {
+	o := t.newOverlay(a, t.env.ClockMS, 0)
+	o.tx = &fsmpb.Transaction{}
+	return o
+}
+
+func (o *overlay) fail(err error) {
+	if o.err == nil {
+		o.err = err
+	}
+}
+
+// maxLinearKeys is the number of keys in a transaction up to which a linear search is cheaper than a map.
+const maxLinearKeys = 8
+
+// accessedKey returns a key that the transaction has loaded, or nil.
+func (o *overlay) accessedKey(id keyID) *txKey {
+	if o.index != nil {
+		return o.index[id]
+	}
+	for _, k := range o.keys {
+		if k.keyID == id {
+			return k
+		}
+	}
+	return nil
+}
+
+// loadKey returns the transaction's view of a key, loading it at the first access. An existing key stays a plain key or
+// a session, as it is stored.
+func (o *overlay) loadKey(key decodedKey) *txKey {
+	if k := o.accessedKey(key.keyID); k != nil {
+		return k
+	}
+	k := &txKey{decodedKey: key}
+	if o.Charge(keyCost) != nil {
+		return k
+	}
+	if it := o.app.databases[k.db].Get(k.hash); it != nil && !o.isExpired(it) {
+		k.item, k.Entry = it, it.Entry
+		k.name, k.isSession = it.Name, false
+	} else if k.isSelectable() {
+		o.loadSession(k)
+	}
+	if o.flushed[k.db] {
+		k.clear()
+	}
+	o.addKey(k)
+	return k
+}
+
+func (o *overlay) addKey(k *txKey) {
+	o.keys = append(o.keys, k)
+	if len(o.keys) <= maxLinearKeys {
+		return
+	}
+	if o.index == nil {
+		o.index = map[keyID]*txKey{}
+	}
+	for _, k := range o.keys[len(o.index):] {
+		o.index[k.keyID] = k
+	}
+}
+
+// isExpired reports whether a plain key has expired. If the replicated clock does not show that yet, a write in flight
+// could still extend the key, so only the log can decide.
+func (o *overlay) isExpired(it *kvstore.Item) bool {
+	if it.Expired(o.t.env.ClockMS) {
+		return true
+	}
+	if it.Expired(o.now) {
+		o.needsLog = true
+		return true
+	}
+	return false
+}
+
+// writesData reports whether the transaction changes a database that clients can select.
+func (o *overlay) writesData() bool {
+	return slices.ContainsFunc(o.keys, func(k *txKey) bool { return k.dirty && k.isSelectable() })
+}
+
+// Now implements keyspace.Tx.
+func (o *overlay) Now() int64 { return o.now }
+
+func (o *overlay) random() *rand.ChaCha8 {
+	if o.entropy == nil {
+		o.entropy = rand.NewChaCha8(sha256.Sum256(o.tx.Seed))
+	}
+	return o.entropy
+}
+
+// Random implements keyspace.Tx.
+func (o *overlay) Random(n int) int { return int(o.random().Uint64() % uint64(n)) }
+
+// Charge implements keyspace.Tx.
+func (o *overlay) Charge(bytes int) error {
+	o.work += bytes
+	if o.work > maxWorkBytes {
+		o.fail(errTooMuchWork)
+	}
+	return o.err
+}
+
+// Select implements keyspace.Tx.
+func (o *overlay) Select(db int) keyspace.Tx { return database{o, db} }
+
+// Publish implements keyspace.Tx.
+func (o *overlay) Publish(channel, message string) {
+	o.events = append(o.events, event{channel: channel, message: message})
+}

@@ -1,0 +1,181 @@
+package appdb
+
+import (
+	"math/bits"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// ErrOutOfMemory rejects a transaction that would exceed its application's quota, in the words of Redis.
+const ErrOutOfMemory keyspace.Error = "OOM command not allowed when used memory > 'maxmemory'."
+
+// maxExtraEviction bounds the bytes that a write evicts beyond its own need after the quota was lowered.
+const maxExtraEviction = 256 << 10
+
+// memoryUse sums up the accounted bytes, and the quotas that applications have.
+type memoryUse struct {
+	total, applications int64
+	requested           int64 // sum of the applications' MaxMemoryBytes, each capped at the budget for all applications
+	sharing             int64 // applications without MaxMemoryBytes
+}
+
+func (t *Table) memoryUse() memoryUse {
+	u := memoryUse{total: t.sessions.MemoryBytes()}
+	pool := t.budget.ApplicationBytes()
+	for _, a := range t.applications {
+		plain := a.plainKeyBytes()
+		u.total += plain
+		u.applications += plain + a.sessionBytes
+		u.requested += min(a.settings.MaxMemoryBytes, pool)
+		if a.settings.MaxMemoryBytes == 0 {
+			u.sharing++
+		}
+	}
+	return u
+}
+
+// MemoryBytes returns the accounted bytes of the whole state, and the part of them that applications hold.
+func (t *Table) MemoryBytes() (total, applications int64) {
+	u := t.memoryUse()
+	return u.total, u.applications
+}
+
+// quota returns the bytes that an application may hold: its share, capped at the part of the budget that other data
+// leaves free. 0 = no limit.
+func (t *Table) quota(u memoryUse, a *Application) int64 {
+	budget := t.budget.Bytes()
+	if budget == 0 {
+		return a.settings.MaxMemoryBytes
+	}
+	share := u.share(a.settings.MaxMemoryBytes, t.budget.ApplicationBytes())
+	return max(1, min(share, budget-u.total+a.memoryBytes()))
+}
+
+// share returns the part of pool, the budget of all applications, for one that requests maxBytes; 0 = an equal share.
+// If the requests exceed the pool, they shrink proportionally. At least an eighth of the pool is left for applications
+// without a request, if there are any.
+func (u memoryUse) share(maxBytes, pool int64) int64 {
+	granted := min(u.requested, pool)
+	if u.sharing > 0 {
+		granted = min(granted, pool-pool/8)
+	}
+	if maxBytes == 0 {
+		return (pool - granted) / max(1, u.sharing)
+	}
+	high, low := bits.Mul64(uint64(min(maxBytes, pool)), uint64(granted))
+	share, _ := bits.Div64(high, low, uint64(max(1, u.requested)))
+	return int64(share)
+}
+
+// memoryBytes returns the accounted bytes of an application. They depend on its content alone.
+func (a *Application) memoryBytes() int64 { return a.sessionBytes + a.plainKeyBytes() }
+
+// plainKeyBytes returns the memory charged for the application's plain keys, which are stored outside the arena.
+func (a *Application) plainKeyBytes() (bytes int64) {
+	for db := range reservationDatabase { // the others have small, fixed bounds
+		bytes += a.databases[db].Bytes
+	}
+	return bytes
+}
+
+// memoryGrowth returns how many bytes the transaction adds to the databases that clients can select (data), and to all
+// databases including internal ones (total).
+func (o *overlay) memoryGrowth() (data, total int64) {
+	var bytes [databaseCount]int64
+	for _, k := range o.keys {
+		switch {
+		case !k.dirty:
+			continue
+		case k.Value != nil && k.isSession:
+			bytes[k.db] += sessionSize(len(k.blob))
+		case k.Value != nil:
+			bytes[k.db] += (&kvstore.Item{Name: k.name, Entry: k.Entry}).Size()
+		}
+		if k.session != nil {
+			bytes[k.db] -= k.session.size
+		} else if !o.flushed[k.db] {
+			bytes[k.db] -= k.item.Size()
+		}
+	}
+	for db, n := range bytes {
+		if o.flushed[db] {
+			n -= o.app.databases[db].Bytes
+		}
+		total += n
+		if db < keyspace.Databases {
+			data += n
+		}
+	}
+	return data, total
+}
+
+// reserveMemory evicts keys until the transaction fits into the application's memory quota or, if the quota is already
+// exceeded, does not increase usage.
+func (o *overlay) reserveMemory() error {
+	data, growth := o.memoryGrowth()
+	if growth <= 0 {
+		return nil
+	}
+	quota, before := o.t.quota(o.t.memoryUse(), o.app), o.app.memoryBytes()
+	if data <= 0 { // allow some slack: a client may need a WATCH or a new script just to release a lock
+		quota += quota / 16
+	}
+	if quota == 0 || before+growth <= quota {
+		return nil
+	}
+	if growth > quota || o.app.settings.Eviction == session.EvictNothing {
+		return ErrOutOfMemory
+	}
+	target := max(quota, before-maxExtraEviction) - growth
+	if o.mayEvictSessions() {
+		o.evictUntil(target, "anonymous sessions", o.evictAnonymousSession)
+	}
+	if o.app.settings.Eviction == session.EvictVolatileTTL {
+		o.evictUntil(target, "plain keys", o.evictVolatileKey)
+	}
+	if o.app.memoryBytes()+growth > max(quota, before) {
+		return ErrOutOfMemory
+	}
+	return nil
+}
+
+func (t *Table) databaseUsage(a *Application, db int) session.DatabaseUsage {
+	u := session.DatabaseUsage{Keys: a.databases[db].Len, Expiring: a.databases[db].Expiring}
+	for _, id := range a.groups {
+		if g := t.groups[id]; g.DB == db {
+			u.Keys += g.sessions.Len()
+			u.Expiring += g.expiring
+		}
+	}
+	return u
+}
+
+// DescribeWithUsage is Application.Describe with Usage.
+func (t *Table) DescribeWithUsage(a *Application) session.Application {
+	return t.describe(t.memoryUse(), a)
+}
+
+// DescribeAll returns DescribeWithUsage of all applications, in the order of their names.
+func (t *Table) DescribeAll() []session.Application {
+	use := t.memoryUse()
+	all := make([]session.Application, 0, t.Len())
+	for _, a := range t.sortedByName() {
+		all = append(all, t.describe(use, a))
+	}
+	return all
+}
+
+func (t *Table) describe(use memoryUse, a *Application) session.Application {
+	out := a.Describe()
+	out.Usage = session.ApplicationUsage{
+		MemoryBytes: a.memoryBytes(), QuotaBytes: t.quota(use, a), Incidents: a.incidents(),
+		UserSessions: a.userSessions, UnreadableSessions: a.unreadableSessions, UsersRecognised: a.recognisesUsers(),
+	}
+	for db := range keyspace.Databases {
+		out.Usage.PlainKeys += a.databases[db].Len
+		out.Usage.Databases[db] = t.databaseUsage(a, db)
+	}
+	return out
+}

@@ -1,0 +1,179 @@
+package appdb
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/block"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/fsm/internal/kvstore"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// frozenDatabase is a database of plain keys in a snapshot.
+type frozenDatabase struct {
+	application string
+	db          int
+	items       iter.Seq[*kvstore.Item]
+}
+
+// freezeKeys returns the plain keys of all applications, each record in a new fsmpb.StoredKey.
+func (t *Table) freezeKeys() iter.Seq[block.Record] {
+	var databases []frozenDatabase
+	for _, a := range t.sortedByName() {
+		for db := range a.databases {
+			if a.databases[db].Len > 0 {
+				databases = append(databases, frozenDatabase{a.settings.Name, db, a.databases[db].Freeze()})
+			}
+		}
+	}
+	return func(yield func(block.Record) bool) {
+		for _, d := range databases {
+			for it := range d.items {
+				if !d.yieldRecords(it, yield) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// yieldRecords splits a key into records of about block.KeyRecordBytes. It never splits a pair of elements.
+func (d frozenDatabase) yieldRecords(it *kvstore.Item, yield func(block.Record) bool) bool {
+	var r *fsmpb.StoredKey
+	var offset, bytes int
+	for element := range it.Value.Elements() {
+		if r == nil {
+			r = d.newRecord(it, offset)
+			bytes = 0
+		}
+		r.Elements = append(r.Elements, []byte(element))
+		offset++
+		bytes += len(element) + keyspace.ElementCost
+		if bytes >= block.KeyRecordBytes && offset%2 == 0 {
+			if !yield(r) {
+				return false
+			}
+			r = nil
+		}
+	}
+	return r == nil || yield(r)
+}
+
+func (d frozenDatabase) newRecord(it *kvstore.Item, offset int) *fsmpb.StoredKey {
+	r := &fsmpb.StoredKey{
+		Application: d.application, Db: uint32(d.db), Name: []byte(it.Name), ExpireAt: it.ExpireAt,
+		Type: uint32(it.Value.Type()), Offset: uint64(offset),
+	}
+	if omitsKeyNames(d.db) {
+		r.Name = slices.Clone(it.Hash[:])
+	}
+	return r
+}
+
+// omitsKeyNames reports whether the keys of a database have only a hash.
+func omitsKeyNames(db int) bool { return db == watchDatabase || db == reservationDatabase }
+
+func (t *Table) restoreKey(m *fsmpb.StoredKey) *session.Error {
+	k, err := t.parseKeyRecord(m, importedKey{})
+	if err != nil {
+		return err
+	}
+	if k.duplicate {
+		return session.Invalid("offset", "repeats elements of an earlier record")
+	}
+	t.putPlainKey(k.app, k.db, k.item)
+	return nil
+}
+
+// importedKey is a key with the elements of all its records so far.
+type importedKey struct {
+	app       *Application
+	db        int
+	item      *kvstore.Item
+	duplicate bool // the last record was imported before
+}
+
+// parseKeyRecord validates a record. A large collection spans several records, so m may extend a key that is already
+// stored, or the previous record of the same command.
+func (t *Table) parseKeyRecord(m *fsmpb.StoredKey, previous importedKey) (importedKey, *session.Error) {
+	k := importedKey{app: t.Find(m.Application), db: int(m.Db), item: &kvstore.Item{}}
+	err := cmp.Or(
+		check.That("application", k.app != nil, "does not exist"),
+		check.Range("db", m.Db, 0, databaseCount-1),
+		check.LenRange("name", m.Name, 0, maxKeyBytes),
+		check.That("expire_at", m.ExpireAt >= 0, "is negative"),
+		check.That("type", m.Type <= math.MaxUint8 && keyspace.Type(m.Type).Valid(), "is unknown"),
+	)
+	if err != nil {
+		return k, err
+	}
+	nameErr := t.setImportedName(k, m.Name)
+	old := k.app.databases[k.db].Get(k.item.Hash)
+	if previous.app == k.app && previous.db == k.db && previous.item.Hash == k.item.Hash {
+		old = previous.item
+	}
+	if old != nil {
+		k.item.Entry = old.Entry
+	}
+	switch have := uint64(keyspace.ElementCount(k.item.Value)); {
+	case m.Offset < have:
+		k.duplicate = true
+		return k, nil
+	case m.Offset > have:
+		return k, session.Invalid("offset", "is %d, but the key has %d elements so far", m.Offset, have)
+	case nameErr != nil:
+		return k, nameErr
+	}
+	value, err := appendElements(k.item.Value, m)
+	k.item.Entry = keyspace.Entry{Value: value, ExpireAt: m.ExpireAt}
+	return k, err
+}
+
+// setImportedName sets the name and the hash of k's item.
+func (t *Table) setImportedName(k importedKey, name []byte) *session.Error {
+	if omitsKeyNames(k.db) {
+		copy(k.item.Hash[:], name)
+		return check.KeyHash("name", name)
+	}
+	k.item.Name = string(name)
+	k.item.Hash = hashForDatabase(HashKeyName(&k.app.settings.Salt, k.item.Name), k.db)
+	s, taken := t.sessions.ByKey(k.item.Hash)
+	return check.That("name", s.Ref == 0 && !taken, "is also that of a session key")
+}
+
+func appendElements(to keyspace.Value, m *fsmpb.StoredKey) (keyspace.Value, *session.Error) {
+	elements := make([]string, len(m.Elements))
+	for i, element := range m.Elements {
+		if err := check.LenRange("elements", element, 0, contract.MaxApplicationValueBytes); err != nil {
+			return nil, err
+		}
+		elements[i] = string(element)
+	}
+	value, err := keyspace.AppendElements(to, keyspace.Type(m.Type), elements)
+	if err != nil {
+		return nil, session.Invalid("elements", "%v", err)
+	}
+	return value, nil
+}
+
+// CheckValueRecord validates the value of a stored session with the given key.
+func (t *Table) CheckValueRecord(m *fsmpb.StoredValue, key session.KeyHash) *session.Error {
+	a := t.Find(m.Application)
+	switch {
+	case a == nil:
+		return session.Invalid("application", "does not exist")
+	case m.Database >= keyspace.Databases:
+		return session.Invalid("prefix", "is in database %d, which clients cannot select", m.Database)
+	}
+	return cmp.Or(
+		check.LenRange("prefix", m.Prefix, 0, contract.MaxPrefixBytes),
+		check.That("value", isValidValue(m.Value), "is malformed or too large"),
+		check.That("key_hash", a.databases[m.Database].Get(key) == nil, "is also that of a plain key"),
+	)
+}

@@ -1,0 +1,72 @@
+package appdb
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"hash"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+)
+
+// Script records the Redis commands of scripts that run outside the state machine. The state may change between two
+// commands, so the replies are tentative until DryRun or Transact has reproduced them. Each transaction sees the writes
+// of the earlier ones. Run and EarliestTime need the state's read lock. A Script is not safe for concurrent use.
+type Script struct {
+	o       *overlay
+	replies hash.Hash
+}
+
+// NewScript returns a Script whose clock is frozen at nowMS, or at the replicated clock if that is later. a may be nil,
+// and Run must then not be called.
+func (t *Table) NewScript(a *Application, nowMS int64, maxValueBytes uint32) *Script {
+	return &Script{o: t.newOverlay(a, max(nowMS, t.env.ClockMS), maxValueBytes)}
+}
+
+// Application returns the application that NewScript was given.
+func (s *Script) Application() *Application { return s.o.app }
+
+// Begin starts recording into a transaction that has no operations yet.
+func (s *Script) Begin(tx *fsmpb.Transaction) {
+	tx.NowMs = s.o.now
+	s.o.txState = txState{tx: tx}
+	s.replies = sha256.New()
+}
+
+// Run executes an operation without recording it. After an error the Script must be discarded.
+func (s *Script) Run(op *fsmpb.Operation) (keyspace.Reply, error) {
+	reply := s.o.execute(op)
+	return reply, s.o.err
+}
+
+// Record appends an operation to the transaction, and its reply to the digest.
+func (s *Script) Record(op *fsmpb.Operation, reply keyspace.Reply) {
+	s.o.tx.Operations = append(s.o.tx.Operations, op)
+	hashReplies(s.replies, nil, reply)
+}
+
+// End finishes the transaction and stores the digest of its replies in it. It returns the bytes that it has processed.
+func (s *Script) End() (work int) {
+	s.o.tx.Digest = s.replies.Sum(nil)
+	return s.o.work
+}
+
+func digestReplies(replies []keyspace.Reply) []byte {
+	h := sha256.New()
+	hashReplies(h, nil, replies...)
+	return h.Sum(nil)
+}
+
+// hashReplies returns its scratch buffer for reuse.
+func hashReplies(h hash.Hash, buffer []byte, replies ...keyspace.Reply) []byte {
+	for _, r := range replies {
+		buffer = buffer[:0]
+		for _, n := range [...]uint64{uint64(r.Kind), uint64(r.Int), uint64(len(r.Str)), uint64(len(r.Elems))} {
+			buffer = binary.LittleEndian.AppendUint64(buffer, n)
+		}
+		buffer = append(buffer, r.Str...)
+		h.Write(buffer)
+		buffer = hashReplies(h, buffer, r.Elems...)
+	}
+	return buffer
+}

@@ -1,0 +1,200 @@
+package appdb
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hydrastore/hydrastore/fsm/fsmpb"
+	"github.com/hydrastore/hydrastore/fsm/internal/check"
+	"github.com/hydrastore/hydrastore/internal/contract"
+	"github.com/hydrastore/hydrastore/internal/keyspace"
+	"github.com/hydrastore/hydrastore/internal/username"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// loadedSession is a session as a transaction found it.
+type loadedSession struct {
+	ref   SessionRef
+	seq   uint64
+	owner string // "" = anonymous
+	value keyspace.Value
+	size  int64
+	timer Timer
+	kept  bool // set by commit
+}
+
+const errForeignKey = errMalformedOperation + ": the key's hash belongs to a session of another application or database"
+
+// loadSession fills a transaction's key from the session and the tombstone that are stored under the key's hash.
+func (o *overlay) loadSession(k *txKey) {
+	t := o.t
+	k.tombstone = t.findTombstone(k.hash)
+	s, taken := t.sessions.ByKey(k.hash)
+	if taken {
+		o.fail(errForeignKey)
+	}
+	if s.Ref == 0 {
+		return
+	}
+	if g := t.groups[s.Group]; g.app != o.app || g.DB != k.db {
+		o.fail(errForeignKey)
+		return
+	}
+	if !t.sessions.IsActive(s.Ref) {
+		o.loadEndedSession(k, s)
+		return
+	}
+	k.Value = keyspace.String("")
+	if !o.flushed[k.db] && !o.onlyDeletes() {
+		k.Value = decodeValue(s.Value.Decode())
+		_ = o.Charge(k.Value.Size()) // the error rejects the transaction
+	}
+	if s.Timer.TTLMS != 0 {
+		k.ExpireAt = max(s.Timer.UsedMS+s.Timer.TTLMS, o.now)
+	}
+	if !t.isAnonymous(s) {
+		k.owner = string(s.User)
+	}
+	k.decodedKey = t.keyOf(s)
+	k.unreadable = s.isUnreadable()
+	k.session = &loadedSession{
+		ref: s.Ref, seq: s.Seq, owner: k.owner, value: k.Value, size: sessionSize(s.Value.OriginalLen()), timer: s.Timer,
+	}
+	k.continues = k.session
+}
+
+// loadEndedSession gives a key the tombstone and the ban that the removal of its session will leave.
+func (o *overlay) loadEndedSession(k *txKey, s Session) {
+	end := o.t.sessions.EndOf(s.Ref)
+	if o.t.needsTombstone(s, end) {
+		k.tombstone = new(o.t.newTombstone(s).Value)
+	}
+	if o.t.needsBan(s, end) {
+		k.revokedOwner = string(s.User)
+	}
+}
+
+// onlyDeletes reports whether the transaction is a single DEL or UNLINK, so that no values need to be loaded. Session
+// libraries clear their store with one DEL of all keys.
+func (o *overlay) onlyDeletes() bool {
+	ops := o.tx.Operations
+	return len(ops) == 1 && !ops[0].InScript && (ops[0].Name == "del" || ops[0].Name == "unlink")
+}
+
+// keepsSession reports whether the key's content still belongs to an existing session. A value that names a different
+// user starts a new session.
+func (k *txKey) keepsSession() bool {
+	return k.Value != nil && k.isSession && k.continues != nil && k.continues.owner == k.owner
+}
+
+// readRenewsSession reports whether the transaction read a session that has no TTL. Such a read renews the session,
+// because the client library may never write it again.
+func (k *txKey) readRenewsSession() bool {
+	return k.read && k.session != nil && k.session.timer.TTLMS == 0
+}
+
+// setOwner turns k into a session key owned by the user that the node parsed from its value. If the value could not be
+// parsed, the session keeps its user.
+func (k *txKey) setOwner(key decodedKey, hint *fsmpb.OwnerHint) {
+	k.decodedKey = key
+	k.unreadable = hint.Unreadable
+	if !hint.Unreadable {
+		k.owner = hint.Owner
+		k.endsRequest = hint.Owner == "" && hint.SavesOncePerRead
+	}
+}
+
+// nextOwnerHint returns the current operation's next unused OwnerHint for key, or nil. A hint names the user that the
+// node parsed from the written value. A key can have several, because MSET can repeat it.
+func (o *overlay) nextOwnerHint(key string) *fsmpb.OwnerHint {
+	i := slices.IndexFunc(o.hints, func(h *fsmpb.OwnerHint) bool {
+		return int(h.Arg) < len(o.args) && o.args[h.Arg] == key
+	})
+	if i < 0 {
+		_ = o.Charge(len(o.hints)) // the error rejects the transaction
+		return nil
+	}
+	hint := o.hints[i]
+	o.hints = o.hints[i+1:]
+	return hint
+}
+
+// validateSession encodes the value of a session key, and checks that it may be stored.
+func (o *overlay) validateSession(k *txKey) error {
+	if err := o.Charge(k.Value.Size()); err != nil {
+		return err
+	}
+	k.blob = encodeValue(k.Value)
+	// The second bound keeps a session of many tiny elements cheap to decode.
+	if len(k.blob)-1 > o.maxValueBytes || k.Value.Size() > 2*maxValueBlob {
+		return ErrValueTooLarge(o.maxValueBytes)
+	}
+	if k.unreadable {
+		k.blob[0] |= unreadableBit
+	}
+	switch {
+	case k.keepsSession() && k.continues == k.session:
+		return nil
+	case !o.t.sessions.HasRoomFor(len(o.keys)):
+		return ErrOutOfMemory
+	case !k.keepsSession() && k.owner != "" && !o.app.mayHaveUser(k.owner):
+		return errMalformedOperation + ": the owner of a hint is no user of this application"
+	}
+	return o.checkOwner(k, k.owner)
+}
+
+// mayHaveUser reports whether a name has the form that the application's users have.
+func (a *Application) mayHaveUser(name string) bool {
+	if check.UserName("owner", name) != nil || name == a.anonymousOwner {
+		return false
+	}
+	return username.IsAppUser(name) || a.settings.Realm == session.ClusterRealm
+}
+
+// checkOwner checks that a user may have a session under a key; "" = anonymous.
+func (o *overlay) checkOwner(k *txKey, user string) error {
+	if o.t.sessions.IsUserDisabled(cmp.Or(user, o.app.anonymousOwner)) {
+		return keyspace.Error("NOPERM the user of this session is disabled")
+	}
+	if o.isBanned(k, user) {
+		return keyspace.Error("NOPERM this session was revoked")
+	}
+	return nil
+}
+
+// content returns what is stored for a key that validateSession has accepted.
+func (o *overlay) content(k *txKey) Content {
+	c := Content{Key: k.hash, Location: Location{o.app.settings.Name, k.db, k.name}, Value: k.blob}
+	switch {
+	case k.ExpireAt == 0:
+		c.Timer = Timer{UsedMS: o.t.env.ClockMS}
+	case !k.renewed && k.continues != nil:
+		c.Timer = k.continues.timer
+	default:
+		ttlMS := min(max(k.ExpireAt-o.now, 1), contract.MaxTimeout.Milliseconds())
+		c.Timer = Timer{UsedMS: o.t.env.ClockMS, TTLMS: ttlMS}
+		c.HasNewTTL = true
+	}
+	return c
+}
+
+func (o *overlay) updateSession(k *txKey) {
+	if isRenamed := k.continues != k.session; isRenamed {
+		o.t.recordEnd(o.t.sessions.BySeq(k.continues.seq), End{Reason: EndReplaced})
+	}
+	o.t.sessions.Update(k.continues.ref, o.content(k))
+}
+
+func (o *overlay) createSession(k *txKey) {
+	t := o.t
+	ref := t.sessions.Create(o.app, cmp.Or(k.owner, o.app.anonymousOwner), o.content(k), o.random())
+	if k.owner == "" {
+		return
+	}
+	t.recordUsersRecognised(o.app)
+	t.updateTombstone(k.hash, func(tomb *tombstone) { tomb.recordLogin(k.owner) })
+	if t.takeRecentRevocation(k.owner) {
+		t.countIncident(o.app, session.IncidentLoginAfterRevoke, "", 1)
+		t.sessions.ReportLoginAfterRevoke(ref)
+	}
+}

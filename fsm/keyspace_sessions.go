@@ -1,0 +1,227 @@
+package fsm
+
+import (
+	"iter"
+
+	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
+	"github.com/hydrastore/hydrastore/fsm/internal/compress"
+	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/session"
+)
+
+// sessionKeys gives package appdb access to the sessions of applications. It implements appdb.Sessions.
+type sessionKeys struct{ s *state }
+
+// describe returns the session key in slot.
+func (k sessionKeys) describe(slot uint32) appdb.Session {
+	s := k.s
+	r := s.sessions.recs.At(slot)
+	x := s.optionalFieldsOf(r)
+	return appdb.Session{
+		Ref: appdb.SessionRef(slot), Group: x.group, Seq: r.seq, Key: r.key, User: s.userName(r.user),
+		Value: s.arena.Get(x.value), CreatedMS: r.createdMS,
+		Timer: appdb.Timer{UsedMS: r.lastUseMS, TTLMS: x.idleMS, WindowMS: x.windowMS},
+	}
+}
+
+// end describes the end of a session key for a cause.
+func (k sessionKeys) end(r *sessionRec, cause SessionEndCause) (end appdb.End) {
+	switch cause {
+	case CauseLogout:
+		end.Reason = appdb.EndDeleted
+	case CauseReplaced:
+		end.Reason = appdb.EndReplaced
+	case CauseIdle, CauseInactive:
+		end.Reason = appdb.EndIdle
+	case CauseAbsolute:
+		end.Reason = appdb.EndAbsolute
+	case CauseEvicted:
+		end.Reason = appdb.EndEvicted
+	case CauseUser, CauseRevoked, CauseProvider:
+		end.Revoked = true
+	}
+	if end.Revoked || k.s.isBulkRevoked(k.s.users.recs.At(r.user), r) {
+		end.Revoked = true
+		end.TimeoutMS = k.s.sessionDeadlineMS(r) - r.lastUseMS
+	}
+	return end
+}
+
+// stored indexes a new session if it is a session key.
+func (k sessionKeys) stored(slot uint32) {
+	if k.s.sessions.recs.At(slot).belongsToApplication() {
+		k.s.applications.IndexSession(k.describe(slot))
+	}
+}
+
+// used reports a use that is about to be recorded, if the session is a session key.
+func (k sessionKeys) used(slot uint32, atMS int64) {
+	if k.s.sessions.recs.At(slot).belongsToApplication() {
+		k.s.applications.SessionUsed(k.describe(slot), atMS)
+	}
+}
+
+// ended reports and unindexes a session that is about to be removed, if it is a session key.
+func (k sessionKeys) ended(slot uint32, cause SessionEndCause) {
+	if r := k.s.sessions.recs.At(slot); r.belongsToApplication() {
+		described := k.describe(slot)
+		k.s.applications.SessionEnded(described, k.end(r, cause))
+		k.s.applications.UnindexSession(described)
+	}
+}
+
+func (k sessionKeys) ByKey(hash session.KeyHash) (found appdb.Session, taken bool) {
+	slot := k.s.findByKeyHash(hash)
+	switch {
+	case slot == 0:
+		return found, k.s.findByRetiredKey(hash) != 0
+	case !k.s.sessions.recs.At(slot).belongsToApplication():
+		return found, true
+	}
+	return k.describe(slot), false
+}
+
+func (k sessionKeys) BySeq(seq uint64) appdb.Session { return k.describe(k.s.sessions.order.Find(seq)) }
+
+func (k sessionKeys) IsActive(ref appdb.SessionRef) bool { return k.s.isActive(uint32(ref)) }
+
+func (k sessionKeys) EndOf(ref appdb.SessionRef) appdb.End {
+	r := k.s.sessions.recs.At(uint32(ref))
+	return k.end(r, k.s.endCauseOf(r))
+}
+
+func (k sessionKeys) Revoked() iter.Seq[appdb.Session] {
+	s := k.s
+	return func(yield func(appdb.Session) bool) {
+		if s.sessions.revoked == 0 {
+			return
+		}
+		for slot, r := range s.sessionsInOrder() {
+			if r.belongsToApplication() && s.isBulkRevoked(s.users.recs.At(r.user), r) && !yield(k.describe(slot)) {
+				return
+			}
+		}
+	}
+}
+
+func (k sessionKeys) Timers(ref appdb.SessionRef) appdb.Timers {
+	s := k.s
+	r := s.sessions.recs.At(uint32(ref))
+	return appdb.Timers{
+		ID: r.id, IdleMS: s.idleTimeoutMS(r), InactivityMS: s.inactivityTimeoutMS(r), WindowMS: s.touchWindowMS(r),
+	}
+}
+
+func (k sessionKeys) HasRoomFor(n int) bool { return k.s.sessions.n+n <= maxSessions }
+
+func (k sessionKeys) IsUserDisabled(name string) bool {
+	slot := k.s.findUser(name)
+	return slot != 0 && k.s.users.recs.At(slot).isDisabled()
+}
+
+func (k sessionKeys) MemoryBytes() int64 { return k.s.sessionAndUserBytes() }
+
+func (k sessionKeys) NextVersion() uint64 { return k.s.nextVersion() }
+
+func (k sessionKeys) Create(
+	app *appdb.Application, owner string, c appdb.Content, random interface{ Uint64() uint64 },
+) appdb.SessionRef {
+	s := k.s
+	hasUser := owner != app.AnonymousOwner()
+	policyIndex, _ := s.policies.find(app.Settings().Policy)
+	user := s.findUser(owner)
+	s.enforceAppQuotas(app, user, policyIndex, hasUser)
+	if user == 0 {
+		user = s.addUser(owner)
+	}
+	r := s.newSession(user, policyIndex)
+	r.key = c.Key
+	r.lastUseMS = c.Timer.UsedMS
+	r.attributesVersion = 0
+	r.roles, r.methods = roleUser, methodService
+	r.flags = sessionInApplication
+	for r.id.IsZero() || s.findByID(r.id) != 0 {
+		copy(r.id[:], appendUint64s(nil, random.Uint64(), random.Uint64()))
+	}
+	k.setContent(&r, c)
+	slot := s.storeSession(r)
+	if hasUser {
+		s.activity.CountLogin()
+		s.emitSessionEvent(slot, Event{Kind: EventLogin, Method: "application"})
+	}
+	return appdb.SessionRef(slot)
+}
+
+func (k sessionKeys) Update(ref appdb.SessionRef, c appdb.Content) {
+	s, slot := k.s, uint32(ref)
+	s.recordTouchAt(slot, false, c.Timer.UsedMS)
+	s.unscheduleExpiry(slot)
+	isRenamed := s.sessions.recs.At(slot).key != c.Key
+	if isRenamed {
+		s.replaceSessionKey(slot, c.Key)
+	}
+	k.Rewrite(ref, c)
+	s.scheduleExpiry(slot)
+	if isRenamed && !s.isAnonymous(s.sessions.recs.At(slot)) {
+		s.emitSessionEvent(slot, Event{Kind: EventKeyRotated})
+	}
+}
+
+func (k sessionKeys) Rewrite(ref appdb.SessionRef, c appdb.Content) {
+	slot := uint32(ref)
+	k.s.applications.UnindexSession(k.describe(slot))
+	k.setContent(k.s.mutableSession(slot), c)
+	k.s.applications.IndexSession(k.describe(slot))
+}
+
+// setContent stores the value, the location and the TTL in a record that is not indexed.
+func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
+	s := k.s
+	if c.HasNewTTL {
+		c.Timer.WindowMS = s.policies.byIndex[r.policy].sessionTouchWindowMS(c.Timer.TTLMS)
+	}
+	s.freeValue(r)
+	setFlag(&r.flags, sessionIdleOverride, c.Timer.TTLMS != 0)
+	s.setOptionalFields(r, optionalSessionFields{
+		value: s.putValue(c.Value), group: s.applications.EnsureGroup(c.Location),
+		idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS,
+	})
+}
+
+func (k sessionKeys) Touch(ref appdb.SessionRef) { k.s.recordTouch(uint32(ref), false) }
+
+func (k sessionKeys) Remove(ref appdb.SessionRef, reason appdb.EndReason) {
+	switch slot := uint32(ref); reason {
+	case appdb.EndReplaced:
+		k.s.removeSessionAndReportEnded(slot, CauseReplaced)
+	case appdb.EndEvicted:
+		k.s.removeSessionAndReportEnded(slot, CauseEvicted)
+	default:
+		k.s.removeSession(slot, CauseLogout)
+	}
+}
+
+func (k sessionKeys) RemoveEnded(ref appdb.SessionRef) { k.s.removeEndedSession(uint32(ref)) }
+
+func (k sessionKeys) ReportLoginAfterRevoke(ref appdb.SessionRef) {
+	k.s.emitSessionEvent(uint32(ref), Event{Kind: EventLoginAfterRevoke})
+}
+
+// putValue compresses and stores the value of a session key. The arena accounts for appdb.ValueBytes.
+func (s *state) putValue(blob []byte) mem.Ref {
+	v := compress.Encode(blob)
+	s.arena.Bytes += compressionSaving(v)
+	return s.arena.Put(v)
+}
+
+// freeValue frees the value of a session, if it has one.
+func (s *state) freeValue(r *sessionRec) {
+	if ref := s.optionalFieldsOf(r).value; ref != 0 {
+		s.arena.Bytes -= compressionSaving(s.arena.Get(ref))
+		s.arena.Free(ref)
+	}
+}
+
+func compressionSaving(v compress.Value) int64 {
+	return appdb.ValueBytes(v.OriginalLen()) - mem.BlobSize(len(v))
+}
