@@ -25,7 +25,7 @@ func TestFoldOwner(t *testing.T) {
 	}
 }
 
-// CanonicalSessionOwnerName leaves an application user's name unchanged, so every listed name can be queried.
+// FoldOwner leaves an application user's name unchanged, so every listed name can be queried.
 func TestAppUser_NameIsFolded(t *testing.T) {
 	t.Parallel()
 	own, shared := session.Application{Name: "shop"}, session.Application{Name: "shop", Realm: "customers"}

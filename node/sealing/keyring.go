@@ -27,7 +27,7 @@ type Config struct {
 	Fatal   func(error) // called if the node's passphrases do not match the cluster's keys
 }
 
-// Log is the part of service.Log that a Keyring uses.
+// Log is the part of core.Log that a Keyring uses.
 type Log interface {
 	Submit(context.Context, *fsmpb.Command) (*fsmpb.Result, uint64, error)
 	ConfirmRead(context.Context) (index uint64, timeMS int64, err error)

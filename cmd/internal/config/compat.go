@@ -81,7 +81,7 @@ func (l *loader) fairComDefaultSettings() []Setting {
 }
 
 // timeoutParser accepts a whole number of units. It clamps the number, so that an invalid one stays invalid and cannot
-// overflow; Policy.Validate rejects it.
+// overflow; contract.ValidatePolicy rejects it.
 func timeoutParser(unit time.Duration) valueParser[time.Duration] {
 	return transformParser(intParser(), func(n int) (time.Duration, error) {
 		return time.Duration(max(-1, min(n, int(contract.MaxTimeout/unit)+1))) * unit, nil
