@@ -245,15 +245,6 @@ func TestCommands(t *testing.T) {
 			requests: `PATCH /v1/policies/default {"idle_timeout_s":900}`,
 		},
 		{
-			line: "policy set default --idle-timeout 4m --preset high-value",
-			requests: `PATCH /v1/policies/default {"absolute_lifetime_s":14400,"allow_longer_idle":false,` +
-				`"allow_permanent":false,"attributes":"shared","attributes_write":"service","bind_address":"log",` +
-				`"count_permanent":false,"device_bound":"off","exempt_trusted_logins":false,"idle_timeout_s":240,` +
-				`"inactivity_timeout_s":0,"key_format":"native","max_sessions":0,"max_sessions_per_address":0,` +
-				`"max_sessions_per_user":0,"no_tickle":false,"on_limit":"reject","require_second_factor":false,` +
-				`"rotate_grace_s":30,"single_session":false,"touch_window_s":-1}`,
-		},
-		{
 			line: "policy set new --create --touch-window auto", out: []string{"new", "created"},
 			requests: `PATCH /v1/policies/new {"touch_window_s":-1}; PUT /v1/policies/new {"touch_window_s":-1}`,
 		},

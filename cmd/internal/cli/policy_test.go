@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hydrastore/hydrastore/cmd/internal/cli"
 	"github.com/hydrastore/hydrastore/internal/contract"
@@ -63,4 +64,21 @@ func TestPolicySet_TypoCreatesNothing(t *testing.T) {
 		t.Errorf("exit code %d and %q, want %q", code, stderr, want)
 	}
 	x.wantRequests(`PATCH /v1/policies/defualt {"idle_timeout_s":300}`)
+}
+
+func TestPolicySet_PresetReplacesAllFieldsThatAreNotGiven(t *testing.T) {
+	t.Parallel()
+	x := newTerminal(t)
+	x.logIn()
+	for _, f := range policyfield.All() {
+		flag := strings.ReplaceAll(strings.TrimSuffix(f.Name, "_s"), "_", "-")
+		x.must("policy set web --" + flag + "=" + otherValues(f)[0])
+	}
+	x.must("policy set web --idle-timeout 4m --preset high-value")
+	want, _ := contract.Preset("high-value")
+	want.IdleTimeout = 4 * time.Minute
+	got, err := x.node.GetPolicy(t.Context(), operator, "web")
+	if err != nil || !contract.SamePolicyRules(got.Policy, want) {
+		t.Errorf("got %+v (%v), want %+v", got.Policy, err, want)
+	}
 }
