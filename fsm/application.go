@@ -22,26 +22,26 @@ func (s *state) applicationOf(r *sessionRec) *appdb.Application {
 	if !r.belongsToApplication() {
 		return nil
 	}
-	return s.applications.ApplicationOf(s.optionalFieldsOf(r).group)
+	return s.applications.ApplicationOf(s.sessions.optionalFieldsOf(r).group)
 }
 
 // isAnonymous reports whether r is an application session without a user.
 func (s *state) isAnonymous(r *sessionRec) bool {
 	a := s.applicationOf(r)
-	return a != nil && string(s.userName(r.user)) == a.AnonymousOwner()
+	return a != nil && string(s.users.name(r.user)) == a.AnonymousOwner()
 }
 
 // addApplication makes an account that of a new application.
-func (s *state) addApplication(account uint32, settings *AppSettings) *appdb.Application {
+func (s *state) addApplication(account userSlot, settings *AppSettings) *appdb.Application {
 	a := s.applications.Add(settings)
 	s.users.applications[account] = a
-	s.storeApplicationSettings(account, a)
+	s.users.storeApplicationSettings(account, a)
 	return a
 }
 
 // storeApplicationSettings copies an application's settings to the record of its account, where snapshots find them.
-func (s *state) storeApplicationSettings(account uint32, a *appdb.Application) {
-	s.arena.Replace(&s.mutableUser(account).details, a.Settings().Encode())
+func (us *userTable) storeApplicationSettings(account userSlot, a *appdb.Application) {
+	us.arena.Replace(&us.mutable(account).details, a.Settings().Encode())
 }
 
 // AppSettingsToProto converts the configurable fields of an application.
@@ -85,7 +85,7 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		return err
 	}
 	old := s.applications.Find(c.Name)
-	slot := s.findUser(c.Name)
+	slot := s.users.find(c.Name)
 	switch {
 	case c.Create && slot != 0:
 		return s.errNameInUse(c.Name)
@@ -93,9 +93,9 @@ func (s *state) putApplication(c *fsmpb.PutApplication, r *fsmpb.Result) *sessio
 		return reject.ClusterLimit("applications")
 	case !c.Create && old == nil:
 		return contract.ErrNoSuchApplication()
-	case c.Key != nil && old != nil && s.users.recs.At(slot).isDisabled():
+	case c.Key != nil && old != nil && s.users.at(slot).isDisabled():
 		return contract.ErrUserDisabled()
-	case c.Key != nil && s.isSessionKeyOrIDTaken(c.Key):
+	case c.Key != nil && s.sessions.isKeyOrIDTaken(c.Key):
 		return reject.ConcurrentChange("key_hash")
 	case c.Key != nil && s.sessions.n >= maxSessions:
 		return reject.ClusterLimit("sessions")
@@ -152,31 +152,31 @@ func appKeyPolicyName(key *fsmpb.CreateSession) string {
 	return key.Policy
 }
 
-func (s *state) isSessionKeyOrIDTaken(key *fsmpb.CreateSession) bool {
-	return s.isKeyTaken(session.KeyHash(key.KeyHash)) || s.findByID(session.ID(key.Id)) != 0
+func (ss *sessionTable) isKeyOrIDTaken(key *fsmpb.CreateSession) bool {
+	return ss.isKeyTaken(session.KeyHash(key.KeyHash)) || ss.findByID(session.ID(key.Id)) != 0
 }
 
 // createApplication creates an application with its account.
-func (s *state) createApplication(settings *AppSettings, r *fsmpb.Result) (account uint32) {
-	account = s.addUser(settings.Name)
+func (s *state) createApplication(settings *AppSettings, r *fsmpb.Result) (account userSlot) {
+	account = s.users.add(settings.Name)
 	s.changeUser(account, userChange{roles: new(uint8(roleService))}, nil)
-	version := s.users.recs.At(account).version
+	version := s.users.at(account).version
 	a := s.addApplication(account, settings)
 	table.SetVersion(r, version)
-	s.emitUserEvent(nil, s.copyAccountForEvent(account), version)
-	s.emitApplicationEvent(nil, new(a.Describe()), version)
+	s.events.addUserEvent(nil, s.copyAccountForEvent(account), version)
+	s.events.addApplicationEvent(nil, new(a.Describe()), version)
 	return account
 }
 
 func (s *state) changeApplication(a *appdb.Application, to session.Application, r *fsmpb.Result) {
 	before := a.Describe()
-	account := s.findUser(before.Name)
+	account := s.users.find(before.Name)
 	s.applications.Configure(a, to)
-	s.storeApplicationSettings(account, a)
+	s.users.storeApplicationSettings(account, a)
 	version := s.nextVersion()
-	s.mutableUser(account).version = version
+	s.users.mutable(account).version = version
 	table.SetVersion(r, version)
-	s.emitApplicationEvent(&before, new(a.Describe()), version)
+	s.events.addApplicationEvent(&before, new(a.Describe()), version)
 }
 
 // classify stores the framework that a node has detected, or the end of a reclassification. It ignores a report about
@@ -190,7 +190,7 @@ func (s *state) classify(c *fsmpb.Classify, r *fsmpb.Result) {
 	switch {
 	case c.DetectedFramework == "":
 		s.applications.FinishReclassifying(a)
-		s.storeApplicationSettings(s.findUser(c.Application), a)
+		s.users.storeApplicationSettings(s.users.find(c.Application), a)
 	case next.Framework == "" && next.Profile == "" && len(c.DetectedFramework) <= contract.MaxApplicationNameBytes:
 		next.Framework = c.DetectedFramework
 		s.events.setSystemActor()
@@ -200,7 +200,7 @@ func (s *state) classify(c *fsmpb.Classify, r *fsmpb.Result) {
 
 // createPermanentKey creates the permanent session of an application key or a declared API key. Limits do not apply to
 // it.
-func (s *state) createPermanentKey(user uint32, roles uint8, key *fsmpb.CreateSession) {
+func (s *state) createPermanentKey(user userSlot, roles uint8, key *fsmpb.CreateSession) {
 	index, _ := s.policies.find(appKeyPolicyName(key))
 	rec := s.newSession(user, index)
 	rec.key, rec.id = session.KeyHash(key.KeyHash), session.ID(key.Id)
@@ -236,13 +236,13 @@ func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
 	if err := s.requireAdmin(c.Caller); err != nil {
 		return err
 	}
-	user := s.findUser(c.User)
+	user := s.users.find(c.User)
 	switch {
-	case !s.hasAccount(user):
+	case !s.users.hasAccount(user):
 		return contract.ErrNoSuchUser()
-	case len(c.KeyHashes) > 0 && s.users.recs.At(user).isDisabled():
+	case len(c.KeyHashes) > 0 && s.users.at(user).isDisabled():
 		return contract.ErrUserDisabled()
-	case len(c.KeyHashes) > 0 && s.users.recs.At(user).roles&role == 0:
+	case len(c.KeyHashes) > 0 && s.users.at(user).roles&role == 0:
 		return errMissingRole()
 	case !s.declaredKeys.HasRoomFor(len(c.KeyHashes) + len(c.RevokedIds)):
 		return reject.ClusterLimit("keys")
@@ -253,19 +253,19 @@ func (s *state) declareKeys(c *fsmpb.DeclareKeys) *session.Error {
 		s.declaredKeys.Add(session.ID(id))
 	}
 	policy := ""
-	if listed := s.policiesOf(user); len(listed) > 0 {
-		policy = s.policies.byIndex[listed[0]].Name
+	if listed := s.users.policiesOf(user); len(listed) > 0 {
+		policy = s.policies.at(listed[0]).Name
 	}
 	for _, hash := range c.KeyHashes {
 		id := DeclaredKeyID(session.KeyHash(hash))
 		key := &fsmpb.CreateSession{KeyHash: hash, Id: id[:], Policy: policy}
-		if !s.declaredKeys.Has(id) && !s.isSessionKeyOrIDTaken(key) {
+		if !s.declaredKeys.Has(id) && !s.sessions.isKeyOrIDTaken(key) {
 			s.createPermanentKey(user, role, key)
 		}
 		s.declaredKeys.Add(id)
 	}
 	for _, id := range c.RevokedIds {
-		if slot := s.findSessionServedByNode(s.Origin, session.ID(id)); slot != 0 && s.sessions.recs.At(slot).user == user {
+		if slot := s.findSessionServedByNode(s.Origin, session.ID(id)); slot != 0 && s.sessions.at(slot).user == user {
 			s.removeSession(slot, CauseRevoked)
 		}
 	}
@@ -283,15 +283,15 @@ func (s *state) deleteApplication(c *fsmpb.DeleteApplication, r *fsmpb.Result) *
 	case a.SessionCount() > 0:
 		return errApplicationInUse()
 	}
-	slot := s.findUser(c.Name)
+	slot := s.users.find(c.Name)
 	account, was := s.copyAccountForEvent(slot), a.Describe()
 	version := s.nextVersion()
 	s.applications.Delete(a)
 	delete(s.users.applications, slot)
 	s.deleteAccount(slot)
 	table.SetVersion(r, version)
-	s.emitApplicationEvent(&was, nil, version)
-	s.emitUserEvent(account, nil, version)
+	s.events.addApplicationEvent(&was, nil, version)
+	s.events.addUserEvent(account, nil, version)
 	return nil
 }
 

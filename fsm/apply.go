@@ -66,7 +66,7 @@ func (m *Machine) beginEntry(index uint64, clockMS int64) {
 		s.arena.SetActiveSnapshotRange(oldest, newest)
 		s.arena.Reclaim(oldest)
 		s.registry.Expire()
-		if s.isServing() {
+		if s.migration.isServing() {
 			s.expireGracePeriods()
 			s.removeUnconfirmedSessions()
 		}
@@ -77,7 +77,7 @@ func (m *Machine) beginEntry(index uint64, clockMS int64) {
 // removed sessions, and resets the budget that the entry's logins share.
 func (m *Machine) removeEnded(budget int) []EndedSession {
 	s := m.state
-	r := removalRun{budget: budget, backlog: true, done: !s.isServing()}
+	r := removalRun{budget: budget, backlog: true, done: !s.migration.isServing()}
 	for count := removalsPerLock; !r.done; count += removalsPerLock {
 		m.withWriteLock(func() {
 			for i := 0; i < removalsPerLock && !r.done; i++ {
@@ -104,7 +104,7 @@ type removalRun struct {
 func (s *state) removeNext(r *removalRun) {
 	before := s.sessions.n
 	r.backlog = s.removeNextExpiredSession(r) || s.purgeNextRevoked(r)
-	removed := r.backlog || s.applications.RemoveExpiredKey() || s.dropOldestOrphanUser()
+	removed := r.backlog || s.applications.RemoveExpiredKey() || s.users.dropOldestOrphan()
 	r.budget -= max(1, before-s.sessions.n) // delegated sessions count too
 	r.done = !removed || r.budget <= 0
 }
@@ -173,7 +173,7 @@ func (s *state) apply(c *fsmpb.Command, r *fsmpb.Result) *session.Error {
 	}
 	s.callerSession = callerSessionRef{}
 	s.events.clearActor()
-	if s.isBlockedByMigrationPhase(c) {
+	if s.migration.blocks(c) {
 		return s.migrationStatus().UnavailableError()
 	}
 	err := s.dispatch(c, r)

@@ -86,7 +86,7 @@ func LoginInheritsAttributes(from, to session.AttributesWriter) bool {
 func (s *state) loginSetsForbiddenAttributes(c *fsmpb.CreateSession, l *loginRequest) bool {
 	supplied := c.WritesLocal || slices.ContainsFunc(c.Attributes,
 		func(a *fsmpb.Attribute) bool { return !isReservedAttribute(a.Name) })
-	return supplied && !mayWriteAttributes(l.writer, s.policies.byIndex[l.policy].AttributesWrite)
+	return supplied && !mayWriteAttributes(l.writer, s.policies.at(l.policy).AttributesWrite)
 }
 
 // InheritedAttributesDigest hashes those attributes of a replaced session that the node must copy to the new login

@@ -14,19 +14,19 @@ import (
 // caller is the authenticated issuer of a command.
 type caller struct {
 	system bool
-	user   uint32 // slot; 0 with system
+	user   userSlot // slot; 0 with system
 	roles  uint8
 }
 
 // callerSessionRef is the caller's session in the current command; seq 0 = none.
 type callerSessionRef struct {
-	slot uint32
+	slot sessionSlot
 	seq  uint64
 }
 
 // touchCaller records a successful command as a use of the caller's session, if that is still active.
 func (s *state) touchCaller() {
-	if s.callerSession.seq != 0 && s.sessions.recs.At(s.callerSession.slot).seq == s.callerSession.seq &&
+	if s.callerSession.seq != 0 && s.sessions.at(s.callerSession.slot).seq == s.callerSession.seq &&
 		s.isActive(s.callerSession.slot) {
 		s.touchIfStale(s.callerSession.slot)
 	}
@@ -34,25 +34,25 @@ func (s *state) touchCaller() {
 
 // sessionAsCaller returns the caller that presents a session's key. The roles of a site's session only inform the site.
 func (s *state) sessionAsCaller(r *sessionRec) caller {
-	if _, isSite := s.relationsOf(r).audience.Site(); isSite {
+	if _, isSite := s.sessions.relationsOf(r).audience.Site(); isSite {
 		return caller{user: r.user, roles: roleUser}
 	}
 	return caller{user: r.user, roles: s.effectiveRoles(r)}
 }
 
 // policiesOf returns the indexes of the policies that a user's account lists. user may be 0.
-func (s *state) policiesOf(user uint32) []byte {
+func (us *userTable) policiesOf(user userSlot) []byte {
 	if user == 0 {
 		return nil
 	}
-	return s.arena.Get(s.users.recs.At(user).policies)
+	return us.arena.Get(us.at(user).policies)
 }
 
-// listAllowsPolicy reports whether an account with this list of policies may use a policy: one of the list or, if that
+// listAllows reports whether an account with this list of policies may use a policy: one of the list or, if that
 // is empty, one that is open to all.
-func (s *state) listAllowsPolicy(list []byte, policy uint8) bool {
+func (ps *policyTable) listAllows(list []byte, policy uint8) bool {
 	if len(list) == 0 {
-		return contract.IsPolicyOpenToAll(s.policies.byIndex[policy].Name)
+		return contract.IsPolicyOpenToAll(ps.byIndex[policy].Name)
 	}
 	return slices.Contains(list, policy)
 }
@@ -61,7 +61,7 @@ func (s *state) listAllowsPolicy(list []byte, policy uint8) bool {
 func (m *Machine) MayUsePolicy(user, policy string) bool {
 	return withReadLock(m, func(s *state) bool {
 		index, p := s.policies.find(policy)
-		return p != nil && s.listAllowsPolicy(s.policiesOf(s.findUser(user)), index)
+		return p != nil && s.policies.listAllows(s.users.policiesOf(s.users.find(user)), index)
 	})
 }
 
@@ -70,9 +70,9 @@ func (s *state) mayActUnderPolicy(by caller, policy uint8) bool {
 	if by.isAdmin() {
 		return true
 	}
-	list := s.policiesOf(by.user)
+	list := s.users.policiesOf(by.user)
 	if len(list) == 0 {
-		return s.policies.byIndex[policy].Name == session.DefaultPolicyName
+		return s.policies.at(policy).Name == session.DefaultPolicyName
 	}
 	return slices.Contains(list, policy)
 }
@@ -83,7 +83,7 @@ func (m *Machine) MayActUnderPolicy(key session.KeyHash, policy string) bool {
 	return withReadLock(m, func(s *state) bool {
 		slot, _ := s.findValidKey(key, m.self())
 		index, p := s.policies.find(policy)
-		return slot != 0 && p != nil && s.mayActUnderPolicy(s.sessionAsCaller(s.sessions.recs.At(slot)), index)
+		return slot != 0 && p != nil && s.mayActUnderPolicy(s.sessionAsCaller(s.sessions.at(slot)), index)
 	})
 }
 
@@ -92,7 +92,7 @@ func (c caller) mayActForOthers() bool { return c.system || c.roles&(roleService
 
 // authorize authenticates and authorizes a command's caller at the log entry's time. owner is the slot of the user that
 // the command acts on, or 0. If the caller is that user and a.OrOwner is set, no role is required.
-func (s *state) authorize(a *fsmpb.Caller, ownerSlot uint32) (caller, *session.Error) {
+func (s *state) authorize(a *fsmpb.Caller, ownerSlot userSlot) (caller, *session.Error) {
 	if a == nil {
 		return caller{}, session.ErrUnauthenticated()
 	}
@@ -111,7 +111,7 @@ func (s *state) authorize(a *fsmpb.Caller, ownerSlot uint32) (caller, *session.E
 	if slot == 0 {
 		return caller{}, session.ErrUnauthenticated()
 	}
-	rec := s.sessions.recs.At(slot)
+	rec := s.sessions.at(slot)
 	c := s.sessionAsCaller(rec)
 	if !c.isAuthorized(a, anyOf, ownerSlot) {
 		return caller{}, errMissingRole()
@@ -146,7 +146,7 @@ func parseRoles(field string, roles []fsmpb.Role) (uint8, *session.Error) {
 }
 
 // isAuthorized reports whether the caller has one of the required roles, or needs none.
-func (c caller) isAuthorized(a *fsmpb.Caller, anyOfRoles uint8, owner uint32) bool {
+func (c caller) isAuthorized(a *fsmpb.Caller, anyOfRoles uint8, owner userSlot) bool {
 	if c.roles&anyOfRoles != 0 {
 		return true
 	}
@@ -158,9 +158,9 @@ func (c caller) isAuthorized(a *fsmpb.Caller, anyOfRoles uint8, owner uint32) bo
 
 // authorizePasswordCaller authorizes a caller whose password was verified. A user without a record has no sessions to
 // act on, and is rejected.
-func (s *state) authorizePasswordCaller(a *fsmpb.Caller, anyOfRoles uint8, owner uint32) (caller, *session.Error) {
+func (s *state) authorizePasswordCaller(a *fsmpb.Caller, anyOfRoles uint8, owner userSlot) (caller, *session.Error) {
 	v := a.Verified
-	slot := s.findUser(v.User)
+	slot := s.users.find(v.User)
 	c, err := s.authorizePasswordLogin(slot, v.UserVersion, v.External)
 	switch {
 	case err != nil || slot == 0:
@@ -168,7 +168,7 @@ func (s *state) authorizePasswordCaller(a *fsmpb.Caller, anyOfRoles uint8, owner
 	case !c.isAuthorized(a, anyOfRoles, owner):
 		return caller{}, errMissingRole()
 	}
-	s.setUserActor(v.User, a.Address)
+	s.events.setUserActor(v.User, a.Address)
 	return c, nil
 }
 
@@ -224,9 +224,9 @@ func (s *state) effectiveRoles(r *sessionRec) uint8 {
 // sessionRolesStillHeldByUser returns the roles that a session was given and its user still has.
 func (s *state) sessionRolesStillHeldByUser(r *sessionRec) uint8 {
 	if r.isDelegated() {
-		return commonRoles(r.roles, s.sessionRolesStillHeldByUser(s.sessions.recs.At(s.parentOf(r))))
+		return commonRoles(r.roles, s.sessionRolesStillHeldByUser(s.sessions.at(s.sessions.parentOf(r))))
 	}
-	u := s.users.recs.At(r.user)
+	u := s.users.at(r.user)
 	if !u.hasAccount() || r.isFromProvider() {
 		return r.roles
 	}
@@ -246,8 +246,8 @@ func (s *state) applicationOfKey(r *sessionRec) *appdb.Application {
 
 // rolesAfterRotation returns the roles that a rotation would give the session. A session authenticated only by trusted
 // logins gains none, so a service cannot obtain an admin session by logging a user in before a promotion.
-func (s *state) rolesAfterRotation(r *sessionRec) uint8 {
-	u := s.users.recs.At(r.user)
+func (us *userTable) rolesAfterRotation(r *sessionRec) uint8 {
+	u := us.at(r.user)
 	if !u.hasAccount() || r.authMethods() == methodService || r.isDelegated() || r.isFromProvider() {
 		return r.roles
 	}
@@ -255,8 +255,8 @@ func (s *state) rolesAfterRotation(r *sessionRec) uint8 {
 }
 
 // rotationGainsRights reports whether a rotation would give the session additional rights.
-func (s *state) rotationGainsRights(r *sessionRec) bool {
-	return impliedRoles(s.rolesAfterRotation(r))&^impliedRoles(r.roles) != 0
+func (us *userTable) rotationGainsRights(r *sessionRec) bool {
+	return impliedRoles(us.rolesAfterRotation(r))&^impliedRoles(r.roles) != 0
 }
 
 // parseExternalRoles converts the roles from an external authenticator. Without any, the user has role user.

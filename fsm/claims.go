@@ -43,6 +43,11 @@ func decodeClaims(b []byte) sessionClaims {
 // storedClaimsExpiryMS reads the expiry from a blob that ends with encoded claims, without decoding the rest.
 func storedClaimsExpiryMS(b []byte) int64 { return int64(binary.LittleEndian.Uint64(b[len(b)-8:])) }
 
+// claimsExpiryMS returns when the claims of a session from an identity provider expire.
+func (ss *sessionTable) claimsExpiryMS(x optionalSessionFields) int64 {
+	return storedClaimsExpiryMS(ss.arena.Get(x.related))
+}
+
 // parseClaims validates claims; m may be nil.
 func parseClaims(m *fsmpb.Claims) (sessionClaims, *session.Error) {
 	if m == nil {
@@ -66,17 +71,17 @@ func (c sessionClaims) toProto() *fsmpb.Claims {
 }
 
 // setClaims replaces the claims of a stored session.
-func (s *state) setClaims(slot uint32, claims sessionClaims) {
-	related := s.relationsOf(s.sessions.recs.At(slot))
+func (ss *sessionTable) setClaims(slot sessionSlot, claims sessionClaims) {
+	related := ss.relationsOf(ss.at(slot))
 	if related.claims == claims {
 		return
 	}
 	related.claims = claims
-	rec := s.mutableSession(slot)
-	x := s.optionalFieldsOf(rec)
-	s.arena.Replace(&x.related, related.encode())
+	rec := ss.mutable(slot)
+	x := ss.optionalFieldsOf(rec)
+	ss.arena.Replace(&x.related, related.encode())
 	setFlag(&rec.flags, sessionRelated, x.related != 0)
-	s.setOptionalFields(rec, x)
+	ss.setOptionalFields(rec, x)
 }
 
 // isFromProvider reports whether the session's user logged in through an identity provider. Such a session has claims,
@@ -110,25 +115,25 @@ func checkProviderLogin(c *fsmpb.CreateSession) *session.Error {
 }
 
 // withProviderSession stores a refresh token, and returns claims that refer to it. m may be nil.
-func (s *state) withProviderSession(c sessionClaims, m *fsmpb.ProviderSession) sessionClaims {
-	c.dueMS, c.refreshToken = m.GetDueMs(), s.arena.Put(m.GetRefreshToken())
+func (ss *sessionTable) withProviderSession(c sessionClaims, m *fsmpb.ProviderSession) sessionClaims {
+	c.dueMS, c.refreshToken = m.GetDueMs(), ss.arena.Put(m.GetRefreshToken())
 	return c
 }
 
 // scheduleRevalidation indexes a session if it is from an identity provider.
-func (s *state) scheduleRevalidation(slot uint32, c sessionClaims) {
-	if r := s.sessions.recs.At(slot); r.isFromProvider() {
-		s.sessions.due.ReplaceOrInsert(sessionDueTime{ms: c.dueMS, seq: r.seq, slot: slot})
-		s.sessions.unconfirmed.ReplaceOrInsert(sessionDueTime{ms: c.expiryMS, seq: r.seq, slot: slot})
+func (ss *sessionTable) scheduleRevalidation(slot sessionSlot, c sessionClaims) {
+	if r := ss.at(slot); r.isFromProvider() {
+		ss.due.ReplaceOrInsert(sessionDueTime{ms: c.dueMS, seq: r.seq, slot: slot})
+		ss.unconfirmed.ReplaceOrInsert(sessionDueTime{ms: c.expiryMS, seq: r.seq, slot: slot})
 	}
 }
 
 // releaseProviderSession undoes scheduleRevalidation and frees the refresh token.
-func (s *state) releaseProviderSession(slot uint32, c sessionClaims) {
-	if r := s.sessions.recs.At(slot); r.isFromProvider() {
-		s.sessions.due.Delete(sessionDueTime{ms: c.dueMS, seq: r.seq})
-		s.sessions.unconfirmed.Delete(sessionDueTime{ms: c.expiryMS, seq: r.seq})
-		s.arena.Free(c.refreshToken)
+func (ss *sessionTable) releaseProviderSession(slot sessionSlot, c sessionClaims) {
+	if r := ss.at(slot); r.isFromProvider() {
+		ss.due.Delete(sessionDueTime{ms: c.dueMS, seq: r.seq})
+		ss.unconfirmed.Delete(sessionDueTime{ms: c.expiryMS, seq: r.seq})
+		ss.arena.Free(c.refreshToken)
 	}
 }
 
@@ -139,7 +144,7 @@ func (s *state) removeUnconfirmedSessions() {
 		if !ok || first.ms > s.ClockMS {
 			return
 		}
-		s.withoutActor(func() { s.removeSessionAndReportEnded(first.slot, CauseProvider) })
+		s.events.withoutActor(func() { s.removeSessionAndReportEnded(first.slot, CauseProvider) })
 	}
 }
 
@@ -149,11 +154,11 @@ func (s *state) revalidateSession(c *fsmpb.RevalidateSession) *session.Error {
 	if err := cmp.Or(check.SessionID("id", c.Id), claimsErr, rolesErr, checkProviderSession(c.Provider)); err != nil {
 		return err
 	}
-	slot := s.findByID(session.ID(c.Id))
-	if slot == 0 || !s.sessions.recs.At(slot).isFromProvider() || !s.isActive(slot) {
+	slot := s.sessions.findByID(session.ID(c.Id))
+	if slot == 0 || !s.sessions.at(slot).isFromProvider() || !s.isActive(slot) {
 		return nil
 	}
-	old := s.relationsOf(s.sessions.recs.At(slot)).claims
+	old := s.sessions.relationsOf(s.sessions.at(slot)).claims
 	switch {
 	case old.dueMS != c.DueMs:
 		return nil
@@ -164,13 +169,13 @@ func (s *state) revalidateSession(c *fsmpb.RevalidateSession) *session.Error {
 	case c.Claims == nil:
 		claims = old
 	default:
-		rec := s.mutableSession(slot)
+		rec := s.sessions.mutable(slot)
 		rec.roles = commonRoles(rec.roles, roles)
 	}
-	s.releaseProviderSession(slot, old)
-	claims = s.withProviderSession(claims, c.Provider)
-	s.setClaims(slot, claims)
-	s.scheduleRevalidation(slot, claims)
+	s.sessions.releaseProviderSession(slot, old)
+	claims = s.sessions.withProviderSession(claims, c.Provider)
+	s.sessions.setClaims(slot, claims)
+	s.sessions.scheduleRevalidation(slot, claims)
 	return nil
 }
 
@@ -179,10 +184,10 @@ func (s *state) revalidateSession(c *fsmpb.RevalidateSession) *session.Error {
 func (m *Machine) DueSessions(nowMS int64, limit int) []contract.DueSession {
 	return withReadLock(m, func(s *state) (due []contract.DueSession) {
 		s.sessions.due.AscendLessThan(sessionDueTime{ms: nowMS + 1}, func(e sessionDueTime) bool {
-			if r := s.sessions.recs.At(e.slot); s.isActive(e.slot) {
+			if r := s.sessions.at(e.slot); s.isActive(e.slot) {
 				due = append(due, contract.DueSession{
-					ID: r.id, User: string(s.userName(r.user)), DueAt: time.UnixMilli(e.ms),
-					RefreshToken: bytes.Clone(s.arena.Get(s.relationsOf(r).claims.refreshToken)),
+					ID: r.id, User: string(s.users.name(r.user)), DueAt: time.UnixMilli(e.ms),
+					RefreshToken: bytes.Clone(s.arena.Get(s.sessions.relationsOf(r).claims.refreshToken)),
 				})
 			}
 			return len(due) < limit

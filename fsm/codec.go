@@ -36,7 +36,7 @@ func (s *state) importDecodeLimits() recordDecodeLimits {
 // or of the snapshot, that the encoder reads.
 type storedRecordEncoder struct {
 	blob     func(mem.Ref) []byte
-	user     func(slot uint32) *userRec
+	user     func(slot userSlot) *userRec
 	policies [contract.MaxPolicies]string // names by index
 	groups   appdb.PrefixGroups
 	owners   []*sessionOwnerNode
@@ -45,7 +45,7 @@ type storedRecordEncoder struct {
 // newStoredRecordEncoder returns an encoder that is valid until the state changes.
 func (s *state) newStoredRecordEncoder() *storedRecordEncoder {
 	e := &storedRecordEncoder{
-		blob: s.arena.Get, user: s.users.recs.At, groups: s.applications.PrefixGroups(), owners: s.sessions.nodes.all,
+		blob: s.arena.Get, user: s.users.at, groups: s.applications.PrefixGroups(), owners: s.sessions.nodes.all,
 	}
 	for i, p := range s.policies.all() {
 		if p != nil {
@@ -55,7 +55,9 @@ func (s *state) newStoredRecordEncoder() *storedRecordEncoder {
 	return e
 }
 
-func (e *storedRecordEncoder) userName(slot uint32) string { return string(e.blob(e.user(slot).name)) }
+func (e *storedRecordEncoder) userName(slot userSlot) string {
+	return string(e.blob(e.user(slot).name))
+}
 
 // encodeClusterConfig returns what all sessions share: policies in the order of their names, seal keys, limits and
 // counters.

@@ -50,50 +50,50 @@ var (
 )
 
 // keyExpiry returns when a session's current key expires, or 0 for never.
-func (s *state) keyExpiry(slot uint32) int64 {
-	r := s.sessions.recs.At(slot)
+func (ss *sessionTable) keyExpiry(slot sessionSlot) int64 {
+	r := ss.at(slot)
 	if !r.requiresDeviceBinding() {
 		return 0
 	}
-	return s.optionalFieldsOf(r).device.keyExpiryMS
+	return ss.optionalFieldsOf(r).device.keyExpiryMS
 }
 
-func (s *state) isDeviceBound(slot uint32) bool {
-	r := s.sessions.recs.At(slot)
-	return r.requiresDeviceBinding() && s.optionalFieldsOf(r).device.keys != 0
+func (ss *sessionTable) isDeviceBound(slot sessionSlot) bool {
+	r := ss.at(slot)
+	return r.requiresDeviceBinding() && ss.optionalFieldsOf(r).device.keys != 0
 }
 
 // awaitsDeviceBinding reports whether a session will expire with its current key unless a device is bound first.
-func (s *state) awaitsDeviceBinding(slot uint32) bool {
-	r := s.sessions.recs.At(slot)
-	return r.requiresDeviceBinding() && s.optionalFieldsOf(r).device.keys == 0
+func (ss *sessionTable) awaitsDeviceBinding(slot sessionSlot) bool {
+	r := ss.at(slot)
+	return r.requiresDeviceBinding() && ss.optionalFieldsOf(r).device.keys == 0
 }
 
 // scheduleDeviceBindingDeadline schedules the expiry of a session that awaits its device.
-func (s *state) scheduleDeviceBindingDeadline(slot uint32) {
-	if s.awaitsDeviceBinding(slot) {
-		s.sessions.graces.ReplaceOrInsert(
-			sessionDueTime{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq, slot: slot},
+func (ss *sessionTable) scheduleDeviceBindingDeadline(slot sessionSlot) {
+	if ss.awaitsDeviceBinding(slot) {
+		ss.graces.ReplaceOrInsert(
+			sessionDueTime{ms: ss.keyExpiry(slot), seq: ss.at(slot).seq, slot: slot},
 		)
 	}
 }
 
-func (s *state) cancelDeviceBindingDeadline(slot uint32) {
-	if s.awaitsDeviceBinding(slot) {
-		s.sessions.graces.Delete(
-			sessionDueTime{ms: s.keyExpiry(slot), seq: s.sessions.recs.At(slot).seq},
+func (ss *sessionTable) cancelDeviceBindingDeadline(slot sessionSlot) {
+	if ss.awaitsDeviceBinding(slot) {
+		ss.graces.Delete(
+			sessionDueTime{ms: ss.keyExpiry(slot), seq: ss.at(slot).seq},
 		)
 	}
 }
 
 // freeDeviceBinding frees the device data of a session that is being removed.
-func (s *state) freeDeviceBinding(slot uint32) {
-	r := s.sessions.recs.At(slot)
+func (ss *sessionTable) freeDeviceBinding(slot sessionSlot) {
+	r := ss.at(slot)
 	if !r.requiresDeviceBinding() {
 		return
 	}
-	s.cancelDeviceBindingDeadline(slot)
-	s.arena.Free(s.optionalFieldsOf(r).device.keys)
+	ss.cancelDeviceBindingDeadline(slot)
+	ss.arena.Free(ss.optionalFieldsOf(r).device.keys)
 }
 
 // bindDevice binds a session to a device.
@@ -118,19 +118,19 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 		return errDeviceNotBindable()
 	case state != keyCurrent:
 		return reject.ConcurrentChange("key_hash")
-	case s.isKeyTaken(successor):
+	case s.sessions.isKeyTaken(successor):
 		return reject.ConcurrentChange("successor_hash")
 	}
 	s.setSessionActor(slot, c.Address)
 	s.removeDelegatedSessions(slot) // a cookie thief may have created delegated sessions, which work without the device
-	s.cancelDeviceBindingDeadline(slot)
-	rec := s.mutableSession(slot)
-	x := s.optionalFieldsOf(rec)
+	s.sessions.cancelDeviceBindingDeadline(slot)
+	rec := s.sessions.mutable(slot)
+	x := s.sessions.optionalFieldsOf(rec)
 	x.device = deviceBindingFields{
 		keyExpiryMS: s.ClockMS + c.KeyMs, keyLifetimeMS: c.KeyMs, keys: s.arena.Put(slices.Concat(c.Secret, c.PublicKey)),
 	}
 	rec.flags |= sessionNeedsDevice
-	s.setOptionalFields(rec, x)
+	s.sessions.setOptionalFields(rec, x)
 	s.rotateKey(slot, &rotationRequest{successor: successor, device: true})
 	s.emitSessionEvent(slot, Event{Kind: EventDeviceBound})
 	s.recordTouch(slot, false)
@@ -139,9 +139,9 @@ func (s *state) bindDevice(c *fsmpb.BindDevice, r *fsmpb.Result) *session.Error 
 }
 
 // canBindDevice reports whether an active session can be bound.
-func (s *state) canBindDevice(slot uint32) bool {
-	r := s.sessions.recs.At(slot)
-	return !r.isPermanent() && !s.isDeviceBound(slot) && s.policies.byIndex[r.policy].DeviceBound != session.DeviceOff
+func (s *state) canBindDevice(slot sessionSlot) bool {
+	r := s.sessions.at(slot)
+	return !r.isPermanent() && !s.sessions.isDeviceBound(slot) && s.policies.at(r.policy).DeviceBound != session.DeviceOff
 }
 
 // rotateDeviceBoundKey issues a bound session's next key. It emits no audit event, because it happens every few
@@ -160,18 +160,18 @@ func (s *state) rotateDeviceBoundKey(c *fsmpb.RotateByDevice, r *fsmpb.Result) *
 	key, successor := session.KeyHash(c.KeyHash), session.KeyHash(c.SuccessorHash)
 	slot := s.findSessionServedByNode(s.Origin, session.ID(c.Id))
 	switch {
-	case slot == 0 || !s.isDeviceBound(slot) || !s.allowsAddress(slot, c.Address):
+	case slot == 0 || !s.sessions.isDeviceBound(slot) || !s.allowsAddress(slot, c.Address):
 		return session.ErrUnauthenticated()
-	case !s.sessions.recs.At(slot).key.Equal(key):
+	case !s.sessions.at(slot).key.Equal(key):
 		return reject.ConcurrentChange("key_hash")
-	case s.isKeyTaken(successor):
+	case s.sessions.isKeyTaken(successor):
 		return reject.ConcurrentChange("successor_hash")
 	}
 	s.setSessionActor(slot, c.Address)
-	rec := s.mutableSession(slot)
-	x := s.optionalFieldsOf(rec)
+	rec := s.sessions.mutable(slot)
+	x := s.sessions.optionalFieldsOf(rec)
 	x.device.keyLifetimeMS, x.device.reported = c.KeyMs, false
-	s.setOptionalFields(rec, x)
+	s.sessions.setOptionalFields(rec, x)
 	s.rotateKey(slot, &rotationRequest{successor: successor, device: true})
 	s.recordTouch(slot, true) // recorded as a keep-alive (tickle), because the browser refreshes without user activity
 	s.setSessionResult(slot, "", r)
@@ -179,26 +179,26 @@ func (s *state) rotateDeviceBoundKey(c *fsmpb.RotateByDevice, r *fsmpb.Result) *
 }
 
 // renewKeyExpiry sets the expiry of a bound session's new key, which is never earlier than that of its predecessors.
-func (s *state) renewKeyExpiry(slot uint32) {
-	if !s.isDeviceBound(slot) {
+func (ss *sessionTable) renewKeyExpiry(slot sessionSlot) {
+	if !ss.isDeviceBound(slot) {
 		return
 	}
-	rec := s.mutableSession(slot)
-	x := s.optionalFieldsOf(rec)
-	x.device.keyExpiryMS = max(x.device.keyExpiryMS, s.ClockMS+x.device.keyLifetimeMS)
-	s.setOptionalFields(rec, x)
+	rec := ss.mutable(slot)
+	x := ss.optionalFieldsOf(rec)
+	x.device.keyExpiryMS = max(x.device.keyExpiryMS, ss.env.ClockMS+x.device.keyLifetimeMS)
+	ss.setOptionalFields(rec, x)
 }
 
 // reportSupersededKeyUse emits an event for the use of a device-bound session's old key. It does so at most once until
 // the device next proves possession of its private key.
-func (s *state) reportSupersededKeyUse(slot uint32) {
-	rec := s.sessions.recs.At(slot)
-	x := s.optionalFieldsOf(rec)
+func (s *state) reportSupersededKeyUse(slot sessionSlot) {
+	rec := s.sessions.at(slot)
+	x := s.sessions.optionalFieldsOf(rec)
 	if x.device.reported || x.device.keys == 0 {
 		return
 	}
 	x.device.reported = true
-	s.setOptionalFields(s.mutableSession(slot), x)
+	s.sessions.setOptionalFields(s.sessions.mutable(slot), x)
 	s.emitSessionEvent(slot, Event{Kind: EventKeyRejected})
 }
 
@@ -219,9 +219,9 @@ func (m *Machine) DeviceBoundSessionByID(id session.ID) (DeviceBoundSession, boo
 	if slot == 0 {
 		return DeviceBoundSession{}, false
 	}
-	d := DeviceBoundSession{SessionRecord: s.sessionRecord(slot), Key: s.sessions.recs.At(slot).key}
-	if s.isDeviceBound(slot) {
-		keys := append([]byte{}, s.arena.Get(s.optionalFieldsOf(s.sessions.recs.At(slot)).device.keys)...)
+	d := DeviceBoundSession{SessionRecord: s.sessionRecord(slot), Key: s.sessions.at(slot).key}
+	if s.sessions.isDeviceBound(slot) {
+		keys := append([]byte{}, s.arena.Get(s.sessions.optionalFieldsOf(s.sessions.at(slot)).device.keys)...)
 		d.Secret, d.PublicKey = keys[:contract.DeviceSecretBytes:contract.DeviceSecretBytes],
 			keys[contract.DeviceSecretBytes:]
 	}
@@ -232,10 +232,10 @@ func (m *Machine) DeviceBoundSessionByID(id session.ID) (DeviceBoundSession, boo
 func (m *Machine) IsKeyReuseReported(id session.ID) bool {
 	return withReadLock(m, func(s *state) bool {
 		slot := s.findSessionServedByNode(m.self(), id)
-		if slot == 0 || !s.isDeviceBound(slot) {
+		if slot == 0 || !s.sessions.isDeviceBound(slot) {
 			return false
 		}
-		return s.optionalFieldsOf(s.sessions.recs.At(slot)).device.reported
+		return s.sessions.optionalFieldsOf(s.sessions.at(slot)).device.reported
 	})
 }
 

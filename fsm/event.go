@@ -101,8 +101,8 @@ type Actor struct {
 	Address netip.Addr // where the command came from; invalid = unknown
 }
 
-// eventRecorder collects the events of one entry. It is nil if events are disabled, which callers check before building
-// one.
+// eventRecorder collects the events of one entry. It is nil if events are disabled, and its methods then do
+// nothing.
 type eventRecorder struct {
 	events []Event
 	actor  Actor // of the current command
@@ -110,8 +110,10 @@ type eventRecorder struct {
 
 // add records e with the current command's actor.
 func (r *eventRecorder) add(e Event) {
-	e.Actor = r.actor
-	r.events = append(r.events, e)
+	if r != nil {
+		e.Actor = r.actor
+		r.events = append(r.events, e)
+	}
 }
 
 // take returns the entry's events and resets r.
@@ -147,38 +149,38 @@ func (r *eventRecorder) setSystemActor() {
 }
 
 // setSessionActor attributes the following events to an active session at address.
-func (s *state) setSessionActor(slot uint32, address []byte) {
+func (s *state) setSessionActor(slot sessionSlot, address []byte) {
 	if s.events == nil {
 		return
 	}
-	r := s.sessions.recs.At(slot)
-	s.events.actor = Actor{User: string(s.userName(r.user)), Session: r.id, Address: parseAddress(address)}
+	r := s.sessions.at(slot)
+	s.events.actor = Actor{User: string(s.users.name(r.user)), Session: r.id, Address: parseAddress(address)}
 }
 
 // setUserActor attributes the following events to a user without a session, at address.
-func (s *state) setUserActor(user string, address []byte) {
-	if s.events != nil {
-		s.events.actor = Actor{User: user, Address: parseAddress(address)}
+func (r *eventRecorder) setUserActor(user string, address []byte) {
+	if r != nil {
+		r.actor = Actor{User: user, Address: parseAddress(address)}
 	}
 }
 
 // setLoginActor attributes the following events to the session that a password login is about to create.
-func (s *state) setLoginActor(c *fsmpb.CreateSession, id session.ID) {
-	if s.events != nil && !c.Trusted {
-		s.events.actor = Actor{User: c.User, Session: id, Address: parseAddress(c.Address)}
+func (r *eventRecorder) setLoginActor(c *fsmpb.CreateSession, id session.ID) {
+	if r != nil && !c.Trusted {
+		r.actor = Actor{User: c.User, Session: id, Address: parseAddress(c.Address)}
 	}
 }
 
 // withoutActor runs f with an empty actor, as for a timeout.
-func (s *state) withoutActor(f func()) {
-	if s.events == nil {
+func (r *eventRecorder) withoutActor(f func()) {
+	if r == nil {
 		f()
 		return
 	}
-	actor := s.events.actor
-	s.events.clearActor()
+	actor := r.actor
+	r.clearActor()
 	f()
-	s.events.actor = actor
+	r.actor = actor
 }
 
 func parseAddress(b []byte) netip.Addr {
@@ -189,15 +191,15 @@ func parseAddress(b []byte) netip.Addr {
 }
 
 // emitSessionEvent emits e with the fields that describe a stored session.
-func (s *state) emitSessionEvent(slot uint32, e Event) {
+func (s *state) emitSessionEvent(slot sessionSlot, e Event) {
 	if s.events == nil {
 		return
 	}
-	r := s.sessions.recs.At(slot)
-	related := s.relationsOf(r)
-	e.User = string(s.userName(r.user))
+	r := s.sessions.at(slot)
+	related := s.sessions.relationsOf(r)
+	e.User = string(s.users.name(r.user))
 	e.Session, e.Number = r.id, r.number
-	e.Policy = s.policies.byIndex[r.policy].Name
+	e.Policy = s.policies.at(r.policy).Name
 	e.Address = parseAddress(r.address[:])
 	e.Permanent = r.isPermanent()
 	e.Label, e.Parent = related.label, related.parent
@@ -208,7 +210,7 @@ func (s *state) emitSessionEvent(slot uint32, e Event) {
 }
 
 // emitRotationEvent emits the event for a rotation or reauthentication.
-func (s *state) emitRotationEvent(slot uint32, rot *rotationRequest) {
+func (s *state) emitRotationEvent(slot sessionSlot, rot *rotationRequest) {
 	if s.events == nil {
 		return
 	}
@@ -247,7 +249,7 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 	if err != nil {
 		e.Kind = EventLoginFailed
 		e.Reason, e.Field = string(err.Code), err.Field
-		if slot := s.findUser(c.User); c.Trusted && e.Field == "user" && slot != 0 && s.users.recs.At(slot).isDisabled() {
+		if slot := s.users.find(c.User); c.Trusted && e.Field == "user" && slot != 0 && s.users.at(slot).isDisabled() {
 			e.Reason, e.Field = loginFailures[fsmpb.LoginFailed_REASON_DISABLED], ""
 		}
 		s.events.add(e)
@@ -257,10 +259,10 @@ func (s *state) emitLoginEvent(c *fsmpb.CreateSession, repeated bool, err *sessi
 	if repeated {
 		e.Kind = EventLoginRepeated
 	}
-	made := s.sessions.recs.At(s.resultSlot)
+	made := s.sessions.at(s.resultSlot)
 	e.Session, e.Number = made.id, made.number
 	e.Permanent = made.isPermanent()
-	e.Policy, e.UserAgent = s.policies.byIndex[made.policy].Name, string(s.arena.Get(made.agent))
+	e.Policy, e.UserAgent = s.policies.at(made.policy).Name, string(s.arena.Get(made.agent))
 	if !c.Trusted {
 		s.events.actor = Actor{User: e.User, Session: e.Session, Address: e.Address}
 	}
@@ -275,9 +277,7 @@ func (s *state) emitBackupStartedEvent(c *fsmpb.ReportBackup) *session.Error {
 	if !by.isAdmin() && by.roles&roleBackup == 0 {
 		return errMissingRole()
 	}
-	if s.events != nil {
-		s.events.add(Event{Kind: EventBackupStarted})
-	}
+	s.events.add(Event{Kind: EventBackupStarted})
 	return nil
 }
 
@@ -294,12 +294,10 @@ func (s *state) reportFailedLogin(c *fsmpb.LoginFailed) *session.Error {
 	if err != nil {
 		return err
 	}
-	if s.events != nil {
-		s.events.add(Event{
-			Kind: EventLoginFailed, User: c.User, Address: parseAddress(c.Address), Method: "password",
-			Reason: reason, Count: c.Count,
-		})
-	}
+	s.events.add(Event{
+		Kind: EventLoginFailed, User: c.User, Address: parseAddress(c.Address), Method: "password",
+		Reason: reason, Count: c.Count,
+	})
 	return nil
 }
 
@@ -317,17 +315,17 @@ var loginFailures = map[fsmpb.LoginFailed_Reason]string{
 }
 
 // copyAccountForEvent copies an account for an event. It returns nil if there is no account or events are disabled.
-func (s *state) copyAccountForEvent(slot uint32) *UserRecord {
-	if s.events == nil || slot == 0 || !s.users.recs.At(slot).hasAccount() {
+func (s *state) copyAccountForEvent(slot userSlot) *UserRecord {
+	if s.events == nil || slot == 0 || !s.users.at(slot).hasAccount() {
 		return nil
 	}
 	u := s.userRecord(slot)
 	return &u
 }
 
-// emitUserEvent emits the event for a created, changed or deleted account.
-func (s *state) emitUserEvent(before, after *UserRecord, version uint64) {
-	if s.events == nil {
+// addUserEvent emits the event for a created, changed or deleted account.
+func (r *eventRecorder) addUserEvent(before, after *UserRecord, version uint64) {
+	if r == nil {
 		return
 	}
 	var e Event
@@ -342,12 +340,12 @@ func (s *state) emitUserEvent(before, after *UserRecord, version uint64) {
 		e.PasswordChanged = before.PasswordHash != after.PasswordHash
 	}
 	e.Version = version
-	s.events.add(e)
+	r.add(e)
 }
 
-// emitPolicyEvent emits the event for a created, changed or deleted policy.
-func (s *state) emitPolicyEvent(before, after *session.Policy, version uint64) {
-	if s.events == nil {
+// addPolicyEvent emits the event for a created, changed or deleted policy.
+func (r *eventRecorder) addPolicyEvent(before, after *session.Policy, version uint64) {
+	if r == nil {
 		return
 	}
 	e := Event{Kind: EventPolicyChanged, Version: version, PolicyBefore: before, PolicyAfter: after}
@@ -359,12 +357,12 @@ func (s *state) emitPolicyEvent(before, after *session.Policy, version uint64) {
 	default:
 		e.Policy = after.Name
 	}
-	s.events.add(e)
+	r.add(e)
 }
 
-// emitApplicationEvent emits the event for a created, changed or deleted application.
-func (s *state) emitApplicationEvent(before, after *session.Application, version uint64) {
-	if s.events == nil {
+// addApplicationEvent emits the event for a created, changed or deleted application.
+func (r *eventRecorder) addApplicationEvent(before, after *session.Application, version uint64) {
+	if r == nil {
 		return
 	}
 	e := Event{Version: version, ApplicationBefore: before, ApplicationAfter: after}
@@ -376,7 +374,7 @@ func (s *state) emitApplicationEvent(before, after *session.Application, version
 	default:
 		e.Kind, e.User = EventApplicationChanged, after.Name
 	}
-	s.events.add(e)
+	r.add(e)
 }
 
 // SessionEndCause is the reason why a session ended. Each is listed in causeNames and docs/audit.md.

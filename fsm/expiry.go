@@ -7,6 +7,7 @@ import (
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
 	"github.com/hydrastore/hydrastore/fsm/internal/check"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -50,8 +51,8 @@ type optionalSessionFields struct {
 	device deviceBindingFields // with sessionNeedsDevice
 }
 
-func (s *state) optionalFieldsOf(r *sessionRec) optionalSessionFields {
-	return parseOptionalSessionFields(s.arena.Get(r.extras))
+func (ss *sessionTable) optionalFieldsOf(r *sessionRec) optionalSessionFields {
+	return parseOptionalSessionFields(ss.arena.Get(r.extras))
 }
 
 // appendTo encodes the fields that a session with these flags needs. An application's session fits a blob of 24 bytes.
@@ -86,11 +87,11 @@ func parseOptionalSessionFields(b []byte) (x optionalSessionFields) {
 }
 
 // setOptionalFields stores x in the record if the record's flags require optional fields.
-func (s *state) setOptionalFields(r *sessionRec, x optionalSessionFields) {
-	s.arena.Free(r.extras)
+func (ss *sessionTable) setOptionalFields(r *sessionRec, x optionalSessionFields) {
+	ss.arena.Free(r.extras)
 	r.extras = 0
 	if r.flags&flagsWithExtras != 0 {
-		r.extras = s.arena.Put(x.appendTo(make([]byte, 0, 64), r.flags))
+		r.extras = ss.arena.Put(x.appendTo(make([]byte, 0, 64), r.flags))
 	}
 }
 
@@ -110,6 +111,14 @@ func (x optionalSessionFields) idleExpiry(lastUse int64) int64 {
 	return lastUse + x.idleMS + x.windowMS
 }
 
+// sessionTimers computes the deadlines of sessions from their records and policies, and keeps the sessions in their
+// policies' heaps.
+type sessionTimers struct {
+	env      *table.Env
+	sessions *sessionTable
+	policies *policyTable
+}
+
 // sessionExpiries are the times at which each of a session's timers expires.
 type sessionExpiries struct{ idle, inactive, absolute int64 }
 
@@ -126,19 +135,19 @@ func (e sessionExpiries) cause() SessionEndCause {
 	return CauseInactive
 }
 
-func (s *state) expiriesOf(r *sessionRec) sessionExpiries {
-	return s.expiriesUnderPolicy(s.policies.byIndex[r.policy], r)
+func (t *sessionTimers) expiriesOf(r *sessionRec) sessionExpiries {
+	return t.expiriesUnderPolicy(t.policies.at(r.policy), r)
 }
 
 // expiriesUnderPolicy is expiriesOf as if the session's policy were p.
-func (s *state) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExpiries {
+func (t *sessionTimers) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExpiries {
 	if r.flags == 0 {
 		return sessionExpiries{p.uses.expiry(r.lastUseMS), p.activities.expiry(r.lastUseMS), p.absoluteExpiry(r.createdMS)}
 	}
 	if r.isPermanent() {
 		return sessionExpiries{forever, forever, forever}
 	}
-	x := s.optionalFieldsOf(r)
+	x := t.sessions.optionalFieldsOf(r)
 	if r.isDelegated() { // it otherwise ends with its parent
 		return sessionExpiries{x.idleExpiry(r.lastUseMS), forever, forever}
 	}
@@ -147,12 +156,12 @@ func (s *state) expiriesUnderPolicy(p *policy, r *sessionRec) sessionExpiries {
 		e.idle = x.idleExpiry(r.lastUseMS)
 	}
 	if r.isFromProvider() {
-		e.absolute = min(e.absolute, storedClaimsExpiryMS(s.arena.Get(x.related)))
+		e.absolute = min(e.absolute, t.sessions.claimsExpiryMS(x))
 	}
 	return e
 }
 
-func (s *state) sessionDeadlineMS(r *sessionRec) int64 { return s.expiriesOf(r).earliest() }
+func (t *sessionTimers) deadlineMS(r *sessionRec) int64 { return t.expiriesOf(r).earliest() }
 
 func (r *sessionRec) lastActivity(x optionalSessionFields) int64 {
 	if r.lastUseWasKeepAlive() {
@@ -162,40 +171,40 @@ func (r *sessionRec) lastActivity(x optionalSessionFields) int64 {
 }
 
 // idleTimeoutMS returns the session's effective idle timeout, or 0 for none.
-func (s *state) idleTimeoutMS(r *sessionRec) int64 {
+func (t *sessionTimers) idleTimeoutMS(r *sessionRec) int64 {
 	switch {
 	case r.isPermanent():
 		return 0
 	case r.hasIdleOverride():
-		return s.optionalFieldsOf(r).idleMS
+		return t.sessions.optionalFieldsOf(r).idleMS
 	}
-	return s.policies.byIndex[r.policy].IdleTimeout.Milliseconds()
+	return t.policies.at(r.policy).IdleTimeout.Milliseconds()
 }
 
-func (s *state) inactivityTimeoutMS(r *sessionRec) int64 {
+func (t *sessionTimers) inactivityTimeoutMS(r *sessionRec) int64 {
 	if r.isPermanent() || r.isDelegated() {
 		return 0
 	}
-	return s.policies.byIndex[r.policy].InactivityTimeout.Milliseconds()
+	return t.policies.at(r.policy).InactivityTimeout.Milliseconds()
 }
 
 // touchWindowMS returns the session's touch window: the period after a recorded use in which further uses need not be
 // recorded. All of the session's timers allow for it.
-func (s *state) touchWindowMS(r *sessionRec) int64 {
-	window := s.policies.byIndex[r.policy].touchWindowMS()
-	if x := s.optionalFieldsOf(r); r.hasIdleOverride() && x.idleMS != 0 {
+func (t *sessionTimers) touchWindowMS(r *sessionRec) int64 {
+	window := t.policies.at(r.policy).touchWindowMS()
+	if x := t.sessions.optionalFieldsOf(r); r.hasIdleOverride() && x.idleMS != 0 {
 		window = min(window, x.windowMS)
 	}
 	return window
 }
 
-// scheduleExpiry adds a session to the heaps for its timers. Permanent sessions are in no heap. Delegated sessions are
+// schedule adds a session to the heaps for its timers. Permanent sessions are in no heap. Delegated sessions are
 // not in the heaps used for eviction.
-func (s *state) scheduleExpiry(slot uint32) {
-	r := s.sessions.recs.At(slot)
-	p := s.policies.byIndex[r.policy]
+func (t *sessionTimers) schedule(slot sessionSlot) {
+	r := t.sessions.at(slot)
+	p := t.policies.at(r.policy)
 	if r.isDelegated() {
-		if x := s.optionalFieldsOf(r); x.idleMS != 0 {
+		if x := t.sessions.optionalFieldsOf(r); x.idleMS != 0 {
 			p.overridden.push(slot, x.idleExpiry(r.lastUseMS))
 		}
 		return
@@ -205,7 +214,7 @@ func (s *state) scheduleExpiry(slot uint32) {
 		return
 	}
 	p.absolute.push(slot, r.createdMS)
-	x := s.optionalFieldsOf(r)
+	x := t.sessions.optionalFieldsOf(r)
 	switch {
 	case !r.hasIdleOverride():
 		p.idle.push(slot, r.lastUseMS)
@@ -220,11 +229,11 @@ func (s *state) scheduleExpiry(slot uint32) {
 	}
 }
 
-func (s *state) unscheduleExpiry(slot uint32) {
-	r := s.sessions.recs.At(slot)
-	p := s.policies.byIndex[r.policy]
+func (t *sessionTimers) unschedule(slot sessionSlot) {
+	r := t.sessions.at(slot)
+	p := t.policies.at(r.policy)
 	if r.isDelegated() {
-		if s.optionalFieldsOf(r).idleMS != 0 {
+		if t.sessions.optionalFieldsOf(r).idleMS != 0 {
 			p.overridden.remove(slot)
 		}
 		return
@@ -237,7 +246,7 @@ func (s *state) unscheduleExpiry(slot uint32) {
 	switch {
 	case !r.hasIdleOverride():
 		p.idle.remove(slot)
-	case s.optionalFieldsOf(r).idleMS != 0:
+	case t.sessions.optionalFieldsOf(r).idleMS != 0:
 		p.overridden.remove(slot)
 	}
 	if r.hasIdleOverride() || r.lastUseWasKeepAlive() {
@@ -250,11 +259,13 @@ func (s *state) unscheduleExpiry(slot uint32) {
 
 // recordTouch records an activity or a tickle at the current clock. The session must be active: a use never revives
 // one.
-func (s *state) recordTouch(slot uint32, isTickle bool) { s.recordTouchAt(slot, isTickle, s.ClockMS) }
+func (s *state) recordTouch(slot sessionSlot, isTickle bool) {
+	s.recordTouchAt(slot, isTickle, s.ClockMS)
+}
 
 // recordTouchAt is recordTouch at a given time, no later than the clock. A later use may already be recorded.
-func (s *state) recordTouchAt(slot uint32, isTickle bool, at int64) {
-	if r := s.sessions.recs.At(slot); !isTickle || r.isPermanent() || !s.policies.byIndex[r.policy].NoTickle {
+func (s *state) recordTouchAt(slot sessionSlot, isTickle bool, at int64) {
+	if r := s.sessions.at(slot); !isTickle || r.isPermanent() || !s.policies.at(r.policy).NoTickle {
 		s.advanceTimers(slot, isTickle, at)
 	}
 }
@@ -263,24 +274,24 @@ func (s *state) recordTouchAt(slot uint32, isTickle bool, at int64) {
 //
 // Under a policy without an inactivity timeout, a tickle is recorded as an activity. Every session thus has a last
 // activity if the policy gains such a timeout.
-func (s *state) advanceTimers(slot uint32, isTickle bool, at int64) {
-	r := s.mutableSession(slot)
-	p := s.policies.byIndex[r.policy]
+func (s *state) advanceTimers(slot sessionSlot, isTickle bool, at int64) {
+	r := s.sessions.mutable(slot)
+	p := s.policies.at(r.policy)
 	if r.isPermanent() {
 		s.setLastUse(slot, max(r.lastUseMS, at))
 		return
 	}
 	if r.isDelegated() {
 		s.touchDelegatedSession(slot, max(r.lastUseMS, at))
-		if parent := s.browserSessionOf(slot); parent != slot {
+		if parent := s.sessions.browserSessionOf(slot); parent != slot {
 			s.advanceTimers(parent, isTickle, at)
 		}
 		return
 	}
 	if !isTickle || p.InactivityTimeout == 0 {
-		s.recordActivity(slot, r, p, at)
+		s.timers.recordActivity(slot, r, p, at)
 	} else if at > r.lastUseMS {
-		s.saveLastActivityBeforeKeepAlive(slot, r, p)
+		s.timers.saveLastActivity(slot, r, p)
 	}
 	if at <= r.lastUseMS {
 		return
@@ -291,31 +302,31 @@ func (s *state) advanceTimers(slot uint32, isTickle bool, at int64) {
 		return
 	}
 	p.recent.increaseKey(slot, at)
-	if x := s.optionalFieldsOf(r); x.idleMS != 0 {
+	if x := s.sessions.optionalFieldsOf(r); x.idleMS != 0 {
 		p.overridden.increaseKey(slot, x.idleExpiry(at))
 	}
 }
 
 // touchDelegatedSession is recordTouchAt for a delegated session, which has at most one timer.
-func (s *state) touchDelegatedSession(slot uint32, at int64) {
+func (s *state) touchDelegatedSession(slot sessionSlot, at int64) {
 	s.setLastUse(slot, at)
-	r := s.sessions.recs.At(slot)
-	if x := s.optionalFieldsOf(r); x.idleMS != 0 {
-		s.policies.byIndex[r.policy].overridden.increaseKey(slot, x.idleExpiry(at))
+	r := s.sessions.at(slot)
+	if x := s.sessions.optionalFieldsOf(r); x.idleMS != 0 {
+		s.policies.at(r.policy).overridden.increaseKey(slot, x.idleExpiry(at))
 	}
 }
 
 // recordActivity updates the time of the session's last user activity to at, unless a later activity is recorded. The
 // time is stored separately only if it precedes the last use; otherwise recordTouchAt stores it as the last use, which
 // then represents both.
-func (s *state) recordActivity(slot uint32, r *sessionRec, p *policy, at int64) {
-	x := s.optionalFieldsOf(r)
+func (t *sessionTimers) recordActivity(slot sessionSlot, r *sessionRec, p *policy, at int64) {
+	x := t.sessions.optionalFieldsOf(r)
 	if at <= r.lastActivity(x) {
 		return
 	}
 	if at < r.lastUseMS { // a tickle came after it
 		x.activityMS = at
-		s.setOptionalFields(r, x)
+		t.sessions.setOptionalFields(r, x)
 		p.inactive.increaseKey(slot, at)
 		return
 	}
@@ -330,45 +341,45 @@ func (s *state) recordActivity(slot uint32, r *sessionRec, p *policy, at int64) 
 	}
 	x.activityMS = 0
 	r.flags &^= sessionTickled
-	s.setOptionalFields(r, x)
+	t.sessions.setOptionalFields(r, x)
 }
 
-// saveLastActivityBeforeKeepAlive saves the last activity separately before a tickle advances the last use.
-func (s *state) saveLastActivityBeforeKeepAlive(slot uint32, r *sessionRec, p *policy) {
+// saveLastActivity saves the last activity separately before a tickle advances the last use.
+func (t *sessionTimers) saveLastActivity(slot sessionSlot, r *sessionRec, p *policy) {
 	if r.lastUseWasKeepAlive() {
 		return
 	}
 	if !r.hasIdleOverride() {
 		p.inactive.push(slot, r.lastUseMS)
 	}
-	x := s.optionalFieldsOf(r)
+	x := t.sessions.optionalFieldsOf(r)
 	x.activityMS = r.lastUseMS
 	r.flags |= sessionTickled
-	s.setOptionalFields(r, x)
+	t.sessions.setOptionalFields(r, x)
 }
 
 // touchIfStale records an activity if more than half the touch window has passed since the last one. Deadlines allow
 // for unrecorded uses within the whole window.
-func (s *state) touchIfStale(slot uint32) {
-	r := s.sessions.recs.At(slot)
-	if s.ClockMS-r.lastActivity(s.optionalFieldsOf(r)) > s.touchWindowMS(r)/2 {
+func (s *state) touchIfStale(slot sessionSlot) {
+	r := s.sessions.at(slot)
+	if s.ClockMS-r.lastActivity(s.sessions.optionalFieldsOf(r)) > s.timers.touchWindowMS(r)/2 {
 		s.recordTouch(slot, false)
 	}
 }
 
 // addressBinding returns the effective address binding of a session.
-func (s *state) addressBinding(r *sessionRec) session.AddressBinding {
+func (ps *policyTable) addressBinding(r *sessionRec) session.AddressBinding {
 	if r.flags&sessionAddressBound != 0 {
 		return session.BindStrict
 	}
-	return s.policies.byIndex[r.policy].BindAddress
+	return ps.byIndex[r.policy].BindAddress
 }
 
 // allowsAddress reports whether the session's key may be presented from an address (16 bytes, or empty if unknown). Any
 // address of the same client network is accepted.
-func (s *state) allowsAddress(slot uint32, address []byte) bool {
-	r := s.sessions.recs.At(slot)
-	if s.addressBinding(r) != session.BindStrict || r.address == ([16]byte{}) {
+func (s *state) allowsAddress(slot sessionSlot, address []byte) bool {
+	r := s.sessions.at(slot)
+	if s.policies.addressBinding(r) != session.BindStrict || r.address == ([16]byte{}) {
 		return true
 	}
 	return len(address) == len(r.address) && sameClientNetwork(r.address, [16]byte(address))
@@ -383,11 +394,11 @@ func zeroIfNeverExpires(timestamp int64) int64 {
 }
 
 // clientVisibleExpiries returns the expiries reported to clients. Those of a delegated session are capped by its
-// parent's.
-func (s *state) clientVisibleExpiries(r *sessionRec) sessionExpiries {
-	e := s.expiriesOf(r)
+// parent't.
+func (t *sessionTimers) clientVisibleExpiries(r *sessionRec) sessionExpiries {
+	e := t.expiriesOf(r)
 	if r.isDelegated() {
-		e.absolute = s.sessionDeadlineMS(s.sessions.recs.At(s.parentOf(r)))
+		e.absolute = t.deadlineMS(t.sessions.at(t.sessions.parentOf(r)))
 	}
 	return e
 }
@@ -398,16 +409,16 @@ func (s *state) removeNextExpiredSession(run *removalRun) bool {
 	if !ok || d.deadline > s.ClockMS {
 		return false
 	}
-	cause := s.expiriesOf(s.sessions.recs.At(d.slot)).cause()
+	cause := s.timers.expiriesOf(s.sessions.at(d.slot)).cause()
 	run.ended = append(run.ended, s.newEndedSession(d.slot, d.deadline, cause))
 	s.removeSession(d.slot, cause)
 	return true
 }
 
-func (s *state) newEndedSession(slot uint32, deadline int64, cause SessionEndCause) EndedSession {
-	r := s.sessions.recs.At(slot)
+func (s *state) newEndedSession(slot sessionSlot, deadline int64, cause SessionEndCause) EndedSession {
+	r := s.sessions.at(slot)
 	return EndedSession{
-		ID: r.id, Number: r.number, User: string(s.userName(r.user)), Cause: cause, DeadlineMS: zeroIfNeverExpires(deadline),
+		ID: r.id, Number: r.number, User: string(s.users.name(r.user)), Cause: cause, DeadlineMS: zeroIfNeverExpires(deadline),
 	}
 }
 
@@ -419,7 +430,7 @@ func (s *state) nextDeadline() (int64, bool) {
 	if at, ok := s.challenges.NextExpiryMS(); ok {
 		next = at
 	}
-	if !s.isServing() {
+	if !s.migration.isServing() {
 		return zeroIfNeverExpires(next), next != forever
 	}
 	if s.users.purgeHead != 0 || s.users.orphans.Len() > 0 {

@@ -56,7 +56,5 @@ func (s *state) setFormatLevel(c *fsmpb.SetFormatLevel) {
 		return
 	}
 	s.level = c.Level
-	if s.events != nil {
-		s.events.add(Event{Kind: EventFormatLevel, Version: uint64(c.Level)})
-	}
+	s.events.add(Event{Kind: EventFormatLevel, Version: uint64(c.Level)})
 }

@@ -73,7 +73,7 @@ func (s *state) checkImportAllowed(c *fsmpb.BeginImport) *session.Error {
 
 // startImport clears the state and installs the validated configuration.
 func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
-	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
+	limitsBefore, policiesBefore := s.limits, s.policies.stored()
 	s.history++
 	s.migration = migrationState{
 		phase: PhaseRestoring, closeNumber: s.migration.closeNumber, origin: c.Origin, atMS: s.ClockMS,
@@ -92,9 +92,8 @@ func (s *state) startImport(c *fsmpb.BeginImport, in decodedClusterConfig) {
 func (s *state) clearUsersSessionsAndPolicies() {
 	s.effects.emptied = true
 	s.registry.Clear() // first, because tables may read the sessions
-	s.initSessions()
-	s.users = userTable{serial: s.users.serial, floor: s.users.floor, purgeTurn: s.users.purgeTurn}
-	s.initUsers()
+	s.sessions.clear()
+	s.users.clear()
 	s.policies = policyTable{}
 	s.arena = mem.Arena{}
 }
@@ -104,15 +103,15 @@ func (s *state) emitImportEvents(policies []session.Policy, limits session.Clust
 	if s.events == nil {
 		return
 	}
-	now := s.storedPolicies()
+	now := s.policies.stored()
 	for _, before := range policies {
 		if findPolicyByName(now, before.Name) == nil {
-			s.emitPolicyEvent(&before, nil, 0)
+			s.events.addPolicyEvent(&before, nil, 0)
 		}
 	}
 	for _, after := range now {
 		if before := findPolicyByName(policies, after.Name); before == nil || *before != after {
-			s.emitPolicyEvent(before, &after, after.Version)
+			s.events.addPolicyEvent(before, &after, after.Version)
 		}
 	}
 	if before, after := limits, s.limits; before != after {
@@ -138,7 +137,7 @@ func (s *state) importPolicyRevisions(c *fsmpb.ImportRevisions, r *fsmpb.Result)
 	histories := make(map[*policy][]pastLifetimeLimit, len(c.Policies))
 	fresh := make([]*policy, 0, len(c.Policies)) // a map has no order
 	for _, m := range c.Policies {
-		p, steps, err := s.decodeLifetimeHistory(m, s.importDecodeLimits())
+		p, steps, err := s.policies.decodeLifetimeHistory(m, s.importDecodeLimits())
 		if _, twice := histories[p]; err == nil && twice {
 			err = session.Invalid("revisions", "names the policy %q twice", p.Name)
 		}
@@ -177,8 +176,8 @@ func (s *state) importUsers(c *fsmpb.ImportUsers, r *fsmpb.Result) *session.Erro
 	for i := range users {
 		s.users.serial++
 		slot := s.insertUser(&users[i], s.users.serial)
-		if !s.users.recs.At(slot).outlivesSessions() {
-			s.addOrphanUser(slot)
+		if !s.users.at(slot).outlivesSessions() {
+			s.users.addOrphan(slot)
 		} else if u := s.copyAccountForEvent(slot); u != nil {
 			s.events.add(Event{
 				Kind: EventUserImported, User: u.Name, UserAfter: &u.User, Version: u.Version, PasswordChanged: u.HasPassword,
@@ -205,7 +204,7 @@ func (s *state) decodeUsersNotYetImported(records []*fsmpb.StoredUser) (users []
 			return nil, session.Invalid("user", "occurs twice")
 		}
 		names[u.name] = true
-		if slot := s.findUser(u.name); slot != 0 {
+		if slot := s.users.find(u.name); slot != 0 {
 			stored, _ := s.decodeUser(e.encodeUser(e.user(slot), &fsmpb.StoredUser{}), snapshotBounds)
 			if !reflect.DeepEqual(stored, u) {
 				return nil, contract.ErrUserChanged()
@@ -229,7 +228,7 @@ func (s *state) importSessions(c *fsmpb.ImportSessions, r *fsmpb.Result) *sessio
 	s.events.setSystemActor()
 	for _, n := range sessions {
 		slot := s.insertSession(n, s.sessions.lastSeq+1)
-		if !s.isAnonymous(s.sessions.recs.At(slot)) {
+		if !s.isAnonymous(s.sessions.at(slot)) {
 			s.emitSessionEvent(slot, Event{Kind: EventSessionImported, UserAgent: n.agent})
 		}
 	}
@@ -251,8 +250,8 @@ func (s *state) decodeSessionsNotYetImported(records []*fsmpb.StoredSession) ([]
 		if err != nil {
 			return nil, err
 		}
-		if slot := s.findByID(n.rec.id); slot != 0 {
-			stored, _ := s.decodeSession(e.encodeSession(s.sessions.recs.At(slot), &fsmpb.StoredSession{}), snapshotBounds)
+		if slot := s.sessions.findByID(n.rec.id); slot != 0 {
+			stored, _ := s.decodeSession(e.encodeSession(s.sessions.at(slot), &fsmpb.StoredSession{}), snapshotBounds)
 			if !reflect.DeepEqual(stored, n) {
 				return nil, errImportedRecordConflict("id")
 			}
@@ -279,8 +278,8 @@ func (s *state) removeRestoredRevokedSessions() {
 	if !s.applications.HasBans() {
 		return
 	}
-	for slot, r := range s.sessionsInOrder() {
-		if r.belongsToApplication() && s.applications.IsBanned(r.key, string(s.userName(r.user))) {
+	for slot, r := range s.sessions.all() {
+		if r.belongsToApplication() && s.applications.IsBanned(r.key, string(s.users.name(r.user))) {
 			s.removeSessionAndReportEnded(slot, CauseRevoked)
 		}
 	}

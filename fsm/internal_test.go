@@ -19,18 +19,18 @@ func TestHeap_MatchesSortedList(t *testing.T) {
 	random := rand.New(rand.NewPCG(9, 9))
 	var s sessionTable
 	h := deadlineHeap{sessions: &s, posIndex: 1}
-	keys := map[uint32]int64{}
+	keys := map[sessionSlot]int64{}
 	for range 3000 {
 		slot := s.recs.Grow(0)
 		s.links.Grow(0)
 		random := random.Uint64()
 		copy(s.recs.At(slot).id[:], []byte{byte(random) % 3, 0, 0, 0, byte(random >> 8), byte(slot >> 8), byte(slot)})
 	}
-	order := func(a, b uint32) int {
+	order := func(a, b sessionSlot) int {
 		return cmp.Or(cmp.Compare(keys[a], keys[b]), bytes.Compare(s.recs.At(a).id[:], s.recs.At(b).id[:]))
 	}
 	for step := range 40_000 {
-		slot := 1 + random.Uint32N(3000)
+		slot := 1 + sessionSlot(random.Uint32N(3000))
 		key, there := keys[slot]
 		switch {
 		case !there:

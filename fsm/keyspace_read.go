@@ -17,7 +17,7 @@ type LocalRunOptions struct {
 // applicationByKey returns the application that a key belongs to, or nil. The caller holds the lock.
 func (m *Machine) applicationByKey(key session.KeyHash) *appdb.Application {
 	if slot, _ := m.state.findValidKey(key, m.self()); slot != 0 {
-		return m.state.applicationOfKey(m.state.sessions.recs.At(slot))
+		return m.state.applicationOfKey(m.state.sessions.at(slot))
 	}
 	return nil
 }

@@ -13,12 +13,12 @@ import (
 type sessionKeys struct{ s *state }
 
 // describe returns the session key in slot.
-func (k sessionKeys) describe(slot uint32) appdb.Session {
+func (k sessionKeys) describe(slot sessionSlot) appdb.Session {
 	s := k.s
-	r := s.sessions.recs.At(slot)
-	x := s.optionalFieldsOf(r)
+	r := s.sessions.at(slot)
+	x := s.sessions.optionalFieldsOf(r)
 	return appdb.Session{
-		Ref: appdb.SessionRef(slot), Group: x.group, Seq: r.seq, Key: r.key, User: s.userName(r.user),
+		Ref: appdb.SessionRef(slot), Group: x.group, Seq: r.seq, Key: r.key, User: s.users.name(r.user),
 		Value: s.arena.Get(x.value), CreatedMS: r.createdMS,
 		Timer: appdb.Timer{UsedMS: r.lastUseMS, TTLMS: x.idleMS, WindowMS: x.windowMS},
 	}
@@ -40,30 +40,30 @@ func (k sessionKeys) end(r *sessionRec, cause SessionEndCause) (end appdb.End) {
 	case CauseUser, CauseRevoked, CauseProvider:
 		end.Revoked = true
 	}
-	if end.Revoked || k.s.isBulkRevoked(k.s.users.recs.At(r.user), r) {
+	if end.Revoked || k.s.users.isBulkRevoked(k.s.users.at(r.user), r) {
 		end.Revoked = true
-		end.TimeoutMS = k.s.sessionDeadlineMS(r) - r.lastUseMS
+		end.TimeoutMS = k.s.timers.deadlineMS(r) - r.lastUseMS
 	}
 	return end
 }
 
 // stored indexes a new session if it is a session key.
-func (k sessionKeys) stored(slot uint32) {
-	if k.s.sessions.recs.At(slot).belongsToApplication() {
+func (k sessionKeys) stored(slot sessionSlot) {
+	if k.s.sessions.at(slot).belongsToApplication() {
 		k.s.applications.IndexSession(k.describe(slot))
 	}
 }
 
 // used reports a use that is about to be recorded, if the session is a session key.
-func (k sessionKeys) used(slot uint32, atMS int64) {
-	if k.s.sessions.recs.At(slot).belongsToApplication() {
+func (k sessionKeys) used(slot sessionSlot, atMS int64) {
+	if k.s.sessions.at(slot).belongsToApplication() {
 		k.s.applications.SessionUsed(k.describe(slot), atMS)
 	}
 }
 
 // ended reports and unindexes a session that is about to be removed, if it is a session key.
-func (k sessionKeys) ended(slot uint32, cause SessionEndCause) {
-	if r := k.s.sessions.recs.At(slot); r.belongsToApplication() {
+func (k sessionKeys) ended(slot sessionSlot, cause SessionEndCause) {
+	if r := k.s.sessions.at(slot); r.belongsToApplication() {
 		described := k.describe(slot)
 		k.s.applications.SessionEnded(described, k.end(r, cause))
 		k.s.applications.UnindexSession(described)
@@ -71,11 +71,11 @@ func (k sessionKeys) ended(slot uint32, cause SessionEndCause) {
 }
 
 func (k sessionKeys) ByKey(hash session.KeyHash) (found appdb.Session, taken bool) {
-	slot := k.s.findByKeyHash(hash)
+	slot := k.s.sessions.findByKeyHash(hash)
 	switch {
 	case slot == 0:
-		return found, k.s.findByRetiredKey(hash) != 0
-	case !k.s.sessions.recs.At(slot).belongsToApplication():
+		return found, k.s.sessions.findByRetiredKey(hash) != 0
+	case !k.s.sessions.at(slot).belongsToApplication():
 		return found, true
 	}
 	return k.describe(slot), false
@@ -83,11 +83,11 @@ func (k sessionKeys) ByKey(hash session.KeyHash) (found appdb.Session, taken boo
 
 func (k sessionKeys) BySeq(seq uint64) appdb.Session { return k.describe(k.s.sessions.order.Find(seq)) }
 
-func (k sessionKeys) IsActive(ref appdb.SessionRef) bool { return k.s.isActive(uint32(ref)) }
+func (k sessionKeys) IsActive(ref appdb.SessionRef) bool { return k.s.isActive(sessionSlot(ref)) }
 
 func (k sessionKeys) EndOf(ref appdb.SessionRef) appdb.End {
-	r := k.s.sessions.recs.At(uint32(ref))
-	return k.end(r, k.s.endCauseOf(r))
+	r := k.s.sessions.at(sessionSlot(ref))
+	return k.end(r, k.s.timers.endCauseOf(r))
 }
 
 func (k sessionKeys) Revoked() iter.Seq[appdb.Session] {
@@ -96,8 +96,8 @@ func (k sessionKeys) Revoked() iter.Seq[appdb.Session] {
 		if s.sessions.revoked == 0 {
 			return
 		}
-		for slot, r := range s.sessionsInOrder() {
-			if r.belongsToApplication() && s.isBulkRevoked(s.users.recs.At(r.user), r) && !yield(k.describe(slot)) {
+		for slot, r := range s.sessions.all() {
+			if r.belongsToApplication() && s.users.isBulkRevoked(s.users.at(r.user), r) && !yield(k.describe(slot)) {
 				return
 			}
 		}
@@ -106,17 +106,17 @@ func (k sessionKeys) Revoked() iter.Seq[appdb.Session] {
 
 func (k sessionKeys) Timers(ref appdb.SessionRef) appdb.Timers {
 	s := k.s
-	r := s.sessions.recs.At(uint32(ref))
+	r := s.sessions.at(sessionSlot(ref))
 	return appdb.Timers{
-		ID: r.id, IdleMS: s.idleTimeoutMS(r), InactivityMS: s.inactivityTimeoutMS(r), WindowMS: s.touchWindowMS(r),
+		ID: r.id, IdleMS: s.timers.idleTimeoutMS(r), InactivityMS: s.timers.inactivityTimeoutMS(r), WindowMS: s.timers.touchWindowMS(r),
 	}
 }
 
 func (k sessionKeys) HasRoomFor(n int) bool { return k.s.sessions.n+n <= maxSessions }
 
 func (k sessionKeys) IsUserDisabled(name string) bool {
-	slot := k.s.findUser(name)
-	return slot != 0 && k.s.users.recs.At(slot).isDisabled()
+	slot := k.s.users.find(name)
+	return slot != 0 && k.s.users.at(slot).isDisabled()
 }
 
 func (k sessionKeys) MemoryBytes() int64 { return k.s.sessionAndUserBytes() }
@@ -129,10 +129,10 @@ func (k sessionKeys) Create(
 	s := k.s
 	hasUser := owner != app.AnonymousOwner()
 	policyIndex, _ := s.policies.find(app.Settings().Policy)
-	user := s.findUser(owner)
+	user := s.users.find(owner)
 	s.enforceAppQuotas(app, user, policyIndex, hasUser)
 	if user == 0 {
-		user = s.addUser(owner)
+		user = s.users.add(owner)
 	}
 	r := s.newSession(user, policyIndex)
 	r.key = c.Key
@@ -140,7 +140,7 @@ func (k sessionKeys) Create(
 	r.attributesVersion = 0
 	r.roles, r.methods = roleUser, methodService
 	r.flags = sessionInApplication
-	for r.id.IsZero() || s.findByID(r.id) != 0 {
+	for r.id.IsZero() || s.sessions.findByID(r.id) != 0 {
 		copy(r.id[:], appendUint64s(nil, random.Uint64(), random.Uint64()))
 	}
 	k.setContent(&r, c)
@@ -153,24 +153,24 @@ func (k sessionKeys) Create(
 }
 
 func (k sessionKeys) Update(ref appdb.SessionRef, c appdb.Content) {
-	s, slot := k.s, uint32(ref)
+	s, slot := k.s, sessionSlot(ref)
 	s.recordTouchAt(slot, false, c.Timer.UsedMS)
-	s.unscheduleExpiry(slot)
-	isRenamed := s.sessions.recs.At(slot).key != c.Key
+	s.timers.unschedule(slot)
+	isRenamed := s.sessions.at(slot).key != c.Key
 	if isRenamed {
-		s.replaceSessionKey(slot, c.Key)
+		s.sessions.replaceKey(slot, c.Key)
 	}
 	k.Rewrite(ref, c)
-	s.scheduleExpiry(slot)
-	if isRenamed && !s.isAnonymous(s.sessions.recs.At(slot)) {
+	s.timers.schedule(slot)
+	if isRenamed && !s.isAnonymous(s.sessions.at(slot)) {
 		s.emitSessionEvent(slot, Event{Kind: EventKeyRotated})
 	}
 }
 
 func (k sessionKeys) Rewrite(ref appdb.SessionRef, c appdb.Content) {
-	slot := uint32(ref)
+	slot := sessionSlot(ref)
 	k.s.applications.UnindexSession(k.describe(slot))
-	k.setContent(k.s.mutableSession(slot), c)
+	k.setContent(k.s.sessions.mutable(slot), c)
 	k.s.applications.IndexSession(k.describe(slot))
 }
 
@@ -178,20 +178,20 @@ func (k sessionKeys) Rewrite(ref appdb.SessionRef, c appdb.Content) {
 func (k sessionKeys) setContent(r *sessionRec, c appdb.Content) {
 	s := k.s
 	if c.HasNewTTL {
-		c.Timer.WindowMS = s.policies.byIndex[r.policy].sessionTouchWindowMS(c.Timer.TTLMS)
+		c.Timer.WindowMS = s.policies.at(r.policy).sessionTouchWindowMS(c.Timer.TTLMS)
 	}
-	s.freeValue(r)
+	s.sessions.freeValue(r)
 	setFlag(&r.flags, sessionIdleOverride, c.Timer.TTLMS != 0)
-	s.setOptionalFields(r, optionalSessionFields{
-		value: s.putValue(c.Value), group: s.applications.EnsureGroup(c.Location),
+	s.sessions.setOptionalFields(r, optionalSessionFields{
+		value: s.sessions.putValue(c.Value), group: s.applications.EnsureGroup(c.Location),
 		idleMS: c.Timer.TTLMS, windowMS: c.Timer.WindowMS,
 	})
 }
 
-func (k sessionKeys) Touch(ref appdb.SessionRef) { k.s.recordTouch(uint32(ref), false) }
+func (k sessionKeys) Touch(ref appdb.SessionRef) { k.s.recordTouch(sessionSlot(ref), false) }
 
 func (k sessionKeys) Remove(ref appdb.SessionRef, reason appdb.EndReason) {
-	switch slot := uint32(ref); reason {
+	switch slot := sessionSlot(ref); reason {
 	case appdb.EndReplaced:
 		k.s.removeSessionAndReportEnded(slot, CauseReplaced)
 	case appdb.EndEvicted:
@@ -201,24 +201,24 @@ func (k sessionKeys) Remove(ref appdb.SessionRef, reason appdb.EndReason) {
 	}
 }
 
-func (k sessionKeys) RemoveEnded(ref appdb.SessionRef) { k.s.removeEndedSession(uint32(ref)) }
+func (k sessionKeys) RemoveEnded(ref appdb.SessionRef) { k.s.removeEndedSession(sessionSlot(ref)) }
 
 func (k sessionKeys) ReportLoginAfterRevoke(ref appdb.SessionRef) {
-	k.s.emitSessionEvent(uint32(ref), Event{Kind: EventLoginAfterRevoke})
+	k.s.emitSessionEvent(sessionSlot(ref), Event{Kind: EventLoginAfterRevoke})
 }
 
 // putValue compresses and stores the value of a session key. The arena accounts for appdb.ValueBytes.
-func (s *state) putValue(blob []byte) mem.Ref {
+func (ss *sessionTable) putValue(blob []byte) mem.Ref {
 	v := compress.Encode(blob)
-	s.arena.Bytes += compressionSaving(v)
-	return s.arena.Put(v)
+	ss.arena.Bytes += compressionSaving(v)
+	return ss.arena.Put(v)
 }
 
 // freeValue frees the value of a session, if it has one.
-func (s *state) freeValue(r *sessionRec) {
-	if ref := s.optionalFieldsOf(r).value; ref != 0 {
-		s.arena.Bytes -= compressionSaving(s.arena.Get(ref))
-		s.arena.Free(ref)
+func (ss *sessionTable) freeValue(r *sessionRec) {
+	if ref := ss.optionalFieldsOf(r).value; ref != 0 {
+		ss.arena.Bytes -= compressionSaving(ss.arena.Get(ref))
+		ss.arena.Free(ref)
 	}
 }
 

@@ -25,7 +25,7 @@ func (s *state) authorizeApplication(c *fsmpb.Transact) (*appdb.Application, *se
 		return app, nil
 	}
 	if s.callerSession.seq != 0 {
-		if app := s.applicationOfKey(s.sessions.recs.At(s.callerSession.slot)); app != nil {
+		if app := s.applicationOfKey(s.sessions.at(s.callerSession.slot)); app != nil {
 			return app, nil
 		}
 	}

@@ -90,6 +90,7 @@ type state struct {
 	sessions  sessionTable
 	users     userTable
 	policies  policyTable
+	timers    sessionTimers
 	limits    session.ClusterLimits
 	migration migrationState
 	arena     mem.Arena // the blobs of sessions and users
@@ -105,8 +106,7 @@ type state struct {
 	// Of the current batch and command.
 	awaited       bool // a caller waits for the batch's results
 	callerSession callerSessionRef
-	resultSlot    uint32 // the session in the result; 0 = none
-	pinned        uint32 // the user logging in, kept even if its last session is removed
+	resultSlot    sessionSlot // the session in the result; 0 = none
 }
 
 // observers learn of changes to the state. They outlive a restore.
@@ -137,8 +137,11 @@ func emptyState(seed uint64, o observers) *state {
 		observers: o,
 	}
 	s.registerTables()
-	s.initSessions()
-	s.initUsers()
+	s.timers = sessionTimers{env: &s.Env, sessions: &s.sessions, policies: &s.policies}
+	s.sessions = sessionTable{env: &s.Env, arena: &s.arena}
+	s.sessions.clear()
+	s.users = userTable{env: &s.Env, arena: &s.arena, policies: &s.policies, seals: s.seals}
+	s.users.clear()
 	return s
 }
 

@@ -30,7 +30,7 @@ func (m *Machine) MemoryBytes() int64 {
 }
 
 func (s *state) sessionAndUserBytes() int64 {
-	users := s.users.accounts.Len() + s.users.shells
+	users := s.users.count()
 	return s.arena.Bytes + int64(s.sessions.n)*sessionRecordBytes + int64(users)*userRecordBytes
 }
 

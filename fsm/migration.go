@@ -93,12 +93,12 @@ func IsRestore(m MigrationStatus) bool { return strings.HasPrefix(m.Origin, Rest
 func (m *Machine) MigrationPhase() MigrationPhase { return MigrationPhase(m.phase.Load()) }
 
 // isServing reports whether the cluster is serving. Otherwise only migration commands change it, and nothing expires.
-func (s *state) isServing() bool { return s.migration.phase == PhaseOpen }
+func (m *migrationState) isServing() bool { return m.phase == PhaseOpen }
 
-// isBlockedByMigrationPhase reports whether a command must be rejected because the cluster is not serving, due to a
+// blocks reports whether a command must be rejected because the cluster is not serving, due to a
 // migration or restore.
-func (s *state) isBlockedByMigrationPhase(c *fsmpb.Command) bool {
-	if s.isServing() {
+func (m *migrationState) blocks(c *fsmpb.Command) bool {
+	if m.isServing() {
 		return false
 	}
 	switch k := c.Kind.(type) {
@@ -138,7 +138,7 @@ func (s *state) closeClusterForMigration(r *fsmpb.Result) *session.Error {
 	case s.migration.phase == PhaseRestoring:
 		return errWrongMigrationPhase(PhaseRestoring)
 	case s.migration.phase == PhaseMigrated:
-	case s.isServing():
+	case s.migration.isServing():
 		s.migration.phase, s.migration.atMS = PhaseClosed, s.ClockMS
 		s.emitMigrationEvent(EventClusterClosed)
 		fallthrough
@@ -170,7 +170,7 @@ func (s *state) commitMigration(c *fsmpb.LeaveCluster) *session.Error {
 
 func (s *state) reopenClusterToClients(c *fsmpb.OpenCluster) *session.Error {
 	switch {
-	case s.isServing():
+	case s.migration.isServing():
 		return nil
 	case !c.Force && s.migration.phase != PhaseClosed:
 		return errWrongMigrationPhase(s.migration.phase)
@@ -186,7 +186,7 @@ func (s *state) reopenClusterToClients(c *fsmpb.OpenCluster) *session.Error {
 
 // abortRestore resets the cluster to its initial state, except for monotonic counters.
 func (s *state) abortRestore() {
-	limitsBefore, policiesBefore := s.limits, s.storedPolicies()
+	limitsBefore, policiesBefore := s.limits, s.policies.stored()
 	s.emitMigrationEvent(EventImportDropped)
 	s.history++
 	s.seals.AbortImport()
@@ -207,7 +207,7 @@ func (s *state) resumeServing() {
 
 // finishImport completes a restore. Imported users without sessions are then removed gradually, like expired sessions.
 func (s *state) finishImport(c *fsmpb.FinishImport) *session.Error {
-	if s.isServing() && c.Origin != "" && s.migration.origin == c.Origin {
+	if s.migration.isServing() && c.Origin != "" && s.migration.origin == c.Origin {
 		return errAlreadyRestored()
 	}
 	switch err := s.checkBelongsToRunningImport(c.ImportId, c.Origin); {
@@ -291,7 +291,7 @@ func (m *Machine) ExportPolicyRevisions() (all []*fsmpb.StoredRevisions) {
 func (m *Machine) ExportUsers() iter.Seq[*fsmpb.StoredUser] {
 	return func(yield func(*fsmpb.StoredUser) bool) {
 		e, scratch := m.state.newStoredRecordEncoder(), &fsmpb.StoredUser{}
-		for slot := uint32(1); slot < m.state.users.recs.Len; slot++ {
+		for slot := userSlot(1); slot < m.state.users.recs.Len; slot++ {
 			if u := e.user(slot); u.serial != 0 && !yield(proto.CloneOf(e.encodeUser(u, scratch))) {
 				return
 			}
@@ -312,11 +312,11 @@ func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 	return func(yield func(ExportedSession) bool) {
 		s := m.state
 		e, scratch := s.newStoredRecordEncoder(), &fsmpb.StoredSession{}
-		for slot, r := range s.sessionsInOrder() {
+		for slot, r := range s.sessions.all() {
 			if !s.isExportable(slot) {
 				continue
 			}
-			ends := s.clientVisibleExpiries(r)
+			ends := s.timers.clientVisibleExpiries(r)
 			if !yield(ExportedSession{
 				proto.CloneOf(e.encodeSession(r, scratch)), zeroIfNeverExpires(ends.earliest()), zeroIfNeverExpires(ends.absolute),
 			}) {
@@ -327,7 +327,7 @@ func (m *Machine) ExportSessions() iter.Seq[ExportedSession] {
 }
 
 // isExportable reports whether ExportSessions includes a session.
-func (s *state) isExportable(slot uint32) bool {
+func (s *state) isExportable(slot sessionSlot) bool {
 	at := s.ClockMS
 	switch s.migration.phase {
 	case PhaseRestoring:
@@ -335,12 +335,12 @@ func (s *state) isExportable(slot uint32) bool {
 	case PhaseClosed, PhaseMigrated:
 		at = s.migration.atMS
 	}
-	r := s.sessions.recs.At(slot)
-	u := s.users.recs.At(r.user)
-	if u.isDisabled() || s.isBulkRevoked(u, r) || at >= s.sessionDeadlineMS(r) {
+	r := s.sessions.at(slot)
+	u := s.users.at(r.user)
+	if u.isDisabled() || s.users.isBulkRevoked(u, r) || at >= s.timers.deadlineMS(r) {
 		return false
 	}
-	return !r.isDelegated() || s.isExportable(s.parentOf(r))
+	return !r.isDelegated() || s.isExportable(s.sessions.parentOf(r))
 }
 
 // ExportTombstones returns the tombstones and bans, including the bans of revoked sessions that await removal.

@@ -166,6 +166,9 @@ type policyTable struct {
 	top     int // upper bound of the indexes in use
 }
 
+// at returns the policy with an index, or nil.
+func (ps *policyTable) at(index uint8) *policy { return ps.byIndex[index] }
+
 // all returns the policies by index, nil where there is none.
 func (ps *policyTable) all() []*policy { return ps.byIndex[:ps.top] }
 
@@ -200,7 +203,7 @@ func (ps *policyTable) sorted() []*policy {
 
 // sessionDeadline is a session and its deadline.
 type sessionDeadline struct {
-	slot     uint32
+	slot     sessionSlot
 	deadline int64
 }
 
@@ -220,11 +223,11 @@ func (ps *policyTable) nextToExpire() (d sessionDeadline, ok bool) { return earl
 func earliestDeadline(candidates []*policy) (d sessionDeadline, ok bool) {
 	d.deadline = forever
 	var id []byte
-	consider := func(p *policy, slot uint32, deadline int64) {
+	consider := func(p *policy, slot sessionSlot, deadline int64) {
 		if deadline == forever || deadline > d.deadline {
 			return
 		}
-		candidateID := p.absolute.sessions.recs.At(slot).id[:]
+		candidateID := p.absolute.sessions.at(slot).id[:]
 		if !ok || deadline < d.deadline || bytes.Compare(candidateID, id) < 0 {
 			d, id = sessionDeadline{slot, deadline}, candidateID
 			ok = true
@@ -300,7 +303,7 @@ const (
 // heapItem is ordered by key, then by session id. prefix caches the id's first bytes, so ties rarely read the record.
 type heapItem struct {
 	key    int64
-	slot   uint32
+	slot   sessionSlot
 	prefix uint32
 }
 
@@ -327,7 +330,7 @@ func (h *deadlineHeap) less(a, b *heapItem) bool {
 }
 
 // min returns the first session and its key; false when there is none.
-func (h *deadlineHeap) min() (slot uint32, key int64, ok bool) {
+func (h *deadlineHeap) min() (slot sessionSlot, key int64, ok bool) {
 	if h.n == 0 {
 		return 0, 0, false
 	}
@@ -335,24 +338,24 @@ func (h *deadlineHeap) min() (slot uint32, key int64, ok bool) {
 	return first.slot, first.key, true
 }
 
-func (h *deadlineHeap) push(slot uint32, key int64) {
+func (h *deadlineHeap) push(slot sessionSlot, key int64) {
 	if int(h.n/heapPage) == len(h.pages) {
 		h.pages = append(h.pages, new([heapPage]heapItem))
 	}
-	id := &h.sessions.recs.At(slot).id
+	id := &h.sessions.at(slot).id
 	h.n++
 	h.siftUp(h.n-1, heapItem{key: key, slot: slot, prefix: binary.BigEndian.Uint32(id[:])})
 }
 
 // increaseKey updates a session's key, which must not decrease.
-func (h *deadlineHeap) increaseKey(slot uint32, key int64) {
+func (h *deadlineHeap) increaseKey(slot sessionSlot, key int64) {
 	i := h.sessions.links.At(slot).heapPos[h.posIndex]
 	item := *h.at(i)
 	item.key = key
 	h.siftDown(i, item)
 }
 
-func (h *deadlineHeap) remove(slot uint32) {
+func (h *deadlineHeap) remove(slot sessionSlot) {
 	i := h.sessions.links.At(slot).heapPos[h.posIndex]
 	h.n--
 	last := *h.at(h.n)

@@ -55,7 +55,7 @@ func (s *state) storePolicy(old *policy, p session.Policy, r *fsmpb.Result) *ses
 		s.policies.add(newPolicy(p, &s.sessions))
 	}
 	table.SetVersion(r, p.Version)
-	s.emitPolicyEvent(before, &p, p.Version)
+	s.events.addPolicyEvent(before, &p, p.Version)
 	return nil
 }
 
@@ -75,7 +75,7 @@ func (s *state) deletePolicy(c *fsmpb.DeletePolicy, r *fsmpb.Result) *session.Er
 		s.policies.remove(index)
 		version := s.nextVersion()
 		table.SetVersion(r, version)
-		s.emitPolicyEvent(&p.Policy, nil, version)
+		s.events.addPolicyEvent(&p.Policy, nil, version)
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (v *policyPreview) scan(after, last uint64) (next uint64, done bool) {
 		if !ok || seq > last {
 			return after, true
 		}
-		if v.s.sessions.recs.At(slot).policy == v.index {
+		if v.s.sessions.at(slot).policy == v.index {
 			v.countSession(slot)
 		}
 		after, c = seq, order.Next(c)
@@ -166,8 +166,8 @@ func (v *policyPreview) scan(after, last uint64) (next uint64, done bool) {
 	return after, false
 }
 
-func (v *policyPreview) countSession(slot uint32) {
-	r := v.s.sessions.recs.At(slot)
+func (v *policyPreview) countSession(slot sessionSlot) {
+	r := v.s.sessions.at(slot)
 	end := v.expiry(v.current, r)
 	if end <= v.clock || !v.s.isActive(slot) {
 		return
@@ -184,9 +184,9 @@ func (v *policyPreview) countSession(slot uint32) {
 // expiry returns when a session would expire under p. A delegated session never outlives its parent, which has the same
 // policy.
 func (v *policyPreview) expiry(p *policy, r *sessionRec) int64 {
-	end := v.s.expiriesUnderPolicy(p, r).earliest()
+	end := v.s.timers.expiriesUnderPolicy(p, r).earliest()
 	if r.isDelegated() {
-		end = min(end, v.s.expiriesUnderPolicy(p, v.s.sessions.recs.At(v.s.parentOf(r))).earliest())
+		end = min(end, v.s.timers.expiriesUnderPolicy(p, v.s.sessions.at(v.s.sessions.parentOf(r))).earliest())
 	}
 	return end
 }

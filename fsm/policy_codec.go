@@ -185,10 +185,10 @@ func (p *policy) encodeLifetimeHistory() *fsmpb.StoredRevisions {
 const maxStoredLifetimes = 4 * maxLifetimeSteps
 
 // decodeLifetimeHistory validates a policy's earlier lifetimes and returns their steps.
-func (s *state) decodeLifetimeHistory(
+func (ps *policyTable) decodeLifetimeHistory(
 	m *fsmpb.StoredRevisions, b recordDecodeLimits,
 ) (*policy, []pastLifetimeLimit, *session.Error) {
-	_, p := s.policies.find(m.GetPolicy())
+	_, p := ps.find(m.GetPolicy())
 	if p == nil {
 		return nil, nil, session.Invalid("revisions", "there is no policy %q", m.GetPolicy())
 	}

@@ -75,8 +75,8 @@ type quotaScope interface {
 	permanentCount() int // the permanent ones among them
 	// findEndedSession returns an expired or revoked session that has not been removed yet, or 0. known is false if the
 	// search would take too long. If o does not evict, only sessions included in count need to be found.
-	findEndedSession(o session.OnLimit) (slot uint32, known bool)
-	evictionVictim(o session.OnLimit) uint32 // the next to evict; 0 = none, all are permanent
+	findEndedSession(o session.OnLimit) (slot sessionSlot, known bool)
+	evictionVictim(o session.OnLimit) sessionSlot // the next to evict; 0 = none, all are permanent
 }
 
 // enforceQuotas frees capacity for l under all its limits. It removes dead sessions first, then the session that l
@@ -90,10 +90,10 @@ func (s *state) enforceQuotas(c *fsmpb.CreateSession, l *loginRequest) *session.
 	if len(limits) == 0 && l.old == 0 && l.revokes == 0 {
 		return nil
 	}
-	s.pinned = l.user // keep the user's record, and so its session counter, even if its last session is removed here
+	s.users.pinned = l.user // keep the user's record, and so its session counter, even if its last session is removed here
 	err := s.checkLimits(limits, l)
 	if err == nil {
-		s.setLoginActor(c, l.id)
+		s.events.setLoginActor(c, l.id)
 		if l.old != 0 {
 			s.removeSessionAndReportEnded(l.old, CauseReplaced)
 		}
@@ -104,16 +104,16 @@ func (s *state) enforceQuotas(c *fsmpb.CreateSession, l *loginRequest) *session.
 			s.evict(limit)
 		}
 	}
-	s.pinned = 0
+	s.users.pinned = 0
 	if err != nil && l.user != 0 {
-		s.dropUserIfUnused(l.user)
+		s.users.dropIfUnused(l.user)
 	}
 	return err
 }
 
 // limitsForLogin returns the limits that apply to a login, from the narrowest scope to the widest.
 func (s *state) limitsForLogin(l *loginRequest) (limits []sessionLimit) {
-	p := s.policies.byIndex[l.policy]
+	p := s.policies.at(l.policy)
 	permanent := l.flags&sessionPermanent != 0
 	if permanent && !p.PermanentCounted {
 		return nil
@@ -150,12 +150,12 @@ func (s *state) limitsForLogin(l *loginRequest) (limits []sessionLimit) {
 // countSessionsRemovedByLogin returns how many sessions in scope the login removes regardless of limits, and how many
 // of those are permanent.
 func (s *state) countSessionsRemovedByLogin(l *loginRequest, scope quotaScope) (leaving, permanent int) {
-	for _, slot := range [...]uint32{l.old, l.revokes} {
-		if slot == 0 || s.sessions.recs.At(slot).isDelegated() || !scope.has(s.sessions.recs.At(slot)) {
+	for _, slot := range [...]sessionSlot{l.old, l.revokes} {
+		if slot == 0 || s.sessions.at(slot).isDelegated() || !scope.has(s.sessions.at(slot)) {
 			continue // limits do not count delegated sessions, so removing one frees nothing
 		}
 		leaving++
-		if s.sessions.recs.At(slot).isPermanent() {
+		if s.sessions.at(slot).isPermanent() {
 			permanent++
 		}
 	}
@@ -198,8 +198,8 @@ func (s *state) countUserEvictionsAtLoginAddress(limit sessionLimit, freed int, 
 		return 0
 	}
 	tree, root := user.tree(false)
-	tree.walkRange(root, newPolicyRangeKey(user.policy, false), func(slot uint32) bool {
-		if !l.removesSession(slot) && sameClientNetwork(s.sessions.recs.At(slot).address, l.address) {
+	tree.walkRange(root, newPolicyRangeKey(user.policy, false), func(slot sessionSlot) bool {
+		if !l.removesSession(slot) && sameClientNetwork(s.sessions.at(slot).address, l.address) {
 			n++
 		}
 		return true
@@ -240,13 +240,13 @@ func (s *state) evict(limit sessionLimit) {
 }
 
 // removeEndedSession removes an expired or revoked session ahead of the background removal.
-func (s *state) removeEndedSession(slot uint32) {
-	s.withoutActor(func() { s.removeSessionAndReportEnded(slot, s.endCauseOf(s.sessions.recs.At(slot))) })
+func (s *state) removeEndedSession(slot sessionSlot) {
+	s.events.withoutActor(func() { s.removeSessionAndReportEnded(slot, s.timers.endCauseOf(s.sessions.at(slot))) })
 }
 
 // endCauseOf returns why a stored session is no longer active.
-func (s *state) endCauseOf(r *sessionRec) SessionEndCause {
-	if ends := s.expiriesOf(r); ends.earliest() <= s.ClockMS {
+func (t *sessionTimers) endCauseOf(r *sessionRec) SessionEndCause {
+	if ends := t.expiriesOf(r); ends.earliest() <= t.env.ClockMS {
 		return ends.cause()
 	}
 	return CauseUser

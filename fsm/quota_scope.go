@@ -12,17 +12,17 @@ import (
 type userOrAddressQuotaScope struct {
 	s              *state
 	kind           int
-	user           uint32
+	user           userSlot
 	address        [16]byte
 	policy         uint8
 	countPermanent bool // include permanent sessions
 }
 
-func (o userOrAddressQuotaScope) tree(permanent bool) (sessionTreap, uint32) {
+func (o userOrAddressQuotaScope) tree(permanent bool) (sessionTreap, sessionSlot) {
 	if o.kind == ofUser {
 		return o.s.sessions.sessionTreapForIndex(ofUser), *o.s.users.links.At(o.user).treeRoot(permanent)
 	}
-	return o.s.sessions.sessionTreapForIndex(ofAddress), o.s.addressTreeRoot(o.address)
+	return o.s.sessions.sessionTreapForIndex(ofAddress), o.s.sessions.addressTreeRoot(o.address)
 }
 
 func (o userOrAddressQuotaScope) summarizePolicySessions(permanent bool) sessionRangeSummary {
@@ -51,7 +51,7 @@ func (o userOrAddressQuotaScope) has(r *sessionRec) bool {
 	return sameClientNetwork(r.address, o.address)
 }
 
-func (o userOrAddressQuotaScope) evictionVictim(onLimit session.OnLimit) uint32 {
+func (o userOrAddressQuotaScope) evictionVictim(onLimit session.OnLimit) sessionSlot {
 	if onLimit == session.OnLimitIdle {
 		return o.summarizePolicySessions(false).idle
 	}
@@ -59,7 +59,7 @@ func (o userOrAddressQuotaScope) evictionVictim(onLimit session.OnLimit) uint32 
 }
 
 // findEndedSession scans the sessions unless all are known to be active. Permanent sessions never expire.
-func (o userOrAddressQuotaScope) findEndedSession(session.OnLimit) (slot uint32, known bool) {
+func (o userOrAddressQuotaScope) findEndedSession(session.OnLimit) (slot sessionSlot, known bool) {
 	mayHaveRevoked := o.kind == ofAddress && o.s.sessions.revoked > 0
 	if o.s.quota.backlog || mayHaveRevoked {
 		if slot, known = o.scanForEndedSession(false); slot != 0 || !known {
@@ -72,10 +72,10 @@ func (o userOrAddressQuotaScope) findEndedSession(session.OnLimit) (slot uint32,
 	return 0, true
 }
 
-func (o userOrAddressQuotaScope) scanForEndedSession(permanent bool) (slot uint32, known bool) {
+func (o userOrAddressQuotaScope) scanForEndedSession(permanent bool) (slot sessionSlot, known bool) {
 	work := &o.s.quota
 	tree, root := o.tree(permanent)
-	known = tree.walkRange(root, newPolicyRangeKey(o.policy, permanent), func(at uint32) bool {
+	known = tree.walkRange(root, newPolicyRangeKey(o.policy, permanent), func(at sessionSlot) bool {
 		work.scans--
 		if work.scans < 0 {
 			return false
@@ -102,21 +102,21 @@ func (p policyQuotaScope) has(r *sessionRec) bool {
 }
 
 func (p policyQuotaScope) count() int {
-	return p.s.policies.byIndex[p.policy].live + p.permanentCount()
+	return p.s.policies.at(p.policy).live + p.permanentCount()
 }
 
 func (p policyQuotaScope) permanentCount() int {
 	if !p.countPermanent {
 		return 0
 	}
-	return p.s.policies.byIndex[p.policy].livePermanent
+	return p.s.policies.at(p.policy).livePermanent
 }
 
-func (p policyQuotaScope) evictionVictim(o session.OnLimit) uint32 {
-	return p.s.evictionCandidate(p.policies(), o)
+func (p policyQuotaScope) evictionVictim(o session.OnLimit) sessionSlot {
+	return p.s.sessions.evictionCandidate(p.policies(), o)
 }
 
-func (p policyQuotaScope) findEndedSession(o session.OnLimit) (uint32, bool) {
+func (p policyQuotaScope) findEndedSession(o session.OnLimit) (sessionSlot, bool) {
 	return p.s.findEndedSession(p.policies(), o), true
 }
 
@@ -129,24 +129,24 @@ func (a clusterQuotaScope) count() int { return a.s.sessions.live }
 
 func (a clusterQuotaScope) permanentCount() int { return 0 }
 
-func (a clusterQuotaScope) evictionVictim(o session.OnLimit) uint32 {
-	return a.s.evictionCandidate(a.s.policies.all(), o)
+func (a clusterQuotaScope) evictionVictim(o session.OnLimit) sessionSlot {
+	return a.s.sessions.evictionCandidate(a.s.policies.all(), o)
 }
 
-func (a clusterQuotaScope) findEndedSession(o session.OnLimit) (uint32, bool) {
+func (a clusterQuotaScope) findEndedSession(o session.OnLimit) (sessionSlot, bool) {
 	return a.s.findEndedSession(a.s.policies.all(), o), true
 }
 
 // findEndedSession returns the first expired session of the given policies or, if o evicts, a dead session that is next
 // in eviction order.
-func (s *state) findEndedSession(candidates []*policy, o session.OnLimit) uint32 {
+func (s *state) findEndedSession(candidates []*policy, o session.OnLimit) sessionSlot {
 	if s.quota.backlog {
 		if d, ok := earliestDeadline(candidates); ok && d.deadline <= s.ClockMS {
 			return d.slot
 		}
 	}
 	if s.sessions.revoked > 0 && o.Evicts() {
-		if head := s.evictionCandidate(candidates, o); head != 0 && !s.isActive(head) {
+		if head := s.sessions.evictionCandidate(candidates, o); head != 0 && !s.isActive(head) {
 			return head
 		}
 	}
@@ -155,14 +155,14 @@ func (s *state) findEndedSession(candidates []*policy, o session.OnLimit) uint32
 
 // evictionCandidate returns the oldest or least recently used session of the given policies, or 0. Ties go to the
 // lowest id.
-func (s *state) evictionCandidate(candidates []*policy, o session.OnLimit) (head uint32) {
+func (ss *sessionTable) evictionCandidate(candidates []*policy, o session.OnLimit) (head sessionSlot) {
 	var first int64
 	consider := func(heap *deadlineHeap) {
 		slot, key, ok := heap.min()
 		if !ok {
 			return
 		}
-		if head == 0 || cmp.Or(cmp.Compare(key, first), bytes.Compare(s.sessionIDAt(slot), s.sessionIDAt(head))) < 0 {
+		if head == 0 || cmp.Or(cmp.Compare(key, first), bytes.Compare(ss.idAt(slot), ss.idAt(head))) < 0 {
 			head, first = slot, key
 		}
 	}
@@ -179,17 +179,17 @@ func (s *state) evictionCandidate(candidates []*policy, o session.OnLimit) (head
 	return head
 }
 
-func (s *state) sessionIDAt(slot uint32) []byte { return s.sessions.recs.At(slot).id[:] }
+func (ss *sessionTable) idAt(slot sessionSlot) []byte { return ss.at(slot).id[:] }
 
 // enforceAppQuotas evicts sessions of an application until one more fits under the limits on session counts. No limit
 // rejects the session, because libraries hide that error: if the application has nothing to evict, it exceeds the
 // limit. user is 0 for a user without sessions; hasUser is false for an anonymous session.
-func (s *state) enforceAppQuotas(app *appdb.Application, user uint32, policy uint8, hasUser bool) {
+func (s *state) enforceAppQuotas(app *appdb.Application, user userSlot, policy uint8, hasUser bool) {
 	l := loginRequest{policy: policy}
 	if hasUser {
 		l.user = user
 	}
-	s.pinned = user
+	s.users.pinned = user
 	for _, limit := range s.limitsForLogin(&l) {
 		limit.onLimit = session.OnLimitOldest
 		s.removeEndedSessionsToFitLimit(limit) // as far as the entry's budget allows
@@ -198,7 +198,7 @@ func (s *state) enforceAppQuotas(app *appdb.Application, user uint32, policy uin
 		}
 		s.evict(limit)
 	}
-	s.pinned = 0
+	s.users.pinned = 0
 }
 
 // evictAnonymousFirstScope is the set of sessions of a policy or of the cluster. At the limit, a login first evicts
@@ -208,7 +208,7 @@ type evictAnonymousFirstScope struct {
 	s *state
 }
 
-func (v evictAnonymousFirstScope) evictionVictim(o session.OnLimit) uint32 {
+func (v evictAnonymousFirstScope) evictionVictim(o session.OnLimit) sessionSlot {
 	if _, oldest := v.countAnonymousSessions(); oldest != 0 || !o.Evicts() {
 		return oldest
 	}
@@ -216,24 +216,24 @@ func (v evictAnonymousFirstScope) evictionVictim(o session.OnLimit) uint32 {
 }
 
 // countAnonymousSessions counts the anonymous sessions in the set and returns the oldest.
-func (v evictAnonymousFirstScope) countAnonymousSessions() (count int, oldest uint32) {
+func (v evictAnonymousFirstScope) countAnonymousSessions() (count int, oldest sessionSlot) {
 	for a := range v.s.applications.All() {
 		n, first := v.countAnonymousSessionsOfApp(a)
-		count, oldest = count+n, v.s.olderSession(oldest, first)
+		count, oldest = count+n, v.s.sessions.older(oldest, first)
 	}
 	return count, oldest
 }
 
-func (v evictAnonymousFirstScope) countAnonymousSessionsOfApp(a *appdb.Application) (count int, oldest uint32) {
-	owner := v.s.findUser(a.AnonymousOwner())
+func (v evictAnonymousFirstScope) countAnonymousSessionsOfApp(a *appdb.Application) (count int, oldest sessionSlot) {
+	owner := v.s.users.find(a.AnonymousOwner())
 	for index, p := range v.s.policies.all() {
 		if p == nil || owner == 0 {
 			continue
 		}
 		found := userOrAddressQuotaScope{s: v.s, kind: ofUser, user: owner, policy: uint8(index)}.summarizePolicySessions(
 			false)
-		if found.first != 0 && v.has(v.s.sessions.recs.At(found.first)) {
-			count, oldest = count+int(found.count), v.s.olderSession(oldest, found.first)
+		if found.first != 0 && v.has(v.s.sessions.at(found.first)) {
+			count, oldest = count+int(found.count), v.s.sessions.older(oldest, found.first)
 		}
 	}
 	return count, oldest
@@ -256,7 +256,7 @@ type appEvictionScope struct {
 	limit   int
 }
 
-func (v appEvictionScope) evictionVictim(session.OnLimit) (oldest uint32) {
+func (v appEvictionScope) evictionVictim(session.OnLimit) (oldest sessionSlot) {
 	if _, oldest = v.countAnonymousSessionsOfApp(v.app); oldest != 0 || !v.hasUser {
 		return oldest
 	}
@@ -264,16 +264,16 @@ func (v appEvictionScope) evictionVictim(session.OnLimit) (oldest uint32) {
 		return 0
 	}
 	sessions := &v.s.sessions
-	isCounted := func(seq uint64) bool { return v.has(sessions.recs.At(sessions.order.Find(seq))) }
+	isCounted := func(seq uint64) bool { return v.has(sessions.at(sessions.order.Find(seq))) }
 	return sessions.order.Find(v.s.applications.OldestSession(v.app, maxSkippedSessions, isCounted))
 }
 
 // maxSkippedSessions bounds the search for a victim among sessions that an application created under a previous policy.
 const maxSkippedSessions = 1024
 
-// olderSession returns the session that was created first; 0 means none.
-func (s *state) olderSession(a, b uint32) uint32 {
-	if a == 0 || (b != 0 && s.sessions.recs.At(b).seq < s.sessions.recs.At(a).seq) {
+// older returns the session that was created first; 0 means none.
+func (ss *sessionTable) older(a, b sessionSlot) sessionSlot {
+	if a == 0 || (b != 0 && ss.at(b).seq < ss.at(a).seq) {
 		return b
 	}
 	return a

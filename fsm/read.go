@@ -50,7 +50,7 @@ func (m *Machine) SessionByKey(h session.KeyHash) (SessionRecord, bool) {
 	}
 	r := m.state.sessionRecord(slot)
 	if state == keyInGrace {
-		r.Rotate, r.KeyExpiryMS = !m.state.sessions.recs.At(slot).requiresDeviceBinding(), 0
+		r.Rotate, r.KeyExpiryMS = !m.state.sessions.at(slot).requiresDeviceBinding(), 0
 	}
 	return r, true
 }
@@ -60,19 +60,19 @@ func (m *Machine) SessionByKey(h session.KeyHash) (SessionRecord, bool) {
 func (m *Machine) KeyExpiry(h session.KeyHash) (ms int64, rotated bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot := m.state.findByRetiredKey(h)
+	slot := m.state.sessions.findByRetiredKey(h)
 	if slot == 0 {
-		slot = m.state.findByKeyHash(h)
-		if slot == 0 || !m.state.isSessionServedByNode(m.self(), slot) {
+		slot = m.state.sessions.findByKeyHash(h)
+		if slot == 0 || !m.state.sessions.isServedByNode(m.self(), slot) {
 			return 0, false
 		}
-		ms = m.state.keyExpiry(slot)
+		ms = m.state.sessions.keyExpiry(slot)
 		return ms, ms != 0
 	}
-	if !m.state.isSessionServedByNode(m.self(), slot) {
+	if !m.state.sessions.isServedByNode(m.self(), slot) {
 		return 0, false
 	}
-	p := m.state.keyHistoryOf(slot)
+	p := m.state.sessions.keyHistoryOf(slot)
 	return p.retired[p.find(h)].graceMS, true
 }
 
@@ -83,7 +83,7 @@ func (m *Machine) SessionBySupersededKey(h session.KeyHash) (SessionRecord, bool
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	slot, state := m.state.findSessionAndKeyState(h, m.self())
-	if state != keySuperseded && (state == keyUnknown || m.state.keyExpiry(slot) == 0) {
+	if state != keySuperseded && (state == keyUnknown || m.state.sessions.keyExpiry(slot) == 0) {
 		return SessionRecord{}, false
 	}
 	return m.state.sessionRecord(slot), true
@@ -100,10 +100,10 @@ func (m *Machine) SessionByID(id session.ID) (SessionRecord, bool) {
 	return m.state.sessionRecord(slot), true
 }
 
-// userRecord returns a user, without counting other nodes' local sessions.
-func (m *Machine) userRecord(slot uint32) UserRecord {
+// visibleUserRecord returns a user, without counting other nodes' local sessions.
+func (m *Machine) visibleUserRecord(slot userSlot) UserRecord {
 	u := m.state.userRecord(slot)
-	u.Sessions -= m.state.countSessionsOnOtherNodes(m.self(), slot)
+	u.Sessions -= m.state.sessions.countOnOtherNodes(m.self(), slot)
 	return u
 }
 
@@ -111,11 +111,11 @@ func (m *Machine) userRecord(slot uint32) UserRecord {
 func (m *Machine) User(name string) (UserRecord, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	slot := m.state.findUser(name)
+	slot := m.state.users.find(name)
 	if slot == 0 {
 		return UserRecord{}, false
 	}
-	return m.userRecord(slot), true
+	return m.visibleUserRecord(slot), true
 }
 
 // ListUsers returns up to limit accounts whose names sort after the given one, in order. limit is capped at
@@ -127,8 +127,8 @@ func (m *Machine) ListUsers(after string, limit int) []UserRecord {
 			if len(out) >= limit {
 				return false
 			}
-			if string(s.userName(k.slot)) != after {
-				out = append(out, m.userRecord(k.slot))
+			if string(s.users.name(k.slot)) != after {
+				out = append(out, m.visibleUserRecord(k.slot))
 			}
 			return true
 		})
@@ -159,10 +159,12 @@ func (m *Machine) Limits() session.ClusterLimits {
 }
 
 // Policies returns all stored policies in the order of their names.
-func (m *Machine) Policies() []session.Policy { return withReadLock(m, (*state).storedPolicies) }
+func (m *Machine) Policies() []session.Policy {
+	return withReadLock(m, func(s *state) []session.Policy { return s.policies.stored() })
+}
 
-func (s *state) storedPolicies() (out []session.Policy) {
-	for _, p := range s.policies.sorted() {
+func (ps *policyTable) stored() (out []session.Policy) {
+	for _, p := range ps.sorted() {
 		if p.Version != 0 {
 			out = append(out, p.Policy)
 		}
@@ -191,7 +193,7 @@ type Stats struct {
 func (m *Machine) Stats() Stats {
 	return withReadLock(m, func(s *state) Stats {
 		return Stats{
-			Sessions:           s.sessions.n - s.countSessionsOnOtherNodes(m.self(), 0),
+			Sessions:           s.sessions.n - s.sessions.countOnOtherNodes(m.self(), 0),
 			Users:              s.users.accounts.Len(),
 			ShellUsers:         s.users.shells,
 			Addresses:          s.sessions.byAddress.Len,

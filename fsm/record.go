@@ -66,35 +66,37 @@ func (r *SessionRecord) IsSiteSession() bool { return !r.Parent.IsZero() && r.La
 type Attribute = attrs.Attribute
 
 // sessionRecord returns a copy of a session.
-func (s *state) sessionRecord(slot uint32) SessionRecord { return s.sessionRecordWithUser(slot, "") }
+func (s *state) sessionRecord(slot sessionSlot) SessionRecord {
+	return s.sessionRecordWithUser(slot, "")
+}
 
 // sessionRecordWithUser returns a copy of a session as a Record. A caller that already has the user's name passes it as
 // user, which saves an allocation.
-func (s *state) sessionRecordWithUser(slot uint32, user string) SessionRecord {
-	r := s.sessions.recs.At(slot)
-	login, related := r, s.relationsOf(r)
+func (s *state) sessionRecordWithUser(slot sessionSlot, user string) SessionRecord {
+	r := s.sessions.at(slot)
+	login, related := r, s.sessions.relationsOf(r)
 	root := r
 	if r.isDelegated() {
-		root = s.sessions.recs.At(s.parentOf(r))
+		root = s.sessions.at(s.sessions.parentOf(r))
 	}
 	if related.label == "" { // a site session has the timers and methods of its parent
 		login = root
 	}
-	p, e := s.policies.byIndex[r.policy], s.clientVisibleExpiries(login)
+	p, e := s.policies.at(r.policy), s.timers.clientVisibleExpiries(login)
 	if user == "" {
-		user = string(s.userName(r.user))
+		user = string(s.users.name(r.user))
 	}
 	out := SessionRecord{
 		ID: r.id, Seq: r.seq, Number: r.number, User: user, Policy: p.Name,
 		Roles: roleSets.domain[s.effectiveRoles(r)], Methods: methodSets.domain[login.authMethods()],
-		AuthMS:    s.lastAuthMS(r),
-		Rotate:    r.roles != s.rolesAfterRotation(r) && !r.requiresDeviceBinding(), // a device rotates its session by itself
-		CreatedMS: r.createdMS, LastUseMS: login.lastUseMS, LastActivityMS: login.lastActivity(s.optionalFieldsOf(login)),
+		AuthMS:    s.sessions.lastAuthMS(r),
+		Rotate:    r.roles != s.users.rolesAfterRotation(r) && !r.requiresDeviceBinding(), // a device rotates its session by itself
+		CreatedMS: r.createdMS, LastUseMS: login.lastUseMS, LastActivityMS: login.lastActivity(s.sessions.optionalFieldsOf(login)),
 		AbsoluteExpiryMS: zeroIfNeverExpires(e.absolute), DeadlineMS: zeroIfNeverExpires(e.earliest()),
-		IdleMS: s.idleTimeoutMS(login), WindowMS: s.touchWindowMS(login), InactivityMS: s.inactivityTimeoutMS(login),
+		IdleMS: s.timers.idleTimeoutMS(login), WindowMS: s.timers.touchWindowMS(login), InactivityMS: s.timers.inactivityTimeoutMS(login),
 		NoTickle:  p.NoTickle,
-		Permanent: r.isPermanent(), BindAddress: s.addressBinding(r), DeviceBound: s.isDeviceBound(slot),
-		KeyExpiryMS:     s.keyExpiry(slot),
+		Permanent: r.isPermanent(), BindAddress: s.policies.addressBinding(r), DeviceBound: s.sessions.isDeviceBound(slot),
+		KeyExpiryMS:     s.sessions.keyExpiry(slot),
 		AttributesWrite: p.AttributesWrite, AttributesLocal: p.Attributes == session.AttributesLocal,
 		Attributes: attrs.Blob(s.arena.Get(r.attributes)).Decode(), AttributesVersion: r.attributesVersion,
 		Address: parseAddress(r.address[:]), UserAgent: string(s.arena.Get(r.agent)),
@@ -124,7 +126,7 @@ type sessionResultPayload struct {
 }
 
 // setSessionResult returns a session as a command's result. user is as in sessionRecordWithUser.
-func (s *state) setSessionResult(slot uint32, user string, out *fsmpb.Result) {
+func (s *state) setSessionResult(slot sessionSlot, user string, out *fsmpb.Result) {
 	s.resultSlot = slot
 	if !s.awaited {
 		return

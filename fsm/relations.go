@@ -99,24 +99,24 @@ func decodeRelations(b []byte) (x sessionRelations) {
 	return x
 }
 
-func (s *state) relationsOf(r *sessionRec) sessionRelations {
+func (ss *sessionTable) relationsOf(r *sessionRec) sessionRelations {
 	if r.flags&sessionRelated == 0 {
 		return sessionRelations{}
 	}
-	return decodeRelations(s.arena.Get(s.optionalFieldsOf(r).related))
+	return decodeRelations(ss.arena.Get(ss.optionalFieldsOf(r).related))
 }
 
 // isDelegated reports whether the session was created by another session of its user, its parent.
 func (r *sessionRec) isDelegated() bool { return r.methods == methodDelegation }
 
 // parentOf returns the parent of a delegated session. The parent is always removed after its delegated sessions.
-func (s *state) parentOf(r *sessionRec) uint32 {
-	return s.findByID(session.ID(s.arena.Get(s.optionalFieldsOf(r).related)[:session.IDBytes]))
+func (ss *sessionTable) parentOf(r *sessionRec) sessionSlot {
+	return ss.findByID(session.ID(ss.arena.Get(ss.optionalFieldsOf(r).related)[:session.IDBytes]))
 }
 
 // isParentAlive returns false for a delegated session whose parent is dead, whatever its own timers say.
 func (s *state) isParentAlive(r *sessionRec) bool {
-	return !r.isDelegated() || s.isActive(s.parentOf(r))
+	return !r.isDelegated() || s.isActive(s.sessions.parentOf(r))
 }
 
 // providerIdentityIndexEntry indexes a session by provider identity. A session has one entry for its subject and one
@@ -140,26 +140,26 @@ func newProviderIdentityIndex() *btree.BTreeG[providerIdentityIndexEntry] {
 }
 
 // indexRelations indexes a stored session by its parent and provider identity.
-func (s *state) indexRelations(slot uint32) {
-	rec := s.sessions.recs.At(slot)
-	x := s.relationsOf(rec)
+func (ss *sessionTable) indexRelations(slot sessionSlot) {
+	rec := ss.at(slot)
+	x := ss.relationsOf(rec)
 	if rec.isDelegated() {
-		parent := s.parentOf(rec)
-		if s.sessions.delegated == nil {
-			s.sessions.delegated = map[uint32][]uint32{}
+		parent := ss.parentOf(rec)
+		if ss.delegated == nil {
+			ss.delegated = map[sessionSlot][]sessionSlot{}
 		}
-		s.sessions.delegated[parent] = append(s.sessions.delegated[parent], slot)
+		ss.delegated[parent] = append(ss.delegated[parent], slot)
 	}
-	s.scheduleRevalidation(slot, x.claims)
+	ss.scheduleRevalidation(slot, x.claims)
 	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (contract.ProviderIdentityHash{}) {
-			s.sessions.identities.ReplaceOrInsert(providerIdentityIndexEntry{hash, rec.seq})
+			ss.identities.ReplaceOrInsert(providerIdentityIndexEntry{hash, rec.seq})
 		}
 	}
 }
 
 // removeDelegatedSessions removes the delegated sessions of a parent.
-func (s *state) removeDelegatedSessions(slot uint32) {
+func (s *state) removeDelegatedSessions(slot sessionSlot) {
 	if children := s.sessions.delegated[slot]; children != nil {
 		delete(s.sessions.delegated, slot)
 		for _, child := range children {
@@ -170,24 +170,24 @@ func (s *state) removeDelegatedSessions(slot uint32) {
 
 // unindexRelations undoes indexRelations before a session is removed. It removes the session's delegated sessions
 // first.
-func (s *state) unindexRelations(slot uint32) {
+func (s *state) unindexRelations(slot sessionSlot) {
 	s.removeDelegatedSessions(slot)
-	rec := s.sessions.recs.At(slot)
+	rec := s.sessions.at(slot)
 	if rec.flags&sessionRelated == 0 {
 		return
 	}
 	if rec.isDelegated() {
-		parent := s.parentOf(rec)
+		parent := s.sessions.parentOf(rec)
 		if all := s.sessions.delegated[parent]; all != nil { // nil while the parent itself is being removed
-			all = slices.DeleteFunc(all, func(child uint32) bool { return child == slot })
+			all = slices.DeleteFunc(all, func(child sessionSlot) bool { return child == slot })
 			s.sessions.delegated[parent] = all
 			if len(all) == 0 {
 				delete(s.sessions.delegated, parent)
 			}
 		}
 	}
-	x := s.relationsOf(rec)
-	s.releaseProviderSession(slot, x.claims)
+	x := s.sessions.relationsOf(rec)
+	s.sessions.releaseProviderSession(slot, x.claims)
 	for _, hash := range [...]contract.ProviderIdentityHash{x.subject, x.sid} {
 		if hash != (contract.ProviderIdentityHash{}) {
 			s.sessions.identities.Delete(providerIdentityIndexEntry{hash, rec.seq})
@@ -195,12 +195,12 @@ func (s *state) unindexRelations(slot uint32) {
 	}
 }
 
-// findSessionByProviderIdentity returns the oldest session with an identity hash, or 0.
-func (s *state) findSessionByProviderIdentity(hash contract.ProviderIdentityHash) (slot uint32) {
-	s.sessions.identities.AscendGreaterOrEqual(providerIdentityIndexEntry{hash: hash},
+// findByProviderIdentity returns the oldest session with an identity hash, or 0.
+func (ss *sessionTable) findByProviderIdentity(hash contract.ProviderIdentityHash) (slot sessionSlot) {
+	ss.identities.AscendGreaterOrEqual(providerIdentityIndexEntry{hash: hash},
 		func(i providerIdentityIndexEntry) bool {
 			if i.hash == hash {
-				slot = s.sessions.order.Find(i.seq)
+				slot = ss.order.Find(i.seq)
 			}
 			return false
 		})
@@ -229,14 +229,14 @@ func (s *state) delegateSession(c *fsmpb.DelegateSession, r *fsmpb.Result) *sess
 		s.checkMemoryGrowth(sessionRecordBytes+len(c.UserAgent))); err != nil {
 		return err
 	}
-	if s.isKeyTaken(key) || s.findByID(id) != 0 {
+	if s.sessions.isKeyTaken(key) || s.sessions.findByID(id) != 0 {
 		return reject.ConcurrentChange("key_hash")
 	}
 	if c.Caller == nil {
 		s.setSessionActor(presented.slot, c.Address)
 	}
 	if len(s.sessions.delegated[presented.slot]) >= contract.MaxDelegatedSessions {
-		s.removeSession(s.siteSessionToEvict(presented.slot), CauseReplaced)
+		s.removeSession(s.sessions.siteSessionToEvict(presented.slot), CauseReplaced)
 	}
 	slot := s.createDelegatedSession(c, presented.slot, key, id)
 	s.recordTouch(presented.slot, false)
@@ -267,10 +267,10 @@ func validateDelegation(c *fsmpb.DelegateSession) *session.Error {
 }
 
 // checkDelegation checks whether parent may have another delegated session.
-func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *session.Error {
-	rec := s.sessions.recs.At(parent)
+func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent sessionSlot) *session.Error {
+	rec := s.sessions.at(parent)
 	roles, _ := roleSets.toBitmask(c.Roles)
-	_, isAtSite := s.relationsOf(rec).audience.Site()
+	_, isAtSite := s.sessions.relationsOf(rec).audience.Site()
 	switch {
 	case rec.isDelegated():
 		return errNestedDelegation()
@@ -283,7 +283,7 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *sessio
 	case c.Site != "" && (!isAtSite || rec.isPermanent()):
 		return contract.ErrOutsideAudience()
 	case len(s.sessions.delegated[parent]) >= contract.MaxDelegatedSessions &&
-		(c.Site == "" || s.siteSessionToEvict(parent) == 0):
+		(c.Site == "" || s.sessions.siteSessionToEvict(parent) == 0):
 		return errTooManyDelegatedSessions()
 	case s.sessions.n >= maxSessions:
 		return reject.ClusterLimit("sessions")
@@ -297,9 +297,9 @@ func (s *state) checkDelegation(c *fsmpb.DelegateSession, parent uint32) *sessio
 
 // createDelegatedSession stores a delegated session. The command has been validated.
 func (s *state) createDelegatedSession(
-	c *fsmpb.DelegateSession, parent uint32, key session.KeyHash, id session.ID,
-) uint32 {
-	parentRec := *s.sessions.recs.At(parent)
+	c *fsmpb.DelegateSession, parent sessionSlot, key session.KeyHash, id session.ID,
+) sessionSlot {
+	parentRec := *s.sessions.at(parent)
 	rec := s.newSession(parentRec.user, parentRec.policy)
 	rec.key, rec.id = key, id
 	rec.agent = s.arena.Put([]byte(c.UserAgent))
@@ -307,23 +307,23 @@ func (s *state) createDelegatedSession(
 	rec.roles, rec.methods = cmp.Or(roles, s.effectiveRoles(&parentRec)), methodDelegation
 	rec.flags = sessionRelated | parentRec.flags&(sessionPermanent|sessionAddressBound|sessionNodeLocal)
 	copy(rec.address[:], c.Address)
-	x := optionalSessionFields{node: s.optionalFieldsOf(&parentRec).node}
+	x := optionalSessionFields{node: s.sessions.optionalFieldsOf(&parentRec).node}
 	if !parentRec.isPermanent() {
 		rec.flags |= sessionIdleOverride // 0 = none
 		if idleMS := c.GetIdleMs(); idleMS != 0 {
 			x.idleMS = idleMS
-			x.windowMS = s.policies.byIndex[parentRec.policy].sessionTouchWindowMS(idleMS)
+			x.windowMS = s.policies.at(parentRec.policy).sessionTouchWindowMS(idleMS)
 		}
 	}
-	related := sessionRelations{parent: parentRec.id, audience: s.relationsOf(&parentRec).audience, label: c.Label}
+	related := sessionRelations{parent: parentRec.id, audience: s.sessions.relationsOf(&parentRec).audience, label: c.Label}
 	if c.Site != "" {
 		related.audience, x.idleMS = session.SiteAudience(c.Site), contract.SiteCodeLifetime.Milliseconds()
 	}
 	x.related = s.arena.Put(related.encode())
-	s.setOptionalFields(&rec, x)
+	s.sessions.setOptionalFields(&rec, x)
 	slot := s.storeSession(rec)
 	// A copy, so that a thief who has delegated does not gain the user's later reauthentications.
-	s.setKeyHistory(slot, &keyHistory{authMS: min(s.lastAuthMS(&parentRec), s.ClockMS)})
+	s.sessions.setKeyHistory(slot, &keyHistory{authMS: min(s.sessions.lastAuthMS(&parentRec), s.ClockMS)})
 	s.activity.CountLogin()
 	s.emitSessionEvent(slot, Event{Kind: EventLogin, Method: "delegation", UserAgent: c.UserAgent})
 	return slot
@@ -331,31 +331,31 @@ func (s *state) createDelegatedSession(
 
 // isSiteSession reports whether a login host has handed the session to a site (docs/adr/0078). Only such a delegated
 // session has no label.
-func (s *state) isSiteSession(r *sessionRec) bool {
-	return r.isDelegated() && s.relationsOf(r).label == ""
+func (ss *sessionTable) isSiteSession(r *sessionRec) bool {
+	return r.isDelegated() && ss.relationsOf(r).label == ""
 }
 
 // awaitsSiteCode reports whether the key of a site session is still its hand-off code, whose lifetime is the session's
 // idle timeout.
-func (s *state) awaitsSiteCode(r *sessionRec) bool {
-	return s.isSiteSession(r) && s.optionalFieldsOf(r).idleMS != 0
+func (ss *sessionTable) awaitsSiteCode(r *sessionRec) bool {
+	return ss.isSiteSession(r) && ss.optionalFieldsOf(r).idleMS != 0
 }
 
 // browserSessionOf returns the parent of a site session, which has the timers and receives the logout of all sites. For
 // any other session it returns slot.
-func (s *state) browserSessionOf(slot uint32) uint32 {
-	if r := s.sessions.recs.At(slot); s.isSiteSession(r) {
-		return s.parentOf(r)
+func (ss *sessionTable) browserSessionOf(slot sessionSlot) sessionSlot {
+	if r := ss.at(slot); ss.isSiteSession(r) {
+		return ss.parentOf(r)
 	}
 	return slot
 }
 
 // siteSessionToEvict returns the oldest site session of a parent that awaits its code, or else its oldest site session,
 // or 0. The browser gets a new one without a password.
-func (s *state) siteSessionToEvict(parent uint32) uint32 {
-	children := s.sessions.delegated[parent]
-	for _, matches := range [...]func(*sessionRec) bool{s.awaitsSiteCode, s.isSiteSession} {
-		if i := slices.IndexFunc(children, func(c uint32) bool { return matches(s.sessions.recs.At(c)) }); i >= 0 {
+func (ss *sessionTable) siteSessionToEvict(parent sessionSlot) sessionSlot {
+	children := ss.delegated[parent]
+	for _, matches := range [...]func(*sessionRec) bool{ss.awaitsSiteCode, ss.isSiteSession} {
+		if i := slices.IndexFunc(children, func(c sessionSlot) bool { return matches(ss.at(c)) }); i >= 0 {
 			return children[i]
 		}
 	}
@@ -373,23 +373,23 @@ func (s *state) redeemSiteCode(c *fsmpb.RedeemSiteCode, r *fsmpb.Result) *sessio
 	}
 	code, key := session.KeyHash(c.CodeHash), session.KeyHash(c.KeyHash)
 	slot, _ := s.resolveSessionKey(code, c.Address, true)
-	if slot == 0 || !s.awaitsSiteCode(s.sessions.recs.At(slot)) {
+	if slot == 0 || !s.sessions.awaitsSiteCode(s.sessions.at(slot)) {
 		return session.ErrUnauthenticated()
 	}
-	if s.isKeyTaken(key) {
+	if s.sessions.isKeyTaken(key) {
 		return reject.ConcurrentChange("key_hash")
 	}
 	s.setSessionActor(slot, c.Address)
-	site := s.relationsOf(s.sessions.recs.At(slot)).audience
-	for _, sibling := range slices.Clone(s.sessions.delegated[s.browserSessionOf(slot)]) {
+	site := s.sessions.relationsOf(s.sessions.at(slot)).audience
+	for _, sibling := range slices.Clone(s.sessions.delegated[s.sessions.browserSessionOf(slot)]) {
 		// Another tab may be about to redeem its code, so that session stays.
-		if rec := s.sessions.recs.At(sibling); s.isSiteSession(rec) && !s.awaitsSiteCode(rec) &&
-			s.relationsOf(rec).audience == site {
+		if rec := s.sessions.at(sibling); s.sessions.isSiteSession(rec) && !s.sessions.awaitsSiteCode(rec) &&
+			s.sessions.relationsOf(rec).audience == site {
 			s.removeSession(sibling, CauseReplaced)
 		}
 	}
-	s.replaceSessionKey(slot, key)
-	s.setSessionIdleTimeout(slot, 0)
+	s.sessions.replaceKey(slot, key)
+	s.timers.setIdleTimeout(slot, 0)
 	s.recordTouch(slot, false)
 	s.setSessionResult(slot, "", r)
 	return nil
@@ -444,10 +444,10 @@ func (s *state) logoutProviderIdentity(c *fsmpb.RevokeIdentity, r *fsmpb.Result)
 
 // revokeAppUser revokes the sessions of an application user and returns their number.
 func (s *state) revokeAppUser(name string) (revokedCount uint64) {
-	if appUser := s.findUser(name); appUser != 0 {
+	if appUser := s.users.find(name); appUser != 0 {
 		revokedCount = s.markUserSessionsRevoked(appUser, false, 0)
 	}
-	if s.events != nil && revokedCount > 0 {
+	if revokedCount > 0 {
 		s.events.add(Event{Kind: EventUserSessionsRevoked, User: name, Count: revokedCount, Cause: CauseProvider})
 	}
 	return revokedCount
@@ -460,7 +460,7 @@ func (s *state) revokeByProviderIdentity(hash contract.ProviderIdentityHash) (co
 	}
 	first := s.sessions.n
 	for first-s.sessions.n < MaxIdentityRevocations {
-		slot := s.findSessionByProviderIdentity(hash)
+		slot := s.sessions.findByProviderIdentity(hash)
 		if slot == 0 {
 			return count, false
 		}
@@ -472,5 +472,5 @@ func (s *state) revokeByProviderIdentity(hash contract.ProviderIdentityHash) (co
 		s.removeSession(slot, CauseProvider)
 		count += uint64(before - s.sessions.n)
 	}
-	return count, s.findSessionByProviderIdentity(hash) != 0
+	return count, s.sessions.findByProviderIdentity(hash) != 0
 }

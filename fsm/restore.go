@@ -43,8 +43,8 @@ type snapshotRestorer struct {
 	records  recordDecoder
 	// lastSeq is that of the header. Until the restore ends, sessions.lastSeq is that of the last restored session.
 	lastSeq        uint64
-	lastUserSerial uint64   // of the last restored user
-	purges         []uint32 // the users whose revoked sessions await removal
+	lastUserSerial uint64     // of the last restored user
+	purges         []userSlot // the users whose revoked sessions await removal
 }
 
 func (b *snapshotRestorer) readSnapshot(r io.Reader) error {
@@ -137,7 +137,7 @@ func (b *snapshotRestorer) restoreCounters(h *fsmpb.SnapshotHeader) *session.Err
 }
 
 func (b *snapshotRestorer) restorePolicyState(m *fsmpb.PolicyState) *session.Error {
-	p, steps, err := b.decodeLifetimeHistory(m.Revisions, snapshotBounds)
+	p, steps, err := b.policies.decodeLifetimeHistory(m.Revisions, snapshotBounds)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (b *snapshotRestorer) restoreUser(record []byte) *session.Error {
 		return err
 	}
 	err = cmp.Or(
-		check.That("user", b.findUser(u.name) == 0, "occurs twice"),
+		check.That("user", b.users.find(u.name) == 0, "occurs twice"),
 		b.checkUserCapacity(u),
 		check.Range("serial", m.Serial, b.lastUserSerial+1, b.users.serial),
 		check.Time("created_ms", m.CreatedMs),
@@ -177,7 +177,7 @@ func (b *snapshotRestorer) restoreUser(record []byte) *session.Error {
 	}
 	b.lastUserSerial = m.Serial
 	u.rec.createdMS = m.CreatedMs
-	b.setRevocations(&u.rec, userRevocations{
+	b.users.setRevocations(&u.rec, userRevocations{
 		sessions:  bulkRevocation{m.NotBefore, m.Exempt},
 		permanent: bulkRevocation{m.PermanentNotBefore, m.PermanentExempt},
 		purgeTurn: m.PurgeTurn,
@@ -200,17 +200,17 @@ func (b *snapshotRestorer) restoreSession(record []byte) *session.Error {
 	}
 	err = cmp.Or(
 		check.Range("seq", m.Seq, b.sessions.lastSeq+1, b.lastSeq),
-		check.That("id", b.findByID(n.rec.id) == 0, "occurs twice"),
-		check.Range("created_ms", n.rec.createdMS, 0, b.policies.byIndex[n.rec.policy].latestCreationMS),
+		check.That("id", b.sessions.findByID(n.rec.id) == 0, "occurs twice"),
+		check.Range("created_ms", n.rec.createdMS, 0, b.policies.at(n.rec.policy).latestCreationMS),
 		new(sessionImportBatch).check(b.state, &n),
 	)
 	if err != nil {
 		return err
 	}
-	r := b.sessions.recs.At(b.insertSession(&n, m.Seq))
-	u := b.users.recs.At(r.user)
-	if b.isBulkRevoked(u, r) {
-		return check.That("user", b.hasRevokedSessionsToPurge(u), "has revoked the session, but is not queued for a purge")
+	r := b.sessions.at(b.insertSession(&n, m.Seq))
+	u := b.users.at(r.user)
+	if b.users.isBulkRevoked(u, r) {
+		return check.That("user", b.users.hasRevokedSessionsToPurge(u), "has revoked the session, but is not queued for a purge")
 	}
 	return check.That("user", !u.isDisabled(), "is disabled, but the session is not revoked")
 }
@@ -220,22 +220,22 @@ func (b *snapshotRestorer) finish() error {
 	if b.decoders == nil {
 		return errors.New("snapshot is corrupt: it has no header")
 	}
-	turn := func(slot uint32) uint64 { return b.revocationsOf(b.users.recs.At(slot)).purgeTurn }
-	slices.SortFunc(b.purges, func(x, y uint32) int { return cmp.Compare(turn(x), turn(y)) })
+	turn := func(slot userSlot) uint64 { return b.users.revocationsOf(b.users.at(slot)).purgeTurn }
+	slices.SortFunc(b.purges, func(x, y userSlot) int { return cmp.Compare(turn(x), turn(y)) })
 	for i, slot := range b.purges {
 		if i > 0 && turn(slot) == turn(b.purges[i-1]) {
 			return fmt.Errorf("snapshot is corrupt: purge_turn: two users have the position %d", turn(slot))
 		}
-		b.queueRevokedSessionPurge(slot)
+		b.users.queuePurge(slot)
 	}
-	for slot := uint32(1); slot < b.users.recs.Len; slot++ {
-		if b.isUserInUse(slot) {
+	for slot := userSlot(1); slot < b.users.recs.Len; slot++ {
+		if b.users.isInUse(slot) {
 			continue
 		}
 		if b.migration.origin == "" {
 			return errors.New("snapshot is corrupt: a user has neither an account nor a session")
 		}
-		b.addOrphanUser(slot)
+		b.users.addOrphan(slot)
 	}
 	b.sessions.lastSeq = b.lastSeq
 	return nil

@@ -53,11 +53,11 @@ func (s *state) replaceSealed(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *session.
 	if err != nil {
 		return err
 	}
-	slot := s.findByID(session.ID(c.Id))
+	slot := s.sessions.findByID(session.ID(c.Id))
 	if slot == 0 || !s.isActive(slot) {
 		return contract.ErrNoSuchSession()
 	}
-	old := attrs.Blob(s.arena.Get(s.sessions.recs.At(slot).attributes))
+	old := attrs.Blob(s.arena.Get(s.sessions.at(slot).attributes))
 	changes, err := s.currentSealedChanges(old, c.Changes)
 	if err != nil {
 		return withField("attributes", err)

@@ -6,12 +6,16 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
 
 // maxSessions is half the number of blobs that a size class of the arena can address.
 const maxSessions = contract.MaxSessions
+
+// sessionSlot is the position of a session in its table; 0 = none. Slots are reused, and differ between replicas.
+type sessionSlot uint32
 
 // sessionRec is a session as snapshots see it: plain data, 128 bytes.
 type sessionRec struct {
@@ -25,7 +29,7 @@ type sessionRec struct {
 	lastUseMS         int64
 	attributesVersion uint64
 
-	user       uint32
+	user       userSlot
 	attributes mem.Ref
 	agent      mem.Ref
 	extras     mem.Ref
@@ -45,16 +49,19 @@ type sessionIndexPositions struct {
 
 // sessionTable holds the stored sessions and all their indexes.
 type sessionTable struct {
-	recs       mem.Pool[uint32, sessionRec]
-	links      mem.Array[uint32, sessionIndexPositions]
+	env   *table.Env
+	arena *mem.Arena
+
+	recs       mem.Pool[sessionSlot, sessionRec]
+	links      mem.Array[sessionSlot, sessionIndexPositions]
 	siblings   mem.Pool[uint32, sessionIndexNode]
-	byKey      mem.Table[uint32]
-	byRetired  mem.Table[uint32] // one entry per retired key
-	byID       mem.Table[uint32]
-	byAddress  mem.Table[uint32] // maps a client network to the root of the tree of its sessions
-	order      mem.SeqIndex[uint32]
-	nodes      sessionOwnerNodeTable // that own sessions
-	delegated  map[uint32][]uint32   // delegated sessions by parent slot, in creation order
+	byKey      mem.Table[sessionSlot]
+	byRetired  mem.Table[sessionSlot] // one entry per retired key
+	byID       mem.Table[sessionSlot]
+	byAddress  mem.Table[sessionSlot] // maps a client network to the root of the tree of its sessions
+	order      mem.SeqIndex[sessionSlot]
+	nodes      sessionOwnerNodeTable         // that own sessions
+	delegated  map[sessionSlot][]sessionSlot // delegated sessions by parent slot, in creation order
 	identities *btree.BTreeG[providerIdentityIndexEntry]
 	graces     *btree.BTreeG[sessionDueTime]
 	// the sessions from identity providers, by their next revalidation and by the expiry of their claims
@@ -66,21 +73,24 @@ type sessionTable struct {
 	permanentRevoked int // covered by a bulk revocation, permanent
 }
 
-// initSessions discards all sessions. Sequence numbers continue.
-func (s *state) initSessions() {
-	s.sessions = sessionTable{
-		lastSeq: s.sessions.lastSeq, graces: newDueTimeQueue(), identities: newProviderIdentityIndex(),
-		due: newDueTimeQueue(), unconfirmed: newDueTimeQueue(),
+// clear discards all sessions. Sequence numbers continue.
+func (ss *sessionTable) clear() {
+	*ss = sessionTable{
+		env: ss.env, arena: ss.arena, lastSeq: ss.lastSeq, identities: newProviderIdentityIndex(),
+		graces: newDueTimeQueue(), due: newDueTimeQueue(), unconfirmed: newDueTimeQueue(),
 	}
 }
 
+// at returns a record for reading. The pointer is valid until the next call of mutable.
+func (ss *sessionTable) at(slot sessionSlot) *sessionRec { return ss.recs.At(slot) }
+
 // newSession returns a record that is created and used now. It takes the user's next session number.
-func (s *state) newSession(user uint32, policy uint8) sessionRec {
-	u := s.mutableUser(user)
+func (s *state) newSession(user userSlot, policy uint8) sessionRec {
+	u := s.users.mutable(user)
 	u.lastNumber++
 	return sessionRec{
 		seq: s.sessions.lastSeq + 1, number: u.lastNumber, user: user, policy: policy, attributesVersion: s.index,
-		createdMS: s.policies.byIndex[policy].newSessionCreationMS(s.ClockMS), lastUseMS: s.ClockMS,
+		createdMS: s.policies.at(policy).newSessionCreationMS(s.ClockMS), lastUseMS: s.ClockMS,
 	}
 }
 
@@ -89,60 +99,60 @@ func (ss *sessionTable) sessionTreapForIndex(kind int) sessionTreap {
 	return sessionTreap{sessions: ss, kind: kind}
 }
 
-func (s *state) findByKeyHash(h session.KeyHash) uint32 {
-	return s.sessions.byKey.Find(
-		s.Hasher.HashRandomBytes(h[:]),
-		func(slot uint32) bool { return s.sessions.recs.At(slot).key.Equal(h) },
+func (ss *sessionTable) findByKeyHash(h session.KeyHash) sessionSlot {
+	return ss.byKey.Find(
+		ss.env.Hasher.HashRandomBytes(h[:]),
+		func(slot sessionSlot) bool { return ss.at(slot).key.Equal(h) },
 	)
 }
 
-func (s *state) findByID(id session.ID) uint32 {
-	return s.sessions.byID.Find(
-		s.Hasher.HashRandomBytes(id[:]),
-		func(slot uint32) bool { return s.sessions.recs.At(slot).id == id },
+func (ss *sessionTable) findByID(id session.ID) sessionSlot {
+	return ss.byID.Find(
+		ss.env.Hasher.HashRandomBytes(id[:]),
+		func(slot sessionSlot) bool { return ss.at(slot).id == id },
 	)
 }
 
 // addressTreeRoot returns the root of the tree of an address's client network, or 0 if it has no session.
-func (s *state) addressTreeRoot(address [16]byte) uint32 {
-	return s.sessions.byAddress.Find(s.hashClientNetwork(address), func(slot uint32) bool {
-		return sameClientNetwork(s.sessions.recs.At(slot).address, address)
+func (ss *sessionTable) addressTreeRoot(address [16]byte) sessionSlot {
+	return ss.byAddress.Find(ss.hashClientNetwork(address), func(slot sessionSlot) bool {
+		return sameClientNetwork(ss.at(slot).address, address)
 	})
 }
 
 // findOldestByAddress returns the oldest session of an address's client network, or 0.
-func (s *state) findOldestByAddress(address [16]byte) uint32 {
-	return s.sessions.sessionTreapForIndex(ofAddress).oldest(s.addressTreeRoot(address))
+func (ss *sessionTable) findOldestByAddress(address [16]byte) sessionSlot {
+	return ss.sessionTreapForIndex(ofAddress).oldest(ss.addressTreeRoot(address))
 }
 
-func (s *state) mutableSession(slot uint32) *sessionRec {
-	return s.sessions.recs.Mutable(slot, s.SnapshotGen)
+func (ss *sessionTable) mutable(slot sessionSlot) *sessionRec {
+	return ss.recs.Mutable(slot, ss.env.SnapshotGen)
 }
 
 // isActive reports whether a stored session is active at the replicated clock. Validity never depends on removal, which
 // follows later.
-func (s *state) isActive(slot uint32) bool {
-	r := s.sessions.recs.At(slot)
-	u := s.users.recs.At(r.user)
-	return !u.isDisabled() && !s.isBulkRevoked(u, r) && s.ClockMS < s.sessionDeadlineMS(r) && s.isParentAlive(r)
+func (s *state) isActive(slot sessionSlot) bool {
+	r := s.sessions.at(slot)
+	u := s.users.at(r.user)
+	return !u.isDisabled() && !s.users.isBulkRevoked(u, r) && s.ClockMS < s.timers.deadlineMS(r) && s.isParentAlive(r)
 }
 
 // storeSession inserts and indexes a record with a higher sequence number than all others.
-func (s *state) storeSession(rec sessionRec) uint32 {
+func (s *state) storeSession(rec sessionRec) sessionSlot {
 	ss := &s.sessions
 	slot := ss.recs.Alloc(s.SnapshotGen)
 	ss.links.EnsureAllocated(slot)
-	*s.mutableSession(slot) = rec
+	*s.sessions.mutable(slot) = rec
 	ss.byKey.Insert(s.Hasher.HashRandomBytes(rec.key[:]), slot)
 	ss.byID.Insert(s.Hasher.HashRandomBytes(rec.id[:]), slot)
 	ss.order.Append(rec.seq, slot)
 	s.addToUserIndex(slot, &rec)
-	s.addToAddressIndex(slot, rec.address)
-	s.scheduleExpiry(slot)
-	s.indexKeyHistory(slot)
+	s.sessions.addToAddressIndex(slot, rec.address)
+	s.timers.schedule(slot)
+	s.sessions.indexKeyHistory(slot)
 	sessionKeys{s}.stored(slot)
-	s.indexRelations(slot)
-	s.scheduleDeviceBindingDeadline(slot)
+	s.sessions.indexRelations(slot)
+	s.sessions.scheduleDeviceBindingDeadline(slot)
 	ss.lastSeq = rec.seq
 	ss.n++
 	s.adjustSessionCounts(&rec, 1)
@@ -151,9 +161,9 @@ func (s *state) storeSession(rec sessionRec) uint32 {
 
 // removeSession removes a session from all indexes. It also removes the user if the user has no account and no other
 // session. Every removal goes through here and is reported with its cause.
-func (s *state) removeSession(slot uint32, cause SessionEndCause) {
+func (s *state) removeSession(slot sessionSlot, cause SessionEndCause) {
 	ss := &s.sessions
-	rec := *ss.recs.At(slot)
+	rec := *ss.at(slot)
 	if !s.isAnonymous(&rec) {
 		s.activity.CountEnd(int(cause))
 		s.emitSessionEvent(slot, Event{Kind: EventSessionEnded, Cause: cause})
@@ -163,36 +173,36 @@ func (s *state) removeSession(slot uint32, cause SessionEndCause) {
 	}
 	sessionKeys{s}.ended(slot, cause)
 	s.unindexRelations(slot)
-	s.freeDeviceBinding(slot)
+	s.sessions.freeDeviceBinding(slot)
 	s.adjustSessionCounts(&rec, -1)
-	s.unscheduleExpiry(slot)
-	s.removeFromAddressIndex(slot, rec.address)
+	s.timers.unschedule(slot)
+	s.sessions.removeFromAddressIndex(slot, rec.address)
 	s.removeFromUserIndex(slot, &rec)
 	ss.order.Remove(rec.seq)
 	ss.byID.Remove(s.Hasher.HashRandomBytes(rec.id[:]), slot)
 	ss.byKey.Remove(s.Hasher.HashRandomBytes(rec.key[:]), slot)
-	s.dropKeyHistory(slot)
+	s.sessions.dropKeyHistory(slot)
 	s.releaseSealKeys(s.arena.Get(rec.attributes))
 	s.arena.Free(rec.attributes)
 	s.arena.Free(rec.agent)
-	s.freeValue(&rec)
+	s.sessions.freeValue(&rec)
 	if rec.flags&sessionRelated != 0 {
-		s.arena.Free(s.optionalFieldsOf(&rec).related)
+		s.arena.Free(s.sessions.optionalFieldsOf(&rec).related)
 	}
 	s.arena.Free(rec.extras)
 	ss.freeSessionIndexNodes(slot)
-	*s.mutableSession(slot), *ss.links.At(slot) = sessionRec{}, sessionIndexPositions{}
+	*s.sessions.mutable(slot), *ss.links.At(slot) = sessionRec{}, sessionIndexPositions{}
 	if ss.recs.Release(slot) {
 		ss.links.FreeChunkContaining(slot)
 	}
 	ss.n--
-	s.dropUserIfUnused(rec.user)
+	s.users.dropIfUnused(rec.user)
 }
 
 // adjustSessionCounts adds n (1 or -1) to the counters that limits use.
 func (s *state) adjustSessionCounts(rec *sessionRec, delta int) {
-	revoked := s.isBulkRevoked(s.users.recs.At(rec.user), rec)
-	s.adjustOwnerNodeSessionCounts(rec, delta, !revoked)
+	revoked := s.users.isBulkRevoked(s.users.at(rec.user), rec)
+	s.sessions.adjustNodeCounts(rec, delta, !revoked)
 	switch {
 	case rec.isDelegated(): // limits do not count it
 	case revoked:
@@ -202,27 +212,27 @@ func (s *state) adjustSessionCounts(rec *sessionRec, delta int) {
 			s.sessions.revoked += delta
 		}
 	case rec.isPermanent():
-		s.policies.byIndex[rec.policy].livePermanent += delta
+		s.policies.at(rec.policy).livePermanent += delta
 	default:
-		s.policies.byIndex[rec.policy].live += delta
+		s.policies.at(rec.policy).live += delta
 		s.sessions.live += delta
 	}
 }
 
-// replaceSessionKey replaces a session's key. The old key becomes unknown.
-func (s *state) replaceSessionKey(slot uint32, key session.KeyHash) {
-	rec := s.mutableSession(slot)
-	s.sessions.byKey.Remove(s.Hasher.HashRandomBytes(rec.key[:]), slot)
+// replaceKey replaces a session's key. The old key becomes unknown.
+func (ss *sessionTable) replaceKey(slot sessionSlot, key session.KeyHash) {
+	rec := ss.mutable(slot)
+	ss.byKey.Remove(ss.env.Hasher.HashRandomBytes(rec.key[:]), slot)
 	rec.key = key
-	s.sessions.byKey.Insert(s.Hasher.HashRandomBytes(key[:]), slot)
+	ss.byKey.Insert(ss.env.Hasher.HashRandomBytes(key[:]), slot)
 }
 
-// sessionsInOrder iterates over all stored sessions in the order of their creation. The caller may remove them.
-func (s *state) sessionsInOrder() iter.Seq2[uint32, *sessionRec] {
-	return func(yield func(uint32, *sessionRec) bool) {
+// all iterates over all stored sessions in the order of their creation. The caller may remove them.
+func (ss *sessionTable) all() iter.Seq2[sessionSlot, *sessionRec] {
+	return func(yield func(sessionSlot, *sessionRec) bool) {
 		for next := uint64(1); ; {
-			seq, slot, ok := s.sessions.order.Get(s.sessions.order.Seek(next))
-			if !ok || !yield(slot, s.sessions.recs.At(slot)) {
+			seq, slot, ok := ss.order.Get(ss.order.Seek(next))
+			if !ok || !yield(slot, ss.at(slot)) {
 				return
 			}
 			next = seq + 1
@@ -249,13 +259,13 @@ type sessionOwnerNode struct {
 
 // userSessionListKey identifies one of a user's two session lists: permanent or non-permanent.
 type userSessionListKey struct {
-	user      uint32
+	user      userSlot
 	permanent bool
 }
 
 // ensureOwnerNodeIndex returns the index of a node, adding it if needed.
-func (s *state) ensureOwnerNodeIndex(id string) uint32 {
-	n := &s.sessions.nodes
+func (ss *sessionTable) ensureOwnerNodeIndex(id string) uint32 {
+	n := &ss.nodes
 	if index, known := n.indexes[id]; known {
 		return index
 	}
@@ -268,47 +278,47 @@ func (s *state) ensureOwnerNodeIndex(id string) uint32 {
 }
 
 // ownerNodeID returns the id of the node that owns a session; "" = every node serves it.
-func (s *state) ownerNodeID(r *sessionRec) string {
+func (ss *sessionTable) ownerNodeID(r *sessionRec) string {
 	if r.flags&sessionNodeLocal == 0 {
 		return ""
 	}
-	return s.sessions.nodes.all[s.optionalFieldsOf(r).node].id
+	return ss.nodes.all[ss.optionalFieldsOf(r).node].id
 }
 
-// isSessionServedByNode reports whether a node serves a session.
-func (s *state) isSessionServedByNode(node string, slot uint32) bool {
-	r := s.sessions.recs.At(slot)
-	return r.flags&sessionNodeLocal == 0 || s.ownerNodeID(r) == node
+// isServedByNode reports whether a node serves a session.
+func (ss *sessionTable) isServedByNode(node string, slot sessionSlot) bool {
+	r := ss.at(slot)
+	return r.flags&sessionNodeLocal == 0 || ss.ownerNodeID(r) == node
 }
 
 // findSessionServedByNode returns the active session with an id if node serves it, or 0.
-func (s *state) findSessionServedByNode(node string, id session.ID) uint32 {
-	slot := s.findByID(id)
-	if slot == 0 || !s.isActive(slot) || !s.isSessionServedByNode(node, slot) {
+func (s *state) findSessionServedByNode(node string, id session.ID) sessionSlot {
+	slot := s.sessions.findByID(id)
+	if slot == 0 || !s.isActive(slot) || !s.sessions.isServedByNode(node, slot) {
 		return 0
 	}
 	return slot
 }
 
 // setOwnerNode makes an active session local to the command's node, or shared if owned is 0.
-func (s *state) setOwnerNode(slot uint32, owned uint8) {
-	rec := s.mutableSession(slot)
-	s.adjustOwnerNodeSessionCounts(rec, -1, true)
-	x := s.optionalFieldsOf(rec)
+func (ss *sessionTable) setOwnerNode(slot sessionSlot, owned uint8) {
+	rec := ss.mutable(slot)
+	ss.adjustNodeCounts(rec, -1, true)
+	x := ss.optionalFieldsOf(rec)
 	rec.flags, x.node = rec.flags&^sessionNodeLocal|owned, 0
 	if owned != 0 {
-		x.node = s.ensureOwnerNodeIndex(s.Origin)
+		x.node = ss.ensureOwnerNodeIndex(ss.env.Origin)
 	}
-	s.setOptionalFields(rec, x)
-	s.adjustOwnerNodeSessionCounts(rec, 1, true)
+	ss.setOptionalFields(rec, x)
+	ss.adjustNodeCounts(rec, 1, true)
 }
 
-// adjustOwnerNodeSessionCounts adds n (1 or -1) to the counts of the node that owns a session.
-func (s *state) adjustOwnerNodeSessionCounts(rec *sessionRec, delta int, active bool) {
+// adjustNodeCounts adds n (1 or -1) to the counts of the node that owns a session.
+func (ss *sessionTable) adjustNodeCounts(rec *sessionRec, delta int, active bool) {
 	if rec.flags&sessionNodeLocal == 0 {
 		return
 	}
-	owner := s.sessions.nodes.all[s.optionalFieldsOf(rec).node]
+	owner := ss.nodes.all[ss.optionalFieldsOf(rec).node]
 	owner.recorded += delta
 	if !active {
 		return
@@ -320,25 +330,25 @@ func (s *state) adjustOwnerNodeSessionCounts(rec *sessionRec, delta int, active 
 	}
 }
 
-// subtractUserFromNodeSessionCounts removes a user's permanent or non-permanent sessions from the per-node counts,
+// subtractUserFromNodeCounts removes a user's permanent or non-permanent sessions from the per-node counts,
 // except survivor (0 = none).
-func (s *state) subtractUserFromNodeSessionCounts(user uint32, permanent bool, survivor uint32) {
+func (ss *sessionTable) subtractUserFromNodeCounts(user userSlot, permanent bool, survivor sessionSlot) {
 	key := userSessionListKey{user, permanent}
-	for _, n := range s.sessions.nodes.all {
+	for _, n := range ss.nodes.all {
 		delete(n.active, key)
 	}
 	if survivor == 0 {
 		return
 	}
-	if r := s.sessions.recs.At(survivor); r.flags&sessionNodeLocal != 0 {
-		s.sessions.nodes.all[s.optionalFieldsOf(r).node].active[key] = 1
+	if r := ss.at(survivor); r.flags&sessionNodeLocal != 0 {
+		ss.nodes.all[ss.optionalFieldsOf(r).node].active[key] = 1
 	}
 }
 
-// countSessionsOnOtherNodes counts a user's active sessions that other nodes own. For user 0 it counts all their stored
+// countOnOtherNodes counts a user's active sessions that other nodes own. For user 0 it counts all their stored
 // sessions.
-func (s *state) countSessionsOnOtherNodes(node string, user uint32) (count int) {
-	for _, n := range s.sessions.nodes.all {
+func (ss *sessionTable) countOnOtherNodes(node string, user userSlot) (count int) {
+	for _, n := range ss.nodes.all {
 		switch {
 		case n.id == node:
 		case user == 0:

@@ -32,7 +32,7 @@ func (s *state) touchSession(c *fsmpb.TouchSession, r *fsmpb.Result) *session.Er
 type presentedKey struct {
 	key   session.KeyHash
 	state keyState // keyCurrent or keyInGrace
-	slot  uint32
+	slot  sessionSlot
 	by    caller
 }
 
@@ -58,7 +58,7 @@ func (s *state) resolvePresentedKey(c commandWithSessionKey, a *fsmpb.Caller) (p
 		return p, session.ErrUnauthenticated()
 	}
 	if a == nil {
-		p.by = s.sessionAsCaller(s.sessions.recs.At(p.slot))
+		p.by = s.sessionAsCaller(s.sessions.at(p.slot))
 	}
 	return p, nil
 }
@@ -67,7 +67,7 @@ func (s *state) resolvePresentedKey(c commandWithSessionKey, a *fsmpb.Caller) (p
 func (s *state) setResultFromPresentedKey(presented presentedKey, r *fsmpb.Result) {
 	s.setSessionResult(presented.slot, "", r)
 	if result := r.GetSession(); result != nil && presented.state == keyInGrace &&
-		!s.sessions.recs.At(presented.slot).requiresDeviceBinding() {
+		!s.sessions.at(presented.slot).requiresDeviceBinding() {
 		result.Rotate = true
 	}
 }
@@ -82,11 +82,11 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 		return err
 	}
 	slot := presented.slot
-	rec := s.sessions.recs.At(slot)
-	if !mayWriteAttributes(presented.by.mayActForOthers(), s.policies.byIndex[rec.policy].AttributesWrite) {
+	rec := s.sessions.at(slot)
+	if !mayWriteAttributes(presented.by.mayActForOthers(), s.policies.at(rec.policy).AttributesWrite) {
 		return contract.ErrAttributesForbidden()
 	}
-	if s.policies.byIndex[rec.policy].Attributes == session.AttributesLocal {
+	if s.policies.at(rec.policy).Attributes == session.AttributesLocal {
 		return errStaleState(OutdatedLocation)
 	}
 	if c.IfVersion != nil && *c.IfVersion != rec.attributesVersion {
@@ -107,15 +107,15 @@ func (s *state) patchAttributes(c *fsmpb.PatchAttributes, r *fsmpb.Result) *sess
 
 // storeAttributesWithNewVersion stores attributes under a new version, which is unique even for two patches in one
 // entry.
-func (s *state) storeAttributesWithNewVersion(slot uint32, blob []byte) {
+func (s *state) storeAttributesWithNewVersion(slot sessionSlot, blob []byte) {
 	s.storeAttributes(slot, blob)
-	rec := s.mutableSession(slot)
+	rec := s.sessions.mutable(slot)
 	rec.attributesVersion = max(s.index, rec.attributesVersion+1)
 }
 
 // storeAttributes replaces a session's attribute blob.
-func (s *state) storeAttributes(slot uint32, blob []byte) {
-	rec := s.mutableSession(slot)
+func (s *state) storeAttributes(slot sessionSlot, blob []byte) {
+	rec := s.sessions.mutable(slot)
 	s.releaseSealKeys(s.arena.Get(rec.attributes))
 	s.retainSealKeys(blob)
 	s.arena.Replace(&rec.attributes, blob)
@@ -134,12 +134,12 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	if err != nil {
 		return err
 	}
-	rec := s.sessions.recs.At(presented.slot)
+	rec := s.sessions.at(presented.slot)
 	switch {
 	case c.IdleMs == nil:
 	case rec.isPermanent():
 		return errPermanentSessionIdleTimeout()
-	case !presented.by.maySetIdleTimeout(idle, &s.policies.byIndex[rec.policy].Policy):
+	case !presented.by.maySetIdleTimeout(idle, &s.policies.at(rec.policy).Policy):
 		return errIdleTimeoutForbidden()
 	}
 	old := s.arena.Get(rec.attributes)
@@ -152,7 +152,7 @@ func (s *state) alterSession(c *fsmpb.AlterSession, r *fsmpb.Result) *session.Er
 	}
 	s.recordTouch(presented.slot, false)
 	if c.IdleMs != nil {
-		s.setSessionIdleTimeout(presented.slot, idle)
+		s.timers.setIdleTimeout(presented.slot, idle)
 	}
 	s.setResultFromPresentedKey(presented, r)
 	return nil
@@ -171,15 +171,15 @@ func (s *state) checkReservedAttributeChanges(
 	return s.checkUnsealedAttributeChanges(changes)
 }
 
-// setSessionIdleTimeout sets a per-session idle timeout. The session was just used, so this cannot make it expire.
-func (s *state) setSessionIdleTimeout(slot uint32, idle time.Duration) {
-	s.unscheduleExpiry(slot)
-	rec := s.mutableSession(slot)
-	x := s.optionalFieldsOf(rec)
-	x.idleMS, x.windowMS = idle.Milliseconds(), s.policies.byIndex[rec.policy].SessionTouchWindow(idle).Milliseconds()
+// setIdleTimeout sets a per-session idle timeout. The session was just used, so this cannot make it expire.
+func (t *sessionTimers) setIdleTimeout(slot sessionSlot, idle time.Duration) {
+	t.unschedule(slot)
+	rec := t.sessions.mutable(slot)
+	x := t.sessions.optionalFieldsOf(rec)
+	x.idleMS, x.windowMS = idle.Milliseconds(), t.policies.at(rec.policy).SessionTouchWindow(idle).Milliseconds()
 	rec.flags |= sessionIdleOverride
-	s.setOptionalFields(rec, x)
-	s.scheduleExpiry(slot)
+	t.sessions.setOptionalFields(rec, x)
+	t.schedule(slot)
 }
 
 func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
@@ -196,11 +196,11 @@ func (s *state) touchBatch(c *fsmpb.TouchBatch) *session.Error {
 		if slot == 0 {
 			continue
 		}
-		switch r := s.sessions.recs.At(slot); {
+		switch r := s.sessions.at(slot); {
 		case !r.belongsToApplication():
 			s.advanceTimers(slot, t.Tickle, min(t.UsedMs, s.ClockMS)) // the node has checked NoTickle
 			continue
-		case s.optionalFieldsOf(r).idleMS == t.TtlMs:
+		case s.sessions.optionalFieldsOf(r).idleMS == t.TtlMs:
 			s.advanceTimers(slot, false, min(t.UsedMs, s.ClockMS)) // session keys store no separate activity
 		}
 		if t.Timestamps != nil {
@@ -220,11 +220,11 @@ func checkTouch(t *fsmpb.Touch) *session.Error {
 }
 
 // findTouched returns the active session that a touch names or that has inherited its timer, or 0.
-func (s *state) findTouched(t *fsmpb.Touch) uint32 {
-	slot := s.findByID(session.ID(t.Id))
+func (s *state) findTouched(t *fsmpb.Touch) sessionSlot {
+	slot := s.sessions.findByID(session.ID(t.Id))
 	if slot == 0 && len(t.KeyHash) > 0 {
-		slot = s.findByKeyHash(session.KeyHash(t.KeyHash))
-		if slot != 0 && !s.sessions.recs.At(slot).inheritedTimer() {
+		slot = s.sessions.findByKeyHash(session.KeyHash(t.KeyHash))
+		if slot != 0 && !s.sessions.at(slot).inheritedTimer() {
 			return 0
 		}
 	}

@@ -118,7 +118,7 @@ func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b r
 	if err := cmp.Or(check.KeyHash("key_hash", m.KeyHash), check.SessionID("id", m.Id)); err != nil {
 		return err
 	}
-	user := s.findUser(m.User)
+	user := s.users.find(m.User)
 	if user == 0 {
 		return session.Invalid("user", "does not exist")
 	}
@@ -129,7 +129,7 @@ func (n *decodedSession) decodeIdentifiers(s *state, m *fsmpb.StoredSession, b r
 	}
 	copy(n.rec.address[:], m.Address)
 	return cmp.Or(
-		check.Range("number", m.Number, 1, s.users.recs.At(user).lastNumber),
+		check.Range("number", m.Number, 1, s.users.at(user).lastNumber),
 		check.That("policy", p != nil, "does not exist"),
 		check.Address("address", m.Address),
 		check.Range("attributes_version", m.AttributesVersion, 0, b.counter),
@@ -312,13 +312,13 @@ type sessionImportBatch struct {
 	sessions  []*decodedSession
 	byID      map[session.ID]*sessionRec
 	keys      map[session.KeyHash]bool // including retired ones
-	numbers   map[uint32]uint64        // the highest of each user
+	numbers   map[userSlot]uint64      // the highest of each user
 	delegated map[session.ID]int       // the number of delegated sessions of each parent
 }
 
 func newSessionImportBatch() *sessionImportBatch {
 	return &sessionImportBatch{
-		byID: map[session.ID]*sessionRec{}, keys: map[session.KeyHash]bool{}, numbers: map[uint32]uint64{},
+		byID: map[session.ID]*sessionRec{}, keys: map[session.KeyHash]bool{}, numbers: map[userSlot]uint64{},
 		delegated: map[session.ID]int{},
 	}
 }
@@ -357,7 +357,7 @@ func (b *sessionImportBatch) check(s *state, n *decodedSession) *session.Error {
 		if b.keys[key] || isRepeatedInHistory {
 			return session.Invalid("key_hash", "occurs twice")
 		}
-		if s.isKeyTaken(key) {
+		if s.sessions.isKeyTaken(key) {
 			return errImportedRecordConflict("key_hash")
 		}
 	}
@@ -374,8 +374,8 @@ func (b *sessionImportBatch) checkParent(s *state, n *decodedSession) *session.E
 		return nil
 	}
 	parent, siblings := b.byID[id], b.delegated[id]
-	if slot := s.findByID(id); slot != 0 {
-		parent = s.sessions.recs.At(slot)
+	if slot := s.sessions.findByID(id); slot != 0 {
+		parent = s.sessions.at(slot)
 		siblings += len(s.sessions.delegated[slot])
 	}
 	var reason string
@@ -399,35 +399,35 @@ func (b *sessionImportBatch) checkParent(s *state, n *decodedSession) *session.E
 }
 
 // highestSessionNumberOfUser returns the highest number of a user's stored sessions.
-func (s *state) highestSessionNumberOfUser(user uint32) (highest uint64) {
+func (s *state) highestSessionNumberOfUser(user userSlot) (highest uint64) {
 	for _, head := range s.users.links.At(user).heads {
 		if head != 0 {
 			newest := s.sessions.prevInCircularList(head, ofUser)
-			highest = max(highest, s.sessions.recs.At(newest).number)
+			highest = max(highest, s.sessions.at(newest).number)
 		}
 	}
 	return highest
 }
 
 // insertSession stores a valid session under a sequence number that is greater than all before.
-func (s *state) insertSession(n *decodedSession, seq uint64) (slot uint32) {
+func (s *state) insertSession(n *decodedSession, seq uint64) (slot sessionSlot) {
 	rec, x := n.rec, n.extras
 	rec.seq = seq
 	rec.agent = s.arena.Put([]byte(n.agent))
 	rec.attributes = s.arena.Put(n.attributes)
 	rec.keyHistory = s.arena.Put(n.history.encode())
-	n.related.claims = s.withProviderSession(n.related.claims, n.provider)
+	n.related.claims = s.sessions.withProviderSession(n.related.claims, n.provider)
 	x.related = s.arena.Put(n.related.encode())
 	x.device.keys = s.arena.Put(n.deviceKeys)
 	if rec.belongsToApplication() {
-		x.value = s.putValue(n.value)
+		x.value = s.sessions.putValue(n.value)
 		x.group = s.applications.EnsureGroup(n.location)
 	}
 	if n.node != "" {
-		x.node = s.ensureOwnerNodeIndex(n.node)
+		x.node = s.sessions.ensureOwnerNodeIndex(n.node)
 	}
-	s.setOptionalFields(&rec, x)
-	p := s.policies.byIndex[rec.policy]
+	s.sessions.setOptionalFields(&rec, x)
+	p := s.policies.at(rec.policy)
 	p.latestCreationMS = max(p.latestCreationMS, rec.createdMS)
 	s.retainSealKeys(n.attributes)
 	return s.storeSession(rec)

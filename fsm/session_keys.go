@@ -26,43 +26,43 @@ const (
 )
 
 // findByRetiredKey returns the session that a retired key belongs to, or 0.
-func (s *state) findByRetiredKey(h session.KeyHash) uint32 {
-	if s.sessions.byRetired.Len == 0 {
+func (ss *sessionTable) findByRetiredKey(h session.KeyHash) sessionSlot {
+	if ss.byRetired.Len == 0 {
 		return 0
 	}
-	return s.sessions.byRetired.Find(s.Hasher.HashRandomBytes(h[:]), func(slot uint32) bool {
-		p := s.keyHistoryOf(slot)
+	return ss.byRetired.Find(ss.env.Hasher.HashRandomBytes(h[:]), func(slot sessionSlot) bool {
+		p := ss.keyHistoryOf(slot)
 		return p.find(h) >= 0
 	})
 }
 
 // isKeyTaken reports whether h is a current or retired key of any session.
-func (s *state) isKeyTaken(h session.KeyHash) bool {
-	return s.findByKeyHash(h) != 0 || s.findByRetiredKey(h) != 0
+func (ss *sessionTable) isKeyTaken(h session.KeyHash) bool {
+	return ss.findByKeyHash(h) != 0 || ss.findByRetiredKey(h) != 0
 }
 
 // findSessionAndKeyState returns the session and the current state of a key presented at node.
-func (s *state) findSessionAndKeyState(h session.KeyHash, node string) (uint32, keyState) {
-	slot, state := s.findByKeyHash(h), keyCurrent
+func (s *state) findSessionAndKeyState(h session.KeyHash, node string) (sessionSlot, keyState) {
+	slot, state := s.sessions.findByKeyHash(h), keyCurrent
 	if slot == 0 {
-		if slot = s.findByRetiredKey(h); slot == 0 {
+		if slot = s.sessions.findByRetiredKey(h); slot == 0 {
 			return 0, keyUnknown
 		}
 		state = keySuperseded
-		if p := s.keyHistoryOf(slot); s.ClockMS < p.retired[p.find(h)].graceMS {
+		if p := s.sessions.keyHistoryOf(slot); s.ClockMS < p.retired[p.find(h)].graceMS {
 			state = keyInGrace
 		}
-	} else if end := s.keyExpiry(slot); end != 0 && s.ClockMS >= end {
+	} else if end := s.sessions.keyExpiry(slot); end != 0 && s.ClockMS >= end {
 		state = keySuperseded
 	}
-	if s.sessions.recs.At(slot).belongsToApplication() || !s.isActive(slot) || !s.isSessionServedByNode(node, slot) {
+	if s.sessions.at(slot).belongsToApplication() || !s.isActive(slot) || !s.sessions.isServedByNode(node, slot) {
 		return 0, keyUnknown
 	}
 	return slot, state
 }
 
 // findValidKey returns the session for which a key is currently valid at node, or 0.
-func (s *state) findValidKey(h session.KeyHash, node string) (uint32, keyState) {
+func (s *state) findValidKey(h session.KeyHash, node string) (sessionSlot, keyState) {
 	slot, state := s.findSessionAndKeyState(h, node)
 	if state == keySuperseded {
 		return 0, keyUnknown
@@ -71,7 +71,7 @@ func (s *state) findValidKey(h session.KeyHash, node string) (uint32, keyState) 
 }
 
 // resolveSessionKey is findValidKey for a key in a command. It also enforces the session's address binding.
-func (s *state) resolveSessionKey(h session.KeyHash, address []byte, validated bool) (uint32, keyState) {
+func (s *state) resolveSessionKey(h session.KeyHash, address []byte, validated bool) (sessionSlot, keyState) {
 	slot, state := s.resolveKeyAnyAddress(h, address, validated)
 	if slot == 0 || !s.allowsAddress(slot, address) {
 		return 0, keyUnknown
@@ -82,14 +82,14 @@ func (s *state) resolveSessionKey(h session.KeyHash, address []byte, validated b
 // resolveKeyAnyAddress is resolveKey without the address check. A superseded key revokes its session, whatever its
 // address and the command's outcome, unless it was valid when the request arrived (validated). For a device-bound
 // session it is only reported, because the user can prove possession of the device and a thief cannot.
-func (s *state) resolveKeyAnyAddress(h session.KeyHash, address []byte, validated bool) (uint32, keyState) {
+func (s *state) resolveKeyAnyAddress(h session.KeyHash, address []byte, validated bool) (sessionSlot, keyState) {
 	slot, state := s.findSessionAndKeyState(h, s.Origin)
 	if state != keySuperseded {
 		return slot, state
 	}
 	if !validated {
 		s.events.setUnauthenticatedActor(address)
-		if s.sessions.recs.At(slot).requiresDeviceBinding() {
+		if s.sessions.at(slot).requiresDeviceBinding() {
 			s.reportSupersededKeyUse(slot)
 		} else {
 			s.removeSessionAndReportEnded(slot, CauseReused)
@@ -99,8 +99,8 @@ func (s *state) resolveKeyAnyAddress(h session.KeyHash, address []byte, validate
 }
 
 // removeSessionAndReportEnded removes a session as a side effect of a command, and adds it to Applied.Ended.
-func (s *state) removeSessionAndReportEnded(slot uint32, cause SessionEndCause) {
-	deadline := s.sessionDeadlineMS(s.sessions.recs.At(slot))
+func (s *state) removeSessionAndReportEnded(slot sessionSlot, cause SessionEndCause) {
+	deadline := s.timers.deadlineMS(s.sessions.at(slot))
 	s.effects.ended = append(s.effects.ended, s.newEndedSession(slot, deadline, cause))
 	s.removeSession(slot, cause)
 }
@@ -179,17 +179,17 @@ func (p *keyHistory) capGracePeriods(end, clock int64) {
 
 // dropKeysInGracePeriod removes the rotated keys that are still valid. They become unknown rather than superseded,
 // because presenting one is no sign of theft and must not revoke the session. Keys that are already superseded stay so.
-func (s *state) dropKeysInGracePeriod(slot uint32) {
-	p := s.keyHistoryOf(slot)
-	first := slices.IndexFunc(p.retired, func(k retiredKey) bool { return s.ClockMS < k.graceMS })
+func (ss *sessionTable) dropKeysInGracePeriod(slot sessionSlot) {
+	p := ss.keyHistoryOf(slot)
+	first := slices.IndexFunc(p.retired, func(k retiredKey) bool { return ss.env.ClockMS < k.graceMS })
 	if first < 0 {
 		return
 	}
 	for _, k := range p.retired[first:] { // grace deadlines never decrease, so all later keys are valid too
-		s.sessions.byRetired.Remove(s.Hasher.HashRandomBytes(k.hash[:]), slot)
+		ss.byRetired.Remove(ss.env.Hasher.HashRandomBytes(k.hash[:]), slot)
 	}
 	p.retired = p.retired[:first]
-	s.setKeyHistory(slot, &p)
+	ss.setKeyHistory(slot, &p)
 }
 
 // find returns the index of a retired key, or -1.
@@ -202,20 +202,20 @@ func (p *keyHistory) find(h session.KeyHash) int {
 	return -1
 }
 
-func (s *state) keyHistoryOf(slot uint32) keyHistory {
-	return decodeKeyHistory(s.arena.Get(s.sessions.recs.At(slot).keyHistory))
+func (ss *sessionTable) keyHistoryOf(slot sessionSlot) keyHistory {
+	return decodeKeyHistory(ss.arena.Get(ss.at(slot).keyHistory))
 }
 
 // setKeyHistory stores a session's key history. The caller updates the byRetired index.
-func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
-	s.cancelGraceExpiry(slot)
-	rec := s.mutableSession(slot)
+func (ss *sessionTable) setKeyHistory(slot sessionSlot, p *keyHistory) {
+	ss.cancelGraceExpiry(slot)
+	rec := ss.mutable(slot)
 	if p.authMS == rec.createdMS {
 		// normalize as decodeSession does, so that a replica restored from a snapshot counts the same memory
 		p.authMS = 0
 	}
-	s.arena.Replace(&rec.keyHistory, p.encode())
-	s.scheduleGraceExpiry(slot, p)
+	ss.arena.Replace(&rec.keyHistory, p.encode())
+	ss.scheduleGraceExpiry(slot, p)
 }
 
 // sessionDueTime is a time at which a session needs attention: a grace period ends, a device must have been bound, its
@@ -223,7 +223,7 @@ func (s *state) setKeyHistory(slot uint32, p *keyHistory) {
 type sessionDueTime struct {
 	ms   int64
 	seq  uint64
-	slot uint32
+	slot sessionSlot
 }
 
 func newDueTimeQueue() *btree.BTreeG[sessionDueTime] {
@@ -232,16 +232,16 @@ func newDueTimeQueue() *btree.BTreeG[sessionDueTime] {
 	})
 }
 
-func (s *state) scheduleGraceExpiry(slot uint32, p *keyHistory) {
+func (ss *sessionTable) scheduleGraceExpiry(slot sessionSlot, p *keyHistory) {
 	if ms := p.earliestGraceEnd(); ms != 0 {
-		s.sessions.graces.ReplaceOrInsert(sessionDueTime{ms: ms, seq: s.sessions.recs.At(slot).seq, slot: slot})
+		ss.graces.ReplaceOrInsert(sessionDueTime{ms: ms, seq: ss.at(slot).seq, slot: slot})
 	}
 }
 
-func (s *state) cancelGraceExpiry(slot uint32) {
-	p := s.keyHistoryOf(slot)
+func (ss *sessionTable) cancelGraceExpiry(slot sessionSlot) {
+	p := ss.keyHistoryOf(slot)
 	if ms := p.earliestGraceEnd(); ms != 0 {
-		s.sessions.graces.Delete(sessionDueTime{ms: ms, seq: s.sessions.recs.At(slot).seq})
+		ss.graces.Delete(sessionDueTime{ms: ms, seq: ss.at(slot).seq})
 	}
 }
 
@@ -253,43 +253,43 @@ func (s *state) expireGracePeriods() {
 		if !ok || first.ms > s.ClockMS {
 			return
 		}
-		if s.awaitsDeviceBinding(first.slot) {
+		if s.sessions.awaitsDeviceBinding(first.slot) {
 			s.removeSessionAndReportEnded(first.slot, CauseUnbound)
 			continue
 		}
-		p := s.keyHistoryOf(first.slot)
+		p := s.sessions.keyHistoryOf(first.slot)
 		p.capGracePeriods(forever, s.ClockMS)
-		s.setKeyHistory(first.slot, &p)
+		s.sessions.setKeyHistory(first.slot, &p)
 	}
 }
 
 // indexKeyHistory adds a session's earlier keys to the indexes.
-func (s *state) indexKeyHistory(slot uint32) {
-	if s.sessions.recs.At(slot).keyHistory == 0 {
+func (ss *sessionTable) indexKeyHistory(slot sessionSlot) {
+	if ss.at(slot).keyHistory == 0 {
 		return
 	}
-	p := s.keyHistoryOf(slot)
+	p := ss.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.Insert(s.Hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
+		ss.byRetired.Insert(ss.env.Hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
 	}
-	s.scheduleGraceExpiry(slot, &p)
+	ss.scheduleGraceExpiry(slot, &p)
 }
 
 // dropKeyHistory frees a session's key history.
-func (s *state) dropKeyHistory(slot uint32) {
-	if s.sessions.recs.At(slot).keyHistory == 0 {
+func (ss *sessionTable) dropKeyHistory(slot sessionSlot) {
+	if ss.at(slot).keyHistory == 0 {
 		return
 	}
-	p := s.keyHistoryOf(slot)
+	p := ss.keyHistoryOf(slot)
 	for i := range p.retired {
-		s.sessions.byRetired.Remove(s.Hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
+		ss.byRetired.Remove(ss.env.Hasher.HashRandomBytes(p.retired[i].hash[:]), slot)
 	}
-	s.setKeyHistory(slot, &keyHistory{})
+	ss.setKeyHistory(slot, &keyHistory{})
 }
 
 // lastAuthMS returns when the user of a session last authenticated.
-func (s *state) lastAuthMS(r *sessionRec) int64 {
-	return cmp.Or(int64(readUint64At(s.arena.Get(r.keyHistory), 0)), r.createdMS)
+func (ss *sessionTable) lastAuthMS(r *sessionRec) int64 {
+	return cmp.Or(int64(readUint64At(ss.arena.Get(r.keyHistory), 0)), r.createdMS)
 }
 
 // rotationRequest is a validated RotateSession.
@@ -325,7 +325,7 @@ func (s *state) rotateSession(c *fsmpb.RotateSession, r *fsmpb.Result) *session.
 	s.recordTouch(slot, false)
 	s.setSessionResult(slot, "", r)
 	if presented.state == keyInGrace {
-		r.Successors = s.successorsOfRotatedKey(slot, presented.key)
+		r.Successors = s.sessions.successorsOfRotatedKey(slot, presented.key)
 	}
 	return nil
 }
@@ -370,7 +370,7 @@ func (rot *rotationRequest) parseReauthentication(a *fsmpb.Reauthentication, has
 
 // checkRotation performs the remaining checks for rotating an active session.
 func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, presented presentedKey) *session.Error {
-	if rot.methods == 0 && s.sessions.recs.At(presented.slot).requiresDeviceBinding() {
+	if rot.methods == 0 && s.sessions.at(presented.slot).requiresDeviceBinding() {
 		return errDeviceProofRequired()
 	}
 	if presented.state == keyInGrace {
@@ -383,10 +383,10 @@ func (s *state) checkRotation(c *fsmpb.RotateSession, rot *rotationRequest, pres
 	if err := s.checkReauthentication(c.Reauthentication, presented); err != nil {
 		return err
 	}
-	if s.isKeyTaken(rot.successor) {
+	if s.sessions.isKeyTaken(rot.successor) {
 		return reject.ConcurrentChange("successor_hash")
 	}
-	p := s.keyHistoryOf(presented.slot)
+	p := s.sessions.keyHistoryOf(presented.slot)
 	full := len(p.retired) == contract.MaxRetiredKeys && s.ClockMS < p.retired[0].graceMS
 	if full && s.rotationGraceMS(presented.slot, rot) > 0 {
 		return contract.ErrRotatedTooOften() // the oldest key would be dropped within its grace period
@@ -399,43 +399,43 @@ func (s *state) checkReauthentication(a *fsmpb.Reauthentication, presented prese
 	if a == nil {
 		return nil
 	}
-	user := s.sessions.recs.At(presented.slot).user
+	user := s.sessions.at(presented.slot).user
 	switch {
-	case s.sessions.recs.At(presented.slot).isDelegated():
+	case s.sessions.at(presented.slot).isDelegated():
 		return errCannotReauthenticateDelegatedSession()
-	case s.sessions.recs.At(presented.slot).isFromProvider():
+	case s.sessions.at(presented.slot).isFromProvider():
 		return errCannotReauthenticateProviderSession()
 	case !a.Trusted:
 		_, err := s.authorizePasswordLogin(user, a.UserVersion, a.External)
 		return err
 	case !presented.by.mayActForOthers():
 		return errMissingRole()
-	case isPrivileged(s.users.recs.At(user).roles | s.effectiveRoles(s.sessions.recs.At(presented.slot))):
+	case isPrivileged(s.users.at(user).roles | s.effectiveRoles(s.sessions.at(presented.slot))):
 		return errTrustedLoginOfPrivilegedUser()
 	}
-	return s.checkSecondFactorExemption(user, s.sessions.recs.At(presented.slot).policy)
+	return s.checkSecondFactorExemption(user, s.sessions.at(presented.slot).policy)
 }
 
 // rotationGraceMS returns how many milliseconds the current key stays valid after a rotation. It is 0 if the rotation
 // raises the session's privileges, which an earlier thief of the key must not gain.
-func (s *state) rotationGraceMS(slot uint32, rot *rotationRequest) int64 {
-	rec := s.sessions.recs.At(slot)
-	if rot.methods != 0 || s.rotationGainsRights(rec) {
+func (s *state) rotationGraceMS(slot sessionSlot, rot *rotationRequest) int64 {
+	rec := s.sessions.at(slot)
+	if rot.methods != 0 || s.users.rotationGainsRights(rec) {
 		return 0
 	}
 	if rot.device { // the browser may miss the new key and keep its cookie
-		return max(0, s.keyExpiry(slot)-s.ClockMS)
+		return max(0, s.sessions.keyExpiry(slot)-s.ClockMS)
 	}
-	return s.policies.byIndex[rec.policy].RotateGrace.Milliseconds()
+	return s.policies.at(rec.policy).RotateGrace.Milliseconds()
 }
 
 // rotateKey replaces a session's key. The rotation has been validated.
-func (s *state) rotateKey(slot uint32, rot *rotationRequest) {
+func (s *state) rotateKey(slot sessionSlot, rot *rotationRequest) {
 	grace := s.rotationGraceMS(slot, rot)
-	p := s.keyHistoryOf(slot)
+	p := s.sessions.keyHistoryOf(slot)
 	// an old key can decrypt the key that replaced it, so it must not stay valid longer than that key
 	p.capGracePeriods(s.ClockMS+grace, s.ClockMS)
-	old := retiredKey{hash: s.sessions.recs.At(slot).key}
+	old := retiredKey{hash: s.sessions.at(slot).key}
 	if grace > 0 {
 		old.graceMS, old.sealed = s.ClockMS+grace, rot.sealed
 	}
@@ -447,26 +447,26 @@ func (s *state) rotateKey(slot uint32, rot *rotationRequest) {
 	if rot.methods != 0 {
 		p.authMS = s.ClockMS
 	}
-	s.replaceSessionKey(slot, rot.successor)
-	s.setKeyHistory(slot, &p)
+	s.sessions.replaceKey(slot, rot.successor)
+	s.sessions.setKeyHistory(slot, &p)
 	s.sessions.byRetired.Insert(s.Hasher.HashRandomBytes(old.hash[:]), slot)
-	rec := s.mutableSession(slot)
+	rec := s.sessions.mutable(slot)
 	rec.methods |= rot.methods
-	rec.roles = s.rolesAfterRotation(rec)
-	if rot.externalRoles != 0 && !s.hasAccount(rec.user) {
+	rec.roles = s.users.rolesAfterRotation(rec)
+	if rot.externalRoles != 0 && !s.users.hasAccount(rec.user) {
 		rec.roles = rot.externalRoles
 	}
 	if rot.methods&(methodPassword|methodDirectory) != 0 {
-		s.setClaims(slot, rot.claims)
+		s.sessions.setClaims(slot, rot.claims)
 	}
-	s.renewKeyExpiry(slot)
+	s.sessions.renewKeyExpiry(slot)
 }
 
 // successorsOfRotatedKey returns the keys that followed a key in its grace period, up to the current one.
-func (s *state) successorsOfRotatedKey(slot uint32, key session.KeyHash) (out []*fsmpb.Successor) {
-	p := s.keyHistoryOf(slot)
+func (ss *sessionTable) successorsOfRotatedKey(slot sessionSlot, key session.KeyHash) (out []*fsmpb.Successor) {
+	p := ss.keyHistoryOf(slot)
 	for i := p.find(key); i < len(p.retired); i++ {
-		next := s.sessions.recs.At(slot).key
+		next := ss.at(slot).key
 		if i+1 < len(p.retired) {
 			next = p.retired[i+1].hash
 		}

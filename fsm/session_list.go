@@ -35,9 +35,9 @@ func (m *Machine) NewestSessions(
 }
 
 // servedByThisNodeFilter returns a predicate for the sessions that this node serves.
-func (m *Machine) servedByThisNodeFilter() func(slot uint32) bool {
+func (m *Machine) servedByThisNodeFilter() func(slot sessionSlot) bool {
 	self := m.self()
-	return func(slot uint32) bool { return m.state.isSessionServedByNode(self, slot) }
+	return func(slot sessionSlot) bool { return m.state.sessions.isServedByNode(self, slot) }
 }
 
 // ListClusterSessions is ListSessions for internal use. It includes the node-local sessions of other nodes.
@@ -45,7 +45,7 @@ func (m *Machine) ListClusterSessions(
 	f session.Filter, afterSeq, maxSeq uint64, limit, scanBudget int,
 ) (items []SessionRecord, nextSeq uint64, done bool) {
 	return m.runListing(f, sessionListing{
-		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: func(uint32) bool { return true },
+		nextSeq: afterSeq, maxSeq: maxSeq, limit: limit, budget: scanBudget, visible: func(sessionSlot) bool { return true },
 	})
 }
 
@@ -83,7 +83,7 @@ func (m *Machine) runListing(f session.Filter, l sessionListing) (items []Sessio
 // list (ring) of that user's or address's sessions; otherwise it walks all sessions.
 type sessionListing struct {
 	s       *state
-	visible func(slot uint32) bool
+	visible func(slot sessionSlot) bool
 	newest  bool // reverse order
 	maxSeq  uint64
 	budget  int
@@ -91,7 +91,7 @@ type sessionListing struct {
 	matches []func(*sessionRec) bool
 	users   *userSet // users that match f.UserPrefix; nil = compare each session's user name
 
-	head   uint32                 // of the ring; 0 = all sessions
+	head   sessionSlot            // of the ring; 0 = all sessions
 	kind   int                    // of the ring
 	member func(*sessionRec) bool // of the ring
 
@@ -135,11 +135,11 @@ func (l *sessionListing) resolveFilter(f session.Filter) bool {
 		if l.users != nil {
 			l.matches = append(l.matches, func(r *sessionRec) bool { return l.users.has(r.user) })
 		}
-		l.matches = append(l.matches, func(r *sessionRec) bool { return bytes.HasPrefix(s.userName(r.user), prefix) })
+		l.matches = append(l.matches, func(r *sessionRec) bool { return bytes.HasPrefix(s.users.name(r.user), prefix) })
 	}
 	if f.ClientAddress.IsValid() {
 		address := f.ClientAddress.As16()
-		l.head, l.kind = s.findOldestByAddress(address), ofAddress
+		l.head, l.kind = s.sessions.findOldestByAddress(address), ofAddress
 		l.member = func(r *sessionRec) bool { return sameClientNetwork(r.address, address) }
 		if l.head == 0 {
 			return false
@@ -147,7 +147,7 @@ func (l *sessionListing) resolveFilter(f session.Filter) bool {
 		l.matches = append(l.matches, func(r *sessionRec) bool { return r.address == address })
 	}
 	if f.User != "" {
-		user := s.findUser(f.User)
+		user := s.users.find(f.User)
 		if user == 0 || *s.users.links.At(user).circularListHead(f.Permanent) == 0 {
 			return false
 		}
@@ -160,7 +160,7 @@ func (l *sessionListing) resolveFilter(f session.Filter) bool {
 
 func (l *sessionListing) run() {
 	if l.head == 0 {
-		l.walkAll(func(uint32) bool { return false })
+		l.walkAll(func(sessionSlot) bool { return false })
 		return
 	}
 	if slot := l.firstIndexedSessionAfterCursor(); slot != 0 || l.done {
@@ -169,8 +169,8 @@ func (l *sessionListing) run() {
 	}
 	// The session at the cursor has been removed, and this user or address has many sessions. Scan all sessions to find
 	// its next one.
-	l.walkAll(func(slot uint32) bool {
-		if !l.member(l.s.sessions.recs.At(slot)) {
+	l.walkAll(func(slot sessionSlot) bool {
+		if !l.member(l.s.sessions.at(slot)) {
 			return false
 		}
 		l.walkIndexedSessions(slot)
@@ -181,17 +181,17 @@ func (l *sessionListing) run() {
 // firstIndexedSessionAfterCursor finds the first session after the cursor in the user's or address's circular list. It
 // searches from the cursor's session, or from the head if that session is gone, using at most half the scan budget. It
 // returns 0 if it finds none, and sets done if none exists.
-func (l *sessionListing) firstIndexedSessionAfterCursor() uint32 {
+func (l *sessionListing) firstIndexedSessionAfterCursor() sessionSlot {
 	ss := &l.s.sessions
 	slot := l.head
 	if l.newest {
 		slot = ss.prevInCircularList(l.head, l.kind)
 	}
-	if at := ss.order.Find(l.nextSeq); at != 0 && l.member(ss.recs.At(at)) {
+	if at := ss.order.Find(l.nextSeq); at != 0 && l.member(ss.at(at)) {
 		slot = l.nextIndexedSession(at)
 	}
 	for n := l.budget / 2; n > 0 && slot != 0; n-- {
-		if l.isPastCursor(ss.recs.At(slot).seq) {
+		if l.isPastCursor(ss.at(slot).seq) {
 			return slot
 		}
 		l.budget--
@@ -202,7 +202,7 @@ func (l *sessionListing) firstIndexedSessionAfterCursor() uint32 {
 }
 
 // nextIndexedSession returns the next session in the ring, or 0 after the last.
-func (l *sessionListing) nextIndexedSession(slot uint32) uint32 {
+func (l *sessionListing) nextIndexedSession(slot sessionSlot) sessionSlot {
 	if l.newest {
 		if slot == l.head {
 			return 0
@@ -215,7 +215,7 @@ func (l *sessionListing) nextIndexedSession(slot uint32) uint32 {
 	return 0
 }
 
-func (l *sessionListing) walkIndexedSessions(slot uint32) {
+func (l *sessionListing) walkIndexedSessions(slot sessionSlot) {
 	for slot != 0 {
 		if !l.visit(slot) {
 			return
@@ -226,7 +226,7 @@ func (l *sessionListing) walkIndexedSessions(slot uint32) {
 }
 
 // walkAll visits all sessions after the cursor, until stopAt returns true.
-func (l *sessionListing) walkAll(stopAt func(slot uint32) bool) {
+func (l *sessionListing) walkAll(stopAt func(slot sessionSlot) bool) {
 	order := &l.s.sessions.order
 	c, step := order.Seek(l.nextSeq+1), order.Next
 	if l.newest {
@@ -245,8 +245,8 @@ func (l *sessionListing) walkAll(stopAt func(slot uint32) bool) {
 }
 
 // visit examines one session. It returns false to end the call.
-func (l *sessionListing) visit(slot uint32) bool {
-	r := l.s.sessions.recs.At(slot)
+func (l *sessionListing) visit(slot sessionSlot) bool {
+	r := l.s.sessions.at(slot)
 	l.done = r.seq > l.maxSeq
 	if l.done || l.budget <= 0 || len(l.items) == l.limit {
 		return false
@@ -276,12 +276,12 @@ const (
 
 // userSet holds the slots of the users that a search found. Slots can be reused, so callers must check the name again.
 type userSet struct {
-	slots    []uint32 // ascending
+	slots    []userSlot // ascending
 	bits     []uint64
 	restores uint64 // Machine.restores when the search ended; a restore invalidates the slots
 }
 
-func (u *userSet) add(slot uint32) {
+func (u *userSet) add(slot userSlot) {
 	if n := int(slot/64) + 1; n > len(u.bits) {
 		u.bits = append(u.bits, make([]uint64, n-len(u.bits))...)
 	}
@@ -289,7 +289,7 @@ func (u *userSet) add(slot uint32) {
 	u.slots = append(u.slots, slot)
 }
 
-func (u *userSet) has(slot uint32) bool {
+func (u *userSet) has(slot userSlot) bool {
 	return int(slot/64) < len(u.bits) && u.bits[slot/64]>>(slot%64)&1 != 0
 }
 
@@ -301,11 +301,11 @@ func (m *Machine) UserPrefixLister(prefix string, newest bool) func(
 	found := &userSet{}
 	text := []byte(prefix)
 	began := withReadLock(m, func(*state) uint64 { return m.restores })
-	for next := uint32(1); next != 0; {
-		next = withReadLock(m, func(s *state) uint32 {
+	for next := userSlot(1); next != 0; {
+		next = withReadLock(m, func(s *state) userSlot {
 			end := min(next+userScanLimit, s.users.recs.Len)
 			for ; next < end; next++ {
-				if bytes.HasPrefix(s.userName(next), text) { // no user has an empty name
+				if bytes.HasPrefix(s.users.name(next), text) { // no user has an empty name
 					found.add(next)
 				}
 			}
@@ -331,7 +331,7 @@ func (m *Machine) UserPrefixLister(prefix string, newest bool) func(
 // too many.
 func (l *sessionListing) walkSessionsOfMatchingUsers(permanent bool) bool {
 	links, sessions := &l.s.users.links, &l.s.sessions
-	var found []uint32
+	var found []sessionSlot
 	var seen int
 	for _, user := range l.users.slots {
 		seen++
@@ -344,7 +344,7 @@ func (l *sessionListing) walkSessionsOfMatchingUsers(permanent bool) bool {
 			if seen > maxSortedSessions {
 				return false
 			}
-			if l.isPastCursor(sessions.recs.At(slot).seq) {
+			if l.isPastCursor(sessions.at(slot).seq) {
 				found = append(found, slot)
 			}
 			slot = sessions.nextInCircularList(slot, ofUser)
@@ -353,7 +353,7 @@ func (l *sessionListing) walkSessionsOfMatchingUsers(permanent bool) bool {
 			}
 		}
 	}
-	slices.SortFunc(found, func(a, b uint32) int { return cmp.Compare(sessions.recs.At(a).seq, sessions.recs.At(b).seq) })
+	slices.SortFunc(found, func(a, b sessionSlot) int { return cmp.Compare(sessions.at(a).seq, sessions.at(b).seq) })
 	if l.newest {
 		slices.Reverse(found)
 	}

@@ -21,7 +21,7 @@ import (
 type loginRequest struct {
 	key           session.KeyHash
 	id            session.ID
-	user          uint32 // the user's slot; 0 = a user record without an account must be created
+	user          userSlot // the user's slot; 0 = a user record without an account must be created
 	policy        uint8
 	roles         uint8
 	externalRoles uint8 // from an external authenticator
@@ -34,9 +34,9 @@ type loginRequest struct {
 	related       sessionRelations
 	replaces      *session.KeyHash // key of the session that the login replaces
 
-	old     uint32   // slot of that session; 0 = none
-	revokes uint32   // another session that the user chose to revoke; 0 = none
-	address [16]byte // zero = unknown
+	old     sessionSlot // slot of that session; 0 = none
+	revokes sessionSlot // another session that the user chose to revoke; 0 = none
+	address [16]byte    // zero = unknown
 }
 
 // isByAdmin reports whether this is an admin's login, which no limit may reject: an admin must be able to log in to
@@ -87,7 +87,7 @@ func (s *state) login(c *fsmpb.CreateSession, r *fsmpb.Result) *session.Error {
 	if err == nil {
 		err = s.checkLoginPolicyUnchanged(c, &l)
 	}
-	if err == nil && (s.isKeyTaken(l.key) || s.findByID(l.id) != 0) {
+	if err == nil && (s.sessions.isKeyTaken(l.key) || s.sessions.findByID(l.id) != 0) {
 		err = reject.ConcurrentChange("key_hash")
 	}
 	if err != nil {
@@ -190,20 +190,20 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 		}
 		l.writer = true
 	}
-	l.user = s.findUser(c.User)
+	l.user = s.users.find(c.User)
 	if c.External.GetProvider() != nil {
 		l.roles, l.method = l.externalRoles, methodOIDC
-		if l.user != 0 && s.users.recs.At(l.user).isDisabled() {
+		if l.user != 0 && s.users.at(l.user).isDisabled() {
 			return by, contract.ErrUserDisabled()
 		}
 		return caller{user: l.user, roles: roleUser}, nil
 	}
 	if !c.Trusted {
 		by, err := s.authorizePasswordLogin(l.user, c.UserVersion, c.External != nil)
-		if c.PasswordOnly && l.user != 0 && s.users.recs.At(l.user).factors != 0 {
+		if c.PasswordOnly && l.user != 0 && s.users.at(l.user).factors != 0 {
 			err = contract.ErrUserChanged()
 		}
-		if err == nil && !s.hasAccount(l.user) {
+		if err == nil && !s.users.hasAccount(l.user) {
 			by.roles = l.externalRoles
 		}
 		l.roles = by.roles
@@ -218,7 +218,7 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 	if l.user == 0 {
 		return by, nil
 	}
-	switch u := s.users.recs.At(l.user); {
+	switch u := s.users.at(l.user); {
 	case u.isDisabled():
 		return by, contract.ErrUserDisabled()
 	case isPrivileged(u.roles):
@@ -229,11 +229,11 @@ func (s *state) authorizeLogin(c *fsmpb.CreateSession, l *loginRequest) (caller,
 
 // authorizePasswordLogin admits a user whose password was verified. The account must be unchanged, or still absent,
 // since the verification. An account with a local password cannot be verified externally.
-func (s *state) authorizePasswordLogin(slot uint32, verified uint64, external bool) (caller, *session.Error) {
+func (s *state) authorizePasswordLogin(slot userSlot, verified uint64, external bool) (caller, *session.Error) {
 	by := caller{user: slot, roles: roleUser}
 	version := uint64(0)
-	if s.hasAccount(slot) {
-		u := s.users.recs.At(slot)
+	if s.users.hasAccount(slot) {
+		u := s.users.at(slot)
 		if u.isDisabled() || (external && u.password != 0) {
 			return caller{}, contract.ErrUserChanged()
 		}
@@ -251,7 +251,7 @@ func (s *state) authorizePasswordLogin(slot uint32, verified uint64, external bo
 // choosePolicy selects the session's policy. Users choose among their own policies, and admins among all. For a trusted
 // login, see mayActUnderPolicy.
 func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginRequest) *session.Error {
-	userPolicies := s.policiesOf(l.user)
+	userPolicies := s.users.policiesOf(l.user)
 	if c.Policy == "" && len(userPolicies) > 0 {
 		l.policy = userPolicies[0]
 	} else if index, p := s.policies.find(cmp.Or(c.Policy, session.DefaultPolicyName)); p != nil {
@@ -259,7 +259,7 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginR
 	} else {
 		return contract.ErrLoginPolicyUnknown()
 	}
-	name := s.policies.byIndex[l.policy].Name
+	name := s.policies.at(l.policy).Name
 	switch {
 	case c.External.GetGrantsPolicy():
 	case c.Trusted:
@@ -268,7 +268,7 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginR
 		}
 		return s.checkTrustedLogin(c, requester, l)
 	case requester.isAdmin():
-	case !s.listAllowsPolicy(userPolicies, l.policy),
+	case !s.policies.listAllows(userPolicies, l.policy),
 		// A protocol's policy is open to all, so it must not replace the rules of the default policy at a site.
 		len(userPolicies) == 0 && c.Audience != "" && name != session.DefaultPolicyName:
 		return contract.ErrLoginPolicyForbidden()
@@ -280,7 +280,7 @@ func (s *state) choosePolicy(c *fsmpb.CreateSession, requester caller, l *loginR
 func (s *state) chooseSessionTimeoutsAndBinding(
 	c *fsmpb.CreateSession, requester caller, l *loginRequest,
 ) *session.Error {
-	p := s.policies.byIndex[l.policy]
+	p := s.policies.at(l.policy)
 	switch {
 	case p.BindAddress == session.BindStrict && len(c.Address) == 0, c.BindAddress && l.address == ([16]byte{}):
 		return errAddressRequired()
@@ -323,14 +323,14 @@ func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *s
 		return nil
 	}
 	slot := s.sessions.order.Find(first.Seq)
-	isOfOtherUser := slot != 0 && s.sessions.recs.At(slot).user != l.user
+	isOfOtherUser := slot != 0 && s.sessions.at(slot).user != l.user
 	if first.Body != l.idempotency.Body || isOfOtherUser {
 		return contract.ErrIdempotencyKeyReused()
 	}
 	if slot == 0 || !s.isActive(slot) {
 		return nil
 	}
-	if l.method&methodService != 0 && s.sessions.recs.At(slot).methods&(methodPassword|methodDirectory) != 0 {
+	if l.method&methodService != 0 && s.sessions.at(slot).methods&(methodPassword|methodDirectory) != 0 {
 		return contract.ErrIdempotencyKeyReused() // the service must not gain the user's later reauthentication
 	}
 	if !s.allowsAddress(slot, address) {
@@ -338,15 +338,15 @@ func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *s
 		// record a use from a wrong address.
 		return errLoginRetryFromOtherAddress()
 	}
-	s.replaceSessionKey(slot, l.key)
-	s.setOwnerNode(slot, l.flags&sessionNodeLocal) // the new key must be valid at the node that issues it
+	s.sessions.replaceKey(slot, l.key)
+	s.sessions.setOwnerNode(slot, l.flags&sessionNodeLocal) // the new key must be valid at the node that issues it
 	// rotated keys in their grace period would resolve to the key that was just replaced
-	s.dropKeysInGracePeriod(slot)
-	s.renewKeyExpiry(slot)
-	if l.method == methodDirectory && !s.hasAccount(l.user) {
-		s.mutableSession(slot).roles = l.roles // the user's groups may have changed
+	s.sessions.dropKeysInGracePeriod(slot)
+	s.sessions.renewKeyExpiry(slot)
+	if l.method == methodDirectory && !s.users.hasAccount(l.user) {
+		s.sessions.mutable(slot).roles = l.roles // the user's groups may have changed
 	}
-	s.setClaims(slot, l.related.claims)
+	s.sessions.setClaims(slot, l.related.claims)
 	s.recordTouch(slot, false)
 	s.setSessionResult(slot, "", r)
 	r.Repeated = true
@@ -354,9 +354,9 @@ func (s *state) replayLogin(l *loginRequest, address []byte, r *fsmpb.Result) *s
 }
 
 // createLoginSession creates the session. The login has been validated.
-func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint32 {
+func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) sessionSlot {
 	if l.user == 0 {
-		l.user = s.addUser(c.User)
+		l.user = s.users.add(c.User)
 	}
 	rec := s.newSession(l.user, l.policy)
 	rec.key, rec.id = l.key, l.id
@@ -366,18 +366,18 @@ func (s *state) createLoginSession(c *fsmpb.CreateSession, l *loginRequest) uint
 	rec.attributes = s.arena.Put(l.blob)
 	rec.agent = s.arena.Put([]byte(c.UserAgent))
 	if l.flags&sessionNodeLocal != 0 {
-		l.extras.node = s.ensureOwnerNodeIndex(s.Origin)
+		l.extras.node = s.sessions.ensureOwnerNodeIndex(s.Origin)
 	}
-	l.related.claims = s.withProviderSession(l.related.claims, c.External.GetProvider())
+	l.related.claims = s.sessions.withProviderSession(l.related.claims, c.External.GetProvider())
 	l.extras.related = s.arena.Put(l.related.encode())
-	if s.policies.byIndex[l.policy].DeviceBound == session.DeviceRequire && !rec.isPermanent() {
+	if s.policies.at(l.policy).DeviceBound == session.DeviceRequire && !rec.isPermanent() {
 		rec.flags |= sessionNeedsDevice
 		l.extras.device.keyExpiryMS = s.ClockMS + contract.DeviceRegistrationTime.Milliseconds()
 	}
-	s.setOptionalFields(&rec, l.extras)
+	s.sessions.setOptionalFields(&rec, l.extras)
 	slot := s.storeSession(rec)
 	if rec.isFromProvider() {
-		s.setKeyHistory(slot, &keyHistory{authMS: min(c.External.AuthMs, s.ClockMS)})
+		s.sessions.setKeyHistory(slot, &keyHistory{authMS: min(c.External.AuthMs, s.ClockMS)})
 	}
 	s.activity.CountLogin()
 	s.retainSealKeys(l.blob)
@@ -394,7 +394,7 @@ func (s *state) findSessionToReplace(c *fsmpb.CreateSession, l *loginRequest) {
 		return
 	}
 	l.old, _ = s.resolveSessionKey(*l.replaces, c.Address, c.ReplacesValidated)
-	if l.old != 0 && (c.Permanent || s.sessions.recs.At(l.old).isPermanent()) {
+	if l.old != 0 && (c.Permanent || s.sessions.at(l.old).isPermanent()) {
 		l.old = 0
 	}
 }
@@ -408,30 +408,30 @@ func (s *state) findSessionToRevoke(c *fsmpb.CreateSession, l *loginRequest) {
 	if slot == 0 || slot == l.old {
 		return
 	}
-	rec := s.sessions.recs.At(slot)
+	rec := s.sessions.at(slot)
 	isOutOfReach := l.method&confinedToPolicy != 0 && rec.policy != l.policy
-	endsWithParent := l.old != 0 && rec.isDelegated() && s.parentOf(rec) == l.old
+	endsWithParent := l.old != 0 && rec.isDelegated() && s.sessions.parentOf(rec) == l.old
 	if rec.user == l.user && !isOutOfReach && !endsWithParent {
 		l.revokes = slot
 	}
 }
 
 // removesSession reports whether the login removes the session regardless of limits.
-func (l *loginRequest) removesSession(slot uint32) bool {
+func (l *loginRequest) removesSession(slot sessionSlot) bool {
 	return slot != 0 && (slot == l.old || slot == l.revokes)
 }
 
 // inheritAttributes returns the new session's attributes: those of the replaced session, if it is anonymous or the same
 // user's, overlaid with the login's. Sealed values are bound to their session, so the node reseals them and sends them
 // with the login.
-func (s *state) inheritAttributes(c *fsmpb.CreateSession, l *loginRequest, old uint32) ([]byte, *session.Error) {
-	rec := s.sessions.recs.At(old)
-	if !contract.LoginInheritsAttributesFrom(c.User, string(s.userName(rec.user))) {
+func (s *state) inheritAttributes(c *fsmpb.CreateSession, l *loginRequest, old sessionSlot) ([]byte, *session.Error) {
+	rec := s.sessions.at(old)
+	if !contract.LoginInheritsAttributesFrom(c.User, string(s.users.name(rec.user))) {
 		return l.blob, nil
 	}
 	all, first := s.arena.Get(rec.attributes), c.Attributes
 	keep := func(_ string, value []byte) bool { return seal.IsPlaintext(value) }
-	from, to := s.policies.byIndex[rec.policy], s.policies.byIndex[l.policy]
+	from, to := s.policies.at(rec.policy), s.policies.at(l.policy)
 	switch carries := LoginInheritsAttributes(from.AttributesWrite, to.AttributesWrite); {
 	case carries && len(c.CarriedDigest) > 0 && [sha256.Size]byte(c.CarriedDigest) != digestInheritedAttributeBlob(all):
 		return nil, errStaleState(OutdatedCarried) // otherwise an acknowledged patch would be lost
@@ -457,9 +457,9 @@ type LoginPolicySettings struct {
 func (m *Machine) LoginPolicySettings(user, policy string) LoginPolicySettings {
 	return withReadLock(m, func(s *state) LoginPolicySettings {
 		if policy == "" {
-			if slot := s.findUser(user); slot != 0 {
-				if userPolicies := s.arena.Get(s.users.recs.At(slot).policies); len(userPolicies) > 0 {
-					return loginPolicySettingsOf(s.policies.byIndex[userPolicies[0]].Policy)
+			if slot := s.users.find(user); slot != 0 {
+				if userPolicies := s.arena.Get(s.users.at(slot).policies); len(userPolicies) > 0 {
+					return loginPolicySettingsOf(s.policies.at(userPolicies[0]).Policy)
 				}
 			}
 			policy = session.DefaultPolicyName
@@ -480,7 +480,7 @@ func loginPolicySettingsOf(p session.Policy) LoginPolicySettings {
 // checkLoginPolicyUnchanged rejects a login that was prepared with stale LoginPolicySettings. The node retries it, so the
 // client sees no error.
 func (s *state) checkLoginPolicyUnchanged(c *fsmpb.CreateSession, l *loginRequest) *session.Error {
-	p := s.policies.byIndex[l.policy]
+	p := s.policies.at(l.policy)
 	local := p.Attributes == session.AttributesLocal
 	switch {
 	case keyFormats.decode(c.KeyFormat) != p.KeyFormat:

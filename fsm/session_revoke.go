@@ -23,9 +23,9 @@ func (s *state) revokeSession(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.
 		return err
 	}
 	slot := s.findSessionServedByNode(s.Origin, session.ID(c.Id))
-	var owner uint32
+	var owner userSlot
 	if slot != 0 {
-		owner = s.sessions.recs.At(slot).user
+		owner = s.sessions.at(slot).user
 	}
 	_, err := s.authorize(c.Caller, owner)
 	switch {
@@ -60,7 +60,7 @@ func (s *state) revokeByKey(c *fsmpb.RevokeSession, r *fsmpb.Result) *session.Er
 	if c.Caller == nil {
 		s.setSessionActor(slot, c.Address)
 	}
-	s.removeSession(s.browserSessionOf(slot), CauseLogout)
+	s.removeSession(s.sessions.browserSessionOf(slot), CauseLogout)
 	table.SetCount(r, 1)
 	return nil
 }
@@ -85,7 +85,7 @@ func (s *state) revokeSessions(c *fsmpb.RevokeSessions, r *fsmpb.Result) *sessio
 	count := uint64(0)
 	for _, id := range c.Ids {
 		slot := s.findSessionServedByNode(s.Origin, session.ID(id))
-		if slot == 0 || (ownOnly && s.sessions.recs.At(slot).user != by.user) {
+		if slot == 0 || (ownOnly && s.sessions.at(slot).user != by.user) {
 			continue
 		}
 		before := s.sessions.n
@@ -105,7 +105,7 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 	if err := cmp.Or(check.UserName("user", c.User), check.OptionalSessionID("except_id", c.ExceptId)); err != nil {
 		return err
 	}
-	user := s.findUser(c.User)
+	user := s.users.find(c.User)
 	if _, err := s.authorize(c.Caller, user); err != nil {
 		return err
 	}
@@ -127,15 +127,15 @@ func (s *state) revokeUserSessions(c *fsmpb.RevokeUserSessions, r *fsmpb.Result)
 }
 
 // exemptSessionSeq returns the sequence number of the user's active session with the given ID, or 0.
-func (s *state) exemptSessionSeq(user uint32, exceptID []byte) uint64 {
+func (s *state) exemptSessionSeq(user userSlot, exceptID []byte) uint64 {
 	if len(exceptID) == 0 {
 		return 0
 	}
 	slot := s.findSessionServedByNode(s.Origin, session.ID(exceptID))
-	if slot == 0 || s.sessions.recs.At(slot).user != user {
+	if slot == 0 || s.sessions.at(slot).user != user {
 		return 0
 	}
-	return s.sessions.recs.At(slot).seq
+	return s.sessions.at(slot).seq
 }
 
 // bulkRevocation covers a user's sessions with a sequence number below notBefore, except exempt (0 = none).
@@ -167,36 +167,38 @@ func (c userRevocations) forSessionList(permanent bool) bulkRevocation {
 	return c.sessions
 }
 
-func (s *state) revocationsOf(u *userRec) userRevocations {
+func (us *userTable) revocationsOf(u *userRec) userRevocations {
 	if u.revoked == 0 {
 		return userRevocations{}
 	}
-	return parseRevocations(s.arena.Get(u.revoked))
+	return parseRevocations(us.arena.Get(u.revoked))
 }
 
-func (s *state) setRevocations(u *userRec, c userRevocations) {
-	s.arena.Free(u.revoked)
+func (us *userTable) setRevocations(u *userRec, c userRevocations) {
+	us.arena.Free(u.revoked)
 	u.revoked = 0
 	if c != (userRevocations{}) {
-		u.revoked = s.arena.Put(
+		u.revoked = us.arena.Put(
 			appendUint64s(nil, c.sessions.notBefore, c.sessions.exempt, c.permanent.notBefore, c.permanent.exempt, c.purgeTurn),
 		)
 	}
 }
 
 // hasRevokedSessionsToPurge reports whether a user's revoked sessions await removal.
-func (s *state) hasRevokedSessionsToPurge(u *userRec) bool { return s.revocationsOf(u).purgeTurn != 0 }
+func (us *userTable) hasRevokedSessionsToPurge(u *userRec) bool {
+	return us.revocationsOf(u).purgeTurn != 0
+}
 
 // isBulkRevoked reports whether a bulk revocation of its user covers a session.
-func (s *state) isBulkRevoked(u *userRec, r *sessionRec) bool {
-	return u.revoked != 0 && s.revocationsOf(u).forSessionList(r.isPermanent()).covers(r.seq)
+func (us *userTable) isBulkRevoked(u *userRec, r *sessionRec) bool {
+	return u.revoked != 0 && us.revocationsOf(u).forSessionList(r.isPermanent()).covers(r.seq)
 }
 
 // markUserSessionsRevoked revokes all of a user's permanent or non-permanent sessions at once and queues their removal.
 // It spares the session with sequence number exempt (0 = none), if that is of the same kind. It returns the number
 // revoked.
-func (s *state) markUserSessionsRevoked(slot uint32, permanent bool, exempt uint64) uint64 {
-	if at := s.sessions.order.Find(exempt); at == 0 || s.sessions.recs.At(at).isPermanent() != permanent {
+func (s *state) markUserSessionsRevoked(slot userSlot, permanent bool, exempt uint64) uint64 {
+	if at := s.sessions.order.Find(exempt); at == 0 || s.sessions.at(at).isPermanent() != permanent {
 		exempt = 0
 	}
 	survivors := uint32(0)
@@ -208,8 +210,8 @@ func (s *state) markUserSessionsRevoked(slot uint32, permanent bool, exempt uint
 		return 0
 	}
 	s.subtractRevokedFromLimitCounts(slot, permanent, exempt)
-	rec := s.mutableUser(slot)
-	c := s.revocationsOf(rec)
+	rec := s.users.mutable(slot)
+	c := s.users.revocationsOf(rec)
 	if permanent {
 		c.permanent = bulkRevocation{s.sessions.lastSeq + 1, exempt}
 	} else {
@@ -218,15 +220,15 @@ func (s *state) markUserSessionsRevoked(slot uint32, permanent bool, exempt uint
 	if c.purgeTurn == 0 {
 		s.users.purgeTurn++
 		c.purgeTurn = s.users.purgeTurn
-		s.queueRevokedSessionPurge(slot)
+		s.users.queuePurge(slot)
 	}
-	s.setRevocations(rec, c)
+	s.users.setRevocations(rec, c)
 	return uint64(revokedCount)
 }
 
 // subtractRevokedFromLimitCounts removes a user's permanent or non-permanent sessions, except exempt, from the limit
 // counters. It takes one step per policy.
-func (s *state) subtractRevokedFromLimitCounts(slot uint32, permanent bool, exempt uint64) {
+func (s *state) subtractRevokedFromLimitCounts(slot userSlot, permanent bool, exempt uint64) {
 	tree, root := s.sessions.sessionTreapForIndex(ofUser), s.users.links.At(slot).treeRoot(permanent)
 	take := func(p *policy, n int) {
 		if permanent {
@@ -245,30 +247,29 @@ func (s *state) subtractRevokedFromLimitCounts(slot uint32, permanent bool, exem
 	}
 	*root = 0
 	survivor := s.sessions.order.Find(exempt)
-	s.subtractUserFromNodeSessionCounts(slot, permanent, survivor)
+	s.sessions.subtractUserFromNodeCounts(slot, permanent, survivor)
 	if survivor != 0 {
 		*root = tree.insert(0, survivor)
-		take(s.policies.byIndex[s.sessions.recs.At(survivor).policy], -1)
+		take(s.policies.at(s.sessions.at(survivor).policy), -1)
 	}
 }
 
 // markAllUserSessionsRevoked revokes all of a user's sessions.
-func (s *state) markAllUserSessionsRevoked(slot uint32) {
+func (s *state) markAllUserSessionsRevoked(slot userSlot) {
 	s.markUserSessionsRevoked(slot, false, 0)
 	s.markUserSessionsRevoked(slot, true, 0)
 }
 
-// queueRevokedSessionPurge appends a user to the purge queue.
-func (s *state) queueRevokedSessionPurge(slot uint32) {
-	u := &s.users
-	if u.purgeHead == 0 {
-		u.purgeHead = slot
+// queuePurge appends a user to the purge queue.
+func (us *userTable) queuePurge(slot userSlot) {
+	if us.purgeHead == 0 {
+		us.purgeHead = slot
 	} else {
-		u.links.At(u.purgeTail).nextPurge = slot
+		us.links.At(us.purgeTail).nextPurge = slot
 	}
-	u.purgeTail = slot
-	u.links.At(slot).nextPurge = 0
-	u.purges++
+	us.purgeTail = slot
+	us.links.At(slot).nextPurge = 0
+	us.purges++
 }
 
 // purgeNextRevoked removes the next revoked session of the first queued user, or dequeues the user if none is left.
@@ -281,7 +282,7 @@ func (s *state) purgeNextRevoked(run *removalRun) bool {
 	links := s.users.links.At(slot)
 	for _, permanent := range [...]bool{false, true} {
 		if victim := s.firstRevokedSession(slot, permanent); victim != 0 {
-			deadline := s.sessionDeadlineMS(s.sessions.recs.At(victim))
+			deadline := s.timers.deadlineMS(s.sessions.at(victim))
 			run.ended = append(run.ended, s.newEndedSession(victim, deadline, CauseUser))
 			s.removeSession(victim, CauseUser)
 			return true
@@ -293,24 +294,24 @@ func (s *state) purgeNextRevoked(run *removalRun) bool {
 	}
 	links.nextPurge = 0
 	s.users.purges--
-	u := s.mutableUser(slot)
-	c := s.revocationsOf(u)
+	u := s.users.mutable(slot)
+	c := s.users.revocationsOf(u)
 	c.purgeTurn = 0
-	s.setRevocations(u, c)
-	s.dropUserIfUnused(slot)
+	s.users.setRevocations(u, c)
+	s.users.dropIfUnused(slot)
 	return true
 }
 
 // firstRevokedSession returns the first revoked session in the user's list of permanent or non-permanent sessions, or 0
 // if there is none.
-func (s *state) firstRevokedSession(user uint32, permanent bool) uint32 {
+func (s *state) firstRevokedSession(user userSlot, permanent bool) sessionSlot {
 	slot := *s.users.links.At(user).circularListHead(permanent)
-	revoked := s.revocationsOf(s.users.recs.At(user)).forSessionList(permanent)
-	if slot != 0 && !revoked.covers(s.sessions.recs.At(slot).seq) {
+	revoked := s.users.revocationsOf(s.users.at(user)).forSessionList(permanent)
+	if slot != 0 && !revoked.covers(s.sessions.at(slot).seq) {
 		// At most one session, the exempt one, precedes the revoked sessions.
 		slot = s.sessions.nextInCircularList(slot, ofUser)
 	}
-	if slot == 0 || !revoked.covers(s.sessions.recs.At(slot).seq) {
+	if slot == 0 || !revoked.covers(s.sessions.at(slot).seq) {
 		return 0
 	}
 	return slot

@@ -22,10 +22,10 @@ func sameClientNetwork(a, b [16]byte) bool {
 // for listing, and in a tree, for limits. A user has separate ones for permanent and other sessions. A user's trees
 // exclude revoked sessions, which markRevoked removes all at once.
 
-func (s *state) addToUserIndex(slot uint32, rec *sessionRec) {
+func (s *state) addToUserIndex(slot sessionSlot, rec *sessionRec) {
 	u := s.users.links.At(rec.user)
-	s.removeFromOrphans(rec.user)
-	if !s.isBulkRevoked(s.users.recs.At(rec.user), rec) {
+	s.users.removeFromOrphans(rec.user)
+	if !s.users.isBulkRevoked(s.users.at(rec.user), rec) {
 		root := u.treeRoot(rec.isPermanent())
 		*root = s.sessions.sessionTreapForIndex(ofUser).append(*root, slot)
 	}
@@ -36,9 +36,9 @@ func (s *state) addToUserIndex(slot uint32, rec *sessionRec) {
 	}
 }
 
-func (s *state) removeFromUserIndex(slot uint32, rec *sessionRec) {
+func (s *state) removeFromUserIndex(slot sessionSlot, rec *sessionRec) {
 	u := s.users.links.At(rec.user)
-	if !s.isBulkRevoked(s.users.recs.At(rec.user), rec) {
+	if !s.users.isBulkRevoked(s.users.at(rec.user), rec) {
 		root := u.treeRoot(rec.isPermanent())
 		*root = s.sessions.sessionTreapForIndex(ofUser).remove(*root, slot)
 	}
@@ -48,51 +48,51 @@ func (s *state) removeFromUserIndex(slot uint32, rec *sessionRec) {
 	}
 }
 
-func (s *state) addToAddressIndex(slot uint32, address [16]byte) {
+func (ss *sessionTable) addToAddressIndex(slot sessionSlot, address [16]byte) {
 	if address == ([16]byte{}) {
 		return
 	}
-	tree, root := s.sessions.sessionTreapForIndex(ofAddress), s.addressTreeRoot(address)
+	tree, root := ss.sessionTreapForIndex(ofAddress), ss.addressTreeRoot(address)
 	if root == 0 {
-		s.sessions.byAddress.Insert(s.hashClientNetwork(address), tree.insert(0, slot))
+		ss.byAddress.Insert(ss.hashClientNetwork(address), tree.insert(0, slot))
 		return
 	}
-	s.sessions.appendToCircularList(tree.oldest(root), slot, ofAddress)
-	s.setAddressTreeRoot(address, root, tree.append(root, slot))
+	ss.appendToCircularList(tree.oldest(root), slot, ofAddress)
+	ss.setAddressTreeRoot(address, root, tree.append(root, slot))
 }
 
-func (s *state) removeFromAddressIndex(slot uint32, address [16]byte) {
+func (ss *sessionTable) removeFromAddressIndex(slot sessionSlot, address [16]byte) {
 	if address == ([16]byte{}) {
 		return
 	}
-	if s.sessions.removeFromCircularList(slot, ofAddress) == 0 {
-		s.sessions.byAddress.Remove(s.hashClientNetwork(address), slot)
+	if ss.removeFromCircularList(slot, ofAddress) == 0 {
+		ss.byAddress.Remove(ss.hashClientNetwork(address), slot)
 		return
 	}
-	root := s.addressTreeRoot(address)
-	s.setAddressTreeRoot(address, root, s.sessions.sessionTreapForIndex(ofAddress).remove(root, slot))
+	root := ss.addressTreeRoot(address)
+	ss.setAddressTreeRoot(address, root, ss.sessionTreapForIndex(ofAddress).remove(root, slot))
 }
 
-func (s *state) hashClientNetwork(address [16]byte) uint64 {
+func (ss *sessionTable) hashClientNetwork(address [16]byte) uint64 {
 	network := clientNetwork(address)
-	return s.Hasher.HashUntrusted(network[:])
+	return ss.env.Hasher.HashUntrusted(network[:])
 }
 
 // setAddressTreeRoot records the new root of a client's tree.
-func (s *state) setAddressTreeRoot(address [16]byte, from, to uint32) {
+func (ss *sessionTable) setAddressTreeRoot(address [16]byte, from, to sessionSlot) {
 	if from != to {
-		s.sessions.byAddress.Replace(s.hashClientNetwork(address), from, to)
+		ss.byAddress.Replace(ss.hashClientNetwork(address), from, to)
 	}
 }
 
 // setLastUse sets the last use of an active session and repositions it in the session trees of its user and its client
 // network.
-func (s *state) setLastUse(slot uint32, timestamp int64) {
-	rec := s.mutableSession(slot)
+func (s *state) setLastUse(slot sessionSlot, timestamp int64) {
+	rec := s.sessions.mutable(slot)
 	users, addresses := s.sessions.sessionTreapForIndex(ofUser), s.sessions.sessionTreapForIndex(ofAddress)
-	userRoot, root := s.users.links.At(rec.user).treeRoot(rec.isPermanent()), uint32(0)
+	userRoot, root := s.users.links.At(rec.user).treeRoot(rec.isPermanent()), sessionSlot(0)
 	if rec.address != ([16]byte{}) {
-		root = s.addressTreeRoot(rec.address)
+		root = s.sessions.addressTreeRoot(rec.address)
 	}
 	// Most users and addresses have only one session, whose tree needs no reordering.
 	shared, rest := addresses.size(root) > 1, root
@@ -109,20 +109,20 @@ func (s *state) setLastUse(slot uint32, timestamp int64) {
 		*userRoot = users.insert(*userRoot, slot)
 	}
 	if shared {
-		s.setAddressTreeRoot(rec.address, root, addresses.insert(rest, slot))
+		s.sessions.setAddressTreeRoot(rec.address, root, addresses.insert(rest, slot))
 	}
 }
 
 // sessionIndexNode links a session into the circular list and the tree of one owner (a user or client network). An
 // owner's only session has no node: that is the common case, and the nodes would take a third of the session's memory.
 type sessionIndexNode struct {
-	prev, next uint32 // in the ring, in the order of creation
+	prev, next sessionSlot // in the ring, in the order of creation
 	sessionTreapNode
 }
 
 // ensureSessionIndexNode returns the node that links a session to the others of its user or client network, as selected
 // by kind. It allocates the node if needed.
-func (ss *sessionTable) ensureSessionIndexNode(slot uint32, kind int) *sessionIndexNode {
+func (ss *sessionTable) ensureSessionIndexNode(slot sessionSlot, kind int) *sessionIndexNode {
 	at := &ss.links.At(slot).siblings[kind]
 	if *at == 0 {
 		*at = ss.siblings.Alloc(0)
@@ -135,14 +135,14 @@ func (ss *sessionTable) ensureSessionIndexNode(slot uint32, kind int) *sessionIn
 
 // nextInCircularList returns the next session in the circular list of the same user or client network, or slot itself
 // if it is the only one.
-func (ss *sessionTable) nextInCircularList(slot uint32, kind int) uint32 {
+func (ss *sessionTable) nextInCircularList(slot sessionSlot, kind int) sessionSlot {
 	if at := ss.links.At(slot).siblings[kind]; at != 0 {
 		return ss.siblings.At(at).next
 	}
 	return slot
 }
 
-func (ss *sessionTable) prevInCircularList(slot uint32, kind int) uint32 {
+func (ss *sessionTable) prevInCircularList(slot sessionSlot, kind int) sessionSlot {
 	if at := ss.links.At(slot).siblings[kind]; at != 0 {
 		return ss.siblings.At(at).prev
 	}
@@ -150,7 +150,7 @@ func (ss *sessionTable) prevInCircularList(slot uint32, kind int) uint32 {
 }
 
 // appendToCircularList appends a session to the ring that starts at first.
-func (ss *sessionTable) appendToCircularList(first, slot uint32, kind int) {
+func (ss *sessionTable) appendToCircularList(first, slot sessionSlot, kind int) {
 	head, link := ss.ensureSessionIndexNode(first, kind), ss.ensureSessionIndexNode(slot, kind)
 	link.prev, link.next = head.prev, first
 	ss.ensureSessionIndexNode(head.prev, kind).next = slot
@@ -158,7 +158,7 @@ func (ss *sessionTable) appendToCircularList(first, slot uint32, kind int) {
 }
 
 // removeFromCircularList removes a session from a ring and returns its successor, or 0 if it had no siblings.
-func (ss *sessionTable) removeFromCircularList(slot uint32, kind int) (next uint32) {
+func (ss *sessionTable) removeFromCircularList(slot sessionSlot, kind int) (next sessionSlot) {
 	next = ss.nextInCircularList(slot, kind)
 	if next == slot {
 		return 0
@@ -170,7 +170,7 @@ func (ss *sessionTable) removeFromCircularList(slot uint32, kind int) (next uint
 }
 
 // freeSessionIndexNodes frees the links of a session that is being removed.
-func (ss *sessionTable) freeSessionIndexNodes(slot uint32) {
+func (ss *sessionTable) freeSessionIndexNodes(slot sessionSlot) {
 	for _, at := range ss.links.At(slot).siblings {
 		if at != 0 {
 			*ss.siblings.At(at) = sessionIndexNode{}
@@ -188,9 +188,9 @@ const (
 
 // sessionTreapNode is a session's node in the session tree of one user or client network.
 type sessionTreapNode struct {
-	left, right uint32
-	size        uint32 // of the subtree
-	oldest      uint32 // the session with the lowest sequence number in the subtree
+	left, right sessionSlot
+	size        uint32      // of the subtree
+	oldest      sessionSlot // the session with the lowest sequence number in the subtree
 }
 
 // sessionTreap holds one owner's sessions ordered by (policy, class, last use, sequence number). The sessions of one
@@ -203,27 +203,27 @@ type sessionTreap struct {
 }
 
 // mutableNode returns a session's tree node for writing.
-func (t sessionTreap) mutableNode(slot uint32) *sessionTreapNode {
+func (t sessionTreap) mutableNode(slot sessionSlot) *sessionTreapNode {
 	return &t.sessions.ensureSessionIndexNode(slot, t.kind).sessionTreapNode
 }
 
 // nodeCopy returns a copy of a session's tree node, without allocating one for a session that has no siblings.
-func (t sessionTreap) nodeCopy(slot uint32) sessionTreapNode {
+func (t sessionTreap) nodeCopy(slot sessionSlot) sessionTreapNode {
 	if at := t.sessions.links.At(slot).siblings[t.kind]; at != 0 {
 		return t.sessions.siblings.At(at).sessionTreapNode
 	}
 	return sessionTreapNode{size: 1, oldest: slot}
 }
 
-func (t sessionTreap) size(root uint32) uint32 {
+func (t sessionTreap) size(root sessionSlot) uint32 {
 	if root == 0 {
 		return 0
 	}
 	return t.nodeCopy(root).size
 }
 
-func (t sessionTreap) less(a, b uint32) bool {
-	x, y := t.sessions.recs.At(a), t.sessions.recs.At(b)
+func (t sessionTreap) less(a, b sessionSlot) bool {
+	x, y := t.sessions.at(a), t.sessions.at(b)
 	switch {
 	case x.policy != y.policy:
 		return x.policy < y.policy
@@ -236,8 +236,8 @@ func (t sessionTreap) less(a, b uint32) bool {
 }
 
 // hasHigherPriority reports whether a has a higher treap priority than b.
-func (t sessionTreap) hasHigherPriority(a, b uint32) bool {
-	x, y := t.sessions.recs.At(a), t.sessions.recs.At(b)
+func (t sessionTreap) hasHigherPriority(a, b sessionSlot) bool {
+	x, y := t.sessions.at(a), t.sessions.at(b)
 	p, q := binary.LittleEndian.Uint32(x.id[8:]), binary.LittleEndian.Uint32(y.id[8:])
 	if p != q {
 		return p > q
@@ -245,15 +245,7 @@ func (t sessionTreap) hasHigherPriority(a, b uint32) bool {
 	return x.seq < y.seq
 }
 
-// older returns the session with the lower sequence number; 0 means none.
-func (t sessionTreap) older(a, b uint32) uint32 {
-	if a == 0 || (b != 0 && t.sessions.recs.At(b).seq < t.sessions.recs.At(a).seq) {
-		return b
-	}
-	return a
-}
-
-func (t sessionTreap) oldest(root uint32) uint32 {
+func (t sessionTreap) oldest(root sessionSlot) sessionSlot {
 	if root == 0 {
 		return 0
 	}
@@ -261,15 +253,15 @@ func (t sessionTreap) oldest(root uint32) uint32 {
 }
 
 // updateAggregates recomputes the subtree aggregates of node n.
-func (t sessionTreap) updateAggregates(n uint32) uint32 {
+func (t sessionTreap) updateAggregates(n sessionSlot) sessionSlot {
 	k := t.mutableNode(n)
 	k.size = 1 + t.size(k.left) + t.size(k.right)
-	k.oldest = t.older(n, t.older(t.oldest(k.left), t.oldest(k.right)))
+	k.oldest = t.sessions.older(n, t.sessions.older(t.oldest(k.left), t.oldest(k.right)))
 	return n
 }
 
 // insert adds a session that is not in the tree and returns the new root.
-func (t sessionTreap) insert(root, slot uint32) uint32 {
+func (t sessionTreap) insert(root, slot sessionSlot) sessionSlot {
 	if root == 0 && t.sessions.links.At(slot).siblings[t.kind] == 0 {
 		return slot // no siblings
 	}
@@ -289,7 +281,7 @@ func (t sessionTreap) insert(root, slot uint32) uint32 {
 
 // append inserts the newest session into the tree. It runs for every login, so it avoids recomputing aggregates from
 // child nodes: each subtree on the path just grows by one and keeps its oldest session.
-func (t sessionTreap) append(root, slot uint32) uint32 {
+func (t sessionTreap) append(root, slot sessionSlot) sessionSlot {
 	if root == 0 || t.hasHigherPriority(slot, root) {
 		return t.insert(root, slot)
 	}
@@ -304,7 +296,7 @@ func (t sessionTreap) append(root, slot uint32) uint32 {
 }
 
 // split divides a tree into the sessions ordered before and after at.
-func (t sessionTreap) split(root, at uint32) (before, after uint32) {
+func (t sessionTreap) split(root, at sessionSlot) (before, after sessionSlot) {
 	if root == 0 {
 		return 0, 0
 	}
@@ -318,7 +310,7 @@ func (t sessionTreap) split(root, at uint32) (before, after uint32) {
 }
 
 // remove deletes a session that is in the tree and returns the new root.
-func (t sessionTreap) remove(root, slot uint32) uint32 {
+func (t sessionTreap) remove(root, slot sessionSlot) sessionSlot {
 	if root == slot {
 		k := t.nodeCopy(root)
 		return t.merge(k.left, k.right)
@@ -333,7 +325,7 @@ func (t sessionTreap) remove(root, slot uint32) uint32 {
 }
 
 // merge joins two trees, all of a before all of b.
-func (t sessionTreap) merge(a, b uint32) uint32 {
+func (t sessionTreap) merge(a, b sessionSlot) sessionSlot {
 	switch {
 	case a == 0:
 		return b
@@ -353,8 +345,8 @@ func (t sessionTreap) merge(a, b uint32) uint32 {
 // delegated).
 type sessionRangeSummary struct {
 	count uint32
-	idle  uint32 // least recently used; 0 = the range is empty
-	first uint32 // oldest
+	idle  sessionSlot // least recently used; 0 = the range is empty
+	first sessionSlot // oldest
 }
 
 // policyRangeKey identifies a range of a tree: one policy and class. Within a policy, normal sessions come first, then
@@ -378,13 +370,13 @@ func newPolicyRangeKey(policy uint8, permanent bool) policyRangeKey {
 	return policyRangeKey(classes*uint(policy) + uint(listIndexForPermanence(permanent)))
 }
 
-func (t sessionTreap) rangeKey(n uint32) policyRangeKey {
-	r := t.sessions.recs.At(n)
+func (t sessionTreap) rangeKey(n sessionSlot) policyRangeKey {
+	r := t.sessions.at(n)
 	return policyRangeKey(classes*uint(r.policy) + uint(r.treapSortClass()))
 }
 
 // rangeSummary summarizes the tree's sessions of the policy and session class that key identifies.
-func (t sessionTreap) rangeSummary(root uint32, key policyRangeKey) (r sessionRangeSummary) {
+func (t sessionTreap) rangeSummary(root sessionSlot, key policyRangeKey) (r sessionRangeSummary) {
 	at := t.rangeKey
 	for root != 0 && at(root) != key {
 		if at(root) < key {
@@ -397,9 +389,9 @@ func (t sessionTreap) rangeSummary(root uint32, key policyRangeKey) (r sessionRa
 		return r
 	}
 	r = sessionRangeSummary{count: 1, idle: root, first: root}
-	take := func(n, subtree uint32) {
+	take := func(n, subtree sessionSlot) {
 		r.count += 1 + t.size(subtree)
-		r.first = t.older(r.first, t.older(n, t.oldest(subtree)))
+		r.first = t.sessions.older(r.first, t.sessions.older(n, t.oldest(subtree)))
 	}
 	for n := t.nodeCopy(root).left; n != 0; {
 		k := t.nodeCopy(n)
@@ -423,7 +415,7 @@ func (t sessionTreap) rangeSummary(root uint32, key policyRangeKey) (r sessionRa
 }
 
 // walkRange visits the sessions of a range in order. It stops and returns false when visit does.
-func (t sessionTreap) walkRange(root uint32, key policyRangeKey, visit func(slot uint32) bool) bool {
+func (t sessionTreap) walkRange(root sessionSlot, key policyRangeKey, visit func(slot sessionSlot) bool) bool {
 	if root == 0 {
 		return true
 	}

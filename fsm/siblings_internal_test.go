@@ -17,9 +17,9 @@ type treeFixture struct {
 	t      *testing.T
 	random *rand.Rand
 	tree   sessionTreap
-	root   uint32
-	in     []uint32
-	out    []uint32
+	root   sessionSlot
+	in     []sessionSlot
+	out    []sessionSlot
 	seq    uint64
 }
 
@@ -45,10 +45,10 @@ func newTreeFixture(t *testing.T, seed uint64, priorities uint32) *treeFixture {
 	return g
 }
 
-func (g *treeFixture) rec(slot uint32) *sessionRec { return g.tree.sessions.recs.At(slot) }
+func (g *treeFixture) rec(slot sessionSlot) *sessionRec { return g.tree.sessions.recs.At(slot) }
 
 // take moves a random session between the two lists.
-func (g *treeFixture) take(from, to *[]uint32) uint32 {
+func (g *treeFixture) take(from, to *[]sessionSlot) sessionSlot {
 	i := g.random.IntN(len(*from))
 	slot := (*from)[i]
 	*from = slices.Delete(*from, i, i+1)
@@ -79,13 +79,13 @@ func (g *treeFixture) step() {
 }
 
 // under returns the expected range and order of a policy's permanent or other sessions.
-func (g *treeFixture) under(of policyRangeKey) (want sessionRangeSummary, order []uint32) {
+func (g *treeFixture) under(of policyRangeKey) (want sessionRangeSummary, order []sessionSlot) {
 	for _, slot := range g.in {
 		if g.tree.rangeKey(slot) == of {
 			order = append(order, slot)
 		}
 	}
-	slices.SortFunc(order, func(a, b uint32) int {
+	slices.SortFunc(order, func(a, b sessionSlot) int {
 		x, y := g.rec(a), g.rec(b)
 		return cmp.Or(cmp.Compare(x.lastUseMS, y.lastUseMS), cmp.Compare(x.seq, y.seq))
 	})
@@ -95,20 +95,20 @@ func (g *treeFixture) under(of policyRangeKey) (want sessionRangeSummary, order 
 	return want, order
 }
 
-func (g *treeFixture) oldest(of []uint32) uint32 {
+func (g *treeFixture) oldest(of []sessionSlot) sessionSlot {
 	if len(of) == 0 {
 		return 0
 	}
-	return slices.MinFunc(of, func(a, b uint32) int { return cmp.Compare(g.rec(a).seq, g.rec(b).seq) })
+	return slices.MinFunc(of, func(a, b sessionSlot) int { return cmp.Compare(g.rec(a).seq, g.rec(b).seq) })
 }
 
 // walk returns the sessions of a subtree in order, and checks each node's aggregates and position.
-func (g *treeFixture) walk(root uint32) []uint32 {
+func (g *treeFixture) walk(root sessionSlot) []sessionSlot {
 	if root == 0 {
 		return nil
 	}
 	k := *g.tree.mutableNode(root)
-	for _, child := range []uint32{k.left, k.right} {
+	for _, child := range []sessionSlot{k.left, k.right} {
 		if child != 0 && g.tree.hasHigherPriority(child, root) {
 			g.t.Fatalf("session %d stands below %d", child, root)
 		}
@@ -124,7 +124,7 @@ func (g *treeFixture) walk(root uint32) []uint32 {
 func (g *treeFixture) check(step string) {
 	g.t.Helper()
 	all := g.walk(g.root)
-	if !slices.IsSortedFunc(all, func(a, b uint32) int { return map[bool]int{true: -1, false: 1}[g.tree.less(a, b)] }) {
+	if !slices.IsSortedFunc(all, func(a, b sessionSlot) int { return map[bool]int{true: -1, false: 1}[g.tree.less(a, b)] }) {
 		g.t.Fatalf("%s: %v is out of order", step, all)
 	}
 	if int(g.tree.size(g.root)) != len(g.in) || g.tree.oldest(g.root) != g.oldest(g.in) {
@@ -142,9 +142,9 @@ func (g *treeFixture) check(step string) {
 		if got := g.tree.rangeSummary(g.root, of); got != want {
 			g.t.Fatalf("%s: of indexKey %d got %+v, want %+v", step, of, got, want)
 		}
-		var seen []uint32
+		var seen []sessionSlot
 		limit := g.random.IntN(len(order) + 1)
-		whole := g.tree.walkRange(g.root, of, func(slot uint32) bool {
+		whole := g.tree.walkRange(g.root, of, func(slot sessionSlot) bool {
 			seen = append(seen, slot)
 			return len(seen) <= limit
 		})
@@ -217,15 +217,15 @@ func do(t *testing.T, m *Machine, commands ...*fsmpb.Command) *ApplyResult {
 // and in the tree except along its edges.
 func trap(m *Machine, user string, first int) {
 	s := m.state
-	links := s.users.links.At(s.findUser(user))
-	edge := map[uint32]bool{}
+	links := s.users.links.At(s.users.find(user))
+	edge := map[sessionSlot]bool{}
 	for n := *links.treeRoot(false); n != 0; n = s.sessions.sessionTreapForIndex(ofUser).mutableNode(n).left {
 		edge[n] = true
 	}
 	for n := *links.treeRoot(false); n != 0; n = s.sessions.sessionTreapForIndex(ofUser).mutableNode(n).right {
 		edge[n] = true
 	}
-	for n := uint32(1); n < s.sessions.recs.Len; n++ {
+	for n := sessionSlot(1); n < s.sessions.recs.Len; n++ {
 		if k := s.sessions.sessionTreapForIndex(ofUser).mutableNode(n); !edge[n] {
 			k.left, k.right = invalidSlot, invalidSlot
 		}

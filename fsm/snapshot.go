@@ -21,8 +21,8 @@ type Snapshot struct {
 	header   *fsmpb.SnapshotHeader
 	sections []table.Section // in the order of their kinds
 	encoder  *storedRecordEncoder
-	users    mem.FrozenArray[uint32, userRec]
-	sessions mem.FrozenArray[uint32, sessionRec]
+	users    mem.FrozenArray[userSlot, userRec]
+	sessions mem.FrozenArray[sessionSlot, sessionRec]
 
 	accountCount, sessionCount int
 
@@ -158,16 +158,16 @@ func (s *Snapshot) sessionSection() table.Section {
 //
 // Each listed session gets its EventSessionEnded later in the log. Expired sessions that await removal are included.
 func (s *Snapshot) ActiveSessions(after uint32, n int) (found []Event, last uint32, done bool) {
-	last = after
-	for ; n > 0 && last+1 < s.sessions.Len; n-- {
-		last++
-		if r := s.sessions.At(last); r.seq != 0 {
+	slot := sessionSlot(after)
+	for ; n > 0 && slot+1 < s.sessions.Len; n-- {
+		slot++
+		if r := s.sessions.At(slot); r.seq != 0 {
 			if e, active := s.sessionEvent(r); active {
 				found = append(found, e)
 			}
 		}
 	}
-	return found, last, last+1 >= s.sessions.Len
+	return found, uint32(slot), slot+1 >= s.sessions.Len
 }
 
 // sessionEvent returns the event fields of a session. It returns false for a revoked session, and for an anonymous

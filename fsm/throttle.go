@@ -53,9 +53,7 @@ func (s *state) resetAttempts(c *fsmpb.ResetAttempts, r *fsmpb.Result) *session.
 		count = s.throttle.ResetAddress(c.Address)
 	}
 	table.SetCount(r, count)
-	if s.events != nil {
-		s.events.add(Event{Kind: EventUnlocked, User: c.User, Address: parseAddress(c.Address), Count: count})
-	}
+	s.events.add(Event{Kind: EventUnlocked, User: c.User, Address: parseAddress(c.Address), Count: count})
 	return nil
 }
 

@@ -28,23 +28,23 @@ func (s *state) mayLogInAt(by caller, audience session.Audience) bool {
 		return true
 	}
 	host, isSite := audience.Site()
-	return isSite && slices.Contains(decodeSites(s.arena.Get(s.users.recs.At(by.user).sites)), host)
+	return isSite && slices.Contains(decodeSites(s.arena.Get(s.users.at(by.user).sites)), host)
 }
 
 // checkSecondFactorExemption rejects a trusted login or reauthentication if the session's policy, or one of the user's
 // own, requires a second factor and does not exempt trusted logins. All of them count, as in a login with a password,
 // or the service could choose the weakest. user may be 0.
-func (s *state) checkSecondFactorExemption(user uint32, policy uint8) *session.Error {
-	if err := secondFactorRejection(s.policies.byIndex[policy]); err != nil {
+func (s *state) checkSecondFactorExemption(user userSlot, policy uint8) *session.Error {
+	if err := secondFactorRejection(s.policies.at(policy)); err != nil {
 		return err
 	}
-	own := s.policiesOf(user)
+	own := s.users.policiesOf(user)
 	if len(own) == 0 {
 		_, p := s.policies.find(session.DefaultPolicyName)
 		return secondFactorRejection(p)
 	}
 	for _, index := range own {
-		if err := secondFactorRejection(s.policies.byIndex[index]); err != nil {
+		if err := secondFactorRejection(s.policies.at(index)); err != nil {
 			return err
 		}
 	}

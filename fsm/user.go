@@ -10,7 +10,10 @@ import (
 	"github.com/google/btree"
 
 	"github.com/hydrastore/hydrastore/fsm/internal/appdb"
+	"github.com/hydrastore/hydrastore/fsm/internal/attrs"
 	"github.com/hydrastore/hydrastore/fsm/internal/mem"
+	"github.com/hydrastore/hydrastore/fsm/internal/seal"
+	"github.com/hydrastore/hydrastore/fsm/internal/table"
 	"github.com/hydrastore/hydrastore/internal/contract"
 	"github.com/hydrastore/hydrastore/session"
 )
@@ -30,6 +33,9 @@ const (
 	userMD5                  // MD5 logins are enabled; they work once the password's encrypted MD5 hash is stored
 	userHasInfo              // details holds the account's e-mail address and groups
 )
+
+// userSlot is the position of a user in its table; 0 = none. Slots are reused, and differ between replicas.
+type userSlot uint32
 
 // userRec is a user as snapshots see it: plain data.
 type userRec struct {
@@ -78,16 +84,16 @@ func (e encodedUserInfo) decode() session.UserInfo {
 	return session.UserInfo{Email: email, Groups: strings.Split(groups, contract.GroupSeparator)}
 }
 
-func (s *state) accountInfo(u *userRec) encodedUserInfo {
+func (us *userTable) accountInfo(u *userRec) encodedUserInfo {
 	if u.flags&userHasInfo == 0 {
 		return ""
 	}
-	return encodedUserInfo(s.arena.Get(u.details))
+	return encodedUserInfo(us.arena.Get(u.details))
 }
 
 // setAccountInfo stores the e-mail address and groups of an account that does not belong to an application.
-func (s *state) setAccountInfo(u *userRec, info encodedUserInfo) {
-	s.arena.Replace(&u.details, []byte(info))
+func (us *userTable) setAccountInfo(u *userRec, info encodedUserInfo) {
+	us.arena.Replace(&u.details, []byte(info))
 	setFlag(&u.flags, userHasInfo, info != "")
 }
 
@@ -95,13 +101,13 @@ func (s *state) setAccountInfo(u *userRec, info encodedUserInfo) {
 // them. groupsExpiryMS is when the groups of the claims expire; 0 = there are none.
 func (s *state) effectiveUserInfo(r *sessionRec, claims sessionClaims) (info session.UserInfo, groupsExpiryMS int64) {
 	if r.isDelegated() {
-		claims = s.relationsOf(s.sessions.recs.At(s.parentOf(r))).claims
+		claims = s.sessions.relationsOf(s.sessions.at(s.sessions.parentOf(r))).claims
 	}
 	info = claims.info.decode()
 	if len(info.Groups) > 0 && claims.dueMS == 0 { // a session from an identity provider ends with its claims
 		groupsExpiryMS = claims.expiryMS
 	}
-	account := s.accountInfo(s.users.recs.At(r.user)).decode()
+	account := s.users.accountInfo(s.users.at(r.user)).decode()
 	if len(info.Groups) == 0 {
 		info.Groups = account.Groups
 	} else if len(account.Groups) > 0 {
@@ -118,20 +124,20 @@ func (s *state) effectiveUserInfo(r *sessionRec, claims sessionClaims) (info ses
 type userSessionIndex struct {
 	// heads are the oldest sessions in the user's two circular lists (non-permanent and permanent), indexed by
 	// listIndexForPermanence.
-	heads     [2]uint32
-	roots     [2]uint32 // roots of the user's trees of unrevoked sessions, indexed by listIndexForPermanence
-	nextPurge uint32
+	heads     [2]sessionSlot
+	roots     [2]sessionSlot // roots of the user's trees of unrevoked sessions, indexed by listIndexForPermanence
+	nextPurge userSlot
 }
 
-func (l *userSessionIndex) circularListHead(permanent bool) *uint32 {
+func (l *userSessionIndex) circularListHead(permanent bool) *sessionSlot {
 	return &l.heads[listIndexForPermanence(permanent)]
 }
-func (l *userSessionIndex) treeRoot(permanent bool) *uint32 {
+func (l *userSessionIndex) treeRoot(permanent bool) *sessionSlot {
 	return &l.roots[listIndexForPermanence(permanent)]
 }
 
 // hasSessions reports whether the user has a stored session.
-func (l *userSessionIndex) hasSessions() bool { return l.heads != [2]uint32{} }
+func (l *userSessionIndex) hasSessions() bool { return l.heads != [2]sessionSlot{} }
 
 // listIndexForPermanence returns the index of a user's session list: 1 for permanent sessions, otherwise 0.
 func listIndexForPermanence(permanent bool) int {
@@ -143,9 +149,14 @@ func listIndexForPermanence(permanent bool) int {
 
 // userTable holds the user records.
 type userTable struct {
-	recs     mem.Pool[uint32, userRec]
-	links    mem.Array[uint32, userSessionIndex]
-	byName   mem.Table[uint32]
+	env      *table.Env
+	arena    *mem.Arena
+	policies *policyTable // counts the accounts that list each policy
+	seals    *seal.Table  // counts the uses of seal keys
+
+	recs     mem.Pool[userSlot, userRec]
+	links    mem.Array[userSlot, userSessionIndex]
+	byName   mem.Table[userSlot]
 	accounts *btree.BTreeG[accountIndexKey] // sorted by name
 	enrolled *btree.BTreeG[accountIndexKey] // users with second factors, with or without an account; sorted by name
 	admins   int
@@ -153,136 +164,182 @@ type userTable struct {
 	shells   int
 	serial   uint64
 
+	pinned userSlot // the user logging in, kept even if its last session is removed
+
 	orphans *btree.BTreeG[orphanUser]
 
-	applications map[uint32]*appdb.Application // by the slots of their accounts
+	applications map[userSlot]*appdb.Application // by the slots of their accounts
 
 	// floor is where session numbering starts for a new user record. It is at least the highest session number of any
 	// removed user, so numbers are never reused.
 	floor uint64
 
-	purgeHead, purgeTail uint32
+	purgeHead, purgeTail userSlot
 	purgeTurn            uint64
 	purges               int
 }
 
 // accountIndexKey is an account's slot, or a name to search for.
 type accountIndexKey struct {
-	slot  uint32
+	slot  userSlot
 	probe []byte // if slot is 0
 }
 
 const accountsDegree = 32
 
-func (s *state) initUsers() {
+// clear discards all users. Serials, session numbers and turns in the purge queue continue.
+func (us *userTable) clear() {
 	name := func(k accountIndexKey) []byte {
 		if k.slot == 0 {
 			return k.probe
 		}
-		return s.userName(k.slot)
+		return us.name(k.slot)
 	}
-	s.users.orphans = newOrphanIndex()
-	s.users.applications = map[uint32]*appdb.Application{}
 	byName := func(a, b accountIndexKey) bool { return bytes.Compare(name(a), name(b)) < 0 }
-	s.users.accounts, s.users.enrolled = btree.NewG(accountsDegree, byName), btree.NewG(accountsDegree, byName)
+	*us = userTable{
+		env: us.env, arena: us.arena, policies: us.policies, seals: us.seals,
+		serial: us.serial, floor: us.floor, purgeTurn: us.purgeTurn,
+		accounts:     btree.NewG(accountsDegree, byName),
+		enrolled:     btree.NewG(accountsDegree, byName),
+		orphans:      newOrphanIndex(),
+		applications: map[userSlot]*appdb.Application{},
+	}
 }
 
-func (s *state) userName(slot uint32) []byte { return s.arena.Get(s.users.recs.At(slot).name) }
+// at returns a record for reading. The pointer is valid until the next call of mutable.
+func (us *userTable) at(slot userSlot) *userRec { return us.recs.At(slot) }
 
-// findUser returns a user's slot, 0 when there is no record.
-func (s *state) findUser(name string) uint32 {
-	return s.users.byName.Find(
-		s.Hasher.HashUntrusted([]byte(name)),
-		func(slot uint32) bool { return string(s.userName(slot)) == name },
+// count returns the number of users, with or without an account.
+func (us *userTable) count() int { return us.accounts.Len() + us.shells }
+
+// setPassword stores a password hash; "" removes it.
+func (us *userTable) setPassword(u *userRec, hash string) {
+	us.arena.Replace(&u.password, []byte(hash))
+}
+
+// setPolicies stores the indexes of the policies of a user that adjustCounts does not count at present.
+func (us *userTable) setPolicies(u *userRec, indexes []byte) { us.arena.Replace(&u.policies, indexes) }
+
+// setSites stores the result of encodeSites.
+func (us *userTable) setSites(u *userRec, sites []byte) { us.arena.Replace(&u.sites, sites) }
+
+func (us *userTable) setPreferences(u *userRec, preferences attrs.Blob) {
+	us.arena.Replace(&u.preferences, preferences)
+}
+
+// removeAccount turns an account into a user without one. The user keeps its name and its session numbers.
+func (us *userTable) removeAccount(slot userSlot) {
+	us.adjustCounts(slot, -1)
+	u := us.mutable(slot)
+	us.setPassword(u, "")
+	us.setPolicies(u, nil)
+	us.setSites(u, nil)
+	us.setVerifier(u, nil)
+	us.setSecondFactors(u, nil)
+	us.setPreferences(u, nil)
+	us.setAccountInfo(u, "") // also frees the settings of an application
+	u.roles = roleUser
+	u.flags = 0
+	u.version = 0
+	us.adjustCounts(slot, 1)
+}
+
+func (us *userTable) name(slot userSlot) []byte { return us.arena.Get(us.at(slot).name) }
+
+// find returns a user's slot, 0 when there is no record.
+func (us *userTable) find(name string) userSlot {
+	return us.byName.Find(
+		us.env.Hasher.HashUntrusted([]byte(name)),
+		func(slot userSlot) bool { return string(us.name(slot)) == name },
 	)
 }
 
 // hasAccount reports whether the user in slot has an account. It returns false for slot 0.
-func (s *state) hasAccount(slot uint32) bool { return slot != 0 && s.users.recs.At(slot).hasAccount() }
+func (us *userTable) hasAccount(slot userSlot) bool { return slot != 0 && us.at(slot).hasAccount() }
 
-func (s *state) mutableUser(slot uint32) *userRec { return s.users.recs.Mutable(slot, s.SnapshotGen) }
-
-// addUser creates a user record with the role user and without an account.
-func (s *state) addUser(name string) uint32 {
-	u := &s.users
-	u.serial++
-	return s.storeUser(userRec{serial: u.serial, lastNumber: u.floor, createdMS: s.ClockMS, roles: roleUser}, []byte(name))
+func (us *userTable) mutable(slot userSlot) *userRec {
+	return us.recs.Mutable(slot, us.env.SnapshotGen)
 }
 
-// storeUser inserts and indexes a record.
-func (s *state) storeUser(rec userRec, name []byte) uint32 {
-	u := &s.users
-	slot := u.recs.Alloc(s.SnapshotGen)
-	u.links.EnsureAllocated(slot)
-	rec.name = s.arena.Put(name)
-	*s.mutableUser(slot) = rec
-	u.byName.Insert(s.Hasher.HashUntrusted(name), slot)
-	s.adjustUserCounts(slot, 1)
+// add creates a user record with the role user and without an account.
+func (us *userTable) add(name string) userSlot {
+	us.serial++
+	return us.store(userRec{serial: us.serial, lastNumber: us.floor, createdMS: us.env.ClockMS, roles: roleUser}, []byte(name))
+}
+
+// store inserts and indexes a record.
+func (us *userTable) store(rec userRec, name []byte) userSlot {
+	slot := us.recs.Alloc(us.env.SnapshotGen)
+	us.links.EnsureAllocated(slot)
+	rec.name = us.arena.Put(name)
+	*us.mutable(slot) = rec
+	us.byName.Insert(us.env.Hasher.HashUntrusted(name), slot)
+	us.adjustCounts(slot, 1)
 	return slot
 }
 
-// adjustUserCounts adds a record to (n = 1) or removes it from (n = -1) the counters and the account list.
-func (s *state) adjustUserCounts(slot uint32, delta int) {
-	rec := s.users.recs.At(slot)
+// adjustCounts adds a record to (n = 1) or removes it from (n = -1) the counters and the account list.
+func (us *userTable) adjustCounts(slot userSlot, delta int) {
+	rec := us.at(slot)
 	if rec.factors != 0 && delta > 0 {
-		s.users.enrolled.ReplaceOrInsert(accountIndexKey{slot: slot})
+		us.enrolled.ReplaceOrInsert(accountIndexKey{slot: slot})
 	} else if rec.factors != 0 {
-		s.users.enrolled.Delete(accountIndexKey{slot: slot})
+		us.enrolled.Delete(accountIndexKey{slot: slot})
 	}
 	if !rec.hasAccount() {
-		s.users.shells += delta
+		us.shells += delta
 		return
 	}
 	if rec.roles&roleAdmin != 0 {
-		s.users.admins += delta
+		us.admins += delta
 		if !rec.isDisabled() {
-			s.users.enabled += delta
+			us.enabled += delta
 		}
 	}
 	if delta > 0 {
-		s.users.accounts.ReplaceOrInsert(accountIndexKey{slot: slot})
+		us.accounts.ReplaceOrInsert(accountIndexKey{slot: slot})
 	} else {
-		s.users.accounts.Delete(accountIndexKey{slot: slot})
+		us.accounts.Delete(accountIndexKey{slot: slot})
 	}
-	for _, index := range s.arena.Get(rec.policies) {
-		s.policies.byIndex[index].users += delta
+	for _, index := range us.arena.Get(rec.policies) {
+		us.policies.at(index).users += delta
 	}
 }
 
 // isLastAdmin reports whether the user is the only enabled admin.
-func (s *state) isLastAdmin(slot uint32) bool {
-	u := s.users.recs.At(slot)
-	return u.hasAccount() && !u.isDisabled() && u.roles&roleAdmin != 0 && s.users.enabled == 1
+func (us *userTable) isLastAdmin(slot userSlot) bool {
+	u := us.at(slot)
+	return u.hasAccount() && !u.isDisabled() && u.roles&roleAdmin != 0 && us.enabled == 1
 }
 
-// dropUserIfUnused removes a user without account, second factors and sessions. Its session numbers are never reused.
-func (s *state) dropUserIfUnused(slot uint32) {
-	rec, u := s.users.recs.At(slot), &s.users
-	if slot == s.pinned || s.isUserInUse(slot) {
+// dropIfUnused removes a user without account, second factors and sessions. Its session numbers are never reused.
+func (us *userTable) dropIfUnused(slot userSlot) {
+	rec := us.at(slot)
+	if slot == us.pinned || us.isInUse(slot) {
 		return
 	}
-	s.removeFromOrphans(slot)
-	s.adjustUserCounts(slot, -1)
-	u.floor = max(u.floor, rec.lastNumber)
-	u.byName.Remove(s.Hasher.HashUntrusted(s.userName(slot)), slot)
-	s.arena.Free(rec.name)
-	s.arena.Free(rec.revoked)
-	s.arena.Free(rec.preferences)
-	*s.mutableUser(slot), *u.links.At(slot) = userRec{}, userSessionIndex{}
-	if u.recs.Release(slot) {
-		u.links.FreeChunkContaining(slot)
+	us.removeFromOrphans(slot)
+	us.adjustCounts(slot, -1)
+	us.floor = max(us.floor, rec.lastNumber)
+	us.byName.Remove(us.env.Hasher.HashUntrusted(us.name(slot)), slot)
+	us.arena.Free(rec.name)
+	us.arena.Free(rec.revoked)
+	us.arena.Free(rec.preferences)
+	*us.mutable(slot), *us.links.At(slot) = userRec{}, userSessionIndex{}
+	if us.recs.Release(slot) {
+		us.links.FreeChunkContaining(slot)
 	}
 }
 
 // userRecord returns a copy of a user.
-func (s *state) userRecord(slot uint32) UserRecord {
-	u := s.users.recs.At(slot)
+func (s *state) userRecord(slot userSlot) UserRecord {
+	u := s.users.at(slot)
 	tree, roots := s.sessions.sessionTreapForIndex(ofUser), s.users.links.At(slot).roots
 	out := UserRecord{
 		User: session.User{
 			Name:  string(s.arena.Get(u.name)),
 			Roles: roleSets.domain[u.roles], Disabled: u.isDisabled(), HasPassword: u.password != 0,
-			MD5Login: u.allowsMD5Login(), UserInfo: s.accountInfo(u).decode(), Sites: decodeSites(s.arena.Get(u.sites)),
+			MD5Login: u.allowsMD5Login(), UserInfo: s.users.accountInfo(u).decode(), Sites: decodeSites(s.arena.Get(u.sites)),
 			Sessions:  int(tree.size(roots[0]) + tree.size(roots[1])),
 			CreatedAt: time.UnixMilli(u.createdMS).UTC(), Version: u.version,
 		},
@@ -290,7 +347,7 @@ func (s *state) userRecord(slot uint32) UserRecord {
 		Shell: !u.hasAccount(),
 	}
 	for _, index := range s.arena.Get(u.policies) {
-		out.Policies = append(out.Policies, s.policies.byIndex[index].Name)
+		out.Policies = append(out.Policies, s.policies.at(index).Name)
 	}
 	return out
 }
@@ -312,36 +369,36 @@ type UserRecord struct {
 // orphanUser orders orphans by creation.
 type orphanUser struct {
 	serial uint64
-	slot   uint32
+	slot   userSlot
 }
 
 func newOrphanIndex() *btree.BTreeG[orphanUser] {
 	return btree.NewG(accountsDegree, func(a, b orphanUser) bool { return a.serial < b.serial })
 }
 
-func (s *state) addOrphanUser(slot uint32) {
-	s.users.orphans.ReplaceOrInsert(orphanUser{serial: s.users.recs.At(slot).serial, slot: slot})
+func (us *userTable) addOrphan(slot userSlot) {
+	us.orphans.ReplaceOrInsert(orphanUser{serial: us.at(slot).serial, slot: slot})
 }
 
 // removeFromOrphans takes a user off the cleanup list of users that have neither an account nor a session.
-func (s *state) removeFromOrphans(slot uint32) {
-	if s.users.orphans.Len() > 0 {
-		s.users.orphans.Delete(orphanUser{serial: s.users.recs.At(slot).serial})
+func (us *userTable) removeFromOrphans(slot userSlot) {
+	if us.orphans.Len() > 0 {
+		us.orphans.Delete(orphanUser{serial: us.at(slot).serial})
 	}
 }
 
-// dropOldestOrphanUser removes the first user that has neither an account nor a session. It returns false if there is
+// dropOldestOrphan removes the first user that has neither an account nor a session. It returns false if there is
 // none.
-func (s *state) dropOldestOrphanUser() bool {
-	first, ok := s.users.orphans.Min()
+func (us *userTable) dropOldestOrphan() bool {
+	first, ok := us.orphans.Min()
 	if ok {
-		s.dropUserIfUnused(first.slot)
+		us.dropIfUnused(first.slot)
 	}
 	return ok
 }
 
-// isUserInUse reports whether a user has an account, second factors, a stored session or a place in the purge queue.
-func (s *state) isUserInUse(slot uint32) bool {
-	u := s.users.recs.At(slot)
-	return u.outlivesSessions() || s.hasRevokedSessionsToPurge(u) || s.users.links.At(slot).hasSessions()
+// isInUse reports whether a user has an account, second factors, a stored session or a place in the purge queue.
+func (us *userTable) isInUse(slot userSlot) bool {
+	u := us.at(slot)
+	return u.outlivesSessions() || us.hasRevokedSessionsToPurge(u) || us.links.At(slot).hasSessions()
 }

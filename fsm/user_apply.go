@@ -40,7 +40,7 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 	if err != nil {
 		return err
 	}
-	slot := s.findUser(c.Name)
+	slot := s.users.find(c.Name)
 	by, err := s.authorize(c.Caller, slot)
 	if err == nil && !by.mayChangeUser(slot, c) {
 		err = errMissingRole()
@@ -52,22 +52,22 @@ func (s *state) putUser(c *fsmpb.PutUser, r *fsmpb.Result) *session.Error {
 		return err
 	}
 	if slot == 0 {
-		slot = s.addUser(c.Name)
+		slot = s.users.add(c.Name)
 	}
 	before := s.copyAccountForEvent(slot)
 	s.changeUser(slot, change, c.ExceptId)
 	if c.ResetAttempts != nil {
 		s.throttle.ResetUser(*c.ResetAttempts)
 	}
-	version := s.users.recs.At(slot).version
+	version := s.users.at(slot).version
 	table.SetVersion(r, version)
-	s.emitUserEvent(before, s.copyAccountForEvent(slot), version)
+	s.events.addUserEvent(before, s.copyAccountForEvent(slot), version)
 	return nil
 }
 
 // checkPutUserMode checks that the user exists, or does not, as the command requires. slot is 0 without a record.
-func (s *state) checkPutUserMode(c *fsmpb.PutUser, slot uint32, by caller) *session.Error {
-	hasAccount := s.hasAccount(slot)
+func (s *state) checkPutUserMode(c *fsmpb.PutUser, slot userSlot, by caller) *session.Error {
+	hasAccount := s.users.hasAccount(slot)
 	switch c.Mode {
 	case fsmpb.PutUser_MODE_UPDATE:
 		if !hasAccount && !(by.isAdmin() && s.isKnownWithoutAccount(slot, c.Name)) {
@@ -82,30 +82,30 @@ func (s *state) checkPutUserMode(c *fsmpb.PutUser, slot uint32, by caller) *sess
 			return errExists("user")
 		}
 	}
-	if c.ExpectedVersion != nil && (!hasAccount || *c.ExpectedVersion != s.users.recs.At(slot).version) {
+	if c.ExpectedVersion != nil && (!hasAccount || *c.ExpectedVersion != s.users.at(slot).version) {
 		return contract.ErrVersionMismatch("user")
 	}
 	return nil
 }
 
 // isKnownWithoutAccount reports whether a user has an active session, or can get one from an application.
-func (s *state) isKnownWithoutAccount(slot uint32, name string) bool {
+func (s *state) isKnownWithoutAccount(slot userSlot, name string) bool {
 	return s.hasActiveSession(slot) || s.applications.HasRealmOf(name)
 }
 
 // checkUserChange checks a change against the kind of user and the other users. slot is 0 without a record.
-func (s *state) checkUserChange(c *fsmpb.PutUser, slot uint32, change *userChange) *session.Error {
+func (s *state) checkUserChange(c *fsmpb.PutUser, slot userSlot, change *userChange) *session.Error {
 	isRename := change.name != ""
 	switch {
 	case username.IsAppUser(c.Name) && !onlyTogglesDisabled(c), username.IsAppUser(change.name):
 		return errNameReservedForAppUsers()
 	case (isRename || change.info != nil || change.sites != nil) && s.users.applications[slot] != nil:
 		return errAppAccountProtected()
-	case isRename && s.findUser(change.name) != 0:
+	case isRename && s.users.find(change.name) != 0:
 		return s.errNameInUse(change.name)
-	case s.hasUnusableVerifier(slot, change):
+	case s.users.hasUnusableVerifier(slot, change):
 		return errSealKeyGone(verifierField)
-	case s.hasAccount(slot) && s.isLastAdmin(slot) && change.removesAdmin():
+	case s.users.hasAccount(slot) && s.users.isLastAdmin(slot) && change.removesAdmin():
 		return errLastAdmin()
 	}
 	return nil
@@ -114,14 +114,14 @@ func (s *state) checkUserChange(c *fsmpb.PutUser, slot uint32, change *userChang
 // errNameInUse returns the error for a name that is taken: by an account, by a user who has a session, or by a deleted
 // user whose sessions are still being removed.
 func (s *state) errNameInUse(name string) *session.Error {
-	if slot := s.findUser(name); s.users.recs.At(slot).hasAccount() || s.hasActiveSession(slot) {
+	if slot := s.users.find(name); s.users.at(slot).hasAccount() || s.hasActiveSession(slot) {
 		return errNameTaken()
 	}
 	return errNamePendingRemoval()
 }
 
 // hasActiveSession reports whether a user has an active session. It returns false for slot 0.
-func (s *state) hasActiveSession(slot uint32) bool {
+func (s *state) hasActiveSession(slot userSlot) bool {
 	if slot == 0 {
 		return false
 	}
@@ -149,7 +149,7 @@ func (c caller) isAdmin() bool { return c.system || c.roles&roleAdmin != 0 }
 
 // mayChangeUser reports whether the caller may apply put to the user in slot. Admins may change anything, users only
 // their own password.
-func (c caller) mayChangeUser(slot uint32, put *fsmpb.PutUser) bool {
+func (c caller) mayChangeUser(slot userSlot, put *fsmpb.PutUser) bool {
 	onlySetsPassword := put.GetPasswordHash() != "" && put.Disabled == nil && !changesSettings(put)
 	return c.isAdmin() || (c.user == slot && put.Mode == fsmpb.PutUser_MODE_UPDATE && onlySetsPassword)
 }
@@ -167,19 +167,19 @@ func (s *state) upgradePassword(c *fsmpb.UpgradePassword, r *fsmpb.Result) *sess
 	if len(c.PasswordHash) > MaxPasswordHashBytes {
 		return reject.ClusterLimit("password_hash")
 	}
-	slot := s.findUser(c.User)
-	if !s.hasAccount(slot) || s.users.recs.At(slot).version != c.ExpectedVersion || s.users.recs.At(slot).password == 0 {
+	slot := s.users.find(c.User)
+	if !s.users.hasAccount(slot) || s.users.at(slot).version != c.ExpectedVersion || s.users.at(slot).password == 0 {
 		return contract.ErrUserChanged()
 	}
 	if !s.seals.Accepts(c.Md5Verifier) {
 		return errSealKeyGone(verifierField)
 	}
-	u := s.mutableUser(slot)
+	u := s.users.mutable(slot)
 	if c.PasswordHash != "" {
-		s.arena.Replace(&u.password, []byte(c.PasswordHash))
+		s.users.setPassword(u, c.PasswordHash)
 	}
 	if len(c.Md5Verifier) > 0 && u.allowsMD5Login() {
-		s.setVerifier(u, c.Md5Verifier)
+		s.users.setVerifier(u, c.Md5Verifier)
 	}
 	table.SetVersion(r, u.version)
 	return nil
@@ -211,7 +211,7 @@ func (s *state) parseUser(c *fsmpb.PutUser) (userChange, *session.Error) {
 		}
 		u.sites = &sites
 	}
-	info, err := s.mergeUserInfo(c)
+	info, err := s.users.mergeUserInfo(c)
 	if err != nil {
 		return u, err
 	}
@@ -219,7 +219,7 @@ func (s *state) parseUser(c *fsmpb.PutUser) (userChange, *session.Error) {
 	if c.Policies == nil {
 		return u, nil
 	}
-	indexes, err := s.policyIndexes(c.Policies.Names)
+	indexes, err := s.policies.indexesOf(c.Policies.Names)
 	u.policies = &indexes
 	return u, err
 }
@@ -252,13 +252,13 @@ func validatePutUser(c *fsmpb.PutUser) *session.Error {
 func changesUserInfo(c *fsmpb.PutUser) bool { return c.Email != nil || c.Groups != nil }
 
 // mergeUserInfo returns the account's e-mail address and groups after c, or nil if c names neither.
-func (s *state) mergeUserInfo(c *fsmpb.PutUser) (*encodedUserInfo, *session.Error) {
+func (us *userTable) mergeUserInfo(c *fsmpb.PutUser) (*encodedUserInfo, *session.Error) {
 	if !changesUserInfo(c) {
 		return nil, nil
 	}
 	var info session.UserInfo
-	if slot := s.findUser(c.Name); slot != 0 {
-		info = s.accountInfo(s.users.recs.At(slot)).decode()
+	if slot := us.find(c.Name); slot != 0 {
+		info = us.accountInfo(us.at(slot)).decode()
 	}
 	if c.Email != nil {
 		info.Email = *c.Email
@@ -273,10 +273,10 @@ func (s *state) mergeUserInfo(c *fsmpb.PutUser) (*encodedUserInfo, *session.Erro
 	return &encoded, nil
 }
 
-func (s *state) policyIndexes(names []string) ([]byte, *session.Error) {
+func (ps *policyTable) indexesOf(names []string) ([]byte, *session.Error) {
 	indexes := make([]byte, 0, len(names))
 	for _, name := range names {
-		index, p := s.policies.find(name)
+		index, p := ps.find(name)
 		if p == nil {
 			return nil, session.Invalid("policies", "there is no policy %q", name)
 		}
@@ -290,12 +290,12 @@ func (s *state) policyIndexes(names []string) ([]byte, *session.Error) {
 
 // changeUser updates an account, or creates one for a user that has none. Disabling the user or changing the password
 // revokes the user's sessions. Permanent sessions survive a password change unless the command specifies otherwise.
-func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
-	s.adjustUserCounts(slot, -1)
-	u := s.mutableUser(slot)
+func (s *state) changeUser(slot userSlot, c userChange, exceptID []byte) {
+	s.users.adjustCounts(slot, -1)
+	u := s.users.mutable(slot)
 	if !u.hasAccount() {
 		u.createdMS = s.ClockMS
-		s.removeFromOrphans(slot)
+		s.users.removeFromOrphans(slot)
 		c.revokePermanent = true // an account with a password may be for another person than the directory's user
 	}
 	revokeAll, revokeOthers := c.disables(), false
@@ -304,23 +304,23 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 	}
 	if c.password != nil && *c.password != string(s.arena.Get(u.password)) {
 		revokeOthers = true
-		s.arena.Replace(&u.password, []byte(*c.password))
-		s.setVerifier(u, nil)
+		s.users.setPassword(u, *c.password)
+		s.users.setVerifier(u, nil)
 	}
 	if c.name != "" {
-		s.renameUser(slot, u, c.name)
-		s.setVerifier(u, nil) // it is bound to the old name
+		s.users.rename(slot, u, c.name)
+		s.users.setVerifier(u, nil) // it is bound to the old name
 	}
-	s.changeMD5Login(u, c)
-	formerPolicies := slices.Clone(s.policiesOf(slot))
+	s.users.changeMD5Login(u, c)
+	formerPolicies := slices.Clone(s.users.policiesOf(slot))
 	if c.policies != nil {
-		s.arena.Replace(&u.policies, *c.policies)
+		s.users.setPolicies(u, *c.policies)
 	}
 	if c.sites != nil {
-		s.arena.Replace(&u.sites, *c.sites)
+		s.users.setSites(u, *c.sites)
 	}
 	if c.info != nil {
-		s.setAccountInfo(u, *c.info)
+		s.users.setAccountInfo(u, *c.info)
 	}
 	u.flags |= userStored
 	var exempt uint64
@@ -331,7 +331,7 @@ func (s *state) changeUser(slot uint32, c userChange, exceptID []byte) {
 		setFlag(&u.flags, userDisabled, *c.disabled)
 	}
 	u.version = s.nextVersion()
-	s.adjustUserCounts(slot, 1)
+	s.users.adjustCounts(slot, 1)
 	if revokeAll || revokeOthers {
 		s.markUserSessionsRevoked(slot, false, exempt)
 	}
@@ -348,10 +348,10 @@ const maxLostPolicyRevocations = 64
 
 // revokeSessionsOfLostPolicies revokes a user's sessions under the policies that the list former allowed and the
 // current list does not. If there are too many, it revokes all permanent or all other sessions of the user instead.
-func (s *state) revokeSessionsOfLostPolicies(user uint32, former []byte) {
+func (s *state) revokeSessionsOfLostPolicies(user userSlot, former []byte) {
 	tree := s.sessions.sessionTreapForIndex(ofUser)
 	for i, p := range s.policies.all() {
-		if p == nil || !s.listAllowsPolicy(former, uint8(i)) || s.listAllowsPolicy(s.policiesOf(user), uint8(i)) {
+		if p == nil || !s.policies.listAllows(former, uint8(i)) || s.policies.listAllows(s.users.policiesOf(user), uint8(i)) {
 			continue
 		}
 		for _, permanent := range [...]bool{false, true} {
@@ -370,12 +370,12 @@ func (s *state) revokeSessionsOfLostPolicies(user uint32, former []byte) {
 	}
 }
 
-// renameUser gives a user an unused name. The caller must first remove the user from the counters and the account list
-// with adjustUserCounts.
-func (s *state) renameUser(slot uint32, u *userRec, name string) {
-	s.users.byName.Remove(s.Hasher.HashUntrusted(s.arena.Get(u.name)), slot)
-	s.arena.Replace(&u.name, []byte(name))
-	s.users.byName.Insert(s.Hasher.HashUntrusted([]byte(name)), slot)
+// rename gives a user an unused name. The caller must first remove the user from the counters and the account list
+// with adjustCounts.
+func (us *userTable) rename(slot userSlot, u *userRec, name string) {
+	us.byName.Remove(us.env.Hasher.HashUntrusted(us.arena.Get(u.name)), slot)
+	us.arena.Replace(&u.name, []byte(name))
+	us.byName.Insert(us.env.Hasher.HashUntrusted([]byte(name)), slot)
 }
 
 func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error {
@@ -385,14 +385,14 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 	if _, err := s.authorize(c.Caller, 0); err != nil {
 		return err
 	}
-	slot := s.findUser(c.Name)
-	if !s.hasAccount(slot) {
+	slot := s.users.find(c.Name)
+	if !s.users.hasAccount(slot) {
 		return contract.ErrNoSuchUser()
 	}
-	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.users.recs.At(slot).version {
+	if c.ExpectedVersion != nil && *c.ExpectedVersion != s.users.at(slot).version {
 		return contract.ErrVersionMismatch("user")
 	}
-	if s.isLastAdmin(slot) {
+	if s.users.isLastAdmin(slot) {
 		return errLastAdmin()
 	}
 	if s.users.applications[slot] != nil {
@@ -402,28 +402,16 @@ func (s *state) deleteUser(c *fsmpb.DeleteUser, r *fsmpb.Result) *session.Error 
 	version := s.nextVersion()
 	s.deleteAccount(slot)
 	table.SetVersion(r, version)
-	s.emitUserEvent(before, nil, version)
+	s.events.addUserEvent(before, nil, version)
 	return nil
 }
 
 // deleteAccount deletes a user's account and revokes its sessions. The user record remains until the last of them is
 // removed.
-func (s *state) deleteAccount(slot uint32) {
-	s.adjustUserCounts(slot, -1)
-	u := s.mutableUser(slot)
-	s.arena.Replace(&u.password, nil)
-	s.arena.Replace(&u.policies, nil)
-	s.arena.Replace(&u.sites, nil)
-	s.setVerifier(u, nil)
-	s.setSecondFactors(u, nil)
-	s.arena.Replace(&u.preferences, nil)
-	s.arena.Replace(&u.details, nil)
-	u.roles = roleUser
-	u.flags = 0
-	u.version = 0
-	s.adjustUserCounts(slot, 1)
+func (s *state) deleteAccount(slot userSlot) {
+	s.users.removeAccount(slot)
 	s.markAllUserSessionsRevoked(slot)
-	s.dropUserIfUnused(slot)
+	s.users.dropIfUnused(slot)
 }
 
 // A user's preferences have the format and limits of attributes. Changing them does not change the user's version, so a
@@ -438,15 +426,15 @@ func (s *state) patchPreferences(c *fsmpb.PatchPreferences, r *fsmpb.Result) *se
 	if err != nil {
 		return err
 	}
-	user := s.sessions.recs.At(presented.slot).user
-	old := s.arena.Get(s.users.recs.At(user).preferences)
+	user := s.sessions.at(presented.slot).user
+	old := s.arena.Get(s.users.at(user).preferences)
 	blob, err := s.mergeAttributesWithinMemoryBudget(old, changes, attrs.SizeLimit(c.MaxAttributesBytes))
 	if err != nil {
 		return withField("preferences", err)
 	}
 	if !bytes.Equal(blob, old) {
-		u := s.mutableUser(user)
-		s.arena.Replace(&u.preferences, blob)
+		u := s.users.mutable(user)
+		s.users.setPreferences(u, blob)
 	}
 	s.recordTouch(presented.slot, true)
 	s.setResultFromPresentedKey(presented, r)
@@ -466,11 +454,11 @@ func (s *state) checkUnsealedAttributeChanges(
 // Preferences returns a user's preferences, sorted by name.
 func (m *Machine) Preferences(user string) []Attribute {
 	return withReadLock(m, func(s *state) []Attribute {
-		slot := s.findUser(user)
+		slot := s.users.find(user)
 		if slot == 0 {
 			return nil
 		}
-		return attrs.Blob(s.arena.Get(s.users.recs.At(slot).preferences)).Decode()
+		return attrs.Blob(s.arena.Get(s.users.at(slot).preferences)).Decode()
 	})
 }
 
@@ -501,11 +489,11 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 	if err := s.checkSecondFactors(c.Factors); err != nil {
 		return err
 	}
-	slot := s.findUser(c.User)
+	slot := s.users.find(c.User)
 	if err := s.authorizeSecondFactorChange(c, slot); err != nil {
 		return err
 	}
-	old := s.secondFactorsOf(slot)
+	old := s.users.secondFactorsOf(slot)
 	isOutdated := c.ExpectedVersion != nil && *c.ExpectedVersion != old.GetVersion()
 	hasNoEffect := old == nil && c.Factors == nil
 	if isOutdated || hasNoEffect {
@@ -518,22 +506,22 @@ func (s *state) putSecondFactors(c *fsmpb.PutSecondFactors, r *fsmpb.Result) *se
 		}
 	}
 	if slot == 0 {
-		slot = s.addUser(c.User)
+		slot = s.users.add(c.User)
 	}
 	s.replaceSecondFactors(slot, c.Factors)
 	if old == nil { // those sessions needed only the password, and could remove the factor
 		s.markUserSessionsRevoked(slot, false, s.exemptSessionSeq(slot, c.ExceptId))
 	}
-	if s.events != nil && reason != "" {
+	if reason != "" {
 		s.events.add(Event{Kind: EventSecondFactorChanged, User: c.User, Reason: reason})
 	}
-	s.dropUserIfUnused(slot)
+	s.users.dropIfUnused(slot)
 	table.SetCount(r, 1)
 	return nil
 }
 
 // authorizeSecondFactorChange admits the user, by a session or during a login, and admins.
-func (s *state) authorizeSecondFactorChange(c *fsmpb.PutSecondFactors, slot uint32) *session.Error {
+func (s *state) authorizeSecondFactorChange(c *fsmpb.PutSecondFactors, slot userSlot) *session.Error {
 	v := c.Caller.GetVerified()
 	if v == nil {
 		by, err := s.authorize(c.Caller, slot)
@@ -549,7 +537,7 @@ func (s *state) authorizeSecondFactorChange(c *fsmpb.PutSecondFactors, slot uint
 	if err != nil {
 		return err
 	}
-	s.setUserActor(v.User, c.Caller.Address)
+	s.events.setUserActor(v.User, c.Caller.Address)
 	_, err = s.authorizePasswordLogin(slot, v.UserVersion, v.External)
 	return err
 }
@@ -573,21 +561,21 @@ func (s *state) checkSecondFactors(f *fsmpb.SecondFactors) *session.Error {
 }
 
 // replaceSecondFactors stores f under a new version; nil removes the user's second factors.
-func (s *state) replaceSecondFactors(slot uint32, f *fsmpb.SecondFactors) {
+func (s *state) replaceSecondFactors(slot userSlot, f *fsmpb.SecondFactors) {
 	if f != nil {
 		f.Version = s.nextVersion()
 	}
-	s.removeFromOrphans(slot)
-	s.adjustUserCounts(slot, -1)
-	s.setSecondFactors(s.mutableUser(slot), encodeSecondFactors(f))
-	s.adjustUserCounts(slot, 1)
+	s.users.removeFromOrphans(slot)
+	s.users.adjustCounts(slot, -1)
+	s.users.setSecondFactors(s.users.mutable(slot), encodeSecondFactors(f))
+	s.users.adjustCounts(slot, 1)
 }
 
-// setSecondFactors replaces the encoded second factors of a record that adjustUserCounts does not count at present.
-func (s *state) setSecondFactors(u *userRec, encoded []byte) {
-	s.seals.Release(decodeSecondFactors(s.arena.Get(u.factors)).GetSealedTotpSecret())
-	s.arena.Replace(&u.factors, encoded)
-	s.seals.Retain(decodeSecondFactors(encoded).GetSealedTotpSecret())
+// setSecondFactors replaces the encoded second factors of a record that adjustCounts does not count at present.
+func (us *userTable) setSecondFactors(u *userRec, encoded []byte) {
+	us.seals.Release(decodeSecondFactors(us.arena.Get(u.factors)).GetSealedTotpSecret())
+	us.arena.Replace(&u.factors, encoded)
+	us.seals.Retain(decodeSecondFactors(encoded).GetSealedTotpSecret())
 }
 
 func encodeSecondFactors(f *fsmpb.SecondFactors) []byte {
@@ -604,23 +592,23 @@ func decodeSecondFactors(encoded []byte) *fsmpb.SecondFactors {
 	return f
 }
 
-func (s *state) secondFactorsOf(slot uint32) *fsmpb.SecondFactors {
+func (us *userTable) secondFactorsOf(slot userSlot) *fsmpb.SecondFactors {
 	if slot == 0 {
 		return nil
 	}
-	return decodeSecondFactors(s.arena.Get(s.users.recs.At(slot).factors))
+	return decodeSecondFactors(us.arena.Get(us.at(slot).factors))
 }
 
 // SecondFactors returns a copy of a user's second factors, or nil if the user has none.
 func (m *Machine) SecondFactors(user string) *fsmpb.SecondFactors {
-	return withReadLock(m, func(s *state) *fsmpb.SecondFactors { return s.secondFactorsOf(s.findUser(user)) })
+	return withReadLock(m, func(s *state) *fsmpb.SecondFactors { return s.users.secondFactorsOf(s.users.find(user)) })
 }
 
 // ListEnrolledUsers returns the names of up to limit users with second factors that sort after the given name.
 func (m *Machine) ListEnrolledUsers(after string, limit int) []string {
 	return withReadLock(m, func(s *state) (names []string) {
 		s.users.enrolled.AscendGreaterOrEqual(accountIndexKey{probe: []byte(after + "\x00")}, func(k accountIndexKey) bool {
-			names = append(names, string(s.userName(k.slot)))
+			names = append(names, string(s.users.name(k.slot)))
 			return len(names) < limit
 		})
 		return names

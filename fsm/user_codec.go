@@ -83,7 +83,7 @@ func (u *decodedUser) decodeAccount(s *state, m *fsmpb.StoredAccount) *session.E
 	if err := cmp.Or(rolesErr, check.That("roles", roles != 0, "are missing"), s.checkStoredAccount(m)); err != nil {
 		return err
 	}
-	policies, err := s.policyIndexes(m.Policies)
+	policies, err := s.policies.indexesOf(m.Policies)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (s *state) decodeApplication(name string, m *fsmpb.StoredApplication) (*App
 
 // checkUserCapacity checks that the state has room for more users, and for the applications among them.
 func (s *state) checkUserCapacity(users ...decodedUser) *session.Error {
-	if s.users.accounts.Len()+s.users.shells+len(users) > maxSessions {
+	if s.users.count()+len(users) > maxSessions {
 		return reject.ClusterLimit("users")
 	}
 	applications := s.applications.Len()
@@ -163,17 +163,17 @@ func (s *state) checkUserCapacity(users ...decodedUser) *session.Error {
 }
 
 // insertUser stores a valid user whose name is not taken.
-func (s *state) insertUser(u *decodedUser, serial uint64) uint32 {
+func (s *state) insertUser(u *decodedUser, serial uint64) userSlot {
 	rec := u.rec
 	rec.serial = serial
-	rec.password = s.arena.Put([]byte(u.password))
-	rec.policies = s.arena.Put(u.policies)
-	rec.sites = s.arena.Put(u.sites)
-	rec.preferences = s.arena.Put(u.preferences)
-	s.setVerifier(&rec, []byte(u.verifier))
-	s.setAccountInfo(&rec, u.info)
-	s.setSecondFactors(&rec, u.factors)
-	slot := s.storeUser(rec, []byte(u.name))
+	s.users.setPassword(&rec, u.password)
+	s.users.setPolicies(&rec, u.policies)
+	s.users.setSites(&rec, u.sites)
+	s.users.setPreferences(&rec, u.preferences)
+	s.users.setVerifier(&rec, []byte(u.verifier))
+	s.users.setAccountInfo(&rec, u.info)
+	s.users.setSecondFactors(&rec, u.factors)
+	slot := s.users.store(rec, []byte(u.name))
 	if u.application != nil {
 		s.addApplication(slot, u.application)
 	}

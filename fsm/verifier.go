@@ -30,33 +30,33 @@ func checkVerifier(field string, sealed []byte) *session.Error {
 }
 
 // hasUnusableVerifier reports whether a change would store a verifier whose seal key is gone. slot may be 0.
-func (s *state) hasUnusableVerifier(slot uint32, c *userChange) bool {
-	isStored := slot != 0 && s.users.recs.At(slot).allowsMD5Login()
+func (us *userTable) hasUnusableVerifier(slot userSlot, c *userChange) bool {
+	isStored := slot != 0 && us.at(slot).allowsMD5Login()
 	if c.md5Login != nil {
 		isStored = *c.md5Login
 	}
-	return isStored && !s.seals.Accepts(c.verifier)
+	return isStored && !us.seals.Accepts(c.verifier)
 }
 
 // changeMD5Login updates a user's MD5 login setting and verifier. If the password changed, the caller has already
 // removed the old verifier.
-func (s *state) changeMD5Login(u *userRec, c userChange) {
+func (us *userTable) changeMD5Login(u *userRec, c userChange) {
 	if c.md5Login != nil {
 		setFlag(&u.flags, userMD5, *c.md5Login)
 	}
 	switch {
 	case !u.allowsMD5Login():
-		s.setVerifier(u, nil)
+		us.setVerifier(u, nil)
 	case len(c.verifier) > 0:
-		s.setVerifier(u, c.verifier)
+		us.setVerifier(u, c.verifier)
 	}
 }
 
 // setVerifier replaces the user's verifier; nil removes it.
-func (s *state) setVerifier(u *userRec, sealed []byte) {
-	s.seals.Release(s.arena.Get(u.verifier))
-	s.arena.Replace(&u.verifier, sealed)
-	s.seals.Retain(sealed)
+func (us *userTable) setVerifier(u *userRec, sealed []byte) {
+	us.seals.Release(us.arena.Get(u.verifier))
+	us.arena.Replace(&u.verifier, sealed)
+	us.seals.Retain(sealed)
 }
 
 // replaceSealedVerifier is replaceSealed for a user's verifier.
@@ -76,16 +76,16 @@ func (s *state) replaceSealedVerifier(c *fsmpb.ReplaceSealed, r *fsmpb.Result) *
 	if err != nil {
 		return err
 	}
-	slot := s.findUser(c.User)
-	if !s.hasAccount(slot) {
+	slot := s.users.find(c.User)
+	if !s.users.hasAccount(slot) {
 		return contract.ErrNoSuchUser()
 	}
-	old := s.arena.Get(s.users.recs.At(slot).verifier)
+	old := s.arena.Get(s.users.at(slot).verifier)
 	if len(old) == 0 || !bytes.Equal(old, change.Old) {
 		table.SetCount(r, 0)
 		return nil
 	}
-	s.setVerifier(s.mutableUser(slot), change.New)
+	s.users.setVerifier(s.users.mutable(slot), change.New)
 	table.SetCount(r, 1)
 	return nil
 }
